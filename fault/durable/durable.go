@@ -12,11 +12,18 @@ import (
 // Tmp is the extension of incomplete files. After a crash, remove those that remain.
 const Tmp = ".tmp"
 
+// File is an *os.File, or something that embeds one.
+type File interface {
+	Name() string
+	Fd() uintptr
+	Sync() error
+}
+
 const bufferBytes = 256 << 10
 
-// flushStep is after how many bytes data is sent to the disk. Otherwise the final fsync of
+// FlushStep is after how many bytes data is sent to the disk. Otherwise the final fsync of
 // a large file would block those of other files.
-const flushStep = 4 << 20
+const FlushStep = 4 << 20
 
 // Write creates the file at path with the data that fill writes, atomically and
 // durably.
@@ -31,7 +38,7 @@ func WriteBy(rename func(from, to string) error, path string, fill func(io.Write
 		return err
 	}
 	defer os.Remove(f.Name()) // after a success there is nothing to remove
-	w := bufio.NewWriterSize(&steady{f: f}, bufferBytes)
+	w := bufio.NewWriterSize(Steady(f), bufferBytes)
 	err = fill(w)
 	if err == nil {
 		err = w.Flush()
@@ -48,7 +55,9 @@ func WriteBy(rename func(from, to string) error, path string, fill func(io.Write
 	return SyncDir(dir)
 }
 
-// steady writes to a file, and sends what was written to the disk in steps.
+// Steady returns a writer for an empty file that sends what was written to the disk in steps.
+func Steady(f *os.File) io.Writer { return &steady{f: f} }
+
 type steady struct {
 	f                *os.File
 	written, flushed int64
@@ -57,8 +66,8 @@ type steady struct {
 func (s *steady) Write(b []byte) (int, error) {
 	n, err := s.f.Write(b)
 	s.written += int64(n)
-	if err == nil && s.written-s.flushed >= flushStep {
-		err = WriteBack(s.f, s.flushed, s.written-s.flushed)
+	if err == nil && s.written-s.flushed >= FlushStep {
+		err = WriteBack(s.f, s.written)
 		s.flushed = s.written
 	}
 	return n, err

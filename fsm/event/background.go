@@ -114,7 +114,7 @@ func (s *segment) seal() (*segment, error) {
 		return nil, err
 	}
 	for at := int64(0); at < s.size && err == nil; at += sealStep {
-		err = durable.WriteBack(f, at, min(sealStep, s.size-at))
+		err = durable.WriteBack(f, min(at+sealStep, s.size))
 	}
 	if err == nil {
 		err = errors.Join(f.Sync(), durable.SyncDir(filepath.Dir(s.path)))

@@ -87,6 +87,7 @@ type segmentFile struct {
 	files     *logFiles
 	dir, name string
 	unsynced  atomic.Bool
+	named     atomic.Bool // its name is durable
 
 	mu   sync.RWMutex // held for reading while the file is in use
 	file types.WritableFile
@@ -126,17 +127,16 @@ func (f *segmentFile) WriteAt(b []byte, at int64) (n int, err error) {
 	return n, err
 }
 
-// Sync implements types.WritableFile. The first one opens the folder, to make the
-// file's name durable.
+// Sync implements types.WritableFile. The first one also makes the file's name durable, which
+// a process that was killed may have left undone.
 func (f *segmentFile) Sync() error {
 	return f.use(func(file types.WritableFile) error {
-		sync := file.Sync
-		err := durable.Retry(func() error {
-			err := sync()
-			sync = func() error { return durable.SyncDir(f.dir) } // all that there may have been no file for
-			return err
-		})
+		err := durable.SyncData(file.(durable.File))
+		if err == nil && !f.named.Load() {
+			err = durable.SyncDir(f.dir)
+		}
 		if err == nil {
+			f.named.Store(true)
 			f.unsynced.Store(false)
 		}
 		return err

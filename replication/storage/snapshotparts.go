@@ -117,8 +117,8 @@ func (k *snapshotSink) copyFile(f *os.File, size int64, to string) (sum uint32, 
 // attachBuffer is how much of a file is read at once.
 const attachBuffer = 256 << 10
 
-// readInSteps calls fn with the bytes of f between two offsets. After every flushStep bytes it
-// sends those of written to the disk.
+// readInSteps calls fn with the bytes of f between two offsets. It sends those of
+// written to the disk in steps.
 func readInSteps(f io.ReaderAt, from, to int64, fn func(b []byte) error, written *os.File) error {
 	buf := make([]byte, min(attachBuffer, to-from))
 	for at, flushed := from, from; at < to; {
@@ -133,8 +133,8 @@ func readInSteps(f io.ReaderAt, from, to int64, fn func(b []byte) error, written
 			return err
 		}
 		at += int64(len(b))
-		if at-flushed >= flushStep {
-			if err := durable.WriteBack(written, flushed, at-flushed); err != nil {
+		if at-flushed >= durable.FlushStep {
+			if err := durable.WriteBack(written, at); err != nil {
 				return err
 			}
 			flushed = at

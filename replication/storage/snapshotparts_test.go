@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/fault"
+	"github.com/kissvdb/kissvdb/fault/durable"
 )
 
 func TestSnapshotFailedAttachLeavesNothing(t *testing.T) {
@@ -174,7 +175,7 @@ func TestSnapshotTruncatedPart(t *testing.T) {
 // TestSnapshotOfManySteps attaches more than is sent to the disk at once, as
 // a link, as its continuation from an odd place, and as a copy.
 func TestSnapshotOfManySteps(t *testing.T) {
-	const size = 2*flushStep + attachBuffer + 5
+	const size = 2*durable.FlushStep + attachBuffer + 5
 	b := make([]byte, size)
 	for i := range b {
 		b[i] = byte(i * i >> 3)
@@ -183,7 +184,7 @@ func TestSnapshotOfManySteps(t *testing.T) {
 	linked, copied := openTestSnapshots(t, t.TempDir()), openTestSnapshots(t, t.TempDir())
 	copied.link = func(string, string) error { return syscall.EXDEV }
 	for _, s := range []*Snapshots{linked, copied} {
-		for i, n := range []int64{flushStep/2 + 1, size} {
+		for i, n := range []int64{durable.FlushStep/2 + 1, size} {
 			id := snapshotOf(t, s, uint64(i+1), f, n)
 			if got, err := readSnapshot(t, s, id); err != nil || got != string(b[:n]) {
 				t.Errorf("%d of %d bytes, %v", len(got), n, err)

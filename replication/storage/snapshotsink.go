@@ -12,10 +12,6 @@ import (
 	"github.com/kissvdb/kissvdb/fault/durable"
 )
 
-// flushStep is after how many bytes data is sent to the disk. Otherwise the final fsync would
-// block those of the log.
-const flushStep = 4 << 20
-
 // roomStep is after how many bytes the free space is checked again.
 const roomStep = 8 << 20
 
@@ -32,7 +28,6 @@ type snapshotSink struct {
 	buf     *bufio.Writer
 	data    SnapshotFile // describes it
 	checked int64        // data.Size at the last look at the disk
-	flushed int64        // how much of the file was sent to the disk
 	known   *knownParts  // nil before the first Attach
 	cuts    []int64      // sizes of the next files, if they are known
 	closed  bool
@@ -55,8 +50,8 @@ func (k *snapshotSink) begin(name string) error {
 	if err != nil {
 		return err
 	}
-	k.file, k.buf = f, bufio.NewWriterSize(f, 256<<10)
-	k.data, k.checked, k.flushed = SnapshotFile{Name: name}, 0, 0
+	k.file, k.buf = f, bufio.NewWriterSize(durable.Steady(f), 256<<10)
+	k.data, k.checked = SnapshotFile{Name: name}, 0
 	return nil
 }
 
@@ -118,21 +113,7 @@ func (k *snapshotSink) write(b []byte) (int, error) {
 		k.checked = k.data.Size
 		err = k.store.checkRoom()
 	}
-	if err == nil && k.data.Size-k.flushed >= flushStep {
-		err = k.flushSome()
-	}
 	return n, err
-}
-
-// flushSome sends what was written since the last call to the disk, without
-// making it durable.
-func (k *snapshotSink) flushSome() error {
-	if err := k.buf.Flush(); err != nil {
-		return err
-	}
-	from := k.flushed
-	k.flushed = k.data.Size
-	return durable.WriteBack(k.file, from, k.flushed-from)
 }
 
 // Close implements raft.SnapshotSink: it makes the snapshot durable and
