@@ -45,9 +45,10 @@ func (s *segment) check(rest func() error) error {
 	}
 	defer file.Close()
 	err = s.checkEnds(file)
+	var buf []byte
 	for _, k := range s.blocks {
 		if err == nil {
-			_, err = readPacked(file, k)
+			buf, err = readPacked(file, k, buf)
 		}
 		if err == nil {
 			err = rest()

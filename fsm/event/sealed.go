@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"io"
+	"slices"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/klauspost/compress/zstd"
@@ -123,9 +124,9 @@ func parseBlocks(index []byte, s *segment, end int64) ([]block, error) {
 // fills it.
 const maxBlock = blockSize + frameHeader + maxRecord
 
-// readPacked reads a compressed block and verifies its checksum.
-func readPacked(f io.ReaderAt, k block) ([]byte, error) {
-	packed := make([]byte, k.size)
+// readPacked reads a compressed block, into buf if it fits, and verifies its checksum.
+func readPacked(f io.ReaderAt, k block, buf []byte) ([]byte, error) {
+	packed := slices.Grow(buf[:0], int(k.size))[:k.size]
 	if _, err := f.ReadAt(packed, k.pos); err != nil {
 		return nil, err
 	}
@@ -137,7 +138,7 @@ func readPacked(f io.ReaderAt, k block) ([]byte, error) {
 
 // readBlock reads, verifies and decodes a block, into dst if it fits.
 func readBlock(f io.ReaderAt, dec *zstd.Decoder, k block, dst []byte) ([]byte, error) {
-	packed, err := readPacked(f, k)
+	packed, err := readPacked(f, k, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,7 @@ package event
 import (
 	"encoding/binary"
 	"io"
+	"slices"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/klauspost/compress/zstd"
@@ -111,9 +112,9 @@ func loadBlocks(f io.ReaderAt, size int64) (seg *segment, sound bool, err error)
 		return nil, false, err
 	}
 	s := segment{first: first, chain: chain, last: first - 1, end: chain, size: headerSize}
-	whole := s
+	whole, buf := s, make([]byte, 2*blockSize)
 	for {
-		k, goesOn, err := s.nextBlock(f, size)
+		k, goesOn, err := s.nextBlock(f, size, buf)
 		if err != nil {
 			return nil, false, err
 		}
@@ -131,8 +132,9 @@ func loadBlocks(f io.ReaderAt, size int64) (seg *segment, sound bool, err error)
 	return &whole, whole.isIndex(rest), nil
 }
 
-// nextBlock reads the block after the end of s, which it moves; nil = no valid one follows.
-func (s *segment) nextBlock(f io.ReaderAt, size int64) (k *block, goesOn bool, err error) {
+// nextBlock reads the block after the end of s, which it moves; nil = no valid one follows. It
+// uses the memory of buf.
+func (s *segment) nextBlock(f io.ReaderAt, size int64, buf []byte) (k *block, goesOn bool, err error) {
 	label := make([]byte, labelSize)
 	if size-s.size < labelSize {
 		return nil, false, nil
@@ -144,7 +146,7 @@ func (s *segment) nextBlock(f io.ReaderAt, size int64) (k *block, goesOn bool, e
 	if binary.LittleEndian.Uint32(label) != labelMagic || last <= s.last || size-s.size-labelSize < length {
 		return nil, false, nil
 	}
-	b := make([]byte, labelSize+length)
+	b := slices.Grow(buf[:0], int(labelSize+length))[:labelSize+length]
 	if _, err := f.ReadAt(b, s.size); err != nil {
 		return nil, false, err
 	}
