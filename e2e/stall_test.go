@@ -55,3 +55,16 @@ func (m *Member) term(c *Cluster) uint64 {
 	c.must(err)
 	return v.Term
 }
+
+// BenchmarkSlowDisks is one client's puts where each write to a log takes 5 ms longer.
+func BenchmarkSlowDisks(b *testing.B) {
+	c := Start(b, 3, Options{Node: func(cfg *node.Config) {
+		cfg.BeforeWrite = func() { <-time.After(5 * time.Millisecond) }
+	}})
+	leader := c.Leader()
+	for b.Loop() {
+		if _, _, err := leader.Set(b.Context(), "k", "v"); err != nil {
+			b.Fatal(err)
+		}
+	}
+}

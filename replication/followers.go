@@ -21,11 +21,12 @@ type followers struct {
 }
 
 type follower struct {
-	term   uint64    // of this node as the leader, to which the rest belongs
-	silent bool      // the last message failed
-	has    uint64    // last entry that it has stored
-	told   uint64    // last entry that it knows to be committed
-	away   time.Time // since when it is down or behind; zero = it is up to date
+	term   uint64     // of this node as the leader, to which the rest belongs
+	silent bool       // the last message failed
+	has    uint64     // last entry that it has stored
+	told   uint64     // last entry that it knows to be committed
+	away   time.Time  // since when it is down or behind; zero = it is up to date
+	ahead  *sentAhead // nil = nothing was sent that raft does not know of
 
 	// After a snapshot was sent, the log keeps the entries from needs on until the member
 	// has caught up; 0 = none.
@@ -68,8 +69,9 @@ func (f *followers) failed(id raft.ServerID, term uint64, err error) {
 }
 
 // answered notes that a member has the entries up to index, of which it knows those up to
-// committed to be committed; 0 = some.
-func (f *followers) answered(id raft.ServerID, term, index, committed uint64) {
+// committed to be committed; 0 = some. newest was the last entry of the log when the message was
+// sent. Only a member that has it has caught up: a few entries can be larger than the log's bound.
+func (f *followers) answered(id raft.ServerID, term, index, committed, newest uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	m := f.of(id, term)
@@ -84,7 +86,7 @@ func (f *followers) answered(id raft.ServerID, term, index, committed uint64) {
 	if m.needs > 0 {
 		m.needs = index
 	}
-	if index+maxAppendEntries < f.last() {
+	if index < newest {
 		return
 	}
 	m.needs = 0

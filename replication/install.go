@@ -66,6 +66,13 @@ func (t *transport) skipInstall(rpc raft.RPC, term uint64) {
 type raftLog struct {
 	*storage.Log
 	snapshots raft.SnapshotStore
+	storing   func([]*raft.Log) // called before entries are stored
+}
+
+// StoreLogs implements raft.LogStore.
+func (l raftLog) StoreLogs(logs []*raft.Log) error {
+	l.storing(logs)
+	return l.Log.StoreLogs(logs)
 }
 
 // GetLog implements raft.LogStore. Of the entry before the first one, it returns only index and

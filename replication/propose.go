@@ -92,14 +92,24 @@ func (r *Replica) pumpOnce(to *forwarding) bool {
 	return r.forward(to)
 }
 
-// longestGather bounds the time of gather.
-const longestGather = 10 * time.Millisecond
+const (
+	// longestGather bounds the time of gather.
+	longestGather = 10 * time.Millisecond
+	// turnaround is about how long a busy node needs to answer a client and read its next request.
+	turnaround = 80 * time.Microsecond
+)
+
+// gatherTime is how long gather waits at most after an entry: half as long as that took, or
+// longer if there are so many clients that the node cannot answer them in this time.
+func gatherTime(answered int, took time.Duration) time.Duration {
+	return min(max(took/2, time.Duration(answered)*turnaround), 2*took, longestGather)
+}
 
 // gather gives clients that were just answered a moment to write again. Otherwise they would
 // miss the next entry, and every entry would have the records of only a part of them. An entry
-// costs as much processor time as dozens of records. gather waits for at most half of the time
-// that the last entry took, and not for a single client. Where it waits in vain, because the
-// clients are far away or write seldom, it tries again only after more and more entries.
+// costs as much processor time as dozens of records. gather does not wait for a single client.
+// Where it waits in vain, because the clients are far away or write seldom, it tries again only
+// after more and more entries.
 func (r *Replica) gather(answered int, took time.Duration) {
 	const most, longestRest = 7. / 8, 63
 	if r.rest > 0 {
@@ -109,7 +119,7 @@ func (r *Replica) gather(answered int, took time.Duration) {
 	if !r.queue.await(int(most * float64(answered+r.queue.len()))) {
 		return
 	}
-	timer := time.NewTimer(min(took/2, longestGather))
+	timer := time.NewTimer(gatherTime(answered, took))
 	defer timer.Stop()
 	select {
 	case <-r.queue.wake:

@@ -1,7 +1,7 @@
 // Package replication keeps one log of opaque bytes equal on all members of a
 // cluster, with hashicorp/raft. It knows nothing about the data; a StateMachine does.
 //
-//	propose.go                        a write: leaderwrite.go, followerwrite.go
+//	propose.go                        a write: leaderwrite.go, followerwrite.go, sendahead.go
 //	readindex.go                      a linearizable read
 //	failover.go, leaderview.go        replacing a leader; handover.go: stepping down
 //	survivor.go                       a node that finds no majority
@@ -372,7 +372,7 @@ func (r *Replica) openRaft() (err error) {
 	}
 	c.ShutdownOnRemove = false
 	c.NoLegacyTelemetry = true
-	if r.raft, err = raft.NewRaft(c, r.machine, raftLog{r.storage.Log, r.storage.Snapshots}, r.storage.Stable, wholeSnapshots{r.storage.Snapshots, r}, r.transport); err != nil {
+	if r.raft, err = raft.NewRaft(c, r.machine, raftLog{r.storage.Log, r.storage.Snapshots, r.sendAhead}, r.storage.Stable, wholeSnapshots{r.storage.Snapshots, r}, r.transport); err != nil {
 		return fmt.Errorf("start raft: %w", errors.Join(err, cmp.Or(r.machine.refusal, r.storage.SnapshotDamage())))
 	}
 	close(r.started)

@@ -196,13 +196,13 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 	if slices.ContainsFunc(args.Entries, storage.IsPlaceholder) {
 		return storage.ErrDamaged // reported by the log
 	}
-	truncate(args)
-	err := t.NetworkTransport.AppendEntries(id, target, args, resp)
+	newest := t.followers.last()
+	err := t.exchange(id, target, args, resp)
 	switch {
 	case err == nil && resp.Success:
-		t.followers.answered(id, args.Term, args.PrevLogEntry+uint64(len(args.Entries)), args.LeaderCommitIndex)
+		t.followers.answered(id, args.Term, args.PrevLogEntry+uint64(len(args.Entries)), args.LeaderCommitIndex, newest)
 	case err == nil:
-		t.followers.answered(id, args.Term, 0, 0)
+		t.followers.answered(id, args.Term, 0, 0, newest)
 	case t.ctx.Err() == nil:
 		t.followers.failed(id, args.Term, err)
 	}

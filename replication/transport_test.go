@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
 	"net"
 	"strings"
 	"sync"
@@ -66,6 +67,29 @@ func TestHeartbeatsGoThroughTheMainLoop(t *testing.T) {
 	var resp raft.AppendEntriesResponse
 	if err := from.AppendEntries("n2", raft.ServerAddress(to.peers.Address()), heartbeat, &resp); err != nil || !resp.Success {
 		t.Fatalf("resp %+v, err %v", resp, err)
+	}
+}
+
+// TestLogIsKeptUntilTheLastEntry: after its snapshot, a member may lack only a few entries, and
+// these may still have more bytes than the log keeps.
+func TestLogIsKeptUntilTheLastEntry(t *testing.T) {
+	const term, snapshot, newest = 1, 10, 13
+	from, to := transportPair(t, true)
+	from.followers.last = func() uint64 { return newest }
+	from.followers.installs("n2", term, snapshot)(true)
+	for i, want := range []uint64{snapshot + 1, snapshot + 2, math.MaxUint64} {
+		go func() {
+			rpc := <-to.Consumer()
+			rpc.Respond(&raft.AppendEntriesResponse{Success: true}, nil)
+		}()
+		has := snapshot + uint64(i)
+		next := &raft.AppendEntriesRequest{Term: term, PrevLogEntry: has, Entries: []*raft.Log{{Index: has + 1, Term: term, Data: []byte("x")}}}
+		if err := from.AppendEntries("n2", raft.ServerAddress(to.peers.Address()), next, &raft.AppendEntriesResponse{}); err != nil {
+			t.Fatal(err)
+		}
+		if got := from.followers.needed(term, 2*testLogBytes, testLogBytes); got != want {
+			t.Errorf("the member has entry %d: the log is kept from %d, want %d", has+1, got, want)
+		}
 	}
 }
 
