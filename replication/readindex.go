@@ -16,6 +16,9 @@ import (
 // majority knows no newer one, no newer leader had committed anything when the read
 // began, because voters store a new term before they vote. Waiting reads share the next
 // round, and never join one that has started.
+//
+// A follower sends its own term with its question. That is as good as an answer for its own
+// reads, which began before. So among three voters, the leader need not ask anybody for them.
 
 // ReadIndex returns once this node has applied everything that was committed when it was
 // called. After an error, the read must not be answered.
@@ -67,7 +70,8 @@ func (r *Replica) askReadIndex() (session.Position, error) {
 	}
 	ctx, stop := r.whileLeads(ctx, leader)
 	defer stop()
-	reply, err := r.peers.Call(ctx, leader.Address, leader.ID, peer.Control, methodReadIndex, nil)
+	term, _ := r.serveTerm(ctx, leader.ID, nil) // none if this node may not vote
+	reply, err := r.peers.Call(ctx, leader.Address, leader.ID, peer.Control, methodReadIndex, term)
 	if err != nil {
 		return session.Position{}, err
 	}
@@ -80,18 +84,38 @@ func (r *Replica) askReadIndex() (session.Position, error) {
 }
 
 // serveReadIndex answers with the leader's term and the index and term to wait for.
-func (r *Replica) serveReadIndex(ctx context.Context, _ string, _ []byte) ([]byte, error) {
+func (r *Replica) serveReadIndex(ctx context.Context, from string, theirTerm []byte) ([]byte, error) {
 	term, ok := r.leading()
 	if !ok {
 		return nil, errNotLeader
 	}
-	at, err := r.confirmRounds.do(ctx)
-	if err != nil {
-		return nil, err
+	at := session.Position{Index: r.raft.CommitIndex(), Term: term}
+	if !isAtMost(theirTerm, term) || !r.isMajorityWith(from) || !r.leadsIn(term) {
+		var err error
+		if at, err = r.confirmRounds.do(ctx); err != nil {
+			return nil, err
+		}
 	}
 	b := binary.AppendUvarint(nil, term)
 	b = binary.AppendUvarint(b, at.Index)
 	return binary.AppendUvarint(b, at.Term), nil
+}
+
+// isMajorityWith reports whether this node and another are a majority of the voters.
+func (r *Replica) isMajorityWith(other string) bool {
+	all, votes := r.voters(), 0
+	for _, v := range all {
+		if v.ID == r.cfg.ID || v.ID == other {
+			votes++
+		}
+	}
+	return votes >= election.Majority(len(all))
+}
+
+// leadsIn reports whether this node still leads in term.
+func (r *Replica) leadsIn(term uint64) bool {
+	now, ok := r.leading()
+	return ok && now == term
 }
 
 // confirmLeadership is one round on the leader. It returns what was committed when the
@@ -123,7 +147,7 @@ func (r *Replica) confirmLeadership() (session.Position, error) {
 			break
 		}
 	}
-	if now, still := r.leading(); yes < need || !still || now != term {
+	if yes < need || !r.leadsIn(term) {
 		return session.Position{}, errNotLeader
 	}
 	return at, nil
@@ -133,10 +157,12 @@ func (r *Replica) confirmLeadership() (session.Position, error) {
 // answer is never older than the question.
 func (r *Replica) knowsNoNewerTerm(ctx context.Context, v Member, term uint64) bool {
 	reply, err := r.peers.Call(ctx, v.Address, v.ID, peer.Control, methodTerm, nil)
-	if err != nil {
-		return false
-	}
-	theirs, _, err := session.TakeUvarint(reply)
+	return err == nil && isAtMost(reply, term)
+}
+
+// isAtMost reports whether an answer of serveTerm has no newer term than this one.
+func isAtMost(answer []byte, term uint64) bool {
+	theirs, _, err := session.TakeUvarint(answer)
 	return err == nil && theirs <= term
 }
 

@@ -2,9 +2,11 @@ package replication
 
 import (
 	"context"
+	"encoding/binary"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/kissvdb/kissvdb/replication/session"
 )
@@ -84,4 +86,32 @@ func TestRoundsCallerMayLeave(t *testing.T) {
 	}
 	close(release)
 	wg.Wait()
+}
+
+// TestAskerConfirmsItsOwnRead: a leader whom nobody answers gives a read index only to a voter
+// that knows no newer term, and only if the two are a majority.
+func TestAskerConfirmsItsOwnRead(t *testing.T) {
+	for _, voters := range []int{3, 5} {
+		c := startCluster(t, voters, func(cfg *Config) { cfg.Heartbeat = 10 * time.Second })
+		eventually(t, "all vote", func() bool { return len(c.leader().voters()) == voters })
+		leader, asker := c.leader(), c.follower().id
+		term, _ := leader.leading()
+		for _, v := range leader.otherVoters() {
+			c.stop(v.ID)
+		}
+		for _, q := range []struct {
+			from     string
+			term     []byte
+			answered bool
+		}{
+			{asker, binary.AppendUvarint(nil, term), voters == 3},
+			{asker, binary.AppendUvarint(nil, term+1), false},
+			{asker, nil, false},
+			{"replica", binary.AppendUvarint(nil, term), false},
+		} {
+			if _, err := leader.serveReadIndex(t.Context(), q.from, q.term); (err == nil) != q.answered {
+				t.Errorf("%d voters in term %d, %+v: %v", voters, term, q, err)
+			}
+		}
+	}
 }
