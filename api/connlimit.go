@@ -163,7 +163,11 @@ func (p *connLimiter) changed(raw net.Conn, state http.ConnState) {
 // connKey is the context key for the connection of a request.
 type connKey struct{}
 
+// withConn returns the context of a connection's requests.
 func withConn(ctx context.Context, raw net.Conn) context.Context {
+	if c, ok := raw.(*conn); ok {
+		ctx, c.reader.gone = context.WithCancel(ctx)
+	}
 	return context.WithValue(ctx, connKey{}, raw)
 }
 

@@ -82,7 +82,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err // net/http retries if no more files can be opened
 	}
-	c := &conn{Conn: raw, server: l.server}
+	c := &conn{Conn: raw, server: l.server, reader: hangupReader{conn: raw}}
 	l.server.conns.add(c)
 	return c, nil
 }
@@ -92,6 +92,7 @@ type conn struct {
 	net.Conn
 	server *Server
 	state  connState
+	reader hangupReader
 	begun  bool // data has arrived
 }
 
@@ -103,7 +104,7 @@ func (c *conn) Close() error {
 
 // Read implements net.Conn.
 func (c *conn) Read(b []byte) (int, error) {
-	n, err := c.Conn.Read(b)
+	n, err := c.reader.Read(b)
 	if err != nil {
 		c.explainTLS(err)
 	}

@@ -127,7 +127,7 @@ func (fullConn) Read(b []byte) (int, error) { return len(b), nil }
 
 // TestReadsDoNotAllocate: every request reads its connection several times.
 func TestReadsDoNotAllocate(t *testing.T) {
-	c, b := &conn{Conn: fullConn{}}, make([]byte, 4096)
+	c, b := &conn{reader: hangupReader{conn: fullConn{}}}, make([]byte, 4096)
 	allocated := testing.AllocsPerRun(100, func() {
 		if _, err := c.Read(b); err != nil {
 			t.Error(err)

@@ -77,6 +77,16 @@ func (q query) alias(name, other string) (text string, ok bool, err error) {
 	return text, true, nil
 }
 
+// hasOnly reports whether all parameters are among these, or among those of all routes.
+func (q query) hasOnly(known []string) bool {
+	for name := range q.values {
+		if !slices.Contains(known, name) && !slices.Contains(commonParams, name) {
+			return false
+		}
+	}
+	return true
+}
+
 // names returns the names of the parameters in order.
 func (q query) names() []string { return slices.Sorted(maps.Keys(q.values)) }
 

@@ -55,7 +55,7 @@ func (rw *response) decodeQuery(r *http.Request) error {
 		}
 		rw.strict = rw.strict || text == "1"
 	}
-	if len(rw.query.values) == 0 {
+	if rw.query.hasOnly(rw.route.schema.params) {
 		return nil
 	}
 	all := slices.Concat(rw.route.schema.params, commonParams)
