@@ -6,12 +6,15 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 )
 
 // BenchmarkPut counts what a put costs the three nodes of a cluster together, while so many
@@ -20,13 +23,82 @@ import (
 //
 //	go test ./e2e -run '^$' -bench Put -benchtime 10000x
 func BenchmarkPut(b *testing.B) {
-	for _, clients := range []int{1, 64} {
-		b.Run(fmt.Sprint("clients=", clients), func(b *testing.B) { benchmarkPut(b, clients) })
+	for _, clients := range []int{1, 64, 256} {
+		b.Run(fmt.Sprint("clients=", clients), func(b *testing.B) { benchmarkPut(b, StartProcesses(b, 3), clients) })
 	}
 }
 
-func benchmarkPut(b *testing.B, clients int) {
+// BenchmarkContinuousBackup is BenchmarkPut with 64 clients and BACKUP_TO. It also reports how
+// fast a restore applies these puts:
+//
+//	go test ./e2e -run '^$' -bench ContinuousBackup -benchtime 200000x
+func BenchmarkContinuousBackup(b *testing.B) {
+	backups := b.TempDir()
+	c := StartProcesses(b, 3, "--backup-to", backups)
+	leader := c.Leader()
+	leader.await("full backup", func() error {
+		if found, _ := filepath.Glob(filepath.Join(backups, "backups", "*.json")); len(found) == 0 {
+			return errNotYet
+		}
+		return nil
+	})
+	benchmarkPut(b, c, 64)
+	leader.await("backup of all puts", func() error {
+		began := time.Now()
+		err := exec.Command(leader.args[0], "restore", backups, "--data-dir", b.TempDir(), "--to", strconv.Itoa(b.N)).Run()
+		b.ReportMetric(float64(b.N)/time.Since(began).Seconds(), "restored/s")
+		return err
+	})
+}
+
+// BenchmarkIdle reports the share of a core that nodes without clients take:
+//
+//	go test ./e2e -run '^$' -bench Idle -benchtime 30x
+func BenchmarkIdle(b *testing.B) {
 	c := StartProcesses(b, 3)
+	leader := c.Leader()
+	nodes := map[string]*Process{"leader-%": leader, "follower-%": c.nodes[(slices.Index(c.nodes, leader)+1)%3]}
+	before := map[string]time.Duration{}
+	for unit, p := range nodes {
+		before[unit] = p.processor()
+	}
+	for second := time.Tick(time.Second); b.Loop(); {
+		<-second
+	}
+	for unit, p := range nodes {
+		b.ReportMetric(100*float64(p.processor()-before[unit])/float64(b.Elapsed()), unit)
+	}
+}
+
+// TestMonitorSleepsLonger: the second thread of a Go program is the runtime's monitor. It has a
+// timer slack, and most others do not.
+func TestMonitorSleepsLonger(t *testing.T) {
+	p := StartProcesses(t, 1).nodes[0]
+	tasks, err := os.Open(fmt.Sprintf("/proc/%d/task", p.cmd.Process.Pid))
+	if err != nil {
+		t.Skip("needs Linux")
+	}
+	defer tasks.Close()
+	threads, err := tasks.Readdirnames(0) // in the order of their starts
+	if err != nil {
+		t.Fatal(err)
+	}
+	var slack []int
+	for i, thread := range threads {
+		text, err := os.ReadFile("/proc/" + thread + "/timerslack_ns")
+		if err != nil {
+			t.Skip("needs CAP_SYS_NICE")
+		}
+		if string(text) == "1000000\n" {
+			slack = append(slack, i)
+		}
+	}
+	if !slices.Contains(slack, 1) || len(threads)-len(slack) < 16 {
+		t.Errorf("of %d threads, these have a slack: %d", len(threads), slack)
+	}
+}
+
+func benchmarkPut(b *testing.B, c *Processes, clients int) {
 	leader := c.Leader()
 	h := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: clients}}
 	defer h.CloseIdleConnections()
@@ -88,6 +160,8 @@ func (c *Processes) costs(b *testing.B) map[string]float64 {
 		total["cpu-us/put"] += 1e6 * metric(b, text, "process_cpu_seconds_total")
 		total["node-allocs/put"] += metric(b, text, "go_memstats_mallocs_total")
 		total["node-B/put"] += metric(b, text, "go_memstats_alloc_bytes_total")
+		total["reads/put"] += float64(p.counter("io", "syscr"))
+		total["writes/put"] += float64(p.counter("io", "syscw"))
 		total["switches/put"] += switches(b, p.cmd.Process.Pid)
 	}
 	return total

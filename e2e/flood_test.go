@@ -58,11 +58,16 @@ func TestFlood(t *testing.T) {
 	}
 	// The first flood makes Go's own tables as large as they get, some 5 MiB.
 	flood(t, node, ports, size)
-	before := quietMemory(t, node)
+	rest := 11 * time.Second // a node waits for up to ten until it returns memory
+	if size > floodSize {
+		rest = 33 * time.Second // and longer after hard work
+	}
+	before := quietMemory(t, node, rest)
+	slack := statusBytes(t, node, "VmRSS") / 10
 	peak := flood(t, node, ports, size)
 	after := int64(0)
 	clienttest.WaitFor(t, "the memory of before", func() error {
-		if after = memoryOf(t, node); after > before+before/10 {
+		if after = memoryOf(t, node); after > before+slack {
 			return fmt.Errorf("%d MiB, %d MiB before", after>>20, before>>20)
 		}
 		return nil
@@ -178,31 +183,34 @@ func (w *typist) passes(t *testing.T, n int64) {
 	})
 }
 
-// quietMemory returns what an idle process takes, once it takes no less.
-func quietMemory(t *testing.T, p *Process) int64 {
+// quietMemory returns what an idle process takes, once it has taken no less for some time.
+func quietMemory(t *testing.T, p *Process, rest time.Duration) int64 {
 	t.Helper()
 	least, since := memoryOf(t, p), time.Now()
-	clienttest.WaitFor(t, "memory to settle", func() error {
+	for tick := time.Tick(100 * time.Millisecond); time.Since(since) < rest; <-tick {
 		if now := memoryOf(t, p); now < least-least/100 {
 			least, since = now, time.Now()
 		}
-		if time.Since(since) < 5*time.Second { // the node looks every two
-			return errNotYet
-		}
-		return nil
-	})
+	}
 	return least
 }
 
-// memoryOf returns what the process takes of the machine's memory.
+// memoryOf returns what the process takes of the machine's memory, without the pages of its
+// program, which the system drops and reads again as it likes.
 func memoryOf(t *testing.T, p *Process) int64 {
+	t.Helper()
+	return statusBytes(t, p, "RssAnon")
+}
+
+// statusBytes returns a size in /proc/PID/status.
+func statusBytes(t *testing.T, p *Process, field string) int64 {
 	t.Helper()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
 	if err != nil {
 		t.Skip(err)
 	}
 	for line := range strings.Lines(string(status)) {
-		if name, value, _ := strings.Cut(line, ":"); name == "VmRSS" {
+		if name, value, _ := strings.Cut(line, ":"); name == field {
 			kib, err := strconv.ParseInt(strings.TrimSuffix(strings.TrimSpace(value), " kB"), 10, 64)
 			if err != nil {
 				t.Fatal(err)

@@ -17,7 +17,7 @@ import (
 // floorPlan is every package and what it may import of this module. Imports
 // run one way; above all replication and fsm never know each other.
 var floorPlan = map[string][]string{
-	"cmd/kissvdb":           {"api", "api/access", "api/client", "node", "node/archive", "fsm/event", "fsm/sqlite", "fsm/vector", "fault", "cmd/kissvdb/authority", "cmd/kissvdb/bench", "cmd/kissvdb/commands", "cmd/kissvdb/results", "cmd/kissvdb/transfer", "e2e/ports"},
+	"cmd/kissvdb":           {"api", "api/access", "api/client", "node", "node/archive", "fsm/event", "fsm/sqlite", "fsm/vector", "fsm/vector/memory", "fault", "cmd/kissvdb/authority", "cmd/kissvdb/bench", "cmd/kissvdb/commands", "cmd/kissvdb/results", "cmd/kissvdb/transfer", "e2e/ports"},
 	"cmd/kissvdb/authority": {},
 	"cmd/kissvdb/bench":     {},
 	"cmd/kissvdb/commands":  {"api/client", "cmd/kissvdb/results", "fsm/sqlite"},

@@ -46,27 +46,32 @@ func (p *Process) startUntil(what string, check func() error) cost {
 	began := time.Now()
 	p.Start()
 	p.await(what, check)
-	c := cost{took: time.Since(began)}
-	read := func(file, field string, unit int64) int64 {
-		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/%s", p.cmd.Process.Pid, file)) // only Linux has it
-		found := regexp.MustCompile(`(?m)^` + field + `:?\s+(\d+)`).FindSubmatch(text)
-		if found == nil {
-			return 0
-		}
-		n, _ := strconv.ParseInt(string(found[1]), 10, 64)
-		return n * unit
+	return cost{took: time.Since(began), processor: p.processor(), memory: p.counter("status", "VmHWM") << 10, written: p.counter("io", "write_bytes")}
+}
+
+// counter returns a field of a file about the process; 0 on other systems than Linux.
+func (p *Process) counter(file, field string) int64 {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/%s", p.cmd.Process.Pid, file))
+	found := regexp.MustCompile(`(?m)^` + field + `:?\s+(\d+)`).FindSubmatch(text)
+	if found == nil {
+		return 0
 	}
-	c.memory, c.written = read("status", "VmHWM", 1024), read("io", "write_bytes", 1)
+	n, _ := strconv.ParseInt(string(found[1]), 10, 64)
+	return n
+}
+
+// processor returns the processor time of the process; 0 on other systems than Linux.
+func (p *Process) processor() (used time.Duration) {
 	// The fields after the name, which is in brackets, are numbers; the 12th and 13th are the
 	// processor time in 1/100 s.
 	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.cmd.Process.Pid))
 	if fields := strings.Fields(string(text[strings.LastIndexByte(string(text), ')')+1:])); len(fields) > 12 {
 		for _, field := range fields[11:13] {
 			ticks, _ := strconv.Atoi(field)
-			c.processor += time.Duration(ticks) * 10 * time.Millisecond
+			used += time.Duration(ticks) * 10 * time.Millisecond
 		}
 	}
-	return c
+	return used
 }
 
 // logCosts logs the median run, by time, and all times.

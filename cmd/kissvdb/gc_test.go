@@ -1,6 +1,10 @@
 package main
 
-import "testing"
+import (
+	"runtime"
+	"testing"
+	"time"
+)
 
 func TestGCPercent(t *testing.T) {
 	for _, c := range []struct {
@@ -9,7 +13,8 @@ func TestGCPercent(t *testing.T) {
 	}{
 		{0, 0, maxPercent},
 		{1 << 20, 1 << 20, maxPercent},
-		{64 << 20, 0, 300},
+		{16 << 20, 0, 400},
+		{64 << 20, 0, 175},
 		{128 << 20, 0, 100},
 		{200 << 20, 0, largeHeapPercent},
 		{400 << 20, 0, largeHeapPercent},
@@ -20,5 +25,32 @@ func TestGCPercent(t *testing.T) {
 		if got := gcPercent(c.live, c.scanned); got != c.want {
 			t.Errorf("%d MiB live: GOGC %d, want %d", c.live>>20, got, c.want)
 		}
+	}
+}
+
+// TestActivity: b is a period with much garbage, and B one after which the process counts as busy.
+// The others are idle, and after T memory is returned.
+func TestActivity(t *testing.T) {
+	for _, periods := range []string{"............", "b...T...T........", "b...b..Bb..............T...T....", "b...T..b...T...T...."} {
+		var process activity
+		var allocated uint64
+		for i, period := range periods {
+			if period == 'b' || period == 'B' {
+				allocated += hardWork / 3
+			}
+			if busy, tidy := process.look(1<<20, allocated); busy != (period == 'B') || tidy != (period == 'T') {
+				t.Errorf("after %s: busy %v, tidy %v", periods[:i+1], busy, tidy)
+			}
+		}
+	}
+}
+
+func TestNextCollection(t *testing.T) {
+	collected := nextCollection()
+	runtime.GC()
+	select {
+	case <-collected:
+	case <-time.After(time.Minute):
+		t.Error("a collection was not noticed")
 	}
 }

@@ -39,6 +39,7 @@ func (*serveCommand) Help() string {
 // Run implements run. It returns when ctx ends or the node fails. If the data is
 // damaged, it restarts the node, which then copies the data of the others.
 func (c *serveCommand) Run(ctx context.Context, p *Program) error {
+	calmSysmon()
 	if err := c.checkReach(ctx); err != nil {
 		return err
 	}
@@ -58,7 +59,7 @@ func (c *serveCommand) Run(ctx context.Context, p *Program) error {
 	defer end()
 	go manager.watch(ctx)
 	go limitMemory("/")(ctx)
-	go tuneGC(ctx)
+	go tuneGC(ctx, prepareHeap())
 	files := shareFiles(fileLimit())
 	cfg := c.nodeConfig(base, addBuilders(), files)
 	if peerPair != nil {

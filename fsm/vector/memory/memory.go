@@ -3,11 +3,7 @@
 // into finding where they are.
 package memory
 
-import (
-	"runtime"
-	"runtime/debug"
-	"unsafe"
-)
+import "unsafe"
 
 // hugePage is the size of a huge page on common machines.
 const hugePage = 2 << 20
@@ -17,28 +13,18 @@ const hugePage = 2 << 20
 func Make[T byte | uint32 | float32](n int) []T {
 	s := make([]T, n)
 	if size := uintptr(n) * unsafe.Sizeof(*new(T)); size >= 2*hugePage {
-		advise(unsafe.Slice((*byte)(unsafe.Pointer(unsafe.SliceData(s))), size))
+		hugePagesOf(unsafe.Slice((*byte)(unsafe.Pointer(unsafe.SliceData(s))), size)).advise(true)
 	}
 	return s
 }
 
-const (
-	prepareStep = 64 << 20
-	maxPrepared = 1 << 30
-)
+// span is a range of addresses. It keeps nothing from being collected.
+type span struct{ start, size uintptr }
 
-// Prepare makes the next size bytes that the heap grows by come from huge pages, up to
-// maxPrepared. It is for a start, which fills them at once: with small pages, the system would
-// need about as long to provide them as the program to fill them. Until then, they take no memory.
-func Prepare(size int64) {
-	var steps [][]byte
-	limit := debug.SetMemoryLimit(-1) / 2 // beyond it, the collector would run all the time
-	for left := min(size, maxPrepared, limit); left >= prepareStep; left -= prepareStep {
-		steps = append(steps, Make[byte](prepareStep))
-	}
-	if len(steps) == 0 {
-		return
-	}
-	runtime.KeepAlive(steps)
-	runtime.GC() // frees them, so that everything may use their memory
+// hugePagesOf returns the part of b that fills whole huge pages.
+func hugePagesOf(b []byte) span {
+	start := uintptr(unsafe.Pointer(unsafe.SliceData(b)))
+	from := (start + hugePage - 1) / hugePage * hugePage
+	to := (start + uintptr(len(b))) / hugePage * hugePage
+	return span{start: from, size: max(to, from) - from}
 }

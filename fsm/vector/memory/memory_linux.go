@@ -1,18 +1,28 @@
 package memory
 
 import (
-	"unsafe"
+	"bytes"
+	"os"
 
 	"golang.org/x/sys/unix"
 )
 
-// advise requests huge pages for the part of b that fills whole ones. It must be called
-// before b is written.
-func advise(b []byte) {
-	start := uintptr(unsafe.Pointer(unsafe.SliceData(b)))
-	from := (hugePage - start%hugePage) % hugePage
-	whole := (uintptr(len(b)) - from) / hugePage * hugePage
-	_ = unix.Madvise(b[from:from+whole], unix.MADV_HUGEPAGE)
+// advise says whether s should get huge pages when it is first written.
+func (s span) advise(huge bool) {
+	advice := uintptr(unix.MADV_NOHUGEPAGE)
+	if huge {
+		advice = unix.MADV_HUGEPAGE
+	}
+	_, _, _ = unix.Syscall(unix.SYS_MADVISE, s.start, s.size, advice)
+}
+
+// collapse replaces the small pages in s, from Linux 6.1 on. The system would do that even if
+// its operator has turned huge pages off.
+func (s span) collapse() {
+	setting, err := os.ReadFile("/sys/kernel/mm/transparent_hugepage/enabled")
+	if err == nil && !bytes.Contains(setting, []byte("[never]")) {
+		_, _, _ = unix.Syscall(unix.SYS_MADVISE, s.start, s.size, unix.MADV_COLLAPSE)
+	}
 }
 
 // reserve returns addresses without memory; nil if there are too few.
@@ -30,7 +40,7 @@ func unlock(b []byte) bool {
 	if unix.Mprotect(b, unix.PROT_READ|unix.PROT_WRITE) != nil {
 		return false
 	}
-	advise(b)
+	hugePagesOf(b).advise(true)
 	return true
 }
 

@@ -3,7 +3,8 @@
 package memory
 
 // advise does nothing on other systems.
-func advise([]byte) {}
+func (span) advise(bool) {}
+func (span) collapse()   {}
 
 // reserve returns nil on other systems.
 func reserve(int) []byte { return nil }
