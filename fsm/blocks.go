@@ -22,15 +22,17 @@ import (
 //	end:   length 0, sum u64
 //
 // In version 2, the first block ends with the newest record format in the log so far.
-// In version 3, the epoch follows, and in version 4 a list of runs. The oldest version that
-// can express the snapshot is written. With runs, the blocks end after the first one. Then
+// In version 3, the epoch follows, and in version 4 a list of runs. In version 5, the files of
+// the SQL database may have patches. The oldest version that can express the snapshot is
+// written. With runs, the blocks end after the first one. Then
 // the runs follow, each with a magic number, a version and blocks, and then, in the same
 // form, all other blocks. Each sum is the xxhash64 of the previous sum and
 // the compressed bytes. So it verifies all blocks so far and their order, and nothing
 // is decompressed before it was verified. All integers are little endian.
 const (
 	snapshotMagic   = 0x504e534b // "KSNP"
-	snapshotVersion = 4
+	snapshotVersion = 5
+	runVersion      = 4
 	blockHeader     = 12
 	// maxBlock is the size limit of a block, compressed or not. An item is never split,
 	// and the log accepts no entry of half this size.

@@ -15,6 +15,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 
 	"github.com/kissvdb/kissvdb/fsm/doc"
 	"github.com/kissvdb/kissvdb/fsm/event"
@@ -48,7 +49,7 @@ type Config struct {
 	// snapshots, which allow older ones to be removed. nil = no check.
 	Room func(bytes int64, frees bool) error
 	// ManyKeys is from which size of all keys on a snapshot may share those that have not
-	// changed; 0 = 256 MiB.
+	// changed. The same goes for the pages of the SQL database. 0 = 256 MiB.
 	ManyKeys int64
 	// SQL configures the SQL database. Open sets its Path if it is empty.
 	SQL    sqlite.Config
@@ -77,6 +78,7 @@ type FSM struct {
 	offset    *watermark
 	deadline  *deadline
 	checksums *checksums
+	backups   atomic.Int32 // that wait for a snapshot
 
 	// mu guards view. The applying goroutine holds it for writing only to put prepared
 	// changes in place. It never waits for a disk meanwhile, except during a restore.

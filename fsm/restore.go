@@ -45,7 +45,7 @@ func (f *FSM) Restore(r io.Reader) error {
 		return f.failed
 	}
 	if sized, ok := r.(interface{ Size() int64 }); ok && !f.started {
-		memory.Prepare(2 * sized.Size()) // keys are compressed there
+		f.Expect(sized.Size())
 	}
 	s := &restored{vectors: f.view.Vectors.NewRestore(), sql: f.view.SQL.NewRestore()}
 	if err := f.read(&source{Reader: bufio.NewReaderSize(r, snapshotBuffer), from: r}, s); err != nil {
@@ -57,6 +57,9 @@ func (f *FSM) Restore(r io.Reader) error {
 	}
 	return nil
 }
+
+// Expect prepares the memory for a first snapshot of this size, which makes Restore faster.
+func (f *FSM) Expect(bytes int64) { memory.Prepare(2 * bytes) } // keys are compressed there
 
 // source is a snapshot. It implements durable.Linker if from does: a read of that one never
 // returns bytes of two files, so at the end of a file the buffer is empty.
@@ -72,7 +75,7 @@ func (s *source) Link(path string, size int64) bool {
 
 // read reads a snapshot without changing the stores.
 func (f *FSM) read(r io.Reader, s *restored) error {
-	if err := s.readBlocks(r); err != nil {
+	if err := s.readBlocks(r, f.runs); err != nil {
 		return err
 	}
 	s.events = func() error { return f.events.Truncate(s.offset, s.chain) }
@@ -165,7 +168,7 @@ func ReadPosition(r io.Reader) (Position, error) {
 }
 
 // readBlocks reads a snapshot up to its events.
-func (s *restored) readBlocks(r io.Reader) error {
+func (s *restored) readBlocks(r io.Reader, files *runs) error {
 	blocks, err := s.readHeader(r)
 	if err != nil {
 		return err
@@ -177,7 +180,7 @@ func (s *restored) readBlocks(r io.Reader) error {
 			return errors.Join(corrupt("blocks before the runs"), err)
 		}
 		for _, one := range s.runs {
-			if err := readRun(r, one, b); err != nil {
+			if err := files.receive(r, one, b); err != nil {
 				return err
 			}
 			s.ratio = float64(one.size) / float64(max(one.items, 1))

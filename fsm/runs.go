@@ -108,7 +108,7 @@ func (r *runs) add(z *state.Frozen) ([]run, error) {
 	var kept int
 	var ratio float64
 	err := durable.Write(r.path(one), func(w io.Writer) error {
-		blocks, err := newBlockWriter(w, snapshotVersion)
+		blocks, err := newBlockWriter(w, runVersion)
 		if err == nil {
 			after, kept, err = z.EncodeRun(r.progress, blocks.write)
 		}
@@ -193,6 +193,21 @@ func readRuns(r *record.Reader) (files []run) {
 		}
 	}
 	return files
+}
+
+// receive reads the items of a run. It keeps a run that it does not have, as one from a backup,
+// so that the next snapshot need not write these items.
+func (r *runs) receive(from io.Reader, one run, b *state.Builder) error {
+	read := func(from io.Reader) error { return readRun(from, one, b) }
+	if _, err := os.Stat(r.path(one)); r.dir == "" || err == nil || r.room(one.size, false) != nil {
+		return read(from)
+	}
+	r.writing.Lock()
+	defer r.writing.Unlock()
+	if err := os.MkdirAll(r.dir, 0o700); err != nil {
+		return err
+	}
+	return durable.Write(r.path(one), func(w io.Writer) error { return read(io.TeeReader(from, w)) })
 }
 
 // readRun reads the items of a run.

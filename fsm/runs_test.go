@@ -180,3 +180,49 @@ func versionedEntries() [][]byte {
 	}
 	return entries
 }
+
+// TestRunsOfABackupAreKept: a store that is restored from runs does not write their keys again.
+func TestRunsOfABackupAreKept(t *testing.T) {
+	from, to := t.TempDir(), t.TempDir()
+	f := opened(t, onDisk(from))
+	newLoader().fill(t, f, 4*entryPuts)
+	backup, all := changes(t, f, from)
+	restored := opened(t, onDisk(to))
+	restore(t, restored, backup)
+	snap, written := changes(t, restored, to)
+	if written > all/100 {
+		t.Errorf("%d of %d bytes were written again", written, all)
+	}
+	other := opened(t, inMemory())
+	restore(t, other, snap)
+	if listing(other) != listing(f) {
+		t.Error("the keys differ")
+	}
+}
+
+// TestPatchesStayOnTheNode: other members and backups get a format that older versions read.
+func TestPatchesStayOnTheNode(t *testing.T) {
+	dir := t.TempDir()
+	cfg := onDisk(dir)
+	cfg.ManyKeys = 1 << 20
+	f := opened(t, cfg)
+	exec := func(index uint64, sql string) {
+		apply(t, f, index, entry(storeTime, &record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(sql)}}}))
+	}
+	exec(1, "CREATE TABLE t AS SELECT randomblob(3000) AS a FROM generate_series(1, 2500)")
+	snapshot(t, f)
+	exec(2, "UPDATE t SET a = 1 WHERE rowid % 100 = 0")
+	if _, whole := f.SnapshotCost(); whole {
+		t.Error("a large database is copied in whole chunks")
+	}
+	own, _ := changes(t, f, dir)
+	end := f.BeginBackup()
+	backup, _ := changes(t, f, dir)
+	end()
+	if got := []byte{own[4], backup[4], snapshot(t, f)[4]}; !bytes.Equal(got, []byte{5, 4, 1}) {
+		t.Errorf("versions %d", got)
+	}
+	other := opened(t, onDisk(t.TempDir()))
+	restore(t, other, own)
+	sameFSM(t, other, f, 3)
+}

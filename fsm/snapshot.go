@@ -63,14 +63,26 @@ func (f *FSM) SnapshotCost() (bytes int64, whole bool) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	bytes, whole = f.runs.cost(f.view.State.Size(), int64(f.view.Idempotency.Bytes))
-	return bytes + f.view.SQL.SnapshotCost(), whole
+	return bytes + f.view.SQL.SnapshotCost(), whole && !f.patchesSQL()
+}
+
+// patchesSQL reports whether a snapshot that is not whole writes single pages of the database.
+func (f *FSM) patchesSQL() bool {
+	return f.backups.Load() == 0 && f.view.SQL.CopiedSize() >= f.runs.from
+}
+
+// BeginBackup makes snapshots have each page of the SQL database in its place, until end is
+// called. There a backup finds out which bytes of the page have changed.
+func (f *FSM) BeginBackup() (end func()) {
+	f.backups.Add(1)
+	return func() { f.backups.Add(-1) }
 }
 
 // Snapshot freezes all stores in O(1). persist writes them to w and calls attach for
 // each file that the snapshot shares with the stores. It may run on any goroutine,
 // concurrently with everything else. release must be called after persist, or instead
 // of it. Every version can restore a whole snapshot. One that is not may also share the
-// keys that have not changed.
+// keys and pages that have not changed.
 func (f *FSM) Snapshot(whole bool) (persist func(w io.Writer, attach func(f *os.File, size int64) error) error, release func(), err error) {
 	if f.failed != nil {
 		return nil, nil, f.failed
@@ -83,6 +95,7 @@ func (f *FSM) Snapshot(whole bool) (persist func(w io.Writer, attach func(f *os.
 		return nil, nil, err
 	}
 	s := &snapshot{stores: stores, events: f.events.Freeze(), checksums: f.checksums.list(), runs: f.runs, whole: whole || f.runs.dir == ""}
+	stores.sql.Patch = !s.whole && f.patchesSQL()
 	return s.persist, func() { f.release(s) }, nil
 }
 
@@ -193,6 +206,8 @@ func (s *snapshot) writeOthers(blocks *blockWriter) error {
 // the records in the log must refuse the snapshot.
 func (s *snapshot) version() byte {
 	switch {
+	case s.stores.sql.Patch:
+		return 5
 	case len(s.files) > 0:
 		return 4
 	case s.stores.epoch != 0:

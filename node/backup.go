@@ -23,6 +23,7 @@ func (n *Node) backup(ctx context.Context, from func(replication.BackupFile) int
 	if err := n.Await(ctx, Read{}); err != nil {
 		return nil, err
 	}
+	defer n.fsm.BeginBackup()()
 	content, err := n.replica.Backup(ctx, from)
 	if err != nil {
 		return nil, err

@@ -6,18 +6,18 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
+
+	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/kissvdb/kissvdb/fault/durable"
 )
 
-// chunkBytes is the size of the pieces in which the database is copied, and
-// chunkPages how many pages one has.
 const (
 	// chunkBytes is the size of the chunks in which the database is copied, and
 	// chunkPages their number of pages.
@@ -25,24 +25,25 @@ const (
 	chunkPages = chunkBytes / pageSize
 )
 
-// chunkedCopy is the newest copy of the database: a file for each chunk, which never
-// changes. Snapshots contain links to these files. So if little of a large database has
+// chunkedCopy is the newest copy of the database: a file for each chunk, whose bytes never
+// change. Snapshots contain links to these files. So if little of a large database has
 // changed, the next snapshot writes little.
 type chunkedCopy struct {
 	dir        string
 	checkSpace func(bytes int64, frees bool) error // nil = there is always enough space
+	size       atomic.Int64                        // of the database, about
 
-	mu         sync.Mutex      // guards what follows
-	files      []string        // names in dir, by chunk; "" = missing
-	stale      map[uint32]bool // chunks that have changed since they were copied
-	generation int             // counts how often the database was replaced
+	mu         sync.Mutex     // guards what follows
+	files      []string       // names in dir, by chunk; "" = missing
+	sizes      map[int]int64  // of the files that lack nothing but the written pages; the others must be compared
+	written    roaring.Bitmap // places of pages that were written since they were copied, from 0
+	generation int            // counts how often the database was replaced
 	serial     int
 }
 
-// openChunkedCopy opens the copy of an earlier run. All chunks count as stale: update
-// compares them.
+// openChunkedCopy opens the copy of an earlier run. update compares all of its files.
 func openChunkedCopy(dir string, room func(bytes int64, frees bool) error) (*chunkedCopy, error) {
-	c := &chunkedCopy{dir: dir, checkSpace: room, stale: map[uint32]bool{}}
+	c := &chunkedCopy{dir: dir, checkSpace: room, sizes: map[int]int64{}}
 	entries, err := durable.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return c, nil
@@ -57,23 +58,29 @@ func openChunkedCopy(dir string, room func(bytes int64, frees bool) error) (*chu
 		}
 		c.files = append(c.files, make([]string, max(0, chunk+1-len(c.files)))...)
 		c.files[chunk] = e.Name()
-		c.stale[uint32(chunk)] = true
 		c.serial = max(c.serial, serial)
 	}
+	c.size.Store(int64(len(c.files)) * chunkBytes)
 	return c, nil
 }
 
-// changed marks chunks as stale. It returns the generation of the database.
-func (c *chunkedCopy) changed(chunks map[uint32]bool) (life int) {
+// changed notes pages that were written. It returns the generation of the database.
+func (c *chunkedCopy) changed(places *roaring.Bitmap) (generation int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	maps.Copy(c.stale, chunks)
+	c.written.Or(places)
 	return c.generation
 }
 
-// update copies an image of the database and returns the names of the files in order.
-// They exist until the next update.
-func (c *chunkedCopy) update(i *image) ([]string, error) {
+// chunkFile is the file of a chunk as it is after an update.
+type chunkFile struct {
+	path string
+	size int64
+}
+
+// update copies an image of the database and returns the files in order. They exist until the
+// next update. Only if patch is set may they have patches.
+func (c *chunkedCopy) update(i *image, patch bool) ([]chunkFile, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err := os.MkdirAll(c.dir, 0o700); err != nil {
@@ -82,40 +89,54 @@ func (c *chunkedCopy) update(i *image) ([]string, error) {
 	if err := i.index(); err != nil {
 		return nil, err
 	}
-	n := int((i.pages + chunkPages - 1) / chunkPages)
-	names := slices.Clone(c.files)
-	names = append(names, make([]string, max(0, n-len(names)))...)[:n]
-	for chunk, name := range names {
-		if _, err := os.Stat(filepath.Join(c.dir, name)); errors.Is(err, fs.ErrNotExist) {
-			names[chunk] = "" // the file was removed
-		}
-	}
-	buf := make([]byte, min(chunkBytes, int(i.pages)*pageSize))
-	for chunk := range names {
-		if names[chunk] != "" && !c.stale[uint32(chunk)] {
-			continue
-		}
-		size, err := i.read(buf, uint32(chunk*chunkPages))
-		if err == nil {
-			names[chunk], err = c.write(chunk, names[chunk], buf[:size])
-		}
+	size := int64(i.pages) * pageSize
+	c.size.Store(size)
+	// There must be room for the patches, and to write all files again without them.
+	patch = patch && (c.checkSpace == nil || c.checkSpace(2*size, false) == nil)
+	files := make([]chunkFile, (size+chunkBytes-1)/chunkBytes)
+	c.files = append(c.files, make([]string, max(0, len(files)-len(c.files)))...)[:len(files)]
+	buf := make([]byte, min(chunkBytes, size))
+	for chunk := range files {
+		bytes, err := c.updateChunk(i, chunk, buf[:min(chunkBytes, size-int64(chunk)*chunkBytes)], patch)
 		if err != nil {
+			clear(c.sizes) // a patch may be incomplete
 			return nil, err
 		}
+		files[chunk], c.sizes[chunk] = chunkFile{filepath.Join(c.dir, c.files[chunk]), bytes}, bytes
 	}
-	c.files = names
-	clear(c.stale)
+	c.written.Clear()
 	if i.generation != c.generation {
-		c.markAllStale() // the database was replaced meanwhile
+		clear(c.sizes) // the database was replaced meanwhile
 	}
-	if err := c.tidy(); err != nil {
-		return nil, err
+	return files, c.tidy()
+}
+
+// updateChunk updates the file of a chunk and returns its size. buf has the size of the chunk.
+func (c *chunkedCopy) updateChunk(i *image, chunk int, buf []byte, patch bool) (size int64, err error) {
+	old, first := c.files[chunk], uint32(chunk*chunkPages)
+	if info, err := os.Stat(filepath.Join(c.dir, old)); old != "" && err == nil {
+		size = info.Size()
+	} else {
+		old = "" // it may have been removed
 	}
-	paths := make([]string, n)
-	for chunk, name := range names {
-		paths[chunk] = filepath.Join(c.dir, name)
+	var places []uint32
+	next := c.written.Iterator()
+	for next.AdvanceIfNeeded(first); next.HasNext() && next.PeekNext() < first+chunkPages; {
+		places = append(places, next.Next())
 	}
-	return paths, nil
+	known := size == c.sizes[chunk]
+	patch = patch && size >= chunkBytes && len(buf) == chunkBytes && patchesIn(size)+len(places) < maxPatches
+	switch {
+	case known && len(places) == 0 && (patch || size == int64(len(buf))):
+		return size, nil
+	case known && patch:
+		return size + int64(len(places))*patchBytes, appendPatches(filepath.Join(c.dir, old), i, places)
+	}
+	if _, err := i.read(buf, first); err != nil {
+		return 0, err
+	}
+	c.files[chunk], err = c.write(chunk, old, buf)
+	return int64(len(buf)), err
 }
 
 // replaced is called when the database was replaced.
@@ -123,14 +144,7 @@ func (c *chunkedCopy) replaced() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.generation++
-	c.markAllStale()
-}
-
-// markAllStale makes the next update compare all chunks. It is called with mu held.
-func (c *chunkedCopy) markAllStale() {
-	for chunk := range c.files {
-		c.stale[uint32(chunk)] = true
-	}
+	clear(c.sizes)
 }
 
 // write writes the file of a chunk, unless the old one has the same content.
@@ -158,8 +172,18 @@ func equalFile(path string, b []byte) (bool, error) {
 	if err != nil || info.Size() != int64(len(b)) {
 		return false, err
 	}
-	old, err := os.ReadFile(path)
-	return bytes.Equal(old, b), err
+	f, err := durable.Open(path)
+	if err != nil {
+		return false, err
+	}
+	defer f.Close()
+	old := make([]byte, 64<<10)
+	for part := range slices.Chunk(b, len(old)) {
+		if _, err := io.ReadFull(f, old[:len(part)]); err != nil || !bytes.Equal(old[:len(part)], part) {
+			return false, err
+		}
+	}
+	return true, nil
 }
 
 // tidy removes files that are no longer part of the copy. Snapshots have their own

@@ -17,7 +17,8 @@ import (
 // The blocks of a snapshot that describe the database. The first byte of each is its
 // kind. There are none if the log has no SQL.
 //
-//	database: entry, chain u64, source byte; the size, if it is attached
+//	database: entry, chain u64, source byte; the size, if it is attached; the number of
+//	          patches of each chunk, if it is patched
 //	pages:    the next bytes of the database's file, up to the end of the block
 //
 // A copy of a database file is attached in chunks. A database in memory is written in
@@ -28,6 +29,7 @@ const (
 
 	sourceBlocks   = 0
 	sourceAttached = 1
+	sourcePatched  = 2
 
 	// blockBytes is how much of a database a block contains.
 	blockBytes = 256 << 10
@@ -39,11 +41,14 @@ var ErrBehind = errors.New("sqlite: the database is ahead of the log's replay")
 
 // Frozen is the database after one entry. It does not change.
 type Frozen struct {
+	// Patch may be set before Encode. It allows patches, which not all versions can read.
+	Patch bool
+
 	s     *Store
 	at    position
-	view  *Reader  // a read transaction at this point; nil = there is no database
-	image *image   // of the database file; nil = none
-	files []string // of the copy, in order
+	view  *Reader     // a read transaction at this point; nil = there is no database
+	image *image      // of the database file; nil = none
+	files []chunkFile // of the copy, in order
 }
 
 // Freeze returns the database as it is after a whole entry, without copying it. It must
@@ -68,15 +73,20 @@ func (s *Store) Freeze(files bool) (*Frozen, error) {
 		z.view.Close()
 		return nil, s.fatal(err)
 	}
-	z.image.generation = s.copy.changed(s.w.chunks)
+	z.image.generation = s.copy.changed(&s.w.written)
+	s.w.written.Clear()
 	clear(s.w.chunks)
 	s.uncopied.Store(0)
 	return z, nil
 }
 
-// SnapshotCost returns about how many bytes a snapshot writes. It is safe for concurrent
-// use.
+// SnapshotCost returns how many bytes a snapshot writes at most for what has changed. It is
+// safe for concurrent use.
 func (s *Store) SnapshotCost() int64 { return s.uncopied.Load() * chunkBytes }
+
+// CopiedSize returns about how large the database was at the last snapshot; 0 in memory. It is
+// safe for concurrent use.
+func (s *Store) CopiedSize() int64 { return s.copy.size.Load() }
 
 // Release releases the resources. It must be called once.
 func (z *Frozen) Release() error {
@@ -104,17 +114,29 @@ func (z *Frozen) Encode(emit func(block []byte) error) error {
 		return z.encodePages(emit)
 	}
 	var err error
-	if z.files, err = z.s.copy.update(z.image); err != nil {
+	if z.files, err = z.s.copy.update(z.image, z.Patch); err != nil {
 		z.s.Check(err)
 		return fmt.Errorf("sqlite: copy the database: %w", err)
 	}
-	return emit(record.AppendUint(append(block, sourceAttached), uint64(z.image.pages)*pageSize))
+	size := uint64(z.image.pages) * pageSize
+	if !z.Patch {
+		return emit(record.AppendUint(append(block, sourceAttached), size))
+	}
+	block = record.AppendUint(append(block, sourcePatched), size)
+	for _, f := range z.files {
+		block = record.AppendUint(block, uint64(patchesIn(f.size)))
+	}
+	return emit(block)
 }
 
 // Attach attaches the files of the copy in order.
 func (z *Frozen) Attach(attach func(f *os.File, size int64) error) error {
-	for _, path := range z.files {
-		if err := attachFile(path, attach); err != nil {
+	for _, file := range z.files {
+		f, err := durable.Open(file.path)
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(attach(f, file.size), f.Close()); err != nil {
 			return err
 		}
 	}
@@ -122,18 +144,6 @@ func (z *Frozen) Attach(attach func(f *os.File, size int64) error) error {
 		z.s.saved.Store(z.at.entry)
 	}
 	return nil
-}
-
-func attachFile(path string, attach func(f *os.File, size int64) error) error {
-	f, err := durable.Open(path)
-	if err != nil {
-		return err
-	}
-	info, err := f.Stat()
-	if err == nil {
-		err = attach(f, info.Size())
-	}
-	return errors.Join(err, f.Close())
 }
 
 // encodePages passes the pages of a database in memory to emit.

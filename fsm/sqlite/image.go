@@ -26,7 +26,8 @@ type image struct {
 	generation int              // of the database
 }
 
-// The required parts of the layout of SQLite's files. The index of the log is in
+// The required parts of the layout of SQLite's files. The index of the log is in the
+// byte order of the machine.
 const (
 	pageSize = 4096
 	lockPage = 1<<30/pageSize + 1

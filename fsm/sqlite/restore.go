@@ -22,10 +22,12 @@ type Restore struct {
 	at       position // zero = the snapshot has no database
 	attached bool
 	size     int64
+	patches  []int // of each chunk; none if it is not patched
 	local    bool
 
 	memory bytes.Buffer
-	file   *os.File // the copy, if the store has files
+	file   *os.File  // the copy, if the store has files
+	to     io.Writer // writes to file
 }
 
 // NewRestore starts a restore.
@@ -40,7 +42,7 @@ func (x *Restore) Add(block []byte) error {
 	case kind == BlockDatabase && x.at.entry == 0:
 		return x.addDatabase(r)
 	case kind == BlockPages && x.at.entry != 0 && !x.attached:
-		return x.write(bytes.NewReader(block[1:]), int64(len(block)-1))
+		return x.write(block[1:])
 	}
 	return corrupt("a block of the SQL database")
 }
@@ -52,9 +54,12 @@ func (x *Restore) addDatabase(r *record.Reader) error {
 	}
 	switch source := r.Byte("source"); source {
 	case sourceBlocks:
-	case sourceAttached:
+	case sourceAttached, sourcePatched:
 		x.attached = true
 		x.size = int64(min(r.Uint("size"), 1<<62))
+		for at := int64(0); source == sourcePatched && at < x.size && !r.Failed(); at += chunkBytes {
+			x.patches = append(x.patches, int(min(r.Uint("patches"), maxPatches)))
+		}
 	default:
 		return corrupt("unknown source of the SQL database")
 	}
@@ -91,32 +96,42 @@ func (x *Restore) Read(r io.Reader) error {
 	if !x.attached {
 		return nil
 	}
-	if x.local {
-		_, err := io.CopyN(io.Discard, r, x.size)
-		return cutShort(err)
+	buf := make([]byte, min(chunkBytes, x.size))
+	for left, patches := x.size, x.patches; left > 0; left -= chunkBytes {
+		chunk, n := buf[:min(chunkBytes, left)], 0
+		if len(patches) > 0 {
+			n, patches = patches[0], patches[1:]
+		}
+		err := readPatched(r, chunk, n)
+		if err == nil && !x.local {
+			err = x.write(chunk)
+		}
+		if err != nil {
+			return err
+		}
 	}
-	return x.write(r, x.size)
+	return nil
 }
 
 // write appends the next bytes of the database.
-func (x *Restore) write(r io.Reader, size int64) error {
+func (x *Restore) write(b []byte) error {
 	if x.s.location.path == "" {
-		_, err := io.CopyN(&x.memory, r, size)
-		return cutShort(err)
+		x.memory.Write(b)
+		return nil
 	}
 	if x.file == nil {
 		f, err := durable.OpenFile(x.s.location.path+restoreEnding, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 		if err != nil {
 			return err
 		}
-		x.file = f
+		x.file, x.to = f, durable.Steady(f)
 	}
-	_, err := io.CopyN(x.file, r, size)
-	return cutShort(err)
+	_, err := x.to.Write(b)
+	return err
 }
 
 func cutShort(err error) error {
-	if errors.Is(err, io.EOF) {
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return corrupt("the SQL database ends too early")
 	}
 	return err

@@ -15,6 +15,7 @@
 //	authorize.go                                what statements may do
 //	reader.go, query.go, stream.go, timeslice.go  queries, concurrent with writes
 //	frozen.go, image.go, copies.go, digest.go   snapshots and checksums
+//	patches.go                                  single pages in snapshots of a large database
 //	location.go, checkpoint.go                  the database file, and checkpoints of its log
 package sqlite
 

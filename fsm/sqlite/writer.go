@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fault"
@@ -39,7 +40,8 @@ type writer struct {
 	pages       int             // in the database's log
 	maxPages    int64           // limit of the database file
 	usedAtStart int64           // pages in use when the current entry began
-	chunks      map[uint32]bool // of the file that were written since they were last copied
+	written     roaring.Bitmap  // places of the pages that were written since the last snapshot, from 0
+	chunks      map[uint32]bool // that have them
 
 	done     []operation // operations of the current entry so far, without refused ones
 	repeated int         // steps that were repeated in this entry
@@ -95,7 +97,10 @@ func (w *writer) tryConnect() error {
 		w.pages = pages
 		return nil
 	})
-	c.host.written = func(page uint32) { w.chunks[(page-1)/chunkPages] = true }
+	c.host.written = func(page uint32) {
+		w.written.Add(page - 1)
+		w.chunks[(page-1)/chunkPages] = true
+	}
 	w.c, w.maxPages, w.log = c, 0, &changeLog{c: c}
 	return w.begin()
 }

@@ -1,0 +1,120 @@
+package sqlite_test
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+// patched takes a snapshot that may have patches.
+func (r *replica) patched() snapshot {
+	r.t.Helper()
+	z, err := r.Freeze(true)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	z.Patch = true
+	s := r.persist(z)
+	s.index, s.offset = r.index, r.offset
+	return s
+}
+
+// wantCopy restores a snapshot elsewhere, and compares it with the database.
+func (r *replica) wantCopy(t *testing.T, s snapshot) {
+	t.Helper()
+	copied := newReplica(t, t.TempDir())
+	copied.restore(s)
+	if copied.digest() != r.digest() {
+		t.Fatal("the copy differs")
+	}
+	checkIntegrity(t, copied.path)
+}
+
+// TestPatchesCostWhatChanged: rows all over the database cost their pages, not their chunks.
+func TestPatchesCostWhatChanged(t *testing.T) {
+	r := large(t)
+	size, before := len(r.patched().attached), names(t, r.path+".snapshot")
+	r.must(sql("UPDATE t SET a = randomblob(3000) WHERE id % 100 = 0 AND id <= 8000"))
+	s := r.patched()
+	if pages := (len(s.attached) - size) / 4096; pages < 80 || pages > 90 {
+		t.Errorf("%d pages were added for 80 rows", pages)
+	}
+	for name := range names(t, r.path+".snapshot") {
+		if !before[name] {
+			t.Errorf("%s was written again", name)
+		}
+	}
+	r.wantCopy(t, s)
+	if plain := r.snapshot(); len(plain.attached) != size {
+		t.Errorf("without patches there are %d bytes, want %d", len(plain.attached), size)
+	} else {
+		r.wantCopy(t, plain)
+	}
+}
+
+// TestPatchesAreTheDatabase changes the database between snapshots until files are written again.
+func TestPatchesAreTheDatabase(t *testing.T) {
+	r, rng := large(t), rand.New(rand.NewPCG(1, 1))
+	size := len(r.patched().attached)
+	for round := range 9 {
+		r.must(sql(fmt.Sprintf("UPDATE t SET a = randomblob(%d) WHERE id %% 5 = %d", 2500+rng.IntN(1000), rng.IntN(5))))
+		r.must(sql(fmt.Sprintf("DELETE FROM t WHERE id %% 97 = %d", rng.IntN(97))))
+		r.must(sql("INSERT INTO t(a) SELECT randomblob(6000) FROM generate_series(1, 100)"))
+		s := r.patched()
+		if len(s.attached) > 2*size+size/4 {
+			t.Fatalf("the copy of %d bytes has %d", size, len(s.attached))
+		}
+		if round%4 == 0 {
+			r.wantCopy(t, s)
+		}
+	}
+}
+
+// TestTornPatches: files end anywhere after a crash, or after damage.
+func TestTornPatches(t *testing.T) {
+	r := large(t)
+	r.patched()
+	for _, restart := range []bool{false, true} {
+		r.must(sql("UPDATE t SET a = randomblob(3000) WHERE id % 100 = 0"))
+		s := r.patched()
+		for name := range names(t, r.path+".snapshot") {
+			if err := os.Truncate(filepath.Join(r.path+".snapshot", name), 8<<20+4100); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if restart {
+			r.close()
+			r.open()
+			if !r.restore(s) {
+				t.Error("the node's own database was not used")
+			}
+		}
+		r.must(sql("UPDATE t SET a = randomblob(3000) WHERE id % 100 = 1"))
+		r.wantCopy(t, r.patched())
+	}
+}
+
+// TestPatchFormat builds a snapshot by hand: the last page of a chunk is wrong, and so is the
+// first of its two patches.
+func TestPatchFormat(t *testing.T) {
+	r := large(t)
+	s := r.snapshot()
+	const end = 8 << 20
+	place, wrong := []byte{0xff, 0x07, 0, 0}, make([]byte, 4096)
+	s.attached = bytes.Join([][]byte{s.attached[:end-4096], wrong, place, wrong, place, s.attached[end-4096:]}, nil)
+	s.blocks[0][10] = 2 // the source, after kind, entry and chain
+	s.blocks[0] = append(s.blocks[0], 2, 0, 0, 0, 0)
+	r.wantCopy(t, s)
+
+	s.attached[end+1] = 0x08
+	x := newReplica(t, t.TempDir()).NewRestore()
+	if err := x.Add(s.blocks[0]); err != nil {
+		t.Fatal(err)
+	}
+	if x.Read(bytes.NewReader(s.attached)) == nil {
+		t.Error("a patch behind the end of its chunk was taken")
+	}
+}
