@@ -79,6 +79,15 @@ func (m *memory) above(percent int) bool {
 	return limit > 0 && int64(m.live.Load())-outside > (limit-outside)/100*int64(percent)
 }
 
+// spare returns how much more data there may be outside of Go's heap while writes are accepted.
+func (m *memory) spare() int64 {
+	limit, outside := int64(m.limit.Load()), int64(m.outside.Load())
+	if limit == 0 {
+		return math.MaxInt64
+	}
+	return limit - outside - (int64(m.live.Load())-outside)/memoryResume*100
+}
+
 // reserve returns how much memory is kept free.
 func (m *memory) reserve() uint64 {
 	return (m.limit.Load() - m.outside.Load()) / 100 * (100 - memoryReserve)

@@ -52,6 +52,7 @@ func (n *Node) watchReserves(ctx context.Context) {
 		if bytes, ok := n.memory.forVectors(n.fsm.Vectors().Resident()); ok {
 			n.fsm.Vectors().SetResident(bytes)
 		}
+		n.fsm.Vectors().SetSpare(n.memory.spare())
 		low, leads := n.disk.low(), n.replica.Status().Leads
 		if low && leads {
 			n.handOver(ctx, "low disk")

@@ -1,6 +1,6 @@
 // Command large measures a node whose vectors do not fit into its memory: how much of
-// it the node takes while it loads them, builds the index, takes snapshots and
-// starts again, and how fast and how well it searches.
+// it the node takes while it loads them, builds the index, takes snapshots,
+// starts again and replaces a third of them, and how fast and how well it searches.
 //
 //	docker build -t kissvdb .
 //	go run ./e2e/large --rows 1000000 --memory 3g
@@ -70,15 +70,22 @@ func (p *plan) run(ctx context.Context, out io.Writer) (err error) {
 	}
 	defer c.Close()
 	vectors := c.Vectors("large")
+	if err := vectors.Create(ctx, p.dim, client.Cosine); err != nil {
+		return err
+	}
 	set := newSet(p.dim, p.queries, p.k)
 	steps := []struct {
 		name string
 		do   func() (string, error)
 	}{
-		{"load", func() (string, error) { return "", p.load(ctx, vectors, set) }},
+		{"load", func() (string, error) { return p.load(ctx, vectors, set, p.rows) }},
 		{"index", func() (string, error) { return indexed(ctx, vectors) }},
 		{"search", func() (string, error) { return p.search(ctx, n, vectors, set) }},
 		{"restart", func() (string, error) { return "", n.restart(ctx) }},
+		{"search", func() (string, error) { return p.search(ctx, n, vectors, set) }},
+		// by the same vectors, so that the searches have the same answers
+		{"replace", func() (string, error) { return p.load(ctx, vectors, newSet(p.dim, p.queries, p.k), p.rows*35/100) }},
+		{"index", func() (string, error) { return indexed(ctx, vectors) }},
 		{"search", func() (string, error) { return p.search(ctx, n, vectors, set) }},
 	}
 	for _, step := range steps {

@@ -3,13 +3,17 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/fsm/vector/kernel"
@@ -106,34 +110,26 @@ func (s *set) batch(count int) []client.Point {
 
 const batchRows = 128
 
-// load writes all vectors.
-func (p *plan) load(ctx context.Context, to client.Vectors, s *set) error {
-	if err := to.Create(ctx, p.dim, client.Cosine); err != nil {
-		return err
-	}
-	ctx, fail := context.WithCancelCause(ctx)
-	defer fail(nil)
-	batches := make(chan []client.Point)
-	var loaders sync.WaitGroup
-	for range p.loaders {
-		loaders.Go(func() {
-			for points := range batches {
+// load writes the first vectors of a set.
+func (p *plan) load(ctx context.Context, to client.Vectors, s *set, rows int) (string, error) {
+	loaders, ctx := errgroup.WithContext(ctx)
+	loaders.SetLimit(p.loaders)
+	var refusals atomic.Int64
+	for s.drawn < rows && ctx.Err() == nil {
+		points := s.batch(min(batchRows, rows-s.drawn))
+		loaders.Go(func() error {
+			for began := time.Now(); ; time.Sleep(time.Second) {
 				refused, err := to.UpsertBatch(ctx, points)
-				if i := slices.IndexFunc(refused, func(err error) bool { return err != nil }); i >= 0 {
-					err = refused[i]
+				var full *client.Error
+				if !errors.As(err, &full) || full.Status != http.StatusInsufficientStorage || time.Since(began) > 20*time.Minute {
+					return cmp.Or(err, errors.Join(refused...))
 				}
-				if err != nil {
-					fail(err)
-				}
+				refusals.Add(1)
 			}
 		})
 	}
-	for s.drawn < p.rows && ctx.Err() == nil {
-		batches <- s.batch(min(batchRows, p.rows-s.drawn))
-	}
-	close(batches)
-	loaders.Wait()
-	return context.Cause(ctx)
+	err := loaders.Wait()
+	return fmt.Sprintf("refused for lack of memory for %d s", refusals.Load()/int64(p.loaders)), err
 }
 
 // indexed waits until the index has nearly all vectors.

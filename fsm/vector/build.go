@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime/debug"
 	"slices"
 	"time"
 
@@ -32,8 +33,6 @@ const (
 	// unsavedShare: a graph is written to disk when it has grown by this share. A restart
 	// adds the missing rows again.
 	unsavedShare = 64
-	// deadShare: a graph is rebuilt when one quarter of its nodes are dead.
-	deadShare = 4
 )
 
 // plan is a graph that should be built.
@@ -42,6 +41,7 @@ type plan struct {
 	prev    *hnsw.Graph // the graph to extend; nil = a new one
 	rows    []uint32    // to add
 	covered uint32      // index.covered after the build
+	frugal  bool        // there is no memory for a second copy of the codes of prev
 }
 
 // build builds all due graphs.
@@ -75,6 +75,9 @@ func (k *maintainer) buildNext(c *collection) (again bool, err error) {
 	ctx, stop := context.WithCancel(k.ctx)
 	defer stop()
 	c.maintenance.began(stop)
+	if codes := int64(len(p.rows) * r.stride); codes >= stepBytes/16 && codes > k.s.spare.Load()/8 {
+		debug.FreeOSMemory() // they are outside of Go's heap, which would make room too late
+	}
 	start := time.Now()
 	g, err := buildGraph(ctx, r, p, k.workers())
 	c.maintenance.ended(time.Since(start), err)
@@ -105,7 +108,7 @@ func (d *data) savedEnough(p *plan, g *hnsw.Graph) bool {
 func buildGraph(ctx context.Context, r *Reader, p *plan, workers int) (*hnsw.Graph, error) {
 	crew := newWorkers(workers)
 	defer crew.stop()
-	return hnsw.Build(ctx, hnsw.Params{Dim: r.dim, Clip: r.clipsCodes()}, p.prev, p.rows, r, hnsw.Workers{Count: workers, Run: crew.run, Rest: crew.rest})
+	return hnsw.Build(ctx, hnsw.Params{Dim: r.dim, Clip: r.clipsCodes()}, p.prev, p.rows, r, hnsw.Workers{Count: workers, Run: crew.run, Rest: crew.rest, Frugal: p.frugal})
 }
 
 // clipsCodes reports whether codes may clip rare values: all rows have the same length
@@ -131,31 +134,10 @@ func (k *maintainer) plan(c *collection, r *Reader) (p *plan, later bool) {
 	if r.rows == 0 || c.data.Load().index.Load().covered > r.rows {
 		return nil, false
 	}
-	for place, g := range r.index.graphs {
-		if rows := r.liveOfWorn(g); rows != nil {
-			return &plan{graph: place, rows: rows}, false
-		}
+	if p := k.planRebuild(r); p != nil {
+		return p, false
 	}
 	return k.planGrowth(c, r)
-}
-
-// liveOfWorn returns the living rows of a graph if too many of its nodes are dead.
-func (r *Reader) liveOfWorn(g *hnsw.Graph) []uint32 {
-	rows := make([]uint32, 0, g.Len())
-	for node := range uint32(g.Len()) {
-		if row := g.Row(node); row != hnsw.None && r.alive(row) {
-			rows = append(rows, row)
-		}
-	}
-	if dead := g.Len() - len(rows); dead == 0 || dead*deadShare < g.Len() {
-		return nil
-	}
-	return append(rows, r.living(g.Outliers())...)
-}
-
-// living returns the living ones of some rows.
-func (r *Reader) living(rows []uint32) []uint32 {
-	return slices.DeleteFunc(slices.Clone(rows), func(row uint32) bool { return !r.alive(row) })
 }
 
 // planGrowth plans the graph for the rows that are in none.
@@ -164,7 +146,7 @@ func (k *maintainer) planGrowth(c *collection, r *Reader) (p *plan, later bool) 
 	nodes := 0
 	if n := len(r.index.graphs); n > 0 && r.index.graphs[n-1].Len() < maxGraph {
 		p.graph, p.prev = n-1, r.index.graphs[n-1]
-		nodes = p.prev.Len()
+		nodes, p.frugal = p.prev.Len(), p.prev.Bytes() > max(k.s.spare.Load(), stepBytes)
 	}
 	limit := max(min(nodes, stepBytes/r.stride), stepRows)
 	for row := r.index.covered; row < r.rows && len(p.rows) < limit; row++ {

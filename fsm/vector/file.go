@@ -17,7 +17,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// vectors.bin consists of a header and one frame for each write or delete, in
+// vectors.bin consists of a header and one frame for each write or delete, in their order:
 //
 //	header: magic u32, version u32, dimension u32, metric u32, incarnation u64, id u64, crc32c u32
 //	frame:  length u32, crc32c u32, then that many bytes: kind byte, offset, id,

@@ -42,7 +42,9 @@ func newMaintainer(s *Store) *maintainer {
 	k := &maintainer{s: s, maintain: make(chan struct{}, 1), buildGraphs: make(chan struct{}, 1)}
 	k.ctx, k.cancel = context.WithCancel(context.Background())
 	k.wg.Go(func() { k.loop(k.maintain, quickPeriod, k.quickRound) })
-	k.wg.Go(func() { k.loop(k.buildGraphs, buildPeriod, k.build) })
+	if !s.cfg.Unsearched {
+		k.wg.Go(func() { k.loop(k.buildGraphs, buildPeriod, k.build) })
+	}
 	return k
 }
 
@@ -158,8 +160,6 @@ func (k *maintainer) emptyTrash() {
 	}
 }
 
-// minTrain is how many rows a quantizer is made from at least, and maxTrain
-// at most.
 const (
 	// minTrain is the minimum number of rows to train a quantizer, and maxTrain the
 	// maximum.
@@ -184,7 +184,7 @@ func (k *maintainer) encode(c *collection) {
 			}
 		case !chunk.full(r.rows):
 			return
-		case chunk.codes.Load() == nil:
+		case chunk.codes.Load() == nil && !k.s.cfg.Unsearched:
 			if quantizer == nil {
 				quantizer, err = d.train(r)
 			}

@@ -11,6 +11,9 @@ import (
 type maintenance struct {
 	// job is held while the data or the graphs of a collection are replaced.
 	job sync.Mutex
+	// shed is the highest number of a graph that was given up, whose file a snapshot may still
+	// need. It is guarded by job.
+	shed int
 
 	written atomic.Int64 // Unix ns of the newest write
 	dropped atomic.Bool

@@ -125,6 +125,7 @@ type rowReader struct {
 	buf    []byte // a part of the file
 	vector []float32
 
+	bulk    bool // it reads many rows once, which are not worth mapping
 	inOrder bool // the last row followed the one before it
 	fast    bool // reading it did not wait for the disk
 }
@@ -162,7 +163,7 @@ func (r *rowReader) readFrom(f *file, p place, dst []float32) error {
 	}
 	r.inOrder = p.start >= r.end && p.start-r.end <= int64(p.size)
 	r.end = p.end()
-	from, cold, start, err := f.rows.Load(), f.cold.Load(), time.Now(), error(nil)
+	from, cold, start, err := f.rows.Load(), r.bulk || f.cold.Load(), time.Now(), error(nil)
 	if m := from.mapped; m != nil && !cold && p.end() <= int64(len(m.bytes)) {
 		err = m.decode(dst, p)
 	} else {

@@ -23,6 +23,9 @@ type Restore struct {
 	resident    int64 // bytes of vectors that may still stay in memory
 }
 
+// lazyBytes is the size of a file from which on its collection counts as large.
+const lazyBytes = 32 << 20
+
 // restored is a collection of a snapshot.
 type restored struct {
 	c        *collection
@@ -142,10 +145,13 @@ func (x *Restore) makeFolder(one *restored) error {
 }
 
 // setFile gives a collection empty data. Its vectors may have the memory that the collections
-// before it have left.
+// before it have left. Those of a large one are read into it later, by the maintenance: getting
+// that memory from the system would take a third of a start.
 func (x *Restore) setFile(one *restored, f *file) {
-	f.kept.Store(x.resident)
-	x.resident = max(0, x.resident-one.size)
+	if f.kept.Store(0); one.size < lazyBytes || one.records < 2*minTrain {
+		f.kept.Store(x.resident)
+		x.resident = max(0, x.resident-one.size)
+	}
 	one.data = newData(one.c.dim, one.c.metric, f)
 }
 
@@ -353,7 +359,7 @@ func (x *Restore) readFile(one *restored, r io.Reader) error {
 		}
 		defer f.files.release(f)
 		f.buf = nil // r contains the header, too
-		r = io.TeeReader(r, opened)
+		r = io.TeeReader(r, durable.Steady(opened))
 	}
 	return one.read(io.LimitReader(r, one.size))
 }

@@ -266,7 +266,7 @@ func (t *table) inMemory(row uint32) *float32 {
 // Rows returns a function that reads rows for one goroutine. It returns the first of
 // stride values, which are valid until the next call.
 func (t *table) Rows() func(row uint32) (*float32, error) {
-	r := new(rowReader)
+	r := &rowReader{bulk: true}
 	return func(row uint32) (*float32, error) { return r.row(t, row) }
 }
 

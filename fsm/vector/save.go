@@ -48,7 +48,7 @@ func (k *maintainer) save(c *collection, d *data, place int, g *hnsw.Graph) erro
 		return err
 	}
 	files := slices.Clone(d.graphs)
-	number := 1
+	number := c.maintenance.shed + 1
 	for _, f := range files {
 		number = max(number, f.number()+1)
 	}

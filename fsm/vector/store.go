@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -23,6 +24,9 @@ type Config struct {
 	// OpenFiles is how many collections may have an open file; 0 = 256.
 	OpenFiles int
 	Graph     int // minimum number of rows for a graph; 0 = 4096
+	// Unsearched is set for a store that nobody searches: it makes no codes and no graphs, but
+	// keeps the graphs that it is given.
+	Unsearched bool
 	// Resident is how many bytes of vectors stay in memory, until SetResident. Others are
 	// read from the files. 0 = 768 MiB.
 	Resident int64
@@ -51,6 +55,7 @@ type Store struct {
 	maintainer *maintainer
 	files      openFiles
 	resident   atomic.Int64 // bytes of vectors that stay in memory
+	spare      atomic.Int64 // bytes that graphs may take in addition
 
 	// mu excludes the maintenance from the first change of an entry to its commit, and
 	// the writer while the maintenance installs new data.
@@ -108,6 +113,7 @@ func Open(cfg Config) (*Store, error) {
 	s := &Store{cfg: cfg, log: cfg.Logger, collections: map[string]*collection{}, staged: map[string]*collection{}, expiring: newExpiring()}
 	s.files.limit = cfg.OpenFiles
 	s.resident.Store(cfg.Resident)
+	s.spare.Store(math.MaxInt64)
 	if cfg.Dir != "" {
 		if err := s.tidy(); err != nil {
 			return nil, fmt.Errorf("vector: open: %w", err)

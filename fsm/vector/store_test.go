@@ -199,12 +199,13 @@ func (b *bed) build(name string) {
 	}
 }
 
-// eventually waits for a fact that the maintenance brings about.
+// eventually waits for a fact that the maintenance brings about. On a busy machine, its workers
+// rest most of the time.
 func (b *bed) eventually(what string, fact func() bool) {
 	b.t.Helper()
 	tick := time.NewTicker(2 * time.Millisecond)
 	defer tick.Stop()
-	for deadline := time.Now().Add(30 * time.Second); !fact(); <-tick.C {
+	for deadline := time.Now().Add(3 * time.Minute); !fact(); <-tick.C {
 		if time.Now().After(deadline) {
 			b.t.Fatalf("never: %s", what)
 		}

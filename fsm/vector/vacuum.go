@@ -60,15 +60,22 @@ func (s *Store) find(name string) (*collection, error) {
 
 // vacuumIfDue vacuums a collection if that was requested or is due.
 func (k *maintainer) vacuumIfDue(c *collection) {
+	_, r := k.current(c)
+	shed := k.mustShed(r) && !c.maintenance.failing()
+	if shed {
+		c.maintenance.requestVacuum()
+	}
 	number, wanted := c.maintenance.pending()
 	if !wanted {
-		_, r := k.current(c)
 		if dead := uint64(r.rows) - r.live; dead < autoVacuum || dead < r.live || c.maintenance.failing() {
 			return
 		}
 	}
 	c.maintenance.job.Lock()
 	reclaimed, err := k.vacuum(c)
+	if shed && err == nil {
+		err = k.shed(c)
+	}
 	c.maintenance.job.Unlock()
 	if err != nil && !errors.Is(err, context.Canceled) && !errors.Is(err, errDropped) {
 		k.s.log.Error("vacuum failed", "collection", c.name, "error", err)

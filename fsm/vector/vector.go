@@ -22,6 +22,7 @@
 //	pool.go, rank.go, score.go, group.go          candidates, final scores, groups
 //	fuse.go                                       a search by vector and text
 //	maintainer.go, build.go, vacuum.go, save.go   maintenance in the background
+//	worn.go                                       graphs with many dead rows
 //	file.go, manifest.go, folder.go               vectors.bin, manifest.json and their folder
 //	frozen.go, restore.go                         snapshots
 //	hnsw, sq8, kernel                             graphs, codes, and the inner loops

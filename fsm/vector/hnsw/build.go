@@ -36,6 +36,8 @@ type Workers struct {
 	// Rest is called by a worker between two pieces of work, which take less than a
 	// millisecond; nil = no pauses.
 	Rest func(worker int)
+	// Frugal keeps the codes of the old graph, even if other ones would suit the new rows better.
+	Frugal bool
 }
 
 // Build returns a graph with the nodes of prev, which may be nil, and new nodes for

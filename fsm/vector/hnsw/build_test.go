@@ -231,3 +231,15 @@ func TestRowsInAnyOrder(t *testing.T) {
 		}
 	}
 }
+
+// TestFrugalKeepsTheCodes: a graph that grows this much would get other ones.
+func TestFrugalKeepsTheCodes(t *testing.T) {
+	w := newWorld(1, 1000, 16)
+	small := mustBuild(t, w.params(), nil, rowNumbers(0, 200), w.base, Workers{})
+	for _, frugal := range []bool{false, true} {
+		g := mustBuild(t, w.params(), small, rowNumbers(0, 1000)[200:], w.base, Workers{Frugal: frugal})
+		if kept := g.Quantizer() == small.Quantizer(); kept != frugal {
+			t.Errorf("frugal %t: the codes were kept: %t", frugal, kept)
+		}
+	}
+}

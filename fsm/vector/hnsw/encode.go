@@ -47,6 +47,9 @@ func (b *builder) random() *rand.Rand {
 // extended graph.
 func (b *builder) mustTrain(rows []uint32) bool {
 	prev := b.prev
+	if prev.quantizer != nil && b.workers.Frugal {
+		return false
+	}
 	if prev.quantizer == nil || prev.trained < matureRows && prev.Len()+len(rows) >= retrainGrowth*int(prev.trained) {
 		return true
 	}

@@ -1,0 +1,80 @@
+package vector
+
+import (
+	"math"
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+)
+
+// TestWornGraphAndMemory: a graph with many dead nodes stays while a second one does not fit. It
+// is replaced when one does, and when memory runs out.
+func TestWornGraphAndMemory(t *testing.T) {
+	for name, spare := range map[string]int64{"more": math.MaxInt64, "none": 0} {
+		t.Run(name, func(t *testing.T) {
+			cfg := Config{Dir: t.TempDir(), Graph: 200, Resident: 1}
+			b, all := newBed(t, cfg), points(rand.New(rand.NewPCG(1, 1)), 0, 3000, 16)
+			nodes := func() (n int) {
+				_, r := b.s.maintainer.current(b.s.collections["c"])
+				for _, g := range r.index.graphs {
+					n += g.Len()
+				}
+				return n
+			}
+			b.create("c", 16, record.Cosine)
+			b.put("c", all...)
+			b.build("c")
+			b.s.SetSpare(1000)
+			for _, p := range all[:1000] {
+				b.delete("c", p.ID)
+			}
+			if b.build("c"); nodes() != 3000 {
+				t.Fatalf("%d nodes: a second graph was built without memory for it", nodes())
+			}
+			want := b.digest()
+			frozen := b.s.Freeze(b.offset, true) // keeps the old files for a while
+			b.s.SetSpare(spare)
+			b.eventually("a graph of the living", func() bool { return nodes() == 2000 })
+			b.build("c") // waits until it is saved
+			if err := frozen.Release(); err != nil {
+				t.Fatal(err)
+			}
+			if hits := nearest(t, b.reader("c"), &Query{Vector: all[1500].Vector, K: 1}); hits[0].ID != all[1500].ID {
+				t.Errorf("found %v", hits)
+			}
+			if files, _ := filepath.Glob(filepath.Join(cfg.Dir, "c", "*"+graphSuffix)); len(files) != 1 {
+				t.Errorf("files of graphs: %q", files)
+			}
+			s := b.snapshot()
+			b = newBed(t, Config{Dir: t.TempDir(), Unsearched: true})
+			if b.restore(s); b.digest() != want || nodes() != 2000 {
+				t.Errorf("a copy has other points, or %d nodes", nodes())
+			}
+		})
+	}
+}
+
+// TestLargeCollectionIsReadLater: a restore leaves the vectors in their file, and the
+// maintenance brings them into memory.
+func TestLargeCollectionIsReadLater(t *testing.T) {
+	const dim = 2048
+	from, to := newBed(t, onDisk(t)), newBed(t, Config{Dir: t.TempDir(), Graph: 1 << 30})
+	from.create("c", dim, record.Cosine)
+	from.put("c", points(rand.New(rand.NewPCG(1, 1)), 0, lazyBytes/4/dim, dim)...)
+	inMemory := func() bool {
+		return !slices.ContainsFunc(to.reader("c").chunks, func(c *chunk) bool { return c.vectors.Load() == nil })
+	}
+	to.s.maintainer.close()
+	if to.restore(from.snapshot()); inMemory() {
+		t.Error("the restore has read all vectors into memory")
+	}
+	to.s.maintainer = newMaintainer(to.s)
+	to.s.maintainer.wake()
+	to.eventually("all vectors are in memory", inMemory)
+	if to.digest() != from.digest() {
+		t.Error("the points differ")
+	}
+}
