@@ -35,7 +35,7 @@ func (c *Client) backup(ctx context.Context, w io.Writer, r *request) (offset ui
 	if err != nil {
 		return 0, err
 	}
-	if _, err := io.Copy(w, res.Body); err != nil {
+	if _, err := io.CopyBuffer(w, res.Body, make([]byte, 512<<10)); err != nil {
 		return 0, fmt.Errorf("client: the backup was cut off: %w", errors.Join(err, context.Cause(ctx)))
 	}
 	return a.offset, nil

@@ -117,17 +117,13 @@ func (a *addition) add(ctx context.Context, e *Entry, from *Backup) error {
 // listing lists the chunks of a backup while they are read and stored.
 type listing struct {
 	*addition
-	cutter  *cutter
-	store   func(sum *string, b *buffer, similar []string) // on another goroutine
-	buffers sync.Pool
+	cutter *cutter
+	store  func(sum *string, b *buffer, similar []string) // on another goroutine
 
 	entry *Entry
 	sums  []*string // each is known once the chunk is stored
 	size  int64
 }
-
-// buffer is the memory for a chunk, which is used again for others.
-type buffer struct{ data, packed []byte }
 
 func (l *listing) read(ctx context.Context, from *Backup) error {
 	for i, f := range from.Files {
@@ -159,10 +155,7 @@ func (l *listing) read(ctx context.Context, from *Backup) error {
 func (l *listing) cut(ctx context.Context, content io.Reader, each func(chunk []byte)) error {
 	l.cutter.r.Reset(content)
 	for ctx.Err() == nil {
-		b, _ := l.buffers.Get().(*buffer)
-		if b == nil {
-			b = &buffer{}
-		}
+		b := l.buffer()
 		data, border, err := l.cutter.next(b.data)
 		if errors.Is(err, io.EOF) {
 			return nil
@@ -214,6 +207,8 @@ func (a *addition) store(ctx context.Context, sum string, b *buffer, similar []s
 // smallest compresses a chunk with the first similar chunk that can be read, or without one if
 // that does not save much.
 func (a *addition) smallest(ctx context.Context, b *buffer, similar []string) (packed []byte, base string, err error) {
+	dictionary := a.buffer()
+	defer a.buffers.Put(dictionary)
 	for _, base = range similar {
 		if base == "" {
 			continue
@@ -223,12 +218,12 @@ func (a *addition) smallest(ctx context.Context, b *buffer, similar []string) (p
 			base = of
 		}
 		a.mu.Unlock()
-		dictionary, err := a.load(ctx, base, "")
+		err := a.load(ctx, base, "", dictionary)
 		if errors.Is(err, errDamaged) || errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
 		if err == nil {
-			packed, err = a.packWith(dictionary, b.data)
+			packed, err = a.packWith(dictionary.data, b.data)
 		}
 		if err != nil {
 			return nil, "", err
@@ -256,7 +251,7 @@ const (
 func (a *addition) pack(b *buffer) error {
 	sample := b.data
 	if len(sample) > 2*samples*sampleBytes {
-		sample = nil
+		sample = make([]byte, 0, samples*sampleBytes)
 		for i := range samples {
 			at := i * len(b.data) / samples
 			sample = append(sample, b.data[at:at+sampleBytes]...)

@@ -172,7 +172,7 @@ func testDamagedRepository(t *testing.T, to Target) {
 		t.Fatal(err)
 	}
 	name := chunkName(f.id(list[1].Chunks[0]), "")
-	packed, err := f.objects.get(t.Context(), name)
+	packed, err := f.objects.get(t.Context(), name, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -38,7 +38,10 @@ func (b *folderBatch) put(_ context.Context, name string, data []byte) error {
 	if err != nil {
 		return err
 	}
-	if _, err := f.Write(data); err != nil {
+	if _, err = f.Write(data); err == nil {
+		err = durable.WriteBack(f, int64(len(data)))
+	}
+	if err != nil {
 		return errors.Join(err, f.Close(), os.Remove(f.Name()))
 	}
 	b.mu.Lock()
@@ -57,6 +60,7 @@ func commit(files []batchFile) (err error) {
 	for _, f := range files {
 		if err == nil {
 			err = f.Sync()
+			durable.Uncache(f)
 		}
 		err = errors.Join(err, f.Close())
 		if err == nil {

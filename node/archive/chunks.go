@@ -69,25 +69,32 @@ func (r *Repository) inventory(ctx context.Context) (inventory, error) {
 	return found, err
 }
 
-// load returns the content of a chunk.
-func (r *Repository) load(ctx context.Context, id, base string) ([]byte, error) {
+// buffer is the memory for a chunk, which is used again for others.
+type buffer struct{ data, packed []byte }
+
+// buffer returns one that is to be put back into r.buffers.
+func (r *Repository) buffer() *buffer { return r.buffers.Get().(*buffer) }
+
+// load reads the content of a chunk into b.data.
+func (r *Repository) load(ctx context.Context, id, base string, b *buffer) (err error) {
 	name := chunkName(id, base)
 	var dictionary []byte
-	var err error
 	if base != "" {
-		if dictionary, err = r.load(ctx, base, ""); err != nil {
-			return nil, err
+		other := r.buffer()
+		defer r.buffers.Put(other)
+		if err := r.load(ctx, base, "", other); err != nil {
+			return err
 		}
+		dictionary = other.data
 	}
-	packed, err := r.objects.get(ctx, name)
-	if err != nil {
-		return nil, damaged(name, err)
+	if b.packed, err = r.objects.get(ctx, name, b.packed); err != nil {
+		return damaged(name, err)
 	}
-	data, err := r.unpack(packed, dictionary)
-	if err != nil || r.id(sumOf(data)) != id {
-		return nil, damaged(name, errors.Join(errDamaged, err))
+	b.data, err = r.unpack(b.packed, dictionary, b.data[:0])
+	if err != nil || r.id(sumOf(b.data)) != id {
+		return damaged(name, errors.Join(errDamaged, err))
 	}
-	return data, nil
+	return nil
 }
 
 // damagedObject is the error about an object that is not what was stored.
@@ -118,24 +125,25 @@ func (r *Repository) packWith(dictionary, data []byte) ([]byte, error) {
 	return encoder.EncodeAll(data, nil), encoder.Close()
 }
 
-// unpack returns the content of a chunk. The dictionary is nil if it was compressed without.
-func (r *Repository) unpack(packed, dictionary []byte) ([]byte, error) {
+// unpack returns the content of a chunk, for which it may use the empty buf. The dictionary is
+// nil if it was compressed without.
+func (r *Repository) unpack(packed, dictionary, buf []byte) ([]byte, error) {
 	if dictionary == nil {
-		return r.decoder.DecodeAll(packed, nil)
+		return r.decoder.DecodeAll(packed, buf)
 	}
 	if packed, isDiff := bytes.CutPrefix(packed, []byte(diffMagic)); isDiff {
 		differences, err := r.decoder.DecodeAll(packed, nil)
 		if err != nil {
 			return nil, err
 		}
-		return patch(dictionary, differences)
+		return patch(dictionary, differences, buf)
 	}
 	decoder, err := zstd.NewReader(nil, zstd.WithDecoderDictRaw(1, dictionary), zstd.WithDecoderMaxMemory(2*maxChunk), zstd.WithDecoderConcurrency(1))
 	if err != nil {
 		return nil, err
 	}
 	defer decoder.Close()
-	return decoder.DecodeAll(packed, nil)
+	return decoder.DecodeAll(packed, buf)
 }
 
 // joined reads chunks one after the other, and some of them ahead.
@@ -146,13 +154,14 @@ type joined struct {
 	sums       []string  // of those to come
 	inventory  inventory // nil before the first read
 	ahead      []chan loaded
-	data       []byte // what is left of a chunk
-	err        error  // sticks
+	current    *buffer // nil before the first chunk
+	data       []byte  // what is left of it
+	err        error   // sticks
 }
 
 type loaded struct {
-	data []byte
-	err  error
+	*buffer
+	err error
 }
 
 // Read implements io.Reader.
@@ -167,8 +176,8 @@ func (j *joined) Read(b []byte) (int, error) {
 			id := j.repository.id(j.sums[0])
 			j.sums = j.sums[1:]
 			go func() {
-				data, err := j.repository.load(j.ctx, id, j.inventory[id])
-				next <- loaded{data, err}
+				b := j.repository.buffer()
+				next <- loaded{b, j.repository.load(j.ctx, id, j.inventory[id], b)}
 			}()
 		}
 		if len(j.ahead) == 0 {
@@ -176,7 +185,10 @@ func (j *joined) Read(b []byte) (int, error) {
 		}
 		first := <-j.ahead[0]
 		j.ahead = j.ahead[1:]
-		j.data, j.err = first.data, first.err
+		if j.current != nil {
+			j.repository.buffers.Put(j.current)
+		}
+		j.current, j.data, j.err = first.buffer, first.data, first.err
 	}
 	if j.err != nil {
 		return 0, j.err

@@ -54,8 +54,17 @@ func (c *cutter) cut(data []byte) (size int, border uint64) {
 	for _, b := range data[max(least-borderBytes, 0):least] {
 		border = border<<1 + c.gear[b]
 	}
+	// Two bytes in one step, since each step has to wait for the one before it.
+	const below = 1 << (64 - borderBits)
+	for gear := &c.gear; least+1 < len(data) && border >= below; least += 2 {
+		first := gear[data[least]]
+		if border<<1+first < below {
+			break
+		}
+		border = border<<2 + (first<<1 + gear[data[least+1]])
+	}
 	for i, b := range data[least:] {
-		if border>>(64-borderBits) == 0 {
+		if border < below {
 			return least + i, border
 		}
 		border = border<<1 + c.gear[b]

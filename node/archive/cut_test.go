@@ -50,3 +50,20 @@ func TestCut(t *testing.T) {
 		cutAll(t, make([]byte, n))
 	}
 }
+
+// TestCutByteByByte compares the borders with their definition. With other ones, a backup would
+// share nothing with those of older versions.
+func TestCutByteByByte(t *testing.T) {
+	c, data := newCutter(), make([]byte, 32<<20+1)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(data) // never fails
+	for len(data) > 0 {
+		ahead, size, border := data[:min(len(data), maxChunk)], 0, uint64(0)
+		for ; size < len(ahead) && (size < minChunk || border>>(64-borderBits) != 0); size++ {
+			border = border<<1 + c.gear[ahead[size]]
+		}
+		if gotSize, gotBorder := c.cut(ahead); gotSize != size || gotBorder != border {
+			t.Fatalf("%d bytes and %x, want %d and %x", gotSize, gotBorder, size, border)
+		}
+		data = data[size:]
+	}
+}

@@ -3,6 +3,7 @@ package archive
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
 )
 
 // A chunk in which little has changed in place, as in the pages of a database, is stored as the
@@ -49,14 +50,14 @@ func equalBlocks(old, data []byte, from int, equal bool) int {
 	return at - from
 }
 
-// patch returns the chunk whose differences to an old one these are.
-func patch(old, diff []byte) ([]byte, error) {
+// patch returns the chunk whose differences to an old one these are. It may use the memory of buf.
+func patch(old, diff, buf []byte) ([]byte, error) {
 	size, n := binary.Uvarint(diff)
 	if n <= 0 || size > maxChunk {
 		return nil, errDamaged
 	}
 	diff = diff[n:]
-	data := make([]byte, 0, size)
+	data := slices.Grow(buf[:0], int(size))
 	// take appends the next blocks from one of both.
 	take := func(from []byte, blocks uint64) bool {
 		n := min(min(blocks, maxChunk)*diffBlock, size-uint64(len(data)))

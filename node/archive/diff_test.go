@@ -16,7 +16,7 @@ func TestDiff(t *testing.T) {
 			data := append(bytes.Clone(old), noise(diffBlock)...)[:now]
 			data[rand.IntN(now)]++
 			d := diff(old, data)
-			if got, err := patch(old, d); err != nil || !bytes.Equal(got, data) {
+			if got, err := patch(old, d, nil); err != nil || !bytes.Equal(got, data) {
 				t.Fatalf("from %d to %d bytes: %v", size, now, err)
 			}
 		}
@@ -33,7 +33,7 @@ func FuzzPatch(f *testing.F) {
 	data[700]++
 	f.Add(diff(old, data))
 	f.Fuzz(func(t *testing.T, d []byte) {
-		if data, err := patch(old, d); err == nil && len(data) > maxChunk {
+		if data, err := patch(old, d, nil); err == nil && len(data) > maxChunk {
 			t.Errorf("%d bytes", len(data))
 		}
 	})

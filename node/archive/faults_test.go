@@ -43,8 +43,8 @@ func (s stopping) call(do func() error) error {
 	return err
 }
 
-func (s stopping) get(ctx context.Context, name string) (data []byte, err error) {
-	err = s.call(func() (err error) { data, err = s.store.get(ctx, name); return err })
+func (s stopping) get(ctx context.Context, name string, buf []byte) (data []byte, err error) {
+	err = s.call(func() (err error) { data, err = s.store.get(ctx, name, buf); return err })
 	return data, err
 }
 

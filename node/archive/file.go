@@ -72,11 +72,12 @@ func Write(w io.Writer, info Info, content io.Reader) error {
 // WriteChanges writes a backup that may leave out what a repository has, for ReadChanges. It
 // does not compress it, because the reader does.
 func WriteChanges(w io.Writer, info Info, content io.Reader) error {
-	frame := newRawFrame(w)
-	if err := write(w, changesMagic, info, frame, content); err != nil {
+	buffered := bufio.NewWriterSize(w, 4*rawBlock)
+	frame := newRawFrame(buffered)
+	if err := write(buffered, changesMagic, info, frame, content); err != nil {
 		return err
 	}
-	return frame.Close()
+	return errors.Join(frame.Close(), buffered.Flush())
 }
 
 // write writes the beginning of a file to w, and the content to packed.

@@ -118,14 +118,14 @@ type encrypted struct {
 	key *key
 }
 
-func (e encrypted) get(ctx context.Context, name string) ([]byte, error) {
-	data, err := e.store.get(ctx, name)
+func (e encrypted) get(ctx context.Context, name string, buf []byte) ([]byte, error) {
+	data, err := e.store.get(ctx, name, nil)
 	if err != nil || name == repositoryFile {
 		return data, err
 	}
 	plain, err := e.key.decrypt(bytes.NewReader(data))
 	if err == nil {
-		data, err = io.ReadAll(plain)
+		data, err = readAll(plain, buf)
 	}
 	if err != nil && e.key.secret != nil {
 		err = fmt.Errorf("%w: %w", errDamaged, err)

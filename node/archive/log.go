@@ -66,7 +66,7 @@ func (r *Repository) AddRun(ctx context.Context, run, older *Run) error {
 
 // loadRun reads a run, of which only the name is known.
 func (r *Repository) loadRun(ctx context.Context, run Run) (*Run, error) {
-	packed, err := r.objects.get(ctx, run.name())
+	packed, err := r.objects.get(ctx, run.name(), nil)
 	if err != nil {
 		return nil, err
 	}

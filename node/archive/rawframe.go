@@ -23,7 +23,7 @@ type rawFrame struct {
 }
 
 func newRawFrame(w io.Writer) *rawFrame {
-	blocks := &rawBlocks{w: w, head: []byte(rawHeader), sum: xxhash.New()}
+	blocks := newRawBlocks(w)
 	return &rawFrame{bufio.NewWriterSize(blocks, rawBlock), blocks}
 }
 
@@ -32,19 +32,16 @@ func (f *rawFrame) Close() error {
 	if err := f.Flush(); err != nil {
 		return err
 	}
-	const lastBlock = 1 // it is empty
-	end := append(f.blocks.head, lastBlock, 0, 0)
-	_, err := f.blocks.w.Write(binary.LittleEndian.AppendUint32(end, uint32(f.blocks.sum.Sum64())))
-	return err
+	return f.blocks.end()
 }
 
 // writeRaw writes data as one frame.
 func writeRaw(w io.Writer, data []byte) error {
-	frame := newRawFrame(w)
-	if _, err := frame.Write(data); err != nil {
+	blocks := newRawBlocks(w)
+	if _, err := blocks.Write(data); err != nil {
 		return err
 	}
-	return frame.Close()
+	return blocks.end()
 }
 
 // rawBlocks writes each piece of data as one block or more.
@@ -52,6 +49,18 @@ type rawBlocks struct {
 	w    io.Writer
 	head []byte // what comes before the next block
 	sum  *xxhash.Digest
+}
+
+func newRawBlocks(w io.Writer) *rawBlocks {
+	return &rawBlocks{w: w, head: []byte(rawHeader), sum: xxhash.New()}
+}
+
+// end ends the frame.
+func (b *rawBlocks) end() error {
+	const lastBlock = 1 // it is empty
+	end := append(b.head, lastBlock, 0, 0)
+	_, err := b.w.Write(binary.LittleEndian.AppendUint32(end, uint32(b.sum.Sum64())))
+	return err
 }
 
 // Write implements io.Writer.

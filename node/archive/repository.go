@@ -9,6 +9,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -35,6 +36,7 @@ type Repository struct {
 	encoder    *zstd.Encoder
 	decoder    *zstd.Decoder // of chunks
 	logDecoder *zstd.Decoder
+	buffers    sync.Pool // of *buffer
 }
 
 // Open opens a repository to read backups.
@@ -64,12 +66,12 @@ func Create(ctx context.Context, t Target) (*Repository, error) {
 }
 
 func open(ctx context.Context, t Target, use use) (*Repository, error) {
-	r := &Repository{}
+	r := &Repository{buffers: sync.Pool{New: func() any { return new(buffer) }}}
 	var err error
 	if r.objects, r.key, err = t.store(); err != nil {
 		return nil, err
 	}
-	magic, err := r.objects.get(ctx, repositoryFile)
+	magic, err := r.objects.get(ctx, repositoryFile, nil)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("%s has %w", t.Name, ErrEmpty)
@@ -116,7 +118,7 @@ func (e *Entry) name() string {
 
 // entry reads what is known about a backup.
 func (r *Repository) entry(ctx context.Context, name string) (*Entry, error) {
-	text, err := r.objects.get(ctx, name)
+	text, err := r.objects.get(ctx, name, nil)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}

@@ -88,7 +88,7 @@ func (t Target) bucket() (*bucket, error) {
 		return nil, err
 	}
 	client, err := minio.New(address.Host, &minio.Options{
-		Creds: keys, Secure: secure, Transport: transport, Region: os.Getenv("AWS_REGION"),
+		Creds: keys, Secure: secure, Transport: uploadEnder{transport}, Region: os.Getenv("AWS_REGION"),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", t.Name, err)
@@ -106,13 +106,13 @@ type bucket struct {
 	prefix string // of all names; empty or with a slash at its end
 }
 
-func (b *bucket) get(ctx context.Context, name string) ([]byte, error) {
+func (b *bucket) get(ctx context.Context, name string, buf []byte) ([]byte, error) {
 	for try := 1; ; try++ {
 		object, err := b.client.GetObject(ctx, b.name, b.prefix+name, minio.GetObjectOptions{})
 		if err != nil {
 			return nil, b.wrap(name, err)
 		}
-		data, err := io.ReadAll(object)
+		data, err := readAll(object, buf)
 		incomplete := errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, os.ErrDeadlineExceeded)
 		if incomplete && try < tries { // the client repeats all other failures
 			_ = object.Close()

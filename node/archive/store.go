@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -17,8 +18,9 @@ import (
 
 // store keeps objects, which are small, by names with slashes.
 type store interface {
-	// get returns an object; if there is none, the error is fs.ErrNotExist.
-	get(ctx context.Context, name string) ([]byte, error)
+	// get returns an object, in the memory of buf if it fits there. If there is none, the error
+	// is fs.ErrNotExist.
+	get(ctx context.Context, name string, buf []byte) ([]byte, error)
 	has(ctx context.Context, name string) (bool, error)
 	// put stores an object. It is there completely and durably, or not at all.
 	put(ctx context.Context, name string, data []byte) error
@@ -35,6 +37,13 @@ type store interface {
 
 type putFunc func(ctx context.Context, name string, data []byte) error
 
+// readAll is io.ReadAll with the memory of buf.
+func readAll(r io.Reader, buf []byte) ([]byte, error) {
+	all := bytes.NewBuffer(buf[:0])
+	_, err := all.ReadFrom(r)
+	return all.Bytes(), err
+}
+
 // use is what a store is locked for.
 type use int
 
@@ -50,8 +59,14 @@ type folder string
 
 func (f folder) path(name string) string { return filepath.Join(string(f), filepath.FromSlash(name)) }
 
-func (f folder) get(_ context.Context, name string) ([]byte, error) {
-	return os.ReadFile(f.path(name))
+func (f folder) get(_ context.Context, name string, buf []byte) ([]byte, error) {
+	file, err := os.Open(f.path(name))
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	defer durable.Uncache(file)
+	return readAll(file, buf)
 }
 
 func (f folder) has(_ context.Context, name string) (bool, error) {

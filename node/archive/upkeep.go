@@ -11,6 +11,7 @@ import (
 // Verify reads every chunk of every backup once. It removes damaged ones, so that the next
 // backup with the same data stores them again, which also repairs the others.
 func (r *Repository) Verify(ctx context.Context) error {
+	var b buffer
 	list, err := r.List(ctx)
 	if err != nil {
 		return err
@@ -26,7 +27,7 @@ func (r *Repository) Verify(ctx context.Context) error {
 			err, known := seen[sum]
 			if !known {
 				id := r.id(sum)
-				_, err = r.load(ctx, id, have[id])
+				err = r.load(ctx, id, have[id], &b)
 				if object := (*damagedObject)(nil); errors.As(err, &object) {
 					err = errors.Join(err, r.objects.remove(ctx, object.name))
 				}

@@ -1,0 +1,61 @@
+package archive
+
+import (
+	"io"
+	"net/http"
+	"sync"
+)
+
+// uploadEnder is a transport that reads no more of a request's body once the request has failed or
+// its response is closed. net/http may go on reading it if the service answers early, while the S3
+// library rewinds it for the next attempt, or its buffer gets the next chunk.
+type uploadEnder struct{ next http.RoundTripper }
+
+// RoundTrip implements http.RoundTripper.
+func (t uploadEnder) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Body == nil || r.Body == http.NoBody {
+		return t.next.RoundTrip(r)
+	}
+	body, request := &upload{ReadCloser: r.Body}, *r
+	request.Body = body
+	response, err := t.next.RoundTrip(&request)
+	if err != nil {
+		body.end()
+		return nil, err
+	}
+	response.Body = uploadAnswer{response.Body, body}
+	return response, nil
+}
+
+// upload is the body of a request. It is in memory, so a read never takes long.
+type upload struct {
+	io.ReadCloser
+	mu    sync.Mutex
+	ended bool
+}
+
+func (u *upload) Read(b []byte) (int, error) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.ended {
+		return 0, http.ErrBodyReadAfterClose
+	}
+	return u.ReadCloser.Read(b)
+}
+
+func (u *upload) end() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.ended = true
+}
+
+// uploadAnswer is the body of the response to an upload.
+type uploadAnswer struct {
+	io.ReadCloser
+	to *upload
+}
+
+func (a uploadAnswer) Close() error {
+	defer a.to.end()
+	return a.ReadCloser.Close()
+}

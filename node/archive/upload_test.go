@@ -1,0 +1,38 @@
+package archive
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+)
+
+// hastyTransport answers before it has read the body, and keeps it.
+type hastyTransport struct {
+	err  error
+	body io.Reader
+}
+
+func (h *hastyTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if h.body = r.Body; h.err != nil {
+		return nil, h.err
+	}
+	return &http.Response{StatusCode: http.StatusServiceUnavailable, Body: http.NoBody}, nil
+}
+
+func TestUploadEndsWithItsAttempt(t *testing.T) {
+	for _, failure := range []error{nil, io.ErrUnexpectedEOF} {
+		hasty := &hastyTransport{err: failure}
+		request := httptest.NewRequestWithContext(t.Context(), http.MethodPut, "/chunk", strings.NewReader("data"))
+		if response, err := (uploadEnder{hasty}).RoundTrip(request); err == nil {
+			if _, err := hasty.body.Read(make([]byte, 1)); err != nil {
+				t.Errorf("while the response is open: %v", err)
+			}
+			response.Body.Close()
+		}
+		if n, err := hasty.body.Read(make([]byte, 1)); n > 0 || err == nil {
+			t.Errorf("after an attempt with the error %v: read %d bytes, %v", failure, n, err)
+		}
+	}
+}
