@@ -3,6 +3,7 @@ package e2e
 import (
 	"bufio"
 	"encoding/binary"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -151,10 +152,32 @@ func TestBackupOfChanges(t *testing.T) {
 	if second > first/20+1e6 {
 		t.Errorf("the second backup stores %d of %d bytes", second, first)
 	}
+	node.Kill() // comparing it with itself would take long
 	began := time.Now()
 	d.run("restore", backups, "--data-dir", filepath.Join(d.dir, "restored"))
 	t.Logf("restored in %s", time.Since(began).Round(time.Millisecond))
-	node.Kill() // comparing it with itself would take long
+	d.copySnapshot()
+}
+
+// copySnapshot tells how long the disk takes to copy what a backup has.
+func (d *backupData) copySnapshot() {
+	d.t.Helper()
+	from, to := filepath.Join(d.dir, "restored", "raft", "snapshots"), filepath.Join(d.dir, "copy")
+	began := time.Now()
+	if err := os.CopyFS(to, os.DirFS(from)); err != nil {
+		d.t.Fatal(err)
+	}
+	files, _ := filepath.Glob(filepath.Join(to, "*", "*")) // the pattern is valid
+	for _, name := range files {
+		f, err := os.Open(name)
+		if err == nil {
+			err = errors.Join(f.Sync(), f.Close())
+		}
+		if err != nil {
+			d.t.Fatal(err)
+		}
+	}
+	d.t.Logf("%d MB copied in %s", d.size(to)/1e6, time.Since(began).Round(time.Millisecond))
 }
 
 // backup takes a backup and returns by how many bytes the folder has grown.

@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -38,7 +39,8 @@ func (n *Node) backup(ctx context.Context, from func(replication.BackupFile) int
 		return nil, errors.Join(err, content.Close())
 	}
 	b := &archive.Backup{
-		Info:       archive.Info{Cluster: n.ClusterID(), Node: n.cfg.ID, Index: content.Index, Offset: at.Offset, TimeMS: at.Time, Version: n.cfg.Version},
+		Info: archive.Info{Cluster: n.ClusterID(), Node: n.cfg.ID, Index: content.Index, Offset: at.Offset, Version: n.cfg.Version,
+			TimeMS: cmp.Or(at.Time, n.fsm.Now())}, // there is no time before the first write
 		ReadCloser: &begun{io.MultiReader(&beginning, content), content},
 		Unpack:     UnpackBackup,
 	}

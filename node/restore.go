@@ -17,6 +17,7 @@ import (
 	"github.com/kissvdb/kissvdb/fault/durable"
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/vector"
 	"github.com/kissvdb/kissvdb/node/archive"
 	"github.com/kissvdb/kissvdb/replication"
 )
@@ -46,6 +47,7 @@ type Restored struct {
 // its data.
 func Restore(ctx context.Context, cfg Config, source archive.Target, to Moment) (*Restored, error) {
 	var restored *Restored
+	cfg.Events.Retention = 1 // the new cluster begins without the old events
 	r := &restore{ctx: ctx, cfg: cfg, source: source, to: to}
 	err := r.run(func(index uint64) (err error) {
 		restored, err = r.found(index)
@@ -179,7 +181,8 @@ func (r *restore) try(fromNode bool, then func(index uint64) error) (err error) 
 		}
 	}
 	r.snapshot, r.entries = 0, 0
-	r.FSM, err = fsm.Open(fsm.Config{Dir: r.cfg.Dir, Events: r.cfg.Events, Vectors: r.cfg.Vectors, SQL: r.cfg.SQL, Logger: r.cfg.Logger})
+	vectors := vector.Config{Unsearched: true, Resident: 1}
+	r.FSM, err = fsm.Open(fsm.Config{Dir: r.cfg.Dir, Events: r.cfg.Events, Vectors: vectors, ManyKeys: r.cfg.ManyKeys, SQL: r.cfg.SQL, Logger: r.cfg.Logger})
 	if err != nil {
 		return fmt.Errorf("open store: %w", err)
 	}
@@ -245,6 +248,7 @@ func (r *restore) replayRepository(p *replication.Replay) error {
 	if err != nil {
 		return err
 	}
+	r.Expect(e.Size())
 	if err := p.Backup(repository.Open(r.ctx, e)); err != nil {
 		return err
 	}

@@ -85,7 +85,7 @@ func restored(t *testing.T, source string, to Moment) (*Node, *Restored) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return open(t, func(cfg *Config) { cfg.ID, cfg.Dir = "other", dir }), r
+	return open(t, func(cfg *Config) { cfg.ID, cfg.Dir, cfg.SQL.Open = "other", dir, true }), r
 }
 
 // replayed returns the checksum that a state machine has at an entry of a node's log.
@@ -159,6 +159,41 @@ func TestRestore(t *testing.T) {
 	}
 }
 
+// TestBackupOfMemory: what a node has in memory only can be moved to a data folder.
+func TestBackupOfMemory(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir())
+	n := open(t, func(cfg *Config) { cfg.Dir, cfg.SQL.Open = "", true })
+	backup := filepath.Join(t.TempDir(), "backup")
+	write(t, n, backup)
+	if _, err := n.SQL.Exec(t.Context(), record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte("CREATE TABLE t AS SELECT 7 AS x")}}}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := n.Vectors.Create(t.Context(), record.VectorCreate{Collection: []byte("v"), Dim: 1, Metric: record.Dot}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := n.Vectors.Put(t.Context(), record.VectorPut{Collection: []byte("v"), ID: []byte("a"), Vector: make([]byte, 4)}); err != nil {
+		t.Fatal(err)
+	}
+	w := fill(t, n)
+	for range 2 { // the second without a write since the first
+		write(t, n, backup)
+	}
+	if left, err := os.ReadDir(os.Getenv("TMPDIR")); err != nil || len(left) > 0 {
+		t.Errorf("left behind: %v, %v", left, err)
+	}
+	m, _ := restored(t, backup, Moment{})
+	w.same(t, m, n.Offset())
+	m.fsm.View(func(v *fsm.View) {
+		if _, _, found := v.Vectors.Get("v", "a", v.Time); !found {
+			t.Error("the vector is missing")
+		}
+	})
+	rows, _, err := m.SQL.Query(t.Context(), record.SQLStatement{SQL: []byte("SELECT x FROM t")}, Read{})
+	if err != nil || len(rows.Rows) != 1 {
+		t.Errorf("the table: %+v, %v", rows, err)
+	}
+}
+
 func write(t *testing.T, n *Node, path string) {
 	t.Helper()
 	b, err := n.Backup(t.Context())
@@ -175,7 +210,7 @@ func write(t *testing.T, n *Node, path string) {
 	if b, err = archive.OpenFile(archive.Target{Name: path}); err != nil {
 		t.Fatal(err)
 	}
-	if err := b.Verify(); err != nil || b.Offset != n.Offset() || b.Cluster != n.ClusterID() {
+	if err := b.Verify(); err != nil || b.Offset != n.Offset() || b.TimeMS == 0 || b.Cluster != n.ClusterID() {
 		t.Errorf("%+v, %v", b.Info, err)
 	}
 }

@@ -23,12 +23,16 @@ type BackupFile = storage.SnapshotFile
 // nil, it returns how many of the first bytes of a file are left out, whose checksum the
 // reader must then compare.
 func (r *Replica) Backup(ctx context.Context, from func(BackupFile) int64) (*Backup, error) {
-	if r.cfg.Dir == "" {
-		return nil, fault.New(fault.InvalidArgument, "this node keeps its data in memory only: a backup needs DATA_DIR")
-	}
 	take := r.Snapshot
 	if from == nil {
 		take, from = r.wholeSnapshot, func(BackupFile) int64 { return 0 }
+	}
+	if r.cfg.Dir == "" {
+		index, files, content, err := r.storage.TakeTemporary(func() error { return take(r.ctx) }, from)
+		if err != nil {
+			return nil, err
+		}
+		return &Backup{content, index, files}, nil
 	}
 	if err := take(ctx); err != nil {
 		return nil, err

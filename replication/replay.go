@@ -129,10 +129,8 @@ func Found(dir string, sm StateMachine, index uint64, log *slog.Logger) (cluster
 
 // newOfflineMachine returns a machine whose sm is driven without raft.
 func newOfflineMachine(sm StateMachine) *machine {
-	m := &machine{sm: sm, adopt: func(peer.ClusterID) error { return nil }, fatal: func(error) {},
+	return &machine{sm: sm, adopt: func(peer.ClusterID) error { return nil }, fatal: func(error) {},
 		backlog: backlog{grown: make(chan struct{}, 1)}}
-	m.wholes.Store(1)
-	return m
 }
 
 func openOffline(dir string, log *slog.Logger) (*storage.Store, error) {

@@ -26,6 +26,7 @@ func RewriteSnapshot(dir string, sm StateMachine, log *slog.Logger, change func(
 		return err
 	}
 	m := newOfflineMachine(sm)
+	m.wholes.Store(1)
 	_, r, err := s.Open(meta.ID)
 	if err != nil {
 		return err

@@ -16,7 +16,6 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
-	"github.com/kissvdb/kissvdb/fsm/vector"
 	"github.com/kissvdb/kissvdb/node"
 	"github.com/kissvdb/kissvdb/node/archive"
 )
@@ -300,14 +299,14 @@ func (c *restoreCommand) Run(ctx context.Context, p *Program) error {
 		return err
 	}
 	restored, err := node.Restore(ctx, node.Config{
-		Dir: string(c.DataDir), Events: c.eventConfig(), Vectors: vector.Config{Workers: 1},
+		Dir: string(c.DataDir), Events: c.eventConfig(),
 		Logger: newLogger(p.Stderr, LogLevel(slog.LevelWarn), logText),
 	}, c.target(c.Source), to)
 	if err != nil {
 		return err
 	}
-	return p.printer(c.Output).Note(restored, "%s: restored up to offset %d, %s\nStart this node with its usual settings, then the others with empty data folders.",
-		c.DataDir, restored.Offset, restored.Time.UTC().Format(time.RFC3339Nano))
+	return p.printer(c.Output).Note(restored, "%s: restored up to %s\nStart this node with its usual settings, then the others with empty data folders.",
+		c.DataDir, describeMoment(restored.Offset, restored.Time))
 }
 
 func (m *Moment) parse() (to node.Moment, err error) {

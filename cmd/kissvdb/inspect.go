@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
-	"github.com/kissvdb/kissvdb/fsm/vector"
 	"github.com/kissvdb/kissvdb/node"
 )
 
@@ -42,7 +41,7 @@ func (c *inspectCommand) Run(ctx context.Context, p *Program) error {
 		return err
 	}
 	contents, err := node.Inspect(ctx, node.Config{
-		Dir: temp, Vectors: vector.Config{Workers: 1}, Logger: newLogger(p.Stderr, LogLevel(slog.LevelError), logText),
+		Dir: temp, Logger: newLogger(p.Stderr, LogLevel(slog.LevelError), logText),
 	}, c.target(c.Source), to)
 	if err = errors.Join(err, os.RemoveAll(temp)); err != nil {
 		return err
@@ -53,7 +52,7 @@ func (c *inspectCommand) Run(ctx context.Context, p *Program) error {
 // describe returns the contents as text.
 func describe(c *node.Contents) string {
 	var text strings.Builder
-	fmt.Fprintf(&text, "offset %d, %s\n", c.Offset, c.Time.UTC().Format(time.RFC3339Nano))
+	fmt.Fprintln(&text, describeMoment(c.Offset, c.Time))
 	fmt.Fprintf(&text, "snapshot at offset %d, log with %d entries after it\n", c.Snapshot, c.Entries)
 	fmt.Fprintf(&text, "stream history from offset %d, in %d segments\n\n", c.Oldest, c.Segments)
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
@@ -69,4 +68,12 @@ func describe(c *node.Contents) string {
 	}
 	_ = table.Flush() // text takes everything
 	return text.String()
+}
+
+// describeMoment describes a state of the store by its last change.
+func describeMoment(offset uint64, at time.Time) string {
+	if at.UnixMilli() == 0 {
+		return "offset 0, before the first write"
+	}
+	return fmt.Sprintf("offset %d, %s", offset, at.UTC().Format(time.RFC3339Nano))
 }

@@ -8,6 +8,7 @@
 //	applied.go                  how far the log was applied
 //	snapshots.go                the snapshots; snapshotsink.go writes one,
 //	                            snapshotreader.go reads it, snapshotreap.go removes it
+//	memorysnapshots.go          those of data in memory
 //	damage.go, check.go         checksums
 //	unsynced.go                 after a failed write
 package storage
@@ -47,7 +48,8 @@ type Store struct {
 	Applied   *Applied
 
 	segments *segmentCatalog // of the log; none in memory
-	disk     *Snapshots      // is snapshots; nil in memory
+	disk     *Snapshots      // is Snapshots; nil in memory
+	memory   memorySnapshots // is Snapshots in memory
 	closers  []func() error
 }
 
@@ -62,7 +64,7 @@ func Open(cfg Config) (*Store, error) {
 	if cfg.Dir == "" {
 		mem := raft.NewInmemStore()
 		s.Applied = &Applied{}
-		s.Log, s.Stable, s.Snapshots = newLog(memoryLog{mem}, cfg.Fatal), mem, raft.NewDiscardSnapshotStore()
+		s.Log, s.Stable, s.Snapshots = newLog(memoryLog{mem}, cfg.Fatal), mem, &s.memory
 		return s, nil
 	}
 	if err := s.open(cfg.Dir); err != nil {

@@ -1,0 +1,72 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"sync"
+	"sync/atomic"
+
+	"github.com/hashicorp/raft"
+)
+
+// memorySnapshots are the snapshots of data in memory. They are discarded, since raft takes them
+// only to shorten its log, unless one is taken for a backup.
+type memorySnapshots struct {
+	raft.DiscardSnapshotStore
+	taking sync.Mutex
+	kept   atomic.Pointer[Snapshots] // receives them; nil = they are discarded
+}
+
+// Create implements raft.SnapshotStore.
+func (s *memorySnapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration, configurationIndex uint64, transport raft.Transport) (raft.SnapshotSink, error) {
+	if kept := s.kept.Load(); kept != nil {
+		return kept.Create(version, index, term, configuration, configurationIndex, transport)
+	}
+	return s.DiscardSnapshotStore.Create(version, index, term, configuration, configurationIndex, transport)
+}
+
+// TakeTemporary opens the snapshot that take makes of data in memory. It is in a temporary folder
+// until it is closed. The files are as those of OpenSnapshot.
+func (s *Store) TakeTemporary(take func() error, from func(SnapshotFile) int64) (index uint64, files []SnapshotFile, content io.ReadCloser, err error) {
+	s.memory.taking.Lock()
+	defer s.memory.taking.Unlock()
+	dir, err := os.MkdirTemp("", "kissvdb-backup-")
+	if err != nil {
+		return 0, nil, nil, fmt.Errorf("a backup of data in memory needs a temporary folder: %w", err)
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, os.RemoveAll(dir))
+		}
+	}()
+	kept, err := newSnapshots(dir, 1, s.cfg.FreeSpace, s.cfg.Logger)
+	if err != nil {
+		return 0, nil, nil, err
+	}
+	s.memory.kept.Store(kept)
+	err = take()
+	s.memory.kept.Store(nil)
+	if err != nil {
+		return 0, nil, nil, err
+	}
+	list, err := kept.List()
+	if err != nil {
+		return 0, nil, nil, err
+	}
+	if len(list) == 0 {
+		return 0, nil, nil, ErrNoSnapshot
+	}
+	m, content, err := kept.open(list[0].ID, from)
+	return m.Index, m.Files, &temporary{content, dir}, err
+}
+
+// temporary removes the folder of what it reads when it is closed.
+type temporary struct {
+	io.ReadCloser
+	dir string
+}
+
+// Close implements io.Closer.
+func (t *temporary) Close() error { return errors.Join(t.ReadCloser.Close(), os.RemoveAll(t.dir)) }
