@@ -47,10 +47,11 @@ const logBytes = 1 << 20
 // allEvents keeps all events: they are what the checkers hold everything against.
 var allEvents = event.Config{SegmentBytes: 256 << 10, Retention: 1 << 20, Ring: 512}
 
-// free is how much room a node with a full disk has.
+// The free space of a node. With little, it refuses writes at once, but can finish what it has
+// begun and still take deletes (node/disk.go).
 const (
 	plenty = 10 << 30
-	little = 100 << 20
+	little = 160 << 20
 )
 
 // runNode runs a node of the store in its own process, with a clock and a disk that the
