@@ -2,6 +2,9 @@ package replication
 
 import (
 	"context"
+	"time"
+
+	"go.opentelemetry.io/otel/trace"
 
 	"github.com/kissvdb/kissvdb/fault"
 	"github.com/kissvdb/kissvdb/replication/peer"
@@ -93,6 +96,7 @@ func (r *Replica) forwardUntilDecided(b *batch) {
 			r.finish(b, err)
 			return
 		case b.unsure:
+			b.insists = b.insists || fault.Is(err, fault.InsufficientStorage)
 			r.waitLeaderChange(ctx)
 		case notWritten(err), fault.Is(err, fault.Unauthorized): // this node may have to join again
 			r.session.End(b.seq)
@@ -140,7 +144,7 @@ func (r *Replica) refused(b *batch, err error) *batch {
 func (r *Replica) send(ctx context.Context, b *batch) (outcome, error) {
 	t := r.session.Ticket(b.seq)
 	if _, ok := r.leading(); ok {
-		return r.enter(ctx, t, b.records, joinTrails(b.own))
+		return r.enter(ctx, t, b.records, handling{trail: joinTrails(b.own), undecided: b.insists})
 	}
 	leader, ok := r.leader()
 	if !ok || leader.ID == r.cfg.ID {
@@ -148,7 +152,7 @@ func (r *Replica) send(ctx context.Context, b *batch) (outcome, error) {
 	}
 	ctx, cancel := r.whileLeads(ctx, leader)
 	defer cancel()
-	reply, err := r.callForward(ctx, leader, b.own, encodeForward(t, b.records))
+	reply, err := r.callForward(ctx, leader, b, encodeForward(t, b.records))
 	if err != nil {
 		return outcome{}, err
 	}
@@ -157,4 +161,26 @@ func (r *Replica) send(ctx context.Context, b *batch) (outcome, error) {
 		r.noteCommit(commitNotice{leader: leader, leading: o.leading, at: o.at})
 	}
 	return o, err
+}
+
+// callForward sends an encoded batch to the leader, with the ids of its spans if there are any.
+// A leader of version 0.1 knows only methodForward, and gets the batch alone.
+func (r *Replica) callForward(ctx context.Context, leader Member, b *batch, encoded []byte) ([]byte, error) {
+	var forward spans
+	if r.cfg.Tracer != nil {
+		forward = r.startSpansAt(time.Now(), "forward", trace.SpanKindClient, b.own)
+	}
+	method, req := byte(methodForward), encoded
+	switch {
+	case b.insists:
+		method = methodForwardUndecided
+	case forward != nil:
+		method, req = methodForwardTraced, encodeTraced(forward, encoded)
+	}
+	reply, err := r.peers.Call(ctx, leader.Address, leader.ID, peer.Bulk, method, req)
+	if method != methodForward && fault.Is(err, fault.NotEnabled) {
+		reply, err = r.peers.Call(ctx, leader.Address, leader.ID, peer.Bulk, methodForward, encoded)
+	}
+	forward.end(err)
+	return reply, err
 }

@@ -77,6 +77,9 @@ func (r *Replica) dropDuplicates(term uint64, forwarded []*proposal) []*proposal
 // admitted refuses proposals if the disk is nearly full, and returns the others. Records
 // that free space are accepted for longer. A forwarded batch is accepted or refused as a
 // whole; its node then sends those records again on their own.
+//
+// An undecided batch is accepted for longer too, because only the log can decide it. There are
+// few: those that were on their way when a leader or a connection was lost.
 func (r *Replica) admitted(all []*proposal) []*proposal {
 	refusal := r.cfg.Admit(false)
 	if refusal == nil {
@@ -84,7 +87,7 @@ func (r *Replica) admitted(all []*proposal) []*proposal {
 	}
 	return slices.DeleteFunc(all, func(p *proposal) bool {
 		err := refusal
-		if r.frees(p) {
+		if p.undecided || r.frees(p) {
 			err = r.cfg.Admit(true)
 		}
 		if err != nil {
@@ -145,10 +148,15 @@ func (r *Replica) applyLog(entry []byte) outcome {
 
 // serveForward takes a batch from a follower.
 func (r *Replica) serveForward(ctx context.Context, _ string, req []byte) ([]byte, error) {
-	return r.takeForward(ctx, req, nil)
+	return r.takeForward(ctx, req, handling{})
 }
 
-func (r *Replica) takeForward(ctx context.Context, req []byte, traced *trail) ([]byte, error) {
+// serveForwardUndecided takes a batch that a follower has sent before, with an unknown outcome.
+func (r *Replica) serveForwardUndecided(ctx context.Context, _ string, req []byte) ([]byte, error) {
+	return r.takeForward(ctx, req, handling{undecided: true})
+}
+
+func (r *Replica) takeForward(ctx context.Context, req []byte, h handling) ([]byte, error) {
 	t, records, err := decodeForward(req)
 	if err != nil {
 		return nil, err
@@ -156,7 +164,7 @@ func (r *Replica) takeForward(ctx context.Context, req []byte, traced *trail) ([
 	if !r.waitOpen(ctx) {
 		return nil, errNotLeader
 	}
-	o, err := r.enter(ctx, t, records, traced)
+	o, err := r.enter(ctx, t, records, h)
 	if err != nil {
 		return nil, err
 	}
@@ -182,9 +190,9 @@ func (r *Replica) waitOpen(ctx context.Context) bool {
 }
 
 // enter puts a forwarded batch into this leader's queue, and waits for its outcome.
-func (r *Replica) enter(ctx context.Context, t session.Ticket, records [][]byte, traced *trail) (outcome, error) {
+func (r *Replica) enter(ctx context.Context, t session.Ticket, records [][]byte, h handling) (outcome, error) {
 	p := newProposal(records, t)
-	p.trail = traced
+	p.handling = h
 	if err := r.queue.put(p); err != nil {
 		return outcome{}, err
 	}

@@ -22,7 +22,9 @@ const (
 	methodInfo       = 8 // asks a member for its status
 	methodLeaderView = 9 // asks a member whether it sees a leader
 
-	methodForwardTraced = 10 // is methodForward with the ids of spans; version 0.1 does not know it
+	// Version 0.1 does not know these.
+	methodForwardTraced    = 10 // is methodForward with the ids of spans
+	methodForwardUndecided = 11 // is methodForward for a batch that may have been written
 )
 
 // maxNodeID is the longest id of a node, in bytes.
@@ -90,6 +92,7 @@ func (r *Replica) openPort() (err error) {
 	members := func(h peer.Handler) peer.Handler { return r.membersOnly(h) }
 	r.peers.Handle(methodForward, members(r.serveForward))
 	r.peers.Handle(methodForwardTraced, members(r.serveForwardTraced))
+	r.peers.Handle(methodForwardUndecided, members(r.serveForwardUndecided))
 	r.peers.Handle(methodReadIndex, members(r.serveReadIndex))
 	r.peers.Handle(methodTerm, members(r.serveTerm))
 	r.peers.Handle(methodAdmin, members(serveJSON(r.serveAdmin)))

@@ -150,6 +150,7 @@ type batch struct {
 	own     []*proposal
 	records [][]byte
 	unsure  bool // it may have been written
+	insists bool // it is unsure, and a leader has refused it for lack of room
 }
 
 func (r *Replica) newBatch(own []*proposal) *batch {

@@ -33,10 +33,16 @@ type proposal struct {
 	records [][]byte
 	bytes   int
 	ticket  session.Ticket
-	trail   *trail // nil = not traced
+	handling
 	state   atomic.Int32
 	done    chan struct{} // closed when the client may be answered
 	outcome outcome       // readable once resolved
+}
+
+// handling is what a leader is told about a proposal beside its content.
+type handling struct {
+	trail     *trail // nil = not traced
+	undecided bool   // an earlier attempt may take effect, so a refusal is no answer
 }
 
 func newProposal(records [][]byte, t session.Ticket) *proposal {

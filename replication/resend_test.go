@@ -243,3 +243,33 @@ func TestNobodyWithinReach(t *testing.T) {
 	propose(t, n, "after")
 	c.sameTapes(2)
 }
+
+// TestUndecidedWriteOnFullDisks: the disks fill up while a write is on its way, and its node does
+// not know whether it has arrived. A refusal would not tell either, so the leader takes it.
+func TestUndecidedWriteOnFullDisks(t *testing.T) {
+	cutters := map[string]*scissors{}
+	c := startCluster(t, 3, func(cfg *Config) {
+		cutters[cfg.ID] = newScissors()
+		cfg.Dial, cfg.Heartbeat = cutters[cfg.ID].dial, 10*time.Second
+		cfg.Admit = func(frees bool) error {
+			if frees {
+				return nil
+			}
+			return fault.New(fault.InsufficientStorage, "only deletes")
+		}
+	})
+	n := c.follower()
+	refused := func() {
+		t.Helper()
+		if _, err := n.Propose(t.Context(), []byte("new")); !fault.Is(err, fault.InsufficientStorage) {
+			t.Fatalf("a write that was not on its way: %v", err)
+		}
+	}
+	refused()
+	cutters[n.id].written.Store(50_000) // within the next write
+	if _, err := n.Propose(t.Context(), make([]byte, 100_000)); err != nil {
+		t.Fatal(err)
+	}
+	refused()
+	c.sameTapes(1)
+}

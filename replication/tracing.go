@@ -9,8 +9,6 @@ import (
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/kissvdb/kissvdb/fault"
-	"github.com/kissvdb/kissvdb/replication/peer"
 	"github.com/kissvdb/kissvdb/replication/session"
 )
 
@@ -120,24 +118,6 @@ type applyStart struct {
 	at    time.Time
 }
 
-// callForward sends an encoded batch to the leader, with the ids of its spans if there are any.
-// A leader of version 0.1 does not know the method for these, and gets the batch alone.
-func (r *Replica) callForward(ctx context.Context, leader Member, own []*proposal, batch []byte) ([]byte, error) {
-	var forward spans
-	if r.cfg.Tracer != nil {
-		forward = r.startSpansAt(time.Now(), "forward", trace.SpanKindClient, own)
-	}
-	if forward == nil {
-		return r.peers.Call(ctx, leader.Address, leader.ID, peer.Bulk, methodForward, batch)
-	}
-	reply, err := r.peers.Call(ctx, leader.Address, leader.ID, peer.Bulk, methodForwardTraced, encodeTraced(forward, batch))
-	if fault.Is(err, fault.NotEnabled) {
-		reply, err = r.peers.Call(ctx, leader.Address, leader.ID, peer.Bulk, methodForward, batch)
-	}
-	forward.end(err)
-	return reply, err
-}
-
 // serveForwardTraced takes a batch with the ids of spans from a follower.
 func (r *Replica) serveForwardTraced(ctx context.Context, _ string, req []byte) ([]byte, error) {
 	above, batch, err := decodeTraced(req)
@@ -148,7 +128,7 @@ func (r *Replica) serveForwardTraced(ctx context.Context, _ string, req []byte) 
 	if r.cfg.Tracer != nil {
 		traced = &trail{above: above, queued: time.Now()}
 	}
-	return r.takeForward(ctx, batch, traced)
+	return r.takeForward(ctx, batch, handling{trail: traced})
 }
 
 // A traced batch is a list: for each span its trace id, its own id, flags and the state of the
