@@ -30,7 +30,7 @@ type backupWriter struct {
 	time       int64  // of the store, then
 
 	full     *fullBackup // under way; nil = none is
-	fullAt   uint64      // index of the last one
+	fullAt   uint64      // index of the last one; 0 = it has failed
 	nextFull time.Time
 }
 
@@ -68,15 +68,14 @@ func (w *backupWriter) close() {
 
 // step writes what is due.
 func (w *backupWriter) step(ctx context.Context) error {
-	fullErr := w.watchFull(ctx)
-	if w.at == 0 {
-		return fullErr
+	if w.watchFull(ctx); w.at == 0 {
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, backupTimeout)
 	defer cancel()
 	err := w.writeLog(ctx)
 	w.n.replica.KeepLog(w.at + 1)
-	return errors.Join(fullErr, err)
+	return err
 }
 
 // writeLog writes what was applied until now.
@@ -86,6 +85,11 @@ func (w *backupWriter) writeLog(ctx context.Context) error {
 	var storeTime int64
 	w.n.fsm.View(func(v *fsm.View) { offset, storeTime = v.Offset, v.Time })
 	end := w.n.replica.Status().AppliedIndex // it has that offset, or more
+	if w.at >= end {
+		if err := w.repository.CheckRun(ctx, w.last); err != nil {
+			return err
+		}
+	}
 	for w.at < end {
 		part, err := w.n.replica.ReadLog(w.at, logPartBytes)
 		if errors.Is(err, replication.ErrTrimmed) {
@@ -102,7 +106,7 @@ func (w *backupWriter) writeLog(ctx context.Context) error {
 		}
 	}
 	if w.whole {
-		w.progress.Store(&BackupProgress{Index: w.at, Offset: offset, Time: now})
+		w.report(func(p *BackupProgress) { p.Index, p.Offset, p.Time, p.Error = w.at, offset, now, "" })
 	}
 	return nil
 }
@@ -110,12 +114,10 @@ func (w *backupWriter) writeLog(ctx context.Context) error {
 // write stores a part of the log, together with the last run if that is small.
 func (w *backupWriter) write(ctx context.Context, part *replication.LogPart) error {
 	run := &archive.Run{Cluster: w.cluster, First: part.First, Last: part.Last, Offset: w.offset, TimeMS: w.time, Entries: part.Data}
-	var replaced *archive.Run
 	if w.last != nil && len(w.last.Entries) < smallRun {
-		replaced = w.last
-		run.First, run.Entries = replaced.First, replication.JoinLog(replaced.Entries, part.Data)
+		run.First, run.Entries = w.last.First, replication.JoinLog(w.last.Entries, part.Data)
 	}
-	if err := w.repository.AddRun(ctx, run, replaced); err != nil {
+	if err := w.repository.AddRun(ctx, run, w.last); err != nil {
 		return err
 	}
 	w.at, w.last = run.Last, run
@@ -130,12 +132,12 @@ type fullBackup struct {
 }
 
 // watchFull begins a full backup when one is due, and notes what has become of it.
-func (w *backupWriter) watchFull(ctx context.Context) error {
+func (w *backupWriter) watchFull(ctx context.Context) {
 	if w.full == nil {
 		if w.at == 0 || w.at != w.fullAt && time.Now().After(w.nextFull) {
 			w.full = w.beginFull(ctx)
 		}
-		return nil
+		return
 	}
 	select {
 	case w.fullAt = <-w.full.began:
@@ -149,14 +151,14 @@ func (w *backupWriter) watchFull(ctx context.Context) error {
 		w.full.cancel()
 		w.full = nil
 		if err != nil {
-			w.nextFull = time.Now().Add(min(w.cfg.Interval, backupRetry))
-			return err
+			w.fullAt, w.nextFull = 0, time.Now().Add(min(w.cfg.Interval, backupRetry))
+			w.report(func(p *BackupProgress) { p.FullError = err.Error() })
+			return
 		}
-		w.nextFull = time.Now().Add(w.cfg.Interval)
-		w.whole = w.at > 0
+		w.whole, w.nextFull = w.at > 0, time.Now().Add(w.cfg.Interval)
+		w.report(func(p *BackupProgress) { p.FullError = "" })
 	default:
 	}
-	return nil
 }
 
 func (w *backupWriter) beginFull(ctx context.Context) *fullBackup {

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -39,6 +40,8 @@ type BackupProgress struct {
 	Offset uint64    `json:"offset"` // of the newest change in it; 0 = there is no full backup yet
 	Time   time.Time `json:"time"`   // when this was all there was; at first, when the node started
 	Error  string    `json:"error,omitempty"`
+
+	FullError string `json:"full_error,omitempty"` // why the last full backup has failed
 }
 
 func newContinuous(n *Node) *continuous {
@@ -58,17 +61,27 @@ func (n *Node) ContinuousBackup() *BackupProgress {
 // Age returns how long the backup does not have everything.
 func (p *BackupProgress) Age() time.Duration { return max(0, time.Since(p.Time)) }
 
-func (c *continuous) check() Check {
+// report changes the progress. Only the goroutine of run calls it.
+func (c *continuous) report(change func(*BackupProgress)) {
+	p := *c.progress.Load()
+	change(&p)
+	c.progress.Store(&p)
+}
+
+func (c *continuous) checks() []Check {
 	p := c.progress.Load()
 	check := Check{Name: "backup", Detail: fmt.Sprintf("offset %d in %s", p.Offset, c.cfg.To.Name)}
-	if p.Age() < backupPatience {
-		return check
+	if p.Age() >= backupPatience {
+		check.Warning = fmt.Sprintf("%s has nothing since %s", c.cfg.To.Name, p.Time.UTC().Format(time.RFC3339))
+		if p.Error != "" {
+			check.Warning += ": " + p.Error
+		}
 	}
-	check.Warning = fmt.Sprintf("%s has nothing since %s", c.cfg.To.Name, p.Time.UTC().Format(time.RFC3339))
-	if p.Error != "" {
-		check.Warning += ": " + p.Error
+	full := Check{Name: "full_backup", Detail: "none has failed"}
+	if p.FullError != "" {
+		full.Warning = fmt.Sprintf("the last full backup to %s has failed: %s", c.cfg.To.Name, p.FullError)
 	}
-	return check
+	return []Check{check, full}
 }
 
 func (c *continuous) run(ctx context.Context) {
@@ -93,10 +106,14 @@ func (c *continuous) run(ctx context.Context) {
 		if err == nil {
 			err = w.step(ctx)
 		}
+		if errors.Is(err, archive.ErrGone) {
+			c.n.log.Warn("the target of the backup was emptied or replaced: continuing from what it has", "target", c.cfg.To.Name)
+			c.report(func(p *BackupProgress) { p.Index, p.Offset = 0, 0 })
+			w.close()
+			w = nil
+		}
 		if err != nil && ctx.Err() == nil {
-			p := *c.progress.Load()
-			p.Error = err.Error()
-			c.progress.Store(&p)
+			c.report(func(p *BackupProgress) { p.Error = err.Error() })
 		}
 	}
 	if w != nil {

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -121,4 +122,62 @@ func TestBackupOutlivesLog(t *testing.T) {
 	if r.Offset != n.Offset() {
 		t.Errorf("restored to %d of %d", r.Offset, n.Offset())
 	}
+}
+
+// TestBackupTargetIsReplaced: a target that is emptied gets a full backup again, and one that
+// returns as it was earlier, like a volume that is mounted again, gets the log that it lacks.
+func TestBackupTargetIsReplaced(t *testing.T) {
+	t.Parallel()
+	target, aside := filepath.Join(t.TempDir(), "backups"), t.TempDir()
+	n := open(t, func(cfg *Config) {
+		cfg.Backup = ContinuousBackup{To: archive.Target{Name: target + "/"}, Interval: time.Hour}
+	})
+	backedUpAfter := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+		w := fill(t, n)
+		backedUp(t, n)
+		m, r := restored(t, target, Moment{})
+		if w.same(t, m, r.Offset); r.Offset != n.Offset() {
+			t.Errorf("restored to %d of %d", r.Offset, n.Offset())
+		}
+	}
+	backedUpAfter(nil)
+	backedUpAfter(os.Rename(target, filepath.Join(aside, "first")))
+	backedUpAfter(nil)
+	backedUpAfter(errors.Join(os.Rename(target, filepath.Join(aside, "second")), os.Rename(filepath.Join(aside, "first"), target)))
+}
+
+// TestFullBackupFails: that is a warning until it has been repeated, also if nobody writes.
+func TestFullBackupFails(t *testing.T) {
+	t.Parallel()
+	target := archive.Target{Name: t.TempDir()}
+	repository, err := archive.Create(t.Context(), target)
+	if err != nil {
+		t.Fatal(err)
+	}
+	repository.Close()
+	obstacle := filepath.Join(target.Name, "backups") // of the last step
+	if err := os.Symlink("nowhere", obstacle); err != nil {
+		t.Fatal(err)
+	}
+	n := open(t, func(cfg *Config) { cfg.Backup = ContinuousBackup{To: target, Interval: time.Second} })
+	fill(t, n)
+	warns := func(want bool) {
+		t.Helper()
+		waitFor(t, func() error {
+			if found := n.warnings(); want != slices.ContainsFunc(found, func(w Warning) bool { return w.Check == "full_backup" }) {
+				return fmt.Errorf("warnings: %v", found)
+			}
+			return nil
+		})
+	}
+	warns(true)
+	if err := os.Remove(obstacle); err != nil {
+		t.Fatal(err)
+	}
+	warns(false)
+	backedUp(t, n)
 }

@@ -20,7 +20,7 @@ func (n *Node) LocalChecks() []Check {
 		checks = append(checks, Check{Name: "api_key", Err: errors.New(errNoKey.Message)})
 	}
 	if n.continuous != nil {
-		checks = append(checks, n.continuous.check())
+		checks = append(checks, n.continuous.checks()...)
 	}
 	if n.cfg.Checks != nil {
 		checks = append(checks, n.cfg.Checks()...)

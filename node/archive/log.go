@@ -48,8 +48,9 @@ func parseRun(name string) (r Run, ok bool) {
 	return r, isRun && ok && err == nil && n == 2 && name == r.name()
 }
 
-// AddRun stores a run. It replaces an older one, of which it has all entries; nil = none.
-func (r *Repository) AddRun(ctx context.Context, run, older *Run) error {
+// AddRun stores a run that goes on from the last one; nil = there is none. If it has all entries
+// of that one, it replaces it. It fails as CheckRun does if the last one is gone.
+func (r *Repository) AddRun(ctx context.Context, run, last *Run) error {
 	head, err := json.Marshal(run)
 	if err != nil {
 		return err
@@ -58,10 +59,29 @@ func (r *Repository) AddRun(ctx context.Context, run, older *Run) error {
 	if err := r.objects.put(ctx, run.name(), r.encoder.EncodeAll(content, nil)); err != nil {
 		return err
 	}
-	if older != nil {
-		_ = r.objects.remove(ctx, older.name()) // it does no harm, and Prune removes it
+	if err := r.CheckRun(ctx, last); err != nil {
+		return err
+	}
+	if last != nil && last.First >= run.First {
+		_ = r.objects.remove(ctx, last.name()) // it does no harm, and Prune removes it
 	}
 	return nil
+}
+
+// ErrGone means that a target was emptied or replaced since the repository was opened.
+var ErrGone = errors.New("what was written there is gone")
+
+// CheckRun returns ErrGone unless a run is still there, or with nil the repository itself.
+func (r *Repository) CheckRun(ctx context.Context, run *Run) error {
+	name := repositoryFile
+	if run != nil {
+		name = run.name()
+	}
+	found, err := r.objects.has(ctx, name)
+	if err == nil && !found {
+		return ErrGone
+	}
+	return err
 }
 
 // loadRun reads a run, of which only the name is known.

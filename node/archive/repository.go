@@ -52,7 +52,10 @@ func Create(ctx context.Context, t Target) (*Repository, error) {
 	case err != nil:
 		return nil, err
 	case !exists:
-		err := objects.list(ctx, "", func(string, int64) error {
+		err := objects.list(ctx, "", func(name string, _ int64) error {
+			if _, ok := parseRun(name); ok {
+				return nil // written before it was noticed that the target is empty
+			}
 			return fmt.Errorf("%s holds something other than backups: use an empty folder", t.Name)
 		})
 		if err == nil {
