@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -180,4 +181,30 @@ func TestFullBackupFails(t *testing.T) {
 	}
 	warns(false)
 	backedUp(t, n)
+}
+
+// TestRestoreUpToAGap: what can be restored is, and the user learns that there was more.
+func TestRestoreUpToAGap(t *testing.T) {
+	target := archive.Target{Name: t.TempDir()}
+	n := open(t, nil)
+	fill(t, n)
+	repository, err := archive.Create(t.Context(), target)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer repository.Close()
+	var index uint64
+	if err := n.saveBackup(t.Context(), repository, func(at uint64) { index = at }); err != nil {
+		t.Fatal(err)
+	}
+	if err := repository.AddRun(t.Context(), &archive.Run{Cluster: n.ClusterID(), First: index + 2, Last: index + 2}, nil); err != nil {
+		t.Fatal(err)
+	}
+	for to, warns := range map[Moment]bool{{}: true, {Offset: n.Offset()}: false} {
+		var log strings.Builder
+		r, err := Restore(t.Context(), Config{Dir: t.TempDir(), Events: n.cfg.Events, Logger: slog.New(slog.NewTextHandler(&log, nil))}, target, to)
+		if err != nil || r.Offset != n.Offset() || strings.Contains(log.String(), "missing") != warns {
+			t.Errorf("to %+v: %+v, %v, %s", to, r, err, &log)
+		}
+	}
 }

@@ -252,9 +252,16 @@ func (r *restore) replayRepository(p *replication.Replay) error {
 	if err := p.Backup(repository.Open(r.ctx, e)); err != nil {
 		return err
 	}
-	return repository.ReadLog(r.ctx, e.Cluster, p.Index(), func(run *archive.Run) error {
+	err = repository.ReadLog(r.ctx, e.Cluster, p.Index(), func(run *archive.Run) error {
 		return p.Log(&replication.LogPart{First: run.First, Last: run.Last, Data: run.Entries})
 	})
+	if !errors.Is(err, archive.ErrGap) {
+		return err
+	}
+	if r.to.Offset == 0 || r.Offset() < r.to.Offset {
+		r.cfg.Logger.Warn("a part of the log is missing in the backup: later changes are not restored", "after_offset", r.Offset())
+	}
+	return nil
 }
 
 func (r *restore) choose(repository *archive.Repository) (*archive.Entry, error) {

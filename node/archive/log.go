@@ -137,13 +137,28 @@ func chain(runs []Run, after uint64) (next []Run) {
 // LogEnd returns up to which index the log of a cluster leads on from another.
 func (r *Repository) LogEnd(ctx context.Context, cluster string, after uint64) (uint64, error) {
 	runs, err := r.runs(ctx, cluster)
-	if c := chain(runs, after); len(c) > 0 {
-		after = c[len(c)-1].Last
-	}
-	return after, err
+	return chainEnd(runs, after), err
 }
 
-// ReadLog calls fn with the runs that lead on from an index.
+func chainEnd(runs []Run, after uint64) uint64 {
+	if c := chain(runs, after); len(c) > 0 {
+		return c[len(c)-1].Last
+	}
+	return after
+}
+
+// ErrGap means that the log has later entries than those to which it leads.
+var ErrGap = errors.New("a part of the log is missing")
+
+// checkGap returns ErrGap if the runs do not lead from an index to their last entry.
+func checkGap(runs []Run, after uint64) error {
+	if len(runs) > 0 && runs[len(runs)-1].First > chainEnd(runs, after)+1 {
+		return ErrGap
+	}
+	return nil
+}
+
+// ReadLog calls fn with the runs that lead on from an index. If others remain, it returns ErrGap.
 func (r *Repository) ReadLog(ctx context.Context, cluster string, after uint64, fn func(*Run) error) error {
 	for tries := 0; ; tries++ {
 		runs, err := r.runs(ctx, cluster)
@@ -157,6 +172,9 @@ func (r *Repository) ReadLog(ctx context.Context, cluster string, after uint64, 
 			after, tries = run.Last, 0
 			return nil
 		})
+		if err == nil {
+			return checkGap(runs, after)
+		}
 		// A cluster that works may have replaced a run by a longer one since it was listed.
 		if !errors.Is(err, fs.ErrNotExist) || tries == logTries {
 			return err
@@ -191,8 +209,9 @@ func (r *Repository) fetch(ctx context.Context, runs []Run, fn func(*Run) error)
 	return nil
 }
 
-// verifyLog reads every run.
-func (r *Repository) verifyLog(ctx context.Context) error {
+// verifyLog reads every run, and checks that none is missing after the newest backup of a cluster.
+// An earlier gap is what remains of a time when the target could not be reached.
+func (r *Repository) verifyLog(ctx context.Context, backups []Entry) error {
 	var runs []Run
 	err := r.objects.list(ctx, logPrefix, func(name string, _ int64) error {
 		if run, ok := parseRun(name); ok {
@@ -206,6 +225,17 @@ func (r *Repository) verifyLog(ctx context.Context) error {
 		}
 		if _, damage := r.loadRun(ctx, run); damage != nil && !errors.Is(damage, fs.ErrNotExist) {
 			err = errors.Join(err, damage)
+		}
+	}
+	seen := map[string]bool{}
+	for _, e := range slices.Backward(backups) {
+		if seen[e.Cluster] {
+			continue
+		}
+		seen[e.Cluster] = true
+		own := slices.DeleteFunc(slices.Clone(runs), func(run Run) bool { return run.Cluster != e.Cluster })
+		if gap := checkGap(own, e.Index); gap != nil {
+			err = errors.Join(err, fmt.Errorf("%w after the backup of offset %d: the latest changes cannot be restored until there is another backup", gap, e.Offset))
 		}
 	}
 	return err

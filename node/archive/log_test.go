@@ -2,6 +2,7 @@ package archive
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -47,23 +48,25 @@ func testLog(t *testing.T, to Target) {
 			t.Fatal(err)
 		}
 	}
-	read := func(after uint64, during func()) (got []string) {
+	read := func(after uint64, want error) (got []string) {
 		t.Helper()
 		err := r.ReadLog(t.Context(), testCluster, after, func(run *Run) error {
 			got = append(got, string(run.Entries))
-			during()
 			return nil
 		})
-		if err != nil {
-			t.Fatal(err)
+		if !errors.Is(err, want) {
+			t.Fatalf("after %d: %v, want %v", after, err, want)
 		}
 		return got
 	}
-	if got, want := read(4, func() {}), []string{"3,4,5,6,7,", "6,7,8,9,", "10,11,"}; !slices.Equal(got, want) {
+	if got, want := read(4, ErrGap), []string{"3,4,5,6,7,", "6,7,8,9,", "10,11,"}; !slices.Equal(got, want) {
 		t.Errorf("read %q, want %q", got, want)
 	}
-	if got := read(11, func() {}); got != nil {
+	if got := read(11, ErrGap); got != nil {
 		t.Errorf("read %q over a gap", got)
+	}
+	if err := r.Verify(t.Context()); !errors.Is(err, ErrGap) {
+		t.Errorf("a gap after the newest backup: %v", err)
 	}
 	if end, err := r.LogEnd(t.Context(), testCluster, 0); err != nil || end != 11 {
 		t.Errorf("the log ends at %d, %v", end, err)
@@ -85,7 +88,7 @@ func testLog(t *testing.T, to Target) {
 			t.Error(err)
 		}
 	}}
-	if got, want := read(9, func() {}), []string{"10,11,12,", "13,14,"}; !slices.Equal(got, want) {
+	if got, want := read(9, nil), []string{"10,11,12,", "13,14,"}; !slices.Equal(got, want) {
 		t.Errorf("read %q, want %q", got, want)
 	}
 

@@ -109,25 +109,27 @@ func (f folder) batch() (put putFunc, end func() error) {
 	return b.put, func() error { return commit(b.files) }
 }
 
+// list implements store. A file that is removed meanwhile may be listed, with a size of 0.
 func (f folder) list(ctx context.Context, prefix string, fn func(name string, size int64) error) error {
-	err := filepath.WalkDir(f.path(prefix), func(path string, entry fs.DirEntry, err error) error {
+	return filepath.WalkDir(f.path(prefix), func(path string, entry fs.DirEntry, err error) error {
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
 		if err != nil || entry.IsDir() {
 			return errors.Join(err, ctx.Err())
 		}
-		info, err := entry.Info()
-		if err != nil {
+		var size int64
+		if info, err := entry.Info(); err == nil {
+			size = info.Size()
+		} else if !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 		name, err := filepath.Rel(string(f), path)
 		if err != nil {
 			return err
 		}
-		return fn(filepath.ToSlash(name), info.Size())
+		return fn(filepath.ToSlash(name), size)
 	})
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
 }
 
 func (f folder) remove(_ context.Context, name string) error { return os.Remove(f.path(name)) }

@@ -42,7 +42,7 @@ func (r *Repository) Verify(ctx context.Context) error {
 			}
 		}
 	}
-	return errors.Join(errors.Join(damage...), r.verifyLog(ctx))
+	return errors.Join(errors.Join(damage...), r.verifyLog(ctx, list))
 }
 
 // noBackup is the index of a cluster of which no backup is kept, so its log can go too.
