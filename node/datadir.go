@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/kissvdb/kissvdb/fault/durable"
 )
 
 // lockFile is locked by the process that uses the data directory.
@@ -22,7 +24,7 @@ type dataDir struct {
 // another process has locked it. Replication checks that the directory belongs to this
 // node.
 func openDataDir(path string) (*dataDir, error) {
-	if err := os.MkdirAll(path, 0o755); err != nil {
+	if err := durable.MkdirAll(path, 0o755); err != nil {
 		return nil, fmt.Errorf("data directory: %w", err)
 	}
 	if _, err := os.Stat(filepath.Join(path, restoringFile)); err == nil {

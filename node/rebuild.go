@@ -219,7 +219,7 @@ func (n *Node) prepareRebuild() error {
 // setAside moves the data to the folder name, which may already contain some of it.
 func (n *Node) setAside(name string) error {
 	aside := filepath.Join(n.cfg.Dir, name)
-	if err := os.MkdirAll(aside, 0o700); err != nil {
+	if err := durable.MkdirAll(aside, 0o700); err != nil {
 		return err
 	}
 	for _, folder := range dataFolders() {

@@ -70,7 +70,7 @@ func createDataDir(path string) (*dataDir, error) {
 			return nil, fmt.Errorf("%s is not empty: restore to a new directory", path)
 		}
 	}
-	if err := os.MkdirAll(path, 0o755); err != nil {
+	if err := durable.MkdirAll(path, 0o755); err != nil {
 		return nil, err
 	}
 	mark := []byte("A restore to this directory has not finished. Empty it and restore again.\n")

@@ -129,6 +129,10 @@ func TestRestore(t *testing.T) {
 	if err := n.Close(context.Background()); err != nil {
 		t.Fatal(err)
 	}
+	elsewhere := filepath.Join(t.TempDir(), "raft") // as on a disk of its own
+	if err := errors.Join(os.Rename(filepath.Join(dir, "raft"), elsewhere), os.Symlink(elsewhere, filepath.Join(dir, "raft"))); err != nil {
+		t.Fatal(err)
+	}
 	if got := replayed(t, dir, sum.Index); got != sum {
 		t.Errorf("what the log makes has checksum %+v, the node had %+v", got, sum)
 	}

@@ -31,7 +31,7 @@ type batchFile struct {
 
 func (b *folderBatch) put(_ context.Context, name string, data []byte) error {
 	path := b.path(name)
-	if err := b.makeDir(filepath.Dir(path)); err != nil {
+	if err := durable.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
 	f, err := os.CreateTemp(filepath.Dir(path), "*"+durable.Tmp)

@@ -79,29 +79,13 @@ func (f folder) has(_ context.Context, name string) (bool, error) {
 
 func (f folder) put(_ context.Context, name string, data []byte) error {
 	path := f.path(name)
-	if err := f.makeDir(filepath.Dir(path)); err != nil {
+	if err := durable.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
 	return durable.Write(path, func(w io.Writer) error {
 		_, err := w.Write(data)
 		return err
 	})
-}
-
-// makeDir makes the folder of an object.
-func (f folder) makeDir(dir string) error {
-	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
-	for dir = filepath.Dir(dir); len(dir) >= len(f); dir = filepath.Dir(dir) {
-		if err := durable.SyncDir(dir); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func (f folder) batch() (put putFunc, end func() error) {
@@ -111,11 +95,14 @@ func (f folder) batch() (put putFunc, end func() error) {
 
 // list implements store. A file that is removed meanwhile may be listed, with a size of 0.
 func (f folder) list(ctx context.Context, prefix string, fn func(name string, size int64) error) error {
-	return filepath.WalkDir(f.path(prefix), func(path string, entry fs.DirEntry, err error) error {
-		if errors.Is(err, fs.ErrNotExist) {
+	root := f.path(prefix) + "/" // follows a symbolic link
+	return filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
 			return nil
-		}
-		if err != nil || entry.IsDir() {
+		case err == nil && entry.IsDir() && entry.Name() == "lost+found": // only root may read it
+			return fs.SkipDir
+		case err != nil || entry.IsDir():
 			return errors.Join(err, ctx.Err())
 		}
 		var size int64

@@ -1,6 +1,9 @@
 package archive
 
 import (
+	"errors"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 )
@@ -24,5 +27,28 @@ func TestListOfChangingFolder(t *testing.T) {
 	})
 	if err != nil || !slices.Equal(listed, all) {
 		t.Errorf("listed %q, %v", listed, err)
+	}
+}
+
+// TestFolderOnAVolume: the target is a symbolic link to the root of a file system.
+func TestFolderOnAVolume(t *testing.T) {
+	volume, to := t.TempDir(), Target{Name: filepath.Join(t.TempDir(), "backups")}
+	if err := errors.Join(os.Symlink(volume, to.Name), folder(volume).put(t.Context(), "lost+found/#12", nil)); err != nil {
+		t.Fatal(err)
+	}
+	add(t, to, backup(1, noise(1000)))
+	add(t, to, backup(2, noise(1000)))
+	if _, freed, err := Prune(t.Context(), to, func(newer int, _ *Entry) bool { return newer == 0 }); err != nil || freed < 1000 {
+		t.Errorf("%d bytes freed, %v", freed, err)
+	}
+}
+
+func TestFolderWithShortName(t *testing.T) {
+	for _, name := range []string{".", "b", "b/", "b/../c/d/"} {
+		t.Chdir(t.TempDir())
+		add(t, Target{Name: name}, backup(1, []byte("all")))
+		if got := contents(t, Target{Name: name}); len(got) != 1 || string(got[0]) != "all" {
+			t.Errorf("%s has %q", name, got)
+		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 // Copy copies the storage in from, which nobody has open, into the folder to. What
 // never changes again is linked where the file system can.
 func Copy(from, to string) error {
+	from += "/" // follows a symbolic link
 	return filepath.WalkDir(from, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err

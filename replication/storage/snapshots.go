@@ -19,6 +19,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/kissvdb/kissvdb/fault"
+	"github.com/kissvdb/kissvdb/fault/durable"
 )
 
 var (
@@ -71,7 +72,7 @@ func newSnapshots(dir string, retain int, free func(dir string) (uint64, error),
 		dir: dir, retain: retain, log: log, link: os.Link, free: free,
 		pins: map[string]int{}, warned: map[string]bool{},
 	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := durable.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
 	entries, err := os.ReadDir(dir)

@@ -18,12 +18,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
+
+	"github.com/kissvdb/kissvdb/fault/durable"
 )
 
 // Config is what a storage needs.
@@ -75,7 +76,7 @@ func Open(cfg Config) (*Store, error) {
 
 func (s *Store) open(dir string) error {
 	walDir := filepath.Join(dir, "log")
-	if err := os.MkdirAll(walDir, 0o700); err != nil {
+	if err := durable.MkdirAll(walDir, 0o700); err != nil {
 		return err
 	}
 	if err := removeUnfinished(dir); err != nil {
