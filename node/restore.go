@@ -159,8 +159,6 @@ func (r *restore) run(then func(index uint64) error) (err error) {
 	switch {
 	case errors.As(err, &early):
 		return early // the path to it means nothing to the user
-	case err != nil && !fromNode && !r.source.IsRepository():
-		return cmp.Or(r.verifyFile(), err) // what a damaged file leads to says less
 	case isDamage(err), errors.Is(err, record.ErrCorrupt):
 		return fmt.Errorf("%s is damaged or incomplete: %w", r.source.Name, err)
 	case err != nil:
@@ -219,21 +217,22 @@ func (r *restore) replay(fromNode bool) (index uint64, err error) {
 	case r.source.IsRepository():
 		err = r.replayRepository(p)
 	default:
-		var b *archive.Backup
-		if b, err = archive.OpenFile(r.source); err == nil {
-			err = p.Backup(b)
-		}
+		err = r.replayFile(p)
 	}
 	return p.Index(), err
 }
 
-// verifyFile returns an error if the source is a backup file that is damaged.
-func (r *restore) verifyFile() error {
+// replayFile replays a backup in a file, which it reads only once: it may be a pipe.
+func (r *restore) replayFile(p *replication.Replay) error {
 	b, err := archive.OpenFile(r.source)
 	if err != nil {
 		return err
 	}
-	return b.Verify()
+	err = p.Backup(io.NopCloser(b))
+	if early := (*tooEarlyError)(nil); err == nil || errors.As(err, &early) {
+		return errors.Join(err, b.Close())
+	}
+	return cmp.Or(b.Verify(), err) // what a damaged file leads to says less
 }
 
 // replayRepository replays the newest backup that is not later than the moment, and the log

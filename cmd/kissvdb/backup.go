@@ -11,8 +11,12 @@ import (
 	"math"
 	"net/http"
 	"os"
+	"regexp"
 	"strconv"
+	"strings"
 	"time"
+
+	"github.com/alecthomas/kong"
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
@@ -40,15 +44,42 @@ type Backups struct {
 	KeyFile  Path   `env:"BACKUP_KEY_FILE" placeholder:"FILE" group:"Backup:" help:"Key that encrypts the backups, as kissvdb backup keygen or age-keygen makes it."`
 }
 
-func (b *Backups) target(name string) archive.Target {
-	return archive.Target{Name: name, Endpoint: b.Endpoint, KeyFile: string(b.KeyFile)}
+func (b *Backups) target(name BackupTarget) archive.Target {
+	return archive.Target{Name: string(name), Endpoint: b.Endpoint, KeyFile: string(b.KeyFile)}
+}
+
+// source is target for reading, where - is the standard input.
+func (b *Backups) source(name BackupTarget, p *Program) archive.Target {
+	from := b.target(name)
+	if name == "-" {
+		from.Stream = p.Stdin
+	}
+	return from
+}
+
+// BackupTarget is a file, a folder or a bucket with backups.
+type BackupTarget string
+
+var urlScheme = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+.-]*:/`)
+
+// parseBackupTarget refuses other URLs than those of a bucket. As the name of a folder, they would keep
+// a backup on this machine that is believed to be elsewhere.
+func parseBackupTarget(text string, tag *kong.Tag) (BackupTarget, error) {
+	switch {
+	case text == "" && tag.Arg:
+		return "", errors.New("is empty")
+	case urlScheme.MatchString(text) && !strings.HasPrefix(text, "s3://"):
+		return "", errors.New("is a URL, but not s3://BUCKET/PREFIX: other services with the S3 protocol also need --s3-endpoint")
+	}
+	path, err := parsePath(text, tag)
+	return BackupTarget(path), err
 }
 
 // createBackup saves all data of a running cluster.
 type createBackup struct {
 	Cluster
 	Backups
-	To string `arg:"" name:"target" help:"File to write, - for standard output, or a place for many backups: s3://BUCKET/PREFIX or a folder, whose name ends in a slash if it is new."`
+	To BackupTarget `arg:"" name:"target" help:"File to write, - for standard output, or a place for many backups: s3://BUCKET/PREFIX or a folder, whose name ends in a slash if it is new."`
 }
 
 // Help is the longer text of --help.
@@ -77,7 +108,7 @@ func (c *createBackup) Run(ctx context.Context, p *Program) error {
 	if err != nil {
 		return err
 	}
-	file, err := os.Stat(c.To)
+	file, err := os.Stat(to.Name)
 	if err != nil {
 		return err
 	}
@@ -146,7 +177,7 @@ func megabytes(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }
 // listBackups prints what a repository holds.
 type listBackups struct {
 	Backups
-	From   string         `arg:"" name:"target" help:"Folder or bucket of backups."`
+	From   BackupTarget   `arg:"" name:"target" help:"Folder or bucket of backups."`
 	Output results.Format `short:"o" default:"table" placeholder:"table|json|jsonl" help:"How to print them."`
 }
 
@@ -178,7 +209,7 @@ func (c *listBackups) Run(ctx context.Context, p *Program) error {
 // verifyBackup reads a backup, or all of a repository.
 type verifyBackup struct {
 	Backups
-	From string `arg:"" name:"target" help:"File, folder or bucket."`
+	From BackupTarget `arg:"" name:"target" help:"File, folder or bucket, or - for standard input."`
 }
 
 // Help returns the long text of --help.
@@ -188,15 +219,15 @@ func (*verifyBackup) Help() string {
 
 // Run implements run.
 func (c *verifyBackup) Run(ctx context.Context, p *Program) error {
-	if err := c.verify(ctx); err != nil {
+	if err := verifyBackups(ctx, c.source(c.From, p)); err != nil {
 		return err
 	}
 	_, err := fmt.Fprintf(p.Stdout, "%s: ok\n", c.From)
 	return err
 }
 
-func (c *verifyBackup) verify(ctx context.Context) error {
-	if from := c.target(c.From); from.IsRepository() {
+func verifyBackups(ctx context.Context, from archive.Target) error {
+	if from.IsRepository() {
 		repository, err := archive.Open(ctx, from)
 		if err != nil {
 			return err
@@ -204,7 +235,7 @@ func (c *verifyBackup) verify(ctx context.Context) error {
 		defer repository.Close()
 		return repository.Verify(ctx)
 	}
-	b, err := archive.OpenFile(c.target(c.From))
+	b, err := archive.OpenFile(from)
 	if err != nil {
 		return err
 	}
@@ -214,9 +245,9 @@ func (c *verifyBackup) verify(ctx context.Context) error {
 // pruneBackups removes old backups from a repository.
 type pruneBackups struct {
 	Backups
-	From     string `arg:"" name:"target" help:"Folder or bucket of backups."`
-	Keep     int    `default:"7" help:"Keep so many of the newest backups."`
-	KeepDays int    `default:"30" help:"Also keep those that are not older than so many days."`
+	From     BackupTarget `arg:"" name:"target" help:"Folder or bucket of backups."`
+	Keep     int          `default:"7" help:"Keep so many of the newest backups."`
+	KeepDays int          `default:"30" help:"Also keep those that are not older than so many days."`
 }
 
 // Help returns the long text of --help.
@@ -273,7 +304,7 @@ func (c *createKey) Run(_ context.Context, p *Program) error {
 type restoreCommand struct {
 	Storage
 	Backups
-	Source string `arg:"" help:"A backup, a folder or bucket of backups, or the data folder of a node that is not running."`
+	Source BackupTarget `arg:"" help:"A backup, a folder or bucket of backups, or the data folder of a node that is not running; - is the standard input."`
 	Moment
 	Output results.Format `short:"o" default:"table" placeholder:"table|json|jsonl" help:"How to print the result."`
 }
@@ -301,7 +332,7 @@ func (c *restoreCommand) Run(ctx context.Context, p *Program) error {
 	restored, err := node.Restore(ctx, node.Config{
 		Dir: string(c.DataDir), Events: c.eventConfig(),
 		Logger: newLogger(p.Stderr, LogLevel(slog.LevelWarn), logText),
-	}, c.target(c.Source), to)
+	}, c.source(c.Source, p), to)
 	if err != nil {
 		return err
 	}

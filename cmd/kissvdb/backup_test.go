@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -146,5 +147,41 @@ func TestEncryptedBackup(t *testing.T) {
 	stdout, stderr, code := run1("backup", "-", "--port", port, "--key-file", key)
 	if code != exitOK || !strings.HasPrefix(stdout, "age-encryption.org/") {
 		t.Errorf("to the standard output: exit %d, %q", code, stderr)
+	}
+}
+
+// TestBackupThroughPipe: as between two machines, by ssh.
+func TestBackupThroughPipe(t *testing.T) {
+	_, port := serveOnFreePort(t, "--logs", "error")
+	(&call{args: []string{"put", "k", "v"}, stdout: "k: revision 1\n"}).check(t, port)
+	backup, stderr, code := run1("backup", "-", "--port", port)
+	if code != exitOK {
+		t.Fatal(stderr)
+	}
+	for _, c := range []struct {
+		stdin, want string
+		code        int
+	}{{backup, "", exitOK}, {backup[:len(backup)-20], "damaged or incomplete", exitError}, {backup[:len(backup)-2], "damaged or incomplete", exitError}} {
+		for _, args := range [][]string{{"backup", "verify", "-"}, {"inspect", "-"}, {"restore", "-", "--data-dir", t.TempDir()}} {
+			var stderr strings.Builder
+			p := Program{Args: args, Stdin: strings.NewReader(c.stdin), Stdout: io.Discard, Stderr: &stderr}
+			if code := p.Run(t.Context()); code != c.code || !strings.Contains(stderr.String(), c.want) {
+				t.Errorf("%q with %d of %d bytes: exit %d, %q", args, len(c.stdin), len(backup), code, &stderr)
+			}
+		}
+	}
+}
+
+// TestTargetsThatAreNoFolders: none of these may become a folder on this machine.
+func TestTargetsThatAreNoFolders(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for target, want := range map[string]string{
+		"gs://bucket/x/": "s3://BUCKET", "S3://bucket/x/": "s3://BUCKET", "s3:/bucket/x/": "s3://BUCKET", "~/backups/": "only a shell",
+	} {
+		for _, args := range [][]string{{"backup", target, "--port", "1"}, {"config", "--data-dir", "data", "--backup-to", target}} {
+			if _, stderr, code := run1(args...); code != exitUsage || !strings.Contains(stderr, want) {
+				t.Errorf("%q: exit %d, %q", args, code, stderr)
+			}
+		}
 	}
 }

@@ -66,12 +66,12 @@ func (s *Settings) checkData() error {
 	case s.NodeID == "":
 		return &usageError{"--node-id", "is empty"}
 	case s.BackupTo != "" && s.DataDir == "":
-		return &usageError{"BACKUP_TO (--backup-to)", "needs DATA_DIR: what is in memory only can not be backed up"}
+		return &usageError{"BACKUP_TO (--backup-to)", "needs DATA_DIR: of data in memory only, take single backups with kissvdb backup"}
 	case clustered && s.DataDir == "":
 		return &usageError{"DATA_DIR (--data-dir)", "must be set for a cluster; memory only is for one node alone"}
 	}
 	if s.BackupTo != "" {
-		if err := s.target(string(s.BackupTo)).Check(); err != nil {
+		if err := s.target(s.BackupTo).Check(); err != nil {
 			return &usageError{"BACKUP_TO (--backup-to)", err.Error()}
 		}
 	}

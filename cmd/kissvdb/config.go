@@ -51,7 +51,7 @@ func (c *serveCommand) nodeConfig(log *slog.Logger, builders int, files fileShar
 
 // continuousBackup returns where the cluster keeps a backup of itself.
 func (c *serveCommand) continuousBackup() node.ContinuousBackup {
-	to := c.target(string(c.BackupTo))
+	to := c.target(c.BackupTo)
 	if to.Name != "" && !to.IsRepository() {
 		to.Name += "/" // a folder that does not exist yet
 	}

@@ -101,7 +101,7 @@ func (d decoder[T]) Decode(ctx *kong.DecodeContext, target reflect.Value) error 
 	value, err := d(text, ctx.Value.Tag)
 	if err != nil {
 		reason := err.Error()
-		if _, isPath := any(value).(Path); isQuoted(text) && !isPath {
+		if isQuoted(text) && !strings.Contains(reason, "quotes") {
 			reason += "; the quotes are part of the value: leave them out"
 		}
 		return &usageError{setting: setting, reason: reason}
@@ -119,6 +119,7 @@ func decoders() []kong.Option {
 		decoder[int64](parseWhole).option(),
 		decoder[bool](parseSwitch).option(),
 		decoder[Path](parsePath).option(),
+		decoder[BackupTarget](parseBackupTarget).option(),
 		decoder[Secret](parseSecret).option(),
 		decoder[Host](parseHost).option(),
 		decoder[HostPort](parseHostPort).option(),

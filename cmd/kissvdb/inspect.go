@@ -19,7 +19,7 @@ import (
 // inspectCommand says what is in a backup or a data folder.
 type inspectCommand struct {
 	Backups
-	Source string `arg:"" help:"A backup, a folder or bucket of backups, or the data folder of a node that is not running."`
+	Source BackupTarget `arg:"" help:"A backup, a folder or bucket of backups, or the data folder of a node that is not running; - is the standard input."`
 	Moment
 	Output results.Format `short:"o" default:"table" placeholder:"table|json|jsonl" help:"How to print it."`
 	Temp   Path           `placeholder:"DIR" help:"Folder for a temporary copy of the data. The default is that of the system."`
@@ -41,8 +41,8 @@ func (c *inspectCommand) Run(ctx context.Context, p *Program) error {
 		return err
 	}
 	contents, err := node.Inspect(ctx, node.Config{
-		Dir: temp, Logger: newLogger(p.Stderr, LogLevel(slog.LevelError), logText),
-	}, c.target(c.Source), to)
+		Dir: temp, Logger: newLogger(p.Stderr, LogLevel(slog.LevelWarn), logText),
+	}, c.source(c.Source, p), to)
 	if err = errors.Join(err, os.RemoveAll(temp)); err != nil {
 		return err
 	}

@@ -41,9 +41,9 @@ type Settings struct {
 	ClusterTLSKey  Path     `env:"CLUSTER_TLS_KEY" placeholder:"FILE" group:"Cluster:" help:"Private key of that certificate, in PEM format."`
 	ClusterTLSCA   Path     `name:"cluster-tls-ca" env:"CLUSTER_TLS_CA" placeholder:"FILE" group:"Cluster:" help:"Authorities that sign the certificates of all nodes, in PEM format."`
 
-	BackupTo           Path  `env:"BACKUP_TO" placeholder:"TARGET" group:"Backup:" help:"Where the cluster keeps a continuous backup: s3://BUCKET/PREFIX, or a folder that all nodes share. Use the same on each."`
-	BackupIntervalSecs int64 `env:"BACKUP_INTERVAL_SECS" default:"3600" max:"31536000" group:"Backup:" help:"Time between full backups. The changes between them are saved within seconds."`
-	BackupKeepDays     int64 `env:"BACKUP_KEEP_DAYS" default:"30" min:"0" max:"36500" group:"Backup:" help:"How many days back the continuous backup reaches; 0 keeps everything."`
+	BackupTo           BackupTarget `env:"BACKUP_TO" placeholder:"TARGET" group:"Backup:" help:"Where the cluster keeps a continuous backup: s3://BUCKET/PREFIX, or a folder that all nodes share. Use the same on each."`
+	BackupIntervalSecs int64        `env:"BACKUP_INTERVAL_SECS" default:"3600" max:"31536000" group:"Backup:" help:"Time between full backups. The changes between them are saved within seconds."`
+	BackupKeepDays     int64        `env:"BACKUP_KEEP_DAYS" default:"30" min:"0" max:"36500" group:"Backup:" help:"How many days back the continuous backup reaches; 0 keeps everything."`
 	Backups
 
 	Logs      LogLevel  `env:"LOGS" default:"info" group:"Logs:" help:"Lowest level to log: info, warning, error or critical."`

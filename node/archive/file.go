@@ -188,9 +188,11 @@ func OpenFile(t Target) (*Backup, error) {
 	if err != nil {
 		return nil, err
 	}
-	f, err := os.Open(t.Name)
-	if err != nil {
-		return nil, err
+	f := io.NopCloser(t.Stream)
+	if t.Stream == nil {
+		if f, err = os.Open(t.Name); err != nil {
+			return nil, err
+		}
 	}
 	b, err := k.read(f)
 	if err != nil {

@@ -20,9 +20,10 @@ import (
 
 // Target is where backups are.
 type Target struct {
-	Name     string // a folder, or s3://BUCKET/PREFIX
-	Endpoint string // URL of the S3 service; empty = Amazon's
-	KeyFile  string // key that encrypts the backups; empty = they are not encrypted
+	Name     string    // a folder, or s3://BUCKET/PREFIX
+	Endpoint string    // URL of the S3 service; empty = Amazon's
+	KeyFile  string    // key that encrypts the backups; empty = they are not encrypted
+	Stream   io.Reader // is read in place of the file; nil = none
 
 	stall time.Duration // instead of stallLimit, for tests
 }
