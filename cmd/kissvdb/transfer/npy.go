@@ -11,6 +11,7 @@ import (
 	"math"
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -34,6 +35,7 @@ type npyShape struct {
 	rows, columns int64
 	size          int // bytes of a value
 	value         func([]byte) float64
+	byColumns     bool // as transposed arrays and those of pandas are saved
 }
 
 var npyFields = regexp.MustCompile(`'(descr|fortran_order|shape)': *(?:'([^']*)'|(True|False)|\(([\d, ]*)\))`)
@@ -67,10 +69,10 @@ func parseNPYHeader(header string) (*npyShape, error) {
 	for _, field := range npyFields.FindAllStringSubmatch(header, -1) {
 		fields[field[1]] = field[2] + field[3] + field[4]
 	}
-	if fields["fortran_order"] != "False" {
-		return nil, errors.New("the array is stored by columns: save it with numpy.ascontiguousarray")
+	if fields["fortran_order"] == "" {
+		return nil, errors.New("the header does not tell the order of the values")
 	}
-	shape := &npyShape{}
+	shape := &npyShape{byColumns: fields["fortran_order"] == "True"}
 	lengths := strings.Split(strings.TrimRight(fields["shape"], ", "), ",")
 	var err [2]error
 	if len(lengths) == 2 {
@@ -131,19 +133,27 @@ func half(bits uint16) float64 {
 // npyRows reads the vectors of an array.
 type npyRows struct {
 	shape  *npyShape
-	values *bufio.Reader
+	values io.Reader // row by row
 	buffer []byte
 	row    int64
 	others *jsonLines // ids and metadata; nil = there are none
 }
 
 func openNPY(src *source, path string) (*npyRows, error) {
-	values := bufio.NewReaderSize(src.bytes(), headBytes)
+	values := src.bytes()
 	shape, err := readNPYHeader(values)
 	if err != nil {
 		return nil, err
 	}
-	n := &npyRows{shape: shape, values: values, buffer: make([]byte, shape.columns*int64(shape.size))}
+	n := &npyRows{shape: shape, buffer: make([]byte, shape.columns*int64(shape.size))}
+	if shape.byColumns && shape.columns > 0 {
+		stored := io.NewSectionReader(src.file, src.read, src.size-src.read)
+		if stored.Size()/int64(len(n.buffer)) < shape.rows {
+			return nil, errors.New("the file is cut off")
+		}
+		values = &counter{&transposed{stored: stored, shape: shape, step: transposeBytes}, &src.read}
+	}
+	n.values = bufio.NewReaderSize(values, headBytes)
 	if others, err := os.Open(path + companion); err == nil {
 		src.closers = append(src.closers, others.Close)
 		n.others = &jsonLines{text: bufio.NewReaderSize(others, headBytes)}
@@ -185,6 +195,52 @@ func (n *npyRows) next() (row, error) {
 	n.row++
 	r.vector = vector
 	return r, nil
+}
+
+// transposeBytes is how much of an array that is stored by columns is in memory.
+const transposeBytes = 16 << 20
+
+// transposed reads an array that is stored by columns, row by row.
+type transposed struct {
+	stored io.ReaderAt
+	shape  *npyShape
+	step   int64 // bytes to read at once, at least a row
+	row    int64 // the first that was not read
+	buffer []byte
+	left   []byte // of buffer
+}
+
+// Read implements io.Reader.
+func (t *transposed) Read(p []byte) (int, error) {
+	if len(t.left) == 0 {
+		if err := t.fill(); err != nil {
+			return 0, err
+		}
+	}
+	n := copy(p, t.left)
+	t.left = t.left[n:]
+	return n, nil
+}
+
+func (t *transposed) fill() error {
+	size := int64(t.shape.size)
+	width := t.shape.columns * size
+	rows := min(t.step/width, t.shape.rows-t.row)
+	if rows == 0 {
+		return io.EOF
+	}
+	t.buffer = slices.Grow(t.buffer[:0], int(rows*width))[:rows*width]
+	part := make([]byte, rows*size)
+	for column := range t.shape.columns {
+		if _, err := t.stored.ReadAt(part, (column*t.shape.rows+t.row)*size); err != nil {
+			return err
+		}
+		for row := range rows {
+			copy(t.buffer[row*width+column*size:], part[row*size:][:size])
+		}
+	}
+	t.row, t.left = t.row+rows, t.buffer
+	return nil
 }
 
 // encodeNPY writes vectors as an array, and the rest of the rows to others.

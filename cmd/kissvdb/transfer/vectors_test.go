@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/iotest"
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
@@ -82,7 +83,8 @@ func TestArrays(t *testing.T) {
 		{"float64", array(`'descr': '<f8', 'fortran_order': False, 'shape': (1, 1)`, "\x9a\x99\x99\x99\x99\x99\xb9\x3f"), `[0.1]`},
 		{"big-endian float32", array(`'descr': '>f4', 'fortran_order': False, 'shape': (1, 1)`, "\x3f\x80\x00\x00"), `[1]`},
 		{"int8", array(`'descr': '|i1', 'fortran_order': False, 'shape': (1, 2)`, "\xff\x7f"), `[-1,127]`},
-		{"by columns", array(`'descr': '<f4', 'fortran_order': True, 'shape': (1, 1)`, "\x00\x00\x00\x00"), "numpy.ascontiguousarray"},
+		{"by columns", array(`'descr': '|u1', 'fortran_order': True, 'shape': (2, 3)`, "\x01\x04\x02\x05\x03\x06"), `[1,2,3][4,5,6]`},
+		{"columns cut off", array(`'descr': '|u1', 'fortran_order': True, 'shape': (2, 3)`, "\x01\x04\x02\x05\x03"), "the file is cut off"},
 		{"one dimension", array(`'descr': '<f4', 'fortran_order': False, 'shape': (1,)`, "\x00\x00\x00\x00"), "the shape (1,), not (vectors, dimension)"},
 		{"complex", array(`'descr': '<c8', 'fortran_order': False, 'shape': (1, 1)`, ""), `values of type "<c8"`},
 		{"cut off", array(`'descr': '<f4', 'fortran_order': False, 'shape': (2, 1)`, "\x00\x00\x00\x00\x00"), "row 1: the file is cut off"},
@@ -143,6 +145,15 @@ func TestVectorsOfOtherPrograms(t *testing.T) {
 		}
 		if got != want {
 			t.Errorf("%s: %s, want %s", text, got, want)
+		}
+	}
+}
+
+func TestTransposedInSteps(t *testing.T) {
+	for step := range int64(20) {
+		r := &transposed{stored: strings.NewReader("a1b1c1d1e1a2b2c2d2e2"), shape: &npyShape{rows: 5, columns: 2, size: 2}, step: 4 + step}
+		if err := iotest.TestReader(r, []byte("a1a2b1b2c1c2d1d2e1e2")); err != nil {
+			t.Errorf("%d bytes at once: %v", r.step, err)
 		}
 	}
 }
