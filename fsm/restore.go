@@ -173,7 +173,7 @@ func (s *restored) readBlocks(r io.Reader, files *runs) error {
 	if err != nil {
 		return err
 	}
-	defer func() { blocks.close() }()
+	defer blocks.close()
 	b := state.NewBuilder()
 	if len(s.runs) > 0 {
 		if _, err := blocks.next(); !errors.Is(err, io.EOF) {
@@ -185,10 +185,10 @@ func (s *restored) readBlocks(r io.Reader, files *runs) error {
 			}
 			s.ratio = float64(one.size) / float64(max(one.items, 1))
 		}
-		blocks.close()
 		if blocks, err = newBlockReader(r); err != nil {
 			return err
 		}
+		defer blocks.close()
 	}
 	if err := s.readStores(blocks, b); err != nil {
 		return err

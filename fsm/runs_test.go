@@ -226,3 +226,24 @@ func TestPatchesStayOnTheNode(t *testing.T) {
 	restore(t, other, own)
 	sameFSM(t, other, f, 3)
 }
+
+// TestDamagedRunsAreRefused cuts a snapshot with runs at each of its bytes, and changes each.
+func TestDamagedRunsAreRefused(t *testing.T) {
+	snap, err := os.ReadFile("testdata/runs.snapshot")
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := opened(t, inMemory())
+	applyAll(t, want, 1, versionedEntries())
+	for _, cfg := range []fsm.Config{inMemory(), onDisk(t.TempDir())} {
+		f := opened(t, cfg)
+		for at := range snap {
+			refuse(t, f, snap[:at], fmt.Sprintf("cut at %d of %d", at, len(snap)))
+			flipped := bytes.Clone(snap)
+			flipped[at] ^= 0x10
+			refuse(t, f, flipped, fmt.Sprintf("bit flipped at %d of %d", at, len(snap)))
+		}
+		restore(t, f, snap)
+		sameFSM(t, f, want, 100)
+	}
+}
