@@ -61,6 +61,9 @@ func (f *FSM) Restore(r io.Reader) error {
 // Expect prepares the memory for a first snapshot of this size, which makes Restore faster.
 func (f *FSM) Expect(bytes int64) { memory.Prepare(2 * bytes) } // keys are compressed there
 
+// LogEnds is called before the first Restore, with the last entry that can be replayed after it.
+func (f *FSM) LogEnds(index uint64) { f.view.SQL.LogEnds(index) }
+
 // source is a snapshot. It implements durable.Linker if from does: a read of that one never
 // returns bytes of two files, so at the end of a file the buffer is empty.
 type source struct {

@@ -130,6 +130,7 @@ func (n *Node) replicationConfig(dir string) replication.Config {
 		MachineVersion:   fsm.Version,
 		Info:             n.info,
 		Welcome:          n.admitMember,
+		LogEnds:          n.fsm.LogEnds,
 		Admit:            n.refusals.admit,
 		Frees:            record.FreesSpace,
 		Full:             n.disk.full,

@@ -449,6 +449,7 @@ func testConfig(id, address, dir string, machine StateMachine, log *slog.Logger)
 		ID: id, Address: address, Dir: dir, Machine: machine, Logger: log,
 		Info:      func() []byte { return nil },
 		Welcome:   func([]byte) error { return nil },
+		LogEnds:   func(uint64) {},
 		Admit:     func(bool) error { return nil },
 		Frees:     func([]byte) bool { return false },
 		Full:      func() bool { return false },

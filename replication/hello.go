@@ -148,16 +148,17 @@ func (r *Replica) gossipLoop() {
 }
 
 // announceStop increases the boot number a last time, so that a copy of the data
-// directory that was taken while this node ran is recognized at once.
+// directory that was taken while this node ran is recognized at once, and so is a log
+// that loses its end.
 func (r *Replica) announceStop(ctx context.Context) {
-	if ctx.Err() != nil || !r.confirmed.Load() || len(r.voters()) < 2 {
+	if ctx.Err() != nil || !r.confirmed.Load() {
 		return
+	}
+	if r.identity.nextBoot(r.storage.Log.Last) != nil || len(r.voters()) < 2 {
+		return // an error is reported by the stable store
 	}
 	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
-	if r.identity.nextBoot(r.storage.Log.Last) != nil {
-		return // reported by the stable store
-	}
 	done := make(chan struct{})
 	r.spawn(func() {
 		defer close(done)

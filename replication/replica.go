@@ -83,6 +83,8 @@ type Config struct {
 	Info func() []byte
 	// Welcome is given the Info of a node that wants to join. An error refuses it.
 	Welcome func(info []byte) error
+	// LogEnds is called at a start with the last entry of the log, before Machine is used.
+	LogEnds func(index uint64)
 	// Admit is called on the leader before records are written. An error refuses
 	// them. frees reports whether all of them free space.
 	Admit func(frees bool) error
@@ -307,6 +309,7 @@ func (r *Replica) openStorage() (err error) {
 	if err != nil {
 		return err
 	}
+	r.cfg.LogEnds(r.storage.Log.Last())
 	r.noted.Index, r.noted.Term = r.storage.Applied.Position()
 	r.session = session.New(r.identity.start().Nonce)
 	r.machine = &machine{

@@ -83,7 +83,7 @@ func (x *Restore) Local() bool {
 		return false // there is none, or it must go back to an earlier position
 	}
 	passed, err := x.s.w.hasPosition(x.at)
-	if err != nil || !passed {
+	if err != nil || !passed || x.s.ahead > max(x.s.logEnd, x.at.entry) {
 		x.s.log.Info("restoring the SQL database from the snapshot", "entry", x.at.entry, "error", err)
 		return false
 	}

@@ -23,6 +23,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"sync/atomic"
 
 	"github.com/ncruces/go-sqlite3"
@@ -72,6 +73,7 @@ type Store struct {
 
 	at     position // the newest applied entry with SQL
 	ahead  uint64
+	logEnd uint64        // see LogEnds
 	saved  atomic.Uint64 // the entry of the newest snapshot: older ones are not needed in the replay log
 	entry  entry         // the current one
 	shared *budget       // for all records since the savepoint; nil = there is none
@@ -92,7 +94,7 @@ func Open(cfg Config) (*Store, error) {
 	if cfg.Readers == 0 {
 		cfg.Readers = defaultReaders
 	}
-	s := &Store{cfg: cfg, log: cfg.Logger, location: newLocation(cfg)}
+	s := &Store{cfg: cfg, log: cfg.Logger, location: newLocation(cfg), logEnd: math.MaxUint64}
 	exists, err := s.location.prepare()
 	if err == nil {
 		s.copy, err = openChunkedCopy(s.location.path+copiesEnding, s.location.checkSpace)
@@ -190,6 +192,10 @@ func (s *Store) Close() error {
 	}
 	return errors.Join(err, s.location.close())
 }
+
+// LogEnds is called before the first restore, with the last entry that can be replayed. A database
+// with later ones, as in a copy of a running node's folder, is replaced by that of the snapshot.
+func (s *Store) LogEnds(index uint64) { s.logEnd = index }
 
 // Behind reports whether the database is ahead of the other stores, as after a crash.
 // It must not be read until the log was replayed or a snapshot restored.

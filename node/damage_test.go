@@ -1,0 +1,141 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/fsm/record"
+)
+
+// harms are what may happen to the content of a file. The end of some is unused, and all zeros.
+var harms = map[string]func([]byte) []byte{
+	"first byte": func(b []byte) []byte { b[0] ^= 0x10; return b },
+	"middle":     func(b []byte) []byte { b[len(bytes.TrimRight(b, "\x00"))/2] ^= 0x10; return b },
+	"cut":        func(b []byte) []byte { return b[:len(bytes.TrimRight(b, "\x00"))/2] },
+}
+
+// TestEveryFileDamaged: whichever file of a data folder is damaged, a node either has all data
+// or says that it is damaged, on which a member of a cluster copies that of the others.
+func TestEveryFileDamaged(t *testing.T) {
+	n := open(t, func(cfg *Config) { cfg.SQL.Open, cfg.ManyKeys, cfg.LogBytes = true, 1, 2<<20 })
+	const rounds = 3
+	w := fillAllModels(t, n, rounds)
+	cfg, offset := n.cfg, n.Offset()
+	if err := n.Close(timeout(t)); err != nil {
+		t.Fatal(err)
+	}
+	sound, harmed := os.DirFS(cfg.Dir), filepath.Join(t.TempDir(), "harmed")
+	cfg.Dir, cfg.Logger = harmed, slog.New(slog.DiscardHandler)
+	err := fs.WalkDir(sound, ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		if name == spareFile {
+			return os.Remove(filepath.Join(n.cfg.Dir, name))
+		}
+		for how, harm := range harms {
+			content, err := fs.ReadFile(sound, name)
+			if err != nil || len(content) == 0 {
+				return err
+			}
+			if err := errors.Join(os.RemoveAll(harmed), os.CopyFS(harmed, sound), os.WriteFile(filepath.Join(harmed, name), harm(content), 0o600)); err != nil {
+				return err
+			}
+			t.Run(name+" "+how, func(t *testing.T) {
+				if err := hasAllModels(t, cfg, w, offset, rounds); err != nil && !isDamage(err) && !errors.Is(err, record.ErrCorrupt) {
+					t.Error(err)
+				}
+			})
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestCopyOfRunningNode: its log was copied before the other files, which have later changes.
+func TestCopyOfRunningNode(t *testing.T) {
+	n := open(t, func(cfg *Config) { cfg.SQL.Open = true })
+	const rounds = 2
+	w := fillAllModels(t, n, rounds)
+	cfg, offset, early := n.cfg, n.Offset(), filepath.Join(t.TempDir(), "raft")
+	log := filepath.Join(cfg.Dir, "raft")
+	if err := errors.Join(n.Close(timeout(t)), os.CopyFS(early, os.DirFS(log))); err != nil {
+		t.Fatal(err)
+	}
+	n = open(t, func(again *Config) { *again = cfg })
+	if err := errors.Join(execSQL(t, n, "INSERT INTO t VALUES (7)"), n.Close(timeout(t)), os.RemoveAll(log), os.Rename(early, log)); err != nil {
+		t.Fatal(err)
+	}
+	if err := hasAllModels(t, cfg, w, offset, rounds); err != nil {
+		t.Error(err)
+	}
+}
+
+func execSQL(t *testing.T, n *Node, sql string) error {
+	_, err := n.SQL.Exec(t.Context(), record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(sql)}}})
+	return err
+}
+
+// fillAllModels writes keys, a vector and a row in each round, with snapshots between the rounds.
+func fillAllModels(t *testing.T, n *Node, rounds int) (w *written) {
+	t.Helper()
+	_, err := n.Vectors.Create(t.Context(), record.VectorCreate{Collection: []byte("v"), Dim: 1, Metric: record.Dot})
+	err = errors.Join(err, execSQL(t, n, "CREATE TABLE t (x)"))
+	for round := range rounds {
+		if round > 0 {
+			err = errors.Join(err, n.replica.Snapshot(t.Context()))
+		}
+		w = fill(t, n)
+		_, put := n.Vectors.Put(t.Context(), record.VectorPut{Collection: []byte("v"), ID: fmt.Append(nil, round), Vector: make([]byte, 4)})
+		err = errors.Join(err, put, execSQL(t, n, "INSERT INTO t VALUES (7)"))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return w
+}
+
+// hasAllModels starts a node and compares its data with what fillAllModels has written. It
+// returns the error with which the node ends.
+func hasAllModels(t *testing.T, cfg Config, w *written, offset uint64, rounds int) error {
+	n, err := Open(cfg)
+	if err != nil {
+		return err
+	}
+	defer n.Close(context.Background())
+	var ended error
+	waitFor(t, func() error {
+		select {
+		case ended = <-n.Fatal():
+			return nil
+		default:
+			return firstError(n.Ready(timeout(t)))
+		}
+	})
+	if ended != nil {
+		return ended
+	}
+	w.same(t, n, offset)
+	n.fsm.View(func(v *fsm.View) {
+		for round := range rounds {
+			if _, _, found := v.Vectors.Get("v", fmt.Sprint(round), v.Time); !found {
+				t.Errorf("vector %d is missing", round)
+			}
+		}
+	})
+	rows, at, err := n.SQL.Query(t.Context(), record.SQLStatement{SQL: []byte("SELECT x FROM t WHERE x = 7")}, Read{})
+	if err == nil && (len(rows.Rows) != rounds || at != offset) {
+		t.Errorf("%d rows at offset %d, want %d at %d", len(rows.Rows), at, rounds, offset)
+	}
+	return err
+}
