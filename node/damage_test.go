@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/kissvdb/kissvdb/fsm"
@@ -19,7 +20,8 @@ import (
 var harms = map[string]func([]byte) []byte{
 	"first byte": func(b []byte) []byte { b[0] ^= 0x10; return b },
 	"middle":     func(b []byte) []byte { b[len(bytes.TrimRight(b, "\x00"))/2] ^= 0x10; return b },
-	"cut":        func(b []byte) []byte { return b[:len(bytes.TrimRight(b, "\x00"))/2] },
+	"half":       func(b []byte) []byte { return b[:len(bytes.TrimRight(b, "\x00"))/2] },
+	"end":        func(b []byte) []byte { return b[:len(b)-min(len(b), 100)] },
 }
 
 // TestEveryFileDamaged: whichever file of a data folder is damaged, a node either has all data
@@ -134,6 +136,9 @@ func hasAllModels(t *testing.T, cfg Config, w *written, offset uint64, rounds in
 		}
 	})
 	rows, at, err := n.SQL.Query(t.Context(), record.SQLStatement{SQL: []byte("SELECT x FROM t WHERE x = 7")}, Read{})
+	if err != nil && strings.Contains(err.Error(), "is damaged and will be restored") {
+		return nil
+	}
 	if err == nil && (len(rows.Rows) != rounds || at != offset) {
 		t.Errorf("%d rows at offset %d, want %d at %d", len(rows.Rows), at, rounds, offset)
 	}

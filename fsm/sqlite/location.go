@@ -3,11 +3,13 @@ package sqlite
 import (
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"sync"
 
+	"github.com/ncruces/go-sqlite3"
 	"github.com/ncruces/go-sqlite3/vfs/mvcc"
 
 	"github.com/kissvdb/kissvdb/fault/durable"
@@ -61,6 +63,15 @@ func (h *location) prepare() (exists bool, err error) {
 		return false, nil
 	}
 	return err == nil, err
+}
+
+// checkSize returns an error if the file ends within a page. SQLite would read the rest as zeros,
+// without comparing the page's checksum.
+func (h *location) checkSize() error {
+	if info, err := os.Stat(h.path); err == nil && info.Size()%pageSize != 0 {
+		return fmt.Errorf("%w: the file ends within a page", sqlite3.CORRUPT)
+	}
+	return nil
 }
 
 // remove removes the database.

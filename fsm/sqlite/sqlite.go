@@ -107,7 +107,9 @@ func Open(cfg Config) (*Store, error) {
 	if !exists && !cfg.Open {
 		return s, nil
 	}
-	err = s.open()
+	if err = s.location.checkSize(); err == nil {
+		err = s.open()
+	}
 	if err != nil && exists && s.isDamage(err) {
 		s.log.Warn("the SQL database cannot be used: it is set aside and will be restored", "path", cfg.Path, "error", err)
 		if err = s.location.setAside(); err == nil {
