@@ -37,17 +37,16 @@ func TestViewEqualsTheState(t *testing.T) {
 		offset uint64
 		items  map[string]string
 	}
-	const views = 4
+	const views, changes = 4, 1500
 	var all [views][]seen
 	snapshots := [views]int{}
 	ended := make(chan error, views)
 	stop, cancel := context.WithCancel(ctx)
 	defer cancel()
-	last, pace, written := make(chan uint64, 1), make(chan struct{}), make(chan struct{})
+	pace, written := make(chan struct{}), make(chan struct{})
 	for i := range views {
 		reader, _ := throughProxies(t, cluster, between(2000, 60_000))
 		go func() {
-			upTo := uint64(0)
 			for view, err := range reader.View(stop, client.Events{Collection: "tasks", Filter: client.Filter{"n": 1}}) {
 				if err != nil {
 					ended <- err
@@ -61,14 +60,7 @@ func TestViewEqualsTheState(t *testing.T) {
 					snapshots[i]++
 				}
 				all[i] = append(all[i], seen{view.Offset, items})
-				if upTo == 0 {
-					select {
-					case upTo = <-last:
-						last <- upTo
-					default:
-					}
-				}
-				if upTo != 0 && view.Offset >= upTo {
+				if view.Offset > changes { // it has the document "last"
 					break
 				}
 				if i == 0 { // a slow one, which the history passes
@@ -84,7 +76,7 @@ func TestViewEqualsTheState(t *testing.T) {
 
 	p := past{items: map[string]string{}, at: []map[string]string{{}}}
 	random := rand.New(rand.NewPCG(1, 2))
-	for i := range 1500 {
+	for i := range changes {
 		id := fmt.Sprint(random.IntN(40))
 		key := "doc:tasks:" + id
 		if _, there := p.items[key]; there && random.IntN(4) == 0 {
@@ -114,7 +106,6 @@ func TestViewEqualsTheState(t *testing.T) {
 	must(t, err)
 	p.items["doc:tasks:last"] = `{"n":1}`
 	p.at = append(p.at, maps.Clone(p.items))
-	last <- uint64(len(p.at) - 1)
 	close(written)
 	for range views {
 		must(t, <-ended)
