@@ -40,7 +40,8 @@ const (
 //	3: KindTellChanges
 //	4: KindVectorPutTTLs, KindVectorDeleteMatching, the ttl of KindVectorPut
 //	5: the filter of KindDocDelete and KindVectorDeleteMatching may have $text
-const Format = 5
+//	6: StatePut.KeepTTL
+const Format = 6
 
 // FormatTellChanges is the format of KindTellChanges.
 const FormatTellChanges = 3
@@ -49,6 +50,12 @@ const FormatTellChanges = 3
 // idempotency key, that is 0.
 func FormatOf(rec []byte) uint64 {
 	switch KindOf(rec) {
+	case KindStatePut:
+		if len(rec) > 1 && rec[1]&flagKeepTTL != 0 {
+			return 6
+		}
+	case KindStateBatch:
+		return formatOfParts(rec[min(len(rec), 2):])
 	case KindSQLScript:
 		return 1
 	case KindDocPatch:
@@ -66,17 +73,18 @@ func FormatOf(rec []byte) uint64 {
 			return 4
 		}
 	case KindTx:
-		tx, err := DecodeTx(rec)
-		if err != nil {
-			return 0 // it is invalid and will be refused
-		}
-		var newest uint64
-		for _, op := range tx.Operations {
-			newest = max(newest, FormatOf(op))
-		}
-		return newest
+		return formatOfParts(rec[1:])
 	}
 	return 0
+}
+
+// formatOfParts returns the newest format in a counted list of records.
+func formatOfParts(list []byte) (newest uint64) {
+	r := Reader{b: list}
+	for n := r.Count("parts"); n > 0 && r.err == nil; n-- {
+		newest = max(newest, FormatOf(r.Bytes("part")))
+	}
+	return newest
 }
 
 // KindOf returns the kind of an encoded record; 0 if it is empty.
@@ -99,6 +107,7 @@ const minBatchPut = 5
 const (
 	flagTTL        = 1 << 0
 	flagIfRevision = 1 << 1
+	flagKeepTTL    = 1 << 2
 	flagAtomic     = 1 << 0
 )
 
@@ -108,11 +117,15 @@ type StatePut struct {
 	Value      []byte   // compact JSON
 	TTL        Optional // ms from the entry's time
 	IfRevision Optional // 0 = must not exist
+	KeepTTL    bool     // keep the expiry of the item that is replaced; excludes TTL
 }
 
 // Append appends the encoded record to dst.
 func (p *StatePut) Append(dst []byte) []byte {
 	var flags byte
+	if p.KeepTTL {
+		flags |= flagKeepTTL
+	}
 	if p.TTL.Set {
 		flags |= flagTTL
 	}
@@ -135,8 +148,8 @@ func (p *StatePut) Append(dst []byte) []byte {
 func DecodeStatePut(rec []byte) (StatePut, error) {
 	r := Reader{b: rec}
 	expectKind(&r, KindStatePut)
-	flags := r.flags(flagTTL|flagIfRevision, "put flags")
-	var p StatePut
+	flags := r.flags(flagTTL|flagIfRevision|flagKeepTTL, "put flags")
+	p := StatePut{KeepTTL: flags&flagKeepTTL != 0}
 	p.Key = r.Bytes("put key")
 	p.Value = r.Bytes("put value")
 	p.TTL = r.optional(flags, flagTTL, "put ttl")

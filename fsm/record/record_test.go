@@ -42,7 +42,7 @@ func TestDecodeRefuses(t *testing.T) {
 		{"entry after the last time", []byte{1, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x10, 0}, decodeEntry},
 		{"entry with a longer varint", []byte{1, 0x80, 0x00, 0}, decodeEntry},
 		{"varint over 64 bits", []byte{1, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f, 0}, decodeEntry},
-		{"put with an unknown flag", []byte{1, 4, 1, 'k', 1, '1'}, put},
+		{"put with an unknown flag", []byte{1, 8, 1, 'k', 1, '1'}, put},
 		{"put of another kind", []byte{2, 0, 1, 'k', 1, '1'}, put},
 		{"put with a forged length", []byte{1, 0, 0xff, 0xff, 0x03, 'k'}, put},
 		{"batch with a forged count", []byte{4, 0, 0x81, 0x80, 0x04}, decoder(record.DecodeStateBatch)},
@@ -102,5 +102,23 @@ func TestChange(t *testing.T) {
 	}
 	if c.Reset(2000, 9); c.Time != 2000 || c.Offset != 9 || len(c.Events) != 0 {
 		t.Fatalf("%+v", c)
+	}
+}
+
+// TestFormatOfKeepTTL: members that do not know the flag must not get it, wherever it is.
+func TestFormatOfKeepTTL(t *testing.T) {
+	plain := record.StatePut{Key: []byte("k"), Value: []byte("1")}
+	for keep, want := range map[bool]uint64{false: 0, true: 6} {
+		put := plain
+		put.KeepTTL = keep
+		for _, rec := range []record.Record{
+			&put,
+			&record.StateBatch{Puts: []record.StatePut{plain, put, plain}},
+			&record.Tx{Operations: [][]byte{record.Encode(&plain), record.Encode(&put)}},
+		} {
+			if got := record.FormatOf(record.Encode(rec)); got != want {
+				t.Errorf("%T with KeepTTL %v: format %d, want %d", rec, keep, got, want)
+			}
+		}
 	}
 }

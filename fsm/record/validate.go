@@ -33,10 +33,15 @@ func Encode(r Record) []byte { return r.Append(make([]byte, 0, r.size())) }
 const overhead = 48
 
 func (p *StatePut) validate() error {
-	if err := checkKey(p.Key); err != nil || len(p.Value) > 0 {
+	switch err := checkKey(p.Key); {
+	case err != nil:
 		return err
+	case len(p.Value) == 0:
+		return fault.New(fault.InvalidArgument, "value is empty")
+	case p.KeepTTL && p.TTL.Set:
+		return fault.New(fault.InvalidArgument, "keep_ttl and ttl_ms exclude each other: send one of them")
 	}
-	return fault.New(fault.InvalidArgument, "value is empty")
+	return nil
 }
 
 func (p *StatePut) size() int          { return overhead + len(p.Key) + len(p.Value) }

@@ -19,6 +19,7 @@ func (s *Store) Put(c *record.Change, p *record.StatePut) record.Result {
 	if f := checkRevision(p.IfRevision, old, c.Time); f != nil {
 		return record.Result{Kind: record.KindStatePut, Offset: c.Offset, Fault: f}
 	}
+	item.ExpiresAt = record.Deadline(c.Time, p.TTL)
 	switch {
 	case old == nil:
 		item.Revision = s.tombstones.take(key)
@@ -27,10 +28,12 @@ func (s *Store) Put(c *record.Change, p *record.StatePut) record.Result {
 		item.Revision = old.Revision
 	default:
 		item.Revision = old.Revision
+		if p.KeepTTL {
+			item.ExpiresAt = old.ExpiresAt
+		}
 	}
 	// No revision is above the offset of its event, so those above the epoch are free.
 	item.Revision = max(item.Revision, c.Epoch) + 1
-	item.ExpiresAt = record.Deadline(c.Time, p.TTL)
 	s.replace(c, old, item, p.Key, p.Value)
 	return record.Result{Kind: record.KindStatePut, Offset: c.Offset, Revision: item.Revision, ExpiresAt: item.ExpiresAt}
 }

@@ -302,3 +302,25 @@ func FuzzBuilder(f *testing.F) {
 		}
 	})
 }
+
+func TestKeepTTL(t *testing.T) {
+	keep := func(p *record.StatePut) { p.KeepTTL = true }
+	w := newWriter()
+	w.put(100, "expires", "1", ttl(50))
+	w.put(100, "stays", "1")
+	for _, c := range []struct {
+		now  int64
+		key  string
+		want uint64
+	}{{120, "expires", 150}, {120, "stays", 0}, {120, "absent", 0}, {149, "expires", 150}, {150, "expires", 0}} {
+		res := w.put(c.now, c.key, "2", keep)
+		item, _ := w.Get(c.key, c.now)
+		event := w.c.Events[len(w.c.Events)-1]
+		if res.ExpiresAt != c.want || item.ExpiresAt != c.want || event.ExpiresAt != c.want {
+			t.Errorf("%+v: result %d, item %d, event %d", c, res.ExpiresAt, item.ExpiresAt, event.ExpiresAt)
+		}
+		if next, _ := w.NextExpiry(); c.want != 0 && uint64(next) != c.want {
+			t.Errorf("%+v: next expiry %d", c, next)
+		}
+	}
+}
