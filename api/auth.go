@@ -34,6 +34,7 @@ func newAuthorizer(cfg *Config, missing func() error) authorizer {
 	}
 	if len(a.keys) > 0 || cfg.TokenKey != "" {
 		a.tokens = access.NewVerifier(cmp.Or(cfg.TokenKey, cfg.APIKey), cfg.PreviousKey)
+		a.tokens.Audience = cfg.TokenAudience
 	}
 	return a
 }

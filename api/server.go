@@ -42,6 +42,7 @@ type Config struct {
 	APIKey         string        // empty = no key is required, unless TokenKey is set
 	PreviousKey    string        // is accepted, too, while keys are replaced; empty = none
 	TokenKey       string        // signs tokens; empty = the API key does
+	TokenAudience  string        // must be in the claim aud, if a token has it; empty = aud is ignored
 	CORSOrigins    []string      // empty or containing "*" = all origins
 	RequestTimeout time.Duration // for receiving a body and for responding; not for streams
 

@@ -146,7 +146,7 @@ func TestRefusedTokens(t *testing.T) {
 		"exp text":         sign(jwt.SigningMethodHS256, []byte(key), jwt.MapClaims{"exp": "9999999999", "read": "*"}),
 		"past exp":         sign(jwt.SigningMethodHS256, []byte(key), Claims{Read: []string{"*"}, RegisteredClaims: in(-time.Second)}),
 		"exp 0":            sign(jwt.SigningMethodHS256, []byte(key), jwt.MapClaims{"exp": 0}),
-		"not yet":          sign(jwt.SigningMethodHS256, []byte(key), jwt.MapClaims{"exp": time.Now().Unix() + 99, "nbf": time.Now().Unix() + 60}),
+		"not yet":          sign(jwt.SigningMethodHS256, []byte(key), jwt.MapClaims{"exp": time.Now().Unix() + 999, "nbf": time.Now().Unix() + 600}),
 		"crit":             sign(jwt.SigningMethodHS256, []byte(key), good, "crit"),
 		"read is no list":  sign(jwt.SigningMethodHS256, []byte(key), jwt.MapClaims{"exp": time.Now().Unix() + 99, "read": "*"}),
 		"no signature":     parts[0] + "." + parts[1] + ".",

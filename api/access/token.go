@@ -22,13 +22,6 @@ const MinKey = 32
 // maxCached is how many parsed tokens are kept.
 const maxCached = 1024
 
-// Claims are the content of a token. Other names in it have no meaning.
-type Claims struct {
-	Read  []string `json:"read,omitempty"`
-	Write []string `json:"write,omitempty"` // includes reading
-	jwt.RegisteredClaims
-}
-
 // Sign returns a token.
 func Sign(key string, claims Claims) (string, error) {
 	if len(key) < MinKey {
@@ -77,6 +70,10 @@ func newToken(claims *Claims) *Token {
 // Verifier checks tokens. It keeps the newest ones that it has parsed. It is safe for
 // concurrent use.
 type Verifier struct {
+	// Audience must be in the claim aud of a token that has one; empty = aud is ignored.
+	// Set it before the first use.
+	Audience string
+
 	keys   jwt.VerificationKeySet
 	parser *jwt.Parser
 
@@ -88,7 +85,7 @@ type Verifier struct {
 // than MinKey sign none.
 func NewVerifier(keys ...string) *Verifier {
 	v := &Verifier{parsed: map[string]*Token{},
-		parser: jwt.NewParser(jwt.WithValidMethods([]string{jwt.SigningMethodHS256.Alg()}), jwt.WithExpirationRequired())}
+		parser: jwt.NewParser(jwt.WithValidMethods([]string{jwt.SigningMethodHS256.Alg()}), jwt.WithoutClaimsValidation())}
 	for _, key := range keys {
 		if len(key) >= MinKey {
 			v.keys.Keys = append(v.keys.Keys, []byte(key))
@@ -128,23 +125,21 @@ var errExpired = fault.New(fault.Unauthorized, "the token has expired")
 
 func (v *Verifier) parse(text string) (*Token, error) {
 	if len(v.keys.Keys) == 0 {
-		return nil, fault.New(fault.Unauthorized, "invalid token: this node has no key of %d bytes or more that signs tokens", MinKey)
+		return nil, errInvalid("this node has no key of %d bytes or more that signs tokens", MinKey)
 	}
-	var claims Claims
-	parsed, err := v.parser.ParseWithClaims(text, &claims, func(*jwt.Token) (any, error) { return v.keys, nil })
+	var content payload
+	parsed, err := v.parser.ParseWithClaims(text, &content, func(*jwt.Token) (any, error) { return v.keys, nil })
 	switch {
-	case errors.Is(err, jwt.ErrTokenExpired):
-		return nil, errExpired
-	case errors.Is(err, jwt.ErrTokenNotValidYet):
-		return nil, fault.New(fault.Unauthorized, "the token is not valid yet")
-	case errors.Is(err, jwt.ErrTokenRequiredClaimMissing):
-		return nil, fault.New(fault.Unauthorized, "invalid token: exp is missing")
 	case errors.Is(err, jwt.ErrTokenMalformed):
-		return nil, fault.New(fault.Unauthorized, "invalid token: it is no JWT with read and write as lists of texts")
+		return nil, errInvalid("it is not a JWT")
 	case err != nil:
-		return nil, fault.New(fault.Unauthorized, "invalid token: it is not signed with HS256 and a key of this cluster")
+		return nil, errInvalid("it is not signed with HS256 and a key of this cluster")
 	case parsed.Header[jwt.HeaderCritical] != nil:
-		return nil, fault.New(fault.Unauthorized, "invalid token: it requires an extension (crit)")
+		return nil, errInvalid("it requires an extension (crit)")
 	}
-	return newToken(&claims), nil
+	claims, err := content.validate(v.Audience)
+	if err != nil {
+		return nil, err
+	}
+	return newToken(claims), nil
 }

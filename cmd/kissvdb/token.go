@@ -21,6 +21,8 @@ type tokenCommand struct {
 
 	APIKey   Secret `env:"RUSTKISS_API_KEY,API_KEY" placeholder:"KEY" help:"Key of the API. It signs if there is no token key."`
 	TokenKey Secret `env:"TOKEN_KEY" placeholder:"KEY" help:"Key that signs tokens, if the nodes have one."`
+
+	Audience string `env:"TOKEN_AUDIENCE" placeholder:"NAME" help:"Limits the token to clusters with this TOKEN_AUDIENCE, or with none."`
 }
 
 // Pattern names what a token gives access to.
@@ -55,8 +57,12 @@ func (c *tokenCommand) Run(_ context.Context, p *Program) error {
 	case len(key) < access.MinKey:
 		return &usageError{setting, shortKey(key)}
 	}
-	token, err := access.Sign(string(key), access.Claims{Read: texts(c.Read), Write: texts(c.Write), RegisteredClaims: jwt.RegisteredClaims{
-		Subject: c.Subject, ExpiresAt: jwt.NewNumericDate(time.Now().Add(c.Expires))}})
+	claims := access.Claims{Read: texts(c.Read), Write: texts(c.Write)}
+	claims.Subject, claims.ExpiresAt = c.Subject, jwt.NewNumericDate(time.Now().Add(c.Expires))
+	if c.Audience != "" {
+		claims.Audience = jwt.ClaimStrings{c.Audience}
+	}
+	token, err := access.Sign(string(key), claims)
 	if err != nil {
 		return err
 	}
