@@ -73,6 +73,18 @@ func (rw *response) maySee(e *record.Event) bool {
 	return rw.bearer.token == nil || rw.mayRead(access.Event(e))
 }
 
+// checkSelection returns an error if a stream names a collection or tables that the bearer
+// may not read, because they would look unchanged.
+func (rw *response) checkSelection(collection string, tables bool) error {
+	if collection != "" && !rw.mayRead(access.Documents(collection)) && !rw.mayRead(access.Vectors(collection)) {
+		return fault.New(fault.Forbidden, "the token does not allow you to read %s or %s", access.Documents(collection), access.Vectors(collection))
+	}
+	if tables {
+		return rw.checkRead(access.SQL)
+	}
+	return nil
+}
+
 // valid returns a context that ends when the bearer's token expires.
 func (b *bearer) valid() (context.Context, context.CancelFunc) {
 	if b.token == nil {

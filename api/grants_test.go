@@ -271,7 +271,7 @@ func TestTokenOnStreams(t *testing.T) {
 			f.get("/v1/stream?access_token="+text).want(t, 401, "unauthorized")
 		})
 	}
-	for _, query := range []string{"", "&collection=shown", "&collection=hidden", "&collection=hidden&filter=%7B%22text%22:%22hidden%22%7D", "&key_prefix=hidden"} {
+	for _, query := range []string{"", "&collection=shown", "&key_prefix=hidden"} {
 		t.Run("snapshot"+query, func(t *testing.T) {
 			t.Parallel()
 			text := strings.TrimPrefix(token(t, shownOnly, nil, 2*time.Second), "Bearer ")

@@ -1338,6 +1338,9 @@ paths:
         `CaughtUp`) after all existing events, and every 15 seconds `progress` (schema `Progress`) with an id, so that a client with a
         narrow filter has a recent position.
 
+        With `progress=1` or `snapshot=1`, a stream that has sent events of a transaction but leaves out its last one sends `progress` with
+        that offset at once. So does one that resumes inside the transaction.
+
         With `snapshot=1` the stream is a view that is always right. It begins with `snapshot` (schema `Snapshot`): forget what you have.
         Then follow all items that the parameters select, as the usual events without an id, then `caught_up` with an id, then the changes.
         With a `Last-Event-ID` it resumes; where a `gap` would come, another `snapshot` does. Keys are shown as `state_updated`, vectors as
@@ -1345,7 +1348,8 @@ paths:
 
         A `Last-Event-ID` that is not a number is ignored. REQUEST_TIMEOUT_SECS does not end a stream.
 
-        With a token, the stream has only what the token may read. When the token expires, `event: expired` follows and the stream ends.
+        With a token, the stream has only what the token may read; a `collection` or `tables` that it may not read is a 403. When the token
+        expires, `event: expired` follows and the stream ends. With a token of other rights, do not resume a view: begin with a snapshot.
       parameters:
         - name: Last-Event-ID
           in: header
@@ -1391,7 +1395,7 @@ paths:
           schema: {type: string}
         - name: tables
           in: query
-          description: Only SQL events that have changed one of these tables, separated by commas.
+          description: Only SQL events that have changed one of these tables, separated by commas. With `collection` or `key_prefix`, the events of both.
           schema: {type: string}
         - name: snapshot
           in: query

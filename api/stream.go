@@ -50,7 +50,8 @@ type stream struct {
 	catchingUp bool      // caught_up was not sent yet
 	target     uint64    // the offset at which it is sent
 
-	live bool // the stream begins with a snapshot, and sends another one instead of a gap
+	live   bool   // the stream begins with a snapshot, and sends another one instead of a gap
+	txLast uint64 // last offset of the transaction whose end the client awaits; 0 = none
 }
 
 // stream serves /v1/stream and its old name, /v1/events.
@@ -163,18 +164,18 @@ func (st *stream) abort() {
 // open waits until the node has applied what the client requires, and follows the events
 // after its position. If the stream must begin with a snapshot, that is left to run.
 func (st *stream) open(ctx context.Context, from streamStart, level node.Read) error {
-	ctx, cancel := context.WithTimeout(ctx, level.Wait)
+	wait, cancel := context.WithTimeout(ctx, level.Wait)
 	defer cancel()
 	if err := st.flush(st.appendHello(nil)); err != nil {
 		return err
 	}
-	if err := st.await(ctx, level, from.snapshot); err != nil || from.snapshot {
+	if err := st.await(wait, level, from.snapshot); err != nil || from.snapshot {
 		return err
 	}
 	if from.oldest {
 		from.after = st.log.Oldest() - 1
 	}
-	after, known, err := st.locate(ctx, from.after)
+	after, known, err := st.locate(wait, from.after)
 	if err != nil || !known && st.live {
 		return err
 	}
@@ -184,6 +185,9 @@ func (st *stream) open(ctx context.Context, from streamStart, level node.Read) e
 		if err := st.flush(gap.SSE()); err != nil {
 			return err
 		}
+	}
+	if after, err = st.finishTransaction(ctx, after); err != nil {
+		return err
 	}
 	st.follow(after)
 	if st.progress {
@@ -327,11 +331,13 @@ func (st *stream) send(batch event.Batch) error {
 		st.server.metrics.gaps.Inc()
 		buf = append(buf, batch.Gap.SSE()...)
 	}
-	sent := len(buf) > 0
+	sent := len(buf) > 0 || st.txLast != 0
 	for _, e := range batch.Events {
 		if !st.rw.maySee(&e.Event) {
 			continue
 		}
+		buf = st.appendTransactionEnd(buf, e.Offset-1)
+		st.awaitTransactionEnd(e)
 		frame := e.SSE()
 		if len(buf)+len(frame) > cap(buf) {
 			if err := st.write(buf); err != nil {
@@ -351,7 +357,7 @@ func (st *stream) send(batch event.Batch) error {
 	if !sent {
 		return nil
 	}
-	return st.flush(buf)
+	return st.flush(st.appendTransactionEnd(buf, batch.Last))
 }
 
 // write writes b with a deadline, so that a stream ends if its client has disappeared.
@@ -401,31 +407,3 @@ func (s *Server) writeUntil(ctl *http.ResponseController, t time.Time) {
 		s.log.Debug("write deadline", "error", err)
 	}
 }
-
-// untilKeepalive returns the time until a keepalive is due.
-func (st *stream) untilKeepalive() time.Duration {
-	return st.server.cfg.Keepalive - time.Since(st.written)
-}
-
-// untilDue returns the time until something must be sent even without events.
-func (st *stream) untilDue() time.Duration {
-	due := st.untilKeepalive()
-	if st.progress {
-		due = min(due, st.server.cfg.Keepalive-time.Since(st.reported))
-	}
-	return max(due, time.Millisecond)
-}
-
-// sendDue sends what is due without events.
-func (st *stream) sendDue() error {
-	if st.progress && time.Since(st.reported) >= st.server.cfg.Keepalive {
-		st.reported = time.Now()
-		return st.flush(appendProgress(nil, st.events.Position()))
-	}
-	if st.untilKeepalive() > 0 {
-		return nil // events were sent meanwhile
-	}
-	return st.keepalive()
-}
-
-func (st *stream) keepalive() error { return st.flush([]byte(": keepalive\n\n")) }

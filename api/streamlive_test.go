@@ -107,7 +107,7 @@ func TestTokenOnSnapshots(t *testing.T) {
 		patterns []string
 		query    string
 		hidden   bool
-	}{{[]string{"*"}, "", true}, {shownOnly, "", false}, {shownOnly, "&key_prefix=hidden", false}, {shownOnly, "&collection=hidden&filter={}", false}} {
+	}{{[]string{"*"}, "", true}, {shownOnly, "", false}, {shownOnly, "&key_prefix=hidden", false}, {shownOnly, "&collection=shown&filter={}", false}} {
 		l := f.listen("/v1/stream?snapshot=1"+test.query, headers{"Authorization": token(t, test.patterns, nil, time.Hour)})
 		text := ""
 		for !strings.Contains(text, "event: caught_up\n") {

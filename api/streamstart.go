@@ -35,6 +35,9 @@ func (s *Server) parseFilter(rw *response, q query) (event.Filter, error) {
 	if err != nil {
 		return event.Filter{}, err
 	}
+	if err := rw.checkSelection(collection, p.Tables != nil); err != nil {
+		return event.Filter{}, err
+	}
 	types, _ := q.get("types")
 	for name := range strings.SplitSeq(types, ",") {
 		name = strings.TrimSpace(name)

@@ -105,7 +105,11 @@ func readRing(v *view, from uint64, limit int) []*Event {
 			return events
 		}
 	}
-	// The writer is overwriting these events: return whole transactions only.
+	return wholeTransactions(events) // the writer is overwriting the others
+}
+
+// wholeTransactions removes an incomplete transaction from the end of events.
+func wholeTransactions(events []*Event) []*Event {
 	for len(events) > 0 && !events[len(events)-1].endsGroup() {
 		events = events[:len(events)-1]
 	}
@@ -133,7 +137,7 @@ func (c *Cursor) readFiles(ctx context.Context, v *view, limit int) ([]*Event, e
 	c.files.seg = seg
 	events, err := c.readSegment(seg, from, last, limit)
 	if err == nil {
-		return events, nil
+		return wholeTransactions(events), nil // the end of the last one may be only in the ring
 	}
 	c.files = segmentReader{}
 	now := c.log.view.Load()

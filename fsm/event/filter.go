@@ -24,7 +24,7 @@ type Filter struct {
 	collection []byte         // nil = all
 	document   []byte         // "doc:{collection}:"
 	content    *filter.Filter // of the documents and vectors in collection; nil = all
-	tables     []string       // of SQL, in lower case; nil = all events, others included
+	tables     []string       // of SQL, in lower case; nil = not selected by table
 }
 
 // Params are the parameters that choose the events of a stream. A list that is not nil
@@ -134,7 +134,7 @@ func single(name string, values []string) (string, error) {
 func (f *Filter) Collection() string { return string(f.collection) }
 
 // KeyPrefix returns the prefix of the keys that the filter selects. ok is false if it
-// also selects events without a key.
+// also selects vectors.
 func (f *Filter) KeyPrefix() (prefix string, ok bool) { return string(f.prefix), f.byKey }
 
 // Content returns the filter on documents and metadata; nil = all match.
@@ -144,10 +144,7 @@ func (f *Filter) Content() *filter.Filter { return f.content }
 // item that no longer matches, or nil. If it is unknown whether an item matched before,
 // the deletion is shown.
 func (f *Filter) Select(e *Event) *Event {
-	if f.byKey && (len(e.Key) == 0 || !bytes.HasPrefix(e.Key, f.prefix)) {
-		return nil
-	}
-	if f.collection != nil && !f.inCollection(e) || f.tables != nil && !f.inTables(e) {
+	if !f.inScope(e) {
 		return nil
 	}
 	if f.content != nil {
@@ -159,17 +156,36 @@ func (f *Filter) Select(e *Event) *Event {
 	return e
 }
 
-// inTables reports whether e has changed one of the filter's tables. Of an older event that
-// is unknown, so it may have.
-func (f *Filter) inTables(e *Event) bool {
-	if e.Type != record.SQLExecuted || e.Changes == nil {
-		return e.Type == record.SQLExecuted
+// SelectAll replaces events, in place, by what a stream shows of them.
+func (f *Filter) SelectAll(events []*Event) []*Event {
+	shown := events[:0]
+	for _, e := range events {
+		if e := f.Select(e); e != nil {
+			shown = append(shown, e)
+		}
 	}
-	return slices.ContainsFunc(e.Changes.Tables, func(name string) bool { return slices.Contains(f.tables, strings.ToLower(name)) })
+	return shown
+}
+
+// inScope reports whether e is about the filter's tables, or about items that have both its
+// prefix and its collection.
+func (f *Filter) inScope(e *Event) bool {
+	if f.tables != nil && e.Type == record.SQLExecuted {
+		return f.inTables(e)
+	}
+	return f.HasItems() &&
+		(!f.byKey || len(e.Key) > 0 && bytes.HasPrefix(e.Key, f.prefix)) &&
+		(f.collection == nil || f.inCollection(e))
+}
+
+// inTables reports whether an event of SQL has changed one of the filter's tables. Of an
+// older event that is unknown, so it may have.
+func (f *Filter) inTables(e *Event) bool {
+	return e.Changes == nil || slices.ContainsFunc(e.Changes.Tables, func(name string) bool { return slices.Contains(f.tables, strings.ToLower(name)) })
 }
 
 // HasItems reports whether the filter can select keys or vectors.
-func (f *Filter) HasItems() bool { return f.tables == nil }
+func (f *Filter) HasItems() bool { return f.tables == nil || f.byKey || f.collection != nil }
 
 // HasType reports whether the filter selects events of a type.
 func (f *Filter) HasType(t record.EventType) bool {

@@ -40,9 +40,10 @@ func (x *interests) remove(g *group) {
 // change replaces each list that a group belongs to. Empty lists are dropped.
 func (x *interests) change(g *group, edit func([]*group) []*group) {
 	f := &g.filter
-	switch {
-	case f.tables != nil:
+	if f.tables != nil {
 		x.tables = edit(x.tables)
+	}
+	switch {
 	case f.collection != nil:
 		c := x.collections[string(f.collection)]
 		if c == nil {
@@ -55,7 +56,7 @@ func (x *interests) change(g *group, edit func([]*group) []*group) {
 		}
 	case f.byKey:
 		changeList(x.prefixes, len(f.prefix), string(f.prefix), edit)
-	default:
+	case f.tables == nil:
 		x.others = edit(x.others)
 	}
 }

@@ -100,12 +100,6 @@ func (s *Subscription) collect(hits []hit, upTo uint64, limit int) (b Batch, ok 
 // readLog reads the log itself, from memory or disk.
 func (s *Subscription) readLog(ctx context.Context, limit int) (Batch, error) {
 	b, err := s.cursor.Next(ctx, limit)
-	shown := b.Events[:0]
-	for _, e := range b.Events {
-		if e := s.filter.Select(e); e != nil {
-			shown = append(shown, e)
-		}
-	}
-	b.Events = shown
+	b.Events = s.filter.SelectAll(b.Events)
 	return b, err
 }
