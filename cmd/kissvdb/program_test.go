@@ -21,6 +21,7 @@ import (
 const asProgram = "KISSVDB_TEST_AS_PROGRAM"
 
 func TestMain(m *testing.M) {
+	os.Setenv("AWS_EC2_METADATA_DISABLED", "true") // no test may ask for the role of this machine
 	if os.Getenv(asProgram) != "" {
 		main()
 	}

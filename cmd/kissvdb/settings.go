@@ -8,6 +8,7 @@ type Settings struct {
 	Endpoint
 	APIKeyPrevious     Secret         `env:"RUSTKISS_API_KEY_PREVIOUS,API_KEY_PREVIOUS" placeholder:"KEY" group:"HTTP API:" help:"A second key that is accepted, too, while keys are replaced."`
 	TokenKey           Secret         `env:"TOKEN_KEY" placeholder:"KEY" group:"HTTP API:" help:"Key that signs access tokens, of at least 32 bytes. Unset is the API key."`
+	TokenAudience      string         `env:"TOKEN_AUDIENCE" placeholder:"NAME" group:"HTTP API:" help:"Name of this cluster in access tokens. A token that has the claim aud must list it."`
 	AdvertiseURL       AdvertisedURLs `env:"ADVERTISE_URL" placeholder:"http://BIND:PORT" group:"HTTP API:" help:"How clients reach this node. Separate several URLs with commas, if some clients are in another network."`
 	CORSAllowedOrigins Origins        `env:"CORS_ALLOWED_ORIGINS" placeholder:"ORIGIN,..." group:"HTTP API:" help:"Origins from which browsers may call. Unset or * allows all."`
 	DrainSecs          int64          `env:"DRAIN_SECS" default:"0" min:"0" max:"3600" group:"HTTP API:" help:"How long a node continues to serve after SIGTERM, while /readyz already fails, so that a load balancer can notice."`

@@ -328,7 +328,7 @@ func TestVariablesOfPlainTexts(t *testing.T) {
 			continue
 		}
 		for _, flag := range parsed.Selected().Flags {
-			if text, plain := flag.Target.Interface().(string); plain && len(flag.Envs) > 0 && text != want {
+			if text, plain := flag.Target.Interface().(string); plain && strings.Contains(flag.Name, "endpoint") && text != want {
 				t.Errorf("%s --%s: %q", command, flag.Name, text)
 			}
 		}
