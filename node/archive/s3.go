@@ -4,18 +4,23 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"net/http"
 	"net/url"
 	"os"
+	"path"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+	"github.com/minio/minio-go/v7/pkg/signer"
 )
 
 // Target is where backups are.
@@ -25,7 +30,7 @@ type Target struct {
 	KeyFile  string    // key that encrypts the backups; empty = they are not encrypted
 	Stream   io.Reader // is read in place of the file; nil = none
 
-	stall time.Duration // instead of stallLimit, for tests
+	stall, renewal time.Duration // instead of stallLimit and lockRenewal, for tests
 }
 
 const s3Scheme = "s3://"
@@ -79,61 +84,113 @@ func (t Target) bucket() (*bucket, error) {
 	if err != nil || address.Host == "" || address.Scheme != "http" && address.Scheme != "https" {
 		return nil, fmt.Errorf("--s3-endpoint must be a URL such as https://s3.example.com, not %q", endpoint)
 	}
-	keys := credentials.NewEnvAWS()
-	if value, err := keys.GetWithContext(nil); err != nil || value.AccessKeyID == "" {
-		return nil, fmt.Errorf("%s needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", t.Name)
+	if _, err := findSource(); err != nil {
+		return nil, fmt.Errorf("%s: %w", t.Name, err)
 	}
 	secure := address.Scheme == "https"
 	transport, err := newTransport(secure, cmp.Or(t.stall, stallLimit))
 	if err != nil {
 		return nil, err
 	}
-	client, err := minio.New(address.Host, &minio.Options{
-		Creds: keys, Secure: secure, Transport: uploadEnder{transport}, Region: os.Getenv("AWS_REGION"),
-	})
+	options := &minio.Options{
+		Creds: credentials.New(&credentialChain{}), Secure: secure, Transport: uploadEnder{transport}, Region: os.Getenv("AWS_REGION"),
+	}
+	// Some providers show the URL of the bucket as its endpoint.
+	if base := strings.TrimRight(address.Path, "/"); base != "" && base != "/"+name {
+		options.BucketLookup, options.Transport = minio.BucketLookupPath, basePath{options.Transport, base, options.Creds}
+	}
+	client, err := minio.New(address.Host, options)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", t.Name, err)
 	}
 	if prefix != "" {
 		prefix = strings.TrimSuffix(prefix, "/") + "/"
 	}
-	return &bucket{client: client, name: name, prefix: prefix}, nil
+	return &bucket{client: client, name: name, prefix: prefix, renewal: cmp.Or(t.renewal, lockRenewal)}, nil
+}
+
+// basePath is a transport for an endpoint with a path, which the S3 library does not support.
+// It prepends the path and signs the request again.
+type basePath struct {
+	next http.RoundTripper
+	path string
+	keys *credentials.Credentials
+}
+
+// RoundTrip implements http.RoundTripper.
+func (t basePath) RoundTrip(r *http.Request) (*http.Response, error) {
+	keys, err := t.keys.GetWithContext(&credentials.CredContext{Context: r.Context()})
+	if err != nil {
+		return nil, err
+	}
+	// The library has chosen the region: Credential=KEY/DATE/REGION/s3/aws4_request
+	scope, _, _ := strings.Cut(r.Header.Get("Authorization"), "/s3/aws4_request")
+	r = r.Clone(r.Context())
+	r.URL.Path = t.path + r.URL.Path
+	r.URL.RawPath = s3utils.EncodePath(r.URL.Path)
+	return t.next.RoundTrip(signer.SignV4(*r, keys.AccessKeyID, keys.SecretAccessKey, keys.SessionToken, path.Base(scope)))
 }
 
 // bucket is a store in an S3 service.
 type bucket struct {
-	client *minio.Client
-	name   string
-	prefix string // of all names; empty or with a slash at its end
+	client  *minio.Client
+	name    string
+	prefix  string                // of all names; empty or with a slash at its end
+	renewal time.Duration         // of a lock
+	lease   atomic.Pointer[lease] // nil = no lock is held
 }
 
-func (b *bucket) get(ctx context.Context, name string, buf []byte) ([]byte, error) {
-	for try := 1; ; try++ {
-		object, err := b.client.GetObject(ctx, b.name, b.prefix+name, minio.GetObjectOptions{})
-		if err != nil {
-			return nil, b.wrap(name, err)
-		}
-		data, err := readAll(object, buf)
-		incomplete := errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, os.ErrDeadlineExceeded)
-		if incomplete && try < tries { // the client repeats all other failures
-			_ = object.Close()
-			continue
-		}
-		return data, b.wrap(name, errors.Join(err, object.Close()))
+// do runs the requests of fn on an object. While the bucket is locked, they run only as long as
+// the lease lasts. A missing object is fs.ErrNotExist.
+func (b *bucket) do(ctx context.Context, name string, fn func(ctx context.Context, key string) error) error {
+	err := b.lease.Load().guard(ctx, func(ctx context.Context) error { return fn(ctx, b.prefix+name) })
+	var answer minio.ErrorResponse
+	switch {
+	case err == nil:
+		return nil
+	case errors.As(err, &answer) && answer.Code == minio.NoSuchKey:
+		return fmt.Errorf("%s: %w", name, fs.ErrNotExist)
 	}
+	return fmt.Errorf("s3://%s/%s%s: %w", b.name, b.prefix, name, err)
+}
+
+func (b *bucket) get(ctx context.Context, name string, buf []byte) (data []byte, err error) {
+	err = b.do(ctx, name, func(ctx context.Context, key string) error {
+		for try := 1; ; try++ {
+			// The client repeats a request that fails, but not one whose body breaks off.
+			body, _, _, err := minio.Core{Client: b.client}.GetObject(ctx, b.name, key, minio.GetObjectOptions{})
+			if err != nil {
+				return err
+			}
+			data, err = readAll(body, buf)
+			body.Close()
+			if err == nil || try == tries {
+				return err
+			}
+		}
+	})
+	return data, err
 }
 
 func (b *bucket) has(ctx context.Context, name string) (bool, error) {
-	_, err := b.client.StatObject(ctx, b.name, b.prefix+name, minio.StatObjectOptions{})
-	if isMissing(err) {
+	err := b.do(ctx, name, func(ctx context.Context, key string) error {
+		_, err := b.client.StatObject(ctx, b.name, key, minio.StatObjectOptions{})
+		return err
+	})
+	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
-	return err == nil, b.wrap(name, err)
+	return err == nil, err
 }
 
+// put implements store. Content-MD5 is the checksum that all services accept, and it satisfies
+// Object Lock. It is signed in place of the payload, so that basePath can sign again.
 func (b *bucket) put(ctx context.Context, name string, data []byte) error {
-	_, err := b.client.PutObject(ctx, b.name, b.prefix+name, bytes.NewReader(data), int64(len(data)), minio.PutObjectOptions{})
-	return b.wrap(name, err)
+	return b.do(ctx, name, func(ctx context.Context, key string) error {
+		options := minio.PutObjectOptions{SendContentMd5: true, DisableContentSha256: true, DisableMultipart: true}
+		_, err := b.client.PutObject(ctx, b.name, key, bytes.NewReader(data), int64(len(data)), options)
+		return err
+	})
 }
 
 func (b *bucket) batch() (put putFunc, end func() error) {
@@ -141,126 +198,37 @@ func (b *bucket) batch() (put putFunc, end func() error) {
 }
 
 func (b *bucket) list(ctx context.Context, prefix string, fn func(name string, size int64) error) error {
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	for object := range b.client.ListObjects(ctx, b.name, minio.ListObjectsOptions{Prefix: b.prefix + prefix, Recursive: true}) {
-		if object.Err != nil {
-			return b.wrap(prefix, object.Err)
+	var stopped error // by fn
+	err := b.walk(ctx, prefix, func(name string, object minio.ObjectInfo) bool {
+		if !strings.HasPrefix(name, locksPrefix) {
+			stopped = fn(name, object.Size)
 		}
-		name := strings.TrimPrefix(object.Key, b.prefix)
-		if strings.HasPrefix(name, locksPrefix) {
-			continue
+		return stopped == nil
+	})
+	return cmp.Or(stopped, err)
+}
+
+// walk calls fn with the objects below prefix, except folder markers, until it returns false.
+func (b *bucket) walk(ctx context.Context, prefix string, fn func(name string, object minio.ObjectInfo) bool) error {
+	return b.do(ctx, prefix, func(ctx context.Context, prefix string) error {
+		for object := range b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
+			if object.Err != nil || !isFolderMarker(object.Key) && !fn(strings.TrimPrefix(object.Key, b.prefix), object) {
+				return object.Err
+			}
 		}
-		if err := fn(name, object.Size); err != nil {
-			return err
-		}
-	}
-	return ctx.Err()
+		return ctx.Err()
+	})
+}
+
+// isFolderMarker reports whether a key is one by which consoles and file systems keep an empty folder.
+func isFolderMarker(key string) bool {
+	return slices.ContainsFunc([]string{"/", "_$folder$", ".bzEmpty", ".emptyFolderPlaceholder"}, func(suffix string) bool {
+		return strings.HasSuffix(key, suffix)
+	})
 }
 
 func (b *bucket) remove(ctx context.Context, name string) error {
-	return b.wrap(name, b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{}))
-}
-
-// isMissing reports whether the service has no such object.
-func isMissing(err error) bool {
-	var answer minio.ErrorResponse
-	return errors.As(err, &answer) && answer.Code == minio.NoSuchKey
-}
-
-// wrap says what an error is about. A missing object is fs.ErrNotExist.
-func (b *bucket) wrap(name string, err error) error {
-	switch {
-	case err == nil:
-		return nil
-	case isMissing(err):
-		return fmt.Errorf("%s: %w", name, fs.ErrNotExist)
-	}
-	return fmt.Errorf("s3://%s/%s%s: %w", b.name, b.prefix, name, err)
-}
-
-// S3 has no locks. An object locks/add-ID or locks/remove-ID says that somebody adds or
-// removes, and is renewed while that goes on. Everybody first writes their own and then
-// looks for others, so at least one of two notices the other.
-const (
-	locksPrefix = "locks/"
-	lockRenewed = time.Minute
-	lockStale   = 5 * time.Minute // one that was not renewed for so long is left over
-	lockRetry   = 2 * time.Second
-)
-
-// lockText is in each of these objects, as some services refuse empty ones.
-var lockText = []byte("somebody uses these backups\n")
-
-// lock implements store. Reading needs no lock, and no permission to write: a backup that is
-// removed meanwhile is an error to its reader.
-func (b *bucket) lock(ctx context.Context, use use) (unlock func(), err error) {
-	if use == toRead {
-		return func() {}, nil
-	}
-	own := locksPrefix + "add-" + rand.Text()
-	if use == toRemove {
-		own = locksPrefix + "remove-" + rand.Text()
-	}
-	for {
-		if err := b.put(ctx, own, lockText); err != nil {
-			return nil, err
-		}
-		free, err := b.noConflict(ctx, own, use)
-		if err != nil {
-			return nil, err
-		}
-		if free {
-			break
-		}
-		if err := b.remove(ctx, own); err != nil {
-			return nil, err
-		}
-		select {
-		case <-ctx.Done():
-			return nil, fmt.Errorf("another process uses the backups: %w", ctx.Err())
-		case <-time.After(lockRetry):
-		}
-	}
-	held, release := context.WithCancel(context.WithoutCancel(ctx))
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		for {
-			select {
-			case <-held.Done():
-				return
-			case <-time.After(lockRenewed):
-				_ = b.put(held, own, lockText) // the next try is soon enough
-			}
-		}
-	}()
-	return func() {
-		release()
-		<-done
-		_ = b.remove(context.WithoutCancel(ctx), own) // or it gets stale
-	}, nil
-}
-
-// noConflict reports whether nobody else holds a lock that excludes this use. Ages are
-// compared by the clock of the service.
-func (b *bucket) noConflict(ctx context.Context, own string, use use) (bool, error) {
-	var now time.Time
-	others := map[string]time.Time{}
-	for object := range b.client.ListObjects(ctx, b.name, minio.ListObjectsOptions{Prefix: b.prefix + locksPrefix, Recursive: true}) {
-		if object.Err != nil {
-			return false, b.wrap(locksPrefix, object.Err)
-		}
-		if name := strings.TrimPrefix(object.Key, b.prefix); name == own {
-			now = object.LastModified
-		} else {
-			others[name] = object.LastModified
-		}
-	}
-	for name, renewed := range others {
-		if now.Sub(renewed) < lockStale && (use == toRemove || strings.HasPrefix(name, locksPrefix+"remove-")) {
-			return false, nil
-		}
-	}
-	return true, nil
+	return b.do(ctx, name, func(ctx context.Context, key string) error {
+		return b.client.RemoveObject(ctx, b.name, key, minio.RemoveObjectOptions{})
+	})
 }

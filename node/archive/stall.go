@@ -4,14 +4,20 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"syscall"
 	"time"
 
 	"github.com/minio/minio-go/v7"
+	"golang.org/x/sys/unix"
 )
 
 // stallLimit is how long a connection to an S3 service may transfer nothing. A slow service
 // is waited for; one that has stopped in the middle of an object gets the request again.
 const stallLimit = time.Minute
+
+// maxUnsent bounds what the kernel queues beyond the bytes in flight. It would otherwise accept
+// megabytes at once, and the time that it takes to send them would look like a stall.
+const maxUnsent = 32 << 10
 
 // newTransport is the transport of the S3 library, but its connections end when they stall.
 func newTransport(secure bool, limit time.Duration) (*http.Transport, error) {
@@ -19,9 +25,13 @@ func newTransport(secure bool, limit time.Duration) (*http.Transport, error) {
 	if err != nil {
 		return nil, err
 	}
-	dial := transport.DialContext
+	dialer := net.Dialer{Timeout: limit / 2, Control: func(_, _ string, raw syscall.RawConn) error {
+		return raw.Control(func(fd uintptr) {
+			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsent) // not every kernel has it
+		})
+	}}
 	transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
-		conn, err := dial(ctx, network, address)
+		conn, err := dialer.DialContext(ctx, network, address)
 		if err != nil {
 			return nil, err
 		}
@@ -30,22 +40,29 @@ func newTransport(secure bool, limit time.Duration) (*http.Transport, error) {
 	return transport, nil
 }
 
-// movingConn fails when it has transferred nothing for some time.
+// movingConn fails when it has transferred nothing for some time. Progress in one direction
+// extends the deadline of both, because net/http waits for the response during an upload.
 type movingConn struct {
 	net.Conn
 	limit time.Duration
 }
 
 func (c *movingConn) Read(b []byte) (int, error) {
-	if err := c.SetReadDeadline(time.Now().Add(c.limit)); err != nil {
+	if err := c.extend(); err != nil {
 		return 0, err
 	}
 	return c.Conn.Read(b)
 }
 
 func (c *movingConn) Write(b []byte) (int, error) {
-	if err := c.SetWriteDeadline(time.Now().Add(c.limit)); err != nil {
+	if err := c.extend(); err != nil {
 		return 0, err
 	}
-	return c.Conn.Write(b)
+	n, err := c.Conn.Write(b)
+	if err == nil {
+		_ = c.extend() // fails only if the connection is closed, which the reader notices
+	}
+	return n, err
 }
+
+func (c *movingConn) extend() error { return c.SetDeadline(time.Now().Add(c.limit)) }

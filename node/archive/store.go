@@ -31,7 +31,8 @@ type store interface {
 	// in a slash, in the order of their names.
 	list(ctx context.Context, prefix string, fn func(name string, size int64) error) error
 	remove(ctx context.Context, name string) error
-	// lock waits until nobody uses the store in a way that excludes this one.
+	// lock waits until nobody uses the store in a way that excludes this one. A store
+	// holds one lock at a time. If it loses the lock, its methods fail until unlock is called.
 	lock(ctx context.Context, use use) (unlock func(), err error)
 }
 
@@ -123,13 +124,16 @@ func (f folder) remove(_ context.Context, name string) error { return os.Remove(
 
 // lock locks the file that identifies the repository.
 func (f folder) lock(ctx context.Context, use use) (unlock func(), err error) {
-	file, err := os.Open(f.path(repositoryFile))
+	how, mode := unix.LOCK_SH, os.O_RDONLY
+	if use == toRemove {
+		how, mode = unix.LOCK_EX, os.O_RDWR // NFS locks exclusively only what is open for writing
+	}
+	file, err := os.OpenFile(f.path(repositoryFile), mode, 0)
+	if errors.Is(err, fs.ErrPermission) {
+		file, err = os.Open(f.path(repositoryFile)) // enough for a local file system
+	}
 	if err != nil {
 		return nil, err
-	}
-	how := unix.LOCK_SH
-	if use == toRemove {
-		how = unix.LOCK_EX
 	}
 	for {
 		if err = unix.Flock(int(file.Fd()), how|unix.LOCK_NB); !errors.Is(err, unix.EWOULDBLOCK) {

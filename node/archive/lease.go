@@ -1,0 +1,167 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+)
+
+// S3 has no locks. An object locks/add-ID or locks/remove-ID says that somebody adds or
+// removes, and is renewed while that goes on. Everybody first writes their own and then
+// looks for others, so at least one of two notices the other.
+const (
+	locksPrefix = "locks/"
+	lockRetry   = 2 * time.Second
+	lockRenewal = time.Minute
+	// The holder of a lock that was not renewed stops well before the others ignore it.
+	leaseRenewals = 3
+	lockStale     = 5 * lockRenewal
+)
+
+// lockText is in each of these objects, as some services refuse empty ones.
+const lockText = "somebody uses these backups\n"
+
+var errLockLost = errors.New("the lock on the backups could not be renewed")
+
+// lease is the time in which the holder of a lock may rely on it.
+type lease struct {
+	ctx     context.Context // ends when the lease is lost or released
+	end     context.CancelCauseFunc
+	term    time.Duration
+	renewed atomic.Pointer[time.Time] // when the last successful write of the lock began
+}
+
+// err returns why the lease was lost, or nil. It reads the clocks, because no timer runs while
+// the process is frozen, and the monotonic clock stops while the machine is suspended.
+func (l *lease) err() error {
+	if at := *l.renewed.Load(); max(time.Since(at), time.Since(at.Round(0))) > l.term {
+		l.end(fmt.Errorf("%w within %v", errLockLost, l.term))
+	}
+	if cause := context.Cause(l.ctx); errors.Is(cause, errLockLost) {
+		return cause
+	}
+	return nil
+}
+
+// guard calls fn if the lease is valid, and cancels it if the lease is lost meanwhile. A nil
+// lease is always valid.
+func (l *lease) guard(ctx context.Context, fn func(context.Context) error) error {
+	if l == nil {
+		return fn(ctx)
+	}
+	if err := l.err(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stop := context.AfterFunc(l.ctx, func() {
+		if l.err() != nil {
+			cancel()
+		}
+	})
+	defer stop()
+	err := fn(ctx)
+	return cmp.Or(l.err(), err)
+}
+
+// lock implements store. Reading needs no lock, and no permission to write: a backup that is
+// removed meanwhile is an error to its reader.
+func (b *bucket) lock(ctx context.Context, use use) (unlock func(), err error) {
+	if use == toRead {
+		return func() {}, nil
+	}
+	own := locksPrefix + "add-" + rand.Text()
+	if use == toRemove {
+		own = locksPrefix + "remove-" + rand.Text()
+	}
+	remove := func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lockRetry)
+		defer cancel()
+		_ = b.remove(ctx, own) // or it gets stale
+	}
+	written, err := b.acquire(ctx, own, use)
+	if err != nil {
+		remove()
+		return nil, err
+	}
+	l := &lease{term: leaseRenewals * b.renewal}
+	l.ctx, l.end = context.WithCancelCause(context.WithoutCancel(ctx))
+	l.renewed.Store(&written)
+	b.lease.Store(l)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		b.renew(l, own)
+	}()
+	return func() {
+		b.lease.Store(nil)
+		l.end(nil)
+		<-done
+		remove()
+	}, nil
+}
+
+// acquire waits until the object own is a lock without conflicts, and returns when it was written.
+func (b *bucket) acquire(ctx context.Context, own string, use use) (time.Time, error) {
+	for {
+		written := time.Now()
+		if err := b.put(ctx, own, []byte(lockText)); err != nil {
+			return written, err
+		}
+		if free, err := b.noConflict(ctx, own, use); free || err != nil {
+			return written, err
+		}
+		if err := b.remove(ctx, own); err != nil {
+			return written, err
+		}
+		select {
+		case <-ctx.Done():
+			return written, fmt.Errorf("another process uses the backups: %w", ctx.Err())
+		case <-time.After(lockRetry):
+		}
+	}
+}
+
+// renew renews a lock until its lease ends. A write that fails, after the retries of the client,
+// ends the lease.
+func (b *bucket) renew(l *lease, own string) {
+	for {
+		select {
+		case <-l.ctx.Done():
+			return
+		case <-time.After(b.renewal):
+		}
+		began := time.Now()
+		ctx, cancel := context.WithDeadline(l.ctx, l.renewed.Load().Add(l.term))
+		err := b.put(ctx, own, []byte(lockText))
+		cancel()
+		if err != nil {
+			l.end(fmt.Errorf("%w: %w", errLockLost, err))
+			return
+		}
+		l.renewed.Store(&began)
+	}
+}
+
+// noConflict reports whether nobody else holds a lock that excludes this use. Ages are
+// compared by the clock of the service.
+func (b *bucket) noConflict(ctx context.Context, own string, use use) (bool, error) {
+	var now, newest time.Time // of the own lock, and of those that exclude it
+	err := b.walk(ctx, locksPrefix, func(name string, object minio.ObjectInfo) bool {
+		switch {
+		case name == own:
+			now = object.LastModified
+		case (use == toRemove || strings.HasPrefix(name, locksPrefix+"remove-")) && object.LastModified.After(newest):
+			newest = object.LastModified
+		}
+		return true
+	})
+	return err == nil && (newest.IsZero() || now.Sub(newest) >= lockStale), err
+}
