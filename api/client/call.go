@@ -22,6 +22,9 @@ const (
 	// fullAttempts is how often a write is repeated if a disk is full: the leader may
 	// hand over to a node with more space.
 	fullAttempts = 4
+	// contactAttempts is how often a client that has never reached a node tries at least,
+	// unless connecting times out.
+	contactAttempts = 3
 )
 
 // call is an operation with all its attempts.
@@ -32,6 +35,7 @@ type call struct {
 	attempts int
 	unknown  bool // an attempt may have taken effect
 	rekeyed  bool
+	silent   map[*endpoint]bool // that have failed before any node was reached
 }
 
 // do sends a request until there is a final response, and decodes that to into unless
@@ -191,14 +195,30 @@ func (k *call) next(ctx context.Context, e *endpoint, err error) nextStep {
 		return otherNode
 	}
 	var dial *net.OpError
-	if errors.As(err, &dial) && dial.Op == "dial" {
-		return tryAgain
+	connected := !errors.As(err, &dial) || dial.Op != "dial"
+	if connected {
+		k.markUnknown()
 	}
-	k.markUnknown()
-	if k.request.kind == manage {
+	if connected && k.request.kind == manage {
+		return giveUp
+	}
+	if k.unreachable(e) && (k.attempts >= contactAttempts || (!connected && dial.Timeout())) {
 		return giveUp
 	}
 	return tryAgain
+}
+
+// unreachable notes that e has not responded, and reports whether no endpoint ever has.
+// They are then more likely wrong than down.
+func (k *call) unreachable(e *endpoint) bool {
+	if k.core.reached.Load() || k.core.cfg.WaitForNodes {
+		return false
+	}
+	if k.silent == nil {
+		k.silent = map[*endpoint]bool{}
+	}
+	k.silent[e] = true
+	return k.only != nil || len(k.silent) == len(k.core.cfg.Endpoints)
 }
 
 // markUnknown notes that an attempt may have taken effect without a response.
@@ -209,7 +229,11 @@ func (k *call) nextAfterRefusal(e *endpoint, refused *Error) nextStep {
 	case ErrNoLeader, ErrStaleRead:
 		k.markDown(e, refused)
 		return tryAgain
-	case ErrOverloaded, ErrRequestTimeout:
+	case ErrOverloaded:
+		if !k.tentative || k.unknown {
+			return tryAgain
+		}
+	case ErrRequestTimeout:
 		return tryAgain
 	case ErrInsufficientStorage:
 		if k.attempts < fullAttempts {
@@ -279,7 +303,9 @@ func (k *call) failed(ctx context.Context, err error) error {
 		err = fmt.Errorf("%w: Config.TLS says whom to trust", err)
 	}
 	var refused *Error
-	if k.attempts > 1 && !errors.As(err, &refused) {
+	if k.silent != nil && !k.core.reached.Load() && k.core.cfg.RetryFor > 0 {
+		err = fmt.Errorf("no attempt has reached a node: %w", err)
+	} else if k.attempts > 1 && !errors.As(err, &refused) {
 		err = fmt.Errorf("%w (attempt %d)", err, k.attempts)
 	}
 	if k.unknown && !k.decided(err) {

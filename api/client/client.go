@@ -11,27 +11,38 @@
 // A single endpoint is enough: the client learns about the other nodes from it. It
 // sends writes to the leader, distributes reads, and uses another node if one fails. So
 // a failed node causes a slow call, not an error. Each write has a key, so that the
-// client can repeat it after a lost response and it still takes effect only once. #
-// Operations The methods for keys are Get, Put, Update, Delete, List, and Write for
+// client can repeat it after a lost response and it still takes effect only once.
+//
+// # Operations
+//
+// The methods for keys are Get, Put, Update, Delete, List, and Write for
 // several at once. [Client.Documents] and [Client.Vectors] return a collection. Query
 // and Exec run SQL. A [Tx] combines operations of all kinds. Values can be anything
-// that encoding/json supports, and are returned as they were written. # Consistency A
-// client sees its own writes and never reads older data than before, whichever node
+// that encoding/json supports, and are returned as they were written.
+//
+// # Consistency
+//
+// A client sees its own writes and never reads older data than before, whichever node
 // responds: it remembers the highest offset that it has seen, and requires at least
 // that. [Client.Session] does this separately for a part of a program, such as the
 // requests of one user. [Client.Linearizable] reads the latest data. [Client.Local]
 // reads what a node has.
 //
-// # Errors If the store refuses an operation, the error is an [*Error]. Compare it with
+// # Errors
+//
+// If the store refuses an operation, the error is an [*Error]. Compare it with
 // the codes:
 //
 //	if errors.Is(err, client.ErrNotFound) { ... }
 //
-// A call ends when its context does. Otherwise, it keeps trying for Config.RetryFor. If
-// a write ends without a response, the error is [ErrUnknownOutcome]: it may have taken
-// effect. After any other error, it has not.
+// A call ends when its context does. Otherwise, it keeps trying for Config.RetryFor,
+// unless the client has never reached a node. If a write ends without a response, the
+// error is [ErrUnknownOutcome]: it may have taken effect. After any other error, it has
+// not.
 //
-// # Changes [Client.Stream] returns all changes of the store in order, as a loop that
+// # Changes
+//
+// [Client.Stream] returns all changes of the store in order, as a loop that
 // continues when a node fails. With a stored offset, it also continues after a restart
 // of the program.
 package client
@@ -66,6 +77,10 @@ type Config struct {
 	APIKey    string      // the API key, or a token
 	TLS       *tls.Config // for https; nil = the system's certificate authorities
 
+	// Token replaces APIKey with a function that returns the current token. It is called
+	// for each request, also concurrently. Streams continue when a token expires.
+	Token func() string
+
 	// HTTP replaces the client's own connections. TLS is then ignored. A Timeout in it
 	// also ends streams.
 	HTTP *http.Client
@@ -73,6 +88,10 @@ type Config struct {
 	// RetryFor is how long a call is repeated after temporary errors; 0 = one minute,
 	// negative = no retries. The context may end it earlier.
 	RetryFor time.Duration
+
+	// WaitForNodes also repeats calls before any node has been reached, for a cluster that
+	// is still starting. Without it, they fail as soon as every endpoint has failed.
+	WaitForNodes bool
 
 	// PageSize is how many items a list or find fetches at a time, up to 1000; 0 = 100.
 	// For find, the nodes have their own limit, MAX_DOC_FIND.
@@ -93,6 +112,7 @@ type Client struct {
 	linearizable bool
 	local        bool
 	minOffset    uint64
+	tentative    bool // the caller has a fallback, so ErrOverloaded is final
 }
 
 // core is shared by all clients of one Open.
@@ -102,6 +122,8 @@ type core struct {
 	log   *slog.Logger
 	nodes *nodes
 	skew  atomic.Int64 // how far the clock of the nodes is ahead
+
+	reached atomic.Bool // an endpoint has responded
 
 	begin     sync.Once
 	surveyDue chan struct{} // holds a token if a survey is due

@@ -4,9 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"iter"
+	"math"
 	"net/http"
 	"net/url"
 	"strconv"
+	"time"
 )
 
 // Documents is a collection of JSON documents. It need not be created: it exists while
@@ -24,6 +26,26 @@ type Document struct {
 	ID       string          `json:"id"`
 	Revision uint64          `json:"revision"`
 	Doc      json.RawMessage `json:"doc"` // as it was written
+	Expires  time.Time       `json:"-"`   // zero = never
+}
+
+// documentWire is the JSON format of a Document. It is not an UnmarshalJSON of Document,
+// which types that embed one would inherit.
+type documentWire struct {
+	Document
+	ExpiresAt *int64 `json:"expires_at_ms"`
+}
+
+func (w *documentWire) document() Document {
+	w.Expires = unixMilli(w.ExpiresAt)
+	return w.Document
+}
+
+// document sends a request whose response is a document.
+func (c *Client) document(ctx context.Context, r *request) (Document, error) {
+	var w documentWire
+	err := c.do(ctx, r, &w)
+	return w.document(), err
 }
 
 // Decode decodes the document into into, as json.Unmarshal does.
@@ -41,13 +63,11 @@ type Filter map[string]any
 
 // Get returns a document, or ErrNotFound.
 func (d Documents) Get(ctx context.Context, id string) (Document, error) {
-	var doc Document
 	at, err := path("doc", d.name, id)
 	if err != nil {
-		return doc, err
+		return Document{}, err
 	}
-	err = d.client.do(ctx, &request{method: http.MethodGet, path: at}, &doc)
-	return doc, err
+	return d.client.document(ctx, &request{method: http.MethodGet, path: at})
 }
 
 // Put writes a document, which can be anything that json.Marshal supports.
@@ -65,12 +85,13 @@ func (d Documents) Put(ctx context.Context, id string, doc any, options ...PutOp
 	if p.TTL != nil {
 		r.query.Set("ttl_ms", strconv.FormatInt(*p.TTL, 10))
 	}
+	if p.KeepTTL {
+		r.query.Set("keep_ttl", "true")
+	}
 	if p.IfRevision != nil {
 		r.query.Set("if_revision", strconv.FormatUint(*p.IfRevision, 10))
 	}
-	var written Document
-	err = d.client.do(ctx, r, &written)
-	return written, err
+	return d.client.document(ctx, r)
 }
 
 // Delete removes a document and reports whether it existed.
@@ -78,32 +99,21 @@ func (d Documents) Delete(ctx context.Context, id string, options ...DeleteOptio
 	return d.client.delete(ctx, options, "doc", d.name, id)
 }
 
-// Update reads a document, calls change to compute the new one, and writes it. If
-// another client has changed the document meanwhile, it starts again. If there is none,
-// change gets a Document with revision 0. An error of change ends the update.
-func (d Documents) Update(ctx context.Context, id string, change func(old Document) (any, error), options ...PutOption) (Document, error) {
-	return update(func() (Document, error) { return d.Get(ctx, id) }, change, func(old Document, doc any) (Document, error) {
-		return d.Put(ctx, id, doc, append(options[:len(options):len(options)], IfRevision(old.Revision))...)
-	})
-}
-
 // Patch changes some fields of a document by a JSON merge patch: nil removes a field, and
 // nested objects are merged. Without the document, the error is ErrNotFound.
 func (d Documents) Patch(ctx context.Context, id string, patch any, conditions ...Revision) (Document, error) {
-	var patched Document
 	at, err := path("doc", d.name, id)
 	if err != nil {
-		return patched, err
+		return Document{}, err
 	}
 	r := &request{kind: write, method: http.MethodPatch, path: at, query: url.Values{}}
 	if r.body, err = encode(patch); err != nil {
-		return patched, err
+		return Document{}, err
 	}
 	for _, condition := range conditions {
 		condition.delete(r.query)
 	}
-	err = d.client.do(ctx, r, &patched)
-	return patched, err
+	return d.client.document(ctx, r)
 }
 
 // DeleteMatching deletes the documents that match a filter, which must not be empty, and
@@ -174,6 +184,14 @@ func Fields(fields ...string) FindOption {
 	return func(query map[string]any) { query["fields"] = fields }
 }
 
+// totalLimit is the value of Limit in a query, where an int is the size of a page.
+type totalLimit int
+
+// Limit makes Find return at most n documents.
+func Limit(n int) FindOption {
+	return func(query map[string]any) { query["limit"] = totalLimit(n) }
+}
+
 // Count returns the number of documents that match a filter; nil = all.
 func (d Documents) Count(ctx context.Context, filter Filter) (int, error) {
 	at, err := path("doc", d.name, "find")
@@ -195,16 +213,28 @@ func (d Documents) Find(ctx context.Context, filter Filter, options ...FindOptio
 		for _, option := range options {
 			option(query)
 		}
+		left, limited := query["limit"].(totalLimit)
+		if !limited {
+			left = math.MaxInt
+		} else if left < 0 {
+			err = &Error{Code: ErrInvalidArgument, Message: "Limit is negative", Operation: -1}
+		}
 		for err == nil {
+			if left == 0 {
+				return
+			}
+			if limited {
+				query["limit"] = min(int(left), d.client.core.cfg.PageSize)
+			}
 			var page struct {
-				Documents []Document
+				Documents []documentWire
 				Next      string
 			}
 			if err = d.findPage(ctx, at, filter, query, &page); err != nil {
 				break
 			}
 			for _, doc := range page.Documents {
-				if !yield(doc, nil) {
+				if !yield(doc.document(), nil) {
 					return
 				}
 			}
@@ -212,6 +242,7 @@ func (d Documents) Find(ctx context.Context, filter Filter, options ...FindOptio
 				return
 			}
 			query["after"] = page.Next
+			left -= totalLimit(len(page.Documents))
 		}
 		yield(Document{}, err)
 	}

@@ -104,20 +104,33 @@ func (c *core) newRequest(ctx context.Context, e *endpoint, r *request, header h
 		// was closed under it.
 		req.Header["Idempotency-Key"] = nil
 	}
-	if c.cfg.APIKey != "" && !r.open {
-		req.Header.Set("Authorization", "Bearer "+c.cfg.APIKey)
+	if credential := c.credential(); credential != "" && !r.open {
+		req.Header.Set("Authorization", "Bearer "+credential)
 	}
 	return req, nil
 }
 
-// exchange sends a request to a node and reads the response. An error means that there
-// is no response, not that the request had no effect.
-func (c *core) exchange(ctx context.Context, e *endpoint, r *request, header http.Header) (*answer, error) {
+// roundTrip sends a request to a node and returns the response, whose body must be closed.
+func (c *core) roundTrip(ctx context.Context, e *endpoint, r *request, header http.Header) (*http.Response, error) {
 	req, err := c.newRequest(ctx, e, r, header)
 	if err != nil {
 		return nil, err
 	}
 	res, err := c.http.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	c.reached.Store(true)
+	if res.Request == nil { // a custom transport need not set it
+		res.Request = req
+	}
+	return res, nil
+}
+
+// exchange sends a request to a node and reads the response. An error means that there
+// is no response, not that the request had no effect.
+func (c *core) exchange(ctx context.Context, e *endpoint, r *request, header http.Header) (*answer, error) {
+	res, err := c.roundTrip(ctx, e, r, header)
 	if err != nil {
 		return nil, err
 	}

@@ -92,11 +92,7 @@ func (c *Client) queryRows(ctx context.Context, statement Statement, yield func(
 // openBody sends a request to a node and returns a response whose body is read as a
 // stream.
 func (k *call) openBody(ctx context.Context, e *endpoint, header http.Header) (*http.Response, error) {
-	req, err := k.core.newRequest(ctx, e, k.level(), header)
-	if err != nil {
-		return nil, err
-	}
-	res, err := k.core.http.Do(req)
+	res, err := k.core.roundTrip(ctx, e, k.level(), header)
 	if err != nil {
 		return nil, err
 	}

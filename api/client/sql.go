@@ -3,14 +3,19 @@ package client
 import (
 	"bytes"
 	"context"
+	"database/sql/driver"
+	"encoding"
 	"encoding/base64"
 	"encoding/json"
 	"net/http"
+	"reflect"
 	"strings"
 )
 
 // Statement is an SQL statement with the values of its ? parameters: nil, bool,
-// numbers, strings and []byte; or a single Named.
+// integers, floats, strings, []byte, types that encode as one of these, such as time.Time
+// and UUIDs, and structs that implement driver.Valuer, such as sql.NullString; or a single
+// Named. A float is a REAL even if it is whole.
 type Statement struct {
 	SQL    string
 	Params []any
@@ -33,28 +38,48 @@ func (s Statement) wire() statementWire {
 		}
 	}
 	if len(s.Params) > 0 {
-		params := make([]any, len(s.Params))
-		for i, param := range s.Params {
-			params[i] = paramWire(param)
+		params := make([]param, len(s.Params))
+		for i, value := range s.Params {
+			params[i] = param{value}
 		}
 		w.Params = params
 	}
 	return w
 }
 
-func (n Named) wire() map[string]any {
-	params := make(map[string]any, len(n))
-	for name, param := range n {
-		params[name] = paramWire(param)
+func (n Named) wire() map[string]param {
+	params := make(map[string]param, len(n))
+	for name, value := range n {
+		params[name] = param{value}
 	}
 	return params
 }
 
-func paramWire(param any) any {
-	if blob, ok := param.([]byte); ok {
-		return Blob(blob)
+// param is the value of a parameter.
+type param struct{ value any }
+
+// MarshalJSON implements json.Marshaler.
+func (p param) MarshalJSON() ([]byte, error) {
+	v := reflect.Indirect(reflect.ValueOf(p.value))
+	switch value := p.value.(type) {
+	case []byte:
+		return Blob(value).MarshalJSON()
+	case json.Marshaler, encoding.TextMarshaler:
+		return encode(value)
+	case driver.Valuer:
+		if v.Kind() == reflect.Struct {
+			plain, err := value.Value()
+			if err != nil {
+				return nil, err
+			}
+			return param{plain}.MarshalJSON()
+		}
 	}
-	return param
+	text, err := encode(p.value)
+	if v.CanFloat() && !bytes.ContainsAny(text, ".e") {
+		text = append(text, ".0"...)
+	}
+	return text, err
 }
 
 type statementWire struct {

@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"iter"
 	"net/http"
 	"net/url"
@@ -58,19 +57,28 @@ type put struct {
 	Key        string  `json:"key,omitempty"`
 	Value      any     `json:"value"`
 	TTL        *int64  `json:"ttl_ms,omitempty"`
+	KeepTTL    bool    `json:"keep_ttl,omitempty"`
 	IfRevision *uint64 `json:"if_revision,omitempty"`
 }
 
 // ttl is a PutOption.
 type ttl time.Duration
 
-// TTL makes the key expire after d. A write without it removes an earlier expiry.
+// TTL makes the key expire after d. A put without it or KeepTTL removes an earlier expiry.
 func TTL(d time.Duration) PutOption { return ttl(d) }
 
 func (d ttl) put(p *put) {
 	ms := max(time.Duration(d).Milliseconds(), 0)
 	p.TTL = &ms
 }
+
+// keepTTL is a PutOption.
+type keepTTL struct{}
+
+// KeepTTL makes a put keep the expiry of the key. It excludes TTL.
+func KeepTTL() PutOption { return keepTTL{} }
+
+func (keepTTL) put(p *put) { p.KeepTTL = true }
 
 // Revision is a condition: the current revision must be equal.
 type Revision uint64
@@ -127,32 +135,6 @@ func (c *Client) Put(ctx context.Context, key string, value any, options ...PutO
 	}
 	item.Value = encoded
 	return item, nil
-}
-
-// Update reads a key, calls change to compute the new value, and writes it. If another
-// client has changed the key meanwhile, it starts again. If the key does not exist,
-// change gets an Item with revision 0. An error of change ends the update.
-func (c *Client) Update(ctx context.Context, key string, change func(old Item) (any, error), options ...PutOption) (Item, error) {
-	return update(func() (Item, error) { return c.Get(ctx, key) }, change, func(old Item, value any) (Item, error) {
-		return c.Put(ctx, key, value, append(options[:len(options):len(options)], IfRevision(old.Revision))...)
-	})
-}
-
-// update repeats a read, a change and a conditional write until the condition holds.
-func update[T any](read func() (T, error), change func(old T) (any, error), write func(old T, value any) (T, error)) (T, error) {
-	for {
-		old, err := read()
-		if err != nil && !errors.Is(err, ErrNotFound) {
-			return old, err
-		}
-		value, err := change(old)
-		if err != nil {
-			return *new(T), err
-		}
-		if written, err := write(old, value); !errors.Is(err, ErrRevisionMismatch) {
-			return written, err
-		}
-	}
 }
 
 // Delete removes a key and reports whether it existed.

@@ -19,7 +19,11 @@ const silence = 25 * time.Second
 // maxRefusal is the size limit of a response that is not a stream.
 const maxRefusal = 64 << 10
 
-var errSilent = errors.New("the stream was silent for too long")
+var (
+	errSilent = errors.New("the stream was silent for too long")
+	// errReopen ends a connection whose node has not failed.
+	errReopen = errors.New("the stream must be opened again")
+)
 
 // Events selects the events of a stream. The zero value selects all.
 type Events struct {
@@ -33,7 +37,8 @@ type Events struct {
 
 	// Snapshot makes the stream begin with what there is: an event of type Snapshot, the
 	// selected items as StateUpdated or VectorUpserted, and Progress. Where a Gap would
-	// come, another snapshot does. With After, the stream resumes.
+	// come, or the rights of the token have changed, another snapshot does. With After, the
+	// stream resumes, which requires the same rights.
 	Snapshot bool
 }
 
@@ -49,7 +54,8 @@ type Events struct {
 //
 // If a node fails, the stream continues with another one after the last event. It omits
 // no event and repeats none. If events are no longer available, it returns an event of
-// type Gap. It ends with an error: that of ctx, or one that all nodes would return.
+// type Gap. A read after an event reflects it. The stream ends with an error: that of ctx,
+// or one that all nodes would return.
 func (c *Client) Stream(ctx context.Context, want Events) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		s := &stream{Client: c, want: want, at: want.After, yield: yield}
@@ -65,6 +71,9 @@ type stream struct {
 	want  Events
 	at    uint64 // the last returned event, or Now or Oldest; 0 = a snapshot must come first, if one is wanted
 	yield func(Event, error) bool
+
+	cluster, rights string // of the last connection
+	txEnd           uint64 // last offset of the newest transaction on this connection
 }
 
 // errLoopEnded ends a stream after a break from the loop.
@@ -84,6 +93,9 @@ func (s *stream) run(ctx context.Context) error {
 		err := s.follow(ctx, e)
 		if errors.Is(err, errLoopEnded) || errors.Is(err, errFrame) {
 			return err
+		}
+		if errors.Is(err, errReopen) {
+			continue
 		}
 		if s.at != from || time.Since(began) > maxPause {
 			k.attempts = 1 // what failed before is over
@@ -145,8 +157,13 @@ func (s *stream) follow(ctx context.Context, e *endpoint) (err error) {
 	defer cancel(nil)
 	quiet := time.AfterFunc(silence, func() { cancel(errSilent) })
 	defer quiet.Stop()
+	s.txEnd = 0
 	defer func() {
-		if cause := context.Cause(ctx); errors.Is(cause, errSilent) || errors.Is(cause, errNodeFailed) {
+		switch cause := context.Cause(ctx); {
+		case errors.Is(err, errLoopEnded):
+		case errors.Is(cause, errSilent) && s.maxSilence() < silence:
+			err = errReopen
+		case errors.Is(cause, errSilent), errors.Is(cause, errNodeFailed):
 			err = fmt.Errorf("%s: %w", e.url, cause)
 		}
 	}()
@@ -155,11 +172,7 @@ func (s *stream) follow(ctx context.Context, e *endpoint) (err error) {
 	if err != nil {
 		return err
 	}
-	req, err := s.core.newRequest(ctx, e, r, nil)
-	if err != nil {
-		return err
-	}
-	res, err := s.core.http.Do(req)
+	res, err := s.core.roundTrip(ctx, e, r, nil)
 	if err != nil {
 		return err
 	}
@@ -167,7 +180,7 @@ func (s *stream) follow(ctx context.Context, e *endpoint) (err error) {
 	if err := s.opened(e, res); err != nil {
 		return err
 	}
-	frames := newFrames(res.Body, func() { quiet.Reset(silence) })
+	frames := newFrames(res.Body, func() { quiet.Reset(s.maxSilence()) })
 	for {
 		f, err := frames.next()
 		if err != nil {
@@ -177,8 +190,18 @@ func (s *stream) follow(ctx context.Context, e *endpoint) (err error) {
 		if err := s.take(f); err != nil {
 			return err
 		}
-		quiet.Reset(silence)
+		quiet.Reset(s.maxSilence())
 	}
+}
+
+// maxSilence returns how long the connection may be silent. A view waits for the end of a
+// transaction. If its last event is not selected, nodes of version 0.2 report that only
+// after 15 s, but at once on a new connection.
+func (s *stream) maxSilence() time.Duration {
+	if s.want.Snapshot && s.at != 0 && s.at < s.txEnd {
+		return patience
+	}
+	return silence
 }
 
 // opened checks the header of a stream.
@@ -197,6 +220,13 @@ func (s *stream) opened(e *endpoint, res *http.Response) error {
 	if s.at == Now {
 		s.at = a.offset // now is then, from now on
 	}
+	cluster, granted := a.header.Get("Kiss-Cluster"), rights(res.Request.Header.Get("Authorization"))
+	changed := s.cluster != "" && (cluster != s.cluster || granted != s.rights)
+	s.cluster, s.rights = cluster, granted
+	if changed && s.want.Snapshot && s.at != 0 {
+		s.at = 0 // the snapshot was that of other data
+		return errReopen
+	}
 	return nil
 }
 
@@ -208,6 +238,9 @@ func (s *stream) take(f *frame) error {
 	case "hello":
 		return nil
 	case "expired":
+		if s.core.cfg.Token != nil {
+			return errReopen
+		}
 		return &Error{Code: ErrUnauthorized, Message: "the token has expired", Status: http.StatusUnauthorized, Operation: -1}
 	case "caught_up", Progress:
 		e, err = decodeProgress(f)
@@ -235,6 +268,8 @@ func (s *stream) take(f *frame) error {
 	case f.hasID || e.Type == Progress:
 		s.at = e.Offset
 	}
+	s.txEnd = max(s.txEnd, e.Tx[1])
+	s.session.saw(s.cluster, e.Offset)
 	if e.Type == Progress && !s.want.Progress && !e.reached {
 		return nil
 	}

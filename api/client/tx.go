@@ -33,6 +33,7 @@ type txState struct {
 	Patch      *raw    `json:"patch,omitempty"`
 	Filter     Filter  `json:"filter,omitempty"`
 	TTL        *int64  `json:"ttl_ms,omitempty"`
+	KeepTTL    bool    `json:"keep_ttl,omitempty"`
 	IfRevision *uint64 `json:"if_revision,omitempty"`
 }
 
@@ -55,7 +56,7 @@ func (tx *Tx) add(operation, result any) {
 // Put writes a key.
 func (tx *Tx) Put(key string, value any, options ...PutOption) *Item {
 	p, item := newPut(key, value, options), &Item{}
-	tx.add(txState{Op: "state.put", Key: key, Value: &raw{value}, TTL: p.TTL, IfRevision: p.IfRevision}, item)
+	tx.add(txState{Op: "state.put", Key: key, Value: &raw{value}, TTL: p.TTL, KeepTTL: p.KeepTTL, IfRevision: p.IfRevision}, item)
 	return item
 }
 
@@ -81,7 +82,7 @@ func condition(of []Revision) *uint64 {
 // PutDocument writes a document.
 func (tx *Tx) PutDocument(collection, id string, doc any, options ...PutOption) *Document {
 	p, written := newPut("", nil, options), &Document{}
-	tx.add(txState{Op: "doc.put", Collection: collection, ID: id, Doc: &raw{doc}, TTL: p.TTL, IfRevision: p.IfRevision}, written)
+	tx.add(txState{Op: "doc.put", Collection: collection, ID: id, Doc: &raw{doc}, TTL: p.TTL, KeepTTL: p.KeepTTL, IfRevision: p.IfRevision}, written)
 	return written
 }
 
@@ -162,9 +163,16 @@ func (c *Client) Commit(ctx context.Context, tx *Tx) error {
 		return err
 	}
 	return eachResult(out.Results, len(tx.operations), func(i int, result json.RawMessage) error {
-		if tx.results[i] == nil {
+		switch into := tx.results[i].(type) {
+		case nil:
 			return nil
+		case *Document:
+			var w documentWire
+			err := json.Unmarshal(result, &w)
+			*into = w.document()
+			return err
+		default:
+			return json.Unmarshal(result, into)
 		}
-		return json.Unmarshal(result, tx.results[i])
 	})
 }

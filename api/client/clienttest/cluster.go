@@ -137,7 +137,7 @@ func (c *Cluster) URLs() []string {
 // test.
 func (c *Cluster) Client() *client.Client {
 	c.t.Helper()
-	opened, err := client.Open(client.Config{Endpoints: c.URLs(), Logger: c.options.Logger})
+	opened, err := client.Open(client.Config{Endpoints: c.URLs(), WaitForNodes: true, Logger: c.options.Logger})
 	c.must(err)
 	c.t.Cleanup(opened.Close)
 	return opened

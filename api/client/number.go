@@ -1,0 +1,76 @@
+package client
+
+import (
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"regexp"
+	"slices"
+	"strconv"
+)
+
+// floatDigits is how many decimal digits every float64 holds.
+const floatDigits = 15
+
+var (
+	stringOrNumber = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*`)
+	longNumber     = regexp.MustCompile(fmt.Sprintf(`[\d.]{%d}`, floatDigits+1))
+)
+
+// restoreNumbers returns value with the literals of old in place of the float64s to which
+// they were rounded. It is an error if several literals round to one of these.
+func restoreNumbers(old []byte, value any) (any, error) {
+	if !longNumber.Match(old) {
+		return value, nil
+	}
+	encoded, err := encode(value)
+	if err != nil {
+		return nil, err
+	}
+	literals := map[string][]string{} // by the encoding of their float64
+	floats := map[float64]bool{}
+	collectFloats(reflect.ValueOf(value), floats)
+	for _, token := range stringOrNumber.FindAllString(string(old), -1) {
+		if f, err := strconv.ParseFloat(token, 64); err == nil && floats[f] {
+			rounded, _ := json.Marshal(f) // it is finite
+			if same := literals[string(rounded)]; !slices.Contains(same, token) {
+				literals[string(rounded)] = append(same, token)
+			}
+		}
+	}
+	restored := stringOrNumber.ReplaceAllStringFunc(string(encoded), func(token string) string {
+		same := literals[token]
+		if !slices.ContainsFunc(same, longNumber.MatchString) {
+			return token
+		}
+		if len(same) > 1 {
+			message := fmt.Sprintf("%s and %s are the same float64: decode them to an integer type or json.Number", same[0], same[1])
+			err = &Error{Code: ErrInvalidArgument, Message: message, Operation: -1}
+		}
+		return same[0]
+	})
+	return json.RawMessage(restored), err
+}
+
+// collectFloats adds the float64s that encoding/json finds in v.
+func collectFloats(v reflect.Value, floats map[float64]bool) {
+	if !v.IsValid() || v.Type().Implements(reflect.TypeFor[json.Marshaler]()) {
+		return
+	}
+	switch v.Kind() {
+	case reflect.Float64:
+		floats[v.Float()] = true
+	case reflect.Pointer, reflect.Interface:
+		collectFloats(v.Elem(), floats)
+	case reflect.Map, reflect.Slice, reflect.Array:
+		for _, element := range v.Seq2() {
+			collectFloats(element, floats)
+		}
+	case reflect.Struct:
+		for i := range v.NumField() {
+			if f := v.Type().Field(i); (f.IsExported() || f.Anonymous) && f.Tag.Get("json") != "-" {
+				collectFloats(v.Field(i), floats)
+			}
+		}
+	}
+}
