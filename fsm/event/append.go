@@ -165,8 +165,14 @@ func (l *Log) Publish() {
 	if len(l.pending) == 0 {
 		return
 	}
+	if l.cfg.Dir != "" {
+		l.ring.limit = l.ringLimit.Load()
+	}
 	for _, e := range l.pending {
 		l.ring.add(e)
+	}
+	if l.cfg.Dir != "" {
+		l.ringSize.Store(l.ring.bytes)
 	}
 	clear(l.pending)
 	l.pending = l.pending[:0]

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// ringBytes is the memory limit of the ring if the events are also in files.
+	// ringBytes is the highest memory limit of the ring if the events are also in files.
 	ringBytes = 64 << 20
 	// maxReplays is how many cursors may read files at once. This limits open files,
 	// memory and load when many clients reconnect.
@@ -53,6 +53,8 @@ type Log struct {
 
 	view  atomic.Pointer[view]
 	epoch atomic.Uint64
+
+	ringLimit, ringSize atomic.Int64 // in bytes; see SetCacheLimit
 
 	// Used by the applying goroutine only.
 	head    uint64 // newest appended offset
@@ -102,6 +104,7 @@ func Open(cfg Config) (*Log, error) {
 		pins:    map[string]int{}, work: make(chan struct{}, 1),
 	}
 	l.selects = newDispatcher(l)
+	l.ringLimit.Store(ringBytes)
 	if err := l.openCodecs(); err != nil {
 		return nil, err
 	}
@@ -140,8 +143,14 @@ func (l *Log) newRing() *ring {
 	if l.cfg.Dir == "" {
 		return newRing(l.cfg.BufferSize, 0, l.head, l.chain)
 	}
-	return newRing(l.cfg.Ring, ringBytes, l.head, l.chain)
+	return newRing(l.cfg.Ring, l.ringLimit.Load(), l.head, l.chain)
 }
+
+// SetCacheLimit limits the memory of events that are also in files, from the next Publish on.
+func (l *Log) SetCacheLimit(bytes int64) { l.ringLimit.Store(min(max(bytes, 1), ringBytes)) }
+
+// CacheBytes returns the approximate memory of those events, including their rendered form.
+func (l *Log) CacheBytes() int64 { return l.ringSize.Load() }
 
 // show updates the view to the state of the applying goroutine. It is called with mu
 // held.
