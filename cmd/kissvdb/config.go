@@ -92,6 +92,7 @@ func (c *serveCommand) apiConfig(log *slog.Logger, pair, peerPair *keyPair, file
 		APIKey:           string(c.APIKey),
 		PreviousKey:      string(c.APIKeyPrevious),
 		TokenKey:         string(c.TokenKey),
+		TokenAudience:    c.TokenAudience,
 		CORSOrigins:      c.CORSAllowedOrigins,
 		RequestTimeout:   c.requestTimeout(),
 		MaxBodyBytes:     int(c.MaxBodyBytes),
