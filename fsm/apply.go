@@ -51,7 +51,7 @@ func (f *FSM) apply(index, term uint64, entry []byte) ([][]byte, error) {
 	sum := false
 	for i, rec := range e.Records {
 		f.view.State.BeginRecord()
-		res, err := f.applyRecord(index, rec)
+		res, err := f.applyRequest(index, rec)
 		if err != nil {
 			return nil, fmt.Errorf("record %d: %w", i, err)
 		}
@@ -111,8 +111,30 @@ func (f *FSM) startStores() error {
 	return nil
 }
 
-// applyRecord stages one record of the entry at index. An error is fatal; a refusal is
-// a result.
+// applyRequest stages one record of the entry at index, by the rules of the format that it is
+// wrapped in. An error is fatal; a refusal is a result.
+func (f *FSM) applyRequest(index uint64, rec []byte) (record.Result, error) {
+	c := &f.change
+	switch c.Format = 0; record.KindOf(rec) {
+	case record.KindTellChanges:
+		c.Format, rec = record.FormatTellChanges, rec[1:]
+	case record.KindVersioned:
+		v, err := record.DecodeVersioned(rec)
+		if err != nil {
+			return record.Result{}, err
+		}
+		c.Format, rec = v.Format, v.Record
+	}
+	f.format = max(f.format, c.Format)
+	events := len(c.Events)
+	res, err := f.applyRecord(index, rec)
+	if c.Format >= record.FormatJoin && len(c.Events) > events+1 {
+		c.Join(events) // only atomic records are wrapped
+	}
+	return res, err
+}
+
+// applyRecord stages a record or a part of one.
 func (f *FSM) applyRecord(index uint64, rec []byte) (record.Result, error) {
 	s, c := f.view.State, &f.change
 	kind := record.KindOf(rec)
@@ -171,11 +193,7 @@ func (f *FSM) applyRecord(index uint64, rec []byte) (record.Result, error) {
 		}
 		return f.idempotency.Do(c, &i, func(rec []byte) (record.Result, error) { return f.applyRecord(index, rec) })
 	case record.KindSQLExec, record.KindSQLScript:
-		return f.view.SQL.Exec(c, index, rec, f.tell)
-	case record.KindTellChanges:
-		f.tell = true
-		defer func() { f.tell = false }()
-		return f.applyRecord(index, rec[1:])
+		return f.view.SQL.Exec(c, index, rec)
 	default:
 		res, known, err := f.applyVector(rec)
 		if !known {

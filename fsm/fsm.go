@@ -88,7 +88,6 @@ type FSM struct {
 	// Used by the applying goroutine only, which may also read view without mu.
 	change      record.Change
 	format      uint64 // View.Format after the current entry
-	tell        bool   // the SQL events of the current record tell their changes
 	idempotency *idempotency.Table
 	runs        *runs // of view.State; guarded by mu
 	started     bool  // the event log is at the position of the state

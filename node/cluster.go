@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm"
@@ -113,6 +114,8 @@ func (i *info) newest() *fsm.Checksum {
 type memberInfos struct {
 	mu   sync.Mutex
 	byID map[string]info
+
+	slowAt atomic.Pointer[time.Time] // when asking for formats last timed out with a member outdated; nil = it did not
 }
 
 func (t *memberInfos) get(id string) (said info, ever bool) {

@@ -21,6 +21,9 @@ import (
 // of this node.
 const formatsEvery = 5 * time.Second
 
+// slowAnswer is the duration of a round of questions that suggests that one of them timed out.
+const slowAnswer = 900 * time.Millisecond
+
 // format returns the record format that this node reports.
 func (n *Node) format() uint64 {
 	if n.cfg.FirstFormat {
@@ -35,9 +38,8 @@ func (n *Node) usedFormat() (used uint64) {
 	return used
 }
 
-// checkFormat returns an error if a member would not understand rec.
-func (n *Node) checkFormat(ctx context.Context, rec []byte) error {
-	format := record.FormatOf(rec)
+// checkFormat returns an error if a member does not understand a record format.
+func (n *Node) checkFormat(ctx context.Context, format uint64) error {
 	if format == 0 || format <= n.usedFormat() {
 		return nil
 	}
@@ -48,11 +50,34 @@ func (n *Node) checkFormat(ctx context.Context, rec []byte) error {
 	return fault.New(fault.Overloaded, "a member does not know yet how to do this: update %s first", strings.Join(behind, ", "))
 }
 
+// chooseFormat returns the format by whose rules rec is applied: the newest one that matters for
+// it and that all members understand. It refuses a record that older rules would get wrong.
+func (n *Node) chooseFormat(ctx context.Context, rec []byte) (uint64, error) {
+	if !record.NeedsVersion(rec) {
+		return 0, nil
+	}
+	if n.allKnowFormat(ctx, record.Format) {
+		return record.Format, nil
+	}
+	switch differs, err := n.legacyDiffers(ctx, rec); {
+	case err != nil:
+		return 0, n.fault(err)
+	case differs:
+		return record.Format, n.checkFormat(ctx, record.Format)
+	case record.HasSQL(rec) && n.allKnowFormat(ctx, record.FormatTellChanges):
+		return record.FormatTellChanges, nil
+	}
+	return 0, nil
+}
+
 // allKnowFormat reports whether all members understand a record format. It is for records
-// that can also be written without it.
+// that can also be written without it, so it does not wait for a member that was slow lately.
 func (n *Node) allKnowFormat(ctx context.Context, format uint64) bool {
 	if format <= n.usedFormat() {
 		return true
+	}
+	if at := n.infos.slowAt.Load(); at != nil && time.Since(*at) < formatsEvery+2*slowAnswer {
+		return false
 	}
 	behind, err := n.outdatedMembers(ctx, format)
 	return err == nil && len(behind) == 0
@@ -60,7 +85,9 @@ func (n *Node) allKnowFormat(ctx context.Context, format uint64) bool {
 
 // outdatedMembers describes the members that are not known to understand format.
 func (n *Node) outdatedMembers(ctx context.Context, format uint64) (behind []string, err error) {
+	start := time.Now()
 	members := n.members(ctx)
+	now := time.Now()
 	for ; len(members) == 0; members = n.members(ctx) { // this node has just started
 		if !sleep(ctx, keyCheckFirst) {
 			return nil, fault.New(fault.NoLeader, "this node does not know the members yet")
@@ -75,6 +102,11 @@ func (n *Node) outdatedMembers(ctx context.Context, format uint64) (behind []str
 		default:
 			behind = append(behind, m.ID+" (it cannot be reached; remove it if it is gone)")
 		}
+	}
+	if len(behind) > 0 && now.Sub(start) >= slowAnswer {
+		n.infos.slowAt.Store(&now)
+	} else if format == record.Format {
+		n.infos.slowAt.Store(nil)
 	}
 	return behind, nil
 }

@@ -19,15 +19,21 @@ func (n *Node) write(ctx context.Context, rec record.Record) (record.Result, err
 // propose adds a client's encoded record to the log, with the idempotency key in ctx,
 // if any. Client writes of all models use it.
 func (n *Node) propose(ctx context.Context, rec []byte) (record.Result, error) {
-	if err := n.checkFormat(ctx, rec); err != nil {
+	if err := n.checkFormat(ctx, record.FormatOf(rec)); err != nil {
 		return record.Result{}, err
 	}
-	tell := record.HasSQL(rec) && n.allKnowFormat(ctx, record.FormatTellChanges)
+	format, err := n.chooseFormat(ctx, rec)
+	if err != nil {
+		return record.Result{}, err
+	}
 	named, ok := ctx.Value(idempotencyKey{}).(*Idempotency)
 	if ok {
 		rec = named.wrap(rec)
 	}
-	if tell {
+	switch format {
+	case record.Format:
+		rec = record.Encode(&record.Versioned{Format: format, Record: rec})
+	case record.FormatTellChanges:
 		rec = record.TellChanges(rec)
 	}
 	res, err := n.replicate(ctx, rec)

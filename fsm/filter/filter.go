@@ -99,6 +99,7 @@ type node struct {
 	set     map[string]struct{} // the values of opIn
 	operand operand             // of the operators that compare
 	element *Filter             // of opElement
+	legacy  bool                // opText uses legacyWords
 }
 
 // Match tells whether doc, which is valid JSON or empty for null, matches.

@@ -14,22 +14,28 @@ const (
 
 // ParseOptional is Parse for a filter that may be missing: an empty text is nil, which
 // matches everything.
-func ParseOptional(raw []byte) (*Filter, error) {
+func ParseOptional(raw []byte) (*Filter, error) { return ParseStored(raw, false) }
+
+// ParseStored is ParseOptional for the filter of a record. If legacy is set, $text splits words
+// as it does up to record format 5. Such a filter must not be passed to an Index.
+func ParseStored(raw []byte, legacy bool) (*Filter, error) {
 	if len(raw) == 0 {
 		return nil, nil
 	}
-	return Parse(raw)
+	return parse(raw, legacy)
 }
 
 // Parse reads a filter from a JSON value that was checked: valid syntax and
 // UTF-8, no name twice in an object. One that is no object makes a Filter that
 // matches nothing. The error is a *fault.Error with code InvalidArgument.
-func Parse(raw []byte) (*Filter, error) {
+func Parse(raw []byte) (*Filter, error) { return parse(raw, false) }
+
+func parse(raw []byte, legacy bool) (*Filter, error) {
 	s := scanner{text: string(raw)}
 	if s.peek() != '{' {
 		return &Filter{}, nil
 	}
-	p := parser{}
+	p := parser{legacy: legacy}
 	root, err := p.filter(s.value(), 1)
 	if err != nil {
 		return nil, err
@@ -42,6 +48,7 @@ func Parse(raw []byte) (*Filter, error) {
 type parser struct {
 	paths      []pathQuery // a slot per path
 	conditions int
+	legacy     bool // see ParseStored
 }
 
 // filter reads an object whose names are paths, $and, $or and $not.
@@ -224,7 +231,7 @@ func (p *parser) elementMatch(path, value string, depth int) (node, error) {
 	if err != nil {
 		return node{}, err
 	}
-	inner := parser{conditions: p.conditions}
+	inner := parser{conditions: p.conditions, legacy: p.legacy}
 	nd.element = &Filter{}
 	if nd.element.whole, _ = isOfOperators(value); nd.element.whole {
 		nd.element.root, err = inner.operators("", value, depth)

@@ -1,17 +1,10 @@
 package filter
 
 import (
-	"iter"
 	"math"
 	"slices"
 	"strings"
-	"sync"
-	"unicode"
 	"unicode/utf8"
-	"unsafe"
-
-	"golang.org/x/text/unicode/norm"
-	"golang.org/x/text/unicode/rangetable"
 )
 
 // wholeDocument is the path of the document itself. No field can be named so.
@@ -26,171 +19,8 @@ func valueAt(doc, path string) string {
 	return find(doc, path)
 }
 
-// words yields the words in all strings of a value, each as a canonical JSON string that
-// is valid until the next one. It leaves out the names of members.
-//
-// A word is a run of letters and digits, without its accents and in lower case. Of
-// languages that write without spaces, each character is a word and each two neighbours
-// are one, so any part of a sentence has only words that the sentence has.
-func words(value string) iter.Seq[string] {
-	return func(yield func(word string) bool) {
-		p := splitter{yield: yield, word: append(make([]byte, 0, 64), '"')}
-		for s := (scanner{text: value}); !p.stopped; {
-			switch s.peek() {
-			case 0:
-				return
-			case '"':
-				if text := s.value(); s.peek() != ':' {
-					p.split(textOf(text))
-				}
-			default:
-				s.at++
-			}
-		}
-	}
-}
-
-// splitter splits texts into words.
-type splitter struct {
-	yield   func(word string) bool
-	word    []byte // a quote and what there is of the current word
-	stopped bool
-}
-
-func (p *splitter) split(text string) {
-	previous := noLetter // if it is of a language without spaces
-	basic := folded()
-	for _, r := range norm.NFKC.String(text) {
-		if int(r) < len(basic) {
-			r = basic[r]
-		} else {
-			r = fold(r)
-		}
-		switch {
-		case r == accent:
-			continue
-		case r == noLetter:
-			p.end()
-		case isWithoutSpaces(r):
-			p.end()
-			if previous != noLetter {
-				p.add(previous)
-				p.add(r)
-				p.end()
-			}
-			p.add(r)
-			p.end()
-			previous = r
-			continue
-		default:
-			p.add(r)
-		}
-		previous = noLetter
-	}
-	p.end()
-}
-
-func (p *splitter) add(r rune) {
-	if r < utf8.RuneSelf {
-		p.word = append(p.word, byte(r))
-		return
-	}
-	switch r { // those without a decomposition, as people write them with other keyboards
-	case 'ß':
-		p.word = append(p.word, "ss"...)
-	case 'æ':
-		p.word = append(p.word, "ae"...)
-	case 'œ':
-		p.word = append(p.word, "oe"...)
-	case 'þ':
-		p.word = append(p.word, "th"...)
-	case 'ø':
-		p.word = append(p.word, 'o')
-	case 'đ', 'ð':
-		p.word = append(p.word, 'd')
-	case 'ħ':
-		p.word = append(p.word, 'h')
-	case 'ł':
-		p.word = append(p.word, 'l')
-	case 'ŧ':
-		p.word = append(p.word, 't')
-	default:
-		p.word = utf8.AppendRune(p.word, r)
-	}
-}
-
-// end yields the current word, if there is one.
-func (p *splitter) end() {
-	if len(p.word) > 1 && !p.stopped {
-		p.word = append(p.word, '"')
-		p.stopped = !p.yield(unsafe.String(&p.word[0], len(p.word)))
-	}
-	p.word = p.word[:1]
-}
-
-// isWithoutSpaces tells whether a character is of a language that writes without spaces:
-// Chinese, Japanese, Thai, Lao, Burmese or Khmer.
-func isWithoutSpaces(r rune) bool {
-	return r >= 0x0E00 && (r < 0x0F00 || r >= 0x1000 && r < 0x10A0 || r >= 0x1780 && r < 0x1800 ||
-		r >= 0x3005 && r < 0xA000 || r >= 0x20000)
-}
-
-// What fold returns for other characters than letters and digits.
-const (
-	noLetter rune = -1 // it ends a word
-	accent   rune = -2 // it is as if it were not there
-)
-
-// folded has what fold returns for each character up to U+FFFF.
-var folded = sync.OnceValue(func() []rune {
-	all := make([]rune, 1<<16)
-	for r := range all {
-		all[r] = fold(rune(r))
-	}
-	return all
-})
-
-// unicodeVersion is the one whose characters are known, with every release: Apply depends
-// on what words are. Unicode does not change how its characters are folded, but it adds
-// characters. TestWordsNeverChange has the result.
-const unicodeVersion = "15.0.0"
-
-var known = sync.OnceValue(func() *unicode.RangeTable { return rangetable.Assigned(unicodeVersion) })
-
-// lastLetterMark is the highest combining class of marks that make another letter, as in
-// Japanese or Hindi. Those of accents are higher.
-const lastLetterMark = 9
-
-// fold returns a letter or digit without its accent and in lower case.
-func fold(r rune) rune {
-	switch form := norm.NFKD.PropertiesString(string(r)); {
-	case !unicode.Is(known(), r):
-		return noLetter
-	case form.CCC() > lastLetterMark || unicode.Is(unicode.Cf, r):
-		return accent
-	case !unicode.In(r, unicode.L, unicode.M, unicode.Nd):
-		return noLetter
-	default:
-		r = withoutAccents(r, string(form.Decomposition()))
-	}
-	return unicode.ToLower(unicode.ToUpper(r)) // which also joins the forms of sigma, and i without a dot
-}
-
-// withoutAccents returns the first character of r's decomposition, if the others are
-// accents.
-func withoutAccents(r rune, decomposition string) rune {
-	base := r
-	for i, part := range decomposition {
-		if i == 0 {
-			base = part
-		} else if norm.NFKD.PropertiesString(decomposition[i:]).CCC() <= lastLetterMark {
-			return r
-		}
-	}
-	return base
-}
-
-// maxWords is how many different words a $text may have.
+// maxWords is how many different words a $text may have. In scripts without spaces, where
+// each character adds a word, it may have more: they count as conditions.
 const maxWords = 64
 
 // ParseText returns the filter {"$text": text}, given a JSON string.
@@ -208,8 +38,12 @@ func (p *parser) text(path, value string) (node, error) {
 	if err != nil {
 		return node{}, err
 	}
+	split := queryWords
+	if nd.legacy = p.legacy; nd.legacy {
+		split = legacyWords
+	}
 	var all []string
-	for word := range words(value) {
+	for word := range split(value) {
 		all = append(all, strings.Clone(word))
 	}
 	if len(all) == 0 {
@@ -220,13 +54,30 @@ func (p *parser) text(path, value string) (node, error) {
 	}
 	slices.Sort(all)
 	nd.values = slices.Compact(all)
-	if len(nd.values) > maxWords {
-		return node{}, invalid("a text to search for may have %d different words", maxWords)
+	if err := p.countWords(nd.values); err != nil || nd.legacy {
+		return nd, err // without kids, so that no index can answer it
 	}
 	for _, word := range nd.values {
 		nd.kids = append(nd.kids, node{op: opWord, path: path, slot: nd.slot, values: []string{word}})
 	}
 	return nd, nil
+}
+
+// countWords returns an error if a text has too many words.
+func (p *parser) countWords(all []string) error {
+	spaced := 0
+	for _, word := range all {
+		if first, _ := utf8.DecodeRuneInString(word[1:]); p.legacy || characters().lookup(first).role != unspaced {
+			spaced++
+		}
+	}
+	if spaced > maxWords {
+		return invalid("a text to search for may have %d different words", maxWords)
+	}
+	if p.conditions += max(0, len(all)-maxWords); p.conditions > maxConditions {
+		return invalid("a text to search for is too long: a filter may have about %d characters of scripts without spaces", maxConditions)
+	}
+	return nil
 }
 
 // HasText tells whether $text is anywhere in the filter.
@@ -242,19 +93,27 @@ func (nd *node) hasText() bool {
 // is the same on every node and on every page.
 func (nd *node) score(value string) float64 {
 	var (
-		counts [maxWords]float64
+		counts = append(make([]float64, 0, maxWords), make([]float64, len(nd.values))...)
+		prefix = slices.IndexFunc(nd.values, func(word string) bool { return !strings.HasSuffix(word, `"`) })
 		length float64
 		score  float64
 	)
-	for word := range words(value) {
+	count := func(word string) bool {
 		length++
-		for i, wanted := range nd.values {
-			if strings.HasPrefix(word, wanted) {
-				counts[i]++
-			}
+		if i, found := slices.BinarySearch(nd.values, word); found {
+			counts[i]++
 		}
+		if prefix >= 0 && strings.HasPrefix(word, nd.values[prefix]) {
+			counts[prefix]++
+		}
+		return true
 	}
-	for _, n := range counts[:len(nd.values)] {
+	if nd.legacy {
+		legacyWords(value)(count)
+	} else {
+		words(value)(count)
+	}
+	for _, n := range counts {
 		if n == 0 {
 			return 0
 		}

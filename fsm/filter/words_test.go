@@ -32,6 +32,24 @@ func TestWords(t *testing.T) {
 		{"हिन्दी में", []string{"हिन्दी"}, []string{"हनद", "हिन्द"}},
 		{"東京都に住む。カタカナ", []string{"東京", "京都", "東京都", "住", "カタ", "東京 住む", "東京*"}, []string{"都京", "大阪", "ガ"}},
 		{"ภาษาไทย", []string{"ไทย", "ภาษา"}, []string{"ยทไ"}},
+		// Symbols and invisible characters.
+		{"Hitman™ Acme®Tools 20℃ №5 ⚠\ufe0fWarning ℹ\ufe0fInfo 1\ufe0f\u20e3First Ⓜ\ufe0fMetro 👨\u200d👩\u200d👧family", []string{"hitman", "hitman℠", "tools", "20", "5", "warning", "info", "first", "metro", "family"}, []string{"hitmantm", "tm", "no5"}},
+		{"pizza", []string{"pizza ❤\ufe0f", "🍕pizza™", "\u200fpizza\ufeff"}, nil},
+		{"hello\u200bworld in\u2060side a\u3164b Auf\u200clage", []string{"hello", "world", "inside", "b", "auflage"}, []string{"helloworld", "side", "lage"}},
+		{"note¹ remarkᵃ H₂O 10² 3½ ①first CO2", []string{"note", "note¹", "remark", "h2o", "H₂O", "10", "10²", "3", "3½", "first", "CO₂"}, []string{"102", "31", "h2", "co"}},
+		{"donʼt Hawaiʻi it’s", []string{"don't", "don’t", "donʼt", "hawai'i", "itʼs"}, nil},
+		// Marks that are dropped, and marks that are not.
+		{"мой моло\u0301ко україна", []string{"мои\u0306", "МОЙ", "молоко", "україна"}, []string{"мои", "украіна"}},
+		{"שָׁלוֹם كَتَبَ أحمد Tiếng Việt", []string{"שלום", "كتب", "احمد", "tieng viet"}, nil},
+		{"كتـــاب علی ۱۲۳ ٤٥ ६७ کار خانۀ می\u200cروم", []string{"كتاب", "کتاب", "علي", "123", "١٢٣", "45", "67", "كار", "خانه", "میروم", "می روم", "می\u200cروم"}, nil},
+		{"ข้าว ปู่ กุ้ง", []string{"ข้าว", "ปู่", "ปู*", "กุ้ง"}, []string{"ข่าว", "ขาว", "ปู", "กง"}},
+		{"ເຂົ້າ", []string{"ເຂົ້າ"}, []string{"ເຂົາ"}},
+		{"పైన ज़रा བོད", []string{"పైన", "\u095bरा", "བོད"}, []string{"పెన", "जरा", "བད"}},
+		{"Ինչո՞ւ", []string{"ինչու"}, nil},
+		// Scripts without spaces.
+		{"ภาษา\u200bไทย ភាសា\u200bខ្មែរ မြန်မာစာ", []string{"ภาษาไทย", "ไทย", "ភាសាខ្មែរ", "ខ្មែរ", "မြန်မာ"}, nil},
+		{"ラーメン ｶﾞｽ すし 葛\U000e0100飾 山﨑 二〇二四 ⽇本 iPhone用", []string{"らーめん", "ガス", "がす", "スシ", "葛飾", "﨑", "〇", "日本", "iphone", "用"}, []string{"かす", "二二", "メラ"}},
+		{"その" + unspacedText(900) + "です", []string{unspacedText(40), unspacedText(900)}, []string{unspacedText(901)}},
 		{"서울특별시 가다", []string{"서울특별시", "\u1100\u1161다"}, []string{"서울"}},
 	} {
 		doc, _ := json.Marshal(map[string]any{"none": nil, "n": 7, "in": []any{true, map[string]string{"name": c.text}}})
@@ -48,21 +66,53 @@ func TestWords(t *testing.T) {
 	}
 }
 
+// unspacedText returns n different ideographs.
+func unspacedText(n int) string {
+	text := make([]rune, n)
+	for i := range text {
+		text[i] = '一' + rune(i)
+	}
+	return string(text)
+}
+
 // TestWordsNeverChange covers all characters. Deletes by a filter are decided by words, on
-// nodes of different releases: if the sum is another one after an update of Go, fold has
+// nodes of different releases: if a sum is another one after an update of Go, the code has
 // to be corrected, not the sum.
 func TestWordsNeverChange(t *testing.T) {
-	sum := fnv.New64a()
+	current, legacy := fnv.New64a(), fnv.New64a()
 	for r := ' '; r <= unicode.MaxRune; r++ {
 		if r == '"' || r == '\\' || !utf8.ValidRune(r) {
 			continue
 		}
-		for word := range words(`"a` + string(r) + `b"`) {
-			sum.Write([]byte(word))
+		value := `"a` + string(r) + `b"`
+		for word := range legacyWords(value) {
+			legacy.Write([]byte(word))
+		}
+		if unicode.Is(known(), r) && !unicode.Is(unicode.Co, r) {
+			value = strings.ReplaceAll(`"a_b _1_ _и_ か_ _\u200c_"`, "_", string(r))
+		}
+		for word := range words(value) {
+			current.Write([]byte(word))
 		}
 	}
-	if got := fmt.Sprintf("%x", sum.Sum64()); got != "c4b8ef003dafc892" {
-		t.Errorf("the sum is %s", got)
+	if got := fmt.Sprintf("%x %x", legacy.Sum64(), current.Sum64()); got != "c4b8ef003dafc892 4c2aa702d5d5494" {
+		t.Errorf("the sums are %s", got)
+	}
+}
+
+// TestTextFindsItself tries random mixtures of all roles of characters.
+func TestTextFindsItself(t *testing.T) {
+	alphabet := []rune("aZ1٢²ᵃ ™'ʼ\u0301\u200b\u200c\ufe0fـبข้าカﾞ東й")
+	rng := rand.New(rand.NewPCG(1, 2))
+	for range 20_000 {
+		text := make([]rune, 1+rng.IntN(8))
+		for i := range text {
+			text[i] = alphabet[rng.IntN(len(alphabet))]
+		}
+		value := `"` + string(text) + `"`
+		if f, err := ParseText([]byte(value)); err == nil && !f.MatchString(value) {
+			t.Fatalf("%+q does not find itself", value)
+		}
 	}
 }
 
@@ -71,7 +121,7 @@ func TestBadTexts(t *testing.T) {
 	for i := range many {
 		many[i] = fmt.Sprint(i)
 	}
-	for _, text := range []string{`""`, `"¿?"`, `1`, `null`, `["a"]`, `{"a":"b"}`, `"` + strings.Join(many, " ") + `"`} {
+	for _, text := range []string{`""`, `"¿?"`, `1`, `null`, `["a"]`, `{"a":"b"}`, `"❤\ufe0f"`, `"` + unspacedText(2000) + `"`, `"` + strings.Join(many, " ") + `"`} {
 		for _, filter := range []string{`{"$text":%s}`, `{"a":{"$text":%s}}`} {
 			if _, err := Parse(fmt.Appendf(nil, filter, text)); !fault.Is(err, fault.InvalidArgument) {
 				t.Errorf("$text %s: %v", text, err)

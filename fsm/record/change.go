@@ -6,6 +6,7 @@ type Change struct {
 	Time   int64  // the store's time at this entry, Unix ms
 	Offset uint64 // of the newest event, including earlier entries
 	Epoch  uint64 // the offset that the newest restored backup began with; 0 = none
+	Format uint64 // whose rules apply to the current record; see Versioned
 	Events []Event
 }
 

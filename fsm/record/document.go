@@ -109,6 +109,14 @@ func (d *DocDelete) append(dst []byte, kind Kind) []byte {
 // rec.
 func DecodeDocDelete(rec []byte) (DocDelete, error) { return decodeDelete(rec, KindDocDelete) }
 
+// DecodeDeleteByFilter parses a record of KindDocDelete or KindVectorDeleteMatching.
+func DecodeDeleteByFilter(rec []byte) (DocDelete, error) {
+	if KindOf(rec) == KindVectorDeleteMatching {
+		return decodeDelete(rec, KindVectorDeleteMatching)
+	}
+	return DecodeDocDelete(rec)
+}
+
 func decodeDelete(rec []byte, kind Kind) (DocDelete, error) {
 	r := Reader{b: rec}
 	expectKind(&r, kind)

@@ -14,6 +14,9 @@ func FreesSpace(rec []byte) bool {
 	case KindIdempotent:
 		named, err := DecodeIdempotent(rec)
 		return err == nil && FreesSpace(named.Record)
+	case KindVersioned:
+		v, err := DecodeVersioned(rec)
+		return err == nil && FreesSpace(v.Record)
 	case KindTellChanges:
 		return FreesSpace(rec[1:])
 	case KindTx:

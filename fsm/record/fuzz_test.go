@@ -43,7 +43,7 @@ func FuzzEvent(f *testing.F) {
 
 // FuzzRecord picks the decoder by the kind, as applying a record does.
 func FuzzRecord(f *testing.F) {
-	fuzzDecoder(f, slices.Concat(recordSamples(), vectorSamples(), sqlRecordSamples(), scriptSamples()[:1], txSamples(), idempotentSamples(), docSamples(), vectorTTLSamples()), func(b []byte) (any, []byte, error) {
+	fuzzDecoder(f, slices.Concat(recordSamples(), vectorSamples(), sqlRecordSamples(), scriptSamples()[:1], txSamples(), idempotentSamples(), docSamples(), vectorTTLSamples(), versionedSamples()), func(b []byte) (any, []byte, error) {
 		switch record.KindOf(b) {
 		case record.KindStatePut:
 			return decoder(record.DecodeStatePut)(b)
@@ -83,6 +83,8 @@ func FuzzRecord(f *testing.F) {
 			return decoder(record.DecodeDocPatch)(b)
 		case record.KindDocDelete:
 			return decoder(record.DecodeDocDelete)(b)
+		case record.KindVersioned:
+			return decoder(record.DecodeVersioned)(b)
 		case record.KindIdempotent:
 			return decoder(record.DecodeIdempotent)(b)
 		}

@@ -149,6 +149,7 @@ func TestGolden(t *testing.T) {
 		"tx-record-v1.golden":     txSamples(),
 		"tx-result-v1.golden":     txResultSamples(),
 		"idempotent-v1.golden":    idempotentSamples(),
+		"versioned-v1.golden":     versionedSamples(),
 		"doc-record-v1.golden":    docSamples(),
 		"doc-result-v1.golden":    docResultSamples(),
 	} {

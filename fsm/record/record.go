@@ -28,6 +28,7 @@ const (
 	KindTellChanges          Kind = 21
 	KindVectorPutTTLs        Kind = 22
 	KindVectorDeleteMatching Kind = 23
+	KindVersioned            Kind = 24
 )
 
 // Format is the newest record format that this program understands. A format consists
@@ -40,7 +41,7 @@ const (
 //	3: KindTellChanges
 //	4: KindVectorPutTTLs, KindVectorDeleteMatching, the ttl of KindVectorPut
 //	5: the filter of KindDocDelete and KindVectorDeleteMatching may have $text
-//	6: StatePut.KeepTTL
+//	6: KindVersioned, StatePut.KeepTTL
 const Format = 6
 
 // FormatTellChanges is the format of KindTellChanges.
@@ -64,6 +65,8 @@ func FormatOf(rec []byte) uint64 {
 		return formatOfDelete(rec, 2)
 	case KindTellChanges:
 		return FormatTellChanges
+	case KindVersioned:
+		return NewReader(rec[1:]).Uint("record format")
 	case KindVectorPutTTLs:
 		return 4
 	case KindVectorDeleteMatching:

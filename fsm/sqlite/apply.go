@@ -23,9 +23,9 @@ type entry struct {
 }
 
 // Exec stages a record of KindSQLExec or KindSQLScript of the entry at index, and its
-// event, which tells the changed rows if tell is set. An error is fatal. A refusal is a
-// result and has no effect.
-func (s *Store) Exec(c *record.Change, index uint64, rec []byte, tell bool) (record.Result, error) {
+// event, by the rules of c.Format. An error is fatal. A refusal is a result and has no effect.
+func (s *Store) Exec(c *record.Change, index uint64, rec []byte) (record.Result, error) {
+	tell := c.Format >= record.FormatTellChanges
 	x, err := record.DecodeSQLExec(rec)
 	if err != nil {
 		return record.Result{}, err
@@ -45,7 +45,12 @@ func (s *Store) Exec(c *record.Change, index uint64, rec []byte, tell bool) (rec
 		res.Fault = refuse("other statements return too much at the moment")
 	default:
 		var all execResult
-		all, res.Fault, err = s.w.exec(operation{x: &x, tell: tell, now: c.Time, seed: seed(index, e.records), shared: s.shared})
+		all, res.Fault, err = s.w.exec(operation{
+			x: &x, format: c.Format, now: c.Time, seed: seed(index, e.records), shared: s.shared, counters: s.counters,
+		})
+		if s.shared != nil && c.Format >= record.FormatSQLCounters {
+			s.counters = all.counters
+		}
 		changes = all.changes
 		if res.SQL = all.results; x.Script {
 			res.SQLTotal = all.total
@@ -109,7 +114,7 @@ func seed(index, record uint64) uint64 {
 
 // Savepoint sets the point that Undo returns to. There is one at a time. Until Undo or
 // Keep, all records share the limits of a single record, so that a transaction cannot
-// delay the following entries for longer.
+// delay the following entries for longer. They also share the counters of the connection.
 func (s *Store) Savepoint() error {
 	s.shared = newBudget()
 	if s.w == nil {
@@ -119,11 +124,11 @@ func (s *Store) Savepoint() error {
 }
 
 // Keep ends the savepoint and keeps the changes.
-func (s *Store) Keep() { s.shared = nil }
+func (s *Store) Keep() { s.shared, s.counters = nil, counters{} }
 
 // Undo reverts the changes since the last Savepoint.
 func (s *Store) Undo() error {
-	s.shared = nil
+	s.shared, s.counters = nil, counters{}
 	if s.w == nil {
 		return nil
 	}

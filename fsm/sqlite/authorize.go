@@ -1,6 +1,7 @@
 package sqlite
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -24,13 +25,15 @@ type authorizer struct {
 	schema     bool         // it changes the schema or the planner's statistics
 	writes     []string     // tables whose rows it may change
 	alters     []string     // tables that it creates with rows, alters or drops
-	created    string       // the table that it creates
+	created    string       // the table that it creates, until it is added to alters
+	creates    string       // the table or virtual table that it creates
+	drops      bool         // it drops the table in alters
 	reason     *fault.Error // why it was refused
 }
 
 func (a *authorizer) begin() {
 	a.client, a.scriptOnly, a.schema, a.reason = true, false, false, nil
-	a.writes, a.alters, a.created = nil, nil, ""
+	a.writes, a.alters, a.created, a.creates, a.drops = nil, nil, "", "", false
 }
 
 func (a *authorizer) end() { a.client = false }
@@ -43,13 +46,15 @@ func (a *authorizer) note(action sqlite3.AuthorizerActionCode, name3rd, name4th 
 			a.writes = append(a.writes, name3rd)
 		}
 	case sqlite3.AUTH_CREATE_TABLE:
-		a.created = name3rd
+		a.created, a.creates = name3rd, cmp.Or(a.creates, name3rd) // sqlite_sequence may follow
+	case sqlite3.AUTH_CREATE_VTABLE:
+		a.creates = name3rd
 	case sqlite3.AUTH_SELECT: // CREATE TABLE ... AS SELECT
 		if a.created != "" {
 			a.alters, a.created = append(a.alters, a.created), ""
 		}
 	case sqlite3.AUTH_DROP_TABLE, sqlite3.AUTH_DROP_VTABLE:
-		a.alters = append(a.alters, name3rd)
+		a.alters, a.drops = append(a.alters, name3rd), true
 	case sqlite3.AUTH_ALTER_TABLE:
 		a.alters = append(a.alters, name4th)
 	}

@@ -29,7 +29,9 @@ func BenchmarkManyRows(b *testing.B) {
 	for _, tell := range []bool{false, true} {
 		b.Run(fmt.Sprintf("tell %v", tell), func(b *testing.B) {
 			r := newReplica(b, b.TempDir())
-			r.quiet = !tell
+			if !tell {
+				r.format = 0
+			}
 			r.must(sql("CREATE TABLE t(id INTEGER PRIMARY KEY, n INTEGER)"))
 			for b.Loop() {
 				r.must(sql("INSERT INTO t(n) SELECT value FROM generate_series(1, 100000)"))

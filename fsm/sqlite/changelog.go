@@ -24,8 +24,13 @@ type changeLog struct {
 	rows   []record.SQLChange // in order
 	more   bool
 
+	exact     bool           // the record follows record.FormatSQLTables; see tables.go
+	drops     map[string]int // see lastDrops
+	temporary []string       // folded names of the tables that exist only within the record
+
 	// Of the current statement.
 	may     []string           // the tables that it may change
+	alters  []string           // the tables that it changes without listing rows
 	told    int                // how many rows SQLite has told
 	newest  string             // the table of the last one
 	ignored bool               // whether its rows are
@@ -35,19 +40,26 @@ type changeLog struct {
 
 	// What is known about tables, until the schema changes.
 	keyless map[string]bool // by name, whether they have no row ids
-	virtual map[string]bool // names in lower case; nil = to be read again
+	virtual map[string]bool // by foldName; nil = to be read again
+	shadow  map[string]bool // by name
 }
 
 // begin starts the changes of a record.
-func (l *changeLog) begin() {
+func (l *changeLog) begin(op operation) {
 	l.tables, l.rows, l.more = nil, nil, false
+	if l.exact = op.format >= record.FormatSQLTables; l.exact {
+		l.drops = lastDrops(op.x.Statements)
+	}
 	l.c.db.PreUpdateHook(l.row)
 }
 
-func (l *changeLog) end() { l.c.db.PreUpdateHook(nil) }
+func (l *changeLog) end() {
+	l.exact, l.drops, l.temporary = false, nil, nil
+	l.c.db.PreUpdateHook(nil)
+}
 
 // forget is called when the schema may have changed.
-func (l *changeLog) forget() { l.keyless, l.virtual = nil, nil }
+func (l *changeLog) forget() { l.keyless, l.virtual, l.shadow = nil, nil, nil }
 
 // changes returns the changes since begin.
 func (l *changeLog) changes() *record.SQLChanges {
@@ -106,7 +118,7 @@ func (l *changeLog) prepare(sql []byte) (*statement, error) {
 		s, err = l.c.prepare(sql)
 	}
 	if err == nil {
-		l.may = s.writes
+		l.may, l.alters = s.writes, s.alters
 	}
 	return s, err
 }
@@ -173,7 +185,7 @@ func clearedTable(sql string) (table string, ok bool) {
 
 // finish completes the changes of a statement that has run.
 func (l *changeLog) finish(s *statement) error {
-	for _, name := range s.alters {
+	for _, name := range l.alters {
 		l.table(name)
 	}
 	if s.schema {
@@ -182,13 +194,13 @@ func (l *changeLog) finish(s *statement) error {
 	if l.c.db.TotalChanges() == l.before {
 		return nil
 	}
-	if l.told == 0 && len(s.writes) == 1 { // the table was cleared at once
+	if l.told == 0 && len(s.writes) == 1 && len(l.may) == 1 { // the table was cleared at once
 		for _, row := range l.cleared {
 			l.table(s.writes[0])
 			l.add(s.writes[0], row.Op, int64(row.RowID.Value))
 		}
 	}
-	for _, name := range s.writes {
+	for _, name := range l.may {
 		if virtual, err := l.isVirtual(name); err != nil {
 			return err
 		} else if virtual {
@@ -221,6 +233,9 @@ func (l *changeLog) isVirtual(name string) (bool, error) {
 			return false, err
 		}
 		l.virtual = found
+	}
+	if l.exact {
+		return l.virtual[foldName(name)], nil
 	}
 	return l.virtual[strings.ToLower(name)], nil
 }

@@ -39,12 +39,14 @@ type conn struct {
 // statement is a compiled statement of a client.
 type statement struct {
 	*sqlite3.Stmt
-	counts bool     // it has a number of changed rows
-	schema bool     // it changes the schema or the planner's statistics
-	writes []string // tables whose rows it may change, by triggers and foreign keys too
-	alters []string // tables that it creates with rows, alters or drops
-	params int
-	bound  int // bytes of bound parameters
+	counts  bool     // it has a number of changed rows
+	schema  bool     // it changes the schema or the planner's statistics
+	writes  []string // tables whose rows it may change, by triggers and foreign keys too
+	alters  []string // tables that it creates with rows, alters or drops
+	creates string   // the table that it creates
+	drops   bool     // it drops the table in alters
+	params  int
+	bound   int // bytes of bound parameters
 }
 
 // open connects to the database at h. The engine may use this many bytes of memory.
@@ -203,7 +205,10 @@ func (c *conn) newStatement(sql string) (*statement, error) {
 		return nil, err
 	}
 	a := &c.authorizer
-	return &statement{Stmt: stmt, params: stmt.BindCount(), counts: counts(sql), schema: a.schema, writes: a.writes, alters: a.alters}, nil
+	return &statement{
+		Stmt: stmt, params: stmt.BindCount(), counts: counts(sql), schema: a.schema,
+		writes: a.writes, alters: a.alters, creates: a.creates, drops: a.drops,
+	}, nil
 }
 
 // compile compiles a client's text. It must be a single statement that clients may run.

@@ -80,7 +80,7 @@ func (r *replica) applyAnd(at func(stage string), records ...[]byte) []record.Re
 	r.change.Reset(startTime+int64(r.index)*1000, r.offset)
 	var results []record.Result
 	for i, rec := range records {
-		res, err := r.Exec(&r.change, r.index, rec, true)
+		res, err := r.exec(rec)
 		if err != nil {
 			r.t.Fatal(err)
 		}

@@ -26,13 +26,13 @@ type replica struct {
 	change record.Change
 	index  uint64
 	offset uint64
-	quiet  bool // the events do not tell the changed rows
+	format uint64 // of the records
 }
 
 // newReplica opens a store in dir, or in memory where dir is empty.
 func newReplica(t testing.TB, dir string) *replica {
 	t.Helper()
-	r := &replica{t: t}
+	r := &replica{t: t, format: record.Format}
 	if dir != "" {
 		r.path = filepath.Join(dir, "sqlite", "test.db")
 	}
@@ -97,12 +97,17 @@ func (r *replica) apply(records ...[]byte) []record.Result {
 	return results
 }
 
+func (r *replica) exec(rec []byte) (record.Result, error) {
+	r.change.Format = r.format
+	return r.Exec(&r.change, r.index, rec)
+}
+
 func (r *replica) try(records ...[]byte) ([]record.Result, error) {
 	r.index++
 	r.change.Reset(startTime+int64(r.index)*1000, r.offset)
 	var results []record.Result
 	for _, rec := range records {
-		res, err := r.Exec(&r.change, r.index, rec, !r.quiet)
+		res, err := r.exec(rec)
 		if err != nil {
 			return nil, err
 		}

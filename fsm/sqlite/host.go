@@ -48,6 +48,8 @@ const (
 	zoneFunction = 161676 // sqlite3Config.xAltLocaltime
 	randomSeed   = 161688 // sqlite3Config.iPrngSeed; 0 = from the machine
 
+	lastChanges = 104 // sqlite3.nChange
+
 	// julianMS is the Unix epoch in SQLite's time: milliseconds since -4713-11-24.
 	julianMS = 210866760000000
 
@@ -76,11 +78,16 @@ func (h *host) install(db *sqlite3.Conn) error {
 	if err := errors.Join(ask.Err(), ask.Close()); err != nil {
 		return err
 	}
-	if first, again := h.engineRandom(1), h.engineRandom(1); !asked || first != again {
+	h.setChanges(1)
+	defer h.setChanges(0)
+	if first, again := h.engineRandom(1), h.engineRandom(1); !asked || first != again || db.Changes() != 1 {
 		return errEngine
 	}
 	return nil
 }
+
+// setChanges sets the result of changes(), for which SQLite has no function.
+func (h *host) setChanges(n int64) { h.put64(h.db+lastChanges, uint64(n)) }
 
 // engineRandom returns a random number from the engine.
 func (h *host) engineRandom(seed uint64) uint32 {

@@ -138,3 +138,31 @@ func (l *lexer) word() {
 func inWord(c byte) bool {
 	return c >= 0x80 || c == '_' || c == '$' || c|0x20 >= 'a' && c|0x20 <= 'z' || c >= '0' && c <= '9'
 }
+
+// accept moves past the next tokens if they are these, in any case.
+func (l *lexer) accept(tokens ...string) bool {
+	ahead := *l
+	for _, want := range tokens {
+		kind, token := ahead.next()
+		for kind == tokenSemicolon && l.at == 0 { // empty statements before the first one
+			kind, token = ahead.next()
+		}
+		if foldName(token) != foldName(want) {
+			return false
+		}
+	}
+	*l = ahead
+	return true
+}
+
+// tableName reads [schema.]name and returns the name without its quotes.
+func (l *lexer) tableName() string {
+	_, name := l.next()
+	if l.accept(".") {
+		_, name = l.next()
+	}
+	if len(name) > 1 && strings.ContainsRune("\"`'", rune(name[0])) {
+		return strings.ReplaceAll(unquoted(name), name[:1]+name[:1], name[:1])
+	}
+	return unquoted(name)
+}

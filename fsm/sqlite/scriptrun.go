@@ -20,9 +20,10 @@ const maxViolations = 5
 
 // execResult is the result of the statements of a record.
 type execResult struct {
-	total   record.SQLTotal
-	results []record.SQLResult
-	changes *record.SQLChanges // nil unless they are told
+	total    record.SQLTotal
+	results  []record.SQLResult
+	changes  *record.SQLChanges // nil unless they are told
+	counters counters           // after the last statement
 }
 
 func newExecResult(x *record.SQLExec) execResult {

@@ -12,6 +12,7 @@
 //	plan.go, script.go, undump.go, validate.go  before the log: requests, scripts, dumps, validation
 //	host.go, math.go, scratch.go                what SQLite gets instead of the machine's clock, math and /tmp
 //	limits.go, work.go, meter.go                the work of a statement, counted the same everywhere
+//	changelog.go, tables.go, counters.go        the rows and tables that a record changes
 //	authorize.go                                what statements may do
 //	reader.go, query.go, stream.go, timeslice.go  queries, concurrent with writes
 //	frozen.go, image.go, copies.go, digest.go   snapshots and checksums
@@ -71,12 +72,13 @@ type Store struct {
 	damaged      atomic.Bool  // Close sets the file aside
 	uncopied     atomic.Int64 // chunks that were written since the last snapshot
 
-	at     position // the newest applied entry with SQL
-	ahead  uint64
-	logEnd uint64        // see LogEnds
-	saved  atomic.Uint64 // the entry of the newest snapshot: older ones are not needed in the replay log
-	entry  entry         // the current one
-	shared *budget       // for all records since the savepoint; nil = there is none
+	at       position // the newest applied entry with SQL
+	ahead    uint64
+	logEnd   uint64        // see LogEnds
+	saved    atomic.Uint64 // the entry of the newest snapshot: older ones are not needed in the replay log
+	entry    entry         // the current one
+	shared   *budget       // for all records since the savepoint; nil = there is none
+	counters counters      // after the last record since the savepoint
 	// committed is true from Commit to Next, while the writer has no transaction.
 	committed bool
 

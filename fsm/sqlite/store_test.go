@@ -71,7 +71,7 @@ func TestSavepoint(t *testing.T) {
 	r.must(sql("CREATE TABLE t(a UNIQUE)"))
 	insert := func(a int) []byte { return sql("INSERT INTO t VALUES (?)", a) }
 	exec := func(rec []byte) record.Result {
-		res, err := r.Exec(&r.change, r.index, rec, true)
+		res, err := r.exec(rec)
 		if err != nil {
 			t.Fatal(err)
 		}

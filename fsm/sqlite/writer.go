@@ -52,24 +52,24 @@ type writer struct {
 
 // operation is a record with everything that its result depends on.
 type operation struct {
-	x      *record.SQLExec
-	tell   bool    // which rows it changes
-	now    int64   // the store's time in Unix ms
-	seed   uint64  // of its random numbers
-	shared *budget // a budget for several records; nil = it has its own
-	cost   int     // the steps that it took
+	x        *record.SQLExec
+	format   uint64   // whose rules apply
+	counters counters // before its first statement
+	now      int64    // the store's time in Unix ms
+	seed     uint64   // of its random numbers
+	shared   *budget  // a budget for several records; nil = it has its own
+	cost     int      // the steps that it took
 }
 
 const (
-	sqlBegin   = "BEGIN IMMEDIATE"
-	sqlCommit  = "COMMIT"
-	sqlRecord  = "SAVEPOINT record"
-	sqlKeep    = "RELEASE record"
-	sqlUndo    = "ROLLBACK TO record"
-	sqlMark    = "SAVEPOINT mark"
-	sqlUnmark  = "RELEASE mark"
-	sqlToMark  = "ROLLBACK TO mark"
-	sqlNothing = "DELETE FROM " + replayTable + " WHERE 0"
+	sqlBegin  = "BEGIN IMMEDIATE"
+	sqlCommit = "COMMIT"
+	sqlRecord = "SAVEPOINT record"
+	sqlKeep   = "RELEASE record"
+	sqlUndo   = "ROLLBACK TO record"
+	sqlMark   = "SAVEPOINT mark"
+	sqlUnmark = "RELEASE mark"
+	sqlToMark = "ROLLBACK TO mark"
 )
 
 // openWriter opens the database at h and begins the first transaction. committed is
@@ -199,15 +199,9 @@ func (w *writer) run(op operation, left *budget) (all execResult, err error) {
 	c.host.now = op.now
 	c.host.reseed(op.seed)
 	defer c.host.unseed()
-	c.db.SetLastInsertRowID(0)
-	if c.db.Changes() != 0 {
-		if err := c.exec(sqlNothing); err != nil {
-			return all, err
-		}
-	}
-	w.tell(op.tell)
+	c.setCounters(op.counters)
+	w.tell(op)
 	defer w.log.end()
-	c.changes = c.db.TotalChanges()
 	c.authorizer.script = op.x.Script
 	defer func() { c.authorizer.script = false }()
 	var keys foreignKeys
@@ -216,7 +210,7 @@ func (w *writer) run(op operation, left *budget) (all execResult, err error) {
 		var res record.SQLResult
 		s := &op.x.Statements[i]
 		if s.Action == record.SQLRun {
-			res, err = w.statement(s, left)
+			res, err = w.statement(s, i, left)
 		} else {
 			res.LastInsertID, err = c.db.LastInsertRowID(), w.act(&keys, s.Action)
 		}
@@ -227,9 +221,10 @@ func (w *writer) run(op operation, left *budget) (all execResult, err error) {
 		all.add(res)
 	}
 	if err == nil {
+		all.counters = c.counters()
 		err = w.checkForeignKeys(&keys)
 	}
-	if op.tell {
+	if w.tells {
 		all.changes = w.log.changes()
 	}
 	if restored := w.restore(&keys); restored != nil {
@@ -240,18 +235,19 @@ func (w *writer) run(op operation, left *budget) (all execResult, err error) {
 
 // tell prepares to run a record that tells its changes, or does not. Its statements are
 // compiled differently.
-func (w *writer) tell(tells bool) {
+func (w *writer) tell(op operation) {
+	tells := op.format >= record.FormatTellChanges
 	if w.tells != tells {
 		w.tells = tells
 		w.c.forget()
 	}
 	if tells {
-		w.log.begin()
+		w.log.begin(op)
 	}
 }
 
-// statement runs a single statement.
-func (w *writer) statement(x *record.SQLStatement, left *budget) (record.SQLResult, error) {
+// statement runs the statement at index of a record.
+func (w *writer) statement(x *record.SQLStatement, index int, left *budget) (record.SQLResult, error) {
 	prepare := w.c.prepare
 	if w.tells {
 		prepare = w.log.prepare
@@ -265,7 +261,10 @@ func (w *writer) statement(x *record.SQLStatement, left *budget) (record.SQLResu
 		w.schema = true
 		defer w.c.forget() // they were compiled for the old schema
 	}
-	if err := s.bindAll(x.Params); err != nil {
+	if err = s.bindAll(x.Params); err == nil && w.log.exact {
+		err = w.log.dropInternal(s, index)
+	}
+	if err != nil {
 		return record.SQLResult{}, err
 	}
 	res, err := w.c.results(s, left)

@@ -66,7 +66,7 @@ func (s *Store) Patch(c *record.Change, p *record.DocPatch) record.Result {
 // filter. It looks at each document and uses no index, because the result must not
 // depend on what a node has indexed. An error is fatal: a newer version wrote the filter.
 func (s *Store) DeleteMatching(c *record.Change, d *record.DocDelete) (record.Result, error) {
-	f, err := filter.ParseOptional(d.Filter)
+	f, err := filter.ParseStored(d.Filter, c.Format < record.FormatWords)
 	if err != nil {
 		return record.Result{}, fmt.Errorf("filter of a delete: %w", err)
 	}

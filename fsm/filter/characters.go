@@ -1,0 +1,193 @@
+package filter
+
+import (
+	"strings"
+	"sync"
+	"unicode"
+	"unicode/utf8"
+
+	"golang.org/x/text/unicode/norm"
+	"golang.org/x/text/unicode/rangetable"
+)
+
+// unicodeVersion is the one whose characters are known, with every release: apply depends on
+// what words are. Later characters are separators. TestWordsNeverChange pins the result.
+const unicodeVersion = "15.0.0"
+
+var known = sync.OnceValue(func() *unicode.RangeTable { return rangetable.Assigned(unicodeVersion) })
+
+// role is what a character does in a word.
+type role uint8
+
+const (
+	separator   role = iota // spaces, punctuation and symbols
+	ignorable               // as if it were not there
+	diacritic               // a mark that is dropped after normalization
+	mark                    // a mark that is part of the spelling
+	letter                  // of a script with spaces
+	unspaced                // a letter of a script without spaces
+	digit                   // decimal
+	smallDigit              // a superscript, subscript, fraction or enclosed number
+	smallLetter             // a superscript or subscript
+	partBreak               // ends a part of a compound
+)
+
+func (c role) isSmall() bool { return c == smallDigit || c == smallLetter }
+
+const (
+	zeroWidthSpace     = '\u200b'
+	zeroWidthNonJoiner = '\u200c'
+)
+
+// character is the role of a character, and what stands for it in a word.
+type character struct {
+	folded rune
+	role   role
+}
+
+// characterTable caches classify for the Basic Multilingual Plane.
+type characterTable [1 << 16]character
+
+var characters = sync.OnceValue(func() *characterTable {
+	var table characterTable
+	for r := range table {
+		table[r] = classify(rune(r))
+	}
+	return &table
+})
+
+func (t *characterTable) lookup(r rune) character {
+	if int(r) < len(t) {
+		return t[r]
+	}
+	return classify(r)
+}
+
+// Characters whose general category does not tell their role.
+const (
+	// Apostrophes that are letters, the emoji ℹ, the Hangul fillers and the zero-width space.
+	otherSeparators = "ʹʺʻʼʽʾʿˈˮՙꞋꞌℹ\u115f\u1160\u3164\uffa0\u200b"
+	// Arabic and N'Ko stretching, Armenian punctuation within words, the combining grapheme
+	// joiner and the inherent vowels of Khmer.
+	otherIgnorables = "\u0640\u07fa\u055b\u055c\u055e\u034f\u17b4\u17b5"
+)
+
+var unspacedScripts = []*unicode.RangeTable{
+	unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Bopomofo, unicode.Yi,
+	unicode.Thai, unicode.Lao, unicode.Khmer, unicode.Myanmar,
+	unicode.Tai_Le, unicode.Tai_Tham, unicode.Tai_Viet, unicode.New_Tai_Lue, unicode.Javanese, unicode.Balinese,
+	{R16: []unicode.Range16{{Lo: 0x3005, Hi: 0x30ff, Stride: 1}, {Lo: 0xff66, Hi: 0xff9f, Stride: 1}}}, // 〆, ー: of no script
+}
+
+func classify(r rune) character {
+	switch {
+	case !unicode.Is(known(), r) || strings.ContainsRune(otherSeparators, r) || unicode.Is(unicode.Me, r):
+		return character{r, separator}
+	case r == zeroWidthNonJoiner:
+		return character{r, partBreak}
+	case unicode.In(r, unicode.Cf, unicode.Variation_Selector) || strings.ContainsRune(otherIgnorables, r):
+		return character{r, ignorable}
+	case isDiacritic(r):
+		return character{r, diacritic}
+	case unicode.IsMark(r):
+		return character{r, mark}
+	case unicode.IsDigit(r):
+		return character{foldDigit(r), digit}
+	case !unicode.In(r, unicode.L, unicode.Nl, unicode.No, unicode.Radical): // PDF files have radicals for ideographs
+		return character{r, separator}
+	}
+	switch decomposes := !norm.NFKC.IsNormalString(string(r)); {
+	case unicode.Is(unicode.No, r) && decomposes:
+		return character{r, smallDigit}
+	case unicode.Is(unicode.No, r):
+		return character{r, separator}
+	case unicode.In(r, unspacedScripts...):
+		return character{foldKana(r), unspaced}
+	case unicode.Is(unicode.Lm, r) && decomposes:
+		return character{r, smallLetter}
+	}
+	return character{foldLetter(r), letter}
+}
+
+// isDiacritic reports whether r is a mark that readers of its script often omit: an accent, or a
+// vowel point of Hebrew, Arabic or Syriac. The voicing marks of kana are none.
+func isDiacritic(r rune) bool {
+	return unicode.IsMark(r) && r != '\u3099' && r != '\u309a' &&
+		unicode.In(r, unicode.Inherited, unicode.Cyrillic, unicode.Hebrew, unicode.Arabic, unicode.Syriac)
+}
+
+func isArabic(r rune) bool { return unicode.Is(unicode.Arabic, r) }
+
+// foldDigit returns the ASCII digit of the same value. Decimal digits come in runs of ten.
+func foldDigit(r rune) rune {
+	first := r
+	for unicode.IsDigit(first - 1) {
+		first--
+	}
+	return '0' + (r-first)%10
+}
+
+// foldKana turns katakana into hiragana.
+func foldKana(r rune) rune {
+	if r >= 'ァ' && r <= 'ヶ' || r == 'ヽ' || r == 'ヾ' {
+		return r - 'ァ' + 'ぁ'
+	}
+	return r
+}
+
+// foldLetter returns a letter in lower case and without diacritics.
+func foldLetter(r rune) rune {
+	r = unicode.ToLower(unicode.ToUpper(withoutDiacritics(r))) // which also joins the forms of sigma, and i without a dot
+	switch r {
+	case 'ی', 'ى': // Persian yeh, and the Arabic letter that looks like it
+		return 'ي'
+	case 'ک':
+		return 'ك'
+	case 'ہ', 'ە': // Urdu heh, and the base of Persian ۀ
+		return 'ه'
+	case 'ٱ':
+		return 'ا'
+	}
+	return r
+}
+
+func withoutDiacritics(r rune) rune {
+	if unicode.Is(unicode.Cyrillic, r) && !strings.ContainsRune("ёЁѐЀѝЍ", r) {
+		return r // й, ї and ў are letters of their own
+	}
+	decomposed := norm.NFD.String(string(r))
+	base, size := utf8.DecodeRuneInString(decomposed)
+	if strings.ContainsFunc(decomposed[size:], func(r rune) bool { return !isDiacritic(r) }) {
+		return r
+	}
+	return base
+}
+
+// appendFolded appends a folded letter. Latin letters without a decomposition are spelled as
+// people type them on other keyboards. The legacy words depend on this list, too.
+func appendFolded(word []byte, r rune) []byte {
+	if r < utf8.RuneSelf {
+		return append(word, byte(r))
+	}
+	switch r {
+	case 'ß':
+		return append(word, "ss"...)
+	case 'æ':
+		return append(word, "ae"...)
+	case 'œ':
+		return append(word, "oe"...)
+	case 'þ':
+		return append(word, "th"...)
+	case 'ø':
+		return append(word, 'o')
+	case 'đ', 'ð':
+		return append(word, 'd')
+	case 'ħ':
+		return append(word, 'h')
+	case 'ł':
+		return append(word, 'l')
+	case 'ŧ':
+		return append(word, 't')
+	}
+	return utf8.AppendRune(word, r)
+}

@@ -1,0 +1,65 @@
+package record
+
+import (
+	"fmt"
+	"slices"
+)
+
+// The formats from which a rule of apply holds. A record is subject to it if it is wrapped
+// in a Versioned of at least that format.
+const (
+	FormatWords       = 6 // $text splits words by the rules of each script
+	FormatJoin        = 6 // the events of an atomic batch or a delete by filter are a transaction
+	FormatSQLCounters = 6 // last_insert_rowid() and changes() carry over within a transaction
+	FormatSQLTables   = 6 // SQL events name renamed tables, and no shadow or temporary ones
+)
+
+// firstVersioned is the format that introduced KindVersioned.
+const firstVersioned = 6
+
+// Versioned applies a record by the rules of a format. This corrects the effect of a kind of
+// record, while entries that were written without it keep theirs. It wraps a whole request
+// with its idempotency key, so that the request is the same with and without it. Layout:
+// kind, format, record as a byte string.
+type Versioned struct {
+	Format uint64
+	Record []byte
+}
+
+// Append appends the encoded record to dst.
+func (v *Versioned) Append(dst []byte) []byte {
+	return AppendBytes(AppendUint(append(dst, byte(KindVersioned)), v.Format), v.Record)
+}
+
+func (v *Versioned) validate() error { return nil }
+func (v *Versioned) size() int       { return overhead + len(v.Record) }
+
+// DecodeVersioned parses a record of KindVersioned. Record is a slice of rec.
+func DecodeVersioned(rec []byte) (Versioned, error) {
+	r := Reader{b: rec}
+	expectKind(&r, KindVersioned)
+	v := Versioned{Format: r.Uint("record format"), Record: r.Bytes("versioned record")}
+	switch kind := KindOf(v.Record); {
+	case v.Format > Format:
+		r.fail(fmt.Sprintf("record format %d: a newer version wrote it", v.Format))
+	case v.Format < firstVersioned:
+		r.fail("record format")
+	case kind == 0 || kind == KindVersioned || kind == KindTellChanges:
+		r.fail("kind of a versioned record")
+	}
+	return v, r.Done("versioned record")
+}
+
+// NeedsVersion reports whether Versioned changes the effect of a record.
+func NeedsVersion(rec []byte) bool {
+	switch KindOf(rec) {
+	case KindSQLExec, KindSQLScript, KindDocDelete, KindVectorDeleteMatching:
+		return true
+	case KindStateBatch:
+		return len(rec) > 1 && rec[1]&flagAtomic != 0
+	case KindTx:
+		tx, err := DecodeTx(rec)
+		return err == nil && slices.ContainsFunc(tx.Operations, NeedsVersion)
+	}
+	return false
+}

@@ -1,0 +1,120 @@
+package sqlite
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/ncruces/go-sqlite3"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+)
+
+// From record.FormatSQLTables on, an event names a renamed table by both names, and omits
+// internal tables: SQLite's own, the shadow tables of virtual tables, and temporary ones. A
+// table is temporary if the record that creates it also drops it; see plan.table.
+
+// lastDrops returns the index of the last DROP TABLE of each table, by folded name.
+func lastDrops(statements []record.SQLStatement) map[string]int {
+	if len(statements) < 2 {
+		return nil
+	}
+	drops := map[string]int{}
+	for i := range statements {
+		l := lexer{text: string(statements[i].SQL)}
+		if statements[i].Action == record.SQLRun && l.accept("DROP", "TABLE") {
+			l.accept("IF", "EXISTS")
+			drops[foldName(l.tableName())] = i
+		}
+	}
+	return drops
+}
+
+// renamedTo returns the new name in an ALTER TABLE ... RENAME TO.
+func renamedTo(sql string) (name string, ok bool) {
+	l := lexer{text: sql}
+	if !l.accept("ALTER", "TABLE") {
+		return "", false
+	}
+	l.tableName()
+	if !l.accept("RENAME", "TO") {
+		return "", false
+	}
+	return l.tableName(), true
+}
+
+// dropInternal removes the internal tables from those that the statement at index may change.
+func (l *changeLog) dropInternal(s *statement, index int) error {
+	if name := foldName(s.creates); s.creates != "" && l.drops[name] > index {
+		_, _, _, _, _, err := l.c.db.TableColumnMetadata("main", s.creates, "")
+		switch {
+		case errors.Is(err, sqlite3.ERROR): // it does not exist yet
+			l.temporary = append(l.temporary, name)
+		case err != nil:
+			return err
+		}
+	}
+	var err error
+	if l.may, err = l.withoutInternal(s.writes); err != nil || len(s.alters) == 0 {
+		return err
+	}
+	if name, ok := renamedTo(s.SQL()); ok {
+		l.alters = append(slices.Clone(s.alters), name)
+	} else if l.alters, err = l.withoutInternal(s.alters); err != nil || !s.drops {
+		return err
+	}
+	// The name is free for another table.
+	l.temporary = slices.DeleteFunc(l.temporary, func(name string) bool { return name == foldName(s.alters[0]) })
+	return nil
+}
+
+func (l *changeLog) withoutInternal(tables []string) (kept []string, err error) {
+	for _, name := range tables {
+		shadow, err := l.isShadow(name)
+		if err != nil {
+			return nil, err
+		}
+		if !shadow && !strings.HasPrefix(name, "sqlite_") && !slices.Contains(l.temporary, foldName(name)) {
+			kept = append(kept, name)
+		}
+	}
+	return kept, nil
+}
+
+// isShadow reports whether a table stores the data of a virtual table. The authorizer sees
+// such tables if a module connects while a statement is compiled, which differs between nodes.
+func (l *changeLog) isShadow(name string) (shadow bool, err error) {
+	cut := strings.LastIndexByte(name, '_')
+	if cut < 0 {
+		return false, nil
+	}
+	if virtual, err := l.isVirtual(name[:cut]); !virtual {
+		return false, err
+	}
+	shadow, known := l.shadow[name]
+	if known {
+		return shadow, nil
+	}
+	err = l.c.queryEach("PRAGMA main.table_list("+sqlite3.QuoteIdentifier(name)+")", func(row *sqlite3.Stmt) error {
+		shadow = row.ColumnText(2) == "shadow"
+		return nil
+	})
+	if err != nil {
+		return false, err
+	}
+	if l.shadow == nil {
+		l.shadow = map[string]bool{}
+	}
+	l.shadow[name] = shadow
+	return shadow, nil
+}
+
+// foldName returns the form in which SQLite compares names: it ignores the case of ASCII only.
+func foldName(name string) string {
+	return strings.Map(func(r rune) rune {
+		if 'A' <= r && r <= 'Z' {
+			return r + 'a' - 'A'
+		}
+		return r
+	}, name)
+}
