@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"net/http"
 	"strconv"
 
@@ -77,13 +78,7 @@ func (s *Server) execSQL(rw *response, r *http.Request) error {
 	}
 	s.metrics.sql.statements.Add(float64(max(uint64(len(res.SQL)), res.SQLTotal.Statements)))
 	rw.setOffset(res.Offset)
-	if x.shape.arrays {
-		for i := range res.SQL {
-			if len(res.SQL[i].Columns) > 0 {
-				res.SQL[i].Types = s.node.SQL.Types(ctx, x.Statements[i].SQL)
-			}
-		}
-	}
+	s.addTypes(ctx, res.SQL, x.Statements, x.shape)
 	if x.Script {
 		rw.out = strconv.AppendUint(append(rw.out[:0], `{"statements":`...), res.SQLTotal.Statements, 10)
 		rw.out = strconv.AppendUint(append(rw.out, `,"rows_affected":`...), res.SQLTotal.RowsAffected, 10)
@@ -104,6 +99,15 @@ func (s *Server) execSQL(rw *response, r *http.Request) error {
 		rw.out = append(rw.out, `]}`...)
 	}
 	return rw.finishJSON()
+}
+
+// addTypes adds the declared types of the columns to results, if the shape shows them.
+func (s *Server) addTypes(ctx context.Context, results []record.SQLResult, statements []record.SQLStatement, shape rowShape) {
+	for i := range results {
+		if shape.arrays && len(results[i].Columns) > 0 {
+			results[i].Types = s.node.SQL.Types(ctx, statements[i].SQL)
+		}
+	}
 }
 
 // writeExecuted writes the result of a statement that writes.

@@ -18,10 +18,16 @@ type rowShape struct {
 const maxExact = 1 << 53
 
 // decodeShape decodes the members rows and big_integers of a body.
-func decodeShape(obj scanner) (shape rowShape, err error) {
-	for obj.next() {
+func decodeShape(obj scanner) (rowShape, error) { return rowShape{}.with(obj) }
+
+// with returns s, overridden by the members rows and big_integers of obj.
+func (s rowShape) with(obj scanner) (shape rowShape, err error) {
+	for shape = s; obj.next(); {
 		name := obj.member()
 		v := obj.value()
+		if v.isNull() {
+			continue
+		}
 		switch string(name) {
 		case "rows":
 			shape.arrays, err = oneOf(v, "rows", "objects", "arrays")
@@ -35,11 +41,8 @@ func decodeShape(obj scanner) (shape rowShape, err error) {
 	return shape, nil
 }
 
-// oneOf reports whether a member is the second of two words. null means the first.
+// oneOf reports whether a member is the second of two words.
 func oneOf(v value, name, first, second string) (bool, error) {
-	if v.isNull() {
-		return false, nil
-	}
 	text, err := v.text(name)
 	if err == nil && string(text) != first && string(text) != second {
 		err = unprocessable("%s must be %q or %q, not %s", name, first, second, clip(v.raw))

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"net/http"
 
 	"github.com/kissvdb/kissvdb/fault"
@@ -13,6 +14,7 @@ import (
 type txOperation struct {
 	record node.Operation
 	answer func(rw *response, res *record.Result) error // appends the result
+	shape  rowShape                                     // of the rows of sql.exec
 }
 
 func (s *Server) transact(rw *response, r *http.Request) error {
@@ -43,11 +45,11 @@ func (s *Server) transact(rw *response, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return s.sendTx(rw, operations, &res)
+	return s.sendTx(ctx, rw, operations, &res)
 }
 
 // sendTx sends the results of all operations.
-func (s *Server) sendTx(rw *response, operations []txOperation, res *record.Result) error {
+func (s *Server) sendTx(ctx context.Context, rw *response, operations []txOperation, res *record.Result) error {
 	if len(res.Batch) != len(operations) {
 		return fault.New(fault.Internal, "transaction of %d operations has %d results", len(operations), len(res.Batch))
 	}
@@ -58,6 +60,9 @@ func (s *Server) sendTx(rw *response, operations []txOperation, res *record.Resu
 			rw.out = append(rw.out, ',')
 		}
 		s.countOperation(&res.Batch[i])
+		if x, ok := operations[i].record.(*record.SQLExec); ok {
+			s.addTypes(ctx, res.Batch[i].SQL, x.Statements, operations[i].shape)
+		}
 		if err := operations[i].answer(rw, &res.Batch[i]); err != nil {
 			return err
 		}
@@ -97,6 +102,10 @@ func (s *Server) decodeTx(vectors *vectors, body []byte) (operations []txOperati
 	if err != nil {
 		return nil, err
 	}
+	shape, err := decodeShape(obj)
+	if err != nil {
+		return nil, err
+	}
 	var raw []byte
 	for obj.next() {
 		name := obj.member()
@@ -115,7 +124,7 @@ func (s *Server) decodeTx(vectors *vectors, body []byte) (operations []txOperati
 	default:
 		operations = make([]txOperation, 0, n)
 		for array := (scanner{b: raw}); array.next(); {
-			op, err := s.decodeTxOperation(vectors, array.value().raw)
+			op, err := s.decodeTxOperation(vectors, array.value().raw, shape)
 			if err != nil {
 				return operations, fault.InOperation(err, len(operations))
 			}

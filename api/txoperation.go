@@ -11,7 +11,7 @@ import (
 // The operations of a transaction. Each is decoded and checked like the request of its
 // own route.
 
-func (s *Server) decodeTxOperation(vectors *vectors, raw []byte) (txOperation, error) {
+func (s *Server) decodeTxOperation(vectors *vectors, raw []byte, shape rowShape) (txOperation, error) {
 	name, hasVector, err := operationName(raw)
 	if err != nil {
 		return txOperation{}, err
@@ -42,7 +42,7 @@ func (s *Server) decodeTxOperation(vectors *vectors, raw []byte) (txOperation, e
 	case "vector.delete_matching":
 		return s.decodeTxDeleteMatching(raw, func(d *record.DocDelete) node.Operation { return (*record.VectorDeleteMatching)(d) })
 	case "sql.exec":
-		return s.decodeTxExec(raw)
+		return s.decodeTxExec(raw, shape)
 	}
 	return txOperation{}, unprocessable("there is no operation %q", clip(name))
 }
@@ -121,7 +121,7 @@ func (s *Server) decodeTxDoc(raw []byte) (txOperation, error) {
 	if err != nil {
 		return txOperation{}, err
 	}
-	put := record.StatePut{Key: d.key(), TTL: d.ttl, IfRevision: d.ifRevision}
+	put := record.StatePut{Key: d.key(), TTL: d.ttl, KeepTTL: d.keepTTL, IfRevision: d.ifRevision}
 	put.Value, err = s.decodeDoc(d.doc)
 	return txOperation{record: &put, answer: func(rw *response, res *record.Result) error {
 		rw.out = appendDoc(rw.out, string(d.id), res.Revision, put.Value)
@@ -165,6 +165,7 @@ type txDocument struct {
 	collection, id  []byte
 	doc             value
 	ttl, ifRevision record.Optional
+	keepTTL         bool
 }
 
 func (d *txDocument) key() []byte {
@@ -192,6 +193,10 @@ func (s *Server) decodeTxDocument(raw []byte, body string) (d txDocument, err er
 		case "ttl_ms":
 			if body == "doc" {
 				d.ttl, err = v.optionalUint("ttl_ms")
+			}
+		case "keep_ttl":
+			if body == "doc" {
+				d.keepTTL, err = v.optionalBool("keep_ttl", false)
 			}
 		}
 		if err != nil {
@@ -257,17 +262,22 @@ func (s *Server) decodeTxCollection(raw []byte) (collection []byte, err error) {
 	return collection, s.checkCollection(string(collection))
 }
 
-func (s *Server) decodeTxExec(raw []byte) (txOperation, error) {
+// decodeTxExec decodes a statement. Its own members override the shape of the transaction.
+func (s *Server) decodeTxExec(raw []byte, shape rowShape) (txOperation, error) {
 	if err := s.node.SQL.CheckEnabled(); err != nil {
+		return txOperation{}, err
+	}
+	shape, err := shape.with(scanner{b: raw})
+	if err != nil {
 		return txOperation{}, err
 	}
 	statement, err := decodeStatement(scanner{b: raw})
 	exec := record.SQLExec{Statements: []record.SQLStatement{statement}}
-	return txOperation{record: &exec, answer: func(rw *response, res *record.Result) error {
+	return txOperation{record: &exec, shape: shape, answer: func(rw *response, res *record.Result) error {
 		if len(res.SQL) != 1 {
 			return fault.New(fault.Internal, "a statement has %d results", len(res.SQL))
 		}
-		return rw.writeExecuted(&res.SQL[0], rowShape{})
+		return rw.writeExecuted(&res.SQL[0], shape)
 	}}, err
 }
 
