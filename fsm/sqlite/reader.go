@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -35,12 +36,13 @@ type readers struct {
 
 	mu         sync.Mutex // guards what follows
 	idle       []*conn    // the most recently used is the last
+	idleLimit  int64      // of their memory
 	generation int        // counts how often the database was replaced
 	closed     bool
 }
 
 func newReaders(h location, most int) *readers {
-	return &readers{location: h, running: make(chan struct{}, most), cores: make(chan struct{}, slowCores()), streams: make(chan struct{}, maxStreams)}
+	return &readers{location: h, running: make(chan struct{}, most), cores: make(chan struct{}, slowCores()), streams: make(chan struct{}, maxStreams), idleLimit: keptReaders * keptMemory}
 }
 
 // Reader is a connection that sees the database as it was at one moment. It is used by
@@ -182,6 +184,45 @@ func (r *Reader) giveBack() {
 	q.mu.Unlock()
 	if !keep {
 		r.drop()
+	}
+	q.trim()
+}
+
+// SetCacheLimit limits the memory of idle connections, which is mostly cached pages and
+// statements.
+func (s *Store) SetCacheLimit(bytes int64) {
+	s.readers.mu.Lock()
+	s.readers.idleLimit = bytes
+	s.readers.mu.Unlock()
+	s.readers.trim()
+}
+
+// CacheBytes returns the memory of idle connections. It is outside of Go's heap.
+func (s *Store) CacheBytes() int64 {
+	s.readers.mu.Lock()
+	defer s.readers.mu.Unlock()
+	return s.readers.idleBytes()
+}
+
+// idleBytes is called with mu held.
+func (q *readers) idleBytes() (n int64) {
+	for _, c := range q.idle {
+		n += int64(len(c.host.env.Buf))
+	}
+	return n
+}
+
+// trim closes the least recently used idle connections until the others are within the limit.
+func (q *readers) trim() {
+	var evicted []*conn
+	q.mu.Lock()
+	for len(q.idle) > 0 && q.idleBytes() > q.idleLimit {
+		evicted = append(evicted, q.idle[0])
+		q.idle = slices.Delete(q.idle, 0, 1)
+	}
+	q.mu.Unlock()
+	for _, c := range evicted {
+		_ = c.abandon()
 	}
 }
 

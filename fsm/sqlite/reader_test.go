@@ -51,4 +51,9 @@ func TestReadersLetGo(t *testing.T) {
 	if left := open(); most < 40 || left > 20 {
 		t.Errorf("of %d open files %d are left", most, left)
 	}
+	limit, before := r.CacheBytes()/4, open()
+	r.SetCacheLimit(limit)
+	if got := r.CacheBytes(); got == 0 || got > limit || open() >= before {
+		t.Errorf("idle connections take %d bytes and %d of %d files, with a limit of %d", got, open(), before, limit)
+	}
 }
