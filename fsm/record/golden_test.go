@@ -81,6 +81,7 @@ func recordSamples() []sample {
 		sampleOf("put with ttl", record.StatePut{Key: []byte("k"), Value: []byte("1"), TTL: record.Some(0)}, record.DecodeStatePut),
 		sampleOf("put with ttl and if_revision", full, record.DecodeStatePut),
 		sampleOf("put that keeps the ttl", record.StatePut{Key: []byte("k"), Value: []byte("1"), KeepTTL: true}, record.DecodeStatePut),
+		sampleOf("put if it exists", record.StatePut{Key: []byte("k"), Value: []byte("1"), IfExists: true}, record.DecodeStatePut),
 		sampleOf("delete", record.StateDelete{Key: []byte("job:1")}, record.DecodeStateDelete),
 		sampleOf("delete with if_revision", record.StateDelete{Key: []byte("job:1"), IfRevision: record.Some(300)}, record.DecodeStateDelete),
 		sampleOf("expire", record.StateExpire{Max: 1024}, record.DecodeStateExpire),

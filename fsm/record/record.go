@@ -41,7 +41,7 @@ const (
 //	3: KindTellChanges
 //	4: KindVectorPutTTLs, KindVectorDeleteMatching, the ttl of KindVectorPut
 //	5: the filter of KindDocDelete and KindVectorDeleteMatching may have $text
-//	6: KindVersioned, StatePut.KeepTTL
+//	6: KindVersioned, StatePut.KeepTTL, StatePut.IfExists
 const Format = 6
 
 // FormatTellChanges is the format of KindTellChanges.
@@ -52,7 +52,7 @@ const FormatTellChanges = 3
 func FormatOf(rec []byte) uint64 {
 	switch KindOf(rec) {
 	case KindStatePut:
-		if len(rec) > 1 && rec[1]&flagKeepTTL != 0 {
+		if len(rec) > 1 && rec[1]&(flagKeepTTL|flagIfExists) != 0 {
 			return 6
 		}
 	case KindStateBatch:
@@ -111,6 +111,7 @@ const (
 	flagTTL        = 1 << 0
 	flagIfRevision = 1 << 1
 	flagKeepTTL    = 1 << 2
+	flagIfExists   = 1 << 3
 	flagAtomic     = 1 << 0
 )
 
@@ -121,6 +122,7 @@ type StatePut struct {
 	TTL        Optional // ms from the entry's time
 	IfRevision Optional // 0 = must not exist
 	KeepTTL    bool     // keep the expiry of the item that is replaced; excludes TTL
+	IfExists   bool     // refuse unless the key exists
 }
 
 // Append appends the encoded record to dst.
@@ -128,6 +130,9 @@ func (p *StatePut) Append(dst []byte) []byte {
 	var flags byte
 	if p.KeepTTL {
 		flags |= flagKeepTTL
+	}
+	if p.IfExists {
+		flags |= flagIfExists
 	}
 	if p.TTL.Set {
 		flags |= flagTTL
@@ -151,8 +156,8 @@ func (p *StatePut) Append(dst []byte) []byte {
 func DecodeStatePut(rec []byte) (StatePut, error) {
 	r := Reader{b: rec}
 	expectKind(&r, KindStatePut)
-	flags := r.flags(flagTTL|flagIfRevision|flagKeepTTL, "put flags")
-	p := StatePut{KeepTTL: flags&flagKeepTTL != 0}
+	flags := r.flags(flagTTL|flagIfRevision|flagKeepTTL|flagIfExists, "put flags")
+	p := StatePut{KeepTTL: flags&flagKeepTTL != 0, IfExists: flags&flagIfExists != 0}
 	p.Key = r.Bytes("put key")
 	p.Value = r.Bytes("put value")
 	p.TTL = r.optional(flags, flagTTL, "put ttl")

@@ -42,7 +42,7 @@ func TestDecodeRefuses(t *testing.T) {
 		{"entry after the last time", []byte{1, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x10, 0}, decodeEntry},
 		{"entry with a longer varint", []byte{1, 0x80, 0x00, 0}, decodeEntry},
 		{"varint over 64 bits", []byte{1, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f, 0}, decodeEntry},
-		{"put with an unknown flag", []byte{1, 8, 1, 'k', 1, '1'}, put},
+		{"put with an unknown flag", []byte{1, 16, 1, 'k', 1, '1'}, put},
 		{"put of another kind", []byte{2, 0, 1, 'k', 1, '1'}, put},
 		{"put with a forged length", []byte{1, 0, 0xff, 0xff, 0x03, 'k'}, put},
 		{"batch with a forged count", []byte{4, 0, 0x81, 0x80, 0x04}, decoder(record.DecodeStateBatch)},

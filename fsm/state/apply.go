@@ -19,6 +19,9 @@ func (s *Store) Put(c *record.Change, p *record.StatePut) record.Result {
 	if f := checkRevision(p.IfRevision, old, c.Time); f != nil {
 		return record.Result{Kind: record.KindStatePut, Offset: c.Offset, Fault: f}
 	}
+	if p.IfExists && (old == nil || old.Expired(c.Time)) {
+		return record.Result{Kind: record.KindStatePut, Offset: c.Offset, Fault: fault.New(fault.RevisionMismatch, "the key does not exist")}
+	}
 	item.ExpiresAt = record.Deadline(c.Time, p.TTL)
 	switch {
 	case old == nil:
