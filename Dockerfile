@@ -1,4 +1,4 @@
-# A static program, and an image that holds it and nothing else.
+# A static program, and an image that holds it, root certificates and a temporary folder.
 
 FROM golang:1.26 AS build
 WORKDIR /src
@@ -12,12 +12,13 @@ COPY . .
 # .dockerignore leaves out is no change to it.
 RUN git ls-files -dz | git update-index -z --skip-worktree --stdin; \
     CGO_ENABLED=0 go build -buildvcs="$(git log -1 --format=tformat:auto || echo false)" \
-      -trimpath -ldflags="-s -w" -o /out/bin/kissvdb ./cmd/kissvdb
+      -trimpath -ldflags="-s -w" -o /out/root/kissvdb ./cmd/kissvdb
 # A volume takes its owner from the folder of the image it is mounted on.
-RUN mkdir -p /out/owned/data /out/owned/certs
+RUN mkdir -p /out/owned/data /out/owned/certs && mkdir -m 1777 /out/root/tmp
 
 FROM scratch
-COPY --from=build /out/bin/ /
+COPY --from=build /out/root/ /
+COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build --chown=65532:65532 /out/owned/ /
 USER 65532:65532
 ENV DATA_DIR=/data BIND_ADDR=0.0.0.0

@@ -47,7 +47,7 @@ for tool in sh mkdir git; do
   add "$path"
   [ "$path" = "/bin/$tool" ] || { mkdir -p "$root/bin"; [ -e "$root/bin/$tool" ] || cp "$root$path" "$root/bin/$tool"; }
 done
-[ ! -f /etc/ssl/certs/ca-certificates.crt ] || add /etc/ssl/certs/ca-certificates.crt
+add /etc/ssl/certs/ca-certificates.crt
 mkdir -m 1777 "$root/tmp"
 mkdir -p "$root/usr/local" "$root/go" "$root/root"
 cp -R "$(go env GOROOT)" "$root/usr/local/go"

@@ -95,6 +95,13 @@ if command -v docker >/dev/null; then
     diff <(docker image inspect --format "{{json .Config.$part}}" kissvdb:dev) \
       <(docker image inspect --format "{{json .Config.$part}}" "$image") || fail "$image is not what the Dockerfile describes"
   done
+  for one in kissvdb:dev "$image"; do
+    container=$(docker create "$one")
+    docker export "$container" | tar -tv >"$work/files"
+    docker rm --volumes "$container" >/dev/null
+    grep -q '^drwxrwxrwt .* tmp/$' "$work/files" || fail "$one has no temporary folder"
+    grep -Eq '^-rw-r--r-- .* [0-9]{6} .* etc/ssl/certs/ca-certificates.crt$' "$work/files" || fail "$one has no root certificates"
+  done
   docker run --rm "$image" version | grep "$(git -C "$work/clone" rev-parse HEAD)" || fail "$image does not know its commit"
 fi
 echo "ok: the package and the image do what they should ($SECONDS s)"
