@@ -11,6 +11,19 @@ groups:
           summary: Prometheus gets metrics from no node
           description: Check whether the nodes run, and whether Prometheus has their addresses and a token for the metrics.
           runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/MONITORING.md#metrics
+      # A job is a cluster if it has had such metrics: within a week, or within a day if its targets are gone too.
+      - alert: KissVDBClusterDown
+        expr: |
+          (
+            group by (job) (last_over_time(kissvdb_build_info[7d])) and on (job) up
+              or group by (job) (last_over_time(kissvdb_build_info[1d]))
+          ) unless on (job) kissvdb_build_info
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: Prometheus gets metrics from no node of {{ $labels.job }}
+          description: Start the nodes. If they run, check the network to them, and whether the token for the metrics has expired.
+          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/MONITORING.md#metrics
       - alert: KissVDBNoMajority
         expr: |
           max by (job) (

@@ -10,6 +10,54 @@ tests:
       - {eval_time: 1m, expr: 'ALERTS{alertstate="firing"}'}
       - {eval_time: 3m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="KissVDBNoMetrics"}', value: 1}]}
 
+  - name: whole clusters are down while another is up
+    interval: 1m
+    input_series:
+      - {series: 'kissvdb_build_info{job="up", instance="i1"}', values: 1x1600}
+      - {series: 'kissvdb_build_info{job="up", instance="i2"}', values: 1x9 stale}
+      - {series: 'kissvdb_build_info{job="down", instance="i3"}', values: 1x9 stale _x1540 1x50}
+      - {series: 'up{job="down", instance="i3"}', values: 1x9 0x1540 1x50}
+      - {series: 'kissvdb_build_info{job="no targets", instance="i4"}', values: 1x9 stale}
+      - {series: 'up{job="no targets", instance="i4"}', values: 1x9 stale}
+      - {series: 'up{job="another program", instance="i1"}', values: 1x9 0x1600}
+    promql_expr_test:
+      - {eval_time: 11m, expr: 'ALERTS{alertstate="firing"}'}
+      - eval_time: 13m
+        expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="KissVDBClusterDown", job="down"}', value: 1}
+          - {labels: '{alertname="KissVDBClusterDown", job="no targets"}', value: 1}
+      - {eval_time: 25h, expr: 'count by (alertname, job) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="KissVDBClusterDown", job="down"}', value: 1}]}
+      - {eval_time: 26h, expr: 'ALERTS{alertstate="firing"}'}
+
+  - name: a healthy cluster does not hide the problems of another
+    interval: 1m
+    input_series:
+      - {series: 'kissvdb_build_info{job="a"}', values: 1x60}
+      - {series: 'kissvdb_leader_known{job="a", instance="i1"}', values: 1x60}
+      - {series: 'kissvdb_member_reachable{job="a", instance="i1", member="n1"}', values: 1x60}
+      - {series: 'kissvdb_member_voter{job="a", instance="i1", member="n1"}', values: 1x60}
+      - {series: 'kissvdb_applied_offset{job="a", instance="i1"}', values: 9000x60}
+      - {series: 'kissvdb_backup_age_seconds{job="a", instance="i1"}', values: 1x60}
+      - {series: 'kissvdb_store_time_behind_seconds{job="a", instance="i1"}', values: 0x60}
+      - {series: 'kissvdb_build_info{job="b"}', values: 1x60}
+      - {series: 'kissvdb_leader_known{job="b", instance="i2"}', values: 0x60}
+      - {series: 'kissvdb_member_reachable{job="b", instance="i2", member="n1"}', values: 0x60}
+      - {series: 'kissvdb_member_voter{job="b", instance="i2", member="n1"}', values: 1x60}
+      - {series: 'kissvdb_applied_offset{job="b", instance="i2"}', values: 5x60}
+      - {series: 'kissvdb_member_applied_offset{job="b", instance="i2", member="n2"}', values: 5x60}
+      - {series: 'kissvdb_backup_age_seconds{job="b", instance="i2"}', values: 900x60}
+      - {series: 'kissvdb_store_time_behind_seconds{job="b", instance="i2"}', values: 90x60}
+    promql_expr_test:
+      - eval_time: 40m
+        expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="KissVDBNoMajority", job="b"}', value: 1}
+          - {labels: '{alertname="KissVDBNoLeader", job="b"}', value: 1}
+          - {labels: '{alertname="KissVDBMemberDown", job="b"}', value: 1}
+          - {labels: '{alertname="KissVDBBackupOld", job="b"}', value: 1}
+          - {labels: '{alertname="KissVDBExpiryLate", job="b"}', value: 1}
+
   - name: one voter of three is lost, then another
     interval: 1m
     input_series:
