@@ -37,7 +37,7 @@ func main() {
 // run works until ctx ends. Its calls go on then: what was begun must be known
 // to have happened.
 func run(ctx context.Context, urls []string) error {
-	c, err := client.Open(client.Config{Endpoints: urls, APIKey: os.Getenv("RUSTKISS_API_KEY")})
+	c, err := client.Open(client.Config{Endpoints: urls, APIKey: os.Getenv("RUSTKISS_API_KEY"), WaitForNodes: true})
 	if err != nil {
 		return err
 	}
