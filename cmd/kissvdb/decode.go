@@ -134,7 +134,7 @@ func decoders() []kong.Option {
 		decoder[Peers](parsePeers).option(),
 		decoder[LogLevel](parseLogLevel).option(),
 		decoder[LogFormat](parseLogFormat).option(),
-		decoder[CollectorURL](parseCollectorURL).option(),
+		kong.TypeMapper(reflect.TypeFor[CollectorURL](), kong.MapperFunc(decodeCollectorURL)),
 		decoder[Headers](parseHeaders).option(),
 		decoder[Pattern](parsePattern).option(),
 	}

@@ -50,7 +50,7 @@ type Settings struct {
 	Logs      LogLevel  `env:"LOGS" default:"info" group:"Logs:" help:"Lowest level to log: info, warning, error or critical."`
 	LogFormat LogFormat `env:"LOG_FORMAT" default:"text" group:"Logs:" help:"Format of the log: text or json."`
 
-	OTLPEndpoint CollectorURL `name:"otlp-endpoint" env:"OTEL_EXPORTER_OTLP_TRACES_ENDPOINT,OTEL_EXPORTER_OTLP_ENDPOINT" placeholder:"URL" group:"Traces:" help:"OpenTelemetry collector that gets traces of requests, such as http://localhost:4318. The protocol is OTLP over HTTP."`
+	OTLPEndpoint CollectorURL `name:"otlp-endpoint" env:"OTEL_EXPORTER_OTLP_TRACES_ENDPOINT,OTEL_EXPORTER_OTLP_ENDPOINT" placeholder:"URL" group:"Traces:" help:"OpenTelemetry collector that gets traces of requests, such as http://localhost:4318. The protocol is OTLP over HTTP. The path /v1/traces is added, except to the variable for traces."`
 	OTLPHeaders  Headers      `name:"otlp-headers" env:"OTEL_EXPORTER_OTLP_TRACES_HEADERS,OTEL_EXPORTER_OTLP_HEADERS" placeholder:"NAME=VALUE,..." group:"Traces:" help:"Headers for the collector, such as its key."`
 }
 

@@ -2,14 +2,25 @@ package main
 
 import (
 	"bytes"
+	"cmp"
+	"compress/gzip"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
+	"net/url"
+	"os"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
 	"time"
 
+	"github.com/alecthomas/kong"
 	"github.com/go-logr/logr"
 	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/attribute"
@@ -22,16 +33,62 @@ import (
 )
 
 const (
-	uploadTime  = 10 * time.Second       // for one request to the collector
+	uploadTime  = 10 * time.Second       // for one request to the collector, by default
 	uploadPause = time.Second            // before the first repetition; doubles
 	flushTime   = 400 * time.Millisecond // for the last spans when the node ends
+
+	tracesPath = "/v1/traces"
 )
 
+// decodeCollectorURL takes OTEL_EXPORTER_OTLP_TRACES_ENDPOINT as it is. The general variable and
+// the flag are base URLs, which get tracesPath unless they end in it.
+func decodeCollectorURL(ctx *kong.DecodeContext, target reflect.Value) error {
+	from, _ := ctx.Scan.Peek().Value.(fromEnvironment)
+	return decoder[CollectorURL](func(text string, _ *kong.Tag) (CollectorURL, error) {
+		u, err := url.Parse(text)
+		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
+			return "", fmt.Errorf("%s is not http://HOST:PORT or https://HOST:PORT", shown(text))
+		}
+		if from.variable != "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT" && !strings.HasSuffix(u.Path, tracesPath) {
+			u = u.JoinPath(tracesPath)
+		}
+		return CollectorURL(u.String()), nil
+	}).Decode(ctx, target)
+}
+
+// otlpVariable returns the name of the variable with an option of the exporter: the one for
+// traces if it is set, or else the general one.
+func otlpVariable(option string) string {
+	if name := "OTEL_EXPORTER_OTLP_TRACES_" + option; os.Getenv(name) != "" {
+		return name
+	}
+	return "OTEL_EXPORTER_OTLP_" + option
+}
+
+// otelChoice returns the value of a variable that is one of choices, in any case. The first is
+// the default. As the specification demands, other values are logged and ignored.
+func otelChoice(log *slog.Logger, name string, choices ...string) string {
+	value := strings.ToLower(strings.TrimSpace(os.Getenv(name)))
+	if slices.Contains(choices, value) {
+		return value
+	}
+	if value != "" {
+		log.Warn("a variable for traces is ignored", "variable", name, "value", value, "supported", strings.Join(choices, ", "))
+	}
+	return choices[0]
+}
+
 // openTracer returns a tracer whose spans go to the collector, and a function that sends the
-// last ones. The tracer is nil if there is no collector. The SDK reads OTEL_TRACES_SAMPLER and
-// other variables itself.
+// last ones. The tracer is nil if there is no collector, or tracing is disabled. The SDK reads
+// OTEL_TRACES_SAMPLER and other variables itself.
 func (c *serveCommand) openTracer(log *slog.Logger) (trace.Tracer, func()) {
-	if c.OTLPEndpoint == "" {
+	if c.OTLPEndpoint == "" || otelChoice(log, "OTEL_SDK_DISABLED", "false", "true") == "true" ||
+		otelChoice(log, "OTEL_TRACES_EXPORTER", "otlp", "none") == "none" {
+		return nil, func() {}
+	}
+	to, err := newCollector(c.OTLPEndpoint, c.OTLPHeaders, log)
+	if err != nil {
+		log.Error("no traces are sent", "error", err)
 		return nil, func() {}
 	}
 	otel.SetLogger(logr.FromSlogHandler(log.Handler()))
@@ -44,8 +101,7 @@ func (c *serveCommand) openTracer(log *slog.Logger) (trace.Tracer, func()) {
 	if err != nil {
 		otel.Handle(err)
 	}
-	exporter := otlptrace.NewUnstarted(&collector{url: string(c.OTLPEndpoint), headers: c.OTLPHeaders, client: &http.Client{Timeout: uploadTime}})
-	provider := sdk.NewTracerProvider(sdk.WithBatcher(exporter), sdk.WithResource(about))
+	provider := sdk.NewTracerProvider(sdk.WithBatcher(otlptrace.NewUnstarted(to)), sdk.WithResource(about))
 	return provider.Tracer("github.com/kissvdb/kissvdb", trace.WithInstrumentationVersion(version)), func() {
 		ctx, cancel := context.WithTimeout(context.Background(), flushTime)
 		defer cancel()
@@ -60,7 +116,44 @@ func (c *serveCommand) openTracer(log *slog.Logger) (trace.Tracer, func()) {
 type collector struct {
 	url     string
 	headers Headers
+	gzip    bool
 	client  *http.Client
+}
+
+// newCollector applies the standard variables of the OTLP exporter.
+func newCollector(url CollectorURL, headers Headers, log *slog.Logger) (*collector, error) {
+	otelChoice(log, otlpVariable("PROTOCOL"), "http/protobuf")
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	client := &http.Client{Transport: transport, Timeout: uploadTime}
+	timeout := otlpVariable("TIMEOUT")
+	if ms, err := strconv.ParseUint(os.Getenv(timeout), 10, 31); err == nil {
+		client.Timeout = time.Duration(ms) * time.Millisecond // 0 = none
+	} else if text := os.Getenv(timeout); text != "" {
+		log.Warn("a variable for traces is ignored", "variable", timeout, "value", text, "supported", "milliseconds")
+	}
+	var err error
+	transport.TLSClientConfig, err = collectorTLS()
+	compressed := otelChoice(log, otlpVariable("COMPRESSION"), "none", "gzip") == "gzip"
+	return &collector{url: string(url), headers: headers, gzip: compressed, client: client}, err
+}
+
+// collectorTLS returns the authorities that sign the collector's certificate, and the node's own.
+func collectorTLS() (*tls.Config, error) {
+	config := &tls.Config{}
+	if name := otlpVariable("CERTIFICATE"); os.Getenv(name) != "" {
+		text, err := os.ReadFile(os.Getenv(name))
+		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(text) {
+			return nil, fmt.Errorf("%s: %w", name, cmp.Or(err, errors.New("no certificate in PEM format")))
+		}
+	}
+	if cert, key := otlpVariable("CLIENT_CERTIFICATE"), otlpVariable("CLIENT_KEY"); os.Getenv(cert)+os.Getenv(key) != "" {
+		pair, err := tls.LoadX509KeyPair(os.Getenv(cert), os.Getenv(key))
+		if err != nil {
+			return nil, fmt.Errorf("%s, %s: %w", cert, key, err)
+		}
+		config.Certificates = []tls.Certificate{pair}
+	}
+	return config, nil
 }
 
 // Start implements otlptrace.Client.
@@ -75,6 +168,13 @@ func (c *collector) UploadTraces(ctx context.Context, spans []*tracepb.ResourceS
 	body, err := proto.Marshal(&tracepb.TracesData{ResourceSpans: spans}) // has the fields of an ExportTraceServiceRequest
 	if err != nil {
 		return err
+	}
+	if c.gzip {
+		var packed bytes.Buffer
+		w := gzip.NewWriter(&packed)
+		_, _ = w.Write(body) // a buffer does not fail
+		_ = w.Close()
+		body = packed.Bytes()
 	}
 	for pause := uploadPause; ; pause *= 2 {
 		again, err := c.post(ctx, body)
@@ -97,6 +197,9 @@ func (c *collector) post(ctx context.Context, body []byte) (again bool, err erro
 	}
 	for name, value := range c.headers {
 		request.Header.Set(name, string(value))
+	}
+	if c.gzip {
+		request.Header.Set("Content-Encoding", "gzip")
 	}
 	request.Header.Set("Content-Type", "application/x-protobuf")
 	request.Header.Set("User-Agent", "kissvdb/"+version)

@@ -359,21 +359,6 @@ func parseLogFormat(text string, _ *kong.Tag) (LogFormat, error) {
 	return "", fmt.Errorf("%s is none of text, json", shown(text))
 }
 
-// tracesPath is where collectors take traces. OTEL_EXPORTER_OTLP_ENDPOINT is without it, and
-// OTEL_EXPORTER_OTLP_TRACES_ENDPOINT with it.
-const tracesPath = "/v1/traces"
-
-func parseCollectorURL(text string, _ *kong.Tag) (CollectorURL, error) {
-	u, err := url.Parse(text)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
-		return "", fmt.Errorf("%s is not http://HOST:PORT or https://HOST:PORT", shown(text))
-	}
-	if !strings.HasSuffix(u.Path, tracesPath) {
-		u = u.JoinPath(tracesPath)
-	}
-	return CollectorURL(u.String()), nil
-}
-
 // parseHeaders parses NAME=VALUE,... as OpenTelemetry does: values may be percent-encoded.
 func parseHeaders(text string, _ *kong.Tag) (Headers, error) {
 	headers := Headers{}
