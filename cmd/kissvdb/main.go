@@ -9,6 +9,7 @@ import (
 )
 
 func main() {
+	limitArenas()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	// The first signal starts an orderly shutdown. After that, signals have their
 	// default effect, so a second one ends the process at once.

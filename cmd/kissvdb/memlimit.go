@@ -22,16 +22,17 @@ const (
 	limitsPeriod = 2 * time.Second
 )
 
-// limitMemory sets the memory limit of the Go runtime: the lower of GOMEMLIMIT and the
-// memory of the container or machine, without the memory outside of Go's heap, which
-// SQLite and the graphs of vectors use. GOMEMLIMIT=off disables it. The returned function
-// adapts the limit to that memory until ctx ends.
+// limitMemory sets the memory limit of the Go runtime: the lowest of GOMEMLIMIT, the
+// memory of the container or machine, and the address space, without the memory outside of
+// Go's heap, which SQLite and the graphs of vectors use. GOMEMLIMIT=off disables it. The
+// returned function adapts the limit to that memory until ctx ends.
 func limitMemory(root string) (follow func(ctx context.Context)) {
 	told, machine := debug.SetMemoryLimit(-1), machineMemory(root)
 	if os.Getenv("GOMEMLIMIT") == "off" || machine == math.MaxInt64 {
 		return func(context.Context) {}
 	}
-	set := heapLimit(told, machine, outsideMemory(root))
+	limit := func() int64 { return heapLimit(told, min(machine, addressableMemory()), outsideMemory(root)) }
+	set := limit()
 	debug.SetMemoryLimit(set)
 	return func(ctx context.Context) {
 		tick := time.NewTicker(limitsPeriod)
@@ -42,7 +43,7 @@ func limitMemory(root string) (follow func(ctx context.Context)) {
 				return
 			case <-tick.C:
 			}
-			if want := heapLimit(told, machine, outsideMemory(root)); want < set-limitStep || want > set+limitStep {
+			if want := limit(); want < set-limitStep || want > set+limitStep {
 				debug.SetMemoryLimit(want)
 				set = want
 			}
@@ -68,18 +69,21 @@ func machineMemory(root string) int64 {
 		if len(part) < 3 {
 			continue
 		}
-		tree, file := "sys/fs/cgroup", "memory.max"
+		// Above memory.high, the kernel throttles the process until it hardly runs.
+		tree, files := "sys/fs/cgroup", []string{"memory.max", "memory.high"}
 		if string(part[1]) == "memory" {
-			tree, file = "sys/fs/cgroup/memory", "memory.limit_in_bytes"
+			tree, files = "sys/fs/cgroup/memory", []string{"memory.limit_in_bytes"}
 		} else if len(part[1]) > 0 {
 			continue
 		}
 		// The limits of all parent groups apply, too. In a container, its own group is
 		// the root.
 		for group := path.Join("/", string(part[2])); ; group = path.Dir(group) {
-			text, _ := os.ReadFile(path.Join(root, tree, group, file))
-			if limit, err := strconv.ParseInt(string(bytes.TrimSpace(text)), 10, 64); err == nil && limit > 0 {
-				least = min(least, limit)
+			for _, file := range files {
+				text, _ := os.ReadFile(path.Join(root, tree, group, file))
+				if limit, err := strconv.ParseInt(string(bytes.TrimSpace(text)), 10, 64); err == nil && limit > 0 {
+					least = min(least, limit)
+				}
 			}
 			if group == "/" {
 				break

@@ -22,6 +22,12 @@ func TestMachineMemory(t *testing.T) {
 		"group above, v2": {map[string]string{
 			"proc/self/cgroup": "0::/kube/pod/a\n", "sys/fs/cgroup/kube/pod/a/memory.max": "max\n", "sys/fs/cgroup/kube/pod/memory.max": "1048576\n",
 		}, 1 << 20},
+		"high, v2": {map[string]string{
+			"proc/self/cgroup": "0::/\n", "sys/fs/cgroup/memory.max": "536870912\n", "sys/fs/cgroup/memory.high": "268435456\n",
+		}, 256 << 20},
+		"high above, v2": {map[string]string{
+			"proc/self/cgroup": "0::/a.slice/b\n", "sys/fs/cgroup/a.slice/b/memory.high": "max\n", "sys/fs/cgroup/a.slice/memory.high": "1048576\n",
+		}, 1 << 20},
 		"container, v1": {map[string]string{
 			"proc/self/cgroup":                             "5:cpu,cpuacct:/docker/a\n4:memory:/docker/a\n0::/\n",
 			"sys/fs/cgroup/memory/memory.limit_in_bytes":   "268435456\n",

@@ -1,0 +1,27 @@
+package memory
+
+import (
+	"fmt"
+	"math"
+	"os"
+	"syscall"
+)
+
+// AddressSpace returns the limit of this process's address space (RLIMIT_AS), and how much of it
+// is in use. limited is false if there is no limit, or the system does not report the use.
+func AddressSpace() (limit, used int64, limited bool) {
+	var space syscall.Rlimit
+	if syscall.Getrlimit(syscall.RLIMIT_AS, &space) != nil || space.Cur >= math.MaxInt64 {
+		return 0, 0, false
+	}
+	text, _ := os.ReadFile("/proc/self/statm")
+	_, err := fmt.Sscan(string(text), &used)
+	return int64(space.Cur), used * int64(os.Getpagesize()), err == nil
+}
+
+// Affords reports whether an optional mapping of size bytes would leave half of the address space
+// free. Go's runtime crashes if it finds no addresses for its heap.
+func Affords(size int64) bool {
+	limit, used, limited := AddressSpace()
+	return !limited || used+size <= limit/2
+}
