@@ -23,7 +23,8 @@ type batch struct {
 }
 
 func (s *Server) batchState(rw *response, r *http.Request) error {
-	if _, err := s.writeQuery(rw, r); err != nil {
+	q, err := s.writeQuery(rw, r)
+	if err != nil {
 		return err
 	}
 	body, err := rw.readJSON(r)
@@ -33,6 +34,9 @@ func (s *Server) batchState(rw *response, r *http.Request) error {
 	b, err := s.decodeBatch(body)
 	if err != nil {
 		return err
+	}
+	if text, given := q.get("atomic"); given && !b.atomic && text != "false" && text != "0" {
+		return fault.New(fault.InvalidArgument, "atomic belongs in the body of a batch, not in its query")
 	}
 	if err := s.checkBatch(rw, &b); err != nil {
 		return err
@@ -67,7 +71,10 @@ func (s *Server) checkPut(put *record.StatePut) error {
 	if err := s.checkOperationKey(put.Key); err != nil {
 		return err
 	}
-	return s.checkValue(put.Value)
+	if err := s.checkValue(put.Value); err != nil {
+		return err
+	}
+	return record.Validate(put)
 }
 
 // checkOperationKey returns an error if a key in a body cannot be written.

@@ -12,8 +12,8 @@ var (
 	corsVary          = []string{"Origin"}
 	corsVaryPreflight = []string{"Origin, Access-Control-Request-Method, Access-Control-Request-Headers"}
 	corsMethods       = []string{"GET, HEAD, PUT, PATCH, POST, DELETE, OPTIONS"}
-	corsAllowed       = []string{"Authorization, X-API-Key, Content-Type, Idempotency-Key, Last-Event-ID, Kiss-Min-Offset, Kiss-Strict, X-Request-Id, *"}
-	corsExposed       = []string{"Kiss-Offset, Kiss-Node, Kiss-Cluster, Idempotency-Replayed, Kiss-Ignored, Retry-After, X-Request-Id, Date"}
+	corsAllowed       = []string{"Authorization, X-API-Key, Content-Type, Idempotency-Key, If-Match, If-None-Match, Last-Event-ID, Kiss-Min-Offset, Kiss-Strict, X-Request-Id, *"}
+	corsExposed       = []string{"Kiss-Offset, Kiss-Node, Kiss-Cluster, Idempotency-Replayed, Kiss-Ignored, Retry-After, X-Request-Id, Date, ETag"}
 	corsMaxAge        = []string{"600"}
 )
 

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"mime"
 	"net/http"
 	"slices"
 	"strconv"
@@ -29,77 +30,63 @@ func (s *Server) getDoc(rw *response, r *http.Request) error {
 		return err
 	}
 	rw.setOffset(offset)
-	rw.out = appendDoc(rw.out[:0], id, item.Revision, item.Value())
-	rw.sendJSON(http.StatusOK)
-	return nil
+	rw.out = appendDoc(rw.out[:0], id, item.Revision, item.ExpiresAt, item.Value())
+	return rw.sendRevision(r, item.Revision)
 }
 
 func (s *Server) putDoc(rw *response, r *http.Request) error {
-	collection, id, q, err := s.writableDocument(rw, r)
+	collection, id, err := s.writableDocument(rw, r)
 	if err != nil {
-		return err
-	}
-	var put record.StatePut
-	if put.IfRevision, err = q.optionalUint("if_revision"); err != nil {
-		return err
-	}
-	if put.TTL, err = q.optionalUint("ttl_ms"); err != nil {
 		return err
 	}
 	body, err := rw.readJSON(r)
 	if err != nil {
 		return err
 	}
-	v := (&scanner{b: body}).value()
-	if put.Value, err = s.decodeDoc(v); err != nil {
+	var put record.StatePut
+	if put.Value, err = s.decodeDoc((&scanner{b: body}).value()); err != nil {
 		return err
 	}
-	ctx, cancel := s.deadline(r)
-	defer cancel()
-	res, err := s.node.Docs.Put(ctx, collection, id, put)
+	res, err := s.putKey(rw, r, record.DocumentKey(collection, id), &put)
 	if err != nil {
 		return err
 	}
-	s.metrics.statePuts.Inc()
-	rw.setOffset(res.Offset)
-	rw.out = appendDoc(rw.out[:0], id, res.Revision, put.Value)
+	rw.out = appendDoc(rw.out[:0], id, res.Revision, res.ExpiresAt, put.Value)
 	rw.sendJSON(http.StatusOK)
 	return nil
 }
 
 func (s *Server) deleteDoc(rw *response, r *http.Request) error {
-	collection, id, q, err := s.writableDocument(rw, r)
+	collection, id, err := s.writableDocument(rw, r)
 	if err != nil {
 		return err
 	}
-	ifRevision, err := q.optionalUint("if_revision")
-	if err != nil {
-		return err
-	}
-	ctx, cancel := s.deadline(r)
-	defer cancel()
-	res, err := s.node.Docs.Delete(ctx, collection, id, ifRevision)
-	if err != nil {
-		return err
-	}
-	return s.sendDeleted(rw, &res)
+	return s.deleteKey(rw, r, record.DocumentKey(collection, id))
 }
 
 func (s *Server) patchDoc(rw *response, r *http.Request) error {
-	collection, id, q, err := s.writableDocument(rw, r)
+	collection, id, err := s.writableDocument(rw, r)
 	if err != nil {
 		return err
 	}
-	ifRevision, err := q.optionalUint("if_revision")
-	if err != nil {
-		return err
+	media, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")) // readJSON refuses an invalid one
+	if media == "application/json-patch+json" {
+		rw.Header()["Accept-Patch"] = []string{mergePatchType}
+		return fault.New(fault.UnsupportedMediaType, "JSON Patch (RFC 6902) is not supported: send a merge patch (RFC 7396) as %s", mergePatchType)
 	}
 	body, err := rw.readJSON(r)
 	if err != nil {
 		return err
 	}
-	patch, err := s.newPatch(collection, id, (&scanner{b: body}).value(), ifRevision)
+	newPatch := s.newPatch
+	if media == mergePatchType {
+		newPatch = s.newMergePatch
+	}
+	patch, err := newPatch(collection, id, (&scanner{b: body}).value(), record.Optional{})
 	if err != nil {
+		return err
+	}
+	if _, err := s.precondition(rw, r, string(patch.Key), &patch.IfRevision); err != nil { // a patch never creates
 		return err
 	}
 	ctx, cancel := s.deadline(r)
@@ -110,14 +97,48 @@ func (s *Server) patchDoc(rw *response, r *http.Request) error {
 	}
 	s.metrics.statePuts.Inc()
 	rw.setOffset(res.Offset)
-	rw.out = appendDoc(rw.out[:0], id, res.Revision, res.Value)
+	rw.setETag(res.Revision)
+	rw.out = appendDoc(rw.out[:0], id, res.Revision, res.ExpiresAt, res.Value)
 	rw.sendJSON(http.StatusOK)
 	return nil
 }
 
-// newPatch returns the record of a patch. It contains this node's size limit, so that
-// all nodes decide alike.
+const mergePatchType = "application/merge-patch+json"
+
+// newPatch is newMergePatch for a patch that does not declare its format. It refuses a JSON
+// Patch, which as a merge patch would replace the document.
 func (s *Server) newPatch(collection, id string, v value, ifRevision record.Optional) (record.DocPatch, error) {
+	if isJSONPatch(v.raw) {
+		return record.DocPatch{}, fault.New(fault.InvalidArgument,
+			`this is a JSON Patch (RFC 6902), but a merge patch (RFC 7396) is expected: an object with the fields to set, such as {"age":32}`)
+	}
+	return s.newMergePatch(collection, id, v, ifRevision)
+}
+
+// isJSONPatch reports whether a value is an array that is empty, like the difference of equal
+// documents, or has an object with op and path.
+func isJSONPatch(raw []byte) bool {
+	if raw[0] != '[' {
+		return false
+	}
+	for array := (scanner{b: raw}); array.next(); {
+		element := array.value().raw
+		found := 0
+		for obj := (scanner{b: element}); element[0] == '{' && obj.next(); obj.value() {
+			if name := string(obj.member()); name == "op" || name == "path" {
+				found++
+			}
+		}
+		if found == 2 {
+			return true
+		}
+	}
+	return elements(raw) == 0
+}
+
+// newMergePatch returns the record of a patch. It contains this node's size limit, so that
+// all nodes decide alike.
+func (s *Server) newMergePatch(collection, id string, v value, ifRevision record.Optional) (record.DocPatch, error) {
 	patch, err := s.decodeDoc(v)
 	return record.DocPatch{
 		Key:        []byte(record.DocumentKey(collection, id)),
@@ -154,7 +175,7 @@ func (s *Server) listDocCollections(rw *response, r *http.Request) error {
 }
 
 func (s *Server) dropDocs(rw *response, r *http.Request) error {
-	collection, err := s.droppedCollection(rw, r, "delete")
+	collection, err := s.droppedCollection(rw, r)
 	if err != nil {
 		return err
 	}
@@ -223,7 +244,10 @@ func (s *Server) decodeMatching(raw []byte, others ...string) (record.DocDelete,
 	case len(compact) == len("{}"):
 		return record.DocDelete{}, fault.New(fault.InvalidArgument, "filter is empty; to delete everything, delete the collection")
 	}
-	_, err = s.newFilter("filter", compact)
+	f, err := s.newFilter("filter", compact)
+	if err == nil && f.HasEmpty() {
+		err = fault.New(fault.InvalidArgument, "filter has an empty object in $and, $or or $not, which matches everything; to delete everything, delete the collection")
+	}
 	return record.DocDelete{Filter: compact}, err
 }
 
@@ -264,17 +288,26 @@ func (s *Server) document(rw *response, r *http.Request) (collection, id string,
 	return collection, id, s.checkID([]byte(id))
 }
 
-// writableDocument returns the document in the path of a write, and its query.
-func (s *Server) writableDocument(rw *response, r *http.Request) (collection, id string, q query, err error) {
+// writableDocument returns the document in the path of a write, and checks the query.
+func (s *Server) writableDocument(rw *response, r *http.Request) (collection, id string, err error) {
 	if collection, id, err = s.document(rw, r); err == nil {
-		q, err = s.writeQuery(rw, r)
+		_, err = s.writeQuery(rw, r)
 	}
-	return collection, id, q, err
+	return collection, id, err
 }
 
 // appendDoc appends a document in the format of the document routes.
-func appendDoc[T ~string | ~[]byte](dst []byte, id string, revision uint64, compact T) []byte {
+func appendDoc[T ~string | ~[]byte](dst []byte, id string, revision, expiresAt uint64, compact T) []byte {
 	dst = appendString(append(dst, `{"id":`...), id)
 	dst = strconv.AppendUint(append(dst, `,"revision":`...), revision, 10)
-	return append(append(append(dst, `,"doc":`...), compact...), '}')
+	dst = append(append(dst, `,"doc":`...), compact...)
+	return append(appendExpiry(dst, expiresAt), '}')
+}
+
+// appendExpiry appends the member expires_at_ms of an item that expires.
+func appendExpiry(dst []byte, expiresAt uint64) []byte {
+	if expiresAt == 0 {
+		return dst
+	}
+	return strconv.AppendUint(append(dst, `,"expires_at_ms":`...), expiresAt, 10)
 }

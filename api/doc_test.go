@@ -41,7 +41,7 @@ func TestDocConditions(t *testing.T) {
 	f.do("DELETE", "/v1/doc/c/1?if_revision=1", "", nil).want(t, 409, "revision_mismatch")
 	f.do("DELETE", "/v1/doc/c/1?if_revision=2", "", nil).want(t, 200, `{"deleted":true}`)
 	// At once gone, and answered all the same.
-	f.put("/v1/doc/c/2?ttl_ms=0", `{"a":"x"}`).want(t, 200, `{"id":"2","revision":1,"doc":{"a":"x"}}`)
+	f.put("/v1/doc/c/2?ttl_ms=0", `{"a":"x"}`).says(t, `{"id":"2","revision":1,"doc":{"a":"x"},"expires_at_ms":`)
 	f.get("/v1/doc/c/2").want(t, 404, "not_found")
 	f.do("DELETE", "/v1/doc/c/2", "", nil).want(t, 200, `{"deleted":false}`)
 	f.find("c", `{}`).want(t, 200, `{"documents":[]}`)

@@ -18,7 +18,7 @@ func TestDocPatch(t *testing.T) {
 	expires := f.get("/v1/state/doc:c:1").body
 	expires = expires[strings.Index(expires, `"expires_at_ms"`):]
 	f.do("PATCH", "/v1/doc/c/1?if_revision=1", ` {"d" : 2.0, "a" : {"x" : null, "z" : 0}, "c" : null} `, headers{"Content-Type": "application/merge-patch+json"}).
-		want(t, 200, `{"id":"1","revision":2,"doc":{"b":1.50,"a":{"y":"\u00e9","z":0},"d":2.0}}`)
+		want(t, 200, `{"id":"1","revision":2,"doc":{"b":1.50,"a":{"y":"\u00e9","z":0},"d":2.0},`+expires)
 	if now := f.get("/v1/state/doc:c:1").body; !strings.HasSuffix(now, expires) || strings.Contains(expires, "null") {
 		t.Errorf("%s, want %s", now, expires)
 	}
@@ -27,14 +27,15 @@ func TestDocPatch(t *testing.T) {
 	half := strings.Repeat("x", 40<<10)
 	f.do("PATCH", "/v1/doc/c/1", `{"e":"`+half+`"}`, nil)
 	f.do("PATCH", "/v1/doc/c/1", `{"f":"`+half+`"}`, nil).want(t, 413, "payload_too_large")
-	f.do("PATCH", "/v1/doc/c/1", `[1]`, nil).want(t, 200, `{"id":"1","revision":4,"doc":[1]}`)
+	f.do("PATCH", "/v1/doc/c/1", `[1]`, nil).want(t, 200, `{"id":"1","revision":4,"doc":[1],`+expires)
 
 	f.post("/v1/tx", `{"operations":[
 		{"op":"doc.patch","collection":"c","id":"1","patch":{"a":1},"if_revision":4},
 		{"op":"doc.patch","collection":"c","id":"1","patch":{"b":2}},
 		{"op":"doc.put","collection":"c","id":"2","doc":{"a":1}},
 		{"op":"doc.delete_matching","collection":"c","filter":{"a":1,"b":{"$exists":false}}}]}`).
-		want(t, 200, `{"results":[{"id":"1","revision":5,"doc":{"a":1}},{"id":"1","revision":6,"doc":{"a":1,"b":2}},{"id":"2","revision":1,"doc":{"a":1}},{"deleted":1}]}`)
+		want(t, 200, `{"results":[{"id":"1","revision":5,"doc":{"a":1},`+expires+`,{"id":"1","revision":6,"doc":{"a":1,"b":2},`+expires+
+			`,{"id":"2","revision":1,"doc":{"a":1}},{"deleted":1}]}`)
 }
 
 // putMany writes documents 00000 and on: {"n":i%10}.

@@ -10,7 +10,7 @@ import (
 	"github.com/kissvdb/kissvdb/fault"
 )
 
-// statuses maps each code to its HTTP status. No other place does.
+// statuses maps each code to its HTTP status. Only a conditional request changes one.
 var statuses = [...]int{
 	fault.Internal:             http.StatusInternalServerError,
 	fault.InvalidArgument:      http.StatusBadRequest,
@@ -74,6 +74,9 @@ func (rw *response) fail(r *http.Request, err error) {
 	}
 	header := rw.Header()
 	status := statusOf(f.Code)
+	if f.Code == fault.RevisionMismatch && rw.conditional {
+		status = http.StatusPreconditionFailed
+	}
 	switch status {
 	case http.StatusServiceUnavailable:
 		header["Retry-After"] = []string{"1"}

@@ -64,7 +64,8 @@ func (rw *response) sendDocs(ask *find, found *node.Found) error {
 		} else {
 			rw.out = ask.fields.Append(rw.out, item.Value())
 		}
-		rw.out = append(strconv.AppendUint(append(rw.out, `,"revision":`...), item.Revision, 10), '}')
+		rw.out = strconv.AppendUint(append(rw.out, `,"revision":`...), item.Revision, 10)
+		rw.out = append(appendExpiry(rw.out, item.ExpiresAt), '}')
 		if err := rw.writeLong(); err != nil {
 			return err
 		}
@@ -166,7 +167,7 @@ func decodeFilter(compact *[]byte, v value) error {
 	}
 	again := v.compact()
 	if *compact != nil && !bytes.Equal(*compact, again) {
-		return fault.New(fault.InvalidArgument, "filter and filters are the same member, and say different things")
+		return fault.New(fault.InvalidArgument, "the filter is given twice, and the two say different things")
 	}
 	*compact = again
 	return nil

@@ -46,6 +46,11 @@ type route struct {
 	byCode          sync.Map                   // int -> prometheus.Counter
 }
 
+// writes reports whether the route may change something.
+func (to *route) writes() bool {
+	return to.grant.write || to.grant.perItem && to.method == http.MethodPost
+}
+
 func newMetrics(n *node.Node, version string, certificates map[string]func() time.Time) *metrics {
 	m := &metrics{
 		statePuts:    newCounter("state_put_total", "Keys written through this node."),

@@ -38,6 +38,8 @@ type response struct {
 	strict   bool     // refuse unknown parameters and members
 	ignored  []string // their names, if not strict
 
+	conditional bool // a header has set the condition of the request
+
 	bearer bearer // who sent the request
 
 	accepts coding  // compression that the client supports
@@ -54,6 +56,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	start := time.Now()
 	rw := s.pool.Get().(*response)
 	rw.ResponseWriter, rw.status, rw.route, rw.idempotency, rw.streaming = w, 0, nil, nil, false
+	rw.conditional = false
 	rw.accepts = acceptedCoding(r.Header["Accept-Encoding"])
 	rw.id = s.ids.next(r.Header["X-Request-Id"])
 	defer s.finish(rw, r, start)

@@ -11,7 +11,8 @@ info:
     **Retries.** A write with an `Idempotency-Key` takes effect once, however often it is sent and to whichever node.
 
     **Unknown names.** A route ignores parameters and fields that it does not know, and names them in `Kiss-Ignored`. With `?strict=1` or
-    `Kiss-Strict: 1` they are a 400, which suggests the nearest known name.
+    `Kiss-Strict: 1` they are a 400, which suggests the nearest known name; in the elements of a batch or transaction, only misspellings
+    are. A condition that a write cannot honor is always a 400: `if_revision`, `If-Match`, `If-None-Match`, and on a delete `filter`.
 
     **Offsets.** An offset numbers each change of the store and is the same on every node. `Kiss-Offset` is the one that an answer
     reflects. Send it as `Kiss-Min-Offset` to any node, and the node first waits until it has applied it.
@@ -111,6 +112,8 @@ paths:
       operationId: getState
       summary: Read an item
       parameters:
+        - $ref: '#/components/parameters/IfMatch'
+        - $ref: '#/components/parameters/IfNoneMatch'
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/MinOffset'
         - $ref: '#/components/parameters/WaitMs'
@@ -119,6 +122,7 @@ paths:
         '200':
           description: The item.
           headers:
+            ETag: {$ref: '#/components/headers/ETag'}
             Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
             Kiss-Node: {$ref: '#/components/headers/KissNode'}
             Kiss-Cluster: {$ref: '#/components/headers/KissCluster'}
@@ -127,11 +131,13 @@ paths:
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Item'}
+        '304': {$ref: '#/components/responses/NotModified'}
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
         '404': {$ref: '#/components/responses/NotFoundAtOffset'}
         '408': {$ref: '#/components/responses/BodyTimeout'}
+        '412': {$ref: '#/components/responses/PreconditionFailed'}
         '413': {$ref: '#/components/responses/TooLarge'}
         '500': {$ref: '#/components/responses/Internal'}
         '503': {$ref: '#/components/responses/Unavailable'}
@@ -146,7 +152,7 @@ paths:
       tags: [state]
       operationId: putState
       summary: Write an item
-      description: Without `ttl_ms`, the key no longer expires.
+      description: Without `ttl_ms` or `keep_ttl`, the key no longer expires.
       parameters:
         - name: ttl_ms
           in: query
@@ -156,6 +162,9 @@ paths:
           in: query
           description: The same as the field in the body.
           schema: {$ref: '#/components/schemas/Uint64'}
+        - $ref: '#/components/parameters/KeepTTL'
+        - $ref: '#/components/parameters/IfMatch'
+        - $ref: '#/components/parameters/IfNoneMatch'
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
       requestBody:
@@ -167,6 +176,7 @@ paths:
         '200':
           description: Written, on a majority of the voters and on this node.
           headers:
+            ETag: {$ref: '#/components/headers/ETag'}
             Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
             Idempotency-Replayed: {$ref: '#/components/headers/IdempotencyReplayed'}
             Kiss-Node: {$ref: '#/components/headers/KissNode'}
@@ -182,6 +192,7 @@ paths:
         '404': {$ref: '#/components/responses/NotFound'}
         '408': {$ref: '#/components/responses/BodyTimeout'}
         '409': {$ref: '#/components/responses/Conflict'}
+        '412': {$ref: '#/components/responses/PreconditionFailed'}
         '413': {$ref: '#/components/responses/TooLarge'}
         '415': {$ref: '#/components/responses/UnsupportedMediaType'}
         '422': {$ref: '#/components/responses/Unprocessable'}
@@ -198,6 +209,8 @@ paths:
           in: query
           description: Delete only if this is the current revision. 0 = only if there is none.
           schema: {$ref: '#/components/schemas/Uint64'}
+        - $ref: '#/components/parameters/IfMatch'
+        - $ref: '#/components/parameters/IfNoneMatch'
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
       responses:
@@ -219,6 +232,7 @@ paths:
         '404': {$ref: '#/components/responses/NotFound'}
         '408': {$ref: '#/components/responses/BodyTimeout'}
         '409': {$ref: '#/components/responses/Conflict'}
+        '412': {$ref: '#/components/responses/PreconditionFailed'}
         '413': {$ref: '#/components/responses/TooLarge'}
         '422': {$ref: '#/components/responses/Unprocessable'}
         '500': {$ref: '#/components/responses/Internal'}
@@ -313,7 +327,7 @@ paths:
       summary: Delete a collection with all its documents
       description: |
         The documents are deleted in steps of 10,000, between which others can read and write. If the request ends with 504, some of them may be
-        left: repeat it. A filter is refused.
+        left: repeat it. A body or an unknown parameter is refused.
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
@@ -357,6 +371,8 @@ paths:
       operationId: getDoc
       summary: Read a document
       parameters:
+        - $ref: '#/components/parameters/IfMatch'
+        - $ref: '#/components/parameters/IfNoneMatch'
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/MinOffset'
         - $ref: '#/components/parameters/WaitMs'
@@ -365,6 +381,7 @@ paths:
         '200':
           description: The document.
           headers:
+            ETag: {$ref: '#/components/headers/ETag'}
             Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
             Kiss-Node: {$ref: '#/components/headers/KissNode'}
             Kiss-Cluster: {$ref: '#/components/headers/KissCluster'}
@@ -373,11 +390,13 @@ paths:
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Document'}
+        '304': {$ref: '#/components/responses/NotModified'}
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
         '404': {$ref: '#/components/responses/NotFoundAtOffset'}
         '408': {$ref: '#/components/responses/BodyTimeout'}
+        '412': {$ref: '#/components/responses/PreconditionFailed'}
         '413': {$ref: '#/components/responses/TooLarge'}
         '500': {$ref: '#/components/responses/Internal'}
         '503': {$ref: '#/components/responses/Unavailable'}
@@ -404,6 +423,9 @@ paths:
           in: query
           description: Delete the document after this many milliseconds.
           schema: {$ref: '#/components/schemas/Uint64'}
+        - $ref: '#/components/parameters/KeepTTL'
+        - $ref: '#/components/parameters/IfMatch'
+        - $ref: '#/components/parameters/IfNoneMatch'
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
       requestBody:
@@ -415,6 +437,7 @@ paths:
         '200':
           description: Written, on a majority of the voters and on this node.
           headers:
+            ETag: {$ref: '#/components/headers/ETag'}
             Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
             Idempotency-Replayed: {$ref: '#/components/headers/IdempotencyReplayed'}
             Kiss-Node: {$ref: '#/components/headers/KissNode'}
@@ -430,6 +453,7 @@ paths:
         '404': {$ref: '#/components/responses/NotFound'}
         '408': {$ref: '#/components/responses/BodyTimeout'}
         '409': {$ref: '#/components/responses/Conflict'}
+        '412': {$ref: '#/components/responses/PreconditionFailed'}
         '413': {$ref: '#/components/responses/TooLarge'}
         '415': {$ref: '#/components/responses/UnsupportedMediaType'}
         '422': {$ref: '#/components/responses/Unprocessable'}
@@ -444,11 +468,16 @@ paths:
       description: |
         The body is a JSON merge patch (RFC 7396): its fields replace those of the document, null removes a field, and objects are merged. The
         other fields keep their order and their text, and the expiry stays. If the document does not exist, the answer is 404.
+
+        JSON Patch (RFC 6902) is refused: as `application/json-patch+json` with 415, and as `application/json` with 400. That is an array
+        which is empty or has an object with `op` and `path`.
       parameters:
         - name: if_revision
           in: query
           description: Change only if this is the current revision.
           schema: {$ref: '#/components/schemas/Uint64'}
+        - $ref: '#/components/parameters/IfMatch'
+        - $ref: '#/components/parameters/IfNoneMatch'
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
       requestBody:
@@ -460,6 +489,7 @@ paths:
         '200':
           description: Written, on a majority of the voters and on this node.
           headers:
+            ETag: {$ref: '#/components/headers/ETag'}
             Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
             Idempotency-Replayed: {$ref: '#/components/headers/IdempotencyReplayed'}
             Kiss-Node: {$ref: '#/components/headers/KissNode'}
@@ -475,6 +505,7 @@ paths:
         '404': {$ref: '#/components/responses/NotFoundAtOffset'}
         '408': {$ref: '#/components/responses/BodyTimeout'}
         '409': {$ref: '#/components/responses/Conflict'}
+        '412': {$ref: '#/components/responses/PreconditionFailed'}
         '413': {$ref: '#/components/responses/TooLarge'}
         '415': {$ref: '#/components/responses/UnsupportedMediaType'}
         '422': {$ref: '#/components/responses/Unprocessable'}
@@ -491,6 +522,8 @@ paths:
           in: query
           description: Delete only if this is the current revision. 0 = only if there is none.
           schema: {$ref: '#/components/schemas/Uint64'}
+        - $ref: '#/components/parameters/IfMatch'
+        - $ref: '#/components/parameters/IfNoneMatch'
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
       responses:
@@ -512,6 +545,7 @@ paths:
         '404': {$ref: '#/components/responses/NotFound'}
         '408': {$ref: '#/components/responses/BodyTimeout'}
         '409': {$ref: '#/components/responses/Conflict'}
+        '412': {$ref: '#/components/responses/PreconditionFailed'}
         '413': {$ref: '#/components/responses/TooLarge'}
         '422': {$ref: '#/components/responses/Unprocessable'}
         '500': {$ref: '#/components/responses/Internal'}
@@ -730,6 +764,7 @@ paths:
       tags: [vector]
       operationId: dropCollection
       summary: Delete a collection with all its points
+      description: A body or an unknown parameter is refused.
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
@@ -1280,7 +1315,8 @@ paths:
         the whole transaction or nothing of it, on any node.
 
         If an operation fails, the answer is its error, with `operation`, its index from 0, and nothing is written. `state.check` fails
-        with 409 unless the key is at that revision; 0 = it must not exist.
+        with 409 unless the key is at that revision; 0 = it must not exist. `last_insert_rowid()` and `changes()` carry over from one
+        `sql.exec` to the next.
 
         The events of a transaction carry `tx`, its first and last offset, and are sent together.
       parameters:
@@ -2230,6 +2266,21 @@ components:
       in: query
       description: '`local` = what this node has applied. `linearizable` = at least every write that was answered before.'
       schema: {type: string, enum: [local, linearizable], default: local}
+    KeepTTL:
+      name: keep_ttl
+      in: query
+      description: Keep the expiry, if there is one. Not together with `ttl_ms`.
+      schema: {type: boolean, default: false}
+    IfMatch:
+      name: If-Match
+      in: header
+      description: '`"3"` is `if_revision=3`, and `*` requires that the item exists. Lists and weak tags are accepted. A miss is a 412.'
+      schema: {type: string}
+    IfNoneMatch:
+      name: If-None-Match
+      in: header
+      description: On a write, `*` is `if_revision=0`, and a miss is a 412. A read answers 304 if the `ETag` matches.
+      schema: {type: string}
     IdempotencyKey:
       name: Idempotency-Key
       in: header
@@ -2246,6 +2297,9 @@ components:
       description: The offset that this answer reflects.
       required: true
       schema: {$ref: '#/components/schemas/Uint64'}
+    ETag:
+      description: The revision in quotes. `docidx:` keys have none.
+      schema: {type: string, pattern: '^"[0-9]+"$'}
     KissOffsetIfKnown:
       description: The offset that this answer reflects, if it depends on the data.
       schema: {$ref: '#/components/schemas/Uint64'}
@@ -2435,6 +2489,22 @@ components:
           schema: {$ref: '#/components/schemas/Error'}
     Conflict:
       description: '`revision_mismatch` or `already_exists`.'
+      headers:
+        Idempotency-Replayed: {$ref: '#/components/headers/IdempotencyReplayed'}
+        Kiss-Offset: {$ref: '#/components/headers/KissOffsetIfKnown'}
+        Kiss-Node: {$ref: '#/components/headers/KissNode'}
+        X-Request-Id: {$ref: '#/components/headers/RequestId'}
+        Kiss-Ignored: {$ref: '#/components/headers/KissIgnored'}
+      content:
+        application/json:
+          schema: {$ref: '#/components/schemas/Error'}
+    NotModified:
+      description: The revision matches `If-None-Match`.
+      headers:
+        ETag: {$ref: '#/components/headers/ETag'}
+        Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
+    PreconditionFailed:
+      description: '`revision_mismatch`: `If-Match` or `If-None-Match` does not hold. Nothing was written.'
       headers:
         Idempotency-Replayed: {$ref: '#/components/headers/IdempotencyReplayed'}
         Kiss-Offset: {$ref: '#/components/headers/KissOffsetIfKnown'}
@@ -2722,6 +2792,7 @@ components:
       properties:
         value: {nullable: true, description: Any JSON; at most MAX_JSON_BYTES when compact and 128 deep.}
         ttl_ms: {type: integer, minimum: 0, nullable: true, description: Delete it after this many milliseconds.}
+        keep_ttl: {type: boolean, nullable: true, description: 'Keep the expiry, if there is one. Not together with `ttl_ms`.'}
         if_revision: {type: integer, minimum: 0, nullable: true, description: Write only if this is the current revision. 0 = only if there is none.}
     PutResult:
       type: object
@@ -2746,6 +2817,7 @@ components:
             properties:
               key: {type: string, minLength: 1}
               value: {nullable: true}
+              keep_ttl: {type: boolean, nullable: true}
               ttl_ms: {type: integer, minimum: 0, nullable: true}
               if_revision: {type: integer, minimum: 0, nullable: true}
     BatchPutResult:
@@ -2792,6 +2864,7 @@ components:
         id: {type: string}
         revision: {type: integer, minimum: 1}
         doc: {nullable: true, description: 'Any JSON, as it was sent.'}
+        expires_at_ms: {type: integer, minimum: 1, description: Unix ms; only if the document expires.}
     Find:
       type: object
       properties:
@@ -2820,7 +2893,7 @@ components:
       type: object
       minProperties: 1
       properties:
-        filter: {type: object, minProperties: 1, description: What to delete. It is required.}
+        filter: {type: object, minProperties: 1, description: 'What to delete. It is required, and an empty object in `$and` or `$or` is refused.'}
         filters: {type: object, minProperties: 1, description: The same as filter.}
     MatchingDeleted:
       type: object
@@ -3009,6 +3082,14 @@ components:
         ef: {type: integer, minimum: 1, maximum: 65536, nullable: true, description: The number of candidates to examine. More candidates find more of the nearest points and take longer.}
         group_by: {type: string, minLength: 1, nullable: true, description: Dotted path into the metadata. Points with the same value are a group.}
         group_limit: {type: integer, minimum: 1, nullable: true, default: 1, description: The most hits in a group.}
+        options:
+          type: object
+          nullable: true
+          description: Another place for these members, where clients of RustKissVDB send them.
+          properties:
+            filters: {type: object, nullable: true}
+            filter: {type: object, nullable: true}
+            include_meta: {type: boolean, nullable: true}
     Hits:
       type: object
       required: [hits]
@@ -3064,6 +3145,9 @@ components:
     Transaction:
       type: object
       required: [operations]
+      description: '`rows` and `big_integers` are defaults for all `sql.exec`.'
+      allOf:
+        - $ref: '#/components/schemas/SQLShape'
       properties:
         operations:
           type: array
@@ -3077,6 +3161,7 @@ components:
                   op: {type: string, enum: [state.put]}
                   key: {type: string, minLength: 1}
                   value: {nullable: true}
+                  keep_ttl: {type: boolean, nullable: true}
                   ttl_ms: {type: integer, minimum: 0, nullable: true}
                   if_revision: {type: integer, minimum: 0, nullable: true}
               - type: object
@@ -3098,6 +3183,7 @@ components:
                   collection: {$ref: '#/components/schemas/CollectionName'}
                   id: {type: string, minLength: 1}
                   doc: {nullable: true}
+                  keep_ttl: {type: boolean, nullable: true}
                   ttl_ms: {type: integer, minimum: 0, nullable: true}
                   if_revision: {type: integer, minimum: 0, nullable: true}
               - type: object
@@ -3106,7 +3192,8 @@ components:
                   op: {type: string, enum: [doc.patch]}
                   collection: {$ref: '#/components/schemas/CollectionName'}
                   id: {type: string, minLength: 1}
-                  patch: {nullable: true}
+                  patch: {nullable: true, description: A merge patch. A JSON Patch is refused.}
+                  doc: {nullable: true, description: The same as patch.}
                   if_revision: {type: integer, minimum: 0, nullable: true}
               - type: object
                 required: [op, collection, filter]
@@ -3146,6 +3233,7 @@ components:
                   filters: {type: object, minProperties: 1}
               - allOf:
                   - $ref: '#/components/schemas/SQLStatement'
+                  - $ref: '#/components/schemas/SQLShape'
                   - type: object
                     required: [op]
                     properties:
@@ -3324,7 +3412,9 @@ components:
                 statements: {type: integer, minimum: 0}
                 tables:
                   type: array
-                  description: All changed tables. Those that were altered or dropped, and virtual ones, have no rows in `changes`.
+                  description: |
+                    All changed tables, without shadow and temporary ones; a renamed table under both names. Those that were altered or
+                    dropped, and virtual ones, have no rows in `changes`.
                   items: {type: string}
     Gap:
       type: object

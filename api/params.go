@@ -134,6 +134,18 @@ func (q query) merge(name string, inBody *record.Optional) error {
 	return nil
 }
 
+// mergeTTL sets the expiry of a put from the query.
+func (q query) mergeTTL(put *record.StatePut) error {
+	if text, given := q.get("keep_ttl"); given {
+		keep, err := strconv.ParseBool(text)
+		if err != nil {
+			return fault.New(fault.InvalidArgument, "keep_ttl must be true or false, not %q", clip([]byte(text)))
+		}
+		put.KeepTTL = put.KeepTTL || keep
+	}
+	return q.merge("ttl_ms", &put.TTL)
+}
+
 func parseUint(name, text string) (uint64, error) {
 	n, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {

@@ -17,28 +17,29 @@ type handler func(rw *response, r *http.Request) error
 // that name.
 func (s *Server) newRouter() *chi.Mux {
 	mux := chi.NewRouter()
+	put := params("ttl_ms", "keep_ttl", "if_revision")
 	s.get(mux, "/v1/state", s.listState, perItem, params("prefix", "key_prefix", "limit", "after"))
 	s.get(mux, "/v1/state/{key}", s.getState, reads("state/{key}"))
-	s.on(mux, http.MethodPut, "/v1/state/{key}", s.putState, writes("state/{key}"), params("ttl_ms", "if_revision"), members("value", "ttl_ms", "if_revision"))
-	s.on(mux, http.MethodDelete, "/v1/state/{key}", s.deleteState, writes("state/{key}"), params("if_revision"))
-	s.on(mux, http.MethodPost, "/v1/state/batch_put", s.batchState, perItem, members("operations", "atomic"))
+	s.on(mux, http.MethodPut, "/v1/state/{key}", s.putState, writes("state/{key}"), revisioned, put, shaped(putShape()))
+	s.on(mux, http.MethodDelete, "/v1/state/{key}", s.deleteState, writes("state/{key}"), revisioned, params("if_revision"))
+	s.on(mux, http.MethodPost, "/v1/state/batch_put", s.batchState, perItem, shaped(flat("atomic").with("operations", putShape("key"))))
 
 	// POST .../find is a search and POST .../delete deletes what matches; with other
 	// methods, these paths mean the documents of those ids.
 	const documents = "/v1/doc/{collection}"
 	readsDocs, writesDocs := reads("doc/{collection}"), writes("doc/{collection}")
 	s.get(mux, "/v1/doc", s.listDocCollections, perItem)
-	s.on(mux, http.MethodDelete, documents, s.dropDocs, writesDocs)
+	s.on(mux, http.MethodDelete, documents, s.dropDocs, writesDocs, implies(ifMatch), drops("DELETE "+documents+"/{id}", "POST "+documents+"/delete"))
 	s.get(mux, documents+"/{id}", s.getDoc, readsDocs)
-	s.on(mux, http.MethodPut, documents+"/{id}", s.putDoc, writesDocs, params("ttl_ms", "if_revision"))
-	s.on(mux, http.MethodPatch, documents+"/{id}", s.patchDoc, writesDocs, params("if_revision"))
-	s.on(mux, http.MethodDelete, documents+"/{id}", s.deleteDoc, writesDocs, params("if_revision"))
+	s.on(mux, http.MethodPut, documents+"/{id}", s.putDoc, writesDocs, revisioned, put)
+	s.on(mux, http.MethodPatch, documents+"/{id}", s.patchDoc, writesDocs, revisioned, params("if_revision"))
+	s.on(mux, http.MethodDelete, documents+"/{id}", s.deleteDoc, writesDocs, revisioned, params("if_revision"))
 	s.on(mux, http.MethodPost, documents+"/find", s.findDocs, readsDocs,
 		members("filter", "filters", "sort", "limit", "after", "fields", "count"))
 	s.on(mux, http.MethodPost, documents+"/delete", s.deleteDocs, writesDocs, members("filter", "filters"), exact)
 
 	s.routeVectors(mux)
-	s.on(mux, http.MethodPost, "/v1/tx", s.transact, perItem, members("operations"))
+	s.on(mux, http.MethodPost, "/v1/tx", s.transact, perItem, shaped(flat("rows", "big_integers").with("operations", operationShape())))
 
 	events := params("since", "types", "key_prefix", "prefix", "collection", "progress", "lastEventId", "access_token",
 		"snapshot", "filter", "filters", "tables")
@@ -46,7 +47,8 @@ func (s *Server) newRouter() *chi.Mux {
 	s.get(mux, "/v1/events", s.stream, perItem, events)
 
 	s.on(mux, http.MethodPost, "/v1/sql/query", s.querySQL, reads("sql"), members("sql", "params", "rows", "big_integers"))
-	s.on(mux, http.MethodPost, "/v1/sql/exec", s.execSQL, writes("sql"), members("sql", "params", "statements", "script", "rows", "big_integers"))
+	s.on(mux, http.MethodPost, "/v1/sql/exec", s.execSQL, writes("sql"),
+		shaped(flat("sql", "params", "script", "rows", "big_integers").with("statements", flat("sql", "params"))))
 
 	s.get(mux, "/v1/cluster", s.getCluster, reads("cluster"))
 	s.on(mux, http.MethodPost, "/v1/cluster/members", s.addMember, writes("*"), members("id", "address", "voter"))
@@ -81,23 +83,23 @@ func (s *Server) newRouter() *chi.Mux {
 func (s *Server) routeVectors(mux *chi.Mux) {
 	const collection = "/v1/vector/{collection}"
 	readsVectors, writesVectors := reads("vector/{collection}"), writes("vector/{collection}")
-	point := members("id", "vector", "vector_b64", "meta", "ttl_ms")
+	point := shaped(pointShape())
 	s.get(mux, "/v1/vector", s.listCollections, perItem)
 	s.get(mux, collection, s.getCollection, readsVectors)
-	s.on(mux, http.MethodPost, collection, s.createCollection, writesVectors, members("dim", "metric"))
-	s.on(mux, http.MethodDelete, collection, s.dropCollection, writesVectors)
-	s.on(mux, http.MethodPost, collection+"/add", s.addPoint, writesVectors, point)
+	s.on(mux, http.MethodPost, collection, s.createCollection, writesVectors, implies(ifNoneMatch), members("dim", "metric"))
+	s.on(mux, http.MethodDelete, collection, s.dropCollection, writesVectors, implies(ifMatch),
+		drops("POST "+collection+"/delete", "POST "+collection+"/delete_matching"))
+	s.on(mux, http.MethodPost, collection+"/add", s.addPoint, writesVectors, implies(ifNoneMatch), point)
 	s.on(mux, http.MethodPost, collection+"/upsert", s.upsertPoint, writesVectors, point)
-	s.on(mux, http.MethodPost, collection+"/update", s.updatePoint, writesVectors, members("id", "vector", "vector_b64", "meta"))
-	s.on(mux, http.MethodPost, collection+"/delete", s.deletePoint, writesVectors, members("id"))
-	s.on(mux, http.MethodPost, collection+"/upsert_batch", s.upsertPoints, writesVectors, members("items"))
-	s.on(mux, http.MethodPost, collection+"/delete_batch", s.deletePoints, writesVectors, members("ids"))
+	s.on(mux, http.MethodPost, collection+"/update", s.updatePoint, writesVectors, implies(ifMatch), members("id", "vector", "vector_b64", "meta"))
+	s.on(mux, http.MethodPost, collection+"/delete", s.deletePoint, writesVectors, implies(ifMatch), shaped(deletion("id")))
+	s.on(mux, http.MethodPost, collection+"/upsert_batch", s.upsertPoints, writesVectors, shaped(flat().with("items", pointShape())))
+	s.on(mux, http.MethodPost, collection+"/delete_batch", s.deletePoints, writesVectors, shaped(deletion("ids")))
 	s.on(mux, http.MethodPost, collection+"/delete_matching", s.deleteMatchingPoints, writesVectors, members("filter", "filters"), exact)
 	s.get(mux, collection+"/get", s.getPoint, readsVectors, params("id"))
 	s.get(mux, collection+"/list", s.listPoints, readsVectors)
-	s.on(mux, http.MethodPost, collection+"/search", s.search, readsVectors,
-		members("vector", "vector_b64", "k", "filters", "filter", "text", "min_score", "include_meta", "exact", "ef", "group_by", "group_limit"))
-	s.on(mux, http.MethodPost, collection+"/search_batch", s.searchBatch, readsVectors, members("searches"))
+	s.on(mux, http.MethodPost, collection+"/search", s.search, readsVectors, shaped(searchShape()))
+	s.on(mux, http.MethodPost, collection+"/search_batch", s.searchBatch, readsVectors, shaped(flat().with("searches", searchShape())))
 	s.on(mux, http.MethodPost, collection+"/vacuum", s.vacuumCollection, writesVectors)
 }
 
@@ -139,6 +141,9 @@ func (s *Server) dispatch(rw *response, r *http.Request) error {
 		return err
 	}
 	if err := rw.decodeQuery(r); err != nil {
+		return err
+	}
+	if err := rw.checkConditional(r); err != nil {
 		return err
 	}
 	r, err := rw.setIdempotency(r)

@@ -1,6 +1,8 @@
 package api
 
 import (
+	"cmp"
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -13,9 +15,13 @@ import (
 // listed in Kiss-Ignored. A strict request is refused instead, so that a misspelled
 // filter does not select everything.
 type schema struct {
-	params  []string // query parameters besides commonParams
-	members []string // members of the body; nil = not checked
-	exact   bool     // every request is strict
+	shape           // of the body
+	params []string // query parameters besides commonParams
+	exact  bool     // every request is strict
+
+	narrower   string // of a route that drops a collection: the routes that delete less
+	revisioned bool   // see the option of this name
+	implied    string // see implies
 }
 
 // commonParams are accepted by every route.
@@ -28,13 +34,21 @@ func params(names ...string) routeOption {
 	return func(to *route) { to.schema.params = names }
 }
 
-func members(names ...string) routeOption {
-	return func(to *route) { to.schema.members = names }
-}
-
 // exact makes every request to a route strict, because it deletes more than was meant if a
 // name is misspelled.
 func exact(to *route) { to.schema.exact = true }
+
+// drops declares that a route deletes a whole collection, and so ignores nothing that might
+// select a part. one and matching are the routes for that.
+func drops(one, matching string) routeOption {
+	return func(to *route) { to.schema.narrower = one + " to delete one item, or " + matching + " with a filter" }
+}
+
+// errDrop returns the error for a drop that was given something to select by.
+func (rw *response) errDrop(given string) error {
+	return fault.New(fault.InvalidArgument, "this deletes the whole collection, and takes no %s: use %s",
+		given, strings.ReplaceAll(rw.route.schema.narrower, "{collection}", clip([]byte(rw.routing.URLParam("collection")))))
+}
 
 // decodeQuery decodes the query into rw.query and reports unknown parameters. Routes
 // without parameters ignore errors in it, and health checks and pages ignore it
@@ -60,29 +74,111 @@ func (rw *response) decodeQuery(r *http.Request) error {
 	}
 	all := slices.Concat(rw.route.schema.params, commonParams)
 	for _, name := range rw.query.names() {
-		if !slices.Contains(all, name) {
-			if err := rw.ignore("parameter", name, all); err != nil {
-				return err
-			}
+		if slices.Contains(all, name) {
+			continue
+		}
+		if rw.route.schema.narrower != "" {
+			return rw.errDrop(fmt.Sprintf("parameter %q", clip([]byte(name))))
+		}
+		if err := cmp.Or(rw.checkCondition("parameter", name, &rw.route.schema.shape), rw.ignore("parameter", name, all)); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// checkMembers reports unknown members of the object in body.
+// checkMembers reports the unknown members of a body.
 func (rw *response) checkMembers(body []byte) error {
-	all := rw.route.schema.members
-	if all == nil || body[0] != '{' {
+	return rw.checkShape(body, &rw.route.schema.shape)
+}
+
+// checkShape reports the unknown members of a value, if it is an object, and of the objects in
+// it.
+func (rw *response) checkShape(raw []byte, s *shape) error {
+	if s.byOp != nil {
+		op, _, _ := operationName(raw) // its decoder reports the error
+		s = s.byOp[string(op)]
+	}
+	if s == nil || s.members == nil || raw[0] != '{' {
 		return nil
 	}
-	for obj := (scanner{b: body}); obj.next(); obj.value() {
-		if name := obj.member(); !slices.Contains(all, string(name)) {
-			if err := rw.ignore("member", string(name), all); err != nil {
-				return err
-			}
+	for obj := (scanner{b: raw}); obj.next(); {
+		name := obj.member()
+		v := obj.value()
+		var err error
+		if inner := s.inner[string(name)]; inner != nil {
+			err = rw.checkInner(v.raw, inner)
+		} else if !slices.Contains(s.members, string(name)) {
+			err = rw.ignoreMember(string(name), v, s)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// checkInner is checkShape for an object, or an array of objects.
+func (rw *response) checkInner(raw []byte, s *shape) error {
+	if raw[0] != '[' {
+		return rw.checkShape(raw, s)
+	}
+	array := scanner{b: raw}
+	for i := 0; array.next(); i++ {
+		if err := rw.checkShape(array.value().raw, s); err != nil {
+			return fault.InOperation(err, i)
+		}
+	}
+	return nil
+}
+
+// ignoreMember is ignore for a member of an object. Programs pass on the items that they have
+// read, with all their members, so in an inner object a strict request refuses only
+// misspellings.
+func (rw *response) ignoreMember(name string, v value, s *shape) error {
+	if err := rw.checkCondition("member", name, s); err != nil && !v.isNull() {
+		return err
+	}
+	if s == &rw.route.schema.shape || rw.strict && slices.ContainsFunc(s.members, func(known string) bool { return resembles(name, known) }) {
+		return rw.ignore("member", name, s.members)
+	}
+	rw.nameIgnored(name)
+	return nil
+}
+
+// checkCondition refuses an unknown name that is meant to limit a write, which would otherwise
+// happen unconditionally.
+func (rw *response) checkCondition(what, name string, s *shape) error {
+	deletes := s.deletes || rw.route.method == http.MethodDelete
+	switch {
+	case !rw.route.writes():
+	case name == "if_revision" && slices.Contains(rw.route.schema.params, name):
+		return fault.New(fault.InvalidArgument, "if_revision belongs in the query of this route, not in its body")
+	case name == "if_revision":
+		return fault.New(fault.InvalidArgument, "%s if_revision has no effect here: it belongs to the operation on a single key or document", what)
+	case deletes && (name == "filter" || name == "filters"):
+		return fault.New(fault.InvalidArgument, "%s %s has no effect here: a delete by a filter has its own route, and takes the filter in the body", what, name)
+	case deletes && resembles(name, "if_revision"):
+		return errUnknown(what, name, []string{"if_revision"})
+	}
+	return nil
+}
+
+// checkUnusedBody reports the names in the body of a request that takes none, be it JSON or a
+// form.
+func (rw *response) checkUnusedBody(r *http.Request) error {
+	if r.ContentLength == 0 {
+		return nil
+	}
+	if err := rw.readBody(r); err != nil {
+		return err
+	}
+	unused := &shape{members: []string{}}
+	if body, err := parseJSON(skipMark(rw.in)); err == nil {
+		return rw.checkShape(body, unused)
+	}
+	name, _, _ := strings.Cut(string(rw.in), "=")
+	return rw.checkCondition("member", name, unused)
 }
 
 // maxIgnored is the maximum number of names in Kiss-Ignored.
@@ -103,16 +199,29 @@ func errUnknown(what, name string, all []string) error {
 
 // nameIgnored adds a name to the header, quoted so that it remains a single entry.
 func (rw *response) nameIgnored(name string) {
-	if len(rw.ignored) < maxIgnored {
-		rw.ignored = append(rw.ignored, url.QueryEscape(clip([]byte(name))))
+	name = url.QueryEscape(clip([]byte(name)))
+	if len(rw.ignored) < maxIgnored && !slices.Contains(rw.ignored, name) {
+		rw.ignored = append(rw.ignored, name)
 		rw.Header()["Kiss-Ignored"] = []string{strings.Join(rw.ignored, ", ")}
 	}
 }
 
-// nearest returns the name with the smallest edit distance to name.
+// resembles reports whether name is probably a misspelling or an abbreviation of known.
+func resembles(name, known string) bool {
+	name = strings.ToLower(clip([]byte(name)))
+	return abbreviates(name, known) || editDistance(name, known) <= len(known)/4
+}
+
+func abbreviates(name, known string) bool { return len(name) >= 3 && strings.HasPrefix(known, name) }
+
+// nearest returns the name that name abbreviates, or else the one with the smallest edit
+// distance to it.
 func nearest(name string, names []string) string {
 	best, least := "", -1
 	for _, candidate := range names {
+		if abbreviates(name, candidate) {
+			return candidate
+		}
 		if n := editDistance(clip([]byte(name)), candidate); least < 0 || n < least {
 			best, least = candidate, n
 		}

@@ -105,7 +105,43 @@ func TestRoutesKnowWhatIsDescribed(t *testing.T) {
 			inBody = properties(op.RequestBody.Value.Content.Get("application/json").Schema.Value)
 		}
 		same(t, to, "members", to.schema.members, inBody)
+		if to.schema.inner != nil {
+			sameInner(t, to, &to.schema.shape, op.RequestBody.Value.Content.Get("application/json").Schema.Value)
+		}
 	}
+}
+
+// sameInner compares the shapes of the objects inside a body with their description.
+func sameInner(t *testing.T, to *route, outer *shape, described *openapi3.Schema) {
+	t.Helper()
+	for name, inner := range outer.inner {
+		object := property(described, name)
+		if object.Items != nil {
+			object = object.Items.Value
+		}
+		if inner.byOp == nil {
+			same(t, to, name, inner.members, properties(object))
+			sameInner(t, to, inner, object)
+		}
+		for _, operation := range object.OneOf {
+			op := property(operation.Value, "op").Enum[0].(string)
+			if !strings.HasSuffix(op, "delete_matching") {
+				same(t, to, op, inner.byOp[op].members, properties(operation.Value))
+			}
+		}
+	}
+}
+
+func property(s *openapi3.Schema, name string) *openapi3.Schema {
+	if p := s.Properties[name]; p != nil {
+		return p.Value
+	}
+	for _, part := range s.AllOf {
+		if p := property(part.Value, name); p != nil {
+			return p
+		}
+	}
+	return nil
 }
 
 // properties returns the names that an object may have, whichever of several shapes it takes.

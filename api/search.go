@@ -163,8 +163,8 @@ func (s *Server) decodeSearch(vectors *vectors, raw []byte, what string) (search
 		switch string(name) {
 		case "vector", "vector_b64":
 			err = ask.vector.decode(vectors, name, v, s.cfg.MaxVectorDim)
-		case "filters", "filter":
-			err = decodeFilter(&ask.filters, v)
+		case "options":
+			err = ask.decodeOptions(v)
 		default:
 			err = ask.decodeOption(name, v)
 		}
@@ -181,6 +181,23 @@ func (s *Server) decodeSearch(vectors *vectors, raw []byte, what string) (search
 	return ask, nil
 }
 
+// decodeOptions decodes the member options, in which clients of RustKissVDB send some members
+// of a search.
+func (ask *search) decodeOptions(options value) error {
+	if options.isNull() {
+		return nil
+	}
+	obj, err := object(options.raw, "options")
+	for err == nil && obj.next() {
+		name := obj.member()
+		switch v := obj.value(); string(name) {
+		case "filter", "filters", "include_meta":
+			err = ask.decodeOption(name, v)
+		}
+	}
+	return err
+}
+
 // decodeOption decodes an optional member.
 func (ask *search) decodeOption(name []byte, v value) (err error) {
 	switch string(name) {
@@ -192,8 +209,12 @@ func (ask *search) decodeOption(name []byte, v value) (err error) {
 		ask.minScore, err = v.optionalFloat("min_score")
 	case "group_limit":
 		ask.groupLimit, err = v.optionalUint("group_limit")
+	case "filters", "filter":
+		err = decodeFilter(&ask.filters, v)
 	case "include_meta":
-		ask.includeMeta, err = v.optionalBool("include_meta", false)
+		var include bool
+		include, err = v.optionalBool("include_meta", false)
+		ask.includeMeta = ask.includeMeta || include
 	case "exact":
 		ask.exact, err = v.optionalBool("exact", false)
 	case "text":

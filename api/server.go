@@ -7,8 +7,8 @@
 //	server.go, routes.go, middleware.go               the server, the routing table, a request's way through it
 //	listener.go, connlimit.go                         connections: errors of net/http, and how many there may be
 //	auth.go, grants.go                                who sent a request, and what the bearer of a token may do
-//	cors.go, idempotency.go                           headers of all requests
-//	params.go, schema.go                              the query, and unknown parameters and members
+//	cors.go, idempotency.go, conditional.go           headers of all requests
+//	params.go, schema.go, shapes.go                   the query, and unknown parameters and members
 //	body.go, compress.go, json.go, textencoding.go    bodies: reading, compression, JSON
 //	error.go                                          the status and the format of errors
 //	state.go, batch.go, doc.go                        keys and documents

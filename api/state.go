@@ -32,8 +32,11 @@ func (s *Server) getState(rw *response, r *http.Request) error {
 	}
 	rw.setOffset(offset)
 	rw.out = appendItem(rw.out[:0], item)
-	rw.sendJSON(http.StatusOK)
-	return nil
+	if strings.HasPrefix(key, doc.KeyPrefix) { // its revision does not change with its value
+		rw.sendJSON(http.StatusOK)
+		return nil
+	}
+	return rw.sendRevision(r, item.Revision)
 }
 
 func (s *Server) listState(rw *response, r *http.Request) error {
@@ -90,10 +93,6 @@ func (s *Server) putState(rw *response, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	q, err := s.writeQuery(rw, r)
-	if err != nil {
-		return err
-	}
 	body, err := rw.readJSON(r)
 	if err != nil {
 		return err
@@ -102,27 +101,36 @@ func (s *Server) putState(rw *response, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if err := q.merge("ttl_ms", &put.TTL); err != nil {
-		return err
-	}
-	if err := q.merge("if_revision", &put.IfRevision); err != nil {
-		return err
-	}
 	if err := s.checkValue(put.Value); err != nil {
 		return err
 	}
-	put.Key = []byte(key)
-	ctx, cancel := s.deadline(r)
-	defer cancel()
-	res, err := s.node.State.Put(ctx, put)
+	res, err := s.putKey(rw, r, key, &put)
 	if err != nil {
 		return err
 	}
-	s.metrics.statePuts.Inc()
-	rw.setOffset(res.Offset)
 	rw.out = appendPutResult(append(rw.out[:0], '{'), put.Key, &res)
 	rw.sendJSON(http.StatusOK)
 	return nil
+}
+
+// putKey completes a put of a key or a document from the query and the headers, and writes it.
+func (s *Server) putKey(rw *response, r *http.Request, key string, put *record.StatePut) (res record.Result, err error) {
+	put.Key = []byte(key)
+	if err := rw.query.mergeTTL(put); err != nil {
+		return res, err
+	}
+	if put.IfExists, err = s.precondition(rw, r, key, &put.IfRevision); err != nil {
+		return res, err
+	}
+	ctx, cancel := s.deadline(r)
+	defer cancel()
+	if res, err = s.node.State.Put(ctx, *put); err != nil {
+		return res, err
+	}
+	s.metrics.statePuts.Inc()
+	rw.setOffset(res.Offset)
+	rw.setETag(res.Revision)
+	return res, nil
 }
 
 func (s *Server) deleteState(rw *response, r *http.Request) error {
@@ -130,12 +138,17 @@ func (s *Server) deleteState(rw *response, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	q, err := s.writeQuery(rw, r)
-	if err != nil {
+	return s.deleteKey(rw, r, key)
+}
+
+// deleteKey deletes a key or a document, and reports whether it existed.
+func (s *Server) deleteKey(rw *response, r *http.Request, key string) error {
+	if err := rw.checkUnusedBody(r); err != nil {
 		return err
 	}
 	del := record.StateDelete{Key: []byte(key)}
-	if del.IfRevision, err = q.optionalUint("if_revision"); err != nil {
+	mustExist, err := s.precondition(rw, r, key, &del.IfRevision)
+	if err != nil {
 		return err
 	}
 	ctx, cancel := s.deadline(r)
@@ -144,13 +157,10 @@ func (s *Server) deleteState(rw *response, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return s.sendDeleted(rw, &res)
-}
-
-// sendDeleted reports whether there was something to delete.
-func (s *Server) sendDeleted(rw *response, res *record.Result) error {
 	if res.Deleted {
 		s.metrics.stateDeletes.Inc()
+	} else if mustExist {
+		return fault.New(fault.RevisionMismatch, "the key does not exist").At(res.Offset)
 	}
 	rw.setOffset(res.Offset)
 	rw.out = strconv.AppendBool(append(rw.out[:0], `{"deleted":`...), res.Deleted)
@@ -188,6 +198,8 @@ func decodePutMember(put *record.StatePut, name []byte, v value) (known bool, er
 		put.Value = v.compact()
 	case "ttl_ms":
 		put.TTL, err = v.optionalUint("ttl_ms")
+	case "keep_ttl":
+		put.KeepTTL, err = v.optionalBool("keep_ttl", false)
 	case "if_revision":
 		put.IfRevision, err = v.optionalUint("if_revision")
 	default:
@@ -205,13 +217,17 @@ func (s *Server) stateKey(rw *response, r *http.Request) (string, error) {
 	return key, s.checkKey(key)
 }
 
-// writableKey returns the key in the path if clients may write it.
+// writableKey returns the key in the path if clients may write it, and checks the query.
 func (s *Server) writableKey(rw *response, r *http.Request) (string, error) {
 	key, err := s.stateKey(rw, r)
 	if err != nil {
 		return "", err
 	}
-	return key, checkWritable(key)
+	if err := checkWritable(key); err != nil {
+		return "", err
+	}
+	_, err = s.writeQuery(rw, r)
+	return key, err
 }
 
 func (s *Server) checkKey(key string) error {

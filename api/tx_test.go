@@ -32,7 +32,7 @@ func TestTx(t *testing.T) {
 		{"vector_b64":"AACAPwAAAEA=","op":"vector.upsert","collection":"docs","id":"q"},
 		{"op":"vector.delete","collection":"docs","id":"q"},
 		{"op":"doc.put","collection":"notes","id":"n:1","doc":{ "tag" : "x", "vector":[1] },"if_revision":0},
-		{"op":"doc.put","collection":"notes","id":"n2","doc":null,"ttl_ms":600000},
+		{"op":"doc.put","collection":"notes","id":"n2","doc":null,"ttl_ms":null},
 		{"op":"doc.delete","collection":"notes","id":"n2","if_revision":1},
 		{"op":"state.check","key":"doc:notes:n:1","if_revision":1},
 		{"op":"state.delete","key":"none"},

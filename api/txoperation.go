@@ -124,7 +124,7 @@ func (s *Server) decodeTxDoc(raw []byte) (txOperation, error) {
 	put := record.StatePut{Key: d.key(), TTL: d.ttl, KeepTTL: d.keepTTL, IfRevision: d.ifRevision}
 	put.Value, err = s.decodeDoc(d.doc)
 	return txOperation{record: &put, answer: func(rw *response, res *record.Result) error {
-		rw.out = appendDoc(rw.out, string(d.id), res.Revision, put.Value)
+		rw.out = appendDoc(rw.out, string(d.id), res.Revision, res.ExpiresAt, put.Value)
 		return nil
 	}}, err
 }
@@ -136,7 +136,7 @@ func (s *Server) decodeTxPatch(raw []byte) (txOperation, error) {
 	}
 	patch, err := s.newPatch(string(d.collection), string(d.id), d.doc, d.ifRevision)
 	return txOperation{record: &patch, answer: func(rw *response, res *record.Result) error {
-		rw.out = appendDoc(rw.out, string(d.id), res.Revision, res.Value)
+		rw.out = appendDoc(rw.out, string(d.id), res.Revision, res.ExpiresAt, res.Value)
 		return nil
 	}}, err
 }

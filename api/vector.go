@@ -40,7 +40,7 @@ func (s *Server) createCollection(rw *response, r *http.Request) error {
 }
 
 func (s *Server) dropCollection(rw *response, r *http.Request) error {
-	collection, err := s.droppedCollection(rw, r, "delete_matching")
+	collection, err := s.droppedCollection(rw, r)
 	if err != nil {
 		return err
 	}
@@ -262,24 +262,20 @@ func (s *Server) writableCollection(rw *response, r *http.Request) (string, erro
 	return name, err
 }
 
-// droppedCollection returns the collection that a request deletes as a whole. A filter or
-// another body is refused, because everything would be deleted in spite of it; instead is the
-// route that takes one.
-func (s *Server) droppedCollection(rw *response, r *http.Request, instead string) (string, error) {
+// droppedCollection returns the collection that a request deletes as a whole. A body is
+// refused, because everything would be deleted in spite of it.
+func (s *Server) droppedCollection(rw *response, r *http.Request) (string, error) {
 	name, err := s.writableCollection(rw, r)
-	if err != nil {
+	if err != nil || r.ContentLength == 0 {
+		return name, err
+	}
+	if err := rw.readBody(r); err != nil {
 		return "", err
 	}
-	_, selects, err := rw.query.alias("filter", "filters")
-	if err == nil && !selects && r.ContentLength != 0 {
-		err = rw.readBody(r)
-		body := string(bytes.TrimSpace(rw.in))
-		selects = body != "" && body != "{}" && body != "null"
+	if body := string(bytes.TrimSpace(rw.in)); body != "" && body != "{}" && body != "null" {
+		return "", rw.errDrop("body")
 	}
-	if err == nil && selects {
-		err = fault.New(fault.InvalidArgument, "this deletes the whole collection, and takes no filter: use POST %s/%s for a part of it", r.URL.EscapedPath(), instead)
-	}
-	return name, err
+	return name, nil
 }
 
 // sendDone sends a fixed body for a write without a result.

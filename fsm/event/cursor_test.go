@@ -1,6 +1,7 @@
 package event
 
 import (
+	"bytes"
 	"testing"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -182,5 +183,28 @@ func TestReplaysTakeTurns(t *testing.T) {
 	}
 	for range maxReplays - 1 {
 		<-l.replays
+	}
+}
+
+// TestFileEndsInsideTransaction reads a file whose last block ends inside a transaction of
+// which the ring has all events.
+func TestFileEndsInsideTransaction(t *testing.T) {
+	l := open(t, Config{Dir: t.TempDir(), SegmentBytes: 1 << 20, Retention: 2, Ring: 2})
+	put := func(offset uint64, size int) record.Event {
+		return record.Event{Type: record.StateUpdated, Offset: offset, Key: []byte("k"), Value: bytes.Repeat([]byte("1"), size)}
+	}
+	events := []record.Event{put(1, 1), put(2, blockSize), put(3, 1)}
+	for i := 1; i < 3; i++ {
+		events[i].TxFirst, events[i].TxLast = 2, 3
+	}
+	if err := l.Append(events); err != nil {
+		t.Fatal(err)
+	}
+	l.Publish()
+	c := l.Cursor(0)
+	for _, want := range []uint64{1, 3} {
+		if b, err := c.Next(t.Context(), 0); err != nil || b.Last != want {
+			t.Fatalf("the batch ends at %d, want %d: %v", b.Last, want, err)
+		}
 	}
 }

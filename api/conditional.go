@@ -1,0 +1,148 @@
+package api
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kissvdb/kissvdb/fault"
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/node"
+)
+
+// Conditional requests (RFC 9110, section 13). The entity tag of a key or a document is its
+// revision.
+
+const (
+	ifMatch     = "If-Match"
+	ifNoneMatch = "If-None-Match"
+)
+
+// revisioned declares that the handler of a write evaluates If-Match and If-None-Match.
+func revisioned(to *route) { to.schema.revisioned = true }
+
+// implies declares that a write without revisions behaves as if it had this header with the
+// value *.
+func implies(header string) routeOption {
+	return func(to *route) { to.schema.implied = header }
+}
+
+// checkConditional refuses a write with a precondition that its route cannot evaluate.
+func (rw *response) checkConditional(r *http.Request) error {
+	if !rw.route.writes() || rw.route.schema.revisioned {
+		return nil
+	}
+	for _, header := range []string{ifMatch, ifNoneMatch} {
+		if tags := parseTags(r.Header[header]); tags.given && (!tags.any || header != rw.route.schema.implied) {
+			return fault.New(fault.InvalidArgument, "%s works only on a single key or document; the operations of batches and transactions take if_revision", header)
+		}
+	}
+	return nil
+}
+
+// entityTags is the value of If-Match or If-None-Match.
+type entityTags struct {
+	given     bool
+	any       bool     // it is *
+	revisions []uint64 // ascending; other tags never match
+}
+
+// parseTags parses the lines of a header. A weak tag counts as a strong one, because proxies
+// weaken the tags of responses that they compress. The quotes may be missing.
+func parseTags(lines []string) entityTags {
+	tags := entityTags{given: lines != nil}
+	for _, line := range lines {
+		for tag := range strings.SplitSeq(line, ",") {
+			tag = strings.TrimSpace(tag)
+			tags.any = tags.any || tag == "*"
+			if revision, err := strconv.ParseUint(strings.Trim(strings.TrimPrefix(tag, "W/"), `"`), 10, 64); err == nil {
+				tags.revisions = append(tags.revisions, revision)
+			}
+		}
+	}
+	slices.Sort(tags.revisions)
+	return tags
+}
+
+func (t entityTags) match(revision uint64) bool {
+	return t.any || slices.Contains(t.revisions, revision)
+}
+
+func (rw *response) setETag(revision uint64) {
+	var buf [22]byte
+	rw.Header()["Etag"] = []string{string(append(strconv.AppendUint(append(buf[:0], '"'), revision, 10), '"'))}
+}
+
+// sendRevision sends rw.out as the answer to a read of a revision, subject to the
+// preconditions of r.
+func (rw *response) sendRevision(r *http.Request, revision uint64) error {
+	rw.setETag(revision)
+	if tags := parseTags(r.Header[ifMatch]); tags.given && !tags.match(revision) {
+		rw.conditional = true
+		return fault.New(fault.RevisionMismatch, "If-Match does not match revision %d", revision)
+	}
+	if parseTags(r.Header[ifNoneMatch]).match(revision) {
+		rw.WriteHeader(http.StatusNotModified)
+		return nil
+	}
+	rw.sendJSON(http.StatusOK)
+	return nil
+}
+
+// precondition merges if_revision of the query and the conditional headers of a write to key
+// into ifRevision. mustExist reports If-Match: *.
+func (s *Server) precondition(rw *response, r *http.Request, key string, ifRevision *record.Optional) (mustExist bool, err error) {
+	if err := rw.query.merge("if_revision", ifRevision); err != nil {
+		return false, err
+	}
+	match, noneMatch := parseTags(r.Header[ifMatch]), parseTags(r.Header[ifNoneMatch])
+	rw.conditional = match.given || noneMatch.given
+	header, want := ifNoneMatch, uint64(0)
+	switch {
+	case !rw.conditional:
+		return false, nil
+	case match.given && noneMatch.given:
+		return false, fault.New(fault.InvalidArgument, "If-Match and If-None-Match exclude each other")
+	case noneMatch.given && !noneMatch.any:
+		return false, fault.New(fault.InvalidArgument, "If-None-Match must be * on a write")
+	case match.any && *ifRevision == record.Some(0):
+		return false, fault.New(fault.InvalidArgument, "If-Match: * contradicts if_revision 0")
+	case match.any:
+		return !ifRevision.Set, nil
+	case match.given:
+		header = ifMatch
+		if want, err = s.chooseRevision(r, key, match.revisions); err != nil {
+			return false, err
+		}
+	}
+	if ifRevision.Set && ifRevision.Value != want {
+		return false, fault.New(fault.InvalidArgument, "%s contradicts if_revision %d", header, ifRevision.Value)
+	}
+	*ifRevision = record.Some(want)
+	return false, nil
+}
+
+// chooseRevision returns the one of the revisions in If-Match on which a write must depend:
+// the highest that the key has reached. A retry of the write chooses the same, unless the
+// list has the revision that it created.
+func (s *Server) chooseRevision(r *http.Request, key string, revisions []uint64) (uint64, error) {
+	switch len(revisions) {
+	case 0:
+		return 0, fault.New(fault.RevisionMismatch, `If-Match names no revision; it takes an ETag such as "3"`)
+	case 1:
+		return revisions[0], nil
+	}
+	ctx, cancel := s.deadline(r)
+	defer cancel()
+	item, _, err := s.node.State.Get(ctx, key, node.Read{Linearizable: true})
+	if fault.Is(err, fault.NotFound) {
+		return revisions[len(revisions)-1], nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	reached, _ := slices.BinarySearch(revisions, item.Revision+1)
+	return revisions[cmp.Or(reached, 1)-1], nil
+}

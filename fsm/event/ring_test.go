@@ -1,0 +1,17 @@
+package event
+
+import "testing"
+
+// TestCacheLimit: events that a lower limit evicts from the ring are read from the files.
+func TestCacheLimit(t *testing.T) {
+	var m maker
+	l := open(t, testConfig(t.TempDir()))
+	fill(t, l, m, 100, 1)
+	limit := l.CacheBytes() / 2
+	l.SetCacheLimit(limit)
+	fill(t, l, m, 110, 1)
+	if got := l.CacheBytes(); got == 0 || got > limit {
+		t.Errorf("the ring takes %d bytes, with a limit of %d", got, limit)
+	}
+	wantHistory(t, l, m, 1, 110)
+}
