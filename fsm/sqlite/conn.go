@@ -52,7 +52,7 @@ type statement struct {
 // open connects to the database at h. The engine may use this many bytes of memory.
 func open(h location, memory int64) (*conn, error) {
 	scratch, name := newScratch(h)
-	db, err := sqlite3.OpenContext(sqlite3.WithMaxMemory(context.Background(), memory), name)
+	db, err := openEngine(name, memory)
 	if err != nil {
 		scratch.close()
 		return nil, err

@@ -42,6 +42,7 @@ type readers struct {
 }
 
 func newReaders(h location, most int) *readers {
+	most = readersWithin(addressLimit(), most)
 	return &readers{location: h, running: make(chan struct{}, most), cores: make(chan struct{}, slowCores()), streams: make(chan struct{}, maxStreams), idleLimit: keptReaders * keptMemory}
 }
 

@@ -35,6 +35,7 @@ type writer struct {
 	location    location
 	committed   func(pages int)
 	c           *conn
+	space       int64 // address space of c
 	log         *changeLog
 	tells       bool            // statements are compiled and run to tell their changes
 	pages       int             // in the database's log
@@ -75,7 +76,11 @@ const (
 // openWriter opens the database at h and begins the first transaction. committed is
 // called after each commit with the number of pages in the database's log.
 func openWriter(h location, committed func(pages int)) (*writer, error) {
-	w := &writer{location: h, committed: committed, chunks: map[uint32]bool{}}
+	space, err := writerSpaceWithin(addressLimit())
+	if err != nil {
+		return nil, err
+	}
+	w := &writer{location: h, space: space, committed: committed, chunks: map[uint32]bool{}}
 	return w, w.connect()
 }
 
@@ -84,7 +89,7 @@ func (w *writer) connect() error {
 }
 
 func (w *writer) tryConnect() error {
-	c, err := open(w.location, writerSpace)
+	c, err := open(w.location, w.space)
 	if err != nil {
 		return err
 	}
@@ -303,6 +308,9 @@ func (w *writer) refuse(cause error) (*fault.Error, error) {
 	w.log.forget()
 	var gone *enginePanic
 	if errors.As(cause, &gone) {
+		if w.space < writerSpace && gone.outOfMemory() { // other nodes may have enough
+			return nil, errors.Join(errWriterSpace, w.reconnect())
+		}
 		return errMemory(), w.reconnect()
 	}
 	f := w.c.refusal(cause)

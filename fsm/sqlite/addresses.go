@@ -1,0 +1,64 @@
+package sqlite
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"syscall"
+
+	"github.com/ncruces/go-sqlite3"
+)
+
+// A connection reserves addresses for all memory that it may use. Under ulimit -v, the
+// reservations must leave enough for Go's runtime, which takes 1.3 GiB besides its heap.
+const (
+	minAddressSpace  = 3 << 30
+	fullAddressSpace = 3 * writerSpace // from which on the writer gets all of its space
+)
+
+const raiseAddressLimit = "raise the limit of the address space (ulimit -v, LimitAS)"
+
+// errWriterSpace is a failure of this machine: it must not become the result of a statement.
+var errWriterSpace = fmt.Errorf("a statement needs more memory than this process can address: %s to %d GiB", raiseAddressLimit, fullAddressSpace>>30)
+
+// addressLimit returns RLIMIT_AS; math.MaxInt64 = none.
+func addressLimit() int64 {
+	var space syscall.Rlimit
+	if syscall.Getrlimit(syscall.RLIMIT_AS, &space) != nil {
+		return math.MaxInt64
+	}
+	return int64(min(space.Cur, math.MaxInt64))
+}
+
+// writerSpaceWithin returns the address space of the writer in a process with this limit.
+func writerSpaceWithin(limit int64) (int64, error) {
+	switch {
+	case limit < minAddressSpace:
+		return 0, fmt.Errorf("SQL cannot run in %d MiB: %s to at least %d GiB", limit>>20, raiseAddressLimit, minAddressSpace>>30)
+	case limit < fullAddressSpace:
+		return limit / 4, nil
+	}
+	return writerSpace, nil
+}
+
+// readersWithin returns how many of the wanted queries may run at a time in a process with this limit.
+func readersWithin(limit int64, wanted int) int {
+	return int(min(int64(wanted), max(limit/16/readerMemory, 2)))
+}
+
+// openEngine opens a connection with this much memory. The driver panics if it cannot reserve it.
+func openEngine(name string, memory int64) (db *sqlite3.Conn, err error) {
+	defer func() {
+		switch reason := recover(); reason {
+		case nil:
+		case syscall.ENOMEM:
+			err = fmt.Errorf("cannot reserve %d MiB for a connection: %s", memory>>20, raiseAddressLimit)
+		default:
+			panic(reason)
+		}
+	}()
+	return sqlite3.OpenContext(sqlite3.WithMaxMemory(context.Background(), memory), name)
+}
+
+// outOfMemory reports whether an allocation has failed. The driver does not export its error.
+func (p *enginePanic) outOfMemory() bool { return fmt.Sprint(p.reason) == "sqlite3: out of memory" }
