@@ -5,6 +5,8 @@ import (
 	"runtime"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/kissvdb/kissvdb/fsm/vector/memory"
 )
 
 // mapped is a file in the address space. It may be longer than the file, whose later parts
@@ -12,8 +14,11 @@ import (
 type mapped struct{ bytes []byte }
 
 // mapFile maps size bytes of a file, until the garbage collector finds that the result is
-// not in use. It returns nil if the system refuses.
+// not in use. It returns nil if addresses are scarce or the system refuses.
 func mapFile(f *os.File, size int64) *mapped {
+	if !memory.Affords(size) {
+		return nil
+	}
 	b, err := unix.Mmap(int(f.Fd()), 0, int(size), unix.PROT_READ, unix.MAP_SHARED)
 	if err != nil {
 		return nil
