@@ -264,7 +264,7 @@ func (s *Store) DeleteMatching(c *record.Change, r *record.VectorDeleteMatching)
 		res.Fault = collectionNotFound()
 		return res, nil
 	}
-	f, err := filter.ParseOptional(r.Filter)
+	f, err := filter.ParseStored(r.Filter, c.Format < record.FormatWords)
 	if err != nil {
 		return res, fmt.Errorf("filter of a delete: %w", err)
 	}
