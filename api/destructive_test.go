@@ -29,7 +29,7 @@ func TestMistakesChangeNothing(t *testing.T) {
 		{"DELETE /v1/doc/docs?id=a&id=b", "", "given 2 times"},
 		{"DELETE /v1/doc/docs?id=a;b", "", "not encoded"},
 		{"DELETE /v1/doc/docs/a", `{"if_revision":7}`, "belongs in the query"},
-		{"DELETE /v1/state/k", `if_revision=7`, "belongs in the query"},
+		{"DELETE /v1/state/k", `a=1&if_revision=7`, "belongs in the query"},
 		{"DELETE /v1/state/k?ifRevision=7", "", "if_revision"},
 		{"DELETE /v1/state/k?if_revison=7", "", "if_revision"},
 		{"DELETE /v1/doc/docs/a?filter=%7B%7D", "", "filter has no effect"},

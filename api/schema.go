@@ -177,8 +177,13 @@ func (rw *response) checkUnusedBody(r *http.Request) error {
 	if body, err := parseJSON(skipMark(rw.in)); err == nil {
 		return rw.checkShape(body, unused)
 	}
-	name, _, _ := strings.Cut(string(rw.in), "=")
-	return rw.checkCondition("member", name, unused)
+	form, _ := url.ParseQuery(string(rw.in)) // it may be any text
+	for _, name := range (query{form}).names() {
+		if err := rw.checkCondition("member", name, unused); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // maxIgnored is the maximum number of names in Kiss-Ignored.
