@@ -12,7 +12,7 @@ import { duration, t } from './text.js';
  * @property {string} name
  * @property {string} key its key in the store, by which the stream reports changes
  * @property {() => Promise<Stored | undefined>} read
- * @property {(value: any, options: {if_revision: number, ttl_ms?: number}) => Promise<any>} write
+ * @property {(value: any, options: {if_revision: number, ttl_ms?: number, keep_ttl?: boolean}) => Promise<any>} write
  * @property {(options: {if_revision: number}) => Promise<boolean>} remove
  * @property {(now?: Stored) => void} changed is told what is stored now
  * @property {() => void} close
@@ -71,8 +71,8 @@ export async function edit(place, entry, signal) {
     save.disabled = saving = true;
     try {
       const kept = ttl.value === seconds && stored?.expires_at_ms;
-      const ttl_ms = kept ? Math.max(0, kept - Date.now()) : ttl.value ? Math.round(Number(ttl.value) * 1000) : undefined;
-      const options = { if_revision: stored?.revision ?? 0, ttl_ms };
+      const expiry = kept ? { keep_ttl: true } : ttl.value ? { ttl_ms: Math.round(Number(ttl.value) * 1000) } : {};
+      const options = { if_revision: stored?.revision ?? 0, ...expiry };
       await entry.write(parse(text.value), options);
       accept(await entry.read());
       notify(t('Saved'));

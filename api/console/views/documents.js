@@ -43,7 +43,7 @@ export async function documents(page) {
     entry: id => ({
       name: id,
       key: `doc:${name}:${id}`,
-      read: () => session.db.get(`doc:${name}:${id}`), // which also tells when it expires
+      read: () => session.db.get(`doc:${name}:${id}`),
       write: (doc, options) => session.db.documents(name).put(id, doc, options),
       remove: options => session.db.documents(name).delete(id, options),
     }),
