@@ -97,6 +97,10 @@ func TestDocuments(t *testing.T) {
 		{args: []string{"list", "docidx:people:name:B"}, stdout: "docidx:people:name:Bob\t1\t-\t{\"ids\":[\"bob\"]}\n"},
 		{args: []string{"doc", "list"}, stdout: "people\t2\n"},
 		{args: []string{"doc", "del", "people"}, code: exitUsage, stderr: "kissvdb: <id>, --filter, --all: give one of them"},
+		{args: []string{"doc", "del", "people", "--filter", `{"age":{"$gt":30},"age":{"$lt":40}}`}, code: exitUsage, stderr: "kissvdb: --filter: has a name twice"},
+		{args: []string{"doc", "del", "people", "--filter", `{"$or":[{"age":9},{}]}`}, code: exitError, stderr: "kissvdb: invalid_argument: filter has an empty object"},
+		{args: []string{"doc", "patch", "people", "bob", `[{"op":"remove","path":"/age"}]`}, code: exitError, stderr: "kissvdb: invalid_argument: this is a JSON Patch"},
+		{args: []string{"doc", "put", "people", "bob", "1", "--ttl=1h", "--keep-ttl"}, code: exitUsage, stderr: "kissvdb: --ttl, --keep-ttl: give one of them"},
 		{args: []string{"doc", "del", "people", "--filter", `{"name":"Bob"}`}, stdout: "1 documents deleted\n"},
 		{args: []string{"doc", "del", "people", "ann", "--if-revision=1"}, code: exitConflict, stderr: "kissvdb: "},
 		{args: []string{"doc", "del", "people", "--all", "-o", "json"}, stdout: `{"deleted":1}` + "\n"},
@@ -146,6 +150,7 @@ func TestSQL(t *testing.T) {
 		{args: []string{"sql"}, stdin: ".mode json\n\nSELECT 1\n  AS a;\n.mode table\nSELECT 2 AS b", stdout: "[\n{\"a\":1}\n]\nb\n2\n"},
 		{args: []string{"sql"}, stdin: "SELECT 1;\n.quit\nSELECT 2;\n", stdout: "1\n"},
 		{args: []string{"sql"}, stdin: ".read /no/such/file\nSELECT 2;\n", code: exitError, stderr: "kissvdb: open /no/such/file"},
+		{args: []string{"sql"}, stdin: ".mode json\nBEGIN;\nDELETE FROM books;\n", code: exitUsage, stderr: "kissvdb: <statement>: ends inside"},
 		{args: []string{"sql", ".dump"}, code: exitUsage, stderr: "kissvdb: .dump: is not known; .help lists the commands"},
 	} {
 		c.check(t, port)

@@ -65,11 +65,17 @@ type Creation struct {
 	Expiry
 	Condition
 	IfAbsent bool `help:"Write only if it does not exist."`
+	KeepTTL  bool `name:"keep-ttl" help:"Keep the expiry. Otherwise, a write without --ttl removes it."`
 }
 
 // options returns the options for the client.
 func (c *Creation) options() (options []client.PutOption, err error) {
-	if c.TTL != nil {
+	switch {
+	case c.KeepTTL && c.TTL != nil:
+		return nil, &ArgumentError{"--ttl, --keep-ttl", "give one of them"}
+	case c.KeepTTL:
+		options = append(options, client.KeepTTL())
+	case c.TTL != nil:
 		options = append(options, client.TTL(*c.TTL))
 	}
 	switch {

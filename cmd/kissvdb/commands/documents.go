@@ -15,6 +15,14 @@ type Document struct {
 
 func (d *Document) name() string { return d.Collection + "/" + d.ID }
 
+// describeDocument describes a document to programs, as the API does.
+func describeDocument(d client.Document) any {
+	return struct {
+		client.Document
+		ExpiresAt *int64 `json:"expires_at_ms,omitempty"`
+	}{d, millis(d.Expires)}
+}
+
 // GetDocument prints a document.
 type GetDocument struct {
 	Document
@@ -23,7 +31,7 @@ type GetDocument struct {
 
 // Help returns the long text of --help.
 func (*GetDocument) Help() string {
-	return "With -o json, also its revision. Example:\n\n  kissvdb doc get people ann"
+	return "With -o json, also its revision and expiry. Example:\n\n  kissvdb doc get people ann"
 }
 
 // Run gets the document.
@@ -32,7 +40,7 @@ func (c *GetDocument) Run(ctx context.Context, s *Session) error {
 	if err != nil {
 		return err
 	}
-	return s.Out.Value(doc, doc.Doc)
+	return s.Out.Value(describeDocument(doc), doc.Doc)
 }
 
 // PutDocument writes a document.
@@ -61,7 +69,7 @@ func (c *PutDocument) Run(ctx context.Context, s *Session) error {
 	if err != nil {
 		return err
 	}
-	return s.wrote(written, c.name(), written.Revision)
+	return s.wrote(describeDocument(written), c.name(), written.Revision)
 }
 
 // PatchDocument changes some fields of a document.
@@ -86,7 +94,7 @@ func (c *PatchDocument) Run(ctx context.Context, s *Session) error {
 	if err != nil {
 		return err
 	}
-	return s.wrote(patched, c.name(), patched.Revision)
+	return s.wrote(describeDocument(patched), c.name(), patched.Revision)
 }
 
 // DeleteDocuments deletes one or more documents.
@@ -193,7 +201,7 @@ func (c *FindDocuments) Run(ctx context.Context, s *Session) error {
 		if err != nil {
 			return err
 		}
-		if err := rows.Add(doc, doc.ID, strconv.FormatUint(doc.Revision, 10), string(doc.Doc)); err != nil {
+		if err := rows.Add(describeDocument(doc), doc.ID, strconv.FormatUint(doc.Revision, 10), string(doc.Doc)); err != nil {
 			return err
 		}
 		if left--; left == 0 {

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/go-json-experiment/json/jsontext"
+
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
@@ -83,6 +85,9 @@ func (s *Session) decode(name, argument, shape string, into any) error {
 	text, err := s.json(name, argument)
 	if err != nil {
 		return err
+	}
+	if _, err := jsontext.NewDecoder(bytes.NewReader(text)).ReadValue(); errors.Is(err, jsontext.ErrDuplicateName) {
+		return &ArgumentError{name, "has a name twice in one object"} // encoding/json would drop a condition
 	}
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.UseNumber()

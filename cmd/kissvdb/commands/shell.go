@@ -92,18 +92,18 @@ func (s *Session) runLines(ctx context.Context, script string) error {
 		lines = lines[1:]
 		return line, nil
 	}
-	for {
+	for len(lines) > 0 {
 		text, err := readStatement(next)
-		if err == nil {
-			err = s.runLine(ctx, text)
-		}
-		if errors.Is(err, io.EOF) || errors.Is(err, errQuit) {
-			return nil
-		}
 		if err != nil {
+			return &ArgumentError{"<statement>", "ends inside a text, a comment or a transaction; that part was not run"}
+		}
+		if err := s.runLine(ctx, text); errors.Is(err, errQuit) {
+			break
+		} else if err != nil {
 			return err
 		}
 	}
+	return nil
 }
 
 // runLine runs what readStatement has returned.
