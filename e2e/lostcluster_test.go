@@ -5,11 +5,15 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
+	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 	"github.com/kissvdb/kissvdb/e2e/ports"
@@ -62,6 +66,7 @@ func TestClusterIsLost(t *testing.T) {
 		}
 		c.backedUp(offset)
 		if i == 0 {
+			c.Followers()[0].says(true, "[+]backup ok\n")
 			c.Leader().Kill()
 		}
 	}
@@ -83,6 +88,92 @@ func TestClusterIsLost(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.backedUp(offset)
+}
+
+// TestSIGTERMCompletesBackup: all nodes stop at once, moments after the cluster was founded.
+func TestSIGTERMCompletesBackup(t *testing.T) {
+	backups := filepath.Join(t.TempDir(), "backups")
+	c := StartProcesses(t, 3, "--backup-to", backups)
+	const writes = 30
+	for i := range writes {
+		if _, _, err := c.nodes[i%3].Set(requestContext(t), fmt.Sprint("k", i), "v"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, p := range c.nodes {
+		p.Signal(syscall.SIGTERM)
+	}
+	for _, p := range c.nodes {
+		if err := p.Wait(10 * time.Second); err != nil {
+			t.Fatalf("%s: %v", p.ID, err)
+		}
+	}
+	for _, offset := range []int{1, writes} {
+		c.nodes[0].command("inspect", backups, "--to", fmt.Sprint(offset))
+	}
+}
+
+// says waits until /readyz of a node has this state and contains a text.
+func (p *Process) says(ready bool, text string) {
+	p.t.Helper()
+	clienttest.WaitFor(p.t, p.ID+" to say "+text, func() error {
+		response, err := http.Get(p.URL + "/readyz")
+		if err != nil {
+			return err
+		}
+		defer response.Body.Close()
+		body, err := io.ReadAll(response.Body)
+		if (response.StatusCode == http.StatusOK) != ready || !strings.Contains(string(body), text) {
+			return fmt.Errorf("%d %s: %w", response.StatusCode, body, err)
+		}
+		return nil
+	})
+}
+
+// TestRestoredBesideOldNodes: the restored node yields while the old cluster may serve, and no
+// longer once it has the majority.
+func TestRestoredBesideOldNodes(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "backup")
+	c := StartProcesses(t, 3)
+	restored, second, third := c.nodes[0], c.nodes[1], c.nodes[2]
+	restored.command("backup", file, "--endpoints", restored.URL)
+	restored.Kill()
+	restored.command("restore", file, "--data-dir", restored.Dir+"-restored")
+	if err := errors.Join(os.RemoveAll(restored.Dir), os.Rename(restored.Dir+"-restored", restored.Dir)); err != nil {
+		t.Fatal(err)
+	}
+	restored.Start()
+	clienttest.WaitFor(t, "the restored node to refuse a write", func() error {
+		_, _, err := restored.Set(requestContext(t), "k", "v")
+		if err == nil {
+			t.Fatal("two clusters take writes")
+		}
+		if !strings.Contains(err.Error(), "another cluster") {
+			return err
+		}
+		return nil
+	})
+	restored.says(false, "another cluster")
+	second.says(true, "")
+
+	second.Kill()
+	if err := os.RemoveAll(second.Dir); err != nil {
+		t.Fatal(err)
+	}
+	second.Start()
+	restored.says(true, "another cluster") // a warning about the third
+	third.Kill()
+	c.WaitReady()
+}
+
+// TestBackupFolderIsNotShared: the node whose BACKUP_TO is another folder than the leader's warns.
+func TestBackupFolderIsNotShared(t *testing.T) {
+	c := newProcesses(t, 3)
+	for _, p := range c.nodes {
+		p.args = append(p.args, "--backup-to", t.TempDir())
+	}
+	c.start()
+	c.Followers()[0].says(true, "is not shared")
 }
 
 // TestUndoMistake follows the manual: documents that were dropped come back from the moment

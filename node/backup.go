@@ -17,7 +17,25 @@ func (n *Node) Backup(ctx context.Context) (*archive.Backup, error) { return n.b
 
 // BackupChanges is Backup for a repository. It leaves out what is stored there.
 func (n *Node) BackupChanges(ctx context.Context, stored archive.Stored) (*archive.Backup, error) {
-	return n.backup(ctx, func(f replication.BackupFile) int64 { return stored.From(f.ID, f.Size, f.Sum) })
+	return n.backup(ctx, storedBytes(stored))
+}
+
+// storedBytes returns a function that says how many of the first bytes of a file are stored.
+func storedBytes(stored archive.Stored) func(replication.BackupFile) int64 {
+	return func(f replication.BackupFile) int64 { return stored.From(f.ID, f.Size, f.Sum) }
+}
+
+// originBackup is BackupChanges for the state with which the cluster began.
+func (n *Node) originBackup(origin *replication.Origin, stored archive.Stored) (*archive.Backup, error) {
+	if origin.Index == 0 {
+		info := archive.Info{Cluster: n.ClusterID(), Node: n.cfg.ID, Version: n.cfg.Version, TimeMS: origin.Time.UnixMilli()}
+		return &archive.Backup{Info: info, ReadCloser: io.NopCloser(&bytes.Reader{})}, nil
+	}
+	content, err := n.replica.OpenOrigin(origin, storedBytes(stored))
+	if err != nil {
+		return nil, err
+	}
+	return n.describeBackup(content, true)
 }
 
 func (n *Node) backup(ctx context.Context, from func(replication.BackupFile) int64) (*archive.Backup, error) {
@@ -29,6 +47,11 @@ func (n *Node) backup(ctx context.Context, from func(replication.BackupFile) int
 	if err != nil {
 		return nil, err
 	}
+	return n.describeBackup(content, from != nil)
+}
+
+// describeBackup reads the position of a snapshot. It closes content if that fails.
+func (n *Node) describeBackup(content *replication.Backup, withFiles bool) (_ *archive.Backup, err error) {
 	var beginning bytes.Buffer
 	head := io.TeeReader(content, &beginning)
 	var at fsm.Position
@@ -44,7 +67,7 @@ func (n *Node) backup(ctx context.Context, from func(replication.BackupFile) int
 		ReadCloser: &begun{io.MultiReader(&beginning, content), content},
 		Unpack:     UnpackBackup,
 	}
-	if from != nil {
+	if withFiles {
 		for _, f := range content.Files {
 			b.Files = append(b.Files, archive.File{ID: f.ID, Size: f.Size, Sum: f.Sum, From: f.From})
 		}

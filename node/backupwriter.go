@@ -15,6 +15,7 @@ const (
 	backupRetry   = time.Minute     // after a full backup has failed
 	logPartBytes  = 4 << 20         // of a run
 	smallRun      = 256 << 10       // a run up to this size is replaced by one that goes on
+	allFullKept   = 48 * time.Hour  // of older full backups, one per day is kept
 )
 
 // backupWriter writes the backup while this node leads.
@@ -23,40 +24,69 @@ type backupWriter struct {
 
 	cluster    string
 	repository *archive.Repository
-	at         uint64 // index up to which the log is in the repository; 0 = begin with a full backup
+	at         uint64 // index up to which the log is in the repository; see logs
 	whole      bool   // a full backup leads to at
 	last       *archive.Run
 	offset     uint64 // at the last step
 	time       int64  // of the store, then
+
+	// origin is saved before the first full backup, so that the moments before that one can
+	// be restored too. nil = there is a full backup, or this node no longer has the origin.
+	origin *replication.Origin
 
 	full     *fullBackup // under way; nil = none is
 	fullAt   uint64      // index of the last one; 0 = it has failed
 	nextFull time.Time
 }
 
-// takeOver finds out how far the last leader came.
+// openWriter opens the repository.
+func (c *continuous) openWriter(ctx context.Context) (*backupWriter, error) {
+	repository, err := archive.Create(ctx, c.cfg.To)
+	if err != nil {
+		return nil, err
+	}
+	return &backupWriter{continuous: c, cluster: c.n.ClusterID(), repository: repository}, nil
+}
+
+// takeOver continues the backup from where the last leader left it.
 func (c *continuous) takeOver(ctx context.Context) (*backupWriter, error) {
 	ctx, cancel := context.WithTimeout(ctx, backupTimeout)
 	defer cancel()
-	w := &backupWriter{continuous: c, cluster: c.n.ClusterID()}
-	var err error
-	if w.repository, err = archive.Create(ctx, c.cfg.To); err != nil {
+	w, err := c.openWriter(ctx)
+	if err != nil {
 		return nil, err
 	}
-	newest, err := w.repository.Newest(ctx, w.cluster)
-	if errors.Is(err, archive.ErrPublicKey) {
-		newest, err = nil, nil // begin with a full backup
-	}
-	if err == nil && newest != nil && newest.Index > 0 {
-		w.whole, w.fullAt, w.nextFull = true, newest.Index, newest.Created.Add(c.cfg.Interval)
-		w.at, err = w.repository.LogEnd(ctx, w.cluster, newest.Index)
+	writer := w.cluster + "-" + c.n.cfg.ID
+	if err = w.locate(ctx); err == nil {
+		err = w.repository.Sign(ctx, writer)
 	}
 	if err != nil {
-		w.repository.Close()
+		w.close()
 		return nil, err
 	}
+	c.report(func(p *BackupProgress) { p.Writer = writer })
 	return w, nil
 }
+
+// locate finds out how far the repository goes.
+func (w *backupWriter) locate(ctx context.Context) error {
+	newest, err := w.repository.Newest(ctx, w.cluster)
+	if err != nil {
+		return err
+	}
+	if newest != nil && newest.Index > 0 {
+		w.whole, w.fullAt, w.nextFull = true, newest.Index, newest.Created.Add(w.cfg.Interval)
+		w.at, err = w.repository.LogEnd(ctx, w.cluster, newest.Index)
+		return err
+	}
+	if w.origin, err = w.n.replica.Origin(); w.origin != nil {
+		w.at, err = w.repository.LogEnd(ctx, w.cluster, w.origin.Index)
+	}
+	return err
+}
+
+// logs reports whether the log can be written after at. If not, a full backup must begin first.
+func (w *backupWriter) logs() bool { return w.at > 0 || w.origin != nil }
 
 func (w *backupWriter) close() {
 	if w.full != nil {
@@ -67,39 +97,48 @@ func (w *backupWriter) close() {
 }
 
 // step writes what is due.
-func (w *backupWriter) step(ctx context.Context) error {
-	if w.watchFull(ctx); w.at == 0 {
-		return nil
+func (w *backupWriter) step(ctx context.Context) (err error) {
+	if w.watchFull(); w.logs() {
+		writing, cancel := context.WithTimeout(ctx, backupTimeout)
+		defer cancel()
+		err = w.writeLog(writing)
+		w.n.replica.KeepLog(w.at + 1)
 	}
-	ctx, cancel := context.WithTimeout(ctx, backupTimeout)
-	defer cancel()
-	err := w.writeLog(ctx)
-	w.n.replica.KeepLog(w.at + 1)
+	if err != nil && w.origin != nil {
+		return err // without the log, the origin would be restored as if nothing had been written
+	}
+	if w.full == nil && (w.at == 0 || w.at != w.fullAt && time.Now().After(w.nextFull)) {
+		w.full = w.beginFull(ctx, w.origin)
+	}
 	return err
+}
+
+// position returns the store's offset and time, and an index that has at least that offset.
+func (w *backupWriter) position() (offset uint64, storeTime int64, index uint64) {
+	w.n.fsm.View(func(v *fsm.View) { offset, storeTime = v.Offset, v.Time })
+	return offset, storeTime, w.n.replica.Status().AppliedIndex
 }
 
 // writeLog writes what was applied until now.
 func (w *backupWriter) writeLog(ctx context.Context) error {
 	now := time.Now()
-	var offset uint64
-	var storeTime int64
-	w.n.fsm.View(func(v *fsm.View) { offset, storeTime = v.Offset, v.Time })
-	end := w.n.replica.Status().AppliedIndex // it has that offset, or more
+	offset, _, end := w.position()
 	if w.at >= end {
 		if err := w.repository.CheckRun(ctx, w.last); err != nil {
 			return err
 		}
 	}
 	for w.at < end {
+		latest, storeTime, applied := w.position()
 		part, err := w.n.replica.ReadLog(w.at, logPartBytes)
 		if errors.Is(err, replication.ErrTrimmed) {
-			w.at, w.whole, w.last = 0, false, nil
+			w.at, w.whole, w.last, w.origin = 0, false, nil, nil
 		}
 		if err != nil {
 			return err
 		}
-		if part.Last >= end {
-			w.offset, w.time = offset, storeTime
+		if part.Last >= applied {
+			w.offset, w.time = latest, storeTime
 		}
 		if err := w.write(ctx, part); err != nil {
 			return err
@@ -131,12 +170,9 @@ type fullBackup struct {
 	done   chan error
 }
 
-// watchFull begins a full backup when one is due, and notes what has become of it.
-func (w *backupWriter) watchFull(ctx context.Context) {
+// watchFull notes what has become of the full backup under way.
+func (w *backupWriter) watchFull() {
 	if w.full == nil {
-		if w.at == 0 || w.at != w.fullAt && time.Now().After(w.nextFull) {
-			w.full = w.beginFull(ctx)
-		}
 		return
 	}
 	select {
@@ -155,16 +191,21 @@ func (w *backupWriter) watchFull(ctx context.Context) {
 			w.report(func(p *BackupProgress) { p.FullError = err.Error() })
 			return
 		}
-		w.whole, w.nextFull = w.at > 0, time.Now().Add(w.cfg.Interval)
+		w.whole, w.origin, w.nextFull = w.at > 0, nil, time.Now().Add(w.cfg.Interval)
 		w.report(func(p *BackupProgress) { p.FullError = "" })
 	default:
 	}
 }
 
-func (w *backupWriter) beginFull(ctx context.Context) *fullBackup {
+func (w *backupWriter) beginFull(ctx context.Context, origin *replication.Origin) *fullBackup {
 	ctx, cancel := context.WithCancel(ctx)
 	f := &fullBackup{cancel: cancel, began: make(chan uint64, 2), done: make(chan error, 1)}
 	go func() {
+		if origin != nil {
+			if err := w.n.saveOrigin(ctx, w.repository, origin); err != nil && ctx.Err() == nil {
+				w.n.log.Warn("the moments before the first full backup could not be saved", "error", err)
+			}
+		}
 		err := w.n.saveBackup(ctx, w.repository, func(index uint64) { f.began <- index })
 		if err == nil {
 			w.prune(ctx)
@@ -174,18 +215,14 @@ func (w *backupWriter) beginFull(ctx context.Context) *fullBackup {
 	return f
 }
 
-// prune removes full backups that are no longer kept. Of those that are older than two days,
-// the first one of each day is enough, since the log leads from it to every moment.
+// prune removes the backups of this cluster that are no longer kept.
 func (w *backupWriter) prune(ctx context.Context) {
 	if w.cfg.KeepDays == 0 {
 		return
 	}
-	now, days := time.Now(), map[time.Time]bool{}
-	_, _, err := archive.Prune(ctx, w.cfg.To, func(newer int, e *archive.Entry) bool {
-		age, day := now.Sub(e.Created), e.Created.Truncate(24*time.Hour)
-		first := !days[day]
-		days[day] = days[day] || e.Cluster == w.cluster
-		return e.Cluster != w.cluster || newer == 0 || age < 48*time.Hour || first && age < time.Duration(w.cfg.KeepDays)*24*time.Hour
+	now := time.Now()
+	_, _, err := archive.Prune(ctx, w.cfg.To, archive.Retention{
+		Cluster: w.cluster, Newest: 1, Since: now.AddDate(0, 0, -w.cfg.KeepDays), Daily: now.Add(-allFullKept),
 	})
 	if err != nil && ctx.Err() == nil {
 		w.n.log.Warn("old backups could not be removed", "error", err)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/fault"
+	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/replication"
 )
 
@@ -77,6 +78,35 @@ func (n *Node) checkMember() Check {
 	var removed *fault.Error
 	if errors.As(n.replica.Removed(), &removed) {
 		c.Err = errors.New(removed.Message)
+	} else if contested := n.contested(); contested != nil {
+		c.Err = errors.New(contested.Message)
 	}
 	return c
+}
+
+// contested returns an error if this cluster was restored, and the peers in its settings may
+// still serve another one. Both would take writes from the same clients, so this one yields.
+func (n *Node) contested() *fault.Error {
+	replica := n.openReplica.Load()
+	if replica == nil {
+		return nil
+	}
+	rivals := replica.Contested()
+	if rivals == "" {
+		return nil
+	}
+	var restored bool
+	n.fsm.View(func(v *fsm.View) { restored = v.Epoch != 0 })
+	if !restored {
+		return nil
+	}
+	return fault.New(fault.NoLeader, "this restored node takes no writes: %s", rivals)
+}
+
+// admit is called on the leader before each entry. If it returns an error, nothing is written.
+func (n *Node) admit(frees bool) error {
+	if err := n.contested(); err != nil {
+		return err
+	}
+	return n.refusals.admit(frees)
 }

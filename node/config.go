@@ -131,7 +131,7 @@ func (n *Node) replicationConfig(dir string) replication.Config {
 		Info:             n.info,
 		Welcome:          n.admitMember,
 		LogEnds:          n.fsm.LogEnds,
-		Admit:            n.refusals.admit,
+		Admit:            n.admit,
 		Frees:            record.FreesSpace,
 		Full:             n.disk.full,
 		Crowded:          func() bool { return n.disk.below(cleanupThreshold) },

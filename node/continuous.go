@@ -24,6 +24,8 @@ const (
 	backupPeriod   = 2 * time.Second  // how often the log is written
 	backupFollow   = 10 * time.Second // how often the others ask
 	backupPatience = 30 * time.Second // how old the backup may be before there is a warning
+
+	backupPoll = 50 * time.Millisecond // how often a node that starts looks for a leader
 )
 
 // continuous is one node's part in the continuous backup.
@@ -31,6 +33,7 @@ type continuous struct {
 	n        *Node
 	cfg      ContinuousBackup
 	progress atomic.Pointer[BackupProgress]
+	unshared atomic.Pointer[string] // why this node's target is not the leader's; nil = it is, or unknown
 	asked    askedBackup
 }
 
@@ -42,6 +45,7 @@ type BackupProgress struct {
 	Error  string    `json:"error,omitempty"`
 
 	FullError string `json:"full_error,omitempty"` // why the last full backup has failed
+	Writer    string `json:"writer,omitempty"`     // the name with which the leader has signed the target
 }
 
 func newContinuous(n *Node) *continuous {
@@ -61,7 +65,7 @@ func (n *Node) ContinuousBackup() *BackupProgress {
 // Age returns how long the backup does not have everything.
 func (p *BackupProgress) Age() time.Duration { return max(0, time.Since(p.Time)) }
 
-// report changes the progress. Only the goroutine of run calls it.
+// report changes the progress. Only the goroutine of run calls it, and flush after that has ended.
 func (c *continuous) report(change func(*BackupProgress)) {
 	p := *c.progress.Load()
 	change(&p)
@@ -77,6 +81,9 @@ func (c *continuous) checks() []Check {
 			check.Warning += ": " + p.Error
 		}
 	}
+	if unshared := c.unshared.Load(); unshared != nil {
+		check.Warning = *unshared
+	}
 	full := Check{Name: "full_backup", Detail: "none has failed"}
 	if p.FullError != "" {
 		full.Warning = fmt.Sprintf("the last full backup to %s has failed: %s", c.cfg.To.Name, p.FullError)
@@ -87,20 +94,27 @@ func (c *continuous) checks() []Check {
 func (c *continuous) run(ctx context.Context) {
 	var w *backupWriter
 	var asked time.Time
-	for sleep(ctx, backupPeriod) {
-		if !c.n.replica.Status().Leads {
+	for c.n.ClusterID() == "" || !c.n.caughtUp() {
+		if !sleep(ctx, backupPoll) {
+			return
+		}
+	}
+	for ok := true; ok; ok = sleep(ctx, backupPeriod) {
+		if !c.n.replica.Status().Leads || c.n.contested() != nil {
 			if w != nil {
 				w.close()
 				w = nil
 			}
-			if time.Since(asked) >= backupFollow {
+			if time.Since(asked) >= backupFollow || c.progress.Load().Index == 0 {
 				asked = time.Now()
 				c.follow(ctx)
+				c.checkShared(ctx)
 			}
 			continue
 		}
 		var err error
 		if w == nil {
+			c.unshared.Store(nil)
 			w, err = c.takeOver(ctx)
 		}
 		if err == nil {
@@ -108,7 +122,7 @@ func (c *continuous) run(ctx context.Context) {
 		}
 		if errors.Is(err, archive.ErrGone) {
 			c.n.log.Warn("the target of the backup was emptied or replaced: continuing from what it has", "target", c.cfg.To.Name)
-			c.report(func(p *BackupProgress) { p.Index, p.Offset = 0, 0 })
+			c.report(func(p *BackupProgress) { p.Index, p.Offset, p.Writer = 0, 0, "" })
 			w.close()
 			w = nil
 		}
@@ -128,4 +142,86 @@ func (c *continuous) follow(ctx context.Context) {
 		c.progress.Store(said.Backup)
 		c.n.replica.KeepLog(said.Backup.Index + 1)
 	}
+}
+
+// checkShared looks for the leader's signature in this node's target.
+func (c *continuous) checkShared(ctx context.Context) {
+	writer := c.progress.Load().Writer
+	if writer == "" { // the leader has not reached its target, or runs an older version
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, clusterTimeout)
+	defer cancel()
+	signed, err := c.cfg.To.Signed(ctx, writer)
+	warning := fmt.Sprintf("%s is not shared with the leader: BACKUP_TO must be the same folder or bucket on all nodes, or each leader leaves only a part of the backup", c.cfg.To.Name)
+	switch {
+	case signed:
+		c.unshared.Store(nil)
+		return
+	case err != nil:
+		warning = fmt.Sprintf("this node could not continue the backup in %s: %v", c.cfg.To.Name, err)
+	}
+	c.unshared.Store(&warning)
+}
+
+// A node that stops writes the rest of the log, whether it leads or not: if all nodes stop at
+// once, none may lead, but each write was applied by the node that answered it.
+const (
+	flushTime    = 3 * time.Second
+	flushReserve = 750 * time.Millisecond // of the time to stop, for closing the log and the stores
+	flushAsk     = 250 * time.Millisecond // to ask the leader how far the backup is
+	flushTries   = 3
+)
+
+// flush writes what this node has applied and the backup lacks. It is called after run has
+// returned.
+func (c *continuous) flush(ctx context.Context) {
+	if ctx.Err() != nil || c.n.failure.Load() != nil || c.n.ClusterID() == "" || c.n.contested() != nil {
+		return
+	}
+	limit := flushTime
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(deadline)-flushReserve)
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	saved := c.progress.Load().Index
+	if !c.n.replica.Status().Leads {
+		asking, cancel := context.WithTimeout(ctx, flushAsk)
+		defer cancel()
+		c.follow(asking)
+		saved = max(saved, c.progress.Load().Index)
+	}
+	if saved >= c.n.replica.Status().AppliedIndex {
+		return
+	}
+	err := c.writeRest(ctx, saved)
+	for try := 1; err != nil && try < flushTries && ctx.Err() == nil; try++ {
+		err = c.writeRest(ctx, 0)
+	}
+	if err != nil {
+		c.n.log.Warn("the latest changes could not be written to the backup", "target", c.cfg.To.Name, "error", err)
+	}
+}
+
+// writeRest writes the log after an index. With 0 it finds that index in the repository, which
+// takes long if there are many runs.
+func (c *continuous) writeRest(ctx context.Context, after uint64) error {
+	w, err := c.openWriter(ctx)
+	if err != nil {
+		return err
+	}
+	defer w.close()
+	if w.at = after; after == 0 {
+		if err := w.locate(ctx); err != nil {
+			return err
+		}
+	}
+	if !w.logs() {
+		return errors.New("there is no full backup yet")
+	}
+	if err := w.writeLog(ctx); err != nil || w.origin == nil {
+		return err
+	}
+	return c.n.saveOrigin(ctx, w.repository, w.origin)
 }

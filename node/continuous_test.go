@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -68,7 +69,8 @@ func TestContinuousBackup(t *testing.T) {
 			return err
 		}
 		defer r.Close()
-		if list, err = r.List(t.Context()); len(list) < 2 {
+		list, err = r.List(t.Context())
+		if list = slices.DeleteFunc(list, func(e archive.Entry) bool { return e.Empty() }); len(list) < 2 {
 			return fmt.Errorf("%d full backups, %w", len(list), err)
 		}
 		return err
@@ -183,7 +185,105 @@ func TestFullBackupFails(t *testing.T) {
 	backedUp(t, n)
 }
 
-// TestRestoreUpToAGap: what can be restored is, and the user learns that there was more.
+// putKeys writes the keys 1 to count, one after the other.
+func putKeys(t *testing.T, n *Node, count int) {
+	t.Helper()
+	for i := range count {
+		if _, err := n.State.Put(t.Context(), put(fmt.Sprint(n.Offset(), "-", i), "1")); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func inspect(t *testing.T, source archive.Target, to Moment) (*Contents, error) {
+	return Inspect(t.Context(), Config{Dir: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}, source, to)
+}
+
+// TestEveryOffsetIsRestored: the backup reaches from the first write of a cluster, founded or
+// restored, to the last one before its node stopped.
+func TestEveryOffsetIsRestored(t *testing.T) {
+	t.Parallel()
+	for _, late := range []bool{false, true} { // whether the target appears only after the writes
+		target, dir := archive.Target{Name: filepath.Join(t.TempDir(), "backups")}, t.TempDir()
+		for generation := range 2 {
+			path := target.Name
+			if late {
+				path = filepath.Join(t.TempDir(), "link")
+				if err := os.WriteFile(path, nil, 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+			n := open(t, func(cfg *Config) {
+				cfg.Dir, cfg.Backup = dir, ContinuousBackup{To: archive.Target{Name: path + "/"}, Interval: time.Hour, KeepDays: 30}
+			})
+			first := n.Offset()
+			putKeys(t, n, 3)
+			if late {
+				if err := errors.Join(os.MkdirAll(target.Name, 0o700), os.Remove(path), os.Symlink(target.Name, path)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if late && generation == 1 {
+				backedUp(t, n)
+			}
+			if err := n.Close(timeout(t)); err != nil {
+				t.Fatal(err)
+			}
+			for i := 1; i <= 3; i++ {
+				if c, err := inspect(t, target, Moment{Offset: first + uint64(i)}); err != nil || c.Keys != 3*generation+i || !c.Complete {
+					t.Fatalf("late %v, generation %d, write %d: %+v, %v", late, generation, i, c, err)
+				}
+			}
+			dir = t.TempDir()
+			if r, err := Restore(t.Context(), Config{Dir: dir, Logger: n.cfg.Logger}, target, Moment{}); err != nil || r.Offset != first+3 {
+				t.Fatalf("late %v, generation %d: %+v, %v", late, generation, r, err)
+			}
+		}
+	}
+}
+
+// TestQuietSpell: the first write after more than the kept days can be undone.
+func TestQuietSpell(t *testing.T) {
+	t.Parallel()
+	target, dir := archive.Target{Name: t.TempDir()}, t.TempDir()
+	start := func() *Node {
+		return open(t, func(cfg *Config) {
+			cfg.Dir, cfg.Backup = dir, ContinuousBackup{To: target, Interval: time.Hour, KeepDays: 1}
+		})
+	}
+	n := start()
+	putKeys(t, n, 1)
+	if err := n.Close(timeout(t)); err != nil {
+		t.Fatal(err)
+	}
+	old, _ := filepath.Glob(filepath.Join(target.Name, "backups", "*.json")) // the pattern is valid
+	for _, name := range old {
+		text, err := os.ReadFile(name)
+		if err == nil {
+			err = os.WriteFile(name, regexp.MustCompile(`"created":"\d+`).ReplaceAll(text, []byte(`"created":"2001`)), 0o600)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	n = open(t, func(cfg *Config) { cfg.Dir = dir })
+	putKeys(t, n, 1) // the mistake
+	if err := n.Close(timeout(t)); err != nil {
+		t.Fatal(err)
+	}
+	n = start()
+	waitFor(t, func() error {
+		_, err := os.Stat(filepath.Join(target.Name, "backups", fmt.Sprintf("%020d-%.8s.json", 2, n.ClusterID())))
+		return err
+	})
+	(&backupWriter{continuous: n.continuous, cluster: n.ClusterID()}).prune(t.Context())
+	if c, err := inspect(t, target, Moment{Offset: 1}); err != nil || c.Keys != 1 {
+		t.Errorf("%+v, %v", c, err)
+	}
+}
+
+// TestRestoreUpToAGap: a moment behind a missing part of the log is refused. Without a moment,
+// what can be restored is, and the user learns that there was more.
 func TestRestoreUpToAGap(t *testing.T) {
 	target := archive.Target{Name: t.TempDir()}
 	n := open(t, nil)
@@ -197,14 +297,41 @@ func TestRestoreUpToAGap(t *testing.T) {
 	if err := n.saveBackup(t.Context(), repository, func(at uint64) { index = at }); err != nil {
 		t.Fatal(err)
 	}
-	if err := repository.AddRun(t.Context(), &archive.Run{Cluster: n.ClusterID(), First: index + 2, Last: index + 2}, nil); err != nil {
+	gap := &archive.Run{Cluster: n.ClusterID(), First: index + 2, Last: index + 2}
+	if err := repository.AddRun(t.Context(), gap, nil); err != nil {
 		t.Fatal(err)
 	}
-	for to, warns := range map[Moment]bool{{}: true, {Offset: n.Offset()}: false} {
+	end := n.Offset()
+	for to, warns := range map[Moment]bool{{}: true, {Offset: end}: false} {
 		var log strings.Builder
 		r, err := Restore(t.Context(), Config{Dir: t.TempDir(), Events: n.cfg.Events, Logger: slog.New(slog.NewTextHandler(&log, nil))}, target, to)
-		if err != nil || r.Offset != n.Offset() || strings.Contains(log.String(), "missing") != warns {
+		if err != nil || r.Offset != end || r.Complete == warns || strings.Contains(log.String(), "missing") != warns {
 			t.Errorf("to %+v: %+v, %v, %s", to, r, err, &log)
 		}
 	}
+	later := time.UnixMilli(n.fsm.Now() + 1)
+	refused := func() {
+		t.Helper()
+		for _, to := range []Moment{{Offset: end + 1}, {Time: later}} {
+			dir := filepath.Join(t.TempDir(), "new")
+			_, err := Restore(t.Context(), Config{Dir: dir, Logger: n.cfg.Logger}, target, to)
+			if _, absent := os.Stat(dir); !errors.Is(err, archive.ErrGap) || absent == nil {
+				t.Errorf("to %+v: %v, and of the folder: %v", to, err, absent)
+			}
+		}
+	}
+	refused()
+
+	// Only the next full backup shows that there was more.
+	if err := os.RemoveAll(filepath.Join(target.Name, "log")); err != nil {
+		t.Fatal(err)
+	}
+	for n.fsm.Now() <= later.UnixMilli() {
+		putKeys(t, n, 1)
+	}
+	putKeys(t, n, 2)
+	if err := n.saveBackup(t.Context(), repository, func(uint64) {}); err != nil {
+		t.Fatal(err)
+	}
+	refused()
 }

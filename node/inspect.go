@@ -25,7 +25,8 @@ type Contents struct {
 	Keys      int            `json:"keys"`        // without documents
 	Documents map[string]int `json:"documents"`
 	Vectors   []VectorCount  `json:"vectors"`
-	Tables    map[string]int `json:"tables"` // rows
+	Tables    map[string]int `json:"tables"`   // rows
+	Complete  bool           `json:"complete"` // false = the source has later changes behind a missing part
 }
 
 // VectorCount is how many vectors a collection has.
@@ -43,7 +44,7 @@ func Inspect(ctx context.Context, cfg Config, source archive.Target, to Moment) 
 	r := &restore{ctx: ctx, cfg: cfg, source: source, to: to}
 	c := &Contents{Documents: map[string]int{}, Vectors: []VectorCount{}, Tables: map[string]int{}}
 	err := r.run(func(uint64) error {
-		c.Snapshot, c.Entries = r.snapshot, r.entries
+		c.Snapshot, c.Entries, c.Complete = r.snapshot, r.entries, !r.incomplete
 		return c.read(ctx, r.FSM)
 	})
 	if err != nil {

@@ -231,12 +231,16 @@ func (n *Node) ClusterID() string { return n.replica.Status().Cluster }
 // Offset returns the offset that this node has applied.
 func (n *Node) Offset() uint64 { return n.fsm.Offset() }
 
-// Close stops the loops of the node, then closes the log and the store. A leader hands
-// over first, within the time of ctx. Afterwards all methods return errors.
+// Close stops the loops of the node, then closes the log and the store. Before that, within
+// the time of ctx, it completes the continuous backup, and a leader hands over. Afterwards
+// all methods return errors.
 func (n *Node) Close(ctx context.Context) (err error) {
 	n.once.Do(func() {
 		n.cancel()
 		n.loops.Wait()
+		if n.continuous != nil {
+			n.continuous.flush(ctx)
+		}
 		err = errors.Join(n.replica.Close(ctx), n.closeStores())
 	})
 	return err

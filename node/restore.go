@@ -10,7 +10,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -33,12 +32,19 @@ type Moment struct {
 	Cluster string    // whose, if a repository has backups of several: how its id begins
 }
 
+// before reports whether the moment is before a state of the store.
+func (m Moment) before(offset uint64, timeMS int64) bool {
+	return m.Offset != 0 && m.Offset < offset || !m.Time.IsZero() && m.Time.UnixMilli() < timeMS
+}
+
 // Restored says what a restore has made.
 type Restored struct {
 	Cluster string    `json:"cluster"` // the id of the new cluster
 	Offset  uint64    `json:"offset"`  // of the last change that is there
 	Time    time.Time `json:"time"`    // when that was
 	Next    uint64    `json:"next"`    // offsets go on behind this one
+
+	Complete bool `json:"complete"` // false = the source has later changes behind a missing part
 }
 
 // Restore makes the data directory of a new cluster from source: a backup, a repository, or
@@ -105,7 +111,10 @@ type restore struct {
 	cutIndex   uint64
 	cutRecords int
 
-	applied uint64 // index of the newest entry of which something was applied
+	applied    uint64 // index of the newest entry of which something was applied
+	cluster    string // id of the source's cluster
+	chosen     bool   // the snapshot is of a backup that was chosen for the moment
+	incomplete bool   // a part of the log is missing
 
 	snapshot uint64 // offset of the snapshot with which the source begins
 	entries  int    // of the log behind it
@@ -129,8 +138,9 @@ func (e *tooEarlyError) Error() string {
 }
 
 // run restores to cfg.Dir, which must be empty, and calls then with the index of the last
-// entry. After an error, the directory is empty again.
+// entry. After an error, the directory is empty again, or gone if it did not exist.
 func (r *restore) run(then func(index uint64) error) (err error) {
+	_, absent := os.Stat(r.cfg.Dir)
 	dir, err := createDataDir(r.cfg.Dir)
 	if err != nil {
 		return err
@@ -139,17 +149,21 @@ func (r *restore) run(then func(index uint64) error) (err error) {
 		if err != nil {
 			err = errors.Join(err, emptyDir(r.cfg.Dir))
 		}
-		err = errors.Join(err, dir.close())
+		if err = errors.Join(err, dir.close()); err != nil && absent != nil {
+			os.Remove(r.cfg.Dir)
+		}
 	}()
 	// The directory of a node looks like a repository by its name.
 	_, notThere := os.Stat(filepath.Join(r.source.Name, "raft"))
 	fromNode := notThere == nil
 	if fromNode {
-		held, inUse := openDataDir(r.source.Name)
+		held, inUse := readDataDir(r.source.Name)
 		if inUse != nil {
 			return fmt.Errorf("%w: stop the node that uses it, or take a backup of it", inUse)
 		}
-		defer func() { err = errors.Join(err, held.close()) }()
+		if held != nil {
+			defer func() { err = errors.Join(err, held.close()) }()
+		}
 	}
 	err = r.try(fromNode, then)
 	if errors.Is(err, errCutEntry) { // now it is known where to stop
@@ -189,6 +203,9 @@ func (r *restore) try(fromNode bool, then func(index uint64) error) (err error) 
 	if err != nil && !errors.Is(err, errReached) {
 		return err
 	}
+	if !strings.HasPrefix(r.cluster, r.to.Cluster) {
+		return fmt.Errorf("%s is of cluster %s, not of %s", r.source.Name, r.cluster, r.to.Cluster)
+	}
 	if r.Offset() < r.to.Offset && r.cutIndex == 0 {
 		return fmt.Errorf("%s ends at offset %d", r.source.Name, r.Offset())
 	}
@@ -197,14 +214,13 @@ func (r *restore) try(fromNode bool, then func(index uint64) error) (err error) 
 
 // found makes a new cluster of what was restored.
 func (r *restore) found(index uint64) (restored *Restored, err error) {
-	restored = &Restored{Offset: r.Offset()}
+	restored = &Restored{Cluster: archive.DescendantID(r.cluster, r.Offset()), Offset: r.Offset(), Complete: !r.incomplete}
 	r.View(func(v *fsm.View) { restored.Time = time.UnixMilli(v.Time) })
 	restored.Next = max(restored.Offset+1, uint64(time.Now().UnixMicro()))
 	if err := r.StartEpoch(restored.Next); err != nil {
 		return nil, err
 	}
-	restored.Cluster, err = replication.Found(filepath.Join(r.cfg.Dir, "raft"), r.FSM, index, r.cfg.Logger)
-	return restored, err
+	return restored, replication.Found(filepath.Join(r.cfg.Dir, "raft"), restored.Cluster, r.FSM, index, r.cfg.Logger)
 }
 
 func (r *restore) replay(fromNode bool) (index uint64, err error) {
@@ -219,6 +235,7 @@ func (r *restore) replay(fromNode bool) (index uint64, err error) {
 	default:
 		err = r.replayFile(p)
 	}
+	r.cluster = p.Cluster()
 	return p.Index(), err
 }
 
@@ -235,55 +252,6 @@ func (r *restore) replayFile(p *replication.Replay) error {
 	return cmp.Or(b.Verify(), err) // what a damaged file leads to says less
 }
 
-// replayRepository replays the newest backup that is not later than the moment, and the log
-// behind it.
-func (r *restore) replayRepository(p *replication.Replay) error {
-	repository, err := archive.Open(r.ctx, r.source)
-	if err != nil {
-		return err
-	}
-	defer repository.Close()
-	e, err := r.choose(repository)
-	if err != nil {
-		return err
-	}
-	r.Expect(e.Size())
-	if err := p.Backup(repository.Open(r.ctx, e)); err != nil {
-		return err
-	}
-	err = repository.ReadLog(r.ctx, e.Cluster, p.Index(), func(run *archive.Run) error {
-		return p.Log(&replication.LogPart{First: run.First, Last: run.Last, Data: run.Entries})
-	})
-	if !errors.Is(err, archive.ErrGap) {
-		return err
-	}
-	if r.to.Offset == 0 || r.Offset() < r.to.Offset {
-		r.cfg.Logger.Warn("a part of the log is missing in the backup: later changes are not restored", "after_offset", r.Offset())
-	}
-	return nil
-}
-
-func (r *restore) choose(repository *archive.Repository) (*archive.Entry, error) {
-	list, err := repository.List(r.ctx)
-	if err != nil {
-		return nil, err
-	}
-	var oldest *archive.Entry
-	for _, e := range slices.Backward(list) {
-		if !strings.HasPrefix(e.Cluster, r.to.Cluster) {
-			continue
-		}
-		if (r.to.Offset == 0 || e.Offset <= r.to.Offset) && (r.to.Time.IsZero() || e.TimeMS <= r.to.Time.UnixMilli()) {
-			return &e, nil
-		}
-		oldest = &e
-	}
-	if oldest != nil {
-		return nil, &tooEarlyError{r.source.Name, oldest.Offset, oldest.TimeMS}
-	}
-	return nil, fmt.Errorf("%s has no such backup: see kissvdb backup list", r.source.Name)
-}
-
 // Restore implements replication.StateMachine. It refuses a snapshot of a later moment.
 func (r *restore) Restore(content io.Reader) error {
 	var head bytes.Buffer
@@ -291,7 +259,7 @@ func (r *restore) Restore(content io.Reader) error {
 	if err != nil {
 		return err
 	}
-	if r.to.Offset != 0 && at.Offset > r.to.Offset || !r.to.Time.IsZero() && at.Time > r.to.Time.UnixMilli() {
+	if !r.chosen && r.to.before(at.Offset, at.Time) {
 		return &tooEarlyError{r.source.Name, at.Offset, at.Time}
 	}
 	r.snapshot = at.Offset
@@ -302,12 +270,15 @@ func (r *restore) Restore(content io.Reader) error {
 	return err
 }
 
+// reached reports whether the store has the offset that was asked for.
+func (r *restore) reached() bool { return r.to.Offset != 0 && r.Offset() >= r.to.Offset }
+
 // Apply implements replication.StateMachine. It ends with errReached.
 func (r *restore) Apply(index, term uint64, entry []byte) ([][]byte, error) {
 	if err := r.ctx.Err(); err != nil {
 		return nil, err
 	}
-	if r.to.Offset != 0 && r.Offset() >= r.to.Offset {
+	if r.reached() {
 		return nil, errReached
 	}
 	e, err := record.DecodeEntry(entry)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fault"
 	"github.com/kissvdb/kissvdb/node/archive"
+	"github.com/kissvdb/kissvdb/replication"
 )
 
 // shownBackups is how many of the newest backups are listed: each is a file to read.
@@ -95,7 +96,20 @@ func (n *Node) saveBackup(ctx context.Context, to *archive.Repository, began fun
 	_, _, err := to.Save(ctx, func(stored archive.Stored) (*archive.Backup, error) {
 		b, err := n.BackupChanges(ctx, stored)
 		if err == nil {
+			b.Continuous = true
 			began(b.Index)
+		}
+		return b, err
+	})
+	return err
+}
+
+// saveOrigin adds the state with which the cluster began to a repository.
+func (n *Node) saveOrigin(ctx context.Context, to *archive.Repository, origin *replication.Origin) error {
+	_, _, err := to.Save(ctx, func(stored archive.Stored) (*archive.Backup, error) {
+		b, err := n.originBackup(origin, stored)
+		if err == nil {
+			b.Continuous = true
 		}
 		return b, err
 	})

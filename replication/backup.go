@@ -2,7 +2,11 @@ package replication
 
 import (
 	"context"
+	"errors"
 	"io"
+	"time"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/kissvdb/kissvdb/fault"
 	"github.com/kissvdb/kissvdb/replication/storage"
@@ -53,6 +57,46 @@ func (r *Replica) Backup(ctx context.Context, from func(BackupFile) int64) (*Bac
 			return nil, err // it was not replaced by a newer one: it is damaged
 		}
 	}
+}
+
+// Origin is the state with which a cluster began: nothing, or what it was restored to.
+type Origin struct {
+	Index    uint64    // of the last log entry in it; 0 = the cluster began empty
+	Time     time.Time // of the first election, if it began empty
+	snapshot string
+}
+
+// Origin returns the origin of the cluster; nil if this node does not have it.
+func (r *Replica) Origin() (*Origin, error) {
+	list, err := r.storage.Snapshots.List()
+	if err != nil {
+		return nil, err
+	}
+	for _, meta := range list {
+		if meta.Term == foundingTerm {
+			return &Origin{Index: meta.Index, snapshot: meta.ID}, nil
+		}
+	}
+	var l raft.Log
+	if err = r.storage.Log.GetLog(1, &l); err == nil { // the founding configuration, which has no time
+		err = r.storage.Log.GetLog(2, &l)
+	}
+	if errors.Is(err, raft.ErrLogNotFound) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &Origin{Time: l.AppendedAt}, nil
+}
+
+// OpenOrigin is Backup for the origin of a restored cluster.
+func (r *Replica) OpenOrigin(o *Origin, from func(BackupFile) int64) (*Backup, error) {
+	files, content, err := r.storage.OpenSnapshot(o.snapshot, from)
+	if err != nil {
+		return nil, err
+	}
+	return &Backup{content, o.Index, files}, nil
 }
 
 // SkipHeader reads what comes before the state machine's own part of a backup.

@@ -262,6 +262,9 @@ func (r *Replica) confirmStart() (behind bool, err error) {
 	if err := r.inferRemoval(strange); err != nil {
 		return false, err
 	}
+	if r.outnumbered() {
+		r.probeRivals() // before this node can lead
+	}
 	r.confirmed.Store(true)
 	signal(r.failover.start)
 	return false, nil

@@ -3,16 +3,12 @@ package replication
 import (
 	"context"
 	"errors"
-	"fmt"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/kissvdb/kissvdb/fault"
-	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
 // hello is the first call between two nodes, and is repeated every few seconds.
@@ -138,11 +134,8 @@ func (r *Replica) gossipLoop() {
 				return // reported by the stable store
 			}
 		}
-		r.gossip()
-		select {
-		case <-r.ctx.Done():
+		if r.gossip(); !r.watchRivals(tick.C) {
 			return
-		case <-tick.C:
 		}
 	}
 }
@@ -189,54 +182,22 @@ func (r *Replica) helloAll(to []Member) []helloResult {
 
 // gossip says hello to the other voters and to configured peers that are not members.
 func (r *Replica) gossip() {
+	var rivals sync.WaitGroup
+	defer rivals.Wait()
+	rivals.Go(r.probeRivals)
 	others := r.otherVoters()
-	strangers := r.configuredNonMembers()
-	var foreign []string
+	answers := r.helloAll(others)
+	r.noteMajority(others, answers)
 	strange := 0
-	answers := r.helloAll(slices.Concat(others, strangers))
-	r.noteMajority(others, answers[:len(others)])
-	for i, a := range answers {
-		var refused *peer.RefusedError
+	for _, a := range answers {
 		switch {
-		case i < len(others) && a.err == nil && a.reply.Behind && r.confirmed.Load():
+		case a.err == nil && a.reply.Behind && r.confirmed.Load():
 			r.fail(fault.New(fault.Internal, "node %s has been started again elsewhere, or on an older copy of its folder: this process ends", r.cfg.ID))
-		case i < len(others) && a.err == nil && !a.reply.Member && !a.reply.Empty:
+		case a.err == nil && !a.reply.Member && !a.reply.Empty:
 			strange++
-		case i >= len(others) && errors.As(a.err, &refused) && refused.Status == peer.StatusWrongCluster && refused.Remote.Cluster.Known():
-			foreign = append(foreign, fmt.Sprintf("%s at %s", refused.Remote.Node, strangers[i-len(others)].Address))
 		}
 	}
-	r.noteOtherCluster(foreign)
 	if r.confirmed.Load() {
 		_ = r.inferRemoval(strange) // reported by the stable store
 	}
-}
-
-// configuredNonMembers returns the nodes of CLUSTER_PEERS and CLUSTER_JOIN that are not
-// members.
-func (r *Replica) configuredNonMembers() []Member {
-	var told []Member
-	for _, p := range r.cfg.Peers {
-		if p.ID != r.cfg.ID && !r.isMember(p.ID) {
-			told = append(told, p)
-		}
-	}
-	if len(r.servers()) == 1 { // a larger cluster has joined already
-		for _, a := range r.cfg.Join {
-			if a != r.cfg.Address {
-				told = append(told, Member{Address: a})
-			}
-		}
-	}
-	return told
-}
-
-// noteOtherCluster remembers configured peers that belong to another cluster.
-func (r *Replica) noteOtherCluster(nodes []string) {
-	if len(nodes) == 0 {
-		r.otherCluster.Store(nil)
-		return
-	}
-	text := fmt.Sprintf("this node was told to be in a cluster with %s, which has data of another one: decide whose data is to stay, and start the other with an empty DATA_DIR. To keep both clusters, give them different addresses in CLUSTER_PEERS", strings.Join(nodes, " and "))
-	r.otherCluster.Store(&text)
 }

@@ -2,7 +2,6 @@ package replication
 
 import (
 	"cmp"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -34,6 +33,9 @@ func NewReplay(sm StateMachine) *Replay {
 
 // Index returns the index of the last entry that was applied.
 func (p *Replay) Index() uint64 { return p.m.applied.position().Index }
+
+// Cluster returns the id of the cluster whose backup or log was applied.
+func (p *Replay) Cluster() string { return p.m.cluster.String() }
 
 // Backup applies the content of a Backup, and closes it.
 func (p *Replay) Backup(content io.ReadCloser) error { return p.m.Restore(content) }
@@ -97,34 +99,37 @@ func (p *Replay) storage(s *storage.Store) error {
 	return nil
 }
 
+// foundingTerm is the term of the snapshot that Found writes. The first election is for the
+// next term, so no other snapshot has this one.
+const foundingTerm = 1
+
 // Found writes into the empty folder dir what a Replica starts a cluster of one
-// from: one that begins with the state of sm, after the entry at index. It returns
-// the cluster's id.
-func Found(dir string, sm StateMachine, index uint64, log *slog.Logger) (cluster string, err error) {
+// from: one that has this id and begins with the state of sm, after the entry at index.
+func Found(dir, cluster string, sm StateMachine, index uint64, log *slog.Logger) (err error) {
+	m := newOfflineMachine(sm)
+	if m.cluster, err = peer.ParseClusterID(cluster); err != nil {
+		return err
+	}
 	s, err := openOffline(dir, log)
 	if err != nil {
-		return "", err
+		return err
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
-	// The first election is for the next term.
-	const term = 1
-	if err := s.Stable.SetUint64([]byte("CurrentTerm"), term); err != nil {
-		return "", err
+	if err := s.Stable.SetUint64([]byte("CurrentTerm"), foundingTerm); err != nil {
+		return err
 	}
-	m := newOfflineMachine(sm)
-	_, _ = rand.Read(m.cluster[:]) // it never fails
-	m.applied.advance(session.Position{Index: index, Term: term})
+	m.applied.advance(session.Position{Index: index, Term: foundingTerm})
 	frozen, err := m.Snapshot()
 	if err != nil {
-		return "", err
+		return err
 	}
 	defer frozen.Release()
 	// It has no members: whoever opens it is the first (storage.Config.Self).
-	sink, err := s.Snapshots.Create(1, index, term, raft.Configuration{}, index, nil)
+	sink, err := s.Snapshots.Create(1, index, foundingTerm, raft.Configuration{}, index, nil)
 	if err != nil {
-		return "", err
+		return err
 	}
-	return m.cluster.String(), frozen.Persist(sink)
+	return frozen.Persist(sink)
 }
 
 // newOfflineMachine returns a machine whose sm is driven without raft.

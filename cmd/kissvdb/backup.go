@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"math"
 	"net/http"
 	"os"
@@ -40,7 +39,7 @@ func (*backupCommand) Help() string {
 
 // Backups says how to reach and to read backups.
 type Backups struct {
-	Endpoint string `name:"s3-endpoint" env:"AWS_ENDPOINT_URL" placeholder:"URL" group:"Backup:" help:"S3 service of the bucket, if it is not Amazon's."`
+	Endpoint string `name:"s3-endpoint" env:"AWS_ENDPOINT_URL_S3,AWS_ENDPOINT_URL" placeholder:"URL" group:"Backup:" help:"S3 service of the bucket, if it is not Amazon's. The URL may have a path."`
 	KeyFile  Path   `env:"BACKUP_KEY_FILE" placeholder:"FILE" group:"Backup:" help:"Key that encrypts the backups, as kissvdb backup keygen or age-keygen makes it."`
 }
 
@@ -84,7 +83,7 @@ type createBackup struct {
 
 // Help is the longer text of --help.
 func (*createBackup) Help() string {
-	return "Asks the node on this machine. The cluster continues to work meanwhile. Backups in a folder or bucket share what did not change between them. A bucket needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Examples:\n\n  kissvdb backup monday.backup\n  kissvdb backup /mnt/backups/\n  kissvdb backup s3://backups/kissvdb"
+	return "Asks the node on this machine. The cluster continues to work meanwhile. Backups in a folder or bucket share what did not change between them. Credentials for a bucket come from the AWS_ variables, a profile, or the role of the pod, task or machine. Examples:\n\n  kissvdb backup monday.backup\n  kissvdb backup /mnt/backups/\n  kissvdb backup s3://backups/kissvdb"
 }
 
 // Run implements run.
@@ -210,16 +209,31 @@ func (c *listBackups) Run(ctx context.Context, p *Program) error {
 type verifyBackup struct {
 	Backups
 	From BackupTarget `arg:"" name:"target" help:"File, folder or bucket, or - for standard input."`
+
+	Repair bool `help:"Remove what is damaged from a folder or bucket, so that the next full backup stores it again."`
 }
 
 // Help returns the long text of --help.
 func (*verifyBackup) Help() string {
-	return "Example:\n\n  kissvdb backup verify /mnt/backups/"
+	return "Changes nothing without --repair. Example:\n\n  kissvdb backup verify /mnt/backups/"
 }
 
 // Run implements run.
 func (c *verifyBackup) Run(ctx context.Context, p *Program) error {
-	if err := verifyBackups(ctx, c.source(c.From, p)); err != nil {
+	from := c.source(c.From, p)
+	if c.Repair {
+		if !from.IsRepository() {
+			return &usageError{"--repair", "is for a folder or bucket of backups"}
+		}
+		removed, err := archive.Repair(ctx, from)
+		for _, name := range removed {
+			fmt.Fprintf(p.Stdout, "%s: removed %s, which was damaged\n", c.From, name)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if err := verifyBackups(ctx, from); err != nil {
 		return err
 	}
 	_, err := fmt.Fprintf(p.Stdout, "%s: ok\n", c.From)
@@ -246,9 +260,13 @@ func verifyBackups(ctx context.Context, from archive.Target) error {
 type pruneBackups struct {
 	Backups
 	From     BackupTarget `arg:"" name:"target" help:"Folder or bucket of backups."`
-	Keep     int          `default:"7" help:"Keep so many of the newest backups."`
-	KeepDays int          `default:"30" help:"Also keep those that are not older than so many days."`
+	Keep     int          `default:"7" help:"Keep so many of the newest backups of each cluster."`
+	KeepDays int          `default:"30" help:"Also keep what is needed to restore every moment of so many days."`
+	Cluster  string       `placeholder:"ID" help:"Prune only the cluster whose id begins like this. With --keep 0 --keep-days 0, all its backups are removed."`
 }
+
+// maxKeepDays is as good as forever, and does not overflow a time.
+const maxKeepDays = 365_000
 
 // Help returns the long text of --help.
 func (*pruneBackups) Help() string {
@@ -257,13 +275,14 @@ func (*pruneBackups) Help() string {
 
 // Run implements run.
 func (c *pruneBackups) Run(ctx context.Context, p *Program) error {
-	if c.Keep < 1 || c.KeepDays < 0 {
-		return &usageError{"--keep, --keep-days", "must be at least 1 and 0"}
+	if c.Keep < 0 || c.Keep == 0 && c.Cluster == "" || c.KeepDays < 0 {
+		return &usageError{"--keep, --keep-days", "must be at least 1 and 0; --keep 0 needs --cluster"}
 	}
-	oldest := time.Now().AddDate(0, 0, -c.KeepDays)
-	removed, freed, err := archive.Prune(ctx, c.target(c.From), func(newer int, e *archive.Entry) bool {
-		return newer < c.Keep || e.Created.After(oldest)
-	})
+	keep := archive.Retention{Newest: c.Keep, Cluster: c.Cluster}
+	if c.KeepDays > 0 {
+		keep.Since = time.Now().AddDate(0, 0, -min(c.KeepDays, maxKeepDays))
+	}
+	removed, freed, err := archive.Prune(ctx, c.target(c.From), keep)
 	if err != nil {
 		return err
 	}
@@ -297,60 +316,4 @@ func (c *createKey) Run(_ context.Context, p *Program) error {
 	}
 	_, err = fmt.Fprintln(p.Stdout, public)
 	return err
-}
-
-// restoreCommand makes the data of a new cluster from a backup, or from what is left of
-// an old one.
-type restoreCommand struct {
-	Storage
-	Backups
-	Source BackupTarget `arg:"" help:"A backup, a folder or bucket of backups, or the data folder of a node that is not running; - is the standard input."`
-	Moment
-	Output results.Format `short:"o" default:"table" placeholder:"table|json|jsonl" help:"How to print the result."`
-}
-
-// Moment says up to when a source is restored.
-type Moment struct {
-	To      string `placeholder:"MOMENT" help:"Offset or time (RFC 3339) up to which to go. A continuous backup and a data folder have every moment."`
-	Cluster string `placeholder:"ID" help:"Whose backup to take, if a folder or bucket has those of several clusters: the beginning of its id."`
-}
-
-// Help is the longer text of --help.
-func (*restoreCommand) Help() string {
-	return "--data-dir must be empty. The result is a new cluster with one member: start it with its usual settings, then start the other nodes with empty folders. They copy the data. Example:\n\n  kissvdb restore monday.backup --data-dir new-data\n  kissvdb restore data/n3 --data-dir new-data --to 2026-12-18T10:00:00Z"
-}
-
-// Run implements run.
-func (c *restoreCommand) Run(ctx context.Context, p *Program) error {
-	if c.DataDir == "" {
-		return &usageError{"--data-dir (DATA_DIR)", "is required: the empty folder to restore to"}
-	}
-	to, err := c.Moment.parse()
-	if err != nil {
-		return err
-	}
-	restored, err := node.Restore(ctx, node.Config{
-		Dir: string(c.DataDir), Events: c.eventConfig(),
-		Logger: newLogger(p.Stderr, LogLevel(slog.LevelWarn), logText),
-	}, c.source(c.Source, p), to)
-	if err != nil {
-		return err
-	}
-	return p.printer(c.Output).Note(restored, "%s: restored up to %s\nStart this node with its usual settings, then the others with empty data folders.",
-		c.DataDir, describeMoment(restored.Offset, restored.Time))
-}
-
-func (m *Moment) parse() (to node.Moment, err error) {
-	to.Cluster = m.Cluster
-	if m.To == "" {
-		return to, nil
-	}
-	if to.Offset, err = strconv.ParseUint(m.To, 10, 64); err == nil && to.Offset > 0 {
-		return to, nil
-	}
-	to.Offset = 0
-	if to.Time, err = time.Parse(time.RFC3339Nano, m.To); err != nil {
-		return to, &usageError{"--to", fmt.Sprintf("is an offset or a time such as 2026-12-18T10:00:00Z, not %q", m.To)}
-	}
-	return to, nil
 }

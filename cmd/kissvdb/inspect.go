@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -22,7 +23,7 @@ type inspectCommand struct {
 	Source BackupTarget `arg:"" help:"A backup, a folder or bucket of backups, or the data folder of a node that is not running; - is the standard input."`
 	Moment
 	Output results.Format `short:"o" default:"table" placeholder:"table|json|jsonl" help:"How to print it."`
-	Temp   Path           `placeholder:"DIR" help:"Folder for a temporary copy of the data. The default is that of the system."`
+	Temp   Path           `placeholder:"DIR" help:"Folder for a temporary copy of the data. The default is that of the system, or else DATA_DIR or the working folder."`
 }
 
 // Help is the longer text of --help.
@@ -36,7 +37,7 @@ func (c *inspectCommand) Run(ctx context.Context, p *Program) error {
 	if err != nil {
 		return err
 	}
-	temp, err := os.MkdirTemp(string(c.Temp), "kissvdb-inspect-")
+	temp, err := c.makeTemp(newEnvironment(p.Environ))
 	if err != nil {
 		return err
 	}
@@ -44,9 +45,42 @@ func (c *inspectCommand) Run(ctx context.Context, p *Program) error {
 		Dir: temp, Logger: newLogger(p.Stderr, LogLevel(slog.LevelWarn), logText),
 	}, c.source(c.Source, p), to)
 	if err = errors.Join(err, os.RemoveAll(temp)); err != nil {
-		return err
+		return p.askForCluster(err)
 	}
 	return p.printer(c.Output).Note(contents, "%s", describe(contents))
+}
+
+// makeTemp creates the folder for the copy of the data. A container may have no /tmp, so it
+// tries other places, but none within the source.
+func (c *inspectCommand) makeTemp(env environment) (string, error) {
+	const pattern = "kissvdb-inspect-"
+	if c.Temp != "" {
+		return os.MkdirTemp(string(c.Temp), pattern)
+	}
+	for _, parent := range []string{os.TempDir(), "/var/tmp", env["DATA_DIR"], ".", "/dev/shm"} {
+		if parent == "" || isWithin(parent, string(c.Source)) {
+			continue
+		}
+		if temp, err := os.MkdirTemp(parent, pattern); err == nil {
+			return filepath.Abs(temp)
+		}
+	}
+	return "", &usageError{"--temp", "is required: " + os.TempDir() + " is no folder that can hold a temporary copy of the data"}
+}
+
+// isWithin reports whether path is the folder dir, or below it.
+func isWithin(path, dir string) bool {
+	folder, err := os.Stat(dir)
+	for last := os.FileInfo(nil); err == nil; path += "/.." {
+		var info os.FileInfo
+		if info, err = os.Stat(path); err != nil || last != nil && os.SameFile(info, last) {
+			break // the root is its own parent
+		}
+		if last = info; os.SameFile(info, folder) {
+			return true
+		}
+	}
+	return false
 }
 
 // describe returns the contents as text.

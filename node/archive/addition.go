@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"io/fs"
 	"slices"
 	"sync"
 	"time"
@@ -52,6 +51,14 @@ func (r *Repository) save(ctx context.Context, take func(Stored) (*Backup, error
 	if err := errors.Join(a.add(ctx, &e, b), b.Close()); err != nil {
 		return nil, 0, err
 	}
+	if e.Empty() { // it must not replace a backup with content, whose log may be pruned
+		if exists, err := r.objects.has(ctx, e.name()); exists || err != nil {
+			return &e.Info, 0, err
+		}
+	}
+	if same, err := r.entry(ctx, e.name()); err == nil && same.Cluster == e.Cluster {
+		e.TimeMS = min(e.TimeMS, same.TimeMS) // it also stands for the moments of the one it replaces
+	}
 	text, err := json.Marshal(e)
 	if err != nil {
 		return nil, 0, err
@@ -64,10 +71,12 @@ type addition struct {
 	*Repository
 	starts, ends map[uint64]string // ids of the chunks of the last backup by their borders
 	files        []oldFile         // of that backup
+	lost         map[string]bool   // its chunks that are missing or damaged
 
 	mu     sync.Mutex // guards what follows
 	known  inventory
-	stored int64 // bytes
+	sound  map[string]bool // chunks that need not be read back
+	stored int64           // bytes
 }
 
 // begin prepares to add a backup: it finds out what the repository has.
@@ -77,9 +86,17 @@ func (r *Repository) begin(ctx context.Context) (*addition, error) {
 		return nil, err
 	}
 	a := &addition{Repository: r, known: known, starts: map[uint64]string{}, ends: map[uint64]string{}}
-	last, err := r.latest(ctx)
-	if err != nil || len(last.Borders) != len(last.Chunks) {
+	a.lost, a.sound = map[string]bool{}, map[string]bool{}
+	heads, err := r.heads(ctx)
+	if err != nil || len(heads) == 0 {
 		return a, err
+	}
+	last := slices.MaxFunc(heads, func(a, b *Entry) int { return a.Created.Compare(b.Created) })
+	if len(last.Borders) != len(last.Chunks) {
+		return a, nil
+	}
+	if err := a.scrub(ctx, last); err != nil {
+		return nil, err
 	}
 	start := uint64(0)
 	for i, sum := range last.Chunks {
@@ -87,7 +104,7 @@ func (r *Repository) begin(ctx context.Context) (*addition, error) {
 		a.starts[start], a.ends[last.Borders[i]] = id, id
 		start = last.Borders[i]
 	}
-	a.files = a.oldFiles(&last)
+	a.files = a.oldFiles(last)
 	return a, nil
 }
 
@@ -182,17 +199,19 @@ func (l *listing) add(sum *string, border uint64) {
 	l.sums, l.entry.Borders = append(l.sums, sum), append(l.entry.Borders, border)
 }
 
-// store stores a chunk unless it is there.
+// store stores a chunk unless it is there and intact.
 func (a *addition) store(ctx context.Context, sum string, b *buffer, similar []string, put putFunc) error {
 	id := a.id(sum)
 	a.mu.Lock()
-	_, exists := a.known[id]
-	if !exists {
-		a.known[id] = "" // so that nobody else stores it; it is no base, as it is in no backup yet
-	}
+	base, exists := a.known[id]
+	sound := a.sound[id]
+	a.sound[id] = true // so that nobody else stores it
 	a.mu.Unlock()
-	if exists {
+	if sound || exists && a.readable(ctx, id, base) {
 		return nil
+	}
+	if exists || a.lost[id] {
+		similar = nil // only a whole chunk takes precedence over the damaged one, and can be a base
 	}
 	packed, base, err := a.smallest(ctx, b, similar)
 	if err != nil {
@@ -218,14 +237,10 @@ func (a *addition) smallest(ctx context.Context, b *buffer, similar []string) (p
 			base = of
 		}
 		a.mu.Unlock()
-		err := a.load(ctx, base, "", dictionary)
-		if errors.Is(err, errDamaged) || errors.Is(err, fs.ErrNotExist) {
+		if a.load(ctx, base, "", dictionary) != nil {
 			continue
 		}
-		if err == nil {
-			packed, err = a.packWith(dictionary.data, b.data)
-		}
-		if err != nil {
+		if packed, err = a.packWith(dictionary.data, b.data); err != nil {
 			return nil, "", err
 		}
 		break

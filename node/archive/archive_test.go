@@ -141,7 +141,7 @@ func testRepository(t *testing.T, to Target) {
 
 	// The second backup still needs most of the first one.
 	for _, c := range []struct{ keep, freed int }{{2, 0}, {1, len(vectors)}} {
-		removed, freed, err := Prune(t.Context(), to, func(newer int, _ *Entry) bool { return newer < c.keep })
+		removed, freed, err := Prune(t.Context(), to, Retention{Newest: c.keep})
 		if err != nil || removed != 1 || freed < int64(c.freed) {
 			t.Errorf("%d removed, %d bytes freed, %v", removed, freed, err)
 		}

@@ -45,6 +45,12 @@ func chunkName(id, base string) string {
 	return name
 }
 
+// parseChunk is the inverse of chunkName.
+func parseChunk(name string) (id, base string) {
+	id, base, _ = strings.Cut(name[strings.LastIndex(name, "/")+1:], "-")
+	return id, base
+}
+
 // inventory is the ids of all chunks that can be read, with those of their bases.
 type inventory map[string]string
 
@@ -52,8 +58,7 @@ func (r *Repository) inventory(ctx context.Context) (inventory, error) {
 	found := inventory{}
 	var based [][2]string
 	err := r.objects.list(ctx, chunksPrefix, func(name string, _ int64) error {
-		id, base, isBased := strings.Cut(name[strings.LastIndex(name, "/")+1:], "-")
-		if isBased {
+		if id, base := parseChunk(name); base != "" {
 			based = append(based, [2]string{id, base})
 		} else {
 			found[id] = ""
@@ -102,6 +107,9 @@ type damagedObject struct {
 	name string
 	error
 }
+
+// Unwrap returns the cause, which wraps errDamaged.
+func (d *damagedObject) Unwrap() error { return d.error }
 
 func damaged(name string, err error) error {
 	err = fmt.Errorf("%s: %w", name, err)

@@ -91,7 +91,7 @@ func TestEndAnywhere(t *testing.T) {
 			return err
 		}, [][]byte{one, two, three}},
 		{"prune", toRemove, func(ctx context.Context, r *Repository) error {
-			_, _, err := r.prune(ctx, func(newer int, _ *Entry) bool { return newer < 1 })
+			_, _, err := r.prune(ctx, Retention{Newest: 1})
 			return err
 		}, [][]byte{two}},
 	} {

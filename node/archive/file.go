@@ -2,9 +2,11 @@
 // what did not change between them.
 //
 //	file.go         the format of a file, which is also what GET /v1/backup returns
-//	repository.go   many backups in one place: add, list, open; upkeep.go: verify, prune
+//	repository.go   many backups in one place: add, list, open; verify.go, prune.go
+//	lineage.go      which of several clusters in one place is restored
 //	chunks.go       their content, in pieces that are named by their hash
 //	addition.go     how a backup is added; files.go: without what did not change
+//	scrub.go        how it replaces damaged chunks
 //	key.go          encryption of either
 //	log.go          the log between them
 //	store.go, s3.go where these are: a folder, or a bucket
@@ -38,10 +40,12 @@ const maxInfo = 64 << 20
 type Info struct {
 	Cluster string `json:"cluster"`
 	Node    string `json:"node"`
-	Index   uint64 `json:"index"`   // of the newest log entry in it; 0 = a backup of an older version
+	Index   uint64 `json:"index"`   // of the newest log entry in it; 0 = none, or a backup of an older version
 	Offset  uint64 `json:"offset"`  // of the newest change in it
 	TimeMS  int64  `json:"time_ms"` // the store's time then, Unix ms
 	Version string `json:"version"` // of the program
+	// Continuous is set if the cluster also writes its log to the repository.
+	Continuous bool `json:"continuous,omitempty"`
 	// Parts are the sizes of the pieces of the content, if they are known.
 	Parts []int64 `json:"parts,omitempty"`
 	// Files are the pieces of the content, if it is for a repository.

@@ -88,7 +88,7 @@ func (r *Repository) CheckRun(ctx context.Context, run *Run) error {
 func (r *Repository) loadRun(ctx context.Context, run Run) (*Run, error) {
 	packed, err := r.objects.get(ctx, run.name(), nil)
 	if err != nil {
-		return nil, err
+		return nil, damaged(run.name(), err)
 	}
 	content, err := r.logDecoder.DecodeAll(packed, nil) // it has a checksum
 	head, entries, _ := bytes.Cut(content, []byte("\n"))
@@ -100,7 +100,7 @@ func (r *Repository) loadRun(ctx context.Context, run Run) (*Run, error) {
 		err = errors.New("it has another content")
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s is damaged: %w", run.name(), err)
+		return nil, damaged(run.name(), fmt.Errorf("%w: %w", errDamaged, err))
 	}
 	found.Entries = entries
 	return found, nil
@@ -115,6 +115,16 @@ func (r *Repository) runs(ctx context.Context, cluster string) (all []Run, err e
 		return nil
 	})
 	return all, err
+}
+
+// lastRun returns the run with the highest index; zero if there is none.
+func lastRun(runs []Run) (last Run) {
+	for _, run := range runs {
+		if run.Last > last.Last {
+			last = run
+		}
+	}
+	return last
 }
 
 // chain returns the runs that lead on from an index, as few as possible.
@@ -186,10 +196,10 @@ func (r *Repository) ReadLog(ctx context.Context, cluster string, after uint64, 
 func (r *Repository) fetch(ctx context.Context, runs []Run, fn func(*Run) error) error {
 	for batch := range slices.Chunk(runs, transfers) {
 		loaded := make([]*Run, len(batch))
-		group, loading := errgroup.WithContext(ctx)
+		var group errgroup.Group // a failure must not cancel earlier runs: they may be all that fn needs
 		for i := range batch {
 			group.Go(func() (err error) {
-				loaded[i], err = r.loadRun(loading, batch[i])
+				loaded[i], err = r.loadRun(ctx, batch[i])
 				return err
 			})
 		}
@@ -207,38 +217,6 @@ func (r *Repository) fetch(ctx context.Context, runs []Run, fn func(*Run) error)
 		}
 	}
 	return nil
-}
-
-// verifyLog reads every run, and checks that none is missing after the newest backup of a cluster.
-// An earlier gap is what remains of a time when the target could not be reached.
-func (r *Repository) verifyLog(ctx context.Context, backups []Entry) error {
-	var runs []Run
-	err := r.objects.list(ctx, logPrefix, func(name string, _ int64) error {
-		if run, ok := parseRun(name); ok {
-			runs = append(runs, run)
-		}
-		return nil
-	})
-	for _, run := range runs {
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		if _, damage := r.loadRun(ctx, run); damage != nil && !errors.Is(damage, fs.ErrNotExist) {
-			err = errors.Join(err, damage)
-		}
-	}
-	seen := map[string]bool{}
-	for _, e := range slices.Backward(backups) {
-		if seen[e.Cluster] {
-			continue
-		}
-		seen[e.Cluster] = true
-		own := slices.DeleteFunc(slices.Clone(runs), func(run Run) bool { return run.Cluster != e.Cluster })
-		if gap := checkGap(own, e.Index); gap != nil {
-			err = errors.Join(err, fmt.Errorf("%w after the backup of offset %d: the latest changes cannot be restored until there is another backup", gap, e.Offset))
-		}
-	}
-	return err
 }
 
 // logEnds returns for each backup the last run of the log that leads on from it; nil = none.

@@ -95,7 +95,7 @@ func testLog(t *testing.T, to Target) {
 	later := backup(2, noise(100))
 	later.Index = 8
 	add(t, to, later)
-	if removed, _, err := Prune(t.Context(), to, func(newer int, _ *Entry) bool { return newer == 0 }); err != nil || removed != 1 {
+	if removed, _, err := Prune(t.Context(), to, Retention{Newest: 1}); err != nil || removed != 1 {
 		t.Errorf("%d removed, %v", removed, err)
 	}
 	left, err := r.runs(t.Context(), testCluster)

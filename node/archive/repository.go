@@ -21,6 +21,7 @@ const (
 	repositoryFile  = "KISSVDB-BACKUPS"
 	repositoryMagic = "KissVDB backups 1\n"
 	backupsPrefix   = "backups/"
+	writersPrefix   = "writers/"
 )
 
 // ErrEmpty is wrapped by the error of Open where nothing was stored yet.
@@ -53,8 +54,11 @@ func Create(ctx context.Context, t Target) (*Repository, error) {
 		return nil, err
 	case !exists:
 		err := objects.list(ctx, "", func(name string, _ int64) error {
-			if _, ok := parseRun(name); ok {
+			if _, ok := parseRun(name); ok || strings.HasPrefix(name, writersPrefix) {
 				return nil // written before it was noticed that the target is empty
+			}
+			if strings.HasPrefix(name, repositoryFile) {
+				return nil // another node creates the repository too
 			}
 			return fmt.Errorf("%s holds something other than backups: use an empty folder", t.Name)
 		})
@@ -113,55 +117,69 @@ type Entry struct {
 	Files   Stored    `json:"files,omitempty"`   // whose chunks these are, in this order
 }
 
-func backupSuffix(cluster string) string { return fmt.Sprintf("-%.8s.json", cluster) }
-
 func (e *Entry) name() string {
-	return fmt.Sprintf("%s%020d%s", backupsPrefix, e.Offset, backupSuffix(e.Cluster))
+	return fmt.Sprintf("%s%020d-%.8s.json", backupsPrefix, e.Offset, e.Cluster)
 }
+
+// Empty reports whether this is the backup of a cluster before its first log entry. It has
+// no content: the log alone leads on from it.
+func (e *Entry) Empty() bool { return e.Index == 0 && e.Offset == 0 && len(e.Chunks) == 0 }
 
 // entry reads what is known about a backup.
 func (r *Repository) entry(ctx context.Context, name string) (*Entry, error) {
 	text, err := r.objects.get(ctx, name, nil)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
+		return nil, damaged(name, err)
 	}
 	e := &Entry{}
 	if err := json.Unmarshal(text, e); err != nil {
-		return nil, fmt.Errorf("%s: %w: %w", name, errDamaged, err)
+		return nil, damaged(name, fmt.Errorf("%w: %w", errDamaged, err))
 	}
 	return e, nil
 }
 
-// latest returns the backup with the highest offset, or an empty one if that cannot be read.
-func (r *Repository) latest(ctx context.Context) (Entry, error) {
-	e, err := r.newest(ctx, ".json")
-	if errors.Is(err, errDamaged) || errors.Is(err, ErrPublicKey) {
-		err = nil
-	}
-	if e == nil || err != nil {
-		return Entry{}, err
-	}
-	return *e, nil
-}
-
-// Newest returns the newest backup of a cluster; nil if there is none.
-func (r *Repository) Newest(ctx context.Context, cluster string) (*Entry, error) {
-	return r.newest(ctx, backupSuffix(cluster))
-}
-
-// newest returns the backup with the highest offset of those whose names end in suffix.
-func (r *Repository) newest(ctx context.Context, suffix string) (*Entry, error) {
-	var name string
-	err := r.objects.list(ctx, backupsPrefix, func(n string, _ int64) error {
-		if strings.HasSuffix(n, suffix) {
-			name = n // they are in the order of their offsets
+// entryNames returns the names of all backups, in the order of their offsets.
+func (r *Repository) entryNames(ctx context.Context) (names []string, err error) {
+	err = r.objects.list(ctx, backupsPrefix, func(name string, _ int64) error {
+		if strings.HasSuffix(name, ".json") { // a crash leaves others
+			names = append(names, name)
 		}
 		return nil
 	})
-	if err != nil || name == "" {
+	return names, err
+}
+
+// heads returns the backup with the highest offset of each cluster. It omits one that is
+// damaged, or that the key cannot decrypt.
+func (r *Repository) heads(ctx context.Context) (heads []*Entry, err error) {
+	names, err := r.entryNames(ctx)
+	if err != nil {
 		return nil, err
 	}
-	return r.entry(ctx, name)
+	seen := map[string]bool{}
+	for _, name := range slices.Backward(names) {
+		_, cluster, _ := strings.Cut(name, "-")
+		if seen[cluster] {
+			continue
+		}
+		seen[cluster] = true
+		switch e, err := r.entry(ctx, name); {
+		case err == nil:
+			heads = append(heads, e)
+		case !errors.Is(err, errDamaged) && !errors.Is(err, ErrPublicKey):
+			return nil, err
+		}
+	}
+	return heads, nil
+}
+
+// Newest returns the newest backup of a cluster; nil if there is none, or it is unreadable.
+func (r *Repository) Newest(ctx context.Context, cluster string) (*Entry, error) {
+	heads, err := r.heads(ctx)
+	if i := slices.IndexFunc(heads, func(e *Entry) bool { return e.Cluster == cluster }); i >= 0 {
+		return heads[i], nil
+	}
+	return nil, err
 }
 
 // List returns all backups, the oldest first.
@@ -171,13 +189,7 @@ func (r *Repository) List(ctx context.Context) ([]Entry, error) {
 
 // newestEntries returns the backups with the highest offsets, the oldest first.
 func (r *Repository) newestEntries(ctx context.Context, limit int) ([]Entry, error) {
-	var names []string
-	err := r.objects.list(ctx, backupsPrefix, func(name string, _ int64) error {
-		if strings.HasSuffix(name, ".json") { // a crash leaves others
-			names = append(names, name)
-		}
-		return nil
-	})
+	names, err := r.entryNames(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -185,6 +197,9 @@ func (r *Repository) newestEntries(ctx context.Context, limit int) ([]Entry, err
 	list := make([]Entry, len(names))
 	for i, name := range names {
 		e, err := r.entry(ctx, name)
+		if errors.Is(err, errDamaged) {
+			return nil, fmt.Errorf("%w: kissvdb backup verify --repair removes it", err)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -229,4 +244,19 @@ func second(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC33
 func (r *Repository) Open(ctx context.Context, e *Entry) *Backup {
 	ctx, cancel := context.WithCancel(ctx)
 	return &Backup{Info: e.Info, ReadCloser: &joined{repository: r, ctx: ctx, cancel: cancel, sums: e.Chunks}}
+}
+
+// Sign records that a node writes to this repository. With Signed, other nodes find out
+// whether their target is the same one.
+func (r *Repository) Sign(ctx context.Context, writer string) error {
+	return r.objects.put(ctx, writersPrefix+writer, []byte("this node has written here\n"))
+}
+
+// Signed reports whether Sign was called for the repository in a target.
+func (t Target) Signed(ctx context.Context, writer string) (bool, error) {
+	objects, _, err := t.store()
+	if err != nil {
+		return false, err
+	}
+	return objects.has(ctx, writersPrefix+writer)
 }

@@ -38,7 +38,7 @@ func TestFolderOnAVolume(t *testing.T) {
 	}
 	add(t, to, backup(1, noise(1000)))
 	add(t, to, backup(2, noise(1000)))
-	if _, freed, err := Prune(t.Context(), to, func(newer int, _ *Entry) bool { return newer == 0 }); err != nil || freed < 1000 {
+	if _, freed, err := Prune(t.Context(), to, Retention{Newest: 1}); err != nil || freed < 1000 {
 		t.Errorf("%d bytes freed, %v", freed, err)
 	}
 }

@@ -1,0 +1,92 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strconv"
+	"text/tabwriter"
+	"time"
+
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
+	"github.com/kissvdb/kissvdb/node"
+	"github.com/kissvdb/kissvdb/node/archive"
+)
+
+// restoreCommand makes the data of a new cluster from a backup, or from what is left of
+// an old one.
+type restoreCommand struct {
+	Storage
+	Backups
+	Source BackupTarget `arg:"" help:"A backup, a folder or bucket of backups, or the data folder of a node that is not running; - is the standard input."`
+	Moment
+	Output results.Format `short:"o" default:"table" placeholder:"table|json|jsonl" help:"How to print the result."`
+}
+
+// Moment says up to when a source is restored.
+type Moment struct {
+	To      string `placeholder:"MOMENT" help:"Offset or time (RFC 3339) up to which to go. A continuous backup and a data folder have every moment."`
+	Cluster string `placeholder:"ID" help:"Whose backup to take, if a folder or bucket has those of several clusters: the beginning of its id."`
+}
+
+// Help is the longer text of --help.
+func (*restoreCommand) Help() string {
+	return "--data-dir must be empty. The result is a new cluster with one member: start it with its usual settings, then start the other nodes with empty folders. They copy the data. Example:\n\n  kissvdb restore monday.backup --data-dir new-data\n  kissvdb restore data/n3 --data-dir new-data --to 2026-12-18T10:00:00Z"
+}
+
+// Run implements run.
+func (c *restoreCommand) Run(ctx context.Context, p *Program) error {
+	if c.DataDir == "" {
+		return &usageError{"--data-dir (DATA_DIR)", "is required: the empty folder to restore to"}
+	}
+	to, err := c.Moment.parse()
+	if err != nil {
+		return err
+	}
+	restored, err := node.Restore(ctx, node.Config{
+		Dir: string(c.DataDir), Events: c.eventConfig(),
+		Logger: newLogger(p.Stderr, LogLevel(slog.LevelWarn), logText),
+	}, c.source(c.Source, p), to)
+	if err != nil {
+		return p.askForCluster(err)
+	}
+	return p.printer(c.Output).Note(restored, "%s: restored up to %s\nStart this node with its usual settings, then the others with empty data folders.",
+		c.DataDir, describeMoment(restored.Offset, restored.Time))
+}
+
+func (m *Moment) parse() (to node.Moment, err error) {
+	to.Cluster = m.Cluster
+	if m.To == "" {
+		return to, nil
+	}
+	if to.Offset, err = strconv.ParseUint(m.To, 10, 64); err == nil && to.Offset > 0 {
+		return to, nil
+	}
+	to.Offset = 0
+	if to.Time, err = time.Parse(time.RFC3339Nano, m.To); err != nil || to.Time.Unix() < 0 {
+		return to, &usageError{"--to", fmt.Sprintf("is an offset or a time such as 2026-12-18T10:00:00Z, not %q", m.To)}
+	}
+	if now := time.Now(); to.Time.After(now) {
+		return to, &usageError{"--to", fmt.Sprintf("%s is in the future: it is %s now. Check the time zone, or leave out --to for the latest state", m.To, formatSecond(now))}
+	}
+	return to, nil
+}
+
+func formatSecond(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+
+// askForCluster lists the clusters of an *archive.AmbiguousError, and returns a usage error
+// for it. It returns other errors as they are.
+func (p *Program) askForCluster(err error) error {
+	var ambiguous *archive.AmbiguousError
+	if !errors.As(err, &ambiguous) {
+		return err
+	}
+	table := tabwriter.NewWriter(p.Stderr, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "CLUSTER\tFROM\tUNTIL\tOFFSET\tSIZE")
+	for _, c := range ambiguous.Clusters {
+		fmt.Fprintf(table, "%s\t%s\t%s\t%d\t%s\n", c.ID, formatSecond(c.From), formatSecond(c.Until), c.Offset, megabytes(c.Bytes))
+	}
+	_ = table.Flush() // there is no other place to report it
+	return &usageError{"--cluster", "is required: " + ambiguous.Error()}
+}

@@ -1,0 +1,97 @@
+package main
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+)
+
+// tree describes everything in a folder, so that a change shows.
+func tree(t *testing.T, dir string) string {
+	t.Helper()
+	var text strings.Builder
+	err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		info, err := entry.Info()
+		if err == nil {
+			fmt.Fprintln(&text, path, info.Size(), info.ModTime())
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return text.String()
+}
+
+// TestTargetOfTwoClusters: a node has restarted on an empty volume with its old BACKUP_TO.
+func TestTargetOfTwoClusters(t *testing.T) {
+	temp := t.TempDir()
+	target, made := filepath.Join(temp, "backups"), filepath.Join(temp, "made")
+	for _, keys := range [][]string{{"a", "b"}, {"c"}} {
+		node, port := serveOnFreePort(t, "--data-dir", filepath.Join(temp, keys[0]), "--backup-to", target, "--cluster-addr", loopback(freePorts(t, 1)), "--logs", "error")
+		for _, key := range keys {
+			(&call{args: []string{"put", key, "1"}, stdout: key + ": revision 1\n"}).check(t, port)
+		}
+		node.stop(t)
+	}
+	expect := func(code int, want string, args ...string) string {
+		t.Helper()
+		stdout, stderr, got := run1(args...)
+		if got != code || !strings.Contains(stdout+stderr, want) {
+			t.Fatalf("%q: exit %d, %q, %q", args, got, stdout, stderr)
+		}
+		return stderr
+	}
+	expect(exitOK, "removed", "backup", "prune", target, "--keep", "1", "--keep-days", "0")
+
+	folder := filepath.Join(temp, "a")
+	if err := os.Remove(filepath.Join(folder, "LOCK")); err != nil {
+		t.Fatal(err)
+	}
+	before := tree(t, target) + tree(t, folder)
+	expect(exitUsage, "--cluster", "inspect", target)
+	listed := regexp.MustCompile(`(?m)^([0-9a-f]{32}) +\S+Z +\S+Z +(\d+) +\S+ MB$`).FindAllStringSubmatch(expect(exitUsage, "--cluster", "restore", target, "--data-dir", made), -1)
+	if _, err := os.Stat(made); err == nil || len(listed) != 2 || listed[0][2] != "2" || listed[1][2] != "1" {
+		t.Fatalf("listed %q; of the folder: %v", listed, err)
+	}
+	production, stray := listed[0][1][:8], listed[1][1][:8]
+	expect(exitOK, "state  2 keys", "inspect", target, "--cluster", production)
+	expect(exitError, "not of "+stray, "inspect", folder, "--cluster", stray)
+	expect(exitOK, ": ok", "backup", "verify", target)
+	expect(exitOK, ": ok", "backup", "verify", target, "--repair")
+	expect(exitOK, stray, "backup", "list", target)
+	if after := tree(t, target) + tree(t, folder); after != before {
+		t.Errorf("reading has changed\n%s\nto\n%s", before, after)
+	}
+
+	expect(exitUsage, "--cluster", "backup", "prune", target, "--keep", "0")
+	expect(exitError, "0 clusters", "backup", "prune", target, "--cluster", "x")
+	expect(exitOK, "removed", "backup", "prune", target, "--cluster", stray, "--keep", "0", "--keep-days", "0")
+	expect(exitUsage, "future", "restore", target, "--data-dir", made, "--to", time.Now().Add(time.Hour).Format(time.RFC3339))
+	expect(exitUsage, "--to", "restore", target, "--data-dir", made, "--to", "0001-01-01T00:00:00Z")
+	expect(exitOK, `"complete":true`, "restore", target, "--data-dir", made, "-o", "jsonl")
+
+	// A container may have no folder for temporary files.
+	t.Setenv("TMPDIR", filepath.Join(temp, "absent"))
+	expect(exitOK, "state  2 keys", "inspect", target)
+	expect(exitOK, "state  2 keys", "inspect", folder)
+}
+
+func TestIsWithin(t *testing.T) {
+	dir := t.TempDir()
+	below := filepath.Join(dir, "below")
+	if err := os.Mkdir(below, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if !isWithin(dir, dir) || !isWithin(below, dir) || isWithin(dir, below) || isWithin(dir, "s3://bucket") {
+		t.Error("wrong")
+	}
+}

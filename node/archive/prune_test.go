@@ -1,0 +1,85 @@
+package archive
+
+import (
+	"encoding/json"
+	"slices"
+	"testing"
+	"time"
+)
+
+// putEntry stores a backup without content, whose index is its offset.
+func putEntry(t *testing.T, r *Repository, cluster string, offset uint64, created time.Time) {
+	t.Helper()
+	e := Entry{Info: Info{Cluster: cluster, Index: offset, Offset: offset, TimeMS: created.UnixMilli()}, Created: created}
+	text, err := json.Marshal(e)
+	if err == nil {
+		err = r.objects.put(t.Context(), e.name(), text)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestRetention(t *testing.T) {
+	const day, other = 24 * time.Hour, "fedcba9876543210"
+	now := time.Date(2026, 6, 30, 12, 0, 0, 0, time.UTC)
+	month := Retention{Newest: 1, Since: now.Add(-30 * day), Daily: now.Add(-2 * day)}
+	type ages []time.Duration // of the backups of offsets 10, 20, ...
+	for name, c := range map[string]struct {
+		keep    Retention
+		ages    ages
+		log     []*Run
+		want    []uint64 // offsets; the other cluster has 1 and 2
+		wantLog int
+	}{
+		"each cluster counts": {Retention{Newest: 1}, ages{3 * day, 2 * day, day}, nil, []uint64{2, 30}, 0},
+		"one cluster":         {Retention{Newest: 1, Cluster: "01"}, ages{2 * day, day}, nil, []uint64{1, 2, 20}, 0},
+		"a whole cluster":     {Retention{Cluster: "01"}, ages{2 * day, day}, []*Run{piece(11, 25)}, []uint64{1, 2}, 0},
+		"the last run stays":  {Retention{Newest: 1}, ages{0}, []*Run{piece(1, 4), piece(5, 8)}, []uint64{2, 10}, 1},
+		"after a quiet spell": {month, ages{60 * day, 50 * day, 0}, []*Run{piece(11, 20), piece(21, 30)}, []uint64{2, 20, 30}, 1},
+		"one per day":         {month, ages{5 * day, 5*day - time.Hour, 4 * day, time.Hour, 0}, []*Run{piece(11, 50)}, []uint64{2, 10, 30, 40, 50}, 1},
+		"after a gap":         {month, ages{5 * day, 5*day - time.Hour, 0}, []*Run{piece(11, 15), piece(21, 30)}, []uint64{2, 10, 20, 30}, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			to := Target{Name: t.TempDir()}
+			r := create(t, to)
+			putEntry(t, r, other, 1, now.Add(-90*day))
+			putEntry(t, r, other, 2, now.Add(-80*day))
+			for i, age := range c.ages {
+				putEntry(t, r, testCluster, uint64(10*i+10), now.Add(-age))
+			}
+			for _, run := range c.log {
+				if err := r.AddRun(t.Context(), run, nil); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if _, _, err := Prune(t.Context(), to, c.keep); err != nil {
+				t.Fatal(err)
+			}
+			list, err := r.List(t.Context())
+			var got []uint64
+			for _, e := range list {
+				got = append(got, e.Offset)
+			}
+			if err != nil || !slices.Equal(got, c.want) {
+				t.Errorf("kept %d, want %d: %v", got, c.want, err)
+			}
+			if runs, err := r.runs(t.Context(), testCluster); err != nil || len(runs) != c.wantLog {
+				t.Errorf("kept the runs %+v: %v", runs, err)
+			}
+		})
+	}
+}
+
+// TestReplacedBackupKeepsItsTime: a backup of the same offset does not make moments unreachable.
+func TestReplacedBackupKeepsItsTime(t *testing.T) {
+	to := Target{Name: t.TempDir()}
+	for _, ms := range []int64{1000, 2000} {
+		b := backup(1, noise(10))
+		b.TimeMS = ms
+		add(t, to, b)
+	}
+	if e, err := create(t, to).Newest(t.Context(), testCluster); err != nil || e.TimeMS != 1000 {
+		t.Errorf("%+v, %v", e, err)
+	}
+}

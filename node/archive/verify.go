@@ -1,0 +1,155 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+)
+
+// verification is one pass over a repository.
+type verification struct {
+	*Repository
+	buffer   buffer
+	damaged  []string // names of objects
+	findings []error
+}
+
+// Verify reads all backups and the log, and returns what cannot be restored. It changes
+// nothing.
+func (r *Repository) Verify(ctx context.Context) error {
+	v := &verification{Repository: r}
+	if err := v.run(ctx); err != nil {
+		return err
+	}
+	if len(v.damaged) > 0 {
+		v.findings = append(v.findings, errors.New("kissvdb backup verify --repair removes what is damaged"))
+	}
+	if len(v.findings) > 0 {
+		v.findings = append(v.findings, errors.New("take a full backup, which stores missing data again"))
+	}
+	return errors.Join(v.findings...)
+}
+
+// Repair removes the objects that are damaged, and returns their names. The next backup with
+// the same data stores removed chunks again, which also repairs the earlier backups.
+func Repair(ctx context.Context, t Target) (removed []string, err error) {
+	r, err := Open(ctx, t)
+	if err != nil {
+		return nil, err
+	}
+	v := &verification{Repository: r}
+	err = v.run(ctx)
+	if r.Close(); err != nil || len(v.damaged) == 0 {
+		return nil, err
+	}
+	if v.Repository, err = open(ctx, t, toRemove); err != nil {
+		return nil, err
+	}
+	defer v.Close()
+	for _, name := range v.damaged {
+		// Read it again under the exclusive lock: a backup may have replaced it.
+		if object := (*damagedObject)(nil); !errors.As(v.read(ctx, name), &object) || object.name != name {
+			continue
+		}
+		if err := v.objects.remove(ctx, name); err != nil {
+			return removed, err
+		}
+		removed = append(removed, name)
+	}
+	return removed, nil
+}
+
+// run fills in the findings. Its error means that the pass is incomplete.
+func (v *verification) run(ctx context.Context) error {
+	if v.key != nil && v.key.secret == nil {
+		_, err := v.key.decrypt(nil)
+		return err
+	}
+	names, err := v.entryNames(ctx)
+	if err != nil {
+		return err
+	}
+	have, err := v.inventory(ctx)
+	if err != nil {
+		return err
+	}
+	newest, checked := map[string]*Entry{}, map[string]error{}
+	for _, name := range names {
+		var e *Entry
+		if err := v.check(func() (err error) { e, err = v.entry(ctx, name); return err }); err != nil {
+			v.findings = append(v.findings, err)
+			continue
+		}
+		newest[e.Cluster] = e
+		var first error
+		for _, sum := range e.Chunks {
+			id := v.id(sum)
+			if _, done := checked[id]; !done && ctx.Err() == nil {
+				checked[id] = v.check(func() error { return v.load(ctx, id, have[id], &v.buffer) })
+			}
+			if first == nil {
+				first = checked[id]
+			}
+		}
+		if first != nil {
+			v.findings = append(v.findings, fmt.Errorf("the backup of offset %d cannot be restored: %w", e.Offset, first))
+		}
+	}
+	for _, e := range newest {
+		if err := v.log(ctx, e); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// log reads every run of a cluster, and checks that none is missing after its newest backup.
+// An earlier gap is what remains of a time when the target could not be reached.
+func (v *verification) log(ctx context.Context, newest *Entry) error {
+	runs, err := v.runs(ctx, newest.Cluster)
+	if err != nil {
+		return err
+	}
+	for _, run := range runs {
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		// One that is gone was replaced by a longer one.
+		if err := v.check(func() error { return v.read(ctx, run.name()) }); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			v.findings = append(v.findings, err)
+		}
+	}
+	if gap := checkGap(runs, newest.Index); gap != nil {
+		v.findings = append(v.findings, fmt.Errorf("%w after the backup of offset %d: the latest changes cannot be restored until there is another backup", gap, newest.Offset))
+	}
+	return nil
+}
+
+// check calls read, and records an object as damaged if a second read agrees: the first one
+// may have been corrupted in transit.
+func (v *verification) check(read func() error) error {
+	err := read()
+	if errors.Is(err, errDamaged) {
+		err = read()
+	}
+	if object := (*damagedObject)(nil); errors.As(err, &object) && !slices.Contains(v.damaged, object.name) {
+		v.damaged = append(v.damaged, object.name)
+	}
+	return err
+}
+
+// read reads and validates an object of any kind.
+func (v *verification) read(ctx context.Context, name string) (err error) {
+	if run, isRun := parseRun(name); isRun {
+		_, err = v.loadRun(ctx, run)
+	} else if strings.HasPrefix(name, backupsPrefix) {
+		_, err = v.entry(ctx, name)
+	} else {
+		id, base := parseChunk(name)
+		err = v.load(ctx, id, base, &v.buffer)
+	}
+	return err
+}

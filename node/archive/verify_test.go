@@ -1,0 +1,131 @@
+package archive
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// create opens a repository that holds no lock.
+func create(t *testing.T, to Target) *Repository {
+	t.Helper()
+	r, err := Create(t.Context(), to)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(r.Close)
+	return r
+}
+
+// objects returns the names and sizes of everything in a repository.
+func objects(t *testing.T, r *Repository) map[string]int64 {
+	t.Helper()
+	all := map[string]int64{}
+	if err := r.objects.list(t.Context(), "", func(name string, size int64) error { all[name] = size; return nil }); err != nil {
+		t.Fatal(err)
+	}
+	return all
+}
+
+func corrupt(t *testing.T, r *Repository, name string) {
+	t.Helper()
+	if err := r.objects.put(t.Context(), name, noise(50)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// flaky is a store that corrupts the first read of each object.
+type flaky struct {
+	store
+	read map[string]bool
+}
+
+func (f flaky) get(ctx context.Context, name string, buf []byte) ([]byte, error) {
+	data, err := f.store.get(ctx, name, buf)
+	if err == nil && !f.read[name] {
+		f.read[name], data[0] = true, ^data[0]
+	}
+	return data, err
+}
+
+// TestVerifyAndRepair: only Repair removes objects, and only those that are damaged.
+func TestVerifyAndRepair(t *testing.T) { inEach(t, testVerifyAndRepair) }
+
+func testVerifyAndRepair(t *testing.T, to Target) {
+	first, second := noise(100), noise(100)
+	add(t, to, backup(1, first))
+	add(t, to, backup(2, noise(100)))
+	add(t, to, backup(3, second))
+	r := create(t, to)
+	if err := r.AddRun(t.Context(), piece(1, 2), nil); err != nil {
+		t.Fatal(err)
+	}
+	whole := r.objects
+	r.objects = flaky{whole, map[string]bool{}}
+	if err := r.Verify(t.Context()); err != nil {
+		t.Errorf("after one bad read of each object: %v", err)
+	}
+	r.objects = whole
+
+	damaged := []string{chunkName(r.id(sumOf(first)), ""), (&Entry{Info: backup(2).Info}).name(), chunkName(r.id(sumOf(second)), ""), piece(1, 2).name()}
+	for _, name := range damaged {
+		corrupt(t, r, name)
+	}
+	before := objects(t, r)
+	if err := r.Verify(t.Context()); err == nil || !strings.Contains(err.Error(), "--repair") {
+		t.Errorf("Verify: %v", err)
+	}
+	if after := objects(t, r); !maps.Equal(after, before) {
+		t.Errorf("Verify has changed %v to %v", before, after)
+	}
+	if removed, err := Repair(t.Context(), to); err != nil || !slices.Equal(removed, damaged) || len(objects(t, r)) != len(before)-len(damaged) {
+		t.Errorf("removed %q, want %q: %v", removed, damaged, err)
+	}
+	add(t, to, backup(4, first))
+	add(t, to, backup(5, second))
+	if err := r.Verify(t.Context()); err != nil {
+		t.Errorf("after backups of the same data: %v", err)
+	}
+}
+
+// TestDamagedChunkIsStoredAgain: whatever a backup would share with a damaged chunk, it succeeds
+// and can be restored.
+func TestDamagedChunkIsStoredAgain(t *testing.T) {
+	base := noise(100000)
+	similar := bytes.Clone(base)
+	copy(similar[5000:], "something else")
+	for name, c := range map[string]struct {
+		before [][]byte // the first one is damaged
+		next   []byte
+	}{
+		"same":             {[][]byte{base}, base},
+		"similar":          {[][]byte{base}, similar},
+		"base":             {[][]byte{base, similar}, similar},
+		"of an older one":  {[][]byte{base, noise(100)}, base},
+		"base stored anew": {[][]byte{base, similar}, base},
+	} {
+		t.Run(name, func(t *testing.T) {
+			to := Target{Name: t.TempDir()}
+			for i, content := range c.before {
+				add(t, to, backup(uint64(i+1), content))
+			}
+			r := create(t, to)
+			corrupt(t, r, chunkName(sumOf(base), ""))
+			add(t, to, backup(9, c.next))
+			e, err := r.Newest(t.Context(), testCluster)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got, err := io.ReadAll(r.Open(t.Context(), e)); err != nil || !bytes.Equal(got, c.next) {
+				t.Errorf("the new backup has %d bytes: %v", len(got), err)
+			}
+			if err := r.Verify(t.Context()); bytes.Equal(c.next, base) && err != nil {
+				t.Errorf("the earlier backups are not repaired: %v", err)
+			}
+		})
+	}
+}

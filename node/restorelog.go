@@ -1,0 +1,91 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/node/archive"
+	"github.com/kissvdb/kissvdb/replication"
+)
+
+// replayRepository replays the newest backup that is not later than the moment, and the log
+// behind it.
+func (r *restore) replayRepository(p *replication.Replay) error {
+	repository, err := archive.Open(r.ctx, r.source)
+	if err != nil {
+		return err
+	}
+	defer repository.Close()
+	e, next, err := r.choose(repository)
+	if err != nil {
+		return err
+	}
+	if r.chosen = true; !e.Empty() {
+		r.Expect(e.Size())
+		if err := p.Backup(repository.Open(r.ctx, e)); err != nil {
+			return err
+		}
+	}
+	if r.reached() {
+		return nil
+	}
+	base := p.Index()
+	err = repository.ReadLog(r.ctx, e.Cluster, base, func(run *archive.Run) error {
+		err := p.Log(&replication.LogPart{First: run.First, Last: run.Last, Data: run.Entries})
+		if err == nil && r.reached() {
+			return errReached // what follows may be missing or damaged
+		}
+		return err
+	})
+	gap := errors.Is(err, archive.ErrGap)
+	if err != nil && !gap {
+		return err
+	}
+	if next != nil { // the log must lead there, if the cluster wrote one
+		gap = next.Offset > r.Offset() && (gap || e.Continuous || p.Index() > base)
+	}
+	if p.Index() == 0 {
+		return fmt.Errorf("%s: %w: there is nothing to restore", r.source.Name, archive.ErrGap)
+	}
+	if !gap {
+		return nil
+	}
+	return r.endAtGap()
+}
+
+// endAtGap is called where a part of the log is missing. It fails if a moment was asked for.
+func (r *restore) endAtGap() error {
+	if r.to.Offset == 0 && r.to.Time.IsZero() {
+		r.incomplete = true
+		r.cfg.Logger.Warn("a part of the log is missing in the backup: later changes are not restored", "after_offset", r.Offset())
+		return nil
+	}
+	var end time.Time
+	r.View(func(v *fsm.View) { end = time.UnixMilli(v.Time).UTC() })
+	return fmt.Errorf("%s does not reach that moment: %w after offset %d of %s", r.source.Name, archive.ErrGap, r.Offset(), end.Format(time.RFC3339Nano))
+}
+
+// choose returns the newest backup that is not later than the moment, and the next one of the
+// same cluster, if any.
+func (r *restore) choose(repository *archive.Repository) (e, next *archive.Entry, err error) {
+	list, err := repository.Lineage(r.ctx, r.to.Cluster)
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(list) == 0 {
+		return nil, nil, fmt.Errorf("%s has no such backup: see kissvdb backup list", r.source.Name)
+	}
+	for i, e := range slices.Backward(list) {
+		if r.to.before(e.Offset, e.TimeMS) {
+			continue
+		}
+		if i+1 < len(list) && list[i+1].Cluster == e.Cluster {
+			next = &list[i+1]
+		}
+		return &e, next, nil
+	}
+	return nil, nil, &tooEarlyError{r.source.Name, list[0].Offset, list[0].TimeMS}
+}
