@@ -41,6 +41,16 @@ func TestOlderMember(t *testing.T) {
 	if count(`"statements":1`) != 1 || count(`"changes"`) != 0 {
 		t.Error("a statement tells its changes before all members know how")
 	}
+	order := func() error {
+		_, err := c.Leader().Do(c.ctx(), http.MethodPost, "/v1/tx", map[string]any{"operations": []map[string]string{
+			{"op": "sql.exec", "sql": "INSERT INTO t(rowid) VALUES (7)"},
+			{"op": "sql.exec", "sql": "INSERT INTO t(rowid) VALUES (10 * last_insert_rowid())"},
+		}}, nil)
+		return err
+	}
+	if err := order(); err == nil || !strings.Contains(err.Error(), "update n3 ") {
+		t.Errorf("a transaction that needs last_insert_rowid(): %v", err)
+	}
 	refused("n3 is older")
 	old.Stop()
 	refused("n3 is away")
@@ -52,6 +62,10 @@ func TestOlderMember(t *testing.T) {
 	c.must(err)
 	if count(`"changes":[{"op":"insert","rowid":1,"table":"t"}]`) != 1 {
 		t.Error("the change of a row is not told")
+	}
+	c.must(order())
+	if count(`"rowid":70,`) != 1 {
+		t.Error("last_insert_rowid() does not carry over")
 	}
 
 	// Who has seen such a record needs to ask nobody.

@@ -26,23 +26,6 @@ func (d *Docs) Get(ctx context.Context, collection, id string, r Read) (*state.I
 	return item, offset, err
 }
 
-// Put writes a document: p.Value. It sets p.Key.
-func (d *Docs) Put(ctx context.Context, collection, id string, p record.StatePut) (record.Result, error) {
-	if err := record.ValidateDocument(collection, id); err != nil {
-		return record.Result{}, err
-	}
-	p.Key = []byte(record.DocumentKey(collection, id))
-	return d.n.State.Put(ctx, p)
-}
-
-// Delete removes a document. The result says whether it existed.
-func (d *Docs) Delete(ctx context.Context, collection, id string, ifRevision record.Optional) (record.Result, error) {
-	if err := record.ValidateDocument(collection, id); err != nil {
-		return record.Result{}, err
-	}
-	return d.n.State.Delete(ctx, record.StateDelete{Key: []byte(record.DocumentKey(collection, id)), IfRevision: ifRevision})
-}
-
 // Patch changes a document by a JSON merge patch. The result has the new document.
 func (d *Docs) Patch(ctx context.Context, p record.DocPatch) (record.Result, error) {
 	return d.n.write(ctx, &p)

@@ -2,7 +2,7 @@
 // inverted index that answers it. It also has the other things that look into
 // documents: their order by fields (Sort), a part of one (Fields) and a change of
 // one (Merge). Records contain filters and changes, so what they mean on a document
-// must stay the same; an operator that is added needs a new record.Format.
+// must stay the same; an operator that is added or corrected needs a new record.Format.
 //
 // A filter is a JSON object. Each of its members is a condition, and all of
 // them must hold:

@@ -1,7 +1,6 @@
 package record
 
 import (
-	"cmp"
 	"strings"
 
 	"github.com/kissvdb/kissvdb/fault"
@@ -27,11 +26,6 @@ func SplitDocumentKey(key string) (collection, id string, ok bool) {
 		return "", "", false
 	}
 	return collection, id, true
-}
-
-// ValidateDocument returns an error if no document can have this collection and id.
-func ValidateDocument(collection, id string) error {
-	return cmp.Or(checkCollection([]byte(collection)), checkID([]byte(id)))
 }
 
 // DocPatch changes a document by a JSON merge patch. It is refused if the document does
