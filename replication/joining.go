@@ -50,12 +50,11 @@ func (r *Replica) serveJoin(ctx context.Context, from string, req joinRequest) (
 	if r.hasDuplicate(ctx, from, req.Start, req.Member.Address) {
 		return joinReply{}, errDuplicate(from)
 	}
-	release, err := r.lockMembership(ctx)
+	err := r.changeMembers(ctx, func() (err error) {
+		reply.Done, err = r.joinStep(ctx, req)
+		return err
+	})
 	if err != nil {
-		return joinReply{}, err
-	}
-	defer release()
-	if reply.Done, err = r.joinStep(ctx, req); err != nil {
 		if definite(err) {
 			err = errNotLeader
 		}

@@ -236,7 +236,7 @@ func (r *Replica) serveAdmin(ctx context.Context, _ string, req adminRequest) (s
 	case opAdd:
 		err = r.add(ctx, req.Member, req.Voter)
 	case opRemove:
-		err = r.remove(ctx, req.Member.ID)
+		err = r.changeMembers(ctx, func() error { return r.remove(ctx, req.Member.ID) })
 	case opTransfer:
 		err = r.transfer(ctx, req.Member.ID)
 	default:
@@ -248,30 +248,48 @@ func (r *Replica) serveAdmin(ctx context.Context, _ string, req adminRequest) (s
 	return struct{}{}, err
 }
 
+// add adds a member without a vote, and gives it one when it has caught up. Other changes go on
+// in between.
 func (r *Replica) add(ctx context.Context, m Member, voter bool) error {
-	if err := r.freeAddress(ctx, m.ID, m.Address); err != nil {
+	promote := false
+	err := r.changeMembers(ctx, func() (err error) {
+		promote, err = r.addUnpromoted(ctx, m, voter)
 		return err
+	})
+	if err != nil || !promote {
+		return err
+	}
+	if err := r.waitCaughtUp(ctx, m); err != nil {
+		return err
+	}
+	return r.changeMembers(ctx, func() error {
+		now, ok := r.lookup(m.ID)
+		if !ok {
+			return fault.New(fault.NotFound, "%s was removed before it had caught up", m.ID)
+		}
+		return r.await(ctx, r.raft.AddVoter(now.ID, now.Address, 0, r.cfg.EnqueueTimeout).Error)
+	})
+}
+
+// addUnpromoted is the first step of add. promote reports whether the member still needs its vote.
+func (r *Replica) addUnpromoted(ctx context.Context, m Member, voter bool) (promote bool, err error) {
+	if err := r.freeAddress(ctx, m.ID, m.Address); err != nil {
+		return false, err
 	}
 	now, ok := r.lookup(m.ID)
 	id, addr := raft.ServerID(m.ID), raft.ServerAddress(m.Address)
 	switch {
 	case ok && now.Suffrage == raft.Voter && voter: // at most another address
 		if now.Address == addr {
-			return nil
+			return false, nil
 		}
-		return r.await(ctx, r.raft.AddVoter(id, addr, 0, r.cfg.EnqueueTimeout).Error)
+		return false, r.await(ctx, r.raft.AddVoter(id, addr, 0, r.cfg.EnqueueTimeout).Error)
 	case ok && now.Suffrage == raft.Voter:
 		if err := r.demote(ctx, m.ID); err != nil {
-			return err
+			return false, err
 		}
 	}
-	if err := r.await(ctx, r.raft.AddNonvoter(id, addr, 0, r.cfg.EnqueueTimeout).Error); err != nil || !voter {
-		return err
-	}
-	if err := r.waitCaughtUp(ctx, m); err != nil {
-		return err
-	}
-	return r.await(ctx, r.raft.AddVoter(id, addr, 0, r.cfg.EnqueueTimeout).Error)
+	return voter, r.await(ctx, r.raft.AddNonvoter(id, addr, 0, r.cfg.EnqueueTimeout).Error)
 }
 
 // lookup finds a member in the configuration.
@@ -298,18 +316,13 @@ func (r *Replica) waitCaughtUp(ctx context.Context, m Member) error {
 }
 
 func (r *Replica) remove(ctx context.Context, id string) error {
-	if !r.isMember(id) {
+	gone, ok := r.lookup(id)
+	if !ok {
 		return fault.New(fault.NotFound, "there is no member %q", id)
 	}
 	if err := r.releaseVoter(ctx, id); err != nil {
 		return err
 	}
-	release, err := r.lockMembership(ctx)
-	if err != nil {
-		return err
-	}
-	defer release()
-	gone, _ := r.lookup(id)
 	removal := r.raft.RemoveServer(raft.ServerID(id), 0, r.cfg.EnqueueTimeout)
 	if err := r.await(ctx, removal.Error); err != nil {
 		return err
@@ -319,14 +332,15 @@ func (r *Replica) remove(ctx context.Context, id string) error {
 	return nil
 }
 
-// lockMembership waits until no other member is being added or removed, because a node
-// that is being removed may ask to join.
-func (r *Replica) lockMembership(ctx context.Context) (release func(), err error) {
+// changeMembers runs change while no other change of the members runs, so that what it has
+// checked still holds when raft gets the new configuration.
+func (r *Replica) changeMembers(ctx context.Context, change func() error) error {
 	select {
 	case r.changing <- struct{}{}:
-		return func() { <-r.changing }, nil
+		defer func() { <-r.changing }()
+		return change()
 	case <-ctx.Done():
-		return nil, errNotLeader
+		return errNotLeader
 	}
 }
 

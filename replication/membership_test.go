@@ -251,3 +251,24 @@ func TestLeaderIsRemoved(t *testing.T) {
 		t.Errorf("the only voter that is up: %v", err)
 	}
 }
+
+// TestRemovalsAtOnce: of two removals that each leave a majority, but not both, one is refused.
+func TestRemovalsAtOnce(t *testing.T) {
+	c := startCluster(t, 4, func(cfg *Config) { cfg.Heartbeat, cfg.EnqueueTimeout = 2*time.Second, 2*time.Second })
+	propose(t, c.leader(), "1")
+	c.sameTapes(1)
+	c.stop(c.follower().id)
+	leader := c.leader()
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	answers := make(chan error, 2)
+	for _, n := range c.nodes {
+		if n != leader && n.Replica != nil {
+			go func() { answers <- leader.RemoveMember(ctx, n.id) }()
+		}
+	}
+	if first, second := <-answers, <-answers; first != nil || !fault.Is(second, fault.InvalidArgument) {
+		t.Fatalf("the removals: %v; %v", first, second)
+	}
+	propose(t, leader, "2")
+}
