@@ -75,6 +75,7 @@ func (r *Replica) boundLog() {
 // compactLog removes entries that no member needs until the log is within a bound.
 func (r *Replica) compactLog(bound uint64) error {
 	needed := r.transport.followers.needed(r.raft.CurrentTerm(), r.LogBytes(), r.cfg.LogBytes)
+	needed = min(needed, r.machine.applied.position().Index+1) // the newest snapshot may not have been restored
 	return r.storage.CompactLog(bound, needed, r.wanted.Load())
 }
 

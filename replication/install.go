@@ -1,38 +1,77 @@
 package replication
 
 import (
-	"errors"
 	"io"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/kissvdb/kissvdb/replication/storage"
 )
+
+// raft (1.7.3) installs every snapshot that a leader sends. That is right only if the log lacks
+// the snapshot's last entry. Otherwise the state would go back behind entries that are applied
+// or queued for it, and raft would forget the configurations in the rest of its log. A leader
+// sends such a snapshot when answers were lost, for example while this node's disk stalled.
 
 // installStall is how long an incoming snapshot may make no progress.
 const installStall = 10 * time.Second
 
-// watchInstall closes the sender's connections if an incoming snapshot makes no progress
-// for installStall. raft reads it on its main loop without a deadline, so a leader that
-// stops in between would block this node.
-func (t *transport) watchInstall(rpc raft.RPC) raft.RPC {
-	from := string(rpc.Command.(*raft.InstallSnapshotRequest).ID)
-	r := &progressReader{Reader: rpc.Reader}
-	rpc.Reader = r
+// install handles a snapshot from a leader. No other message from the network reaches raft
+// until it returns, so the log cannot gain the entry between the check and the restore.
+func (t *transport) install(rpc raft.RPC, req *raft.InstallSnapshotRequest) {
+	present := t.hasEntry(req)
+	content, stop := t.abortIfStalled(rpc.Reader, string(req.ID))
+	if present {
+		t.wg.Go(func() {
+			defer stop()
+			_, err := io.Copy(io.Discard, content) // what follows on the connection is the next message
+			header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
+			rpc.Respond(&raft.InstallSnapshotResponse{RPCHeader: header, Term: req.Term, Success: err == nil}, err)
+		})
+		return
+	}
+	defer stop()
+	t.expect(req)
+	resp := t.call(req, content)
+	rpc.Respond(resp.Response, resp.Error)
+}
+
+// hasEntry reports whether this node has the last entry of a snapshot. It gives raft an
+// AppendEntries that commits the log up to that entry, so the answer comes from raft's main
+// loop, after all earlier messages and in the sender's term.
+func (t *transport) hasEntry(req *raft.InstallSnapshotRequest) bool {
+	resp := t.call(&raft.AppendEntriesRequest{
+		RPCHeader: req.RPCHeader, Term: req.Term,
+		PrevLogEntry: req.LastLogIndex, PrevLogTerm: req.LastLogTerm, LeaderCommitIndex: req.LastLogIndex,
+	}, nil)
+	answer, ok := resp.Response.(*raft.AppendEntriesResponse)
+	return ok && answer.Success
+}
+
+// call gives raft a message and returns its answer.
+func (t *transport) call(command any, content io.Reader) raft.RPCResponse {
 	answer := make(chan raft.RPCResponse, 1)
-	asked := rpc.RespChan
-	rpc.RespChan = answer
+	if t.inject(t.ctx, raft.RPC{Command: command, Reader: content, RespChan: answer}) {
+		select {
+		case resp := <-answer:
+			return resp
+		case <-t.ctx.Done():
+		}
+	}
+	return raft.RPCResponse{Error: raft.ErrTransportShutdown}
+}
+
+// abortIfStalled closes the connections of a node if its snapshot makes no progress for
+// installStall, until stop is called. raft reads it on its main loop without a deadline, so a
+// leader that stops in between would block this node.
+func (t *transport) abortIfStalled(content io.Reader, from string) (_ io.Reader, stop func()) {
+	r, stopped := &progressReader{Reader: content}, make(chan struct{})
 	t.wg.Go(func() {
 		tick := time.NewTicker(t.stall)
 		defer tick.Stop()
 		for last := r.n.Load(); ; {
 			select {
-			case resp := <-answer:
-				asked <- resp
-				return
-			case <-t.ctx.Done():
+			case <-stopped:
 				return
 			case <-tick.C:
 			}
@@ -43,59 +82,7 @@ func (t *transport) watchInstall(rpc raft.RPC) raft.RPC {
 			last = n
 		}
 	})
-	return rpc
-}
-
-// superfluous reports whether this node has applied all that a snapshot has. Installing it
-// would take its state back to an earlier time.
-func (t *transport) superfluous(req *raft.InstallSnapshotRequest) bool {
-	return req.LastLogIndex <= t.applied() && req.Term == t.term()
-}
-
-// skipInstall answers as if a snapshot had been installed.
-func (t *transport) skipInstall(rpc raft.RPC, term uint64) {
-	t.wg.Go(func() {
-		_, err := io.Copy(io.Discard, rpc.Reader) // what follows on the connection is the next message
-		rpc.Respond(&raft.InstallSnapshotResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: term, Success: err == nil}, err)
-	})
-}
-
-// raftLog is the log as raft sees it. A leader compares the entry before those that it sends
-// with that of the follower. If this is the last entry of the follower's snapshot, raft (1.7.3)
-// still looks for it in the log, and without it the follower would never catch up.
-type raftLog struct {
-	*storage.Log
-	snapshots raft.SnapshotStore
-	storing   func([]*raft.Log) // called before entries are stored
-}
-
-// StoreLogs implements raft.LogStore.
-func (l raftLog) StoreLogs(logs []*raft.Log) error {
-	l.storing(logs)
-	return l.Log.StoreLogs(logs)
-}
-
-// GetLog implements raft.LogStore. Of the entry before the first one, it returns only index and
-// term. Leaders send no such entry, because they do not find the one before it.
-func (l raftLog) GetLog(index uint64, entry *raft.Log) error {
-	err := l.Log.GetLog(index, entry)
-	if !errors.Is(err, raft.ErrLogNotFound) || index <= 1 {
-		return err
-	}
-	if first, firstErr := l.FirstIndex(); firstErr != nil || first != index+1 {
-		return err
-	}
-	list, listErr := l.snapshots.List()
-	if listErr != nil {
-		return listErr
-	}
-	for _, s := range list {
-		if s.Index == index {
-			*entry = raft.Log{Index: index, Term: s.Term}
-			return nil
-		}
-	}
-	return err
+	return r, func() { close(stopped) }
 }
 
 // progressReader counts what was read.

@@ -49,9 +49,9 @@ type machine struct {
 	sessions session.Table
 	adopt    func(peer.ClusterID) error // is given the cluster's id
 	// configured is given each configuration; restored is called when a snapshot has
-	// replaced some. Both may be nil.
+	// replaced the entries up to index, before they count as applied. Both may be nil.
 	configured func(index uint64, servers []raft.Server) error
-	restored   func() error
+	restored   func(index uint64) error
 	// noted is given the position after each batch; nil = nobody.
 	noted   func(index, term uint64)
 	began   *atomic.Pointer[applyStart] // of the newest entry; nil = nobody asks
@@ -188,6 +188,7 @@ func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
 }
 
 // Restore implements raft.FSM: at the start, and when a leader installs its snapshot here.
+// It refuses a snapshot that is older than what is applied.
 func (m *machine) Restore(rc io.ReadCloser) error {
 	m.refusal = m.restore(rc)
 	return m.refusal
@@ -198,6 +199,9 @@ func (m *machine) restore(rc io.ReadCloser) error {
 	h, err := readSnapshotHeader(rc)
 	if err != nil {
 		return err
+	}
+	if applied := m.applied.position().Index; h.at.Index < applied {
+		return fmt.Errorf("the snapshot is of entry %d, and entry %d is applied", h.at.Index, applied)
 	}
 	if m.first > h.at.Index+1 {
 		return fmt.Errorf("%w: the log begins at entry %d, the snapshot is of %d", storage.ErrDamaged, m.first, h.at.Index)
@@ -215,12 +219,12 @@ func (m *machine) restore(rc io.ReadCloser) error {
 		}
 	}
 	m.sessions.Restore(h.sessions)
-	m.applied.advance(h.at)
 	m.backlog.restored()
-	if m.restored == nil {
-		return nil
+	if m.restored != nil {
+		err = m.restored(h.at.Index)
 	}
-	return m.restored()
+	m.applied.advance(h.at)
+	return err
 }
 
 // frozen is a raft.FSMSnapshot.

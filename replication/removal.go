@@ -173,10 +173,12 @@ func (r *Replica) configured(index uint64, servers []raft.Server) error {
 
 // restored is called when a snapshot has replaced entries, which may include
 // configurations.
-func (r *Replica) restored() error {
+func (r *Replica) restored(index uint64) error {
 	select {
 	case <-r.started:
-		r.storage.Log.Installed(r.machine.applied.position().Index)
+		if err := r.storage.Log.Installed(index); err != nil {
+			return err
+		}
 	default: // it is this node's own snapshot
 	}
 	snapshots, err := r.storage.Snapshots.List()

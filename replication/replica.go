@@ -10,7 +10,7 @@
 //	identity.go                       what a node remembers about itself and its peers
 //	machine.go, snapshots.go          applying entries, and when to take a snapshot:
 //	turn.go                           in which order; wholesnapshots.go: for other members
-//	transport.go, port.go             between raft and the peer port
+//	transport.go, port.go             between raft and the peer port; install.go: snapshots
 //	backup.go, replay.go, logpart.go  what goes into a backup, and comes back from it
 //	tracing.go                        OpenTelemetry spans of writes
 //	version01.go                      nodes of version 0.1
@@ -357,6 +357,7 @@ func (r *Replica) openRaft() (err error) {
 	r.transport.term = func() uint64 { return r.raft.CurrentTerm() }
 	r.transport.endCandidacy, r.transport.expect = r.endCandidacy, r.storage.Expect
 	r.transport.applied = func() uint64 { return r.machine.applied.position().Index }
+	r.transport.compacted = r.storage.Log.Compacted
 
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(r.cfg.ID)
@@ -375,7 +376,7 @@ func (r *Replica) openRaft() (err error) {
 	}
 	c.ShutdownOnRemove = false
 	c.NoLegacyTelemetry = true
-	if r.raft, err = raft.NewRaft(c, r.machine, raftLog{r.storage.Log, r.storage.Snapshots, r.sendAhead}, r.storage.Stable, wholeSnapshots{r.storage.Snapshots, r}, r.transport); err != nil {
+	if r.raft, err = raft.NewRaft(c, r.machine, raftLog{r.storage.Log, r.sendAhead}, r.storage.Stable, wholeSnapshots{r.storage.Snapshots, r}, r.transport); err != nil {
 		return fmt.Errorf("start raft: %w", errors.Join(err, cmp.Or(r.machine.refusal, r.storage.SnapshotDamage())))
 	}
 	close(r.started)

@@ -4,6 +4,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/kissvdb/kissvdb/replication/session"
+	"github.com/kissvdb/kissvdb/replication/storage"
 )
 
 // raft sends an entry only after the leader has stored it, so a write would wait for two disks,
@@ -12,6 +13,18 @@ import (
 //
 // raft thus counts no copy before it is on a disk, its own included. If the leader's write
 // fails, its process ends, so no other entry gets the same index and term.
+
+// raftLog is the log as raft sees it.
+type raftLog struct {
+	*storage.Log
+	storing func([]*raft.Log) // called before entries are stored
+}
+
+// StoreLogs implements raft.LogStore.
+func (l raftLog) StoreLogs(logs []*raft.Log) error {
+	l.storing(logs)
+	return l.Log.StoreLogs(logs)
+}
 
 // sentAhead is an AppendEntries that raft has not asked for yet.
 type sentAhead struct {

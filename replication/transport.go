@@ -35,6 +35,7 @@ const maxPool = 4
 //     seconds between attempts, so an attempt waits here until the peer answers.
 //   - A node takes no part in elections until a majority has confirmed its start.
 //   - A node whose disk is full takes no entries but those that let it be read.
+//   - Entries that a snapshot has replaced count as present. See also install.go.
 //   - Messages are bounded in bytes, and a snapshot that makes no progress is aborted.
 type transport struct {
 	*raft.NetworkTransport
@@ -43,6 +44,8 @@ type transport struct {
 	confirmed func() bool
 	term      func() uint64
 	applied   func() uint64 // index of the last applied entry
+	// compacted reports whether the log begins after an index, or is empty.
+	compacted func(index uint64) bool
 	// endCandidacy is called before raft is told to stand: one that stands already would
 	// ignore it.
 	endCandidacy func()
@@ -67,6 +70,7 @@ func newTransport(ctx context.Context, inner *raft.NetworkTransport, p *peer.Por
 		ctx:              ctx,
 		stall:            installStall,
 		applied:          func() uint64 { return 0 },
+		compacted:        func(uint64) bool { return false },
 		endCandidacy:     func() {},
 		expect:           func(*raft.InstallSnapshotRequest) {},
 		followers: &followers{
@@ -108,12 +112,8 @@ func (t *transport) filterIncoming() {
 				t.endCandidacy()
 			}
 			if install, ok := rpc.Command.(*raft.InstallSnapshotRequest); ok {
-				rpc = t.watchInstall(rpc)
-				if t.superfluous(install) {
-					t.skipInstall(rpc, install.Term)
-					continue
-				}
-				t.expect(install)
+				t.install(rpc, install)
+				continue
 			}
 			if vote, ok := rpc.Command.(*raft.RequestVoteRequest); ok {
 				// Without an id, raft votes by the logs alone. Otherwise it would refuse a new
@@ -168,6 +168,7 @@ func needsRoom(command any) bool {
 func (t *transport) inject(ctx context.Context, rpc raft.RPC) bool {
 	if entries, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
 		boundCommit(entries)
+		t.skipApplied(entries)
 	}
 	select {
 	case t.consumer <- rpc:
@@ -183,6 +184,19 @@ func (t *transport) inject(ctx context.Context, rpc raft.RPC) bool {
 // while it prepares the message.
 func boundCommit(args *raft.AppendEntriesRequest) {
 	args.LeaderCommitIndex = min(args.LeaderCommitIndex, args.PrevLogEntry+uint64(len(args.Entries)))
+}
+
+// skipApplied removes the applied entries from a message, and the comparison of the entry before
+// them, if that one is no longer in the log. Applied entries are committed, so every leader whose
+// term raft accepts has the same. raft (1.7.3) would refuse the message, and all others until the
+// leader has a newer snapshot.
+func (t *transport) skipApplied(args *raft.AppendEntriesRequest) {
+	applied := t.applied()
+	if args.PrevLogEntry > applied || !t.compacted(args.PrevLogEntry) {
+		return
+	}
+	args.Entries = args.Entries[min(applied-args.PrevLogEntry, uint64(len(args.Entries))):]
+	args.PrevLogEntry, args.PrevLogTerm = 0, 0
 }
 
 // AppendEntries implements raft.Transport.

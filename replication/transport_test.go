@@ -123,6 +123,8 @@ func TestStalledInstallIsCutOff(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() {
 		rpc := <-to.Consumer()
+		rpc.Respond(&raft.AppendEntriesResponse{}, nil) // the log lacks the snapshot's entry
+		rpc = <-to.Consumer()
 		_, err := io.Copy(io.Discard, rpc.Reader)
 		ended <- err
 		rpc.Respond(&raft.InstallSnapshotResponse{}, err)

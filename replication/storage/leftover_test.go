@@ -64,7 +64,7 @@ func TestLogBehindAnInstalledSnapshot(t *testing.T) {
 		for i := range uint64(10) {
 			must(t, s.Log.StoreLog(&raft.Log{Index: i + 1, Term: 1, Data: []byte("x")}))
 		}
-		s.Log.Installed(tt.snapshot)
+		must(t, s.Log.Installed(tt.snapshot))
 		must(t, s.Log.DeleteRange(1, 10)) // as raft does
 		first, err := s.Log.FirstIndex()
 		must(t, err)

@@ -164,11 +164,7 @@ func (s *Store) CompactLog(bound, needed, wanted uint64) error {
 		return err
 	}
 	last := max(s.segments.excess(ample-room, min(older, wanted-1)), s.segments.excess(bound-room, newest))
-	// Keep the last entry, because the next one is compared with it.
-	if last = min(last, needed-1, s.Log.Last()-1); last == 0 {
-		return nil
-	}
-	return s.Log.DeleteRange(1, last)
+	return s.Log.compact(min(last, needed-1))
 }
 
 // SmallLog returns up to which size a log with this bound counts as small.

@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -28,7 +29,8 @@ func (memoryLog) IsMonotonic() bool { return true }
 type Log struct {
 	monotonicLog
 	recent     recent
-	installed  atomic.Uint64 // see Installed
+	writing    sync.Mutex // held while entries are stored or deleted
+	installed  uint64     // see Installed; guarded by writing
 	fatal      func(error)
 	end        atomic.Uint64 // the last index
 	lastAtOpen uint64        // the last index when it was opened
@@ -77,10 +79,12 @@ func (s *Log) StoreLogs(logs []*raft.Log) error {
 	if s.before != nil {
 		s.before()
 	}
+	s.writing.Lock()
+	defer s.writing.Unlock()
 	if err := s.stopped.Load(); err != nil {
 		return *err
 	}
-	s.installed.Store(0)
+	s.installed = 0
 	logs = withChecksums(logs)
 	if err := s.monotonicLog.StoreLogs(logs); err != nil {
 		s.fail(fmt.Errorf("append to the log: %w", err))
@@ -137,21 +141,55 @@ func (s *Log) read(index uint64, log *raft.Log) (err error) {
 	return verifyChecksum(log)
 }
 
-// Installed is called after a snapshot from another member was restored, up to the entry index,
-// and before raft empties the log. raft (1.7.3) still believes afterwards that it has the
-// entries behind the snapshot, and could lead with a log that lacks them. So they are kept.
-func (s *Log) Installed(index uint64) { s.installed.Store(index) }
+// Compacted reports whether the log begins after an index, or is empty.
+func (s *Log) Compacted(index uint64) bool {
+	first, err := s.FirstIndex()
+	return err == nil && (first == 0 || index < first)
+}
+
+// Installed deletes the entries up to index, which a snapshot from another member has replaced:
+// they may never have been committed. raft empties the log next, but (1.7.3) still believes
+// afterwards that it has the entries behind the snapshot, and could lead with a log that lacks
+// them. So those are kept.
+func (s *Log) Installed(index uint64) error {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	last := s.Last()
+	if last > index {
+		s.installed = index
+	}
+	if s.Compacted(index) {
+		return nil
+	}
+	return s.deleteRange(1, min(index, last))
+}
+
+// compact deletes the entries up to last, but never the last one of the log, with which the next
+// is compared.
+func (s *Log) compact(last uint64) error {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	if last = min(last, max(s.Last(), 1)-1); last == 0 {
+		return nil
+	}
+	return s.deleteRange(1, last)
+}
 
 // DeleteRange implements raft.LogStore.
 func (s *Log) DeleteRange(first, last uint64) error {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	if s.installed > 0 && last > s.installed {
+		s.installed = 0
+		return nil
+	}
+	return s.deleteRange(first, last)
+}
+
+// deleteRange is called with writing held.
+func (s *Log) deleteRange(first, last uint64) error {
 	if err := s.stopped.Load(); err != nil {
 		return *err
-	}
-	if keep := s.installed.Load(); keep > 0 && last > keep {
-		s.installed.Store(0)
-		if last = keep; first > last {
-			return nil
-		}
 	}
 	s.recent.remove(first, last)
 	cut := last >= s.end.Load()
