@@ -1,28 +1,78 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"math"
 	"math/rand/v2"
 	"net/http"
 	"os"
+	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/kissvdb/kissvdb/e2e/disk"
 )
 
-// TestFailedSync: an entry whose sync has failed is in the system's cache when
-// the node starts again, and no later sync writes it. What is acknowledged behind
-// it must survive a loss of power all the same.
-func TestFailedSync(t *testing.T) {
+func needDisks(t *testing.T) {
+	t.Helper()
 	if err := disk.Available(); err != nil {
 		if os.Getenv("CI") == "true" {
 			t.Fatal(err)
 		}
 		t.Skip(err)
 	}
+}
+
+// TestKilledBeforeSync: an entry that was written and not synced is in the system's cache when
+// the node starts again. It confirms that entry to the leader without writing anything, so the
+// entry must survive a loss of power from then on.
+func TestKilledBeforeSync(t *testing.T) {
+	needDisks(t)
+	c, err := found(t.TempDir(), 2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() {
+		if err := c.close(false); err != nil {
+			t.Error(err)
+		}
+	}()
+	p, other := c.nodes[0], c.nodes[1]
+	d, value := c.disks[p.config.ID], strings.Repeat("entry", 10_000)
+	inLog := func(context.Context) error {
+		files, _ := filepath.Glob(filepath.Join(p.config.Dir, "raft", "log", "*.wal"))
+		for _, file := range files {
+			if content, _ := os.ReadFile(file); bytes.Contains(content, []byte(value)) {
+				return nil
+			}
+		}
+		return errors.New("the entry is not in the log")
+	}
+	end := d.Stall()
+	go other.Set(t.Context(), "k", value)
+	err = errors.Join(eventually(patience, "the entry", inLog), p.signal(syscall.SIGKILL), other.kill())
+	end(true)
+	if <-p.done; err != nil {
+		t.Fatal(err)
+	}
+	answers := func(ctx context.Context) error { // alone, it writes no further entry
+		_, err := p.Cluster(ctx)
+		return err
+	}
+	err = errors.Join(p.start(), eventually(patience, "the start", answers), p.kill(), d.Cut(rand.New(rand.NewPCG(1, 0))))
+	if err = errors.Join(err, inLog(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestFailedSync: an entry whose sync has failed is in the system's cache when
+// the node starts again, and no later sync writes it. What is acknowledged behind
+// it must survive a loss of power all the same.
+func TestFailedSync(t *testing.T) {
+	needDisks(t)
 	c, err := found(t.TempDir(), 1)
 	if err != nil {
 		t.Fatal(err)

@@ -1,5 +1,5 @@
 // Package disk is a disk for tests that can lose what was not synced, fail to
-// sync, be slow at it, and be full. It is a file system in user space (FUSE)
+// sync, be slow at it, stall, and be full. It is a file system in user space (FUSE)
 // over a folder, so it needs Linux, root and /dev/fuse.
 //
 // # What a power cut leaves

@@ -11,6 +11,29 @@ type faults struct {
 	fail int           // how many syncs are yet to fail
 	room int64         // bytes that can still be written
 	full bool          // room counts
+
+	stall *stall // nil = syncs go on
+}
+
+// stall holds syncs back until ended is closed.
+type stall struct {
+	ended chan struct{}
+	drop  bool // read after ended
+}
+
+// Stall holds every sync back until end is called. With drop, those that wait then have no
+// effect, as if their process had been killed just before it asked for them.
+func (d *Disk) Stall() (end func(drop bool)) {
+	s := &stall{ended: make(chan struct{})}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.faults.stall = s
+	return func(drop bool) {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.faults.stall, s.drop = nil, drop
+		close(s.ended)
+	}
 }
 
 // SlowSync has each sync take so long from now on. Those that wait already end.
@@ -64,6 +87,13 @@ func (d *Disk) take(n int64) (int64, error) {
 // sync is fsync: settle is called when the disk does what it should.
 func (d *Disk) sync(settle, fail func() error) syscall.Errno {
 	d.mu.Lock()
+	if s := d.faults.stall; s != nil {
+		d.mu.Unlock()
+		if <-s.ended; s.drop {
+			return 0
+		}
+		d.mu.Lock()
+	}
 	if d.faults.fail > 0 {
 		defer d.mu.Unlock()
 		d.faults.fail--

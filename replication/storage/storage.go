@@ -10,7 +10,7 @@
 //	                            snapshotreader.go reads it, snapshotreap.go removes it
 //	memorysnapshots.go          those of data in memory
 //	damage.go, check.go         checksums
-//	unsynced.go                 after a failed write
+//	unsynced.go                 writes that the last process did not sync
 package storage
 
 import (
@@ -90,6 +90,9 @@ func (s *Store) open(dir string) error {
 	s.Stable = stable
 	if err := rewriteUnsynced(dir); err != nil {
 		return fmt.Errorf("write the end of the log again: %w", err)
+	}
+	if err := syncInherited(dir); err != nil {
+		return fmt.Errorf("sync the log: %w", err)
 	}
 	files := newLogFiles(walDir)
 	if err := s.segments.finishRotation(walDir, files); err != nil {

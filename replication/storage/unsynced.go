@@ -6,7 +6,32 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/kissvdb/kissvdb/fault/durable"
 )
+
+// syncInherited makes durable what a process that was killed may have written and not synced:
+// the end of the log, and the names of the vote, the list of segments and the snapshots. A start
+// reads all that from the system's cache, and the node confirms it to others as if it were on disk.
+func syncInherited(dir string) error {
+	segments, err := fs.Glob(os.DirFS(dir), "log/*.wal")
+	if err != nil {
+		return err
+	}
+	for _, name := range append(segments, "log", snapshotsDir, ".") {
+		f, err := durable.Open(filepath.Join(dir, name))
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(f.Sync(), f.Close()); err != nil {
+			return errors.Join(err, markUnsynced(dir))
+		}
+	}
+	return nil
+}
 
 // After a failed fsync, the system may keep the data in memory and treat it as written. No later
 // fsync writes it, and a power failure would lose it from the middle of the log. So a node whose
