@@ -21,6 +21,7 @@ var diskFaults = []fault{
 		return endAll(c, r, func(p *process) error { return c.disks[p.config.ID].Cut(r) })
 	}},
 	{name: "sync", strike: failSyncs},
+	{name: "stall", strike: stallDisk},
 	{name: "disk", strike: fillRealDisk},
 }
 
@@ -97,6 +98,36 @@ func failSyncs(c *cluster, p *process, r *rand.Rand) error {
 		}
 	}
 	return p.start()
+}
+
+// stallDisk holds the syncs of a node back twice. During the first stall it falls behind. The
+// second may outlast raft's timeout, so that the leader misses answers and sends a snapshot of
+// what the node already has. Or the node is killed before that sync, confirms after its start
+// what it finds in the system's cache, and loses its power.
+func stallDisk(c *cluster, p *process, r *rand.Rand) error {
+	d := c.disks[p.config.ID]
+	stall := func(longest time.Duration) (end func(drop bool)) {
+		end = d.Stall()
+		time.Sleep(time.Duration(r.Int64N(int64(longest))))
+		return end
+	}
+	stall(2 * time.Second)(false)
+	time.Sleep(time.Duration(r.IntN(10)) * time.Millisecond)
+	end := stall(8 * time.Second)
+	if r.IntN(4) > 0 {
+		end(false)
+		return nil
+	}
+	err := p.signal(syscall.SIGKILL)
+	end(true)
+	if <-p.done; err != nil {
+		return err
+	}
+	if err := p.start(); err != nil {
+		return err
+	}
+	pauseFor(r)
+	return cutPower(c, p, r)
 }
 
 // fillRealDisk leaves so little space on a node's disk that it must refuse writes, or

@@ -47,6 +47,22 @@ var mutations = []mutation{
 		by:     test("replication", "TestOldSuffixIsNotCommitted"), says: "counts as committed",
 	},
 	{
+		name:   "older-snapshot",
+		breaks: "a snapshot is installed only if the log lacks its last entry",
+		file:   "replication/install.go",
+		old:    "present := t.hasEntry(req)\n",
+		new:    "present := req.LastLogIndex <= t.applied()\n",
+		by:     test("replication", "TestOlderSnapshot"), says: "the snapshot is of entry",
+	},
+	{
+		name:   "unsynced-tail",
+		breaks: "what a node finds in its log at a start is on its disk",
+		file:   "replication/storage/unsynced.go",
+		old:    "append(segments, \"log\"",
+		new:    "append(segments[:0], \"log\"",
+		by:     test("e2e/chaos", "TestKilledBeforeSync"), says: "the entry is not in the log",
+	},
+	{
 		name:   "forget-vote",
 		breaks: "a node votes once in a term, also over a restart",
 		file:   "replication/storage/stablestore.go",
