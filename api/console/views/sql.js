@@ -138,8 +138,10 @@ function table({ columns, rows }, signal) {
   const cell = (/** @type {any} */ value) => h('td', { class: value === null ? 'null' : typeof value === 'string' ? '' : 'number', dir: 'auto' },
     value === null ? 'NULL' : typeof value === 'string' ? value : value.blob !== undefined ? `x'…' ${value.blob}` : JSON.stringify(value));
   fill(body, rows, row => h('tr', {}, ...row.map(cell)), { signal, empty: t('No rows') });
+  // As in an export, an apostrophe keeps a spreadsheet from running text as a formula.
+  const quoteFormula = (/** @type {string} */ text) => text.replace(/^(?='*[=+\-@\t\r])/, "'");
   const csv = () => [columns, ...rows].map(row => row.map((/** @type {any} */ value) => (
-    value === null ? '' : `"${(typeof value === 'string' ? value : JSON.stringify(value)).replaceAll('"', '""')}"`)).join(',')).join('\r\n');
+    value === null ? '' : `"${(typeof value === 'string' ? quoteFormula(value) : JSON.stringify(value)).replaceAll('"', '""')}"`)).join(',')).join('\r\n');
   return h('div', {}, h('div', { class: 'table', tabindex: 0 }, h('table', {}, h('thead', {}, h('tr', {}, ...columns.map(name => h('th', { dir: 'auto' }, name)))), body)),
     h('button', { onclick: () => copy(csv()).catch(report) }, t('Copy as CSV')));
 }
