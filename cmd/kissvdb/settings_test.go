@@ -306,8 +306,7 @@ func TestEverySetting(t *testing.T) {
 		got = append(got, "--"+flag.Name+" "+strings.Join(flag.Envs, ","))
 		for _, variable := range flag.Envs {
 			if kebab := strings.ToLower(strings.ReplaceAll(variable, "_", "-")); len(flag.Envs) == 1 && kebab != flag.Name &&
-				kebab != "cluster-"+flag.Name && kebab != "backup-"+flag.Name && kebab != flag.Name+"-addr" &&
-				variable != "AWS_ENDPOINT_URL" { // which other programs read too
+				kebab != "cluster-"+flag.Name && kebab != "backup-"+flag.Name && kebab != flag.Name+"-addr" {
 				t.Errorf("the flag of %s is --%s", variable, flag.Name)
 			}
 		}
