@@ -217,7 +217,8 @@ type file struct {
 // newMemoryFile returns a file in memory that only counts.
 func newMemoryFile(h header) *file { return &file{header: h, size: headerBytes} }
 
-// maxBufferKept is the maximum size of a buffer that is kept for the next entry.
+// maxBufferKept is the maximum size of a buffer that is kept for the next entry, of any
+// collection.
 const maxBufferKept = 1 << 20
 
 // onDisk reports whether vectors can be read from the file.
@@ -229,6 +230,9 @@ func (f *file) append(fr *frame) place {
 	if f.folder == nil {
 		f.size += fr.size()
 		return place{}
+	}
+	if f.buf == nil {
+		f.buf = f.files.swapBuffer(nil)
 	}
 	before := len(f.buf)
 	var sum uint32
@@ -250,10 +254,10 @@ func (f *file) flush() error {
 	}
 	defer f.files.release(f)
 	_, err = opened.WriteAt(f.buf, f.size-int64(len(f.buf)))
-	if cap(f.buf) > maxBufferKept {
-		f.buf = nil
+	if cap(f.buf) <= maxBufferKept {
+		f.files.swapBuffer(f.buf[:0])
 	}
-	f.buf = f.buf[:0]
+	f.buf = nil
 	return err
 }
 

@@ -15,8 +15,17 @@ import (
 type openFiles struct {
 	limit int
 
-	mu    sync.Mutex // guards files, and open, busy and element of every file
-	files list.List  // of *file; the most recently used is the last
+	mu     sync.Mutex // guards what follows, and open, busy and element of every file
+	files  list.List  // of *file; the most recently used is the last
+	buffer []byte     // an empty write buffer that no file uses
+}
+
+// swapBuffer replaces the unused write buffer and returns the old one, which may be nil.
+func (o *openFiles) swapBuffer(b []byte) []byte {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.buffer, b = b, o.buffer
+	return b
 }
 
 // acquire returns the open file, which stays open until release. Only one goroutine at

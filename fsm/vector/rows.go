@@ -12,10 +12,10 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/memory"
 )
 
-// Rows are stored in chunks that never move. The first chunks are small, so that a
-// collection with few points needs little memory.
+// Rows are stored in chunks that never move. Up to maxChunk, each chunk doubles the
+// capacity, so that a collection takes at most twice the memory of its rows.
 const (
-	minChunk = 64   // rows of the first chunk
+	minChunk = 1    // rows of the first chunk
 	maxChunk = 1024 // rows of each chunk from row maxChunk on
 
 	// slabChunks is how many full chunks share an allocation for their vectors, up to
@@ -23,7 +23,7 @@ const (
 	slabChunks = 16
 	slabBytes  = 32 << 20
 
-	minChunkBits = 6
+	minChunkBits = 0
 	maxChunkBits = 10
 	smallChunks  = maxChunkBits - minChunkBits // number of chunks after the first one that are below row maxChunk
 )
@@ -204,7 +204,7 @@ type slab []float32
 func (s *slab) take(number, stride int) []float32 {
 	_, rows := chunkRows(number)
 	size := int(rows) * stride
-	if number < slabChunks { // a small collection
+	if number < smallChunks+slabChunks { // a small collection
 		return make([]float32, size)
 	}
 	if len(*s) < size {
