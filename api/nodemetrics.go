@@ -33,6 +33,8 @@ type nodeCollector struct {
 	clockAhead, storeBehind        *prometheus.Desc
 	diskFree, diskTotal, reserve   *prometheus.Desc
 	memoryLive, memoryLimit        *prometheus.Desc
+	cacheBytes, cacheLimit         *prometheus.Desc
+	evictions, refusals            *prometheus.Desc
 	backupOffset, backupAge        *prometheus.Desc
 }
 
@@ -74,8 +76,12 @@ func newNodeCollector(n *node.Node) *nodeCollector {
 		diskFree:      desc("kissvdb_disk_free_bytes", "Room left for the data folder; 0 without one."),
 		diskTotal:     desc("kissvdb_disk_bytes", "Size of the disk that the data folder is on."),
 		reserve:       desc("kissvdb_disk_reserve_bytes", "Room below which nothing is written that makes the store bigger."),
-		memoryLive:    desc("kissvdb_memory_live_bytes", "Memory in use, garbage left out."),
+		memoryLive:    desc("kissvdb_memory_live_bytes", "Memory in use, without garbage and cached indexes."),
 		memoryLimit:   desc("kissvdb_memory_limit_bytes", "Memory that the node may use, 0 = no limit is known."),
+		cacheBytes:    desc("kissvdb_cache_bytes", "Memory of what this node evicts before it refuses writes.", "cache"),
+		cacheLimit:    desc("kissvdb_index_cache_limit_bytes", "Memory that the data leaves to cached indexes."),
+		evictions:     desc("kissvdb_index_cache_evictions_total", "Parts of indexes that were evicted for lack of memory."),
+		refusals:      desc("kissvdb_index_cache_refusals_total", "Parts of indexes that were not built for lack of memory, so that a read scanned their rows."),
 		rebuilding:    desc("kissvdb_data_rebuilding", "1 while this node gets its data anew from the others, because it was damaged."),
 		clockAhead:    desc("kissvdb_clock_ahead_seconds", "How far the clock of this machine is ahead of those of most voters, or of the other one's of two; negative = behind."),
 		storeBehind:   desc("kissvdb_store_time_behind_seconds", "How far the store's time is behind the clock of this machine; negative = ahead."),
@@ -91,7 +97,7 @@ func (c *nodeCollector) Describe(ch chan<- *prometheus.Desc) {
 		c.keys, c.documents, c.docIndexBytes, c.replay, c.failures, c.voter,
 		c.term, c.logApplied, c.logCommit, c.logLast, c.logBytes, c.logSync, c.leaderKnown, c.leads, c.reachable, c.lag, c.memberApplied,
 		c.backupOffset, c.backupAge, c.checked, c.verified, c.differs, c.rebuilding, c.warning, c.clockAhead, c.storeBehind,
-		c.diskFree, c.diskTotal, c.reserve, c.memoryLive, c.memoryLimit} {
+		c.diskFree, c.diskTotal, c.reserve, c.memoryLive, c.memoryLimit, c.cacheBytes, c.cacheLimit, c.evictions, c.refusals} {
 		ch <- d
 	}
 }
@@ -145,7 +151,18 @@ func (c *nodeCollector) Collect(ch chan<- prometheus.Metric) {
 	gauge(ch, c.reserve, r.DiskReserve)
 	gauge(ch, c.memoryLive, r.MemoryLive)
 	gauge(ch, c.memoryLimit, r.MemoryLimit)
+	c.collectCaches(ch)
 	c.collectCluster(ch)
+}
+
+func (c *nodeCollector) collectCaches(ch chan<- prometheus.Metric) {
+	caches := c.node.Caches()
+	gauge(ch, c.cacheBytes, uint64(caches.Indexes.Bytes), "indexes")
+	gauge(ch, c.cacheBytes, uint64(caches.EventBytes), "events")
+	gauge(ch, c.cacheBytes, uint64(caches.SQLBytes), "sql")
+	gauge(ch, c.cacheLimit, uint64(caches.Indexes.Limit))
+	count(ch, c.evictions, caches.Indexes.Evictions)
+	count(ch, c.refusals, caches.Indexes.Refusals)
 }
 
 func (c *nodeCollector) collectCluster(ch chan<- prometheus.Metric) {

@@ -2949,7 +2949,7 @@ components:
           type: array
           items:
             type: object
-            required: [collection, dim, metric, live_count, total_records, upsert_count, file_len, applied_offset, created_at_ms, updated_at_ms, segments, deleted_count, unindexed, memory]
+            required: [collection, dim, metric, live_count, total_records, upsert_count, file_len, applied_offset, created_at_ms, updated_at_ms, segments, deleted_count, unindexed, scanned, memory]
             x-closed: true
             properties:
               collection: {$ref: '#/components/schemas/CollectionName'}
@@ -2964,11 +2964,13 @@ components:
               updated_at_ms: {type: integer, minimum: 0}
               segments: {type: integer, minimum: 0, description: 'The number of graphs, plus one for points that are in none.'}
               deleted_count: {type: integer, minimum: 0, description: Points replaced or deleted since the last vacuum.}
-              unindexed: {type: integer, minimum: 0, description: Points that are not in a graph yet.}
+              unindexed: {type: integer, minimum: 0, description: Points that wait for a graph on this node. It falls to 0 by itself.}
+              scanned: {type: integer, minimum: 0, description: 'Points for which no graph is planned, so that searches compare them one by one.'}
+              scanned_reason: {type: string, description: 'Why, in words for people. Absent if `scanned` is 0.'}
               memory: {type: integer, minimum: 0, description: 'Bytes of memory that the collection takes on this node, about.'}
     Collection:
       type: object
-      required: [collection, dim, metric, count, created_at_ms, updated_at_ms, segments, deleted, unindexed, memory]
+      required: [collection, dim, metric, count, created_at_ms, updated_at_ms, segments, deleted, unindexed, scanned, memory]
       x-closed: true
       properties:
         collection: {$ref: '#/components/schemas/CollectionName'}
@@ -2979,7 +2981,9 @@ components:
         updated_at_ms: {type: integer, minimum: 0}
         segments: {type: integer, minimum: 0, description: 'The number of graphs, plus one for points that are in none.'}
         deleted: {type: integer, minimum: 0, description: Points replaced or deleted since the last vacuum.}
-        unindexed: {type: integer, minimum: 0, description: Points that are not in a graph yet.}
+        unindexed: {type: integer, minimum: 0, description: Points that wait for a graph on this node. It falls to 0 by itself.}
+        scanned: {type: integer, minimum: 0, description: 'Points for which no graph is planned, so that searches compare them one by one.'}
+        scanned_reason: {type: string, description: 'Why, in words for people. Absent if `scanned` is 0.'}
         memory: {type: integer, minimum: 0, description: 'Bytes of memory that the collection takes on this node, about.'}
     Vector:
       type: array

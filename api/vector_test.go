@@ -59,9 +59,9 @@ func TestVectorWalk(t *testing.T) {
 			`{"results":[{"status":"deleted","id":"c"},{"status":"error","id":"none","error":{"error":"not_found","message":"id not found"}}]}`, "9"},
 		{"POST", "/docs/delete", `{"id":"a"}`, deleted, "10"},
 		{"POST", "/docs/vacuum", "", `{"ok":true,"reclaimed_bytes":R}`, "10"},
-		{"GET", "/docs", "", `{"collection":"docs","dim":3,"metric":"cosine","count":1,"created_at_ms":T,"updated_at_ms":T,"segments":1,"deleted":0,"unindexed":1,"memory":M}`, "10"},
+		{"GET", "/docs", "", `{"collection":"docs","dim":3,"metric":"cosine","count":1,"created_at_ms":T,"updated_at_ms":T,"segments":1,"deleted":0,"unindexed":0,"scanned":1,"scanned_reason":"an index is built for 4096 vectors or more: scanning fewer is as fast","memory":M}`, "10"},
 		{"GET", "", "", `{"collections":[{"collection":"docs","dim":3,"metric":"cosine","live_count":1,"total_records":1,"upsert_count":7,"file_len":F,"applied_offset":10,` +
-			`"created_at_ms":T,"updated_at_ms":T,"segments":1,"deleted_count":0,"unindexed":1,"memory":M}]}`, "10"},
+			`"created_at_ms":T,"updated_at_ms":T,"segments":1,"deleted_count":0,"unindexed":0,"scanned":1,"scanned_reason":"an index is built for 4096 vectors or more: scanning fewer is as fast","memory":M}]}`, "10"},
 		{"DELETE", "/docs", "", deleted, "11"},
 		{"GET", "", "", `{"collections":[]}`, "11"},
 	} {
@@ -208,7 +208,7 @@ func TestVectorMetrics(t *testing.T) {
 	a := f.get("/v1/metrics")
 	for _, line := range []string{
 		"vector_ops_total 10", "kissvdb_vector_search_duration_seconds_count 1",
-		`kissvdb_vector_live{collection="docs"} 1`, `kissvdb_vector_deleted{collection="docs"} 4`, `kissvdb_vector_unindexed{collection="docs"} 1`,
+		`kissvdb_vector_live{collection="docs"} 1`, `kissvdb_vector_deleted{collection="docs"} 4`, `kissvdb_vector_unindexed{collection="docs"} 0`, `kissvdb_vector_scanned{collection="docs"} 1`,
 		`kissvdb_vector_segments{collection="docs"} 1`, `kissvdb_vector_index_bytes{collection="docs"} 0`,
 		`kissvdb_vector_builds_total{collection="docs"} 0`, `kissvdb_vector_build_seconds_total{collection="docs"} 0`,
 	} {

@@ -205,7 +205,7 @@ func appendListed(dst []byte, c *vector.Info) []byte {
 	dst = appendNumber(dst, "updated_at_ms", c.UpdatedMS)
 	dst = appendNumber(dst, "segments", c.Segments)
 	dst = appendNumber(dst, "deleted_count", c.Deleted)
-	dst = appendNumber(dst, "unindexed", c.Unindexed)
+	dst = appendWithoutGraph(dst, c)
 	dst = appendNumber(dst, "memory", c.Memory)
 	return append(dst, '}')
 }
@@ -218,9 +218,19 @@ func appendDescribed(dst []byte, c *vector.Info) []byte {
 	dst = appendNumber(dst, "updated_at_ms", c.UpdatedMS)
 	dst = appendNumber(dst, "segments", c.Segments)
 	dst = appendNumber(dst, "deleted", c.Deleted)
-	dst = appendNumber(dst, "unindexed", c.Unindexed)
+	dst = appendWithoutGraph(dst, c)
 	dst = appendNumber(dst, "memory", c.Memory)
 	return append(dst, '}')
+}
+
+// appendWithoutGraph appends the members about the points that are in no graph.
+func appendWithoutGraph(dst []byte, c *vector.Info) []byte {
+	dst = appendNumber(dst, "unindexed", c.Unindexed)
+	dst = appendNumber(dst, "scanned", c.Scanned)
+	if c.ScannedReason != "" {
+		dst = strconv.AppendQuote(append(dst, `,"scanned_reason":`...), c.ScannedReason) // printable ASCII
+	}
+	return dst
 }
 
 // appendNumber appends a member after others.

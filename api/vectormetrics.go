@@ -12,7 +12,7 @@ type vectorCollector struct {
 
 	live, deleted, unindexed, segments *prometheus.Desc
 	fileBytes, indexBytes, memory      *prometheus.Desc
-	builds, buildSeconds               *prometheus.Desc
+	scanned, builds, buildSeconds      *prometheus.Desc
 }
 
 func newVectorCollector(n *node.Node) *vectorCollector {
@@ -23,7 +23,8 @@ func newVectorCollector(n *node.Node) *vectorCollector {
 		vectors:      n.Vectors,
 		live:         desc("kissvdb_vector_live", "Points of the collection."),
 		deleted:      desc("kissvdb_vector_deleted", "Points replaced or deleted since the collection's last vacuum here."),
-		unindexed:    desc("kissvdb_vector_unindexed", "Points of the collection that are in no graph here yet."),
+		unindexed:    desc("kissvdb_vector_unindexed", "Points of the collection that wait for a graph here."),
+		scanned:      desc("kissvdb_vector_scanned", "Points of the collection for which no graph is planned here."),
 		segments:     desc("kissvdb_vector_segments", "Graphs of the collection, and one for the points that are in none."),
 		fileBytes:    desc("kissvdb_vector_file_bytes", "Size of the collection's file."),
 		indexBytes:   desc("kissvdb_vector_index_bytes", "Size of the collection's graphs."),
@@ -35,7 +36,7 @@ func newVectorCollector(n *node.Node) *vectorCollector {
 
 // Describe implements prometheus.Collector.
 func (c *vectorCollector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{c.live, c.deleted, c.unindexed, c.segments, c.fileBytes, c.indexBytes, c.memory, c.builds, c.buildSeconds} {
+	for _, d := range []*prometheus.Desc{c.live, c.deleted, c.unindexed, c.scanned, c.segments, c.fileBytes, c.indexBytes, c.memory, c.builds, c.buildSeconds} {
 		ch <- d
 	}
 }
@@ -48,6 +49,7 @@ func (c *vectorCollector) Collect(ch chan<- prometheus.Metric) {
 		gauge(ch, c.live, info.Live, info.Name)
 		gauge(ch, c.deleted, info.Deleted, info.Name)
 		gauge(ch, c.unindexed, info.Unindexed, info.Name)
+		gauge(ch, c.scanned, info.Scanned, info.Name)
 		gauge(ch, c.segments, uint64(info.Segments), info.Name)
 		gauge(ch, c.fileBytes, uint64(info.FileBytes), info.Name)
 		gauge(ch, c.indexBytes, uint64(info.IndexBytes), info.Name)

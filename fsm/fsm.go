@@ -17,6 +17,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/kissvdb/kissvdb/fsm/cache"
 	"github.com/kissvdb/kissvdb/fsm/doc"
 	"github.com/kissvdb/kissvdb/fsm/event"
 	"github.com/kissvdb/kissvdb/fsm/idempotency"
@@ -74,6 +75,7 @@ type View struct {
 type FSM struct {
 	log       *slog.Logger
 	events    *event.Log
+	cache     *cache.Cache
 	clock     *clock
 	offset    *watermark
 	deadline  *deadline
@@ -104,7 +106,8 @@ func Open(cfg Config) (*FSM, error) {
 	if cfg.Dir != "" {
 		cfg.Events.Dir = filepath.Join(cfg.Dir, "events")
 	}
-	cfg.Vectors.Logger = cfg.Logger
+	indexes := cache.New()
+	cfg.Vectors.Logger, cfg.Vectors.Cache = cfg.Logger, indexes
 	if cfg.Dir != "" {
 		cfg.Vectors.Dir = filepath.Join(cfg.Dir, "vectors")
 	}
@@ -135,11 +138,12 @@ func Open(cfg Config) (*FSM, error) {
 	return &FSM{
 		log:         cfg.Logger,
 		events:      events,
+		cache:       indexes,
 		clock:       newClock(cfg.Clocks),
 		offset:      newWatermark(),
 		deadline:    newDeadline(),
 		checksums:   newChecksums(cfg.Logger),
-		view:        View{State: empty, Docs: doc.New(empty), Vectors: vectors, SQL: sql},
+		view:        View{State: empty, Docs: doc.New(empty, indexes), Vectors: vectors, SQL: sql},
 		idempotency: idempotency.New(),
 		runs:        runs,
 	}, nil
@@ -172,6 +176,12 @@ func (f *FSM) WaitOffset(ctx context.Context, offset uint64) error {
 
 // Events returns the log of all changes.
 func (f *FSM) Events() *event.Log { return f.events }
+
+// Cache returns the cache of the indexes that reads build. It has no limit until one is set.
+func (f *FSM) Cache() *cache.Cache { return f.cache }
+
+// SQL returns the SQL store, for its methods that are safe for concurrent use.
+func (f *FSM) SQL() *sqlite.Store { return f.view.SQL }
 
 // EncodeEntry appends to dst an entry that holds records, stamped with the store's
 // clock. It is called on the leader of term, once at a time, but beside Apply.

@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"github.com/kissvdb/kissvdb/fault/durable"
+	"github.com/kissvdb/kissvdb/fsm/cache"
 	"github.com/kissvdb/kissvdb/fsm/doc"
 	"github.com/kissvdb/kissvdb/fsm/event"
 	"github.com/kissvdb/kissvdb/fsm/idempotency"
@@ -29,6 +30,7 @@ type restored struct {
 	ratio       float64 // of the size of all blocks to their content
 	state       *state.Store
 	docs        *doc.Index
+	cache       *cache.Cache
 	idempotency *idempotency.Table
 	vectors     *vector.Restore
 	sql         *sqlite.Restore
@@ -47,7 +49,8 @@ func (f *FSM) Restore(r io.Reader) error {
 	if sized, ok := r.(interface{ Size() int64 }); ok && !f.started {
 		f.Expect(sized.Size())
 	}
-	s := &restored{vectors: f.view.Vectors.NewRestore(), sql: f.view.SQL.NewRestore()}
+	f.cache.Clear() // the old and the new data must fit side by side
+	s := &restored{cache: f.cache, vectors: f.view.Vectors.NewRestore(), sql: f.view.SQL.NewRestore()}
 	if err := f.read(&source{Reader: bufio.NewReaderSize(r, snapshotBuffer), from: r}, s); err != nil {
 		return fmt.Errorf("restore: %w", errors.Join(err, s.discard()))
 	}
@@ -272,6 +275,6 @@ func (s *restored) readStores(blocks *blockReader, b *state.Builder) error {
 	if s.state, err = b.Store(); err != nil {
 		return err
 	}
-	s.docs = doc.New(s.state)
+	s.docs = doc.New(s.state, s.cache)
 	return nil
 }

@@ -3,7 +3,6 @@ package node
 import (
 	"fmt"
 	"math"
-	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"sync/atomic"
@@ -17,7 +16,7 @@ import (
 const (
 	memoryWarning = 60 // operators are warned
 	memoryReserve = 70 // writes that make the store larger are refused
-	memoryResume  = 65 // they are accepted again
+	memoryResume  = 65 // they are accepted again; caches may fill the memory up to here
 	// Vectors that are also in files stay in memory up to this share. The files of a
 	// start are read before it is known what other data needs, so it keeps fewer.
 	memoryVectors      = 50
@@ -30,16 +29,19 @@ const collectPause = 5 * time.Second
 // memory measures the memory that this process uses for data.
 type memory struct {
 	probe   func() (live, limit uint64)
-	live    atomic.Uint64 // bytes in use, without garbage
+	live    atomic.Uint64 // bytes in use, without garbage and cached indexes
 	outside atomic.Uint64 // those outside of Go's heap
 	limit   atomic.Uint64 // 0 = no limit
 	low     atomic.Bool
 
-	heap      uint64 // bytes in use in Go's heap, at the last measurement
-	judged    uint64 // heap when the memory for vectors was last determined
-	vectors   int64  // memory for vectors
-	offset    uint64 // of the store at the last forced collection
-	collected time.Time
+	heap      uint64    // bytes in use in Go's heap, at the last garbage collection
+	indexes   uint64    // those of cached indexes
+	judged    uint64    // heap when the memory for vectors was last determined
+	vectors   int64     // memory for vectors
+	offset    uint64    // of the store at the last forced collection
+	collected time.Time // when that was
+	lowSince  time.Time
+	nextGC    <-chan struct{} // closed after the next garbage collection
 }
 
 // heapMemory returns what the last garbage collection found in use, and the memory
@@ -54,22 +56,32 @@ func heapMemory() (live, limit uint64) {
 }
 
 // measure measures the memory in use. outside is how much data is outside of Go's heap,
-// and so not in the limit of the runtime.
-func (m *memory) measure(outside uint64) {
-	live, limit := m.probe()
-	m.heap = live
-	live += outside
+// and so not in the limit of the runtime. indexes is the size of the cached indexes.
+func (m *memory) measure(outside, indexes uint64) {
+	heap, limit := m.probe()
+	if heap != m.heap { // both sizes must be of the same moment
+		m.heap, m.indexes = heap, min(indexes, heap)
+	}
 	if limit > 0 {
 		limit += outside
 	}
 	m.outside.Store(outside)
-	m.live.Store(live)
+	m.live.Store(heap - m.indexes + outside)
 	m.limit.Store(limit)
-	share := memoryReserve
-	if m.low.Load() {
-		share = memoryResume
+}
+
+// short reports whether the last measurement requires refusing writes.
+func (m *memory) short() bool {
+	return m.above(memoryReserve) || m.low.Load() && m.above(memoryResume)
+}
+
+// forCaches returns how much of Go's heap the data leaves to caches.
+func (m *memory) forCaches() int64 {
+	limit, outside := int64(m.limit.Load()), int64(m.outside.Load())
+	if limit == 0 {
+		return math.MaxInt64
 	}
-	m.low.Store(m.above(share))
+	return max(0, (limit-outside)/100*memoryResume-(int64(m.live.Load())-outside))
 }
 
 // above reports whether more than this share is in use of the memory that Go's heap may
@@ -105,14 +117,15 @@ func (m *memory) shortage() string {
 }
 
 // forVectors returns how many bytes of vectors may stay in memory, of which resident are
-// there. ok is false if that has hardly changed.
+// there. Indexes have priority, because a scan costs more than reading some vectors. ok is
+// false if that has hardly changed.
 func (m *memory) forVectors(resident int64) (bytes int64, ok bool) {
 	limit := int64(m.limit.Load())
 	if limit == 0 || m.heap == m.judged {
 		return 0, false // only a garbage collection finds out more
 	}
 	m.judged = m.heap
-	bytes = max(0, resident+limit/100*memoryVectors-int64(m.live.Load()))
+	bytes = max(0, resident+limit/100*memoryVectors-int64(m.live.Load()+m.indexes))
 	if bytes >= m.vectors && bytes-m.vectors < limit/16 {
 		return 0, false
 	}
@@ -137,14 +150,13 @@ func (m *memory) check() Check {
 	return c
 }
 
-// collect runs the garbage collector while memory is low and offset, that of the store,
-// has changed. Otherwise deleted data could count as in use for minutes if there are
-// few writes. It is called by one goroutine.
-func (m *memory) collect(offset uint64) {
-	if !m.low.Load() || offset == m.offset || time.Since(m.collected) < collectPause {
-		return
+// collectionDue reports whether to force a garbage collection while memory is low.
+// Otherwise deleted data and finished requests could count as in use for minutes. The
+// pauses double while offset, that of the store, stays the same.
+func (m *memory) collectionDue(offset uint64) bool {
+	pause := collectPause
+	if offset == m.offset {
+		pause = max(pause, m.collected.Sub(m.lowSince))
 	}
-	runtime.GC()
-	m.offset, m.collected = offset, time.Now()
-	m.measure(m.outside.Load())
+	return time.Since(m.collected) >= pause
 }

@@ -7,7 +7,10 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/fault"
+	"github.com/kissvdb/kissvdb/fsm/doc"
+	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
 )
 
 // TestLowMemory: near the limit only what frees room is taken, until there is
@@ -47,6 +50,66 @@ func TestLowMemory(t *testing.T) {
 	waitFor(t, write)
 }
 
+// TestCachesBeforeRefusals: data that grows evicts the indexes, the events and the idle SQL
+// connections that reads have left, and writes are refused only for the data itself.
+func TestCachesBeforeRefusals(t *testing.T) {
+	const limit = 100 << 20
+	var data atomic.Uint64
+	var opened atomic.Pointer[Node]
+	n := open(t, func(c *Config) {
+		c.SQL.Open = true
+		c.Memory = func() (uint64, uint64) {
+			if n := opened.Load(); n != nil {
+				return data.Load() + uint64(n.Caches().Indexes.Bytes), limit
+			}
+			return 0, limit
+		}
+	})
+	opened.Store(n)
+	ctx := timeout(t)
+	write := func(i int) error {
+		_, err := n.Docs.Put(ctx, "c", fmt.Sprint(i), put("", fmt.Sprintf(`{"a":"%d%s"}`, i, strings.Repeat("x", 200_000))))
+		return err
+	}
+	for i := range 20 {
+		if err := write(i); err != nil {
+			t.Fatal(err)
+		}
+	}
+	f, _ := filter.Parse([]byte(`{"a":{"$gt":"9"}}`))
+	find := func() {
+		if found, err := n.Docs.Find(ctx, "c", &doc.Query{Filter: f, Limit: 10}, false, Read{}); err != nil || len(found.Items) != 1 {
+			t.Fatalf("found %d documents: %v", len(found.Items), err)
+		}
+	}
+	find()
+	var readers []*sqlite.Reader
+	for range 16 {
+		r, err := n.fsm.SQL().Reader(ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
+		readers = append(readers, r)
+	}
+	for _, r := range readers {
+		r.Close()
+	}
+	if c := n.Caches(); min(c.Indexes.Bytes, c.EventBytes, c.SQLBytes) <= minSmallCache {
+		t.Fatalf("the caches are too small for the test: %+v", c)
+	}
+	data.Store(limit / 100 * 69) // with the indexes, more than memoryReserve
+	waitFor(t, func() error {
+		if err := write(0); err != nil {
+			t.Fatal(err)
+		}
+		if c := n.Caches(); c.Indexes.Bytes > 0 || max(c.EventBytes, c.SQLBytes) > minSmallCache {
+			return fmt.Errorf("%+v", c)
+		}
+		return nil
+	})
+	find()
+}
+
 // TestMemoryForVectors: vectors have what other data leaves of half the memory, as far as a
 // garbage collection has found out.
 func TestMemoryForVectors(t *testing.T) {
@@ -65,7 +128,7 @@ func TestMemoryForVectors(t *testing.T) {
 		{900, 200, 0, true},
 	} {
 		live = uint64(c.live * mib)
-		m.measure(0)
+		m.measure(0, 0)
 		if bytes, ok := m.forVectors(c.resident * mib); ok != c.ok || bytes/mib != c.bytes {
 			t.Errorf("%d: %d MiB, %v, want %d, %v", i, bytes/mib, ok, c.bytes, c.ok)
 		}
@@ -76,12 +139,12 @@ func TestMemoryForVectors(t *testing.T) {
 func TestMemoryOutside(t *testing.T) {
 	m := &memory{probe: func() (uint64, uint64) { return 300 << 20, 500 << 20 }}
 	for outside, low := range map[uint64]bool{0: false, 1500 << 20: false} {
-		if m.measure(outside); m.low.Load() != low {
+		if m.measure(outside, 0); m.short() != low {
 			t.Errorf("%d MiB outside: low is %v", outside>>20, !low)
 		}
 	}
 	m.probe = func() (uint64, uint64) { return 300 << 20, 400 << 20 }
-	if m.measure(1600 << 20); !m.low.Load() || m.reserve()>>20 != 120 {
+	if m.measure(1600<<20, 0); !m.short() || m.reserve()>>20 != 120 {
 		t.Errorf("300 of 400 MiB are no shortage, or the reserve is %d MiB", m.reserve()>>20)
 	}
 }

@@ -42,17 +42,12 @@ func (r *refusals) admit(frees bool) error {
 // watchReserves measures disk and memory, and updates the refusals. If this node leads
 // and its disk is low, it hands over to a member with more space.
 func (n *Node) watchReserves(ctx context.Context) {
-	for ok := true; ok; ok = sleep(ctx, reserveInterval) {
+	for ok := true; ok; ok = n.followCollections(ctx, reserveInterval) {
 		n.disk.measure()
 		if err := n.disk.createSpare(); err != nil {
 			n.log.Warn("cannot create the spare file", "error", err)
 		}
-		n.memory.measure(n.fsm.Vectors().Outside())
-		n.memory.collect(n.fsm.Offset())
-		if bytes, ok := n.memory.forVectors(n.fsm.Vectors().Resident()); ok {
-			n.fsm.Vectors().SetResident(bytes)
-		}
-		n.fsm.Vectors().SetSpare(n.memory.spare())
+		n.balanceMemory()
 		low, leads := n.disk.low(), n.replica.Status().Leads
 		if low && leads {
 			n.handOver(ctx, "low disk")

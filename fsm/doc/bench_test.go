@@ -19,7 +19,7 @@ func people(b *testing.B, n int) (*state.Store, *doc.Index, *record.Change) {
 	b.Helper()
 	var (
 		store  = state.New()
-		index  = doc.New(store)
+		index  = doc.New(store, nil)
 		change record.Change
 		rng    = rand.New(rand.NewPCG(1, 1))
 	)
@@ -140,7 +140,7 @@ func BenchmarkFirstSort(b *testing.B) {
 	}
 	for b.Loop() {
 		b.StopTimer()
-		index := doc.New(store)
+		index := doc.New(store, nil)
 		b.StartTimer()
 		if _, _, err := index.Reader("people", 1, 1).Find(context.Background(), &doc.Query{Sort: sort, Limit: 20}); err != nil {
 			b.Fatal(err)
@@ -157,7 +157,7 @@ func BenchmarkFirstFind(b *testing.B) {
 	}
 	for b.Loop() {
 		b.StopTimer()
-		index := doc.New(store)
+		index := doc.New(store, nil)
 		b.StartTimer()
 		if _, _, err := index.Reader("people", 1, 1).Find(context.Background(), &doc.Query{Filter: f, Limit: 20}); err != nil {
 			b.Fatal(err)
@@ -237,7 +237,7 @@ func BenchmarkRestore(b *testing.B) {
 	})
 	b.Run("state and index", func(b *testing.B) {
 		for b.Loop() {
-			doc.New(read())
+			doc.New(read(), nil)
 		}
 	})
 }

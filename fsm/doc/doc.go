@@ -10,13 +10,13 @@
 // the others are appended again and the segment is dropped. Rows never change,
 // so a segment keeps what was computed for it: an index of a field is built when
 // a filter first names the field, and an order when a search first asks for it.
+// Both are entries of the node's cache; where that has no room, rows are scanned.
 //
 //	doc.go      the index: all collections
 //	segment.go  rows, and the segments they are in
 //	find.go     a search, page by page; package filter has the filters
 //	order.go    the order of a search, and the place at which a page begins
 //	keys.go     the read-only docidx: keys of the older server
-//	terms.go    the strings of a segment by field, for those keys
 package doc
 
 import (
@@ -25,6 +25,7 @@ import (
 
 	"github.com/tidwall/btree"
 
+	"github.com/kissvdb/kissvdb/fsm/cache"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/state"
 )
@@ -35,11 +36,12 @@ type Index struct {
 	// colon, which results in the order of the documents' keys.
 	collections *btree.Map[string, *collection]
 	live        int
+	cache       *cache.Cache
 }
 
-// New returns the index of the documents in s.
-func New(s *state.Store) *Index {
-	x := &Index{collections: &btree.Map[string, *collection]{}}
+// New returns the index of the documents in s. Searches keep what they build in c; nil = no limit.
+func New(s *state.Store, c *cache.Cache) *Index {
+	x := &Index{collections: &btree.Map[string, *collection]{}, cache: c}
 	for item := range s.All(record.DocumentPrefix) {
 		x.Replace(0, nil, item)
 	}
@@ -67,7 +69,7 @@ func (x *Index) Size() func() int64 {
 	return func() int64 {
 		n := rows * int64(unsafe.Sizeof(row{}))
 		for _, s := range segments {
-			n += int64(unsafe.Sizeof(*s)) + s.index.Bytes() + s.derived.Load()
+			n += int64(unsafe.Sizeof(*s)) + s.index.Bytes() + s.orders.Bytes()
 		}
 		return n
 	}
@@ -83,7 +85,7 @@ func (x *Index) Replace(offset uint64, old, item *state.Item) {
 	}
 	c, known := x.collections.Get(name)
 	if !known {
-		c = &collection{}
+		c = &collection{cache: x.cache}
 		x.collections.Set(strings.Clone(name), c)
 	}
 	if old != nil {

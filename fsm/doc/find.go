@@ -123,7 +123,11 @@ const fewMatches = 64
 
 // collect adds the matching rows of a segment to a page.
 func (r *Reader) collect(p *page, s *segment, rows []row, matches filter.Bitmap) {
-	if len(rows) < segmentRows || p.by.IsByScore() || matches.Count() <= fewMatches {
+	var order []uint16
+	if len(rows) == segmentRows && !p.by.IsByScore() && matches.Count() > fewMatches {
+		order = s.sorted(p.by)
+	}
+	if order == nil {
 		for i := range matches.All {
 			if row := &rows[i]; row.alive(r.offset, r.now) {
 				p.add(row.item)
@@ -131,7 +135,6 @@ func (r *Reader) collect(p *page, s *segment, rows []row, matches filter.Bitmap)
 		}
 		return
 	}
-	order := s.sorted(p.by)
 	from := sort.Search(len(order), func(i int) bool { return p.isAfter(p.place(rows[order[i]].item)) })
 	for _, i := range order[from:] {
 		if !matches.Contains(uint32(i)) {

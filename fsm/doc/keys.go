@@ -1,13 +1,14 @@
 package doc
 
 import (
-	"bytes"
 	"context"
 	"slices"
 	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
+	"github.com/tidwall/btree"
 
+	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/state"
 )
@@ -19,7 +20,7 @@ const (
 	KeyPrefix = "docidx:"
 	// maxKeyLen is the maximum length of such a key, as in the older server. Documents
 	// with longer values can still be found by other means.
-	maxKeyLen = 512
+	maxKeyLen = filter.MaxTermLen
 )
 
 // Keys is a range of index keys at one offset.
@@ -106,78 +107,60 @@ func (r *Reader) Key(ctx context.Context, key string) (*state.Item, error) {
 	return found[0], nil
 }
 
-// termCursor is a position in the terms of a segment.
-type termCursor struct {
-	terms *terms
-	next  int
-	rows  []row
-}
-
 // terms returns an item for each of the first terms that start with prefix, are greater
 // than after and occur in a document.
 func (r *Reader) terms(ctx context.Context, prefix, after string, limit int) ([]*state.Item, error) {
-	places := make([]termCursor, len(r.segments))
+	page := termPage{limit: limit}
+	longest, idStart := maxKeyLen-len(KeyPrefix)-len(r.name), len(record.DocumentPrefix)+len(r.name)
 	for i, s := range r.segments {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
 		rows := r.rows(i)
-		t := s.termsOf(rows, maxKeyLen-len(KeyPrefix)-len(r.name))
-		places[i] = termCursor{terms: t, next: t.from(max(prefix, after)), rows: rows}
+		doc := func(row uint32) string { return rows[row].item.Value() }
+		s.index.Terms(prefix, after, uint32(len(rows)), doc, func(term string, row uint32) bool {
+			if term == after || len(term) > longest || !rows[row].alive(r.offset, r.now) {
+				return true
+			}
+			return page.add(term, rows[row].item.Key()[idStart:])
+		})
 	}
-	var (
-		items []*state.Item
-		ids   []string
-	)
-	for len(items) < limit {
-		term, ok := lowest(places)
-		if !ok || !strings.HasPrefix(term, prefix) {
-			break
-		}
-		ids = ids[:0]
-		for i := range places {
-			ids = r.take(&places[i], term, ids)
-		}
-		if len(ids) > 0 && term != after {
-			items = append(items, state.Derived(KeyPrefix+r.name+term, idList(ids)))
-		}
-	}
+	var items []*state.Item
+	page.ids.Scan(func(term string, ids *[]string) bool {
+		items = append(items, state.Derived(KeyPrefix+r.name+term, idList(*ids)))
+		return true
+	})
 	return items, nil
 }
 
-// lowest returns the lowest next term of all cursors.
-func lowest(places []termCursor) (term string, ok bool) {
-	var least []byte
-	for i := range places {
-		if p := &places[i]; p.next < p.terms.len() {
-			if text := p.terms.at(p.next); !ok || bytes.Compare(text, least) < 0 {
-				least, ok = text, true
-			}
-		}
-	}
-	return string(least), ok
+// termPage collects the lowest terms, with the ids of their documents.
+type termPage struct {
+	limit int
+	ids   btree.Map[string, *[]string]
 }
 
-// take appends the ids of the documents with term, and moves the cursor past it. If the
-// cursor is at another term, it does nothing.
-func (r *Reader) take(p *termCursor, term string, ids []string) []string {
-	if p.next == p.terms.len() || string(p.terms.at(p.next)) != term {
-		return ids
-	}
-	for _, i := range p.terms.rowsOf(p.next) {
-		if int(i) < len(p.rows) && p.rows[i].alive(r.offset, r.now) {
-			ids = append(ids, p.rows[i].item.Key()[len(record.DocumentPrefix)+len(r.name):])
+// add adds a document with a term. It returns false if the term is too high for the page.
+func (p *termPage) add(term, id string) bool {
+	if p.ids.Len() >= p.limit {
+		if highest, _, _ := p.ids.Max(); term > highest {
+			return false
 		}
 	}
-	p.next++
-	return ids
+	if ids, ok := p.ids.Get(term); ok {
+		*ids = append(*ids, id)
+		return true
+	}
+	if p.ids.Set(strings.Clone(term), &[]string{id}); p.ids.Len() > p.limit {
+		p.ids.PopMax()
+	}
+	return true
 }
 
 // idList returns {"ids":[...]} with sorted ids.
 func idList(ids []string) string {
 	slices.Sort(ids)
 	out := []byte(`{"ids":[`)
-	for i, id := range ids {
+	for i, id := range slices.Compact(ids) {
 		if i > 0 {
 			out = append(out, ',')
 		}

@@ -17,6 +17,7 @@ func FuzzKeys(f *testing.F) {
 	for key, value := range map[string]string{
 		"doc:a:1":   `{"x":"1","x:y":"z","":""}`,
 		"doc:a:2":   `{"x":"y:z","é":"\u0000"}`,
+		"doc:a:3":   `{"x:y":"z","x":"y:z"}`,
 		"doc:a-b:1": `{"x":"1"}`,
 		"doc:a.b:1": `{"n":1}`,
 		"doc:ab:1":  `{"x":"1","y":"1"}`,
@@ -25,7 +26,7 @@ func FuzzKeys(f *testing.F) {
 		store.Put(&change, &record.StatePut{Key: []byte(key), Value: []byte(value)})
 	}
 	store.Commit(nil)
-	index := doc.New(store)
+	index := doc.New(store, nil)
 	list := func(t testing.TB, prefix, after string) (keys []string) {
 		t.Helper()
 		span := index.Keys(prefix, after, 10, change.Offset, 0, state.AllKeys)
@@ -37,6 +38,9 @@ func FuzzKeys(f *testing.F) {
 			t.Fatal(whole, err)
 		}
 		for _, item := range items {
+			if item.Key() == "docidx:a:x:y:z" && item.Value() != `{"ids":["1","2","3"]}` {
+				t.Fatalf("%s is %s", item.Key(), item.Value())
+			}
 			keys = append(keys, item.Key())
 		}
 		return keys

@@ -5,11 +5,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/kissvdb/kissvdb/fsm/cache"
 	"github.com/kissvdb/kissvdb/fsm/doc"
 	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -18,6 +20,7 @@ import (
 
 // world is a state with its index, changed by random records.
 type world struct {
+	cache  *cache.Cache
 	t      *testing.T
 	rng    *rand.Rand
 	ids    int // how many ids there are
@@ -90,7 +93,7 @@ func (w *world) step() {
 	}
 	w.store.Commit(func(old, item *state.Item) { w.index.Replace(w.change.Offset, old, item) })
 	if w.rng.IntN(8000) == 0 {
-		w.index = doc.New(w.store) // as after a restore
+		w.index = doc.New(w.store, w.cache) // as after a restore
 	}
 }
 
@@ -312,12 +315,16 @@ func (w *world) checkKey(key string, ids []string) {
 }
 
 // TestModel compares the index with looking at every document, for readers
-// that look at once and for those that look after many more changes.
+// that look at once and for those that look after many more changes, with
+// ample, little and no memory for indexes.
 func TestModel(t *testing.T) {
-	for _, c := range []struct{ ids, steps, every int }{{30, 7000, 40}, {12000, 16000, 1500}} {
-		t.Run(fmt.Sprint(c.ids), func(t *testing.T) {
-			w := &world{t: t, rng: rand.New(rand.NewPCG(uint64(c.ids), 2)), ids: c.ids, store: state.New()}
-			w.index = doc.New(w.store)
+	for _, c := range []struct{ ids, steps, every, memory int }{
+		{30, 7000, 40, math.MaxInt}, {12000, 16000, 1500, math.MaxInt}, {12000, 16000, 3000, 200 << 10}, {12000, 16000, 5000, 0},
+	} {
+		t.Run(fmt.Sprint(c.ids, "/", c.memory), func(t *testing.T) {
+			w := &world{t: t, rng: rand.New(rand.NewPCG(uint64(c.ids), 2)), ids: c.ids, store: state.New(), cache: cache.New()}
+			w.cache.SetLimit(int64(c.memory))
+			w.index = doc.New(w.store, w.cache)
 			var (
 				kept  []look
 				spans []span

@@ -1,9 +1,9 @@
 package doc
 
 import (
-	"slices"
 	"sort"
 	"strings"
+	"sync/atomic"
 
 	"github.com/go-json-experiment/json/jsontext"
 
@@ -55,32 +55,29 @@ func (q *Query) after(prefix string) (*place, error) {
 }
 
 // order is the rows of a segment in an order.
-type order struct {
-	by   string
-	rows []uint16
-}
+type order = atomic.Pointer[[]uint16]
 
-// maxOrders is the maximum number of orders that a segment keeps, at two bytes for each
-// row.
-const maxOrders = 8
-
-// sorted returns the rows of a full segment in an order; nil = by id.
+// sorted returns the rows of a full segment in an order, by id if by is nil. It returns nil
+// if the cache has no room for that.
 func (s *segment) sorted(by *filter.Sort) []uint16 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	at := slices.IndexFunc(s.orders, func(o order) bool { return o.by == by.String() })
-	if at < 0 {
-		if len(s.orders) < maxOrders {
-			s.orders = append(s.orders, order{})
-		}
-		at = len(s.orders) - 1
-		s.orders[at] = order{by: by.String(), rows: s.sort(by)}
-		s.updateSize()
+	e := s.orders.Get(s.index.Cache, by.String())
+	if e == nil {
+		return nil
 	}
-	found := s.orders[at]
-	copy(s.orders[1:], s.orders[:at])
-	s.orders[0] = found
-	return found.rows
+	if e.Value.Load() == nil {
+		e.Build(func() (bytes int64, done bool) {
+			if e.Value.Load() != nil {
+				return 0, true
+			}
+			rows := s.sort(by)
+			e.Value.Store(&rows)
+			return 2 * segmentRows, true
+		})
+	}
+	if rows := e.Value.Load(); rows != nil {
+		return *rows
+	}
+	return nil
 }
 
 func (s *segment) sort(by *filter.Sort) []uint16 {

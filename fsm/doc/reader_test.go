@@ -21,7 +21,7 @@ func TestReadersBesideWriter(t *testing.T) {
 	var (
 		mu     sync.RWMutex
 		store  = state.New()
-		index  = doc.New(store)
+		index  = doc.New(store, nil)
 		change record.Change
 		offset uint64
 	)
@@ -97,7 +97,7 @@ func TestScanEndsWithItsContext(t *testing.T) {
 	var change record.Change
 	store.Put(&change, &record.StatePut{Key: []byte("doc:c:1"), Value: []byte(`{"a":"b"}`)})
 	store.Commit(nil)
-	index := doc.New(store)
+	index := doc.New(store, nil)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	reader := index.Reader("c", 1, 1)

@@ -3,9 +3,9 @@ package doc
 import (
 	"slices"
 	"sort"
-	"sync"
 	"sync/atomic"
 
+	"github.com/kissvdb/kissvdb/fsm/cache"
 	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/state"
 )
@@ -41,22 +41,9 @@ type segment struct {
 	bytes     int // of all rows
 	deadBytes int
 
-	index filter.Index
-
-	// Computed when necessary.
-	mu      sync.Mutex
-	orders  []order // at most maxOrders, the last used first; only of a full segment
-	terms   *terms
-	derived atomic.Int64 // the size of both
-}
-
-// updateSize updates derived. It is called with mu held.
-func (s *segment) updateSize() {
-	n := len(s.orders) * segmentRows * 2
-	if t := s.terms; t != nil {
-		n += cap(t.text) + cap(t.ends)*8 + cap(t.having)*2 + cap(t.bounds)*8
-	}
-	s.derived.Store(int64(n))
+	// Built by readers.
+	index  filter.Index
+	orders cache.Map[order] // by filter.Sort.String; only of a full segment
 }
 
 // collection is the rows of a collection.
@@ -67,6 +54,7 @@ type collection struct {
 	next     uint64 // number of the next segment's first row
 	live     int
 	expiring int // those of the living that have an expiry
+	cache    *cache.Cache
 }
 
 // count changes the numbers of documents by one, of which item is.
@@ -81,7 +69,7 @@ func (c *collection) count(item *state.Item, by int) {
 func (c *collection) add(item *state.Item) {
 	last := len(c.segments) - 1
 	if last < 0 || len(c.segments[last].rows) == segmentRows {
-		s := &segment{first: c.next}
+		s := &segment{first: c.next, index: filter.Index{Cache: c.cache}}
 		if last >= 0 { // a large collection will probably fill it
 			s.rows = make([]row, 0, segmentRows)
 		}

@@ -62,6 +62,9 @@ func (b Bitmap) All(yield func(row uint32) bool) {
 // set sets a row below b's length.
 func (b Bitmap) set(row uint32) { b[row/64] |= 1 << (row % 64) }
 
+// unset removes a row below b's length.
+func (b Bitmap) unset(row uint32) { b[row/64] &^= 1 << (row % 64) }
+
 // trim removes the rows from n on from a bitmap sized for n.
 func (b Bitmap) trim(n uint32) {
 	if n%64 != 0 {
@@ -80,10 +83,10 @@ func (b Bitmap) sized(n uint32) Bitmap {
 	return b
 }
 
-// fill sets the rows below n, for which the bitmap is sized.
-func (b Bitmap) fill(n uint32) {
-	for i := range b {
-		b[i] = ^uint64(0)
+// fill sets the rows from first to below n, for which the bitmap is sized.
+func (b Bitmap) fill(first, n uint32) {
+	for i, mask := int(first/64), ^uint64(0)<<(first%64); i < len(b); i, mask = i+1, ^uint64(0) {
+		b[i] |= mask
 	}
 	b.trim(n)
 }

@@ -1,6 +1,7 @@
 package filter
 
 import (
+	"iter"
 	"slices"
 	"sort"
 	"strings"
@@ -10,7 +11,7 @@ import (
 // blockRows is how many rows a block covers, a multiple of 64.
 const blockRows = 4096
 
-// block has the words of so many rows. It has few pointers, because there are many
+// block has the words or terms of so many rows. It has few pointers, because there are many
 // words, and is smaller than the text.
 type block struct {
 	text   string   // all words, in order
@@ -23,15 +24,12 @@ type block struct {
 func newBlock(words []posting) *block {
 	slices.SortFunc(words, func(a, b posting) int { return strings.Compare(a.value, b.value) })
 	var (
-		b             = &block{ends: make([]int, len(words)), bounds: make([]int, len(words))}
-		text          strings.Builder
-		rows, scratch Bitmap
+		b    = &block{ends: make([]int, len(words)), bounds: make([]int, len(words))}
+		text strings.Builder
 	)
 	for i := range words {
 		text.WriteString(words[i].value)
-		rows = rows.sized(blockRows)
-		words[i].addTo(rows, blockRows, &scratch)
-		for row := range rows.All {
+		for row := range words[i].all {
 			b.rows = append(b.rows, uint16(row))
 		}
 		b.ends[i], b.bounds[i] = text.Len(), len(b.rows)
@@ -43,13 +41,28 @@ func newBlock(words []posting) *block {
 // addTo sets the rows below n that have a word, or one that begins with it, in dst, which
 // is sized for n.
 func (b *block) addTo(dst Bitmap, word string, n uint32) {
-	first := sort.Search(len(b.ends), func(i int) bool { return b.word(i) >= word })
-	for i := first; i < len(b.ends) && strings.HasPrefix(b.word(i), word); i++ {
-		for _, row := range b.rows[startOf(b.bounds, i):b.bounds[i]] {
-			if uint32(row) >= n {
+	for i := b.search(word); i < len(b.ends) && strings.HasPrefix(b.word(i), word); i++ {
+		for row := range b.rowsOf(i) {
+			if row >= n {
 				break
 			}
-			dst.set(uint32(row))
+			dst.set(row)
+		}
+	}
+}
+
+// search returns the index of the first word that is not lower than word.
+func (b *block) search(word string) int {
+	return sort.Search(len(b.ends), func(i int) bool { return b.word(i) >= word })
+}
+
+// rowsOf yields the rows that have a word, in ascending order.
+func (b *block) rowsOf(i int) iter.Seq[uint32] {
+	return func(yield func(row uint32) bool) {
+		for _, row := range b.rows[startOf(b.bounds, i):b.bounds[i]] {
+			if !yield(uint32(row)) {
+				return
+			}
 		}
 	}
 }

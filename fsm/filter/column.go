@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"unsafe"
+
+	"github.com/kissvdb/kissvdb/fsm/cache"
 )
 
 // facet is what a column knows of the documents.
@@ -15,6 +17,7 @@ const (
 	facetValue                // the value at a path
 	facetElement              // the elements of the array at a path
 	facetWord                 // the words at a path
+	facetTerm                 // the terms of the document; see Index.Terms
 )
 
 // columnKey names a column.
@@ -26,72 +29,70 @@ type columnKey struct {
 // column knows one facet of all rows below a number that grows. Queries that
 // find it grown far enough share it; growing it locks them out.
 type column struct {
-	key  columnKey
-	used atomic.Uint64 // the index's clock when it was last asked for
-	size atomic.Int64  // bytes, when it was last measured
-
 	mu       sync.RWMutex
-	rows     uint32            // rows below it are in the column
+	rows     atomic.Uint32     // rows below it are in the column; changed with mu held
 	present  Bitmap            // rows that are an object, or have a value
 	ids      map[string]uint32 // canonical value -> its place in postings
 	postings []posting         // one per distinct value
-	bytes    int64             // of values, few rows and the map; the rest is measured
-	bitmaps  []uint32          // postings with a roaring bitmap
+	bytes    int64             // of postings and ids
 
-	// Of facetWord: the rows are in blocks, and in postings those after the last one,
-	// from 0 on.
-	blocks []*block
+	// Of facetWord and facetTerm: the rows are in blocks, and in postings those after
+	// the last one, from 0 on.
+	blocks     []*block
+	blockBytes int64
 }
 
-// rlock locks the column for reading once it holds the rows below n.
-func (c *column) rlock(n uint32, doc func(row uint32) string) {
-	c.mu.RLock()
-	if c.rows >= n {
-		return
-	}
-	c.mu.RUnlock()
-	c.grow(n, doc)
-	c.mu.RLock()
-}
+// size returns about how many bytes the column refers to.
+func (c *column) size() int64 { return c.bytes + c.blockBytes + int64(cap(c.present))*8 }
 
-func (c *column) grow(n uint32, doc func(row uint32) string) {
+// grow is a step of cache.Entry.Build that adds rows below n.
+func (c *column) grow(key columnKey, n uint32, doc func(row uint32) string) (bytes int64, done bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for ; c.rows < n; c.rows++ {
-		c.addRow(c.rows, doc(c.rows))
+	before, row := c.size(), c.rows.Load()
+	for end := min(n, row+blockRows); row < end && c.size()-before < cache.StepBytes; row = c.rows.Add(1) {
+		c.addRow(key, row, doc(row))
 	}
+	return c.size() - before, row >= n
 }
 
 // addRow adds the next row. To do it again after a panic does no harm.
-func (c *column) addRow(row uint32, doc string) {
-	switch c.key.facet {
+func (c *column) addRow(key columnKey, row uint32, doc string) {
+	switch key.facet {
 	case facetObject:
 		if s := (scanner{text: doc}); s.peek() == '{' {
 			c.setPresent(row)
 		}
 	case facetValue:
-		if value := find(doc, c.key.path); value != "" {
+		if value := find(doc, key.path); value != "" {
 			c.setPresent(row)
-			c.add(row, value)
+			c.add(row, canonical(value))
 		}
 	case facetElement:
-		for element := range elements(find(doc, c.key.path)) {
-			c.add(row, element)
+		for element := range elements(find(doc, key.path)) {
+			c.add(row, canonical(element))
 		}
 	case facetWord:
-		for word := range words(valueAt(doc, c.key.path)) {
+		for word := range words(valueAt(doc, key.path)) {
 			c.add(row%blockRows, word)
 		}
-		if row%blockRows == blockRows-1 {
-			c.pack()
+		c.packIfLast(row)
+	case facetTerm:
+		for term := range terms(doc) {
+			c.add(row%blockRows, term)
 		}
+		c.packIfLast(row)
 	}
 }
 
-// pack turns the postings into a block.
-func (c *column) pack() {
-	c.blocks = append(c.blocks, newBlock(c.postings))
-	c.ids, c.postings, c.bitmaps, c.bytes = nil, nil, nil, 0
+// packIfLast turns the postings into a block after its last row.
+func (c *column) packIfLast(row uint32) {
+	if row%blockRows != blockRows-1 {
+		return
+	}
+	b := newBlock(c.postings)
+	c.blocks, c.blockBytes = append(c.blocks, b), c.blockBytes+b.bytes()
+	c.ids, c.postings, c.bytes = nil, nil, 0
 }
 
 // addWord sets the rows below n that have a word of an opWord in dst, which is sized for n.
@@ -125,46 +126,22 @@ func (c *column) setPresent(row uint32) {
 	c.present.set(row)
 }
 
-// What a distinct value costs, about: its posting with its share of the map,
-// beside its text, and the rows after its first one.
-const (
-	postingBytes = int64(unsafe.Sizeof(posting{})) + 48
-	rowsBytes    = int64(unsafe.Sizeof(rows{}))
-)
+// postingBytes is about what a distinct value costs beside its text: its posting and its
+// entry of the map, with their spare capacity.
+const postingBytes = int64(unsafe.Sizeof(posting{})) + 64
 
-// add adds a row that has a value.
-func (c *column) add(row uint32, value string) {
-	form := canonical(value)
+// add adds a row that has a value, in its canonical form.
+func (c *column) add(row uint32, form string) {
 	if id, known := c.ids[form]; known {
-		bytes, began := c.postings[id].add(row)
-		c.bytes += bytes
-		if began {
-			c.bitmaps = append(c.bitmaps, id)
-		}
+		c.bytes += c.postings[id].add(row)
 		return
 	}
 	if c.ids == nil {
 		c.ids = make(map[string]uint32)
+		c.bytes += 2 * postingBytes // the smallest map
 	}
 	form = strings.Clone(form) // the index keeps no document alive
 	c.ids[form] = uint32(len(c.postings))
 	c.postings = append(c.postings, posting{value: form, rank: rankOf(form), first: row, last: row})
-	c.bytes += postingBytes + int64(len(form))
-}
-
-// measure returns about how many bytes the column takes. It never waits: while
-// the column grows it is what was measured before.
-func (c *column) measure() int64 {
-	if c.mu.TryRLock() {
-		n := int64(unsafe.Sizeof(*c)) + int64(len(c.key.path)) + int64(cap(c.present))*8 + int64(cap(c.bitmaps))*4 + c.bytes
-		for _, id := range c.bitmaps {
-			n += int64(c.postings[id].more.many.GetSizeInBytes())
-		}
-		for _, b := range c.blocks {
-			n += b.bytes()
-		}
-		c.mu.RUnlock()
-		c.size.Store(n)
-	}
-	return c.size.Load()
+	c.bytes += postingBytes + int64(len(form)+len(form)/16)
 }

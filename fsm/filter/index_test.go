@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/fsm/cache"
 )
 
 // sample returns a document of about 100 bytes: "id" is unique, "group" has
@@ -24,6 +26,9 @@ func samples(n int) []string {
 	}
 	return docs
 }
+
+// NewIndex returns an index without a memory limit.
+func NewIndex() *Index { return &Index{} }
 
 // from returns a doc function.
 func from(docs []string) func(uint32) string {
@@ -121,28 +126,37 @@ func TestIndexConcurrent(t *testing.T) {
 	wg.Wait()
 }
 
-// TestIndexEvicts names more paths than an index keeps columns.
-func TestIndexEvicts(t *testing.T) {
-	var members []string
-	for i := range 3 * maxColumns {
-		members = append(members, fmt.Sprintf(`"f%d":%d`, i, i))
-	}
-	docs := []string{"{" + strings.Join(members, ",") + "}", "{}"}
-	x := NewIndex()
-	often := mustParse(t, `{"f0":0}`)
-	read := 0
-	for i := range 3 * maxColumns {
-		f := mustParse(t, fmt.Sprintf(`{"f%d":%d}`, i, i))
-		if rows := x.Rows(nil, f, 2, from(docs)); rows.Count() != 1 || !rows.Contains(0) {
-			t.Fatalf("f%d: %v", i, rows)
+// TestIndexWithinLimit asks for more columns than fit, and for one that alone does not. The
+// rest is scanned, nothing is rebuilt, and complete columns still narrow the scan.
+func TestIndexWithinLimit(t *testing.T) {
+	const rows, limit = 10_000, 600 << 10
+	docs, c := samples(rows), cache.New()
+	c.SetLimit(limit)
+	x := &Index{Cache: c}
+	for range 2 {
+		for _, filter := range []string{
+			`{"group":"g07"}`, `{"id":{"$gte":50,"$ne":9000}}`, `{"$not":{"id":{"$lt":9000}}}`, `{"$text":"n17"}`,
+			`{"$or":[{"score":{"$lt":500}},{"$not":{"group":{"$ne":"g01"},"tags":{"$contains":"t1"}}}]}`,
+		} {
+			f := mustParse(t, filter)
+			got := x.Rows(nil, f, rows, from(docs))
+			for row := range uint32(rows) {
+				if got.Contains(row) != f.MatchString(docs[row]) {
+					t.Fatalf("%s: row %d is wrong", filter, row)
+				}
+			}
 		}
-		x.Rows(nil, often, 2, func(row uint32) string { read++; return docs[row] })
 	}
-	if len(x.columns) != maxColumns {
-		t.Errorf("%d columns", len(x.columns))
+	if s := c.Stats(); s.Bytes > limit || s.Bytes != x.Bytes() || s.Refusals == 0 {
+		t.Errorf("the index takes %d bytes: %+v", x.Bytes(), s)
 	}
-	if read != 0 {
-		t.Errorf("the column that is in use was dropped: read %d rows again", read)
+	x = &Index{Cache: cache.New()}
+	x.Rows(nil, mustParse(t, `{"group":"g07"}`), rows, from(docs))
+	x.Cache.SetLimit(x.Bytes())
+	read := 0
+	x.Rows(nil, mustParse(t, `{"group":"g07","flag":false}`), rows, func(row uint32) string { read++; return docs[row] })
+	if read != rows/100 {
+		t.Errorf("read %d rows for a group of %d", read, rows/100)
 	}
 }
 
@@ -186,14 +200,14 @@ func TestIndexBytes(t *testing.T) {
 		runtime.ReadMemStats(&stats)
 		return int64(stats.HeapAlloc)
 	}
-	for _, path := range []string{"id", "group", "flag"} {
-		f := mustParse(t, `{"`+path+`":1}`)
+	for _, filter := range []string{`{"id":1}`, `{"group":1}`, `{"flag":1}`, `{"author.name":1}`, `{"tags":{"$contains":1}}`, `{"$text":"n1"}`} {
+		f := mustParse(t, filter)
 		before, counted := heap(), x.Bytes()
 		x.Rows(nil, f, rows, func(row uint32) string { return sample(row) + padding })
 		took, told := heap()-before, x.Bytes()-counted
-		t.Logf("%s: heap %d, told %d", path, took, told)
-		if told < took/2-20_000 || told > took*2+20_000 {
-			t.Errorf("a column of %s took %d bytes, and tells %d", path, took, told)
+		t.Logf("%s: heap %d, told %d", filter, took, told)
+		if told < took*4/5-20_000 || told > took*3/2+bitmapRowBytes*rows {
+			t.Errorf("a column of %s took %d bytes, and tells %d", filter, took, told)
 		}
 	}
 	runtime.KeepAlive(x)

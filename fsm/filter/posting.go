@@ -1,6 +1,10 @@
 package filter
 
-import "github.com/RoaringBitmap/roaring/v2"
+import (
+	"unsafe"
+
+	"github.com/RoaringBitmap/roaring/v2"
+)
 
 // maxFew is how many rows a posting keeps in a slice.
 const maxFew = 16
@@ -20,32 +24,57 @@ type rows struct {
 	many *roaring.Bitmap
 }
 
-// add adds a row that is not below the last one. It tells by how many bytes
-// the posting grew, and whether it had to begin a bitmap, which is not among
-// them.
-func (p *posting) add(row uint32) (bytes int64, began bool) {
-	if row == p.last {
-		return 0, false // an array has this element twice, or a text this word
+// Estimates of the memory of a roaring bitmap, whose own method takes linear time and omits
+// the overhead. Dense bitmaps take less.
+const (
+	bitmapBytes    = 192
+	containerBytes = 64 // for each 65,536 rows
+	bitmapRowBytes = 3
+)
+
+// add adds a row that is not below the last one. It returns by about how many bytes the
+// posting grew.
+func (p *posting) add(row uint32) (bytes int64) {
+	last := p.last
+	if row == last {
+		return 0 // an array has this element twice, or a text this word
 	}
 	p.last = row
 	if p.more == nil {
 		p.more = &rows{few: []uint32{row}}
-		return rowsBytes + 4, false
+		return int64(unsafe.Sizeof(rows{})) + 8
 	}
 	m := p.more
 	if m.many != nil {
-		m.many.Add(row)
-		return 0, false
+		if m.many.Add(row); row>>16 != last>>16 {
+			return containerBytes
+		}
+		return bitmapRowBytes
 	}
 	before := cap(m.few)
 	if len(m.few) < maxFew {
 		m.few = append(m.few, row)
-		return int64(cap(m.few)-before) * 4, false
+		return int64(cap(m.few)-before) * 4
 	}
 	m.many = roaring.BitmapOf(m.few...)
 	m.many.Add(row)
 	m.few = nil
-	return int64(-before) * 4, true
+	return bitmapBytes + containerBytes*int64(min(row>>16-p.first>>16, maxFew))
+}
+
+// all yields the rows in ascending order.
+func (p *posting) all(yield func(row uint32) bool) {
+	if !yield(p.first) || p.more == nil {
+		return
+	}
+	if p.more.many != nil {
+		p.more.many.Iterate(yield)
+	}
+	for _, row := range p.more.few {
+		if !yield(row) {
+			return
+		}
+	}
 }
 
 // addTo sets the posting's rows below n in dst, which is sized for n.

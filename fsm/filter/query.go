@@ -1,10 +1,16 @@
 package filter
 
 // query is one question to an index, with the memory it needs on the way.
+//
+// Where a column does not cover a row, its condition is assumed to have the value that
+// favors a match. So from exact on, the answer is a superset of the matching rows.
 type query struct {
 	index *Index
 	rows  uint32 // the answer has rows below it
 	doc   func(row uint32) string
+
+	exact   uint32 // all columns so far cover the rows below it
+	negated bool   // the current node is below an odd number of opNot
 
 	free    []Bitmap
 	scratch Bitmap // of posting.addTo
@@ -27,7 +33,7 @@ func (q *query) add(dst Bitmap, nd *node) {
 		q.free = append(q.free, all)
 	case opNot:
 		all := q.newBitmap()
-		all.fill(q.rows)
+		all.fill(0, q.rows)
 		q.narrow(all, nd)
 		dst.Or(all)
 		q.free = append(q.free, all)
@@ -39,7 +45,9 @@ func (q *query) add(dst Bitmap, nd *node) {
 // narrow removes the rows that a node does not match from dst.
 func (q *query) narrow(dst Bitmap, nd *node) {
 	if nd.op == opNot {
+		q.negated = !q.negated
 		not := q.eval(&nd.kids[0])
+		q.negated = !q.negated
 		dst.AndNot(not)
 		q.free = append(q.free, not)
 		return
@@ -68,9 +76,13 @@ func (q *query) newBitmap() Bitmap {
 
 // addCondition adds the rows whose value a condition holds for.
 func (q *query) addCondition(dst Bitmap, nd *node) {
-	c := q.index.column(columnOf(nd))
-	c.rlock(q.rows, q.doc)
+	c := q.index.column(columnOf(nd), q.rows, q.doc)
 	defer c.mu.RUnlock()
+	if covered := c.rows.Load(); covered < q.rows {
+		if q.exact = min(q.exact, covered); !q.negated {
+			dst.fill(covered, q.rows)
+		}
+	}
 	switch nd.op {
 	case opObject, opExists:
 		dst.Or(c.present)

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/fsm/cache"
 )
 
 // maker makes random filters and documents of few names and values, so that
@@ -172,8 +174,11 @@ func TestTwins(t *testing.T) {
 			docs[i] = m.doc()
 			decoded[i] = decode(t, docs[i])
 		}
-		index, rows := NewIndex(), Bitmap(nil)
+		index, rows := &Index{Cache: cache.New()}, Bitmap(nil)
 		for n := uint32(0); n <= 200; n += uint32(1 + m.IntN(40)) {
+			if seed%2 == 1 { // columns are evicted, refused, and left incomplete
+				index.Cache.SetLimit(index.Bytes() + int64(m.IntN(6000)) - 500)
+			}
 			filter := m.filter(3)
 			f, naive := mustParse(t, filter), decode(t, filter)
 			rows = index.Rows(rows, f, n, func(row uint32) string { return docs[row] })

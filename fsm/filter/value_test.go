@@ -143,7 +143,7 @@ func TestBitmap(t *testing.T) {
 	if b.Contains(192) || b.Contains(1<<32-1) || Bitmap(nil).Contains(0) {
 		t.Error("contains rows beyond its length")
 	}
-	b.fill(130)
+	b.fill(0, 130)
 	if b.Count() != 130 {
 		t.Errorf("full has %d", b.Count())
 	}
@@ -155,7 +155,7 @@ func TestBitmap(t *testing.T) {
 	check("empty", b[:1].sized(1))
 	for _, n := range []uint32{0, 1, 63, 64, 65} {
 		b := Bitmap(nil).sized(n)
-		b.fill(n)
+		b.fill(0, n)
 		if b.Count() != int(n) {
 			t.Errorf("%d rows filled are %d", n, b.Count())
 		}

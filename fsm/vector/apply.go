@@ -42,7 +42,7 @@ func (s *Store) Create(c *record.Change, r *record.VectorCreate) (record.Result,
 	}
 	e := c.Emit(record.VectorCollectionCreated)
 	e.Collection, e.Dim, e.Metric = r.Collection, r.Dim, r.Metric
-	col := newCollection(name, int(r.Dim), r.Metric, c.Offset, c.Time, s.dirOf(name))
+	col := s.newCollection(name, int(r.Dim), r.Metric, c.Offset, c.Time)
 	col.stagedStats = stats{newest: c.Offset, updatedMS: c.Time}
 	if err := s.createData(col); err != nil {
 		return record.Result{}, fmt.Errorf("create collection %s: %w", name, err)
@@ -57,7 +57,7 @@ func (s *Store) Create(c *record.Change, r *record.VectorCreate) (record.Result,
 func (s *Store) createData(col *collection) error {
 	h := header{dim: col.dim, metric: col.metric, incarnation: col.incarnation, id: col.incarnation}
 	if col.dir == "" {
-		col.data.Store(newData(col.dim, col.metric, newMemoryFile(h)))
+		col.data.Store(newData(col.dim, col.metric, newMemoryFile(h), s.cfg.Cache))
 		return nil
 	}
 	if err := os.MkdirAll(col.dir, 0o700); err != nil {
@@ -67,7 +67,7 @@ func (s *Store) createData(col *collection) error {
 	if err != nil {
 		return err
 	}
-	d := newData(col.dim, col.metric, f)
+	d := newData(col.dim, col.metric, f, s.cfg.Cache)
 	if err := f.flush(); err != nil {
 		return err
 	}

@@ -27,9 +27,11 @@ const (
 	// stepBytes is how much memory the codes of the rows take at most that a build adds
 	// to a larger one. They are in memory twice until it ends.
 	stepBytes = 256 << 20
-	// idleRows are enough for a build if nothing was written for idleAfter.
-	idleRows  = 64
-	idleAfter = 2 * time.Second
+	// idleRows are enough for a build if nothing was written for idleAfter, or if they
+	// have waited for maxPostpone.
+	idleRows    = 64
+	idleAfter   = 2 * time.Second
+	maxPostpone = time.Minute
 	// unsavedShare: a graph is written to disk when it has grown by this share. A restart
 	// adds the missing rows again.
 	unsavedShare = 64
@@ -42,6 +44,18 @@ type plan struct {
 	rows    []uint32    // to add
 	covered uint32      // index.covered after the build
 	frugal  bool        // there is no memory for a second copy of the codes of prev
+}
+
+// nodeBytes is about how much memory a node takes beside its codes.
+const nodeBytes = 250
+
+// bytes returns about how much memory the build allocates.
+func (p *plan) bytes(r *Reader) int64 {
+	n := int64(len(p.rows)) * int64(r.stride+nodeBytes)
+	if p.prev != nil {
+		n += p.prev.Bytes() - p.prev.Outside()
+	}
+	return n
 }
 
 // build builds all due graphs.
@@ -75,6 +89,8 @@ func (k *maintainer) buildNext(c *collection) (again bool, err error) {
 	ctx, stop := context.WithCancel(k.ctx)
 	defer stop()
 	c.maintenance.began(stop)
+	c.maintenance.postponed = time.Time{}
+	k.s.cfg.Cache.Yield(p.bytes(r))
 	if codes := int64(len(p.rows) * r.stride); codes >= stepBytes/16 && codes > k.s.spare.Load()/8 {
 		debug.FreeOSMemory() // they are outside of Go's heap, which would make room too late
 	}
@@ -144,13 +160,13 @@ func (k *maintainer) plan(c *collection, r *Reader) (p *plan, later bool) {
 func (k *maintainer) planGrowth(c *collection, r *Reader) (p *plan, later bool) {
 	p = &plan{graph: len(r.index.graphs)}
 	nodes := 0
-	if n := len(r.index.graphs); n > 0 && r.index.graphs[n-1].Len() < maxGraph {
-		p.graph, p.prev = n-1, r.index.graphs[n-1]
+	if p.prev = r.index.growing(); p.prev != nil {
+		p.graph--
 		nodes, p.frugal = p.prev.Len(), p.prev.Bytes() > max(k.s.spare.Load(), stepBytes)
 	}
 	limit := max(min(nodes, stepBytes/r.stride), stepRows)
 	for row := r.index.covered; row < r.rows && len(p.rows) < limit; row++ {
-		if scale := r.Scale(row); r.alive(row) && scale == scale {
+		if r.indexable(row) {
 			p.rows = append(p.rows, row)
 		}
 		p.covered = row + 1
@@ -160,10 +176,25 @@ func (k *maintainer) planGrowth(c *collection, r *Reader) (p *plan, later bool) 
 		return p, false
 	case nodes > 0 && n >= idleRows:
 		// Worthwhile once the writes have stopped.
-		if c.maintenance.idle() {
+		if c.maintenance.idle() || c.maintenance.overdue() {
 			return p, false
 		}
 		return nil, true
 	}
+	c.maintenance.postponed = time.Time{}
 	return nil, false
+}
+
+// growing returns the graph to which rows are added; nil = they need a new one.
+func (x *index) growing() *hnsw.Graph {
+	if n := len(x.graphs); n > 0 && x.graphs[n-1].Len() < maxGraph {
+		return x.graphs[n-1]
+	}
+	return nil
+}
+
+// indexable reports whether a row is alive and not float64Only.
+func (r *Reader) indexable(row uint32) bool {
+	scale := r.Scale(row)
+	return scale == scale && r.alive(row)
 }

@@ -1,10 +1,12 @@
 package vector
 
 import (
+	"fmt"
 	"sync/atomic"
 
 	"github.com/tidwall/btree"
 
+	"github.com/kissvdb/kissvdb/fsm/cache"
 	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
@@ -19,6 +21,7 @@ type collection struct {
 	createdMS   int64
 	dir         string  // the folder with its name; empty = in memory
 	folder      *folder // nil = in memory
+	cfg         *Config // of the store
 
 	stagedStats stats // after the records of the current entry; used by the writer
 	stats       stats // published
@@ -28,10 +31,11 @@ type collection struct {
 	maintenance maintenance
 }
 
-func newCollection(name string, dim int, metric record.Metric, incarnation uint64, createdMS int64, dir string) *collection {
+func (s *Store) newCollection(name string, dim int, metric record.Metric, incarnation uint64, createdMS int64) *collection {
+	dir := s.dirOf(name)
 	c := &collection{
 		name: name, key: []byte(name), dim: dim, metric: metric,
-		incarnation: incarnation, createdMS: createdMS, dir: dir, deadlines: newDeadlines(),
+		incarnation: incarnation, createdMS: createdMS, dir: dir, deadlines: newDeadlines(), cfg: &s.cfg,
 	}
 	if dir != "" {
 		c.folder = &folder{path: dir}
@@ -72,15 +76,14 @@ type change struct {
 	live bool
 }
 
-// maxChangedKept limits the memory that is kept for staged changes, because clearing
-// the map costs its size.
-const maxChangedKept = 4096
+// maxChangedKept limits the memory that each collection keeps for staged changes.
+const maxChangedKept = 8
 
-func newData(dim int, metric record.Metric, f *file) *data {
+func newData(dim int, metric record.Metric, f *file, c *cache.Cache) *data {
 	d := &data{
 		table: newTable(dim, metric, f),
 		ids:   map[string]uint32{}, changed: map[string]change{},
-		filters: filter.NewIndex(),
+		filters: &filter.Index{Cache: c},
 	}
 	d.publish()
 	d.index.Store(&index{})
@@ -174,9 +177,9 @@ func (r *Reader) Info() Info {
 		Deleted:   uint64(r.rows) - r.live,
 		Segments:  len(r.index.graphs),
 		FileBytes: r.bytes,
-		Unindexed: r.unindexed(),
 	}
-	if info.Unindexed > 0 {
+	r.countWithoutGraph(&info)
+	if info.Unindexed+info.Scanned > 0 {
 		info.Segments++
 	}
 	for _, g := range r.index.graphs {
@@ -187,20 +190,31 @@ func (r *Reader) Info() Info {
 	return info
 }
 
-// unindexed returns the number of living rows that are in no graph.
-func (r *Reader) unindexed() uint64 {
-	var n uint64
-	for row := r.index.covered; row < r.rows; row++ {
-		if r.alive(row) {
-			n++
-		}
-	}
-	for _, g := range r.index.graphs {
-		for _, row := range g.Outliers() {
+// countWithoutGraph describes the living rows that are in no graph.
+func (r *Reader) countWithoutGraph(info *Info) {
+	count := func(rows []uint32) {
+		for _, row := range rows {
 			if r.alive(row) {
-				n++
+				info.Scanned++
+				info.ScannedReason = "the index cannot represent vectors with extreme values"
 			}
 		}
 	}
-	return n
+	count(r.float64Only)
+	for _, g := range r.index.graphs {
+		count(g.Outliers())
+	}
+	for row := r.index.covered; row < r.rows; row++ {
+		if r.indexable(row) {
+			info.Unindexed++
+		}
+	}
+	least, verb := r.of.cfg.Graph, "built"
+	if g := r.index.growing(); g != nil && g.Len() > 0 {
+		least, verb = idleRows, "extended"
+	}
+	if info.Unindexed > 0 && info.Unindexed < uint64(least) {
+		info.Scanned, info.Unindexed = info.Scanned+info.Unindexed, 0
+		info.ScannedReason = fmt.Sprintf("an index is %s for %d vectors or more: scanning fewer is as fast", verb, least)
+	}
 }

@@ -191,7 +191,7 @@ func TestRestoreRefuses(t *testing.T) {
 func TestTakeRefusesWhatIsNoNumber(t *testing.T) {
 	for _, bad := range []float32{float32(math.NaN()), float32(math.Inf(1)), float32(math.Inf(-1))} {
 		for _, metric := range []record.Metric{record.Cosine, record.Dot} {
-			d := newData(3, metric, newMemoryFile(header{}))
+			d := newData(3, metric, newMemoryFile(header{}), nil)
 			f := frame{kind: framePut, id: []byte("a"), vector: record.AppendVector(nil, []float32{1, bad, 0})}
 			if err := d.take(&f, place{}); !errors.Is(err, ErrCorrupt) {
 				t.Errorf("%v under %s: %v", bad, metric, err)

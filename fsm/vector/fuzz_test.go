@@ -31,7 +31,7 @@ func FuzzFrames(f *testing.F) {
 			return
 		}
 		again := h.append(nil)
-		d := newData(min(h.dim, 8), h.metric, newMemoryFile(h))
+		d := newData(min(h.dim, 8), h.metric, newMemoryFile(h), nil)
 		_, _, err = frames(r, int64(len(b)-headerBytes), func(payload []byte, from place) error {
 			fr, err := decodeFrame(payload, d.dim)
 			if err != nil {

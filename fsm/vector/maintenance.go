@@ -14,6 +14,8 @@ type maintenance struct {
 	// shed is the highest number of a graph that was given up, whose file a snapshot may still
 	// need. It is guarded by job.
 	shed int
+	// postponed is since when a build waits for the writes to stop. It is guarded by job.
+	postponed time.Time
 
 	written atomic.Int64 // Unix ns of the newest write
 	dropped atomic.Bool
@@ -42,6 +44,14 @@ func (u *maintenance) setWritten() { u.written.Store(time.Now().UnixNano()) }
 // idle reports whether nothing was written for a while.
 func (u *maintenance) idle() bool {
 	return time.Now().UnixNano()-u.written.Load() >= idleAfter.Nanoseconds()
+}
+
+// overdue notes that a build is postponed, and reports whether that has lasted too long.
+func (u *maintenance) overdue() bool {
+	if u.postponed.IsZero() {
+		u.postponed = time.Now()
+	}
+	return time.Since(u.postponed) >= maxPostpone
 }
 
 // built returns the number of graphs that were built, and the total time in seconds.

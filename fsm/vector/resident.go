@@ -17,6 +17,27 @@ func (s *Store) SetResident(bytes int64) {
 	s.maintainer.wake()
 }
 
+// Evict is SetResident(0), but returns only when the vectors have been dropped. It does not
+// wait for the maintenance, which may be busy.
+func (s *Store) Evict() error {
+	s.resident.Store(0)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, c := range s.collections {
+		r := c.reader(c.stats.newest, 0)
+		r.file.kept.Store(0)
+		for _, chunk := range r.chunks {
+			encoded := chunk.full(r.index.covered) || chunk.codes.Load() != nil
+			if encoded && chunk.places != nil && chunk.vectors.Load() != nil {
+				if err := chunk.drop(r.file); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
 // Resident returns how many bytes of vectors are in memory that could be read from files.
 func (s *Store) Resident() (size int64) {
 	for _, c := range s.maintainer.collections() {

@@ -52,4 +52,11 @@ func TestResident(t *testing.T) {
 	if got, want := b.s.Resident(), int64((5000+1100-2*minChunk)*rowBytes); got < want {
 		t.Errorf("%d bytes are in memory, want at least %d", got, want)
 	}
+	b.s.maintainer.close() // Evict does not depend on it
+	if err := b.s.Evict(); err != nil || b.s.Resident() != 2*maxChunk*rowBytes {
+		t.Errorf("%d bytes are in memory after Evict: %v", b.s.Resident(), err)
+	}
+	if err := compareView(b.reader("large"), told["large"], rnd); err != nil {
+		t.Errorf("after Evict: %v", err)
+	}
 }

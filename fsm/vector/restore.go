@@ -85,7 +85,7 @@ func (x *Restore) addCollection(r *record.Reader, block []byte) error {
 	if n := len(x.collections); n > 0 && name <= x.collections[n-1].c.name {
 		return corrupt("collections out of order")
 	}
-	c := newCollection(name, int(dim), metric, incarnation, createdMS, x.s.dirOf(name))
+	c := x.s.newCollection(name, int(dim), metric, incarnation, createdMS)
 	c.stats, c.stagedStats = f, f
 	one := &restored{c: c, folder: filepath.Join(x.s.dirOf(restoreDir), name)}
 	x.collections = append(x.collections, one)
@@ -152,7 +152,7 @@ func (x *Restore) setFile(one *restored, f *file) {
 		f.kept.Store(x.resident)
 		x.resident = max(0, x.resident-one.size)
 	}
-	one.data = newData(one.c.dim, one.c.metric, f)
+	one.data = newData(one.c.dim, one.c.metric, f, one.c.cfg.Cache)
 }
 
 // addFrames reads points of the last collection.

@@ -49,7 +49,7 @@ func (f *fixture) reader(tb testing.TB, seed uint64) *Reader {
 		id := fmt.Sprintf("%d-%d", names[i], i)
 		t.add(newPoint([]byte(id), []byte(meta(rng, i))), record.AppendVector(nil, f.vector(rng, i)), 0, place{})
 	}
-	r := &Reader{table: t, name: "test", offset: readAt, filters: filter.NewIndex(), index: &index{}}
+	r := &Reader{table: t, name: "test", offset: readAt, filters: &filter.Index{}, index: &index{}}
 	for row := range r.rows {
 		switch {
 		case rng.Float64() < f.dead:

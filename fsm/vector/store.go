@@ -15,6 +15,7 @@ import (
 	"github.com/tidwall/btree"
 
 	"github.com/kissvdb/kissvdb/fault/durable"
+	"github.com/kissvdb/kissvdb/fsm/cache"
 )
 
 // Config holds the settings of the store.
@@ -30,6 +31,8 @@ type Config struct {
 	// Resident is how many bytes of vectors stay in memory, until SetResident. Others are
 	// read from the files. 0 = 768 MiB.
 	Resident int64
+	// Cache holds the indexes of metadata; nil = there is no limit.
+	Cache *cache.Cache
 	// Room is called before an optional file of this size is written; an error
 	// prevents that for now. frees says that it replaces a larger file. nil = no check.
 	Room func(bytes int64, frees bool) error
@@ -100,6 +103,9 @@ func Open(cfg Config) (*Store, error) {
 	}
 	if cfg.Vacuumed == nil {
 		cfg.Vacuumed = func() {}
+	}
+	if cfg.Cache == nil {
+		cfg.Cache = cache.New()
 	}
 	if cfg.Graph == 0 {
 		cfg.Graph = minGraph

@@ -194,7 +194,10 @@ func (b *bed) build(name string) {
 		if again, err = b.s.maintainer.buildNext(b.s.collections[name]); err != nil {
 			b.t.Fatal(err)
 		}
-		_, later := b.s.maintainer.plan(b.s.collections[name], b.reader(name))
+		c := b.s.collections[name]
+		c.maintenance.job.Lock()
+		_, later := b.s.maintainer.plan(c, b.reader(name))
+		c.maintenance.job.Unlock()
 		again = again && !later
 	}
 }

@@ -139,7 +139,7 @@ func (m *vacuumRun) begin() error {
 		}
 	}
 	f.kept.Store(m.from.file.kept.Load())
-	m.to = newData(m.c.dim, m.c.metric, f)
+	m.to = newData(m.c.dim, m.c.metric, f, m.c.cfg.Cache)
 	return nil
 }
 

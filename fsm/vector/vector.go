@@ -48,10 +48,15 @@ type Info struct {
 
 	Deleted    uint64 // dead rows
 	Segments   int    // graphs, plus one for rows without a graph
-	Unindexed  uint64 // living points without a graph
+	Unindexed  uint64 // living points that wait for a graph
 	FileBytes  int64  // size of vectors.bin
 	IndexBytes int64  // size of the graphs
 	Memory     int64  // bytes that the collection takes, about
+
+	// Scanned is the living points for which no graph is planned, and ScannedReason
+	// tells users why.
+	Scanned       uint64
+	ScannedReason string
 
 	Builds       uint64  // graphs built since the start
 	BuildSeconds float64 // time their building took

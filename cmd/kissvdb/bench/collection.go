@@ -26,6 +26,7 @@ type collectionInfo struct {
 	Metric    string
 	Count     uint64
 	Unindexed uint64
+	Scanned   uint64
 }
 
 // createCollection creates the collection of a run if necessary.

@@ -82,7 +82,7 @@ func prepareCollection(ctx context.Context, cfg Config, to targets, d *dataset, 
 		if info.Count != uint64(d.base.rows) && (loaded > 0 || d.truth.rows > 0) {
 			return fmt.Errorf("collection %s has %d vectors, the set has %d: other vectors need another --collection", v.Collection, info.Count, d.base.rows)
 		}
-		searched.Count, searched.Unindexed = info.Count, max(searched.Unindexed, info.Unindexed)
+		searched.Count, searched.Unindexed = info.Count, max(searched.Unindexed, info.Unindexed+info.Scanned)
 	}
 	searched.Settled = time.Since(start)
 	return ctx.Err()
