@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 )
@@ -35,7 +36,7 @@ type call struct {
 	attempts int
 	unknown  bool // an attempt may have taken effect
 	rekeyed  bool
-	silent   map[*endpoint]bool // that have failed before any node was reached
+	silent   []*endpoint // of the attempts that have failed before any node was reached
 }
 
 // do sends a request until there is a final response, and decodes that to into unless
@@ -89,6 +90,13 @@ func (k *call) retry(ctx context.Context, attempt func(*endpoint) error) error {
 }
 
 // pick returns the node for the next attempt, and whether it is known to work.
+func (k *call) pick(leader bool) (*endpoint, bool) {
+	if e := k.untried(); e != nil {
+		return e, false
+	}
+	return k.Client.pick(leader)
+}
+
 func (c *Client) pick(leader bool) (*endpoint, bool) {
 	if c.only != nil {
 		return c.only, false
@@ -202,7 +210,7 @@ func (k *call) next(ctx context.Context, e *endpoint, err error) nextStep {
 	if connected && k.request.kind == manage {
 		return giveUp
 	}
-	if k.unreachable(e) && (k.attempts >= contactAttempts || (!connected && dial.Timeout())) {
+	if k.unreachable(e) && (len(k.silent) >= contactAttempts || (!connected && dial.Timeout())) {
 		return giveUp
 	}
 	return tryAgain
@@ -211,14 +219,25 @@ func (k *call) next(ctx context.Context, e *endpoint, err error) nextStep {
 // unreachable notes that e has not responded, and reports whether no endpoint ever has.
 // They are then more likely wrong than down.
 func (k *call) unreachable(e *endpoint) bool {
-	if k.core.reached.Load() || k.core.cfg.WaitForNodes {
+	if k.core.cfg.WaitForNodes || k.core.reached.Load() {
 		return false
 	}
-	if k.silent == nil {
-		k.silent = map[*endpoint]bool{}
+	k.silent = append(k.silent, e)
+	return k.untried() == nil && !k.core.reached.Load()
+}
+
+// untried returns an endpoint that must still fail before the call gives up on ever
+// reaching a node; nil = none.
+func (k *call) untried() *endpoint {
+	if k.silent == nil || k.only != nil || k.core.reached.Load() {
+		return nil
 	}
-	k.silent[e] = true
-	return k.only != nil || len(k.silent) == len(k.core.cfg.Endpoints)
+	for _, e := range k.core.nodes.others(nil) {
+		if !slices.Contains(k.silent, e) {
+			return e
+		}
+	}
+	return nil
 }
 
 // markUnknown notes that an attempt may have taken effect without a response.

@@ -8,14 +8,23 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"net/http"
 	"os"
 	"os/exec"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/golang-jwt/jwt/v5"
+
+	"github.com/kissvdb/kissvdb/api"
+	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
+
+// casesKey is the API key of the cluster.
+const casesKey = "0123456789abcdef0123456789abcdef"
 
 // driver makes the calls of cases with a client, as testdata/README.md describes.
 type driver struct {
@@ -67,8 +76,14 @@ type step struct {
 	Error     string
 	Operation *int
 	Save      string
+	Length    *int
+	Tolerance float64
+	WithinMs  int64 `json:"within_ms"`
 
 	Fault, Node string
+
+	HTTP, Body, Contains string
+	Fill                 string
 }
 
 // suite runs cases with one client.
@@ -79,6 +94,7 @@ type suite struct {
 	answer *json.Decoder
 	broken bool // the driver does not answer
 	saved  map[string]any
+	tokens int // how many were signed
 }
 
 // start starts the driver. It ends with the test.
@@ -136,27 +152,106 @@ func (s *suite) run(t *testing.T, steps []step) {
 			s.nodes.fault(t, step.Fault, step.Node)
 			continue
 		}
-		if err := s.call(&step); err != nil {
-			t.Fatalf("step %d, %s %v: %v", i+1, step.Call, step.Args, err)
+		do, began := s.call, time.Now()
+		if step.HTTP != "" {
+			do = s.request
+		} else if step.Fill != "" {
+			do = s.fill
+		}
+		err := do(&step)
+		if took := time.Since(began); step.WithinMs > 0 && took.Milliseconds() > step.WithinMs {
+			err = errors.Join(err, fmt.Errorf("it took %v", took))
+		}
+		if err != nil {
+			t.Fatalf("step %d, %s %v: %v", i+1, step.Call+step.HTTP, step.Args, err)
 		}
 	}
 }
 
+// request sends the request of a step to the leader, without the client.
+func (s *suite) request(step *step) error {
+	method, path, _ := strings.Cut(step.HTTP, " ")
+	req, err := http.NewRequest(method, s.nodes.cluster.Leader().URL+path, strings.NewReader(step.Body))
+	if err != nil {
+		return err
+	}
+	req.Header = http.Header{"Authorization": {"Bearer " + casesKey}, "Content-Type": {"application/json"}}
+	res, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return err
+	}
+	defer res.Body.Close()
+	body, err := io.ReadAll(res.Body)
+	if err != nil || res.StatusCode != http.StatusOK || !strings.Contains(string(body), step.Contains) {
+		return fmt.Errorf("%s, want %s: %v", body, step.Contains, err)
+	}
+	s.saved[step.Save], err = strconv.ParseFloat(res.Header.Get("Kiss-Offset"), 64)
+	return err
+}
+
+// fill writes 1,250 keys, which is more than a node lists at a time.
+func (s *suite) fill(prefix *step) error {
+	for batch := range 5 {
+		var puts []string
+		for i := range 250 {
+			puts = append(puts, fmt.Sprintf(`{"key":"%s%d-%d","value":0}`, prefix.Fill, batch, i))
+		}
+		body := `{"operations":[` + strings.Join(puts, ",") + `]}`
+		if err := s.request(&step{HTTP: "POST /v1/state/batch_put", Body: body}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// resolve returns value with what was saved in place of "$name" and "$name.member".
+func (s *suite) resolve(value any) any {
+	switch value := value.(type) {
+	case string:
+		name, member, nested := strings.Cut(strings.TrimPrefix(value, "$"), ".")
+		if saved, ok := s.saved[name]; ok && strings.HasPrefix(value, "$") {
+			if !nested {
+				return saved
+			} else if found := saved.(map[string]any)[member]; found != nil {
+				return found
+			}
+		}
+	case map[string]any:
+		object := map[string]any{}
+		for name, member := range value {
+			object[name] = s.resolve(member)
+		}
+		return object
+	case []any:
+		list := []any{}
+		for _, element := range value {
+			list = append(list, s.resolve(element))
+		}
+		return list
+	}
+	return value
+}
+
+// arguments returns the arguments of a call for the driver.
+func (s *suite) arguments(step *step) (args map[string]any, err error) {
+	args = s.resolve(step.Args).(map[string]any)
+	if step.Call == "open" {
+		args["endpoints"], args["key"] = s.nodes.endpoints(s.t, args["endpoints"]), casesKey
+	}
+	if read, ok := args["token"].(string); ok {
+		s.tokens++
+		claims := access.Claims{Read: strings.Fields(read)}
+		claims.ExpiresAt = jwt.NewNumericDate(time.Now().Add(time.Hour + time.Duration(s.tokens)*time.Minute))
+		args["token"], err = access.Sign(casesKey, claims)
+	}
+	return args, err
+}
+
 // call makes a call and compares the result.
 func (s *suite) call(step *step) error {
-	args := map[string]any{}
-	for name, value := range step.Args {
-		if text, ok := value.(string); ok && strings.HasPrefix(text, "$") {
-			value = s.saved[text[1:]]
-		}
-		args[name] = value
-	}
-	if step.Call == "open" {
-		urls := s.nodes.urls()
-		if args["endpoints"] == "one" {
-			urls = urls[:1]
-		}
-		args["endpoints"] = urls
+	args, err := s.arguments(step)
+	if err != nil {
+		return err
 	}
 	line, err := json.Marshal(map[string]any{"call": step.Call, "args": args})
 	if err != nil {
@@ -185,14 +280,17 @@ func (s *suite) call(step *step) error {
 	if step.Save != "" {
 		s.saved[step.Save] = got.Result
 	}
+	if list, _ := got.Result.([]any); step.Length != nil && len(list) != *step.Length {
+		return fmt.Errorf("%d results, want %d", len(list), *step.Length)
+	}
 	if step.Want == nil {
 		return nil
 	}
-	return match(step.Want, got.Result)
+	return match(s.resolve(step.Want), got.Result, max(step.Tolerance, 1e-6))
 }
 
 // match returns an error unless got is what a case wants.
-func match(want, got any) error {
+func match(want, got any, tolerance float64) error {
 	unequal := fmt.Errorf("%v, want %v", got, want)
 	switch want := want.(type) {
 	case map[string]any:
@@ -201,7 +299,7 @@ func match(want, got any) error {
 			return unequal
 		}
 		for name, value := range want {
-			if err := match(value, object[name]); err != nil {
+			if err := match(value, object[name], tolerance); err != nil {
 				return fmt.Errorf("%s: %w", name, err)
 			}
 		}
@@ -211,12 +309,12 @@ func match(want, got any) error {
 			return unequal
 		}
 		for i, value := range want {
-			if err := match(value, list[i]); err != nil {
+			if err := match(value, list[i], tolerance); err != nil {
 				return fmt.Errorf("%d: %w", i, err)
 			}
 		}
 	case float64:
-		if number, ok := got.(float64); !ok || math.Abs(number-want) > 1e-6 {
+		if number, ok := got.(float64); !ok || math.Abs(number-want) > tolerance {
 			return unequal
 		}
 	default:
@@ -230,7 +328,7 @@ func match(want, got any) error {
 // startFronts starts a cluster that clients reach through its fronts.
 func startFronts(t *testing.T) *fronts {
 	f := newFronts(t, 3)
-	f.cluster = clienttest.Start(t, len(f.all), clienttest.Options{Node: f.configure})
+	f.cluster = clienttest.Start(t, len(f.all), clienttest.Options{Node: f.configure, API: func(cfg *api.Config) { cfg.APIKey = casesKey }})
 	for i, m := range f.cluster.Members() {
 		f.all[i].member = m
 		f.all[i].open(t)

@@ -2,12 +2,18 @@ package client_test
 
 import (
 	"bufio"
+	"bytes"
+	"cmp"
 	"context"
+	"database/sql"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"iter"
+	"math"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
@@ -18,10 +24,13 @@ type args struct {
 	Endpoints []string
 	PageSize  int   `json:"page_size"`
 	Retry     int64 `json:"retry_ms"`
+	Token     string
+	Timeout   int64 `json:"timeout_ms"`
 
 	Key, ID, Collection string
 	Value, Doc, Patch   any
 	TTL                 *int64  `json:"ttl_ms"`
+	KeepTTL             bool    `json:"keep_ttl"`
 	IfRevision          *uint64 `json:"if_revision"`
 	IdempotencyKey      string  `json:"idempotency_key"`
 	Linearizable        bool
@@ -34,6 +43,7 @@ type args struct {
 	Filter client.Filter
 	Sort   []string
 	Fields []string
+	Limit  *int
 
 	Dim      int
 	Metric   client.Metric
@@ -58,6 +68,7 @@ type caller struct {
 	client *client.Client
 	next   func() (any, error, bool) // of the stream or view
 	stop   func()
+	token  atomic.Value
 }
 
 // drive answers calls until there are no more.
@@ -76,10 +87,13 @@ func drive(ctx context.Context, in io.Reader, out io.Writer) error {
 			Call string
 			Args args
 		}
-		if err := json.Unmarshal(line, &call); err != nil {
-			return err
+		var result any
+		decoder := json.NewDecoder(bytes.NewReader(line))
+		decoder.DisallowUnknownFields() // as the compiler would
+		if err = decoder.Decode(&call); err == nil {
+			call.Args.convert()
+			result, err = c.call(call.Call, &call.Args)
 		}
-		result, err := c.call(call.Call, &call.Args)
 		answer := map[string]any{"result": result}
 		if err != nil {
 			answer = failure(err)
@@ -88,6 +102,53 @@ func drive(ctx context.Context, in io.Reader, out io.Writer) error {
 			return err
 		}
 	}
+}
+
+// convert replaces what stands for a value of Go in the arguments.
+func (a *args) convert() {
+	a.Value, a.Params = native(a.Value), native(a.Params)
+	native(map[string]any(a.Filter))
+	for i := range a.Operations {
+		a.Operations[i].convert()
+	}
+	for i := range a.Statements {
+		a.Statements[i].convert()
+	}
+}
+
+// uuid is like the types of UUID packages.
+type uuid [16]byte
+
+func (u uuid) MarshalText() ([]byte, error) {
+	return fmt.Appendf(nil, "%x-%x-%x-%x-%x", u[:4], u[4:6], u[6:8], u[8:10], u[10:]), nil
+}
+
+// native returns a value as a program would have it. It changes maps and slices in place.
+func native(value any) any {
+	switch value := value.(type) {
+	case float64:
+		if value == math.Trunc(value) {
+			return int64(value)
+		}
+	case []any:
+		for i := range value {
+			value[i] = native(value[i])
+		}
+	case map[string]any:
+		if name, ok := value["$native"].(string); name == "large" {
+			return strings.Repeat("x", 16<<20)
+		} else if ok {
+			return map[string]any{
+				"undefined": make(chan int), "nan": math.NaN(), "function": func() {}, "set": map[[1]int]bool{{1}: true},
+				"real": 5.0, "integer": int64(1<<53 + 1), "blob": []byte{1, 2, 3}, "uuid": uuid{15: 1},
+				"time": time.Date(2024, 2, 29, 12, 30, 0, 0, time.UTC), "decimal": sql.NullString{String: "0.10", Valid: true},
+			}[name]
+		}
+		for name := range value {
+			value[name] = native(value[name])
+		}
+	}
+	return value
 }
 
 // failure describes an error as cases do.
@@ -125,6 +186,9 @@ func (a *args) put() (options []client.PutOption) {
 	if a.TTL != nil {
 		options = append(options, client.TTL(time.Duration(*a.TTL)*time.Millisecond))
 	}
+	if a.KeepTTL {
+		options = append(options, client.KeepTTL())
+	}
 	if a.IfRevision != nil {
 		options = append(options, client.IfRevision(*a.IfRevision))
 	}
@@ -146,7 +210,26 @@ func (a *args) delete() (options []client.DeleteOption) {
 }
 
 func item(i client.Item, err error) (any, error) {
-	return map[string]any{"key": i.Key, "value": i.Value, "revision": i.Revision}, err
+	return map[string]any{"key": i.Key, "value": i.Value, "revision": i.Revision, "expires_at_ms": unixMilli(i.Expires)}, err
+}
+
+func unixMilli(t time.Time) any {
+	if t.IsZero() {
+		return nil
+	}
+	return t.UnixMilli()
+}
+
+// add returns old with By added to it, or to its member n.
+func (a *args) add(decode func(into any) error) (any, error) {
+	var old any
+	err := decode(&old)
+	if object, ok := old.(map[string]any); ok {
+		object["n"] = object["n"].(float64) + a.By
+		return object, nil
+	}
+	n, _ := old.(float64)
+	return n + a.By, err
 }
 
 func (c *caller) keys(name string, a *args) (any, error) {
@@ -154,22 +237,27 @@ func (c *caller) keys(name string, a *args) (any, error) {
 	case "open":
 		c.close()
 		c.stop = func() {}
-		opened, err := client.Open(client.Config{Endpoints: a.Endpoints, PageSize: a.PageSize, RetryFor: time.Duration(a.Retry) * time.Millisecond})
+		c.token.Store(cmp.Or(a.Token, a.Key))
+		opened, err := client.Open(client.Config{
+			Endpoints: a.Endpoints, PageSize: a.PageSize, RetryFor: time.Duration(a.Retry) * time.Millisecond,
+			Token: func() string { return c.token.Load().(string) },
+		})
 		c.client = opened
 		return nil, err
+	case "token":
+		c.token.Store(a.Token)
+		return nil, nil
 	case "get":
 		if a.Linearizable {
 			return item(c.client.Linearizable().Get(c.ctx, a.Key))
 		}
 		return item(c.client.Get(c.ctx, a.Key))
 	case "put":
-		return item(c.client.WithKey(a.IdempotencyKey).Put(c.ctx, a.Key, a.Value, a.put()...))
+		ctx, cancel := context.WithTimeout(c.ctx, cmp.Or(time.Duration(a.Timeout)*time.Millisecond, time.Hour))
+		defer cancel()
+		return item(c.client.WithKey(a.IdempotencyKey).Put(ctx, a.Key, a.Value, a.put()...))
 	case "add":
-		return item(c.client.Update(c.ctx, a.Key, func(old client.Item) (any, error) {
-			var n float64
-			err := old.Decode(&n)
-			return n + a.By, err
-		}))
+		return item(c.client.Update(c.ctx, a.Key, func(old client.Item) (any, error) { return a.add(old.Decode) }, a.put()...))
 	case "delete":
 		return c.client.Delete(c.ctx, a.Key, a.delete()...)
 	case "list":
@@ -230,6 +318,10 @@ func (c *caller) commit(a *args) (any, error) {
 			result = tx.Delete(o.Key, o.conditions()...)
 		case "doc.put":
 			result = tx.PutDocument(o.Collection, o.ID, o.Doc, o.put()...)
+		case "doc.delete_matching":
+			result = tx.DeleteDocuments(o.Collection, o.Filter)
+		case "sql.exec":
+			result = tx.Exec(o.SQL, o.params()...)
 		default:
 			return nil, fmt.Errorf("there is no operation %s", o.Op)
 		}
@@ -237,24 +329,39 @@ func (c *caller) commit(a *args) (any, error) {
 	}
 	err := c.client.Commit(c.ctx, &tx)
 	for i, result := range results {
-		if written, ok := result.(*client.Item); ok {
+		switch written := result.(type) {
+		case *client.Item:
 			results[i], _ = item(*written, nil)
+		case *client.Document:
+			results[i], _ = document(*written, nil)
+		case *client.Result:
+			var rows []struct {
+				N int64
+				B client.Blob
+			}
+			if written.Decode(&rows) == nil && len(rows) == 1 {
+				results[i] = map[string]any{"rows": []any{map[string]any{"n": fmt.Sprint(rows[0].N), "b": fmt.Sprintf("%x", rows[0].B)}}}
+			}
 		}
 	}
 	return results, err
 }
 
-func document(d client.Document, err error) (any, error) { return d, err }
+func document(d client.Document, err error) (any, error) {
+	return map[string]any{"id": d.ID, "doc": d.Doc, "revision": d.Revision, "expires_at_ms": unixMilli(d.Expires)}, err
+}
 
 func (c *caller) documents(name string, a *args) (any, error) {
 	docs := c.client.Documents(a.Collection)
 	switch name {
 	case "doc.get":
-		return docs.Get(c.ctx, a.ID)
+		return document(docs.Get(c.ctx, a.ID))
 	case "doc.put":
-		return docs.Put(c.ctx, a.ID, a.Doc, a.put()...)
+		return document(docs.Put(c.ctx, a.ID, a.Doc, a.put()...))
+	case "doc.add":
+		return document(docs.Update(c.ctx, a.ID, func(old client.Document) (any, error) { return a.add(old.Decode) }, a.put()...))
 	case "doc.patch":
-		return docs.Patch(c.ctx, a.ID, a.Patch, a.conditions()...)
+		return document(docs.Patch(c.ctx, a.ID, a.Patch, a.conditions()...))
 	case "doc.delete":
 		return docs.Delete(c.ctx, a.ID, a.delete()...)
 	case "doc.find":
@@ -264,6 +371,9 @@ func (c *caller) documents(name string, a *args) (any, error) {
 		}
 		if a.Fields != nil {
 			options = append(options, client.Fields(a.Fields...))
+		}
+		if a.Limit != nil {
+			options = append(options, client.Limit(*a.Limit))
 		}
 		return collect(docs.Find(c.ctx, a.Filter, options...), document)
 	case "doc.count":
@@ -300,6 +410,8 @@ func (c *caller) vectors(name string, a *args) (any, error) {
 		return nil, vectors.Update(c.ctx, a.point())
 	case "vector.delete":
 		return nil, vectors.Delete(c.ctx, a.ID)
+	case "vector.delete_matching":
+		return vectors.DeleteMatching(c.ctx, a.Filter)
 	case "vector.get":
 		return point(vectors.Get(c.ctx, a.ID))
 	case "vector.list":
@@ -370,7 +482,7 @@ func (c *caller) follow(name string, a *args) (any, error) {
 			for key, e := range v.Keys {
 				keys[key] = e.Value
 			}
-			return map[string]any{"offset": v.Offset, "size": len(keys), "keys": keys}
+			return map[string]any{"offset": v.Offset, "size": len(keys), "keys": keys, "changes": len(v.Changes)}
 		}))
 		return nil, nil
 	case "next":

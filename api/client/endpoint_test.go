@@ -5,12 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"runtime"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -141,6 +144,23 @@ func TestHopelessEndpointsFailAtOnce(t *testing.T) {
 			t.Errorf("endpoints %q were taken", urls)
 		}
 	}
+}
+
+// TestWaitForNodes starts a node after the first attempts of a call have failed.
+func TestWaitForNodes(t *testing.T) {
+	t.Parallel()
+	node := newStand(t, "n1", nil, ok)
+	var dials atomic.Int64
+	late := &http.Transport{DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+		if dials.Add(1) <= 8 {
+			return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
+		}
+		return new(net.Dialer).DialContext(ctx, network, address)
+	}}
+	defer late.CloseIdleConnections()
+	c := open(t, client.Config{WaitForNodes: true, HTTP: &http.Client{Transport: late}}, node.URL)
+	_, err := c.At(node.URL).Put(within(t), "k", 1)
+	must(t, err)
 }
 
 // TestRefusalsThatPass are those after which a call goes on by itself.

@@ -1,6 +1,8 @@
 package client_test
 
 import (
+	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -28,6 +30,9 @@ type fronts struct {
 	streaming *front // the last stream
 	lose      bool   // the next answer to a write
 	asked     bool   // the client was told who belongs to the cluster
+	version   string // "old" or "updating": what the nodes pretend to be
+	cut       bool   // the next stream that has an event of a transaction, after that event
+	expire    func() // ends the last stream as if its token had expired
 }
 
 // front is a reverse proxy before a node. While the node is down, so is the front.
@@ -66,6 +71,25 @@ func (f *fronts) urls() []string {
 	return urls
 }
 
+// endpoints returns the URLs that a case means.
+func (f *fronts) endpoints(t *testing.T, which any) []string {
+	switch which {
+	case "one":
+		return f.urls()[:1]
+	case "closed":
+		addresses := ports.Addresses(t, 2)
+		return []string{"http://" + addresses[0], "http://" + addresses[1]}
+	case "peer":
+		return []string{"http://" + f.all[0].member.Config.PeerAddress}
+	case "stalled":
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		must(t, err)
+		t.Cleanup(func() { l.Close() })
+		return []string{"http://" + l.Addr().String()}
+	}
+	return f.urls()
+}
+
 // forget begins anew for a client that has asked nothing yet.
 func (f *fronts) forget() {
 	f.mu.Lock()
@@ -89,6 +113,9 @@ func (f *front) open(t *testing.T) {
 		ErrorLog:       silent,
 	}
 	f.server = &http.Server{ErrorLog: silent, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if f.refuses(w, r) {
+			return
+		}
 		proxy.ServeHTTP(w, r)
 		if r.URL.Path == "/v1/cluster" {
 			f.mu.Lock()
@@ -97,6 +124,55 @@ func (f *front) open(t *testing.T) {
 		}
 	})}
 	go func(s *http.Server) { _ = s.Serve(l) }(f.server)
+}
+
+// refuses answers a request with keep_ttl as a cluster with a node of version 0.2 does.
+func (f *front) refuses(w http.ResponseWriter, r *http.Request) bool {
+	f.mu.Lock()
+	version := f.version
+	f.mu.Unlock()
+	if version == "" {
+		return false
+	}
+	body, _ := io.ReadAll(r.Body)
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	if !strings.Contains(r.URL.RawQuery+string(body), "keep_ttl") {
+		return false
+	}
+	w.Header().Set("Kiss-Node", f.member.ID)
+	w.Header().Set("Kiss-Cluster", f.member.Node.ClusterID())
+	if version == "old" {
+		w.WriteHeader(http.StatusBadRequest)
+		fmt.Fprint(w, `{"error":"invalid_argument","message":"unknown member","retryable":false}`)
+	} else {
+		w.WriteHeader(http.StatusServiceUnavailable)
+		fmt.Fprint(w, `{"error":"overloaded","message":"update n3 first","retryable":true}`)
+	}
+	return true
+}
+
+// relay passes the events of a stream on, with the faults of the case.
+func (f *front) relay(from io.ReadCloser, to *io.PipeWriter) {
+	defer from.Close()
+	var frame string
+	for lines := bufio.NewReader(from); ; {
+		line, err := lines.ReadString('\n')
+		if frame += line; err == nil && line != "\n" {
+			continue
+		}
+		f.mu.Lock()
+		hidden := f.version == "old" && strings.HasPrefix(frame, "event: progress")
+		cut := f.cut && strings.Contains(frame, `"tx":[`)
+		f.cut = f.cut && !cut
+		f.mu.Unlock()
+		if err == nil && !hidden {
+			_, err = io.WriteString(to, frame)
+		}
+		if frame = ""; err != nil || cut {
+			to.CloseWithError(io.ErrUnexpectedEOF)
+			return
+		}
+	}
 }
 
 // close refuses and breaks all connections.
@@ -115,6 +191,15 @@ func (f *front) saw(res *http.Response) error {
 	switch {
 	case path == "/v1/stream":
 		f.streaming = f
+		if res.StatusCode == http.StatusOK {
+			relayed, to := io.Pipe()
+			go f.relay(res.Body, to)
+			res.Body = relayed
+			f.expire = func() {
+				_, _ = io.WriteString(to, "event: expired\ndata: {}\n\n")
+				to.Close()
+			}
+		}
 		return nil
 	case path == "/v1/cluster", !strings.HasPrefix(path, "/v1/"):
 		return nil
@@ -132,10 +217,17 @@ func (f *fronts) fault(t *testing.T, fault, node string) {
 	t.Helper()
 	switch fault {
 	case "lose":
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		f.lose = true
+		f.locked(func() { f.lose = true })
+	case "cut":
+		f.locked(func() { f.cut = true })
+	case "old", "updating":
+		f.locked(func() { f.version = fault })
+	case "expire":
+		var expire func()
+		f.locked(func() { expire = f.expire })
+		expire()
 	case "restart":
+		f.locked(func() { f.version, f.cut = "", false })
 		f.restart(t)
 	case "none":
 		clienttest.WaitFor(t, "the client to ask for the members", func() error {
@@ -163,6 +255,12 @@ func (f *fronts) fault(t *testing.T, fault, node string) {
 	default:
 		t.Fatalf("no such fault: %q", fault)
 	}
+}
+
+func (f *fronts) locked(do func()) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	do()
 }
 
 func (f *fronts) restart(t *testing.T) {

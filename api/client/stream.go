@@ -87,7 +87,7 @@ func (s *stream) run(ctx context.Context) error {
 	}
 	k := &call{Client: s.Client, request: r}
 	for {
-		e, works := s.pick(false)
+		e, works := k.pick(false)
 		k.attempts++
 		began, from := time.Now(), s.at
 		err := s.follow(ctx, e)

@@ -1,8 +1,24 @@
 // Makes the calls of ../testdata/cases.json with this client. See ../testdata/README.md.
 import { createInterface } from 'node:readline';
-import { KissVDB } from './kissvdb.js';
+import { KissVDB, real } from './kissvdb.js';
 
-let db, loop;
+let db, loop, credential;
+
+/** What `{"$native": name}` stands for. */
+const natives = {
+  undefined: undefined, nan: NaN, function: () => {}, set: new Set([1]), real: real(5), integer: 2n ** 53n + 1n,
+  blob: Uint8Array.of(1, 2, 3), uuid: '00000000-0000-0000-0000-000000000001', time: new Date('2024-02-29T12:30Z'),
+  decimal: '0.10', large: 'x'.repeat(16 << 20),
+};
+
+const native = value => {
+  if (typeof value !== 'object' || !value) return value;
+  if (value.$native) return natives[value.$native];
+  for (const name of Object.keys(value)) value[name] = native(value[name]);
+  return value;
+};
+
+const add = by => old => (typeof old === 'object' ? { ...old, n: old.n + by } : old + by);
 
 /** What a get returns where there is nothing is the error of other clients. */
 const found = async answer => {
@@ -26,27 +42,31 @@ const follow = events => {
 const outcomes = results => results.map(({ error, ...result }) => (error ? { error: error.error } : result));
 
 const calls = {
-  open({ endpoints, ...options }) {
+  open({ endpoints, key, token = key, ...options }) {
     follow();
-    db = new KissVDB(endpoints, options);
+    credential = token;
+    db = new KissVDB(endpoints, { ...options, key: () => credential });
   },
+  token({ token }) { credential = token; },
   get: ({ key, linearizable }) => found((linearizable ? db.with({ consistency: 'linearizable' }) : db).get(key)),
-  put: ({ key, value, idempotency_key, ...options }) => db.with({ idempotency_key }).put(key, value, options),
-  add: ({ key, by }) => db.update(key, (value = 0) => value + by),
+  put: ({ key, value, idempotency_key, timeout_ms, ...options }) =>
+    db.with({ idempotency_key, signal: timeout_ms && AbortSignal.timeout(timeout_ms) }).put(key, value, options),
+  add: ({ key, by, ...options }) => db.update(key, add(by), options),
   delete: ({ key, ...options }) => db.delete(key, options),
-  list: ({ prefix }) => all(db.list(prefix)),
+  list: ({ prefix, ...options }) => all(db.list(prefix, options)),
   write: async ({ operations, atomic }) => outcomes(await db.write(operations, { atomic })),
   commit: ({ operations }) => db.commit(operations),
   offset: () => db.offset,
 
   'doc.get': ({ collection, id }) => found(db.documents(collection).get(id)),
   'doc.put': ({ collection, id, doc, ...options }) => db.documents(collection).put(id, doc, options),
+  'doc.add': ({ collection, id, by, ...options }) => db.documents(collection).update(id, add(by), options),
   'doc.patch': ({ collection, id, patch, ...options }) => db.documents(collection).patch(id, patch, options),
   'doc.delete': ({ collection, id, ...options }) => db.documents(collection).delete(id, options),
   'doc.find': ({ collection, filter, ...options }) => all(db.documents(collection).find(filter, options)),
   'doc.count': ({ collection, filter }) => db.documents(collection).count(filter),
-  'doc.delete_matching': ({ collection, filter }) => db.documents(collection).deleteMatching(filter),
-  'doc.drop': ({ collection }) => db.documents(collection).drop(),
+  'doc.delete_matching': ({ collection, filter, ...options }) => db.documents(collection).deleteMatching(filter, options),
+  'doc.drop': ({ collection, ...options }) => db.documents(collection).drop(options),
 
   'vector.create': ({ collection, dim, metric }) => db.vectors(collection).create(dim, metric),
   'vector.describe': ({ collection }) => db.vectors(collection).describe(),
@@ -56,6 +76,7 @@ const calls = {
   'vector.update': ({ collection, ...point }) => db.vectors(collection).update(point),
   'vector.get': ({ collection, id }) => found(db.vectors(collection).get(id)),
   'vector.delete': ({ collection, id }) => db.vectors(collection).delete(id),
+  'vector.delete_matching': ({ collection, filter }) => db.vectors(collection).deleteMatching(filter),
   'vector.list': ({ collection }) => all(db.vectors(collection).list()),
   'vector.search': ({ collection, ...search }) => db.vectors(collection).search(search),
   'vector.upsert_batch': async ({ collection, items }) =>
@@ -72,7 +93,7 @@ const calls = {
     const { value } = await loop.next();
     if (!value.keys) return { ...value.data, ...value };
     const keys = Object.fromEntries([...value.keys].map(([key, item]) => [key, item.value]));
-    return { offset: value.offset, size: value.keys.size, keys };
+    return { offset: value.offset, size: value.keys.size, keys, changes: value.changes.length };
   },
 };
 
@@ -80,11 +101,11 @@ for await (const line of createInterface({ input: process.stdin })) {
   const { call, args } = JSON.parse(line);
   let answer;
   try {
-    answer = { result: await calls[call](args) ?? null };
+    answer = { result: await calls[call](native(args)) ?? null };
   } catch (error) {
     if (!error.code) console.error(error);
-    answer = { error: error.code ?? error.name, message: error.message, operation: error.operation };
+    answer = { error: typeof error.code === 'string' ? error.code : error.name, message: error.message, operation: error.operation };
   }
-  console.log(JSON.stringify(answer));
+  console.log(JSON.stringify(answer, (_, value) => (value instanceof Uint8Array ? Buffer.from(value).toString('hex') : value)));
 }
 process.exit(); // a stream may still be open

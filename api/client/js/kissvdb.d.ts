@@ -1,8 +1,13 @@
+/** Returns an SQL parameter that is a real even if it is whole: `? / 2` is 2 for 5, and 2.5 for `real(5)`.
+ *  @type {(number: number) => unknown} */
+export function real(number: number): unknown;
 /**
  * @typedef {object} Options
  * @property {string | (() => string | Promise<string>)} [key] the API key or a token; a function is called for
  *   each request, so that it can renew a token
  * @property {number} [retry_ms] how long a call is repeated after temporary errors; 60,000 by default
+ * @property {boolean} [wait_for_nodes] also repeat calls before any node has been reached, for a cluster that is still
+ *   starting; by default they fail as soon as every endpoint has failed
  * @property {number} [page_size] how many items `list` and `find` fetch at a time; 100 by default
  * @property {AbortSignal} [signal] ends calls and loops; a write may then have taken effect
  * @property {'linearizable' | 'local'} [consistency] `linearizable` reads reflect everything that was confirmed to
@@ -19,22 +24,22 @@
  */
 /**
  * @template [T=any]
- * @typedef {{id: string, doc: T, revision: number}} Document
+ * @typedef {{id: string, doc: T, revision: number, expires_at_ms?: number}} Document
  */
 /** @typedef {{key: string, revision: number, expires_at_ms: number | null}} Written */
 /** @typedef {{status: string, error?: {error: Code, message: string}}} Outcome of a write among others */
 /** @typedef {{if_revision?: number}} Condition `if_revision: 0`: only if there is nothing */
-/** @typedef {Condition & {ttl_ms?: number}} PutOptions */
+/** @typedef {Condition & {ttl_ms?: number, keep_ttl?: boolean}} PutOptions without either, a put removes the expiry */
 /** @typedef {PutOptions & {key: string, value: any}} Put */
 /**
  * @template T
  * @typedef {(old: T | undefined) => T | Promise<T>} Change computes a value from the current one
  */
-/** @typedef {Record<string, any>} Filter such as `{city: 'Lima', age: {$gte: 18}}` */
+/** @typedef {Record<string, any>} Filter such as `{city: 'Lima', age: {$gte: 18}}`; `undefined` in it is an error */
 /** @typedef {number[] | Float32Array} Vector */
 /** @typedef {{id: string, vector?: Vector, meta?: any, ttl_ms?: number}} Point */
 /** @typedef {{id: string, score: number, meta: any}} Hit `meta` is null without `include_meta` */
-/** @typedef {any[] | Record<string, any>} Params of `?`, or of `:name`; a Uint8Array is a blob */
+/** @typedef {any[] | Record<string, any>} Params of `?`, or of `:name`; a Uint8Array is a blob; see also `real` */
 /** @typedef {{rows_affected: number, last_insert_id: number, rows?: Record<string, any>[]}} Result */
 /**
  * @typedef {{vector: Vector, text?: string, k: number, filter?: Filter, include_meta?: boolean, exact?: boolean,
@@ -68,6 +73,7 @@
  * @property {Map<string, any>} keys keys and documents with `value` and `revision`, by key
  * @property {Map<string, any>} vectors with `vector` and `meta`, by `collection/id`
  * @property {Event} change the newest; of type `caught_up` if everything was read again
+ * @property {Event[]} changes all since the previous round; none if everything was read again
  */
 /**
  * @typedef {object} Call
@@ -75,6 +81,8 @@
  * @property {any} [body]
  * @property {boolean} [reads] it changes nothing, though its method is not GET
  * @property {string} [accept]
+ * @property {(text: string) => any} [parse] reads the answer, unless the client has its own `parse`
+ * @property {boolean} [tentative] the caller has a fallback, so `overloaded` is final
  */
 /**
  * @typedef {'invalid_argument' | 'dim_mismatch' | 'sqlite_error' | 'unauthorized' | 'forbidden' | 'not_found'
@@ -93,7 +101,7 @@
 export class KissVDBError extends Error {
     /**
      * @param {{error: Code, message: string, retryable?: boolean, operation?: number, request_id?: string}} answer
-     * @param {{status?: number, cause?: unknown}} [details]
+     * @param {{status?: number, cause?: unknown, date?: number}} [details]
      */
     constructor({ error, message, retryable, operation, request_id }: {
         error: Code;
@@ -104,10 +112,13 @@ export class KissVDBError extends Error {
     }, details?: {
         status?: number | undefined;
         cause?: unknown;
+        date?: number | undefined;
     } | undefined);
     code: Code;
     /** Of HTTP; undefined = no answer. */
     status: number | undefined;
+    /** When the node answered, by its clock: in ms, truncated to seconds. */
+    date: number | undefined;
     retryable: boolean;
     /** The index of the refused operation of a batch or transaction. */
     operation: number | undefined;
@@ -143,7 +154,8 @@ export class KissVDB {
     delete(key: string, options?: Condition | undefined): Promise<boolean>;
     /**
      * Writes what `change` makes of the current value, which is undefined without the key. If somebody else has changed
-     * the key meanwhile, `change` is called again.
+     * the key meanwhile, `change` is called again. The key keeps its expiry unless `options` has `ttl_ms` or
+     * `keep_ttl: false`. Integers that a number would round are BigInts for `change`.
      * @type {<T = any>(key: string, change: Change<T>, options?: PutOptions) => Promise<Item<T>>}
      */
     update<T_1 = any>(key: string, change: Change<T_1>, options?: PutOptions | undefined): Promise<Item<T_1>>;
@@ -209,7 +221,8 @@ export class KissVDB {
      *
      * It continues over failures, omits no event and repeats none. A `gap` means that the events up to its offset are no
      * longer available. With `snapshot`, the stream begins with what there is: an event `snapshot`, which means "forget
-     * what you have", the items, and `caught_up`. Where a gap would come, this comes again.
+     * what you have", the items, and `caught_up`. This comes again where a gap would, and when the rights of the token
+     * have changed.
      * @type {(options?: Selection & Start) => AsyncGenerator<Event, void>}
      */
     stream(options?: (Selection & Start) | undefined): AsyncGenerator<Event, void>;
@@ -220,8 +233,8 @@ export class KissVDB {
      *       show([...view.keys.values()].map(task => task.value));
      *     }
      *
-     * It continues over failures and is never wrong: if events are missing, the part is read again. The maps are valid
-     * until the next round of the loop.
+     * A transaction is one change. The view continues over failures and is never wrong: if events are missing or the
+     * rights of the token have changed, the part is read again. The maps are valid until the next round of the loop.
      * @type {(selection?: Selection) => AsyncGenerator<View, void>}
      */
     view(selection?: Selection | undefined): AsyncGenerator<View, void>;
@@ -265,12 +278,13 @@ export class Documents<T = any> {
     delete(id: string, options?: Condition | undefined): Promise<boolean>;
     /**
      * Returns the documents that match, by default all, in the order of `sort`, such as `['city', '-age']`, then of their
-     * ids. With `fields`, they have only those.
-     * @type {(filter?: Filter, options?: {sort?: string[], fields?: string[]}) => AsyncGenerator<Document<T>, void>}
+     * ids. With `fields`, they have only those. With `limit`, there are at most so many.
+     * @type {(filter?: Filter, options?: {sort?: string[], fields?: string[], limit?: number}) => AsyncGenerator<Document<T>, void>}
      */
     find(filter?: Filter | undefined, options?: {
         sort?: string[] | undefined;
         fields?: string[] | undefined;
+        limit?: number | undefined;
     } | undefined): AsyncGenerator<Document<T>, void>;
     /** Returns how many documents match.
      *  @type {(filter?: Filter) => Promise<number>} */
@@ -365,6 +379,11 @@ export type Options = {
      */
     retry_ms?: number | undefined;
     /**
+     * also repeat calls before any node has been reached, for a cluster that is still
+     * starting; by default they fail as soon as every endpoint has failed
+     */
+    wait_for_nodes?: boolean | undefined;
+    /**
      * how many items `list` and `find` fetch at a time; 100 by default
      */
     page_size?: number | undefined;
@@ -405,6 +424,7 @@ export type Document<T = any> = {
     id: string;
     doc: T;
     revision: number;
+    expires_at_ms?: number;
 };
 export type Written = {
     key: string;
@@ -427,8 +447,12 @@ export type Outcome = {
 export type Condition = {
     if_revision?: number;
 };
+/**
+ * without either, a put removes the expiry
+ */
 export type PutOptions = Condition & {
     ttl_ms?: number;
+    keep_ttl?: boolean;
 };
 export type Put = PutOptions & {
     key: string;
@@ -439,7 +463,7 @@ export type Put = PutOptions & {
  */
 export type Change<T> = (old: T | undefined) => T | Promise<T>;
 /**
- * such as `{city: 'Lima', age: {$gte: 18}}`
+ * such as `{city: 'Lima', age: {$gte: 18}}`; `undefined` in it is an error
  */
 export type Filter = Record<string, any>;
 export type Vector = number[] | Float32Array;
@@ -458,7 +482,7 @@ export type Hit = {
     meta: any;
 };
 /**
- * of `?`, or of `:name`; a Uint8Array is a blob
+ * of `?`, or of `:name`; a Uint8Array is a blob; see also `real`
  */
 export type Params = any[] | Record<string, any>;
 export type Result = {
@@ -547,6 +571,10 @@ export type View = {
      * the newest; of type `caught_up` if everything was read again
      */
     change: Event;
+    /**
+     * all since the previous round; none if everything was read again
+     */
+    changes: Event[];
 };
 export type Call = {
     query?: Record<string, any> | undefined;
@@ -556,6 +584,14 @@ export type Call = {
      */
     reads?: boolean | undefined;
     accept?: string | undefined;
+    /**
+     * reads the answer, unless the client has its own `parse`
+     */
+    parse?: ((text: string) => any) | undefined;
+    /**
+     * the caller has a fallback, so `overloaded` is final
+     */
+    tentative?: boolean | undefined;
 };
 /**
  * as described in docs/HTTP.md

@@ -26,12 +26,32 @@ const STALE_WAIT = 1_000;
 const SILENCE = 25_000;
 /** How often the client asks who belongs to the cluster. */
 const LEARN_EVERY = 30_000;
+/** How often a client that has never reached a node tries at least, unless connecting times out. */
+const CONTACT_ATTEMPTS = 3;
+/** The most keys that a node lists at a time. */
+const MAX_PAGE = 1_000;
+
+/** The names of options that the nodes do not check. */
+const OPTIONS = {
+  client: ['key', 'retry_ms', 'wait_for_nodes', 'page_size', 'signal', 'consistency', 'idempotency_key', 'offset', 'learn',
+    'parse'],
+  put: ['ttl_ms', 'keep_ttl', 'if_revision'],
+  item: ['key', 'value', 'ttl_ms', 'keep_ttl', 'if_revision', 'revision', 'expires_at_ms'],
+  point: ['id', 'vector', 'vector_b64', 'meta', 'ttl_ms', 'expires_at_ms'],
+  search: ['vector', 'vector_b64', 'text', 'k', 'filter', 'filters', 'include_meta', 'exact', 'ef', 'min_score',
+    'group_by', 'group_limit'],
+  view: ['types', 'key_prefix', 'prefix', 'collection', 'filter', 'filters', 'tables'],
+  /** Those of an operation of a transaction, besides `item` and `point`. */
+  operation: ['op', 'collection', 'doc', 'patch', 'filter', 'filters', 'sql', 'params', 'rows', 'big_integers'],
+};
 
 /**
  * @typedef {object} Options
  * @property {string | (() => string | Promise<string>)} [key] the API key or a token; a function is called for
  *   each request, so that it can renew a token
  * @property {number} [retry_ms] how long a call is repeated after temporary errors; 60,000 by default
+ * @property {boolean} [wait_for_nodes] also repeat calls before any node has been reached, for a cluster that is still
+ *   starting; by default they fail as soon as every endpoint has failed
  * @property {number} [page_size] how many items `list` and `find` fetch at a time; 100 by default
  * @property {AbortSignal} [signal] ends calls and loops; a write may then have taken effect
  * @property {'linearizable' | 'local'} [consistency] `linearizable` reads reflect everything that was confirmed to
@@ -50,24 +70,24 @@ const LEARN_EVERY = 30_000;
 
 /**
  * @template [T=any]
- * @typedef {{id: string, doc: T, revision: number}} Document
+ * @typedef {{id: string, doc: T, revision: number, expires_at_ms?: number}} Document
  */
 
 /** @typedef {{key: string, revision: number, expires_at_ms: number | null}} Written */
 /** @typedef {{status: string, error?: {error: Code, message: string}}} Outcome of a write among others */
 /** @typedef {{if_revision?: number}} Condition `if_revision: 0`: only if there is nothing */
-/** @typedef {Condition & {ttl_ms?: number}} PutOptions */
+/** @typedef {Condition & {ttl_ms?: number, keep_ttl?: boolean}} PutOptions without either, a put removes the expiry */
 /** @typedef {PutOptions & {key: string, value: any}} Put */
 /**
  * @template T
  * @typedef {(old: T | undefined) => T | Promise<T>} Change computes a value from the current one
  */
 
-/** @typedef {Record<string, any>} Filter such as `{city: 'Lima', age: {$gte: 18}}` */
+/** @typedef {Record<string, any>} Filter such as `{city: 'Lima', age: {$gte: 18}}`; `undefined` in it is an error */
 /** @typedef {number[] | Float32Array} Vector */
 /** @typedef {{id: string, vector?: Vector, meta?: any, ttl_ms?: number}} Point */
 /** @typedef {{id: string, score: number, meta: any}} Hit `meta` is null without `include_meta` */
-/** @typedef {any[] | Record<string, any>} Params of `?`, or of `:name`; a Uint8Array is a blob */
+/** @typedef {any[] | Record<string, any>} Params of `?`, or of `:name`; a Uint8Array is a blob; see also `real` */
 /** @typedef {{rows_affected: number, last_insert_id: number, rows?: Record<string, any>[]}} Result */
 
 /**
@@ -106,6 +126,7 @@ const LEARN_EVERY = 30_000;
  * @property {Map<string, any>} keys keys and documents with `value` and `revision`, by key
  * @property {Map<string, any>} vectors with `vector` and `meta`, by `collection/id`
  * @property {Event} change the newest; of type `caught_up` if everything was read again
+ * @property {Event[]} changes all since the previous round; none if everything was read again
  */
 
 /**
@@ -114,6 +135,8 @@ const LEARN_EVERY = 30_000;
  * @property {any} [body]
  * @property {boolean} [reads] it changes nothing, though its method is not GET
  * @property {string} [accept]
+ * @property {(text: string) => any} [parse] reads the answer, unless the client has its own `parse`
+ * @property {boolean} [tentative] the caller has a fallback, so `overloaded` is final
  */
 
 /**
@@ -134,7 +157,7 @@ const LEARN_EVERY = 30_000;
 export class KissVDBError extends Error {
   /**
    * @param {{error: Code, message: string, retryable?: boolean, operation?: number, request_id?: string}} answer
-   * @param {{status?: number, cause?: unknown}} [details]
+   * @param {{status?: number, cause?: unknown, date?: number}} [details]
    */
   constructor({ error, message, retryable = false, operation, request_id }, details = {}) {
     super(message, { cause: details.cause });
@@ -142,6 +165,8 @@ export class KissVDBError extends Error {
     this.code = error;
     /** Of HTTP; undefined = no answer. */
     this.status = details.status;
+    /** When the node answered, by its clock: in ms, truncated to seconds. */
+    this.date = details.date;
     this.retryable = retryable;
     /** The index of the refused operation of a batch or transaction. */
     this.operation = operation;
@@ -161,6 +186,7 @@ export class KissVDB {
    * @param {Options} [options]
    */
   constructor(endpoints = new URL('.', import.meta.url).href, options = {}) {
+    checkOptions(options, OPTIONS.client);
     this.#nodes = new Nodes([endpoints].flat());
     this.#options = { retry_ms: 60_000, page_size: 100, ...options };
     this.#seen = { offset: options.offset ?? 0 };
@@ -193,7 +219,9 @@ export class KissVDB {
 
   /** Writes a value: anything that JSON can express.
    *  @type {(key: string, value: any, options?: PutOptions) => Promise<Written>} */
-  put(key, value, options = {}) { return this.call('PUT', path`/v1/state/${key}`, { body: { ...options, value } }); }
+  async put(key, value, options = {}) {
+    return this.call('PUT', path`/v1/state/${key}`, { body: { ...checkOptions(options, OPTIONS.put), value } });
+  }
 
   /** Removes a key, and returns whether it existed.
    *  @type {(key: string, options?: Condition) => Promise<boolean>} */
@@ -203,19 +231,22 @@ export class KissVDB {
 
   /**
    * Writes what `change` makes of the current value, which is undefined without the key. If somebody else has changed
-   * the key meanwhile, `change` is called again.
+   * the key meanwhile, `change` is called again. The key keeps its expiry unless `options` has `ttl_ms` or
+   * `keep_ttl: false`. Integers that a number would round are BigInts for `change`.
    * @type {<T = any>(key: string, change: Change<T>, options?: PutOptions) => Promise<Item<T>>}
    */
-  update(key, change, options = {}) {
-    return update(() => this.get(key), old => change(old?.value), async (value, condition) => (
-      { ...await this.put(key, value, { ...options, ...condition }), value }
+  async update(key, change, options = {}) {
+    const target = path`/v1/state/${key}`;
+    const { written, value } = await update(call => this.call('GET', target, call), change, options, (value, call) => (
+      this.call('PUT', target, { ...call, body: { value } })
     ));
+    return { ...written, value };
   }
 
   /** Returns the items whose keys begin with `prefix`, in byte order.
    *  @type {<T = any>(prefix?: string) => AsyncGenerator<Item<T>, void>} */
   async *list(prefix = '') {
-    const limit = this.#options.page_size ?? 0;
+    const limit = Math.min(this.#options.page_size ?? MAX_PAGE, MAX_PAGE);
     for (let after, page; !page || page.length === limit; after = page.at(-1)?.key) {
       page = await this.call('GET', '/v1/state', { query: { prefix, limit, after } });
       yield* page;
@@ -228,6 +259,7 @@ export class KissVDB {
    * @type {(operations: Put[], options?: {atomic?: boolean}) => Promise<(Written & Outcome)[]>}
    */
   async write(operations, options = {}) {
+    operations.forEach(operation => checkOptions(operation, OPTIONS.item));
     return (await this.call('POST', '/v1/state/batch_put', { body: { ...options, operations } })).results;
   }
 
@@ -265,6 +297,7 @@ export class KissVDB {
   /** Runs SQL statements in a transaction.
    *  @type {(statements: {sql: string, params?: Params}[]) => Promise<Result[]>} */
   async execAll(statements) {
+    statements.forEach(statement => checkOptions(statement, ['sql', 'params']));
     return (await this.call('POST', '/v1/sql/exec', { body: { statements, ...EXACT } })).results.map(table);
   }
 
@@ -285,7 +318,16 @@ export class KissVDB {
    *     ]);
    * @type {(operations: ({op: string} & Record<string, any>)[]) => Promise<any[]>}
    */
-  async commit(operations) { return (await this.call('POST', '/v1/tx', { body: { operations } })).results; }
+  async commit(operations) {
+    const names = [...OPTIONS.operation, ...OPTIONS.item, ...OPTIONS.point];
+    const exact = operations.map(operation => checkOptions(operation, names).op === 'sql.exec' && !operation.rows);
+    const body = { operations: operations.map((operation, i) => (exact[i] ? { ...EXACT, ...operation } : operation)) };
+    const { results } = await this.call('POST', '/v1/tx', { body });
+    // Nodes of version 0.2 answer with objects here, and without `columns`.
+    return results.map((/** @type {any} */ result, /** @type {number} */ i) => (
+      exact[i] && result.columns ? table(result) : result
+    ));
+  }
 
   /** Returns what a node knows about the cluster. */
   cluster() { return this.call('GET', '/v1/cluster'); }
@@ -300,21 +342,34 @@ export class KissVDB {
    *
    * It continues over failures, omits no event and repeats none. A `gap` means that the events up to its offset are no
    * longer available. With `snapshot`, the stream begins with what there is: an event `snapshot`, which means "forget
-   * what you have", the items, and `caught_up`. Where a gap would come, this comes again.
+   * what you have", the items, and `caught_up`. This comes again where a gap would, and when the rights of the token
+   * have changed.
    * @type {(options?: Selection & Start) => AsyncGenerator<Event, void>}
    */
   async *stream(options = {}) {
-    const { since, snapshot, progress, ...selection } = options;
+    const { since, snapshot, progress, ...selection } = checkValues(options);
+    /** @type {string | undefined} The cluster and the rights of the last connection. */
+    let scope;
     /** The offset of the last event; undefined = a snapshot must come first. */
     let at = since ?? (snapshot ? undefined : 0);
     for (let retry = this.#retries(), from = at; ; from = at) {
       const start = snapshot ? { snapshot: 1, lastEventId: at } : { since: at };
       const request = await this.#request('GET', '/v1/stream', { query: { ...selection, ...start, progress: 1 } });
       const connection = this.#nodes.connect(STREAM_PATIENCE, Infinity, this.#options.signal);
+      // A view waits for the end of a transaction. If its last event is not selected, nodes of version 0.2 report that
+      // only after 15 s, but at once on a new connection.
+      let txEnd = 0;
+      const silence = () => (snapshot && Number(at) < txEnd ? PATIENCE : SILENCE);
       try {
-        const response = await this.#ask(connection, request);
+        const response = await this.#ask(connection, request), before = scope;
         if (at === 'now') at = Number(response.headers.get('Kiss-Offset'));
-        for await (const { event, id, data } of eventsOf(linesOf(response, connection.signal))) {
+        scope = `${response.headers.get('Kiss-Cluster')} ${rights(request.init.headers.get('Authorization') ?? '')}`;
+        if (snapshot && at !== undefined && scope !== (before ?? scope)) { // the snapshot was that of other data
+          at = undefined;
+          await response.body?.cancel();
+          continue;
+        }
+        for await (const { event, id, data } of eventsOf(linesOf(response, connection.signal, silence))) {
           if (event === 'expired') {
             const renewed = typeof this.#options.key === 'function';
             throw new KissVDBError({ error: 'unauthorized', message: 'the token has expired', retryable: renewed });
@@ -329,13 +384,14 @@ export class KissVDB {
           } else if (!reading || !change) {
             continue; // hello, and what only later versions know
           }
+          txEnd = news.tx?.[1] ?? txEnd;
           this.#seen.offset = Math.max(this.#seen.offset, offset); // a read after an event reflects it
           if (!position || progress || reading) yield change ? news : { type: event, offset, data: news };
         }
         throw new Error('the stream has ended');
       } catch (error) {
         if (at !== from) retry = this.#retries(); // what failed before is over
-        await retry(connection.node, error);
+        if (error !== SILENT || silence() === SILENCE) await retry(connection.node, error);
       } finally {
         connection.close();
       }
@@ -349,22 +405,31 @@ export class KissVDB {
    *       show([...view.keys.values()].map(task => task.value));
    *     }
    *
-   * It continues over failures and is never wrong: if events are missing, the part is read again. The maps are valid
-   * until the next round of the loop.
+   * A transaction is one change. The view continues over failures and is never wrong: if events are missing or the
+   * rights of the token have changed, the part is read again. The maps are valid until the next round of the loop.
    * @type {(selection?: Selection) => AsyncGenerator<View, void>}
    */
   async *view(selection = {}) {
     /** @type {View | undefined} */ let view;
+    /** @type {Event[]} Those of a transaction whose end has not arrived. */
+    let pending = [];
     let reading = false;
-    for await (const event of this.stream({ ...selection, snapshot: true })) {
-      if (event.type === 'snapshot' || !view) view = { offset: 0, keys: new Map(), vectors: new Map(), change: event };
-      if (event.type === 'snapshot') reading = true;
-      else if (event.type === 'caught_up') reading = false;
-      else apply(view, event);
-      if (reading) continue;
-      view.offset = event.offset;
-      view.change = event;
-      yield view;
+    for await (const event of this.stream({ ...checkOptions(selection, OPTIONS.view), snapshot: true, progress: true })) {
+      const position = event.type === 'caught_up' || event.type === 'progress';
+      if (event.type === 'snapshot' || !view) {
+        view = { offset: event.offset, keys: new Map(), vectors: new Map(), change: event, changes: [] };
+        [reading, pending] = [true, []];
+      } else if (reading) {
+        apply(view, event);
+        reading = !position;
+        if (position) yield Object.assign(view, { change: event });
+      } else {
+        if (!position) {
+          yield* commit(view, pending, event.offset - 1); // the last event of a transaction may not be selected
+          pending.push(event);
+        }
+        yield* commit(view, pending, event.offset);
+      }
     }
   }
 
@@ -375,7 +440,8 @@ export class KissVDB {
   /** Calls any route that answers with JSON. All other methods use this one.
    *  @type {(method: string, path: string, call?: Call) => Promise<any>} */
   call(method, path, call = {}) {
-    return this.#send(method, path, call, async response => this.#parse(await response.text()));
+    const parse = this.#options.parse ?? call.parse ?? JSON.parse;
+    return this.#send(method, path, call, async response => parse(await response.text()));
   }
 
   /** The same for routes that answer with lines of JSON. An error after the first line is final.
@@ -389,7 +455,7 @@ export class KissVDB {
    *  @type {<T>(method: string, path: string, call: Call, read: (response: Response) => Promise<T>) => Promise<T>} */
   async #send(method, path, call, read) {
     const { reads = method === 'GET' } = call, { idempotency_key, retry_ms = 0, signal } = this.#options;
-    const until = Date.now() + retry_ms, retry = this.#retries(!reads, until);
+    const until = Date.now() + retry_ms, retry = this.#retries(!reads, until, call.tentative);
     const newKey = () => (reads ? undefined : idempotency_key ?? uuid(Date.now() + this.#nodes.skew));
     for (let once = newKey(), first = true; ; first = false) {
       const request = await this.#request(method, path, call, once);
@@ -421,7 +487,7 @@ export class KissVDB {
     const level = { consistency, min_offset: consistency === 'local' ? 0 : this.offset, wait_ms: STALE_WAIT };
     const search = new URLSearchParams({ strict: '1' });
     for (const [name, value] of Object.entries({ ...(reads && level), ...query })) {
-      const text = typeof value === 'object' && !Array.isArray(value) ? JSON.stringify(value) : `${value}`;
+      const text = typeof value === 'object' && !Array.isArray(value) ? stringify(value) : `${value}`;
       if (value !== undefined) search.set(name, text);
     }
     const headers = new Headers();
@@ -429,7 +495,7 @@ export class KissVDB {
     if (body !== undefined) headers.set('Content-Type', 'application/json');
     if (once) headers.set('Idempotency-Key', once);
     if (accept) headers.set('Accept', accept);
-    return { target: `${path}?${search}`, init: { method, headers, body: JSON.stringify(body, wire) } };
+    return { target: `${path}?${search}`, init: { method, headers, body: stringify(body) } };
   }
 
   /**
@@ -441,6 +507,7 @@ export class KissVDB {
     // A redirected write would become a read.
     const response = await fetch(node.url + target, { ...init, signal, redirect: 'manual' });
     const { status, headers } = response, cluster = headers.get('Kiss-Cluster');
+    this.#nodes.reached = true;
     if (!headers.has('Kiss-Node')) { // perhaps a proxy
       const message = `${node.url} answers ${status}, but not as a node of KissVDB`, retryable = PROXY.includes(status);
       throw new KissVDBError({ error: 'unreachable', message, retryable }, { status });
@@ -448,8 +515,9 @@ export class KissVDB {
     if (cluster !== this.#seen.cluster && this.#seen.cluster) this.#seen.offset = 0; // a new cluster counts anew
     this.#seen.cluster = cluster;
     this.#seen.offset = Math.max(this.#seen.offset, Number(headers.get('Kiss-Offset')));
-    this.#nodes.skew = (Date.parse(headers.get('Date') ?? '') || Date.now()) - Date.now();
-    if (!response.ok) throw new KissVDBError(await response.json(), { status });
+    const date = Date.parse(headers.get('Date') ?? '') || Date.now();
+    this.#nodes.skew = date - Date.now();
+    if (!response.ok) throw new KissVDBError(await response.json(), { status, date });
     if (this.#options.learn !== false && this.#nodes.due()) {
       const background = this.with({ retry_ms: 0, signal: undefined });
       background.cluster().then(view => this.#nodes.learn(view), () => {}); // a token may not allow it
@@ -461,22 +529,27 @@ export class KissVDB {
    * Follows the attempts of a call. The returned function waits for the next one, or throws the error of the call.
    * @param {boolean} [writes]
    * @param {number} [until]
+   * @param {boolean} [tentative]
    */
-  #retries(writes = false, until = Infinity) {
+  #retries(writes = false, until = Infinity, tentative = false) {
+    const failed = new Set();
     let attempts = 0, unknown = false;
     return async (/** @type {Node} */ node, /** @type {any} */ cause) => {
-      const { signal } = this.#options;
+      const { signal, wait_for_nodes } = this.#options;
       if (signal?.aborted) throw signal.reason;
       const message = `${node.url}: ${cause.cause?.message ?? cause.message}`;
       const error = cause instanceof KissVDBError ? cause
         : new KissVDBError({ error: 'unreachable', message, retryable: true }, { cause });
       attempts++;
-      const refused = cause.cause?.code === 'ECONNREFUSED'; // a browser does not tell
-      unknown ||= writes && !refused && ['unreachable', 'timeout', 'internal'].includes(error.code);
+      const reason = cause.cause?.code; // a browser does not tell
+      unknown ||= writes && !NOT_CONNECTED.includes(reason) && ['unreachable', 'timeout', 'internal'].includes(error.code);
       const moved = ['unreachable', 'no_leader', 'stale_read'].includes(error.code) && await this.#nodes.leave(node);
       const pause = moved && attempts === 1 ? 0 : Math.min(10 * 2 ** attempts, 1_000) * (0.5 + Math.random());
       const full = error.code === 'insufficient_storage' && attempts === 4; // until then, a node with space may lead
-      if ((error.retryable || moved) && !full && Date.now() + pause < until) return sleep(pause, signal);
+      const hopeless = !wait_for_nodes && this.#nodes.unreachable(failed.add(node))
+        && (attempts >= CONTACT_ATTEMPTS || reason === 'UND_ERR_CONNECT_TIMEOUT');
+      const final = full || hopeless || (tentative && !unknown && error.code === 'overloaded');
+      if ((error.retryable || moved) && !final && Date.now() + pause < until) return sleep(pause, signal);
       if (unknown && (error.retryable || UNDECIDED.includes(error.code))) {
         const message = `the write may have taken effect: ${error.message}`;
         throw new KissVDBError({ error: 'unknown_outcome', message }, { cause: error });
@@ -518,10 +591,14 @@ export class Documents {
 
   /** Writes what `change` makes of the current document, as `KissVDB.update` does.
    *  @type {(id: string, change: Change<T>, options?: PutOptions) => Promise<Document<T>>} */
-  update(id, change, options = {}) {
-    return update(() => this.get(id), old => change(old?.doc), (doc, condition) => (
-      this.put(id, doc, { ...options, ...condition })
-    ));
+  async update(id, change, options = {}) {
+    const { db, name } = this, target = path`/v1/doc/${name}/${id}`;
+    // Nodes of version 0.2 report the expiry of a document only for its key.
+    const read = (/** @type {Call} */ call) => db.call('GET', path`/v1/state/${`doc:${name}:${id}`}`, call).catch(error => {
+      if (error.code !== 'invalid_argument') throw error; // longer than MAX_KEY_LEN
+      return db.call('GET', target, call).then(old => ({ ...old, value: old.doc }));
+    });
+    return (await update(read, change, options, (body, call) => db.call('PUT', target, { ...call, body }))).written;
   }
 
   /** Removes a document, and returns whether it existed.
@@ -532,22 +609,27 @@ export class Documents {
 
   /**
    * Returns the documents that match, by default all, in the order of `sort`, such as `['city', '-age']`, then of their
-   * ids. With `fields`, they have only those.
-   * @type {(filter?: Filter, options?: {sort?: string[], fields?: string[]}) => AsyncGenerator<Document<T>, void>}
+   * ids. With `fields`, they have only those. With `limit`, there are at most so many.
+   * @type {(filter?: Filter, options?: {sort?: string[], fields?: string[], limit?: number}) => AsyncGenerator<Document<T>, void>}
    */
   async *find(filter = {}, options = {}) {
-    const query = { ...options, filter, limit: this.db.page_size, after: undefined };
-    do {
-      const page = await this.db.call('POST', path`/v1/doc/${this.name}/find`, { body: query, reads: true });
+    const { limit, ...query } = checkOptions(options, ['sort', 'fields', 'limit']);
+    let left = limit ?? Infinity;
+    if (left < 0 || left !== Math.floor(left)) throw invalid('limit must be a whole number that is not negative');
+    for (let after; left > 0;) {
+      const body = checkValues({ ...query, filter, limit: Math.min(this.db.page_size ?? MAX_PAGE, left), after });
+      /** @type {{documents: Document<T>[], next?: string}} */
+      const page = await this.db.call('POST', path`/v1/doc/${this.name}/find`, { body, reads: true });
       yield* page.documents;
-      query.after = page.next;
-    } while (query.after);
+      after = page.next;
+      left = after ? left - page.documents.length : 0;
+    }
   }
 
   /** Returns how many documents match.
    *  @type {(filter?: Filter) => Promise<number>} */
   async count(filter = {}) {
-    const body = { filter, count: true, limit: 1 };
+    const body = checkValues({ filter, count: true, limit: 1 });
     return (await this.db.call('POST', path`/v1/doc/${this.name}/find`, { body, reads: true })).count;
   }
 
@@ -572,8 +654,8 @@ export class Vectors {
   }
 
   /** @type {(verb: string, body: any, reads?: boolean) => Promise<any>} */
-  #post(verb, body, reads = false) {
-    return this.db.call('POST', path`/v1/vector/${this.name}/${verb}`, { body, reads });
+  async #post(verb, body, reads = false) {
+    return this.db.call('POST', path`/v1/vector/${this.name}/${verb}`, { body: checkValues(body), reads });
   }
 
   /** Creates the collection. If it exists, the error is `already_exists`.
@@ -608,7 +690,10 @@ export class Vectors {
 
   /** Writes several vectors independently. The result of a refused one has `error`.
    *  @type {(items: Point[]) => Promise<({id: string} & Outcome)[]>} */
-  async upsertBatch(items) { return (await this.#post('upsert_batch', { items })).results; }
+  async upsertBatch(items) {
+    items.forEach(item => checkOptions(item, OPTIONS.point));
+    return (await this.#post('upsert_batch', { items })).results;
+  }
 
   /** Deletes several vectors independently.
    *  @type {(ids: string[]) => Promise<({id: string} & Outcome)[]>} */
@@ -633,8 +718,31 @@ export class Vectors {
   /** Answers several searches, all of the same state.
    *  @type {(searches: Search[]) => Promise<Hit[][]>} */
   async searchBatch(searches) {
+    searches.forEach(search => checkOptions(search, OPTIONS.search));
     const { results } = await this.#post('search_batch', { searches }, true);
     return results.map((/** @type {{hits: Hit[]}} */ result) => result.hits);
+  }
+}
+
+// JavaScript ignores an argument too many, so `drop(filter)` would delete everything.
+refuseOptions(KissVDB, { get: 1, list: 1, query: 2, rows: 2, exec: 2, execAll: 1, script: 2, commit: 1 });
+refuseOptions(Documents, { get: 1, count: 1, deleteMatching: 1, drop: 0 });
+refuseOptions(Vectors, { add: 1, upsert: 1, update: 1, upsertBatch: 1, deleteMatching: 1, list: 0, search: 1, drop: 0 });
+
+/** Makes methods fail if options follow their parameters, whose number is given.
+ *  @type {(type: Function, parameters: Record<string, number>) => void} */
+function refuseOptions({ prototype }, parameters) {
+  for (const [name, count] of Object.entries(parameters)) {
+    const method = prototype[name];
+    prototype[name] = function (/** @type {any[]} */ ...args) {
+      try {
+        checkOptions(args[count]);
+      } catch (error) {
+        if (name === 'list' || name === 'rows') throw error; // they return no promise
+        return Promise.reject(error);
+      }
+      return method.apply(this, args);
+    };
   }
 }
 
@@ -655,6 +763,8 @@ class Nodes {
   #learnAt = 0;
   /** How far the clock of the nodes is ahead, in ms. */
   skew = 0;
+  /** Whether an endpoint has ever answered. */
+  reached = false;
 
   /** @param {string[]} endpoints */
   constructor(endpoints) {
@@ -687,6 +797,10 @@ class Nodes {
     return { node, signal: controller.signal, close };
   }
 
+  /** Returns whether all endpoints have failed and none has ever answered. They are then more likely wrong than down.
+   *  @type {(failed: Set<Node>) => boolean} */
+  unreachable(failed) { return !this.reached && failed.size === this.#configured.length; }
+
   /** Makes another node the current one after a failure, and returns whether it works.
    *  @type {(failed: Node) => Promise<boolean>} */
   async leave(failed) {
@@ -718,6 +832,7 @@ class Nodes {
   async #ask({ url, id }) {
     // There is no key in it, because a learned URL may be that of somebody else.
     const response = await fetch(`${url}/readyz`, { signal: /** @type {any} */ (AbortSignal).timeout(READY_TIMEOUT) });
+    this.reached = true;
     await response.text();
     const found = `${response.headers.get('Kiss-Cluster')}/${response.headers.get('Kiss-Node')}`;
     return response.ok && found === (id ?? found);
@@ -746,6 +861,11 @@ const trimmed = (/** @type {string} */ url) => url.replace(/\/+$/, '');
 /** The statuses of proxies that have not reached a node. */
 const PROXY = [429, 502, 503, 504];
 
+/** The errors of Node for a request that was certainly not sent. */
+const NOT_CONNECTED = ['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'UND_ERR_CONNECT_TIMEOUT'];
+
+const SILENT = new Error('the node was silent for too long');
+
 /** How SQL answers, so that nothing is lost: a number would round integers beyond 2^53. */
 const EXACT = { rows: 'arrays', big_integers: 'strings' };
 
@@ -769,23 +889,115 @@ const UNDECIDED = ['unreachable', 'internal', 'unauthorized', 'forbidden', 'idem
 function path(parts, ...names) {
   return String.raw({ raw: parts }, ...names.map(name => {
     if (!name || /^\.\.?$|\p{Surrogate}/u.test(name)) { // URLs cannot have these
-      const message = `${JSON.stringify(name)} does not fit into a URL, as a key, an id or a collection must`;
-      throw new KissVDBError({ error: 'invalid_argument', message });
+      throw invalid(`${JSON.stringify(name)} does not fit into a URL, as a key, an id or a collection must`);
     }
     return encodeURIComponent(name);
   }));
 }
 
+/** @param {string} message */
+const invalid = message => new KissVDBError({ error: 'invalid_argument', message });
+
+/** Returns options after `checkValues`, and throws for one with another name than these.
+ *  @type {<T>(options: T, names?: string[]) => T} */
+function checkOptions(options, names = []) {
+  for (const [name, value] of Object.entries(typeof options === 'object' && options ? options : {})) {
+    if (value === undefined || names.includes(name)) continue;
+    throw invalid(`unknown option ${name}; ${names.length ? `known are ${names.join(', ')}` : 'this method has none'}`);
+  }
+  return checkValues(options);
+}
+
+/** Returns the members of a request, and throws if JSON would silently change its filter or a condition.
+ *  @type {<T>(members: T) => T} */
+function checkValues(members) {
+  for (const name of ['filter', 'filters', 'if_revision', 'ttl_ms', 'min_score']) {
+    const value = /** @type {any} */ (members)?.[name];
+    if (value !== undefined) JSON.stringify({ [name]: value }, lossless);
+  }
+  if (/** @type {any} */ (members)?.options) checkValues(/** @type {any} */ (members).options); // of a search
+  return members;
+}
+
 /**
- * Expresses binary values in JSON: a Uint8Array as a blob, and other arrays as numbers.
+ * Is a replacer that throws for a value that JSON would drop or change.
  * @this {any}
  * @param {string} name
  * @param {any} value
  */
-function wire(name, value) {
-  const own = this[name]; // a Buffer has become something else in value
-  if (own instanceof Uint8Array) return { blob: btoa(Array.from(own, byte => String.fromCharCode(byte)).join('')) };
-  return ArrayBuffer.isView(own) ? Array.from(/** @type {Float32Array} */ (own)) : value;
+function lossless(name, value) {
+  const own = this[name], type = Object.prototype.toString.call(value).slice('[object '.length, -1);
+  const refuse = (/** @type {string} */ what) => { throw invalid(`${name} is ${what}, which JSON cannot express`); };
+  if (type === 'BigInt' || own instanceof Literal) return null;
+  if (type === 'Object') {
+    const hidden = !Object.keys(value).length && Object.getPrototypeOf(Object.getPrototypeOf(value) ?? Object.prototype);
+    if (hidden) refuse('an object without properties of its own');
+    if (Object.getOwnPropertySymbols({ ...value }).length) refuse('an object with a symbol as a key');
+  } else if (type === 'Undefined' || type === 'Number' ? !Number.isFinite(Number(value)) : own !== null && value === null) {
+    refuse(String(own));
+  } else if (!['Null', 'Boolean', 'Number', 'String', 'Array'].includes(type) && !ArrayBuffer.isView(value)) {
+    refuse(`of type ${type}`);
+  }
+  return value;
+}
+
+/** JSON that is sent as it is written. In arithmetic, it is the nearest number. */
+class Literal {
+  /** @param {string} text */
+  constructor(text) {
+    this.text = text;
+    // As own properties, they make structuredClone throw instead of returning an ordinary object.
+    this.valueOf = this.toJSON = () => Number(text);
+  }
+}
+
+/** Returns an SQL parameter that is a real even if it is whole: `? / 2` is 2 for 5, and 2.5 for `real(5)`.
+ *  @type {(number: number) => unknown} */
+export function real(number) {
+  if (!Number.isFinite(number)) throw invalid(`${number} is no finite number`);
+  return new Literal(`${number}`.replace(/^-?\d+$/, '$&.0'));
+}
+
+/** Begins the strings that stand for literals while JSON is read or written. */
+const MARK = uuid(0);
+
+/**
+ * Returns a value as JSON: a BigInt as an integer, a Uint8Array as a blob, and other typed arrays as numbers.
+ * @param {any} body
+ * @param {boolean} [exact] ignore a `toJSON` of BigInts
+ */
+function stringify(body, exact = false) {
+  /** @type {string[]} */ const literals = [];
+  const text = JSON.stringify(body, /** @this {any} */ function (name, value) {
+    const own = this[name]; // before its toJSON
+    if (own instanceof Literal) return MARK + (literals.push(own.text) - 1);
+    const integer = exact && typeof own === 'bigint' ? own : value;
+    if (typeof integer === 'bigint') return MARK + (literals.push(`${integer}`) - 1);
+    if (own instanceof Uint8Array) return { blob: btoa(Array.from(own, byte => String.fromCharCode(byte)).join('')) };
+    return ArrayBuffer.isView(own) ? Array.from(/** @type {Float32Array} */ (own)) : value;
+  });
+  return literals.length ? text.replace(new RegExp(`"${MARK}(\\d+)"`, 'g'), (_, i) => literals[i]) : text;
+}
+
+/**
+ * Reads JSON. An integer that a number would round is a BigInt, and a fraction beyond the precision or range of a
+ * number is a Literal. `exact` tells whether there was either.
+ * @param {string} text
+ */
+function parseExactly(text) {
+  const integer = /^-?\d+$/;
+  const rounded = (/** @type {string} */ token) => (integer.test(token)
+    ? !Number.isSafeInteger(Number(token)) && `${Number(token)}` !== token
+    : !Number.isFinite(Number(token)) || /[1-9]\d{16,}[1-9]/.test(token.replace('.', '')));
+  const marked = text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|(-?\d[\d.eE+-]*)/g, (token, number) => (
+    number && rounded(number) ? `"${MARK}${number}"` : token
+  ));
+  const value = JSON.parse(marked, (_, value) => {
+    if (typeof value !== 'string' || !value.startsWith(MARK)) return value;
+    const token = value.slice(MARK.length);
+    return integer.test(token) ? BigInt(token) : new Literal(token);
+  });
+  return { value, exact: marked !== text };
 }
 
 /** Returns undefined for what is not found.
@@ -798,21 +1010,38 @@ function found(answer) {
 
 /**
  * Reads, changes and writes an item, and does so again if somebody else was faster.
- * @template {{revision: number}} Old
- * @template New
- * @template Written
- * @param {() => Promise<Old | undefined>} read
- * @param {(old: Old | undefined) => New | Promise<New>} change
- * @param {(value: New, condition: Condition) => Promise<Written>} write
+ * @param {(call: Call) => Promise<Item>} read
+ * @param {Change<any>} change
+ * @param {PutOptions} options
+ * @param {(value: any, call: Call) => Promise<any>} write
  */
-async function update(read, change, write) {
+async function update(read, change, options, write) {
+  const { ttl_ms } = checkOptions(options, OPTIONS.put), keep_ttl = options.keep_ttl ?? ttl_ms === undefined;
+  if (keep_ttl && ttl_ms !== undefined) throw invalid('keep_ttl and ttl_ms exclude each other');
   for (;;) {
-    const old = await read(), value = await change(old);
+    /** @type {{value?: Item, exact?: boolean}} */ let parsed = {};
+    const old = await found(read({ parse: text => (parsed = parseExactly(text)).value }));
+    const value = await change(old?.value), text = parsed.exact && stringify(value, true);
+    const body = text ? new Literal(text) : value, if_revision = old?.revision ?? 0;
     try {
-      return await write(value, { if_revision: old?.revision ?? 0 });
+      const written = await (keep_ttl && old?.expires_at_ms ? keepExpiry(old, body, write)
+        : write(body, { query: { if_revision, ttl_ms: ttl_ms ?? undefined } }));
+      return { written, value: text ? JSON.parse(text) : value };
     } catch (/** @type {any} */ error) {
       if (error.code !== 'revision_mismatch') throw error;
     }
+  }
+}
+
+/** Replaces an item that expires. While a node of the cluster does not support `keep_ttl`, it writes the remaining time.
+ *  @type {(old: Item, value: any, write: (value: any, call: Call) => Promise<any>) => Promise<any>} */
+async function keepExpiry({ revision: if_revision, expires_at_ms }, value, write) {
+  try {
+    return await write(value, { query: { if_revision, keep_ttl: true }, tentative: true });
+  } catch (/** @type {any} */ error) {
+    if (error.code !== 'invalid_argument' && error.code !== 'overloaded') throw error;
+    const now = Math.min(Math.max(Date.now(), error.date), error.date + 1_000);
+    return write(value, { query: { if_revision, ttl_ms: Math.max(Number(expires_at_ms) - now, 0) } });
   }
 }
 
@@ -820,10 +1049,32 @@ async function update(read, change, write) {
  *  @type {(db: KissVDB, path: string, filter: Filter) => Promise<number>} */
 async function deleteMatching(db, path, filter) {
   for (let deleted = 0; ;) {
-    const answer = await db.call('POST', path, { body: { filter } });
+    const answer = await db.call('POST', path, { body: checkValues({ filter }) });
     deleted += answer.deleted;
     if (!answer.more) return deleted;
   }
+}
+
+/** Returns a text that is equal for credentials with the same rights: the claims of a token, without those that a
+ *  renewal changes.
+ *  @param {string} credential */
+function rights(credential) {
+  try {
+    const claims = JSON.parse(atob(credential.split('.')[1].replace(/-/g, '+').replace(/_/g, '/')));
+    return JSON.stringify(Object.entries(claims).filter(([name]) => !['exp', 'iat', 'nbf', 'jti'].includes(name)).sort());
+  } catch {
+    return credential;
+  }
+}
+
+/** Applies the pending events to a view if their transaction has ended at or before an offset, and then yields it.
+ *  @type {(view: View, pending: Event[], offset: number) => Generator<View, void>} */
+function* commit(view, pending, offset) {
+  const change = pending.at(-1), end = change?.tx?.[1] ?? change?.offset ?? Infinity;
+  if (offset < end) return;
+  const changes = pending.splice(0);
+  changes.forEach(event => apply(view, event));
+  yield Object.assign(view, { offset: end, change, changes });
 }
 
 /** Applies a change to a view.
@@ -840,8 +1091,8 @@ function apply({ keys, vectors }, { type, data }) {
 }
 
 /** Returns the lines of an answer, as long as there are some in time.
- *  @type {(response: Response, signal?: AbortSignal) => AsyncGenerator<string, void>} */
-async function* linesOf({ body }, signal) {
+ *  @type {(response: Response, signal?: AbortSignal, silence?: () => number) => AsyncGenerator<string, void>} */
+async function* linesOf({ body }, signal, silence = () => SILENCE) {
   const reader = /** @type {ReadableStream<Uint8Array>} */ (body).getReader(), decoder = new TextDecoder();
   /** @type {Error | undefined} */ let stopped;
   const stop = (/** @type {any} */ reason) => {
@@ -851,7 +1102,7 @@ async function* linesOf({ body }, signal) {
   signal?.addEventListener('abort', stop);
   try {
     for (let rest = ''; ;) {
-      const timer = setTimeout(stop, SILENCE, new Error('the node was silent for too long'));
+      const timer = setTimeout(stop, silence(), SILENT);
       const { done, value } = await reader.read().finally(() => clearTimeout(timer));
       if (stopped) throw stopped;
       if (done) return;

@@ -5,12 +5,37 @@ import json
 import sys
 import threading
 from dataclasses import asdict
+from datetime import datetime, timezone
+from decimal import Decimal
+from uuid import UUID
 
 import kissvdb
 
 loop = asyncio.new_event_loop() if "async" in sys.argv else None
 if loop:
     threading.Thread(target=loop.run_forever, daemon=True).start()
+
+NATIVES = {  # what {"$native": name} stands for
+    "undefined": ...,
+    "nan": float("nan"),
+    "function": len,
+    "set": {1},
+    "real": 5.0,
+    "integer": 2**53 + 1,
+    "blob": b"\1\2\3",
+    "uuid": UUID(int=1),
+    "time": datetime(2024, 2, 29, 12, 30, tzinfo=timezone.utc),
+    "decimal": Decimal("0.10"),
+    "large": "x" * (16 << 20),
+}
+
+
+def native(members):
+    return NATIVES[members["$native"]] if "$native" in members else members
+
+
+def adder(by):
+    return lambda old: {**old, "n": old["n"] + by} if isinstance(old, dict) else old + by
 
 
 def wait(result):
@@ -42,6 +67,8 @@ def commit(db, operations):
                 outcomes.append(tx.check(o["key"], o["if_revision"]))
             elif op == "sql.exec":
                 outcomes.append(tx.execute(**o))
+            elif op == "doc.delete_matching":
+                outcomes.append(tx.delete_documents(**o))
             else:
                 outcomes.append(
                     {"state.put": tx.put, "state.delete": tx.delete, "doc.put": tx.put_document}[
@@ -75,13 +102,20 @@ def plain(result):
         }
     if isinstance(result, kissvdb.View):
         keys = {key: event.value for key, event in result.items.items()}
-        return {"offset": result.offset, "keys": keys, "size": len(keys)}
+        changes = len(result.changes)
+        return {"offset": result.offset, "keys": keys, "size": len(keys), "changes": changes}
+    if isinstance(result, (kissvdb.Item, kissvdb.Document)):
+        expires = result.expires and round(result.expires.timestamp() * 1000)
+        return {**asdict(result), "expires_at_ms": expires}
+    if isinstance(result, kissvdb.Result):
+        rows = [{"n": str(row["n"]), "b": row["b"].hex()} for row in result.rows]
+        return {**asdict(result), "rows": rows}
     return asdict(result) if hasattr(result, "__dataclass_fields__") else result
 
 
 class Driver:
     def __init__(self):
-        self.db = self.follow = None
+        self.db = self.follow = self.token = None
 
     def call(self, name, a):
         """Make a call and return its result."""
@@ -106,25 +140,32 @@ class Driver:
     def collection(self, things, verb, a):
         if verb in ("find", "list"):
             return list(each(getattr(things, verb)(**a)))
+        if verb == "add" and "by" in a:
+            return wait(things.update(change=adder(a.pop("by")), **a))
         if verb == "upsert_batch":
             refusals = wait(things.upsert_many([kissvdb.Point(**item) for item in a["items"]]))
             return [refusal and refusal.code for refusal in refusals]
         return wait(getattr(things, verb)(**a))
 
-    def do_open(self, endpoints, page_size=100, retry_ms=60000):
+    def do_open(self, endpoints, key, token=None, retry_ms=60000, **options):
         if self.db:
             wait(self.db.close())
         client = kissvdb.AsyncClient if loop else kissvdb.Client
-        self.db = client(endpoints, page_size=page_size, timeout=retry_ms / 1000)
+        self.token = token or key
+        self.db = client(endpoints, lambda: self.token, timeout=retry_ms / 1000, **options)
+
+    def do_token(self, token):
+        self.token = token
 
     def do_get(self, key, linearizable=False):
         return wait(self.db.using(consistency="linearizable" if linearizable else None).get(key))
 
-    def do_put(self, key, value, idempotency_key=None, **options):
-        return wait(self.db.using(key=idempotency_key).put(key, value, **options))
+    def do_put(self, key, value, idempotency_key=None, timeout_ms=None, **options):
+        db = self.db.using(key=idempotency_key, timeout=timeout_ms and timeout_ms / 1000)
+        return wait(db.put(key, value, **options))
 
-    def do_add(self, key, by):
-        return wait(self.db.update(key, lambda n: n + by))
+    def do_add(self, key, by, **options):
+        return wait(self.db.update(key, adder(by), **options))
 
     def do_list(self, prefix):
         return list(each(self.db.list(prefix)))
@@ -151,11 +192,13 @@ class Driver:
 
 driver = Driver()
 for line in sys.stdin:
-    call = json.loads(line)
+    call = json.loads(line, object_hook=native)
     try:
         result = driver.call(call["call"], call["args"])
         result = [plain(r) for r in result] if isinstance(result, list) else plain(result)
         answer = {"result": result}
     except kissvdb.Error as error:
         answer = {"error": error.code, "message": str(error), "operation": error.operation}
+    except (TypeError, ValueError) as error:
+        answer = {"error": type(error).__name__, "message": str(error)}
     print(json.dumps(answer, default=str), flush=True)

@@ -6,6 +6,7 @@ import json
 import logging
 import os
 import random
+import socket
 import ssl
 import threading
 import time
@@ -15,6 +16,7 @@ from typing import (
     Awaitable,
     Callable,
     Dict,
+    List,
     Mapping,
     Optional,
     Tuple,
@@ -35,6 +37,7 @@ log = logging.getLogger("kissvdb")
 FIRST_PAUSE, MAX_PAUSE = 0.01, 1.0  # between attempts; doubled each time
 STALE_WAIT_MS = 1000  # how long a node may take to catch up before another one is asked
 FULL_ATTEMPTS = 4  # if a disk is full: the leader may hand over to a node with more space
+CONTACT_ATTEMPTS = 3  # at least, if no node was ever reached, unless connecting times out
 FOREVER = float("inf")
 
 NOT_A_NODE = "not_kissvdb"  # the code of an answer that no node would send
@@ -72,9 +75,8 @@ class Session:
         self._cluster = ""
         self._lock = threading.Lock()
 
-    def saw(self, headers: Mapping[str, str]) -> None:
+    def saw(self, cluster: str, offset: int) -> None:
         """Update the offset. For another cluster, such as a restored one, it starts again."""
-        cluster, offset = headers.get("kiss-cluster", ""), int(headers.get("kiss-offset", 0))
         with self._lock:
             if cluster and cluster != self._cluster:
                 if self._cluster:
@@ -111,6 +113,7 @@ class Call:
         self._key = options.key or new_key(core.skew)
         self._rekeyed = False
         self._unknown = False  # an attempt may have taken effect
+        self._silent: List[Endpoint] = []  # of the attempts that failed before any node was reached
         self._headers: Mapping[str, str] = {}  # of the last answer
         self._watch: Optional[Watch] = None  # over the last attempt
 
@@ -163,8 +166,10 @@ class Call:
         """Note what an answer says, and raise it if it is an error."""
         self._headers, node = reply.headers, reply.headers.get("kiss-node", "")
         if node:
-            self.options.session.saw(reply.headers)
+            offset = int(reply.headers.get("kiss-offset", 0))
+            self.options.session.saw(reply.headers.get("kiss-cluster", ""), offset)
         if reply.status != 200 or not node:
+            self.core.skew = clock(reply.headers) or self.core.skew
             raise refusal(reply.status, reply.headers, await reply.read())
         if self.options.only is None:
             self.core.nodes.answered(e, reply.headers)
@@ -192,7 +197,8 @@ class Call:
         if self.options.only:
             return self.options.only, False
         self.core.survey()
-        return self.core.nodes.pick(leader)
+        untried = self._untried()
+        return (untried[0], False) if untried else self.core.nodes.pick(leader)
 
     def next(self, e: Endpoint, works: bool, error: Union[Error, OSError]) -> float:
         """Return the pause before the next attempt, or raise the final error."""
@@ -221,14 +227,35 @@ class Call:
         self._avoid(e, error)
         if _untrusted(error):
             return self._another_works()
+        timed_out = isinstance(error.__cause__, (TimeoutError, socket.timeout))
+        if self._unreachable(e) and (len(self._silent) >= CONTACT_ATTEMPTS or timed_out):
+            return False
         return isinstance(error, NotConnected) or self.request.kind is not Kind.MANAGE
+
+    def _unreachable(self, e: Endpoint) -> bool:
+        """Note that an endpoint has not answered, and report whether none ever has.
+
+        They are then more likely wrong than down.
+        """
+        if self.core.patient:
+            return False
+        self._silent.append(e)
+        return not self._untried() and not self.core.patient
+
+    def _untried(self) -> List[Endpoint]:
+        """Return the endpoints that must still fail before the call gives up on reaching any."""
+        if not self._silent or self.options.only or self.core.patient:
+            return []
+        return [e for e in self.core.nodes.others(self._silent[0]) if e not in self._silent]
 
     def _after_refusal(self, e: Endpoint, error: Error) -> bool:
         """Report whether to go on after an answer that is an error."""
         if error.code in ("no_leader", "stale_read"):
             self._avoid(e, error)
             return True
-        if error.code in ("overloaded", "request_timeout"):
+        if error.code == "overloaded":
+            return self._unknown or not self.request.tentative
+        if error.code == "request_timeout":
             return True
         if error.code == "insufficient_storage":
             return self.attempts < FULL_ATTEMPTS

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from typing import Any, AsyncGenerator, AsyncIterator, Iterator, TypeVar
+from typing import Any, AsyncGenerator, AsyncIterator, Coroutine, Iterator, TypeVar
 
 from .call import Call, Options
 from .core import Core
@@ -23,6 +23,9 @@ class AsyncCaller:
     async def _do(self, request: Request) -> Any:
         """Return the decoded answer to a request."""
         return json.loads(await Call(self._core, self._options, request).read())
+
+    async def _run(self, work: Coroutine[Any, Any, T]) -> T:
+        return await work
 
     def _each(self, items: AsyncGenerator[T, None]) -> AsyncIterator[T]:
         return items
@@ -45,6 +48,9 @@ class Caller:
     def _do(self, request: Request) -> Any:
         """Return the decoded answer to a request."""
         return json.loads(run(Call(self._core, self._options, request).read()))
+
+    def _run(self, work: Coroutine[Any, Any, T]) -> T:
+        return run(work)
 
     def _each(self, items: AsyncGenerator[T, None]) -> Iterator[T]:
         return iterate(items)

@@ -8,7 +8,7 @@ import time
 from contextlib import suppress
 from dataclasses import dataclass
 from email.utils import parsedate_to_datetime
-from typing import Dict, List, Mapping, Optional, Set, Tuple
+from typing import Callable, Dict, List, Mapping, Optional, Set, Tuple, Union
 from urllib.parse import urlencode
 
 from .http import Address, Connection, Ended, Reply
@@ -53,7 +53,7 @@ class Deadline(ConnectionError):
 
 @dataclass
 class Watch:
-    """Ends the wait for an answer at the deadline, or once only other nodes work."""
+    """Ends a request at the deadline, or once only other nodes work."""
 
     core: Core
     endpoint: Optional[Endpoint]  #: None = there is no other node to ask
@@ -61,15 +61,19 @@ class Watch:
     every: float = PATIENCE  #: how long a silence may be before the node is checked
     most: float = float("inf")  #: how long a silence may be
 
+    def within(self, seconds: float) -> float:
+        """Return a timeout that ends at the deadline at the latest."""
+        return min(seconds, max(self.deadline - time.monotonic(), 0.001))
+
     def patience(self) -> float:
-        return min(self.every, max(self.deadline - time.monotonic(), 0.001))
+        return self.within(self.every)
 
     async def silent(self, seconds: float) -> None:
         if time.monotonic() >= self.deadline:
             raise Deadline("there was no answer in time")
         if seconds > self.most:
             raise ConnectionError("the stream was silent for too long")
-        if self.endpoint and await self.core.better_than(self.endpoint, self.every):
+        if self.endpoint and await self.core.better_than(self.endpoint, self):
             raise ConnectionError("the node no longer works, another does")
 
 
@@ -77,13 +81,19 @@ class Core:
     """What the clients of one cluster share: connections, and what is known about the nodes."""
 
     def __init__(
-        self, net: Net, urls: List[str], api_key: str, tls: Optional[ssl.SSLContext]
+        self,
+        net: Net,
+        urls: List[str],
+        api_key: Union[str, Callable[[], str]],
+        tls: Optional[ssl.SSLContext],
+        patient: bool = False,
     ) -> None:
         self.net = net
         self.nodes = Nodes(urls)
         self.skew = 0.0  #: how far the clock of the nodes is ahead
         self.closed = False
-        self._api_key = api_key
+        self.patient = patient  #: calls wait for nodes; set once an endpoint has answered
+        self.api_key = api_key
         self._tls = tls
         self._idle: Dict[Address, List[Connection]] = {}
         self._busy: Set[Connection] = set()
@@ -100,9 +110,13 @@ class Core:
             while idle:
                 idle.pop().wire.close()
 
+    def credential(self) -> str:
+        """Return the API key or token for the next request."""
+        return self.api_key() if callable(self.api_key) else self.api_key
+
     # Connections
 
-    async def _connect(self, e: Endpoint, fresh: bool) -> Tuple[Connection, bool]:
+    async def _connect(self, e: Endpoint, fresh: bool, watch: Watch) -> Tuple[Connection, bool]:
         """Return a connection, and whether it was used before."""
         address = (e.host, e.port, e.encrypted)
         idle = [] if fresh else self._idle.get(address, [])
@@ -115,7 +129,7 @@ class Core:
         if e.encrypted and self._tls is None:
             self._tls = ssl.create_default_context()
         wire = await self.net.connect(
-            e.host, e.port, self._tls if e.encrypted else None, CONNECT_TIMEOUT
+            e.host, e.port, self._tls if e.encrypted else None, watch.within(CONNECT_TIMEOUT)
         )
         return Connection(wire, address), False
 
@@ -142,12 +156,14 @@ class Core:
             if self.closed:
                 raise NotConnected("the client is closed")
             try:
-                connection, used = await self._connect(e, fresh=r.kind is Kind.MANAGE or sent)
+                connection, used = await self._connect(e, r.kind is Kind.MANAGE or sent, watch)
             except OSError as error:
                 raise (ConnectionError if sent else NotConnected)(str(error)) from error
             self._busy.add(connection)
             try:
-                return await connection.ask(request, watch)
+                reply = await connection.ask(request, watch)
+                self.patient = True
+                return reply
             except BaseException as error:
                 self.release(connection)
                 if not (used and isinstance(error, LOST)) or connection.heard:
@@ -158,8 +174,9 @@ class Core:
         target = e.path + r.path + ("?" + urlencode(r.query) if r.query else "")
         lines = [f"{r.method} {target} HTTP/1.1", f"Host: {e.authority}"]
         # A learned URL may be that of another server: it must prove itself without the key.
-        if self._api_key and (e.configured or r.path != "/readyz"):
-            lines.append(f"Authorization: Bearer {self._api_key}")
+        credential = self.credential() if r.credential is None else r.credential
+        if credential and (e.configured or r.path != "/readyz"):
+            lines.append(f"Authorization: Bearer {credential}")
         if r.strict:
             lines.append("Kiss-Strict: 1")
         if r.body is not None:
@@ -197,12 +214,12 @@ class Core:
         e.ready_at = time.monotonic()
         return True
 
-    async def better_than(self, e: Endpoint, patience: float) -> bool:
+    async def better_than(self, e: Endpoint, watch: Watch) -> bool:
         """Report whether a node does not work, or not in time, and another does."""
-        if await self.ready(e, min(patience, READY_TIMEOUT)):
+        if await self.ready(e, min(watch.patience(), READY_TIMEOUT)):
             return False
         for other in self.nodes.others(e):
-            if await self.ready(other):
+            if await self.ready(other, watch.within(READY_TIMEOUT)):
                 return True
         return False
 

@@ -6,11 +6,25 @@ The standard library has no HTTP client for asyncio, so both clients use this on
 from __future__ import annotations
 
 import time
-from typing import AsyncGenerator, Dict, Optional, Protocol, Tuple, Union
+from contextlib import suppress
+from functools import partial
+from typing import (
+    AsyncGenerator,
+    Awaitable,
+    Callable,
+    Dict,
+    Optional,
+    Protocol,
+    Tuple,
+    TypeVar,
+    Union,
+)
 
 from .wire import Silent, Wire
 
-SEND_TIMEOUT = 30.0  # without any progress at the other end
+T = TypeVar("T")
+
+SEND_SIZE = 1 << 18
 MAX_HEAD = 1 << 18
 
 Address = Tuple[str, int, bool]  # host, port, encrypted
@@ -28,7 +42,7 @@ def number(text: Union[str, bytes], base: int = 10) -> int:
 
 
 class Watch(Protocol):
-    """Decides how long to wait for an answer."""
+    """Decides how long to wait for the other end."""
 
     def patience(self) -> float:
         """Return after how many seconds of silence to look at the matter."""
@@ -97,10 +111,12 @@ class Connection:
     async def ask(self, request: bytes, watch: Watch) -> Reply:
         """Send a request, and return the answer once its head is there."""
         self.idle, self.heard, self.watch = False, False, watch
-        try:
-            await self.wire.send(request, SEND_TIMEOUT)
-        except ConnectionError:
-            pass  # a node that refuses a body closes the connection, after its answer
+        rest = memoryview(request)
+        # A node that refuses a body closes the connection, after its answer.
+        with suppress(BrokenPipeError, ConnectionResetError, ConnectionAbortedError):
+            while rest:
+                sent = await self._watched(partial(self.wire.send, rest[:SEND_SIZE]))
+                rest = rest[sent:]
         while True:
             version, _, status = (await self.line()).decode("latin-1").partition(" ")
             if not version.startswith("HTTP/1."):
@@ -149,15 +165,18 @@ class Connection:
             yield part
 
     async def _more(self) -> bytes:
+        part = await self._watched(self.wire.receive)
+        if not part:
+            raise Ended("the connection was closed before the end of the answer")
+        self.heard = True
+        return part
+
+    async def _watched(self, transfer: Callable[[float], Awaitable[T]]) -> T:
+        """Repeat a transfer while it times out, until the watch gives up."""
         assert self.watch is not None
         since = time.monotonic()
         while True:
             try:
-                part = await self.wire.receive(self.watch.patience())
+                return await transfer(self.watch.patience())
             except Silent:
                 await self.watch.silent(time.monotonic() - since)
-                continue
-            if not part:
-                raise Ended("the connection was closed before the end of the answer")
-            self.heard = True
-            return part

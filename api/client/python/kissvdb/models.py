@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import json
+import math
+import re
 import sys
 from array import array
 from base64 import b64decode, b64encode
 from dataclasses import dataclass, field
-from datetime import datetime, timedelta, timezone
+from datetime import date, datetime, time, timedelta, timezone
+from decimal import Decimal
 from typing import Any, Dict, Iterable, List, Mapping, Optional, Sequence, Tuple, Union
+from uuid import UUID, uuid4
 
 from .errors import Error, new_error
 
@@ -16,7 +20,11 @@ Filter = Mapping[str, Any]
 """Selects documents or vectors: {"city": "Lima", "age": {"$gte": 18}}. See docs/DOCUMENTS.md."""
 
 Params = Union[Sequence[Any], Mapping[str, Any]]
-"""The parameters of an SQL statement: a sequence for ?, a mapping for :name."""
+"""The parameters of an SQL statement: a sequence for ?, a mapping for :name.
+
+Values are None, bool, int, float, str and bytes. A date, time or datetime is sent as the text
+that SQLite's date functions read, a Decimal or UUID as its text.
+"""
 
 TTL = Union[float, timedelta]
 """How long something is kept: seconds, or a timedelta."""
@@ -40,6 +48,7 @@ class Put:
     value: Any
     ttl: Optional[TTL] = None
     if_revision: Optional[int] = None
+    keep_ttl: bool = False
 
 
 @dataclass(frozen=True)
@@ -49,6 +58,7 @@ class Document:
     id: str
     doc: Any
     revision: int
+    expires: Optional[datetime] = None  #: None = never
 
 
 @dataclass(frozen=True)
@@ -172,11 +182,38 @@ class View:
     items: Dict[str, Event]  #: keys and documents, by key
     vectors: Dict[Tuple[str, str], Event]  #: by collection and id
     change: Event  #: the newest change; of type snapshot if everything was read again
+    changes: List[Event] = field(default_factory=list)  #: all since the previous round
 
 
 def encode(value: Any) -> bytes:
-    """Return a value as JSON."""
-    return json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode()
+    """Return a value as JSON, in which a Decimal is a number with all its digits."""
+    decimals: Dict[str, str] = {}  # by the strings that stand for them
+
+    def default(other: Any) -> str:
+        if not isinstance(other, Decimal):
+            raise TypeError(f"Object of type {type(other).__name__} is not JSON serializable")
+        mark = uuid4().hex
+        decimals[f'"{mark}"'] = _decimal(other)
+        return mark
+
+    text = json.dumps(
+        value, ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=default
+    )
+    if decimals:
+        text = re.sub('"[0-9a-f]{32}"', lambda match: decimals.get(match[0], match[0]), text)
+    return text.encode()
+
+
+def _decimal(value: Decimal) -> str:
+    if not value.is_finite():
+        raise ValueError(f"{value} is no finite number")
+    return str(value)
+
+
+def exact_fraction(text: str) -> Union[float, Decimal]:
+    """Return a JSON number as a float, or as a Decimal beyond the precision or range of one."""
+    too_long = re.search(r"[1-9]\d{16,}[1-9]", text.replace(".", ""))
+    return Decimal(text) if too_long or math.isinf(float(text)) else float(text)
 
 
 def given(**members: Any) -> Dict[str, Any]:
@@ -208,9 +245,12 @@ def floats(vector: Iterable[float]) -> str:
     return b64encode(values.tobytes()).decode()
 
 
+def put_options(ttl: Optional[TTL], if_revision: Optional[int], keep_ttl: bool) -> Dict[str, Any]:
+    return given(ttl_ms=milliseconds(ttl), if_revision=if_revision, keep_ttl=keep_ttl or None)
+
+
 def put_operation(p: Put) -> Dict[str, Any]:
-    options = given(ttl_ms=milliseconds(p.ttl), if_revision=p.if_revision)
-    return {"key": p.key, "value": p.value, **options}
+    return {"key": p.key, "value": p.value, **put_options(p.ttl, p.if_revision, p.keep_ttl)}
 
 
 def point(p: Point) -> Dict[str, Any]:
@@ -226,8 +266,15 @@ def statement(sql: str, params: Params) -> Dict[str, Any]:
 
 
 def _param(value: Any) -> Any:
-    is_blob = isinstance(value, (bytes, bytearray, memoryview))
-    return {"blob": b64encode(value).decode()} if is_blob else value
+    if isinstance(value, (bytes, bytearray, memoryview)):
+        return {"blob": b64encode(value).decode()}
+    if isinstance(value, datetime):
+        return value.isoformat(" ")  # which sorts with CURRENT_TIMESTAMP
+    if isinstance(value, (date, time)):
+        return value.isoformat()
+    if isinstance(value, Decimal):
+        return _decimal(value)
+    return str(value) if isinstance(value, UUID) else value
 
 
 def read_row(columns: Sequence[str], values: Sequence[Any]) -> Dict[str, Any]:
@@ -247,7 +294,7 @@ def read_refusal(result: Dict[str, Any]) -> Optional[Error]:
 
 
 def read_document(data: Dict[str, Any]) -> Document:
-    return Document(data["id"], data["doc"], data["revision"])
+    return Document(data["id"], data["doc"], data["revision"], moment(data.get("expires_at_ms")))
 
 
 def read_point(data: Dict[str, Any]) -> Point:

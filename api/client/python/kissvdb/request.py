@@ -29,6 +29,8 @@ class Request:
     kind: Kind = Kind.READ
     headers: Mapping[str, str] = field(default_factory=dict)
     strict: bool = True  #: the node refuses names that it does not know
+    tentative: bool = False  #: the caller has a fallback, so `overloaded` is final
+    credential: Optional[str] = None  #: None = the current one of the client
 
 
 def reading(at: str, body: Optional[bytes] = None, **query: Any) -> Request:
@@ -42,7 +44,11 @@ def writing(method: str, at: str, body: Optional[bytes] = None, **query: Any) ->
 
 
 def texts(query: Mapping[str, Any]) -> Dict[str, str]:
-    return {name: str(value) for name, value in query.items() if value is not None}
+    return {
+        name: "true" if value is True else str(value)
+        for name, value in query.items()
+        if value is not None
+    }
 
 
 def path(*names: str) -> str:

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import json
 import time
+from base64 import urlsafe_b64decode
 from dataclasses import replace
-from typing import Any, AsyncGenerator, Dict, Optional, Sequence, Tuple, Union
+from typing import Any, AsyncGenerator, Dict, List, Optional, Sequence, Tuple, Union
 
 from .call import FOREVER, MAX_PAUSE, Call, Options
-from .core import MORE_PATIENCE, Core, Watch
+from .core import MORE_PATIENCE, PATIENCE, Core, Deadline, Watch
 from .errors import AccessDenied, Error
 from .http import split
 from .models import Event, Filter, View, encode, given, moment
@@ -18,6 +19,10 @@ SILENCE = 25.0  # nodes send something every 15 s
 
 Offset = Union[int, str]  # "now" and "oldest" are offsets, too
 Frame = Tuple[str, Optional[int], Dict[str, Any]]  # type, id and data
+
+
+class Reopen(Exception):
+    """Ends a connection whose node has not failed."""
 
 
 def selection(
@@ -56,20 +61,35 @@ async def stream(
     while True:
         e, works = call.pick(leader=False)
         began, start = time.monotonic(), place.at
+        watch = Watch(core, None if options.only else e, FOREVER, MORE_PATIENCE, SILENCE)
         try:
-            watch = Watch(core, None if options.only else e, FOREVER, MORE_PATIENCE, SILENCE)
+            credential = core.credential()
             query = {"progress": "1", **wanted, **place.query(options.least())}
-            reply = await core.open(e, replace(request, query=query), {}, watch)
+            ask = replace(request, query=query, credential=credential)
+            reply = await core.open(e, ask, {}, watch)
             try:
                 await call.check(e, reply)
-                place.opened(int(reply.headers.get("kiss-offset", 0)))
-                async for frame in frames(split(reply.parts())):
-                    event = place.take(*frame)
-                    if event and (progress or place.complete or event.type != "progress"):
+                cluster = reply.headers.get("kiss-cluster", "")
+                place.opened(int(reply.headers.get("kiss-offset", 0)), cluster, credential)
+                async for kind, id, data in frames(split(reply.parts())):
+                    if kind == "expired" and callable(core.api_key):
+                        raise Reopen
+                    event = place.take(kind, id, data)
+                    if event is None:
+                        continue
+                    options.session.saw(cluster, event.offset)
+                    # A view waits for the end of a transaction. If its last event is not selected,
+                    # nodes of version 0.2 report that only after 15 s, but at once on a new
+                    # connection.
+                    waits = snapshot and event.tx and event.offset < event.tx[1]
+                    if progress or place.complete or event.type != "progress":
                         yield event
+                    watch.deadline = time.monotonic() + PATIENCE if waits else FOREVER
             finally:
                 core.release(reply.connection)
             raise ConnectionError("the stream has ended")
+        except (Reopen, Deadline):
+            continue
         except (Error, OSError) as error:
             if core.closed:
                 return
@@ -86,6 +106,7 @@ class Place:
         self.at = after  #: the last event; 0 = a snapshot must come first, if one is wanted
         self.snapshot = snapshot
         self.complete = False  #: the last event has ended a snapshot
+        self._scope: Optional[Tuple[str, Any]] = None  # cluster and rights of the last connection
 
     def query(self, least: int) -> Dict[str, str]:
         """Return the parameters to continue from here."""
@@ -96,10 +117,14 @@ class Place:
             return {"since": "now", "min_offset": str(least)}
         return {"since": str(self.at)}
 
-    def opened(self, offset: int) -> None:
-        """Note the offset at which a node has opened the stream."""
+    def opened(self, offset: int, cluster: str, credential: str) -> None:
+        """Note at which offset and for whom a node has opened the stream."""
         if self.at == "now":
             self.at = offset  # now is then, from now on
+        before, self._scope = self._scope, (cluster, rights(credential))
+        if self.snapshot and self.at and before not in (None, self._scope):
+            self.at = 0  # the snapshot was that of other data
+            raise Reopen
 
     def take(self, kind: str, id: Optional[int], data: Dict[str, Any]) -> Optional[Event]:
         """Return the event in a frame, unless the user need not know it."""
@@ -128,6 +153,18 @@ class Place:
         return Event(kind, data["offset"], data["data"], moment(data["ts_ms"]), tx)
 
 
+def rights(credential: str) -> Any:
+    """Return what is equal for credentials with the same rights.
+
+    Of a token, these are the claims without those that a renewal changes.
+    """
+    try:
+        claims = json.loads(urlsafe_b64decode(credential.split(".")[1] + "=="))
+        return {name: claims[name] for name in claims.keys() - {"exp", "iat", "nbf", "jti"}}
+    except (IndexError, ValueError, AttributeError):
+        return credential
+
+
 async def frames(lines: AsyncGenerator[bytes, None]) -> AsyncGenerator[Frame, None]:
     """Parse server-sent events."""
     kind, id, data = "", None, b""
@@ -147,26 +184,46 @@ async def frames(lines: AsyncGenerator[bytes, None]) -> AsyncGenerator[Frame, No
 
 async def view(core: Core, options: Options, wanted: Dict[str, str]) -> AsyncGenerator[View, None]:
     """Yield a part of the store, and again after each change."""
-    events = stream(core, options, wanted, 0, snapshot=True)
+    events = stream(core, options, wanted, 0, snapshot=True, progress=True)
     now: Optional[View] = None
-    complete = False
+    loading = False
+    pending: List[Event] = []  # of a transaction whose end has not arrived
     try:
         async for event in events:
             if event.type == "snapshot":
-                now, complete = View(event.offset, {}, {}, event), False
+                now, loading, pending = View(event.offset, {}, {}, event), True, []
                 continue
             assert now is not None  # a snapshot comes first
-            if event.type != "progress":
+            if loading:
                 apply(now, event)
-                if not complete:
-                    continue
-                now.change = event
-            elif complete:
+                loading = event.type != "progress"
+                if not loading:
+                    yield now
                 continue
-            now.offset, complete = event.offset, True
-            yield now
+            if event.type != "progress":
+                # The last event of a transaction may not be selected.
+                if commit(now, pending, event.offset - 1):
+                    yield now
+                pending.append(event)
+            if commit(now, pending, event.offset):
+                yield now
     finally:
         await events.aclose()
+
+
+def commit(now: View, pending: List[Event], offset: int) -> bool:
+    """Apply the pending events if their transaction has ended at or before an offset."""
+    if not pending:
+        return False
+    last = pending[-1]
+    end = last.tx[1] if last.tx else last.offset
+    if offset < end:
+        return False
+    for event in pending:
+        apply(now, event)
+    now.offset, now.change, now.changes = end, last, pending.copy()
+    pending.clear()
+    return True
 
 
 def apply(now: View, event: Event) -> None:

@@ -13,8 +13,8 @@ from .models import (
     Point,
     Result,
     given,
-    milliseconds,
     point,
+    put_options,
     read_document,
     read_item,
     read_result,
@@ -49,10 +49,16 @@ class Transaction:
             read(result)
 
     def put(
-        self, key: str, value: Any, *, ttl: Optional[TTL] = None, if_revision: Optional[int] = None
+        self,
+        key: str,
+        value: Any,
+        *,
+        ttl: Optional[TTL] = None,
+        if_revision: Optional[int] = None,
+        keep_ttl: bool = False,
     ) -> Outcome[Item]:
         """Write a key."""
-        options = given(ttl_ms=milliseconds(ttl), if_revision=if_revision)
+        options = put_options(ttl, if_revision, keep_ttl)
         return self._add(
             "state.put", lambda r: read_item(r, value), key=key, value=value, **options
         )
@@ -73,9 +79,10 @@ class Transaction:
         *,
         ttl: Optional[TTL] = None,
         if_revision: Optional[int] = None,
+        keep_ttl: bool = False,
     ) -> Outcome[Document]:
         """Write a document."""
-        options = given(ttl_ms=milliseconds(ttl), if_revision=if_revision)
+        options = put_options(ttl, if_revision, keep_ttl)
         return self._add("doc.put", read_document, collection=collection, id=id, doc=doc, **options)
 
     def patch_document(
@@ -113,7 +120,7 @@ class Transaction:
 
     def execute(self, sql: str, params: Params = ()) -> Outcome[Result]:
         """Run an SQL statement that writes."""
-        return self._add("sql.exec", read_result, **statement(sql, params))
+        return self._add("sql.exec", read_result, **statement(sql, params), rows="arrays")
 
 
 def _deleted(result: Dict[str, Any]) -> Any:

@@ -37,8 +37,8 @@ class Silent(Exception):
 class Wire(Protocol):
     """A connection to a node."""
 
-    async def send(self, data: bytes, timeout: float) -> None:
-        ...
+    async def send(self, data: memoryview, timeout: float) -> int:
+        """Send some of the bytes, and return how many. May raise Silent."""
 
     async def receive(self, timeout: float) -> bytes:
         """Return the next bytes; none at the end. May raise Silent."""
@@ -98,9 +98,12 @@ class BlockingWire:
         self._sock = sock
         self._pid = os.getpid()
 
-    async def send(self, data: bytes, timeout: float) -> None:
+    async def send(self, data: memoryview, timeout: float) -> int:
         self._sock.settimeout(timeout)
-        self._sock.sendall(data)
+        try:
+            return self._sock.send(data)
+        except socket.timeout:
+            raise Silent from None
 
     async def receive(self, timeout: float) -> bytes:
         self._sock.settimeout(timeout)
@@ -164,9 +167,13 @@ class AsyncWire:
         self._reader, self._writer = reader, writer
         self._loop = asyncio.get_running_loop()
 
-    async def send(self, data: bytes, timeout: float) -> None:
+    async def send(self, data: memoryview, timeout: float) -> int:
+        try:
+            await within(timeout, self._writer.drain())
+        except TimeoutError:
+            raise Silent from None
         self._writer.write(data)
-        await within(timeout, self._writer.drain())
+        return len(data)
 
     async def receive(self, timeout: float) -> bytes:
         try:
@@ -186,7 +193,7 @@ class AsyncWire:
 
     def close(self) -> None:
         if not self._loop.is_closed():
-            self._writer.close()
+            self._writer.transport.abort()  # close would go on sending an abandoned request
 
 
 class AsyncNet:

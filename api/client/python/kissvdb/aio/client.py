@@ -22,7 +22,7 @@ from typing import (
 from ..call import Options, Session
 from ..caller import AsyncCaller
 from ..core import Core
-from ..errors import Conflict, Error, NotFound, new_error
+from ..errors import Error, new_error
 from ..models import (
     TTL,
     Cluster,
@@ -37,8 +37,8 @@ from ..models import (
     View,
     encode,
     given,
-    milliseconds,
     put_operation,
+    put_options,
     read_cluster,
     read_collection,
     read_item,
@@ -52,6 +52,7 @@ from ..nodes import Endpoint
 from ..request import Kind, Request, path, reading, writing
 from ..stream import Offset, selection, stream, view
 from ..transaction import Transaction
+from ..update import update
 from ..wire import AsyncNet
 from .documents import AsyncDocuments
 from .vectors import AsyncVectors
@@ -72,21 +73,25 @@ class AsyncClient(AsyncCaller):
     def __init__(
         self,
         endpoints: Union[str, Sequence[str]],
-        api_key: str = "",
+        api_key: Union[str, Callable[[], str]] = "",
         *,
         timeout: float = 60,
         tls: Optional[ssl.SSLContext] = None,
         page_size: int = 100,
+        wait_for_nodes: bool = False,
     ) -> None:
         """Make a client, without connecting yet.
 
         `endpoints` are URLs of nodes, such as http://10.0.0.1:9917. `api_key` may also be a
-        token. `timeout` is how many seconds a call may take with all its attempts. `tls` says
-        whom to trust, by default the system's certificate authorities. Lists fetch `page_size`
-        items at a time.
+        token, or a function that returns the current one for each request. `timeout` is how many
+        seconds a call may take with all its attempts. `tls` says whom to trust, by default the
+        system's certificate authorities. Lists fetch `page_size` items at a time.
+
+        Until a node has been reached, calls fail as soon as every endpoint has failed, unless
+        they `wait_for_nodes` of a cluster that is still starting.
         """
         urls = [endpoints] if isinstance(endpoints, str) else list(endpoints)
-        core = Core(AsyncNet(), urls, api_key, tls)
+        core = Core(AsyncNet(), urls, api_key, tls, wait_for_nodes)
         super().__init__(core, Options(Session(), timeout, page_size=min(page_size, 1000)))
 
     async def __aenter__(self) -> AsyncClient:
@@ -155,14 +160,20 @@ class AsyncClient(AsyncCaller):
         return read_item(await self._do(reading(path("state", key))))
 
     async def put(
-        self, key: str, value: Any, *, ttl: Optional[TTL] = None, if_revision: Optional[int] = None
+        self,
+        key: str,
+        value: Any,
+        *,
+        ttl: Optional[TTL] = None,
+        if_revision: Optional[int] = None,
+        keep_ttl: bool = False,
     ) -> Item:
         """Write a value, which can be anything that the json module accepts.
 
-        The key expires after `ttl` seconds; without it, it no longer does. If the key is not at
-        `if_revision`, the write raises Conflict; 0 = it must not exist.
+        The key expires after `ttl` seconds; without it or `keep_ttl`, it no longer does. If the
+        key is not at `if_revision`, the write raises Conflict; 0 = it must not exist.
         """
-        body = {"value": value, **given(ttl_ms=milliseconds(ttl), if_revision=if_revision)}
+        body = {"value": value, **put_options(ttl, if_revision, keep_ttl)}
         return read_item(await self._do(writing("PUT", path("state", key), encode(body))), value)
 
     async def put_many(
@@ -191,17 +202,16 @@ class AsyncClient(AsyncCaller):
         """Write `change` of the value of a key: `update("visits", lambda n: n + 1, default=0)`.
 
         If somebody else writes the key meanwhile, it starts again. `default` is the value of a
-        key that does not exist.
+        key that does not exist. The key keeps its expiry unless `ttl` is given. A fraction that a
+        float would round is a Decimal for `change`.
         """
-        while True:
-            try:
-                old = await self.get(key)
-            except NotFound:
-                old = Item(key, default, 0)
-            try:
-                return await self.put(key, change(old.value), ttl=ttl, if_revision=old.revision)
-            except Conflict:
-                pass  # somebody else was faster
+        at = path("state", key)
+
+        def write(value: Any, **query: Any) -> Request:
+            return writing("PUT", at, encode({"value": value}), **query)
+
+        work = update(self._core, self._options, [at], change, default, ttl, write)
+        return read_item(*await self._run(work))
 
     async def delete(self, key: str, *, if_revision: Optional[int] = None) -> bool:
         """Remove a key, and return whether it existed."""
@@ -337,8 +347,9 @@ class AsyncClient(AsyncCaller):
     ) -> AsyncIterator[View]:
         """Yield a part of the store, and again after each change.
 
-        It continues with another node if one fails, and is always right: if events are missing,
-        the part is read again. A view changes with the next round of the loop.
+        A transaction is one change. The view continues with another node if one fails, and is
+        always right: if events are missing or the rights of the token have changed, the part is
+        read again. It changes with the next round of the loop.
         """
         return self._each(
             view(self._core, self._options, selection(types, key_prefix, collection, filter))

@@ -3,14 +3,16 @@
 
 from __future__ import annotations
 
+import sys
 from typing import Any, Iterator, Callable, Dict, Optional, Sequence, Union
 
 from ..call import Options
 from ..caller import Caller
 from ..core import Core
-from ..errors import Conflict, NotFound
-from ..models import TTL, Document, Filter, encode, given, milliseconds, read_document
-from ..request import path, reading, writing
+from ..errors import InvalidRequest
+from ..models import TTL, Document, Filter, encode, given, put_options, read_document
+from ..request import Request, path, reading, writing
+from ..update import update
 
 
 class Documents(Caller):
@@ -25,18 +27,20 @@ class Documents(Caller):
         return read_document(self._do(reading(path("doc", self._name, id))))
 
     def put(
-        self, id: str, doc: Any, *, ttl: Optional[TTL] = None, if_revision: Optional[int] = None
+        self,
+        id: str,
+        doc: Any,
+        *,
+        ttl: Optional[TTL] = None,
+        if_revision: Optional[int] = None,
+        keep_ttl: bool = False,
     ) -> Document:
         """Write a document, which can be anything that the json module accepts.
 
-        `ttl` and `if_revision` are those of `Client.put`.
+        The options are those of `Client.put`.
         """
-        at = path("doc", self._name, id)
-        return read_document(
-            self._do(
-                writing("PUT", at, encode(doc), ttl_ms=milliseconds(ttl), if_revision=if_revision)
-            )
-        )
+        at, options = path("doc", self._name, id), put_options(ttl, if_revision, keep_ttl)
+        return read_document(self._do(writing("PUT", at, encode(doc), **options)))
 
     def update(
         self,
@@ -47,15 +51,17 @@ class Documents(Caller):
         ttl: Optional[TTL] = None,
     ) -> Document:
         """Write `change` of a document, as `Client.update` does with a key."""
-        while True:
-            try:
-                old = self.get(id)
-            except NotFound:
-                old = Document(id, default, 0)
-            try:
-                return self.put(id, change(old.doc), ttl=ttl, if_revision=old.revision)
-            except Conflict:
-                pass  # somebody else was faster
+        at = path("doc", self._name, id)
+
+        def write(doc: Any, **query: Any) -> Request:
+            return writing("PUT", at, encode(doc), **query)
+
+        # Nodes of version 0.2 report the expiry of a document only for its key, which may be
+        # longer than MAX_KEY_LEN.
+        paths = [path("state", f"doc:{self._name}:{id}"), at]
+        work = update(self._core, self._options, paths, change, default, ttl, write)
+        answer, _ = self._run(work)
+        return read_document(answer)
 
     def patch(self, id: str, patch: Any, *, if_revision: Optional[int] = None) -> Document:
         """Change some fields of a document by a JSON merge patch, or raise NotFound.
@@ -80,23 +86,28 @@ class Documents(Caller):
         *,
         sort: Union[str, Sequence[str], None] = None,
         fields: Optional[Sequence[str]] = None,
+        limit: Optional[int] = None,
     ) -> Iterator[Document]:
         """Yield the documents that match a filter, in byte order of their ids or as `sort` says.
 
         `sort` is a field or several, with a minus to reverse the order. With `fields`, the
-        documents have only those. They are fetched in pages: one that changes meanwhile so that
-        it moves in the order may come twice or not at all.
+        documents have only those; with `limit`, there are at most so many. They are fetched in
+        pages: one that changes meanwhile so that it moves in the order may come twice or not at
+        all.
         """
-        query: Dict[str, Any] = given(
-            filter=filter, sort=sort, fields=fields, limit=self._options.page_size
-        )
-        while True:
+        query: Dict[str, Any] = given(filter=filter, sort=sort, fields=fields)
+        left = sys.maxsize if limit is None else limit
+        if left < 0:
+            raise InvalidRequest("invalid_argument", "limit is negative")
+        while left > 0:
+            query["limit"] = min(left, self._options.page_size)
             page = self._do(reading(path("doc", self._name, "find"), encode(query)))
             for document in page["documents"]:
                 yield read_document(document)
             if not page.get("next"):
                 return
             query["after"] = page["next"]
+            left -= len(page["documents"])
 
     def count(self, filter: Optional[Filter] = None) -> int:
         """Return the number of documents that match a filter."""

@@ -1,0 +1,75 @@
+"""Updates: a read, a change and a conditional write."""
+
+from __future__ import annotations
+
+import json
+import time
+from dataclasses import replace
+from typing import Any, Callable, Dict, Optional, Sequence, Tuple
+
+from .call import Call, Options
+from .core import Core
+from .errors import Conflict, Error, InvalidRequest, NotFound
+from .models import TTL, exact_fraction, milliseconds
+from .request import Request, reading
+
+Write = Callable[..., Request]
+"""Returns the request that writes a value, given with the parameters of a put."""
+
+
+async def update(
+    core: Core,
+    options: Options,
+    paths: Sequence[str],
+    change: Callable[[Any], Any],
+    default: Any,
+    ttl: Optional[TTL],
+    write: Write,
+) -> Tuple[Dict[str, Any], Any]:
+    """Return the answer to the write and the value that it has written.
+
+    The item is read at the first of `paths` that the node accepts.
+    """
+    while True:
+        old = await _read(core, options, paths)
+        value = change(old.get("value", old.get("doc", default)))
+        try:
+            if ttl is None and old.get("expires_at_ms"):
+                answer = await _keep_expiry(core, options, old, value, write)
+            else:
+                request = write(value, if_revision=old.get("revision", 0), ttl_ms=milliseconds(ttl))
+                answer = await Call(core, options, request).read()
+        except Conflict:
+            continue  # somebody else was faster
+        return json.loads(answer), value
+
+
+async def _read(core: Core, options: Options, paths: Sequence[str]) -> Dict[str, Any]:
+    """Return an item without rounding its numbers; empty if there is none."""
+    try:
+        body = await Call(core, options, reading(paths[0])).read()
+    except NotFound:
+        return {}
+    except InvalidRequest:
+        if len(paths) == 1:
+            raise
+        return await _read(core, options, paths[1:])
+    return dict(json.loads(body, parse_float=exact_fraction))
+
+
+async def _keep_expiry(
+    core: Core, options: Options, old: Dict[str, Any], value: Any, write: Write
+) -> bytes:
+    """Replace an item that expires.
+
+    While a node of the cluster does not support keep_ttl, it writes the remaining time.
+    """
+    request = write(value, if_revision=old["revision"], keep_ttl=True)
+    try:
+        return await Call(core, options, replace(request, tentative=True)).read()
+    except Error as error:
+        if error.code not in ("invalid_argument", "overloaded"):
+            raise
+    now = time.time() + min(max(0, core.skew), core.skew + 1)  # skew is truncated to seconds
+    left = milliseconds(old["expires_at_ms"] / 1000 - now)
+    return await Call(core, options, write(value, if_revision=old["revision"], ttl_ms=left)).read()
