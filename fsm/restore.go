@@ -247,7 +247,10 @@ func (s *restored) parseHeader(block []byte, version byte) error {
 	if version > 3 {
 		s.runs = readRuns(r)
 	}
-	return r.Done("snapshot header")
+	if err := r.Done("snapshot header"); err != nil || s.format <= record.Format {
+		return err
+	}
+	return fmt.Errorf("snapshot of record format %d: a newer version wrote it", s.format)
 }
 
 // readStores reads the blocks of the state, the idempotency table, the collections and
