@@ -1,0 +1,94 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+// TestReadsLeaveMemoryToWrites has concurrent finds and searches on a small follower ask for
+// more indexes than its whole memory holds. They are answered, writes go on, and the indexes
+// make room for more data.
+func TestReadsLeaveMemoryToWrites(t *testing.T) {
+	const items, fields, values = 50, 6, 2000 // each distinct value takes 100 bytes of an index
+	c := newProcesses(t, 3)
+	for _, p := range c.nodes {
+		p.args = append([]string{"env", "GOMEMLIMIT=96MiB"}, p.args...)
+	}
+	c.start()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	leader, follower := c.Leader(), c.Followers()[0]
+	var offset uint64
+	write := func(method, path string, body any) {
+		t.Helper()
+		var err error
+		if offset, err = leader.Do(ctx, method, path, body, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write(http.MethodPost, "/v1/vector/c", map[string]any{"dim": 1, "metric": "dot"})
+	for i := range items {
+		doc := map[string][]int{}
+		for n := range fields * values {
+			field := fmt.Sprint("f", n%fields)
+			doc[field] = append(doc[field], i*values+n/fields)
+		}
+		write(http.MethodPut, fmt.Sprint("/v1/doc/c/", i), doc)
+		write(http.MethodPost, "/v1/vector/c/upsert", map[string]any{"id": fmt.Sprint(i), "vector": []int{1}, "meta": doc})
+	}
+
+	var readers sync.WaitGroup
+	for field := range fields {
+		filter := map[string]any{fmt.Sprint("f", field): map[string]int{"$contains": 42 * values}}
+		for path, body := range map[string]map[string]any{
+			"/v1/doc/c/find":      {"filter": filter},
+			"/v1/vector/c/search": {"filter": filter, "vector": []int{1}, "k": 5},
+		} {
+			readers.Go(func() {
+				for range 6 {
+					var found struct{ Documents, Hits []struct{ ID string } }
+					_, err := follower.Do(ctx, http.MethodPost, fmt.Sprint(path, "?min_offset=", offset), body, &found)
+					if got := fmt.Sprint(append(found.Documents, found.Hits...)); err != nil || got != "[{42}]" {
+						t.Errorf("%s %v: %s, %v", path, filter, got, err)
+					}
+				}
+			})
+		}
+	}
+	readers.Wait()
+
+	const indexes = `kissvdb_cache_bytes{cache="indexes"}`
+	full := metricValue(t, follower, indexes)
+	if refused := metricValue(t, follower, "kissvdb_index_cache_refusals_total"); full == 0 || full > 0.65*(96<<20) || refused == 0 {
+		t.Fatalf("the indexes take %.0f bytes, and %.0f were refused", full, refused)
+	}
+	for i := 0; metricValue(t, follower, indexes) > full*3/4; i++ {
+		write(http.MethodPut, fmt.Sprint("/v1/state/k", i), map[string]any{"value": strings.Repeat("x", 100_000)})
+	}
+	write(http.MethodPut, "/v1/state/k", map[string]any{"value": 1})
+}
+
+// metricValue returns the value of a series in the metrics of a node.
+func metricValue(t *testing.T, p *Process, series string) float64 {
+	t.Helper()
+	res, err := http.Get(p.URL + "/v1/metrics")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer res.Body.Close()
+	text, _ := io.ReadAll(res.Body)
+	found := regexp.MustCompile(`(?m)^` + regexp.QuoteMeta(series) + ` (.*)$`).FindSubmatch(text)
+	if found == nil {
+		t.Fatalf("no metric %s", series)
+	}
+	value, _ := strconv.ParseFloat(string(found[1]), 64)
+	return value
+}
