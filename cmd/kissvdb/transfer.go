@@ -19,7 +19,8 @@ type exportCommand struct {
 	Cluster
 	From   string `arg:"" help:"What to export: state (all keys), doc/NAME (documents), vector/NAME (vectors), sql (the whole SQL database) or sql/TABLE."`
 	Output Path   `short:"o" default:"-" placeholder:"FILE" help:"File to write. An existing one is replaced once the export is complete. Without it, the standard output is used."`
-	Format string `placeholder:"FORMAT" help:"jsonl (JSON Lines), json, csv or tsv; npy (NumPy) for vectors; sql (a dump) or sqlite (a SQLite file) for sql. Without it, the name of the file tells, and the standard output has jsonl or a dump."`
+	Format string `placeholder:"FORMAT" help:"jsonl (JSON Lines), json, csv or tsv; npy (NumPy) for vectors; sql (a dump) or sqlite (a SQLite file) for sql and sql/TABLE. Without it, the name of the file tells, and the standard output has jsonl or a dump."`
+	Plain  bool   `help:"Do not mark text that a spreadsheet would run as a formula. For csv and tsv that programs read."`
 }
 
 // Help is the longer text of --help.
@@ -35,7 +36,8 @@ func (c *exportCommand) Run(ctx context.Context, p *Program) error {
 	}
 	defer node.Close()
 	rows, err := (&transfer.Export{
-		Client: node, From: c.From, File: string(c.Output), Stdout: p.Stdout, Format: c.Format, Bar: terminal(p.Stderr),
+		Client: node, From: c.From, File: string(c.Output), Stdout: p.Stdout, Format: c.Format, Plain: c.Plain,
+		Report: p.Stderr, Bar: terminal(p.Stderr),
 	}).Run(ctx)
 	if err != nil || c.Output == "-" {
 		return optionError(err)
@@ -48,13 +50,17 @@ func (c *exportCommand) Run(ctx context.Context, p *Program) error {
 type importCommand struct {
 	Cluster
 	Into string `arg:"" help:"Where to import to: state (keys), doc/NAME (documents), vector/NAME (vectors), sql (a whole SQL database) or sql/TABLE."`
-	File Path   `arg:"" help:"File to read, or - for standard input."`
+	File Path   `arg:"" help:"File to read, or - for standard input. It may be compressed with gzip, zstd or bzip2."`
 
 	Format    string `placeholder:"FORMAT" help:"jsonl (JSON Lines), json, csv or tsv; npy (NumPy) for vectors; sql (a dump) or sqlite (a SQLite file) for sql. Without it, the name of the file tells, and the standard input has jsonl or a dump."`
-	IDColumn  string `name:"id-column" placeholder:"NAME" help:"Column or member with the ids."`
+	IDColumn  string `name:"id-column" placeholder:"NAME" help:"Column or member with the ids. In a table also its number, from 1."`
+	NewIDs    bool   `name:"new-ids" help:"Give each row a new id."`
+	Columns   string `placeholder:"NAME,..." help:"Names of the columns of a table that has no header."`
 	Types     string `placeholder:"NAME=KIND,..." help:"Kinds of columns in a table: text, number or json. A kind without a name is for all columns."`
 	Decimal   string `placeholder:"CHARACTER" help:"Decimal separator of the numbers in a table: . or ,"`
 	Delimiter string `placeholder:"CHARACTER" help:"What separates the cells of a table: a character or tab."`
+	Quotes    string `placeholder:"MODE" help:"What double quotes mean in a table: csv (they enclose cells) or none (they are ordinary characters)."`
+	Plain     bool   `help:"Keep an apostrophe before a formula, which otherwise is a mark of export."`
 	Encoding  string `placeholder:"NAME" help:"Encoding of the text, such as windows-1252."`
 	Metric    string `placeholder:"METRIC" help:"How a new collection compares vectors: cosine, which is the default, or dot."`
 	Resume    bool   `help:"Continue an import of this file that was interrupted."`
@@ -75,22 +81,24 @@ func (c *importCommand) Run(ctx context.Context, p *Program) error {
 	done, err := (&transfer.Import{
 		Client: node, Into: c.Into, File: string(c.File), Stdin: p.Stdin,
 		Format: c.Format, Encoding: c.Encoding, Delimiter: c.Delimiter, Decimal: c.Decimal, IDColumn: c.IDColumn, Types: c.Types, Metric: c.Metric,
+		Quotes: c.Quotes, Columns: c.Columns, NewIDs: c.NewIDs, Plain: c.Plain,
 		Resume: c.Resume, Report: p.Stderr, Bar: terminal(p.Stderr),
 	}).Run(ctx)
-	if err != nil {
+	if err != nil && done.Written == 0 {
 		return optionError(err)
 	}
-	expired := ""
+	summary := fmt.Sprintf("%s: %d %s written", c.Into, done.Written, unit(c.Into))
+	if done.Replaced > 0 {
+		summary += fmt.Sprintf(", %d replaced by a later row with the same id", done.Replaced)
+	}
 	if done.Expired > 0 {
-		expired = fmt.Sprintf(", %d had expired", done.Expired)
+		summary += fmt.Sprintf(", %d had expired", done.Expired)
 	}
-	if _, err := fmt.Fprintf(p.Stdout, "%s: %d %s written%s\n", c.Into, done.Written, unit(c.Into), expired); err != nil {
-		return err
+	if err == nil && done.Rejected > 0 {
+		err = fmt.Errorf("rejected %d of %d %s", done.Rejected, done.Rejected+done.Written+done.Replaced+done.Expired, unit(c.Into))
 	}
-	if done.Rejected > 0 {
-		return fmt.Errorf("rejected %d of %d %s", done.Rejected, done.Rejected+done.Written+done.Expired, unit(c.Into))
-	}
-	return nil
+	_, printErr := fmt.Fprintln(p.Stdout, summary)
+	return errors.Join(err, printErr)
 }
 
 // unit returns what is counted in a part of the store.

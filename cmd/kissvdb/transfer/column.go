@@ -1,107 +1,18 @@
 package transfer
 
 import (
-	"fmt"
+	"net/netip"
 	"regexp"
 	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// A column of a table is read as JSON if each of its cells is a JSON value, such as 7,
-// true or "text", and as text otherwise. Numbers may have the form that a spreadsheet
-// gives them. If most cells are numbers but some are not, the user has to decide. An
-// export chooses for each column what reads back the same.
-
-// reading is how the cells of a column are understood.
-type reading int
-
-const (
-	asText      reading = iota
-	asJSON              // numbers with a decimal point
-	asCommaJSON         // numbers with a decimal comma
-	asExactJSON         // numbers of JSON only
-	asNumber            // as JSON, but a cell that is no number is refused, except for empty ones and their like
-	asCommaNumber
-)
-
-// kinds describes values for errors.
-var kinds = map[reading]string{asText: "UTF-8", asNumber: "a number", asCommaNumber: "a number",
-	asJSON: "a JSON value", asCommaJSON: "a JSON value", asExactJSON: "a JSON value"}
-
-var (
-	jsonNumber  = regexp.MustCompile(`^-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?$`)
-	commaNumber = regexp.MustCompile(`^-?(0|[1-9]\d*)(,\d+)?([eE][+-]?\d+)?$`)
-	// Numbers with separated thousands. Spaces are common in phone numbers, too, so
-	// that they need a fraction.
-	pointGroups = regexp.MustCompile(`^-?[1-9]\d{0,2}(?:((?:,\d{3})+|(?:['’\x{a0}\x{202f}]\d{3})+)(\.\d+)?|((?: \d{3})+)(\.\d+))$`)
-	commaGroups = regexp.MustCompile(`^-?[1-9]\d{0,2}(?:((?:\.\d{3})+|(?:['’\x{a0}\x{202f}]\d{3})+)(,\d+)?|((?: \d{3})+)(,\d+))$`)
-
-	notPoint = strings.NewReplacer(",", "", "'", "", "’", "", "\u00a0", "", "\u202f", "", " ", "")
-	notComma = strings.NewReplacer(".", "", "'", "", "’", "", "\u00a0", "", "\u202f", "", " ", "", ",", ".")
-)
-
 // missing is what people and programs write into a cell that has no value.
 var missing = map[string]bool{"N/A": true, "n/a": true, "#N/A": true, "NA": true, "NULL": true, `\N`: true, "NaN": true, "nan": true, "-": true, "–": true, "?": true}
 
-// number returns a cell as a JSON number; nil if it is none.
-func number(cell string, comma bool) jsontext.Value {
-	switch {
-	case !comma && jsonNumber.MatchString(cell):
-		return jsontext.Value(cell)
-	case !comma && pointGroups.MatchString(cell):
-		return jsontext.Value(notPoint.Replace(cell))
-	case comma && (commaNumber.MatchString(cell) || commaGroups.MatchString(cell)):
-		return jsontext.Value(notComma.Replace(cell))
-	}
-	return nil
-}
-
-// cellValue returns a cell that is not empty as JSON; nil if it is none.
-func cellValue(cell string, how reading) jsontext.Value {
-	if how == asText {
-		return quote(cell)
-	}
-	switch cell[0] {
-	case '"', '{', '[':
-		if value := jsontext.Value(cell); value.IsValid() {
-			return value
-		}
-		return nil
-	}
-	if how == asExactJSON {
-		if jsonNumber.MatchString(cell) {
-			return jsontext.Value(cell)
-		}
-		return nil
-	}
-	cell = strings.TrimSpace(cell)
-	for _, word := range []string{"true", "false", "null"} { // spreadsheets write TRUE
-		if strings.EqualFold(cell, word) {
-			return jsontext.Value(word)
-		}
-	}
-	return number(cell, how == asCommaJSON || how == asCommaNumber)
-}
-
-// column collects what the cells of a column can be.
-type column struct {
-	exact  bool      // it has nothing but ids, whose numbers are not reformatted
-	used   bool      // some cell is not empty
-	cells  int       // that have a value
-	code   bool      // some number has a leading zero or plus, as in codes and phone numbers
-	marks  [2]marked // with a decimal point, and with a comma
-	either place     // the first cell that is one number with a point, and another with a comma
-	plain  bool      // either is a number of JSON
-	gap    place     // the first cell of missing
-}
-
-// marked is what the cells are with one of the decimal separators.
-type marked struct {
-	numbers     int
-	number, odd place // the first number, and the first cell that is no JSON value
-	only        bool  // some number is none with the other separator
-}
+// phoneNumber matches an international one.
+var phoneNumber = regexp.MustCompile(`^\+\d( ?\d){6,}$`)
 
 // place is a cell of a file. The zero value is none.
 type place struct {
@@ -109,121 +20,200 @@ type place struct {
 	cell string
 }
 
+func (p place) found() bool { return p.line > 0 }
+
+// set keeps the first place that it is given.
 func (p *place) set(line int, cell string) {
-	if p.line == 0 {
+	if !p.found() {
 		*p = place{line, strings.Clone(cell)}
 	}
 }
 
-var code = regexp.MustCompile(`^(0\d+|\+\d[\d ]+)$`)
+// column is a summary of the cells of a column, from which its type is inferred.
+type column struct {
+	used      bool
+	cells     int  // that are neither empty nor in missing
+	addresses int  // IPv4 addresses
+	code      bool // some cell is a code, such as 007 or a phone number, or is marked as text
+	plus      bool // some number has a plus sign
+	quantity  bool // some number is negative or has a fraction
+	gap       place
+	ambiguous place // a different number in each notation
+	notations [2]numberSummary
+	json      jsonSummary
+}
 
+// numberSummary is what the cells of a column are in one notation.
+type numberSummary struct {
+	numbers   int
+	exclusive bool  // some number is none in the other notation
+	certain   bool  // some number has both separators
+	first     place // number
+	odd       place // neither a number nor true, false, null, an array or an object
+	separated place // its only separator is one that JSON does not have there: 1,5 or 1,234
+	long      place // has more digits than SQL keeps
+	zero      place // its fraction ends with a zero, as in 1.10
+	whole     place // its fraction is .0
+	bare      bool  // some number has no fraction
+	scale     int   // digits in the fraction of first
+	scales    bool  // other numbers have more or fewer
+}
+
+// significantZero returns a number whose last zero may tell it from another one, as in
+// the versions 1.10 and 1.1. Zeros that pad all numbers alike, as in prices, do not.
+func (s *numberSummary) significantZero() place {
+	switch {
+	case s.scales && s.zero.found():
+		return s.zero
+	case s.bare:
+		return s.whole
+	}
+	return place{}
+}
+
+// jsonSummary counts the cells of a column by what they are in strict JSON.
+type jsonSummary struct {
+	cells, valid, strings, numbers, nulls, blobs int
+
+	decoded *column // the contents of the strings
+	fragile bool    // some string is blank, or has CRLF
+}
+
+// add takes note of a cell.
 func (c *column) add(line int, cell string) {
 	if cell == "" {
 		return
 	}
 	c.used = true
-	if c.exact {
-		if cellValue(cell, asExactJSON) == nil {
-			c.code = true
-		}
-		return
-	}
+	c.json.add(line, cell)
 	if missing[cell] {
 		c.gap.set(line, cell)
 		return
 	}
 	c.cells++
-	c.code = c.code || code.MatchString(cell)
-	values := [2]jsontext.Value{cellValue(cell, asJSON)}
-	if values[1] = values[0]; !strings.ContainsRune(`"{[`, rune(cell[0])) {
-		values[1] = cellValue(cell, asCommaJSON)
+	if literalValue(cell) != nil {
+		return
 	}
-	for i, value := range values {
-		m := &c.marks[i]
-		switch {
-		case value == nil:
-			m.odd.set(line, cell)
-		case value.Kind() == '0':
-			m.numbers++
-			m.number.set(line, cell)
-			m.only = m.only || values[1-i] == nil
+	cell = strings.TrimSpace(cell)
+	c.code = c.code || isMarked(cell) || strings.HasPrefix(cell, "+") && phoneNumber.MatchString(cell)
+	point, isPoint := parseNumber(cell, decimalPoint)
+	comma, isComma := parseNumber(cell, decimalComma)
+	if isPoint && isComma && point != comma {
+		c.ambiguous.set(line, cell)
+	}
+	if isPoint {
+		c.addNumber(line, cell, point, decimalPoint, !isComma)
+	} else {
+		c.notations[decimalPoint].odd.set(line, cell)
+	}
+	if isComma {
+		c.addNumber(line, cell, comma, decimalComma, !isPoint)
+	} else {
+		c.notations[decimalComma].odd.set(line, cell)
+	}
+	if strings.Count(cell, ".") == 3 {
+		if _, err := netip.ParseAddr(cell); err == nil {
+			c.addresses++
 		}
 	}
-	if values[0] != nil && values[1] != nil && string(values[0]) != string(values[1]) && c.either.line == 0 {
-		c.either.set(line, cell)
-		c.plain = jsonNumber.MatchString(cell)
+}
+
+func (c *column) addNumber(line int, cell string, n number, in notation, exclusive bool) {
+	c.code = c.code || len(n.integer) > 1 && n.integer[0] == '0'
+	c.plus = c.plus || n.sign == "+"
+	c.quantity = c.quantity || n.negative() || n.fraction != ""
+	s := &c.notations[in]
+	if s.numbers++; s.numbers == 1 {
+		s.scale = len(n.fraction)
+	}
+	s.first.set(line, cell)
+	s.exclusive = s.exclusive || exclusive
+	s.scales = s.scales || len(n.fraction) != s.scale
+	switch grouped := strings.ContainsAny(n.integer, ".,"); {
+	case grouped && n.fraction != "":
+		s.certain = true
+	case grouped, in == decimalComma && n.fraction != "":
+		s.separated.set(line, cell)
+	}
+	switch {
+	case n.fraction == "":
+		s.bare = true
+	case n.fraction == "0":
+		s.whole.set(line, cell)
+	case strings.HasSuffix(n.fraction, "0"):
+		s.zero.set(line, cell)
+	}
+	if (len(cell) > 15 || n.exponent != "") && !fitsSQL(n.String()) {
+		s.long.set(line, cell)
 	}
 }
 
-// text reports whether the column is text with one of the decimal separators.
-func (c *column) text(mark int) bool {
-	m := &c.marks[mark]
-	return c.code || m.numbers == 0 && c.gap.line > 0 || m.odd.line > 0 && 2*m.numbers <= c.cells
-}
-
-// decimals is what is known about the numbers of a whole file. A mark is 0 for a point, 1
-// for a comma, and -1 if it is not known.
-type decimals struct {
-	mark       int  // what the user says
-	usual      int  // what the columns that show it have, if they agree
-	semicolons bool // between the cells, as where decimal commas are common
-}
-
-func newDecimals(decimal string, comma rune, columns []column) *decimals {
-	d := &decimals{mark: strings.Index(".,", decimal), usual: -1, semicolons: comma == ';'}
-	if decimal == "" {
-		d.mark = -1
+func (j *jsonSummary) add(line int, cell string) {
+	value := jsontext.Value(cell)
+	if j.cells++; j.valid < j.cells-1 || strings.TrimSpace(cell) != cell || !value.IsValid() {
+		return
 	}
-	shown := [2]bool{}
-	for i := range columns {
-		for mark := range shown {
-			c := &columns[i]
-			shown[mark] = shown[mark] || !c.text(mark) && c.marks[mark].only && !c.marks[1-mark].only
+	j.valid++
+	switch value.Kind() {
+	case '"':
+		if j.strings++; j.decoded == nil {
+			j.decoded = &column{}
+		}
+		text := unquote(value)
+		j.decoded.add(line, text)
+		j.fragile = j.fragile || strings.TrimSpace(text) == "" || strings.Contains(text, "\r\n")
+	case '0':
+		j.numbers++
+	case 'n':
+		j.nulls++
+	case '{':
+		if isBlob(value) {
+			j.blobs++
 		}
 	}
-	if shown[0] != shown[1] {
-		d.usual = map[bool]int{true: 0, false: 1}[shown[0]]
-	}
-	return d
 }
 
-// choose decides how a column is read. kind is what the user says: text, json, number
-// or nothing.
-func (c *column) choose(name, kind string, d *decimals) (reading, error) {
-	switch {
-	case kind == "text", kind == "" && c.text(0) && c.text(1):
-		return asText, nil
-	case c.exact:
-		return asExactJSON, nil
+// encoded reports whether a column has texts as JSON strings because they could not be
+// written plainly: they are mixed with other values, or would be taken for such. This is
+// how export writes them. In any other column, quotes and backslashes are text.
+func (j *jsonSummary) encoded() bool {
+	if j.valid < j.cells || j.strings == 0 {
+		return false
 	}
-	mark := 0
-	switch {
-	case d.mark >= 0:
-		mark = d.mark
-	case c.marks[0].only != c.marks[1].only: // the cells tell
-		if c.marks[1].only {
-			mark = 1
+	d := j.decoded
+	return j.strings < j.cells || j.fragile || d.json.valid == d.json.cells || !d.textual(decimalPoint) || !d.textual(decimalComma)
+}
+
+// mostlyNumbers reports whether more than half of the cells are numbers.
+func (c *column) mostlyNumbers(in notation) bool { return 2*c.notations[in].numbers > c.cells }
+
+// textual reports whether a column is text, given a notation.
+func (c *column) textual(in notation) bool {
+	s := &c.notations[in]
+	return c.code || c.plus && !c.quantity || s.numbers == 0 && c.gap.found() || s.odd.found() && !c.mostlyNumbers(in)
+}
+
+// isText reports whether a column is text in every notation.
+func (c *column) isText() bool {
+	return 2*c.addresses > c.cells || c.textual(decimalPoint) && c.textual(decimalComma)
+}
+
+// shows reports whether a column has numbers that can only be in one notation.
+func (c *column) shows(in notation) bool {
+	return !c.isText() && !c.textual(in) && c.notations[in].exclusive && !c.notations[in.other()].exclusive
+}
+
+// literalValue returns a cell that is true, false, null, an array or an object; else nil.
+func literalValue(cell string) jsontext.Value {
+	if cell[0] == '{' || cell[0] == '[' {
+		if value := jsontext.Value(cell); value.IsValid() {
+			return value
 		}
-	case c.either.line == 0:
-	case d.usual >= 0:
-		mark = d.usual
-	case !c.plain || d.semicolons:
-		return 0, fmt.Errorf("line %d, column %s: %s can have a decimal or a thousands separator: --decimal . or --decimal , says which",
-			c.either.line, name, c.either.cell)
 	}
-	m := &c.marks[mark]
-	odd := m.odd
-	if odd.line == 0 {
-		odd = c.gap
+	for _, word := range []string{"true", "false", "null"} { // spreadsheets write TRUE
+		if strings.EqualFold(strings.TrimSpace(cell), word) {
+			return jsontext.Value(word)
+		}
 	}
-	switch {
-	case kind == "number":
-		return [...]reading{asNumber, asCommaNumber}[mark], nil
-	case kind == "" && c.text(mark):
-		return asText, nil
-	case kind == "" && odd.line > 0 && m.numbers > 0:
-		return 0, fmt.Errorf("line %d, column %s: %s is not a number, but %s in line %d is: --types %s=number or --types %s=text says what the column has",
-			odd.line, name, odd.cell, m.number.cell, m.number.line, name, name)
-	}
-	return [...]reading{asJSON, asCommaJSON}[mark], nil
+	return nil
 }

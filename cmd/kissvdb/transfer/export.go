@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ncruces/go-sqlite3"
+
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
@@ -22,27 +24,28 @@ type Export struct {
 	File   string // - = Stdout; another file is replaced once the export is complete
 	Stdout io.Writer
 	Format string    // empty = as the name of the file tells
+	Plain  bool      // formulas in a table are not marked as text
+	Report io.Writer // has notes and warnings
 	Bar    io.Writer // a terminal that shows the progress; nil = none
 }
 
 // Run exports the data and returns the number of rows.
 func (ex *Export) Run(ctx context.Context) (written int, err error) {
-	model, err := chooseModel(ex.From, "", "", io.Discard)
-	if err != nil {
-		return 0, err
-	}
-	format, err := chooseFormat(ex.Format, ex.File, model)
-	if err != nil {
-		return 0, err
-	}
 	bar := newBar(ex.Bar, 0)
 	defer bar.clear()
 	count := func() {
 		written++
 		bar.show(0, written)
 	}
-	if format == formatSQL || format == formatSQLite {
-		err := ex.dump(ctx, format, count)
+	notes := bar.above(ex.Report)
+	model, format, err := ex.choose(ctx, notes)
+	if err != nil {
+		return 0, err
+	}
+	table := &tableWriter{delimiter: ",", plain: ex.Plain, hasID: model.ids() != nil}
+	table.sql, _ = model.(*sqlTable)
+	if format.isDump() {
+		err := ex.dump(ctx, format, table.sql, count)
 		return written, err
 	}
 	data := func(yield func(row, error) bool) {
@@ -59,25 +62,58 @@ func (ex *Export) Run(ctx context.Context) (written int, err error) {
 		}
 	}
 	switch {
-	case ex.File == "-" && (format == formatNPY || format == formatSQLite):
-		return 0, &OptionError{"--format", string(format) + " needs a file: name it with -o"}
 	case format == formatNPY:
 		err = replaceFile(ex.File+companion, func(others *os.File) error {
 			return replaceFile(ex.File, func(f *os.File) error { return encodeNPY(f, others, data) })
 		})
 	case ex.File == "-":
-		err = encode(ex.Stdout, format, data, model.apart)
+		err = encode(ex.Stdout, format, data, table)
 	default:
-		err = replaceFile(ex.File, func(f *os.File) error { return encode(f, format, data, model.apart) })
+		err = replaceFile(ex.File, func(f *os.File) error { return encode(f, format, data, table) })
+	}
+	if err == nil && table.marked > 0 {
+		fmt.Fprintf(notes, "Marked %d cells with a ' so that spreadsheets do not run them as formulas. Import removes the marks, and --plain leaves them out.\n", table.marked)
 	}
 	return written, err
 }
 
-// dump writes the SQL database. count is called for each statement.
-func (ex *Export) dump(ctx context.Context, format format, count func()) error {
+// choose returns what is exported, and in which format.
+func (ex *Export) choose(ctx context.Context, notes io.Writer) (model, format, error) {
+	model, err := chooseModel(ex.From, "", notes)
+	if err != nil {
+		return nil, "", err
+	}
+	format, err := findFormat(ex.Format, ex.File, model)
+	if err != nil {
+		return nil, "", err
+	}
+	table, isTable := model.(*sqlTable)
+	if !isTable || !format.isDump() {
+		err = checkFormat(format, model)
+	}
+	if err == nil && ex.File == "-" && (format == formatNPY || format == formatSQLite) {
+		err = &OptionError{"--format", string(format) + " needs a file: name it with -o"}
+	}
+	if err == nil && isTable {
+		if err = table.describe(ctx, ex.Client); err == nil && len(table.columns) == 0 {
+			err = fmt.Errorf("there is no table %s", table.name)
+		}
+	}
+	return model, format, err
+}
+
+// dump writes a table, or if that is nil the whole SQL database. count is called for each
+// statement of the database, or for each row of the table.
+func (ex *Export) dump(ctx context.Context, format format, table *sqlTable, count func()) error {
+	only := ""
+	if table != nil {
+		only = table.name
+	}
 	changes := func(yield func(change, error) bool) {
-		for c, err := range dump(ctx, cluster{ex.Client}) {
-			count()
+		for c, err := range (cluster{ex.Client}).dump(ctx, only) {
+			if table == nil || c.values != nil && !strings.HasPrefix(c.sql, "INSERT INTO "+sqlite3.QuoteIdentifier(sequenceTable)) {
+				count()
+			}
 			if !yield(c, err) {
 				return
 			}
@@ -120,14 +156,15 @@ func replaceFile(path string, write func(*os.File) error) error {
 }
 
 // encode writes rows in a format.
-func encode(to io.Writer, format format, data iter.Seq2[row, error], apart func(name string) bool) error {
+func encode(to io.Writer, format format, data iter.Seq2[row, error], table *tableWriter) error {
 	out := bufio.NewWriterSize(to, 64<<10)
 	var err error
 	switch format {
-	case formatCSV:
-		err = encodeTable(out, ',', data, apart)
 	case formatTSV:
-		err = encodeTable(out, '\t', data, apart)
+		table.delimiter = "\t"
+		err = table.encode(out, data)
+	case formatCSV:
+		err = table.encode(out, data)
 	case formatJSON:
 		err = encodeJSON(out, "[\n", ",\n", "\n]\n", data)
 	default:
@@ -161,112 +198,4 @@ func encodeJSON(out *bufio.Writer, before, between, after string, data iter.Seq2
 	}
 	_, err := out.WriteString(after)
 	return err
-}
-
-// encodeTable writes a table with a column for each member that occurs. The rows are
-// kept in a temporary file meanwhile, because only the last one tells which columns there
-// are and how they must be written.
-func encodeTable(out *bufio.Writer, comma rune, data iter.Seq2[row, error], apart func(name string) bool) error {
-	scratch, err := os.CreateTemp("", "kissvdb-export-")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(scratch.Name())
-	defer scratch.Close()
-	t := &tableWriter{out: out, comma: comma, places: map[string]int{}, apart: apart}
-	kept := bufio.NewWriterSize(scratch, 64<<10)
-	err = encodeJSON(kept, "", "\n", "\n", func(yield func(row, error) bool) {
-		for r, err := range data {
-			t.learn(&r)
-			if !yield(r, err) {
-				return
-			}
-		}
-	})
-	if err = errors.Join(err, kept.Flush()); err != nil || len(t.names) == 0 {
-		return err
-	}
-	if _, err := scratch.Seek(0, io.SeekStart); err != nil {
-		return err
-	}
-	t.write(t.names)
-	for in := (&jsonLines{text: bufio.NewReaderSize(scratch, 64<<10)}); ; {
-		r, err := in.next()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err = errors.Join(err, r.err); err != nil {
-			return err
-		}
-		t.write(t.cells(&r))
-	}
-}
-
-// tableWriter writes a table that import reads as the same values.
-type tableWriter struct {
-	out     *bufio.Writer
-	comma   rune
-	apart   func(name string) bool
-	names   []string
-	places  map[string]int // of the names
-	columns []tableColumn
-}
-
-type tableColumn struct {
-	column
-	json bool // some value is no text, or would not be read as it is
-}
-
-// learn looks at the values of a row.
-func (t *tableWriter) learn(r *row) {
-	for _, m := range r.members {
-		i, ok := t.places[m.name]
-		if !ok {
-			i = len(t.names)
-			t.places[m.name] = i
-			t.names = append(t.names, m.name)
-			t.columns = append(t.columns, tableColumn{column: column{exact: t.apart(m.name)}})
-		}
-		c := &t.columns[i]
-		if m.value.Kind() != '"' {
-			c.json = true
-			c.add(1, string(m.value))
-			continue
-		}
-		cell := unquote(m.value)
-		trimmed := strings.TrimSpace(cell)
-		c.json = c.json || trimmed == "" || strings.Contains(cell, "\r") || c.exact && trimmed != cell
-		c.add(1, cell)
-	}
-}
-
-func (t *tableWriter) cells(r *row) []string {
-	cells := make([]string, len(t.names))
-	for _, m := range r.members {
-		i := t.places[m.name]
-		cells[i] = string(m.value)
-		if m.value.Kind() != '"' {
-			continue
-		}
-		c, cell := &t.columns[i], unquote(m.value)
-		if !c.json && c.text(0) && c.text(1) || c.exact && jsonNumber.MatchString(cell) { // the id 7 is the same as "7"
-			cells[i] = cell
-		}
-	}
-	return cells
-}
-
-// write writes a record. Cells with any character that could separate cells are quoted,
-// so that only one can.
-func (t *tableWriter) write(cells []string) {
-	for i, cell := range cells {
-		if i > 0 {
-			_, _ = t.out.WriteRune(t.comma) // out keeps the error
-		}
-		if strings.ContainsAny(cell, delimiters+"\"\r\n") || strings.TrimSpace(cell) != cell {
-			cell = `"` + strings.ReplaceAll(cell, `"`, `""`) + `"`
-		}
-		_, _ = t.out.WriteString(cell) // as above
-	}
-	_ = t.out.WriteByte('\n') // as above
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/kissvdb/kissvdb/api/client"
 )
@@ -21,139 +20,152 @@ type Import struct {
 	Encoding  string
 	Delimiter string
 	Decimal   string // . or ,
-	IDColumn  string
+	Quotes    string // csv or none
+	Columns   string // names of the columns of a table without a header, such as id,name
+	IDColumn  string // a name, or in a table a number from 1
 	Types     string // such as price=number,zip=text
 	Metric    string // of a new collection of vectors: cosine, which is the default, or dot
+	NewIDs    bool   // each row gets a new id
+	Plain     bool   // an apostrophe before a formula is text, not a mark
 
 	Resume bool      // continue an import of the same file that did not end
-	Report io.Writer // has a line for each row that is rejected
+	Report io.Writer // has notes, warnings, and a line for each row that is rejected
 	Bar    io.Writer // a terminal that shows the progress; nil = none
 }
 
-// Result is what an import has done.
+// Result is what an import has done. Each row counts once.
 type Result struct {
 	Written  int
+	Replaced int // by a later row with the same id
 	Rejected int
 	Expired  int // rows whose expiry is in the past
 }
 
-// columnKinds are the kinds of columns: text, json or number.
-type columnKinds map[string]string
-
-func parseTypes(list string) (columnKinds, error) {
-	types := columnKinds{}
-	if list == "" {
-		return types, nil
-	}
-	for part := range strings.SplitSeq(list, ",") {
-		name, kind, named := strings.Cut(part, "=")
-		if !named {
-			name, kind = "", part
-		}
-		if kind != "text" && kind != "json" && kind != "number" {
-			return nil, &OptionError{"--types", fmt.Sprintf("has the kinds text, number and json, not %q", kind)}
-		}
-		types[name] = kind
-	}
-	return types, nil
-}
-
-// of returns the kind of a column; "" = it is not given.
-func (t columnKinds) of(column string) string {
-	if kind, ok := t[column]; ok {
-		return kind
-	}
-	return t[""]
+// importer is a run of an Import.
+type importer struct {
+	*Import
+	model    model
+	src      *source
+	at       *checkpoint
+	unit     string // what the positions of rows count: line, row or statement
+	notes    io.Writer
+	progress func()
 }
 
 // Run imports the file. Rows that are rejected are reported, and the others are written.
-func (im *Import) Run(ctx context.Context) (result Result, err error) {
-	model, err := chooseModel(im.Into, im.IDColumn, im.Metric, im.Report)
-	if err != nil {
-		return result, err
-	}
-	format, err := chooseFormat(im.Format, im.File, model)
-	if err != nil {
-		return result, err
-	}
-	src, err := openSource(im.File, im.Stdin)
-	if err != nil {
-		return result, err
-	}
-	defer src.close()
-	bar := newBar(im.Bar, src.size)
+func (im *Import) Run(ctx context.Context) (Result, error) {
+	bar := newBar(im.Bar, 0)
 	defer bar.clear()
-	var in rows
-	if format == formatSQL || format == formatSQLite {
-		var whole string
-		if whole, in, err = im.openDump(ctx, src, format); err == nil && in == nil {
-			return runScript(ctx, im.Client, whole)
-		}
-	} else {
-		in, err = im.open(src, format, model, func() { bar.show(src.read, 0) })
+	run := &importer{Import: im, unit: "line", notes: bar.above(im.Report)}
+	var err error
+	if run.model, err = chooseModel(im.Into, im.Metric, run.notes); err != nil {
+		return Result{}, err
 	}
+	if im.NewIDs && (im.IDColumn != "" || run.model.ids() == nil) {
+		return Result{}, &OptionError{"--new-ids", "is for keys, documents and vectors, and excludes --id-column"}
+	}
+	if run.src, err = openSource(im.File, im.Stdin); err != nil {
+		return Result{}, err
+	}
+	defer run.src.close()
+	format, err := run.src.format(im.Format, im.File, run.model)
 	if err != nil {
-		return result, err
+		return Result{}, err
 	}
-	at, err := openCheckpoint(im, src)
-	if err != nil {
-		return result, err
+	if run.at, err = openCheckpoint(im, run.src); err != nil {
+		return Result{}, err
 	}
-	unit := "line"
-	switch in.(type) {
-	case *npyRows:
-		unit = "row"
-	case *changes:
-		unit = "statement"
+	bar.size = run.src.size
+	run.progress = func() { bar.show(run.src.read, run.at.Written) }
+	if err := run.load(ctx, format); err != nil {
+		return run.at.Result, err
 	}
-	w := &writer{client: im.Client, model: model, at: at, unit: unit, report: func(line int, err error) {
-		bar.clear()
-		fmt.Fprintf(im.Report, "%s %d: %v\n", unit, line, err)
-	}, done: func() { bar.show(src.read, at.Written) }}
-	if err := w.copy(ctx, in); err != nil {
-		return at.Result, err
-	}
-	return at.Result, at.remove()
+	return run.at.Result, run.at.remove()
 }
 
-// open returns the rows of a file. progress is called while it is examined.
-func (im *Import) open(src *source, format format, model model, progress func()) (rows, error) {
-	if format == formatNPY {
-		return openNPY(src, im.File)
-	}
-	note, err := src.setEncoding(im.Encoding)
-	if err != nil {
-		return nil, err
-	}
-	if note != "" {
-		fmt.Fprintln(im.Report, note)
-	}
-	if format == formatJSON || format == formatJSONLines {
-		if im.Delimiter+im.Decimal+im.Types != "" {
-			return nil, &OptionError{"--delimiter, --decimal, --types", "are for tables, not for JSON"}
+func (im *importer) load(ctx context.Context, format format) error {
+	if format != formatNPY && format != formatSQLite {
+		if err := im.src.setEncoding(im.Encoding, im.notes); err != nil {
+			return err
 		}
-		return newJSON(src.text()), nil
 	}
-	o := &tableOptions{delimiter: im.Delimiter, decimal: im.Decimal, ids: model.ids(), apart: model.apart, progress: progress}
+	switch format {
+	case formatSQL:
+		return im.loadScript(ctx)
+	case formatSQLite:
+		return im.loadSQLite(ctx)
+	}
+	if table, ok := im.model.(*sqlTable); ok {
+		if err := table.describe(ctx, im.Client); err != nil {
+			return err
+		}
+	}
+	in, err := im.open(format)
+	if err != nil {
+		return err
+	}
+	return im.copy(ctx, in)
+}
+
+// open returns the rows of the file, with their ids.
+func (im *importer) open(format format) (in rows, err error) {
+	ids := &identified{names: im.model.ids(), apart: im.model.apart}
+	if im.NewIDs {
+		ids.names, ids.prefix = nil, im.at.idPrefix()
+	} else if im.IDColumn != "" && ids.names != nil {
+		ids.names = []string{im.IDColumn}
+	}
+	switch format {
+	case formatNPY:
+		im.unit = "row"
+		in, err = openNPY(im.src, im.File)
+	case formatJSON, formatJSONLines:
+		if im.Delimiter+im.Decimal+im.Quotes+im.Columns+im.Types != "" {
+			return nil, &OptionError{"--delimiter, --decimal, --quotes, --columns, --types", "are for tables, not for JSON"}
+		}
+		var isFrame bool
+		if in, isFrame = newJSON(im.src.text(), im.IDColumn == indexMember, im.notes); isFrame {
+			im.unit = "row"
+		}
+	default:
+		in, err = im.openTable(format, ids)
+	}
+	if err != nil || im.model.ids() == nil {
+		return in, err
+	}
+	ids.rows = in
+	return ids, nil
+}
+
+// openTable returns the rows of a table, and tells ids which column has them.
+func (im *importer) openTable(format format, ids *identified) (rows, error) {
+	o := &tableOptions{
+		delimiter: im.Delimiter, decimal: im.Decimal, quotes: im.Quotes, columnNames: splitNames(im.Columns), plain: im.Plain,
+		ids: ids.names, notes: im.notes, progress: im.progress,
+	}
+	o.sql, _ = im.model.(*sqlTable)
 	if o.decimal != "" && o.decimal != "." && o.decimal != "," {
 		return nil, &OptionError{"--decimal", "is . or ,"}
 	}
+	if o.quotes != "" && o.quotes != quotesCSV && o.quotes != quotesNone {
+		return nil, &OptionError{"--quotes", fmt.Sprintf("is %s or %s, not %q", quotesCSV, quotesNone, o.quotes)}
+	}
+	var err error
 	if o.types, err = parseTypes(im.Types); err != nil {
 		return nil, err
 	}
 	if format == formatTSV && o.delimiter == "" {
 		o.delimiter = "\t"
 	}
-	t, note, err := openTable(src, o)
+	t, err := openTable(im.src, o)
 	if err != nil {
 		return nil, err
 	}
-	if note != "" {
-		fmt.Fprintln(im.Report, note)
+	if im.IDColumn != "" && t.id >= 0 {
+		ids.names = []string{t.names[t.id]}
 	}
-	if len(o.ids) > 0 && len(t.names) > 0 && t.id < 0 {
-		return nil, fmt.Errorf("line %d: none of the columns %s has the id: --id-column names the one that does",
-			t.header, strings.Join(t.names, ", "))
+	if t.anonymousID {
+		ids.apart = func(string) bool { return true }
 	}
 	return t, nil
 }

@@ -13,17 +13,22 @@ import (
 // maxRecord is the most that a record of a text file may take. The nodes accept less.
 const maxRecord = 64 << 20
 
-// newJSON reads objects: one per line, in an array, or one after the other.
-func newJSON(text *bufio.Reader) rows {
+// newJSON reads objects: one per line, in an array, or one after the other. A single
+// one may be a frame; see expandFrame.
+func newJSON(text *bufio.Reader, keepIndex bool, notes io.Writer) (in rows, isFrame bool) {
 	head, _ := text.Peek(headBytes)
 	lines := bytes.SplitN(bytes.TrimLeft(head, " \t\r\n"), []byte("\n"), 3)
 	array := bytes.HasPrefix(lines[0], []byte("["))
 	// A single wrong line does not make a file of lines anything else.
 	if !array && (isObject(lines[0]) || len(lines) > 1 && isObject(lines[1]) || len(lines) == 1) {
-		return &jsonLines{text: text}
+		return expandFrame(&jsonLines{text: text}, keepIndex, notes)
 	}
 	feed := &lineCounter{Reader: text, line: 1}
-	return &jsonValues{feed: feed, decoder: jsontext.NewDecoder(feed), array: array}
+	in = &jsonValues{feed: feed, decoder: jsontext.NewDecoder(feed), array: array}
+	if array {
+		return in, false
+	}
+	return expandFrame(in, keepIndex, notes)
 }
 
 func isObject(line []byte) bool {

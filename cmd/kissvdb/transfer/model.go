@@ -18,7 +18,7 @@ import (
 type model interface {
 	// ids returns which columns can have the ids, the best first; nil = rows have none.
 	ids() []string
-	// apart reports whether a column has ids that are no part of the data.
+	// apart reports whether the column with the ids is no part of the data.
 	apart(name string) bool
 	// prepare is called before rows are written.
 	prepare(ctx context.Context, c *client.Client, batch []row) error
@@ -28,25 +28,8 @@ type model interface {
 	read(ctx context.Context, c *client.Client) iter.Seq2[row, error]
 }
 
-var errNoID = errors.New("has no id: --id-column names the column that has it")
-
-// text returns a string, or a number as it is written.
-func text(value jsontext.Value) (string, error) {
-	switch {
-	case value == nil:
-		return "", errNoID
-	case value.Kind() == '"':
-		return unquote(value), nil
-	case value.Kind() == '0':
-		return string(value), nil
-	}
-	if members, err := parseObject(value); err == nil && len(members) == 1 && members[0].name == "$oid" {
-		return text(members[0].value) // as MongoDB exports it
-	}
-	return "", fmt.Errorf("the id is text or a number, not %s", clip(value))
-}
-
-func clip(value jsontext.Value) string {
+// clip shortens a value for a message.
+func clip[T ~string | ~[]byte](value T) string {
 	const most = 40
 	if len(value) > most {
 		return strings.ToValidUTF8(string(value[:most]), "") + "..."
@@ -84,28 +67,14 @@ func appendExpiry(members []member, name string, at time.Time) []member {
 var errExpired = errors.New("expired")
 
 // keys is the keys of the store.
-type keys struct{ idColumn string }
+type keys struct{}
 
-func (k *keys) ids() []string {
-	if k.idColumn != "" {
-		return []string{k.idColumn}
-	}
-	return []string{"key"}
-}
+func (keys) ids() []string     { return []string{"key"} }
+func (keys) apart(string) bool { return true }
 
-func (k *keys) apart(name string) bool { return findColumn([]string{name}, k.ids()...) == 0 }
+func (keys) prepare(context.Context, *client.Client, []row) error { return nil }
 
-func (*keys) prepare(context.Context, *client.Client, []row) error { return nil }
-
-func (k *keys) write(b *batch, r row) error {
-	name := r.take(k.ids()...)
-	if name == nil {
-		return errors.New("has no key: --id-column names the column that has it")
-	}
-	key, err := text(name)
-	if err != nil {
-		return err
-	}
+func (keys) write(b *batch, r row) error {
 	options, expired, err := expiry(r.take("expires_at_ms"))
 	if err != nil {
 		return err
@@ -116,15 +85,15 @@ func (k *keys) write(b *batch, r row) error {
 	case i < 0:
 		return errors.New("has no value")
 	case len(r.members) > 1:
-		return fmt.Errorf("has %s beside the value: import such data as documents", r.members[len(r.members)-1-i].name)
+		return fmt.Errorf("has %s beside the value: import such data as documents", r.members[max(1-i, 0)].name)
 	case expired:
 		return errExpired
 	}
-	b.Put(key, r.members[i].value, options...)
+	b.Put(r.id, r.members[i].value, options...)
 	return nil
 }
 
-func (k *keys) read(ctx context.Context, c *client.Client) iter.Seq2[row, error] {
+func (keys) read(ctx context.Context, c *client.Client) iter.Seq2[row, error] {
 	return func(yield func(row, error) bool) {
 		for item, err := range c.List(ctx, "") {
 			if strings.HasPrefix(item.Key, indexPrefix) {
@@ -145,10 +114,7 @@ const (
 
 // documents is a collection of documents. A row is the document itself. Its id is in the
 // member _id, which is no part of the document, or in another, which is.
-type documents struct {
-	name     string
-	idColumn string
-}
+type documents struct{ name string }
 
 // Members of a row that are not of the document.
 const (
@@ -157,29 +123,12 @@ const (
 	expiryMember = "_expires_at_ms"
 )
 
-func (d *documents) ids() []string {
-	if d.idColumn != "" {
-		return []string{d.idColumn}
-	}
-	return []string{idMember, "id"}
-}
-
+func (*documents) ids() []string          { return []string{idMember, "id"} }
 func (*documents) apart(name string) bool { return name == idMember }
 
 func (*documents) prepare(context.Context, *client.Client, []row) error { return nil }
 
 func (d *documents) write(b *batch, r row) error {
-	i := r.find(d.ids()...)
-	if i < 0 {
-		return errNoID
-	}
-	id, err := text(r.members[i].value)
-	if err != nil {
-		return err
-	}
-	if r.members[i].name == idMember {
-		r.take(idMember)
-	}
 	options, expired, err := expiry(r.take(expiryMember))
 	if err != nil {
 		return err
@@ -190,11 +139,11 @@ func (d *documents) write(b *batch, r row) error {
 	whole := r.find(wholeMember)
 	switch {
 	case whole < 0:
-		b.PutDocument(d.name, id, jsontext.Value(appendObject(nil, r.members)), options...)
+		b.PutDocument(d.name, r.id, jsontext.Value(appendObject(nil, r.members)), options...)
 	case len(r.members) > 1:
 		return fmt.Errorf("has other members beside %s, which is the whole document", wholeMember)
 	default:
-		b.PutDocument(d.name, id, r.members[whole].value, options...)
+		b.PutDocument(d.name, r.id, r.members[whole].value, options...)
 	}
 	return nil
 }

@@ -177,7 +177,7 @@ func (n *npyRows) next() (row, error) {
 	}
 	r := row{line: int(n.row)}
 	if n.others == nil {
-		r.members = []member{newMember("id", strconv.AppendInt(nil, n.row, 10))}
+		r.id = strconv.FormatInt(n.row, 10)
 	} else {
 		other, err := n.others.next()
 		if errors.Is(err, io.EOF) {

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -31,25 +29,24 @@ const cleanRows = `{"id":1,"title":"Ficciones","price":12.50,"stock":3,"added":"
 {"id":4,"title":"Pedro Páramo","price":8.75,"stock":7,"added":"2024-03-15","note":"niño"}
 `
 
+// readAll returns the rows of a file for a collection of documents, one in each line.
 func readAll(t *testing.T, name, content string, im Import) (got, report string, err error) {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), name)
-	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	src, err := openSource(path, nil)
+	src, err := openSource("-", strings.NewReader(content))
 	if err != nil {
-		t.Fatal(err)
+		return "", "", err
 	}
 	defer src.close()
-	model := &documents{name: "books", idColumn: im.IDColumn}
-	format, err := chooseFormat(im.Format, path, model)
-	if err != nil {
-		t.Fatal(err)
-	}
 	var notes bytes.Buffer
-	im.Report = &notes
-	in, err := im.open(src, format, model, func() {})
+	run := &importer{Import: &im, model: &documents{name: "books"}, src: src, at: &checkpoint{Key: "new"}, notes: &notes, progress: func() {}}
+	format, err := src.format(im.Format, name, run.model)
+	if err == nil {
+		err = src.setEncoding(im.Encoding, &notes)
+	}
+	var in rows
+	if err == nil {
+		in, err = run.open(format)
+	}
 	for err == nil {
 		var r row
 		if r, err = in.next(); err != nil {
@@ -61,7 +58,7 @@ func readAll(t *testing.T, name, content string, im Import) (got, report string,
 		}
 		got += string(appendObject(nil, r.members)) + "\n"
 	}
-	if err.Error() == "EOF" {
+	if err == io.EOF {
 		err = nil
 	}
 	return got, notes.String(), err
@@ -83,7 +80,7 @@ func semicolons(table string) string {
 
 // TestTablesAsPeopleSaveThem reads a table in many forms: the rows are always the same.
 func TestTablesAsPeopleSaveThem(t *testing.T) {
-	crlf := strings.ReplaceAll(cleanTable, "\n", "\r\n")
+	crlf := strings.NewReplacer("two\n", "two\n", "\n", "\r\n").Replace(cleanTable)
 	tests := []struct {
 		name, text string
 		im         Import
@@ -214,7 +211,7 @@ func TestKindsOfColumns(t *testing.T) {
 // TestRejectedLines: what is wrong with a line is told, and the others are read.
 func TestRejectedLines(t *testing.T) {
 	for _, tt := range []struct{ name, text, report, want string }{
-		{"a.csv", "id,a\n1,2\n2,\"x\"y,3\n3,4\n4,5,6\n", "line 3: column 5: extraneous or missing \" in quoted-field\nline 5: has 3 cells, the header has 2\n", "{\"id\":1,\"a\":2}\n{\"id\":3,\"a\":4}\n"},
+		{"a.csv", "id,a\n1,2\n2,\"x\"y,3\n3,4\n4,5,6\n", "line 3: a cell has text after its closing quote: " + quotesHint + "\nline 5: has 3 cells, the header has 2\n", "{\"id\":1,\"a\":2}\n{\"id\":3,\"a\":4}\n"},
 		{"a.csv", "id,a\n1,12\" pipe\n2,b\n", "", "{\"id\":1,\"a\":\"12\\\" pipe\"}\n{\"id\":2,\"a\":\"b\"}\n"},
 		{"a.jsonl", "{\"id\":1}\n\n{\"id\":2,}\n[3]\n{\"id\":4}\n", "line 3: is not valid JSON: invalid character ',' at start of value (byte 8)\nline 4: is not a JSON object\n", "{\"id\":1}\n{\"id\":4}\n"},
 		{"a.json", "[\n{\"id\":1},\n7,\n{\"id\":\n4}\n]\n", "line 3: is not a JSON object\n", "{\"id\":1}\n{\"id\":4}\n"},
@@ -245,29 +242,18 @@ func FuzzText(f *testing.F) {
 	f.Add([]byte(byteOrderMark+semicolons(cleanTable)), false)
 	f.Add([]byte(cleanRows), true)
 	f.Add([]byte("[{\"a\":1},\n{}]"), true)
-	dir := f.TempDir()
+	f.Add([]byte(`{"id":{"0":1,"1":2}}`), true)
 	f.Fuzz(func(t *testing.T, text []byte, isJSON bool) {
-		file, err := os.CreateTemp(dir, "")
-		if err != nil {
-			t.Fatal(err)
-		}
-		src := &source{file: file, size: int64(len(text)), scratch: true}
-		defer src.close()
-		if _, err := file.Write(text); err != nil {
-			t.Fatal(err)
-		}
-		format := formatCSV
+		name := "a.csv"
 		if isJSON {
-			format = formatJSON
+			name = "a.json"
 		}
-		in, err := (&Import{Report: io.Discard}).open(src, format, &documents{name: "books"}, func() {})
-		for n := 0; err == nil; n++ {
-			var r row
-			if r, err = in.next(); err == nil && r.err == nil && !jsontext.Value(appendObject(nil, r.members)).IsValid(jsontext.AllowDuplicateNames(true)) {
-				t.Fatalf("row %d: %s", n, appendObject(nil, r.members))
-			}
-			if n > len(text) {
-				t.Fatalf("%d rows of %d bytes", n, len(text))
+		got, _, _ := readAll(t, name, string(text), Import{NewIDs: true})
+		for d := jsontext.NewDecoder(strings.NewReader(got)); ; {
+			if _, err := d.ReadValue(); err == io.EOF {
+				break
+			} else if err != nil {
+				t.Fatalf("%v: %s", err, got)
 			}
 		}
 	})

@@ -43,6 +43,20 @@ func (b *bar) show(read int64, rows int) {
 	fmt.Fprint(b.out, clearLine, line)
 }
 
+// above returns a writer that clears the bar before it writes to w.
+func (b *bar) above(w io.Writer) io.Writer { return aboveBar{b, w} }
+
+type aboveBar struct {
+	bar *bar
+	w   io.Writer
+}
+
+// Write implements io.Writer.
+func (a aboveBar) Write(p []byte) (int, error) {
+	a.bar.clear()
+	return a.w.Write(p)
+}
+
 // clear makes room for other text.
 func (b *bar) clear() {
 	if b.out != nil && !b.last.IsZero() {

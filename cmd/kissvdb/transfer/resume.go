@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -20,23 +21,21 @@ type checkpoint struct {
 	Modified time.Time
 	Rows     int    // that are done: written, rejected or expired
 	Key      string // of the writes that must not happen twice
+	Staged   bool   // the rows are those of a script's result, not its statements
 
-	path string // "" = the checkpoint is not kept
+	resumed bool
+	path    string // "" = the checkpoint is not kept
 }
 
 func openCheckpoint(im *Import, src *source) (*checkpoint, error) {
-	info, err := src.file.Stat()
-	if err != nil {
-		return nil, err
-	}
-	at := &checkpoint{Into: im.Into, Size: info.Size(), Modified: info.ModTime().UTC(), Key: "import-" + rand.Text()}
-	if src.scratch {
+	at := &checkpoint{Into: im.Into, Key: keyPrefix + rand.Text()}
+	if src.origin == nil {
 		if im.Resume {
 			return nil, &OptionError{"--resume", "needs a file: the standard input is not there again"}
 		}
 		return at, nil
 	}
-	at.path = im.File + ".import"
+	at.path, at.Size, at.Modified = im.File+".import", src.origin.Size(), src.origin.ModTime().UTC()
 	if !im.Resume {
 		return at, nil
 	}
@@ -54,8 +53,16 @@ func openCheckpoint(im *Import, src *source) (*checkpoint, error) {
 	if last.Into != at.Into || last.Size != at.Size || !last.Modified.Equal(at.Modified) {
 		return nil, fmt.Errorf("%s is about an import of another file or to another place: start again without --resume", at.path)
 	}
-	at.Rows, at.Result, at.Key = last.Rows, last.Result, last.Key
-	return at, nil
+	last.path, last.resumed = at.path, true
+	return &last, nil
+}
+
+const keyPrefix = "import-"
+
+// idPrefix returns the start of new ids. It is the same after a resumption, so that rows
+// that are sent again replace themselves.
+func (c *checkpoint) idPrefix() string {
+	return fmt.Sprintf("%.12s", strings.ToLower(strings.TrimPrefix(c.Key, keyPrefix)))
 }
 
 // save replaces the file. A folder that cannot be written to has none, and the import

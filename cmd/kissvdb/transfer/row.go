@@ -12,7 +12,8 @@ import (
 
 // row is one record of a file or of the store: a JSON object.
 type row struct {
-	line    int // where it starts in the file
+	line    int    // where it starts in the file
+	id      string // of a row that is imported; "" = it has none
 	members []member
 	columns []string  // of the table that the row is from; nil = it is from none
 	vector  []float32 // a member that is not needed as text

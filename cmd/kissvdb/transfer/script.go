@@ -3,99 +3,42 @@ package transfer
 import (
 	"bufio"
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"io"
-	"iter"
 	"regexp"
-	"strings"
+	"unicode/utf8"
 
-	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 )
 
-// maxScript is the size of a dump that is sent as one request. It then happens completely
-// or not at all, and its tables may refer to each other in any order.
-const maxScript = 8 << 20
-
-// openDump returns the statements of a dump or of a SQLite file. If all of it fits in a
-// request, it is in whole instead.
-func (im *Import) openDump(ctx context.Context, src *source, format format) (whole string, in rows, err error) {
-	head, _ := bufio.NewReader(src.bytes()).Peek(len(sqliteMagic)) // an error comes again
-	if format == formatSQLite || string(head) == sqliteMagic {
-		f, err := openSQLite(src.file.Name(), "ro")
-		if err != nil {
-			return "", nil, err
-		}
-		src.closers = append(src.closers, f.conn.Close)
-		if src.size < maxScript {
-			var text bytes.Buffer
-			if err := encodeSQL(&text, dump(ctx, f)); err != nil || text.Len() < maxScript {
-				return text.String(), nil, err
-			}
-		}
-		next, stop := iter.Pull2(dump(ctx, f))
-		src.closers = append(src.closers, func() error { stop(); return nil })
-		return "", &changes{pull: next}, nil
-	}
-	note, err := src.setEncoding(im.Encoding)
-	if note != "" {
-		fmt.Fprintln(im.Report, note)
-	}
-	if err != nil || src.size >= maxScript {
-		return "", &scriptReader{text: src.text(), line: 1}, err
-	}
-	text, err := io.ReadAll(src.text())
-	return string(text), nil, err
-}
-
-// runScript runs a whole dump.
-func runScript(ctx context.Context, c *client.Client, text string) (Result, error) {
-	if strings.TrimSpace(text) == "" {
-		return Result{}, nil
-	}
-	script, err := c.Script(ctx, text, nil)
-	if err != nil {
-		return Result{}, err
-	}
-	return Result{Written: script.Statements}, nil
-}
-
-// changes is the statements of a dump that is made while it is read.
-type changes struct {
-	pull func() (change, error, bool)
-	n    int
-}
-
-func (c *changes) next() (row, error) {
-	change, err, ok := c.pull()
-	if !ok {
-		return row{}, io.EOF
-	}
-	c.n++
-	return row{line: c.n, change: &change}, err
-}
-
-// vital reports whether an import cannot go on without a row: it makes a table, for
-// example.
-func (r *row) vital() bool {
-	return r.change != nil && r.change.values == nil && !insertion.MatchString(r.change.sql)
-}
-
 var (
 	insertion = regexp.MustCompile(`(?i)^(INSERT|REPLACE)\b`)
+	query     = regexp.MustCompile(`(?i)^(SELECT|VALUES|EXPLAIN)\b`)
+	with      = regexp.MustCompile(`(?i)^WITH\b`)
+	writeVerb = regexp.MustCompile(`(?i)\b(INSERT|REPLACE|UPDATE|DELETE)\b`)
+	vacuum    = regexp.MustCompile(`(?i)^VACUUM(\s+main)?$`)
 	// Statements around a dump. Its transactions are those of the import.
 	bracket = regexp.MustCompile(`(?i)^(BEGIN|COMMIT|END)\b|^PRAGMA\s+foreign_keys\b`)
+	// Commands of the sqlite3 shell that only affect what it prints.
+	displayCommand = regexp.MustCompile(`^\.(bail|changes|databases|echo|eqp|explain|headers?|indexes|mode|nullvalue|print|schema|separator|show|stats|tables|timeout|timer|width)\b`)
+	exitCommand    = regexp.MustCompile(`^\.(exit|quit)\b`)
 )
 
-// scriptReader splits a long text into statements.
+// hasNoEffect reports whether a statement leaves the data as it is.
+func hasNoEffect(sql string) bool {
+	return query.MatchString(sql) || vacuum.MatchString(sql) || with.MatchString(sql) && !writeVerb.MatchString(sql)
+}
+
+// scriptReader splits a script into statements.
 type scriptReader struct {
 	text  *bufio.Reader
 	line  int
 	ready []row
 	ended bool
 }
+
+func newScriptReader(src *source) *scriptReader { return &scriptReader{text: src.text(), line: 1} }
 
 func (s *scriptReader) next() (row, error) {
 	for len(s.ready) == 0 {
@@ -119,23 +62,22 @@ const sentinel = "SELECT 'the part ends here'"
 func (s *scriptReader) split() error {
 	var part []byte
 	for enough := headBytes; ; {
-		line, err := readLine(s.text)
+		line, err := s.readLine(part)
 		part = append(part, line...)
 		if s.ended = errors.Is(err, io.EOF); err != nil && !s.ended {
-			return fmt.Errorf("line %d: %w", s.line, err)
+			return fmt.Errorf("line %d: %w", s.line+bytes.Count(part, []byte("\n")), err)
 		}
-		if !s.ended && (len(part) < enough || !bytes.HasSuffix(bytes.TrimSpace(line), []byte(";"))) {
+		if !s.ended && len(part) <= maxRecord && (len(part) < enough || !bytes.HasSuffix(bytes.TrimSpace(line), []byte(";"))) {
 			continue
 		}
 		found, err := sqlite.Split(string(part) + "\n;" + sentinel)
-		if last := len(found) - 1; err == nil && string(found[last].SQL) == sentinel {
+		last := len(found) - 1
+		if err == nil && last >= 0 && string(found[last].SQL) == sentinel && (s.ended || sqlite.Complete(string(part))) {
 			at := 0
 			for _, statement := range found[:last] {
 				start := at + bytes.Index(part[at:], statement.SQL)
 				s.line += bytes.Count(part[at:start], []byte("\n"))
-				if !bracket.Match(statement.SQL) {
-					s.ready = append(s.ready, row{line: s.line, change: &change{sql: string(statement.SQL)}})
-				}
+				s.ready = append(s.ready, row{line: s.line, change: &change{sql: string(statement.SQL)}})
 				at = start + len(statement.SQL)
 				s.line += bytes.Count(statement.SQL, []byte("\n"))
 			}
@@ -143,8 +85,52 @@ func (s *scriptReader) split() error {
 			return nil
 		}
 		if s.ended || len(part) > maxRecord {
-			return fmt.Errorf("line %d: a statement or a quoted text does not end", s.line)
+			return fmt.Errorf("line %d or later: a statement, a comment or a quoted text does not end", s.line)
 		}
 		enough = 2 * len(part)
 	}
+}
+
+// readLine returns the line that follows part. A command of the shell becomes an empty
+// line.
+func (s *scriptReader) readLine(part []byte) ([]byte, error) {
+	line, err := readLine(s.text)
+	switch {
+	case err != nil:
+		return line, err
+	case bytes.IndexByte(line, 0) >= 0:
+		return nil, errors.New("has a NUL character, so it is not SQL")
+	case line[0] != '.' || !betweenStatements(part):
+		return line, nil
+	case displayCommand.Match(line):
+		return []byte("\n"), nil
+	case exitCommand.Match(line):
+		return nil, io.EOF
+	}
+	return nil, fmt.Errorf("%s is a command of the sqlite3 shell: run the script there, and import its database", clip(bytes.TrimSpace(line)))
+}
+
+// betweenStatements reports whether a text ends after a statement, outside a comment.
+func betweenStatements(part []byte) bool {
+	return sqlite.Complete(string(part)) && !sqlite.Complete(string(part)+"x")
+}
+
+// effective is the statements of a script that are sent when it is imported in parts.
+type effective struct{ script rows }
+
+func (e effective) next() (row, error) {
+	r, err := e.script.next()
+	for err == nil && (bracket.MatchString(r.change.sql) || hasNoEffect(r.change.sql)) {
+		r, err = e.script.next()
+	}
+	if err == nil && !utf8.ValidString(r.change.sql) {
+		r.err = errNotUTF8
+	}
+	return r, err
+}
+
+// vital reports whether an import cannot go on without a row: it makes a table, for
+// example.
+func (r *row) vital() bool {
+	return r.change != nil && r.change.values == nil && !insertion.MatchString(r.change.sql)
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"slices"
 	"unicode"
@@ -21,51 +22,56 @@ import (
 
 // source is a file that can be read several times, as UTF-8 whatever its encoding.
 type source struct {
-	file    *os.File
-	closers []func() error // of what else was opened to read it
-	size    int64
-	scratch bool              // file is a copy of the standard input
-	charset encoding.Encoding // nil = UTF-8
-	read    int64             // bytes of the file that the newest reader has taken
+	file     *os.File // may be a temporary one with the content
+	size     int64
+	origin   fs.FileInfo // of the named file; nil = it is a stream
+	unpacked bool
+	closers  []func() error    // of all that was opened to read it
+	charset  encoding.Encoding // nil = UTF-8
+	read     int64             // bytes of the file that the newest reader has taken
 }
 
-// openSource opens a file. The standard input, or a pipe, is copied to a temporary file
-// first.
+// openSource opens a file. The standard input, a pipe and the content of a compressed
+// file are copied to a temporary file first.
 func openSource(path string, stdin io.Reader) (*source, error) {
-	if path != "-" {
-		file, err := os.Open(path)
-		if err != nil {
-			return nil, err
-		}
-		info, err := file.Stat()
-		if err == nil && info.Mode().IsRegular() {
-			return &source{file: file, size: info.Size()}, nil
-		}
-		defer file.Close()
-		if err != nil {
-			return nil, err
-		}
-		stdin = file
+	s := &source{}
+	err := s.open(path, stdin)
+	if err == nil {
+		err = s.unpack()
 	}
-	file, err := os.CreateTemp("", "kissvdb-import-")
+	if err == nil {
+		err = s.checkReadable()
+	}
 	if err != nil {
-		return nil, err
-	}
-	s := &source{file: file, scratch: true}
-	if s.size, err = io.Copy(file, stdin); err != nil {
 		s.close()
 		return nil, err
 	}
 	return s, nil
 }
 
+func (s *source) open(path string, stdin io.Reader) error {
+	if path == "-" {
+		return s.spool(stdin)
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	s.closers = append(s.closers, file.Close)
+	info, err := file.Stat()
+	if err != nil {
+		return err
+	}
+	if !info.Mode().IsRegular() {
+		return s.spool(file)
+	}
+	s.file, s.size, s.origin = file, info.Size(), info
+	return nil
+}
+
 func (s *source) close() {
 	for _, closer := range slices.Backward(s.closers) {
 		_ = closer() // it was only read
-	}
-	s.file.Close()
-	if s.scratch {
-		os.Remove(s.file.Name())
 	}
 }
 
@@ -98,7 +104,8 @@ func (s *source) text() *bufio.Reader {
 		_, _ = text.Discard(len(byteOrderMark)) // it is in the buffer
 	}
 	head, _ := text.Peek(headBytes)
-	if returns := bytes.Count(head, []byte("\r")); returns > bytes.Count(head, []byte("\n")) && !bytes.Contains(head, []byte("\r\n")) {
+	first, _, _ := bytes.Cut(head, []byte("\n"))
+	if bytes.Contains(first, []byte("\r")) && bytes.Count(head, []byte("\r")) > bytes.Count(head, []byte("\n")) && !bytes.Contains(head, []byte("\r\n")) {
 		return bufio.NewReaderSize(&oldMac{text}, headBytes) // lines that end as on old Macs
 	}
 	return text
@@ -123,35 +130,38 @@ func (m *oldMac) Read(p []byte) (int, error) {
 	return n, err
 }
 
+var errNotUTF8 = errors.New("the text is not UTF-8: --encoding names its encoding")
+
 // setEncoding sets the encoding to the named one, or without a name to the one that the
-// file has. note tells what was guessed.
-func (s *source) setEncoding(name string) (note string, err error) {
+// file has. notes is told what was guessed.
+func (s *source) setEncoding(name string, notes io.Writer) (err error) {
 	if name != "" {
 		if s.charset, err = htmlindex.Get(name); err != nil {
-			return "", &OptionError{"--encoding", fmt.Sprintf("%q is not known; examples are utf-8, windows-1252, macintosh, gbk", name)}
+			return &OptionError{"--encoding", fmt.Sprintf("%q is not known; examples are utf-8, windows-1252, macintosh, gbk", name)}
 		}
 		if s.charset == unicodetext.UTF8 {
 			s.charset = nil
 		}
-		return "", nil
+		return nil
 	}
 	r := bufio.NewReaderSize(s.bytes(), headBytes)
 	start, err := r.Peek(4)
 	if err != nil && !errors.Is(err, io.EOF) {
-		return "", err
+		return err
 	}
 	if s.charset = wideEncoding(start); s.charset != nil {
-		return "", nil
+		return nil
 	}
 	line, sample, err := firstNotUTF8(r)
 	if err != nil || sample == nil {
-		return "", err
+		return err
 	}
 	if !western(sample) {
-		return "", fmt.Errorf("line %d: the text is not UTF-8: --encoding names its encoding", line)
+		return fmt.Errorf("line %d: %w", line, errNotUTF8)
 	}
 	s.charset = charmap.Windows1252
-	return "The text is read as Windows-1252. If letters are wrong, name its encoding with --encoding.", nil
+	fmt.Fprintln(notes, "The text is read as Windows-1252. If letters are wrong, name its encoding with --encoding.")
+	return nil
 }
 
 // wideEncoding returns the encoding of a text whose characters have two or four bytes,

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -51,7 +50,7 @@ func contents(t *testing.T, db database) string {
 	for _, query := range []string{
 		"SELECT type, name, sql FROM sqlite_schema WHERE name <> '_kissvdb' AND name NOT LIKE 'sqlite%' ORDER BY name",
 		"SELECT id, title, hex(title), quote(price), hex(cover), typeof(cover), quote(anything), before FROM books",
-		"SELECT * FROM loans", "SELECT a, typeof(a), b FROM pairs", "SELECT count(*) FROM empty", "SELECT * FROM cheap", "SELECT what FROM log",
+		"SELECT * FROM loans", "SELECT a, typeof(a), b FROM pairs", "SELECT count(*) FROM empty", "SELECT id, price, cover FROM cheap", "SELECT what FROM log",
 		"SELECT rowid, * FROM words WHERE words MATCH 'three'", "SELECT rowid FROM titles WHERE titles MATCH 'lines'",
 		"SELECT * FROM sqlite_sequence", "PRAGMA user_version",
 	} {
@@ -104,53 +103,6 @@ func TestDatabase(t *testing.T) {
 	}
 }
 
-// TestTables exports the rows of a table in every format, and imports them into another.
-func TestTables(t *testing.T) {
-	c := startSQL(t)
-	const columns = " (n INTEGER PRIMARY KEY, t TEXT, r REAL, b BLOB, x)"
-	if _, err := c.Exec(t.Context(), "CREATE TABLE source"+columns); err != nil {
-		t.Fatal(err)
-	}
-	r := rand.New(rand.NewPCG(3, 4))
-	values := []any{nil, 7, 1.5, 1e300, "", "7", "1.50", "a,b;c", "true", []byte("\x00\xff"), []byte{}, `{"blob":"AQID"}`, "[1]"}
-	for i := range 60 {
-		if _, err := c.Exec(t.Context(), "INSERT INTO source VALUES (?, ?, ?, ?, ?)", i, values[r.IntN(len(values))], r.NormFloat64(), values[r.IntN(len(values))], values[r.IntN(len(values))]); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if _, err := c.Exec(t.Context(), "UPDATE source SET x = 9e999 WHERE n = 1"); err != nil {
-		t.Fatal(err)
-	}
-	const all = "SELECT n, typeof(t), hex(t), quote(r), typeof(b), hex(b), typeof(x), quote(x) FROM "
-	for _, format := range textFormats {
-		t.Run(string(format), func(t *testing.T) {
-			if _, err := c.Exec(t.Context(), "CREATE TABLE to_"+string(format)+columns); err != nil {
-				t.Fatal(err)
-			}
-			file := filepath.Join(t.TempDir(), "t."+string(format))
-			if n, err := (&Export{Client: c, From: "sql/source", File: file}).Run(t.Context()); err != nil || n != 60 {
-				t.Fatal(n, err)
-			}
-			if done, err := (&Import{Client: c, Into: "sql/to_" + string(format), File: file, Report: t.Output()}).Run(t.Context()); err != nil || done.Written != 60 {
-				t.Fatal(done, err)
-			}
-			dump := func(table string) (text string) {
-				for r, err := range (cluster{c}).query(t.Context(), all+table+" ORDER BY n") {
-					if err != nil {
-						t.Fatal(err)
-					}
-					text += fmt.Sprintf("%s\n", r)
-				}
-				return text
-			}
-			if got, want := dump("to_"+string(format)), dump("source"); got != want {
-				text, _ := os.ReadFile(file)
-				t.Errorf("got\n%s\nwant\n%s\n%s", got, want, text)
-			}
-		})
-	}
-}
-
 // TestLargeDatabase imports databases that do not fit in one request.
 func TestLargeDatabase(t *testing.T) {
 	dir := t.TempDir()
@@ -176,7 +128,7 @@ func TestLargeDatabase(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(encodeSQL(out, dump(t.Context(), f)), out.Close()); err != nil {
+	if err := errors.Join(encodeSQL(out, f.dump(t.Context(), false)), out.Close()); err != nil {
 		t.Fatal(err)
 	}
 	for _, path := range []string{file, text} {

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"iter"
 	"math"
@@ -23,14 +24,18 @@ const sqliteMagic = "SQLite format 3\x00"
 // sqliteFile is a file of SQLite.
 type sqliteFile struct{ conn *sqlite3.Conn }
 
-// openSQLite opens a file. mode is that of SQLite's URIs: ro or rw.
+// openSQLite opens a file. mode is that of SQLite's URIs: ro, rw, rwc or memory. As
+// in the sqlite3 shell, a text may be in double quotes. SQL cannot reach other files.
 func openSQLite(path, mode string) (*sqliteFile, error) {
 	name := (&url.URL{Scheme: "file", OmitHost: true, Path: path, RawQuery: "mode=" + mode}).String()
 	conn, err := sqlite3.Open(name)
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(fts5.Register(conn), rtree.Register(conn)); err != nil {
+	conn.Limit(sqlite3.LIMIT_ATTACHED, 0)
+	_, errDDL := conn.Config(sqlite3.DBCONFIG_DQS_DDL, true)
+	_, errDML := conn.Config(sqlite3.DBCONFIG_DQS_DML, true)
+	if err := errors.Join(errDDL, errDML, fts5.Register(conn), rtree.Register(conn)); err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
 	return &sqliteFile{conn}, nil
@@ -57,6 +62,37 @@ func (f *sqliteFile) query(ctx context.Context, sql string) iter.Seq2[[]jsontext
 	}
 }
 
+// exists reports whether a query succeeds and has a row.
+func (f *sqliteFile) exists(ctx context.Context, sql string) bool {
+	for _, err := range f.query(ctx, sql) {
+		return err == nil
+	}
+	return false
+}
+
+// exec runs statements from outside. The engine panics if one exhausts its memory.
+func (f *sqliteFile) exec(sql string) (err error) {
+	defer func() {
+		if reason := recover(); reason != nil {
+			err = fmt.Errorf("SQLite cannot run the statement: %v", reason)
+		}
+	}()
+	return f.conn.Exec(sql)
+}
+
+// rows returns the rows of tables, one table after the other, in the order of their rowids.
+func (f *sqliteFile) rows(ctx context.Context, tables []*tableItem) iter.Seq2[tableRow, error] {
+	return func(yield func(tableRow, error) bool) {
+		for _, t := range tables {
+			for values, err := range f.query(ctx, "SELECT "+strings.Join(quoteNames(t.columns), ",")+" FROM "+sqlite3.QuoteIdentifier(t.name)+" NOT INDEXED") {
+				if !yield(tableRow{t, values}, err) {
+					return
+				}
+			}
+		}
+	}
+}
+
 func columnValue(stmt *sqlite3.Stmt, i int) jsontext.Value {
 	switch stmt.ColumnType(i) {
 	case sqlite3.INTEGER:
@@ -64,7 +100,7 @@ func columnValue(stmt *sqlite3.Stmt, i int) jsontext.Value {
 	case sqlite3.FLOAT:
 		return quoteReal(stmt.ColumnFloat(i))
 	case sqlite3.TEXT:
-		return quote(stmt.ColumnText(i))
+		return quoteText(stmt.ColumnRawText(i))
 	case sqlite3.BLOB:
 		return quoteBlob(stmt.ColumnRawBlob(i))
 	}
@@ -73,8 +109,11 @@ func columnValue(stmt *sqlite3.Stmt, i int) jsontext.Value {
 
 // quoteReal returns a number that is not taken for an integer.
 func quoteReal(x float64) jsontext.Value {
-	if math.IsInf(x, 0) {
-		return jsontext.Value("null") // dump tells it from NULL
+	switch {
+	case math.IsInf(x, 1):
+		return jsontext.Value(infinite)
+	case math.IsInf(x, -1):
+		return jsontext.Value("-" + infinite)
 	}
 	text := strconv.FormatFloat(x, 'g', -1, 64)
 	if !strings.ContainsAny(text, ".e") {

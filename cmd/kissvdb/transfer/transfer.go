@@ -1,15 +1,19 @@
 // Package transfer exports data of a cluster to files, and imports files as people save
 // them. It uses the API only.
 //
-//	import.go, export.go            the two directions
-//	source.go, table.go, column.go  text files: encodings, delimiters, kinds of values
-//	lines.go                        JSON
-//	npy.go                          arrays of NumPy
-//	sql.go, sqlitefile.go           dumps of SQL databases, and SQLite files
-//	script.go                       dumps that are imported
-//	model.go, vectors.go, tables.go what a row is in each part of the store
-//	write.go, resume.go             transactions, and how far they got
-//	progress.go                     the progress bar
+//	import.go, export.go               the two directions
+//	source.go, unpack.go               files: encodings, compression, signatures
+//	csv.go, header.go, table.go        tables: records, names of columns, rows
+//	column.go, infer.go, number.go     the types of their columns
+//	tablewriter.go, formula.go         tables that are exported
+//	lines.go, frame.go                 JSON, and the tables of pandas in it
+//	npy.go                             arrays of NumPy
+//	sql.go, dump.go, sqlitefile.go     values, schemas and dumps of SQL databases
+//	load.go, script.go, filedump.go    scripts and SQLite files that are imported
+//	model.go, vectors.go, sqltable.go  what a row is in each part of the store
+//	id.go                              the ids of rows
+//	write.go, resume.go                transactions, and how far they got
+//	progress.go                        the progress bar
 package transfer
 
 import (
@@ -40,6 +44,9 @@ const (
 	formatSQLite    format = "sqlite"
 )
 
+// isDump reports whether a format has a schema with its rows.
+func (f format) isDump() bool { return f == formatSQL || f == formatSQLite }
+
 // extensions are the formats by the end of a file's name.
 var extensions = map[string]format{
 	".jsonl": formatJSONLines, ".ndjson": formatJSONLines, ".json": formatJSON,
@@ -48,16 +55,8 @@ var extensions = map[string]format{
 	".sql": formatSQL, ".sqlite": formatSQLite, ".sqlite3": formatSQLite, ".db": formatSQLite,
 }
 
-// chooseFormat returns the named format, or that of a file's name. The standard input
-// and output have JSON Lines, or a dump of the SQL database.
-func chooseFormat(named, path string, m model) (format, error) {
-	f, err := findFormat(named, path, m)
-	if err != nil {
-		return "", err
-	}
-	return f, checkFormat(f, m)
-}
-
+// findFormat returns the named format, or that of a file's name. The standard input and
+// output have JSON Lines, or a dump of the SQL database.
 func findFormat(named, path string, m model) (format, error) {
 	if named != "" {
 		for _, f := range extensions {
@@ -81,23 +80,23 @@ func findFormat(named, path string, m model) (format, error) {
 }
 
 // chooseModel returns the part of the store that a text such as doc/books names. notes
-// is told what an import creates.
-func chooseModel(where, idColumn, metric string, notes io.Writer) (model, error) {
+// receives notes and warnings.
+func chooseModel(where, metric string, notes io.Writer) (model, error) {
 	if metric != "" && metric != string(client.Cosine) && metric != string(client.Dot) {
 		return nil, &OptionError{"--metric", "is cosine or dot"}
 	}
 	kind, name, named := strings.Cut(where, "/")
 	switch {
 	case kind == "state" && !named:
-		return &keys{idColumn: idColumn}, nil
+		return keys{}, nil
 	case kind == "doc" && name != "":
-		return &documents{name: name, idColumn: idColumn}, nil
+		return &documents{name: name}, nil
 	case kind == "vector" && name != "":
-		return &vectors{name: name, idColumn: idColumn, metric: client.Metric(metric), notes: notes}, nil
+		return &vectors{name: name, metric: client.Metric(metric), notes: notes}, nil
 	case kind == "sql" && !named:
 		return statements{}, nil
 	case kind == "sql" && name != "":
-		return &rowsOfTable{name: name, notes: notes}, nil
+		return &sqlTable{name: name, notes: notes}, nil
 	}
 	return nil, &OptionError{where, "is not state, doc/NAME, vector/NAME, sql or sql/TABLE"}
 }
@@ -106,10 +105,10 @@ func chooseModel(where, idColumn, metric string, notes io.Writer) (model, error)
 func checkFormat(f format, m model) error {
 	_, isVectors := m.(*vectors)
 	_, isSQL := m.(statements)
-	switch isDump := f == formatSQL || f == formatSQLite; {
-	case isSQL && !isDump:
+	switch {
+	case isSQL && !f.isDump():
 		return &OptionError{"--format", "of a whole SQL database is sql or sqlite; sql/TABLE has the others"}
-	case isDump && !isSQL:
+	case f.isDump() && !isSQL:
 		return &OptionError{"--format", string(f) + " is for a whole SQL database, which is named sql"}
 	case f == formatNPY && !isVectors:
 		return &OptionError{"--format", "npy is for vectors"}

@@ -6,10 +6,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -32,95 +30,11 @@ var texts = []string{
 	"", " ", "a", "ñandú", "中文 🙂", " padded ", "tab\tand;semicolon,comma|bar", "line\nend", "windows\r\nend", "\r", `"`, `""`, `"quoted"`, `12" pipe`,
 	"7", "007", "-0", "1e5", "1.5", "1,5", "1.234", "1,234", "1.234,5", "12 345", "+34 600 123 456", "true", "TRUE", "null", "NULL", "N/A", "-", "{}", "[1]", `{"a":1}`,
 	"=1+1", "#comment", "\\N", "\u0000", "\uFEFFmark", "2024-01-02", "sep=;",
+	"+1.5", "+5", ".5", "-5", "-2+3", "@SUM(A1)", "'=1+1", "''-", "'", "'tis", "\t=1", "\r=1", "+34600111222", "192.168.100.200", "10.0.0.1", "101,102", "205,206,207", "1.10",
+	"89014103211118510720", `"7"`, `"C:\new\table"`, `"Hello" she said`, "a\nb\tc", "a;b\nc;d\ne;f", "a,b\nc,d", `{"blob":"AQID"}`, `{"text":{"blob":"6Q=="}}`, "True",
 }
 
 var scalars = []string{"0", "-0", "7", "1.0", "1.50", "1.234", "-12.345", "1e400", "1E5", "12345678901234567890", "true", "false", "null", "{}", "[]", `[1,"a",{"b":null}]`, `{"z":1,"a":[2.50]}`}
-
-// anyValue returns a JSON value; often of the kind that others of the same kind have, so
-// that whole columns look alike.
-func anyValue(r *rand.Rand, kind int) string {
-	switch {
-	case kind == 0 || kind == 2 && r.IntN(2) == 0:
-		return string(quote(texts[r.IntN(len(texts))]))
-	case kind == 1 || kind == 2:
-		return scalars[r.IntN(len(scalars))]
-	case kind == 3:
-		return fmt.Sprintf("%d.%03d", r.IntN(2000), r.IntN(1000))
-	}
-	return string(quote(fmt.Sprint(r.IntN(100000))))
-}
-
-func anyDocument(r *rand.Rand, kinds []int) string {
-	if r.IntN(10) == 0 {
-		return anyValue(r, 2)
-	}
-	names := []string{"id", "name", "price", "_id", "Größe", "a b", " x", "", "value", "key", "ID", "_doc"}
-	var members []member
-	for i, name := range names[:4+r.IntN(len(names)-3)] {
-		if r.IntN(4) > 0 && (i < 3 || r.IntN(10) == 0 || i > 3) {
-			members = append(members, newMember(name, []byte(anyValue(r, kinds[i%len(kinds)]))))
-		}
-	}
-	return string(appendObject(nil, members))
-}
-
-// TestWhatIsExportedReadsBackTheSame exports random data of every kind, imports it
-// elsewhere, and compares.
-func TestWhatIsExportedReadsBackTheSame(t *testing.T) {
-	c := start(t)
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
-	for round := range 12 {
-		from := fmt.Sprintf("from%d", round)
-		kinds := []int{r.IntN(5), r.IntN(5), r.IntN(5), r.IntN(5)}
-		want := map[string]string{}
-		for i := range 30 {
-			id := texts[r.IntN(len(texts))]
-			if id == "" || r.IntN(2) == 0 {
-				id = fmt.Sprint(i)
-			}
-			doc := anyDocument(r, kinds)
-			if _, err := c.Documents(from).Put(t.Context(), id, json.RawMessage(doc)); err != nil {
-				t.Fatalf("%q %s: %v", id, doc, err)
-			}
-			want[id] = doc
-		}
-		for _, format := range textFormats {
-			to := fmt.Sprintf("%s-%s", from, format)
-			file := filepath.Join(t.TempDir(), to)
-			if n, err := (&Export{Client: c, From: "doc/" + from, File: file, Format: string(format)}).Run(t.Context()); err != nil || n != len(want) {
-				t.Fatalf("%d exported, want %d, %v", n, len(want), err)
-			}
-			var report bytes.Buffer
-			done, err := (&Import{Client: c, Into: "doc/" + to, File: file, Format: string(format), Report: &report}).Run(t.Context())
-			text, _ := os.ReadFile(file)
-			if err != nil || done != (Result{Written: len(want)}) || report.Len() > 0 {
-				t.Fatalf("%+v, %v\n%s\n%s", done, err, &report, text)
-			}
-			for id, doc := range want {
-				got, err := c.Documents(to).Get(t.Context(), id)
-				if err != nil || string(got.Doc) != doc && !(format == formatCSV || format == formatTSV) || !sameJSON(t, string(got.Doc), doc) {
-					t.Fatalf("%s %q: %s, want %s, %v\n%s", format, id, got.Doc, doc, err, text)
-				}
-			}
-		}
-	}
-}
-
-// sameJSON compares two values, with the digits of their numbers.
-func sameJSON(t *testing.T, a, b string) bool {
-	t.Helper()
-	var values [2]any
-	for i, text := range []string{a, b} {
-		d := json.NewDecoder(strings.NewReader(text))
-		d.UseNumber()
-		if err := d.Decode(&values[i]); err != nil {
-			t.Fatalf("%s: %v", text, err)
-		}
-	}
-	return reflect.DeepEqual(values[0], values[1])
-}
 
 // interrupted ends a context as soon as an import shows that a part is done.
 type interrupted struct{ cancel context.CancelFunc }
@@ -194,7 +108,7 @@ func TestKeys(t *testing.T) {
 				t.Fatal(err)
 			}
 			var file bytes.Buffer
-			if _, err := (&Export{Client: from, From: "state", File: "-", Stdout: &file, Format: string(format)}).Run(t.Context()); err != nil {
+			if _, err := (&Export{Client: from, From: "state", File: "-", Stdout: &file, Format: string(format), Report: io.Discard}).Run(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 			text := file.String()

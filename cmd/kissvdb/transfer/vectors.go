@@ -1,12 +1,14 @@
 package transfer
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"iter"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -18,11 +20,10 @@ import (
 // vectors is a collection of vectors. A row has an id, a vector and metadata. Other
 // members are metadata, too.
 type vectors struct {
-	name     string
-	idColumn string
-	metric   client.Metric // for a new collection; "" = cosine
-	notes    io.Writer
-	exists   bool
+	name   string
+	metric client.Metric // for a new collection; "" = cosine
+	notes  io.Writer
+	exists bool
 }
 
 // Names that the members have in files of other programs.
@@ -35,14 +36,8 @@ var (
 // cosine, so that an import creates the same one.
 const metricMember = "_metric"
 
-func (v *vectors) ids() []string {
-	if v.idColumn != "" {
-		return []string{v.idColumn}
-	}
-	return []string{"id", idMember}
-}
-
-func (v *vectors) apart(name string) bool { return findColumn([]string{name}, v.ids()...) == 0 }
+func (*vectors) ids() []string     { return []string{"id", idMember} }
+func (*vectors) apart(string) bool { return true }
 
 func (v *vectors) prepare(ctx context.Context, c *client.Client, batch []row) error {
 	if v.exists {
@@ -86,9 +81,7 @@ func (v *vectors) write(b *batch, r row) error {
 // point returns what a row contains.
 func (v *vectors) point(r row) (point client.Point, err error) {
 	r.take(metricMember)
-	if point.ID, err = text(r.take(v.ids()...)); err != nil {
-		return point, err
-	}
+	point.ID = r.id
 	if point.Vector = r.vector; point.Vector == nil {
 		if point.Vector, err = parseVector(r.take(vectorNames...)); err != nil {
 			return point, err
@@ -102,17 +95,34 @@ func (v *vectors) point(r row) (point client.Point, err error) {
 			return point, err
 		}
 	}
-	if len(r.members) == 0 {
-		return point, nil
-	}
-	if i := r.find(metaNames...); i < 0 {
-		point.Meta = jsontext.Value(appendObject(nil, r.members))
-	} else if meta := r.take(metaNames...); len(r.members) > 0 {
-		return point, fmt.Errorf("has %s beside the metadata", r.members[0].name)
-	} else if meta != nil {
+	meta, err := joinMeta(r.take(metaNames...), r.members)
+	if meta != nil {
 		point.Meta = meta
 	}
-	return point, nil
+	return point, err
+}
+
+// joinMeta returns the metadata of a row with its other members; nil if it has neither.
+func joinMeta(meta jsontext.Value, others []member) (jsontext.Value, error) {
+	if len(others) == 0 {
+		return meta, nil
+	}
+	var members []member
+	if meta != nil {
+		var err error
+		if members, err = parseObject(meta); err != nil {
+			return nil, fmt.Errorf("has %s beside metadata that is not an object", others[0].name)
+		}
+	}
+	for _, other := range others {
+		i := slices.IndexFunc(members, func(m member) bool { return m.name == other.name })
+		if i < 0 {
+			members = append(members, other)
+		} else if !bytes.Equal(members[i].value, other.value) {
+			return nil, fmt.Errorf("has different values for %s in the metadata and beside it", other.name)
+		}
+	}
+	return appendObject(nil, members), nil
 }
 
 // parseVector reads an array of numbers, or a text with one such as "[0.1 0.2]".

@@ -49,7 +49,7 @@ func TestVectors(t *testing.T) {
 	for _, format := range append(textFormats, formatNPY) {
 		t.Run(string(format), func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "v."+string(format))
-			if n, err := (&Export{Client: c, From: "vector/from", File: file}).Run(t.Context()); err != nil || n != len(texts) {
+			if n, err := (&Export{Client: c, From: "vector/from", File: file, Report: t.Output()}).Run(t.Context()); err != nil || n != len(texts) {
 				t.Fatalf("%d exported, %v", n, err)
 			}
 			im := &Import{Client: c, Into: "vector/" + string(format), File: file, Report: t.Output()}
@@ -126,13 +126,22 @@ func TestVectorsOfOtherPrograms(t *testing.T) {
 		`{"id":"a","vector":[[1],[2]]}`:                    `the vector has [1], which is not a 32-bit number`,
 		`{"id":"a","vector":[1e39]}`:                       `the vector has 1e39, which is not a 32-bit number`,
 		`{"id":"a","title":"b"}`:                           `has no vector`,
-		`{"id":"a","vector":[1],"meta":{"b":1},"title":2}`: `has title beside the metadata`,
+		`{"id":"a","vector":[1],"meta":{"b":1},"title":2}`: `a [1] {"b":1,"title":2}`,
+		`{"id":"a","vector":[1],"meta":null,"title":2}`:    `a [1] {"title":2}`,
+		`{"id":"a","vector":[1],"meta":{"b":1},"b":2}`:     `has different values for b in the metadata and beside it`,
+		`{"id":"a","vector":[1],"meta":7,"b":2}`:           `has b beside metadata that is not an object`,
+		`{"_id":{"$numberLong":"12"},"vector":[1]}`:        `12 [1] null`,
+		`{"_id":{"$numberInt":"13"},"vector":[1]}`:         `13 [1] null`,
 	} {
 		members, err := parseObject([]byte(text))
 		if err != nil {
 			t.Fatal(err)
 		}
-		p, err := (&vectors{}).point(row{members: members})
+		v, r := &vectors{}, row{members: members}
+		if err := (&identified{names: v.ids(), apart: v.apart}).identify(&r); err != nil {
+			t.Fatal(err)
+		}
+		p, err := v.point(r)
 		var got string
 		if err != nil {
 			got = err.Error()

@@ -40,12 +40,8 @@ func (b *batch) commit(ctx context.Context, c *client.Client) error {
 
 // writer writes rows in transactions.
 type writer struct {
-	client *client.Client
-	model  model
-	at     *checkpoint
-	unit   string                    // what a file counts: line or row
-	report func(line int, err error) // is told of each row that is rejected
-	done   func()                    // is called after each transaction
+	*importer
+	ids idLines
 
 	rows  []row // that are not written yet
 	bytes int
@@ -53,7 +49,8 @@ type writer struct {
 }
 
 // copy writes the rows that are not done yet.
-func (w *writer) copy(ctx context.Context, in rows) error {
+func (im *importer) copy(ctx context.Context, in rows) error {
+	w := &writer{importer: im, ids: newIDLines()}
 	for n := 0; ; n++ {
 		r, err := in.next()
 		if err != nil {
@@ -63,10 +60,11 @@ func (w *writer) copy(ctx context.Context, in rows) error {
 			return errors.Join(w.flush(ctx), err)
 		}
 		if n < w.at.Rows {
+			w.ids.add(&r)
 			continue
 		}
 		size := r.size()
-		if len(w.rows) == batchRows || len(w.rows) > 0 && w.bytes+size > batchBytes {
+		if len(w.rows) == batchRows || len(w.rows) > 0 && (w.bytes+size > batchBytes || r.alone() || w.rows[0].alone()) {
 			if err := w.flush(ctx); err != nil {
 				return err
 			}
@@ -76,11 +74,14 @@ func (w *writer) copy(ctx context.Context, in rows) error {
 	}
 }
 
+// alone reports whether a row is a transaction of its own.
+func (r *row) alone() bool { return r.change != nil && r.change.then != nil }
+
 // flush writes the batch.
 func (w *writer) flush(ctx context.Context) error {
 	rows := len(w.rows)
 	w.tries = 0
-	if err := w.model.prepare(ctx, w.client, w.rows); err != nil {
+	if err := w.model.prepare(ctx, w.Client, w.rows); err != nil {
 		return err
 	}
 	if err := w.write(ctx, w.rows); err != nil {
@@ -91,7 +92,7 @@ func (w *writer) flush(ctx context.Context) error {
 	}
 	w.rows, w.bytes = w.rows[:0], 0
 	w.at.Rows += rows
-	w.done()
+	w.progress()
 	return w.at.save()
 }
 
@@ -112,25 +113,27 @@ func (w *writer) write(ctx context.Context, rows []row) error {
 		if len(rows) == 0 {
 			return nil
 		}
-		c := w.client
+		// A resumed import repeats the transaction that was interrupted. With the same key,
+		// or the same new ids, it happens once.
+		c := w.Client
 		if w.tries++; b.statements != nil {
-			// A resumed import repeats the transaction that was interrupted. With the same
-			// key it happens once.
 			c = c.WithKey(fmt.Sprintf("%s-%d-%d", w.at.Key, w.at.Rows, w.tries))
-			if w.at.Rows == 0 && w.tries == 1 {
-				if err := w.at.save(); err != nil {
-					return err
-				}
+		}
+		if w.at.Rows == 0 && w.tries == 1 && (b.statements != nil || w.NewIDs) {
+			if err := w.at.save(); err != nil {
+				return err
 			}
 		}
 		err := b.commit(ctx, c)
 		var refused *client.Error
 		switch {
 		case err == nil:
-			w.at.Written += len(rows)
+			w.count(rows)
 			return nil
 		case !errors.As(err, &refused) || !ofRow(refused.Code):
 			return fmt.Errorf("%s %d: %w", w.unit, rows[0].line, err)
+		case len(rows) == 1 && rows[0].vital():
+			return fmt.Errorf("%s %d: %s", w.unit, rows[0].line, refused.Message)
 		case refused.Operation >= 0 && refused.Operation < len(rows) && rows[refused.Operation].vital():
 			return fmt.Errorf("%s %d: %s", w.unit, rows[refused.Operation].line, refused.Message)
 		case refused.Operation >= 0 && refused.Operation < len(rows):
@@ -147,13 +150,29 @@ func (w *writer) write(ctx context.Context, rows []row) error {
 	}
 }
 
+// maxDuplicates is for how many repeated ids there is a warning.
+const maxDuplicates = 100
+
+// count counts rows that were written.
+func (w *writer) count(rows []row) {
+	for i := range rows {
+		r := &rows[i]
+		line, replaces := w.ids.add(r)
+		if !replaces {
+			w.at.Written++
+		} else if w.at.Replaced++; w.at.Replaced <= maxDuplicates {
+			fmt.Fprintf(w.notes, "warning: %s %d has the same id as %[1]s %[3]d, and replaces it: %s\n", w.unit, r.line, line, clip(r.id))
+		}
+	}
+}
+
 func (w *writer) reject(r *row, err error) {
 	if errors.Is(err, errExpired) {
 		w.at.Expired++
 		return
 	}
 	w.at.Rejected++
-	w.report(r.line, err)
+	fmt.Fprintf(w.notes, "%s %d: %v\n", w.unit, r.line, err)
 }
 
 // ofRow reports whether a refusal is about the data, so that other rows can be written.

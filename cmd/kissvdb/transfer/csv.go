@@ -1,0 +1,176 @@
+package transfer
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+)
+
+// maxQuoted limits a quoted cell of several lines, so that an unclosed quote does not
+// read the rest of the file into memory. It is the default limit of a request.
+const maxQuoted = 16 << 20
+
+const quotesHint = "--quotes none reads quotes as ordinary characters"
+
+// dialect is the syntax of a table.
+type dialect struct {
+	delimiter string
+	noQuotes  bool // quotes are ordinary characters
+}
+
+// cell is a field of a record.
+type cell struct {
+	raw    string // as written, without the quotes around it
+	quoted bool
+	padded bool // there is space around it
+}
+
+// text returns the cell without the space around it.
+func (c cell) text() string {
+	if c.padded && !c.quoted {
+		return strings.Trim(c.raw, " \t")
+	}
+	return c.raw
+}
+
+// record is a line of a table, or several if a quoted cell has line breaks.
+type record struct {
+	line  int
+	cells []cell
+	err   error // a syntax error that does not affect later records
+}
+
+// filled returns the number of cells that are not empty.
+func (r record) filled() (n int) {
+	for _, c := range r.cells {
+		if c.text() != "" {
+			n++
+		}
+	}
+	return n
+}
+
+// blank reports whether a record is only spacing. A row without values differs from it
+// by quotes around its first cell alone, as Python and export write it.
+func (r record) blank() bool {
+	return r.filled() == 0 && (!r.cells[0].quoted || len(r.cells) > 1 && r.cells[1].quoted)
+}
+
+// recordReader reads RFC 4180 with any delimiter. Unlike encoding/csv, it reports which
+// cells are quoted, keeps CRLF inside them, and can ignore quotes.
+type recordReader struct {
+	dialect
+	text   *bufio.Reader
+	line   int
+	cells  []cell
+	quotes quoteUsage
+}
+
+// quoteUsage is the evidence of whether quotes are syntax in a file.
+type quoteUsage struct {
+	bare      bool // there is one inside an unquoted cell
+	doubled   bool // there are two inside a quoted cell
+	malformed bool // a quoted cell is not closed, or has text after it
+	merging   int  // first line of a quoted cell with a line break and a delimiter; 0 = none
+}
+
+// read returns the next record, which is valid until the next call, or io.EOF.
+func (r *recordReader) read() (record, error) {
+	rest, err := r.nextLine()
+	if err != nil {
+		return record{}, err
+	}
+	rec := record{line: r.line, cells: r.cells[:0]}
+	for more := true; more; {
+		if r.delimiter == " " { // columns are aligned by several
+			rest = strings.TrimLeft(rest, " ")
+		}
+		var c cell
+		if start := strings.TrimLeft(rest, " "); !r.noQuotes && strings.HasPrefix(start, `"`) {
+			c.quoted, c.padded = true, len(start) < len(rest)
+			opened := r.line
+			if c.raw, rest, err = r.quoted(start[1:]); err != nil {
+				return record{}, err
+			}
+			var tail string
+			if tail, rest, more = r.cut(rest); strings.Trim(tail, " \t") != "" {
+				c.raw = `"` + c.raw + `"` + tail
+				rec.err = r.textAfterQuote(opened)
+			}
+		} else {
+			c.raw, rest, more = r.cut(rest)
+			c.padded = len(strings.Trim(c.raw, " \t")) < len(c.raw)
+			r.quotes.bare = r.quotes.bare || strings.Contains(c.raw, `"`)
+		}
+		rec.cells = append(rec.cells, c)
+	}
+	r.cells = rec.cells
+	return rec, nil
+}
+
+func (r *recordReader) nextLine() (string, error) {
+	line, err := readLine(r.text)
+	if errors.Is(err, io.EOF) {
+		return "", err
+	}
+	r.line++
+	if err != nil {
+		return "", fmt.Errorf("line %d: %w", r.line, err)
+	}
+	return string(line), nil
+}
+
+// cut splits a line at the next delimiter, or else removes its line break.
+func (r *recordReader) cut(line string) (text, rest string, more bool) {
+	if text, rest, more = strings.Cut(line, r.delimiter); !more {
+		text = strings.TrimRight(text, "\r\n")
+	}
+	return text, rest, more
+}
+
+// unclosedQuote is the line of a quote that is not closed.
+type unclosedQuote int
+
+// Error implements error.
+func (line unclosedQuote) Error() string {
+	return fmt.Sprintf("line %d: a quote is not closed, so this line and all after it were not read: close it, or %s", int(line), quotesHint)
+}
+
+// quoted reads a cell from after its opening quote, and returns the rest of the line on
+// which it ends.
+func (r *recordReader) quoted(rest string) (text, after string, err error) {
+	opened := r.line
+	var all strings.Builder
+	for {
+		part, after, found := strings.Cut(rest, `"`)
+		all.WriteString(part)
+		switch {
+		case !found:
+			if rest, err = r.nextLine(); errors.Is(err, io.EOF) || all.Len() > maxQuoted {
+				r.quotes.malformed = true
+				return "", "", unclosedQuote(opened)
+			} else if err != nil {
+				return "", "", err
+			}
+		case strings.HasPrefix(after, `"`):
+			r.quotes.doubled = true
+			all.WriteByte('"')
+			rest = after[1:]
+		default:
+			if r.quotes.merging == 0 && r.line > opened && strings.Contains(all.String(), r.delimiter) {
+				r.quotes.merging = opened
+			}
+			return all.String(), after, nil
+		}
+	}
+}
+
+func (r *recordReader) textAfterQuote(opened int) error {
+	r.quotes.malformed = true
+	if r.line > opened {
+		return fmt.Errorf("a quote is not closed properly, so lines %d to %d were not read: close it, or %s", opened, r.line, quotesHint)
+	}
+	return errors.New("a cell has text after its closing quote: " + quotesHint)
+}

@@ -1,0 +1,156 @@
+package transfer
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+
+	"github.com/go-json-experiment/json/jsontext"
+)
+
+// pandas saves a DataFrame as a single JSON object, in one of these orientations:
+//
+//	columns  {"a":{"0":1,"1":2}}, the default
+//	index    {"0":{"a":1},"1":{"a":2}}
+//	split    {"columns":["a"],"index":[0,1],"data":[[1],[2]]}
+//	table    {"schema":{"fields":[...]},"data":[{"a":1},{"a":2}]}
+
+// indexMember has the index of a frame, unless that is the row number.
+const indexMember = "index"
+
+// queued is rows that are known already, followed by others.
+type queued struct {
+	first []row
+	then  rows
+}
+
+func (q *queued) next() (row, error) {
+	if len(q.first) == 0 {
+		return q.then.next()
+	}
+	r := q.first[0]
+	q.first = q.first[1:]
+	return r, nil
+}
+
+// failed is the end of rows.
+type failed struct{ err error }
+
+func (f failed) next() (row, error) { return row{}, f.err }
+
+// expandFrame returns the rows of a frame if that is all that in has, else those of in.
+// The index is always kept if keepIndex is set.
+func expandFrame(in rows, keepIndex bool, notes io.Writer) (expanded rows, isFrame bool) {
+	var first []row
+	r, err := in.next()
+	for ; err == nil; r, err = in.next() {
+		if first = append(first, r); len(first) == 2 {
+			return &queued{first, in}, false
+		}
+	}
+	if len(first) == 0 || err != io.EOF { //nolint:errorlint // a wrapped one is a syntax error
+		return &queued{first, failed{err}}, false
+	}
+	frame, index := splitFrame(first[0].members)
+	if frame == nil {
+		frame, index = nestedFrame(first[0].members, notes)
+	}
+	if frame == nil {
+		return &queued{first, failed{err}}, false
+	}
+	for i, label := range index {
+		keepIndex = keepIndex || string(label) != strconv.Itoa(i)
+	}
+	for i := range frame {
+		frame[i].line = i + 1
+		if keepIndex && len(index) == len(frame) {
+			name := indexMember
+			for frame[i].find(name) >= 0 {
+				name += "_"
+			}
+			frame[i].members = slices.Insert(frame[i].members, 0, newMember(name, index[i]))
+		}
+	}
+	return &queued{frame, failed{err}}, true
+}
+
+// nestedFrame reads the orientations columns and index. Only an index of integers tells
+// them apart, and from an ordinary object.
+func nestedFrame(outer []member, notes io.Writer) (frame []row, index []jsontext.Value) {
+	inner := make([][]member, len(outer))
+	for i, m := range outer {
+		var err error
+		inner[i], err = parseObject(m.value)
+		if err != nil || !slices.EqualFunc(inner[i], inner[0], func(a, b member) bool { return a.name == b.name }) {
+			return nil, nil
+		}
+	}
+	if len(outer) == 0 {
+		return nil, nil
+	}
+	if index = integerNames(inner[0]); index != nil {
+		frame = make([]row, len(index))
+		for j, column := range outer {
+			for i := range frame {
+				frame[i].members = append(frame[i].members, member{column.name, column.quoted, inner[j][i].value})
+			}
+		}
+	} else if index = integerNames(outer); index != nil {
+		for _, members := range inner {
+			frame = append(frame, row{members: members})
+		}
+	} else if len(inner[0]) > 1 {
+		fmt.Fprintln(notes, `warning: the file is read as a single row: if it is a table of pandas, save it with reset_index().to_json(orient="records")`)
+	}
+	return frame, index
+}
+
+// integerNames returns the names of members if all are integers, else nil.
+func integerNames(members []member) (names []jsontext.Value) {
+	for _, m := range members {
+		if n, err := strconv.ParseInt(m.name, 10, 64); err != nil || strconv.FormatInt(n, 10) != m.name {
+			return nil
+		}
+		names = append(names, jsontext.Value(m.name))
+	}
+	return names
+}
+
+// splitFrame reads the orientations split and table.
+func splitFrame(members []member) (frame []row, index []jsontext.Value) {
+	r := row{members: members}
+	names, schema, data := elements(r.take("columns")), r.take("schema"), elements(r.take("data"))
+	index = elements(r.take("index"))
+	if len(r.members) > 0 || names == nil && !bytes.Contains(schema, []byte(`"pandas_version"`)) {
+		return nil, nil
+	}
+	for _, element := range data {
+		var r row
+		if names == nil {
+			r.members, r.err = parseObject(element)
+		} else if values := elements(element); len(values) != len(names) {
+			return nil, nil
+		} else {
+			for i, value := range values {
+				name, _ := idText(names[i]) // any other name is the empty one
+				r.members = append(r.members, newMember(name, value))
+			}
+		}
+		frame = append(frame, r)
+	}
+	return frame, index
+}
+
+// elements returns the elements of a valid JSON array; nil for another value.
+func elements(array jsontext.Value) (all []jsontext.Value) {
+	d := jsontext.NewDecoder(bytes.NewReader(array))
+	if start, err := d.ReadToken(); err != nil || start.Kind() != '[' {
+		return nil
+	}
+	for value, err := d.ReadValue(); err == nil; value, err = d.ReadValue() {
+		all = append(all, value.Clone())
+	}
+	return all
+}

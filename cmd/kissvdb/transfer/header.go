@@ -1,0 +1,169 @@
+package transfer
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+)
+
+// delimiters are what separates the cells of tables.
+const delimiters = ",;\t|"
+
+// delimiterLine names the delimiter for Excel.
+var delimiterLine = regexp.MustCompile(`^(?i)sep=([,;\t|])[,;\t|]*\r?\n`)
+
+// chooseDelimiter returns the delimiter that divides the largest share of the records at
+// the head of a file into the same number of cells.
+func chooseDelimiter(head []byte, o *tableOptions) (string, error) {
+	switch named := o.delimiter; {
+	case named == `\t`, named == "tab":
+		return "\t", nil
+	case utf8.RuneCountInString(named) > 1, strings.ContainsAny(named, "\"\r\n\uFFFD"):
+		return "", &OptionError{"--delimiter", fmt.Sprintf("is one character or tab, not %q", named)}
+	case named != "":
+		return named, nil
+	}
+	if m := delimiterLine.FindSubmatch(head); m != nil {
+		return string(m[1]), nil
+	}
+	best, most, tie := ",", 0.0, false
+	for delimiter := range strings.SplitSeq(delimiters, "") {
+		switch width, share := shape(head, dialect{delimiter, o.quotes == quotesNone}); {
+		case width < 2, share < most:
+		case share == most:
+			tie = true
+		default:
+			best, most, tie = delimiter, share, false
+		}
+	}
+	if tie {
+		return "", errors.New("line 1: several characters can separate the cells: --delimiter says which")
+	}
+	return best, nil
+}
+
+// shape returns the number of cells that more than half of the records have, or else 1,
+// and the share of those records.
+func shape(head []byte, d dialect) (width int, share float64) {
+	in := &recordReader{dialect: d, text: bufio.NewReader(bytes.NewReader(head))}
+	widths, records := map[int]int{}, 0
+	for r, err := in.read(); err == nil; r, err = in.read() {
+		if !r.blank() {
+			records++
+			widths[len(r.cells)]++
+		}
+	}
+	for n, count := range widths {
+		if 2*count > records {
+			return n, float64(count) / float64(records)
+		}
+	}
+	return 1, 0
+}
+
+// findHeader returns the record with the names of the columns; one without cells if the
+// file is empty. Above it there may be a title: lines with a single value.
+func findHeader(in *recordReader, width int) (record, error) {
+	var first, previous record
+	for {
+		r, err := in.read()
+		if errors.Is(err, io.EOF) {
+			return first, nil
+		} else if err != nil {
+			return record{}, err
+		}
+		r.cells = slices.Clone(r.cells)
+		switch filled := r.filled(); {
+		case filled == 0:
+		case filled == 1 && width > 1:
+			if previous = r; first.cells == nil && len(r.cells) == width {
+				first = r
+			}
+			if width == 2 && len(r.cells) == 2 && r.cells[0].text() == "" { // an index and a column
+				return r, nil
+			}
+		case len(previous.cells) == width && dataCell(r) != "" && (width == 2 || previous.cells[width-1].text() != ""):
+			return previous, nil // the other columns have no names
+		default:
+			return r, nil
+		}
+	}
+}
+
+// dataSyntax matches numbers, dates, times, booleans, JSON, UUIDs, mail addresses and URLs.
+var dataSyntax = regexp.MustCompile(`(?i)^([-+.$€£]?\d[-+\d.,:/ TZ%]*|true|false|\{".*\}|\[[-\d"].*\]|[\da-f]{8}-[-\da-f]{27}|\S+@\S+\.\w+|https?://.*)$`)
+
+// dataCell returns a cell of a record that is unlikely to be a name, or "".
+func dataCell(r record) string {
+	for _, c := range r.cells {
+		if dataSyntax.MatchString(c.text()) {
+			return c.text()
+		}
+	}
+	return ""
+}
+
+// nameColumns sets the names of the columns, and finds the one with the ids. A column
+// without a name is called by its number if it has values, and is left out otherwise.
+func (t *table) nameColumns(columns []column) error {
+	t.names = slices.Clone(t.columnNames)
+	for _, c := range t.header.cells {
+		t.names = append(t.names, t.unmark(strings.TrimSpace(c.raw)))
+	}
+	if cell := dataCell(t.header); cell != "" {
+		fmt.Fprintf(t.notes, "warning: line %d is read as the header, but %s looks like data: --columns names the columns of a file without a header\n", t.header.line, clip(cell))
+	}
+	if t.id = findColumn(t.names, t.ids...); t.id < 0 && len(t.ids) == 1 {
+		if n, err := strconv.Atoi(t.ids[0]); err == nil && n >= 1 && n <= len(t.names) {
+			t.id = n - 1
+		}
+	}
+	t.anonymousID = t.id >= 0 && t.names[t.id] == ""
+	for i := range t.names {
+		if t.names[i] == "" && columns[i].used {
+			t.names[i] = fmt.Sprintf("column %d", i+1)
+		}
+		if t.names[i] != "" {
+			t.used = append(t.used, t.names[i])
+		}
+	}
+	return t.checkNames()
+}
+
+func (t *table) checkNames() error {
+	fail := func(err error) error {
+		if t.columnNames != nil {
+			return &OptionError{"--columns", err.Error()}
+		}
+		return fmt.Errorf("line %d: %w", t.header.line, err)
+	}
+	seen := map[string]bool{}
+	for _, name := range t.used {
+		if seen[name] {
+			return fail(fmt.Errorf("two columns are named %s", name))
+		}
+		seen[name] = true
+	}
+	if t.sql != nil {
+		if err := checkColumnNames(t.used); err != nil {
+			return fail(err)
+		}
+	}
+	all := strings.Join(t.used, ", ")
+	for name := range t.types {
+		if name != "" && !seen[name] {
+			return &OptionError{"--types", fmt.Sprintf("there is no column %s; there are %s", name, all)}
+		}
+	}
+	if len(t.ids) > 0 && len(t.names) > 0 && t.id < 0 {
+		return fail(fmt.Errorf("none of the columns %s has the id: --id-column gives its name or its number from 1, and --new-ids makes ids", all))
+	}
+	return nil
+}

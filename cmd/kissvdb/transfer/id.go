@@ -1,0 +1,82 @@
+package transfer
+
+import (
+	"errors"
+	"fmt"
+	"hash/maphash"
+	"slices"
+
+	"github.com/go-json-experiment/json/jsontext"
+)
+
+var errNoID = errors.New("has no id: --id-column names the column that has it")
+
+// identified sets the ids of rows.
+type identified struct {
+	rows
+	names  []string               // members that can have the id, the best first
+	apart  func(name string) bool // whether that member is removed from the data
+	prefix string                 // of new ids; "" = the rows have their own
+	n      int
+}
+
+func (in *identified) next() (row, error) {
+	r, err := in.rows.next()
+	in.n++
+	switch {
+	case err != nil, r.err != nil:
+	case in.prefix != "":
+		r.id = fmt.Sprintf("%s-%09d", in.prefix, in.n) // sorts in the order of the file
+	case r.id == "":
+		r.err = in.identify(&r)
+	}
+	return r, err
+}
+
+func (in *identified) identify(r *row) (err error) {
+	i := r.find(in.names...)
+	if i < 0 || r.members[i].value.Kind() == 'n' {
+		return errNoID
+	}
+	r.id, err = idText(r.members[i].value)
+	if in.apart(r.members[i].name) {
+		r.members = slices.Delete(r.members, i, i+1)
+	}
+	return err
+}
+
+// mongoWrappers are the types of MongoDB's Extended JSON that can be an id.
+var mongoWrappers = []string{"$oid", "$uuid", "$numberInt", "$numberLong", "$numberDouble", "$numberDecimal"}
+
+// idText returns a string, or a number as it is written.
+func idText(value jsontext.Value) (string, error) {
+	switch value.Kind() {
+	case '"':
+		return unquote(value), nil
+	case '0':
+		return string(value), nil
+	}
+	if members, err := parseObject(value); err == nil && len(members) == 1 && slices.Contains(mongoWrappers, members[0].name) {
+		return idText(members[0].value)
+	}
+	return "", fmt.Errorf("the id is text or a number, not %s", clip(value))
+}
+
+// idLines has the line of each id that was written. It keeps only a hash of the id.
+type idLines struct {
+	seed  maphash.Seed
+	lines map[uint64]int
+}
+
+func newIDLines() idLines { return idLines{maphash.MakeSeed(), map[uint64]int{}} }
+
+// add returns the line of the row that r replaces, if there is one.
+func (s idLines) add(r *row) (line int, replaces bool) {
+	if r.id == "" || r.err != nil {
+		return 0, false
+	}
+	hash := maphash.String(s.seed, r.id)
+	line, replaces = s.lines[hash]
+	s.lines[hash] = r.line
+	return line, replaces
+}

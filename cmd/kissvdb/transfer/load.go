@@ -1,0 +1,282 @@
+package transfer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/ncruces/go-sqlite3"
+
+	"github.com/kissvdb/kissvdb/api/client"
+)
+
+// The cluster is stricter than the sqlite3 shell: it enforces foreign keys, has no
+// savepoints, and takes "text" for a name. So a script is first run in a temporary SQLite
+// file, which is then imported like any other. Only a script that needs the tables of
+// the cluster is sent as it is.
+
+const (
+	// maxScript is the size of a script that is sent as one request, so that it takes
+	// effect completely or not at all.
+	maxScript = 8 << 20
+	// maxDump is the same for the dump of a file. It has room for one of such a script.
+	maxDump = maxScript + maxScript/4
+	// maxStatement is the limit of the nodes for the text of a statement.
+	maxStatement = 2 << 20
+)
+
+var errLarge = errors.New("the dump does not fit in a request")
+
+// loadSQLite imports a SQLite file.
+func (im *importer) loadSQLite(ctx context.Context) error {
+	f, err := im.openSQLite(im.src.file.Name(), "ro")
+	if err != nil {
+		return err
+	}
+	if err := im.sendDump(ctx, f); !errors.Is(err, errLarge) {
+		return err
+	}
+	return im.sendParts(ctx, f)
+}
+
+func (im *importer) openSQLite(path, mode string) (*sqliteFile, error) {
+	f, err := openSQLite(path, mode)
+	if err == nil {
+		im.src.closers = append(im.src.closers, f.conn.Close)
+	}
+	return f, err
+}
+
+// loadScript imports a script, such as a dump.
+func (im *importer) loadScript(ctx context.Context) error {
+	s, err := im.stage(ctx)
+	small := im.src.size < maxScript
+	switch {
+	case err != nil:
+		return err
+	case s == nil && !small:
+		return im.copy(ctx, effective{newScriptReader(im.src)})
+	case s == nil:
+		return im.sendScript(ctx)
+	}
+	im.at.Staged = true
+	if small {
+		err := im.sendDump(ctx, s.file)
+		switch {
+		case err == nil:
+			im.at.Written = s.statements
+			return nil
+		case errors.Is(err, client.ErrSQLite): // the script may rely on the actions of foreign keys
+			if im.sendScript(ctx) == nil {
+				return nil
+			}
+			return err
+		case !errors.Is(err, errLarge):
+			return err
+		case s.file.exists(ctx, "SELECT 1 FROM pragma_foreign_key_check"): // some parts would be refused
+			return im.sendScript(ctx)
+		}
+	}
+	if im.at.Rows == 0 {
+		im.at.Rejected = len(s.rejected)
+		for _, r := range s.rejected {
+			fmt.Fprintf(im.notes, "line %d: %v\n", r.line, r.err)
+		}
+	}
+	return im.sendParts(ctx, s.file)
+}
+
+// sendDump imports a file in one request, or returns errLarge.
+func (im *importer) sendDump(ctx context.Context, f *sqliteFile) error {
+	var text strings.Builder
+	size := 0
+	err := encodeSQL(&text, func(yield func(change, error) bool) {
+		for c, err := range f.dump(ctx, false) {
+			c = change{sql: c.text()}
+			if size += len(c.sql); size > maxDump || len(c.sql) > maxStatement {
+				err = errLarge
+			}
+			if !yield(c, err) {
+				return
+			}
+		}
+	})
+	if err != nil {
+		return err
+	}
+	return im.run(ctx, text.String())
+}
+
+// sendParts imports a file in as many transactions as it takes.
+func (im *importer) sendParts(ctx context.Context, f *sqliteFile) error {
+	next, stop := iter.Pull2(f.dump(ctx, true))
+	defer stop()
+	im.unit = "statement"
+	return im.copy(ctx, &changes{pull: next})
+}
+
+// changes is the statements of a dump that is made while it is read.
+type changes struct {
+	pull func() (change, error, bool)
+	n    int
+}
+
+func (c *changes) next() (row, error) {
+	change, err, ok := c.pull()
+	if !ok {
+		return row{}, io.EOF
+	}
+	c.n++
+	return row{line: c.n, change: &change}, err
+}
+
+// noOperation replaces a statement, so that errors have the numbers of the script.
+const noOperation = "PRAGMA defer_foreign_keys=OFF"
+
+// sendScript runs the script in the cluster, in one request.
+func (im *importer) sendScript(ctx context.Context) error {
+	var text strings.Builder
+	for in := newScriptReader(im.src); ; {
+		r, err := in.next()
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		switch {
+		case err != nil:
+			return err
+		case hasNoEffect(r.change.sql):
+			r.change.sql = noOperation
+		case !utf8.ValidString(r.change.sql):
+			return fmt.Errorf("line %d: %w", r.line, errNotUTF8)
+		}
+		text.WriteString(r.change.sql + ";\n")
+	}
+	if text.Len() == 0 {
+		return nil
+	}
+	err := im.run(ctx, text.String())
+	if errors.Is(err, client.ErrSQLite) && strings.Contains(err.Error(), "FOREIGN KEY") && im.run(ctx, "PRAGMA defer_foreign_keys=ON;\n"+text.String()) == nil {
+		im.at.Written-- // rows came before those that they refer to
+		return nil
+	}
+	return err
+}
+
+func (im *importer) run(ctx context.Context, script string) error {
+	done, err := im.Client.Script(ctx, script, nil)
+	if err == nil {
+		im.at.Written = done.Statements
+	}
+	return err
+}
+
+// staged is the result of a script in a temporary file.
+type staged struct {
+	file       *sqliteFile
+	statements int
+	rejected   []row // INSERTs of a large script that violate a constraint
+}
+
+// stage runs the script in a temporary file. It returns nil if the script has to run in
+// the cluster: it refers to what is there, or fails, which the cluster then reports.
+func (im *importer) stage(ctx context.Context) (*staged, error) {
+	if im.at.resumed && !im.at.Staged {
+		return nil, nil
+	}
+	var existing *regexp.Regexp
+	if !im.at.resumed {
+		var err error
+		if existing, err = namesPattern(ctx, cluster{im.Client}); err != nil {
+			return nil, err
+		}
+	}
+	dir, err := os.MkdirTemp("", "kissvdb-import-")
+	if err != nil {
+		return nil, err
+	}
+	im.src.closers = append(im.src.closers, func() error { return os.RemoveAll(dir) })
+	path := filepath.Join(dir, "staged.db")
+	s, err := im.runLocally(ctx, path, existing)
+	if s == nil {
+		return nil, errors.Join(err, ctx.Err())
+	}
+	// Only a new connection sees the virtual tables that a dump writes to the schema.
+	if s.file, err = im.openSQLite(path, "rw"); err != nil {
+		return nil, err
+	}
+	if items, err := readSchema(ctx, s.file, ""); err != nil || len(items) == 0 {
+		return nil, ctx.Err()
+	}
+	return s, nil
+}
+
+var (
+	creation = regexp.MustCompile(`(?i)^CREATE\b[^(]*|^DROP\b(?s:.*)`)
+	rollback = regexp.MustCompile(`(?i)^ROLLBACK(\s+TRANSACTION)?$`)
+)
+
+// runLocally runs the script in a new file. It returns nil if that fails, or if the script
+// creates or drops something that existing matches.
+func (im *importer) runLocally(ctx context.Context, path string, existing *regexp.Regexp) (*staged, error) {
+	f, err := openSQLite(path, "rwc")
+	if err != nil {
+		return nil, err
+	}
+	defer f.conn.Close() //nolint:errcheck // the file is temporary, and is read again
+	f.conn.SetInterrupt(ctx)
+	if err := f.conn.Exec("PRAGMA foreign_keys=OFF; PRAGMA synchronous=OFF; PRAGMA locking_mode=EXCLUSIVE; PRAGMA journal_mode=MEMORY"); err != nil {
+		return nil, err
+	}
+	s, last := &staged{}, ""
+	for in := newScriptReader(im.src); ; s.statements++ {
+		r, err := in.next()
+		if errors.Is(err, io.EOF) {
+			break
+		} else if err != nil {
+			return nil, err
+		}
+		im.progress()
+		if last = r.change.sql; hasNoEffect(last) {
+			continue
+		}
+		if existing != nil && existing.MatchString(creation.FindString(last)) {
+			return nil, nil
+		}
+		switch r.err = f.exec(last); {
+		case r.err == nil:
+		case errors.Is(r.err, sqlite3.CONSTRAINT) && !r.vital() && im.src.size >= maxScript:
+			s.rejected = append(s.rejected, row{line: r.line, err: r.err})
+		case errors.Is(r.err, sqlite3.FULL), errors.Is(r.err, sqlite3.IOERR):
+			return nil, fmt.Errorf("%s: %w", path, r.err)
+		default:
+			return nil, nil
+		}
+	}
+	if !f.conn.GetAutocommit() || rollback.MatchString(last) {
+		return nil, errors.New("the script has BEGIN without COMMIT: it is cut off, or the dump has failed")
+	}
+	return s, nil
+}
+
+// namesPattern returns a pattern for the names in the schema of a database; nil if it is
+// empty.
+func namesPattern(ctx context.Context, db database) (*regexp.Regexp, error) {
+	var names []string
+	for r, err := range db.query(ctx, "SELECT name FROM sqlite_schema WHERE name NOT GLOB 'sqlite_*' AND name <> '"+ownTable+"'") {
+		if err != nil {
+			return nil, err
+		}
+		names = append(names, regexp.QuoteMeta(unquote(r[0])))
+	}
+	if names == nil {
+		return nil, nil
+	}
+	return regexp.Compile(`(?i)\W(` + strings.Join(names, "|") + `)(\W|$)`)
+}

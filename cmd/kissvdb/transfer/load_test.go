@@ -1,0 +1,156 @@
+package transfer
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/kissvdb/kissvdb/api/client"
+)
+
+func mustRun(t *testing.T, c *client.Client, script string) {
+	t.Helper()
+	if _, err := c.Script(t.Context(), script, nil); err != nil {
+		t.Fatalf("%v\n%s", err, script)
+	}
+}
+
+// selectText returns the rows of a query, each in brackets.
+func selectText(t *testing.T, c *client.Client, query string) (text string) {
+	t.Helper()
+	for r, err := range (cluster{c}).query(t.Context(), query) {
+		if err != nil {
+			return err.Error()
+		}
+		text += fmt.Sprintf("%s", r)
+	}
+	return text
+}
+
+// sqliteBytes returns the SQLite file that a script makes.
+func sqliteBytes(t *testing.T, script string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "a.db")
+	f, err := openSQLite(path, "rwc")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := f.exec("PRAGMA foreign_keys=OFF;" + script); err != nil || f.conn.Close() != nil {
+		t.Fatal(err)
+	}
+	content, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(content)
+}
+
+func dropAll(t *testing.T, c *client.Client) {
+	t.Helper()
+	script := "PRAGMA foreign_keys=OFF; PRAGMA user_version=0;"
+	for r, err := range (cluster{c}).query(t.Context(), "SELECT type, name FROM sqlite_schema WHERE type IN ('table', 'view') AND name NOT GLOB '*_*' ORDER BY rowid") {
+		if err != nil {
+			t.Fatal(err)
+		}
+		script += "DROP " + unquote(r[0]) + " " + string(r[1]) + ";"
+	}
+	mustRun(t, c, script)
+}
+
+// TestScripts: scripts and files give what the sqlite3 shell makes of them.
+func TestScripts(t *testing.T) {
+	c := startSQL(t)
+	const (
+		family = "CREATE TABLE c (p REFERENCES p ON DELETE CASCADE); CREATE TABLE p (id INTEGER PRIMARY KEY);"
+		many   = "INSERT INTO n WITH s(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM s WHERE x < 6000) SELECT x FROM s; SELECT * FROM n; WITH a AS (SELECT * FROM n) SELECT * FROM a; SELECT * FROM n; VACUUM"
+		quotes = `CREATE TABLE t (s DEFAULT "x" CHECK (s <> "bad")); CREATE VIEW v AS SELECT "lit", "s" FROM t;
+			CREATE TRIGGER g AFTER INSERT ON t WHEN new.s = "b" BEGIN UPDATE t SET s = "it's"; END; INSERT INTO t VALUES ("a");`
+		latin = "CREATE TABLE t (s TEXT); INSERT INTO t VALUES (CAST(X'436166E9' AS TEXT));"
+	)
+	for _, tt := range []struct{ name, before, text, query, want, says string }{
+		{"child first", "", "BEGIN; CREATE TABLE c (p REFERENCES p(id)); INSERT INTO c VALUES (1); CREATE TABLE p (id INTEGER PRIMARY KEY); INSERT INTO p VALUES (1); COMMIT;", "SELECT * FROM c, p", "[1 1]", ""},
+		{"child first into existing tables", family, "INSERT INTO c VALUES (1); INSERT INTO p VALUES (1);", "SELECT * FROM c, p", "[1 1]", ""},
+		{"replaced parent", "", family + "INSERT INTO p VALUES (1); INSERT INTO c VALUES (1); REPLACE INTO p VALUES (1);", "SELECT * FROM c", "[1]", ""},
+		{"cascade", "", family + "INSERT INTO p VALUES (1); INSERT INTO c VALUES (1); DELETE FROM p;", "SELECT count(*) FROM c", "[0]", ""},
+		{"orphan", "", family + "INSERT INTO c VALUES (1);", "SELECT count(*) FROM sqlite_schema WHERE name = 'c'", "[0]", "row 1 of c has no row in p"},
+		{"selects", "", "CREATE TABLE n (x);" + many, "SELECT count(*) FROM n", "[6000]", ""},
+		{"selects of an existing table", "CREATE TABLE n (x)", many, "SELECT count(*) FROM n", "[6000]", ""},
+		{"double quotes", "", quotes, "SELECT * FROM v", `["lit" "a"]`, ""},
+		{"double quotes in a file", "", sqliteBytes(t, quotes), "SELECT *, (SELECT sql LIKE '%''it''''s''%' FROM sqlite_schema WHERE name = 'g') FROM v", `["lit" "a" 1]`, ""},
+		{"Latin-1 in a file", "", sqliteBytes(t, latin), "SELECT typeof(s), hex(s) FROM t", `["text" "436166E9"]`, ""},
+		{"shell", "", ".mode csv\nPRAGMA encoding='UTF-8'; CREATE TABLE t (x);\n.headers on\nCREATE TEMP TABLE u AS SELECT 1; SAVEPOINT s; INSERT INTO t VALUES (0); ROLLBACK TO s; RELEASE s;\nINSERT INTO t SELECT\n.5 FROM u;\n.quit\nnothing", "SELECT * FROM t", "[0.5]", ""},
+		{"other command", "", "CREATE TABLE t (x);\n.import a.csv t\n", "SELECT 1", "[1]", "line 2: .import a.csv t is a command of the sqlite3 shell"},
+		{"other files", "", "CREATE TABLE t (x); ATTACH ':memory:' AS o;", "SELECT 1", "[1]", "ATTACH and DETACH are not allowed"},
+		{"rowids", "", "CREATE TABLE t (x); INSERT INTO t (rowid, x) VALUES (7, 1);", "SELECT rowid FROM t", "[7]", ""},
+		{"full-text settings", "", "CREATE VIRTUAL TABLE f USING fts5 (a); INSERT INTO f (f, rank) VALUES ('rank', 'bm25(2)');", "SELECT v FROM f_config WHERE k = 'rank'", `["bm25(2)"]`, ""},
+		{"drops what exists", "CREATE TABLE old (x)", "DROP TABLE IF EXISTS old; CREATE TABLE t (x);", "SELECT count(*) FROM sqlite_schema WHERE name = 'old'", "[0]", ""},
+		{"adds to what exists", "CREATE TABLE t (x); INSERT INTO t VALUES (1)", `CREATE TABLE IF NOT EXISTS "T"(x); INSERT INTO t VALUES (2);`, "SELECT * FROM t", "[1][2]", ""},
+		{"fails", "", "CREATE TABLE t (x UNIQUE); SELECT 1; INSERT INTO t VALUES (1), (1);", "SELECT count(*) FROM sqlite_schema WHERE name = 't'", "[0]", "statement 3, INSERT"},
+		{"cut off", "", "BEGIN; CREATE TABLE t (x);", "SELECT count(*) FROM sqlite_schema WHERE name = 't'", "[0]", "BEGIN without COMMIT"},
+	} {
+		dropAll(t, c)
+		if tt.before != "" {
+			mustRun(t, c, tt.before)
+		}
+		_, report := importText(t, c, "sql", "a.sql", tt.text, Import{})
+		if got := selectText(t, c, tt.query); got != tt.want || !says(report, tt.says) {
+			t.Errorf("%s: %s, want %s\n%s", tt.name, got, tt.want, report)
+		}
+	}
+}
+
+// TestLargeDumpInAnyOrder: rows refer to later tables, to later rows, and to each other,
+// across the transactions of the import.
+func TestLargeDumpInAnyOrder(t *testing.T) {
+	const rows = 2*batchRows + 9
+	text := &bytes.Buffer{}
+	text.WriteString("PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n")
+	for _, table := range [][2]string{
+		{"child", "REFERENCES parent(code)"}, {"below", "REFERENCES hen"}, {"hen", "REFERENCES egg"}, {"egg", "REFERENCES hen"}, {"ring", "REFERENCES ring"}, {"parent", ""},
+	} {
+		fmt.Fprintf(text, "CREATE TABLE %s (id INTEGER PRIMARY KEY AUTOINCREMENT, code NOT NULL %s, filler);\n", table[0], table[1])
+		for i := 1; i <= rows; i++ {
+			fmt.Fprintf(text, "INSERT INTO %s VALUES(%d,%d,'%s');\n", table[0], i, rows+1-i, strings.Repeat("x", maxDump/rows/5))
+		}
+	}
+	text.WriteString("INSERT INTO parent VALUES(1,1,'again');\nCREATE UNIQUE INDEX codes ON parent(code);\nCOMMIT;\n")
+	c := startSQL(t)
+	mustRun(t, c, "CREATE TABLE other (x)")
+	done, report := importText(t, c, "sql", "a.sql", text.String(), Import{})
+	if done.Rejected != 1 || !says(report, fmt.Sprintf("line %d: ", 6*rows+9)) || says(report, "error") {
+		t.Fatalf("%+v\n%.1000s", done, report)
+	}
+	for _, table := range []string{"child", "below", "hen", "egg", "ring", "parent"} {
+		if got := selectText(t, c, fmt.Sprintf("SELECT count(*) FROM %s WHERE id + code = %d", table, rows+1)); got != fmt.Sprintf("[%d]", rows) {
+			t.Errorf("%s has %s rows", table, got)
+		}
+	}
+	if got := selectText(t, c, "SELECT name FROM sqlite_schema WHERE name GLOB '_import*'"); got != "" {
+		t.Errorf("left behind: %s", got)
+	}
+}
+
+// TestDumpOfTable: it has the keys, indexes, triggers and sequence of that table alone, and
+// the bytes of its texts.
+func TestDumpOfTable(t *testing.T) {
+	from, to := startSQL(t), startSQL(t)
+	mustRun(t, from, `CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT, s TEXT); CREATE INDEX i ON t (s);
+		CREATE TABLE u (id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO u VALUES (5);
+		INSERT INTO t VALUES (1, CAST(X'436166E9' AS TEXT)), (9, ''); DELETE FROM t WHERE id = 9;
+		CREATE TRIGGER g AFTER INSERT ON T BEGIN DELETE FROM t; END;`)
+	copyThrough(t, from, "sql/T", to, "sql", formatSQL)
+	const query = "SELECT id, hex(s), (SELECT group_concat(name || seq) FROM sqlite_sequence), (SELECT group_concat(name) FROM sqlite_schema WHERE length(name) = 1) FROM t"
+	if got := selectText(t, to, query); got != `[1 "436166E9" "t9" "t,i,g"]` {
+		t.Error(got)
+	}
+	var file, report bytes.Buffer
+	if _, err := (&Export{Client: from, From: "sql/t", File: "-", Stdout: &file, Report: &report}).Run(t.Context()); err != nil || !says(report.String(), "not UTF-8") {
+		t.Errorf("as JSON: %v, %s", err, &report)
+	}
+	if _, err := (&Export{Client: from, From: "sql/none", File: "-", Stdout: &file, Format: "sql"}).Run(t.Context()); err == nil {
+		t.Error("a table that does not exist was exported")
+	}
+}

@@ -1,0 +1,248 @@
+package transfer
+
+import (
+	"bytes"
+	"encoding/csv"
+	"encoding/json"
+	"fmt"
+	"io"
+	"iter"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/kissvdb/kissvdb/api/client"
+)
+
+func newRand(t *testing.T) *rand.Rand {
+	seed := uint64(time.Now().UnixNano())
+	t.Logf("seed %d", seed)
+	return rand.New(rand.NewPCG(seed, 0))
+}
+
+func pick[T any](r *rand.Rand, from []T) T { return from[r.IntN(len(from))] }
+
+// anyColumn returns a few JSON values. Types are inferred for whole columns, so it is the
+// small sets of similar values that are hard.
+func anyColumn(r *rand.Rand) (values []string) {
+	kind := r.IntN(8)
+	for range 1 + r.IntN(3) {
+		switch {
+		case kind == 0, kind == 1 && r.IntN(2) == 0:
+			values = append(values, pick(r, scalars))
+		case kind == 2:
+			values = append(values, fmt.Sprintf("%d.%03d", r.IntN(2000), r.IntN(1000)))
+		case kind == 3 && r.IntN(3) > 0:
+			values = append(values, string(quote(fmt.Sprint(r.IntN(1000)-200))))
+		default:
+			values = append(values, string(quote(pick(r, texts))))
+		}
+	}
+	return values
+}
+
+// anyObjects returns objects by id, with some of the names.
+func anyObjects(r *rand.Rand, names []string) map[string][]member {
+	columns := map[string][]string{}
+	for range r.IntN(5) {
+		columns[pick(r, names)] = anyColumn(r)
+	}
+	objects := map[string][]member{}
+	for i := range 1 + r.IntN(5) {
+		id := pick(r, texts)
+		if id == "" || r.IntN(3) == 0 {
+			id = fmt.Sprint(i)
+		}
+		objects[id] = nil
+		for _, name := range slices.Sorted(maps.Keys(columns)) {
+			if r.IntN(5) > 0 {
+				objects[id] = append(objects[id], newMember(name, []byte(pick(r, columns[name]))))
+			}
+		}
+	}
+	return objects
+}
+
+// sorted returns rows as texts that are equal if the rows have the same members.
+func sorted(t *testing.T, rows iter.Seq2[row, error]) (all []string) {
+	t.Helper()
+	for r, err := range rows {
+		if err != nil {
+			t.Fatal(err)
+		}
+		members := slices.SortedFunc(slices.Values(r.members), func(a, b member) int { return strings.Compare(a.name, b.name) })
+		all = append(all, fmt.Sprint(string(appendObject(nil, members)), r.vector))
+	}
+	slices.Sort(all)
+	return all
+}
+
+// TestTablesReadBack writes many random tables, and reads them as the same rows. A
+// spreadsheet would run none of their cells.
+func TestTablesReadBack(t *testing.T) {
+	r := newRand(t)
+	for range 1500 {
+		var data []row
+		for id, members := range anyObjects(r, []string{"a", "b", "price", "=name", "'-name", "a,b", "7", "a\nb"}) {
+			data = append(data, row{members: append([]member{newMember("id", quote(id))}, members...)})
+		}
+		all := func(yield func(row, error) bool) {
+			_ = slices.IndexFunc(data, func(r row) bool { return !yield(r, nil) })
+		}
+		format, plain := pick(r, []format{formatCSV, formatTSV}), r.IntN(4) == 0
+		var file bytes.Buffer
+		w := &tableWriter{delimiter: ",", hasID: true, plain: plain}
+		if err := encode(&file, format, all, w); err != nil {
+			t.Fatal(err)
+		}
+		got, report, err := readAll(t, "a."+string(format), file.String(), Import{Plain: plain})
+		back := func(yield func(row, error) bool) {
+			for line := range strings.Lines(got) {
+				members, err := parseObject([]byte(line))
+				if id, _ := idText(members[0].value); members[0].value.Kind() == '0' {
+					members[0].value = quote(id)
+				}
+				yield(row{members: members}, err)
+			}
+		}
+		if want := sorted(t, all); err != nil || !slices.Equal(sorted(t, back), want) {
+			t.Fatalf("%v\n%s\n%s\ngot\n%swant\n%s", err, report, &file, got, strings.Join(want, "\n"))
+		}
+		sheet := csv.NewReader(&file)
+		sheet.Comma = rune(w.delimiter[0])
+		records, err := sheet.ReadAll()
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, cell := range slices.Concat(records...) {
+			if !plain && strings.IndexAny(cell, "=+-@\t\r") == 0 && !jsontext.Value(cell).IsValid() {
+				t.Fatalf("%q is a formula", cell)
+			}
+		}
+	}
+}
+
+// copyThrough exports a part of the store, and imports the file into another.
+func copyThrough(t *testing.T, from *client.Client, what string, to *client.Client, into string, format format) (file string) {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "a."+string(format))
+	n, err := (&Export{Client: from, From: what, File: path, Report: io.Discard}).Run(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	text, _ := os.ReadFile(path)
+	var report bytes.Buffer
+	done, err := (&Import{Client: to, Into: into, File: path, Report: &report}).Run(t.Context())
+	if err != nil || !format.isDump() && done != (Result{Written: n}) {
+		t.Fatalf("%+v of %d, %v\n%s\n%s", done, n, err, &report, text)
+	}
+	return string(text)
+}
+
+// TestModelsReadBack exports random keys, documents and vectors in every format, imports
+// them into another cluster, and compares.
+func TestModelsReadBack(t *testing.T) {
+	from, to, r := start(t), start(t), newRand(t)
+	check := func(what string, formats []format, erase func() error) {
+		m, _ := chooseModel(what, "", io.Discard)
+		want := sorted(t, m.read(t.Context(), from))
+		for _, format := range formats {
+			file := copyThrough(t, from, what, to, what, format)
+			if got := sorted(t, m.read(t.Context(), to)); !slices.Equal(got, want) {
+				t.Fatalf("%s as %s:\n%s\nwant\n%s\n%s", what, format, strings.Join(got, "\n"), strings.Join(want, "\n"), file)
+			}
+			if err := erase(); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	eraseKeys := func(c *client.Client) error {
+		var tx client.Tx
+		for item, err := range c.List(t.Context(), "") {
+			if err != nil {
+				return err
+			}
+			if !strings.HasPrefix(item.Key, indexPrefix) {
+				tx.Delete(item.Key)
+			}
+		}
+		return c.Commit(t.Context(), &tx)
+	}
+	for round := range 8 {
+		name := fmt.Sprint("c", round)
+		if err := from.Vectors(name).Create(t.Context(), 2, client.Dot); err != nil {
+			t.Fatal(err)
+		}
+		var tx client.Tx
+		values := anyColumn(r)
+		for id, members := range anyObjects(r, []string{"id", "ID", "name", "_id", "_doc", "Größe", " x", "", "value", "key", "meta", "=a"}) {
+			doc := json.RawMessage(appendObject(nil, members))
+			if r.IntN(10) == 0 {
+				doc = json.RawMessage(pick(r, values))
+			}
+			tx.Put(id, json.RawMessage(pick(r, values)))
+			tx.PutDocument(name, id, doc)
+			tx.UpsertVector(name, client.Point{ID: id, Vector: []float32{r.Float32() - 0.5, 1}, Meta: doc})
+		}
+		if err := from.Commit(t.Context(), &tx); err != nil {
+			t.Fatal(err)
+		}
+		check("state", textFormats, func() error { return eraseKeys(to) })
+		check("doc/"+name, textFormats, func() error { return eraseKeys(to) })
+		check("vector/"+name, append(textFormats, formatNPY), func() error { return to.Vectors(name).Drop(t.Context()) })
+		if err := eraseKeys(from); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// TestSQLReadsBack does the same for tables with every kind of declaration. The rows go
+// into an equal table and into a new one.
+func TestSQLReadsBack(t *testing.T) {
+	from, to, r := startSQL(t), startSQL(t), newRand(t)
+	others := []string{"NULL", "NULL", "NULL", "7", "-7", "7.0", "1.234", "-0.1", "1e300", "9e999", "-9e999", "9223372036854775807", "X''", "X'00ff'"}
+	for range 12 {
+		var columns, selected []string
+		var values [][]string
+		for i := range 1 + r.IntN(6) {
+			columns = append(columns, fmt.Sprintf("c%d %s %s", i, pick(r, []string{"", "TEXT", "TINYTEXT", "INTEGER", "REAL", "BLOB", "DATE"}), pick(r, []string{"", "", "DEFAULT 1"})))
+			selected = append(selected, fmt.Sprintf("typeof(c%d), hex(c%[1]d), quote(c%[1]d)", i))
+			values = append(values, nil)
+			for range 1 + r.IntN(2) {
+				values[i] = append(values[i], pick(r, []string{pick(r, others), literal(quote(pick(r, texts)))}))
+			}
+		}
+		create := "CREATE TABLE t (" + strings.Join(columns, ", ") + ");"
+		script := "DROP TABLE IF EXISTS t;" + create
+		for range 4 {
+			var row []string
+			for _, column := range values {
+				row = append(row, pick(r, column))
+			}
+			script += "INSERT INTO t VALUES (" + strings.Join(row, ", ") + ");"
+		}
+		mustRun(t, from, script)
+		query := "SELECT " + strings.Join(selected, ", ") + " FROM t"
+		want := selectText(t, from, query)
+		check := func(format format, before, into string) {
+			mustRun(t, to, "DROP TABLE IF EXISTS t;"+before)
+			file := copyThrough(t, from, "sql/t", to, into, format)
+			if got := selectText(t, to, query); got != want {
+				t.Fatalf("%s\n%s after %q:\n%s\nwant\n%s\n%s", script, format, before, got, want, file)
+			}
+		}
+		for _, format := range textFormats {
+			check(format, create, "sql/t")
+			check(format, "", "sql/t")
+		}
+		check(formatSQL, "", "sql")
+		check(formatSQLite, "", "sql")
+	}
+}

@@ -1,0 +1,244 @@
+package transfer
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"iter"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/go-json-experiment/json/jsontext"
+	"github.com/ncruces/go-sqlite3"
+
+	"github.com/kissvdb/kissvdb/api/client"
+)
+
+// sqlTable is a table of the SQL database. A row is inserted. A table that does not
+// exist is created, with columns that accept every value.
+type sqlTable struct {
+	name    string
+	notes   io.Writer
+	columns map[string]sqlColumn // by foldName
+	created bool
+	warned  bool // of a value that cannot be kept as it is
+}
+
+// sqlColumn is the declaration of a column. The zero value accepts everything.
+type sqlColumn struct {
+	columnType
+	real       bool // it is declared to be inexact
+	converts   bool // its affinity converts text to numbers
+	hasDefault bool
+}
+
+// Declared types by SQLite's rules of affinity, in their order.
+var (
+	integerType = regexp.MustCompile(`(?i)int`)
+	textType    = regexp.MustCompile(`(?i)char|clob|text`)
+	anyType     = regexp.MustCompile(`(?i)blob|^$|^any$`)
+	realType    = regexp.MustCompile(`(?i)real|floa|doub`)
+	decimalType = regexp.MustCompile(`(?i)^(num|dec)`) // unlike DATE or UUID, which have the same affinity
+)
+
+func declareColumn(declared string) sqlColumn {
+	switch {
+	case integerType.MatchString(declared), decimalType.MatchString(declared):
+		return sqlColumn{columnType: typeNumber, converts: true}
+	case textType.MatchString(declared):
+		return sqlColumn{columnType: typeText}
+	case anyType.MatchString(declared):
+		return sqlColumn{}
+	case realType.MatchString(declared):
+		return sqlColumn{columnType: typeNumber, converts: true, real: true}
+	}
+	return sqlColumn{converts: true}
+}
+
+// encodes reports whether cells are what export writes as JSON for such a column. One
+// for text can also have blobs, and NULL where an empty cell would be its default.
+func (c sqlColumn) encodes(j *jsonSummary) bool {
+	if c.columnType != typeText {
+		return j.encoded()
+	}
+	return j.strings+j.nulls+j.blobs == j.cells && (j.encoded() || j.blobs > 0 || c.hasDefault && j.nulls > 0)
+}
+
+// foldName returns a name as SQLite compares it: without the case of ASCII letters.
+func foldName(name string) string {
+	return strings.Map(func(r rune) rune {
+		if 'A' <= r && r <= 'Z' {
+			return r - 'A' + 'a'
+		}
+		return r
+	}, name)
+}
+
+// column returns the declaration of a column. t may be nil.
+func (t *sqlTable) column(name string) sqlColumn {
+	if t == nil {
+		return sqlColumn{}
+	}
+	return t.columns[foldName(name)]
+}
+
+func (*sqlTable) ids() []string     { return nil }
+func (*sqlTable) apart(string) bool { return false }
+
+// describe reads the declarations of the columns. It is called before other methods.
+func (t *sqlTable) describe(ctx context.Context, c *client.Client) error {
+	t.columns = map[string]sqlColumn{}
+	for r, err := range (cluster{c}).query(ctx, "SELECT name, type, upper(coalesce(dflt_value, 'NULL')) <> 'NULL' FROM pragma_table_xinfo("+literal(quote(t.name))+")") {
+		if err != nil {
+			return err
+		}
+		column := declareColumn(unquote(r[1]))
+		column.hasDefault = string(r[2]) == "1"
+		t.columns[foldName(unquote(r[0]))] = column
+	}
+	return nil
+}
+
+// checkColumnNames returns an error unless a table can have columns of these names.
+func checkColumnNames(names []string) error {
+	seen := make(map[string]string, len(names))
+	for _, name := range names {
+		if strings.Contains(name, "\x00") {
+			return fmt.Errorf("the name of a column cannot have a NUL character: %s", clip(quote(name)))
+		}
+		if other, ok := seen[foldName(name)]; ok {
+			return fmt.Errorf("two columns are named %s and %s, which is the same name in SQL", other, name)
+		}
+		seen[foldName(name)] = name
+	}
+	return nil
+}
+
+// prepare makes sure that the table has the columns of the rows.
+func (t *sqlTable) prepare(ctx context.Context, c *client.Client, batch []row) error {
+	var last []string
+	for i := range batch {
+		r := &batch[i]
+		names := r.columns
+		if names == nil {
+			for _, m := range r.members {
+				names = append(names, m.name)
+			}
+		}
+		if r.err != nil || slices.Equal(names, last) {
+			continue
+		}
+		if r.err = checkColumnNames(names); r.err != nil {
+			continue
+		}
+		for _, name := range names {
+			if _, ok := t.columns[foldName(name)]; ok {
+				continue
+			}
+			if len(t.columns) > 0 && !t.created {
+				return fmt.Errorf("line %d: the table %s has no column %s", r.line, t.name, name)
+			}
+			if err := t.addColumn(ctx, c, name); err != nil {
+				return fmt.Errorf("line %d: column %s: %w", r.line, name, err)
+			}
+		}
+		last = names
+	}
+	return nil
+}
+
+// addColumn adds a column, and creates the table with the first one.
+func (t *sqlTable) addColumn(ctx context.Context, c *client.Client, name string) error {
+	table, column := sqlite3.QuoteIdentifier(t.name), sqlite3.QuoteIdentifier(name)
+	sql := "ALTER TABLE " + table + " ADD COLUMN " + column
+	if !t.created {
+		sql = "CREATE TABLE " + table + " (" + column + ")"
+		fmt.Fprintf(t.notes, "There is no table %s yet: it is created.\n", t.name)
+	}
+	_, err := c.Exec(ctx, sql)
+	t.created = t.created || err == nil
+	t.columns[foldName(name)] = sqlColumn{}
+	return err
+}
+
+func (t *sqlTable) write(b *batch, r row) error {
+	into := tableItem{name: t.name}
+	var values []jsontext.Value
+	for _, m := range r.members {
+		into.columns, values = append(into.columns, m.name), append(values, t.parameter(r.line, m))
+	}
+	insert := change{sql: into.insert(), values: values}
+	if values == nil {
+		insert.sql = "INSERT INTO " + sqlite3.QuoteIdentifier(t.name) + " DEFAULT VALUES"
+	}
+	b.statements = append(b.statements, insert.statement())
+	return nil
+}
+
+// parameter returns a value as it is bound: as text if SQL has no type that keeps it.
+func (t *sqlTable) parameter(line int, m member) jsontext.Value {
+	column, text := t.column(m.name), string(m.value)
+	switch kind := m.value.Kind(); {
+	case kind == '"', kind == 'n', kind == '{' && isBlob(m.value):
+		return m.value
+	case kind == '[', kind == '{', column.columnType == typeText:
+		return quote(text)
+	case kind != '0', fitsSQL(text):
+		return m.value
+	case !column.converts:
+		return quote(text)
+	case !column.real && !t.warned:
+		t.warned = true
+		fmt.Fprintf(t.notes, "warning: line %d, column %s: the declared type rounds %s: a TEXT column keeps all digits\n", line, m.name, clip(text))
+	}
+	return m.value
+}
+
+func isBlob(value jsontext.Value) bool {
+	members, err := parseObject(value)
+	return err == nil && len(members) == 1 && members[0].name == "blob" && members[0].value.Kind() == '"'
+}
+
+func (t *sqlTable) read(ctx context.Context, c *client.Client) iter.Seq2[row, error] {
+	return func(yield func(row, error) bool) {
+		db := cluster{c}
+		table := &tableItem{name: t.name}
+		if err := table.describe(ctx, db, ""); err != nil {
+			yield(row{}, err)
+			return
+		}
+		for values, err := range db.rows(ctx, []*tableItem{table}) {
+			r := row{}
+			for i, value := range values.values {
+				if text, ok := rawText(value); ok {
+					if value = quote(string(text)); !t.warned {
+						t.warned = true
+						fmt.Fprintf(t.notes, "warning: column %s has text that is not UTF-8, whose invalid bytes become U+FFFD: --format sql keeps them\n", table.columns[i])
+					}
+				}
+				r.members = append(r.members, newMember(table.columns[i], value))
+			}
+			if !yield(r, err) {
+				return
+			}
+		}
+	}
+}
+
+// statements is the whole SQL database. A row is a statement of a dump.
+type statements struct{}
+
+func (statements) ids() []string                                        { return nil }
+func (statements) apart(string) bool                                    { return false }
+func (statements) prepare(context.Context, *client.Client, []row) error { return nil }
+
+func (statements) write(b *batch, r row) error {
+	b.statements = append(b.statements, r.change.statement())
+	for _, sql := range r.change.then {
+		b.statements = append(b.statements, client.Statement{SQL: sql})
+	}
+	return nil
+}
+
+func (statements) read(context.Context, *client.Client) iter.Seq2[row, error] { return nil }
