@@ -176,40 +176,42 @@ func TestBackupFolderIsNotShared(t *testing.T) {
 	c.Followers()[0].says(true, "is not shared")
 }
 
-// TestUndoMistake follows the manual: documents that were dropped come back from the moment
-// before, and what was written since stays.
+// TestUndoMistake runs the commands of the manual, in a shell that has the cluster's settings:
+// what was dropped comes back whole, and what was written since stays.
 func TestUndoMistake(t *testing.T) {
-	dir := t.TempDir()
-	backups, before, file := filepath.Join(dir, "backups"), filepath.Join(dir, "before"), filepath.Join(dir, "tasks.jsonl")
-	c := StartProcesses(t, 3, "--backup-to", backups)
-	n := c.nodes[0]
-	do := func(method, path string, body any) (offset uint64) {
-		t.Helper()
-		offset, err := n.Do(requestContext(t), method, path, body, nil)
+	if _, err := exec.LookPath("jq"); err != nil {
+		t.Skip("the manual uses jq")
+	}
+	backups := filepath.Join(t.TempDir(), "backups")
+	c := StartProcesses(t, 1, "--backup-to", backups, "--sqlite-enabled")
+	n, walk := c.nodes[0], newWalkthrough(t)
+	walk.use(c)
+	walk.environ = append(walk.environ, "BACKUP_TO="+backups, "DATA_DIR="+n.Dir)
+	offset := func() uint64 {
+		offset, err := n.Do(requestContext(t), "GET", "/v1/state?limit=1", nil, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return offset
 	}
-	c.backedUp(do("PUT", "/v1/doc/tasks/1", map[string]any{"text": "first"}))
-	moment := do("PUT", "/v1/doc/tasks/2", map[string]any{"text": "second"})
-	do("DELETE", "/v1/doc/tasks", nil)
-	c.backedUp(do("PUT", "/v1/state/later", map[string]any{"value": 1}))
+	const schema = `CREATE TABLE orders (id INTEGER PRIMARY KEY, item TEXT UNIQUE); CREATE INDEX by_item ON orders (item DESC);
+		CREATE TABLE customers (id INTEGER PRIMARY KEY, name TEXT);`
+	walk.try(`kissvdb doc put books 1 '{"v":"old"}'; kissvdb doc put -- books '-a b' '{"v":9007199254740993}'
+		kissvdb sql "`+schema+` INSERT INTO orders VALUES (7, 'pen'); INSERT INTO customers VALUES (1, 'old'), (2, 'old')"`, "")
+	moment := offset()
+	walk.try(`kissvdb doc del books --all; kissvdb sql 'DROP TABLE orders; DELETE FROM customers'
+		kissvdb doc put books 1 '{"v":"new"}'; kissvdb sql "INSERT INTO customers VALUES (1, 'new')"`, "")
+	c.backedUp(offset())
 
-	n.command("restore", backups, "--data-dir", before, "--to", fmt.Sprint(moment))
-	old := newProcesses(t, 1).nodes[0]
-	old.args = []string{old.args[0], "serve", "--data-dir", before, "--port", portOf(old.URL[len("http://"):]), "--cluster-addr", ports.Addresses(t, 1)[0]}
-	old.Start()
-	defer old.Kill()
-	clienttest.WaitFor(t, "the restored node", func() error {
-		if ready, why := old.Ready(requestContext(t)); !ready {
-			return errors.New(why)
-		}
-		return nil
-	})
-	n.command("export", "doc/tasks", "-o", file, "--port", portOf(old.URL[len("http://"):]))
-	n.command("import", "doc/tasks", file, "--port", portOf(n.URL[len("http://"):]))
-	for _, path := range []string{"/v1/doc/tasks/1", "/v1/doc/tasks/2", "/v1/state/later"} {
-		do("GET", path, nil)
-	}
+	_, section, _ := strings.Cut(readPage(t, "docs/BACKUP.md"), "## Undo a mistake")
+	section, _, _ = strings.Cut(section, "\n## ")
+	side := ports.Addresses(t, 2)
+	recipe := strings.NewReplacer("/mnt/backups", backups, "2026-12-18T10:29:59Z", fmt.Sprint(moment), "9950", portOf(side[0]), "127.0.0.1:9951", side[1], "sleep 1", "sleep 0.1").
+		Replace(strings.Join(regexp.MustCompile(`(?m)^    .*$`).FindAllString(section, -1), "\n"))
+	// The second node must not keep the shell's output open. The last command rejects the row that exists.
+	walk.try(strings.Replace(recipe, " &\n", " >&2 &\n", 1)+" || [ $? = 1 ]", "")
+	walk.try(`kissvdb export doc/books; kissvdb sql 'SELECT * FROM orders INDEXED BY by_item; SELECT * FROM customers'
+		kissvdb sql "INSERT OR IGNORE INTO orders VALUES (7, 'ink'), (8, 'pen')"
+		kissvdb backup list "$BACKUP_TO" -o jsonl | jq -r .cluster | sort -u | wc -l`,
+		`{"_id":"-a b","v":9007199254740993} {"_id":"1","v":"new"} 7 pen 1 new 2 old 0 rows changed 1`)
 }

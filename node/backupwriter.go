@@ -202,9 +202,7 @@ func (w *backupWriter) beginFull(ctx context.Context, origin *replication.Origin
 	f := &fullBackup{cancel: cancel, began: make(chan uint64, 2), done: make(chan error, 1)}
 	go func() {
 		if origin != nil {
-			if err := w.n.saveOrigin(ctx, w.repository, origin); err != nil && ctx.Err() == nil {
-				w.n.log.Warn("the moments before the first full backup could not be saved", "error", err)
-			}
+			w.begin(ctx, origin)
 		}
 		err := w.n.saveBackup(ctx, w.repository, func(index uint64) { f.began <- index })
 		if err == nil {
@@ -213,6 +211,17 @@ func (w *backupWriter) beginFull(ctx context.Context, origin *replication.Origin
 		f.done <- err
 	}()
 	return f
+}
+
+// begin saves the origin of a cluster that is new to the target.
+func (w *backupWriter) begin(ctx context.Context, origin *replication.Origin) {
+	if err := w.n.saveOrigin(ctx, w.repository, origin); err != nil && ctx.Err() == nil {
+		w.n.log.Warn("the moments before the first full backup could not be saved", "error", err)
+	}
+	var others *archive.AmbiguousError
+	if _, err := w.repository.Lineage(ctx, ""); errors.As(err, &others) {
+		w.n.log.Warn("the target has backups of a cluster that this one does not continue: a restore will need --cluster", "target", w.cfg.To.Name, "cluster", w.cluster)
+	}
 }
 
 // prune removes the backups of this cluster that are no longer kept.

@@ -68,8 +68,8 @@ func (r *restore) endAtGap() error {
 	return fmt.Errorf("%s does not reach that moment: %w after offset %d of %s", r.source.Name, archive.ErrGap, r.Offset(), end.Format(time.RFC3339Nano))
 }
 
-// choose returns the newest backup that is not later than the moment, and the next one of the
-// same cluster, if any.
+// choose returns the newest backup that is not later than the moment, and the next one if
+// its cluster existed at that moment.
 func (r *restore) choose(repository *archive.Repository) (e, next *archive.Entry, err error) {
 	list, err := repository.Lineage(r.ctx, r.to.Cluster)
 	if err != nil {
@@ -82,7 +82,8 @@ func (r *restore) choose(repository *archive.Repository) (e, next *archive.Entry
 		if r.to.before(e.Offset, e.TimeMS) {
 			continue
 		}
-		if i+1 < len(list) && list[i+1].Cluster == e.Cluster {
+		// The offsets of a restored cluster begin with the time of the restore in microseconds.
+		if i+1 < len(list) && (list[i+1].Cluster == e.Cluster || r.to.Time.UnixMicro() > int64(list[i+1].Offset)) {
 			next = &list[i+1]
 		}
 		return &e, next, nil
