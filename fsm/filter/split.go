@@ -2,7 +2,6 @@ package filter
 
 import (
 	"iter"
-	"strings"
 	"unicode/utf8"
 	"unsafe"
 
@@ -65,7 +64,11 @@ func (p *splitter) split(text string) {
 			if p.unspaced {
 				p.endWord()
 			}
-			p.word = appendFolded(p.word, c.folded)
+			if c.folded < utf8.RuneSelf { // saves a call
+				p.word = append(p.word, byte(c.folded))
+			} else {
+				p.word = appendFolded(p.word, c.folded)
+			}
 		case c.role == unspaced:
 			p.endCluster()
 			p.word = utf8.AppendRune(p.word, c.folded)
@@ -127,7 +130,7 @@ func (p *splitter) emit(word []byte) {
 // become letters, and a superscript part of the word before it. It marks the ends of the parts of
 // a compound with zeroWidthNonJoiner.
 func normalize(text string) string {
-	if !strings.ContainsFunc(text, func(r rune) bool { return r >= utf8.RuneSelf }) {
+	if isASCII(text) {
 		return text
 	}
 	var (
@@ -155,4 +158,13 @@ func normalize(text string) string {
 		previous, base = role, r
 	}
 	return norm.NFKC.String(unsafe.String(unsafe.SliceData(out), len(out)))
+}
+
+func isASCII(text string) bool {
+	for i := range len(text) {
+		if text[i] >= utf8.RuneSelf {
+			return false
+		}
+	}
+	return true
 }
