@@ -115,6 +115,7 @@ func TestFiles(t *testing.T) {
 		{"no such number.csv", "a,b\nx,y\n", "", "its number from 1, and --new-ids", Import{IDColumn: "0"}},
 		{"last delimiter.csv", "id,\nx,\ny,\n", `{"id":"x"} {"id":"y"}`, "", Import{}},
 		{"ids.csv", "id\n\"1,000\"\n1000\nTRUE\n", `{"id":"1,000"} {"id":"1000"} {"id":"TRUE"}`, "", Import{}},
+		{"totals.csv", "id\n1\n2\nTotal\n", `{"id":"1"} {"id":"2"} {"id":"Total"}`, "line 4, column id: Total is not a number", Import{}},
 		{"no header.csv", "1,Ana\n2,Bob\n", `{"1":2,"Ana":"Bob"}`, "line 1 is read as the header, but 1 looks like data: --columns", Import{NewIDs: true}},
 		{"dates.csv", "Ana,2024-01-02\nBob,2024-01-03\n", "", "2024-01-02 looks like data: --columns", Import{}},
 		{"columns.csv", "1,Ana\n2,Bob\n", `{"id":1,"name":"Ana"} {"id":2,"name":"Bob"}`, "", Import{Columns: "id, name"}},

@@ -112,7 +112,12 @@ func (f *inference) read(c *column, name string, isID bool) (reading, error) {
 			return reading{columnType: typeNumber, notation: in}, err
 		}
 		return reading{columnType: typeJSON, notation: in}, err
-	case isID, c.isText():
+	case isID:
+		if odd := c.notations[decimalPoint].odd; odd.found() && !c.textual(decimalPoint) { // such as a row of totals
+			fmt.Fprintf(f.notes, "warning: line %d, column %s: %s is not a number, so all ids are read as text: --types %[2]s=text confirms it\n", odd.line, name, clip(odd.cell))
+		}
+		return reading{columnType: typeText}, nil
+	case c.isText():
 		return reading{columnType: typeText}, nil
 	}
 	return f.guess(c, name)
