@@ -37,7 +37,7 @@ func scrape(t *testing.T, node *Process) series {
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := series{}
+	all := series{"up": {{"job": "", "instance": ""}}} // Prometheus records it for each target
 	for _, line := range sampleLine.FindAllStringSubmatch(string(text), -1) {
 		labels := map[string]string{"job": "", "instance": ""} // which Prometheus adds
 		for _, pair := range labelPair.FindAllStringSubmatch(line[2], -1) {
