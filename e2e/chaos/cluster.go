@@ -45,6 +45,7 @@ type cluster struct {
 	disks     map[string]*disk.Disk // by id; empty where there can be none
 	history   *check.History        // of the clients
 	epochs    []epoch               // that restores have ended
+	id        string                // of the cluster that the last restore made; empty = there was none
 	origin    uint64                // of the current one: its first event is behind this offset
 	refounded time.Time             // when the last restore ended; zero = there was none
 	refounds  time.Duration         // how long the slowest restore took

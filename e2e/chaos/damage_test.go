@@ -69,7 +69,7 @@ func fill(t *testing.T, r *run, note string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	c, err := client.Open(client.Config{Endpoints: r.urls(), APIKey: apiKey})
+	c, err := r.client(apiKey)
 	if err != nil {
 		t.Fatal(err)
 	}

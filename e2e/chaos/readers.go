@@ -63,7 +63,7 @@ func (r *run) readers() ([]*reader, error) {
 	}
 	library := func(credential string) func(context.Context, *reader) error {
 		return func(ctx context.Context, to *reader) error {
-			c, err := client.Open(client.Config{Endpoints: r.urls(), APIKey: credential})
+			c, err := r.client(credential)
 			if err != nil {
 				return err
 			}

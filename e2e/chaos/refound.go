@@ -138,11 +138,13 @@ func (c *cluster) refound(first *process, source archive.Target, least uint64, r
 			return err
 		}
 	}
+	// A cluster that lost its majority may have backed up more than its survivor had.
+	moment := node.Moment{Cluster: c.id}
 	if source.Name == "" {
-		source.Name = filepath.Join(aside, first.config.ID)
+		source.Name, moment = filepath.Join(aside, first.config.ID), node.Moment{}
 	}
 	log, made := slog.New(slog.NewTextHandler(first.log, nil)), filepath.Join(aside, "made")
-	restored, err := node.Restore(context.Background(), node.Config{Dir: made, Events: allEvents, ManyKeys: 1, Logger: log}, source, node.Moment{})
+	restored, err := node.Restore(context.Background(), node.Config{Dir: made, Events: allEvents, ManyKeys: 1, Logger: log}, source, moment)
 	if err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
@@ -158,7 +160,7 @@ func (c *cluster) refound(first *process, source archive.Target, least uint64, r
 		return fmt.Errorf("read the stream up to the restore: %w", err)
 	}
 	c.epochs = append(c.epochs, epoch{c.origin, stream})
-	c.origin = restored.Next
+	c.id, c.origin = restored.Cluster, restored.Next
 	if err := os.CopyFS(first.config.Dir, os.DirFS(made)); err != nil {
 		return err
 	}

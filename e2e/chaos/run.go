@@ -125,7 +125,7 @@ func execute(p plan) (*report, error) {
 func (r *run) prepare() error {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	c, err := client.Open(client.Config{Endpoints: r.urls(), APIKey: apiKey})
+	c, err := r.client(apiKey)
 	if err != nil {
 		return err
 	}
@@ -136,12 +136,13 @@ func (r *run) prepare() error {
 	return c.Vectors(points).Create(ctx, 4, client.Cosine)
 }
 
-func (r *run) urls() []string {
+// client returns a Go client of all nodes, which may be down.
+func (r *run) client(key string) (*client.Client, error) {
 	var urls []string
 	for _, p := range r.cluster.nodes {
 		urls = append(urls, p.URL)
 	}
-	return urls
+	return client.Open(client.Config{Endpoints: urls, APIKey: key, WaitForNodes: true})
 }
 
 // clients returns one way into the cluster for each client: every other one is
@@ -153,7 +154,7 @@ func (r *run) clients() ([]clientAPI, error) {
 			doors = append(doors, &httpClient{nodes: r.cluster.nodes, next: i})
 			continue
 		}
-		c, err := client.Open(client.Config{Endpoints: r.urls(), APIKey: apiKey})
+		c, err := r.client(apiKey)
 		if err != nil {
 			return nil, err
 		}

@@ -8,17 +8,13 @@ import (
 	"github.com/kissvdb/kissvdb/e2e/check"
 )
 
-const (
-	// viewed is every how many changes the state of a view is noted.
-	viewed = 10
-	// viewChanges is after how many changes a view begins anew.
-	viewChanges = 1000
-)
+// viewChanges is after how many changes a view begins anew.
+const viewChanges = 1000
 
-// view keeps a group of documents in view until ctx ends. It notes the view as a read at its
-// offset, so that the checkers compare the two.
+// view keeps a group of documents in view until ctx ends. It notes every state of the view as
+// a read at its offset, so that the checkers compare the two, and notice a part of a transaction.
 func (r *run) view(ctx context.Context, id, group int) error {
-	c, err := client.Open(client.Config{Endpoints: r.urls(), APIKey: apiKey})
+	c, err := r.client(apiKey)
 	if err != nil {
 		return err
 	}
@@ -33,15 +29,12 @@ func (r *run) view(ctx context.Context, id, group int) error {
 			if err != nil {
 				return fmt.Errorf("view of group %d: %w", group, err)
 			}
-			if changes%viewed == 0 || v.Change.Type == client.Snapshot {
-				read := &check.Read{Prefix: docName, Contains: fmt.Sprintf(`"g":%d}`, group), Saw: check.Store{}}
-				for key, e := range v.Keys {
-					read.Saw[key] = check.Thing{Value: string(e.Value), Revision: e.Revision}
-				}
-				// A transaction has one document, so the view is complete at its end.
-				r.history.Add(check.Op{Client: id, Call: called, Outcome: check.Done, Offset: max(v.Offset, v.Change.Tx[1]), Read: read})
-				called = r.history.Now()
+			read := &check.Read{Prefix: docName, Contains: fmt.Sprintf(`"g":%d}`, group), Saw: check.Store{}}
+			for key, e := range v.Keys {
+				read.Saw[key] = check.Thing{Value: string(e.Value), Revision: e.Revision}
 			}
+			r.history.Add(check.Op{Client: id, Call: called, Outcome: check.Done, Offset: v.Offset, Read: read})
+			called = r.history.Now()
 			if changes++; changes == viewChanges {
 				break
 			}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 
@@ -93,13 +94,21 @@ func (w *worker) change(model int) check.Write {
 	return check.Write{Name: check.SQLRows, Value: w.value()}
 }
 
+// documents makes up writes of n different documents, of which a view may show any.
+func (w *worker) documents(n int) (writes []check.Write) {
+	for i, id := range w.random.Perm(documents)[:n] {
+		writes = append(writes, check.Write{Name: fmt.Sprint(docName, id), Value: w.grouped(), Patch: i == 0 && w.random.IntN(3) == 0})
+	}
+	return writes
+}
+
 func (w *worker) write(ctx context.Context) error {
 	var writes []check.Write
 	switch pick := w.random.IntN(10); {
 	case pick < 6:
 		writes = []check.Write{w.change(w.random.IntN(5))}
 	case pick < 8: // a transaction over all models; what may refuse it comes last, when there is something to undo
-		writes = []check.Write{w.change(2), w.change(3), w.change(4), w.change(1)}
+		writes = slices.Concat(w.documents(3), []check.Write{w.change(3), w.change(4), w.change(1)})
 	case pick < 9:
 		ttl := time.Duration(100+w.random.IntN(2000)) * time.Millisecond
 		writes = []check.Write{{Name: fmt.Sprintf("ttl%d", w.random.IntN(keys)), Value: w.value(), TTL: ttl}}
