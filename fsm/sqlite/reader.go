@@ -154,6 +154,9 @@ func (r *Reader) Begin(now int64) error {
 		r.drop() // it may not try again to open a file
 		return explainOpen(err)
 	}
+	if hold.Status(sqlite3.STMTSTATUS_REPREPARE, true) > 0 {
+		r.c.forget() // the schema has changed, and cached statements report their old columns
+	}
 	r.hold = hold
 	r.c.host.now = now
 	return nil
