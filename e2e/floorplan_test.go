@@ -30,7 +30,7 @@ var floorPlan = map[string][]string{
 	"api/client/clienttest": {"api", "api/client", "node", "fsm/event", "e2e/ports"},
 	"docs/examples/counter": {"api/client"},
 
-	"node":         {"node/archive", "replication", "fsm", "fsm/idempotency", "fsm/sqlite", "fsm/state", "fsm/doc", "fsm/vector", "fsm/filter", "fsm/event", "fsm/record", "fault/durable", "fault", "e2e/ports"},
+	"node":         {"fsm/cache", "node/archive", "replication", "fsm", "fsm/idempotency", "fsm/sqlite", "fsm/state", "fsm/doc", "fsm/vector", "fsm/filter", "fsm/event", "fsm/record", "fault/durable", "fault", "e2e/ports"},
 	"node/archive": {"fault/durable"},
 	"replication":  {"replication/election", "replication/peer", "replication/storage", "replication/session", "fault", "e2e/ports"},
 
@@ -39,16 +39,17 @@ var floorPlan = map[string][]string{
 	"replication/storage":  {"fault/durable", "fault"},
 	"replication/session":  {},
 
-	"fsm":             {"fault/durable", "fsm/sqlite", "fsm/state", "fsm/doc", "fsm/vector", "fsm/vector/memory", "fsm/event", "fsm/idempotency", "fsm/record", "fault"},
+	"fsm":             {"fsm/cache", "fault/durable", "fsm/sqlite", "fsm/state", "fsm/doc", "fsm/vector", "fsm/vector/memory", "fsm/event", "fsm/idempotency", "fsm/record", "fault"},
 	"fsm/sqlite":      {"fault/durable", "fsm/record", "fault"},
 	"fsm/state":       {"fsm/filter", "fsm/record", "fault"},
-	"fsm/doc":         {"fsm/state", "fsm/filter", "fsm/record", "fault"},
+	"fsm/doc":         {"fsm/cache", "fsm/state", "fsm/filter", "fsm/record", "fault"},
 	"fsm/idempotency": {"fsm/record", "fault"},
 	"fsm/event":       {"fault/durable", "fsm/filter", "fsm/record", "fault"},
-	"fsm/filter":      {"fault"},
+	"fsm/cache":       {},
+	"fsm/filter":      {"fsm/cache", "fault"},
 	"fsm/record":      {"fault"},
 
-	"fsm/vector":            {"fault/durable", "fsm/filter", "fsm/vector/hnsw", "fsm/vector/sq8", "fsm/vector/kernel", "fsm/vector/memory", "fsm/record", "fault"},
+	"fsm/vector":            {"fsm/cache", "fault/durable", "fsm/filter", "fsm/vector/hnsw", "fsm/vector/sq8", "fsm/vector/kernel", "fsm/vector/memory", "fsm/record", "fault"},
 	"fsm/vector/hnsw":       {"fsm/vector/sq8", "fsm/vector/kernel", "fsm/vector/memory"},
 	"fsm/vector/sq8":        {"fsm/vector/kernel"},
 	"fsm/vector/kernel":     {},

@@ -68,7 +68,7 @@ func TestCachesBeforeRefusals(t *testing.T) {
 	opened.Store(n)
 	ctx := timeout(t)
 	write := func(i int) error {
-		_, err := n.Docs.Put(ctx, "c", fmt.Sprint(i), put("", fmt.Sprintf(`{"a":"%d%s"}`, i, strings.Repeat("x", 200_000))))
+		_, err := n.State.Put(ctx, put(fmt.Sprint("doc:c:", i), fmt.Sprintf(`{"a":"%d%s"}`, i, strings.Repeat("x", 200_000))))
 		return err
 	}
 	for i := range 20 {
