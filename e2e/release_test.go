@@ -1,0 +1,217 @@
+package e2e
+
+import (
+	"bytes"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/getkin/kin-openapi/openapi3"
+
+	"github.com/kissvdb/kissvdb/api/client/clienttest"
+)
+
+var release = flag.String("release", "", "the commit of the last release, with which TestRelease compares; it needs the history, Python, Node and TypeScript")
+
+// apidiff reports the incompatible changes of a Go package.
+const apidiff = "golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f"
+
+// tree is the source of a version, and the programs built from it.
+type tree struct{ source, bin string }
+
+func buildTree(t *testing.T, source string) tree {
+	v := tree{source, t.TempDir()}
+	output(t, exec.Command("go", "-C", source, "build", "-o", v.bin, "./cmd/kissvdb", "./e2e/compose"))
+	return v
+}
+
+func (v tree) program() string { return filepath.Join(v.bin, "kissvdb") }
+
+// TestRelease: programs and clusters of the last release work with this version.
+func TestRelease(t *testing.T) {
+	if *release == "" {
+		t.Skip("needs -release")
+	}
+	source := t.TempDir()
+	output(t, exec.Command("bash", "-o", "pipefail", "-c", `git -C .. archive "$0" | tar -x -C "$1"`, *release, source))
+	before, now := buildTree(t, source), buildTree(t, "..")
+
+	for name, list := range map[string]func(tree, *testing.T) []string{
+		"commands": tree.commands, "routes": tree.routes, "Python": tree.python, "JavaScript": tree.javaScript,
+	} {
+		t.Run(name, func(t *testing.T) {
+			promised, offered := list(before, t), list(now, t)
+			if len(promised) < 100 {
+				t.Fatalf("too little was found: %q", promised)
+			}
+			for _, fact := range promised {
+				if !slices.Contains(offered, fact) {
+					t.Errorf("is gone: %s", fact)
+				}
+			}
+		})
+	}
+	t.Run("Go", func(t *testing.T) {
+		for _, pkg := range []string{"./api/client", "./api/client/clienttest"} {
+			exported := filepath.Join(t.TempDir(), "exported")
+			output(t, exec.Command("go", "-C", before.source, "run", apidiff, "-w", exported, pkg))
+			if changes := output(t, exec.Command("go", "-C", now.source, "run", apidiff, "-incompatible", exported, pkg)); changes != "" {
+				t.Errorf("%s:\n%s", pkg, changes)
+			}
+		}
+	})
+	t.Run("update under its client", func(t *testing.T) { update(t, before, now, before) })
+	t.Run("update under this client", func(t *testing.T) { update(t, before, now, now) })
+}
+
+// update replaces the nodes of a cluster one by one, while e2e/compose of a version writes and
+// checks the stream. Each mixture of versions must have equal data under a leader of either.
+// The continuous backup, which both versions have written, must restore all of it.
+func update(t *testing.T, from, to, writer tree) {
+	backup := t.TempDir() + "/"
+	c := newProcesses(t, 3, "--sqlite-enabled", "--backup-to", backup)
+	var urls []string
+	nodes := map[string]*Client{}
+	for _, p := range c.nodes {
+		p.args[0], urls, nodes[p.ID] = from.program(), append(urls, p.URL), p.Client
+	}
+	c.start()
+	var report bytes.Buffer
+	work := exec.CommandContext(t.Context(), filepath.Join(writer.bin, "compose"), urls...)
+	work.Stdout, work.Stderr = &report, &report
+	if err := work.Start(); err != nil {
+		t.Fatal(err)
+	}
+	admin := func(args ...string) string {
+		cmd := exec.Command(to.program(), args...)
+		cmd.Env = []string{"KISSVDB_ENDPOINTS=" + strings.Join(urls, ",")}
+		return output(t, cmd)
+	}
+	writeUnder := func(leader *Process) {
+		admin("cluster", "lead", leader.ID)
+		var first uint64
+		clienttest.WaitFor(t, "writes under "+leader.ID, func() error {
+			offset, err := leader.Do(requestContext(t), "GET", "/v1/state?limit=1", nil, nil)
+			if first == 0 {
+				first = offset
+			}
+			if err == nil && offset < first+100 {
+				err = errNotYet
+			}
+			return err
+		})
+		admin("verify")
+	}
+	writeUnder(c.nodes[0])
+	for i, p := range c.nodes {
+		p.stop()
+		p.args[0] = to.program()
+		p.Start()
+		c.WaitReady()
+		writeUnder(p)
+		writeUnder(c.nodes[(i+1)%len(c.nodes)])
+	}
+	_ = work.Process.Signal(syscall.SIGTERM)
+	if err := work.Wait(); err != nil {
+		t.Fatalf("%v: %s", err, &report)
+	}
+	t.Log(&report)
+
+	compareNodes(t, nodes)
+	_, last, err := c.Leader().Set(requestContext(t), "last", "write")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Leader().stop()
+	admin("restore", backup, "--to", fmt.Sprint(last), "--data-dir", t.TempDir())
+}
+
+// stop asks the process to end, and waits for that.
+func (p *Process) stop() {
+	p.t.Helper()
+	p.Signal(syscall.SIGTERM)
+	if err := p.Wait(time.Minute); err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+// commands lists the commands, with the flags and variables that their help names.
+func (v tree) commands(t *testing.T) (facts []string) {
+	command := regexp.MustCompile(`(?m)^  ([a-z]+(?: [a-z]+)?)  `)
+	option := regexp.MustCompile(`(?m)^ {2,6}(?:-\w, )?--[\w\[\]-]+|\$[A-Z_0-9]+`)
+	for _, match := range command.FindAllStringSubmatch(output(t, exec.Command(v.program(), "--help")), -1) {
+		facts = append(facts, match[1])
+		help := output(t, exec.Command(v.program(), append(strings.Fields(match[1]), "--help")...))
+		for _, name := range strings.Fields(strings.Join(option.FindAllString(help, -1), " ")) {
+			facts = append(facts, match[1]+" "+name)
+		}
+	}
+	return facts
+}
+
+// routes lists the routes of openapi.yaml, with their parameters and the members of their bodies.
+func (v tree) routes(t *testing.T) (facts []string) {
+	spec, err := openapi3.NewLoader().LoadFromFile(filepath.Join(v.source, "api/openapi.yaml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for path, item := range spec.Paths.Map() {
+		for method, op := range item.Operations() {
+			route := method + " " + path
+			facts = append(facts, route, route+" is "+op.OperationID)
+			for _, p := range slices.Concat(item.Parameters, op.Parameters) {
+				facts = append(facts, members(route+" "+p.Value.In+" "+p.Value.Name, p.Value.Schema, 0)...)
+			}
+			bodies := map[string]openapi3.Content{}
+			if op.RequestBody != nil {
+				bodies["takes"] = op.RequestBody.Value.Content
+			}
+			for status, response := range op.Responses.Map() {
+				bodies[status] = response.Value.Content
+			}
+			for use, content := range bodies {
+				for mediaType, body := range content {
+					facts = append(facts, members(route+" "+use+" "+mediaType+" ", body.Schema, 0)...)
+				}
+			}
+		}
+	}
+	return facts
+}
+
+// members lists a schema under a name, with its members and the values of its enumerations.
+func members(name string, ref *openapi3.SchemaRef, depth int) []string {
+	facts := []string{name}
+	if ref == nil || depth > 6 { // schemas may contain themselves
+		return facts
+	}
+	s := ref.Value
+	for _, value := range s.Enum {
+		facts = append(facts, fmt.Sprint(name, "=", value))
+	}
+	for _, part := range slices.Concat(s.AllOf, s.AnyOf, s.OneOf, openapi3.SchemaRefs{s.Items}) {
+		facts = append(facts, members(name, part, depth+1)...)
+	}
+	for member, schema := range s.Properties {
+		facts = append(facts, members(name+"."+member, schema, depth+1)...)
+	}
+	return facts
+}
+
+func (v tree) python(t *testing.T) []string {
+	return strings.Split(output(t, exec.Command("python3", "testdata/names.py", filepath.Join(v.source, "api/client/python"))), "\n")
+}
+
+func (v tree) javaScript(t *testing.T) []string {
+	cmd := exec.Command("node", "testdata/names.cjs", filepath.Join(v.source, "api/client/js/kissvdb.d.ts"))
+	cmd.Env = append(os.Environ(), "NODE_PATH=/usr/share/nodejs") // Debian's TypeScript
+	return strings.Split(output(t, cmd), "\n")
+}

@@ -1,0 +1,130 @@
+package e2e
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"testing"
+
+	"github.com/kissvdb/kissvdb/api/client"
+)
+
+// testdata/format-2 was written by commit 1e10f4e, and must never be made again. Its log has
+// records whose effect later formats correct: deletes by words, last_insert_rowid() in a
+// transaction, and a renamed table.
+var stored = flag.String("stored", "testdata/format-2", "the folder with data.tgz and want.json that TestStoredData opens")
+
+// storedData is want.json: the answers at an offset, and the hash of the events before it.
+type storedData struct {
+	Offset, Since uint64
+	Events        int
+	Stream        string // SHA-256 of the data of the events
+	Asks          []struct {
+		Method, Path string
+		Body, Answer any
+	}
+}
+
+// TestStoredData opens what an earlier release has left: the folders of three nodes that were
+// killed, and its backups.
+func TestStoredData(t *testing.T) {
+	var want storedData
+	text, err := os.ReadFile(filepath.Join(*stored, "want.json"))
+	if err == nil {
+		err = json.Unmarshal(text, &want)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := newProcesses(t, 3, "--sqlite-enabled")
+	dir := filepath.Dir(c.nodes[0].Dir)
+	output(t, exec.Command("tar", "xzf", filepath.Join(*stored, "data.tgz"), "-C", dir))
+
+	for _, backup := range [][]string{{"file.backup"}, {"continuous/"}, {"encrypted/", "--key-file", "backup.key"}, {"n2"}} {
+		t.Run(backup[0], func(t *testing.T) {
+			restored := newProcesses(t, 1, "--sqlite-enabled")
+			p := restored.nodes[0]
+			restore := exec.Command(p.args[0], slices.Concat([]string{"restore", "--data-dir", p.Dir}, backup)...)
+			restore.Dir = dir
+			output(t, restore)
+			restored.start()
+			want.checkAnswers(t, p)
+		})
+	}
+	c.start()
+	for _, p := range c.nodes {
+		if offset := want.checkAnswers(t, p); offset != want.Offset {
+			t.Errorf("%s is at offset %d, want %d", p.ID, offset, want.Offset)
+		}
+		want.checkStream(t, p)
+	}
+}
+
+func (want *storedData) checkAnswers(t *testing.T, p *Process) (offset uint64) {
+	t.Helper()
+	for _, ask := range want.Asks {
+		var got any
+		var err error
+		if offset, err = p.Do(requestContext(t), ask.Method, ask.Path, ask.Body, &got); err != nil || !extends(got, ask.Answer) {
+			t.Errorf("%s: %s %s %v: %v\n got %.500s\nwant %.500s", p.ID, ask.Method, ask.Path, ask.Body, err, fmt.Sprint(got), fmt.Sprint(ask.Answer))
+		}
+	}
+	return offset
+}
+
+func (want *storedData) checkStream(t *testing.T, p *Process) {
+	t.Helper()
+	c, err := client.Open(client.Config{Endpoints: []string{p.URL}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	hash, events := sha256.New(), 0
+	for e, err := range c.At(p.URL).Stream(requestContext(t), client.Events{After: want.Since}) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		hash.Write(e.Raw)
+		if events++; events == want.Events {
+			break
+		}
+	}
+	if got := fmt.Sprintf("%x", hash.Sum(nil)); got != want.Stream {
+		t.Errorf("%s: the events have the hash %s, want %s", p.ID, got, want.Stream)
+	}
+}
+
+// extends reports whether a JSON value equals an older one, but for further members of objects.
+func extends(value, older any) bool {
+	switch older := older.(type) {
+	case map[string]any:
+		object, ok := value.(map[string]any)
+		for name, member := range older {
+			got, there := object[name]
+			ok = ok && there && extends(got, member)
+		}
+		return ok
+	case []any:
+		list, ok := value.([]any)
+		return ok && slices.EqualFunc(list, older, extends)
+	}
+	return reflect.DeepEqual(value, older)
+}
+
+// output runs a command that must succeed, and returns its standard output.
+func output(t *testing.T, cmd *exec.Cmd) string {
+	t.Helper()
+	out, err := cmd.Output()
+	if exit, ok := err.(*exec.ExitError); ok {
+		t.Fatalf("%v: %v\n%s%s", cmd, err, out, exit.Stderr)
+	} else if err != nil {
+		t.Fatal(err)
+	}
+	return string(out)
+}
