@@ -30,7 +30,7 @@ func TestVersionOfEachBuild(t *testing.T) {
 		" b09cf5cf8ea5fa3811fa68cd82e9162325d44905 2026-12-23T03:58:51Z":       {Settings: clone},
 		" b09cf5cf8ea5fa3811fa68cd82e9162325d44905+dirty 2026-12-23T03:58:51Z": {Settings: append(clone, debug.BuildSetting{Key: "vcs.modified", Value: "true"})},
 		" b09cf5cf8ea5 2026-12-23T03:58:51Z":                                   {Main: debug.Module{Version: "v0.2.1-0.20261223035851-b09cf5cf8ea5"}},
-		"":                                                                     {Main: debug.Module{Version: "v0.2.0"}},
+		"":                                                                     {Main: debug.Module{Version: "v0.3.0"}},
 	} {
 		if got := describeSource(info); got != want {
 			t.Errorf("%+v: %q", info, got)
