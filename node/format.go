@@ -56,14 +56,14 @@ func (n *Node) chooseFormat(ctx context.Context, rec []byte) (uint64, error) {
 	if !record.NeedsVersion(rec) {
 		return 0, nil
 	}
-	if n.allKnowFormat(ctx, record.Format) {
-		return record.Format, nil
+	if n.allKnowFormat(ctx, record.FormatVersioned) {
+		return record.FormatVersioned, nil
 	}
 	switch differs, err := n.legacyDiffers(ctx, rec); {
 	case err != nil:
 		return 0, n.fault(err)
 	case differs:
-		return record.Format, n.checkFormat(ctx, record.Format)
+		return record.FormatVersioned, n.checkFormat(ctx, record.FormatVersioned)
 	case record.HasSQL(rec) && n.allKnowFormat(ctx, record.FormatTellChanges):
 		return record.FormatTellChanges, nil
 	}

@@ -31,7 +31,7 @@ func (n *Node) propose(ctx context.Context, rec []byte) (record.Result, error) {
 		rec = named.wrap(rec)
 	}
 	switch format {
-	case record.Format:
+	case record.FormatVersioned:
 		rec = record.Encode(&record.Versioned{Format: format, Record: rec})
 	case record.FormatTellChanges:
 		rec = record.TellChanges(rec)

@@ -14,6 +14,9 @@ const (
 	FormatSQLTables   = 6 // SQL events name renamed tables, and no shadow or temporary ones
 )
 
+// FormatVersioned is the newest of these, which nodes write into a Versioned.
+const FormatVersioned = 6
+
 // firstVersioned is the format that introduced KindVersioned.
 const firstVersioned = 6
 
