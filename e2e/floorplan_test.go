@@ -26,7 +26,7 @@ var floorPlan = map[string][]string{
 
 	"api":                   {"api/access", "node", "node/archive", "fsm", "fsm/sqlite", "fsm/state", "fsm/doc", "fsm/vector", "fsm/filter", "fsm/event", "fsm/record", "fault"},
 	"api/access":            {"fsm/state", "fsm/doc", "fsm/record", "fault"},
-	"api/client":            {"api/client/clienttest", "node", "fault", "e2e/ports"}, // its tests; see TestClientIsLight
+	"api/client":            {"api/client/clienttest", "api", "api/access", "node", "fault", "e2e/ports"}, // its tests; see TestClientIsLight
 	"api/client/clienttest": {"api", "api/client", "node", "fsm/event", "e2e/ports"},
 	"docs/examples/counter": {"api/client"},
 

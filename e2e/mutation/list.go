@@ -298,8 +298,8 @@ var mutations = []mutation{
 		name:   "no-memory-limit",
 		breaks: "no member's memory is filled",
 		file:   "node/memory.go",
-		old:    "m.low.Store(m.above(share))",
-		new:    "m.low.Store(m.above(share) && false)",
+		old:    "return m.above(memoryReserve) || m.low.Load() && m.above(memoryResume)",
+		new:    "return false",
 		by:     test("e2e", "TestLowMemory"), says: "the leader to refuse writes",
 	},
 }

@@ -167,8 +167,9 @@ func (f *sqliteFile) refersForward(ctx context.Context, t *tableItem) bool {
 		if err != nil {
 			return true
 		}
-		for range f.query(ctx, "SELECT 1 FROM "+table+" c JOIN "+table+" p ON "+unquote(join[0])+" WHERE p.rowid > c.rowid") {
-			return true // also after an error: the table may have no rowid
+		// The query also fails for a table without a rowid.
+		if !f.exists(ctx, "SELECT 1 WHERE NOT EXISTS (SELECT 1 FROM "+table+" c JOIN "+table+" p ON "+unquote(join[0])+" WHERE p.rowid > c.rowid)") {
+			return true
 		}
 	}
 	return false

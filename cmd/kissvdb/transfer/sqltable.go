@@ -38,8 +38,8 @@ var (
 	integerType = regexp.MustCompile(`(?i)int`)
 	textType    = regexp.MustCompile(`(?i)char|clob|text`)
 	anyType     = regexp.MustCompile(`(?i)blob|^$|^any$`)
-	realType    = regexp.MustCompile(`(?i)real|floa|doub`)
-	decimalType = regexp.MustCompile(`(?i)^(num|dec)`) // unlike DATE or UUID, which have the same affinity
+	realType    = regexp.MustCompile(`(?i)real|floa|doub`) //nolint:misspell // as SQLite matches it
+	decimalType = regexp.MustCompile(`(?i)^(num|dec)`)     // unlike DATE or UUID, which have the same affinity
 )
 
 func declareColumn(declared string) sqlColumn {
