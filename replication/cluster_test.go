@@ -9,6 +9,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"io"
 	"log/slog"
 	"math/big"
 	"net"
@@ -41,6 +42,12 @@ func (l *lockedTape) Apply(index, term uint64, entry []byte) ([][]byte, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.tape.Apply(index, term, entry)
+}
+
+func (l *lockedTape) Restore(r io.Reader) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.tape.Restore(r)
 }
 
 // records returns what was applied, flat.
