@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/kissvdb/kissvdb/api/access"
-	"github.com/kissvdb/kissvdb/fault"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // authorizer finds out who sent a request.

@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/kissvdb/kissvdb/fault"
+	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node/archive"
 )
 

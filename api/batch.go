@@ -5,8 +5,8 @@ import (
 	"net/http"
 
 	"github.com/kissvdb/kissvdb/api/access"
-	"github.com/kissvdb/kissvdb/fault"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // batchOperation is an operation of a batch: a put, or the reason why it was refused.

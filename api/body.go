@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kissvdb/kissvdb/fault"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 const (

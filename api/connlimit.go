@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kissvdb/kissvdb/fault"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"path"
 	"strings"
 
-	"github.com/kissvdb/kissvdb/fault"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // consoleFiles are the files of the page at /.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kissvdb/kissvdb/fault"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // TestDocsNeedNoOtherHost fetches the page and everything it loads.

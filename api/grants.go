@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/kissvdb/kissvdb/api/access"
-	"github.com/kissvdb/kissvdb/fault"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node"
 )
 

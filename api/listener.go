@@ -12,7 +12,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/kissvdb/kissvdb/fault"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"runtime/trace"
 	"time"
 
-	"github.com/kissvdb/kissvdb/fault"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // Profiles of the process, as package net/http/pprof has them, but only for the API key and

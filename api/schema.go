@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kissvdb/kissvdb/fault"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // schema lists what a route accepts. Other parameters and members are ignored and

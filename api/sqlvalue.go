@@ -6,8 +6,8 @@ import (
 	"math"
 	"strconv"
 
-	"github.com/kissvdb/kissvdb/fault"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // decodeParam decodes a parameter. A number without fraction and exponent is an integer

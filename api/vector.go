@@ -7,9 +7,9 @@ import (
 	"strconv"
 
 	"github.com/kissvdb/kissvdb/api/access"
-	"github.com/kissvdb/kissvdb/fault"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/vector"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 func (s *Server) createCollection(rw *response, r *http.Request) error {

@@ -3,8 +3,8 @@ package api
 import (
 	"net/http"
 
-	"github.com/kissvdb/kissvdb/fault"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // A batch of points is a single record, but its points are independent: if one is

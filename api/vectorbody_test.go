@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kissvdb/kissvdb/fault"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // parsePlain is vectors.parse without the fast way.

@@ -4,9 +4,9 @@ import (
 	"errors"
 	"strconv"
 
-	"github.com/kissvdb/kissvdb/fault"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/vector"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // refusal is the first error about a value of an object. It does not end the decoding,

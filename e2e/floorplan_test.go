@@ -17,55 +17,55 @@ import (
 // floorPlan is every package and what it may import of this module. Imports
 // run one way; above all replication and fsm never know each other.
 var floorPlan = map[string][]string{
-	"cmd/kissvdb":           {"api", "api/access", "api/client", "node", "node/archive", "fsm/event", "fsm/sqlite", "fsm/vector", "fsm/vector/memory", "fault", "cmd/kissvdb/authority", "cmd/kissvdb/bench", "cmd/kissvdb/commands", "cmd/kissvdb/results", "cmd/kissvdb/transfer", "e2e/ports"},
+	"cmd/kissvdb":           {"api", "api/access", "api/client", "node", "node/archive", "fsm/event", "fsm/sqlite", "fsm/vector", "fsm/vector/memory", "internal/fault", "cmd/kissvdb/authority", "cmd/kissvdb/bench", "cmd/kissvdb/commands", "cmd/kissvdb/results", "cmd/kissvdb/transfer", "internal/ports"},
 	"cmd/kissvdb/authority": {},
 	"cmd/kissvdb/bench":     {},
 	"cmd/kissvdb/commands":  {"api/client", "cmd/kissvdb/results", "fsm/sqlite"},
 	"cmd/kissvdb/results":   {},
 	"cmd/kissvdb/transfer":  {"api/client", "api/client/clienttest", "node", "fsm/sqlite"},
 
-	"api":                   {"api/access", "node", "node/archive", "fsm", "fsm/sqlite", "fsm/state", "fsm/doc", "fsm/vector", "fsm/filter", "fsm/event", "fsm/record", "fault"},
-	"api/access":            {"fsm/state", "fsm/doc", "fsm/record", "fault"},
-	"api/client":            {"api/client/clienttest", "api", "api/access", "node", "fault", "e2e/ports"}, // its tests; see TestClientIsLight
-	"api/client/clienttest": {"api", "api/client", "node", "fsm/event", "e2e/ports"},
+	"api":                   {"api/access", "node", "node/archive", "fsm", "fsm/sqlite", "fsm/state", "fsm/doc", "fsm/vector", "fsm/filter", "fsm/event", "fsm/record", "internal/fault"},
+	"api/access":            {"fsm/state", "fsm/doc", "fsm/record", "internal/fault"},
+	"api/client":            {"api/client/clienttest", "api", "api/access", "node", "internal/fault", "internal/ports"}, // its tests; see TestClientIsLight
+	"api/client/clienttest": {"api", "api/client", "node", "fsm/event", "internal/ports"},
 	"docs/examples/counter": {"api/client"},
 
-	"node":         {"fsm/cache", "node/archive", "replication", "fsm", "fsm/idempotency", "fsm/sqlite", "fsm/state", "fsm/doc", "fsm/vector", "fsm/filter", "fsm/event", "fsm/record", "fault/durable", "fault", "e2e/ports"},
-	"node/archive": {"fault/durable"},
-	"replication":  {"replication/election", "replication/peer", "replication/storage", "replication/session", "fault", "e2e/ports"},
+	"node":         {"fsm/cache", "node/archive", "replication", "fsm", "fsm/idempotency", "fsm/sqlite", "fsm/state", "fsm/doc", "fsm/vector", "fsm/filter", "fsm/event", "fsm/record", "internal/durable", "internal/fault", "internal/ports"},
+	"node/archive": {"internal/durable"},
+	"replication":  {"replication/election", "replication/peer", "replication/storage", "replication/session", "internal/fault", "internal/ports"},
 
 	"replication/election": {},
-	"replication/peer":     {"fault"},
-	"replication/storage":  {"fault/durable", "fault"},
+	"replication/peer":     {"internal/fault"},
+	"replication/storage":  {"internal/durable", "internal/fault"},
 	"replication/session":  {},
 
-	"fsm":             {"fsm/cache", "fault/durable", "fsm/sqlite", "fsm/state", "fsm/doc", "fsm/vector", "fsm/vector/memory", "fsm/event", "fsm/idempotency", "fsm/record", "fault"},
-	"fsm/sqlite":      {"fault/durable", "fsm/record", "fault"},
-	"fsm/state":       {"fsm/filter", "fsm/record", "fault"},
-	"fsm/doc":         {"fsm/cache", "fsm/state", "fsm/filter", "fsm/record", "fault"},
-	"fsm/idempotency": {"fsm/record", "fault"},
-	"fsm/event":       {"fault/durable", "fsm/filter", "fsm/record", "fault"},
+	"fsm":             {"fsm/cache", "internal/durable", "fsm/sqlite", "fsm/state", "fsm/doc", "fsm/vector", "fsm/vector/memory", "fsm/event", "fsm/idempotency", "fsm/record", "internal/fault"},
+	"fsm/sqlite":      {"internal/durable", "fsm/record", "internal/fault"},
+	"fsm/state":       {"fsm/filter", "fsm/record", "internal/fault"},
+	"fsm/doc":         {"fsm/cache", "fsm/state", "fsm/filter", "fsm/record", "internal/fault"},
+	"fsm/idempotency": {"fsm/record", "internal/fault"},
+	"fsm/event":       {"internal/durable", "fsm/filter", "fsm/record", "internal/fault"},
 	"fsm/cache":       {},
-	"fsm/filter":      {"fsm/cache", "fault"},
-	"fsm/record":      {"fault"},
+	"fsm/filter":      {"fsm/cache", "internal/fault"},
+	"fsm/record":      {"internal/fault"},
 
-	"fsm/vector":            {"fsm/cache", "fault/durable", "fsm/filter", "fsm/vector/hnsw", "fsm/vector/sq8", "fsm/vector/kernel", "fsm/vector/memory", "fsm/record", "fault"},
+	"fsm/vector":            {"fsm/cache", "internal/durable", "fsm/filter", "fsm/vector/hnsw", "fsm/vector/sq8", "fsm/vector/kernel", "fsm/vector/memory", "fsm/record", "internal/fault"},
 	"fsm/vector/hnsw":       {"fsm/vector/sq8", "fsm/vector/kernel", "fsm/vector/memory"},
 	"fsm/vector/sq8":        {"fsm/vector/kernel"},
 	"fsm/vector/kernel":     {},
 	"fsm/vector/memory":     {},
 	"fsm/vector/kernel/gen": {},
 
-	"fault":         {},
-	"fault/durable": {},
-	"e2e":           {"e2e/ports", "api/client", "cmd/kissvdb/authority", "api", "api/client/clienttest", "node", "fsm", "fsm/state", "fsm/doc", "fsm/vector", "fsm/filter", "fsm/event", "fsm/record", "fault"},
+	"internal/fault":   {},
+	"internal/durable": {},
+	"e2e":              {"internal/ports", "api/client", "cmd/kissvdb/authority", "api", "api/client/clienttest", "node", "fsm", "fsm/state", "fsm/doc", "fsm/vector", "fsm/filter", "fsm/event", "fsm/record", "internal/fault"},
 
 	"e2e/mutation": {},
 
-	"e2e/ports": {},
-	"e2e/check": {},
-	"e2e/disk":  {},
-	"e2e/chaos": {"api/access", "e2e", "e2e/ports", "e2e/check", "e2e/disk", "cmd/kissvdb/authority", "api", "api/client", "node", "node/archive", "replication", "fsm", "fsm/event"},
+	"internal/ports": {},
+	"e2e/check":      {},
+	"e2e/disk":       {},
+	"e2e/chaos":      {"api/access", "e2e", "internal/ports", "e2e/check", "e2e/disk", "cmd/kissvdb/authority", "api", "api/client", "node", "node/archive", "replication", "fsm", "fsm/event"},
 
 	"e2e/compose": {"api/client"},
 	"e2e/scale":   {},
@@ -74,7 +74,7 @@ var floorPlan = map[string][]string{
 
 // topFolders is every folder of the repository's root but those with a dot.
 // data is what a local cluster leaves behind; it is not in the repository.
-var topFolders = []string{"api", "cmd", "data", "docs", "e2e", "fault", "fsm", "node", "replication"}
+var topFolders = []string{"api", "cmd", "data", "docs", "e2e", "fsm", "internal", "node", "replication"}
 
 func TestFloorPlan(t *testing.T) {
 	cmd := exec.Command("go", "list", "-json=ImportPath,Imports,TestImports,XTestImports", module+"...")

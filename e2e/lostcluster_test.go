@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
-	"github.com/kissvdb/kissvdb/e2e/ports"
+	"github.com/kissvdb/kissvdb/internal/ports"
 )
 
 var backupOffset = regexp.MustCompile(`(?m)^kissvdb_backup_offset (.+)$`)

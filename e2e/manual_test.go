@@ -15,7 +15,7 @@ import (
 	"unicode"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
-	"github.com/kissvdb/kissvdb/e2e/ports"
+	"github.com/kissvdb/kissvdb/internal/ports"
 )
 
 // manualPages returns the pages of the manual, from the root of the module.

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
-	"github.com/kissvdb/kissvdb/e2e/ports"
+	"github.com/kissvdb/kissvdb/internal/ports"
 )
 
 // module is the prefix of every package of ours.

@@ -28,7 +28,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
-	"github.com/kissvdb/kissvdb/e2e/ports"
+	"github.com/kissvdb/kissvdb/internal/ports"
 )
 
 var withProxies = flag.Bool("proxies", false, "also test behind nginx, HAProxy and Varnish, and in Chromium; proxies.sh does")

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kissvdb/kissvdb/e2e/ports"
+	"github.com/kissvdb/kissvdb/internal/ports"
 )
 
 // keys and data make a measurement of TestStart. The first run fills the folder, later ones

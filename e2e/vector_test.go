@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/kissvdb/kissvdb/fault"
+	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node"
 )
 

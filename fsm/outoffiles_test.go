@@ -88,7 +88,7 @@ func takeAllFiles(t *testing.T) (letGo func()) {
 	}
 }
 
-var waiting = regexp.MustCompile(`time\.Sleep\(.*\n.*\n.*fault/durable\.Retry`)
+var waiting = regexp.MustCompile(`time\.Sleep\(.*\n.*\n.*internal/durable\.Retry`)
 
 // waitsForFiles returns true once somebody waits for a file, or what comes of done
 // before that.

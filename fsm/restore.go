@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/kissvdb/kissvdb/fault/durable"
 	"github.com/kissvdb/kissvdb/fsm/cache"
 	"github.com/kissvdb/kissvdb/fsm/doc"
 	"github.com/kissvdb/kissvdb/fsm/event"
@@ -16,6 +15,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/state"
 	"github.com/kissvdb/kissvdb/fsm/vector"
 	"github.com/kissvdb/kissvdb/fsm/vector/memory"
+	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
 // restored is the content of a snapshot after it was read and checked.

@@ -11,9 +11,9 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/kissvdb/kissvdb/fault/durable"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/state"
+	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
 // A snapshot of many keys does not write all of them. It writes those that were written

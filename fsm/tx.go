@@ -1,8 +1,8 @@
 package fsm
 
 import (
-	"github.com/kissvdb/kissvdb/fault"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // applyTx stages the records of a transaction. If one is refused, so is the

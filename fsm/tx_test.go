@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kissvdb/kissvdb/fault"
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 type appender = interface{ Append([]byte) []byte }

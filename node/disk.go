@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kissvdb/kissvdb/fault"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // Thresholds of free disk space.

@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 
-	"github.com/kissvdb/kissvdb/fault"
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/doc"
 	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/state"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // Docs is the document model. A document is an item of the key-value state, under the

@@ -4,10 +4,10 @@ import (
 	"context"
 	"strconv"
 
-	"github.com/kissvdb/kissvdb/fault"
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/idempotency"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // MaxIdempotencyKey is the maximum length of an idempotency key in bytes.

@@ -8,11 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kissvdb/kissvdb/e2e/ports"
-	"github.com/kissvdb/kissvdb/fault"
 	"github.com/kissvdb/kissvdb/fsm/event"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/state"
+	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/ports"
 )
 
 // open starts a node alone and waits until it leads.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 
-	"github.com/kissvdb/kissvdb/fault"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // write checks a record and adds it to the log.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/kissvdb/kissvdb/fault"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // DefaultWait is how long a read waits for MinOffset when Read.Wait is 0.

@@ -12,10 +12,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kissvdb/kissvdb/fault/durable"
 	"github.com/kissvdb/kissvdb/fsm/event"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/fsm/vector"
+	"github.com/kissvdb/kissvdb/internal/durable"
 	"github.com/kissvdb/kissvdb/replication"
 )
 

@@ -13,10 +13,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kissvdb/kissvdb/fault/durable"
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/vector"
+	"github.com/kissvdb/kissvdb/internal/durable"
 	"github.com/kissvdb/kissvdb/node/archive"
 	"github.com/kissvdb/kissvdb/replication"
 )

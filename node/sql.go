@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/kissvdb/kissvdb/fault"
-	"github.com/kissvdb/kissvdb/fault/durable"
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/internal/durable"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // MaxStatements is the maximum number of statements in a request. It does not apply to

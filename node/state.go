@@ -4,11 +4,11 @@ import (
 	"context"
 	"strings"
 
-	"github.com/kissvdb/kissvdb/fault"
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/doc"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/state"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // MaxListLimit is the maximum number of items of a list.

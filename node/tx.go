@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/kissvdb/kissvdb/fault"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // Operation is an operation of a transaction: a pointer to a record whose kind

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 
-	"github.com/kissvdb/kissvdb/fault"
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/vector"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // Vectors is the model of vector collections.

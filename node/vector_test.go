@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kissvdb/kissvdb/fault"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/vector"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 func values(v ...float32) []byte { return record.AppendVector(nil, v) }

@@ -20,7 +20,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kissvdb/kissvdb/e2e/ports"
+	"github.com/kissvdb/kissvdb/internal/ports"
 	"github.com/kissvdb/kissvdb/replication/peer"
 	"github.com/kissvdb/kissvdb/replication/session"
 )

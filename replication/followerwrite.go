@@ -6,7 +6,7 @@ import (
 
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/kissvdb/kissvdb/fault"
+	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/replication/peer"
 )
 

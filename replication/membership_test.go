@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kissvdb/kissvdb/fault"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 func TestJoinAndRemove(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/kissvdb/kissvdb/fault"
+	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/replication/peer"
 	"github.com/kissvdb/kissvdb/replication/session"
 )

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/kissvdb/kissvdb/fault"
+	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/replication/session"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kissvdb/kissvdb/fault"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // scissors cut a node's outgoing connections after a number of bytes.

@@ -19,7 +19,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
-	"github.com/kissvdb/kissvdb/e2e/ports"
+	"github.com/kissvdb/kissvdb/internal/ports"
 )
 
 // stand is a server that says what a test wants instead of a node.

@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/kissvdb/kissvdb/fault"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // readAll returns the events of a stream that ends somewhere.

@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
-	"github.com/kissvdb/kissvdb/e2e/ports"
+	"github.com/kissvdb/kissvdb/internal/ports"
 	"github.com/kissvdb/kissvdb/node"
 )
 

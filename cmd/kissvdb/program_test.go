@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kissvdb/kissvdb/e2e/ports"
+	"github.com/kissvdb/kissvdb/internal/ports"
 )
 
 // asProgram makes the test binary behave as kissvdb, so that dev can start it

@@ -17,7 +17,7 @@ import (
 	"github.com/kissvdb/kissvdb/e2e"
 	"github.com/kissvdb/kissvdb/e2e/check"
 	"github.com/kissvdb/kissvdb/e2e/disk"
-	"github.com/kissvdb/kissvdb/e2e/ports"
+	"github.com/kissvdb/kissvdb/internal/ports"
 	"github.com/kissvdb/kissvdb/node"
 )
 

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/e2e"
-	"github.com/kissvdb/kissvdb/e2e/ports"
+	"github.com/kissvdb/kissvdb/internal/ports"
 )
 
 // fault is a kind of fault, which begins, lasts for some time and ends.

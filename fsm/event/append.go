@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/kissvdb/kissvdb/fault/durable"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
 // Append adds events after the newest one. They are invisible until Publish. Their offsets

@@ -7,7 +7,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/kissvdb/kissvdb/fault/durable"
+	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
 // Check reads all events in files and verifies their checksums, so that damage is found

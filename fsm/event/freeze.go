@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/kissvdb/kissvdb/fault/durable"
+	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
 // Frozen is the log as it was at Freeze.

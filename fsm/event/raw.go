@@ -9,8 +9,8 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"github.com/kissvdb/kissvdb/fault/durable"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
 // Earlier versions wrote a segment without compression first: a header with another magic,

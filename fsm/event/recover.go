@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kissvdb/kissvdb/fault/durable"
+	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
 // recover loads the directory: the longest sequence of segments without a gap that ends

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/kissvdb/kissvdb/fault/durable"
+	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/kissvdb/kissvdb/fault/durable"
+	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
 // Covers reports whether the log contains the event at offset with this hash chain. If

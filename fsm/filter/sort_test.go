@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kissvdb/kissvdb/fault"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // naiveSort compares two documents by fields.

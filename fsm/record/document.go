@@ -3,7 +3,7 @@ package record
 import (
 	"strings"
 
-	"github.com/kissvdb/kissvdb/fault"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // DocumentPrefix is the prefix of all documents' keys.

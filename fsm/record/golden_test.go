@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kissvdb/kissvdb/fault"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 var update = flag.Bool("update", false, "write the golden files; only for a layout that was never released")

@@ -1,6 +1,6 @@
 package record
 
-import "github.com/kissvdb/kissvdb/fault"
+import "github.com/kissvdb/kissvdb/internal/fault"
 
 // Result is what applying one record answered, the same on every node.
 // Which fields have a meaning depends on the record: a state put has Revision

@@ -6,8 +6,8 @@ import (
 	"math"
 	"testing"
 
-	"github.com/kissvdb/kissvdb/fault"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 func floats(v ...float32) []byte { return record.AppendVector(nil, v) }

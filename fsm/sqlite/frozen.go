@@ -10,8 +10,8 @@ import (
 
 	"github.com/ncruces/go-sqlite3/vfs"
 
-	"github.com/kissvdb/kissvdb/fault/durable"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
 // The blocks of a snapshot that describe the database. The first byte of each is its

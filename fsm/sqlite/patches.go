@@ -7,7 +7,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/kissvdb/kissvdb/fault/durable"
+	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
 // A few thousand writes to random rows change every chunk of a large database. So the file of a

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kissvdb/kissvdb/fault"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // Plan decides what to do with statements that SQLite does not run inside a

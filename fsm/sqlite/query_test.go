@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kissvdb/kissvdb/fault"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // query runs one query and formats its rows.

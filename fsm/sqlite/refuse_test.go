@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kissvdb/kissvdb/fault"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // TestRefused: what is refused leaves nothing, and everything after it works.

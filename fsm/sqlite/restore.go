@@ -10,8 +10,8 @@ import (
 
 	"github.com/ncruces/go-sqlite3/vfs/mvcc"
 
-	"github.com/kissvdb/kissvdb/fault/durable"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
 // Restore reads the database of a snapshot without changing that of the store: first

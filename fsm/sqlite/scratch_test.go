@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kissvdb/kissvdb/fault"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // noTemporaryFolder takes away the machine's folder for temporary files.

@@ -7,9 +7,9 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/ncruces/go-sqlite3"
 
-	"github.com/kissvdb/kissvdb/fault"
-	"github.com/kissvdb/kissvdb/fault/durable"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/durable"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 const (

@@ -1,8 +1,8 @@
 package state
 
 import (
-	"github.com/kissvdb/kissvdb/fault"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // The methods in this file are called by the writer. They stage changes, add the events

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kissvdb/kissvdb/fault"
 	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // maxPatched limits the size of the documents that the patches of an entry write, because

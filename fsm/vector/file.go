@@ -13,8 +13,8 @@ import (
 	"path/filepath"
 	"sync/atomic"
 
-	"github.com/kissvdb/kissvdb/fault/durable"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
 // vectors.bin consists of a header and one frame for each write or delete, in their order:

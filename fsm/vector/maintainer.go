@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kissvdb/kissvdb/fault/durable"
 	"github.com/kissvdb/kissvdb/fsm/vector/sq8"
+	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
 // maintainer maintains the collections in the background: it encodes full chunks,

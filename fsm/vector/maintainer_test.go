@@ -11,8 +11,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/kissvdb/kissvdb/fault"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // tryRestore restores a snapshot as far as it goes, and gives it up.

@@ -12,8 +12,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/kissvdb/kissvdb/fault/durable"
 	"github.com/kissvdb/kissvdb/fsm/vector/hnsw"
+	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
 // The folder of a collection contains

@@ -12,8 +12,8 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/kissvdb/kissvdb/fault/durable"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
 // Vectors for which there is no room in memory are read from vectors.bin when they are

@@ -6,7 +6,7 @@ import (
 	"os"
 	"sync"
 
-	"github.com/kissvdb/kissvdb/fault/durable"
+	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
 // openFiles limits the number of open vectors.bin files, because there may be any

@@ -8,9 +8,9 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/kissvdb/kissvdb/fault/durable"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/vector/hnsw"
+	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
 // Restore reads the collections of a snapshot without changing the store: first its

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/kissvdb/kissvdb/fault/durable"
 	"github.com/kissvdb/kissvdb/fsm/vector/hnsw"
+	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
 // errDropped ends the maintenance of a dropped collection.

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/kissvdb/kissvdb/fault"
 	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/vector/hnsw"
 	"github.com/kissvdb/kissvdb/fsm/vector/sq8"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // Name returns the collection's name.

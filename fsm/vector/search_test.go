@@ -10,8 +10,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/kissvdb/kissvdb/fault"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 var metrics = []record.Metric{record.Cosine, record.Dot}

@@ -14,8 +14,8 @@ import (
 
 	"github.com/tidwall/btree"
 
-	"github.com/kissvdb/kissvdb/fault/durable"
 	"github.com/kissvdb/kissvdb/fsm/cache"
+	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
 // Config holds the settings of the store.

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kissvdb/kissvdb/fault"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // bed is a store with what the rest of a state machine does for it.

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kissvdb/kissvdb/fault"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // Class is a kind of call. Each has its own connection, so that small calls do not wait

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kissvdb/kissvdb/fault"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // echo answers who asked what.

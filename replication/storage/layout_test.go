@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/kissvdb/kissvdb/fault/durable"
+	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
 // TestLayout: a snapshot of another node is stored in the same files, if these are large

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
-	"github.com/kissvdb/kissvdb/fault/durable"
+	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
 // maxOpenSegments is how many segments of the log are open at a time. raft-wal would keep all

@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/kissvdb/kissvdb/fault"
-	"github.com/kissvdb/kissvdb/fault/durable"
+	"github.com/kissvdb/kissvdb/internal/durable"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 func TestSnapshotFailedAttachLeavesNothing(t *testing.T) {

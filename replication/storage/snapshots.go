@@ -18,8 +18,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/kissvdb/kissvdb/fault"
-	"github.com/kissvdb/kissvdb/fault/durable"
+	"github.com/kissvdb/kissvdb/internal/durable"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 var (

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kissvdb/kissvdb/fault"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 func TestSnapshotRoundTrip(t *testing.T) {

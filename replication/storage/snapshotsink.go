@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/kissvdb/kissvdb/fault/durable"
+	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
 // roomStep is after how many bytes the free space is checked again.

@@ -23,8 +23,8 @@ import (
 
 	"github.com/kissvdb/kissvdb/api"
 	"github.com/kissvdb/kissvdb/api/client"
-	"github.com/kissvdb/kissvdb/e2e/ports"
 	"github.com/kissvdb/kissvdb/fsm/event"
+	"github.com/kissvdb/kissvdb/internal/ports"
 	"github.com/kissvdb/kissvdb/node"
 )
 
