@@ -14,25 +14,26 @@ import (
 	"testing"
 )
 
-// floorPlan is every package and what it may import of this module. Imports
-// run one way; above all replication and fsm never know each other.
+// floorPlan lists every package, and the packages of this module that its
+// non-test files may import. Imports run one way; above all, replication and
+// fsm never import each other.
 var floorPlan = map[string][]string{
-	"cmd/kissvdb":           {"api", "api/access", "api/client", "node", "node/archive", "fsm/event", "fsm/sqlite", "fsm/vector", "fsm/vector/memory", "internal/fault", "cmd/kissvdb/authority", "cmd/kissvdb/bench", "cmd/kissvdb/commands", "cmd/kissvdb/results", "cmd/kissvdb/transfer", "internal/ports"},
+	"cmd/kissvdb":           {"api", "api/access", "api/client", "node", "node/archive", "fsm/event", "fsm/sqlite", "fsm/vector", "fsm/vector/memory", "internal/fault", "cmd/kissvdb/authority", "cmd/kissvdb/bench", "cmd/kissvdb/commands", "cmd/kissvdb/results", "cmd/kissvdb/transfer"},
 	"cmd/kissvdb/authority": {},
 	"cmd/kissvdb/bench":     {},
 	"cmd/kissvdb/commands":  {"api/client", "cmd/kissvdb/results", "fsm/sqlite"},
 	"cmd/kissvdb/results":   {},
-	"cmd/kissvdb/transfer":  {"api/client", "api/client/clienttest", "node", "fsm/sqlite"},
+	"cmd/kissvdb/transfer":  {"api/client", "fsm/sqlite"},
 
-	"api":                   {"api/access", "node", "node/archive", "fsm", "fsm/sqlite", "fsm/state", "fsm/doc", "fsm/vector", "fsm/filter", "fsm/event", "fsm/record", "internal/fault"},
+	"api":                   {"api/access", "node", "node/archive", "fsm", "fsm/state", "fsm/doc", "fsm/vector", "fsm/filter", "fsm/event", "fsm/record", "internal/fault"},
 	"api/access":            {"fsm/state", "fsm/doc", "fsm/record", "internal/fault"},
-	"api/client":            {"api/client/clienttest", "api", "api/access", "node", "internal/fault", "internal/ports"}, // its tests; see TestClientIsLight
+	"api/client":            {},
 	"api/client/clienttest": {"api", "api/client", "node", "fsm/event", "internal/ports"},
 	"docs/examples/counter": {"api/client"},
 
-	"node":         {"fsm/cache", "node/archive", "replication", "fsm", "fsm/idempotency", "fsm/sqlite", "fsm/state", "fsm/doc", "fsm/vector", "fsm/filter", "fsm/event", "fsm/record", "internal/durable", "internal/fault", "internal/ports"},
+	"node":         {"fsm/cache", "node/archive", "replication", "fsm", "fsm/idempotency", "fsm/sqlite", "fsm/state", "fsm/doc", "fsm/vector", "fsm/filter", "fsm/event", "fsm/record", "internal/durable", "internal/fault"},
 	"node/archive": {"internal/durable"},
-	"replication":  {"replication/election", "replication/peer", "replication/storage", "replication/session", "internal/fault", "internal/ports"},
+	"replication":  {"replication/election", "replication/peer", "replication/storage", "replication/session", "internal/fault"},
 
 	"replication/election": {},
 	"replication/peer":     {"internal/fault"},
@@ -58,7 +59,7 @@ var floorPlan = map[string][]string{
 
 	"internal/fault":   {},
 	"internal/durable": {},
-	"e2e":              {"internal/ports", "api/client", "cmd/kissvdb/authority", "api", "api/client/clienttest", "node", "fsm", "fsm/state", "fsm/doc", "fsm/vector", "fsm/filter", "fsm/event", "fsm/record", "internal/fault"},
+	"e2e":              {"internal/ports", "api", "api/client/clienttest", "node"},
 
 	"e2e/mutation": {},
 
@@ -68,12 +69,42 @@ var floorPlan = map[string][]string{
 	"e2e/chaos":      {"api/access", "e2e", "internal/ports", "e2e/check", "e2e/disk", "cmd/kissvdb/authority", "api", "api/client", "node", "node/archive", "replication", "fsm", "fsm/event"},
 
 	"e2e/compose": {"api/client"},
-	"e2e/scale":   {},
 	"e2e/large":   {"api/client", "fsm/vector/kernel"},
 }
 
-// topFolders is every folder of the repository's root but those with a dot.
-// data is what a local cluster leaves behind; it is not in the repository.
+// testImports lists what the tests of a package may import in addition.
+var testImports = map[string][]string{
+	"cmd/kissvdb":          {"internal/ports"},
+	"cmd/kissvdb/transfer": {"api/client/clienttest", "node"},
+	"api":                  {"fsm/sqlite"},
+	"api/client":           {"api/client/clienttest", "api", "api/access", "node", "internal/fault", "internal/ports"},
+	"node":                 {"internal/ports"},
+	"replication":          {"internal/ports"},
+	"e2e":                  {"api/client", "cmd/kissvdb/authority", "fsm/record", "internal/fault"},
+}
+
+// layer orders the packages by purpose. Whatever floorPlan says, non-test files
+// import nothing from a higher layer.
+type layer int
+
+const (
+	product     layer = iota
+	testSupport       // for tests, ours and those of users
+	endToEnd          // e2e and below
+)
+
+func layerOf(pkg string) layer {
+	switch {
+	case pkg == "e2e" || strings.HasPrefix(pkg, "e2e/"):
+		return endToEnd
+	case pkg == "internal/ports" || strings.HasSuffix(pkg, "test"):
+		return testSupport
+	}
+	return product
+}
+
+// topFolders lists the directories in the repository's root, except hidden ones.
+// data is left behind by a local cluster and is not in the repository.
 var topFolders = []string{"api", "cmd", "data", "docs", "e2e", "fsm", "internal", "node", "replication"}
 
 func TestFloorPlan(t *testing.T) {
@@ -100,13 +131,28 @@ func TestFloorPlan(t *testing.T) {
 			t.Errorf("%s is not in the floor plan", name)
 			continue
 		}
-		for _, path := range slices.Concat(pkg.Imports, pkg.TestImports, pkg.XTestImports) {
-			dep, ours := strings.CutPrefix(path, module)
-			if ours && dep != name && !slices.Contains(allowed, dep) {
+		for _, dep := range inModule(pkg.Imports) {
+			if !slices.Contains(allowed, dep) || layerOf(dep) > layerOf(name) {
 				t.Errorf("%s must not import %s", name, dep)
 			}
 		}
+		allowed = slices.Concat(allowed, testImports[name], []string{name})
+		for _, dep := range inModule(slices.Concat(pkg.TestImports, pkg.XTestImports)) {
+			if !slices.Contains(allowed, dep) {
+				t.Errorf("the tests of %s must not import %s", name, dep)
+			}
+		}
 	}
+}
+
+// inModule returns the import paths that belong to this module, relative to it.
+func inModule(paths []string) (names []string) {
+	for _, path := range paths {
+		if name, ok := strings.CutPrefix(path, module); ok {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // TestClientIsLight: a program that imports the client gets the standard
@@ -134,8 +180,7 @@ func TestTopFolders(t *testing.T) {
 	}
 }
 
-// TestPackageMaps looks whether the files that the comment of a package names as
-// its parts are there.
+// TestPackageMaps checks that the files listed in package comments exist.
 func TestPackageMaps(t *testing.T) {
 	name := regexp.MustCompile(`\w+\.go\b`)
 	maps := 0
@@ -157,7 +202,7 @@ func TestPackageMaps(t *testing.T) {
 				for _, file := range name.FindAllString(line, -1) {
 					maps++
 					if !slices.Contains(paths, filepath.Join("..", pkg, file)) {
-						t.Errorf("the comment of %s names %s, which is not there", pkg, file)
+						t.Errorf("the comment of %s names %s, which does not exist", pkg, file)
 					}
 				}
 			}
