@@ -116,8 +116,8 @@ func (f *FSM) startStores() error {
 func (f *FSM) applyRequest(index uint64, rec []byte) (record.Result, error) {
 	c := &f.change
 	switch c.Format = 0; record.KindOf(rec) {
-	case record.KindTellChanges:
-		c.Format, rec = record.FormatTellChanges, rec[1:]
+	case record.KindCaptureRowChanges:
+		c.Format, rec = record.FormatCaptureRowChanges, rec[1:]
 	case record.KindVersioned:
 		v, err := record.DecodeVersioned(rec)
 		if err != nil {
@@ -128,7 +128,7 @@ func (f *FSM) applyRequest(index uint64, rec []byte) (record.Result, error) {
 	f.format = max(f.format, c.Format)
 	events := len(c.Events)
 	res, err := f.applyRecord(index, rec)
-	if c.Format >= record.FormatJoin && len(c.Events) > events+1 {
+	if c.Format >= record.FormatAtomicEvents && len(c.Events) > events+1 {
 		c.Join(events) // only atomic records are wrapped
 	}
 	return res, err

@@ -46,12 +46,12 @@ type Config struct {
 	// their Dir and all Loggers.
 	Events  event.Config
 	Vectors vector.Config
-	// Room returns an error if a file of this size does not fit on the disk. frees is set for
+	// CheckSpace returns an error if a file of this size does not fit on the disk. frees is set for
 	// snapshots, which allow older ones to be removed. nil = no check.
-	Room func(bytes int64, frees bool) error
-	// ManyKeys is from which size of all keys on a snapshot may share those that have not
+	CheckSpace func(bytes int64, frees bool) error
+	// IncrementalBytes is from which size of all keys on a snapshot may share those that have not
 	// changed. The same goes for the pages of the SQL database. 0 = 256 MiB.
-	ManyKeys int64
+	IncrementalBytes int64
 	// SQL configures the SQL database. Open sets its Path if it is empty.
 	SQL    sqlite.Config
 	Logger *slog.Logger
@@ -127,10 +127,10 @@ func Open(cfg Config) (*FSM, error) {
 	if err != nil {
 		return nil, errors.Join(err, vectors.Close(), events.Close())
 	}
-	if cfg.Room == nil {
-		cfg.Room = func(int64, bool) error { return nil }
+	if cfg.CheckSpace == nil {
+		cfg.CheckSpace = func(int64, bool) error { return nil }
 	}
-	runs := &runs{room: cfg.Room, from: cmp.Or(cfg.ManyKeys, 256<<20), ratio: 1}
+	runs := &runs{room: cfg.CheckSpace, from: cmp.Or(cfg.IncrementalBytes, 256<<20), ratio: 1}
 	if cfg.Dir != "" {
 		runs.dir = filepath.Join(cfg.Dir, "state")
 	}

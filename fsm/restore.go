@@ -47,7 +47,7 @@ func (f *FSM) Restore(r io.Reader) error {
 		return f.failed
 	}
 	if sized, ok := r.(interface{ Size() int64 }); ok && !f.started {
-		f.Expect(sized.Size())
+		f.Preallocate(sized.Size())
 	}
 	f.cache.Clear() // the old and the new data must fit side by side
 	s := &restored{cache: f.cache, vectors: f.view.Vectors.NewRestore(), sql: f.view.SQL.NewRestore()}
@@ -61,8 +61,8 @@ func (f *FSM) Restore(r io.Reader) error {
 	return nil
 }
 
-// Expect prepares the memory for a first snapshot of this size, which makes Restore faster.
-func (f *FSM) Expect(bytes int64) { memory.Prepare(2 * bytes) } // keys are compressed there
+// Preallocate prepares the memory for a first snapshot of this size, which makes Restore faster.
+func (f *FSM) Preallocate(bytes int64) { memory.Prepare(2 * bytes) } // keys are compressed there
 
 // LogEnds is called before the first Restore, with the last entry that can be replayed after it.
 func (f *FSM) LogEnds(index uint64) { f.view.SQL.LogEnds(index) }

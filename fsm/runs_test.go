@@ -101,7 +101,7 @@ func TestRunsCostWhatChanged(t *testing.T) {
 	const keys, share = 40 * entryPuts, 10
 	dir := t.TempDir()
 	cfg := onDisk(dir)
-	cfg.ManyKeys = 1
+	cfg.IncrementalBytes = 1
 	f, l := opened(t, cfg), newLoader()
 	l.fill(t, f, keys)
 	_, all := changes(t, f, dir)
@@ -139,10 +139,10 @@ func TestRunsCostWhatChanged(t *testing.T) {
 // for the files there would keep all writes waiting.
 func TestCostBesideSnapshot(t *testing.T) {
 	cfg := onDisk(t.TempDir())
-	cfg.ManyKeys = 1
+	cfg.IncrementalBytes = 1
 	var f *fsm.FSM
 	asked := 0
-	cfg.Room = func(int64, bool) error { // is called amid the writing
+	cfg.CheckSpace = func(int64, bool) error { // is called amid the writing
 		f.SnapshotCost()
 		asked++
 		return nil
@@ -204,7 +204,7 @@ func TestRunsOfABackupAreKept(t *testing.T) {
 func TestPatchesStayOnTheNode(t *testing.T) {
 	dir := t.TempDir()
 	cfg := onDisk(dir)
-	cfg.ManyKeys = 1 << 20
+	cfg.IncrementalBytes = 1 << 20
 	f := opened(t, cfg)
 	exec := func(index uint64, sql string) {
 		apply(t, f, index, entry(storeTime, &record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(sql)}}}))

@@ -64,8 +64,8 @@ func (n *Node) chooseFormat(ctx context.Context, rec []byte) (uint64, error) {
 		return 0, n.fault(err)
 	case differs:
 		return record.FormatVersioned, n.checkFormat(ctx, record.FormatVersioned)
-	case record.HasSQL(rec) && n.allKnowFormat(ctx, record.FormatTellChanges):
-		return record.FormatTellChanges, nil
+	case record.HasSQL(rec) && n.allKnowFormat(ctx, record.FormatCaptureRowChanges):
+		return record.FormatCaptureRowChanges, nil
 	}
 	return 0, nil
 }

@@ -168,15 +168,15 @@ func (n *Node) open() (err error) {
 		}
 	}
 	n.fsm, err = fsm.Open(fsm.Config{
-		Dir:  cfg.Dir,
-		Room: room,
+		Dir:        cfg.Dir,
+		CheckSpace: room,
 
-		ManyKeys: cfg.ManyKeys,
-		Clocks:   n.clockSources(),
-		Events:   events,
-		Vectors:  vectors,
-		SQL:      sql,
-		Logger:   cfg.Logger.With("component", "fsm", "node", cfg.ID),
+		IncrementalBytes: cfg.ManyKeys,
+		Clocks:           n.clockSources(),
+		Events:           events,
+		Vectors:          vectors,
+		SQL:              sql,
+		Logger:           cfg.Logger.With("component", "fsm", "node", cfg.ID),
 	})
 	if err != nil {
 		return fmt.Errorf("open store: %w", err)

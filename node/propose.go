@@ -33,8 +33,8 @@ func (n *Node) propose(ctx context.Context, rec []byte) (record.Result, error) {
 	switch format {
 	case record.FormatVersioned:
 		rec = record.Encode(&record.Versioned{Format: format, Record: rec})
-	case record.FormatTellChanges:
-		rec = record.TellChanges(rec)
+	case record.FormatCaptureRowChanges:
+		rec = record.CaptureRowChanges(rec)
 	}
 	res, err := n.replicate(ctx, rec)
 	if ok {

@@ -24,7 +24,7 @@ func (r *restore) replayRepository(p *replication.Replay) error {
 		return err
 	}
 	if r.chosen = true; !e.Empty() {
-		r.Expect(e.Size())
+		r.Preallocate(e.Size())
 		if err := p.Backup(repository.Open(r.ctx, e)); err != nil {
 			return err
 		}

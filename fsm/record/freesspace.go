@@ -17,7 +17,7 @@ func FreesSpace(rec []byte) bool {
 	case KindVersioned:
 		v, err := DecodeVersioned(rec)
 		return err == nil && FreesSpace(v.Record)
-	case KindTellChanges:
+	case KindCaptureRowChanges:
 		return FreesSpace(rec[1:])
 	case KindTx:
 		tx, err := DecodeTx(rec)

@@ -25,7 +25,7 @@ const (
 	KindSQLScript            Kind = 18
 	KindDocPatch             Kind = 19
 	KindDocDelete            Kind = 20
-	KindTellChanges          Kind = 21
+	KindCaptureRowChanges    Kind = 21
 	KindVectorPutTTLs        Kind = 22
 	KindVectorDeleteMatching Kind = 23
 	KindVersioned            Kind = 24
@@ -38,14 +38,14 @@ const (
 //
 //	1: KindSQLScript
 //	2: KindDocPatch, KindDocDelete
-//	3: KindTellChanges
+//	3: KindCaptureRowChanges
 //	4: KindVectorPutTTLs, KindVectorDeleteMatching, the ttl of KindVectorPut
 //	5: the filter of KindDocDelete and KindVectorDeleteMatching may have $text
 //	6: KindVersioned, StatePut.KeepTTL, StatePut.IfExists
 const Format = 6
 
-// FormatTellChanges is the format of KindTellChanges.
-const FormatTellChanges = 3
+// FormatCaptureRowChanges is the format of KindCaptureRowChanges.
+const FormatCaptureRowChanges = 3
 
 // FormatOf returns the oldest format that contains the record. For a record with an
 // idempotency key, that is 0.
@@ -63,8 +63,8 @@ func FormatOf(rec []byte) uint64 {
 		return 2
 	case KindDocDelete:
 		return formatOfDelete(rec, 2)
-	case KindTellChanges:
-		return FormatTellChanges
+	case KindCaptureRowChanges:
+		return FormatCaptureRowChanges
 	case KindVersioned:
 		return NewReader(rec[1:]).Uint("record format")
 	case KindVectorPutTTLs:

@@ -42,10 +42,10 @@ type SQLChange struct {
 	RowID Optional // as an int64; not set for a table WITHOUT ROWID
 }
 
-// TellChanges returns a record that does what rec does, and whose SQL events tell the
+// CaptureRowChanges returns a record that does what rec does, and whose SQL events tell the
 // changed rows. It contains a whole request, with its idempotency key, so that the request
 // is the same with and without it. Layout: kind, record.
-func TellChanges(rec []byte) []byte { return append([]byte{byte(KindTellChanges)}, rec...) }
+func CaptureRowChanges(rec []byte) []byte { return append([]byte{byte(KindCaptureRowChanges)}, rec...) }
 
 // HasSQL reports whether a record runs SQL, itself or in a transaction.
 func HasSQL(rec []byte) bool {

@@ -8,10 +8,10 @@ import (
 // The formats from which a rule of apply holds. A record is subject to it if it is wrapped
 // in a Versioned of at least that format.
 const (
-	FormatWords       = 6 // $text splits words by the rules of each script
-	FormatJoin        = 6 // the events of an atomic batch or a delete by filter are a transaction
-	FormatSQLCounters = 6 // last_insert_rowid() and changes() carry over within a transaction
-	FormatSQLTables   = 6 // SQL events name renamed tables, and no shadow or temporary ones
+	FormatWords        = 6 // $text splits words by the rules of each script
+	FormatAtomicEvents = 6 // the events of an atomic batch or a delete by filter are a transaction
+	FormatSQLCounters  = 6 // last_insert_rowid() and changes() carry over within a transaction
+	FormatSQLTables    = 6 // SQL events name renamed tables, and no shadow or temporary ones
 )
 
 // FormatVersioned is the newest of these, which nodes write into a Versioned.
@@ -47,7 +47,7 @@ func DecodeVersioned(rec []byte) (Versioned, error) {
 		r.fail(fmt.Sprintf("record format %d: a newer version wrote it", v.Format))
 	case v.Format < firstVersioned:
 		r.fail("record format")
-	case kind == 0 || kind == KindVersioned || kind == KindTellChanges:
+	case kind == 0 || kind == KindVersioned || kind == KindCaptureRowChanges:
 		r.fail("kind of a versioned record")
 	}
 	return v, r.Done("versioned record")

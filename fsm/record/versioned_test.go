@@ -19,7 +19,7 @@ func TestVersioned(t *testing.T) {
 		t.Errorf("format %d, frees space: %v", format, frees)
 	}
 	for _, bad := range []record.Versioned{
-		{Format: 5, Record: drop}, {Format: record.Format + 1, Record: drop}, {Format: 6}, {Format: 6, Record: wrapped}, {Format: 6, Record: record.TellChanges(drop)},
+		{Format: 5, Record: drop}, {Format: record.Format + 1, Record: drop}, {Format: 6}, {Format: 6, Record: wrapped}, {Format: 6, Record: record.CaptureRowChanges(drop)},
 	} {
 		if _, err := record.DecodeVersioned(record.Encode(&bad)); err == nil {
 			t.Errorf("%+v decodes", bad)

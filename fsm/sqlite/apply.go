@@ -25,7 +25,7 @@ type entry struct {
 // Exec stages a record of KindSQLExec or KindSQLScript of the entry at index, and its
 // event, by the rules of c.Format. An error is fatal. A refusal is a result and has no effect.
 func (s *Store) Exec(c *record.Change, index uint64, rec []byte) (record.Result, error) {
-	tell := c.Format >= record.FormatTellChanges
+	tell := c.Format >= record.FormatCaptureRowChanges
 	x, err := record.DecodeSQLExec(rec)
 	if err != nil {
 		return record.Result{}, err

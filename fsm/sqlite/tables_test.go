@@ -10,7 +10,7 @@ import (
 // TestTables has requests with the changes of their events, and those of format 3 where they differ.
 func TestTables(t *testing.T) {
 	current, legacy := newReplica(t, ""), newReplica(t, "")
-	legacy.format = record.FormatTellChanges
+	legacy.format = record.FormatCaptureRowChanges
 	for _, test := range []struct{ sql, want, legacy string }{
 		{"CREATE TABLE fresh(x); INSERT INTO fresh VALUES (1)", "+fresh1 [fresh]", ""},
 		{"ALTER TABLE fresh RENAME TO price", "[fresh price]", "[fresh]"},

@@ -241,7 +241,7 @@ func (w *writer) run(op operation, left *budget) (all execResult, err error) {
 // tell prepares to run a record that tells its changes, or does not. Its statements are
 // compiled differently.
 func (w *writer) tell(op operation) {
-	tells := op.format >= record.FormatTellChanges
+	tells := op.format >= record.FormatCaptureRowChanges
 	if w.tells != tells {
 		w.tells = tells
 		w.c.forget()
