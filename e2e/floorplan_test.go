@@ -31,14 +31,15 @@ var floorPlan = map[string][]string{
 	"api/client/clienttest": {"api", "api/client", "node", "fsm/event", "internal/ports"},
 	"docs/examples/counter": {"api/client"},
 
-	"node":         {"fsm/cache", "node/archive", "replication", "fsm", "fsm/idempotency", "fsm/sqlite", "fsm/state", "fsm/doc", "fsm/vector", "fsm/filter", "fsm/event", "fsm/record", "internal/durable", "internal/fault"},
+	"node":         {"replication/failpoint", "fsm/cache", "node/archive", "replication", "fsm", "fsm/idempotency", "fsm/sqlite", "fsm/state", "fsm/doc", "fsm/vector", "fsm/filter", "fsm/event", "fsm/record", "internal/durable", "internal/fault"},
 	"node/archive": {"internal/durable"},
-	"replication":  {"replication/election", "replication/peer", "replication/storage", "replication/session", "internal/fault"},
+	"replication":  {"replication/failpoint", "replication/election", "replication/peer", "replication/storage", "replication/session", "internal/fault"},
 
-	"replication/election": {},
-	"replication/peer":     {"internal/fault"},
-	"replication/storage":  {"internal/durable", "internal/fault"},
-	"replication/session":  {},
+	"replication/election":  {},
+	"replication/peer":      {"internal/fault"},
+	"replication/failpoint": {},
+	"replication/storage":   {"replication/failpoint", "internal/durable", "internal/fault"},
+	"replication/session":   {},
 
 	"fsm":             {"fsm/cache", "internal/durable", "fsm/sqlite", "fsm/state", "fsm/doc", "fsm/vector", "fsm/vector/memory", "fsm/event", "fsm/idempotency", "fsm/record", "internal/fault"},
 	"fsm/sqlite":      {"internal/durable", "fsm/record", "internal/fault"},

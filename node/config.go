@@ -15,6 +15,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/fsm/vector"
 	"github.com/kissvdb/kissvdb/replication"
+	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
 // Peer is a member's id and its peer address, host:port.
@@ -75,6 +76,7 @@ type Config struct {
 	Memory          func() (live, limit uint64)                // memory in use and its limit; 0 = no limit
 	Dial            func(ctx context.Context, network, address string) (net.Conn, error)
 	Listen          func(network, address string) (net.Listener, error)
+	Failpoint       failpoint.Hook
 }
 
 // validate checks the settings and fills in the defaults.
@@ -150,5 +152,6 @@ func (n *Node) replicationConfig(dir string) replication.Config {
 		BeforeWrite:      c.BeforeWrite,
 		Dial:             c.Dial,
 		Listen:           c.Listen,
+		Failpoint:        c.Failpoint,
 	}
 }

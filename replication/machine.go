@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kissvdb/kissvdb/replication/failpoint"
 	"github.com/kissvdb/kissvdb/replication/peer"
 	"github.com/kissvdb/kissvdb/replication/session"
 	"github.com/kissvdb/kissvdb/replication/storage"
@@ -63,6 +64,9 @@ type machine struct {
 	backlog backlog // what was applied since the last snapshot
 	// wholes is positive while snapshots must be whole.
 	wholes atomic.Int32
+	last   uint64 // index of the last entry that ApplyBatch was given
+
+	failpoint failpoint.Hook
 }
 
 // errMachineFailed is the result of all entries after a fatal error.
@@ -82,7 +86,9 @@ type applied struct {
 // ApplyBatch implements raft.BatchingFSM. A response is an applied, or an error.
 func (m *machine) ApplyBatch(logs []*raft.Log) []any {
 	responses := make([]any, len(logs))
+	m.failpoint.Pass(failpoint.Point{Name: failpoint.BeforeApply, Entries: logs})
 	for i, l := range logs {
+		m.assertOrder(l.Index)
 		if m.failed {
 			responses[i] = errMachineFailed
 			continue
@@ -112,6 +118,16 @@ func (m *machine) ApplyBatch(logs []*raft.Log) []any {
 		m.noted(at.Index, at.Term)
 	}
 	return responses
+}
+
+// assertOrder stops the node if raft passes an entry that is not after the previous one: applying
+// it would change the data of this node alone.
+func (m *machine) assertOrder(index uint64) {
+	if index <= m.last && !m.failed {
+		m.failed = true
+		m.fatal(fmt.Errorf("apply entry %d: entry %d is applied already", index, m.last))
+	}
+	m.last = index
 }
 
 func (m *machine) apply(l *raft.Log) (applied, error) {
@@ -184,13 +200,17 @@ func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
 		return nil, err
 	}
 	header := snapshotHeader{cluster: m.cluster, at: m.applied.position(), sessions: m.sessions.Freeze()}
-	return &frozen{header: header, whole: whole, persist: persist, release: release, end: m.backlog.begin()}, nil
+	return &frozen{header: header, whole: whole, persist: persist, release: release, end: m.backlog.begin(), failpoint: m.failpoint}, nil
 }
 
 // Restore implements raft.FSM: at the start, and when a leader installs its snapshot here.
 // It refuses a snapshot that is older than what is applied.
 func (m *machine) Restore(rc io.ReadCloser) error {
+	m.failpoint.Pass(failpoint.Point{Name: failpoint.BeforeRestore})
 	m.refusal = m.restore(rc)
+	if m.refusal == nil {
+		m.failpoint.Pass(failpoint.Point{Name: failpoint.AfterRestore, Index: m.applied.position().Index})
+	}
 	return m.refusal
 }
 
@@ -235,12 +255,15 @@ type frozen struct {
 	release func()
 	end     func(written bool)
 	written bool
+
+	failpoint failpoint.Hook
 }
 
 // attacher is implemented by the snapshot sinks of package storage.
 type attacher interface {
 	Attach(f *os.File, size int64) error
 	Private()
+	Index() uint64
 }
 
 // Persist implements raft.FSMSnapshot, beside further applies.
@@ -253,7 +276,13 @@ func (f *frozen) Persist(sink raft.SnapshotSink) error {
 	if !f.whole {
 		a.Private()
 	}
-	err := f.header.write(sink)
+	err := f.failpoint.Try(failpoint.Point{Name: failpoint.BeforePersist, Index: a.Index()})
+	if a.Index() != f.header.at.Index { // the log would be replayed from the wrong entry
+		err = fmt.Errorf("the snapshot of entry %d has the state of entry %d", a.Index(), f.header.at.Index)
+	}
+	if err == nil {
+		err = f.header.write(sink)
+	}
 	if err == nil {
 		err = f.persist(sink, a.Attach)
 	}

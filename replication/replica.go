@@ -31,6 +31,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/kissvdb/kissvdb/replication/failpoint"
 	"github.com/kissvdb/kissvdb/replication/peer"
 	"github.com/kissvdb/kissvdb/replication/session"
 	"github.com/kissvdb/kissvdb/replication/storage"
@@ -123,6 +124,7 @@ type Config struct {
 	BeforeWrite func()
 	Dial        func(ctx context.Context, network, addr string) (net.Conn, error)
 	Listen      func(network, addr string) (net.Listener, error)
+	Failpoint   failpoint.Hook
 
 	commitRepeat time.Duration // see the constant; longer in a test
 }
@@ -290,7 +292,7 @@ func (r *Replica) openStorage() (err error) {
 	r.storage, err = storage.Open(storage.Config{
 		Self: raft.Server{ID: raft.ServerID(r.cfg.ID), Address: raft.ServerAddress(r.cfg.Address), Suffrage: raft.Voter},
 		Dir:  r.cfg.Dir, LogBytes: r.cfg.LogBytes, FreeSpace: r.cfg.FreeSpace,
-		BeforeWrite: r.cfg.BeforeWrite, Fatal: r.fail, Logger: r.log, WalLogger: newRaftLogger(r.log, "raft.wal"),
+		BeforeWrite: r.cfg.BeforeWrite, Failpoint: r.cfg.Failpoint, Fatal: r.fail, Logger: r.log, WalLogger: newRaftLogger(r.log, "raft.wal"),
 	})
 	if err != nil {
 		return err
@@ -313,7 +315,7 @@ func (r *Replica) openStorage() (err error) {
 	r.noted.Index, r.noted.Term = r.storage.Applied.Position()
 	r.session = session.New(r.identity.start().Nonce)
 	r.machine = &machine{
-		sm: r.cfg.Machine, fatal: r.fail,
+		sm: r.cfg.Machine, fatal: r.fail, failpoint: r.cfg.Failpoint,
 		cluster: r.identity.cluster(), adopt: r.adoptCluster,
 		backlog:    backlog{grown: make(chan struct{}, 1)},
 		configured: r.configured, restored: r.restored, noted: r.storage.Applied.Note,
@@ -358,6 +360,7 @@ func (r *Replica) openRaft() (err error) {
 	r.transport.endCandidacy, r.transport.expect = r.endCandidacy, r.storage.Expect
 	r.transport.applied = func() uint64 { return r.machine.applied.position().Index }
 	r.transport.compacted = r.storage.Log.Compacted
+	r.transport.failpoint = r.cfg.Failpoint
 
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(r.cfg.ID)

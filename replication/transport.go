@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kissvdb/kissvdb/replication/failpoint"
 	"github.com/kissvdb/kissvdb/replication/peer"
 	"github.com/kissvdb/kissvdb/replication/session"
 	"github.com/kissvdb/kissvdb/replication/storage"
@@ -57,6 +58,7 @@ type transport struct {
 	stall     time.Duration  // of an incoming snapshot
 	wg        sync.WaitGroup // of the watchers of installs
 	followers *followers
+	failpoint failpoint.Hook
 }
 
 func newTransport(ctx context.Context, inner *raft.NetworkTransport, p *peer.Port, confirmed, full func() bool) *transport {
@@ -271,7 +273,12 @@ func (t *transport) RequestVote(id raft.ServerID, target raft.ServerAddress, arg
 	if !t.confirmed() {
 		return errNotConfirmed
 	}
-	return t.NetworkTransport.RequestVote(id, target, args, resp)
+	t.failpoint.Pass(failpoint.Point{Name: failpoint.VoteRequested, Term: args.Term, Peer: string(id)})
+	err := t.NetworkTransport.RequestVote(id, target, args, resp)
+	if err == nil && resp.Granted {
+		t.failpoint.Pass(failpoint.Point{Name: failpoint.VoteGranted, Term: args.Term, Peer: string(id)})
+	}
+	return err
 }
 
 // RequestPreVote implements raft.WithPreVote.

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -10,6 +11,7 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 
 	"github.com/kissvdb/kissvdb/internal/durable"
+	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
 // maxOpenSegments is how many segments of the log are open at a time. raft-wal would keep all
@@ -20,18 +22,19 @@ const maxOpenSegments = 8
 // because raft-wal could not continue without its segment.
 type logFiles struct {
 	types.VFS
+	failpoint failpoint.Hook
 
 	mu   sync.Mutex // guards what follows; taken before that of a segment
 	open []*segmentFile
 }
 
-func newLogFiles(dir string) types.SegmentFiler {
-	return segment.NewFiler(dir, &logFiles{VFS: fs.New()})
+func newLogFiles(dir string, hook failpoint.Hook) types.SegmentFiler {
+	return segment.NewFiler(dir, &logFiles{VFS: fs.New(), failpoint: hook})
 }
 
 // Create implements types.VFS.
 func (l *logFiles) Create(dir, name string, size uint64) (types.WritableFile, error) {
-	f := &segmentFile{files: l, dir: dir, name: name}
+	f := l.segment(dir, name)
 	f.unsynced.Store(true) // the name of the file is not
 	return f, l.add(f, func() (types.WritableFile, error) { return l.VFS.Create(dir, name, size) })
 }
@@ -43,8 +46,12 @@ func (l *logFiles) OpenReader(dir, name string) (types.ReadableFile, error) {
 
 // OpenWriter implements types.VFS.
 func (l *logFiles) OpenWriter(dir, name string) (types.WritableFile, error) {
-	f := &segmentFile{files: l, dir: dir, name: name}
+	f := l.segment(dir, name)
 	return f, l.reopen(f)
+}
+
+func (l *logFiles) segment(dir, name string) *segmentFile {
+	return &segmentFile{files: l, dir: dir, name: name, path: filepath.Join(dir, name)}
 }
 
 func (l *logFiles) reopen(f *segmentFile) error {
@@ -86,6 +93,7 @@ func (l *logFiles) add(f *segmentFile, open func() (types.WritableFile, error)) 
 type segmentFile struct {
 	files     *logFiles
 	dir, name string
+	path      string
 	unsynced  atomic.Bool
 	named     atomic.Bool // its name is durable
 
@@ -120,6 +128,7 @@ func (f *segmentFile) ReadAt(b []byte, at int64) (n int, err error) {
 // WriteAt implements io.WriterAt.
 func (f *segmentFile) WriteAt(b []byte, at int64) (n int, err error) {
 	err = f.use(func(file types.WritableFile) (err error) {
+		f.files.failpoint.Pass(failpoint.Point{Name: failpoint.BeforeWrite, Path: f.path})
 		f.unsynced.Store(true)
 		n, err = file.WriteAt(b, at)
 		return err
@@ -131,6 +140,9 @@ func (f *segmentFile) WriteAt(b []byte, at int64) (n int, err error) {
 // a process that was killed may have left undone.
 func (f *segmentFile) Sync() error {
 	return f.use(func(file types.WritableFile) error {
+		if err := f.files.failpoint.Try(failpoint.Point{Name: failpoint.BeforeSync, Path: f.path}); err != nil {
+			return err
+		}
 		err := durable.SyncData(file.(durable.File))
 		if err == nil && !f.named.Load() {
 			err = durable.SyncDir(f.dir)
@@ -138,6 +150,7 @@ func (f *segmentFile) Sync() error {
 		if err == nil {
 			f.named.Store(true)
 			f.unsynced.Store(false)
+			f.files.failpoint.Pass(failpoint.Point{Name: failpoint.AfterSync, Path: f.path})
 		}
 		return err
 	})

@@ -9,6 +9,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/types"
+
+	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
 // monotonicLog is a log without gaps. raft empties it when it installs a snapshot, because the
@@ -42,6 +44,7 @@ type Log struct {
 	since          atomic.Int64          // when the write under way began, Unix ns; 0 = none is
 	Times          syncTimes
 	before         func() // called before each write; nil but in tests
+	failpoint      failpoint.Hook
 }
 
 // PendingWrite returns how long the current write has taken; 0 = there is none.
@@ -79,6 +82,16 @@ func (s *Log) StoreLogs(logs []*raft.Log) error {
 	if s.before != nil {
 		s.before()
 	}
+	s.failpoint.Pass(failpoint.Point{Name: failpoint.BeforeAppend, Entries: logs})
+	if err := s.append(logs, began); err != nil {
+		return err
+	}
+	s.failpoint.Pass(failpoint.Point{Name: failpoint.AfterAppend, Entries: logs})
+	return nil
+}
+
+// append stores and syncs entries whose write began at the given time.
+func (s *Log) append(logs []*raft.Log, began time.Time) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	if err := s.stopped.Load(); err != nil {
@@ -105,6 +118,7 @@ func (s *Log) StoreLogs(logs []*raft.Log) error {
 // GetLog implements raft.LogStore. An entry that is not what was written ends
 // the process; raft gets a placeholder, which is neither applied nor sent.
 func (s *Log) GetLog(index uint64, log *raft.Log) error {
+	s.failpoint.Pass(failpoint.Point{Name: failpoint.BeforeRead, Index: index})
 	if s.recent.get(index, log) && verifyChecksum(log) == nil {
 		return nil
 	}
@@ -208,6 +222,7 @@ func (s *Log) deleteRange(first, last uint64) error {
 	if n, err := s.monotonicLog.LastIndex(); err == nil && cut {
 		s.end.Store(n)
 	}
+	s.failpoint.Pass(failpoint.Point{Name: failpoint.AfterTruncate})
 	return nil
 }
 

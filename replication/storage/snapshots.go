@@ -20,6 +20,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/internal/durable"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
 var (
@@ -52,6 +53,8 @@ const snapshotReserve = 32 << 20
 // Snapshots is a raft.SnapshotStore that keeps the newest snapshots as folders of files with
 // checksums. It does not remove a snapshot that is being read.
 type Snapshots struct {
+	failpoint failpoint.Hook
+
 	dir    string
 	retain int
 	log    *slog.Logger

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/kissvdb/kissvdb/internal/durable"
+	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
 // roomStep is after how many bytes the free space is checked again.
@@ -75,6 +76,9 @@ func (k *snapshotSink) nextPart() string { return fmt.Sprintf("%03d.part", len(k
 
 // ID implements raft.SnapshotSink.
 func (k *snapshotSink) ID() string { return k.meta.ID }
+
+// Index returns the index under which raft files the snapshot.
+func (k *snapshotSink) Index() uint64 { return k.meta.Index }
 
 // Private marks the snapshot as one that is not for other nodes.
 func (k *snapshotSink) Private() { k.meta.Private = true }
@@ -143,6 +147,9 @@ func (k *snapshotSink) finish() error {
 		return err
 	}
 	if err := k.meta.write(k.dir); err != nil {
+		return err
+	}
+	if err := k.store.failpoint.Try(failpoint.Point{Name: failpoint.BeforeCommit}); err != nil {
 		return err
 	}
 	if err := os.Rename(k.dir, strings.TrimSuffix(k.dir, snapshotTmp)); err != nil {

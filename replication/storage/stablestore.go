@@ -13,6 +13,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
+
+	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
 // stableStore is a raft.StableStore in bbolt, for the term, vote and identity. It ends the
@@ -27,6 +29,8 @@ type stableStore struct {
 	path  string // of bbolt's file
 	copy  smallFile
 	fatal func(error)
+
+	failpoint failpoint.Hook
 
 	mu   sync.Mutex // guards held, and the order of writes
 	held stableCopy
@@ -84,6 +88,9 @@ func (s *stableStore) Set(key, val []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	err := s.BoltStore.Set(key, val)
+	if err == nil {
+		err = s.failpoint.Try(failpoint.Point{Name: failpoint.StableWrite})
+	}
 	if err == nil {
 		err = s.copyValue(key, val)
 	}

@@ -25,6 +25,7 @@ import (
 	wal "github.com/hashicorp/raft-wal"
 
 	"github.com/kissvdb/kissvdb/internal/durable"
+	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
 // Config is what a storage needs.
@@ -37,6 +38,7 @@ type Config struct {
 	Fatal       func(error)                      // told of every failed write: raft itself would go on after some of them
 	Logger      *slog.Logger
 	WalLogger   hclog.Logger // of raft-wal
+	Failpoint   failpoint.Hook
 }
 
 // Store has the log (raft-wal), the term, vote and identity (raft-boltdb), and the snapshots.
@@ -87,14 +89,14 @@ func (s *Store) open(dir string) error {
 		return asDamage("read term and vote", err)
 	}
 	s.closers = append(s.closers, stable.Close)
-	s.Stable = stable
+	s.Stable, stable.failpoint = stable, s.cfg.Failpoint
 	if err := rewriteUnsynced(dir); err != nil {
 		return fmt.Errorf("write the end of the log again: %w", err)
 	}
-	if err := syncInherited(dir); err != nil {
+	if err := syncInherited(dir, s.cfg.Failpoint); err != nil {
 		return fmt.Errorf("sync the log: %w", err)
 	}
-	files := newLogFiles(walDir)
+	files := newLogFiles(walDir, s.cfg.Failpoint)
 	if err := s.segments.finishRotation(walDir, files); err != nil {
 		return asDamage("open log", err)
 	}
@@ -106,6 +108,7 @@ func (s *Store) open(dir string) error {
 	s.closers = append(s.closers, w.Close)
 	s.Log = newLog(w, func(err error) { s.cfg.Fatal(errors.Join(err, markUnsynced(dir))) })
 	s.Log.before = s.cfg.BeforeWrite
+	s.Log.failpoint = s.cfg.Failpoint
 	// Check this before a new identity is written, which the next start would accept.
 	if !known && s.Log.lastAtOpen > 0 {
 		return fmt.Errorf("%w: there is a log, and no term and vote", ErrDamaged)
@@ -119,7 +122,7 @@ func (s *Store) open(dir string) error {
 		return fmt.Errorf("open snapshots: %w", err)
 	}
 	s.disk.self.Servers = []raft.Server{s.cfg.Self}
-	s.Snapshots = s.disk
+	s.Snapshots, s.disk.failpoint = s.disk, s.cfg.Failpoint
 	return s.dropObsoleteLog()
 }
 

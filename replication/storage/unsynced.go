@@ -8,12 +8,13 @@ import (
 	"path/filepath"
 
 	"github.com/kissvdb/kissvdb/internal/durable"
+	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
 // syncInherited makes durable what a process that was killed may have written and not synced:
 // the end of the log, and the names of the vote, the list of segments and the snapshots. A start
 // reads all that from the system's cache, and the node confirms it to others as if it were on disk.
-func syncInherited(dir string) error {
+func syncInherited(dir string, hook failpoint.Hook) error {
 	segments, err := fs.Glob(os.DirFS(dir), "log/*.wal")
 	if err != nil {
 		return err
@@ -29,6 +30,7 @@ func syncInherited(dir string) error {
 		if err := errors.Join(f.Sync(), f.Close()); err != nil {
 			return errors.Join(err, markUnsynced(dir))
 		}
+		hook.Pass(failpoint.Point{Name: failpoint.AfterSync, Path: f.Name()})
 	}
 	return nil
 }
