@@ -31,11 +31,13 @@ var floorPlan = map[string][]string{
 	"api/client/clienttest": {"api", "api/client", "node", "fsm/event", "internal/ports"},
 	"docs/examples/counter": {"api/client"},
 
-	"node":         {"replication/failpoint", "fsm/cache", "node/archive", "replication", "fsm", "fsm/idempotency", "fsm/sqlite", "fsm/state", "fsm/doc", "fsm/vector", "fsm/filter", "fsm/event", "fsm/record", "internal/durable", "internal/fault"},
+	"node":         {"replication/failpoint", "fsm/cache", "node/archive", "replication", "replication/logpart", "replication/replay", "fsm", "fsm/idempotency", "fsm/sqlite", "fsm/state", "fsm/doc", "fsm/vector", "fsm/filter", "fsm/event", "fsm/record", "internal/durable", "internal/fault"},
 	"node/archive": {"internal/durable"},
 	"replication":  {"replication/failpoint", "replication/election", "replication/peer", "replication/storage", "replication/session", "internal/fault"},
 
 	"replication/election":  {},
+	"replication/logpart":   {"replication"},
+	"replication/replay":    {"replication"},
 	"replication/peer":      {"internal/fault"},
 	"replication/failpoint": {},
 	"replication/storage":   {"replication/failpoint", "internal/durable", "internal/fault"},
@@ -67,7 +69,7 @@ var floorPlan = map[string][]string{
 	"internal/ports": {},
 	"e2e/check":      {},
 	"e2e/disk":       {},
-	"e2e/chaos":      {"api/access", "e2e", "internal/ports", "e2e/check", "e2e/disk", "cmd/kissvdb/authority", "api", "api/client", "node", "node/archive", "replication", "fsm", "fsm/event"},
+	"e2e/chaos":      {"api/access", "e2e", "internal/ports", "e2e/check", "e2e/disk", "cmd/kissvdb/authority", "api", "api/client", "node", "node/archive", "replication/replay", "fsm", "fsm/event"},
 
 	"e2e/compose": {"api/client"},
 	"e2e/large":   {"api/client", "fsm/vector/kernel"},

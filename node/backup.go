@@ -31,7 +31,7 @@ func (n *Node) originBackup(origin *replication.Origin, stored archive.Stored) (
 		info := archive.Info{Cluster: n.ClusterID(), Node: n.cfg.ID, Version: n.cfg.Version, TimeMS: origin.Time.UnixMilli()}
 		return &archive.Backup{Info: info, ReadCloser: io.NopCloser(&bytes.Reader{})}, nil
 	}
-	content, err := n.replica.OpenOrigin(origin, storedBytes(stored))
+	content, err := n.replica.Backups.OpenOrigin(origin, storedBytes(stored))
 	if err != nil {
 		return nil, err
 	}
@@ -43,7 +43,7 @@ func (n *Node) backup(ctx context.Context, from func(replication.BackupFile) int
 		return nil, err
 	}
 	defer n.fsm.BeginBackup()()
-	content, err := n.replica.Backup(ctx, from)
+	content, err := n.replica.Backups.Create(ctx, from)
 	if err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/node/archive"
 	"github.com/kissvdb/kissvdb/replication"
+	"github.com/kissvdb/kissvdb/replication/logpart"
 )
 
 const (
@@ -79,7 +80,7 @@ func (w *backupWriter) locate(ctx context.Context) error {
 		w.at, err = w.repository.LogEnd(ctx, w.cluster, newest.Index)
 		return err
 	}
-	if w.origin, err = w.n.replica.Origin(); w.origin != nil {
+	if w.origin, err = w.n.replica.Backups.Origin(); w.origin != nil {
 		w.at, err = w.repository.LogEnd(ctx, w.cluster, w.origin.Index)
 	}
 	return err
@@ -102,7 +103,7 @@ func (w *backupWriter) step(ctx context.Context) (err error) {
 		writing, cancel := context.WithTimeout(ctx, backupTimeout)
 		defer cancel()
 		err = w.writeLog(writing)
-		w.n.replica.KeepLog(w.at + 1)
+		w.n.replica.Snapshots.KeepLog(w.at + 1)
 	}
 	if err != nil && w.origin != nil {
 		return err // without the log, the origin would be restored as if nothing had been written
@@ -130,8 +131,8 @@ func (w *backupWriter) writeLog(ctx context.Context) error {
 	}
 	for w.at < end {
 		latest, storeTime, applied := w.position()
-		part, err := w.n.replica.ReadLog(w.at, logPartBytes)
-		if errors.Is(err, replication.ErrTrimmed) {
+		part, err := w.n.replica.Backups.ReadLog(w.at, logPartBytes)
+		if errors.Is(err, logpart.ErrTrimmed) {
 			w.at, w.whole, w.last, w.origin = 0, false, nil, nil
 		}
 		if err != nil {
@@ -151,10 +152,10 @@ func (w *backupWriter) writeLog(ctx context.Context) error {
 }
 
 // write stores a part of the log, together with the last run if that is small.
-func (w *backupWriter) write(ctx context.Context, part *replication.LogPart) error {
+func (w *backupWriter) write(ctx context.Context, part *logpart.Part) error {
 	run := &archive.Run{Cluster: w.cluster, First: part.First, Last: part.Last, Offset: w.offset, TimeMS: w.time, Entries: part.Data}
 	if w.last != nil && len(w.last.Entries) < smallRun {
-		run.First, run.Entries = w.last.First, replication.JoinLog(w.last.Entries, part.Data)
+		run.First, run.Entries = w.last.First, logpart.Join(w.last.Entries, part.Data)
 	}
 	if err := w.repository.AddRun(ctx, run, w.last); err != nil {
 		return err

@@ -76,7 +76,7 @@ func (n *Node) checkStore() Check {
 func (n *Node) checkMember() Check {
 	c := Check{Name: "member", Warning: n.replica.Trouble()}
 	var removed *fault.Error
-	if errors.As(n.replica.Removed(), &removed) {
+	if errors.As(n.replica.Self.Removed(), &removed) {
 		c.Err = errors.New(removed.Message)
 	} else if contested := n.contested(); contested != nil {
 		c.Err = errors.New(contested.Message)
@@ -91,7 +91,7 @@ func (n *Node) contested() *fault.Error {
 	if replica == nil {
 		return nil
 	}
-	rivals := replica.Contested()
+	rivals := replica.Gossip.Contested()
 	if rivals == "" {
 		return nil
 	}

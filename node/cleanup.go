@@ -58,7 +58,7 @@ func (r *cleanup) run(ctx context.Context, n *Node) error {
 	if n.rebuilding.Load() == nil {
 		aside = n.removeSetAside("")
 	}
-	if err := errors.Join(aside, n.replica.MakeRoom(ctx)); err != nil {
+	if err := errors.Join(aside, n.replica.Snapshots.MakeRoom(ctx)); err != nil {
 		return err
 	}
 	events := n.fsm.Events()
@@ -78,7 +78,7 @@ func (r *cleanup) run(ctx context.Context, n *Node) error {
 	if !written {
 		_, _ = n.Checksum(ctx) // a snapshot needs a new entry
 	}
-	err := n.replica.Trim(ctx)
+	err := n.replica.Snapshots.Trim(ctx)
 	r.heldBySnapshot = r.heldBySnapshot && err != nil
 	r.nextSnapshot = time.Now().Add(cleanupPause + cleanupShare*time.Since(began))
 	return err

@@ -68,7 +68,7 @@ func (n *Node) clockSources() fsm.Clocks {
 // otherClocks returns what the other voters know about the time.
 func (n *Node) otherClocks() (others []fsm.Reading) {
 	if r := n.openReplica.Load(); r != nil {
-		readings, _ := r.Readings()
+		readings, _ := r.Gossip.Readings()
 		for _, reading := range readings {
 			others = append(others, fsm.Reading(reading))
 		}
@@ -83,7 +83,7 @@ func (n *Node) clocksAgree() bool {
 	if r == nil {
 		return false
 	}
-	readings, all := r.Readings()
+	readings, all := r.Gossip.Readings()
 	here := n.cfg.Wall().UnixMicro()
 	for _, reading := range readings {
 		if apart := time.Duration(reading.Wall-here) * time.Microsecond; apart.Abs() > clockTolerance {

@@ -127,7 +127,7 @@ func (t *memberInfos) get(id string) (said info, ever bool) {
 
 // members asks every member for its status, and keeps the infos.
 func (n *Node) members(ctx context.Context) []replication.MemberStatus {
-	members := n.replica.Members(ctx)
+	members := n.replica.Members.List(ctx)
 	n.infos.mu.Lock()
 	defer n.infos.mu.Unlock()
 	if n.infos.byID == nil {
@@ -180,7 +180,7 @@ func (n *Node) Cluster(ctx context.Context) (Cluster, error) {
 
 // AddMember adds a member that listens at address, or will soon.
 func (n *Node) AddMember(ctx context.Context, id, address string, voter bool) error {
-	if err := n.replica.AddMember(ctx, id, address, voter); err != nil {
+	if err := n.replica.Members.Add(ctx, id, address, voter); err != nil {
 		return n.fault(err)
 	}
 	return nil
@@ -188,7 +188,7 @@ func (n *Node) AddMember(ctx context.Context, id, address string, voter bool) er
 
 // RemoveMember removes a member permanently.
 func (n *Node) RemoveMember(ctx context.Context, id string) error {
-	if err := n.replica.RemoveMember(ctx, id); err != nil {
+	if err := n.replica.Members.Remove(ctx, id); err != nil {
 		return n.fault(err)
 	}
 	return nil
@@ -196,12 +196,12 @@ func (n *Node) RemoveMember(ctx context.Context, id string) error {
 
 // Membership returns a context that ends when this node is removed from the cluster.
 // Its cause is a *fault.Error. The node serves no data from then on.
-func (n *Node) Membership() context.Context { return n.replica.Membership() }
+func (n *Node) Membership() context.Context { return n.replica.Self.Membership() }
 
 // TransferLeadership makes the member id the leader. If id is empty, the member with
 // the longest log becomes the leader.
 func (n *Node) TransferLeadership(ctx context.Context, id string) error {
-	if err := n.replica.TransferLeadership(ctx, id); err != nil {
+	if err := n.replica.Members.TransferLeadership(ctx, id); err != nil {
 		return n.fault(err)
 	}
 	return nil

@@ -140,7 +140,7 @@ func (c *continuous) follow(ctx context.Context) {
 	c.n.members(ctx)
 	if said, _ := c.n.infos.get(c.n.replica.Status().Leader.ID); said.Backup != nil {
 		c.progress.Store(said.Backup)
-		c.n.replica.KeepLog(said.Backup.Index + 1)
+		c.n.replica.Snapshots.KeepLog(said.Backup.Index + 1)
 	}
 }
 

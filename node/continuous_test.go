@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/node/archive"
-	"github.com/kissvdb/kissvdb/replication"
+	"github.com/kissvdb/kissvdb/replication/logpart"
 )
 
 // backedUp waits until the continuous backup has everything that n has now.
@@ -107,7 +107,7 @@ func TestBackupOutlivesLog(t *testing.T) {
 		if _, err := n.State.Put(t.Context(), put("large", `"`+large+`"`)); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := n.replica.ReadLog(first, 1); errors.Is(err, replication.ErrTrimmed) {
+		if _, err := n.replica.Backups.ReadLog(first, 1); errors.Is(err, logpart.ErrTrimmed) {
 			first++
 		}
 	}

@@ -95,7 +95,7 @@ func fillAllModels(t *testing.T, n *Node, rounds int) (w *written) {
 	err = errors.Join(err, execSQL(t, n, "CREATE TABLE t (x)"))
 	for round := range rounds {
 		if round > 0 {
-			err = errors.Join(err, n.replica.Snapshot(t.Context()))
+			err = errors.Join(err, n.replica.Snapshots.Take(t.Context()))
 		}
 		w = fill(t, n)
 		_, put := n.Vectors.Put(t.Context(), record.VectorPut{Collection: []byte("v"), ID: fmt.Append(nil, round), Vector: make([]byte, 4)})

@@ -22,7 +22,7 @@ func (n *Node) handOver(ctx context.Context, reason string) {
 	if best == "" {
 		return
 	}
-	if err := n.replica.TransferLeadership(ctx, best); err != nil {
+	if err := n.replica.Members.TransferLeadership(ctx, best); err != nil {
 		n.log.Warn("cannot hand over leadership", "reason", reason, "to", best, "error", err)
 		return
 	}

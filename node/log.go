@@ -21,8 +21,8 @@ type Log struct {
 
 // Log describes this node's Raft log.
 func (n *Node) Log() Log {
-	l := Log{Bytes: n.replica.LogBytes(), Syncs: n.replica.SyncTimes()}
-	l.Replay, l.SnapshotFailures = n.replica.Replay()
+	l := Log{Bytes: n.replica.Disk.LogBytes(), Syncs: n.replica.Disk.SyncTimes()}
+	l.Replay, l.SnapshotFailures = n.replica.Snapshots.Replay()
 	return l
 }
 
@@ -35,7 +35,7 @@ const (
 // checkLog warns about a slow disk, which delays every write.
 func (n *Node) checkLog() Check {
 	c := Check{Name: "log"}
-	s := n.replica.SyncTimes()
+	s := n.replica.Disk.SyncTimes()
 	if s.Recent < minSyncs {
 		return c
 	}

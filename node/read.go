@@ -27,7 +27,7 @@ func (n *Node) Await(ctx context.Context, r Read) error {
 	if n.failure.Load() != nil {
 		return fault.New(fault.StaleRead, "this node has failed and cannot trust its data")
 	}
-	if err := n.replica.Removed(); err != nil {
+	if err := n.replica.Self.Removed(); err != nil {
 		return err
 	}
 	if r.Linearizable {
@@ -64,7 +64,7 @@ func (n *Node) caughtUp() bool {
 	case <-n.replica.Recovered():
 		return true
 	default:
-		return n.replica.Deserted()
+		return n.replica.Leaderless()
 	}
 }
 

@@ -53,7 +53,7 @@ func (n *Node) watchReserves(ctx context.Context) {
 			n.handOver(ctx, "low disk")
 		}
 		if low || leads {
-			n.updateRefusals(n.replica.Members(ctx))
+			n.updateRefusals(n.replica.Members.List(ctx))
 		} else {
 			n.refusals.growing.Store(nil)
 			n.refusals.freeing.Store(nil)

@@ -18,7 +18,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector"
 	"github.com/kissvdb/kissvdb/internal/durable"
 	"github.com/kissvdb/kissvdb/node/archive"
-	"github.com/kissvdb/kissvdb/replication"
+	"github.com/kissvdb/kissvdb/replication/replay"
 )
 
 // restoringFile is in a data directory for as long as a restore writes to it: what is
@@ -220,11 +220,11 @@ func (r *restore) found(index uint64) (restored *Restored, err error) {
 	if err := r.StartEpoch(restored.Next); err != nil {
 		return nil, err
 	}
-	return restored, replication.Found(filepath.Join(r.cfg.Dir, "raft"), restored.Cluster, r.FSM, index, r.cfg.Logger)
+	return restored, replay.Found(filepath.Join(r.cfg.Dir, "raft"), restored.Cluster, r.FSM, index, r.cfg.Logger)
 }
 
 func (r *restore) replay(fromNode bool) (index uint64, err error) {
-	p := replication.NewReplay(r)
+	p := replay.New(r)
 	switch {
 	case fromNode:
 		work := filepath.Join(r.cfg.Dir, "source")
@@ -240,7 +240,7 @@ func (r *restore) replay(fromNode bool) (index uint64, err error) {
 }
 
 // replayFile replays a backup in a file, which it reads only once: it may be a pipe.
-func (r *restore) replayFile(p *replication.Replay) error {
+func (r *restore) replayFile(p *replay.Replay) error {
 	b, err := archive.OpenFile(r.source)
 	if err != nil {
 		return err

@@ -17,7 +17,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/node/archive"
-	"github.com/kissvdb/kissvdb/replication"
+	"github.com/kissvdb/kissvdb/replication/replay"
 )
 
 // written is what a store was given: the offset of each key's write.
@@ -96,7 +96,7 @@ func replayed(t *testing.T, dir string, index uint64) fsm.Checksum {
 		t.Fatal(err)
 	}
 	defer store.Close()
-	if err := replication.NewReplay(store).Folder(filepath.Join(dir, "raft"), t.TempDir(), slog.New(slog.DiscardHandler)); err != nil {
+	if err := replay.New(store).Folder(filepath.Join(dir, "raft"), t.TempDir(), slog.New(slog.DiscardHandler)); err != nil {
 		t.Fatal(err)
 	}
 	sum, err := store.WaitChecksum(timeout(t), index)

@@ -8,12 +8,13 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/node/archive"
-	"github.com/kissvdb/kissvdb/replication"
+	"github.com/kissvdb/kissvdb/replication/logpart"
+	"github.com/kissvdb/kissvdb/replication/replay"
 )
 
 // replayRepository replays the newest backup that is not later than the moment, and the log
 // behind it.
-func (r *restore) replayRepository(p *replication.Replay) error {
+func (r *restore) replayRepository(p *replay.Replay) error {
 	repository, err := archive.Open(r.ctx, r.source)
 	if err != nil {
 		return err
@@ -34,7 +35,7 @@ func (r *restore) replayRepository(p *replication.Replay) error {
 	}
 	base := p.Index()
 	err = repository.ReadLog(r.ctx, e.Cluster, base, func(run *archive.Run) error {
-		err := p.Log(&replication.LogPart{First: run.First, Last: run.Last, Data: run.Entries})
+		err := p.Log(&logpart.Part{First: run.First, Last: run.Last, Data: run.Entries})
 		if err == nil && r.reached() {
 			return errReached // what follows may be missing or damaged
 		}

@@ -53,7 +53,7 @@ func (n *Node) checkFiles(ctx context.Context) error {
 	if err := n.fsm.Events().Check(rest); err != nil {
 		return err
 	}
-	return n.replica.Check(rest)
+	return n.replica.Disk.Check(rest)
 }
 
 // renewSnapshot replaces a damaged snapshot with a new one, since its content is still
@@ -61,7 +61,7 @@ func (n *Node) checkFiles(ctx context.Context) error {
 func (n *Node) renewSnapshot(ctx context.Context) {
 	_, err := n.Checksum(ctx)
 	if err == nil {
-		err = n.replica.Snapshot(ctx)
+		err = n.replica.Snapshots.Take(ctx)
 	}
 	if err != nil && ctx.Err() == nil {
 		n.log.Warn("cannot replace a damaged snapshot", "error", err)

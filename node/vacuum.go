@@ -11,6 +11,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/replication"
+	"github.com/kissvdb/kissvdb/replication/replay"
 )
 
 // trimPause is the minimum time between two calls of Trim.
@@ -19,7 +20,7 @@ const trimPause = 10 * time.Second
 // trimSnapshots releases the files that a vacuum has replaced. Older snapshots still hold
 // them.
 func (n *Node) trimSnapshots(ctx context.Context) {
-	if err := n.replica.Trim(ctx); err != nil && ctx.Err() == nil {
+	if err := n.replica.Snapshots.Trim(ctx); err != nil && ctx.Err() == nil {
 		// For example, a membership change is not applied yet.
 		n.log.Warn("cannot free the space of a vacuumed collection yet", "error", err)
 		notifier(n.vacuumed)()
@@ -33,7 +34,7 @@ const snapshotPause = 30 * time.Second
 // start then loads them instead of building them again. The snapshot shares the files of
 // the points.
 func (n *Node) snapshotGraphs(ctx context.Context) {
-	if err := n.replica.Snapshot(ctx); err != nil && ctx.Err() == nil {
+	if err := n.replica.Snapshots.Take(ctx); err != nil && ctx.Err() == nil {
 		n.log.Info("cannot take a snapshot of new graphs", "error", err)
 	}
 }
@@ -69,7 +70,7 @@ func VacuumOffline(ctx context.Context, cfg Config, collection string) (reclaime
 		return 0, fmt.Errorf("open store: %w", err)
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
-	err = replication.RewriteSnapshot(raftDir, store, cfg.Logger, func() (err error) {
+	err = replay.RewriteSnapshot(raftDir, store, cfg.Logger, func() (err error) {
 		reclaimed, err = store.Vectors().Vacuum(ctx, collection)
 		return err
 	})

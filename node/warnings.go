@@ -31,7 +31,7 @@ func (n *Node) LocalChecks() []Check {
 // warnings returns the warnings of LocalChecks, and why there has been no leader for a while.
 func (n *Node) warnings() (found []Warning) {
 	checks := n.LocalChecks()
-	if n.replica.Deserted() {
+	if n.replica.Leaderless() {
 		checks = append(checks, n.checkLeader(n.replica.Status()))
 	}
 	for _, c := range checks {

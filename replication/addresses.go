@@ -44,7 +44,7 @@ func (a *addresses) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 // of founders, which the operator may have changed.
 func (r *Replica) helloVoter(v Member) (helloReply, error) {
 	reply, err := r.sayHello(v)
-	for _, p := range r.cfg.Peers {
+	for _, p := range r.cfg.Cluster.Peers {
 		if err != nil && p.ID == v.ID && p.Address != v.Address {
 			reply, err = r.sayHello(p)
 		}
@@ -55,7 +55,7 @@ func (r *Replica) helloVoter(v Member) (helloReply, error) {
 // addressChanged reports whether the configuration has another address for this node.
 func (r *Replica) addressChanged() bool {
 	s, ok := r.lookup(r.cfg.ID)
-	return ok && string(s.Address) != r.cfg.Address
+	return ok && string(s.Address) != r.cfg.Network.Address
 }
 
 // freeAddress prepares the configuration for a member at addr. Another member with that
@@ -70,7 +70,7 @@ func (r *Replica) freeAddress(ctx context.Context, id, addr string) error {
 		}
 		// It will ask for its new address itself. AddNonvoter does not take its vote.
 		nowhere := raft.ServerAddress(string(s.ID) + ".moved:0")
-		return r.await(ctx, r.raft.AddNonvoter(s.ID, nowhere, 0, r.cfg.EnqueueTimeout).Error)
+		return r.await(ctx, r.raft.AddNonvoter(s.ID, nowhere, 0, r.cfg.Timeouts.Enqueue).Error)
 	}
 	return nil
 }

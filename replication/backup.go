@@ -23,11 +23,11 @@ type Backup struct {
 // BackupFile is a file of a snapshot.
 type BackupFile = storage.SnapshotFile
 
-// Backup takes a snapshot of everything that was applied here and opens it. If from is not
+// Create takes a snapshot of everything that was applied here and opens it. If from is not
 // nil, it returns how many of the first bytes of a file are left out, whose checksum the
 // reader must then compare.
-func (r *Replica) Backup(ctx context.Context, from func(BackupFile) int64) (*Backup, error) {
-	take := r.Snapshot
+func (r *Replica) Create(ctx context.Context, from func(BackupFile) int64) (*Backup, error) {
+	take := r.Take
 	if from == nil {
 		take, from = r.wholeSnapshot, func(BackupFile) int64 { return 0 }
 	}

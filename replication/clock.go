@@ -60,6 +60,6 @@ func (c *clocks) at(now time.Duration, voters []Member) []Reading {
 // Readings returns the current readings of the other voters, and whether all are known.
 func (r *Replica) Readings() (readings []Reading, all bool) {
 	voters := r.otherVoters()
-	readings = r.clocks.at(r.cfg.Steady(), voters)
+	readings = r.clocks.at(r.cfg.Cluster.Steady(), voters)
 	return readings, len(readings) == len(voters)
 }

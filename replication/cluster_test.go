@@ -110,7 +110,7 @@ func (c *testCluster) start(id string, tune func(*Config)) *testNode {
 	n := c.nodes[id]
 	n.tape = &lockedTape{}
 	cfg := testConfig(id, n.addr, n.dir, n.tape, slog.New(slog.NewTextHandler(c.t.Output(), nil)).With("node", id))
-	cfg.Peers, cfg.Heartbeat = c.peers, 300*time.Millisecond
+	cfg.Cluster.Peers, cfg.Timeouts.Heartbeat = c.peers, 300*time.Millisecond
 	if c.tune != nil {
 		c.tune(&cfg)
 	}
@@ -238,7 +238,7 @@ func (c *testCluster) sameTapes(want int) {
 func TestAloneInMemory(t *testing.T) {
 	sm := &lockedTape{}
 	cfg := testConfig("n1", "127.0.0.1:0", "", sm, slog.New(slog.NewTextHandler(t.Output(), nil)))
-	cfg.Heartbeat = time.Hour // a node alone does not wait for its own election
+	cfg.Timeouts.Heartbeat = time.Hour // a node alone does not wait for its own election
 	r, err := Open(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -282,7 +282,7 @@ func contains(all []string, s string) bool {
 // TestFollowerLearnsCommitAtOnce: a forwarded write is visible on the node
 // that was asked without waiting for raft's next message, which here never comes.
 func TestFollowerLearnsCommitAtOnce(t *testing.T) {
-	c := startCluster(t, 3, func(cfg *Config) { cfg.CommitInterval = time.Hour })
+	c := startCluster(t, 3, func(cfg *Config) { cfg.Timeouts.CommitInterval = time.Hour })
 	n := c.follower()
 	for i := range 10 {
 		propose(t, n, fmt.Sprint(i))
@@ -295,7 +295,7 @@ func TestFollowerLearnsCommitAtOnce(t *testing.T) {
 // TestFollowersLearnLastCommit: the last write is soon visible on all nodes, although no
 // other follows and raft never repeats how far the log is committed.
 func TestFollowersLearnLastCommit(t *testing.T) {
-	c := startCluster(t, 3, func(cfg *Config) { cfg.commitRepeat = time.Hour })
+	c := startCluster(t, 3, func(cfg *Config) { cfg.Timeouts.CommitRepeat = time.Hour })
 	for i := range 5 {
 		propose(t, c.leader(), fmt.Sprint(i))
 		c.sameTapes(i + 1)
@@ -410,7 +410,7 @@ func TestSecuredCluster(t *testing.T) {
 	var held atomic.Pointer[tls.Certificate]
 	held.Store(old)
 	c := startCluster(t, 3, func(cfg *Config) {
-		cfg.Credentials = func() peer.Credentials {
+		cfg.Network.Credentials = func() peer.Credentials {
 			both := x509.NewCertPool()
 			both.AddCert(old.Leaf)
 			both.AddCert(next.Leaf)
@@ -453,16 +453,20 @@ func must(t *testing.T, err error) {
 func testConfig(id, address, dir string, machine StateMachine, log *slog.Logger) Config {
 	began := time.Now()
 	return Config{
-		ID: id, Address: address, Dir: dir, Machine: machine, Logger: log,
-		Info:      func() []byte { return nil },
-		Welcome:   func([]byte) error { return nil },
-		LogEnds:   func(uint64) {},
-		Admit:     func(bool) error { return nil },
-		Frees:     func([]byte) bool { return false },
-		Full:      func() bool { return false },
-		Crowded:   func() bool { return false },
-		FreeSpace: func(string) (uint64, error) { return 1 << 40, nil },
-		Clock:     func() Reading { return Reading{Wall: time.Now().UnixMicro()} },
-		Steady:    func() time.Duration { return time.Since(began) },
+		ID: id, Dir: dir, Machine: machine, Logger: log, LogEnds: func(uint64) {},
+		Network: Network{Address: address},
+		Cluster: Cluster{
+			Info:        func() []byte { return nil },
+			AdmitMember: func([]byte) error { return nil },
+			Clock:       func() Reading { return Reading{Wall: time.Now().UnixMicro()} },
+			Steady:      func() time.Duration { return time.Since(began) },
+		},
+		Disk: Disk{
+			Admit:      func(bool) error { return nil },
+			Frees:      func([]byte) bool { return false },
+			Full:       func() bool { return false },
+			NearlyFull: func() bool { return false },
+			FreeSpace:  func(string) (uint64, error) { return 1 << 40, nil },
+		},
 	}
 }

@@ -92,7 +92,7 @@ func (r *Replica) announceCommits() {
 		}
 		for untold := true; untold; {
 			committed := r.raft.CommitIndex()
-			if !sleep(r.ctx, r.cfg.CommitInterval) {
+			if !sleep(r.ctx, r.cfg.Timeouts.CommitInterval) {
 				return
 			}
 			untold = r.announce(committed)

@@ -10,10 +10,10 @@ import (
 	"github.com/kissvdb/kissvdb/replication/storage"
 )
 
-// Snapshot takes a snapshot and returns when it is durable. It has at least everything
+// Take takes a snapshot and returns when it is durable. It has at least everything
 // that was applied before the call. If nothing was applied since the start, it does
 // nothing. If ctx ends first, the snapshot continues in the background.
-func (r *Replica) Snapshot(ctx context.Context) error {
+func (r *Replica) Take(ctx context.Context) error {
 	err := r.await(ctx, func() error { return r.raft.Snapshot().Error() }) // waits for one that is being taken
 	if errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		return nil
@@ -25,8 +25,8 @@ func (r *Replica) Snapshot(ctx context.Context) error {
 // machine has deleted. It verifies the new snapshot before it removes any. A snapshot
 // that is being sent to a follower is removed afterwards.
 func (r *Replica) Trim(ctx context.Context) error {
-	take := r.Snapshot
-	if r.cfg.Crowded() {
+	take := r.Take
+	if r.cfg.Disk.NearlyFull() {
 		take = r.wholeSnapshot // it has nothing that was deleted
 	}
 	if err := take(ctx); err != nil {
@@ -41,7 +41,7 @@ func (r *Replica) MakeRoom(ctx context.Context) error {
 	if err := r.keepNewest(ctx); err != nil {
 		return err
 	}
-	return r.compactLog(storage.SmallLog(r.cfg.LogBytes) / 2)
+	return r.compactLog(storage.SmallLog(r.cfg.Retention.LogBytes) / 2)
 }
 
 // keepNewest verifies the newest snapshot, and removes all others.
@@ -66,7 +66,7 @@ func (r *Replica) boundLog() {
 		case <-tick.C:
 		case <-r.storage.SegmentsChanged():
 		}
-		if err := r.compactLog(r.cfg.LogBytes); err != nil && r.ctx.Err() == nil {
+		if err := r.compactLog(r.cfg.Retention.LogBytes); err != nil && r.ctx.Err() == nil {
 			r.log.Warn("the log could not be compacted", "error", err)
 		}
 	}
@@ -74,13 +74,13 @@ func (r *Replica) boundLog() {
 
 // compactLog removes entries that no member needs until the log is within a bound.
 func (r *Replica) compactLog(bound uint64) error {
-	needed := r.transport.followers.needed(r.raft.CurrentTerm(), r.LogBytes(), r.cfg.LogBytes)
+	needed := r.transport.followers.needed(r.raft.CurrentTerm(), r.LogBytes(), r.cfg.Retention.LogBytes)
 	needed = min(needed, r.machine.applied.position().Index+1) // the newest snapshot may not have been restored
 	return r.storage.CompactLog(bound, needed, r.wanted.Load())
 }
 
 // KeepLog says that entries from this one on are still wanted. They are kept as long as the
-// log is within Config.LogBytes.
+// log is within Config.Retention.LogBytes.
 func (r *Replica) KeepLog(from uint64) { r.wanted.Store(max(from, 1)) }
 
 // LogBytes is what the log takes on the disk; 0 in memory.

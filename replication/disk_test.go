@@ -57,7 +57,7 @@ func TestTrimGivesRoomBack(t *testing.T) {
 		for range 5 {
 			propose(t, n, big)
 		}
-		if err := n.Snapshot(t.Context()); err != nil {
+		if err := n.Take(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -93,7 +93,7 @@ func TestTrimWithNothingApplied(t *testing.T) {
 	n := c.follower()
 	for i := range 3 {
 		propose(t, n, fmt.Sprint(i))
-		if err := n.Snapshot(t.Context()); err != nil {
+		if err := n.Take(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -117,9 +117,9 @@ func TestTrimWithNothingApplied(t *testing.T) {
 
 func TestTrimWithoutSnapshots(t *testing.T) {
 	for name, tune := range map[string]func(*Config){
-		"in memory": func(cfg *Config) { cfg.Dir, cfg.Peers = "", nil },
+		"in memory": func(cfg *Config) { cfg.Dir, cfg.Cluster.Peers = "", nil },
 		"never founded": func(cfg *Config) {
-			cfg.Peers = append(cfg.Peers, Member{"n2", "127.0.0.1:1"}, Member{"n3", "127.0.0.1:2"})
+			cfg.Cluster.Peers = append(cfg.Cluster.Peers, Member{"n2", "127.0.0.1:1"}, Member{"n3", "127.0.0.1:2"})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -137,7 +137,7 @@ func TestSnapshotEndsWithItsContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	// It may be done before anybody looks at the context.
-	if err := n.Snapshot(ctx); err != nil && !errors.Is(err, context.Canceled) {
+	if err := n.Take(ctx); err != nil && !errors.Is(err, context.Canceled) {
 		t.Errorf("err = %v", err)
 	}
 	if err := n.Close(t.Context()); err != nil {

@@ -60,12 +60,12 @@ func (r *Replica) connectionEnded(node string) {
 func (r *Replica) keepLeader() {
 	asked, stop := observe[raft.RequestVoteRequest](r.raft)
 	defer stop()
-	period := min(watchPeriod, r.cfg.Heartbeat/20)
-	watch := election.Watch{Messages: int(r.cfg.Heartbeat / period), Signs: int(min(signPatience, r.cfg.Heartbeat) / period)}
+	period := min(watchPeriod, r.cfg.Timeouts.Heartbeat/20)
+	watch := election.Watch{Messages: int(r.cfg.Timeouts.Heartbeat / period), Signs: int(min(signPatience, r.cfg.Timeouts.Heartbeat) / period)}
 	tick := time.NewTicker(period)
 	defer tick.Stop()
 
-	backoff := election.Backoff{Longest: r.cfg.Heartbeat}
+	backoff := election.Backoff{Longest: r.cfg.Timeouts.Heartbeat}
 	doubted := false          // the leader's process may have ended
 	var heard, left time.Time // the last message of the leader; when this node left a stalled disk
 	for {
@@ -120,7 +120,7 @@ func (r *Replica) watchSilence(watch *election.Watch, heard time.Time) time.Time
 
 // answers reports whether the leader answers a question that needs no disk.
 func (r *Replica) answers(leader Member) bool {
-	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.ProbeTimeout)
+	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.Timeouts.Probe)
 	defer cancel()
 	ctx, stop := r.whileLeads(ctx, leader)
 	defer stop()

@@ -27,7 +27,7 @@ func (c *testCluster) crash(id string) {
 
 // patient is an election timeout that no test waits for: what happens in time
 // was decided by evidence.
-func patient(cfg *Config) { cfg.Heartbeat = time.Minute }
+func patient(cfg *Config) { cfg.Timeouts.Heartbeat = time.Minute }
 
 // TestCrashedLeadersAreReplaced: five nodes lose two leaders, and four nodes
 // one, long before any timer.
@@ -65,7 +65,7 @@ func TestNonVoterNeverLeads(t *testing.T) {
 	// n0 would be the first of equals.
 	c.nodes["n0"] = &testNode{id: "n0", addr: freeAddr(t), dir: filepath.Join(t.TempDir(), "n0")}
 	n0 := c.start("n0", func(cfg *Config) {
-		cfg.Peers, cfg.Join, cfg.NonVoter = nil, []string{c.leader().addr}, true
+		cfg.Cluster.Peers, cfg.Cluster.Join, cfg.Cluster.NonVoter = nil, []string{c.leader().addr}, true
 	})
 	eventually(t, "n0 follows", func() bool { return n0.Status().Confirmed && len(n0.tape.records(t)) == 1 })
 	lost := c.leader()
@@ -125,7 +125,7 @@ func TestRemovedMemberMakesNoElection(t *testing.T) {
 	propose(t, c.follower(), "1")
 	term := c.leader().raft.CurrentTerm()
 	removed := c.follower()
-	if err := c.leader().RemoveMember(t.Context(), removed.id); err != nil {
+	if err := c.leader().Remove(t.Context(), removed.id); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the removed node sees nobody who leads", func() bool { return removed.leaderView().Leaderless })
@@ -142,7 +142,7 @@ func TestSilentLeaderIsReplaced(t *testing.T) {
 	wall := newWall()
 	c := startCluster(t, 3, func(cfg *Config) {
 		patient(cfg)
-		cfg.Dial = wall.dialer(cfg.Address)
+		cfg.Network.Dial = wall.dialer(cfg.Network.Address)
 	})
 	propose(t, c.leader(), "1")
 	old, other := c.leader(), c.follower()
@@ -157,7 +157,7 @@ func TestFollowerThatIsCutOffMakesNoElection(t *testing.T) {
 	wall := newWall()
 	c := startCluster(t, 3, func(cfg *Config) {
 		patient(cfg)
-		cfg.Dial = wall.dialer(cfg.Address)
+		cfg.Network.Dial = wall.dialer(cfg.Network.Address)
 	})
 	propose(t, c.leader(), "1")
 	term := c.leader().raft.CurrentTerm()
@@ -215,7 +215,7 @@ func TestOlderLogGivesWay(t *testing.T) {
 	c := startCluster(t, 3, func(cfg *Config) {
 		patient(cfg)
 		id := cfg.ID
-		cfg.Full = func() bool { d := deaf.Load(); return d != nil && *d == id }
+		cfg.Disk.Full = func() bool { d := deaf.Load(); return d != nil && *d == id }
 	})
 	propose(t, c.follower(), "1")
 	c.sameTapes(1)
@@ -271,7 +271,7 @@ func TestStalledDiskLosesTheLeadership(t *testing.T) {
 	moves := make(chan struct{})
 	c := startCluster(t, 3, func(cfg *Config) {
 		id := cfg.ID
-		cfg.BeforeWrite = func() {
+		cfg.Disk.BeforeWrite = func() {
 			if s := stalled.Load(); s != nil && *s == id {
 				<-moves
 			}

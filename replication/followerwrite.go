@@ -75,7 +75,7 @@ func (r *Replica) connect(leader Member) error {
 // is known, the time is up or no client waits. It answers the clients once this node has
 // applied the batch. If it was certainly not written, it goes back to the queue.
 func (r *Replica) forwardUntilDecided(b *batch) {
-	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.RequestTimeout)
+	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.Timeouts.Request)
 	defer cancel()
 	for ctx.Err() == nil && b.awaited() {
 		o, err := r.send(ctx, b)

@@ -71,7 +71,7 @@ func (r *Replica) ensureMembership() {
 func (r *Replica) membershipStep(fresh *bool) (done bool, err error) {
 	empty := len(r.servers()) == 0
 	switch {
-	case empty && len(r.cfg.Join) == 0 && !r.identity.cluster().Known():
+	case empty && len(r.cfg.Cluster.Join) == 0 && !r.identity.cluster().Known():
 		holder, err := r.foundCluster()
 		if holder == "" {
 			*fresh = *fresh && err != nil
@@ -108,18 +108,18 @@ func (r *Replica) settled() bool {
 	switch {
 	case r.keepsVote.Load():
 		return true
-	case r.cfg.NonVoter:
+	case r.cfg.Cluster.NonVoter:
 		return s.Suffrage != raft.Voter
 	}
-	return s.Suffrage == raft.Voter || len(r.cfg.Join) == 0
+	return s.Suffrage == raft.Voter || len(r.cfg.Cluster.Join) == 0
 }
 
 // foundingMembers returns the configured founders; without any, this node alone.
 func (r *Replica) foundingMembers() []Member {
-	if len(r.cfg.Peers) == 0 {
-		return []Member{{ID: r.cfg.ID, Address: r.cfg.Address}}
+	if len(r.cfg.Cluster.Peers) == 0 {
+		return []Member{{ID: r.cfg.ID, Address: r.cfg.Network.Address}}
 	}
-	return r.cfg.Peers
+	return r.cfg.Cluster.Peers
 }
 
 // bootstrap writes the first configuration.
@@ -219,12 +219,12 @@ func (f *founders) has(id string) bool {
 // could. It may vote at once, because it has never voted.
 func (r *Replica) foundedByOthers() bool {
 	blank := 1
-	for _, p := range r.cfg.Peers {
+	for _, p := range r.cfg.Cluster.Peers {
 		if p.ID != r.cfg.ID && r.founders.has(p.ID) {
 			blank++
 		}
 	}
-	return blank >= election.Majority(len(r.cfg.Peers)) && len(r.cfg.Peers) > 0
+	return blank >= election.Majority(len(r.cfg.Cluster.Peers)) && len(r.cfg.Cluster.Peers) > 0
 }
 
 // confirmStart tells the voters about this start. behind: one of them knows a later one.

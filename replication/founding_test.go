@@ -40,7 +40,7 @@ func TestRestartOnTheWayBack(t *testing.T) {
 	defer cancel()
 	eventually(t, "the start is confirmed", func() bool { return victim.Status().Settled })
 	must(t, victim.identity.renew(0))
-	must(t, c.leader().AddMember(ctx, victim.id, victim.addr, false))
+	must(t, c.leader().Add(ctx, victim.id, victim.addr, false))
 	c.stop(victim.id)
 	c.start(victim.id, nil)
 	eventually(t, "the node votes again", func() bool { s := victim.Status(); return s.Settled && s.Voter })
@@ -131,7 +131,7 @@ func TestFoundersAgreeOnTheList(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	c.start("n3", nil)
 	for _, id := range []string{"n1", "n2"} {
-		c.start(id, func(cfg *Config) { cfg.Peers = c.peers[:2] })
+		c.start(id, func(cfg *Config) { cfg.Cluster.Peers = c.peers[:2] })
 	}
 	waits(t, c.nodes["n3"], "has another list")
 	// n1 and n2 need nobody else; n3 then joins them.

@@ -12,7 +12,7 @@ import (
 func TestClientsShareEntries(t *testing.T) {
 	const clients, each = 8, 10
 	c := startCluster(t, 1, func(cfg *Config) {
-		cfg.BeforeWrite = func() { time.Sleep(10 * time.Millisecond) } // a slow disk
+		cfg.Disk.BeforeWrite = func() { time.Sleep(10 * time.Millisecond) } // a slow disk
 	})
 	n := c.leader()
 	for deadline := time.Now().Add(20 * time.Second); ; {

@@ -86,7 +86,7 @@ func (r *Replica) StepDown(ctx context.Context) error {
 // disk, so the next leader is told directly. left is when that was last done; the new
 // value is returned.
 func (r *Replica) leaveStalledDisk(left time.Time) time.Time {
-	stalled, limit := r.storage.Log.PendingWrite(), r.cfg.Heartbeat*3/2
+	stalled, limit := r.storage.Log.PendingWrite(), r.cfg.Timeouts.Heartbeat*3/2
 	if r.raft.State() != raft.Leader || stalled < limit || time.Since(left) < limit {
 		return left
 	}

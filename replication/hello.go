@@ -44,7 +44,7 @@ func (r *Replica) serveHello(ctx context.Context, from string, h hello) (helloRe
 		Start: r.identity.start(), Empty: len(r.servers()) == 0, Holds: r.identity.cluster().Known(), Member: r.isMember(from),
 		Blank: r.blank(), Founding: r.foundingListHash(), Removed: r.identity.removals(), Lost: r.identity.get().Lost,
 	}
-	reply.setTime(r.cfg.Clock())
+	reply.setTime(r.cfg.Cluster.Clock())
 	if reply.Duplicate = r.hasDuplicate(ctx, from, h.Start, h.Address); reply.Duplicate {
 		return reply, nil
 	}
@@ -89,22 +89,22 @@ func errDuplicate(id string) error {
 
 func (r *Replica) hello() hello {
 	return hello{
-		Start: r.identity.start(), Address: r.cfg.Address, Empty: len(r.servers()) == 0, Blank: r.blank(),
+		Start: r.identity.start(), Address: r.cfg.Network.Address, Empty: len(r.servers()) == 0, Blank: r.blank(),
 		Seen: r.identity.get().Peers, Founding: r.foundingListHash(), Removed: r.identity.removals(),
 	}
 }
 
 func (r *Replica) sayHello(m Member) (helloReply, error) {
-	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.ProbeTimeout)
+	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.Timeouts.Probe)
 	defer cancel()
-	sent := r.cfg.Steady()
+	sent := r.cfg.Cluster.Steady()
 	reply, err := callJSON[helloReply](ctx, r.peers, m, methodHello, r.hello())
 	if err != nil {
 		return reply, err
 	}
 	r.learnRemovals(reply.Removed)
 	if m.ID != "" { // else it is any node at that address
-		r.clocks.set(m.ID, reply.time(), sent, r.cfg.Steady())
+		r.clocks.set(m.ID, reply.time(), sent, r.cfg.Cluster.Steady())
 		r.addresses.set(m.ID, m.Address)
 		r.founders.note(m.ID, reply.Start, (reply.Empty || reply.Blank) && r.foundsWith(reply.Founding))
 	}

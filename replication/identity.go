@@ -69,7 +69,7 @@ type identityState struct {
 	Peers   map[string]start `json:"peers,omitempty"`
 
 	Joining    bool               `json:"joining,omitempty"`    // it has lost its data, and is not a full member again yet
-	Joined     string             `json:"joined,omitempty"`     // Config.Join when it was last a member
+	Joined     string             `json:"joined,omitempty"`     // Config.Cluster.Join when it was last a member
 	Vote       string             `json:"vote,omitempty"`       // the setting of its vote that was last put into effect
 	Admitted   uint64             `json:"admitted,omitempty"`   // when it last joined: the leader's commit index
 	Configured uint64             `json:"configured,omitempty"` // index of the last configuration that was committed

@@ -23,7 +23,7 @@ func TestConflictBehindSnapshot(t *testing.T) {
 	propose(t, leader, "one")
 	c.sameTapes(1)
 	n := c.follower()
-	if err := n.Snapshot(t.Context()); err != nil {
+	if err := n.Take(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	c.stop(n.id)
@@ -104,13 +104,13 @@ func pause(t *testing.T, mu *sync.Mutex) (resume func()) {
 // withReplica starts a leader, and a read replica with a pausable tape. Both delete their log
 // after a snapshot. The replica refuses entries while full is set.
 func withReplica(t *testing.T, full *atomic.Bool) (c *testCluster, leader, replica *testNode, tape pausable) {
-	c = startCluster(t, 1, func(cfg *Config) { cfg.TrailingLogs = 1 })
+	c = startCluster(t, 1, func(cfg *Config) { cfg.Retention.TrailingLogs = 1 })
 	leader = c.leader()
 	c.nodes["n2"] = &testNode{id: "n2", addr: freeAddr(t), dir: t.TempDir()}
 	t.Cleanup(c.close) // before the folder is removed
 	replica = c.start("n2", func(cfg *Config) {
 		tape = pausable{cfg.Machine.(*lockedTape), new(sync.Mutex), new(sync.Mutex)}
-		cfg.Peers, cfg.Join, cfg.NonVoter, cfg.Machine, cfg.Full = nil, []string{leader.addr}, true, tape, full.Load
+		cfg.Cluster.Peers, cfg.Cluster.Join, cfg.Cluster.NonVoter, cfg.Machine, cfg.Disk.Full = nil, []string{leader.addr}, true, tape, full.Load
 	})
 	eventually(t, "n2 is a member", func() bool { return replica.Status().Settled })
 	propose(t, leader, "first")
@@ -154,9 +154,9 @@ func TestOlderSnapshot(t *testing.T) {
 	dispatched := func() bool { return n.raft.AppliedIndex() == leader.raft.LastIndex() }
 	propose(t, leader, "second")
 	eventually(t, "n2 queues the entry", dispatched)
-	must(t, leader.Snapshot(t.Context()))
+	must(t, leader.Take(t.Context()))
 	propose(t, leader, "acknowledged")
-	must(t, leader.AddMember(t.Context(), "n3", freeAddr(t), false))
+	must(t, leader.Add(t.Context(), "n3", freeAddr(t), false))
 	eventually(t, "n2 queues the entries", dispatched)
 
 	sent := make(chan error, 1)
@@ -182,7 +182,7 @@ func TestOlderSnapshot(t *testing.T) {
 // TestRestoreOfOlderSnapshot: whatever brings it there, the state machine does not go back.
 func TestRestoreOfOlderSnapshot(t *testing.T) {
 	_, leader, _, _ := withReplica(t, new(atomic.Bool))
-	old, err := leader.Backup(t.Context(), nil)
+	old, err := leader.Create(t.Context(), nil)
 	must(t, err)
 	sm := &tape{}
 	m := &machine{sm: sm, cluster: leader.identity.cluster(), fatal: func(err error) { t.Fatal(err) }}
@@ -201,7 +201,7 @@ func TestEntriesBeforeTheLog(t *testing.T) {
 	propose(t, leader, "second")
 	propose(t, leader, "third")
 	c.sameTapes(3)
-	must(t, n.Snapshot(t.Context()))
+	must(t, n.Take(t.Context()))
 
 	term := leader.raft.CurrentTerm()
 	req := &raft.AppendEntriesRequest{RPCHeader: leader.header(), Term: term, PrevLogEntry: previous, PrevLogTerm: term, Entries: []*raft.Log{{}, {}}}
@@ -224,13 +224,13 @@ func TestOwnSnapshotEndsAfterInstall(t *testing.T) {
 	c, leader, n, tape := withReplica(t, &full)
 	resume := pause(t, tape.persisting)
 	taken := make(chan error, 1)
-	go func() { taken <- n.Snapshot(t.Context()) }()
+	go func() { taken <- n.Take(t.Context()) }()
 	eventually(t, "n2 takes a snapshot", n.machine.backlog.writing)
 
 	full.Store(true)
 	propose(t, leader, "second")
 	propose(t, leader, "third")
-	must(t, leader.Snapshot(t.Context()))
+	must(t, leader.Take(t.Context()))
 	c.sameTapes(3)
 	resume()
 	must(t, <-taken)
@@ -252,14 +252,16 @@ func TestInstallOverOtherEntries(t *testing.T) {
 			for _, record := range []string{"second", "third", "fourth"} {
 				propose(t, leader, record)
 			}
-			must(t, leader.Snapshot(t.Context()))
+			must(t, leader.Take(t.Context()))
 
 			s := n.openStorage(t)
 			for end := uint64(int(leader.raft.LastIndex()) + beyond); s.Log.Last() < end; {
 				must(t, s.Log.StoreLog(&raft.Log{Index: s.Log.Last() + 1, Term: term, Type: raft.LogNoop}))
 			}
 			must(t, s.Close())
-			c.start(n.id, func(cfg *Config) { cfg.Peers, cfg.Join, cfg.NonVoter = nil, []string{leader.addr}, true })
+			c.start(n.id, func(cfg *Config) {
+				cfg.Cluster.Peers, cfg.Cluster.Join, cfg.Cluster.NonVoter = nil, []string{leader.addr}, true
+			})
 			c.sameTapes(4)
 			propose(t, leader, "later")
 			c.sameTapes(5)

@@ -20,7 +20,7 @@ type joinRequest struct {
 	Fresh   bool   `json:"fresh"`
 	Applied uint64 `json:"applied"`
 	Start   start  `json:"start"`
-	Info    []byte `json:"info,omitempty"`  // its Config.Info
+	Info    []byte `json:"info,omitempty"`  // its Config.Cluster.Info
 	Again   bool   `json:"again,omitempty"` // add it even if it was removed
 }
 
@@ -43,7 +43,7 @@ func (r *Replica) serveJoin(ctx context.Context, from string, req joinRequest) (
 	if from != req.Member.ID {
 		return joinReply{}, fault.New(fault.InvalidArgument, "node %q asks in the name of %q", from, req.Member.ID)
 	}
-	if err := r.cfg.Welcome(req.Info); err != nil {
+	if err := r.cfg.Cluster.AdmitMember(req.Info); err != nil {
 		return joinReply{}, err
 	}
 	reply := joinReply{Cluster: r.identity.cluster().String(), Boot: r.identity.get().Peers[from].Boot}
@@ -83,11 +83,11 @@ func (r *Replica) joinStep(ctx context.Context, req joinRequest) (done bool, err
 	switch {
 	case req.Fresh && voter:
 		r.log.Info("a voter has lost its data, and cannot vote until it has caught up", "member", m.ID)
-		return false, r.await(ctx, r.raft.DemoteVoter(id, 0, r.cfg.EnqueueTimeout).Error)
+		return false, r.await(ctx, r.raft.DemoteVoter(id, 0, r.cfg.Timeouts.Enqueue).Error)
 	case !ok || now.Address != addr && !voter:
-		return false, r.await(ctx, r.raft.AddNonvoter(id, addr, 0, r.cfg.EnqueueTimeout).Error)
+		return false, r.await(ctx, r.raft.AddNonvoter(id, addr, 0, r.cfg.Timeouts.Enqueue).Error)
 	case voter && now.Address != addr:
-		return false, r.await(ctx, r.raft.AddVoter(id, addr, 0, r.cfg.EnqueueTimeout).Error)
+		return false, r.await(ctx, r.raft.AddVoter(id, addr, 0, r.cfg.Timeouts.Enqueue).Error)
 	case voter && !req.Voter:
 		return true, r.demote(ctx, m.ID)
 	case voter, !req.Voter && !req.Fresh:
@@ -95,19 +95,19 @@ func (r *Replica) joinStep(ctx context.Context, req joinRequest) (done bool, err
 	case req.Applied+closeEnough < r.machine.applied.position().Index || req.Fresh:
 		return false, nil
 	}
-	return true, r.await(ctx, r.raft.AddVoter(id, addr, 0, r.cfg.EnqueueTimeout).Error)
+	return true, r.await(ctx, r.raft.AddVoter(id, addr, 0, r.cfg.Timeouts.Enqueue).Error)
 }
 
 // join asks the leader to take one step: to add this node as a non-voter or, once it
 // has caught up, as a voter. stillFresh is false once the cluster knows the new start.
 func (r *Replica) join(fresh bool) (stillFresh bool, err error) {
 	req := joinRequest{
-		Member:  Member{ID: r.cfg.ID, Address: r.cfg.Address},
-		Voter:   !r.cfg.NonVoter,
+		Member:  Member{ID: r.cfg.ID, Address: r.cfg.Network.Address},
+		Voter:   !r.cfg.Cluster.NonVoter,
 		Fresh:   fresh,
 		Applied: r.machine.applied.position().Index,
 		Start:   r.identity.start(),
-		Info:    r.cfg.Info(),
+		Info:    r.cfg.Cluster.Info(),
 		Again:   r.identity.joinSettingChanged(r.joinSetting()),
 	}
 	if fresh {
@@ -157,10 +157,10 @@ type JoinSetting struct {
 }
 
 func (r *Replica) configuredJoin() JoinSetting {
-	if r.cfg.Configured != nil {
-		return *r.cfg.Configured
+	if r.cfg.Cluster.Configured != nil {
+		return *r.cfg.Cluster.Configured
 	}
-	return JoinSetting{Join: r.cfg.Join, NonVoter: r.cfg.NonVoter}
+	return JoinSetting{Join: r.cfg.Cluster.Join, NonVoter: r.cfg.Cluster.NonVoter}
 }
 
 // joinSetting returns the configured Join in the form in which it is stored.
@@ -182,14 +182,14 @@ func (r *Replica) voteSetting() string {
 // it prefers one that is about this node.
 func (r *Replica) askJoin(req joinRequest) (joinReply, error) {
 	if _, ok := r.leading(); ok {
-		ctx, cancel := context.WithTimeout(r.ctx, r.cfg.EnqueueTimeout)
+		ctx, cancel := context.WithTimeout(r.ctx, r.cfg.Timeouts.Enqueue)
 		defer cancel()
 		return r.serveJoin(ctx, r.cfg.ID, req)
 	}
 	var last error = errNotLeader
 	for _, m := range r.contacts() {
 		for range 3 {
-			ctx, cancel := context.WithTimeout(r.ctx, r.cfg.EnqueueTimeout)
+			ctx, cancel := context.WithTimeout(r.ctx, r.cfg.Timeouts.Enqueue)
 			reply, err := callJSON[joinReply](ctx, r.peers, m, methodJoin, req)
 			cancel()
 			if err != nil {
@@ -207,16 +207,16 @@ func (r *Replica) askJoin(req joinRequest) (joinReply, error) {
 	return joinReply{}, fmt.Errorf("join: %w", last)
 }
 
-// contacts returns the nodes to ask; those of Config.Join have no id.
+// contacts returns the nodes to ask; those of Config.Cluster.Join have no id.
 func (r *Replica) contacts() []Member {
 	var all []Member
 	if l, ok := r.leader(); ok && l.ID != r.cfg.ID {
 		all = append(all, l)
 	}
-	for _, a := range r.cfg.Join {
+	for _, a := range r.cfg.Cluster.Join {
 		all = append(all, Member{Address: a})
 	}
-	for _, p := range r.cfg.Peers {
+	for _, p := range r.cfg.Cluster.Peers {
 		if p.ID != r.cfg.ID {
 			all = append(all, p)
 		}

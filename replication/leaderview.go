@@ -112,7 +112,7 @@ const surveyGrace = 30 * time.Millisecond
 // survey asks the other voters whether they see a leader. suspect is the one that may
 // have ended.
 func (r *Replica) survey(suspect string) *election.Survey {
-	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.ProbeTimeout)
+	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.Timeouts.Probe)
 	defer cancel()
 	term := r.raft.CurrentTerm()
 	answers, asked := r.ask(ctx, leaderQuery{Leader: suspect})

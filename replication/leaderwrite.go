@@ -81,14 +81,14 @@ func (r *Replica) dropDuplicates(term uint64, forwarded []*proposal) []*proposal
 // An undecided batch is accepted for longer too, because only the log can decide it. There are
 // few: those that were on their way when a leader or a connection was lost.
 func (r *Replica) admitted(all []*proposal) []*proposal {
-	refusal := r.cfg.Admit(false)
+	refusal := r.cfg.Disk.Admit(false)
 	if refusal == nil {
 		return all
 	}
 	return slices.DeleteFunc(all, func(p *proposal) bool {
 		err := refusal
 		if p.undecided || r.frees(p) {
-			err = r.cfg.Admit(true)
+			err = r.cfg.Disk.Admit(true)
 		}
 		if err != nil {
 			p.finish(outcome{err: err})
@@ -99,7 +99,7 @@ func (r *Replica) admitted(all []*proposal) []*proposal {
 
 // frees reports whether all records of p free space.
 func (r *Replica) frees(p *proposal) bool {
-	return !slices.ContainsFunc(p.records, func(rec []byte) bool { return !r.cfg.Frees(rec) })
+	return !slices.ContainsFunc(p.records, func(rec []byte) bool { return !r.cfg.Disk.Frees(rec) })
 }
 
 // write appends an entry with all these records to the log.
@@ -132,7 +132,7 @@ func entryCapacity(parts []session.Batch, all []*proposal) int {
 
 // applyLog appends an entry to the log, and returns when it is applied here or has failed.
 func (r *Replica) applyLog(entry []byte) outcome {
-	future := r.raft.ApplyLog(raft.Log{Data: entry}, r.cfg.EnqueueTimeout)
+	future := r.raft.ApplyLog(raft.Log{Data: entry}, r.cfg.Timeouts.Enqueue)
 	if err := r.await(context.Background(), future.Error); err != nil {
 		return outcome{err: err}
 	}

@@ -77,7 +77,7 @@ func fill(t *testing.T, n *testNode, bytes int) (last string) {
 		last = fmt.Sprintf("%6d%s", i, strings.Repeat("x", size))
 		propose(t, n, last)
 	}
-	eventually(t, "the log is within its bound", func() bool { return n.LogBytes() <= n.cfg.LogBytes })
+	eventually(t, "the log is within its bound", func() bool { return n.LogBytes() <= n.cfg.Retention.LogBytes })
 	return last
 }
 
@@ -87,7 +87,7 @@ func TestLogStaysWithinItsBound(t *testing.T) {
 	var cells []*cell
 	tune := func(cfg *Config) {
 		cells = append(cells, &cell{})
-		cfg.Machine, cfg.LogBytes = cells[len(cells)-1], testLogBytes
+		cfg.Machine, cfg.Retention.LogBytes = cells[len(cells)-1], testLogBytes
 	}
 	c := startCluster(t, 1, tune)
 	last := fill(t, c.nodes["n1"], 5*testLogBytes)
@@ -105,24 +105,24 @@ func TestLogStaysWithinItsBound(t *testing.T) {
 // now, in larger segments, opens, and gives the room back as it is written on.
 func TestLogOfAnotherBoundShrinks(t *testing.T) {
 	c := startCluster(t, 1, func(cfg *Config) {
-		cfg.Machine, cfg.LogBytes = &cell{}, 10*testLogBytes
+		cfg.Machine, cfg.Retention.LogBytes = &cell{}, 10*testLogBytes
 	})
 	n := c.nodes["n1"]
 	for range 2 { // the newest two are kept
 		fill(t, n, 4*testLogBytes)
-		if err := n.Snapshot(t.Context()); err != nil {
+		if err := n.Take(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
 	before := n.LogBytes()
 	c.stop("n1")
-	n = c.start("n1", func(cfg *Config) { cfg.LogBytes = testLogBytes })
+	n = c.start("n1", func(cfg *Config) { cfg.Retention.LogBytes = testLogBytes })
 	if got := n.LogBytes(); got > before*3/4 {
 		t.Errorf("the log has %d bytes after the start, %d before", got, before)
 	}
 	eventually(t, "the log shrinks", func() bool {
 		propose(t, n, strings.Repeat("z", 100<<10))
-		return n.LogBytes() <= n.cfg.LogBytes
+		return n.LogBytes() <= n.cfg.Retention.LogBytes
 	})
 }
 
@@ -135,7 +135,7 @@ func TestSlowRestoreDoesNotLoop(t *testing.T) {
 		mu.Lock()
 		defer mu.Unlock()
 		cells[cfg.ID] = &cell{}
-		cfg.Machine, cfg.LogBytes = cells[cfg.ID], testLogBytes
+		cfg.Machine, cfg.Retention.LogBytes = cells[cfg.ID], testLogBytes
 	}
 	c := startCluster(t, 3, tune)
 	leader, away := c.leader(), c.follower()

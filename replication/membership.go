@@ -24,7 +24,7 @@ type MemberStatus struct {
 	Role      string // leader, follower, candidate, non-voter, or unknown when it does not answer
 	Reachable bool
 	Applied   uint64 // index
-	Info      []byte // that member's Config.Info
+	Info      []byte // that member's Config.Cluster.Info
 	turn      int32
 }
 
@@ -76,7 +76,7 @@ func (r *Replica) Trouble() string {
 	if foreign := r.otherCluster.Load(); foreign != nil {
 		return *foreign
 	}
-	if why := r.obstacle.Load(); why != nil && r.cfg.NonVoter && r.confirmed.Load() && !r.rejoined.Load() {
+	if why := r.obstacle.Load(); why != nil && r.cfg.Cluster.NonVoter && r.confirmed.Load() && !r.rejoined.Load() {
 		return *why
 	}
 	return ""
@@ -120,14 +120,14 @@ func (r *Replica) info() info {
 	if r.machine.backlog.writing() {
 		turn = turnWrites
 	}
-	return info{Role: r.role(), Applied: r.machine.applied.position().Index, Info: r.cfg.Info(), Turn: turn}
+	return info{Role: r.role(), Applied: r.machine.applied.position().Index, Info: r.cfg.Cluster.Info(), Turn: turn}
 }
 
 func (r *Replica) serveInfo(context.Context, string, struct{}) (info, error) { return r.info(), nil }
 
-// Members asks all members for their status, for at most Config.ProbeTimeout.
-func (r *Replica) Members(ctx context.Context) []MemberStatus {
-	ctx, cancel := context.WithTimeout(ctx, r.cfg.ProbeTimeout)
+// List asks all members for their status, for at most Config.Timeouts.Probe.
+func (r *Replica) List(ctx context.Context) []MemberStatus {
+	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeouts.Probe)
 	defer cancel()
 	servers := r.servers()
 	all := make([]MemberStatus, len(servers))
@@ -165,9 +165,9 @@ type adminRequest struct {
 	Voter  bool   `json:"voter,omitempty"`
 }
 
-// AddMember adds a node, or changes its address or its vote. A new voter is a
+// Add adds a node, or changes its address or its vote. A new voter is a
 // non-voter until it has caught up; AddMember waits for that as long as ctx allows.
-func (r *Replica) AddMember(ctx context.Context, id, address string, voter bool) error {
+func (r *Replica) Add(ctx context.Context, id, address string, voter bool) error {
 	if id == "" || len(id) > maxNodeID {
 		return fault.New(fault.InvalidArgument, "a member's id has 1 to %d bytes", maxNodeID)
 	}
@@ -178,16 +178,16 @@ func (r *Replica) AddMember(ctx context.Context, id, address string, voter bool)
 	return r.onLeader(ctx, adminRequest{Op: opAdd, Member: Member{ID: id, Address: address}, Voter: voter})
 }
 
-// RemoveMember removes a node from the cluster. A leader hands over first. The node
+// Remove removes a node from the cluster. A leader hands over first. The node
 // keeps running, but serves no requests: see Membership.
-func (r *Replica) RemoveMember(ctx context.Context, id string) error {
+func (r *Replica) Remove(ctx context.Context, id string) error {
 	return r.onLeader(ctx, adminRequest{Op: opRemove, Member: Member{ID: id}})
 }
 
 // TransferLeadership hands leadership to the voter id, or to the most
-// up-to-date one when id is empty. It waits at most Config.EnqueueTimeout.
+// up-to-date one when id is empty. It waits at most Config.Timeouts.Enqueue.
 func (r *Replica) TransferLeadership(ctx context.Context, id string) error {
-	ctx, cancel := context.WithTimeout(ctx, r.cfg.EnqueueTimeout)
+	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeouts.Enqueue)
 	defer cancel()
 	return r.onLeader(ctx, adminRequest{Op: opTransfer, Member: Member{ID: id}})
 }
@@ -267,7 +267,7 @@ func (r *Replica) add(ctx context.Context, m Member, voter bool) error {
 		if !ok {
 			return fault.New(fault.NotFound, "%s was removed before it had caught up", m.ID)
 		}
-		return r.await(ctx, r.raft.AddVoter(now.ID, now.Address, 0, r.cfg.EnqueueTimeout).Error)
+		return r.await(ctx, r.raft.AddVoter(now.ID, now.Address, 0, r.cfg.Timeouts.Enqueue).Error)
 	})
 }
 
@@ -283,13 +283,13 @@ func (r *Replica) addUnpromoted(ctx context.Context, m Member, voter bool) (prom
 		if now.Address == addr {
 			return false, nil
 		}
-		return false, r.await(ctx, r.raft.AddVoter(id, addr, 0, r.cfg.EnqueueTimeout).Error)
+		return false, r.await(ctx, r.raft.AddVoter(id, addr, 0, r.cfg.Timeouts.Enqueue).Error)
 	case ok && now.Suffrage == raft.Voter:
 		if err := r.demote(ctx, m.ID); err != nil {
 			return false, err
 		}
 	}
-	return voter, r.await(ctx, r.raft.AddNonvoter(id, addr, 0, r.cfg.EnqueueTimeout).Error)
+	return voter, r.await(ctx, r.raft.AddNonvoter(id, addr, 0, r.cfg.Timeouts.Enqueue).Error)
 }
 
 // lookup finds a member in the configuration.
@@ -323,7 +323,7 @@ func (r *Replica) remove(ctx context.Context, id string) error {
 	if err := r.releaseVoter(ctx, id); err != nil {
 		return err
 	}
-	removal := r.raft.RemoveServer(raft.ServerID(id), 0, r.cfg.EnqueueTimeout)
+	removal := r.raft.RemoveServer(raft.ServerID(id), 0, r.cfg.Timeouts.Enqueue)
 	if err := r.await(ctx, removal.Error); err != nil {
 		return err
 	}
@@ -349,7 +349,7 @@ func (r *Replica) demote(ctx context.Context, id string) error {
 	if err := r.releaseVoter(ctx, id); err != nil {
 		return err
 	}
-	return r.await(ctx, r.raft.DemoteVoter(raft.ServerID(id), 0, r.cfg.EnqueueTimeout).Error)
+	return r.await(ctx, r.raft.DemoteVoter(raft.ServerID(id), 0, r.cfg.Timeouts.Enqueue).Error)
 }
 
 // releaseVoter prepares the cluster to lose a voter. It fails if the remaining voters
@@ -359,7 +359,7 @@ func (r *Replica) releaseVoter(ctx context.Context, id string) error {
 	if s, ok := r.lookup(id); !ok || s.Suffrage != raft.Voter {
 		return nil
 	}
-	patience, cancel := context.WithTimeout(ctx, r.cfg.EnqueueTimeout/2)
+	patience, cancel := context.WithTimeout(ctx, r.cfg.Timeouts.Enqueue/2)
 	defer cancel()
 	left, up := r.countVoters(patience, id)
 	for up < election.Majority(left) && left > 0 && sleep(patience, membershipPause) { // a busy one may be slow to answer
@@ -381,7 +381,7 @@ func (r *Replica) releaseVoter(ctx context.Context, id string) error {
 
 // countVoters counts the voters except one, and how many of them answer.
 func (r *Replica) countVoters(ctx context.Context, id string) (all, up int) {
-	for _, m := range r.Members(ctx) {
+	for _, m := range r.List(ctx) {
 		if m.Voter && m.ID != id {
 			all++
 			if m.Reachable {

@@ -16,7 +16,7 @@ func TestJoinAndRemove(t *testing.T) {
 	propose(t, c.follower(), "1")
 	c.nodes["n4"] = &testNode{id: "n4", addr: freeAddr(t), dir: filepath.Join(t.TempDir(), "n4")}
 	n4 := c.start("n4", func(cfg *Config) {
-		cfg.Peers, cfg.Join = nil, []string{c.follower().addr}
+		cfg.Cluster.Peers, cfg.Cluster.Join = nil, []string{c.follower().addr}
 	})
 	eventually(t, "n4 votes", func() bool { return n4.Status().Voter })
 	propose(t, n4, "2")
@@ -24,11 +24,11 @@ func TestJoinAndRemove(t *testing.T) {
 
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	if err := c.follower().RemoveMember(ctx, "n4"); err != nil {
+	if err := c.follower().Remove(ctx, "n4"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "n4 is gone", func() bool { return len(c.leader().Members(ctx)) == 3 })
-	if err := c.follower().RemoveMember(ctx, "n4"); err == nil {
+	eventually(t, "n4 is gone", func() bool { return len(c.leader().List(ctx)) == 3 })
+	if err := c.follower().Remove(ctx, "n4"); err == nil {
 		t.Fatal("a node that is no member was removed")
 	}
 }
@@ -55,7 +55,9 @@ func TestTransferLeadership(t *testing.T) {
 func TestRemovedStaysOut(t *testing.T) {
 	c := startCluster(t, 3, nil)
 	propose(t, c.leader(), "1")
-	join := func(cfg *Config) { cfg.Peers, cfg.Join = nil, []string{c.nodes["n1"].addr, c.nodes["n2"].addr} }
+	join := func(cfg *Config) {
+		cfg.Cluster.Peers, cfg.Cluster.Join = nil, []string{c.nodes["n1"].addr, c.nodes["n2"].addr}
+	}
 	c.nodes["n4"] = &testNode{id: "n4", addr: freeAddr(t), dir: filepath.Join(t.TempDir(), "n4")}
 	n4 := c.start("n4", join)
 	eventually(t, "n4 votes", func() bool { return n4.Status().Settled })
@@ -76,7 +78,7 @@ func TestRemovedStaysOut(t *testing.T) {
 	}
 
 	// While it runs, and when it starts again.
-	must(t, c.leader().RemoveMember(ctx, "n4"))
+	must(t, c.leader().Remove(ctx, "n4"))
 	out(n4)
 	c.stop("n4")
 	out(c.start("n4", join))
@@ -89,13 +91,13 @@ func TestRemovedStaysOut(t *testing.T) {
 	waits(t, n4, "was removed")
 
 	// Until it is added.
-	must(t, c.leader().AddMember(ctx, "n4", n4.addr, true))
+	must(t, c.leader().Add(ctx, "n4", n4.addr, true))
 	eventually(t, "n4 votes again", func() bool { return n4.Status().Settled && n4.Removed() == nil })
 	propose(t, n4, "2")
 
 	// A founder that was away does not come back by its list; it does when it is told to join.
 	c.stop("n3")
-	must(t, c.leader().RemoveMember(ctx, "n3"))
+	must(t, c.leader().Remove(ctx, "n3"))
 	out(c.start("n3", nil))
 	c.stop("n3")
 	n3 := c.start("n3", join)
@@ -111,7 +113,7 @@ func TestOneBecomesThree(t *testing.T) {
 	for _, order := range [][]string{{"n1", "n2", "n3"}, {"n3", "n2", "n1"}} {
 		t.Run(order[0]+" first", func(t *testing.T) {
 			c := newCluster(t, 3, nil)
-			alone := c.start("n1", func(cfg *Config) { cfg.Peers, cfg.Address = nil, freeAddr(t) })
+			alone := c.start("n1", func(cfg *Config) { cfg.Cluster.Peers, cfg.Network.Address = nil, freeAddr(t) })
 			propose(t, alone, "1")
 			c.stop("n1")
 			for _, id := range order {
@@ -132,7 +134,7 @@ func TestOneBecomesThree(t *testing.T) {
 func TestTwoClustersAreTold(t *testing.T) {
 	c := newCluster(t, 2, nil)
 	for id := range c.nodes {
-		propose(t, c.start(id, func(cfg *Config) { cfg.Peers = nil }), id)
+		propose(t, c.start(id, func(cfg *Config) { cfg.Cluster.Peers = nil }), id)
 		c.stop(id)
 	}
 	for id := range c.nodes {
@@ -154,12 +156,12 @@ func TestVoterGivesItsVoteBack(t *testing.T) {
 	c := startCluster(t, 3, nil)
 	propose(t, c.leader(), "1")
 	replica := func(cfg *Config) {
-		for _, p := range cfg.Peers {
+		for _, p := range cfg.Cluster.Peers {
 			if p.ID != cfg.ID {
-				cfg.Join = append(cfg.Join, p.Address)
+				cfg.Cluster.Join = append(cfg.Cluster.Join, p.Address)
 			}
 		}
-		cfg.Peers, cfg.NonVoter = nil, true
+		cfg.Cluster.Peers, cfg.Cluster.NonVoter = nil, true
 	}
 	c.stop("n3")
 	n3 := c.start("n3", replica)
@@ -186,10 +188,10 @@ func TestVoteOutlastsRestart(t *testing.T) {
 	start := func(nonVoter, votes bool, configured *JoinSetting) {
 		t.Helper()
 		n4 := c.start("n4", func(cfg *Config) {
-			cfg.Peers, cfg.Join = nil, []string{c.peers[0].Address, c.peers[1].Address}
-			cfg.NonVoter, cfg.Configured = nonVoter, configured
+			cfg.Cluster.Peers, cfg.Cluster.Join = nil, []string{c.peers[0].Address, c.peers[1].Address}
+			cfg.Cluster.NonVoter, cfg.Cluster.Configured = nonVoter, configured
 			if configured != nil {
-				configured.Join = cfg.Join
+				configured.Join = cfg.Cluster.Join
 			}
 		})
 		eventually(t, "n4 has what its settings ask for", func() bool { return n4.Status().Settled && n4.keepsVote.Load() })
@@ -206,7 +208,7 @@ func TestVoteOutlastsRestart(t *testing.T) {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 		defer cancel()
-		must(t, c.leader().AddMember(ctx, "n4", c.nodes["n4"].addr, votes))
+		must(t, c.leader().Add(ctx, "n4", c.nodes["n4"].addr, votes))
 		eventually(t, "n4 knows it", func() bool { return c.nodes["n4"].votes() == votes })
 	}
 	restart(true, false)
@@ -231,12 +233,12 @@ func TestVoteOutlastsRestart(t *testing.T) {
 // TestLeaderIsRemoved: it hands over first, so that nobody has to find out, and
 // answers though it is the one that was asked.
 func TestLeaderIsRemoved(t *testing.T) {
-	c := startCluster(t, 3, func(cfg *Config) { cfg.Heartbeat = time.Minute }) // or nobody would lead for long
+	c := startCluster(t, 3, func(cfg *Config) { cfg.Timeouts.Heartbeat = time.Minute }) // or nobody would lead for long
 	leader := c.leader()
 	propose(t, leader, "1")
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	must(t, leader.RemoveMember(ctx, leader.id))
+	must(t, leader.Remove(ctx, leader.id))
 	eventually(t, "it knows", func() bool { return leader.Removed() != nil })
 	c.stop(leader.id)
 	propose(t, c.follower(), "2")
@@ -247,14 +249,14 @@ func TestLeaderIsRemoved(t *testing.T) {
 	// Of the two that are left both are needed.
 	other := c.follower()
 	c.stop(other.id)
-	if err := c.leader().RemoveMember(ctx, c.leader().id); !fault.Is(err, fault.InvalidArgument) {
+	if err := c.leader().Remove(ctx, c.leader().id); !fault.Is(err, fault.InvalidArgument) {
 		t.Errorf("the only voter that is up: %v", err)
 	}
 }
 
 // TestRemovalsAtOnce: of two removals that each leave a majority, but not both, one is refused.
 func TestRemovalsAtOnce(t *testing.T) {
-	c := startCluster(t, 4, func(cfg *Config) { cfg.Heartbeat, cfg.EnqueueTimeout = 2*time.Second, 2*time.Second })
+	c := startCluster(t, 4, func(cfg *Config) { cfg.Timeouts.Heartbeat, cfg.Timeouts.Enqueue = 2*time.Second, 2*time.Second })
 	propose(t, c.leader(), "1")
 	c.sameTapes(1)
 	c.stop(c.follower().id)
@@ -264,7 +266,7 @@ func TestRemovalsAtOnce(t *testing.T) {
 	answers := make(chan error, 2)
 	for _, n := range c.nodes {
 		if n != leader && n.Replica != nil {
-			go func() { answers <- leader.RemoveMember(ctx, n.id) }()
+			go func() { answers <- leader.Remove(ctx, n.id) }()
 		}
 	}
 	if first, second := <-answers, <-answers; first != nil || !fault.Is(second, fault.InvalidArgument) {

@@ -90,15 +90,15 @@ func TestOldAnswersConfirmNothing(t *testing.T) {
 	c.leader()
 	c.stop("n1")
 	old := c.start("n1", func(cfg *Config) {
-		cfg.Heartbeat = 10 * time.Second // it does not step down while it waits
-		cfg.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+		cfg.Timeouts.Heartbeat = 10 * time.Second // it does not step down while it waits
+		cfg.Network.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
 			conn, err := (&net.Dialer{}).DialContext(ctx, network, address)
 			if err != nil {
 				return nil, err
 			}
 			return valveConn{conn, answers}, nil
 		}
-		cfg.Listen = func(network, address string) (net.Listener, error) {
+		cfg.Network.Listen = func(network, address string) (net.Listener, error) {
 			l, err := net.Listen(network, address)
 			if err != nil {
 				return nil, err

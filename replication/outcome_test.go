@@ -66,8 +66,8 @@ func (o *told) check(t *testing.T, applied []string) {
 func TestOutcomesAreTrue(t *testing.T) {
 	wall := newWall()
 	c := startCluster(t, 3, func(cfg *Config) {
-		cfg.Dial = wall.dialer(cfg.Address)
-		cfg.SnapshotInterval, cfg.SnapshotEntries, cfg.TrailingLogs = 50*time.Millisecond, 30, 10
+		cfg.Network.Dial = wall.dialer(cfg.Network.Address)
+		cfg.Retention.SnapshotInterval, cfg.Retention.SnapshotEntries, cfg.Retention.TrailingLogs = 50*time.Millisecond, 30, 10
 	})
 	running := map[string]*atomic.Pointer[Replica]{}
 	for id, n := range c.nodes {

@@ -34,7 +34,7 @@ const maxNodeID = 64
 func (r *Replica) self() peer.Preface {
 	return peer.Preface{
 		Cluster:  r.identity.cluster(),
-		Founding: foundingHash(r.cfg.Peers),
+		Founding: foundingHash(r.cfg.Cluster.Peers),
 		Machine:  shortHash(r.cfg.MachineVersion),
 		Boot:     r.identity.start().Boot,
 		Node:     r.cfg.ID,
@@ -73,10 +73,10 @@ func (r *Replica) admit(p peer.Preface) peer.Status {
 // openPort listens on the peer port.
 func (r *Replica) openPort() (err error) {
 	cfg := peer.Config{
-		Bind: r.cfg.Bind, Address: advertised(r.cfg.Address),
+		Bind: r.cfg.Network.Bind, Address: advertised(r.cfg.Network.Address),
 		Self: r.self, Admit: r.admit, NodeAt: r.nodeAt,
-		Dial: r.cfg.Dial, Listen: r.cfg.Listen, ConnectionEnded: r.connectionEnded,
-		Logger: r.log, MaxConns: r.cfg.MaxConns, Credentials: r.cfg.Credentials,
+		Dial: r.cfg.Network.Dial, Listen: r.cfg.Network.Listen, ConnectionEnded: r.connectionEnded,
+		Logger: r.log, MaxConns: r.cfg.Network.MaxConns, Credentials: r.cfg.Network.Credentials,
 	}
 	r.peers, err = peer.Open(cfg)
 	if err != nil && r.cfg.Alone() {
@@ -88,7 +88,7 @@ func (r *Replica) openPort() (err error) {
 	if err != nil {
 		return err
 	}
-	r.cfg.Address = r.peers.Address()
+	r.cfg.Network.Address = r.peers.Address()
 	members := func(h peer.Handler) peer.Handler { return r.membersOnly(h) }
 	r.peers.Handle(methodForward, members(r.serveForward))
 	r.peers.Handle(methodForwardTraced, members(r.serveForwardTraced))

@@ -62,7 +62,7 @@ func (r *Replica) catchUp() {
 // askReadIndex is one round on a follower. It does not depend on the context of any
 // single reader.
 func (r *Replica) askReadIndex() (session.Position, error) {
-	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.ProbeTimeout)
+	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.Timeouts.Probe)
 	defer cancel()
 	leader, ok := r.leader()
 	if !ok || leader.ID == r.cfg.ID {
@@ -121,7 +121,7 @@ func (r *Replica) leadsIn(term uint64) bool {
 // confirmLeadership is one round on the leader. It returns what was committed when the
 // round began, not what was applied: a follower may already have applied more.
 func (r *Replica) confirmLeadership() (session.Position, error) {
-	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.ProbeTimeout)
+	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.Timeouts.Probe)
 	defer cancel()
 	term, ok := r.leading()
 	if !ok {

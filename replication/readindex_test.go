@@ -92,7 +92,7 @@ func TestRoundsCallerMayLeave(t *testing.T) {
 // that knows no newer term, and only if the two are a majority.
 func TestAskerConfirmsItsOwnRead(t *testing.T) {
 	for _, voters := range []int{3, 5} {
-		c := startCluster(t, voters, func(cfg *Config) { cfg.Heartbeat = 10 * time.Second })
+		c := startCluster(t, voters, func(cfg *Config) { cfg.Timeouts.Heartbeat = 10 * time.Second })
 		eventually(t, "all vote", func() bool { return len(c.leader().voters()) == voters })
 		leader, asker := c.leader(), c.follower().id
 		term, _ := leader.leading()

@@ -115,7 +115,7 @@ func (id *identity) removals() map[string]removal {
 }
 
 // joinSettingChanged reports whether a former member was started with another
-// Config.Join, which means that the operator wants it back.
+// Config.Cluster.Join, which means that the operator wants it back.
 func (id *identity) joinSettingChanged(join string) bool {
 	s := id.get()
 	return join != "" && s.Configured > 0 && s.Joined != join

@@ -54,95 +54,112 @@ var (
 // Member is a node's name and its peer address, host:port.
 type Member struct{ ID, Address string }
 
-// Config is what a Replica needs. The durations and sizes have defaults; the
-// functions are required, unless their comments say what nil means.
+// Config is what a Replica needs. Durations and sizes have defaults. Functions are required
+// unless their comments say what nil means.
 type Config struct {
-	ID      string // this node's name
-	Address string // the peer address that is told to others
-	Bind    string // where the peer port listens; Address when empty
-	Dir     string // data directory; empty = in memory, for a node alone
-
-	Peers    []Member // founding members, this node among them; empty = a node alone
-	Join     []string // peer addresses of a running cluster to join
-	NonVoter bool     // join as a read replica
-	// Configured is what the operator has set for Join and NonVoter, if this start uses others.
-	Configured *JoinSetting
-
-	// Credentials returns what the peer port needs for mutual TLS. It is called for
-	// each connection, from any goroutine. nil = no TLS, and peers are trusted.
-	Credentials func() peer.Credentials
-
-	// MaxConns is how many connections the peer port accepts at a time; 0 = 1024.
-	MaxConns int
+	ID  string // this node's name
+	Dir string // data directory; empty = in memory, for a single node
 
 	Machine StateMachine
-	// MachineVersion names everything but the log that Machine's results depend on.
-	// Nodes with another version are refused, because their data could differ.
-	// Empty = accept all.
+	// MachineVersion names everything but the log that Machine's results depend on. Nodes with
+	// another version are refused, because their data could differ. Empty = accept all.
 	MachineVersion string
-	// Info returns what Members reports about this node.
-	Info func() []byte
-	// Welcome is given the Info of a node that wants to join. An error refuses it.
-	Welcome func(info []byte) error
-	// LogEnds is called at a start with the last entry of the log, before Machine is used.
+	// LogEnds is called by Open with the last index of the log, before Machine is used.
 	LogEnds func(index uint64)
-	// Admit is called on the leader before records are written. An error refuses
-	// them. frees reports whether all of them free space.
+
+	Network   Network
+	Cluster   Cluster
+	Disk      Disk
+	Retention Retention
+	Timeouts  Timeouts
+
+	Logger    *slog.Logger
+	Tracer    trace.Tracer   // of writes; nil = they are not traced
+	Failpoint failpoint.Hook // for tests; may be nil
+}
+
+// Network configures the peer port.
+type Network struct {
+	Address  string // advertised to other nodes
+	Bind     string // where the port listens; default Address
+	MaxConns int    // accepted connections at a time; default 1024
+	// Credentials is called for each connection, from any goroutine, for mutual TLS.
+	// nil = no TLS, and peers are trusted.
+	Credentials func() Credentials
+
+	// Dial and Listen replace TCP in tests; nil = TCP.
+	Dial   func(ctx context.Context, network, addr string) (net.Conn, error)
+	Listen func(network, addr string) (net.Listener, error)
+}
+
+// Disk is the policy for a disk that fills up.
+type Disk struct {
+	// Admit is called on the leader before records are written; an error refuses them.
+	// frees reports whether all of them free space.
 	Admit func(frees bool) error
 	// Frees reports whether a record frees space.
 	Frees func(record []byte) bool
-	// Full is called on a follower before it accepts entries. true refuses them, so
-	// that the log never fills the disk.
+	// NearlyFull reports whether to keep one snapshot instead of two, and a shorter log.
+	NearlyFull func() bool
+	// Full reports whether a follower must refuse entries, so that the log never fills the disk.
 	Full func() bool
-	// Crowded reports whether the disk is nearly full: then one snapshot is kept
-	// instead of two.
-	Crowded func() bool
-	// FreeSpace returns how many bytes can still be written to a folder.
+	// FreeSpace returns how many bytes can still be written to a directory.
 	FreeSpace func(dir string) (uint64, error)
-	Logger    *slog.Logger
-	Tracer    trace.Tracer // of writes; nil = they are not traced
-
-	RequestTimeout time.Duration // bound of a forwarded batch; default 30 s
-	EnqueueTimeout time.Duration // how long raft's queue may be full; default 5 s
-	ProbeTimeout   time.Duration // bound of one round of questions to peers; default 1 s
-
-	Heartbeat        time.Duration // how long a leader may be silent: the election timeout; default 2 s
-	CommitInterval   time.Duration // about how late a follower hears that an entry is committed if no other follows; default 10 ms
-	SnapshotInterval time.Duration // how often a snapshot is due by SnapshotEntries; default never
-	SnapshotEntries  uint64        // entries since the last snapshot that make one due; default 8192
-	LogBytes         uint64        // most bytes of the log on the disk; default 1 GiB
-	KeepLog          bool          // keep all entries that LogBytes allows, until Replica.KeepLog says from where on
-	TrailingLogs     uint64        // most entries kept behind a snapshot; default as many as LogBytes allows
-
-	// Clock returns what this node knows about the time; the other voters are told.
-	// Steady is a monotonic clock.
-	Clock  func() Reading
-	Steady func() time.Duration
-
-	// Dial and Listen are the network; nil = TCP. BeforeWrite is called before each
-	// write to the log, and may stall it; nil = nothing.
+	// BeforeWrite lets tests stall each write to the log; may be nil.
 	BeforeWrite func()
-	Dial        func(ctx context.Context, network, addr string) (net.Conn, error)
-	Listen      func(network, addr string) (net.Listener, error)
-	Failpoint   failpoint.Hook
+}
 
-	commitRepeat time.Duration // see the constant; longer in a test
+// Cluster says which cluster a node belongs to, and what it exchanges with the other members.
+type Cluster struct {
+	Peers    []Member // founding members, including this node; empty = a single node
+	Join     []string // peer addresses of a running cluster to join
+	NonVoter bool     // join as a read replica
+	// Configured is what the operator has set for Join and NonVoter, if this start overrides them.
+	Configured *JoinSetting
+
+	// Info returns the MemberStatus.Info of this node.
+	Info func() []byte
+	// AdmitMember is called with the Info of a node that wants to join; an error refuses it.
+	AdmitMember func(info []byte) error
+	// Clock returns this node's reading of the time, which is sent to the other voters.
+	Clock func() Reading
+	// Steady is a monotonic clock.
+	Steady func() time.Duration
+}
+
+// Retention limits the log.
+type Retention struct {
+	LogBytes         uint64        // size limit of the log on disk; default 1 GiB
+	KeepLog          bool          // keep all entries that LogBytes allows, until the first call of KeepLog
+	TrailingLogs     uint64        // most entries kept before a snapshot; default as many as LogBytes allows
+	SnapshotInterval time.Duration // how often to compare with SnapshotEntries; default never
+	SnapshotEntries  uint64        // entries since the last snapshot that make one due; default 8192
+}
+
+// Timeouts are the timers of a replica.
+type Timeouts struct {
+	Request        time.Duration // of a forwarded batch; default 30 s
+	Enqueue        time.Duration // how long raft's queue may be full; default 5 s
+	Probe          time.Duration // of one round of calls to peers; default 1 s
+	Heartbeat      time.Duration // the election timeout: how long a leader may be silent; default 2 s
+	CommitInterval time.Duration // until followers are notified of a commit that no entry follows; default 10 ms
+	CommitRepeat   time.Duration // until raft itself repeats the commit index; default 150 ms
 }
 
 // Alone reports whether the node neither founds a cluster with others nor joins one.
-func (c Config) Alone() bool { return len(c.Peers) < 2 && len(c.Join) == 0 }
+func (c Config) Alone() bool { return len(c.Cluster.Peers) < 2 && len(c.Cluster.Join) == 0 }
 
 func (c Config) withDefaults() Config {
-	c.RequestTimeout = cmp.Or(c.RequestTimeout, 30*time.Second)
-	c.EnqueueTimeout = cmp.Or(c.EnqueueTimeout, 5*time.Second)
-	c.ProbeTimeout = cmp.Or(c.ProbeTimeout, time.Second)
-	c.Heartbeat = cmp.Or(c.Heartbeat, 2*time.Second)
-	c.CommitInterval = cmp.Or(c.CommitInterval, 10*time.Millisecond)
-	c.commitRepeat = cmp.Or(c.commitRepeat, commitRepeat)
-	c.SnapshotEntries = cmp.Or(c.SnapshotEntries, 8192)
-	c.LogBytes = cmp.Or(c.LogBytes, 1<<30)
-	c.TrailingLogs = cmp.Or(c.TrailingLogs, math.MaxUint64)
-	c.Bind = cmp.Or(c.Bind, c.Address)
+	c.Timeouts.Request = cmp.Or(c.Timeouts.Request, 30*time.Second)
+	c.Timeouts.Enqueue = cmp.Or(c.Timeouts.Enqueue, 5*time.Second)
+	c.Timeouts.Probe = cmp.Or(c.Timeouts.Probe, time.Second)
+	c.Timeouts.Heartbeat = cmp.Or(c.Timeouts.Heartbeat, 2*time.Second)
+	c.Timeouts.CommitInterval = cmp.Or(c.Timeouts.CommitInterval, 10*time.Millisecond)
+	c.Timeouts.CommitRepeat = cmp.Or(c.Timeouts.CommitRepeat, commitRepeat)
+	c.Retention.SnapshotEntries = cmp.Or(c.Retention.SnapshotEntries, 8192)
+	c.Retention.LogBytes = cmp.Or(c.Retention.LogBytes, 1<<30)
+	c.Retention.TrailingLogs = cmp.Or(c.Retention.TrailingLogs, math.MaxUint64)
+	c.Network.Bind = cmp.Or(c.Network.Bind, c.Network.Address)
 	return c
 }
 
@@ -150,16 +167,16 @@ func (c Config) validate() error {
 	switch {
 	case c.ID == "":
 		return errors.New("a node needs an id")
-	case c.Dir == "" && (len(c.Peers) > 1 || len(c.Join) > 0):
+	case c.Dir == "" && (len(c.Cluster.Peers) > 1 || len(c.Cluster.Join) > 0):
 		return errors.New("a member of a cluster needs a data directory")
-	case len(c.Peers) > 0 && len(c.Join) > 0:
+	case len(c.Cluster.Peers) > 0 && len(c.Cluster.Join) > 0:
 		return errors.New("a node either founds a cluster or joins one")
 	}
-	if len(c.Peers) == 0 {
+	if len(c.Cluster.Peers) == 0 {
 		return nil
 	}
 	seen, self := map[string]bool{}, false
-	for _, p := range c.Peers {
+	for _, p := range c.Cluster.Peers {
 		if p.ID == "" || p.Address == "" || seen[p.ID] || seen[p.Address] {
 			return fmt.Errorf("peer %q=%q is incomplete or listed twice", p.ID, p.Address)
 		}
@@ -175,6 +192,9 @@ func (c Config) validate() error {
 // Replica is one member's copy of the log. All methods are safe for
 // concurrent use.
 type Replica struct {
+	// The methods by subject.
+	Self, Gossip, Members, Snapshots, Backups, Disk *Replica
+
 	cfg       Config
 	log       *slog.Logger
 	storage   *storage.Store
@@ -214,7 +234,7 @@ type Replica struct {
 	confirmRounds rounds                 // read indexes of this node as the leader
 	recovered     chan struct{}          // closed by catchUp
 	noted         session.Position       // applied when this node last ran
-	deserted      atomic.Bool            // see Deserted
+	deserted      atomic.Bool            // see Leaderless
 	noMajority    atomic.Pointer[string] // why the voters cannot elect a leader
 	notice        atomic.Pointer[commitNotice]
 	wanted        atomic.Uint64 // first entry that somebody still wants to read; see KeepLog
@@ -253,8 +273,9 @@ func Open(cfg Config) (_ *Replica, err error) {
 		fatal:       make(chan error, 1),
 		changing:    make(chan struct{}, 1),
 	}
+	r.Self, r.Gossip, r.Members, r.Snapshots, r.Backups, r.Disk = r, r, r, r, r, r
 	r.membership.Store(newMembership())
-	if r.wanted.Store(math.MaxUint64); cfg.KeepLog {
+	if r.wanted.Store(math.MaxUint64); cfg.Retention.KeepLog {
 		r.wanted.Store(1)
 	}
 	r.askRounds.run, r.confirmRounds.run = r.askReadIndex, r.confirmLeadership
@@ -290,9 +311,9 @@ func Open(cfg Config) (_ *Replica, err error) {
 
 func (r *Replica) openStorage() (err error) {
 	r.storage, err = storage.Open(storage.Config{
-		Self: raft.Server{ID: raft.ServerID(r.cfg.ID), Address: raft.ServerAddress(r.cfg.Address), Suffrage: raft.Voter},
-		Dir:  r.cfg.Dir, LogBytes: r.cfg.LogBytes, FreeSpace: r.cfg.FreeSpace,
-		BeforeWrite: r.cfg.BeforeWrite, Failpoint: r.cfg.Failpoint, Fatal: r.fail, Logger: r.log, WalLogger: newRaftLogger(r.log, "raft.wal"),
+		Self: raft.Server{ID: raft.ServerID(r.cfg.ID), Address: raft.ServerAddress(r.cfg.Network.Address), Suffrage: raft.Voter},
+		Dir:  r.cfg.Dir, LogBytes: r.cfg.Retention.LogBytes, FreeSpace: r.cfg.Disk.FreeSpace,
+		BeforeWrite: r.cfg.Disk.BeforeWrite, Failpoint: r.cfg.Failpoint, Fatal: r.fail, Logger: r.log, WalLogger: newRaftLogger(r.log, "raft.wal"),
 	})
 	if err != nil {
 		return err
@@ -306,7 +327,7 @@ func (r *Replica) openStorage() (err error) {
 	// The newest snapshot is not verified yet, so keep what the older one needs.
 	_, older, err := r.storage.SnapshotIndexes()
 	if err == nil {
-		err = r.storage.CompactLog(r.cfg.LogBytes, older+1, r.wanted.Load())
+		err = r.storage.CompactLog(r.cfg.Retention.LogBytes, older+1, r.wanted.Load())
 	}
 	if err != nil {
 		return err
@@ -353,7 +374,7 @@ func (r *Replica) openRaft() (err error) {
 		Timeout:         5 * time.Second,
 		Logger:          logger.Named("net"),
 	})
-	r.transport = newTransport(r.ctx, r.trans, r.peers, r.confirmed.Load, r.cfg.Full)
+	r.transport = newTransport(r.ctx, r.trans, r.peers, r.confirmed.Load, r.cfg.Disk.Full)
 	r.transport.addresses = &r.addresses
 	r.transport.followers.log, r.transport.followers.last = r.log, r.storage.Log.Last
 	r.transport.term = func() uint64 { return r.raft.CurrentTerm() }
@@ -366,14 +387,14 @@ func (r *Replica) openRaft() (err error) {
 	c.LocalID = raft.ServerID(r.cfg.ID)
 	c.Logger = logger
 	// failover.go decides when to elect a leader; raft's own timers are a fallback.
-	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = 2*r.cfg.Heartbeat, 2*r.cfg.Heartbeat, r.cfg.Heartbeat
-	c.CommitTimeout = max(r.cfg.commitRepeat, r.cfg.CommitInterval)
+	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = 2*r.cfg.Timeouts.Heartbeat, 2*r.cfg.Timeouts.Heartbeat, r.cfg.Timeouts.Heartbeat
+	c.CommitTimeout = max(r.cfg.Timeouts.CommitRepeat, r.cfg.Timeouts.CommitInterval)
 	c.MaxAppendEntries = maxAppendEntries
 	c.BatchApplyCh = true
 	// Snapshots (snapshots.go) and the size of the log (storage/logbound.go) go by
 	// bytes; raft counts entries.
 	c.SnapshotInterval = century
-	c.TrailingLogs = r.cfg.TrailingLogs
+	c.TrailingLogs = r.cfg.Retention.TrailingLogs
 	if r.cfg.Dir == "" {
 		c.TrailingLogs = 64 // no other node needs them
 	}

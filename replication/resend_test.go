@@ -87,7 +87,7 @@ func TestCutAtEveryByte(t *testing.T) {
 	cutters := map[string]*scissors{}
 	c := startCluster(t, 3, func(cfg *Config) {
 		cutters[cfg.ID] = newScissors()
-		cfg.Dial = cutters[cfg.ID].dial
+		cfg.Network.Dial = cutters[cfg.ID].dial
 	})
 	n := c.follower()
 	s := cutters[n.id]
@@ -171,7 +171,7 @@ func (w *wall) cut(addr string) {
 // No client sees an error, and every write is there exactly once.
 func TestWritesOutliveTheirLeaders(t *testing.T) {
 	wall := newWall()
-	c := startCluster(t, 3, func(cfg *Config) { cfg.Dial = wall.dialer(cfg.Address) })
+	c := startCluster(t, 3, func(cfg *Config) { cfg.Network.Dial = wall.dialer(cfg.Network.Address) })
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	var wg sync.WaitGroup
@@ -223,7 +223,7 @@ func TestWritesOutliveTheirLeaders(t *testing.T) {
 // from the moment the leader is gone, and never happens.
 func TestNobodyWithinReach(t *testing.T) {
 	wall := newWall()
-	c := startCluster(t, 3, func(cfg *Config) { cfg.Dial = wall.dialer(cfg.Address) })
+	c := startCluster(t, 3, func(cfg *Config) { cfg.Network.Dial = wall.dialer(cfg.Network.Address) })
 	propose(t, c.follower(), "before")
 	n := c.follower()
 	wall.cut(n.addr)
@@ -250,8 +250,8 @@ func TestUndecidedWriteOnFullDisks(t *testing.T) {
 	cutters := map[string]*scissors{}
 	c := startCluster(t, 3, func(cfg *Config) {
 		cutters[cfg.ID] = newScissors()
-		cfg.Dial, cfg.Heartbeat = cutters[cfg.ID].dial, 10*time.Second
-		cfg.Admit = func(frees bool) error {
+		cfg.Network.Dial, cfg.Timeouts.Heartbeat = cutters[cfg.ID].dial, 10*time.Second
+		cfg.Disk.Admit = func(frees bool) error {
 			if frees {
 				return nil
 			}

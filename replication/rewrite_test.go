@@ -24,7 +24,7 @@ func rewritable(t *testing.T) (dir string) {
 		for _, rec := range records {
 			propose(t, n, rec)
 		}
-		if err := n.Snapshot(t.Context()); err != nil {
+		if err := n.Take(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -27,7 +27,7 @@ func (r *Replica) Contested() string {
 // outnumbered reports whether at least half of the configured peers are not members.
 func (r *Replica) outnumbered() bool {
 	strangers := len(r.configuredNonMembers())
-	return strangers > 0 && 2*strangers >= len(r.cfg.Peers)
+	return strangers > 0 && 2*strangers >= len(r.cfg.Cluster.Peers)
 }
 
 // watchRivals probes for rivals until the next tick. It returns false if the replica stops.
@@ -70,14 +70,14 @@ func (r *Replica) probeRivals() {
 // members.
 func (r *Replica) configuredNonMembers() []Member {
 	var strangers []Member
-	for _, p := range r.cfg.Peers {
+	for _, p := range r.cfg.Cluster.Peers {
 		if p.ID != r.cfg.ID && !r.isMember(p.ID) {
 			strangers = append(strangers, p)
 		}
 	}
 	if len(r.servers()) == 1 { // a larger cluster has joined already
-		for _, a := range r.cfg.Join {
-			if a != r.cfg.Address {
+		for _, a := range r.cfg.Cluster.Join {
+			if a != r.cfg.Network.Address {
 				strangers = append(strangers, Member{Address: a})
 			}
 		}

@@ -15,8 +15,8 @@ func TestEntryIsSentWhileTheLeaderWrites(t *testing.T) {
 	disks := map[string]*sync.Mutex{"n1": {}, "n2": {}, "n3": {}}
 	c := startCluster(t, 3, func(cfg *Config) {
 		disk := disks[cfg.ID]
-		cfg.Heartbeat *= 10 // nobody replaces the slow leader
-		cfg.BeforeWrite = func() {
+		cfg.Timeouts.Heartbeat *= 10 // nobody replaces the slow leader
+		cfg.Disk.BeforeWrite = func() {
 			disk.Lock()
 			defer disk.Unlock()
 		}

@@ -146,9 +146,9 @@ func (b *backlog) rest() time.Duration {
 // those of other members. The log has room for two snapshots, and for what comes while the
 // third is written.
 func (c Config) threshold(cost int64) (soon, must growth) {
-	must = growth{bytes: c.LogBytes / 4, replay: maxReplay}
+	must = growth{bytes: c.Retention.LogBytes / 4, replay: maxReplay}
 	soon = growth{bytes: must.bytes / 3 * 2, replay: must.replay / 3 * 2}
-	soon.bytes = min(soon.bytes, max(uint64(cost), storage.SmallLog(c.LogBytes)/6))
+	soon.bytes = min(soon.bytes, max(uint64(cost), storage.SmallLog(c.Retention.LogBytes)/6))
 	return soon, must
 }
 
@@ -180,7 +180,7 @@ func (r *Replica) takeSnapshots() {
 			due = b.get().reaches(growth{bytes: now.bytes, replay: soon.replay})
 		case <-clock.C:
 			clock.Reset(r.cfg.nextSnapshotCheck())
-			due = b.get().entries >= r.cfg.SnapshotEntries && rested == nil
+			due = b.get().entries >= r.cfg.Retention.SnapshotEntries && rested == nil
 		case <-quiet.C:
 			now := b.get()
 			due = now == last && now.entries > 0 && (now.replay >= quietReplay || r.oversized())
@@ -189,8 +189,8 @@ func (r *Replica) takeSnapshots() {
 		if !due {
 			continue
 		}
-		take := r.Snapshot
-		if r.cfg.Crowded() {
+		take := r.Take
+		if r.cfg.Disk.NearlyFull() {
 			take = r.Trim
 		} else {
 			r.awaitTurn(must)
@@ -216,7 +216,7 @@ func (r *Replica) Replay() (took time.Duration, failures uint64) {
 
 // oversized reports whether the log could shrink after another snapshot.
 func (r *Replica) oversized() bool {
-	return r.LogBytes() > 2*storage.SmallLog(r.cfg.LogBytes) && r.wanted.Load() > r.machine.applied.position().Index
+	return r.LogBytes() > 2*storage.SmallLog(r.cfg.Retention.LogBytes) && r.wanted.Load() > r.machine.applied.position().Index
 }
 
 const (
@@ -228,10 +228,10 @@ const (
 
 // nextSnapshotCheck returns when to count entries again: after one to two intervals.
 func (c Config) nextSnapshotCheck() time.Duration {
-	if c.SnapshotInterval <= 0 {
+	if c.Retention.SnapshotInterval <= 0 {
 		return century
 	}
-	return c.SnapshotInterval + rand.N(c.SnapshotInterval)
+	return c.Retention.SnapshotInterval + rand.N(c.Retention.SnapshotInterval)
 }
 
 // throttlePause is how long an entry waits while the log outruns a snapshot, and
@@ -244,9 +244,9 @@ const (
 // throttle slows writes down while a snapshot takes so long that the log would
 // outgrow its bound, or fill the disk, before there is one that lets it shrink.
 func (r *Replica) throttle() {
-	bytes, most := r.cfg.LogBytes/2, throttlePause
-	if r.cfg.Crowded() {
-		bytes, most = storage.SmallLog(r.cfg.LogBytes)/8, longestThrottle
+	bytes, most := r.cfg.Retention.LogBytes/2, throttlePause
+	if r.cfg.Disk.NearlyFull() {
+		bytes, most = storage.SmallLog(r.cfg.Retention.LogBytes)/8, longestThrottle
 	}
 	for began := time.Now(); r.machine.backlog.outruns(bytes) && time.Since(began) < most; {
 		select {

@@ -11,7 +11,7 @@ import (
 // takes long, and the log stays within its bound.
 func TestSnapshotIsDue(t *testing.T) {
 	const mib = 1 << 20
-	cfg := Config{LogBytes: 4 << 30}
+	cfg := Config{Retention: Retention{LogBytes: 4 << 30}}
 	for _, tc := range []struct {
 		name string
 		cost int64
@@ -33,7 +33,7 @@ func TestSnapshotIsDue(t *testing.T) {
 			t.Errorf("%s: due = %v, must = %v", tc.name, tc.size.reaches(soon), tc.size.reaches(must))
 		}
 	}
-	soon, must := Config{LogBytes: storage.SmallLogBytes / 64}.threshold(0)
+	soon, must := Config{Retention: Retention{LogBytes: storage.SmallLogBytes / 64}}.threshold(0)
 	if soon.bytes > must.bytes {
 		t.Errorf("with a small log: due from %d bytes on, at most at %d", soon.bytes, must.bytes)
 	}

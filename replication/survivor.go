@@ -19,14 +19,14 @@ import (
 // desertedTicks is how many checks in a row, four per election timeout, must find no leader.
 const desertedTicks = 8
 
-// Deserted reports whether no leader was found for several seconds, and this node has
+// Leaderless reports whether no leader was found for several seconds, and this node has
 // applied everything that it knows to be committed. Entries that others have answered may
 // be missing.
-func (r *Replica) Deserted() bool { return r.deserted.Load() }
+func (r *Replica) Leaderless() bool { return r.deserted.Load() }
 
 // watchDesertion notices that nobody leads, or that somebody does again.
 func (r *Replica) watchDesertion() {
-	tick := time.NewTicker(r.cfg.Heartbeat / 4)
+	tick := time.NewTicker(r.cfg.Timeouts.Heartbeat / 4)
 	defer tick.Stop()
 	for leaderless := 0; ; leaderless++ {
 		select {

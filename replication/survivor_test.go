@@ -49,7 +49,7 @@ func TestSurvivorHasWhatWasCommitted(t *testing.T) {
 	c.survivor(leader)
 	cancel()
 	<-refused
-	eventually(t, "the survivor to give up waiting", leader.Deserted)
+	eventually(t, "the survivor to give up waiting", leader.Leaderless)
 	if got := leader.tape.records(t); !slices.Equal(got, want) {
 		t.Errorf("it has %q, and %q were committed", got, want)
 	}
@@ -60,7 +60,7 @@ func TestSurvivorHasWhatWasCommitted(t *testing.T) {
 			c.start(id, nil)
 		}
 	}
-	eventually(t, "the survivor to find a leader", func() bool { return !leader.Deserted() && leader.Status().Waits == "" })
+	eventually(t, "the survivor to find a leader", func() bool { return !leader.Leaderless() && leader.Status().Waits == "" })
 	propose(t, leader, "6")
 }
 
@@ -95,7 +95,7 @@ func TestCopiesOfDifferentMoments(t *testing.T) {
 			return strings.Contains(why, "n1 has an older copy") && strings.Contains(why, "n2 has an older copy") && strings.Contains(why, "kissvdb restore")
 		})
 	}
-	eventually(t, "the newest to be readable", c.nodes["n3"].Deserted)
+	eventually(t, "the newest to be readable", c.nodes["n3"].Leaderless)
 	if got := c.nodes["n3"].tape.records(t); !slices.Equal(got, []string{"1", "2"}) {
 		t.Errorf("n3 has %q", got)
 	}
@@ -113,7 +113,7 @@ func TestCopyBesideTheOriginal(t *testing.T) {
 	c.nodes["copy"] = beside
 	peers := slices.Clone(c.peers)
 	peers[slices.IndexFunc(peers, func(m Member) bool { return m.ID == n.id })].Address = beside.addr
-	c.start("copy", func(cfg *Config) { cfg.ID, cfg.Peers = n.id, peers })
+	c.start("copy", func(cfg *Config) { cfg.ID, cfg.Cluster.Peers = n.id, peers })
 	waits(t, beside, "another process runs as node "+n.id)
 	waits(t, beside, "kissvdb restore")
 	propose(t, n, "2")

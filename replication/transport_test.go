@@ -223,8 +223,8 @@ func TestDefiniteErrors(t *testing.T) {
 func TestFollowerBehindASlowLink(t *testing.T) {
 	var slow atomic.Bool
 	c := startCluster(t, 3, func(cfg *Config) {
-		cfg.Heartbeat = 2 * time.Second
-		cfg.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		cfg.Timeouts.Heartbeat = 2 * time.Second
+		cfg.Network.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 			if slow.Load() && !sleep(ctx, 2*helloTimeout) {
 				return nil, ctx.Err()
 			}

@@ -37,7 +37,7 @@ func (r *Replica) awaitTurn(limit growth) {
 // before this one.
 func (r *Replica) hasTurn() bool {
 	_, leads := r.leading()
-	for _, m := range r.Members(r.ctx) {
+	for _, m := range r.List(r.ctx) {
 		first := leads || m.ID < r.cfg.ID && m.Role != "leader"
 		if m.ID != r.cfg.ID && (m.turn == turnWrites || m.turn == turnWaits && first) {
 			return false

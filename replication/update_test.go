@@ -31,7 +31,7 @@ func TestUpdateOfTheMachine(t *testing.T) {
 
 	replace("n2")
 	propose(t, c.nodes["n1"], "two new ones")
-	ctx, cancel := context.WithTimeout(context.Background(), c.nodes["n3"].cfg.Heartbeat)
+	ctx, cancel := context.WithTimeout(context.Background(), c.nodes["n3"].cfg.Timeouts.Heartbeat)
 	defer cancel()
 	if err := c.nodes["n3"].ReadIndex(ctx); err == nil {
 		t.Error("n3 takes itself for one of a majority")

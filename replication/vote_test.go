@@ -14,12 +14,12 @@ import (
 func TestNewVoterIsElected(t *testing.T) {
 	wall := newWall()
 	c := startCluster(t, 2, func(cfg *Config) {
-		cfg.Dial = wall.dialer(cfg.Address)
-		cfg.Heartbeat = time.Second // the leader must last until it has given the vote
+		cfg.Network.Dial = wall.dialer(cfg.Network.Address)
+		cfg.Timeouts.Heartbeat = time.Second // the leader must last until it has given the vote
 	})
 	c.nodes["n3"] = &testNode{id: "n3", addr: freeAddr(t), dir: filepath.Join(t.TempDir(), "n3")}
 	n3 := c.start("n3", func(cfg *Config) {
-		cfg.Peers, cfg.Join, cfg.NonVoter = nil, []string{c.nodes["n1"].addr, c.nodes["n2"].addr}, true
+		cfg.Cluster.Peers, cfg.Cluster.Join, cfg.Cluster.NonVoter = nil, []string{c.nodes["n1"].addr, c.nodes["n2"].addr}, true
 	})
 	propose(t, n3, "1")
 	c.sameTapes(1)

@@ -32,5 +32,5 @@ func (s wholeSnapshots) List() ([]*raft.SnapshotMeta, error) {
 func (r *Replica) wholeSnapshot(ctx context.Context) error {
 	r.machine.wholes.Add(1)
 	defer r.machine.wholes.Add(-1)
-	return r.Snapshot(ctx)
+	return r.Take(ctx)
 }

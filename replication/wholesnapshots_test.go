@@ -52,22 +52,22 @@ func TestOthersGetWholeSnapshots(t *testing.T) {
 		mu.Lock()
 		defer mu.Unlock()
 		machines[cfg.ID] = &sharing{id: cfg.ID}
-		cfg.Machine, cfg.LogBytes = machines[cfg.ID], testLogBytes
+		cfg.Machine, cfg.Retention.LogBytes = machines[cfg.ID], testLogBytes
 	}
 	c := startCluster(t, 3, tune)
 	leader, away := c.leader(), c.follower()
 	c.stop(away.id)
 	last := fill(t, leader, 3*testLogBytes)
-	if err := leader.Snapshot(t.Context()); err != nil || !leader.storage.NewestIsPrivate() {
+	if err := leader.Take(t.Context()); err != nil || !leader.storage.NewestIsPrivate() {
 		t.Fatalf("the leader has no snapshot of its own: %v", err)
 	}
 	c.start(away.id, nil)
 	eventually(t, "the follower has caught up", func() bool { got, _ := machines[away.id].get(); return got == last })
 
-	if err := leader.Snapshot(t.Context()); err != nil {
+	if err := leader.Take(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	backup, err := leader.Backup(t.Context(), nil)
+	backup, err := leader.Create(t.Context(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,7 +19,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/node"
 	"github.com/kissvdb/kissvdb/node/archive"
-	"github.com/kissvdb/kissvdb/replication"
+	"github.com/kissvdb/kissvdb/replication/replay"
 )
 
 // epoch is the stream up to a restore.
@@ -189,7 +189,7 @@ func readFolder(dir string, last uint64, log *slog.Logger) (stream string, err e
 		return "", err
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
-	if err := replication.NewReplay(store).Folder(filepath.Join(dir, "raft"), filepath.Join(work, "raft"), log); err != nil {
+	if err := replay.New(store).Folder(filepath.Join(dir, "raft"), filepath.Join(work, "raft"), log); err != nil {
 		return "", err
 	}
 	if store.Offset() < last {
