@@ -184,8 +184,8 @@ func (c *Client) offset(t *testing.T) uint64 {
 func TestVectorInstall(t *testing.T) {
 	quiet := func(cfg *node.Config) {
 		smallLogs(cfg)
-		cfg.Vectors.Graph = 500   // all points: a few that come later may stay without one
-		cfg.Vectors.OpenFiles = 1 // of more collections
+		cfg.Vectors.MinGraphRows = 500 // all points: a few that come later may stay without one
+		cfg.Vectors.OpenFiles = 1      // of more collections
 	}
 	c := Start(t, 3, Options{Node: quiet})
 	leader := c.Leader()

@@ -83,7 +83,7 @@ func (f *FSM) apply(index, term uint64, entry []byte) ([][]byte, error) {
 // index.
 func (f *FSM) startChecksum(index uint64) error {
 	z, err := f.freeze(index, false)
-	if errors.Is(err, sqlite.ErrBehind) {
+	if errors.Is(err, sqlite.ErrReplaying) {
 		f.checksums.skip(index) // the log is being replayed: the earlier run computed it
 		return nil
 	}

@@ -65,7 +65,7 @@ func (f *FSM) Restore(r io.Reader) error {
 func (f *FSM) Preallocate(bytes int64) { memory.Prepare(2 * bytes) } // keys are compressed there
 
 // LogEnds is called before the first Restore, with the last entry that can be replayed after it.
-func (f *FSM) LogEnds(index uint64) { f.view.SQL.LogEnds(index) }
+func (f *FSM) LogEnds(index uint64) { f.view.SQL.SetLogEnd(index) }
 
 // source is a snapshot. It implements durable.Linker if from does: a read of that one never
 // returns bytes of two files, so at the end of a file the buffer is empty.

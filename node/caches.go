@@ -50,7 +50,7 @@ func (n *Node) limitCaches(outside uint64) {
 // a garbage collection finds so after the caches were evicted.
 func (n *Node) balanceMemory() {
 	m, vectors, offset := n.memory, n.fsm.Vectors(), n.fsm.Offset()
-	n.limitCaches(vectors.Outside())
+	n.limitCaches(vectors.OffHeapBytes())
 	if m.short() && (!m.low.Load() || m.collectionDue(offset)) {
 		if err := vectors.Evict(); err != nil {
 			n.log.Warn("cannot evict vectors from memory", "error", err)
@@ -66,7 +66,7 @@ func (n *Node) balanceMemory() {
 	if bytes, ok := m.forVectors(vectors.Resident()); ok {
 		vectors.SetResident(bytes)
 	}
-	vectors.SetSpare(m.spare())
+	vectors.SetHeadroom(m.spare())
 }
 
 // followCollections is like sleep, but calls limitCaches after each garbage collection, so

@@ -56,7 +56,7 @@ type Config struct {
 	LogBytes         uint64        // size limit of the Raft log; 0 = depends on the size of the disk
 	ChecksumInterval time.Duration // how often members compare their data and check their files; 0 = 10 min
 	Events           event.Config  // Dir and Logger are set by Open
-	Vectors          vector.Config // Dir, Logger and Vacuumed are set by Open
+	Vectors          vector.Config // Dir, Logger and OnVacuum are set by Open
 	SQL              sqlite.Config // Logger is set by Open, and Path if empty; Open = this node accepts SQL
 	Backup           ContinuousBackup
 	Logger           *slog.Logger

@@ -153,7 +153,7 @@ func (n *Node) open() (err error) {
 		raftDir = filepath.Join(cfg.Dir, "raft")
 	}
 	vectors := cfg.Vectors
-	vectors.Vacuumed, vectors.Saved = notifier(n.vacuumed), notifier(n.saved)
+	vectors.OnVacuum, vectors.OnGraphSaved = notifier(n.vacuumed), notifier(n.saved)
 	if _, limit := cfg.Memory(); limit > 0 && vectors.Resident == 0 {
 		vectors.Resident = int64(limit / 100 * memoryVectorsFirst)
 	}
@@ -162,7 +162,7 @@ func (n *Node) open() (err error) {
 	events.Damaged = n.reportDamagedFile
 	if cfg.Dir != "" {
 		room = n.disk.checkSpace
-		vectors.Room, sql.Room = room, room
+		vectors.CheckSpace, sql.CheckSpace = room, room
 		if events.Expendable {
 			events.SegmentBytes = min(events.SegmentBytes, int64(n.disk.defaultShare())/int64(max(events.Retention, 1)))
 		}

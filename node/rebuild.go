@@ -229,7 +229,7 @@ func (n *Node) setAside(name string) error {
 		}
 	}
 	if path := n.cfg.SQL.Path; path != "" {
-		if err := sqlite.SetAside(path); err != nil {
+		if err := sqlite.Quarantine(path); err != nil {
 			return err
 		}
 	}

@@ -127,7 +127,7 @@ func (s *SQL) reader(ctx context.Context, r Read) (*sqlite.Reader, uint64, error
 		now    = s.n.fsm.Now()
 	)
 	s.n.fsm.View(func(v *fsm.View) {
-		offset, behind = v.Offset, v.SQL.Behind()
+		offset, behind = v.Offset, v.SQL.Replaying()
 		err = reader.Begin(max(now, v.Time))
 	})
 	switch {
@@ -174,7 +174,7 @@ func (s *SQL) store() (store *sqlite.Store) {
 // stopIfDamaged reports whether err means that the database is damaged. If so, the node
 // stops, and the next start restores the database from the log.
 func (s *SQL) stopIfDamaged(err error) (damaged bool) {
-	if damaged = s.store().Check(err); damaged {
+	if damaged = s.store().CheckCorruption(err); damaged {
 		s.n.stop(fmt.Errorf("%w: the SQL database: %w", ErrDamaged, err))
 	}
 	return damaged

@@ -103,7 +103,7 @@ func tuneGC(ctx context.Context, prepared memory.Heap) {
 			case busy:
 				prepared.Collapse()
 			case tidy:
-				prepared.KeepGaps()
+				prepared.DisableHugePages()
 				runtime.GC() // pools are only emptied by the second collection
 				debug.FreeOSMemory()
 			}

@@ -175,7 +175,7 @@ func (s *Store) Commit(index uint64) error {
 	}
 	if s.ahead != 0 && index >= s.ahead {
 		s.ahead = 0
-		s.behind.Store(false)
+		s.replaying.Store(false)
 	}
 	return nil
 }
@@ -202,7 +202,7 @@ func (s *Store) fatal(err error) error {
 	if err == nil {
 		return nil
 	}
-	s.Check(err)
+	s.CheckCorruption(err)
 	if s.w != nil {
 		var full bool
 		if full, err = s.w.c.explain(err); full {

@@ -104,9 +104,9 @@ func (r *replica) applyAnd(at func(stage string), records ...[]byte) []record.Re
 func (was *run) recover(t *testing.T, dir string) {
 	r := newReplica(t, dir)
 	local := r.restore(was.snapshot)
-	t.Logf("own file: %v, behind: %v", local, r.Behind())
+	t.Logf("own file: %v, behind: %v", local, r.Replaying())
 	for i := was.at; i < len(was.log); i++ {
-		if z, err := r.Freeze(false); r.Behind() && !errors.Is(err, sqlite.ErrBehind) {
+		if z, err := r.Freeze(false); r.Replaying() && !errors.Is(err, sqlite.ErrReplaying) {
 			t.Fatalf("a database that is ahead of the log was frozen: %v", err)
 		} else if err == nil {
 			if err := z.Release(); err != nil {
@@ -122,13 +122,13 @@ func (was *run) recover(t *testing.T, dir string) {
 		if got := r.changes(); got != was.changes[i] {
 			t.Fatalf("entry %d changes\n%s, want\n%s", i, got, was.changes[i])
 		}
-		if !r.Behind() {
+		if !r.Replaying() {
 			if got := r.digest(); got != was.sums[i] {
 				t.Fatalf("entry %d: another state", i)
 			}
 		}
 	}
-	if r.Behind() {
+	if r.Replaying() {
 		t.Error("it is ahead after the whole log")
 	}
 	checkIntegrity(t, r.path)

@@ -35,9 +35,9 @@ const (
 	blockBytes = 256 << 10
 )
 
-// ErrBehind is returned by Freeze while the database, from an earlier run, is ahead of
+// ErrReplaying is returned by Freeze while the database, from an earlier run, is ahead of
 // the replayed log.
-var ErrBehind = errors.New("sqlite: the database is ahead of the log's replay")
+var ErrReplaying = errors.New("sqlite: the database is ahead of the log's replay")
 
 // Frozen is the database after one entry. It does not change.
 type Frozen struct {
@@ -56,7 +56,7 @@ type Frozen struct {
 // can only compute a digest.
 func (s *Store) Freeze(files bool) (*Frozen, error) {
 	if s.ahead != 0 {
-		return nil, ErrBehind
+		return nil, ErrReplaying
 	}
 	z := &Frozen{s: s, at: s.at}
 	if s.w == nil || s.at.entry == 0 {
@@ -115,7 +115,7 @@ func (z *Frozen) Encode(emit func(block []byte) error) error {
 	}
 	var err error
 	if z.files, err = z.s.copy.update(z.image, z.Patch); err != nil {
-		z.s.Check(err)
+		z.s.CheckCorruption(err)
 		return fmt.Errorf("sqlite: copy the database: %w", err)
 	}
 	size := uint64(z.image.pages) * pageSize

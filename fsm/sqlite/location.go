@@ -29,13 +29,13 @@ type location struct {
 
 // Extensions of files next to the database.
 const (
-	asideEnding   = ".aside"    // an unusable database
-	restoreEnding = ".restore"  // the database of a snapshot, while it is read
-	copiesEnding  = ".snapshot" // the folder of the chunked copy
+	quarantineSuffix = ".aside"    // an unusable database
+	restoreEnding    = ".restore"  // the database of a snapshot, while it is read
+	copiesEnding     = ".snapshot" // the folder of the chunked copy
 )
 
 func newLocation(cfg Config) location {
-	h := location{path: cfg.Path, checkSpace: cfg.Room, replacing: &sync.RWMutex{}}
+	h := location{path: cfg.Path, checkSpace: cfg.CheckSpace, replacing: &sync.RWMutex{}}
 	if h.path != "" {
 		return h
 	}
@@ -83,27 +83,27 @@ func (h *location) remove() error {
 	return errors.Join(remove(h.path+"-wal"), remove(h.path+"-shm"), remove(h.path))
 }
 
-// setAside renames an unusable database, so that it can be examined.
-func (h *location) setAside() error {
+// quarantine renames an unusable database, so that it can be examined.
+func (h *location) quarantine() error {
 	if h.path == "" {
 		return h.remove()
 	}
 	for _, ending := range []string{"-wal", "-shm", ""} {
-		if err := os.Rename(h.path+ending, h.path+asideEnding+ending); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := os.Rename(h.path+ending, h.path+quarantineSuffix+ending); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
 	return durable.SyncDir(filepath.Dir(h.path))
 }
 
-// SetAside renames the database at path, which must not be open, so that it can be
+// Quarantine renames the database at path, which must not be open, so that it can be
 // examined.
-func SetAside(path string) error {
+func Quarantine(path string) error {
 	if _, err := os.Stat(filepath.Dir(path)); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	h := location{path: path}
-	return errors.Join(durable.RemoveAll(path+copiesEnding), h.setAside())
+	return errors.Join(durable.RemoveAll(path+copiesEnding), h.quarantine())
 }
 
 // FileBytes returns the size of the database files; 0 in memory.

@@ -153,7 +153,7 @@ func (x *Restore) Commit() error {
 	if s.ahead <= s.at.entry {
 		s.ahead = 0
 	}
-	s.behind.Store(s.ahead != 0)
+	s.replaying.Store(s.ahead != 0)
 	return nil
 }
 

@@ -70,7 +70,7 @@ func TestRelativePath(t *testing.T) {
 			t.Error(err)
 		}
 		r.open()
-		if !r.Behind() {
+		if !r.Replaying() {
 			t.Errorf("%s: nothing of the earlier run is there", path)
 		}
 		r.close()
@@ -86,7 +86,7 @@ func TestQueryTakesNoLastRoom(t *testing.T) {
 		t.Fatal(err)
 	}
 	full := fault.New(fault.InsufficientStorage, "the disk is nearly full")
-	s, err := sqlite.Open(sqlite.Config{Path: filepath.Join(dir, "test.db"), Open: true, Room: func(int64, bool) error { return full }})
+	s, err := sqlite.Open(sqlite.Config{Path: filepath.Join(dir, "test.db"), Open: true, CheckSpace: func(int64, bool) error { return full }})
 	if err != nil {
 		t.Fatal(err)
 	}

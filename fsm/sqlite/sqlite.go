@@ -45,10 +45,10 @@ type Config struct {
 	// Open opens the database at once, so that it can be queried. Otherwise the first
 	// SQL record opens it.
 	Open bool
-	// Room returns an error if a query must not use this many more bytes of the
+	// CheckSpace returns an error if a query must not use this many more bytes of the
 	// disk. frees is set for snapshots, which allow older ones to be removed. nil = no
 	// check.
-	Room func(bytes int64, frees bool) error
+	CheckSpace func(bytes int64, frees bool) error
 	// Readers is how many queries may run at a time, each with FilesPerReader open
 	// files. Others wait. 0 = 64.
 	Readers int
@@ -74,7 +74,7 @@ type Store struct {
 
 	at       position // the newest applied entry with SQL
 	ahead    uint64
-	logEnd   uint64        // see LogEnds
+	logEnd   uint64        // see SetLogEnd
 	saved    atomic.Uint64 // the entry of the newest snapshot: older ones are not needed in the replay log
 	entry    entry         // the current one
 	shared   *budget       // for all records since the savepoint; nil = there is none
@@ -82,9 +82,9 @@ type Store struct {
 	// committed is true from Commit to Next, while the writer has no transaction.
 	committed bool
 
-	// behind is set while the database, from an earlier run, contains entries that were
+	// replaying is set while the database, from an earlier run, contains entries that were
 	// not applied yet in this one, up to ahead.
-	behind atomic.Bool
+	replaying atomic.Bool
 }
 
 // Open opens the store. The database must not be read before a snapshot was restored or
@@ -114,7 +114,7 @@ func Open(cfg Config) (*Store, error) {
 	}
 	if err != nil && exists && s.isDamage(err) {
 		s.log.Warn("the SQL database cannot be used: it is set aside and will be restored", "path", cfg.Path, "error", err)
-		if err = s.location.setAside(); err == nil {
+		if err = s.location.quarantine(); err == nil {
 			err = s.open()
 		}
 	}
@@ -135,7 +135,7 @@ func (s *Store) open() error {
 		return errors.Join(err, w.close())
 	}
 	s.w, s.ahead = w, newest.entry
-	s.behind.Store(newest.entry != 0)
+	s.replaying.Store(newest.entry != 0)
 	return nil
 }
 
@@ -192,22 +192,22 @@ func (s *Store) Close() error {
 	err := s.disconnect()
 	err = errors.Join(err, s.checkpointer.close())
 	if s.damaged.Swap(false) {
-		err = errors.Join(err, s.location.setAside())
+		err = errors.Join(err, s.location.quarantine())
 	}
 	return errors.Join(err, s.location.close())
 }
 
-// LogEnds is called before the first restore, with the last entry that can be replayed. A database
+// SetLogEnd is called before the first restore, with the last entry that can be replayed. A database
 // with later ones, as in a copy of a running node's folder, is replaced by that of the snapshot.
-func (s *Store) LogEnds(index uint64) { s.logEnd = index }
+func (s *Store) SetLogEnd(index uint64) { s.logEnd = index }
 
-// Behind reports whether the database is ahead of the other stores, as after a crash.
+// Replaying reports whether the database is ahead of the other stores, as after a crash.
 // It must not be read until the log was replayed or a snapshot restored.
-func (s *Store) Behind() bool { return s.behind.Load() }
+func (s *Store) Replaying() bool { return s.replaying.Load() }
 
-// Check reports whether an error means that the database file is damaged. If so, the
+// CheckCorruption reports whether an error means that the database file is damaged. If so, the
 // node must stop; its next start restores the database from a snapshot and the log.
-func (s *Store) Check(err error) (damaged bool) {
+func (s *Store) CheckCorruption(err error) (damaged bool) {
 	if !s.isDamage(err) {
 		return false
 	}

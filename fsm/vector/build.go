@@ -53,7 +53,7 @@ const nodeBytes = 250
 func (p *plan) bytes(r *Reader) int64 {
 	n := int64(len(p.rows)) * int64(r.stride+nodeBytes)
 	if p.prev != nil {
-		n += p.prev.Bytes() - p.prev.Outside()
+		n += p.prev.Bytes() - p.prev.OffHeapBytes()
 	}
 	return n
 }
@@ -110,7 +110,7 @@ func (k *maintainer) buildNext(c *collection) (again bool, err error) {
 		// The graph can be used anyway, but must be rebuilt after a restart.
 		return true, fmt.Errorf("save: %w", err)
 	}
-	k.s.cfg.Saved()
+	k.s.cfg.OnGraphSaved()
 	return true, nil
 }
 
@@ -172,7 +172,7 @@ func (k *maintainer) planGrowth(c *collection, r *Reader) (p *plan, later bool) 
 		p.covered = row + 1
 	}
 	switch n := len(p.rows); {
-	case n >= max(k.s.cfg.Graph, nodes/growth):
+	case n >= max(k.s.cfg.MinGraphRows, nodes/growth):
 		return p, false
 	case nodes > 0 && n >= idleRows:
 		// Worthwhile once the writes have stopped.

@@ -209,7 +209,7 @@ func (r *Reader) countWithoutGraph(info *Info) {
 			info.Unindexed++
 		}
 	}
-	least, verb := r.of.cfg.Graph, "built"
+	least, verb := r.of.cfg.MinGraphRows, "built"
 	if g := r.index.growing(); g != nil && g.Len() > 0 {
 		least, verb = idleRows, "extended"
 	}

@@ -74,7 +74,7 @@ func copyDir(t *testing.T, from, to string) {
 func TestDamage(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(2, 1))
 	dir := t.TempDir()
-	b := newBed(t, Config{Dir: dir, Graph: 100, Workers: 1})
+	b := newBed(t, Config{Dir: dir, MinGraphRows: 100, Workers: 1})
 	b.create("c", 5, record.Cosine)
 	b.put("c", points(rnd, 0, 300, 5)...)
 	b.build("c")
@@ -105,7 +105,7 @@ func damaged(t *testing.T, s *snapshot, dir, name string, content []byte, want s
 	if err := os.WriteFile(filepath.Join(again, "c", name), content, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	b := newBed(t, Config{Dir: again, Graph: 100, Workers: 1})
+	b := newBed(t, Config{Dir: again, MinGraphRows: 100, Workers: 1})
 	local := b.restore(s)
 	if local && name == fileName {
 		t.Errorf("%s was damaged, and believed", name)
@@ -127,7 +127,7 @@ func damaged(t *testing.T, s *snapshot, dir, name string, content []byte, want s
 func TestLeftovers(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(8, 1))
 	dir := t.TempDir()
-	cfg := Config{Dir: dir, Graph: 100, Workers: 1}
+	cfg := Config{Dir: dir, MinGraphRows: 100, Workers: 1}
 	b := newBed(t, cfg)
 	b.create("c", 5, record.Cosine)
 	b.put("c", points(rnd, 0, 300, 5)...)

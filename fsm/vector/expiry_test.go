@@ -123,7 +123,7 @@ func TestExpired(t *testing.T) {
 // more; one that must delete all is refused.
 func TestDeleteManyPoints(t *testing.T) {
 	const points = 2*record.MaxDocDelete + 7
-	b := newBed(t, Config{Graph: 1 << 30})
+	b := newBed(t, Config{MinGraphRows: 1 << 30})
 	b.create("c", 1, record.Dot)
 	one := record.AppendVector(nil, []float32{1})
 	b.entry(func(c *record.Change) {
@@ -156,7 +156,7 @@ func TestDeleteManyPoints(t *testing.T) {
 // BenchmarkDeleteMatching looks at 100,000 points with 200 bytes of metadata and deletes
 // none.
 func BenchmarkDeleteMatching(b *testing.B) {
-	w := newBed(b, Config{Graph: 1 << 30})
+	w := newBed(b, Config{MinGraphRows: 1 << 30})
 	w.create("c", 1, record.Dot)
 	one := record.AppendVector(nil, []float32{1})
 	w.entry(func(c *record.Change) {

@@ -42,7 +42,7 @@ func newMaintainer(s *Store) *maintainer {
 	k := &maintainer{s: s, maintain: make(chan struct{}, 1), buildGraphs: make(chan struct{}, 1)}
 	k.ctx, k.cancel = context.WithCancel(context.Background())
 	k.wg.Go(func() { k.loop(k.maintain, quickPeriod, k.quickRound) })
-	if !s.cfg.Unsearched {
+	if !s.cfg.NoIndex {
 		k.wg.Go(func() { k.loop(k.buildGraphs, buildPeriod, k.build) })
 	}
 	return k
@@ -184,7 +184,7 @@ func (k *maintainer) encode(c *collection) {
 			}
 		case !chunk.full(r.rows):
 			return
-		case chunk.codes.Load() == nil && !k.s.cfg.Unsearched:
+		case chunk.codes.Load() == nil && !k.s.cfg.NoIndex:
 			if quantizer == nil {
 				quantizer, err = d.train(r)
 			}

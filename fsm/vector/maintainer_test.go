@@ -40,7 +40,7 @@ func tryRestore(t *testing.T, s *Store, blocks [][]byte, attached []byte) error 
 func TestGraphsAreKept(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(4, 1))
 	dir := t.TempDir()
-	cfg := Config{Dir: dir, Graph: 500, Workers: 2}
+	cfg := Config{Dir: dir, MinGraphRows: 500, Workers: 2}
 	b := newBed(t, cfg)
 	b.create("c", 8, record.Cosine)
 	batch := points(rnd, 0, 2000, 8)
@@ -56,7 +56,7 @@ func TestGraphsAreKept(t *testing.T) {
 	if !restarted.restore(s) {
 		t.Error("a restart read the snapshot")
 	}
-	installed := newBed(t, Config{Dir: t.TempDir(), Graph: 500})
+	installed := newBed(t, Config{Dir: t.TempDir(), MinGraphRows: 500})
 	installed.restore(s)
 	for what, b := range map[string]*bed{"restart": restarted, "install": installed} {
 		if info := b.info("c"); info.Unindexed != 0 || info.Builds != 0 || info.Segments != 1 {
@@ -124,7 +124,7 @@ func TestVacuumBesideWrites(t *testing.T) {
 
 func vacuumBesideWrites(t *testing.T, dir string) {
 	rnd := rand.New(rand.NewPCG(5, 1))
-	b, twin := newBed(t, Config{Dir: dir, Graph: 300, Workers: 1}), newBed(t, Config{})
+	b, twin := newBed(t, Config{Dir: dir, MinGraphRows: 300, Workers: 1}), newBed(t, Config{})
 	for _, b := range []*bed{b, twin} {
 		b.create("c", 4, record.Cosine)
 	}
@@ -177,7 +177,7 @@ func vacuumsLess(b *bed, n uint64) bool {
 // TestVacuumByItself has dead rows outnumber the living.
 func TestVacuumByItself(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(6, 1))
-	b := newBed(t, Config{Dir: t.TempDir(), Graph: 1 << 20})
+	b := newBed(t, Config{Dir: t.TempDir(), MinGraphRows: 1 << 20})
 	b.create("c", 2, record.Dot)
 	batch := points(rnd, 0, 1000, 2)
 	for range 12 {
@@ -223,7 +223,7 @@ func TestDrop(t *testing.T) {
 func TestNoRoom(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(7, 1))
 	full := fault.New(fault.InsufficientStorage, "full")
-	b := newBed(t, Config{Dir: t.TempDir(), Graph: 100, Room: func(int64, bool) error { return full }})
+	b := newBed(t, Config{Dir: t.TempDir(), MinGraphRows: 100, CheckSpace: func(int64, bool) error { return full }})
 	b.create("c", 4, record.Cosine)
 	batch := points(rnd, 0, 300, 4)
 	b.put("c", batch...)
@@ -244,7 +244,7 @@ func TestNoRoom(t *testing.T) {
 // it again, and then more. A restart in between loses none.
 func TestGraphsAreSavedWhenGrown(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(4, 2))
-	cfg := Config{Dir: t.TempDir(), Graph: 500, Workers: 2}
+	cfg := Config{Dir: t.TempDir(), MinGraphRows: 500, Workers: 2}
 	b := newBed(t, cfg)
 	b.create("c", 8, record.Cosine)
 	saved := func() string {

@@ -16,7 +16,7 @@ type mapped struct{ bytes []byte }
 // mapFile maps size bytes of a file, until the garbage collector finds that the result is
 // not in use. It returns nil if addresses are scarce or the system refuses.
 func mapFile(f *os.File, size int64) *mapped {
-	if !memory.Affords(size) {
+	if !memory.CanMap(size) {
 		return nil
 	}
 	b, err := unix.Mmap(int(f.Fd()), 0, int(size), unix.PROT_READ, unix.MAP_SHARED)

@@ -50,7 +50,7 @@ const modelDim = 9
 func newModel(t *testing.T, metric record.Metric, seed uint64) *model {
 	m := &model{t: t, rnd: rand.New(rand.NewPCG(seed, 7)), dir: t.TempDir(), twin: twin{}, now: 1000}
 	m.disk = newBed(t, m.config())
-	m.mem = newBed(t, Config{Graph: 1 << 30})
+	m.mem = newBed(t, Config{MinGraphRows: 1 << 30})
 	for _, b := range m.beds() {
 		b.create("c", modelDim, metric)
 	}
@@ -58,7 +58,9 @@ func newModel(t *testing.T, metric record.Metric, seed uint64) *model {
 }
 
 // config has the vectors of all but the first rows read from the file.
-func (m *model) config() Config { return Config{Dir: m.dir, Graph: 200, Workers: 2, Resident: 1} }
+func (m *model) config() Config {
+	return Config{Dir: m.dir, MinGraphRows: 200, Workers: 2, Resident: 1}
+}
 
 func (m *model) beds() []*bed { return []*bed{m.disk, m.mem} }
 

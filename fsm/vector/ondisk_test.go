@@ -18,7 +18,7 @@ import (
 
 // onDisk has the vectors of all but the first rows read from the file.
 func onDisk(t *testing.T) Config {
-	return Config{Dir: t.TempDir(), Graph: 1 << 30, Resident: 1}
+	return Config{Dir: t.TempDir(), MinGraphRows: 1 << 30, Resident: 1}
 }
 
 // awaitDropped waits until full chunks have left memory.

@@ -90,7 +90,7 @@ func TestSnapshotKeepsItsFiles(t *testing.T) {
 	} {
 		t.Run(what, func(t *testing.T) {
 			dir := t.TempDir()
-			b := newBed(t, Config{Dir: dir, Graph: 100, Workers: 1, OpenFiles: 1})
+			b := newBed(t, Config{Dir: dir, MinGraphRows: 100, Workers: 1, OpenFiles: 1})
 			b.create("c", 5, record.Cosine)
 			b.put("c", points(rand.New(rand.NewPCG(1, 1)), 0, 300, 5)...)
 			b.build("c")

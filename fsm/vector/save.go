@@ -44,7 +44,7 @@ func (k *maintainer) save(c *collection, d *data, place int, g *hnsw.Graph) erro
 	if c.dir == "" {
 		return nil
 	}
-	if err := k.s.cfg.Room(g.Bytes(), false); err != nil {
+	if err := k.s.cfg.CheckSpace(g.Bytes(), false); err != nil {
 		return err
 	}
 	files := slices.Clone(d.graphs)

@@ -23,25 +23,25 @@ type Config struct {
 	Dir     string // contains a folder for each collection; empty = in memory
 	Workers int    // goroutines that build a graph; 0 = one per core, up to 4
 	// OpenFiles is how many collections may have an open file; 0 = 256.
-	OpenFiles int
-	Graph     int // minimum number of rows for a graph; 0 = 4096
-	// Unsearched is set for a store that nobody searches: it makes no codes and no graphs, but
+	OpenFiles    int
+	MinGraphRows int // minimum number of rows for a graph; 0 = 4096
+	// NoIndex is set for a store that nobody searches: it makes no codes and no graphs, but
 	// keeps the graphs that it is given.
-	Unsearched bool
+	NoIndex bool
 	// Resident is how many bytes of vectors stay in memory, until SetResident. Others are
 	// read from the files. 0 = 768 MiB.
 	Resident int64
 	// Cache holds the indexes of metadata; nil = there is no limit.
 	Cache *cache.Cache
-	// Room is called before an optional file of this size is written; an error
+	// CheckSpace is called before an optional file of this size is written; an error
 	// prevents that for now. frees says that it replaces a larger file. nil = no check.
-	Room func(bytes int64, frees bool) error
-	// Saved is called after a graph was written to disk. A snapshot then helps the next
+	CheckSpace func(bytes int64, frees bool) error
+	// OnGraphSaved is called after a graph was written to disk. A snapshot then helps the next
 	// start, which can load the graph. It must not block. It may be nil.
-	Saved func()
-	// Vacuumed is called after a file was replaced by a smaller one. It must not block.
+	OnGraphSaved func()
+	// OnVacuum is called after a file was replaced by a smaller one. It must not block.
 	// It may be nil.
-	Vacuumed func()
+	OnVacuum func()
 	Logger   *slog.Logger
 }
 
@@ -95,20 +95,20 @@ func Open(cfg Config) (*Store, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	if cfg.Room == nil {
-		cfg.Room = func(int64, bool) error { return nil }
+	if cfg.CheckSpace == nil {
+		cfg.CheckSpace = func(int64, bool) error { return nil }
 	}
-	if cfg.Saved == nil {
-		cfg.Saved = func() {}
+	if cfg.OnGraphSaved == nil {
+		cfg.OnGraphSaved = func() {}
 	}
-	if cfg.Vacuumed == nil {
-		cfg.Vacuumed = func() {}
+	if cfg.OnVacuum == nil {
+		cfg.OnVacuum = func() {}
 	}
 	if cfg.Cache == nil {
 		cfg.Cache = cache.New()
 	}
-	if cfg.Graph == 0 {
-		cfg.Graph = minGraph
+	if cfg.MinGraphRows == 0 {
+		cfg.MinGraphRows = minGraph
 	}
 	if cfg.Resident == 0 {
 		cfg.Resident = defaultResident

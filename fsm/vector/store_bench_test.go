@@ -31,7 +31,7 @@ func BenchmarkApply(b *testing.B) {
 	for name, dir := range map[string]string{"memory": "", "disk": b.TempDir()} {
 		b.Run(name, func(b *testing.B) {
 			rnd := rand.New(rand.NewPCG(1, 1))
-			bed := newBed(b, Config{Dir: dir, Graph: 1 << 30})
+			bed := newBed(b, Config{Dir: dir, MinGraphRows: 1 << 30})
 			bed.create("c", benchDim, record.Cosine)
 			batch := record.VectorPutBatch{Collection: []byte("c"), Items: benchItems(rnd, 0, benchBatch, benchDim)}
 			b.SetBytes(4 * benchDim * benchBatch)
@@ -54,7 +54,7 @@ func BenchmarkPut(b *testing.B) {
 	for _, collections := range []int{1, 500} {
 		b.Run(fmt.Sprintf("collections=%d", collections), func(b *testing.B) {
 			rnd := rand.New(rand.NewPCG(1, 1))
-			bed := newBed(b, Config{Dir: b.TempDir(), Graph: 1 << 30})
+			bed := newBed(b, Config{Dir: b.TempDir(), MinGraphRows: 1 << 30})
 			for i := range collections {
 				bed.create(fmt.Sprint(i), 8, record.Cosine)
 			}

@@ -25,12 +25,12 @@ func (r *Reader) memory() int64 {
 	return size
 }
 
-// Outside returns how many bytes the graphs take outside of Go's heap.
-func (s *Store) Outside() uint64 {
+// OffHeapBytes returns how many bytes the graphs take outside of Go's heap.
+func (s *Store) OffHeapBytes() uint64 {
 	var size int64
 	for _, c := range s.maintainer.collections() {
 		for _, g := range c.data.Load().index.Load().graphs {
-			size += g.Outside()
+			size += g.OffHeapBytes()
 		}
 	}
 	return uint64(size)

@@ -44,7 +44,7 @@ func TestSmallCollections(t *testing.T) {
 // why that does.
 func TestUnindexedEnds(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
-	b := newBed(t, Config{Graph: 300})
+	b := newBed(t, Config{MinGraphRows: 300})
 	b.create("c", 8, record.Cosine)
 	want := func(scanned uint64, reason string) {
 		t.Helper()

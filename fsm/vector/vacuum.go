@@ -104,7 +104,7 @@ func (k *maintainer) vacuum(c *collection) (reclaimed int64, err error) {
 	m := &vacuumRun{k: k, c: c, from: d}
 	if c.dir != "" {
 		// Dead rows are not copied.
-		if err := k.s.cfg.Room(r.bytes/int64(max(r.rows, 1))*int64(r.live), true); err != nil {
+		if err := k.s.cfg.CheckSpace(r.bytes/int64(max(r.rows, 1))*int64(r.live), true); err != nil {
 			return 0, err
 		}
 	}
@@ -122,7 +122,7 @@ func (k *maintainer) vacuum(c *collection) (reclaimed int64, err error) {
 	if err != nil {
 		return 0, errors.Join(fmt.Errorf("vacuum %s: %w", c.name, err), m.abandon())
 	}
-	k.s.cfg.Vacuumed()
+	k.s.cfg.OnVacuum()
 	k.s.log.Info("collection vacuumed", "collection", c.name, "points", r.live, "reclaimed_bytes", reclaimed)
 	return reclaimed, k.saveRenumbered(m)
 }

@@ -18,8 +18,8 @@ const (
 	shedShare = 16
 )
 
-// SetSpare sets how many more bytes of memory the graphs may take. Until then there is no limit.
-func (s *Store) SetSpare(bytes int64) {
+// SetHeadroom sets how many more bytes of memory the graphs may take. Until then there is no limit.
+func (s *Store) SetHeadroom(bytes int64) {
 	if before := s.spare.Swap(bytes); bytes <= 0 || bytes-bytes/8 > before {
 		s.maintainer.wake()
 	}

@@ -15,7 +15,7 @@ import (
 func TestWornGraphAndMemory(t *testing.T) {
 	for name, spare := range map[string]int64{"more": math.MaxInt64, "none": 0} {
 		t.Run(name, func(t *testing.T) {
-			cfg := Config{Dir: t.TempDir(), Graph: 200, Resident: 1}
+			cfg := Config{Dir: t.TempDir(), MinGraphRows: 200, Resident: 1}
 			b, all := newBed(t, cfg), points(rand.New(rand.NewPCG(1, 1)), 0, 3000, 16)
 			nodes := func() (n int) {
 				_, r := b.s.maintainer.current(b.s.collections["c"])
@@ -27,7 +27,7 @@ func TestWornGraphAndMemory(t *testing.T) {
 			b.create("c", 16, record.Cosine)
 			b.put("c", all...)
 			b.build("c")
-			b.s.SetSpare(1000)
+			b.s.SetHeadroom(1000)
 			for _, p := range all[:1000] {
 				b.delete("c", p.ID)
 			}
@@ -36,7 +36,7 @@ func TestWornGraphAndMemory(t *testing.T) {
 			}
 			want := b.digest()
 			frozen := b.s.Freeze(b.offset, true) // keeps the old files for a while
-			b.s.SetSpare(spare)
+			b.s.SetHeadroom(spare)
 			b.eventually("a graph of the living", func() bool { return nodes() == 2000 })
 			b.build("c") // waits until it is saved
 			if err := frozen.Release(); err != nil {
@@ -49,7 +49,7 @@ func TestWornGraphAndMemory(t *testing.T) {
 				t.Errorf("files of graphs: %q", files)
 			}
 			s := b.snapshot()
-			b = newBed(t, Config{Dir: t.TempDir(), Unsearched: true})
+			b = newBed(t, Config{Dir: t.TempDir(), NoIndex: true})
 			if b.restore(s); b.digest() != want || nodes() != 2000 {
 				t.Errorf("a copy has other points, or %d nodes", nodes())
 			}
@@ -61,7 +61,7 @@ func TestWornGraphAndMemory(t *testing.T) {
 // maintenance brings them into memory.
 func TestLargeCollectionIsReadLater(t *testing.T) {
 	const dim = 2048
-	from, to := newBed(t, onDisk(t)), newBed(t, Config{Dir: t.TempDir(), Graph: 1 << 30})
+	from, to := newBed(t, onDisk(t)), newBed(t, Config{Dir: t.TempDir(), MinGraphRows: 1 << 30})
 	from.create("c", dim, record.Cosine)
 	from.put("c", points(rand.New(rand.NewPCG(1, 1)), 0, lazyBytes/4/dim, dim)...)
 	inMemory := func() bool {

@@ -98,8 +98,8 @@ func (g *Graph) Bytes() int64 {
 	return int64(unsafe.Sizeof(*g)) + int64(len(g.codes)) + 4*int64(words)
 }
 
-// Outside returns how much of that is outside of Go's heap.
-func (g *Graph) Outside() int64 {
+// OffHeapBytes returns how much of that is outside of Go's heap.
+func (g *Graph) OffHeapBytes() int64 {
 	if g.region == nil {
 		return 0
 	}

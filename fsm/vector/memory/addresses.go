@@ -19,9 +19,9 @@ func AddressSpace() (limit, used int64, limited bool) {
 	return int64(space.Cur), used * int64(os.Getpagesize()), err == nil
 }
 
-// Affords reports whether an optional mapping of size bytes would leave half of the address space
+// CanMap reports whether an optional mapping of size bytes would leave half of the address space
 // free. Go's runtime crashes if it finds no addresses for its heap.
-func Affords(size int64) bool {
+func CanMap(size int64) bool {
 	limit, used, limited := AddressSpace()
 	return !limited || used+size <= limit/2
 }

@@ -32,15 +32,15 @@ func Prepare(size int64) Heap {
 	return heap
 }
 
-// KeepGaps is called before memory is returned to the system, which would otherwise slowly fill
+// DisableHugePages is called before memory is returned to the system, which would otherwise slowly fill
 // the gaps again to make huge pages.
-func (h Heap) KeepGaps() {
+func (h Heap) DisableHugePages() {
 	for _, s := range h {
 		s.advise(false)
 	}
 }
 
-// Collapse undoes KeepGaps, and moves what is in use to huge pages. It may wait for the system
+// Collapse undoes DisableHugePages, and moves what is in use to huge pages. It may wait for the system
 // to find some.
 func (h Heap) Collapse() {
 	for _, s := range h {

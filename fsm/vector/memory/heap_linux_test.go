@@ -24,8 +24,8 @@ func TestHeapAsksForHugePages(t *testing.T) {
 		}
 	}
 	want("Prepare", "hg")
-	heap.KeepGaps()
-	want("KeepGaps", "nh")
+	heap.DisableHugePages()
+	want("DisableHugePages", "nh")
 	heap.Collapse()
 	want("Collapse", "hg")
 }

@@ -19,7 +19,7 @@ type Region struct {
 // Reserve returns an empty region with space for size bytes. It returns nil if the
 // system does not offer that.
 func Reserve(size int) *Region {
-	if !Affords(int64(size)) {
+	if !CanMap(int64(size)) {
 		return nil
 	}
 	all := reserve((size + hugePage - 1) / hugePage * hugePage)
