@@ -183,6 +183,9 @@ func (f *FSM) Cache() *cache.Cache { return f.cache }
 // SQL returns the SQL store, for its methods that are safe for concurrent use.
 func (f *FSM) SQL() *sqlite.Store { return f.view.SQL }
 
+// Vectors returns the vector store, for maintenance.
+func (f *FSM) Vectors() *vector.Store { return f.view.Vectors }
+
 // EncodeEntry appends to dst an entry that holds records, stamped with the store's
 // clock. It is called on the leader of term, once at a time, but beside Apply.
 func (f *FSM) EncodeEntry(dst []byte, term uint64, records [][]byte) []byte {

@@ -94,8 +94,9 @@ func (t *Table) Do(c *record.Change, rec *record.Idempotent, apply func(rec []by
 	if err != nil {
 		return record.Result{}, err
 	}
-	// What older kinds of records leave in the table is fixed.
-	if res.Fault != nil && res.Fault.Code == fault.Overloaded && record.FormatOf(rec.Record) >= 2 {
+	// Records of older formats store this refusal like any other; their effect must not
+	// change.
+	if res.Fault != nil && res.Fault.Code == fault.Overloaded && record.FormatOf(rec.Record) >= record.FormatRetryOverloaded {
 		return res, nil
 	}
 	t.remember(&row{key: named, sum: sum, time: c.Time, outcome: t.outcome(&res)})

@@ -1,14 +1,3 @@
-// Package record is the versioned wire format of everything that is written
-// down: entries (what one Raft log entry holds), the records in them (one
-// write each, as the client meant it), results (what applying a record
-// answered) and events (what it changed). Golden files in testdata freeze
-// every version; a layout never changes once released, a new one gets a new
-// version byte or kind.
-//
-// All integers are unsigned varints (LEB128, as encoding/binary) unless said
-// otherwise; byte strings are a varint length and the bytes. Every value has
-// exactly one encoding: a longer varint, an unknown flag or trailing bytes do
-// not decode, so that equal bytes and equal meaning are the same thing.
 package record
 
 import (
@@ -165,3 +154,32 @@ func Chain(before uint64, data ...[]byte) uint64 {
 	}
 	return d.Sum64()
 }
+
+// operations reads the number of operations in a batch.
+func (r *Reader) operations(what string) int { return r.atMost(MaxBatch, what) }
+
+// atMost reads a number of items that must not exceed most.
+func (r *Reader) atMost(most int, what string) int {
+	n := r.Count(what)
+	if n > most {
+		r.fail(what)
+		return 0
+	}
+	return n
+}
+
+func expectKind(r *Reader, want Kind) {
+	if Kind(r.Byte("record kind")) != want && r.err == nil {
+		r.fail("record kind")
+	}
+}
+
+func appendBool(dst []byte, b bool) []byte {
+	if b {
+		return append(dst, 1)
+	}
+	return append(dst, 0)
+}
+
+// hasFlag reports whether a record whose second byte holds its flags has one of mask.
+func hasFlag(rec []byte, mask byte) bool { return len(rec) > 1 && rec[1]&mask != 0 }

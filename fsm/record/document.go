@@ -64,6 +64,15 @@ func DecodeDocPatch(rec []byte) (DocPatch, error) {
 	return p, r.Done("patch")
 }
 
+func (p *DocPatch) validate() error {
+	if err := checkDocumentKey(p.Key); err != nil || len(p.Patch) > 0 {
+		return err
+	}
+	return fault.New(fault.InvalidArgument, "patch is empty")
+}
+
+func (p *DocPatch) size() int { return overhead + len(p.Key) + len(p.Patch) }
+
 // MaxDocDelete is the maximum number of documents or points that one record with a filter
 // deletes.
 const MaxDocDelete = 10_000
@@ -103,6 +112,9 @@ func (d *DocDelete) append(dst []byte, kind Kind) []byte {
 // rec.
 func DecodeDocDelete(rec []byte) (DocDelete, error) { return decodeDelete(rec, KindDocDelete) }
 
+func (d *DocDelete) validate() error { return checkCollection(d.Collection) }
+func (d *DocDelete) size() int       { return overhead + len(d.Collection) + len(d.Filter) }
+
 // DecodeDeleteByFilter parses a record of KindDocDelete or KindVectorDeleteMatching.
 func DecodeDeleteByFilter(rec []byte) (DocDelete, error) {
 	if KindOf(rec) == KindVectorDeleteMatching {
@@ -120,24 +132,13 @@ func decodeDelete(rec []byte, kind Kind) (DocDelete, error) {
 	return d, r.Done("delete")
 }
 
-func appendBool(dst []byte, b bool) []byte {
-	if b {
-		return append(dst, 1)
+// formatOfDelete returns the format function of a kind with the layout of DocDelete, given
+// the format that introduced the kind.
+func formatOfDelete(first uint64) func(rec []byte) uint64 {
+	return func(rec []byte) uint64 {
+		if hasFlag(rec, flagDeleteText) {
+			return 5
+		}
+		return first
 	}
-	return append(dst, 0)
-}
-
-// formatOfDelete returns the format of a DocDelete, given the one of its kind.
-func formatOfDelete(rec []byte, format uint64) uint64 {
-	if len(rec) > 1 && rec[1]&flagDeleteText != 0 {
-		return 5
-	}
-	return format
-}
-
-func checkDocumentKey(key []byte) error {
-	if _, _, ok := SplitDocumentKey(string(key)); !ok {
-		return fault.New(fault.InvalidArgument, "this is not the key of a document")
-	}
-	return checkKey(key)
 }

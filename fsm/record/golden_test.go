@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -131,11 +132,10 @@ func eventSamples() []sample {
 	}
 }
 
-// TestGolden holds every layout to the bytes that were once written down:
-// a program of any later version must read them, and write the same.
-func TestGolden(t *testing.T) {
+// goldenSamples returns all samples by their file in testdata.
+func goldenSamples() map[string][]sample {
 	ttlResults, ttlEvents := vectorTTLOutcomes()
-	for file, samples := range map[string][]sample{
+	return map[string][]sample{
 		"entry-v1.golden":         entrySamples(),
 		"record-v1.golden":        recordSamples(),
 		"result-v1.golden":        resultSamples(),
@@ -151,9 +151,40 @@ func TestGolden(t *testing.T) {
 		"tx-result-v1.golden":     txResultSamples(),
 		"idempotent-v1.golden":    idempotentSamples(),
 		"versioned-v1.golden":     versionedSamples(),
+		"capture-v1.golden":       captureSamples(),
 		"doc-record-v1.golden":    docSamples(),
 		"doc-result-v1.golden":    docResultSamples(),
-	} {
+	}
+}
+
+// samplesOf returns the golden samples whose value is a T.
+func samplesOf[T any]() []sample {
+	return slices.DeleteFunc(allSamples(), func(s sample) bool { return !is[T](s) })
+}
+
+// allRecordSamples returns the golden samples that are records.
+func allRecordSamples() []sample {
+	return slices.DeleteFunc(allSamples(), func(s sample) bool {
+		return is[record.Entry](s) || is[record.Result](s) || is[record.Event](s)
+	})
+}
+
+func allSamples() (all []sample) {
+	files := goldenSamples()
+	for _, file := range slices.Sorted(maps.Keys(files)) {
+		all = append(all, files[file]...)
+	}
+	return all
+}
+
+func is[T any](s sample) bool {
+	_, ok := s.value.(T)
+	return ok
+}
+
+// TestGolden pins every layout: all later versions must read and write the same bytes.
+func TestGolden(t *testing.T) {
+	for file, samples := range goldenSamples() {
 		path := filepath.Join("testdata", file)
 		if *update {
 			writeGolden(t, path, samples)
@@ -164,6 +195,50 @@ func TestGolden(t *testing.T) {
 		}
 		for _, s := range samples {
 			t.Run(file+"/"+s.name, func(t *testing.T) { checkGolden(t, s, golden[s.name]) })
+		}
+	}
+}
+
+// TestEveryKindIsGolden checks that TestGolden has a record and a result of every kind.
+func TestEveryKindIsGolden(t *testing.T) {
+	records, results := map[record.Kind]bool{}, map[record.Kind]bool{}
+	for _, s := range allRecordSamples() {
+		records[record.KindOf(s.bytes)] = true
+	}
+	for _, s := range samplesOf[record.Result]() {
+		res := s.value.(record.Result)
+		for _, r := range append(res.Batch, res) {
+			// A refusal has no fields, but it is the only result of KindIdempotent.
+			results[r.Kind] = results[r.Kind] || r.Fault == nil || r.Kind == record.KindIdempotent
+		}
+	}
+	for _, kind := range record.Kinds() {
+		if !records[kind] {
+			t.Errorf("%v has no golden record", kind)
+		}
+		if !results[kind] && record.HasResult(kind) {
+			t.Errorf("%v has no golden result", kind)
+		}
+	}
+}
+
+// TestFormatOfEveryKind checks that no kind claims a format whose programs do not have it.
+func TestFormatOfEveryKind(t *testing.T) {
+	// The highest kind of each released format. All others belong to the next one.
+	released := []record.Kind{0: 17, 1: 18, 2: 20, 3: 21, 4: 23, 5: 23, 6: 24}
+	oldest := map[record.Kind]uint64{}
+	for _, s := range allRecordSamples() {
+		kind, format := record.KindOf(s.bytes), record.FormatOf(s.bytes)
+		if format > record.Format {
+			t.Errorf("%s has format %d: raise record.Format", s.name, format)
+		}
+		if other, ok := oldest[kind]; !ok || format < other {
+			oldest[kind] = format
+		}
+	}
+	for kind, format := range oldest {
+		if want, _ := slices.BinarySearch(released, kind); format != uint64(want) {
+			t.Errorf("%v has format %d, want %d", kind, format, want)
 		}
 	}
 }

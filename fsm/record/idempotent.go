@@ -28,3 +28,11 @@ func DecodeIdempotent(rec []byte) (Idempotent, error) {
 	}
 	return i, r.Done("named record")
 }
+
+func (i *Idempotent) validate() error { return nil }
+func (i *Idempotent) size() int       { return overhead + len(i.Principal) + len(i.Key) + len(i.Record) }
+
+func splitIdempotent(rec []byte) ([][]byte, error) {
+	i, err := DecodeIdempotent(rec)
+	return [][]byte{i.Record}, err
+}

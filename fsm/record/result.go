@@ -2,34 +2,50 @@ package record
 
 import "github.com/kissvdb/kissvdb/internal/fault"
 
-// Result is what applying one record answered, the same on every node.
-// Which fields have a meaning depends on the record: a state put has Revision
-// and ExpiresAt, a delete Deleted, an expire Count, a checksum Index, a batch
-// or transaction Batch (or, atomic and refused, Fault with its operation), SQL
-// one SQL result per statement (or Fault, with the operation where there were
-// several). A script has SQLTotal, too. A patch is a put with its Value, and a
-// delete by a filter has Count and More. What else is done to vectors has none of them, nor has a check.
-// A record that a client named answers what the record in it answered;
-// KindIdempotent is only the kind of its own refusals.
+// Result is the outcome of applying one record, the same on every node. The table of kinds
+// defines which fields a kind uses. A refusal has only the header and Fault, which names
+// the operation if the record has several. An idempotent record returns the result of the
+// record it wraps; KindIdempotent marks only its own refusals.
 //
-// Layout: version byte, kind, flags, offset, then per kind; a fault is its
-// code byte, message, and with flagOperation the operation's index.
+// Layout: version byte, kind, flags, offset, then the fields of the kind in the order of
+// resultFields. A refusal has instead the fault's code byte, its message, and with
+// flagOperation the index of the operation.
 type Result struct {
-	Kind      Kind
-	Offset    uint64       // the record's last event, or the offset at its apply if it made none
-	Fault     *fault.Error // nil on success
-	Replayed  bool         // an earlier record of the same name has answered this
+	// The header.
+	Kind     Kind
+	Offset   uint64       // of the record's last event; the current offset if it caused none
+	Fault    *fault.Error // nil on success
+	Replayed bool         // this is the stored result of the same idempotency key
+	Deleted  bool
+
 	Revision  uint64
 	ExpiresAt uint64 // Unix ms; 0 = never
-	Deleted   bool
-	Count     uint64
-	More      bool   // more documents match
 	Value     []byte // of a patched document
+	Count     uint64
+	More      bool // more items match
 	Index     uint64
-	Batch     []Result    // of a vector batch, each of KindVectorPut or KindVectorDelete; of a transaction, each of its operation's kind
-	SQL       []SQLResult // of a script only the first
-	SQLTotal  SQLTotal    // of a script alone
+	Batch     []Result    // one per item of a batch or operation of a transaction
+	SQLTotal  SQLTotal    // of a script
+	SQL       []SQLResult // one per statement; of a script only the first ones
 }
+
+// resultFields is the set of fields that a result encodes after its header. A new one goes
+// at the end, because the order is that of the layout.
+type resultFields uint16
+
+const (
+	borrowed       resultFields = 1 << iota // no result has this kind: the record returns that of another
+	headerOnly                              // no further fields
+	withRevision                            // Revision, ExpiresAt
+	withValue                               // Value
+	withCount                               // Count
+	withMore                                // More
+	withIndex                               // Index
+	withBatch                               // Batch, of the kind kindInfo.item
+	withOperations                          // Batch, of any kinds that InTx allows
+	withSQLTotal                            // SQLTotal
+	withSQL                                 // SQL
+)
 
 const (
 	resultVersion = 1
@@ -68,30 +84,36 @@ func (res *Result) append(dst []byte) []byte {
 		}
 		return dst
 	}
-	switch res.Kind {
-	case KindStatePut:
-		dst = AppendUint(dst, res.Revision)
-		dst = AppendUint(dst, res.ExpiresAt)
-	case KindStateExpire:
-		dst = AppendUint(dst, res.Count)
-	case KindDocPatch:
-		dst = AppendUint(dst, res.Revision)
-		dst = AppendUint(dst, res.ExpiresAt)
+	return res.appendFields(dst, kinds[res.Kind].result)
+}
+
+func (res *Result) appendFields(dst []byte, fields resultFields) []byte {
+	if fields&withRevision != 0 {
+		dst = AppendUint(AppendUint(dst, res.Revision), res.ExpiresAt)
+	}
+	if fields&withValue != 0 {
 		dst = AppendBytes(dst, res.Value)
-	case KindDocDelete, KindVectorDeleteMatching:
+	}
+	if fields&withCount != 0 {
 		dst = AppendUint(dst, res.Count)
+	}
+	if fields&withMore != 0 {
 		dst = appendBool(dst, res.More)
-	case KindChecksum:
+	}
+	if fields&withIndex != 0 {
 		dst = AppendUint(dst, res.Index)
-	case KindStateBatch, KindVectorPutBatch, KindVectorDeleteBatch, KindTx:
+	}
+	if fields&(withBatch|withOperations) != 0 {
 		dst = AppendUint(dst, uint64(len(res.Batch)))
 		for i := range res.Batch {
 			dst = res.Batch[i].append(dst)
 		}
-	case KindSQLExec:
+	}
+	if fields&withSQLTotal != 0 {
+		dst = res.SQLTotal.append(dst)
+	}
+	if fields&withSQL != 0 {
 		dst = appendSQLResults(dst, res.SQL)
-	case KindSQLScript:
-		dst = appendSQLResults(res.SQLTotal.append(dst), res.SQL)
 	}
 	return dst
 }
@@ -111,6 +133,9 @@ func DecodeResult(b []byte) (Result, error) {
 
 // decodeResult reads what follows the kind.
 func decodeResult(r *Reader, kind Kind) Result {
+	if fields := kinds[kind].result; fields == 0 || fields == borrowed {
+		r.fail("result kind")
+	}
 	res := Result{Kind: kind}
 	flags := r.flags(flagFault|flagOperation|flagDeleted|flagReplayed, "result flags")
 	if flags&(flagFault|flagOperation) == flagOperation {
@@ -123,36 +148,38 @@ func decodeResult(r *Reader, kind Kind) Result {
 		res.Fault = decodeFault(r, flags, res.Offset)
 		return res
 	}
-	switch res.Kind {
-	case KindStatePut:
-		res.Revision = r.Uint("result revision")
-		res.ExpiresAt = r.Uint("result expiry")
-	case KindStateExpire:
-		res.Count = r.Uint("result count")
-	case KindDocPatch:
-		res.Revision = r.Uint("result revision")
-		res.ExpiresAt = r.Uint("result expiry")
+	res.decodeFields(r, &kinds[kind])
+	return res
+}
+
+func (res *Result) decodeFields(r *Reader, k *kindInfo) {
+	if k.result&withRevision != 0 {
+		res.Revision, res.ExpiresAt = r.Uint("result revision"), r.Uint("result expiry")
+	}
+	if k.result&withValue != 0 {
 		res.Value = r.Bytes("result value")
-	case KindDocDelete, KindVectorDeleteMatching:
+	}
+	if k.result&withCount != 0 {
 		res.Count = r.Uint("result count")
+	}
+	if k.result&withMore != 0 {
 		res.More = r.flags(1, "result more") != 0
-	case KindChecksum:
+	}
+	if k.result&withIndex != 0 {
 		res.Index = r.Uint("result index")
-	case KindStateBatch:
-		res.Batch = decodeBatch(r, KindStatePut)
-	case KindVectorPutBatch:
-		res.Batch = decodeBatch(r, KindVectorPut)
-	case KindVectorDeleteBatch:
-		res.Batch = decodeBatch(r, KindVectorDelete)
-	case KindSQLExec:
-		res.SQL = r.sqlResults()
-	case KindSQLScript:
-		res.SQLTotal = r.sqlTotal()
-		res.SQL = r.sqlResults()
-	case KindTx:
+	}
+	if k.result&withBatch != 0 {
+		res.Batch = decodeBatch(r, k.item)
+	}
+	if k.result&withOperations != 0 {
 		res.Batch = decodeTxResults(r)
 	}
-	return res
+	if k.result&withSQLTotal != 0 {
+		res.SQLTotal = r.sqlTotal()
+	}
+	if k.result&withSQL != 0 {
+		res.SQL = r.sqlResults()
+	}
 }
 
 // decodeBatch reads the results in a batch, all of one kind. That kind is none

@@ -1,8 +1,10 @@
 package record
 
 import (
+	"bytes"
 	"encoding/binary"
 	"math"
+	"slices"
 )
 
 // SQLType is the storage class of a value. The numbers must not change.
@@ -112,6 +114,48 @@ func DecodeSQLExec(rec []byte) (SQLExec, error) {
 		x.Statements = append(x.Statements, s)
 	}
 	return x, r.Done("sql")
+}
+
+func (x *SQLExec) validate() error { return nil }
+
+func (x *SQLExec) size() int {
+	size := overhead
+	for i := range x.Statements {
+		size += overhead + len(x.Statements[i].SQL)
+		for j := range x.Statements[i].Params {
+			size += overhead + len(x.Statements[i].Params[j].Bytes)
+		}
+	}
+	return size
+}
+
+// onlyDeletes reports whether all statements of an SQLExec delete or drop.
+func onlyDeletes(rec []byte) bool {
+	x, err := DecodeSQLExec(rec)
+	return err == nil && !slices.ContainsFunc(x.Statements, func(s SQLStatement) bool { return !deletes(s.SQL) })
+}
+
+// deletes reports whether a statement begins with DELETE or DROP. The effects of
+// triggers are ignored.
+func deletes(sql []byte) bool {
+	for {
+		sql = bytes.TrimLeft(sql, " \t\n\f\r")
+		var end []byte
+		switch {
+		case bytes.HasPrefix(sql, []byte("--")):
+			end = []byte("\n")
+		case bytes.HasPrefix(sql, []byte("/*")):
+			end = []byte("*/")
+		default:
+			word := sql[:len(sql)-len(bytes.TrimLeft(sql, "DELETROPdeletrop"))]
+			return bytes.EqualFold(word, []byte("DELETE")) || bytes.EqualFold(word, []byte("DROP"))
+		}
+		_, rest, found := bytes.Cut(sql[2:], end)
+		if !found {
+			return false
+		}
+		sql = rest
+	}
 }
 
 // SQLResult is what one statement answered. Columns is nil unless it returned

@@ -42,23 +42,6 @@ type SQLChange struct {
 	RowID Optional // as an int64; not set for a table WITHOUT ROWID
 }
 
-// CaptureRowChanges returns a record that does what rec does, and whose SQL events tell the
-// changed rows. It contains a whole request, with its idempotency key, so that the request
-// is the same with and without it. Layout: kind, record.
-func CaptureRowChanges(rec []byte) []byte { return append([]byte{byte(KindCaptureRowChanges)}, rec...) }
-
-// HasSQL reports whether a record runs SQL, itself or in a transaction.
-func HasSQL(rec []byte) bool {
-	switch KindOf(rec) {
-	case KindSQLExec, KindSQLScript:
-		return true
-	case KindTx:
-		tx, err := DecodeTx(rec)
-		return err == nil && slices.ContainsFunc(tx.Operations, HasSQL)
-	}
-	return false
-}
-
 // Append appends the encoded changes to dst.
 func (s *SQLChanges) Append(dst []byte) []byte {
 	dst = AppendUint(dst, uint64(len(s.Tables)))

@@ -10,11 +10,6 @@ const MaxTx = 256
 // number, then each record as a byte string.
 type Tx struct{ Operations [][]byte }
 
-// InTx reports whether a record of this kind may be part of a transaction.
-func InTx(kind Kind) bool {
-	return slices.Contains([]Kind{KindStatePut, KindStateDelete, KindStateCheck, KindVectorPut, KindVectorDelete, KindSQLExec, KindDocPatch, KindDocDelete, KindVectorDeleteMatching}, kind)
-}
-
 // Append appends the encoded record to dst.
 func (t *Tx) Append(dst []byte) []byte {
 	dst = AppendUint(append(dst, byte(KindTx)), uint64(len(t.Operations)))
@@ -27,18 +22,32 @@ func (t *Tx) Append(dst []byte) []byte {
 // DecodeTx parses a record of KindTx. The records in it are not parsed, and are slices
 // of rec.
 func DecodeTx(rec []byte) (Tx, error) {
+	operations, err := splitTx(rec)
+	if err == nil && slices.ContainsFunc(operations, func(op []byte) bool { return !InTx(KindOf(op)) }) {
+		err = corrupt("kind of a transaction's operation")
+	}
+	return Tx{Operations: operations}, err
+}
+
+// splitTx returns the operations of a transaction, whatever their kinds.
+func splitTx(rec []byte) ([][]byte, error) {
 	r := Reader{b: rec}
 	expectKind(&r, KindTx)
-	n := r.transaction("transaction operations")
-	t := Tx{Operations: make([][]byte, 0, n)}
-	for i := 0; i < n && r.err == nil; i++ {
-		op := r.Bytes("transaction operation")
-		if r.err == nil && !InTx(KindOf(op)) {
-			r.fail("kind of a transaction's operation")
-		}
-		t.Operations = append(t.Operations, op)
+	operations := make([][]byte, r.transaction("transaction operations"))
+	for i := range operations {
+		operations[i] = r.Bytes("transaction operation")
 	}
-	return t, r.Done("transaction")
+	return operations, r.Done("transaction")
+}
+
+func (t *Tx) validate() error { return nil }
+
+func (t *Tx) size() int {
+	size := overhead
+	for _, op := range t.Operations {
+		size += overhead + len(op)
+	}
+	return size
 }
 
 // transaction reads the number of operations in a transaction, which is at least one.

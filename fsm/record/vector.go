@@ -1,6 +1,10 @@
 package record
 
-import "slices"
+import (
+	"cmp"
+
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
 
 // Metric is how vectors of a collection are compared. The numbers must not change.
 type Metric uint8
@@ -35,10 +39,6 @@ func ParseMetric(name string) (Metric, bool) {
 // MaxDim is the maximum dimension of a vector. It is part of the format; settings can
 // only lower it.
 const MaxDim = 65536
-
-// minPoint is the minimum size of a point in a batch: the lengths of its id, vector and
-// metadata, and one float.
-const minPoint = 7
 
 // A vector record whose collection is no CollectionName does not decode, nor
 // one with a vector that is not finite or not of 1 to MaxDim dimensions. A node
@@ -79,6 +79,20 @@ func DecodeVectorCreate(rec []byte) (VectorCreate, error) {
 	return v, r.Done("vector create")
 }
 
+func (v *VectorCreate) validate() error {
+	switch err := checkCollection(v.Collection); {
+	case err != nil:
+		return err
+	case v.Dim == 0 || v.Dim > MaxDim:
+		return fault.New(fault.InvalidArgument, "invalid dim: %d, it must be from 1 to %d", v.Dim, MaxDim)
+	case v.Metric.String() == "":
+		return fault.New(fault.InvalidArgument, "unknown metric %d", v.Metric)
+	}
+	return nil
+}
+
+func (v *VectorCreate) size() int { return overhead + len(v.Collection) }
+
 // VectorDrop removes a collection with all its points. Layout: kind, collection.
 type VectorDrop struct{ Collection []byte }
 
@@ -95,6 +109,9 @@ func DecodeVectorDrop(rec []byte) (VectorDrop, error) {
 	v := VectorDrop{Collection: r.collection("vector drop collection")}
 	return v, r.Done("vector drop")
 }
+
+func (v *VectorDrop) validate() error { return checkCollection(v.Collection) }
+func (v *VectorDrop) size() int       { return overhead + len(v.Collection) }
 
 // VectorPut writes a point. With Add, the id must not exist. Layout: kind, flags,
 // collection, id, vector, meta, [ttl].
@@ -145,6 +162,21 @@ func DecodeVectorPut(rec []byte) (VectorPut, error) {
 	v.Collection, v.Add = collection, flags&flagAdd != 0
 	v.TTL = r.optional(flags, flagPointTTL, "vector put ttl")
 	return v, r.Done("vector put")
+}
+
+func (v *VectorPut) validate() error {
+	return cmp.Or(checkCollection(v.Collection), checkID(v.ID), checkVector(v.Vector))
+}
+
+func (v *VectorPut) size() int {
+	return overhead + len(v.Collection) + len(v.ID) + len(v.Vector) + len(v.Meta)
+}
+
+func formatOfVectorPut(rec []byte) uint64 {
+	if hasFlag(rec, flagPointTTL) {
+		return 4
+	}
+	return 0
 }
 
 // point reads what VectorPut.appendPoint wrote.
@@ -205,6 +237,18 @@ func DecodeVectorUpdate(rec []byte) (VectorUpdate, error) {
 	return v, r.Done("vector update")
 }
 
+func (v *VectorUpdate) validate() error {
+	err := cmp.Or(checkCollection(v.Collection), checkID(v.ID))
+	if err == nil && len(v.Vector) > 0 {
+		err = checkVector(v.Vector)
+	}
+	return err
+}
+
+func (v *VectorUpdate) size() int {
+	return overhead + len(v.Collection) + len(v.ID) + len(v.Vector) + len(v.Meta)
+}
+
 // VectorDelete removes a point. Layout: kind, collection, id.
 type VectorDelete struct{ Collection, ID []byte }
 
@@ -225,92 +269,8 @@ func DecodeVectorDelete(rec []byte) (VectorDelete, error) {
 	return v, r.Done("vector delete")
 }
 
-// VectorPutBatch writes several points independently. Only ID, Vector, Meta and TTL of
-// the items are used. Layout: kind, collection, number, then for each item: id, vector,
-// meta. If an item has a ttl, the kind is KindVectorPutTTLs, and each item begins with its
-// flags and ends with its ttl, if it has one.
-type VectorPutBatch struct {
-	Collection []byte
-	Items      []VectorPut
-}
-
-// Append appends the encoded record to dst.
-func (v *VectorPutBatch) Append(dst []byte) []byte {
-	kind := KindVectorPutBatch
-	if slices.ContainsFunc(v.Items, hasTTL) {
-		kind = KindVectorPutTTLs
-	}
-	dst = AppendBytes(append(dst, byte(kind)), v.Collection)
-	dst = AppendUint(dst, uint64(len(v.Items)))
-	for i := range v.Items {
-		item := &v.Items[i]
-		if kind == KindVectorPutTTLs {
-			dst = appendBool(dst, item.TTL.Set)
-		}
-		dst = item.appendTTL(item.appendPoint(dst))
-	}
-	return dst
-}
-
-func hasTTL(item VectorPut) bool { return item.TTL.Set }
-
-// DecodeVectorPutBatch parses a record of KindVectorPutBatch or KindVectorPutTTLs. Its
-// byte slices are slices of rec.
-func DecodeVectorPutBatch(rec []byte) (VectorPutBatch, error) {
-	r := Reader{b: rec}
-	kind := KindVectorPutBatch
-	if KindOf(rec) == KindVectorPutTTLs {
-		kind = KindVectorPutTTLs
-	}
-	expectKind(&r, kind)
-	v := VectorPutBatch{Collection: r.collection("vector batch collection")}
-	n := r.operations("vector batch points")
-	v.Items = make([]VectorPut, 0, min(n, len(r.b)/minPoint))
-	for i := 0; i < n && r.err == nil; i++ {
-		var flags byte
-		if kind == KindVectorPutTTLs {
-			flags = r.flags(flagTTL, "vector batch flags")
-		}
-		item := r.point()
-		item.TTL = r.optional(flags, flagTTL, "vector batch ttl")
-		v.Items = append(v.Items, item)
-	}
-	if r.err == nil && kind == KindVectorPutTTLs && !slices.ContainsFunc(v.Items, hasTTL) {
-		r.fail("vector batch without a ttl")
-	}
-	return v, r.Done("vector batch")
-}
-
-// VectorDeleteBatch removes several points independently. Layout: kind, collection,
-// number, ids.
-type VectorDeleteBatch struct {
-	Collection []byte
-	IDs        [][]byte
-}
-
-// Append appends the encoded record to dst.
-func (v *VectorDeleteBatch) Append(dst []byte) []byte {
-	dst = AppendBytes(append(dst, byte(KindVectorDeleteBatch)), v.Collection)
-	dst = AppendUint(dst, uint64(len(v.IDs)))
-	for _, id := range v.IDs {
-		dst = AppendBytes(dst, id)
-	}
-	return dst
-}
-
-// DecodeVectorDeleteBatch parses a record of KindVectorDeleteBatch. Collection
-// and IDs are slices of rec.
-func DecodeVectorDeleteBatch(rec []byte) (VectorDeleteBatch, error) {
-	r := Reader{b: rec}
-	expectKind(&r, KindVectorDeleteBatch)
-	v := VectorDeleteBatch{Collection: r.collection("vector delete batch collection")}
-	n := r.operations("vector delete batch ids")
-	v.IDs = make([][]byte, 0, n)
-	for i := 0; i < n && r.err == nil; i++ {
-		v.IDs = append(v.IDs, r.Bytes("vector delete batch id"))
-	}
-	return v, r.Done("vector delete batch")
-}
+func (v *VectorDelete) validate() error { return cmp.Or(checkCollection(v.Collection), checkID(v.ID)) }
+func (v *VectorDelete) size() int       { return overhead + len(v.Collection) + len(v.ID) }
 
 // VectorDeleteMatching deletes the points of a collection whose metadata matches a filter.
 // Its fields, limits and layout are those of DocDelete.
@@ -327,6 +287,9 @@ func DecodeVectorDeleteMatching(rec []byte) (VectorDeleteMatching, error) {
 	d, err := decodeDelete(rec, KindVectorDeleteMatching)
 	return VectorDeleteMatching(d), err
 }
+
+func (v *VectorDeleteMatching) validate() error { return (*DocDelete)(v).validate() }
+func (v *VectorDeleteMatching) size() int       { return (*DocDelete)(v).size() }
 
 // VectorVacuum makes every node remove the dead rows of a collection. It has no visible
 // effect and no event. Layout: kind, collection.
@@ -345,6 +308,9 @@ func DecodeVectorVacuum(rec []byte) (VectorVacuum, error) {
 	v := VectorVacuum{Collection: r.collection("vector vacuum collection")}
 	return v, r.Done("vector vacuum")
 }
+
+func (v *VectorVacuum) validate() error { return checkCollection(v.Collection) }
+func (v *VectorVacuum) size() int       { return overhead + len(v.Collection) }
 
 // collection reads the name of a collection, which must be valid as a folder name.
 func (r *Reader) collection(what string) []byte {

@@ -1,9 +1,6 @@
 package record
 
-import (
-	"fmt"
-	"slices"
-)
+import "fmt"
 
 // The formats from which a rule of apply holds. A record is subject to it if it is wrapped
 // in a Versioned of at least that format.
@@ -53,16 +50,18 @@ func DecodeVersioned(rec []byte) (Versioned, error) {
 	return v, r.Done("versioned record")
 }
 
-// NeedsVersion reports whether Versioned changes the effect of a record.
-func NeedsVersion(rec []byte) bool {
-	switch KindOf(rec) {
-	case KindSQLExec, KindSQLScript, KindDocDelete, KindVectorDeleteMatching:
-		return true
-	case KindStateBatch:
-		return len(rec) > 1 && rec[1]&flagAtomic != 0
-	case KindTx:
-		tx, err := DecodeTx(rec)
-		return err == nil && slices.ContainsFunc(tx.Operations, NeedsVersion)
-	}
-	return false
+func formatOfVersioned(rec []byte) uint64 { return NewReader(rec[1:]).Uint("record format") }
+
+func splitVersioned(rec []byte) ([][]byte, error) {
+	v, err := DecodeVersioned(rec)
+	return [][]byte{v.Record}, err
 }
+
+// CaptureRowChanges wraps rec so that its SQL events list the changed rows. It serves
+// members that do not understand Versioned, and likewise wraps a whole request with its
+// idempotency key. Layout: kind, record.
+func CaptureRowChanges(rec []byte) []byte {
+	return append([]byte{byte(KindCaptureRowChanges)}, rec...)
+}
+
+func splitCaptureRowChanges(rec []byte) ([][]byte, error) { return [][]byte{rec[1:]}, nil }

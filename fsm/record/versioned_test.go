@@ -12,6 +12,14 @@ func versionedSamples() []sample {
 	}
 }
 
+func captureSamples() []sample {
+	exec := record.Encode(&record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte("DELETE FROM t")}}})
+	return []sample{{
+		name: "capture row changes", value: exec, bytes: record.CaptureRowChanges(exec),
+		decode: func(b []byte) (any, []byte, error) { return b[1:], record.CaptureRowChanges(b[1:]), nil },
+	}}
+}
+
 func TestVersioned(t *testing.T) {
 	drop := record.Encode(&record.DocDelete{Collection: []byte("c")})
 	wrapped := record.Encode(&record.Versioned{Format: 6, Record: drop})

@@ -1,6 +1,77 @@
 package record
 
-import "testing"
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"math"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// declaredKinds returns the constants named Kind... in the source of this package.
+func declaredKinds(t *testing.T) map[string]Kind {
+	paths, err := filepath.Glob("*.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	declared := map[string]Kind{}
+	for _, path := range paths {
+		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for node := range ast.Preorder(file) {
+			spec, ok := node.(*ast.ValueSpec)
+			if !ok || !strings.HasPrefix(spec.Names[0].Name, "Kind") {
+				continue
+			}
+			number, err := strconv.ParseUint(spec.Values[0].(*ast.BasicLit).Value, 10, 8)
+			if err != nil {
+				t.Fatal(err)
+			}
+			declared[spec.Names[0].Name] = Kind(number)
+		}
+	}
+	return declared
+}
+
+func TestEveryKindHasARow(t *testing.T) {
+	declared := declaredKinds(t)
+	if len(declared) != len(Kinds()) {
+		t.Errorf("%d constants, %d rows", len(declared), len(Kinds()))
+	}
+	for constant, kind := range declared {
+		switch k := &kinds[kind]; {
+		case "Kind"+k.name != constant:
+			t.Errorf("%s has no row in kinds, or one of another name", constant)
+		case k.format == nil:
+			t.Errorf("%s has no format", constant)
+		case k.result == 0:
+			t.Errorf("%s has no result fields", constant)
+		case (k.result&withBatch != 0) != (k.item != 0):
+			t.Errorf("%s needs both withBatch and item, or neither", constant)
+		case kinds[k.item].result&(withBatch|withOperations) != 0, k.inTx && (k.split != nil || k.item != 0):
+			t.Errorf("%s allows nested batches or transactions", constant)
+		}
+	}
+}
+
+func TestUnknownKind(t *testing.T) {
+	const unknown Kind = 250
+	for _, rec := range [][]byte{nil, {byte(unknown)}, Encode(&Tx{Operations: [][]byte{{byte(unknown)}}})} {
+		if format := FormatOf(rec); format != math.MaxUint64 {
+			t.Errorf("%x has format %d", rec, format)
+		}
+	}
+	for _, kind := range []Kind{0, unknown, KindVersioned} {
+		if res, err := DecodeResult((&Result{Kind: kind}).Append(nil)); err == nil {
+			t.Errorf("a result of %v decodes to %+v", kind, res)
+		}
+	}
+}
 
 func TestFrees(t *testing.T) {
 	sql := func(statements ...string) []byte {

@@ -1,0 +1,192 @@
+package record
+
+import (
+	"math"
+	"slices"
+	"strconv"
+)
+
+// Kind is the first byte of a record. The numbers must not change.
+type Kind uint8
+
+// The kinds of records. Each has a row in kinds.
+const (
+	KindStatePut             Kind = 1
+	KindStateDelete          Kind = 2
+	KindStateExpire          Kind = 3
+	KindStateBatch           Kind = 4
+	KindChecksum             Kind = 5
+	KindVectorCreate         Kind = 6
+	KindVectorDrop           Kind = 7
+	KindVectorPut            Kind = 8
+	KindVectorUpdate         Kind = 9
+	KindVectorDelete         Kind = 10
+	KindVectorPutBatch       Kind = 11
+	KindVectorDeleteBatch    Kind = 12
+	KindVectorVacuum         Kind = 13
+	KindSQLExec              Kind = 14
+	KindTx                   Kind = 15
+	KindIdempotent           Kind = 16
+	KindStateCheck           Kind = 17
+	KindSQLScript            Kind = 18
+	KindDocPatch             Kind = 19
+	KindDocDelete            Kind = 20
+	KindCaptureRowChanges    Kind = 21
+	KindVectorPutTTLs        Kind = 22
+	KindVectorDeleteMatching Kind = 23
+	KindVersioned            Kind = 24
+)
+
+// Format is the newest record format that this program understands. A format consists
+// of the kinds and flags of records that a release added; 0 is the first release.
+// Members report their format, and a record that needs a newer one than all have is
+// refused before the log.
+//
+//	1: KindSQLScript
+//	2: KindDocPatch, KindDocDelete
+//	3: KindCaptureRowChanges
+//	4: KindVectorPutTTLs, KindVectorDeleteMatching, the ttl of KindVectorPut
+//	5: the filter of KindDocDelete and KindVectorDeleteMatching may have $text
+//	6: KindVersioned, StatePut.KeepTTL, StatePut.IfExists
+const Format = 6
+
+// FormatCaptureRowChanges is the format of KindCaptureRowChanges.
+const FormatCaptureRowChanges = 3
+
+// FormatRetryOverloaded is the format from which an idempotency key does not store a
+// refusal with fault.Overloaded, so that a retry can succeed.
+const FormatRetryOverloaded = 2
+
+// kindInfo holds the properties of a kind. The functions take an encoded record of it.
+type kindInfo struct {
+	// Required.
+	name   string
+	format func(rec []byte) uint64 // see FormatOf
+	result resultFields            // what its result encodes
+
+	// Optional.
+	item      Kind                  // of the results in a batch
+	inTx      bool                  // see InTx
+	sql       bool                  // see HasSQL
+	frees     func(rec []byte) bool // see FreesSpace
+	versioned func(rec []byte) bool // see NeedsVersion
+	// split returns the records that it contains, whose properties it inherits.
+	split func(rec []byte) ([][]byte, error)
+}
+
+// kinds is the table of all kinds. Only the dispatch in package fsm lists them again.
+var kinds = [math.MaxUint8 + 1]kindInfo{
+	KindStatePut:    {name: "StatePut", format: formatOfPut, result: withRevision, inTx: true},
+	KindStateDelete: {name: "StateDelete", format: since(0), result: headerOnly, inTx: true, frees: always},
+	KindStateCheck:  {name: "StateCheck", format: since(0), result: headerOnly, inTx: true, frees: always},
+	KindStateExpire: {name: "StateExpire", format: since(0), result: withCount, frees: always},
+	KindStateBatch:  {name: "StateBatch", format: formatOfBatch, result: withBatch, item: KindStatePut, versioned: isAtomicBatch},
+
+	KindDocPatch:  {name: "DocPatch", format: since(2), result: withRevision | withValue, inTx: true},
+	KindDocDelete: {name: "DocDelete", format: formatOfDelete(2), result: withCount | withMore, inTx: true, frees: always, versioned: always},
+
+	KindVectorCreate: {name: "VectorCreate", format: since(0), result: headerOnly},
+	KindVectorDrop:   {name: "VectorDrop", format: since(0), result: headerOnly, frees: always},
+	KindVectorVacuum: {name: "VectorVacuum", format: since(0), result: headerOnly, frees: always},
+	KindVectorPut:    {name: "VectorPut", format: formatOfVectorPut, result: headerOnly, inTx: true},
+	KindVectorUpdate: {name: "VectorUpdate", format: since(0), result: headerOnly},
+	KindVectorDelete: {name: "VectorDelete", format: since(0), result: headerOnly, inTx: true, frees: always},
+
+	KindVectorPutBatch:       {name: "VectorPutBatch", format: since(0), result: withBatch, item: KindVectorPut},
+	KindVectorPutTTLs:        {name: "VectorPutTTLs", format: since(4), result: borrowed},
+	KindVectorDeleteBatch:    {name: "VectorDeleteBatch", format: since(0), result: withBatch, item: KindVectorDelete, frees: always},
+	KindVectorDeleteMatching: {name: "VectorDeleteMatching", format: formatOfDelete(4), result: withCount | withMore, inTx: true, frees: always, versioned: always},
+
+	KindSQLExec:   {name: "SQLExec", format: since(0), result: withSQL, inTx: true, sql: true, frees: onlyDeletes, versioned: always},
+	KindSQLScript: {name: "SQLScript", format: since(1), result: withSQLTotal | withSQL, sql: true, frees: onlyDeletes, versioned: always},
+
+	KindChecksum: {name: "Checksum", format: since(0), result: withIndex, frees: always},
+
+	KindTx:                {name: "Tx", format: since(0), result: withOperations, split: splitTx},
+	KindIdempotent:        {name: "Idempotent", format: since(0), result: headerOnly, split: splitIdempotent},
+	KindCaptureRowChanges: {name: "CaptureRowChanges", format: since(FormatCaptureRowChanges), result: borrowed, split: splitCaptureRowChanges},
+	KindVersioned:         {name: "Versioned", format: formatOfVersioned, result: borrowed, split: splitVersioned},
+}
+
+// since returns the format function of a kind whose records all have one format.
+func since(format uint64) func(rec []byte) uint64 { return func([]byte) uint64 { return format } }
+
+func always([]byte) bool { return true }
+
+// Kinds returns all kinds in ascending order.
+func Kinds() (all []Kind) {
+	for k := range kinds {
+		if kinds[k].name != "" {
+			all = append(all, Kind(k))
+		}
+	}
+	return all
+}
+
+// String returns the name of the kind, such as "StatePut".
+func (k Kind) String() string {
+	if name := kinds[k].name; name != "" {
+		return name
+	}
+	return "Kind(" + strconv.Itoa(int(k)) + ")"
+}
+
+// KindOf returns the kind of an encoded record; 0 if it is empty.
+func KindOf(rec []byte) Kind {
+	if len(rec) == 0 {
+		return 0
+	}
+	return Kind(rec[0])
+}
+
+// InTx reports whether a record of this kind may be part of a transaction.
+func InTx(kind Kind) bool { return kinds[kind].inTx }
+
+// FormatOf returns the oldest format that can express a record and those in it. For an
+// unknown kind it returns math.MaxUint64, which no member supports.
+func FormatOf(rec []byte) uint64 {
+	k := &kinds[KindOf(rec)]
+	if k.format == nil {
+		return math.MaxUint64
+	}
+	format := k.format(rec)
+	for _, part := range k.parts(rec) {
+		format = max(format, FormatOf(part))
+	}
+	return format
+}
+
+// FreesSpace reports whether a record, with all records in it, does not make the store
+// larger: it deletes, drops, vacuums or only reads. Such records are accepted even if
+// space is low. It is only used before the log, never in apply.
+func FreesSpace(rec []byte) bool {
+	k := &kinds[KindOf(rec)]
+	if parts := k.parts(rec); parts != nil {
+		return !slices.ContainsFunc(parts, func(part []byte) bool { return !FreesSpace(part) })
+	}
+	return k.frees != nil && k.frees(rec)
+}
+
+// NeedsVersion reports whether Versioned changes the effect of a record or of one in it.
+func NeedsVersion(rec []byte) bool {
+	k := &kinds[KindOf(rec)]
+	return k.versioned != nil && k.versioned(rec) || slices.ContainsFunc(k.parts(rec), NeedsVersion)
+}
+
+// HasSQL reports whether a record, or one in it, runs SQL.
+func HasSQL(rec []byte) bool {
+	k := &kinds[KindOf(rec)]
+	return k.sql || slices.ContainsFunc(k.parts(rec), HasSQL)
+}
+
+// parts returns the records in rec; nil if it contains none or does not decode.
+func (k *kindInfo) parts(rec []byte) [][]byte {
+	if k.split == nil {
+		return nil
+	}
+	parts, err := k.split(rec)
+	if err != nil {
+		return nil
+	}
+	return parts
+}
