@@ -21,7 +21,7 @@ func kindSamples() [][]byte {
 		return &record.SQLExec{Script: script, Statements: []record.SQLStatement{{SQL: []byte(text)}}}
 	}
 	insert := record.Encode(sql(false, "INSERT INTO t VALUES (1) RETURNING x"))
-	samples := [][]byte{}
+	var samples [][]byte
 	for _, r := range []interface{ Append([]byte) []byte }{
 		&record.StatePut{Key: doc, Value: []byte("{}"), TTL: record.Some(1000)},
 		&record.StateCheck{Key: doc, Revision: 1},
@@ -76,8 +76,11 @@ func TestEveryKindIsApplied(t *testing.T) {
 }
 
 func TestDispatchDoesNotAllocate(t *testing.T) {
+	if testing.CoverMode() != "" {
+		t.Skip("coverage counters may keep stage from being inlined")
+	}
 	f, rec := stagingFSM(t), record.Encode(&record.StateCheck{Key: []byte("k")})
-	if n := testing.AllocsPerRun(100, func() { _, _ = f.applyRequest(1, rec) }); n != 0 && testing.CoverMode() == "" {
+	if n := testing.AllocsPerRun(100, func() { _, _ = f.applyRequest(1, rec) }); n != 0 {
 		t.Errorf("%v allocations", n)
 	}
 }

@@ -25,6 +25,9 @@ func (n *Node) Transact(ctx context.Context, operations []Operation) (record.Res
 	}
 	for i, op := range operations {
 		tx.Operations[i] = record.Encode(op)
+		if !record.InTx(record.KindOf(tx.Operations[i])) { // apply could not decode it
+			return record.Result{}, fault.InOperation(fault.New(fault.Internal, "%T is no operation of a transaction", op), i)
+		}
 	}
 	return n.propose(ctx, record.Encode(&tx))
 }
@@ -49,8 +52,6 @@ func (n *Node) checkOperation(ctx context.Context, op Operation) error {
 		return cmp.Or(record.Validate(op), checkDelete(op))
 	case *record.VectorDeleteMatching:
 		return cmp.Or(record.Validate(op), checkDelete((*record.DocDelete)(op)))
-	case *record.DocPatch, *record.StatePut, *record.StateDelete, *record.StateCheck, *record.VectorPut, *record.VectorDelete:
-		return record.Validate(op)
 	}
-	return fault.New(fault.Internal, "%T is no operation of a transaction", op)
+	return record.Validate(op)
 }
