@@ -10,22 +10,22 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// maxAnswers is the total size of the results of an entry, after which further records
+// maxResultBytes limits the encoded results of one entry. Once it is exceeded, further records
 // are refused.
-const maxAnswers = 64 << 20
+const maxResultBytes = 64 << 20
 
-// entry is the applied part of the current entry.
+// entry is the state of the log entry that is being applied.
 type entry struct {
-	at      position // after its records so far
+	at      position // after the records applied so far
 	records uint64
 	results []byte       // encoded results of its records
-	saved   savedResults // their results in an earlier run, during a replay
+	saved   savedResults // during a replay, their results from the earlier run
 }
 
-// Exec stages a record of KindSQLExec or KindSQLScript of the entry at index, and its
-// event, by the rules of c.Format. An error is fatal. A refusal is a result and has no effect.
+// Exec stages a KindSQLExec or KindSQLScript record of the entry at index, and its event,
+// under the rules of c.Format. An error is fatal. A refusal is a result and has no effect.
 func (s *Store) Exec(c *record.Change, index uint64, rec []byte) (record.Result, error) {
-	tell := c.Format >= record.FormatCaptureRowChanges
+	capture := c.Format >= record.FormatCaptureRowChanges
 	x, err := record.DecodeSQLExec(rec)
 	if err != nil {
 		return record.Result{}, err
@@ -34,14 +34,14 @@ func (s *Store) Exec(c *record.Change, index uint64, rec []byte) (record.Result,
 		return record.Result{}, s.fatal(err)
 	}
 	e := &s.entry
-	e.at = position{entry: index, chain: e.at.link(index, c.Time, rec)}
+	e.at = position{entry: index, chain: e.at.extend(index, c.Time, rec)}
 	e.records++
 	res := record.Result{Kind: record.KindOf(rec)}
 	var changes *record.SQLChanges
 	switch {
-	case index <= s.ahead:
-		res, changes, err = e.saved.next(tell)
-	case len(e.results) > maxAnswers:
+	case index <= s.replayUntil:
+		res, changes, err = e.saved.next(capture)
+	case len(e.results) > maxResultBytes:
 		res.Fault = refuse("other statements return too much at the moment")
 	default:
 		var all execResult
@@ -64,7 +64,7 @@ func (s *Store) Exec(c *record.Change, index uint64, rec []byte) (record.Result,
 	}
 	res.Offset = c.Offset
 	e.results = record.AppendBytes(e.results, res.Append(nil))
-	if res.Fault == nil && tell {
+	if res.Fault == nil && capture {
 		e.results = changes.Append(e.results)
 	}
 	return res, nil
@@ -81,7 +81,7 @@ func (s *Store) beginEntry(index uint64) error {
 		return nil
 	}
 	s.entry.at = s.at
-	if index > s.ahead {
+	if index > s.replayUntil {
 		return nil
 	}
 	var err error
@@ -112,9 +112,9 @@ func seed(index, record uint64) uint64 {
 	return xxhash.Sum64(b[:])
 }
 
-// Savepoint sets the point that Undo returns to. There is one at a time. Until Undo or
-// Keep, all records share the limits of a single record, so that a transaction cannot
-// delay the following entries for longer. They also share the counters of the connection.
+// Savepoint sets the point that Undo returns to; savepoints do not nest. Until Undo or Keep,
+// all records share the limits of a single record, so that a transaction delays later entries
+// no longer than one record can. They also share the counters of the connection.
 func (s *Store) Savepoint() error {
 	s.shared = newBudget()
 	if s.w == nil {
@@ -123,7 +123,7 @@ func (s *Store) Savepoint() error {
 	return s.fatal(s.w.savepoint())
 }
 
-// Keep ends the savepoint and keeps the changes.
+// Keep releases the savepoint and keeps the changes.
 func (s *Store) Keep() { s.shared, s.counters = nil, counters{} }
 
 // Undo reverts the changes since the last Savepoint.
@@ -135,16 +135,17 @@ func (s *Store) Undo() error {
 	return s.fatal(s.w.undo())
 }
 
-// Flush saves the results of the current entry. It is the last step before Commit.
+// Flush writes the results of the current entry to the replay log. It is the last step before
+// Commit.
 func (s *Store) Flush() error {
 	e := &s.entry
 	switch {
 	case e.records == 0:
 		return nil
-	case e.at.entry > s.ahead:
+	case e.at.entry > s.replayUntil:
 		return s.fatal(s.w.saveResults(e.at, e.results, s.replayFloor()))
 	case e.saved.chain != e.at.chain || e.saved.reader.Len() > 0:
-		return s.fatal(errOtherHistory)
+		return s.fatal(errDiverged)
 	}
 	return nil
 }
@@ -158,12 +159,12 @@ func (s *Store) replayFloor() uint64 {
 	return s.saved.Load()
 }
 
-// Commit makes the changes of the entry at index visible. Next must follow, without the
-// lock that excludes readers.
+// Commit makes the changes of the entry at index visible. The caller must then release the
+// lock that excludes readers and call Next.
 func (s *Store) Commit(index uint64) error {
 	e := &s.entry
 	if e.records > 0 {
-		if e.at.entry > s.ahead {
+		if e.at.entry > s.replayUntil {
 			if err := s.w.commit(); err != nil {
 				return s.fatal(err)
 			}
@@ -173,14 +174,14 @@ func (s *Store) Commit(index uint64) error {
 		s.at = e.at
 		*e = entry{results: reuse(e.results)}
 	}
-	if s.ahead != 0 && index >= s.ahead {
-		s.ahead = 0
+	if s.replayUntil != 0 && index >= s.replayUntil {
+		s.replayUntil = 0
 		s.replaying.Store(false)
 	}
 	return nil
 }
 
-// Next prepares for the next entry.
+// Next begins the transaction of the next entry.
 func (s *Store) Next() error {
 	if !s.committed {
 		return nil
@@ -189,7 +190,7 @@ func (s *Store) Next() error {
 	return s.fatal(s.w.next())
 }
 
-// reuse returns the memory of b for the next entry, unless it is large.
+// reuse truncates b for the next entry, or returns nil if b is too large to retain.
 func reuse(b []byte) []byte {
 	if cap(b) > 1<<20 {
 		return nil

@@ -11,15 +11,15 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// replayTable is the store's own table in the database.
+// replayTable holds the replay log. Clients cannot access it.
 const replayTable = "_kissvdb"
 
-// authorizer decides what statements of clients may do. SQLite calls it while it
-// compiles them.
+// authorizer decides what client statements may do, and records which tables they affect.
+// SQLite calls it while it compiles a statement.
 type authorizer struct {
 	writer     bool         // the connection may write
-	client     bool         // a client's statement is being compiled, not one of the store
-	validates  bool         // it is only compiled to validate it for the writer
+	client     bool         // the statement is a client's, not an internal one
+	validating bool         // it is compiled only to validate it for the writer
 	script     bool         // it is part of a script, which may do more
 	scriptOnly bool         // it does something that is only allowed in scripts
 	schema     bool         // it changes the schema or the planner's statistics
@@ -27,7 +27,7 @@ type authorizer struct {
 	alters     []string     // tables that it creates with rows, alters or drops
 	created    string       // the table that it creates, until it is added to alters
 	creates    string       // the table or virtual table that it creates
-	drops      bool         // it drops the table in alters
+	drops      bool         // it drops alters[0]
 	reason     *fault.Error // why it was refused
 }
 
@@ -38,8 +38,8 @@ func (a *authorizer) begin() {
 
 func (a *authorizer) end() { a.client = false }
 
-// note remembers which tables an action changes.
-func (a *authorizer) note(action sqlite3.AuthorizerActionCode, name3rd, name4th string) {
+// recordTables records which tables an action changes.
+func (a *authorizer) recordTables(action sqlite3.AuthorizerActionCode, name3rd, name4th string) {
 	switch action {
 	case sqlite3.AUTH_INSERT, sqlite3.AUTH_UPDATE, sqlite3.AUTH_DELETE:
 		if !strings.HasPrefix(name3rd, "sqlite_") && !slices.Contains(a.writes, name3rd) {
@@ -60,15 +60,14 @@ func (a *authorizer) note(action sqlite3.AuthorizerActionCode, name3rd, name4th 
 	}
 }
 
-// Errors for valid SQL that is not allowed. SQLite itself would only report that it is
-// not authorized.
+// Errors for valid SQL that is not allowed. SQLite itself would only report "not authorized".
 var (
-	errFiles   = refuse("ATTACH and DETACH are not allowed: there is one database, the same on every node")
-	errVacuum  = refuse("VACUUM is not allowed: each node looks after its own file")
-	errByHand  = refuse("transactions are not opened by hand: send the statements in one request, as \"statements\", or use /v1/tx")
-	errTemp    = refuse("temporary objects are not allowed: no connection belongs to one client")
-	errOwn     = refuse("the table " + replayTable + " belongs to the store")
-	errUnknown = refuse("the statement is not allowed")
+	errAttach        = refuse("ATTACH and DETACH are not allowed: there is one database, the same on every node")
+	errVacuum        = refuse("VACUUM is not allowed: each node looks after its own file")
+	errTxControl     = refuse("transactions are not opened by hand: send the statements in one request, as \"statements\", or use /v1/tx")
+	errTemp          = refuse("temporary objects are not allowed: no connection belongs to one client")
+	errReservedTable = refuse("the table " + replayTable + " belongs to the store")
+	errNotAllowed    = refuse("the statement is not allowed")
 )
 
 // deny refuses the statement that is being compiled.
@@ -77,7 +76,7 @@ func (a *authorizer) deny(reason *fault.Error) sqlite3.AuthorizerReturnCode {
 	return sqlite3.AUTH_DENY
 }
 
-// explain replaces SQLite's error with the reason of a refusal.
+// explain replaces SQLite's authorization error with the reason for the refusal.
 func (a *authorizer) explain(err error) error {
 	if a.reason != nil && errors.Is(err, sqlite3.AUTH) {
 		return a.reason
@@ -96,11 +95,11 @@ func (a *authorizer) authorize(action sqlite3.AuthorizerActionCode, name3rd, nam
 	}
 	switch {
 	case action == sqlite3.AUTH_ANALYZE && isReplayTable(name3rd):
-		return sqlite3.AUTH_IGNORE // the statement is about all tables, and skips this one
+		return sqlite3.AUTH_IGNORE // ANALYZE of all tables skips this one
 	case isReplayTable(name3rd) || isReplayTable(name4th):
-		return a.deny(errOwn)
+		return a.deny(errReservedTable)
 	}
-	a.note(action, name3rd, name4th)
+	a.recordTables(action, name3rd, name4th)
 	switch action {
 	case sqlite3.AUTH_READ:
 		if name, ok := strings.CutPrefix(strings.ToLower(name3rd), "pragma_"); ok {
@@ -113,7 +112,7 @@ func (a *authorizer) authorize(action sqlite3.AuthorizerActionCode, name3rd, nam
 		sqlite3.AUTH_DROP_TABLE, sqlite3.AUTH_DROP_INDEX, sqlite3.AUTH_DROP_TRIGGER, sqlite3.AUTH_DROP_VIEW, sqlite3.AUTH_DROP_VTABLE,
 		sqlite3.AUTH_ALTER_TABLE, sqlite3.AUTH_ANALYZE:
 		if schema == "temp" {
-			return a.deny(errTemp) // temporary without the word TEMP
+			return a.deny(errTemp) // a temporary object without the keyword TEMP
 		}
 		a.schema = true
 	case sqlite3.AUTH_PRAGMA:
@@ -127,24 +126,24 @@ func (a *authorizer) authorize(action sqlite3.AuthorizerActionCode, name3rd, nam
 	return sqlite3.AUTH_OK
 }
 
-// forbidden returns why clients may not use an action at all, or nil.
+// forbidden returns the error for an action that clients may never use.
 func forbidden(action sqlite3.AuthorizerActionCode) *fault.Error {
 	switch action {
 	case sqlite3.AUTH_ATTACH, sqlite3.AUTH_DETACH:
-		return errFiles
+		return errAttach
 	case sqlite3.AUTH_TRANSACTION, sqlite3.AUTH_SAVEPOINT:
-		return errByHand
+		return errTxControl
 	case sqlite3.AUTH_CREATE_TEMP_TABLE, sqlite3.AUTH_CREATE_TEMP_INDEX, sqlite3.AUTH_CREATE_TEMP_TRIGGER, sqlite3.AUTH_CREATE_TEMP_VIEW,
 		sqlite3.AUTH_DROP_TEMP_TABLE, sqlite3.AUTH_DROP_TEMP_INDEX, sqlite3.AUTH_DROP_TEMP_TRIGGER, sqlite3.AUTH_DROP_TEMP_VIEW:
 		return errTemp
 	}
-	return errUnknown
+	return errNotAllowed
 }
 
 func isReplayTable(name string) bool { return strings.EqualFold(name, replayTable) }
 
-// pragma allows pragmas that describe the tables of clients. The others change
-// something or depend on the machine.
+// pragma allows pragmas that describe client tables. The others change settings or depend on
+// the machine.
 func (a *authorizer) pragma(name, value string) sqlite3.AuthorizerReturnCode {
 	switch strings.ToLower(name) {
 	case "table_info", "table_xinfo", "index_info", "index_xinfo", "index_list", "foreign_key_list", "foreign_key_check":
@@ -157,8 +156,8 @@ func (a *authorizer) pragma(name, value string) sqlite3.AuthorizerReturnCode {
 	return a.deny(errPragma(name))
 }
 
-// allowedInScript reports whether scripts may use a pragma: it is about all data, and
-// its result is the same on every node.
+// allowedInScript reports whether scripts may use a pragma: it applies to the whole database,
+// and its result is the same on every node.
 func allowedInScript(name, value string) bool {
 	return name == "user_version" || name == "application_id" || value == "" && (name == "foreign_keys" || name == "defer_foreign_keys")
 }

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// BenchmarkExec is one record that inserts a row, in entries of as many records
-// as wait under load.
+// BenchmarkExec measures a record that inserts a row, alone and in entries of a size that is
+// typical under load.
 func BenchmarkExec(b *testing.B) {
 	for _, records := range []int{1, 64} {
 		b.Run(fmt.Sprintf("%d per entry", records), func(b *testing.B) {
@@ -24,12 +24,13 @@ func BenchmarkExec(b *testing.B) {
 	}
 }
 
-// BenchmarkManyRows is one record that inserts 100,000 rows, with and without telling them.
+// BenchmarkManyRows measures a record that inserts 100,000 rows, with and without change
+// capture.
 func BenchmarkManyRows(b *testing.B) {
-	for _, tell := range []bool{false, true} {
-		b.Run(fmt.Sprintf("tell %v", tell), func(b *testing.B) {
+	for _, capture := range []bool{false, true} {
+		b.Run(fmt.Sprintf("capture=%v", capture), func(b *testing.B) {
 			r := newReplica(b, b.TempDir())
-			if !tell {
+			if !capture {
 				r.format = 0
 			}
 			r.must(sql("CREATE TABLE t(id INTEGER PRIMARY KEY, n INTEGER)"))
@@ -40,7 +41,7 @@ func BenchmarkManyRows(b *testing.B) {
 	}
 }
 
-// BenchmarkSnapshot is a snapshot of 40 MB of which one page has changed.
+// BenchmarkSnapshot measures a snapshot of a large database in which one page has changed.
 func BenchmarkSnapshot(b *testing.B) {
 	r := large(b)
 	r.snapshot()

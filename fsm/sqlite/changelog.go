@@ -11,13 +11,12 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// changeLog collects which rows a record changes, as SQLite's preupdate hook tells them.
+// changeLog captures the rows that a record changes, through SQLite's preupdate hook.
 //
-// While the hook is set, SQLite deletes each row of a table on its own, where it would
-// otherwise clear the whole table at once. That counts as more steps, and is slow for a
-// large table. So the hook is set before statements are compiled, which gives the same
-// program on all nodes, except for the statement that only clears a table: its first rows
-// are listed before.
+// While the hook is set, SQLite deletes rows one by one where it would otherwise truncate the
+// table, which is slow for a large table and counts as more steps. The hook is therefore set
+// before statements are compiled, so that all nodes get the same program. The exception is an
+// unconditional DELETE: it is compiled without the hook, after its first rows were read.
 type changeLog struct {
 	c      *conn
 	tables []string           // that were changed
@@ -28,23 +27,23 @@ type changeLog struct {
 	drops     map[string]int // see lastDrops
 	temporary []string       // folded names of the tables that exist only within the record
 
-	// Of the current statement.
-	may     []string           // the tables that it may change
-	alters  []string           // the tables that it changes without listing rows
-	told    int                // how many rows SQLite has told
-	newest  string             // the table of the last one
-	ignored bool               // whether its rows are
-	cleared []record.SQLChange // the first rows of the table that it clears; nil = it does something else
-	first   int                // index of its first row in rows
-	before  int64              // total changes before it
+	// State of the current statement.
+	mayWrite  []string           // the tables that it may change
+	alters    []string           // the tables that it changes without listing rows
+	reported  int                // number of rows that the hook has reported
+	lastTable string             // table of the last reported row
+	ignored   bool               // the rows of lastTable are ignored
+	truncated []record.SQLChange // the first rows of the table that it truncates; nil for other statements
+	first     int                // index of its first row in rows
+	before    int64              // total changes before it
 
-	// What is known about tables, until the schema changes.
-	keyless map[string]bool // by name, whether they have no row ids
-	virtual map[string]bool // by foldName; nil = to be read again
-	shadow  map[string]bool // by name
+	// Cached properties of tables, valid until the schema changes.
+	withoutRowID map[string]bool // by name
+	virtual      map[string]bool // by foldName; nil = not loaded
+	shadow       map[string]bool // by name
 }
 
-// begin starts the changes of a record.
+// begin starts capturing the changes of a record.
 func (l *changeLog) begin(op operation) {
 	l.tables, l.rows, l.more = nil, nil, false
 	if l.exact = op.format >= record.FormatSQLTables; l.exact {
@@ -58,8 +57,8 @@ func (l *changeLog) end() {
 	l.c.db.PreUpdateHook(nil)
 }
 
-// forget is called when the schema may have changed.
-func (l *changeLog) forget() { l.keyless, l.virtual, l.shadow = nil, nil, nil }
+// invalidate drops the cached properties of tables after a possible schema change.
+func (l *changeLog) invalidate() { l.withoutRowID, l.virtual, l.shadow = nil, nil, nil }
 
 // changes returns the changes since begin.
 func (l *changeLog) changes() *record.SQLChanges {
@@ -67,12 +66,12 @@ func (l *changeLog) changes() *record.SQLChanges {
 	return &record.SQLChanges{Tables: l.tables, Rows: l.rows, More: l.more}
 }
 
-// row is called by SQLite before it changes a row.
+// row is the preupdate hook.
 func (l *changeLog) row(u sqlite3.PreUpdateData) {
-	if u.Table != l.newest {
-		l.newest = u.Table
-		// Others hold the data of virtual tables, or are SQLite's own.
-		l.ignored = !slices.Contains(l.may, u.Table)
+	if u.Table != l.lastTable {
+		l.lastTable = u.Table
+		// Other tables are shadow tables or SQLite's own.
+		l.ignored = !slices.Contains(l.mayWrite, u.Table)
 		if !l.ignored {
 			l.table(u.Table)
 		}
@@ -80,7 +79,7 @@ func (l *changeLog) row(u sqlite3.PreUpdateData) {
 	if l.ignored {
 		return
 	}
-	l.told++
+	l.reported++
 	switch {
 	case u.Op == sqlite3.AUTH_INSERT:
 		l.add(u.Table, record.SQLInsert, u.NewRowID)
@@ -108,25 +107,25 @@ func (l *changeLog) add(table string, op record.SQLOp, rowID int64) {
 	l.rows = append(l.rows, record.SQLChange{Table: table, Op: op, RowID: record.Some(uint64(rowID))})
 }
 
-// prepare compiles a statement whose changes are to be told, and must be followed by
-// finish once it has run.
+// prepare compiles a statement whose changes are captured. The caller must call finish after
+// running it.
 func (l *changeLog) prepare(sql []byte) (*statement, error) {
-	l.told, l.newest, l.cleared = 0, "", nil
+	l.reported, l.lastTable, l.truncated = 0, "", nil
 	l.first, l.before = len(l.rows), l.c.db.TotalChanges()
-	s, err := l.prepareClearing(string(sql))
+	s, err := l.prepareTruncate(string(sql))
 	if s == nil && err == nil {
 		s, err = l.c.prepare(sql)
 	}
 	if err == nil {
-		l.may, l.alters = s.writes, s.alters
+		l.mayWrite, l.alters = s.writes, s.alters
 	}
 	return s, err
 }
 
-// prepareClearing compiles a statement that only clears a table, so that SQLite can do
-// this at once. It returns nil for others.
-func (l *changeLog) prepareClearing(sql string) (*statement, error) {
-	table, ok := clearedTable(sql)
+// prepareTruncate compiles an unconditional DELETE so that SQLite can truncate the table. It
+// returns nil for other statements.
+func (l *changeLog) prepareTruncate(sql string) (*statement, error) {
+	table, ok := truncatedTable(sql)
 	if !ok {
 		return nil, nil
 	}
@@ -134,7 +133,7 @@ func (l *changeLog) prepareClearing(sql string) (*statement, error) {
 	switch {
 	case errors.Is(err, sqlite3.ERROR): // there is no such table, or it is a view
 		return nil, nil
-	case err != nil || l.cleared == nil:
+	case err != nil || l.truncated == nil:
 		return nil, err
 	}
 	l.c.db.PreUpdateHook(nil)
@@ -142,19 +141,19 @@ func (l *changeLog) prepareClearing(sql string) (*statement, error) {
 	return l.c.newStatement(sql)
 }
 
-// readFirst sets cleared to the first rows of a table, given as it is written in SQL.
+// readFirst sets truncated to the first rows of a table, whose name may be quoted.
 func (l *changeLog) readFirst(table string) error {
 	name := unquoted(table)
 	virtual, err := l.isVirtual(name)
 	if virtual || err != nil {
 		return err
 	}
-	keyless, err := l.isKeyless(name)
+	withoutRowID, err := l.isWithoutRowID(name)
 	if err != nil {
 		return err
 	}
 	query := "SELECT _rowid_ FROM " + table + " ORDER BY _rowid_" // unless a column has that name
-	if keyless {
+	if withoutRowID {
 		query = "SELECT 0 FROM " + table
 	}
 	read := []record.SQLChange{}
@@ -165,13 +164,12 @@ func (l *changeLog) readFirst(table string) error {
 		read = append(read, record.SQLChange{Op: record.SQLDelete, RowID: record.Some(uint64(row.ColumnInt64(0)))})
 		return nil
 	})
-	l.cleared = read
+	l.truncated = read
 	return err
 }
 
-// clearedTable returns the table of a statement that does nothing but clear it, as it is
-// written there.
-func clearedTable(sql string) (table string, ok bool) {
+// truncatedTable returns the table of an unconditional DELETE, as it is written in sql.
+func truncatedTable(sql string) (table string, ok bool) {
 	l := lexer{text: sql}
 	_, verb := l.next()
 	_, from := l.next()
@@ -189,18 +187,18 @@ func (l *changeLog) finish(s *statement) error {
 		l.table(name)
 	}
 	if s.schema {
-		l.forget()
+		l.invalidate()
 	}
 	if l.c.db.TotalChanges() == l.before {
 		return nil
 	}
-	if l.told == 0 && len(s.writes) == 1 && len(l.may) == 1 { // the table was cleared at once
-		for _, row := range l.cleared {
+	if l.reported == 0 && len(s.writes) == 1 && len(l.mayWrite) == 1 { // the table was truncated
+		for _, row := range l.truncated {
 			l.table(s.writes[0])
 			l.add(s.writes[0], row.Op, int64(row.RowID.Value))
 		}
 	}
-	for _, name := range l.may {
+	for _, name := range l.mayWrite {
 		if virtual, err := l.isVirtual(name); err != nil {
 			return err
 		} else if virtual {
@@ -209,19 +207,20 @@ func (l *changeLog) finish(s *statement) error {
 	}
 	for i := l.first; i < len(l.rows); i++ {
 		row := &l.rows[i]
-		if row.RowID.Value != 0 { // SQLite tells 0 where there is none
+		if row.RowID.Value != 0 { // SQLite reports 0 for a row without an id
 			continue
 		}
-		if keyless, err := l.isKeyless(row.Table); err != nil {
+		if withoutRowID, err := l.isWithoutRowID(row.Table); err != nil {
 			return err
-		} else if keyless {
+		} else if withoutRowID {
 			row.RowID = record.Optional{}
 		}
 	}
 	return nil
 }
 
-// isVirtual reports whether a table is virtual. The rows of such tables are not told.
+// isVirtual reports whether a table is virtual. The hook does not report the rows of such
+// tables.
 func (l *changeLog) isVirtual(name string) (bool, error) {
 	if l.virtual == nil {
 		found := map[string]bool{}
@@ -240,23 +239,23 @@ func (l *changeLog) isVirtual(name string) (bool, error) {
 	return l.virtual[strings.ToLower(name)], nil
 }
 
-// isKeyless reports whether the rows of a table have no ids.
-func (l *changeLog) isKeyless(name string) (bool, error) {
-	keyless, known := l.keyless[name]
+// isWithoutRowID reports whether a table was declared WITHOUT ROWID.
+func (l *changeLog) isWithoutRowID(name string) (bool, error) {
+	withoutRowID, known := l.withoutRowID[name]
 	if known {
-		return keyless, nil
+		return withoutRowID, nil
 	}
-	// This pragma is about an index, or a table that is one.
+	// index_info returns rows only for an index or a WITHOUT ROWID table.
 	err := l.c.queryEach("PRAGMA index_info("+sqlite3.QuoteIdentifier(name)+")", func(*sqlite3.Stmt) error {
-		keyless = true
+		withoutRowID = true
 		return nil
 	})
 	if err != nil {
 		return false, err
 	}
-	if l.keyless == nil {
-		l.keyless = map[string]bool{}
+	if l.withoutRowID == nil {
+		l.withoutRowID = map[string]bool{}
 	}
-	l.keyless[name] = keyless
-	return keyless, nil
+	l.withoutRowID[name] = withoutRowID
+	return withoutRowID, nil
 }

@@ -8,9 +8,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// told writes the changes of an event as a line: +row ~row -row of each table, then all
+// formatChanges formats the changes of an event: +row, ~row or -row for each row, then all
 // tables.
-func told(s *record.SQLChanges) string {
+func formatChanges(s *record.SQLChanges) string {
 	var b strings.Builder
 	for _, row := range s.Rows {
 		id := "?"
@@ -25,8 +25,8 @@ func told(s *record.SQLChanges) string {
 	return b.String() + fmt.Sprint(s.Tables)
 }
 
-// TestChanges tells what statements change, by themselves and through triggers, foreign
-// keys and conflicts.
+// TestChanges checks the captured changes of statements, including those made through
+// triggers, foreign keys and conflict resolution.
 func TestChanges(t *testing.T) {
 	r := newReplica(t, t.TempDir())
 	for _, test := range []struct{ sql, want string }{
@@ -65,7 +65,7 @@ func TestChanges(t *testing.T) {
 		{"CREATE VIEW seen AS SELECT id FROM t", "[]"},
 		{"CREATE TRIGGER sees INSTEAD OF DELETE ON seen BEGIN UPDATE t SET v = 1 WHERE id = old.id; END", "[]"},
 		{"DELETE FROM seen", "~t1 [t]"},
-		// Virtual tables, of which only the name is told.
+		// Virtual tables, of which only the name is captured.
 		{"CREATE VIRTUAL TABLE words USING fts5(text)", "[]"},
 		{"INSERT INTO words VALUES ('one two')", "[words]"},
 		{"UPDATE words SET text = 'three' WHERE rowid > 5", "[]"},
@@ -88,14 +88,13 @@ func TestChanges(t *testing.T) {
 		if res[0].Fault != nil {
 			t.Fatalf("%s: %v", test.sql, res[0].Fault)
 		}
-		if got := told(r.change.Events[0].Changes); got != test.want {
-			t.Errorf("%s\ntells %s\nwant  %s", test.sql, got, test.want)
+		if got := formatChanges(r.change.Events[0].Changes); got != test.want {
+			t.Errorf("%s\ngot  %s\nwant  %s", test.sql, got, test.want)
 		}
 	}
 }
 
-// TestManyChanges lists the first rows, however they are changed, and the steps of
-// clearing a large table are few.
+// TestManyChanges checks that only the first rows are listed, however they are changed.
 func TestManyChanges(t *testing.T) {
 	r := newReplica(t, t.TempDir())
 	r.must(sql("CREATE TABLE a(x)"), sql("CREATE TABLE b(x)"))
@@ -114,8 +113,8 @@ func TestManyChanges(t *testing.T) {
 	}
 }
 
-// TestChangesOfRefusedRecords: what is undone is not told, and what is repeated is told
-// once.
+// TestChangesOfRefusedRecords checks that rolled back changes are not captured, and repeated
+// ones only once.
 func TestChangesOfRefusedRecords(t *testing.T) {
 	r := newReplica(t, t.TempDir())
 	r.must(sql("CREATE TABLE t(id INTEGER PRIMARY KEY, v NOT NULL)"))

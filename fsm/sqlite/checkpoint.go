@@ -10,40 +10,38 @@ import (
 )
 
 const (
-	// checkpointPages is by how many pages the database's log grows before a checkpoint
-	// in the background.
+	// checkpointPages is how many pages the WAL grows by between background checkpoints.
 	checkpointPages = 2000
-	// restartPages is the size of the log at which the writer itself makes a
-	// checkpoint, so that the log restarts. Otherwise it would grow as long as there
-	// are writes.
+	// restartPages is the size of the WAL at which the writer itself runs a checkpoint, so
+	// that the WAL restarts. Otherwise it would grow as long as there are writes.
 	restartPages = 16000
 )
 
-// checkpointer moves pages from the database's log to its file, on its own goroutine
-// and connection.
+// checkpointer copies pages from the WAL to the database file, on its own goroutine and
+// connection.
 type checkpointer struct {
 	location location
 	log      *slog.Logger
 	wg       sync.WaitGroup
 	cancel   context.CancelFunc
-	wake     chan struct{} // capacity 1: there is work
-	lastWake int           // pages of the log at the last wake; used by the writer
+	wake     chan struct{} // capacity 1
+	lastWake int           // pages in the WAL at the last wake; used by the writer
 
 	mu sync.Mutex // held during a checkpoint
 	c  *conn
 }
 
-func newCheckpointer(h location, log *slog.Logger) *checkpointer {
+func newCheckpointer(loc location, log *slog.Logger) *checkpointer {
 	ctx, cancel := context.WithCancel(context.Background())
-	k := &checkpointer{location: h, log: log, cancel: cancel, wake: make(chan struct{}, 1)}
+	k := &checkpointer{location: loc, log: log, cancel: cancel, wake: make(chan struct{}, 1)}
 	k.wg.Go(func() { k.run(ctx) })
 	return k
 }
 
-// committed is called after each commit with the number of pages in the log.
+// committed is called after each commit with the number of pages in the WAL.
 func (k *checkpointer) committed(pages int) {
 	if pages < k.lastWake {
-		k.lastWake = 0 // the log has restarted
+		k.lastWake = 0 // the WAL has restarted
 	}
 	if pages-k.lastWake < checkpointPages {
 		return // each checkpoint needs two fsyncs, which delay the Raft log
@@ -79,7 +77,7 @@ func (k *checkpointer) checkpoint() error {
 			return err
 		}
 		k.c = c
-		// A connection only knows about the log after it has read something.
+		// A connection opens the WAL on its first read.
 		if err := c.exec("SELECT count(*) FROM sqlite_schema"); err != nil {
 			return err
 		}
@@ -88,7 +86,7 @@ func (k *checkpointer) checkpoint() error {
 	return err
 }
 
-// pause closes the connection until there is work again.
+// pause closes the connection until the next checkpoint.
 func (k *checkpointer) pause() error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -100,7 +98,7 @@ func (k *checkpointer) pause() error {
 	return c.close()
 }
 
-// close ends the goroutine. It may be called more than once.
+// close stops the goroutine. It is idempotent.
 func (k *checkpointer) close() error {
 	k.cancel()
 	k.wg.Wait()

@@ -15,11 +15,11 @@ import (
 )
 
 const (
-	// maxCached is how many compiled statements of clients a connection keeps, and
-	// maxCachedLen the maximum length of their text.
+	// maxCached is how many compiled client statements a connection caches, and maxCachedLen
+	// the maximum length of their text.
 	maxCached    = 256
 	maxCachedLen = 16 << 10
-	// maxBound is how many bytes of parameters a statement keeps until its next run.
+	// maxBound is how many bytes of bound parameters a cached statement may retain.
 	maxBound = 64 << 10
 )
 
@@ -31,27 +31,27 @@ type conn struct {
 	scratch *scratch
 
 	authorizer authorizer
-	own        map[string]*sqlite3.Stmt // the store's own statements, by text
-	cached     map[string]*statement    // statements of clients, by text
+	own        map[string]*sqlite3.Stmt // internal statements, by text
+	cached     map[string]*statement    // client statements, by text
 	changes    int64                    // total changes of the connection when the current record began
 }
 
-// statement is a compiled statement of a client.
+// statement is a compiled client statement.
 type statement struct {
 	*sqlite3.Stmt
-	counts  bool     // it has a number of changed rows
+	counts  bool     // it sets SQLite's count of changed rows
 	schema  bool     // it changes the schema or the planner's statistics
-	writes  []string // tables whose rows it may change, by triggers and foreign keys too
+	writes  []string // tables whose rows it may change, also through triggers and foreign keys
 	alters  []string // tables that it creates with rows, alters or drops
 	creates string   // the table that it creates
-	drops   bool     // it drops the table in alters
+	drops   bool     // it drops alters[0]
 	params  int
 	bound   int // bytes of bound parameters
 }
 
-// open connects to the database at h. The engine may use this many bytes of memory.
-func open(h location, memory int64) (*conn, error) {
-	scratch, name := newScratch(h)
+// open connects to the database at loc. memory is the engine's limit in bytes.
+func open(loc location, memory int64) (*conn, error) {
+	scratch, name := newScratch(loc)
 	db, err := openEngine(name, memory)
 	if err != nil {
 		scratch.close()
@@ -84,9 +84,8 @@ func (c *conn) configure() error {
 	if err != nil {
 		return err
 	}
-	c.host.watchFunctions()
-	// Clients must not change the schema table or the tables in which virtual tables
-	// keep their data.
+	c.host.meterFunctions()
+	// Clients must not change the schema table or shadow tables.
 	if _, err := c.db.Config(sqlite3.DBCONFIG_DEFENSIVE, true); err != nil {
 		return err
 	}
@@ -96,9 +95,9 @@ func (c *conn) configure() error {
 // close closes the connection. An open transaction is rolled back.
 func (c *conn) close() error {
 	defer c.scratch.close()
-	c.forget()
+	c.clearCache()
 	for _, s := range c.own {
-		_ = s.Close() // the error of the last run is known
+		_ = s.Close() // repeats the error of the last step
 	}
 	clear(c.own)
 	return c.db.Close()
@@ -114,11 +113,11 @@ func (c *conn) abandon() error {
 // closeStatement closes a statement, and ignores a panic of the engine.
 func closeStatement(s *sqlite3.Stmt) {
 	var err error
-	defer survive(&err)
+	defer recoverEngine(&err)
 	_ = s.Close()
 }
 
-// exec runs a statement of the store that returns no rows.
+// exec runs an internal statement that returns no rows.
 func (c *conn) exec(sql string, args ...any) error {
 	s, err := c.bind(sql, args)
 	if err != nil {
@@ -127,8 +126,8 @@ func (c *conn) exec(sql string, args ...any) error {
 	return s.Exec()
 }
 
-// queryRow runs a statement of the store and returns its first row, or nil. The row is
-// valid until the next call.
+// queryRow runs an internal statement and returns its first row, or nil. The row is valid
+// until the next call.
 func (c *conn) queryRow(sql string, args ...any) ([]any, error) {
 	s, err := c.bind(sql, args)
 	if err != nil {
@@ -141,7 +140,7 @@ func (c *conn) queryRow(sql string, args ...any) ([]any, error) {
 	return row, errors.Join(s.Columns(row...), s.Reset())
 }
 
-// queryEach runs a query of the store and calls fn for each row.
+// queryEach runs an internal query and calls fn for each row.
 func (c *conn) queryEach(sql string, fn func(row *sqlite3.Stmt) error) error {
 	s, _, err := c.db.Prepare(sql)
 	if err != nil {
@@ -191,14 +190,14 @@ func (c *conn) prepare(text []byte) (*statement, error) {
 	}
 	if len(sql) <= maxCachedLen && !s.schema && !c.authorizer.scriptOnly {
 		if len(c.cached) == maxCached {
-			c.forget()
+			c.clearCache()
 		}
 		c.cached[sql] = s
 	}
 	return s, nil
 }
 
-// newStatement returns a compiled statement that is not in the cache.
+// newStatement compiles a client's text, bypassing the cache.
 func (c *conn) newStatement(sql string) (*statement, error) {
 	stmt, err := c.compile(sql)
 	if err != nil {
@@ -206,7 +205,7 @@ func (c *conn) newStatement(sql string) (*statement, error) {
 	}
 	a := &c.authorizer
 	return &statement{
-		Stmt: stmt, params: stmt.BindCount(), counts: counts(sql), schema: a.schema,
+		Stmt: stmt, params: stmt.BindCount(), counts: countsRows(sql), schema: a.schema,
 		writes: a.writes, alters: a.alters, creates: a.creates, drops: a.drops,
 	}, nil
 }
@@ -223,7 +222,7 @@ func (c *conn) compile(sql string) (*sqlite3.Stmt, error) {
 		return nil, c.authorizer.explain(err)
 	}
 	if stmt == nil {
-		return nil, errNothing
+		return nil, errEmpty
 	}
 	if err := c.checkTail(tail); err != nil {
 		return nil, errors.Join(err, stmt.Close())
@@ -247,8 +246,8 @@ func (c *conn) checkTail(tail string) error {
 	return nil
 }
 
-// done must be called after each use of a statement.
-func (c *conn) done(s *statement) {
+// release must be called after each use of a statement.
+func (c *conn) release(s *statement) {
 	c.db.Limit(sqlite3.LIMIT_LENGTH, maxLength)
 	_ = s.Reset() // repeats the error of the last step
 	if c.cached[s.SQL()] != s {
@@ -259,8 +258,8 @@ func (c *conn) done(s *statement) {
 	}
 }
 
-// forget closes the cached statements of clients.
-func (c *conn) forget() {
+// clearCache closes the cached client statements.
+func (c *conn) clearCache() {
 	for _, s := range c.cached {
 		_ = s.Close()
 	}
@@ -311,7 +310,7 @@ func (c *conn) results(s *statement, left *budget) (res record.SQLResult, err er
 	c.host.resetSteps()
 	n := s.ColumnCount()
 	if n == 0 {
-		left.checks++ // the driver itself asks once
+		left.checks++ // the driver checks the context once itself
 		return res, s.Exec()
 	}
 	for i := range n {
@@ -331,8 +330,7 @@ func (c *conn) results(s *statement, left *budget) (res record.SQLResult, err er
 	return res, s.Err()
 }
 
-// row returns the values of the current row, which remain valid, and their approximate
-// size.
+// row returns a copy of the current row and its approximate size.
 func (s *statement) row(raw []any) ([]record.SQLValue, int, error) {
 	if err := s.ColumnsRaw(raw...); err != nil {
 		return nil, 0, err
@@ -357,9 +355,9 @@ func (s *statement) row(raw []any) ([]record.SQLValue, int, error) {
 	return row, size, nil
 }
 
-// counts reports whether SQLite's number of changed rows is about this statement.
-// Statements that change the schema do not set it.
-func counts(sql string) bool {
+// countsRows reports whether a statement sets SQLite's count of changed rows. Schema changes
+// leave the count of an earlier statement.
+func countsRows(sql string) bool {
 	switch word := firstWord(sql); word {
 	case "INSERT", "REPLACE", "UPDATE", "DELETE", "WITH":
 		return true

@@ -15,22 +15,22 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 )
 
-// run is a log, what its records answered, and a snapshot on the way.
-type run struct {
+// recording is a log with its results, and a snapshot taken along the way.
+type recording struct {
 	log     [][][]byte
 	results [][]record.Result
-	changes []string // of the rows, as the events tell them
+	changes []string // row changes of each entry
 	sums    []string
-	at      int // how many entries the snapshot has
+	at      int // number of entries in the snapshot
 	snapshot
 }
 
-// TestCrash: whatever files a crash leaves, at whatever moment, a snapshot and
-// the log's replay bring back the same state, by the same answers.
+// TestCrash checks that a snapshot and a replay of the log reproduce the state and the results
+// from the files that a crash leaves at any step.
 func TestCrash(t *testing.T) {
 	dir := t.TempDir()
 	r := newReplica(t, dir)
-	was := run{log: history(), at: 12}
+	want := recording{log: history(), at: 12}
 	type crash struct {
 		name string
 		dir  string
@@ -38,43 +38,43 @@ func TestCrash(t *testing.T) {
 	var crashes []crash
 	crashed := func(name string) { crashes = append(crashes, crash{name, copyDir(t, dir)}) }
 	crashed("at the start")
-	for i, records := range was.log {
-		if i == was.at {
-			was.snapshot = r.snapshot()
+	for i, records := range want.log {
+		if i == want.at {
+			want.snapshot = r.snapshot()
 			crashed("after the snapshot")
 		}
-		if i%5 == 0 || i == was.at {
-			was.results = append(was.results, r.applyAnd(func(stage string) {
+		if i%5 == 0 || i == want.at {
+			want.results = append(want.results, r.applyStepwise(func(stage string) {
 				crashed(fmt.Sprintf("entry %d, %s", i, stage))
 			}, records...))
 		} else {
-			was.results = append(was.results, r.apply(records...))
+			want.results = append(want.results, r.apply(records...))
 		}
-		was.changes = append(was.changes, r.changes())
-		was.sums = append(was.sums, r.digest())
+		want.changes = append(want.changes, r.changes())
+		want.sums = append(want.sums, r.digest())
 	}
 	crashed("at the end")
 	for i, c := range crashes {
 		if testing.Short() && i%5 != 0 {
 			continue
 		}
-		t.Run(c.name, func(t *testing.T) { was.recover(t, c.dir) })
+		t.Run(c.name, func(t *testing.T) { want.recover(t, c.dir) })
 	}
 	wal, err := os.Stat(filepath.Join(dir, "sqlite", "test.db-wal"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for part := int64(0); part < 10; part += 3 { // power is lost, and what was written last with it
+	for part := int64(0); part < 10; part += 3 { // a power failure loses the tail of the WAL
 		cut := copyDir(t, dir)
 		if err := os.Truncate(filepath.Join(cut, "sqlite", "test.db-wal"), wal.Size()*part/10); err != nil {
 			t.Fatal(err)
 		}
-		t.Run(fmt.Sprintf("%d tenths of the log", part), func(t *testing.T) { was.recover(t, cut) })
+		t.Run(fmt.Sprintf("%d tenths of the log", part), func(t *testing.T) { want.recover(t, cut) })
 	}
 }
 
-// applyAnd applies an entry and calls at between all its steps.
-func (r *replica) applyAnd(at func(stage string), records ...[]byte) []record.Result {
+// applyStepwise applies an entry and calls at after each of its steps.
+func (r *replica) applyStepwise(at func(stage string), records ...[]byte) []record.Result {
 	r.t.Helper()
 	r.index++
 	r.change.Reset(startTime+int64(r.index)*1000, r.offset)
@@ -101,29 +101,29 @@ func (r *replica) applyAnd(at func(stage string), records ...[]byte) []record.Re
 }
 
 // recover starts on the files in dir, restores the snapshot and replays the log.
-func (was *run) recover(t *testing.T, dir string) {
+func (want *recording) recover(t *testing.T, dir string) {
 	r := newReplica(t, dir)
-	local := r.restore(was.snapshot)
-	t.Logf("own file: %v, behind: %v", local, r.Replaying())
-	for i := was.at; i < len(was.log); i++ {
+	local := r.restore(want.snapshot)
+	t.Logf("own file: %v, replaying: %v", local, r.Replaying())
+	for i := want.at; i < len(want.log); i++ {
 		if z, err := r.Freeze(false); r.Replaying() && !errors.Is(err, sqlite.ErrReplaying) {
 			t.Fatalf("a database that is ahead of the log was frozen: %v", err)
 		} else if err == nil {
 			if err := z.Release(); err != nil {
 				t.Fatal(err)
 			}
-			if got := r.digest(); got != was.sums[i-1] {
+			if got := r.digest(); got != want.sums[i-1] {
 				t.Fatalf("before entry %d: another state", i)
 			}
 		}
-		if got := r.apply(was.log[i]...); !bytes.Equal(encode(got), encode(was.results[i])) {
-			t.Fatalf("entry %d: got\n%+v, want\n%+v", i, got, was.results[i])
+		if got := r.apply(want.log[i]...); !bytes.Equal(encode(got), encode(want.results[i])) {
+			t.Fatalf("entry %d: got\n%+v, want\n%+v", i, got, want.results[i])
 		}
-		if got := r.changes(); got != was.changes[i] {
-			t.Fatalf("entry %d changes\n%s, want\n%s", i, got, was.changes[i])
+		if got := r.changes(); got != want.changes[i] {
+			t.Fatalf("entry %d changes\n%s, want\n%s", i, got, want.changes[i])
 		}
 		if !r.Replaying() {
-			if got := r.digest(); got != was.sums[i] {
+			if got := r.digest(); got != want.sums[i] {
 				t.Fatalf("entry %d: another state", i)
 			}
 		}
@@ -134,16 +134,16 @@ func (was *run) recover(t *testing.T, dir string) {
 	checkIntegrity(t, r.path)
 }
 
-// changes returns what the events of the last entry tell.
+// changes formats the row changes of the last entry.
 func (r *replica) changes() string {
 	var all []string
 	for i := range r.change.Events {
-		all = append(all, told(r.change.Events[i].Changes))
+		all = append(all, formatChanges(r.change.Events[i].Changes))
 	}
 	return strings.Join(all, "; ")
 }
 
-// encode returns results as they are sent to clients' nodes.
+// encode returns results in their wire format.
 func encode(results []record.Result) []byte {
 	var b []byte
 	for i := range results {

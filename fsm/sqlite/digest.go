@@ -12,9 +12,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// Digest passes a description of the schema and of all rows to emit. It is the same for
-// databases with the same content, however their pages are arranged. The replay log is
-// not included.
+// Digest passes the schema and a hash of each table to emit. The output is the same for
+// databases with the same content, whatever their page layout. The replay log is not included.
 func (z *Frozen) Digest(ctx context.Context, emit func([]byte) error) error {
 	if z.view == nil {
 		return nil
@@ -26,11 +25,11 @@ func (z *Frozen) Digest(ctx context.Context, emit func([]byte) error) error {
 		err = emit(schema)
 	}
 	if err == nil {
-		err = z.numbers(emit)
+		err = z.headerFields(emit)
 	}
 	for i := 0; i < len(tables) && err == nil; i++ {
 		var sum uint64
-		if sum, err = z.sum(tables[i]); err == nil {
+		if sum, err = z.hashTable(tables[i]); err == nil {
 			err = emit(record.AppendUint(record.AppendBytes(nil, tables[i]), sum))
 		}
 	}
@@ -40,8 +39,8 @@ func (z *Frozen) Digest(ctx context.Context, emit func([]byte) error) error {
 	return err
 }
 
-// numbers emits user_version and application_id, if they are set.
-func (z *Frozen) numbers(emit func([]byte) error) error {
+// headerFields emits user_version and application_id, if they are set.
+func (z *Frozen) headerFields(emit func([]byte) error) error {
 	return z.view.c.queryEach("SELECT user_version, application_id FROM pragma_user_version, pragma_application_id", func(row *sqlite3.Stmt) error {
 		version, application := row.ColumnInt64(0), row.ColumnInt64(1)
 		if version == 0 && application == 0 {
@@ -51,8 +50,7 @@ func (z *Frozen) numbers(emit func([]byte) error) error {
 	})
 }
 
-// tables returns the names of the tables that store rows themselves, and a description
-// of the schema.
+// tables returns the names of the tables that are not virtual, and the encoded schema.
 func (z *Frozen) tables() (names []string, schema []byte, err error) {
 	const all = "SELECT type, name, tbl_name, coalesce(sql, ''), rootpage > 0 FROM sqlite_schema WHERE tbl_name <> '" + replayTable + "' ORDER BY rowid"
 	err = z.view.c.queryEach(all, func(row *sqlite3.Stmt) error {
@@ -67,8 +65,8 @@ func (z *Frozen) tables() (names []string, schema []byte, err error) {
 	return names, schema, err
 }
 
-// sum returns the hash of all rows of a table in order.
-func (z *Frozen) sum(table string) (uint64, error) {
+// hashTable returns the hash of all rows of a table, in order.
+func (z *Frozen) hashTable(table string) (uint64, error) {
 	sql, err := z.selectAll(table)
 	if err != nil {
 		return 0, err
@@ -111,14 +109,14 @@ func appendValue(dst []byte, value any) []byte {
 func (z *Frozen) selectAll(table string) (string, error) {
 	name, all := sqlite3.Quote(table), "* FROM "+sqlite3.QuoteIdentifier(table)
 	columns := map[string]bool{}
-	numbered := true
+	hasRowID := true
 	err := z.view.c.queryEach("SELECT name, (SELECT wr FROM pragma_table_list("+name+") WHERE schema = 'main') FROM pragma_table_xinfo("+name+")", func(row *sqlite3.Stmt) error {
 		columns[strings.ToLower(row.ColumnText(0))] = true
-		numbered = !row.ColumnBool(1)
+		hasRowID = !row.ColumnBool(1)
 		return nil
 	})
 	for _, number := range []string{"rowid", "_rowid_", "oid"} {
-		if numbered && !columns[number] {
+		if hasRowID && !columns[number] {
 			return "SELECT " + number + ", " + all + " ORDER BY " + number, err
 		}
 	}

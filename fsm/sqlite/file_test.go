@@ -9,8 +9,8 @@ import (
 	"github.com/ncruces/go-sqlite3"
 )
 
-// TestOtherPrograms: the file of an open store can be read by anybody, and
-// written by nobody else.
+// TestOtherPrograms checks that other programs can read the file of an open store, but not
+// write it.
 func TestOtherPrograms(t *testing.T) {
 	r := newReplica(t, t.TempDir())
 	r.must(sql("CREATE TABLE t(a)"))
@@ -41,8 +41,8 @@ func TestOtherPrograms(t *testing.T) {
 	}
 }
 
-// TestFlippedBit: damage is found when it is read, ends the node, and the next
-// start has the data from the snapshot.
+// TestFlippedBit checks that reading a corrupt page is fatal, and that the next start restores
+// the snapshot.
 func TestFlippedBit(t *testing.T) {
 	r := newReplica(t, t.TempDir())
 	r.must(sql("CREATE TABLE t(id INTEGER PRIMARY KEY, a)"))
@@ -77,7 +77,7 @@ func TestFlippedBit(t *testing.T) {
 	}
 }
 
-// TestForeignFile: a database that is not the store's is kept, and not used.
+// TestForeignFile checks that another program's file is quarantined, not used.
 func TestForeignFile(t *testing.T) {
 	for _, content := range []string{"database", "text"} {
 		t.Run(content, func(t *testing.T) {
@@ -111,9 +111,8 @@ func TestForeignFile(t *testing.T) {
 	}
 }
 
-// TestLogIsMoved: the database's log does not grow for ever, also while
-// somebody writes all the time.
-func TestLogIsMoved(t *testing.T) {
+// TestWALIsBounded checks that the WAL restarts under continuous writes.
+func TestWALIsBounded(t *testing.T) {
 	if testing.Short() {
 		t.Skip("writes hundreds of megabytes")
 	}
@@ -126,12 +125,12 @@ func TestLogIsMoved(t *testing.T) {
 		}
 		return info.Size()
 	}
-	const most = 200 << 20
+	const limit = 200 << 20
 	written := int64(0)
-	for written < 2*most {
+	for written < 2*limit {
 		r.must(sql("REPLACE INTO t VALUES (1, randomblob(2000000)), (2, randomblob(2000000))"))
 		written += 4_000_000
-		if got := size(r.path + "-wal"); got > most {
+		if got := size(r.path + "-wal"); got > limit {
 			t.Fatalf("the log has %d MB", got>>20)
 		}
 	}

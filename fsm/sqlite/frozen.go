@@ -14,15 +14,14 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// The blocks of a snapshot that describe the database. The first byte of each is its
-// kind. There are none if the log has no SQL.
+// The snapshot blocks of the database; the first byte of each is its kind. There are none if
+// no SQL was ever applied.
 //
 //	database: entry, chain u64, source byte; the size, if it is attached; the number of
 //	          patches of each chunk, if it is patched
 //	pages:    the next bytes of the database's file, up to the end of the block
 //
-// A copy of a database file is attached in chunks. A database in memory is written in
-// blocks of pages.
+// A database file is attached in chunks. An in-memory database is written in blocks of pages.
 const (
 	BlockDatabase = 48
 	BlockPages    = 49
@@ -31,15 +30,15 @@ const (
 	sourceAttached = 1
 	sourcePatched  = 2
 
-	// blockBytes is how much of a database a block contains.
+	// blockBytes is the maximum payload of a block of pages.
 	blockBytes = 256 << 10
 )
 
-// ErrReplaying is returned by Freeze while the database, from an earlier run, is ahead of
-// the replayed log.
+// ErrReplaying is returned by Freeze while the database, from an earlier run, is ahead of the
+// replayed log.
 var ErrReplaying = errors.New("sqlite: the database is ahead of the log's replay")
 
-// Frozen is the database after one entry. It does not change.
+// Frozen is an immutable view of the database after one entry.
 type Frozen struct {
 	// Patch may be set before Encode. It allows patches, which not all versions can read.
 	Patch bool
@@ -51,11 +50,11 @@ type Frozen struct {
 	files []chunkFile // of the copy, in order
 }
 
-// Freeze returns the database as it is after a whole entry, without copying it. It must
-// be released. With files it can be encoded and attached to a snapshot; otherwise it
-// can only compute a digest.
+// Freeze returns a view of the database without copying it. It must be called between entries,
+// and the view must be released. If files is set, the view can be encoded and attached to a
+// snapshot; otherwise it can only compute a digest.
 func (s *Store) Freeze(files bool) (*Frozen, error) {
-	if s.ahead != 0 {
+	if s.replayUntil != 0 {
 		return nil, ErrReplaying
 	}
 	z := &Frozen{s: s, at: s.at}
@@ -73,22 +72,22 @@ func (s *Store) Freeze(files bool) (*Frozen, error) {
 		z.view.Close()
 		return nil, s.fatal(err)
 	}
-	z.image.generation = s.copy.changed(&s.w.written)
+	z.image.generation = s.copy.markDirty(&s.w.written)
 	s.w.written.Clear()
 	clear(s.w.chunks)
 	s.uncopied.Store(0)
 	return z, nil
 }
 
-// SnapshotCost returns how many bytes a snapshot writes at most for what has changed. It is
-// safe for concurrent use.
+// SnapshotCost returns an upper bound of the bytes that the next snapshot writes. It is safe
+// for concurrent use.
 func (s *Store) SnapshotCost() int64 { return s.uncopied.Load() * chunkBytes }
 
-// CopiedSize returns about how large the database was at the last snapshot; 0 in memory. It is
-// safe for concurrent use.
+// CopiedSize returns the approximate size of the database at the last snapshot, or 0 for an
+// in-memory database. It is safe for concurrent use.
 func (s *Store) CopiedSize() int64 { return s.copy.size.Load() }
 
-// Release releases the resources. It must be called once.
+// Release ends the read transaction and closes the files. It must be called once.
 func (z *Frozen) Release() error {
 	if z.view != nil {
 		z.view.Close()
@@ -99,7 +98,7 @@ func (z *Frozen) Release() error {
 	return nil
 }
 
-// Encode passes the database to emit in blocks. emit must not keep them. Attach must
+// Encode passes the database to emit in blocks, which emit must not retain. Attach must
 // follow.
 func (z *Frozen) Encode(emit func(block []byte) error) error {
 	if z.view == nil {
@@ -146,7 +145,7 @@ func (z *Frozen) Attach(attach func(f *os.File, size int64) error) error {
 	return nil
 }
 
-// encodePages passes the pages of a database in memory to emit.
+// encodePages passes the pages of an in-memory database to emit.
 func (z *Frozen) encodePages(emit func(block []byte) error) error {
 	name := "/" + z.s.location.memory + "-copy"
 	f, _, err := vfs.Find("mvcc").Open(name, vfs.OPEN_MAIN_DB|vfs.OPEN_READWRITE|vfs.OPEN_CREATE)

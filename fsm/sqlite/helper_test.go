@@ -26,10 +26,10 @@ type replica struct {
 	change record.Change
 	index  uint64
 	offset uint64
-	format uint64 // of the records
+	format uint64 // record format
 }
 
-// newReplica opens a store in dir, or in memory where dir is empty.
+// newReplica opens a store in dir, or in memory if dir is empty.
 func newReplica(t testing.TB, dir string) *replica {
 	t.Helper()
 	r := &replica{t: t, format: record.Format}
@@ -57,7 +57,7 @@ func (r *replica) close() {
 	}
 }
 
-// stmt makes a statement of a text and parameters.
+// stmt returns a statement with parameters.
 func stmt(sql string, params ...any) record.SQLStatement {
 	s := record.SQLStatement{SQL: []byte(sql)}
 	for _, p := range params {
@@ -84,7 +84,7 @@ func rec(statements ...record.SQLStatement) []byte {
 	return (&record.SQLExec{Statements: statements}).Append(nil)
 }
 
-// sql makes a record of one statement.
+// sql encodes a record of one statement.
 func sql(text string, params ...any) []byte { return rec(stmt(text, params...)) }
 
 // apply applies an entry of records and returns their results.
@@ -135,12 +135,12 @@ func (r *replica) must(records ...[]byte) []record.Result {
 	return results
 }
 
-// vet asks whether a statement may go to the log.
-func (r *replica) vet(s record.SQLStatement) error {
+// validate validates a statement for the log.
+func (r *replica) validate(s record.SQLStatement) error {
 	return r.Validate(r.t.Context(), &record.SQLExec{Statements: []record.SQLStatement{s}}, false)
 }
 
-// rows runs a statement that returns rows and formats these.
+// rows applies a statement and formats its rows.
 func (r *replica) rows(text string, params ...any) string {
 	r.t.Helper()
 	var b strings.Builder
@@ -172,7 +172,7 @@ func format(v record.SQLValue) string {
 	return "NULL"
 }
 
-// digest returns the hash of all that is replicated.
+// digest returns the hash of the replicated state.
 func (r *replica) digest() string {
 	r.t.Helper()
 	z, err := r.Freeze(false)
@@ -193,7 +193,7 @@ func (r *replica) digest() string {
 	return fmt.Sprintf("%016x", d.Sum64())
 }
 
-// snapshot is what a store was frozen as.
+// snapshot is an encoded snapshot.
 type snapshot struct {
 	index, offset uint64
 	blocks        [][]byte
@@ -211,7 +211,7 @@ func (r *replica) snapshot() snapshot {
 	return s
 }
 
-// persist writes down what was frozen, which the replica may change beside it.
+// persist encodes and releases z. The replica may apply entries concurrently.
 func (r *replica) persist(z *sqlite.Frozen) (s snapshot) {
 	r.t.Helper()
 	err := z.Encode(func(block []byte) error {
@@ -236,7 +236,7 @@ func (r *replica) persist(z *sqlite.Frozen) (s snapshot) {
 	return s
 }
 
-// restore reports whether the store used its own file.
+// restore restores a snapshot and reports whether the store used its own file.
 func (r *replica) restore(s snapshot) (local bool) {
 	r.t.Helper()
 	x := r.NewRestore()

@@ -9,27 +9,26 @@ import (
 	"github.com/ncruces/go-sqlite3"
 )
 
-// host replaces the machine for a connection. SQLite asks its VFS for the time of day
-// and the C library for the time zone, and seeds its random numbers from the machine.
-// Here all three are set by the store. So 'now', CURRENT_TIMESTAMP, 'localtime' and the
-// row ids that are random once the highest one is used are the same on every node.
-// SQLite's own functions remain, with their rules about where 'now' is allowed.
+// host isolates a connection from the machine. SQLite gets the time of day from its VFS, the
+// time zone from the C library, and its random seed from the operating system. Here the store
+// sets all three, so that 'now', CURRENT_TIMESTAMP, 'localtime' and the random row ids that
+// follow the highest one are the same on every node. SQLite's own functions remain, with their
+// rules about where 'now' is allowed.
 //
-// The replacements are installed through the engine's table of function pointers. The
-// offsets belong to the pinned version of the engine; install checks that the
-// replacements are used.
+// The replacements are installed through the engine's table of function pointers. The offsets
+// belong to the pinned version of the engine; install verifies that they take effect.
 type host struct {
-	env  *sqlite3.ExtEnv
-	db   int32  // address of the connection in the engine's memory
-	now  int64  // time of day in Unix ms
-	seed uint64 // state of the random numbers
-	zone int    // how often the time zone was requested
+	env       *sqlite3.ExtEnv
+	db        int32  // address of the connection in the engine's memory
+	now       int64  // time of day in Unix ms
+	seed      uint64 // state of the random number generator
+	zoneCalls int    // number of local time conversions
 
-	failed error // the first write error of the file system
+	ioErr error // the first write error of the file system
 
 	meter meter // counts the work of functions
-	// written is called for every page that is written to the database's log. It may
-	// also be called for others.
+	// written is called for every page that is written to the WAL. Spurious calls are
+	// possible.
 	written func(page uint32)
 }
 
@@ -70,23 +69,23 @@ func (h *host) install(db *sqlite3.Conn) error {
 		return err
 	}
 	h.now = 1
-	ask, _, err := db.Prepare("SELECT unixepoch('now','subsec')*1000, unixepoch(0,'unixepoch','localtime')")
+	probe, _, err := db.Prepare("SELECT unixepoch('now','subsec')*1000, unixepoch(0,'unixepoch','localtime')")
 	if err != nil {
 		return err
 	}
-	asked := ask.Step() && ask.ColumnInt64(0) == h.now && ask.ColumnInt64(1) == 0 && h.zone == 1
-	if err := errors.Join(ask.Err(), ask.Close()); err != nil {
+	replaced := probe.Step() && probe.ColumnInt64(0) == h.now && probe.ColumnInt64(1) == 0 && h.zoneCalls == 1
+	if err := errors.Join(probe.Err(), probe.Close()); err != nil {
 		return err
 	}
 	h.setChanges(1)
 	defer h.setChanges(0)
-	if first, again := h.engineRandom(1), h.engineRandom(1); !asked || first != again || db.Changes() != 1 {
+	if first, again := h.engineRandom(1), h.engineRandom(1); !replaced || first != again || db.Changes() != 1 {
 		return errEngine
 	}
 	return nil
 }
 
-// setChanges sets the result of changes(), for which SQLite has no function.
+// setChanges sets the result of changes(), for which SQLite has no API.
 func (h *host) setChanges(n int64) { h.put64(h.db+lastChanges, uint64(n)) }
 
 // engineRandom returns a random number from the engine.
@@ -107,30 +106,29 @@ func (h *host) Xsqlite3_extension_init(db, _, _ int32) int32 {
 		return 0
 	})
 	h.replace(zoneFunction, func(at, out int32) int32 {
-		h.zone++
+		h.zoneCalls++
 		h.putTime(out, time.Unix(int64(binary.LittleEndian.Uint64(h.env.Memory.Buf[uint32(at):])), 0).UTC())
 		return 0
 	})
 	h.put32(zoneReplaced, 1)
 	h.db = db
-	if !h.watchFiles(db) {
+	if !h.hookFiles(db) {
 		return resultError
 	}
 	return 0
 }
 
-// watchFiles replaces three functions of the VFS.
+// hookFiles replaces three methods of the VFS.
 //
-// One releases a mapped file. No file is mapped, but the driver's function fails on
-// files with page checksums when a connection moves pages that another one has written.
+// xUnfetch becomes a no-op: no file is mapped, but the driver's method fails on files with
+// page checksums when a connection moves pages that another one has written.
 //
-// The others write to files and enlarge the index of the log. They keep the error of
-// the file system, which SQLite forgets, and report which pages are written: in the
-// log, each page has its own header.
-func (h *host) watchFiles(db int32) (ok bool) {
+// xWrite and xShmMap save the error of the file system, which SQLite discards. xWrite also
+// reports the written pages, which it takes from the frame headers of the WAL.
+func (h *host) hookFiles(db int32) (ok bool) {
 	file := h.pointer(db, fcntlFilePointer)
 	if file == 0 || h.get32(file) == 0 {
-		return true // a database in memory has no methods
+		return true // an in-memory database has no methods
 	}
 	table := *h.env.X__indirect_function_table()
 	methods := h.get32(file)
@@ -146,7 +144,7 @@ func (h *host) watchFiles(db int32) (ok bool) {
 				return false
 			}
 			table[grow] = func(file, region, size, extend, out int32) int32 {
-				return h.keepError(call(file, region, size, extend, out))
+				return h.saveError(call(file, region, size, extend, out))
 			}
 		}
 	}
@@ -159,15 +157,15 @@ func (h *host) watchFiles(db int32) (ok bool) {
 		if n == frameHeader && h.written != nil {
 			h.written(binary.BigEndian.Uint32(h.env.Memory.Buf[uint32(data):]))
 		}
-		return h.keepError(write(file, data, n, offset))
+		return h.saveError(write(file, data, n, offset))
 	}
 	return true
 }
 
-// keepError keeps the file system's error if a function of the VFS has failed.
-func (h *host) keepError(rc int32) int32 {
-	if rc != 0 && h.failed == nil {
-		h.failed = h.env.SysError
+// saveError saves the error of the file system if a method of the VFS has failed.
+func (h *host) saveError(rc int32) int32 {
+	if rc != 0 && h.ioErr == nil {
+		h.ioErr = h.env.SysError
 	}
 	return rc
 }
@@ -188,15 +186,14 @@ func (h *host) replace(at uint32, fn any) {
 	h.put32(at, uint32(len(*table)-1))
 }
 
-// reseed sets the seed of the random numbers for statements and for the engine.
+// reseed seeds the random numbers of statements and of the engine.
 func (h *host) reseed(seed uint64) {
 	h.seed = seed
 	h.put32(randomSeed, uint32(seed)|1)
 	h.env.Xsqlite3_randomness(0, 0)
 }
 
-// unseed lets the engine take random numbers from the machine again, which its files
-// need.
+// unseed makes the engine seed itself from the operating system again, which its files need.
 func (h *host) unseed() {
 	h.put32(randomSeed, 0)
 	h.env.Xsqlite3_randomness(0, 0)
@@ -232,9 +229,8 @@ func (h *host) put64(at int32, v uint64) {
 	binary.LittleEndian.PutUint64(h.env.Memory.Buf[uint32(at):], v)
 }
 
-// functions replaces functions that return SQLite's own random numbers or counters of
-// the connection. It removes functions that the driver only has with some versions of
-// Go.
+// functions replaces the SQL functions that return SQLite's own random numbers or counters of
+// the connection. It removes those that the driver provides only with some versions of Go.
 func (h *host) functions(db *sqlite3.Conn, totalChanges func() int64) error {
 	return errors.Join(
 		db.CreateFunction("uuid", 0, 0, nil),

@@ -13,36 +13,36 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// image reads the pages of a database file as they were at one moment, while the
-// database is written to. The caller must keep a read transaction of that moment open.
-// So the writer does not overwrite the database's log, and checkpoints only move pages
-// to the file that the image reads from the log.
+// image reads the pages of a database file as of one moment, concurrently with writes. The
+// caller must keep a read transaction of that moment open. It prevents the writer from
+// restarting the WAL, and lets checkpoints overwrite only pages that the image reads from the
+// WAL.
 type image struct {
 	db, wal    *os.File
 	pages      uint32           // number of pages of the database
-	frames     uint32           // valid frames of the log; 0 = all are in the file
+	frames     uint32           // valid frames in the WAL; 0 = all are checkpointed
 	salt       [8]byte          // of these frames
-	latest     map[uint32]int64 // page -> offset of its newest content in the log
+	latest     map[uint32]int64 // page number -> offset of its latest version in the WAL
 	generation int              // of the database
 }
 
-// The required parts of the layout of SQLite's files. The index of the log is in the
-// byte order of the machine.
+// The parts of SQLite's file formats that an image needs. The WAL index is in native byte
+// order.
 const (
 	pageSize = 4096
 	lockPage = 1<<30/pageSize + 1
 
-	indexFrames = 16 // in the -shm file
-	indexPages  = 20
-	indexSalt   = 32
-	indexMoved  = 96 // frames that are in the database file
-	indexBytes  = 100
+	indexFrames     = 16 // in the -shm file
+	indexPages      = 20
+	indexSalt       = 32
+	indexBackfilled = 96 // number of checkpointed frames
+	indexBytes      = 100
 
 	walHeader   = 32
 	frameHeader = 24
 	frameSalt   = 8
 
-	headerWrites = 18 // in the first page: 2 = with a log, 1 = without
+	headerWrites = 18 // in the first page: 2 = WAL mode, 1 = rollback journal
 	headerReads  = 19
 )
 
@@ -63,7 +63,7 @@ func openImage(path string) (*image, error) {
 	if i.pages > 0 {
 		return i, nil
 	}
-	// Nothing was written to this log yet.
+	// The WAL is still empty.
 	info, err := i.db.Stat()
 	if err != nil {
 		return nil, errors.Join(err, i.close())
@@ -84,9 +84,9 @@ func (i *image) readIndex(path string) error {
 	i.frames = binary.NativeEndian.Uint32(b[indexFrames:])
 	i.pages = binary.NativeEndian.Uint32(b[indexPages:])
 	copy(i.salt[:], b[indexSalt:])
-	if binary.NativeEndian.Uint32(b[indexMoved:]) >= i.frames {
-		// The next writer may restart the log. Nothing is moved to the file while the
-		// read transaction is open.
+	if binary.NativeEndian.Uint32(b[indexBackfilled:]) >= i.frames {
+		// The next transaction may restart the WAL. Nothing is checkpointed while the read
+		// transaction is open.
 		i.frames = 0
 	}
 	return f.Close()
@@ -102,7 +102,7 @@ func (i *image) close() error {
 	return err
 }
 
-// index finds the newest content of each page in the log.
+// index finds the latest version of each page in the WAL.
 func (i *image) index() error {
 	i.latest = make(map[uint32]int64)
 	var head [frameHeader]byte
@@ -119,47 +119,47 @@ func (i *image) index() error {
 	return nil
 }
 
-// read fills b with whole pages starting at offset place, and returns the number of
-// bytes.
-func (i *image) read(b []byte, place uint32) (int, error) {
-	b = b[:min(len(b), int(i.pages-place)*pageSize)]
-	n, err := i.db.ReadAt(b, int64(place)*pageSize)
-	if err != nil && !errors.Is(err, io.EOF) { // pages after the end of the file are in the log
+// read fills b with whole pages, starting at the zero-based index first, and returns the
+// number of bytes.
+func (i *image) read(b []byte, first uint32) (int, error) {
+	b = b[:min(len(b), int(i.pages-first)*pageSize)]
+	n, err := i.db.ReadAt(b, int64(first)*pageSize)
+	if err != nil && !errors.Is(err, io.EOF) { // pages past the end of the file are in the WAL
 		return 0, err
 	}
 	for at := 0; at < len(b); at += pageSize {
-		if err := i.readPage(b[at:at+pageSize], place+uint32(at/pageSize)+1, at+pageSize <= n); err != nil {
+		if err := i.readPage(b[at:at+pageSize], first+uint32(at/pageSize)+1, at+pageSize <= n); err != nil {
 			return 0, err
 		}
 	}
 	return len(b), nil
 }
 
-// readPage turns page, which was read from the file, into the page of this number at
-// the moment of the image.
+// readPage updates page, which was read from the file, to its version in the image. whole
+// reports whether the file contained all of it.
 func (i *image) readPage(page []byte, number uint32, whole bool) error {
 	if number == lockPage {
 		return nil // SQLite does not use this page
 	}
-	in, logged := i.latest[number]
-	if logged {
+	in, inWAL := i.latest[number]
+	if inWAL {
 		if _, err := i.wal.ReadAt(page, in); err != nil {
 			return err
 		}
 	} else if !whole || checksum(page) != binary.LittleEndian.Uint64(page[pageSize-8:]) {
 		return fmt.Errorf("page %d of the database: %w", number, sqlite3.IOERR_DATA)
 	}
-	if number == 1 { // mark the copy as a database without a log
+	if number == 1 { // the copy has no WAL
 		page[headerWrites], page[headerReads] = 1, 1
 	}
-	if logged || number == 1 {
+	if inWAL || number == 1 {
 		binary.LittleEndian.PutUint64(page[pageSize-8:], checksum(page))
 	}
 	return nil
 }
 
-// checksum returns the checksum that the engine stores in the last bytes of a page in
-// the file, and verifies when it reads the page. Pages in the log have none.
+// checksum returns the checksum that the engine stores in the last bytes of a page in the
+// file, and verifies when it reads the page. Pages in the WAL have none.
 func checksum(page []byte) uint64 {
 	var s1, s2 uint32
 	for at := 0; at < pageSize-8; at += 8 {

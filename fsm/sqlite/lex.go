@@ -7,12 +7,12 @@ import "strings"
 type tokenKind uint8
 
 const (
-	tokenEnd   tokenKind = iota // of the text
-	tokenCut                    // the text ends inside a quoted token
-	tokenWord                   // a keyword, a name without quotes, or a number
-	tokenName                   // a name in "", `` or []
-	tokenText                   // a string in ''
-	tokenParam                  // ?, ?1, :a, @a or $a
+	tokenEnd          tokenKind = iota // of the text
+	tokenUnterminated                  // the text ends inside a quoted token
+	tokenWord                          // a keyword, a name without quotes, or a number
+	tokenName                          // a name in "", `` or []
+	tokenText                          // a string in ''
+	tokenParam                         // ?, ?1, :a, @a or $a
 	tokenSemicolon
 	tokenOther // a character
 )
@@ -52,7 +52,7 @@ func (l *lexer) skip() {
 	}
 }
 
-// endOf returns the offset after the first mark in text, or the length of text.
+// endOf returns the offset after the first occurrence of mark in text, or len(text).
 func endOf(text, mark string) int {
 	if i := strings.Index(text, mark); i >= 0 {
 		return i + len(mark)
@@ -73,7 +73,7 @@ func (l *lexer) scan(first byte) tokenKind {
 		end := strings.IndexByte(l.text[l.at:], ']')
 		if end < 0 {
 			l.at = len(l.text)
-			return tokenCut
+			return tokenUnterminated
 		}
 		l.at += end + 1
 		return tokenName
@@ -93,13 +93,13 @@ func (l *lexer) scan(first byte) tokenKind {
 	return tokenWord
 }
 
-// quoted moves to the end of a quoted token, in which a doubled mark stands for one.
+// quoted scans a quoted token, in which a doubled mark is an escaped one.
 func (l *lexer) quoted(mark byte, kind tokenKind) tokenKind {
 	for l.at++; ; {
 		end := strings.IndexByte(l.text[l.at:], mark)
 		if end < 0 {
 			l.at = len(l.text)
-			return tokenCut
+			return tokenUnterminated
 		}
 		l.at += end + 1
 		if l.at == len(l.text) || l.text[l.at] != mark {
@@ -109,7 +109,7 @@ func (l *lexer) quoted(mark byte, kind tokenKind) tokenKind {
 	}
 }
 
-// param moves to the end of a named parameter. SQLite allows Tcl's syntax: $a::b(c).
+// param scans a named parameter. SQLite allows Tcl's syntax: $a::b(c).
 func (l *lexer) param() tokenKind {
 	l.at++
 	start := l.at
@@ -139,7 +139,7 @@ func inWord(c byte) bool {
 	return c >= 0x80 || c == '_' || c == '$' || c|0x20 >= 'a' && c|0x20 <= 'z' || c >= '0' && c <= '9'
 }
 
-// accept moves past the next tokens if they are these, in any case.
+// accept consumes the next tokens if they equal the given ones, ignoring case.
 func (l *lexer) accept(tokens ...string) bool {
 	ahead := *l
 	for _, want := range tokens {

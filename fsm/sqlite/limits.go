@@ -25,37 +25,37 @@ const (
 	// maxSteps is how many steps of SQLite's virtual machine a record may take: a few
 	// seconds of one core, or up to ten if it writes rows.
 	maxSteps = 100_000_000
-	// maxRepeated is how many steps may be repeated in an entry because records were
-	// refused. After that, the entry's other records are refused.
+	// maxRepeated is how many steps an entry may repeat after rollbacks. Once it is exceeded,
+	// the remaining records of the entry are refused.
 	maxRepeated = maxSteps / 5
 	// maxRows and maxRowBytes limit what the statements of a record return.
 	maxRows     = 10_000
 	maxRowBytes = 4 << 20
-	// maxGrowth is by how many bytes the tables may grow in one entry. Clients are
-	// promised half of it.
+	// maxGrowth is how many bytes the tables may grow by in one entry. The documented limit is
+	// half of it.
 	maxGrowth = 1 << 30
 )
 
-// progressSteps is after how many steps the engine calls budget.Err. This happens at
-// the same steps on every node.
+// progressSteps is the number of steps between two calls of budget.Err by the engine. The
+// calls happen at the same steps on every node.
 const progressSteps = 1000
 
-// budget is what the statements of a record may still use. It is a context that
-// interrupts a statement that takes far too many steps, without a clock: the engine
-// calls Err every progressSteps steps. The exact number of steps, after the statement
-// has finished, decides whether there were too many.
+// budget is what the statements of a record may still use. It implements context.Context to
+// interrupt a runaway statement without a clock: the engine calls Err every progressSteps
+// steps. For a statement that finishes, the exact number of steps decides whether it exceeded
+// the limit.
 type budget struct {
 	context.Context
-	checks      int // how often Err may still be called
+	checks      int // remaining calls of Err
 	steps       int
 	rows        int
 	bytes       int
 	checkGrowth func() error // for writes: returns an error if the tables have grown too much
 	growthErr   error        // the error of checkGrowth
 
-	// For queries only, which also end with their client and after a time.
-	end      time.Time
-	timedOut bool // end has passed
+	// Only for queries, which can also be canceled and time out.
+	deadline time.Time
+	timedOut bool // the query was canceled or its deadline has passed
 	slice    timeSlice
 }
 
@@ -74,11 +74,11 @@ func (b *budget) Err() error {
 			return context.DeadlineExceeded
 		}
 	}
-	if b.end.IsZero() {
+	if b.deadline.IsZero() {
 		return nil
 	}
 	now := time.Now()
-	if b.Context.Err() != nil || now.After(b.end) || !b.slice.renew(b.Context, now, b.end) {
+	if b.Context.Err() != nil || now.After(b.deadline) || !b.slice.renew(b.Context, now, b.deadline) {
 		b.timedOut = true
 		return context.DeadlineExceeded
 	}
@@ -119,12 +119,12 @@ func errMemory() *fault.Error {
 	return refuse("the statement takes too much memory, or is nested too deep")
 }
 
-func errAgain() *fault.Error {
+func errOverloaded() *fault.Error {
 	return fault.New(fault.Overloaded, "other statements take too long at the moment")
 }
 
-// refusal returns the error if the statement caused it, so that it is the same on every
-// node. For an error of this machine it returns nil.
+// refusal converts an error that the statement caused, and that is therefore the same on every
+// node. It returns nil for a local failure.
 func (c *conn) refusal(err error) *fault.Error {
 	var f *fault.Error
 	if errors.As(err, &f) {
@@ -138,7 +138,7 @@ func (c *conn) refusal(err error) *fault.Error {
 	case sqlite3.INTERRUPT:
 		return errSteps
 	case sqlite3.FULL: // also if a table has no row ids left
-		if c.host.failed == nil {
+		if c.host.ioErr == nil {
 			return errGrowth
 		}
 		return nil
@@ -154,7 +154,7 @@ func (c *conn) refusal(err error) *fault.Error {
 	return refuse("%s", message(err, extended))
 }
 
-// message returns SQLite's message without what the driver adds.
+// message returns SQLite's message without the driver's prefix.
 func message(err error, code sqlite3.ExtendedErrorCode) string {
 	text, general := code.Error(), code.Error()
 	var e *sqlite3.Error
@@ -167,14 +167,14 @@ func message(err error, code sqlite3.ExtendedErrorCode) string {
 	return strings.TrimPrefix(text, "sqlite3: ")
 }
 
-// enginePanic is how the engine ends a statement that runs out of memory or triggers a
-// bug in the engine. The connection cannot be used afterwards.
+// enginePanic is a recovered panic of the engine: a statement ran out of memory or hit a bug.
+// The connection cannot be used afterwards.
 type enginePanic struct{ reason any }
 
 func (p *enginePanic) Error() string { return fmt.Sprintf("sqlite: the engine gave up: %v", p.reason) }
 
-// survive converts a panic to an enginePanic.
-func survive(err *error) {
+// recoverEngine, when deferred, converts a panic to an enginePanic.
+func recoverEngine(err *error) {
 	if reason := recover(); reason != nil {
 		*err = &enginePanic{reason}
 	}

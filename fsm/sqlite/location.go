@@ -18,82 +18,82 @@ import (
 // location is where the database is stored: in a file or in memory.
 type location struct {
 	path       string                              // empty = in memory
-	memory     string                              // name of the database in memory
+	memory     string                              // name of the in-memory database
 	checkSpace func(bytes int64, frees bool) error // for queries and copies
 
-	// replacing is locked while the database is replaced. A connection opened meanwhile
-	// could get the old database, none, or the old one with the log of the new one. It
-	// is locked before any other lock of the store.
+	// replacing is write-locked while the database is replaced. A connection opened meanwhile
+	// could get the old database, none, or the old one with the WAL of the new one. It is
+	// acquired before any other lock of the store.
 	replacing *sync.RWMutex
 }
 
-// Extensions of files next to the database.
+// Suffixes of the files next to the database.
 const (
 	quarantineSuffix = ".aside"    // an unusable database
-	restoreEnding    = ".restore"  // the database of a snapshot, while it is read
-	copiesEnding     = ".snapshot" // the folder of the chunked copy
+	restoreSuffix    = ".restore"  // the database of a snapshot, while it is read
+	copySuffix       = ".snapshot" // the directory of the chunked copy
 )
 
 func newLocation(cfg Config) location {
-	h := location{path: cfg.Path, checkSpace: cfg.CheckSpace, replacing: &sync.RWMutex{}}
-	if h.path != "" {
-		return h
+	loc := location{path: cfg.Path, checkSpace: cfg.CheckSpace, replacing: &sync.RWMutex{}}
+	if loc.path != "" {
+		return loc
 	}
-	h.memory = "kissvdb-" + rand.Text()
-	mvcc.Create(h.memory, mvcc.Snapshot{}) // keeps it while there is no connection
-	return h
+	loc.memory = "kissvdb-" + rand.Text()
+	mvcc.Create(loc.memory, mvcc.Snapshot{}) // keeps it alive while there is no connection
+	return loc
 }
 
-// prepare creates the folder and removes files that remain from a crash.
-func (h *location) prepare() (exists bool, err error) {
-	if h.path == "" {
-		return mvcc.TakeSnapshot(h.memory) != (mvcc.Snapshot{}), nil
+// prepare creates the directory and removes files left by a crash.
+func (loc *location) prepare() (exists bool, err error) {
+	if loc.path == "" {
+		return mvcc.TakeSnapshot(loc.memory) != (mvcc.Snapshot{}), nil
 	}
-	if err := os.MkdirAll(filepath.Dir(h.path), 0o700); err != nil {
+	if err := os.MkdirAll(filepath.Dir(loc.path), 0o700); err != nil {
 		return false, err
 	}
-	if err := remove(h.path + restoreEnding); err != nil {
+	if err := remove(loc.path + restoreSuffix); err != nil {
 		return false, err
 	}
-	if err := h.removeScratch(); err != nil {
+	if err := loc.removeScratch(); err != nil {
 		return false, err
 	}
-	_, err = os.Stat(h.path)
+	_, err = os.Stat(loc.path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
 	return err == nil, err
 }
 
-// checkSize returns an error if the file ends within a page. SQLite would read the rest as zeros,
-// without comparing the page's checksum.
-func (h *location) checkSize() error {
-	if info, err := os.Stat(h.path); err == nil && info.Size()%pageSize != 0 {
+// checkSize returns an error if the file ends within a page. SQLite would read the rest as
+// zeros, without verifying the page's checksum.
+func (loc *location) checkSize() error {
+	if info, err := os.Stat(loc.path); err == nil && info.Size()%pageSize != 0 {
 		return fmt.Errorf("%w: the file ends within a page", sqlite3.CORRUPT)
 	}
 	return nil
 }
 
 // remove removes the database.
-func (h *location) remove() error {
-	if h.path == "" {
-		mvcc.Create(h.memory, mvcc.Snapshot{})
+func (loc *location) remove() error {
+	if loc.path == "" {
+		mvcc.Create(loc.memory, mvcc.Snapshot{})
 		return nil
 	}
-	return errors.Join(remove(h.path+"-wal"), remove(h.path+"-shm"), remove(h.path))
+	return errors.Join(remove(loc.path+"-wal"), remove(loc.path+"-shm"), remove(loc.path))
 }
 
 // quarantine renames an unusable database, so that it can be examined.
-func (h *location) quarantine() error {
-	if h.path == "" {
-		return h.remove()
+func (loc *location) quarantine() error {
+	if loc.path == "" {
+		return loc.remove()
 	}
-	for _, ending := range []string{"-wal", "-shm", ""} {
-		if err := os.Rename(h.path+ending, h.path+quarantineSuffix+ending); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	for _, suffix := range []string{"-wal", "-shm", ""} {
+		if err := os.Rename(loc.path+suffix, loc.path+quarantineSuffix+suffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
-	return durable.SyncDir(filepath.Dir(h.path))
+	return durable.SyncDir(filepath.Dir(loc.path))
 }
 
 // Quarantine renames the database at path, which must not be open, so that it can be
@@ -102,27 +102,27 @@ func Quarantine(path string) error {
 	if _, err := os.Stat(filepath.Dir(path)); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	h := location{path: path}
-	return errors.Join(durable.RemoveAll(path+copiesEnding), h.quarantine())
+	loc := location{path: path}
+	return errors.Join(durable.RemoveAll(path+copySuffix), loc.quarantine())
 }
 
-// FileBytes returns the size of the database files; 0 in memory.
+// FileBytes returns the size of the database and its WAL, or 0 for an in-memory database.
 func (s *Store) FileBytes() (bytes int64) {
 	if s.location.path == "" {
 		return 0
 	}
-	for _, ending := range []string{"", "-wal"} {
-		if info, err := os.Stat(s.location.path + ending); err == nil {
+	for _, suffix := range []string{"", "-wal"} {
+		if info, err := os.Stat(s.location.path + suffix); err == nil {
 			bytes += info.Size()
 		}
 	}
 	return bytes
 }
 
-// close removes a database in memory.
-func (h *location) close() error {
-	if h.path == "" {
-		mvcc.Delete(h.memory)
+// close deletes an in-memory database.
+func (loc *location) close() error {
+	if loc.path == "" {
+		mvcc.Delete(loc.memory)
 	}
 	return nil
 }

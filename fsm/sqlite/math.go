@@ -16,7 +16,7 @@ import (
 // prevents the compiler from fusing a multiplication and an addition.) Some start with
 // Go's result; its last digits do not affect the final one.
 
-// double is the sum of two floats. The second is the rounding error of the first.
+// double is a double-double number: the unevaluated sum of hi and its rounding error lo.
 type double struct{ hi, lo float64 }
 
 func sum(a, b float64) double {
@@ -66,8 +66,7 @@ func ln2() double    { return double{0.6931471805599453, 2.3190468138462996e-17}
 func ln10() double   { return double{2.302585092994046, -2.1707562233822494e-16} }
 func halfPi() double { return double{1.5707963267948966, 6.123233995736766e-17} }
 
-// exp returns e to the power of x as a number and a power of two by which it must be
-// multiplied.
+// exp returns m and shift such that e^x = m * 2^shift.
 func (x double) exp() (m double, shift int) {
 	k := math.RoundToEven(float64(x.hi / ln2().hi))
 	r := x.sub(ln2().mul(double{hi: k}))
@@ -97,8 +96,8 @@ func exp(x double) float64 {
 	return math.Ldexp(m.hi, shift)
 }
 
-// log returns the natural logarithm of a positive, finite x. It corrects the machine's
-// result.
+// log returns the natural logarithm of a positive, finite x. It refines the result of math.Log
+// with a Newton step.
 func (x double) log() double {
 	fraction, shift := math.Frexp(x.hi)
 	x = double{fraction, math.Ldexp(x.lo, -shift)}
@@ -108,8 +107,8 @@ func (x double) log() double {
 	return y.add(x.mul(m).sub(one())).add(ln2().mul(double{hi: float64(shift)}))
 }
 
-// sincos returns the sine and the cosine of x. For large x, where a float64 spans many
-// turns, x is reduced with rounding.
+// sincos returns the sine and the cosine of x. For large x, the argument reduction is
+// deterministic but inexact.
 func sincos(x double) (sin, cos double) {
 	if math.IsInf(x.hi, 0) || math.IsNaN(x.hi) {
 		return double{hi: math.NaN()}, double{hi: math.NaN()}
@@ -138,7 +137,7 @@ func sincos(x double) (sin, cos double) {
 	return sin, cos
 }
 
-// atan2 corrects the machine's result.
+// atan2 refines the result of math.Atan2 with a Newton step.
 func atan2(y, x float64) float64 {
 	start := math.Atan2(y, x)
 	if x == 0 || y == 0 || math.IsInf(x, 0) || math.IsInf(y, 0) || math.IsNaN(start) {
@@ -245,10 +244,10 @@ func atanh(x float64) float64 {
 	return sum(1, x).div(sum(1, -x)).log().hi / 2
 }
 
-// otherLeg returns sqrt(1 - x²).
-func otherLeg(x float64) float64 { return sum(1, x).mul(sum(1, -x)).sqrt().hi }
+// complement returns sqrt(1 - x²).
+func complement(x float64) float64 { return sum(1, x).mul(sum(1, -x)).sqrt().hi }
 
-// mathFunctions returns SQLite's functions with one argument.
+// mathFunctions returns the SQL functions of one argument, by name.
 func mathFunctions() map[string]func(x float64) float64 {
 	return map[string]func(x float64) float64{
 		"exp":   func(x float64) float64 { return exp(double{hi: x}) },
@@ -259,8 +258,8 @@ func mathFunctions() map[string]func(x float64) float64 {
 		"sin":   func(x float64) float64 { s, _ := sincos(double{hi: x}); return s.hi },
 		"cos":   func(x float64) float64 { _, c := sincos(double{hi: x}); return c.hi },
 		"tan":   func(x float64) float64 { s, c := sincos(double{hi: x}); return s.div(c).hi },
-		"asin":  func(x float64) float64 { return atan2(x, otherLeg(x)) },
-		"acos":  func(x float64) float64 { return atan2(otherLeg(x), x) },
+		"asin":  func(x float64) float64 { return atan2(x, complement(x)) },
+		"acos":  func(x float64) float64 { return atan2(complement(x), x) },
 		"atan":  func(x float64) float64 { return atan2(x, 1) },
 		"sinh":  sinh, "cosh": cosh, "tanh": tanh,
 		"asinh": asinh, "acosh": acosh, "atanh": atanh,
@@ -275,8 +274,7 @@ func logarithm(base, x float64) float64 {
 	return double{hi: x}.logTo(double{hi: base}.log())
 }
 
-// registerMath replaces SQLite's functions. NaN, for example of the root of a negative
-// number, becomes NULL.
+// registerMath replaces SQLite's math functions. A result of NaN becomes NULL.
 func registerMath(db *sqlite3.Conn) error {
 	const flags = sqlite3.DETERMINISTIC | sqlite3.INNOCUOUS
 	var errs []error
@@ -299,7 +297,7 @@ func registerMath(db *sqlite3.Conn) error {
 	return errors.Join(errs...)
 }
 
-// number returns the value of an argument that is a number or looks like one.
+// number returns the value of an argument that is numeric or can be converted.
 func number(v sqlite3.Value) (x float64, ok bool) {
 	switch v.NumericType() {
 	case sqlite3.INTEGER, sqlite3.FLOAT:

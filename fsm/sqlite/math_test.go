@@ -14,7 +14,7 @@ import (
 // TestMath compares with Go's functions, which are off by a few units of the
 // last digit at most.
 func TestMath(t *testing.T) {
-	twins := map[string]func(float64) float64{
+	reference := map[string]func(float64) float64{
 		"exp": math.Exp, "ln": math.Log, "log": math.Log10, "log10": math.Log10, "log2": math.Log2, "sin": math.Sin, "cos": math.Cos, "tan": math.Tan,
 		"asin": math.Asin, "acos": math.Acos, "atan": math.Atan, "sinh": math.Sinh, "cosh": math.Cosh, "tanh": math.Tanh,
 		"asinh": math.Asinh, "acosh": math.Acosh, "atanh": math.Atanh,
@@ -27,12 +27,12 @@ func TestMath(t *testing.T) {
 			if i < 8 {
 				x = []float64{0, 1, -1, math.Inf(1), math.Inf(-1), math.NaN(), 1e300, 1e-300}[i]
 			}
-			got, want := fn(x), twins[name](x)
+			got, want := fn(x), reference[name](x)
 			if math.IsNaN(got) && math.IsNaN(want) || got == want {
 				continue
 			}
 			if x == 1e300 && (name == "sin" || name == "cos" || name == "tan") {
-				continue // there a float stands for many turns
+				continue // the argument reduction is inexact there
 			}
 			off := math.Abs(got-want) / math.Max(math.Abs(want), 1e-300)
 			if !(off < 1e-12) && !(math.Abs(got-want) < 1e-19) {
@@ -44,7 +44,7 @@ func TestMath(t *testing.T) {
 	}
 }
 
-// TestMathExact: what has a short answer gets it.
+// TestMathExact checks results that have a short exact value.
 func TestMathExact(t *testing.T) {
 	one := mathFunctions()
 	for _, tc := range []struct{ got, want float64 }{
@@ -58,7 +58,7 @@ func TestMathExact(t *testing.T) {
 	}
 }
 
-// TestMathPortable: the sum of many results is that of any other machine.
+// TestMathPortable checks that results have the same bits on every processor.
 func TestMathPortable(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
 	d := xxhash.New()

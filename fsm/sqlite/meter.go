@@ -6,19 +6,18 @@ import (
 	"strings"
 )
 
-// resultInterrupt is the result of a method that was not called.
+// resultInterrupt is SQLITE_INTERRUPT, returned for a method that was skipped.
 const resultInterrupt = 9
 
-// watchFunctions makes h.meter count the work of all SQL functions and of the methods
-// of virtual tables that receive long values. It replaces them in the engine's function
-// table.
-func (h *host) watchFunctions() {
+// meterFunctions makes h.meter count the work of all SQL functions and of the methods of
+// virtual tables that receive long values. It wraps them in the engine's function table.
+func (h *host) meterFunctions() {
 	h.meter.stop()
 	table := *h.env.X__indirect_function_table()
 	for i, entry := range table {
 		if name := functionName(entry); name != "" {
-			if watched := h.watch(name, entry); watched != nil {
-				table[i] = watched
+			if wrapper := h.metered(name, entry); wrapper != nil {
+				table[i] = wrapper
 			}
 		}
 	}
@@ -33,20 +32,19 @@ func functionName(entry any) string {
 	return strings.TrimSuffix(name[strings.LastIndexByte(name, '.')+1:], "-fm")
 }
 
-// watch returns a function that counts the work and calls entry; nil if entry need not
-// be counted.
-func (h *host) watch(name string, entry any) any {
+// metered returns a wrapper of entry that counts its work, or nil if none is needed.
+func (h *host) metered(name string, entry any) any {
 	switch call := entry.(type) {
 	case func(int32, int32, int32):
 		if isFunction(name) {
-			return h.watchFunction(name, call)
+			return h.meteredFunction(name, call)
 		}
 	case func(int32): // the final step of an aggregate function
 		switch name {
 		case "_groupConcatValue", "_jsonArrayValue", "_jsonObjectValue":
 			return func(ctx int32) {
 				call(ctx)
-				h.spend(h.resultOf(ctx) / madePerStep)
+				h.spend(h.resultOf(ctx) / writtenPerStep)
 			}
 		}
 	case func(int32, int32, int32) int32:
@@ -54,7 +52,7 @@ func (h *host) watch(name string, entry any) any {
 		case "_jsonEachColumn", "_fts5ColumnMethod":
 			return func(cursor, ctx, column int32) int32 {
 				rc := call(cursor, ctx, column)
-				h.spend(h.resultOf(ctx) / madePerStep)
+				h.spend(h.resultOf(ctx) / writtenPerStep)
 				return rc
 			}
 		}
@@ -81,7 +79,7 @@ func (h *host) watch(name string, entry any) any {
 	return nil
 }
 
-func (h *host) watchFunction(name string, call func(int32, int32, int32)) any {
+func (h *host) meteredFunction(name string, call func(int32, int32, int32)) any {
 	match := name == "_likeFunc" || name == "_re_sql_func"
 	pairs := pairsPerStep(name)
 	moves := name == "_groupConcatInverse"
@@ -95,21 +93,20 @@ func (h *host) watchFunction(name string, call func(int32, int32, int32)) any {
 		case pairs > 0:
 			steps += first * max(0, second-shortPair) / pairs
 		case moves:
-			steps += h.keptOf(ctx) / movedPerStep
+			steps += h.accumulatedLength(ctx) / movedPerStep
 		}
 		if !h.spend(steps) {
 			return // its result is NULL, but the statement ends anyway
 		}
 		call(ctx, n, args)
-		h.spend(h.resultOf(ctx) / madePerStep)
+		h.spend(h.resultOf(ctx) / writtenPerStep)
 	}
 }
 
-// spend counts steps. It interrupts the statement and returns false if there are too
-// many.
+// spend counts steps. If they exceed the limit, it interrupts the statement and returns false.
 func (h *host) spend(steps int) bool {
 	h.meter.steps += steps
-	if h.meter.steps <= h.meter.most {
+	if h.meter.steps <= h.meter.limit {
 		return true
 	}
 	h.env.Xsqlite3_interrupt(h.db)

@@ -16,17 +16,17 @@ const maxParams = 32766
 // belong to another statement.
 func NamedParams(sql string, values map[string]record.SQLValue) ([]record.SQLValue, error) {
 	var params []record.SQLValue
-	places := map[string]bool{}
+	seen := map[string]bool{}
 	l := lexer{text: sql}
 	for {
 		kind, name := l.next()
-		if kind == tokenEnd || kind == tokenCut {
+		if kind == tokenEnd || kind == tokenUnterminated {
 			return params, nil
 		}
-		if kind != tokenParam || places[name] {
+		if kind != tokenParam || seen[name] {
 			continue
 		}
-		places[name] = true
+		seen[name] = true
 		if name == "?" {
 			return nil, fault.New(fault.InvalidArgument, "a ? has no name: give params as an array, or write :name")
 		}

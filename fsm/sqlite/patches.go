@@ -10,33 +10,34 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// A few thousand writes to random rows change every chunk of a large database. So the file of a
-// full chunk may grow by patches instead of being written again:
+// A few thousand writes to random rows change every chunk of a large database. Instead of
+// rewriting the file of a full chunk, patches may therefore be appended to it:
 //
-//	patch: place of a page in the chunk u32, little endian; the page
+//	patch: index of a page in the chunk u32, little endian; the page
 //
-// Later ones replace earlier ones. Older snapshots know where the file ends for them.
+// Later patches replace earlier ones. Each snapshot records the length of the file, so older
+// snapshots are not affected.
 const (
 	patchBytes = 4 + pageSize
-	// maxPatches is how many a file has at most. With as many as it has pages, a page that
-	// changes is written twice on average.
+	// maxPatches limits the patches in a file. With one per page, a changed page is written
+	// twice on average.
 	maxPatches = chunkPages
 )
 
 // patchesIn returns the number of patches in a file of this size.
 func patchesIn(size int64) int { return int(max(0, size-chunkBytes) / patchBytes) }
 
-// appendPatches appends the pages at these places of the database to the file of their chunk.
-func appendPatches(path string, i *image, places []uint32) error {
+// appendPatches appends the pages with the given indexes to the file of their chunk.
+func appendPatches(path string, i *image, pages []uint32) error {
 	f, err := durable.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
 		return err
 	}
-	w := bufio.NewWriterSize(f, min(len(places)*patchBytes, blockBytes))
+	w := bufio.NewWriterSize(f, min(len(pages)*patchBytes, blockBytes))
 	var patch [patchBytes]byte
-	for _, place := range places {
-		binary.LittleEndian.PutUint32(patch[:], place%chunkPages)
-		if _, err := i.read(patch[4:], place); err != nil {
+	for _, page := range pages {
+		binary.LittleEndian.PutUint32(patch[:], page%chunkPages)
+		if _, err := i.read(patch[4:], page); err != nil {
 			return errors.Join(err, f.Close())
 		}
 		_, _ = w.Write(patch[:]) // Flush returns the error
@@ -44,15 +45,15 @@ func appendPatches(path string, i *image, places []uint32) error {
 	return errors.Join(w.Flush(), f.Sync(), f.Close())
 }
 
-// readPatched reads the file of a chunk with so many patches.
+// readPatched reads the file of a chunk and applies the given number of patches.
 func readPatched(r io.Reader, chunk []byte, patches int) error {
 	if _, err := io.ReadFull(r, chunk); err != nil {
-		return cutShort(err)
+		return truncatedError(err)
 	}
 	var patch [patchBytes]byte
 	for range patches {
 		if _, err := io.ReadFull(r, patch[:]); err != nil {
-			return cutShort(err)
+			return truncatedError(err)
 		}
 		at := int64(binary.LittleEndian.Uint32(patch[:])) * pageSize
 		if at+pageSize > int64(len(chunk)) {

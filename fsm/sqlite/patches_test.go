@@ -33,7 +33,7 @@ func (r *replica) wantCopy(t *testing.T, s snapshot) {
 	checkIntegrity(t, copied.path)
 }
 
-// TestPatchesCostWhatChanged: rows all over the database cost their pages, not their chunks.
+// TestPatchesCostWhatChanged checks that scattered updates write pages, not chunks.
 func TestPatchesCostWhatChanged(t *testing.T) {
 	r := large(t)
 	size, before := len(r.patched().attached), names(t, r.path+".snapshot")
@@ -55,8 +55,8 @@ func TestPatchesCostWhatChanged(t *testing.T) {
 	}
 }
 
-// TestPatchesAreTheDatabase changes the database between snapshots until files are written again.
-func TestPatchesAreTheDatabase(t *testing.T) {
+// TestPatchesAccumulate changes the database between snapshots until chunks are rewritten.
+func TestPatchesAccumulate(t *testing.T) {
 	r, rng := large(t), rand.New(rand.NewPCG(1, 1))
 	size := len(r.patched().attached)
 	for round := range 9 {
@@ -73,7 +73,7 @@ func TestPatchesAreTheDatabase(t *testing.T) {
 	}
 }
 
-// TestTornPatches: files end anywhere after a crash, or after damage.
+// TestTornPatches checks the copy after its files were truncated, as by a crash.
 func TestTornPatches(t *testing.T) {
 	r := large(t)
 	r.patched()
@@ -115,6 +115,6 @@ func TestPatchFormat(t *testing.T) {
 		t.Fatal(err)
 	}
 	if x.Read(bytes.NewReader(s.attached)) == nil {
-		t.Error("a patch behind the end of its chunk was taken")
+		t.Error("a patch past the end of its chunk was accepted")
 	}
 }

@@ -8,21 +8,21 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// Plan decides what to do with statements that SQLite does not run inside a
-// transaction, such as BEGIN and some pragmas. If there are any, the request becomes a
-// script. Plan refuses what makes no sense in a single request.
+// Plan sets the action of statements that SQLite does not run inside a transaction, such as
+// BEGIN and some pragmas. If there are any, the request becomes a script. Plan refuses
+// statements that make no sense within a single request.
 func Plan(x *record.SQLExec) error {
-	p := plan{several: len(x.Statements) > 1}
+	p := plan{multi: len(x.Statements) > 1}
 	for i := range x.Statements {
 		s := &x.Statements[i]
 		if reason := p.add(s); reason != nil {
-			if !p.several {
+			if !p.multi {
 				return reason
 			}
-			return Refused(i, s.SQL, "%s", reason.Message)
+			return refuseStatement(i, s.SQL, "%s", reason.Message)
 		}
 	}
-	if p.begun {
+	if p.inTx {
 		return refuse("BEGIN without COMMIT: the end is missing")
 	}
 	for name := range p.temporary {
@@ -32,52 +32,52 @@ func Plan(x *record.SQLExec) error {
 	return nil
 }
 
-// plan is the state of Plan up to a statement.
+// plan is the state of Plan between two statements.
 type plan struct {
-	several bool
-	begun   bool // there was a BEGIN
-	script  bool // the request must become a script
+	multi  bool
+	inTx   bool // between BEGIN and COMMIT
+	script bool // the request must become a script
 
 	temporary map[string]bool // tables that must be dropped by the end
 }
 
 var (
-	errAlone    = refuse("the PRAGMA holds for one request: send it with the statements that it is for, as \"statements\" or as a script")
-	errWithin   = refuse("a request is one transaction, and takes effect as a whole or not at all: only BEGIN and COMMIT may stand around its statements")
-	errBegun    = refuse("there is a BEGIN before, without its COMMIT")
-	errNotBegun = refuse("there is no BEGIN before")
+	errLonePragma      = refuse("the PRAGMA holds for one request: send it with the statements that it is for, as \"statements\" or as a script")
+	errPartialRollback = refuse("a request is one transaction, and takes effect as a whole or not at all: only BEGIN and COMMIT may stand around its statements")
+	errNestedBegin     = refuse("there is a BEGIN before, without its COMMIT")
+	errNoBegin         = refuse("there is no BEGIN before")
 )
 
 // add sets the action of the next statement, or returns why it is refused.
 func (p *plan) add(s *record.SQLStatement) *fault.Error {
 	switch firstWord(string(s.SQL[:min(len(s.SQL), maxCachedLen)])) {
 	case "BEGIN":
-		if !p.several {
-			return errByHand
+		if !p.multi {
+			return errTxControl
 		}
-		if p.begun {
-			return errBegun
+		if p.inTx {
+			return errNestedBegin
 		}
-		p.begun = true
+		p.inTx = true
 		return p.set(s, record.SQLSkip)
 	case "COMMIT", "END":
-		if !p.several {
-			return errByHand
+		if !p.multi {
+			return errTxControl
 		}
-		if !p.begun {
-			return errNotBegun
+		if !p.inTx {
+			return errNoBegin
 		}
-		p.begun = false
+		p.inTx = false
 		return p.set(s, record.SQLSkip)
 	case "ROLLBACK", "SAVEPOINT", "RELEASE":
-		if !p.several {
-			return errByHand
+		if !p.multi {
+			return errTxControl
 		}
-		return errWithin
+		return errPartialRollback
 	case "PRAGMA":
 		return p.pragma(s)
 	case "CREATE", "DROP":
-		if p.several {
+		if p.multi {
 			p.table(s)
 		}
 	}
@@ -123,30 +123,30 @@ func (p *plan) pragma(s *record.SQLStatement) *fault.Error {
 	name, value := parsePragma(string(s.SQL))
 	switch {
 	case name == "user_version" || name == "application_id":
-		p.script = p.script || value != "" || p.several
+		p.script = p.script || value != "" || p.multi
 	case value == "":
-		p.script = p.script || p.several // its rows are part of the results
+		p.script = p.script || p.multi // its rows are part of the results
 	case name == "foreign_keys" && isOn(value):
 		return p.set(s, record.SQLForeignKeysOn)
 	case name == "defer_foreign_keys" && !isOn(value), name == "legacy_alter_table" && !isOn(value):
 		return p.set(s, record.SQLSkip) // off is the state after each request
-	case name == "foreign_keys" && p.several:
+	case name == "foreign_keys" && p.multi:
 		return p.set(s, record.SQLForeignKeysOff)
-	case name == "defer_foreign_keys" && p.several:
+	case name == "defer_foreign_keys" && p.multi:
 		return p.set(s, record.SQLDeferForeignKey)
 	case name == "foreign_keys" || name == "defer_foreign_keys":
-		return errAlone
-	case p.several && isOfMachine(name):
+		return errLonePragma
+	case p.multi && isTuningPragma(name):
 		return p.set(s, record.SQLSkip)
 	default:
-		p.script = p.script || p.several
+		p.script = p.script || p.multi
 	}
 	return nil
 }
 
-// isOfMachine reports whether a pragma only sets how fast and how safely a file is
-// written. Dumps often contain such pragmas, but each node decides this itself.
-func isOfMachine(name string) bool {
+// isTuningPragma reports whether a pragma only affects performance or durability. Dumps often
+// contain such pragmas, but each node has its own settings.
+func isTuningPragma(name string) bool {
 	switch name {
 	case "journal_mode", "synchronous", "cache_size", "temp_store", "locking_mode", "mmap_size", "busy_timeout", "journal_size_limit",
 		"wal_autocheckpoint", "page_size", "auto_vacuum":

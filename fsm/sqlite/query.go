@@ -14,13 +14,12 @@ import (
 // work of a step depends on the size of its values.
 const queryTime = 10 * time.Second
 
-// Query runs a statement that only reads and returns its rows. It has the same limits
-// as a statement that writes, and ends with ctx. A refusal is a
-// *fault.Error; other errors are those of this machine.
+// Query runs a read-only statement and returns its rows. It has the same limits as a write,
+// and is canceled with ctx. A refusal is a *fault.Error; other errors are local failures.
 func (r *Reader) Query(ctx context.Context, x *record.SQLStatement) (res record.SQLResult, err error) {
 	left := newBudget()
 	now := time.Now()
-	left.Context, left.end = ctx, now.Add(queryTime)
+	left.Context, left.deadline = ctx, now.Add(queryTime)
 	left.slice = timeSlice{cores: r.readers.cores, until: now.Add(sliceTime)}
 	defer left.slice.release()
 	err = r.run(left, x, func(s *statement) (err error) {
@@ -31,16 +30,16 @@ func (r *Reader) Query(ctx context.Context, x *record.SQLStatement) (res record.
 		return err
 	})
 	if left.rows < 0 || left.bytes < 0 {
-		err = errTooMuch
+		err = errResultTooLarge
 	}
 	return res, r.explain(left, err)
 }
 
-// errTooMuch is for queries only; statements that write cannot stream their rows.
-var errTooMuch = refuse("the query returns more than %d rows or %d MiB: ask for fewer with LIMIT, or for lines without a limit by \"Accept: application/x-ndjson\"", maxRows, maxRowBytes>>20)
+// errResultTooLarge is for queries only; writes cannot stream their rows.
+var errResultTooLarge = refuse("the query returns more than %d rows or %d MiB: ask for fewer with LIMIT, or for lines without a limit by \"Accept: application/x-ndjson\"", maxRows, maxRowBytes>>20)
 
-// reads reports whether a statement returns rows and changes nothing. EXPLAIN does not
-// do what the explained statement would.
+// reads reports whether a statement returns rows and changes nothing. EXPLAIN does not run the
+// explained statement.
 func (s *statement) reads() bool {
 	switch firstWord(s.SQL()) {
 	case "EXPLAIN", "PRAGMA": // the authorizer has refused those that write
@@ -51,18 +50,17 @@ func (s *statement) reads() bool {
 	return false
 }
 
-// authorizeRead decides what queries may do. It does not detect writes, which
-// statement.reads does: virtual tables and EXPLAIN compile statements that write
-// without running them.
+// authorizeRead is the authorizer of queries. It leaves the detection of writes to
+// statement.reads, because virtual tables and EXPLAIN compile writes without running them.
 func (a *authorizer) authorizeRead(action sqlite3.AuthorizerActionCode, name3rd, name4th, schema, inner string) sqlite3.AuthorizerReturnCode {
-	if !a.client || a.validates {
+	if !a.client || a.validating {
 		return a.authorize(action, name3rd, name4th, schema, inner)
 	}
 	switch {
 	case action == sqlite3.AUTH_ANALYZE:
-		return sqlite3.AUTH_OK // it writes
+		return sqlite3.AUTH_OK // refused as a write by statement.reads
 	case isReplayTable(name3rd) || isReplayTable(name4th):
-		return a.deny(errOwn)
+		return a.deny(errReservedTable)
 	}
 	switch action {
 	case sqlite3.AUTH_ATTACH, sqlite3.AUTH_DETACH, sqlite3.AUTH_TRANSACTION, sqlite3.AUTH_SAVEPOINT:

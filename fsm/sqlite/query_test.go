@@ -24,10 +24,10 @@ func (r *replica) query(ctx context.Context, text string, params ...any) (string
 	if err := q.Begin(startTime); err != nil {
 		return "", err
 	}
-	return ask(ctx, q, text, params...)
+	return queryRows(ctx, q, text, params...)
 }
 
-func ask(ctx context.Context, q *sqlite.Reader, text string, params ...any) (string, error) {
+func queryRows(ctx context.Context, q *sqlite.Reader, text string, params ...any) (string, error) {
 	s := stmt(text, params...)
 	res, err := q.Query(ctx, &s)
 	if err != nil {
@@ -48,24 +48,24 @@ func ask(ctx context.Context, q *sqlite.Reader, text string, params ...any) (str
 	return b.String(), nil
 }
 
-// eachHome runs a test on a database in a file and on one in memory.
-func eachHome(t *testing.T, run func(t *testing.T, dir string)) {
+// eachLocation runs a test on a database file and on an in-memory database.
+func eachLocation(t *testing.T, run func(t *testing.T, dir string)) {
 	t.Run("file", func(t *testing.T) { run(t, t.TempDir()) })
 	t.Run("memory", func(t *testing.T) { run(t, "") })
 }
 
-// openToRead opens a store that can be read before the first entry.
-func openToRead(t testing.TB, dir string) *replica {
+// newReplicaWithTable returns a replica with an empty table t.
+func newReplicaWithTable(t testing.TB, dir string) *replica {
 	r := newReplica(t, dir)
 	r.must(sql("CREATE TABLE t(id INTEGER PRIMARY KEY, v)"))
 	return r
 }
 
-// TestQueryMoment: a query sees the tables as they were when it began, whatever
-// is committed meanwhile, and holds nobody off.
-func TestQueryMoment(t *testing.T) {
-	eachHome(t, func(t *testing.T, dir string) {
-		r := openToRead(t, dir)
+// TestQueryIsolation checks that a query sees the tables as of its beginning, and does not
+// block commits.
+func TestQueryIsolation(t *testing.T) {
+	eachLocation(t, func(t *testing.T, dir string) {
+		r := newReplicaWithTable(t, dir)
 		r.must(sql("INSERT INTO t(v) VALUES (1), (2)"))
 		q, err := r.Reader(t.Context())
 		if err != nil {
@@ -77,7 +77,7 @@ func TestQueryMoment(t *testing.T) {
 		}
 		r.must(sql("DELETE FROM t"), sql("ALTER TABLE t RENAME TO gone"))
 		for range 2 {
-			if got, err := ask(t.Context(), q, "SELECT sum(v) FROM t"); got != "3" || err != nil {
+			if got, err := queryRows(t.Context(), q, "SELECT sum(v) FROM t"); got != "3" || err != nil {
 				t.Errorf("got %s, %v", got, err)
 			}
 		}
@@ -87,13 +87,13 @@ func TestQueryMoment(t *testing.T) {
 	})
 }
 
-// TestQueryBesideWrites: many readers, each of which sees whole entries only.
-func TestQueryBesideWrites(t *testing.T) {
-	eachHome(t, func(t *testing.T, dir string) {
-		r := openToRead(t, dir)
+// TestQueryDuringWrites checks that concurrent readers see only whole entries.
+func TestQueryDuringWrites(t *testing.T) {
+	eachLocation(t, func(t *testing.T, dir string) {
+		r := newReplicaWithTable(t, dir)
 		r.must(sql("INSERT INTO t VALUES (1, 500), (2, 500)"))
 		var (
-			mu   sync.RWMutex // as the state machine's
+			mu   sync.RWMutex // the lock of the state machine
 			wg   sync.WaitGroup
 			done atomic.Bool
 			read atomic.Int64
@@ -111,7 +111,7 @@ func TestQueryBesideWrites(t *testing.T) {
 					mu.RUnlock()
 					var got string
 					if err == nil {
-						got, err = ask(t.Context(), q, "SELECT sum(v), count(*) FROM t")
+						got, err = queryRows(t.Context(), q, "SELECT sum(v), count(*) FROM t")
 					}
 					q.Close()
 					if got != "1000|2" || err != nil {
@@ -135,10 +135,10 @@ func TestQueryBesideWrites(t *testing.T) {
 	})
 }
 
-// TestQueryRefused: what only reads is answered, anything else is refused, and
-// a connection is none the worse for it.
+// TestQueryRefused checks that only reads are allowed, and that a connection is usable after a
+// refusal.
 func TestQueryRefused(t *testing.T) {
-	r := openToRead(t, t.TempDir())
+	r := newReplicaWithTable(t, t.TempDir())
 	r.must(sql("INSERT INTO t(v) VALUES (7)"))
 	before := r.digest()
 	for _, c := range []struct{ sql, message string }{
@@ -200,9 +200,9 @@ func TestQueryRefused(t *testing.T) {
 	}
 }
 
-// TestQueryEnds: a query ends with its context, or after so many steps.
-func TestQueryEnds(t *testing.T) {
-	r := openToRead(t, t.TempDir())
+// TestQueryLimits checks that a query ends with its context or at the step limit.
+func TestQueryLimits(t *testing.T) {
+	r := newReplicaWithTable(t, t.TempDir())
 	const endless = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT count(*) FROM c"
 	for _, sql := range []string{
 		endless, strings.Replace(endless, "count(*)", "max(instr(zeroblob(2000000), x))", 1),
@@ -222,11 +222,11 @@ func TestQueryEnds(t *testing.T) {
 	}
 }
 
-// TestQueryRestored: a query that runs while the database is replaced goes on
-// with the old one; the next sees the new one.
-func TestQueryRestored(t *testing.T) {
-	eachHome(t, func(t *testing.T, dir string) {
-		old, other := openToRead(t, dir), openToRead(t, "")
+// TestQueryDuringRestore checks that a running query continues on the old database, and the
+// next one sees the new one.
+func TestQueryDuringRestore(t *testing.T) {
+	eachLocation(t, func(t *testing.T, dir string) {
+		old, other := newReplicaWithTable(t, dir), newReplicaWithTable(t, "")
 		old.must(sql("INSERT INTO t(v) VALUES ('old')"))
 		other.must(sql("INSERT INTO t(v) VALUES ('new')"))
 		other.must(sql("CREATE TABLE another(x)"))
@@ -243,14 +243,14 @@ func TestQueryRestored(t *testing.T) {
 		}
 		old.restore(other.snapshot())
 		old.must(sql("INSERT INTO t(v) VALUES ('newer')"))
-		if got, err := ask(t.Context(), q, "SELECT v FROM t"); got != "old" || err != nil {
+		if got, err := queryRows(t.Context(), q, "SELECT v FROM t"); got != "old" || err != nil {
 			t.Errorf("the query that was there got %s, %v", got, err)
 		}
 		q.Close()
 		if err := late.Begin(startTime); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := ask(t.Context(), late, "SELECT v FROM t"); got != "new\nnewer" || err != nil {
+		if got, err := queryRows(t.Context(), late, "SELECT v FROM t"); got != "new\nnewer" || err != nil {
 			t.Errorf("one that had not begun got %s, %v", got, err)
 		}
 		late.Close()
@@ -260,9 +260,9 @@ func TestQueryRestored(t *testing.T) {
 	})
 }
 
-// TestQueryPlaces: queries wait for each other only when very many run.
-func TestQueryPlaces(t *testing.T) {
-	r := openToRead(t, "")
+// TestQueryConcurrency checks that queries wait only when very many are running.
+func TestQueryConcurrency(t *testing.T) {
+	r := newReplicaWithTable(t, "")
 	var held []*sqlite.Reader
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -287,9 +287,9 @@ func TestQueryPlaces(t *testing.T) {
 	}
 }
 
-// TestQueryClock: a query's time of day is the one it is told.
+// TestQueryClock checks that a query uses the time that was passed to Begin.
 func TestQueryClock(t *testing.T) {
-	r := openToRead(t, "")
+	r := newReplicaWithTable(t, "")
 	got, err := r.query(t.Context(), "SELECT datetime('now'), CURRENT_TIMESTAMP, unixepoch('now','subsec'), datetime('now','localtime')")
 	if want := "2023-11-14 22:13:20|2023-11-14 22:13:20|1.700000000123e+09|2023-11-14 22:13:20"; got != want || err != nil {
 		t.Errorf("got %s, %v", got, err)
@@ -300,12 +300,13 @@ func TestQueryClock(t *testing.T) {
 	}
 }
 
-// TestVet refuses what no table could make right, and only that.
-func TestVet(t *testing.T) {
-	r := openToRead(t, t.TempDir())
+// TestValidate checks that exactly those statements are refused that are invalid for any
+// schema.
+func TestValidate(t *testing.T) {
+	r := newReplicaWithTable(t, t.TempDir())
 	for _, c := range []struct {
 		s       record.SQLStatement
-		message string // empty = fine
+		message string // empty = valid
 	}{
 		{stmt("INSERT INTO t(v) VALUES (?)", 1), ""},
 		{stmt("INSERT INTO t(v) VALUES (?)", 1, 2), "takes 1 parameters, 2 are given"},
@@ -334,8 +335,8 @@ func TestVet(t *testing.T) {
 		{stmt("ATTACH 'x' AS x"), "ATTACH and DETACH are not allowed"},
 		{stmt("DELETE FROM _kissvdb"), "the table _kissvdb belongs to the store"},
 	} {
-		for range 2 { // it remembers
-			err := r.vet(c.s)
+		for range 2 { // the second result is cached
+			err := r.validate(c.s)
 			if c.message == "" && err != nil || c.message != "" && (!fault.Is(err, fault.SQLite) || !strings.Contains(err.Error(), c.message)) {
 				t.Errorf("%s: %v, want %q", c.s.SQL, err, c.message)
 			}
@@ -343,18 +344,18 @@ func TestVet(t *testing.T) {
 	}
 }
 
-// TestVetWhileTablesChange: what a statement finds is decided in the log's
-// order, however many tables come and go while it is vetted.
-func TestVetWhileTablesChange(t *testing.T) {
+// TestValidateDuringSchemaChanges checks that a missing table is never a validation error,
+// however the schema changes meanwhile.
+func TestValidateDuringSchemaChanges(t *testing.T) {
 	r := newReplica(t, t.TempDir())
 	r.apply(sql("CREATE TABLE t (x)"))
-	var vetting sync.WaitGroup
+	var validators sync.WaitGroup
 	ctx, stop := context.WithCancel(t.Context())
 	for v := range 4 {
-		vetting.Go(func() {
+		validators.Go(func() {
 			for i := 0; ctx.Err() == nil; i++ {
 				s := stmt(fmt.Sprintf("INSERT INTO none%d_%d VALUES (1)", v, i))
-				if err := r.vet(s); err != nil {
+				if err := r.validate(s); err != nil {
 					t.Errorf("%s: %v", s.SQL, err)
 					return
 				}
@@ -366,11 +367,11 @@ func TestVetWhileTablesChange(t *testing.T) {
 		r.apply(sql("DROP TABLE u"))
 	}
 	stop()
-	vetting.Wait()
+	validators.Wait()
 }
 
 func BenchmarkQuery(b *testing.B) {
-	r := openToRead(b, b.TempDir())
+	r := newReplicaWithTable(b, b.TempDir())
 	r.must(sql("WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c WHERE x < 100000) INSERT INTO t SELECT x, 'name'||x FROM c"))
 	b.RunParallel(func(pb *testing.PB) {
 		q := stmt("SELECT id, v FROM t WHERE id = ?", 1)

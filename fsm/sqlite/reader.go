@@ -14,36 +14,35 @@ import (
 )
 
 const (
-	// defaultReaders is how many queries may run at a time.
+	// defaultReaders is how many queries may run concurrently.
 	defaultReaders = 64
-	// keptReaders is how many idle connections are kept.
-	keptReaders = 16
+	// maxIdleReaders is how many idle connections the pool retains.
+	maxIdleReaders = 16
 	// readerMemory is the memory limit of a query.
 	readerMemory = 64 << 20
-	// keptMemory is how much memory a connection may hold to be kept for the next
-	// query.
-	keptMemory = 16 << 20
+	// maxIdleMemory is how much memory a connection may hold to return to the pool.
+	maxIdleMemory = 16 << 20
 )
 
 // readers is the pool of connections for queries.
 type readers struct {
 	location location
-	running  chan struct{} // one item per running query
-	cores    chan struct{} // one item per slow query that has a time slice
+	running  chan struct{} // semaphore of running queries
+	cores    chan struct{} // semaphore of slow queries that hold a time slice
 
-	streams chan struct{} // one item per query whose rows are streamed
-	logged  atomic.Int64  // pages in the database's log
+	streams  chan struct{} // semaphore of streaming queries
+	walPages atomic.Int64  // pages in the WAL
 
-	mu         sync.Mutex // guards what follows
-	idle       []*conn    // the most recently used is the last
-	idleLimit  int64      // of their memory
-	generation int        // counts how often the database was replaced
+	mu         sync.Mutex // guards the fields below
+	idle       []*conn    // most recently used last
+	idleLimit  int64      // in bytes
+	generation int        // incremented when the database is replaced
 	closed     bool
 }
 
-func newReaders(h location, most int) *readers {
-	most = readersWithin(addressLimit(), most)
-	return &readers{location: h, running: make(chan struct{}, most), cores: make(chan struct{}, slowCores()), streams: make(chan struct{}, maxStreams), idleLimit: keptReaders * keptMemory}
+func newReaders(loc location, limit int) *readers {
+	limit = readersWithin(addressLimit(), limit)
+	return &readers{location: loc, running: make(chan struct{}, limit), cores: make(chan struct{}, slowCores()), streams: make(chan struct{}, maxStreams), idleLimit: maxIdleReaders * maxIdleMemory}
 }
 
 // Reader is a connection that sees the database as it was at one moment. It is used by
@@ -52,11 +51,11 @@ type Reader struct {
 	readers    *readers
 	c          *conn
 	generation int
-	free       bool          // it does not count as a running query
+	internal   bool          // it does not count as a running query
 	hold       *sqlite3.Stmt // a started query, which keeps the read transaction open
 }
 
-// Reader returns a connection for a query. It waits if too many queries are running.
+// Reader returns a connection for a query. It blocks while too many queries are running.
 func (s *Store) Reader(ctx context.Context) (*Reader, error) {
 	q := s.readers
 	select {
@@ -75,11 +74,11 @@ func (s *Store) Reader(ctx context.Context) (*Reader, error) {
 // Running returns the number of running queries.
 func (s *Store) Running() int { return len(s.readers.running) }
 
-// view returns a reader for the store itself that sees the current database. It is
-// called by the writer, or with the writer excluded.
+// view returns an internal reader of the current database. It is called by the writer, or with
+// the writer excluded.
 func (s *Store) view() (*Reader, error) {
 	return durable.Await(func() (*Reader, error) {
-		r := &Reader{readers: s.readers, free: true}
+		r := &Reader{readers: s.readers, internal: true}
 		if err := r.connect(); err != nil {
 			return nil, err
 		}
@@ -91,20 +90,20 @@ func (s *Store) view() (*Reader, error) {
 	})
 }
 
-// spareFiles is how many more files the process must be able to open to conclude that
-// an error of the engine had another cause.
-const spareFiles = 16
+// probeFiles is how many more files the process must be able to open to rule out its limit of
+// open files as the cause of an error.
+const probeFiles = 16
 
-// explainOpen adds to an error of the engine that no more files can be opened, if that
-// is the cause. The engine only reports that it could not open a file.
+// explainOpen joins err with the error of the operating system if the process has run out of
+// file descriptors. The engine only reports that it could not open a file.
 func explainOpen(err error) error {
 	if !errors.Is(err, sqlite3.CANTOPEN) {
 		return err
 	}
-	for range spareFiles {
-		f, none := os.Open(os.DevNull)
-		if none != nil {
-			return errors.Join(err, none)
+	for range probeFiles {
+		f, openErr := os.Open(os.DevNull)
+		if openErr != nil {
+			return errors.Join(err, openErr)
 		}
 		defer f.Close()
 	}
@@ -128,13 +127,13 @@ func (r *Reader) connect() (err error) {
 	return explainOpen(err)
 }
 
-// sqlMoment returns a row from any database of the store. Until it is reset, its
-// connection sees the database as it was.
-const sqlMoment = "SELECT 1 FROM sqlite_schema"
+// sqlPinSnapshot returns a row from any database of the store. Until it is reset, its
+// connection stays in one read transaction.
+const sqlPinSnapshot = "SELECT 1 FROM sqlite_schema"
 
-// Begin makes r see the database as it is now, until Close. The caller holds the lock
-// that excludes commits, so it knows the offset. now is the time of day for statements,
-// in Unix ms.
+// Begin starts a read transaction that lasts until Close. The caller holds the lock that
+// excludes commits, and so can determine which offset r sees. now is the time of day for
+// statements, in Unix ms.
 func (r *Reader) Begin(now int64) error {
 	if r.readers.replaced(r.generation) {
 		r.drop()
@@ -142,20 +141,20 @@ func (r *Reader) Begin(now int64) error {
 			return err
 		}
 	}
-	hold, err := r.c.bind(sqlMoment, nil)
+	hold, err := r.c.bind(sqlPinSnapshot, nil)
 	if err != nil {
 		return err
 	}
 	if !hold.Step() {
 		err := hold.Reset()
 		if err == nil {
-			err = errOtherHistory // the replay log is missing
+			err = errDiverged // the replay log is missing
 		}
-		r.drop() // it may not try again to open a file
+		r.drop() // it might not retry a file that it failed to open
 		return explainOpen(err)
 	}
 	if hold.Status(sqlite3.STMTSTATUS_REPREPARE, true) > 0 {
-		r.c.forget() // the schema has changed, and cached statements report their old columns
+		r.c.clearCache() // the schema has changed, and cached statements report their old columns
 	}
 	r.hold = hold
 	r.c.host.now = now
@@ -165,14 +164,14 @@ func (r *Reader) Begin(now int64) error {
 // Close returns the connection to the pool.
 func (r *Reader) Close() {
 	if r.c != nil {
-		r.giveBack()
+		r.release()
 	}
-	if !r.free {
+	if !r.internal {
 		<-r.readers.running
 	}
 }
 
-func (r *Reader) giveBack() {
+func (r *Reader) release() {
 	if r.hold != nil {
 		if err := r.hold.Reset(); err != nil {
 			r.drop()
@@ -181,7 +180,7 @@ func (r *Reader) giveBack() {
 	}
 	q := r.readers
 	q.mu.Lock()
-	keep := !q.closed && q.generation == r.generation && len(q.idle) < min(keptReaders, cap(q.running)) && len(r.c.host.env.Buf) <= keptMemory
+	keep := !q.closed && q.generation == r.generation && len(q.idle) < min(maxIdleReaders, cap(q.running)) && len(r.c.host.env.Buf) <= maxIdleMemory
 	if keep {
 		q.idle = append(q.idle, r.c)
 	}
@@ -201,7 +200,7 @@ func (s *Store) SetCacheLimit(bytes int64) {
 	s.readers.trim()
 }
 
-// CacheBytes returns the memory of idle connections. It is outside of Go's heap.
+// CacheBytes returns the memory of idle connections, which is outside the Go heap.
 func (s *Store) CacheBytes() int64 {
 	s.readers.mu.Lock()
 	defer s.readers.mu.Unlock()
@@ -234,18 +233,18 @@ func (q *readers) trim() {
 func (r *Reader) drop() {
 	c := r.c
 	r.c, r.hold = nil, nil
-	_ = c.abandon() // nothing to lose: it only reads
+	_ = c.abandon() // nothing is lost: it only reads
 }
 
-func (q *readers) replaced(life int) bool {
+func (q *readers) replaced(generation int) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.generation != life
+	return q.generation != generation
 }
 
-// renew is called when the database is replaced. Running queries continue with the old
-// file.
-func (q *readers) renew() {
+// invalidate closes the idle connections when the database is replaced. Running queries
+// continue with the old file.
+func (q *readers) invalidate() {
 	q.mu.Lock()
 	idle := q.idle
 	q.idle = nil
@@ -261,18 +260,18 @@ func (q *readers) close() {
 	q.mu.Lock()
 	q.closed = true
 	q.mu.Unlock()
-	q.renew()
+	q.invalidate()
 }
 
 // openReader opens a read-only connection.
-func openReader(h location) (*conn, error) {
-	c, err := open(h, readerMemory)
+func openReader(loc location) (*conn, error) {
+	c, err := open(loc, readerMemory)
 	if err != nil {
 		return nil, err
 	}
-	c.scratch.checkSpace = h.checkSpace
-	// The last connection to a file removes its log by name, which may by then belong
-	// to another file.
+	c.scratch.checkSpace = loc.checkSpace
+	// The last connection to a file removes its WAL by name, which may by then belong to
+	// another file.
 	_, err = c.db.Config(sqlite3.DBCONFIG_NO_CKPT_ON_CLOSE, true)
 	if err == nil {
 		err = c.db.Exec("PRAGMA query_only=1")

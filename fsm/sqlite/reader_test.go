@@ -9,15 +9,15 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 )
 
-// TestReadersLetGo: after many queries at once few connections stay open, and
-// none of the others is left to the garbage collector.
-func TestReadersLetGo(t *testing.T) {
+// TestIdleReadersAreClosed checks that few connections stay open after a burst of queries,
+// without help from the garbage collector.
+func TestIdleReadersAreClosed(t *testing.T) {
 	const fds = "/proc/self/fd"
 	if _, err := os.Stat(fds); err != nil {
 		t.Skip("this system does not list open files")
 	}
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
-	r := openToRead(t, t.TempDir())
+	r := newReplicaWithTable(t, t.TempDir())
 	open := func() (n int) {
 		links, err := filepath.Glob(fds + "/*")
 		if err != nil {
@@ -37,7 +37,7 @@ func TestReadersLetGo(t *testing.T) {
 			err = q.Begin(startTime)
 		}
 		if err == nil {
-			_, err = ask(t.Context(), q, "SELECT count(*) FROM t")
+			_, err = queryRows(t.Context(), q, "SELECT count(*) FROM t")
 		}
 		if err != nil {
 			t.Fatal(err)

@@ -8,7 +8,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// TestRefused: what is refused leaves nothing, and everything after it works.
+// TestRefused checks that a refused record has no effect, also on the other records of its
+// entry.
 func TestRefused(t *testing.T) {
 	r := newReplica(t, t.TempDir())
 	r.must(rec(
@@ -78,7 +79,7 @@ func TestRefused(t *testing.T) {
 		res := r.apply(sql("UPDATE t SET a = a + 1 WHERE id = 2"), sql(tc.sql), sql("UPDATE t SET a = a - 1 WHERE id = 2"))
 		for _, i := range []int{0, 2} {
 			if res[i].Fault != nil || res[i].SQL[0].RowsAffected != 1 {
-				t.Fatalf("%q: record %d beside it: %+v", tc.sql, i, res[i])
+				t.Fatalf("%q: neighboring record %d: %+v", tc.sql, i, res[i])
 			}
 		}
 		f := res[1].Fault
@@ -95,9 +96,9 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// TestRefusedWhole: the statements of a record stand and fall together, and the
-// answer names the one that failed.
-func TestRefusedWhole(t *testing.T) {
+// TestRecordIsAtomic checks that a failed statement rolls back its record, and that the fault
+// names it.
+func TestRecordIsAtomic(t *testing.T) {
 	r := newReplica(t, t.TempDir())
 	r.must(sql("CREATE TABLE t(a UNIQUE)"))
 	f := r.apply(rec(stmt("CREATE TABLE u(a)"), stmt("INSERT INTO t VALUES (1)"), stmt("INSERT INTO t VALUES (1)"), stmt("SELECT 1")))[0].Fault
@@ -109,8 +110,8 @@ func TestRefusedWhole(t *testing.T) {
 	}
 }
 
-// TestBudget: a statement that takes too long is stopped, and so is one that
-// returns too much. Neither harms the others of its entry.
+// TestBudget checks the limits of steps, rows and bytes. The other records of the entry are
+// not affected.
 func TestBudget(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes as long as a statement may")
@@ -133,8 +134,8 @@ func TestBudget(t *testing.T) {
 	}
 }
 
-// TestOutOfMemory: a statement that the engine gives up on is an answer, and
-// the records before it in the entry are still there.
+// TestOutOfMemory checks that exhausting the engine's memory is a refusal that keeps the
+// earlier records of the entry.
 func TestOutOfMemory(t *testing.T) {
 	if testing.Short() {
 		t.Skip("fills a gigabyte")
@@ -154,9 +155,9 @@ func TestOutOfMemory(t *testing.T) {
 	}
 }
 
-// TestRefusedTooOften: what makes an entry begin anew does not do so again and
-// again, when that is much work.
-func TestRefusedTooOften(t *testing.T) {
+// TestRepeatedWorkIsLimited checks that rollbacks cannot make an entry repeat expensive
+// records indefinitely.
+func TestRepeatedWorkIsLimited(t *testing.T) {
 	r := newReplica(t, t.TempDir())
 	r.must(sql("CREATE TABLE t(a UNIQUE)"), sql("INSERT INTO t VALUES (0)"))
 	records := [][]byte{sql("INSERT INTO t SELECT sum(value) FROM generate_series(1, 1000000)")} // 5 million steps
@@ -175,7 +176,7 @@ func TestRefusedTooOften(t *testing.T) {
 		}
 	}
 	if again == 0 || again > 10 {
-		t.Errorf("the entry began anew %d times", again)
+		t.Errorf("the entry was repeated %d times", again)
 	}
 	r.must(sql("INSERT INTO t VALUES (1)"))
 	if got := r.rows("SELECT count(*), max(a) FROM t"); got != "3|500000500000" {
@@ -183,9 +184,9 @@ func TestRefusedTooOften(t *testing.T) {
 	}
 }
 
-// TestNested: a statement that is nested too deep for the engine is an answer, and
-// the records beside it are none the worse for it.
-func TestNested(t *testing.T) { eachHome(t, testNested) }
+// TestNested checks that a statement which overflows the engine's stack is a refusal that does
+// not affect other records.
+func TestNested(t *testing.T) { eachLocation(t, testNested) }
 
 func testNested(t *testing.T, dir string) {
 	r := newReplica(t, dir)
@@ -206,8 +207,8 @@ func testNested(t *testing.T, dir string) {
 		if res[0].Fault != nil || res[1].Fault == nil || res[2].Fault != nil || res[2].SQL[0].RowsAffected != 1 {
 			t.Errorf("%.60s: %+v", text, res)
 		}
-		if err := r.vet(stmt(text)); err != nil && !fault.Is(err, fault.SQLite) {
-			t.Errorf("%.60s: vetted with %v", text, err)
+		if err := r.validate(stmt(text)); err != nil && !fault.Is(err, fault.SQLite) {
+			t.Errorf("%.60s: validated with %v", text, err)
 		}
 		if _, err := r.query(t.Context(), strings.TrimPrefix(text, "INSERT INTO t ")); err == nil {
 			t.Errorf("%.60s: a query was answered", text)

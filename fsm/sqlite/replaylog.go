@@ -11,13 +11,14 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// The database is durable on its own, so after a crash it may be ahead of the other
-// stores, which are rebuilt from a snapshot and the Raft log. So the transaction of
-// each entry also saves the results of its SQL records, in a table called the replay
-// log. When the Raft log is replayed, the results are read from there, and the
-// statements do not run again. Entries before the newest snapshot are removed. The
-// chain is a hash over all SQL records up to an entry. It shows whether a database has
-// the same history as a snapshot.
+// The database is durable on its own, so after a crash it may be ahead of the other stores,
+// which are rebuilt from a snapshot and the Raft log. The transaction of each entry therefore
+// also saves the results of its SQL records, in a table called the replay log. When the Raft
+// log is replayed, the results are read from there and the statements do not run again.
+// Entries before the latest snapshot are pruned.
+//
+// The chain is a hash of all SQL records up to an entry. It shows whether a database has the
+// same history as a snapshot.
 const sqlReplayTable = `CREATE TABLE IF NOT EXISTS ` + replayTable + ` (
 	entry   INTEGER PRIMARY KEY, -- index in the replicated log
 	chain   INTEGER NOT NULL,    -- hash of all SQL up to this entry
@@ -42,7 +43,7 @@ func prepareDatabase(c *conn) error {
 		return err
 	}
 	if tables[0] != int64(0) && tables[1] == int64(0) {
-		return errOtherHistory
+		return errDiverged
 	}
 	pages, err := c.queryRow("PRAGMA page_count")
 	if err != nil {
@@ -58,8 +59,8 @@ func prepareDatabase(c *conn) error {
 			return err
 		}
 	}
-	// No need to wait for the disk, because the Raft log is durable. After a power
-	// failure, the file is intact, but may lack the newest entries.
+	// Commits need no fsync, because the Raft log is durable. After a power failure the file
+	// is intact, but may lack the latest entries.
 	if err := c.db.BusyTimeout(busyTimeout); err != nil {
 		return err
 	}
@@ -76,12 +77,12 @@ func prepareDatabase(c *conn) error {
 // position is a point in the history of SQL records. The zero position is its
 // beginning.
 type position struct {
-	entry uint64 // index of the newest entry with SQL
+	entry uint64 // index of the latest entry with SQL
 	chain uint64
 }
 
-// link returns the chain after one more record.
-func (p position) link(index uint64, now int64, rec []byte) uint64 {
+// extend returns the chain after one more record.
+func (p position) extend(index uint64, now int64, rec []byte) uint64 {
 	var head [16]byte
 	binary.LittleEndian.PutUint64(head[:], index)
 	binary.LittleEndian.PutUint64(head[8:], uint64(now))
@@ -101,12 +102,12 @@ func positionOf(row []any) (position, error) {
 	entry, ok1 := row[0].(int64)
 	chain, ok2 := row[1].(int64)
 	if !ok1 || !ok2 {
-		return position{}, errOtherHistory
+		return position{}, errDiverged
 	}
 	return position{uint64(entry), uint64(chain)}, nil
 }
 
-var errOtherHistory = errors.New("sqlite: the database has another past than the log")
+var errDiverged = errors.New("sqlite: the database has another past than the log")
 
 // hasPosition reports whether p is in the history of the database.
 func (w *writer) hasPosition(p position) (bool, error) {
@@ -118,10 +119,10 @@ func (w *writer) hasPosition(p position) (bool, error) {
 	return found == p, err
 }
 
-// saveResults adds an entry to the replay log, as part of its transaction, and removes
-// some of the entries below pruned.
+// saveResults adds an entry to the replay log, as part of its transaction, and removes up to
+// maxPruned entries below pruned.
 func (w *writer) saveResults(at position, results []byte, pruned uint64) error {
-	// The results of many records may be longer than values of clients may be.
+	// The results of many records may exceed the limit for client values.
 	w.c.db.Limit(sqlite3.LIMIT_LENGTH, len(results)+maxLength)
 	defer w.c.db.Limit(sqlite3.LIMIT_LENGTH, maxLength)
 	if err := w.c.exec("INSERT INTO "+replayTable+" VALUES (?, ?, ?)", at.entry, at.chain, nonNil(results)); err != nil {
@@ -149,29 +150,29 @@ func (w *writer) loadResults(entry uint64) (savedResults, error) {
 		return savedResults{}, err
 	}
 	if row == nil {
-		return savedResults{}, errOtherHistory
+		return savedResults{}, errDiverged
 	}
 	chain, ok1 := row[0].(int64)
 	results, ok2 := row[1].([]byte)
 	if !ok1 || (!ok2 && row[1] != nil) {
-		return savedResults{}, errOtherHistory
+		return savedResults{}, errDiverged
 	}
 	return savedResults{chain: uint64(chain), reader: record.NewReader(results)}, nil
 }
 
-// next returns the result of the next record, and its changes if it tells them.
-func (a *savedResults) next(tell bool) (record.Result, *record.SQLChanges, error) {
+// next returns the result of the next record and, if capture is set, its row changes.
+func (a *savedResults) next(capture bool) (record.Result, *record.SQLChanges, error) {
 	encoded := a.reader.Bytes("answer")
 	if a.reader.Failed() {
-		return record.Result{}, nil, errOtherHistory
+		return record.Result{}, nil, errDiverged
 	}
 	res, err := record.DecodeResult(encoded)
-	if err != nil || res.Fault != nil || !tell {
+	if err != nil || res.Fault != nil || !capture {
 		return res, nil, err
 	}
 	changes := a.reader.SQLChanges()
 	if a.reader.Failed() {
-		return res, nil, errOtherHistory
+		return res, nil, errDiverged
 	}
 	return res, changes, nil
 }

@@ -14,19 +14,19 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// Restore reads the database of a snapshot without changing that of the store: first
-// its blocks and then, unless Local returns true, the attached files. Commit installs
-// it, Discard drops it. The writer uses it, and applies nothing meanwhile.
+// Restore reads the database of a snapshot without changing the store: first its blocks and
+// then, unless Local returns true, the attached files. Commit installs it, Discard drops it.
+// It is used by the writer, which applies nothing meanwhile.
 type Restore struct {
 	s        *Store
 	at       position // zero = the snapshot has no database
 	attached bool
 	size     int64
-	patches  []int // of each chunk; none if it is not patched
+	patches  []int // number for each chunk; empty if the copy is not patched
 	local    bool
 
 	memory bytes.Buffer
-	file   *os.File  // the copy, if the store has files
+	file   *os.File  // the new database, unless the store is in memory
 	to     io.Writer // writes to file
 }
 
@@ -35,7 +35,7 @@ func (s *Store) NewRestore() *Restore { return &Restore{s: s} }
 
 func corrupt(what string) error { return fmt.Errorf("%w: %s", record.ErrCorrupt, what) }
 
-// Add reads the next block. It does not keep the block.
+// Add reads the next block, which it does not retain.
 func (x *Restore) Add(block []byte) error {
 	r := record.NewReader(block)
 	switch kind := r.Byte("kind of block"); {
@@ -72,18 +72,18 @@ func (x *Restore) addDatabase(r *record.Reader) error {
 	return nil
 }
 
-// Local reports whether the attached files are not needed: as after a restart, the
-// store's own database contains the snapshot's position in its history, and can
+// Local reports whether the store's own database can be used instead of the attached files.
+// That is the case after a restart: the snapshot's position is in its history, and it can
 // continue from where it is.
 func (x *Restore) Local() bool {
 	if x.at.entry == 0 || !x.attached {
 		return true
 	}
-	if x.s.w == nil || x.s.ahead == 0 && x.s.at.entry > x.at.entry {
-		return false // there is none, or it must go back to an earlier position
+	if x.s.w == nil || x.s.replayUntil == 0 && x.s.at.entry > x.at.entry {
+		return false // there is no database, or it would have to go back
 	}
-	passed, err := x.s.w.hasPosition(x.at)
-	if err != nil || !passed || x.s.ahead > max(x.s.logEnd, x.at.entry) {
+	found, err := x.s.w.hasPosition(x.at)
+	if err != nil || !found || x.s.replayUntil > max(x.s.logEnd, x.at.entry) {
 		x.s.log.Info("restoring the SQL database from the snapshot", "entry", x.at.entry, "error", err)
 		return false
 	}
@@ -120,7 +120,7 @@ func (x *Restore) write(b []byte) error {
 		return nil
 	}
 	if x.file == nil {
-		f, err := durable.OpenFile(x.s.location.path+restoreEnding, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
+		f, err := durable.OpenFile(x.s.location.path+restoreSuffix, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 		if err != nil {
 			return err
 		}
@@ -130,7 +130,7 @@ func (x *Restore) write(b []byte) error {
 	return err
 }
 
-func cutShort(err error) error {
+func truncatedError(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return corrupt("the SQL database ends too early")
 	}
@@ -144,27 +144,27 @@ func (x *Restore) Commit() error {
 	s.entry, s.committed = entry{}, false
 	s.saved.Store(x.at.entry)
 	if !x.local && (s.w != nil || x.at.entry != 0) {
-		s.ahead = 0
-		if err := s.renew(x.replace); err != nil {
+		s.replayUntil = 0
+		if err := s.replaceDatabase(x.replace); err != nil {
 			return fmt.Errorf("sqlite: restore: %w", err)
 		}
 	}
 	s.at = x.at
-	if s.ahead <= s.at.entry {
-		s.ahead = 0
+	if s.replayUntil <= s.at.entry {
+		s.replayUntil = 0
 	}
-	s.replaying.Store(s.ahead != 0)
+	s.replaying.Store(s.replayUntil != 0)
 	return nil
 }
 
 // replace replaces the store's database with that of the snapshot.
 func (x *Restore) replace() error {
-	h := x.s.location
-	if err := h.remove(); err != nil || x.at.entry == 0 {
+	loc := x.s.location
+	if err := loc.remove(); err != nil || x.at.entry == 0 {
 		return err
 	}
-	if h.path == "" {
-		mvcc.Create(h.memory, mvcc.NewSnapshot(x.memory.String()))
+	if loc.path == "" {
+		mvcc.Create(loc.memory, mvcc.NewSnapshot(x.memory.String()))
 		return nil
 	}
 	f := x.file
@@ -172,10 +172,10 @@ func (x *Restore) replace() error {
 	if err := errors.Join(f.Sync(), f.Close()); err != nil {
 		return err
 	}
-	if err := os.Rename(h.path+restoreEnding, h.path); err != nil {
+	if err := os.Rename(loc.path+restoreSuffix, loc.path); err != nil {
 		return err
 	}
-	return durable.SyncDir(filepath.Dir(h.path))
+	return durable.SyncDir(filepath.Dir(loc.path))
 }
 
 // Discard drops the restore.
@@ -183,5 +183,5 @@ func (x *Restore) Discard() error {
 	if x.file == nil {
 		return nil
 	}
-	return errors.Join(x.file.Close(), remove(x.s.location.path+restoreEnding))
+	return errors.Join(x.file.Close(), remove(x.s.location.path+restoreSuffix))
 }

@@ -7,10 +7,10 @@ import (
 	"testing"
 )
 
-// TestRestoreOlder: a snapshot takes back what came after it, and the entries
-// that follow do the same again.
+// TestRestoreOlder checks that a restore reverts later entries, and that applying them again
+// has the same effect.
 func TestRestoreOlder(t *testing.T) {
-	eachHome(t, func(t *testing.T, dir string) {
+	eachLocation(t, func(t *testing.T, dir string) {
 		r := newReplica(t, dir)
 		r.must(sql("CREATE TABLE t(a)"))
 		old := r.snapshot()
@@ -25,13 +25,13 @@ func TestRestoreOlder(t *testing.T) {
 	})
 }
 
-// TestRestoreBesideQueries: a query that connects while the database is replaced
-// sees the one that has come.
-func TestRestoreBesideQueries(t *testing.T) {
-	eachHome(t, func(t *testing.T, dir string) {
-		r, other := openToRead(t, dir), openToRead(t, t.TempDir())
+// TestRestoreDuringQueries checks that a query which connects during a restore sees the new
+// database.
+func TestRestoreDuringQueries(t *testing.T) {
+	eachLocation(t, func(t *testing.T, dir string) {
+		r, other := newReplicaWithTable(t, dir), newReplicaWithTable(t, t.TempDir())
 		var (
-			mu   sync.RWMutex // as the state machine's
+			mu   sync.RWMutex // the lock of the state machine
 			wg   sync.WaitGroup
 			done atomic.Bool
 			rows int // guarded by mu
@@ -49,7 +49,7 @@ func TestRestoreBesideQueries(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			got, err := ask(t.Context(), q, "SELECT count(*) FROM t")
+			got, err := queryRows(t.Context(), q, "SELECT count(*) FROM t")
 			if err == nil && got != want {
 				t.Errorf("got %s rows, want %s", got, want)
 			}

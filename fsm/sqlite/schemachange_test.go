@@ -2,7 +2,7 @@ package sqlite_test
 
 import "testing"
 
-// TestQueryAfterSchemaChange: a cached query has the columns of the current schema.
+// TestQueryAfterSchemaChange checks that a cached query has the columns of the current schema.
 func TestQueryAfterSchemaChange(t *testing.T) {
 	r := newReplica(t, t.TempDir())
 	for _, test := range []struct{ change, want string }{

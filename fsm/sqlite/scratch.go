@@ -19,25 +19,23 @@ import (
 )
 
 const (
-	// maxScratch is how many bytes the sorters and temporary tables of a statement may
-	// use outside of the engine's memory. Rollback journals do not count: they are
-	// never larger than the pages that the statement changes.
+	// maxScratch is how many bytes the sorters and temporary tables of a statement may use
+	// outside the engine's memory. Rollback journals do not count: they are never larger than
+	// the pages that the statement changes.
 	maxScratch = 4 << 30
-	// spaceStep is after how many bytes a query checks again whether the disk has
-	// enough space.
+	// spaceStep is the number of bytes between two checks of the free disk space by a query.
 	spaceStep = 16 << 20
-	// scratchEnding is the extension of a temporary file in the short time before it is
-	// unlinked.
-	scratchEnding = ".scratch"
+	// scratchSuffix marks a temporary file between its creation and its unlinking.
+	scratchSuffix = ".scratch"
 )
 
-// scratch stores what SQLite writes to temporary files while a statement runs:
-// journals, sorters and views, from 64 KiB. SQLite would use the machine's folder for
-// temporary files, which may be missing or full on a single node. These files are in
-// the folder of the database and have no name, so they can be written whenever the
-// database can. For a database in memory, they are in memory.
+// scratch stores what SQLite spills to temporary files while a statement runs: journals,
+// sorters and materialized views above 64 KiB. SQLite would use the system's temporary
+// directory, which may be missing or full on just one node. These files are unlinked files in
+// the directory of the database, so they can be written whenever the database can. For an
+// in-memory database, they are in memory.
 //
-// It is the VFS of a connection, and otherwise passes calls to the VFS of the database.
+// It is the VFS of a connection, and delegates all other calls to the VFS of the database.
 type scratch struct {
 	vfs.VFS
 	name       string                              // the engine's name for this VFS
@@ -48,13 +46,13 @@ type scratch struct {
 	refused    error                               // the error of checkSpace
 }
 
-// newScratch returns the scratch VFS for a connection to the database at h, and the URI
-// to open the database with. It must be closed after the connection.
-func newScratch(h location) (s *scratch, uri string) {
-	s = &scratch{VFS: vfs.Find("os"), name: "kissvdb-" + rand.Text(), path: h.path}
-	path := h.path
+// newScratch returns the scratch VFS for a connection to the database at loc, and the URI to
+// open the database with. It must be closed after the connection.
+func newScratch(loc location) (s *scratch, uri string) {
+	s = &scratch{VFS: vfs.Find("os"), name: "kissvdb-" + rand.Text(), path: loc.path}
+	path := loc.path
 	if path == "" {
-		s.VFS, path = vfs.Find("mvcc"), "/"+h.memory
+		s.VFS, path = vfs.Find("mvcc"), "/"+loc.memory
 	}
 	vfs.Register(s.name, s)
 	return s, fileURI(path, url.Values{"vfs": {s.name}})
@@ -73,7 +71,7 @@ func (s *scratch) OpenFilename(name *vfs.Filename, flags vfs.OpenFlag) (vfs.File
 		return f, flags | vfs.OPEN_MEMORY, nil
 	}
 	file, err := durable.Await(func() (*os.File, error) {
-		return os.CreateTemp(filepath.Dir(s.path), filepath.Base(s.path)+scratchEnding)
+		return os.CreateTemp(filepath.Dir(s.path), filepath.Base(s.path)+scratchSuffix)
 	})
 	if err != nil {
 		return nil, flags, err
@@ -85,7 +83,7 @@ func (s *scratch) OpenFilename(name *vfs.Filename, flags vfs.OpenFlag) (vfs.File
 	return f, flags, nil
 }
 
-// reserve counts bytes. It returns an error if there are too many.
+// reserve accounts for more bytes, and returns an error if they exceed a limit.
 func (s *scratch) reserve(bytes int64) error {
 	s.used += bytes
 	if s.used > maxScratch {
@@ -101,7 +99,7 @@ func (s *scratch) reserve(bytes int64) error {
 	return nil
 }
 
-// refusal returns why a statement that ended with NOLFS got no more space.
+// refusal returns the reason for which a statement failed with NOLFS.
 func (s *scratch) refusal() *fault.Error {
 	var f *fault.Error
 	errors.As(s.refused, &f)
@@ -109,12 +107,12 @@ func (s *scratch) refusal() *fault.Error {
 	return f
 }
 
-// removeScratch removes temporary files that remain from a crash.
-func (h *location) removeScratch() error {
-	entries, err := durable.ReadDir(filepath.Dir(h.path))
+// removeScratch removes temporary files left by a crash.
+func (loc *location) removeScratch() error {
+	entries, err := durable.ReadDir(filepath.Dir(loc.path))
 	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), filepath.Base(h.path)+scratchEnding) {
-			err = errors.Join(err, remove(filepath.Join(filepath.Dir(h.path), e.Name())))
+		if strings.HasPrefix(e.Name(), filepath.Base(loc.path)+scratchSuffix) {
+			err = errors.Join(err, remove(filepath.Join(filepath.Dir(loc.path), e.Name())))
 		}
 	}
 	return err
@@ -123,13 +121,13 @@ func (h *location) removeScratch() error {
 // explain adds the error of the file system to an error of the engine, and reports
 // whether the disk is full.
 func (c *conn) explain(err error) (full bool, explained error) {
-	if c.host.failed != nil && !errors.Is(err, c.host.failed) {
-		err = fmt.Errorf("%w: %w", c.host.failed, err)
+	if c.host.ioErr != nil && !errors.Is(err, c.host.ioErr) {
+		err = fmt.Errorf("%w: %w", c.host.ioErr, err)
 	}
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT), err
 }
 
-// scratchFile is a temporary file whose size counts.
+// scratchFile is a temporary file whose size is accounted for.
 type scratchFile struct {
 	vfs.File
 	s      *scratch
@@ -163,10 +161,10 @@ func (f *scratchFile) Close() error {
 }
 
 func (f *scratchFile) shrink(size int64) {
-	if gone := f.size - size; gone > 0 {
+	if freed := f.size - size; freed > 0 {
 		f.size = size
 		if f.counts {
-			f.s.used -= gone
+			f.s.used -= freed
 		}
 	}
 }

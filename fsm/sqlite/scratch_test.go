@@ -12,23 +12,23 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// noTemporaryFolder takes away the machine's folder for temporary files.
-func noTemporaryFolder(t *testing.T) {
+// removeTempDir points the system's temporary directory to a missing path.
+func removeTempDir(t *testing.T) {
 	t.Setenv("TMPDIR", "/nonexistent")
 	t.Setenv("SQLITE_TMPDIR", "/nonexistent")
 }
 
-// TestWithoutTemporaryFolder: what is too much for the engine's memory needs
-// nothing of the machine but the database's own folder, and leaves nothing there.
-func TestWithoutTemporaryFolder(t *testing.T) {
-	eachHome(t, func(t *testing.T, dir string) {
-		noTemporaryFolder(t)
+// TestWithoutTempDir checks that statements spill only to the directory of the database, and
+// leave no files there.
+func TestWithoutTempDir(t *testing.T) {
+	eachLocation(t, func(t *testing.T, dir string) {
+		removeTempDir(t)
 		r := newReplica(t, dir)
 		r.must(sql("CREATE TABLE t(id INTEGER PRIMARY KEY, x TEXT, n)"), sql("CREATE TABLE u(x, n)"))
 		r.must(sql("INSERT INTO t(x, n) SELECT printf('%01000d', value * 7919 % 20011), value % 100 FROM generate_series(1, 4000)"))
 		const long = "SELECT printf('%01000000d', value) AS x FROM generate_series(1, 80) ORDER BY x"
 		for _, text := range []string{
-			"UPDATE t SET x = x || 'a'", // keeps what it takes to undo it
+			"UPDATE t SET x = x || 'a'", // needs a statement journal
 			"CREATE INDEX by_x ON t(x, n)",
 			"INSERT INTO u SELECT x, rank() OVER (PARTITION BY n ORDER BY x DESC) AS n FROM t UNION SELECT x || 'b', n FROM t ORDER BY 1 DESC",
 			"INSERT INTO u SELECT length(x), 0 FROM (" + long + " LIMIT -1 OFFSET 1)", // more than a sorter keeps in memory
@@ -57,8 +57,7 @@ func TestWithoutTemporaryFolder(t *testing.T) {
 	})
 }
 
-// TestRelativePath: the database is where its path says, seen from the folder in which
-// the program runs, and with what has a meaning in URIs.
+// TestRelativePath checks relative paths, also with characters that are special in URIs.
 func TestRelativePath(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, path := range []string{"test.db", filepath.Join("data", "sqlite", "a ?#%20.db")} {
@@ -77,9 +76,9 @@ func TestRelativePath(t *testing.T) {
 	}
 }
 
-// TestQueryTakesNoLastRoom: a query that needs more room than the disk has to spare
-// is told so, and a crash leaves nothing of it.
-func TestQueryTakesNoLastRoom(t *testing.T) {
+// TestQueryChecksSpace checks that a query, unlike a write, is refused when it would spill to
+// a nearly full disk, and that Open removes leftover temporary files.
+func TestQueryChecksSpace(t *testing.T) {
 	dir := t.TempDir()
 	left := filepath.Join(dir, "test.db.scratch123")
 	if err := os.WriteFile(left, nil, 0o600); err != nil {

@@ -19,8 +19,8 @@ func Split(script string) ([]record.SQLStatement, error) {
 			all = append(all, record.SQLStatement{SQL: []byte(s)})
 		}
 		switch {
-		case kind == tokenCut:
-			return nil, Refused(len(all)-1, []byte(s), "the script ends inside a quoted text")
+		case kind == tokenUnterminated:
+			return nil, refuseStatement(len(all)-1, []byte(s), "the script ends inside a quoted text")
 		case len(all) > record.MaxScript:
 			return nil, refuse("the script has more than %d statements", record.MaxScript)
 		case kind == tokenEnd:
@@ -35,7 +35,7 @@ func Complete(text string) bool {
 	l := lexer{text: text}
 	for {
 		switch s, kind := l.statement(); kind {
-		case tokenCut:
+		case tokenUnterminated:
 			return false
 		case tokenEnd:
 			return s == ""
@@ -49,7 +49,7 @@ func (l *lexer) statement() (string, tokenKind) {
 	l.skip()
 	start, end := l.at, l.at
 	words, trigger := 0, false
-	var last, before tokenKind // the two tokens before
+	var last, before tokenKind // the previous two tokens
 	var lastWord string
 	for {
 		kind, text := l.next()
@@ -60,7 +60,7 @@ func (l *lexer) statement() (string, tokenKind) {
 			}
 		case tokenEnd:
 			return l.text[start:end], kind
-		case tokenCut:
+		case tokenUnterminated:
 			return l.text[start:], kind
 		case tokenWord:
 			// CREATE [TEMP] TRIGGER, also after EXPLAIN [QUERY PLAN].
@@ -94,9 +94,9 @@ func isCreate(text string) bool {
 // maxExcerpt is how many bytes of a statement an error shows.
 const maxExcerpt = 60
 
-// Refused returns the error of one of several statements, with its number and its first
-// words.
-func Refused(i int, sql []byte, format string, args ...any) *fault.Error {
+// refuseStatement returns the error for statement i of several, with its number and an
+// excerpt.
+func refuseStatement(i int, sql []byte, format string, args ...any) *fault.Error {
 	f := refuse("statement %d, %s: %s", i+1, excerpt(sql), fmt.Sprintf(format, args...))
 	f.Operation, f.HasOperation = i, true
 	return f

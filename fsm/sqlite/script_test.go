@@ -10,7 +10,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 )
 
-// script makes a record of a script, as a node does.
+// script encodes a script as a node does.
 func script(t testing.TB, text string) []byte {
 	t.Helper()
 	statements, err := sqlite.Split(text)
@@ -69,8 +69,8 @@ const family = `
 	INSERT INTO parent VALUES (1, 'a'), (2, 'b');
 	INSERT INTO child VALUES (10, 1), (20, 2);`
 
-// remake is SQLite's own recipe for changing a table.
-const remake = `
+// recreate is the procedure that SQLite recommends for changing a table.
+const recreate = `
 	PRAGMA foreign_keys=OFF;
 	BEGIN TRANSACTION;
 	CREATE TABLE new_parent(id INTEGER PRIMARY KEY, name TEXT NOT NULL);
@@ -81,12 +81,12 @@ const remake = `
 	COMMIT;
 	PRAGMA foreign_keys=ON;`
 
-// TestRemake: the rows that refer to a table stay when it is made anew, and foreign
-// keys are looked after again afterwards, in the same script too.
-func TestRemake(t *testing.T) {
+// TestRecreateTable checks that child rows survive the recreation of their parent table, and
+// that foreign keys are enforced again afterwards, also in the same script.
+func TestRecreateTable(t *testing.T) {
 	r := newReplica(t, t.TempDir())
 	r.must(script(t, family))
-	res := r.must(script(t, remake+"DELETE FROM parent WHERE id = 2; SELECT count(*) FROM child"))[0]
+	res := r.must(script(t, recreate+"DELETE FROM parent WHERE id = 2; SELECT count(*) FROM child"))[0]
 	if got := res.SQL[10].Rows[0][0].Int; got != 1 {
 		t.Errorf("%d children are left, want 1", got)
 	}
@@ -99,9 +99,9 @@ func TestRemake(t *testing.T) {
 	}
 }
 
-// TestBrokenKeys: a script that leaves rows without what they refer to is refused as
-// a whole, and says which. Foreign keys are on again afterwards.
-func TestBrokenKeys(t *testing.T) {
+// TestForeignKeyViolations checks that a script which leaves violations is refused as a whole,
+// with a list of them. Foreign keys are enforced again afterwards.
+func TestForeignKeyViolations(t *testing.T) {
 	r := newReplica(t, t.TempDir())
 	r.must(script(t, family))
 	before := r.digest()
@@ -118,7 +118,7 @@ func TestBrokenKeys(t *testing.T) {
 			t.Errorf("%s\ngot  %v\nwant %s", text, f, want)
 		}
 		if res[1].Fault == nil {
-			t.Errorf("%s: foreign keys are off behind it", text)
+			t.Errorf("%s: foreign keys are off after it", text)
 		}
 		if r.digest() != before {
 			t.Errorf("%s: it left something", text)
@@ -127,14 +127,14 @@ func TestBrokenKeys(t *testing.T) {
 	r.must(script(t, "PRAGMA defer_foreign_keys=ON; INSERT INTO child VALUES (30, 3); INSERT INTO parent VALUES (3, 'c')"))
 }
 
-// TestScriptIsNoLicence: what a script may do is refused to records of the first
-// format afterwards, as it always was, though its statements are known.
-func TestScriptIsNoLicence(t *testing.T) {
+// TestScriptOnlyPragmas checks that pragmas which a script has run are still refused in other
+// records, despite the statement cache.
+func TestScriptOnlyPragmas(t *testing.T) {
 	r := newReplica(t, t.TempDir())
 	before := r.digest()
 	r.must(script(t, "PRAGMA user_version=7; PRAGMA application_id=-1; SELECT * FROM pragma_user_version; PRAGMA user_version"))
 	if r.digest() == before {
-		t.Error("the digest does not know of the numbers")
+		t.Error("the digest ignores the header fields")
 	}
 	for _, text := range []string{"PRAGMA user_version=7", "SELECT * FROM pragma_user_version", "PRAGMA user_version"} {
 		if res := r.apply(sql(text))[0]; res.Fault == nil {
@@ -144,11 +144,11 @@ func TestScriptIsNoLicence(t *testing.T) {
 	other := newReplica(t, t.TempDir())
 	other.restore(r.snapshot())
 	if other.digest() != r.digest() {
-		t.Error("a snapshot loses the numbers")
+		t.Error("a snapshot loses the header fields")
 	}
 }
 
-// TestManyStatements: a script may be long; what it answers is not.
+// TestManyStatements checks that the results of a long script are limited.
 func TestManyStatements(t *testing.T) {
 	r := newReplica(t, t.TempDir())
 	const n = 20_000
@@ -167,7 +167,7 @@ func TestManyStatements(t *testing.T) {
 	}
 }
 
-// TestPlanRefuses what makes no sense in one request.
+// TestPlanRefuses checks statements that make no sense within one request.
 func TestPlanRefuses(t *testing.T) {
 	for text, want := range map[string]string{
 		"PRAGMA foreign_keys=OFF":           "holds for one request",
@@ -189,7 +189,7 @@ func TestPlanRefuses(t *testing.T) {
 	}
 }
 
-// TestDump loads what the sqlite3 shell writes with .dump, as it is.
+// TestDump loads unmodified output of the sqlite3 shell's .dump.
 func TestDump(t *testing.T) {
 	text, err := os.ReadFile("testdata/dump.sql")
 	if err != nil {

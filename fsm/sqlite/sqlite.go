@@ -1,23 +1,26 @@
-// Package sqlite is the SQL store: one SQLite database on each node, changed
-// only by the records of the log, and the same on all nodes.
+// Package sqlite is the SQL store: one SQLite database on each node, changed only by the
+// records of the log, and identical on all nodes.
 //
-// Statements travel in the log and run on every node. So everything that a statement
-// can see must be the same everywhere: the version of the engine; the clock, the time
-// zone and random numbers, which come from the entry; the limits, which are constants;
-// and the counters of a connection, which are reset for each record. The sqlite3
-// program can read the file.
+// Statements are replicated and run on every node. Everything that a statement can observe
+// must therefore be the same everywhere: the version of the engine; the clock, the time zone
+// and random numbers, which come from the entry; the limits, which are constants; and the
+// counters of a connection, which are reset for each record. The sqlite3 program can read the
+// file.
 //
-//	sqlite.go, apply.go, writer.go              the store, and the connection that writes
-//	replaylog.go                                which entries the file contains, and their results
-//	plan.go, script.go, undump.go, validate.go  before the log: requests, scripts, dumps, validation
-//	host.go, math.go, scratch.go                what SQLite gets instead of the machine's clock, math and /tmp
-//	limits.go, work.go, meter.go                the work of a statement, counted the same everywhere
-//	changelog.go, tables.go, counters.go        the rows and tables that a record changes
-//	authorize.go                                what statements may do
-//	reader.go, query.go, stream.go, timeslice.go  queries, concurrent with writes
-//	frozen.go, image.go, copies.go, digest.go   snapshots and checksums
-//	patches.go                                  single pages in snapshots of a large database
-//	location.go, checkpoint.go                  the database file, and checkpoints of its log
+//	sqlite.go, apply.go, writer.go               the store, and the connection that writes
+//	conn.go, addressspace.go                     a connection to the engine, and its memory
+//	replaylog.go                                 which entries the file contains, and their results
+//	plan.go, script.go, undump.go, validate.go   before the log: requests, scripts, dumps, validation
+//	lex.go, params.go                            tokens and named parameters
+//	scriptexec.go                                results and foreign keys of a script
+//	host.go, math.go, scratch.go                 deterministic time, randomness, math and temporary files
+//	limits.go, work.go, meter.go                 deterministic accounting of a statement's work
+//	changelog.go, tables.go, counters.go         the rows and tables that a record changes
+//	authorize.go                                 what statements may do
+//	reader.go, query.go, stream.go, timeslice.go queries, concurrent with writes
+//	frozen.go, restore.go, digest.go             snapshots and checksums
+//	image.go, chunkedcopy.go, patches.go         incremental copies of the file for snapshots
+//	location.go, checkpoint.go                   the database file, and checkpoints of its WAL
 package sqlite
 
 import (
@@ -30,13 +33,13 @@ import (
 	"github.com/ncruces/go-sqlite3"
 )
 
-// Version is the version of the engine and, after the dash, how often this package has
-// changed the results of statements, for example with another limit. Nodes with
-// different versions may have different results.
+// Version is the version of the engine and, after the dash, a revision that increases when
+// this package changes the results of statements, for example through a limit. Nodes with
+// different versions may compute different results.
 const Version = "3.54.1-2"
 
-// FilesPerReader is the approximate number of files that a query keeps open: the
-// database, its log, the index of the log, and temporary files.
+// FilesPerReader is the approximate number of files that a query keeps open: the database, the
+// WAL, the WAL index and temporary files.
 const FilesPerReader = 4
 
 // Config holds the settings of the database.
@@ -45,12 +48,11 @@ type Config struct {
 	// Open opens the database at once, so that it can be queried. Otherwise the first
 	// SQL record opens it.
 	Open bool
-	// CheckSpace returns an error if a query must not use this many more bytes of the
-	// disk. frees is set for snapshots, which allow older ones to be removed. nil = no
-	// check.
+	// CheckSpace returns an error if this many more bytes of the disk must not be used. frees
+	// is set for snapshots, which allow older ones to be removed. nil = no check.
 	CheckSpace func(bytes int64, frees bool) error
-	// Readers is how many queries may run at a time, each with FilesPerReader open
-	// files. Others wait. 0 = 64.
+	// Readers is how many queries may run concurrently, each with FilesPerReader open files.
+	// Others wait. 0 = 64.
 	Readers int
 	Logger  *slog.Logger
 }
@@ -69,21 +71,21 @@ type Store struct {
 	readers      *readers
 	copy         *chunkedCopy // for snapshots; nil = in memory
 	validated    validated
-	damaged      atomic.Bool  // Close sets the file aside
-	uncopied     atomic.Int64 // chunks that were written since the last snapshot
+	corrupted    atomic.Bool  // Close quarantines the file
+	uncopied     atomic.Int64 // number of chunks written since the last snapshot
 
-	at       position // the newest applied entry with SQL
-	ahead    uint64
-	logEnd   uint64        // see SetLogEnd
-	saved    atomic.Uint64 // the entry of the newest snapshot: older ones are not needed in the replay log
-	entry    entry         // the current one
-	shared   *budget       // for all records since the savepoint; nil = there is none
-	counters counters      // after the last record since the savepoint
+	at          position // the latest applied entry with SQL
+	replayUntil uint64
+	logEnd      uint64        // see SetLogEnd
+	saved       atomic.Uint64 // entry of the latest snapshot; the replay log needs no older ones
+	entry       entry         // the current one
+	shared      *budget       // shared by all records since the savepoint; nil = no savepoint
+	counters    counters      // after the last record since the savepoint
 	// committed is true from Commit to Next, while the writer has no transaction.
 	committed bool
 
-	// replaying is set while the database, from an earlier run, contains entries that were
-	// not applied yet in this one, up to ahead.
+	// replaying is set while the database contains entries of an earlier run, up to
+	// replayUntil, that this run has not applied yet.
 	replaying atomic.Bool
 }
 
@@ -99,7 +101,7 @@ func Open(cfg Config) (*Store, error) {
 	s := &Store{cfg: cfg, log: cfg.Logger, location: newLocation(cfg), logEnd: math.MaxUint64}
 	exists, err := s.location.prepare()
 	if err == nil {
-		s.copy, err = openChunkedCopy(s.location.path+copiesEnding, s.location.checkSpace)
+		s.copy, err = openChunkedCopy(s.location.path+copySuffix, s.location.checkSpace)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("sqlite: open: %w", err)
@@ -112,7 +114,7 @@ func Open(cfg Config) (*Store, error) {
 	if err = s.location.checkSize(); err == nil {
 		err = s.open()
 	}
-	if err != nil && exists && s.isDamage(err) {
+	if err != nil && exists && s.isCorruption(err) {
 		s.log.Warn("the SQL database cannot be used: it is set aside and will be restored", "path", cfg.Path, "error", err)
 		if err = s.location.quarantine(); err == nil {
 			err = s.open()
@@ -126,7 +128,7 @@ func Open(cfg Config) (*Store, error) {
 
 // open connects to the database, and creates it if necessary.
 func (s *Store) open() error {
-	w, err := openWriter(s.location, s.logged)
+	w, err := openWriter(s.location, s.afterCommit)
 	if err != nil {
 		return err
 	}
@@ -134,31 +136,31 @@ func (s *Store) open() error {
 	if err != nil {
 		return errors.Join(err, w.close())
 	}
-	s.w, s.ahead = w, newest.entry
+	s.w, s.replayUntil = w, newest.entry
 	s.replaying.Store(newest.entry != 0)
 	return nil
 }
 
-// logged is called after each commit with the number of pages in the database's log.
-func (s *Store) logged(pages int) {
-	s.readers.logged.Store(int64(pages))
+// afterCommit is called after each commit with the number of pages in the WAL.
+func (s *Store) afterCommit(pages int) {
+	s.readers.walPages.Store(int64(pages))
 	s.checkpointer.committed(pages)
 }
 
 // Start clears the database before the first entry, if no snapshot was restored.
 // Replaying the log restores the content.
 func (s *Store) Start() error {
-	if s.ahead == 0 {
+	if s.replayUntil == 0 {
 		return nil
 	}
-	if err := s.renew(s.location.remove); err != nil {
+	if err := s.replaceDatabase(s.location.remove); err != nil {
 		return fmt.Errorf("sqlite: start: %w", err)
 	}
 	return nil
 }
 
-// renew calls replace, which replaces the database, while no connection is open.
-func (s *Store) renew(replace func() error) error {
+// replaceDatabase closes all connections, calls replace, and reopens the database.
+func (s *Store) replaceDatabase(replace func() error) error {
 	s.location.replacing.Lock()
 	defer s.location.replacing.Unlock()
 	if err := s.disconnect(); err != nil {
@@ -176,7 +178,7 @@ func (s *Store) renew(replace func() error) error {
 
 // disconnect closes all connections of the store.
 func (s *Store) disconnect() error {
-	s.readers.renew()
+	s.readers.invalidate()
 	s.copy.replaced()
 	err := s.checkpointer.pause()
 	if s.w != nil {
@@ -186,35 +188,37 @@ func (s *Store) disconnect() error {
 	return err
 }
 
-// Close closes the database. It may be called more than once.
+// Close closes the database. It is idempotent.
 func (s *Store) Close() error {
 	s.readers.close()
 	err := s.disconnect()
 	err = errors.Join(err, s.checkpointer.close())
-	if s.damaged.Swap(false) {
+	if s.corrupted.Swap(false) {
 		err = errors.Join(err, s.location.quarantine())
 	}
 	return errors.Join(err, s.location.close())
 }
 
-// SetLogEnd is called before the first restore, with the last entry that can be replayed. A database
-// with later ones, as in a copy of a running node's folder, is replaced by that of the snapshot.
+// SetLogEnd sets the last entry that can be replayed. It is called before the first restore. A
+// database with later entries, as in a copy of a running node's directory, is replaced by that
+// of the snapshot.
 func (s *Store) SetLogEnd(index uint64) { s.logEnd = index }
 
 // Replaying reports whether the database is ahead of the other stores, as after a crash.
 // It must not be read until the log was replayed or a snapshot restored.
 func (s *Store) Replaying() bool { return s.replaying.Load() }
 
-// CheckCorruption reports whether an error means that the database file is damaged. If so, the
-// node must stop; its next start restores the database from a snapshot and the log.
-func (s *Store) CheckCorruption(err error) (damaged bool) {
-	if !s.isDamage(err) {
+// CheckCorruption reports whether err means that the database file is corrupt. If so, the node
+// must stop: Close quarantines the file, and the next start restores the database from a
+// snapshot and the log.
+func (s *Store) CheckCorruption(err error) (corrupted bool) {
+	if !s.isCorruption(err) {
 		return false
 	}
-	s.damaged.Store(true)
+	s.corrupted.Store(true)
 	return true
 }
 
-func (s *Store) isDamage(err error) bool {
-	return errors.Is(err, sqlite3.NOTADB) || errors.Is(err, sqlite3.IOERR_DATA) || errors.Is(err, sqlite3.CORRUPT) || errors.Is(err, errOtherHistory)
+func (s *Store) isCorruption(err error) bool {
+	return errors.Is(err, sqlite3.NOTADB) || errors.Is(err, sqlite3.IOERR_DATA) || errors.Is(err, sqlite3.CORRUPT) || errors.Is(err, errDiverged)
 }

@@ -8,9 +8,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestStepsEqual: a statement takes as many steps on a node that has run for long as on
-// one that has just started, with all that functions and full text
-// search do inside: so both refuse it, or none.
+// TestStepsEqual checks that a statement takes as many steps on a long-running node as on one
+// that has just started, including the work inside functions and full-text search. So either
+// both refuse it or neither does.
 func TestStepsEqual(t *testing.T) {
 	const (
 		create = "CREATE VIRTUAL TABLE words USING fts5(text)"
@@ -67,7 +67,7 @@ func TestStepsEqual(t *testing.T) {
 	}
 	long, short := run(false), run(true)
 	if fmt.Sprint(long) != fmt.Sprint(short) {
-		t.Errorf("steps and looks of one that has run for long:\n%v\nof one that starts for each entry:\n%v", long, short)
+		t.Errorf("steps and checks of a long-running writer:\n%v\nof one that starts for each entry:\n%v", long, short)
 	}
 	t.Log(long)
 }

@@ -64,8 +64,8 @@ func TestRestore(t *testing.T) {
 	}
 }
 
-// TestSavepoint: what is undone leaves nothing, whatever happened to the
-// database's transaction meanwhile, and what came before it stays.
+// TestSavepoint checks that Undo reverts exactly the records since the savepoint, even if
+// SQLite rolled back the transaction meanwhile.
 func TestSavepoint(t *testing.T) {
 	r := newReplica(t, t.TempDir())
 	r.must(sql("CREATE TABLE t(a UNIQUE)"))
@@ -92,7 +92,7 @@ func TestSavepoint(t *testing.T) {
 	} {
 		r.index++
 		r.change.Reset(startTime, r.offset)
-		for range 2 { // the second time nothing is left to do
+		for range 2 { // the second savepoint is empty
 			for _, rec := range tc.before {
 				exec(rec)
 			}
@@ -127,9 +127,9 @@ func TestSavepoint(t *testing.T) {
 	}
 }
 
-// TestMemoryForgets: a database in memory does not keep what was answered, for
-// which a file has a use after a crash.
-func TestMemoryForgets(t *testing.T) {
+// TestInMemoryReplayLogIsPruned checks that an in-memory database does not retain results,
+// which are only needed after a crash.
+func TestInMemoryReplayLogIsPruned(t *testing.T) {
 	r := newReplica(t, "")
 	r.must(sql("CREATE TABLE t(a)"))
 	for range 30 {

@@ -16,17 +16,16 @@ const (
 	// maxStreams is how many of the running queries may be streams. Their clients may
 	// be slow, and must not block all others.
 	maxStreams = defaultReaders / 4
-	// maxHeld is by how many pages the database's log may grow while a stream prevents
-	// it from restarting.
-	maxHeld = 4 << 30 / pageSize
+	// maxPinnedPages is how many pages the WAL may grow by while a stream prevents it from
+	// restarting.
+	maxPinnedPages = 4 << 30 / pageSize
 )
 
-// errHeld ends a stream that would fill the disk.
-var errHeld = fault.New(fault.Overloaded,
-	"%d GiB were written while the rows were read, which the database has to keep that long: read them in parts, or faster", maxHeld*pageSize>>30)
+// errWALPinned ends a stream that would fill the disk.
+var errWALPinned = fault.New(fault.Overloaded,
+	"%d GiB were written while the rows were read, which the database has to keep that long: read them in parts, or faster", maxPinnedPages*pageSize>>30)
 
-// Sink receives the rows of a stream. If one of its methods returns an error, the
-// stream ends.
+// Sink receives the rows of a stream. An error from Flush ends the stream.
 type Sink interface {
 	Head(columns, types []string)
 	Row(values []record.SQLValue) (full bool)
@@ -34,9 +33,9 @@ type Sink interface {
 	Flush() error
 }
 
-// Stream runs a statement that only reads and passes all rows to out as they are found.
-// The limits apply to each row separately. A refusal is a *fault.Error; other errors
-// are those of out or this machine.
+// Stream runs a read-only statement and passes its rows to out as they are found. The limits
+// apply to each row separately. A refusal is a *fault.Error; other errors come from out or are
+// local failures.
 func (r *Reader) Stream(ctx context.Context, x *record.SQLStatement, out Sink) error {
 	select {
 	case r.readers.streams <- struct{}{}:
@@ -60,9 +59,9 @@ func (r *Reader) stream(left *budget, s *statement, out Sink) error {
 	defer c.db.SetInterrupt(context.Background())
 	defer c.host.meter.stop()
 	raw := make([]any, len(columns))
-	began := r.readers.logged.Load()
+	startPages := r.readers.walPages.Load()
 	for {
-		left.checks, left.end = maxSteps/progressSteps+1, time.Now().Add(queryTime)
+		left.checks, left.deadline = maxSteps/progressSteps+1, time.Now().Add(queryTime)
 		c.host.meter.start(left.steps)
 		if !s.Step() {
 			return s.Err()
@@ -74,8 +73,8 @@ func (r *Reader) stream(left *budget, s *statement, out Sink) error {
 		if c.host.meter.steps > left.steps {
 			return errSteps // the meter has interrupted a function
 		}
-		if r.readers.logged.Load()-began > maxHeld {
-			return errHeld
+		if r.readers.walPages.Load()-startPages > maxPinnedPages {
+			return errWALPinned
 		}
 		if out.Row(row) {
 			left.slice.release() // do not hold a core while the client reads
@@ -86,16 +85,16 @@ func (r *Reader) stream(left *budget, s *statement, out Sink) error {
 	}
 }
 
-// run compiles a statement that only reads and calls fn to run it.
+// run compiles a read-only statement and calls fn to run it.
 func (r *Reader) run(left *budget, x *record.SQLStatement, fn func(*statement) error) (err error) {
-	defer survive(&err)
+	defer recoverEngine(&err)
 	c := r.c
-	c.host.failed = nil
+	c.host.ioErr = nil
 	s, err := c.prepare(x.SQL)
 	if err != nil {
 		return err
 	}
-	defer c.done(s)
+	defer c.release(s)
 	if !s.reads() {
 		return fault.New(fault.InvalidArgument, "the statement writes: queries only read, /v1/sql/exec writes")
 	}
@@ -114,8 +113,8 @@ func (r *Reader) explain(left *budget, err error) error {
 	if err == nil {
 		return nil
 	}
-	var gone *enginePanic
-	if errors.As(err, &gone) {
+	var panicked *enginePanic
+	if errors.As(err, &panicked) {
 		r.drop()
 		return errMemory()
 	}
@@ -143,8 +142,8 @@ func (s *statement) columns() (names, types []string) {
 	return names, types
 }
 
-// Types returns the declared types of the result columns of a statement. It returns nil
-// if the statement does not fit the current tables.
+// Types returns the declared types of the result columns of a statement, or nil if it does not
+// compile against the current schema.
 func (s *Store) Types(ctx context.Context, sql []byte) []string {
 	r, err := s.Reader(ctx)
 	if err != nil {
@@ -152,17 +151,17 @@ func (s *Store) Types(ctx context.Context, sql []byte) []string {
 	}
 	defer r.Close()
 	types, err := r.c.types(string(sql))
-	var gone *enginePanic
-	if errors.As(err, &gone) {
+	var panicked *enginePanic
+	if errors.As(err, &panicked) {
 		r.drop()
 	}
 	return types
 }
 
 func (c *conn) types(sql string) (types []string, err error) {
-	defer survive(&err)
-	c.authorizer.validates = true
-	defer func() { c.authorizer.validates = false }()
+	defer recoverEngine(&err)
+	c.authorizer.validating = true
+	defer func() { c.authorizer.validating = false }()
 	stmt, err := c.compile(sql)
 	if err != nil {
 		return nil, err

@@ -55,7 +55,7 @@ func (l *changeLog) dropInternal(s *statement, index int) error {
 		}
 	}
 	var err error
-	if l.may, err = l.withoutInternal(s.writes); err != nil || len(s.alters) == 0 {
+	if l.mayWrite, err = l.withoutInternal(s.writes); err != nil || len(s.alters) == 0 {
 		return err
 	}
 	if name, ok := renamedTo(s.SQL()); ok {

@@ -7,7 +7,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestTables has requests with the changes of their events, and those of format 3 where they differ.
+// TestTables checks the changes in the events of requests, and those of format 3 where they
+// differ.
 func TestTables(t *testing.T) {
 	current, legacy := newReplica(t, ""), newReplica(t, "")
 	legacy.format = record.FormatCaptureRowChanges
@@ -52,20 +53,20 @@ func TestTables(t *testing.T) {
 		}
 		for r, want := range map[*replica]string{current: test.want, legacy: test.legacy} {
 			r.must(rec(statements...))
-			if got := told(r.change.Events[0].Changes); got != want {
+			if got := formatChanges(r.change.Events[0].Changes); got != want {
 				t.Errorf("format %d: %s\ngot  %s\nwant %s", r.format, test.sql, got, want)
 			}
 		}
 	}
 }
 
-// TestTemporaryRowsAreNotCounted: they must not displace the rows of other tables.
+// TestTemporaryRowsAreNotCounted checks that they do not displace the rows of other tables.
 func TestTemporaryRowsAreNotCounted(t *testing.T) {
 	r := newReplica(t, "")
 	r.must(sql("CREATE TABLE t(x)"))
 	r.must(rec(stmt("CREATE TABLE tmp(x)"), stmt("INSERT INTO tmp SELECT value FROM generate_series(1, 1200)"),
 		stmt("INSERT INTO t SELECT sum(x) FROM tmp"), stmt("DROP TABLE tmp")))
-	if got := told(r.change.Events[0].Changes); got != "+t1 [t]" {
+	if got := formatChanges(r.change.Events[0].Changes); got != "+t1 [t]" {
 		t.Error(got)
 	}
 }

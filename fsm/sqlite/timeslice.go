@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// sliceTime is how long a query runs before it gives way to other slow ones. Shorter
-// queries never wait.
+// sliceTime is how long a query runs before it yields to other slow ones. Shorter queries
+// never wait.
 const sliceTime = 50 * time.Millisecond
 
-// slowCores returns how many slow queries may run at a time. One core remains for the
+// slowCores returns how many slow queries may run concurrently. One core is reserved for the
 // log and for short requests.
 func slowCores() int { return max(1, runtime.GOMAXPROCS(0)-1) }
 
@@ -21,14 +21,14 @@ type timeSlice struct {
 	held  bool // this query occupies one of cores
 }
 
-// renew waits for the next slice if this one is over. It returns false if end passes or
-// ctx ends first.
-func (t *timeSlice) renew(ctx context.Context, now, end time.Time) bool {
+// renew waits for the next slice if the current one has expired. It returns false if the
+// deadline passes or ctx is done first.
+func (t *timeSlice) renew(ctx context.Context, now, deadline time.Time) bool {
 	if now.Before(t.until) {
 		return true
 	}
 	t.release()
-	timeout := time.NewTimer(end.Sub(now))
+	timeout := time.NewTimer(deadline.Sub(now))
 	defer timeout.Stop()
 	select {
 	case t.cores <- struct{}{}:

@@ -8,17 +8,17 @@ import (
 	"testing"
 )
 
-// TestSlowQueries: many slow queries hold up neither writes nor quick ones, and end with
-// their clients.
+// TestSlowQueries checks that many slow queries block neither writes nor fast queries, and can
+// be canceled.
 func TestSlowQueries(t *testing.T) {
-	r := openToRead(t, t.TempDir())
+	r := newReplicaWithTable(t, t.TempDir())
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var wg sync.WaitGroup
 	for range 16 {
 		wg.Go(func() {
 			_, err := r.query(ctx, "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT count(*) FROM c")
-			if err == nil || !strings.Contains(err.Error(), "too long") && !errors.Is(err, context.Canceled) { // or it had not begun
+			if err == nil || !strings.Contains(err.Error(), "too long") && !errors.Is(err, context.Canceled) { // it may not have started
 				t.Errorf("got %v", err)
 			}
 		})
@@ -33,10 +33,10 @@ func TestSlowQueries(t *testing.T) {
 	wg.Wait()
 }
 
-// TestQueryMemory: a query that takes more memory than there is for one is refused,
-// and the next is answered.
+// TestQueryMemory checks that a query which exceeds the memory limit is refused, and that the
+// next one succeeds.
 func TestQueryMemory(t *testing.T) {
-	r := openToRead(t, t.TempDir())
+	r := newReplicaWithTable(t, t.TempDir())
 	large := "SELECT max(" + strings.Repeat("randomblob(2000000)||'x', ", 60) + "0)"
 	if _, err := r.query(t.Context(), large); err == nil || !strings.Contains(err.Error(), "memory") {
 		t.Errorf("got %v", err)

@@ -8,19 +8,19 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// A dump of the sqlite3 shell writes virtual tables directly to the schema table, and
-// then the tables in which they store their data. Clients may do neither. undump
-// replaces this with normal statements that create the table and insert its rows. The
-// store's own table, in the dump of a node's file, is skipped.
+// undump rewrites a dump of the sqlite3 shell. A dump inserts virtual tables directly into the
+// schema table, and then fills their shadow tables. Clients may do neither, so undump
+// substitutes ordinary statements that create the table and insert its rows. The replay log,
+// in the dump of a node's file, is skipped.
 type undump struct {
 	tables  []*virtualTable
-	rebuild []record.SQLStatement // for the end: rebuilds the index once all rows exist
+	rebuild []record.SQLStatement // appended to rebuild full-text indexes once all rows exist
 }
 
 // virtualTable is a virtual table in a dump.
 type virtualTable struct {
 	name   string
-	insert string // the start of an INSERT for its rows; empty = another table has them
+	insert string // prefix of an INSERT for its rows; empty for external content
 }
 
 // Undump replaces statements of a dump that only the sqlite3 shell may run.
@@ -32,7 +32,7 @@ func Undump(statements []record.SQLStatement) ([]record.SQLStatement, error) {
 			continue
 		}
 		if err := u.replace(s); err != nil {
-			return nil, Refused(i, s.SQL, "%s", err.Error())
+			return nil, refuseStatement(i, s.SQL, "%s", err.Error())
 		}
 	}
 	return append(statements, u.rebuild...), nil
@@ -53,7 +53,7 @@ func (u *undump) replace(s *record.SQLStatement) error {
 		for _, t := range u.tables {
 			part, ok := strings.CutPrefix(name, t.name+"_")
 			switch {
-			case !ok || !isPart(part):
+			case !ok || !isShadowSuffix(part):
 			case verb == "INSERT" && part == "content" && t.insert != "":
 				s.SQL = append([]byte(t.insert), l.text[l.at:]...)
 				return nil
@@ -66,7 +66,7 @@ func (u *undump) replace(s *record.SQLStatement) error {
 	return nil
 }
 
-// target returns the verb of a statement and the table that it is about.
+// target returns the verb of a statement and the table that it applies to.
 func (l *lexer) target() (verb, name string) {
 	_, verb = l.next()
 	verb = strings.ToUpper(verb)
@@ -83,8 +83,8 @@ func (l *lexer) target() (verb, name string) {
 	}
 }
 
-// isPart reports whether a full-text table stores data in a table with this suffix.
-func isPart(name string) bool {
+// isShadowSuffix reports whether FTS5 has a shadow table with this suffix.
+func isShadowSuffix(name string) bool {
 	switch name {
 	case "data", "idx", "content", "docsize", "config":
 		return true
@@ -113,9 +113,9 @@ func (u *undump) create(s *record.SQLStatement, l *lexer) error {
 		return refuse("a table by %s is not taken from a dump: create it, and insert its rows", module)
 	}
 	t := &virtualTable{name: unquoted(words[3])}
-	columns, content, elsewhere := fullTextColumns(&args)
+	columns, content, external := fullTextColumns(&args)
 	switch {
-	case !elsewhere:
+	case !external:
 		t.insert = "INSERT INTO " + words[3] + "(rowid, " + strings.Join(columns, ", ") + ")"
 	case content == "":
 		return refuse("the table keeps no content, so a dump has nothing to make its index of: create it, and insert its rows")
@@ -128,16 +128,16 @@ func (u *undump) create(s *record.SQLStatement, l *lexer) error {
 	return nil
 }
 
-// fullTextColumns parses the arguments of a full-text table: its columns, and the
-// option that names another table for its content.
-func fullTextColumns(l *lexer) (columns []string, content string, elsewhere bool) {
+// fullTextColumns parses the arguments of a full-text table: its columns and its content
+// option.
+func fullTextColumns(l *lexer) (columns []string, content string, external bool) {
 	l.next() // the parenthesis
 	for {
 		_, name := l.next()
 		kind, word := l.next()
 		if word == "=" {
 			if _, word = l.next(); strings.EqualFold(name, "content") {
-				content, elsewhere = unquoted(word), true
+				content, external = unquoted(word), true
 			}
 		} else {
 			columns = append(columns, name)
@@ -151,7 +151,7 @@ func fullTextColumns(l *lexer) (columns []string, content string, elsewhere bool
 			}
 		}
 		if kind == tokenEnd || word == ")" {
-			return columns, content, elsewhere
+			return columns, content, external
 		}
 	}
 }

@@ -12,11 +12,11 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// Validate returns an error for statements that cannot run on any database: invalid
-// SQL, several statements in one text, forbidden ones and, unless reads is set,
-// statements that only read. What depends on the tables is decided when the statement
-// is applied, because earlier writes may still be on their way. The error is a
-// *fault.Error, that of ctx or that of this machine.
+// Validate returns an error for statements that cannot run on any database: invalid SQL,
+// several statements in one text, forbidden ones and, unless reads is set, read-only ones.
+// Anything that depends on the schema is decided when the statement is applied, because
+// earlier writes may still be in flight. The error is a *fault.Error, that of ctx, or a local
+// failure.
 func (s *Store) Validate(ctx context.Context, x *record.SQLExec, reads bool) error {
 	v := validation{s: s, script: x.Script, reads: reads}
 	defer v.close()
@@ -34,7 +34,7 @@ func (s *Store) Validate(ctx context.Context, x *record.SQLExec, reads bool) err
 			continue
 		}
 		if x.Script {
-			return Refused(i, statement.SQL, "%s", f.Message)
+			return refuseStatement(i, statement.SQL, "%s", f.Message)
 		}
 		return fault.InOperation(f, i)
 	}
@@ -44,7 +44,7 @@ func (s *Store) Validate(ctx context.Context, x *record.SQLExec, reads bool) err
 // validation is one call of Validate.
 type validation struct {
 	s      *Store
-	r      *Reader // opened when it is needed
+	r      *Reader // opened lazily
 	script bool
 	reads  bool
 }
@@ -74,8 +74,8 @@ func (v *validation) validate(ctx context.Context, x *record.SQLStatement) error
 	c.authorizer.script = v.script
 	params, err := c.validate(string(x.SQL), v.reads)
 	c.authorizer.script = false
-	var gone *enginePanic
-	if errors.As(err, &gone) {
+	var panicked *enginePanic
+	if errors.As(err, &panicked) {
 		v.r.drop()
 		v.r.Close()
 		v.r = nil
@@ -101,16 +101,16 @@ func (v *validation) validate(ctx context.Context, x *record.SQLStatement) error
 // validate compiles a statement as the writer would and returns its number of
 // parameters.
 func (c *conn) validate(sql string, reads bool) (params int, err error) {
-	defer survive(&err)
+	defer recoverEngine(&err)
 	word := firstWord(sql)
 	switch word {
 	case "SELECT", "VALUES", "EXPLAIN":
 		if !reads {
-			return 0, errReads // regardless of the tables
+			return 0, errReadOnly // regardless of the tables
 		}
 	}
-	c.authorizer.validates = true
-	defer func() { c.authorizer.validates = false }()
+	c.authorizer.validating = true
+	defer func() { c.authorizer.validating = false }()
 	stmt, err := c.compile(sql)
 	if err != nil {
 		return 0, err
@@ -118,7 +118,7 @@ func (c *conn) validate(sql string, reads bool) (params int, err error) {
 	defer closeStatement(stmt)
 	s := statement{Stmt: stmt}
 	if !reads && s.reads() && (word != "PRAGMA" || !c.authorizer.script) {
-		return 0, errReads
+		return 0, errReadOnly
 	}
 	return stmt.BindCount(), nil
 }
@@ -155,8 +155,8 @@ func (v *validated) put(sql []byte, params int) {
 }
 
 var (
-	errNothing = refuse("there is no statement")
-	errReads   = refuse("the statement only reads: /v1/sql/query is for that")
+	errEmpty    = refuse("there is no statement")
+	errReadOnly = refuse("the statement only reads: /v1/sql/query is for that")
 )
 
 func checkParams(taken, given int) error {

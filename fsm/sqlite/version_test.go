@@ -7,8 +7,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 )
 
-// TestVersion: nodes are compared by a constant, which has to be that of the
-// engine.
+// TestVersion checks that Version, by which nodes are compared, matches the engine.
 func TestVersion(t *testing.T) {
 	r := newReplica(t, "")
 	if got := r.rows("SELECT sqlite_version()"); !strings.HasPrefix(sqlite.Version, got+"-") {

@@ -5,14 +5,14 @@ import (
 	"math"
 )
 
-// A step of SQLite's virtual machine can call a function that processes megabytes. So
-// the sizes of arguments and results count as steps, too. Like the steps, they are the
-// same on every node.
+// A single step of SQLite's virtual machine can call a function that processes megabytes, so
+// the sizes of arguments and results count as steps too. Like the steps, they are the same on
+// every node.
 const (
-	// bytesPerStep is about how many bytes a function reads in the time of a step, and
-	// madePerStep how many it writes.
-	bytesPerStep = 16
-	madePerStep  = 8
+	// bytesPerStep is roughly how many bytes a function reads in the time of a step, and
+	// writtenPerStep how many it writes.
+	bytesPerStep   = 16
+	writtenPerStep = 8
 	// movedPerStep is how many bytes are compared or moved.
 	movedPerStep = 256
 	// wordsPerStep is for text that is split into words and indexed.
@@ -44,14 +44,14 @@ func pairsPerStep(function string) int {
 // meter counts the work of the functions of a connection.
 type meter struct {
 	steps int
-	most  int // the limit, after which the statement is interrupted
+	limit int // the limit, after which the statement is interrupted
 }
 
-// start starts to count for a statement that may take this many steps.
-func (m *meter) start(most int) { m.steps, m.most = 0, most }
+// start resets the meter for a statement that may take limit steps.
+func (m *meter) start(limit int) { m.steps, m.limit = 0, limit }
 
-// stop removes the limit for the store's own statements.
-func (m *meter) stop() { m.most = math.MaxInt }
+// stop removes the limit, for internal statements.
+func (m *meter) stop() { m.limit = math.MaxInt }
 
 // Offsets in sqlite3_value, and its flags.
 const (
@@ -68,9 +68,9 @@ const (
 // Offsets in sqlite3_context, the context of a function, and in the text that
 // group_concat stores there.
 const (
-	contextResult = 0
-	contextKept   = 8
-	keptLength    = 16
+	contextResult     = 0
+	contextAggregate  = 8
+	accumulatorLength = 16
 )
 
 // lengthOf returns the size of a value; 0 for a number.
@@ -109,11 +109,11 @@ func (h *host) resultOf(ctx int32) int {
 	return 0
 }
 
-// keptOf returns the size of the text that group_concat has collected.
-func (h *host) keptOf(ctx int32) int {
-	if kept := h.get32(uint32(ctx) + contextKept); kept != 0 {
-		if text := h.get32(kept + valueBytes); text != 0 {
-			return int(h.get32(text + keptLength))
+// accumulatedLength returns the size of the text that group_concat has accumulated.
+func (h *host) accumulatedLength(ctx int32) int {
+	if aggregate := h.get32(uint32(ctx) + contextAggregate); aggregate != 0 {
+		if text := h.get32(aggregate + valueBytes); text != 0 {
+			return int(h.get32(text + accumulatorLength))
 		}
 	}
 	return 0
@@ -121,13 +121,13 @@ func (h *host) keptOf(ctx int32) int {
 
 // Offsets in sqlite3, the connection, and in Vdbe, a compiled statement.
 const (
-	dbPrograms   = 4 // the newest of a linked list
+	dbPrograms   = 4 // head of a linked list, newest first
 	programNext  = 8
 	programSteps = 180
 )
 
-// Offsets on the way from the connection to the first page of the database, which is in
-// memory during a transaction, and in that page.
+// Offsets along the pointers from the connection to the first page of the database, which is
+// in memory during a transaction, and within that page.
 const (
 	dbDatabases  = 16 // sqlite3.aDb
 	databaseTree = 4  // Db.pBt
@@ -143,8 +143,8 @@ const (
 // a transaction.
 func (h *host) usedPages() int64 {
 	at := uint32(h.db)
-	for _, place := range [...]uint32{dbDatabases, databaseTree, treeShared, sharedPage1, pageData} {
-		if at = h.get32(at + place); at == 0 {
+	for _, offset := range [...]uint32{dbDatabases, databaseTree, treeShared, sharedPage1, pageData} {
+		if at = h.get32(at + offset); at == 0 {
 			return 0 // there is no transaction
 		}
 	}
@@ -156,20 +156,20 @@ func (h *host) usedPages() int64 {
 	return int64(all) - int64(free)
 }
 
-// newest returns the statement that was compiled last.
-func (h *host) newest() uint32 { return h.get32(uint32(h.db) + dbPrograms) }
+// firstProgram returns the head of the connection's list of compiled statements.
+func (h *host) firstProgram() uint32 { return h.get32(uint32(h.db) + dbPrograms) }
 
-// resetSteps resets the step counters of all statements of the connection. Statements
-// of virtual tables live long, and what they have done before depends on the node.
+// resetSteps resets the step counters of all statements of the connection. Statements of
+// virtual tables are long-lived, and their earlier counts differ between nodes.
 func (h *host) resetSteps() {
-	for at := h.newest(); at != 0; at = h.get32(at + programNext) {
+	for at := h.firstProgram(); at != 0; at = h.get32(at + programNext) {
 		h.put32(at+programSteps, 0)
 	}
 }
 
 // steps returns how many steps all statements have taken since resetSteps.
 func (h *host) steps() (steps int) {
-	for at := h.newest(); at != 0; at = h.get32(at + programNext) {
+	for at := h.firstProgram(); at != 0; at = h.get32(at + programNext) {
 		steps += int(h.get32(at + programSteps))
 	}
 	return steps

@@ -5,10 +5,10 @@ import (
 	"testing"
 )
 
-// TestWork: functions that go over long values use up the budget of
-// their statement, in a query and in a write; ordinary ones do not notice.
+// TestWork checks that functions of long values exhaust the budget of a query and of a write,
+// and that ordinary calls do not.
 func TestWork(t *testing.T) {
-	r := openToRead(t, t.TempDir())
+	r := newReplicaWithTable(t, t.TempDir())
 	const (
 		large = "WITH large(x) AS MATERIALIZED (SELECT hex(zeroblob(900000))) "
 		list  = "WITH list(x) AS MATERIALIZED (SELECT json_group_array(json_object('a', value, 'b', 'text')) FROM generate_series(1, 30000)) "
@@ -47,8 +47,8 @@ func TestWork(t *testing.T) {
 	}
 }
 
-// TestWorkOfClients: what clients do with long values is not too much.
-func TestWorkOfClients(t *testing.T) {
+// TestOrdinaryWork checks that typical uses of long values stay within the budget.
+func TestOrdinaryWork(t *testing.T) {
 	r := newReplica(t, t.TempDir())
 	list := `[` + strings.Repeat(`{"a": 12, "b": "text"},`, 40000) + `{}]`
 	text := strings.Repeat("lorem ipsum dolor sit amet ", 35000)
@@ -58,7 +58,7 @@ func TestWorkOfClients(t *testing.T) {
 		sql("INSERT INTO docs(body) SELECT ? FROM generate_series(1, 20)", list),
 		sql("INSERT INTO docs(body) SELECT ? FROM generate_series(1, 2000)", list[:23*100]),
 		sql("UPDATE docs SET n = 1 WHERE body LIKE '%nothing%'"),
-		sql("UPDATE docs SET n = n + 1 WHERE body = ?", list), // a long one, and many behind it
+		sql("UPDATE docs SET n = n + 1 WHERE body = ?", list), // compares long values in many rows
 		sql("UPDATE docs SET body = body || 'x' WHERE n IS NULL"),
 		sql("DELETE FROM docs WHERE length(body) > 1000000"),
 		sql("INSERT INTO words VALUES (?)", text),

@@ -13,16 +13,15 @@ import (
 )
 
 const (
-	// writerMemory is the engine's memory limit for the writing connection. Some of it
-	// is held by earlier statements, which differs between nodes. So a statement that
-	// runs out of memory is repeated on a new connection, and refused only if it fails
-	// there, too.
+	// writerMemory is the engine's memory limit for the writing connection. Earlier statements
+	// retain some of it, and how much differs between nodes. A statement that runs out of
+	// memory is therefore retried on a new connection, and refused only if it fails there too.
 	writerMemory = 1 << 30
 	// writerSpace is the address space for this memory, which may be fragmented.
 	writerSpace = 2 * writerMemory
-	// spareBytes is how many bytes the database file may grow beyond the limit for
-	// tables. It is more than they can grow between two checks.
-	spareBytes = 4 << 30
+	// fileSizeMargin is how many bytes the database file may grow beyond maxGrowth. It is more
+	// than the tables can grow between two checks.
+	fileSizeMargin = 4 << 30
 )
 
 // writer runs the SQL records of entries, each entry in one transaction. A transaction
@@ -37,17 +36,17 @@ type writer struct {
 	c           *conn
 	space       int64 // address space of c
 	log         *changeLog
-	tells       bool            // statements are compiled and run to tell their changes
-	pages       int             // in the database's log
+	captures    bool            // row changes are captured
+	pages       int             // in the WAL
 	maxPages    int64           // limit of the database file
 	usedAtStart int64           // pages in use when the current entry began
-	written     roaring.Bitmap  // places of the pages that were written since the last snapshot, from 0
-	chunks      map[uint32]bool // that have them
+	written     roaring.Bitmap  // zero-based indexes of the pages written since the last snapshot
+	chunks      map[uint32]bool // the chunks of those pages
 
 	done     []operation // operations of the current entry so far, without refused ones
 	repeated int         // steps that were repeated in this entry
 	mark     int         // index in done of the savepoint; -1 = there is none
-	marked   bool        // the savepoint exists in SQLite, too; it is created when it is needed
+	marked   bool        // the savepoint exists in SQLite too; it is created lazily
 	schema   bool        // the current entry has changed the schema
 }
 
@@ -58,7 +57,7 @@ type operation struct {
 	counters counters // before its first statement
 	now      int64    // the store's time in Unix ms
 	seed     uint64   // of its random numbers
-	shared   *budget  // a budget for several records; nil = it has its own
+	shared   *budget  // shared by several records; nil = it has its own
 	cost     int      // the steps that it took
 }
 
@@ -73,14 +72,14 @@ const (
 	sqlToMark = "ROLLBACK TO mark"
 )
 
-// openWriter opens the database at h and begins the first transaction. committed is
-// called after each commit with the number of pages in the database's log.
-func openWriter(h location, committed func(pages int)) (*writer, error) {
+// openWriter opens the database at loc and begins the first transaction. committed is called
+// after each commit with the number of pages in the WAL.
+func openWriter(loc location, committed func(pages int)) (*writer, error) {
 	space, err := writerSpaceWithin(addressLimit())
 	if err != nil {
 		return nil, err
 	}
-	w := &writer{location: h, space: space, committed: committed, chunks: map[uint32]bool{}}
+	w := &writer{location: loc, space: space, committed: committed, chunks: map[uint32]bool{}}
 	return w, w.connect()
 }
 
@@ -137,28 +136,28 @@ func (w *writer) limitFileSize() error {
 	}
 	pages, ok := row[0].(int64)
 	if !ok {
-		return errOtherHistory
+		return errDiverged
 	}
-	const step = (maxGrowth + spareBytes) / pageSize
-	if room := (pages/step + 2) * step; room != w.maxPages {
-		w.maxPages = room
-		return w.c.db.Exec(fmt.Sprintf("PRAGMA max_page_count=%d", room))
+	const step = (maxGrowth + fileSizeMargin) / pageSize
+	if limit := (pages/step + 2) * step; limit != w.maxPages {
+		w.maxPages = limit
+		return w.c.db.Exec(fmt.Sprintf("PRAGMA max_page_count=%d", limit))
 	}
 	return nil
 }
 
-// exec runs a record. If a statement is refused, the record has no effect. An error is
-// that of this machine.
+// exec runs a record. If a statement is refused, the record has no effect. An error is a local
+// failure.
 func (w *writer) exec(op operation) (execResult, *fault.Error, error) {
 	if w.repeated > maxRepeated {
-		return execResult{}, errAgain(), nil
+		return execResult{}, errOverloaded(), nil
 	}
 	return w.tryExec(op, false)
 }
 
-// tryExec runs a record. anew says that the connection is new and has only run this
-// entry.
-func (w *writer) tryExec(op operation, anew bool) (execResult, *fault.Error, error) {
+// tryExec runs a record. Unless fresh is set, it retries on a new connection after a panic of
+// the engine.
+func (w *writer) tryExec(op operation, fresh bool) (execResult, *fault.Error, error) {
 	if w.mark >= 0 && !w.marked {
 		if err := w.c.exec(sqlMark); err != nil {
 			return execResult{}, nil, err
@@ -175,13 +174,13 @@ func (w *writer) tryExec(op operation, anew bool) (execResult, *fault.Error, err
 	left.checkGrowth = w.checkGrowth
 	before := *left
 	results, err := w.run(op, left)
-	var gone *enginePanic
-	if errors.As(err, &gone) && !anew {
-		// This happens on some nodes only, so it must not count.
+	var panicked *enginePanic
+	if errors.As(err, &panicked) && !fresh {
+		// This happens only on some nodes, so it must not count against any limit.
 		*left = before
-		again := w.repeated
+		repeated := w.repeated
 		err := w.reconnect()
-		w.repeated = again
+		w.repeated = repeated
 		if err != nil {
 			return execResult{}, nil, err
 		}
@@ -191,7 +190,7 @@ func (w *writer) tryExec(op operation, anew bool) (execResult, *fault.Error, err
 		f, err := w.refuse(err)
 		return execResult{}, f, err
 	}
-	op.shared = nil // when it is repeated, no limit is needed
+	op.shared = nil // a repetition gets a budget of its own
 	op.cost = before.steps - left.steps
 	w.done = append(w.done, op)
 	return results, nil, w.c.exec(sqlKeep)
@@ -199,13 +198,13 @@ func (w *writer) tryExec(op operation, anew bool) (execResult, *fault.Error, err
 
 // run runs the statements of a record.
 func (w *writer) run(op operation, left *budget) (all execResult, err error) {
-	defer survive(&err)
+	defer recoverEngine(&err)
 	c := w.c
 	c.host.now = op.now
 	c.host.reseed(op.seed)
 	defer c.host.unseed()
 	c.setCounters(op.counters)
-	w.tell(op)
+	w.setCapture(op)
 	defer w.log.end()
 	c.authorizer.script = op.x.Script
 	defer func() { c.authorizer.script = false }()
@@ -217,10 +216,10 @@ func (w *writer) run(op operation, left *budget) (all execResult, err error) {
 		if s.Action == record.SQLRun {
 			res, err = w.statement(s, i, left)
 		} else {
-			res.LastInsertID, err = c.db.LastInsertRowID(), w.act(&keys, s.Action)
+			res.LastInsertID, err = c.db.LastInsertRowID(), w.perform(&keys, s.Action)
 		}
 		if err != nil {
-			err = &failed{statement: i, of: op.x, err: err}
+			err = &statementError{statement: i, of: op.x, err: err}
 			break
 		}
 		all.add(res)
@@ -229,24 +228,24 @@ func (w *writer) run(op operation, left *budget) (all execResult, err error) {
 		all.counters = c.counters()
 		err = w.checkForeignKeys(&keys)
 	}
-	if w.tells {
+	if w.captures {
 		all.changes = w.log.changes()
 	}
-	if restored := w.restore(&keys); restored != nil {
-		return all, restored
+	if resetErr := w.resetForeignKeys(&keys); resetErr != nil {
+		return all, resetErr
 	}
 	return all, err
 }
 
-// tell prepares to run a record that tells its changes, or does not. Its statements are
-// compiled differently.
-func (w *writer) tell(op operation) {
-	tells := op.format >= record.FormatCaptureRowChanges
-	if w.tells != tells {
-		w.tells = tells
-		w.c.forget()
+// setCapture turns the capture of row changes on or off for a record. Statements compile
+// differently with it, so a switch clears the cache.
+func (w *writer) setCapture(op operation) {
+	captures := op.format >= record.FormatCaptureRowChanges
+	if w.captures != captures {
+		w.captures = captures
+		w.c.clearCache()
 	}
-	if tells {
+	if captures {
 		w.log.begin(op)
 	}
 }
@@ -254,17 +253,17 @@ func (w *writer) tell(op operation) {
 // statement runs the statement at index of a record.
 func (w *writer) statement(x *record.SQLStatement, index int, left *budget) (record.SQLResult, error) {
 	prepare := w.c.prepare
-	if w.tells {
+	if w.captures {
 		prepare = w.log.prepare
 	}
 	s, err := prepare(x.SQL)
 	if err != nil {
 		return record.SQLResult{}, err
 	}
-	defer w.c.done(s)
+	defer w.c.release(s)
 	if s.schema {
 		w.schema = true
-		defer w.c.forget() // they were compiled for the old schema
+		defer w.c.clearCache() // they were compiled for the old schema
 	}
 	if err = s.bindAll(x.Params); err == nil && w.log.exact {
 		err = w.log.dropInternal(s, index)
@@ -282,7 +281,7 @@ func (w *writer) statement(x *record.SQLStatement, index int, left *budget) (rec
 	if err == nil {
 		err = left.spend(w.c.host.steps() + w.c.host.meter.steps)
 	}
-	if err == nil && w.tells {
+	if err == nil && w.captures {
 		err = w.log.finish(s)
 	}
 	if s.counts {
@@ -292,23 +291,23 @@ func (w *writer) statement(x *record.SQLStatement, index int, left *budget) (rec
 	return res, err
 }
 
-// failed is the error of one of several statements.
-type failed struct {
+// statementError is the error of one statement of a record.
+type statementError struct {
 	statement int
 	of        *record.SQLExec
 	err       error
 }
 
-func (f *failed) Error() string { return fmt.Sprintf("statement %d: %v", f.statement, f.err) }
-func (f *failed) Unwrap() error { return f.err }
+func (f *statementError) Error() string { return fmt.Sprintf("statement %d: %v", f.statement, f.err) }
+func (f *statementError) Unwrap() error { return f.err }
 
-// refuse undoes a record after the error of a statement, and returns the record's
-// fault. An error is that of this machine.
+// refuse rolls back a record after the error of a statement, and returns the record's fault.
+// An error is a local failure.
 func (w *writer) refuse(cause error) (*fault.Error, error) {
-	w.log.forget()
-	var gone *enginePanic
-	if errors.As(cause, &gone) {
-		if w.space < writerSpace && gone.outOfMemory() { // other nodes may have enough
+	w.log.invalidate()
+	var panicked *enginePanic
+	if errors.As(cause, &panicked) {
+		if w.space < writerSpace && panicked.outOfMemory() { // other nodes may have enough
 			return nil, errors.Join(errWriterSpace, w.reconnect())
 		}
 		return errMemory(), w.reconnect()
@@ -320,14 +319,14 @@ func (w *writer) refuse(cause error) (*fault.Error, error) {
 	if f == nil {
 		return nil, cause
 	}
-	answer := *f // the caller may change it
-	f = &answer
-	var one *failed
-	if errors.As(cause, &one) && len(one.of.Statements) > 1 {
-		if one.of.Script {
-			f.Message = Refused(one.statement, one.of.Statements[one.statement].SQL, "%s", f.Message).Message
+	clone := *f // the caller may change it
+	f = &clone
+	var failed *statementError
+	if errors.As(cause, &failed) && len(failed.of.Statements) > 1 {
+		if failed.of.Script {
+			f.Message = refuseStatement(failed.statement, failed.of.Statements[failed.statement].SQL, "%s", f.Message).Message
 		}
-		f.Operation, f.HasOperation = one.statement, true
+		f.Operation, f.HasOperation = failed.statement, true
 	}
 	if w.c.db.GetAutocommit() {
 		return f, w.redo()
@@ -335,8 +334,8 @@ func (w *writer) refuse(cause error) (*fault.Error, error) {
 	return f, errors.Join(w.c.exec(sqlUndo), w.c.exec(sqlKeep))
 }
 
-// isIntact reports whether the database is intact although SQLite reported damage:
-// malformed data in a virtual table, written by a client, causes the same error.
+// isIntact reports whether the database is intact although SQLite reported corruption:
+// malformed data that a client wrote to a virtual table causes the same error.
 func (w *writer) isIntact() bool {
 	row, err := w.c.queryRow("PRAGMA quick_check(1)")
 	return err == nil && len(row) == 1 && row[0] == "ok"
@@ -382,7 +381,7 @@ func (w *writer) repeat() error {
 	return nil
 }
 
-// savepoint sets the point that undo returns to. There is one at a time.
+// savepoint sets the point that undo returns to. Savepoints do not nest.
 func (w *writer) savepoint() error {
 	if err := w.unmark(); err != nil {
 		return err
@@ -402,7 +401,7 @@ func (w *writer) unmark() error {
 
 // undo reverts everything since the savepoint.
 func (w *writer) undo() error {
-	w.log.forget()
+	w.log.invalidate()
 	w.done = w.done[:w.mark]
 	if !w.marked {
 		return w.unmark()
@@ -420,9 +419,9 @@ func (w *writer) commit() error {
 // next begins the transaction of the next entry.
 func (w *writer) next() error {
 	if w.schema {
-		// What a connection knows about the schema depends on how it was created, and
-		// so may the order in which a statement finds rows. Reload it, so that it is
-		// the same as on a node that has just started.
+		// A connection's in-memory schema depends on the statements that built it, and so may
+		// the order in which a statement finds rows. Reload it, so that it is the same as on a
+		// node that has just started.
 		w.schema = false
 		if err := w.c.exec("PRAGMA writable_schema=RESET"); err != nil {
 			return err

@@ -7,8 +7,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// testWriter returns a writer of an empty database, and a function that runs a
-// statement that must not be refused.
+// testWriter returns a writer of an empty database, and a function that runs a statement that
+// must succeed.
 func testWriter(t *testing.T) (*writer, func(sql string)) {
 	t.Helper()
 	w, err := openWriter(location{path: filepath.Join(t.TempDir(), "test.db")}, func(int) {})
@@ -39,15 +39,15 @@ func commit(t *testing.T, w *writer) {
 	}
 }
 
-// TestMemoryOfStatementsBefore: what a connection holds from statements before has no
-// part in whether one is refused.
-func TestMemoryOfStatementsBefore(t *testing.T) {
+// TestRetainedMemory checks that memory retained from earlier statements does not decide
+// whether a statement is refused.
+func TestRetainedMemory(t *testing.T) {
 	w, exec := testWriter(t)
 	exec("CREATE TABLE t(x)")
 	commit(t, w)
 	exec("INSERT INTO t VALUES ('first')")
 	before := w.c
-	w.c.host.env.Xsqlite3_hard_heap_limit64(1 << 20) // as if the rest was taken
+	w.c.host.env.Xsqlite3_hard_heap_limit64(1 << 20) // as if the rest were in use
 	exec("INSERT INTO t SELECT max(a, b) FROM (SELECT hex(zeroblob(900000)) AS a, hex(zeroblob(900001)) AS b)")
 	if w.c == before {
 		t.Error("the connection had memory enough")
@@ -61,8 +61,8 @@ func TestMemoryOfStatementsBefore(t *testing.T) {
 	}
 }
 
-// TestGrowthWithFreePages: how much the tables grow does not depend on how many pages
-// are free, or at which place of the file; and it is known.
+// TestGrowthWithFreePages checks that growth is measured exactly, and does not depend on the
+// number or position of free pages.
 func TestGrowthWithFreePages(t *testing.T) {
 	grown := func(before ...string) (pages []int64) {
 		w, exec := testWriter(t)
@@ -101,8 +101,8 @@ func TestGrowthWithFreePages(t *testing.T) {
 	}
 }
 
-// TestGrowthRefused: tables that grow by too much are refused, be it noticed while the
-// statement runs or at its end, and what came before in the entry stays.
+// TestGrowthRefused checks that excessive growth is refused, during a statement or at its end,
+// and that earlier records of the entry are kept.
 func TestGrowthRefused(t *testing.T) {
 	w, exec := testWriter(t)
 	exec("CREATE TABLE t(x)")
@@ -112,7 +112,7 @@ func TestGrowthRefused(t *testing.T) {
 		"INSERT INTO t SELECT hex(zeroblob(1000)) FROM generate_series(1, 10000)",
 	} {
 		exec("INSERT INTO t VALUES ('first')")
-		w.usedAtStart -= maxGrowth/pageSize - 100 // as if the entry had done as much
+		w.usedAtStart -= maxGrowth/pageSize - 100 // as if the entry had already grown this much
 		x := record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(sql)}}}
 		if _, f, err := w.exec(operation{x: &x, now: 1}); f == nil || f.Message != errGrowth.Message || err != nil {
 			t.Errorf("%s: %v, %v", sql, f, err)

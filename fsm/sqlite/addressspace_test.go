@@ -8,9 +8,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestWriterWithLittleSpace: a statement that other nodes can run is never refused for lack of
-// addresses. One that all nodes refuse still is.
-func TestWriterWithLittleSpace(t *testing.T) {
+// TestWriterWithLittleAddressSpace checks that a lack of address space is a local failure, not
+// a refusal, for a statement that other nodes can run.
+func TestWriterWithLittleAddressSpace(t *testing.T) {
 	w, exec := testWriter(t)
 	exec("CREATE TABLE t AS SELECT hex(zeroblob(950000)) AS a")
 	commit(t, w)

@@ -9,19 +9,19 @@ import (
 	"github.com/ncruces/go-sqlite3"
 )
 
-// A connection reserves addresses for all memory that it may use. Under ulimit -v, the
-// reservations must leave enough for Go's runtime, which takes 1.3 GiB besides its heap.
+// A connection reserves address space for all the memory that it may use. Under ulimit -v, the
+// reservations must leave enough for the Go runtime, which needs 1.3 GiB besides its heap.
 const (
 	minAddressSpace  = 3 << 30
-	fullAddressSpace = 3 * writerSpace // from which on the writer gets all of its space
+	fullAddressSpace = 3 * writerSpace // the lowest limit at which the writer gets all of writerSpace
 )
 
 const raiseAddressLimit = "raise the limit of the address space (ulimit -v, LimitAS)"
 
-// errWriterSpace is a failure of this machine: it must not become the result of a statement.
+// errWriterSpace is a local failure: it must not become the result of a statement.
 var errWriterSpace = fmt.Errorf("a statement needs more memory than this process can address: %s to %d GiB", raiseAddressLimit, fullAddressSpace>>30)
 
-// addressLimit returns RLIMIT_AS; math.MaxInt64 = none.
+// addressLimit returns RLIMIT_AS, or math.MaxInt64 if there is no limit.
 func addressLimit() int64 {
 	var space syscall.Rlimit
 	if syscall.Getrlimit(syscall.RLIMIT_AS, &space) != nil {
@@ -41,12 +41,14 @@ func writerSpaceWithin(limit int64) (int64, error) {
 	return writerSpace, nil
 }
 
-// readersWithin returns how many of the wanted queries may run at a time in a process with this limit.
+// readersWithin returns how many of the wanted queries may run concurrently in a process with
+// this limit.
 func readersWithin(limit int64, wanted int) int {
 	return int(min(int64(wanted), max(limit/16/readerMemory, 2)))
 }
 
-// openEngine opens a connection with this much memory. The driver panics if it cannot reserve it.
+// openEngine opens a connection with the given memory limit. It turns the driver's panic on a
+// failed reservation into an error.
 func openEngine(name string, memory int64) (db *sqlite3.Conn, err error) {
 	defer func() {
 		switch reason := recover(); reason {

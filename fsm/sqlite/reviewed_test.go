@@ -12,21 +12,21 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestJudged: statements can name nothing that was not judged. The engine, the driver
-// and the version of Go that builds it may each bring something.
-func TestJudged(t *testing.T) {
-	text, err := os.ReadFile("testdata/judged.txt")
+// TestReviewed checks that statements can use nothing that was not reviewed for determinism.
+// The engine, the driver and the version of Go may each add something.
+func TestReviewed(t *testing.T) {
+	text, err := os.ReadFile("testdata/reviewed.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
-	judged := map[string][]string{}
+	reviewed := map[string][]string{}
 	for line := range strings.Lines(string(text)) {
 		if kind, names, ok := strings.Cut(strings.TrimSpace(line), " "); ok && kind != "#" {
-			judged[kind] = append(judged[kind], strings.Fields(names)...)
+			reviewed[kind] = append(reviewed[kind], strings.Fields(names)...)
 		}
 	}
 	w, exec := testWriter(t)
-	exec("CREATE TABLE t AS SELECT 1 FROM json_each('[]'), json_tree('[]')") // which are there when they are asked for
+	exec("CREATE TABLE t AS SELECT 1 FROM json_each('[]'), json_tree('[]')") // these modules are registered on first use
 	for kind, offered := range map[string]string{
 		"function":  "SELECT DISTINCT name || '/' || narg FROM pragma_function_list",
 		"module":    "SELECT name FROM pragma_module_list WHERE name NOT LIKE 'pragma%'",
@@ -45,29 +45,29 @@ func TestJudged(t *testing.T) {
 			names = slices.DeleteFunc(names, func(name string) bool { return w.refuses("INSERT INTO t SELECT 1 FROM pragma_" + name) })
 		}
 		slices.Sort(names)
-		slices.Sort(judged[kind])
+		slices.Sort(reviewed[kind])
 		for _, name := range names {
-			if !slices.Contains(judged[kind], name) {
-				t.Errorf("%s %s was not judged: see testdata/judged.txt", kind, name)
+			if !slices.Contains(reviewed[kind], name) {
+				t.Errorf("%s %s was not reviewed: see testdata/reviewed.txt", kind, name)
 			}
 		}
-		for _, name := range judged[kind] {
+		for _, name := range reviewed[kind] {
 			if !slices.Contains(names, name) {
-				t.Errorf("%s %s is not there", kind, name)
+				t.Errorf("%s %s does not exist", kind, name)
 			}
 		}
 	}
 }
 
-// refuses reports whether a statement of a client's does not compile.
+// refuses reports whether a client statement fails to compile.
 func (w *writer) refuses(sql string) bool {
 	stmt, err := w.c.compile(sql)
 	return err != nil || stmt.Close() != nil
 }
 
-// TestPlacesInTheFile: in which pages a node has its tables is its own affair, and
-// nothing that writes learns of it.
-func TestPlacesInTheFile(t *testing.T) {
+// TestRootPageIsHidden checks that writes cannot observe the page layout, which differs
+// between nodes.
+func TestRootPageIsHidden(t *testing.T) {
 	w, exec := testWriter(t)
 	exec("CREATE TABLE t(a, b)")
 	exec("CREATE VIEW v AS SELECT name, rootpage AS page FROM sqlite_schema WHERE name = 't'")

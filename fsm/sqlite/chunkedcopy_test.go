@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// TestCopyBesideWrites: a snapshot is whole while pages are written, and moved
-// into the file, beside it.
-func TestCopyBesideWrites(t *testing.T) {
+// TestSnapshotDuringWrites checks that a snapshot is consistent while pages are written and
+// checkpointed.
+func TestSnapshotDuringWrites(t *testing.T) {
 	r := large(t)
 	for range 2 {
 		sum := r.digest()
@@ -30,9 +30,8 @@ func TestCopyBesideWrites(t *testing.T) {
 	}
 }
 
-// TestCopyOfChanges: a snapshot writes down only the parts of the file that
-// have changed since the last one.
-func TestCopyOfChanges(t *testing.T) {
+// TestIncrementalCopy checks that a snapshot writes only the chunks that have changed.
+func TestIncrementalCopy(t *testing.T) {
 	r := large(t)
 	written := func(want int) {
 		t.Helper()
@@ -51,7 +50,7 @@ func TestCopyOfChanges(t *testing.T) {
 	written(5)
 	written(0)
 	r.must(sql("UPDATE t SET a = 1 WHERE id = 5000"))
-	written(2) // one has the store's book
+	written(2) // one holds the replay log
 	s := r.snapshot()
 	r.close()
 	r.open()
@@ -59,7 +58,7 @@ func TestCopyOfChanges(t *testing.T) {
 	written(0)
 }
 
-// TestCopyRemoved: files of the copy that somebody has removed are made anew.
+// TestCopyRemoved checks that missing files of the copy are written again.
 func TestCopyRemoved(t *testing.T) {
 	r := large(t)
 	r.snapshot()
@@ -81,12 +80,12 @@ func TestCopyRemoved(t *testing.T) {
 	copied := newReplica(t, t.TempDir())
 	copied.restore(r.snapshot())
 	if copied.digest() != sum {
-		t.Error("without the folder the copy differs")
+		t.Error("without the directory the copy differs")
 	}
 }
 
-// TestSnapshotAfterRestore: a node that has just taken a snapshot in, and written
-// nothing since, hands all of it on.
+// TestSnapshotAfterRestore checks a snapshot that is taken after a restore, without a write in
+// between.
 func TestSnapshotAfterRestore(t *testing.T) {
 	r := newReplica(t, t.TempDir())
 	r.must(sql("CREATE TABLE t(a)"), sql("INSERT INTO t VALUES (7)"))
@@ -122,9 +121,9 @@ func names(t *testing.T, dir string) map[string]bool {
 	return all
 }
 
-// TestCopyOfTheOneBefore: a copy that is made of a database after another has
-// taken its place is not taken for one of that.
-func TestCopyOfTheOneBefore(t *testing.T) {
+// TestCopyOfReplacedDatabase checks that a copy which finishes after a restore is not mistaken
+// for a copy of the new database.
+func TestCopyOfReplacedDatabase(t *testing.T) {
 	r, other := large(t), large(t)
 	r.must(sql("CREATE TABLE before(a)"))
 	other.must(sql("CREATE TABLE after(a)"))

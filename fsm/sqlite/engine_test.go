@@ -16,11 +16,11 @@ import (
 	"github.com/ncruces/go-sqlite3/ext/rtree"
 )
 
-// The tests of this file fail when another build of the engine has moved what
-// host.go, watch.go and work.go rely on. CONTRIBUTING.md says what to do then.
+// The tests in this file fail when another build of the engine has moved something that
+// host.go, meter.go or work.go rely on. CONTRIBUTING.md describes the update.
 
-// engineFunctions returns the functions that the engine calls through its table: their
-// types by name, before any is replaced.
+// engineFunctions returns the types of the functions in the engine's table, by name, before
+// any is wrapped.
 func engineFunctions(t *testing.T) map[string]string {
 	t.Helper()
 	db, err := sqlite3.Open(":memory:")
@@ -47,9 +47,9 @@ func engineFunctions(t *testing.T) map[string]string {
 	return types
 }
 
-// TestNamesOfTheEngine: every function that is watched, weighed or left out by its name
-// is there, and those that are taken for functions of SQL are the ones that were looked at.
-func TestNamesOfTheEngine(t *testing.T) {
+// TestEngineNames checks that every function that the meter names exists, and that those it
+// treats as SQL functions are the reviewed ones.
+func TestEngineNames(t *testing.T) {
 	types := engineFunctions(t)
 	for _, file := range []string{"meter.go", "work.go"} {
 		source, err := parser.ParseFile(token.NewFileSet(), file, nil, 0)
@@ -71,8 +71,8 @@ func TestNamesOfTheEngine(t *testing.T) {
 	}
 	known := strings.Fields(string(text))
 	for name, kind := range types {
-		if watched := kind == "func(int32, int32, int32)" && isFunction(name); watched != slices.Contains(known, name) {
-			t.Errorf("%s is taken for a function of SQL: %t; testdata/functions.txt says otherwise", name, watched)
+		if metered := kind == "func(int32, int32, int32)" && isFunction(name); metered != slices.Contains(known, name) {
+			t.Errorf("%s is taken for a function of SQL: %t; testdata/functions.txt says otherwise", name, metered)
 		}
 	}
 	for _, name := range known {
@@ -82,9 +82,9 @@ func TestNamesOfTheEngine(t *testing.T) {
 	}
 }
 
-// TestPlacesInTheEngine: values, results and statements are where they are looked for:
-// the work that is counted is known exactly.
-func TestPlacesInTheEngine(t *testing.T) {
+// TestEngineOffsets checks the offsets of values, results and statements through work whose
+// exact count is known.
+func TestEngineOffsets(t *testing.T) {
 	w, exec := testWriter(t)
 	exec("CREATE TABLE t(text, blob)")
 	exec("INSERT INTO t VALUES (replace(hex(zeroblob(8000)), '0', 'x'), randomblob(3200))")
@@ -93,12 +93,12 @@ func TestPlacesInTheEngine(t *testing.T) {
 		steps int
 	}{
 		{"SELECT unicode(text) FROM t", 16000 / bytesPerStep},
-		{"SELECT quote(blob) IS NULL FROM t", 3200/bytesPerStep + (2*3200+3)/madePerStep},
+		{"SELECT quote(blob) IS NULL FROM t", 3200/bytesPerStep + (2*3200+3)/writtenPerStep},
 		{"SELECT unicode(12345) FROM t", 0},
-		{"SELECT unicode(zeroblob(1600))", 1600/madePerStep + 1600/bytesPerStep},
-		{"SELECT instr(text, substr(text, 1, 116)) FROM t", 16000/bytesPerStep + 116/madePerStep + 16116/bytesPerStep + 16000*100/pairsPerStep("_instrFunc")},
-		// texts are added three times and shown three times: one, two, two; one is taken out of two
-		{"SELECT group_concat(text) OVER (ROWS 1 PRECEDING) IS NULL FROM t, generate_series(1, 3)", 3*(16000/bytesPerStep) + 16000/madePerStep + 2*(32001/madePerStep) + 16000/bytesPerStep + 32001/movedPerStep},
+		{"SELECT unicode(zeroblob(1600))", 1600/writtenPerStep + 1600/bytesPerStep},
+		{"SELECT instr(text, substr(text, 1, 116)) FROM t", 16000/bytesPerStep + 116/writtenPerStep + 16116/bytesPerStep + 16000*100/pairsPerStep("_instrFunc")},
+		// three texts are added and one is removed; the results have one, two and two
+		{"SELECT group_concat(text) OVER (ROWS 1 PRECEDING) IS NULL FROM t, generate_series(1, 3)", 3*(16000/bytesPerStep) + 16000/writtenPerStep + 2*(32001/writtenPerStep) + 16000/bytesPerStep + 32001/movedPerStep},
 	} {
 		exec(c.sql)
 		if got := w.c.host.meter.steps; got != c.steps {
@@ -123,8 +123,8 @@ func TestPlacesInTheEngine(t *testing.T) {
 	}
 }
 
-// TestFilesAreWatched: it is known which pages are written.
-func TestFilesAreWatched(t *testing.T) {
+// TestFileHooks checks that written pages are reported.
+func TestFileHooks(t *testing.T) {
 	w, exec := testWriter(t)
 	clear(w.chunks)
 	exec("CREATE TABLE t AS SELECT hex(zeroblob(2000)) FROM generate_series(1, 2100)")

@@ -25,25 +25,25 @@ const (
 	chunkPages = chunkBytes / pageSize
 )
 
-// chunkedCopy is the newest copy of the database: a file for each chunk, whose bytes never
-// change. Snapshots contain links to these files. So if little of a large database has
-// changed, the next snapshot writes little.
+// chunkedCopy is the latest copy of the database, with one file per chunk. The files are only
+// appended to, and snapshots hold hard links to them, so a snapshot of a large database writes
+// only what has changed.
 type chunkedCopy struct {
 	dir        string
-	checkSpace func(bytes int64, frees bool) error // nil = there is always enough space
-	size       atomic.Int64                        // of the database, about
+	checkSpace func(bytes int64, frees bool) error // nil = no check
+	size       atomic.Int64                        // approximate size of the database
 
-	mu         sync.Mutex     // guards what follows
+	mu         sync.Mutex     // guards the fields below
 	files      []string       // names in dir, by chunk; "" = missing
-	sizes      map[int]int64  // of the files that lack nothing but the written pages; the others must be compared
-	written    roaring.Bitmap // places of pages that were written since they were copied, from 0
-	generation int            // counts how often the database was replaced
+	sizes      map[int]int64  // of the files that are current except for dirty pages; the others must be compared
+	dirty      roaring.Bitmap // zero-based indexes of the pages written since they were copied
+	generation int            // incremented when the database is replaced
 	serial     int
 }
 
 // openChunkedCopy opens the copy of an earlier run. update compares all of its files.
-func openChunkedCopy(dir string, room func(bytes int64, frees bool) error) (*chunkedCopy, error) {
-	c := &chunkedCopy{dir: dir, checkSpace: room, sizes: map[int]int64{}}
+func openChunkedCopy(dir string, checkSpace func(bytes int64, frees bool) error) (*chunkedCopy, error) {
+	c := &chunkedCopy{dir: dir, checkSpace: checkSpace, sizes: map[int]int64{}}
 	entries, err := durable.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return c, nil
@@ -64,22 +64,22 @@ func openChunkedCopy(dir string, room func(bytes int64, frees bool) error) (*chu
 	return c, nil
 }
 
-// changed notes pages that were written. It returns the generation of the database.
-func (c *chunkedCopy) changed(places *roaring.Bitmap) (generation int) {
+// markDirty records pages that were written and returns the generation of the database.
+func (c *chunkedCopy) markDirty(pages *roaring.Bitmap) (generation int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.written.Or(places)
+	c.dirty.Or(pages)
 	return c.generation
 }
 
-// chunkFile is the file of a chunk as it is after an update.
+// chunkFile is the file of a chunk after an update.
 type chunkFile struct {
 	path string
 	size int64
 }
 
 // update copies an image of the database and returns the files in order. They exist until the
-// next update. Only if patch is set may they have patches.
+// next update. They contain patches only if patch is set.
 func (c *chunkedCopy) update(i *image, patch bool) ([]chunkFile, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -91,7 +91,7 @@ func (c *chunkedCopy) update(i *image, patch bool) ([]chunkFile, error) {
 	}
 	size := int64(i.pages) * pageSize
 	c.size.Store(size)
-	// There must be room for the patches, and to write all files again without them.
+	// There must be space for the patches, and for rewriting all files without them.
 	patch = patch && (c.checkSpace == nil || c.checkSpace(2*size, false) == nil)
 	files := make([]chunkFile, (size+chunkBytes-1)/chunkBytes)
 	c.files = append(c.files, make([]string, max(0, len(files)-len(c.files)))...)[:len(files)]
@@ -104,11 +104,11 @@ func (c *chunkedCopy) update(i *image, patch bool) ([]chunkFile, error) {
 		}
 		files[chunk], c.sizes[chunk] = chunkFile{filepath.Join(c.dir, c.files[chunk]), bytes}, bytes
 	}
-	c.written.Clear()
+	c.dirty.Clear()
 	if i.generation != c.generation {
 		clear(c.sizes) // the database was replaced meanwhile
 	}
-	return files, c.tidy()
+	return files, c.removeStale()
 }
 
 // updateChunk updates the file of a chunk and returns its size. buf has the size of the chunk.
@@ -119,18 +119,18 @@ func (c *chunkedCopy) updateChunk(i *image, chunk int, buf []byte, patch bool) (
 	} else {
 		old = "" // it may have been removed
 	}
-	var places []uint32
-	next := c.written.Iterator()
+	var pages []uint32
+	next := c.dirty.Iterator()
 	for next.AdvanceIfNeeded(first); next.HasNext() && next.PeekNext() < first+chunkPages; {
-		places = append(places, next.Next())
+		pages = append(pages, next.Next())
 	}
 	known := size == c.sizes[chunk]
-	patch = patch && size >= chunkBytes && len(buf) == chunkBytes && patchesIn(size)+len(places) < maxPatches
+	patch = patch && size >= chunkBytes && len(buf) == chunkBytes && patchesIn(size)+len(pages) < maxPatches
 	switch {
-	case known && len(places) == 0 && (patch || size == int64(len(buf))):
+	case known && len(pages) == 0 && (patch || size == int64(len(buf))):
 		return size, nil
 	case known && patch:
-		return size + int64(len(places))*patchBytes, appendPatches(filepath.Join(c.dir, old), i, places)
+		return size + int64(len(pages))*patchBytes, appendPatches(filepath.Join(c.dir, old), i, pages)
 	}
 	if _, err := i.read(buf, first); err != nil {
 		return 0, err
@@ -186,9 +186,9 @@ func equalFile(path string, b []byte) (bool, error) {
 	return true, nil
 }
 
-// tidy removes files that are no longer part of the copy. Snapshots have their own
+// removeStale removes files that are no longer part of the copy. Snapshots have their own
 // links to them.
-func (c *chunkedCopy) tidy() error {
+func (c *chunkedCopy) removeStale() error {
 	entries, err := durable.ReadDir(c.dir)
 	if err != nil {
 		return err

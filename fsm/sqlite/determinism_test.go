@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// history is a log that uses whatever could differ between nodes.
+// history returns a log that uses everything that could differ between nodes.
 func history() [][][]byte {
 	one := func(text string, params ...any) [][]byte { return [][]byte{sql(text, params...)} }
 	log := [][][]byte{
@@ -19,7 +19,7 @@ func history() [][][]byte {
 		one("INSERT INTO t(id) VALUES (1), (2)"),
 		{sql("INSERT INTO t DEFAULT VALUES"), sql("INSERT INTO t DEFAULT VALUES RETURNING *"), sql("INSERT INTO t(id) VALUES (1)"), sql("UPDATE t SET c = strftime('%s','now') WHERE id = 1 RETURNING c")},
 		one("INSERT INTO t(id) VALUES (9223372036854775807)"),
-		{sql("INSERT INTO t DEFAULT VALUES"), sql("INSERT INTO t DEFAULT VALUES")}, // of random numbers
+		{sql("INSERT INTO t DEFAULT VALUES"), sql("INSERT INTO t DEFAULT VALUES")}, // with random row ids
 		one("CREATE VIRTUAL TABLE words USING fts5(text, tokenize = 'porter')"),
 		{sql("INSERT INTO words SELECT 'running ' || b FROM t"), sql("INSERT INTO words(words) VALUES ('optimize')"), sql("INSERT INTO words(words, rowid, text) VALUES ('delete', 1, 'never there')")},
 		one("SELECT rowid, text FROM words WHERE words MATCH 'run' ORDER BY rank LIMIT 2"),
@@ -52,9 +52,9 @@ func history() [][][]byte {
 	return log
 }
 
-// TestEqual: stores that live through the same log in different ways are
-// equal after every entry, and gave the same answers.
-func TestEqual(t *testing.T) {
+// TestDeterminism checks that stores which apply the same log with different restarts and
+// restores return the same results and are equal after every entry.
+func TestDeterminism(t *testing.T) {
 	local := time.Local
 	defer func() { time.Local = local }()
 	log := history()

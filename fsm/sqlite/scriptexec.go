@@ -11,8 +11,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// maxResults is for how many statements of a script the results are returned. The
-// others only count in the totals.
+// maxResults is how many statements of a script return results. The others only count in the
+// totals.
 const maxResults = 1024
 
 // maxViolations is how many rows that violate a foreign key are listed.
@@ -22,7 +22,7 @@ const maxViolations = 5
 type execResult struct {
 	total    record.SQLTotal
 	results  []record.SQLResult
-	changes  *record.SQLChanges // nil unless they are told
+	changes  *record.SQLChanges // nil unless they are captured
 	counters counters           // after the last statement
 }
 
@@ -43,15 +43,15 @@ func (a *execResult) add(res record.SQLResult) {
 	}
 }
 
-// foreignKeys is how foreign keys are checked while a record runs.
+// foreignKeys is the state of foreign key enforcement while a record runs.
 type foreignKeys struct {
 	off      bool
 	wereOff  bool
 	deferred bool
 }
 
-// act carries out the action of a statement that is not run.
-func (w *writer) act(keys *foreignKeys, action record.SQLAction) error {
+// perform performs the action that replaces a statement.
+func (w *writer) perform(keys *foreignKeys, action record.SQLAction) error {
 	switch action {
 	case record.SQLForeignKeysOff, record.SQLForeignKeysOn:
 		keys.off = action == record.SQLForeignKeysOff
@@ -67,8 +67,8 @@ func (w *writer) act(keys *foreignKeys, action record.SQLAction) error {
 	return nil
 }
 
-// restore resets the foreign key settings after a record.
-func (w *writer) restore(keys *foreignKeys) error {
+// resetForeignKeys resets the foreign key settings after a record.
+func (w *writer) resetForeignKeys(keys *foreignKeys) error {
 	var err error
 	if keys.off {
 		_, err = w.c.db.Config(sqlite3.DBCONFIG_ENABLE_FKEY, true)
