@@ -1,5 +1,5 @@
-// Package authority makes the certificates by which the nodes of a cluster know
-// each other.
+// Package authority is the certificate authority with which the nodes of a cluster
+// authenticate each other.
 package authority
 
 import (
@@ -22,27 +22,27 @@ import (
 )
 
 const (
-	authorityLife = 10 * 365 * 24 * time.Hour
-	clockSlack    = 24 * time.Hour // how long before now certificates are valid, for machines whose clocks are behind
+	authorityLifetime = 10 * 365 * 24 * time.Hour
+	backdate          = 24 * time.Hour // how far certificates are backdated, for machines whose clocks are behind
 )
 
-// maxPEM is the size limit of a file.
+// maxPEM is the size limit of a PEM file.
 const maxPEM = 1 << 20
 
-// Authority signs the certificates of the nodes of a cluster.
+// An Authority signs the certificates of a cluster's nodes.
 type Authority struct {
 	Certificate *x509.Certificate
 	pair        tls.Certificate
-	pem         []byte // content of ca.crt, which may contain other authorities, too
+	pem         []byte // contents of ca.crt, which may hold other authorities too
 }
 
-// Open opens the authority in a folder, or creates it.
-func Open(dir string) (a *Authority, founded bool, err error) {
+// Open opens the authority in dir, creating it if it does not exist.
+func Open(dir string) (a *Authority, created bool, err error) {
 	crt, key := filepath.Join(dir, "ca.crt"), filepath.Join(dir, "ca.key")
-	if founded, err = missing(crt); err != nil {
+	if created, err = missing(crt); err != nil {
 		return nil, false, err
 	}
-	if founded {
+	if created {
 		if err := create(crt, key); err != nil {
 			return nil, false, err
 		}
@@ -51,20 +51,21 @@ func Open(dir string) (a *Authority, founded bool, err error) {
 	if a.pair, err = tls.LoadX509KeyPair(crt, key); err != nil {
 		return nil, false, fmt.Errorf("%s, %s: %w", crt, key, err)
 	}
-	if a.Certificate = a.pair.Leaf; !a.Certificate.IsCA {
+	a.Certificate = a.pair.Leaf
+	if !a.Certificate.IsCA {
 		return nil, false, fmt.Errorf("%s is no authority", crt)
 	}
 	a.pem, err = ReadPEM(crt)
-	return a, founded, err
+	return a, created, err
 }
 
-// create writes a self-signed certificate, and a key unless there is one.
+// create writes a self-signed certificate, and a key unless one exists.
 func create(crt, key string) error {
 	signer, err := openKey(key)
 	if err != nil {
 		return err
 	}
-	template := template("KissVDB authority", time.Now().Add(authorityLife))
+	template := template("KissVDB authority", time.Now().Add(authorityLifetime))
 	template.IsCA, template.BasicConstraintsValid, template.MaxPathLenZero = true, true, true
 	template.KeyUsage = x509.KeyUsageCertSign | x509.KeyUsageCRLSign
 	der, err := x509.CreateCertificate(rand.Reader, template, template, signer.Public(), signer)
@@ -74,13 +75,13 @@ func create(crt, key string) error {
 	return replaceFile(crt, encodePEM("CERTIFICATE", der), 0o644)
 }
 
-// issue signs a certificate for the node id and returns it in PEM format. It is also
-// valid for an API at hosts. It does not outlive the authority.
-func (a *Authority) issue(id string, hosts []string, key *ecdsa.PrivateKey, end time.Time) ([]byte, error) {
-	if end.After(a.Certificate.NotAfter) {
-		end = a.Certificate.NotAfter
+// issue signs a certificate for node id and returns it in PEM format. The certificate is
+// also valid for an API served at hosts. It expires no later than the authority.
+func (a *Authority) issue(id string, hosts []string, key *ecdsa.PrivateKey, notAfter time.Time) ([]byte, error) {
+	if notAfter.After(a.Certificate.NotAfter) {
+		notAfter = a.Certificate.NotAfter
 	}
-	template := template(id, end)
+	template := template(id, notAfter)
 	template.KeyUsage = x509.KeyUsageDigitalSignature
 	template.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
 	template.DNSNames = []string{id}
@@ -98,13 +99,13 @@ func (a *Authority) issue(id string, hosts []string, key *ecdsa.PrivateKey, end 
 	return encodePEM("CERTIFICATE", der), nil
 }
 
-func template(name string, end time.Time) *x509.Certificate {
+func template(name string, notAfter time.Time) *x509.Certificate {
 	serial, _ := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127)) // never fails
 	return &x509.Certificate{
 		SerialNumber: serial,
 		Subject:      pkix.Name{CommonName: name},
-		NotBefore:    time.Now().Add(-clockSlack),
-		NotAfter:     end,
+		NotBefore:    time.Now().Add(-backdate),
+		NotAfter:     notAfter,
 	}
 }
 
@@ -113,7 +114,7 @@ func template(name string, end time.Time) *x509.Certificate {
 func openKey(file string) (*ecdsa.PrivateKey, error) {
 	text, err := ReadPEM(file)
 	if errors.Is(err, fs.ErrNotExist) {
-		return makeKey(file)
+		return createKey(file)
 	}
 	if err != nil {
 		return nil, err
@@ -133,7 +134,7 @@ func openKey(file string) (*ecdsa.PrivateKey, error) {
 	return key, nil
 }
 
-func makeKey(file string) (*ecdsa.PrivateKey, error) {
+func createKey(file string) (*ecdsa.PrivateKey, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err
@@ -154,13 +155,13 @@ func encodePEM(kind string, der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})
 }
 
-// replaceFile writes a file atomically.
+// replaceFile replaces a file atomically.
 func replaceFile(file string, text []byte, mode os.FileMode) error {
 	f, err := os.CreateTemp(filepath.Dir(file), ".new-")
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name()) // after a success, it no longer exists
+	defer os.Remove(f.Name()) // a no-op after the rename
 	_, err = f.Write(text)
 	if err = errors.Join(err, f.Chmod(mode), f.Sync(), f.Close()); err != nil {
 		return err
@@ -177,7 +178,7 @@ func missing(file string) (bool, error) {
 	return false, err
 }
 
-// ReadPEM reads a small file.
+// ReadPEM reads a certificate or key file of at most 1 MiB.
 func ReadPEM(file string) ([]byte, error) {
 	f, err := os.Open(file)
 	if err != nil {

@@ -13,12 +13,12 @@ import (
 	"time"
 )
 
-// Provide creates what node id needs in a folder: a key, a certificate, and the
-// certificate of the authority. The node's certificate is also valid for an API at
-// hosts; without hosts, it keeps the old ones. An existing certificate is renewed if
-// less than a third of its time is left, or if renew is set. status is new, kept or
-// renewed.
-func (a *Authority) Provide(dir, id string, hosts []string, life time.Duration, renew bool) (leaf *x509.Certificate, status string, err error) {
+// Provide writes the TLS files of node id to dir: its key, its certificate and the
+// authority's certificate. The node's certificate is also valid for an API served at
+// hosts; if hosts is empty, it keeps its current names. An existing certificate is
+// renewed if renew is set, if less than a third of its lifetime remains, if it lacks a
+// name, or if another authority signed it. status is "new", "kept" or "renewed".
+func (a *Authority) Provide(dir, id string, hosts []string, lifetime time.Duration, renew bool) (leaf *x509.Certificate, status string, err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, "", err
 	}
@@ -33,7 +33,7 @@ func (a *Authority) Provide(dir, id string, hosts []string, life time.Duration, 
 		hosts = Names(old.Leaf)
 	}
 	if status == "" && !renew && a.isCurrent(old.Leaf, id, hosts) {
-		return old.Leaf, "kept", replaceChanged(filepath.Join(dir, "ca.crt"), a.pem)
+		return old.Leaf, "kept", replaceIfChanged(filepath.Join(dir, "ca.crt"), a.pem)
 	}
 	if status == "" {
 		status = "renewed"
@@ -42,27 +42,27 @@ func (a *Authority) Provide(dir, id string, hosts []string, life time.Duration, 
 	if err != nil {
 		return nil, "", err
 	}
-	text, err := a.issue(id, hosts, signer, time.Now().Add(life))
+	text, err := a.issue(id, hosts, signer, time.Now().Add(lifetime))
 	if err != nil {
 		return nil, "", err
 	}
-	if err := errors.Join(replaceChanged(filepath.Join(dir, "ca.crt"), a.pem), replaceFile(crt, text, 0o644)); err != nil {
+	if err := errors.Join(replaceIfChanged(filepath.Join(dir, "ca.crt"), a.pem), replaceFile(crt, text, 0o644)); err != nil {
 		return nil, "", err
 	}
-	made, err := tls.LoadX509KeyPair(crt, key)
-	return made.Leaf, status, err
+	issued, err := tls.LoadX509KeyPair(crt, key)
+	return issued.Leaf, status, err
 }
 
-// isCurrent reports whether a certificate need not be renewed.
+// isCurrent reports whether a certificate needs no renewal.
 func (a *Authority) isCurrent(leaf *x509.Certificate, id string, hosts []string) bool {
-	life := leaf.NotAfter.Sub(leaf.NotBefore)
+	lifetime := leaf.NotAfter.Sub(leaf.NotBefore)
 	names := Names(leaf)
 	lacks := func(name string) bool { return !slices.Contains(names, name) }
-	return time.Until(leaf.NotAfter) > life/3 && leaf.CheckSignatureFrom(a.Certificate) == nil &&
+	return time.Until(leaf.NotAfter) > lifetime/3 && leaf.CheckSignatureFrom(a.Certificate) == nil &&
 		!lacks(id) && !slices.ContainsFunc(hosts, lacks)
 }
 
-// Names returns the node id and the hosts of a certificate from Provide.
+// Names returns the node id and the hosts in a certificate issued by Provide.
 func Names(leaf *x509.Certificate) []string {
 	names := slices.Clone(leaf.DNSNames)
 	for _, address := range leaf.IPAddresses {
@@ -71,15 +71,15 @@ func Names(leaf *x509.Certificate) []string {
 	return names
 }
 
-// replaceChanged writes a file unless it already contains text.
-func replaceChanged(file string, text []byte) error {
+// replaceIfChanged replaces a file unless it already contains text.
+func replaceIfChanged(file string, text []byte) error {
 	if old, err := os.ReadFile(file); err == nil && bytes.Equal(old, text) {
 		return nil
 	}
 	return replaceFile(file, text, 0o644)
 }
 
-// Load reads the files that Provide has written to a folder.
+// Load reads the files that Provide wrote to dir.
 func Load(dir string) (*tls.Certificate, *x509.CertPool, error) {
 	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, "node.crt"), filepath.Join(dir, "node.key"))
 	if err != nil {

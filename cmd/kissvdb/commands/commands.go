@@ -1,15 +1,15 @@
-// Package commands contains the commands with which people and scripts read and write the
-// data of a cluster. A command is a struct whose tags declare its arguments, for kong.
+// Package commands implements the commands that read and write the data of a cluster.
+// Each command is a struct whose tags declare its arguments to kong.
 //
-//	keys.go                 get, put, del, list
+//	state.go                get, put, del, list
 //	documents.go            doc
 //	vectors.go, search.go   vector
 //	sql.go                  sql, for statements and scripts
-//	shell.go, prompt.go     sql, for a person at a terminal
+//	shell.go, prompt.go     sql, as an interactive shell
 //	watch.go, tx.go         the stream, and transactions
 //	members.go              cluster
 //	input.go                arguments that are JSON, text or standard input
-//	explain.go              errors for people
+//	explain.go              hints for errors
 package commands
 
 import (
@@ -21,46 +21,45 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
-// Session is what a command works with.
+// A Session holds the client and the standard streams of a command.
 type Session struct {
 	*client.Client
 	Out    *results.Printer
 	Stderr io.Writer
 	Stdin  io.Reader
 
-	// Prompt reads lines from a person; nil = the standard input is no terminal.
+	// Prompt opens the line editor. It is nil if standard input is not a terminal.
 	Prompt func() Prompt
-	// Interruptible returns a context that ends when that person presses Ctrl-C, and not
-	// with ctx.
+	// Interruptible returns a context that is canceled by Ctrl-C, but not by ctx.
 	Interruptible func(ctx context.Context) (context.Context, context.CancelFunc)
 }
 
-// ArgumentError is an invalid argument or flag.
+// An ArgumentError reports an invalid argument or flag.
 type ArgumentError struct{ Argument, Reason string }
 
 // Error implements error.
 func (e *ArgumentError) Error() string { return e.Argument + ": " + e.Reason }
 
-// Reading are the flags of commands that read.
+// Reading holds the flags of commands that read.
 type Reading struct {
 	Local bool `help:"Read what one node has, even if it is older than the last write or most nodes are missing."`
 }
 
-// IsLocal reports whether data may be old. Otherwise, a command reads what all earlier ones
-// have written, on any node.
+// IsLocal reports whether stale data is acceptable. Otherwise reads are linearizable, so
+// that a command sees the writes of all earlier ones.
 func (r *Reading) IsLocal() bool { return r.Local }
 
-// Condition are flags of writes that depend on what is there.
+// Condition holds the flags of conditional writes.
 type Condition struct {
 	IfRevision *uint64 `placeholder:"N" help:"Write only if this is the current revision."`
 }
 
-// Expiry are flags of writes that create something.
+// Expiry holds the flags that set a TTL.
 type Expiry struct {
 	TTL *time.Duration `name:"ttl" placeholder:"DURATION" help:"Delete it after this time, such as 90s or 12h."`
 }
 
-// Creation are the flags of writes that may create a key or a document.
+// Creation holds the flags of writes that may create a key or a document.
 type Creation struct {
 	Expiry
 	Condition
@@ -68,7 +67,7 @@ type Creation struct {
 	KeepTTL  bool `name:"keep-ttl" help:"Keep the expiry. Otherwise, a write without --ttl removes it."`
 }
 
-// options returns the options for the client.
+// options converts the flags to client options.
 func (c *Creation) options() (options []client.PutOption, err error) {
 	switch {
 	case c.KeepTTL && c.TTL != nil:
@@ -89,7 +88,7 @@ func (c *Creation) options() (options []client.PutOption, err error) {
 	return options, nil
 }
 
-// revisions returns the condition for the client.
+// revisions converts the flag to a precondition, if it is set.
 func (c *Condition) revisions() []client.Revision {
 	if c.IfRevision == nil {
 		return nil
@@ -97,7 +96,7 @@ func (c *Condition) revisions() []client.Revision {
 	return []client.Revision{client.IfRevision(*c.IfRevision)}
 }
 
-// deleteOptions returns the condition for a delete.
+// deleteOptions is like revisions, for a delete.
 func (c *Condition) deleteOptions() (options []client.DeleteOption) {
 	for _, revision := range c.revisions() {
 		options = append(options, revision)
@@ -105,12 +104,12 @@ func (c *Condition) deleteOptions() (options []client.DeleteOption) {
 	return options
 }
 
-// deletion describes a delete to programs.
+// deletion is the JSON output of a delete.
 type deletion struct {
 	Deleted int `json:"deleted"`
 }
 
-// millis returns a time in JSON; nil = never.
+// millis returns t in Unix milliseconds, or nil if it is zero.
 func millis(t time.Time) *int64 {
 	if t.IsZero() {
 		return nil
@@ -119,8 +118,8 @@ func millis(t time.Time) *int64 {
 	return &ms
 }
 
-// moment returns a time for people.
-func moment(t time.Time) string {
+// formatTime formats t for a table.
+func formatTime(t time.Time) string {
 	if t.IsZero() {
 		return "-"
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-// Document names a document.
+// Document holds the arguments that identify a document.
 type Document struct {
 	Collection string `arg:"" help:"Name of the collection."`
 	ID         string `arg:"" name:"id" help:"Id of the document."`
@@ -15,8 +15,8 @@ type Document struct {
 
 func (d *Document) name() string { return d.Collection + "/" + d.ID }
 
-// describeDocument describes a document to programs, as the API does.
-func describeDocument(d client.Document) any {
+// documentJSON returns the JSON output for a document, in the form of the API.
+func documentJSON(d client.Document) any {
 	return struct {
 		client.Document
 		ExpiresAt *int64 `json:"expires_at_ms,omitempty"`
@@ -40,7 +40,7 @@ func (c *GetDocument) Run(ctx context.Context, s *Session) error {
 	if err != nil {
 		return err
 	}
-	return s.Out.Value(describeDocument(doc), doc.Doc)
+	return s.Out.Value(documentJSON(doc), doc.Doc)
 }
 
 // PutDocument writes a document.
@@ -69,7 +69,7 @@ func (c *PutDocument) Run(ctx context.Context, s *Session) error {
 	if err != nil {
 		return err
 	}
-	return s.wrote(describeDocument(written), c.name(), written.Revision)
+	return s.printWritten(documentJSON(written), c.name(), written.Revision)
 }
 
 // PatchDocument changes some fields of a document.
@@ -94,7 +94,7 @@ func (c *PatchDocument) Run(ctx context.Context, s *Session) error {
 	if err != nil {
 		return err
 	}
-	return s.wrote(describeDocument(patched), c.name(), patched.Revision)
+	return s.printWritten(documentJSON(patched), c.name(), patched.Revision)
 }
 
 // DeleteDocuments deletes one or more documents.
@@ -119,24 +119,24 @@ func (c *DeleteDocuments) Run(ctx context.Context, s *Session) error {
 	}
 	if c.ID != "" {
 		deleted, err := docs.Delete(ctx, c.ID, c.deleteOptions()...)
-		return s.deletedOne(deleted, err, c.Collection+"/"+c.ID)
+		return s.printDeleted(deleted, err, c.Collection+"/"+c.ID)
 	}
 	if c.IfRevision != nil {
 		return &ArgumentError{"--if-revision", "is for a single document"}
 	}
 	if c.All {
 		deleted, err := docs.Drop(ctx)
-		return s.deletedMany(deleted, err, "documents")
+		return s.printDeletedCount(deleted, err, "documents")
 	}
 	filter, err := s.filter("--filter", c.Filter)
 	if err != nil {
 		return err
 	}
 	deleted, err := docs.DeleteMatching(ctx, filter)
-	return s.deletedMany(deleted, err, "documents")
+	return s.printDeletedCount(deleted, err, "documents")
 }
 
-// chooseOne refuses a delete that does not say exactly once what to delete.
+// chooseOne returns an error unless exactly one of id, filter and all is given.
 func chooseOne(id, filter string, all bool) error {
 	given := 0
 	for _, is := range []bool{id != "", filter != "", all} {
@@ -150,8 +150,8 @@ func chooseOne(id, filter string, all bool) error {
 	return nil
 }
 
-// deletedMany reports how many were deleted; before an error, some may have been.
-func (s *Session) deletedMany(deleted int, err error, what string) error {
+// printDeletedCount prints the number of items deleted, or returns err.
+func (s *Session) printDeletedCount(deleted int, err error, what string) error {
 	if err != nil {
 		return err
 	}
@@ -201,7 +201,7 @@ func (c *FindDocuments) Run(ctx context.Context, s *Session) error {
 		if err != nil {
 			return err
 		}
-		if err := rows.Add(describeDocument(doc), doc.ID, strconv.FormatUint(doc.Revision, 10), string(doc.Doc)); err != nil {
+		if err := rows.Add(documentJSON(doc), doc.ID, strconv.FormatUint(doc.Revision, 10), string(doc.Doc)); err != nil {
 			return err
 		}
 		if left--; left == 0 {

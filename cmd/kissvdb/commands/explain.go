@@ -6,8 +6,8 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-// nextStep says what a user can do about an error of the API.
-var nextStep = map[client.Code]string{
+// hints suggests what to do about an error code.
+var hints = map[client.Code]string{
 	client.ErrUnauthorized:        "--api-key (RUSTKISS_API_KEY) takes the API key or a token",
 	client.ErrForbidden:           "kissvdb token creates a token with access to it",
 	client.ErrNotFound:            "kissvdb list, doc list, vector list and status show what there is",
@@ -21,13 +21,13 @@ var nextStep = map[client.Code]string{
 	client.ErrPayloadTooLarge:     "kissvdb import sends large files in parts",
 }
 
-// Explain returns the text of an error for people, with what to do next.
+// Explain returns the message of err, with a hint on what to do next.
 func Explain(err error) string {
 	text := err.Error()
 	var refused *client.Error
 	if errors.As(err, &refused) {
-		if step := nextStep[refused.Code]; step != "" {
-			text += "; " + step
+		if hint := hints[refused.Code]; hint != "" {
+			text += "; " + hint
 		}
 	}
 	if errors.Is(err, client.ErrUnknownOutcome) {

@@ -14,7 +14,7 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-// read returns an argument, or the standard input if it is "-".
+// read returns the text of an argument, or of standard input if the argument is "-".
 func (s *Session) read(name, argument string) ([]byte, error) {
 	text := []byte(argument)
 	if argument == "-" {
@@ -23,14 +23,14 @@ func (s *Session) read(name, argument string) ([]byte, error) {
 			return nil, fmt.Errorf("standard input: %w", err)
 		}
 	}
-	if !utf8.Valid(text) { // it would be changed on its way
+	if !utf8.Valid(text) { // JSON encoding would replace the invalid bytes
 		return nil, &ArgumentError{name, "is not UTF-8: encode other data as base64, for example"}
 	}
 	return text, nil
 }
 
-// withoutMark removes the byte order mark that some editors write.
-func withoutMark(text []byte) []byte { return bytes.TrimPrefix(text, []byte("\ufeff")) }
+// trimBOM removes the byte order mark that some editors write.
+func trimBOM(text []byte) []byte { return bytes.TrimPrefix(text, []byte("\ufeff")) }
 
 // json returns an argument that must be JSON.
 func (s *Session) json(name, argument string) (json.RawMessage, error) {
@@ -38,14 +38,15 @@ func (s *Session) json(name, argument string) (json.RawMessage, error) {
 	if err != nil {
 		return nil, err
 	}
-	text = withoutMark(text)
-	if reason := notJSON(text); reason != "" {
+	text = trimBOM(text)
+	if reason := jsonProblem(text); reason != "" {
 		return nil, &ArgumentError{name, reason}
 	}
 	return text, nil
 }
 
-// value returns an argument that is JSON, or a text that needs no quotes.
+// value returns an argument as JSON if it is valid JSON, and otherwise as a string. Text
+// that only starts like JSON is an error. isText forces a string.
 func (s *Session) value(name, argument string, isText bool) (any, error) {
 	text, err := s.read(name, argument)
 	if err != nil {
@@ -54,8 +55,8 @@ func (s *Session) value(name, argument string, isText bool) (any, error) {
 	if isText {
 		return string(text), nil
 	}
-	text = withoutMark(text)
-	reason := notJSON(text)
+	text = trimBOM(text)
+	reason := jsonProblem(text)
 	if reason == "" {
 		return json.RawMessage(text), nil
 	}
@@ -65,8 +66,8 @@ func (s *Session) value(name, argument string, isText bool) (any, error) {
 	return strings.TrimSuffix(strings.TrimSuffix(string(text), "\n"), "\r"), nil
 }
 
-// notJSON returns why a text is not a JSON value, or nothing if it is one.
-func notJSON(text []byte) string {
+// jsonProblem returns why text is not a JSON value, or "" if it is one.
+func jsonProblem(text []byte) string {
 	var value json.RawMessage
 	err := json.Unmarshal(text, &value)
 	if err == nil {
@@ -79,8 +80,8 @@ func notJSON(text []byte) string {
 	return fmt.Sprintf("is not JSON: %v", err)
 }
 
-// decode decodes an argument that must be JSON of a certain shape. Numbers stay as they
-// are.
+// decode unmarshals a JSON argument without rounding numbers. shape describes the
+// expected value for the error message.
 func (s *Session) decode(name, argument, shape string, into any) error {
 	text, err := s.json(name, argument)
 	if err != nil {
@@ -97,7 +98,7 @@ func (s *Session) decode(name, argument, shape string, into any) error {
 	return nil
 }
 
-// filter returns a filter; nil = none is given.
+// filter parses a filter argument. It returns nil if the argument is empty.
 func (s *Session) filter(name, argument string) (filter client.Filter, err error) {
 	if argument == "" {
 		return nil, nil

@@ -40,7 +40,7 @@ func (c *RemoveMember) Run(ctx context.Context, s *Session) error {
 	return s.Out.Note(map[string]string{"removed": c.ID}, "%s: removed", c.ID)
 }
 
-// MoveLeader hands leadership over.
+// MoveLeader transfers leadership.
 type MoveLeader struct {
 	ID string `arg:"" name:"id" optional:"" help:"NODE_ID of the next leader. Without it, the node with the longest log."`
 }
@@ -50,7 +50,7 @@ func (*MoveLeader) Help() string {
 	return "Do this before you stop the leader, for example. Example:\n\n  kissvdb cluster lead n2"
 }
 
-// Run hands leadership over.
+// Run transfers leadership.
 func (c *MoveLeader) Run(ctx context.Context, s *Session) error {
 	if err := s.Client.MoveLeader(ctx, c.ID); err != nil {
 		return err

@@ -10,21 +10,21 @@ import (
 // terminal is a Prompt whose history is kept in a file.
 type terminal struct {
 	*liner.State
-	history string // name of the file; empty = it is not kept
+	history string // path of the history file; empty = none
 }
 
-// OpenPrompt begins to read lines from the terminal of this process.
+// OpenPrompt opens a line editor on the process's terminal.
 func OpenPrompt(history string) Prompt {
 	t := &terminal{State: liner.NewLiner(), history: history}
 	t.SetCtrlCAborts(true)
 	if file, err := os.Open(history); err == nil {
 		defer file.Close()
-		_, _ = t.ReadHistory(file) // without it, the history is empty
+		_, _ = t.ReadHistory(file) // on failure, the history starts empty
 	}
 	return t
 }
 
-// Close saves the history and resets the terminal.
+// Close saves the history and restores the terminal.
 func (t *terminal) Close() error {
 	err := t.State.Close()
 	if t.history == "" {

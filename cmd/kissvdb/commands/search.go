@@ -8,15 +8,15 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-// metadata returns the metadata of a vector for people.
-func metadata(meta json.RawMessage) string {
+// formatMeta formats the metadata of a vector for a table.
+func formatMeta(meta json.RawMessage) string {
 	if string(meta) == "null" {
 		return ""
 	}
 	return string(meta)
 }
 
-// SearchVectors prints the vectors that are most similar to one.
+// SearchVectors prints the nearest neighbors of a vector.
 type SearchVectors struct {
 	Collection string   `arg:"" help:"Name of the collection."`
 	Vector     string   `arg:"" optional:"" help:"The numbers to compare with, as a JSON array. With -, the standard input."`
@@ -62,7 +62,7 @@ func (c *SearchVectors) Run(ctx context.Context, s *Session) error {
 	}
 	rows := s.Out.Rows("ID", "SCORE", "META")
 	for _, hit := range hits {
-		if err := rows.Add(hit, hit.ID, strconv.FormatFloat(hit.Score, 'f', 6, 64), metadata(hit.Meta)); err != nil {
+		if err := rows.Add(hit, hit.ID, strconv.FormatFloat(hit.Score, 'f', 6, 64), formatMeta(hit.Meta)); err != nil {
 			return err
 		}
 	}

@@ -18,9 +18,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 )
 
-// Prompt reads lines from a person.
+// A Prompt is an interactive line editor.
 type Prompt interface {
-	// Prompt returns a line. Its error is io.EOF at the end, and liner.ErrPromptAborted
+	// Prompt reads a line. It returns io.EOF at the end of input, and liner.ErrPromptAborted
 	// after Ctrl-C.
 	Prompt(prompt string) (string, error)
 	AppendHistory(item string)
@@ -38,12 +38,12 @@ const shellHelp = `.tables              list tables and views
 Anything else is SQL and ends with a semicolon. What is between BEGIN and COMMIT runs
 as one transaction once it is complete.`
 
-// completionTime is how long a person may wait for proposals.
-const completionTime = 2 * time.Second
+// completionTimeout limits the query for tab completion.
+const completionTimeout = 2 * time.Second
 
 var errQuit = errors.New("quit")
 
-// shell runs what a person types until the end.
+// shell runs the interactive SQL shell until the user quits.
 func (s *Session) shell(ctx context.Context) (err error) {
 	lines := s.Prompt()
 	defer func() { err = errors.Join(err, lines.Close()) }()
@@ -51,7 +51,7 @@ func (s *Session) shell(ctx context.Context) (err error) {
 		return s.completeSQL(ctx, line, pos)
 	})
 	fmt.Fprintln(s.Out.Out, "SQL ends with a semicolon. .help lists commands, and Ctrl-D ends.")
-	for interrupted := false; interrupted || ctx.Err() == nil; { // Ctrl-C ends ctx, too
+	for interrupted := false; interrupted || ctx.Err() == nil; { // Ctrl-C cancels ctx too
 		text, err := readStatement(lines.Prompt)
 		if errors.Is(err, io.EOF) {
 			return nil
@@ -62,7 +62,7 @@ func (s *Session) shell(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
-		remember(lines, text)
+		addHistory(lines, text)
 		running, end := s.Interruptible(ctx)
 		err = s.runLine(running, text)
 		interrupted = interrupted || running.Err() != nil
@@ -77,11 +77,11 @@ func (s *Session) shell(ctx context.Context) (err error) {
 	return nil
 }
 
-// dotCommands finds the commands of the shell in a script.
+// dotCommands matches shell commands such as .tables in a script.
 var dotCommands = regexp.MustCompile(`(?m)^\s*\.[a-z]+\b`)
 
-// runLines runs a script with commands of the shell, one statement after the other. It ends
-// with the first error.
+// runLines runs a script that contains shell commands, one statement at a time. It stops
+// at the first error.
 func (s *Session) runLines(ctx context.Context, script string) error {
 	lines := strings.Split(script+"\n;", "\n") // the last statement may lack its semicolon
 	next := func(string) (string, error) {
@@ -106,7 +106,7 @@ func (s *Session) runLines(ctx context.Context, script string) error {
 	return nil
 }
 
-// runLine runs what readStatement has returned.
+// runLine runs a shell command or SQL, as returned by readStatement.
 func (s *Session) runLine(ctx context.Context, text string) error {
 	if command := strings.TrimSpace(text); strings.HasPrefix(command, ".") {
 		return s.dotCommand(ctx, command)
@@ -114,7 +114,7 @@ func (s *Session) runLine(ctx context.Context, text string) error {
 	return s.runSQL(ctx, text, nil)
 }
 
-// readStatement reads lines until they are a command or complete statements.
+// readStatement reads lines until they form a shell command or complete statements.
 func readStatement(next func(prompt string) (string, error)) (string, error) {
 	text, prompt := "", "sql> "
 	for {
@@ -134,9 +134,9 @@ func readStatement(next func(prompt string) (string, error)) (string, error) {
 	}
 }
 
-// remember adds a statement to the history, in one line if it has no comment that needs the
-// end of its line.
-func remember(lines Prompt, text string) {
+// addHistory adds a statement to the history. It joins the lines, unless a -- comment
+// depends on a line break.
+func addHistory(lines Prompt, text string) {
 	if !strings.Contains(text, "--") {
 		text = strings.ReplaceAll(text, "\n", " ")
 	}
@@ -145,27 +145,26 @@ func remember(lines Prompt, text string) {
 	}
 }
 
-// completeSQL proposes the names of tables and columns that begin like the word at pos.
+// completeSQL returns the table and column names that complete the word at pos.
 func (s *Session) completeSQL(ctx context.Context, line string, pos int) (before string, names []string, after string) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), completionTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), completionTimeout)
 	defer cancel()
 	runes := []rune(line)
 	before, after = string(runes[:pos]), string(runes[pos:])
 	word := before[strings.LastIndexAny(before, " \t(),.=<>\"'`")+1:]
-	const query = "WITH t AS MATERIALIZED (SELECT name FROM sqlite_schema WHERE type IN ('table', 'view')" + ofUsers + ")" +
+	const query = "WITH t AS MATERIALIZED (SELECT name FROM sqlite_schema WHERE type IN ('table', 'view')" + userTablesOnly + ")" +
 		" SELECT name FROM (SELECT name FROM t UNION SELECT c.name FROM t, pragma_table_info(t.name) c)" +
 		" WHERE lower(substr(name, 1, length(?1))) = lower(?1) ORDER BY name"
 	for row, err := range s.QueryRows(ctx, query, word) {
 		if err != nil {
-			break // there is nothing to propose
+			break // offer no completions
 		}
 		names = append(names, cell(row.Values[0]))
 	}
 	return strings.TrimSuffix(before, word), names, after
 }
 
-// isComplete reports whether a text ends with a semicolon behind a statement, and not
-// inside a transaction.
+// isComplete reports whether text ends with a complete statement, outside a transaction.
 func isComplete(text string) bool {
 	if !sqlite.Complete(text) {
 		return false
@@ -180,7 +179,7 @@ func isComplete(text string) bool {
 
 var firstWord = regexp.MustCompile(`^\w*`)
 
-// hasVerb reports whether a statement begins with one of these words.
+// hasVerb reports whether a statement starts with one of verbs.
 func hasVerb(statement string, verbs ...string) bool {
 	return slices.Contains(verbs, strings.ToUpper(firstWord.FindString(statement)))
 }
@@ -195,7 +194,7 @@ func (s *Session) dotCommand(ctx context.Context, command string) error {
 	case ".quit", ".exit":
 		return errQuit
 	case ".tables":
-		return s.querySQL(ctx, "SELECT name, type FROM sqlite_schema WHERE type IN ('table', 'view')"+ofUsers+" ORDER BY name", nil)
+		return s.querySQL(ctx, "SELECT name, type FROM sqlite_schema WHERE type IN ('table', 'view')"+userTablesOnly+" ORDER BY name", nil)
 	case ".schema":
 		return s.schema(ctx, argument)
 	case ".mode":
@@ -218,12 +217,12 @@ func (s *Session) dotCommand(ctx context.Context, command string) error {
 	return &ArgumentError{name, "is not known; .help lists the commands"}
 }
 
-// ofUsers leaves out what SQLite and the nodes need for themselves.
-const ofUsers = " AND tbl_name NOT LIKE 'sqlite\\_%' ESCAPE '\\' AND tbl_name <> '_kissvdb'"
+// userTablesOnly is a condition that excludes the internal tables of SQLite and KissVDB.
+const userTablesOnly = " AND tbl_name NOT LIKE 'sqlite\\_%' ESCAPE '\\' AND tbl_name <> '_kissvdb'"
 
-// schema prints the statements that have created a table, or all.
+// schema prints the CREATE statements of a table, or of all tables if table is empty.
 func (s *Session) schema(ctx context.Context, table string) error {
-	const query = "SELECT sql FROM sqlite_schema WHERE sql IS NOT NULL AND (?1 = '' OR lower(tbl_name) = lower(?1))" + ofUsers + " ORDER BY tbl_name, type DESC, name"
+	const query = "SELECT sql FROM sqlite_schema WHERE sql IS NOT NULL AND (?1 = '' OR lower(tbl_name) = lower(?1))" + userTablesOnly + " ORDER BY tbl_name, type DESC, name"
 	for row, err := range s.QueryRows(ctx, query, table) {
 		if err != nil {
 			return err

@@ -48,7 +48,7 @@ func (c *SQL) Run(ctx context.Context, s *Session) error {
 	return s.runSQL(ctx, string(script), params)
 }
 
-// params returns the values of parameters for the client.
+// params parses the value of --params.
 func (s *Session) params(argument string) ([]any, error) {
 	if argument == "" {
 		return nil, nil
@@ -70,7 +70,7 @@ func (s *Session) params(argument string) ([]any, error) {
 func (s *Session) runSQL(ctx context.Context, text string, params []any) error {
 	statements, err := sqlite.Split(text)
 	switch {
-	case err != nil || len(statements) > 1: // the node says what is wrong
+	case err != nil || len(statements) > 1: // let the node report a syntax error
 		return s.execSQL(ctx, text, params, true)
 	case len(statements) == 0:
 		return nil
@@ -80,13 +80,13 @@ func (s *Session) runSQL(ctx context.Context, text string, params []any) error {
 		return s.execSQL(ctx, text, params, false)
 	}
 	err = s.querySQL(ctx, text, params)
-	if errors.Is(err, client.ErrInvalidArgument) { // it writes after all
+	if errors.Is(err, client.ErrInvalidArgument) { // not read-only after all
 		return s.execSQL(ctx, text, params, false)
 	}
 	return err
 }
 
-// querySQL runs a statement that reads.
+// querySQL runs a read-only statement.
 func (s *Session) querySQL(ctx context.Context, text string, params []any) error {
 	var rows *results.Rows
 	for row, err := range s.QueryRows(ctx, text, params...) {
@@ -106,7 +106,7 @@ func (s *Session) querySQL(ctx context.Context, text string, params []any) error
 	return rows.Close()
 }
 
-// sqlResult is the result of a statement that was executed.
+// sqlResult is the API's result for one statement.
 type sqlResult struct {
 	RowsAffected int64               `json:"rows_affected"`
 	LastInsertID int64               `json:"last_insert_id"`
@@ -125,21 +125,21 @@ func (s *Session) execSQL(ctx context.Context, text string, params []any, script
 	if body["params"] == nil && params != nil {
 		body["params"] = params
 	}
-	var answer struct {
+	var response struct {
 		sqlResult
 		Statements int         `json:"statements"`
 		Results    []sqlResult `json:"results"`
 	}
-	if err := s.Call(ctx, http.MethodPost, "/v1/sql/exec?strict=1", body, &answer); err != nil {
+	if err := s.Call(ctx, http.MethodPost, "/v1/sql/exec?strict=1", body, &response); err != nil {
 		return err
 	}
-	found := answer.Results
+	found := response.Results
 	if !script {
-		found = []sqlResult{answer.sqlResult}
+		found = []sqlResult{response.sqlResult}
 	}
 	found = slices.DeleteFunc(found, func(result sqlResult) bool { return result.Columns == nil })
 	if len(found) == 0 {
-		return s.Out.Note(answer.sqlResult, "%d rows changed", answer.RowsAffected)
+		return s.Out.Note(response.sqlResult, "%d rows changed", response.RowsAffected)
 	}
 	if len(found) > 1 && s.Out.Format == results.JSON { // one value: an array for each result
 		tables := make([][]sqlRow, len(found))
@@ -173,7 +173,7 @@ func addRow(rows *results.Rows, columns []string, values []json.RawMessage) erro
 	return rows.Add(sqlRow{columns, values}, cells...)
 }
 
-// cell returns a value for people: texts without quotes.
+// cell formats an SQL value for a table: strings without quotes, null as NULL.
 func cell(value json.RawMessage) string {
 	var text *string
 	if json.Unmarshal(value, &text) != nil {
@@ -185,7 +185,7 @@ func cell(value json.RawMessage) string {
 	return *text
 }
 
-// sqlRow is a row as a JSON object. Columns with the same name are numbered.
+// sqlRow marshals a row as a JSON object. Repeated column names get a numeric suffix.
 type sqlRow struct {
 	columns []string
 	values  []json.RawMessage

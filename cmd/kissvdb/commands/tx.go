@@ -25,24 +25,24 @@ func (c *Tx) Run(ctx context.Context, s *Session) error {
 	if err != nil {
 		return err
 	}
-	text = withoutMark(text)
-	if reason := notJSON(text); reason != "" {
+	text = trimBOM(text)
+	if reason := jsonProblem(text); reason != "" {
 		return &ArgumentError{c.File, reason}
 	}
 	body := any(json.RawMessage(text))
 	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("[")) {
 		body = map[string]any{"operations": body}
 	}
-	var answer struct {
+	var response struct {
 		Results []json.RawMessage `json:"results"`
 	}
-	if err := s.Call(ctx, http.MethodPost, "/v1/tx?strict=1", body, &answer); err != nil {
+	if err := s.Call(ctx, http.MethodPost, "/v1/tx?strict=1", body, &response); err != nil {
 		return err
 	}
-	return s.Out.Note(answer, "%d operations done", len(answer.Results))
+	return s.Out.Note(response, "%d operations done", len(response.Results))
 }
 
-// file reads a file, or the standard input if it is "-".
+// file reads the named file, or standard input if name is "-".
 func (s *Session) file(name string) ([]byte, error) {
 	if name == "-" {
 		return s.read("<file>", name)

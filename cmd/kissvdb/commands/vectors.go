@@ -33,7 +33,7 @@ type ListVectors struct{ Reading }
 // Help returns the long text of --help.
 func (*ListVectors) Help() string { return "Example:\n\n  kissvdb vector list" }
 
-// collection describes a collection to programs, as the API does.
+// collection is the JSON output for a collection, in the form of the API.
 type collection struct {
 	Name      string        `json:"collection"`
 	Dim       int           `json:"dim"`
@@ -56,14 +56,14 @@ func (*ListVectors) Run(ctx context.Context, s *Session) error {
 	for _, c := range all {
 		object := collection{c.Name, c.Dim, c.Metric, c.Count, c.Deleted, c.Unindexed, c.Memory, millis(c.Created), millis(c.Updated)}
 		if err := rows.Add(object, c.Name, strconv.FormatUint(c.Count, 10), strconv.Itoa(c.Dim), string(c.Metric),
-			strconv.FormatUint(c.Unindexed, 10), fmt.Sprintf("%d MiB", c.Memory>>20), moment(c.Updated)); err != nil {
+			strconv.FormatUint(c.Unindexed, 10), fmt.Sprintf("%d MiB", c.Memory>>20), formatTime(c.Updated)); err != nil {
 			return err
 		}
 	}
 	return rows.Close()
 }
 
-// Vector names a vector.
+// Vector holds the arguments that identify a vector.
 type Vector struct {
 	Collection string `arg:"" help:"Name of the collection."`
 	ID         string `arg:"" name:"id" help:"Id of the vector."`
@@ -96,7 +96,8 @@ func (c *PutVector) Run(ctx context.Context, s *Session) error {
 		point.Meta = meta
 	}
 	if c.TTL != nil {
-		if point.TTL = *c.TTL; point.TTL <= 0 {
+		point.TTL = *c.TTL
+		if point.TTL <= 0 {
 			return &ArgumentError{"--ttl", "must be above zero"}
 		}
 	}
@@ -157,15 +158,15 @@ func (c *DeleteVectors) Run(ctx context.Context, s *Session) error {
 		return err
 	}
 	if c.ID != "" {
-		return s.deletedOne(true, vectors.Delete(ctx, c.ID), c.Collection+"/"+c.ID)
+		return s.printDeleted(true, vectors.Delete(ctx, c.ID), c.Collection+"/"+c.ID)
 	}
 	if c.All {
-		return s.deletedOne(true, vectors.Drop(ctx), c.Collection)
+		return s.printDeleted(true, vectors.Drop(ctx), c.Collection)
 	}
 	filter, err := s.filter("--filter", c.Filter)
 	if err != nil {
 		return err
 	}
 	deleted, err := vectors.DeleteMatching(ctx, filter)
-	return s.deletedMany(deleted, err, "vectors")
+	return s.printDeletedCount(deleted, err, "vectors")
 }

@@ -27,10 +27,10 @@ func (*Watch) Help() string {
 	return "Continues on another node if one fails, without losing or repeating a change. Examples:\n\n  kissvdb watch job:\n  kissvdb watch --collection tasks --filter '{\"state\":\"open\"}' --snapshot -o json"
 }
 
-// lastEvents is how many changes are shown that happened before.
-const lastEvents = 10
+// recentEvents is the number of past events that watch prints by default.
+const recentEvents = 10
 
-// Run follows the stream until ctx ends, or the limit is reached.
+// Run follows the stream until ctx is done or the limit is reached.
 func (c *Watch) Run(ctx context.Context, s *Session) error {
 	want := client.Events{KeyPrefix: c.Prefix, Types: c.Types, Collection: c.Collection, Tables: c.Tables, Snapshot: c.Snapshot}
 	var err error
@@ -43,15 +43,16 @@ func (c *Watch) Run(ctx context.Context, s *Session) error {
 	left, first := c.Limit, true
 	for event, err := range s.Stream(ctx, want) {
 		if ctx.Err() != nil {
-			return nil // the user has ended it
+			return nil // interrupted by the user
 		}
 		if err != nil {
 			return err
 		}
-		if first = first && event.Type == client.Gap && c.Since == ""; first {
-			continue // nobody asked for what was gone before
+		first = first && event.Type == client.Gap && c.Since == ""
+		if first {
+			continue // without --since, a leading gap is of no interest
 		}
-		if err := s.event(&event); err != nil {
+		if err := s.printEvent(&event); err != nil {
 			return err
 		}
 		if left--; left == 0 {
@@ -79,23 +80,23 @@ func (c *Watch) start(ctx context.Context, s *Session) (uint64, error) {
 		}
 		return offset, nil
 	}
-	// Any answer tells the offset of the newest change.
+	// Any response carries the latest offset.
 	if err := s.Call(ctx, http.MethodGet, "/v1/state?limit=1", nil, nil); err != nil {
 		return 0, err
 	}
 	newest := s.Offset()
-	return newest - min(newest, lastEvents), nil
+	return newest - min(newest, recentEvents), nil
 }
 
-// marker describes an event that is no change to programs.
+// marker is the JSON output for an event that is not a change.
 type marker struct {
 	Type   string `json:"type"`
 	Offset uint64 `json:"offset"`
 	From   uint64 `json:"from_offset,omitempty"` // of a gap
 }
 
-// event prints an event.
-func (s *Session) event(e *client.Event) error {
+// printEvent prints an event.
+func (s *Session) printEvent(e *client.Event) error {
 	object, subject, detail := any(e.Raw), e.Key, string(e.Value)
 	switch {
 	case e.Type == client.Gap || e.Type == client.Snapshot || e.Type == client.Progress:
@@ -108,7 +109,7 @@ func (s *Session) event(e *client.Event) error {
 			subject += "/" + e.ID
 		}
 		if e.Value == nil {
-			detail = metadata(e.Meta)
+			detail = formatMeta(e.Meta)
 		}
 	}
 	if detail == "" {
@@ -121,14 +122,14 @@ func (s *Session) event(e *client.Event) error {
 	return s.Out.Line(object, strconv.FormatUint(e.Offset, 10), when, e.Type, subject, detail)
 }
 
-// markers explains the events that are no changes.
+// markers describes the events that are not changes.
 var markers = map[string]string{
 	client.Gap:      "earlier changes are no longer available",
 	client.Snapshot: "what there is",
 	client.Progress: "and then each change",
 }
 
-// describeRows describes the rows that SQL has changed.
+// describeRows summarizes the rows that an SQL statement changed.
 func describeRows(e *client.Event) string {
 	var rows []string
 	for _, row := range e.Rows {

@@ -1,8 +1,8 @@
-// Package results prints the results of commands for people and for programs.
+// Package results prints the results of commands as text, tables or JSON.
 //
-//	results.go  the formats, and results that are one value
+//	results.go  formats and single values
 //	rows.go     tables
-//	text.go     text that a terminal can show
+//	text.go     escaping and truncation for terminals
 package results
 
 import (
@@ -13,28 +13,28 @@ import (
 	"strings"
 )
 
-// Format is how results are printed.
+// A Format is an output format.
 type Format string
 
-// The formats. Without one, a terminal gets tables, and a pipe or file the same rows as
-// lines of plain text, with tabs between the cells.
+// The output formats. The empty Format prints tables to a terminal, and tab-separated
+// rows without a header to a pipe or file.
 const (
 	Table     Format = "table"
 	JSON      Format = "json"  // one JSON value
-	JSONLines Format = "jsonl" // a JSON object in each line
+	JSONLines Format = "jsonl" // one JSON object per line
 )
 
-// Printer prints results. All text is printed so that it cannot control a terminal.
+// A Printer prints results. It escapes all text, so that data cannot control a terminal.
 type Printer struct {
 	Out    io.Writer
 	Format Format
 	Width  int // of the terminal, in characters; 0 = not a terminal
 }
 
-// structured reports whether programs get JSON.
+// structured reports whether the output is JSON.
 func (p *Printer) structured() bool { return p.Format == JSON || p.Format == JSONLines }
 
-// Value prints a JSON value, or the object that describes it.
+// Value prints value or, if the output is JSON, object.
 func (p *Printer) Value(object any, value json.RawMessage) error {
 	if p.structured() {
 		return p.object(object)
@@ -49,7 +49,7 @@ func (p *Printer) Value(object any, value json.RawMessage) error {
 	return p.Text(string(value))
 }
 
-// Note prints a message about what has happened, or the object that describes it.
+// Note prints a status message or, if the output is JSON, object.
 func (p *Printer) Note(object any, format string, args ...any) error {
 	if p.structured() {
 		return p.object(object)
@@ -63,7 +63,7 @@ func (p *Printer) Text(text string) error {
 	return err
 }
 
-// Line prints a row of a table that never ends, such as that of a stream.
+// Line prints one row of unbounded output, such as a stream, without aligning it.
 func (p *Printer) Line(object any, cells ...string) error {
 	if p.structured() {
 		return p.object(object)
@@ -73,7 +73,7 @@ func (p *Printer) Line(object any, cells ...string) error {
 	}
 	line := strings.Join(cells, "\t")
 	if p.tabular() {
-		line = strings.TrimRight(cut(strings.Join(cells, gap), p.Width), " ")
+		line = strings.TrimRight(truncate(strings.Join(cells, gap), p.Width), " ")
 	}
 	_, err := fmt.Fprintln(p.Out, line)
 	return err
@@ -91,8 +91,7 @@ func (p *Printer) object(object any) error {
 	return err
 }
 
-// encode returns JSON on one line. Characters that a terminal does not show are escaped,
-// which does not change its value.
+// encode returns object as one line of JSON, with unprintable characters escaped.
 func encode(object any) (string, error) {
 	var b strings.Builder
 	e := json.NewEncoder(&b)

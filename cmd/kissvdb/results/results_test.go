@@ -31,12 +31,12 @@ func TestTable(t *testing.T) {
 	}
 }
 
-// TestManyRows prints rows that do not wait for the last one.
+// TestManyRows prints more rows than are buffered to size the columns.
 func TestManyRows(t *testing.T) {
-	for format, want := range map[Format]int{Table: 3*sample + 1, JSON: 3*sample + 2, JSONLines: 3 * sample, "": 3 * sample} {
+	for format, want := range map[Format]int{Table: 3*sampleRows + 1, JSON: 3*sampleRows + 2, JSONLines: 3 * sampleRows, "": 3 * sampleRows} {
 		var out strings.Builder
 		rows := (&Printer{Out: &out, Format: format}).Rows("N")
-		for i := range 3 * sample {
+		for i := range 3 * sampleRows {
 			if err := rows.Add(i, fmt.Sprint(i)); err != nil {
 				t.Fatal(err)
 			}
@@ -60,15 +60,14 @@ func TestValue(t *testing.T) {
 	}
 }
 
-// FuzzPrintable looks whether JSON keeps its value, and whether nothing is left that a
-// terminal obeys.
+// FuzzPrintable checks that no control character survives, and that JSON keeps its value.
 func FuzzPrintable(f *testing.F) {
 	for _, text := range []string{"a", "\x1b]0;x\a", "\u202e\u2066\u2029\ufeff", "\U000e0001", "👩‍👩‍👧", "\xff\r\n\t"} {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		printable := Printable(text)
-		if strings.ContainsFunc(printable, isHidden) {
+		if strings.ContainsFunc(printable, isUnprintable) {
 			t.Errorf("%q becomes %q", text, printable)
 		}
 		encoded, err := encode(text)

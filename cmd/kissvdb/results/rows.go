@@ -7,28 +7,28 @@ import (
 
 const (
 	gap = "  " // between two columns
-	// sample is how many rows decide about the widths of the columns.
-	sample = 1000
-	// minWidth is the least width to which a column is cut.
+	// sampleRows is the number of rows buffered to determine the column widths.
+	sampleRows = 1000
+	// minWidth is the width below which a column is not truncated.
 	minWidth = 8
 )
 
-// Rows prints rows as they come. It must be closed.
+// Rows prints a table incrementally. It must be closed.
 type Rows struct {
-	printer *Printer
-	out     *bufio.Writer
-	header  []string
-	waiting [][]string // until the widths are known
-	widths  []int      // nil = not known yet
-	count   int
+	printer  *Printer
+	out      *bufio.Writer
+	header   []string
+	buffered [][]string // buffered until the widths are known
+	widths   []int      // nil = not known yet
+	count    int
 }
 
-// Rows begins to print rows with these columns.
+// Rows starts a table with the given columns.
 func (p *Printer) Rows(columns ...string) *Rows {
 	return &Rows{printer: p, out: bufio.NewWriterSize(p.Out, 64<<10), header: columns}
 }
 
-// Add prints a row, or the object that describes it.
+// Add prints a row of cells or, if the output is JSON, object.
 func (r *Rows) Add(object any, cells ...string) error {
 	r.count++
 	if r.printer.structured() {
@@ -43,13 +43,14 @@ func (r *Rows) Add(object any, cells ...string) error {
 	case r.widths != nil:
 		return r.line(r.align(cells))
 	}
-	if r.waiting = append(r.waiting, cells); len(r.waiting) < sample {
+	r.buffered = append(r.buffered, cells)
+	if len(r.buffered) < sampleRows {
 		return nil
 	}
-	return r.begin()
+	return r.flushSample()
 }
 
-// Close prints what is left. Without any rows, a table is only its header.
+// Close flushes the output. A table without rows prints only its header.
 func (r *Rows) Close() error {
 	if r.printer.Format == JSON {
 		end := "\n]"
@@ -61,7 +62,7 @@ func (r *Rows) Close() error {
 		}
 	}
 	if r.printer.tabular() && r.widths == nil {
-		if err := r.begin(); err != nil {
+		if err := r.flushSample(); err != nil {
 			return err
 		}
 	}
@@ -89,8 +90,8 @@ func (r *Rows) line(text string) error {
 	return err
 }
 
-// begin prints the header and the rows that are waiting.
-func (r *Rows) begin() error {
+// flushSample fixes the column widths, and prints the header and the buffered rows.
+func (r *Rows) flushSample() error {
 	if len(r.header) == 0 {
 		return nil
 	}
@@ -98,18 +99,18 @@ func (r *Rows) begin() error {
 		r.header[i] = Printable(r.header[i])
 	}
 	r.widths = make([]int, len(r.header))
-	for _, cells := range append([][]string{r.header}, r.waiting...) {
+	for _, cells := range append([][]string{r.header}, r.buffered...) {
 		for i, cell := range cells {
 			r.widths[i] = max(r.widths[i], width(cell))
 		}
 	}
 	r.fit()
-	for _, cells := range append([][]string{r.header}, r.waiting...) {
+	for _, cells := range append([][]string{r.header}, r.buffered...) {
 		if err := r.line(r.align(cells)); err != nil {
 			return err
 		}
 	}
-	r.waiting = nil
+	r.buffered = nil
 	return nil
 }
 
@@ -118,11 +119,11 @@ func (r *Rows) fit() {
 	if r.printer.Width == 0 {
 		return
 	}
-	room, widest := r.printer.Width-len(gap)*(len(r.widths)-1), 0
+	available, widest := r.printer.Width-len(gap)*(len(r.widths)-1), 0
 	for _, w := range r.widths {
 		widest = max(widest, w)
 	}
-	for total := room + 1; total > room && widest >= minWidth; widest-- {
+	for total := available + 1; total > available && widest >= minWidth; widest-- {
 		total = 0
 		for i := range r.widths {
 			r.widths[i] = min(r.widths[i], widest)
@@ -135,7 +136,7 @@ func (r *Rows) align(cells []string) string {
 	var b strings.Builder
 	for i, cell := range cells {
 		if r.printer.Width > 0 {
-			cell = cut(cell, r.widths[i])
+			cell = truncate(cell, r.widths[i])
 		}
 		b.WriteString(cell)
 		if i < len(cells)-1 {

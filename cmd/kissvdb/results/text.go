@@ -10,21 +10,21 @@ import (
 	"github.com/mattn/go-runewidth"
 )
 
-// Printable escapes what a terminal would obey instead of showing it, such as control
-// characters and changes of the writing direction. The escapes are those of JSON, so a
-// JSON text keeps its value.
+// Printable escapes the characters that a terminal would interpret instead of displaying,
+// such as control characters and bidirectional overrides. It uses JSON escapes, so JSON
+// text keeps its value.
 func Printable(text string) string { return escape(text, "") }
 
-// escape is Printable, but leaves the characters in except.
+// escape is like Printable, but keeps the characters in except.
 func escape(text, except string) string {
-	isHidden := func(r rune) bool { return isHidden(r) && !strings.ContainsRune(except, r) }
-	if !strings.ContainsFunc(text, isHidden) {
+	isUnprintable := func(r rune) bool { return isUnprintable(r) && !strings.ContainsRune(except, r) }
+	if !strings.ContainsFunc(text, isUnprintable) {
 		return text
 	}
 	var b strings.Builder
 	for _, r := range text {
 		switch {
-		case !isHidden(r):
+		case !isUnprintable(r):
 			b.WriteRune(r)
 		case r == '\n':
 			b.WriteString(`\n`)
@@ -41,20 +41,20 @@ func escape(text, except string) string {
 	return b.String()
 }
 
-// isHidden reports whether a terminal may not show r. Joiners are shown, as parts of
-// letters and emoji.
-func isHidden(r rune) bool {
+// isUnprintable reports whether a terminal may not display r. Joiners count as printable,
+// because they are part of words and emoji.
+func isUnprintable(r rune) bool {
 	const zeroWidthNonJoiner, zeroWidthJoiner = '\u200c', '\u200d'
 	return r == utf8.RuneError || r != zeroWidthJoiner && r != zeroWidthNonJoiner && unicode.In(r, unicode.Cc, unicode.Cf, unicode.Zl, unicode.Zp)
 }
 
-// width returns how many columns of a terminal a text takes.
+// width returns the number of terminal columns that text occupies.
 func width(text string) int { return runewidth.StringWidth(text) }
 
-// cut shortens a text to a width; 0 = no limit.
-func cut(text string, most int) string {
-	if most == 0 || len(text) <= most {
+// truncate shortens text to limit columns; 0 = no limit.
+func truncate(text string, limit int) string {
+	if limit == 0 || len(text) <= limit {
 		return text
 	}
-	return runewidth.Truncate(text, most, "…")
+	return runewidth.Truncate(text, limit, "…")
 }

@@ -26,7 +26,7 @@ func writeFile(t *testing.T, name, content string) string {
 	return path
 }
 
-// importText imports a file, and returns the report with the error.
+// importText imports a file, and returns the report followed by any error.
 func importText(t *testing.T, c *client.Client, into, name, content string, im Import) (Result, string) {
 	t.Helper()
 	var report bytes.Buffer
@@ -38,29 +38,30 @@ func importText(t *testing.T, c *client.Client, into, name, content string, im I
 	return done, report.String()
 }
 
-// says reports whether a report has a text, or is empty if that is.
-func says(report, text string) bool {
+// mentions reports whether report contains text. An empty text requires an empty report.
+func mentions(report, text string) bool {
 	return strings.Contains(report, text) && (text != "" || report == "")
 }
 
-// TestCells: a cell is changed only if nothing is lost, the file leaves no doubt, or a
-// message says so.
+// TestCells checks that a cell is converted only if that is lossless, unambiguous or
+// reported.
 func TestCells(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
-		cells, want, says string // cells and values are separated by |
-		im                Import
+		cells, want, message string // cells and values are separated by |
+		im                   Import
 	}{
 		{cells: "192.168.100.200|172.217.160.142", want: `"192.168.100.200"|"172.217.160.142"`},
 		{cells: "192.168.100.200|10.0.0.1|172.217.160.142", want: `"192.168.100.200"|"10.0.0.1"|"172.217.160.142"`},
 		{cells: "192.168.100.200", want: `"192.168.100.200"`, im: Import{Decimal: ","}},
 		{cells: "192.168.100.200|007", want: `192168100200|7`, im: Import{Types: "c=number"}},
-		{cells: `"101,102"|"205,206,207"|301`, want: "101102|205206207|301", says: "line 2, column c: 101,102 is read as the number 101102: --types c=text"},
-		{cells: `"1,2"|"3,10"|4`, want: "1.2|3.10|4", says: "line 2, column c: 1,2 is read as the number 1.2: --types c=text"},
-		{cells: `1.234.567|12`, want: "1234567|12", says: "1.234.567 is read as the number 1234567"},
+		{cells: `"101,102"|"205,206,207"|301`, want: "101102|205206207|301", message: "line 2, column c: 101,102 is read as the number 101102: --types c=text"},
+		{cells: `"1,2"|"3,10"|4`, want: "1.2|3.10|4", message: "line 2, column c: 1,2 is read as the number 1.2: --types c=text"},
+		{cells: `1.234.567|12`, want: "1234567|12", message: "1.234.567 is read as the number 1234567"},
 		{cells: `"1,2"|4`, want: "1.2|4", im: Import{Decimal: ","}},
 		{cells: `"1,234,567"|"1,000.25"`, want: "1234567|1000.25"},
-		{cells: "1.10|1.1|3.20", want: "1.10|1.1|3.20", says: "line 2, column c: 1.10 is read as the number 1.1: --types c=text"},
-		{cells: "2.0|2", want: "2.0|2", says: "2.0 is read as the number 2: --types c=text"},
+		{cells: "1.10|1.1|3.20", want: "1.10|1.1|3.20", message: "line 2, column c: 1.10 is read as the number 1.1: --types c=text"},
+		{cells: "2.0|2", want: "2.0|2", message: "2.0 is read as the number 2: --types c=text"},
 		{cells: "12.50|9.95", want: "12.50|9.95"},
 		{cells: "31.0|9.95", want: "31.0|9.95"},
 		{cells: "+1.5|-3.25|+.7", want: "1.5|-3.25|0.7"},
@@ -72,18 +73,18 @@ func TestCells(t *testing.T) {
 		{cells: "01.10|2.5|3.5", want: `"01.10"|"2.5"|"3.5"`},
 		{cells: "89014103211118510720", want: "89014103211118510720"},
 		{cells: `"""quoted"""|"""C:\new\table"""`, want: `"\"quoted\""|"\"C:\\new\\table\""`},
-		{cells: `"""7"""|8`, want: `"7"|8`, says: "--types c=text keeps its quotes"},
+		{cells: `"""7"""|8`, want: `"7"|8`, message: "--types c=text keeps its quotes"},
 		{cells: `"""7"""|8`, want: `"\"7\""|"8"`, im: Import{Types: "c=text"}},
 		{cells: "\"a\r\nb\"", want: `"a\r\nb"`},
-		{cells: " a |b", want: `"a"|"b"`, says: "first in line 2. --types c=text keeps it"},
+		{cells: " a |b", want: `"a"|"b"`, message: "first in line 2. --types c=text keeps it"},
 		{cells: " a |b", want: `" a "|"b"`, im: Import{Types: "text"}},
-		{cells: "'=1+1|''=1|'tis", want: `"=1+1"|"'=1"|"'tis"`, says: "--plain keeps it"},
+		{cells: "'=1+1|''=1|'tis", want: `"=1+1"|"'=1"|"'tis"`, message: "--plain keeps it"},
 		{cells: "'=1+1", want: `"'=1+1"`, im: Import{Plain: true}},
 		{cells: "'=1+1|=2", want: `"'=1+1"|"=2"`},
 	} {
 		text := "_id,c\nx," + strings.ReplaceAll(tt.cells, "|", "\nx,") + "\n"
 		want := `{"c":` + strings.ReplaceAll(tt.want, "|", "}\n"+`{"c":`) + "}\n"
-		if got, report, err := readAll(t, "a.csv", text, tt.im); err != nil || got != want || !says(report, tt.says) {
+		if got, report, err := readAll(t, "a.csv", text, tt.im); err != nil || got != want || !mentions(report, tt.message) {
 			t.Errorf("%s: %v\n%s%s", tt.cells, err, report, got)
 		}
 	}
@@ -99,14 +100,15 @@ func compress(t *testing.T, text string, with func(io.Writer) io.WriteCloser) st
 	return out.String()
 }
 
-// TestFiles: no row is lost or merged without a message.
+// TestFiles checks that no row is lost or merged without a message.
 func TestFiles(t *testing.T) {
+	t.Parallel()
 	const table, rows = "id,a\n1,x\n", `{"id":1,"a":"x"}`
 	gz := compress(t, table, func(w io.Writer) io.WriteCloser { return gzip.NewWriter(w) })
 	zst := compress(t, rows, func(w io.Writer) io.WriteCloser { z, _ := zstd.NewWriter(w); return z })
 	for _, tt := range []struct {
-		name, text, want, says string
-		im                     Import
+		name, text, want, message string
+		im                        Import
 	}{
 		{"index.csv", ",text\n0,a\n1,b\n", `{"column 1":0,"text":"a"} {"column 1":1,"text":"b"}`, "", Import{NewIDs: true}},
 		{"index as id.csv", ",text\nx,a\ny,b\n", `{"text":"a"} {"text":"b"}`, "", Import{IDColumn: "1"}},
@@ -155,18 +157,19 @@ func TestFiles(t *testing.T) {
 		if err != nil {
 			report += err.Error()
 		}
-		if got = strings.ReplaceAll(strings.TrimSpace(got), "\n", " "); got != tt.want || !says(report, tt.says) {
+		if got = strings.ReplaceAll(strings.TrimSpace(got), "\n", " "); got != tt.want || !mentions(report, tt.message) {
 			t.Errorf("%s: %.200s\n%s", tt.name, got, report)
 		}
 	}
 }
 
-// TestDeclaredTypes: the type of a column wins over a guess, and a new table keeps all
-// digits.
+// TestDeclaredTypes checks that a column's declared type overrides inference, and that a
+// new table preserves all digits.
 func TestDeclaredTypes(t *testing.T) {
+	t.Parallel()
 	c := startSQL(t)
 	const created = "it is created"
-	for i, tt := range []struct{ columns, name, text, want, says string }{
+	for i, tt := range []struct{ columns, name, text, want, message string }{
 		{"a TEXT, b VARCHAR(9), c TINYTEXT, d CLOB", "a.csv", "a,b,c,d\n192.168.100.200,TRUE,\"101,102\",null\n1.10, false ,\"205,206,207\",True\n",
 			`["192.168.100.200" "TRUE" "101,102" "null"]["1.10" " false " "205,206,207" "True"]`, ""},
 		{"a TEXT", "a.csv", "a\n100\n200\nA7\nN/A\n", `["100"]["200"]["A7"]["N/A"]`, ""},
@@ -190,30 +193,33 @@ func TestDeclaredTypes(t *testing.T) {
 			mustRun(t, c, "CREATE TABLE "+name+" ("+tt.columns+")")
 		}
 		_, report := importText(t, c, "sql/"+name, tt.name, tt.text, Import{})
-		if got := selectText(t, c, "SELECT * FROM "+name); got != tt.want || !says(report, tt.says) {
+		if got := selectText(t, c, "SELECT * FROM "+name); got != tt.want || !mentions(report, tt.message) {
 			t.Errorf("%q into (%s): %s\n%s", tt.text, tt.columns, got, report)
 		}
 	}
 }
 
-// TestRepeatedIDs: the count is what is stored, also if the rows are far apart.
+// TestRepeatedIDs checks that the result counts the rows stored, even if duplicates are
+// in different batches.
 func TestRepeatedIDs(t *testing.T) {
+	t.Parallel()
 	text := "id,item\n1,apple\n1,pear\n" + strings.Repeat(",none\n", batchRows) + "2,plum\n1,fig\n"
 	done, report := importText(t, start(t), "doc/d", "a.csv", text, Import{})
 	if done != (Result{Written: 2, Replaced: 2, Rejected: batchRows}) ||
-		!says(report, "line 3 has the same id as line 2") || !says(report, "line 261 has the same id as line 3") {
+		!mentions(report, "line 3 has the same id as line 2") || !mentions(report, "line 261 has the same id as line 3") {
 		t.Errorf("%+v\n%s", done, report)
 	}
 }
 
-// TestNewIDs: each import makes others, but one that is resumed makes the same.
+// TestNewIDs checks that each import generates different ids, and a resumed one the same.
 func TestNewIDs(t *testing.T) {
+	t.Parallel()
 	c := start(t)
 	const rows = 2 * batchRows
 	file := writeFile(t, "a.csv.gz", compress(t, "name\n"+strings.Repeat("x\n", rows), func(w io.Writer) io.WriteCloser { return gzip.NewWriter(w) }))
 	im := &Import{Client: c, Into: "doc/d", File: file, NewIDs: true, Resume: true, Report: io.Discard}
 	ctx, cancel := context.WithCancel(t.Context())
-	im.Bar = interrupted{cancel}
+	im.Bar = cancelOnProgress{cancel}
 	if done, err := im.Run(ctx); err == nil {
 		t.Fatalf("%+v was not interrupted", done)
 	}
@@ -227,6 +233,7 @@ func TestNewIDs(t *testing.T) {
 }
 
 func TestFormulasAreMarked(t *testing.T) {
+	t.Parallel()
 	c := start(t)
 	if _, err := c.Documents("d").Put(t.Context(), "@me", json.RawMessage(`{"a":"=1+1","b":-2,"c":"x"}`)); err != nil {
 		t.Fatal(err)
@@ -234,7 +241,7 @@ func TestFormulasAreMarked(t *testing.T) {
 	for plain, want := range map[bool][2]string{false: {"'@me,'=1+1,-2,x", "Marked 2 cells"}, true: {"@me,=1+1,-2,x", ""}} {
 		var file, report bytes.Buffer
 		_, err := (&Export{Client: c, From: "doc/d", File: "-", Format: "csv", Plain: plain, Stdout: &file, Report: &report}).Run(t.Context())
-		if err != nil || file.String() != "_id,a,b,c\n"+want[0]+"\n" || !says(report.String(), want[1]) {
+		if err != nil || file.String() != "_id,a,b,c\n"+want[0]+"\n" || !mentions(report.String(), want[1]) {
 			t.Errorf("plain %v: %v\n%s%s", plain, err, &report, &file)
 		}
 	}

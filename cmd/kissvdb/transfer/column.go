@@ -8,78 +8,80 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// missing is what people and programs write into a cell that has no value.
+// missing holds the placeholders that commonly stand for a missing value.
 var missing = map[string]bool{"N/A": true, "n/a": true, "#N/A": true, "NA": true, "NULL": true, `\N`: true, "NaN": true, "nan": true, "-": true, "–": true, "?": true}
 
-// phoneNumber matches an international one.
+// phoneNumber matches an international phone number.
 var phoneNumber = regexp.MustCompile(`^\+\d( ?\d){6,}$`)
 
-// place is a cell of a file. The zero value is none.
-type place struct {
+// A cellRef is a cell and its line, kept for messages. The zero value refers to none.
+type cellRef struct {
 	line int
 	cell string
 }
 
-func (p place) found() bool { return p.line > 0 }
+func (p cellRef) found() bool { return p.line > 0 }
 
-// set keeps the first place that it is given.
-func (p *place) set(line int, cell string) {
+// set records a cell, unless one is recorded already.
+func (p *cellRef) set(line int, cell string) {
 	if !p.found() {
-		*p = place{line, strings.Clone(cell)}
+		*p = cellRef{line, strings.Clone(cell)}
 	}
 }
 
-// column is a summary of the cells of a column, from which its type is inferred.
+// A column summarizes the cells of a table column, for type inference.
 type column struct {
-	used      bool
-	cells     int  // that are neither empty nor in missing
-	addresses int  // IPv4 addresses
-	code      bool // some cell is a code, such as 007 or a phone number, or is marked as text
-	plus      bool // some number has a plus sign
-	quantity  bool // some number is negative or has a fraction
-	gap       place
-	ambiguous place // a different number in each notation
-	notations [2]numberSummary
-	json      jsonSummary
+	used        bool
+	cells       int     // cells that are neither empty nor a placeholder
+	addresses   int     // IPv4 addresses
+	code        bool    // some cell is a code, such as 007 or a phone number, or is marked as text
+	plus        bool    // some number has a plus sign
+	quantity    bool    // some number is negative or has a fraction
+	placeholder cellRef // the first cell that is in missing
+	ambiguous   cellRef // the first cell that is a different number in each notation
+	notations   [2]numberSummary
+	json        jsonSummary
 }
 
-// numberSummary is what the cells of a column are in one notation.
+// A numberSummary describes the cells of a column when parsed in one notation. Each
+// cellRef is the first cell of its kind.
 type numberSummary struct {
 	numbers   int
-	exclusive bool  // some number is none in the other notation
-	certain   bool  // some number has both separators
-	first     place // number
-	odd       place // neither a number nor true, false, null, an array or an object
-	separated place // its only separator is one that JSON does not have there: 1,5 or 1,234
-	long      place // has more digits than SQL keeps
-	zero      place // its fraction ends with a zero, as in 1.10
-	whole     place // its fraction is .0
-	bare      bool  // some number has no fraction
-	scale     int   // digits in the fraction of first
-	scales    bool  // other numbers have more or fewer
+	exclusive bool    // some number is invalid in the other notation
+	certain   bool    // some number has both separators
+	first     cellRef // a number
+	invalid   cellRef // neither a number nor true, false, null, an array or an object
+	separated cellRef // has one kind of separator, which JSON does not allow: 1,5 or 1,234
+	long      cellRef // has more digits than SQL preserves
+	zero      cellRef // its fraction ends with a zero, as in 1.10
+	whole     cellRef // its fraction is .0
+	bare      bool    // some number has no fraction
+	scale     int     // digits in the fraction of first
+	scales    bool    // other numbers have a different scale
 }
 
-// significantZero returns a number whose last zero may tell it from another one, as in
-// the versions 1.10 and 1.1. Zeros that pad all numbers alike, as in prices, do not.
-func (s *numberSummary) significantZero() place {
+// significantZero returns a number whose trailing zero may distinguish it from another,
+// as in the versions 1.10 and 1.1. Zeros that pad all numbers alike, as in prices, are
+// not significant.
+func (s *numberSummary) significantZero() cellRef {
 	switch {
 	case s.scales && s.zero.found():
 		return s.zero
 	case s.bare:
 		return s.whole
 	}
-	return place{}
+	return cellRef{}
 }
 
-// jsonSummary counts the cells of a column by what they are in strict JSON.
+// A jsonSummary counts the cells of a column by their type in strict JSON.
 type jsonSummary struct {
 	cells, valid, strings, numbers, nulls, blobs int
 
-	decoded *column // the contents of the strings
+	decoded *column // summary of the decoded strings
 	fragile bool    // some string is blank, or has CRLF
 }
 
-// add takes note of a cell.
+// add adds a cell to the summary.
 func (c *column) add(line int, cell string) {
 	if cell == "" {
 		return
@@ -87,7 +89,7 @@ func (c *column) add(line int, cell string) {
 	c.used = true
 	c.json.add(line, cell)
 	if missing[cell] {
-		c.gap.set(line, cell)
+		c.placeholder.set(line, cell)
 		return
 	}
 	c.cells++
@@ -104,12 +106,12 @@ func (c *column) add(line int, cell string) {
 	if isPoint {
 		c.addNumber(line, cell, point, decimalPoint, !isComma)
 	} else {
-		c.notations[decimalPoint].odd.set(line, cell)
+		c.notations[decimalPoint].invalid.set(line, cell)
 	}
 	if isComma {
 		c.addNumber(line, cell, comma, decimalComma, !isPoint)
 	} else {
-		c.notations[decimalComma].odd.set(line, cell)
+		c.notations[decimalComma].invalid.set(line, cell)
 	}
 	if strings.Count(cell, ".") == 3 {
 		if _, err := netip.ParseAddr(cell); err == nil {
@@ -123,7 +125,8 @@ func (c *column) addNumber(line int, cell string, n number, in notation, exclusi
 	c.plus = c.plus || n.sign == "+"
 	c.quantity = c.quantity || n.negative() || n.fraction != ""
 	s := &c.notations[in]
-	if s.numbers++; s.numbers == 1 {
+	s.numbers++
+	if s.numbers == 1 {
 		s.scale = len(n.fraction)
 	}
 	s.first.set(line, cell)
@@ -150,13 +153,15 @@ func (c *column) addNumber(line int, cell string, n number, in notation, exclusi
 
 func (j *jsonSummary) add(line int, cell string) {
 	value := jsontext.Value(cell)
-	if j.cells++; j.valid < j.cells-1 || strings.TrimSpace(cell) != cell || !value.IsValid() {
+	j.cells++
+	if j.valid < j.cells-1 || strings.TrimSpace(cell) != cell || !value.IsValid() {
 		return
 	}
 	j.valid++
 	switch value.Kind() {
 	case '"':
-		if j.strings++; j.decoded == nil {
+		j.strings++
+		if j.decoded == nil {
 			j.decoded = &column{}
 		}
 		text := unquote(value)
@@ -173,9 +178,9 @@ func (j *jsonSummary) add(line int, cell string) {
 	}
 }
 
-// encoded reports whether a column has texts as JSON strings because they could not be
-// written plainly: they are mixed with other values, or would be taken for such. This is
-// how export writes them. In any other column, quotes and backslashes are text.
+// encoded reports whether a column holds its text as JSON strings, as export writes it
+// when the text is mixed with other types or would be mistaken for them. In any other
+// column, quotes and backslashes are literal text.
 func (j *jsonSummary) encoded() bool {
 	if j.valid < j.cells || j.strings == 0 {
 		return false
@@ -190,7 +195,7 @@ func (c *column) mostlyNumbers(in notation) bool { return 2*c.notations[in].numb
 // textual reports whether a column is text, given a notation.
 func (c *column) textual(in notation) bool {
 	s := &c.notations[in]
-	return c.code || c.plus && !c.quantity || s.numbers == 0 && c.gap.found() || s.odd.found() && !c.mostlyNumbers(in)
+	return c.code || c.plus && !c.quantity || s.numbers == 0 && c.placeholder.found() || s.invalid.found() && !c.mostlyNumbers(in)
 }
 
 // isText reports whether a column is text in every notation.
@@ -198,12 +203,13 @@ func (c *column) isText() bool {
 	return 2*c.addresses > c.cells || c.textual(decimalPoint) && c.textual(decimalComma)
 }
 
-// shows reports whether a column has numbers that can only be in one notation.
-func (c *column) shows(in notation) bool {
+// implies reports whether the column has numbers that are valid only in this notation.
+func (c *column) implies(in notation) bool {
 	return !c.isText() && !c.textual(in) && c.notations[in].exclusive && !c.notations[in.other()].exclusive
 }
 
-// literalValue returns a cell that is true, false, null, an array or an object; else nil.
+// literalValue returns a cell as JSON if it is true, false, null, an array or an object,
+// and otherwise nil.
 func literalValue(cell string) jsontext.Value {
 	if cell[0] == '{' || cell[0] == '[' {
 		if value := jsontext.Value(cell); value.IsValid() {

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// maxQuoted limits a quoted cell of several lines, so that an unclosed quote does not
-// read the rest of the file into memory. It is the default limit of a request.
+// maxQuoted limits a multi-line quoted cell, so that an unclosed quote does not read the
+// rest of the file into memory. It equals the nodes' default limit for a request.
 const maxQuoted = 16 << 20
 
 const quotesHint = "--quotes none reads quotes as ordinary characters"
@@ -22,9 +22,9 @@ type dialect struct {
 
 // cell is a field of a record.
 type cell struct {
-	raw    string // as written, without the quotes around it
+	raw    string // as written, without the enclosing quotes
 	quoted bool
-	padded bool // there is space around it
+	padded bool // has leading or trailing space
 }
 
 // text returns the cell without the space around it.
@@ -52,8 +52,8 @@ func (r record) filled() (n int) {
 	return n
 }
 
-// blank reports whether a record is only spacing. A row without values differs from it
-// by quotes around its first cell alone, as Python and export write it.
+// blank reports whether a record is a blank line rather than a row without values. Python
+// and export write such a row with quotes around its first cell only.
 func (r record) blank() bool {
 	return r.filled() == 0 && (!r.cells[0].quoted || len(r.cells) > 1 && r.cells[1].quoted)
 }
@@ -68,10 +68,10 @@ type recordReader struct {
 	quotes quoteUsage
 }
 
-// quoteUsage is the evidence of whether quotes are syntax in a file.
+// quoteUsage collects evidence of whether quotes are syntax in a file.
 type quoteUsage struct {
-	bare      bool // there is one inside an unquoted cell
-	doubled   bool // there are two inside a quoted cell
+	bare      bool // a quote inside an unquoted cell
+	doubled   bool // a doubled quote inside a quoted cell
 	malformed bool // a quoted cell is not closed, or has text after it
 	merging   int  // first line of a quoted cell with a line break and a delimiter; 0 = none
 }
@@ -84,7 +84,7 @@ func (r *recordReader) read() (record, error) {
 	}
 	rec := record{line: r.line, cells: r.cells[:0]}
 	for more := true; more; {
-		if r.delimiter == " " { // columns are aligned by several
+		if r.delimiter == " " { // several spaces may align the columns
 			rest = strings.TrimLeft(rest, " ")
 		}
 		var c cell
@@ -130,7 +130,7 @@ func (r *recordReader) cut(line string) (text, rest string, more bool) {
 	return text, rest, more
 }
 
-// unclosedQuote is the line of a quote that is not closed.
+// unclosedQuote is the error for a quote that is not closed. Its value is the line.
 type unclosedQuote int
 
 // Error implements error.
@@ -138,8 +138,8 @@ func (line unclosedQuote) Error() string {
 	return fmt.Sprintf("line %d: a quote is not closed, so this line and all after it were not read: close it, or %s", int(line), quotesHint)
 }
 
-// quoted reads a cell from after its opening quote, and returns the rest of the line on
-// which it ends.
+// quoted reads a cell, starting after its opening quote. It also returns the rest of the
+// line on which the cell ends.
 func (r *recordReader) quoted(rest string) (text, after string, err error) {
 	opened := r.line
 	var all strings.Builder

@@ -13,39 +13,39 @@ import (
 	"github.com/ncruces/go-sqlite3"
 )
 
-// item is an entry of the schema.
-type item struct {
+// A schemaObject is a table, index, view or trigger.
+type schemaObject struct {
 	kind, name, sql string
-	table           *tableItem // nil = it has no rows to copy
+	table           *schemaTable // nil = it has no rows to copy
 }
 
-// tableItem is a table with rows.
-type tableItem struct {
+// A schemaTable is a table whose rows are copied.
+type schemaTable struct {
 	name    string
-	columns []string // that can be written
-	parents []string // tables that its foreign keys name
+	columns []string // writable columns
+	parents []string // tables that its foreign keys reference
 
 	positional bool // an INSERT need not name the columns
 }
 
 var (
-	virtualTable = regexp.MustCompile(`(?is)^\s*CREATE\s+VIRTUAL\s+TABLE.*?\bUSING\s+(\w+)`)
-	otherContent = regexp.MustCompile(`(?i)\bcontent\s*=\s*('[^']*'|"[^"]*"|[^\s,)]+)`)
+	virtualTable  = regexp.MustCompile(`(?is)^\s*CREATE\s+VIRTUAL\s+TABLE.*?\bUSING\s+(\w+)`)
+	contentOption = regexp.MustCompile(`(?i)\bcontent\s*=\s*('[^']*'|"[^"]*"|[^\s,)]+)`)
 )
 
 const (
-	ownTable      = "_kissvdb" // of a node, which the API does not show
+	internalTable = "_kissvdb" // internal to the nodes; the API hides it
 	sequenceTable = "sqlite_sequence"
 )
 
-// readSchema returns the schema in the order in which it can be created: all of it, or
-// only a table with its indexes and triggers.
-func readSchema(ctx context.Context, db database, only string) ([]item, error) {
-	where := "m.name <> '" + ownTable + "'"
+// readSchema returns the schema in dependency order. If only is not empty, it returns
+// just that table with its indexes and triggers.
+func readSchema(ctx context.Context, db database, only string) ([]schemaObject, error) {
+	where := "m.name <> '" + internalTable + "'"
 	if only != "" {
 		where += " AND m.tbl_name COLLATE NOCASE IN (" + literal(quote(only)) + ", '" + sequenceTable + "')"
 	}
-	var items []item
+	var objects []schemaObject
 	for r, err := range db.query(ctx, "SELECT type, m.name, coalesce(sql, ''), coalesce((SELECT l.type FROM pragma_table_list l WHERE l.schema = 'main' AND l.name = m.name), '')"+
 		" FROM sqlite_schema m WHERE "+where+" ORDER BY m.rowid") {
 		if err != nil {
@@ -54,32 +54,32 @@ func readSchema(ctx context.Context, db database, only string) ([]item, error) {
 		if _, raw := rawText(r[2]); raw {
 			return nil, fmt.Errorf("the definition of %s is not UTF-8", clip(r[1]))
 		}
-		it := item{kind: unquote(r[0]), name: unquote(r[1]), sql: unquote(r[2])}
-		if own := strings.HasPrefix(it.name, "sqlite_"); it.sql == "" || own && it.name != sequenceTable || unquote(r[3]) == "shadow" {
-			continue // is made by SQLite
+		obj := schemaObject{kind: unquote(r[0]), name: unquote(r[1]), sql: unquote(r[2])}
+		if own := strings.HasPrefix(obj.name, "sqlite_"); obj.sql == "" || own && obj.name != sequenceTable || unquote(r[3]) == "shadow" {
+			continue // created implicitly by SQLite
 		}
-		if it.kind == "table" {
-			it.table = &tableItem{name: it.name}
+		if obj.kind == "table" {
+			obj.table = &schemaTable{name: obj.name}
 		}
-		items = append(items, it)
+		objects = append(objects, obj)
 	}
-	for i := range items {
-		if items[i].table == nil {
+	for i := range objects {
+		if objects[i].table == nil {
 			continue
 		}
-		if err := items[i].table.describe(ctx, db, items[i].sql); err != nil {
+		if err := objects[i].table.describe(ctx, db, objects[i].sql); err != nil {
 			return nil, err
 		}
 	}
-	return sortSchema(items), nil
+	return sortSchema(objects), nil
 }
 
-// describe finds the columns and the parents.
-func (t *tableItem) describe(ctx context.Context, db database, sql string) error {
+// describe reads the table's columns and parents.
+func (t *schemaTable) describe(ctx context.Context, db database, sql string) error {
 	name := literal(quote(t.name))
 	if isFullText(sql) {
 		t.columns = []string{"rowid"}
-		if content := otherContent.FindStringSubmatch(sql); content != nil && strings.Trim(content[1], `'"`) == "" {
+		if content := contentOption.FindStringSubmatch(sql); content != nil && strings.Trim(content[1], `'"`) == "" {
 			return fmt.Errorf("the full-text table %s keeps no content, so its rows cannot be read", t.name)
 		}
 	}
@@ -103,46 +103,46 @@ func isFullText(sql string) bool {
 	return module != nil && strings.EqualFold(module[1], "fts5")
 }
 
-// sortSchema puts tables after those that they refer to, and everything else after the
-// tables.
-func sortSchema(items []item) []item {
-	var sorted []item
+// sortSchema orders tables after their parents, and all other objects after the tables.
+func sortSchema(objects []schemaObject) []schemaObject {
+	var sorted []schemaObject
 	seen := map[string]bool{}
-	var add func(it item)
-	add = func(it item) {
-		if seen[it.name] {
+	var add func(obj schemaObject)
+	add = func(obj schemaObject) {
+		if seen[obj.name] {
 			return
 		}
-		seen[it.name] = true
-		for _, parent := range it.table.parents {
-			if i := slices.IndexFunc(items, func(o item) bool { return o.table != nil && strings.EqualFold(o.name, parent) }); i >= 0 {
-				add(items[i])
+		seen[obj.name] = true
+		for _, parent := range obj.table.parents {
+			if i := slices.IndexFunc(objects, func(o schemaObject) bool { return o.table != nil && strings.EqualFold(o.name, parent) }); i >= 0 {
+				add(objects[i])
 			}
 		}
-		sorted = append(sorted, it)
+		sorted = append(sorted, obj)
 	}
 	for _, last := range []string{"", sequenceTable} {
-		for _, it := range items {
-			if it.table != nil && (it.name == sequenceTable) == (last != "") {
-				add(it)
+		for _, obj := range objects {
+			if obj.table != nil && (obj.name == sequenceTable) == (last != "") {
+				add(obj)
 			}
 		}
 	}
-	for _, it := range items {
-		if it.table == nil {
-			sorted = append(sorted, it)
+	for _, obj := range objects {
+		if obj.table == nil {
+			sorted = append(sorted, obj)
 		}
 	}
 	return sorted
 }
 
-// dump returns the statements that make a copy of the database, or of only one table.
-func (c cluster) dump(ctx context.Context, only string) iter.Seq2[change, error] {
-	items, err := readSchema(ctx, c, only)
+// dump returns the statements that recreate the database or, if only is not empty, that
+// table.
+func (c cluster) dump(ctx context.Context, only string) iter.Seq2[dumpStatement, error] {
+	objects, err := readSchema(ctx, c, only)
 	if err != nil {
-		return func(yield func(change, error) bool) { yield(change{}, err) }
+		return func(yield func(dumpStatement, error) bool) { yield(dumpStatement{}, err) }
 	}
-	all := dumpItems(items, func(tables []*tableItem) iter.Seq2[change, error] {
+	all := dumpSchema(objects, func(tables []*schemaTable) iter.Seq2[dumpStatement, error] {
 		return inserts(func(yield func(tableRow, error) bool) {
 			for r, err := range c.rows(ctx, tables) {
 				other := err == nil && only != "" && r.table.name == sequenceTable && foldName(unquote(r.values[0])) != foldName(only)
@@ -158,39 +158,40 @@ func (c cluster) dump(ctx context.Context, only string) iter.Seq2[change, error]
 	return concat(all, dumpVersions(ctx, c))
 }
 
-// dumpItems returns the statements that create the items of a schema, with those that
-// data returns for the tables with rows. Triggers come after them, so that they do not run.
-func dumpItems(items []item, data func([]*tableItem) iter.Seq2[change, error]) iter.Seq2[change, error] {
-	var tables []*tableItem
-	var before, rebuilds, after []change
-	for _, it := range items {
+// dumpSchema returns the statements that create the objects of a schema, together with
+// the INSERTs that data returns. Triggers are created after the INSERTs, so that they do
+// not fire.
+func dumpSchema(objects []schemaObject, data func([]*schemaTable) iter.Seq2[dumpStatement, error]) iter.Seq2[dumpStatement, error] {
+	var tables []*schemaTable
+	var before, rebuilds, after []dumpStatement
+	for _, obj := range objects {
 		switch {
-		case it.sql == "":
-		case it.table == nil:
-			after = append(after, change{sql: it.sql})
-		case it.name == sequenceTable:
-			tables = append(tables, it.table)
-		case hasOtherContent(it.sql):
-			name := sqlite3.QuoteIdentifier(it.name)
-			before, rebuilds = append(before, change{sql: it.sql}), append(rebuilds, change{sql: "INSERT INTO " + name + "(" + name + ") VALUES ('rebuild')"})
+		case obj.sql == "":
+		case obj.table == nil:
+			after = append(after, dumpStatement{sql: obj.sql})
+		case obj.name == sequenceTable:
+			tables = append(tables, obj.table)
+		case hasExternalContent(obj.sql):
+			name := sqlite3.QuoteIdentifier(obj.name)
+			before, rebuilds = append(before, dumpStatement{sql: obj.sql}), append(rebuilds, dumpStatement{sql: "INSERT INTO " + name + "(" + name + ") VALUES ('rebuild')"})
 		default:
-			before, tables = append(before, change{sql: it.sql}), append(tables, it.table)
+			before, tables = append(before, dumpStatement{sql: obj.sql}), append(tables, obj.table)
 		}
 	}
 	// A full-text table may have its content in a view.
 	return concat(sequence(before), data(tables), sequence(after), sequence(rebuilds))
 }
 
-// dumpVersions returns the statements that set the numbers in the header of a database.
-func dumpVersions(ctx context.Context, db database) iter.Seq2[change, error] {
-	return func(yield func(change, error) bool) {
+// dumpVersions returns the statements that set user_version and application_id.
+func dumpVersions(ctx context.Context, db database) iter.Seq2[dumpStatement, error] {
+	return func(yield func(dumpStatement, error) bool) {
 		for _, pragma := range []string{"user_version", "application_id"} {
 			for r, err := range db.query(ctx, "PRAGMA "+pragma) {
 				if err != nil {
-					yield(change{}, err)
+					yield(dumpStatement{}, err)
 					return
 				}
-				if string(r[0]) != "0" && !yield(change{sql: "PRAGMA " + pragma + "=" + string(r[0])}, nil) {
+				if string(r[0]) != "0" && !yield(dumpStatement{sql: "PRAGMA " + pragma + "=" + string(r[0])}, nil) {
 					return
 				}
 			}
@@ -199,26 +200,26 @@ func dumpVersions(ctx context.Context, db database) iter.Seq2[change, error] {
 }
 
 // inserts returns an INSERT for each row.
-func inserts(rows iter.Seq2[tableRow, error]) iter.Seq2[change, error] {
-	return func(yield func(change, error) bool) {
+func inserts(rows iter.Seq2[tableRow, error]) iter.Seq2[dumpStatement, error] {
+	return func(yield func(dumpStatement, error) bool) {
 		for r, err := range rows {
 			if err != nil {
-				yield(change{}, err)
+				yield(dumpStatement{}, err)
 				return
 			}
-			if r.table.name == sequenceTable && !yield(change{sql: "DELETE FROM sqlite_sequence WHERE name = " + literal(r.values[0])}, nil) {
+			if r.table.name == sequenceTable && !yield(dumpStatement{sql: "DELETE FROM sqlite_sequence WHERE name = " + literal(r.values[0])}, nil) {
 				return
 			}
-			if !yield(change{sql: r.table.insert(), values: r.values}, nil) {
+			if !yield(dumpStatement{sql: r.table.insert(), values: r.values}, nil) {
 				return
 			}
 		}
 	}
 }
 
-func sequence(changes []change) iter.Seq2[change, error] {
-	return func(yield func(change, error) bool) {
-		for _, c := range changes {
+func sequence(stmts []dumpStatement) iter.Seq2[dumpStatement, error] {
+	return func(yield func(dumpStatement, error) bool) {
+		for _, c := range stmts {
 			if !yield(c, nil) {
 				return
 			}
@@ -226,9 +227,9 @@ func sequence(changes []change) iter.Seq2[change, error] {
 	}
 }
 
-// concat returns the changes of all parts, up to the first error.
-func concat(parts ...iter.Seq2[change, error]) iter.Seq2[change, error] {
-	return func(yield func(change, error) bool) {
+// concat yields the statements of all parts, up to the first error.
+func concat(parts ...iter.Seq2[dumpStatement, error]) iter.Seq2[dumpStatement, error] {
+	return func(yield func(dumpStatement, error) bool) {
 		for _, part := range parts {
 			for c, err := range part {
 				if !yield(c, err) || err != nil {
@@ -239,13 +240,13 @@ func concat(parts ...iter.Seq2[change, error]) iter.Seq2[change, error] {
 	}
 }
 
-// hasOtherContent reports whether a full-text table indexes the rows of another one.
-func hasOtherContent(sql string) bool {
-	return virtualTable.MatchString(sql) && otherContent.MatchString(sql)
+// hasExternalContent reports whether a full-text table indexes another table's rows.
+func hasExternalContent(sql string) bool {
+	return virtualTable.MatchString(sql) && contentOption.MatchString(sql)
 }
 
-// insert returns an INSERT up to its values.
-func (t *tableItem) insert() string {
+// insert returns an INSERT statement without its VALUES clause.
+func (t *schemaTable) insert() string {
 	if t.positional {
 		return "INSERT INTO " + sqlite3.QuoteIdentifier(t.name)
 	}
@@ -260,15 +261,15 @@ func quoteNames(names []string) []string {
 	return quoted
 }
 
-// tableRow is a row with the table that it is in.
+// A tableRow is a row and its table.
 type tableRow struct {
-	table  *tableItem
+	table  *schemaTable
 	values []jsontext.Value
 }
 
-// rows returns the rows of tables, one table after the other. They are read by a single
-// query, so that they are of the same moment.
-func (c cluster) rows(ctx context.Context, tables []*tableItem) iter.Seq2[tableRow, error] {
+// rows returns the rows of tables, table by table. A single query reads them all, so that
+// they come from one snapshot.
+func (c cluster) rows(ctx context.Context, tables []*schemaTable) iter.Seq2[tableRow, error] {
 	return func(yield func(tableRow, error) bool) {
 		if len(tables) == 0 {
 			return
@@ -284,12 +285,12 @@ func (c cluster) rows(ctx context.Context, tables []*tableItem) iter.Seq2[tableR
 			}
 			t := tables[number]
 			values := r[2 : 2+len(t.columns)]
-			for i, sign := range unquote(r[1]) {
-				switch sign {
+			for i, tag := range unquote(r[1]) {
+				switch tag {
 				case 't':
 					values[i] = quoteText(unquoteBlob(values[i]))
 				case '+', '-':
-					values[i] = jsontext.Value(strings.TrimPrefix(string(sign), "+") + infinite)
+					values[i] = jsontext.Value(strings.TrimPrefix(string(tag), "+") + infinite)
 				}
 			}
 			if !yield(tableRow{t, values}, nil) {
@@ -299,10 +300,11 @@ func (c cluster) rows(ctx context.Context, tables []*tableItem) iter.Seq2[tableR
 	}
 }
 
-// selectAll returns a query for the rows of all tables: the number of the table, a sign
-// for each column, and the columns. The sign marks what the API cannot show: + and - are
-// infinite, and t is text, which is sent as a blob because it need not be UTF-8.
-func selectAll(tables []*tableItem) string {
+// selectAll returns a query for the rows of all tables. Each row has the table's index, a
+// string with one tag per column, and the columns. A tag marks what the API cannot
+// represent: + and - are infinities, and t is text, which is sent as a blob because it
+// need not be UTF-8.
+func selectAll(tables []*schemaTable) string {
 	width := 0
 	for _, t := range tables {
 		width = max(width, len(t.columns))
@@ -310,15 +312,15 @@ func selectAll(tables []*tableItem) string {
 	parts := make([]string, len(tables))
 	for i, t := range tables {
 		columns := quoteNames(t.columns)
-		signs := make([]string, len(columns))
+		tags := make([]string, len(columns))
 		for j, c := range columns {
-			signs[j] = fmt.Sprintf("CASE typeof(%s) WHEN 'text' THEN 't' WHEN 'real' THEN iif(abs(%[1]s)=%[2]s,iif(%[1]s>0,'+','-'),'.') ELSE '.' END", c, infinite)
+			tags[j] = fmt.Sprintf("CASE typeof(%s) WHEN 'text' THEN 't' WHEN 'real' THEN iif(abs(%[1]s)=%[2]s,iif(%[1]s>0,'+','-'),'.') ELSE '.' END", c, infinite)
 			columns[j] = fmt.Sprintf("iif(typeof(%s)='text',CAST(%[1]s AS BLOB),%[1]s)", c)
 		}
 		for len(columns) < width {
 			columns = append(columns, "NULL")
 		}
-		parts[i] = fmt.Sprintf("SELECT %d,concat(%s),%s FROM %s", i, strings.Join(signs, ","), strings.Join(columns, ","), sqlite3.QuoteIdentifier(t.name))
+		parts[i] = fmt.Sprintf("SELECT %d,concat(%s),%s FROM %s", i, strings.Join(tags, ","), strings.Join(columns, ","), sqlite3.QuoteIdentifier(t.name))
 	}
 	return strings.Join(parts, " UNION ALL ")
 }

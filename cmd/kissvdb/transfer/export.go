@@ -17,15 +17,15 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-// Export writes data of a cluster to a file.
+// An Export writes data from a cluster to a file.
 type Export struct {
 	Client *client.Client
 	From   string // state, doc/NAME, vector/NAME, sql or sql/TABLE
-	File   string // - = Stdout; another file is replaced once the export is complete
+	File   string // "-" = Stdout; any other file is replaced atomically
 	Stdout io.Writer
-	Format string    // empty = as the name of the file tells
-	Plain  bool      // formulas in a table are not marked as text
-	Report io.Writer // has notes and warnings
+	Format string    // empty = by the file's extension
+	Plain  bool      // do not mark formulas in a table as text
+	Report io.Writer // receives notes and warnings
 	Bar    io.Writer // a terminal that shows the progress; nil = none
 }
 
@@ -63,8 +63,8 @@ func (ex *Export) Run(ctx context.Context) (written int, err error) {
 	}
 	switch {
 	case format == formatNPY:
-		err = replaceFile(ex.File+companion, func(others *os.File) error {
-			return replaceFile(ex.File, func(f *os.File) error { return encodeNPY(f, others, data) })
+		err = replaceFile(ex.File+sidecarSuffix, func(sidecar *os.File) error {
+			return replaceFile(ex.File, func(f *os.File) error { return encodeNPY(f, sidecar, data) })
 		})
 	case ex.File == "-":
 		err = encode(ex.Stdout, format, data, table)
@@ -77,7 +77,7 @@ func (ex *Export) Run(ctx context.Context) (written int, err error) {
 	return written, err
 }
 
-// choose returns what is exported, and in which format.
+// choose validates the options and returns the model and the format.
 func (ex *Export) choose(ctx context.Context, notes io.Writer) (model, format, error) {
 	model, err := chooseModel(ex.From, "", notes)
 	if err != nil {
@@ -102,14 +102,14 @@ func (ex *Export) choose(ctx context.Context, notes io.Writer) (model, format, e
 	return model, format, err
 }
 
-// dump writes a table, or if that is nil the whole SQL database. count is called for each
-// statement of the database, or for each row of the table.
+// dump writes a dump of table, or of the whole SQL database if table is nil. It calls
+// count for each row of the table, or for each statement of the database.
 func (ex *Export) dump(ctx context.Context, format format, table *sqlTable, count func()) error {
 	only := ""
 	if table != nil {
 		only = table.name
 	}
-	changes := func(yield func(change, error) bool) {
+	stmts := func(yield func(dumpStatement, error) bool) {
 		for c, err := range (cluster{ex.Client}).dump(ctx, only) {
 			if table == nil || c.values != nil && !strings.HasPrefix(c.sql, "INSERT INTO "+sqlite3.QuoteIdentifier(sequenceTable)) {
 				count()
@@ -121,15 +121,15 @@ func (ex *Export) dump(ctx context.Context, format format, table *sqlTable, coun
 	}
 	switch {
 	case ex.File == "-":
-		return encodeSQL(ex.Stdout, changes)
+		return encodeSQL(ex.Stdout, stmts)
 	case format == formatSQLite:
-		return replaceFile(ex.File, func(f *os.File) error { return encodeSQLite(f.Name(), changes) })
+		return replaceFile(ex.File, func(f *os.File) error { return encodeSQLite(f.Name(), stmts) })
 	}
-	return replaceFile(ex.File, func(f *os.File) error { return encodeSQL(f, changes) })
+	return replaceFile(ex.File, func(f *os.File) error { return encodeSQL(f, stmts) })
 }
 
-// replaceFile replaces a file once its new content is complete and on the disk. What is
-// no regular file, such as a pipe, is written to directly.
+// replaceFile replaces a file atomically once its new content is synced. Anything other
+// than a regular file, such as a pipe, is written directly.
 func replaceFile(path string, write func(*os.File) error) error {
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		path = target
@@ -142,7 +142,7 @@ func replaceFile(path string, write func(*os.File) error) error {
 		return errors.Join(write(f), f.Close())
 	}
 	part := fmt.Sprintf("%s.part-%d", path, os.Getpid())
-	f, err := os.OpenFile(part, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o666) // as others may read any new file
+	f, err := os.OpenFile(part, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o666) // subject to the umask
 	if err != nil {
 		return err
 	}
@@ -173,7 +173,8 @@ func encode(to io.Writer, format format, data iter.Seq2[row, error], table *tabl
 	return errors.Join(err, out.Flush())
 }
 
-// encodeJSON writes an object for each row, with text before, between and after them.
+// encodeJSON writes an object for each row, with the given text before, between and after
+// them.
 func encodeJSON(out *bufio.Writer, before, between, after string, data iter.Seq2[row, error]) error {
 	var object []byte
 	for r, err := range data {
@@ -181,7 +182,7 @@ func encodeJSON(out *bufio.Writer, before, between, after string, data iter.Seq2
 			return err
 		}
 		if object == nil {
-			_, _ = out.WriteString(before) // out keeps the error
+			_, _ = out.WriteString(before) // bufio.Writer errors are sticky
 		} else {
 			_, _ = out.WriteString(between)
 		}

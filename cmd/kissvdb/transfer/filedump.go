@@ -11,51 +11,51 @@ import (
 	"github.com/ncruces/go-sqlite3"
 )
 
-// dump returns the statements that copy the file to a cluster. With inParts they can be
-// divided into transactions anywhere without violating a foreign key.
-func (f *sqliteFile) dump(ctx context.Context, inParts bool) iter.Seq2[change, error] {
-	return func(yield func(change, error) bool) {
-		items, err := readSchema(ctx, f, "")
+// dump returns the statements that copy the file to a cluster. With inParts, they can be
+// split into transactions anywhere without violating a foreign key.
+func (f *sqliteFile) dump(ctx context.Context, inParts bool) iter.Seq2[dumpStatement, error] {
+	return func(yield func(dumpStatement, error) bool) {
+		objects, err := readSchema(ctx, f, "")
 		if err == nil {
-			err = fixQuotes(ctx, items)
+			err = fixQuotes(ctx, objects)
 		}
 		if err != nil {
-			yield(change{}, err)
+			yield(dumpStatement{}, err)
 			return
 		}
-		var indexes, settings []change
-		for i, it := range items {
-			if it.table != nil {
-				f.chooseColumns(ctx, it)
-				settings = append(settings, f.fullTextSettings(ctx, it)...)
-			} else if inParts && it.kind == "index" {
+		var indexes, settings []dumpStatement
+		for i, obj := range objects {
+			if obj.table != nil {
+				f.chooseColumns(ctx, obj)
+				settings = append(settings, f.fullTextSettings(ctx, obj)...)
+			} else if inParts && obj.kind == "index" {
 				// A foreign key may need the index, and building it later may exceed the
 				// limits of a request.
-				indexes, items[i].sql = append(indexes, change{sql: it.sql}), ""
+				indexes, objects[i].sql = append(indexes, dumpStatement{sql: obj.sql}), ""
 			}
 		}
-		data := func(tables []*tableItem) iter.Seq2[change, error] {
+		data := func(tables []*schemaTable) iter.Seq2[dumpStatement, error] {
 			if inParts {
 				return concat(sequence(indexes), f.insertsInParts(ctx, tables), sequence(settings))
 			}
 			return concat(inserts(f.rows(ctx, tables)), sequence(settings))
 		}
-		concat(dumpItems(items, data), dumpVersions(ctx, f))(yield)
+		concat(dumpSchema(objects, data), dumpVersions(ctx, f))(yield)
 	}
 }
 
-// fixQuotes puts the texts that a schema has in double quotes into single ones. SQLite
-// does so when a column is renamed.
-func fixQuotes(ctx context.Context, items []item) (err error) {
+// fixQuotes rewrites double-quoted string literals in a schema with single quotes. It
+// relies on SQLite doing so when a column is renamed.
+func fixQuotes(ctx context.Context, objects []schemaObject) (err error) {
 	f, err := openSQLite("schema", "memory")
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.conn.Close()) }()
-	for _, it := range items {
-		_ = f.exec(it.sql) // it stays as it is, and the cluster reports why it fails
+	for _, obj := range objects {
+		_ = f.exec(obj.sql) // on failure it stays unchanged, and the cluster reports the error
 	}
-	const rename = "PRAGMA writable_schema=ON; CREATE TABLE " + ownTable + " (a); ALTER TABLE " + ownTable + " RENAME a TO b"
+	const rename = "PRAGMA writable_schema=ON; CREATE TABLE " + internalTable + " (a); ALTER TABLE " + internalTable + " RENAME a TO b"
 	if err := f.exec(rename); err != nil {
 		return err
 	}
@@ -66,19 +66,19 @@ func fixQuotes(ctx context.Context, items []item) (err error) {
 		}
 		fixed[[2]string{unquote(r[0]), unquote(r[1])}] = unquote(r[2])
 	}
-	for i, it := range items {
-		if sql := fixed[[2]string{it.kind, it.name}]; sql != "" {
-			items[i].sql = sql
+	for i, obj := range objects {
+		if sql := fixed[[2]string{obj.kind, obj.name}]; sql != "" {
+			objects[i].sql = sql
 		}
 	}
 	return nil
 }
 
-// chooseColumns adds the rowid to the columns of a table if inserting its rows would
-// number them differently. Otherwise its INSERTs need no names of columns.
-func (f *sqliteFile) chooseColumns(ctx context.Context, it item) {
-	t := it.table
-	if virtualTable.MatchString(it.sql) || t.name == sequenceTable {
+// chooseColumns adds the rowid to a table's columns if inserting its rows would renumber
+// them. Otherwise its INSERTs need no column list.
+func (f *sqliteFile) chooseColumns(ctx context.Context, obj schemaObject) {
+	t := obj.table
+	if virtualTable.MatchString(obj.sql) || t.name == sequenceTable {
 		return
 	}
 	name := literal(quote(t.name))
@@ -91,46 +91,46 @@ func (f *sqliteFile) chooseColumns(ctx context.Context, it item) {
 }
 
 // fullTextSettings returns the statements that configure a full-text table, if it is one.
-func (f *sqliteFile) fullTextSettings(ctx context.Context, it item) (settings []change) {
-	if !isFullText(it.sql) {
+func (f *sqliteFile) fullTextSettings(ctx context.Context, obj schemaObject) (settings []dumpStatement) {
+	if !isFullText(obj.sql) {
 		return nil
 	}
-	into := tableItem{name: it.name, columns: []string{it.name, "rank"}}
-	for r, err := range f.query(ctx, "SELECT k, v FROM "+sqlite3.QuoteIdentifier(it.name+"_config")+" WHERE k <> 'version'") {
+	into := schemaTable{name: obj.name, columns: []string{obj.name, "rank"}}
+	for r, err := range f.query(ctx, "SELECT k, v FROM "+sqlite3.QuoteIdentifier(obj.name+"_config")+" WHERE k <> 'version'") {
 		if err == nil { // otherwise the rows cannot be read either
-			settings = append(settings, change{sql: into.insert(), values: r})
+			settings = append(settings, dumpStatement{sql: into.insert(), values: r})
 		}
 	}
 	return settings
 }
 
-// insertsInParts returns the INSERTs for tables that are sorted by their foreign keys.
-// Rows that may refer to later ones go to a holding table without constraints. Once all
-// tables of a cycle are held, one transaction moves their rows.
-func (f *sqliteFile) insertsInParts(ctx context.Context, tables []*tableItem) iter.Seq2[change, error] {
+// insertsInParts returns the INSERTs for tables, which are in dependency order. Rows that
+// may reference later ones go to a holding table without constraints. Once all tables of
+// a cycle are held, one transaction moves their rows.
+func (f *sqliteFile) insertsInParts(ctx context.Context, tables []*schemaTable) iter.Seq2[dumpStatement, error] {
 	incomplete, unread := map[string]bool{}, map[string]bool{}
 	for _, t := range tables {
 		incomplete[foldName(t.name)], unread[foldName(t.name)] = true, true
 	}
-	var parts []iter.Seq2[change, error]
-	var held []*tableItem
+	var parts []iter.Seq2[dumpStatement, error]
+	var held []*schemaTable
 	var move []string
 	for i, t := range tables {
-		rows := f.rows(ctx, []*tableItem{t})
+		rows := f.rows(ctx, []*schemaTable{t})
 		delete(unread, foldName(t.name))
 		if !t.refersTo(incomplete) && !f.refersForward(ctx, t) {
 			delete(incomplete, foldName(t.name))
 			parts = append(parts, inserts(rows))
 		} else {
-			holding := &tableItem{name: fmt.Sprintf("_import_%d_%s", i, t.name), columns: t.columns}
+			holding := &schemaTable{name: fmt.Sprintf("_import_%d_%s", i, t.name), columns: t.columns}
 			name, columns := sqlite3.QuoteIdentifier(holding.name), strings.Join(quoteNames(t.columns), ",")
-			parts = append(parts, sequence([]change{{sql: "CREATE TABLE " + name + " (" + columns + ")"}}), insertsInto(holding, rows))
+			parts = append(parts, sequence([]dumpStatement{{sql: "CREATE TABLE " + name + " (" + columns + ")"}}), insertsInto(holding, rows))
 			held, move = append(held, t), append(move, t.insert()+" SELECT * FROM "+name, "DROP TABLE "+name)
 		}
-		if held != nil && !slices.ContainsFunc(held, func(t *tableItem) bool { return t.refersTo(unread) }) {
+		if held != nil && !slices.ContainsFunc(held, func(t *schemaTable) bool { return t.refersTo(unread) }) {
 			// The keys are checked at the end of the request. Deferring them instead would
 			// scan a child table for each row of its parent.
-			parts = append(parts, sequence([]change{{sql: "PRAGMA foreign_keys=OFF", then: move}}))
+			parts = append(parts, sequence([]dumpStatement{{sql: "PRAGMA foreign_keys=OFF", then: move}}))
 			for _, t := range held {
 				delete(incomplete, foldName(t.name))
 			}
@@ -140,8 +140,8 @@ func (f *sqliteFile) insertsInParts(ctx context.Context, tables []*tableItem) it
 	return concat(parts...)
 }
 
-// insertsInto returns the INSERTs of rows into another table than their own.
-func insertsInto(t *tableItem, rows iter.Seq2[tableRow, error]) iter.Seq2[change, error] {
+// insertsInto returns INSERTs that put rows into t instead of their own table.
+func insertsInto(t *schemaTable, rows iter.Seq2[tableRow, error]) iter.Seq2[dumpStatement, error] {
 	return inserts(func(yield func(tableRow, error) bool) {
 		for r, err := range rows {
 			if !yield(tableRow{t, r.values}, err) {
@@ -151,15 +151,15 @@ func insertsInto(t *tableItem, rows iter.Seq2[tableRow, error]) iter.Seq2[change
 	})
 }
 
-// refersTo reports whether a foreign key names another table that is in a set.
-func (t *tableItem) refersTo(tables map[string]bool) bool {
+// refersTo reports whether t has a foreign key to another table in the set.
+func (t *schemaTable) refersTo(tables map[string]bool) bool {
 	return slices.ContainsFunc(t.parents, func(parent string) bool {
 		return tables[foldName(parent)] && foldName(parent) != foldName(t.name)
 	})
 }
 
-// refersForward reports whether a row of a table may refer to a later one.
-func (f *sqliteFile) refersForward(ctx context.Context, t *tableItem) bool {
+// refersForward reports whether a row of t may reference a later row of t.
+func (f *sqliteFile) refersForward(ctx context.Context, t *schemaTable) bool {
 	name, table := literal(quote(t.name)), sqlite3.QuoteIdentifier(t.name)
 	joins := `SELECT group_concat(format('p."%w" = c."%w"', coalesce("to", (SELECT name FROM pragma_table_info(` + name + `) WHERE pk = seq + 1)), "from"), ' AND ')` +
 		` FROM pragma_foreign_key_list(` + name + `) WHERE "table" = ` + name + ` COLLATE NOCASE GROUP BY id`

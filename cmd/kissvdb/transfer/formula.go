@@ -3,8 +3,8 @@ package transfer
 import "strings"
 
 // A spreadsheet evaluates a cell that starts with one of formulaStarts. Export marks such
-// text with an apostrophe before it, and import removes the mark. Text that looks marked
-// already gets one more, so that it reads back as it was.
+// text with a leading apostrophe, and import removes the mark. Text that already looks
+// marked gets a second one, so that it round-trips.
 const (
 	formulaStarts = "=+-@\t\r"
 	formulaMark   = "'"
@@ -17,8 +17,8 @@ func needsMark(text string) bool {
 
 func isMarked(cell string) bool { return strings.HasPrefix(cell, formulaMark) && needsMark(cell) }
 
-// formulaUsage is the evidence of whether a file has marks. A program that marks formulas
-// marks all of them; in other files the apostrophes are text.
+// formulaUsage collects evidence of whether a file has marks. A program that marks
+// formulas marks all of them; in other files the apostrophes are text.
 type formulaUsage struct{ marked, unmarked bool }
 
 func (u *formulaUsage) add(cell string) {

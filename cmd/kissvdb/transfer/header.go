@@ -13,14 +13,14 @@ import (
 	"unicode/utf8"
 )
 
-// delimiters are what separates the cells of tables.
+// delimiters are the characters that delimiter detection tries.
 const delimiters = ",;\t|"
 
-// delimiterLine names the delimiter for Excel.
+// delimiterLine matches Excel's "sep=" line.
 var delimiterLine = regexp.MustCompile(`^(?i)sep=([,;\t|])[,;\t|]*\r?\n`)
 
-// chooseDelimiter returns the delimiter that divides the largest share of the records at
-// the head of a file into the same number of cells.
+// chooseDelimiter returns the delimiter given by an option or a "sep=" line, or else the
+// one that splits the largest share of the first records into equally many cells.
 func chooseDelimiter(head []byte, o *tableOptions) (string, error) {
 	switch named := o.delimiter; {
 	case named == `\t`, named == "tab":
@@ -33,14 +33,14 @@ func chooseDelimiter(head []byte, o *tableOptions) (string, error) {
 	if m := delimiterLine.FindSubmatch(head); m != nil {
 		return string(m[1]), nil
 	}
-	best, most, tie := ",", 0.0, false
+	best, bestShare, tie := ",", 0.0, false
 	for delimiter := range strings.SplitSeq(delimiters, "") {
 		switch width, share := shape(head, dialect{delimiter, o.quotes == quotesNone}); {
-		case width < 2, share < most:
-		case share == most:
+		case width < 2, share < bestShare:
+		case share == bestShare:
 			tie = true
 		default:
-			best, most, tie = delimiter, share, false
+			best, bestShare, tie = delimiter, share, false
 		}
 	}
 	if tie {
@@ -68,8 +68,8 @@ func shape(head []byte, d dialect) (width int, share float64) {
 	return 1, 0
 }
 
-// findHeader returns the record with the names of the columns; one without cells if the
-// file is empty. Above it there may be a title: lines with a single value.
+// findHeader returns the header record, which has no cells if the file is empty. It skips
+// a title: lines with a single value.
 func findHeader(in *recordReader, width int) (record, error) {
 	var first, previous record
 	for {
@@ -83,7 +83,8 @@ func findHeader(in *recordReader, width int) (record, error) {
 		switch filled := r.filled(); {
 		case filled == 0:
 		case filled == 1 && width > 1:
-			if previous = r; first.cells == nil && len(r.cells) == width {
+			previous = r
+			if first.cells == nil && len(r.cells) == width {
 				first = r
 			}
 			if width == 2 && len(r.cells) == 2 && r.cells[0].text() == "" { // an index and a column
@@ -110,8 +111,8 @@ func dataCell(r record) string {
 	return ""
 }
 
-// nameColumns sets the names of the columns, and finds the one with the ids. A column
-// without a name is called by its number if it has values, and is left out otherwise.
+// nameColumns sets the column names and finds the id column. An unnamed column is named
+// by its number if it has values, and is dropped otherwise.
 func (t *table) nameColumns(columns []column) error {
 	t.names = slices.Clone(t.columnNames)
 	for _, c := range t.header.cells {

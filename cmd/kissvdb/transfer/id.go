@@ -11,35 +11,35 @@ import (
 
 var errNoID = errors.New("has no id: --id-column names the column that has it")
 
-// identified sets the ids of rows.
-type identified struct {
-	rows
-	names  []string               // members that can have the id, the best first
-	apart  func(name string) bool // whether that member is removed from the data
-	prefix string                 // of new ids; "" = the rows have their own
-	n      int
+// An idReader sets the id of each row.
+type idReader struct {
+	rowReader
+	names    []string               // members that may hold the id, in order of preference
+	stripsID func(name string) bool // reports whether that member is removed from the data
+	prefix   string                 // of generated ids; "" = the rows have their own
+	n        int
 }
 
-func (in *identified) next() (row, error) {
-	r, err := in.rows.next()
+func (in *idReader) next() (row, error) {
+	r, err := in.rowReader.next()
 	in.n++
 	switch {
 	case err != nil, r.err != nil:
 	case in.prefix != "":
-		r.id = fmt.Sprintf("%s-%09d", in.prefix, in.n) // sorts in the order of the file
+		r.id = fmt.Sprintf("%s-%09d", in.prefix, in.n) // sorts in file order
 	case r.id == "":
 		r.err = in.identify(&r)
 	}
 	return r, err
 }
 
-func (in *identified) identify(r *row) (err error) {
+func (in *idReader) identify(r *row) (err error) {
 	i := r.find(in.names...)
 	if i < 0 || r.members[i].value.Kind() == 'n' {
 		return errNoID
 	}
 	r.id, err = idText(r.members[i].value)
-	if in.apart(r.members[i].name) {
+	if in.stripsID(r.members[i].name) {
 		r.members = slices.Delete(r.members, i, i+1)
 	}
 	return err
@@ -48,7 +48,7 @@ func (in *identified) identify(r *row) (err error) {
 // mongoWrappers are the types of MongoDB's Extended JSON that can be an id.
 var mongoWrappers = []string{"$oid", "$uuid", "$numberInt", "$numberLong", "$numberDouble", "$numberDecimal"}
 
-// idText returns a string, or a number as it is written.
+// idText returns an id as text: a string's contents, or a number as it is written.
 func idText(value jsontext.Value) (string, error) {
 	switch value.Kind() {
 	case '"':
@@ -62,7 +62,7 @@ func idText(value jsontext.Value) (string, error) {
 	return "", fmt.Errorf("the id is text or a number, not %s", clip(value))
 }
 
-// idLines has the line of each id that was written. It keeps only a hash of the id.
+// idLines maps each id written to its line. It stores only a hash of the id.
 type idLines struct {
 	seed  maphash.Seed
 	lines map[uint64]int

@@ -8,14 +8,14 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-// Import writes the rows of a file to a cluster.
+// An Import writes the rows of a file to a cluster.
 type Import struct {
 	Client *client.Client
 	Into   string // state, doc/NAME, vector/NAME, sql or sql/TABLE
-	File   string // - = Stdin
+	File   string // "-" = Stdin
 	Stdin  io.Reader
 
-	// What the file does not tell by itself. Empty = it does.
+	// These override what is detected from the file; empty = detect.
 	Format    string
 	Encoding  string
 	Delimiter string
@@ -25,15 +25,15 @@ type Import struct {
 	IDColumn  string // a name, or in a table a number from 1
 	Types     string // such as price=number,zip=text
 	Metric    string // of a new collection of vectors: cosine, which is the default, or dot
-	NewIDs    bool   // each row gets a new id
+	NewIDs    bool   // generate an id for each row
 	Plain     bool   // an apostrophe before a formula is text, not a mark
 
-	Resume bool      // continue an import of the same file that did not end
-	Report io.Writer // has notes, warnings, and a line for each row that is rejected
+	Resume bool      // continue an interrupted import of the same file
+	Report io.Writer // receives notes, warnings and a line for each rejected row
 	Bar    io.Writer // a terminal that shows the progress; nil = none
 }
 
-// Result is what an import has done. Each row counts once.
+// A Result counts the rows of an import. Each row counts once.
 type Result struct {
 	Written  int
 	Replaced int // by a later row with the same id
@@ -41,18 +41,18 @@ type Result struct {
 	Expired  int // rows whose expiry is in the past
 }
 
-// importer is a run of an Import.
+// An importer is the state of one run of an Import.
 type importer struct {
 	*Import
-	model    model
-	src      *source
-	at       *checkpoint
-	unit     string // what the positions of rows count: line, row or statement
-	notes    io.Writer
-	progress func()
+	model      model
+	src        *source
+	checkpoint *checkpoint
+	unit       string // what a row's position counts: line, row or statement
+	notes      io.Writer
+	progress   func()
 }
 
-// Run imports the file. Rows that are rejected are reported, and the others are written.
+// Run imports the file. It reports rejected rows and writes the others.
 func (im *Import) Run(ctx context.Context) (Result, error) {
 	bar := newBar(im.Bar, 0)
 	defer bar.clear()
@@ -72,15 +72,15 @@ func (im *Import) Run(ctx context.Context) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if run.at, err = openCheckpoint(im, run.src); err != nil {
+	if run.checkpoint, err = openCheckpoint(im, run.src); err != nil {
 		return Result{}, err
 	}
 	bar.size = run.src.size
-	run.progress = func() { bar.show(run.src.read, run.at.Written) }
+	run.progress = func() { bar.show(run.src.read, run.checkpoint.Written) }
 	if err := run.load(ctx, format); err != nil {
-		return run.at.Result, err
+		return run.checkpoint.Result, err
 	}
-	return run.at.Result, run.at.remove()
+	return run.checkpoint.Result, run.checkpoint.remove()
 }
 
 func (im *importer) load(ctx context.Context, format format) error {
@@ -108,10 +108,10 @@ func (im *importer) load(ctx context.Context, format format) error {
 }
 
 // open returns the rows of the file, with their ids.
-func (im *importer) open(format format) (in rows, err error) {
-	ids := &identified{names: im.model.ids(), apart: im.model.apart}
+func (im *importer) open(format format) (in rowReader, err error) {
+	ids := &idReader{names: im.model.ids(), stripsID: im.model.stripsID}
 	if im.NewIDs {
-		ids.names, ids.prefix = nil, im.at.idPrefix()
+		ids.names, ids.prefix = nil, im.checkpoint.idPrefix()
 	} else if im.IDColumn != "" && ids.names != nil {
 		ids.names = []string{im.IDColumn}
 	}
@@ -133,12 +133,12 @@ func (im *importer) open(format format) (in rows, err error) {
 	if err != nil || im.model.ids() == nil {
 		return in, err
 	}
-	ids.rows = in
+	ids.rowReader = in
 	return ids, nil
 }
 
-// openTable returns the rows of a table, and tells ids which column has them.
-func (im *importer) openTable(format format, ids *identified) (rows, error) {
+// openTable returns the rows of a table, and points ids at its id column.
+func (im *importer) openTable(format format, ids *idReader) (rowReader, error) {
 	o := &tableOptions{
 		delimiter: im.Delimiter, decimal: im.Decimal, quotes: im.Quotes, columnNames: splitNames(im.Columns), plain: im.Plain,
 		ids: ids.names, notes: im.notes, progress: im.progress,
@@ -165,7 +165,7 @@ func (im *importer) openTable(format format, ids *identified) (rows, error) {
 		ids.names = []string{t.names[t.id]}
 	}
 	if t.anonymousID {
-		ids.apart = func(string) bool { return true }
+		ids.stripsID = func(string) bool { return true }
 	}
 	return t, nil
 }

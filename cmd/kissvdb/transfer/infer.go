@@ -10,7 +10,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// columnType is what the cells of a column are. The empty one is unknown.
+// A columnType is the type of a column's cells; empty = unknown.
 type columnType string
 
 const (
@@ -19,7 +19,7 @@ const (
 	typeJSON   columnType = "json" // also TRUE, and numbers in the column's notation
 )
 
-// columnTypes is the value of --types. The empty name is for all other columns.
+// columnTypes is the value of --types. The empty name holds the default.
 type columnTypes map[string]columnType
 
 func parseTypes(list string) (columnTypes, error) {
@@ -45,15 +45,15 @@ func (t columnTypes) of(column string) columnType {
 	return t[""]
 }
 
-// reading is how the cells of a column are converted.
-type reading struct {
+// A conversion turns the cells of a column into JSON values.
+type conversion struct {
 	columnType
 	notation notation
-	verbatim bool // space around a cell is part of it
+	verbatim bool // keep leading and trailing space
 }
 
-// value converts a cell that is not empty. It returns nil if the cell has no value.
-func (r reading) value(cell string) (jsontext.Value, error) {
+// value converts a non-empty cell. It returns nil for a missing value.
+func (r conversion) value(cell string) (jsontext.Value, error) {
 	switch {
 	case !utf8.ValidString(cell):
 		return nil, fmt.Errorf("%s is not UTF-8", quote(cell))
@@ -77,69 +77,69 @@ func (r reading) value(cell string) (jsontext.Value, error) {
 	return nil, fmt.Errorf("%s is not a JSON value", quote(cell))
 }
 
-// inference decides how the columns of a table are read. In the order of precedence, a
-// type comes from --types, from the SQL table, or from the cells. A cell is converted
-// only if nothing is lost or the file leaves no doubt; otherwise there is a warning or
-// an error that names the option.
+// An inference chooses the conversion of each column. A type comes from --types, else
+// from the SQL table, else from the cells. A cell is converted silently only if that is
+// lossless or unambiguous; otherwise a warning or an error names the option that settles
+// it.
 type inference struct {
 	*tableOptions
-	evidence   []*column // those that may show the notation of the file
-	semicolons bool      // between the cells, as where decimal commas are common
+	evidence   []*column // columns that may reveal the file's notation
+	semicolons bool      // the delimiter is ";", as is usual with decimal commas
 }
 
-// read returns the reading of a column.
-func (f *inference) read(c *column, name string, isID bool) (reading, error) {
+// choose returns the conversion of a column.
+func (f *inference) choose(c *column, name string, isID bool) (conversion, error) {
 	given, declared := f.types.of(name), f.sql.column(name)
 	switch {
 	case given == typeText:
-		return reading{columnType: typeText, verbatim: true}, nil
+		return conversion{columnType: typeText, verbatim: true}, nil
 	case given != "":
 		in, err := f.notation(c, name)
-		return reading{columnType: given, notation: in}, err
+		return conversion{columnType: given, notation: in}, err
 	case declared.encodes(&c.json):
 		fmt.Fprintf(f.notes, "Column %s is read as JSON, as export writes it. --types %[1]s=text keeps its quotes.\n", name)
-		return reading{columnType: typeJSON}, nil
+		return conversion{columnType: typeJSON}, nil
 	case declared.columnType == typeText:
-		return reading{columnType: typeText, verbatim: true}, nil
+		return conversion{columnType: typeText, verbatim: true}, nil
 	case isID && c.json.numbers == c.json.cells:
-		return reading{columnType: typeJSON}, nil
+		return conversion{columnType: typeJSON}, nil
 	case declared.columnType == typeNumber && (c.mostlyNumbers(decimalPoint) || c.mostlyNumbers(decimalComma)):
 		in, err := f.notation(c, name)
 		if c.addresses > 0 {
 			f.warnSeparated(c, name, in)
 		}
-		if c.notations[in].odd.found() || c.gap.found() {
-			return reading{columnType: typeNumber, notation: in}, err
+		if c.notations[in].invalid.found() || c.placeholder.found() {
+			return conversion{columnType: typeNumber, notation: in}, err
 		}
-		return reading{columnType: typeJSON, notation: in}, err
+		return conversion{columnType: typeJSON, notation: in}, err
 	case isID:
-		if odd := c.notations[decimalPoint].odd; odd.found() && !c.textual(decimalPoint) { // such as a row of totals
-			fmt.Fprintf(f.notes, "warning: line %d, column %s: %s is not a number, so all ids are read as text: --types %[2]s=text confirms it\n", odd.line, name, clip(odd.cell))
+		if invalid := c.notations[decimalPoint].invalid; invalid.found() && !c.textual(decimalPoint) { // such as a row of totals
+			fmt.Fprintf(f.notes, "warning: line %d, column %s: %s is not a number, so all ids are read as text: --types %[2]s=text confirms it\n", invalid.line, name, clip(invalid.cell))
 		}
-		return reading{columnType: typeText}, nil
+		return conversion{columnType: typeText}, nil
 	case c.isText():
-		return reading{columnType: typeText}, nil
+		return conversion{columnType: typeText}, nil
 	}
 	return f.guess(c, name)
 }
 
-// guess returns the reading of a column that may have other values than text.
-func (f *inference) guess(c *column, name string) (reading, error) {
+// guess returns the conversion of a column that may hold values other than text.
+func (f *inference) guess(c *column, name string) (conversion, error) {
 	in, err := f.notation(c, name)
 	s := &c.notations[in]
-	odd := s.odd
-	if !odd.found() {
-		odd = c.gap
+	invalid := s.invalid
+	if !invalid.found() {
+		invalid = c.placeholder
 	}
 	switch {
 	case err != nil, c.textual(in):
-		return reading{columnType: typeText}, err
-	case odd.found():
-		return reading{}, fmt.Errorf("line %d, column %s: %s is not a number, but %s in line %d is: --types %[2]s=number or --types %[2]s=text says what the column has",
-			odd.line, name, odd.cell, s.first.cell, s.first.line)
+		return conversion{columnType: typeText}, err
+	case invalid.found():
+		return conversion{}, fmt.Errorf("line %d, column %s: %s is not a number, but %s in line %d is: --types %[2]s=number or --types %[2]s=text says what the column has",
+			invalid.line, name, invalid.cell, s.first.cell, s.first.line)
 	case f.sql != nil && s.long.found() && s.numbers == c.cells:
 		fmt.Fprintf(f.notes, "Column %s is read as text, because a number in SQL cannot keep all digits of %s.\n", name, s.long.cell)
-		return reading{columnType: typeText}, nil
+		return conversion{columnType: typeText}, nil
 	case s.separated.found() && !f.confirms(c, in):
 		f.warnSeparated(c, name, in)
 	case s.significantZero().found():
@@ -148,14 +148,14 @@ func (f *inference) guess(c *column, name string) (reading, error) {
 		n.fraction = strings.TrimRight(n.fraction, "0")
 		warnNumber(f.notes, at, name, n)
 	}
-	return reading{columnType: typeJSON, notation: in}, nil
+	return conversion{columnType: typeJSON, notation: in}, nil
 }
 
 // notation returns the notation of the numbers in a column.
 func (f *inference) notation(c *column, name string) (notation, error) {
 	point, comma := c.notations[decimalPoint].exclusive, c.notations[decimalComma].exclusive
 	if point == comma && c.ambiguous.found() {
-		point, comma = f.shown(decimalPoint, c), f.shown(decimalComma, c)
+		point, comma = f.implied(decimalPoint, c), f.implied(decimalComma, c)
 	}
 	switch cell := c.ambiguous.cell; {
 	case f.decimal == ",", f.decimal == "" && comma && !point:
@@ -167,15 +167,15 @@ func (f *inference) notation(c *column, name string) (notation, error) {
 	return decimalPoint, nil
 }
 
-// shown reports whether a column other than c shows a notation.
-func (f *inference) shown(in notation, c *column) bool {
-	return slices.ContainsFunc(f.evidence, func(other *column) bool { return other != c && other.shows(in) })
+// implied reports whether a column other than c implies the notation.
+func (f *inference) implied(in notation, c *column) bool {
+	return slices.ContainsFunc(f.evidence, func(other *column) bool { return other != c && other.implies(in) })
 }
 
-// confirms reports whether there is a second sign that the separators in a column are
-// those of numbers, and not of lists such as 101,102.
+// confirms reports whether there is further evidence that the separators in a column
+// belong to numbers, and not to lists such as 101,102.
 func (f *inference) confirms(c *column, in notation) bool {
-	return f.decimal != "" || c.notations[in].certain || f.shown(in, c) || f.semicolons && in == decimalComma
+	return f.decimal != "" || c.notations[in].certain || f.implied(in, c) || f.semicolons && in == decimalComma
 }
 
 func (f *inference) warnSeparated(c *column, name string, in notation) {
@@ -185,7 +185,7 @@ func (f *inference) warnSeparated(c *column, name string, in notation) {
 	}
 }
 
-func warnNumber(notes io.Writer, at place, name string, n number) {
+func warnNumber(notes io.Writer, at cellRef, name string, n number) {
 	fmt.Fprintf(notes, "warning: line %d, column %s: %s is read as the number %s: --types %[2]s=text keeps the cells as written, and --types %[2]s=number confirms it\n",
 		at.line, name, at.cell, n)
 }

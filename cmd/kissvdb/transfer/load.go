@@ -18,21 +18,21 @@ import (
 )
 
 // The cluster is stricter than the sqlite3 shell: it enforces foreign keys, has no
-// savepoints, and takes "text" for a name. So a script is first run in a temporary SQLite
-// file, which is then imported like any other. Only a script that needs the tables of
-// the cluster is sent as it is.
+// savepoints, and treats "text" as an identifier. So a script is first staged in a
+// temporary SQLite file, which is then imported like any other. Only a script that
+// depends on the cluster's tables is sent unchanged.
 
 const (
-	// maxScript is the size of a script that is sent as one request, so that it takes
-	// effect completely or not at all.
+	// maxScript is the size limit of a script that is sent as one request, and so is atomic.
 	maxScript = 8 << 20
-	// maxDump is the same for the dump of a file. It has room for one of such a script.
+	// maxDump is the same for the dump of a file. It leaves room for the dump of such a
+	// script.
 	maxDump = maxScript + maxScript/4
-	// maxStatement is the limit of the nodes for the text of a statement.
+	// maxStatement is the nodes' limit for the text of a statement.
 	maxStatement = 2 << 20
 )
 
-var errLarge = errors.New("the dump does not fit in a request")
+var errDumpTooLarge = errors.New("the dump does not fit in a request")
 
 // loadSQLite imports a SQLite file.
 func (im *importer) loadSQLite(ctx context.Context) error {
@@ -40,7 +40,7 @@ func (im *importer) loadSQLite(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := im.sendDump(ctx, f); !errors.Is(err, errLarge) {
+	if err := im.sendDump(ctx, f); !errors.Is(err, errDumpTooLarge) {
 		return err
 	}
 	return im.sendParts(ctx, f)
@@ -62,30 +62,30 @@ func (im *importer) loadScript(ctx context.Context) error {
 	case err != nil:
 		return err
 	case s == nil && !small:
-		return im.copy(ctx, effective{newScriptReader(im.src)})
+		return im.copy(ctx, writesOnly{newScriptReader(im.src)})
 	case s == nil:
 		return im.sendScript(ctx)
 	}
-	im.at.Staged = true
+	im.checkpoint.Staged = true
 	if small {
 		err := im.sendDump(ctx, s.file)
 		switch {
 		case err == nil:
-			im.at.Written = s.statements
+			im.checkpoint.Written = s.statements
 			return nil
 		case errors.Is(err, client.ErrSQLite): // the script may rely on the actions of foreign keys
 			if im.sendScript(ctx) == nil {
 				return nil
 			}
 			return err
-		case !errors.Is(err, errLarge):
+		case !errors.Is(err, errDumpTooLarge):
 			return err
 		case s.file.exists(ctx, "SELECT 1 FROM pragma_foreign_key_check"): // some parts would be refused
 			return im.sendScript(ctx)
 		}
 	}
-	if im.at.Rows == 0 {
-		im.at.Rejected = len(s.rejected)
+	if im.checkpoint.Rows == 0 {
+		im.checkpoint.Rejected = len(s.rejected)
 		for _, r := range s.rejected {
 			fmt.Fprintf(im.notes, "line %d: %v\n", r.line, r.err)
 		}
@@ -93,15 +93,15 @@ func (im *importer) loadScript(ctx context.Context) error {
 	return im.sendParts(ctx, s.file)
 }
 
-// sendDump imports a file in one request, or returns errLarge.
+// sendDump imports a file in one request, or returns errDumpTooLarge.
 func (im *importer) sendDump(ctx context.Context, f *sqliteFile) error {
 	var text strings.Builder
 	size := 0
-	err := encodeSQL(&text, func(yield func(change, error) bool) {
+	err := encodeSQL(&text, func(yield func(dumpStatement, error) bool) {
 		for c, err := range f.dump(ctx, false) {
-			c = change{sql: c.text()}
+			c = dumpStatement{sql: c.text()}
 			if size += len(c.sql); size > maxDump || len(c.sql) > maxStatement {
-				err = errLarge
+				err = errDumpTooLarge
 			}
 			if !yield(c, err) {
 				return
@@ -114,30 +114,30 @@ func (im *importer) sendDump(ctx context.Context, f *sqliteFile) error {
 	return im.run(ctx, text.String())
 }
 
-// sendParts imports a file in as many transactions as it takes.
+// sendParts imports a file in as many transactions as needed.
 func (im *importer) sendParts(ctx context.Context, f *sqliteFile) error {
 	next, stop := iter.Pull2(f.dump(ctx, true))
 	defer stop()
 	im.unit = "statement"
-	return im.copy(ctx, &changes{pull: next})
+	return im.copy(ctx, &dumpReader{pull: next})
 }
 
-// changes is the statements of a dump that is made while it is read.
-type changes struct {
-	pull func() (change, error, bool)
+// A dumpReader yields the statements of a dump as it is generated.
+type dumpReader struct {
+	pull func() (dumpStatement, error, bool)
 	n    int
 }
 
-func (c *changes) next() (row, error) {
-	change, err, ok := c.pull()
+func (c *dumpReader) next() (row, error) {
+	stmt, err, ok := c.pull()
 	if !ok {
 		return row{}, io.EOF
 	}
 	c.n++
-	return row{line: c.n, change: &change}, err
+	return row{line: c.n, stmt: &stmt}, err
 }
 
-// noOperation replaces a statement, so that errors have the numbers of the script.
+// noOperation replaces a skipped statement, so that errors keep the script's numbering.
 const noOperation = "PRAGMA defer_foreign_keys=OFF"
 
 // sendScript runs the script in the cluster, in one request.
@@ -151,19 +151,19 @@ func (im *importer) sendScript(ctx context.Context) error {
 		switch {
 		case err != nil:
 			return err
-		case hasNoEffect(r.change.sql):
-			r.change.sql = noOperation
-		case !utf8.ValidString(r.change.sql):
+		case hasNoEffect(r.stmt.sql):
+			r.stmt.sql = noOperation
+		case !utf8.ValidString(r.stmt.sql):
 			return fmt.Errorf("line %d: %w", r.line, errNotUTF8)
 		}
-		text.WriteString(r.change.sql + ";\n")
+		text.WriteString(r.stmt.sql + ";\n")
 	}
 	if text.Len() == 0 {
 		return nil
 	}
 	err := im.run(ctx, text.String())
 	if errors.Is(err, client.ErrSQLite) && strings.Contains(err.Error(), "FOREIGN KEY") && im.run(ctx, "PRAGMA defer_foreign_keys=ON;\n"+text.String()) == nil {
-		im.at.Written-- // rows came before those that they refer to
+		im.checkpoint.Written-- // do not count the PRAGMA
 		return nil
 	}
 	return err
@@ -172,26 +172,27 @@ func (im *importer) sendScript(ctx context.Context) error {
 func (im *importer) run(ctx context.Context, script string) error {
 	done, err := im.Client.Script(ctx, script, nil)
 	if err == nil {
-		im.at.Written = done.Statements
+		im.checkpoint.Written = done.Statements
 	}
 	return err
 }
 
-// staged is the result of a script in a temporary file.
+// staged is the result of running a script in a temporary file.
 type staged struct {
 	file       *sqliteFile
 	statements int
 	rejected   []row // INSERTs of a large script that violate a constraint
 }
 
-// stage runs the script in a temporary file. It returns nil if the script has to run in
-// the cluster: it refers to what is there, or fails, which the cluster then reports.
+// stage runs the script in a temporary file. It returns nil if the script must run in the
+// cluster, because it depends on existing tables, or fails with an error that the cluster
+// should report.
 func (im *importer) stage(ctx context.Context) (*staged, error) {
-	if im.at.resumed && !im.at.Staged {
+	if im.checkpoint.resumed && !im.checkpoint.Staged {
 		return nil, nil
 	}
 	var existing *regexp.Regexp
-	if !im.at.resumed {
+	if !im.checkpoint.resumed {
 		var err error
 		if existing, err = namesPattern(ctx, cluster{im.Client}); err != nil {
 			return nil, err
@@ -211,7 +212,7 @@ func (im *importer) stage(ctx context.Context) (*staged, error) {
 	if s.file, err = im.openSQLite(path, "rw"); err != nil {
 		return nil, err
 	}
-	if items, err := readSchema(ctx, s.file, ""); err != nil || len(items) == 0 {
+	if objects, err := readSchema(ctx, s.file, ""); err != nil || len(objects) == 0 {
 		return nil, ctx.Err()
 	}
 	return s, nil
@@ -243,7 +244,7 @@ func (im *importer) runLocally(ctx context.Context, path string, existing *regex
 			return nil, err
 		}
 		im.progress()
-		if last = r.change.sql; hasNoEffect(last) {
+		if last = r.stmt.sql; hasNoEffect(last) {
 			continue
 		}
 		if existing != nil && existing.MatchString(creation.FindString(last)) {
@@ -251,7 +252,7 @@ func (im *importer) runLocally(ctx context.Context, path string, existing *regex
 		}
 		switch r.err = f.exec(last); {
 		case r.err == nil:
-		case errors.Is(r.err, sqlite3.CONSTRAINT) && !r.vital() && im.src.size >= maxScript:
+		case errors.Is(r.err, sqlite3.CONSTRAINT) && !r.required() && im.src.size >= maxScript:
 			s.rejected = append(s.rejected, row{line: r.line, err: r.err})
 		case errors.Is(r.err, sqlite3.FULL), errors.Is(r.err, sqlite3.IOERR):
 			return nil, fmt.Errorf("%s: %w", path, r.err)
@@ -269,7 +270,7 @@ func (im *importer) runLocally(ctx context.Context, path string, existing *regex
 // empty.
 func namesPattern(ctx context.Context, db database) (*regexp.Regexp, error) {
 	var names []string
-	for r, err := range db.query(ctx, "SELECT name FROM sqlite_schema WHERE name NOT GLOB 'sqlite_*' AND name <> '"+ownTable+"'") {
+	for r, err := range db.query(ctx, "SELECT name FROM sqlite_schema WHERE name NOT GLOB 'sqlite_*' AND name <> '"+internalTable+"'") {
 		if err != nil {
 			return nil, err
 		}

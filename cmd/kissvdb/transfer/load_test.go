@@ -30,7 +30,7 @@ func selectText(t *testing.T, c *client.Client, query string) (text string) {
 	return text
 }
 
-// sqliteBytes returns the SQLite file that a script makes.
+// sqliteBytes returns the SQLite file that a script creates.
 func sqliteBytes(t *testing.T, script string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "a.db")
@@ -60,8 +60,9 @@ func dropAll(t *testing.T, c *client.Client) {
 	mustRun(t, c, script)
 }
 
-// TestScripts: scripts and files give what the sqlite3 shell makes of them.
+// TestScripts checks that scripts and files give the same result as in the sqlite3 shell.
 func TestScripts(t *testing.T) {
+	t.Parallel()
 	c := startSQL(t)
 	const (
 		family = "CREATE TABLE c (p REFERENCES p ON DELETE CASCADE); CREATE TABLE p (id INTEGER PRIMARY KEY);"
@@ -70,7 +71,7 @@ func TestScripts(t *testing.T) {
 			CREATE TRIGGER g AFTER INSERT ON t WHEN new.s = "b" BEGIN UPDATE t SET s = "it's"; END; INSERT INTO t VALUES ("a");`
 		latin = "CREATE TABLE t (s TEXT); INSERT INTO t VALUES (CAST(X'436166E9' AS TEXT));"
 	)
-	for _, tt := range []struct{ name, before, text, query, want, says string }{
+	for _, tt := range []struct{ name, before, text, query, want, message string }{
 		{"child first", "", "BEGIN; CREATE TABLE c (p REFERENCES p(id)); INSERT INTO c VALUES (1); CREATE TABLE p (id INTEGER PRIMARY KEY); INSERT INTO p VALUES (1); COMMIT;", "SELECT * FROM c, p", "[1 1]", ""},
 		{"child first into existing tables", family, "INSERT INTO c VALUES (1); INSERT INTO p VALUES (1);", "SELECT * FROM c, p", "[1 1]", ""},
 		{"replaced parent", "", family + "INSERT INTO p VALUES (1); INSERT INTO c VALUES (1); REPLACE INTO p VALUES (1);", "SELECT * FROM c", "[1]", ""},
@@ -96,15 +97,16 @@ func TestScripts(t *testing.T) {
 			mustRun(t, c, tt.before)
 		}
 		_, report := importText(t, c, "sql", "a.sql", tt.text, Import{})
-		if got := selectText(t, c, tt.query); got != tt.want || !says(report, tt.says) {
+		if got := selectText(t, c, tt.query); got != tt.want || !mentions(report, tt.message) {
 			t.Errorf("%s: %s, want %s\n%s", tt.name, got, tt.want, report)
 		}
 	}
 }
 
-// TestLargeDumpInAnyOrder: rows refer to later tables, to later rows, and to each other,
-// across the transactions of the import.
+// TestLargeDumpInAnyOrder imports rows that reference later tables, later rows and each
+// other, across transactions.
 func TestLargeDumpInAnyOrder(t *testing.T) {
+	t.Parallel()
 	const rows = 2*batchRows + 9
 	text := &bytes.Buffer{}
 	text.WriteString("PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n")
@@ -120,7 +122,7 @@ func TestLargeDumpInAnyOrder(t *testing.T) {
 	c := startSQL(t)
 	mustRun(t, c, "CREATE TABLE other (x)")
 	done, report := importText(t, c, "sql", "a.sql", text.String(), Import{})
-	if done.Rejected != 1 || !says(report, fmt.Sprintf("line %d: ", 6*rows+9)) || says(report, "error") {
+	if done.Rejected != 1 || !mentions(report, fmt.Sprintf("line %d: ", 6*rows+9)) || mentions(report, "error") {
 		t.Fatalf("%+v\n%.1000s", done, report)
 	}
 	for _, table := range []string{"child", "below", "hen", "egg", "ring", "parent"} {
@@ -133,9 +135,10 @@ func TestLargeDumpInAnyOrder(t *testing.T) {
 	}
 }
 
-// TestDumpOfTable: it has the keys, indexes, triggers and sequence of that table alone, and
-// the bytes of its texts.
+// TestDumpOfTable checks that a table's dump has only its own keys, indexes, triggers and
+// sequence, and preserves the bytes of its text.
 func TestDumpOfTable(t *testing.T) {
+	t.Parallel()
 	from, to := startSQL(t), startSQL(t)
 	mustRun(t, from, `CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT, s TEXT); CREATE INDEX i ON t (s);
 		CREATE TABLE u (id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO u VALUES (5);
@@ -147,7 +150,7 @@ func TestDumpOfTable(t *testing.T) {
 		t.Error(got)
 	}
 	var file, report bytes.Buffer
-	if _, err := (&Export{Client: from, From: "sql/t", File: "-", Stdout: &file, Report: &report}).Run(t.Context()); err != nil || !says(report.String(), "not UTF-8") {
+	if _, err := (&Export{Client: from, From: "sql/t", File: "-", Stdout: &file, Report: &report}).Run(t.Context()); err != nil || !mentions(report.String(), "not UTF-8") {
 		t.Errorf("as JSON: %v, %s", err, &report)
 	}
 	if _, err := (&Export{Client: from, From: "sql/none", File: "-", Stdout: &file, Format: "sql"}).Run(t.Context()); err == nil {

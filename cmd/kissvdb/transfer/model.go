@@ -14,13 +14,14 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-// model converts between rows and what a part of the store contains.
+// A model maps between rows and one kind of data in the store.
 type model interface {
-	// ids returns which columns can have the ids, the best first; nil = rows have none.
+	// ids returns the columns that may hold the id, in order of preference, or nil if rows
+	// have no id.
 	ids() []string
-	// apart reports whether the column with the ids is no part of the data.
-	apart(name string) bool
-	// prepare is called before rows are written.
+	// stripsID reports whether the named id column is removed from the data.
+	stripsID(name string) bool
+	// prepare is called before each batch is written.
 	prepare(ctx context.Context, c *client.Client, batch []row) error
 	// write adds the write of a row to a transaction. An error rejects the row.
 	write(b *batch, r row) error
@@ -30,15 +31,15 @@ type model interface {
 
 // clip shortens a value for a message.
 func clip[T ~string | ~[]byte](value T) string {
-	const most = 40
-	if len(value) > most {
-		return strings.ToValidUTF8(string(value[:most]), "") + "..."
+	const limit = 40
+	if len(value) > limit {
+		return strings.ToValidUTF8(string(value[:limit]), "") + "..."
 	}
 	return string(value)
 }
 
-// expiry returns the options of a write for an expires_at_ms. expired reports whether
-// that is in the past.
+// expiry converts an expires_at_ms to put options. expired reports whether it is in the
+// past.
 func expiry(value jsontext.Value) (options []client.PutOption, expired bool, err error) {
 	if value == nil {
 		return nil, false, nil
@@ -47,7 +48,7 @@ func expiry(value jsontext.Value) (options []client.PutOption, expired bool, err
 	return []client.PutOption{client.TTL(left)}, left <= 0, err
 }
 
-// timeLeft returns how long it is until an expires_at_ms.
+// timeLeft returns the time until an expires_at_ms.
 func timeLeft(value jsontext.Value) (time.Duration, error) {
 	ms, err := strconv.ParseInt(string(value), 10, 64)
 	if err != nil {
@@ -63,14 +64,14 @@ func appendExpiry(members []member, name string, at time.Time) []member {
 	return append(members, newMember(name, strconv.AppendInt(nil, at.UnixMilli(), 10)))
 }
 
-// errExpired is about a row whose time is over: there is nothing to write.
+// errExpired marks a row that has expired and is skipped.
 var errExpired = errors.New("expired")
 
-// keys is the keys of the store.
+// keys is the model of the key-value store.
 type keys struct{}
 
-func (keys) ids() []string     { return []string{"key"} }
-func (keys) apart(string) bool { return true }
+func (keys) ids() []string        { return []string{"key"} }
+func (keys) stripsID(string) bool { return true }
 
 func (keys) prepare(context.Context, *client.Client, []row) error { return nil }
 
@@ -79,7 +80,7 @@ func (keys) write(b *batch, r row) error {
 	if err != nil {
 		return err
 	}
-	r.take("revision") // as in answers of the API; the store counts its own
+	r.take("revision") // present in API responses; the store assigns its own
 	i := r.find("value")
 	switch {
 	case i < 0:
@@ -112,19 +113,19 @@ const (
 	documentPrefix = "doc:"
 )
 
-// documents is a collection of documents. A row is the document itself. Its id is in the
-// member _id, which is no part of the document, or in another, which is.
+// documents is the model of a document collection. A row is the document itself. Its id
+// is in the member _id, which is stripped, or in another member, which is kept.
 type documents struct{ name string }
 
-// Members of a row that are not of the document.
+// Members of a row that are not fields of the document.
 const (
 	idMember     = "_id"
-	wholeMember  = "_doc" // a document that has one of these members itself, or is no object
+	wholeMember  = "_doc" // wraps a document that has such a member itself, or is not an object
 	expiryMember = "_expires_at_ms"
 )
 
-func (*documents) ids() []string          { return []string{idMember, "id"} }
-func (*documents) apart(name string) bool { return name == idMember }
+func (*documents) ids() []string             { return []string{idMember, "id"} }
+func (*documents) stripsID(name string) bool { return name == idMember }
 
 func (*documents) prepare(context.Context, *client.Client, []row) error { return nil }
 
@@ -165,7 +166,8 @@ func (d *documents) read(ctx context.Context, c *client.Client) iter.Seq2[row, e
 	}
 }
 
-// documentMembers returns the members of a document, or the whole of it as one.
+// documentMembers returns the fields of a document, or a single wholeMember if they would
+// not round-trip.
 func documentMembers(doc []byte) []member {
 	members, err := parseObject(doc)
 	for _, m := range members {

@@ -16,16 +16,16 @@ import (
 	"strings"
 )
 
-// An .npy file is an array of NumPy: a header, which is a Python literal, and the values.
-// Each row is a vector. Ids and metadata are in a second file, whose lines belong to the
-// rows. Without that file, the ids are the numbers of the rows, from 0.
+// An .npy file is a NumPy array: a header, which is a Python literal, and the values.
+// Each row is a vector. Ids and metadata are in a sidecar file, with one line per row.
+// Without that file, the ids are the row numbers, from 0.
 
-// companion is what the name of the second file has after that of the array.
-const companion = ".jsonl"
+// sidecarSuffix is appended to the array's file name to name its sidecar.
+const sidecarSuffix = ".jsonl"
 
 const (
 	npyMagic     = "\x93NUMPY"
-	npyHeader    = 128 // bytes that an export uses for everything before the values
+	npyHeader    = 128 // size of the header that export writes
 	maxNPYHeader = 1 << 16
 	maxDimension = 1 << 16
 )
@@ -35,7 +35,7 @@ type npyShape struct {
 	rows, columns int64
 	size          int // bytes of a value
 	value         func([]byte) float64
-	byColumns     bool // as transposed arrays and those of pandas are saved
+	columnMajor   bool // column-major, as transposed arrays and those from pandas are saved
 }
 
 var npyFields = regexp.MustCompile(`'(descr|fortran_order|shape)': *(?:'([^']*)'|(True|False)|\(([\d, ]*)\))`)
@@ -72,7 +72,7 @@ func parseNPYHeader(header string) (*npyShape, error) {
 	if fields["fortran_order"] == "" {
 		return nil, errors.New("the header does not tell the order of the values")
 	}
-	shape := &npyShape{byColumns: fields["fortran_order"] == "True"}
+	shape := &npyShape{columnMajor: fields["fortran_order"] == "True"}
 	lengths := strings.Split(strings.TrimRight(fields["shape"], ", "), ",")
 	var err [2]error
 	if len(lengths) == 2 {
@@ -88,7 +88,8 @@ func parseNPYHeader(header string) (*npyShape, error) {
 	return shape, nil
 }
 
-// npyType returns how values of a type such as <f4 are read; nil if they are not.
+// npyType returns the size and the decoder of a dtype such as <f4. The decoder is nil if
+// the type is not supported.
 func npyType(descr string) (size int, value func([]byte) float64) {
 	if descr == "" {
 		return 0, nil
@@ -99,7 +100,7 @@ func npyType(descr string) (size int, value func([]byte) float64) {
 	}
 	switch descr[1:] {
 	case "f2":
-		return 2, func(b []byte) float64 { return half(order.Uint16(b)) }
+		return 2, func(b []byte) float64 { return float16(order.Uint16(b)) }
 	case "f4":
 		return 4, func(b []byte) float64 { return float64(math.Float32frombits(order.Uint32(b))) }
 	case "f8":
@@ -112,8 +113,8 @@ func npyType(descr string) (size int, value func([]byte) float64) {
 	return 0, nil
 }
 
-// half returns the value of a float16.
-func half(bits uint16) float64 {
+// float16 decodes an IEEE 754 half-precision number.
+func float16(bits uint16) float64 {
 	exponent, fraction := int(bits>>10&0x1f), float64(bits&0x3ff)
 	value := math.Ldexp(fraction+1024, exponent-25)
 	switch {
@@ -132,11 +133,11 @@ func half(bits uint16) float64 {
 
 // npyRows reads the vectors of an array.
 type npyRows struct {
-	shape  *npyShape
-	values io.Reader // row by row
-	buffer []byte
-	row    int64
-	others *jsonLines // ids and metadata; nil = there are none
+	shape   *npyShape
+	values  io.Reader // row by row
+	buffer  []byte
+	row     int64
+	sidecar *jsonLines // ids and metadata; nil = none
 }
 
 func openNPY(src *source, path string) (*npyRows, error) {
@@ -146,17 +147,17 @@ func openNPY(src *source, path string) (*npyRows, error) {
 		return nil, err
 	}
 	n := &npyRows{shape: shape, buffer: make([]byte, shape.columns*int64(shape.size))}
-	if shape.byColumns && shape.columns > 0 {
+	if shape.columnMajor && shape.columns > 0 {
 		stored := io.NewSectionReader(src.file, src.read, src.size-src.read)
 		if stored.Size()/int64(len(n.buffer)) < shape.rows {
 			return nil, errors.New("the file is cut off")
 		}
-		values = &counter{&transposed{stored: stored, shape: shape, step: transposeBytes}, &src.read}
+		values = &counter{&transposer{stored: stored, shape: shape, step: transposeBytes}, &src.read}
 	}
 	n.values = bufio.NewReaderSize(values, headBytes)
-	if others, err := os.Open(path + companion); err == nil {
-		src.closers = append(src.closers, others.Close)
-		n.others = &jsonLines{text: bufio.NewReaderSize(others, headBytes)}
+	if sidecar, err := os.Open(path + sidecarSuffix); err == nil {
+		src.closers = append(src.closers, sidecar.Close)
+		n.sidecar = &jsonLines{text: bufio.NewReaderSize(sidecar, headBytes)}
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
@@ -165,9 +166,9 @@ func openNPY(src *source, path string) (*npyRows, error) {
 
 func (n *npyRows) next() (row, error) {
 	if n.row == n.shape.rows {
-		if n.others != nil {
-			if _, err := n.others.next(); !errors.Is(err, io.EOF) {
-				return row{}, errors.Join(err, fmt.Errorf("%s has more lines than the array has rows", companion))
+		if n.sidecar != nil {
+			if _, err := n.sidecar.next(); !errors.Is(err, io.EOF) {
+				return row{}, errors.Join(err, fmt.Errorf("%s has more lines than the array has rows", sidecarSuffix))
 			}
 		}
 		return row{}, io.EOF
@@ -176,12 +177,12 @@ func (n *npyRows) next() (row, error) {
 		return row{}, fmt.Errorf("row %d: the file is cut off: %w", n.row, err)
 	}
 	r := row{line: int(n.row)}
-	if n.others == nil {
+	if n.sidecar == nil {
 		r.id = strconv.FormatInt(n.row, 10)
 	} else {
-		other, err := n.others.next()
+		other, err := n.sidecar.next()
 		if errors.Is(err, io.EOF) {
-			err = fmt.Errorf("%s has fewer lines than the array has rows", companion)
+			err = fmt.Errorf("%s has fewer lines than the array has rows", sidecarSuffix)
 		}
 		if err != nil {
 			return row{}, err
@@ -197,21 +198,21 @@ func (n *npyRows) next() (row, error) {
 	return r, nil
 }
 
-// transposeBytes is how much of an array that is stored by columns is in memory.
+// transposeBytes is how much of a column-major array is buffered.
 const transposeBytes = 16 << 20
 
-// transposed reads an array that is stored by columns, row by row.
-type transposed struct {
+// A transposer reads a column-major array in row-major order.
+type transposer struct {
 	stored io.ReaderAt
 	shape  *npyShape
 	step   int64 // bytes to read at once, at least a row
-	row    int64 // the first that was not read
+	row    int64 // the first row not yet read
 	buffer []byte
-	left   []byte // of buffer
+	left   []byte // unread part of buffer
 }
 
 // Read implements io.Reader.
-func (t *transposed) Read(p []byte) (int, error) {
+func (t *transposer) Read(p []byte) (int, error) {
 	if len(t.left) == 0 {
 		if err := t.fill(); err != nil {
 			return 0, err
@@ -222,7 +223,7 @@ func (t *transposed) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-func (t *transposed) fill() error {
+func (t *transposer) fill() error {
 	size := int64(t.shape.size)
 	width := t.shape.columns * size
 	rows := min(t.step/width, t.shape.rows-t.row)
@@ -243,10 +244,10 @@ func (t *transposed) fill() error {
 	return nil
 }
 
-// encodeNPY writes vectors as an array, and the rest of the rows to others.
-func encodeNPY(f *os.File, others io.Writer, data iter.Seq2[row, error]) error {
-	out, lines := bufio.NewWriterSize(f, headBytes), bufio.NewWriterSize(others, headBytes)
-	_, _ = out.Write(make([]byte, npyHeader)) // out keeps the error
+// encodeNPY writes the vectors to f as an array, and the other members to sidecar.
+func encodeNPY(f *os.File, sidecar io.Writer, data iter.Seq2[row, error]) error {
+	out, lines := bufio.NewWriterSize(f, headBytes), bufio.NewWriterSize(sidecar, headBytes)
+	_, _ = out.Write(make([]byte, npyHeader)) // bufio.Writer errors are sticky
 	rows, columns := 0, 0
 	var buffer []byte
 	for r, err := range data {

@@ -23,7 +23,7 @@ var numberSyntax = [...]*regexp.Regexp{
 	decimalComma: regexp.MustCompile(`^([-+−]?)(\d*|[1-9]\d{0,2}(?:(?:\.\d{3})+|(?:['’\x{a0}\x{202f}]\d{3})+|(?: \d{3})+))(?:,(\d+))?([eE][-+]?\d+)?$`),
 }
 
-// number is the parts of a number, as they are written.
+// A number holds the parts of a numeric cell, as written.
 type number struct{ sign, integer, fraction, exponent string }
 
 func parseNumber(cell string, n notation) (number, bool) {
@@ -64,7 +64,7 @@ func (n number) String() string {
 	return text + n.exponent
 }
 
-// fitsSQL reports whether an INTEGER or a REAL keeps all digits of a JSON number.
+// fitsSQL reports whether an INTEGER or a REAL preserves all digits of a JSON number.
 func fitsSQL(number string) bool {
 	if !strings.ContainsAny(number, ".eE") {
 		_, err := strconv.ParseInt(number, 10, 64)

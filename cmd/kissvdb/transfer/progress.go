@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// bar shows the progress on a terminal, in one line.
+// A bar is a one-line progress display on a terminal.
 type bar struct {
 	out   io.Writer // nil = nothing is shown
 	size  int64     // 0 = unknown
-	began time.Time
+	start time.Time
 	last  time.Time
 }
 
@@ -21,16 +21,16 @@ const (
 	clearLine   = "\r\x1b[K"
 )
 
-func newBar(out io.Writer, size int64) *bar { return &bar{out: out, size: size, began: time.Now()} }
+func newBar(out io.Writer, size int64) *bar { return &bar{out: out, size: size, start: time.Now()} }
 
-// show shows how many bytes of the file are read, and how many rows are done. Without
-// rows, the file is only examined.
+// show displays the bytes read and the rows done. Zero rows means that the file is still
+// being scanned.
 func (b *bar) show(read int64, rows int) {
 	if b.out == nil || time.Since(b.last) < barInterval {
 		return
 	}
 	b.last = time.Now()
-	speed := float64(rows) / time.Since(b.began).Seconds()
+	speed := float64(rows) / time.Since(b.start).Seconds()
 	line := fmt.Sprintf("%d rows, %.0f per second", rows, speed)
 	if rows == 0 {
 		line = "examining the file"
@@ -57,7 +57,7 @@ func (a aboveBar) Write(p []byte) (int, error) {
 	return a.w.Write(p)
 }
 
-// clear makes room for other text.
+// clear erases the bar.
 func (b *bar) clear() {
 	if b.out != nil && !b.last.IsZero() {
 		fmt.Fprint(b.out, clearLine)

@@ -29,9 +29,9 @@ func newRand(t *testing.T) *rand.Rand {
 
 func pick[T any](r *rand.Rand, from []T) T { return from[r.IntN(len(from))] }
 
-// anyColumn returns a few JSON values. Types are inferred for whole columns, so it is the
-// small sets of similar values that are hard.
-func anyColumn(r *rand.Rand) (values []string) {
+// randomColumn returns a few JSON values. Types are inferred per column, so small sets of
+// similar values are the hard case.
+func randomColumn(r *rand.Rand) (values []string) {
 	kind := r.IntN(8)
 	for range 1 + r.IntN(3) {
 		switch {
@@ -48,11 +48,11 @@ func anyColumn(r *rand.Rand) (values []string) {
 	return values
 }
 
-// anyObjects returns objects by id, with some of the names.
-func anyObjects(r *rand.Rand, names []string) map[string][]member {
+// randomObjects returns objects by id, each with some of the names.
+func randomObjects(r *rand.Rand, names []string) map[string][]member {
 	columns := map[string][]string{}
 	for range r.IntN(5) {
-		columns[pick(r, names)] = anyColumn(r)
+		columns[pick(r, names)] = randomColumn(r)
 	}
 	objects := map[string][]member{}
 	for i := range 1 + r.IntN(5) {
@@ -70,7 +70,7 @@ func anyObjects(r *rand.Rand, names []string) map[string][]member {
 	return objects
 }
 
-// sorted returns rows as texts that are equal if the rows have the same members.
+// sorted returns rows in a canonical form for comparison.
 func sorted(t *testing.T, rows iter.Seq2[row, error]) (all []string) {
 	t.Helper()
 	for r, err := range rows {
@@ -84,13 +84,14 @@ func sorted(t *testing.T, rows iter.Seq2[row, error]) (all []string) {
 	return all
 }
 
-// TestTablesReadBack writes many random tables, and reads them as the same rows. A
-// spreadsheet would run none of their cells.
-func TestTablesReadBack(t *testing.T) {
+// TestTablesRoundTrip writes random tables and reads back the same rows. No cell may be a
+// spreadsheet formula.
+func TestTablesRoundTrip(t *testing.T) {
+	t.Parallel()
 	r := newRand(t)
 	for range 1500 {
 		var data []row
-		for id, members := range anyObjects(r, []string{"a", "b", "price", "=name", "'-name", "a,b", "7", "a\nb"}) {
+		for id, members := range randomObjects(r, []string{"a", "b", "price", "=name", "'-name", "a,b", "7", "a\nb"}) {
 			data = append(data, row{members: append([]member{newMember("id", quote(id))}, members...)})
 		}
 		all := func(yield func(row, error) bool) {
@@ -146,9 +147,10 @@ func copyThrough(t *testing.T, from *client.Client, what string, to *client.Clie
 	return string(text)
 }
 
-// TestModelsReadBack exports random keys, documents and vectors in every format, imports
+// TestModelsRoundTrip exports random keys, documents and vectors in every format, imports
 // them into another cluster, and compares.
-func TestModelsReadBack(t *testing.T) {
+func TestModelsRoundTrip(t *testing.T) {
+	t.Parallel()
 	from, to, r := start(t), start(t), newRand(t)
 	check := func(what string, formats []format, erase func() error) {
 		m, _ := chooseModel(what, "", io.Discard)
@@ -181,8 +183,8 @@ func TestModelsReadBack(t *testing.T) {
 			t.Fatal(err)
 		}
 		var tx client.Tx
-		values := anyColumn(r)
-		for id, members := range anyObjects(r, []string{"id", "ID", "name", "_id", "_doc", "Größe", " x", "", "value", "key", "meta", "=a"}) {
+		values := randomColumn(r)
+		for id, members := range randomObjects(r, []string{"id", "ID", "name", "_id", "_doc", "Größe", " x", "", "value", "key", "meta", "=a"}) {
 			doc := json.RawMessage(appendObject(nil, members))
 			if r.IntN(10) == 0 {
 				doc = json.RawMessage(pick(r, values))
@@ -203,9 +205,10 @@ func TestModelsReadBack(t *testing.T) {
 	}
 }
 
-// TestSQLReadsBack does the same for tables with every kind of declaration. The rows go
-// into an equal table and into a new one.
-func TestSQLReadsBack(t *testing.T) {
+// TestSQLRoundTrip does the same for tables with every kind of declaration. The rows are
+// imported into an identical table and into a new one.
+func TestSQLRoundTrip(t *testing.T) {
+	t.Parallel()
 	from, to, r := startSQL(t), startSQL(t), newRand(t)
 	others := []string{"NULL", "NULL", "NULL", "7", "-7", "7.0", "1.234", "-0.1", "1e300", "9e999", "-9e999", "9223372036854775807", "X''", "X'00ff'"}
 	for range 12 {

@@ -10,35 +10,35 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// row is one record of a file or of the store: a JSON object.
+// A row is one record of a file or of the store: a JSON object.
 type row struct {
 	line    int    // where it starts in the file
-	id      string // of a row that is imported; "" = it has none
+	id      string // of an imported row; "" = none
 	members []member
-	columns []string  // of the table that the row is from; nil = it is from none
-	vector  []float32 // a member that is not needed as text
-	change  *change   // instead of members: a statement of a dump
-	err     error     // why the row cannot be used; the next ones can
+	columns []string       // of the table that the row comes from; nil = not from a table
+	vector  []float32      // kept in binary form, outside members
+	stmt    *dumpStatement // instead of members: a statement of a dump
+	err     error          // why this row is rejected; later rows are not affected
 }
 
-// member is a name with its value.
+// A member is a name and value of a JSON object.
 type member struct {
 	name   string
-	quoted jsontext.Value // the name, as it is written
+	quoted jsontext.Value // the name as it is written
 	value  jsontext.Value
 }
 
 func newMember(name string, value jsontext.Value) member { return member{name, quote(name), value} }
 
-// rows is a sequence of rows. At the end, next returns io.EOF.
-type rows interface{ next() (row, error) }
+// A rowReader yields rows. At the end, next returns io.EOF.
+type rowReader interface{ next() (row, error) }
 
-// size returns about how many bytes a row takes in a request.
+// size estimates the bytes that the row adds to a request.
 func (r *row) size() int {
 	n := 6 * len(r.vector)
-	if r.change != nil {
-		n += len(r.change.sql)
-		for _, value := range r.change.values {
+	if r.stmt != nil {
+		n += len(r.stmt.sql)
+		for _, value := range r.stmt.values {
 			n += len(value)
 		}
 	}
@@ -48,8 +48,8 @@ func (r *row) size() int {
 	return n
 }
 
-// take removes the first of the named members that exists, and returns its value; nil if
-// there is none, or null.
+// take removes the first of the named members that exists and returns its value, or nil
+// if it is missing or null.
 func (r *row) take(names ...string) jsontext.Value {
 	i := r.find(names...)
 	if i < 0 {
@@ -63,18 +63,18 @@ func (r *row) take(names ...string) jsontext.Value {
 	return value
 }
 
-// find returns the place of the first of the named members that exists, or -1.
+// find returns the index of the first of the named members that exists, or -1.
 func (r *row) find(names ...string) int {
 	return find(len(r.members), func(i int) string { return r.members[i].name }, names)
 }
 
-// findColumn returns the place of the first of the wanted columns that exists, or -1.
+// findColumn returns the index of the first of the wanted columns that exists, or -1.
 func findColumn(names []string, wanted ...string) int {
 	return find(len(names), func(i int) string { return names[i] }, wanted)
 }
 
-// find returns the place of the first wanted name among n others, or -1. A name with
-// other upper and lower case letters counts if the exact one is absent.
+// find returns the index of the first wanted name among n names, or -1. For each wanted
+// name, an exact match is preferred to a case-insensitive one.
 func find(n int, name func(int) string, wanted []string) int {
 	for _, want := range wanted {
 		for _, same := range []func(a, b string) bool{func(a, b string) bool { return a == b }, strings.EqualFold} {
@@ -100,9 +100,9 @@ func appendObject(dst []byte, members []member) []byte {
 	return append(dst, '}')
 }
 
-// quote returns a text as a JSON string.
+// quote returns text as a JSON string.
 func quote(text string) jsontext.Value {
-	quoted, _ := jsontext.AppendQuote(nil, text) // the error is about wrong bytes, which are replaced
+	quoted, _ := jsontext.AppendQuote(nil, text) // the only error is invalid UTF-8, which is replaced
 	return quoted
 }
 
@@ -112,7 +112,7 @@ func unquote(value jsontext.Value) string {
 	return string(text)
 }
 
-var errNoObject = errors.New("is not a JSON object")
+var errNotObject = errors.New("is not a JSON object")
 
 // parseObject returns the members of a JSON object.
 func parseObject(text []byte) ([]member, error) {
@@ -133,7 +133,7 @@ func readObject(d *jsontext.Decoder) ([]member, error) {
 		if err := d.SkipValue(); err != nil {
 			return nil, err
 		}
-		return nil, errNoObject
+		return nil, errNotObject
 	}
 	if _, err := d.ReadToken(); err != nil {
 		return nil, err

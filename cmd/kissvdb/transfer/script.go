@@ -18,14 +18,14 @@ var (
 	with      = regexp.MustCompile(`(?i)^WITH\b`)
 	writeVerb = regexp.MustCompile(`(?i)\b(INSERT|REPLACE|UPDATE|DELETE)\b`)
 	vacuum    = regexp.MustCompile(`(?i)^VACUUM(\s+main)?$`)
-	// Statements around a dump. Its transactions are those of the import.
-	bracket = regexp.MustCompile(`(?i)^(BEGIN|COMMIT|END)\b|^PRAGMA\s+foreign_keys\b`)
+	// Statements that enclose a dump. The import uses its own transactions.
+	dumpFraming = regexp.MustCompile(`(?i)^(BEGIN|COMMIT|END)\b|^PRAGMA\s+foreign_keys\b`)
 	// Commands of the sqlite3 shell that only affect what it prints.
 	displayCommand = regexp.MustCompile(`^\.(bail|changes|databases|echo|eqp|explain|headers?|indexes|mode|nullvalue|print|schema|separator|show|stats|tables|timeout|timer|width)\b`)
 	exitCommand    = regexp.MustCompile(`^\.(exit|quit)\b`)
 )
 
-// hasNoEffect reports whether a statement leaves the data as it is.
+// hasNoEffect reports whether a statement leaves the data unchanged.
 func hasNoEffect(sql string) bool {
 	return query.MatchString(sql) || vacuum.MatchString(sql) || with.MatchString(sql) && !writeVerb.MatchString(sql)
 }
@@ -54,17 +54,18 @@ func (s *scriptReader) next() (row, error) {
 	return r, nil
 }
 
-// sentinel is a statement that follows a part of a text. It is found there only if the
-// part ends between two statements.
+// sentinel is appended to a chunk of a script. It parses as a statement of its own only
+// if the chunk ends between two statements.
 const sentinel = "SELECT 'the part ends here'"
 
-// split reads the next part of the text, of complete statements.
+// split reads the next chunk of complete statements.
 func (s *scriptReader) split() error {
 	var part []byte
 	for enough := headBytes; ; {
 		line, err := s.readLine(part)
 		part = append(part, line...)
-		if s.ended = errors.Is(err, io.EOF); err != nil && !s.ended {
+		s.ended = errors.Is(err, io.EOF)
+		if err != nil && !s.ended {
 			return fmt.Errorf("line %d: %w", s.line+bytes.Count(part, []byte("\n")), err)
 		}
 		if !s.ended && len(part) <= maxRecord && (len(part) < enough || !bytes.HasSuffix(bytes.TrimSpace(line), []byte(";"))) {
@@ -77,7 +78,7 @@ func (s *scriptReader) split() error {
 			for _, statement := range found[:last] {
 				start := at + bytes.Index(part[at:], statement.SQL)
 				s.line += bytes.Count(part[at:start], []byte("\n"))
-				s.ready = append(s.ready, row{line: s.line, change: &change{sql: string(statement.SQL)}})
+				s.ready = append(s.ready, row{line: s.line, stmt: &dumpStatement{sql: string(statement.SQL)}})
 				at = start + len(statement.SQL)
 				s.line += bytes.Count(statement.SQL, []byte("\n"))
 			}
@@ -91,8 +92,8 @@ func (s *scriptReader) split() error {
 	}
 }
 
-// readLine returns the line that follows part. A command of the shell becomes an empty
-// line.
+// readLine returns the line that follows part. A display command of the sqlite3 shell
+// becomes an empty line.
 func (s *scriptReader) readLine(part []byte) ([]byte, error) {
 	line, err := readLine(s.text)
 	switch {
@@ -110,27 +111,26 @@ func (s *scriptReader) readLine(part []byte) ([]byte, error) {
 	return nil, fmt.Errorf("%s is a command of the sqlite3 shell: run the script there, and import its database", clip(bytes.TrimSpace(line)))
 }
 
-// betweenStatements reports whether a text ends after a statement, outside a comment.
+// betweenStatements reports whether part ends after a statement, outside a comment.
 func betweenStatements(part []byte) bool {
 	return sqlite.Complete(string(part)) && !sqlite.Complete(string(part)+"x")
 }
 
-// effective is the statements of a script that are sent when it is imported in parts.
-type effective struct{ script rows }
+// writesOnly filters a script down to the statements that a multi-part import sends.
+type writesOnly struct{ script rowReader }
 
-func (e effective) next() (row, error) {
+func (e writesOnly) next() (row, error) {
 	r, err := e.script.next()
-	for err == nil && (bracket.MatchString(r.change.sql) || hasNoEffect(r.change.sql)) {
+	for err == nil && (dumpFraming.MatchString(r.stmt.sql) || hasNoEffect(r.stmt.sql)) {
 		r, err = e.script.next()
 	}
-	if err == nil && !utf8.ValidString(r.change.sql) {
+	if err == nil && !utf8.ValidString(r.stmt.sql) {
 		r.err = errNotUTF8
 	}
 	return r, err
 }
 
-// vital reports whether an import cannot go on without a row: it makes a table, for
-// example.
-func (r *row) vital() bool {
-	return r.change != nil && r.change.values == nil && !insertion.MatchString(r.change.sql)
+// required reports whether the import must stop if the row fails, as for a CREATE TABLE.
+func (r *row) required() bool {
+	return r.stmt != nil && r.stmt.values == nil && !insertion.MatchString(r.stmt.sql)
 }

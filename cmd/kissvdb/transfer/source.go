@@ -20,19 +20,19 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// source is a file that can be read several times, as UTF-8 whatever its encoding.
+// A source is an input file that can be read repeatedly, as bytes or decoded to UTF-8.
 type source struct {
-	file     *os.File // may be a temporary one with the content
+	file     *os.File // possibly a temporary copy
 	size     int64
-	origin   fs.FileInfo // of the named file; nil = it is a stream
+	origin   fs.FileInfo // of the named file; nil for a stream
 	unpacked bool
-	closers  []func() error    // of all that was opened to read it
+	closers  []func() error    // run in reverse order by close
 	charset  encoding.Encoding // nil = UTF-8
-	read     int64             // bytes of the file that the newest reader has taken
+	read     int64             // bytes consumed by the latest reader
 }
 
-// openSource opens a file. The standard input, a pipe and the content of a compressed
-// file are copied to a temporary file first.
+// openSource opens a file. Standard input, a pipe or the content of a compressed file is
+// first copied to a temporary file.
 func openSource(path string, stdin io.Reader) (*source, error) {
 	s := &source{}
 	err := s.open(path, stdin)
@@ -75,7 +75,7 @@ func (s *source) close() {
 	}
 }
 
-// bytes returns a reader of the file as it is.
+// bytes returns a reader of the raw file.
 func (s *source) bytes() io.Reader {
 	s.read = 0
 	return &counter{io.NewSectionReader(s.file, 0, s.size), &s.read}
@@ -106,21 +106,21 @@ func (s *source) text() *bufio.Reader {
 	head, _ := text.Peek(headBytes)
 	first, _, _ := bytes.Cut(head, []byte("\n"))
 	if bytes.Contains(first, []byte("\r")) && bytes.Count(head, []byte("\r")) > bytes.Count(head, []byte("\n")) && !bytes.Contains(head, []byte("\r\n")) {
-		return bufio.NewReaderSize(&oldMac{text}, headBytes) // lines that end as on old Macs
+		return bufio.NewReaderSize(&crToLF{text}, headBytes) // classic Mac OS line endings
 	}
 	return text
 }
 
 const (
 	byteOrderMark = "\uFEFF"
-	headBytes     = 64 << 10 // by which the form of a file is judged
+	headBytes     = 64 << 10 // size of the sample from which a file's format is detected
 )
 
-// oldMac replaces carriage returns by line feeds.
-type oldMac struct{ io.Reader }
+// crToLF replaces carriage returns with line feeds.
+type crToLF struct{ io.Reader }
 
 // Read implements io.Reader.
-func (m *oldMac) Read(p []byte) (int, error) {
+func (m *crToLF) Read(p []byte) (int, error) {
 	n, err := m.Reader.Read(p)
 	for i, b := range p[:n] {
 		if b == '\r' {
@@ -132,8 +132,8 @@ func (m *oldMac) Read(p []byte) (int, error) {
 
 var errNotUTF8 = errors.New("the text is not UTF-8: --encoding names its encoding")
 
-// setEncoding sets the encoding to the named one, or without a name to the one that the
-// file has. notes is told what was guessed.
+// setEncoding sets the named encoding, or detects it if name is empty. A guess is
+// reported to notes.
 func (s *source) setEncoding(name string, notes io.Writer) (err error) {
 	if name != "" {
 		if s.charset, err = htmlindex.Get(name); err != nil {
@@ -156,7 +156,7 @@ func (s *source) setEncoding(name string, notes io.Writer) (err error) {
 	if err != nil || sample == nil {
 		return err
 	}
-	if !western(sample) {
+	if !looksWindows1252(sample) {
 		return fmt.Errorf("line %d: %w", line, errNotUTF8)
 	}
 	s.charset = charmap.Windows1252
@@ -164,8 +164,8 @@ func (s *source) setEncoding(name string, notes io.Writer) (err error) {
 	return nil
 }
 
-// wideEncoding returns the encoding of a text whose characters have two or four bytes,
-// which starts with a byte order mark or an ASCII character; else nil.
+// wideEncoding detects UTF-16 and UTF-32 from a byte order mark or a leading ASCII
+// character. It returns nil for other text.
 func wideEncoding(start []byte) encoding.Encoding {
 	is := func(pattern ...int) bool { // a byte, or -1 = any but zero
 		for i, want := range pattern {
@@ -189,11 +189,11 @@ func wideEncoding(start []byte) encoding.Encoding {
 }
 
 // firstNotUTF8 returns the number of the first line that is not UTF-8, and the text
-// around it; nil if there is none.
+// around it. sample is nil if all lines are valid.
 func firstNotUTF8(r io.Reader) (line int, sample []byte, err error) {
 	line = 1
 	buffer := make([]byte, headBytes)
-	kept := 0 // the start of a character whose end is in the next part
+	kept := 0 // bytes of a character that continues in the next read
 	for {
 		n, err := io.ReadFull(r, buffer[kept:])
 		part := buffer[:kept+n]
@@ -220,7 +220,7 @@ func firstNotUTF8(r io.Reader) (line int, sample []byte, err error) {
 	}
 }
 
-// lastStart returns where the last character of a text starts.
+// lastStart returns the index at which the last character of text starts.
 func lastStart(text []byte) int {
 	for i := len(text) - 1; i >= max(0, len(text)-utf8.UTFMax); i-- {
 		if utf8.RuneStart(text[i]) {
@@ -230,10 +230,10 @@ func lastStart(text []byte) int {
 	return len(text)
 }
 
-// western reports whether a text that is not UTF-8 reads like Windows-1252. In texts with
-// other encodings, most letters beyond ASCII follow each other, or signs are inside of
-// words. Text with many valid characters of UTF-8 is damaged UTF-8.
-func western(text []byte) bool {
+// looksWindows1252 reports whether text, which is not UTF-8, is plausible as
+// Windows-1252. In other encodings, most non-ASCII letters are adjacent, or symbols
+// appear inside words. Text with many valid UTF-8 sequences is damaged UTF-8.
+func looksWindows1252(text []byte) bool {
 	high, runs, signs, valid := 0, 0, 0, 0
 	letter := func(i int) bool {
 		return i >= 0 && i < len(text) && unicode.IsLetter(charmap.Windows1252.DecodeByte(text[i]))

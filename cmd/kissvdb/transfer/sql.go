@@ -17,15 +17,15 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-// Values of SQL are JSON as the API has them: a real has a fraction or an exponent, a
-// blob is an object. Infinity, which the API shows as null, is infinite. Text that is not
-// UTF-8, which JSON cannot have, is rawTextStart and a blob.
+// SQL values are held as JSON, as in the API: a real has a fraction or an exponent, and a
+// blob is an object. Two extensions cover what the API cannot represent. Infinity is
+// written as infinite, and text that is not UTF-8 as a blob wrapped in rawTextStart.
 const (
 	infinite     = "9e999"
 	rawTextStart = `{"text":`
 )
 
-// database is a SQLite database that can be read: that of a cluster, or a file.
+// A database is a readable SQLite database: a cluster's, or a file.
 type database interface {
 	query(ctx context.Context, sql string) iter.Seq2[[]jsontext.Value, error]
 }
@@ -47,15 +47,15 @@ func (c cluster) query(ctx context.Context, sql string) iter.Seq2[[]jsontext.Val
 	}
 }
 
-// change is a statement that is part of a dump: an INSERT with values, or another one.
-type change struct {
-	sql    string // of an INSERT everything before VALUES
+// A dumpStatement is one statement of a dump.
+type dumpStatement struct {
+	sql    string // with values: the INSERT without its VALUES clause
 	values []jsontext.Value
 	then   []string // further statements of the same transaction
 }
 
-// text returns the statement with its values.
-func (c *change) text() string {
+// text returns the statement with its values as literals.
+func (c *dumpStatement) text() string {
 	if c.values == nil {
 		return c.sql
 	}
@@ -66,16 +66,17 @@ func (c *change) text() string {
 	return c.sql + " VALUES(" + strings.Join(literals, ",") + ")"
 }
 
-// statement returns the statement with its values as parameters. They may be larger than
-// a text. Only infinity cannot be one.
-func (c *change) statement() client.Statement {
+// statement returns the statement with its values as parameters, which are not subject to
+// maxStatement. Infinity cannot be a parameter and stays a literal.
+func (c *dumpStatement) statement() client.Statement {
 	s := client.Statement{SQL: c.sql}
 	if c.values == nil {
 		return s
 	}
 	marks := make([]string, len(c.values))
 	for i, value := range c.values {
-		if marks[i] = "?"; value.Kind() == '0' && isInfinite(value) {
+		marks[i] = "?"
+		if value.Kind() == '0' && isInfinite(value) {
 			marks[i] = literal(value)
 			continue
 		}
@@ -93,7 +94,7 @@ func isInfinite(number jsontext.Value) bool {
 	return math.IsInf(x, 0)
 }
 
-// literal returns a value as SQL.
+// literal returns a value as an SQL literal.
 func literal(value jsontext.Value) string {
 	switch value.Kind() {
 	case '"':
@@ -117,7 +118,7 @@ func literal(value jsontext.Value) string {
 
 func textInHex(text []byte) string { return "CAST(X'" + hex.EncodeToString(text) + "' AS TEXT)" }
 
-// quoteText returns the value of a text with any bytes.
+// quoteText returns the value for SQL text, which need not be UTF-8.
 func quoteText(text []byte) jsontext.Value {
 	if utf8.Valid(text) {
 		return quote(string(text))
@@ -125,7 +126,7 @@ func quoteText(text []byte) jsontext.Value {
 	return fmt.Appendf(nil, "%s%s}", rawTextStart, []byte(quoteBlob(text)))
 }
 
-// rawText returns the bytes of a value if it is a text that is not UTF-8.
+// rawText returns the bytes of value if it is text that is not UTF-8.
 func rawText(value jsontext.Value) ([]byte, bool) {
 	blob, ok := bytes.CutPrefix(value, []byte(rawTextStart))
 	if !ok {
@@ -140,7 +141,7 @@ func unquoteBlob(value jsontext.Value) []byte {
 	return blob
 }
 
-// quoteBlob returns bytes as the API has them.
+// quoteBlob returns a blob in the JSON form of the API.
 func quoteBlob(blob []byte) jsontext.Value {
 	return fmt.Appendf(nil, `{"blob":"%s"}`, base64.StdEncoding.EncodeToString(blob))
 }

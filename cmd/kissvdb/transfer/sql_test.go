@@ -16,9 +16,14 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
+func startSQLCluster(t *testing.T) *clienttest.Cluster {
+	t.Helper()
+	return clienttest.Start(t, 1, clienttest.Options{Node: func(cfg *node.Config) { cfg.SQL.Open = true }})
+}
+
 func startSQL(t *testing.T) *client.Client {
 	t.Helper()
-	return clienttest.Start(t, 1, clienttest.Options{Node: func(cfg *node.Config) { cfg.SQL.Open = true }}).Client()
+	return startSQLCluster(t).Client()
 }
 
 const library = `
@@ -43,7 +48,7 @@ INSERT INTO titles (titles) VALUES ('rebuild');
 PRAGMA user_version = 12;
 `
 
-// contents returns all that a database says about itself and its rows.
+// contents returns the schema and the rows of a database as text.
 func contents(t *testing.T, db database) string {
 	t.Helper()
 	all := &strings.Builder{}
@@ -64,9 +69,10 @@ func contents(t *testing.T, db database) string {
 	return all.String()
 }
 
-// TestDatabase exports a database with everything that dumps find hard, and imports it
-// elsewhere.
+// TestDatabase exports a database with everything that is hard to dump, and imports it
+// into another cluster.
 func TestDatabase(t *testing.T) {
+	t.Parallel()
 	from := startSQL(t)
 	if _, err := from.Script(t.Context(), "PRAGMA foreign_keys=OFF;"+library, nil); err != nil {
 		t.Fatal(err)
@@ -105,6 +111,7 @@ func TestDatabase(t *testing.T) {
 
 // TestLargeDatabase imports databases that do not fit in one request.
 func TestLargeDatabase(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	file := filepath.Join(dir, "large.db")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
@@ -150,9 +157,10 @@ func TestLargeDatabase(t *testing.T) {
 	}
 }
 
-// TestNewTable: a table that does not exist is created with the columns of the file, also
-// those that have their first value late.
+// TestNewTable checks that a missing table is created with all columns of the file,
+// including those whose first value comes late.
 func TestNewTable(t *testing.T) {
+	t.Parallel()
 	c := startSQL(t)
 	csv, lines := "id,late,never,name\n", ""
 	for i := range 600 {
@@ -176,13 +184,13 @@ func TestNewTable(t *testing.T) {
 	}
 }
 
-// lostAnswer is a connection that breaks after a request has arrived.
-type lostAnswer struct {
-	requests int // until then
+// lostResponse is a transport that drops the response to one request.
+type lostResponse struct {
+	requests int // until the one whose response is lost
 	cancel   context.CancelFunc
 }
 
-func (l *lostAnswer) RoundTrip(r *http.Request) (*http.Response, error) {
+func (l *lostResponse) RoundTrip(r *http.Request) (*http.Response, error) {
 	res, err := http.DefaultTransport.RoundTrip(r)
 	if err == nil && strings.HasSuffix(r.URL.Path, "/exec") {
 		if l.requests--; l.requests == 0 {
@@ -194,10 +202,11 @@ func (l *lostAnswer) RoundTrip(r *http.Request) (*http.Response, error) {
 	return res, err
 }
 
-// TestResumeInserts: rows whose answer was lost are not inserted again.
+// TestResumeInserts checks that rows whose response was lost are not inserted again.
 func TestResumeInserts(t *testing.T) {
-	cluster1 := clienttest.Start(t, 1, clienttest.Options{Node: func(cfg *node.Config) { cfg.SQL.Open = true }})
-	c := cluster1.Client()
+	t.Parallel()
+	nodes := startSQLCluster(t)
+	c := nodes.Client()
 	if _, err := c.Exec(t.Context(), "CREATE TABLE t (n INTEGER CHECK (n <> 300))"); err != nil {
 		t.Fatal(err)
 	}
@@ -206,7 +215,7 @@ func TestResumeInserts(t *testing.T) {
 	for i := range rows {
 		text = fmt.Appendln(text, i)
 	}
-	for lost := 1; lost <= 4; lost++ { // the third answer is a refusal
+	for lost := 1; lost <= 4; lost++ { // the third response is an error
 		if _, err := c.Exec(t.Context(), "DELETE FROM t"); err != nil {
 			t.Fatal(err)
 		}
@@ -215,7 +224,7 @@ func TestResumeInserts(t *testing.T) {
 			t.Fatal(err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
-		broken, err := client.Open(client.Config{Endpoints: cluster1.URLs(), HTTP: &http.Client{Transport: &lostAnswer{lost, cancel}}})
+		broken, err := client.Open(client.Config{Endpoints: nodes.URLs(), HTTP: &http.Client{Transport: &lostResponse{lost, cancel}}})
 		if err != nil {
 			t.Fatal(err)
 		}

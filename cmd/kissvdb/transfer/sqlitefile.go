@@ -18,14 +18,14 @@ import (
 	"github.com/ncruces/go-sqlite3/ext/rtree"
 )
 
-// sqliteMagic is the start of a SQLite file.
+// sqliteMagic is the signature of a SQLite file.
 const sqliteMagic = "SQLite format 3\x00"
 
-// sqliteFile is a file of SQLite.
+// A sqliteFile is an open SQLite database file.
 type sqliteFile struct{ conn *sqlite3.Conn }
 
-// openSQLite opens a file. mode is that of SQLite's URIs: ro, rw, rwc or memory. As
-// in the sqlite3 shell, a text may be in double quotes. SQL cannot reach other files.
+// openSQLite opens a file. mode is that of SQLite's URIs: ro, rw, rwc or memory. As in
+// the sqlite3 shell, string literals may be double-quoted. ATTACH is disabled.
 func openSQLite(path, mode string) (*sqliteFile, error) {
 	name := (&url.URL{Scheme: "file", OmitHost: true, Path: path, RawQuery: "mode=" + mode}).String()
 	conn, err := sqlite3.Open(name)
@@ -70,7 +70,7 @@ func (f *sqliteFile) exists(ctx context.Context, sql string) bool {
 	return false
 }
 
-// exec runs statements from outside. The engine panics if one exhausts its memory.
+// exec runs untrusted statements. The engine panics if one exhausts its memory.
 func (f *sqliteFile) exec(sql string) (err error) {
 	defer func() {
 		if reason := recover(); reason != nil {
@@ -80,8 +80,8 @@ func (f *sqliteFile) exec(sql string) (err error) {
 	return f.conn.Exec(sql)
 }
 
-// rows returns the rows of tables, one table after the other, in the order of their rowids.
-func (f *sqliteFile) rows(ctx context.Context, tables []*tableItem) iter.Seq2[tableRow, error] {
+// rows returns the rows of tables, table by table, in rowid order.
+func (f *sqliteFile) rows(ctx context.Context, tables []*schemaTable) iter.Seq2[tableRow, error] {
 	return func(yield func(tableRow, error) bool) {
 		for _, t := range tables {
 			for values, err := range f.query(ctx, "SELECT "+strings.Join(quoteNames(t.columns), ",")+" FROM "+sqlite3.QuoteIdentifier(t.name)+" NOT INDEXED") {
@@ -107,7 +107,7 @@ func columnValue(stmt *sqlite3.Stmt, i int) jsontext.Value {
 	return jsontext.Value("null")
 }
 
-// quoteReal returns a number that is not taken for an integer.
+// quoteReal formats x so that it is not mistaken for an integer.
 func quoteReal(x float64) jsontext.Value {
 	switch {
 	case math.IsInf(x, 1):
@@ -123,10 +123,10 @@ func quoteReal(x float64) jsontext.Value {
 }
 
 // encodeSQL writes a dump as text.
-func encodeSQL(to io.Writer, changes iter.Seq2[change, error]) error {
+func encodeSQL(to io.Writer, stmts iter.Seq2[dumpStatement, error]) error {
 	out := bufio.NewWriterSize(to, headBytes)
-	_, _ = out.WriteString("PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n") // out keeps the error
-	for c, err := range changes {
+	_, _ = out.WriteString("PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n") // bufio.Writer errors are sticky
+	for c, err := range stmts {
 		if err != nil {
 			return err
 		}
@@ -138,8 +138,8 @@ func encodeSQL(to io.Writer, changes iter.Seq2[change, error]) error {
 	return out.Flush()
 }
 
-// encodeSQLite writes a dump to an empty file of SQLite.
-func encodeSQLite(path string, changes iter.Seq2[change, error]) (err error) {
+// encodeSQLite runs a dump in an empty SQLite file.
+func encodeSQLite(path string, stmts iter.Seq2[dumpStatement, error]) (err error) {
 	f, err := openSQLite(path, "rw")
 	if err != nil {
 		return err
@@ -148,7 +148,7 @@ func encodeSQLite(path string, changes iter.Seq2[change, error]) (err error) {
 	if err := f.conn.Exec("PRAGMA foreign_keys=OFF; PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF; BEGIN"); err != nil {
 		return err
 	}
-	for c, err := range changes {
+	for c, err := range stmts {
 		if err == nil {
 			err = f.conn.Exec(c.text())
 		}

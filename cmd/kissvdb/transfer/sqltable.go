@@ -15,25 +15,25 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-// sqlTable is a table of the SQL database. A row is inserted. A table that does not
-// exist is created, with columns that accept every value.
+// sqlTable is the model of an SQL table. A row is inserted. A table that does not exist
+// is created, with untyped columns.
 type sqlTable struct {
 	name    string
 	notes   io.Writer
 	columns map[string]sqlColumn // by foldName
 	created bool
-	warned  bool // of a value that cannot be kept as it is
+	warned  bool // about a value that cannot be preserved
 }
 
 // sqlColumn is the declaration of a column. The zero value accepts everything.
 type sqlColumn struct {
 	columnType
-	real       bool // it is declared to be inexact
+	real       bool // declared as floating point
 	converts   bool // its affinity converts text to numbers
 	hasDefault bool
 }
 
-// Declared types by SQLite's rules of affinity, in their order.
+// Patterns of declared types, in the order of SQLite's affinity rules.
 var (
 	integerType = regexp.MustCompile(`(?i)int`)
 	textType    = regexp.MustCompile(`(?i)char|clob|text`)
@@ -56,8 +56,8 @@ func declareColumn(declared string) sqlColumn {
 	return sqlColumn{converts: true}
 }
 
-// encodes reports whether cells are what export writes as JSON for such a column. One
-// for text can also have blobs, and NULL where an empty cell would be its default.
+// encodes reports whether the cells are JSON as export writes it for such a column. A
+// text column may also hold blobs, and NULL where an empty cell would mean its default.
 func (c sqlColumn) encodes(j *jsonSummary) bool {
 	if c.columnType != typeText {
 		return j.encoded()
@@ -65,7 +65,7 @@ func (c sqlColumn) encodes(j *jsonSummary) bool {
 	return j.strings+j.nulls+j.blobs == j.cells && (j.encoded() || j.blobs > 0 || c.hasDefault && j.nulls > 0)
 }
 
-// foldName returns a name as SQLite compares it: without the case of ASCII letters.
+// foldName folds the case of ASCII letters, as SQLite does to compare names.
 func foldName(name string) string {
 	return strings.Map(func(r rune) rune {
 		if 'A' <= r && r <= 'Z' {
@@ -83,10 +83,10 @@ func (t *sqlTable) column(name string) sqlColumn {
 	return t.columns[foldName(name)]
 }
 
-func (*sqlTable) ids() []string     { return nil }
-func (*sqlTable) apart(string) bool { return false }
+func (*sqlTable) ids() []string        { return nil }
+func (*sqlTable) stripsID(string) bool { return false }
 
-// describe reads the declarations of the columns. It is called before other methods.
+// describe reads the column declarations. It must be called before the other methods.
 func (t *sqlTable) describe(ctx context.Context, c *client.Client) error {
 	t.columns = map[string]sqlColumn{}
 	for r, err := range (cluster{c}).query(ctx, "SELECT name, type, upper(coalesce(dflt_value, 'NULL')) <> 'NULL' FROM pragma_table_xinfo("+literal(quote(t.name))+")") {
@@ -100,7 +100,7 @@ func (t *sqlTable) describe(ctx context.Context, c *client.Client) error {
 	return nil
 }
 
-// checkColumnNames returns an error unless a table can have columns of these names.
+// checkColumnNames returns an error unless names are valid for the columns of one table.
 func checkColumnNames(names []string) error {
 	seen := make(map[string]string, len(names))
 	for _, name := range names {
@@ -115,7 +115,7 @@ func checkColumnNames(names []string) error {
 	return nil
 }
 
-// prepare makes sure that the table has the columns of the rows.
+// prepare ensures that the table has the columns of the rows.
 func (t *sqlTable) prepare(ctx context.Context, c *client.Client, batch []row) error {
 	var last []string
 	for i := range batch {
@@ -163,12 +163,12 @@ func (t *sqlTable) addColumn(ctx context.Context, c *client.Client, name string)
 }
 
 func (t *sqlTable) write(b *batch, r row) error {
-	into := tableItem{name: t.name}
+	into := schemaTable{name: t.name}
 	var values []jsontext.Value
 	for _, m := range r.members {
 		into.columns, values = append(into.columns, m.name), append(values, t.parameter(r.line, m))
 	}
-	insert := change{sql: into.insert(), values: values}
+	insert := dumpStatement{sql: into.insert(), values: values}
 	if values == nil {
 		insert.sql = "INSERT INTO " + sqlite3.QuoteIdentifier(t.name) + " DEFAULT VALUES"
 	}
@@ -176,7 +176,7 @@ func (t *sqlTable) write(b *batch, r row) error {
 	return nil
 }
 
-// parameter returns a value as it is bound: as text if SQL has no type that keeps it.
+// parameter returns the value to bind: text, if no SQL type would preserve the value.
 func (t *sqlTable) parameter(line int, m member) jsontext.Value {
 	column, text := t.column(m.name), string(m.value)
 	switch kind := m.value.Kind(); {
@@ -203,12 +203,12 @@ func isBlob(value jsontext.Value) bool {
 func (t *sqlTable) read(ctx context.Context, c *client.Client) iter.Seq2[row, error] {
 	return func(yield func(row, error) bool) {
 		db := cluster{c}
-		table := &tableItem{name: t.name}
+		table := &schemaTable{name: t.name}
 		if err := table.describe(ctx, db, ""); err != nil {
 			yield(row{}, err)
 			return
 		}
-		for values, err := range db.rows(ctx, []*tableItem{table}) {
+		for values, err := range db.rows(ctx, []*schemaTable{table}) {
 			r := row{}
 			for i, value := range values.values {
 				if text, ok := rawText(value); ok {
@@ -226,16 +226,16 @@ func (t *sqlTable) read(ctx context.Context, c *client.Client) iter.Seq2[row, er
 	}
 }
 
-// statements is the whole SQL database. A row is a statement of a dump.
+// statements is the model of the whole SQL database. A row is a statement of a dump.
 type statements struct{}
 
 func (statements) ids() []string                                        { return nil }
-func (statements) apart(string) bool                                    { return false }
+func (statements) stripsID(string) bool                                 { return false }
 func (statements) prepare(context.Context, *client.Client, []row) error { return nil }
 
 func (statements) write(b *batch, r row) error {
-	b.statements = append(b.statements, r.change.statement())
-	for _, sql := range r.change.then {
+	b.statements = append(b.statements, r.stmt.statement())
+	for _, sql := range r.stmt.then {
 		b.statements = append(b.statements, client.Statement{SQL: sql})
 	}
 	return nil

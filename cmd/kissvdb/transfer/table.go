@@ -16,7 +16,7 @@ const (
 	quotesNone = "none"
 )
 
-// tableOptions is what is known about a table apart from its file. Empty = unknown.
+// tableOptions holds what is known about a table besides its file; empty = detect.
 type tableOptions struct {
 	delimiter   string
 	decimal     string
@@ -24,13 +24,13 @@ type tableOptions struct {
 	types       columnTypes
 	columnNames []string  // if the file has no header
 	plain       bool      // the file has no formula marks
-	ids         []string  // columns that can have the ids, the best first
-	sql         *sqlTable // into which it is imported
+	ids         []string  // columns that may hold the id, in order of preference
+	sql         *sqlTable // the destination; nil = not SQL
 	notes       io.Writer
-	progress    func() // is called now and then while the file is examined
+	progress    func() // called periodically while the file is scanned
 }
 
-// table reads a table of text: CSV and its relatives.
+// A table reads the rows of CSV and similar delimited text.
 type table struct {
 	*tableOptions
 	src     *source
@@ -38,21 +38,22 @@ type table struct {
 	in      *recordReader
 
 	header      record
-	padded      bool // space around the cells is layout
+	padded      bool // space around the cells is only alignment
 	marked      bool // formulas are marked as text
 	names       []string
 	used        []string // the names that are not empty
-	id          int      // column with the ids; -1 = none
+	id          int      // index of the id column; -1 = none
 	anonymousID bool     // that column has no name in the file
-	readings    []reading
+	conversions []conversion
 	template    []member // a member for each column
-	trimmed     bool     // it was reported that space is removed
+	trimmed     bool     // the note about trimmed space was printed
 }
 
-// openTable examines a whole table. After that, next returns its rows.
+// openTable scans a whole table to infer its dialect and types, and rewinds to its first
+// row.
 func openTable(src *source, o *tableOptions) (*table, error) {
 	head, err := src.text().Peek(headBytes)
-	if err == nil { // there is more: the last line may be cut
+	if err == nil { // the file continues, so the last line may be incomplete
 		head = head[:bytes.LastIndexByte(head, '\n')+1]
 	} else if !errors.Is(err, io.EOF) {
 		return nil, err
@@ -61,10 +62,10 @@ func openTable(src *source, o *tableOptions) (*table, error) {
 	if t.dialect.delimiter, err = chooseDelimiter(head, o); err != nil {
 		return nil, err
 	}
-	columns, err := t.survey(head)
-	if o.quotes == "" && t.reviewQuotes() {
+	columns, err := t.scan(head)
+	if o.quotes == "" && t.quotesAreLiteral() {
 		t.dialect.noQuotes = true
-		columns, err = t.survey(head)
+		columns, err = t.scan(head)
 	}
 	if err != nil {
 		return nil, err
@@ -92,11 +93,11 @@ func (t *table) inferTypes(columns []column) error {
 		}
 	}
 	for i, name := range t.names {
-		r, err := f.read(&columns[i], name, i == t.id)
+		r, err := f.choose(&columns[i], name, i == t.id)
 		if err != nil {
 			return err
 		}
-		t.readings, t.template = append(t.readings, r), append(t.template, newMember(name, nil))
+		t.conversions, t.template = append(t.conversions, r), append(t.template, newMember(name, nil))
 	}
 	return nil
 }
@@ -104,7 +105,7 @@ func (t *table) inferTypes(columns []column) error {
 // records returns a reader of all records.
 func (t *table) records(d dialect) *recordReader {
 	in := &recordReader{dialect: d, text: t.src.text()}
-	if head, _ := in.text.Peek(headBytes); delimiterLine.Match(head) { // an error comes again
+	if head, _ := in.text.Peek(headBytes); delimiterLine.Match(head) { // the next read repeats an error
 		_, _ = in.nextLine() // it is in the buffer
 	}
 	return in
@@ -121,9 +122,10 @@ func (t *table) rewind() error {
 	return nil
 }
 
-// survey finds the header and summarizes the columns.
-func (t *table) survey(head []byte) (columns []column, err error) {
-	if t.in = t.records(t.dialect); t.columnNames == nil {
+// scan finds the header and summarizes the columns.
+func (t *table) scan(head []byte) (columns []column, err error) {
+	t.in = t.records(t.dialect)
+	if t.columnNames == nil {
 		width, _ := shape(head, t.dialect)
 		if t.header, err = findHeader(t.in, width); err != nil {
 			return nil, err
@@ -143,7 +145,7 @@ func (t *table) survey(head []byte) (columns []column, err error) {
 			t.progress()
 		}
 		r, err := t.in.read()
-		if errors.Is(err, io.EOF) || errors.As(err, new(unclosedQuote)) { // next reports it in its place
+		if errors.Is(err, io.EOF) || errors.As(err, new(unclosedQuote)) { // next reports it at its line
 			t.marked = !t.plain && formulas.marked && !formulas.unmarked
 			return columns, nil
 		} else if err != nil {
@@ -158,9 +160,9 @@ func (t *table) survey(head []byte) (columns []column, err error) {
 	}
 }
 
-// reviewQuotes reports, after a survey, whether the quotes in the file are ordinary
-// characters, as in tab-separated values by their definition.
-func (t *table) reviewQuotes() (ordinary bool) {
+// quotesAreLiteral reports, after a scan, whether the quotes in the file are ordinary
+// characters, as the TSV format specifies.
+func (t *table) quotesAreLiteral() (ordinary bool) {
 	q, tabs := t.in.quotes, t.dialect.delimiter == "\t"
 	quotedHeader := slices.ContainsFunc(t.header.cells, func(c cell) bool { return c.quoted })
 	switch {
@@ -220,7 +222,7 @@ func (t *table) next() (row, error) {
 			continue
 		}
 		m := t.template[i]
-		if m.value, err = t.readings[i].value(text); err != nil {
+		if m.value, err = t.conversions[i].value(text); err != nil {
 			r.err = fmt.Errorf("column %s: %w", m.name, err)
 		} else if m.value != nil {
 			r.members = append(r.members, m)
@@ -229,11 +231,10 @@ func (t *table) next() (row, error) {
 	return r, nil
 }
 
-// content returns the text of a cell in a column. It reports the first text that loses
-// the space around it.
+// content returns the text of a cell. It prints a note for the first text that it trims.
 func (t *table) content(line, column int, c cell) string {
 	text := c.text()
-	switch how := t.readings[column]; {
+	switch how := t.conversions[column]; {
 	case t.padded, text == c.raw, t.names[column] == "":
 	case how.verbatim && column != t.id:
 		text = c.raw

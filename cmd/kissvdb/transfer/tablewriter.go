@@ -9,29 +9,29 @@ import (
 	"strings"
 )
 
-// tableWriter writes a table that import reads as the same values. Texts are written as
-// they are, unless they would be read as something else; then their column has JSON.
+// A tableWriter writes a table that imports as the same values. Text is written plainly,
+// unless it would be read as another type; then its whole column is written as JSON.
 type tableWriter struct {
 	delimiter string
 	plain     bool      // formulas are not marked
-	hasID     bool      // the first column has ids, among which 7 and "7" are the same
-	sql       *sqlTable // that is exported; nil = none
-	marked    int       // cells that were marked
+	hasID     bool      // the first column holds ids, for which 7 and "7" are the same
+	sql       *sqlTable // the source; nil = not SQL
+	marked    int       // number of cells marked
 
 	out     *bufio.Writer
 	names   []string
-	places  map[string]int // of the names
+	indexes map[string]int // index of each name
 	columns []tableColumn
-	merging bool // some cell has a line break and a tab, and could be taken for rows
+	merging bool // some cell has a line break and a tab, and could be mistaken for rows
 }
 
 type tableColumn struct {
-	column // of the texts
+	column // summary of the strings
 	asJSON bool
 }
 
-// encode writes a column for each member that occurs. The rows are kept in a temporary
-// file meanwhile, because the columns are known only after the last one.
+// encode writes a column for each member name that occurs. It spools the rows to a
+// temporary file, because the columns are known only after the last row.
 func (t *tableWriter) encode(out *bufio.Writer, data iter.Seq2[row, error]) error {
 	scratch, err := os.CreateTemp("", "kissvdb-export-")
 	if err != nil {
@@ -39,11 +39,11 @@ func (t *tableWriter) encode(out *bufio.Writer, data iter.Seq2[row, error]) erro
 	}
 	defer os.Remove(scratch.Name())
 	defer scratch.Close()
-	t.out, t.places = out, map[string]int{}
+	t.out, t.indexes = out, map[string]int{}
 	kept := bufio.NewWriterSize(scratch, headBytes)
 	err = encodeJSON(kept, "", "\n", "\n", func(yield func(row, error) bool) {
 		for r, err := range data {
-			t.learn(&r)
+			t.observe(&r)
 			if !yield(r, err) {
 				return
 			}
@@ -75,12 +75,12 @@ func (t *tableWriter) omits(m member) bool {
 	return t.sql != nil && m.value.Kind() == 'n' && !t.sql.column(m.name).hasDefault
 }
 
-func (t *tableWriter) learn(r *row) {
+func (t *tableWriter) observe(r *row) {
 	for _, m := range r.members {
-		i, ok := t.places[m.name]
+		i, ok := t.indexes[m.name]
 		if !ok {
 			i = len(t.names)
-			t.places[m.name] = i
+			t.indexes[m.name] = i
 			t.names, t.columns = append(t.names, m.name), append(t.columns, tableColumn{})
 		}
 		switch c := &t.columns[i]; {
@@ -109,7 +109,7 @@ func (t *tableWriter) writeHeader() {
 func (t *tableWriter) cells(r *row) []string {
 	cells := make([]string, len(t.names))
 	for _, m := range r.members {
-		switch i := t.places[m.name]; {
+		switch i := t.indexes[m.name]; {
 		case t.omits(m):
 		case t.columns[i].asJSON:
 			cells[i] = string(m.value)
@@ -128,12 +128,12 @@ func (t *tableWriter) mark(text string) string {
 	return formulaMark + text
 }
 
-// write writes a record. Cells with any character that could separate cells are quoted,
-// so that only one can.
+// write writes a record. It quotes cells that contain any possible delimiter, so that
+// delimiter detection finds only the real one.
 func (t *tableWriter) write(cells []string, quoteFirst bool) {
 	for i, cell := range cells {
 		if i > 0 {
-			_, _ = t.out.WriteString(t.delimiter) // out keeps the error
+			_, _ = t.out.WriteString(t.delimiter) // bufio.Writer errors are sticky
 		}
 		if i == 0 && quoteFirst || strings.ContainsAny(cell, delimiters+"\"\r\n"+byteOrderMark) || strings.TrimSpace(cell) != cell {
 			cell = `"` + strings.ReplaceAll(cell, `"`, `""`) + `"`

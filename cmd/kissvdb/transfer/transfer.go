@@ -1,18 +1,18 @@
-// Package transfer exports data of a cluster to files, and imports files as people save
-// them. It uses the API only.
+// Package transfer exports the data of a cluster to files, and imports files as other
+// programs write them. It uses only the public API.
 //
 //	import.go, export.go               the two directions
-//	source.go, unpack.go               files: encodings, compression, signatures
-//	csv.go, header.go, table.go        tables: records, names of columns, rows
-//	column.go, infer.go, number.go     the types of their columns
-//	tablewriter.go, formula.go         tables that are exported
-//	lines.go, frame.go                 JSON, and the tables of pandas in it
-//	npy.go                             arrays of NumPy
-//	sql.go, dump.go, sqlitefile.go     values, schemas and dumps of SQL databases
-//	load.go, script.go, filedump.go    scripts and SQLite files that are imported
-//	model.go, vectors.go, sqltable.go  what a row is in each part of the store
-//	id.go                              the ids of rows
-//	write.go, resume.go                transactions, and how far they got
+//	source.go, unpack.go               input files: encodings, compression, signatures
+//	row.go, id.go                      rows and their ids
+//	csv.go, header.go, table.go        reading tables: records, column names, rows
+//	column.go, infer.go, number.go     inferring column types
+//	tablewriter.go, formula.go         writing tables
+//	json.go, dataframe.go              JSON, and pandas DataFrames in JSON
+//	npy.go                             NumPy arrays
+//	sql.go, dump.go, sqlitefile.go     SQL values, schemas and dumps
+//	load.go, script.go, filedump.go    importing SQL scripts and SQLite files
+//	model.go, vectors.go, sqltable.go  what a row means for each kind of data
+//	write.go, checkpoint.go            batched writes, and resuming them
 //	progress.go                        the progress bar
 package transfer
 
@@ -25,7 +25,7 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-// OptionError is an invalid option.
+// An OptionError reports an invalid option.
 type OptionError struct{ Option, Reason string }
 
 // Error implements error.
@@ -44,10 +44,10 @@ const (
 	formatSQLite    format = "sqlite"
 )
 
-// isDump reports whether a format has a schema with its rows.
+// isDump reports whether the format holds a schema as well as rows.
 func (f format) isDump() bool { return f == formatSQL || f == formatSQLite }
 
-// extensions are the formats by the end of a file's name.
+// extensions maps file name extensions to formats.
 var extensions = map[string]format{
 	".jsonl": formatJSONLines, ".ndjson": formatJSONLines, ".json": formatJSON,
 	".csv": formatCSV, ".tsv": formatTSV, ".tab": formatTSV, ".txt": formatCSV,
@@ -55,8 +55,8 @@ var extensions = map[string]format{
 	".sql": formatSQL, ".sqlite": formatSQLite, ".sqlite3": formatSQLite, ".db": formatSQLite,
 }
 
-// findFormat returns the named format, or that of a file's name. The standard input and
-// output have JSON Lines, or a dump of the SQL database.
+// findFormat returns the named format, or else that of the path's extension. Standard
+// input and output default to JSON Lines, or to a dump for the whole SQL database.
 func findFormat(named, path string, m model) (format, error) {
 	if named != "" {
 		for _, f := range extensions {
@@ -79,8 +79,8 @@ func findFormat(named, path string, m model) (format, error) {
 	return f, nil
 }
 
-// chooseModel returns the part of the store that a text such as doc/books names. notes
-// receives notes and warnings.
+// chooseModel returns the model for a location such as doc/books. notes receives notes
+// and warnings.
 func chooseModel(where, metric string, notes io.Writer) (model, error) {
 	if metric != "" && metric != string(client.Cosine) && metric != string(client.Dot) {
 		return nil, &OptionError{"--metric", "is cosine or dot"}
@@ -101,7 +101,7 @@ func chooseModel(where, metric string, notes io.Writer) (model, error) {
 	return nil, &OptionError{where, "is not state, doc/NAME, vector/NAME, sql or sql/TABLE"}
 }
 
-// checkFormat refuses a format that a part of the store does not have.
+// checkFormat returns an error if the model does not support the format.
 func checkFormat(f format, m model) error {
 	_, isVectors := m.(*vectors)
 	_, isSQL := m.(statements)

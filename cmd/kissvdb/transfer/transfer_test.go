@@ -22,7 +22,7 @@ func start(t *testing.T) *client.Client {
 	return clienttest.Start(t, 1).Client()
 }
 
-// textFormats are the formats that every part of the store has.
+// textFormats are the formats that every model supports.
 var textFormats = []format{formatJSONLines, formatJSON, formatCSV, formatTSV}
 
 // texts are values that formats are likely to change.
@@ -36,16 +36,17 @@ var texts = []string{
 
 var scalars = []string{"0", "-0", "7", "1.0", "1.50", "1.234", "-12.345", "1e400", "1E5", "12345678901234567890", "true", "false", "null", "{}", "[]", `[1,"a",{"b":null}]`, `{"z":1,"a":[2.50]}`}
 
-// interrupted ends a context as soon as an import shows that a part is done.
-type interrupted struct{ cancel context.CancelFunc }
+// cancelOnProgress cancels a context as soon as an import shows progress.
+type cancelOnProgress struct{ cancel context.CancelFunc }
 
-func (i interrupted) Write(p []byte) (int, error) {
+func (i cancelOnProgress) Write(p []byte) (int, error) {
 	i.cancel()
 	return len(p), nil
 }
 
-// TestResume: an import that was interrupted continues after what is done.
+// TestResume checks that an interrupted import continues from its checkpoint.
 func TestResume(t *testing.T) {
+	t.Parallel()
 	c := start(t)
 	const rows = 3000
 	file := filepath.Join(t.TempDir(), "many.jsonl")
@@ -57,7 +58,7 @@ func TestResume(t *testing.T) {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
-	first, err := (&Import{Client: c, Into: "doc/many", File: file, Report: io.Discard, Bar: interrupted{cancel}}).Run(ctx)
+	first, err := (&Import{Client: c, Into: "doc/many", File: file, Report: io.Discard, Bar: cancelOnProgress{cancel}}).Run(ctx)
 	if err == nil || !strings.Contains(err.Error(), "--resume continues after them") || first.Written == 0 || first.Written == rows {
 		t.Fatalf("%+v, %v", first, err)
 	}
@@ -89,24 +90,26 @@ func TestResume(t *testing.T) {
 
 // TestKeys exports keys with every kind of value, and with an expiry.
 func TestKeys(t *testing.T) {
+	t.Parallel()
+	from := start(t)
+	batch := client.Batch{Atomic: true}
+	for i, value := range slices.Concat(scalars, texts) {
+		raw := json.RawMessage(value)
+		if i >= len(scalars) {
+			raw = json.RawMessage(quote(value))
+		}
+		batch.Put(fmt.Sprint("k", i), raw)
+	}
+	batch.Put("later", 1, client.TTL(time.Hour))
+	if err := from.Write(t.Context(), &batch); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := from.Documents("d").Put(t.Context(), "1", map[string]string{"a": "b"}); err != nil {
+		t.Fatal(err)
+	}
 	for _, format := range textFormats {
 		t.Run(string(format), func(t *testing.T) {
-			from, to := start(t), start(t)
-			for i, value := range slices.Concat(scalars, texts) {
-				raw := json.RawMessage(value)
-				if i >= len(scalars) {
-					raw = json.RawMessage(quote(value))
-				}
-				if _, err := from.Put(t.Context(), fmt.Sprint("k", i), raw); err != nil {
-					t.Fatal(err)
-				}
-			}
-			if _, err := from.Put(t.Context(), "later", 1, client.TTL(time.Hour)); err != nil {
-				t.Fatal(err)
-			}
-			if _, err := from.Documents("d").Put(t.Context(), "1", map[string]string{"a": "b"}); err != nil {
-				t.Fatal(err)
-			}
+			to := start(t)
 			var file bytes.Buffer
 			if _, err := (&Export{Client: from, From: "state", File: "-", Stdout: &file, Format: string(format), Report: io.Discard}).Run(t.Context()); err != nil {
 				t.Fatal(err)

@@ -13,33 +13,33 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// compressedExtensions follow the extension of the format in the name of a file.
+// compressedExtensions may follow the format's extension in a file name.
 var compressedExtensions = []string{".gz", ".gzip", ".zst", ".zstd", ".bz2"}
 
-// has reports whether the file has a signature at an offset, which counts from the end
-// if it is negative.
-func (s *source) has(offset int64, signature string) bool {
+// hasMagic reports whether the file has a signature at offset. A negative offset counts
+// from the end.
+func (s *source) hasMagic(offset int64, signature string) bool {
 	if offset < 0 {
 		offset += s.size
 	}
 	found := make([]byte, len(signature))
-	n, _ := s.file.ReadAt(found, offset) // an error comes again when the file is read
+	n, _ := s.file.ReadAt(found, offset) // reading the file repeats an error
 	return string(found[:n]) == signature
 }
 
-// unpack replaces a compressed file by a temporary one with its content.
+// unpack replaces a compressed file with a decompressed temporary copy.
 func (s *source) unpack() (err error) {
 	var content io.Reader
 	switch {
-	case s.has(0, "\x1f\x8b"):
+	case s.hasMagic(0, "\x1f\x8b"):
 		content, err = gzip.NewReader(s.bytes())
-	case s.has(0, "\x28\xb5\x2f\xfd"), s.has(0, "\x50\x2a\x4d\x18"): // a frame, or a skippable one
+	case s.hasMagic(0, "\x28\xb5\x2f\xfd"), s.hasMagic(0, "\x50\x2a\x4d\x18"): // a frame, or a skippable one
 		var d *zstd.Decoder
 		if d, err = zstd.NewReader(s.bytes(), zstd.WithDecoderConcurrency(1)); err == nil {
 			defer d.Close()
 		}
 		content = d
-	case s.has(0, "BZh") && s.has(4, "1AY&SY"):
+	case s.hasMagic(0, "BZh") && s.hasMagic(4, "1AY&SY"):
 		content = bzip2.NewReader(s.bytes())
 	default:
 		return nil
@@ -66,22 +66,23 @@ func (s *source) spool(r io.Reader) error {
 	return err
 }
 
-// checkReadable returns an error that says how to convert a file of a known binary format.
+// checkReadable recognizes unsupported binary formats, and returns an error that explains
+// how to convert the file.
 func (s *source) checkReadable() error {
 	const spreadsheet = "save the sheet as CSV in the spreadsheet program, or convert it with: soffice --headless --convert-to csv FILE"
 	var what, how string
 	switch {
-	case s.has(0, "PK\x03\x04") && s.isWorkbook():
+	case s.hasMagic(0, "PK\x03\x04") && s.isWorkbook():
 		what, how = "a spreadsheet (.xlsx or .ods)", spreadsheet
-	case s.has(0, "\xd0\xcf\x11\xe0"):
+	case s.hasMagic(0, "\xd0\xcf\x11\xe0"):
 		what, how = "a spreadsheet of Excel (.xls, or an encrypted .xlsx)", spreadsheet
-	case s.has(0, "PAR1") && (s.has(-4, "PAR1") || s.has(4, "\x15") || s.has(4, "\x00")):
+	case s.hasMagic(0, "PAR1") && (s.hasMagic(-4, "PAR1") || s.hasMagic(4, "\x15") || s.hasMagic(4, "\x00")):
 		what, how = "Parquet (.parquet)", `convert it to JSON Lines or CSV, for example with: duckdb -c "COPY (FROM read_parquet('FILE')) TO 'rows.jsonl'"`
-	case s.has(0, "ARROW1\x00"):
+	case s.hasMagic(0, "ARROW1\x00"):
 		what, how = "Arrow (.arrow or .feather)", "convert it to JSON Lines or CSV, for example with pandas.read_feather"
-	case s.has(0, "PK\x03\x04"):
+	case s.hasMagic(0, "PK\x03\x04"):
 		what, how = "a ZIP archive, such as .zip or .xlsx", "unpack an archive; convert a spreadsheet to CSV"
-	case s.has(257, "ustar\x00"), s.has(257, "ustar  \x00"), s.has(0, "\xfd7zXZ\x00"), s.has(0, "7z\xbc\xaf"), s.has(0, "\x04\x22\x4d\x18"):
+	case s.hasMagic(257, "ustar\x00"), s.hasMagic(257, "ustar  \x00"), s.hasMagic(0, "\xfd7zXZ\x00"), s.hasMagic(0, "7z\xbc\xaf"), s.hasMagic(0, "\x04\x22\x4d\x18"):
 		what, how = "a tar, xz, 7z or lz4 archive", "unpack it first"
 	default:
 		return nil
@@ -96,17 +97,17 @@ func (s *source) isWorkbook() bool {
 
 func (s *source) head() []byte {
 	head := make([]byte, headBytes)
-	n, _ := s.file.ReadAt(head, 0) // an error comes again when the file is read
+	n, _ := s.file.ReadAt(head, 0) // reading the file repeats an error
 	return head[:n]
 }
 
-// format returns the format of the file: the one that its signature shows, the named
-// one, or that of its name. A compressed file often has no other extension.
+// format determines the file's format from its signature, else from named, else from its
+// extension. For a compressed file without one, it guesses from the content.
 func (s *source) format(named, path string, m model) (format, error) {
-	if s.has(0, sqliteMagic) {
+	if s.hasMagic(0, sqliteMagic) {
 		return formatSQLite, checkFormat(formatSQLite, m)
 	}
-	if s.has(0, npyMagic) {
+	if s.hasMagic(0, npyMagic) {
 		return formatNPY, checkFormat(formatNPY, m)
 	}
 	for _, extension := range compressedExtensions {

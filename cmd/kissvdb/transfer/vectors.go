@@ -17,8 +17,8 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-// vectors is a collection of vectors. A row has an id, a vector and metadata. Other
-// members are metadata, too.
+// vectors is the model of a vector collection. A row has an id, a vector and metadata.
+// Any other members are metadata too.
 type vectors struct {
 	name   string
 	metric client.Metric // for a new collection; "" = cosine
@@ -26,18 +26,18 @@ type vectors struct {
 	exists bool
 }
 
-// Names that the members have in files of other programs.
+// Member names that other programs use.
 var (
 	vectorNames = []string{"vector", "embedding", "values"}
 	metaNames   = []string{"meta", "metadata", "payload"}
 )
 
-// metricMember is in the first exported row of a collection that does not compare by
-// cosine, so that an import creates the same one.
+// metricMember records a metric other than cosine in the first exported row, so that an
+// import creates the same kind of collection.
 const metricMember = "_metric"
 
-func (*vectors) ids() []string     { return []string{"id", idMember} }
-func (*vectors) apart(string) bool { return true }
+func (*vectors) ids() []string        { return []string{"id", idMember} }
+func (*vectors) stripsID(string) bool { return true }
 
 func (v *vectors) prepare(ctx context.Context, c *client.Client, batch []row) error {
 	if v.exists {
@@ -78,11 +78,12 @@ func (v *vectors) write(b *batch, r row) error {
 	return err
 }
 
-// point returns what a row contains.
+// point converts a row to a point.
 func (v *vectors) point(r row) (point client.Point, err error) {
 	r.take(metricMember)
 	point.ID = r.id
-	if point.Vector = r.vector; point.Vector == nil {
+	point.Vector = r.vector
+	if point.Vector == nil {
 		if point.Vector, err = parseVector(r.take(vectorNames...)); err != nil {
 			return point, err
 		}
@@ -102,7 +103,8 @@ func (v *vectors) point(r row) (point client.Point, err error) {
 	return point, err
 }
 
-// joinMeta returns the metadata of a row with its other members; nil if it has neither.
+// joinMeta merges a row's other members into its metadata. It returns nil if there are
+// neither.
 func joinMeta(meta jsontext.Value, others []member) (jsontext.Value, error) {
 	if len(others) == 0 {
 		return meta, nil
@@ -125,7 +127,8 @@ func joinMeta(meta jsontext.Value, others []member) (jsontext.Value, error) {
 	return appendObject(nil, members), nil
 }
 
-// parseVector reads an array of numbers, or a text with one such as "[0.1 0.2]".
+// parseVector parses an array of numbers, or a string that holds one, such as "[0.1
+// 0.2]".
 func parseVector(value jsontext.Value) ([]float32, error) {
 	if value == nil {
 		return nil, errors.New("has no vector")

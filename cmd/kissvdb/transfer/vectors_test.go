@@ -16,8 +16,10 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-// TestVectors exports vectors and imports them elsewhere: every bit is the same, and so is the metric.
+// TestVectors checks that export and import preserve every bit of the vectors, and the
+// metric.
 func TestVectors(t *testing.T) {
+	t.Parallel()
 	c := start(t)
 	const dim = 5
 	if err := c.Vectors("from").Create(t.Context(), dim, client.Dot); err != nil {
@@ -73,6 +75,7 @@ func TestVectors(t *testing.T) {
 
 // TestArrays reads arrays as NumPy saves them.
 func TestArrays(t *testing.T) {
+	t.Parallel()
 	c := start(t)
 	array := func(header, values string) string {
 		header = "{" + header + ", }\n"
@@ -115,9 +118,10 @@ func TestArrays(t *testing.T) {
 	}
 }
 
-// TestVectorsOfOtherPrograms: what other programs call the parts is understood, and other
-// members are metadata.
+// TestVectorsOfOtherPrograms checks the member names that other programs use, and that
+// further members become metadata.
 func TestVectorsOfOtherPrograms(t *testing.T) {
+	t.Parallel()
 	for text, want := range map[string]string{
 		`{"id":7,"embedding":[1,2.5],"title":"a"}`:         `7 [1,2.5] {"title":"a"}`,
 		`{"id":"a","values":[1],"metadata":{"b":1}}`:       `a [1] {"b":1}`,
@@ -138,7 +142,7 @@ func TestVectorsOfOtherPrograms(t *testing.T) {
 			t.Fatal(err)
 		}
 		v, r := &vectors{}, row{members: members}
-		if err := (&identified{names: v.ids(), apart: v.apart}).identify(&r); err != nil {
+		if err := (&idReader{names: v.ids(), stripsID: v.stripsID}).identify(&r); err != nil {
 			t.Fatal(err)
 		}
 		p, err := v.point(r)
@@ -159,8 +163,9 @@ func TestVectorsOfOtherPrograms(t *testing.T) {
 }
 
 func TestTransposedInSteps(t *testing.T) {
+	t.Parallel()
 	for step := range int64(20) {
-		r := &transposed{stored: strings.NewReader("a1b1c1d1e1a2b2c2d2e2"), shape: &npyShape{rows: 5, columns: 2, size: 2}, step: 4 + step}
+		r := &transposer{stored: strings.NewReader("a1b1c1d1e1a2b2c2d2e2"), shape: &npyShape{rows: 5, columns: 2, size: 2}, step: 4 + step}
 		if err := iotest.TestReader(r, []byte("a1a2b1b2c1c2d1d2e1e2")); err != nil {
 			t.Errorf("%d bytes at once: %v", r.step, err)
 		}

@@ -10,15 +10,15 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-// The rows of a transaction. The nodes accept no more, and the size is far below what
-// they accept, unless a single row is larger.
+// Limits of a batch. batchRows is the nodes' maximum. batchBytes is far below their
+// limit, and is exceeded only by a single large row.
 const (
 	batchRows  = 256
 	batchBytes = 1 << 20
 )
 
-// batch is the writes of some rows, which happen together or not at all: either
-// operations, or statements of SQL.
+// A batch is the writes of several rows, applied atomically: either transaction
+// operations or SQL statements.
 type batch struct {
 	client.Tx
 	statements []client.Statement
@@ -28,7 +28,7 @@ func (b *batch) commit(ctx context.Context, c *client.Client) error {
 	if b.statements == nil {
 		return c.Commit(ctx, &b.Tx)
 	}
-	// Rows may refer to later ones of the batch.
+	// Rows may reference later rows of the batch.
 	first := client.Statement{SQL: "PRAGMA defer_foreign_keys=ON"}
 	_, err := c.ExecAll(ctx, append([]client.Statement{first}, b.statements...)...)
 	var refused *client.Error
@@ -38,18 +38,18 @@ func (b *batch) commit(ctx context.Context, c *client.Client) error {
 	return err
 }
 
-// writer writes rows in transactions.
+// A writer writes rows in batches.
 type writer struct {
 	*importer
 	ids idLines
 
-	rows  []row // that are not written yet
-	bytes int
-	tries int // transactions since the last checkpoint
+	rows     []row // not yet written
+	bytes    int
+	attempts int // transactions since the last checkpoint
 }
 
-// copy writes the rows that are not done yet.
-func (im *importer) copy(ctx context.Context, in rows) error {
+// copy writes the rows that follow the checkpoint.
+func (im *importer) copy(ctx context.Context, in rowReader) error {
 	w := &writer{importer: im, ids: newIDLines()}
 	for n := 0; ; n++ {
 		r, err := in.next()
@@ -59,12 +59,12 @@ func (im *importer) copy(ctx context.Context, in rows) error {
 			}
 			return errors.Join(w.flush(ctx), err)
 		}
-		if n < w.at.Rows {
+		if n < w.checkpoint.Rows {
 			w.ids.add(&r)
 			continue
 		}
 		size := r.size()
-		if len(w.rows) == batchRows || len(w.rows) > 0 && (w.bytes+size > batchBytes || r.alone() || w.rows[0].alone()) {
+		if len(w.rows) == batchRows || len(w.rows) > 0 && (w.bytes+size > batchBytes || r.needsOwnBatch() || w.rows[0].needsOwnBatch()) {
 			if err := w.flush(ctx); err != nil {
 				return err
 			}
@@ -74,30 +74,30 @@ func (im *importer) copy(ctx context.Context, in rows) error {
 	}
 }
 
-// alone reports whether a row is a transaction of its own.
-func (r *row) alone() bool { return r.change != nil && r.change.then != nil }
+// needsOwnBatch reports whether the row must be a transaction of its own.
+func (r *row) needsOwnBatch() bool { return r.stmt != nil && r.stmt.then != nil }
 
-// flush writes the batch.
+// flush writes the pending rows and saves the checkpoint.
 func (w *writer) flush(ctx context.Context) error {
 	rows := len(w.rows)
-	w.tries = 0
+	w.attempts = 0
 	if err := w.model.prepare(ctx, w.Client, w.rows); err != nil {
 		return err
 	}
 	if err := w.write(ctx, w.rows); err != nil {
-		if w.at.path != "" && (w.at.Rows > 0 || errors.Is(err, client.ErrUnknownOutcome)) {
-			err = fmt.Errorf("%w; %d rows are done, and --resume continues after them", err, w.at.Rows)
+		if w.checkpoint.path != "" && (w.checkpoint.Rows > 0 || errors.Is(err, client.ErrUnknownOutcome)) {
+			err = fmt.Errorf("%w; %d rows are done, and --resume continues after them", err, w.checkpoint.Rows)
 		}
 		return err
 	}
 	w.rows, w.bytes = w.rows[:0], 0
-	w.at.Rows += rows
+	w.checkpoint.Rows += rows
 	w.progress()
-	return w.at.save()
+	return w.checkpoint.save()
 }
 
-// write writes some rows. Nothing of a transaction is written if one row is refused, so
-// the others are sent again without it.
+// write writes rows in a transaction. If one is refused, the whole transaction is, so the
+// others are sent again without it.
 func (w *writer) write(ctx context.Context, rows []row) error {
 	for {
 		b := &batch{}
@@ -113,14 +113,15 @@ func (w *writer) write(ctx context.Context, rows []row) error {
 		if len(rows) == 0 {
 			return nil
 		}
-		// A resumed import repeats the transaction that was interrupted. With the same key,
-		// or the same new ids, it happens once.
+		// A resumed import repeats the interrupted transaction. The same idempotency key, or
+		// the same generated ids, make it take effect once.
 		c := w.Client
-		if w.tries++; b.statements != nil {
-			c = c.WithKey(fmt.Sprintf("%s-%d-%d", w.at.Key, w.at.Rows, w.tries))
+		w.attempts++
+		if b.statements != nil {
+			c = c.WithKey(fmt.Sprintf("%s-%d-%d", w.checkpoint.Key, w.checkpoint.Rows, w.attempts))
 		}
-		if w.at.Rows == 0 && w.tries == 1 && (b.statements != nil || w.NewIDs) {
-			if err := w.at.save(); err != nil {
+		if w.checkpoint.Rows == 0 && w.attempts == 1 && (b.statements != nil || w.NewIDs) {
+			if err := w.checkpoint.save(); err != nil {
 				return err
 			}
 		}
@@ -130,11 +131,11 @@ func (w *writer) write(ctx context.Context, rows []row) error {
 		case err == nil:
 			w.count(rows)
 			return nil
-		case !errors.As(err, &refused) || !ofRow(refused.Code):
+		case !errors.As(err, &refused) || !isRowError(refused.Code):
 			return fmt.Errorf("%s %d: %w", w.unit, rows[0].line, err)
-		case len(rows) == 1 && rows[0].vital():
+		case len(rows) == 1 && rows[0].required():
 			return fmt.Errorf("%s %d: %s", w.unit, rows[0].line, refused.Message)
-		case refused.Operation >= 0 && refused.Operation < len(rows) && rows[refused.Operation].vital():
+		case refused.Operation >= 0 && refused.Operation < len(rows) && rows[refused.Operation].required():
 			return fmt.Errorf("%s %d: %s", w.unit, rows[refused.Operation].line, refused.Message)
 		case refused.Operation >= 0 && refused.Operation < len(rows):
 			rows[refused.Operation].err = errors.New(refused.Message)
@@ -150,17 +151,20 @@ func (w *writer) write(ctx context.Context, rows []row) error {
 	}
 }
 
-// maxDuplicates is for how many repeated ids there is a warning.
+// maxDuplicates limits the warnings about repeated ids.
 const maxDuplicates = 100
 
-// count counts rows that were written.
+// count adds written rows to the result.
 func (w *writer) count(rows []row) {
 	for i := range rows {
 		r := &rows[i]
 		line, replaces := w.ids.add(r)
 		if !replaces {
-			w.at.Written++
-		} else if w.at.Replaced++; w.at.Replaced <= maxDuplicates {
+			w.checkpoint.Written++
+			continue
+		}
+		w.checkpoint.Replaced++
+		if w.checkpoint.Replaced <= maxDuplicates {
 			fmt.Fprintf(w.notes, "warning: %s %d has the same id as %[1]s %[3]d, and replaces it: %s\n", w.unit, r.line, line, clip(r.id))
 		}
 	}
@@ -168,15 +172,16 @@ func (w *writer) count(rows []row) {
 
 func (w *writer) reject(r *row, err error) {
 	if errors.Is(err, errExpired) {
-		w.at.Expired++
+		w.checkpoint.Expired++
 		return
 	}
-	w.at.Rejected++
+	w.checkpoint.Rejected++
 	fmt.Fprintf(w.notes, "%s %d: %v\n", w.unit, r.line, err)
 }
 
-// ofRow reports whether a refusal is about the data, so that other rows can be written.
-func ofRow(code client.Code) bool {
+// isRowError reports whether an error code concerns a row's data, so that the other rows
+// can still be written.
+func isRowError(code client.Code) bool {
 	switch code {
 	case client.ErrInvalidArgument, client.ErrDimMismatch, client.ErrSQLite, client.ErrPayloadTooLarge,
 		client.ErrUnprocessable, client.ErrAlreadyExists, client.ErrRevisionMismatch:

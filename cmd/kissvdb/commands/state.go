@@ -30,14 +30,14 @@ func (c *Get) Run(ctx context.Context, s *Session) error {
 	}
 	var text string
 	if c.Text && json.Unmarshal(item.Value, &text) == nil {
-		return s.text(text)
+		return s.printText(text)
 	}
-	return s.Out.Value(describeItem(item), item.Value)
+	return s.Out.Value(itemJSON(item), item.Value)
 }
 
-// text prints a text for people, or as it is for programs. It ends the last line, so that
-// files come back as they were.
-func (s *Session) text(text string) error {
+// printText prints text, escaped for a terminal and verbatim otherwise. It adds a final
+// newline only if there is none, so that a stored text file is reproduced exactly.
+func (s *Session) printText(text string) error {
 	text = strings.TrimSuffix(text, "\n")
 	if s.Out.Width > 0 {
 		return s.Out.Text(text)
@@ -46,7 +46,7 @@ func (s *Session) text(text string) error {
 	return err
 }
 
-// item describes a key to programs, as the API does.
+// item is the JSON output for a key, in the form of the API.
 type item struct {
 	Key      string          `json:"key"`
 	Value    json.RawMessage `json:"value,omitempty"`
@@ -54,7 +54,7 @@ type item struct {
 	Expires  *int64          `json:"expires_at_ms"`
 }
 
-func describeItem(i client.Item) item {
+func itemJSON(i client.Item) item {
 	return item{Key: i.Key, Value: i.Value, Revision: i.Revision, Expires: millis(i.Expires)}
 }
 
@@ -86,10 +86,10 @@ func (c *Put) Run(ctx context.Context, s *Session) error {
 		return err
 	}
 	written.Value = nil
-	return s.wrote(describeItem(written), c.Key, written.Revision)
+	return s.printWritten(itemJSON(written), c.Key, written.Revision)
 }
 
-func (s *Session) wrote(object any, name string, revision uint64) error {
+func (s *Session) printWritten(object any, name string, revision uint64) error {
 	return s.Out.Note(object, "%s: revision %d", name, revision)
 }
 
@@ -105,11 +105,11 @@ func (*Del) Help() string { return "Example:\n\n  kissvdb del job:1" }
 // Run deletes the key. If there is none, the error is ErrNotFound.
 func (c *Del) Run(ctx context.Context, s *Session) error {
 	deleted, err := s.Delete(ctx, c.Key, c.deleteOptions()...)
-	return s.deletedOne(deleted, err, c.Key)
+	return s.printDeleted(deleted, err, c.Key)
 }
 
-// deletedOne reports the result of a delete.
-func (s *Session) deletedOne(deleted bool, err error, name string) error {
+// printDeleted prints the result of deleting one item, or returns err.
+func (s *Session) printDeleted(deleted bool, err error, name string) error {
 	if err != nil {
 		return err
 	}
@@ -131,7 +131,7 @@ func (*List) Help() string {
 	return "Keys are in byte order. Documents are keys too, which begin with doc: and the name of their collection. Example:\n\n  kissvdb list job: --limit 10"
 }
 
-// indexPrefix begins the keys of the index of documents.
+// indexPrefix is the prefix of the keys that index documents.
 const indexPrefix = "docidx:"
 
 // Run lists the keys.
@@ -145,7 +145,7 @@ func (c *List) Run(ctx context.Context, s *Session) error {
 		if strings.HasPrefix(i.Key, indexPrefix) && !strings.HasPrefix(c.Prefix, indexPrefix) {
 			continue // derived from the documents
 		}
-		if err := rows.Add(describeItem(i), i.Key, strconv.FormatUint(i.Revision, 10), moment(i.Expires), string(i.Value)); err != nil {
+		if err := rows.Add(itemJSON(i), i.Key, strconv.FormatUint(i.Revision, 10), formatTime(i.Expires), string(i.Value)); err != nil {
 			return err
 		}
 		if left--; left == 0 {

@@ -17,16 +17,16 @@ import (
 //	split    {"columns":["a"],"index":[0,1],"data":[[1],[2]]}
 //	table    {"schema":{"fields":[...]},"data":[{"a":1},{"a":2}]}
 
-// indexMember has the index of a frame, unless that is the row number.
+// indexMember holds the index of a frame, unless that is just the row number.
 const indexMember = "index"
 
-// queued is rows that are known already, followed by others.
-type queued struct {
+// prefixedRows yields buffered rows, and then those of another reader.
+type prefixedRows struct {
 	first []row
-	then  rows
+	then  rowReader
 }
 
-func (q *queued) next() (row, error) {
+func (q *prefixedRows) next() (row, error) {
 	if len(q.first) == 0 {
 		return q.then.next()
 	}
@@ -35,30 +35,31 @@ func (q *queued) next() (row, error) {
 	return r, nil
 }
 
-// failed is the end of rows.
-type failed struct{ err error }
+// errRows is a rowReader that only returns an error, possibly io.EOF.
+type errRows struct{ err error }
 
-func (f failed) next() (row, error) { return row{}, f.err }
+func (f errRows) next() (row, error) { return row{}, f.err }
 
-// expandFrame returns the rows of a frame if that is all that in has, else those of in.
-// The index is always kept if keepIndex is set.
-func expandFrame(in rows, keepIndex bool, notes io.Writer) (expanded rows, isFrame bool) {
+// expandFrame returns the rows of a DataFrame if in consists of exactly one, and
+// otherwise the rows of in. keepIndex keeps the index even if it is the row number.
+func expandFrame(in rowReader, keepIndex bool, notes io.Writer) (expanded rowReader, isFrame bool) {
 	var first []row
 	r, err := in.next()
 	for ; err == nil; r, err = in.next() {
-		if first = append(first, r); len(first) == 2 {
-			return &queued{first, in}, false
+		first = append(first, r)
+		if len(first) == 2 {
+			return &prefixedRows{first, in}, false
 		}
 	}
 	if len(first) == 0 || err != io.EOF { //nolint:errorlint // a wrapped one is a syntax error
-		return &queued{first, failed{err}}, false
+		return &prefixedRows{first, errRows{err}}, false
 	}
 	frame, index := splitFrame(first[0].members)
 	if frame == nil {
 		frame, index = nestedFrame(first[0].members, notes)
 	}
 	if frame == nil {
-		return &queued{first, failed{err}}, false
+		return &prefixedRows{first, errRows{err}}, false
 	}
 	for i, label := range index {
 		keepIndex = keepIndex || string(label) != strconv.Itoa(i)
@@ -73,11 +74,11 @@ func expandFrame(in rows, keepIndex bool, notes io.Writer) (expanded rows, isFra
 			frame[i].members = slices.Insert(frame[i].members, 0, newMember(name, index[i]))
 		}
 	}
-	return &queued{frame, failed{err}}, true
+	return &prefixedRows{frame, errRows{err}}, true
 }
 
-// nestedFrame reads the orientations columns and index. Only an index of integers tells
-// them apart, and from an ordinary object.
+// nestedFrame reads the orientations columns and index. Only an integer index
+// distinguishes them from each other and from an ordinary object.
 func nestedFrame(outer []member, notes io.Writer) (frame []row, index []jsontext.Value) {
 	inner := make([][]member, len(outer))
 	for i, m := range outer {
@@ -134,7 +135,7 @@ func splitFrame(members []member) (frame []row, index []jsontext.Value) {
 			return nil, nil
 		} else {
 			for i, value := range values {
-				name, _ := idText(names[i]) // any other name is the empty one
+				name, _ := idText(names[i]) // empty unless it is a string or a number
 				r.members = append(r.members, newMember(name, value))
 			}
 		}

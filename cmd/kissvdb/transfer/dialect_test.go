@@ -29,7 +29,7 @@ const cleanRows = `{"id":1,"title":"Ficciones","price":12.50,"stock":3,"added":"
 {"id":4,"title":"Pedro Páramo","price":8.75,"stock":7,"added":"2024-03-15","note":"niño"}
 `
 
-// readAll returns the rows of a file for a collection of documents, one in each line.
+// readAll parses a file as documents and returns them, one per line.
 func readAll(t *testing.T, name, content string, im Import) (got, report string, err error) {
 	t.Helper()
 	src, err := openSource("-", strings.NewReader(content))
@@ -38,12 +38,12 @@ func readAll(t *testing.T, name, content string, im Import) (got, report string,
 	}
 	defer src.close()
 	var notes bytes.Buffer
-	run := &importer{Import: &im, model: &documents{name: "books"}, src: src, at: &checkpoint{Key: "new"}, notes: &notes, progress: func() {}}
+	run := &importer{Import: &im, model: &documents{name: "books"}, src: src, checkpoint: &checkpoint{Key: "new"}, notes: &notes, progress: func() {}}
 	format, err := src.format(im.Format, name, run.model)
 	if err == nil {
 		err = src.setEncoding(im.Encoding, &notes)
 	}
-	var in rows
+	var in rowReader
 	if err == nil {
 		in, err = run.open(format)
 	}
@@ -78,8 +78,9 @@ func semicolons(table string) string {
 	return strings.NewReplacer(`"first, signed"`, "first, signed", ",", ";", "12.50", "12,50", "9.95", "9,95", "1034.00", "1.034,00", "8.75", "8,75").Replace(table)
 }
 
-// TestTablesAsPeopleSaveThem reads a table in many forms: the rows are always the same.
-func TestTablesAsPeopleSaveThem(t *testing.T) {
+// TestTableDialects reads one table in many dialects and expects the same rows.
+func TestTableDialects(t *testing.T) {
+	t.Parallel()
 	crlf := strings.NewReplacer("two\n", "two\n", "\n", "\r\n").Replace(cleanTable)
 	tests := []struct {
 		name, text string
@@ -118,13 +119,14 @@ func TestTablesAsPeopleSaveThem(t *testing.T) {
 	}
 }
 
-// TestAmbiguousTables: what can be read in several ways is refused, with the place and
-// the option that settles it, which then does.
+// TestAmbiguousTables checks that an ambiguous table is refused with the line and an
+// option, and that this option resolves it.
 func TestAmbiguousTables(t *testing.T) {
+	t.Parallel()
 	tests := []struct {
-		name, text, says string
-		im               Import
-		want             string
+		name, text, message string
+		im                  Import
+		want                string
 	}{
 		{"a dirty cell", "id,price\n1,12.5\n2,9\n3,about 7\n", "line 4, column price: about 7 is not a number, but 12.5 in line 2 is: --types price=number or --types price=text",
 			Import{Types: "price=text"}, `{"id":1,"price":"12.5"}` + "\n" + `{"id":2,"price":"9"}` + "\n" + `{"id":3,"price":"about 7"}` + "\n"},
@@ -145,8 +147,8 @@ func TestAmbiguousTables(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			if got, _, err := readAll(t, "a.csv", tt.text, Import{}); err == nil || !strings.Contains(err.Error(), tt.says) {
-				t.Errorf("%v, want %s; got %s", err, tt.says, got)
+			if got, _, err := readAll(t, "a.csv", tt.text, Import{}); err == nil || !strings.Contains(err.Error(), tt.message) {
+				t.Errorf("%v, want %s; got %s", err, tt.message, got)
 			}
 			if got, report, err := readAll(t, "a.csv", tt.text, tt.im); err != nil || got != tt.want {
 				t.Errorf("with the option: %v, %s%s", err, report, got)
@@ -155,12 +157,14 @@ func TestAmbiguousTables(t *testing.T) {
 	}
 }
 
-// TestEncodings: what is Windows-1252 is read, and what only could be is asked about.
+// TestEncodings checks that Windows-1252 is detected and other encodings are not mistaken
+// for it.
 func TestEncodings(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		text    string
 		charset encoding.Encoding
-		western bool
+		want    bool
 	}{
 		{"informação, instruções e preços", charmap.Windows1252, true},
 		{"l’été à l’œuvre, n° 5, 10 €", charmap.Windows1252, true},
@@ -174,18 +178,19 @@ func TestEncodings(t *testing.T) {
 		{"吾輩は猫である", japanese.ShiftJIS, false},
 	} {
 		text := encoded(t, tt.charset, tt.text)
-		if got := western([]byte(text)); got != tt.western {
+		if got := looksWindows1252([]byte(text)); got != tt.want {
 			t.Errorf("%s in %v: %v", tt.text, tt.charset, got)
 		}
 	}
-	if western([]byte("mañana, y pasado mañana, y la niña \xff")) {
+	if looksWindows1252([]byte("mañana, y pasado mañana, y la niña \xff")) {
 		t.Error("damaged UTF-8 is taken for Windows-1252")
 	}
 }
 
-// TestKindsOfColumns: codes stay text, whole columns decide, and one cell of another
-// kind does not change what a text column has.
-func TestKindsOfColumns(t *testing.T) {
+// TestColumnTypes checks that codes stay text, that types are inferred per column, and
+// that one odd cell does not change a text column.
+func TestColumnTypes(t *testing.T) {
+	t.Parallel()
 	for cells, want := range map[string]string{
 		"01234 98765":      `"01234" "98765"`,
 		"+34600100 600100": `"+34600100" "600100"`,
@@ -208,8 +213,9 @@ func TestKindsOfColumns(t *testing.T) {
 	}
 }
 
-// TestRejectedLines: what is wrong with a line is told, and the others are read.
+// TestRejectedLines checks that a malformed line is reported and the others are read.
 func TestRejectedLines(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct{ name, text, report, want string }{
 		{"a.csv", "id,a\n1,2\n2,\"x\"y,3\n3,4\n4,5,6\n", "line 3: a cell has text after its closing quote: " + quotesHint + "\nline 5: has 3 cells, the header has 2\n", "{\"id\":1,\"a\":2}\n{\"id\":3,\"a\":4}\n"},
 		{"a.csv", "id,a\n1,12\" pipe\n2,b\n", "", "{\"id\":1,\"a\":\"12\\\" pipe\"}\n{\"id\":2,\"a\":\"b\"}\n"},
@@ -235,7 +241,8 @@ func TestRejectedLines(t *testing.T) {
 	}
 }
 
-// FuzzText reads any bytes as a table and as JSON: what comes out is JSON, and ends.
+// FuzzText checks that reading any bytes as a table or as JSON terminates and yields
+// valid JSON.
 func FuzzText(f *testing.F) {
 	f.Add([]byte(cleanTable), false)
 	f.Add([]byte("sep=\n\xff\xfe"), false)

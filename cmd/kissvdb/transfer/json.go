@@ -10,16 +10,16 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// maxRecord is the most that a record of a text file may take. The nodes accept less.
+// maxRecord is the size limit of a record in a text file. It exceeds the nodes' limit.
 const maxRecord = 64 << 20
 
-// newJSON reads objects: one per line, in an array, or one after the other. A single
-// one may be a frame; see expandFrame.
-func newJSON(text *bufio.Reader, keepIndex bool, notes io.Writer) (in rows, isFrame bool) {
+// newJSON returns a reader of JSON objects: one per line, in an array, or concatenated. A
+// single object may be a DataFrame; see expandFrame.
+func newJSON(text *bufio.Reader, keepIndex bool, notes io.Writer) (in rowReader, isFrame bool) {
 	head, _ := text.Peek(headBytes)
 	lines := bytes.SplitN(bytes.TrimLeft(head, " \t\r\n"), []byte("\n"), 3)
 	array := bytes.HasPrefix(lines[0], []byte("["))
-	// A single wrong line does not make a file of lines anything else.
+	// One malformed line does not rule out JSON Lines.
 	if !array && (isObject(lines[0]) || len(lines) > 1 && isObject(lines[1]) || len(lines) == 1) {
 		return expandFrame(&jsonLines{text: text}, keepIndex, notes)
 	}
@@ -57,7 +57,7 @@ func (j *jsonLines) next() (row, error) {
 		}
 		r := row{line: j.line}
 		r.members, r.err = parseObject(line)
-		r.err = plain(r.err)
+		r.err = simplifyJSONError(r.err)
 		return r, nil
 	}
 }
@@ -84,9 +84,8 @@ func readLine(text *bufio.Reader) ([]byte, error) {
 
 var errTooLong = fmt.Errorf("has a record of more than %d MiB", maxRecord>>20)
 
-// plain returns an error of the JSON parser without the places that make sense only for
-// the parser.
-func plain(err error) error {
+// simplifyJSONError strips the parser's internal details from a syntax error.
+func simplifyJSONError(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return errors.New("is not valid JSON: it ends too early")
 	}
@@ -97,8 +96,8 @@ func plain(err error) error {
 	return fmt.Errorf("is not valid JSON: %w (byte %d)", syntax.Err, syntax.ByteOffset+1)
 }
 
-// jsonValues reads the objects of an array, or a sequence of them. A syntax error ends
-// it, because the next object cannot be found.
+// jsonValues reads the objects of an array, or concatenated objects. A syntax error is
+// fatal, because the start of the next object cannot be found.
 type jsonValues struct {
 	feed    *lineCounter
 	decoder *jsontext.Decoder
@@ -109,15 +108,15 @@ type jsonValues struct {
 func (j *jsonValues) next() (row, error) {
 	if j.array && !j.open {
 		if _, err := j.decoder.ReadToken(); err != nil {
-			return row{}, j.failed(err)
+			return row{}, j.wrap(err)
 		}
 		j.open = true
 	}
-	j.feed.granted = 0
+	j.feed.recordBytes = 0
 	kind := j.decoder.PeekKind()
 	if j.array && kind == ']' {
 		if _, err := j.decoder.ReadToken(); err != nil {
-			return row{}, j.failed(err)
+			return row{}, j.wrap(err)
 		}
 		if _, err := j.decoder.ReadToken(); !errors.Is(err, io.EOF) {
 			return row{}, fmt.Errorf("line %d: there is more text after the array", j.line())
@@ -126,20 +125,20 @@ func (j *jsonValues) next() (row, error) {
 	}
 	r := row{line: j.line()}
 	var err error
-	if r.members, err = readObject(j.decoder); errors.Is(err, errNoObject) {
+	if r.members, err = readObject(j.decoder); errors.Is(err, errNotObject) {
 		r.err, err = err, nil
 	}
 	if errors.Is(err, io.EOF) && !j.array {
 		return row{}, io.EOF
 	}
-	return r, j.failed(err)
+	return r, j.wrap(err)
 }
 
-func (j *jsonValues) failed(err error) error {
+func (j *jsonValues) wrap(err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("line %d: %w", j.line(), plain(err))
+	return fmt.Errorf("line %d: %w", j.line(), simplifyJSONError(err))
 }
 
 // line returns the line of the next value.
@@ -149,21 +148,21 @@ func (j *jsonValues) line() int {
 	return j.feed.line - bytes.Count(ahead[skipped:], []byte("\n"))
 }
 
-// lineCounter counts the lines that were read, and limits what one record may take: a
-// quote without its end would otherwise read the whole file into memory.
+// lineCounter counts the lines read and limits the size of a record, since an unclosed
+// quote would otherwise read the whole file into memory.
 type lineCounter struct {
 	io.Reader
-	line    int
-	granted int
+	line        int
+	recordBytes int
 }
 
 // Read implements io.Reader.
 func (c *lineCounter) Read(p []byte) (int, error) {
-	if c.granted > maxRecord {
+	if c.recordBytes > maxRecord {
 		return 0, errTooLong
 	}
 	n, err := c.Reader.Read(p)
-	c.granted += n
+	c.recordBytes += n
 	c.line += bytes.Count(p[:n], []byte("\n"))
 	return n, err
 }

@@ -12,61 +12,61 @@ import (
 	"time"
 )
 
-// checkpoint is how far an import got. It is kept beside the file until the import is
-// complete.
+// A checkpoint records the progress of an import. It is stored next to the input file
+// until the import is complete.
 type checkpoint struct {
 	Result
 	Into     string
 	Size     int64 // of the file
 	Modified time.Time
-	Rows     int    // that are done: written, rejected or expired
-	Key      string // of the writes that must not happen twice
-	Staged   bool   // the rows are those of a script's result, not its statements
+	Rows     int    // rows done: written, rejected or expired
+	Key      string // prefix of the idempotency keys
+	Staged   bool   // the rows come from the staged database, not from the script
 
 	resumed bool
-	path    string // "" = the checkpoint is not kept
+	path    string // "" = not stored
 }
 
 func openCheckpoint(im *Import, src *source) (*checkpoint, error) {
-	at := &checkpoint{Into: im.Into, Key: keyPrefix + rand.Text()}
+	cp := &checkpoint{Into: im.Into, Key: keyPrefix + rand.Text()}
 	if src.origin == nil {
 		if im.Resume {
 			return nil, &OptionError{"--resume", "needs a file: the standard input is not there again"}
 		}
-		return at, nil
+		return cp, nil
 	}
-	at.path, at.Size, at.Modified = im.File+".import", src.origin.Size(), src.origin.ModTime().UTC()
+	cp.path, cp.Size, cp.Modified = im.File+".import", src.origin.Size(), src.origin.ModTime().UTC()
 	if !im.Resume {
-		return at, nil
+		return cp, nil
 	}
-	text, err := os.ReadFile(at.path)
+	text, err := os.ReadFile(cp.path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return at, nil
+		return cp, nil
 	}
 	var last checkpoint
 	if err == nil {
 		err = json.Unmarshal(text, &last)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", at.path, err)
+		return nil, fmt.Errorf("%s: %w", cp.path, err)
 	}
-	if last.Into != at.Into || last.Size != at.Size || !last.Modified.Equal(at.Modified) {
-		return nil, fmt.Errorf("%s is about an import of another file or to another place: start again without --resume", at.path)
+	if last.Into != cp.Into || last.Size != cp.Size || !last.Modified.Equal(cp.Modified) {
+		return nil, fmt.Errorf("%s is about an import of another file or to another place: start again without --resume", cp.path)
 	}
-	last.path, last.resumed = at.path, true
+	last.path, last.resumed = cp.path, true
 	return &last, nil
 }
 
 const keyPrefix = "import-"
 
-// idPrefix returns the start of new ids. It is the same after a resumption, so that rows
-// that are sent again replace themselves.
+// idPrefix returns the prefix of generated ids. It is stable across a resume, so that
+// resent rows overwrite themselves.
 func (c *checkpoint) idPrefix() string {
 	return fmt.Sprintf("%.12s", strings.ToLower(strings.TrimPrefix(c.Key, keyPrefix)))
 }
 
-// save replaces the file. A folder that cannot be written to has none, and the import
-// cannot be resumed.
+// save replaces the checkpoint file. In a read-only directory it does nothing, and the
+// import cannot be resumed.
 func (c *checkpoint) save() error {
 	if c.path == "" {
 		return nil
