@@ -3,7 +3,7 @@ import { h } from './dom.js';
 const SVG = 'http://www.w3.org/2000/svg';
 
 /**
- * Creates a small chart of one figure over time.
+ * Creates a sparkline of one metric.
  * @param {string} label
  * @param {(value: number) => string} format
  */
@@ -18,8 +18,8 @@ export function chart(label, format) {
     element: h('figure', { class: 'chart' }, h('figcaption', {}, label, newest), svg),
     /** @param {number[]} values oldest first */
     update(values) {
-      const most = Math.max(1, ...values), step = 100 / Math.max(1, values.length - 1);
-      const points = values.map((value, i) => `${(i * step).toFixed(1)},${(28 - 26 * value / most).toFixed(1)}`);
+      const peak = Math.max(1, ...values), step = 100 / Math.max(1, values.length - 1);
+      const points = values.map((value, i) => `${(i * step).toFixed(1)},${(28 - 26 * value / peak).toFixed(1)}`);
       line.setAttribute('points', points.join(' '));
       area.setAttribute('points', points.length ? `0,30 ${points.join(' ')} 100,30` : '');
       newest.textContent = values.length ? format(values[values.length - 1]) : '–';

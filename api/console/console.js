@@ -2,7 +2,7 @@ import { ask, copy, report } from './dialog.js';
 import { h, icon, show } from './dom.js';
 import { session } from './session.js';
 import { status } from './status.js';
-import { language, number, t } from './text.js';
+import { language, number, t } from './i18n.js';
 import { access } from './views/access.js';
 import { backup } from './views/backup.js';
 import { cluster } from './views/cluster.js';
@@ -13,13 +13,13 @@ import { sql } from './views/sql.js';
 import { vectors } from './views/vectors.js';
 
 /**
- * @typedef {object} Page what a view gets when it is opened
+ * @typedef {object} Page the argument of a view's open function
  * @property {HTMLElement} root
- * @property {HTMLElement} tools beside the title
+ * @property {HTMLElement} tools the toolbar next to the title
  * @property {URLSearchParams} params of the URL
- * @property {AbortSignal} signal ends what the view does when another one is opened
+ * @property {AbortSignal} signal aborts when another view is opened
  * @property {(values: Record<string, string | null>) => void} set changes parameters; null or '' removes one
- * @property {(values: Record<string, string>) => void} go opens the view again with these parameters
+ * @property {(values: Record<string, string>) => void} go reopens the view with these parameters
  */
 
 /** @type {{id: import('./dom.js').Icon, title: string, open: (page: Page) => any}[]} */
@@ -39,7 +39,7 @@ const summary = h('p', { class: 'summary', role: 'status' }), request = h('foote
 const links = VIEWS.map(({ id, title }, i) => (
   h('a', { href: `#/${id}`, title: `${title} (${i + 1})`, 'aria-keyshortcuts': `${i + 1}` }, icon(id), h('span', {}, title))
 ));
-let closing = new AbortController(), asking = false;
+let closing = new AbortController(), prompting = false;
 
 /** Opens the view that the URL names. */
 async function open() {
@@ -76,41 +76,41 @@ async function open() {
   }
 }
 
-/** Asks for the key, unless that is being done. */
+/** Prompts for the API key or a token, unless the prompt is already open. */
 async function unlock() {
-  if (asking) return;
-  asking = true;
+  if (prompting) return;
+  prompting = true;
   const answer = await ask({ title: t('Key or token'), action: t('Open'), body: [
     h('p', {}, t('It stays in the memory of this page, and is gone when you close it.')),
     h('input', { name: 'key', type: 'password', required: true, 'aria-label': t('Key or token'), autocomplete: 'off' })],
   run: async ({ key }) => {
     session.key = key.trim();
-    await session.background.call('GET', '/v1/state', { query: { limit: 1 } }); // every key and token may ask for it
+    await session.background.call('GET', '/v1/state', { query: { limit: 1 } }); // allowed for every valid key and token
   } });
-  asking = false;
+  prompting = false;
   if (answer) start();
 }
 
 function start() {
-  status.look();
+  status.poll();
   open();
 }
 
-/** Shows how the cluster is, and where to continue if this node does not answer. */
+/** Shows the cluster's status, and links to other nodes if this one is unreachable. */
 function showStatus() {
   const { view, error } = status, leader = view?.leader;
   const others = view?.members.filter(({ id, url }) => id !== view.node && /^https?:/.test(url)) ?? [];
-  const silent = error?.code === 'unreachable', down = view?.members.filter(member => !member.reachable) ?? [];
-  const trouble = silent ? t('This node does not answer. Continue on') : !error && view && !leader ? t('No node leads. Nothing can be written.') : '';
+  const unreachable = error?.code === 'unreachable', down = view?.members.filter(member => !member.reachable) ?? [];
+  const warning = unreachable ? t('This node does not answer. Continue on') : !error && view && !leader ? t('No node leads. Nothing can be written.') : '';
   if (error?.code === 'unauthorized') unlock();
-  banner.hidden = !trouble;
-  show(banner, trouble, ...(silent ? others.map(({ id, url }) => h('a', { href: `${url}/${location.hash}` }, id)) : []));
-  summary.className = `summary ${trouble ? 'bad' : down.length ? 'warn' : view ? 'good' : ''}`;
+  banner.hidden = !warning;
+  show(banner, warning, ...(unreachable ? others.map(({ id, url }) => h('a', { href: `${url}/${location.hash}` }, id)) : []));
+  summary.className = `summary ${warning ? 'bad' : down.length ? 'warn' : view ? 'good' : ''}`;
   show(summary, view ? h('span', {}, `${view.node} · ${t('{up} of {all} nodes', { up: view.members.length - down.length, all: view.members.length })}`) : '…',
     view && h('small', {}, leader ? t('{name} leads', { name: leader }) : t('Nobody leads')));
 }
 
-/** Shows the last request, which can be copied. */
+/** Shows the last request, with a button that copies it as a curl command. */
 function showRequest() {
   const { last } = session;
   request.hidden = !last;
@@ -140,7 +140,7 @@ theme(localStorage.getItem('theme') ?? '');
 document.documentElement.lang = language;
 const settings = h('details', { class: 'settings' }, h('summary', {}, t('Settings')),
   choice(t('Reads'), [['', t('see own writes')], ['linearizable', t('linearizable')], ['local', t('local')]], '',
-    value => { session.level = /** @type {any} */ (value || undefined); open(); }),
+    value => { session.consistency = /** @type {any} */ (value || undefined); open(); }),
   choice(t('Colors'), [['', t('as the system')], ['light', t('light')], ['dark', t('dark')]], localStorage.getItem('theme') ?? '', theme),
   choice(t('Language'), [['en', 'English'], ['es', 'Español']], language, value => { localStorage.setItem('language', value); location.reload(); }),
   h('button', { onclick: unlock }, t('Key or token')), h('a', { href: 'docs' }, t('API pages')));

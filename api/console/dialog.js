@@ -1,20 +1,20 @@
 import { h, icon } from './dom.js';
-import { t } from './text.js';
+import { t } from './i18n.js';
 
 /** @typedef {import('./dom.js').Child} Child */
 
 /**
- * Asks a question, and returns what the form contains, or undefined if it was cancelled.
+ * Opens a modal dialog, and returns the values of its form, or undefined if it was cancelled.
  *
  * @param {object} question
  * @param {string} question.title
- * @param {Child[]} [question.body] may have fields with names
- * @param {string} question.action what the button says
+ * @param {Child[]} [question.body] may contain named form fields
+ * @param {string} question.action the label of the submit button
  * @param {boolean} [question.danger]
- * @param {string} [question.typed] must be typed first, so that nobody does it by accident
+ * @param {string} [question.typed] text that the user must type to confirm
  * @param {string} [question.wide]
- * @param {string} [question.other] a second action; its answer has `other`
- * @param {(answer: Record<string, string>) => Promise<any>} [question.run] does it; the dialog shows its error
+ * @param {string} [question.other] the label of a second button, which sets `other` in the result
+ * @param {(answer: Record<string, string>) => Promise<any>} [question.run] performs the action; on error, the dialog stays open
  * @returns {Promise<Record<string, string> | undefined>}
  */
 export function ask({ title, body = [], action, danger, typed, wide, other, run }) {
@@ -30,12 +30,12 @@ export function ask({ title, body = [], action, danger, typed, wide, other, run 
     const second = other && h('button', {}, other);
     const submit = async (/** @type {SubmitEvent} */ event) => {
       event.preventDefault();
-      const given = /** @type {Record<string, string>} */ (Object.fromEntries(new FormData(form)));
-      if (event.submitter === second) given.other = 'yes';
+      const values = /** @type {Record<string, string>} */ (Object.fromEntries(new FormData(form)));
+      if (event.submitter === second) values.other = 'yes';
       confirm.disabled = true;
       try {
-        await run?.(given);
-        answer = given;
+        await run?.(values);
+        answer = values;
         dialog.close();
       } catch (/** @type {any} */ error) {
         problem.textContent = error.message;
@@ -55,7 +55,7 @@ export function ask({ title, body = [], action, danger, typed, wide, other, run 
 }
 
 /**
- * Says something for some seconds. Errors stay until they are closed.
+ * Shows a notification for a few seconds. An error stays until it is dismissed.
  * @param {string} message
  * @param {'done' | 'error'} [kind]
  */
@@ -68,7 +68,7 @@ export function notify(message, kind = 'done') {
 }
 
 /**
- * Shows the error of something that somebody has asked for.
+ * Shows the error of a user's action.
  * @param {any} error
  */
 export function report(error) {
@@ -78,7 +78,7 @@ export function report(error) {
 }
 
 /**
- * Copies a text. Pages without HTTPS have no clipboard, so a field does it there.
+ * Copies text to the clipboard. Pages without HTTPS lack the Clipboard API and fall back to a text field.
  * @param {string} text
  */
 export async function copy(text) {

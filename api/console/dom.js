@@ -1,7 +1,7 @@
 /** @typedef {Node | string | number | false | null | undefined} Child */
 
 /**
- * Creates an element. Strings become text, never HTML, so nothing that users store can run here.
+ * Creates an element. Strings become text nodes, never HTML, so stored data cannot inject scripts.
  *
  *     h('button', { class: 'danger', onclick: remove }, 'Remove')
  *
@@ -23,7 +23,7 @@ export function h(tag, props = {}, ...children) {
 }
 
 /**
- * Replaces what an element shows.
+ * Replaces the children of an element.
  * @param {Element} element
  * @param {...Child} children
  */
@@ -34,7 +34,7 @@ const present = children => children.flatMap(child => (
   child === false || child === null || child === undefined ? [] : [typeof child === 'number' ? `${child}` : child]
 ));
 
-/** Outlines in a square of 24. */
+/** SVG paths on a 24 by 24 grid. */
 const ICONS = {
   cluster: 'M12 9a3 3 0 1 0 0-6 3 3 0 0 0 0 6M6 20a3 3 0 1 0 0-6 3 3 0 0 0 0 6M18 20a3 3 0 1 0 0-6 3 3 0 0 0 0 6M10.5 8.6l-3 5.8M13.5 8.6l3 5.8M9 17h6',
   live: 'M3 12h4l3-8 4 16 3-8h4',
@@ -52,7 +52,7 @@ const ICONS = {
 /** @typedef {keyof typeof ICONS} Icon */
 
 /**
- * Creates an icon. It says nothing to screen readers, so its button needs a label.
+ * Creates an icon. It is hidden from screen readers, so its button needs a label.
  * @param {Icon} name
  */
 export function icon(name) {

@@ -1,9 +1,9 @@
-import { compare } from './compare.js';
+import { diff } from './diff.js';
 import { ask, notify, report } from './dialog.js';
 import { h, icon, show } from './dom.js';
 import { parse, pretty } from './json.js';
 import { session } from './session.js';
-import { duration, t } from './text.js';
+import { duration, t } from './i18n.js';
 
 /** @typedef {{value: any, revision: number, expires_at_ms?: number | null}} Stored */
 
@@ -14,26 +14,25 @@ import { duration, t } from './text.js';
  * @property {() => Promise<Stored | undefined>} read
  * @property {(value: any, options: {if_revision: number, ttl_ms?: number, keep_ttl?: boolean}) => Promise<any>} write
  * @property {(options: {if_revision: number}) => Promise<boolean>} remove
- * @property {(now?: Stored) => void} changed is told what is stored now
+ * @property {(now?: Stored) => void} changed is called with the new stored value
  * @property {() => void} close
  */
 
 /**
- * Shows a value, which can be edited, and follows what others do with it. A value that somebody else has changed is
- * never overwritten without asking.
- * @param {HTMLElement} place
+ * Shows an editor for a value, and follows concurrent changes. It never overwrites such a change without asking.
+ * @param {HTMLElement} container
  * @param {Entry} entry
  * @param {AbortSignal} signal
  */
-export async function edit(place, entry, signal) {
+export async function edit(container, entry, signal) {
   const { name } = entry;
-  /** What is being edited; undefined = it does not exist.
+  /** The version being edited; undefined = it does not exist.
    *  @type {Stored | undefined} */ let stored;
   let saving = false, seconds = '';
   const text = h('textarea', { 'aria-label': t('Value in JSON'), spellcheck: 'false', oninput: () => check() });
   const problem = h('p', { class: 'error', role: 'alert' }), facts = h('p', { class: 'facts' });
   const ttl = h('input', { type: 'number', min: 0, step: 'any', placeholder: t('never'), 'aria-label': t('Expires after seconds') });
-  const news = h('div', { class: 'news', role: 'status', hidden: true });
+  const conflict = h('div', { class: 'news', role: 'status', hidden: true });
   const save = h('button', { class: 'primary' }, t('Save')), remove = h('button', { class: 'danger quiet', type: 'button', onclick: drop }, t('Delete'));
   const edited = () => text.value !== (stored ? pretty(stored.value) : '');
 
@@ -60,7 +59,7 @@ export async function edit(place, entry, signal) {
     show(facts, stored ? t('Revision {revision}', { revision: stored.revision }) : t('Does not exist yet'),
       expiry && ` · ${t('expires in {time}', { time: duration(Math.max(0, expiry - Date.now())) })}`);
     remove.hidden = !stored;
-    news.hidden = true;
+    conflict.hidden = true;
     check();
   }
 
@@ -78,16 +77,16 @@ export async function edit(place, entry, signal) {
       notify(t('Saved'));
       entry.changed(stored);
     } catch (/** @type {any} */ error) {
-      if (error.code === 'revision_mismatch') await settle().catch(report);
+      if (error.code === 'revision_mismatch') await resolveConflict().catch(report);
       else problem.textContent = error.message;
     }
     save.disabled = saving = false;
   }
 
-  /** Lets people choose between their version and the stored one. */
-  async function settle() {
+  /** Lets the user choose between the edited version and the stored one. */
+  async function resolveConflict() {
     const theirs = await entry.read();
-    const body = compare({ title: t('Yours'), text: text.value }, { title: t('Stored'), text: theirs ? pretty(theirs.value) : t('(deleted)') });
+    const body = diff({ title: t('Yours'), text: text.value }, { title: t('Stored'), text: theirs ? pretty(theirs.value) : t('(deleted)') });
     const answer = await ask({ title: t('Somebody else has changed {name}', { name }), body: [body], wide: 'wide',
       action: t('Keep mine'), other: t('Take the stored one') });
     if (!answer) return;
@@ -109,7 +108,7 @@ export async function edit(place, entry, signal) {
     entry.close();
   }
 
-  /** Shows changes as they happen, unless they would replace what is being typed. */
+  /** Shows concurrent changes, unless they would replace unsaved edits. */
   async function follow() {
     const db = session.background.with({ signal, retry_ms: 60_000 });
     for await (const { type, data } of db.stream({ since: session.db.offset, key_prefix: entry.key, types: ['state_updated', 'state_deleted'] })) {
@@ -119,8 +118,8 @@ export async function edit(place, entry, signal) {
         entry.changed(stored);
         facts.animate({ opacity: [0.2, 1] }, 600);
       } else {
-        show(news, t('Somebody else has changed this.'), ' ', h('button', { type: 'button', onclick: () => settle().catch(report) }, t('Compare')));
-        news.hidden = false;
+        show(conflict, t('Somebody else has changed this.'), ' ', h('button', { type: 'button', onclick: () => resolveConflict().catch(report) }, t('Compare')));
+        conflict.hidden = false;
       }
     }
   }
@@ -130,9 +129,9 @@ export async function edit(place, entry, signal) {
   } },
   h('header', {}, h('button', { class: 'plain back', type: 'button', 'aria-label': t('Back'), onclick: entry.close }, icon('back')),
     h('h2', {}, h('bdi', {}, name)), facts),
-  news, text, problem,
+  conflict, text, problem,
   h('footer', {}, h('label', {}, t('Expires after'), ttl, 's'), remove, save));
-  show(place, form);
+  show(container, form);
   try {
     accept(await entry.read());
     if (!stored) text.focus();

@@ -1,16 +1,16 @@
 import { h, show } from './dom.js';
 import { parse } from './json.js';
-import { t } from './text.js';
+import { t } from './i18n.js';
 
 /** @typedef {[field: string, operator: string, value: string]} Condition */
 
-/** What people choose from, and how the API writes it.
+/** The API's operators and their labels.
  *  @type {[string, string][]} */
 const OPERATORS = [['$eq', '='], ['$ne', '≠'], ['$gt', '>'], ['$gte', '≥'], ['$lt', '<'], ['$lte', '≤'], ['$in', t('one of')],
   ['$contains', t('contains')], ['$exists', t('exists')], ['$text', t('has the words')]];
 
 /**
- * Reads a value as JSON, or else as a text, so that nobody must type quotes.
+ * Parses a value as JSON, or else as a string, so that quotes are optional.
  * @param {string} operator
  * @param {string} text
  * @returns {any}
@@ -26,7 +26,7 @@ export function operand(operator, text) {
 }
 
 /**
- * Returns the filter of the API for conditions that must all hold.
+ * Returns the API filter for a conjunction of conditions.
  * @param {Condition[]} conditions
  */
 export function toFilter(conditions) {
@@ -39,8 +39,8 @@ export function toFilter(conditions) {
 }
 
 /**
- * Creates a form for a filter. It also shows the JSON, which can be edited instead.
- * @param {any} filter at the start
+ * Creates a filter builder. It also shows the filter as editable JSON.
+ * @param {any} filter the initial filter
  * @param {(filter: any) => void} changed
  */
 export function filterForm(filter, changed) {

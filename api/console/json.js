@@ -1,8 +1,8 @@
-/** Since 2024, browsers can read and write numbers that JavaScript would round. */
+/** In browsers since 2024: preserves numbers that JavaScript would round. */
 const { rawJSON } = /** @type {any} */ (JSON);
 
 /**
- * Reads JSON without changing a digit: 12345678901234567890 and 1.0 stay what they are.
+ * Parses JSON and preserves the text of numbers such as 12345678901234567890 and 1.0.
  * @param {string} text
  * @returns {any}
  */
@@ -17,6 +17,6 @@ export function parse(text) {
 /** @type {(value: any) => string} */
 export const pretty = value => JSON.stringify(value, null, 2) ?? '';
 
-/** Returns a value on one line, cut to what a list can show.
+/** Returns a value as one line of JSON, truncated for a list.
  *  @type {(value: any) => string} */
 export const brief = value => (JSON.stringify(value) ?? '').slice(0, 300);

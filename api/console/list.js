@@ -1,12 +1,11 @@
 import { h, show } from './dom.js';
-import { t } from './text.js';
+import { t } from './i18n.js';
 
-/** How many items are added at a time. */
-const STEP = 100;
+/** The number of items appended at a time. */
+const PAGE_SIZE = 100;
 
 /**
- * Shows items as people scroll to them, so that a list can have any length.
- * The arrow keys move between them.
+ * Fills a list lazily as the user scrolls, so that it can have any length.
  *
  * @template T
  * @param {HTMLElement} list
@@ -23,7 +22,7 @@ export function fill(list, items, row, { signal, empty = t('Nothing here yet') }
     adding = true;
     const rows = [];
     try {
-      while (rows.length < STEP) {
+      while (rows.length < PAGE_SIZE) {
         const { done, value } = await source.next();
         if (signal.aborted) return;
         if (done) {
@@ -43,7 +42,7 @@ export function fill(list, items, row, { signal, empty = t('Nothing here yet') }
     if (end.isConnected) end.before(...rows);
     else list.append(...rows);
     adding = false;
-    observer.unobserve(end); // to be told again if the end is still near
+    observer.unobserve(end); // fires again if the end is still near
     if (!finished) observer.observe(end);
   };
   const observer = new IntersectionObserver(entries => { if (entries.some(entry => entry.isIntersecting)) add(); }, { rootMargin: '800px' });
@@ -59,7 +58,7 @@ export function fill(list, items, row, { signal, empty = t('Nothing here yet') }
  * Lets the arrow keys, Home and End move the focus between the rows of a list.
  * @param {HTMLElement} list
  */
-export function arrows(list) {
+export function arrowNavigation(list) {
   list.addEventListener('keydown', event => {
     const row = /** @type {HTMLElement} */ (event.target).closest('li, tr');
     /** @type {Record<string, Element | null | undefined>} */

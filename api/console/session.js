@@ -5,15 +5,15 @@ import { parse } from './json.js';
 /** @typedef {import('../client.js').Call} Call */
 /** @typedef {{method: string, path: string, call: Call, ms?: number, error?: string}} Request */
 
-/** A client that remembers its last request, which people can copy as a command. */
+/** A client that records its last request, so that the user can copy it as a command. */
 class Client extends KissVDB {
   /** @type {(method: string, path: string, call?: Call) => Promise<any>} */
   async call(method, path, call = {}) {
     const done = session.record({ method, path, call });
     try {
-      const answer = await super.call(method, path, call);
+      const result = await super.call(method, path, call);
       done();
-      return answer;
+      return result;
     } catch (/** @type {any} */ error) {
       done(error.code);
       throw error;
@@ -36,17 +36,17 @@ class Client extends KissVDB {
 }
 
 /**
- * The page's access to the store. The key is in the memory of the page and nowhere else.
+ * The page's connection to the store. The key is kept only in memory.
  *
- * It sends these events: `request` when the last request has changed, `denied` when a key is missing or wrong.
+ * Dispatches `request` when the last request changes, and `denied` when the key is missing or wrong.
  */
 class Session extends EventTarget {
   #key = '';
-  /** @type {Options['consistency']} */ #level;
+  /** @type {Options['consistency']} */ #consistency;
   /** @type {Request | undefined} */ last;
-  /** For what people do. */
+  /** For the user's actions. */
   db = new Client();
-  /** For what the page does by itself. It gives up at once. */
+  /** For the page's own requests. It does not retry. */
   background = new KissVDB();
 
   constructor() {
@@ -55,9 +55,9 @@ class Session extends EventTarget {
   }
 
   #connect() {
-    // Browsers let the page reach no other node.
+    // The browser's security policy allows no other node.
     const options = { key: this.#key, parse, offset: this.db.offset, learn: false };
-    this.db = new Client(undefined, { ...options, consistency: this.#level, retry_ms: 8_000 });
+    this.db = new Client(undefined, { ...options, consistency: this.#consistency, retry_ms: 8_000 });
     this.background = new KissVDB(undefined, { ...options, retry_ms: 0 });
   }
 
@@ -67,30 +67,30 @@ class Session extends EventTarget {
     this.#connect();
   }
 
-  /** How fresh reads must be; undefined = they reflect what this page has seen. */
-  get level() { return this.#level; }
-  set level(level) {
-    this.#level = level;
+  /** The consistency of reads; undefined = they reflect what this page has seen. */
+  get consistency() { return this.#consistency; }
+  set consistency(consistency) {
+    this.#consistency = consistency;
     this.#connect();
   }
 
   /**
-   * Makes a request the last one, and returns a function to call when it is answered.
+   * Records a request as the last one, and returns a function to call when it completes.
    * @param {Request} request
    */
   record(request) {
-    const began = performance.now();
+    const start = performance.now();
     this.last = request;
     this.dispatchEvent(new Event('request'));
     return (/** @type {string | undefined} */ error = undefined) => {
-      Object.assign(request, { ms: performance.now() - began, error });
+      Object.assign(request, { ms: performance.now() - start, error });
       if (error === 'unauthorized') this.dispatchEvent(new Event('denied'));
       if (this.last === request) this.dispatchEvent(new Event('request'));
     };
   }
 
   /**
-   * Returns an answer that is no JSON.
+   * Fetches a route that responds with plain text.
    * @param {string} path
    */
   async text(path) {
@@ -100,12 +100,12 @@ class Session extends EventTarget {
     return response.text();
   }
 
-  /** Returns the last request as a command for a shell. */
+  /** Returns the last request as a curl command. */
   command() {
     if (!this.last) return '';
     const { method, path, call: { query = {}, body, accept, reads = method === 'GET' } } = this.last;
     const search = new URLSearchParams();
-    for (const [name, value] of Object.entries({ ...(reads && { consistency: this.#level }), ...query })) {
+    for (const [name, value] of Object.entries({ ...(reads && { consistency: this.#consistency }), ...query })) {
       if (value !== undefined) search.set(name, typeof value === 'object' && !Array.isArray(value) ? JSON.stringify(value) : `${value}`);
     }
     const url = new URL(`..${path}`, import.meta.url).href + `?${search}`.replace(/\?$/, '');

@@ -1,4 +1,4 @@
-/** The texts of the page in Spanish, by those in English.
+/** Spanish translations, keyed by the English text.
  *  @type {Record<string, string>} */
 export const spanish = {
   'Cluster': 'Clúster',

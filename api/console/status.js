@@ -1,9 +1,9 @@
 import { session } from './session.js';
 
-/** How often the page looks at the cluster, in ms. */
-const EVERY = 2_000;
-/** How many looks a chart shows. */
-const KEPT = 60;
+/** How often the cluster is polled, in ms. */
+const POLL_INTERVAL = 2_000;
+/** The number of samples in a chart. */
+const MAX_SAMPLES = 60;
 
 /**
  * @typedef {object} Member as GET /v1/cluster describes it
@@ -24,42 +24,41 @@ const KEPT = 60;
 /** @typedef {{cluster: string, node: string, leader: string | null, term: number, members: Member[]}} View */
 /** @typedef {{at: number, offset: number, lag: number, ms: number}} Sample */
 
-/** Looks at the cluster every two seconds while somebody looks at the page, until the key is refused. Sends the event
- *  `change`. */
+/** Polls the cluster while the page is visible, until the key is refused. Dispatches `change`. */
 class Status extends EventTarget {
-  /** The newest; it stays while the node does not answer.
+  /** The latest view; it is kept while the node is unreachable.
    *  @type {View | undefined} */ view;
-  /** Of the newest look, if it failed.
+  /** The error of the latest poll, if it failed.
    *  @type {any} */ error;
   /** @type {Sample[]} */ samples = [];
-  /** Who has led since the page is open.
+  /** The leaders since the page was opened.
    *  @type {{at: number, leader: string | null, term: number}[]} */ leaders = [];
   /** @type {ReturnType<typeof setTimeout> | undefined} */ #timer;
-  #looks = 0;
+  #polls = 0;
 
   constructor() {
     super();
-    document.addEventListener('visibilitychange', () => { if (!document.hidden) this.look(); });
+    document.addEventListener('visibilitychange', () => { if (!document.hidden) this.poll(); });
   }
 
-  /** Looks now, and then again and again. */
-  async look() {
-    const look = ++this.#looks, began = performance.now();
+  /** Polls now, and schedules the next poll. */
+  async poll() {
+    const poll = ++this.#polls, start = performance.now();
     clearTimeout(this.#timer);
     /** @type {any} */ let error;
     const view = await session.background.cluster().catch(reason => { error = reason; });
-    if (look !== this.#looks) return; // a later one has begun
+    if (poll !== this.#polls) return; // superseded by a later poll
     this.error = error;
     if (view) {
       this.view = view;
       const { members, leader, term } = /** @type {View} */ (view), at = Date.now();
       const offset = Math.max(...members.map(member => member.applied_offset)), lag = Math.max(...members.map(member => member.lag));
-      this.samples.push({ at, offset, lag, ms: performance.now() - began });
+      this.samples.push({ at, offset, lag, ms: performance.now() - start });
       if (this.leaders.at(-1)?.leader !== leader) this.leaders.push({ at, leader, term });
-      this.samples.splice(0, this.samples.length - KEPT);
+      this.samples.splice(0, this.samples.length - MAX_SAMPLES);
     }
     this.dispatchEvent(new Event('change'));
-    if (!document.hidden && !['unauthorized', 'forbidden'].includes(error?.code)) this.#timer = setTimeout(() => this.look(), EVERY);
+    if (!document.hidden && !['unauthorized', 'forbidden'].includes(error?.code)) this.#timer = setTimeout(() => this.poll(), POLL_INTERVAL);
   }
 }
 

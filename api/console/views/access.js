@@ -2,11 +2,11 @@ import { KissVDB } from '../../client.js';
 import { copy } from '../dialog.js';
 import { h, show } from '../dom.js';
 import { session } from '../session.js';
-import { t } from '../text.js';
+import { t } from '../i18n.js';
 import { command } from './backup.js';
 
-/** Keys that are shorter sign no tokens. */
-const MIN_KEY = 32;
+/** The minimum length of a signing key, in bytes. */
+const MIN_KEY_BYTES = 32;
 
 /** @param {import('../console.js').Page} page */
 export function access(page) {
@@ -19,7 +19,7 @@ export function access(page) {
     problem.textContent = '';
     show(token);
     try {
-      const text = await sign(given().key || session.key, claims());
+      const text = await sign(formValues().key || session.key, claims());
       const test = new KissVDB(undefined, { key: text, retry_ms: 0, learn: false });
       await test.call('GET', '/v1/state', { query: { limit: 1 } }).catch(error => {
         throw error.code === 'unauthorized' ? new Error(t('The nodes do not accept it. If they have a TOKEN_KEY, enter that one.')) : error;
@@ -33,16 +33,16 @@ export function access(page) {
   h('div', { class: 'columns' }, field('sub', t('Bearer'), { placeholder: 'ana' }), field('hours', t('Valid for hours'), { type: 'number', min: 1, value: 12, required: true }),
     field('key', t('TOKEN_KEY, if set'), { type: 'password', placeholder: t('the API key') })),
   problem, h('footer', {}, make), token);
-  const given = () => /** @type {Record<string, string>} */ (Object.fromEntries(new FormData(form)));
+  const formValues = () => /** @type {Record<string, string>} */ (Object.fromEntries(new FormData(form)));
   const patterns = (/** @type {string} */ text) => text.split(',').map(part => part.trim()).filter(Boolean);
   const claims = () => {
-    const { read, write, sub, hours } = given();
+    const { read, write, sub, hours } = formValues();
     if (!patterns(read).length && !patterns(write).length) throw new Error(t('Name at least one resource'));
     return { exp: Math.floor(Date.now() / 1000) + 3600 * Number(hours), sub: sub || undefined, read: patterns(read), write: patterns(write) };
   };
 
   function describe() {
-    const { read, write, sub, hours } = given();
+    const { read, write, sub, hours } = formValues();
     const flag = (/** @type {string} */ name, /** @type {string} */ value) => value && `--${name} '${value.replaceAll("'", "'\\''")}'`;
     show(same, command(t('The same on the command line:'), ['kissvdb token', `--expires ${hours}h`, flag('read', patterns(read).join(',')),
       flag('write', patterns(write).join(',')), flag('subject', sub)].filter(Boolean).join(' ')));
@@ -62,7 +62,7 @@ export function access(page) {
  */
 async function sign(key, claims) {
   if (/^[^.]+\.[^.]+\.[^.]+$/.test(key) || !key) throw new Error(t('Only the API key can sign. This page has none.'));
-  if (new TextEncoder().encode(key).length < MIN_KEY) throw new Error(t('The key is shorter than {count} bytes, so it could be guessed from a token', { count: MIN_KEY }));
+  if (new TextEncoder().encode(key).length < MIN_KEY_BYTES) throw new Error(t('The key is shorter than {count} bytes, so it could be guessed from a token', { count: MIN_KEY_BYTES }));
   if (!crypto.subtle) throw new Error(t('Browsers sign only on pages with HTTPS. Use the command line.'));
   const encode = (/** @type {Uint8Array} */ bytes) => (
     btoa(String.fromCharCode(...bytes)).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', ''));

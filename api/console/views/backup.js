@@ -1,10 +1,10 @@
 import { copy, notify, report } from '../dialog.js';
 import { h, show } from '../dom.js';
 import { session } from '../session.js';
-import { bytes, duration, moment, number, t } from '../text.js';
+import { bytes, duration, dateTime, number, t } from '../i18n.js';
 
-/** How often the view looks at the age, in ms. */
-const EVERY = 5_000;
+/** How often the backup's lag is polled, in ms. */
+const POLL_INTERVAL = 5_000;
 
 /** @typedef {{time: string, offset: number, bytes: number, log_until?: string}} Saved */
 
@@ -20,7 +20,7 @@ export async function backup(page) {
     h('section', { class: 'panel' }, h('h2', {}, t('On the command line')),
       command(t('Keep many backups in a folder or bucket:'), 'kissvdb backup backups/'), command(t('List them:'), 'kissvdb backup list backups/'),
       command(t('Restore one in an empty folder:'), 'kissvdb restore backups/ --data-dir DIR')));
-  const look = async () => {
+  const poll = async () => {
     const metrics = await session.text('/v1/metrics');
     const metric = (/** @type {string} */ name) => {
       const line = metrics.split('\n').find(line => line.startsWith(`${name} `));
@@ -34,10 +34,10 @@ export async function backup(page) {
       [t('Saved up to offset'), number(offset)], [t('Changes since then'), number(Math.max(0, head - offset))]];
     show(age, ...facts.map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', { class: seconds > 60 ? 'error' : '' }, value))));
   };
-  const timer = setInterval(() => look().catch(() => {}), EVERY);
+  const timer = setInterval(() => poll().catch(() => {}), POLL_INTERVAL);
   page.signal.addEventListener('abort', () => clearInterval(timer));
   session.record({ method: 'GET', path: '/v1/backup', call: {} });
-  await look().catch(error => show(hint, h('p', { class: 'error' }, error.message)));
+  await poll().catch(error => show(hint, h('p', { class: 'error' }, error.message)));
   if (age.childElementCount) {
     hint.append(start);
     await list(saved).catch(report);
@@ -45,7 +45,7 @@ export async function backup(page) {
 }
 
 /**
- * Makes a full backup where the continuous one is, and lists it once it is there.
+ * Starts a full backup to the destination of the continuous one, and refreshes the list until it ends.
  * @param {HTMLButtonElement} button
  * @param {Element} saved
  * @param {AbortSignal} signal
@@ -62,14 +62,14 @@ async function add(button, saved, signal) {
 }
 
 /**
- * Lists the backups, the newest first. Returns whether one is being made.
+ * Lists the backups, newest first. Returns whether one is in progress.
  * @param {Element} saved
  * @returns {Promise<boolean>}
  */
 async function list(saved) {
   const { target, running, error, backups } = await session.db.call('GET', '/v1/backups');
   /** @type {(backup: Saved) => Element} */ const row = backup => h('tr', {},
-    h('td', {}, moment(backup.time)), h('td', { class: 'number' }, number(backup.offset)), h('td', { class: 'number' }, bytes(backup.bytes)), h('td', {}, backup.log_until && moment(backup.log_until)));
+    h('td', {}, dateTime(backup.time)), h('td', { class: 'number' }, number(backup.offset)), h('td', { class: 'number' }, bytes(backup.bytes)), h('td', {}, backup.log_until && dateTime(backup.log_until)));
   show(saved, running && h('p', { role: 'status' }, t('A backup is being made.')), error && h('p', { class: 'error', role: 'alert' }, error),
     h('p', {}, t('Backups in {target}:', { target })),
     backups.length > 0 ? h('div', { class: 'table', tabindex: 0 }, h('table', {},
@@ -87,7 +87,7 @@ export function command(text, code) {
 }
 
 /**
- * Saves a backup as a file. Where the browser can write to one directly, it takes no memory.
+ * Downloads a backup. Where the browser can write files directly, it is streamed instead of buffered.
  * @param {HTMLButtonElement} button
  * @param {AbortSignal} signal
  */

@@ -3,7 +3,7 @@ import { ask, copy, notify, report } from '../dialog.js';
 import { h, show } from '../dom.js';
 import { session } from '../session.js';
 import { status } from '../status.js';
-import { bytes, number, t, time } from '../text.js';
+import { bytes, number, t, time } from '../i18n.js';
 
 /** @typedef {import('../status.js').Member} Member */
 
@@ -11,11 +11,11 @@ import { bytes, number, t, time } from '../text.js';
 export function cluster(page) {
   const writes = chart(t('Changes per second'), value => number(Math.round(value)));
   const lag = chart(t('Largest lag'), number);
-  const answers = chart(t('Time to answer'), value => `${number(Math.round(value))} ms`);
+  const latency = chart(t('Time to answer'), value => `${number(Math.round(value))} ms`);
   const cards = h('div', { class: 'cards' }), leaders = h('ol', { class: 'leaders' });
   /** @type {Map<string, ReturnType<typeof card>>} */ const shown = new Map();
   show(page.tools, h('button', { onclick: verify }, t('Compare data')), h('button', { class: 'primary', onclick: add }, t('Add a node')));
-  show(page.root, cards, h('div', { class: 'charts' }, writes.element, lag.element, answers.element),
+  show(page.root, cards, h('div', { class: 'charts' }, writes.element, lag.element, latency.element),
     h('section', {}, h('h2', {}, t('Leaders')), leaders));
 
   const update = () => {
@@ -39,7 +39,7 @@ export function cluster(page) {
     }
     writes.update(samples.slice(1).map(({ at, offset }, i) => Math.max(0, offset - samples[i].offset) * 1000 / (at - samples[i].at)));
     lag.update(samples.map(sample => sample.lag));
-    answers.update(samples.map(sample => sample.ms));
+    latency.update(samples.map(sample => sample.ms));
     show(leaders, ...status.leaders.map(({ at, leader, term }) => (
       h('li', {}, h('time', {}, time(at)), leader ? t('{name} leads, term {term}', { name: leader, term }) : t('Nobody leads'))
     )).reverse());
@@ -56,7 +56,7 @@ export function cluster(page) {
 function card(id) {
   const role = h('span', { class: 'role' }), link = h('a', { target: '_blank', rel: 'noreferrer' });
   const facts = h('dl'), warnings = h('ul', { class: 'warnings' });
-  const lead = h('button', { onclick: () => handOver(id) }, t('Make leader'));
+  const lead = h('button', { onclick: () => transferLeadership(id) }, t('Make leader'));
   const remove = h('button', { class: 'danger quiet', onclick: () => removeMember(id) }, t('Remove'));
   const element = h('article', { class: 'card', 'aria-label': id }, h('header', {}, h('h2', {}, id), role), link, facts, warnings,
     h('footer', {}, lead, remove));
@@ -81,11 +81,11 @@ function card(id) {
 }
 
 /** @param {string} id */
-async function handOver(id) {
+async function transferLeadership(id) {
   const answer = await ask({ title: t('Make {name} the leader?', { name: id }), action: t('Make leader'),
     body: [h('p', {}, t('Writes pause for a moment. None is lost.'))],
     run: () => session.db.call('POST', '/v1/cluster/leader', { body: { id } }) });
-  if (answer) await status.look();
+  if (answer) await status.poll();
 }
 
 /** @param {string} id */
@@ -93,7 +93,7 @@ async function removeMember(id) {
   const answer = await ask({ title: t('Remove {name} from the cluster?', { name: id }), action: t('Remove'), danger: true, typed: id,
     body: [h('p', {}, t('The node refuses all requests from then on, and a restart does not bring it back. Its data stays on its disk.'))],
     run: () => session.db.call('DELETE', `/v1/cluster/members/${encodeURIComponent(id)}`) });
-  if (answer) await status.look();
+  if (answer) await status.poll();
 }
 
 async function add() {
@@ -107,15 +107,15 @@ async function add() {
     h('label', {}, t('Address for the other nodes'), h('input', { name: 'address', required: true, placeholder: 'db4:9918', autocomplete: 'off' })),
     h('label', { class: 'check' }, h('input', { name: 'voter', type: 'checkbox', checked: true }), t('It votes'))],
   run: ({ id, address, voter }) => session.db.call('POST', '/v1/cluster/members', { body: { id, address, voter: !!voter } }) });
-  if (answer) await status.look();
+  if (answer) await status.poll();
 }
 
 /** Makes every node compute a checksum of its data at the same offset. */
 async function verify() {
   try {
     const { index } = await session.db.call('POST', '/v1/cluster/checksum');
-    for (let looks = 0; looks < 30; looks++) {
-      await status.look();
+    for (let polls = 0; polls < 30; polls++) {
+      await status.poll();
       const members = status.view?.members.filter(member => member.reachable) ?? [];
       const sums = members.map(({ checksum }) => (checksum && checksum.index >= index ? checksum : undefined));
       if (members.length && sums.every(sum => sum && sum.index === sums[0]?.index)) {

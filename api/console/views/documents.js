@@ -4,7 +4,7 @@ import { h, show } from '../dom.js';
 import { filterForm } from '../filter.js';
 import { brief, parse } from '../json.js';
 import { session } from '../session.js';
-import { number, t } from '../text.js';
+import { number, t } from '../i18n.js';
 
 /** @typedef {import('../../client.js').Document} Document */
 

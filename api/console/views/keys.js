@@ -3,7 +3,7 @@ import { ask } from '../dialog.js';
 import { h, show } from '../dom.js';
 import { brief } from '../json.js';
 import { session } from '../session.js';
-import { duration, t } from '../text.js';
+import { duration, t } from '../i18n.js';
 
 /** @typedef {import('../../client.js').Item} Item */
 

@@ -1,15 +1,15 @@
 import { h, show } from '../dom.js';
-import { arrows } from '../list.js';
+import { arrowNavigation } from '../list.js';
 import { brief, parse, pretty } from '../json.js';
 import { session } from '../session.js';
-import { number, t, time } from '../text.js';
+import { number, t, time } from '../i18n.js';
 
 /** @typedef {import('../../client.js').Event} Event */
 
-/** How many changes the list keeps. */
-const KEPT = 300;
+/** The number of changes that the list keeps. */
+const MAX_EVENTS = 300;
 /** How long changes are collected before they are shown, in ms. */
-const DRAW_EVERY = 100;
+const DRAW_INTERVAL = 100;
 
 const TYPES = ['state_updated', 'state_deleted', 'vector_collection_created', 'vector_collection_deleted', 'vector_added', 'vector_upserted',
   'vector_updated', 'vector_deleted', 'sql_executed'];
@@ -25,7 +25,7 @@ export function live(page) {
     h('select', { name: 'types', 'aria-label': t('Type') }, h('option', { value: '' }, t('All types')), ...TYPES.map(type => h('option', {}, type))),
     field('key_prefix', t('Key begins with')), field('collection', t('Collection')), field('filter', t('Filter, such as {example}', { example: '{"city":"Lima"}' })),
     field('tables', t('SQL tables')));
-  const list = arrows(h('ul', { class: 'rows events' })), count = h('output', { class: 'facts' });
+  const list = arrowNavigation(h('ul', { class: 'rows events' })), count = h('output', { class: 'facts' });
   const problem = h('p', { class: 'error', role: 'alert' });
   const pause = h('button', { 'aria-pressed': 'false', onclick: () => {
     paused = !paused;
@@ -40,24 +40,24 @@ export function live(page) {
   let paused = false, total = 0, recent = 0, drawing = 0, reading = new AbortController();
   page.signal.addEventListener('abort', () => { reading.abort(); clearInterval(clock); clearTimeout(drawing); });
   const clock = setInterval(() => {
-    const news = paused && waiting.length ? ` · ${t('{count} waiting', { count: waiting.length })}` : '';
-    count.textContent = `${t('Changes: {count} · {rate} per second', { count: total, rate: recent })}${news}`;
+    const backlog = paused && waiting.length ? ` · ${t('{count} waiting', { count: waiting.length })}` : '';
+    count.textContent = `${t('Changes: {count} · {rate} per second', { count: total, rate: recent })}${backlog}`;
     recent = 0;
   }, 1_000);
 
-  /** Shows what has come since the last time. However much that is, only the newest ones take time. */
+  /** Renders the changes since the last call. Only the newest are rendered, however many there are. */
   function draw() {
     drawing = 0;
     if (paused) return;
-    list.prepend(...waiting.slice(-KEPT).reverse().map(row));
+    list.prepend(...waiting.slice(-MAX_EVENTS).reverse().map(row));
     waiting = [];
-    while (list.childElementCount > KEPT) list.lastElementChild?.remove();
+    while (list.childElementCount > MAX_EVENTS) list.lastElementChild?.remove();
   }
 
   async function restart() {
     reading.abort();
     reading = new AbortController();
-    const { signal } = reading, { since, ...selection } = Object.fromEntries(Object.entries(given()).filter(([, value]) => value));
+    const { signal } = reading, { since, ...selection } = Object.fromEntries(Object.entries(formValues()).filter(([, value]) => value));
     show(list);
     problem.textContent = '';
     [waiting, total] = [[], 0];
@@ -70,20 +70,20 @@ export function live(page) {
         total++;
         recent++;
         waiting.push(event);
-        if (waiting.length > 2 * KEPT) waiting.splice(0, KEPT);
-        drawing ||= setTimeout(draw, DRAW_EVERY);
+        if (waiting.length > 2 * MAX_EVENTS) waiting.splice(0, MAX_EVENTS);
+        drawing ||= setTimeout(draw, DRAW_INTERVAL);
       }
     } catch (/** @type {any} */ error) {
       if (!signal.aborted) problem.textContent = error.message;
     }
   }
 
-  const given = () => /** @type {Record<string, string>} */ (Object.fromEntries(new FormData(form)));
-  form.addEventListener('change', () => { const { since, ...rest } = given(); page.set(rest); });
+  const formValues = () => /** @type {Record<string, string>} */ (Object.fromEntries(new FormData(form)));
+  form.addEventListener('change', () => { const { since, ...rest } = formValues(); page.set(rest); });
   restart();
 }
 
-/** Returns the newest offset. Every answer has it. */
+/** Returns the latest offset, which every response carries. */
 async function head() {
   await session.background.call('GET', '/v1/state', { query: { limit: 1 } });
   return session.background.offset;

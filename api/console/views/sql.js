@@ -2,12 +2,12 @@ import { copy, report } from '../dialog.js';
 import { h, show } from '../dom.js';
 import { fill } from '../list.js';
 import { session } from '../session.js';
-import { t } from '../text.js';
+import { t } from '../i18n.js';
 
 /** @typedef {{columns: string[], rows: any[], more?: boolean, changed?: number}} Result each row is an array */
 
-/** How many rows of a result are read. */
-const MOST = 10_000;
+/** The maximum number of rows read from a result. */
+const MAX_ROWS = 10_000;
 
 const SCHEMA = `WITH found AS MATERIALIZED (SELECT name, type FROM sqlite_schema
   WHERE type IN ('table', 'view') AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' AND name NOT LIKE '\\_kissvdb%' ESCAPE '\\')
@@ -26,25 +26,25 @@ export function sql(page) {
   let showing = new AbortController();
   page.signal.addEventListener('abort', () => showing.abort());
 
-  /** Runs a statement, and shows what comes out.
+  /** Runs a statement and shows its result.
    *  @param {(statement: string, signal: AbortSignal) => Promise<Result>} [how] */
   async function run(how = execute) {
     const statement = text.value.trim();
     if (!statement) return;
     showing.abort();
     showing = new AbortController();
-    const { signal } = showing, began = performance.now();
+    const { signal } = showing, start = performance.now();
     facts.textContent = t('Running …');
-    remember(statement);
+    addHistory(statement);
     try {
-      const answer = await how(statement, signal);
+      const outcome = await how(statement, signal);
       if (signal.aborted) return;
-      const ms = Math.round(performance.now() - began);
-      facts.textContent = answer.changed === undefined
-        ? t(answer.more ? 'The first {count} rows · {ms} ms' : 'Rows: {count} · {ms} ms', { count: answer.rows.length, ms })
-        : t('Rows changed: {count} · {ms} ms', { count: answer.changed, ms });
-      show(result, answer.columns.length > 0 && table(answer, signal));
-      if (answer.changed !== undefined) readSchema();
+      const ms = Math.round(performance.now() - start);
+      facts.textContent = outcome.changed === undefined
+        ? t(outcome.more ? 'The first {count} rows · {ms} ms' : 'Rows: {count} · {ms} ms', { count: outcome.rows.length, ms })
+        : t('Rows changed: {count} · {ms} ms', { count: outcome.changed, ms });
+      show(result, outcome.columns.length > 0 && table(outcome, signal));
+      if (outcome.changed !== undefined) readSchema();
     } catch (/** @type {any} */ error) {
       if (signal.aborted) return;
       facts.textContent = '';
@@ -65,7 +65,7 @@ export function sql(page) {
   }
 
   /** @param {string} [statement] */
-  function remember(statement) {
+  function addHistory(statement) {
     /** @type {string[]} */ let past = JSON.parse(sessionStorage.getItem('history') ?? '[]');
     if (statement) {
       past = [statement, ...past.filter(other => other !== statement)].slice(0, 30);
@@ -80,12 +80,12 @@ export function sql(page) {
     h('aside', {}, h('h2', {}, t('Tables')), schema, h('details', { open: true }, h('summary', {}, t('History')), history)),
     h('section', {}, text, h('footer', {}, facts, h('button', { onclick: () => run(explain) }, t('Explain')),
       h('button', { class: 'primary', title: 'Ctrl+Enter', onclick: () => run() }, t('Run'))), result)));
-  remember();
+  addHistory();
   readSchema().catch(error => show(schema, h('p', { class: 'error' }, error.message)));
   text.focus();
 }
 
-/** How statements begin that may only read, after comments. */
+/** Matches statements that may be read-only, after any leading comments. */
 const READS = /^(\s|--.*\n|\/\*[^]*?\*\/)*(SELECT|WITH|VALUES|EXPLAIN|PRAGMA)\b/i;
 
 /**
@@ -113,12 +113,12 @@ async function query(statement) {
   for await (const line of session.db.lines('POST', '/v1/sql/query', { body: { sql: statement, rows: 'arrays' }, reads: true })) {
     if (line.error) throw new Error(line.message);
     if (!Array.isArray(line)) result.columns = line.columns;
-    else if (result.rows.push(line) === MOST) return { ...result, more: true };
+    else if (result.rows.push(line) === MAX_ROWS) return { ...result, more: true };
   }
   return result;
 }
 
-/** Shows how SQLite would run a statement, as an indented list.
+/** Returns the query plan of a statement, as an indented list.
  *  @type {(statement: string) => Promise<Result>} */
 async function explain(statement) {
   const { rows } = await query(`EXPLAIN QUERY PLAN ${statement}`), depth = new Map([[0, 0]]);

@@ -1,10 +1,10 @@
 import { ask, report } from '../dialog.js';
 import { h, show } from '../dom.js';
 import { brief, parse, pretty } from '../json.js';
-import { arrows, fill } from '../list.js';
-import { picture } from '../picture.js';
+import { arrowNavigation, fill } from '../list.js';
+import { plot } from '../plot.js';
 import { session } from '../session.js';
-import { number, t } from '../text.js';
+import { number, t } from '../i18n.js';
 
 /** @typedef {{id: string, vector: number[], meta: any}} Point */
 
@@ -33,7 +33,7 @@ export async function vectors(page) {
 
   /** @type {[string, any][]} */ const facts = [[t('Vectors'), about.live_count], [t('Dimensions'), about.dim],
     [t('Not indexed yet'), about.unindexed], [t('Similarity'), about.metric === 'dot' ? t('inner product') : t('cosine')]];
-  const list = arrows(h('ul', { class: 'rows' })), results = h('div', { class: 'hits' });
+  const list = arrowNavigation(h('ul', { class: 'rows' })), results = h('div', { class: 'hits' });
   const { form, like } = searchForm(name, results);
   fill(list, session.db.vectors(name).list(), (/** @type {Point} */ { id, meta }) => h('li', {},
     h('button', { title: t('Show similar ones'), onclick: () => like(id) }, h('bdi', { class: 'name' }, id), h('bdi', { class: 'value' }, meta === null ? '' : brief(meta)))),
@@ -69,13 +69,13 @@ function searchForm(name, results) {
       const search = await query(name, by, what);
       const chosen = filter ? parse(filter) : undefined;
       const options = { ...search, k: Number(k), include_meta: true, filter: search.filter && chosen ? { $and: [search.filter, chosen] } : search.filter ?? chosen };
-      // The exact search is first, so that the one to copy is the usual one.
+      // The exact search runs first, so that "Copy as curl" shows the ordinary one.
       const exact = by === 'words' ? undefined : await collection.search({ ...options, exact: true });
       const hits = await collection.search(options);
       const found = exact?.filter(({ id }) => hits.some(hit => hit.id === id)).length;
       const points = await Promise.all(hits.slice(0, 50).map(({ id }) => session.background.vectors(name).get(id)));
       show(results, exact && h('p', { class: 'facts' }, t('The index found {found} of the {all} best', { found: found ?? 0, all: exact.length })),
-        hits.length > 2 && picture(/** @type {Point[]} */ (points.filter(Boolean)), search.vector), h('ol', {}, ...hits.map(found => hit(found, exact ? 1 : figure(hits[0].score)))), !hits.length && h('p', { class: 'empty' }, t('Nothing found')));
+        hits.length > 2 && plot(/** @type {Point[]} */ (points.filter(Boolean)), search.vector), h('ol', {}, ...hits.map(found => hit(found, exact ? 1 : toNumber(hits[0].score)))), !hits.length && h('p', { class: 'empty' }, t('Nothing found')));
     } catch (/** @type {any} */ error) {
       problem.textContent = error.message;
     }
@@ -89,19 +89,19 @@ function searchForm(name, results) {
   };
   /** @type {(hit: import('../../client.js').Hit, best: number) => HTMLElement} */
   const hit = ({ id, score, meta }, best) => {
-    const value = figure(score);
+    const value = toNumber(score);
     return h('li', {}, h('details', {}, h('summary', {}, h('bdi', { class: 'name' }, id), h('meter', { min: 0, max: Math.max(best, value), value: Math.max(0, value) }), h('small', {}, value.toFixed(4))),
       h('pre', {}, pretty(meta)), h('button', { onclick: () => like(id) }, t('Show similar ones'))));
   };
   return { form, like };
 }
 
-/** Returns a number that was parsed without changing a digit.
+/** Converts a losslessly parsed number to an ordinary one.
  *  @type {(exact: any) => number} */
-const figure = exact => Number(JSON.stringify(exact));
+const toNumber = exact => Number(JSON.stringify(exact));
 
 /**
- * Returns the search for what somebody has entered.
+ * Builds the search for the user's input.
  * @param {string} name
  * @param {string} by
  * @param {string} what
@@ -113,6 +113,6 @@ async function query(name, by, what) {
     if (!point) throw new Error(t('There is no vector with the id {id}', { id: what }));
     return { vector: point.vector };
   }
-  // A search needs a vector. To this one, all are equally similar.
+  // A search needs a vector, and all vectors are equally similar to the zero vector.
   return { vector: Array((await session.db.vectors(name).describe()).dim).fill(0), text: what, filter: { $text: what } };
 }

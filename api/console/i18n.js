@@ -3,12 +3,12 @@ import { spanish } from './spanish.js';
 /** @type {Record<string, Record<string, string>>} */
 const LANGUAGES = { en: {}, es: spanish };
 
-/** The language of the page: the chosen one, or the first that the browser asks for. */
+/** The language of the page: the user's choice, or the browser's first supported one. */
 export const language = [localStorage.getItem('language'), ...navigator.languages]
   .map(name => name?.slice(0, 2) ?? '').find(name => name in LANGUAGES) ?? 'en';
 
 /**
- * Returns a text in the language of the page. `{name}` stands for a value.
+ * Translates a text to the page's language, and replaces `{name}` placeholders with values.
  * @param {string} english
  * @param {Record<string, string | number>} [values]
  */
@@ -20,7 +20,7 @@ export function t(english, values = {}) {
   });
 }
 
-// Lists format thousands of figures, which is slow without these.
+// Cached, because lists format thousands of values.
 const numbers = new Intl.NumberFormat(language), times = new Intl.DateTimeFormat(language, { timeStyle: 'medium', hourCycle: 'h23' });
 
 /** @type {(value: number) => string} */
@@ -45,6 +45,6 @@ export function duration(ms) {
 /** @type {(ms: number) => string} */
 export const time = ms => times.format(ms);
 
-/** Returns the date and time of an ISO text.
+/** Formats an ISO 8601 timestamp as a local date and time.
  *  @type {(iso: string) => string} */
-export const moment = iso => new Date(iso).toLocaleString(language, { dateStyle: 'medium', timeStyle: 'medium', hourCycle: 'h23' });
+export const dateTime = iso => new Date(iso).toLocaleString(language, { dateStyle: 'medium', timeStyle: 'medium', hourCycle: 'h23' });

@@ -1,12 +1,12 @@
 import { h } from './dom.js';
 
-/** Texts with more pairs of lines than this are not aligned. */
-const MOST = 4_000_000;
+/** The largest product of line counts for which a diff is computed. */
+const MAX_CELLS = 4_000_000;
 
 /** @typedef {[left: string | undefined, right: string | undefined]} Pair */
 
 /**
- * Aligns two texts: equal lines are in the same row, and a line without a partner stands alone.
+ * Aligns two texts: equal lines share a row, and an unmatched line stands alone.
  * @type {(left: string[], right: string[]) => Pair[]}
  */
 export function align(left, right) {
@@ -16,12 +16,12 @@ export function align(left, right) {
   while (end < shorter - start && left.at(-1 - end) === right.at(-1 - end)) end++;
   const equal = (/** @type {string} */ line) => /** @type {Pair} */ ([line, line]);
   const [a, b] = [left, right].map(lines => lines.slice(start, lines.length - end));
-  const middle = a.length * b.length > MOST ? [...a.map(line => /** @type {Pair} */ ([line, undefined])),
-    ...b.map(line => /** @type {Pair} */ ([undefined, line]))] : common(a, b);
+  const middle = a.length * b.length > MAX_CELLS ? [...a.map(line => /** @type {Pair} */ ([line, undefined])),
+    ...b.map(line => /** @type {Pair} */ ([undefined, line]))] : alignByLCS(a, b);
   return [...left.slice(0, start).map(equal), ...pair(middle), ...left.slice(left.length - end).map(equal)];
 }
 
-/** Puts lines that were replaced beside those that replace them.
+/** Puts removed lines next to the lines that replace them.
  *  @type {(pairs: Pair[]) => Pair[]} */
 function pair(pairs) {
   /** @type {Pair[]} */ const result = [];
@@ -40,7 +40,7 @@ function pair(pairs) {
 
 /** Aligns by the longest common subsequence.
  *  @type {(a: string[], b: string[]) => Pair[]} */
-function common(a, b) {
+function alignByLCS(a, b) {
   const width = b.length + 1, length = new Uint32Array((a.length + 1) * width);
   for (let i = a.length - 1; i >= 0; i--) {
     for (let j = b.length - 1; j >= 0; j--) {
@@ -58,11 +58,11 @@ function common(a, b) {
 }
 
 /**
- * Shows two texts side by side, and marks what differs.
+ * Shows a side-by-side diff of two texts.
  * @param {{title: string, text: string}} left
  * @param {{title: string, text: string}} right
  */
-export function compare(left, right) {
+export function diff(left, right) {
   const side = (/** @type {string | undefined} */ line, /** @type {boolean} */ differs) => (
     h('td', { class: line === undefined ? 'none' : differs ? 'differs' : '' }, line ?? '')
   );

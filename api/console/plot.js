@@ -5,22 +5,21 @@ const SVG = 'http://www.w3.org/2000/svg';
 /** @typedef {{id: string, vector: number[]}} Point */
 
 /**
- * Draws vectors so that similar ones are close to each other: along the two directions in which they differ most.
- * The first one is the center of attention.
+ * Plots vectors along their first two principal components, so that similar ones are close together.
  * @param {Point[]} points
- * @param {number[]} target what they were compared with
+ * @param {number[]} target the query vector
  */
-export function picture(points, target) {
+export function plot(points, target) {
   const rows = [...points.map(({ vector }) => vector), target].map(unit);
   const mean = rows[0].map((_, i) => rows.reduce((sum, row) => sum + row[i], 0) / rows.length);
   const centered = rows.map(row => row.map((value, i) => value - mean[i]));
-  const first = direction(centered, []), second = direction(centered, [first]);
-  const places = centered.map(row => [dot(row, first), dot(row, second)]);
-  const size = Math.max(1e-9, ...places.flat().map(Math.abs));
+  const first = principalComponent(centered, []), second = principalComponent(centered, [first]);
+  const positions = centered.map(row => [dot(row, first), dot(row, second)]);
+  const size = Math.max(1e-9, ...positions.flat().map(Math.abs));
   const svg = document.createElementNS(SVG, 'svg');
   svg.setAttribute('viewBox', '-110 -60 220 120');
   svg.setAttribute('aria-hidden', 'true');
-  places.forEach(([x, y], i) => {
+  positions.forEach(([x, y], i) => {
     const dot = document.createElementNS(SVG, 'circle'), name = document.createElementNS(SVG, 'text');
     const [cx, cy] = [100 * x / size, 50 * y / size];
     for (const [key, value] of Object.entries({ cx, cy, r: points[i] ? 2 : 3.5, class: points[i] ? '' : 'target' })) dot.setAttribute(key, `${value}`);
@@ -40,9 +39,9 @@ function unit(vector) {
   return plain.map(value => value / length);
 }
 
-/** Returns the direction in which rows differ most, beside others that are known, by power iteration.
+/** Returns the principal component of rows that is orthogonal to others, by power iteration.
  *  @type {(rows: number[][], others: number[][]) => number[]} */
-function direction(rows, others) {
+function principalComponent(rows, others) {
   let result = unit(rows[0].map((_, i) => Math.sin(i + 1 + others.length)));
   for (let round = 0; round < 30; round++) {
     const next = rows[0].map(() => 0);
