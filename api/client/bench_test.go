@@ -9,7 +9,7 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-// BenchmarkGet shows what the client costs beside plain net/http.
+// BenchmarkGet measures the client's overhead over plain net/http.
 func BenchmarkGet(b *testing.B) {
 	c, err := client.Open(client.Config{Endpoints: []string{url}})
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -16,63 +17,88 @@ import (
 )
 
 const (
-	firstPause = 10 * time.Millisecond // doubled for every attempt after the second
-	maxPause   = time.Second
-	// staleWait is how long a node may take to catch up before another one is asked.
+	minBackoff = 10 * time.Millisecond // doubled for each further attempt
+	maxBackoff = time.Second
+	// staleWait is how long a node may take to catch up before the read moves to another.
 	staleWait = time.Second
-	// fullAttempts is how often a write is repeated if a disk is full: the leader may
-	// hand over to a node with more space.
-	fullAttempts = 4
-	// contactAttempts is how often a client that has never reached a node tries at least,
-	// unless connecting times out.
-	contactAttempts = 3
+	// diskFullAttempts limits the attempts of a write that meets a full disk. It is retried
+	// at all because the leader may hand over to a node with more space.
+	diskFullAttempts = 4
+	// minContactAttempts is the minimum number of attempts of a client that has never
+	// reached a node, unless connecting times out.
+	minContactAttempts = 3
 )
 
-// call is an operation with all its attempts.
+// A call is a request and the state of its retries.
 type call struct {
 	*Client
-	request  *request
-	key      string
-	attempts int
-	unknown  bool // an attempt may have taken effect
-	rekeyed  bool
-	silent   []*endpoint // of the attempts that have failed before any node was reached
+	request      *request
+	key          string
+	attempts     int
+	unknown      bool        // an attempt may have taken effect
+	rekeyed      bool        // the idempotency key has been replaced
+	unresponsive []*endpoint // endpoints that failed before any node was reached, one per attempt
 }
 
-// do sends a request until there is a final response, and decodes that to into unless
-// it is nil.
+// do sends a request, with retries, and decodes the response into into unless that is
+// nil.
 func (c *Client) do(ctx context.Context, r *request, into any) error {
-	a, err := c.send(ctx, r)
+	res, err := c.send(ctx, r)
 	if err != nil || into == nil {
 		return err
 	}
-	if err = json.Unmarshal(a.body, into); err == nil {
+	if err = json.Unmarshal(res.body, into); err == nil {
 		return nil
 	}
-	err = fmt.Errorf("client: the answer of %s to %s %s: %w", a.node, r.method, r.path, err)
+	err = fmt.Errorf("client: the answer of %s to %s %s: %w", res.node, r.method, r.path, err)
 	if r.kind != read {
 		err = fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
 	}
 	return err
 }
 
-func (c *Client) send(ctx context.Context, r *request) (*answer, error) {
+func (c *Client) send(ctx context.Context, r *request) (*response, error) {
 	k := &call{Client: c, request: r, key: c.key}
 	if r.kind == write && k.key == "" {
 		k.key = newKey(time.Duration(c.core.skew.Load()))
 	}
-	var a *answer
+	var res *response
 	err := k.retry(ctx, func(e *endpoint) (err error) {
-		a, err = k.attempt(ctx, e)
+		res, err = k.attempt(ctx, e)
 		return err
 	})
-	return a, err
+	return res, err
 }
 
-// retry calls attempt for one node after the other until there is a final response.
+// openBody sends a read request, with retries, and returns a successful response. The
+// caller must close its body.
+func (c *Client) openBody(ctx context.Context, r *request, extra http.Header) (*http.Response, error) {
+	k := &call{Client: c, request: r}
+	var opened *http.Response
+	err := k.retry(ctx, func(e *endpoint) error {
+		header := k.header()
+		maps.Copy(header, extra)
+		res, err := k.core.roundTrip(ctx, e, k.withConsistency(), header)
+		if err != nil {
+			return err
+		}
+		head, err := checkStreamed(res)
+		if err != nil {
+			res.Body.Close()
+			return err
+		}
+		k.session.observe(head.header.Get("Kiss-Cluster"), head.offset)
+		opened = res
+		return nil
+	})
+	return opened, err
+}
+
+// retry calls attempt, failing over from node to node, until it succeeds or the error is
+// final.
 func (k *call) retry(ctx context.Context, attempt func(*endpoint) error) error {
-	for began := time.Now(); ; {
-		e, works := k.pick(k.request.kind != read || k.linearizable)
+	for start := time.Now(); ; {
+		e, healthy := k.pick(k.request.kind != read || k.linearizable)
 		k.attempts++
 		err := attempt(e)
 		if err == nil {
@@ -80,16 +106,16 @@ func (k *call) retry(ctx context.Context, attempt func(*endpoint) error) error {
 		}
 		next := k.next(ctx, e, err)
 		if next == giveUp {
-			return k.failed(ctx, err)
+			return k.finalError(ctx, err)
 		}
-		wait := k.backoff(err, works)
-		if time.Since(began)+wait > k.core.cfg.RetryFor || (next == otherNode && !k.anotherWorks()) || !pause(ctx, wait) {
-			return k.failed(ctx, err)
+		wait := k.backoff(err, healthy)
+		if time.Since(start)+wait > k.core.cfg.RetryFor || (next == otherNode && !k.canFailOver()) || !sleep(ctx, wait) {
+			return k.finalError(ctx, err)
 		}
 	}
 }
 
-// pick returns the node for the next attempt, and whether it is known to work.
+// pick returns the endpoint for the next attempt, and whether it is healthy.
 func (k *call) pick(leader bool) (*endpoint, bool) {
 	if e := k.untried(); e != nil {
 		return e, false
@@ -101,97 +127,94 @@ func (c *Client) pick(leader bool) (*endpoint, bool) {
 	if c.only != nil {
 		return c.only, false
 	}
-	c.core.begin.Do(c.core.surveyNow)
+	c.core.firstDiscovery.Do(c.core.discoverNow)
 	return c.core.nodes.pick(leader)
 }
 
-// anotherWorks reports whether another node can be asked.
-func (c *Client) anotherWorks() bool {
+// canFailOver reports whether there is a healthy node to try next.
+func (c *Client) canFailOver() bool {
 	if c.only != nil {
 		return false
 	}
-	_, works := c.core.nodes.pick(false)
-	return works
+	_, healthy := c.core.nodes.pick(false)
+	return healthy
 }
 
-// attempt sends the request to a node. If the response is not a success, the error is
-// an *Error.
-func (k *call) attempt(ctx context.Context, e *endpoint) (*answer, error) {
-	guarded, release := k.guard(ctx, patience, e)
-	defer release()
-	a, err := k.core.exchange(guarded, e, k.level(), k.header())
+// attempt sends the request to e once. An unsuccessful response is returned as an *Error.
+func (k *call) attempt(ctx context.Context, e *endpoint) (*response, error) {
+	watched, stop := k.watchdog(ctx, requestCheckInterval, e)
+	defer stop()
+	res, err := k.core.exchange(watched, e, k.withConsistency(), k.header())
 	if err != nil {
-		if cause := context.Cause(guarded); errors.Is(cause, errNodeFailed) {
+		if cause := context.Cause(watched); errors.Is(cause, errNodeFailed) {
 			return nil, fmt.Errorf("%s: %w", e.url, cause)
 		}
 		return nil, err
 	}
-	if a.node != "" {
-		k.session.saw(a.header.Get("Kiss-Cluster"), a.offset)
+	if res.node != "" {
+		k.session.observe(res.header.Get("Kiss-Cluster"), res.offset)
 	}
-	if a.status != http.StatusOK || a.node == "" {
-		return nil, refusal(a)
+	if res.status != http.StatusOK || res.node == "" {
+		return nil, responseError(res)
 	}
 	if k.only == nil {
-		k.core.nodes.answered(e, a.node, a.header.Get("Kiss-Cluster"))
+		k.core.nodes.markUp(e, res.node, res.header.Get("Kiss-Cluster"))
 	}
-	return a, nil
+	return res, nil
 }
 
-// level returns the request for the next attempt, with the offset that a read must
-// reflect.
-func (k *call) level() *request {
-	if k.request.kind != read || (!k.linearizable && k.minimumOffset() == 0) {
+// withConsistency returns the request for the next attempt, with the consistency
+// parameters of a read.
+func (k *call) withConsistency() *request {
+	if k.request.kind != read || (!k.linearizable && k.requiredOffset() == 0) {
 		return k.request
 	}
 	r := *k.request
 	r.query = url.Values{"wait_ms": {strconv.FormatInt(staleWait.Milliseconds(), 10)}}
-	for name, values := range k.request.query {
-		r.query[name] = values
-	}
+	maps.Copy(r.query, k.request.query)
 	if k.linearizable {
 		r.query.Set("consistency", "linearizable")
 	}
 	return &r
 }
 
-// minimumOffset returns the offset that a read must reflect.
-func (c *Client) minimumOffset() uint64 {
+// requiredOffset returns the offset that a read must reflect.
+func (c *Client) requiredOffset() uint64 {
 	if c.local {
 		return c.minOffset
 	}
-	return max(c.minOffset, c.session.at())
+	return max(c.minOffset, c.session.highest())
 }
 
 func (k *call) header() http.Header {
 	header := http.Header{}
 	switch k.request.kind {
 	case read:
-		if least := k.minimumOffset(); least > 0 {
-			header["Kiss-Min-Offset"] = []string{strconv.FormatUint(least, 10)}
+		if offset := k.requiredOffset(); offset > 0 {
+			header["Kiss-Min-Offset"] = []string{strconv.FormatUint(offset, 10)}
 		}
 	case write:
-		// In its usual form, the name would make http.Transport send a request again by itself,
-		// and hide that the first one may have taken effect.
+		// Under the canonical name, http.Transport would retry the request by itself and hide
+		// that the first attempt may have taken effect.
 		header["idempotency-key"] = []string{k.key}
 	}
 	return header
 }
 
-// nextStep is what to do after a failed attempt.
+// A nextStep is the action after a failed attempt.
 type nextStep int
 
 const (
 	giveUp    nextStep = iota // the error is final
 	tryAgain                  // with any node
-	otherNode                 // this node will never succeed; try again if there is another one
+	otherNode                 // this node will never succeed; retry only if there is another
 )
 
 // next decides what to do after an attempt at e has failed.
 func (k *call) next(ctx context.Context, e *endpoint, err error) nextStep {
 	var refused *Error
 	if errors.As(err, &refused) {
-		return k.nextAfterRefusal(e, refused)
+		return k.nextAfterResponse(e, refused)
 	}
 	if ctx.Err() != nil {
 		k.markUnknown()
@@ -210,40 +233,40 @@ func (k *call) next(ctx context.Context, e *endpoint, err error) nextStep {
 	if connected && k.request.kind == manage {
 		return giveUp
 	}
-	if k.unreachable(e) && (len(k.silent) >= contactAttempts || (!connected && dial.Timeout())) {
+	if k.unreachable(e) && (len(k.unresponsive) >= minContactAttempts || (!connected && dial.Timeout())) {
 		return giveUp
 	}
 	return tryAgain
 }
 
-// unreachable notes that e has not responded, and reports whether no endpoint ever has.
-// They are then more likely wrong than down.
+// unreachable records that e did not respond, and reports whether no endpoint ever has.
+// In that case the endpoints are more likely misconfigured than down.
 func (k *call) unreachable(e *endpoint) bool {
 	if k.core.cfg.WaitForNodes || k.core.reached.Load() {
 		return false
 	}
-	k.silent = append(k.silent, e)
+	k.unresponsive = append(k.unresponsive, e)
 	return k.untried() == nil && !k.core.reached.Load()
 }
 
-// untried returns an endpoint that must still fail before the call gives up on ever
-// reaching a node; nil = none.
+// untried returns an endpoint that must still fail before the call gives up on reaching
+// any node, or nil.
 func (k *call) untried() *endpoint {
-	if k.silent == nil || k.only != nil || k.core.reached.Load() {
+	if k.unresponsive == nil || k.only != nil || k.core.reached.Load() {
 		return nil
 	}
 	for _, e := range k.core.nodes.others(nil) {
-		if !slices.Contains(k.silent, e) {
+		if !slices.Contains(k.unresponsive, e) {
 			return e
 		}
 	}
 	return nil
 }
 
-// markUnknown notes that an attempt may have taken effect without a response.
+// markUnknown records that the outcome of a write is unknown.
 func (k *call) markUnknown() { k.unknown = k.unknown || k.request.kind != read }
 
-func (k *call) nextAfterRefusal(e *endpoint, refused *Error) nextStep {
+func (k *call) nextAfterResponse(e *endpoint, refused *Error) nextStep {
 	switch refused.Code {
 	case ErrNoLeader, ErrStaleRead:
 		k.markDown(e, refused)
@@ -255,7 +278,7 @@ func (k *call) nextAfterRefusal(e *endpoint, refused *Error) nextStep {
 	case ErrRequestTimeout:
 		return tryAgain
 	case ErrInsufficientStorage:
-		if k.attempts < fullAttempts {
+		if k.attempts < diskFullAttempts {
 			return tryAgain
 		}
 	case ErrTimeout:
@@ -265,7 +288,7 @@ func (k *call) nextAfterRefusal(e *endpoint, refused *Error) nextStep {
 		}
 	case ErrInternal:
 		k.markUnknown()
-	case errNoNode:
+	case errNotNode:
 		k.markDown(e, refused)
 		return otherNode
 	case ErrIdempotencyExpired:
@@ -274,9 +297,9 @@ func (k *call) nextAfterRefusal(e *endpoint, refused *Error) nextStep {
 	return giveUp
 }
 
-// rekey replaces an automatic key that the cluster considers too old, although it is
-// new: the clock of this machine is behind. Nothing may have been written with the old
-// key.
+// rekey replaces a generated idempotency key that the cluster refuses as expired, which
+// means that the local clock is behind. It does so only if nothing can have been written
+// under the old key.
 func (k *call) rekey(refused *Error) nextStep {
 	if k.unknown || k.rekeyed || k.Client.key != "" || refused.date.IsZero() {
 		return giveUp
@@ -287,23 +310,23 @@ func (k *call) rekey(refused *Error) nextStep {
 	return tryAgain
 }
 
-// markDown avoids a node until it is known to work.
+// markDown excludes e from requests until a probe finds it healthy.
 func (k *call) markDown(e *endpoint, err error) {
 	if k.only != nil {
 		return
 	}
 	k.core.log.Info("a node failed", "url", e.url, "error", err)
-	k.core.nodes.failed(e)
-	k.core.surveyNow()
+	k.core.nodes.markDown(e)
+	k.core.discoverNow()
 }
 
-// backoff returns the pause before the next attempt. After the first failure, another
-// node is tried at once.
-func (k *call) backoff(err error, worked bool) time.Duration {
-	if k.attempts == 1 && worked {
+// backoff returns the delay before the next attempt. The first failure of a healthy node
+// is retried at once.
+func (k *call) backoff(err error, healthy bool) time.Duration {
+	if k.attempts == 1 && healthy {
 		return 0
 	}
-	wait := min(firstPause<<min(k.attempts-1, 10), maxPause)
+	wait := min(minBackoff<<min(k.attempts-1, 10), maxBackoff)
 	wait = wait/2 + rand.N(wait)
 	var refused *Error
 	if errors.As(err, &refused) && refused.retryAfter > 0 {
@@ -312,8 +335,8 @@ func (k *call) backoff(err error, worked bool) time.Duration {
 	return wait
 }
 
-// failed returns the final error of a call, given that of its last attempt.
-func (k *call) failed(ctx context.Context, err error) error {
+// finalError returns the error of the call, given that of its last attempt.
+func (k *call) finalError(ctx context.Context, err error) error {
 	if cause := ctx.Err(); cause != nil && !errors.Is(err, cause) {
 		err = fmt.Errorf("%w: %w", cause, err)
 	}
@@ -322,27 +345,27 @@ func (k *call) failed(ctx context.Context, err error) error {
 		err = fmt.Errorf("%w: Config.TLS says whom to trust", err)
 	}
 	var refused *Error
-	if k.silent != nil && !k.core.reached.Load() && k.core.cfg.RetryFor > 0 {
+	if k.unresponsive != nil && !k.core.reached.Load() && k.core.cfg.RetryFor > 0 {
 		err = fmt.Errorf("no attempt has reached a node: %w", err)
 	} else if k.attempts > 1 && !errors.As(err, &refused) {
 		err = fmt.Errorf("%w (attempt %d)", err, k.attempts)
 	}
-	if k.unknown && !k.decided(err) {
+	if k.unknown && !k.definitive(err) {
 		err = fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
 	}
 	return err
 }
 
-// decided reports whether err is the store's decision about the write, and so applies
-// to all attempts.
-func (k *call) decided(err error) bool {
+// definitive reports whether err is the store's decision on the write, and therefore
+// holds for all earlier attempts too.
+func (k *call) definitive(err error) bool {
 	var refused *Error
 	if !errors.As(err, &refused) {
 		return false
 	}
 	switch refused.Code {
 	case ErrNoLeader, ErrStaleRead, ErrOverloaded, ErrRequestTimeout, ErrInsufficientStorage, ErrTimeout, ErrInternal,
-		ErrIdempotencyExpired, ErrUnauthorized, ErrForbidden, errNoNode:
+		ErrIdempotencyExpired, ErrUnauthorized, ErrForbidden, errNotNode:
 		return false
 	}
 	return true

@@ -26,7 +26,7 @@ import (
 // casesKey is the API key of the cluster.
 const casesKey = "0123456789abcdef0123456789abcdef"
 
-// driver makes the calls of cases with a client, as testdata/README.md describes.
+// A driver runs the calls of the cases with one client; see testdata/README.md.
 type driver struct {
 	name    string
 	command []string // nil = the Go client, in this process
@@ -41,6 +41,7 @@ var drivers = []driver{
 
 // TestCases runs testdata/cases.json with the client of each language.
 func TestCases(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes several elections")
 	}
@@ -56,7 +57,7 @@ func TestCases(t *testing.T) {
 	for _, d := range drivers {
 		t.Run(d.name, func(t *testing.T) {
 			t.Parallel()
-			s := &suite{t: t, nodes: startFronts(t)}
+			s := &suite{t: t, nodes: startGateways(t)}
 			s.start(d)
 			for _, c := range cases {
 				s.saved = map[string]any{}
@@ -68,7 +69,7 @@ func TestCases(t *testing.T) {
 	}
 }
 
-// step is a step of a case.
+// A step is one call, fault or raw request of a case.
 type step struct {
 	Call      string
 	Args      map[string]any
@@ -86,15 +87,15 @@ type step struct {
 	Fill                 string
 }
 
-// suite runs cases with one client.
+// A suite runs the cases with one client.
 type suite struct {
-	t      *testing.T
-	nodes  *fronts
-	calls  io.Writer
-	answer *json.Decoder
-	broken bool // the driver does not answer
-	saved  map[string]any
-	tokens int // how many were signed
+	t       *testing.T
+	nodes   *gateways
+	calls   io.Writer
+	results *json.Decoder
+	broken  bool // the driver has stopped responding
+	saved   map[string]any
+	tokens  int // number of tokens signed
 }
 
 // start starts the driver. It ends with the test.
@@ -102,10 +103,10 @@ func (s *suite) start(d driver) {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	if d.command == nil {
 		in, calls := io.Pipe()
-		answers, out := io.Pipe()
+		stdout, out := io.Pipe()
 		done := make(chan error, 1)
 		go func() { done <- errors.Join(drive(ctx, in, out), out.Close()) }()
-		s.calls, s.answer = calls, json.NewDecoder(answers)
+		s.calls, s.results = calls, json.NewDecoder(stdout)
 		s.t.Cleanup(func() {
 			calls.Close()
 			cancel()
@@ -125,10 +126,10 @@ func (s *suite) start(d driver) {
 	cmd.Stderr = &stderr
 	calls, err := cmd.StdinPipe()
 	must(s.t, err)
-	answers, err := cmd.StdoutPipe()
+	stdout, err := cmd.StdoutPipe()
 	must(s.t, err)
 	must(s.t, cmd.Start())
-	s.calls, s.answer = calls, json.NewDecoder(answers)
+	s.calls, s.results = calls, json.NewDecoder(stdout)
 	s.t.Cleanup(func() {
 		calls.Close()
 		if err := cmd.Wait(); err != nil {
@@ -141,7 +142,8 @@ func (s *suite) start(d driver) {
 	})
 }
 
-// run makes the steps of a case. The steps after one that failed would fail, too.
+// run runs the steps of a case. It stops at the first failure, since later steps depend
+// on it.
 func (s *suite) run(t *testing.T, steps []step) {
 	defer s.nodes.fault(t, "restart", "")
 	if steps[0].Call != "open" {
@@ -152,14 +154,14 @@ func (s *suite) run(t *testing.T, steps []step) {
 			s.nodes.fault(t, step.Fault, step.Node)
 			continue
 		}
-		do, began := s.call, time.Now()
+		do, start := s.call, time.Now()
 		if step.HTTP != "" {
 			do = s.request
 		} else if step.Fill != "" {
 			do = s.fill
 		}
 		err := do(&step)
-		if took := time.Since(began); step.WithinMs > 0 && took.Milliseconds() > step.WithinMs {
+		if took := time.Since(start); step.WithinMs > 0 && took.Milliseconds() > step.WithinMs {
 			err = errors.Join(err, fmt.Errorf("it took %v", took))
 		}
 		if err != nil {
@@ -189,7 +191,7 @@ func (s *suite) request(step *step) error {
 	return err
 }
 
-// fill writes 1,250 keys, which is more than a node lists at a time.
+// fill writes 1,250 keys, which is more than one page.
 func (s *suite) fill(prefix *step) error {
 	for batch := range 5 {
 		var puts []string
@@ -204,7 +206,7 @@ func (s *suite) fill(prefix *step) error {
 	return nil
 }
 
-// resolve returns value with what was saved in place of "$name" and "$name.member".
+// resolve returns value with "$name" and "$name.member" replaced by the saved results.
 func (s *suite) resolve(value any) any {
 	switch value := value.(type) {
 	case string:
@@ -263,10 +265,10 @@ func (s *suite) call(step *step) error {
 		Operation      *int
 	}
 	if _, err = s.calls.Write(append(line, '\n')); err == nil {
-		err = s.answer.Decode(&got)
+		err = s.results.Decode(&got)
 	}
 	if step.Call == "open" {
-		s.nodes.forget() // what the client before has asked
+		s.nodes.reset() // ignore the previous client's requests
 	}
 	switch {
 	case err != nil:
@@ -289,7 +291,7 @@ func (s *suite) call(step *step) error {
 	return match(s.resolve(step.Want), got.Result, max(step.Tolerance, 1e-6))
 }
 
-// match returns an error unless got is what a case wants.
+// match returns an error unless got matches the pattern want.
 func match(want, got any, tolerance float64) error {
 	unequal := fmt.Errorf("%v, want %v", got, want)
 	switch want := want.(type) {
@@ -325,9 +327,9 @@ func match(want, got any, tolerance float64) error {
 	return nil
 }
 
-// startFronts starts a cluster that clients reach through its fronts.
-func startFronts(t *testing.T) *fronts {
-	f := newFronts(t, 3)
+// startGateways starts a cluster that clients reach through gateways.
+func startGateways(t *testing.T) *gateways {
+	f := newGateways(t, 3)
 	f.cluster = clienttest.Start(t, len(f.all), clienttest.Options{Node: f.configure, API: func(cfg *api.Config) { cfg.APIKey = casesKey }})
 	for i, m := range f.cluster.Members() {
 		f.all[i].member = m

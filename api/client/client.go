@@ -1,4 +1,4 @@
-// Package client talks to a KissVDB cluster.
+// Package client is the Go client for KissVDB.
 //
 //	c, err := client.Open(client.Config{Endpoints: []string{"http://127.0.0.1:9917"}})
 //	if err != nil { ... }
@@ -8,43 +8,45 @@
 //	item, err := c.Get(ctx, "job:1")
 //	err = item.Decode(&job)
 //
-// A single endpoint is enough: the client learns about the other nodes from it. It
-// sends writes to the leader, distributes reads, and uses another node if one fails. So
-// a failed node causes a slow call, not an error. Each write has a key, so that the
-// client can repeat it after a lost response and it still takes effect only once.
+// One endpoint is enough: the client discovers the other nodes from it. It sends writes
+// to the leader, spreads reads over all nodes, and fails over when a node is lost, so a
+// node failure causes a slow call rather than an error. Every write carries an
+// idempotency key: the client can retry it after a lost response, and it still takes
+// effect only once.
 //
 // # Operations
 //
-// The methods for keys are Get, Put, Update, Delete, List, and Write for
-// several at once. [Client.Documents] and [Client.Vectors] return a collection. Query
-// and Exec run SQL. A [Tx] combines operations of all kinds. Values can be anything
-// that encoding/json supports, and are returned as they were written.
+// [Client.Get], [Client.Put], [Client.Update], [Client.Delete] and [Client.List] operate
+// on keys, and [Client.Write] writes a batch of them. [Client.Documents] and
+// [Client.Vectors] return collections. [Client.Query] and [Client.Exec] run SQL. A [Tx]
+// combines operations of all kinds. A value can be anything that encoding/json supports,
+// and is returned as it was written.
 //
 // # Consistency
 //
-// A client sees its own writes and never reads older data than before, whichever node
-// responds: it remembers the highest offset that it has seen, and requires at least
-// that. [Client.Session] does this separately for a part of a program, such as the
-// requests of one user. [Client.Linearizable] reads the latest data. [Client.Local]
-// reads what a node has.
+// A client reads its own writes, and its reads are monotonic, whichever node responds: it
+// tracks the highest offset that it has seen, and each read must reflect that offset.
+// [Client.Session] tracks a separate offset for a part of a program, such as the requests
+// of one user. [Client.Linearizable] reads the latest data. [Client.Local] reads whatever
+// a node has applied, which may be stale.
 //
 // # Errors
 //
-// If the store refuses an operation, the error is an [*Error]. Compare it with
-// the codes:
+// If the store refuses an operation, the error is an [*Error]. Test for a [Code] with
+// errors.Is:
 //
 //	if errors.Is(err, client.ErrNotFound) { ... }
 //
-// A call ends when its context does. Otherwise, it keeps trying for Config.RetryFor,
-// unless the client has never reached a node. If a write ends without a response, the
-// error is [ErrUnknownOutcome]: it may have taken effect. After any other error, it has
-// not.
+// A call retries temporary errors until its context is done or Config.RetryFor has
+// elapsed; it gives up sooner if the client has never reached a node. If a write ends
+// without a response, the error wraps [ErrUnknownOutcome], and the write may have taken
+// effect. After any other error, it has not.
 //
 // # Changes
 //
-// [Client.Stream] returns all changes of the store in order, as a loop that
-// continues when a node fails. With a stored offset, it also continues after a restart
-// of the program.
+// [Client.Stream] iterates over the changes of the store in order, and resumes on another
+// node after a failure. A program that stores the last offset can also resume after its
+// own restart. [Client.View] maintains a live copy of selected items.
 package client
 
 import (
@@ -64,11 +66,11 @@ import (
 
 const (
 	defaultRetryFor = time.Minute
-	defaultPage     = 100
-	maxPage         = 1000 // maximum of the nodes
+	defaultPageSize = 100
+	maxPageSize     = 1000 // the largest page that nodes return
 	dialTimeout     = 5 * time.Second
-	idleConns       = 256              // per node
-	idleTime        = 90 * time.Second // less than on the nodes
+	maxIdleConns    = 256              // per node
+	idleConnTimeout = 90 * time.Second // shorter than the nodes' idle timeout
 )
 
 // Config holds the settings of a client. Only Endpoints is required.
@@ -77,37 +79,37 @@ type Config struct {
 	APIKey    string      // the API key, or a token
 	TLS       *tls.Config // for https; nil = the system's certificate authorities
 
-	// Token replaces APIKey with a function that returns the current token. It is called
-	// for each request, also concurrently. Streams continue when a token expires.
+	// Token, if set, is used instead of APIKey and returns the current token. It is called
+	// for each request, possibly concurrently. When a token expires, streams reconnect with
+	// the new one.
 	Token func() string
 
-	// HTTP replaces the client's own connections. TLS is then ignored. A Timeout in it
-	// also ends streams.
+	// HTTP, if set, sends all requests, and TLS is ignored. Its Timeout also ends streams.
 	HTTP *http.Client
 
-	// RetryFor is how long a call is repeated after temporary errors; 0 = one minute,
-	// negative = no retries. The context may end it earlier.
+	// RetryFor is how long a call retries temporary errors, unless its context is done
+	// first. Zero means one minute; a negative value disables retries.
 	RetryFor time.Duration
 
-	// WaitForNodes also repeats calls before any node has been reached, for a cluster that
-	// is still starting. Without it, they fail as soon as every endpoint has failed.
+	// WaitForNodes makes calls retry even before any node has been reached, for a cluster
+	// that is still starting. By default, they fail as soon as every endpoint has failed.
 	WaitForNodes bool
 
-	// PageSize is how many items a list or find fetches at a time, up to 1000; 0 = 100.
-	// For find, the nodes have their own limit, MAX_DOC_FIND.
+	// PageSize is the number of items that List and Find fetch per request, at most 1000.
+	// Zero means 100. The nodes also limit a page of Find to MAX_DOC_FIND.
 	PageSize int
 
-	Logger *slog.Logger // logs failed nodes; nil = no log
+	Logger *slog.Logger // logs node failures; nil = no logging
 }
 
-// Client is a connection to a cluster. It is safe for concurrent use. Session,
+// A Client is a connection to a cluster. It is safe for concurrent use. Session,
 // Linearizable and similar methods return clients that share its connections; only the
-// original one must be closed.
+// original needs to be closed.
 type Client struct {
 	core    *core
 	session *session
-	only    *endpoint // the only node to ask; nil = any
-	key     string    // for the next write; empty = a new one for each
+	only    *endpoint // the only endpoint to use; nil = any
+	key     string    // idempotency key of writes; empty = generate one for each
 
 	linearizable bool
 	local        bool
@@ -115,24 +117,24 @@ type Client struct {
 	tentative    bool // the caller has a fallback, so ErrOverloaded is final
 }
 
-// core is shared by all clients of one Open.
+// core is the state shared by a client and those derived from it.
 type core struct {
 	cfg   Config
 	http  *http.Client
 	log   *slog.Logger
 	nodes *nodes
-	skew  atomic.Int64 // how far the clock of the nodes is ahead
+	skew  atomic.Int64 // how far the nodes' clock is ahead of the local one
 
 	reached atomic.Bool // an endpoint has responded
 
-	begin     sync.Once
-	surveyDue chan struct{} // holds a token if a survey is due
-	cancel    context.CancelFunc
-	loops     sync.WaitGroup
+	firstDiscovery sync.Once
+	discoveryDue   chan struct{} // wakes the discovery loop
+	cancel         context.CancelFunc
+	loops          sync.WaitGroup
 }
 
-// Open returns a client for the cluster of the endpoints. It does not connect yet, so
-// it also succeeds if the cluster is down.
+// Open returns a client for the cluster at cfg.Endpoints. It does not connect, so it
+// succeeds even if the cluster is down.
 func Open(cfg Config) (*Client, error) {
 	if len(cfg.Endpoints) == 0 {
 		return nil, errors.New("client: no endpoints")
@@ -149,13 +151,13 @@ func Open(cfg Config) (*Client, error) {
 		cfg.RetryFor = defaultRetryFor
 	}
 	if cfg.PageSize <= 0 {
-		cfg.PageSize = defaultPage
+		cfg.PageSize = defaultPageSize
 	}
-	cfg.PageSize = min(cfg.PageSize, maxPage)
+	cfg.PageSize = min(cfg.PageSize, maxPageSize)
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	c := &core{cfg: cfg, http: cfg.HTTP, log: cfg.Logger, nodes: newNodes(urls), surveyDue: make(chan struct{}, 1)}
+	c := &core{cfg: cfg, http: cfg.HTTP, log: cfg.Logger, nodes: newNodes(urls), discoveryDue: make(chan struct{}, 1)}
 	if c.http == nil {
 		c.http = &http.Client{Transport: newTransport(cfg.TLS)}
 	}
@@ -166,7 +168,7 @@ func Open(cfg Config) (*Client, error) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	c.cancel = cancel
-	c.loops.Go(func() { c.survey(ctx) })
+	c.loops.Go(func() { c.discover(ctx) })
 	return &Client{core: c, session: &session{}}, nil
 }
 
@@ -177,16 +179,16 @@ func newTransport(config *tls.Config) *http.Transport {
 		DialContext:         dialer.DialContext,
 		TLSClientConfig:     config,
 		TLSHandshakeTimeout: dialTimeout,
-		MaxIdleConnsPerHost: idleConns,
-		IdleConnTimeout:     idleTime,
-		DisableCompression:  true, // the network is usually fast, and compression costs the nodes time
+		MaxIdleConnsPerHost: maxIdleConns,
+		IdleConnTimeout:     idleConnTimeout,
+		DisableCompression:  true, // networks are usually fast, and compression costs the nodes CPU time
 	}
 }
 
 // noRedirect disables redirects, because a redirected write would become a read.
 func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
-// parseEndpoint returns the URL without the path of a route.
+// parseEndpoint validates the URL of an endpoint and returns it without a trailing slash.
 func parseEndpoint(text string) (string, error) {
 	u, err := url.Parse(strings.TrimSpace(text))
 	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || u.RawQuery != "" || u.Fragment != "" {
@@ -195,8 +197,8 @@ func parseEndpoint(text string) (string, error) {
 	return strings.TrimSuffix(u.String(), "/"), nil
 }
 
-// Close closes all idle connections. Running calls and streams end with their own
-// contexts.
+// Close stops node discovery and closes idle connections. It does not interrupt calls and
+// streams in progress, which end with their contexts.
 func (c *Client) Close() {
 	c.core.cancel()
 	c.core.loops.Wait()
@@ -205,21 +207,21 @@ func (c *Client) Close() {
 	}
 }
 
-// Session returns a client that tracks separately what it has seen: it sees its own
-// writes and need not wait for those of others. It starts at offset, for example that
-// of a session in another process, or 0.
+// Session returns a client with its own session offset: it reads its own writes, but need
+// not wait for those made through c. The session starts at offset, which is 0 or the
+// Offset of another session, possibly in another process.
 func (c *Client) Session(offset uint64) *Client {
 	s := *c
 	s.session = &session{offset: offset}
 	return &s
 }
 
-// Offset returns the highest offset that this client has seen. Use it to continue a
-// Session elsewhere.
-func (c *Client) Offset() uint64 { return c.session.at() }
+// Offset returns the highest offset that the client has seen. Pass it to [Client.Session]
+// to continue the session elsewhere.
+func (c *Client) Offset() uint64 { return c.session.highest() }
 
-// Linearizable returns a client whose reads reflect all earlier confirmed writes of all
-// clients. Each read needs a request to a majority of the nodes.
+// Linearizable returns a client whose reads reflect every write acknowledged to any
+// client before the read began. Each read costs a round trip to a quorum of the nodes.
 func (c *Client) Linearizable() *Client {
 	s := *c
 	s.linearizable, s.local = true, false
@@ -233,27 +235,29 @@ func (c *Client) MinOffset(offset uint64) *Client {
 	return &s
 }
 
-// Local returns a client whose reads return what the node has, without waiting. This
-// may be older than earlier reads.
+// Local returns a client whose reads return whatever the node has applied, without
+// waiting. The result may be older than that of an earlier read.
 func (c *Client) Local() *Client {
 	s := *c
 	s.local, s.linearizable = true, false
 	return &s
 }
 
-// WithKey returns a client for a single write (not an Update) that may be repeated, for
-// example after a restart of the program, but must take effect only once. The cluster
-// identifies it by key, 1 to 255 bytes, and returns the stored result when it is
-// repeated. Keys are remembered for a day, or less under heavy load. A UUIDv7 that may
-// have been forgotten is refused; with other keys, the write would run again.
+// WithKey returns a client that sends key, of 1 to 255 bytes, as the idempotency key. Use
+// it for a single write (not an Update) that must take effect only once even if the
+// program repeats it, for example after a restart. A repeated write returns the result of
+// the first.
+//
+// The cluster remembers a key for a day, or less under heavy load. It refuses a UUIDv7
+// that it may have forgotten; with any other forgotten key, the write runs again.
 func (c *Client) WithKey(key string) *Client {
 	s := *c
 	s.key = key
 	return &s
 }
 
-// At returns a client that only uses url: a node, or a load balancer in front of them.
-// If url is invalid, every call fails.
+// At returns a client that sends all requests to url, a node or a load balancer, without
+// failover. If url is invalid, every call fails.
 func (c *Client) At(url string) *Client {
 	s := *c
 	s.only = newEndpoint(strings.TrimSuffix(url, "/"))

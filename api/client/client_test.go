@@ -12,8 +12,8 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
-// within bounds a test's calls.
-func within(t *testing.T) context.Context {
+// testContext returns a context with a generous deadline.
+func testContext(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	t.Cleanup(cancel)
@@ -29,7 +29,7 @@ func must(t *testing.T, err error) {
 
 func TestState(t *testing.T) {
 	t.Parallel()
-	c, ctx := clienttest.Start(t, 3).Client(), within(t)
+	c, ctx := clienttest.Start(t, 3).Client(), testContext(t)
 	type job struct{ State string }
 	const key = "job/1 & <ñ>%2F"
 	written, err := c.Put(ctx, key, job{"<waiting>"}, client.IfAbsent(), client.TTL(time.Hour))
@@ -37,7 +37,7 @@ func TestState(t *testing.T) {
 	if written.Revision != 1 || written.Key != key || time.Until(written.Expires) < 50*time.Minute {
 		t.Errorf("written: %+v", written)
 	}
-	for range 6 { // each node twice: none may be behind the write
+	for range 6 { // each node twice: none may miss the write
 		item, err := c.Get(ctx, key)
 		must(t, err)
 		var got job
@@ -76,7 +76,7 @@ func TestState(t *testing.T) {
 
 func TestListAndBatch(t *testing.T) {
 	t.Parallel()
-	cluster, ctx := clienttest.Start(t, 1), within(t)
+	cluster, ctx := clienttest.Start(t, 1), testContext(t)
 	c, err := client.Open(client.Config{Endpoints: cluster.URLs(), PageSize: 7})
 	must(t, err)
 	t.Cleanup(c.Close)
@@ -91,10 +91,10 @@ func TestListAndBatch(t *testing.T) {
 	if !errors.Is(refused.Err, client.ErrRevisionMismatch) {
 		t.Errorf("refused: %v", refused.Err)
 	}
-	list := func(most int) (got []string) {
+	list := func(limit int) (got []string) {
 		for item, err := range c.List(ctx, "k/") {
 			must(t, err)
-			if got = append(got, item.Key); len(got) == most {
+			if got = append(got, item.Key); len(got) == limit {
 				break
 			}
 		}
@@ -122,7 +122,7 @@ func TestListAndBatch(t *testing.T) {
 
 func TestUpdate(t *testing.T) {
 	t.Parallel()
-	c, ctx := clienttest.Start(t, 3).Client(), within(t)
+	c, ctx := clienttest.Start(t, 3).Client(), testContext(t)
 	const workers, rounds = 4, 10
 	done := make(chan error, workers)
 	for range workers {
@@ -160,7 +160,7 @@ func increment(ctx context.Context, c *client.Client, key string) error {
 
 func TestVectors(t *testing.T) {
 	t.Parallel()
-	c, ctx := clienttest.Start(t, 3).Client(), within(t)
+	c, ctx := clienttest.Start(t, 3).Client(), testContext(t)
 	v := c.Vectors("articles")
 	must(t, v.Create(ctx, 3, client.Cosine))
 	if err := v.Create(ctx, 3, client.Cosine); !errors.Is(err, client.ErrAlreadyExists) {
@@ -222,7 +222,7 @@ func TestVectors(t *testing.T) {
 
 func TestCluster(t *testing.T) {
 	t.Parallel()
-	cluster, ctx := clienttest.Start(t, 3), within(t)
+	cluster, ctx := clienttest.Start(t, 3), testContext(t)
 	c := cluster.Client()
 	next := cluster.Followers()[0]
 	must(t, c.MoveLeader(ctx, next.ID))

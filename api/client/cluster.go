@@ -6,16 +6,16 @@ import (
 	"net/http"
 )
 
-// Cluster is what a node knows about the cluster.
+// Cluster is one node's view of the cluster.
 type Cluster struct {
 	ID      string   `json:"cluster"`
 	Node    string   `json:"node"`   // the node that responded
-	Leader  string   `json:"leader"` // id of a member; empty = none is known
+	Leader  string   `json:"leader"` // member id; empty = unknown
 	Term    uint64   `json:"term"`
 	Members []Member `json:"members"`
 }
 
-// Member is a node of a cluster. The fields after Reachable are only set if it is
+// A Member is a node of a cluster. The fields after Reachable are set only if it is
 // reachable.
 type Member struct {
 	ID            string `json:"id"`
@@ -29,12 +29,12 @@ type Member struct {
 	Version       string `json:"version"`
 	DiskFree      uint64 `json:"disk_free"` // bytes; 0 = unknown
 
-	Checksum Checksum `json:"checksum"` // the newest; zero = there is none yet
+	Checksum Checksum `json:"checksum"` // the latest; zero = none yet
 
-	lists *memberLists // nil = all are empty, so that Members can be compared
+	lists *memberLists // a pointer keeps Member comparable; nil = all lists are empty
 }
 
-// memberLists are the lists that describe a member.
+// memberLists holds the slice fields of a Member.
 type memberLists struct {
 	Warnings []Warning `json:"warnings"`
 	URLs     []string  `json:"urls"`
@@ -50,13 +50,14 @@ func (m *Member) UnmarshalJSON(b []byte) error {
 	if err := json.Unmarshal(b, &lists); err != nil {
 		return err
 	}
-	if m.lists = nil; len(lists.Warnings)+len(lists.URLs) > 0 {
+	m.lists = nil
+	if len(lists.Warnings)+len(lists.URLs) > 0 {
 		m.lists = &lists
 	}
 	return nil
 }
 
-// Warnings returns what an operator should look at.
+// Warnings returns the member's current warnings.
 func (m *Member) Warnings() []Warning {
 	if m.lists == nil {
 		return nil
@@ -64,8 +65,8 @@ func (m *Member) Warnings() []Warning {
 	return m.lists.Warnings
 }
 
-// URLs returns all URLs of the member for clients, starting with URL. Some may only
-// work in another network. It is empty if there is only one.
+// URLs returns all client URLs of the member, starting with URL, or nil if it has only
+// one. Some may be reachable only from another network.
 func (m *Member) URLs() []string {
 	if m.lists == nil {
 		return nil
@@ -73,20 +74,21 @@ func (m *Member) URLs() []string {
 	return m.lists.URLs
 }
 
-// Warning is something that an operator should look at although the node still works.
+// A Warning is a condition that needs an operator's attention although the node still
+// works.
 type Warning struct {
 	Check   string `json:"check"`
 	Message string `json:"message"`
 }
 
-// Checksum is a hash of all data at one index of the log. It is the same on every node.
+// A Checksum is a hash of all data at one log index. It is the same on every node.
 type Checksum struct {
 	Index  uint64 `json:"index"`
 	Offset uint64 `json:"offset"`
 	Hash   string `json:"hash"`
 }
 
-// Cluster returns what a node knows about the cluster.
+// Cluster returns the members and the leader, as seen by the node that responds.
 func (c *Client) Cluster(ctx context.Context) (*Cluster, error) {
 	view := &Cluster{}
 	if err := c.do(ctx, &request{method: http.MethodGet, path: "/v1/cluster"}, view); err != nil {
@@ -95,23 +97,23 @@ func (c *Client) Cluster(ctx context.Context) (*Cluster, error) {
 	return view, nil
 }
 
-// AddMember adds a node whose peer port is, or will soon be, at address. A node without
-// a vote is a read replica.
+// AddMember adds the node whose peer port is, or will soon be, at address. A member that
+// is not a voter is a read replica.
 func (c *Client) AddMember(ctx context.Context, id, address string, voter bool) error {
 	return c.manage(ctx, http.MethodPost, "/v1/cluster/members", map[string]any{"id": id, "address": address, "voter": voter}, nil)
 }
 
 // RemoveMember removes a node permanently.
 func (c *Client) RemoveMember(ctx context.Context, id string) error {
-	at, err := path("cluster", "members", id)
+	route, err := path("cluster", "members", id)
 	if err != nil {
 		return err
 	}
-	return c.manage(ctx, http.MethodDelete, at, nil, nil)
+	return c.manage(ctx, http.MethodDelete, route, nil, nil)
 }
 
-// MoveLeader makes a member the leader. If id is empty, the member with the longest log
-// becomes the leader.
+// MoveLeader transfers leadership to the member id or, if id is empty, to the member with
+// the longest log.
 func (c *Client) MoveLeader(ctx context.Context, id string) error {
 	body := map[string]any{}
 	if id != "" {
@@ -120,23 +122,23 @@ func (c *Client) MoveLeader(ctx context.Context, id string) error {
 	return c.manage(ctx, http.MethodPost, "/v1/cluster/leader", body, nil)
 }
 
-// Checksum makes every node hash its data at the same index of the log, and returns the
-// hash of the node that responds.
+// Checksum makes every node hash its data at the same log index, and returns the checksum
+// of the node that responds.
 func (c *Client) Checksum(ctx context.Context) (Checksum, error) {
 	var sum Checksum
 	err := c.manage(ctx, http.MethodPost, "/v1/cluster/checksum", nil, &sum)
 	return sum, err
 }
 
-// Checksums returns the newest checksums of a node. Use it with Client.At.
+// Checksums returns a node's most recent checksums. Use [Client.At] to choose the node.
 func (c *Client) Checksums(ctx context.Context) ([]Checksum, error) {
 	var sums []Checksum
 	err := c.do(ctx, &request{method: http.MethodGet, path: "/v1/cluster/checksum"}, &sums)
 	return sums, err
 }
 
-func (c *Client) manage(ctx context.Context, method, at string, body, into any) error {
-	r := &request{kind: manage, method: method, path: at}
+func (c *Client) manage(ctx context.Context, method, route string, body, into any) error {
+	r := &request{kind: manage, method: method, path: route}
 	if body != nil {
 		var err error
 		if r.body, err = encode(body); err != nil {

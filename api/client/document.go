@@ -11,17 +11,17 @@ import (
 	"time"
 )
 
-// Documents is a collection of JSON documents. It need not be created: it exists while
-// it contains documents.
+// Documents is a collection of JSON documents. It need not be created: it exists as long
+// as it contains a document.
 type Documents struct {
 	client *Client
 	name   string
 }
 
-// Documents returns the collection with this name.
+// Documents returns the named collection of documents.
 func (c *Client) Documents(name string) Documents { return Documents{c, name} }
 
-// Document is a document with its id.
+// A Document is a JSON value with its id and revision.
 type Document struct {
 	ID       string          `json:"id"`
 	Revision uint64          `json:"revision"`
@@ -29,8 +29,8 @@ type Document struct {
 	Expires  time.Time       `json:"-"`   // zero = never
 }
 
-// documentWire is the JSON format of a Document. It is not an UnmarshalJSON of Document,
-// which types that embed one would inherit.
+// documentWire is the JSON form of a Document. Document has no UnmarshalJSON method,
+// because types that embed it would inherit the method.
 type documentWire struct {
 	Document
 	ExpiresAt *int64 `json:"expires_at_ms"`
@@ -48,31 +48,31 @@ func (c *Client) document(ctx context.Context, r *request) (Document, error) {
 	return w.document(), err
 }
 
-// Decode decodes the document into into, as json.Unmarshal does.
+// Decode unmarshals the document, as json.Unmarshal does.
 func (d *Document) Decode(into any) error { return json.Unmarshal(d.Doc, into) }
 
-// Filter selects documents or vectors by their fields:
+// A Filter selects documents by their fields, or vectors by their metadata:
 //
 //	client.Filter{"city": "Lima", "age": client.Filter{"$gte": 18}}
 //
-// All conditions must hold. The operators are $eq $ne $gt $gte $lt $lte $in $nin
-// $exists $contains $elemMatch, and $and $or $not to combine filters. A dot selects a nested
-// field. client.Filter{"$text": "word other"} matches if all of these words occur anywhere,
-// whatever their accents and case.
+// All conditions must hold. The comparison operators are $eq, $ne, $gt, $gte, $lt, $lte,
+// $in, $nin, $exists, $contains and $elemMatch; $and, $or and $not combine filters. A dot
+// in a name selects a nested field. client.Filter{"$text": "word other"} matches if all
+// the words occur anywhere in the item, ignoring case and accents.
 type Filter map[string]any
 
-// Get returns a document, or ErrNotFound.
+// Get returns a document. If it does not exist, the error is [ErrNotFound].
 func (d Documents) Get(ctx context.Context, id string) (Document, error) {
-	at, err := path("doc", d.name, id)
+	route, err := path("doc", d.name, id)
 	if err != nil {
 		return Document{}, err
 	}
-	return d.client.document(ctx, &request{method: http.MethodGet, path: at})
+	return d.client.document(ctx, &request{method: http.MethodGet, path: route})
 }
 
-// Put writes a document, which can be anything that json.Marshal supports.
+// Put creates or replaces a document. doc can be any value that json.Marshal accepts.
 func (d Documents) Put(ctx context.Context, id string, doc any, options ...PutOption) (Document, error) {
-	at, err := path("doc", d.name, id)
+	route, err := path("doc", d.name, id)
 	if err != nil {
 		return Document{}, err
 	}
@@ -80,7 +80,7 @@ func (d Documents) Put(ctx context.Context, id string, doc any, options ...PutOp
 	if err != nil {
 		return Document{}, err
 	}
-	r := &request{kind: write, method: http.MethodPut, path: at, query: url.Values{}, body: body}
+	r := &request{kind: write, method: http.MethodPut, path: route, query: url.Values{}, body: body}
 	p := newPut("", nil, options)
 	if p.TTL != nil {
 		r.query.Set("ttl_ms", strconv.FormatInt(*p.TTL, 10))
@@ -99,14 +99,14 @@ func (d Documents) Delete(ctx context.Context, id string, options ...DeleteOptio
 	return d.client.delete(ctx, options, "doc", d.name, id)
 }
 
-// Patch changes some fields of a document by a JSON merge patch: nil removes a field, and
-// nested objects are merged. Without the document, the error is ErrNotFound.
+// Patch applies a JSON merge patch to a document: nil removes a field, and nested objects
+// are merged. If the document does not exist, the error is [ErrNotFound].
 func (d Documents) Patch(ctx context.Context, id string, patch any, conditions ...Revision) (Document, error) {
-	at, err := path("doc", d.name, id)
+	route, err := path("doc", d.name, id)
 	if err != nil {
 		return Document{}, err
 	}
-	r := &request{kind: write, method: http.MethodPatch, path: at, query: url.Values{}}
+	r := &request{kind: write, method: http.MethodPatch, path: route, query: url.Values{}}
 	if r.body, err = encode(patch); err != nil {
 		return Document{}, err
 	}
@@ -116,16 +116,16 @@ func (d Documents) Patch(ctx context.Context, id string, patch any, conditions .
 	return d.client.document(ctx, r)
 }
 
-// DeleteMatching deletes the documents that match a filter, which must not be empty, and
-// returns their number. It deletes up to 10,000 at once, and repeats that until none is
-// left.
+// DeleteMatching deletes the documents that match filter, which must not be empty, and
+// returns their number. It deletes up to 10,000 per request until none is left, so a
+// larger delete is not atomic.
 func (d Documents) DeleteMatching(ctx context.Context, filter Filter) (deleted int, err error) {
 	return d.client.deleteMatching(ctx, filter, "doc", d.name, "delete")
 }
 
-// deleteMatching repeats a request until it has deleted everything that matches.
-func (c *Client) deleteMatching(ctx context.Context, filter Filter, route ...string) (deleted int, err error) {
-	at, err := path(route...)
+// deleteMatching repeats a delete request until nothing matches.
+func (c *Client) deleteMatching(ctx context.Context, filter Filter, segments ...string) (deleted int, err error) {
+	route, err := path(segments...)
 	if err != nil {
 		return 0, err
 	}
@@ -138,7 +138,7 @@ func (c *Client) deleteMatching(ctx context.Context, filter Filter, route ...str
 			Deleted int
 			More    bool
 		}
-		err := c.do(ctx, &request{kind: write, method: http.MethodPost, path: at, body: body}, &out)
+		err := c.do(ctx, &request{kind: write, method: http.MethodPost, path: route, body: body}, &out)
 		if deleted += out.Deleted; err != nil || !out.More {
 			return deleted, err
 		}
@@ -147,12 +147,12 @@ func (c *Client) deleteMatching(ctx context.Context, filter Filter, route ...str
 
 // Drop deletes all documents of the collection and returns their number.
 func (d Documents) Drop(ctx context.Context) (deleted int, err error) {
-	at, err := path("doc", d.name)
+	route, err := path("doc", d.name)
 	if err != nil {
 		return 0, err
 	}
 	var out struct{ Deleted int }
-	err = d.client.do(ctx, &request{kind: write, method: http.MethodDelete, path: at}, &out)
+	err = d.client.do(ctx, &request{kind: write, method: http.MethodDelete, path: route}, &out)
 	return out.Deleted, err
 }
 
@@ -162,19 +162,19 @@ type DocumentCollection struct {
 	Count int    `json:"count"` // number of documents
 }
 
-// DocumentCollections returns the collections that contain documents, by name.
+// DocumentCollections returns the collections of documents, sorted by name.
 func (c *Client) DocumentCollections(ctx context.Context) ([]DocumentCollection, error) {
 	var out struct{ Collections []DocumentCollection }
 	err := c.do(ctx, &request{method: http.MethodGet, path: "/v1/doc"}, &out)
 	return out.Collections, err
 }
 
-// FindOption changes what Find returns.
+// A FindOption configures [Documents.Find].
 type FindOption func(query map[string]any)
 
-// SortBy makes Find return documents in the order of these fields, then of their ids. A
-// minus before a field reverses its order. Documents without the field are last. "-$score",
-// alone, returns first what matches the $text of the filter best.
+// SortBy sorts the results of Find by the given fields, then by id. A leading minus sorts
+// a field in descending order. Documents that lack a field come last. "-$score", which
+// must be the only field, sorts by relevance to the filter's $text, best first.
 func SortBy(fields ...string) FindOption {
 	return func(query map[string]any) { query["sort"] = fields }
 }
@@ -184,7 +184,7 @@ func Fields(fields ...string) FindOption {
 	return func(query map[string]any) { query["fields"] = fields }
 }
 
-// totalLimit is the value of Limit in a query, where an int is the size of a page.
+// totalLimit marks the value of Limit in a query; a plain int there is the page size.
 type totalLimit int
 
 // Limit makes Find return at most n documents.
@@ -192,23 +192,23 @@ func Limit(n int) FindOption {
 	return func(query map[string]any) { query["limit"] = totalLimit(n) }
 }
 
-// Count returns the number of documents that match a filter; nil = all.
+// Count returns the number of documents that match filter. A nil filter matches all.
 func (d Documents) Count(ctx context.Context, filter Filter) (int, error) {
-	at, err := path("doc", d.name, "find")
+	route, err := path("doc", d.name, "find")
 	if err != nil {
 		return 0, err
 	}
 	var page struct{ Count int }
-	err = d.findPage(ctx, at, filter, map[string]any{"count": true, "limit": 1}, &page)
+	err = d.findPage(ctx, route, filter, map[string]any{"count": true, "limit": 1}, &page)
 	return page.Count, err
 }
 
-// Find returns the documents that match a filter, nil = all, in byte order of their ids
-// or as SortBy says. The loop fetches them in pages. A document that changes meanwhile so
-// that it moves in the order may be returned twice or not at all.
+// Find iterates over the documents that match filter, in byte order of their ids unless
+// [SortBy] is given. A nil filter matches all. Documents are fetched in pages, so one
+// whose position changes during the iteration may be yielded twice or skipped.
 func (d Documents) Find(ctx context.Context, filter Filter, options ...FindOption) iter.Seq2[Document, error] {
 	return func(yield func(Document, error) bool) {
-		at, err := path("doc", d.name, "find")
+		route, err := path("doc", d.name, "find")
 		query := map[string]any{"limit": d.client.core.cfg.PageSize}
 		for _, option := range options {
 			option(query)
@@ -230,7 +230,7 @@ func (d Documents) Find(ctx context.Context, filter Filter, options ...FindOptio
 				Documents []documentWire
 				Next      string
 			}
-			if err = d.findPage(ctx, at, filter, query, &page); err != nil {
+			if err = d.findPage(ctx, route, filter, query, &page); err != nil {
 				break
 			}
 			for _, doc := range page.Documents {
@@ -248,7 +248,7 @@ func (d Documents) Find(ctx context.Context, filter Filter, options ...FindOptio
 	}
 }
 
-func (d Documents) findPage(ctx context.Context, at string, filter Filter, query map[string]any, page any) error {
+func (d Documents) findPage(ctx context.Context, route string, filter Filter, query map[string]any, page any) error {
 	if filter != nil {
 		query["filter"] = filter
 	}
@@ -256,5 +256,5 @@ func (d Documents) findPage(ctx context.Context, at string, filter Filter, query
 	if err != nil {
 		return err
 	}
-	return d.client.do(ctx, &request{method: http.MethodPost, path: at, body: body}, page)
+	return d.client.do(ctx, &request{method: http.MethodPost, path: route, body: body}, page)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -22,20 +23,20 @@ import (
 	"github.com/kissvdb/kissvdb/internal/ports"
 )
 
-// stand is a server that says what a test wants instead of a node.
-type stand struct {
+// A fakeNode is an HTTP server with scripted responses.
+type fakeNode struct {
 	*httptest.Server
-	mu    sync.Mutex
-	asked []string // Idempotency-Key of every request to /v1/state
+	mu       sync.Mutex
+	keysSeen []string // Idempotency-Key of every request to /v1/state
 }
 
-// newStand starts a server called id; id "" is no node at all. It is ready
-// unless healthy says otherwise, and answer is asked for every request to
-// /v1/state with its number from 0.
-func newStand(t *testing.T, id string, healthy func(*http.Request) bool, answer func(n int, w http.ResponseWriter, r *http.Request)) *stand {
-	s := &stand{}
+// newFakeNode starts a server that presents itself as node id, or as no node if id is
+// empty. It is ready unless healthy returns false. handle serves each request to
+// /v1/state, numbered from 0.
+func newFakeNode(t *testing.T, id string, healthy func(*http.Request) bool, handle func(n int, w http.ResponseWriter, r *http.Request)) *fakeNode {
+	s := &fakeNode{}
 	s.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_, _ = io.Copy(io.Discard, r.Body) // or the server does not see that a client has gone
+		_, _ = io.Copy(io.Discard, r.Body) // otherwise the server does not notice a client that disconnects
 		if id != "" {
 			w.Header().Set("Kiss-Node", id)
 		}
@@ -47,24 +48,24 @@ func newStand(t *testing.T, id string, healthy func(*http.Request) bool, answer 
 			return
 		}
 		s.mu.Lock()
-		n := len(s.asked)
-		s.asked = append(s.asked, r.Header.Get("Idempotency-Key"))
+		n := len(s.keysSeen)
+		s.keysSeen = append(s.keysSeen, r.Header.Get("Idempotency-Key"))
 		s.mu.Unlock()
-		answer(n, w, r)
+		handle(n, w, r)
 	}))
 	t.Cleanup(s.Close)
 	return s
 }
 
-func (s *stand) requests() []string {
+func (s *fakeNode) requests() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.Clone(s.asked)
+	return slices.Clone(s.keysSeen)
 }
 
 func ok(_ int, w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"key":"k","revision":1}`) }
 
-// refuse answers with an error of the server.
+// refuse writes an error response.
 func refuse(w http.ResponseWriter, status int, code string) {
 	w.WriteHeader(status)
 	fmt.Fprintf(w, `{"error":%q,"message":"no","leader":"http://n2"}`, code)
@@ -79,25 +80,26 @@ func open(t *testing.T, cfg client.Config, urls ...string) *client.Client {
 }
 
 func TestEndpoints(t *testing.T) {
+	t.Parallel()
 	hang := func(r *http.Request) bool { <-r.Context().Done(); return false }
 	silent := func(_ int, _ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
 	page := func(_ int, w http.ResponseWriter, _ *http.Request) { http.Error(w, "<html>", http.StatusNotFound) }
 	reset := func(_ int, _ http.ResponseWriter, _ *http.Request) { panic(http.ErrAbortHandler) }
 	for name, bad := range map[string]func(*testing.T) string{
 		"dead":   func(t *testing.T) string { return "http://" + ports.Addresses(t, 1)[0] },
-		"silent": func(t *testing.T) string { return newStand(t, "n2", hang, silent).URL },
-		"resets": func(t *testing.T) string { return newStand(t, "n2", nil, reset).URL },
-		"wrong":  func(t *testing.T) string { return newStand(t, "", nil, page).URL },
+		"silent": func(t *testing.T) string { return newFakeNode(t, "n2", hang, silent).URL },
+		"resets": func(t *testing.T) string { return newFakeNode(t, "n2", nil, reset).URL },
+		"wrong":  func(t *testing.T) string { return newFakeNode(t, "", nil, page).URL },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			good := newStand(t, "n1", nil, ok)
+			good := newFakeNode(t, "n1", nil, ok)
 			c := open(t, client.Config{}, bad(t), good.URL, bad(t))
 			for range 6 {
-				if _, err := c.Get(within(t), "k"); err != nil {
+				if _, err := c.Get(testContext(t), "k"); err != nil {
 					t.Errorf("read: %v", err)
 				}
-				if _, err := c.Put(within(t), "k", 1); err != nil {
+				if _, err := c.Put(testContext(t), "k", 1); err != nil {
 					t.Errorf("write: %v", err)
 				}
 			}
@@ -108,35 +110,51 @@ func TestEndpoints(t *testing.T) {
 	}
 }
 
-// TestBusyNodeIsNotLeft: an answer that takes its time is waited for, as long
-// as its node works.
-func TestBusyNodeIsNotLeft(t *testing.T) {
+// TestSlowNodeIsAwaited checks that the client waits for a slow response as long as the
+// node passes its probes.
+func TestSlowNodeIsAwaited(t *testing.T) {
 	t.Parallel()
-	slow := func(n int, w http.ResponseWriter, r *http.Request) {
-		<-time.After(2500 * time.Millisecond)
-		ok(n, w, r)
+	slowNode := func(id string) *fakeNode {
+		// One probe is that of discovery. The watchdog sends its second only if the
+		// first did not make it fail over.
+		var probes atomic.Int64
+		probed := make(chan struct{})
+		healthy := func(r *http.Request) bool {
+			if r.URL.Path == "/readyz" && probes.Add(1) == 3 {
+				close(probed)
+			}
+			return true
+		}
+		return newFakeNode(t, id, healthy, func(n int, w http.ResponseWriter, r *http.Request) {
+			select {
+			case <-probed:
+				ok(n, w, r)
+			case <-r.Context().Done():
+			}
+		})
 	}
-	one, two := newStand(t, "n1", nil, slow), newStand(t, "n2", nil, slow)
-	_, err := open(t, client.Config{}, one.URL, two.URL).Put(within(t), "k", 1)
+	one, two := slowNode("n1"), slowNode("n2")
+	_, err := open(t, client.Config{}, one.URL, two.URL).Put(testContext(t), "k", 1)
 	must(t, err)
 	if n := len(one.requests()) + len(two.requests()); n != 1 {
 		t.Errorf("%d requests for one write", n)
 	}
 }
 
-func TestHopelessEndpointsFailAtOnce(t *testing.T) {
+func TestMisconfiguredEndpointsFailFast(t *testing.T) {
 	t.Parallel()
-	notNode := newStand(t, "", nil, func(_ int, w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "{}") })
-	secure := httptest.NewTLSServer(http.NotFoundHandler())
-	secure.Config.ErrorLog = nil
+	notNode := newFakeNode(t, "", nil, func(_ int, w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "{}") })
+	secure := httptest.NewUnstartedServer(http.NotFoundHandler())
+	secure.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
+	secure.StartTLS()
 	t.Cleanup(secure.Close)
 	for _, url := range []string{notNode.URL, secure.URL, strings.Replace(notNode.URL, "http", "https", 1)} {
-		began := time.Now()
-		if _, err := open(t, client.Config{}, url).Put(within(t), "k", 1); err == nil || time.Since(began) > 20*time.Second {
-			t.Errorf("%s: %v after %v", url, err, time.Since(began))
+		start := time.Now()
+		if _, err := open(t, client.Config{}, url).Put(testContext(t), "k", 1); err == nil || time.Since(start) > 20*time.Second {
+			t.Errorf("%s: %v after %v", url, err, time.Since(start))
 		}
 	}
-	if _, err := open(t, client.Config{}, secure.URL).Put(within(t), "k", 1); err == nil || !strings.Contains(err.Error(), "Config.TLS") {
+	if _, err := open(t, client.Config{}, secure.URL).Put(testContext(t), "k", 1); err == nil || !strings.Contains(err.Error(), "Config.TLS") {
 		t.Errorf("a certificate of a stranger: %v", err)
 	}
 	for _, urls := range [][]string{nil, {""}, {"127.0.0.1:9917"}, {"ftp://host"}, {"http://host?x=1"}} {
@@ -149,26 +167,27 @@ func TestHopelessEndpointsFailAtOnce(t *testing.T) {
 // TestWaitForNodes starts a node after the first attempts of a call have failed.
 func TestWaitForNodes(t *testing.T) {
 	t.Parallel()
-	node := newStand(t, "n1", nil, ok)
+	node := newFakeNode(t, "n1", nil, ok)
 	var dials atomic.Int64
 	late := &http.Transport{DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
-		if dials.Add(1) <= 8 {
+		if dials.Add(1) <= 5 { // more than a call without WaitForNodes attempts
 			return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
 		}
 		return new(net.Dialer).DialContext(ctx, network, address)
 	}}
 	defer late.CloseIdleConnections()
 	c := open(t, client.Config{WaitForNodes: true, HTTP: &http.Client{Transport: late}}, node.URL)
-	_, err := c.At(node.URL).Put(within(t), "k", 1)
+	_, err := c.At(node.URL).Put(testContext(t), "k", 1)
 	must(t, err)
 }
 
-// TestRefusalsThatPass are those after which a call goes on by itself.
-func TestRefusalsThatPass(t *testing.T) {
+// TestRetriedErrors checks the errors that a call retries, always with the same key.
+func TestRetriedErrors(t *testing.T) {
+	t.Parallel()
 	for _, test := range []struct {
-		status int
-		code   string // "" = not from a node
-		least  time.Duration
+		status  int
+		code    string // "" = not from a node
+		minWait time.Duration
 	}{
 		{http.StatusServiceUnavailable, "overloaded", time.Second},
 		{http.StatusServiceUnavailable, "no_leader", time.Second},
@@ -179,7 +198,7 @@ func TestRefusalsThatPass(t *testing.T) {
 	} {
 		t.Run(fmt.Sprint(test.status, test.code), func(t *testing.T) {
 			t.Parallel()
-			s := newStand(t, "n1", nil, func(n int, w http.ResponseWriter, r *http.Request) {
+			s := newFakeNode(t, "n1", nil, func(n int, w http.ResponseWriter, r *http.Request) {
 				switch {
 				case n == 2:
 					ok(n, w, r)
@@ -194,10 +213,10 @@ func TestRefusalsThatPass(t *testing.T) {
 					refuse(w, test.status, test.code)
 				}
 			})
-			began := time.Now()
-			_, err := open(t, client.Config{}, s.URL).Put(within(t), "k", 1)
+			start := time.Now()
+			_, err := open(t, client.Config{}, s.URL).Put(testContext(t), "k", 1)
 			must(t, err)
-			if took := time.Since(began); took < test.least {
+			if took := time.Since(start); took < test.minWait {
 				t.Errorf("Retry-After was not waited for: %v", took)
 			}
 			keys := s.requests()
@@ -208,15 +227,15 @@ func TestRefusalsThatPass(t *testing.T) {
 	}
 }
 
-// TestFinalAnswers are those that no other attempt would change.
-func TestFinalAnswers(t *testing.T) {
+// TestFinalErrors checks the errors that are not retried.
+func TestFinalErrors(t *testing.T) {
 	t.Parallel()
 	for status, code := range map[int]client.Code{
 		http.StatusBadRequest: client.ErrInvalidArgument, http.StatusUnauthorized: client.ErrUnauthorized, http.StatusNotFound: client.ErrNotFound,
 		http.StatusConflict: client.ErrRevisionMismatch, http.StatusUnprocessableEntity: client.ErrIdempotencyMismatch,
 	} {
-		s := newStand(t, "n1", nil, func(_ int, w http.ResponseWriter, _ *http.Request) { refuse(w, status, string(code)) })
-		_, err := open(t, client.Config{}, s.URL).Put(within(t), "k", 1)
+		s := newFakeNode(t, "n1", nil, func(_ int, w http.ResponseWriter, _ *http.Request) { refuse(w, status, string(code)) })
+		_, err := open(t, client.Config{}, s.URL).Put(testContext(t), "k", 1)
 		var refused *client.Error
 		if !errors.Is(err, code) || !errors.As(err, &refused) || refused.Status != status || refused.Message != "no" || refused.Leader != "http://n2" || len(s.requests()) != 1 {
 			t.Errorf("%d %s: %v after %d requests", status, code, err, len(s.requests()))
@@ -224,11 +243,11 @@ func TestFinalAnswers(t *testing.T) {
 	}
 }
 
-// TestUnknownOutcome: a write that was sent and never answered is told from one
-// that did not happen.
+// TestUnknownOutcome checks that a write without a response is distinguished from one
+// that did not take effect.
 func TestUnknownOutcome(t *testing.T) {
 	t.Parallel()
-	silent := newStand(t, "n1", nil, func(_ int, _ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+	silent := newFakeNode(t, "n1", nil, func(_ int, _ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
 	defer cancel()
 	_, err := open(t, client.Config{}, silent.URL).Put(ctx, "k", 1)
@@ -236,12 +255,12 @@ func TestUnknownOutcome(t *testing.T) {
 		t.Errorf("sent, not answered: %v", err)
 	}
 	dead := "http://" + ports.Addresses(t, 1)[0]
-	_, err = open(t, client.Config{RetryFor: 100 * time.Millisecond, WaitForNodes: true}, dead).Put(within(t), "k", 1)
+	_, err = open(t, client.Config{RetryFor: 100 * time.Millisecond, WaitForNodes: true}, dead).Put(testContext(t), "k", 1)
 	if err == nil || errors.Is(err, client.ErrUnknownOutcome) || !strings.Contains(err.Error(), "attempt") {
 		t.Errorf("never sent: %v", err)
 	}
-	var killed *stand
-	killed = newStand(t, "n1", nil, func(n int, w http.ResponseWriter, r *http.Request) {
+	var killed *fakeNode
+	killed = newFakeNode(t, "n1", nil, func(n int, w http.ResponseWriter, r *http.Request) {
 		if n == 0 {
 			ok(n, w, r)
 			return
@@ -250,24 +269,24 @@ func TestUnknownOutcome(t *testing.T) {
 		panic(http.ErrAbortHandler) // closes the connection
 	})
 	c := open(t, client.Config{RetryFor: 100 * time.Millisecond}, killed.URL)
-	_, err = c.Put(within(t), "k", 1)
+	_, err = c.Put(testContext(t), "k", 1)
 	must(t, err)
-	if _, err = c.Put(within(t), "k", 2); !errors.Is(err, client.ErrUnknownOutcome) {
+	if _, err = c.Put(testContext(t), "k", 2); !errors.Is(err, client.ErrUnknownOutcome) {
 		t.Errorf("sent to a node that was killed: %v", err)
 	}
-	once := newStand(t, "n1", nil, func(_ int, w http.ResponseWriter, _ *http.Request) { refuse(w, 503, "overloaded") })
-	_, err = open(t, client.Config{RetryFor: -1}, once.URL).Put(within(t), "k", 1)
+	once := newFakeNode(t, "n1", nil, func(_ int, w http.ResponseWriter, _ *http.Request) { refuse(w, 503, "overloaded") })
+	_, err = open(t, client.Config{RetryFor: -1}, once.URL).Put(testContext(t), "k", 1)
 	if !errors.Is(err, client.ErrOverloaded) || errors.Is(err, client.ErrUnknownOutcome) || len(once.requests()) != 1 {
 		t.Errorf("without retries: %v after %d requests", err, len(once.requests()))
 	}
 }
 
-// TestClockBehind: the key of a write bears a time. A client whose clock is
-// behind takes that of the nodes instead of having every write refused.
+// TestClockBehind checks that a client with a slow clock adopts the nodes' time for its
+// idempotency keys, instead of having every write refused as expired.
 func TestClockBehind(t *testing.T) {
 	t.Parallel()
 	later := time.Now().Add(48 * time.Hour)
-	s := newStand(t, "n1", nil, func(n int, w http.ResponseWriter, r *http.Request) {
+	s := newFakeNode(t, "n1", nil, func(n int, w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Date", later.UTC().Format(http.TimeFormat))
 		var ms int64
 		key := strings.ReplaceAll(r.Header.Get("Idempotency-Key"), "-", "")
@@ -279,45 +298,44 @@ func TestClockBehind(t *testing.T) {
 	})
 	c := open(t, client.Config{}, s.URL).At(s.URL)
 	for range 2 {
-		_, err := c.Put(within(t), "k", 1)
+		_, err := c.Put(testContext(t), "k", 1)
 		must(t, err)
 	}
 	if n := len(s.requests()); n != 3 {
 		t.Errorf("%d requests for two writes, want 3", n)
 	}
-	if _, err := c.WithKey("0188b6c0-0000-7000-8000-000000000000").Put(within(t), "k", 1); !errors.Is(err, client.ErrIdempotencyExpired) {
+	if _, err := c.WithKey("0188b6c0-0000-7000-8000-000000000000").Put(testContext(t), "k", 1); !errors.Is(err, client.ErrIdempotencyExpired) {
 		t.Errorf("an old key of the caller: %v", err)
 	}
 }
 
-// TestRedirectIsNotFollowed: net/http makes a GET of a PUT that is sent
-// elsewhere, and the answer to that would look like success.
+// TestRedirectIsNotFollowed guards against net/http turning a redirected PUT into a GET,
+// whose response would look like success.
 func TestRedirectIsNotFollowed(t *testing.T) {
 	t.Parallel()
-	node := newStand(t, "n1", nil, ok)
-	moved := newStand(t, "n2", nil, func(_ int, w http.ResponseWriter, r *http.Request) {
+	node := newFakeNode(t, "n1", nil, ok)
+	moved := newFakeNode(t, "n2", nil, func(_ int, w http.ResponseWriter, r *http.Request) {
 		http.Redirect(w, r, node.URL+r.URL.Path, http.StatusMovedPermanently)
 	})
 	for _, custom := range []*http.Client{nil, {}} {
-		if item, err := open(t, client.Config{HTTP: custom}, moved.URL).Put(within(t), "k", 1); err == nil || len(node.requests()) > 0 {
+		if item, err := open(t, client.Config{HTTP: custom}, moved.URL).Put(testContext(t), "k", 1); err == nil || len(node.requests()) > 0 {
 			t.Errorf("a write that was sent elsewhere: %+v, %v", item, err)
 		}
 	}
 }
 
-// TestNewHistory: the offsets of a cluster that took the place of another, such
-// as a node in memory that was started again, are lower. A client that has seen
-// the old ones does not wait for them.
-func TestNewHistory(t *testing.T) {
+// TestReplacedCluster checks that a client does not wait for the offsets of a cluster
+// that has been replaced, such as a restarted in-memory node.
+func TestReplacedCluster(t *testing.T) {
 	t.Parallel()
-	s := newStand(t, "n1", nil, func(n int, w http.ResponseWriter, r *http.Request) {
+	s := newFakeNode(t, "n1", nil, func(n int, w http.ResponseWriter, r *http.Request) {
 		cluster, at := "old", "1000"
 		if n > 0 {
 			cluster, at = "new", "3"
 		}
 		w.Header().Set("Kiss-Cluster", cluster)
 		w.Header().Set("Kiss-Offset", at)
-		if least := r.Header.Get("Kiss-Min-Offset"); n > 0 && least != "3" {
+		if minWait := r.Header.Get("Kiss-Min-Offset"); n > 0 && minWait != "3" {
 			refuse(w, http.StatusServiceUnavailable, "stale_read")
 			return
 		}
@@ -325,7 +343,7 @@ func TestNewHistory(t *testing.T) {
 	})
 	c := open(t, client.Config{}, s.URL)
 	for range 2 {
-		_, err := c.Get(within(t), "k")
+		_, err := c.Get(testContext(t), "k")
 		must(t, err)
 	}
 	if n := len(s.requests()); n != 3 || c.Offset() != 3 {
@@ -333,18 +351,18 @@ func TestNewHistory(t *testing.T) {
 	}
 }
 
-func TestCloseLeavesNothing(t *testing.T) {
-	s := newStand(t, "n1", nil, ok)
+func TestCloseLeaksNoGoroutines(t *testing.T) {
+	s := newFakeNode(t, "n1", nil, ok)
 	before := runtime.NumGoroutine()
 	for range 10 {
 		c, err := client.Open(client.Config{Endpoints: []string{s.URL}})
 		must(t, err)
-		_, err = c.Get(within(t), "k")
+		_, err = c.Get(testContext(t), "k")
 		must(t, err)
 		node := c.At(url)
-		_, err = node.Put(within(t), "leak", 1)
+		_, err = node.Put(testContext(t), "leak", 1)
 		must(t, err)
-		for _, err := range node.Stream(within(t), client.Events{}) {
+		for _, err := range node.Stream(testContext(t), client.Events{}) {
 			must(t, err)
 			break
 		}

@@ -8,59 +8,59 @@ import (
 	"time"
 )
 
-// Code is the kind of an error. It is an error itself, for comparisons:
+// A Code classifies an error. It implements error, for use with errors.Is:
 //
 //	if errors.Is(err, client.ErrNotFound) { ... }
 type Code string
 
-// The codes of the server.
+// Error codes that nodes return.
 const (
-	ErrInvalidArgument      Code = "invalid_argument"       // a value that can never be accepted
-	ErrDimMismatch          Code = "dim_mismatch"           // a vector of the wrong length
-	ErrSQLite               Code = "sqlite_error"           // the SQL engine refused
-	ErrUnauthorized         Code = "unauthorized"           // no key, a wrong one, or an expired token
-	ErrForbidden            Code = "forbidden"              // the token does not give access to this
-	ErrNotFound             Code = "not_found"              // nothing has that name
-	ErrNotEnabled           Code = "not_enabled"            // the feature is switched off
+	ErrInvalidArgument      Code = "invalid_argument"       // a value is invalid
+	ErrDimMismatch          Code = "dim_mismatch"           // a vector has the wrong dimension
+	ErrSQLite               Code = "sqlite_error"           // SQLite refused the statement
+	ErrUnauthorized         Code = "unauthorized"           // the API key or token is missing, wrong or expired
+	ErrForbidden            Code = "forbidden"              // the token does not grant this access
+	ErrNotFound             Code = "not_found"              // the item or collection does not exist
+	ErrNotEnabled           Code = "not_enabled"            // the feature is disabled
 	ErrMethodNotAllowed     Code = "method_not_allowed"     // the server is older than this client
 	ErrRequestTimeout       Code = "request_timeout"        // the request took too long to arrive
 	ErrRevisionMismatch     Code = "revision_mismatch"      // IfRevision or IfAbsent did not hold
-	ErrAlreadyExists        Code = "already_exists"         // the name is taken
-	ErrPayloadTooLarge      Code = "payload_too_large"      // one value, or the whole request
-	ErrUnsupportedMediaType Code = "unsupported_media_type" // not JSON
-	ErrUnprocessable        Code = "unprocessable"          // JSON of the wrong shape
-	ErrIdempotencyMismatch  Code = "idempotency_mismatch"   // the key of WithKey was used for another write
-	ErrIdempotencyExpired   Code = "idempotency_expired"    // the key of WithKey may have been forgotten
-	ErrInternal             Code = "internal"               // a fault of the server; its log has more
-	ErrNoLeader             Code = "no_leader"              // nothing was written: no leader within reach
-	ErrStaleRead            Code = "stale_read"             // no node has the offset that was asked for yet
-	ErrOverloaded           Code = "overloaded"             // nothing was written: too much is waiting
-	ErrTimeout              Code = "timeout"                // the server does not know the outcome
-	ErrInsufficientStorage  Code = "insufficient_storage"   // nothing was written: the disks are full
+	ErrAlreadyExists        Code = "already_exists"         // the name or id is in use
+	ErrPayloadTooLarge      Code = "payload_too_large"      // a value or the whole request is too large
+	ErrUnsupportedMediaType Code = "unsupported_media_type" // the body is not JSON
+	ErrUnprocessable        Code = "unprocessable"          // the JSON has the wrong structure
+	ErrIdempotencyMismatch  Code = "idempotency_mismatch"   // the WithKey key was used for a different write
+	ErrIdempotencyExpired   Code = "idempotency_expired"    // the WithKey key may have been forgotten
+	ErrInternal             Code = "internal"               // a server error; see the node's log
+	ErrNoLeader             Code = "no_leader"              // no leader is reachable; nothing was written
+	ErrStaleRead            Code = "stale_read"             // no node has applied the required offset yet
+	ErrOverloaded           Code = "overloaded"             // too many requests are waiting; nothing was written
+	ErrTimeout              Code = "timeout"                // the node timed out; the outcome is unknown
+	ErrInsufficientStorage  Code = "insufficient_storage"   // the disks are full; nothing was written
 )
 
-// ErrUnknownOutcome is part of the error of a write that may have taken effect, because
-// there was no response. To find out, repeat it with the same WithKey; it never takes
-// effect twice.
+// ErrUnknownOutcome is wrapped in the error of a write that got no response and may have
+// taken effect. If the write was made with [Client.WithKey], repeat it with the same key
+// to learn the outcome; it never takes effect twice.
 const ErrUnknownOutcome Code = "unknown_outcome"
 
 // Error implements error.
 func (c Code) Error() string { return string(c) }
 
-// Error is the error of a node. errors.Is compares its Code.
+// An Error is an error response. errors.Is matches its Code.
 type Error struct {
 	Code    Code
 	Message string
-	Status  int // of HTTP
+	Status  int // HTTP status code
 
 	Offset    uint64 // the offset that the error reflects, if it depends on the data
 	Operation int    // index of the refused operation of a batch or transaction; -1 = none
 	Node      string // id of the node that responded; empty = a proxy
-	Leader    string // URL of the leader, if this would help and is known
+	Leader    string // URL of the leader, if relevant and known
 	RequestID string // id of the request in the node's log
 
 	retryAfter time.Duration
-	date       time.Time // according to the clock of the sender
+	date       time.Time // the Date header of the response
 }
 
 // Error implements error.
@@ -69,8 +69,8 @@ func (e *Error) Error() string { return fmt.Sprintf("%s: %s", e.Code, e.Message)
 // Unwrap returns the code.
 func (e *Error) Unwrap() error { return e.Code }
 
-// refusal returns the error for a response that is not a success.
-func refusal(a *answer) *Error {
+// responseError converts an unsuccessful response to an error.
+func responseError(res *response) *Error {
 	var body struct {
 		Error     Code
 		Message   string
@@ -78,21 +78,21 @@ func refusal(a *answer) *Error {
 		Operation *int
 	}
 	e := &Error{
-		Status: a.status, Offset: a.offset, Operation: -1,
-		Node: a.header.Get("Kiss-Node"), RequestID: a.header.Get("X-Request-Id"),
+		Status: res.status, Offset: res.offset, Operation: -1,
+		Node: res.header.Get("Kiss-Node"), RequestID: res.header.Get("X-Request-Id"),
 	}
-	if json.Unmarshal(a.body, &body) == nil && body.Error != "" {
+	if json.Unmarshal(res.body, &body) == nil && body.Error != "" {
 		e.Code, e.Message, e.Leader = body.Error, body.Message, body.Leader
 		if body.Operation != nil {
 			e.Operation = *body.Operation
 		}
 	} else {
-		e.Code, e.Message = proxyCode(a.status), fmt.Sprintf("%d %s", a.status, http.StatusText(a.status))
+		e.Code, e.Message = proxyCode(res.status), fmt.Sprintf("%d %s", res.status, http.StatusText(res.status))
 	}
-	if seconds, err := strconv.ParseUint(a.header.Get("Retry-After"), 10, 16); err == nil {
+	if seconds, err := strconv.ParseUint(res.header.Get("Retry-After"), 10, 16); err == nil {
 		e.retryAfter = time.Duration(seconds) * time.Second
 	}
-	e.date, _ = http.ParseTime(a.header.Get("Date")) // the zero time when there is none
+	e.date, _ = http.ParseTime(res.header.Get("Date")) // zero if the header is missing
 	return e
 }
 
@@ -106,8 +106,8 @@ func proxyCode(status int) Code {
 	case http.StatusUnauthorized, http.StatusForbidden, http.StatusProxyAuthRequired:
 		return ErrUnauthorized
 	}
-	return errNoNode
+	return errNotNode
 }
 
-// errNoNode is the code of a response that no KissVDB node would send.
-const errNoNode Code = "not_kissvdb"
+// errNotNode is the code of a response that no KissVDB node would send.
+const errNotNode Code = "not_kissvdb"

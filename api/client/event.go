@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Types of events. Documents are stored as keys, so their events are StateUpdated and
-// StateDeleted, with Collection and ID.
+// Event types. Documents are stored as keys, so their events are StateUpdated and
+// StateDeleted, with Collection and ID set.
 const (
 	StateUpdated      = "state_updated"
 	StateDeleted      = "state_deleted"
@@ -20,28 +20,28 @@ const (
 	VectorDeleted     = "vector_deleted"
 	SQLExecuted       = "sql_executed"
 
-	// Gap means that the events from Event.From to Event.Offset are no longer
-	// available. If you derive data from the events, read the store again. The stream
-	// continues after them.
+	// Gap reports that the events from Event.From to Event.Offset are no longer retained. A
+	// consumer that derives state from events must read the store again. The stream
+	// continues after the gap.
 	Gap = "gap"
-	// Progress means that all events up to Event.Offset were checked, including those
-	// that do not match. It is only sent if Events.Progress is set.
+	// Progress reports that the stream has passed Event.Offset, counting events that were
+	// not selected. It is sent if Events.Progress is set, and at the end of a snapshot.
 	Progress = "progress"
-	// Snapshot means: forget what you have, the items that there are follow. It is only
-	// sent if Events.Snapshot is set. Progress comes after the last item.
+	// Snapshot starts a snapshot: the consumer must discard its state. The current items
+	// follow, and then a Progress event. It is sent only if Events.Snapshot is set.
 	Snapshot = "snapshot"
 )
 
 // Special values of Events.After.
 const (
 	Now    uint64 = math.MaxUint64     // only future events
-	Oldest uint64 = math.MaxUint64 - 1 // all available events, without a Gap for earlier ones
+	Oldest uint64 = math.MaxUint64 - 1 // all retained events, without a Gap for earlier ones
 )
 
-// Event is a change of the store.
+// An Event is a change of the store, or a Gap, Progress or Snapshot marker.
 type Event struct {
 	Type   string
-	Offset uint64    // its position in the stream; store it to continue with Events.After
+	Offset uint64    // position in the stream; pass it as Events.After to resume
 	Time   time.Time // according to the store's clock
 	Tx     [2]uint64 // first and last offset of its transaction; zero = none
 	From   uint64    // of a Gap
@@ -50,29 +50,29 @@ type Event struct {
 	Value    json.RawMessage
 	Revision uint64
 	Expires  time.Time // zero = never
-	Reason   string    // of StateDeleted: explicit or ttl; of an item that no longer matches Events.Filter: unmatched
+	Reason   string    // of StateDeleted: "explicit", "ttl", or "unmatched" if the item no longer matches Events.Filter
 
 	Collection string // of documents and vectors
 	ID         string
 	Meta       json.RawMessage
 
 	Rows     []RowChange // of SQLExecuted: the changed rows
-	MoreRows bool        // Rows has only the first 1,000
+	MoreRows bool        // Rows is truncated to the first 1,000
 	Tables   []string    // all changed tables; nil = unknown, if a node of version 0.1 wrote the event
 
 	Raw json.RawMessage // the complete event as the node sent it; the same on every node
 
-	reached bool // of Progress: it ends a snapshot
+	endsSnapshot bool // set on the Progress event that ends a snapshot
 }
 
-// RowChange is the change of a row of an SQL table.
+// A RowChange identifies a changed row of an SQL table.
 type RowChange struct {
 	Table string
 	Op    string // insert, update or delete
-	RowID *int64 // nil = the table has none
+	RowID *int64 // nil for a table without rowids
 }
 
-// Decode decodes the value into into, as json.Unmarshal does.
+// Decode unmarshals the event's Value, as json.Unmarshal does.
 func (e *Event) Decode(into any) error { return json.Unmarshal(e.Value, into) }
 
 // Vector returns the vector of a vector event.
@@ -82,7 +82,7 @@ func (e *Event) Vector() ([]float32, error) {
 	return w.Data.Vector, err
 }
 
-// eventWire is the data of an event in the stream.
+// eventWire is the JSON form of an Event.
 type eventWire struct {
 	Offset uint64   `json:"offset"`
 	TsMs   int64    `json:"ts_ms"`
@@ -102,7 +102,7 @@ type eventWire struct {
 	} `json:"data"`
 }
 
-// decodeEvent decodes a frame of a normal event.
+// decodeEvent decodes the frame of a change.
 func decodeEvent(f *frame) (Event, error) {
 	var w eventWire
 	if err := json.Unmarshal(f.data, &w); err != nil {
@@ -120,7 +120,7 @@ func decodeEvent(f *frame) (Event, error) {
 	return e, nil
 }
 
-// decodeGap decodes a frame of a gap.
+// decodeGap decodes a gap frame.
 func decodeGap(f *frame) (Event, error) {
 	var w struct {
 		From uint64 `json:"from_offset"`
@@ -132,7 +132,7 @@ func decodeGap(f *frame) (Event, error) {
 	return Event{Type: Gap, Offset: w.To, From: w.From, Raw: f.data}, nil
 }
 
-// decodeProgress decodes a frame about progress.
+// decodeProgress decodes a progress, caught_up or snapshot frame.
 func decodeProgress(f *frame) (Event, error) {
 	var w struct {
 		Head   uint64 `json:"head"`   // of caught_up

@@ -39,9 +39,8 @@ func Example() {
 	// true
 }
 
-// An update is made from what is there, and made again when somebody else was
-// faster. It happens once, also when the node that took it dies before it
-// answers.
+// Update computes the new value from the current one, and starts again after a
+// conflicting write. It takes effect once, even if a node fails before it responds.
 func ExampleClient_Update() {
 	ctx := context.Background()
 	c, err := client.Open(client.Config{Endpoints: []string{url}})
@@ -69,8 +68,8 @@ func ExampleClient_Update() {
 	// Output: 3 <nil>
 }
 
-// A program that stores the offset with what it made of the events goes on
-// exactly there, on any node, however it ended.
+// A program that stores the offset together with the effects of each event can resume
+// exactly there, on any node, even after a crash.
 func ExampleClient_Stream() {
 	ctx := context.Background()
 	c, err := client.Open(client.Config{Endpoints: []string{url}})
@@ -78,7 +77,7 @@ func ExampleClient_Stream() {
 		log.Fatal(err)
 	}
 	defer c.Close()
-	stored := uint64(0) // from where it is kept
+	stored := uint64(0) // loaded from the program's own storage
 	for i := range 3 {
 		if _, err := c.Put(ctx, fmt.Sprintf("mail:%d", i), "hello"); err != nil {
 			log.Fatal(err)
@@ -90,7 +89,7 @@ func ExampleClient_Stream() {
 			log.Fatal(err)
 		}
 		if event.Type == client.Gap {
-			log.Fatal("too long away: read the store anew")
+			log.Fatal("events were missed: read the store again")
 		}
 		fmt.Println(event.Key, string(event.Value))
 		stored = event.Offset
@@ -196,8 +195,8 @@ func ExampleClient_Query() {
 	// Output: [{Lima 10000000}]
 }
 
-// A transaction over all models: it happens as a whole or not at all, and
-// nobody sees a part of it.
+// A transaction can span keys, documents, vectors and SQL. It is atomic, and no reader
+// sees a part of it.
 func ExampleClient_Commit() {
 	ctx := context.Background()
 	c, err := client.Open(client.Config{Endpoints: []string{url}})
@@ -218,7 +217,7 @@ func ExampleClient_Commit() {
 	}
 	fmt.Println(order.ID, order.Revision)
 
-	err = c.Commit(ctx, &tx) // the account has another revision by now
+	err = c.Commit(ctx, &tx) // the account's revision has changed
 	var refused *client.Error
 	fmt.Println(errors.As(err, &refused), refused.Code, refused.Operation)
 	// Output:

@@ -14,7 +14,7 @@ const maxFrame = 1 << 30
 
 var errFrame = errors.New("client: the stream is no event stream")
 
-// frame is an event in the format of the stream.
+// A frame is one server-sent event.
 type frame struct {
 	event string
 	data  []byte // not reused by the reader
@@ -22,25 +22,25 @@ type frame struct {
 	hasID bool
 }
 
-// frames reads an event stream.
-type frames struct {
-	lines *bufio.Reader
-	heard func() // called for every line, including comments
+// A frameReader parses a stream of server-sent events.
+type frameReader struct {
+	lines  *bufio.Reader
+	onLine func() // called for every line, including comments
 }
 
-func newFrames(r io.Reader, heard func()) *frames {
-	return &frames{lines: bufio.NewReaderSize(r, 32<<10), heard: heard}
+func newFrameReader(r io.Reader, onLine func()) *frameReader {
+	return &frameReader{lines: bufio.NewReaderSize(r, 32<<10), onLine: onLine}
 }
 
-// next returns the next event. An incomplete event at the end of a stream is ignored.
-func (f *frames) next() (*frame, error) {
+// next returns the next frame. An incomplete frame at the end of the stream is dropped.
+func (f *frameReader) next() (*frame, error) {
 	var e frame
 	for size := 0; ; {
 		line, err := f.line()
 		if err != nil {
 			return nil, err
 		}
-		f.heard()
+		f.onLine()
 		if size += len(line); size > maxFrame {
 			return nil, fmt.Errorf("%w: an event is longer than %d bytes", errFrame, maxFrame)
 		}
@@ -56,8 +56,8 @@ func (f *frames) next() (*frame, error) {
 	}
 }
 
-// line returns a line without its end, in new memory.
-func (f *frames) line() ([]byte, error) {
+// line returns a copy of the next line, without its terminator.
+func (f *frameReader) line() ([]byte, error) {
 	var line []byte
 	for {
 		part, err := f.lines.ReadSlice('\n')
@@ -73,7 +73,7 @@ func (f *frames) line() ([]byte, error) {
 	}
 }
 
-// set sets a field of an event. Unknown fields and comments are ignored.
+// set parses one line of a frame. Unknown fields and comments are ignored.
 func (e *frame) set(line []byte) error {
 	name, value, _ := bytes.Cut(line, []byte(":"))
 	value = bytes.TrimPrefix(value, []byte(" "))

@@ -8,9 +8,9 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// readAll returns the events of a stream that ends somewhere.
+// readAll returns the frames of a stream, up to its end or the first error.
 func readAll(stream []byte) (all []*frame) {
-	frames := newFrames(bytes.NewReader(stream), func() {})
+	frames := newFrameReader(bytes.NewReader(stream), func() {})
 	for {
 		f, err := frames.next()
 		if err != nil {
@@ -20,8 +20,8 @@ func readAll(stream []byte) (all []*frame) {
 	}
 }
 
-// FuzzFrames: whatever comes, what was read of a stream that is cut is what the
-// whole stream begins with. A part of an event is none.
+// FuzzFrames checks that a truncated stream yields a prefix of the whole stream's frames,
+// and never a partial one.
 func FuzzFrames(f *testing.F) {
 	f.Add([]byte("event: hello\ndata: {\"head\":1}\n\n: keepalive\n\nevent: state_updated\nid: 42\ndata: {\"offset\":42}\n\n"), uint16(60))
 	f.Add([]byte("data: a\r\ndata:b\r\n\r\nid: x\n\n"), uint16(12))
@@ -41,7 +41,7 @@ func FuzzFrames(f *testing.F) {
 	})
 }
 
-// TestCodes: the client has a name for every code of the server.
+// TestCodes checks that the client has a constant for every error code of the server.
 func TestCodes(t *testing.T) {
 	known := map[Code]bool{}
 	for _, code := range []Code{ErrInvalidArgument, ErrDimMismatch, ErrSQLite, ErrUnauthorized, ErrForbidden, ErrNotFound, ErrNotEnabled, ErrMethodNotAllowed,

@@ -7,26 +7,26 @@ import (
 	"strings"
 )
 
-// Live asks a node whether it can still work, and returns its report with a line for
-// each check. The error lists the failed checks: only a restart helps. Use it with
-// Client.At. It does not retry.
+// Live runs a node's liveness checks and returns the report, one line per check. The
+// error lists the checks that failed; such a node needs a restart. Use [Client.At] to
+// choose the node. Live does not retry.
 func (c *Client) Live(ctx context.Context) (report string, err error) {
 	return c.checks(ctx, "/livez")
 }
 
-// Ready is like Live, but asks whether the node should receive requests.
+// Ready is like [Client.Live], but checks whether the node is ready to serve requests.
 func (c *Client) Ready(ctx context.Context) (report string, err error) {
 	return c.checks(ctx, "/readyz")
 }
 
 func (c *Client) checks(ctx context.Context, path string) (string, error) {
 	e, _ := c.pick(false)
-	a, err := c.core.exchange(ctx, e, &request{method: http.MethodGet, path: path}, nil)
+	res, err := c.core.exchange(ctx, e, &request{method: http.MethodGet, path: path}, nil)
 	if err != nil {
 		return "", err
 	}
-	report := string(a.body)
-	if a.status == http.StatusOK {
+	report := string(res.body)
+	if res.status == http.StatusOK {
 		return report, nil
 	}
 	var failed []string
@@ -36,7 +36,7 @@ func (c *Client) checks(ctx context.Context, path string) (string, error) {
 		}
 	}
 	if len(failed) == 0 {
-		return report, refusal(a)
+		return report, responseError(res)
 	}
 	return report, errors.New(strings.Join(failed, "; "))
 }

@@ -13,12 +13,12 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// withSQL opens the database on every node.
+// withSQL enables SQL on a node.
 func withSQL(cfg *node.Config) { cfg.SQL.Open = true }
 
 func TestDocuments(t *testing.T) {
 	t.Parallel()
-	cluster, ctx := clienttest.Start(t, 3), within(t)
+	cluster, ctx := clienttest.Start(t, 3), testContext(t)
 	c := open(t, client.Config{PageSize: 4}, cluster.URLs()...)
 	people := c.Documents("people")
 	for i := range 10 {
@@ -74,7 +74,7 @@ func TestDocuments(t *testing.T) {
 
 func TestDocumentChanges(t *testing.T) {
 	t.Parallel()
-	cluster, ctx := clienttest.Start(t, 1), within(t)
+	cluster, ctx := clienttest.Start(t, 1), testContext(t)
 	c := cluster.Client()
 	counters := c.Documents("counters")
 	type counter struct{ N, Other int }
@@ -131,7 +131,7 @@ func TestDocumentChanges(t *testing.T) {
 
 func TestSQL(t *testing.T) {
 	t.Parallel()
-	cluster, ctx := clienttest.Start(t, 3, clienttest.Options{Node: withSQL}), within(t)
+	cluster, ctx := clienttest.Start(t, 3, clienttest.Options{Node: withSQL}), testContext(t)
 	c := cluster.Client()
 	_, err := c.Exec(ctx, "CREATE TABLE t (id INTEGER PRIMARY KEY, data BLOB, note TEXT)")
 	must(t, err)
@@ -162,10 +162,11 @@ func TestSQL(t *testing.T) {
 	}
 }
 
-// TestSQLRows reads more rows than one answer may have, and names parameters.
+// TestSQLRows streams more rows than a buffered response may hold, and uses named
+// parameters.
 func TestSQLRows(t *testing.T) {
 	t.Parallel()
-	cluster, ctx := clienttest.Start(t, 1, clienttest.Options{Node: withSQL}), within(t)
+	cluster, ctx := clienttest.Start(t, 1, clienttest.Options{Node: withSQL}), testContext(t)
 	c := cluster.Client()
 	done, err := c.Script(ctx, "BEGIN; CREATE TABLE t (id INTEGER PRIMARY KEY, data BLOB); INSERT INTO t SELECT value, :data FROM generate_series(1, :n); COMMIT;",
 		client.Named{"n": 20000, "data": []byte{1, 2}})
@@ -205,11 +206,11 @@ func TestSQLRows(t *testing.T) {
 	}
 }
 
-// TestTx does one operation of each kind, and then everything but the last of
-// them again, which undoes them all.
+// TestTx commits one operation of each kind, and then checks that a failed precondition
+// undoes the operations before it.
 func TestTx(t *testing.T) {
 	t.Parallel()
-	cluster, ctx := clienttest.Start(t, 3, clienttest.Options{Node: withSQL}), within(t)
+	cluster, ctx := clienttest.Start(t, 3, clienttest.Options{Node: withSQL}), testContext(t)
 	c := cluster.Client()
 	must(t, c.Vectors("v").Create(ctx, 2, client.Dot))
 	must(t, c.Vectors("v").Upsert(ctx, client.Point{ID: "old", Vector: []float32{1, 2}}))

@@ -7,31 +7,31 @@ import (
 	"time"
 )
 
-// endpoint is a URL of a node.
+// An endpoint is a URL at which a node may be reached.
 type endpoint struct {
 	url        string
-	configured bool // in Config; others must prove which member they are
+	configured bool // listed in Config; a discovered endpoint must prove its identity
 
-	asking chan struct{} // holds a token while its health is checked
-	ready  time.Time     // when it was last ready; for the holder of the token
+	probing chan struct{} // semaphore held during a probe
+	readyAt time.Time     // time of the last successful probe; guarded by probing
 
 	// Guarded by nodes.mu.
-	id     string // of the member; empty = it has not responded yet
-	down   bool   // it has failed, or is not known to work yet
-	proven bool   // it is configured, or has responded as the expected member
+	id       string // member id; empty = no response yet
+	down     bool   // failed, or not yet probed
+	verified bool   // configured, or has responded as the expected member
 }
 
 func newEndpoint(url string) *endpoint {
-	return &endpoint{url: url, configured: true, proven: true, asking: make(chan struct{}, 1)}
+	return &endpoint{url: url, configured: true, verified: true, probing: make(chan struct{}, 1)}
 }
 
-// nodes is what a client knows about the nodes of the cluster.
+// nodes tracks the endpoints of the cluster and their health.
 type nodes struct {
 	mu      sync.Mutex
 	all     []*endpoint
-	cluster string // its id; empty = unknown
-	leader  string // id of a member; empty = unknown
-	next    int    // index of the next node to use
+	cluster string // cluster id; empty = unknown
+	leader  string // member id; empty = unknown
+	next    int    // round-robin position in all
 }
 
 func newNodes(urls []string) *nodes {
@@ -42,10 +42,9 @@ func newNodes(urls []string) *nodes {
 	return n
 }
 
-// pick returns the node for a request: the leader, if wanted and known, or the next one
-// that works. If none is known to work, it returns any that was configured or has
-// worked, and works is false.
-func (n *nodes) pick(leader bool) (picked *endpoint, works bool) {
+// pick returns the endpoint for a request: the leader, if requested and known, or else
+// the next healthy one. If none is healthy, it returns a verified one and false.
+func (n *nodes) pick(leader bool) (picked *endpoint, healthy bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if leader && n.leader != "" {
@@ -63,34 +62,34 @@ func (n *nodes) pick(leader bool) (picked *endpoint, works bool) {
 	}
 	for range n.all { // at least one is configured
 		n.next = (n.next + 1) % len(n.all)
-		if n.all[n.next].proven {
+		if n.all[n.next].verified {
 			break
 		}
 	}
 	return n.all[n.next], false
 }
 
-// answered notes that a node works, and which member it is. A learned address may
-// belong to another server in the client's network; counts is false then.
-func (n *nodes) answered(e *endpoint, id, cluster string) (counts bool) {
+// markUp records that e responded as member id of cluster. It returns false if e is a
+// discovered URL that leads to some other server in the client's network.
+func (n *nodes) markUp(e *endpoint, id, cluster string) (ok bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if !e.configured && (id != e.id || n.cluster != "" && cluster != n.cluster) {
 		e.down = true
 		return false
 	}
-	e.id, e.down, e.proven = id, !e.configured && n.reached(e), true
+	e.id, e.down, e.verified = id, !e.configured && n.redundant(e), true
 	return true
 }
 
-// reached reports whether the node of a learned endpoint is already reachable by
-// another URL. It is called with mu held.
-func (n *nodes) reached(e *endpoint) bool {
+// redundant reports whether e's member is already reachable at another URL. n.mu must be
+// held.
+func (n *nodes) redundant(e *endpoint) bool {
 	return slices.ContainsFunc(n.all, func(o *endpoint) bool { return o != e && o.id == e.id && !o.down })
 }
 
-// failed avoids a node until it has responded again.
-func (n *nodes) failed(e *endpoint) {
+// markDown excludes e from requests until it responds again.
+func (n *nodes) markDown(e *endpoint) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	e.down = true
@@ -99,30 +98,30 @@ func (n *nodes) failed(e *endpoint) {
 	}
 }
 
-// unverified returns the nodes that are down or were never asked.
+// unverified returns the endpoints to probe: those that are down or have never responded.
 func (n *nodes) unverified() []*endpoint {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return slices.DeleteFunc(slices.Clone(n.all), func(e *endpoint) bool {
-		return !e.down && e.id != "" || !e.configured && n.reached(e)
+		return !e.down && e.id != "" || !e.configured && n.redundant(e)
 	})
 }
 
-// others returns all nodes except one.
-func (n *nodes) others(than *endpoint) []*endpoint {
+// others returns all endpoints except one.
+func (n *nodes) others(except *endpoint) []*endpoint {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(n.all), func(e *endpoint) bool { return e == than })
+	return slices.DeleteFunc(slices.Clone(n.all), func(e *endpoint) bool { return e == except })
 }
 
-// learn updates the leader, the members and their URLs. A URL that does not work from
-// here remains down and does not delay requests.
-func (n *nodes) learn(view *Cluster) {
+// update applies a node's view of the cluster: the leader, the members and their URLs. A
+// new URL starts as down, so one that is unreachable from here never delays a request.
+func (n *nodes) update(view *Cluster) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.cluster, n.leader = view.ID, view.Leader
 	kept := slices.DeleteFunc(slices.Clone(n.all), func(e *endpoint) bool {
-		return !e.configured && !slices.ContainsFunc(view.Members, func(m Member) bool { return m.ID == e.id && m.at(e.url) })
+		return !e.configured && !slices.ContainsFunc(view.Members, func(m Member) bool { return m.ID == e.id && m.hasURL(e.url) })
 	})
 	for _, m := range view.Members {
 		for _, url := range m.urls() {
@@ -131,7 +130,7 @@ func (n *nodes) learn(view *Cluster) {
 			}
 			if !slices.ContainsFunc(kept, known) && n.safe(url) {
 				e := newEndpoint(url)
-				e.configured, e.proven, e.id, e.down = false, false, m.ID, true
+				e.configured, e.verified, e.id, e.down = false, false, m.ID, true
 				kept = append(kept, e)
 			}
 		}
@@ -139,7 +138,7 @@ func (n *nodes) learn(view *Cluster) {
 	n.all = kept
 }
 
-// urls returns the URLs of a member in the form of endpoints.
+// urls returns the member's URLs, normalized and without duplicates.
 func (m *Member) urls() (urls []string) {
 	for _, url := range append([]string{m.URL}, m.URLs()...) {
 		if url = strings.TrimSuffix(url, "/"); url != "" && !slices.Contains(urls, url) {
@@ -149,16 +148,16 @@ func (m *Member) urls() (urls []string) {
 	return urls
 }
 
-// at reports whether a member still has this URL. Nodes of earlier releases, and nodes
-// that are down, do not report all URLs.
-func (m *Member) at(url string) bool { return len(m.URLs()) == 0 || slices.Contains(m.urls(), url) }
+// hasURL reports whether the member may still be at url. Nodes of earlier releases, and
+// nodes that are down, do not report all their URLs.
+func (m *Member) hasURL(url string) bool { return len(m.URLs()) == 0 || slices.Contains(m.urls(), url) }
 
-// safe reports whether a learned URL may receive the same data as the configured ones:
-// not without encryption, if those are encrypted.
+// safe reports whether a discovered URL may be used. If all configured endpoints are
+// encrypted, it must be encrypted too.
 func (n *nodes) safe(url string) bool {
 	if strings.HasPrefix(url, "https://") {
 		return true
 	}
-	clear := func(e *endpoint) bool { return strings.HasPrefix(e.url, "http://") }
-	return strings.HasPrefix(url, "http://") && slices.ContainsFunc(n.all, clear)
+	plaintext := func(e *endpoint) bool { return strings.HasPrefix(e.url, "http://") }
+	return strings.HasPrefix(url, "http://") && slices.ContainsFunc(n.all, plaintext)
 }

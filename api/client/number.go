@@ -9,7 +9,7 @@ import (
 	"strconv"
 )
 
-// floatDigits is how many decimal digits every float64 holds.
+// floatDigits is the number of decimal digits that a float64 always preserves.
 const floatDigits = 15
 
 var (
@@ -17,8 +17,9 @@ var (
 	longNumber     = regexp.MustCompile(fmt.Sprintf(`[\d.]{%d}`, floatDigits+1))
 )
 
-// restoreNumbers returns value with the literals of old in place of the float64s to which
-// they were rounded. It is an error if several literals round to one of these.
+// restoreNumbers returns value with each float64 that was rounded from a literal in old
+// replaced by that literal. It returns an error if several literals round to the same
+// such float64.
 func restoreNumbers(old []byte, value any) (any, error) {
 	if !longNumber.Match(old) {
 		return value, nil

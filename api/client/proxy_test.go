@@ -17,27 +17,27 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
-// proxy stands before a node and resets connections in the middle of answers.
+// A proxy forwards connections to a node and cuts them in mid-response.
 type proxy struct {
 	url    string
 	target string
-	budget func() int64 // bytes of answers that the next connection carries; less than 0 = any
+	budget func() int64 // response bytes that the next connection may carry; negative = no limit
 	cuts   atomic.Int64
 	wg     sync.WaitGroup
 }
 
-// newProxy starts a proxy before the API at url.
+// newProxy starts a proxy for the API at url.
 func newProxy(t *testing.T, url string, budget func() int64) *proxy {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	p := &proxy{url: "http://" + l.Addr().String(), target: strings.TrimPrefix(url, "http://"), budget: budget}
 	p.wg.Go(func() {
 		for {
-			near, err := l.Accept()
+			downstream, err := l.Accept()
 			if err != nil {
 				return
 			}
-			p.wg.Go(func() { p.carry(near) })
+			p.wg.Go(func() { p.forward(downstream) })
 		}
 	})
 	t.Cleanup(func() {
@@ -47,26 +47,26 @@ func newProxy(t *testing.T, url string, budget func() int64) *proxy {
 	return p
 }
 
-func (p *proxy) carry(near net.Conn) {
-	defer near.Close()
-	far, err := net.Dial("tcp", p.target)
+func (p *proxy) forward(downstream net.Conn) {
+	defer downstream.Close()
+	upstream, err := net.Dial("tcp", p.target)
 	if err != nil {
 		return
 	}
-	defer far.Close()
+	defer upstream.Close()
 	p.wg.Go(func() {
-		_, _ = io.Copy(far, near)
-		far.Close()
+		_, _ = io.Copy(upstream, downstream)
+		upstream.Close()
 	})
-	most := p.budget()
-	if most < 0 {
-		_, _ = io.Copy(near, far)
+	limit := p.budget()
+	if limit < 0 {
+		_, _ = io.Copy(downstream, upstream)
 		return
 	}
-	if _, err := io.CopyN(near, far, most); err == nil {
+	if _, err := io.CopyN(downstream, upstream, limit); err == nil {
 		p.cuts.Add(1)
-		if most%2 == 0 {
-			_ = near.(*net.TCPConn).SetLinger(0) // half of them as a reset
+		if limit%2 == 0 {
+			_ = downstream.(*net.TCPConn).SetLinger(0) // half of them as a reset
 		}
 	}
 }
@@ -80,20 +80,20 @@ func throughProxies(t *testing.T, cluster *clienttest.Cluster, budget func() int
 		p := newProxy(t, m.URL, budget)
 		proxies, urls = append(proxies, p), append(urls, p.url)
 	}
-	// The nodes tell the client their own addresses, too.
-	c, err := client.Open(client.Config{Endpoints: urls, HTTP: &http.Client{Transport: &onlyTo{Transport: http.Transport{IdleConnTimeout: time.Second}, urls: urls}}})
+	// The nodes also advertise their own URLs, which must stay unreachable.
+	c, err := client.Open(client.Config{Endpoints: urls, HTTP: &http.Client{Transport: &allowlist{Transport: http.Transport{IdleConnTimeout: time.Second}, urls: urls}}})
 	must(t, err)
 	t.Cleanup(c.Close)
 	return c, proxies
 }
 
-// onlyTo reaches no other URLs than these.
-type onlyTo struct {
+// An allowlist is a transport that reaches only the given URLs.
+type allowlist struct {
 	http.Transport
 	urls []string
 }
 
-func (o *onlyTo) RoundTrip(r *http.Request) (*http.Response, error) {
+func (o *allowlist) RoundTrip(r *http.Request) (*http.Response, error) {
 	if !slices.Contains(o.urls, "http://"+r.URL.Host) {
 		return nil, fmt.Errorf("%s is out of reach", r.URL.Host)
 	}
@@ -107,7 +107,7 @@ func cuts(proxies []*proxy) (n int64) {
 	return n
 }
 
-// between returns budgets from least to most bytes.
-func between(least, most int64) func() int64 {
-	return func() int64 { return least + rand.Int64N(most-least) }
+// between returns a function that draws budgets from [lo, hi).
+func between(lo, hi int64) func() int64 {
+	return func() int64 { return lo + rand.Int64N(hi-lo) }
 }

@@ -11,6 +11,7 @@ import (
 
 // TestPython runs the tests of the Python client.
 func TestPython(t *testing.T) {
+	t.Parallel()
 	if _, err := exec.LookPath("python3"); err != nil && os.Getenv("CI") == "" {
 		t.Skip("python3 is not installed")
 	}

@@ -7,16 +7,16 @@ import (
 	"strings"
 )
 
-// Call calls a route that has no method here, for example one of a newer server. path
-// includes the query. body can be anything that json.Marshal supports, or nil. The
-// response is decoded to into; use a *json.RawMessage for all of it. All methods except
-// GET are treated as writes and take effect once.
+// Call sends a request to a route that has no method in this package, such as one added
+// by a newer server. path includes the query string. body is nil or any value that
+// json.Marshal accepts. The response is unmarshaled into into; pass a *json.RawMessage to
+// keep it undecoded. Every method except GET is treated as a write and takes effect once.
 func (c *Client) Call(ctx context.Context, method, path string, body, into any) error {
 	if !strings.HasPrefix(path, "/") {
 		return &Error{Code: ErrInvalidArgument, Message: "a path begins with /", Operation: -1}
 	}
-	at, query, _ := strings.Cut(path, "?")
-	r := &request{method: method, path: at, lax: true}
+	route, query, _ := strings.Cut(path, "?")
+	r := &request{method: method, path: route, lenient: true}
 	var err error
 	if r.query, err = url.ParseQuery(query); err != nil {
 		return &Error{Code: ErrInvalidArgument, Message: "query: " + err.Error(), Operation: -1}

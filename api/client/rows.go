@@ -12,13 +12,13 @@ import (
 	"net/http"
 )
 
-// Row is a row of QueryRows.
+// A Row is one row of the result of [Client.QueryRows].
 type Row struct {
 	Columns []string
 	Values  []json.RawMessage // one for each column; use Blob to decode a blob
 }
 
-// Scan decodes the values to variables, one for each column.
+// Scan unmarshals the row's values into the given pointers, one per column.
 func (r *Row) Scan(into ...any) error {
 	if len(into) != len(r.Values) {
 		return fmt.Errorf("client: a row has %d columns, Scan was given %d variables", len(r.Values), len(into))
@@ -31,7 +31,7 @@ func (r *Row) Scan(into ...any) error {
 	return nil
 }
 
-// Decode decodes the row to a struct or map, by column name.
+// Decode unmarshals the row into a struct or map, by column name.
 func (r *Row) Decode(into any) error {
 	object := make(map[string]json.RawMessage, len(r.Values))
 	for i, name := range r.Columns {
@@ -44,8 +44,8 @@ func (r *Row) Decode(into any) error {
 	return json.Unmarshal(raw, into)
 }
 
-// QueryRows runs a statement that reads, and brings its rows one by one, however
-// many there are, all as of one moment:
+// QueryRows runs a read-only statement and streams its rows. Their number is not limited,
+// and all come from one snapshot:
 //
 //	for row, err := range c.QueryRows(ctx, "SELECT id, name FROM users") {
 //		if err != nil {
@@ -55,11 +55,11 @@ func (r *Row) Decode(into any) error {
 //		...
 //	}
 //
-// An error ends the loop. One that comes after the first rows is final: another node
-// would begin anew.
+// An error ends the iteration. One that occurs after the first row is not retried,
+// because another node would start from the beginning.
 func (c *Client) QueryRows(ctx context.Context, sql string, params ...any) iter.Seq2[Row, error] {
 	return func(yield func(Row, error) bool) {
-		if err := c.queryRows(ctx, Statement{sql, params}, yield); err != nil && !errors.Is(err, errLoopEnded) {
+		if err := c.queryRows(ctx, Statement{sql, params}, yield); err != nil && !errors.Is(err, errStopped) {
 			yield(Row{}, err)
 		}
 	}
@@ -75,38 +75,13 @@ func (c *Client) queryRows(ctx context.Context, statement Statement, yield func(
 	if err != nil {
 		return err
 	}
-	k := &call{Client: c, request: &request{method: http.MethodPost, path: "/v1/sql/query", body: body}}
-	var res *http.Response
-	if err := k.retry(ctx, func(e *endpoint) (err error) {
-		header := k.header()
-		header["Accept"] = []string{"application/x-ndjson"}
-		res, err = k.openBody(ctx, e, header) //nolint:bodyclose // it is closed below
-		return err
-	}); err != nil {
+	r := &request{method: http.MethodPost, path: "/v1/sql/query", body: body}
+	res, err := c.openBody(ctx, r, http.Header{"Accept": {"application/x-ndjson"}})
+	if err != nil {
 		return err
 	}
 	defer res.Body.Close()
 	return readRows(res, yield)
-}
-
-// openBody sends a request to a node and returns a response whose body is read as a
-// stream.
-func (k *call) openBody(ctx context.Context, e *endpoint, header http.Header) (*http.Response, error) {
-	res, err := k.core.roundTrip(ctx, e, k.level(), header)
-	if err != nil {
-		return nil, err
-	}
-	a, err := newAnswer(res)
-	if err == nil && (a.status != http.StatusOK || a.node == "") {
-		a.body, _ = io.ReadAll(io.LimitReader(res.Body, maxRefusal)) // the status says enough without it
-		err = refusal(a)
-	}
-	if err != nil {
-		res.Body.Close()
-		return nil, err
-	}
-	k.session.saw(a.header.Get("Kiss-Cluster"), a.offset)
-	return res, nil
 }
 
 // readRows yields the rows in a response.
@@ -125,20 +100,20 @@ func readRows(res *http.Response, yield func(Row, error) bool) error {
 				return fmt.Errorf("client: the columns of the rows: %w", err)
 			}
 			continue
-		case bytes.HasPrefix(line, []byte("{")): // an error on the way
-			a, err := newAnswer(res)
+		case bytes.HasPrefix(line, []byte("{")): // an error in mid-stream
+			failure, err := newResponse(res)
 			if err != nil {
 				return err
 			}
-			a.body = line
-			return refusal(a)
+			failure.body = line
+			return responseError(failure)
 		}
 		row := Row{Columns: head.Columns}
 		if err := json.Unmarshal(line, &row.Values); err != nil || len(row.Values) != len(row.Columns) {
 			return fmt.Errorf("client: a row of %d columns: %w", len(row.Columns), errors.Join(err, errFrame))
 		}
 		if !yield(row, nil) {
-			return errLoopEnded
+			return errStopped
 		}
 	}
 }

@@ -2,17 +2,16 @@ package client
 
 import "sync"
 
-// session tracks the highest offset that its user has seen, so that later responses are
-// not older.
+// A session tracks the highest offset seen, which later reads must reflect.
 type session struct {
 	mu      sync.Mutex
-	cluster string // to which the offset belongs
+	cluster string // id of the cluster that offset belongs to
 	offset  uint64
 }
 
-// saw updates the offset after a response. For another cluster, such as a restored one,
-// it starts again.
-func (s *session) saw(cluster string, offset uint64) {
+// observe records the offset of a response. A different cluster, such as a restored one,
+// resets the session.
+func (s *session) observe(cluster string, offset uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if cluster != "" && cluster != s.cluster {
@@ -24,7 +23,7 @@ func (s *session) saw(cluster string, offset uint64) {
 	s.offset = max(s.offset, offset)
 }
 
-func (s *session) at() uint64 {
+func (s *session) highest() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.offset

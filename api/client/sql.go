@@ -12,10 +12,13 @@ import (
 	"strings"
 )
 
-// Statement is an SQL statement with the values of its ? parameters: nil, bool,
-// integers, floats, strings, []byte, types that encode as one of these, such as time.Time
-// and UUIDs, and structs that implement driver.Valuer, such as sql.NullString; or a single
-// Named. A float is a REAL even if it is whole.
+// A Statement is an SQL statement with the values of its ? parameters, or with a single
+// [Named].
+//
+// A value is nil, a bool, an integer, a float, a string or a []byte; a type that marshals
+// as one of these, such as time.Time or a UUID; or a struct that implements
+// driver.Valuer, such as sql.NullString. A float is bound as a REAL even if it is a whole
+// number.
 type Statement struct {
 	SQL    string
 	Params []any
@@ -24,7 +27,7 @@ type Statement struct {
 // MarshalJSON implements json.Marshaler.
 func (s Statement) MarshalJSON() ([]byte, error) { return encode(s.wire()) }
 
-// Named contains the values of named parameters such as :id, @id or $id:
+// Named holds the values of named parameters such as :id, @id or $id:
 //
 //	c.Query(ctx, "SELECT * FROM users WHERE id = :id", client.Named{"id": 7})
 type Named map[string]any
@@ -87,7 +90,7 @@ type statementWire struct {
 	Params any    `json:"params,omitempty"`
 }
 
-// Blob is the type for BLOB columns in Rows.Decode.
+// Blob is the type into which to decode a BLOB column.
 type Blob []byte
 
 // MarshalJSON implements json.Marshaler.
@@ -122,7 +125,7 @@ type Rows struct {
 	Rows    []json.RawMessage `json:"rows"` // one object for each row, by column name
 }
 
-// Decode decodes all rows into a slice of structs or maps:
+// Decode unmarshals all rows into a slice of structs or maps:
 //
 //	var users []struct{ ID int64; Name string }
 //	err = rows.Decode(&users)
@@ -134,7 +137,8 @@ func (r *Rows) Decode(into any) error {
 	return json.Unmarshal(raw, into)
 }
 
-// Query runs a statement that only reads.
+// Query runs a read-only statement and returns all its rows. See [Statement] for the
+// types of params, and [Client.QueryRows] for large results.
 func (c *Client) Query(ctx context.Context, sql string, params ...any) (*Rows, error) {
 	body, err := encode(Statement{sql, params})
 	if err != nil {
@@ -147,15 +151,16 @@ func (c *Client) Query(ctx context.Context, sql string, params ...any) (*Rows, e
 	return rows, nil
 }
 
-// Result is the result of a statement that writes. Rows has those of its RETURNING
-// clause.
+// A Result is the result of a statement that writes. Rows holds the output of its
+// RETURNING clause.
 type Result struct {
 	RowsAffected int64 `json:"rows_affected"`
 	LastInsertID int64 `json:"last_insert_id"`
 	Rows
 }
 
-// Exec runs a statement that writes. It takes effect once, even if it is repeated.
+// Exec runs a statement that writes. It takes effect once, even if the client retries it.
+// See [Statement] for the types of params.
 func (c *Client) Exec(ctx context.Context, sql string, params ...any) (*Result, error) {
 	result := &Result{}
 	if err := c.exec(ctx, Statement{sql, params}, result); err != nil {
@@ -164,14 +169,14 @@ func (c *Client) Exec(ctx context.Context, sql string, params ...any) (*Result, 
 	return result, nil
 }
 
-// ExecAll runs statements that write in a transaction. If one fails, none takes effect.
+// ExecAll runs statements in one transaction. If one fails, none takes effect.
 func (c *Client) ExecAll(ctx context.Context, statements ...Statement) ([]Result, error) {
 	var out struct{ Results []Result }
 	err := c.exec(ctx, map[string]any{"statements": statements}, &out)
 	return out.Results, err
 }
 
-// ScriptResult is the result of a script.
+// A ScriptResult is the result of [Client.Script].
 type ScriptResult struct {
 	Statements   int
 	RowsAffected int64    `json:"rows_affected"` // by all statements
@@ -179,8 +184,8 @@ type ScriptResult struct {
 	Results      []Result // of the first 1,024 statements
 }
 
-// Script runs a text with any number of statements, such as a dump. If one fails, none
-// takes effect. params apply to all statements, and may be nil.
+// Script runs a text with any number of statements, such as a dump, in one transaction.
+// If one fails, none takes effect. params, which may be nil, applies to all statements.
 func (c *Client) Script(ctx context.Context, text string, params Named) (*ScriptResult, error) {
 	body := struct {
 		statementWire

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Item is a key with its value.
+// An Item is a key with its value.
 type Item struct {
 	Key      string
 	Value    json.RawMessage // as it was written
@@ -18,7 +18,7 @@ type Item struct {
 	Expires  time.Time       // zero = never
 }
 
-// itemWire is the JSON format of an Item.
+// itemWire is the JSON form of an Item.
 type itemWire struct {
 	Key       string          `json:"key"`
 	Value     json.RawMessage `json:"value"`
@@ -43,16 +43,17 @@ func unixMilli(ms *int64) time.Time {
 	return time.UnixMilli(*ms)
 }
 
-// Decode decodes the value into into, as json.Unmarshal does.
+// Decode unmarshals the item's Value, as json.Unmarshal does.
 func (i *Item) Decode(into any) error { return json.Unmarshal(i.Value, into) }
 
-// PutOption is a condition or property of a write.
+// A PutOption sets the expiry or the precondition of a put: [TTL], [KeepTTL],
+// [IfRevision] or [IfAbsent].
 type PutOption interface{ put(*put) }
 
-// DeleteOption is a condition of a delete.
+// A DeleteOption sets the precondition of a delete: [IfRevision].
 type DeleteOption interface{ delete(url.Values) }
 
-// put is the JSON format of a write.
+// put is the JSON form of a put.
 type put struct {
 	Key        string  `json:"key,omitempty"`
 	Value      any     `json:"value"`
@@ -64,7 +65,8 @@ type put struct {
 // ttl is a PutOption.
 type ttl time.Duration
 
-// TTL makes the key expire after d. A put without it or KeepTTL removes an earlier expiry.
+// TTL makes the key expire after d. A put with neither TTL nor [KeepTTL] clears the key's
+// expiry.
 func TTL(d time.Duration) PutOption { return ttl(d) }
 
 func (d ttl) put(p *put) {
@@ -75,19 +77,19 @@ func (d ttl) put(p *put) {
 // keepTTL is a PutOption.
 type keepTTL struct{}
 
-// KeepTTL makes a put keep the expiry of the key. It excludes TTL.
+// KeepTTL makes a put preserve the key's expiry. It cannot be combined with [TTL].
 func KeepTTL() PutOption { return keepTTL{} }
 
 func (keepTTL) put(p *put) { p.KeepTTL = true }
 
-// Revision is a condition: the current revision must be equal.
+// A Revision is a precondition: the key must be at this revision, or absent if it is 0.
 type Revision uint64
 
-// IfRevision makes the write fail with ErrRevisionMismatch unless the key has this
+// IfRevision makes a write fail with [ErrRevisionMismatch] unless the key is at the given
 // revision.
 func IfRevision(revision uint64) Revision { return Revision(revision) }
 
-// IfAbsent makes the write fail with ErrRevisionMismatch if the key exists.
+// IfAbsent makes a write fail with [ErrRevisionMismatch] if the key exists.
 func IfAbsent() Revision { return 0 }
 
 func (r Revision) put(p *put) { p.IfRevision = (*uint64)(&r) }
@@ -104,20 +106,20 @@ func newPut(key string, value any, options []PutOption) put {
 	return p
 }
 
-// Get returns the item of a key, or ErrNotFound.
+// Get returns the item stored under key. If there is none, the error is [ErrNotFound].
 func (c *Client) Get(ctx context.Context, key string) (Item, error) {
 	var item Item
-	at, err := path("state", key)
+	route, err := path("state", key)
 	if err != nil {
 		return item, err
 	}
-	err = c.do(ctx, &request{method: http.MethodGet, path: at}, &item)
+	err = c.do(ctx, &request{method: http.MethodGet, path: route}, &item)
 	return item, err
 }
 
-// Put writes a value, which can be anything that json.Marshal supports.
+// Put stores value under key. value can be anything that json.Marshal accepts.
 func (c *Client) Put(ctx context.Context, key string, value any, options ...PutOption) (Item, error) {
-	at, err := path("state", key)
+	route, err := path("state", key)
 	if err != nil {
 		return Item{}, err
 	}
@@ -130,7 +132,7 @@ func (c *Client) Put(ctx context.Context, key string, value any, options ...PutO
 		return Item{}, err
 	}
 	var item Item
-	if err := c.do(ctx, &request{kind: write, method: http.MethodPut, path: at, body: body}, &item); err != nil {
+	if err := c.do(ctx, &request{kind: write, method: http.MethodPut, path: route, body: body}, &item); err != nil {
 		return Item{}, err
 	}
 	item.Value = encoded
@@ -143,11 +145,11 @@ func (c *Client) Delete(ctx context.Context, key string, options ...DeleteOption
 }
 
 func (c *Client) delete(ctx context.Context, options []DeleteOption, names ...string) (bool, error) {
-	at, err := path(names...)
+	route, err := path(names...)
 	if err != nil {
 		return false, err
 	}
-	r := &request{kind: write, method: http.MethodDelete, path: at, query: url.Values{}}
+	r := &request{kind: write, method: http.MethodDelete, path: route, query: url.Values{}}
 	for _, option := range options {
 		option.delete(r.query)
 	}
@@ -156,9 +158,9 @@ func (c *Client) delete(ctx context.Context, options []DeleteOption, names ...st
 	return out.Deleted, err
 }
 
-// List returns the items whose keys start with prefix in byte order. The loop fetches
-// them in pages. Each page reflects the state when it is read, and is not older than
-// the one before.
+// List iterates over the items whose keys start with prefix, in byte order of the keys.
+// Items are fetched in pages, so the result is not a snapshot: each page reflects the
+// state when it is read, and is not older than the previous one.
 func (c *Client) List(ctx context.Context, prefix string) iter.Seq2[Item, error] {
 	return func(yield func(Item, error) bool) {
 		limit := strconv.Itoa(c.core.cfg.PageSize)
@@ -182,23 +184,24 @@ func (c *Client) List(ctx context.Context, prefix string) iter.Seq2[Item, error]
 	}
 }
 
-// Batch is a group of writes that are sent together. The zero value is empty.
+// A Batch is a group of puts that [Client.Write] sends in one request. The zero value is
+// an empty batch.
 type Batch struct {
-	// Atomic: if a write is refused, none takes effect. The error of Write then has its
-	// index in Error.Operation.
+	// Atomic makes the batch all or nothing. If a put is refused, Write returns an [*Error]
+	// whose Operation is the index of that put.
 	Atomic bool
 
 	puts  []put
 	items []*BatchItem
 }
 
-// BatchItem is the result of a write in a Batch.
+// A BatchItem is the result of one put in a Batch.
 type BatchItem struct {
 	Item
-	Err error // why this write was refused; others are not affected
+	Err error // why this put was refused; the others are not affected
 }
 
-// Put adds a write. Client.Write sets the fields of the returned item.
+// Put adds a put to the batch. [Client.Write] fills in the returned item.
 func (b *Batch) Put(key string, value any, options ...PutOption) *BatchItem {
 	item := &BatchItem{}
 	b.puts = append(b.puts, newPut(key, value, options))
@@ -206,8 +209,8 @@ func (b *Batch) Put(key string, value any, options ...PutOption) *BatchItem {
 	return item
 }
 
-// Write writes a batch. Unless it is atomic, the error of a refused write is in its
-// BatchItem, and Write returns nil.
+// Write sends a batch. Unless the batch is atomic, a refused put is reported in its
+// [BatchItem], and Write returns nil.
 func (c *Client) Write(ctx context.Context, b *Batch) error {
 	body, err := encode(map[string]any{"operations": b.puts, "atomic": b.Atomic})
 	if err != nil {
@@ -224,7 +227,7 @@ func (c *Client) Write(ctx context.Context, b *Batch) error {
 	})
 }
 
-// set sets the item from its result.
+// set fills in the item from its result.
 func (i *BatchItem) set(result json.RawMessage, value any) error {
 	if i.Err = resultError(result); i.Err != nil {
 		return nil //nolint:nilerr // it is the error of the item, not of the batch

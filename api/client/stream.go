@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"iter"
 	"net/http"
 	"net/url"
@@ -13,73 +12,71 @@ import (
 	"time"
 )
 
-// silence is how long a stream may be silent. Nodes send something every 15 s.
-const silence = 25 * time.Second
-
-// maxRefusal is the size limit of a response that is not a stream.
-const maxRefusal = 64 << 10
+// streamIdleTimeout is how long a stream may receive nothing. Nodes send a keepalive
+// every 15 s.
+const streamIdleTimeout = 25 * time.Second
 
 var (
-	errSilent = errors.New("the stream was silent for too long")
-	// errReopen ends a connection whose node has not failed.
+	errIdle = errors.New("the stream was silent for too long")
+	// errReopen ends a connection without marking its node as failed.
 	errReopen = errors.New("the stream must be opened again")
 )
 
 // Events selects the events of a stream. The zero value selects all.
 type Events struct {
-	After      uint64   // the offset after which the stream starts; also Now or Oldest
+	After      uint64   // offset after which the stream starts, or Now or Oldest
 	Types      []string // nil = all
 	KeyPrefix  string
 	Collection string   // of documents or vectors
-	Filter     Filter   // with Collection: only documents that match, and vectors by their metadata; nil = all
-	Tables     []string // only SQL that has changed one of these tables
-	Progress   bool     // also return Progress events
+	Filter     Filter   // with Collection: only matching documents, or vectors with matching metadata; nil = all
+	Tables     []string // only SQL statements that changed one of these tables
+	Progress   bool     // also yield Progress events
 
-	// Snapshot makes the stream begin with what there is: an event of type Snapshot, the
-	// selected items as StateUpdated or VectorUpserted, and Progress. Where a Gap would
-	// come, or the rights of the token have changed, another snapshot does. With After, the
-	// stream resumes, which requires the same rights.
+	// Snapshot makes the stream start with the current state: a Snapshot event, the selected
+	// items as StateUpdated or VectorUpserted events, and a Progress event. A new snapshot
+	// is sent in place of a Gap, and when the token's grants change. If After is set, the
+	// stream resumes there without a snapshot, which requires the same grants as before.
 	Snapshot bool
 }
 
-// Stream returns the changes of the store in order, for as long as ctx lasts
-// and the loop goes on:
+// Stream iterates over the changes of the store in order, until ctx is done or the loop
+// exits:
 //
 //	for event, err := range c.Stream(ctx, client.Events{After: last}) {
 //		if err != nil {
 //			return err
 //		}
-//		last = event.Offset // store it with what you make of the event
+//		last = event.Offset // store it together with the event's effects
 //	}
 //
-// If a node fails, the stream continues with another one after the last event. It omits
-// no event and repeats none. If events are no longer available, it returns an event of
-// type Gap. A read after an event reflects it. The stream ends with an error: that of ctx,
-// or one that all nodes would return.
+// If a node fails, the stream resumes on another after the last event, without losing or
+// repeating any. Events that are no longer retained are reported as a [Gap]. A read made
+// after an event reflects that event. The stream ends only with an error: that of ctx, or
+// one that every node would return.
 func (c *Client) Stream(ctx context.Context, want Events) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
-		s := &stream{Client: c, want: want, at: want.After, yield: yield}
-		if err := s.run(ctx); err != nil && !errors.Is(err, errLoopEnded) {
+		s := &stream{Client: c, want: want, position: want.After, yield: yield}
+		if err := s.run(ctx); err != nil && !errors.Is(err, errStopped) {
 			yield(Event{}, err)
 		}
 	}
 }
 
-// stream is a loop over events, with any number of connections.
+// A stream is the state of one Stream iteration, across reconnects.
 type stream struct {
 	*Client
-	want  Events
-	at    uint64 // the last returned event, or Now or Oldest; 0 = a snapshot must come first, if one is wanted
-	yield func(Event, error) bool
+	want     Events
+	position uint64 // offset of the last event yielded, or Now or Oldest; 0 = a snapshot is due, if requested
+	yield    func(Event, error) bool
 
-	cluster, rights string // of the last connection
+	cluster, grants string // of the last connection
 	txEnd           uint64 // last offset of the newest transaction on this connection
 }
 
-// errLoopEnded ends a stream after a break from the loop.
-var errLoopEnded = errors.New("client: the loop has ended")
+// errStopped unwinds an iterator after its consumer has left the loop.
+var errStopped = errors.New("client: the loop has ended")
 
-// run reads from one node after the other.
+// run follows the stream, failing over from node to node, until an error is final.
 func (s *stream) run(ctx context.Context) error {
 	r, err := s.request()
 	if err != nil {
@@ -87,24 +84,24 @@ func (s *stream) run(ctx context.Context) error {
 	}
 	k := &call{Client: s.Client, request: r}
 	for {
-		e, works := k.pick(false)
+		e, healthy := k.pick(false)
 		k.attempts++
-		began, from := time.Now(), s.at
+		start, from := time.Now(), s.position
 		err := s.follow(ctx, e)
-		if errors.Is(err, errLoopEnded) || errors.Is(err, errFrame) {
+		if errors.Is(err, errStopped) || errors.Is(err, errFrame) {
 			return err
 		}
 		if errors.Is(err, errReopen) {
 			continue
 		}
-		if s.at != from || time.Since(began) > maxPause {
-			k.attempts = 1 // what failed before is over
+		if s.position != from || time.Since(start) > maxBackoff {
+			k.attempts = 1 // the connection worked: reset the backoff
 		}
-		if next := k.next(ctx, e, err); next == giveUp || (next == otherNode && !s.anotherWorks()) {
-			return k.failed(ctx, err)
+		if next := k.next(ctx, e, err); next == giveUp || (next == otherNode && !s.canFailOver()) {
+			return k.finalError(ctx, err)
 		}
-		if !pause(ctx, k.backoff(err, works)) {
-			return k.failed(ctx, err)
+		if !sleep(ctx, k.backoff(err, healthy)) {
+			return k.finalError(ctx, err)
 		}
 	}
 }
@@ -115,17 +112,17 @@ func (s *stream) request() (*request, error) {
 	switch {
 	case s.want.Snapshot:
 		query.Set("snapshot", "1")
-		query.Set("min_offset", strconv.FormatUint(s.minimumOffset(), 10))
-		if s.at != 0 {
-			query.Set("lastEventId", strconv.FormatUint(s.at, 10))
+		query.Set("min_offset", strconv.FormatUint(s.requiredOffset(), 10))
+		if s.position != 0 {
+			query.Set("lastEventId", strconv.FormatUint(s.position, 10))
 		}
-	case s.at == Now: // which is not before what this client has seen
+	case s.position == Now: // "now" must not precede what this client has seen
 		query.Set("since", "now")
-		query.Set("min_offset", strconv.FormatUint(s.minimumOffset(), 10))
-	case s.at == Oldest:
+		query.Set("min_offset", strconv.FormatUint(s.requiredOffset(), 10))
+	case s.position == Oldest:
 		query.Set("since", "oldest")
 	default:
-		query.Set("since", strconv.FormatUint(s.at, 10))
+		query.Set("since", strconv.FormatUint(s.position, 10))
 	}
 	if s.want.Types != nil {
 		query.Set("types", strings.Join(s.want.Types, ","))
@@ -151,19 +148,19 @@ func (s *stream) request() (*request, error) {
 
 // follow yields the events of a node until the connection ends, and returns the reason.
 func (s *stream) follow(ctx context.Context, e *endpoint) (err error) {
-	ctx, release := s.guard(ctx, streamPatience, e)
-	defer release()
+	ctx, stop := s.watchdog(ctx, streamCheckInterval, e)
+	defer stop()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	quiet := time.AfterFunc(silence, func() { cancel(errSilent) })
-	defer quiet.Stop()
+	idle := time.AfterFunc(streamIdleTimeout, func() { cancel(errIdle) })
+	defer idle.Stop()
 	s.txEnd = 0
 	defer func() {
 		switch cause := context.Cause(ctx); {
-		case errors.Is(err, errLoopEnded):
-		case errors.Is(cause, errSilent) && s.maxSilence() < silence:
+		case errors.Is(err, errStopped):
+		case errors.Is(cause, errIdle) && s.idleTimeout() < streamIdleTimeout:
 			err = errReopen
-		case errors.Is(cause, errSilent), errors.Is(cause, errNodeFailed):
+		case errors.Is(cause, errIdle), errors.Is(cause, errNodeFailed):
 			err = fmt.Errorf("%s: %w", e.url, cause)
 		}
 	}()
@@ -180,58 +177,54 @@ func (s *stream) follow(ctx context.Context, e *endpoint) (err error) {
 	if err := s.opened(e, res); err != nil {
 		return err
 	}
-	frames := newFrames(res.Body, func() { quiet.Reset(s.maxSilence()) })
+	frames := newFrameReader(res.Body, func() { idle.Reset(s.idleTimeout()) })
 	for {
 		f, err := frames.next()
 		if err != nil {
 			return fmt.Errorf("the stream of %s: %w", e.url, err)
 		}
-		quiet.Stop() // the loop may take its time
-		if err := s.take(f); err != nil {
+		idle.Stop() // time spent in the consumer's loop is not idle time
+		if err := s.deliver(f); err != nil {
 			return err
 		}
-		quiet.Reset(s.maxSilence())
+		idle.Reset(s.idleTimeout())
 	}
 }
 
-// maxSilence returns how long the connection may be silent. A view waits for the end of a
-// transaction. If its last event is not selected, nodes of version 0.2 report that only
-// after 15 s, but at once on a new connection.
-func (s *stream) maxSilence() time.Duration {
-	if s.want.Snapshot && s.at != 0 && s.at < s.txEnd {
-		return patience
+// idleTimeout returns how long the connection may receive nothing. A view waits for the
+// end of a transaction. If the last event of that is not selected, nodes of version 0.2
+// report the position only after 15 s, but at once on a new connection.
+func (s *stream) idleTimeout() time.Duration {
+	if s.want.Snapshot && s.position != 0 && s.position < s.txEnd {
+		return requestCheckInterval
 	}
-	return silence
+	return streamIdleTimeout
 }
 
-// opened checks the header of a stream.
+// opened checks the response header of a new connection.
 func (s *stream) opened(e *endpoint, res *http.Response) error {
-	a, err := newAnswer(res)
+	head, err := checkStreamed(res)
 	if err != nil {
 		return err
 	}
-	if a.status != http.StatusOK || a.node == "" {
-		a.body, _ = io.ReadAll(io.LimitReader(res.Body, maxRefusal)) // the status says enough without it
-		return refusal(a)
-	}
 	if s.only == nil {
-		s.core.nodes.answered(e, a.node, a.header.Get("Kiss-Cluster"))
+		s.core.nodes.markUp(e, head.node, head.header.Get("Kiss-Cluster"))
 	}
-	if s.at == Now {
-		s.at = a.offset // now is then, from now on
+	if s.position == Now {
+		s.position = head.offset // pin Now, so that a reconnect resumes here
 	}
-	cluster, granted := a.header.Get("Kiss-Cluster"), rights(res.Request.Header.Get("Authorization"))
-	changed := s.cluster != "" && (cluster != s.cluster || granted != s.rights)
-	s.cluster, s.rights = cluster, granted
-	if changed && s.want.Snapshot && s.at != 0 {
-		s.at = 0 // the snapshot was that of other data
+	cluster, granted := head.header.Get("Kiss-Cluster"), grants(res.Request.Header.Get("Authorization"))
+	changed := s.cluster != "" && (cluster != s.cluster || granted != s.grants)
+	s.cluster, s.grants = cluster, granted
+	if changed && s.want.Snapshot && s.position != 0 {
+		s.position = 0 // the last snapshot came from another cluster or other grants
 		return errReopen
 	}
 	return nil
 }
 
-// take yields the event in a frame.
-func (s *stream) take(f *frame) error {
+// deliver advances the position past f and yields its event, if the consumer wants it.
+func (s *stream) deliver(f *frame) error {
 	var e Event
 	var err error
 	switch f.event {
@@ -244,18 +237,18 @@ func (s *stream) take(f *frame) error {
 		return &Error{Code: ErrUnauthorized, Message: "the token has expired", Status: http.StatusUnauthorized, Operation: -1}
 	case "caught_up", Progress:
 		e, err = decodeProgress(f)
-		e.reached = s.want.Snapshot && s.at == 0 // the end of a snapshot
+		e.endsSnapshot = s.want.Snapshot && s.position == 0 // the end of a snapshot
 	case Snapshot:
 		e, err = decodeProgress(f)
 		e.Type = Snapshot
 	case Gap:
 		e, err = decodeGap(f)
 	default:
-		if !f.hasID && (!s.want.Snapshot || s.at != 0) {
-			return nil // news of a newer server
+		if !f.hasID && (!s.want.Snapshot || s.position != 0) {
+			return nil // a control frame of a newer server
 		}
-		if f.hasID && s.at < Oldest && f.id <= s.at {
-			return nil // it was yielded before
+		if f.hasID && s.position < Oldest && f.id <= s.position {
+			return nil // already yielded
 		}
 		e, err = decodeEvent(f)
 	}
@@ -264,17 +257,17 @@ func (s *stream) take(f *frame) error {
 	}
 	switch {
 	case e.Type == Snapshot:
-		s.at = 0
+		s.position = 0
 	case f.hasID || e.Type == Progress:
-		s.at = e.Offset
+		s.position = e.Offset
 	}
 	s.txEnd = max(s.txEnd, e.Tx[1])
-	s.session.saw(s.cluster, e.Offset)
-	if e.Type == Progress && !s.want.Progress && !e.reached {
+	s.session.observe(s.cluster, e.Offset)
+	if e.Type == Progress && !s.want.Progress && !e.endsSnapshot {
 		return nil
 	}
 	if !s.yield(e, nil) {
-		return errLoopEnded
+		return errStopped
 	}
 	return nil
 }

@@ -14,12 +14,11 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
-// TestStreamOverReconnects follows the changes while they are made, over
-// connections that are cut again and again, and compares what it saw with the
-// log of a node, byte for byte.
+// TestStreamOverReconnects follows concurrent writes over connections that are cut
+// repeatedly, and compares the events with each node's log, byte for byte.
 func TestStreamOverReconnects(t *testing.T) {
 	t.Parallel()
-	cluster, ctx := clienttest.Start(t, 3), within(t)
+	cluster, ctx := clienttest.Start(t, 3), testContext(t)
 	c := cluster.Client()
 	const events, reconnects = 1600, 100
 	wrote := make(chan error, 1)
@@ -67,7 +66,7 @@ func TestStreamOverReconnects(t *testing.T) {
 
 func TestStreamFilters(t *testing.T) {
 	t.Parallel()
-	cluster, ctx := clienttest.Start(t, 3), within(t)
+	cluster, ctx := clienttest.Start(t, 3), testContext(t)
 	c := cluster.Client()
 	_, err := c.Put(ctx, "before", 1)
 	must(t, err)
@@ -104,15 +103,17 @@ func TestStreamFilters(t *testing.T) {
 	if err := <-ended; !errors.Is(err, context.Canceled) {
 		t.Errorf("the end: %v", err)
 	}
-	for _, err := range c.Stream(within(t), client.Events{Types: []string{}}) {
+	for _, err := range c.Stream(testContext(t), client.Events{Types: []string{}}) {
 		if !errors.Is(err, client.ErrInvalidArgument) {
 			t.Errorf("no type at all: %v", err)
 		}
 	}
 }
 
-// TestTokenExpires: with an expired token, no other node would help.
+// TestTokenExpires checks that an expired token ends a stream, since no other node would
+// accept it.
 func TestTokenExpires(t *testing.T) {
+	t.Parallel()
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Kiss-Node", "n1")
 		fmt.Fprint(w, "event: expired\ndata: {}\n\n")

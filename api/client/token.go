@@ -14,9 +14,9 @@ func (c *core) credential() string {
 	return c.cfg.APIKey
 }
 
-// rights returns a text that is equal for credentials with the same rights: the claims of
-// a token, without those that a renewal changes.
-func rights(credential string) string {
+// grants returns a string that is equal for credentials that grant the same access: the
+// claims of a token, except those that a renewal changes.
+func grants(credential string) string {
 	parts := strings.Split(credential, ".")
 	if len(parts) != 3 {
 		return credential

@@ -6,7 +6,8 @@ import (
 	"net/http"
 )
 
-// Tx is a transaction with operations of all kinds. Either all take effect, or none:
+// A Tx is a transaction of operations on keys, documents, vectors and SQL. Either all
+// take effect, or none:
 //
 //	var tx client.Tx
 //	tx.Check("account:1", client.IfRevision(account.Revision))
@@ -14,12 +15,13 @@ import (
 //	tx.Exec("INSERT INTO audit (what) VALUES (?)", "o-17")
 //	err := c.Commit(ctx, &tx)
 //
-// Each operation sees the effects of those before it. The zero Tx is empty.
-// Client.Commit sets the values that its methods return. If an operation is refused,
-// the error of Commit has its index in Error.Operation.
+// The methods of Tx only record operations; [Client.Commit] sends them and fills in the
+// results that the methods returned. Each operation sees the effects of those before it.
+// If one is refused, Commit returns an [*Error] whose Operation is its index. The zero
+// value is an empty transaction.
 type Tx struct {
 	operations []any
-	results    []any // for the result of each operation; nil = not needed
+	results    []any // where to decode each operation's result; nil = discard
 }
 
 // txState is an operation on a key or a document.
@@ -37,13 +39,13 @@ type txState struct {
 	IfRevision *uint64 `json:"if_revision,omitempty"`
 }
 
-// raw is any value, null too.
+// raw wraps a value so that omitempty does not drop a null.
 type raw struct{ value any }
 
 // MarshalJSON implements json.Marshaler.
 func (r raw) MarshalJSON() ([]byte, error) { return encode(r.value) }
 
-// Deleted reports whether there was something to delete.
+// Deleted is the result of a delete in a transaction: whether the item existed.
 type Deleted struct {
 	Deleted bool `json:"deleted"`
 }
@@ -67,7 +69,7 @@ func (tx *Tx) Delete(key string, conditions ...Revision) *Deleted {
 	return deleted
 }
 
-// Check makes the transaction fail unless the condition holds for the key.
+// Check makes the transaction fail unless key is at the given revision.
 func (tx *Tx) Check(key string, is Revision) {
 	tx.add(txState{Op: "state.check", Key: key, IfRevision: condition([]Revision{is})}, nil)
 }
@@ -86,21 +88,21 @@ func (tx *Tx) PutDocument(collection, id string, doc any, options ...PutOption) 
 	return written
 }
 
-// PatchDocument changes some fields of a document, as Documents.Patch does.
+// PatchDocument applies a JSON merge patch to a document, as [Documents.Patch] does.
 func (tx *Tx) PatchDocument(collection, id string, patch any, conditions ...Revision) *Document {
 	patched := &Document{}
 	tx.add(txState{Op: "doc.patch", Collection: collection, ID: id, Patch: &raw{patch}, IfRevision: condition(conditions)}, patched)
 	return patched
 }
 
-// DeleteDocuments removes the documents that match a filter: at most 10,000.
+// DeleteDocuments removes up to 10,000 documents that match filter.
 func (tx *Tx) DeleteDocuments(collection string, filter Filter) *DeletedDocuments {
 	deleted := &DeletedDocuments{}
 	tx.add(txState{Op: "doc.delete_matching", Collection: collection, Filter: filter}, deleted)
 	return deleted
 }
 
-// DeletedDocuments is the result of Tx.DeleteDocuments and Tx.DeleteVectors.
+// DeletedDocuments is the result of [Tx.DeleteDocuments] and [Tx.DeleteVectors].
 type DeletedDocuments struct {
 	Count int `json:"deleted"`
 }
@@ -132,7 +134,7 @@ func (tx *Tx) DeleteVector(collection, id string) {
 	tx.add(txVector{Op: "vector.delete", Collection: collection, ID: id}, nil)
 }
 
-// DeleteVectors removes the vectors whose metadata matches a filter: at most 10,000.
+// DeleteVectors removes up to 10,000 vectors whose metadata matches filter.
 func (tx *Tx) DeleteVectors(collection string, filter Filter) *DeletedDocuments {
 	deleted := &DeletedDocuments{}
 	tx.add(txState{Op: "vector.delete_matching", Collection: collection, Filter: filter}, deleted)
@@ -152,7 +154,7 @@ func (tx *Tx) Exec(sql string, params ...any) *Result {
 	return result
 }
 
-// Commit applies the operations of tx: all or none.
+// Commit applies the operations of tx atomically and fills in their results.
 func (c *Client) Commit(ctx context.Context, tx *Tx) error {
 	body, err := encode(map[string]any{"operations": tx.operations})
 	if err != nil {

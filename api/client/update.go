@@ -7,12 +7,14 @@ import (
 	"time"
 )
 
-// Update reads a key, calls change to compute the new value, and writes it. If another
-// client has changed the key meanwhile, it starts again. If the key does not exist,
-// change gets an Item with revision 0. An error of change ends the update.
+// Update atomically replaces the value of key with the result of change. It reads the
+// key, calls change, and writes the result on condition that the revision is unchanged.
+// After a conflict it starts again, so change may be called more than once. If the key
+// does not exist, change receives an Item with revision 0. If change returns an error,
+// Update returns it.
 //
-// The key keeps its expiry unless options has a TTL. A number that change has decoded to
-// a float64 and not modified keeps all its digits.
+// The key keeps its expiry unless options includes a [TTL]. A number that change decodes
+// to a float64 and leaves unmodified keeps all its digits.
 func (c *Client) Update(ctx context.Context, key string, change func(old Item) (any, error), options ...PutOption) (Item, error) {
 	read := func() (Item, error) { return c.Get(ctx, key) }
 	return update(c, read, change, options, func(c *Client, value any, options ...PutOption) (Item, error) {
@@ -20,8 +22,9 @@ func (c *Client) Update(ctx context.Context, key string, change func(old Item) (
 	})
 }
 
-// Update reads a document, calls change to compute the new one, and writes it, as
-// [Client.Update] does with a key. If there is none, change gets a Document with revision 0.
+// Update atomically replaces a document with the result of change, as [Client.Update]
+// does for a key. If the document does not exist, change receives a Document with
+// revision 0.
 func (d Documents) Update(ctx context.Context, id string, change func(old Document) (any, error), options ...PutOption) (Document, error) {
 	read := func() (Item, error) {
 		// Nodes of version 0.2 report the expiry of a document only for its key.
@@ -43,10 +46,10 @@ func (d Documents) Update(ctx context.Context, id string, change func(old Docume
 	})
 }
 
-// writer writes the result of an update with a client.
+// A writer writes the result of an update through c.
 type writer[T any] func(c *Client, value any, options ...PutOption) (T, error)
 
-// update repeats a read, a change and a conditional write until the condition holds.
+// update repeats a read-modify-write cycle until its conditional write succeeds.
 func update[T any](c *Client, read func() (Item, error), change func(Item) (any, error), options []PutOption, write writer[T]) (T, error) {
 	var none T
 	for {
@@ -67,8 +70,9 @@ func update[T any](c *Client, read func() (Item, error), change func(Item) (any,
 	}
 }
 
-// replace writes value if the item is still old. While a node of the cluster does not
-// support keep_ttl, it keeps the expiry by writing the remaining time.
+// replace writes value on condition that the item is still at old's revision. If some
+// node does not support keep_ttl yet, it preserves the expiry by writing the remaining
+// time as a TTL.
 func replace[T any](c *Client, old Item, value any, options []PutOption, write writer[T]) (T, error) {
 	options = slices.DeleteFunc(slices.Clone(options), func(o PutOption) bool { return o == KeepTTL() })
 	options = append(options, IfRevision(old.Revision))

@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// Metric is how the vectors of a collection are compared.
+// A Metric is the similarity measure of a vector collection.
 type Metric string
 
 // The metrics.
@@ -30,20 +30,21 @@ type Vectors struct {
 	name   string
 }
 
-// Vectors returns the collection with this name. Use Create to create it.
+// Vectors returns the named collection of vectors. Call [Vectors.Create] if it does not
+// exist yet.
 func (c *Client) Vectors(name string) Vectors { return Vectors{c, name} }
 
-// Point is a vector with its id and metadata.
+// A Point is a vector with its id and metadata.
 type Point struct {
 	ID     string
 	Vector []float32
-	Meta   any // anything that json.Marshal supports; a json.RawMessage after reading
+	Meta   any // any value that json.Marshal accepts; a json.RawMessage when read
 
 	TTL     time.Duration // for Add and Upsert: delete the vector after this time; 0 = keep it
-	Expires time.Time     // after reading; zero = never
+	Expires time.Time     // set when read; zero = never
 }
 
-// DecodeMeta decodes the metadata of a Point that was read.
+// DecodeMeta unmarshals the point's metadata, as json.Unmarshal does.
 func (p *Point) DecodeMeta(into any) error {
 	raw, err := encode(p.Meta)
 	if err != nil {
@@ -63,7 +64,7 @@ func (p Point) MarshalJSON() ([]byte, error) {
 	}{p.ID, encodeVector(p.Vector), p.Meta, p.ttl()})
 }
 
-// ttl returns nil for a vector that stays.
+// ttl returns the TTL in milliseconds, or nil if the vector does not expire.
 func (p *Point) ttl() *int64 {
 	if p.TTL == 0 {
 		return nil
@@ -87,7 +88,8 @@ func (p *Point) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// encodeVector returns nil for no vector.
+// encodeVector returns vector as little-endian float32s in base64, or nil if vector is
+// nil.
 func encodeVector(vector []float32) *string {
 	if vector == nil {
 		return nil
@@ -100,21 +102,21 @@ func encodeVector(vector []float32) *string {
 	return &text
 }
 
-// Collection describes a vector collection on a node.
+// A Collection describes a collection of vectors, as seen by one node.
 type Collection struct {
 	Name      string
 	Dim       int
 	Metric    Metric
 	Count     uint64 // number of vectors
-	Deleted   uint64 // deleted vectors that still use space, until a Vacuum
-	Unindexed uint64 // vectors that are in no graph of this node yet
-	Memory    uint64 // bytes that the collection takes on this node, about
+	Deleted   uint64 // deleted vectors that occupy space until the next Vacuum
+	Unindexed uint64 // vectors that this node has not yet added to a graph index
+	Memory    uint64 // approximate bytes of memory used on this node
 	Created   time.Time
 	Updated   time.Time
 }
 
-// UnmarshalJSON implements json.Unmarshaler, for the forms of a list and of one
-// collection alike.
+// UnmarshalJSON implements json.Unmarshaler. It accepts both the description of one
+// collection and an element of the list, whose field names differ.
 func (c *Collection) UnmarshalJSON(b []byte) error {
 	var w struct {
 		Collection   string `json:"collection"`
@@ -140,27 +142,28 @@ func (c *Collection) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// Collections returns all collections of vectors, by name.
+// Collections returns the collections of vectors, sorted by name.
 func (c *Client) Collections(ctx context.Context) ([]Collection, error) {
 	var out struct{ Collections []Collection }
 	err := c.do(ctx, &request{method: http.MethodGet, path: "/v1/vector"}, &out)
 	return out.Collections, err
 }
 
-// Create creates the collection. If it exists, the error is ErrAlreadyExists.
+// Create creates the collection for vectors of dim dimensions. If it exists, the error is
+// [ErrAlreadyExists].
 func (v Vectors) Create(ctx context.Context, dim int, metric Metric) error {
 	return v.write(ctx, http.MethodPost, "", map[string]any{"dim": dim, "metric": metric}, nil)
 }
 
-// Describe describes the collection on a node. If it does not exist, the error is
-// ErrNotFound.
+// Describe returns the collection's settings and statistics. If it does not exist, the
+// error is [ErrNotFound].
 func (v Vectors) Describe(ctx context.Context) (Collection, error) {
 	var out Collection
-	at, err := path("vector", v.name)
+	route, err := path("vector", v.name)
 	if err != nil {
 		return out, err
 	}
-	err = v.client.do(ctx, &request{method: http.MethodGet, path: at}, &out)
+	err = v.client.do(ctx, &request{method: http.MethodGet, path: route}, &out)
 	return out, err
 }
 
@@ -169,8 +172,8 @@ func (v Vectors) Drop(ctx context.Context) error {
 	return v.write(ctx, http.MethodDelete, "", nil, nil)
 }
 
-// Vacuum frees the space of deleted vectors on all nodes. It returns how many bytes
-// this was on the node that responded.
+// Vacuum reclaims the space of deleted vectors on all nodes. It returns the bytes
+// reclaimed on the node that responded.
 func (v Vectors) Vacuum(ctx context.Context) (reclaimed int64, err error) {
 	var out struct {
 		Reclaimed int64 `json:"reclaimed_bytes"`
@@ -179,42 +182,43 @@ func (v Vectors) Vacuum(ctx context.Context) (reclaimed int64, err error) {
 	return out.Reclaimed, err
 }
 
-// Add writes a new vector. If the id exists, the error is ErrAlreadyExists.
+// Add inserts a vector. If its id exists, the error is [ErrAlreadyExists].
 func (v Vectors) Add(ctx context.Context, p Point) error {
 	return v.write(ctx, http.MethodPost, "add", p, nil)
 }
 
-// Upsert writes a vector, whether or not its id exists.
+// Upsert inserts a vector, or replaces the one with the same id.
 func (v Vectors) Upsert(ctx context.Context, p Point) error {
 	return v.write(ctx, http.MethodPost, "upsert", p, nil)
 }
 
-// Update changes the vector or the metadata of an existing id. A nil field does not
-// change; json.RawMessage("null") removes the metadata.
+// Update changes the vector or the metadata of an existing point. A nil field is left
+// unchanged; json.RawMessage("null") removes the metadata.
 func (v Vectors) Update(ctx context.Context, p Point) error {
 	return v.write(ctx, http.MethodPost, "update", p, nil)
 }
 
-// Delete removes a vector, or returns ErrNotFound.
+// Delete removes a vector. If it does not exist, the error is [ErrNotFound].
 func (v Vectors) Delete(ctx context.Context, id string) error {
 	return v.write(ctx, http.MethodPost, "delete", map[string]string{"id": id}, nil)
 }
 
-// DeleteMatching deletes the vectors whose metadata matches a filter, which must not be
-// empty, and returns their number. It deletes up to 10,000 at once, and repeats that until
-// none is left.
+// DeleteMatching deletes the vectors whose metadata matches filter, which must not be
+// empty, and returns their number. It deletes up to 10,000 per request until none is
+// left, so a larger delete is not atomic.
 func (v Vectors) DeleteMatching(ctx context.Context, filter Filter) (deleted int, err error) {
 	return v.client.deleteMatching(ctx, filter, "vector", v.name, "delete_matching")
 }
 
-// UpsertBatch writes several vectors independently. refused has the error of each, at
-// its index; it is nil if none was refused. By default, the nodes accept up to 256
-// vectors and 16 MiB at a time.
+// UpsertBatch upserts several vectors in one request, each independently of the others.
+// refused is nil if all succeeded; otherwise refused[i] is the error of points[i], or
+// nil. By default, nodes accept up to 256 vectors and 16 MiB per request.
 func (v Vectors) UpsertBatch(ctx context.Context, points []Point) (refused []error, err error) {
 	return v.batch(ctx, "upsert_batch", map[string]any{"items": points}, len(points))
 }
 
-// DeleteBatch deletes several vectors independently. See UpsertBatch.
+// DeleteBatch deletes several vectors in one request. It reports errors as
+// [Vectors.UpsertBatch] does.
 func (v Vectors) DeleteBatch(ctx context.Context, ids []string) (refused []error, err error) {
 	return v.batch(ctx, "delete_batch", map[string]any{"ids": ids}, len(ids))
 }
@@ -254,41 +258,38 @@ func (v Vectors) write(ctx context.Context, method, verb string, body, into any)
 }
 
 // Get returns a vector exactly as it was written. If it does not exist, the error is
-// ErrNotFound.
+// [ErrNotFound].
 func (v Vectors) Get(ctx context.Context, id string) (Point, error) {
 	var p Point
-	at, err := path("vector", v.name, "get")
+	route, err := path("vector", v.name, "get")
 	if err != nil {
 		return p, err
 	}
-	err = v.client.do(ctx, &request{method: http.MethodGet, path: at, query: url.Values{"id": {id}}}, &p)
+	err = v.client.do(ctx, &request{method: http.MethodGet, path: route, query: url.Values{"id": {id}}}, &p)
 	return p, err
 }
 
-// List returns all vectors, in byte order of their ids, as they come from one node. One
-// that is written or deleted meanwhile may be left out, or be as it is then. An error ends
-// the loop; after the first vectors it is final.
+// List streams all vectors from one node, in byte order of their ids. The result is not a
+// snapshot: a vector that is written or deleted during the iteration may be omitted or
+// appear in its new state. An error ends the iteration; one that occurs after the first
+// vector is not retried.
 func (v Vectors) List(ctx context.Context) iter.Seq2[Point, error] {
 	return func(yield func(Point, error) bool) {
-		if err := v.list(ctx, yield); err != nil && !errors.Is(err, errLoopEnded) {
+		if err := v.list(ctx, yield); err != nil && !errors.Is(err, errStopped) {
 			yield(Point{}, err)
 		}
 	}
 }
 
 func (v Vectors) list(ctx context.Context, yield func(Point, error) bool) error {
-	at, err := path("vector", v.name, "list")
+	route, err := path("vector", v.name, "list")
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	k := &call{Client: v.client, request: &request{method: http.MethodGet, path: at}}
-	var res *http.Response
-	if err := k.retry(ctx, func(e *endpoint) (err error) {
-		res, err = k.openBody(ctx, e, k.header()) //nolint:bodyclose // it is closed below
-		return err
-	}); err != nil {
+	res, err := v.client.openBody(ctx, &request{method: http.MethodGet, path: route}, nil)
+	if err != nil {
 		return err
 	}
 	defer res.Body.Close()
@@ -300,24 +301,24 @@ func (v Vectors) list(ctx context.Context, yield func(Point, error) bool) error 
 			return fmt.Errorf("client: the vectors were cut off: %w", err)
 		}
 		if !yield(p, nil) {
-			return errLoopEnded
+			return errStopped
 		}
 	}
 }
 
-// Search describes a search for the nearest vectors. Vector and K are required.
+// A Search is a nearest-neighbor query. Vector and K are required.
 type Search struct {
 	Vector     []float32
 	Text       string // also search the metadata for these words, and combine both rankings
 	K          int    // maximum number of hits
 	Filter     Filter // on the metadata; nil = all
 	WithMeta   bool   // return the metadata of hits
-	Exact      bool   // compare all vectors instead of using graphs
-	Ef         int    // number of candidates in a graph; 0 = chosen by the node
+	Exact      bool   // scan all vectors instead of using the graph index
+	Ef         int    // size of the candidate list in the graph index; 0 = chosen by the node
 	GroupBy    string // return at most GroupLimit hits with the same value of this metadata field
 	GroupLimit int    // 0 = 1
 
-	MinScore *float64 // leave out hits with a lower score, unless Text finds them; nil = none
+	MinScore *float64 // omit hits with a lower score, unless Text matches them; nil = no minimum
 }
 
 // MarshalJSON implements json.Marshaler.
@@ -336,22 +337,23 @@ func (s Search) MarshalJSON() ([]byte, error) {
 	}{encodeVector(s.Vector), s.K, s.Filter, s.WithMeta, s.Exact, s.Ef, s.GroupBy, s.GroupLimit, s.MinScore, s.Text})
 }
 
-// Hit is a result of a search.
+// A Hit is one result of a search.
 type Hit struct {
 	ID    string          `json:"id"`
 	Score float64         `json:"score"`
 	Meta  json.RawMessage `json:"meta"` // null unless WithMeta
 }
 
-// Search returns the nearest vectors, best first: as many as match, up to K.
+// Search returns up to s.K nearest vectors, best first. It returns fewer only if fewer
+// match.
 func (v Vectors) Search(ctx context.Context, s Search) ([]Hit, error) {
 	var out struct{ Hits []Hit }
 	err := v.search(ctx, "search", s, &out)
 	return out.Hits, err
 }
 
-// SearchBatch answers several searches, all of the same state. By default, the nodes accept
-// up to 256.
+// SearchBatch runs several searches on the same snapshot and returns the hits of each. By
+// default, nodes accept up to 256 searches per request.
 func (v Vectors) SearchBatch(ctx context.Context, searches []Search) ([][]Hit, error) {
 	var out struct{ Results []struct{ Hits []Hit } }
 	if err := v.search(ctx, "search_batch", map[string]any{"searches": searches}, &out); err != nil {
@@ -365,7 +367,7 @@ func (v Vectors) SearchBatch(ctx context.Context, searches []Search) ([][]Hit, e
 }
 
 func (v Vectors) search(ctx context.Context, verb string, body, into any) error {
-	at, err := path("vector", v.name, verb)
+	route, err := path("vector", v.name, verb)
 	if err != nil {
 		return err
 	}
@@ -373,5 +375,5 @@ func (v Vectors) search(ctx context.Context, verb string, body, into any) error 
 	if err != nil {
 		return err
 	}
-	return v.client.do(ctx, &request{method: http.MethodPost, path: at, body: encoded}, into)
+	return v.client.do(ctx, &request{method: http.MethodPost, path: route, body: encoded}, into)
 }

@@ -5,17 +5,17 @@ import (
 	"iter"
 )
 
-// View is a part of the store as it is at an offset.
+// A View is the state of the selected items at one offset.
 type View struct {
 	Offset  uint64
 	Keys    map[string]Event    // keys and documents, by key
 	Vectors map[[2]string]Event // by collection and id
-	Change  Event               // the newest change; of type Snapshot if everything was read again
-	Changes []Event             // all changes since the previous round; nil after a snapshot
+	Change  Event               // the latest change; of type Snapshot after a reload
+	Changes []Event             // all changes since the previous iteration; nil after a reload
 }
 
-// View returns a part of the store, and again after each change, for as long as ctx lasts
-// and the loop goes on:
+// View yields the current state of the selected items, and yields it again after each
+// change, until ctx is done or the loop exits:
 //
 //	open := client.Events{Collection: "tasks", Filter: client.Filter{"state": "open"}}
 //	for view, err := range c.View(ctx, open) {
@@ -25,36 +25,36 @@ type View struct {
 //		show(view.Keys)
 //	}
 //
-// A transaction is one change. The view continues with another node if one fails, and is
-// never wrong: if events are missing or the rights of the token have changed, the part is
-// read again. The maps are valid until the next round of the loop. It ends with an error
-// like Stream.
+// A transaction is applied as one change. The view fails over to another node and always
+// equals the store at its offset: if events were missed or the token's grants have
+// changed, it is reloaded. The maps are valid only until the next iteration. View ends
+// with an error, as [Client.Stream] does.
 func (c *Client) View(ctx context.Context, want Events) iter.Seq2[*View, error] {
 	want.Snapshot, want.After, want.Progress = true, 0, true
 	return func(yield func(*View, error) bool) {
-		v := viewer{yield: yield}
+		v := viewBuilder{yield: yield}
 		for e, err := range c.Stream(ctx, want) {
 			if err != nil {
 				yield(nil, err)
 				return
 			}
-			if !v.take(e) {
+			if !v.add(e) {
 				return
 			}
 		}
 	}
 }
 
-// viewer turns the events of a stream into the states of a view. Its methods return false
-// once the loop has ended.
-type viewer struct {
+// A viewBuilder folds the events of a stream into a View. Its methods return false once
+// the consumer has left the loop.
+type viewBuilder struct {
 	view    *View
 	loading bool    // a snapshot is being read into view
-	pending []Event // of a transaction whose end has not arrived
+	pending []Event // events of a transaction that is not yet complete
 	yield   func(*View, error) bool
 }
 
-func (v *viewer) take(e Event) bool {
+func (v *viewBuilder) add(e Event) bool {
 	switch {
 	case e.Type == Snapshot:
 		v.view = &View{Offset: e.Offset, Keys: map[string]Event{}, Vectors: map[[2]string]Event{}, Change: e}
@@ -75,7 +75,7 @@ func (v *viewer) take(e Event) bool {
 
 // commit applies the pending events and yields the view if their transaction has ended at
 // or before offset.
-func (v *viewer) commit(offset uint64) bool {
+func (v *viewBuilder) commit(offset uint64) bool {
 	if len(v.pending) == 0 {
 		return true
 	}

@@ -12,24 +12,24 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// past is the documents after each change, as a stream of everything tells them.
-type past struct {
+// A history holds the documents after each change.
+type history struct {
 	items map[string]string // by key
 	at    []map[string]string
 }
 
-// matches is what the filter of the test selects.
+// matches reports whether the test's filter selects a document.
 func matches(value string) bool { return value[len(value)-2] == '1' }
 
-// TestViewEqualsTheState keeps views over connections that are cut again and again, nodes
-// that are killed, and a history that is too short, while documents change at random. At
-// each offset, a view must be what the documents were.
+// TestViewEqualsTheState maintains views while documents change at random, connections
+// are cut, nodes are killed and old events are dropped. At each offset, a view must equal
+// the documents at that offset.
 func TestViewEqualsTheState(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 3, clienttest.Options{Node: func(cfg *node.Config) {
 		cfg.Events.SegmentBytes, cfg.Events.Retention, cfg.Events.Ring = 20_000, 2, 50
 	}})
-	ctx := within(t)
+	ctx := testContext(t)
 	c := cluster.Client()
 	tasks := c.Documents("tasks")
 
@@ -63,7 +63,7 @@ func TestViewEqualsTheState(t *testing.T) {
 				if view.Offset > changes { // it has the document "last"
 					break
 				}
-				if i == 0 { // a slow one, which the history passes
+				if i == 0 { // a slow consumer, which falls behind the retained events
 					select {
 					case <-pace:
 					case <-written:
@@ -74,7 +74,7 @@ func TestViewEqualsTheState(t *testing.T) {
 		}()
 	}
 
-	p := past{items: map[string]string{}, at: []map[string]string{{}}}
+	p := history{items: map[string]string{}, at: []map[string]string{{}}}
 	random := rand.New(rand.NewPCG(1, 2))
 	for i := range changes {
 		id := fmt.Sprint(random.IntN(40))

@@ -1,4 +1,4 @@
-// Makes the calls of ../testdata/cases.json with this client. See ../testdata/README.md.
+// Runs the calls of ../testdata/cases.json with this client. See ../testdata/README.md.
 import { createInterface } from 'node:readline';
 import { KissVDB, real } from './kissvdb.js';
 
@@ -20,12 +20,14 @@ const native = value => {
 
 const add = by => old => (typeof old === 'object' ? { ...old, n: old.n + by } : old + by);
 
-/** What a get returns where there is nothing is the error of other clients. */
+/** Turns the undefined result of a get into the error that the other clients report. */
 const found = async answer => {
   const item = await answer;
   if (!item) throw Object.assign(new Error('there is nothing'), { code: 'not_found' });
   return item;
 };
+
+const timeout = ms => ms && AbortSignal.timeout(ms);
 
 const all = async items => {
   const list = [];
@@ -48,9 +50,10 @@ const calls = {
     db = new KissVDB(endpoints, { ...options, key: () => credential });
   },
   token({ token }) { credential = token; },
-  get: ({ key, linearizable }) => found((linearizable ? db.with({ consistency: 'linearizable' }) : db).get(key)),
+  get: ({ key, linearizable, timeout_ms }) =>
+    found(db.with({ consistency: linearizable && 'linearizable', signal: timeout(timeout_ms) }).get(key)),
   put: ({ key, value, idempotency_key, timeout_ms, ...options }) =>
-    db.with({ idempotency_key, signal: timeout_ms && AbortSignal.timeout(timeout_ms) }).put(key, value, options),
+    db.with({ idempotency_key, signal: timeout(timeout_ms) }).put(key, value, options),
   add: ({ key, by, ...options }) => db.update(key, add(by), options),
   delete: ({ key, ...options }) => db.delete(key, options),
   list: ({ prefix, ...options }) => all(db.list(prefix, options)),

@@ -1,22 +1,23 @@
-/** Returns an SQL parameter that is a real even if it is whole: `? / 2` is 2 for 5, and 2.5 for `real(5)`.
+/** Returns an SQL parameter that is a REAL even if it is a whole number: `? / 2` is 2 for 5, and 2.5 for `real(5)`.
  *  @type {(number: number) => unknown} */
 export function real(number: number): unknown;
 /**
  * @typedef {object} Options
  * @property {string | (() => string | Promise<string>)} [key] the API key or a token; a function is called for
  *   each request, so that it can renew a token
- * @property {number} [retry_ms] how long a call is repeated after temporary errors; 60,000 by default
- * @property {boolean} [wait_for_nodes] also repeat calls before any node has been reached, for a cluster that is still
- *   starting; by default they fail as soon as every endpoint has failed
- * @property {number} [page_size] how many items `list` and `find` fetch at a time; 100 by default
- * @property {AbortSignal} [signal] ends calls and loops; a write may then have taken effect
- * @property {'linearizable' | 'local'} [consistency] `linearizable` reads reflect everything that was confirmed to
- *   any client, `local` ones what the node has; by default reads reflect at least what this client has seen
+ * @property {number} [retry_ms] how long a call retries temporary errors; 60,000 by default
+ * @property {boolean} [wait_for_nodes] retry even before any node has been reached, for a cluster that is still
+ *   starting; by default, calls fail as soon as every endpoint has failed
+ * @property {number} [page_size] the number of items that `list` and `find` fetch per request; 100 by default
+ * @property {AbortSignal} [signal] aborts calls and iterations; an aborted write may have taken effect
+ * @property {'linearizable' | 'local'} [consistency] `linearizable` reads reflect every write acknowledged to any
+ *   client; `local` reads return whatever the node has applied; by default, reads reflect at least what this client
+ *   has seen
  * @property {string} [idempotency_key] for a single write that must take effect once, even if the program repeats it
  *   after a restart
- * @property {number} [offset] begins a session: the client sees its own writes and everything up to this offset
- * @property {boolean} [learn] find the other nodes and continue there; true by default
- * @property {(text: string) => any} [parse] reads JSON; by default `JSON.parse`, which rounds integers beyond 2^53
+ * @property {number} [offset] starts a separate session, whose reads reflect its own writes and at least this offset
+ * @property {boolean} [learn] discover the other nodes and fail over to them; true by default
+ * @property {(text: string) => any} [parse] parses JSON; by default `JSON.parse`, which rounds integers beyond 2^53
  */
 /**
  * @template [T=any]
@@ -27,40 +28,40 @@ export function real(number: number): unknown;
  * @typedef {{id: string, doc: T, revision: number, expires_at_ms?: number}} Document
  */
 /** @typedef {{key: string, revision: number, expires_at_ms: number | null}} Written */
-/** @typedef {{status: string, error?: {error: Code, message: string}}} Outcome of a write among others */
-/** @typedef {{if_revision?: number}} Condition `if_revision: 0`: only if there is nothing */
-/** @typedef {Condition & {ttl_ms?: number, keep_ttl?: boolean}} PutOptions without either, a put removes the expiry */
+/** @typedef {{status: string, error?: {error: Code, message: string}}} Outcome of one write in a batch */
+/** @typedef {{if_revision?: number}} Condition `if_revision: 0` requires that the item does not exist */
+/** @typedef {Condition & {ttl_ms?: number, keep_ttl?: boolean}} PutOptions with neither, a put clears the expiry */
 /** @typedef {PutOptions & {key: string, value: any}} Put */
 /**
  * @template T
- * @typedef {(old: T | undefined) => T | Promise<T>} Change computes a value from the current one
+ * @typedef {(old: T | undefined) => T | Promise<T>} Change computes the new value from the current one
  */
 /** @typedef {Record<string, any>} Filter such as `{city: 'Lima', age: {$gte: 18}}`; `undefined` in it is an error */
 /** @typedef {number[] | Float32Array} Vector */
 /** @typedef {{id: string, vector?: Vector, meta?: any, ttl_ms?: number}} Point */
 /** @typedef {{id: string, score: number, meta: any}} Hit `meta` is null without `include_meta` */
-/** @typedef {any[] | Record<string, any>} Params of `?`, or of `:name`; a Uint8Array is a blob; see also `real` */
+/** @typedef {any[] | Record<string, any>} Params for `?` or `:name`; a Uint8Array is a blob; see also `real` */
 /** @typedef {{rows_affected: number, last_insert_id: number, rows?: Record<string, any>[]}} Result */
 /**
  * @typedef {{vector: Vector, text?: string, k: number, filter?: Filter, include_meta?: boolean, exact?: boolean,
  *   ef?: number, min_score?: number, group_by?: string, group_limit?: number}} Search as described in docs/VECTORS.md
  */
 /**
- * @typedef {object} Selection the events of a stream; by default all
+ * @typedef {object} Selection selects the events of a stream; by default all
  * @property {string[]} [types]
  * @property {string} [key_prefix]
  * @property {string} [collection] of documents or vectors
- * @property {Filter} [filter] with `collection`: only what matches
- * @property {string[]} [tables] only SQL that has changed one of these
+ * @property {Filter} [filter] with `collection`: only matching documents, or vectors with matching metadata
+ * @property {string[]} [tables] only SQL statements that changed one of these tables
  */
 /**
  * @typedef {object} Start
  * @property {number | 'now' | 'oldest'} [since] the offset after which the stream starts; 0 by default
- * @property {boolean} [snapshot]
- * @property {boolean} [progress] also report the position while nothing matches
+ * @property {boolean} [snapshot] start with the current state of the selected items
+ * @property {boolean} [progress] also yield the position while no event is selected
  */
 /**
- * @typedef {object} Event a change; or `gap`, `snapshot`, `caught_up`, `progress`
+ * @typedef {object} Event a change, or a `gap`, `snapshot`, `caught_up` or `progress` marker
  * @property {string} type
  * @property {number} offset its position in the stream
  * @property {any} data as described in docs/STREAM.md
@@ -68,20 +69,20 @@ export function real(number: number): unknown;
  * @property {[number, number]} [tx] the first and last offset of its transaction
  */
 /**
- * @typedef {object} View a part of the store as it is at an offset
+ * @typedef {object} View the state of the selected items at one offset
  * @property {number} offset
  * @property {Map<string, any>} keys keys and documents with `value` and `revision`, by key
  * @property {Map<string, any>} vectors with `vector` and `meta`, by `collection/id`
- * @property {Event} change the newest; of type `caught_up` if everything was read again
- * @property {Event[]} changes all since the previous round; none if everything was read again
+ * @property {Event} change the latest change; of type `caught_up` after a reload
+ * @property {Event[]} changes all changes since the previous iteration; empty after a reload
  */
 /**
  * @typedef {object} Call
  * @property {Record<string, any>} [query]
  * @property {any} [body]
- * @property {boolean} [reads] it changes nothing, though its method is not GET
+ * @property {boolean} [reads] the request is read-only although its method is not GET
  * @property {string} [accept]
- * @property {(text: string) => any} [parse] reads the answer, unless the client has its own `parse`
+ * @property {(text: string) => any} [parse] parses the response, unless the client has its own `parse`
  * @property {boolean} [tentative] the caller has a fallback, so `overloaded` is final
  */
 /**
@@ -92,15 +93,15 @@ export function real(number: number): unknown;
  *   | 'unreachable' | 'unknown_outcome'} Code as described in docs/HTTP.md
  */
 /**
- * An error. `code` is that of the node, such as `not_found`, or one of these:
+ * The error of a failed call. `code` is the node's error code, such as `not_found`, or one of these:
  *
- * - `unreachable`: no node has answered.
- * - `unknown_outcome`: a write may have taken effect. Send it again with the same `idempotency_key` to find out.
- *   After any other error, it has not.
+ * - `unreachable`: no node responded.
+ * - `unknown_outcome`: a write got no response and may have taken effect. If it had an `idempotency_key`, repeat it
+ *   with the same key to learn the outcome. After any other error, a write has not taken effect.
  */
 export class KissVDBError extends Error {
     /**
-     * @param {{error: Code, message: string, retryable?: boolean, operation?: number, request_id?: string}} answer
+     * @param {{error: Code, message: string, retryable?: boolean, operation?: number, request_id?: string}} body
      * @param {{status?: number, cause?: unknown, date?: number}} [details]
      */
     constructor({ error, message, retryable, operation, request_id }: {
@@ -115,89 +116,89 @@ export class KissVDBError extends Error {
         date?: number | undefined;
     } | undefined);
     code: Code;
-    /** Of HTTP; undefined = no answer. */
+    /** The HTTP status; undefined if there was no response. */
     status: number | undefined;
-    /** When the node answered, by its clock: in ms, truncated to seconds. */
+    /** The time of the response by the node's clock, in ms, truncated to seconds. */
     date: number | undefined;
     retryable: boolean;
     /** The index of the refused operation of a batch or transaction. */
     operation: number | undefined;
-    /** Identifies the request in the log of the node. */
+    /** The id of the request in the node's log. */
     request_id: string | undefined;
 }
 /** A client of a cluster. It need not be closed. */
 export class KissVDB {
     /**
-     * @param {string | string[]} [endpoints] URLs of nodes; by default the node that has served this module
+     * @param {string | string[]} [endpoints] URLs of nodes; by default the node that served this module
      * @param {Options} [options]
      */
     constructor(endpoints?: string | string[] | undefined, options?: Options | undefined);
     /**
-     * Returns a client with other options, which shares everything else:
+     * Returns a client with different options that shares this one's nodes and session:
      *
      *     await db.with({ consistency: 'linearizable' }).get('job:1');
      *
      * @param {Options} options
      */
     with(options: Options): KissVDB;
-    /** The highest offset that this client has seen. It continues a session elsewhere. */
+    /** The highest offset that this client has seen. Pass it as the `offset` option to continue the session elsewhere. */
     get offset(): number;
     get page_size(): number | undefined;
-    /** Returns the item of a key, or undefined.
+    /** Returns the item stored under a key, or undefined if there is none.
      *  @type {<T = any>(key: string) => Promise<Item<T> | undefined>} */
     get<T = any>(key: string): Promise<Item<T> | undefined>;
-    /** Writes a value: anything that JSON can express.
+    /** Stores a value, which can be anything that JSON can represent.
      *  @type {(key: string, value: any, options?: PutOptions) => Promise<Written>} */
     put(key: string, value: any, options?: PutOptions | undefined): Promise<Written>;
     /** Removes a key, and returns whether it existed.
      *  @type {(key: string, options?: Condition) => Promise<boolean>} */
     delete(key: string, options?: Condition | undefined): Promise<boolean>;
     /**
-     * Writes what `change` makes of the current value, which is undefined without the key. If somebody else has changed
-     * the key meanwhile, `change` is called again. The key keeps its expiry unless `options` has `ttl_ms` or
-     * `keep_ttl: false`. Integers that a number would round are BigInts for `change`.
+     * Atomically replaces the value of a key with the result of `change`, which receives undefined if the key does not
+     * exist. After a conflicting write, `change` is called again. The key keeps its expiry unless `options` has `ttl_ms`
+     * or `keep_ttl: false`. Integers that a number would round are passed to `change` as BigInts.
      * @type {<T = any>(key: string, change: Change<T>, options?: PutOptions) => Promise<Item<T>>}
      */
     update<T_1 = any>(key: string, change: Change<T_1>, options?: PutOptions | undefined): Promise<Item<T_1>>;
-    /** Returns the items whose keys begin with `prefix`, in byte order.
+    /** Yields the items whose keys start with `prefix`, in byte order of the keys.
      *  @type {<T = any>(prefix?: string) => AsyncGenerator<Item<T>, void>} */
     list<T_2 = any>(prefix?: string | undefined): AsyncGenerator<Item<T_2>, void, any>;
     /**
-     * Writes several keys at once. With `atomic`, all are written or none; otherwise the result of a refused one has
-     * `error`.
+     * Writes several keys in one request. With `atomic`, all are written or none; otherwise the result of a refused write
+     * has an `error`.
      * @type {(operations: Put[], options?: {atomic?: boolean}) => Promise<(Written & Outcome)[]>}
      */
     write(operations: Put[], options?: {
         atomic?: boolean | undefined;
     } | undefined): Promise<(Written & Outcome)[]>;
-    /** Returns a collection of documents. It exists while it contains some.
+    /** Returns a collection of documents. It need not be created: it exists as long as it contains a document.
      *  @type {<T = any>(name: string) => Documents<T>} */
     documents<T_3 = any>(name: string): Documents<T_3>;
     /** Returns a collection of vectors.
      *  @param {string} name */
     vectors(name: string): Vectors;
-    /** Runs an SQL statement that reads, and returns its rows. Blobs are Uint8Arrays, integers beyond 2^53 strings.
+    /** Runs a read-only SQL statement and returns its rows. Blobs are Uint8Arrays; integers beyond 2^53 are strings.
      *  @type {<T extends Record<string, any> = Record<string, any>>(sql: string, params?: Params) => Promise<T[]>} */
     query<T_4 extends Record<string, any> = Record<string, any>>(sql: string, params?: Params | undefined): Promise<T_4[]>;
-    /** The same for any number of rows, which come one by one and all from the same moment.
+    /** Like `query`, but streams the rows. Their number is not limited, and all come from one snapshot.
      *  @type {(sql: string, params?: Params) => AsyncGenerator<Record<string, any>, void>} */
     rows(sql: string, params?: Params | undefined): AsyncGenerator<Record<string, any>, void>;
     /** Runs an SQL statement that writes.
      *  @type {(sql: string, params?: Params) => Promise<Result>} */
     exec(sql: string, params?: Params | undefined): Promise<Result>;
-    /** Runs SQL statements in a transaction.
+    /** Runs SQL statements in one transaction.
      *  @type {(statements: {sql: string, params?: Params}[]) => Promise<Result[]>} */
     execAll(statements: {
         sql: string;
         params?: Params | undefined;
     }[]): Promise<Result[]>;
-    /** Runs a text with any number of SQL statements, such as a dump, in a transaction.
+    /** Runs a text with any number of SQL statements, such as a dump, in one transaction.
      *  @type {(sql: string, params?: Record<string, any>) => Promise<Result & {results: Result[]}>} */
     script(sql: string, params?: Record<string, any> | undefined): Promise<Result & {
         results: Result[];
     }>;
     /**
-     * Applies operations of all kinds, or none of them, and returns the result of each:
+     * Applies operations on keys, documents, vectors and SQL atomically, and returns the result of each:
      *
      *     await db.commit([
      *       { op: 'state.check', key: 'account:1', if_revision: 3 },
@@ -209,42 +210,45 @@ export class KissVDB {
     commit(operations: ({
         op: string;
     } & Record<string, any>)[]): Promise<any[]>;
-    /** Returns what a node knows about the cluster. */
+    /** Returns the members and the leader, as seen by the node that responds. */
     cluster(): Promise<any>;
     /**
-     * Returns the changes of the store in order, for as long as the loop goes on:
+     * Yields the changes of the store in order, until the loop exits:
      *
      *     for await (const event of db.stream({ since: last, key_prefix: 'job:' })) {
      *       ...
      *       last = event.offset;
      *     }
      *
-     * It continues over failures, omits no event and repeats none. A `gap` means that the events up to its offset are no
-     * longer available. With `snapshot`, the stream begins with what there is: an event `snapshot`, which means "forget
-     * what you have", the items, and `caught_up`. This comes again where a gap would, and when the rights of the token
-     * have changed.
+     * After a failure, the stream resumes without losing or repeating an event. A `gap` event reports that the events up
+     * to its offset are no longer retained.
+     *
+     * With `snapshot`, the stream starts with the current state: a `snapshot` event, on which the consumer must discard
+     * its state, then the items, then `caught_up`. A new snapshot is sent in place of a gap, and when the token's grants
+     * change.
      * @type {(options?: Selection & Start) => AsyncGenerator<Event, void>}
      */
     stream(options?: (Selection & Start) | undefined): AsyncGenerator<Event, void>;
     /**
-     * Returns a part of the store as it is, and again after each change:
+     * Yields the current state of the selected items, and yields it again after each change:
      *
      *     for await (const view of db.view({ collection: 'tasks', filter: { state: 'open' } })) {
      *       show([...view.keys.values()].map(task => task.value));
      *     }
      *
-     * A transaction is one change. The view continues over failures and is never wrong: if events are missing or the
-     * rights of the token have changed, the part is read again. The maps are valid until the next round of the loop.
+     * A transaction is applied as one change. The view fails over to another node and always equals the store at its
+     * offset: if events were missed or the token's grants have changed, it is reloaded. The maps are valid only until the
+     * next iteration.
      * @type {(selection?: Selection) => AsyncGenerator<View, void>}
      */
     view(selection?: Selection | undefined): AsyncGenerator<View, void>;
-    /** Returns a backup of all data, for `kissvdb restore`.
+    /** Returns a full backup, in the format that `kissvdb restore` reads.
      *  @returns {Promise<ReadableStream<Uint8Array>>} */
     backup(): Promise<ReadableStream<Uint8Array>>;
-    /** Calls any route that answers with JSON. All other methods use this one.
+    /** Sends a request to any route that responds with JSON, and returns the parsed response.
      *  @type {(method: string, path: string, call?: Call) => Promise<any>} */
     call(method: string, path: string, call?: Call | undefined): Promise<any>;
-    /** The same for routes that answer with lines of JSON. An error after the first line is final.
+    /** Like `call`, for routes that respond with JSON lines. An error after the first line is not retried.
      *  @type {(method: string, path: string, call?: Call) => AsyncGenerator<any, void>} */
     lines(method: string, path: string, call?: Call | undefined): AsyncGenerator<any, void>;
     #private;
@@ -261,24 +265,24 @@ export class Documents<T = any> {
     constructor(db: KissVDB, name: string);
     db: KissVDB;
     name: string;
-    /** Returns a document, or undefined.
+    /** Returns a document, or undefined if it does not exist.
      *  @type {(id: string) => Promise<Document<T> | undefined>} */
     get(id: string): Promise<Document<T> | undefined>;
-    /** Writes a document.
+    /** Creates or replaces a document.
      *  @type {(id: string, doc: T, options?: PutOptions) => Promise<Document<T>>} */
     put(id: string, doc: T, options?: PutOptions | undefined): Promise<Document<T>>;
-    /** Changes some fields: null removes one, and nested objects are merged.
+    /** Applies a JSON merge patch: null removes a field, and nested objects are merged.
      *  @type {(id: string, patch: any, options?: Condition) => Promise<Document<T>>} */
     patch(id: string, patch: any, options?: Condition | undefined): Promise<Document<T>>;
-    /** Writes what `change` makes of the current document, as `KissVDB.update` does.
+    /** Atomically replaces a document with the result of `change`, as `KissVDB.update` does for a key.
      *  @type {(id: string, change: Change<T>, options?: PutOptions) => Promise<Document<T>>} */
     update(id: string, change: Change<T>, options?: PutOptions | undefined): Promise<Document<T>>;
     /** Removes a document, and returns whether it existed.
      *  @type {(id: string, options?: Condition) => Promise<boolean>} */
     delete(id: string, options?: Condition | undefined): Promise<boolean>;
     /**
-     * Returns the documents that match, by default all, in the order of `sort`, such as `['city', '-age']`, then of their
-     * ids. With `fields`, they have only those. With `limit`, there are at most so many.
+     * Yields the documents that match, by default all. They are ordered by `sort`, such as `['city', '-age']`, then by
+     * id. `fields` selects the fields to return, and `limit` is the maximum number of documents.
      * @type {(filter?: Filter, options?: {sort?: string[], fields?: string[], limit?: number}) => AsyncGenerator<Document<T>, void>}
      */
     find(filter?: Filter | undefined, options?: {
@@ -286,10 +290,10 @@ export class Documents<T = any> {
         fields?: string[] | undefined;
         limit?: number | undefined;
     } | undefined): AsyncGenerator<Document<T>, void>;
-    /** Returns how many documents match.
+    /** Returns the number of documents that match.
      *  @type {(filter?: Filter) => Promise<number>} */
     count(filter?: Filter | undefined): Promise<number>;
-    /** Deletes the documents that match, and returns their number. The filter must not be empty.
+    /** Deletes the documents that match, 10,000 per request, and returns their number. The filter must not be empty.
      *  @param {Filter} filter */
     deleteMatching(filter: Filter): Promise<number>;
     /** Deletes all documents, and returns their number.
@@ -308,7 +312,7 @@ export class Vectors {
     /** Creates the collection. If it exists, the error is `already_exists`.
      *  @type {(dim: number, metric?: 'cosine' | 'dot') => Promise<void>} */
     create(dim: number, metric?: "cosine" | "dot" | undefined): Promise<void>;
-    /** Describes the collection.
+    /** Returns the collection's settings and statistics.
      *  @returns {Promise<{dim: number, metric: string, count: number, deleted: number, unindexed: number, memory: number}>} */
     describe(): Promise<{
         dim: number;
@@ -321,24 +325,24 @@ export class Vectors {
     /** Removes the collection with all its vectors.
      *  @returns {Promise<void>} */
     drop(): Promise<void>;
-    /** Writes a new vector. If its id exists, the error is `already_exists`.
+    /** Inserts a vector. If its id exists, the error is `already_exists`.
      *  @type {(point: Point) => Promise<void>} */
     add(point: Point): Promise<void>;
-    /** Writes a vector, whether or not its id exists.
+    /** Inserts a vector, or replaces the one with the same id.
      *  @type {(point: Point) => Promise<void>} */
     upsert(point: Point): Promise<void>;
-    /** Changes the vector or the metadata of an id.
+    /** Changes the vector or the metadata of an existing point.
      *  @type {(point: Point) => Promise<void>} */
     update(point: Point): Promise<void>;
-    /** Removes a vector. Without it, the error is `not_found`.
+    /** Removes a vector. If it does not exist, the error is `not_found`.
      *  @type {(id: string) => Promise<void>} */
     delete(id: string): Promise<void>;
-    /** Writes several vectors independently. The result of a refused one has `error`.
+    /** Upserts several vectors, each independently of the others. The result of a refused one has an `error`.
      *  @type {(items: Point[]) => Promise<({id: string} & Outcome)[]>} */
     upsertBatch(items: Point[]): Promise<({
         id: string;
     } & Outcome)[]>;
-    /** Deletes several vectors independently.
+    /** Deletes several vectors, each independently of the others.
      *  @type {(ids: string[]) => Promise<({id: string} & Outcome)[]>} */
     deleteBatch(ids: string[]): Promise<({
         id: string;
@@ -346,14 +350,14 @@ export class Vectors {
     /** Deletes the vectors whose metadata matches, and returns their number. The filter must not be empty.
      *  @param {Filter} filter */
     deleteMatching(filter: Filter): Promise<number>;
-    /** Returns a vector exactly as it was written, or undefined.
+    /** Returns a vector exactly as it was written, or undefined if it does not exist.
      *  @type {(id: string) => Promise<{id: string, vector: number[], meta: any} | undefined>} */
     get(id: string): Promise<{
         id: string;
         vector: number[];
         meta: any;
     } | undefined>;
-    /** Returns all vectors, in byte order of their ids.
+    /** Yields all vectors, in byte order of their ids.
      *  @returns {AsyncGenerator<{id: string, vector: number[], meta: any}, void>} */
     list(): AsyncGenerator<{
         id: string;
@@ -363,7 +367,7 @@ export class Vectors {
     /** Returns the nearest vectors, best first.
      *  @type {(search: Search) => Promise<Hit[]>} */
     search(search: Search): Promise<Hit[]>;
-    /** Answers several searches, all of the same state.
+    /** Runs several searches on the same snapshot and returns the hits of each.
      *  @type {(searches: Search[]) => Promise<Hit[][]>} */
     searchBatch(searches: Search[]): Promise<Hit[][]>;
     #private;
@@ -375,25 +379,26 @@ export type Options = {
      */
     key?: string | (() => string | Promise<string>) | undefined;
     /**
-     * how long a call is repeated after temporary errors; 60,000 by default
+     * how long a call retries temporary errors; 60,000 by default
      */
     retry_ms?: number | undefined;
     /**
-     * also repeat calls before any node has been reached, for a cluster that is still
-     * starting; by default they fail as soon as every endpoint has failed
+     * retry even before any node has been reached, for a cluster that is still
+     * starting; by default, calls fail as soon as every endpoint has failed
      */
     wait_for_nodes?: boolean | undefined;
     /**
-     * how many items `list` and `find` fetch at a time; 100 by default
+     * the number of items that `list` and `find` fetch per request; 100 by default
      */
     page_size?: number | undefined;
     /**
-     * ends calls and loops; a write may then have taken effect
+     * aborts calls and iterations; an aborted write may have taken effect
      */
     signal?: AbortSignal | undefined;
     /**
-     * `linearizable` reads reflect everything that was confirmed to
-     * any client, `local` ones what the node has; by default reads reflect at least what this client has seen
+     * `linearizable` reads reflect every write acknowledged to any
+     * client; `local` reads return whatever the node has applied; by default, reads reflect at least what this client
+     * has seen
      */
     consistency?: "linearizable" | "local" | undefined;
     /**
@@ -402,15 +407,15 @@ export type Options = {
      */
     idempotency_key?: string | undefined;
     /**
-     * begins a session: the client sees its own writes and everything up to this offset
+     * starts a separate session, whose reads reflect its own writes and at least this offset
      */
     offset?: number | undefined;
     /**
-     * find the other nodes and continue there; true by default
+     * discover the other nodes and fail over to them; true by default
      */
     learn?: boolean | undefined;
     /**
-     * reads JSON; by default `JSON.parse`, which rounds integers beyond 2^53
+     * parses JSON; by default `JSON.parse`, which rounds integers beyond 2^53
      */
     parse?: ((text: string) => any) | undefined;
 };
@@ -432,7 +437,7 @@ export type Written = {
     expires_at_ms: number | null;
 };
 /**
- * of a write among others
+ * of one write in a batch
  */
 export type Outcome = {
     status: string;
@@ -442,13 +447,13 @@ export type Outcome = {
     };
 };
 /**
- * `if_revision: 0`: only if there is nothing
+ * `if_revision: 0` requires that the item does not exist
  */
 export type Condition = {
     if_revision?: number;
 };
 /**
- * without either, a put removes the expiry
+ * with neither, a put clears the expiry
  */
 export type PutOptions = Condition & {
     ttl_ms?: number;
@@ -459,7 +464,7 @@ export type Put = PutOptions & {
     value: any;
 };
 /**
- * computes a value from the current one
+ * computes the new value from the current one
  */
 export type Change<T> = (old: T | undefined) => T | Promise<T>;
 /**
@@ -482,7 +487,7 @@ export type Hit = {
     meta: any;
 };
 /**
- * of `?`, or of `:name`; a Uint8Array is a blob; see also `real`
+ * for `?` or `:name`; a Uint8Array is a blob; see also `real`
  */
 export type Params = any[] | Record<string, any>;
 export type Result = {
@@ -506,7 +511,7 @@ export type Search = {
     group_limit?: number;
 };
 /**
- * the events of a stream; by default all
+ * selects the events of a stream; by default all
  */
 export type Selection = {
     types?: string[] | undefined;
@@ -516,11 +521,11 @@ export type Selection = {
      */
     collection?: string | undefined;
     /**
-     * with `collection`: only what matches
+     * with `collection`: only matching documents, or vectors with matching metadata
      */
     filter?: Filter | undefined;
     /**
-     * only SQL that has changed one of these
+     * only SQL statements that changed one of these tables
      */
     tables?: string[] | undefined;
 };
@@ -529,14 +534,17 @@ export type Start = {
      * the offset after which the stream starts; 0 by default
      */
     since?: number | "now" | "oldest" | undefined;
+    /**
+     * start with the current state of the selected items
+     */
     snapshot?: boolean | undefined;
     /**
-     * also report the position while nothing matches
+     * also yield the position while no event is selected
      */
     progress?: boolean | undefined;
 };
 /**
- * a change; or `gap`, `snapshot`, `caught_up`, `progress`
+ * a change, or a `gap`, `snapshot`, `caught_up` or `progress` marker
  */
 export type Event = {
     type: string;
@@ -555,7 +563,7 @@ export type Event = {
     tx?: [number, number] | undefined;
 };
 /**
- * a part of the store as it is at an offset
+ * the state of the selected items at one offset
  */
 export type View = {
     offset: number;
@@ -568,11 +576,11 @@ export type View = {
      */
     vectors: Map<string, any>;
     /**
-     * the newest; of type `caught_up` if everything was read again
+     * the latest change; of type `caught_up` after a reload
      */
     change: Event;
     /**
-     * all since the previous round; none if everything was read again
+     * all changes since the previous iteration; empty after a reload
      */
     changes: Event[];
 };
@@ -580,12 +588,12 @@ export type Call = {
     query?: Record<string, any> | undefined;
     body?: any;
     /**
-     * it changes nothing, though its method is not GET
+     * the request is read-only although its method is not GET
      */
     reads?: boolean | undefined;
     accept?: string | undefined;
     /**
-     * reads the answer, unless the client has its own `parse`
+     * parses the response, unless the client has its own `parse`
      */
     parse?: ((text: string) => any) | undefined;
     /**
@@ -600,11 +608,11 @@ export type Code = 'invalid_argument' | 'dim_mismatch' | 'sqlite_error' | 'unaut
 export type Node = {
     url: string;
     /**
-     * of a learned one: its cluster and name, which it must prove before it gets a request
+     * of a discovered node: the cluster and member id that it must present before it gets a request
      */
     id?: string | undefined;
     /**
-     * whether it works
+     * the probe in progress
      */
     asked?: Promise<boolean> | undefined;
 };

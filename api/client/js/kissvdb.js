@@ -5,33 +5,35 @@
  *     await db.put('job:1', { state: 'waiting' }, { ttl_ms: 3_600_000 });
  *     const job = await db.get('job:1');
  *
- * Arguments and results look as in the HTTP API, which each node describes at /docs.
+ * Arguments and results have the same form as in the HTTP API, which every node documents at /docs.
  *
- * One endpoint is enough: the client learns about the other nodes from it, and goes on
- * with one of them when its node fails. Each write has a key of its own, so that it takes
- * effect once, however often it is sent. The client sees its own writes on every node.
+ * One endpoint is enough: the client discovers the other nodes from it, and fails over to one of them when its node is
+ * lost. Every write carries an idempotency key, so it takes effect once however often it is retried. The client reads
+ * its own writes on every node.
  *
  * @module
  */
 
-/** How long a request may take before the client checks if its node still works, in ms. */
-const PATIENCE = 500;
+/** How often the node of a pending request is probed. All times are in ms. */
+const CHECK_INTERVAL = 500;
 /** The same for streams. */
-const STREAM_PATIENCE = 5_000;
-/** How long a node may take to say that it works. */
-const READY_TIMEOUT = 1_000;
-/** How long a node may take to catch up before another one is asked. */
+const STREAM_CHECK_INTERVAL = 5_000;
+/** The timeout of a probe. */
+const PROBE_TIMEOUT = 1_000;
+/** How long a node may take to catch up before the read moves to another. */
 const STALE_WAIT = 1_000;
-/** How long an answer may be silent. Streams say something every 15 s. */
-const SILENCE = 25_000;
-/** How often the client asks who belongs to the cluster. */
-const LEARN_EVERY = 30_000;
-/** How often a client that has never reached a node tries at least, unless connecting times out. */
-const CONTACT_ATTEMPTS = 3;
-/** The most keys that a node lists at a time. */
+/** How long a response body may deliver nothing. Streams send a keepalive every 15 s. */
+const IDLE_TIMEOUT = 25_000;
+/** How often the membership is refreshed. */
+const DISCOVERY_INTERVAL = 30_000;
+/** The minimum number of attempts of a client that has never reached a node, unless connecting times out. */
+const MIN_CONTACT_ATTEMPTS = 3;
+/** How often a write that meets a full disk is attempted: the leader may hand over to a node with more space. */
+const DISK_FULL_ATTEMPTS = 4;
+/** The largest page of keys that nodes return. */
 const MAX_PAGE = 1_000;
 
-/** The names of options that the nodes do not check. */
+/** Valid option names, for the objects whose members the nodes do not check. */
 const OPTIONS = {
   client: ['key', 'retry_ms', 'wait_for_nodes', 'page_size', 'signal', 'consistency', 'idempotency_key', 'offset', 'learn',
     'parse'],
@@ -41,7 +43,7 @@ const OPTIONS = {
   search: ['vector', 'vector_b64', 'text', 'k', 'filter', 'filters', 'include_meta', 'exact', 'ef', 'min_score',
     'group_by', 'group_limit'],
   view: ['types', 'key_prefix', 'prefix', 'collection', 'filter', 'filters', 'tables'],
-  /** Those of an operation of a transaction, besides `item` and `point`. */
+  /** Members of a transaction's operation, in addition to `item` and `point`. */
   operation: ['op', 'collection', 'doc', 'patch', 'filter', 'filters', 'sql', 'params', 'rows', 'big_integers'],
 };
 
@@ -49,18 +51,19 @@ const OPTIONS = {
  * @typedef {object} Options
  * @property {string | (() => string | Promise<string>)} [key] the API key or a token; a function is called for
  *   each request, so that it can renew a token
- * @property {number} [retry_ms] how long a call is repeated after temporary errors; 60,000 by default
- * @property {boolean} [wait_for_nodes] also repeat calls before any node has been reached, for a cluster that is still
- *   starting; by default they fail as soon as every endpoint has failed
- * @property {number} [page_size] how many items `list` and `find` fetch at a time; 100 by default
- * @property {AbortSignal} [signal] ends calls and loops; a write may then have taken effect
- * @property {'linearizable' | 'local'} [consistency] `linearizable` reads reflect everything that was confirmed to
- *   any client, `local` ones what the node has; by default reads reflect at least what this client has seen
+ * @property {number} [retry_ms] how long a call retries temporary errors; 60,000 by default
+ * @property {boolean} [wait_for_nodes] retry even before any node has been reached, for a cluster that is still
+ *   starting; by default, calls fail as soon as every endpoint has failed
+ * @property {number} [page_size] the number of items that `list` and `find` fetch per request; 100 by default
+ * @property {AbortSignal} [signal] aborts calls and iterations; an aborted write may have taken effect
+ * @property {'linearizable' | 'local'} [consistency] `linearizable` reads reflect every write acknowledged to any
+ *   client; `local` reads return whatever the node has applied; by default, reads reflect at least what this client
+ *   has seen
  * @property {string} [idempotency_key] for a single write that must take effect once, even if the program repeats it
  *   after a restart
- * @property {number} [offset] begins a session: the client sees its own writes and everything up to this offset
- * @property {boolean} [learn] find the other nodes and continue there; true by default
- * @property {(text: string) => any} [parse] reads JSON; by default `JSON.parse`, which rounds integers beyond 2^53
+ * @property {number} [offset] starts a separate session, whose reads reflect its own writes and at least this offset
+ * @property {boolean} [learn] discover the other nodes and fail over to them; true by default
+ * @property {(text: string) => any} [parse] parses JSON; by default `JSON.parse`, which rounds integers beyond 2^53
  */
 
 /**
@@ -74,20 +77,20 @@ const OPTIONS = {
  */
 
 /** @typedef {{key: string, revision: number, expires_at_ms: number | null}} Written */
-/** @typedef {{status: string, error?: {error: Code, message: string}}} Outcome of a write among others */
-/** @typedef {{if_revision?: number}} Condition `if_revision: 0`: only if there is nothing */
-/** @typedef {Condition & {ttl_ms?: number, keep_ttl?: boolean}} PutOptions without either, a put removes the expiry */
+/** @typedef {{status: string, error?: {error: Code, message: string}}} Outcome of one write in a batch */
+/** @typedef {{if_revision?: number}} Condition `if_revision: 0` requires that the item does not exist */
+/** @typedef {Condition & {ttl_ms?: number, keep_ttl?: boolean}} PutOptions with neither, a put clears the expiry */
 /** @typedef {PutOptions & {key: string, value: any}} Put */
 /**
  * @template T
- * @typedef {(old: T | undefined) => T | Promise<T>} Change computes a value from the current one
+ * @typedef {(old: T | undefined) => T | Promise<T>} Change computes the new value from the current one
  */
 
 /** @typedef {Record<string, any>} Filter such as `{city: 'Lima', age: {$gte: 18}}`; `undefined` in it is an error */
 /** @typedef {number[] | Float32Array} Vector */
 /** @typedef {{id: string, vector?: Vector, meta?: any, ttl_ms?: number}} Point */
 /** @typedef {{id: string, score: number, meta: any}} Hit `meta` is null without `include_meta` */
-/** @typedef {any[] | Record<string, any>} Params of `?`, or of `:name`; a Uint8Array is a blob; see also `real` */
+/** @typedef {any[] | Record<string, any>} Params for `?` or `:name`; a Uint8Array is a blob; see also `real` */
 /** @typedef {{rows_affected: number, last_insert_id: number, rows?: Record<string, any>[]}} Result */
 
 /**
@@ -96,23 +99,23 @@ const OPTIONS = {
  */
 
 /**
- * @typedef {object} Selection the events of a stream; by default all
+ * @typedef {object} Selection selects the events of a stream; by default all
  * @property {string[]} [types]
  * @property {string} [key_prefix]
  * @property {string} [collection] of documents or vectors
- * @property {Filter} [filter] with `collection`: only what matches
- * @property {string[]} [tables] only SQL that has changed one of these
+ * @property {Filter} [filter] with `collection`: only matching documents, or vectors with matching metadata
+ * @property {string[]} [tables] only SQL statements that changed one of these tables
  */
 
 /**
  * @typedef {object} Start
  * @property {number | 'now' | 'oldest'} [since] the offset after which the stream starts; 0 by default
- * @property {boolean} [snapshot]
- * @property {boolean} [progress] also report the position while nothing matches
+ * @property {boolean} [snapshot] start with the current state of the selected items
+ * @property {boolean} [progress] also yield the position while no event is selected
  */
 
 /**
- * @typedef {object} Event a change; or `gap`, `snapshot`, `caught_up`, `progress`
+ * @typedef {object} Event a change, or a `gap`, `snapshot`, `caught_up` or `progress` marker
  * @property {string} type
  * @property {number} offset its position in the stream
  * @property {any} data as described in docs/STREAM.md
@@ -121,21 +124,21 @@ const OPTIONS = {
  */
 
 /**
- * @typedef {object} View a part of the store as it is at an offset
+ * @typedef {object} View the state of the selected items at one offset
  * @property {number} offset
  * @property {Map<string, any>} keys keys and documents with `value` and `revision`, by key
  * @property {Map<string, any>} vectors with `vector` and `meta`, by `collection/id`
- * @property {Event} change the newest; of type `caught_up` if everything was read again
- * @property {Event[]} changes all since the previous round; none if everything was read again
+ * @property {Event} change the latest change; of type `caught_up` after a reload
+ * @property {Event[]} changes all changes since the previous iteration; empty after a reload
  */
 
 /**
  * @typedef {object} Call
  * @property {Record<string, any>} [query]
  * @property {any} [body]
- * @property {boolean} [reads] it changes nothing, though its method is not GET
+ * @property {boolean} [reads] the request is read-only although its method is not GET
  * @property {string} [accept]
- * @property {(text: string) => any} [parse] reads the answer, unless the client has its own `parse`
+ * @property {(text: string) => any} [parse] parses the response, unless the client has its own `parse`
  * @property {boolean} [tentative] the caller has a fallback, so `overloaded` is final
  */
 
@@ -148,29 +151,29 @@ const OPTIONS = {
  */
 
 /**
- * An error. `code` is that of the node, such as `not_found`, or one of these:
+ * The error of a failed call. `code` is the node's error code, such as `not_found`, or one of these:
  *
- * - `unreachable`: no node has answered.
- * - `unknown_outcome`: a write may have taken effect. Send it again with the same `idempotency_key` to find out.
- *   After any other error, it has not.
+ * - `unreachable`: no node responded.
+ * - `unknown_outcome`: a write got no response and may have taken effect. If it had an `idempotency_key`, repeat it
+ *   with the same key to learn the outcome. After any other error, a write has not taken effect.
  */
 export class KissVDBError extends Error {
   /**
-   * @param {{error: Code, message: string, retryable?: boolean, operation?: number, request_id?: string}} answer
+   * @param {{error: Code, message: string, retryable?: boolean, operation?: number, request_id?: string}} body
    * @param {{status?: number, cause?: unknown, date?: number}} [details]
    */
   constructor({ error, message, retryable = false, operation, request_id }, details = {}) {
     super(message, { cause: details.cause });
     this.name = 'KissVDBError';
     this.code = error;
-    /** Of HTTP; undefined = no answer. */
+    /** The HTTP status; undefined if there was no response. */
     this.status = details.status;
-    /** When the node answered, by its clock: in ms, truncated to seconds. */
+    /** The time of the response by the node's clock, in ms, truncated to seconds. */
     this.date = details.date;
     this.retryable = retryable;
     /** The index of the refused operation of a batch or transaction. */
     this.operation = operation;
-    /** Identifies the request in the log of the node. */
+    /** The id of the request in the node's log. */
     this.request_id = request_id;
   }
 }
@@ -179,21 +182,21 @@ export class KissVDBError extends Error {
 export class KissVDB {
   /** @type {Nodes} */ #nodes;
   /** @type {Options} */ #options;
-  /** @type {{offset: number, cluster?: string | null}} */ #seen;
+  /** @type {{offset: number, cluster?: string | null}} */ #session;
 
   /**
-   * @param {string | string[]} [endpoints] URLs of nodes; by default the node that has served this module
+   * @param {string | string[]} [endpoints] URLs of nodes; by default the node that served this module
    * @param {Options} [options]
    */
   constructor(endpoints = new URL('.', import.meta.url).href, options = {}) {
     checkOptions(options, OPTIONS.client);
     this.#nodes = new Nodes([endpoints].flat());
     this.#options = { retry_ms: 60_000, page_size: 100, ...options };
-    this.#seen = { offset: options.offset ?? 0 };
+    this.#session = { offset: options.offset ?? 0 };
   }
 
   /**
-   * Returns a client with other options, which shares everything else:
+   * Returns a client with different options that shares this one's nodes and session:
    *
    *     await db.with({ consistency: 'linearizable' }).get('job:1');
    *
@@ -202,22 +205,22 @@ export class KissVDB {
   with(options) {
     const client = new KissVDB(this.#nodes.current.url, { ...this.#options, ...options });
     client.#nodes = this.#nodes;
-    if (options.offset === undefined) client.#seen = this.#seen;
+    if (options.offset === undefined) client.#session = this.#session;
     return client;
   }
 
-  /** The highest offset that this client has seen. It continues a session elsewhere. */
-  get offset() { return this.#seen.offset; }
+  /** The highest offset that this client has seen. Pass it as the `offset` option to continue the session elsewhere. */
+  get offset() { return this.#session.offset; }
 
   get #parse() { return this.#options.parse ?? JSON.parse; }
 
   get page_size() { return this.#options.page_size; }
 
-  /** Returns the item of a key, or undefined.
+  /** Returns the item stored under a key, or undefined if there is none.
    *  @type {<T = any>(key: string) => Promise<Item<T> | undefined>} */
-  get(key) { return found(this.call('GET', path`/v1/state/${key}`)); }
+  get(key) { return orUndefined(this.call('GET', path`/v1/state/${key}`)); }
 
-  /** Writes a value: anything that JSON can express.
+  /** Stores a value, which can be anything that JSON can represent.
    *  @type {(key: string, value: any, options?: PutOptions) => Promise<Written>} */
   async put(key, value, options = {}) {
     return this.call('PUT', path`/v1/state/${key}`, { body: { ...checkOptions(options, OPTIONS.put), value } });
@@ -230,9 +233,9 @@ export class KissVDB {
   }
 
   /**
-   * Writes what `change` makes of the current value, which is undefined without the key. If somebody else has changed
-   * the key meanwhile, `change` is called again. The key keeps its expiry unless `options` has `ttl_ms` or
-   * `keep_ttl: false`. Integers that a number would round are BigInts for `change`.
+   * Atomically replaces the value of a key with the result of `change`, which receives undefined if the key does not
+   * exist. After a conflicting write, `change` is called again. The key keeps its expiry unless `options` has `ttl_ms`
+   * or `keep_ttl: false`. Integers that a number would round are passed to `change` as BigInts.
    * @type {<T = any>(key: string, change: Change<T>, options?: PutOptions) => Promise<Item<T>>}
    */
   async update(key, change, options = {}) {
@@ -243,7 +246,7 @@ export class KissVDB {
     return { ...written, value };
   }
 
-  /** Returns the items whose keys begin with `prefix`, in byte order.
+  /** Yields the items whose keys start with `prefix`, in byte order of the keys.
    *  @type {<T = any>(prefix?: string) => AsyncGenerator<Item<T>, void>} */
   async *list(prefix = '') {
     const limit = Math.min(this.#options.page_size ?? MAX_PAGE, MAX_PAGE);
@@ -254,8 +257,8 @@ export class KissVDB {
   }
 
   /**
-   * Writes several keys at once. With `atomic`, all are written or none; otherwise the result of a refused one has
-   * `error`.
+   * Writes several keys in one request. With `atomic`, all are written or none; otherwise the result of a refused write
+   * has an `error`.
    * @type {(operations: Put[], options?: {atomic?: boolean}) => Promise<(Written & Outcome)[]>}
    */
   async write(operations, options = {}) {
@@ -263,7 +266,7 @@ export class KissVDB {
     return (await this.call('POST', '/v1/state/batch_put', { body: { ...options, operations } })).results;
   }
 
-  /** Returns a collection of documents. It exists while it contains some.
+  /** Returns a collection of documents. It need not be created: it exists as long as it contains a document.
    *  @type {<T = any>(name: string) => Documents<T>} */
   documents(name) { return new Documents(this, name); }
 
@@ -271,19 +274,19 @@ export class KissVDB {
    *  @param {string} name */
   vectors(name) { return new Vectors(this, name); }
 
-  /** Runs an SQL statement that reads, and returns its rows. Blobs are Uint8Arrays, integers beyond 2^53 strings.
+  /** Runs a read-only SQL statement and returns its rows. Blobs are Uint8Arrays; integers beyond 2^53 are strings.
    *  @type {<T extends Record<string, any> = Record<string, any>>(sql: string, params?: Params) => Promise<T[]>} */
   async query(sql, params = []) {
-    return table(await this.call('POST', '/v1/sql/query', { body: { sql, params, ...EXACT }, reads: true })).rows;
+    return decodeRows(await this.call('POST', '/v1/sql/query', { body: { sql, params, ...EXACT }, reads: true })).rows;
   }
 
-  /** The same for any number of rows, which come one by one and all from the same moment.
+  /** Like `query`, but streams the rows. Their number is not limited, and all come from one snapshot.
    *  @type {(sql: string, params?: Params) => AsyncGenerator<Record<string, any>, void>} */
   async *rows(sql, params = []) {
     /** @type {string[] | undefined} */ let columns;
     for await (const row of this.lines('POST', '/v1/sql/query', { body: { sql, params, ...EXACT }, reads: true })) {
       if (row.error) throw new KissVDBError(row);
-      if (columns) yield* table({ columns, rows: [row] }).rows;
+      if (columns) yield* decodeRows({ columns, rows: [row] }).rows;
       else columns = row.columns;
     }
   }
@@ -291,25 +294,25 @@ export class KissVDB {
   /** Runs an SQL statement that writes.
    *  @type {(sql: string, params?: Params) => Promise<Result>} */
   async exec(sql, params = []) {
-    return table(await this.call('POST', '/v1/sql/exec', { body: { sql, params, ...EXACT } }));
+    return decodeRows(await this.call('POST', '/v1/sql/exec', { body: { sql, params, ...EXACT } }));
   }
 
-  /** Runs SQL statements in a transaction.
+  /** Runs SQL statements in one transaction.
    *  @type {(statements: {sql: string, params?: Params}[]) => Promise<Result[]>} */
   async execAll(statements) {
     statements.forEach(statement => checkOptions(statement, ['sql', 'params']));
-    return (await this.call('POST', '/v1/sql/exec', { body: { statements, ...EXACT } })).results.map(table);
+    return (await this.call('POST', '/v1/sql/exec', { body: { statements, ...EXACT } })).results.map(decodeRows);
   }
 
-  /** Runs a text with any number of SQL statements, such as a dump, in a transaction.
+  /** Runs a text with any number of SQL statements, such as a dump, in one transaction.
    *  @type {(sql: string, params?: Record<string, any>) => Promise<Result & {results: Result[]}>} */
   async script(sql, params = {}) {
-    const answer = await this.call('POST', '/v1/sql/exec', { body: { sql, params, script: true, ...EXACT } });
-    return { ...answer, results: answer.results.map(table) };
+    const result = await this.call('POST', '/v1/sql/exec', { body: { sql, params, script: true, ...EXACT } });
+    return { ...result, results: result.results.map(decodeRows) };
   }
 
   /**
-   * Applies operations of all kinds, or none of them, and returns the result of each:
+   * Applies operations on keys, documents, vectors and SQL atomically, and returns the result of each:
    *
    *     await db.commit([
    *       { op: 'state.check', key: 'account:1', if_revision: 3 },
@@ -323,75 +326,77 @@ export class KissVDB {
     const exact = operations.map(operation => checkOptions(operation, names).op === 'sql.exec' && !operation.rows);
     const body = { operations: operations.map((operation, i) => (exact[i] ? { ...EXACT, ...operation } : operation)) };
     const { results } = await this.call('POST', '/v1/tx', { body });
-    // Nodes of version 0.2 answer with objects here, and without `columns`.
+    // Nodes of version 0.2 return objects here, and no `columns`.
     return results.map((/** @type {any} */ result, /** @type {number} */ i) => (
-      exact[i] && result.columns ? table(result) : result
+      exact[i] && result.columns ? decodeRows(result) : result
     ));
   }
 
-  /** Returns what a node knows about the cluster. */
+  /** Returns the members and the leader, as seen by the node that responds. */
   cluster() { return this.call('GET', '/v1/cluster'); }
 
   /**
-   * Returns the changes of the store in order, for as long as the loop goes on:
+   * Yields the changes of the store in order, until the loop exits:
    *
    *     for await (const event of db.stream({ since: last, key_prefix: 'job:' })) {
    *       ...
    *       last = event.offset;
    *     }
    *
-   * It continues over failures, omits no event and repeats none. A `gap` means that the events up to its offset are no
-   * longer available. With `snapshot`, the stream begins with what there is: an event `snapshot`, which means "forget
-   * what you have", the items, and `caught_up`. This comes again where a gap would, and when the rights of the token
-   * have changed.
+   * After a failure, the stream resumes without losing or repeating an event. A `gap` event reports that the events up
+   * to its offset are no longer retained.
+   *
+   * With `snapshot`, the stream starts with the current state: a `snapshot` event, on which the consumer must discard
+   * its state, then the items, then `caught_up`. A new snapshot is sent in place of a gap, and when the token's grants
+   * change.
    * @type {(options?: Selection & Start) => AsyncGenerator<Event, void>}
    */
   async *stream(options = {}) {
     const { since, snapshot, progress, ...selection } = checkValues(options);
-    /** @type {string | undefined} The cluster and the rights of the last connection. */
+    /** @type {string | undefined} The cluster and the grants of the last connection. */
     let scope;
-    /** The offset of the last event; undefined = a snapshot must come first. */
+    /** The offset of the last event; undefined = a snapshot is due. */
     let at = since ?? (snapshot ? undefined : 0);
-    for (let retry = this.#retries(), from = at; ; from = at) {
+    for (let retry = this.#retryPolicy(), from = at; ; from = at) {
       const start = snapshot ? { snapshot: 1, lastEventId: at } : { since: at };
       const request = await this.#request('GET', '/v1/stream', { query: { ...selection, ...start, progress: 1 } });
-      const connection = this.#nodes.connect(STREAM_PATIENCE, Infinity, this.#options.signal);
-      // A view waits for the end of a transaction. If its last event is not selected, nodes of version 0.2 report that
-      // only after 15 s, but at once on a new connection.
+      const connection = this.#nodes.connect(STREAM_CHECK_INTERVAL, Infinity, this.#options.signal);
+      // A view waits for the end of a transaction. If the last event of that is not selected, nodes of version 0.2
+      // report the position only after 15 s, but at once on a new connection.
       let txEnd = 0;
-      const silence = () => (snapshot && Number(at) < txEnd ? PATIENCE : SILENCE);
+      const idleTimeout = () => (snapshot && Number(at) < txEnd ? CHECK_INTERVAL : IDLE_TIMEOUT);
       try {
-        const response = await this.#ask(connection, request), before = scope;
+        const response = await this.#attempt(connection, request), before = scope;
         if (at === 'now') at = Number(response.headers.get('Kiss-Offset'));
-        scope = `${response.headers.get('Kiss-Cluster')} ${rights(request.init.headers.get('Authorization') ?? '')}`;
-        if (snapshot && at !== undefined && scope !== (before ?? scope)) { // the snapshot was that of other data
+        scope = `${response.headers.get('Kiss-Cluster')} ${grants(request.init.headers.get('Authorization') ?? '')}`;
+        if (snapshot && at !== undefined && scope !== (before ?? scope)) { // the last snapshot is of other data
           at = undefined;
           await response.body?.cancel();
           continue;
         }
-        for await (const { event, id, data } of eventsOf(linesOf(response, connection.signal, silence))) {
+        for await (const { event, id, data } of eventsOf(linesOf(response, connection.signal, idleTimeout))) {
           if (event === 'expired') {
             const renewed = typeof this.#options.key === 'function';
             throw new KissVDBError({ error: 'unauthorized', message: 'the token has expired', retryable: renewed });
           }
-          const news = this.#parse(data), change = 'type' in news; // or about the stream itself
-          const offset = news.to_offset ?? news.head ?? news.offset, reading = at === undefined;
+          const payload = this.#parse(data), change = 'type' in payload; // otherwise a control frame
+          const offset = payload.to_offset ?? payload.head ?? payload.offset, loading = at === undefined;
           const position = event === 'caught_up' || event === 'progress';
           if (event === 'snapshot') {
             at = undefined;
           } else if (id || position) {
             at = offset;
-          } else if (!reading || !change) {
-            continue; // hello, and what only later versions know
+          } else if (!loading || !change) {
+            continue; // hello, or a control frame of a newer server
           }
-          txEnd = news.tx?.[1] ?? txEnd;
-          this.#seen.offset = Math.max(this.#seen.offset, offset); // a read after an event reflects it
-          if (!position || progress || reading) yield change ? news : { type: event, offset, data: news };
+          txEnd = payload.tx?.[1] ?? txEnd;
+          this.#session.offset = Math.max(this.#session.offset, offset); // a read after an event reflects it
+          if (!position || progress || loading) yield change ? payload : { type: event, offset, data: payload };
         }
         throw new Error('the stream has ended');
       } catch (error) {
-        if (at !== from) retry = this.#retries(); // what failed before is over
-        if (error !== SILENT || silence() === SILENCE) await retry(connection.node, error);
+        if (at !== from) retry = this.#retryPolicy(); // the connection worked: reset the backoff
+        if (error !== IDLE || idleTimeout() === IDLE_TIMEOUT) await retry(connection.node, error);
       } finally {
         connection.close();
       }
@@ -399,29 +404,30 @@ export class KissVDB {
   }
 
   /**
-   * Returns a part of the store as it is, and again after each change:
+   * Yields the current state of the selected items, and yields it again after each change:
    *
    *     for await (const view of db.view({ collection: 'tasks', filter: { state: 'open' } })) {
    *       show([...view.keys.values()].map(task => task.value));
    *     }
    *
-   * A transaction is one change. The view continues over failures and is never wrong: if events are missing or the
-   * rights of the token have changed, the part is read again. The maps are valid until the next round of the loop.
+   * A transaction is applied as one change. The view fails over to another node and always equals the store at its
+   * offset: if events were missed or the token's grants have changed, it is reloaded. The maps are valid only until the
+   * next iteration.
    * @type {(selection?: Selection) => AsyncGenerator<View, void>}
    */
   async *view(selection = {}) {
     /** @type {View | undefined} */ let view;
-    /** @type {Event[]} Those of a transaction whose end has not arrived. */
+    /** @type {Event[]} The events of a transaction that is not yet complete. */
     let pending = [];
-    let reading = false;
+    let loading = false;
     for await (const event of this.stream({ ...checkOptions(selection, OPTIONS.view), snapshot: true, progress: true })) {
       const position = event.type === 'caught_up' || event.type === 'progress';
       if (event.type === 'snapshot' || !view) {
         view = { offset: event.offset, keys: new Map(), vectors: new Map(), change: event, changes: [] };
-        [reading, pending] = [true, []];
-      } else if (reading) {
+        [loading, pending] = [true, []];
+      } else if (loading) {
         apply(view, event);
-        reading = !position;
+        loading = !position;
         if (position) yield Object.assign(view, { change: event });
       } else {
         if (!position) {
@@ -433,38 +439,38 @@ export class KissVDB {
     }
   }
 
-  /** Returns a backup of all data, for `kissvdb restore`.
+  /** Returns a full backup, in the format that `kissvdb restore` reads.
    *  @returns {Promise<ReadableStream<Uint8Array>>} */
   async backup() { return this.#send('GET', '/v1/backup', {}, async response => /** @type {any} */ (response.body)); }
 
-  /** Calls any route that answers with JSON. All other methods use this one.
+  /** Sends a request to any route that responds with JSON, and returns the parsed response.
    *  @type {(method: string, path: string, call?: Call) => Promise<any>} */
   call(method, path, call = {}) {
     const parse = this.#options.parse ?? call.parse ?? JSON.parse;
     return this.#send(method, path, call, async response => parse(await response.text()));
   }
 
-  /** The same for routes that answer with lines of JSON. An error after the first line is final.
+  /** Like `call`, for routes that respond with JSON lines. An error after the first line is not retried.
    *  @type {(method: string, path: string, call?: Call) => AsyncGenerator<any, void>} */
   async *lines(method, path, call = {}) {
     const accept = 'application/x-ndjson', response = await this.#send(method, path, { ...call, accept }, async r => r);
     for await (const line of linesOf(response, this.#options.signal)) yield this.#parse(line);
   }
 
-  /** Sends a request until there is a final answer, and returns what `read` makes of it.
+  /** Sends a request, with retries, and returns the result of `read` for the successful response.
    *  @type {<T>(method: string, path: string, call: Call, read: (response: Response) => Promise<T>) => Promise<T>} */
   async #send(method, path, call, read) {
     const { reads = method === 'GET' } = call, { idempotency_key, retry_ms = 0, signal } = this.#options;
-    const until = Date.now() + retry_ms, retry = this.#retries(!reads, until, call.tentative);
+    const deadline = Date.now() + retry_ms, retry = this.#retryPolicy(!reads, deadline, call.tentative);
     const newKey = () => (reads ? undefined : idempotency_key ?? uuid(Date.now() + this.#nodes.skew));
-    for (let once = newKey(), first = true; ; first = false) {
-      const request = await this.#request(method, path, call, once);
-      const connection = this.#nodes.connect(PATIENCE, until, signal);
+    for (let idempotencyKey = newKey(), first = true; ; first = false) {
+      const request = await this.#request(method, path, call, idempotencyKey);
+      const connection = this.#nodes.connect(CHECK_INTERVAL, deadline, signal);
       try {
-        return await read(await this.#ask(connection, request));
+        return await read(await this.#attempt(connection, request));
       } catch (error) {
         if (first && !idempotency_key && error instanceof KissVDBError && error.code === 'idempotency_expired') {
-          once = newKey(); // the clock of this machine is wrong, and the answer had the right time
+          idempotencyKey = newKey(); // the local clock is wrong; the response has updated the skew
         } else {
           await retry(connection.node, error);
         }
@@ -475,63 +481,64 @@ export class KissVDB {
   }
 
   /**
-   * Returns the next attempt of a call. Reads have everything in the query, because browsers ask for permission to send
-   * a header, for each URL.
+   * Builds the request for the next attempt. Reads carry their options in the query string, because a custom header
+   * would cost a CORS preflight for each URL.
    * @param {string} method
    * @param {string} path
    * @param {Call} call
-   * @param {string} [once] the Idempotency-Key
+   * @param {string} [idempotencyKey] the Idempotency-Key
    */
-  async #request(method, path, { query, body, reads = method === 'GET', accept }, once) {
+  async #request(method, path, { query, body, reads = method === 'GET', accept }, idempotencyKey) {
     const { key, consistency } = this.#options;
-    const level = { consistency, min_offset: consistency === 'local' ? 0 : this.offset, wait_ms: STALE_WAIT };
+    const freshness = { consistency, min_offset: consistency === 'local' ? 0 : this.offset, wait_ms: STALE_WAIT };
     const search = new URLSearchParams({ strict: '1' });
-    for (const [name, value] of Object.entries({ ...(reads && level), ...query })) {
+    for (const [name, value] of Object.entries({ ...(reads && freshness), ...query })) {
       const text = typeof value === 'object' && !Array.isArray(value) ? stringify(value) : `${value}`;
       if (value !== undefined) search.set(name, text);
     }
     const headers = new Headers();
     if (key) headers.set('Authorization', `Bearer ${typeof key === 'function' ? await key() : key}`);
     if (body !== undefined) headers.set('Content-Type', 'application/json');
-    if (once) headers.set('Idempotency-Key', once);
+    if (idempotencyKey) headers.set('Idempotency-Key', idempotencyKey);
     if (accept) headers.set('Accept', accept);
     return { target: `${path}?${search}`, init: { method, headers, body: stringify(body) } };
   }
 
   /**
-   * Sends a request to a node, and returns the answer if it is a success.
+   * Sends a request to a node once. It returns a successful response, and throws for any other.
    * @param {Connection} connection
    * @param {{target: string, init: RequestInit}} request
    */
-  async #ask({ node, signal }, { target, init }) {
+  async #attempt({ node, signal }, { target, init }) {
     // A redirected write would become a read.
     const response = await fetch(node.url + target, { ...init, signal, redirect: 'manual' });
     const { status, headers } = response, cluster = headers.get('Kiss-Cluster');
     this.#nodes.reached = true;
     if (!headers.has('Kiss-Node')) { // perhaps a proxy
-      const message = `${node.url} answers ${status}, but not as a node of KissVDB`, retryable = PROXY.includes(status);
-      throw new KissVDBError({ error: 'unreachable', message, retryable }, { status });
+      const message = `${node.url} answers ${status}, but not as a node of KissVDB`;
+      throw new KissVDBError({ error: 'unreachable', message, retryable: PROXY_STATUSES.includes(status) }, { status });
     }
-    if (cluster !== this.#seen.cluster && this.#seen.cluster) this.#seen.offset = 0; // a new cluster counts anew
-    this.#seen.cluster = cluster;
-    this.#seen.offset = Math.max(this.#seen.offset, Number(headers.get('Kiss-Offset')));
+    // The offsets of another cluster do not carry over.
+    if (cluster !== this.#session.cluster && this.#session.cluster) this.#session.offset = 0;
+    this.#session.cluster = cluster;
+    this.#session.offset = Math.max(this.#session.offset, Number(headers.get('Kiss-Offset')));
     const date = Date.parse(headers.get('Date') ?? '') || Date.now();
     this.#nodes.skew = date - Date.now();
     if (!response.ok) throw new KissVDBError(await response.json(), { status, date });
-    if (this.#options.learn !== false && this.#nodes.due()) {
+    if (this.#options.learn !== false && this.#nodes.refreshDue()) {
       const background = this.with({ retry_ms: 0, signal: undefined });
-      background.cluster().then(view => this.#nodes.learn(view), () => {}); // a token may not allow it
+      background.cluster().then(view => this.#nodes.update(view), () => {}); // a token may not allow it
     }
     return response;
   }
 
   /**
-   * Follows the attempts of a call. The returned function waits for the next one, or throws the error of the call.
+   * Returns the retry policy of one call: a function that waits before the next attempt, or throws the final error.
    * @param {boolean} [writes]
-   * @param {number} [until]
+   * @param {number} [deadline]
    * @param {boolean} [tentative]
    */
-  #retries(writes = false, until = Infinity, tentative = false) {
+  #retryPolicy(writes = false, deadline = Infinity, tentative = false) {
     const failed = new Set();
     let attempts = 0, unknown = false;
     return async (/** @type {Node} */ node, /** @type {any} */ cause) => {
@@ -541,16 +548,17 @@ export class KissVDB {
       const error = cause instanceof KissVDBError ? cause
         : new KissVDBError({ error: 'unreachable', message, retryable: true }, { cause });
       attempts++;
-      const reason = cause.cause?.code; // a browser does not tell
+      const reason = cause.cause?.code; // browsers do not report it
       unknown ||= writes && !NOT_CONNECTED.includes(reason) && ['unreachable', 'timeout', 'internal'].includes(error.code);
-      const moved = ['unreachable', 'no_leader', 'stale_read'].includes(error.code) && await this.#nodes.leave(node);
-      const pause = moved && attempts === 1 ? 0 : Math.min(10 * 2 ** attempts, 1_000) * (0.5 + Math.random());
-      const full = error.code === 'insufficient_storage' && attempts === 4; // until then, a node with space may lead
-      const hopeless = !wait_for_nodes && this.#nodes.unreachable(failed.add(node))
-        && (attempts >= CONTACT_ATTEMPTS || reason === 'UND_ERR_CONNECT_TIMEOUT');
-      const final = full || hopeless || (tentative && !unknown && error.code === 'overloaded');
-      if ((error.retryable || moved) && !final && Date.now() + pause < until) return sleep(pause, signal);
-      if (unknown && (error.retryable || UNDECIDED.includes(error.code))) {
+      const failedOver = ['unreachable', 'no_leader', 'stale_read'].includes(error.code)
+        && await this.#nodes.failOver(node);
+      const backoff = failedOver && attempts === 1 ? 0 : Math.min(10 * 2 ** attempts, 1_000) * (0.5 + Math.random());
+      const full = error.code === 'insufficient_storage' && attempts === DISK_FULL_ATTEMPTS;
+      const neverReached = !wait_for_nodes && this.#nodes.unreachable(failed.add(node))
+        && (attempts >= MIN_CONTACT_ATTEMPTS || reason === 'UND_ERR_CONNECT_TIMEOUT');
+      const final = full || neverReached || (tentative && !unknown && error.code === 'overloaded');
+      if ((error.retryable || failedOver) && !final && Date.now() + backoff < deadline) return sleep(backoff, signal);
+      if (unknown && (error.retryable || INCONCLUSIVE.includes(error.code))) {
         const message = `the write may have taken effect: ${error.message}`;
         throw new KissVDBError({ error: 'unknown_outcome', message }, { cause: error });
       }
@@ -573,23 +581,23 @@ export class Documents {
     this.name = name;
   }
 
-  /** Returns a document, or undefined.
+  /** Returns a document, or undefined if it does not exist.
    *  @type {(id: string) => Promise<Document<T> | undefined>} */
-  get(id) { return found(this.db.call('GET', path`/v1/doc/${this.name}/${id}`)); }
+  get(id) { return orUndefined(this.db.call('GET', path`/v1/doc/${this.name}/${id}`)); }
 
-  /** Writes a document.
+  /** Creates or replaces a document.
    *  @type {(id: string, doc: T, options?: PutOptions) => Promise<Document<T>>} */
   put(id, doc, options = {}) {
     return this.db.call('PUT', path`/v1/doc/${this.name}/${id}`, { query: options, body: doc });
   }
 
-  /** Changes some fields: null removes one, and nested objects are merged.
+  /** Applies a JSON merge patch: null removes a field, and nested objects are merged.
    *  @type {(id: string, patch: any, options?: Condition) => Promise<Document<T>>} */
   patch(id, patch, options = {}) {
     return this.db.call('PATCH', path`/v1/doc/${this.name}/${id}`, { query: options, body: patch });
   }
 
-  /** Writes what `change` makes of the current document, as `KissVDB.update` does.
+  /** Atomically replaces a document with the result of `change`, as `KissVDB.update` does for a key.
    *  @type {(id: string, change: Change<T>, options?: PutOptions) => Promise<Document<T>>} */
   async update(id, change, options = {}) {
     const { db, name } = this, target = path`/v1/doc/${name}/${id}`;
@@ -608,8 +616,8 @@ export class Documents {
   }
 
   /**
-   * Returns the documents that match, by default all, in the order of `sort`, such as `['city', '-age']`, then of their
-   * ids. With `fields`, they have only those. With `limit`, there are at most so many.
+   * Yields the documents that match, by default all. They are ordered by `sort`, such as `['city', '-age']`, then by
+   * id. `fields` selects the fields to return, and `limit` is the maximum number of documents.
    * @type {(filter?: Filter, options?: {sort?: string[], fields?: string[], limit?: number}) => AsyncGenerator<Document<T>, void>}
    */
   async *find(filter = {}, options = {}) {
@@ -626,14 +634,14 @@ export class Documents {
     }
   }
 
-  /** Returns how many documents match.
+  /** Returns the number of documents that match.
    *  @type {(filter?: Filter) => Promise<number>} */
   async count(filter = {}) {
     const body = checkValues({ filter, count: true, limit: 1 });
     return (await this.db.call('POST', path`/v1/doc/${this.name}/find`, { body, reads: true })).count;
   }
 
-  /** Deletes the documents that match, and returns their number. The filter must not be empty.
+  /** Deletes the documents that match, 10,000 per request, and returns their number. The filter must not be empty.
    *  @param {Filter} filter */
   deleteMatching(filter) { return deleteMatching(this.db, path`/v1/doc/${this.name}/delete`, filter); }
 
@@ -664,7 +672,7 @@ export class Vectors {
     return this.db.call('POST', path`/v1/vector/${this.name}`, { body: { dim, metric } });
   }
 
-  /** Describes the collection.
+  /** Returns the collection's settings and statistics.
    *  @returns {Promise<{dim: number, metric: string, count: number, deleted: number, unindexed: number, memory: number}>} */
   describe() { return this.db.call('GET', path`/v1/vector/${this.name}`); }
 
@@ -672,30 +680,30 @@ export class Vectors {
    *  @returns {Promise<void>} */
   drop() { return this.db.call('DELETE', path`/v1/vector/${this.name}`); }
 
-  /** Writes a new vector. If its id exists, the error is `already_exists`.
+  /** Inserts a vector. If its id exists, the error is `already_exists`.
    *  @type {(point: Point) => Promise<void>} */
   add(point) { return this.#post('add', point); }
 
-  /** Writes a vector, whether or not its id exists.
+  /** Inserts a vector, or replaces the one with the same id.
    *  @type {(point: Point) => Promise<void>} */
   upsert(point) { return this.#post('upsert', point); }
 
-  /** Changes the vector or the metadata of an id.
+  /** Changes the vector or the metadata of an existing point.
    *  @type {(point: Point) => Promise<void>} */
   update(point) { return this.#post('update', point); }
 
-  /** Removes a vector. Without it, the error is `not_found`.
+  /** Removes a vector. If it does not exist, the error is `not_found`.
    *  @type {(id: string) => Promise<void>} */
   delete(id) { return this.#post('delete', { id }); }
 
-  /** Writes several vectors independently. The result of a refused one has `error`.
+  /** Upserts several vectors, each independently of the others. The result of a refused one has an `error`.
    *  @type {(items: Point[]) => Promise<({id: string} & Outcome)[]>} */
   async upsertBatch(items) {
     items.forEach(item => checkOptions(item, OPTIONS.point));
     return (await this.#post('upsert_batch', { items })).results;
   }
 
-  /** Deletes several vectors independently.
+  /** Deletes several vectors, each independently of the others.
    *  @type {(ids: string[]) => Promise<({id: string} & Outcome)[]>} */
   async deleteBatch(ids) { return (await this.#post('delete_batch', { ids })).results; }
 
@@ -703,11 +711,11 @@ export class Vectors {
    *  @param {Filter} filter */
   deleteMatching(filter) { return deleteMatching(this.db, path`/v1/vector/${this.name}/delete_matching`, filter); }
 
-  /** Returns a vector exactly as it was written, or undefined.
+  /** Returns a vector exactly as it was written, or undefined if it does not exist.
    *  @type {(id: string) => Promise<{id: string, vector: number[], meta: any} | undefined>} */
-  get(id) { return found(this.db.call('GET', path`/v1/vector/${this.name}/get`, { query: { id } })); }
+  get(id) { return orUndefined(this.db.call('GET', path`/v1/vector/${this.name}/get`, { query: { id } })); }
 
-  /** Returns all vectors, in byte order of their ids.
+  /** Yields all vectors, in byte order of their ids.
    *  @returns {AsyncGenerator<{id: string, vector: number[], meta: any}, void>} */
   list() { return this.db.lines('GET', path`/v1/vector/${this.name}/list`); }
 
@@ -715,7 +723,7 @@ export class Vectors {
    *  @type {(search: Search) => Promise<Hit[]>} */
   async search(search) { return (await this.#post('search', search, true)).hits; }
 
-  /** Answers several searches, all of the same state.
+  /** Runs several searches on the same snapshot and returns the hits of each.
    *  @type {(searches: Search[]) => Promise<Hit[][]>} */
   async searchBatch(searches) {
     searches.forEach(search => checkOptions(search, OPTIONS.search));
@@ -724,12 +732,12 @@ export class Vectors {
   }
 }
 
-// JavaScript ignores an argument too many, so `drop(filter)` would delete everything.
+// JavaScript ignores extra arguments, so `drop(filter)` would delete everything.
 refuseOptions(KissVDB, { get: 1, list: 1, query: 2, rows: 2, exec: 2, execAll: 1, script: 2, commit: 1 });
 refuseOptions(Documents, { get: 1, count: 1, deleteMatching: 1, drop: 0 });
 refuseOptions(Vectors, { add: 1, upsert: 1, update: 1, upsertBatch: 1, deleteMatching: 1, list: 0, search: 1, drop: 0 });
 
-/** Makes methods fail if options follow their parameters, whose number is given.
+/** Wraps methods, given with their arity, so that they fail if an extra argument holds options.
  *  @type {(type: Function, parameters: Record<string, number>) => void} */
 function refuseOptions({ prototype }, parameters) {
   for (const [name, count] of Object.entries(parameters)) {
@@ -749,21 +757,21 @@ function refuseOptions({ prototype }, parameters) {
 /**
  * @typedef {object} Node
  * @property {string} url
- * @property {string} [id] of a learned one: its cluster and name, which it must prove before it gets a request
- * @property {Promise<boolean>} [asked] whether it works
+ * @property {string} [id] of a discovered node: the cluster and member id that it must present before it gets a request
+ * @property {Promise<boolean>} [asked] the probe in progress
  */
 
 /** @typedef {{node: Node, signal: AbortSignal, close: () => void}} Connection */
 
-/** What clients know about the nodes. All requests go to the current one, until it fails. */
+/** The known nodes of the cluster. All requests go to the current one until it fails. */
 class Nodes {
   /** @type {Node[]} */ #configured;
-  /** @type {Node[]} */ #learned = [];
-  /** @type {Promise<boolean> | undefined} */ #leaving;
-  #learnAt = 0;
-  /** How far the clock of the nodes is ahead, in ms. */
+  /** @type {Node[]} */ #discovered = [];
+  /** @type {Promise<boolean> | undefined} */ #failover;
+  #refreshAt = 0;
+  /** How far the nodes' clock is ahead of the local one, in ms. */
   skew = 0;
-  /** Whether an endpoint has ever answered. */
+  /** Whether any endpoint has ever responded. */
   reached = false;
 
   /** @param {string[]} endpoints */
@@ -777,17 +785,17 @@ class Nodes {
   }
 
   /**
-   * Begins a request to the current node. Its signal ends it with that of the caller, and when the node no longer works
-   * while another one does, or after `until`.
-   * @type {(patience: number, until: number, caller?: AbortSignal) => Connection}
+   * Starts a request to the current node and probes that node at each interval. The returned signal aborts with the
+   * caller's, or when the node is unhealthy and either another is healthy or the deadline has passed.
+   * @type {(interval: number, deadline: number, caller?: AbortSignal) => Connection}
    */
-  connect(patience, until, caller) {
+  connect(interval, deadline, caller) {
     const node = this.current, controller = new AbortController();
     const stop = () => controller.abort();
     const timer = setInterval(async () => {
-      if (await this.#works(node)) return;
-      if (await this.leave(node) || Date.now() > until) controller.abort(new Error('the node does not work any more'));
-    }, patience);
+      if (await this.#healthy(node)) return;
+      if (await this.failOver(node) || Date.now() > deadline) controller.abort(new Error('the node does not work any more'));
+    }, interval);
     caller?.addEventListener('abort', stop);
     if (caller?.aborted) stop();
     const close = () => {
@@ -797,98 +805,98 @@ class Nodes {
     return { node, signal: controller.signal, close };
   }
 
-  /** Returns whether all endpoints have failed and none has ever answered. They are then more likely wrong than down.
+  /** Returns whether all endpoints have failed and none has ever responded: more likely misconfigured than down.
    *  @type {(failed: Set<Node>) => boolean} */
   unreachable(failed) { return !this.reached && failed.size === this.#configured.length; }
 
-  /** Makes another node the current one after a failure, and returns whether it works.
+  /** Replaces the current node after a failure, and returns whether the new one is healthy.
    *  @type {(failed: Node) => Promise<boolean>} */
-  async leave(failed) {
+  async failOver(failed) {
     if (this.current !== failed) return true;
-    this.#leaving ??= this.#replace(failed).finally(() => { this.#leaving = undefined; });
-    return this.#leaving;
+    this.#failover ??= this.#replace(failed).finally(() => { this.#failover = undefined; });
+    return this.#failover;
   }
 
   /** @param {Node} failed */
   async #replace(failed) {
-    const others = [...this.#configured, ...this.#learned].filter(node => node !== failed);
+    const others = [...this.#configured, ...this.#discovered].filter(node => node !== failed);
     try {
-      this.current = await Promise.any(others.map(async node => await this.#works(node) ? node : Promise.reject(node)));
+      this.current = await Promise.any(others.map(async node => await this.#healthy(node) ? node : Promise.reject(node)));
       return true;
-    } catch { // none works, but the next one may still answer some requests
+    } catch { // none is healthy, but the next may still serve some requests
       this.current = this.#configured[(this.#configured.indexOf(failed) + 1) % this.#configured.length];
       return false;
     }
   }
 
-  /** Asks a node if it works. Calls share the question.
+  /** Returns whether a node is ready. Concurrent callers share one probe.
    *  @type {(node: Node) => Promise<boolean>} */
-  #works(node) {
-    node.asked ??= this.#ask(node).catch(() => false).finally(() => { node.asked = undefined; });
+  #healthy(node) {
+    node.asked ??= this.#probe(node).catch(() => false).finally(() => { node.asked = undefined; });
     return node.asked;
   }
 
   /** @param {Node} node */
-  async #ask({ url, id }) {
-    // There is no key in it, because a learned URL may be that of somebody else.
-    const response = await fetch(`${url}/readyz`, { signal: /** @type {any} */ (AbortSignal).timeout(READY_TIMEOUT) });
+  async #probe({ url, id }) {
+    // No credential is sent, because a discovered URL may lead to some other server.
+    const response = await fetch(`${url}/readyz`, { signal: /** @type {any} */ (AbortSignal).timeout(PROBE_TIMEOUT) });
     this.reached = true;
     await response.text();
     const found = `${response.headers.get('Kiss-Cluster')}/${response.headers.get('Kiss-Node')}`;
     return response.ok && found === (id ?? found);
   }
 
-  /** Returns whether it is time to ask who belongs to the cluster. */
-  due() {
-    if (Date.now() < this.#learnAt) return false;
-    this.#learnAt = Date.now() + LEARN_EVERY;
+  /** Returns whether the membership is due for a refresh, and if so schedules the next one. */
+  refreshDue() {
+    if (Date.now() < this.#refreshAt) return false;
+    this.#refreshAt = Date.now() + DISCOVERY_INTERVAL;
     return true;
   }
 
-  /** Takes over the URLs of the members. Where all endpoints are encrypted, the others must be, too.
+  /** Records the members' URLs. If all configured endpoints are encrypted, plaintext URLs are ignored.
    *  @param {{cluster: string, members: {id: string, url: string, urls?: string[]}[]}} view */
-  learn({ cluster, members }) {
+  update({ cluster, members }) {
     const scheme = this.#configured.every(({ url }) => url.startsWith('https:')) ? 'https:' : 'http';
-    this.#learned = members.flatMap(({ id, url, urls = [url] }) => (
+    this.#discovered = members.flatMap(({ id, url, urls = [url] }) => (
       urls.map(url => ({ url: trimmed(url), id: `${cluster}/${id}` }))
     )).filter(({ url }) => url.startsWith(scheme) && !this.#configured.some(node => node.url === url));
   }
 }
 
-/** Returns a URL to which a path can be added. */
+/** Returns a URL without trailing slashes. */
 const trimmed = (/** @type {string} */ url) => url.replace(/\/+$/, '');
 
-/** The statuses of proxies that have not reached a node. */
-const PROXY = [429, 502, 503, 504];
+/** Statuses with which a proxy reports that it has not reached a node. */
+const PROXY_STATUSES = [429, 502, 503, 504];
 
-/** The errors of Node for a request that was certainly not sent. */
+/** Node.js error codes of a request that was certainly not sent. */
 const NOT_CONNECTED = ['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'UND_ERR_CONNECT_TIMEOUT'];
 
-const SILENT = new Error('the node was silent for too long');
+const IDLE = new Error('the node was silent for too long');
 
-/** How SQL answers, so that nothing is lost: a number would round integers beyond 2^53. */
+/** Requests SQL results in a lossless form: a JSON number would round integers beyond 2^53. */
 const EXACT = { rows: 'arrays', big_integers: 'strings' };
 
-/** Makes objects of the rows of a result, if it has some.
+/** Converts the rows of an SQL result, if any, from arrays to objects.
  *  @param {any} result */
-function table({ columns, types, rows, ...result }) {
+function decodeRows({ columns, types, rows, ...result }) {
   const bytes = (/** @type {string} */ base64) => Uint8Array.from(atob(base64), char => char.charCodeAt(0));
   const value = (/** @type {any} */ given) => (given?.blob === undefined ? given : bytes(given.blob));
   const object = (/** @type {any[]} */ row) => Object.fromEntries(row.map((given, i) => [columns[i], value(given)]));
   return rows ? { ...result, rows: rows.map(object) } : result;
 }
 
-/** Errors after which an earlier attempt may have taken effect. */
-const UNDECIDED = ['unreachable', 'internal', 'unauthorized', 'forbidden', 'idempotency_expired'];
+/** Error codes that leave open whether an earlier attempt took effect. */
+const INCONCLUSIVE = ['unreachable', 'internal', 'unauthorized', 'forbidden', 'idempotency_expired'];
 
 /**
- * Returns a path with escaped names.
+ * A template tag that builds a path, escaping the interpolated names.
  * @param {TemplateStringsArray} parts
  * @param {string[]} names
  */
 function path(parts, ...names) {
   return String.raw({ raw: parts }, ...names.map(name => {
-    if (!name || /^\.\.?$|\p{Surrogate}/u.test(name)) { // URLs cannot have these
+    if (!name || /^\.\.?$|\p{Surrogate}/u.test(name)) { // not representable in a URL
       throw invalid(`${JSON.stringify(name)} does not fit into a URL, as a key, an id or a collection must`);
     }
     return encodeURIComponent(name);
@@ -898,7 +906,7 @@ function path(parts, ...names) {
 /** @param {string} message */
 const invalid = message => new KissVDBError({ error: 'invalid_argument', message });
 
-/** Returns options after `checkValues`, and throws for one with another name than these.
+/** Returns options after `checkValues`. It throws for an option that is not in names.
  *  @type {<T>(options: T, names?: string[]) => T} */
 function checkOptions(options, names = []) {
   for (const [name, value] of Object.entries(typeof options === 'object' && options ? options : {})) {
@@ -908,7 +916,7 @@ function checkOptions(options, names = []) {
   return checkValues(options);
 }
 
-/** Returns the members of a request, and throws if JSON would silently change its filter or a condition.
+/** Returns the members of a request. It throws if JSON would silently alter a filter or a condition.
  *  @type {<T>(members: T) => T} */
 function checkValues(members) {
   for (const name of ['filter', 'filters', 'if_revision', 'ttl_ms', 'min_score']) {
@@ -920,7 +928,7 @@ function checkValues(members) {
 }
 
 /**
- * Is a replacer that throws for a value that JSON would drop or change.
+ * A replacer for JSON.stringify that throws for a value that JSON would drop or alter.
  * @this {any}
  * @param {string} name
  * @param {any} value
@@ -941,7 +949,7 @@ function lossless(name, value) {
   return value;
 }
 
-/** JSON that is sent as it is written. In arithmetic, it is the nearest number. */
+/** JSON text that is sent verbatim. In arithmetic, it acts as the nearest number. */
 class Literal {
   /** @param {string} text */
   constructor(text) {
@@ -951,18 +959,18 @@ class Literal {
   }
 }
 
-/** Returns an SQL parameter that is a real even if it is whole: `? / 2` is 2 for 5, and 2.5 for `real(5)`.
+/** Returns an SQL parameter that is a REAL even if it is a whole number: `? / 2` is 2 for 5, and 2.5 for `real(5)`.
  *  @type {(number: number) => unknown} */
 export function real(number) {
   if (!Number.isFinite(number)) throw invalid(`${number} is no finite number`);
   return new Literal(`${number}`.replace(/^-?\d+$/, '$&.0'));
 }
 
-/** Begins the strings that stand for literals while JSON is read or written. */
+/** The prefix of the placeholders for literals while JSON is parsed or serialized. */
 const MARK = uuid(0);
 
 /**
- * Returns a value as JSON: a BigInt as an integer, a Uint8Array as a blob, and other typed arrays as numbers.
+ * Serializes a value as JSON: a BigInt as an integer, a Uint8Array as a blob, and other typed arrays as numbers.
  * @param {any} body
  * @param {boolean} [exact] ignore a `toJSON` of BigInts
  */
@@ -980,8 +988,8 @@ function stringify(body, exact = false) {
 }
 
 /**
- * Reads JSON. An integer that a number would round is a BigInt, and a fraction beyond the precision or range of a
- * number is a Literal. `exact` tells whether there was either.
+ * Parses JSON without rounding. An integer that a number would round becomes a BigInt, and a fraction beyond the
+ * precision or range of a number becomes a Literal. `exact` reports whether there was either.
  * @param {string} text
  */
 function parseExactly(text) {
@@ -1000,16 +1008,16 @@ function parseExactly(text) {
   return { value, exact: marked !== text };
 }
 
-/** Returns undefined for what is not found.
- *  @type {(answer: Promise<any>) => Promise<any>} */
-function found(answer) {
-  return answer.catch(error => {
+/** Turns a `not_found` error into undefined.
+ *  @type {(result: Promise<any>) => Promise<any>} */
+function orUndefined(result) {
+  return result.catch(error => {
     if (error.code !== 'not_found') throw error;
   });
 }
 
 /**
- * Reads, changes and writes an item, and does so again if somebody else was faster.
+ * Repeats a read-modify-write cycle until its conditional write succeeds.
  * @param {(call: Call) => Promise<Item>} read
  * @param {Change<any>} change
  * @param {PutOptions} options
@@ -1020,7 +1028,7 @@ async function update(read, change, options, write) {
   if (keep_ttl && ttl_ms !== undefined) throw invalid('keep_ttl and ttl_ms exclude each other');
   for (;;) {
     /** @type {{value?: Item, exact?: boolean}} */ let parsed = {};
-    const old = await found(read({ parse: text => (parsed = parseExactly(text)).value }));
+    const old = await orUndefined(read({ parse: text => (parsed = parseExactly(text)).value }));
     const value = await change(old?.value), text = parsed.exact && stringify(value, true);
     const body = text ? new Literal(text) : value, if_revision = old?.revision ?? 0;
     try {
@@ -1033,7 +1041,8 @@ async function update(read, change, options, write) {
   }
 }
 
-/** Replaces an item that expires. While a node of the cluster does not support `keep_ttl`, it writes the remaining time.
+/** Replaces an item and keeps its expiry. If some node does not support `keep_ttl` yet, it writes the remaining time as
+ *  a TTL.
  *  @type {(old: Item, value: any, write: (value: any, call: Call) => Promise<any>) => Promise<any>} */
 async function keepExpiry({ revision: if_revision, expires_at_ms }, value, write) {
   try {
@@ -1049,16 +1058,16 @@ async function keepExpiry({ revision: if_revision, expires_at_ms }, value, write
  *  @type {(db: KissVDB, path: string, filter: Filter) => Promise<number>} */
 async function deleteMatching(db, path, filter) {
   for (let deleted = 0; ;) {
-    const answer = await db.call('POST', path, { body: checkValues({ filter }) });
-    deleted += answer.deleted;
-    if (!answer.more) return deleted;
+    const result = await db.call('POST', path, { body: checkValues({ filter }) });
+    deleted += result.deleted;
+    if (!result.more) return deleted;
   }
 }
 
-/** Returns a text that is equal for credentials with the same rights: the claims of a token, without those that a
- *  renewal changes.
+/** Returns a string that is equal for credentials that grant the same access: the claims of a token, except those
+ *  that a renewal changes.
  *  @param {string} credential */
-function rights(credential) {
+function grants(credential) {
   try {
     const claims = JSON.parse(atob(credential.split('.')[1].replace(/-/g, '+').replace(/_/g, '/')));
     return JSON.stringify(Object.entries(claims).filter(([name]) => !['exp', 'iat', 'nbf', 'jti'].includes(name)).sort());
@@ -1090,9 +1099,9 @@ function apply({ keys, vectors }, { type, data }) {
   }
 }
 
-/** Returns the lines of an answer, as long as there are some in time.
- *  @type {(response: Response, signal?: AbortSignal, silence?: () => number) => AsyncGenerator<string, void>} */
-async function* linesOf({ body }, signal, silence = () => SILENCE) {
+/** Yields the lines of a response. It throws IDLE if no data arrives within the idle timeout.
+ *  @type {(response: Response, signal?: AbortSignal, idleTimeout?: () => number) => AsyncGenerator<string, void>} */
+async function* linesOf({ body }, signal, idleTimeout = () => IDLE_TIMEOUT) {
   const reader = /** @type {ReadableStream<Uint8Array>} */ (body).getReader(), decoder = new TextDecoder();
   /** @type {Error | undefined} */ let stopped;
   const stop = (/** @type {any} */ reason) => {
@@ -1102,7 +1111,7 @@ async function* linesOf({ body }, signal, silence = () => SILENCE) {
   signal?.addEventListener('abort', stop);
   try {
     for (let rest = ''; ;) {
-      const timer = setTimeout(stop, silence(), SILENT);
+      const timer = setTimeout(stop, idleTimeout(), IDLE);
       const { done, value } = await reader.read().finally(() => clearTimeout(timer));
       if (stopped) throw stopped;
       if (done) return;
@@ -1117,7 +1126,7 @@ async function* linesOf({ body }, signal, silence = () => SILENCE) {
   }
 }
 
-/** Returns the events of a stream in the format of server-sent events.
+/** Parses server-sent events.
  *  @type {(lines: AsyncIterable<string>) => AsyncGenerator<Record<string, string>, void>} */
 async function* eventsOf(lines) {
   /** @type {Record<string, string>} */ let frame = {};
@@ -1133,8 +1142,8 @@ async function* eventsOf(lines) {
 }
 
 /**
- * Returns a UUIDv7. The nodes compare the time in it with that of forgotten keys. It only tells writes apart, so
- * nothing is lost if somebody guesses it.
+ * Returns an idempotency key, a UUIDv7. The nodes compare its timestamp with that of the keys they have evicted. It
+ * need only be unique, not unpredictable, so Math.random suffices.
  * @param {number} time in ms
  */
 function uuid(time) {
@@ -1144,7 +1153,7 @@ function uuid(time) {
   return `${hex.slice(0, 8)}-${hex.slice(8)}-7${random(3)}-8${random(3)}-${random(12)}`;
 }
 
-/** Waits, unless the signal ends it with an error.
+/** Waits for ms, or rejects when the signal aborts.
  *  @type {(ms: number, signal?: AbortSignal) => Promise<void>} */
 function sleep(ms, signal) {
   return new Promise((resolve, reject) => {

@@ -1,4 +1,4 @@
-"""Makes the calls of ../testdata/cases.json: `python3 driver.py`, or `python3 driver.py async`."""
+"""Runs the calls of ../testdata/cases.json: `python3 driver.py`, or `python3 driver.py async`."""
 
 import asyncio
 import json
@@ -39,12 +39,12 @@ def adder(by):
 
 
 def wait(result):
-    """Return what a method of either client returns."""
+    """Return the result of a method of either client."""
     return asyncio.run_coroutine_threadsafe(result, loop).result() if loop else result
 
 
 def each(items):
-    """Yield what an iterator of either client yields."""
+    """Iterate over an iterator of either client."""
 
     async def step():
         return await items.__anext__()
@@ -90,7 +90,7 @@ def commit(db, operations):
 
 
 def plain(result):
-    """Return a result as cases describe it."""
+    """Convert a result to the form that the cases use."""
     if isinstance(result, kissvdb.Error):
         return {"error": result.code}
     if isinstance(result, kissvdb.Event):
@@ -157,8 +157,10 @@ class Driver:
     def do_token(self, token):
         self.token = token
 
-    def do_get(self, key, linearizable=False):
-        return wait(self.db.using(consistency="linearizable" if linearizable else None).get(key))
+    def do_get(self, key, linearizable=False, timeout_ms=None):
+        consistency = "linearizable" if linearizable else None
+        db = self.db.using(consistency=consistency, timeout=timeout_ms and timeout_ms / 1000)
+        return wait(db.get(key))
 
     def do_put(self, key, value, idempotency_key=None, timeout_ms=None, **options):
         db = self.db.using(key=idempotency_key, timeout=timeout_ms and timeout_ms / 1000)
@@ -196,9 +198,9 @@ for line in sys.stdin:
     try:
         result = driver.call(call["call"], call["args"])
         result = [plain(r) for r in result] if isinstance(result, list) else plain(result)
-        answer = {"result": result}
+        response = {"result": result}
     except kissvdb.Error as error:
-        answer = {"error": error.code, "message": str(error), "operation": error.operation}
+        response = {"error": error.code, "message": str(error), "operation": error.operation}
     except (TypeError, ValueError) as error:
-        answer = {"error": type(error).__name__, "message": str(error)}
-    print(json.dumps(answer, default=str), flush=True)
+        response = {"error": type(error).__name__, "message": str(error)}
+    print(json.dumps(response, default=str), flush=True)

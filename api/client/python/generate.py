@@ -1,4 +1,4 @@
-"""Makes the blocking client, kissvdb/sync, from that for asyncio, kissvdb/aio.
+"""Generates the blocking client, kissvdb/sync, from the asyncio client, kissvdb/aio.
 
     python3 generate.py
 """

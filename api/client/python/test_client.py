@@ -1,4 +1,4 @@
-"""What ../testdata/cases.json does not cover: `KISSVDB_URL=http://... python3 -m unittest`."""
+"""Tests beyond ../testdata/cases.json: `KISSVDB_URL=http://... python3 -m unittest`."""
 
 import asyncio
 import io
@@ -16,13 +16,13 @@ from kissvdb import AsyncClient, Client, InvalidRequest, NotFound, Point, Unavai
 URL = os.environ["KISSVDB_URL"]
 
 
-def serve(listener, answer):
-    """Give the same answer to all requests."""
+def serve(listener, response):
+    """Send the same response to every request."""
     with suppress(OSError):  # the listener is closed
         while True:
             connection, _ = listener.accept()
             connection.recv(65536)
-            connection.sendall(answer)
+            connection.sendall(response)
             connection.close()
 
 
@@ -71,13 +71,16 @@ class ClientTest(unittest.TestCase):
         self.assertRaises(ValueError, Client, [])
         self.assertRaises(ValueError, self.db.using, consistency="strong")
         self.assertRaises(ValueError, self.db.using(key="a\r\nb: c").put, "a", 1)
-        self.assertRaises(Unavailable, Client("http://127.0.0.1:1", timeout=0.1).get, "a")
+        with socket.socket() as closed:
+            closed.bind(("127.0.0.1", 0))  # reserved, but not listening
+            with Client(f"http://127.0.0.1:{closed.getsockname()[1]}", timeout=0.1) as other:
+                self.assertRaises(Unavailable, other.get, "a")
 
     def test_other_servers(self):
         lost, page = b"", b"HTTP/1.0 200 OK\r\n\r\n<h1>Log in</h1>"
-        for answer, code in ((lost, "unknown_outcome"), (page, "not_kissvdb")):
+        for response, code in ((lost, "unknown_outcome"), (page, "not_kissvdb")):
             with socket.create_server(("127.0.0.1", 0)) as listener:
-                threading.Thread(target=serve, args=(listener, answer), daemon=True).start()
+                threading.Thread(target=serve, args=(listener, response), daemon=True).start()
                 other = Client(f"http://127.0.0.1:{listener.getsockname()[1]}", timeout=0.2)
                 with self.assertRaises(kissvdb.Error) as failure:
                     other.put("a", 1)
@@ -112,7 +115,7 @@ class ClientTest(unittest.TestCase):
         self.assertEqual(sum(row["n"] for row in self.db.query_rows(many, [50000])), 1250025000)
         self.assertRaises(InvalidRequest, next, self.db.query_rows("SELECT"))
         for row in self.db.query_rows(many, [50000]):
-            break  # which leaves the rest
+            break  # abandons the remaining rows
         self.assertEqual(self.db.execute_script("DELETE FROM things; DROP TABLE things"), len(data))
 
     def test_vectors(self):

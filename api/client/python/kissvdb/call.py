@@ -1,4 +1,4 @@
-"""Requests that go on over the loss of nodes."""
+"""Retries and failover."""
 
 from __future__ import annotations
 
@@ -24,9 +24,17 @@ from typing import (
     Union,
 )
 
-from .core import MORE_PATIENCE, PATIENCE, Core, Deadline, NotConnected, Watch, clock
+from .core import (
+    CHECK_INTERVAL,
+    LONG_CHECK_INTERVAL,
+    Core,
+    DeadlineExceeded,
+    NotConnected,
+    Watchdog,
+    clock_skew,
+)
 from .errors import Error, UnknownOutcome, new_error
-from .http import Reply
+from .http import Response
 from .nodes import Endpoint
 from .request import Kind, Request
 
@@ -34,13 +42,13 @@ T = TypeVar("T")
 
 log = logging.getLogger("kissvdb")
 
-FIRST_PAUSE, MAX_PAUSE = 0.01, 1.0  # between attempts; doubled each time
-STALE_WAIT_MS = 1000  # how long a node may take to catch up before another one is asked
-FULL_ATTEMPTS = 4  # if a disk is full: the leader may hand over to a node with more space
-CONTACT_ATTEMPTS = 3  # at least, if no node was ever reached, unless connecting times out
+MIN_BACKOFF, MAX_BACKOFF = 0.01, 1.0  # between attempts; doubled each time
+STALE_WAIT_MS = 1000  # how long a node may take to catch up before the read moves to another
+DISK_FULL_ATTEMPTS = 4  # on a full disk, since the leader may hand over to a node with space
+MIN_CONTACT_ATTEMPTS = 3  # if no node was ever reached, unless connecting times out
 FOREVER = float("inf")
 
-NOT_A_NODE = "not_kissvdb"  # the code of an answer that no node would send
+NOT_A_NODE = "not_kissvdb"  # the code of a response that no node would send
 PROXY_CODES = {
     401: "unauthorized",
     403: "unauthorized",
@@ -51,8 +59,8 @@ PROXY_CODES = {
     504: "timeout",
 }
 
-# These say nothing about an earlier attempt of the same write.
-UNDECIDED = {
+# Error codes that leave open whether an earlier attempt of the same write took effect.
+INCONCLUSIVE = {
     "no_leader",
     "stale_read",
     "overloaded",
@@ -68,15 +76,15 @@ UNDECIDED = {
 
 
 class Session:
-    """Tracks the highest offset that its user has seen, so that later answers are not older."""
+    """Tracks the highest offset seen, which later reads must reflect."""
 
     def __init__(self, offset: int = 0) -> None:
         self.offset = offset
         self._cluster = ""
         self._lock = threading.Lock()
 
-    def saw(self, cluster: str, offset: int) -> None:
-        """Update the offset. For another cluster, such as a restored one, it starts again."""
+    def observe(self, cluster: str, offset: int) -> None:
+        """Record the offset of a response. Another cluster, such as a restored one, resets it."""
         with self._lock:
             if cluster and cluster != self._cluster:
                 if self._cluster:
@@ -87,7 +95,7 @@ class Session:
 
 @dataclass(frozen=True)
 class Options:
-    """How the calls of a client are made. See `Client.using`."""
+    """The options of a client's calls. See `Client.using`."""
 
     session: Session
     timeout: float
@@ -97,14 +105,14 @@ class Options:
     key: str = ""
     only: Optional[Endpoint] = None
 
-    def least(self) -> int:
+    def required_offset(self) -> int:
         """Return the offset that a read must reflect."""
         seen = 0 if self.consistency == "local" else self.session.offset
         return max(self.min_offset, seen)
 
 
 class Call:
-    """A request with all its attempts."""
+    """A request and the state of its retries."""
 
     def __init__(self, core: Core, options: Options, request: Request) -> None:
         self.core, self.options, self.request = core, options, request
@@ -113,104 +121,106 @@ class Call:
         self._key = options.key or new_key(core.skew)
         self._rekeyed = False
         self._unknown = False  # an attempt may have taken effect
-        self._silent: List[Endpoint] = []  # of the attempts that failed before any node was reached
-        self._headers: Mapping[str, str] = {}  # of the last answer
-        self._watch: Optional[Watch] = None  # over the last attempt
+        self._unresponsive: List[Endpoint] = []  # those that failed before any node was reached
+        self._headers: Mapping[str, str] = {}  # of the last response
+        self._watchdog: Optional[Watchdog] = None  # of the last attempt
 
     async def read(self) -> bytes:
-        """Return the body of the final answer."""
+        """Return the body of the successful response."""
         return await self._retry(self._read)
 
     async def parts(self) -> AsyncGenerator[bytes, None]:
-        """Yield the body of the final answer as it arrives, however long that takes."""
-        reply = await self._retry(self._open)
-        if self._watch:
-            self._watch.deadline, self._watch.every = FOREVER, MORE_PATIENCE
+        """Yield the body of the successful response as it arrives, without a deadline."""
+        response = await self._retry(self._open)
+        if self._watchdog:
+            self._watchdog.deadline, self._watchdog.interval = FOREVER, LONG_CHECK_INTERVAL
         try:
-            async for part in reply.parts():
+            async for part in response.parts():
                 yield part
         except OSError as error:
             raise new_error("unreachable", f"the answer was cut off: {error}") from error
         finally:
-            self.core.release(reply.connection)
+            self.core.release(response.connection)
 
     async def _retry(self, attempt: Callable[[Endpoint], Awaitable[T]]) -> T:
         leader = self.request.kind is not Kind.READ or self.options.consistency == "linearizable"
         while True:
-            e, works = self.pick(leader)
+            e, healthy = self.pick(leader)
             try:
                 return await attempt(e)
             except (Error, OSError) as error:
-                pause = self.next(e, works, error)
-            await self.core.net.sleep(pause)
+                delay = self.retry_delay(e, healthy, error)
+            await self.core.net.sleep(delay)
 
     async def _read(self, e: Endpoint) -> bytes:
-        reply = await self._open(e)
+        response = await self._open(e)
         try:
-            return await reply.read()
+            return await response.read()
         finally:
-            self.core.release(reply.connection)
+            self.core.release(response.connection)
 
-    async def _open(self, e: Endpoint) -> Reply:
-        every = MORE_PATIENCE if self.request.kind is Kind.MANAGE else PATIENCE
-        self._watch = Watch(self.core, None if self.options.only else e, self.deadline, every)
-        reply = await self.core.open(e, self._level(), self._own_headers(), self._watch)
+    async def _open(self, e: Endpoint) -> Response:
+        interval = LONG_CHECK_INTERVAL if self.request.kind is Kind.MANAGE else CHECK_INTERVAL
+        probed = None if self.options.only else e
+        self._watchdog = Watchdog(self.core, probed, self.deadline, interval)
+        request, headers = self._with_consistency(), self._attempt_headers()
+        response = await self.core.open(e, request, headers, self._watchdog)
         try:
-            await self.check(e, reply)
+            await self.check(e, response)
         except BaseException:
-            self.core.release(reply.connection)
+            self.core.release(response.connection)
             raise
-        return reply
+        return response
 
-    async def check(self, e: Endpoint, reply: Reply) -> None:
-        """Note what an answer says, and raise it if it is an error."""
-        self._headers, node = reply.headers, reply.headers.get("kiss-node", "")
+    async def check(self, e: Endpoint, response: Response) -> None:
+        """Record the offset and the node of a response, and raise its error, if any."""
+        self._headers, node = response.headers, response.headers.get("kiss-node", "")
         if node:
-            offset = int(reply.headers.get("kiss-offset", 0))
-            self.options.session.saw(reply.headers.get("kiss-cluster", ""), offset)
-        if reply.status != 200 or not node:
-            self.core.skew = clock(reply.headers) or self.core.skew
-            raise refusal(reply.status, reply.headers, await reply.read())
+            offset = int(response.headers.get("kiss-offset", 0))
+            self.options.session.observe(response.headers.get("kiss-cluster", ""), offset)
+        if response.status != 200 or not node:
+            self.core.skew = clock_skew(response.headers) or self.core.skew
+            raise response_error(response.status, response.headers, await response.read())
         if self.options.only is None:
-            self.core.nodes.answered(e, reply.headers)
+            self.core.nodes.mark_up(e, response.headers)
 
-    def _level(self) -> Request:
-        """Return the request with how fresh its answer must be."""
+    def _with_consistency(self) -> Request:
+        """Return the request with the consistency parameters of a read."""
         r, linearizable = self.request, self.options.consistency == "linearizable"
-        if r.kind is not Kind.READ or not linearizable and not self.options.least():
+        if r.kind is not Kind.READ or not linearizable and not self.options.required_offset():
             return r
         query = {"wait_ms": str(STALE_WAIT_MS), **r.query}
         if linearizable:
             query["consistency"] = "linearizable"
         return replace(r, query=query)
 
-    def _own_headers(self) -> Dict[str, str]:
+    def _attempt_headers(self) -> Dict[str, str]:
         if self.request.kind is Kind.WRITE:
             return {"Idempotency-Key": self._key}
-        if self.request.kind is Kind.READ and self.options.least():
-            return {"Kiss-Min-Offset": str(self.options.least())}
+        if self.request.kind is Kind.READ and self.options.required_offset():
+            return {"Kiss-Min-Offset": str(self.options.required_offset())}
         return {}
 
     def pick(self, leader: bool) -> Tuple[Endpoint, bool]:
-        """Return the node for the next attempt, and whether it is known to work."""
+        """Return the endpoint for the next attempt, and whether it is healthy."""
         self.attempts += 1
         if self.options.only:
             return self.options.only, False
-        self.core.survey()
+        self.core.discover()
         untried = self._untried()
         return (untried[0], False) if untried else self.core.nodes.pick(leader)
 
-    def next(self, e: Endpoint, works: bool, error: Union[Error, OSError]) -> float:
-        """Return the pause before the next attempt, or raise the final error."""
+    def retry_delay(self, e: Endpoint, healthy: bool, error: Union[Error, OSError]) -> float:
+        """Return the delay before the next attempt, or raise the final error."""
         if isinstance(error, Error):
-            again = self._after_refusal(e, error)
+            retry = self._retry_response(e, error)
         else:
-            again = self._after_failure(e, error)
-        if again and not self.core.closed:
-            pause = self._pause(works)
-            if time.monotonic() + pause < self.deadline:
-                return pause
-        if self._unknown and (not isinstance(error, Error) or error.code in UNDECIDED):
+            retry = self._retry_failure(e, error)
+        if retry and not self.core.closed:
+            delay = self._backoff(healthy)
+            if time.monotonic() + delay < self.deadline:
+                return delay
+        if self._unknown and (not isinstance(error, Error) or error.code in INCONCLUSIVE):
             message = f"the write may have taken effect: {error}"
             raise UnknownOutcome("unknown_outcome", message) from error
         if isinstance(error, Error):
@@ -218,106 +228,108 @@ class Call:
         hint = "; `tls` says whom to trust" if _untrusted(error) else ""
         raise new_error("unreachable", f"{e.url}: {error}{hint}") from error
 
-    def _after_failure(self, e: Endpoint, error: OSError) -> bool:
-        """Report whether to go on after an attempt without an answer."""
+    def _retry_failure(self, e: Endpoint, error: OSError) -> bool:
+        """Report whether to retry after an attempt that got no response."""
         if not isinstance(error, NotConnected):
-            self._may_have_written()
-        if isinstance(error, Deadline):
+            self._mark_unknown()
+        if isinstance(error, DeadlineExceeded):
             return False
-        self._avoid(e, error)
+        self._mark_down(e, error)
         if _untrusted(error):
-            return self._another_works()
+            return self._can_fail_over()
         timed_out = isinstance(error.__cause__, (TimeoutError, socket.timeout))
-        if self._unreachable(e) and (len(self._silent) >= CONTACT_ATTEMPTS or timed_out):
+        if self._unreachable(e) and (len(self._unresponsive) >= MIN_CONTACT_ATTEMPTS or timed_out):
             return False
         return isinstance(error, NotConnected) or self.request.kind is not Kind.MANAGE
 
     def _unreachable(self, e: Endpoint) -> bool:
-        """Note that an endpoint has not answered, and report whether none ever has.
+        """Record that an endpoint did not respond, and report whether none ever has.
 
-        They are then more likely wrong than down.
+        In that case the endpoints are more likely misconfigured than down.
         """
-        if self.core.patient:
+        if self.core.wait_for_nodes:
             return False
-        self._silent.append(e)
-        return not self._untried() and not self.core.patient
+        self._unresponsive.append(e)
+        return not self._untried() and not self.core.wait_for_nodes
 
     def _untried(self) -> List[Endpoint]:
         """Return the endpoints that must still fail before the call gives up on reaching any."""
-        if not self._silent or self.options.only or self.core.patient:
+        if not self._unresponsive or self.options.only or self.core.wait_for_nodes:
             return []
-        return [e for e in self.core.nodes.others(self._silent[0]) if e not in self._silent]
+        others = self.core.nodes.others(self._unresponsive[0])
+        return [e for e in others if e not in self._unresponsive]
 
-    def _after_refusal(self, e: Endpoint, error: Error) -> bool:
-        """Report whether to go on after an answer that is an error."""
+    def _retry_response(self, e: Endpoint, error: Error) -> bool:
+        """Report whether to retry after an error response."""
         if error.code in ("no_leader", "stale_read"):
-            self._avoid(e, error)
+            self._mark_down(e, error)
             return True
         if error.code == "overloaded":
             return self._unknown or not self.request.tentative
         if error.code == "request_timeout":
             return True
         if error.code == "insufficient_storage":
-            return self.attempts < FULL_ATTEMPTS
+            return self.attempts < DISK_FULL_ATTEMPTS
         if error.code == "timeout":
-            self._may_have_written()
+            self._mark_unknown()
             return self.request.kind is not Kind.MANAGE
         if error.code == "internal":
-            self._may_have_written()
+            self._mark_unknown()
         if error.code == NOT_A_NODE:
-            self._avoid(e, error)
-            return self._another_works()
+            self._mark_down(e, error)
+            return self._can_fail_over()
         return error.code == "idempotency_expired" and self._rekey()
 
-    def _may_have_written(self) -> None:
+    def _mark_unknown(self) -> None:
         self._unknown = self._unknown or self.request.kind is not Kind.READ
 
     def _rekey(self) -> bool:
-        """Replace a key of our own that the cluster considers too old.
+        """Replace a generated idempotency key that the cluster refuses as expired.
 
-        The clock of this machine is behind then. Nothing may have been written with the old key.
+        The local clock is behind in that case. The key is replaced only if nothing can have been
+        written under it.
         """
-        skew = clock(self._headers)
+        skew = clock_skew(self._headers)
         if self._unknown or self._rekeyed or self.options.key or skew is None:
             return False
         self._rekeyed, self.core.skew, self._key = True, skew, new_key(skew)
         return True
 
-    def _avoid(self, e: Endpoint, error: Exception) -> None:
-        """Avoid a node until it is known to work."""
+    def _mark_down(self, e: Endpoint, error: Exception) -> None:
+        """Exclude a node from requests until a probe finds it healthy."""
         if self.options.only is None:
             log.info("%s failed: %s", e.url, error)
-            self.core.nodes.failed(e)
-            self.core.survey(now=True)
+            self.core.nodes.mark_down(e)
+            self.core.discover(now=True)
 
-    def _another_works(self) -> bool:
+    def _can_fail_over(self) -> bool:
         return self.options.only is None and self.core.nodes.pick(False)[1]
 
-    def _pause(self, worked: bool) -> float:
-        """Return the pause before the next attempt.
+    def _backoff(self, healthy: bool) -> float:
+        """Return the delay before the next attempt.
 
-        After the first failure, another node is tried at once.
+        The first failure of a healthy node is retried at once.
         """
         headers, self._headers = self._headers, {}
-        if self.attempts == 1 and worked:
+        if self.attempts == 1 and healthy:
             return 0
         after = headers.get("retry-after", "")
         if after.isdecimal() and int(after) > 0:
             return int(after) * random.uniform(1, 1.25)
-        pause = min(FIRST_PAUSE * 2.0 ** min(self.attempts - 1, 10), MAX_PAUSE)
-        return pause * random.uniform(0.5, 1.5)
+        delay = min(MIN_BACKOFF * 2.0 ** min(self.attempts - 1, 10), MAX_BACKOFF)
+        return delay * random.uniform(0.5, 1.5)
 
 
 def _untrusted(error: Exception) -> bool:
-    """Report whether a certificate will never be accepted."""
+    """Report whether certificate verification failed, which no retry can fix."""
     return isinstance(error.__cause__, ssl.SSLCertVerificationError)
 
 
 def new_key(skew: float) -> str:
-    """Return a UUIDv7 for a write.
+    """Return an idempotency key, a UUIDv7.
 
-    The nodes compare the time in it with that of forgotten keys, so it must be theirs: skew is
-    how far their clock is ahead.
+    The nodes compare its timestamp with that of the keys they have evicted, so it must follow their
+    clock, which is `skew` seconds ahead of the local one.
     """
     value = int((time.time() + skew) * 1000) << 80 | int.from_bytes(os.urandom(10), "big")
     value = value & ~(0xF << 76 | 0x3 << 62) | 0x7 << 76 | 0x2 << 62
@@ -325,8 +337,8 @@ def new_key(skew: float) -> str:
     return "-".join((text[:8], text[8:12], text[12:16], text[16:20], text[20:]))
 
 
-def refusal(status: int, headers: Mapping[str, str], body: bytes) -> Error:
-    """Return the error for an answer that is not a success."""
+def response_error(status: int, headers: Mapping[str, str], body: bytes) -> Error:
+    """Convert an unsuccessful response to an error."""
     try:
         data = json.loads(body)
         error = new_error(data["error"], data["message"])

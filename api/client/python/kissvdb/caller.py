@@ -1,4 +1,4 @@
-"""What the two kinds of clients differ in."""
+"""Base classes that run calls for the asyncio client and for the blocking one."""
 
 from __future__ import annotations
 
@@ -9,19 +9,19 @@ from .call import Call, Options
 from .core import Core
 from .http import split
 from .request import Request
-from .wire import iterate, run
+from .transport import iterate, run
 
 T = TypeVar("T")
 
 
 class AsyncCaller:
-    """Makes the calls of an asynchronous client."""
+    """Runs the calls of an asyncio client."""
 
     def __init__(self, core: Core, options: Options) -> None:
         self._core, self._options = core, options
 
     async def _do(self, request: Request) -> Any:
-        """Return the decoded answer to a request."""
+        """Send a request and return the decoded response."""
         return json.loads(await Call(self._core, self._options, request).read())
 
     async def _run(self, work: Coroutine[Any, Any, T]) -> T:
@@ -31,22 +31,22 @@ class AsyncCaller:
         return items
 
     def _lines(self, request: Request) -> AsyncIterator[Any]:
-        """Yield the answer to a request line by line, each decoded."""
+        """Send a request and yield each line of the response, decoded."""
         return self._each(_lines(Call(self._core, self._options, request)))
 
     def _parts(self, request: Request) -> AsyncIterator[bytes]:
-        """Yield the answer to a request as it arrives."""
+        """Send a request and yield the response as it arrives."""
         return self._each(Call(self._core, self._options, request).parts())
 
 
 class Caller:
-    """Makes the calls of a blocking client."""
+    """Runs the calls of a blocking client."""
 
     def __init__(self, core: Core, options: Options) -> None:
         self._core, self._options = core, options
 
     def _do(self, request: Request) -> Any:
-        """Return the decoded answer to a request."""
+        """Send a request and return the decoded response."""
         return json.loads(run(Call(self._core, self._options, request).read()))
 
     def _run(self, work: Coroutine[Any, Any, T]) -> T:
@@ -56,11 +56,11 @@ class Caller:
         return iterate(items)
 
     def _lines(self, request: Request) -> Iterator[Any]:
-        """Yield the answer to a request line by line, each decoded."""
+        """Send a request and yield each line of the response, decoded."""
         return self._each(_lines(Call(self._core, self._options, request)))
 
     def _parts(self, request: Request) -> Iterator[bytes]:
-        """Yield the answer to a request as it arrives."""
+        """Send a request and yield the response as it arrives."""
         return self._each(Call(self._core, self._options, request).parts())
 
 

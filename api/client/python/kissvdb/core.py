@@ -1,4 +1,4 @@
-"""The connections of a client, and its survey of the nodes."""
+"""The connection pool, health probes and node discovery."""
 
 from __future__ import annotations
 
@@ -11,32 +11,31 @@ from email.utils import parsedate_to_datetime
 from typing import Callable, Dict, List, Mapping, Optional, Set, Tuple, Union
 from urllib.parse import urlencode
 
-from .http import Address, Connection, Ended, Reply
+from .http import Address, Connection, Response, UnexpectedEOF
 from .nodes import Endpoint, Nodes
 from .request import Kind, Request
-from .wire import Net
+from .transport import Net
 
 CONNECT_TIMEOUT = 5.0
 IDLE_CONNECTIONS = 64  # per node
 
-PATIENCE = 0.5  # after which a slow call checks whether its node still works
-MORE_PATIENCE = 5.0  # the same for a call that cannot simply be repeated, and for streams
+CHECK_INTERVAL = 0.5  # how often the node of a pending request is probed
+LONG_CHECK_INTERVAL = 5.0  # the same for streams, and for calls that cannot be retried
 
-SURVEY_EVERY = 30.0  # if all nodes work
-SURVEY_SOON, SURVEY_LATE = 0.1, 5.0  # if one has failed or there is no leader; doubled each time
-SURVEY_TIMEOUT = 5.0  # the node asks the others before it answers
-SURVEY_MOST = 15.0  # after which one that has not ended is lost, such as by a fork
-READY_TIMEOUT = 1.5  # a node needs a second to notice that it is isolated
-READY_FOR = 0.25  # how long the result counts
+DISCOVERY_INTERVAL = 30.0  # while all nodes are healthy
+DISCOVERY_MIN_BACKOFF, DISCOVERY_MAX_BACKOFF = 0.1, 5.0  # after a failure, or without a leader
+DISCOVERY_TIMEOUT = 5.0  # the node queries its peers before it responds
+DISCOVERY_LEASE = 15.0  # after which an unfinished round counts as lost, for example to a fork
+PROBE_TIMEOUT = 1.5  # a node needs a second to notice that it is isolated
+PROBE_TTL = 0.25  # how long a successful probe is reused
 
-
-# How a request ends if the node has closed the connection meanwhile.
-LOST = (Ended, ConnectionResetError, ConnectionAbortedError, BrokenPipeError)
+# Errors of a request on an idle connection that the node has closed.
+STALE_CONNECTION = (UnexpectedEOF, ConnectionResetError, ConnectionAbortedError, BrokenPipeError)
 
 
 @dataclass
-class Answer:
-    """A complete answer of a node."""
+class BufferedResponse:
+    """A response whose body has been read."""
 
     status: int
     headers: Dict[str, str]
@@ -47,38 +46,38 @@ class NotConnected(ConnectionError):
     """The request was certainly not sent."""
 
 
-class Deadline(ConnectionError):
-    """The time of the call is over."""
+class DeadlineExceeded(ConnectionError):
+    """The deadline of the call has passed."""
 
 
 @dataclass
-class Watch:
-    """Ends a request at the deadline, or once only other nodes work."""
+class Watchdog:
+    """Aborts a request at its deadline, or when its node is unhealthy and another is healthy."""
 
     core: Core
-    endpoint: Optional[Endpoint]  #: None = there is no other node to ask
+    endpoint: Optional[Endpoint]  #: None = no node to fail over to
     deadline: float
-    every: float = PATIENCE  #: how long a silence may be before the node is checked
-    most: float = float("inf")  #: how long a silence may be
+    interval: float = CHECK_INTERVAL  #: idle time after which the node is probed
+    max_idle: float = float("inf")  #: idle time after which the request fails
 
-    def within(self, seconds: float) -> float:
-        """Return a timeout that ends at the deadline at the latest."""
+    def capped(self, seconds: float) -> float:
+        """Return `seconds`, capped at the time left until the deadline."""
         return min(seconds, max(self.deadline - time.monotonic(), 0.001))
 
-    def patience(self) -> float:
-        return self.within(self.every)
+    def timeout(self) -> float:
+        return self.capped(self.interval)
 
-    async def silent(self, seconds: float) -> None:
+    async def on_idle(self, seconds: float) -> None:
         if time.monotonic() >= self.deadline:
-            raise Deadline("there was no answer in time")
-        if seconds > self.most:
+            raise DeadlineExceeded("there was no answer in time")
+        if seconds > self.max_idle:
             raise ConnectionError("the stream was silent for too long")
-        if self.endpoint and await self.core.better_than(self.endpoint, self):
+        if self.endpoint and await self.core.should_fail_over(self.endpoint, self):
             raise ConnectionError("the node no longer works, another does")
 
 
 class Core:
-    """What the clients of one cluster share: connections, and what is known about the nodes."""
+    """The state shared by a client and those derived from it: connections and endpoints."""
 
     def __init__(
         self,
@@ -86,29 +85,29 @@ class Core:
         urls: List[str],
         api_key: Union[str, Callable[[], str]],
         tls: Optional[ssl.SSLContext],
-        patient: bool = False,
+        wait_for_nodes: bool = False,
     ) -> None:
         self.net = net
         self.nodes = Nodes(urls)
-        self.skew = 0.0  #: how far the clock of the nodes is ahead
+        self.skew = 0.0  #: how far the nodes' clock is ahead of the local one
         self.closed = False
-        self.patient = patient  #: calls wait for nodes; set once an endpoint has answered
+        self.wait_for_nodes = wait_for_nodes  #: also set once an endpoint has responded
         self.api_key = api_key
         self._tls = tls
         self._idle: Dict[Address, List[Connection]] = {}
         self._busy: Set[Connection] = set()
-        self._survey_at = 0.0  # when the next one is due
-        self._survey_until = 0.0  # one runs until then at most; 0 = none does
-        self._survey_pause = SURVEY_SOON
+        self._discovery_at = 0.0  # when the next round is due
+        self._discovery_until = 0.0  # when the lease of the running round ends; 0 = none is running
+        self._discovery_backoff = DISCOVERY_MIN_BACKOFF
 
     def close(self) -> None:
         self.closed = True
         self.net.close()
         for connection in list(self._busy):
-            connection.wire.interrupt()
-        for idle in list(self._idle.values()):  # a survey may go on in its thread
+            connection.transport.interrupt()
+        for idle in list(self._idle.values()):  # a copy: discovery may run in its thread
             while idle:
-                idle.pop().wire.close()
+                idle.pop().transport.close()
 
     def credential(self) -> str:
         """Return the API key or token for the next request."""
@@ -116,39 +115,41 @@ class Core:
 
     # Connections
 
-    async def _connect(self, e: Endpoint, fresh: bool, watch: Watch) -> Tuple[Connection, bool]:
-        """Return a connection, and whether it was used before."""
+    async def _connect(
+        self, e: Endpoint, fresh: bool, watchdog: Watchdog
+    ) -> Tuple[Connection, bool]:
+        """Return a connection, and whether it comes from the pool."""
         address = (e.host, e.port, e.encrypted)
         idle = [] if fresh else self._idle.get(address, [])
-        with suppress(IndexError):  # there is none left
+        with suppress(IndexError):  # the pool is empty
             while True:
                 connection = idle.pop()
-                if connection.wire.usable():
+                if connection.transport.usable():
                     return connection, True
-                connection.wire.close()
+                connection.transport.close()
         if e.encrypted and self._tls is None:
             self._tls = ssl.create_default_context()
-        wire = await self.net.connect(
-            e.host, e.port, self._tls if e.encrypted else None, watch.within(CONNECT_TIMEOUT)
+        transport = await self.net.connect(
+            e.host, e.port, self._tls if e.encrypted else None, watchdog.capped(CONNECT_TIMEOUT)
         )
-        return Connection(wire, address), False
+        return Connection(transport, address), False
 
     def release(self, connection: Connection) -> None:
-        """Keep a connection for the next request, if its answer was read to the end."""
+        """Return a connection to the pool if its response was read completely, or close it."""
         self._busy.discard(connection)
         idle = self._idle.setdefault(connection.address, [])
         if connection.idle and not self.closed and len(idle) < IDLE_CONNECTIONS:
             idle.append(connection)
         else:
-            connection.wire.close()
+            connection.transport.close()
 
     async def open(
-        self, e: Endpoint, r: Request, headers: Mapping[str, str], watch: Watch
-    ) -> Reply:
-        """Send a request to a node, and return the answer to be read.
+        self, e: Endpoint, r: Request, headers: Mapping[str, str], watchdog: Watchdog
+    ) -> Response:
+        """Send a request to a node, and return the response with its body unread.
 
-        Its connection must be released. An OSError means that there is no answer, not that the
-        request had no effect; NotConnected does.
+        The caller must release its connection. NotConnected means that the request had no effect;
+        any other OSError means only that there is no response.
         """
         request = self._encode(e, r, headers)
         sent = False
@@ -156,24 +157,24 @@ class Core:
             if self.closed:
                 raise NotConnected("the client is closed")
             try:
-                connection, used = await self._connect(e, r.kind is Kind.MANAGE or sent, watch)
+                connection, reused = await self._connect(e, r.kind is Kind.MANAGE or sent, watchdog)
             except OSError as error:
                 raise (ConnectionError if sent else NotConnected)(str(error)) from error
             self._busy.add(connection)
             try:
-                reply = await connection.ask(request, watch)
-                self.patient = True
-                return reply
+                response = await connection.round_trip(request, watchdog)
+                self.wait_for_nodes = True
+                return response
             except BaseException as error:
                 self.release(connection)
-                if not (used and isinstance(error, LOST)) or connection.heard:
+                if not (reused and isinstance(error, STALE_CONNECTION)) or connection.received:
                     raise
-            sent = True  # and lost: the node closes idle connections
+            sent = True  # the node had closed the idle connection; retry on a new one
 
     def _encode(self, e: Endpoint, r: Request, headers: Mapping[str, str]) -> bytes:
         target = e.path + r.path + ("?" + urlencode(r.query) if r.query else "")
         lines = [f"{r.method} {target} HTTP/1.1", f"Host: {e.authority}"]
-        # A learned URL may be that of another server: it must prove itself without the key.
+        # A discovered URL may lead to some other server, so its probe carries no credential.
         credential = self.credential() if r.credential is None else r.credential
         if credential and (e.configured or r.path != "/readyz"):
             lines.append(f"Authorization: Bearer {credential}")
@@ -189,87 +190,87 @@ class Core:
         return ("\r\n".join(lines) + "\r\n\r\n").encode() + (r.body or b"")
 
     async def exchange(
-        self, e: Endpoint, r: Request, headers: Mapping[str, str], watch: Watch
-    ) -> Answer:
-        """Send a request to a node and read the whole answer."""
-        reply = await self.open(e, r, headers, watch)
+        self, e: Endpoint, r: Request, headers: Mapping[str, str], watchdog: Watchdog
+    ) -> BufferedResponse:
+        """Send a request to a node and read the whole response."""
+        response = await self.open(e, r, headers, watchdog)
         try:
-            return Answer(reply.status, reply.headers, await reply.read())
+            return BufferedResponse(response.status, response.headers, await response.read())
         finally:
-            self.release(reply.connection)
+            self.release(response.connection)
 
     # Nodes
 
-    async def ready(self, e: Endpoint, timeout: float = READY_TIMEOUT) -> bool:
-        """Ask a node whether it should receive requests."""
-        if time.monotonic() - e.ready_at < READY_FOR and e.ready_at:
+    async def probe(self, e: Endpoint, timeout: float = PROBE_TIMEOUT) -> bool:
+        """Report whether a node is ready for requests."""
+        if time.monotonic() - e.ready_at < PROBE_TTL and e.ready_at:
             return True
-        watch = Watch(self, None, time.monotonic() + timeout)
+        watchdog = Watchdog(self, None, time.monotonic() + timeout)
         try:
-            answer = await self.exchange(e, Request("GET", "/readyz"), {}, watch)
+            response = await self.exchange(e, Request("GET", "/readyz"), {}, watchdog)
         except (OSError, ValueError):
             return False
-        if answer.status != 200 or not self.nodes.answered(e, answer.headers):
+        if response.status != 200 or not self.nodes.mark_up(e, response.headers):
             return False
         e.ready_at = time.monotonic()
         return True
 
-    async def better_than(self, e: Endpoint, watch: Watch) -> bool:
-        """Report whether a node does not work, or not in time, and another does."""
-        if await self.ready(e, min(watch.patience(), READY_TIMEOUT)):
+    async def should_fail_over(self, e: Endpoint, watchdog: Watchdog) -> bool:
+        """Report whether a node fails a probe, or is slow to answer it, while another is ready."""
+        if await self.probe(e, min(watchdog.timeout(), PROBE_TIMEOUT)):
             return False
         for other in self.nodes.others(e):
-            if await self.ready(other, watch.within(READY_TIMEOUT)):
+            if await self.probe(other, watchdog.capped(PROBE_TIMEOUT)):
                 return True
         return False
 
-    def survey(self, now: bool = False) -> None:
-        """Find out in the background which nodes work and who leads, if it is time for that."""
+    def discover(self, now: bool = False) -> None:
+        """Start a round of discovery in the background, if one is due or `now` is set."""
         at = time.monotonic()
         if now:
-            self._survey_pause, self._survey_at = SURVEY_SOON, at
-        if at >= max(self._survey_at, self._survey_until) and not self.closed:
-            self._survey_until = at + SURVEY_MOST
-            self.net.spawn(self._survey())
+            self._discovery_backoff, self._discovery_at = DISCOVERY_MIN_BACKOFF, at
+        if at >= max(self._discovery_at, self._discovery_until) and not self.closed:
+            self._discovery_until = at + DISCOVERY_LEASE
+            self.net.spawn(self._discover())
 
-    async def _survey(self) -> None:
+    async def _discover(self) -> None:
         try:
-            await self._verify()
-            whole = await self._learn()
-            await self._verify()  # whom it has just learned about
+            await self._probe_unverified()
+            healthy = await self._refresh_members()
+            await self._probe_unverified()  # the members just discovered
         finally:
-            self._survey_until = 0.0
-        if whole and not self.nodes.unverified():
-            self._survey_pause, pause = SURVEY_SOON, SURVEY_EVERY
+            self._discovery_until = 0.0
+        if healthy and not self.nodes.unverified():
+            self._discovery_backoff, delay = DISCOVERY_MIN_BACKOFF, DISCOVERY_INTERVAL
         else:
-            pause = self._survey_pause
-            self._survey_pause = min(2 * pause, SURVEY_LATE)
-        self._survey_at = time.monotonic() + pause
+            delay = self._discovery_backoff
+            self._discovery_backoff = min(2 * delay, DISCOVERY_MAX_BACKOFF)
+        self._discovery_at = time.monotonic() + delay
 
-    async def _verify(self) -> None:
+    async def _probe_unverified(self) -> None:
         for e in self.nodes.unverified():
-            await self.ready(e)
+            await self.probe(e)
 
-    async def _learn(self) -> bool:
-        """Ask a working node about the cluster, and report whether all of it works."""
-        e, works = self.nodes.pick(False)
-        if not works:
+    async def _refresh_members(self) -> bool:
+        """Fetch the membership from a healthy node, and report whether the cluster is healthy."""
+        e, healthy = self.nodes.pick(False)
+        if not healthy:
             return False
-        watch = Watch(self, None, time.monotonic() + SURVEY_TIMEOUT)
+        watchdog = Watchdog(self, None, time.monotonic() + DISCOVERY_TIMEOUT)
         try:
-            answer = await self.exchange(e, Request("GET", "/v1/cluster"), {}, watch)
-            if answer.status != 200:
-                return answer.status == 403  # for a token that may not learn about the cluster
-            self.skew = clock(answer.headers) or self.skew
-            view = json.loads(answer.body)
-            self.nodes.learn(view)
+            response = await self.exchange(e, Request("GET", "/v1/cluster"), {}, watchdog)
+            if response.status != 200:
+                return response.status == 403  # the token may not read the membership
+            self.skew = clock_skew(response.headers) or self.skew
+            view = json.loads(response.body)
+            self.nodes.update(view)
             return bool(view["leader"]) and all(m["reachable"] for m in view["members"])
         except (OSError, ValueError, KeyError):
             return False
 
 
-def clock(headers: Mapping[str, str]) -> Optional[float]:
-    """Return how far the clock of the sender is ahead."""
+def clock_skew(headers: Mapping[str, str]) -> Optional[float]:
+    """Return how far the sender's clock is ahead, according to the Date header."""
     try:
         return parsedate_to_datetime(headers["date"]).timestamp() - time.time()
     except (KeyError, ValueError, TypeError):

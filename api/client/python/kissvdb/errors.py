@@ -1,4 +1,4 @@
-"""The errors of a client."""
+"""Exceptions."""
 
 from __future__ import annotations
 
@@ -6,19 +6,18 @@ from typing import Dict, Optional, Type
 
 
 class Error(Exception):
-    """An operation has failed. The subclasses say what to do about it."""
+    """The base class of the client's errors. Subclasses group the codes by how to handle them."""
 
     def __init__(self, code: str, message: str) -> None:
         super().__init__(code, message)
-        self.code = code  #: the exact reason, one of those in docs/HTTP.md
+        self.code = code  #: one of the codes in docs/HTTP.md
         self.message = message
-        self.status = 0  #: of HTTP; 0 = no node has answered
-        self.operation: Optional[
-            int
-        ] = None  #: index of the refused operation of a transaction or batch
+        self.status = 0  #: HTTP status; 0 = no response
+        #: index of the refused operation of a transaction or batch
+        self.operation: Optional[int] = None
         self.offset = 0  #: the offset that the error reflects, if it depends on the data
-        self.node = ""  #: id of the node that answered
-        self.leader = ""  #: URL of the leader, if this would help and is known
+        self.node = ""  #: id of the node that responded
+        self.leader = ""  #: URL of the leader, if relevant and known
         self.request_id = ""  #: id of the request in the node's log
 
     def __str__(self) -> str:
@@ -26,29 +25,30 @@ class Error(Exception):
 
 
 class InvalidRequest(Error):
-    """The request can never be accepted as it is."""
+    """The request is invalid, and retrying it unchanged cannot succeed."""
 
 
 class AccessDenied(Error):
-    """The API key or token is missing, wrong or expired, or does not give access to this."""
+    """The API key or token is missing, wrong or expired, or does not grant this access."""
 
 
 class NotFound(Error):
-    """Nothing has this name."""
+    """The item or collection does not exist."""
 
 
 class Conflict(Error):
-    """The key is not at the expected revision, or the name is taken."""
+    """The key is not at the expected revision, or the name or id is in use."""
 
 
 class Unavailable(Error):
-    """No node could do it in time. Nothing was written."""
+    """No node could serve the request in time. Nothing was written."""
 
 
 class UnknownOutcome(Error):
-    """A write has ended without an answer, so it may have taken effect.
+    """A write got no response and may have taken effect.
 
-    To find out, repeat it with the same `using(key=...)`. It never takes effect twice.
+    If it was made with `using(key=...)`, repeat it with the same key to learn the outcome. It never
+    takes effect twice.
     """
 
 

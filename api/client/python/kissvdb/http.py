@@ -1,4 +1,4 @@
-"""HTTP/1.1 over a wire, as much of it as nodes and proxies speak.
+"""The subset of HTTP/1.1 that nodes and proxies use.
 
 The standard library has no HTTP client for asyncio, so both clients use this one.
 """
@@ -20,7 +20,7 @@ from typing import (
     Union,
 )
 
-from .wire import Silent, Wire
+from .transport import IOTimeout, Transport
 
 T = TypeVar("T")
 
@@ -30,8 +30,8 @@ MAX_HEAD = 1 << 18
 Address = Tuple[str, int, bool]  # host, port, encrypted
 
 
-class Ended(ConnectionError):
-    """The connection was closed before the end of the answer."""
+class UnexpectedEOF(ConnectionError):
+    """The connection was closed before the end of the response."""
 
 
 def number(text: Union[str, bytes], base: int = 10) -> int:
@@ -41,18 +41,18 @@ def number(text: Union[str, bytes], base: int = 10) -> int:
         raise ConnectionError(f"the answer is not HTTP: {text!r}") from None
 
 
-class Watch(Protocol):
-    """Decides how long to wait for the other end."""
+class Watchdog(Protocol):
+    """Decides how long to wait for the peer."""
 
-    def patience(self) -> float:
-        """Return after how many seconds of silence to look at the matter."""
+    def timeout(self) -> float:
+        """Return the timeout of the next send or receive, in seconds."""
 
-    async def silent(self, seconds: float) -> None:
-        """Raise an OSError to give up after this silence; else go on waiting."""
+    async def on_idle(self, seconds: float) -> None:
+        """Handle `seconds` without progress: raise an OSError to give up, or return to wait on."""
 
 
-class Reply:
-    """An answer, whose body is still to be read."""
+class Response:
+    """A response whose body has not been read."""
 
     def __init__(self, connection: Connection, status: int, headers: Dict[str, str]) -> None:
         self.connection = connection
@@ -86,36 +86,36 @@ class Reply:
 
 
 async def split(parts: AsyncGenerator[bytes, None]) -> AsyncGenerator[bytes, None]:
-    """Yield the lines of a body without their ends. An incomplete last one is dropped."""
-    begun = bytearray()
+    """Yield the lines of a body without terminators. An incomplete last line is dropped."""
+    buffer = bytearray()
     async for part in parts:
-        begun += part
+        buffer += part
         if b"\n" in part:
-            *lines, last = bytes(begun).split(b"\n")
-            begun = bytearray(last)
+            *lines, last = bytes(buffer).split(b"\n")
+            buffer = bytearray(last)
             for line in lines:
                 yield line.rstrip(b"\r")
 
 
 class Connection:
-    """A connection that takes one request after the other."""
+    """A persistent connection that carries one request at a time."""
 
-    def __init__(self, wire: Wire, address: Address) -> None:
-        self.wire = wire
+    def __init__(self, transport: Transport, address: Address) -> None:
+        self.transport = transport
         self.address = address
-        self.idle = False  #: the last answer was read to its end
-        self.heard = False  #: there was an answer to this request, or a part of it
-        self.watch: Optional[Watch] = None  #: over the answer
+        self.idle = False  #: the last response was read completely
+        self.received = False  #: some bytes of the current response have arrived
+        self.watchdog: Optional[Watchdog] = None  #: of the current request
         self._buffer = bytearray()
 
-    async def ask(self, request: bytes, watch: Watch) -> Reply:
-        """Send a request, and return the answer once its head is there."""
-        self.idle, self.heard, self.watch = False, False, watch
+    async def round_trip(self, request: bytes, watchdog: Watchdog) -> Response:
+        """Send a request, and return the response once its header has arrived."""
+        self.idle, self.received, self.watchdog = False, False, watchdog
         rest = memoryview(request)
-        # A node that refuses a body closes the connection, after its answer.
+        # A node that refuses a body responds and then closes the connection.
         with suppress(BrokenPipeError, ConnectionResetError, ConnectionAbortedError):
             while rest:
-                sent = await self._watched(partial(self.wire.send, rest[:SEND_SIZE]))
+                sent = await self._watched(partial(self.transport.send, rest[:SEND_SIZE]))
                 rest = rest[sent:]
         while True:
             version, _, status = (await self.line()).decode("latin-1").partition(" ")
@@ -128,11 +128,11 @@ class Connection:
                     break
                 name, _, value = line.partition(":")
                 headers[name.lower()] = value.strip()
-            if not status.startswith("1"):  # which announces the answer
-                return Reply(self, number(status[:3]), headers)
+            if not status.startswith("1"):  # skip informational responses
+                return Response(self, number(status[:3]), headers)
 
     async def line(self) -> bytes:
-        """Return a line without its end."""
+        """Return the next line without its terminator."""
         while True:
             end = self._buffer.find(b"\n")
             if end >= 0:
@@ -141,13 +141,13 @@ class Connection:
                 return line.rstrip(b"\r")
             if len(self._buffer) > MAX_HEAD:
                 raise ConnectionError("the head of the answer is too long")
-            self._buffer += await self._more()
+            self._buffer += await self._receive()
 
     async def exactly(self, size: int) -> AsyncGenerator[bytes, None]:
-        """Yield the next bytes, of which there are size."""
+        """Yield the next `size` bytes."""
         while size > 0:
             if not self._buffer:
-                self._buffer += await self._more()
+                self._buffer += await self._receive()
             part = bytes(self._buffer[:size])
             del self._buffer[:size]
             size -= len(part)
@@ -159,24 +159,24 @@ class Connection:
             yield bytes(self._buffer)
         while True:
             try:
-                part = await self._more()
-            except Ended:
+                part = await self._receive()
+            except UnexpectedEOF:
                 return
             yield part
 
-    async def _more(self) -> bytes:
-        part = await self._watched(self.wire.receive)
+    async def _receive(self) -> bytes:
+        part = await self._watched(self.transport.receive)
         if not part:
-            raise Ended("the connection was closed before the end of the answer")
-        self.heard = True
+            raise UnexpectedEOF("the connection was closed before the end of the answer")
+        self.received = True
         return part
 
     async def _watched(self, transfer: Callable[[float], Awaitable[T]]) -> T:
-        """Repeat a transfer while it times out, until the watch gives up."""
-        assert self.watch is not None
+        """Retry a send or receive after each timeout, until the watchdog gives up."""
+        assert self.watchdog is not None
         since = time.monotonic()
         while True:
             try:
-                return await transfer(self.watch.patience())
-            except Silent:
-                await self.watch.silent(time.monotonic() - since)
+                return await transfer(self.watchdog.timeout())
+            except IOTimeout:
+                await self.watchdog.on_idle(time.monotonic() - since)

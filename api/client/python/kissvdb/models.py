@@ -1,4 +1,4 @@
-"""The data that operations take and return."""
+"""Argument and result types, and their JSON forms."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ that SQLite's date functions read, a Decimal or UUID as its text.
 """
 
 TTL = Union[float, timedelta]
-"""How long something is kept: seconds, or a timedelta."""
+"""A time to live: seconds, or a timedelta."""
 
 
 @dataclass(frozen=True)
@@ -69,7 +69,7 @@ class Point:
     vector: Iterable[float]
     meta: Any = None
     ttl: Optional[TTL] = None  #: for a write
-    expires: Optional[datetime] = None  #: after reading; None = never
+    expires: Optional[datetime] = None  #: set when read; None = never
 
 
 @dataclass(frozen=True)
@@ -83,19 +83,19 @@ class Hit:
 
 @dataclass(frozen=True)
 class Collection:
-    """A collection of vectors, as a node has it."""
+    """A collection of vectors, as seen by one node."""
 
     name: str
     dim: int
     metric: str
     count: int
-    deleted: int  #: deleted vectors that still use space, until a vacuum
-    unindexed: int  #: vectors that are in no graph of this node yet
-    memory: int = 0  #: bytes that the collection takes on this node, about
+    deleted: int  #: deleted vectors that occupy space until the next vacuum
+    unindexed: int  #: vectors that this node has not yet added to a graph index
+    memory: int = 0  #: approximate bytes of memory used on this node
 
 
 class Rows(List[Dict[str, Any]]):
-    """The rows of a query, each by column name. Of columns with the same name, the last counts."""
+    """The rows of a query, as dicts by column name. Of columns with one name, the last wins."""
 
     def __init__(self, rows: Iterable[Dict[str, Any]] = (), columns: Iterable[str] = ()) -> None:
         super().__init__(rows)
@@ -113,7 +113,7 @@ class Result:
 
 @dataclass(frozen=True)
 class Member:
-    """A node of the cluster. What follows `reachable` is only known if it is."""
+    """A node of the cluster. The fields after `reachable` are set only if it is reachable."""
 
     id: str
     url: str = ""
@@ -124,16 +124,16 @@ class Member:
     applied_offset: int = 0
     lag: int = 0  #: offsets behind the leader
     version: str = ""
-    warnings: List[Dict[str, str]] = field(default_factory=list)  #: what an operator should look at
+    warnings: List[Dict[str, str]] = field(default_factory=list)  #: for the operator
 
 
 @dataclass(frozen=True)
 class Cluster:
-    """What a node knows about the cluster."""
+    """One node's view of the cluster."""
 
     id: str
-    node: str  #: the node that has answered
-    leader: Optional[str]  #: id of a member
+    node: str  #: id of the node that responded
+    leader: Optional[str]  #: member id; None = unknown
     term: int
     members: List[Member]
 
@@ -142,20 +142,20 @@ class Cluster:
 class Event:
     """A change of the store. docs/STREAM.md lists the types and their data.
 
-    Beside those, `gap` means that the events up to `offset` are no longer available, and
-    `snapshot` that all items follow: forget what you have. `progress` comes after the last
-    of them.
+    There are also three markers. `gap` reports that the events up to `offset` are no longer
+    retained. `snapshot` starts a snapshot: discard your state, the current items follow. `progress`
+    reports the position of the stream, and ends a snapshot.
     """
 
     type: str
-    offset: int  #: its position in the stream: store it, and continue after it
+    offset: int  #: position in the stream; pass it as `after` to resume
     data: Dict[str, Any]
-    time: Optional[datetime] = None  #: by the clock of the store
+    time: Optional[datetime] = None  #: by the store's clock
     tx: Optional[Tuple[int, int]] = None  #: first and last offset of its transaction
 
     @property
     def key(self) -> str:
-        """The key; of a document doc:COLLECTION:ID."""
+        """The key; for a document, doc:COLLECTION:ID."""
         return str(self.data.get("key", ""))
 
     @property
@@ -176,18 +176,18 @@ class Event:
 
 @dataclass
 class View:
-    """A part of the store as it is at an offset."""
+    """The state of the selected items at one offset."""
 
     offset: int
     items: Dict[str, Event]  #: keys and documents, by key
     vectors: Dict[Tuple[str, str], Event]  #: by collection and id
-    change: Event  #: the newest change; of type snapshot if everything was read again
-    changes: List[Event] = field(default_factory=list)  #: all since the previous round
+    change: Event  #: the latest change; of type snapshot after a reload
+    changes: List[Event] = field(default_factory=list)  #: all since the previous iteration
 
 
 def encode(value: Any) -> bytes:
     """Return a value as JSON, in which a Decimal is a number with all its digits."""
-    decimals: Dict[str, str] = {}  # by the strings that stand for them
+    decimals: Dict[str, str] = {}  # by placeholder
 
     def default(other: Any) -> str:
         if not isinstance(other, Decimal):
@@ -216,7 +216,7 @@ def exact_fraction(text: str) -> Union[float, Decimal]:
     return Decimal(text) if too_long or math.isinf(float(text)) else float(text)
 
 
-def given(**members: Any) -> Dict[str, Any]:
+def omit_none(**members: Any) -> Dict[str, Any]:
     """Return the members that are not None."""
     return {name: value for name, value in members.items() if value is not None}
 
@@ -228,7 +228,7 @@ def milliseconds(ttl: Optional[TTL]) -> Optional[int]:
     return max(round(seconds * 1000), 0)
 
 
-def moment(ms: Optional[int]) -> Optional[datetime]:
+def from_unix_ms(ms: Optional[int]) -> Optional[datetime]:
     if ms is None:
         return None
     try:
@@ -237,7 +237,7 @@ def moment(ms: Optional[int]) -> Optional[datetime]:
         return datetime.max.replace(tzinfo=timezone.utc)
 
 
-def floats(vector: Iterable[float]) -> str:
+def encode_vector(vector: Iterable[float]) -> str:
     """Return a vector in base64, which is exact and takes a third of the space."""
     values = array("f", vector)
     if sys.byteorder == "big":
@@ -246,7 +246,7 @@ def floats(vector: Iterable[float]) -> str:
 
 
 def put_options(ttl: Optional[TTL], if_revision: Optional[int], keep_ttl: bool) -> Dict[str, Any]:
-    return given(ttl_ms=milliseconds(ttl), if_revision=if_revision, keep_ttl=keep_ttl or None)
+    return omit_none(ttl_ms=milliseconds(ttl), if_revision=if_revision, keep_ttl=keep_ttl or None)
 
 
 def put_operation(p: Put) -> Dict[str, Any]:
@@ -254,7 +254,8 @@ def put_operation(p: Put) -> Dict[str, Any]:
 
 
 def point(p: Point) -> Dict[str, Any]:
-    return given(id=p.id, vector_b64=floats(p.vector), meta=p.meta, ttl_ms=milliseconds(p.ttl))
+    vector = encode_vector(p.vector)
+    return omit_none(id=p.id, vector_b64=vector, meta=p.meta, ttl_ms=milliseconds(p.ttl))
 
 
 def statement(sql: str, params: Params) -> Dict[str, Any]:
@@ -283,22 +284,23 @@ def read_row(columns: Sequence[str], values: Sequence[Any]) -> Dict[str, Any]:
 
 
 def read_item(data: Dict[str, Any], value: Any = None) -> Item:
-    expires = moment(data["expires_at_ms"])
+    expires = from_unix_ms(data["expires_at_ms"])
     return Item(data["key"], data.get("value", value), data["revision"], expires)
 
 
-def read_refusal(result: Dict[str, Any]) -> Optional[Error]:
-    """Return why a part of a batch was refused; None = it was not."""
+def read_error(result: Dict[str, Any]) -> Optional[Error]:
+    """Return the error of one operation of a batch, or None if it succeeded."""
     error = result.get("error")
     return new_error(error["error"], error["message"]) if error else None
 
 
 def read_document(data: Dict[str, Any]) -> Document:
-    return Document(data["id"], data["doc"], data["revision"], moment(data.get("expires_at_ms")))
+    expires = from_unix_ms(data.get("expires_at_ms"))
+    return Document(data["id"], data["doc"], data["revision"], expires)
 
 
 def read_point(data: Dict[str, Any]) -> Point:
-    expires = moment(data.get("expires_at_ms"))
+    expires = from_unix_ms(data.get("expires_at_ms"))
     return Point(data["id"], data["vector"], data["meta"], expires=expires)
 
 
@@ -307,7 +309,7 @@ def read_hits(data: Dict[str, Any]) -> List[Hit]:
 
 
 def read_collection(data: Dict[str, Any]) -> Collection:
-    """Return a collection from its form in a list or alone."""
+    """Decode the description of a collection or an element of the list, whose names differ."""
     return Collection(
         name=data["collection"],
         dim=data["dim"],
@@ -320,7 +322,7 @@ def read_collection(data: Dict[str, Any]) -> Collection:
 
 
 def read_rows(data: Dict[str, Any]) -> Rows:
-    """Return the rows of an answer, which are arrays if it has columns."""
+    """Decode the rows of a result, which are arrays if it lists its columns."""
     columns, rows = data.get("columns"), data.get("rows", [])
     return Rows((read_row(columns, row) for row in rows) if columns else rows, columns or [])
 

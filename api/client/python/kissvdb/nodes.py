@@ -1,4 +1,4 @@
-"""What a client knows about the nodes of the cluster."""
+"""The endpoints of the cluster and their health."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from urllib.parse import urlsplit
 
 
 class Endpoint:
-    """A URL of a node."""
+    """A URL at which a node may be reached."""
 
     def __init__(self, url: str, member: str = "") -> None:
         try:
@@ -25,14 +25,14 @@ class Endpoint:
         self.host, self.port = parts.hostname, port or (443 if self.encrypted else 80)
         self.authority, self.path = parts.netloc, parts.path.rstrip("/")
 
-        self.member = member  #: its id; empty = it has not answered yet
-        self.configured = not member  #: by the user; others must prove which member they are
-        self.down = not self.configured  #: it has failed, or is not known to work yet
-        self.ready_at = 0.0  #: when it was last ready; 0 = never
+        self.member = member  #: member id; empty = no response yet
+        self.configured = not member  #: by the user; a discovered one must prove its identity
+        self.down = not self.configured  #: failed, or not yet probed
+        self.ready_at = 0.0  #: time of the last successful probe; 0 = never
 
 
 class Nodes:
-    """All known endpoints. It may be used by several threads."""
+    """All known endpoints. It is thread-safe."""
 
     def __init__(self, urls: Iterable[str]) -> None:
         self._lock = threading.Lock()
@@ -44,10 +44,10 @@ class Nodes:
             raise ValueError("there are no endpoints")
 
     def pick(self, leader: bool) -> Tuple[Endpoint, bool]:
-        """Return the endpoint for a request, and whether it is known to work.
+        """Return the endpoint for a request, and whether it is healthy.
 
-        This is the leader, if wanted and known, or the next one that works. If none does, it
-        is any that was configured or has worked.
+        This is the leader, if requested and known, or else the next healthy endpoint. If none is
+        healthy, it is one that is configured or has passed a probe.
         """
         with self._lock:
             if leader and self._leader:
@@ -61,11 +61,11 @@ class Nodes:
                     return e, True
             return next(e for e in order if e.configured or e.ready_at), False
 
-    def answered(self, e: Endpoint, headers: Mapping[str, str]) -> bool:
-        """Note that a node works, and which member it is.
+    def mark_up(self, e: Endpoint, headers: Mapping[str, str]) -> bool:
+        """Record that an endpoint responded, and as which member.
 
-        A learned address may belong to another server in the client's network. The result is
-        False then.
+        Return False if it is a discovered URL that leads to some other server in the client's
+        network.
         """
         member, cluster = headers.get("kiss-node", ""), headers.get("kiss-cluster", "")
         with self._lock:
@@ -73,40 +73,40 @@ class Nodes:
                 e.down = True
                 return False
             e.member = member
-            e.down = not e.configured and self._reached(e)
+            e.down = not e.configured and self._redundant(e)
             return True
 
-    def failed(self, e: Endpoint) -> None:
-        """Avoid a node until it has answered again."""
+    def mark_down(self, e: Endpoint) -> None:
+        """Exclude an endpoint from requests until it responds again."""
         with self._lock:
             e.down = True
             if e.member == self._leader:
                 self._leader = ""
 
     def unverified(self) -> List[Endpoint]:
-        """Return the nodes that are down or were never asked."""
+        """Return the endpoints to probe: those that are down or have never responded."""
         with self._lock:
             unknown = [e for e in self._all if e.down or not e.member]
-            return [e for e in unknown if e.configured or not self._reached(e)]
+            return [e for e in unknown if e.configured or not self._redundant(e)]
 
-    def others(self, than: Endpoint) -> List[Endpoint]:
-        """Return all nodes except one, first those that should work."""
+    def others(self, excluded: Endpoint) -> List[Endpoint]:
+        """Return all endpoints except one, the healthy ones first."""
         with self._lock:
-            return sorted((e for e in self._all if e is not than), key=lambda e: e.down)
+            return sorted((e for e in self._all if e is not excluded), key=lambda e: e.down)
 
-    def learn(self, view: Mapping[str, Any]) -> None:
-        """Update the leader, the members and their URLs from an answer of /v1/cluster.
+    def update(self, view: Mapping[str, Any]) -> None:
+        """Update the leader, the members and their URLs from a response of /v1/cluster.
 
-        A URL that does not work from here stays down and does not delay requests.
+        A new URL starts as down, so one that is unreachable from here never delays a request.
         """
         members: Dict[str, Set[str]] = {}
-        for m in view["members"]:  # one that is down may be without URLs
+        for m in view["members"]:  # a member that is down may have no URLs
             urls = [m.get("url"), *(m.get("urls") or [])]
             members[m["id"]] = {url.rstrip("/") for url in urls if url}
         with self._lock:
             self._cluster, self._leader = view["cluster"], view["leader"] or ""
-            kept = [e for e in self._all if e.configured or has(members.get(e.member), e.url)]
-            # No address is less safe than those of the user.
+            kept = [e for e in self._all if e.configured or has_url(members.get(e.member), e.url)]
+            # Never downgrade from https to http.
             schemes = ("https://",) if all(e.encrypted for e in kept) else ("https://", "http://")
             for member, addresses in members.items():
                 if any(e.configured and e.member == member for e in kept):
@@ -118,11 +118,11 @@ class Nodes:
                             kept.append(Endpoint(url, member))
             self._all = kept
 
-    def _reached(self, e: Endpoint) -> bool:
-        """Report whether the member of a learned endpoint works at another URL."""
+    def _redundant(self, e: Endpoint) -> bool:
+        """Report whether the endpoint's member is already reachable at another URL."""
         return any(o is not e and o.member == e.member and not o.down for o in self._all)
 
 
-def has(addresses: Optional[Set[str]], url: str) -> bool:
-    """Report whether a member still has a URL. One that is down may not tell."""
+def has_url(addresses: Optional[Set[str]], url: str) -> bool:
+    """Report whether a member may still be at a URL. One that is down may report no URLs."""
     return addresses is not None and (not addresses or url in addresses)

@@ -11,16 +11,16 @@ from .errors import InvalidRequest
 
 
 class Kind(Enum):
-    """How a request without an answer may be repeated."""
+    """How a request that got no response may be retried."""
 
-    READ = 1  # with any node
-    WRITE = 2  # with the same key
-    MANAGE = 3  # not at all
+    READ = 1  # on any node
+    WRITE = 2  # with the same idempotency key
+    MANAGE = 3  # only if it certainly had no effect
 
 
 @dataclass(frozen=True)
 class Request:
-    """An operation as an HTTP request. It is the same for all attempts."""
+    """An operation in HTTP form. It is the same for all attempts."""
 
     method: str
     path: str  #: escaped
@@ -28,22 +28,22 @@ class Request:
     query: Mapping[str, str] = field(default_factory=dict)
     kind: Kind = Kind.READ
     headers: Mapping[str, str] = field(default_factory=dict)
-    strict: bool = True  #: the node refuses names that it does not know
+    strict: bool = True  #: the node refuses unknown parameters and members
     tentative: bool = False  #: the caller has a fallback, so `overloaded` is final
-    credential: Optional[str] = None  #: None = the current one of the client
+    credential: Optional[str] = None  #: None = the client's current one
 
 
-def reading(at: str, body: Optional[bytes] = None, **query: Any) -> Request:
-    """Return a request that changes nothing. Parameters that are None are not sent."""
-    return Request("GET" if body is None else "POST", at, body, texts(query))
+def read_request(at: str, body: Optional[bytes] = None, **query: Any) -> Request:
+    """Return a read-only request. Parameters that are None are omitted."""
+    return Request("GET" if body is None else "POST", at, body, query_values(query))
 
 
-def writing(method: str, at: str, body: Optional[bytes] = None, **query: Any) -> Request:
-    """Return a request that takes effect once."""
-    return Request(method, at, body, texts(query), Kind.WRITE)
+def write_request(method: str, at: str, body: Optional[bytes] = None, **query: Any) -> Request:
+    """Return a write request, which takes effect once."""
+    return Request(method, at, body, query_values(query), Kind.WRITE)
 
 
-def texts(query: Mapping[str, Any]) -> Dict[str, str]:
+def query_values(query: Mapping[str, Any]) -> Dict[str, str]:
     return {
         name: "true" if value is True else str(value)
         for name, value in query.items()
@@ -52,7 +52,7 @@ def texts(query: Mapping[str, Any]) -> Dict[str, str]:
 
 
 def path(*names: str) -> str:
-    """Return the escaped path below /v1 for these names."""
+    """Return the escaped path below /v1 with these segments."""
     for name in names:
         if not name:
             raise InvalidRequest("invalid_argument", "a key, an id or a collection is empty")

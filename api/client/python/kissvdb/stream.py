@@ -1,4 +1,4 @@
-"""The stream of changes, and live views made from it."""
+"""The stream of changes, and live views built on it."""
 
 from __future__ import annotations
 
@@ -8,21 +8,21 @@ from base64 import urlsafe_b64decode
 from dataclasses import replace
 from typing import Any, AsyncGenerator, Dict, List, Optional, Sequence, Tuple, Union
 
-from .call import FOREVER, MAX_PAUSE, Call, Options
-from .core import MORE_PATIENCE, PATIENCE, Core, Deadline, Watch
+from .call import FOREVER, MAX_BACKOFF, Call, Options
+from .core import CHECK_INTERVAL, LONG_CHECK_INTERVAL, Core, DeadlineExceeded, Watchdog
 from .errors import AccessDenied, Error
 from .http import split
-from .models import Event, Filter, View, encode, given, moment
+from .models import Event, Filter, View, encode, from_unix_ms, omit_none
 from .request import Request
 
-SILENCE = 25.0  # nodes send something every 15 s
+IDLE_TIMEOUT = 25.0  # nodes send a keepalive every 15 s
 
 Offset = Union[int, str]  # "now" and "oldest" are offsets, too
 Frame = Tuple[str, Optional[int], Dict[str, Any]]  # type, id and data
 
 
 class Reopen(Exception):
-    """Ends a connection whose node has not failed."""
+    """Ends a connection without marking its node as failed."""
 
 
 def selection(
@@ -33,17 +33,17 @@ def selection(
     tables: Optional[Sequence[str]] = None,
 ) -> Dict[str, str]:
     """Return the parameters that select events."""
-    return given(
-        types=names(types),
+    return omit_none(
+        types=comma_list(types),
         key_prefix=key_prefix,
         collection=collection,
         filter=None if filter is None else encode(filter).decode(),
-        tables=names(tables),
+        tables=comma_list(tables),
     )
 
 
-def names(these: Optional[Sequence[str]]) -> Optional[str]:
-    return these if these is None or isinstance(these, str) else ",".join(these)
+def comma_list(values: Optional[Sequence[str]]) -> Optional[str]:
+    return values if values is None or isinstance(values, str) else ",".join(values)
 
 
 async def stream(
@@ -54,80 +54,81 @@ async def stream(
     snapshot: bool = False,
     progress: bool = False,
 ) -> AsyncGenerator[Event, None]:
-    """Yield events from one node after the other, until the client is closed."""
-    place = Place(after, snapshot)
+    """Yield events, failing over from node to node, until the client is closed."""
+    cursor = Cursor(after, snapshot)
     request = Request("GET", "/v1/stream")
     call = Call(core, replace(options, timeout=FOREVER), request)
     while True:
-        e, works = call.pick(leader=False)
-        began, start = time.monotonic(), place.at
-        watch = Watch(core, None if options.only else e, FOREVER, MORE_PATIENCE, SILENCE)
+        e, healthy = call.pick(leader=False)
+        opened_at, start = time.monotonic(), cursor.at
+        probed = None if options.only else e
+        watchdog = Watchdog(core, probed, FOREVER, LONG_CHECK_INTERVAL, IDLE_TIMEOUT)
         try:
             credential = core.credential()
-            query = {"progress": "1", **wanted, **place.query(options.least())}
-            ask = replace(request, query=query, credential=credential)
-            reply = await core.open(e, ask, {}, watch)
+            query = {"progress": "1", **wanted, **cursor.query(options.required_offset())}
+            attempt = replace(request, query=query, credential=credential)
+            response = await core.open(e, attempt, {}, watchdog)
             try:
-                await call.check(e, reply)
-                cluster = reply.headers.get("kiss-cluster", "")
-                place.opened(int(reply.headers.get("kiss-offset", 0)), cluster, credential)
-                async for kind, id, data in frames(split(reply.parts())):
+                await call.check(e, response)
+                cluster = response.headers.get("kiss-cluster", "")
+                cursor.opened(int(response.headers.get("kiss-offset", 0)), cluster, credential)
+                async for kind, id, data in frames(split(response.parts())):
                     if kind == "expired" and callable(core.api_key):
                         raise Reopen
-                    event = place.take(kind, id, data)
+                    event = cursor.advance(kind, id, data)
                     if event is None:
                         continue
-                    options.session.saw(cluster, event.offset)
-                    # A view waits for the end of a transaction. If its last event is not selected,
-                    # nodes of version 0.2 report that only after 15 s, but at once on a new
-                    # connection.
+                    options.session.observe(cluster, event.offset)
+                    # A view waits for the end of a transaction. If the last event of that is not
+                    # selected, nodes of version 0.2 report the position only after 15 s, but at
+                    # once on a new connection.
                     waits = snapshot and event.tx and event.offset < event.tx[1]
-                    if progress or place.complete or event.type != "progress":
+                    if progress or cursor.complete or event.type != "progress":
                         yield event
-                    watch.deadline = time.monotonic() + PATIENCE if waits else FOREVER
+                    watchdog.deadline = time.monotonic() + CHECK_INTERVAL if waits else FOREVER
             finally:
-                core.release(reply.connection)
+                core.release(response.connection)
             raise ConnectionError("the stream has ended")
-        except (Reopen, Deadline):
+        except (Reopen, DeadlineExceeded):
             continue
         except (Error, OSError) as error:
             if core.closed:
                 return
-            if place.at != start or time.monotonic() - began > MAX_PAUSE:
-                call.attempts = 1  # what failed before is over
-            pause = call.next(e, works, error)
-        await core.net.sleep(pause)
+            if cursor.at != start or time.monotonic() - opened_at > MAX_BACKOFF:
+                call.attempts = 1  # the connection worked: reset the backoff
+            delay = call.retry_delay(e, healthy, error)
+        await core.net.sleep(delay)
 
 
-class Place:
-    """Where a stream is, over all its connections."""
+class Cursor:
+    """The position of a stream, across reconnects."""
 
     def __init__(self, after: Offset, snapshot: bool) -> None:
-        self.at = after  #: the last event; 0 = a snapshot must come first, if one is wanted
+        self.at = after  #: offset of the last event; 0 = a snapshot is due, if requested
         self.snapshot = snapshot
-        self.complete = False  #: the last event has ended a snapshot
-        self._scope: Optional[Tuple[str, Any]] = None  # cluster and rights of the last connection
+        self.complete = False  #: the last event ended a snapshot
+        self._scope: Optional[Tuple[str, Any]] = None  # cluster and grants of the last connection
 
-    def query(self, least: int) -> Dict[str, str]:
-        """Return the parameters to continue from here."""
+    def query(self, min_offset: int) -> Dict[str, str]:
+        """Return the parameters that resume the stream here."""
         if self.snapshot:
             resume = {"lastEventId": str(self.at)} if self.at else {}
-            return {"snapshot": "1", "min_offset": str(least), **resume}
-        if self.at == "now":  # which is not before what this client has seen
-            return {"since": "now", "min_offset": str(least)}
+            return {"snapshot": "1", "min_offset": str(min_offset), **resume}
+        if self.at == "now":  # which must not precede what this client has seen
+            return {"since": "now", "min_offset": str(min_offset)}
         return {"since": str(self.at)}
 
     def opened(self, offset: int, cluster: str, credential: str) -> None:
-        """Note at which offset and for whom a node has opened the stream."""
+        """Record the offset, the cluster and the credential of a new connection."""
         if self.at == "now":
-            self.at = offset  # now is then, from now on
-        before, self._scope = self._scope, (cluster, rights(credential))
+            self.at = offset  # pin "now", so that a reconnect resumes here
+        before, self._scope = self._scope, (cluster, grants(credential))
         if self.snapshot and self.at and before not in (None, self._scope):
-            self.at = 0  # the snapshot was that of other data
+            self.at = 0  # the last snapshot came from another cluster or other grants
             raise Reopen
 
-    def take(self, kind: str, id: Optional[int], data: Dict[str, Any]) -> Optional[Event]:
-        """Return the event in a frame, unless the user need not know it."""
+    def advance(self, kind: str, id: Optional[int], data: Dict[str, Any]) -> Optional[Event]:
+        """Advance past a frame and return its event, or None if it is to be skipped."""
         self.complete = False
         if kind == "hello":
             return None
@@ -144,19 +145,19 @@ class Place:
             self.at = offset = data["to_offset"]
             return Event(kind, offset, data)
         if id is None and not (self.snapshot and self.at == 0):
-            return None  # news of a newer server
+            return None  # a control frame of a newer server
         if id is not None:
             if isinstance(self.at, int) and id <= self.at:
-                return None  # it came before
+                return None  # already yielded
             self.at = id
         tx = (data["tx"][0], data["tx"][1]) if "tx" in data else None
-        return Event(kind, data["offset"], data["data"], moment(data["ts_ms"]), tx)
+        return Event(kind, data["offset"], data["data"], from_unix_ms(data["ts_ms"]), tx)
 
 
-def rights(credential: str) -> Any:
-    """Return what is equal for credentials with the same rights.
+def grants(credential: str) -> Any:
+    """Return a value that is equal for credentials that grant the same access.
 
-    Of a token, these are the claims without those that a renewal changes.
+    For a token, these are its claims, except those that a renewal changes.
     """
     try:
         claims = json.loads(urlsafe_b64decode(credential.split(".")[1] + "=="))
@@ -183,35 +184,35 @@ async def frames(lines: AsyncGenerator[bytes, None]) -> AsyncGenerator[Frame, No
 
 
 async def view(core: Core, options: Options, wanted: Dict[str, str]) -> AsyncGenerator[View, None]:
-    """Yield a part of the store, and again after each change."""
+    """Yield the state of the selected items, and again after each change."""
     events = stream(core, options, wanted, 0, snapshot=True, progress=True)
-    now: Optional[View] = None
+    state: Optional[View] = None
     loading = False
-    pending: List[Event] = []  # of a transaction whose end has not arrived
+    pending: List[Event] = []  # events of a transaction that is not yet complete
     try:
         async for event in events:
             if event.type == "snapshot":
-                now, loading, pending = View(event.offset, {}, {}, event), True, []
+                state, loading, pending = View(event.offset, {}, {}, event), True, []
                 continue
-            assert now is not None  # a snapshot comes first
+            assert state is not None  # a snapshot comes first
             if loading:
-                apply(now, event)
+                apply(state, event)
                 loading = event.type != "progress"
                 if not loading:
-                    yield now
+                    yield state
                 continue
             if event.type != "progress":
                 # The last event of a transaction may not be selected.
-                if commit(now, pending, event.offset - 1):
-                    yield now
+                if commit(state, pending, event.offset - 1):
+                    yield state
                 pending.append(event)
-            if commit(now, pending, event.offset):
-                yield now
+            if commit(state, pending, event.offset):
+                yield state
     finally:
         await events.aclose()
 
 
-def commit(now: View, pending: List[Event], offset: int) -> bool:
+def commit(state: View, pending: List[Event], offset: int) -> bool:
     """Apply the pending events if their transaction has ended at or before an offset."""
     if not pending:
         return False
@@ -220,22 +221,22 @@ def commit(now: View, pending: List[Event], offset: int) -> bool:
     if offset < end:
         return False
     for event in pending:
-        apply(now, event)
-    now.offset, now.change, now.changes = end, last, pending.copy()
+        apply(state, event)
+    state.offset, state.change, state.changes = end, last, pending.copy()
     pending.clear()
     return True
 
 
-def apply(now: View, event: Event) -> None:
-    """Bring a view up to date."""
+def apply(state: View, event: Event) -> None:
+    """Apply a change to a view."""
     if event.type == "state_updated":
-        now.items[event.key] = event
+        state.items[event.key] = event
     elif event.type == "state_deleted":
-        now.items.pop(event.key, None)
+        state.items.pop(event.key, None)
     elif event.type in ("vector_added", "vector_upserted", "vector_updated"):
-        now.vectors[event.collection, event.id] = event
+        state.vectors[event.collection, event.id] = event
     elif event.type == "vector_deleted":
-        now.vectors.pop((event.collection, event.id), None)
+        state.vectors.pop((event.collection, event.id), None)
     elif event.type == "vector_collection_deleted":
-        for at in [at for at in now.vectors if at[0] == event.collection]:
-            del now.vectors[at]
+        for at in [at for at in state.vectors if at[0] == event.collection]:
+            del state.vectors[at]

@@ -12,7 +12,7 @@ from .models import (
     Params,
     Point,
     Result,
-    given,
+    omit_none,
     point,
     put_options,
     read_document,
@@ -25,13 +25,13 @@ T = TypeVar("T")
 
 
 class Outcome(Generic[T]):
-    """The result of an operation, in `value` once its transaction is committed."""
+    """The result of an operation. `value` is set when its transaction commits."""
 
     value: T
 
 
 class Transaction:
-    """Operations of all kinds. Either all take effect, or none. See `Client.transaction`."""
+    """Operations of all kinds that are applied atomically. See `Client.transaction`."""
 
     def __init__(self) -> None:
         self.operations: List[Dict[str, Any]] = []
@@ -65,10 +65,10 @@ class Transaction:
 
     def delete(self, key: str, *, if_revision: Optional[int] = None) -> Outcome[bool]:
         """Remove a key. The outcome is whether it existed."""
-        return self._add("state.delete", _deleted, key=key, **given(if_revision=if_revision))
+        return self._add("state.delete", _deleted, key=key, **omit_none(if_revision=if_revision))
 
     def check(self, key: str, revision: int) -> None:
-        """Refuse the transaction unless the key has this revision; 0 = it must not exist."""
+        """Fail the transaction unless the key is at this revision; 0 = it must not exist."""
         self._add("state.check", lambda r: None, key=key, if_revision=revision)
 
     def put_document(
@@ -88,8 +88,8 @@ class Transaction:
     def patch_document(
         self, collection: str, id: str, patch: Any, *, if_revision: Optional[int] = None
     ) -> Outcome[Document]:
-        """Change some fields of a document, as `Documents.patch` does."""
-        options = given(if_revision=if_revision)
+        """Apply a JSON merge patch to a document, as `Documents.patch` does."""
+        options = omit_none(if_revision=if_revision)
         return self._add(
             "doc.patch", read_document, collection=collection, id=id, patch=patch, **options
         )
@@ -98,12 +98,11 @@ class Transaction:
         self, collection: str, id: str, *, if_revision: Optional[int] = None
     ) -> Outcome[bool]:
         """Remove a document. The outcome is whether it existed."""
-        return self._add(
-            "doc.delete", _deleted, collection=collection, id=id, **given(if_revision=if_revision)
-        )
+        options = omit_none(if_revision=if_revision)
+        return self._add("doc.delete", _deleted, collection=collection, id=id, **options)
 
     def delete_documents(self, collection: str, filter: Filter) -> Outcome[int]:
-        """Remove the documents that match a filter, at most 10,000."""
+        """Remove up to 10,000 documents that match a filter. The outcome is their number."""
         return self._add("doc.delete_matching", _deleted, collection=collection, filter=filter)
 
     def upsert_vector(self, collection: str, p: Point) -> None:
@@ -115,7 +114,7 @@ class Transaction:
         self._add("vector.delete", lambda r: None, collection=collection, id=id)
 
     def delete_vectors(self, collection: str, filter: Filter) -> Outcome[int]:
-        """Remove the vectors whose metadata match a filter, at most 10,000."""
+        """Remove up to 10,000 vectors whose metadata matches. The outcome is their number."""
         return self._add("vector.delete_matching", _deleted, collection=collection, filter=filter)
 
     def execute(self, sql: str, params: Params = ()) -> Outcome[Result]:

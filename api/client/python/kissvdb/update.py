@@ -1,4 +1,4 @@
-"""Updates: a read, a change and a conditional write."""
+"""Read-modify-write with optimistic concurrency."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ from .call import Call, Options
 from .core import Core
 from .errors import Conflict, Error, InvalidRequest, NotFound
 from .models import TTL, exact_fraction, milliseconds
-from .request import Request, reading
+from .request import Request, read_request
 
 Write = Callable[..., Request]
-"""Returns the request that writes a value, given with the parameters of a put."""
+"""Builds the request that writes a value, given the value and the parameters of a put."""
 
 
 async def update(
@@ -26,7 +26,7 @@ async def update(
     ttl: Optional[TTL],
     write: Write,
 ) -> Tuple[Dict[str, Any], Any]:
-    """Return the answer to the write and the value that it has written.
+    """Update an item, and return the response to the write and the value written.
 
     The item is read at the first of `paths` that the node accepts.
     """
@@ -35,19 +35,19 @@ async def update(
         value = change(old.get("value", old.get("doc", default)))
         try:
             if ttl is None and old.get("expires_at_ms"):
-                answer = await _keep_expiry(core, options, old, value, write)
+                response = await _keep_expiry(core, options, old, value, write)
             else:
                 request = write(value, if_revision=old.get("revision", 0), ttl_ms=milliseconds(ttl))
-                answer = await Call(core, options, request).read()
+                response = await Call(core, options, request).read()
         except Conflict:
-            continue  # somebody else was faster
-        return json.loads(answer), value
+            continue  # a concurrent write came first
+        return json.loads(response), value
 
 
 async def _read(core: Core, options: Options, paths: Sequence[str]) -> Dict[str, Any]:
     """Return an item without rounding its numbers; empty if there is none."""
     try:
-        body = await Call(core, options, reading(paths[0])).read()
+        body = await Call(core, options, read_request(paths[0])).read()
     except NotFound:
         return {}
     except InvalidRequest:
@@ -60,9 +60,9 @@ async def _read(core: Core, options: Options, paths: Sequence[str]) -> Dict[str,
 async def _keep_expiry(
     core: Core, options: Options, old: Dict[str, Any], value: Any, write: Write
 ) -> bytes:
-    """Replace an item that expires.
+    """Replace an item and keep its expiry.
 
-    While a node of the cluster does not support keep_ttl, it writes the remaining time.
+    If some node does not support keep_ttl yet, write the remaining time as a TTL.
     """
     request = write(value, if_revision=old["revision"], keep_ttl=True)
     try:

@@ -1,1 +1,1 @@
-"""The client for asyncio. The package `sync` is made from this one by ../generate.py."""
+"""The asyncio client. ../generate.py generates the package `sync` from this one."""

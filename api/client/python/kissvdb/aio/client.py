@@ -36,24 +36,24 @@ from ..models import (
     Rows,
     View,
     encode,
-    given,
+    omit_none,
     put_operation,
     put_options,
     read_cluster,
     read_collection,
+    read_error,
     read_item,
-    read_refusal,
     read_result,
     read_row,
     read_rows,
     statement,
 )
 from ..nodes import Endpoint
-from ..request import Kind, Request, path, reading, writing
+from ..request import Kind, Request, path, read_request, write_request
 from ..stream import Offset, selection, stream, view
 from ..transaction import Transaction
+from ..transport import AsyncNet
 from ..update import update
-from ..wire import AsyncNet
 from .documents import AsyncDocuments
 from .vectors import AsyncVectors
 
@@ -61,13 +61,12 @@ from .vectors import AsyncVectors
 class AsyncClient(AsyncCaller):
     """A client of a cluster.
 
-    One endpoint is enough: the client learns about the other nodes from it. It sends writes
-    to the leader, distributes reads, and uses another node if one fails, so a failed node
-    causes a slow call, not an error. It never reads older data than it has seen or written
-    before. A write that is repeated after a lost answer takes effect once.
+    One endpoint is enough: the client discovers the other nodes from it. It sends writes to the
+    leader, spreads reads over all nodes, and fails over when a node is lost, so a node failure
+    causes a slow call rather than an error. It reads its own writes, and its reads are monotonic. A
+    write that is retried after a lost response takes effect once.
 
-    All methods raise `Error` if they fail; its subclasses say what to do about it. `using`
-    returns a client for calls with other options.
+    A failed call raises a subclass of `Error`. `using` returns a client with different options.
     """
 
     def __init__(
@@ -80,15 +79,16 @@ class AsyncClient(AsyncCaller):
         page_size: int = 100,
         wait_for_nodes: bool = False,
     ) -> None:
-        """Make a client, without connecting yet.
+        """Create a client. It does not connect until the first call.
 
-        `endpoints` are URLs of nodes, such as http://10.0.0.1:9917. `api_key` may also be a
-        token, or a function that returns the current one for each request. `timeout` is how many
-        seconds a call may take with all its attempts. `tls` says whom to trust, by default the
-        system's certificate authorities. Lists fetch `page_size` items at a time.
+        `endpoints` are URLs of nodes, such as http://10.0.0.1:9917. `api_key` is the API key, a
+        token, or a function that returns the current token and is called for each request.
+        `timeout` limits a call, with all its retries, in seconds. `tls` sets the trusted
+        certificate authorities, by default the system's. `list` and `find` fetch `page_size` items
+        per request.
 
-        Until a node has been reached, calls fail as soon as every endpoint has failed, unless
-        they `wait_for_nodes` of a cluster that is still starting.
+        Until a node has been reached, a call fails as soon as every endpoint has failed. Set
+        `wait_for_nodes` to keep retrying, for a cluster that is still starting.
         """
         urls = [endpoints] if isinstance(endpoints, str) else list(endpoints)
         core = Core(AsyncNet(), urls, api_key, tls, wait_for_nodes)
@@ -101,7 +101,7 @@ class AsyncClient(AsyncCaller):
         await self.close()
 
     async def close(self) -> None:
-        """Close all connections. Streams end, and calls that still run fail."""
+        """Close all connections. Streams end, and calls in progress fail."""
         self._core.close()
 
     def _with(self, options: Options) -> AsyncClient:
@@ -118,33 +118,33 @@ class AsyncClient(AsyncCaller):
         key: Optional[str] = None,
         node: Optional[str] = None,
     ) -> AsyncClient:
-        """Return a client with other options, which shares the connections of this one.
+        """Return a client with different options that shares this one's connections.
 
-        `timeout` is how many seconds a call may take.
+        `timeout` limits a call, with all its retries, in seconds.
 
-        `consistency` is for reads: "session" (the default) is never older than what this client
-        has seen, "linearizable" reflects all writes of all clients, "local" does not wait.
-        They also reflect at least `min_offset`.
+        `consistency` applies to reads. "session", the default, reflects everything that this client
+        has seen; "linearizable" reflects every write acknowledged to any client; "local" returns
+        whatever the node has applied, without waiting. Reads also reflect at least `min_offset`.
 
-        `key` is for a single write, not an update, that may be repeated, for example after a
-        restart of the program: the cluster remembers it for a day, or less under heavy load, and
-        gives the repeated write the first answer.
+        `key` is the idempotency key of a single write (not an update) that must take effect only
+        once even if the program repeats it, for example after a restart. A repeated write returns
+        the result of the first. The cluster remembers a key for a day, or less under heavy load.
 
-        `node` is the URL of the only node to ask.
+        `node` is the URL to which all requests are sent, without failover.
         """
         if consistency not in (None, "session", "linearizable", "local"):
             raise ValueError(f"consistency is session, linearizable or local, not {consistency!r}")
         only = None if node is None else Endpoint(node)
-        changes = given(
+        changes = omit_none(
             timeout=timeout, consistency=consistency, min_offset=min_offset, key=key, only=only
         )
         return self._with(replace(self._options, **changes))
 
     def session(self, offset: int = 0) -> AsyncClient:
-        """Return a client that tracks separately what it has seen.
+        """Return a client with its own session offset.
 
-        This is for a part of a program, such as the requests of one user. It starts at an
-        offset, for example that of a session in another process.
+        Use it for a part of a program, such as the requests of one user. The session starts at
+        `offset`, which may come from a session in another process.
         """
         return self._with(replace(self._options, session=Session(offset)))
 
@@ -156,8 +156,8 @@ class AsyncClient(AsyncCaller):
     # Keys
 
     async def get(self, key: str) -> Item:
-        """Return the item of a key, or raise NotFound."""
-        return read_item(await self._do(reading(path("state", key))))
+        """Return the item stored under a key, or raise NotFound."""
+        return read_item(await self._do(read_request(path("state", key))))
 
     async def put(
         self,
@@ -168,27 +168,28 @@ class AsyncClient(AsyncCaller):
         if_revision: Optional[int] = None,
         keep_ttl: bool = False,
     ) -> Item:
-        """Write a value, which can be anything that the json module accepts.
+        """Store a value, which can be anything that the json module accepts.
 
-        The key expires after `ttl` seconds; without it or `keep_ttl`, it no longer does. If the
-        key is not at `if_revision`, the write raises Conflict; 0 = it must not exist.
+        The key expires after `ttl` seconds. With neither `ttl` nor `keep_ttl`, its expiry is
+        cleared. With `if_revision`, the write raises Conflict unless the key is at that revision; 0
+        = it must not exist.
         """
-        body = {"value": value, **put_options(ttl, if_revision, keep_ttl)}
-        return read_item(await self._do(writing("PUT", path("state", key), encode(body))), value)
+        body = encode({"value": value, **put_options(ttl, if_revision, keep_ttl)})
+        return read_item(await self._do(write_request("PUT", path("state", key), body)), value)
 
     async def put_many(
         self, puts: Iterable[Put], *, atomic: bool = False
     ) -> List[Union[Item, Error]]:
-        """Write several keys at once, and return for each its item or why it was refused.
+        """Write several keys in one request, and return the item or the error of each.
 
-        If they are `atomic`, either all are written or the first refusal is raised.
+        With `atomic`, either all are written or the first error is raised.
         """
         puts = list(puts)
         body = encode({"operations": [put_operation(p) for p in puts], "atomic": atomic})
-        answer = await self._do(writing("POST", "/v1/state/batch_put", body))
+        response = await self._do(write_request("POST", "/v1/state/batch_put", body))
         return [
-            read_refusal(result) or read_item(result, p.value)
-            for result, p in zip(answer["results"], puts)
+            read_error(result) or read_item(result, p.value)
+            for result, p in zip(response["results"], puts)
         ]
 
     async def update(
@@ -199,31 +200,32 @@ class AsyncClient(AsyncCaller):
         default: Any = None,
         ttl: Optional[TTL] = None,
     ) -> Item:
-        """Write `change` of the value of a key: `update("visits", lambda n: n + 1, default=0)`.
+        """Atomically replace the value of a key with the result of `change`.
 
-        If somebody else writes the key meanwhile, it starts again. `default` is the value of a
-        key that does not exist. The key keeps its expiry unless `ttl` is given. A fraction that a
-        float would round is a Decimal for `change`.
+        For example, `update("visits", lambda n: n + 1, default=0)`. After a conflicting write,
+        `change` is called again. It receives `default` if the key does not exist, and a Decimal for
+        a fraction that a float would round. The key keeps its expiry unless `ttl` is given.
         """
         at = path("state", key)
 
         def write(value: Any, **query: Any) -> Request:
-            return writing("PUT", at, encode({"value": value}), **query)
+            return write_request("PUT", at, encode({"value": value}), **query)
 
         work = update(self._core, self._options, [at], change, default, ttl, write)
         return read_item(*await self._run(work))
 
     async def delete(self, key: str, *, if_revision: Optional[int] = None) -> bool:
         """Remove a key, and return whether it existed."""
-        answer = await self._do(writing("DELETE", path("state", key), if_revision=if_revision))
-        return bool(answer["deleted"])
+        at = path("state", key)
+        response = await self._do(write_request("DELETE", at, if_revision=if_revision))
+        return bool(response["deleted"])
 
     async def list(self, prefix: str = "") -> AsyncIterator[Item]:
-        """Yield the items whose keys start with a prefix, in byte order."""
+        """Yield the items whose keys start with `prefix`, in byte order of the keys."""
         after = None
         while True:
             page = await self._do(
-                reading("/v1/state", prefix=prefix, limit=self._options.page_size, after=after)
+                read_request("/v1/state", prefix=prefix, limit=self._options.page_size, after=after)
             )
             for item in page:
                 yield read_item(item)
@@ -239,35 +241,37 @@ class AsyncClient(AsyncCaller):
 
     async def document_collections(self) -> Dict[str, int]:
         """Return the number of documents in each collection."""
-        answer = await self._do(reading("/v1/doc"))
-        return {c["collection"]: c["count"] for c in answer["collections"]}
+        response = await self._do(read_request("/v1/doc"))
+        return {c["collection"]: c["count"] for c in response["collections"]}
 
     def vectors(self, collection: str) -> AsyncVectors:
-        """Return a collection of vectors. Create it with its method `create`."""
+        """Return a collection of vectors. Call its `create` if it does not exist yet."""
         return AsyncVectors(self._core, self._options, collection)
 
     async def vector_collections(self) -> List[Collection]:
-        """Return all collections of vectors, by name."""
-        answer = await self._do(reading("/v1/vector"))
-        return [read_collection(c) for c in answer["collections"]]
+        """Return the collections of vectors, sorted by name."""
+        response = await self._do(read_request("/v1/vector"))
+        return [read_collection(c) for c in response["collections"]]
 
     # SQL
 
     async def query(self, sql: str, params: Params = ()) -> Rows:
-        """Return the rows of a statement that reads.
+        """Run a read-only statement and return all its rows.
 
         db.query("SELECT name FROM users WHERE id = ?", [7])
         db.query("SELECT name FROM users WHERE id = :id", {"id": 7})
         """
         body = encode({**statement(sql, params), "rows": "arrays"})
-        return read_rows(await self._do(reading("/v1/sql/query", body)))
+        return read_rows(await self._do(read_request("/v1/sql/query", body)))
 
     async def query_rows(self, sql: str, params: Params = ()) -> AsyncIterator[Dict[str, Any]]:
-        """Yield the rows of a statement that reads, however many there are, all as of one moment.
+        """Run a read-only statement and stream its rows.
 
-        An error after the first rows is final: another node would begin anew.
+        Their number is not limited, and all come from one snapshot. An error after the first row is
+        not retried, because another node would start from the beginning.
         """
-        request = reading("/v1/sql/query", encode({**statement(sql, params), "rows": "arrays"}))
+        body = encode({**statement(sql, params), "rows": "arrays"})
+        request = read_request("/v1/sql/query", body)
         columns: Optional[List[str]] = None
         async for line in self._lines(replace(request, headers={"Accept": "application/x-ndjson"})):
             if columns is None:
@@ -280,35 +284,36 @@ class AsyncClient(AsyncCaller):
     async def execute(self, sql: str, params: Params = ()) -> Result:
         """Run a statement that writes."""
         body = encode({**statement(sql, params), "rows": "arrays"})
-        return read_result(await self._do(writing("POST", "/v1/sql/exec", body)))
+        return read_result(await self._do(write_request("POST", "/v1/sql/exec", body)))
 
     async def execute_script(self, text: str, params: Mapping[str, Any] = {}) -> int:
-        """Run any number of statements, such as a dump. If one fails, none takes effect.
+        """Run any number of statements, such as a dump, in one transaction.
 
-        The parameters apply to all statements. The result is the number of affected rows.
+        `params` applies to all statements. Return the number of rows affected.
         """
         body = encode({**statement(text, params), "script": True})
-        answer = await self._do(writing("POST", "/v1/sql/exec", body))
-        return int(answer["rows_affected"])
+        response = await self._do(write_request("POST", "/v1/sql/exec", body))
+        return int(response["rows_affected"])
 
     # Transactions
 
     @asynccontextmanager
     async def transaction(self) -> AsyncIterator[Transaction]:
-        """Collect operations of all kinds, and commit them at the end of the block: all or none.
+        """Collect operations, and commit them atomically at the end of the block.
 
             async with db.transaction() as tx:
                 tx.put("stock:lamp", 8, if_revision=item.revision)
                 sale = tx.execute("INSERT INTO sales (what) VALUES (?)", ["lamp"])
             print(sale.value.last_insert_id)
 
-        Each operation sees the effects of those before it. If one is refused, its error has its
-        index in `operation`. If the block raises an error, nothing is sent.
+        Each operation sees the effects of those before it. If one is refused, the error's
+        `operation` is its index. If the block raises an exception, nothing is sent.
         """
         tx = Transaction()
         yield tx
-        answer = await self._do(writing("POST", "/v1/tx", encode({"operations": tx.operations})))
-        tx.committed(answer["results"])
+        body = encode({"operations": tx.operations})
+        response = await self._do(write_request("POST", "/v1/tx", body))
+        tx.committed(response["results"])
 
     # Changes
 
@@ -324,15 +329,15 @@ class AsyncClient(AsyncCaller):
         snapshot: bool = False,
         progress: bool = False,
     ) -> AsyncIterator[Event]:
-        """Yield the changes of the store in order, without an end.
+        """Yield the changes of the store in order, until the client is closed.
 
-        `after` is an offset: store that of the last event that you have processed, to continue
-        there. "now" starts with the next change, "oldest" with the oldest one kept. If a node
-        fails, the stream continues with another one, and omits and repeats nothing. If events
-        are no longer available, it yields one of type `gap`.
+        The stream starts `after` an offset; store that of the last event processed to resume there.
+        "now" starts with the next change, "oldest" with the oldest one retained. If a node fails,
+        the stream resumes on another without losing or repeating an event. Events that are no
+        longer retained are reported as a `gap` event.
 
-        With `snapshot`, the stream begins with what there is. With `progress`, it also yields
-        events of that type, which tell how far it has looked.
+        With `snapshot`, the stream starts with the current state of the selected items. With
+        `progress`, it also yields `progress` events, which report its position.
         """
         wanted = selection(types, key_prefix, collection, filter, tables)
         return self._each(stream(self._core, self._options, wanted, after, snapshot, progress))
@@ -345,11 +350,11 @@ class AsyncClient(AsyncCaller):
         collection: Optional[str] = None,
         filter: Optional[Filter] = None,
     ) -> AsyncIterator[View]:
-        """Yield a part of the store, and again after each change.
+        """Yield the current state of the selected items, and again after each change.
 
-        A transaction is one change. The view continues with another node if one fails, and is
-        always right: if events are missing or the rights of the token have changed, the part is
-        read again. It changes with the next round of the loop.
+        A transaction is applied as one change. The view fails over to another node and always
+        equals the store at its offset: if events were missed or the token's grants have changed, it
+        is reloaded. The next iteration modifies the yielded object in place.
         """
         return self._each(
             view(self._core, self._options, selection(types, key_prefix, collection, filter))
@@ -358,8 +363,8 @@ class AsyncClient(AsyncCaller):
     # The cluster
 
     async def cluster(self) -> Cluster:
-        """Return what a node knows about the cluster."""
-        return read_cluster(await self._do(reading("/v1/cluster")))
+        """Return the members and the leader, as seen by the node that responds."""
+        return read_cluster(await self._do(read_request("/v1/cluster")))
 
     async def _manage(self, method: str, at: str, **body: Any) -> Any:
         return await self._do(Request(method, at, encode(body) if body else None, kind=Kind.MANAGE))
@@ -367,7 +372,7 @@ class AsyncClient(AsyncCaller):
     async def add_member(self, id: str, address: str, *, voter: bool = True) -> None:
         """Add a node whose peer port is, or will soon be, at `address`.
 
-        Without a vote, it is a read replica.
+        A member that is not a `voter` is a read replica.
         """
         await self._manage("POST", "/v1/cluster/members", id=id, address=address, voter=voter)
 
@@ -376,22 +381,22 @@ class AsyncClient(AsyncCaller):
         await self._manage("DELETE", path("cluster", "members", id))
 
     async def move_leader(self, id: Optional[str] = None) -> None:
-        """Make a member the leader, by default the one with the longest log."""
-        await self._manage("POST", "/v1/cluster/leader", **given(id=id))
+        """Transfer leadership to a member, by default the one with the longest log."""
+        await self._manage("POST", "/v1/cluster/leader", **omit_none(id=id))
 
     async def backup(self, file: BinaryIO) -> None:
-        """Write a backup of all data to a file, for `kissvdb restore`.
+        """Write a full backup to a file, in the format that `kissvdb restore` reads.
 
-        After an error, it is not valid.
+        If this raises an error, the data written is not a valid backup.
         """
-        async for part in self._parts(reading("/v1/backup")):
+        async for part in self._parts(read_request("/v1/backup")):
             file.write(part)
 
     async def call(self, method: str, at: str, body: Any = None) -> Any:
-        """Call a route that has no method here, and return its decoded answer.
+        """Send a request to a route that has no method here, and return the decoded response.
 
-        `at` is the path with its query. All methods except GET are treated as writes, and take
-        effect once.
+        `at` is the path with its query string. Every method except GET is treated as a write and
+        takes effect once.
         """
         encoded = None if body is None else encode(body)
         return await self._do(

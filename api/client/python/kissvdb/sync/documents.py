@@ -10,13 +10,13 @@ from ..call import Options
 from ..caller import Caller
 from ..core import Core
 from ..errors import InvalidRequest
-from ..models import TTL, Document, Filter, encode, given, put_options, read_document
-from ..request import Request, path, reading, writing
+from ..models import TTL, Document, Filter, encode, omit_none, put_options, read_document
+from ..request import Request, path, read_request, write_request
 from ..update import update
 
 
 class Documents(Caller):
-    """A collection of documents. It need not be created: it exists while it contains documents."""
+    """A collection of documents. It need not be created: it exists while it has a document."""
 
     def __init__(self, core: Core, options: Options, name: str) -> None:
         super().__init__(core, options)
@@ -24,7 +24,7 @@ class Documents(Caller):
 
     def get(self, id: str) -> Document:
         """Return a document, or raise NotFound."""
-        return read_document(self._do(reading(path("doc", self._name, id))))
+        return read_document(self._do(read_request(path("doc", self._name, id))))
 
     def put(
         self,
@@ -35,12 +35,12 @@ class Documents(Caller):
         if_revision: Optional[int] = None,
         keep_ttl: bool = False,
     ) -> Document:
-        """Write a document, which can be anything that the json module accepts.
+        """Create or replace a document, which can be anything that the json module accepts.
 
         The options are those of `Client.put`.
         """
         at, options = path("doc", self._name, id), put_options(ttl, if_revision, keep_ttl)
-        return read_document(self._do(writing("PUT", at, encode(doc), **options)))
+        return read_document(self._do(write_request("PUT", at, encode(doc), **options)))
 
     def update(
         self,
@@ -50,35 +50,35 @@ class Documents(Caller):
         default: Any = None,
         ttl: Optional[TTL] = None,
     ) -> Document:
-        """Write `change` of a document, as `Client.update` does with a key."""
+        """Atomically replace a document with the result of `change`. See `Client.update`."""
         at = path("doc", self._name, id)
 
         def write(doc: Any, **query: Any) -> Request:
-            return writing("PUT", at, encode(doc), **query)
+            return write_request("PUT", at, encode(doc), **query)
 
         # Nodes of version 0.2 report the expiry of a document only for its key, which may be
         # longer than MAX_KEY_LEN.
         paths = [path("state", f"doc:{self._name}:{id}"), at]
         work = update(self._core, self._options, paths, change, default, ttl, write)
-        answer, _ = self._run(work)
-        return read_document(answer)
+        response, _ = self._run(work)
+        return read_document(response)
 
     def patch(self, id: str, patch: Any, *, if_revision: Optional[int] = None) -> Document:
-        """Change some fields of a document by a JSON merge patch, or raise NotFound.
+        """Apply a JSON merge patch to a document, or raise NotFound.
 
         None removes a field, and nested objects are merged.
         """
         at = path("doc", self._name, id)
         return read_document(
-            self._do(writing("PATCH", at, encode(patch), if_revision=if_revision))
+            self._do(write_request("PATCH", at, encode(patch), if_revision=if_revision))
         )
 
     def delete(self, id: str, *, if_revision: Optional[int] = None) -> bool:
         """Remove a document, and return whether it existed."""
-        answer = self._do(
-            writing("DELETE", path("doc", self._name, id), if_revision=if_revision)
+        response = self._do(
+            write_request("DELETE", path("doc", self._name, id), if_revision=if_revision)
         )
-        return bool(answer["deleted"])
+        return bool(response["deleted"])
 
     def find(
         self,
@@ -88,20 +88,20 @@ class Documents(Caller):
         fields: Optional[Sequence[str]] = None,
         limit: Optional[int] = None,
     ) -> Iterator[Document]:
-        """Yield the documents that match a filter, in byte order of their ids or as `sort` says.
+        """Yield the documents that match a filter, in byte order of their ids unless sorted.
 
-        `sort` is a field or several, with a minus to reverse the order. With `fields`, the
-        documents have only those; with `limit`, there are at most so many. They are fetched in
-        pages: one that changes meanwhile so that it moves in the order may come twice or not at
-        all.
+        `sort` is a field or a sequence of fields; a leading minus sorts in descending order.
+        `fields` selects the fields to return, and `limit` is the maximum number of documents.
+        Documents are fetched in pages, so one whose position changes during the iteration may be
+        yielded twice or skipped.
         """
-        query: Dict[str, Any] = given(filter=filter, sort=sort, fields=fields)
+        query: Dict[str, Any] = omit_none(filter=filter, sort=sort, fields=fields)
         left = sys.maxsize if limit is None else limit
         if left < 0:
             raise InvalidRequest("invalid_argument", "limit is negative")
         while left > 0:
             query["limit"] = min(left, self._options.page_size)
-            page = self._do(reading(path("doc", self._name, "find"), encode(query)))
+            page = self._do(read_request(path("doc", self._name, "find"), encode(query)))
             for document in page["documents"]:
                 yield read_document(document)
             if not page.get("next"):
@@ -111,25 +111,26 @@ class Documents(Caller):
 
     def count(self, filter: Optional[Filter] = None) -> int:
         """Return the number of documents that match a filter."""
-        query = encode(given(filter=filter, count=True, limit=1))
-        answer = self._do(reading(path("doc", self._name, "find"), query))
-        return int(answer["count"])
+        query = encode(omit_none(filter=filter, count=True, limit=1))
+        response = self._do(read_request(path("doc", self._name, "find"), query))
+        return int(response["count"])
 
     def delete_matching(self, filter: Filter) -> int:
         """Delete the documents that match a filter, and return their number.
 
-        The filter must not be empty. Up to 10,000 are deleted at once, until none is left.
+        The filter must not be empty. Each request deletes up to 10,000 documents, so a larger
+        delete is not atomic.
         """
         deleted = 0
         while True:
-            answer = self._do(
-                writing("POST", path("doc", self._name, "delete"), encode({"filter": filter}))
+            response = self._do(
+                write_request("POST", path("doc", self._name, "delete"), encode({"filter": filter}))
             )
-            deleted += answer["deleted"]
-            if not answer.get("more"):
+            deleted += response["deleted"]
+            if not response.get("more"):
                 return deleted
 
     def drop(self) -> int:
         """Delete all documents of the collection, and return their number."""
-        answer = self._do(writing("DELETE", path("doc", self._name)))
-        return int(answer["deleted"])
+        response = self._do(write_request("DELETE", path("doc", self._name)))
+        return int(response["deleted"])

@@ -16,15 +16,15 @@ from ..models import (
     Hit,
     Point,
     encode,
-    floats,
-    given,
+    encode_vector,
+    omit_none,
     point,
     read_collection,
+    read_error,
     read_hits,
     read_point,
-    read_refusal,
 )
-from ..request import path, reading, writing
+from ..request import path, read_request, write_request
 
 
 class Vectors(Caller):
@@ -35,54 +35,53 @@ class Vectors(Caller):
         self._name = name
 
     def _write(self, verb: str, **body: Any) -> Any:
-        return self._do(writing("POST", path("vector", self._name, verb), encode(body)))
+        return self._do(write_request("POST", path("vector", self._name, verb), encode(body)))
 
     def create(self, dim: int, metric: str = "cosine") -> None:
         """Create the collection, or raise Conflict if it exists. The metric is cosine or dot."""
-        self._do(
-            writing("POST", path("vector", self._name), encode({"dim": dim, "metric": metric}))
-        )
+        body = encode({"dim": dim, "metric": metric})
+        self._do(write_request("POST", path("vector", self._name), body))
 
     def describe(self) -> Collection:
-        """Describe the collection on a node, or raise NotFound."""
-        return read_collection(self._do(reading(path("vector", self._name))))
+        """Return the collection's settings and statistics, or raise NotFound."""
+        return read_collection(self._do(read_request(path("vector", self._name))))
 
     def drop(self) -> None:
         """Remove the collection with all its vectors."""
-        self._do(writing("DELETE", path("vector", self._name)))
+        self._do(write_request("DELETE", path("vector", self._name)))
 
     def vacuum(self) -> int:
-        """Free the space of deleted vectors on all nodes, and return the bytes of one."""
-        answer = self._write("vacuum")
-        return int(answer["reclaimed_bytes"])
+        """Reclaim the space of deleted vectors on all nodes, and return the bytes freed on one."""
+        response = self._write("vacuum")
+        return int(response["reclaimed_bytes"])
 
     def add(
         self, id: str, vector: Iterable[float], meta: Any = None, *, ttl: Optional[TTL] = None
     ) -> None:
-        """Write a new vector, or raise Conflict if the id exists."""
+        """Insert a vector, or raise Conflict if its id exists."""
         self._write("add", **point(Point(id, vector, meta, ttl)))
 
     def upsert(
         self, id: str, vector: Iterable[float], meta: Any = None, *, ttl: Optional[TTL] = None
     ) -> None:
-        """Write a vector, whether or not its id exists. It is deleted after `ttl`."""
+        """Insert a vector, or replace the one with the same id. It expires after `ttl`."""
         self._write("upsert", **point(Point(id, vector, meta, ttl)))
 
     def upsert_many(self, points: Iterable[Point]) -> List[Optional[Error]]:
-        """Write several vectors, and return for each why it was refused, or None.
+        """Upsert several vectors independently, and return the error of each, or None.
 
-        By default, the nodes accept up to 256 vectors and 16 MiB at a time.
+        By default, nodes accept up to 256 vectors and 16 MiB per request.
         """
-        return _refusals(self._write("upsert_batch", items=[point(p) for p in points]))
+        return _errors(self._write("upsert_batch", items=[point(p) for p in points]))
 
     def update(
         self, id: str, vector: Optional[Iterable[float]] = None, meta: Any = ...
     ) -> None:
         """Change a vector, its metadata or both, or raise NotFound.
 
-        What is left out stays. None removes the metadata.
+        An omitted argument is left unchanged. `meta=None` removes the metadata.
         """
-        change = {} if vector is None else {"vector_b64": floats(vector)}
+        change = {} if vector is None else {"vector_b64": encode_vector(vector)}
         self._write("update", id=id, **change, **({} if meta is ... else {"meta": meta}))
 
     def delete(self, id: str) -> None:
@@ -90,28 +89,29 @@ class Vectors(Caller):
         self._write("delete", id=id)
 
     def delete_many(self, ids: Iterable[str]) -> List[Optional[Error]]:
-        """Remove several vectors, and return for each why it was refused, or None."""
-        return _refusals(self._write("delete_batch", ids=list(ids)))
+        """Remove several vectors independently, and return the error of each, or None."""
+        return _errors(self._write("delete_batch", ids=list(ids)))
 
     def delete_matching(self, filter: Filter) -> int:
-        """Delete the vectors whose metadata match a filter, as `Documents.delete_matching` does."""
+        """Delete the vectors whose metadata matches a filter. See `Documents.delete_matching`."""
         deleted = 0
         while True:
-            answer = self._write("delete_matching", filter=filter)
-            deleted += answer["deleted"]
-            if not answer.get("more"):
+            response = self._write("delete_matching", filter=filter)
+            deleted += response["deleted"]
+            if not response.get("more"):
                 return deleted
 
     def get(self, id: str) -> Point:
         """Return a vector exactly as it was written, or raise NotFound."""
-        return read_point(self._do(reading(path("vector", self._name, "get"), id=id)))
+        return read_point(self._do(read_request(path("vector", self._name, "get"), id=id)))
 
     def list(self) -> Iterator[Point]:
         """Yield all vectors from one node, in byte order of their ids.
 
-        One that is written or deleted meanwhile may be left out, or be as it is then.
+        The result is not a snapshot: a vector that is written or deleted during the iteration may
+        be omitted or appear in its new state.
         """
-        for data in self._lines(reading(path("vector", self._name, "list"))):
+        for data in self._lines(read_request(path("vector", self._name, "list"))):
             yield read_point(data)
 
     def search(
@@ -128,12 +128,12 @@ class Vectors(Caller):
         group_by: Optional[str] = None,
         group_limit: Optional[int] = None,
     ) -> List[Hit]:
-        """Return the nearest vectors, best first: as many as match, up to `k`.
+        """Return up to `k` nearest vectors, best first; fewer only if fewer match.
 
         `text` also searches the metadata for words. docs/VECTORS.md explains the options.
         """
-        query = given(
-            vector_b64=floats(vector),
+        query = omit_none(
+            vector_b64=encode_vector(vector),
             k=k,
             text=text,
             filter=filter,
@@ -145,7 +145,7 @@ class Vectors(Caller):
             group_limit=group_limit,
         )
         return read_hits(
-            self._do(reading(path("vector", self._name, "search"), encode(query)))
+            self._do(read_request(path("vector", self._name, "search"), encode(query)))
         )
 
     def search_many(
@@ -158,14 +158,17 @@ class Vectors(Caller):
         min_score: Optional[float] = None,
         exact: bool = False,
     ) -> List[List[Hit]]:
-        """Return what `search` does for each of several vectors, all of the same state."""
-        same = given(k=k, filter=filter, include_meta=with_meta, min_score=min_score, exact=exact)
-        searches = encode(
-            {"searches": [{"vector_b64": floats(vector), **same} for vector in vectors]}
+        """Run `search` for each of several vectors, on the same snapshot."""
+        same = omit_none(
+            k=k, filter=filter, include_meta=with_meta, min_score=min_score, exact=exact
         )
-        answer = self._do(reading(path("vector", self._name, "search_batch"), searches))
-        return [read_hits(result) for result in answer["results"]]
+        searches = encode(
+            {"searches": [{"vector_b64": encode_vector(vector), **same} for vector in vectors]}
+        )
+        at = path("vector", self._name, "search_batch")
+        response = self._do(read_request(at, searches))
+        return [read_hits(result) for result in response["results"]]
 
 
-def _refusals(answer: Dict[str, Any]) -> List[Optional[Error]]:
-    return [read_refusal(result) for result in answer["results"]]
+def _errors(response: Dict[str, Any]) -> List[Optional[Error]]:
+    return [read_error(result) for result in response["results"]]

@@ -19,60 +19,60 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// fronts are what a client sees of a cluster. They know which node has answered, and can
-// lose an answer.
-type fronts struct {
+// gateways are the reverse proxies through which a client reaches a cluster. They record
+// which node responded, and inject the faults of the cases.
+type gateways struct {
 	cluster *clienttest.Cluster
-	all     []*front
+	all     []*gateway
 
-	mu        sync.Mutex
-	answered  *front // the last request, streams and questions about the cluster left out
-	streaming *front // the last stream
-	lose      bool   // the next answer to a write
-	asked     bool   // the client was told who belongs to the cluster
-	version   string // "old" or "updating": what the nodes pretend to be
-	cut       bool   // the next stream that has an event of a transaction, after that event
-	expire    func() // ends the last stream as if its token had expired
+	mu         sync.Mutex
+	answered   *gateway // served the last request, not counting streams and discovery
+	streaming  *gateway // served the last stream
+	lose       bool     // drop the next response to a write
+	discovered bool     // the client has fetched the membership
+	version    string   // "old" or "updating": what the nodes pretend to be
+	cut        bool     // cut the next stream after an event of a transaction
+	expire     func()   // ends the last stream as if its token had expired
 }
 
-// front is a reverse proxy before a node. While the node is down, so is the front.
-type front struct {
-	*fronts
-	member  *clienttest.Member
-	address string
-	server  *http.Server // nil = down
-	alone   bool         // cut off from the other nodes
+// A gateway is the reverse proxy of one node. It is down while the node is.
+type gateway struct {
+	*gateways
+	member   *clienttest.Member
+	address  string
+	server   *http.Server // nil = down
+	isolated bool         // cut off from the other nodes
 }
 
-func newFronts(t *testing.T, n int) *fronts {
-	f := &fronts{}
+func newGateways(t *testing.T, n int) *gateways {
+	f := &gateways{}
 	for _, address := range ports.Addresses(t, n) {
-		f.all = append(f.all, &front{fronts: f, address: address})
+		f.all = append(f.all, &gateway{gateways: f, address: address})
 	}
 	t.Cleanup(func() {
-		for _, front := range f.all {
-			front.close()
+		for _, gateway := range f.all {
+			gateway.close()
 		}
 	})
 	return f
 }
 
-// configure makes the nodes tell clients the URLs of their fronts.
-func (f *fronts) configure(cfg *node.Config) {
+// configure makes the nodes advertise the URLs of their gateways.
+func (f *gateways) configure(cfg *node.Config) {
 	cfg.URL = f.urls()[cfg.ID[1]-'1']
 	cfg.SQL.Open = true
 }
 
-func (f *fronts) urls() []string {
+func (f *gateways) urls() []string {
 	var urls []string
-	for _, front := range f.all {
-		urls = append(urls, "http://"+front.address)
+	for _, gateway := range f.all {
+		urls = append(urls, "http://"+gateway.address)
 	}
 	return urls
 }
 
-// endpoints returns the URLs that a case means.
-func (f *fronts) endpoints(t *testing.T, which any) []string {
+// endpoints resolves the endpoints argument of a case to URLs.
+func (f *gateways) endpoints(t *testing.T, which any) []string {
 	switch which {
 	case "one":
 		return f.urls()[:1]
@@ -90,15 +90,15 @@ func (f *fronts) endpoints(t *testing.T, which any) []string {
 	return f.urls()
 }
 
-// forget begins anew for a client that has asked nothing yet.
-func (f *fronts) forget() {
+// reset prepares for a new client.
+func (f *gateways) reset() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.asked = false
+	f.discovered = false
 }
 
-// open lets clients reach the node.
-func (f *front) open(t *testing.T) {
+// open starts serving.
+func (f *gateway) open(t *testing.T) {
 	t.Helper()
 	l, err := net.Listen("tcp", f.address)
 	must(t, err)
@@ -108,26 +108,27 @@ func (f *front) open(t *testing.T) {
 			r.Out.URL.Scheme, r.Out.URL.Host = "http", strings.TrimPrefix(f.member.URL, "http://")
 		},
 		FlushInterval:  -1,
-		ModifyResponse: f.saw,
+		ModifyResponse: f.observe,
 		ErrorHandler:   func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) },
 		ErrorLog:       silent,
 	}
 	f.server = &http.Server{ErrorLog: silent, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if f.refuses(w, r) {
+		if f.refuseKeepTTL(w, r) {
 			return
 		}
 		proxy.ServeHTTP(w, r)
 		if r.URL.Path == "/v1/cluster" {
 			f.mu.Lock()
 			defer f.mu.Unlock()
-			f.asked = true
+			f.discovered = true
 		}
 	})}
 	go func(s *http.Server) { _ = s.Serve(l) }(f.server)
 }
 
-// refuses answers a request with keep_ttl as a cluster with a node of version 0.2 does.
-func (f *front) refuses(w http.ResponseWriter, r *http.Request) bool {
+// refuseKeepTTL refuses a request with keep_ttl as a cluster with a node of version 0.2
+// does, and reports whether it did.
+func (f *gateway) refuseKeepTTL(w http.ResponseWriter, r *http.Request) bool {
 	f.mu.Lock()
 	version := f.version
 	f.mu.Unlock()
@@ -151,8 +152,8 @@ func (f *front) refuses(w http.ResponseWriter, r *http.Request) bool {
 	return true
 }
 
-// relay passes the events of a stream on, with the faults of the case.
-func (f *front) relay(from io.ReadCloser, to *io.PipeWriter) {
+// relay forwards the events of a stream, injecting the faults of the case.
+func (f *gateway) relay(from io.ReadCloser, to *io.PipeWriter) {
 	defer from.Close()
 	var frame string
 	for lines := bufio.NewReader(from); ; {
@@ -175,16 +176,16 @@ func (f *front) relay(from io.ReadCloser, to *io.PipeWriter) {
 	}
 }
 
-// close refuses and breaks all connections.
-func (f *front) close() {
+// close stops serving and breaks all connections.
+func (f *gateway) close() {
 	if f.server != nil {
 		f.server.Close()
 		f.server = nil
 	}
 }
 
-// saw notes who answers. An error breaks the connection instead.
-func (f *front) saw(res *http.Response) error {
+// observe records which node responded. An error breaks the connection instead.
+func (f *gateway) observe(res *http.Response) error {
 	path := res.Request.URL.Path
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -212,8 +213,8 @@ func (f *front) saw(res *http.Response) error {
 	return nil
 }
 
-// fault does what a step of a case says.
-func (f *fronts) fault(t *testing.T, fault, node string) {
+// fault injects the fault that a step names.
+func (f *gateways) fault(t *testing.T, fault, node string) {
 	t.Helper()
 	switch fault {
 	case "lose":
@@ -233,7 +234,7 @@ func (f *fronts) fault(t *testing.T, fault, node string) {
 		clienttest.WaitFor(t, "the client to ask for the members", func() error {
 			f.mu.Lock()
 			defer f.mu.Unlock()
-			if !f.asked {
+			if !f.discovered {
 				return errors.New("it has not")
 			}
 			return nil
@@ -241,35 +242,35 @@ func (f *fronts) fault(t *testing.T, fault, node string) {
 	case "pause":
 		f.find(t, node).member.Pause()
 	case "isolate":
-		front := f.find(t, node)
-		f.cluster.Partition(front.member)
-		front.alone = true
+		gateway := f.find(t, node)
+		f.cluster.Partition(gateway.member)
+		gateway.isolated = true
 	case "stop":
-		front := f.find(t, node)
-		front.member.Stop()
-		front.close()
+		gateway := f.find(t, node)
+		gateway.member.Stop()
+		gateway.close()
 	case "kill":
-		front := f.find(t, node)
-		front.member.Kill()
-		front.close()
+		gateway := f.find(t, node)
+		gateway.member.Kill()
+		gateway.close()
 	default:
 		t.Fatalf("no such fault: %q", fault)
 	}
 }
 
-func (f *fronts) locked(do func()) {
+func (f *gateways) locked(do func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	do()
 }
 
-func (f *fronts) restart(t *testing.T) {
-	for _, front := range f.all {
-		front.member.Resume()
-		front.alone = false
-		if !front.member.Running() {
-			front.member.Restart()
-			front.open(t)
+func (f *gateways) restart(t *testing.T) {
+	for _, gateway := range f.all {
+		gateway.member.Resume()
+		gateway.isolated = false
+		if !gateway.member.Running() {
+			gateway.member.Restart()
+			gateway.open(t)
 		}
 	}
 	f.cluster.Leader()
@@ -278,7 +279,7 @@ func (f *fronts) restart(t *testing.T) {
 		clienttest.WaitFor(t, m.ID+" to reach all", func() error {
 			view, err := m.Node.Cluster(t.Context())
 			for _, other := range view.Members {
-				if !other.Reachable { // it would tell clients no URL
+				if !other.Reachable { // its URL would not be advertised
 					err = errors.Join(err, fmt.Errorf("%s is out of reach", other.ID))
 				}
 			}
@@ -287,8 +288,8 @@ func (f *fronts) restart(t *testing.T) {
 	}
 }
 
-// find returns the node that a step of a case means.
-func (f *fronts) find(t *testing.T, node string) *front {
+// find resolves the node argument of a step.
+func (f *gateways) find(t *testing.T, node string) *gateway {
 	t.Helper()
 	var leader *clienttest.Member
 	if node == "leader" {
@@ -296,10 +297,10 @@ func (f *fronts) find(t *testing.T, node string) *front {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, front := range f.all {
-		if node == "answered" && front == f.answered || node == "streaming" && front == f.streaming ||
-			node == "leader" && front.member == leader || node == "any" && front.member.Running() && !front.alone {
-			return front
+	for _, gateway := range f.all {
+		if node == "answered" && gateway == f.answered || node == "streaming" && gateway == f.streaming ||
+			node == "leader" && gateway.member == leader || node == "any" && gateway.member.Running() && !gateway.isolated {
+			return gateway
 		}
 	}
 	t.Fatalf("no node is %q", node)

@@ -11,14 +11,14 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
-// TestAnswerCutEverywhere cuts the first answer to a write at each of its
-// bytes. The write is asked for again, and has happened once.
-func TestAnswerCutEverywhere(t *testing.T) {
+// TestResponseCutAtEveryByte cuts the first response to a write at each byte in turn. The
+// retried write must take effect once.
+func TestResponseCutAtEveryByte(t *testing.T) {
 	t.Parallel()
 	node, stop, err := clienttest.Serve()
 	must(t, err)
 	t.Cleanup(stop)
-	ctx := within(t)
+	ctx := testContext(t)
 	budgets := make(chan int64, 2) // of the next connections
 	p := newProxy(t, node, func() int64 { return <-budgets })
 	c, err := client.Open(client.Config{Endpoints: []string{p.url}, HTTP: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}})
@@ -28,7 +28,7 @@ func TestAnswerCutEverywhere(t *testing.T) {
 	written := uint64(0)
 	for size := int64(0); p.cuts.Load() == size; size++ {
 		for len(budgets) > 0 {
-			<-budgets // the answer was there to its last byte
+			<-budgets // the previous response was complete
 		}
 		budgets <- size
 		budgets <- -1
@@ -43,17 +43,17 @@ func TestAnswerCutEverywhere(t *testing.T) {
 	}
 }
 
-// TestNobodyNotices counts through the client while leaders are killed, stand
-// still and are cut off: no call fails, and every increment happens once.
-func TestNobodyNotices(t *testing.T) {
+// TestIncrementsSurviveFailover increments counters while leaders are killed, paused and
+// partitioned. No call may fail, and every increment must take effect once.
+func TestIncrementsSurviveFailover(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes several elections")
 	}
 	t.Parallel()
-	cluster, ctx := clienttest.Start(t, 3), within(t)
+	cluster, ctx := clienttest.Start(t, 3), testContext(t)
 	c := cluster.Client()
 	const workers = 6
-	counting, enough := context.WithCancel(ctx)
+	counting, stopCounting := context.WithCancel(ctx)
 	type count struct {
 		n   int
 		err error
@@ -69,7 +69,7 @@ func TestNobodyNotices(t *testing.T) {
 			counts[i] <- done
 		}()
 	}
-	// progress waits until the counters have moved on.
+	// progress waits until the counters have advanced.
 	progress := func() {
 		t.Helper()
 		from := c.Offset()
@@ -81,22 +81,22 @@ func TestNobodyNotices(t *testing.T) {
 		})
 	}
 	progress()
-	for _, harm := range []struct{ do, undo func(*clienttest.Member) }{
+	for _, fault := range []struct{ do, undo func(*clienttest.Member) }{
 		{(*clienttest.Member).Kill, (*clienttest.Member).Restart},
 		{(*clienttest.Member).Pause, (*clienttest.Member).Resume},
 		{cluster.Partition, cluster.Heal},
 		{(*clienttest.Member).Stop, (*clienttest.Member).Restart},
 	} {
 		leader := cluster.Leader()
-		began := time.Now()
-		harm.do(leader)
+		start := time.Now()
+		fault.do(leader)
 		progress()
-		t.Logf("went on %v after the loss of %s", time.Since(began).Round(time.Millisecond), leader.ID)
-		harm.undo(leader)
+		t.Logf("went on %v after the loss of %s", time.Since(start).Round(time.Millisecond), leader.ID)
+		fault.undo(leader)
 		cluster.WaitReady()
 		progress()
 	}
-	enough()
+	stopCounting()
 	want := map[string]int{}
 	for i := range counts {
 		done := <-counts[i]

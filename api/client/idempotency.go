@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// newKey returns a UUIDv7 for a write. The server compares the time in it with that of
-// forgotten keys, so it must be the server's time: skew is how far that is ahead of the
-// local clock.
+// newKey returns an idempotency key, a UUIDv7. The nodes compare its timestamp with that
+// of the keys they have evicted, so it must follow their clock, which is skew ahead of
+// the local one.
 func newKey(skew time.Duration) string {
 	var id [16]byte
 	rand.Read(id[:]) // never fails

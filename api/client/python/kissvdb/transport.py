@@ -1,4 +1,4 @@
-"""Connections that block the thread, and those of asyncio, behind one interface.
+"""Blocking sockets and asyncio streams behind one interface.
 
 The code above this module is written once, with async and await. Over `BlockingNet` its
 coroutines never suspend, so that `run` can call them like functions.
@@ -30,35 +30,35 @@ T = TypeVar("T")
 RECEIVE_SIZE = 1 << 18
 
 
-class Silent(Exception):
-    """Nothing could be received or sent in time. The connection is still good."""
+class IOTimeout(Exception):
+    """A send or receive timed out. The connection remains usable."""
 
 
-class Wire(Protocol):
+class Transport(Protocol):
     """A connection to a node."""
 
     async def send(self, data: memoryview, timeout: float) -> int:
-        """Send some of the bytes, and return how many. May raise Silent."""
+        """Send some of the bytes, and return how many. May raise IOTimeout."""
 
     async def receive(self, timeout: float) -> bytes:
-        """Return the next bytes; none at the end. May raise Silent."""
+        """Return the next bytes, or none at the end of the stream. May raise IOTimeout."""
 
     def usable(self) -> bool:
-        """Report whether an idle connection can take another request here."""
+        """Report whether an idle connection can be reused in this process and event loop."""
 
     def interrupt(self) -> None:
-        """End a receive that waits, perhaps in another thread."""
+        """Abort a pending receive, possibly in another thread."""
 
     def close(self) -> None:
         ...
 
 
 class Net(Protocol):
-    """What the client needs from its surroundings."""
+    """Connections, timers and background jobs: blocking, or on an asyncio event loop."""
 
     async def connect(
         self, host: str, port: int, tls: Optional[ssl.SSLContext], timeout: float
-    ) -> Wire:
+    ) -> Transport:
         ...
 
     async def sleep(self, seconds: float) -> None:
@@ -68,7 +68,7 @@ class Net(Protocol):
         """Run a job in the background."""
 
     def close(self) -> None:
-        """End the jobs."""
+        """Cancel the background jobs."""
 
 
 def run(coroutine: Coroutine[Any, Any, T]) -> T:
@@ -93,7 +93,7 @@ def iterate(items: AsyncGenerator[T, None]) -> Iterator[T]:
         run(items.aclose())  # type: ignore[arg-type]
 
 
-class BlockingWire:
+class BlockingTransport:
     def __init__(self, sock: socket.socket) -> None:
         self._sock = sock
         self._pid = os.getpid()
@@ -103,18 +103,18 @@ class BlockingWire:
         try:
             return self._sock.send(data)
         except socket.timeout:
-            raise Silent from None
+            raise IOTimeout from None
 
     async def receive(self, timeout: float) -> bytes:
         self._sock.settimeout(timeout)
         try:
             return self._sock.recv(RECEIVE_SIZE)
         except socket.timeout:
-            raise Silent from None
+            raise IOTimeout from None
 
     def usable(self) -> bool:
         if self._pid != os.getpid():
-            return False  # it belongs to the process that has forked this one
+            return False  # inherited from the parent process
         try:
             self._sock.settimeout(0)
             self._sock.recv(1)
@@ -136,11 +136,11 @@ class BlockingWire:
 class BlockingNet:
     async def connect(
         self, host: str, port: int, tls: Optional[ssl.SSLContext], timeout: float
-    ) -> Wire:
+    ) -> Transport:
         sock = socket.create_connection((host, port), timeout)
         try:
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            return BlockingWire(tls.wrap_socket(sock, server_hostname=host) if tls else sock)
+            return BlockingTransport(tls.wrap_socket(sock, server_hostname=host) if tls else sock)
         except BaseException:
             sock.close()
             raise
@@ -155,31 +155,31 @@ class BlockingNet:
         pass  # its jobs end by themselves
 
 
-async def within(timeout: float, work: Awaitable[T]) -> T:
+async def with_timeout(timeout: float, work: Awaitable[T]) -> T:
     try:
         return await asyncio.wait_for(work, timeout)
     except asyncio.TimeoutError:  # before Python 3.11, it is no OSError
         raise TimeoutError(f"no answer within {timeout:.3g} s") from None
 
 
-class AsyncWire:
+class AsyncTransport:
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._reader, self._writer = reader, writer
         self._loop = asyncio.get_running_loop()
 
     async def send(self, data: memoryview, timeout: float) -> int:
         try:
-            await within(timeout, self._writer.drain())
+            await with_timeout(timeout, self._writer.drain())
         except TimeoutError:
-            raise Silent from None
+            raise IOTimeout from None
         self._writer.write(data)
         return len(data)
 
     async def receive(self, timeout: float) -> bytes:
         try:
-            return await within(timeout, self._reader.read(RECEIVE_SIZE))
+            return await with_timeout(timeout, self._reader.read(RECEIVE_SIZE))
         except TimeoutError:
-            raise Silent from None
+            raise IOTimeout from None
 
     def usable(self) -> bool:
         return (
@@ -193,7 +193,7 @@ class AsyncWire:
 
     def close(self) -> None:
         if not self._loop.is_closed():
-            self._writer.transport.abort()  # close would go on sending an abandoned request
+            self._writer.transport.abort()  # close would keep sending an abandoned request
 
 
 class AsyncNet:
@@ -202,10 +202,10 @@ class AsyncNet:
 
     async def connect(
         self, host: str, port: int, tls: Optional[ssl.SSLContext], timeout: float
-    ) -> Wire:
+    ) -> Transport:
         name = host if tls else None
-        return AsyncWire(
-            *await within(
+        return AsyncTransport(
+            *await with_timeout(
                 timeout, asyncio.open_connection(host, port, ssl=tls, server_hostname=name)
             )
         )
@@ -215,7 +215,7 @@ class AsyncNet:
 
     def spawn(self, job: Coroutine[Any, Any, None]) -> None:
         task = asyncio.get_running_loop().create_task(job)
-        self._jobs.add(task)  # the loop itself would forget it
+        self._jobs.add(task)  # the loop keeps only weak references to tasks
         task.add_done_callback(self._jobs.discard)
 
     def close(self) -> None:

@@ -14,21 +14,22 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// TestOneEndpoint gives a client one node of a cluster whose members are also
-// known by addresses that are somebody else's here, as those of containers are
-// outside of them. It finds the others, and goes on when its node dies.
+// TestOneEndpoint gives a client one node of a cluster whose members also advertise a URL
+// that leads to another server, as container addresses do outside their network. The
+// client must discover the other nodes and fail over to them.
 func TestOneEndpoint(t *testing.T) {
-	var asked, told atomic.Int64
-	stranger := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		asked.Add(1)
+	t.Parallel()
+	var probes, leaked atomic.Int64
+	impostor := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		probes.Add(1)
 		if r.Header.Get("Authorization") != "" || r.URL.Path != "/readyz" {
-			told.Add(1)
+			leaked.Add(1)
 		}
 		w.Header().Set("Kiss-Node", "n2") // of another cluster
 		w.Header().Set("Kiss-Cluster", "another")
 	}))
-	defer stranger.Close()
-	c := clienttest.Start(t, 3, clienttest.Options{Node: func(cfg *node.Config) { cfg.URLs = []string{stranger.URL, cfg.URL} }})
+	defer impostor.Close()
+	c := clienttest.Start(t, 3, clienttest.Options{Node: func(cfg *node.Config) { cfg.URLs = []string{impostor.URL, cfg.URL} }})
 	given := c.Members()[0]
 	one, err := client.Open(client.Config{Endpoints: []string{given.URL}, APIKey: "secret"})
 	if err != nil {
@@ -45,7 +46,7 @@ func TestOneEndpoint(t *testing.T) {
 	}
 	write(1)
 	clienttest.WaitFor(t, "the other ways to be tried", func() error {
-		if asked.Load() == 0 {
+		if probes.Load() == 0 {
 			return fmt.Errorf("nobody has asked the stranger")
 		}
 		return nil
@@ -55,7 +56,7 @@ func TestOneEndpoint(t *testing.T) {
 	if item, err := one.Get(ctx, "k"); err != nil || string(item.Value) != "2" {
 		t.Errorf("%s, %v", item.Value, err)
 	}
-	if n := told.Load(); n > 0 {
+	if n := leaked.Load(); n > 0 {
 		t.Errorf("a stranger was sent the key or a request %d times", n)
 	}
 }

@@ -5,21 +5,21 @@ import (
 	"fmt"
 )
 
-// eachResult calls take with the result of each operation of a write, in order. It
-// returns an error if their number is wrong.
-func eachResult(results []json.RawMessage, operations int, take func(i int, result json.RawMessage) error) error {
+// eachResult calls decode with the result of each operation of a write, in order. It
+// returns an error if the number of results is wrong.
+func eachResult(results []json.RawMessage, operations int, decode func(i int, result json.RawMessage) error) error {
 	if len(results) != operations {
 		return fmt.Errorf("%w: %d operations have %d results", ErrUnknownOutcome, operations, len(results))
 	}
 	for i, result := range results {
-		if err := take(i, result); err != nil {
+		if err := decode(i, result); err != nil {
 			return fmt.Errorf("%w: result %d: %w", ErrUnknownOutcome, i, err)
 		}
 	}
 	return nil
 }
 
-// resultError returns the error in a result of a batch; nil = it succeeded.
+// resultError returns the error of one operation of a batch, or nil if it succeeded.
 func resultError(result json.RawMessage) error {
 	var part struct {
 		Status string

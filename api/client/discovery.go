@@ -1,0 +1,133 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"sync"
+	"time"
+)
+
+const (
+	discoveryInterval   = 30 * time.Second       // while all nodes are healthy
+	discoveryMinBackoff = 100 * time.Millisecond // after a node has failed, or without a leader
+	discoveryMaxBackoff = 5 * time.Second
+	discoveryMinGap     = 50 * time.Millisecond   // between two rounds, however often they are requested
+	discoveryTimeout    = 5 * time.Second         // the node queries its peers before it responds
+	probeTimeout        = 1500 * time.Millisecond // a node needs a second to notice that it is isolated
+	probeTTL            = 250 * time.Millisecond  // how long a successful probe is reused
+)
+
+// discover keeps the endpoints up to date: which have recovered, which node leads, and
+// which members are new. It is idle until the first request, and returns when ctx is
+// done.
+func (c *core) discover(ctx context.Context) {
+	timer := time.NewTimer(discoveryInterval)
+	timer.Stop() // an unused client sends no requests
+	defer timer.Stop()
+	for delay := discoveryMinBackoff; ; delay = min(2*delay, discoveryMaxBackoff) {
+		select {
+		case <-ctx.Done():
+			return
+		case <-c.discoveryDue:
+			delay = discoveryMinBackoff
+		case <-timer.C:
+		}
+		c.probeUnverified(ctx)
+		if c.refreshMembers(ctx) && len(c.nodes.unverified()) == 0 {
+			delay = discoveryInterval
+		}
+		timer.Reset(delay)
+		if !sleep(ctx, discoveryMinGap) {
+			return
+		}
+	}
+}
+
+// discoverNow requests a round of discovery without delay.
+func (c *core) discoverNow() {
+	select {
+	case c.discoveryDue <- struct{}{}:
+	default: // already requested
+	}
+}
+
+// probeUnverified probes the endpoints that are down or have never responded.
+func (c *core) probeUnverified(ctx context.Context) {
+	var probes sync.WaitGroup
+	for _, e := range c.nodes.unverified() {
+		probes.Go(func() { _ = c.probe(ctx, e) })
+	}
+	probes.Wait()
+}
+
+// probe checks whether e is ready for requests. Concurrent callers share a successful
+// result.
+func (c *core) probe(ctx context.Context, e *endpoint) error {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	select {
+	case e.probing <- struct{}{}:
+		defer func() { <-e.probing }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if time.Since(e.readyAt) < probeTTL {
+		return nil
+	}
+	res, err := c.exchange(ctx, e, &request{method: http.MethodGet, path: "/readyz", anonymous: !e.configured}, nil)
+	if err != nil {
+		return err
+	}
+	if res.status != http.StatusOK {
+		return responseError(res)
+	}
+	if !c.nodes.markUp(e, res.node, res.header.Get("Kiss-Cluster")) {
+		return fmt.Errorf("%s is not the node that the cluster knows there", e.url)
+	}
+	e.readyAt = time.Now()
+	return nil
+}
+
+// refreshMembers fetches the membership from a healthy node and reports whether there is
+// a leader. It also returns true if the token may not read the membership, since retrying
+// would not help.
+func (c *core) refreshMembers(ctx context.Context) bool {
+	e, healthy := c.nodes.pick(false)
+	if !healthy {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, discoveryTimeout)
+	defer cancel()
+	res, err := c.exchange(ctx, e, &request{method: http.MethodGet, path: "/v1/cluster"}, nil)
+	if err != nil || res.status != http.StatusOK {
+		return err == nil && res.status == http.StatusForbidden
+	}
+	c.updateSkew(res.header)
+	var view Cluster
+	if json.Unmarshal(res.body, &view) != nil {
+		return false
+	}
+	c.nodes.update(&view)
+	return view.Leader != ""
+}
+
+// updateSkew estimates the clock skew from the Date header of a response.
+func (c *core) updateSkew(header http.Header) {
+	if date, err := http.ParseTime(header.Get("Date")); err == nil {
+		c.skew.Store(int64(time.Until(date)))
+	}
+}
+
+// sleep waits for d. It returns false if ctx is done first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-ctx.Done():
+		return false
+	case <-timer.C:
+		return true
+	}
+}

@@ -1,0 +1,87 @@
+package client_test
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"sync/atomic"
+
+	"github.com/kissvdb/kissvdb/api/client"
+)
+
+// A goDriver runs the calls of the cases with the Go client.
+type goDriver struct {
+	ctx    context.Context
+	client *client.Client
+	next   func() (any, error, bool) // of the stream or view
+	stop   func()
+	token  atomic.Value
+}
+
+// drive reads calls from in and writes their results to out, until in ends.
+func drive(ctx context.Context, in io.Reader, out io.Writer) error {
+	c := &goDriver{ctx: ctx, stop: func() {}}
+	defer c.close()
+	lines, replies := bufio.NewReader(in), json.NewEncoder(out)
+	for {
+		line, err := lines.ReadBytes('\n')
+		if errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		var call struct {
+			Call string
+			Args args
+		}
+		var result any
+		decoder := json.NewDecoder(bytes.NewReader(line))
+		decoder.DisallowUnknownFields() // an unknown option is an error
+		if err = decoder.Decode(&call); err == nil {
+			call.Args.convert()
+			result, err = c.call(call.Call, &call.Args)
+		}
+		reply := map[string]any{"result": result}
+		if err != nil {
+			reply = failure(err)
+		}
+		if err := replies.Encode(reply); err != nil {
+			return err
+		}
+	}
+}
+
+// failure returns an error in the form that the cases use.
+func failure(err error) map[string]any {
+	reply := map[string]any{"error": "unreachable", "message": err.Error()}
+	var refused *client.Error
+	if errors.As(err, &refused) {
+		reply["error"] = refused.Code
+		if refused.Operation >= 0 {
+			reply["operation"] = refused.Operation
+		}
+	}
+	return reply
+}
+
+func (c *goDriver) close() {
+	c.stop()
+	if c.client != nil {
+		c.client.Close()
+	}
+}
+
+func (c *goDriver) call(name string, a *args) (any, error) {
+	for _, family := range []func(string, *args) (any, error){c.keys, c.documents, c.vectors, c.sql, c.follow} {
+		if result, err := family(name, a); !errors.Is(err, errUnknownCall) {
+			return result, err
+		}
+	}
+	return nil, fmt.Errorf("there is no call %s", name)
+}
+
+var errUnknownCall = errors.New("it belongs to another family")

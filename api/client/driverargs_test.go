@@ -1,0 +1,153 @@
+package client_test
+
+import (
+	"database/sql"
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/kissvdb/kissvdb/api/client"
+)
+
+// args holds the arguments of any call of a case.
+type args struct {
+	Endpoints []string
+	PageSize  int   `json:"page_size"`
+	Retry     int64 `json:"retry_ms"`
+	Token     string
+	Timeout   int64 `json:"timeout_ms"`
+
+	Key, ID, Collection string
+	Value, Doc, Patch   any
+	TTL                 *int64  `json:"ttl_ms"`
+	KeepTTL             bool    `json:"keep_ttl"`
+	IfRevision          *uint64 `json:"if_revision"`
+	IdempotencyKey      string  `json:"idempotency_key"`
+	Linearizable        bool
+	By                  float64
+	Prefix              string
+	Operations          []args
+	Atomic              bool
+	Op                  string
+
+	Filter client.Filter
+	Sort   []string
+	Fields []string
+	Limit  *int
+
+	Dim      int
+	Metric   client.Metric
+	Vector   []float32
+	Meta     any
+	Items    []args
+	K        int
+	WithMeta bool `json:"include_meta"`
+
+	SQL        string
+	Params     any
+	Statements []args
+
+	After     uint64
+	Types     []string
+	KeyPrefix string `json:"key_prefix"`
+}
+
+// convert replaces "$native" placeholders in the arguments with Go values.
+func (a *args) convert() {
+	a.Value, a.Params = native(a.Value), native(a.Params)
+	native(map[string]any(a.Filter))
+	for i := range a.Operations {
+		a.Operations[i].convert()
+	}
+	for i := range a.Statements {
+		a.Statements[i].convert()
+	}
+}
+
+// uuid resembles the types of UUID packages.
+type uuid [16]byte
+
+func (u uuid) MarshalText() ([]byte, error) {
+	return fmt.Appendf(nil, "%x-%x-%x-%x-%x", u[:4], u[4:6], u[6:8], u[8:10], u[10:]), nil
+}
+
+// native converts decoded JSON to the values that a program would use. It modifies maps
+// and slices in place.
+func native(value any) any {
+	switch value := value.(type) {
+	case float64:
+		if value == math.Trunc(value) {
+			return int64(value)
+		}
+	case []any:
+		for i := range value {
+			value[i] = native(value[i])
+		}
+	case map[string]any:
+		if name, ok := value["$native"].(string); name == "large" {
+			return strings.Repeat("x", 16<<20)
+		} else if ok {
+			return map[string]any{
+				"undefined": make(chan int), "nan": math.NaN(), "function": func() {}, "set": map[[1]int]bool{{1}: true},
+				"real": 5.0, "integer": int64(1<<53 + 1), "blob": []byte{1, 2, 3}, "uuid": uuid{15: 1},
+				"time": time.Date(2024, 2, 29, 12, 30, 0, 0, time.UTC), "decimal": sql.NullString{String: "0.10", Valid: true},
+			}[name]
+		}
+		for name := range value {
+			value[name] = native(value[name])
+		}
+	}
+	return value
+}
+
+func (a *args) put() (options []client.PutOption) {
+	if a.TTL != nil {
+		options = append(options, client.TTL(time.Duration(*a.TTL)*time.Millisecond))
+	}
+	if a.KeepTTL {
+		options = append(options, client.KeepTTL())
+	}
+	if a.IfRevision != nil {
+		options = append(options, client.IfRevision(*a.IfRevision))
+	}
+	return options
+}
+
+func (a *args) conditions() (revisions []client.Revision) {
+	if a.IfRevision != nil {
+		revisions = append(revisions, client.IfRevision(*a.IfRevision))
+	}
+	return revisions
+}
+
+func (a *args) delete() (options []client.DeleteOption) {
+	for _, revision := range a.conditions() {
+		options = append(options, revision)
+	}
+	return options
+}
+
+// add returns old with By added to it, or to its member n.
+func (a *args) add(decode func(into any) error) (any, error) {
+	var old any
+	err := decode(&old)
+	if object, ok := old.(map[string]any); ok {
+		object["n"] = object["n"].(float64) + a.By
+		return object, nil
+	}
+	n, _ := old.(float64)
+	return n + a.By, err
+}
+
+func (a *args) point() client.Point { return client.Point{ID: a.ID, Vector: a.Vector, Meta: a.Meta} }
+
+func (a *args) params() []any {
+	switch params := a.Params.(type) {
+	case []any:
+		return params
+	case map[string]any:
+		return []any{client.Named(params)}
+	}
+	return nil
+}

@@ -1,0 +1,245 @@
+package client_test
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"iter"
+	"time"
+
+	"github.com/kissvdb/kissvdb/api/client"
+)
+
+func item(i client.Item, err error) (any, error) {
+	return map[string]any{"key": i.Key, "value": i.Value, "revision": i.Revision, "expires_at_ms": unixMilli(i.Expires)}, err
+}
+
+func unixMilli(t time.Time) any {
+	if t.IsZero() {
+		return nil
+	}
+	return t.UnixMilli()
+}
+
+func (c *goDriver) keys(name string, a *args) (any, error) {
+	ctx, cancel := context.WithTimeout(c.ctx, cmp.Or(time.Duration(a.Timeout)*time.Millisecond, time.Hour))
+	defer cancel()
+	switch name {
+	case "open":
+		c.close()
+		c.stop = func() {}
+		c.token.Store(cmp.Or(a.Token, a.Key))
+		opened, err := client.Open(client.Config{
+			Endpoints: a.Endpoints, PageSize: a.PageSize, RetryFor: time.Duration(a.Retry) * time.Millisecond,
+			Token: func() string { return c.token.Load().(string) },
+		})
+		c.client = opened
+		return nil, err
+	case "token":
+		c.token.Store(a.Token)
+		return nil, nil
+	case "get":
+		if a.Linearizable {
+			return item(c.client.Linearizable().Get(ctx, a.Key))
+		}
+		return item(c.client.Get(ctx, a.Key))
+	case "put":
+		return item(c.client.WithKey(a.IdempotencyKey).Put(ctx, a.Key, a.Value, a.put()...))
+	case "add":
+		return item(c.client.Update(c.ctx, a.Key, func(old client.Item) (any, error) { return a.add(old.Decode) }, a.put()...))
+	case "delete":
+		return c.client.Delete(c.ctx, a.Key, a.delete()...)
+	case "list":
+		return collect(c.client.List(c.ctx, a.Prefix), item)
+	case "write":
+		return c.write(a)
+	case "commit":
+		return c.commit(a)
+	case "offset":
+		return c.client.Offset(), nil
+	}
+	return nil, errUnknownCall
+}
+
+// collect returns all values of an iterator, each converted by describe.
+func collect[T any](loop iter.Seq2[T, error], describe func(T, error) (any, error)) (any, error) {
+	all := []any{}
+	for value, err := range loop {
+		described, err := describe(value, err)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, described)
+	}
+	return all, nil
+}
+
+func (c *goDriver) write(a *args) (any, error) {
+	batch := client.Batch{Atomic: a.Atomic}
+	var written []*client.BatchItem
+	for _, put := range a.Operations {
+		written = append(written, batch.Put(put.Key, put.Value, put.put()...))
+	}
+	err := c.client.Write(c.ctx, &batch)
+	results := []any{}
+	for _, w := range written {
+		result, _ := item(w.Item, nil)
+		if w.Err != nil {
+			result = failure(w.Err)
+		}
+		results = append(results, result)
+	}
+	return results, err
+}
+
+func (c *goDriver) commit(a *args) (any, error) {
+	var tx client.Tx
+	results := []any{}
+	for _, o := range a.Operations {
+		var result any
+		switch o.Op {
+		case "state.check":
+			tx.Check(o.Key, client.IfRevision(*o.IfRevision))
+			result = struct{}{}
+		case "state.put":
+			result = tx.Put(o.Key, o.Value, o.put()...)
+		case "state.delete":
+			result = tx.Delete(o.Key, o.conditions()...)
+		case "doc.put":
+			result = tx.PutDocument(o.Collection, o.ID, o.Doc, o.put()...)
+		case "doc.delete_matching":
+			result = tx.DeleteDocuments(o.Collection, o.Filter)
+		case "sql.exec":
+			result = tx.Exec(o.SQL, o.params()...)
+		default:
+			return nil, fmt.Errorf("there is no operation %s", o.Op)
+		}
+		results = append(results, result)
+	}
+	err := c.client.Commit(c.ctx, &tx)
+	for i, result := range results {
+		switch written := result.(type) {
+		case *client.Item:
+			results[i], _ = item(*written, nil)
+		case *client.Document:
+			results[i], _ = document(*written, nil)
+		case *client.Result:
+			var rows []struct {
+				N int64
+				B client.Blob
+			}
+			if written.Decode(&rows) == nil && len(rows) == 1 {
+				results[i] = map[string]any{"rows": []any{map[string]any{"n": fmt.Sprint(rows[0].N), "b": fmt.Sprintf("%x", rows[0].B)}}}
+			}
+		}
+	}
+	return results, err
+}
+
+func document(d client.Document, err error) (any, error) {
+	return map[string]any{"id": d.ID, "doc": d.Doc, "revision": d.Revision, "expires_at_ms": unixMilli(d.Expires)}, err
+}
+
+func (c *goDriver) documents(name string, a *args) (any, error) {
+	docs := c.client.Documents(a.Collection)
+	switch name {
+	case "doc.get":
+		return document(docs.Get(c.ctx, a.ID))
+	case "doc.put":
+		return document(docs.Put(c.ctx, a.ID, a.Doc, a.put()...))
+	case "doc.add":
+		return document(docs.Update(c.ctx, a.ID, func(old client.Document) (any, error) { return a.add(old.Decode) }, a.put()...))
+	case "doc.patch":
+		return document(docs.Patch(c.ctx, a.ID, a.Patch, a.conditions()...))
+	case "doc.delete":
+		return docs.Delete(c.ctx, a.ID, a.delete()...)
+	case "doc.find":
+		var options []client.FindOption
+		if a.Sort != nil {
+			options = append(options, client.SortBy(a.Sort...))
+		}
+		if a.Fields != nil {
+			options = append(options, client.Fields(a.Fields...))
+		}
+		if a.Limit != nil {
+			options = append(options, client.Limit(*a.Limit))
+		}
+		return collect(docs.Find(c.ctx, a.Filter, options...), document)
+	case "doc.count":
+		return docs.Count(c.ctx, a.Filter)
+	case "doc.delete_matching":
+		return docs.DeleteMatching(c.ctx, a.Filter)
+	case "doc.drop":
+		return docs.Drop(c.ctx)
+	}
+	return nil, errUnknownCall
+}
+
+func point(p client.Point, err error) (any, error) {
+	return map[string]any{"id": p.ID, "vector": p.Vector, "meta": p.Meta}, err
+}
+
+func (c *goDriver) vectors(name string, a *args) (any, error) {
+	vectors := c.client.Vectors(a.Collection)
+	switch name {
+	case "vector.create":
+		return nil, vectors.Create(c.ctx, a.Dim, a.Metric)
+	case "vector.describe":
+		described, err := vectors.Describe(c.ctx)
+		return map[string]any{"dim": described.Dim, "metric": described.Metric, "count": described.Count}, err
+	case "vector.drop":
+		return nil, vectors.Drop(c.ctx)
+	case "vector.add":
+		return nil, vectors.Add(c.ctx, a.point())
+	case "vector.upsert":
+		return nil, vectors.Upsert(c.ctx, a.point())
+	case "vector.update":
+		return nil, vectors.Update(c.ctx, a.point())
+	case "vector.delete":
+		return nil, vectors.Delete(c.ctx, a.ID)
+	case "vector.delete_matching":
+		return vectors.DeleteMatching(c.ctx, a.Filter)
+	case "vector.get":
+		return point(vectors.Get(c.ctx, a.ID))
+	case "vector.list":
+		return collect(vectors.List(c.ctx), point)
+	case "vector.search":
+		return vectors.Search(c.ctx, client.Search{Vector: a.Vector, K: a.K, Filter: a.Filter, WithMeta: a.WithMeta})
+	case "vector.upsert_batch":
+		var points []client.Point
+		for _, i := range a.Items {
+			points = append(points, i.point())
+		}
+		refused, err := vectors.UpsertBatch(c.ctx, points)
+		results := make([]any, len(points))
+		for i, err := range refused {
+			if err != nil {
+				results[i] = failure(err)["error"]
+			}
+		}
+		return results, err
+	}
+	return nil, errUnknownCall
+}
+
+func (c *goDriver) sql(name string, a *args) (any, error) {
+	switch name {
+	case "query":
+		rows, err := c.client.Query(c.ctx, a.SQL, a.params()...)
+		if err != nil {
+			return nil, err
+		}
+		return rows.Rows, nil
+	case "exec":
+		return c.client.Exec(c.ctx, a.SQL, a.params()...)
+	case "script":
+		return c.client.Script(c.ctx, a.SQL, nil)
+	case "exec_all":
+		var statements []client.Statement
+		for _, s := range a.Statements {
+			statements = append(statements, client.Statement{SQL: s.SQL, Params: s.params()})
+		}
+		return c.client.ExecAll(c.ctx, statements...)
+	}
+	return nil, errUnknownCall
+}

@@ -1,0 +1,56 @@
+package client_test
+
+import (
+	"io"
+	"iter"
+
+	"github.com/kissvdb/kissvdb/api/client"
+)
+
+// follow runs the calls for streams and views.
+func (c *goDriver) follow(name string, a *args) (any, error) {
+	want := client.Events{After: a.After, Types: a.Types, KeyPrefix: a.KeyPrefix, Collection: a.Collection, Filter: a.Filter}
+	switch name {
+	case "stream":
+		c.pull(describeAll(c.client.Stream(c.ctx, want), func(e client.Event) any {
+			return map[string]any{"type": e.Type, "offset": e.Offset, "key": e.Key, "value": e.Value, "revision": e.Revision, "reason": e.Reason}
+		}))
+		return nil, nil
+	case "view":
+		c.pull(describeAll(c.client.View(c.ctx, want), func(v *client.View) any {
+			keys := map[string]any{}
+			for key, e := range v.Keys {
+				keys[key] = e.Value
+			}
+			return map[string]any{"offset": v.Offset, "size": len(keys), "keys": keys, "changes": len(v.Changes)}
+		}))
+		return nil, nil
+	case "next":
+		value, err, ok := c.next()
+		if !ok {
+			return nil, io.ErrUnexpectedEOF
+		}
+		return value, err
+	}
+	return nil, errUnknownCall
+}
+
+func (c *goDriver) pull(loop iter.Seq2[any, error]) {
+	c.stop()
+	c.next, c.stop = iter.Pull2(loop)
+}
+
+// describeAll converts the values of an iterator, and passes its errors on.
+func describeAll[T any](loop iter.Seq2[T, error], describe func(T) any) iter.Seq2[any, error] {
+	return func(yield func(any, error) bool) {
+		for value, err := range loop {
+			var described any
+			if err == nil {
+				described = describe(value)
+			}
+			if !yield(described, err) {
+				return
+			}
+		}
+	}
+}

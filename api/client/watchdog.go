@@ -1,0 +1,93 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+)
+
+const (
+	// requestCheckInterval is how often the node of a pending request is probed.
+	requestCheckInterval = 500 * time.Millisecond
+	// streamCheckInterval is the same for a stream.
+	streamCheckInterval = 5 * time.Second
+	// hedgeDelay is how long that probe may take before the other nodes are probed too.
+	hedgeDelay = 300 * time.Millisecond
+)
+
+var errNodeFailed = errors.New("the node no longer works, another does")
+
+// watchdog returns a context for a request to e. While the request is pending, it probes
+// e at each interval, and cancels the context with errNodeFailed if e is unhealthy and
+// another node is healthy. So a slow search, or a write that waits for an election, is not
+// interrupted. The caller must call stop when the request has ended.
+func (c *Client) watchdog(ctx context.Context, interval time.Duration, e *endpoint) (_ context.Context, stop func()) {
+	if c.only != nil {
+		return ctx, func() {} // no node to fail over to
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	done := make(chan struct{})
+	timer := time.AfterFunc(interval, func() {
+		defer close(done)
+		for ctx.Err() == nil {
+			if c.core.shouldFailOver(ctx, e) {
+				cancel(errNodeFailed)
+				return
+			}
+			sleep(ctx, interval)
+		}
+	})
+	return ctx, func() {
+		cancel(nil)
+		if !timer.Stop() {
+			<-done
+		}
+	}
+}
+
+// shouldFailOver reports whether e fails a probe, or is slow to answer it, while another
+// node is ready.
+func (c *core) shouldFailOver(ctx context.Context, e *endpoint) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	result := make(chan error, 1)
+	var probes sync.WaitGroup
+	defer probes.Wait()
+	defer cancel()
+	probes.Go(func() { result <- c.probe(ctx, e) })
+	hedge := time.NewTimer(hedgeDelay)
+	defer hedge.Stop()
+	select {
+	case err := <-result:
+		return err != nil && c.anyOtherReady(ctx, e)
+	case <-hedge.C:
+	}
+	if !c.anyOtherReady(ctx, e) {
+		return false
+	}
+	select {
+	case err := <-result:
+		return err != nil
+	default:
+		return true
+	}
+}
+
+// anyOtherReady reports whether a node other than e is ready.
+func (c *core) anyOtherReady(ctx context.Context, e *endpoint) bool {
+	others := c.nodes.others(e)
+	results := make(chan error, len(others))
+	ctx, cancel := context.WithCancel(ctx)
+	var probes sync.WaitGroup
+	defer probes.Wait()
+	defer cancel()
+	for _, other := range others {
+		probes.Go(func() { results <- c.probe(ctx, other) })
+	}
+	for range others {
+		if <-results == nil {
+			return true
+		}
+	}
+	return false
+}
