@@ -28,8 +28,9 @@ type Cluster struct {
 
 // Options changes what the members are opened with.
 type Options struct {
-	Node func(*node.Config) // called for each start of each member
-	API  func(*api.Config)
+	Node  func(*node.Config)             // called for each start of each member
+	Hooks func(id string, h *node.Hooks) // likewise
+	API   func(*api.Config)
 }
 
 // Member is one node with its API in front, running or stopped.
@@ -49,7 +50,7 @@ func Start(t testing.TB, n int, options ...Options) *Cluster {
 	c := &Cluster{t: t, log: newTail(t)}
 	o := clienttest.Options{Logger: c.log.logger()}
 	if len(options) > 0 {
-		o.Node, o.API = options[0].Node, options[0].API
+		o.Node, o.Hooks, o.API = options[0].Node, options[0].Hooks, options[0].API
 	}
 	c.nodes = clienttest.Start(t, n, o)
 	t.Cleanup(c.finish) // runs before the nodes are stopped

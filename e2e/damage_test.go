@@ -204,12 +204,7 @@ func flip(t *testing.T, path, text string) {
 // TestDamageThatNobodyMeets: a node reads its files again and again, and finds
 // what is wrong in them before somebody needs it.
 func TestDamageThatNobodyMeets(t *testing.T) {
-	const due = 50 // entries, for a snapshot
-	c := Start(t, 3, Options{Node: func(cfg *node.Config) {
-		smallLogs(cfg)
-		cfg.SnapshotEntries = due
-		cfg.ChecksumInterval = 50 * time.Millisecond
-	}})
+	c := Start(t, 3, smallLogs(func(cfg *node.Config) { cfg.ChecksumInterval = 50 * time.Millisecond }))
 	n := c.Followers()[0]
 	const block = "\x28\xb5\x2f\xfd" // how a compressed one begins
 	harm := map[string]func(){
@@ -224,7 +219,7 @@ func TestDamageThatNobodyMeets(t *testing.T) {
 		c.wait("a full segment, and a snapshot after which no other is due", func() error {
 			var term, index uint64
 			_, err := fmt.Sscanf(n.newestSnapshot(), "%d-%d-", &term, &index)
-			if err != nil || index+due <= n.Node.Progress().AppliedIndex || len(n.found("events", "*.zst")) < 2 {
+			if err != nil || index+snapshotEntries <= n.Node.Progress().AppliedIndex || len(n.found("events", "*.zst")) < 2 {
 				return fmt.Errorf("snapshot of entry %d of %d: %w", index, n.Node.Progress().AppliedIndex, errNotYet)
 			}
 			return nil
@@ -253,10 +248,7 @@ func TestDamageThatNobodyMeets(t *testing.T) {
 // damaged file leads no more, goes on while the others need it, and then has its
 // data anew.
 func TestDamagedLeaderStepsBack(t *testing.T) {
-	c := Start(t, 3, Options{Node: func(cfg *node.Config) {
-		smallLogs(cfg)
-		cfg.ChecksumInterval = 50 * time.Millisecond
-	}})
+	c := Start(t, 3, smallLogs(func(cfg *node.Config) { cfg.ChecksumInterval = 50 * time.Millisecond }))
 	leader, away, next := c.Leader(), c.Followers()[0], c.Followers()[1]
 	for i := range 200 {
 		leader.set(fmt.Sprint("k", i), "v")

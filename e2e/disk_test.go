@@ -26,9 +26,9 @@ func newDisks(ids ...string) disks {
 	return d
 }
 
-func (d disks) install(cfg *node.Config) {
-	free := d[cfg.ID]
-	cfg.FreeSpace = func(string) (uint64, error) { return free.Load(), nil }
+func (d disks) install(id string, h *node.Hooks) {
+	free := d[id]
+	h.FreeSpace = func(string) (uint64, error) { return free.Load(), nil }
 }
 
 // TestLowDisk: a leader without room hands over, and no client notices; when
@@ -36,7 +36,7 @@ func (d disks) install(cfg *node.Config) {
 // again, all is well again.
 func TestLowDisk(t *testing.T) {
 	room := newDisks("n1", "n2", "n3")
-	c := Start(t, 3, Options{Node: room.install})
+	c := Start(t, 3, Options{Hooks: room.install})
 	offset := c.Leader().set("k", "v")
 	first := c.Leader()
 	stop := make(chan struct{})
@@ -123,9 +123,9 @@ func (c *Cluster) deletesPass() {
 // the leader to refuse what makes the store bigger.
 func TestLowMemory(t *testing.T) {
 	live := map[string]*atomic.Uint64{"n1": {}, "n2": {}, "n3": {}}
-	c := Start(t, 3, Options{Node: func(cfg *node.Config) {
-		live := live[cfg.ID]
-		cfg.Memory = func() (uint64, uint64) { return live.Load(), 100 << 20 }
+	c := Start(t, 3, Options{Hooks: func(id string, h *node.Hooks) {
+		live := live[id]
+		h.Memory = func() (uint64, uint64) { return live.Load(), 100 << 20 }
 	}})
 	c.Leader().set("k", "v")
 	small := c.Followers()[0]
@@ -146,7 +146,7 @@ func TestLowMemory(t *testing.T) {
 // fail; it serves what it has, and catches up when there is room.
 func TestFullFollower(t *testing.T) {
 	room := newDisks("n1", "n2", "n3")
-	c := Start(t, 3, Options{Node: room.install})
+	c := Start(t, 3, Options{Hooks: room.install})
 	before := c.Leader().set("k", "before")
 	full := c.Followers()[0]
 	full.expect("k", "before", before)
@@ -168,7 +168,7 @@ func TestFullFollower(t *testing.T) {
 // room aside, and serve what they have. Writes go on when there is room again.
 func TestStartOnFullDisks(t *testing.T) {
 	room := newDisks("n1", "n2", "n3")
-	c := Start(t, 3, Options{Node: room.install})
+	c := Start(t, 3, Options{Hooks: room.install})
 	offset := c.Leader().set("k", "v")
 	spare := func(m *Member) error {
 		_, err := os.Stat(filepath.Join(m.Config.Dir, "SPARE"))

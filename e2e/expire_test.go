@@ -113,9 +113,9 @@ func TestExpireOverLeaderKill(t *testing.T) {
 // others'. Keys keep their time to live, and their deadlines are told in the
 // time of day that most members agree on.
 func TestExpireWithWrongClock(t *testing.T) {
-	c := Start(t, 3, Options{Node: func(cfg *node.Config) {
-		if cfg.ID == "n1" {
-			cfg.Wall = func() time.Time { return time.Now().Add(time.Hour) }
+	c := Start(t, 3, Options{Hooks: func(id string, h *node.Hooks) {
+		if id == "n1" {
+			h.Wall = func() time.Time { return time.Now().Add(time.Hour) }
 		}
 	}})
 	for _, id := range []string{"n1", "n2", "n1"} {
@@ -140,9 +140,9 @@ func TestExpireWithWrongClock(t *testing.T) {
 // and at that moment it becomes the leader. Nothing expires early.
 func TestExpireAfterClockJump(t *testing.T) {
 	var jump atomic.Int64
-	c := Start(t, 3, Options{Node: func(cfg *node.Config) {
-		if cfg.ID == "n1" {
-			cfg.Wall = func() time.Time { return time.Now().Add(time.Duration(jump.Load())) }
+	c := Start(t, 3, Options{Hooks: func(id string, h *node.Hooks) {
+		if id == "n1" {
+			h.Wall = func() time.Time { return time.Now().Add(time.Duration(jump.Load())) }
 		}
 	}})
 	c.handOver("n2")
@@ -164,9 +164,9 @@ func TestExpireWithMostClocksWrong(t *testing.T) {
 			if fromStart {
 				jump.Store(int64(time.Hour))
 			}
-			c := Start(t, 3, Options{Node: func(cfg *node.Config) {
-				if cfg.ID != "n3" {
-					cfg.Wall = func() time.Time { return time.Now().Add(time.Duration(jump.Load())) }
+			c := Start(t, 3, Options{Hooks: func(id string, h *node.Hooks) {
+				if id != "n3" {
+					h.Wall = func() time.Time { return time.Now().Add(time.Duration(jump.Load())) }
 				}
 			}})
 			ten := uint64(10 * 60_000)
@@ -202,10 +202,10 @@ func TestExpireWithMostClocksWrong(t *testing.T) {
 func TestExpireAfterADayOff(t *testing.T) {
 	var off atomic.Int64
 	began := time.Now()
-	c := Start(t, 3, Options{Node: func(cfg *node.Config) {
+	c := Start(t, 3, Options{Hooks: func(_ string, h *node.Hooks) {
 		since := time.Duration(off.Load())
-		cfg.Wall = func() time.Time { return time.Now().Add(since) }
-		cfg.Boot, cfg.Steady = since.String(), func() time.Duration { return time.Since(began) }
+		h.Wall = func() time.Time { return time.Now().Add(since) }
+		h.Boot, h.Steady = since.String(), func() time.Duration { return time.Since(began) }
 	}})
 	for key, hours := range map[string]uint64{"an hour": 1, "two days": 48} {
 		ttl := hours * 3600_000
@@ -230,9 +230,9 @@ func TestExpireAfterADayOff(t *testing.T) {
 // right again; the others have nothing to say.
 func TestWrongClockIsTold(t *testing.T) {
 	var jump atomic.Int64
-	c := Start(t, 3, Options{Node: func(cfg *node.Config) {
-		if cfg.ID == "n1" {
-			cfg.Wall = func() time.Time { return time.Now().Add(time.Duration(jump.Load())) }
+	c := Start(t, 3, Options{Hooks: func(id string, h *node.Hooks) {
+		if id == "n1" {
+			h.Wall = func() time.Time { return time.Now().Add(time.Duration(jump.Load())) }
 		}
 	}})
 	for _, wrong := range []time.Duration{-time.Hour, 0} {

@@ -188,7 +188,7 @@ func TestFailoverStop(t *testing.T) {
 // TestFailoverCut: nothing comes from the leader any more, and nothing gets
 // there.
 func TestFailoverCut(t *testing.T) {
-	c := Start(t, 3, Options{Node: func(cfg *node.Config) { cfg.Heartbeat = 0 }}) // as in production
+	c := Start(t, 3, Options{Hooks: func(_ string, h *node.Hooks) { h.Heartbeat = 0 }}) // as in production
 	var all outages
 	for range *trials {
 		leader := c.Leader()

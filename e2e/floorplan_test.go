@@ -62,7 +62,7 @@ var floorPlan = map[string][]string{
 
 	"internal/fault":   {},
 	"internal/durable": {},
-	"e2e":              {"internal/ports", "api", "api/client/clienttest", "node"},
+	"e2e":              {"replication/failpoint", "internal/ports", "api", "api/client/clienttest", "node"},
 
 	"e2e/mutation": {},
 
@@ -83,7 +83,7 @@ var testImports = map[string][]string{
 	"api/client":           {"api/client/clienttest", "api", "api/access", "node", "internal/fault", "internal/ports"},
 	"node":                 {"internal/ports"},
 	"replication":          {"internal/ports"},
-	"e2e":                  {"api/client", "cmd/kissvdb/authority", "fsm/record", "internal/fault"},
+	"e2e":                  {"replication/failpoint", "api/client", "cmd/kissvdb/authority", "fsm/record", "internal/fault"},
 }
 
 // layer orders the packages by purpose. Whatever floorPlan says, non-test files

@@ -15,7 +15,10 @@ import (
 // refused until it is, and afterwards no such node gets in.
 func TestOlderMember(t *testing.T) {
 	var updated atomic.Bool
-	c := Start(t, 3, Options{Node: func(cfg *node.Config) { cfg.SQL.Open, cfg.FirstFormat = true, cfg.ID == "n3" && !updated.Load() }})
+	c := Start(t, 3, Options{
+		Node:  func(cfg *node.Config) { cfg.SQL.Open = true },
+		Hooks: func(id string, h *node.Hooks) { h.FirstFormat = id == "n3" && !updated.Load() },
+	})
 	old := c.members[2]
 	set := func(m *Member) error {
 		_, err := m.exec(t, "PRAGMA user_version = 7")
@@ -74,9 +77,9 @@ func TestOlderMember(t *testing.T) {
 	old.Restart()
 
 	cfg, log := old.Config, newTail(t)
-	cfg.ID, cfg.Peers, cfg.Join, cfg.Dir, cfg.FirstFormat, cfg.Dial = "n4", nil, peerAddresses(c), t.TempDir(), true, nil
+	cfg.ID, cfg.Peers, cfg.Join, cfg.Dir = "n4", nil, peerAddresses(c), t.TempDir()
 	cfg.PeerAddress, cfg.PeerBind, cfg.Logger = ports.Addresses(t, 1)[0], "", log.logger()
-	n, err := node.Open(cfg)
+	n, err := node.OpenWithHooks(cfg, node.Hooks{FirstFormat: true})
 	c.must(err)
 	defer n.Close(c.ctx())
 	c.wait("n4 to say why it is not taken in", func() error {

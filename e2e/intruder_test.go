@@ -72,7 +72,6 @@ func TestStrangerIsRefused(t *testing.T) {
 	} {
 		cfg := stranger.Config
 		change(&cfg)
-		cfg.Dial = nil // straight over TCP
 		n, err := node.Open(cfg)
 		if err == nil { // then it must stay what it is, or stop by itself
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)

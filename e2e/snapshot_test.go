@@ -12,17 +12,27 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// smallLogs makes snapshots frequent and the log behind them short.
-func smallLogs(cfg *node.Config) {
-	cfg.SnapshotEntries, cfg.TrailingLogs, cfg.ManyKeys = 50, 20, 1
-	cfg.SnapshotInterval = 50 * time.Millisecond
-	cfg.Events.SegmentBytes = 4 << 10
+// smallLogs returns options that make snapshots frequent and the log after them short,
+// followed by further changes.
+func smallLogs(changes ...func(*node.Config)) Options {
+	return Options{
+		Node: func(cfg *node.Config) {
+			cfg.SnapshotInterval, cfg.Events.SegmentBytes = 50*time.Millisecond, 4<<10
+			for _, change := range changes {
+				change(cfg)
+			}
+		},
+		Hooks: func(_ string, h *node.Hooks) { h.SnapshotEntries, h.TrailingLogs, h.ManyKeys = snapshotEntries, 20, 1 },
+	}
 }
+
+// snapshotEntries is after how many entries a snapshot is due with smallLogs.
+const snapshotEntries = 50
 
 // TestSnapshotInstall: a node that was away past the trailing logs gets the
 // state and the history of the stream, not only what came after.
 func TestSnapshotInstall(t *testing.T) {
-	c := Start(t, 3, Options{Node: smallLogs})
+	c := Start(t, 3, smallLogs())
 	away := c.Followers()[0]
 	before := c.Leader().set("before", "1")
 	c.WaitApplied(before)
@@ -91,7 +101,7 @@ func (c *Cluster) expectShared(m *Member, path ...string) {
 // TestWipedNode: a voter that lost its directory comes back as a non-voter,
 // since it has forgotten its promises, and votes again once it has caught up.
 func TestWipedNode(t *testing.T) {
-	c := Start(t, 3, Options{Node: smallLogs})
+	c := Start(t, 3, smallLogs())
 	leader := c.Leader()
 	var offset uint64
 	for i := range 120 {

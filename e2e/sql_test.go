@@ -78,12 +78,14 @@ func (c *Client) dump(t testing.TB, offset uint64) map[string]string {
 // TestSQLCorpus runs many statements through nodes whose clocks are hours
 // apart, one of which joins in the middle, and compares all there is.
 func TestSQLCorpus(t *testing.T) {
-	c := Start(t, 3, Options{Node: func(cfg *node.Config) {
-		smallLogs(cfg)
-		cfg.SQL.Open = true
-		skew := map[string]time.Duration{"n1": -time.Hour, "n3": 5 * time.Hour}[cfg.ID]
-		cfg.Wall = func() time.Time { return time.Now().Add(skew) }
-	}})
+	o := smallLogs(func(cfg *node.Config) { cfg.SQL.Open = true })
+	small := o.Hooks
+	o.Hooks = func(id string, h *node.Hooks) {
+		small(id, h)
+		skew := map[string]time.Duration{"n1": -time.Hour, "n3": 5 * time.Hour}[id]
+		h.Wall = func() time.Time { return time.Now().Add(skew) }
+	}
+	c := Start(t, 3, o)
 	all := corpus(t)
 	if len(all) < 200 {
 		t.Errorf("the corpus has only %d statements", len(all))

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/node"
+	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
 // stalls is how long disks stall while everybody writes:
@@ -19,13 +20,14 @@ var stalls = flag.Duration("stalls", 4*time.Second, "how long the disks of TestS
 func TestStallingDisks(t *testing.T) {
 	const period, stall = 2 * time.Second, 700 * time.Millisecond
 	var stalling atomic.Bool
-	c := Start(t, 3, Options{Node: func(cfg *node.Config) {
-		cfg.Heartbeat = 0 // as in production
-		cfg.BeforeWrite = func() {
+	c := Start(t, 3, Options{Hooks: func(_ string, h *node.Hooks) {
+		h.Heartbeat = 0 // as in production
+		h.Failpoint = func(p failpoint.Point) error {
 			into := time.Duration(time.Now().UnixNano()) % period
-			if stalling.Load() && into < stall {
+			if p.Name == failpoint.BeforeAppend && stalling.Load() && into < stall {
 				<-time.After(stall - into)
 			}
+			return nil
 		}
 	}})
 	term := c.Leader().term(c)
@@ -58,8 +60,13 @@ func (m *Member) term(c *Cluster) uint64 {
 
 // BenchmarkSlowDisks is one client's puts where each write to a log takes 5 ms longer.
 func BenchmarkSlowDisks(b *testing.B) {
-	c := Start(b, 3, Options{Node: func(cfg *node.Config) {
-		cfg.BeforeWrite = func() { <-time.After(5 * time.Millisecond) }
+	c := Start(b, 3, Options{Hooks: func(_ string, h *node.Hooks) {
+		h.Failpoint = func(p failpoint.Point) error {
+			if p.Name == failpoint.BeforeAppend {
+				<-time.After(5 * time.Millisecond)
+			}
+			return nil
+		}
 	}})
 	leader := c.Leader()
 	for b.Loop() {

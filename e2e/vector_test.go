@@ -183,11 +183,10 @@ func (c *Client) offset(t *testing.T) uint64 {
 // graphs, and find them on its own disk after a crash.
 func TestVectorInstall(t *testing.T) {
 	quiet := func(cfg *node.Config) {
-		smallLogs(cfg)
 		cfg.Vectors.MinGraphRows = 500 // all points: a few that come later may stay without one
 		cfg.Vectors.OpenFiles = 1      // of more collections
 	}
-	c := Start(t, 3, Options{Node: quiet})
+	c := Start(t, 3, smallLogs(quiet))
 	leader := c.Leader()
 	away := c.Followers()[0]
 	c.WaitApplied(leader.createCollection("docs"))
@@ -306,7 +305,7 @@ func TestVectorVacuum(t *testing.T) {
 // TestVectorVacuumOffline compacts the folder of a stopped node, which comes
 // back with the same points.
 func TestVectorVacuumOffline(t *testing.T) {
-	c := Start(t, 3, Options{Node: smallLogs})
+	c := Start(t, 3, smallLogs())
 	leader := c.Leader()
 	c.WaitApplied(leader.createCollection("docs"))
 	rnd := rand.New(rand.NewPCG(4, 1))

@@ -75,7 +75,7 @@ func (n *Node) followCollections(ctx context.Context, d time.Duration) bool {
 	m, timer := n.memory, time.NewTimer(d)
 	defer timer.Stop()
 	for {
-		if m.nextGC == nil {
+		if m.nextGC == nil && m.limit.Load() > 0 {
 			done := make(chan struct{})
 			runtime.AddCleanup(new(*byte), func(done chan struct{}) { close(done) }, done)
 			m.nextGC = done

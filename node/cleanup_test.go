@@ -47,7 +47,7 @@ func TestOverwritesDoNotFillTheDisk(t *testing.T) {
 		clients = 16
 		size    = 60_000
 	)
-	n := open(t, func(c *Config) {
+	n := open(t, func(c *settings) {
 		c.LogBytes, c.Events.SegmentBytes, c.Events.Retention, c.Events.Expendable = 16<<20, 8<<20, 100, true
 		c.FreeSpace = func(string) (uint64, error) {
 			used, err := usage(c.Dir)

@@ -45,8 +45,8 @@ func (c savedClock) sum() uint64 {
 // before openReplica is set, too.
 func (n *Node) clockSources() fsm.Clocks {
 	return fsm.Clocks{
-		Wall:   n.cfg.Wall,
-		Steady: n.cfg.Steady,
+		Wall:   n.hooks.Wall,
+		Steady: n.hooks.Steady,
 		Others: n.otherClocks,
 		Agreed: n.clocksAgree,
 		CaughtUp: func() bool {
@@ -84,7 +84,7 @@ func (n *Node) clocksAgree() bool {
 		return false
 	}
 	readings, all := r.Gossip.Readings()
-	here := n.cfg.Wall().UnixMicro()
+	here := n.hooks.Wall().UnixMicro()
 	for _, reading := range readings {
 		if apart := time.Duration(reading.Wall-here) * time.Microsecond; apart.Abs() > clockTolerance {
 			return false
@@ -115,8 +115,8 @@ func (n *Node) loadClock() fsm.Reading {
 		return fsm.Reading{}
 	}
 	r := note.Reading
-	since := n.cfg.Steady() - note.Steady
-	r.Sure = r.Sure && n.cfg.Boot != "" && n.cfg.Boot == note.Boot && since >= 0
+	since := n.hooks.Steady() - note.Steady
+	r.Sure = r.Sure && n.hooks.Boot != "" && n.hooks.Boot == note.Boot && since >= 0
 	if r.Sure {
 		r.After, r.Store = r.Store, r.Store+since.Microseconds()
 	}
@@ -129,7 +129,7 @@ func (n *Node) saveClockLoop(ctx context.Context) {
 	warned := false
 	for running := true; running; {
 		running = sleep(ctx, time.Second)
-		note := savedClock{Boot: n.cfg.Boot, Steady: n.cfg.Steady(), Reading: n.fsm.Reading()}
+		note := savedClock{Boot: n.hooks.Boot, Steady: n.hooks.Steady(), Reading: n.fsm.Reading()}
 		if note.Reading.Store == 0 || running && !note.due(&last) {
 			continue
 		}

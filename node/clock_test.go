@@ -16,7 +16,7 @@ func TestClockNote(t *testing.T) {
 	began, dir := time.Now(), t.TempDir()
 	start := func() *Node {
 		wall, steady := ahead, up
-		return open(t, func(cfg *Config) {
+		return open(t, func(cfg *settings) {
 			cfg.Dir, cfg.Boot = dir, "a"
 			cfg.Wall = func() time.Time { return time.Now().Add(wall) }
 			cfg.Steady = func() time.Duration { return time.Since(began) + steady }

@@ -1,10 +1,8 @@
 package node
 
 import (
-	"context"
 	"errors"
 	"log/slog"
-	"net"
 	"time"
 
 	"go.opentelemetry.io/otel/trace"
@@ -15,7 +13,6 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/fsm/vector"
 	"github.com/kissvdb/kissvdb/replication"
-	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
 // Peer is a member's id and its peer address, host:port.
@@ -61,22 +58,6 @@ type Config struct {
 	Backup           ContinuousBackup
 	Logger           *slog.Logger
 	Tracer           trace.Tracer // of writes; nil = they are not traced
-
-	// For tests. Zero means the default, or the real machine.
-	FirstFormat     bool          // report the first record format as the newest
-	Heartbeat       time.Duration // heartbeat and election timeouts
-	SnapshotEntries uint64        // log entries after which a snapshot is due
-	TrailingLogs    uint64        // log entries kept before a snapshot
-	ManyKeys        int64         // size of all keys from which on snapshots share those that have not changed
-	Wall            func() time.Time
-	Boot            string                                     // identifies the current boot of the machine
-	Steady          func() time.Duration                       // time since then, including sleep
-	BeforeWrite     func()                                     // called before each write to the log; it may block, like a slow disk
-	FreeSpace       func(dir string) (bytes uint64, err error) // free space for the data directory
-	Memory          func() (live, limit uint64)                // memory in use and its limit; 0 = no limit
-	Dial            func(ctx context.Context, network, address string) (net.Conn, error)
-	Listen          func(network, address string) (net.Listener, error)
-	Failpoint       failpoint.Hook
 }
 
 // validate checks the settings and fills in the defaults.
@@ -92,15 +73,6 @@ func (c *Config) validate() error {
 	} else if len(c.URLs) > 0 {
 		c.URL = c.URLs[0]
 	}
-	if c.Wall == nil {
-		c.Wall = time.Now
-	}
-	if c.Steady == nil {
-		c.Boot, c.Steady = boot(), steady
-	}
-	if c.Memory == nil {
-		c.Memory = heapMemory
-	}
 	if c.Backup.To.Name != "" && c.Dir == "" {
 		return errors.New("a continuous backup needs a data directory")
 	}
@@ -113,7 +85,7 @@ func (c *Config) validate() error {
 // replicationConfig returns the settings of the replicated log, which calls back into
 // n.
 func (n *Node) replicationConfig(dir string) replication.Config {
-	c := n.cfg
+	c, h := n.cfg, n.hooks
 	if c.LogBytes == 0 && c.Dir != "" {
 		c.LogBytes = min(n.disk.defaultShare(), maxLogBytes)
 	}
@@ -125,30 +97,29 @@ func (n *Node) replicationConfig(dir string) replication.Config {
 		LogEnds:        n.fsm.LogEnds,
 		Network: replication.Network{
 			Address: c.PeerAddress, Bind: c.PeerBind, MaxConns: c.MaxPeerConns, Credentials: c.Credentials,
-			Dial: c.Dial, Listen: c.Listen,
+			Dial: h.Dial, Listen: h.Listen,
 		},
 		Cluster: replication.Cluster{
 			Peers: c.Peers, Join: c.Join, NonVoter: c.NonVoter, Configured: n.configuredJoin,
 			Info:        n.info,
 			AdmitMember: n.admitMember,
 			Clock:       func() replication.Reading { return replication.Reading(n.fsm.Reading()) },
-			Steady:      c.Steady,
+			Steady:      h.Steady,
 		},
 		Disk: replication.Disk{
-			Admit:       n.admit,
-			Frees:       record.FreesSpace,
-			NearlyFull:  func() bool { return n.disk.below(cleanupThreshold) },
-			Full:        n.disk.full,
-			FreeSpace:   n.disk.freeSpace,
-			BeforeWrite: c.BeforeWrite,
+			Admit:      n.admit,
+			Frees:      record.FreesSpace,
+			NearlyFull: func() bool { return n.disk.below(cleanupThreshold) },
+			Full:       n.disk.full,
+			FreeSpace:  n.disk.freeSpace,
 		},
 		Retention: replication.Retention{
-			LogBytes: c.LogBytes, KeepLog: n.continuous != nil, TrailingLogs: c.TrailingLogs,
-			SnapshotInterval: c.SnapshotInterval, SnapshotEntries: c.SnapshotEntries,
+			LogBytes: c.LogBytes, KeepLog: n.continuous != nil, TrailingLogs: h.TrailingLogs,
+			SnapshotInterval: c.SnapshotInterval, SnapshotEntries: h.SnapshotEntries,
 		},
-		Timeouts:  replication.Timeouts{Request: c.RequestTimeout, Heartbeat: c.Heartbeat},
+		Timeouts:  replication.Timeouts{Request: c.RequestTimeout, Heartbeat: h.Heartbeat},
 		Logger:    c.Logger.With("component", "replication", "node", c.ID),
 		Tracer:    c.Tracer,
-		Failpoint: c.Failpoint,
+		Failpoint: h.Failpoint,
 	}
 }

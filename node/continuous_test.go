@@ -36,8 +36,8 @@ func TestContinuousBackup(t *testing.T) {
 	if err := os.WriteFile(target, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	keep := func(interval time.Duration) func(*Config) {
-		return func(cfg *Config) {
+	keep := func(interval time.Duration) func(*settings) {
+		return func(cfg *settings) {
 			cfg.Dir, cfg.Backup = dir, ContinuousBackup{To: archive.Target{Name: target + "/"}, Interval: interval, KeepDays: 30}
 		}
 	}
@@ -97,7 +97,7 @@ func TestBackupOutlivesLog(t *testing.T) {
 	if err := os.WriteFile(target, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	n := open(t, func(cfg *Config) {
+	n := open(t, func(cfg *settings) {
 		cfg.LogBytes = 2 << 20
 		cfg.Backup = ContinuousBackup{To: archive.Target{Name: target + "/"}, Interval: time.Hour}
 	})
@@ -132,7 +132,7 @@ func TestBackupOutlivesLog(t *testing.T) {
 func TestBackupTargetIsReplaced(t *testing.T) {
 	t.Parallel()
 	target, aside := filepath.Join(t.TempDir(), "backups"), t.TempDir()
-	n := open(t, func(cfg *Config) {
+	n := open(t, func(cfg *settings) {
 		cfg.Backup = ContinuousBackup{To: archive.Target{Name: target + "/"}, Interval: time.Hour}
 	})
 	backedUpAfter := func(err error) {
@@ -166,7 +166,7 @@ func TestFullBackupFails(t *testing.T) {
 	if err := os.Symlink("nowhere", obstacle); err != nil {
 		t.Fatal(err)
 	}
-	n := open(t, func(cfg *Config) { cfg.Backup = ContinuousBackup{To: target, Interval: time.Second} })
+	n := open(t, func(cfg *settings) { cfg.Backup = ContinuousBackup{To: target, Interval: time.Second} })
 	fill(t, n)
 	warns := func(want bool) {
 		t.Helper()
@@ -213,7 +213,7 @@ func TestEveryOffsetIsRestored(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			n := open(t, func(cfg *Config) {
+			n := open(t, func(cfg *settings) {
 				cfg.Dir, cfg.Backup = dir, ContinuousBackup{To: archive.Target{Name: path + "/"}, Interval: time.Hour, KeepDays: 30}
 			})
 			first := n.Offset()
@@ -247,7 +247,7 @@ func TestQuietSpell(t *testing.T) {
 	t.Parallel()
 	target, dir := archive.Target{Name: t.TempDir()}, t.TempDir()
 	start := func() *Node {
-		return open(t, func(cfg *Config) {
+		return open(t, func(cfg *settings) {
 			cfg.Dir, cfg.Backup = dir, ContinuousBackup{To: target, Interval: time.Hour, KeepDays: 1}
 		})
 	}
@@ -266,7 +266,7 @@ func TestQuietSpell(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	n = open(t, func(cfg *Config) { cfg.Dir = dir })
+	n = open(t, func(cfg *settings) { cfg.Dir = dir })
 	putKeys(t, n, 1) // the mistake
 	if err := n.Close(timeout(t)); err != nil {
 		t.Fatal(err)

@@ -27,7 +27,7 @@ var harms = map[string]func([]byte) []byte{
 // TestEveryFileDamaged: whichever file of a data folder is damaged, a node either has all data
 // or says that it is damaged, on which a member of a cluster copies that of the others.
 func TestEveryFileDamaged(t *testing.T) {
-	n := open(t, func(cfg *Config) { cfg.SQL.Open, cfg.ManyKeys, cfg.LogBytes = true, 1, 2<<20 })
+	n := open(t, func(cfg *settings) { cfg.SQL.Open, cfg.ManyKeys, cfg.LogBytes = true, 1, 2<<20 })
 	const rounds = 3
 	w := fillAllModels(t, n, rounds)
 	cfg, offset := n.cfg, n.Offset()
@@ -52,7 +52,7 @@ func TestEveryFileDamaged(t *testing.T) {
 				return err
 			}
 			t.Run(name+" "+how, func(t *testing.T) {
-				if err := hasAllModels(t, cfg, w, offset, rounds); err != nil && !isDamage(err) && !errors.Is(err, record.ErrCorrupt) {
+				if err := hasAllModels(t, settings{cfg, n.hooks}, w, offset, rounds); err != nil && !isDamage(err) && !errors.Is(err, record.ErrCorrupt) {
 					t.Error(err)
 				}
 			})
@@ -66,7 +66,7 @@ func TestEveryFileDamaged(t *testing.T) {
 
 // TestCopyOfRunningNode: its log was copied before the other files, which have later changes.
 func TestCopyOfRunningNode(t *testing.T) {
-	n := open(t, func(cfg *Config) { cfg.SQL.Open = true })
+	n := open(t, func(cfg *settings) { cfg.SQL.Open = true })
 	const rounds = 2
 	w := fillAllModels(t, n, rounds)
 	cfg, offset, early := n.cfg, n.Offset(), filepath.Join(t.TempDir(), "raft")
@@ -74,11 +74,11 @@ func TestCopyOfRunningNode(t *testing.T) {
 	if err := errors.Join(n.Close(timeout(t)), os.CopyFS(early, os.DirFS(log))); err != nil {
 		t.Fatal(err)
 	}
-	n = open(t, func(again *Config) { *again = cfg })
+	n = open(t, func(again *settings) { again.Config = cfg })
 	if err := errors.Join(execSQL(t, n, "INSERT INTO t VALUES (7)"), n.Close(timeout(t)), os.RemoveAll(log), os.Rename(early, log)); err != nil {
 		t.Fatal(err)
 	}
-	if err := hasAllModels(t, cfg, w, offset, rounds); err != nil {
+	if err := hasAllModels(t, settings{Config: cfg}, w, offset, rounds); err != nil {
 		t.Error(err)
 	}
 }
@@ -109,8 +109,8 @@ func fillAllModels(t *testing.T, n *Node, rounds int) (w *written) {
 
 // hasAllModels starts a node and compares its data with what fillAllModels has written. It
 // returns the error with which the node ends.
-func hasAllModels(t *testing.T, cfg Config, w *written, offset uint64, rounds int) error {
-	n, err := Open(cfg)
+func hasAllModels(t *testing.T, cfg settings, w *written, offset uint64, rounds int) error {
+	n, err := OpenWithHooks(cfg.Config, cfg.Hooks)
 	if err != nil {
 		return err
 	}

@@ -40,12 +40,12 @@ type disk struct {
 	lastAmple   atomic.Int64          // when there was more than diskReserve, in Unix ns
 }
 
-func newDisk(cfg Config) *disk {
-	d := &disk{dir: cfg.Dir, probe: space}
-	if cfg.FreeSpace != nil {
+func newDisk(dir string, freeSpace func(dir string) (uint64, error)) *disk {
+	d := &disk{dir: dir, probe: space}
+	if freeSpace != nil {
 		d.probe = func(dir string) (free, total uint64, err error) {
 			if _, total, err = space(dir); err == nil {
-				free, err = cfg.FreeSpace(dir)
+				free, err = freeSpace(dir)
 			}
 			return free, total, err
 		}

@@ -26,7 +26,7 @@ const slowAnswer = 900 * time.Millisecond
 
 // format returns the record format that this node reports.
 func (n *Node) format() uint64 {
-	if n.cfg.FirstFormat {
+	if n.hooks.FirstFormat {
 		return 0
 	}
 	return record.Format

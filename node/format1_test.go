@@ -18,7 +18,7 @@ func TestFormat1(t *testing.T) {
 	if out, err := exec.Command("tar", "xzf", "testdata/format-1.tgz", "-C", dir).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	n := open(t, func(cfg *Config) { cfg.Dir, cfg.SQL.Open = filepath.Join(dir, "n1"), true })
+	n := open(t, func(cfg *settings) { cfg.Dir, cfg.SQL.Open = filepath.Join(dir, "n1"), true })
 	ctx, local := timeout(t), Read{}
 
 	items, offset, err := n.State.List(ctx, "", "", 1000, state.AllKeys, local)

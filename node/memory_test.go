@@ -17,7 +17,7 @@ import (
 // clearly room again.
 func TestLowMemory(t *testing.T) {
 	var live atomic.Uint64
-	n := open(t, func(c *Config) { c.Memory = func() (uint64, uint64) { return live.Load(), 100 << 20 } })
+	n := open(t, func(c *settings) { c.Memory = func() (uint64, uint64) { return live.Load(), 100 << 20 } })
 	ctx := timeout(t)
 	write := func() error { _, err := n.State.Put(ctx, put("k", "1")); return err }
 	if err := write(); err != nil {
@@ -56,7 +56,7 @@ func TestCachesBeforeRefusals(t *testing.T) {
 	const limit = 100 << 20
 	var data atomic.Uint64
 	var opened atomic.Pointer[Node]
-	n := open(t, func(c *Config) {
+	n := open(t, func(c *settings) {
 		c.SQL.Open = true
 		c.Memory = func() (uint64, uint64) {
 			if n := opened.Load(); n != nil {

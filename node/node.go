@@ -29,6 +29,7 @@ type Node struct {
 	SQL *SQL
 
 	cfg     Config
+	hooks   Hooks
 	log     *slog.Logger
 	dir     *dataDir // nil = in memory
 	disk    *disk
@@ -67,25 +68,30 @@ type Node struct {
 // Open starts a node: it locks the data directory, recovers the store and opens the
 // log. It returns before a leader is known; see Ready. If the data is damaged, a member
 // of a cluster starts without it and copies the data of the others.
-func Open(cfg Config) (*Node, error) {
-	n, err := openOnce(cfg)
+func Open(cfg Config) (*Node, error) { return OpenWithHooks(cfg, Hooks{}) }
+
+// OpenWithHooks is Open for tests.
+func OpenWithHooks(cfg Config, hooks Hooks) (*Node, error) {
+	hooks.setDefaults()
+	n, err := openOnce(cfg, hooks)
 	if errors.Is(err, ErrDamaged) {
-		return openOnce(cfg)
+		return openOnce(cfg, hooks)
 	}
 	return n, err
 }
 
-func openOnce(cfg Config) (*Node, error) {
+func openOnce(cfg Config, hooks Hooks) (*Node, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
 	n := &Node{
 		cfg:   cfg,
+		hooks: hooks,
 		log:   cfg.Logger.With("component", "node", "node", cfg.ID),
-		disk:  newDisk(cfg),
+		disk:  newDisk(cfg.Dir, hooks.FreeSpace),
 		fatal: make(chan error, 1),
 
-		memory: &memory{probe: cfg.Memory},
+		memory: &memory{probe: hooks.Memory},
 
 		stopCause:   make(chan error, 1),
 		damagedFile: make(chan error, 1),
@@ -154,7 +160,7 @@ func (n *Node) open() (err error) {
 	}
 	vectors := cfg.Vectors
 	vectors.OnVacuum, vectors.OnGraphSaved = notifier(n.vacuumed), notifier(n.saved)
-	if _, limit := cfg.Memory(); limit > 0 && vectors.Resident == 0 {
+	if _, limit := n.hooks.Memory(); limit > 0 && vectors.Resident == 0 {
 		vectors.Resident = int64(limit / 100 * memoryVectorsFirst)
 	}
 	events, sql := cfg.Events, cfg.SQL
@@ -171,7 +177,7 @@ func (n *Node) open() (err error) {
 		Dir:        cfg.Dir,
 		CheckSpace: room,
 
-		IncrementalBytes: cfg.ManyKeys,
+		IncrementalBytes: n.hooks.ManyKeys,
 		Clocks:           n.clockSources(),
 		Events:           events,
 		Vectors:          vectors,

@@ -15,17 +15,23 @@ import (
 	"github.com/kissvdb/kissvdb/internal/ports"
 )
 
+// settings is what a test opens a node with.
+type settings struct {
+	Config
+	Hooks
+}
+
 // open starts a node alone and waits until it leads.
-func open(t testing.TB, change func(*Config)) *Node {
+func open(t testing.TB, change func(*settings)) *Node {
 	t.Helper()
-	cfg := Config{
+	cfg := settings{Config: Config{
 		ID: "n1", URL: "http://n1", Version: "test", Dir: t.TempDir(), PeerAddress: ports.Addresses(t, 1)[0],
 		Events: event.Config{SegmentBytes: 1 << 20, Retention: 4, Ring: 64, BufferSize: 64},
-	}
+	}}
 	if change != nil {
 		change(&cfg)
 	}
-	n, err := Open(cfg)
+	n, err := OpenWithHooks(cfg.Config, cfg.Hooks)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -230,7 +236,7 @@ func TestExpireMany(t *testing.T) {
 func TestLowDisk(t *testing.T) {
 	var free atomic.Uint64
 	free.Store(1 << 30)
-	n := open(t, func(c *Config) {
+	n := open(t, func(c *settings) {
 		c.FreeSpace = func(string) (uint64, error) {
 			if f := free.Load(); f > 0 {
 				return f, nil

@@ -194,7 +194,7 @@ func (r *restore) try(fromNode bool, then func(index uint64) error) (err error) 
 	}
 	r.snapshot, r.entries = 0, 0
 	vectors := vector.Config{NoIndex: true, Resident: 1}
-	r.FSM, err = fsm.Open(fsm.Config{Dir: r.cfg.Dir, Events: r.cfg.Events, Vectors: vectors, IncrementalBytes: r.cfg.ManyKeys, SQL: r.cfg.SQL, Logger: r.cfg.Logger})
+	r.FSM, err = fsm.Open(fsm.Config{Dir: r.cfg.Dir, Events: r.cfg.Events, Vectors: vectors, SQL: r.cfg.SQL, Logger: r.cfg.Logger})
 	if err != nil {
 		return fmt.Errorf("open store: %w", err)
 	}

@@ -85,7 +85,7 @@ func restored(t *testing.T, source string, to Moment) (*Node, *Restored) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return open(t, func(cfg *Config) { cfg.ID, cfg.Dir, cfg.SQL.Open = "other", dir, true }), r
+	return open(t, func(cfg *settings) { cfg.ID, cfg.Dir, cfg.SQL.Open = "other", dir, true }), r
 }
 
 // replayed returns the checksum that a state machine has at an entry of a node's log.
@@ -109,7 +109,7 @@ func replayed(t *testing.T, dir string, index uint64) fsm.Checksum {
 // TestRestore goes back to moments of a log and to a backup.
 func TestRestore(t *testing.T) {
 	dir := t.TempDir()
-	n := open(t, func(cfg *Config) { cfg.Dir, cfg.SQL.Open = dir, true })
+	n := open(t, func(cfg *settings) { cfg.Dir, cfg.SQL.Open = dir, true })
 	if _, err := n.SQL.Exec(t.Context(), record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte("CREATE TABLE t AS SELECT 7 AS x")}}}); err != nil {
 		t.Fatal(err)
 	}
@@ -166,7 +166,7 @@ func TestRestore(t *testing.T) {
 // TestBackupOfMemory: what a node has in memory only can be moved to a data folder.
 func TestBackupOfMemory(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
-	n := open(t, func(cfg *Config) { cfg.Dir, cfg.SQL.Open = "", true })
+	n := open(t, func(cfg *settings) { cfg.Dir, cfg.SQL.Open = "", true })
 	backup := filepath.Join(t.TempDir(), "backup")
 	write(t, n, backup)
 	if _, err := n.SQL.Exec(t.Context(), record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte("CREATE TABLE t AS SELECT 7 AS x")}}}); err != nil {

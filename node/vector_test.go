@@ -20,7 +20,7 @@ func values(v ...float32) []byte { return record.AppendVector(nil, v) }
 // openVectors starts a node with a collection docs of two dimensions.
 func openVectors(t testing.TB) *Node {
 	t.Helper()
-	n := open(t, func(c *Config) { c.Dir, c.PeerAddress, c.PeerBind = "", "", "127.0.0.1:0" })
+	n := open(t, func(c *settings) { c.Dir, c.PeerAddress, c.PeerBind = "", "", "127.0.0.1:0" })
 	create := record.VectorCreate{Collection: []byte("docs"), Dim: 2, Metric: record.Dot}
 	if res, err := n.Vectors.Create(timeout(t), create); err != nil || res.Offset != 1 {
 		t.Fatalf("%+v, %v", res, err)
@@ -35,7 +35,7 @@ func pointOf(collection, id string, v ...float32) record.VectorPut {
 // TestDamagedVectors damages the file from which searches read vectors: they fail, and the
 // node reports the damage, so that the others can replace its data.
 func TestDamagedVectors(t *testing.T) {
-	n := open(t, func(c *Config) { c.Vectors.Resident = 1 })
+	n := open(t, func(c *settings) { c.Vectors.Resident = 1 })
 	ctx, docs := timeout(t), []byte("docs")
 	if _, err := n.Vectors.Create(ctx, record.VectorCreate{Collection: docs, Dim: 2, Metric: record.Dot}); err != nil {
 		t.Fatal(err)

@@ -6,13 +6,15 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
 // TestWarnings: a check that passes with a warning shows everywhere, and leaves
 // the node ready.
 func TestWarnings(t *testing.T) {
 	var wrong atomic.Bool
-	n := open(t, func(cfg *Config) {
+	n := open(t, func(cfg *settings) {
 		cfg.Checks = func() []Check {
 			c := Check{Name: "clock"}
 			if wrong.Load() {
@@ -44,11 +46,12 @@ func TestWarnings(t *testing.T) {
 // TestSlowDiskIsTold: writes that wait for the disk are a warning, with how long.
 func TestSlowDiskIsTold(t *testing.T) {
 	var slow atomic.Bool
-	n := open(t, func(cfg *Config) {
-		cfg.BeforeWrite = func() {
-			if slow.Load() {
+	n := open(t, func(cfg *settings) {
+		cfg.Failpoint = func(p failpoint.Point) error {
+			if p.Name == failpoint.BeforeAppend && slow.Load() {
 				<-time.After(slowSync)
 			}
+			return nil
 		}
 	})
 	told := func() string {

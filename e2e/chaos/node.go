@@ -77,19 +77,22 @@ func runNode(text string, in io.Reader, out io.Writer) error {
 	cfg := node.Config{
 		ID: c.ID, Dir: c.Dir, Keyed: true, URL: "http://" + c.Listen, Version: "chaos", Logger: log,
 		Peers: c.Peers, Join: c.Join, PeerAddress: c.Address,
-		SnapshotInterval: 200 * time.Millisecond, ChecksumInterval: 5 * time.Second, SnapshotEntries: c.SnapshotEntries, LogBytes: logBytes, ManyKeys: 1,
-		Events:    allEvents,
-		Wall:      func() time.Time { return time.Now().Add(c.Skew) },
-		FreeSpace: func(string) (uint64, error) { return room.Load(), nil },
-		Dial:      links.dial,
-		Backup:    node.ContinuousBackup{To: archive.Target{Name: c.Backup}, Interval: 30 * time.Second},
+		SnapshotInterval: 200 * time.Millisecond, ChecksumInterval: 5 * time.Second, LogBytes: logBytes,
+		Events: allEvents,
+		Backup: node.ContinuousBackup{To: archive.Target{Name: c.Backup}, Interval: 30 * time.Second},
 
 		Credentials: func() node.Credentials {
 			return node.Credentials{Certificate: certificate, Authorities: authorities}
 		},
 	}
+	hooks := node.Hooks{
+		SnapshotEntries: c.SnapshotEntries, ManyKeys: 1,
+		Wall:      func() time.Time { return time.Now().Add(c.Skew) },
+		FreeSpace: func(string) (uint64, error) { return room.Load(), nil },
+		Dial:      links.dial,
+	}
 	if c.RealDisk {
-		cfg.FreeSpace = nil
+		hooks.FreeSpace = nil
 	}
 	cfg.SQL.Open = true
 	for _, p := range c.Peers {
@@ -98,7 +101,7 @@ func runNode(text string, in io.Reader, out io.Writer) error {
 	for {
 		// As the product does: a node with damaged data starts again, unless it is
 		// to end.
-		err := serve(ctx, cfg, c.Listen)
+		err := serve(ctx, cfg, hooks, c.Listen)
 		if !errors.Is(err, node.ErrDamaged) {
 			return err
 		}
@@ -109,13 +112,13 @@ func runNode(text string, in io.Reader, out io.Writer) error {
 }
 
 // serve runs the node and its API until ctx ends, or the node fails.
-func serve(ctx context.Context, cfg node.Config, address string) error {
+func serve(ctx context.Context, cfg node.Config, hooks node.Hooks, address string) error {
 	listener, err := net.Listen("tcp", address)
 	if err != nil {
 		return err
 	}
 	defer listener.Close()
-	n, err := node.Open(cfg)
+	n, err := node.OpenWithHooks(cfg, hooks)
 	if err != nil {
 		return fmt.Errorf("open: %w", err)
 	}

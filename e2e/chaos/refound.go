@@ -144,7 +144,7 @@ func (c *cluster) refound(first *process, source archive.Target, least uint64, r
 		source.Name, moment = filepath.Join(aside, first.config.ID), node.Moment{}
 	}
 	log, made := slog.New(slog.NewTextHandler(first.log, nil)), filepath.Join(aside, "made")
-	restored, err := node.Restore(context.Background(), node.Config{Dir: made, Events: allEvents, ManyKeys: 1, Logger: log}, source, moment)
+	restored, err := node.Restore(context.Background(), node.Config{Dir: made, Events: allEvents, Logger: log}, source, moment)
 	if err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}

@@ -51,7 +51,8 @@ type Cluster struct {
 //
 //	clienttest.Options{Node: func(cfg *node.Config) { cfg.SQL.Open = true }}
 type Options struct {
-	Node   func(*node.Config) // called at each start of each node
+	Node   func(*node.Config)             // called at each start of each node
+	Hooks  func(id string, h *node.Hooks) // likewise
 	API    func(*api.Config)
 	Logger *slog.Logger
 }
@@ -105,9 +106,7 @@ func (c *Cluster) add(p node.Peer, listen string, set func(*node.Config)) *Membe
 		ID: p.ID, URL: m.URL, Version: "test",
 		Dir:         filepath.Join(c.dir, p.ID),
 		PeerAddress: p.Address,
-		Heartbeat:   300 * time.Millisecond,
 		Events:      event.Config{SegmentBytes: 64 << 10, Retention: 64, Ring: 256, BufferSize: 1024},
-		Dial:        c.net.dialer(p.ID),
 		Logger:      c.options.Logger,
 	}
 	set(&m.Config)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"time"
 
 	"github.com/kissvdb/kissvdb/api"
 	"github.com/kissvdb/kissvdb/node"
@@ -31,11 +32,15 @@ func (m *Member) start() error {
 	if set := m.cluster.options.Node; set != nil {
 		set(&cfg)
 	}
+	hooks := node.Hooks{Heartbeat: 300 * time.Millisecond, Dial: m.cluster.net.dialer(m.ID)}
+	if set := m.cluster.options.Hooks; set != nil {
+		set(m.ID, &hooks)
+	}
 	l, err := net.Listen("tcp", m.listen)
 	if err != nil {
 		return err
 	}
-	n, err := node.Open(cfg)
+	n, err := node.OpenWithHooks(cfg, hooks)
 	if err != nil {
 		return fmt.Errorf("open %s: %w", m.ID, errors.Join(err, l.Close()))
 	}

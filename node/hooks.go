@@ -1,0 +1,42 @@
+package node
+
+import (
+	"context"
+	"net"
+	"time"
+
+	"github.com/kissvdb/kissvdb/replication/failpoint"
+)
+
+// Hooks lets a test replace a node's environment and shrink its internal limits. A zero
+// field means the default, or the real machine.
+type Hooks struct {
+	FirstFormat     bool          // report the first record format as the newest
+	Heartbeat       time.Duration // heartbeat and election timeouts
+	SnapshotEntries uint64        // log entries after which a snapshot is due
+	TrailingLogs    uint64        // log entries kept before a snapshot
+	ManyKeys        int64         // total size of keys above which snapshots share the unchanged ones
+
+	Wall   func() time.Time     // the wall clock
+	Boot   string               // identifies the current boot of the machine; set it with Steady
+	Steady func() time.Duration // time since boot, including sleep
+
+	Failpoint failpoint.Hook                             // called at single steps of replication
+	FreeSpace func(dir string) (bytes uint64, err error) // free space for the data directory
+	Memory    func() (live, limit uint64)                // memory in use and its limit; 0 = no limit
+
+	Dial   func(ctx context.Context, network, address string) (net.Conn, error) // connects to a peer
+	Listen func(network, address string) (net.Listener, error)                  // opens the peer port
+}
+
+func (h *Hooks) setDefaults() {
+	if h.Wall == nil {
+		h.Wall = time.Now
+	}
+	if h.Steady == nil {
+		h.Boot, h.Steady = boot(), steady
+	}
+	if h.Memory == nil {
+		h.Memory = heapMemory
+	}
+}
