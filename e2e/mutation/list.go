@@ -234,8 +234,8 @@ var mutations = []mutation{
 		name:   "stream-again",
 		breaks: "a stream goes on behind the last event that its reader has seen",
 		file:   "fsm/event/cursor.go",
-		old:    "return &Cursor{log: l, pos: after}",
-		new:    "return &Cursor{log: l, pos: max(after, 1) - 1}",
+		old:    "return &Cursor{shared: l.readers, pos: after}",
+		new:    "return &Cursor{shared: l.readers, pos: max(after, 1) - 1}",
 		by:     chaos("kill,pause"), says: "got offset",
 	},
 	{

@@ -2,10 +2,8 @@ package event
 
 import (
 	"fmt"
-	"os"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
-	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
 // Append adds events after the newest one. They are invisible until Publish. Their offsets
@@ -60,104 +58,58 @@ func (l *Log) Append(events []record.Event) error {
 // maxFixed is the maximum size of an encoded event without its payload.
 const maxFixed = 96
 
+// earlyDivisor divides SegmentBytes for the active segment after Shrink.
+const earlyDivisor = 8
+
 // write adds the frames of events, of size bytes, to the active segment. If that would exceed
-// SegmentBytes, it starts a new one.
+// its size limit, it starts a new one.
 func (l *Log) write(events []Event, frames [][]byte, size int) error {
-	if l.size > headerSize && l.size+int64(size) > l.segmentBytes() {
+	limit := l.cfg.SegmentBytes
+	if l.rotateEarly.Load() {
+		limit /= earlyDivisor
+	}
+	if l.active.size > headerSize && l.active.size+int64(size) > limit {
 		if err := l.rotate(); err != nil {
 			return err
 		}
 	}
-	l.size += int64(size)
-	for i := range events {
-		if err := l.active.add(frames[i], &events[i].Event); err != nil {
-			return err
-		}
-	}
-	l.showActive()
-	return l.failed
-}
-
-// flush writes the events to the file that are only in memory.
-func (l *Log) flush() error {
-	if l.active == nil || len(l.active.buf) == 0 || l.failed != nil {
-		return l.failed
-	}
-	l.failed = l.active.flush()
-	l.showActive()
-	return l.failed
-}
-
-// settle writes all events to files, where readers find them. All must have been published.
-func (l *Log) settle() error {
-	if err := l.flush(); err != nil || l.cfg.Dir == "" {
+	if err := l.active.add(events, frames); err != nil {
 		return err
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.showSegments()
+	l.catalog.updateActive(l.active.written())
 	return nil
 }
 
-// showActive lets readers have what was written to the active segment. They see it after the
-// next change of the view.
-func (l *Log) showActive() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	n := len(l.segs) - 1
-	if l.segs[n].last == l.active.seg.last {
-		return
+// flush writes the buffered events to the file. Readers find them there after the next
+// change of the view.
+func (l *Log) flush() error {
+	if l.active.flush() {
+		l.catalog.updateActive(l.active.written())
 	}
-	seg := l.active.seg
-	l.segs = append(l.segs[:n:n], &seg)
+	return l.active.err
 }
 
-// rotate closes the active segment after head and starts the next one. Segments beyond
-// the retention are removed from the list; the background deletes their files.
+// flushAndPublish is flush with a change of the view. All events must have been published.
+func (l *Log) flushAndPublish() error {
+	if err := l.flush(); err != nil {
+		return err
+	}
+	l.catalog.publishSegments()
+	return nil
+}
+
+// rotate closes the active segment after head and starts the next one.
 func (l *Log) rotate() error {
 	if err := l.flush(); err != nil {
 		return err
 	}
-	number := l.number + 1
-	file, active, err := l.create(l.cfg.Dir, number, l.head+1, l.chain)
-	if err != nil {
+	if err := l.active.start(l.dir, l.head+1, l.chain); err != nil {
 		return err
 	}
-	if err := l.file.Close(); err != nil {
-		_ = file.Close()
-		return err
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	begun := active.seg
-	segs := append(l.segs[:len(l.segs):len(l.segs)], &begun)
-	if drop := len(segs) - max(l.cfg.Retention, 1); drop > 0 {
-		for _, seg := range segs[:drop] {
-			l.dropped = append(l.dropped, seg.path)
-		}
-		segs = segs[drop:]
-	}
-	l.segs = segs
-	l.number, l.active, l.file, l.size = number, active, file, headerSize
+	l.catalog.addActive(l.active.written(), l.cfg.Retention)
 	l.rotated = true
-	l.closeEarly.Store(false)
+	l.rotateEarly.Store(false)
 	return nil
-}
-
-// create creates an empty segment in dir.
-func (l *Log) create(dir string, number, first, chain uint64) (*os.File, *segmentWriter, error) {
-	path := segmentPath(dir, number)
-	f, err := durable.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
-	if err != nil {
-		return nil, nil, err
-	}
-	s, err := newSegmentWriter(f, l.enc, first, chain)
-	if err != nil {
-		_ = f.Close()
-		return nil, nil, err
-	}
-	s.seg.number, s.seg.path = number, path
-	return f, s, nil
 }
 
 // Publish makes all appended events visible and wakes the cursors.
@@ -176,18 +128,13 @@ func (l *Log) Publish() {
 	}
 	clear(l.pending)
 	l.pending = l.pending[:0]
-	if l.active != nil && l.ring.low > l.active.seg.last+1 {
-		_ = l.flush() // the next Append returns the error
+	if l.cfg.Dir != "" && l.ring.low > l.active.written().last+1 {
+		_ = l.flush() // the ring has evicted buffered events; the next Append returns the error
 	}
-	l.mu.Lock()
-	l.show()
-	l.trash = append(l.trash, l.dropped...) // not before no view has them
-	l.dropped = nil
-	l.mu.Unlock()
-	l.changed.raise()
-	l.selects.raise()
+	l.catalog.publish(l.head, l.chain, l.ring)
+	l.readers.notify()
 	if l.rotated {
 		l.rotated = false
-		l.wakeBackground()
+		l.sealer.wake()
 	}
 }

@@ -81,19 +81,19 @@ func BenchmarkResume(b *testing.B) {
 	for _, sealed := range []bool{false, true} {
 		b.Run(fmt.Sprintf("sealed=%v", sealed), func(b *testing.B) {
 			l := open(b, benchConfig(b.TempDir()))
-			l.files.Lock()
-			for len(l.view.Load().segs) < 2 {
+			l.sealer.mu.Lock()
+			for len(l.catalog.current().segs) < 2 {
 				if err := l.Append(benchEvents(128, l.Head()+1)); err != nil {
 					b.Fatal(err)
 				}
 				l.Publish()
 			}
-			l.files.Unlock()
+			l.sealer.mu.Unlock()
 			if sealed {
 				awaitSealed(b, l)
 			} else {
-				l.files.Lock()
-				defer l.files.Unlock()
+				l.sealer.mu.Lock()
+				defer l.sealer.mu.Unlock()
 			}
 			for b.Loop() {
 				if batch, err := l.Cursor(l.Head()/2).Next(b.Context(), 1); err != nil || len(batch.Events) != 1 {

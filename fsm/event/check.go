@@ -4,41 +4,41 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"maps"
 	"os"
 	"slices"
+	"sync"
 
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
 // Check reads all events in files and verifies their checksums, so that damage is found
-// before somebody needs them. It reports damage to Config.Damaged. After each block or
-// so, it calls rest, which may block and whose error ends the check. It is safe for
-// concurrent use with all methods of the log.
-func (l *Log) Check(rest func() error) error {
-	v := l.view.Load()
+// before they are needed. It reports damage to Config.Damaged. After each block it calls
+// throttle, which may block and whose error ends the check. It is safe for concurrent use
+// with all methods of the log.
+func (l *Log) Check(throttle func() error) error {
+	v := l.catalog.current()
 	for _, seg := range v.segs {
-		var ended error
+		var stopped error
 		err := seg.check(func() error {
-			ended = rest()
-			return ended
+			stopped = throttle()
+			return stopped
 		})
-		if ended != nil {
-			return ended
+		if stopped != nil {
+			return stopped
 		}
 		// A segment that was removed or truncated meanwhile, or has grown, is not damaged.
-		if err != nil && slices.Contains(l.view.Load().segs, seg) {
-			l.mu.Lock()
-			delete(l.intact, seg)
-			l.mu.Unlock()
-			l.corrupt(seg.path, err)
+		if err != nil && slices.Contains(l.catalog.current().segs, seg) {
+			l.verified.remove(seg)
+			l.dir.reportDamage(seg.path, err)
 		}
 	}
 	return nil
 }
 
-// check verifies the blocks of a segment as they are in the file, without decoding them. It
-// calls rest after each block and returns its error.
-func (s *segment) check(rest func() error) error {
+// check verifies the blocks of a segment as they are in the file, without decoding them.
+// It calls throttle after each block and returns its error.
+func (s *segment) check(throttle func() error) error {
 	file, err := durable.Open(s.path)
 	if err != nil {
 		return err
@@ -51,7 +51,7 @@ func (s *segment) check(rest func() error) error {
 			buf, err = readPacked(file, k, buf)
 		}
 		if err == nil {
-			err = rest()
+			err = throttle()
 		}
 	}
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
@@ -81,4 +81,51 @@ func (s *segment) checkEnds(file *os.File) error {
 		return corruptf("segment index")
 	}
 	return nil
+}
+
+// verifiedSet holds the sealed segments that were verified, unless Check has found damage
+// since, so that snapshots read each only once. It is safe for concurrent use.
+type verifiedSet struct {
+	mu   sync.Mutex
+	segs map[*segment]bool
+}
+
+// intactSuffix returns the segments after the newest damaged one, which it reports to d. They
+// become the set.
+func (v *verifiedSet) intactSuffix(d *directory, segs []*segment) []*segment {
+	v.mu.Lock()
+	skip := maps.Clone(v.segs)
+	v.mu.Unlock()
+	for i, seg := range slices.Backward(segs) {
+		if skip[seg] {
+			continue
+		}
+		if err := seg.check(func() error { return nil }); err != nil {
+			d.reportDamage(seg.path, err)
+			segs = segs[i+1:]
+			break
+		}
+	}
+	v.replace(segs, skip)
+	return segs
+}
+
+// replace makes the sealed ones of segs the set. Those in skipped were not read again, and
+// stay out if they were removed meanwhile.
+func (v *verifiedSet) replace(segs []*segment, skipped map[*segment]bool) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	verified := map[*segment]bool{}
+	for _, seg := range segs {
+		if seg.sealed && (v.segs[seg] || !skipped[seg]) {
+			verified[seg] = true
+		}
+	}
+	v.segs = verified
+}
+
+func (v *verifiedSet) remove(seg *segment) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	delete(v.segs, seg)
 }

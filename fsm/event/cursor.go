@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"sync/atomic"
 
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
@@ -11,19 +12,48 @@ import (
 const (
 	defaultBatch = 512
 	batchBytes   = 256 << 10 // approximate size limit of a batch, which may be exceeded to complete a transaction
+
+	// maxReplays is how many cursors may read files at once. This limits open files,
+	// memory and load when many clients reconnect.
+	maxReplays = 8
 )
+
+// readers is what all cursors and subscriptions of a log share.
+type readers struct {
+	view       func() *view // returns the newest one
+	dir        *directory
+	changed    *signal       // wakes cursors
+	dispatcher *dispatcher   // wakes subscriptions with a filter
+	replays    chan struct{} // a semaphore of maxReplays
+	epoch      atomic.Uint64 // see Log.SetEpoch
+
+	fromRing, fromFiles atomic.Uint64 // numbers of delivered events
+}
+
+func newReaders(current func() *view, dir *directory) *readers {
+	return &readers{
+		view: current, dir: dir, changed: newSignal(), dispatcher: newDispatcher(current),
+		replays: make(chan struct{}, maxReplays),
+	}
+}
+
+// notify is called after the view was replaced. It never blocks.
+func (r *readers) notify() {
+	r.changed.raise()
+	r.dispatcher.raise()
+}
 
 // Cursor reads the log forward from its own position. Between calls it holds no queue
 // and no open file. It must not be used concurrently.
 type Cursor struct {
-	log   *Log
-	pos   uint64        // the last offset that was delivered or skipped by a gap
-	files segmentReader // where files were last read
+	shared *readers
+	pos    uint64        // the last offset that was delivered or skipped by a gap
+	files  segmentReader // where files were last read
 }
 
 // Cursor returns a cursor whose first event is the one after offset after. If after is
 // above Head, the cursor waits until the log has passed it.
-func (l *Log) Cursor(after uint64) *Cursor { return &Cursor{log: l, pos: after} }
+func (l *Log) Cursor(after uint64) *Cursor { return &Cursor{shared: l.readers, pos: after} }
 
 // Position returns the offset after which Next continues.
 func (c *Cursor) Position() uint64 { return c.pos }
@@ -37,7 +67,7 @@ func (c *Cursor) Next(ctx context.Context, limit int) (Batch, error) {
 		limit = defaultBatch
 	}
 	for {
-		v := c.log.view.Load()
+		v := c.shared.view()
 		if v.closed {
 			return Batch{}, ErrClosed
 		}
@@ -45,8 +75,8 @@ func (c *Cursor) Next(ctx context.Context, limit int) (Batch, error) {
 		if err != nil || b.Last != 0 {
 			return b, err
 		}
-		changed := c.log.changed.wait()
-		if c.log.view.Load() != v {
+		changed := c.shared.changed.wait()
+		if c.shared.view() != v {
 			continue
 		}
 		select {
@@ -63,12 +93,12 @@ func (c *Cursor) read(ctx context.Context, v *view, limit int) (Batch, error) {
 		return Batch{}, nil
 	}
 	if oldest := v.oldest(); c.pos+1 < oldest {
-		gap := &Gap{From: c.pos + 1, To: oldest - 1, Restored: c.pos < c.log.epoch.Load()}
+		gap := &Gap{From: c.pos + 1, To: oldest - 1, Restored: c.pos < c.shared.epoch.Load()}
 		c.pos = gap.To
 		return Batch{Gap: gap, Last: c.pos}, nil
 	}
 	if events := readRing(v, c.pos+1, limit); len(events) > 0 {
-		c.log.counts.fromRing.Add(uint64(len(events)))
+		c.shared.fromRing.Add(uint64(len(events)))
 		return c.deliver(events), nil
 	}
 	if len(v.segs) == 0 {
@@ -80,7 +110,7 @@ func (c *Cursor) read(ctx context.Context, v *view, limit int) (Batch, error) {
 	if err != nil || len(events) == 0 {
 		return Batch{}, err
 	}
-	c.log.counts.fromFiles.Add(uint64(len(events)))
+	c.shared.fromFiles.Add(uint64(len(events)))
 	return c.deliver(events), nil
 }
 
@@ -101,7 +131,8 @@ func readRing(v *view, from uint64, limit int) []*Event {
 	for offset := from; e != nil; e = v.ring.get(offset) {
 		events = append(events, e)
 		bytes += payload(&e.Event)
-		if offset++; offset > v.head || (len(events) >= limit || bytes >= batchBytes) && e.endsGroup() {
+		offset++
+		if offset > v.head || (len(events) >= limit || bytes >= batchBytes) && e.atTxBoundary() {
 			return events
 		}
 	}
@@ -110,7 +141,7 @@ func readRing(v *view, from uint64, limit int) []*Event {
 
 // wholeTransactions removes an incomplete transaction from the end of events.
 func wholeTransactions(events []*Event) []*Event {
-	for len(events) > 0 && !events[len(events)-1].endsGroup() {
+	for len(events) > 0 && !events[len(events)-1].atTxBoundary() {
 		events = events[:len(events)-1]
 	}
 	return events
@@ -121,8 +152,8 @@ func wholeTransactions(events []*Event) []*Event {
 // again.
 func (c *Cursor) readFiles(ctx context.Context, v *view, limit int) ([]*Event, error) {
 	select {
-	case c.log.replays <- struct{}{}:
-		defer func() { <-c.log.replays }()
+	case c.shared.replays <- struct{}{}:
+		defer func() { <-c.shared.replays }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -140,7 +171,7 @@ func (c *Cursor) readFiles(ctx context.Context, v *view, limit int) ([]*Event, e
 		return wholeTransactions(events), nil // the end of the last one may be only in the ring
 	}
 	c.files = segmentReader{}
-	now := c.log.view.Load()
+	now := c.shared.view()
 	if now.closed {
 		return nil, ErrClosed
 	}
@@ -152,7 +183,7 @@ func (c *Cursor) readFiles(ctx context.Context, v *view, limit int) ([]*Event, e
 		return nil, nil
 	}
 	if errors.Is(err, ErrCorrupt) || errors.Is(err, fs.ErrNotExist) {
-		c.log.corrupt(seg.path, err)
+		c.shared.dir.reportDamage(seg.path, err)
 	}
 	return nil, err
 }
@@ -163,5 +194,5 @@ func (c *Cursor) readSegment(seg *segment, from, last uint64, limit int) ([]*Eve
 		return nil, err
 	}
 	defer f.Close()
-	return c.files.events(f, c.log.dec, from, last, limit, batchBytes)
+	return c.files.events(f, c.shared.dir.dec, from, last, limit, batchBytes)
 }

@@ -171,18 +171,18 @@ func TestReplaysTakeTurns(t *testing.T) {
 	l := open(t, cfg)
 	fill(t, l, m, 200, 9)
 	for range maxReplays {
-		l.replays <- struct{}{}
+		l.readers.replays <- struct{}{}
 	}
 	c := l.Cursor(0)
 	if !blocked(t, c) {
 		t.Fatal("read files out of turn")
 	}
-	<-l.replays
+	<-l.readers.replays
 	if b, err := c.Next(t.Context(), 1); err != nil || b.Last != 1 {
 		t.Fatalf("%+v, %v", b, err)
 	}
 	for range maxReplays - 1 {
-		<-l.replays
+		<-l.readers.replays
 	}
 }
 

@@ -19,7 +19,7 @@ func TestTornTail(t *testing.T) {
 		if err := l.flush(); err != nil {
 			t.Fatal(err)
 		}
-		ends = append(ends, l.active.seg.size)
+		ends = append(ends, l.active.writer.seg.size)
 	}
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
@@ -82,12 +82,12 @@ func mixedLog(t *testing.T, m maker) (l *Log, release func()) {
 	l = open(t, cfg)
 	fill(t, l, m, 60, 6)
 	awaitSealed(t, l)
-	l.files.Lock()
-	for segments := len(l.view.Load().segs); len(l.view.Load().segs) < segments+2; {
+	l.sealer.mu.Lock()
+	for segments := len(l.catalog.current().segs); len(l.catalog.current().segs) < segments+2; {
 		fill(t, l, m, l.Head()+1, 1)
 	}
 	fill(t, l, m, l.Head()+5, 1)
-	return l, l.files.Unlock
+	return l, l.sealer.mu.Unlock
 }
 
 // flips calls fn with copies of the file's content that have one wrong bit.
@@ -126,7 +126,7 @@ func TestFlippedBitUnderOpenLog(t *testing.T) {
 	m := maker{value: 120}
 	l, release := mixedLog(t, m)
 	defer release()
-	segs := l.view.Load().segs
+	segs := l.catalog.current().segs
 	for i, seg := range segs {
 		flips(t, seg.path, func(at int, content []byte) {
 			writeFileRaw(t, seg.path, content)
@@ -156,7 +156,7 @@ func TestCheck(t *testing.T) {
 	l, release := mixedLog(t, maker{value: 120})
 	defer release()
 	var told []error
-	l.cfg.Damaged = func(err error) { told = append(told, err) }
+	l.dir.damaged = func(err error) { told = append(told, err) }
 	check := func() int {
 		t.Helper()
 		told = nil
@@ -165,7 +165,7 @@ func TestCheck(t *testing.T) {
 		}
 		return len(told)
 	}
-	for i, seg := range l.view.Load().segs {
+	for i, seg := range l.catalog.current().segs {
 		flips(t, seg.path, func(at int, content []byte) {
 			writeFileRaw(t, seg.path, content)
 			if found := check(); found != 1 || !errors.Is(told[0], ErrCorrupt) {
@@ -201,7 +201,7 @@ func TestFlippedBitBeforeOpen(t *testing.T) {
 	m := maker{value: 120}
 	l, release := mixedLog(t, m)
 	head, cfg := l.Head(), l.cfg
-	l.filesWanted.Add(1) // what is not sealed stays so
+	l.sealer.waiting.Add(1) // what is not sealed stays so
 	release()
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
@@ -233,7 +233,7 @@ func TestDamageDoesNotSpread(t *testing.T) {
 	m := maker{value: 120}
 	l, release := mixedLog(t, m)
 	defer release()
-	segs := l.view.Load().segs
+	segs := l.catalog.current().segs
 	for _, i := range []int{0, len(segs) - 4, len(segs) - 2, len(segs) - 1} {
 		seg := segs[i]
 		content, err := os.ReadFile(seg.path)

@@ -9,15 +9,14 @@ import (
 	"time"
 )
 
-// maxHits is how many offsets a group remembers. A stream that is further behind reads
-// the log by itself.
+// maxHits is how many offsets a group keeps. A stream that lags further reads the log
+// itself.
 const maxHits = 1024
 
-// dispatcher finds out, once for all streams with the same filter, which events they
-// select. So an event that nobody selects wakes nobody. It runs on its own goroutine and
-// does not delay the writer.
+// dispatcher matches each event once for all streams with the same filter, and wakes only
+// those that select it. It runs on its own goroutine and does not delay the writer.
 type dispatcher struct {
-	log    *Log
+	view   func() *view  // returns the newest one
 	active atomic.Bool   // there are groups
 	raised chan struct{} // capacity 1: there are new events
 
@@ -29,13 +28,13 @@ type dispatcher struct {
 
 // group is the streams with the same filter.
 type group struct {
-	filter  Filter
-	streams int
-	from    uint64 // hits has all selected events after this offset
-	hits    []hit  // only appended to, so that streams can read a slice of it
-	asked   uint64 // the last event that was compared with the filter
-	waiting int64
-	changed chan struct{} // closed at the next hit
+	filter   Filter
+	streams  int
+	from     uint64 // hits has all selected events after this offset
+	hits     []hit  // only appended to, so that streams can read a slice of it
+	compared uint64 // the last event that was compared with the filter
+	waiting  int64
+	changed  chan struct{} // closed at the next hit
 }
 
 // hit is an event that a group selects.
@@ -44,8 +43,8 @@ type hit struct {
 	unmatched bool // it is shown as a deletion
 }
 
-func newDispatcher(l *Log) *dispatcher {
-	return &dispatcher{log: l, raised: make(chan struct{}, 1), groups: map[string]*group{}, interests: newInterests()}
+func newDispatcher(current func() *view) *dispatcher {
+	return &dispatcher{view: current, raised: make(chan struct{}, 1), groups: map[string]*group{}, interests: newInterests()}
 }
 
 // raise is called after the view was replaced. It never blocks.
@@ -74,7 +73,7 @@ func (d *dispatcher) run(ctx context.Context) {
 		for more := true; more; {
 			var woken int64
 			woken, more = d.dispatch()
-			rest(ctx, timer, woken)
+			pause(ctx, timer, woken)
 		}
 	}
 }
@@ -85,7 +84,7 @@ func (d *dispatcher) join(f Filter) *group {
 	defer d.mu.Unlock()
 	if len(d.groups) == 0 {
 		d.active.Store(true) // before the head is read, so that no later event is missed
-		d.pos = d.log.Head()
+		d.pos = d.view().head
 	}
 	g := d.groups[f.id]
 	if g == nil {
@@ -101,7 +100,8 @@ func (d *dispatcher) join(f Filter) *group {
 func (d *dispatcher) leave(g *group) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if g.streams--; g.streams > 0 {
+	g.streams--
+	if g.streams > 0 {
 		return
 	}
 	delete(d.groups, g.filter.id)
@@ -114,7 +114,7 @@ func (d *dispatcher) leave(g *group) {
 func (d *dispatcher) dispatch() (woken int64, more bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	v := d.log.view.Load()
+	v := d.view()
 	if len(d.groups) == 0 || v.head == d.pos {
 		return 0, false
 	}
@@ -143,19 +143,19 @@ func (d *dispatcher) dispatch() (woken int64, more bool) {
 // compare adds e to the hits if the group selects it. It returns how many streams it
 // woke.
 func (g *group) compare(e *Event) (woken int64) {
-	if g.asked == e.Offset {
+	if g.compared == e.Offset {
 		return 0
 	}
-	g.asked = e.Offset
-	shown := g.filter.Select(e)
-	if shown == nil {
+	g.compared = e.Offset
+	selected := g.filter.Select(e)
+	if selected == nil {
 		return 0
 	}
 	if len(g.hits) == maxHits {
 		g.from = g.hits[maxHits/2-1].offset
 		g.hits = slices.Clone(g.hits[maxHits/2:])
 	}
-	g.hits = append(g.hits, hit{offset: e.Offset, unmatched: shown != e})
+	g.hits = append(g.hits, hit{offset: e.Offset, unmatched: selected != e})
 	return g.wake()
 }
 
@@ -177,17 +177,17 @@ func (d *dispatcher) wakeAll() (woken int64) {
 	return woken
 }
 
-// selected returns what a group selects after pos, and up to where that is complete. ok
-// is false if the group does not remember it. If there is nothing and the caller waits,
-// changed is closed at the next hit.
-func (d *dispatcher) selected(g *group, pos uint64, waits bool) (hits []hit, upTo uint64, changed <-chan struct{}, ok bool) {
+// selected returns the hits of a group after pos, and the offset up to which they are
+// complete. ok is false if the group no longer has them. If there are none and willWait
+// is set, changed is closed at the next hit.
+func (d *dispatcher) selected(g *group, pos uint64, willWait bool) (hits []hit, upTo uint64, changed <-chan struct{}, ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if pos < g.from {
 		return nil, pos, nil, false
 	}
 	i := sort.Search(len(g.hits), func(i int) bool { return g.hits[i].offset > pos })
-	if hits = g.hits[i:]; len(hits) == 0 && waits {
+	if hits = g.hits[i:]; len(hits) == 0 && willWait {
 		g.waiting++
 	}
 	return hits, max(pos, d.pos), g.changed, true

@@ -1,20 +1,22 @@
-// Package event is the ordered log of all changes: a log of events on disk, the newest
-// of them in memory, and cursors that read it from any offset.
+// Package event is the ordered log of all changes: segment files on disk, the newest
+// events in memory, and cursors that read from any offset.
 //
-// One goroutine writes, the one that applies entries; any number of cursors
-// read. They never wait for each other: cursors use an immutable view, which
-// the writer replaces. Offsets start at 1 and have no gaps. Events are not
-// synced to disk one by one: what a crash takes, the replicated log writes again.
+// Only the applying goroutine writes; any number of cursors read. They never wait for
+// each other: cursors use an immutable view, which the writer replaces. Offsets start at
+// 1 and have no gaps. Events are not synced to disk one by one: after a crash, the replay
+// of the replicated log writes the lost ones again.
 //
-//	log.go, append.go, view.go          the log, its writer, and what cursors see
+//	log.go, append.go, truncate.go      Log: appending, and truncating to a snapshot
+//	active.go, writer.go                the open segment file, and its blocks
+//	catalog.go, sealer.go               views and retention; sealing in the background
 //	cursor.go, signal.go                reading, and waiting for more
-//	filter.go, subscription.go          choosing events, and following those alone
-//	dispatcher.go, interests.go         who must hear of an event, without asking everybody
-//	ring.go, render.go                  the newest events in memory, and their bytes on a stream
-//	segment.go, sealed.go, reader.go    files: the one being written, and compressed ones
-//	recover.go, truncate.go, check.go   the start, cutting back to a snapshot, finding damage
+//	filter.go, subscription.go          selecting events, and following a selection
+//	dispatcher.go, interests.go         waking only the subscriptions that select an event
+//	ring.go, render.go                  the newest events in memory, and their stream format
+//	segment.go, sealed.go, reader.go    the file format, and reading it
+//	directory.go, recover.go, raw.go    segment files: creation, recovery, the old format
+//	check.go                            verifying files
 //	freeze.go, snapshot.go, restore.go  the history in snapshots
-//	background.go, shrink.go            compression and retention
 package event
 
 import (
@@ -35,9 +37,9 @@ var ErrCorrupt = errors.New("event: corrupt")
 type Event struct {
 	record.Event
 
-	chain uint64 // hash chain up to and with this event; only of events in the ring
-	frame atomic.Pointer[[]byte]
-	gone  atomic.Pointer[Event] // see unmatched
+	chain    uint64 // hash chain up to and with this event; only of events in the ring
+	frame    atomic.Pointer[[]byte]
+	deletion atomic.Pointer[Event] // see unmatched
 }
 
 // changeSize is the approximate memory use of a change of a row.
@@ -64,7 +66,7 @@ func (e *Event) SSE() []byte {
 	return *e.frame.Load()
 }
 
-// written returns what a filter looks at if e writes a key or a vector.
+// written returns the JSON that filters match if e writes a key or a vector.
 func (e *Event) written() (json []byte, ok bool) {
 	switch e.Type {
 	case record.StateUpdated:
@@ -83,23 +85,23 @@ func (e *Event) deletes() bool {
 // unmatched returns the deletion that a stream shows instead of e when its filter no
 // longer matches the item. It is shared like e.
 func (e *Event) unmatched() *Event {
-	if gone := e.gone.Load(); gone != nil {
-		return gone
+	if deletion := e.deletion.Load(); deletion != nil {
+		return deletion
 	}
-	gone := &Event{Event: record.Event{
+	deletion := &Event{Event: record.Event{
 		Type: record.StateDeleted, Offset: e.Offset, Time: e.Time, TxFirst: e.TxFirst, TxLast: e.TxLast,
 		Key: e.Key, Collection: e.Collection, ID: e.ID, Reason: record.Unmatched,
 	}}
 	if e.Type != record.StateUpdated {
-		gone.Type = record.VectorDeleted
+		deletion.Type = record.VectorDeleted
 	}
-	e.gone.CompareAndSwap(nil, gone)
-	return e.gone.Load()
+	e.deletion.CompareAndSwap(nil, deletion)
+	return e.deletion.Load()
 }
 
-// endsGroup reports whether a batch may end after e, which means that e is not inside a
+// atTxBoundary reports whether a batch may end after e, which means that e is not inside a
 // transaction.
-func (e *Event) endsGroup() bool { return e.Offset >= e.TxLast }
+func (e *Event) atTxBoundary() bool { return e.Offset >= e.TxLast }
 
 // Batch is the result of Cursor.Next: either a gap, or consecutive events that do not
 // end inside a transaction.
@@ -110,10 +112,10 @@ type Batch struct {
 	Last uint64
 }
 
-// Gap says that this node no longer has the events from From to To.
+// Gap reports that this node no longer has the events from From to To.
 type Gap struct {
 	From, To uint64
-	Restored bool // From is of before a backup was restored: what followed it may be undone
+	Restored bool // From precedes the restore of a backup, which may have undone later events
 }
 
 // Dropped returns the number of missing events.

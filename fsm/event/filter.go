@@ -158,13 +158,13 @@ func (f *Filter) Select(e *Event) *Event {
 
 // SelectAll replaces events, in place, by what a stream shows of them.
 func (f *Filter) SelectAll(events []*Event) []*Event {
-	shown := events[:0]
+	selected := events[:0]
 	for _, e := range events {
 		if e := f.Select(e); e != nil {
-			shown = append(shown, e)
+			selected = append(selected, e)
 		}
 	}
-	return shown
+	return selected
 }
 
 // inScope reports whether e is about the filter's tables, or about items that have both its
@@ -178,8 +178,8 @@ func (f *Filter) inScope(e *Event) bool {
 		(f.collection == nil || f.inCollection(e))
 }
 
-// inTables reports whether an event of SQL has changed one of the filter's tables. Of an
-// older event that is unknown, so it may have.
+// inTables reports whether an SQL event has changed one of the filter's tables. An event
+// without captured changes matches all tables.
 func (f *Filter) inTables(e *Event) bool {
 	return e.Changes == nil || slices.ContainsFunc(e.Changes.Tables, func(name string) bool { return slices.Contains(f.tables, strings.ToLower(name)) })
 }

@@ -3,9 +3,7 @@ package event
 import (
 	"bufio"
 	"io"
-	"maps"
 	"os"
-	"slices"
 	"sync"
 
 	"github.com/kissvdb/kissvdb/internal/durable"
@@ -17,7 +15,7 @@ type Frozen struct {
 	head   uint64
 	chain  uint64
 	segs   []*segment
-	err    error    // there is a part missing
+	err    error    // the flush failed, so events are missing
 	events []*Event // memory mode
 	base   uint64   // memory mode: hash chain before events
 
@@ -27,17 +25,12 @@ type Frozen struct {
 // Freeze pins the retained events: their files exist until Release. It writes less than a
 // block. All appended events must have been published.
 func (l *Log) Freeze() *Frozen {
-	f := &Frozen{log: l, head: l.head, chain: l.chain, err: l.settle()}
+	f := &Frozen{log: l, head: l.head, chain: l.chain, err: l.flushAndPublish()}
 	if l.cfg.Dir == "" {
 		f.events, f.base = l.ring.events(), l.ring.base
 		return f
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	f.segs = l.segs
-	for _, seg := range f.segs {
-		l.pins[seg.path]++
-	}
+	f.segs = l.catalog.pin()
 	return f
 }
 
@@ -50,14 +43,8 @@ func (f *Frozen) Chain() uint64 { return f.chain }
 // Release releases the files. It may be called more than once.
 func (f *Frozen) Release() {
 	f.release.Do(func() {
-		f.log.mu.Lock()
-		for _, seg := range f.segs {
-			if f.log.pins[seg.path]--; f.log.pins[seg.path] == 0 {
-				delete(f.log.pins, seg.path)
-			}
-		}
-		f.log.mu.Unlock()
-		f.log.wakeBackground()
+		f.log.catalog.unpin(f.segs)
+		f.log.sealer.wake()
 	})
 }
 
@@ -76,7 +63,7 @@ func (f *Frozen) Persist(w io.Writer, attach func(f *os.File, size int64) error)
 		}
 		return bw.Flush()
 	}
-	segs := f.intactSegments()
+	segs := f.log.verified.intactSuffix(f.log.dir, f.segs[max(0, len(f.segs)-maxManifest):])
 	if _, err := bw.Write(f.manifest(segs).append(nil)); err != nil {
 		return err
 	}
@@ -142,41 +129,6 @@ func (f *Frozen) manifest(segs []*segment) *manifest {
 	return m
 }
 
-// intactSegments returns the newest frozen segments, back to the first damaged one.
-func (f *Frozen) intactSegments() []*segment {
-	l := f.log
-	segs := f.segs[max(0, len(f.segs)-maxManifest):]
-	l.mu.Lock()
-	known := maps.Clone(l.intact)
-	l.mu.Unlock()
-	for i, seg := range slices.Backward(segs) {
-		if known[seg] {
-			continue
-		}
-		if err := seg.check(func() error { return nil }); err != nil {
-			l.corrupt(seg.path, err)
-			segs = segs[i+1:]
-			break
-		}
-	}
-	l.setIntact(segs, known)
-	return segs
-}
-
-// setIntact remembers which segments are right. Those that are known were not read now, and
-// Check may have found damage in them meanwhile.
-func (l *Log) setIntact(segs []*segment, known map[*segment]bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	intact := map[*segment]bool{}
-	for _, seg := range segs {
-		if seg.sealed && (l.intact[seg] || !known[seg]) {
-			intact[seg] = true
-		}
-	}
-	l.intact = intact
-}
-
 // persistEvents writes the events of the ring as a single segment.
 func (f *Frozen) persistEvents(w io.Writer) error {
 	var segs []*segment
@@ -187,7 +139,7 @@ func (f *Frozen) persistEvents(w io.Writer) error {
 		return err
 	}
 	c := &chunkWriter{w: w}
-	s, err := newSegmentWriter(c, f.log.enc, segs[0].first, f.base)
+	s, err := newSegmentWriter(c, f.log.dir.enc, segs[0].first, f.base)
 	if err != nil {
 		return err
 	}

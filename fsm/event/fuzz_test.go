@@ -82,7 +82,7 @@ func FuzzSealedSegment(f *testing.F) {
 	l := fuzzLog(f)
 	for _, n := range []int{0, 1, 300} {
 		var b bytes.Buffer
-		s, err := newSegmentWriter(&b, l.enc, 1, 0)
+		s, err := newSegmentWriter(&b, l.dir.enc, 1, 0)
 		if err != nil {
 			f.Fatal(err)
 		}
@@ -116,14 +116,14 @@ func FuzzSealedSegment(f *testing.F) {
 			}
 			return
 		}
-		_, err = scan(file, l.dec, seg, seg.last, func(*scanned) error { return nil })
+		_, err = scan(file, l.dir.dec, seg, seg.last, func(*scanned) error { return nil })
 		if err != nil && !errors.Is(err, ErrCorrupt) && !errors.Is(err, io.EOF) {
 			t.Fatal(err)
 		}
 		for _, from := range []uint64{seg.first, seg.first + (seg.last-seg.first)/2, seg.last} {
 			var r segmentReader
 			r.seek(seg, from)
-			if events, err := r.events(file, l.dec, from, seg.last, 10, 1000); err == nil && len(events) > 0 && events[0].Offset != from {
+			if events, err := r.events(file, l.dir.dec, from, seg.last, 10, 1000); err == nil && len(events) > 0 && events[0].Offset != from {
 				t.Fatalf("offset %d where %d belongs", events[0].Offset, from)
 			}
 		}

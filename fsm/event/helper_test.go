@@ -157,7 +157,7 @@ func drain(t testing.TB, l *Log, m maker, after uint64, limit int) (gap *Gap, ev
 			}
 			events++
 		}
-		if last := b.Events[len(b.Events)-1]; b.Last != last.Offset || !last.endsGroup() {
+		if last := b.Events[len(b.Events)-1]; b.Last != last.Offset || !last.atTxBoundary() {
 			t.Fatalf("batch ends at %d inside %d..%d, Last %d", last.Offset, last.TxFirst, last.TxLast, b.Last)
 		}
 	}
@@ -200,7 +200,7 @@ func await(t testing.TB, what string, ok func() bool) {
 func awaitSealed(t testing.TB, l *Log) {
 	t.Helper()
 	await(t, "segments are sealed", func() bool {
-		segs := l.view.Load().segs
+		segs := l.catalog.current().segs
 		for _, seg := range segs[:len(segs)-1] {
 			if !seg.sealed {
 				return false

@@ -7,8 +7,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// interests finds the groups that may select an event. Its cost depends on how many
-// different fields and lengths of prefixes the filters name, not on their number.
+// interests is an index of the groups that may select an event. The cost of a lookup
+// depends on how many different fields and prefix lengths the filters use, not on their
+// number.
 type interests struct {
 	others      []*group                       // neither prefix nor collection nor tables
 	tables      []*group                       // some tables of SQL
@@ -77,9 +78,13 @@ func changeList[K comparable](lists map[K]map[string][]*group, key K, text strin
 	if lists[key] == nil {
 		lists[key] = map[string][]*group{}
 	}
-	if list := edit(lists[key][text]); len(list) > 0 {
+	list := edit(lists[key][text])
+	if len(list) > 0 {
 		lists[key][text] = list
-	} else if delete(lists[key], text); len(lists[key]) == 0 {
+		return
+	}
+	delete(lists[key], text)
+	if len(lists[key]) == 0 {
 		delete(lists, key)
 	}
 }

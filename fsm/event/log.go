@@ -4,23 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
-	"os"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
-
-	"github.com/klauspost/compress/zstd"
 )
 
-const (
-	// ringBytes is the highest memory limit of the ring if the events are also in files.
-	ringBytes = 64 << 20
-	// maxReplays is how many cursors may read files at once. This limits open files,
-	// memory and load when many clients reconnect.
-	maxReplays = 8
-)
+// ringBytes is the highest memory limit of the ring if the events are also in files.
+const ringBytes = 64 << 20
 
 // Config holds the settings of a log. How many events are kept may differ between
 // nodes; offsets and bytes never do.
@@ -39,56 +29,29 @@ type Config struct {
 
 // Log is the ordered log of all changes.
 //
-// Append, Publish, Truncate, Freeze, Stage and Staged.Commit must be called by the
-// applying goroutine. All other methods are safe for concurrent use.
+// Append, Publish, Covers, Truncate, StartEpoch, Freeze, Stage and Staged.Commit must be
+// called by the applying goroutine. All other methods are safe for concurrent use.
 type Log struct {
-	cfg     Config
-	log     *slog.Logger
-	enc     *zstd.Encoder
-	dec     *zstd.Decoder
-	changed *signal
-	selects *dispatcher
-	replays chan struct{}
-	counts  counters
+	cfg      Config
+	dir      *directory
+	catalog  *catalog
+	sealer   *sealer
+	verified verifiedSet
+	readers  *readers
 
-	view  atomic.Pointer[view]
-	epoch atomic.Uint64
-
-	ringLimit, ringSize atomic.Int64 // in bytes; see SetCacheLimit
+	ringLimit, ringSize atomic.Int64  // in bytes; see SetCacheLimit
+	saved               atomic.Uint64 // see Saved
+	rotateEarly         atomic.Bool   // see Shrink
 
 	// Used by the applying goroutine only.
 	head    uint64 // newest appended offset
 	chain   uint64
 	pending []*Event // appended, not yet visible
 	ring    *ring
-	number  uint64         // of the newest segment file
-	active  *segmentWriter // nil in memory mode
-	file    *os.File       // of active
-	size    int64          // bytes of active, if it were not compressed
-	failed  error          // of a write to it
-	dropped []string       // files of removed segments that are still in the view
-	rotated bool           // since the last Publish
-
-	// files is locked while segment files are sealed or rewritten: by the background
-	// for one job, by Truncate and by Commit. It is locked before mu.
-	files sync.Mutex
-	// filesWanted makes the background abandon its job.
-	filesWanted atomic.Int32
-	// closeEarly makes the active segment close before it is full, once.
-	closeEarly atomic.Bool
-	// saved is up to where the newest snapshot has the events.
-	saved atomic.Uint64
-
-	mu    sync.Mutex     // guards what follows, and replacing view
-	segs  []*segment     // copied on write; the last one is what the file of active has
-	pins  map[string]int // by path: how many Frozen need the file
-	trash []string       // files to remove, once unpinned
-	// intact is the compressed segments that were read whole and are right, unless Check has
-	// found damage since. So a snapshot reads each only once.
-	intact map[*segment]bool
+	active  activeSegment
+	rotated bool // since the last Publish
 
 	cancel context.CancelFunc
-	work   chan struct{} // capacity 1: there may be something to seal or delete
 	wg     sync.WaitGroup
 }
 
@@ -98,52 +61,54 @@ func Open(cfg Config) (*Log, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	l := &Log{
-		cfg: cfg, log: cfg.Logger, changed: newSignal(),
-		replays: make(chan struct{}, maxReplays),
-		pins:    map[string]int{}, work: make(chan struct{}, 1),
-	}
-	l.selects = newDispatcher(l)
-	l.ringLimit.Store(ringBytes)
-	if err := l.openCodecs(); err != nil {
+	cfg.Retention = max(cfg.Retention, 1)
+	dir, err := newDirectory(cfg)
+	if err != nil {
 		return nil, err
 	}
-	if cfg.Dir != "" {
-		if err := l.recover(); err != nil {
-			return nil, errors.Join(fmt.Errorf("open event log: %w", err), l.closeFiles())
+	c := newCatalog(cfg.Logger)
+	l := &Log{cfg: cfg, dir: dir, catalog: c, sealer: newSealer(c, cfg.Logger), readers: newReaders(c.current, dir)}
+	l.ringLimit.Store(ringBytes)
+	var segs []*segment
+	if cfg.Dir == "" {
+		l.ring = newRing(cfg.BufferSize, 0, 0, 0)
+	} else {
+		if segs, err = l.openFiles(); err != nil {
+			dir.close()
+			return nil, errors.Join(fmt.Errorf("open event log: %w", err), l.active.close())
 		}
+		l.ring = newRing(cfg.Ring, ringBytes, l.head, l.chain)
 	}
-	l.ring = l.newRing()
-	l.mu.Lock()
-	l.show()
-	l.mu.Unlock()
+	c.replace(segs, l.head, l.chain, l.ring)
 
 	ctx, cancel := context.WithCancel(context.Background())
 	l.cancel = cancel
-	l.wg.Go(func() { l.changed.run(ctx) })
-	l.wg.Go(func() { l.selects.run(ctx) })
+	l.wg.Go(func() { l.readers.changed.run(ctx) })
+	l.wg.Go(func() { l.readers.dispatcher.run(ctx) })
 	if cfg.Dir != "" {
-		l.wg.Go(func() { l.background(ctx) })
-		l.wakeBackground()
+		l.wg.Go(func() { l.sealer.run(ctx) })
+		l.sealer.wake()
 	}
 	return l, nil
 }
 
-func (l *Log) openCodecs() (err error) {
-	l.enc, err = zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithAllLitEntropyCompression(true),
-		zstd.WithEncoderConcurrency(1), zstd.WithEncoderCRC(false), zstd.WithWindowSize(blockSize))
-	if err != nil {
-		return err
+// openFiles recovers the segments. The last one becomes the active segment; if it is sealed,
+// a new one after it.
+func (l *Log) openFiles() (segs []*segment, err error) {
+	if segs, l.active.number, err = l.dir.recover(l.cfg.Retention); err != nil {
+		return nil, err
 	}
-	l.dec, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(0), zstd.WithDecoderMaxMemory(maxBlock))
-	return err
-}
-
-func (l *Log) newRing() *ring {
-	if l.cfg.Dir == "" {
-		return newRing(l.cfg.BufferSize, 0, l.head, l.chain)
+	if len(segs) > 0 {
+		last := segs[len(segs)-1]
+		l.head, l.chain = last.last, last.end
+		if !last.sealed {
+			return segs, l.active.resume(l.dir, last)
+		}
 	}
-	return newRing(l.cfg.Ring, l.ringLimit.Load(), l.head, l.chain)
+	if err := l.active.start(l.dir, l.head+1, l.chain); err != nil {
+		return nil, err
+	}
+	return append(segs, new(l.active.written())), nil
 }
 
 // SetCacheLimit limits the memory of events that are also in files, from the next Publish on.
@@ -152,58 +117,26 @@ func (l *Log) SetCacheLimit(bytes int64) { l.ringLimit.Store(min(max(bytes, 1), 
 // CacheBytes returns the approximate memory of those events, including their rendered form.
 func (l *Log) CacheBytes() int64 { return l.ringSize.Load() }
 
-// show updates the view to the state of the applying goroutine. It is called with mu
-// held.
-func (l *Log) show() {
-	l.view.Store(&view{
-		head: l.head, chain: l.chain, low: l.ring.low, segs: l.segs, ring: l.ring,
-	})
-}
-
-// showSegments updates only the segments of the view. It is called with mu held, from
-// any goroutine.
-func (l *Log) showSegments() {
-	v := *l.view.Load()
-	v.segs = l.segs
-	l.view.Store(&v)
-}
-
 // Close ends all cursors with ErrClosed. It must not run concurrently with methods of
 // the applying goroutine.
 func (l *Log) Close() error {
-	l.mu.Lock()
-	v := *l.view.Load()
-	v.closed = true
-	l.view.Store(&v)
-	l.mu.Unlock()
-	l.filesWanted.Add(1)
+	l.catalog.close()
 	l.cancel()
 	l.wg.Wait()
-	l.emptyTrash() // otherwise the next Open would load the removed segments
-	return errors.Join(l.flush(), l.closeFiles())
-}
-
-func (l *Log) closeFiles() error {
-	l.dec.Close()
-	if l.file == nil {
-		return nil
-	}
-	return l.file.Close()
+	l.catalog.emptyTrash() // otherwise the next Open would load the removed segments
+	l.dir.close()
+	return errors.Join(l.flush(), l.active.close())
 }
 
 // Head returns the newest visible offset; 0 = there is none.
-func (l *Log) Head() uint64 { return l.view.Load().head }
+func (l *Log) Head() uint64 { return l.catalog.current().head }
 
 // Oldest returns the oldest retained offset; Head()+1 = there is none.
-func (l *Log) Oldest() uint64 { return l.view.Load().oldest() }
+func (l *Log) Oldest() uint64 { return l.catalog.current().oldest() }
 
 // Chain returns the hash chain over all events up to Head. If two logs have the same
 // chain, they have had the same bytes since offset 1.
-func (l *Log) Chain() uint64 { return l.view.Load().chain }
-
-type counters struct {
-	corrupt, fromRing, fromFiles atomic.Uint64
-}
+func (l *Log) Chain() uint64 { return l.catalog.current().chain }
 
 // Stats are statistics of the log. The last three are counted since Open.
 type Stats struct {
@@ -218,10 +151,10 @@ type Stats struct {
 
 // Stats returns statistics of the log.
 func (l *Log) Stats() Stats {
-	v := l.view.Load()
+	v := l.catalog.current()
 	s := Stats{
 		Head: v.head, Oldest: v.oldest(), Segments: len(v.segs),
-		Corrupt: l.counts.corrupt.Load(), RingEvents: l.counts.fromRing.Load(), FileEvents: l.counts.fromFiles.Load(),
+		Corrupt: l.dir.damages.Load(), RingEvents: l.readers.fromRing.Load(), FileEvents: l.readers.fromFiles.Load(),
 	}
 	for _, seg := range v.segs {
 		s.Bytes += seg.size
@@ -232,11 +165,22 @@ func (l *Log) Stats() Stats {
 	return s
 }
 
-// corrupt counts, logs and reports damage.
-func (l *Log) corrupt(path string, err error) {
-	l.counts.corrupt.Add(1)
-	l.log.Error("event segment is damaged", "file", filepath.Base(path), "error", err)
-	if l.cfg.Damaged != nil && (errors.Is(err, ErrCorrupt) || errors.Is(err, fs.ErrNotExist)) {
-		l.cfg.Damaged(fmt.Errorf("%s: %w", filepath.Base(path), err))
+// Saved returns the offset of the newest event that is in a snapshot.
+func (l *Log) Saved() uint64 { return l.saved.Load() }
+
+// Shrink removes the oldest segments, of about this many bytes in total, because the
+// disk is nearly full. It keeps the event at Saved, those after it, and the active
+// segment. That one will be rotated early, so that the next call can remove more. Space
+// that a snapshot shares is only freed with the snapshot.
+func (l *Log) Shrink(bytes int64) (dropped int) {
+	if l.cfg.Dir == "" || !l.cfg.Expendable {
+		return 0
 	}
+	l.rotateEarly.Store(true)
+	saved := l.Saved()
+	resume := l.sealer.pause()
+	defer resume()
+	dropped = l.catalog.dropOldest(bytes, saved)
+	l.catalog.emptyTrash()
+	return dropped
 }

@@ -104,7 +104,7 @@ func TestCloseWakesCursors(t *testing.T) {
 				errs <- err
 			}()
 		}
-		await(t, "cursors wait", func() bool { return l.changed.waiting.Load() >= int64(cap(errs)) })
+		await(t, "cursors wait", func() bool { return l.readers.changed.waiting.Load() >= int64(cap(errs)) })
 		if err := l.Close(); err != nil {
 			t.Fatal(err)
 		}
@@ -130,8 +130,8 @@ func TestSealedInPlace(t *testing.T) {
 	}
 	path := segmentPath(cfg.Dir, 1)
 	before, err := os.Stat(path)
-	if err != nil || before.Size()*2 > l.size {
-		t.Fatalf("%d bytes of %d, %v", before.Size(), l.size, err)
+	if err != nil || before.Size()*2 > l.active.size {
+		t.Fatalf("%d bytes of %d, %v", before.Size(), l.active.size, err)
 	}
 	l.cfg.SegmentBytes = 1 // the next append rotates
 	fill(t, l, m, l.Head()+1, 1)
@@ -159,7 +159,7 @@ func TestCrashWhileSealing(t *testing.T) {
 	l := open(t, cfg)
 	fill(t, l, m, 60, 30)
 	awaitSealed(t, l)
-	first := l.view.Load().segs[0]
+	first := l.catalog.current().segs[0]
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -193,7 +193,7 @@ func TestCrashWhileSealing(t *testing.T) {
 			}
 			l := open(t, cfg)
 			wantHistory(t, l, m, 1, 60)
-			l.wakeBackground()
+			l.sealer.wake()
 			awaitSealed(t, l)
 			if err := l.Close(); err != nil {
 				t.Fatal(err)

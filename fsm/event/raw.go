@@ -23,9 +23,9 @@ func rawPath(dir string, number uint64) string {
 }
 
 // convertRaw replaces the raw segment of this number, if there is one, with its events up to
-// the last valid record or complete transaction. sound is false if other data follows.
-func (l *Log) convertRaw(number uint64) (sound bool, err error) {
-	path := rawPath(l.cfg.Dir, number)
+// the last valid record or complete transaction. clean is false if other data follows.
+func (d *directory) convertRaw(number uint64) (clean bool, err error) {
+	path := rawPath(d.path, number)
 	var first, chain, last uint64
 	damage := readRaw(path, func(offset, before uint64) { first, chain = offset, before }, func(_ []byte, e *record.Event) error {
 		if e.Offset >= e.TxLast {
@@ -39,12 +39,12 @@ func (l *Log) convertRaw(number uint64) (sound bool, err error) {
 	case damage != nil && !errors.Is(damage, ErrCorrupt):
 		return false, damage
 	case damage != nil:
-		l.log.Warn("truncating an event segment after its last valid record or complete transaction",
+		d.log.Warn("truncating an event segment after its last valid record or complete transaction",
 			"file", filepath.Base(path), "offset", last, "error", damage)
 	}
 	if first > 0 {
-		err = durable.Write(segmentPath(l.cfg.Dir, number), func(w io.Writer) error {
-			s, err := newSegmentWriter(w, l.enc, first, chain)
+		err = durable.Write(segmentPath(d.path, number), func(w io.Writer) error {
+			s, err := newSegmentWriter(w, d.enc, first, chain)
 			if err != nil {
 				return err
 			}

@@ -108,7 +108,7 @@ func (r *segmentReader) events(f io.ReaderAt, dec *zstd.Decoder, from, last uint
 		}
 		out = append(out, &Event{Event: e})
 		bytes += len(frame)
-		if (len(out) >= maxEvents || bytes >= maxBytes) && out[len(out)-1].endsGroup() {
+		if (len(out) >= maxEvents || bytes >= maxBytes) && out[len(out)-1].atTxBoundary() {
 			break
 		}
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	stageName    = "restore"   // folder of an incomplete restore
+	stageName    = "restore"   // directory of an incomplete restore
 	restoredName = "restored-" // prefix of a complete restore that must be installed; the first new segment number follows
 )
 
@@ -24,7 +24,7 @@ type Staged struct {
 	log         *Log
 	head, chain uint64
 	first       uint64     // number of the first new segment file
-	segs        []*segment // in the staging folder; the last one is not sealed
+	segs        []*segment // in the staging directory; the last one is not sealed
 	ring        *ring      // memory mode
 }
 
@@ -35,7 +35,7 @@ func (l *Log) Stage(r io.Reader) (*Staged, error) {
 	if err != nil {
 		return nil, fmt.Errorf("event: restore: %w", err)
 	}
-	s := &Staged{log: l, head: m.head, chain: m.chain, first: l.number + 1}
+	s := &Staged{log: l, head: m.head, chain: m.chain, first: l.active.number + 1}
 	if l.cfg.Dir == "" {
 		err = s.readMemory(r, m)
 	} else {
@@ -65,13 +65,13 @@ func (s *Staged) Offset() uint64 { return s.head }
 // Chain returns the hash chain at Offset.
 func (s *Staged) Chain() uint64 { return s.chain }
 
-// readFiles writes the segments that this node retains to the staging folder.
+// readFiles writes the segments that this node retains to the staging directory.
 func (s *Staged) readFiles(r io.Reader, m *manifest) error {
 	dir := filepath.Join(s.log.cfg.Dir, stageName)
 	if err := errors.Join(durable.RemoveAll(dir), os.Mkdir(dir, 0o755)); err != nil {
 		return err
 	}
-	skip := max(0, len(m.segs)-max(s.log.cfg.Retention, 1))
+	skip := max(0, len(m.segs)-s.log.cfg.Retention)
 	s.segs = make([]*segment, len(m.segs)-skip)
 	err := m.each(r, func(i int, body io.Reader) (err error) {
 		if i >= skip {
@@ -109,30 +109,11 @@ func (s *Staged) readFile(dir string, number uint64, body io.Reader, want manife
 		return nil, err
 	}
 	defer f.Close()
-	seg, err := s.log.verify(f, size, want, func(*scanned) error { return nil })
+	seg, err := s.log.dir.verify(f, size, want, func(*scanned) error { return nil })
 	if err != nil {
 		return nil, err
 	}
 	seg.number, seg.path = number, path
-	return seg, nil
-}
-
-// verify reads a sealed segment and compares it with its entry in the manifest.
-func (l *Log) verify(f io.ReaderAt, size int64, want manifestSegment, fn func(*scanned) error) (*segment, error) {
-	seg, err := loadSealed(f, size)
-	if err != nil {
-		return nil, err
-	}
-	if seg.first != want.first || seg.last != want.last {
-		return nil, corruptf("segment of offsets %d to %d where %d to %d belong", seg.first, seg.last, want.first, want.last)
-	}
-	chain, err := scan(f, l.dec, seg, seg.last, fn)
-	if err != nil {
-		return nil, err
-	}
-	if chain != seg.end {
-		return nil, corruptf("hash chain at offset %d", seg.last)
-	}
 	return seg, nil
 }
 
@@ -150,11 +131,11 @@ func checkChain(segs []*segment, m *manifest) error {
 	return nil
 }
 
-// stageActive makes the last segment one to which events can be appended.
+// stageActive turns the last segment into one to which events can be appended.
 func (s *Staged) stageActive(dir string) error {
 	number := s.first + uint64(len(s.segs))
 	if len(s.segs) == 0 {
-		file, active, err := s.log.create(dir, number, s.head+1, s.chain)
+		file, active, err := s.log.dir.create(dir, number, s.head+1, s.chain)
 		if err != nil {
 			return err
 		}
@@ -162,7 +143,7 @@ func (s *Staged) stageActive(dir string) error {
 		return errors.Join(file.Sync(), file.Close(), durable.SyncDir(dir))
 	}
 	n := len(s.segs) - 1
-	active, err := s.log.reopen(s.segs[n], s.head, number, dir)
+	active, err := s.log.dir.copyUpTo(s.segs[n], s.head, number, dir)
 	if err != nil {
 		return err
 	}
@@ -188,7 +169,7 @@ func (s *Staged) readMemory(r io.Reader, m *manifest) error {
 	s.ring = newRing(s.log.cfg.BufferSize, 0, s.head, s.chain)
 	for i := range segs {
 		file := bytes.NewReader(data[i].Bytes())
-		segs[i], err = s.log.verify(file, file.Size(), m.segs[i], func(r *scanned) error {
+		segs[i], err = s.log.dir.verify(file, file.Size(), m.segs[i], func(r *scanned) error {
 			if i == 0 && r.event.Offset == m.segs[0].first {
 				s.ring = newRing(s.log.cfg.BufferSize, 0, r.event.Offset-1, 0)
 			}
@@ -221,11 +202,11 @@ func (s *Staged) Commit() error {
 	l := s.log
 	l.Publish()
 	l.saved.Store(s.head)
-	unlock := l.lockFiles()
-	defer unlock()
+	resume := l.sealer.pause()
+	defer resume()
 	if l.cfg.Dir == "" {
 		l.ring = s.ring
-		l.rewrite(nil, s.head, s.chain)
+		l.replace(nil, s.head, s.chain)
 		return nil
 	}
 	if err := s.install(); err != nil {
@@ -234,7 +215,7 @@ func (s *Staged) Commit() error {
 	return nil
 }
 
-// install renames the staging folder, which makes the restore permanent, and then moves
+// install renames the staging directory, which makes the restore permanent, and then moves
 // its files into place. Cursors see the new history before the old files are deleted.
 func (s *Staged) install() error {
 	l := s.log
@@ -251,19 +232,15 @@ func (s *Staged) install() error {
 	for _, seg := range s.segs {
 		seg.path = filepath.Join(l.cfg.Dir, filepath.Base(seg.path))
 	}
-	old := l.view.Load().segs
-	if err := l.activate(s.segs[len(s.segs)-1]); err != nil {
+	old := l.catalog.current().segs
+	if err := l.active.resume(l.dir, s.segs[len(s.segs)-1]); err != nil {
 		return err
 	}
 	l.ring = newRing(len(l.ring.slots), l.ring.limit, s.head, s.chain)
-	l.rewrite(s.segs, s.head, s.chain)
-	l.setIntact(s.segs, nil)
-	l.mu.Lock()
-	for _, seg := range old {
-		l.trash = append(l.trash, seg.path)
-	}
-	l.mu.Unlock()
-	l.emptyTrash()
+	l.replace(s.segs, s.head, s.chain)
+	l.verified.replace(s.segs, nil)
+	l.catalog.discard(old)
+	l.catalog.emptyTrash()
 	return os.Remove(restored)
 }
 

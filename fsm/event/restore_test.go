@@ -20,9 +20,9 @@ func TestFreezeOutlivesTheLog(t *testing.T) {
 	l.cfg.Retention = 2
 	fill(t, l, m, head+200, 7)
 	await(t, "the frozen segments are retired", func() bool {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		return len(l.trash) >= len(f.segs)
+		l.catalog.mu.Lock()
+		defer l.catalog.mu.Unlock()
+		return len(l.catalog.trash) >= len(f.segs)
 	})
 	b := snapshot(t, f)
 	if f.Offset() != head || f.Chain() != m.chain(head) {
@@ -104,7 +104,7 @@ func TestRestoreKeepsRetention(t *testing.T) {
 	if err := restore(l, bytes.NewReader(b)); err != nil {
 		t.Fatal(err)
 	}
-	segs := source.view.Load().segs
+	segs := source.catalog.current().segs
 	oldest := segs[len(segs)-2].first
 	wantHistory(t, l, m, oldest, source.Head())
 	if got, err := old.Next(t.Context(), 1); err != nil || got.Gap == nil || *got.Gap != (Gap{From: 1, To: oldest - 1}) {
@@ -185,8 +185,8 @@ func TestCrashWhileRestoring(t *testing.T) {
 		t.Fatal(err)
 	}
 	awaitStaged := func() bool { // sealed beside the staging directory
-		segs := l.view.Load().segs
-		return len(files(t, cfg.Dir)) == len(segs)+1 && l.nextToSeal(nil) == nil
+		segs := l.catalog.current().segs
+		return len(files(t, cfg.Dir)) == len(segs)+1 && l.catalog.oldestUnsealed(nil) == nil
 	}
 	await(t, "the old segments are sealed", awaitStaged)
 	if err := l.Close(); err != nil {

@@ -53,7 +53,7 @@ func (r *ring) evict() {
 		e := r.slot(r.low).Swap(nil)
 		r.bytes -= e.cost()
 		r.base = e.chain
-		group = !e.endsGroup()
+		group = !e.atTxBoundary()
 	}
 }
 

@@ -31,7 +31,7 @@ type block struct {
 	sum   uint64
 }
 
-// index returns what seals the segment: the index and the trailer.
+// index returns the index and the trailer that seal the segment.
 func (s *segment) index() []byte {
 	b := make([]byte, 0, len(s.blocks)*indexEntry+trailerSize)
 	for _, k := range s.blocks {
@@ -49,10 +49,10 @@ func (s *segment) index() []byte {
 	return binary.LittleEndian.AppendUint32(b, crc32.Update(crc32.Checksum(header, castagnoli), castagnoli, b))
 }
 
-// isIndex reports whether b is the beginning of what seals the segment.
+// isIndex reports whether b is a prefix of the segment's index and trailer.
 func (s *segment) isIndex(b []byte) bool { return bytes.HasPrefix(s.index(), b) }
 
-// errUnsealed says that a file does not end with a trailer.
+// errUnsealed reports that a file does not end with a trailer.
 var errUnsealed = corruptf("the segment is not sealed")
 
 // loadSealed reads the header and the index of a sealed segment of size bytes. Blocks

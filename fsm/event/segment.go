@@ -33,7 +33,7 @@ var (
 	segmentName = regexp.MustCompile(`^events-(\d{6,18})\.log(\.zst)?$`)
 )
 
-// errShort says that a buffer ends inside a frame.
+// errShort reports that a buffer ends inside a frame.
 var errShort = errors.New("event: frame goes on")
 
 func corruptf(format string, args ...any) error {
@@ -59,7 +59,7 @@ func (s *segment) extends(older *segment) bool {
 	return older != nil && s.path == older.path && s.cuts == older.cuts
 }
 
-// content returns how many bytes the file would have without compression.
+// content returns the size of the file without compression.
 func (s *segment) content() int64 {
 	size := int64(headerSize)
 	for _, k := range s.blocks {

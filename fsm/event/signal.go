@@ -17,9 +17,9 @@ const (
 	maxPause = 50 * time.Millisecond
 )
 
-// signal tells waiting cursors that the view was replaced. The cost of raise does not
-// depend on how many are waiting: run wakes them on its own goroutine. Then it pauses
-// for about as long as they need to send their events. So with many streams, each sends
+// signal notifies waiting cursors that the view was replaced. The cost of raise does not
+// depend on how many are waiting: run wakes them on its own goroutine. Then it pauses for
+// about as long as they need to send their events. So with many streams, each sends
 // several events at a time, and writes still get CPU time.
 type signal struct {
 	raised chan struct{} // capacity 1: raised, but the cursors are not woken yet
@@ -64,12 +64,12 @@ func (s *signal) run(ctx context.Context) {
 			return
 		case <-s.raised:
 		}
-		rest(ctx, timer, s.wake())
+		pause(ctx, timer, s.wake())
 	}
 }
 
-// rest pauses for about as long as the streams that were woken need.
-func rest(ctx context.Context, timer *time.Timer, woken int64) {
+// pause sleeps for about as long as the woken streams need.
+func pause(ctx context.Context, timer *time.Timer, woken int64) {
 	d := min(time.Duration(woken)*wakeCost, maxPause)
 	if d < minPause {
 		return

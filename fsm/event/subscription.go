@@ -5,7 +5,7 @@ import "context"
 // Subscription reads the events that a filter selects. An event that it does not select
 // costs it nothing. It must not be used concurrently, and must be closed.
 type Subscription struct {
-	cursor *Cursor // where the subscription is, and how it reads what its group does not remember
+	cursor *Cursor // the position; it also reads the events that group no longer has
 	filter Filter
 	group  *group // nil = all events are selected
 }
@@ -15,7 +15,7 @@ type Subscription struct {
 func (l *Log) Subscribe(after uint64, f Filter) *Subscription {
 	s := &Subscription{cursor: l.Cursor(after), filter: f}
 	if f.id != "" {
-		s.group = l.selects.join(f)
+		s.group = l.readers.dispatcher.join(f)
 	}
 	return s
 }
@@ -23,14 +23,14 @@ func (l *Log) Subscribe(after uint64, f Filter) *Subscription {
 // Close releases the subscription.
 func (s *Subscription) Close() {
 	if s.group != nil {
-		s.cursor.log.selects.leave(s.group)
+		s.cursor.shared.dispatcher.leave(s.group)
 	}
 }
 
 // Position returns the offset up to which all selected events were returned.
 func (s *Subscription) Position() uint64 {
 	if s.group != nil {
-		if hits, upTo, _, ok := s.cursor.log.selects.selected(s.group, s.cursor.pos, false); ok && len(hits) == 0 {
+		if hits, upTo, _, ok := s.cursor.shared.dispatcher.selected(s.group, s.cursor.pos, false); ok && len(hits) == 0 {
 			s.cursor.pos = upTo
 		}
 	}
@@ -38,7 +38,7 @@ func (s *Subscription) Position() uint64 {
 }
 
 // Next returns the next selected events, like Cursor.Next. A batch without events only
-// says that the position has changed.
+// reports that the position has changed.
 func (s *Subscription) Next(ctx context.Context, limit int) (Batch, error) {
 	if s.group == nil {
 		return s.cursor.Next(ctx, limit)
@@ -46,12 +46,12 @@ func (s *Subscription) Next(ctx context.Context, limit int) (Batch, error) {
 	if limit <= 0 {
 		limit = defaultBatch
 	}
-	l := s.cursor.log
+	shared := s.cursor.shared
 	for {
-		if l.view.Load().closed {
+		if shared.view().closed {
 			return Batch{}, ErrClosed
 		}
-		hits, upTo, changed, ok := l.selects.selected(s.group, s.cursor.pos, true)
+		hits, upTo, changed, ok := shared.dispatcher.selected(s.group, s.cursor.pos, true)
 		if !ok {
 			return s.readLog(ctx, limit)
 		}
@@ -73,7 +73,7 @@ func (s *Subscription) Next(ctx context.Context, limit int) (Batch, error) {
 // collect returns the events of hits, which are complete up to an offset. ok is false if
 // one is no longer in memory.
 func (s *Subscription) collect(hits []hit, upTo uint64, limit int) (b Batch, ok bool) {
-	ring := s.cursor.log.view.Load().ring
+	ring := s.cursor.shared.view().ring
 	b.Events = make([]*Event, 0, min(limit, len(hits)))
 	bytes := 0
 	for _, h := range hits {

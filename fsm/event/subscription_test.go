@@ -155,7 +155,7 @@ func (v *clientView) follow(ctx context.Context, s *Subscription, pace int) erro
 // list, and that nothing remains of those that left.
 func TestInterests(t *testing.T) {
 	l := open(t, Config{Ring: 16, BufferSize: 16})
-	d := newDispatcher(l)
+	d := newDispatcher(l.catalog.current)
 	var groups []*group
 	for _, p := range []Params{
 		{Types: []string{"state_updated"}},

@@ -123,7 +123,7 @@ func TestTruncateWakesCursors(t *testing.T) {
 			}
 			got <- b
 		}()
-		await(t, "the cursor waits", func() bool { return l.changed.waiting.Load() > 0 })
+		await(t, "the cursor waits", func() bool { return l.readers.changed.waiting.Load() > 0 })
 		if err := l.Truncate(70, 5); err != nil {
 			t.Fatal(err)
 		}

@@ -15,7 +15,7 @@ import (
 // skippable frame of zstd, which decoders ignore:
 //
 //	magic u32, length of the rest u32, last offset u64, hash chain after it u64,
-//	length of the compressed data u32, before compression u32, 1 if a transaction goes on u32,
+//	length of the compressed data u32, before compression u32, 1 if it ends inside a transaction u32,
 //	xxhash64 of the label before it and the compressed data u64
 const (
 	labelMagic = 0x184d2a51
@@ -27,12 +27,12 @@ const (
 type segmentWriter struct {
 	w   io.Writer
 	enc *zstd.Encoder
-	seg segment // what w has
+	seg segment // as written to w
 
-	// What was added:
+	// Including the buffered frames.
 	last, chain uint64
-	goesOn      bool   // the transaction of last
-	buf         []byte // frames that w does not have yet
+	inTx        bool   // last is not the end of its transaction
+	buf         []byte // frames that are not written yet
 	out         []byte
 }
 
@@ -52,7 +52,7 @@ func continueSegment(w io.Writer, enc *zstd.Encoder, seg segment) *segmentWriter
 // add adds the frame of e, and writes a block when it is complete.
 func (s *segmentWriter) add(frame []byte, e *record.Event) error {
 	s.buf = append(s.buf, frame...)
-	s.last, s.chain, s.goesOn = e.Offset, record.Chain(s.chain, frame[frameHeader:]), e.Offset < e.TxLast
+	s.last, s.chain, s.inTx = e.Offset, record.Chain(s.chain, frame[frameHeader:]), e.Offset < e.TxLast
 	if len(s.buf) < blockSize {
 		return nil
 	}
@@ -71,11 +71,11 @@ func (s *segmentWriter) flush() error {
 	label = binary.LittleEndian.AppendUint64(label, s.chain)
 	label = binary.LittleEndian.AppendUint32(label, uint32(len(s.out)-labelSize))
 	label = binary.LittleEndian.AppendUint32(label, uint32(len(s.buf)))
-	var goesOn uint32
-	if s.goesOn {
-		goesOn = 1
+	var inTx uint32
+	if s.inTx {
+		inTx = 1
 	}
-	label = binary.LittleEndian.AppendUint32(label, goesOn)
+	label = binary.LittleEndian.AppendUint32(label, inTx)
 	binary.LittleEndian.AppendUint64(label, labelSum(s.out))
 	if _, err := s.w.Write(s.out); err != nil {
 		return err
@@ -101,8 +101,8 @@ func labelSum(b []byte) uint64 {
 }
 
 // loadBlocks reads the blocks of a segment without an index, up to the last complete
-// transaction. sound is false if other data follows than the beginning of an index.
-func loadBlocks(f io.ReaderAt, size int64) (seg *segment, sound bool, err error) {
+// transaction. clean is false if anything but a prefix of the index follows.
+func loadBlocks(f io.ReaderAt, size int64) (seg *segment, clean bool, err error) {
 	header := make([]byte, headerSize)
 	if _, err := f.ReadAt(header, 0); err != nil {
 		return nil, false, corruptIfEOF(err)
@@ -114,14 +114,15 @@ func loadBlocks(f io.ReaderAt, size int64) (seg *segment, sound bool, err error)
 	s := segment{first: first, chain: chain, last: first - 1, end: chain, size: headerSize}
 	whole, buf := s, make([]byte, 2*blockSize)
 	for {
-		k, goesOn, err := s.nextBlock(f, size, buf)
+		k, inTx, err := s.nextBlock(f, size, buf)
 		if err != nil {
 			return nil, false, err
 		}
 		if k == nil {
 			break
 		}
-		if s.blocks = append(s.blocks, *k); !goesOn {
+		s.blocks = append(s.blocks, *k)
+		if !inTx {
 			whole = s
 		}
 	}
@@ -132,9 +133,9 @@ func loadBlocks(f io.ReaderAt, size int64) (seg *segment, sound bool, err error)
 	return &whole, whole.isIndex(rest), nil
 }
 
-// nextBlock reads the block after the end of s, which it moves; nil = no valid one follows. It
-// uses the memory of buf.
-func (s *segment) nextBlock(f io.ReaderAt, size int64, buf []byte) (k *block, goesOn bool, err error) {
+// nextBlock reads the block after the end of s and extends s by it; nil = no valid one
+// follows. It uses the memory of buf.
+func (s *segment) nextBlock(f io.ReaderAt, size int64, buf []byte) (k *block, inTx bool, err error) {
 	label := make([]byte, labelSize)
 	if size-s.size < labelSize {
 		return nil, false, nil

@@ -1,0 +1,78 @@
+package event
+
+import (
+	"errors"
+	"io"
+	"os"
+
+	"github.com/kissvdb/kissvdb/internal/durable"
+)
+
+// activeSegment is the open file that events are appended to. Only the applying goroutine
+// uses it. In memory mode it stays the zero value.
+type activeSegment struct {
+	number uint64 // the highest segment number so far
+	file   *os.File
+	writer *segmentWriter
+	size   int64 // in bytes, before compression
+	err    error // of a failed flush; it is permanent
+}
+
+// start switches to a new, empty segment whose first event will have this offset.
+func (a *activeSegment) start(d *directory, first, chain uint64) error {
+	file, writer, err := d.create(d.path, a.number+1, first, chain)
+	if err != nil {
+		return err
+	}
+	return a.switchTo(file, writer)
+}
+
+// resume switches to seg, and truncates its file after the last block.
+func (a *activeSegment) resume(d *directory, seg *segment) error {
+	file, err := durable.OpenFile(seg.path, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	if err = file.Truncate(seg.size); err == nil {
+		_, err = file.Seek(seg.size, io.SeekStart)
+	}
+	return errors.Join(err, a.switchTo(file, continueSegment(file, d.enc, *seg)))
+}
+
+func (a *activeSegment) switchTo(file *os.File, writer *segmentWriter) error {
+	err := a.close()
+	a.file, a.writer, a.size = file, writer, writer.seg.content()
+	a.number = max(a.number, writer.seg.number)
+	return err
+}
+
+// add appends the frames of events. They reach the file in whole blocks.
+func (a *activeSegment) add(events []Event, frames [][]byte) error {
+	for i := range events {
+		a.size += int64(len(frames[i]))
+		if err := a.writer.add(frames[i], &events[i].Event); err != nil {
+			return err
+		}
+	}
+	return a.err
+}
+
+// flush writes the buffered events as a block, and reports whether it has tried to.
+func (a *activeSegment) flush() bool {
+	if a.writer == nil || len(a.writer.buf) == 0 || a.err != nil {
+		return false
+	}
+	a.err = a.writer.flush()
+	return true
+}
+
+// written describes what the file contains now.
+func (a *activeSegment) written() segment { return a.writer.seg }
+
+// close closes the file without a flush.
+func (a *activeSegment) close() error {
+	if a.file == nil {
+		return nil
+	}
+	return a.file.Close()
+}

@@ -1,0 +1,209 @@
+package event
+
+import (
+	"log/slog"
+	"slices"
+	"sort"
+	"sync"
+	"sync/atomic"
+)
+
+// view is the log as cursors see it. It is immutable, and the catalog replaces it.
+type view struct {
+	head   uint64 // newest visible offset
+	chain  uint64 // hash chain after it
+	low    uint64 // memory mode: oldest offset in the ring
+	segs   []*segment
+	ring   *ring
+	closed bool
+}
+
+// oldest returns the oldest retained offset; head+1 = there is none.
+func (v *view) oldest() uint64 {
+	if len(v.segs) == 0 {
+		return v.low
+	}
+	return v.segs[0].first
+}
+
+// find returns the segment for offset, which must be retained, and the last visible offset in
+// its file. That is before offset if only the ring has it.
+func (v *view) find(offset uint64) (seg *segment, limit uint64) {
+	seg = v.segs[segmentOf(v.segs, offset)]
+	return seg, min(v.head, seg.last)
+}
+
+// segmentOf returns the index of the segment that contains offset; -1 = all start after
+// it.
+func segmentOf(segs []*segment, offset uint64) int {
+	return sort.Search(len(segs), func(i int) bool { return segs[i].first > offset }) - 1
+}
+
+// catalog tracks which segments belong to the log, publishes views, and deletes a file once
+// neither the view nor a snapshot needs it. It is safe for concurrent use.
+type catalog struct {
+	log  *slog.Logger
+	view atomic.Pointer[view]
+
+	mu      sync.Mutex     // guards what follows, and replacing view
+	segs    []*segment     // copied on write; the last one is the active segment
+	expired []string       // files beyond the retention that the view may still have
+	trash   []string       // files to delete once they are unpinned
+	pins    map[string]int // by path: how many snapshots need the file
+}
+
+func newCatalog(log *slog.Logger) *catalog { return &catalog{log: log, pins: map[string]int{}} }
+
+// current returns the newest view.
+func (c *catalog) current() *view { return c.view.Load() }
+
+// publish makes the events up to head visible, with all changes of the segments.
+func (c *catalog) publish(head, chain uint64, r *ring) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.view.Store(&view{head: head, chain: chain, low: r.low, segs: c.segs, ring: r})
+	c.trash, c.expired = append(c.trash, c.expired...), nil
+}
+
+// publishSegments makes only the changes of the segments visible.
+func (c *catalog) publishSegments() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.publishSegmentsLocked()
+}
+
+func (c *catalog) publishSegmentsLocked() {
+	v := *c.current()
+	v.segs = c.segs
+	c.view.Store(&v)
+}
+
+// replace publishes another history. The caller disposes of the old files.
+func (c *catalog) replace(segs []*segment, head, chain uint64, r *ring) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.segs = segs
+	c.view.Store(&view{head: head, chain: chain, low: r.low, segs: segs, ring: r})
+}
+
+// close publishes a view that ends all cursors.
+func (c *catalog) close() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	v := *c.current()
+	v.closed = true
+	c.view.Store(&v)
+}
+
+// addActive appends a new active segment, and expires those beyond the retention.
+func (c *catalog) addActive(seg segment, retention int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	segs := append(slices.Clip(c.segs), &seg)
+	for ; len(segs) > retention; segs = segs[1:] {
+		c.expired = append(c.expired, segs[0].path)
+	}
+	c.segs = segs
+}
+
+// updateActive records that the file of the active segment has grown.
+func (c *catalog) updateActive(seg segment) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if n := len(c.segs) - 1; c.segs[n].last != seg.last {
+		c.segs = append(c.segs[:n:n], new(seg))
+	}
+}
+
+// oldestUnsealed returns the oldest full segment that is neither sealed nor in skip, or nil.
+func (c *catalog) oldestUnsealed(skip map[*segment]bool) *segment {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, seg := range c.segs[:len(c.segs)-1] {
+		if !seg.sealed && !skip[seg] {
+			return seg
+		}
+	}
+	return nil
+}
+
+// setSealed publishes the sealed form of seg, unless that was removed meanwhile.
+func (c *catalog) setSealed(seg, sealed *segment) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if i := slices.Index(c.segs, seg); i >= 0 {
+		c.segs = slices.Clone(c.segs)
+		c.segs[i] = sealed
+		c.publishSegmentsLocked()
+	}
+}
+
+// dropOldest moves full segments that end before offset to the trash, oldest first, until
+// they amount to bytes. It returns their number.
+func (c *catalog) dropOldest(bytes int64, offset uint64) (dropped int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, seg := range c.segs[:len(c.segs)-1] {
+		if bytes <= 0 || seg.last >= offset {
+			break
+		}
+		bytes -= seg.size
+		c.trash = append(c.trash, seg.path)
+		dropped++
+	}
+	if dropped > 0 {
+		c.segs = slices.Clone(c.segs[dropped:])
+		c.publishSegmentsLocked()
+	}
+	return dropped
+}
+
+// discard moves segments that are no longer in the view to the trash.
+func (c *catalog) discard(segs []*segment) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, seg := range segs {
+		c.trash = append(c.trash, seg.path)
+	}
+}
+
+// pin returns all segments. emptyTrash keeps their files until unpin.
+func (c *catalog) pin() []*segment {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, seg := range c.segs {
+		c.pins[seg.path]++
+	}
+	return c.segs
+}
+
+func (c *catalog) unpin(segs []*segment) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, seg := range segs {
+		c.pins[seg.path]--
+		if c.pins[seg.path] == 0 {
+			delete(c.pins, seg.path)
+		}
+	}
+}
+
+// emptyTrash deletes the unpinned files in the trash. What remains after an error or a crash
+// is deleted by the next Open.
+func (c *catalog) emptyTrash() {
+	var unpinned []string
+	c.mu.Lock()
+	c.trash = slices.DeleteFunc(c.trash, func(path string) bool {
+		if c.pins[path] > 0 {
+			return false
+		}
+		unpinned = append(unpinned, path)
+		return true
+	})
+	c.mu.Unlock()
+	for _, path := range unpinned {
+		if err := removeFile(path); err != nil {
+			c.log.Warn("cannot remove an event segment", "error", err)
+		}
+	}
+}

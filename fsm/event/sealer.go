@@ -1,0 +1,118 @@
+package event
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+
+	"github.com/kissvdb/kissvdb/internal/durable"
+)
+
+// sealer seals full segments, oldest first, and empties the trash of the catalog. It runs on
+// its own goroutine, so that the applying goroutine does not wait for the disk.
+type sealer struct {
+	catalog *catalog
+	log     *slog.Logger
+	work    chan struct{} // capacity 1: there may be something to seal or delete
+
+	// mu is held for one job, or during a pause. It is locked before catalog.mu.
+	mu      sync.Mutex
+	waiting atomic.Int32 // calls of pause that wait for mu; no further job starts
+}
+
+func newSealer(c *catalog, log *slog.Logger) *sealer {
+	return &sealer{catalog: c, log: log, work: make(chan struct{}, 1)}
+}
+
+// wake makes the sealer look for work. It never blocks.
+func (s *sealer) wake() {
+	select {
+	case s.work <- struct{}{}:
+	default:
+	}
+}
+
+// pause gives the caller exclusive access to the segment files until it calls resume.
+func (s *sealer) pause() (resume func()) {
+	s.waiting.Add(1)
+	s.mu.Lock()
+	s.waiting.Add(-1)
+	return func() {
+		s.mu.Unlock()
+		s.wake()
+	}
+}
+
+func (s *sealer) run(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.work:
+		}
+		s.mu.Lock()
+		s.catalog.emptyTrash()
+		s.mu.Unlock()
+		failed := map[*segment]bool{} // retried after the next wake
+		for more := true; more && ctx.Err() == nil && s.waiting.Load() == 0; {
+			more = s.sealNext(failed)
+		}
+	}
+}
+
+// sealNext seals the oldest full segment that is not in failed, or adds it there. It reports
+// whether there was one.
+func (s *sealer) sealNext(failed map[*segment]bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	seg := s.catalog.oldestUnsealed(failed)
+	if seg == nil {
+		return false
+	}
+	sealed, err := seg.seal()
+	if err == nil {
+		s.catalog.setSealed(seg, sealed)
+		return true
+	}
+	failed[seg] = true
+	if !errors.Is(err, fs.ErrNotExist) { // else it was removed meanwhile
+		s.log.Warn("cannot seal an event segment", "error", err)
+	}
+	return true
+}
+
+// sealStep is how much is sent to the disk at once. Otherwise the fsync would block that of
+// the Raft log.
+const sealStep = 4 << 20
+
+// seal makes a full segment durable and appends its index.
+func (s *segment) seal() (*segment, error) {
+	f, err := durable.OpenFile(s.path, os.O_RDWR, 0)
+	if err != nil {
+		return nil, err
+	}
+	for at := int64(0); at < s.size && err == nil; at += sealStep {
+		err = durable.WriteBack(f, min(at+sealStep, s.size))
+	}
+	if err == nil {
+		err = errors.Join(f.Sync(), durable.SyncDir(filepath.Dir(s.path)))
+	}
+	index := s.index()
+	if err == nil {
+		_, err = f.WriteAt(index, s.size)
+	}
+	if err == nil {
+		err = f.Sync()
+	}
+	if err := errors.Join(err, f.Close()); err != nil {
+		return nil, err
+	}
+	sealed := *s
+	sealed.sealed, sealed.size = true, s.size+int64(len(index))
+	return &sealed, nil
+}
