@@ -48,7 +48,7 @@ func (f *FSM) apply(index, term uint64, entry []byte) ([][]byte, error) {
 	f.change.Reset(max(f.view.Time, e.Time), f.view.Offset)
 	f.idempotency.Expire(f.change.Time)
 	results := newResults(len(e.Records))
-	sum := false
+	wantChecksum := false
 	for i, rec := range e.Records {
 		f.view.State.BeginRecord()
 		res, err := f.applyRequest(index, rec)
@@ -56,7 +56,7 @@ func (f *FSM) apply(index, term uint64, entry []byte) ([][]byte, error) {
 			return nil, fmt.Errorf("record %d: %w", i, err)
 		}
 		results.add(&res)
-		sum = sum || res.Kind == record.KindChecksum
+		wantChecksum = wantChecksum || res.Kind == record.KindChecksum
 	}
 	if err := f.view.Vectors.Flush(); err != nil {
 		return nil, err
@@ -71,7 +71,7 @@ func (f *FSM) apply(index, term uint64, entry []byte) ([][]byte, error) {
 		return nil, err
 	}
 	f.clock.applied(term, f.view.Time)
-	if sum {
+	if wantChecksum {
 		if err := f.startChecksum(index); err != nil {
 			return nil, err
 		}
@@ -124,12 +124,12 @@ func (f *FSM) publish(index uint64) error {
 	f.view.Idempotency, f.view.Format = f.idempotency.Stats(), f.format
 	f.events.Publish()
 	f.mu.Unlock()
-	f.announce()
+	f.notify()
 	return f.view.SQL.Next()
 }
 
-// announce wakes those who wait for the new offset or expiry.
-func (f *FSM) announce() {
+// notify wakes the goroutines that wait for an offset or the next expiry.
+func (f *FSM) notify() {
 	f.offset.set(f.view.Offset)
 	next, ok := f.view.State.NextExpiry()
 	if point, expires := f.view.Vectors.NextExpiry(); expires && (!ok || point < next) {

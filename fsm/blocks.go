@@ -14,26 +14,18 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/state"
 )
 
-// The file format of a snapshot, without the attached files: a magic number, a version
-// and blocks, each compressed separately:
+// Snapshots and runs are made of block streams, in which each block is compressed separately:
 //
 //	magic u32, version u8
 //	block: length u32, sum u64, that many bytes of a zstd frame
 //	end:   length 0, sum u64
 //
-// In version 2, the first block ends with the newest record format in the log so far.
-// In version 3, the epoch follows, and in version 4 a list of runs. In version 5, the files of
-// the SQL database may have patches. The oldest version that can express the snapshot is
-// written. With runs, the blocks end after the first one. Then
-// the runs follow, each with a magic number, a version and blocks, and then, in the same
-// form, all other blocks. Each sum is the xxhash64 of the previous sum and
-// the compressed bytes. So it verifies all blocks so far and their order, and nothing
-// is decompressed before it was verified. All integers are little endian.
+// Each sum is the xxhash64 of the previous sum and the compressed bytes. So it verifies all
+// blocks so far and their order, and nothing is decompressed before it was verified. All
+// integers are little endian. header.go describes the versions.
 const (
-	snapshotMagic   = 0x504e534b // "KSNP"
-	snapshotVersion = 5
-	runVersion      = 4
-	blockHeader     = 12
+	snapshotMagic = 0x504e534b // "KSNP"
+	blockHeader   = 12
 	// maxBlock is the size limit of a block, compressed or not. An item is never split,
 	// and the log accepts no entry of half this size.
 	maxBlock = 128 << 20
@@ -54,10 +46,10 @@ type blockWriter struct {
 	content int64 // of the blocks before they were compressed
 }
 
-// ratio returns how much of the content is left when it is compressed, or unknown.
-func (b *blockWriter) ratio(unknown float64) float64 {
+// ratio returns the compression ratio so far, or fallback if nothing was written.
+func (b *blockWriter) ratio(fallback float64) float64 {
 	if b.content == 0 {
-		return unknown
+		return fallback
 	}
 	return float64(b.size) / float64(b.content)
 }
@@ -72,7 +64,7 @@ func newBlockWriter(w io.Writer, version byte) (*blockWriter, error) {
 	return b, b.begin(version)
 }
 
-// begin writes what comes before the first block.
+// begin writes the magic number and the version.
 func (b *blockWriter) begin(version byte) error {
 	n, err := b.w.Write(append(binary.LittleEndian.AppendUint32(nil, snapshotMagic), version))
 	b.size += int64(n)
@@ -107,7 +99,7 @@ func (b *blockWriter) flush() error {
 	return err
 }
 
-// blockReader reads what a blockWriter wrote, and not a byte more.
+// blockReader reads a block stream, and nothing after its end.
 type blockReader struct {
 	r       io.Reader
 	version byte
@@ -123,12 +115,12 @@ type blockReader struct {
 func newBlockReader(r io.Reader) (*blockReader, error) {
 	var head [5]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
-		return nil, cutShort(err)
+		return nil, corruptIfEOF(err)
 	}
 	if binary.LittleEndian.Uint32(head[:]) != snapshotMagic {
 		return nil, corrupt("no such file format")
 	}
-	if head[4] == 0 || head[4] > snapshotVersion {
+	if head[4] == 0 || head[4] > newestVersion {
 		return nil, fmt.Errorf("snapshot of version %d: a newer version wrote it", head[4])
 	}
 	dec, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(decoders), zstd.WithDecoderMaxMemory(maxBlock))
@@ -156,7 +148,7 @@ func (b *blockReader) next() ([]byte, error) {
 func (b *blockReader) read(packed *bytes.Buffer) error {
 	var head [blockHeader]byte
 	if _, err := io.ReadFull(b.r, head[:]); err != nil {
-		return cutShort(err)
+		return corruptIfEOF(err)
 	}
 	size := int64(binary.LittleEndian.Uint32(head[:]))
 	if size > maxBlock {
@@ -165,7 +157,7 @@ func (b *blockReader) read(packed *bytes.Buffer) error {
 	// The buffer grows with the data that arrives; the length may be wrong.
 	packed.Reset()
 	if _, err := io.CopyN(packed, b.r, size); err != nil {
-		return cutShort(err)
+		return corruptIfEOF(err)
 	}
 	b.sum = record.Chain(b.sum, packed.Bytes())
 	if b.sum != binary.LittleEndian.Uint64(head[4:]) {
@@ -189,11 +181,11 @@ func (b *blockReader) decode(packed *bytes.Buffer, dst []byte) ([]byte, error) {
 	return block, nil
 }
 
-// decoders is how many blocks are decoded at a time, if there are as many processors.
+// decoders is the maximum number of blocks that are decoded concurrently.
 const decoders = 4
 
-// decoding is a block that is being decoded.
-type decoding struct {
+// decodeJob is a block that is being decoded.
+type decodeJob struct {
 	packed bytes.Buffer
 	block  []byte
 	items  []*state.Item
@@ -201,28 +193,28 @@ type decoding struct {
 	done   chan struct{} // receives a value at the end
 }
 
-// each passes all further blocks to fn in order, with their items of the state. fn must not
-// keep a block. Meanwhile, other goroutines read and decode those that follow. They have
-// ended when it returns.
+// each passes the remaining blocks to fn in order, with the items of the state in them.
+// fn must not retain a block. Other goroutines read and decode ahead; they have ended
+// when each returns.
 func (b *blockReader) each(fn func(block []byte, items []*state.Item) error) error {
-	free, begun := make(chan *decoding, decoders+1), make(chan *decoding, decoders+1)
+	free, queue := make(chan *decodeJob, decoders+1), make(chan *decodeJob, decoders+1)
 	for range cap(free) {
-		free <- &decoding{done: make(chan struct{}, 1)}
+		free <- &decodeJob{done: make(chan struct{}, 1)}
 	}
 	go func() {
-		defer close(begun)
+		defer close(queue)
 		for d := range free {
 			if d.err = b.read(&d.packed); d.err != nil {
 				d.done <- struct{}{}
-				begun <- d
+				queue <- d
 				return
 			}
 			go b.finish(d)
-			begun <- d
+			queue <- d
 		}
 	}()
 	var failed error
-	for d := range begun {
+	for d := range queue {
 		<-d.done
 		if failed != nil {
 			continue
@@ -243,15 +235,15 @@ func (b *blockReader) each(fn func(block []byte, items []*state.Item) error) err
 }
 
 // finish decodes a block that was read.
-func (b *blockReader) finish(d *decoding) {
+func (b *blockReader) finish(d *decodeJob) {
 	if d.block, d.err = b.decode(&d.packed, d.block); d.err == nil {
 		d.items, d.err = state.DecodeItems(d.block)
 	}
 	d.done <- struct{}{}
 }
 
-// cutShort converts an unexpected end of the stream to ErrCorrupt.
-func cutShort(err error) error {
+// corruptIfEOF converts an unexpected end of the stream to ErrCorrupt.
+func corruptIfEOF(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return corrupt("it ends too early")
 	}

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -93,7 +94,7 @@ func (c *checksums) start(z *frozen) {
 	}
 }
 
-// skip notes that there will be no hash for the entry at index.
+// skip records that there will be no hash for the entry at index.
 func (c *checksums) skip(index uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -124,13 +125,13 @@ func (c *checksums) run(ctx context.Context) {
 			}
 			continue
 		}
-		began := time.Now()
+		start := time.Now()
 		hash, err := z.hash(ctx)
 		if err != nil && ctx.Err() == nil {
 			c.log.Error("cannot compute a checksum", "index", z.index, "error", err)
 		}
 		c.release(z)
-		c.finish(z, hash, err, time.Since(began))
+		c.finish(z, hash, err, time.Since(start))
 	}
 }
 
@@ -169,15 +170,7 @@ func (c *checksums) add(sum Checksum) {
 }
 
 func (c *checksums) find(index uint64) (i int, found bool) {
-	return slices.BinarySearchFunc(c.done, index, func(s Checksum, index uint64) int {
-		switch {
-		case s.Index < index:
-			return -1
-		case s.Index > index:
-			return 1
-		}
-		return 0
-	})
+	return slices.BinarySearchFunc(c.done, index, func(s Checksum, index uint64) int { return cmp.Compare(s.Index, index) })
 }
 
 // restore adds the checksums of a snapshot.
@@ -247,9 +240,9 @@ func (c *checksums) lookup(index uint64) (Checksum, <-chan struct{}, error) {
 	if c.closed {
 		return Checksum{}, nil, ErrClosed
 	}
-	coming := c.current != nil && c.current.index == index ||
+	expected := c.current != nil && c.current.index == index ||
 		slices.ContainsFunc(c.pending, func(z *frozen) bool { return z.index == index })
-	if !coming && index <= c.newest {
+	if !expected && index <= c.newest {
 		return Checksum{}, nil, fault.New(fault.NotFound, "the checksum of index %d is not kept, the newest is of %d", index, c.newest)
 	}
 	return Checksum{}, c.changed, nil

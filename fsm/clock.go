@@ -9,12 +9,12 @@ import (
 )
 
 const (
-	// slew is by which share the leader's clock runs faster or slower than the
-	// monotonic clock to approach the time of day: a tenth.
+	// slew limits the rate at which the leader's clock approaches the time of day: it
+	// runs at most 1/slew faster or slower than the monotonic clock.
 	slew = 10
-	// If the time of day is ahead by more than farAhead, it may be wrong, and
-	// approaching it makes keys expire too early. Then the share is one in farSlew,
-	// unless all clocks agree. Smaller differences result from changes of the leader.
+	// If the time of day is ahead by more than farAhead, it may be wrong, and approaching
+	// it makes keys expire too early. Then farSlew applies instead, unless all clocks
+	// agree. Smaller differences result from changes of the leader.
 	farAhead = 10 * time.Second
 	farSlew  = 1000
 	// stepAhead is how far estimates must be ahead of the store's time before it steps
@@ -27,14 +27,13 @@ const (
 	maxSavedAge = time.Minute
 )
 
-// Reading is what a member knows about the time at one moment. All times are Unix
-// microseconds.
+// Reading is a member's view of the time at one moment. All times are Unix microseconds.
 type Reading struct {
 	Wall  int64 // the time of day of its machine
 	Store int64 // the store's time; 0 = unknown
 	After int64 // the store's time from which Store was computed
-	// Sure: Store was computed with monotonic clocks only, which cannot be set.
-	// Otherwise it is an estimate from the time of day.
+	// Sure reports whether Store was computed with monotonic clocks only, which cannot be
+	// set. Otherwise it is an estimate from the time of day.
 	Sure bool
 }
 
@@ -43,8 +42,8 @@ type Reading struct {
 type Clocks struct {
 	// Wall returns the time of day; nil = time.Now.
 	Wall func() time.Time
-	// Steady returns the time since a fixed moment, including sleep; nil = since the
-	// FSM was opened.
+	// Steady is a monotonic clock that includes the time in suspend; nil = the time since
+	// the FSM was opened.
 	Steady func() time.Duration
 	// Others returns the current readings of the other voters; nil = there are none.
 	Others func() []Reading
@@ -55,8 +54,8 @@ type Clocks struct {
 	// CaughtUp reports whether this node has applied everything that was committed when
 	// it started; nil = always.
 	CaughtUp func() bool
-	// Saved is what this node knew in its last run: the time now if it is sure,
-	// otherwise the time when it was saved; zero = nothing.
+	// Saved is the reading from this node's last run: advanced to now if it is sure,
+	// otherwise as it was saved; zero = none.
 	Saved Reading
 }
 
@@ -84,14 +83,13 @@ func (c Clocks) withDefaults() Clocks {
 // leader uses clock to timestamp them, and every node to estimate the current time of
 // the store.
 //
-// A follower takes the store's time at the newest entry and adds the monotonic time
-// since then. A new leader continues from what the voters know in this way. So no more
-// time passes between two timestamps than has really passed, whatever the wall clocks
-// say. Only if no voter knows, because all machines were off, does the leader use their
-// wall clocks.
+// A follower takes the store's time at the newest entry and adds the monotonic time since
+// then. A new leader continues from the voters' readings. So no more time passes between
+// two timestamps than has really passed, regardless of the wall clocks. Only if no
+// reading is sure, because all machines were off, does the leader use their wall clocks.
 type clock struct {
 	Clocks
-	began time.Duration
+	started time.Duration
 
 	mu     sync.Mutex // guards what follows
 	term   uint64     // the term in which this node leads; 0 = it is a follower
@@ -104,7 +102,7 @@ type clock struct {
 
 func newClock(clocks Clocks) *clock {
 	c := &clock{Clocks: clocks.withDefaults()}
-	c.began = c.Steady()
+	c.started = c.Steady()
 	return c
 }
 
@@ -128,25 +126,26 @@ func (c *clock) now() int64 {
 	case c.term != 0:
 		c.slew()
 	case c.floor == 0:
-		return inBounds(c.medianWall() / 1000)
+		return clampTime(c.medianWall() / 1000)
 	default:
 		c.advance()
 	}
 	return c.ms()
 }
 
-// applied tells the clock that an entry of the leader of term was applied, and the
-// store's time after it.
+// applied records that an entry of the leader of term was applied, and the store's time
+// after it.
 func (c *clock) applied(term uint64, ms int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if term > c.term {
 		c.term = 0 // another node leads and sets the time
 	}
-	if c.term == 0 {
-		c.setReading(ms * 1000)
-	} else if c.advance(); c.read < ms*1000 {
-		// An entry of an earlier leader whose clock was ahead of the estimate.
+	if c.term != 0 {
+		c.advance()
+	}
+	// A leader is behind only after an entry of an earlier leader whose clock was ahead.
+	if c.term == 0 || c.read < ms*1000 {
 		c.setReading(ms * 1000)
 	}
 	first := c.floor == 0
@@ -165,7 +164,7 @@ func (c *clock) restored(ms int64) {
 	c.setReading(ms * 1000)
 }
 
-// reading returns what this node knows about the time.
+// reading returns this node's Reading.
 func (c *clock) reading() Reading {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -198,16 +197,16 @@ func (c *clock) confirm() {
 	}
 }
 
-// adopt moves the reading forward to what the voters know. Only the leader uses their
-// estimates, and it may revise them for a while: the clocks of machines that have just
-// started may still be corrected, especially if they show a time in the past.
+// adopt advances the reading to that of the voters. Only the leader uses their estimates,
+// and it may revise them for a while: the clocks of machines that have just started may
+// still be corrected, especially if they show a time in the past.
 func (c *clock) adopt() {
 	known, sure := c.votersTime()
 	ahead := time.Duration(known-c.read) * time.Microsecond
 	if sure && ahead > 0 || c.term != 0 && ahead > stepAhead {
 		c.setReading(known)
 	}
-	c.sure = sure || ahead > -stepAhead && c.Steady()-c.began > settleTime
+	c.sure = sure || ahead > -stepAhead && c.Steady()-c.started > settleTime
 }
 
 // votersTime returns the store's time according to the voters, in Unix us. Of those
@@ -219,19 +218,19 @@ func (c *clock) votersTime() (us int64, sure bool) {
 	if !c.sure {
 		since -= maxSavedAge.Microseconds()
 	}
-	var guesses []int64
+	var estimates []int64
 	for _, r := range append(c.Others(), c.ownReading()) {
 		switch {
 		case r.Sure && r.After >= since:
 			us, sure = max(us, r.Store), true
 		case r.Store != 0:
-			guesses = append(guesses, r.Store)
+			estimates = append(estimates, r.Store)
 		default:
-			guesses = append(guesses, r.Wall)
+			estimates = append(estimates, r.Wall)
 		}
 	}
 	if !sure {
-		us = median(guesses)
+		us = median(estimates)
 	}
 	return us, sure
 }
@@ -245,7 +244,7 @@ func (c *clock) ownReading() Reading {
 	case c.sure:
 		r.Store, r.After, r.Sure = c.read, c.floor*1000, true
 	case c.Saved.Sure:
-		r.Store, r.Sure = c.Saved.Store+(c.Steady()-c.began).Microseconds(), true
+		r.Store, r.Sure = c.Saved.Store+(c.Steady()-c.started).Microseconds(), true
 	case c.Saved.Store != 0:
 		r.Store = r.Wall - c.Saved.Wall + c.Saved.Store
 	}
@@ -259,7 +258,7 @@ func (c *clock) medianWall() int64 {
 	for _, r := range c.Others() {
 		walls = append(walls, r.Wall)
 	}
-	return 1000 * inBounds(median(walls)/1000)
+	return 1000 * clampTime(median(walls)/1000)
 }
 
 // median returns the lower median.
@@ -279,22 +278,22 @@ func (c *clock) advance() {
 	c.credit += elapsed
 }
 
-// slew moves the reading forward and towards the time of day, by a limited share of the
-// time that has passed.
+// slew advances the reading, and moves it towards the time of day by a limited fraction
+// of the elapsed time.
 func (c *clock) slew() {
 	c.advance()
 	c.confirm()
 	off := c.medianWall() - c.read
-	share := int64(slew)
+	divisor := int64(slew)
 	if off > farAhead.Microseconds() && !c.Agreed() {
-		share = farSlew
+		divisor = farSlew
 	}
-	most := c.credit / share
-	c.credit %= share
-	c.read += min(max(off, -most), most)
+	limit := c.credit / divisor
+	c.credit %= divisor
+	c.read += min(max(off, -limit), limit)
 }
 
 // ms returns the reading within the limits of a timestamp.
-func (c *clock) ms() int64 { return max(inBounds(c.read/1000), c.floor) }
+func (c *clock) ms() int64 { return max(clampTime(c.read/1000), c.floor) }
 
-func inBounds(ms int64) int64 { return min(max(ms, 1), record.MaxTime) }
+func clampTime(ms int64) int64 { return min(max(ms, 1), record.MaxTime) }

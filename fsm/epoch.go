@@ -2,11 +2,10 @@ package fsm
 
 import "fmt"
 
-// StartEpoch makes a restored store one of its own: everything that may have been
-// written after the moment it was restored to, and is undone, had offsets and
-// revisions of at most offset, and what is written from here on has larger ones.
-// The history of events begins anew behind offset, so that every stream from
-// before is told. It belongs to the applying goroutine.
+// StartEpoch starts a new range of offsets after a restore. offset must be at least as
+// high as all offsets and revisions that were issued after the restore point, so that
+// none is reused. The event log restarts after offset, and older streams get a gap. It
+// must be called by the applying goroutine.
 func (f *FSM) StartEpoch(offset uint64) error {
 	if f.failed != nil {
 		return f.failed
@@ -25,7 +24,7 @@ func (f *FSM) StartEpoch(offset uint64) error {
 	}
 	f.view.Offset = offset
 	f.setEpoch(offset)
-	f.announce()
+	f.notify()
 	return nil
 }
 

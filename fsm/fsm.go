@@ -1,10 +1,20 @@
 // Package fsm is the state machine: it applies entries of the replicated log to all
-// stores, and snapshots and restores them together. It knows nothing of the cluster.
+// stores, and snapshots and restores them together. It is independent of the cluster.
+//
 // Apply is a pure function of the state and the entry. It does not depend on the clock,
 // random numbers, the configuration or the order of a Go map. Its results, its events
 // and their bytes are the same on every node. Apply, Snapshot and Restore must be
 // called from a single goroutine, the applying goroutine. All other methods are safe
 // for concurrent use.
+//
+//	fsm.go                         the stores, and reading them
+//	apply.go, dispatch.go, tx.go   applying an entry, a record, a transaction
+//	clock.go, deadline.go          the store's time, and the next expiry
+//	watermark.go                   waiting for an offset
+//	checksum.go                    hashes of all data, to compare nodes
+//	snapshot.go, restore.go        writing and reading snapshots
+//	header.go, blocks.go, runs.go  their versions, their blocks, and incremental ones
+//	unpack.go, epoch.go            snapshots for backups; offsets after a restore
 package fsm
 
 import (
@@ -38,7 +48,7 @@ var ErrClosed = errors.New("fsm: closed")
 
 // Config holds the settings of the stores.
 type Config struct {
-	// Dir is the folder of the stores' files; empty = in memory.
+	// Dir is the directory of the stores' files; empty = in memory.
 	Dir string
 	// Clocks are the sources of the store's clock.
 	Clocks Clocks
@@ -46,11 +56,12 @@ type Config struct {
 	// their Dir and all Loggers.
 	Events  event.Config
 	Vectors vector.Config
-	// CheckSpace returns an error if a file of this size does not fit on the disk. frees is set for
-	// snapshots, which allow older ones to be removed. nil = no check.
+	// CheckSpace returns an error if a file of this size does not fit on the disk. frees
+	// is set for snapshots, which allow older ones to be removed. nil = no check.
 	CheckSpace func(bytes int64, frees bool) error
-	// IncrementalBytes is from which size of all keys on a snapshot may share those that have not
-	// changed. The same goes for the pages of the SQL database. 0 = 256 MiB.
+	// IncrementalBytes is the total size of keys, or the size of the SQL database, from
+	// which a snapshot may share the unchanged keys or pages with earlier ones. 0 = 256
+	// MiB.
 	IncrementalBytes int64
 	// SQL configures the SQL database. Open sets its Path if it is empty.
 	SQL    sqlite.Config
@@ -80,7 +91,7 @@ type FSM struct {
 	offset    *watermark
 	deadline  *deadline
 	checksums *checksums
-	backups   atomic.Int32 // that wait for a snapshot
+	backups   atomic.Int32 // between BeginBackup and its end
 
 	// mu guards view. The applying goroutine holds it for writing only to put prepared
 	// changes in place. It never waits for a disk meanwhile, except during a restore.
@@ -93,7 +104,7 @@ type FSM struct {
 	idempotency *idempotency.Table
 	runs        *runs // of view.State; guarded by mu
 	started     bool  // the event log is at the position of the state
-	failed      error // why nothing more can be applied: the stores may disagree
+	failed      error // permanent, because the stores may be inconsistent
 }
 
 // Open opens the stores. They are empty until a snapshot is restored or the log is
@@ -130,7 +141,7 @@ func Open(cfg Config) (*FSM, error) {
 	if cfg.CheckSpace == nil {
 		cfg.CheckSpace = func(int64, bool) error { return nil }
 	}
-	runs := &runs{room: cfg.CheckSpace, from: cmp.Or(cfg.IncrementalBytes, 256<<20), ratio: 1}
+	runs := &runs{checkSpace: cfg.CheckSpace, minBytes: cmp.Or(cfg.IncrementalBytes, 256<<20), ratio: 1}
 	if cfg.Dir != "" {
 		runs.dir = filepath.Join(cfg.Dir, "state")
 	}
@@ -186,8 +197,9 @@ func (f *FSM) SQL() *sqlite.Store { return f.view.SQL }
 // Vectors returns the vector store, for maintenance.
 func (f *FSM) Vectors() *vector.Store { return f.view.Vectors }
 
-// EncodeEntry appends to dst an entry that holds records, stamped with the store's
-// clock. It is called on the leader of term, once at a time, but beside Apply.
+// EncodeEntry appends to dst an entry that holds records, stamped with the store's clock.
+// It is called on the leader of term, by one goroutine at a time, and may run
+// concurrently with Apply.
 func (f *FSM) EncodeEntry(dst []byte, term uint64, records [][]byte) []byte {
 	return record.AppendEntry(dst, f.clock.stamp(term), records)
 }
@@ -195,8 +207,8 @@ func (f *FSM) EncodeEntry(dst []byte, term uint64, records [][]byte) []byte {
 // Now returns the store's current time in Unix ms. On a follower it is an estimate.
 func (f *FSM) Now() int64 { return f.clock.now() }
 
-// Reading returns what this node knows about the time, for the other voters and for its
-// own next run.
+// Reading returns this node's clock reading, for the other voters and for its own next
+// start.
 func (f *FSM) Reading() Reading { return f.clock.reading() }
 
 // NextExpiry returns when the next key or vector expires, in Unix ms.

@@ -10,7 +10,6 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/doc"
 	"github.com/kissvdb/kissvdb/fsm/event"
 	"github.com/kissvdb/kissvdb/fsm/idempotency"
-	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/fsm/state"
 	"github.com/kissvdb/kissvdb/fsm/vector"
@@ -26,8 +25,8 @@ type restored struct {
 	format      uint64
 	epoch       uint64
 	checksums   []Checksum
-	runs        []run   // with the items; none if they are in blocks
-	ratio       float64 // of the size of all blocks to their content
+	runs        []run   // of the keys; none if the snapshot is whole
+	ratio       float64 // compressed to uncompressed size
 	state       *state.Store
 	docs        *doc.Index
 	cache       *cache.Cache
@@ -61,14 +60,15 @@ func (f *FSM) Restore(r io.Reader) error {
 	return nil
 }
 
-// Preallocate prepares the memory for a first snapshot of this size, which makes Restore faster.
-func (f *FSM) Preallocate(bytes int64) { memory.Prepare(2 * bytes) } // keys are compressed there
+// Preallocate prepares the memory for a first snapshot of this size, which speeds up
+// Restore.
+func (f *FSM) Preallocate(bytes int64) { memory.Prepare(2 * bytes) } // snapshots compress the keys
 
 // LogEnds is called before the first Restore, with the last entry that can be replayed after it.
 func (f *FSM) LogEnds(index uint64) { f.view.SQL.SetLogEnd(index) }
 
-// source is a snapshot. It implements durable.Linker if from does: a read of that one never
-// returns bytes of two files, so at the end of a file the buffer is empty.
+// source is a buffered snapshot. It can link files if from can: a read of from never
+// spans two files, so the buffer is empty at the end of a file.
 type source struct {
 	*bufio.Reader
 	from io.Reader
@@ -152,17 +152,17 @@ func (f *FSM) swap(s *restored) error {
 	f.started = true
 	f.clock.restored(s.time)
 	f.checksums.restore(s.checksums)
-	f.announce()
+	f.notify()
 	return nil
 }
 
-// Position is a moment of the store.
+// Position is a point in the history of the store.
 type Position struct {
 	Offset uint64 // of the newest event
 	Time   int64  // the store's time, Unix ms
 }
 
-// ReadPosition reads the beginning of a snapshot, and returns what moment it is of.
+// ReadPosition returns the position of a snapshot. It reads only the header.
 func ReadPosition(r io.Reader) (Position, error) {
 	var s restored
 	blocks, err := s.readHeader(r)
@@ -205,8 +205,7 @@ func (s *restored) readBlocks(r io.Reader, files *runs) error {
 	return nil
 }
 
-// readHeader reads the first block. The blockReader is to be closed, unless there is
-// an error.
+// readHeader reads the first block. On success, the caller must close the blockReader.
 func (s *restored) readHeader(r io.Reader) (*blockReader, error) {
 	blocks, err := newBlockReader(r)
 	if err != nil {
@@ -216,7 +215,7 @@ func (s *restored) readHeader(r io.Reader) (*blockReader, error) {
 	if err == nil {
 		err = s.parseHeader(header, blocks.version)
 	} else {
-		err = cutShort(err)
+		err = corruptIfEOF(err)
 	}
 	if err != nil {
 		blocks.close()
@@ -225,44 +224,16 @@ func (s *restored) readHeader(r io.Reader) (*blockReader, error) {
 	return blocks, nil
 }
 
-func (s *restored) parseHeader(block []byte, version byte) error {
-	r := record.NewReader(block)
-	s.offset = r.Uint("snapshot offset")
-	s.time = r.Time("snapshot time")
-	s.chain = r.Uint("snapshot chain")
-	for range r.Count("snapshot checksums") {
-		s.checksums = append(s.checksums, Checksum{
-			Index: r.Uint("checksum index"), Offset: r.Uint("checksum offset"), Hash: string(r.Bytes("checksum")),
-		})
-		if r.Failed() {
-			break
-		}
-	}
-	if version > 1 {
-		s.format = r.Uint("snapshot format")
-	}
-	if version > 2 {
-		s.epoch = r.Uint("snapshot epoch")
-	}
-	if version > 3 {
-		s.runs = readRuns(r)
-	}
-	if err := r.Done("snapshot header"); err != nil || s.format <= record.Format {
-		return err
-	}
-	return fmt.Errorf("snapshot of record format %d: a newer version wrote it", s.format)
-}
-
 // readStores reads the blocks of the state, the idempotency table, the collections and
 // the SQL database.
 func (s *restored) readStores(blocks *blockReader, b *state.Builder) error {
-	named := idempotency.NewBuilder()
+	table := idempotency.NewBuilder()
 	err := blocks.each(func(block []byte, items []*state.Item) error {
 		switch {
 		case !b.Done():
 			return b.Add(block, items)
-		case !named.Done():
-			return named.Add(block)
+		case !table.Done():
+			return table.Add(block)
 		case !s.vectors.Done():
 			return s.vectors.Add(block)
 		}
@@ -274,7 +245,7 @@ func (s *restored) readStores(blocks *blockReader, b *state.Builder) error {
 	if !s.vectors.Done() {
 		return corrupt("no end of the collections")
 	}
-	s.idempotency = named.Table()
+	s.idempotency = table.Table()
 	if s.state, err = b.Store(); err != nil {
 		return err
 	}

@@ -16,11 +16,10 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// A snapshot of many keys does not write all of them. It writes those that were written
-// since the last one to a file of their own, a run, and shares the runs of earlier
-// snapshots. From time to time a run has all keys, and replaces the others. A snapshot
-// without runs has the keys in its own blocks. Every version can read that, so it is what
-// other nodes and backups get.
+// An incremental snapshot writes only the keys that have changed since the last one to a
+// new file, a run, and shares the runs of earlier snapshots. From time to time a run has
+// all keys, and replaces the others. A whole snapshot has the keys in its own blocks.
+// Older programs can read that, so other nodes and backups get it.
 
 // run is a file with blocks of items.
 type run struct {
@@ -30,32 +29,32 @@ type run struct {
 	sum   uint64 // of its last block
 }
 
-// runs has the runs of one state. They are hard links to those in the snapshots.
+// runs manages the run files of one state. They are hard links to those in the snapshots.
 type runs struct {
-	dir  string // empty = there are none
-	room func(bytes int64, frees bool) error
-	from int64 // size of all keys from which on runs are worth it
+	dir        string // empty = there are none
+	checkSpace func(bytes int64, frees bool) error
+	minBytes   int64 // total size of the keys from which runs pay off
 
 	writing sync.Mutex // held while files are written or removed, and locked before mu
 
 	mu       sync.Mutex // guards what follows, which only changes with both locks held
 	progress state.Progress
 	files    []run   // oldest first
-	ratio    float64 // of the size of a block to its content
+	ratio    float64 // compressed to uncompressed size
 }
 
-func (r *runs) path(one run) string { return filepath.Join(r.dir, fmt.Sprintf("%016x.run", one.id)) }
+func (r *runs) path(file run) string { return filepath.Join(r.dir, fmt.Sprintf("%016x.run", file.id)) }
 
-// restoredRuns returns the runs of a state that was restored from files. They are of no use
-// unless all of them are in dir.
+// restoredRuns returns the runs of a state that was restored from files. They are only
+// reused if all of them are in dir.
 func restoredRuns(old *runs, files []run, ratio float64) *runs {
-	r := &runs{dir: old.dir, room: old.room, from: old.from, ratio: ratio}
+	r := &runs{dir: old.dir, checkSpace: old.checkSpace, minBytes: old.minBytes, ratio: ratio}
 	items := make([]int64, 0, len(files))
-	for _, one := range files {
-		if info, err := os.Stat(r.path(one)); err != nil || info.Size() != one.size {
+	for _, file := range files {
+		if info, err := os.Stat(r.path(file)); err != nil || info.Size() != file.size {
 			return r
 		}
-		items = append(items, one.items)
+		items = append(items, file.items)
 	}
 	if len(files) > 0 {
 		r.files, r.progress = files, state.Restored(items)
@@ -63,13 +62,13 @@ func restoredRuns(old *runs, files []run, ratio float64) *runs {
 	return r
 }
 
-// cost returns about how many bytes the next snapshot writes for a state and for others that
-// are compressed like it, and whether it should have all items.
+// cost estimates how many bytes the next snapshot writes for a state and for others bytes
+// of similar data, and reports whether it should be whole.
 func (r *runs) cost(size state.Size, others int64) (bytes int64, whole bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	others += size.Deleted
-	if r.dir == "" || size.Items < r.from {
+	if r.dir == "" || size.Items < r.minBytes {
 		return r.packed(size.Items + others), true
 	}
 	// All items are visited to find what has changed.
@@ -79,8 +78,8 @@ func (r *runs) cost(size state.Size, others int64) (bytes int64, whole bool) {
 // packed returns the size of bytes after compression. It is called with a lock held.
 func (r *runs) packed(bytes int64) int64 { return int64(r.ratio * float64(bytes)) }
 
-// note remembers how well blocks were compressed.
-func (r *runs) note(b *blockWriter) {
+// recordRatio stores the compression ratio of b for later estimates.
+func (r *runs) recordRatio(b *blockWriter) {
 	r.writing.Lock()
 	defer r.writing.Unlock()
 	r.set(r.files, r.progress, b.ratio(r.ratio))
@@ -100,15 +99,15 @@ func (r *runs) add(z *state.Frozen) ([]run, error) {
 	if err := os.MkdirAll(r.dir, 0o700); err != nil {
 		return nil, err
 	}
-	if err := r.room(r.packed(r.progress.Pending(z.Size())), true); err != nil {
+	if err := r.checkSpace(r.packed(r.progress.Pending(z.Size())), true); err != nil {
 		return nil, err
 	}
-	one := run{id: rand.Uint64()}
+	file := run{id: rand.Uint64()}
 	var after state.Progress
 	var kept int
 	var ratio float64
-	err := durable.Write(r.path(one), func(w io.Writer) error {
-		blocks, err := newBlockWriter(w, runVersion)
+	err := durable.Write(r.path(file), func(w io.Writer) error {
+		blocks, err := newBlockWriter(w, versionRuns)
 		if err == nil {
 			after, kept, err = z.EncodeRun(r.progress, blocks.write)
 		}
@@ -116,41 +115,41 @@ func (r *runs) add(z *state.Frozen) ([]run, error) {
 			err = blocks.end()
 		}
 		if err == nil {
-			one.size, one.items, one.sum, ratio = blocks.size, blocks.content, blocks.sum, blocks.ratio(r.ratio)
+			file.size, file.items, file.sum, ratio = blocks.size, blocks.content, blocks.sum, blocks.ratio(r.ratio)
 		}
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	r.set(append(slices.Clone(r.files[:kept]), one), after, ratio)
-	return r.files, r.tidy()
+	r.set(append(slices.Clone(r.files[:kept]), file), after, ratio)
+	return r.files, r.removeUnused()
 }
 
-// spare removes all runs if they are not worth it, or take the last room on the disk. It is
-// called after a snapshot that does not need them.
-func (r *runs) spare(size state.Size) error {
+// dropIfWasteful removes all runs if the state is too small for them, or the disk is
+// nearly full. It is called after a whole snapshot.
+func (r *runs) dropIfWasteful(size state.Size) error {
 	r.writing.Lock()
 	defer r.writing.Unlock()
 	var bytes int64
-	for _, one := range r.files {
-		bytes += one.size
+	for _, file := range r.files {
+		bytes += file.size
 	}
-	if size.Items < r.from || r.room(bytes, false) != nil {
+	if size.Items < r.minBytes || r.checkSpace(bytes, false) != nil {
 		r.set(nil, state.Progress{}, r.ratio)
 	}
-	return r.tidy()
+	return r.removeUnused()
 }
 
-// tidy removes all other files. It is called with writing held.
-func (r *runs) tidy() error {
+// removeUnused removes the files that are not in r.files. It is called with writing held.
+func (r *runs) removeUnused() error {
 	entries, err := durable.ReadDir(r.dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	for _, e := range entries {
 		path := filepath.Join(r.dir, e.Name())
-		if !slices.ContainsFunc(r.files, func(one run) bool { return r.path(one) == path }) {
+		if !slices.ContainsFunc(r.files, func(file run) bool { return r.path(file) == path }) {
 			err = errors.Join(err, os.Remove(path))
 		}
 	}
@@ -159,12 +158,12 @@ func (r *runs) tidy() error {
 
 // attach attaches the files of runs.
 func (r *runs) attach(files []run, attach func(f *os.File, size int64) error) error {
-	for _, one := range files {
-		f, err := durable.Open(r.path(one))
+	for _, file := range files {
+		f, err := durable.Open(r.path(file))
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(attach(f, one.size), f.Close()); err != nil {
+		if err := errors.Join(attach(f, file.size), f.Close()); err != nil {
 			return err
 		}
 	}
@@ -173,11 +172,11 @@ func (r *runs) attach(files []run, attach func(f *os.File, size int64) error) er
 
 func appendRuns(dst []byte, files []run) []byte {
 	dst = record.AppendUint(dst, uint64(len(files)))
-	for _, one := range files {
-		dst = record.AppendUint(dst, one.id)
-		dst = record.AppendUint(dst, uint64(one.size))
-		dst = record.AppendUint(dst, uint64(one.items))
-		dst = record.AppendUint(dst, one.sum)
+	for _, file := range files {
+		dst = record.AppendUint(dst, file.id)
+		dst = record.AppendUint(dst, uint64(file.size))
+		dst = record.AppendUint(dst, uint64(file.items))
+		dst = record.AppendUint(dst, file.sum)
 	}
 	return dst
 }
@@ -195,11 +194,11 @@ func readRuns(r *record.Reader) (files []run) {
 	return files
 }
 
-// receive reads the items of a run. It keeps a run that it does not have, as one from a backup,
-// so that the next snapshot need not write these items.
-func (r *runs) receive(from io.Reader, one run, b *state.Builder) error {
-	read := func(from io.Reader) error { return readRun(from, one, b) }
-	if _, err := os.Stat(r.path(one)); r.dir == "" || err == nil || r.room(one.size, false) != nil {
+// receive reads the items of a run. If the run is not in dir, as with a backup, it stores
+// it there, so that the next snapshot need not write these items.
+func (r *runs) receive(from io.Reader, file run, b *state.Builder) error {
+	read := func(from io.Reader) error { return readRun(from, file, b) }
+	if _, err := os.Stat(r.path(file)); r.dir == "" || err == nil || r.checkSpace(file.size, false) != nil {
 		return read(from)
 	}
 	r.writing.Lock()
@@ -207,11 +206,11 @@ func (r *runs) receive(from io.Reader, one run, b *state.Builder) error {
 	if err := os.MkdirAll(r.dir, 0o700); err != nil {
 		return err
 	}
-	return durable.Write(r.path(one), func(w io.Writer) error { return read(io.TeeReader(from, w)) })
+	return durable.Write(r.path(file), func(w io.Writer) error { return read(io.TeeReader(from, w)) })
 }
 
 // readRun reads the items of a run.
-func readRun(r io.Reader, one run, b *state.Builder) error {
+func readRun(r io.Reader, file run, b *state.Builder) error {
 	blocks, err := newBlockReader(r)
 	if err != nil {
 		return err
@@ -221,7 +220,7 @@ func readRun(r io.Reader, one run, b *state.Builder) error {
 	if err := blocks.each(b.Add); err != nil {
 		return err
 	}
-	if blocks.sum != one.sum {
+	if blocks.sum != file.sum {
 		return corrupt("another run")
 	}
 	return nil

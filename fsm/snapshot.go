@@ -32,8 +32,8 @@ type frozen struct {
 	sql         *sqlite.Frozen
 }
 
-// freeze returns the stores as they are, in O(1). They must be released. Only with
-// files can they be written to a snapshot.
+// freeze returns a copy of the stores in O(1), which must be released. It can be written
+// to a snapshot only if files is set.
 func (f *FSM) freeze(index uint64, files bool) (*frozen, error) {
 	sql, err := f.view.SQL.Freeze(files)
 	if err != nil {
@@ -68,21 +68,21 @@ func (f *FSM) SnapshotCost() (bytes int64, whole bool) {
 
 // patchesSQL reports whether a snapshot that is not whole writes single pages of the database.
 func (f *FSM) patchesSQL() bool {
-	return f.backups.Load() == 0 && f.view.SQL.CopiedSize() >= f.runs.from
+	return f.backups.Load() == 0 && f.view.SQL.CopiedSize() >= f.runs.minBytes
 }
 
-// BeginBackup makes snapshots have each page of the SQL database in its place, until end is
-// called. There a backup finds out which bytes of the page have changed.
+// BeginBackup disables SQL patches in snapshots until end is called. Each page then stays
+// at its position in the file, where a backup can compare it with its previous version.
 func (f *FSM) BeginBackup() (end func()) {
 	f.backups.Add(1)
 	return func() { f.backups.Add(-1) }
 }
 
-// Snapshot freezes all stores in O(1). persist writes them to w and calls attach for
-// each file that the snapshot shares with the stores. It may run on any goroutine,
-// concurrently with everything else. release must be called after persist, or instead
-// of it. Every version can restore a whole snapshot. One that is not may also share the
-// keys and pages that have not changed.
+// Snapshot freezes all stores in O(1). persist writes them to w and calls attach for each
+// file that the snapshot shares with the stores. It may run on any goroutine,
+// concurrently with everything else. release must be called after persist, or instead of
+// it. Older programs can restore a whole snapshot. Otherwise it is incremental, and may
+// also share the keys and pages that have not changed.
 func (f *FSM) Snapshot(whole bool) (persist func(w io.Writer, attach func(f *os.File, size int64) error) error, release func(), err error) {
 	if f.failed != nil {
 		return nil, nil, f.failed
@@ -150,8 +150,8 @@ func (s *snapshot) writeBlocks(w io.Writer) error {
 	if err := s.stores.state.Encode(blocks.write); err != nil {
 		return err
 	}
-	s.runs.note(blocks)
-	if err := s.runs.spare(s.stores.state.Size()); err != nil {
+	s.runs.recordRatio(blocks)
+	if err := s.runs.dropIfWasteful(s.stores.state.Size()); err != nil {
 		return err
 	}
 	return s.writeOthers(blocks)
@@ -200,40 +200,4 @@ func (s *snapshot) writeOthers(blocks *blockWriter) error {
 		return err
 	}
 	return blocks.end()
-}
-
-// version returns the oldest format version that can hold s. Programs that do not know
-// the records in the log must refuse the snapshot.
-func (s *snapshot) version() byte {
-	switch {
-	case s.stores.sql.Patch:
-		return 5
-	case len(s.files) > 0:
-		return 4
-	case s.stores.epoch != 0:
-		return 3
-	case s.stores.format != 0:
-		return 2
-	}
-	return 1
-}
-
-func (s *snapshot) appendHeader(dst []byte) []byte {
-	dst = s.stores.appendPosition(dst)
-	dst = record.AppendUint(dst, uint64(len(s.checksums)))
-	for _, sum := range s.checksums {
-		dst = record.AppendUint(dst, sum.Index)
-		dst = record.AppendUint(dst, sum.Offset)
-		dst = record.AppendBytes(dst, sum.Hash)
-	}
-	if s.version() > 1 {
-		dst = record.AppendUint(dst, s.stores.format)
-	}
-	if s.version() > 2 {
-		dst = record.AppendUint(dst, s.stores.epoch)
-	}
-	if s.version() > 3 {
-		dst = appendRuns(dst, s.files)
-	}
-	return dst
 }

@@ -23,8 +23,8 @@ func Unpack(r io.Reader) (io.ReadCloser, error) {
 type unpacker struct {
 	from  *blockReader
 	to    *blockWriter // writes to buf
-	buf   bytes.Buffer // what was not read yet
-	ended bool         // the blocks have; what follows them stays as it is
+	buf   bytes.Buffer // not yet returned by Read
+	ended bool         // all blocks are read; the rest is copied
 }
 
 // Read implements io.Reader.

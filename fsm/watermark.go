@@ -8,14 +8,13 @@ import (
 	"sync/atomic"
 )
 
-// watermark is the applied offset and those who wait for it. Raising it costs two
-// atomic operations if nobody is waiting for the new value. Otherwise it wakes only
-// those whose offset was reached.
+// watermark is the applied offset and the goroutines that wait for it. Raising it costs
+// two atomic operations if none waits for the new value. Otherwise it wakes only those
+// whose offset was reached.
 type watermark struct {
 	offset atomic.Uint64
-	// lowest is the smallest offset that somebody waits for. Both sides first store
-	// their own value and then load the other's, so at least one of them notices the
-	// other.
+	// lowest is the smallest awaited offset. Both sides first store their own value and
+	// then load the other's, so at least one of them notices the other.
 	lowest atomic.Uint64
 
 	mu      sync.Mutex // guards what follows
@@ -50,8 +49,7 @@ func (w *watermark) wake(offset uint64) {
 	w.updateLowest()
 }
 
-// updateLowest stores the smallest offset that somebody waits for. It is called with mu
-// held.
+// updateLowest updates lowest. It is called with mu held.
 func (w *watermark) updateLowest() {
 	if len(w.waiters) == 0 {
 		w.lowest.Store(math.MaxUint64)
@@ -64,38 +62,38 @@ func (w *watermark) wait(ctx context.Context, offset uint64) error {
 	if w.offset.Load() >= offset {
 		return nil
 	}
-	me := &waiter{offset: offset, done: make(chan struct{})}
-	if !w.add(me) {
+	wt := &waiter{offset: offset, done: make(chan struct{})}
+	if !w.add(wt) {
 		return ErrClosed
 	}
 	select {
-	case <-me.done:
+	case <-wt.done:
 		return w.result(offset)
 	case <-ctx.Done():
-		w.remove(me)
+		w.remove(wt)
 		return ctx.Err()
 	}
 }
 
 // add registers a waiter and then checks the offset once more, because it may have
 // risen before the waiter was visible. It returns false after close.
-func (w *watermark) add(me *waiter) bool {
+func (w *watermark) add(wt *waiter) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.closed {
 		return false
 	}
-	heap.Push(&w.waiters, me)
+	heap.Push(&w.waiters, wt)
 	w.updateLowest()
 	w.wake(w.offset.Load())
 	return true
 }
 
-func (w *watermark) remove(me *waiter) {
+func (w *watermark) remove(wt *waiter) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if me.index >= 0 {
-		heap.Remove(&w.waiters, me.index)
+	if wt.index >= 0 {
+		heap.Remove(&w.waiters, wt.index)
 		w.updateLowest()
 	}
 }
@@ -135,17 +133,17 @@ func (h waiters) Swap(i, j int) {
 
 // Push implements heap.Interface.
 func (h *waiters) Push(x any) {
-	me := x.(*waiter)
-	me.index = len(*h)
-	*h = append(*h, me)
+	wt := x.(*waiter)
+	wt.index = len(*h)
+	*h = append(*h, wt)
 }
 
 // Pop implements heap.Interface.
 func (h *waiters) Pop() any {
 	last := len(*h) - 1
-	me := (*h)[last]
-	me.index = -1
+	wt := (*h)[last]
+	wt.index = -1
 	(*h)[last] = nil
 	*h = (*h)[:last]
-	return me
+	return wt
 }

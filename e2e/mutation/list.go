@@ -178,8 +178,8 @@ var mutations = []mutation{
 		name:   "no-keys",
 		breaks: "a write that comes again with its Idempotency-Key runs once",
 		file:   "fsm/idempotency/table.go",
-		old:    "	named, sum := hashKey(rec), xxhash.Sum64(rec.Record)\n",
-		new:    "	if rec != nil {\n		return apply(rec.Record)\n	}\n	named, sum := hashKey(rec), xxhash.Sum64(rec.Record)\n",
+		old:    "	key, sum := hashKey(rec), xxhash.Sum64(rec.Record)\n",
+		new:    "	if rec != nil {\n		return apply(rec.Record)\n	}\n	key, sum := hashKey(rec), xxhash.Sum64(rec.Record)\n",
 		by:     chaos("kill,pause"), says: twice,
 	},
 	{

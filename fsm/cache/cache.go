@@ -1,7 +1,7 @@
-// Package cache bounds the memory of what reads derive from the data and keep: indexes of
-// fields and words, and sort orders. A node has one Cache, and sets its limit from the
-// memory that the data leaves. Nothing in it is state: a read that is refused an entry
-// scans the data instead, with the same result.
+// Package cache limits the memory of what reads derive from the data: indexes of fields
+// and words, and sort orders. A node has one Cache, and sets its limit from the memory
+// that the data leaves. Nothing in it is state: a read that is refused an entry scans the
+// data instead, with the same result.
 //
 // The owner of some data keeps its entries in a Map, and fills them by Entry.Build, which
 // counts their bytes as they grow.
@@ -30,7 +30,8 @@ const (
 // Cache accounts for the entries of any number of Maps. It is safe for concurrent use.
 type Cache struct {
 	start time.Time
-	// builds has an item per running build. It bounds the memory that is not counted yet.
+	// builds is a semaphore of running builds. It limits the memory that is not counted
+	// yet.
 	builds chan struct{}
 
 	mu        sync.Mutex // guards what follows; locked before the mutex of a table

@@ -121,7 +121,8 @@ func (t *table[V]) oldest() (a *account) {
 func (t *table[V]) delete(key string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if delete(t.entries, key); len(t.entries) == 0 {
+	delete(t.entries, key)
+	if len(t.entries) == 0 {
 		t.entries = nil // maps do not shrink
 	}
 }

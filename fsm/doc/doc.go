@@ -15,7 +15,7 @@
 //	doc.go      the index: all collections
 //	segment.go  rows, and the segments they are in
 //	find.go     a search, page by page; package filter has the filters
-//	order.go    the order of a search, and the place at which a page begins
+//	order.go    the order of a search, and the position at which a page begins
 //	keys.go     the read-only docidx: keys of the older server
 package doc
 

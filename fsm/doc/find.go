@@ -66,21 +66,21 @@ func (r *Reader) rows(i int) []row {
 type Query struct {
 	Filter *filter.Filter // nil = all
 	Sort   *filter.Sort   // nil = by id; documents with equal fields are by id, too
-	After  string         // begin after this place, which Next returns; without a Sort it is an id
+	After  string         // begin after this position, which Next returns; without a Sort it is an id
 	Limit  int            // at least 1
 }
 
 // Find returns the first documents that match, in the order of the query, and whether
 // there are more. The error is that of ctx, or fault.InvalidArgument for After.
 func (r *Reader) Find(ctx context.Context, q *Query) (found []*state.Item, more bool, err error) {
-	p := page{by: q.Sort, most: q.Limit + 1}
+	p := page{by: q.Sort, limit: q.Limit + 1}
 	if p.after, err = q.after(record.DocumentPrefix + r.name); err != nil {
 		return nil, false, err
 	}
 	if err := r.each(ctx, q.Filter, func(s *segment, rows []row, matches filter.Bitmap) { r.collect(&p, s, rows, matches) }); err != nil {
 		return nil, false, err
 	}
-	p.cut()
+	p.trim()
 	for _, entry := range p.entries[:min(len(p.entries), q.Limit)] {
 		found = append(found, entry.item)
 	}
@@ -117,14 +117,15 @@ func (r *Reader) each(ctx context.Context, f *filter.Filter, do func(s *segment,
 	return nil
 }
 
-// fewMatches is up to how many matches of a segment are sorted. With more matches, all
-// rows are checked in their order, which is kept unless it is by score.
-const fewMatches = 64
+// maxSortedMatches is the number of matches in a segment up to which they are sorted.
+// With more, all rows are scanned in the segment's cached order. An order by score is not
+// cached.
+const maxSortedMatches = 64
 
 // collect adds the matching rows of a segment to a page.
 func (r *Reader) collect(p *page, s *segment, rows []row, matches filter.Bitmap) {
 	var order []uint16
-	if len(rows) == segmentRows && !p.by.IsByScore() && matches.Count() > fewMatches {
+	if len(rows) == segmentRows && !p.by.IsByScore() && matches.Count() > maxSortedMatches {
 		order = s.sorted(p.by)
 	}
 	if order == nil {
@@ -135,7 +136,7 @@ func (r *Reader) collect(p *page, s *segment, rows []row, matches filter.Bitmap)
 		}
 		return
 	}
-	from := sort.Search(len(order), func(i int) bool { return p.isAfter(p.place(rows[order[i]].item)) })
+	from := sort.Search(len(order), func(i int) bool { return p.isAfter(p.position(rows[order[i]].item)) })
 	for _, i := range order[from:] {
 		if !matches.Contains(uint32(i)) {
 			continue
@@ -149,56 +150,56 @@ func (r *Reader) collect(p *page, s *segment, rows []row, matches filter.Bitmap)
 // page collects the first documents of an order.
 type page struct {
 	by      *filter.Sort
-	after   *place // only documents after it are added; nil = all
-	most    int
+	after   *position // only documents after it are added; nil = all
+	limit   int
 	entries []entry
-	bound   *place // documents from here on are too late; nil = none
+	cutoff  *position // documents from here on cannot be on the page; nil = none
 
-	values filter.Place // memory of place
+	values filter.Place // buffer of position
 }
 
 type entry struct {
 	item *state.Item
-	place
+	position
 }
 
-// place returns the place of an item. It is valid until the next call.
-func (p *page) place(item *state.Item) place {
+// position returns the position of an item. It is valid until the next call.
+func (p *page) position(item *state.Item) position {
 	p.values = p.by.AppendPlace(p.values[:0], item.Value())
-	return place{values: p.values, key: item.Key()}
+	return position{values: p.values, key: item.Key()}
 }
 
-func (p *page) isAfter(at place) bool { return p.after == nil || p.after.less(p.by, &at) }
+func (p *page) isAfter(at position) bool { return p.after == nil || p.after.less(p.by, &at) }
 
 // add adds an item, if it is after the start of the page. It returns false if this
-// document and all after it are too late.
+// document and all after it are beyond the page.
 func (p *page) add(item *state.Item) bool {
-	at := p.place(item)
+	at := p.position(item)
 	switch {
 	case !p.isAfter(at):
 		return true
-	case p.bound != nil && !at.less(p.by, p.bound):
+	case p.cutoff != nil && !at.less(p.by, p.cutoff):
 		return false
 	}
 	at.values = slices.Clone(at.values)
 	p.entries = append(p.entries, entry{item, at})
-	if len(p.entries) >= 2*p.most {
-		p.cut()
+	if len(p.entries) >= 2*p.limit {
+		p.trim()
 	}
 	return true
 }
 
-// cut sorts the entries and keeps those that fit on the page.
-func (p *page) cut() {
+// trim sorts the entries and keeps those that fit on the page.
+func (p *page) trim() {
 	slices.SortFunc(p.entries, func(a, b entry) int {
-		if a.less(p.by, &b.place) {
+		if a.less(p.by, &b.position) {
 			return -1
 		}
 		return 1
 	})
-	if len(p.entries) >= p.most {
-		p.entries = p.entries[:p.most]
-		bound := p.entries[p.most-1].place
-		p.bound = &bound
+	if len(p.entries) >= p.limit {
+		p.entries = p.entries[:p.limit]
+		cutoff := p.entries[p.limit-1].position
+		p.cutoff = &cutoff
 	}
 }

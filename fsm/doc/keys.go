@@ -30,17 +30,17 @@ type Keys struct {
 	more          bool      // there are further collections
 }
 
-// Keys returns the keys that start with prefix and are greater than after, for the
-// first few collections; nil = there are none. It looks only at collections
-// whose keys are within some spans.
-func (x *Index) Keys(prefix, after string, few int, offset uint64, now int64, within []state.Span) *Keys {
+// Keys returns the keys that start with prefix and are greater than after, for the first
+// maxCollections collections; nil = there are none. It only considers collections whose
+// keys are in the spans of within.
+func (x *Index) Keys(prefix, after string, maxCollections int, offset uint64, now int64, within []state.Span) *Keys {
 	if !strings.HasPrefix(prefix, KeyPrefix) && !strings.HasPrefix(KeyPrefix, prefix) {
 		return nil
 	}
 	pivot := ""
 	if lower := max(prefix, after); lower > KeyPrefix {
-		rest, ours := strings.CutPrefix(lower, KeyPrefix)
-		if !ours {
+		rest, ok := strings.CutPrefix(lower, KeyPrefix)
+		if !ok {
 			return nil
 		}
 		pivot = rest[:strings.IndexByte(rest, ':')+1]
@@ -56,7 +56,7 @@ func (x *Index) Keys(prefix, after string, few int, offset uint64, now int64, wi
 		if !state.Contains(within, KeyPrefix+name+":") {
 			return true
 		}
-		k.more = len(k.readers) == few
+		k.more = len(k.readers) == maxCollections
 		if !k.more {
 			k.readers = append(k.readers, c.reader(name, offset, now))
 		}
@@ -87,7 +87,8 @@ func (k *Keys) List(ctx context.Context, limit int) (items []*state.Item, ok boo
 		if err != nil {
 			return nil, false, err
 		}
-		if items = append(items, found...); len(items) >= limit {
+		items = append(items, found...)
+		if len(items) >= limit {
 			return items, true, nil
 		}
 	}
@@ -96,8 +97,8 @@ func (k *Keys) List(ctx context.Context, limit int) (items []*state.Item, ok boo
 
 // Key returns the item of an index key; nil = there is none. The error is that of ctx.
 func (r *Reader) Key(ctx context.Context, key string) (*state.Item, error) {
-	term, ours := strings.CutPrefix(key, KeyPrefix+r.name)
-	if !ours {
+	term, ok := strings.CutPrefix(key, KeyPrefix+r.name)
+	if !ok {
 		return nil, nil
 	}
 	found, err := r.terms(ctx, term, "", 1)
@@ -150,7 +151,8 @@ func (p *termPage) add(term, id string) bool {
 		*ids = append(*ids, id)
 		return true
 	}
-	if p.ids.Set(strings.Clone(term), &[]string{id}); p.ids.Len() > p.limit {
+	p.ids.Set(strings.Clone(term), &[]string{id})
+	if p.ids.Len() > p.limit {
 		p.ids.PopMax()
 	}
 	return true

@@ -13,22 +13,22 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// place is where a document stands in the order of a search: by the values of the
-// fields, if there is a sort, and then by its id.
-type place struct {
+// position is the sort key of a document in a search: the values of the sort fields, if
+// any, and then its id.
+type position struct {
 	values filter.Place
 	key    string // of its item
 }
 
-// less reports whether a stands before b.
-func (a *place) less(by *filter.Sort, b *place) bool {
+// less reports whether a sorts before b.
+func (a *position) less(by *filter.Sort, b *position) bool {
 	order := by.Compare(a.values, b.values)
 	return order < 0 || order == 0 && a.key < b.key
 }
 
-// Next returns what After must be for the page that follows a document: its id, or in a
-// sorted search the fields that are sorted by, followed by the id. So the next page
-// begins at the same place even if the document has changed or is gone.
+// Next returns the After for the page that follows a document: its id, or in a sorted
+// search the sort fields followed by the id. So the next page begins at the same position
+// even if the document was changed or deleted.
 func (q *Query) Next(item *state.Item) string {
 	_, id, _ := record.SplitDocumentKey(item.Key())
 	if q.Sort == nil {
@@ -37,24 +37,24 @@ func (q *Query) Next(item *state.Item) string {
 	return string(q.Sort.AppendKey(nil, item.Value())) + id
 }
 
-// after returns the place after which the page begins; nil = at the start. prefix is
+// after returns the position after which the page begins; nil = at the start. prefix is
 // that of the collection's keys.
-func (q *Query) after(prefix string) (*place, error) {
+func (q *Query) after(prefix string) (*position, error) {
 	switch {
 	case q.After == "":
 		return nil, nil
 	case q.Sort == nil:
-		return &place{key: prefix + q.After}, nil
+		return &position{key: prefix + q.After}, nil
 	}
 	d := jsontext.NewDecoder(strings.NewReader(q.After))
 	if fields, err := d.ReadValue(); err != nil || fields.Kind() != '{' {
 		return nil, fault.New(fault.InvalidArgument, "after must be the next of the page before, with the same sort")
 	}
 	end := d.InputOffset()
-	return &place{values: q.Sort.PlaceOf(q.After[:end]), key: prefix + q.After[end:]}, nil
+	return &position{values: q.Sort.PlaceOf(q.After[:end]), key: prefix + q.After[end:]}, nil
 }
 
-// order is the rows of a segment in an order.
+// order is the row numbers of a segment in sort order.
 type order = atomic.Pointer[[]uint16]
 
 // sorted returns the rows of a full segment in an order, by id if by is nil. It returns nil
@@ -83,13 +83,13 @@ func (s *segment) sorted(by *filter.Sort) []uint16 {
 func (s *segment) sort(by *filter.Sort) []uint16 {
 	var (
 		rows   = make([]uint16, len(s.rows))
-		places = make([]place, len(s.rows))
+		places = make([]position, len(s.rows))
 		values filter.Place
 	)
 	for i := range s.rows {
 		start := len(values)
 		values = by.AppendPlace(values, s.rows[i].item.Value())
-		rows[i], places[i] = uint16(i), place{values: values[start:len(values):len(values)], key: s.rows[i].item.Key()}
+		rows[i], places[i] = uint16(i), position{values: values[start:len(values):len(values)], key: s.rows[i].item.Key()}
 	}
 	sort.Slice(rows, func(i, j int) bool { return places[rows[i]].less(by, &places[rows[j]]) })
 	return rows

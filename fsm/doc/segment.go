@@ -14,20 +14,20 @@ const (
 	// segmentRows is the number of rows in a full segment.
 	segmentRows = 4096
 	// maxDeadBytes is how much memory dead rows of a segment may use, if that is more
-	// than the living rows use.
+	// than the live rows use.
 	maxDeadBytes = 1 << 20
 )
 
 // row is a version of a document.
 type row struct {
 	item      *state.Item
-	deletedAt uint64 // atomic: the offset from which on it does not exist; 0 = it is alive
+	deletedAt uint64 // atomic: the offset of its deletion; 0 = it is live
 }
 
 // alive reports whether a document exists at an offset and time of the store.
 func (r *row) alive(offset uint64, now int64) bool {
-	died := atomic.LoadUint64(&r.deletedAt)
-	return (died == 0 || died > offset) && !r.item.Expired(now)
+	deletedAt := atomic.LoadUint64(&r.deletedAt)
+	return (deletedAt == 0 || deletedAt > offset) && !r.item.Expired(now)
 }
 
 // segment is a block of rows of a collection. Rows are only appended, and never change
@@ -53,11 +53,11 @@ type collection struct {
 	segments []*segment
 	next     uint64 // number of the next segment's first row
 	live     int
-	expiring int // those of the living that have an expiry
+	expiring int // live documents with an expiry
 	cache    *cache.Cache
 }
 
-// count changes the numbers of documents by one, of which item is.
+// count adds by to the counters that include item.
 func (c *collection) count(item *state.Item, by int) {
 	c.live += by
 	if item.ExpiresAt != 0 {
@@ -99,7 +99,7 @@ func (c *collection) remove(offset uint64, item *state.Item) {
 	}
 }
 
-// rebuildSegment removes a segment and appends its living rows again. Readers that have
+// rebuildSegment removes a segment and appends its live rows again. Readers that have
 // the segment do not see the copies, and others no longer see the segment.
 func (c *collection) rebuildSegment(i int) {
 	s := c.segments[i]

@@ -15,7 +15,7 @@ func (b Bitmap) Count() int {
 	return n
 }
 
-// Contains tells whether a row is set.
+// Contains reports whether a row is set.
 func (b Bitmap) Contains(row uint32) bool {
 	word := int(row / 64)
 	return word < len(b) && b[word]&(1<<(row%64)) != 0

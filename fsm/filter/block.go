@@ -11,8 +11,8 @@ import (
 // blockRows is how many rows a block covers, a multiple of 64.
 const blockRows = 4096
 
-// block has the words or terms of so many rows. It has few pointers, because there are many
-// words, and is smaller than the text.
+// block is the packed postings of the words or terms in blockRows rows. It has few
+// pointers, because there are many words, and is smaller than the text.
 type block struct {
 	text   string   // all words, in order
 	ends   []int    // end of each word in text

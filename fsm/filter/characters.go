@@ -10,18 +10,19 @@ import (
 	"golang.org/x/text/unicode/rangetable"
 )
 
-// unicodeVersion is the one whose characters are known, with every release: apply depends on
-// what words are. Later characters are separators. TestWordsNeverChange pins the result.
+// unicodeVersion fixes the set of characters in every release, because apply depends on
+// how text is split. Characters of later versions are separators. TestWordsNeverChange
+// pins the result.
 const unicodeVersion = "15.0.0"
 
-var known = sync.OnceValue(func() *unicode.RangeTable { return rangetable.Assigned(unicodeVersion) })
+var assigned = sync.OnceValue(func() *unicode.RangeTable { return rangetable.Assigned(unicodeVersion) })
 
 // role is what a character does in a word.
 type role uint8
 
 const (
 	separator   role = iota // spaces, punctuation and symbols
-	ignorable               // as if it were not there
+	ignorable               // skipped
 	diacritic               // a mark that is dropped after normalization
 	mark                    // a mark that is part of the spelling
 	letter                  // of a script with spaces
@@ -39,7 +40,7 @@ const (
 	zeroWidthNonJoiner = '\u200c'
 )
 
-// character is the role of a character, and what stands for it in a word.
+// character is the role of a character, and its folded form.
 type character struct {
 	folded rune
 	role   role
@@ -63,7 +64,7 @@ func (t *characterTable) lookup(r rune) character {
 	return classify(r)
 }
 
-// Characters whose general category does not tell their role.
+// Characters whose role does not follow from their general category.
 const (
 	// Apostrophes that are letters, the emoji ℹ, the Hangul fillers and the zero-width space.
 	otherSeparators = "ʹʺʻʼʽʾʿˈˮՙꞋꞌℹ\u115f\u1160\u3164\uffa0\u200b"
@@ -81,7 +82,7 @@ var unspacedScripts = []*unicode.RangeTable{
 
 func classify(r rune) character {
 	switch {
-	case !unicode.Is(known(), r) || strings.ContainsRune(otherSeparators, r) || unicode.Is(unicode.Me, r):
+	case !unicode.Is(assigned(), r) || strings.ContainsRune(otherSeparators, r) || unicode.Is(unicode.Me, r):
 		return character{r, separator}
 	case r == zeroWidthNonJoiner:
 		return character{r, partBreak}
@@ -110,7 +111,7 @@ func classify(r rune) character {
 }
 
 // isDiacritic reports whether r is a mark that readers of its script often omit: an accent, or a
-// vowel point of Hebrew, Arabic or Syriac. The voicing marks of kana are none.
+// vowel point of Hebrew, Arabic or Syriac. The voicing marks of kana are not diacritics.
 func isDiacritic(r rune) bool {
 	return unicode.IsMark(r) && r != '\u3099' && r != '\u309a' &&
 		unicode.In(r, unicode.Inherited, unicode.Cyrillic, unicode.Hebrew, unicode.Arabic, unicode.Syriac)

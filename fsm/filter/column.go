@@ -9,7 +9,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/cache"
 )
 
-// facet is what a column knows of the documents.
+// facet is the property of documents that a column indexes.
 type facet uint8
 
 const (
@@ -26,13 +26,13 @@ type columnKey struct {
 	path  string
 }
 
-// column knows one facet of all rows below a number that grows. Queries that
-// find it grown far enough share it; growing it locks them out.
+// column indexes one facet of a growing prefix of the rows. Queries that it covers share
+// it; growing it excludes them.
 type column struct {
 	mu       sync.RWMutex
 	rows     atomic.Uint32     // rows below it are in the column; changed with mu held
 	present  Bitmap            // rows that are an object, or have a value
-	ids      map[string]uint32 // canonical value -> its place in postings
+	ids      map[string]uint32 // canonical value -> its index in postings
 	postings []posting         // one per distinct value
 	bytes    int64             // of postings and ids
 
@@ -56,7 +56,7 @@ func (c *column) grow(key columnKey, n uint32, doc func(row uint32) string) (byt
 	return c.size() - before, row >= n
 }
 
-// addRow adds the next row. To do it again after a panic does no harm.
+// addRow adds the next row. It is idempotent, so it may be repeated after a panic.
 func (c *column) addRow(key columnKey, row uint32, doc string) {
 	switch key.facet {
 	case facetObject:
@@ -126,8 +126,8 @@ func (c *column) setPresent(row uint32) {
 	c.present.set(row)
 }
 
-// postingBytes is about what a distinct value costs beside its text: its posting and its
-// entry of the map, with their spare capacity.
+// postingBytes is the approximate size of a distinct value without its text: its posting
+// and its map entry, with their spare capacity.
 const postingBytes = int64(unsafe.Sizeof(posting{})) + 64
 
 // add adds a row that has a value, in its canonical form.

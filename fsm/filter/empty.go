@@ -14,10 +14,10 @@ func (nd *node) hasEmpty(counts bool) bool {
 	case opElement:
 		return nd.element.root.hasEmpty(false)
 	case opNot:
-		return nd.kids[0].hasEmpty(!counts)
+		return nd.children[0].hasEmpty(!counts)
 	}
-	for i := range nd.kids {
-		if nd.kids[i].op == opObject || nd.kids[i].hasEmpty(counts) {
+	for i := range nd.children {
+		if nd.children[i].op == opObject || nd.children[i].hasEmpty(counts) {
 			return true
 		}
 	}

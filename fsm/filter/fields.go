@@ -1,7 +1,7 @@
 package filter
 
-// Fields selects a part of documents: the members that it names by their paths.
-type Fields struct{ wants []pathQuery }
+// Fields is a projection: it selects members of documents by their paths.
+type Fields struct{ queries []pathQuery }
 
 // ParseFields returns the Fields with these paths.
 func ParseFields(paths []string) (*Fields, error) {
@@ -10,34 +10,34 @@ func ParseFields(paths []string) (*Fields, error) {
 	}
 	f := &Fields{}
 	for _, path := range paths {
-		f.wants = append(f.wants, pathQuery{path: path})
+		f.queries = append(f.queries, pathQuery{path: path})
 	}
 	return f, nil
 }
 
-// Append appends the selected part of a document, which is compact. Members keep their
-// order and their bytes. What has none of them is {}.
+// Append appends the projection of a compact document. Members keep their order and their
+// bytes. Without any selected member, the result is {}.
 func (f *Fields) Append(dst []byte, doc string) []byte {
 	s := scanner{text: doc}
 	if s.peek() != '{' {
 		return append(dst, "{}"...)
 	}
-	return appendFields(dst, &s, f.wants)
+	return appendFields(dst, &s, f.queries)
 }
 
-// appendFields takes the object that starts at s and appends its wanted members.
-func appendFields(dst []byte, s *scanner, wants []pathQuery) []byte {
+// appendFields consumes the object that starts at s and appends its selected members.
+func appendFields(dst []byte, s *scanner, queries []pathQuery) []byte {
 	dst = append(dst, '{')
 	empty := len(dst)
 	for s.next() {
 		start := s.at
 		name := s.name()
-		if isWanted(wants, name) {
+		if isWanted(queries, name) {
 			s.value()
 			dst = append(appendComma(dst, empty), s.text[start:s.at]...)
 			continue
 		}
-		inner := appendNested(nil, wants, name)
+		inner := appendNested(nil, queries, name)
 		if len(inner) == 0 || s.peek() != '{' {
 			s.value()
 			continue
@@ -52,9 +52,9 @@ func appendFields(dst []byte, s *scanner, wants []pathQuery) []byte {
 	return append(dst, '}')
 }
 
-func isWanted(wants []pathQuery, name string) bool {
-	for i := range wants {
-		if wants[i].path == name {
+func isWanted(queries []pathQuery, name string) bool {
+	for i := range queries {
+		if queries[i].path == name {
 			return true
 		}
 	}

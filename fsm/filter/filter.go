@@ -1,13 +1,12 @@
-// Package filter is the one filter language for documents and vectors, and an
-// inverted index that answers it. It also has the other things that look into
-// documents: their order by fields (Sort), a part of one (Fields) and a change of
-// one (Merge). Records contain filters and changes, so what they mean on a document
-// must stay the same; an operator that is added or corrected needs a new record.Format.
+// Package filter implements the filter language for documents and vectors, and an
+// inverted index for it. It also sorts documents (Sort), projects them (Fields) and
+// applies merge patches (Merge). Records contain filters and patches, so their meaning
+// must not change; an operator that is added or corrected needs a new record.Format.
 //
 // A filter is a JSON object. Each of its members is a condition, and all of
 // them must hold:
 //
-//	{"name": value}               the field is there and equals value
+//	{"name": value}               the field exists and equals value
 //	{"name": {"$op": value, ...}} all of the operators hold for the field
 //	{"$and": [filter, ...]}       every filter matches; at least one is given
 //	{"$or":  [filter, ...]}       one of the filters matches; at least one is given
@@ -20,30 +19,41 @@
 //	$eq $ne                       equal to the value, or not
 //	$gt $gte $lt $lte             both are numbers, or both are strings, and in that order
 //	$in $nin                      equal to an element of the array, or to none
-//	$exists                       true: the field is there (it may be null); false: it is not
+//	$exists                       true: the field exists (it may be null); false: it does not
 //	$contains                     the field is an array with an element equal to the value
 //	$text                         all words of a string occur in the field, or in strings inside it
 //	$elemMatch                    filter or {"$op": value, ...}: the field is an array with an element that matches
 //	$not                          {"$op": value, ...} does not hold
 //	$and $or                      [{"$op": value, ...}, ...]: all of them hold, or one of them
 //
-// $ne, $nin and $not are complements: they match a document without the field,
-// too, be it an object or not.
+// $ne, $nin and $not are complements: they also match a document without the field,
+// whether it is an object or not.
 //
 // Equality is that of JSON values: numbers are equal when they are the same
 // decimal number (1, 1.0 and 10e-1), whatever their size, strings when they
-// have the same bytes once escapes are undone, objects whatever the order of
+// have the same bytes after unescaping, objects whatever the order of
 // their members. Order is that of decimal numbers, and that of the bytes of
 // strings. What equality compares with is always a plain value: $eq, $ne, $in,
 // $nin and $contains take objects with names that start with $, too.
 //
-// An object value is taken for operators if one of its names starts with $;
-// then all of them must.
+// An object value is a set of operators if one of its names starts with $; then all of
+// them must.
 //
-// A name is a path: names of fields joined by dots, into objects. If an object
-// has a field whose very name is what is left of the path, dots included, it
-// is that field; else the first name of the path leads on. Paths do not lead
-// into arrays. A field whose name starts with $ cannot be named first.
+// A name is a path: field names joined by dots. If an object has a field whose name is
+// the entire rest of the path, dots included, that field is used; otherwise the path
+// descends by its first name. Paths do not descend into arrays, and cannot begin with $.
+//
+// The files:
+//
+//	filter.go, parse.go, combine.go          filters: matching and parsing
+//	empty.go, key.go                         properties of a filter
+//	scan.go, path.go, text.go                reading JSON without decoding it
+//	value.go, number.go, order.go            canonical forms, exact numbers, comparison
+//	words.go, split.go, characters.go        $text: scoring and word splitting
+//	legacywords.go                           word splitting up to record format 5
+//	index.go, query.go, column.go, terms.go  the inverted index
+//	posting.go, block.go, bitmap.go          its sets of rows
+//	sort.go, fields.go, merge.go             Sort, Fields and Merge
 package filter
 
 import "unsafe"
@@ -57,8 +67,7 @@ type Filter struct {
 	whole bool        // the conditions are about the document itself, as that of an array's element
 }
 
-// op says what a node asks. The operators that are complements are an opNot
-// around another node.
+// op is the operator of a node. Complements are an opNot around another node.
 type op uint8
 
 const (
@@ -78,22 +87,22 @@ const (
 	opIn
 	opContains
 	opElement // an element of the array matches
-	opText    // all of its words occur; it has a kid for each
+	opText    // all of its words occur; it has a child for each
 	opWord    // a word occurs
 	opGreater
 	opGreaterEqual
 	opLess
 	opLessEqual
-	opRange // all of its kids hold, which compare this value
+	opRange // all of its children hold, which compare this value
 )
 
 // node is one condition, or a combination of nodes.
 type node struct {
-	op   op
-	kids []node // of opAnd, opOr, opNot and opRange
+	op       op
+	children []node // of opAnd, opOr, opNot and opRange
 
 	path string // of conditions on a value
-	slot int    // which of the filter's wants the path is
+	slot int    // index of path in Filter.paths
 
 	values  []string            // canonical: one for opEqual, opContains and opWord, any number for opIn and opText
 	set     map[string]struct{} // the values of opIn
@@ -102,7 +111,7 @@ type node struct {
 	legacy  bool                // opText uses legacyWords
 }
 
-// Match tells whether doc, which is valid JSON or empty for null, matches.
+// Match reports whether doc, which is valid JSON or empty for null, matches.
 func (f *Filter) Match(doc []byte) bool {
 	// Nothing that is read from the text outlives the call.
 	return f.MatchString(unsafe.String(unsafe.SliceData(doc), len(doc)))
@@ -116,7 +125,7 @@ func (f *Filter) MatchString(doc string) bool {
 	case f.whole:
 		return f.root.match([]string{doc}, false)
 	}
-	const few = 4 // paths, whose values need no memory of their own
+	const few = 4 // paths, whose values fit on the stack
 	var (
 		values [few]string
 		levels [few]int
@@ -147,10 +156,10 @@ func (nd *node) match(values []string, object bool) bool {
 	case opObject:
 		return object
 	case opNot:
-		return !nd.kids[0].match(values, object)
+		return !nd.children[0].match(values, object)
 	case opAnd, opOr:
-		for i := range nd.kids {
-			if nd.kids[i].match(values, object) == (nd.op == opOr) {
+		for i := range nd.children {
+			if nd.children[i].match(values, object) == (nd.op == opOr) {
 				return nd.op == opOr
 			}
 		}
@@ -160,8 +169,8 @@ func (nd *node) match(values []string, object bool) bool {
 	return value != "" && nd.holds(value)
 }
 
-// holds evaluates a condition on a value that is there. It is the one place
-// that says what the operators mean: the index asks it, too.
+// holds evaluates a condition on a value that exists. It alone defines the operators: the
+// index calls it, too.
 func (nd *node) holds(value string) bool {
 	switch nd.op {
 	case opExists:
@@ -188,8 +197,8 @@ func (nd *node) holds(value string) bool {
 	case opText:
 		return nd.score(value) > 0
 	case opRange:
-		for i := range nd.kids {
-			if !nd.kids[i].holds(value) {
+		for i := range nd.children {
+			if !nd.children[i].holds(value) {
 				return false
 			}
 		}
@@ -199,8 +208,8 @@ func (nd *node) holds(value string) bool {
 	return ok && nd.acceptsOrder(order)
 }
 
-// acceptsOrder tells whether a condition that compares holds for a value that stands
-// so to its operand: negative for less.
+// acceptsOrder reports whether a comparison holds, given the result of comparing a value
+// with its operand: negative for less.
 func (nd *node) acceptsOrder(order int) bool {
 	switch nd.op {
 	case opGreater:

@@ -121,10 +121,10 @@ var matchCases = []struct {
 func TestMatch(t *testing.T) {
 	for _, c := range matchCases {
 		f := mustParse(t, c.filter)
-		docs, wants := append(c.yes[:len(c.yes):len(c.yes)], c.no...), len(c.yes)
+		docs, queries := append(c.yes[:len(c.yes):len(c.yes)], c.no...), len(c.yes)
 		rows := NewIndex().Rows(nil, f, uint32(len(docs)), func(row uint32) string { return docs[row] })
 		for i, doc := range docs {
-			want := i < wants
+			want := i < queries
 			if got := f.Match([]byte(doc)); got != want {
 				t.Errorf("%s on %s: Match is %v", c.filter, doc, got)
 			}

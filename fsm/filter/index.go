@@ -6,14 +6,13 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/cache"
 )
 
-// Index answers filters over rows whose documents never change. Any number of
-// goroutines may use it. It takes no memory until it is asked.
+// Index evaluates filters over rows whose documents are immutable. It is safe for
+// concurrent use, and takes no memory until the first query.
 //
-// It has a column per path that filters have named: the distinct values there,
-// each with the rows that have it. The first filter that names a path pays one
-// pass over the documents, a later one only for the rows that are new.
-// Equality looks a value up; every other operator is evaluated as in Match, on
-// each distinct value. So an index cannot answer otherwise than Match.
+// It has a column per path that filters have used: the distinct values at that path, each
+// with its rows. The first filter on a path costs one pass over the documents, later ones
+// only over new rows. Equality is a lookup; every other operator is evaluated as in
+// Match, on each distinct value. So an index always agrees with Match.
 //
 // Columns are entries of a cache. Rows for which it has no room are scanned.
 type Index struct {
@@ -21,8 +20,8 @@ type Index struct {
 	columns cache.Map[column]
 }
 
-// queries are reused because of their bitmaps.
-var queries = sync.Pool{New: func() any { return new(query) }}
+// queryPool reuses queries because of their bitmaps.
+var queryPool = sync.Pool{New: func() any { return new(query) }}
 
 // Rows returns the rows below n whose documents match f, in dst's memory if it
 // fits. A row's document, once the row was below an n, must never change.
@@ -35,7 +34,7 @@ func (x *Index) Rows(dst Bitmap, f *Filter, n uint32, doc func(row uint32) strin
 		dst.fill(0, n)
 		return dst
 	}
-	q := queries.Get().(*query)
+	q := queryPool.Get().(*query)
 	q.index, q.rows, q.doc, q.exact = x, n, doc, n
 	q.add(dst, &f.root)
 	for row := q.exact; row < n; row++ {
@@ -44,7 +43,7 @@ func (x *Index) Rows(dst Bitmap, f *Filter, n uint32, doc func(row uint32) strin
 		}
 	}
 	q.index, q.doc = nil, nil
-	queries.Put(q)
+	queryPool.Put(q)
 	return dst
 }
 

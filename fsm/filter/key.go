@@ -1,15 +1,15 @@
 package filter
 
-// Key returns a path and canonical values of which a document must have one there to
-// match, so that many filters can be found by the values of a document. ok is false if
-// the filter has no such condition.
+// Key returns a path, and canonical values of which every matching document has one at
+// that path. This allows filters to be indexed by value. ok is false if the filter has no
+// such condition.
 func (f *Filter) Key() (path string, values []string, ok bool) {
 	if f == nil {
 		return "", nil, false
 	}
 	conditions := []node{f.root}
 	if f.root.op == opAnd {
-		conditions = f.root.kids
+		conditions = f.root.children
 	}
 	for i := range conditions {
 		if nd := &conditions[i]; nd.op == opEqual || nd.op == opIn && len(nd.values) > 0 {

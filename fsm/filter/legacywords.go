@@ -15,7 +15,8 @@ func legacyWords(value string) iter.Seq[string] {
 	return func(yield func(word string) bool) {
 		p := legacySplitter{yield: yield, word: append(make([]byte, 0, 64), '"')}
 		for text := range texts(value) {
-			if p.split(text); p.stopped {
+			p.split(text)
+			if p.stopped {
 				return
 			}
 		}
@@ -95,7 +96,7 @@ func legacyFold(r rune) rune {
 	const lastLetterMark = 9
 	form := norm.NFKD.PropertiesString(string(r))
 	switch {
-	case !unicode.Is(known(), r):
+	case !unicode.Is(assigned(), r):
 		return legacySeparator
 	case form.CCC() > lastLetterMark || unicode.Is(unicode.Cf, r):
 		return legacyAccent

@@ -1,24 +1,24 @@
 package filter
 
-// Merge appends a document that a JSON merge patch (RFC 7396) has changed. Both are
-// compact. The members that the patch does not name keep their place and their bytes;
-// those that it adds follow, in its order.
+// Merge appends doc with a JSON merge patch (RFC 7396) applied. Both are compact. Members
+// that the patch does not name keep their position and their bytes; those that it adds
+// follow, in its order.
 func Merge(dst []byte, doc, patch string) []byte {
 	if kindOf(patch) != kindObject {
 		return append(dst, patch...)
 	}
-	changes, places := membersOf(patch)
+	changes, indexes := membersOf(patch)
 	dst = append(dst, '{')
 	empty := len(dst)
 	if kindOf(doc) == kindObject {
 		for s := (scanner{text: doc}); s.next(); {
 			start := s.at
-			place, changed := places[s.name()]
+			i, changed := indexes[s.name()]
 			colon := s.at
 			old := s.value()
 			var change string
 			if changed {
-				change, changes[place].value = changes[place].value, "null" // it is done
+				change, changes[i].value = changes[i].value, "null" // it is done
 			}
 			if change == "null" {
 				continue
@@ -45,15 +45,15 @@ type patchMember struct {
 	value string
 }
 
-// membersOf returns the members of an object, and the place of each by its name.
-func membersOf(object string) (members []patchMember, places map[string]int) {
-	places = map[string]int{}
+// membersOf returns the members of an object, and the index of each by its name.
+func membersOf(object string) (members []patchMember, indexes map[string]int) {
+	indexes = map[string]int{}
 	for s := (scanner{text: object}); s.next(); {
 		start := s.at
-		places[s.name()] = len(members)
+		indexes[s.name()] = len(members)
 		members = append(members, patchMember{name: object[start:s.at], value: s.value()})
 	}
-	return members, places
+	return members, indexes
 }
 
 // appendComma appends a comma unless the object in dst, which begins at empty, has no

@@ -123,7 +123,7 @@ func naiveOperator(name string, operand, value any, found bool) bool {
 	case "$elemMatch":
 		elements, _ := value.([]any)
 		return slices.ContainsFunc(elements, func(element any) bool {
-			if naiveIsOfOperators(operand) {
+			if naiveIsOperatorObject(operand) {
 				return naiveField(operand, element, true)
 			}
 			return naiveFilter(operand, element)
@@ -143,18 +143,18 @@ func naiveOperator(name string, operand, value any, found bool) bool {
 	panic("no operator " + name)
 }
 
-// naiveIsOfOperators tells whether one of the names in an object that are not $and, $or,
+// naiveIsOperatorObject tells whether one of the names in an object that are not $and, $or,
 // $not or $text is an operator.
-func naiveIsOfOperators(object any) bool {
+func naiveIsOperatorObject(object any) bool {
 	members, _ := object.(map[string]any)
 	for name, value := range members {
 		switch name {
 		case "$and", "$or":
-			if slices.ContainsFunc(value.([]any), naiveIsOfOperators) {
+			if slices.ContainsFunc(value.([]any), naiveIsOperatorObject) {
 				return true
 			}
 		case "$not":
-			if naiveIsOfOperators(value) {
+			if naiveIsOperatorObject(value) {
 				return true
 			}
 		case "$text":

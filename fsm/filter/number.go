@@ -9,15 +9,15 @@ import (
 // decimal is a JSON number, exactly: 0.digits * 10^point. Nothing is rounded,
 // and no number is too large.
 type decimal struct {
-	negative bool
-	digits   string   // from the first to the last that is not 0, perhaps with the dot between; empty for zero
-	point    int64    // when far is nil
-	far      *big.Int // the point of a number with an exponent of more than safeExponent digits
+	negative  bool
+	digits    string   // from the first to the last that is not 0, perhaps with the dot between; empty for zero
+	point     int64    // if hugePoint is nil
+	hugePoint *big.Int // the point of a number with an exponent of more than maxExponentDigits digits
 }
 
-// safeExponent is how many digits an exponent may have so that a point stays
-// far inside an int64.
-const safeExponent = 17
+// maxExponentDigits is the length of an exponent up to which the point safely fits an
+// int64.
+const maxExponentDigits = 17
 
 // parseDecimal reads a number that is valid JSON.
 func parseDecimal(text string) decimal {
@@ -42,11 +42,11 @@ func parseDecimal(text string) decimal {
 	return newDecimal(negative, text, first, last, dot)
 }
 
-// newDecimal makes a decimal of digits with the indexes of the first and the
-// last one that is not 0, and of the dot; -1 for none.
+// newDecimal returns the decimal of a mantissa, given the indexes of its first and last
+// nonzero digit and of the dot; -1 for none.
 func newDecimal(negative bool, mantissa string, first, last, dot int) decimal {
 	if first < 0 {
-		return decimal{} // there is one zero
+		return decimal{} // zero has no sign
 	}
 	if dot < 0 {
 		dot = len(mantissa)
@@ -65,8 +65,8 @@ func (d decimal) shift(exponent string) decimal {
 		return d
 	}
 	negative := exponent[0] == '-'
-	if len(digits) <= safeExponent {
-		n, _ := strconv.ParseInt(digits, 10, 64) // it is digits, and few
+	if len(digits) <= maxExponentDigits {
+		n, _ := strconv.ParseInt(digits, 10, 64) // at most maxExponentDigits digits
 		if negative {
 			n = -n
 		}
@@ -75,24 +75,25 @@ func (d decimal) shift(exponent string) decimal {
 	}
 	n, ok := new(big.Int).SetString(digits, 10)
 	if !ok {
-		return d // cannot be: the text was checked
+		return d // unreachable: the text is valid JSON
 	}
 	if negative {
 		n.Neg(n)
 	}
-	d.far = n.Add(n, big.NewInt(d.point))
+	d.hugePoint = n.Add(n, big.NewInt(d.point))
 	return d
 }
 
-// compare returns how d stands to e, negative for less.
+// compare returns a negative number if d < e, 0 if they are equal, and else a positive
+// one.
 func (d decimal) compare(e decimal) int {
 	switch {
 	case d.sign() != e.sign():
 		return d.sign() - e.sign()
 	case d.negative:
-		return e.compareSize(d)
+		return e.compareAbs(d)
 	}
-	return d.compareSize(e)
+	return d.compareAbs(e)
 }
 
 func (d decimal) sign() int {
@@ -105,9 +106,9 @@ func (d decimal) sign() int {
 	return 1
 }
 
-// compareSize compares without signs; both or none are zero.
-func (d decimal) compareSize(e decimal) int {
-	if d.far != nil || e.far != nil {
+// compareAbs compares absolute values. Both or neither must be zero.
+func (d decimal) compareAbs(e decimal) int {
+	if d.hugePoint != nil || e.hugePoint != nil {
 		if order := d.bigPoint().Cmp(e.bigPoint()); order != 0 {
 			return order
 		}
@@ -121,8 +122,8 @@ func (d decimal) compareSize(e decimal) int {
 }
 
 func (d decimal) bigPoint() *big.Int {
-	if d.far != nil {
-		return d.far
+	if d.hugePoint != nil {
+		return d.hugePoint
 	}
 	return big.NewInt(d.point)
 }
@@ -152,7 +153,7 @@ func compareDigits(a, b string) int {
 // an exponent.
 const maxPlainDigits = 21
 
-// isPlainNumber tells whether a number is its own canonical form: it has no
+// isPlainNumber reports whether a number is its own canonical form: it has no
 // exponent, no more than maxPlainDigits digits and no zeros that could be left out,
 // and it is not -0.
 func isPlainNumber(text string) bool {
@@ -195,24 +196,24 @@ func appendNumber(dst []byte, d decimal) []byte {
 	digits := strings.Replace(d.digits, ".", "", 1)
 	count := int64(len(digits))
 	switch {
-	case d.far == nil && d.point >= count && d.point <= maxPlainDigits:
+	case d.hugePoint == nil && d.point >= count && d.point <= maxPlainDigits:
 		dst = append(dst, digits...)
 		return appendZeros(dst, d.point-count)
-	case d.far == nil && d.point > 0 && d.point < count && count <= maxPlainDigits:
+	case d.hugePoint == nil && d.point > 0 && d.point < count && count <= maxPlainDigits:
 		dst = append(dst, digits[:d.point]...)
 		dst = append(dst, '.')
 		return append(dst, digits[d.point:]...)
-	case d.far == nil && d.point <= 0 && count-d.point <= maxPlainDigits:
+	case d.hugePoint == nil && d.point <= 0 && count-d.point <= maxPlainDigits:
 		dst = append(dst, "0."...)
 		dst = appendZeros(dst, -d.point)
 		return append(dst, digits...)
 	}
 	dst = append(dst, digits...)
 	dst = append(dst, 'e')
-	if d.far == nil {
+	if d.hugePoint == nil {
 		return strconv.AppendInt(dst, d.point-count, 10)
 	}
-	exponent := new(big.Int).Sub(d.far, big.NewInt(count))
+	exponent := new(big.Int).Sub(d.hugePoint, big.NewInt(count))
 	return exponent.Append(dst, 10)
 }
 

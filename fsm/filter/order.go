@@ -6,8 +6,7 @@ import (
 	"strconv"
 )
 
-// operand is what the operators of order compare with. Values of other kinds
-// than numbers and strings have no order.
+// operand is the right side of a comparison. Only numbers and strings are ordered.
 type operand struct {
 	kind   kind
 	number decimal
@@ -26,8 +25,8 @@ func newOperand(value string) operand {
 	return o
 }
 
-// compare returns how value stands to the operand, negative for less; ok is
-// false if they have no order.
+// compare compares value with the operand, negative for less; ok is false if they are not
+// comparable.
 func (o *operand) compare(value string) (order int, ok bool) {
 	if kindOf(value) != o.kind {
 		return 0, false
@@ -41,9 +40,9 @@ func (o *operand) compare(value string) (order int, ok bool) {
 	return 0, false
 }
 
-// rank is a value's place in the order, as far as a word can tell: of two
-// values that have an order, the one of lower rank is less, and those of equal
-// rank have to be compared. The two highest bits say which values have one.
+// rank is an order-preserving 64-bit abbreviation of a value: of two comparable values,
+// the one of lower rank is less, and those of equal rank must be compared in full. The
+// two highest bits are the type.
 type rank uint64
 
 const (
@@ -80,19 +79,19 @@ func rankOf(form string) rank {
 	return rankNone
 }
 
-// decideByRank evaluates a condition that compares on a value of which the rank is
-// given; sure is false if that is not enough.
-func (nd *node) decideByRank(r rank) (holds, sure bool) {
+// decideByRank evaluates a comparison on the rank of a value; decided is false if the
+// rank is not sufficient.
+func (nd *node) decideByRank(r rank) (holds, decided bool) {
 	if nd.op == opRange {
-		holds, sure = true, true
-		for i := range nd.kids {
-			one, known := nd.kids[i].decideByRank(r)
+		holds, decided = true, true
+		for i := range nd.children {
+			one, known := nd.children[i].decideByRank(r)
 			if known && !one {
 				return false, true
 			}
-			sure = sure && known
+			decided = decided && known
 		}
-		return holds, sure
+		return holds, decided
 	}
 	operand := nd.operand.rank
 	switch {

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// What a filter may hold. The work of matching is in proportion to it.
+// Limits of a filter. The cost of matching is proportional to its size.
 const (
 	maxDepth      = 32   // filters and operators inside one another
 	maxConditions = 1024 // conditions, and values of $in and $nin
@@ -26,7 +26,7 @@ func ParseStored(raw []byte, legacy bool) (*Filter, error) {
 }
 
 // Parse reads a filter from a JSON value that was checked: valid syntax and
-// UTF-8, no name twice in an object. One that is no object makes a Filter that
+// UTF-8, no name twice in an object. Anything but an object yields a Filter that
 // matches nothing. The error is a *fault.Error with code InvalidArgument.
 func Parse(raw []byte) (*Filter, error) { return parse(raw, false) }
 
@@ -65,7 +65,7 @@ func (p *parser) filter(object string, depth int) (node, error) {
 			err   error
 		)
 		if isOperator(name) {
-			nd, err = p.combination(context{}, name, value, depth)
+			nd, err = p.combination(scope{}, name, value, depth)
 		} else {
 			nd, err = p.field(name, value, depth)
 		}
@@ -83,7 +83,7 @@ func (p *parser) filter(object string, depth int) (node, error) {
 	return and(all), nil
 }
 
-// field reads what a path must be: an object of operators, or a value.
+// field reads the condition on a path: an object of operators, or a value.
 func (p *parser) field(path, value string, depth int) (node, error) {
 	operators, err := hasOperators(path, value)
 	switch {
@@ -95,7 +95,7 @@ func (p *parser) field(path, value string, depth int) (node, error) {
 	return p.equal(path, value)
 }
 
-// hasOperators tells whether a value is an object of operators. One that mixes
+// hasOperators reports whether a value is an object of operators. One that mixes
 // them with other names is an error.
 func hasOperators(path, value string) (bool, error) {
 	if kindOf(value) != kindObject {
@@ -133,12 +133,12 @@ func (p *parser) operators(path, object string, depth int) (node, error) {
 		all = append(all, nd)
 	}
 	if len(all) > 1 && !slices.ContainsFunc(all, func(nd node) bool { return !nd.compares() }) {
-		return node{op: opRange, kids: all, path: path, slot: all[0].slot}, nil
+		return node{op: opRange, children: all, path: path, slot: all[0].slot}, nil
 	}
 	return and(all), nil
 }
 
-// compares tells whether a node is an operator that compares.
+// compares reports whether a node is a comparison.
 func (nd *node) compares() bool { return nd.op >= opGreater && nd.op <= opLessEqual }
 
 func (p *parser) operator(path, name, value string, depth int) (node, error) {
@@ -170,10 +170,10 @@ func (p *parser) operator(path, name, value string, depth int) (node, error) {
 	case "$text":
 		return p.text(path, value)
 	}
-	return p.combination(context{path: path, field: true}, name, value, depth)
+	return p.combination(scope{path: path, field: true}, name, value, depth)
 }
 
-// condition makes a node of one condition on the value at path.
+// condition returns a node for one condition on the value at path.
 func (p *parser) condition(op op, path string) (node, error) {
 	if err := p.count(); err != nil {
 		return node{}, err
@@ -193,7 +193,8 @@ func (p *parser) condition(op op, path string) (node, error) {
 
 // count counts one more condition or value.
 func (p *parser) count() error {
-	if p.conditions++; p.conditions > maxConditions {
+	p.conditions++
+	if p.conditions > maxConditions {
 		return invalid("filter has more than %d conditions and values", maxConditions)
 	}
 	return nil
@@ -222,7 +223,7 @@ func (p *parser) exists(path, value string) (node, error) {
 	return nd, err
 }
 
-// elementMatch reads what an element of the array at path must be.
+// elementMatch reads the condition on an element of the array at path.
 func (p *parser) elementMatch(path, value string, depth int) (node, error) {
 	if kindOf(value) != kindObject {
 		return node{}, invalid("$elemMatch at %s must be a filter or an object of operators", quote(path))
@@ -233,7 +234,7 @@ func (p *parser) elementMatch(path, value string, depth int) (node, error) {
 	}
 	inner := parser{conditions: p.conditions, legacy: p.legacy}
 	nd.element = &Filter{}
-	if nd.element.whole, _ = isOfOperators(value); nd.element.whole {
+	if nd.element.whole, _ = isOperatorObject(value); nd.element.whole {
 		nd.element.root, err = inner.operators("", value, depth)
 	} else {
 		nd.element.root, err = inner.filter(value, depth)
@@ -242,9 +243,9 @@ func (p *parser) elementMatch(path, value string, depth int) (node, error) {
 	return nd, err
 }
 
-// isOfOperators tells whether an object has operators where a filter has names of
-// fields. $and, $or, $not and $text are in both: if there is nothing else, known is false.
-func isOfOperators(object string) (yes, known bool) {
+// isOperatorObject reports whether an object is a set of operators rather than a filter.
+// $and, $or, $not and $text occur in both: if there is nothing else, known is false.
+func isOperatorObject(object string) (yes, known bool) {
 	if kindOf(object) != kindObject {
 		return false, false
 	}
@@ -253,10 +254,10 @@ func isOfOperators(object string) (yes, known bool) {
 		switch name {
 		case "$text":
 		case "$not":
-			yes, known = isOfOperators(value)
+			yes, known = isOperatorObject(value)
 		case "$and", "$or":
 			for element := range elements(value) {
-				if yes, known = isOfOperators(element); known {
+				if yes, known = isOperatorObject(element); known {
 					break
 				}
 			}
@@ -281,7 +282,7 @@ func (p *parser) in(path, name, value string) (node, error) {
 			return node{}, err
 		}
 		form := canonical(element)
-		if _, twice := nd.set[form]; !twice {
+		if _, duplicate := nd.set[form]; !duplicate {
 			nd.set[form] = struct{}{}
 			nd.values = append(nd.values, form)
 		}
@@ -293,9 +294,9 @@ func and(all []node) node {
 	if len(all) == 1 {
 		return all[0]
 	}
-	return node{op: opAnd, kids: all}
+	return node{op: opAnd, children: all}
 }
 
 func not(nd node, err error) (node, error) {
-	return node{op: opNot, kids: []node{nd}}, err
+	return node{op: opNot, children: []node{nd}}, err
 }

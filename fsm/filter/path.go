@@ -1,8 +1,8 @@
 package filter
 
-// pathQuery asks for the value at a path, from some object on.
+// pathQuery requests the value at a path, relative to some object.
 type pathQuery struct {
-	path string // what is left of it
+	path string // the remaining part
 	slot int    // where the value goes
 }
 
@@ -13,13 +13,13 @@ type walk struct {
 	open   int      // slots whose value may still be found, or found less deep
 }
 
-// object takes the object that starts at s, level objects deep, and looks in
-// it for wants. It stops early once no slot is open.
-func (w *walk) object(s *scanner, wants []pathQuery, level int) {
+// object consumes the object that starts at s, at depth level, and searches it for the
+// queries. It stops early once no slot is open.
+func (w *walk) object(s *scanner, queries []pathQuery, level int) {
 	var few [4]pathQuery // outside the loop, so that it stays on the stack
 	for s.next() {
 		name := s.name()
-		inner := appendNested(few[:0], wants, name)
+		inner := appendNested(few[:0], queries, name)
 		c := s.peek()
 		start := s.at
 		if c == '{' && len(inner) > 0 {
@@ -27,9 +27,9 @@ func (w *walk) object(s *scanner, wants []pathQuery, level int) {
 		} else {
 			s.value()
 		}
-		for i := range wants {
-			if wants[i].path == name {
-				w.found(wants[i].slot, s.text[start:s.at], level)
+		for i := range queries {
+			if queries[i].path == name {
+				w.found(queries[i].slot, s.text[start:s.at], level)
 			}
 		}
 		if w.open == 0 {
@@ -38,12 +38,12 @@ func (w *walk) object(s *scanner, wants []pathQuery, level int) {
 	}
 }
 
-// appendNested appends those of wants whose path leads into the field name.
-func appendNested(inner, wants []pathQuery, name string) []pathQuery {
-	for i := range wants {
-		path := wants[i].path
+// appendNested appends the queries whose path descends into the field name.
+func appendNested(inner, queries []pathQuery, name string) []pathQuery {
+	for i := range queries {
+		path := queries[i].path
 		if len(path) > len(name) && path[len(name)] == '.' && path[:len(name)] == name && !hasDot(name) {
-			inner = append(inner, pathQuery{path: path[len(name)+1:], slot: wants[i].slot})
+			inner = append(inner, pathQuery{path: path[len(name)+1:], slot: queries[i].slot})
 		}
 	}
 	return inner
@@ -58,8 +58,8 @@ func hasDot(name string) bool {
 	return false
 }
 
-// found notes the value of a slot, unless it has one from an object less deep:
-// there the field has the very name that was left of the path.
+// found stores the value of a slot, unless it has one from a lower depth, where a field's
+// name is the entire rest of the path.
 func (w *walk) found(slot int, value string, level int) {
 	if w.values[slot] != "" && w.levels[slot] <= level {
 		return
@@ -73,14 +73,14 @@ func (w *walk) found(slot int, value string, level int) {
 // find returns the value at a path of a document; empty if there is none.
 func find(doc, path string) string {
 	var (
-		value [1]string
-		level [1]int
-		w     = walk{values: value[:], levels: level[:], open: 1}
-		wants = [1]pathQuery{{path: path}}
-		s     = scanner{text: doc}
+		value   [1]string
+		level   [1]int
+		w       = walk{values: value[:], levels: level[:], open: 1}
+		queries = [1]pathQuery{{path: path}}
+		s       = scanner{text: doc}
 	)
 	if s.peek() == '{' {
-		w.object(&s, wants[:], 0)
+		w.object(&s, queries[:], 0)
 	}
 	return value[0]
 }

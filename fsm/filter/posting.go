@@ -6,8 +6,8 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 )
 
-// maxFew is how many rows a posting keeps in a slice.
-const maxFew = 16
+// maxSliceRows is how many rows a posting keeps in a slice.
+const maxSliceRows = 16
 
 // posting is the rows that have one value: at least one.
 type posting struct {
@@ -46,20 +46,21 @@ func (p *posting) add(row uint32) (bytes int64) {
 	}
 	m := p.more
 	if m.many != nil {
-		if m.many.Add(row); row>>16 != last>>16 {
+		m.many.Add(row)
+		if row>>16 != last>>16 {
 			return containerBytes
 		}
 		return bitmapRowBytes
 	}
 	before := cap(m.few)
-	if len(m.few) < maxFew {
+	if len(m.few) < maxSliceRows {
 		m.few = append(m.few, row)
 		return int64(cap(m.few)-before) * 4
 	}
 	m.many = roaring.BitmapOf(m.few...)
 	m.many.Add(row)
 	m.few = nil
-	return bitmapBytes + containerBytes*int64(min(row>>16-p.first>>16, maxFew))
+	return bitmapBytes + containerBytes*int64(min(row>>16-p.first>>16, maxSliceRows))
 }
 
 // all yields the rows in ascending order.

@@ -1,6 +1,6 @@
 package filter
 
-// query is one question to an index, with the memory it needs on the way.
+// query is one evaluation of a filter on an index, with its scratch memory.
 //
 // Where a column does not cover a row, its condition is assumed to have the value that
 // favors a match. So from exact on, the answer is a superset of the matching rows.
@@ -16,18 +16,18 @@ type query struct {
 	scratch Bitmap // of posting.addTo
 }
 
-// add sets the rows that a node matches in dst, beside those that are set.
+// add adds the rows that a node matches to dst.
 func (q *query) add(dst Bitmap, nd *node) {
 	switch nd.op {
 	case opNothing:
 	case opOr:
-		for i := range nd.kids {
-			q.add(dst, &nd.kids[i])
+		for i := range nd.children {
+			q.add(dst, &nd.children[i])
 		}
 	case opAnd, opText:
-		all := q.eval(&nd.kids[0])
-		for i := range nd.kids[1:] {
-			q.narrow(all, &nd.kids[1+i])
+		all := q.eval(&nd.children[0])
+		for i := range nd.children[1:] {
+			q.narrow(all, &nd.children[1+i])
 		}
 		dst.Or(all)
 		q.free = append(q.free, all)
@@ -46,7 +46,7 @@ func (q *query) add(dst Bitmap, nd *node) {
 func (q *query) narrow(dst Bitmap, nd *node) {
 	if nd.op == opNot {
 		q.negated = !q.negated
-		not := q.eval(&nd.kids[0])
+		not := q.eval(&nd.children[0])
 		q.negated = !q.negated
 		dst.AndNot(not)
 		q.free = append(q.free, not)

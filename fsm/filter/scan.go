@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// scanner walks over a valid JSON text. On any other text what it finds means
-// nothing, but it comes to an end and stays inside.
+// scanner iterates over valid JSON text. On invalid text its results are meaningless, but
+// it terminates and stays in bounds.
 type scanner struct {
 	text string
 	at   int
@@ -40,7 +40,7 @@ func (s *scanner) next() bool {
 	return true
 }
 
-// name takes the name of a member and moves to its value.
+// name consumes the name of a member and moves to its value.
 func (s *scanner) name() string {
 	name, ok := s.plainName()
 	if !ok {
@@ -51,7 +51,7 @@ func (s *scanner) name() string {
 	return name
 }
 
-// plainName takes a name if it has no escapes.
+// plainName consumes a name if it has no escapes.
 func (s *scanner) plainName() (name string, ok bool) {
 	if s.peek() != '"' {
 		return "", false
@@ -69,7 +69,7 @@ func (s *scanner) plainName() (name string, ok bool) {
 	return "", false
 }
 
-// value takes the next value, from its first to its last byte.
+// value consumes the next value, from its first to its last byte.
 func (s *scanner) value() string {
 	c := s.peek()
 	start := s.at
@@ -90,7 +90,7 @@ func endsScalar(c byte) bool { return c <= ' ' || c == ',' || c == ']' || c == '
 
 // stringEnd returns the index after the string that starts at text[at].
 func stringEnd(text string, at int) int {
-	const short = 16 // bytes that are faster looked at one by one
+	const short = 16 // bytes up to which a loop is faster than IndexByte
 	i := at + 1
 	for end := min(i+short, len(text)); i < end; i++ {
 		switch text[i] {
@@ -129,7 +129,8 @@ func compositeEnd(text string, at int) int {
 		case '{', '[':
 			depth++
 		case '}', ']':
-			if depth--; depth == 0 {
+			depth--
+			if depth == 0 {
 				return at + 1
 			}
 		}

@@ -7,10 +7,9 @@ import (
 	"strings"
 )
 
-// Sort is an order of documents by the values of fields. Documents without a field are
-// behind all others, whichever way it is sorted. Otherwise null is the lowest value,
-// followed by false, true, numbers, strings, and then arrays and objects, which are not
-// compared.
+// Sort is an order of documents by the values of fields. Documents without a field sort
+// last in both directions. Otherwise null is the lowest value, followed by false, true,
+// numbers, strings, and then arrays and objects, which are not compared.
 type Sort struct {
 	fields []sortField
 	name   string
@@ -54,8 +53,7 @@ const ByScore = "-" + scoreField
 
 const scoreField = "$score"
 
-// SortByScore returns the order by how much documents are about the text in a filter, the
-// best one first.
+// SortByScore returns the order by relevance to the text in a filter, best first.
 func SortByScore(f *Filter) (*Sort, error) {
 	if f == nil || f.texts == nil {
 		return nil, invalid("sort by %s needs $text in the filter", ByScore)
@@ -75,7 +73,7 @@ func (s *Sort) String() string {
 	return s.name
 }
 
-// AppendKey appends a JSON object that tells the place of a document.
+// AppendKey appends a JSON object that encodes the Place of a document.
 func (s *Sort) AppendKey(dst []byte, doc string) []byte {
 	if !s.IsByScore() {
 		return s.paths.Append(dst, doc)
@@ -84,7 +82,7 @@ func (s *Sort) AppendKey(dst []byte, doc string) []byte {
 	return append(strconv.AppendFloat(dst, s.text.Score(doc), 'g', -1, 64), '}')
 }
 
-// PlaceOf returns the place that AppendKey has told.
+// PlaceOf decodes the output of AppendKey.
 func (s *Sort) PlaceOf(key string) Place {
 	if !s.IsByScore() {
 		return s.AppendPlace(nil, key)
@@ -94,12 +92,12 @@ func (s *Sort) PlaceOf(key string) Place {
 }
 
 // placeOfScore returns the place of a score, which is not negative. The bits of such
-// numbers have their order.
+// numbers sort like the numbers.
 func placeOfScore(score float64) placeValue {
 	return placeValue{class: classNumber, rank: rank(math.Float64bits(score))}
 }
 
-// Place is where a document stands in a Sort. It refers to the memory of the document.
+// Place is the sort key of a document. It refers to the memory of the document.
 type Place []placeValue
 
 type placeValue struct {
@@ -154,7 +152,8 @@ func newPlaceValue(value string) placeValue {
 	return placeValue{class: classMissing}
 }
 
-// Compare returns how a stands to b, negative for before.
+// Compare returns a negative number if a sorts before b, 0 if they tie, and else a
+// positive one.
 func (s *Sort) Compare(a, b Place) int {
 	for i := range a {
 		order := a[i].compare(&b[i])

@@ -24,7 +24,8 @@ func splitWords(value string, query bool) iter.Seq[string] {
 	return func(yield func(word string) bool) {
 		p := splitter{yield: yield, query: query, word: make([]byte, 0, 64), quoted: make([]byte, 0, 64)}
 		for text := range texts(value) {
-			if p.split(text); p.stopped {
+			p.split(text)
+			if p.stopped {
 				return
 			}
 		}

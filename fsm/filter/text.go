@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 )
 
-// textOf returns what a JSON string says: a part of it, if it has no escapes.
+// textOf unquotes a JSON string. Without escapes, the result is a substring of value.
 func textOf(value string) string {
 	if len(value) < 2 {
 		return ""
@@ -19,7 +19,7 @@ func textOf(value string) string {
 	return string(appendText(make([]byte, 0, len(inside)), inside))
 }
 
-// appendText appends s, the inside of a JSON string, with its escapes undone.
+// appendText appends s, the inside of a JSON string, unescaped.
 // Half a surrogate pair, which no stored document has, becomes U+FFFD.
 func appendText(dst []byte, s string) []byte {
 	for {
@@ -71,7 +71,7 @@ func hex4(s string) (r rune, rest string) {
 	n := min(4, len(s))
 	code, err := strconv.ParseUint(s[:n], 16, 16)
 	if err != nil {
-		return utf8.RuneError, s[n:] // cannot be: the text was checked
+		return utf8.RuneError, s[n:] // unreachable: the text is valid JSON
 	}
 	return rune(code), s[n:]
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// kind is what a JSON value is.
+// kind is the type of a JSON value.
 type kind uint8
 
 const (
@@ -59,12 +59,12 @@ func canonical(value string) string {
 	return string(appendCanonical(make([]byte, 0, len(value)), &s))
 }
 
-// equals tells whether a value equals one of which the canonical form is given.
+// equals reports whether a value has this canonical form.
 func equals(value, form string) bool {
 	return value == form || kindOf(value) == kindOf(form) && canonical(value) == form
 }
 
-// appendCanonical takes the next value and appends its canonical form.
+// appendCanonical consumes the next value and appends its canonical form.
 func appendCanonical(dst []byte, s *scanner) []byte {
 	switch s.peek() {
 	case '[':
@@ -93,7 +93,7 @@ func appendArray(dst []byte, s *scanner) []byte {
 	return append(dst, ']')
 }
 
-// member is where a member lies in a buffer, from its quoted name on.
+// member is the position of a member in a buffer, starting at its quoted name.
 type member struct{ start, colon, end int }
 
 func appendObject(dst []byte, s *scanner) []byte {
@@ -122,8 +122,8 @@ func appendObject(dst []byte, s *scanner) []byte {
 	return append(dst, '}')
 }
 
-// sortMembers sorts, by name, the members that make up body. Their places
-// count from base bytes before it.
+// sortMembers sorts the members of body by name. Their positions are relative to base
+// bytes before it.
 func sortMembers(body []byte, base int, members []member) {
 	old := bytes.Clone(body)
 	for i := range members {

@@ -55,10 +55,10 @@ func (p *parser) text(path, value string) (node, error) {
 	slices.Sort(all)
 	nd.values = slices.Compact(all)
 	if err := p.countWords(nd.values); err != nil || nd.legacy {
-		return nd, err // without kids, so that no index can answer it
+		return nd, err // without children, so that no index can answer it
 	}
 	for _, word := range nd.values {
-		nd.kids = append(nd.kids, node{op: opWord, path: path, slot: nd.slot, values: []string{word}})
+		nd.children = append(nd.children, node{op: opWord, path: path, slot: nd.slot, values: []string{word}})
 	}
 	return nd, nil
 }
@@ -74,23 +74,24 @@ func (p *parser) countWords(all []string) error {
 	if spaced > maxWords {
 		return invalid("a text to search for may have %d different words", maxWords)
 	}
-	if p.conditions += max(0, len(all)-maxWords); p.conditions > maxConditions {
+	p.conditions += max(0, len(all)-maxWords)
+	if p.conditions > maxConditions {
 		return invalid("a text to search for is too long: a filter may have about %d characters of scripts without spaces", maxConditions)
 	}
 	return nil
 }
 
-// HasText tells whether $text is anywhere in the filter.
+// HasText reports whether $text occurs anywhere in the filter.
 func (f *Filter) HasText() bool { return f != nil && f.root.hasText() }
 
 func (nd *node) hasText() bool {
 	return nd.op == opText || nd.element != nil && nd.element.HasText() ||
-		slices.ContainsFunc(nd.kids, func(kid node) bool { return kid.hasText() })
+		slices.ContainsFunc(nd.children, func(child node) bool { return child.hasText() })
 }
 
-// score returns how much a value is about the words of an opText: 0 if one of them does
-// not occur. Often is better, and so is a short text. It depends on nothing else, so it
-// is the same on every node and on every page.
+// score returns the relevance of a value to the words of an opText: 0 if one of them does
+// not occur. It rises with their frequency and falls with the length of the text. It
+// depends on nothing else, so it is the same on every node and on every page.
 func (nd *node) score(value string) float64 {
 	var (
 		counts = append(make([]float64, 0, maxWords), make([]float64, len(nd.values))...)
@@ -122,8 +123,8 @@ func (nd *node) score(value string) float64 {
 	return score
 }
 
-// Score returns how much a document is about the texts in the filter, without those below
-// $not and $elemMatch.
+// Score returns the relevance of a document to the texts in the filter, except those
+// below $not and $elemMatch.
 func (f *Filter) Score(doc string) float64 {
 	score := 0.0
 	for _, nd := range f.texts {
@@ -132,14 +133,14 @@ func (f *Filter) Score(doc string) float64 {
 	return score
 }
 
-// appendTexts appends the conditions that Score is about.
+// appendTexts appends the conditions that Score uses.
 func (nd *node) appendTexts(all []*node) []*node {
 	switch nd.op {
 	case opText:
 		return append(all, nd)
 	case opAnd, opOr:
-		for i := range nd.kids {
-			all = nd.kids[i].appendTexts(all)
+		for i := range nd.children {
+			all = nd.children[i].appendTexts(all)
 		}
 	}
 	return all

@@ -88,7 +88,7 @@ func TestWordsNeverChange(t *testing.T) {
 		for word := range legacyWords(value) {
 			legacy.Write([]byte(word))
 		}
-		if unicode.Is(known(), r) && !unicode.Is(unicode.Co, r) {
+		if unicode.Is(assigned(), r) && !unicode.Is(unicode.Co, r) {
 			value = strings.ReplaceAll(`"a_b _1_ _и_ か_ _\u200c_"`, "_", string(r))
 		}
 		for word := range words(value) {

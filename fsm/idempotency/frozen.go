@@ -9,8 +9,8 @@ import (
 // The blocks of a frozen table. The first byte of each is its kind. There are any
 // number of blocks with rows, oldest first, and then one end block:
 //
-//	rows: as in queue.go; again up to the end of the block
-//	end:  number of rows, time of the newest that was forgotten
+//	rows: as in queue.go; repeated to the end of the block
+//	end:  number of rows, time of the newest evicted row
 const (
 	BlockRows = 16
 	BlockEnd  = 17
@@ -22,14 +22,14 @@ const (
 
 // Frozen is a table after one entry. It does not change.
 type Frozen struct {
-	rows      queue
-	number    int
-	forgotten int64
+	rows        queue
+	number      int
+	evictedUpTo int64
 }
 
 // Freeze returns the current table without copying the rows.
 func (t *Table) Freeze() *Frozen {
-	return &Frozen{rows: t.rows.copy(), number: len(t.index), forgotten: t.forgotten}
+	return &Frozen{rows: t.rows.copy(), number: len(t.index), evictedUpTo: t.evictedUpTo}
 }
 
 // Encode passes the table to emit in blocks. They are the same for equal tables. emit
@@ -49,7 +49,7 @@ func (z *Frozen) Encode(emit func(block []byte) error) error {
 		block = block[:1]
 	}
 	block = record.AppendUint([]byte{BlockEnd}, uint64(z.number))
-	return emit(record.AppendUint(block, uint64(z.forgotten)))
+	return emit(record.AppendUint(block, uint64(z.evictedUpTo)))
 }
 
 // Builder restores a Table from the blocks of Encode.
@@ -60,7 +60,7 @@ type Builder struct {
 }
 
 // NewBuilder returns a Builder without any blocks.
-func NewBuilder() *Builder { return newBuilder(standard()) }
+func NewBuilder() *Builder { return newBuilder(defaultLimits()) }
 
 func newBuilder(l limits) *Builder { return &Builder{table: newTable(l)} }
 
@@ -92,24 +92,24 @@ func (b *Builder) addRows(r *record.Reader) error {
 		if !ok {
 			return corrupt("a row")
 		}
-		if _, twice := t.index[row.key]; twice || row.time < b.last {
+		if _, duplicate := t.index[row.key]; duplicate || row.time < b.last {
 			return corrupt("rows out of order")
 		}
 		b.last = row.time
-		t.remember(&row)
+		t.insert(&row)
 	}
 	return r.Done("idempotency rows")
 }
 
 func (b *Builder) end(r *record.Reader) error {
-	rows, forgotten := r.Uint("idempotency rows"), r.Time("idempotency forgotten")
+	rows, evictedUpTo := r.Uint("idempotency rows"), r.Time("idempotency forgotten")
 	if err := r.Done("idempotency end"); err != nil {
 		return err
 	}
 	if rows != uint64(len(b.table.index)) {
 		return corrupt("wrong number of rows")
 	}
-	b.table.forgotten = forgotten
+	b.table.evictedUpTo = evictedUpTo
 	b.closed = true
 	return nil
 }

@@ -6,7 +6,7 @@ import (
 )
 
 // keyTime returns the time in a key, in Unix ms, if it is a UUID of version 7 or a
-// ULID. For other keys, it is not possible to tell whether they were forgotten. Quotes
+// ULID. For other keys, it is impossible to determine whether they were evicted. Quotes
 // around the key, which some clients send, are ignored.
 func keyTime(key []byte) (ms int64, ok bool) {
 	if n := len(key); n > 2 && key[0] == '"' && key[n-1] == '"' {
@@ -73,5 +73,5 @@ func lower(c byte) byte {
 	return c
 }
 
-// clockTime formats a time for a message. The text is the same on every node.
-func clockTime(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
+// formatTime formats a time for a message. The text is the same on every node.
+func formatTime(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }

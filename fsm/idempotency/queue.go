@@ -30,11 +30,11 @@ func (r *row) append(dst []byte) []byte {
 // readRow reads the next row. ok is false after an error. The outcome refers to the
 // input.
 func readRow(r *record.Reader) (row, bool) {
-	mark := r.Bytes("name of an idempotent record")
-	if len(mark) != headerBytes {
+	header := r.Bytes("name of an idempotent record")
+	if len(header) != headerBytes {
 		return row{}, false
 	}
-	read := row{key: keyHash(mark), sum: binary.LittleEndian.Uint64(mark[len(keyHash{}):])}
+	read := row{key: keyHash(header), sum: binary.LittleEndian.Uint64(header[len(keyHash{}):])}
 	read.time = r.Time("time of an idempotent record")
 	read.outcome = r.Bytes("outcome of an idempotent record")
 	return read, !r.Failed()
@@ -58,8 +58,8 @@ type position struct{ chunk, at uint32 }
 // push adds a row and returns its position and size.
 func (q *queue) push(r *row) (position, int) {
 	last := len(q.chunks) - 1
-	const most = headerBytes + 32 // of a row without its outcome
-	if need := len(r.outcome) + most; last < 0 || cap(q.chunks[last])-len(q.chunks[last]) < need {
+	const maxFixed = headerBytes + 32 // of a row without its outcome
+	if need := len(r.outcome) + maxFixed; last < 0 || cap(q.chunks[last])-len(q.chunks[last]) < need {
 		q.chunks = append(q.chunks, make([]byte, 0, max(chunkBytes, need)))
 		last++
 	}

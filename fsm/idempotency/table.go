@@ -1,11 +1,9 @@
-// Package idempotency remembers what was answered to the writes that their
-// clients named, so that one that is sent again is answered again instead of
-// being run again.
+// Package idempotency stores the results of writes with an idempotency key, so that a
+// retry returns the first result instead of being applied again.
 //
-// A Table belongs to the goroutine that applies entries, and so does all that
-// it decides: what is remembered, and for how long, is a pure function of the
-// records and the store's time. It has no readers, so that nothing is staged;
-// a copy for a snapshot shares the rows, which never change.
+// Only the applying goroutine uses a Table. Which results it keeps, and for how long, is
+// a pure function of the records and the store's time. It has no readers, so nothing is
+// staged; a copy for a snapshot shares the rows, which are immutable.
 package idempotency
 
 import (
@@ -18,7 +16,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// limits determine what is remembered. They affect results, so they are the same on
+// limits determine which results are kept. They affect results, so they are the same on
 // every node. Only tests change them.
 type limits struct {
 	window  int64 // ms; keys with an older time are refused
@@ -27,7 +25,7 @@ type limits struct {
 	outcome int   // of a single result
 }
 
-func standard() limits {
+func defaultLimits() limits {
 	return limits{
 		window:  (24 * time.Hour).Milliseconds(),
 		slack:   time.Hour.Milliseconds(),
@@ -49,14 +47,14 @@ type Table struct {
 	rows   queue
 	index  map[keyHash]position
 	bytes  int // by rowOverhead and the size of the rows
-	// forgotten is the time of the newest removed row; 0 = there is none.
-	forgotten int64
+	// evictedUpTo is the time of the newest removed row; 0 = there is none.
+	evictedUpTo int64
 
 	encoded []byte // the newest result, until it is stored
 }
 
 // New returns an empty Table.
-func New() *Table { return newTable(standard()) }
+func New() *Table { return newTable(defaultLimits()) }
 
 func newTable(l limits) *Table { return &Table{limits: l, index: map[keyHash]position{}} }
 
@@ -70,12 +68,12 @@ type Stats struct {
 func (t *Table) Stats() Stats { return Stats{Rows: len(t.index), Bytes: t.bytes} }
 
 // Do applies a record with an idempotency key. For a new key, it calls apply and stores
-// the result, even if that is a refusal, unless the record only came at a bad moment. For a known key, it returns the stored result.
-// It refuses a different record with a known key, and a key that may have been
-// forgotten. An error is that of apply and fatal.
+// the result, even a refusal, unless that is due to overload. For a known key, it returns
+// the stored result. It refuses a different record with a known key, and a key that may
+// have been evicted. Errors are fatal.
 func (t *Table) Do(c *record.Change, rec *record.Idempotent, apply func(rec []byte) (record.Result, error)) (record.Result, error) {
-	named, sum := hashKey(rec), xxhash.Sum64(rec.Record)
-	if at, known := t.index[named]; known {
+	key, sum := hashKey(rec), xxhash.Sum64(rec.Record)
+	if at, known := t.index[key]; known {
 		first := t.rows.at(at)
 		if first.sum != sum {
 			return refused(c, fault.New(fault.IdempotencyMismatch, "the Idempotency-Key was used for another request")), nil
@@ -84,10 +82,10 @@ func (t *Table) Do(c *record.Change, rec *record.Idempotent, apply func(rec []by
 		res.Replayed = true
 		return res, err
 	}
-	if made, ok := keyTime(rec.Key); ok {
-		if since := max(c.Time-t.limits.window, t.forgotten); made <= since {
+	if created, ok := keyTime(rec.Key); ok {
+		if since := max(c.Time-t.limits.window, t.evictedUpTo); created <= since {
 			return refused(c, fault.New(fault.IdempotencyExpired,
-				"the Idempotency-Key was made at %s, and requests are forgotten up to %s: it may have been carried out", clockTime(made), clockTime(since))), nil
+				"the Idempotency-Key was made at %s, and requests are forgotten up to %s: it may have been carried out", formatTime(created), formatTime(since))), nil
 		}
 	}
 	res, err := apply(rec.Record)
@@ -99,7 +97,7 @@ func (t *Table) Do(c *record.Change, rec *record.Idempotent, apply func(rec []by
 	if res.Fault != nil && res.Fault.Code == fault.Overloaded && record.FormatOf(rec.Record) >= record.FormatRetryOverloaded {
 		return res, nil
 	}
-	t.remember(&row{key: named, sum: sum, time: c.Time, outcome: t.outcome(&res)})
+	t.insert(&row{key: key, sum: sum, time: c.Time, outcome: t.outcome(&res)})
 	return res, nil
 }
 
@@ -121,13 +119,13 @@ func (t *Table) outcome(res *record.Result) []byte {
 	return short.Append(nil)
 }
 
-// remember stores a row and removes the oldest ones if there is not enough space.
-func (t *Table) remember(r *row) {
+// insert stores a row and removes the oldest ones if there is not enough space.
+func (t *Table) insert(r *row) {
 	at, size := t.rows.push(r)
 	t.index[r.key] = at
 	t.bytes += size + rowOverhead
 	for t.bytes > t.limits.bytes {
-		t.drop()
+		t.evictOldest()
 	}
 }
 
@@ -136,16 +134,16 @@ func (t *Table) remember(r *row) {
 func (t *Table) Expire(now int64) {
 	oldest := now - t.limits.window - t.limits.slack
 	for n := 0; n < maxExpired && len(t.index) > 0 && t.rows.first().time < oldest; n++ {
-		t.drop()
+		t.evictOldest()
 	}
 }
 
-// drop removes the oldest row. There must be one.
-func (t *Table) drop() {
+// evictOldest removes the oldest row. There must be one.
+func (t *Table) evictOldest() {
 	r, size := t.rows.pop()
 	delete(t.index, r.key)
 	t.bytes -= size + rowOverhead
-	t.forgotten = r.time
+	t.evictedUpTo = r.time
 }
 
 // keyHash is a cryptographic hash of a principal and its key, so that nobody can find a

@@ -21,9 +21,9 @@ func small() limits { return limits{window: 1000, slack: 100, bytes: 4000, outco
 
 // twin is the table told simply: a list that is searched from end to end.
 type twin struct {
-	limits    limits
-	rows      []remembered
-	forgotten int64
+	limits      limits
+	rows        []remembered
+	evictedUpTo int64
 }
 
 type remembered struct {
@@ -33,7 +33,7 @@ type remembered struct {
 	size                int
 }
 
-func (w *twin) drop() { w.forgotten, w.rows = w.rows[0].time, w.rows[1:] }
+func (w *twin) drop() { w.evictedUpTo, w.rows = w.rows[0].time, w.rows[1:] }
 
 func (w *twin) expire(now int64) {
 	for len(w.rows) > 0 && now-w.rows[0].time > w.limits.window+w.limits.slack {
@@ -54,7 +54,7 @@ func (w *twin) do(now int64, made int64, rec *record.Idempotent, res record.Resu
 		again.Replayed = true
 		return again, false
 	}
-	if made > 0 && (made <= w.forgotten || made <= now-w.limits.window) {
+	if made > 0 && (made <= w.evictedUpTo || made <= now-w.limits.window) {
 		return record.Result{Fault: &fault.Error{Code: fault.IdempotencyExpired}}, false
 	}
 	kept, length := res, len(res.Append(nil))
@@ -231,7 +231,7 @@ func fill(t testing.TB, table *Table, n int) {
 
 // TestFrozenTableStands while the running one forgets all that was in it.
 func TestFrozenTableStands(t *testing.T) {
-	l := standard()
+	l := defaultLimits()
 	l.bytes = 2 << 20
 	table := newTable(l)
 	fill(t, table, 30_000)

@@ -37,7 +37,7 @@ func (c *Change) Undo(n int) {
 	c.Events = c.Events[:n]
 }
 
-// Join makes all events after the first n a transaction.
+// Join marks all events after the first n as one transaction.
 func (c *Change) Join(n int) {
 	for i := n; i < len(c.Events); i++ {
 		c.Events[i].TxFirst, c.Events[i].TxLast = c.Events[n].Offset, c.Offset

@@ -158,10 +158,10 @@ func Chain(before uint64, data ...[]byte) uint64 {
 // operations reads the number of operations in a batch.
 func (r *Reader) operations(what string) int { return r.atMost(MaxBatch, what) }
 
-// atMost reads a number of items that must not exceed most.
-func (r *Reader) atMost(most int, what string) int {
+// atMost reads a number of items that must not exceed limit.
+func (r *Reader) atMost(limit int, what string) int {
 	n := r.Count(what)
-	if n > most {
+	if n > limit {
 		r.fail(what)
 		return 0
 	}

@@ -56,7 +56,7 @@ type Reason uint8
 const (
 	Explicit Reason = 1 // a client deleted it
 	TTL      Reason = 2 // it expired
-	// Unmatched is never stored. A stream with a filter says it of an item that no
+	// Unmatched is never stored. A stream with a filter sends it for an item that no
 	// longer matches.
 	Unmatched Reason = 255
 )
@@ -110,9 +110,10 @@ type Event struct {
 	// Of SQL.
 	RowsAffected uint64 // by all statements
 	Statements   uint64
-	Changes      *SQLChanges // nil = of a record that was written before events told them
+	Changes      *SQLChanges // nil if the record's format does not capture them
 
-	// Old is not encoded. Only events that this node has applied since it started have it.
+	// Old is not encoded. It is only set in events that this node has applied since it
+	// started.
 	Old Old
 }
 
@@ -209,7 +210,7 @@ func DecodeEvent(b []byte) (Event, error) {
 	return e, nil
 }
 
-// decodeState reads what follows the key of a change of the state.
+// decodeState reads the fields after the key of a state event.
 func (e *Event) decodeState(r *Reader) {
 	if e.Type == StateUpdated {
 		e.Value = r.Bytes("event value")
@@ -223,7 +224,7 @@ func (e *Event) decodeState(r *Reader) {
 	}
 }
 
-// decodeVector reads what follows the key of a change of vectors.
+// decodeVector reads the fields after the key of a vector event.
 func (e *Event) decodeVector(r *Reader) {
 	e.Collection = r.collection("event collection")
 	switch e.Type {
@@ -255,8 +256,8 @@ func (e *Event) Document() (collection, id string, ok bool) {
 	return SplitDocumentKey(string(e.Key))
 }
 
-// CollectionName reports whether s may name a collection: [A-Za-z0-9_.-]+
-// without a leading dot. Such a name is safe as a folder's.
+// CollectionName reports whether s is a valid name of a collection: [A-Za-z0-9_.-]+
+// without a leading dot. Such a name is safe for a directory.
 func CollectionName[T ~string | ~[]byte](s T) bool {
 	if len(s) == 0 || s[0] == '.' {
 		return false

@@ -31,7 +31,7 @@ type Record interface {
 // has the index of the first invalid operation. SQL is checked by package sqlite.
 func Validate(r Record) error { return r.validate() }
 
-// Encode returns the encoded record, in memory that nobody else uses.
+// Encode returns the encoded record in newly allocated memory.
 func Encode(r Record) []byte { return r.Append(make([]byte, 0, r.size())) }
 
 // overhead is the maximum size of an encoded record, or of an item in one, without its
@@ -42,9 +42,8 @@ const overhead = 48
 // settings can only lower it.
 const MaxBatch = 65536
 
-// Deadline returns when something written at now expires: 0 for never, else at least 1,
-// so that a ttl of 0 at the dawn of time does not mean for ever, and at most the last time
-// that can be written down.
+// Deadline returns the expiry of an item written at now, or 0 if ttl is not set. It is at
+// least 1, so that a ttl of 0 at time 0 does not mean never, and at most MaxTime.
 func Deadline(now int64, ttl Optional) uint64 {
 	if !ttl.Set {
 		return 0
@@ -53,8 +52,8 @@ func Deadline(now int64, ttl Optional) uint64 {
 	return min(at+min(ttl.Value, MaxTime), MaxTime)
 }
 
-// Checksum makes every node compute the hash of its state after this entry. Layout:
-// kind.
+// Checksum requests that every node compute the hash of its state after this entry.
+// Layout: kind.
 type Checksum struct{}
 
 // Append appends the encoded record to dst.

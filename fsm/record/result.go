@@ -118,7 +118,7 @@ func (res *Result) appendFields(dst []byte, fields resultFields) []byte {
 	return dst
 }
 
-// DecodeResult parses a result. A Fault in it carries the result's offset.
+// DecodeResult parses a result. Its Fault, if any, has the result's offset.
 func DecodeResult(b []byte) (Result, error) {
 	r := Reader{b: b}
 	if v := r.Byte("result version"); r.err == nil && v != resultVersion {
@@ -182,8 +182,8 @@ func (res *Result) decodeFields(r *Reader, k *kindInfo) {
 	}
 }
 
-// decodeBatch reads the results in a batch, all of one kind. That kind is none
-// of a batch, so results do not nest deeper.
+// decodeBatch reads the results in a batch, all of one kind. That is never the kind of a
+// batch, so results do not nest deeper.
 func decodeBatch(r *Reader, kind Kind) []Result {
 	n := r.operations("result batch")
 	var batch []Result
@@ -197,7 +197,7 @@ func decodeBatch(r *Reader, kind Kind) []Result {
 	return batch
 }
 
-// decodePart reads a result in another one: only the whole can be replayed.
+// decodePart reads a nested result. Only the outermost one can be marked as replayed.
 func decodePart(r *Reader, kind Kind) Result {
 	part := decodeResult(r, kind)
 	if part.Replayed {

@@ -25,7 +25,7 @@ const (
 type SQLValue struct {
 	Type  SQLType
 	Int   int64
-	Real  float64 // never a NaN, which SQL has as NULL
+	Real  float64 // never NaN, which SQL represents as NULL
 	Bytes []byte  // of text, which need not be UTF-8 in a result, and of blob
 }
 
@@ -36,29 +36,27 @@ type SQLStatement struct {
 	Action SQLAction // other than SQLRun only in a script, and then without parameters
 }
 
-// SQLAction is what a statement of a script asks for. Those that SQLite has no use
-// for inside a transaction are not run: their text is there to be counted and
-// named. The numbers are frozen.
+// SQLAction is the effect of a statement in a script. Statements that SQLite ignores or
+// rejects inside a transaction are not run; their text is only kept for counting and for
+// error messages. The numbers must not change.
 type SQLAction uint8
 
 // The actions.
 const (
 	SQLRun             SQLAction = 0
 	SQLSkip            SQLAction = 1 // nothing
-	SQLForeignKeysOff  SQLAction = 2 // from here on; the record is refused if a row breaks one in the end
+	SQLForeignKeysOff  SQLAction = 2 // from here on; the record is refused if a violation remains at its end
 	SQLForeignKeysOn   SQLAction = 3
 	SQLDeferForeignKey SQLAction = 4 // up to the end of the record
 )
 
-// SQLExec runs statements, in order and all or nothing. Like any record it is
-// what the client meant and no more: the clock and the seed of random numbers
-// that a statement sees come from the entry and its place in it.
-// Layout: kind, number, then of each statement: text, number of parameters,
-// parameters.
+// SQLExec runs statements in order, all or none. Like any record, it contains only the
+// client's request: the time and the random seed of a statement derive from the entry and
+// its position in it. Layout: kind, number, then of each statement: text, number of
+// parameters, parameters.
 //
-// A script has more statements and more kinds of them, and answers sums and
-// the first results. Its kind is KindSQLScript, and each statement begins with its
-// action.
+// A script allows more statements and more kinds of them, and returns totals and the
+// first results. Its kind is KindSQLScript, and each statement begins with its action.
 type SQLExec struct {
 	Statements []SQLStatement
 	Script     bool
@@ -93,14 +91,14 @@ func (x *SQLExec) Append(dst []byte) []byte {
 func DecodeSQLExec(rec []byte) (SQLExec, error) {
 	r := Reader{b: rec}
 	x := SQLExec{Script: KindOf(rec) == KindSQLScript}
-	most := MaxBatch
+	limit := MaxBatch
 	if x.Script {
 		expectKind(&r, KindSQLScript)
-		most = MaxScript
+		limit = MaxScript
 	} else {
 		expectKind(&r, KindSQLExec)
 	}
-	for n := r.atMost(most, "sql statements"); n > 0 && r.err == nil; n-- {
+	for n := r.atMost(limit, "sql statements"); n > 0 && r.err == nil; n-- {
 		var s SQLStatement
 		if x.Script {
 			if s.Action = SQLAction(r.Byte("sql action")); s.Action > SQLDeferForeignKey {
@@ -158,20 +156,20 @@ func deletes(sql []byte) bool {
 	}
 }
 
-// SQLResult is what one statement answered. Columns is nil unless it returned
-// rows, as RETURNING does, be they none; each row then has a value per column.
-// Layout: rows affected, last insert id (zigzag varint), number of columns,
-// their names; where there are columns, number of rows and their values.
+// SQLResult is the result of one statement. Columns is nil unless it has a result set, as
+// with RETURNING, even an empty one; each row then has a value per column. Layout: rows
+// affected, last insert id (zigzag varint), number of columns, their names; if there are
+// columns, number of rows and their values.
 type SQLResult struct {
 	RowsAffected uint64
 	LastInsertID int64
 	Columns      []string
-	Types        []string // declared; of a query alone, which is not written down
+	Types        []string // declared types; only set for queries, and not encoded
 	Rows         [][]SQLValue
 }
 
-// SQLTotal is what the statements of a script answered together. Layout:
-// statements, rows affected, last insert id (zigzag varint).
+// SQLTotal sums up the results of a script. Layout: statements, rows affected, last
+// insert id (zigzag varint).
 type SQLTotal struct {
 	Statements   uint64
 	RowsAffected uint64

@@ -2,7 +2,7 @@ package record
 
 import "slices"
 
-// SQLOp is what happened to a row. The numbers must not change.
+// SQLOp is the type of a row change. The numbers must not change.
 type SQLOp uint8
 
 // The changes of a row.
@@ -23,7 +23,7 @@ func (o SQLOp) String() string {
 	return "delete"
 }
 
-// MaxSQLChanges is how many rows an event lists.
+// MaxSQLChanges is the maximum number of rows that an event lists.
 const MaxSQLChanges = 1000
 
 // SQLChanges is what an SQL record changed. Layout: number of tables, their names, more

@@ -16,12 +16,12 @@ const (
 func checkKey(key []byte) error { return checkText("key", key, MaxKeyLen) }
 func checkID(id []byte) error   { return checkText("id", id, MaxIDLen) }
 
-func checkText(what string, text []byte, most int) error {
+func checkText(what string, text []byte, limit int) error {
 	switch {
 	case len(text) == 0:
 		return fault.New(fault.InvalidArgument, "%s is empty", what)
-	case len(text) > most:
-		return fault.New(fault.InvalidArgument, "%s has %d bytes, at most %d are allowed", what, len(text), most)
+	case len(text) > limit:
+		return fault.New(fault.InvalidArgument, "%s has %d bytes, at most %d are allowed", what, len(text), limit)
 	case !utf8.Valid(text):
 		return fault.New(fault.InvalidArgument, "%s is not valid UTF-8", what)
 	}

@@ -40,10 +40,10 @@ func ParseMetric(name string) (Metric, bool) {
 // only lower it.
 const MaxDim = 65536
 
-// A vector record whose collection is no CollectionName does not decode, nor
-// one with a vector that is not finite or not of 1 to MaxDim dimensions. A node
-// stops at a record that does not decode, so all of that is checked before a
-// record is proposed; Append checks nothing.
+// A vector record does not decode if its collection is not a CollectionName, or if a
+// vector is not finite or not of 1 to MaxDim dimensions. A node stops at a record that
+// does not decode, so Validate checks all of that before it is proposed; Append checks
+// nothing.
 
 // Flag bits of VectorPut and VectorUpdate.
 const (
@@ -291,8 +291,8 @@ func DecodeVectorDeleteMatching(rec []byte) (VectorDeleteMatching, error) {
 func (v *VectorDeleteMatching) validate() error { return (*DocDelete)(v).validate() }
 func (v *VectorDeleteMatching) size() int       { return (*DocDelete)(v).size() }
 
-// VectorVacuum makes every node remove the dead rows of a collection. It has no visible
-// effect and no event. Layout: kind, collection.
+// VectorVacuum requests that every node remove the dead rows of a collection. It has no
+// visible effect and no event. Layout: kind, collection.
 type VectorVacuum struct{ Collection []byte }
 
 // Append appends the encoded record to dst.
@@ -312,7 +312,7 @@ func DecodeVectorVacuum(rec []byte) (VectorVacuum, error) {
 func (v *VectorVacuum) validate() error { return checkCollection(v.Collection) }
 func (v *VectorVacuum) size() int       { return overhead + len(v.Collection) }
 
-// collection reads the name of a collection, which must be valid as a folder name.
+// collection reads the name of a collection, which must be valid as a directory name.
 func (r *Reader) collection(what string) []byte {
 	b := r.Bytes(what)
 	if r.err == nil && !CollectionName(b) {

@@ -109,9 +109,9 @@ func (s *Store) Batch(c *record.Change, b *record.StateBatch) record.Result {
 	return record.Result{Kind: record.KindStateBatch, Offset: c.Offset, Batch: results}
 }
 
-// Commit makes the staged changes visible. The caller excludes readers. It calls
-// follow, unless nil, for each change with the old and the new item; either may be nil.
-func (s *Store) Commit(follow func(old, item *Item)) {
+// Commit makes the staged changes visible. The caller excludes readers. It calls observe,
+// unless nil, for each change with the old and the new item; either may be nil.
+func (s *Store) Commit(observe func(old, item *Item)) {
 	for i := range s.staged.changes {
 		c := &s.staged.changes[i]
 		var old *Item
@@ -123,8 +123,8 @@ func (s *Store) Commit(follow func(old, item *Item)) {
 			s.size.Written += c.item.size()
 		}
 		s.size.Items += c.item.size() - old.size()
-		if follow != nil {
-			follow(old, c.item)
+		if observe != nil {
+			observe(old, c.item)
 		}
 	}
 	s.size.Deleted = int64(s.tombstones.bytes)
@@ -136,10 +136,10 @@ func (s *Store) Commit(follow func(old, item *Item)) {
 // The caller undoes the events.
 func (s *Store) Savepoint() (undo func()) {
 	changes := len(s.staged.changes)
-	expiry, retired := s.expiry.copy(), s.tombstones.copy()
+	expiry, tombstones := s.expiry.copy(), s.tombstones.copy()
 	return func() {
 		s.staged.undo(changes)
-		s.expiry, s.tombstones = expiry, retired
+		s.expiry, s.tombstones = expiry, tombstones
 	}
 }
 
@@ -164,7 +164,7 @@ func emitDeleted(c *record.Change, key []byte, old *Item, reason record.Reason) 
 	e.Key, e.Reason, e.Old = key, reason, record.Old{Known: true, Found: true, JSON: old.Value()}
 }
 
-// checkRevision returns an error unless the living item has the wanted revision; 0
+// checkRevision returns an error unless the live item has the wanted revision; 0
 // means that there must be none.
 func checkRevision(want record.Optional, old *Item, now int64) *fault.Error {
 	if !want.Set {

@@ -24,8 +24,8 @@ type patched struct {
 // BeginRecord is called before each record of an entry, but not within a transaction.
 func (s *Store) BeginRecord() { s.patched.record = 0 }
 
-// spend returns an error if a patch may not write n more bytes.
-func (p *patched) spend(n int) *fault.Error {
+// charge accounts for n more bytes, or returns an error if they exceed a limit.
+func (p *patched) charge(n int) *fault.Error {
 	switch {
 	case p.record+n > maxPatched:
 		return fault.New(fault.PayloadTooLarge, "the patches of a request would write more than %d MiB of documents", maxPatched>>20)
@@ -37,7 +37,7 @@ func (p *patched) spend(n int) *fault.Error {
 	return nil
 }
 
-// Patch stages the change of a document. Its expiry stays.
+// Patch stages the change of a document. It keeps the expiry.
 func (s *Store) Patch(c *record.Change, p *record.DocPatch) record.Result {
 	refuse := func(f *fault.Error) record.Result {
 		return record.Result{Kind: record.KindDocPatch, Offset: c.Offset, Fault: f}
@@ -53,7 +53,7 @@ func (s *Store) Patch(c *record.Change, p *record.DocPatch) record.Result {
 	if size := uint64(len(value)); size > p.MaxBytes {
 		return refuse(fault.New(fault.PayloadTooLarge, "the patched document would have %d bytes of compact JSON, at most %d are allowed (MAX_JSON_BYTES)", size, p.MaxBytes))
 	}
-	if f := s.patched.spend(len(value)); f != nil {
+	if f := s.patched.charge(len(value)); f != nil {
 		return refuse(f)
 	}
 	item := newItem(p.Key, value)
@@ -93,7 +93,8 @@ func (s *Store) matching(prefix string, f *filter.Filter, limit int, now int64) 
 	}
 	for item := range s.All(prefix) {
 		if _, changed := s.staged.get(item.Key()); !changed && matches(item) {
-			if found = append(found, item); len(found) == limit {
+			found = append(found, item)
+			if len(found) == limit {
 				break
 			}
 		}

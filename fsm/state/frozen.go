@@ -52,7 +52,7 @@ func (f *Frozen) Encode(emit func(block []byte) error) error {
 	return f.EncodeRest(emit)
 }
 
-// encodeItems passes the items to emit that were written in an interval or later.
+// encodeItems passes to emit the items that were written in interval since or later.
 func (f *Frozen) encodeItems(since uint32, emit func(block []byte) error) error {
 	w := blockWriter{emit: emit}
 	w.begin(blockItems)
@@ -115,8 +115,8 @@ func (w *blockWriter) flush() {
 	}
 }
 
-// Builder restores a Store from the blocks of Encode, or from those of the runs that a
-// Progress has led to, each after a call of NextRun, and then those of EncodeRest.
+// Builder restores a Store from the blocks of Encode. For an incremental snapshot, it
+// takes the blocks of each run after a call of NextRun, and then those of EncodeRest.
 type Builder struct {
 	store   *Store
 	lastKey string
@@ -127,8 +127,8 @@ type Builder struct {
 // NewBuilder returns a Builder without any blocks.
 func NewBuilder() *Builder { return &Builder{store: New()} }
 
-// DecodeItems returns the items of a block; nil if it has none, but something else. It is
-// separate from Builder.Add so that several blocks can be decoded at a time.
+// DecodeItems returns the items of a block; nil for other kinds of blocks. It is separate
+// from Builder.Add so that blocks can be decoded concurrently.
 func DecodeItems(block []byte) ([]*Item, error) {
 	r := record.NewReader(block)
 	if r.Byte("state block kind") != blockItems {
@@ -214,7 +214,7 @@ func (b *Builder) addTombstones(r *record.Reader) error {
 		if r.Failed() {
 			break
 		}
-		if _, twice := s.tombstones.byKey.Get(key); twice {
+		if _, duplicate := s.tombstones.byKey.Get(key); duplicate {
 			return corrupt("a key retired twice")
 		}
 		if b.runs > 0 { // an older run may have it
@@ -230,13 +230,13 @@ func (b *Builder) addTombstones(r *record.Reader) error {
 }
 
 func (b *Builder) end(r *record.Reader) error {
-	items, retired := r.Uint("items"), r.Uint("retired revisions")
+	items, tombstones := r.Uint("items"), r.Uint("retired revisions")
 	floor := r.Uint("revision floor")
 	if err := r.Done("state end"); err != nil {
 		return err
 	}
 	s := b.store
-	if items != uint64(s.items.Len()) || retired != uint64(s.tombstones.byKey.Len()) {
+	if items != uint64(s.items.Len()) || tombstones != uint64(s.tombstones.byKey.Len()) {
 		return corrupt("wrong number of items")
 	}
 	s.tombstones.floor = floor

@@ -40,7 +40,7 @@ func (i *Item) Key() string { return i.data[:i.keyLen] }
 // Value returns the item's value in compact JSON.
 func (i *Item) Value() string { return i.data[i.keyLen:] }
 
-// size is about what the item takes in a snapshot; nil takes nothing.
+// size returns the approximate size of the item in a snapshot; 0 for nil.
 func (i *Item) size() int64 {
 	if i == nil {
 		return 0

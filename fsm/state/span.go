@@ -1,6 +1,6 @@
 package state
 
-// Span is a range of keys in byte order: from From, but before To.
+// Span is the half-open range of keys [From, To) in byte order.
 type Span struct{ From, To string }
 
 // End is greater than any key, because keys are valid UTF-8.

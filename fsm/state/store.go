@@ -1,21 +1,21 @@
 // Package state is the key-value store: an ordered map of keys to JSON values
 // with revisions, compare-and-set and expiry.
 //
-// One goroutine writes, the one that applies entries. It stages the changes of
-// an entry beside what readers see, without a lock. Commit makes them visible
-// together, under a lock that excludes readers. Everything is a pure function
-// of the records and the store's time: no clock, no configuration, no order of
-// a Go map.
+// Only the applying goroutine writes. It stages the changes of an entry without a lock,
+// invisibly to readers. Commit makes them visible together, under a lock that excludes
+// readers. Everything is a pure function of the records and the store's time: no clock,
+// no configuration, no order of a Go map.
 //
 //	store.go       the ordered map, as readers see it
 //	item.go        a key with its value
 //	span.go        ranges of keys
-//	apply.go       what each record does
-//	document.go    what the records do that are about documents alone
+//	apply.go       the effect of each record
+//	document.go    records that apply only to documents
 //	staging.go     the changes of the entry that is being applied, and their undo
 //	expiry.go      the keys by the time at which they expire
 //	tombstones.go  the last revisions of deleted keys, which must not be reused
 //	frozen.go      the state at one entry, for snapshots and checksums
+//	progress.go    which items go into the next run of an incremental snapshot
 package state
 
 import (
@@ -44,10 +44,11 @@ type Store struct {
 	interval   uint32      // between two snapshots; counts up from 1
 }
 
-// itemOverhead is about what an item takes in a snapshot beside its key and value.
+// itemOverhead is the approximate size of an item in a snapshot without its key and
+// value.
 const itemOverhead = 8
 
-// Size says how much a snapshot of the store would write, uncompressed.
+// Size is the approximate uncompressed size of a snapshot of the store.
 type Size struct {
 	Items   int64 // bytes of all items
 	Written int64 // bytes of all items that were ever written
@@ -68,8 +69,7 @@ func New() *Store {
 // Size returns the size of the store. The caller excludes Commit.
 func (s *Store) Size() Size { return s.size }
 
-// Copy returns the items as they are now, in constant time. The copy can only be read,
-// and that without a lock.
+// Copy returns a read-only copy of the items in constant time. Reading it needs no lock.
 func (s *Store) Copy() *Store {
 	s.copying.Lock()
 	defer s.copying.Unlock()
@@ -88,9 +88,9 @@ func (s *Store) Get(key string, now int64) (*Item, bool) {
 	return item, true
 }
 
-// List returns up to limit items whose key starts with prefix and is greater than
-// after, in byte order, without those that have expired at now. It looks only
-// within some spans, which are in order and do not overlap.
+// List returns up to limit items whose key starts with prefix and is greater than after,
+// in byte order, without those that have expired at now. It only searches the spans in
+// within, which must be sorted and disjoint.
 func (s *Store) List(prefix, after string, limit int, now int64, within []Span) []*Item {
 	if limit <= 0 {
 		return nil

@@ -25,7 +25,7 @@ type tombstones struct {
 	bytes int                        // by tombstoneOverhead and the size of the keys
 	floor uint64
 
-	forgotten uint64 // the newest position that was removed to limit the memory
+	evicted uint64 // the newest position that was removed to limit the memory
 }
 
 type tombstone struct {
@@ -52,13 +52,13 @@ func (r *tombstones) add(key string, revision uint64) {
 	r.order.Set(r.tail, key)
 	r.bytes += len(key) + tombstoneOverhead
 	for r.bytes > maxTombstoneBytes {
-		r.forgetOldest()
+		r.evictOldest()
 	}
 }
 
-func (r *tombstones) forgetOldest() {
+func (r *tombstones) evictOldest() {
 	position, key, _ := r.order.PopMin()
-	r.forgotten = position
+	r.evicted = position
 	old, _ := r.byKey.Delete(key)
 	r.bytes -= len(key) + tombstoneOverhead
 	r.floor = max(r.floor, old.revision)

@@ -10,10 +10,10 @@ import (
 // TestSnapshotOfNewerFormat: it is refused, but not as damage, which would set the data aside.
 func TestSnapshotOfNewerFormat(t *testing.T) {
 	var s restored
-	if err := s.parseHeader([]byte{1, 1, 1, 0, record.Format}, 2); err != nil {
+	if err := s.parseHeader([]byte{1, 1, 1, 0, record.Format}, versionFormat); err != nil {
 		t.Error(err)
 	}
-	if err := s.parseHeader([]byte{1, 1, 1, 0, record.Format + 1}, 2); err == nil || errors.Is(err, record.ErrCorrupt) {
+	if err := s.parseHeader([]byte{1, 1, 1, 0, record.Format + 1}, versionFormat); err == nil || errors.Is(err, record.ErrCorrupt) {
 		t.Errorf("a newer format: %v", err)
 	}
 }

@@ -1,0 +1,98 @@
+package fsm
+
+import (
+	"fmt"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+)
+
+// A whole snapshot consists of:
+//
+//	a block stream: header, keys, idempotency table, collections, SQL database
+//	the event log, in the format of package event
+//	the attached files of events, vectors and SQL
+//
+// An incremental snapshot has in place of the first line:
+//
+//	a block stream: header
+//	a block stream for each run, attached
+//	a block stream: tombstones, idempotency table, collections, SQL database
+//
+// The header is one block: offset, time, hash chain of the events, number of checksums,
+// index, offset and hash of each, and then the fields that later versions have added.
+
+// The versions of snapshots. Each includes those before it. A snapshot gets the oldest one
+// that can express it, so an older program restores all that it understands and refuses
+// the rest.
+const (
+	versionBase       = 1
+	versionFormat     = 2 // the header has the newest record format in the log so far
+	versionEpoch      = 3 // the header has the epoch
+	versionRuns       = 4 // the header has a list of runs; also the version of run files
+	versionSQLPatches = 5 // the files of the SQL database may have patches
+
+	newestVersion = versionSQLPatches
+)
+
+// version returns the oldest version that can express s.
+func (s *snapshot) version() byte {
+	switch {
+	case s.stores.sql.Patch:
+		return versionSQLPatches
+	case len(s.files) > 0:
+		return versionRuns
+	case s.stores.epoch != 0:
+		return versionEpoch
+	case s.stores.format != 0:
+		return versionFormat
+	}
+	return versionBase
+}
+
+func (s *snapshot) appendHeader(dst []byte) []byte {
+	dst = s.stores.appendPosition(dst)
+	dst = record.AppendUint(dst, uint64(len(s.checksums)))
+	for _, sum := range s.checksums {
+		dst = record.AppendUint(dst, sum.Index)
+		dst = record.AppendUint(dst, sum.Offset)
+		dst = record.AppendBytes(dst, sum.Hash)
+	}
+	if s.version() >= versionFormat {
+		dst = record.AppendUint(dst, s.stores.format)
+	}
+	if s.version() >= versionEpoch {
+		dst = record.AppendUint(dst, s.stores.epoch)
+	}
+	if s.version() >= versionRuns {
+		dst = appendRuns(dst, s.files)
+	}
+	return dst
+}
+
+func (s *restored) parseHeader(block []byte, version byte) error {
+	r := record.NewReader(block)
+	s.offset = r.Uint("snapshot offset")
+	s.time = r.Time("snapshot time")
+	s.chain = r.Uint("snapshot chain")
+	for range r.Count("snapshot checksums") {
+		s.checksums = append(s.checksums, Checksum{
+			Index: r.Uint("checksum index"), Offset: r.Uint("checksum offset"), Hash: string(r.Bytes("checksum")),
+		})
+		if r.Failed() {
+			break
+		}
+	}
+	if version >= versionFormat {
+		s.format = r.Uint("snapshot format")
+	}
+	if version >= versionEpoch {
+		s.epoch = r.Uint("snapshot epoch")
+	}
+	if version >= versionRuns {
+		s.runs = readRuns(r)
+	}
+	if err := r.Done("snapshot header"); err != nil || s.format <= record.Format {
+		return err
+	}
+	return fmt.Errorf("snapshot of record format %d: a newer version wrote it", s.format)
+}
