@@ -12,19 +12,18 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// The methods in this file are called by the writer. They stage changes, add the events
-// to c and return the result. Events and results refer to the memory of the record. A
-// refusal has no effect and no event. An error comes from the disk and is fatal: the
-// staged changes must be aborted. For every record, an expired point does not exist, even
-// if it was not deleted yet. A write to its id first deletes it like the expiry would, with
-// an event.
+// The methods in this file are called by the writer. They stage changes, add the events to c
+// and return the result. Events and results alias the memory of the record. A refusal has no
+// effect and no event. An error is an I/O error and fatal: the staged changes must be aborted.
+//
+// Records treat an expired point as absent, even if it was not deleted yet. A write to its id
+// first deletes it, with the event of an expiry.
 
-// maxNameLen is the length limit of a collection's name, which is also a folder name,
-// on every node.
+// maxNameLen limits the length of a collection's name, which is also a directory name.
 const maxNameLen = 200
 
-// maxLive is the maximum number of points in a collection. Row numbers have 32 bits,
-// and dead rows are removed before they greatly outnumber the living ones.
+// maxLive is the maximum number of points in a collection. Row numbers have 32 bits, and dead
+// rows are vacuumed before they greatly outnumber the live ones.
 const maxLive = 1 << 30
 
 // Create stages a new collection.
@@ -52,18 +51,18 @@ func (s *Store) Create(c *record.Change, r *record.VectorCreate) (record.Result,
 	return record.Result{Kind: record.KindVectorCreate, Offset: c.Offset}, nil
 }
 
-// createData gives a new collection its empty data. It reuses graphs that an earlier
-// run of this node built for the same rows.
+// createData creates the empty data of a new collection. It reuses graphs that an earlier run
+// of this node built for the same rows.
 func (s *Store) createData(col *collection) error {
 	h := header{dim: col.dim, metric: col.metric, incarnation: col.incarnation, id: col.incarnation}
-	if col.dir == "" {
+	if col.path == "" {
 		col.data.Store(newData(col.dim, col.metric, newMemoryFile(h), s.cfg.Cache))
 		return nil
 	}
-	if err := os.MkdirAll(col.dir, 0o700); err != nil {
+	if err := os.MkdirAll(col.path, 0o700); err != nil {
 		return err
 	}
-	f, err := s.createFile(col.folder, fileName, h)
+	f, err := s.createFile(col.directory, fileName, h)
 	if err != nil {
 		return err
 	}
@@ -76,7 +75,7 @@ func (s *Store) createData(col *collection) error {
 		return err
 	}
 	col.data.Store(d)
-	return col.writeManifest(col.dir, d)
+	return col.writeManifest(col.path, d)
 }
 
 // Drop stages the deletion of a collection.
@@ -88,10 +87,10 @@ func (s *Store) Drop(c *record.Change, r *record.VectorDrop) (record.Result, err
 	}
 	e := c.Emit(record.VectorCollectionDeleted)
 	e.Collection = r.Collection
-	if col.dir != "" {
+	if col.path != "" {
 		// Free the name for a new collection.
 		to := filepath.Join(s.cfg.Dir, droppedName(col))
-		if err := col.folder.move(to); err != nil {
+		if err := col.directory.move(to); err != nil {
 			return record.Result{}, fmt.Errorf("drop collection %s: %w", col.name, err)
 		}
 	}
@@ -100,7 +99,7 @@ func (s *Store) Drop(c *record.Change, r *record.VectorDrop) (record.Result, err
 	return record.Result{Kind: record.KindVectorDrop, Offset: c.Offset}, nil
 }
 
-// droppedName is the folder name of a dropped collection until it is removed.
+// droppedName is the directory name of a dropped collection until it is removed.
 func droppedName(c *collection) string { return fmt.Sprintf("%s%d", droppedPrefix, c.incarnation) }
 
 // Put stages a single point.
@@ -148,7 +147,7 @@ func (s *Store) put(c *record.Change, col *collection, r *record.VectorPut) reco
 	return record.Result{Kind: record.KindVectorPut, Offset: c.Offset}
 }
 
-// Update stages changes to an existing point. Its expiry stays. An empty update has no
+// Update stages changes to an existing point and keeps its expiry. An empty update has no
 // effect and no event.
 func (s *Store) Update(c *record.Change, r *record.VectorUpdate) (record.Result, error) {
 	s.begin()
@@ -253,9 +252,9 @@ func (s *Store) DeleteBatch(c *record.Change, b *record.VectorDeleteBatch) recor
 	return record.Result{Kind: record.KindVectorDeleteBatch, Offset: c.Offset, Batch: results}
 }
 
-// DeleteMatching stages the deletion of the points whose metadata matches a filter. It looks
-// at each point and uses no index, because the result must not depend on what a node has
-// indexed. An error is fatal: a newer version wrote the filter.
+// DeleteMatching stages the deletion of the points whose metadata matches a filter. It scans
+// all points and uses no index, because the result must not depend on what a node has indexed.
+// An error is fatal: a newer version wrote the filter.
 func (s *Store) DeleteMatching(c *record.Change, r *record.VectorDeleteMatching) (record.Result, error) {
 	s.begin()
 	res := record.Result{Kind: record.KindVectorDeleteMatching, Offset: c.Offset}
@@ -290,7 +289,7 @@ func (d *data) matching(f *filter.Filter, limit int, now uint64) []uint32 {
 		slices.SortFunc(found, func(a, b uint32) int { return cmp.Compare(d.point(a).id, d.point(b).id) })
 		found = found[:min(len(found), limit)]
 	}
-	last := "" // of limit points that match; empty = there were fewer so far
+	last := "" // highest id among the best limit matches; empty until there are enough
 	for row := range d.rows {
 		p := d.point(row)
 		if d.diedAt(row) != 0 || d.expired(row, now) || last != "" && p.id > last || !f.MatchString(p.meta) {
@@ -330,7 +329,7 @@ func (s *Store) countWrite(c *record.Change, col *collection) {
 	s.touch(c, col)
 }
 
-// touch notes that the entry has changed a collection.
+// touch records that the entry has changed a collection.
 func (s *Store) touch(c *record.Change, col *collection) {
 	col.stagedStats.newest, col.stagedStats.updatedMS = c.Offset, c.Time
 	if n := len(s.touched); n == 0 || s.touched[n-1] != col {

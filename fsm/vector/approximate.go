@@ -7,7 +7,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/hnsw"
 )
 
-// approximate ranks matching rows, so that the best k are nearly always among them. It
+// approximate ranks a subset of the matching rows that nearly always includes the best k. It
 // ranks at least k rows if there are enough.
 func (s *search) approximate(ctx context.Context, k int) error {
 	s.pool.reset(s.ef(k), noSlack)
@@ -52,8 +52,8 @@ func (s *search) poolGraph(ctx context.Context, g *hnsw.Graph, k int) error {
 	return ctx.Err()
 }
 
-// admission returns which rows a graph search may return: living ones that match; nil =
-// all.
+// admission returns the predicate for rows that a graph search may return: live ones that
+// match. It returns nil if all rows qualify.
 func (s *search) admission() func(row uint32) bool {
 	r, matches, dead := s.reader, s.matches, s.anyDead()
 	switch {
@@ -108,7 +108,7 @@ func (s *search) poolFound() {
 	}
 }
 
-// poolRest finds candidates among the rows that are in no graph.
+// poolRest finds candidates among the rows that are in no graph: outliers and the tail.
 func (s *search) poolRest(ctx context.Context) error {
 	for _, g := range s.reader.index.graphs {
 		if err := s.inBatches(ctx, g.Outliers(), s.poolFloatsOf); err != nil {
@@ -118,8 +118,8 @@ func (s *search) poolRest(ctx context.Context) error {
 	return s.poolTail(ctx)
 }
 
-// poolTail compares the matching rows that are newer than the graphs, by their codes if
-// they have some.
+// poolTail compares the matching rows that are newer than the graphs, by their codes if they
+// are encoded.
 func (s *search) poolTail(ctx context.Context) error {
 	covered := s.reader.index.covered
 	if s.matches == nil {

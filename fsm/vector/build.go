@@ -12,44 +12,44 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/hnsw"
 )
 
-// A collection has one graph that grows, or several after the first has reached
-// maxGraph nodes. New rows are compared one by one until there are enough for a larger
-// graph. That is a copy of the old one with the new rows, built in the background.
+// A collection has one growing graph, or several once the first has reached maxGraph nodes.
+// New rows are scanned until there are enough to extend the graph. The extension is built in
+// the background, on a copy.
 const (
-	minGraph = 4096    // below this, comparing all rows is as fast
+	minGraph = 4096    // below this, a scan is as fast
 	maxGraph = 1 << 21 // maximum number of nodes in a graph
-	// growth: while there are writes, a graph is extended when the rows without a graph
-	// reach one eighth of its nodes.
+	// While there are writes, a graph is extended when the unindexed rows reach 1/growth of
+	// its nodes.
 	growth = 8
 	// stepRows is how many rows a build adds at most to a small graph, so that it can
 	// be used and saved early.
 	stepRows = 32768
-	// stepBytes is how much memory the codes of the rows take at most that a build adds
-	// to a larger one. They are in memory twice until it ends.
+	// stepBytes limits the codes that one build adds to a larger graph. They are in memory
+	// twice until it ends.
 	stepBytes = 256 << 20
 	// idleRows are enough for a build if nothing was written for idleAfter, or if they
 	// have waited for maxPostpone.
 	idleRows    = 64
 	idleAfter   = 2 * time.Second
 	maxPostpone = time.Minute
-	// unsavedShare: a graph is written to disk when it has grown by this share. A restart
-	// adds the missing rows again.
+	// A graph is saved when it has grown by 1/unsavedShare. A restart indexes the missing rows
+	// again.
 	unsavedShare = 64
 )
 
-// plan is a graph that should be built.
+// plan describes the next build.
 type plan struct {
-	graph   int         // index in the list of graphs
-	prev    *hnsw.Graph // the graph to extend; nil = a new one
-	rows    []uint32    // to add
-	covered uint32      // index.covered after the build
-	frugal  bool        // there is no memory for a second copy of the codes of prev
+	graph         int         // index in the list of graphs
+	prev          *hnsw.Graph // the graph to extend; nil = a new one
+	rows          []uint32    // to add
+	covered       uint32      // index.covered after the build
+	keepQuantizer bool        // there is no memory for a second copy of the codes of prev
 }
 
-// nodeBytes is about how much memory a node takes beside its codes.
+// nodeBytes is the approximate memory of a node, without its code.
 const nodeBytes = 250
 
-// bytes returns about how much memory the build allocates.
+// bytes estimates how much memory the build allocates.
 func (p *plan) bytes(r *Reader) int64 {
 	n := int64(len(p.rows)) * int64(r.stride+nodeBytes)
 	if p.prev != nil {
@@ -88,15 +88,15 @@ func (k *maintainer) buildNext(c *collection) (again bool, err error) {
 	}
 	ctx, stop := context.WithCancel(k.ctx)
 	defer stop()
-	c.maintenance.began(stop)
+	c.maintenance.buildStarted(stop)
 	c.maintenance.postponed = time.Time{}
 	k.s.cfg.Cache.Yield(p.bytes(r))
-	if codes := int64(len(p.rows) * r.stride); codes >= stepBytes/16 && codes > k.s.spare.Load()/8 {
-		debug.FreeOSMemory() // they are outside of Go's heap, which would make room too late
+	if codes := int64(len(p.rows) * r.stride); codes >= stepBytes/16 && codes > k.s.headroom.Load()/8 {
+		debug.FreeOSMemory() // the codes are off-heap, and the Go heap would shrink too late
 	}
 	start := time.Now()
 	g, err := buildGraph(ctx, r, p, k.workers())
-	c.maintenance.ended(time.Since(start), err)
+	c.maintenance.buildFinished(time.Since(start), err)
 	if err != nil {
 		return true, fmt.Errorf("build: %w", err)
 	}
@@ -114,24 +114,24 @@ func (k *maintainer) buildNext(c *collection) (again bool, err error) {
 	return true, nil
 }
 
-// savedEnough reports whether the file of a graph that was extended can stay. If there are
-// several graphs, all files must be complete, because the manifest has one number of covered
-// rows.
+// savedEnough reports whether the file of an extended graph is still recent enough. If there
+// are several graphs, all files must be current, because the manifest has a single count of
+// covered rows.
 func (d *data) savedEnough(p *plan, g *hnsw.Graph) bool {
 	return p.prev != nil && p.graph == 0 && g.Len() < maxGraph && d.saved > 0 && g.Len()-d.saved < g.Len()/unsavedShare
 }
 
 func buildGraph(ctx context.Context, r *Reader, p *plan, workers int) (*hnsw.Graph, error) {
-	crew := newWorkers(workers)
-	defer crew.stop()
-	return hnsw.Build(ctx, hnsw.Params{Dim: r.dim, Clip: r.clipsCodes()}, p.prev, p.rows, r, hnsw.Workers{Count: workers, Run: crew.run, Rest: crew.rest, Frugal: p.frugal})
+	threads := newWorkers(workers)
+	defer threads.stop()
+	return hnsw.Build(ctx, hnsw.Params{Dim: r.dim, Clip: r.clipsCodes()}, p.prev, p.rows, r, hnsw.Workers{Count: workers, Run: threads.run, Throttle: threads.throttle, KeepQuantizer: p.keepQuantizer})
 }
 
-// clipsCodes reports whether codes may clip rare values: all rows have the same length
-// then, so none has only rare values.
+// clipsCodes reports whether the quantizer may clip extreme values. With cosine, all rows are
+// normalized, so none consists only of such values.
 func (r *Reader) clipsCodes() bool { return r.metric == record.Cosine }
 
-// with returns the index with a new graph in the place of plan p.
+// with returns a copy of the index in which g is the result of plan p.
 func (x index) with(p *plan, g *hnsw.Graph) index {
 	x.graphs = slices.Clone(x.graphs)
 	if p.graph == len(x.graphs) {
@@ -144,7 +144,7 @@ func (x index) with(p *plan, g *hnsw.Graph) index {
 	return x
 }
 
-// plan returns the next graph to build. If it returns nil, later says whether that can
+// plan returns the next graph to build. If it returns nil, later reports whether that can
 // change without a write.
 func (k *maintainer) plan(c *collection, r *Reader) (p *plan, later bool) {
 	if r.rows == 0 || c.data.Load().index.Load().covered > r.rows {
@@ -156,13 +156,13 @@ func (k *maintainer) plan(c *collection, r *Reader) (p *plan, later bool) {
 	return k.planGrowth(c, r)
 }
 
-// planGrowth plans the graph for the rows that are in none.
+// planGrowth plans a build for the unindexed rows.
 func (k *maintainer) planGrowth(c *collection, r *Reader) (p *plan, later bool) {
 	p = &plan{graph: len(r.index.graphs)}
 	nodes := 0
 	if p.prev = r.index.growing(); p.prev != nil {
 		p.graph--
-		nodes, p.frugal = p.prev.Len(), p.prev.Bytes() > max(k.s.spare.Load(), stepBytes)
+		nodes, p.keepQuantizer = p.prev.Len(), p.prev.Bytes() > max(k.s.headroom.Load(), stepBytes)
 	}
 	limit := max(min(nodes, stepBytes/r.stride), stepRows)
 	for row := r.index.covered; row < r.rows && len(p.rows) < limit; row++ {
@@ -185,7 +185,7 @@ func (k *maintainer) planGrowth(c *collection, r *Reader) (p *plan, later bool) 
 	return nil, false
 }
 
-// growing returns the graph to which rows are added; nil = they need a new one.
+// growing returns the graph to which rows are added, or nil if they need a new one.
 func (x *index) growing() *hnsw.Graph {
 	if n := len(x.graphs); n > 0 && x.graphs[n-1].Len() < maxGraph {
 		return x.graphs[n-1]

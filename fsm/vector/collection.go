@@ -11,7 +11,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// collection is a collection: its constant properties and its data.
+// collection holds the immutable properties of a collection and its current data.
 type collection struct {
 	name        string
 	key         []byte // the name, for events
@@ -19,15 +19,15 @@ type collection struct {
 	metric      record.Metric
 	incarnation uint64 // offset of the event that created it
 	createdMS   int64
-	dir         string  // the folder with its name; empty = in memory
-	folder      *folder // nil = in memory
-	cfg         *Config // of the store
+	path        string     // of its directory; empty = in memory
+	directory   *directory // nil = in memory
+	cfg         *Config    // of the store
 
 	stagedStats stats // after the records of the current entry; used by the writer
 	stats       stats // published
 	data        atomic.Pointer[data]
 	deadlines   *btree.BTreeG[deadline] // of the published points
-	earliest    uint64                  // of deadlines; 0 = there are none
+	earliest    uint64                  // earliest of deadlines; 0 = none
 	maintenance maintenance
 }
 
@@ -35,10 +35,10 @@ func (s *Store) newCollection(name string, dim int, metric record.Metric, incarn
 	dir := s.dirOf(name)
 	c := &collection{
 		name: name, key: []byte(name), dim: dim, metric: metric,
-		incarnation: incarnation, createdMS: createdMS, dir: dir, deadlines: newDeadlines(), cfg: &s.cfg,
+		incarnation: incarnation, createdMS: createdMS, path: dir, deadlines: newDeadlines(), cfg: &s.cfg,
 	}
 	if dir != "" {
-		c.folder = &folder{path: dir}
+		c.directory = &directory{path: dir}
 	}
 	c.maintenance.init()
 	return c
@@ -56,18 +56,18 @@ type stats struct {
 // continue to use the old one.
 type data struct {
 	table                     // including staged rows; used by the writer
-	checked int               // number of chunks that dropFull has checked
-	ids     map[string]uint32 // published: the living row of each point
+	checked int               // number of chunks that evictFull has checked
+	ids     map[string]uint32 // published: the live row of each point
 	changed map[string]change // staged changes of ids
 
-	published table  // for readers
-	bytes     int64  // of the file, published
-	records   uint64 // in the file, published
-	index     atomic.Pointer[index]
-	filters   *filter.Index
-	graphs    []graphFile // files of the graphs in index; guarded by maintenance.job
-	saved     int         // nodes in the first of them; guarded by maintenance.job
-	back      slab        // for vectors that are read into memory again; used by the maintenance
+	published  table  // for readers
+	bytes      int64  // of the file, published
+	records    uint64 // in the file, published
+	index      atomic.Pointer[index]
+	filters    *filter.Index
+	graphs     []graphFile // files of the graphs in index; guarded by maintenance.job
+	saved      int         // nodes in the first of them; guarded by maintenance.job
+	reloadSlab slab        // for vectors that are loaded into memory again; used by the maintainer
 }
 
 // change is a staged entry of data.ids.
@@ -76,7 +76,7 @@ type change struct {
 	live bool
 }
 
-// maxChangedKept limits the memory that each collection keeps for staged changes.
+// maxChangedKept limits the map of staged changes that a collection retains between entries.
 const maxChangedKept = 8
 
 func newData(dim int, metric record.Metric, f *file, c *cache.Cache) *data {
@@ -90,7 +90,7 @@ func newData(dim int, metric record.Metric, f *file, c *cache.Cache) *data {
 	return d
 }
 
-// latest returns the living row of a point, including changes by earlier records of the
+// latest returns the live row of a point, including changes by earlier records of the
 // entry.
 func (d *data) latest(id []byte) (row uint32, ok bool) {
 	if len(d.changed) > 0 {
@@ -110,7 +110,7 @@ func (d *data) old(row uint32, exists bool) record.Old {
 	return record.Old{Known: true, Found: true, JSON: d.point(row).meta}
 }
 
-// put stages a point and the end of its old row.
+// put stages a point and marks its old row as dead.
 func (d *data) put(offset uint64, id, meta, vector []byte, expiresAt uint64) {
 	from := d.file.append(&frame{kind: framePut, offset: offset, id: id, meta: meta, vector: vector, expiresAt: expiresAt})
 	old, existed := d.latest(id)
@@ -155,7 +155,7 @@ func (d *data) publish() {
 func (c *collection) reader(offset uint64, now int64) *Reader {
 	d := c.data.Load()
 	r := &Reader{
-		table: d.published, stats: c.stats, of: c, name: c.name, offset: offset,
+		table: d.published, stats: c.stats, collection: c, name: c.name, offset: offset,
 		bytes: d.bytes, records: d.records, index: d.index.Load(), filters: d.filters,
 	}
 	if c.earliest != 0 && c.earliest <= uint64(max(now, 0)) {
@@ -168,11 +168,11 @@ func (c *collection) reader(offset uint64, now int64) *Reader {
 	return r
 }
 
-// Info describes the collection. It checks each row that is in no graph.
+// Info describes the collection. Its cost is linear in the number of unindexed rows.
 func (r *Reader) Info() Info {
 	info := Info{
 		Name: r.name, Dim: r.dim, Metric: r.metric,
-		CreatedMS: r.of.createdMS, UpdatedMS: r.updatedMS,
+		CreatedMS: r.collection.createdMS, UpdatedMS: r.updatedMS,
 		Live: r.live, Records: r.records, Upserts: r.upserts, Offset: r.newest,
 		Deleted:   uint64(r.rows) - r.live,
 		Segments:  len(r.index.graphs),
@@ -186,11 +186,11 @@ func (r *Reader) Info() Info {
 		info.IndexBytes += g.Bytes()
 	}
 	info.Memory = r.memory() + info.IndexBytes
-	info.Builds, info.BuildSeconds = r.of.maintenance.built()
+	info.Builds, info.BuildSeconds = r.collection.maintenance.buildStats()
 	return info
 }
 
-// countWithoutGraph describes the living rows that are in no graph.
+// countWithoutGraph describes the live rows that are in no graph.
 func (r *Reader) countWithoutGraph(info *Info) {
 	count := func(rows []uint32) {
 		for _, row := range rows {
@@ -209,12 +209,12 @@ func (r *Reader) countWithoutGraph(info *Info) {
 			info.Unindexed++
 		}
 	}
-	least, verb := r.of.cfg.MinGraphRows, "built"
+	threshold, verb := r.collection.cfg.MinGraphRows, "built"
 	if g := r.index.growing(); g != nil && g.Len() > 0 {
-		least, verb = idleRows, "extended"
+		threshold, verb = idleRows, "extended"
 	}
-	if info.Unindexed > 0 && info.Unindexed < uint64(least) {
+	if info.Unindexed > 0 && info.Unindexed < uint64(threshold) {
 		info.Scanned, info.Unindexed = info.Scanned+info.Unindexed, 0
-		info.ScannedReason = fmt.Sprintf("an index is %s for %d vectors or more: scanning fewer is as fast", verb, least)
+		info.ScannedReason = fmt.Sprintf("an index is %s for %d vectors or more: scanning fewer is as fast", verb, threshold)
 	}
 }

@@ -13,13 +13,13 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestTornTail cuts vectors.bin at many places behind the snapshot, and puts
-// garbage there: a start finds what the snapshot says, and what is applied
-// after it is as it would have been.
+// TestTornTail truncates vectors.bin at many points after the snapshot, with and without
+// trailing garbage. A restart must find the state of the snapshot, and later entries must have
+// the same effect.
 func TestTornTail(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 1))
 	dir := t.TempDir()
-	b := newBed(t, Config{Dir: dir})
+	b := newHarness(t, Config{Dir: dir})
 	b.create("c", 5, record.Cosine)
 	b.put("c", points(rnd, 0, 50, 5)...)
 	b.delete("c", "p000003")
@@ -35,13 +35,13 @@ func TestTornTail(t *testing.T) {
 	}
 	cut := int(s.size())
 	for at := cut; at <= len(whole); at += 13 {
-		for _, tail := range []string{"", "garbage behind a torn tail, longer than a frame's head"} {
+		for _, tail := range []string{"", "garbage after a torn tail, longer than a frame's head"} {
 			again := t.TempDir()
 			copyDir(t, filepath.Join(dir, "c"), filepath.Join(again, "c"))
 			if err := os.WriteFile(filepath.Join(again, "c", fileName), append(whole[:at:at], tail...), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			b := newBed(t, Config{Dir: again})
+			b := newHarness(t, Config{Dir: again})
 			if !b.restore(s) {
 				t.Fatalf("cut at %d: the store's own files were not enough", at)
 			}
@@ -50,7 +50,7 @@ func TestTornTail(t *testing.T) {
 			}
 			b.put("c", rest...)
 			if b.digest() != wantRest {
-				t.Fatalf("cut at %d: other points after going on", at)
+				t.Fatalf("cut at %d: other points after further writes", at)
 			}
 			if err := b.s.Close(); err != nil {
 				t.Fatal(err)
@@ -69,12 +69,12 @@ func copyDir(t *testing.T, from, to string) {
 	}
 }
 
-// TestDamage cuts and flips what the snapshot needs, in every file: the store
-// reads the snapshot's copy then, and never serves what is damaged.
-func TestDamage(t *testing.T) {
+// TestCorruptFiles truncates and flips bits in every file. The store must fall back to the
+// snapshot's copy, and never serve corrupt data.
+func TestCorruptFiles(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(2, 1))
 	dir := t.TempDir()
-	b := newBed(t, Config{Dir: dir, MinGraphRows: 100, Workers: 1})
+	b := newHarness(t, Config{Dir: dir, MinGraphRows: 100, Workers: 1})
 	b.create("c", 5, record.Cosine)
 	b.put("c", points(rnd, 0, 300, 5)...)
 	b.build("c")
@@ -92,23 +92,23 @@ func TestDamage(t *testing.T) {
 			flipped := append([]byte(nil), whole...)
 			flipped[at] ^= 0x40
 			for _, content := range [][]byte{whole[:at], flipped} {
-				damaged(t, s, dir, f.Name(), content, want)
+				checkCorruptFile(t, s, dir, f.Name(), content, want)
 			}
 		}
 	}
 }
 
-func damaged(t *testing.T, s *snapshot, dir, name string, content []byte, want string) {
+func checkCorruptFile(t *testing.T, s *snapshot, dir, name string, content []byte, want string) {
 	t.Helper()
 	again := t.TempDir()
 	copyDir(t, filepath.Join(dir, "c"), filepath.Join(again, "c"))
 	if err := os.WriteFile(filepath.Join(again, "c", name), content, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	b := newBed(t, Config{Dir: again, MinGraphRows: 100, Workers: 1})
+	b := newHarness(t, Config{Dir: again, MinGraphRows: 100, Workers: 1})
 	local := b.restore(s)
 	if local && name == fileName {
-		t.Errorf("%s was damaged, and believed", name)
+		t.Errorf("%s was corrupt but used", name)
 	}
 	if b.digest() != want {
 		t.Errorf("%s was damaged: other points", name)
@@ -122,13 +122,12 @@ func damaged(t *testing.T, s *snapshot, dir, name string, content []byte, want s
 	}
 }
 
-// TestLeftovers has a start remove what a crash has left of a vacuum and of a
-// graph.
+// TestLeftovers checks that a restart removes the files of an interrupted vacuum and build.
 func TestLeftovers(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(8, 1))
 	dir := t.TempDir()
 	cfg := Config{Dir: dir, MinGraphRows: 100, Workers: 1}
-	b := newBed(t, cfg)
+	b := newHarness(t, cfg)
 	b.create("c", 5, record.Cosine)
 	b.put("c", points(rnd, 0, 300, 5)...)
 	b.build("c")
@@ -141,7 +140,7 @@ func TestLeftovers(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	b = newBed(t, cfg)
+	b = newHarness(t, cfg)
 	if !b.restore(s) {
 		t.Error("the store's own files were not enough")
 	}
@@ -158,15 +157,16 @@ func TestLeftovers(t *testing.T) {
 	}
 }
 
-// TestRestoreRefuses reads attached bytes that are not what was written.
-func TestRestoreRefuses(t *testing.T) {
+// TestRestoreCorruptAttachment checks that a restore from corrupt bytes fails without changing
+// the store.
+func TestRestoreCorruptAttachment(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(3, 1))
-	b := newBed(t, Config{Dir: t.TempDir()})
+	b := newHarness(t, Config{Dir: t.TempDir()})
 	b.create("c", 3, record.Dot)
 	b.put("c", points(rnd, 0, 20, 3)...)
 	s := b.snapshot()
 	whole := append([]byte(nil), s.attached.Bytes()...)
-	other := newBed(t, Config{Dir: t.TempDir()})
+	other := newHarness(t, Config{Dir: t.TempDir()})
 	other.create("kept", 2, record.Dot)
 	before := other.digest()
 	for at := range whole {
@@ -174,7 +174,7 @@ func TestRestoreRefuses(t *testing.T) {
 		flipped[at] ^= 1
 		for _, content := range [][]byte{whole[:at], flipped} {
 			if err := tryRestore(t, other.s, s.blocks, content); err == nil {
-				t.Fatalf("damage at byte %d was believed", at)
+				t.Fatalf("damage at byte %d was not detected", at)
 			}
 		}
 	}
@@ -186,14 +186,14 @@ func TestRestoreRefuses(t *testing.T) {
 	}
 }
 
-// TestTakeRefusesWhatIsNoNumber has frames with right checksums hold values
-// that no record may.
-func TestTakeRefusesWhatIsNoNumber(t *testing.T) {
+// TestNonFiniteFrame checks that a frame with a valid checksum but a non-finite value is
+// rejected.
+func TestNonFiniteFrame(t *testing.T) {
 	for _, bad := range []float32{float32(math.NaN()), float32(math.Inf(1)), float32(math.Inf(-1))} {
 		for _, metric := range []record.Metric{record.Cosine, record.Dot} {
 			d := newData(3, metric, newMemoryFile(header{}), nil)
 			f := frame{kind: framePut, id: []byte("a"), vector: record.AppendVector(nil, []float32{1, bad, 0})}
-			if err := d.take(&f, place{}); !errors.Is(err, ErrCorrupt) {
+			if err := d.applyFrame(&f, extent{}); !errors.Is(err, ErrCorrupt) {
 				t.Errorf("%v under %s: %v", bad, metric, err)
 			}
 		}

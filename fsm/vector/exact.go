@@ -30,19 +30,17 @@ func (s *search) scanExact(ctx context.Context, k int) error {
 	return err
 }
 
-// tolerance returns a bound of the difference between a float32 score and the final
-// one, both for the query at length 1. It is valid for all rows except the float64Only
-// ones.
+// tolerance returns an upper bound of the difference between a float32 score and the final
+// one, both for the normalized query. It holds for all rows except the float64Only ones.
 //
-// A product of n values, summed in any order, fused or not, has an error of at most
-// g(n) * sum |q[j]*x[j]|, where g(n) = n*u / (1 - n*u), u = 2^-24 (Higham, "Accuracy
-// and Stability of Numerical Algorithms", 2nd edition, 3.1). The sum is at most the
-// product of the lengths, of which the query's is 1. n is the stride. Each of the
-// following adds about u: rounding the query at length 1 to float32, the scale, the
-// product with it, and rounding the final score to 24 bits. The other errors, those of
-// float64 and of values below the range of float32, are far below u, because no row
-// here is shorter than minFloat32Norm. 32 u cover all of this, and 1.01 covers the
-// divisor 1 - n*u and products of errors, as n*u <= 65536 * 2^-24 < 0.004.
+// A dot product of n values, summed in any order, fused or not, has an error of at most g(n) *
+// sum |q[j]*x[j]|, where g(n) = n*u / (1 - n*u), u = 2^-24 (Higham, "Accuracy and Stability of
+// Numerical Algorithms", 2nd edition, 3.1). The sum is at most the product of the norms, of
+// which the query's is 1. n is the stride. Each of the following adds about u: rounding the
+// normalized query to float32, the scale, the product with it, and rounding the final score to
+// 24 bits. The other errors, those of float64 and of float32 underflow, are far below u,
+// because no row here has a norm below minFloat32Norm. 32 u cover all of this, and 1.01 covers
+// the divisor 1 - n*u and products of errors, as n*u <= 65536 * 2^-24 < 0.004.
 func (s *search) tolerance() float64 {
 	r := s.reader
 	bound := 1.01 * float64(r.stride+32) / (1 << 24)

@@ -52,20 +52,20 @@ func (c *collection) addDeadline(at uint64, id string) {
 	}
 }
 
-// follow moves a collection to its place in s.expiring.
-func (s *Store) follow(c *collection) {
+// scheduleExpiry updates the position of a collection in s.expiring.
+func (s *Store) scheduleExpiry(c *collection) {
 	next, _ := c.deadlines.Min()
 	if next.at == c.earliest {
 		return
 	}
-	s.forget(c)
+	s.unscheduleExpiry(c)
 	if c.earliest = next.at; c.earliest != 0 {
 		s.expiring.Set(c)
 	}
 }
 
-// forget removes a collection from s.expiring.
-func (s *Store) forget(c *collection) {
+// unscheduleExpiry removes a collection from s.expiring.
+func (s *Store) unscheduleExpiry(c *collection) {
 	if c.earliest != 0 {
 		s.expiring.Delete(c)
 		c.earliest = 0

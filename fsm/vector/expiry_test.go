@@ -12,7 +12,7 @@ import (
 )
 
 // living returns the points that have not expired.
-func (w twin) living(now int64) twin {
+func (w oracle) living(now int64) oracle {
 	living := maps.Clone(w)
 	maps.DeleteFunc(living, func(_ string, p Point) bool { return p.ExpiresAt != 0 && p.ExpiresAt <= uint64(now) })
 	return living
@@ -20,9 +20,9 @@ func (w twin) living(now int64) twin {
 
 // expire deletes some of the expired points: those with the earliest deadlines.
 func (m *model) expire() {
-	living, limit := m.twin.living(m.now), m.rnd.IntN(60)
+	living, limit := m.oracle.living(m.now), m.rnd.IntN(60)
 	var due []Point
-	for id, p := range m.twin {
+	for id, p := range m.oracle {
 		if _, lives := living[id]; !lives {
 			due = append(due, p)
 		}
@@ -31,12 +31,12 @@ func (m *model) expire() {
 	var want []string
 	for _, p := range due[:min(limit, len(due))] {
 		want = append(want, p.ID+" ttl")
-		delete(m.twin, p.ID)
+		delete(m.oracle, p.ID)
 	}
 	m.wantDeleted(want, func(s *Store, c *record.Change) uint64 { return s.Expire(c, uint64(limit)) })
-	for _, b := range m.beds() {
+	for _, b := range m.harnesses() {
 		next := uint64(0)
-		for _, p := range m.twin {
+		for _, p := range m.oracle {
 			if p.ExpiresAt != 0 && (next == 0 || p.ExpiresAt < next) {
 				next = p.ExpiresAt
 			}
@@ -50,10 +50,10 @@ func (m *model) expire() {
 func (m *model) deleteMatching() {
 	n := m.rnd.IntN(10)
 	var want []string
-	for id, p := range m.twin.living(m.now) {
+	for id, p := range m.oracle.living(m.now) {
 		if p.Meta == fmt.Sprintf(`{"n":%d}`, n) {
 			want = append(want, id+" explicit")
-			delete(m.twin, id)
+			delete(m.oracle, id)
 		}
 	}
 	slices.Sort(want)
@@ -69,7 +69,7 @@ func (m *model) deleteMatching() {
 // wantDeleted compares the events of a delete.
 func (m *model) wantDeleted(want []string, remove func(*Store, *record.Change) uint64) {
 	m.t.Helper()
-	for _, b := range m.beds() {
+	for _, b := range m.harnesses() {
 		var got []string
 		for _, e := range b.entry(func(c *record.Change) {
 			if n := remove(b.s, c); n != uint64(len(want)) {
@@ -84,14 +84,14 @@ func (m *model) wantDeleted(want []string, remove func(*Store, *record.Change) u
 	}
 }
 
-// TestExpired: for every record, an expired point is not there. A write in its place
+// TestExpired checks that records treat an expired point as absent, and that a write to its id
 // first deletes it, with an event.
 func TestExpired(t *testing.T) {
-	b := newBed(t, Config{})
+	b := newHarness(t, Config{})
 	b.create("c", 1, record.Dot)
 	put := record.VectorPut{Collection: []byte("c"), ID: []byte("a"), Vector: record.AppendVector(nil, []float32{1}), TTL: record.Some(5), Add: true}
 	b.entry(func(c *record.Change) { b.s.Put(c, &put) })
-	b.entry(func(c *record.Change) { // it stays with its deadline
+	b.entry(func(c *record.Change) { // an update keeps the deadline
 		if res := b.update(c, &record.VectorUpdate{Collection: put.Collection, ID: put.ID, SetMeta: true}); res.Fault != nil || c.Events[0].ExpiresAt != 1005 {
 			t.Errorf("%+v, %+v", res, c.Events)
 		}
@@ -119,11 +119,11 @@ func TestExpired(t *testing.T) {
 	}
 }
 
-// TestDeleteManyPoints: one record deletes the first points, and says that there are
-// more; one that must delete all is refused.
+// TestDeleteManyPoints checks that a record deletes only the first matches and reports that
+// there are more, or is refused if it must delete all.
 func TestDeleteManyPoints(t *testing.T) {
 	const points = 2*record.MaxDocDelete + 7
-	b := newBed(t, Config{MinGraphRows: 1 << 30})
+	b := newHarness(t, Config{MinGraphRows: 1 << 30})
 	b.create("c", 1, record.Dot)
 	one := record.AppendVector(nil, []float32{1})
 	b.entry(func(c *record.Change) {
@@ -153,10 +153,9 @@ func TestDeleteManyPoints(t *testing.T) {
 	})
 }
 
-// BenchmarkDeleteMatching looks at 100,000 points with 200 bytes of metadata and deletes
-// none.
+// BenchmarkDeleteMatching scans 100,000 points with 200 bytes of metadata and deletes none.
 func BenchmarkDeleteMatching(b *testing.B) {
-	w := newBed(b, Config{MinGraphRows: 1 << 30})
+	w := newHarness(b, Config{MinGraphRows: 1 << 30})
 	w.create("c", 1, record.Dot)
 	one := record.AppendVector(nil, []float32{1})
 	w.entry(func(c *record.Change) {

@@ -48,7 +48,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// ErrCorrupt is wrapped by all errors about damaged data.
+// ErrCorrupt is wrapped by all errors about corrupt data.
 var ErrCorrupt = errors.New("vector: corrupt")
 
 func corrupt(format string, args ...any) error {
@@ -77,7 +77,7 @@ func (h *header) append(dst []byte) []byte {
 func readHeader(r io.Reader) (header, error) {
 	var b [headerBytes]byte
 	if _, err := io.ReadFull(r, b[:]); err != nil {
-		return header{}, cutShort(err)
+		return header{}, truncatedError(err)
 	}
 	if binary.LittleEndian.Uint32(b[:]) != fileMagic {
 		return header{}, corrupt("not a file of vectors")
@@ -98,8 +98,8 @@ func readHeader(r io.Reader) (header, error) {
 	}, nil
 }
 
-// cutShort converts an unexpected end of a file to ErrCorrupt.
-func cutShort(err error) error {
+// truncatedError converts an unexpected end of a file to ErrCorrupt.
+func truncatedError(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return corrupt("it ends too early")
 	}
@@ -193,8 +193,8 @@ func nextChain(chain uint64, sum uint32) uint64 {
 	return bits.RotateLeft64((chain^uint64(sum))*odd, 29) + uint64(sum)
 }
 
-// file is a vectors.bin. The writer appends to it, or the maintenance while it excludes
-// the writer. Written bytes never change.
+// file is a vectors.bin. The writer appends to it, or the maintainer while it excludes the
+// writer. Written bytes never change.
 type file struct {
 	header  header
 	size    int64 // including buf
@@ -202,11 +202,11 @@ type file struct {
 	records uint64
 	buf     []byte
 
-	folder *folder                  // nil = in memory
-	name   string                   // guarded by the lock of folder
-	kept   atomic.Int64             // bytes of vectors that stay in memory, from the first on
-	rows   atomic.Pointer[rowsFile] // for the others; nil = there are none yet
-	cold   atomic.Bool              // reading a row has lately taken as long as a disk needs
+	directory     *directory               // nil = in memory
+	name          string                   // guarded by the lock of directory
+	residentBytes atomic.Int64             // bytes of vectors that stay in memory, from the first row on
+	rows          atomic.Pointer[rowsFile] // for reading the other vectors; nil until there are any
+	cold          atomic.Bool              // recent reads were slow enough to have missed the page cache
 
 	files   *openFiles // its lock guards the following fields
 	open    *os.File   // nil = closed
@@ -214,22 +214,22 @@ type file struct {
 	element *list.Element
 }
 
-// newMemoryFile returns a file in memory that only counts.
+// newMemoryFile returns a file that only counts its size and records.
 func newMemoryFile(h header) *file { return &file{header: h, size: headerBytes} }
 
-// maxBufferKept is the maximum size of a buffer that is kept for the next entry, of any
-// collection.
+// maxBufferKept is the maximum size of a write buffer that is retained for the next entry. All
+// collections share it.
 const maxBufferKept = 1 << 20
 
 // onDisk reports whether vectors can be read from the file.
-func (f *file) onDisk() bool { return f != nil && f.folder != nil }
+func (f *file) onDisk() bool { return f != nil && f.directory != nil }
 
-// append adds a frame to the buffer and returns its place.
-func (f *file) append(fr *frame) place {
+// append adds a frame to the buffer and returns its extent.
+func (f *file) append(fr *frame) extent {
 	f.records++
-	if f.folder == nil {
+	if f.directory == nil {
 		f.size += fr.size()
-		return place{}
+		return extent{}
 	}
 	if f.buf == nil {
 		f.buf = f.files.swapBuffer(nil)
@@ -240,7 +240,7 @@ func (f *file) append(fr *frame) place {
 	f.size += int64(len(f.buf) - before)
 	f.chain = nextChain(f.chain, sum)
 	size := len(f.buf) - before
-	return place{start: f.size - int64(size), size: uint32(size)}
+	return extent{start: f.size - int64(size), size: uint32(size)}
 }
 
 // flush writes the buffer to the file.
@@ -263,15 +263,15 @@ func (f *file) flush() error {
 
 // close is called after the last write.
 func (f *file) close() error {
-	if f.folder == nil {
+	if f.directory == nil {
 		return nil
 	}
 	return f.files.close(f)
 }
 
-// createFile creates a file in a folder, or replaces the existing one. The first flush
+// createFile creates a file in a directory, or replaces the existing one. The first flush
 // writes the header.
-func (s *Store) createFile(d *folder, name string, h header) (*file, error) {
+func (s *Store) createFile(d *directory, name string, h header) (*file, error) {
 	path := filepath.Join(d.path, name)
 	// Do not truncate it, because a snapshot may have a link to it.
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -286,19 +286,19 @@ func (s *Store) createFile(d *folder, name string, h header) (*file, error) {
 	return f, created.Close()
 }
 
-// openFile returns a file of size bytes in a folder.
-func (s *Store) openFile(d *folder, name string, h header, size int64) *file {
-	f := &file{header: h, size: size, folder: d, name: name, files: &s.files}
-	f.kept.Store(s.resident.Load())
+// openFile returns a file of size bytes in a directory.
+func (s *Store) openFile(d *directory, name string, h header, size int64) *file {
+	f := &file{header: h, size: size, directory: d, name: name, files: &s.files}
+	f.residentBytes.Store(s.resident.Load())
 	return f
 }
 
-// frames reads size bytes of frames from r, behind the header, and calls fn with each
-// payload, which is valid until the next call, and its place. It returns the chain and the
-// number of frames, or ErrCorrupt if r does not end with a complete frame.
-func frames(r io.Reader, size int64, fn func(payload []byte, from place) error) (chain, count uint64, err error) {
+// readFrames reads size bytes of frames from r, which is positioned after the header. It calls
+// fn with the extent and the payload of each, which is valid until the next call. It returns
+// the chain and the number of frames, or ErrCorrupt if r does not end with a complete frame.
+func readFrames(r io.Reader, size int64, fn func(payload []byte, from extent) error) (chain, count uint64, err error) {
 	b := frameBuffer{r: r, left: size}
-	from := place{start: headerBytes}
+	from := extent{start: headerBytes}
 	for b.more() {
 		head, err := b.take(frameHead)
 		if err != nil {
@@ -326,7 +326,8 @@ func frames(r io.Reader, size int64, fn func(payload []byte, from place) error) 
 	return chain, count, nil
 }
 
-// frameBuffer reads ahead in large steps. It grows with the data that arrives.
+// frameBuffer reads ahead in large steps. It grows only as data arrives, so a corrupt length
+// cannot cause a large allocation.
 type frameBuffer struct {
 	r    io.Reader
 	left int64 // not read from r yet
@@ -354,7 +355,7 @@ func (b *frameBuffer) take(n int) ([]byte, error) {
 		read, err := io.ReadFull(b.r, b.buf[rest:])
 		b.left -= int64(read)
 		if err != nil {
-			return nil, cutShort(err)
+			return nil, truncatedError(err)
 		}
 	}
 	taken := b.buf[b.at : b.at+n : b.at+n]

@@ -42,7 +42,7 @@ const (
 	blockBytes = 256 << 10
 )
 
-// Frozen is all collections at one offset. It does not change.
+// Frozen is an immutable view of all collections at one offset.
 type Frozen struct {
 	s           *Store
 	collections []*frozenCollection // by name
@@ -51,14 +51,14 @@ type Frozen struct {
 type frozenCollection struct {
 	*Reader
 
-	file    *file // in a pinned folder; nil = in memory
+	file    *file // in a pinned directory; nil = in memory
 	chain   uint64
 	covered uint32 // by the graphs
 	graphs  []graphFile
 }
 
-// Freeze returns the collections at offset, which is that of the store, without I/O.
-// All staged changes must have been committed. With files, the result can be encoded
+// Freeze returns a view of the collections at offset, which must be that of the store, without
+// I/O. All staged changes must have been committed. If files is set, the view can be encoded
 // and attached, and must be released; otherwise it can only compute a digest.
 func (s *Store) Freeze(offset uint64, files bool) *Frozen {
 	s.mu.Lock()
@@ -68,8 +68,8 @@ func (s *Store) Freeze(offset uint64, files bool) *Frozen {
 		c := s.collections[name]
 		d := c.data.Load()
 		f := &frozenCollection{Reader: c.reader(offset, 0), chain: d.file.chain}
-		if files && c.folder != nil {
-			c.folder.pin()
+		if files && c.directory != nil {
+			c.directory.pin()
 			f.file = d.file
 		}
 		z.collections = append(z.collections, f)
@@ -82,10 +82,10 @@ func (z *Frozen) Release() error {
 	var errs []error
 	for _, c := range z.collections {
 		if c.file != nil {
-			errs = append(errs, c.file.folder.unpin())
+			errs = append(errs, c.file.directory.unpin())
 		}
 	}
-	z.s.maintainer.wake() // there may be folders to remove
+	z.s.maintainer.wake() // there may be directories to remove
 	return errors.Join(errs...)
 }
 
@@ -109,15 +109,15 @@ func (r *Reader) appendMeta(dst []byte) []byte {
 	dst = record.AppendBytes(dst, r.name)
 	dst = record.AppendUint(dst, uint64(r.dim))
 	dst = append(dst, byte(r.metric))
-	dst = record.AppendUint(dst, r.of.incarnation)
-	dst = record.AppendUint(dst, uint64(r.of.createdMS))
+	dst = record.AppendUint(dst, r.collection.incarnation)
+	dst = record.AppendUint(dst, uint64(r.collection.createdMS))
 	dst = record.AppendUint(dst, r.live)
 	dst = record.AppendUint(dst, r.upserts)
 	dst = record.AppendUint(dst, r.newest)
 	return record.AppendUint(dst, uint64(r.updatedMS))
 }
 
-// sum adds up the hashes of all points.
+// sum returns the sum of the hashes of all points, which does not depend on their order.
 func (r *Reader) sum(ctx context.Context) (sum uint64, err error) {
 	var buf []byte
 	vector := r.Rows()
@@ -144,8 +144,8 @@ func (r *Reader) sum(ctx context.Context) (sum uint64, err error) {
 	return sum, nil
 }
 
-// Encode passes the collections to emit in blocks. emit must not keep them. If the
-// store has files, Attach must follow.
+// Encode passes the collections to emit in blocks, which emit must not retain. If the store
+// has files, Attach must follow.
 func (z *Frozen) Encode(emit func(block []byte) error) error {
 	for _, c := range z.collections {
 		block := c.appendMeta([]byte{BlockCollection})
@@ -168,17 +168,17 @@ func (z *Frozen) Encode(emit func(block []byte) error) error {
 	return emit(record.AppendUint([]byte{BlockEnd}, uint64(len(z.collections))))
 }
 
-// findGraphs finds the graphs in the manifest: all of them, or none. They are for the
-// node that restores the snapshot, which would otherwise build its own.
+// findGraphs selects the graphs of the manifest, all or none. They save the node that restores
+// the snapshot from building its own.
 func (c *frozenCollection) findGraphs() {
-	m, err := c.file.folder.manifest(c.file.header)
+	m, err := c.file.directory.manifest(c.file.header)
 	if err != nil || m.Covered > c.rows {
 		return // they belong to newer data
 	}
 	for i := range m.Graphs {
 		g := &m.Graphs[i]
 		g.Name = filepath.Base(g.Name)
-		if g.Bytes, err = c.file.folder.size(g.Name); err != nil {
+		if g.Bytes, err = c.file.directory.size(g.Name); err != nil {
 			return
 		}
 	}
@@ -198,19 +198,19 @@ func (c *frozenCollection) appendSource(dst []byte) []byte {
 	return dst
 }
 
-// encodeFrames passes all living points to emit.
+// encodeFrames passes all live points to emit.
 func (r *Reader) encodeFrames(emit func(block []byte) error) error {
 	block := []byte{BlockFrames}
-	var one []byte
+	var encoded []byte
 	for row := range r.rows {
 		if !r.alive(row) {
 			continue
 		}
 		p := r.point(row)
 		f := frame{kind: framePut, offset: r.offset, id: []byte(p.id), meta: []byte(p.meta), expiresAt: r.expiresAt(row)}
-		f.vector = record.AppendVector(nil, unsafe.Slice(r.inMemory(row), r.dim)) // as all are in a store without files
-		one, _ = f.append(one[:0])
-		block = record.AppendBytes(block, one[frameHead:])
+		f.vector = record.AppendVector(nil, unsafe.Slice(r.inMemory(row), r.dim)) // a store without files has all rows in memory
+		encoded, _ = f.append(encoded[:0])
+		block = record.AppendBytes(block, encoded[frameHead:])
 		if len(block) < blockBytes {
 			continue
 		}
@@ -236,7 +236,7 @@ func (z *Frozen) Attach(attach func(f *os.File, size int64) error) error {
 			return err
 		}
 		for _, g := range c.graphs {
-			open := func() (*os.File, error) { return c.file.folder.open(g.Name) }
+			open := func() (*os.File, error) { return c.file.directory.open(g.Name) }
 			if err := attachFile(open, g.Bytes, attach); err != nil {
 				return err
 			}

@@ -10,8 +10,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// FuzzFrames reads a vectors.bin that may be anything. What is read must be
-// what is written for it again.
+// FuzzFrames checks that any vectors.bin that can be read encodes to the same bytes.
 func FuzzFrames(f *testing.F) {
 	h := header{dim: 3, metric: record.Dot, incarnation: 7, id: 8}
 	whole := h.append(nil)
@@ -24,7 +23,7 @@ func FuzzFrames(f *testing.F) {
 	f.Add(whole)
 	f.Add(whole[:len(whole)-1])
 	f.Fuzz(func(t *testing.T, b []byte) {
-		b = resealed(b)
+		b = fixChecksums(b)
 		r := bytes.NewReader(b)
 		h, err := readHeader(r)
 		if err != nil {
@@ -32,13 +31,13 @@ func FuzzFrames(f *testing.F) {
 		}
 		again := h.append(nil)
 		d := newData(min(h.dim, 8), h.metric, newMemoryFile(h), nil)
-		_, _, err = frames(r, int64(len(b)-headerBytes), func(payload []byte, from place) error {
+		_, _, err = readFrames(r, int64(len(b)-headerBytes), func(payload []byte, from extent) error {
 			fr, err := decodeFrame(payload, d.dim)
 			if err != nil {
 				return err
 			}
 			again, _ = fr.append(again)
-			return d.take(&fr, from)
+			return d.applyFrame(&fr, from)
 		})
 		if err == nil && !bytes.Equal(again, b) {
 			t.Errorf("read %x, written again %x", b, again)
@@ -46,9 +45,9 @@ func FuzzFrames(f *testing.F) {
 	})
 }
 
-// resealed gives the header and every frame of b its right checksum, so that
-// what is behind them is looked at.
-func resealed(b []byte) []byte {
+// fixChecksums corrects the checksums of the header and all frames, so that their content is
+// parsed.
+func fixChecksums(b []byte) []byte {
 	if len(b) < headerBytes {
 		return b
 	}
@@ -66,13 +65,12 @@ func resealed(b []byte) []byte {
 	return b
 }
 
-// FuzzRestore adds a block that may be anything to a restore, and reads what
-// it says from attached bytes that may be anything too.
+// FuzzRestore restores arbitrary blocks and attached bytes.
 func FuzzRestore(f *testing.F) {
-	b := newBed(f, Config{})
+	b := newHarness(f, Config{})
 	b.create("c", 3, record.Cosine)
 	b.put("c", points(rand.New(rand.NewPCG(1, 1)), 0, 3, 3)...)
-	disk := newBed(f, Config{Dir: f.TempDir()})
+	disk := newHarness(f, Config{Dir: f.TempDir()})
 	disk.create("c", 3, record.Cosine)
 	disk.put("c", points(rand.New(rand.NewPCG(1, 1)), 0, 3, 3)...)
 	for _, s := range []*snapshot{b.snapshot(), disk.snapshot()} {
@@ -89,9 +87,9 @@ func FuzzRestore(f *testing.F) {
 		if !x.Done() || !x.Local() && x.Read(bytes.NewReader(attached)) != nil {
 			return
 		}
-		for _, one := range x.collections {
-			if one.data != nil && uint64(len(one.data.ids)) != one.c.stats.live {
-				t.Errorf("%d points where %d are said to be", len(one.data.ids), one.c.stats.live)
+		for _, rc := range x.collections {
+			if rc.data != nil && uint64(len(rc.data.ids)) != rc.c.stats.live {
+				t.Errorf("%d points where %d are declared", len(rc.data.ids), rc.c.stats.live)
 			}
 		}
 	})

@@ -10,14 +10,14 @@ import (
 // result is the same as if all rows were checked in order and those of full groups
 // omitted, but it only checks as many as necessary.
 func (s *search) grouped(ctx context.Context, k int) ([]scored, error) {
-	for most := 4 * k; ; most *= 4 {
-		most = min(most, s.count)
-		found, err := s.best(ctx, most)
+	for depth := 4 * k; ; depth *= 4 {
+		depth = min(depth, s.count)
+		found, err := s.best(ctx, depth)
 		if err != nil {
 			return nil, err
 		}
 		picked := s.pick(found, k)
-		if len(picked) == k || len(found) < most || most == s.count {
+		if len(picked) == k || len(found) < depth || depth == s.count {
 			return picked, nil
 		}
 	}

@@ -21,7 +21,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/hnsw"
 )
 
-// What BenchmarkLarge measures, after -args.
+// Parameters of BenchmarkLarge, after -args.
 var (
 	largeRows     = flag.Int("rows", 20_000, "vectors of BenchmarkLarge")
 	largeDim      = flag.Int("dim", 1536, "their dimension")
@@ -34,10 +34,10 @@ func BenchmarkLarge(b *testing.B) {
 	cfg := Config{Dir: b.TempDir(), Resident: *largeResident}
 	debug.SetGCPercent(50) // as a node does
 	made := newTopics(*largeDim)
-	bed := newBed(b, cfg)
-	bed.create("c", *largeDim, record.Cosine)
-	job := &bed.s.collections["c"].maintenance.job
-	job.Lock() // so that the maintenance builds no graph
+	h := newHarness(b, cfg)
+	h.create("c", *largeDim, record.Cosine)
+	job := &h.s.collections["c"].maintenance.job
+	job.Lock() // so that the maintainer builds no graph
 	rng := rand.New(rand.NewPCG(1, 1))
 	start := time.Now()
 	for from := 0; from < *largeRows; from += 256 {
@@ -47,20 +47,20 @@ func BenchmarkLarge(b *testing.B) {
 				ID: fmt.Appendf(nil, "point-%08d", row), Vector: record.AppendVector(nil, made.draw(rng)),
 			})
 		}
-		bed.entry(func(c *record.Change) { bed.s.PutBatch(c, &batch) })
+		h.entry(func(c *record.Change) { h.s.PutBatch(c, &batch) })
 		if last := from+256 >= *largeRows; last || from%(1<<16) == 0 {
-			bed.buildAtOnce("c", last)
-			b.Logf("%d vectors after %.0f s, %d MiB of anonymous memory", bed.info("c").Live, time.Since(start).Seconds(), anonymous(b)>>20)
+			h.buildAtOnce("c", last)
+			b.Logf("%d vectors after %.0f s, %d MiB of anonymous memory", h.info("c").Live, time.Since(start).Seconds(), anonymous(b)>>20)
 		}
 	}
 	job.Unlock()
-	bed.eventually("only the codes of graphs are left", func() bool {
-		return !slices.ContainsFunc(bed.reader("c").chunks, func(c *chunk) bool { return c.codes.Load() != nil })
+	h.eventually("only the codes of graphs are left", func() bool {
+		return !slices.ContainsFunc(h.reader("c").chunks, func(c *chunk) bool { return c.codes.Load() != nil })
 	})
 	debug.FreeOSMemory()
-	b.Logf("at rest %d MiB, of which the collection counts %d", anonymous(b)>>20, bed.info("c").Memory>>20)
+	b.Logf("at rest %d MiB, of which the collection counts %d", anonymous(b)>>20, h.info("c").Memory>>20)
 
-	set := &benchSet{reader: bed.reader("c"), judged: 25}
+	set := &benchSet{reader: h.reader("c"), recallQueries: 25}
 	for range 500 {
 		set.queries = append(set.queries, made.draw(rng))
 	}
@@ -94,14 +94,14 @@ func BenchmarkLarge(b *testing.B) {
 			}
 		}
 	})
-	set.judged = 1
-	bed.s.maintainer.close() // it would drop them again
-	bed.readIntoMemory(set.reader)
+	set.recallQueries = 1
+	h.s.maintainer.close() // it would evict them again
+	h.readIntoMemory(set.reader)
 	b.Run("search in memory", func(b *testing.B) { set.measure(b, func(int) Query { return Query{K: 10} }) })
 }
 
 // readIntoMemory reads the vectors that are only in the file into memory again.
-func (b *bed) readIntoMemory(r *Reader) {
+func (b *harness) readIntoMemory(r *Reader) {
 	b.t.Helper()
 	vector := r.Rows()
 	for _, c := range r.chunks {
@@ -120,10 +120,9 @@ func (b *bed) readIntoMemory(r *Reader) {
 	}
 }
 
-// buildAtOnce builds the graphs that are due without the pauses that the maintenance makes
-// for other work; if there are no more writes, also that of the last rows. It is called with
-// maintenance.job held.
-func (b *bed) buildAtOnce(name string, last bool) {
+// buildAtOnce builds the graphs that are due without throttling. If last is set, it also
+// indexes the remaining rows. It is called with maintenance.job held.
+func (b *harness) buildAtOnce(name string, last bool) {
 	b.t.Helper()
 	c, k := b.s.collections[name], b.s.maintainer
 	for {

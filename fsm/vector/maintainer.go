@@ -11,9 +11,9 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// maintainer maintains the collections in the background: it encodes full chunks,
-// builds graphs, vacuums, and removes dropped collections. One goroutine does the quick
-// work, another one builds graphs.
+// maintainer does the background work on collections: it encodes full chunks, builds graphs,
+// vacuums, and removes dropped collections. One goroutine builds graphs, another does the
+// remaining, quick work.
 type maintainer struct {
 	s      *Store
 	ctx    context.Context
@@ -24,7 +24,7 @@ type maintainer struct {
 	buildGraphs chan struct{} // capacity 1: there may be a graph to build
 
 	mu    sync.Mutex
-	trash []*folder // to remove
+	trash []*directory // to remove
 }
 
 const (
@@ -55,17 +55,17 @@ func (k *maintainer) close() {
 
 // wake makes both goroutines check for work. It never blocks.
 func (k *maintainer) wake() {
-	for _, poke := range []chan struct{}{k.maintain, k.buildGraphs} {
+	for _, signal := range []chan struct{}{k.maintain, k.buildGraphs} {
 		select {
-		case poke <- struct{}{}:
+		case signal <- struct{}{}:
 		default:
 		}
 	}
 }
 
-// loop runs a round after each notification, at most one per period. If round returns
-// true, it runs again without a notification.
-func (k *maintainer) loop(poke <-chan struct{}, period time.Duration, round func() (again bool)) {
+// loop runs round after each signal, at most once per period. If round returns true, it runs
+// again without a signal.
+func (k *maintainer) loop(signal <-chan struct{}, period time.Duration, round func() (again bool)) {
 	pause := time.NewTicker(period)
 	defer pause.Stop()
 	for again := false; ; {
@@ -73,7 +73,7 @@ func (k *maintainer) loop(poke <-chan struct{}, period time.Duration, round func
 			select {
 			case <-k.ctx.Done():
 				return
-			case <-poke:
+			case <-signal:
 			}
 		}
 		again = round()
@@ -109,14 +109,14 @@ func (k *maintainer) drop(c *collection) {
 	if err := c.data.Load().file.close(); err != nil {
 		k.s.log.Warn("cannot close a dropped collection", "collection", c.name, "error", err)
 	}
-	if c.folder != nil {
-		k.removeFolder(c.folder)
+	if c.directory != nil {
+		k.removeDirectory(c.directory)
 	}
 	k.wake()
 }
 
-// removeFolder schedules the removal of a folder, once no snapshot needs it.
-func (k *maintainer) removeFolder(d *folder) {
+// removeDirectory schedules the removal of a directory, once no snapshot needs it.
+func (k *maintainer) removeDirectory(d *directory) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.trash = append(k.trash, d)
@@ -150,12 +150,12 @@ func (k *maintainer) emptyTrash() {
 	k.mu.Unlock()
 	for _, d := range trash {
 		if d.pinned() {
-			k.removeFolder(d)
+			k.removeDirectory(d)
 			continue
 		}
 		if err := durable.RemoveAll(d.path); err != nil {
 			k.s.log.Info("cannot remove the folder of a dropped collection yet", "path", d.path, "error", err)
-			k.removeFolder(d)
+			k.removeDirectory(d)
 		}
 	}
 }
@@ -167,8 +167,8 @@ const (
 	maxTrain = 8192
 )
 
-// encode creates the codes of full chunks that are in no graph, and removes those of
-// chunks that are. Only then may their vectors leave memory.
+// encode creates the codes of full chunks that are in no graph, and frees those of chunks that
+// are. The vectors of a chunk can be evicted only after that.
 func (k *maintainer) encode(c *collection) {
 	d, r := k.current(c)
 	if r.index.covered == 0 && r.rows < minTrain {
@@ -193,7 +193,7 @@ func (k *maintainer) encode(c *collection) {
 			}
 		}
 		if err == nil {
-			err = k.settle(c, d, r, chunk)
+			err = k.adjustResidency(c, d, r, chunk)
 		}
 		if err != nil && !errors.Is(err, errDropped) {
 			k.s.log.Error("cannot encode vectors", "collection", c.name, "error", err)
@@ -228,7 +228,7 @@ func (d *data) train(r *Reader) (*sq8.Quantizer, error) {
 	return d.index.Load().quantizer, nil
 }
 
-// change replaces the index.
+// change replaces the index with the result of to, which may be called more than once.
 func (d *data) change(to func(old index) index) {
 	for {
 		old := d.index.Load()

@@ -15,7 +15,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// tryRestore restores a snapshot as far as it goes, and gives it up.
+// tryRestore reads a snapshot and discards the restore.
 func tryRestore(t *testing.T, s *Store, blocks [][]byte, attached []byte) error {
 	t.Helper()
 	x := s.NewRestore()
@@ -35,13 +35,13 @@ func tryRestore(t *testing.T, s *Store, blocks [][]byte, attached []byte) error 
 	return x.Read(bytes.NewReader(attached))
 }
 
-// TestGraphsAreKept builds a graph, and has a restart, an install and a log
-// that is applied from its start find it instead of building it again.
-func TestGraphsAreKept(t *testing.T) {
+// TestGraphsAreReused checks that a restart, an installed snapshot and a replay of the whole
+// log reuse a saved graph.
+func TestGraphsAreReused(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(4, 1))
 	dir := t.TempDir()
 	cfg := Config{Dir: dir, MinGraphRows: 500, Workers: 2}
-	b := newBed(t, cfg)
+	b := newHarness(t, cfg)
 	b.create("c", 8, record.Cosine)
 	batch := points(rnd, 0, 2000, 8)
 	b.put("c", batch...)
@@ -52,13 +52,13 @@ func TestGraphsAreKept(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	restarted := newBed(t, cfg)
+	restarted := newHarness(t, cfg)
 	if !restarted.restore(s) {
 		t.Error("a restart read the snapshot")
 	}
-	installed := newBed(t, Config{Dir: t.TempDir(), MinGraphRows: 500})
+	installed := newHarness(t, Config{Dir: t.TempDir(), MinGraphRows: 500})
 	installed.restore(s)
-	for what, b := range map[string]*bed{"restart": restarted, "install": installed} {
+	for what, b := range map[string]*harness{"restart": restarted, "install": installed} {
 		if info := b.info("c"); info.Unindexed != 0 || info.Builds != 0 || info.Segments != 1 {
 			t.Errorf("%s: %+v", what, info)
 		}
@@ -66,7 +66,7 @@ func TestGraphsAreKept(t *testing.T) {
 	if err := restarted.s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	replayed := newBed(t, cfg)
+	replayed := newHarness(t, cfg)
 	replayed.create("c", 8, record.Cosine)
 	replayed.put("c", batch[:1000]...)
 	if info := replayed.info("c"); info.Unindexed != 1000 {
@@ -79,19 +79,19 @@ func TestGraphsAreKept(t *testing.T) {
 }
 
 // snapshotGraphs returns the graphs that the manifest names.
-func (b *bed) snapshotGraphs(name string) []graphFile {
+func (b *harness) snapshotGraphs(name string) []graphFile {
 	b.s.mu.Lock()
 	defer b.s.mu.Unlock()
 	c := b.s.collections[name]
-	m, err := c.folder.manifest(c.data.Load().file.header)
+	m, err := c.directory.manifest(c.data.Load().file.header)
 	if err != nil {
 		return nil
 	}
 	return m.Graphs
 }
 
-// TestManifestIsChecked: a manifest that says that more rows are in a graph than
-// there are would hide points from every search.
+// TestManifestIsChecked checks the manifest's checksum. A count of covered rows that is too
+// high would hide points from every search.
 func TestManifestIsChecked(t *testing.T) {
 	dir := t.TempDir()
 	h := header{incarnation: 1, id: 2}
@@ -105,27 +105,27 @@ func TestManifestIsChecked(t *testing.T) {
 		t.Fatal(err)
 	}
 	write(text.Bytes())
-	if m, err := (&folder{path: dir}).manifest(h); err != nil || m.Covered != 4096 {
+	if m, err := (&directory{path: dir}).manifest(h); err != nil || m.Covered != 4096 {
 		t.Fatalf("%+v, %v", m, err)
 	}
 	write(bytes.Replace(text.Bytes(), []byte("4096"), []byte("5096"), 1))
-	if m, err := (&folder{path: dir}).manifest(h); !errors.Is(err, ErrCorrupt) {
+	if m, err := (&directory{path: dir}).manifest(h); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("%+v, %v", m, err)
 	}
 }
 
-// TestVacuumBesideWrites vacuums again and again while points are written and
-// deleted, and searched, and compares with a store that was never vacuumed.
-func TestVacuumBesideWrites(t *testing.T) {
+// TestVacuumDuringWrites vacuums repeatedly while points are written and deleted, and compares
+// with a store that was never vacuumed.
+func TestVacuumDuringWrites(t *testing.T) {
 	for _, dir := range []string{"", t.TempDir()} {
-		t.Run(fmt.Sprintf("disk=%v", dir != ""), func(t *testing.T) { vacuumBesideWrites(t, dir) })
+		t.Run(fmt.Sprintf("disk=%v", dir != ""), func(t *testing.T) { testVacuumDuringWrites(t, dir) })
 	}
 }
 
-func vacuumBesideWrites(t *testing.T, dir string) {
+func testVacuumDuringWrites(t *testing.T, dir string) {
 	rnd := rand.New(rand.NewPCG(5, 1))
-	b, twin := newBed(t, Config{Dir: dir, MinGraphRows: 300, Workers: 1}), newBed(t, Config{})
-	for _, b := range []*bed{b, twin} {
+	b, oracle := newHarness(t, Config{Dir: dir, MinGraphRows: 300, Workers: 1}), newHarness(t, Config{})
+	for _, b := range []*harness{b, oracle} {
 		b.create("c", 4, record.Cosine)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -139,17 +139,17 @@ func vacuumBesideWrites(t *testing.T, dir string) {
 			vacuums++
 		}
 	})
-	for round := 0; round < 200 || vacuumsLess(b, 5); round++ {
+	for round := 0; round < 200 || fewerVacuums(b, 5); round++ {
 		batch := points(rnd, rnd.IntN(3000), 40, 4)
 		gone := batch[0].ID
-		for _, b := range []*bed{b, twin} {
+		for _, b := range []*harness{b, oracle} {
 			b.put("c", batch...)
 			b.delete("c", gone)
 		}
 	}
 	cancel()
 	wg.Wait()
-	if b.digest() != twin.digest() {
+	if b.digest() != oracle.digest() {
 		t.Error("the vacuum lost or made points")
 	}
 	b.eventually("no vacuum to be due", func() bool { return b.info("c").Deleted < autoVacuum }) // it would replace the file
@@ -160,24 +160,24 @@ func vacuumBesideWrites(t *testing.T, dir string) {
 	if err := b.s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	again := newBed(t, Config{Dir: dir})
+	again := newHarness(t, Config{Dir: dir})
 	if !again.restore(s) || again.digest() != want {
 		t.Error("the vacuumed file is not what it should be")
 	}
 }
 
-// vacuumsLess reports whether fewer than n vacuums are done.
-func vacuumsLess(b *bed, n uint64) bool {
+// fewerVacuums reports whether fewer than n vacuums are done.
+func fewerVacuums(b *harness, n uint64) bool {
 	u := &b.s.collections["c"].maintenance
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return u.done < n
 }
 
-// TestVacuumByItself has dead rows outnumber the living.
-func TestVacuumByItself(t *testing.T) {
+// TestAutoVacuum checks that a vacuum starts when dead rows outnumber live ones.
+func TestAutoVacuum(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(6, 1))
-	b := newBed(t, Config{Dir: t.TempDir(), MinGraphRows: 1 << 20})
+	b := newHarness(t, Config{Dir: t.TempDir(), MinGraphRows: 1 << 20})
 	b.create("c", 2, record.Dot)
 	batch := points(rnd, 0, 1000, 2)
 	for range 12 {
@@ -189,11 +189,10 @@ func TestVacuumByItself(t *testing.T) {
 	}
 }
 
-// TestDrop removes the folder, and lets a collection of the same name be
-// something else.
+// TestDrop checks that a drop removes the directory and frees the name.
 func TestDrop(t *testing.T) {
 	dir := t.TempDir()
-	b := newBed(t, Config{Dir: dir})
+	b := newHarness(t, Config{Dir: dir})
 	for i := range 3 {
 		b.create("c", 2+i, record.Dot)
 		b.put("c", Point{ID: "a", Vector: make([]float32, 2+i)})
@@ -203,7 +202,7 @@ func TestDrop(t *testing.T) {
 			}
 		})
 	}
-	b.eventually("empty folder", func() bool {
+	b.eventually("an empty directory", func() bool {
 		entries, err := os.ReadDir(dir)
 		return err == nil && len(entries) == 0
 	})
@@ -214,16 +213,15 @@ func TestDrop(t *testing.T) {
 		t.Error("a vacuum of a dropped collection")
 	}
 	if _, err := os.Stat(filepath.Join(dir, "c")); err == nil {
-		t.Error("its folder is still there")
+		t.Error("its directory still exists")
 	}
 }
 
-// TestNoRoom has a disk without room refuse what can be done without, and
-// nothing else.
-func TestNoRoom(t *testing.T) {
+// TestDiskFull checks that a full disk prevents only optional writes.
+func TestDiskFull(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(7, 1))
 	full := fault.New(fault.InsufficientStorage, "full")
-	b := newBed(t, Config{Dir: t.TempDir(), MinGraphRows: 100, CheckSpace: func(int64, bool) error { return full }})
+	b := newHarness(t, Config{Dir: t.TempDir(), MinGraphRows: 100, CheckSpace: func(int64, bool) error { return full }})
 	b.create("c", 4, record.Cosine)
 	batch := points(rnd, 0, 300, 4)
 	b.put("c", batch...)
@@ -240,12 +238,12 @@ func TestNoRoom(t *testing.T) {
 	}
 }
 
-// TestGraphsAreSavedWhenGrown adds a few points to a graph, which is not worth writing all of
-// it again, and then more. A restart in between loses none.
+// TestGraphsAreSavedWhenGrown checks that a graph is saved again only after enough growth, and
+// that a restart in between loses no points.
 func TestGraphsAreSavedWhenGrown(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(4, 2))
 	cfg := Config{Dir: t.TempDir(), MinGraphRows: 500, Workers: 2}
-	b := newBed(t, cfg)
+	b := newHarness(t, cfg)
 	b.create("c", 8, record.Cosine)
 	saved := func() string {
 		d := b.s.collections["c"].data.Load()
@@ -272,7 +270,7 @@ func TestGraphsAreSavedWhenGrown(t *testing.T) {
 	if err := b.s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	b = newBed(t, cfg)
+	b = newHarness(t, cfg)
 	if !b.restore(s) {
 		t.Error("a restart read the snapshot")
 	}

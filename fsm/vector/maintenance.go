@@ -11,42 +11,42 @@ import (
 type maintenance struct {
 	// job is held while the data or the graphs of a collection are replaced.
 	job sync.Mutex
-	// shed is the highest number of a graph that was given up, whose file a snapshot may still
-	// need. It is guarded by job.
-	shed int
-	// postponed is since when a build waits for the writes to stop. It is guarded by job.
+	// droppedGraph is the highest file number of a dropped graph. A snapshot may still need
+	// the file, so the number is not reused. It is guarded by job.
+	droppedGraph int
+	// postponed is when a build began to wait for the writes to stop. It is guarded by job.
 	postponed time.Time
 
 	written atomic.Int64 // Unix ns of the newest write
 	dropped atomic.Bool
 
-	mu        sync.Mutex // guards what follows
+	mu        sync.Mutex // guards the fields below
 	builds    uint64
 	building  time.Duration
-	stop      context.CancelFunc // ends the running build; nil = none is running
+	stop      context.CancelFunc // cancels the running build; nil = none is running
 	requested uint64             // number of requested vacuums
 	done      uint64             // number of finished ones
-	last      vacuumed           // result of the last one
+	last      vacuumResult       // result of the last one
 	failed    time.Time          // when a vacuum last failed
 	changed   chan struct{}      // closed when done or dropped changes
 }
 
-type vacuumed struct {
+type vacuumResult struct {
 	reclaimed int64
 	err       error
 }
 
 func (u *maintenance) init() { u.changed = make(chan struct{}) }
 
-// setWritten notes that an entry has changed the collection. The writer calls it.
+// setWritten records that an entry has changed the collection. The writer calls it.
 func (u *maintenance) setWritten() { u.written.Store(time.Now().UnixNano()) }
 
-// idle reports whether nothing was written for a while.
+// idle reports whether nothing was written for idleAfter.
 func (u *maintenance) idle() bool {
 	return time.Now().UnixNano()-u.written.Load() >= idleAfter.Nanoseconds()
 }
 
-// overdue notes that a build is postponed, and reports whether that has lasted too long.
+// overdue records that a build is postponed, and reports whether that has lasted maxPostpone.
 func (u *maintenance) overdue() bool {
 	if u.postponed.IsZero() {
 		u.postponed = time.Now()
@@ -54,15 +54,15 @@ func (u *maintenance) overdue() bool {
 	return time.Since(u.postponed) >= maxPostpone
 }
 
-// built returns the number of graphs that were built, and the total time in seconds.
-func (u *maintenance) built() (builds uint64, seconds float64) {
+// buildStats returns the number of graphs that were built, and the total time in seconds.
+func (u *maintenance) buildStats() (builds uint64, seconds float64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return u.builds, u.building.Seconds()
 }
 
-// began notes how to stop a build that starts.
-func (u *maintenance) began(stop context.CancelFunc) {
+// buildStarted registers the cancel function of a build.
+func (u *maintenance) buildStarted(stop context.CancelFunc) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.stop = stop
@@ -71,8 +71,8 @@ func (u *maintenance) began(stop context.CancelFunc) {
 	}
 }
 
-// ended notes the end of a build.
-func (u *maintenance) ended(took time.Duration, err error) {
+// buildFinished records the end of a build.
+func (u *maintenance) buildFinished(took time.Duration, err error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.stop = nil
@@ -100,8 +100,8 @@ func (u *maintenance) pending() (number uint64, ok bool) {
 	return u.requested, u.requested > u.done
 }
 
-// finished notes the result of all vacuums up to number.
-func (u *maintenance) finished(number uint64, v vacuumed) {
+// vacuumFinished records the result of all vacuums up to number.
+func (u *maintenance) vacuumFinished(number uint64, v vacuumResult) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.done, u.last = max(u.done, number), v
@@ -111,8 +111,8 @@ func (u *maintenance) finished(number uint64, v vacuumed) {
 	u.notify()
 }
 
-// failing reports whether a vacuum has failed recently. Automatic vacuums then wait.
-func (u *maintenance) failing() bool {
+// backingOff reports whether a vacuum has failed recently. Automatic vacuums then wait.
+func (u *maintenance) backingOff() bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return time.Since(u.failed) < time.Minute
@@ -135,8 +135,8 @@ func (u *maintenance) notify() {
 	u.changed = make(chan struct{})
 }
 
-// newest returns the number of the last requested vacuum.
-func (u *maintenance) newest() uint64 {
+// lastRequested returns the number of the last requested vacuum.
+func (u *maintenance) lastRequested() uint64 {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return u.requested

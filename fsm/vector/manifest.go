@@ -16,7 +16,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// The folder of a collection contains
+// The directory of a collection contains
 //
 //	manifest.json      the properties of the collection and its graphs
 //	vectors.bin        its points
@@ -39,7 +39,7 @@ type manifest struct {
 	CreatedMS   int64       `json:"created_at_ms"`
 	Incarnation uint64      `json:"incarnation"` // offset of the event that created the collection
 	File        uint64      `json:"file"`        // id in the header of vectors.bin
-	Covered     uint32      `json:"covered"`     // living rows below it are in a graph
+	Covered     uint32      `json:"covered"`     // live rows below it are in a graph
 	Graphs      []graphFile `json:"graphs"`
 	Sum         uint32      `json:"crc32c"` // of this text with a sum of 0
 }
@@ -60,8 +60,7 @@ func (g graphFile) number() (n int) {
 	return n
 }
 
-// writeManifest writes the manifest of new data to dir, before the maintenance uses the
-// data.
+// writeManifest writes the manifest of new data to dir, before the maintainer uses the data.
 func (c *collection) writeManifest(dir string, d *data) error {
 	return durable.Write(filepath.Join(dir, manifestName), c.manifest(d).write)
 }
@@ -95,13 +94,13 @@ func (m *manifest) encode() ([]byte, error) {
 	return append(text, '\n'), err
 }
 
-// manifest returns the manifest of the folder if it belongs to the file h.
-func (d *folder) manifest(h header) (manifest, error) {
+// manifest returns the manifest of the directory if it belongs to the file h.
+func (d *directory) manifest(h header) (manifest, error) {
 	f, err := durable.Await(func() (*os.File, error) { return d.open(manifestName) })
 	if err != nil {
 		return manifest{}, err
 	}
-	defer f.Close() // only read
+	defer f.Close() // read-only
 	text, err := io.ReadAll(io.LimitReader(f, maxManifest))
 	if err != nil {
 		return manifest{}, err
@@ -122,7 +121,7 @@ func (d *folder) manifest(h header) (manifest, error) {
 // loadGraphs loads the graphs that an earlier run of this node has built for the data.
 // Graphs that cannot be read are rebuilt.
 func (s *Store) loadGraphs(c *collection, d *data) {
-	m, err := c.folder.manifest(d.file.header)
+	m, err := c.directory.manifest(d.file.header)
 	if err != nil {
 		if !errors.Is(err, fs.ErrNotExist) {
 			s.log.Info("rebuilding the graphs", "collection", c.name, "reason", err)
@@ -131,7 +130,7 @@ func (s *Store) loadGraphs(c *collection, d *data) {
 	}
 	graphs := make([]*hnsw.Graph, 0, len(m.Graphs))
 	for _, file := range m.Graphs {
-		g, err := loadGraph(filepath.Join(c.dir, filepath.Base(file.Name)), c.dim, m.Covered)
+		g, err := loadGraph(filepath.Join(c.path, filepath.Base(file.Name)), c.dim, m.Covered)
 		if err != nil {
 			s.log.Warn("rebuilding a graph", "collection", c.name, "file", file.Name, "error", err)
 			return
@@ -141,10 +140,10 @@ func (s *Store) loadGraphs(c *collection, d *data) {
 	d.useGraphs(graphs, m.Graphs, m.Covered)
 }
 
-// removeLeftovers removes files that remain from a crash: incomplete ones, and graphs
-// that are not in the manifest. It is called when the data was just opened.
+// removeLeftovers removes files left by a crash: incomplete ones, and graphs that are not in
+// the manifest. It is called right after the data was opened.
 func (s *Store) removeLeftovers(c *collection, d *data) error {
-	entries, err := durable.ReadDir(c.dir)
+	entries, err := durable.ReadDir(c.path)
 	if err != nil {
 		return err
 	}
@@ -156,7 +155,7 @@ func (s *Store) removeLeftovers(c *collection, d *data) error {
 		if kept[e.Name()] {
 			continue
 		}
-		if err := durable.RemoveAll(filepath.Join(c.dir, e.Name())); err != nil {
+		if err := durable.RemoveAll(filepath.Join(c.path, e.Name())); err != nil {
 			return err
 		}
 	}
@@ -177,7 +176,7 @@ func loadGraph(path string, dim int, covered uint32) (*hnsw.Graph, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close() // only read
+	defer f.Close() // read-only
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err
@@ -185,7 +184,7 @@ func loadGraph(path string, dim int, covered uint32) (*hnsw.Graph, error) {
 	return decodeGraph(f, info.Size(), dim, covered)
 }
 
-// decodeGraph reads a graph over rows below covered with this dimension.
+// decodeGraph reads a graph and checks that it has dimension dim and only rows below covered.
 func decodeGraph(r io.Reader, size int64, dim int, covered uint32) (*hnsw.Graph, error) {
 	g, err := hnsw.Decode(r, size, covered)
 	if err != nil {

@@ -9,12 +9,12 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/memory"
 )
 
-// mapped is a file in the address space. It may be longer than the file, whose later parts
-// can be read once they are written. Reading what is not there is a fault.
+// mapped is a memory-mapped file. The mapping may be longer than the file, so that later
+// appends become readable. Reading past the end of the file faults.
 type mapped struct{ bytes []byte }
 
-// mapFile maps size bytes of a file, until the garbage collector finds that the result is
-// not in use. It returns nil if addresses are scarce or the system refuses.
+// mapFile maps size bytes of a file until the result is garbage collected. It returns nil if
+// address space is scarce or mmap fails.
 func mapFile(f *os.File, size int64) *mapped {
 	if !memory.CanMap(size) {
 		return nil
@@ -23,13 +23,13 @@ func mapFile(f *os.File, size int64) *mapped {
 	if err != nil {
 		return nil
 	}
-	_ = unix.Madvise(b, unix.MADV_RANDOM) // rows are small, and seldom beside each other
+	_ = unix.Madvise(b, unix.MADV_RANDOM) // rows are small and rarely adjacent
 	m := &mapped{b}
 	runtime.AddCleanup(m, func(b []byte) { _ = unix.Munmap(b) }, b)
 	return m
 }
 
-// prefetch makes the system start to read a part of a file, without waiting for it.
-func prefetch(f *os.File, p place) {
+// prefetch starts an asynchronous read of a part of a file.
+func prefetch(f *os.File, p extent) {
 	_ = unix.Fadvise(int(f.Fd()), p.start, int64(p.size), unix.FADV_WILLNEED)
 }

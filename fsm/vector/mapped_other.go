@@ -9,4 +9,4 @@ import "os"
 type mapped struct{ bytes []byte }
 
 func mapFile(*os.File, int64) *mapped { return nil }
-func prefetch(*os.File, place)        {}
+func prefetch(*os.File, extent)       {}

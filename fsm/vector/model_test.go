@@ -14,11 +14,11 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// twin is what a collection must be: points by id.
-type twin map[string]Point
+// oracle is the model of a collection: points by id.
+type oracle map[string]Point
 
-// TestModel runs random writes, deletes, vacuums, snapshots and restores over
-// a store on disk, one in memory, and a twin made of a map.
+// TestModel runs random writes, deletes, vacuums, snapshots and restores on a store on disk,
+// one in memory, and an oracle.
 func TestModel(t *testing.T) {
 	for _, metric := range []record.Metric{record.Cosine, record.Dot} {
 		for seed := range uint64(3) {
@@ -34,39 +34,39 @@ func TestModel(t *testing.T) {
 }
 
 type model struct {
-	t          *testing.T
-	rnd        *rand.Rand
-	dir        string
-	disk       *bed
-	mem        *bed
-	twin       twin  // with points that have expired but were not deleted yet
-	now        int64 // the store's time
-	last       *snapshot
-	twinAtLast twin
+	t            *testing.T
+	rnd          *rand.Rand
+	dir          string
+	disk         *harness
+	mem          *harness
+	oracle       oracle // with points that have expired but were not deleted yet
+	now          int64  // the store's time
+	last         *snapshot
+	oracleAtLast oracle
 }
 
 const modelDim = 9
 
 func newModel(t *testing.T, metric record.Metric, seed uint64) *model {
-	m := &model{t: t, rnd: rand.New(rand.NewPCG(seed, 7)), dir: t.TempDir(), twin: twin{}, now: 1000}
-	m.disk = newBed(t, m.config())
-	m.mem = newBed(t, Config{MinGraphRows: 1 << 30})
-	for _, b := range m.beds() {
+	m := &model{t: t, rnd: rand.New(rand.NewPCG(seed, 7)), dir: t.TempDir(), oracle: oracle{}, now: 1000}
+	m.disk = newHarness(t, m.config())
+	m.mem = newHarness(t, Config{MinGraphRows: 1 << 30})
+	for _, b := range m.harnesses() {
 		b.create("c", modelDim, metric)
 	}
 	return m
 }
 
-// config has the vectors of all but the first rows read from the file.
+// config evicts the vectors of all but the first rows.
 func (m *model) config() Config {
 	return Config{Dir: m.dir, MinGraphRows: 200, Workers: 2, Resident: 1}
 }
 
-func (m *model) beds() []*bed { return []*bed{m.disk, m.mem} }
+func (m *model) harnesses() []*harness { return []*harness{m.disk, m.mem} }
 
 func (m *model) step() {
 	m.now += int64(m.rnd.IntN(3) * m.rnd.IntN(100))
-	for _, b := range m.beds() {
+	for _, b := range m.harnesses() {
 		b.now = m.now
 	}
 	switch n := m.rnd.IntN(24); {
@@ -79,7 +79,7 @@ func (m *model) step() {
 	case n == 14:
 		m.vacuum()
 	case n == 15:
-		m.last, m.twinAtLast = m.disk.snapshot(), maps.Clone(m.twin)
+		m.last, m.oracleAtLast = m.disk.snapshot(), maps.Clone(m.oracle)
 	case n == 16:
 		m.install()
 	case n == 17:
@@ -100,14 +100,14 @@ func (m *model) put(n int) {
 		if m.rnd.IntN(4) == 0 {
 			p.ExpiresAt = uint64(m.now) + uint64(m.rnd.IntN(500))
 		}
-		batch, m.twin[p.ID] = append(batch, p), p
+		batch, m.oracle[p.ID] = append(batch, p), p
 	}
-	for _, b := range m.beds() {
+	for _, b := range m.harnesses() {
 		b.put("c", batch...)
 	}
 }
 
-// vector is mostly an ordinary one.
+// vector returns a random vector, occasionally a degenerate one.
 func (m *model) vector() []float32 {
 	v := randomVector(m.rnd, modelDim)
 	switch m.rnd.IntN(50) {
@@ -128,20 +128,20 @@ func (m *model) vector() []float32 {
 }
 
 func (m *model) delete(n int) {
-	ids := slices.Sorted(maps.Keys(m.twin.living(m.now)))
+	ids := slices.Sorted(maps.Keys(m.oracle.living(m.now)))
 	m.rnd.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
 	ids = ids[:min(n, len(ids))]
 	for _, id := range ids {
-		delete(m.twin, id)
+		delete(m.oracle, id)
 	}
-	for _, b := range m.beds() {
+	for _, b := range m.harnesses() {
 		b.delete("c", ids...)
 	}
 }
 
 func (m *model) vacuum() {
 	before := m.disk.digest()
-	for _, b := range m.beds() {
+	for _, b := range m.harnesses() {
 		b.entry(func(c *record.Change) { b.s.RequestVacuum(c, &record.VectorVacuum{Collection: []byte("c")}) })
 		if _, err := b.s.AwaitVacuum(context.Background(), "c"); err != nil {
 			m.t.Fatal(err)
@@ -166,8 +166,8 @@ func (m *model) install() {
 	}
 }
 
-// restart opens the store on disk again, from the last snapshot, and applies
-// what came after it once more, here by way of the other one.
+// restart reopens the store on disk from the last snapshot, and resets the other store and the
+// oracle to that state.
 func (m *model) restart() {
 	if m.last == nil {
 		return
@@ -175,11 +175,11 @@ func (m *model) restart() {
 	if err := m.disk.s.Close(); err != nil {
 		m.t.Fatal(err)
 	}
-	m.disk = newBed(m.t, m.config())
+	m.disk = newHarness(m.t, m.config())
 	m.disk.now = m.now
 	m.disk.restore(m.last)
 	m.mem.restore(m.disk.snapshot())
-	m.twin = maps.Clone(m.twinAtLast)
+	m.oracle = maps.Clone(m.oracleAtLast)
 }
 
 func (m *model) compare() {
@@ -187,7 +187,7 @@ func (m *model) compare() {
 	if d, e := m.disk.digest(), m.mem.digest(); d != e {
 		m.t.Fatal("the stores differ")
 	}
-	for _, b := range m.beds() {
+	for _, b := range m.harnesses() {
 		m.comparePoints(b)
 		m.compareSearch(b, nil)
 		f, err := filter.Parse([]byte(`{"n":{"$lt":3}}`))
@@ -198,16 +198,16 @@ func (m *model) compare() {
 	}
 }
 
-func (m *model) comparePoints(b *bed) {
+func (m *model) comparePoints(b *harness) {
 	m.t.Helper()
-	if info := b.info("c"); info.Live != uint64(len(m.twin)) {
-		m.t.Fatalf("%d points, want %d", info.Live, len(m.twin))
+	if info := b.info("c"); info.Live != uint64(len(m.oracle)) {
+		m.t.Fatalf("%d points, want %d", info.Live, len(m.oracle))
 	}
-	living := m.twin.living(m.now)
+	living := m.oracle.living(m.now)
 	if n := countAlive(b.reader("c")); n != uint64(len(living)) {
 		m.t.Fatalf("%d points are visible, want %d", n, len(living))
 	}
-	for id, want := range m.twin {
+	for id, want := range m.oracle {
 		got, _, found := b.s.Get("c", id, m.now)
 		if _, lives := living[id]; !lives {
 			if found {
@@ -224,9 +224,9 @@ func (m *model) comparePoints(b *bed) {
 	}
 }
 
-// compareSearch compares exact search with the twin's, and the number of hits
-// of the other.
-func (m *model) compareSearch(b *bed, f *filter.Filter) {
+// compareSearch compares an exact search with the oracle, and the number of hits of an
+// approximate one.
+func (m *model) compareSearch(b *harness, f *filter.Filter) {
 	m.t.Helper()
 	q := &Query{Vector: m.vector(), K: 1 + m.rnd.IntN(30), Filter: f, Exact: true}
 	r := b.reader("c")
@@ -234,7 +234,7 @@ func (m *model) compareSearch(b *bed, f *filter.Filter) {
 	if err != nil {
 		m.t.Fatal(err)
 	}
-	want := m.twin.living(m.now).search(q, r.metric)
+	want := m.oracle.living(m.now).search(q, r.metric)
 	if !slices.EqualFunc(got, want, func(g, w Hit) bool { return g.ID == w.ID && near(g.Score, w.Score) }) {
 		m.t.Fatalf("search %v: %v, want %v", q.Vector, got, want)
 	}
@@ -247,7 +247,7 @@ func (m *model) compareSearch(b *bed, f *filter.Filter) {
 func near(a, b float64) bool { return math.Abs(a-b) <= 1e-6*max(1, math.Abs(a), math.Abs(b)) }
 
 // search compares with all points, in float64, rounded as scores are.
-func (w twin) search(q *Query, metric record.Metric) []Hit {
+func (w oracle) search(q *Query, metric record.Metric) []Hit {
 	var hits []Hit
 	for _, p := range w {
 		if q.Filter != nil && !q.Filter.Match([]byte(p.Meta)) {

@@ -16,32 +16,32 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// Vectors for which there is no room in memory are read from vectors.bin when they are
-// needed. Those of the newest rows, which have no codes yet, are always in memory. Each
-// read checks the checksum of the frame.
+// Vectors that do not fit into memory are read from vectors.bin on demand. Those of the newest
+// rows, which have no codes yet, are always in memory. Each read verifies the checksum of the
+// frame.
 //
-// Single rows are read from a mapping of the file, which is fast as long as the system has
-// the file in its cache. If it must wait for the disk, a thread that reads from memory
-// blocks a processor of the Go runtime, and so perhaps the whole node. Then rows are read
-// by system calls, after all that are needed were requested at once.
+// Single rows are read from a mapping of the file, which is fast as long as the file is in the
+// page cache. But a page fault that waits for the disk blocks a processor of the Go runtime,
+// and so perhaps the whole node. For a cold file, rows are therefore prefetched together and
+// then read by system calls.
 
-// place is where the frame of a row is in the file.
-type place struct {
+// extent is the position and size of a row's frame in the file.
+type extent struct {
 	start int64
 	size  uint32
 }
 
-func (p place) end() int64 { return p.start + int64(p.size) }
+func (p extent) end() int64 { return p.start + int64(p.size) }
 
-// rowsFile is a vectors.bin from which rows are read. It stays open as long as something
-// refers to it, also when the file was replaced or removed. There are few, because their
-// collections are large.
+// rowsFile is a vectors.bin from which rows are read. It stays open as long as it is
+// referenced, even after the file was replaced or removed. There are few, because only large
+// collections have one.
 type rowsFile struct {
 	*os.File
 	mapped *mapped // nil = not supported
 }
 
-// openRows opens the file for rows that are not in memory, or maps more of it.
+// openRows opens the file for reading evicted rows, or extends its mapping.
 func (f *file) openRows() error {
 	old := f.rows.Load()
 	if old != nil && (old.mapped == nil || int64(len(old.mapped.bytes)) >= f.size) {
@@ -52,7 +52,7 @@ func (f *file) openRows() error {
 		opened.File = old.File
 	} else {
 		var err error
-		if opened.File, err = durable.Await(func() (*os.File, error) { return f.folder.open(f.name) }); err != nil {
+		if opened.File, err = durable.Await(func() (*os.File, error) { return f.directory.open(f.name) }); err != nil {
 			return err
 		}
 	}
@@ -61,11 +61,11 @@ func (f *file) openRows() error {
 	return nil
 }
 
-// minMapped is the minimum size of a mapping. It only takes addresses.
+// minMapped is the minimum size of a mapping. It only costs address space.
 const minMapped = 1 << 30
 
-// drop drops the vectors of a full chunk from memory. They must be in the file.
-func (c *chunk) drop(f *file) error {
+// evict removes the vectors of a full chunk from memory. They must be in the file.
+func (c *chunk) evict(f *file) error {
 	if err := f.openRows(); err != nil {
 		return err
 	}
@@ -73,16 +73,16 @@ func (c *chunk) drop(f *file) error {
 	return nil
 }
 
-// dropFull drops the vectors of full chunks in data that is not in use yet. All frames must
-// have been written. The next chunk gets their memory.
-func (d *data) dropFull() error {
+// evictFull evicts the vectors of full chunks in data that is not in use yet. All frames must
+// have been written. The next chunk reuses their memory.
+func (d *data) evictFull() error {
 	for ; d.checked < len(d.chunks) && d.chunks[d.checked].full(d.rows); d.checked++ {
 		c := d.chunks[d.checked]
-		if c.places == nil || d.keeps(c) {
+		if c.extents == nil || d.isResident(c) {
 			continue
 		}
-		d.spare = unsafe.Slice(c.vectors.Load(), len(c.points)*d.stride)
-		if err := c.drop(d.file); err != nil {
+		d.recycled = unsafe.Slice(c.vectors.Load(), len(c.points)*d.stride)
+		if err := c.evict(d.file); err != nil {
 			return err
 		}
 	}
@@ -90,34 +90,34 @@ func (d *data) dropFull() error {
 }
 
 const (
-	// slowRead is how long reading a row takes at least if it comes from the disk.
+	// slowRead is the latency from which a read is assumed to have hit the disk.
 	slowRead = 30 * time.Microsecond
-	// maxExpected is the maximum number of rows that are requested at once. More are read
-	// in their order, which the system expects by itself.
-	maxExpected = 128
-	// readAhead is how much is read at once if rows are read in their order.
+	// maxPrefetch is the maximum number of rows that are prefetched at once. Larger sets are
+	// read in order, which the kernel's readahead covers.
+	maxPrefetch = 128
+	// readAhead is the size of a read when rows are read in order.
 	readAhead = 256 << 10
 )
 
-// expect requests rows that will be read, if they will probably come from the disk.
-func (t *table) expect(rows []uint32) {
-	if t.file == nil || !t.file.cold.Load() || len(rows) > maxExpected {
+// prefetchRows prefetches the evicted ones among rows if the file is cold.
+func (t *table) prefetchRows(rows []uint32) {
+	if t.file == nil || !t.file.cold.Load() || len(rows) > maxPrefetch {
 		return
 	}
 	for _, row := range rows {
 		if t.inMemory(row) == nil {
-			prefetch(t.file.rows.Load().File, t.place(row))
+			prefetch(t.file.rows.Load().File, t.extent(row))
 		}
 	}
 }
 
-// place returns where the file has a row that is not in memory.
-func (t *table) place(row uint32) place {
+// extent returns the extent of an evicted row.
+func (t *table) extent(row uint32) extent {
 	number, at := chunkOf(row)
-	return t.chunks[number].places[at]
+	return t.chunks[number].extents[at]
 }
 
-// rowReader reads rows for one goroutine. The zero value is ready.
+// rowReader reads rows for one goroutine. The zero value is ready to use.
 type rowReader struct {
 	file   *file
 	start  int64  // of buf in the file
@@ -130,8 +130,8 @@ type rowReader struct {
 	fast    bool // reading it did not wait for the disk
 }
 
-// reset ends the use of a file. Only its frames that were visible at the time are valid
-// in the buffer.
+// reset discards the buffer, in which only the frames that were visible when it was filled are
+// valid.
 func (r *rowReader) reset() {
 	r.file, r.start, r.end, r.buf = nil, 0, 0, r.buf[:0]
 	if cap(r.buf) > 2*readAhead {
@@ -152,11 +152,11 @@ func (r *rowReader) row(t *table, row uint32) (*float32, error) {
 
 // read reads a row that is not in memory to the start of dst.
 func (r *rowReader) read(t *table, row uint32, dst []float32) error {
-	return r.readFrom(t.file, t.place(row), dst[:t.dim])
+	return r.readFrom(t.file, t.extent(row), dst[:t.dim])
 }
 
 // readFrom reads the vector of a frame, whose dimension is the length of dst.
-func (r *rowReader) readFrom(f *file, p place, dst []float32) error {
+func (r *rowReader) readFrom(f *file, p extent, dst []float32) error {
 	if r.file != f {
 		r.reset()
 		r.file = f
@@ -184,7 +184,7 @@ func (r *rowReader) readFrom(f *file, p place, dst []float32) error {
 }
 
 // fill reads a frame, and what follows it if that will probably be needed.
-func (r *rowReader) fill(from *os.File, p place) error {
+func (r *rowReader) fill(from *os.File, p extent) error {
 	length := int(p.size)
 	if r.inOrder {
 		length = max(length, readAhead)
@@ -195,7 +195,7 @@ func (r *rowReader) fill(from *os.File, p place) error {
 	n, err := from.ReadAt(r.buf[:length], p.start)
 	r.start, r.buf = p.start, r.buf[:n]
 	switch {
-	case n >= int(p.size): // the file may end behind it
+	case n >= int(p.size): // the file may end after the frame
 		return nil
 	case errors.Is(err, io.EOF):
 		return errors.New("the file ends before it")
@@ -203,9 +203,9 @@ func (r *rowReader) fill(from *os.File, p place) error {
 	return err
 }
 
-// decode is decodeRow for a place in the mapping. An error of the disk and the end of the
-// file are faults there.
-func (m *mapped) decode(dst []float32, p place) (err error) {
+// decode is decodeRow for an extent of the mapping. It recovers from the faults that an I/O
+// error and the end of the file cause.
+func (m *mapped) decode(dst []float32, p extent) (err error) {
 	defer runtime.KeepAlive(m)
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -232,23 +232,23 @@ func decodeRow(dst []float32, frame []byte) error {
 	return nil
 }
 
-// unread is a vector that is not in memory.
-type unread struct {
+// lazyVector locates a vector that is not in memory.
+type lazyVector struct {
 	file *file
-	from place
+	from extent
 	dim  int
 }
 
 // Load reads the vector if it is not in memory. It must be called before Vector is used,
 // and without the lock of the store, because it may wait for the disk.
 func (p *Point) Load() error {
-	if p.unread == nil {
+	if p.lazyVector == nil {
 		return nil
 	}
-	vector := make([]float32, p.unread.dim)
-	err := new(rowReader).readFrom(p.unread.file, p.unread.from, vector)
+	vector := make([]float32, p.lazyVector.dim)
+	err := new(rowReader).readFrom(p.lazyVector.file, p.lazyVector.from, vector)
 	if err == nil {
-		p.Vector, p.unread = vector, nil
+		p.Vector, p.lazyVector = vector, nil
 	}
 	return err
 }

@@ -16,13 +16,13 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// onDisk has the vectors of all but the first rows read from the file.
+// onDisk returns a configuration that evicts the vectors of all but the first rows.
 func onDisk(t *testing.T) Config {
 	return Config{Dir: t.TempDir(), MinGraphRows: 1 << 30, Resident: 1}
 }
 
-// awaitDropped waits until full chunks have left memory.
-func (b *bed) awaitDropped(name string) {
+// awaitEvicted waits until the full chunks are evicted.
+func (b *harness) awaitEvicted(name string) {
 	b.t.Helper()
 	b.eventually("vectors are only in the file", func() bool {
 		chunks := b.reader(name).chunks
@@ -35,9 +35,9 @@ func (b *bed) awaitDropped(name string) {
 func TestViewsOfOldRows(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(9, 1))
 	cfg := onDisk(t)
-	b := newBed(t, cfg)
+	b := newHarness(t, cfg)
 	b.create("c", modelDim, record.Cosine)
-	told := twin{}
+	expected := oracle{}
 	var views sync.WaitGroup
 	defer views.Wait()
 	done := make(chan struct{})
@@ -46,19 +46,19 @@ func TestViewsOfOldRows(t *testing.T) {
 		for range 5 {
 			batch := points(rnd, rnd.IntN(700), 300, modelDim)
 			for _, p := range batch {
-				told[p.ID] = p
+				expected[p.ID] = p
 			}
 			b.put("c", batch...)
 		}
-		for id := range told {
-			delete(told, id)
+		for id := range expected {
+			delete(expected, id)
 			b.delete("c", id)
 			break
 		}
-		r, want := b.reader("c"), maps.Clone(told)
+		r, want := b.reader("c"), maps.Clone(expected)
 		rnd := rand.New(rand.NewPCG(uint64(round), 2))
 		views.Go(func() {
-			err := compareView(r, want, rnd) // beside the changes
+			err := compareView(r, want, rnd) // concurrently with the changes
 			<-done
 			if err = errors.Join(err, compareView(r, want, rnd)); err != nil {
 				t.Errorf("view of round %d: %v", round, err)
@@ -72,7 +72,7 @@ func TestViewsOfOldRows(t *testing.T) {
 			if err := b.s.Close(); err != nil {
 				t.Fatal(err)
 			}
-			b = newBed(t, cfg)
+			b = newHarness(t, cfg)
 			if !b.restore(s) {
 				t.Error("the store's own files were not enough")
 			}
@@ -80,8 +80,8 @@ func TestViewsOfOldRows(t *testing.T) {
 	}
 }
 
-// compareView compares a search and a point of a view with what they must be.
-func compareView(r *Reader, want twin, rnd *rand.Rand) error {
+// compareView compares a search and some points of a view with the oracle.
+func compareView(r *Reader, want oracle, rnd *rand.Rand) error {
 	q := &Query{Vector: randomVector(rnd, modelDim), K: 10, Exact: true}
 	got, err := r.Search(context.Background(), q)
 	if err != nil {
@@ -102,9 +102,9 @@ func compareView(r *Reader, want twin, rnd *rand.Rand) error {
 	return nil
 }
 
-// TestDamagedRows damages vectors that are only in the file. Whatever needs them fails and
-// names the file; nothing returns other values.
-func TestDamagedRows(t *testing.T) {
+// TestCorruptRows corrupts evicted vectors. Every operation that needs them must fail and name
+// the file.
+func TestCorruptRows(t *testing.T) {
 	for what, damage := range map[string]func(path string, whole []byte) error{
 		"cut short": func(path string, whole []byte) error { return os.Truncate(path, int64(len(whole)/4)) },
 		"another page": func(path string, whole []byte) error {
@@ -118,10 +118,10 @@ func TestDamagedRows(t *testing.T) {
 	} {
 		t.Run(what, func(t *testing.T) {
 			cfg := onDisk(t)
-			b := newBed(t, cfg)
+			b := newHarness(t, cfg)
 			b.create("c", 5, record.Cosine)
 			b.put("c", points(rand.New(rand.NewPCG(3, 1)), 0, 2000, 5)...)
-			b.awaitDropped("c")
+			b.awaitEvicted("c")
 			path := filepath.Join(cfg.Dir, "c", fileName)
 			whole, err := os.ReadFile(path)
 			if err == nil {
@@ -175,7 +175,7 @@ func TestMemory(t *testing.T) {
 	for _, resident := range []int64{1, 1 << 40} {
 		cfg := onDisk(t)
 		cfg.Resident = resident
-		b := newBed(t, cfg)
+		b := newHarness(t, cfg)
 		b.create("c", 128, record.Cosine)
 		b.put("c", all...)
 		b.eventually("all rows have codes", func() bool {

@@ -15,8 +15,8 @@ import (
 type openFiles struct {
 	limit int
 
-	mu     sync.Mutex // guards what follows, and open, busy and element of every file
-	files  list.List  // of *file; the most recently used is the last
+	mu     sync.Mutex // guards the fields below, and open, busy and element of every file
+	files  list.List  // of *file; most recently used last
 	buffer []byte     // an empty write buffer that no file uses
 }
 
@@ -64,9 +64,9 @@ func (o *openFiles) release(f *file) {
 	f.busy = false
 }
 
-// shrink closes unused files until at most this many are open, if possible.
-func (o *openFiles) shrink(most int) error {
-	for at := o.files.Front(); at != nil && o.files.Len() > max(most, 0); {
+// shrink closes unused files until at most limit are open, if possible.
+func (o *openFiles) shrink(limit int) error {
+	for at := o.files.Front(); at != nil && o.files.Len() > max(limit, 0); {
 		f := at.Value.(*file)
 		at = at.Next()
 		if f.busy {

@@ -12,13 +12,13 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestFewOpenFiles has many more collections than files that may be open, and
-// compares what is in them after a restart, and on a node that gets a snapshot.
+// TestFewOpenFiles writes to many more collections than files may be open, and compares them
+// after a restart and after installing a snapshot.
 func TestFewOpenFiles(t *testing.T) {
 	const collections = 60
 	rnd := rand.New(rand.NewPCG(1, 1))
 	cfg := Config{Dir: t.TempDir(), OpenFiles: 3}
-	b := newBed(t, cfg)
+	b := newHarness(t, cfg)
 	for i := range collections {
 		b.create(fmt.Sprint(i), 4, record.Cosine)
 	}
@@ -32,32 +32,32 @@ func TestFewOpenFiles(t *testing.T) {
 		})
 	}
 	s, want := b.snapshot(), b.digest()
-	fewOpen(t, b)
+	checkOpenFiles(t, b)
 	if err := b.s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	restarted, installed := newBed(t, cfg), newBed(t, Config{Dir: t.TempDir(), OpenFiles: 3})
+	restarted, installed := newHarness(t, cfg), newHarness(t, Config{Dir: t.TempDir(), OpenFiles: 3})
 	if !restarted.restore(s) {
 		t.Error("the store's own files were not enough")
 	}
 	installed.create("other", 4, record.Cosine)
 	installed.restore(s)
-	for what, b := range map[string]*bed{"restart": restarted, "install": installed} {
+	for what, b := range map[string]*harness{"restart": restarted, "install": installed} {
 		if b.digest() != want {
 			t.Errorf("%s: other points", what)
 		}
-		fewOpen(t, b)
+		checkOpenFiles(t, b)
 		for i := range collections {
 			b.put(fmt.Sprint(i), points(rnd, 100, 1, 4)...)
 		}
 		again, after := b.snapshot(), b.digest()
-		if third := newBed(t, Config{Dir: t.TempDir(), OpenFiles: 3}); third.restore(again) || third.digest() != after {
-			t.Errorf("%s: other points after going on", what)
+		if third := newHarness(t, Config{Dir: t.TempDir(), OpenFiles: 3}); third.restore(again) || third.digest() != after {
+			t.Errorf("%s: other points after further writes", what)
 		}
 	}
 }
 
-func fewOpen(t *testing.T, b *bed) {
+func checkOpenFiles(t *testing.T, b *harness) {
 	t.Helper()
 	b.s.files.mu.Lock()
 	defer b.s.files.mu.Unlock()
@@ -66,31 +66,31 @@ func fewOpen(t *testing.T, b *bed) {
 	}
 }
 
-// TestSnapshotKeepsItsFiles vacuums, drops and replaces what a snapshot that is
-// not written yet needs, none of which is open.
+// TestSnapshotKeepsItsFiles vacuums, drops and replaces the closed files that an unwritten
+// snapshot needs.
 func TestSnapshotKeepsItsFiles(t *testing.T) {
-	for what, meanwhile := range map[string]func(b *bed){
-		"a vacuum":            func(b *bed) { b.vacuum("c") },
-		"a drop":              func(b *bed) { b.drop("c"); b.create("c", 5, record.Dot) },
-		"a vacuum and a drop": func(b *bed) { b.vacuum("c"); b.drop("c") },
-		"two vacuums": func(b *bed) {
+	for what, meanwhile := range map[string]func(b *harness){
+		"a vacuum":            func(b *harness) { b.vacuum("c") },
+		"a drop":              func(b *harness) { b.drop("c"); b.create("c", 5, record.Dot) },
+		"a vacuum and a drop": func(b *harness) { b.vacuum("c"); b.drop("c") },
+		"two vacuums": func(b *harness) {
 			b.vacuum("c")
 			b.delete("c", "p000101")
 			b.vacuum("c")
 		},
-		"a new graph": func(b *bed) {
+		"a new graph": func(b *harness) {
 			b.put("c", points(rand.New(rand.NewPCG(2, 1)), 300, 300, 5)...)
 			b.build("c")
 		},
-		"a restore": func(b *bed) {
-			other := newBed(b.t, Config{Dir: b.t.TempDir()})
+		"a restore": func(b *harness) {
+			other := newHarness(b.t, Config{Dir: b.t.TempDir()})
 			other.create("c", 2, record.Dot)
 			b.restore(other.snapshot())
 		},
 	} {
 		t.Run(what, func(t *testing.T) {
 			dir := t.TempDir()
-			b := newBed(t, Config{Dir: dir, MinGraphRows: 100, Workers: 1, OpenFiles: 1})
+			b := newHarness(t, Config{Dir: dir, MinGraphRows: 100, Workers: 1, OpenFiles: 1})
 			b.create("c", 5, record.Cosine)
 			b.put("c", points(rand.New(rand.NewPCG(1, 1)), 0, 300, 5)...)
 			b.build("c")
@@ -101,7 +101,7 @@ func TestSnapshotKeepsItsFiles(t *testing.T) {
 				t.Fatal(err)
 			}
 			meanwhile(b)
-			b.create("other", 2, record.Dot) // and the file of the first is closed
+			b.create("other", 2, record.Dot) // closes the file of the first collection
 			var attached bytes.Buffer
 			if err := z.Attach(func(f *os.File, size int64) error {
 				_, err := io.Copy(&attached, io.NewSectionReader(f, 0, size))
@@ -116,7 +116,7 @@ func TestSnapshotKeepsItsFiles(t *testing.T) {
 				t.Fatal(err)
 			}
 			whole.attached = attached
-			if fresh := newBed(t, Config{Dir: t.TempDir()}); fresh.restore(whole) || fresh.digest() != want {
+			if fresh := newHarness(t, Config{Dir: t.TempDir()}); fresh.restore(whole) || fresh.digest() != want {
 				t.Error("other points")
 			}
 			b.eventually("nothing is left behind", func() bool {
@@ -129,7 +129,7 @@ func TestSnapshotKeepsItsFiles(t *testing.T) {
 	}
 }
 
-func (b *bed) drop(name string) {
+func (b *harness) drop(name string) {
 	b.t.Helper()
 	b.entry(func(c *record.Change) {
 		if res, err := b.s.Drop(c, &record.VectorDrop{Collection: []byte(name)}); err != nil || res.Fault != nil {
@@ -138,7 +138,7 @@ func (b *bed) drop(name string) {
 	})
 }
 
-func (b *bed) vacuum(name string) {
+func (b *harness) vacuum(name string) {
 	b.t.Helper()
 	if _, err := b.s.Vacuum(b.t.Context(), name); err != nil {
 		b.t.Fatal(err)

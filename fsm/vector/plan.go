@@ -30,8 +30,7 @@ const (
 	// exactRows is how many rows are always compared in float64, because that is
 	// fastest.
 	exactRows = 100
-	// coarseDim is the dimension up to which codes of one byte distinguish too few
-	// rows.
+	// coarseDim is the dimension up to which one-byte codes distinguish too few rows.
 	coarseDim = 4
 
 	// defaultEf is the minimum ef of a graph search.
@@ -39,20 +38,20 @@ const (
 	// extraCandidates is how many more than k candidates a graph search must find.
 	extraCandidates = 6
 
-	// budgetFactor limits a filtered graph search: it may compare this many times the
-	// expected number of rows. If it needs more, most rows around the query do not
-	// match. A search with widerFactor times the width is then tried if comparing all
-	// matching rows costs worthFactor times as much.
+	// budgetFactor limits a filtered graph search: it may compare this many times the expected
+	// number of rows. If it needs more, most rows around the query do not match. It is then
+	// retried with widerFactor times the width, if a scan of the matching rows costs
+	// worthFactor times as much.
 	budgetFactor = 2
 	widerFactor  = 4
 	worthFactor  = 8
 	rowsPerStep  = 13 // approximate number of rows that a step compares
 
-	// A filtered graph search gives up when the share of matching rows on its way is
-	// this many times lower than in the collection. The factor is lower if comparing
-	// all matching rows is cheap.
-	minAway = 1.5
-	maxAway = 4
+	// A filtered graph search gives up when the share of matching rows among those it visits
+	// is this many times lower than in the collection. The factor is lower if a scan of the
+	// matching rows is cheap.
+	minSkew = 1.5
+	maxSkew = 4
 )
 
 // method is how matching rows are compared.
@@ -85,7 +84,7 @@ func (s *search) ef(k int) int {
 	return max(defaultEf, 2*k)
 }
 
-// share returns the approximate share of rows that match and live.
+// share returns the approximate share of rows that match and are alive.
 func (s *search) share() float64 {
 	if s.matches == nil {
 		return float64(s.reader.live) / float64(s.reader.rows)
@@ -116,7 +115,7 @@ func (s *search) plan(nodes, k int) []hnsw.Search {
 	}
 	first, second := walk, walk
 	first.Share, first.Budget = share, int(budgetFactor*steps*rowsPerStep)
-	first.Away = min(max(scan/s.walkCost(steps), minAway), maxAway)
+	first.MaxSkew = min(max(scan/s.walkCost(steps), minSkew), maxSkew)
 	s.walks = append(s.walks, first)
 	steps *= widerFactor
 	if scan > worthFactor*s.walkCost(steps) {

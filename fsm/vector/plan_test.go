@@ -7,13 +7,13 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/filter"
 )
 
-// TestPlan has the plan of some searches, so that a change of the costs shows
-// what else it changes.
+// TestPlan pins the plans of some searches, so that the effects of a change to the costs are
+// visible.
 func TestPlan(t *testing.T) {
 	cases := []struct {
 		dim, rows, matches int // matches 0 = no filter
 		q                  Query
-		way                method
+		method             method
 		walks              int
 	}{
 		{384, 100_000, 0, Query{K: 10}, approximateCodes, 1},
@@ -46,13 +46,13 @@ func TestPlan(t *testing.T) {
 		if c.matches > 0 {
 			s.matches, s.count = filter.Bitmap{}, c.matches
 		}
-		way, walks := s.chooseMethod(c.q.K), 0
-		if way == approximateCodes {
+		method, walks := s.chooseMethod(c.q.K), 0
+		if method == approximateCodes {
 			walks = len(s.plan(c.rows, c.q.K))
 		}
-		if way != c.way || walks != c.walks {
+		if method != c.method || walks != c.walks {
 			name := fmt.Sprintf("%d dimensions, %d of %d rows, %+v", c.dim, c.matches, c.rows, c.q)
-			t.Errorf("%s: way %d with %d walks, want %d with %d", name, way, walks, c.way, c.walks)
+			t.Errorf("%s: method %d with %d walks, want %d with %d", name, method, walks, c.method, c.walks)
 		}
 	}
 }

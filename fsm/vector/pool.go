@@ -9,10 +9,10 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/hnsw"
 )
 
-// pool keeps the best rows by scores that are not final.
+// pool keeps the best rows by approximate scores.
 //
-// Without slack it keeps a fixed number of rows; of equal ones, the first. With slack
-// it also keeps all rows whose score is at most slack below that of the last of these.
+// Without slack it keeps a fixed number of rows, preferring earlier ones on ties. With slack
+// it also keeps all rows whose score is at most slack below the worst of these.
 type pool struct {
 	keep  int
 	slack float64 // noSlack = none; otherwise not negative
@@ -111,7 +111,7 @@ func partition[T any](items []T, compare func(a, b T) int) int {
 	swap(middle, last)
 	swap(first, middle)
 	pivot := items[middle]
-	i, j := first, last // items[i] is not behind the pivot, items[j] not before it
+	i, j := first, last // items[i] <= pivot <= items[j]
 	for {
 		for i++; compare(items[i], pivot) < 0; i++ {
 		}

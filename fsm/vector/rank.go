@@ -9,7 +9,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/kernel"
 )
 
-// rank computes the final scores of up to batch rows into s.exact, and ranks the living
+// rank computes the final scores of up to batch rows into s.exact, and ranks the live
 // ones.
 func (s *search) rank(rows []uint32) {
 	s.load(rows, func(from, to int) { kernel.DotExact(s.vector, s.rows[from:to], s.exact[from:to]) })
@@ -39,7 +39,7 @@ func (s *search) rankAll(ctx context.Context) error {
 	return s.eachBatch(ctx, 0, s.rank)
 }
 
-// rankZeroQuery ranks all matching rows for a query of length 0, for which every score
+// rankZeroQuery ranks all matching rows for a zero query, for which every score
 // is 0.
 func (s *search) rankZeroQuery(ctx context.Context) error {
 	return s.eachBatch(ctx, 0, func(rows []uint32) {
@@ -77,28 +77,25 @@ func (s *search) rankCandidates(candidates []hnsw.Candidate) {
 	s.ids = ids
 }
 
-// firstRanked and nextRanked are how many candidates rankLikely ranks at first,
-// beyond k, and at a time then.
 const (
 	// firstRanked is how many candidates more than k rankLikely ranks first, and
 	// nextRanked how many at a time after that.
 	firstRanked     = 6
 	nextRanked      = 8
-	errorDeviations = 2.5 // standard deviations
+	errorDeviations = 2.5 // see rankLikely
 )
 
-// rankLikely ranks the rows of the pool, best first, as long as the next one may be
-// among the best k. It estimates the error of scores by codes from the rows ranked so
-// far. Errors are sums of many small ones, so they rarely exceed errorDeviations
-// standard deviations.
+// rankLikely ranks the rows of the pool, best first, as long as the next one may be among the
+// best k. It estimates the quantization error from the rows ranked so far. That error is a sum
+// of many small ones, so it rarely exceeds errorDeviations standard deviations.
 func (s *search) rankLikely(ctx context.Context, k int) error {
 	candidates := s.pool.sorted()
 	s.ids = s.ids[:0]
 	for _, c := range candidates[:min(k+firstRanked+2*nextRanked, len(candidates))] {
 		s.ids = append(s.ids, c.Row)
 	}
-	s.reader.expect(s.ids)
-	var errors float64 // sum of their squares
+	s.reader.prefetchRows(s.ids)
+	var squaredSum float64 // of the errors
 	for n := 0; n < len(candidates); {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -109,18 +106,19 @@ func (s *search) rankLikely(ctx context.Context, k int) error {
 		}
 		part := candidates[n:min(n+step, len(candidates), n+batch)]
 		n += len(part)
-		if s.rankCandidates(part); s.err != nil {
+		s.rankCandidates(part)
+		if s.err != nil {
 			return s.err
 		}
 		for i, c := range part {
-			off := s.exact[i] - float64(c.Score)*s.factor
-			errors += off * off
+			diff := s.exact[i] - float64(c.Score)*s.factor
+			squaredSum += diff * diff
 		}
 		if n == len(candidates) {
 			break
 		}
 		if last, ok := s.ranking.last(); ok {
-			if float64(candidates[n].Score)*s.factor+errorDeviations*math.Sqrt(errors/float64(n)) < last {
+			if float64(candidates[n].Score)*s.factor+errorDeviations*math.Sqrt(squaredSum/float64(n)) < last {
 				break
 			}
 		}

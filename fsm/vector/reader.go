@@ -8,41 +8,40 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/sq8"
 )
 
-// Reader is a collection at one offset. It is safe for concurrent use, and keeps the
+// Reader is a view of a collection at one offset. It is safe for concurrent use, and keeps the
 // memory of its rows alive.
 type Reader struct {
 	table
 	stats // at offset
 
-	of      *collection // for constant properties and maintenance
-	name    string
-	offset  uint64
-	now     uint64 // points with a deadline up to now have expired; 0 = none has
-	bytes   int64  // of the file
-	records uint64 // in the file
-	index   *index
-	filters *filter.Index // over the metadata of the rows
+	collection *collection // for immutable properties and maintenance
+	name       string
+	offset     uint64
+	now        uint64 // points with a deadline up to now have expired; 0 = none has
+	bytes      int64  // of the file
+	records    uint64 // in the file
+	index      *index
+	filters    *filter.Index // over the metadata of the rows
 }
 
-// index is the graphs of a collection.
+// index is the set of graphs of a collection. It is immutable.
 type index struct {
 	graphs []*hnsw.Graph
-	// covered: a living row below it is in exactly one graph, and one from it on in
-	// none.
+	// Every live row below covered is in exactly one graph; later rows are in none.
 	covered uint32
 	// quantizer encodes the full chunks from covered on; nil = there are too few rows.
 	quantizer *sq8.Quantizer
 }
 
-// codes is a chunk with one byte per dimension.
+// codes holds the quantized vectors of a chunk, with one byte per dimension.
 type codes struct {
 	quantizer *sq8.Quantizer
 	bytes     []byte   // rows x quantizer.Stride()
 	outliers  []uint32 // rows that their codes do not represent
 }
 
-// Points returns the points whose metadata matches f, in the order of their last writes.
-// They must be loaded.
+// Points returns the points whose metadata matches f, in the order of their last writes. Call
+// Point.Load before using their vectors.
 func (r *Reader) Points(f *filter.Filter) iter.Seq[Point] {
 	return func(yield func(Point) bool) {
 		for row := range r.filters.Rows(nil, f, r.rows, r.meta).All {

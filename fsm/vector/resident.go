@@ -6,30 +6,30 @@ import (
 	"unsafe"
 )
 
-// All vectors are in files, but searches are faster with those that are in memory. The
-// node says how much memory there is for them, which changes with its other data. It is
-// shared by the collections. Each has the vectors of its first rows in memory.
+// All vectors are in files, but searches are faster on those that are also resident in memory.
+// The node sets a budget for them, which changes with its other data and is divided among the
+// collections. Each keeps the vectors of its first rows resident.
 
-// SetResident sets how many bytes of vectors stay in memory. The maintenance drops the
-// others, or reads them into memory again.
+// SetResident sets how many bytes of vectors stay in memory. The maintainer evicts or loads
+// vectors accordingly.
 func (s *Store) SetResident(bytes int64) {
 	s.resident.Store(bytes)
 	s.maintainer.wake()
 }
 
-// Evict is SetResident(0), but returns only when the vectors have been dropped. It does not
-// wait for the maintenance, which may be busy.
+// Evict is SetResident(0), but evicts the vectors before it returns. It does not wait for the
+// maintainer, which may be busy.
 func (s *Store) Evict() error {
 	s.resident.Store(0)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, c := range s.collections {
 		r := c.reader(c.stats.newest, 0)
-		r.file.kept.Store(0)
+		r.file.residentBytes.Store(0)
 		for _, chunk := range r.chunks {
 			encoded := chunk.full(r.index.covered) || chunk.codes.Load() != nil
-			if encoded && chunk.places != nil && chunk.vectors.Load() != nil {
-				if err := chunk.drop(r.file); err != nil {
+			if encoded && chunk.extents != nil && chunk.vectors.Load() != nil {
+				if err := chunk.evict(r.file); err != nil {
 					return err
 				}
 			}
@@ -38,12 +38,12 @@ func (s *Store) Evict() error {
 	return nil
 }
 
-// Resident returns how many bytes of vectors are in memory that could be read from files.
+// Resident returns the size of the vectors in memory that could be evicted.
 func (s *Store) Resident() (size int64) {
 	for _, c := range s.maintainer.collections() {
 		_, r := s.maintainer.current(c)
 		for _, chunk := range r.chunks {
-			if chunk.places != nil && chunk.vectors.Load() != nil {
+			if chunk.extents != nil && chunk.vectors.Load() != nil {
 				size += r.vectorBytes(uint32(len(chunk.points)))
 			}
 		}
@@ -54,11 +54,13 @@ func (s *Store) Resident() (size int64) {
 // vectorBytes returns how much memory the vectors of some rows take.
 func (t *table) vectorBytes(rows uint32) int64 { return 4 * int64(rows) * int64(t.stride) }
 
-// keeps reports whether the vectors of a chunk stay in memory.
-func (t *table) keeps(c *chunk) bool { return t.vectorBytes(c.first) < t.file.kept.Load() }
+// isResident reports whether the vectors of a chunk stay in memory.
+func (t *table) isResident(c *chunk) bool {
+	return t.vectorBytes(c.first) < t.file.residentBytes.Load()
+}
 
-// shareMemory divides the memory for vectors: all collections may use the same, and what
-// small ones do not need is for the others.
+// shareMemory divides the budget for vectors equally among the collections. What small ones do
+// not need goes to the others.
 func (k *maintainer) shareMemory(all []*collection) {
 	k.s.mu.Lock()
 	defer k.s.mu.Unlock()
@@ -70,23 +72,23 @@ func (k *maintainer) shareMemory(all []*collection) {
 	left := k.s.resident.Load()
 	for i, c := range all {
 		part := left / int64(len(all)-i)
-		c.data.Load().file.kept.Store(part)
+		c.data.Load().file.residentBytes.Store(part)
 		left -= min(part, size(c))
 	}
 }
 
-// settle drops the vectors of a chunk from memory or reads them again, if necessary. The
-// chunk must have codes.
-func (k *maintainer) settle(c *collection, d *data, r *Reader, chunk *chunk) error {
+// adjustResidency evicts or loads the vectors of a chunk according to the budget. The chunk
+// must have codes.
+func (k *maintainer) adjustResidency(c *collection, d *data, r *Reader, chunk *chunk) error {
 	inMemory := chunk.vectors.Load() != nil
 	switch {
-	case chunk.places == nil || inMemory == r.keeps(chunk):
+	case chunk.extents == nil || inMemory == r.isResident(chunk):
 		return nil
 	case inMemory:
-		return k.withFolder(c, func() error { return chunk.drop(d.file) })
+		return k.withDirectory(c, func() error { return chunk.evict(d.file) })
 	}
 	number, _ := chunkOf(chunk.first)
-	vectors, read := d.back.take(number, r.stride), r.Rows()
+	vectors, read := d.reloadSlab.take(number, r.stride), r.Rows()
 	for i := range chunk.points {
 		first, err := read(chunk.first + uint32(i))
 		if err != nil {

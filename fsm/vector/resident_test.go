@@ -7,23 +7,23 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestResident changes the memory for vectors. Those of the first rows of each collection
-// stay in memory or come back, all of a small collection first, and searches find the same.
+// TestResident changes the budget for vectors. The first rows of each collection stay resident
+// or are loaded again, small collections first, and results do not change.
 func TestResident(t *testing.T) {
 	cfg := onDisk(t)
-	b := newBed(t, cfg)
+	b := newHarness(t, cfg)
 	rnd := rand.New(rand.NewPCG(4, 1))
 	const rowBytes = 4 * 16 // modelDim, padded
-	told := map[string]twin{"large": {}, "small": {}}
+	expected := map[string]oracle{"large": {}, "small": {}}
 	for name, count := range map[string]int{"large": 5000, "small": 1100} {
 		b.create(name, modelDim, record.Cosine)
 		all := points(rnd, 0, count, modelDim)
 		for _, p := range all {
-			told[name][p.ID] = p
+			expected[name][p.ID] = p
 		}
 		b.put(name, all...)
 	}
-	// Rows of the first chunk, and those in chunks that are not full, are always there.
+	// The first chunk, and chunks that are not full, are always resident.
 	for _, step := range []struct {
 		bytes        int64
 		large, small uint32 // rows in memory from the first on
@@ -44,7 +44,7 @@ func TestResident(t *testing.T) {
 				}
 				return true
 			})
-			if err := compareView(b.reader(name), told[name], rnd); err != nil {
+			if err := compareView(b.reader(name), expected[name], rnd); err != nil {
 				t.Errorf("%s with %d bytes: %v", name, step.bytes, err)
 			}
 		}
@@ -56,7 +56,7 @@ func TestResident(t *testing.T) {
 	if err := b.s.Evict(); err != nil || b.s.Resident() != 2*maxChunk*rowBytes {
 		t.Errorf("%d bytes are in memory after Evict: %v", b.s.Resident(), err)
 	}
-	if err := compareView(b.reader("large"), told["large"], rnd); err != nil {
+	if err := compareView(b.reader("large"), expected["large"], rnd); err != nil {
 		t.Errorf("after Evict: %v", err)
 	}
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
-// Restore reads the collections of a snapshot without changing the store: first its
-// blocks, then, unless Local returns true, the attached files. Commit installs them,
-// Discard drops them. The writer uses it, and applies nothing meanwhile.
+// Restore reads the collections of a snapshot without changing the store: first its blocks,
+// then, unless Local returns true, the attached files. Commit installs them, Discard drops
+// them. It is used by the writer, which applies nothing meanwhile.
 type Restore struct {
 	s           *Store
 	collections []*restored
@@ -23,7 +23,7 @@ type Restore struct {
 	resident    int64 // bytes of vectors that may still stay in memory
 }
 
-// lazyBytes is the size of a file from which on its collection counts as large.
+// lazyBytes is the file size from which the vectors of a collection are loaded lazily.
 const lazyBytes = 32 << 20
 
 // restored is a collection of a snapshot.
@@ -38,9 +38,9 @@ type restored struct {
 	covered uint32
 	graphs  []int64 // sizes
 
-	data   *data  // nil = not read yet
-	local  bool   // from the store's own files
-	folder string // of the restore
+	data    *data  // nil = not read yet
+	local   bool   // from the store's own files
+	tempDir string // its directory until Commit
 }
 
 // NewRestore starts a restore.
@@ -49,7 +49,7 @@ func (s *Store) NewRestore() *Restore { return &Restore{s: s, resident: s.reside
 // Done reports whether the last block was added.
 func (x *Restore) Done() bool { return x.closed }
 
-// Add reads the next block. It does not keep the block.
+// Add reads the next block, which it does not retain.
 func (x *Restore) Add(block []byte) error {
 	if x.closed {
 		return corrupt("a block after the end")
@@ -87,72 +87,73 @@ func (x *Restore) addCollection(r *record.Reader, block []byte) error {
 	}
 	c := x.s.newCollection(name, int(dim), metric, incarnation, createdMS)
 	c.stats, c.stagedStats = f, f
-	one := &restored{c: c, folder: filepath.Join(x.s.dirOf(restoreDir), name)}
-	x.collections = append(x.collections, one)
-	one.header = header{dim: c.dim, metric: metric, incarnation: incarnation, id: incarnation}
+	rc := &restored{c: c, tempDir: filepath.Join(x.s.dirOf(restoreDir), name)}
+	x.collections = append(x.collections, rc)
+	rc.header = header{dim: c.dim, metric: metric, incarnation: incarnation, id: incarnation}
 	switch r.Byte("source") {
 	case sourceFrames:
 		if err := r.Done("collection"); err != nil {
 			return err
 		}
-		return x.open(one)
+		return x.open(rc)
 	case sourceAttached:
-		one.attached = true
-		return one.parseSource(r)
+		rc.attached = true
+		return rc.parseSource(r)
 	}
 	return corrupt("unknown source of a collection")
 }
 
-func (one *restored) parseSource(r *record.Reader) error {
-	one.header.id = r.Uint("file id")
-	one.size = int64(min(r.Uint("size"), 1<<62))
+func (rc *restored) parseSource(r *record.Reader) error {
+	rc.header.id = r.Uint("file id")
+	rc.size = int64(min(r.Uint("size"), 1<<62))
 	for i := range 8 {
-		one.chain |= uint64(r.Byte("chain")) << (8 * i)
+		rc.chain |= uint64(r.Byte("chain")) << (8 * i)
 	}
-	one.records = r.Uint("frames")
-	one.covered = uint32(min(r.Uint("covered"), uint64(hnsw.None)))
+	rc.records = r.Uint("frames")
+	rc.covered = uint32(min(r.Uint("covered"), uint64(hnsw.None)))
 	for range r.Count("graphs") {
-		one.graphs = append(one.graphs, int64(min(r.Uint("size of a graph"), 1<<62)))
+		rc.graphs = append(rc.graphs, int64(min(r.Uint("size of a graph"), 1<<62)))
 	}
 	if err := r.Done("source of a collection"); err != nil {
 		return err
 	}
-	if one.size < headerBytes || uint64(one.covered) > one.records {
-		return corrupt("a file of %d bytes, %d frames", one.size, one.records)
+	if rc.size < headerBytes || uint64(rc.covered) > rc.records {
+		return corrupt("a file of %d bytes, %d frames", rc.size, rc.records)
 	}
 	return nil
 }
 
-// open gives a collection empty data in the folder of the restore.
-func (x *Restore) open(one *restored) error {
-	f := newMemoryFile(one.header)
-	if one.c.folder != nil {
-		if err := x.makeFolder(one); err != nil {
+// open creates empty data for a collection in the directory of the restore.
+func (x *Restore) open(rc *restored) error {
+	f := newMemoryFile(rc.header)
+	if rc.c.directory != nil {
+		if err := x.makeTempDir(rc); err != nil {
 			return err
 		}
 		var err error
-		if f, err = x.s.createFile(one.c.folder, fileName, one.header); err != nil {
+		if f, err = x.s.createFile(rc.c.directory, fileName, rc.header); err != nil {
 			return err
 		}
 	}
-	x.setFile(one, f)
+	x.setFile(rc, f)
 	return nil
 }
 
-func (x *Restore) makeFolder(one *restored) error {
-	one.c.folder.path = one.folder
-	return os.MkdirAll(one.folder, 0o700)
+func (x *Restore) makeTempDir(rc *restored) error {
+	rc.c.directory.path = rc.tempDir
+	return os.MkdirAll(rc.tempDir, 0o700)
 }
 
-// setFile gives a collection empty data. Its vectors may have the memory that the collections
-// before it have left. Those of a large one are read into it later, by the maintenance: getting
-// that memory from the system would take a third of a start.
-func (x *Restore) setFile(one *restored, f *file) {
-	if f.kept.Store(0); one.size < lazyBytes || one.records < 2*minTrain {
-		f.kept.Store(x.resident)
-		x.resident = max(0, x.resident-one.size)
+// setFile creates empty data on f. Its vectors may use the budget that the earlier collections
+// have left. Those of a large collection are loaded later, by the maintainer: faulting in that
+// memory would take a third of the startup time.
+func (x *Restore) setFile(rc *restored, f *file) {
+	f.residentBytes.Store(0)
+	if rc.size < lazyBytes || rc.records < 2*minTrain {
+		f.residentBytes.Store(x.resident)
+		x.resident = max(0, x.resident-rc.size)
 	}
-	one.data = newData(one.c.dim, one.c.metric, f, one.c.cfg.Cache)
+	rc.data = newData(rc.c.dim, rc.c.metric, f, rc.c.cfg.Cache)
 }
 
 // addFrames reads points of the last collection.
@@ -160,8 +161,8 @@ func (x *Restore) addFrames(r *record.Reader) error {
 	if len(x.collections) == 0 {
 		return corrupt("points of no collection")
 	}
-	one := x.collections[len(x.collections)-1]
-	if one.attached {
+	rc := x.collections[len(x.collections)-1]
+	if rc.attached {
 		return corrupt("points in a block, and attached")
 	}
 	for r.Len() > 0 {
@@ -169,28 +170,28 @@ func (x *Restore) addFrames(r *record.Reader) error {
 		if r.Failed() {
 			break
 		}
-		f, err := decodeFrame(payload, one.c.dim)
+		f, err := decodeFrame(payload, rc.c.dim)
 		if err != nil {
 			return err
 		}
-		if err := one.data.take(&f, one.data.file.append(&f)); err != nil {
+		if err := rc.data.applyFrame(&f, rc.data.file.append(&f)); err != nil {
 			return err
 		}
 	}
-	if err := errors.Join(r.Done("points"), one.data.file.flush()); err != nil {
+	if err := errors.Join(r.Done("points"), rc.data.file.flush()); err != nil {
 		return err
 	}
-	return one.data.dropFull()
+	return rc.data.evictFull()
 }
 
-// take applies a frame to data that is not in use yet. from is its place in the file.
-func (d *data) take(f *frame, from place) error {
+// applyFrame applies a frame to data that is not in use yet. from is its extent in the file.
+func (d *data) applyFrame(f *frame, from extent) error {
 	old, existed := d.ids[string(f.id)]
 	switch {
 	case f.kind == framePut:
 		p := newPoint(f.id, f.meta)
 		row, norm := d.add(p, f.vector, f.expiresAt, from)
-		if !(norm < math.Inf(1)) { // or it is no number
+		if !(norm < math.Inf(1)) { // also NaN
 			return corrupt("a vector that is not finite")
 		}
 		if existed {
@@ -208,9 +209,9 @@ func (d *data) take(f *frame, from place) error {
 
 // checkFrames checks the collections whose points were in blocks.
 func (x *Restore) checkFrames() error {
-	for _, one := range x.collections {
-		if !one.attached {
-			if err := one.finish(); err != nil {
+	for _, rc := range x.collections {
+		if !rc.attached {
+			if err := rc.finish(); err != nil {
 				return err
 			}
 		}
@@ -219,140 +220,140 @@ func (x *Restore) checkFrames() error {
 }
 
 // finish publishes the data that was read.
-func (one *restored) finish() error {
-	d := one.data
-	if uint64(len(d.ids)) != one.c.stats.live {
-		return corrupt("collection %s has %d points where there are %d", one.c.name, len(d.ids), one.c.stats.live)
+func (rc *restored) finish() error {
+	d := rc.data
+	if uint64(len(d.ids)) != rc.c.stats.live {
+		return corrupt("collection %s has %d points where there are %d", rc.c.name, len(d.ids), rc.c.stats.live)
 	}
 	if d.expiring {
 		for id, row := range d.ids {
-			one.c.addDeadline(d.expiresAt(row), id)
+			rc.c.addDeadline(d.expiresAt(row), id)
 		}
 	}
 	d.publish()
 	return nil
 }
 
-// Local loads the collections from the store's own files, as after a restart. It
-// returns whether nothing must be read from the attached files. A file is truncated to
-// its size in the snapshot; replaying the log writes the rest again.
+// Local loads the collections from the store's own files, as after a restart, and reports
+// whether that succeeded for all, so that the attached files are not needed. A file is
+// truncated to its size in the snapshot; replaying the log writes the rest again.
 func (x *Restore) Local() (all bool) {
 	all = true
-	for _, one := range x.collections {
-		if !one.attached {
+	for _, rc := range x.collections {
+		if !rc.attached {
 			continue
 		}
 		err := errors.New("it is memory only")
-		if one.c.dir != "" && len(x.s.collections) == 0 {
-			err = x.loadLocal(one)
+		if rc.c.path != "" && len(x.s.collections) == 0 {
+			err = x.loadLocal(rc)
 		}
 		if err != nil {
-			x.s.log.Info("restoring a collection from the snapshot", "collection", one.c.name, "reason", err)
+			x.s.log.Info("restoring a collection from the snapshot", "collection", rc.c.name, "reason", err)
 			all = false
 		}
 	}
 	return all
 }
 
-func (x *Restore) loadLocal(one *restored) error {
-	file := x.s.openFile(one.c.folder, fileName, one.header, one.size)
+func (x *Restore) loadLocal(rc *restored) error {
+	file := x.s.openFile(rc.c.directory, fileName, rc.header, rc.size)
 	f, err := x.s.files.acquire(file)
 	if err != nil {
 		return err
 	}
 	defer x.s.files.release(file)
-	x.setFile(one, file)
-	most := one.size / int64(frameHead+4*one.c.dim) // the number in the snapshot may be wrong
-	one.data.ids = make(map[string]uint32, min(one.c.stats.live, uint64(most)))
+	x.setFile(rc, file)
+	maxPoints := rc.size / int64(frameHead+4*rc.c.dim) // the number in the snapshot may be wrong
+	rc.data.ids = make(map[string]uint32, min(rc.c.stats.live, uint64(maxPoints)))
 	graphs := make(chan struct{})
 	go func() { // concurrently with the points
 		defer close(graphs)
-		x.s.loadGraphs(one.c, one.data)
+		x.s.loadGraphs(rc.c, rc.data)
 	}()
-	err = one.read(f)
+	err = rc.read(f)
 	<-graphs
 	if err == nil {
-		err = f.Truncate(one.size)
+		err = f.Truncate(rc.size)
 	}
 	if err == nil {
-		err = x.s.removeLeftovers(one.c, one.data)
+		err = x.s.removeLeftovers(rc.c, rc.data)
 	}
 	if err != nil {
-		one.data = nil
+		rc.data = nil
 		return errors.Join(err, file.close())
 	}
-	one.local = true
+	rc.local = true
 	return nil
 }
 
 // read reads vectors.bin from r and compares it with the snapshot.
-func (one *restored) read(r io.Reader) error {
+func (rc *restored) read(r io.Reader) error {
 	h, err := readHeader(r)
 	if err != nil {
 		return err
 	}
-	if h != one.header {
+	if h != rc.header {
 		return fmt.Errorf("%s is another file", fileName)
 	}
-	d := one.data
-	chain, records, err := frames(r, one.size-headerBytes, func(payload []byte, from place) error {
-		f, err := decodeFrame(payload, one.c.dim)
+	d := rc.data
+	chain, records, err := readFrames(r, rc.size-headerBytes, func(payload []byte, from extent) error {
+		f, err := decodeFrame(payload, rc.c.dim)
 		if err == nil {
-			err = d.take(&f, from)
+			err = d.applyFrame(&f, from)
 		}
 		if err == nil {
-			err = d.dropFull()
+			err = d.evictFull()
 		}
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	if chain != one.chain || records != one.records {
+	if chain != rc.chain || records != rc.records {
 		return corrupt("%s is not what the snapshot was made of", fileName)
 	}
-	d.file.chain, d.file.records, d.file.size = chain, records, one.size
-	return one.finish()
+	d.file.chain, d.file.records, d.file.size = chain, records, rc.size
+	return rc.finish()
 }
 
 // Read reads all attached files in order.
 func (x *Restore) Read(r io.Reader) error {
-	for _, one := range x.collections {
-		if !one.attached {
+	for _, rc := range x.collections {
+		if !rc.attached {
 			continue
 		}
-		if one.data == nil {
-			if err := x.readAttached(one, r); err != nil {
-				return fmt.Errorf("collection %s: %w", one.c.name, err)
+		if rc.data == nil {
+			if err := x.readAttached(rc, r); err != nil {
+				return fmt.Errorf("collection %s: %w", rc.c.name, err)
 			}
 			continue
 		}
-		size := one.size
-		for _, graph := range one.graphs {
+		size := rc.size
+		for _, graph := range rc.graphs {
 			size += graph
 		}
 		if _, err := io.CopyN(io.Discard, r, size); err != nil {
-			return cutShort(err)
+			return truncatedError(err)
 		}
 	}
 	return nil
 }
 
-// readFile reads the file of a collection, and links or copies it to the folder of the restore.
-func (x *Restore) readFile(one *restored, r io.Reader) error {
-	if one.c.folder != nil {
-		if err := x.makeFolder(one); err != nil {
+// readFile reads the file of a collection, and links or copies it to the directory of the restore.
+func (x *Restore) readFile(rc *restored, r io.Reader) error {
+	if rc.c.directory != nil {
+		if err := x.makeTempDir(rc); err != nil {
 			return err
 		}
-		if durable.Link(r, filepath.Join(one.folder, fileName), one.size) {
-			x.setFile(one, x.s.openFile(one.c.folder, fileName, one.header, one.size))
-			return one.read(io.LimitReader(r, one.size))
+		if durable.Link(r, filepath.Join(rc.tempDir, fileName), rc.size) {
+			x.setFile(rc, x.s.openFile(rc.c.directory, fileName, rc.header, rc.size))
+			return rc.read(io.LimitReader(r, rc.size))
 		}
 	}
-	if err := x.open(one); err != nil {
+	if err := x.open(rc); err != nil {
 		return err
 	}
-	if f := one.data.file; f.folder != nil {
+	if f := rc.data.file; f.directory != nil {
 		opened, err := f.files.acquire(f)
 		if err != nil {
 			return err
@@ -361,20 +362,20 @@ func (x *Restore) readFile(one *restored, r io.Reader) error {
 		f.buf = nil // r contains the header, too
 		r = io.TeeReader(r, durable.Steady(opened))
 	}
-	return one.read(io.LimitReader(r, one.size))
+	return rc.read(io.LimitReader(r, rc.size))
 }
 
-// readAttached reads the file and the graphs of a collection, and puts them into the folder of
+// readAttached reads the file and the graphs of a collection, and puts them into the directory of
 // the restore.
-func (x *Restore) readAttached(one *restored, r io.Reader) error {
-	if err := x.readFile(one, r); err != nil {
+func (x *Restore) readAttached(rc *restored, r io.Reader) error {
+	if err := x.readFile(rc, r); err != nil {
 		return err
 	}
 	var graphs []*hnsw.Graph
 	var files []graphFile
-	for i, size := range one.graphs {
+	for i, size := range rc.graphs {
 		file := graphFile{Name: fmt.Sprintf("%s%06d%s", graphPrefix, i+1, graphSuffix), Bytes: size}
-		g, err := x.readGraph(one, file, r)
+		g, err := x.readGraph(rc, file, r)
 		if err != nil {
 			return err
 		}
@@ -382,36 +383,37 @@ func (x *Restore) readAttached(one *restored, r io.Reader) error {
 			graphs, files = append(graphs, g), append(files, file)
 		}
 	}
-	if len(graphs) == len(one.graphs) {
-		one.data.useGraphs(graphs, files, one.covered)
+	if len(graphs) == len(rc.graphs) {
+		rc.data.useGraphs(graphs, files, rc.covered)
 	}
-	if one.c.folder == nil {
+	if rc.c.directory == nil {
 		return nil
 	}
-	return one.c.writeManifest(one.folder, one.data)
+	return rc.c.writeManifest(rc.tempDir, rc.data)
 }
 
-// readGraph reads and copies a graph. A damaged one is rebuilt later, so that the
-// snapshot can be used anyway.
-func (x *Restore) readGraph(one *restored, file graphFile, r io.Reader) (*hnsw.Graph, error) {
+// readGraph reads and copies a graph. It returns nil for a corrupt one, which is rebuilt
+// later, so that the snapshot remains usable.
+func (x *Restore) readGraph(rc *restored, file graphFile, r io.Reader) (*hnsw.Graph, error) {
 	var g *hnsw.Graph
 	read := func(r io.Reader) error {
-		g = x.decodeGraph(one, file, r)
+		g = x.decodeGraph(rc, file, r)
 		_, err := io.Copy(io.Discard, r)
 		return err
 	}
-	if one.data.file.folder == nil {
+	if rc.data.file.directory == nil {
 		err := read(io.LimitReader(r, file.Bytes))
 		return g, err
 	}
-	return g, durable.Receive(filepath.Join(one.folder, file.Name), r, file.Bytes, read)
+	err := durable.Receive(filepath.Join(rc.tempDir, file.Name), r, file.Bytes, read)
+	return g, err
 }
 
-// decodeGraph returns nil for a damaged graph.
-func (x *Restore) decodeGraph(one *restored, file graphFile, r io.Reader) *hnsw.Graph {
-	g, err := decodeGraph(r, file.Bytes, one.c.dim, one.covered)
+// decodeGraph returns nil for a corrupt graph.
+func (x *Restore) decodeGraph(rc *restored, file graphFile, r io.Reader) *hnsw.Graph {
+	g, err := decodeGraph(r, file.Bytes, rc.c.dim, rc.covered)
 	if err != nil {
-		x.s.log.Warn("rebuilding a graph of the snapshot", "collection", one.c.name, "error", err)
+		x.s.log.Warn("rebuilding a graph of the snapshot", "collection", rc.c.name, "error", err)
 		return nil
 	}
 	return g

@@ -28,13 +28,13 @@ func (x *Restore) Commit() error {
 		}
 	}
 	collections := make(map[string]*collection, len(x.collections))
-	for _, one := range x.collections {
-		one.c.data.Store(one.data)
-		collections[one.c.name] = one.c
+	for _, rc := range x.collections {
+		rc.c.data.Store(rc.data)
+		collections[rc.c.name] = rc.c
 	}
 	s.expiring = newExpiring()
 	for _, c := range collections {
-		s.follow(c)
+		s.scheduleExpiry(c)
 	}
 	clear(s.collections)
 	maps.Copy(s.collections, collections)
@@ -42,34 +42,34 @@ func (x *Restore) Commit() error {
 	return nil
 }
 
-// move removes the folders of old collections and moves the restored ones into place.
+// move removes the directories of old collections and moves the restored ones into place.
 func (x *Restore) move() error {
 	entries, err := durable.ReadDir(x.s.cfg.Dir)
 	if err != nil {
 		return err
 	}
 	kept := map[string]bool{restoreDir: true}
-	for _, one := range x.collections {
-		kept[one.c.name] = one.local
+	for _, rc := range x.collections {
+		kept[rc.c.name] = rc.local
 	}
 	for _, e := range entries {
 		if kept[e.Name()] || strings.HasPrefix(e.Name(), droppedPrefix) {
 			continue
 		}
-		d := &folder{path: x.s.dirOf(e.Name())}
+		d := &directory{path: x.s.dirOf(e.Name())}
 		if c := x.s.collections[e.Name()]; c != nil {
-			d = c.folder // the maintenance may still use it, and a snapshot may need it
+			d = c.directory // the maintainer may still use it, and a snapshot may need it
 		}
 		if err := d.move(x.s.dirOf(fmt.Sprintf("%s%d", droppedPrefix, rand.Uint64()))); err != nil {
 			return err
 		}
-		x.s.maintainer.removeFolder(d)
+		x.s.maintainer.removeDirectory(d)
 	}
-	for _, one := range x.collections {
-		if one.local {
+	for _, rc := range x.collections {
+		if rc.local {
 			continue
 		}
-		if err := one.c.folder.move(one.c.dir); err != nil {
+		if err := rc.c.directory.move(rc.c.path); err != nil {
 			return err
 		}
 	}
@@ -83,9 +83,9 @@ func (x *Restore) move() error {
 // truncated files, which the next start loads again.
 func (x *Restore) Discard() error {
 	var errs []error
-	for _, one := range x.collections {
-		if one.data != nil {
-			errs = append(errs, one.data.file.close())
+	for _, rc := range x.collections {
+		if rc.data != nil {
+			errs = append(errs, rc.data.file.close())
 		}
 	}
 	if x.s.cfg.Dir != "" {

@@ -28,22 +28,22 @@ const (
 	smallChunks  = maxChunkBits - minChunkBits // number of chunks after the first one that are below row maxChunk
 )
 
-// Rows whose length is outside of these bounds are only compared in float64: sums of
-// their float32 products could overflow or become zero.
+// Rows whose norm is outside these bounds are only compared in float64: sums of their float32
+// products could overflow or underflow.
 const (
 	minFloat32Norm = 1e-15
 	maxFloat32Norm = 1e15
 )
 
-// chunk is a block of rows. The writer fills rows that no reader knows yet. Visible
+// chunk is a block of rows. The writer fills rows that are not visible to readers yet. Visible
 // rows never change, except for died and codes.
 type chunk struct {
 	first   uint32                  // number of its first row
-	vectors atomic.Pointer[float32] // as sent, each padded with zeros to the stride; nil = they are only in the file
-	places  []place                 // of the rows in the file; nil = the vectors always stay in memory
+	vectors atomic.Pointer[float32] // as written, each padded with zeros to the stride; nil = evicted
+	extents []extent                // of the rows in the file; nil = the vectors are never evicted
 	scale   []float32               // factor of float32 products: 1/norm for cosine, 1 for dot; 0 = zero vector with cosine, NaN = float64Only
 	norm    []float64               // Euclidean, from kernel.DotExact; nil for dot
-	died    []atomic.Uint64         // offset from which on a row is dead; 0 = it is alive
+	died    []atomic.Uint64         // offset at which a row died; 0 = it is alive
 	points  []point
 	expires atomic.Pointer[[]uint64] // when each row expires, in Unix ms; 0 = never; nil = no row does
 	codes   atomic.Pointer[codes]    // nil = the chunk is not full or encoded yet, or completely in graphs
@@ -78,14 +78,15 @@ func (t *table) newChunk() *chunk {
 		c.norm = make([]float64, rows)
 	}
 	if number > 0 && t.file.onDisk() {
-		c.places = make([]place, rows)
+		c.extents = make([]extent, rows)
 	}
-	if c.places == nil || t.keeps(c) {
+	if c.extents == nil || t.isResident(c) {
 		c.vectors.Store(&t.slab.take(number, t.stride)[0])
 		return c
 	}
-	vectors, size := t.spare, int(rows)*t.stride
-	if t.spare = nil; len(vectors) != size {
+	vectors, size := t.recycled, int(rows)*t.stride
+	t.recycled = nil
+	if len(vectors) != size {
 		vectors = make([]float32, size)
 	}
 	c.vectors.Store(&vectors[0])
@@ -118,24 +119,24 @@ func chunkRows(number int) (first, rows uint32) {
 	return uint32(number-smallChunks) << maxChunkBits, maxChunk
 }
 
-// table is the rows of a collection. The writer appends to it. Readers have copies of
-// the struct, which do not show rows that are appended later.
+// table holds the rows of a collection. The writer appends to it. Readers have copies of the
+// struct, which do not include later rows.
 type table struct {
 	dim    int
 	stride int // float32s per row: dim, rounded up to a multiple of 8
 	metric record.Metric
-	file   *file // has the vectors that are not in memory
+	file   *file // holds the evicted vectors
 
 	rows        uint32   // number of rows
 	text        int64    // length of all ids and metadata
 	chunks      []*chunk // enough for them
 	expiring    bool     // a row has a deadline
-	float64Only []uint32 // rows whose length is out of range for float32 products
-	maxNorm     float64  // upper bound of the length of all other rows
+	float64Only []uint32 // rows whose norm is out of range for float32 products
+	maxNorm     float64  // upper bound of the norm of all other rows
 
 	// For the vectors of new chunks; used by the writer.
-	slab  slab
-	spare []float32 // of a chunk whose vectors are only in the file
+	slab     slab
+	recycled []float32 // the memory of an evicted chunk
 }
 
 func newTable(dim int, metric record.Metric, f *file) table {
@@ -143,10 +144,10 @@ func newTable(dim int, metric record.Metric, f *file) table {
 	return table{dim: dim, stride: stride, metric: metric, file: f}
 }
 
-// add appends a row and returns its length, which is finite only if all values are.
-// vector must have the right dimension. expiresAt is 0 if the row never expires. from is
-// where the file has the row.
-func (t *table) add(p point, vector []byte, expiresAt uint64, from place) (row uint32, norm float64) {
+// add appends a row and returns its norm, which is finite only if all values are. vector must
+// have the right dimension. expiresAt is 0 if the row never expires. from is the row's extent
+// in the file.
+func (t *table) add(p point, vector []byte, expiresAt uint64, from extent) (row uint32, norm float64) {
 	row = t.rows
 	number, at := chunkOf(row)
 	if number == len(t.chunks) {
@@ -155,8 +156,8 @@ func (t *table) add(p point, vector []byte, expiresAt uint64, from place) (row u
 	c := t.chunks[number]
 	values := unsafe.Slice(t.inMemory(row), t.stride)
 	record.DecodeVector(values[:0:t.dim], vector)
-	if c.places != nil {
-		c.places[at] = from
+	if c.extents != nil {
+		c.extents[at] = from
 	}
 	c.points[at] = p
 	t.text += int64(len(p.id) + len(p.meta))
@@ -166,8 +167,7 @@ func (t *table) add(p point, vector []byte, expiresAt uint64, from place) (row u
 	return row, t.setNorm(c, at, values)
 }
 
-// setExpiry sets when a row expires. The memory for this is only used in chunks with
-// such rows.
+// setExpiry sets when a row expires. Only chunks with expiring rows allocate memory for this.
 func (t *table) setExpiry(c *chunk, at uint32, expiresAt uint64) {
 	expires := c.expires.Load()
 	if expires == nil {
@@ -238,7 +238,7 @@ func (t *table) setNorm(c *chunk, at uint32, values []float32) float64 {
 	return norm
 }
 
-// norm returns the length of a padded vector. It has the same bits on every machine.
+// norm returns the Euclidean norm of a padded vector. It has the same bits on every machine.
 func norm(values []float32) float64 {
 	row := [1]*float32{&values[0]}
 	var square [1]float64
@@ -252,8 +252,7 @@ func (t *table) markDead(row uint32, offset uint64) {
 	t.chunks[number].died[at].Store(offset)
 }
 
-// inMemory returns the first value of a row, of stride values; nil if it is only in the
-// file.
+// inMemory returns a pointer to the stride values of a row, or nil if it is evicted.
 func (t *table) inMemory(row uint32) *float32 {
 	number, at := chunkOf(row)
 	first := t.chunks[number].vectors.Load()
@@ -276,7 +275,7 @@ func (t *table) Scale(row uint32) float32 {
 	return t.chunks[number].scale[at]
 }
 
-// values returns a row as it was sent.
+// values returns the vector of a row as it was written.
 func (t *table) values(row uint32) ([]float32, error) {
 	first, err := new(rowReader).row(t, row)
 	if err != nil {
@@ -292,7 +291,7 @@ func (t *table) get(row uint32) Point {
 	if first := t.inMemory(row); first != nil {
 		found.Vector = unsafe.Slice(first, t.dim)
 	} else {
-		found.unread = &unread{t.file, t.place(row), t.dim}
+		found.lazyVector = &lazyVector{t.file, t.extent(row), t.dim}
 	}
 	return found
 }
@@ -302,7 +301,7 @@ func (t *table) point(row uint32) *point {
 	return &t.chunks[number].points[at]
 }
 
-// diedAt returns the offset from which on a row is dead; 0 = it is alive.
+// diedAt returns the offset at which a row died, or 0 if it is alive.
 func (t *table) diedAt(row uint32) uint64 {
 	number, at := chunkOf(row)
 	return t.chunks[number].died[at].Load()

@@ -15,9 +15,9 @@ import (
 // errDropped ends the maintenance of a dropped collection.
 var errDropped = errors.New("the collection was dropped")
 
-// withFolder runs fn unless the collection was dropped. The writer is excluded
-// meanwhile, so the folder does not change.
-func (k *maintainer) withFolder(c *collection, fn func() error) error {
+// withDirectory runs fn unless the collection was dropped. The writer is excluded
+// meanwhile, so the directory does not change.
+func (k *maintainer) withDirectory(c *collection, fn func() error) error {
 	k.s.mu.Lock()
 	defer k.s.mu.Unlock()
 	if c.maintenance.dropped.Load() {
@@ -26,12 +26,12 @@ func (k *maintainer) withFolder(c *collection, fn func() error) error {
 	return fn()
 }
 
-// write creates a file in the folder of the collection.
+// write creates a file in the directory of the collection.
 func (k *maintainer) write(c *collection, name string, fill func(io.Writer) error) error {
 	rename := func(from, to string) error {
-		return k.withFolder(c, func() error { return os.Rename(from, to) })
+		return k.withDirectory(c, func() error { return os.Rename(from, to) })
 	}
-	err := durable.WriteBy(rename, filepath.Join(c.dir, name), fill)
+	err := durable.WriteBy(rename, filepath.Join(c.path, name), fill)
 	if err != nil && c.maintenance.dropped.Load() {
 		return errDropped
 	}
@@ -40,15 +40,15 @@ func (k *maintainer) write(c *collection, name string, fill func(io.Writer) erro
 
 // save writes a graph of the index and the manifest, and then removes the file that the
 // graph replaces.
-func (k *maintainer) save(c *collection, d *data, place int, g *hnsw.Graph) error {
-	if c.dir == "" {
+func (k *maintainer) save(c *collection, d *data, slot int, g *hnsw.Graph) error {
+	if c.path == "" {
 		return nil
 	}
 	if err := k.s.cfg.CheckSpace(g.Bytes(), false); err != nil {
 		return err
 	}
 	files := slices.Clone(d.graphs)
-	number := c.maintenance.shed + 1
+	number := c.maintenance.droppedGraph + 1
 	for _, f := range files {
 		number = max(number, f.number()+1)
 	}
@@ -60,19 +60,19 @@ func (k *maintainer) save(c *collection, d *data, place int, g *hnsw.Graph) erro
 		return err
 	}
 	var old string
-	if place < len(files) {
-		old, files[place] = files[place].Name, saved
+	if slot < len(files) {
+		old, files[slot] = files[slot].Name, saved
 	} else {
 		files = append(files, saved)
 	}
 	d.graphs = files
-	if place == 0 {
+	if slot == 0 {
 		d.saved = g.Len()
 	}
 	if err := k.saveManifest(c, d); err != nil || old == "" {
 		return err
 	}
-	return k.withFolder(c, func() error { return c.folder.remove(old) })
+	return k.withDirectory(c, func() error { return c.directory.remove(old) })
 }
 
 func (k *maintainer) saveManifest(c *collection, d *data) error {

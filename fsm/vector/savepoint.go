@@ -1,6 +1,6 @@
 package vector
 
-// savepoint contains what is necessary to undo later writes and deletes of the entry.
+// savepoint is the undo log of the entry's writes and deletes since Savepoint.
 type savepoint struct {
 	collections []savedCollection // those that have changed since
 	points      []savedPoint      // one per change, in order
@@ -8,13 +8,13 @@ type savepoint struct {
 
 // savedCollection is the state of a collection before its first change.
 type savedCollection struct {
-	of      *collection
-	staged  stats
-	table   table
-	size    int64 // of the file, as the next three
-	chain   uint64
-	records uint64
-	buffer  int
+	collection *collection
+	staged     stats
+	table      table
+	size       int64 // of the file, like the next three
+	chain      uint64
+	records    uint64
+	buffer     int
 }
 
 // savedPoint is the state of a point before a change.
@@ -45,7 +45,7 @@ func (p *savepoint) save(c *collection, id []byte) {
 	if !p.has(c) {
 		f := d.file
 		p.collections = append(p.collections, savedCollection{
-			of: c, staged: c.stagedStats, table: d.table,
+			collection: c, staged: c.stagedStats, table: d.table,
 			size: f.size, chain: f.chain, records: f.records, buffer: len(f.buf),
 		})
 	}
@@ -57,15 +57,14 @@ func (p *savepoint) save(c *collection, id []byte) {
 
 func (p *savepoint) has(c *collection) bool {
 	for i := range p.collections {
-		if p.collections[i].of == c {
+		if p.collections[i].collection == c {
 			return true
 		}
 	}
 	return false
 }
 
-// undo makes the deleted rows alive again and then removes the new ones, which no
-// reader knows.
+// undo revives the deleted rows and then removes the new ones, which no reader has seen.
 func (p *savepoint) undo() {
 	for i := len(p.points) - 1; i >= 0; i-- {
 		saved := &p.points[i]
@@ -79,8 +78,8 @@ func (p *savepoint) undo() {
 		}
 	}
 	for _, saved := range p.collections {
-		d := saved.of.data.Load()
-		saved.of.stagedStats, d.table = saved.staged, saved.table
+		d := saved.collection.data.Load()
+		saved.collection.stagedStats, d.table = saved.staged, saved.table
 		f := d.file
 		f.size, f.chain, f.records, f.buf = saved.size, saved.chain, saved.records, f.buf[:saved.buffer]
 	}

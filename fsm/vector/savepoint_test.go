@@ -10,16 +10,15 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestSavepoint applies the same random writes to two stores. One of them also
-// stages others, before, between and after them, and takes those back: nothing
-// tells the two apart, their files included, nor does it change what a reader
-// of before sees.
+// TestSavepoint applies the same random writes to two stores. One also stages other writes in
+// between and undoes them. The stores and their files must stay equal, and earlier readers
+// must not be affected.
 func TestSavepoint(t *testing.T) {
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rnd := rand.New(rand.NewPCG(seed, 11))
-			tried, plain := newBed(t, Config{Dir: t.TempDir()}), newBed(t, Config{Dir: t.TempDir()})
-			for _, b := range []*bed{tried, plain} {
+			tried, plain := newHarness(t, Config{Dir: t.TempDir()}), newHarness(t, Config{Dir: t.TempDir()})
+			for _, b := range []*harness{tried, plain} {
 				b.create("a", 3, record.Cosine)
 				b.create("b", 3, record.Dot)
 			}
@@ -43,15 +42,15 @@ func TestSavepoint(t *testing.T) {
 					tryWrites(tried.s, c, randomWrites(rnd))
 				})
 				if got := countAlive(before); got != living {
-					t.Fatalf("a reader of before sees %d points, %d before", got, living)
+					t.Fatalf("an earlier reader sees %d points, %d before", got, living)
 				}
-				compareBeds(t, tried, plain)
+				compareStores(t, tried, plain)
 			}
 		})
 	}
 }
 
-// tryWrites applies writes and takes them back.
+// tryWrites applies writes and undoes them.
 func tryWrites(s *Store, c *record.Change, writes []pointWrite) {
 	events, undo := len(c.Events), s.Savepoint()
 	apply(s, c, writes)
@@ -73,7 +72,7 @@ func randomWrites(rnd *rand.Rand) []pointWrite {
 		switch rnd.IntN(12) {
 		case 0, 1, 2:
 		case 3:
-			w.vector = []float32{math.MaxFloat32, 0, 1} // a wild row
+			w.vector = []float32{math.MaxFloat32, 0, 1} // float64Only
 		default:
 			w.vector = randomVector(rnd, 3)
 		}
@@ -100,7 +99,7 @@ func countAlive(r *Reader) (n uint64) {
 	return n
 }
 
-func compareBeds(t *testing.T, got, want *bed) {
+func compareStores(t *testing.T, got, want *harness) {
 	t.Helper()
 	if got.offset != want.offset || got.digest() != want.digest() {
 		t.Fatalf("the stores differ at offsets %d and %d", got.offset, want.offset)
@@ -108,7 +107,7 @@ func compareBeds(t *testing.T, got, want *bed) {
 	for _, name := range []string{"a", "b"} {
 		g, w := got.s.collections[name].data.Load(), want.s.collections[name].data.Load()
 		if g.rows != w.rows || g.maxNorm != w.maxNorm || !slices.Equal(g.float64Only, w.float64Only) || len(g.changed) != 0 {
-			t.Fatalf("%s: %d rows, wild %v, want %d, %v", name, g.rows, g.float64Only, w.rows, w.float64Only)
+			t.Fatalf("%s: %d rows, float64Only %v, want %d, %v", name, g.rows, g.float64Only, w.rows, w.float64Only)
 		}
 		if g.file.size != w.file.size || g.file.chain != w.file.chain || g.file.records != w.file.records {
 			t.Fatalf("%s: the files differ: %d bytes, want %d", name, g.file.size, w.file.size)

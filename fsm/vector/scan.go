@@ -97,8 +97,6 @@ func (s *search) eachChunk(ctx context.Context, from uint32, fn func(c *chunk, a
 	return nil
 }
 
-// A score of NaN has no place in the pool.
-
 // poolRow adds a row to the pool if its score is high enough and it is alive. Scores of
 // float64Only rows are NaN and never added.
 func (s *search) poolRow(row uint32, score float32) {
@@ -129,7 +127,7 @@ func (s *search) poolScoresOf(rows []uint32, scores []float32) {
 // Their vectors are s.rows[from:to]. After an error, it sets s.err.
 func (s *search) load(rows []uint32, compare func(from, to int)) {
 	t, from, used := &s.reader.table, 0, 0
-	t.expect(rows)
+	t.prefetchRows(rows)
 	first := true
 	for i, row := range rows {
 		if s.rows[i] = t.inMemory(row); s.rows[i] != nil {
@@ -151,7 +149,7 @@ func (s *search) load(rows []uint32, compare func(from, to int)) {
 			return
 		}
 		if first && s.reading.fast && !s.reading.inOrder && t.file.cold.Load() {
-			t.file.cold.Store(false) // no other read has waited for this one
+			t.file.cold.Store(false) // this read did not benefit from an earlier one
 		}
 		first = false
 		s.rows[i] = &vector[0]

@@ -23,9 +23,9 @@ func round24(x float64) float64 {
 	return math.Float64frombits(bits) + 0 // -0 + 0 = 0
 }
 
-// similarity returns the cosine of the angle between a query and a row, given their
-// product and lengths; 0 if one has length 0. The product of two lengths of float32
-// vectors neither overflows nor becomes zero.
+// similarity returns the cosine of the angle between a query and a row, given their product
+// and norms, or 0 if a norm is 0. The product of the norms of two float32 vectors neither
+// overflows nor underflows.
 func similarity(product, queryNorm, rowNorm float64) float64 {
 	if queryNorm == 0 || rowNorm == 0 {
 		return 0
@@ -45,7 +45,7 @@ func (k *ranking) reset(r *Reader, keep int) {
 	k.reader, k.keep, k.limit, k.items = r, keep, math.Inf(-1), k.items[:0]
 }
 
-// compare orders the better row first. Two living rows are never equal.
+// compare orders the better row first. Two live rows are never equal.
 func (k *ranking) compare(a, b scored) int {
 	if a.score != b.score {
 		return cmp.Compare(b.score, a.score)

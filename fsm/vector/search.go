@@ -24,10 +24,10 @@ func (r *Reader) Metric() record.Metric { return r.metric }
 // Offset returns the offset of the reader.
 func (r *Reader) Offset() uint64 { return r.offset }
 
-// Search returns the points nearest to q.Vector, best first, and by id for equal
-// scores. It returns exactly min(q.K, matches) points, unless groups exclude some. With
-// q.Exact, they are the nearest ones, and the same on every machine; without, nearly
-// always. It fails with a *fault.Error if q is invalid for the collection, or with the
+// Search returns the points nearest to q.Vector, best first, and by id for equal scores. It
+// returns exactly min(q.K, matches) points, unless groups or q.MinScore exclude some. With
+// q.Exact, they are the nearest ones, and the same on every machine; without, they nearly
+// always are. It fails with a *fault.Error if q is invalid for the collection, or with the
 // error of ctx.
 func (r *Reader) Search(ctx context.Context, q *Query) ([]Hit, error) {
 	if err := r.check(q); err != nil {
@@ -74,7 +74,7 @@ func (r *Reader) check(q *Query) error {
 // batch is how many rows are compared before the search checks its context.
 const batch = maxChunk
 
-// searches are reused because of their memory.
+// searches pools the buffers of searches.
 var searches = sync.Pool{New: func() any { return new(search) }}
 
 // search is the state of a query.
@@ -85,8 +85,8 @@ type search struct {
 	count   int           // number of matching rows, including dead ones
 
 	vector []float32 // the query, padded to the stride
-	norm   float64   // its length
-	unit   []float32 // the query at length 1, padded, for float32 products
+	norm   float64   // its norm
+	unit   []float32 // the normalized query, padded, for float32 products
 	factor float64   // factor that turns scores of unit into those of vector
 
 	quantizer *sq8.Quantizer // of codes
@@ -113,22 +113,22 @@ type search struct {
 	err     error     // of reading them; it ends the search
 }
 
-// maxKept is the maximum length of a buffer that is kept for the next search.
+// maxKept is the maximum length of a buffer that is retained for the next search.
 const maxKept = 1 << 16
 
 func (s *search) release() {
 	s.reader, s.query, s.matches, s.quantizer = nil, nil, nil, nil
 	s.ranking.reader = nil
 	clear(s.walks)
-	s.pool.items, s.ranking.items = kept(s.pool.items), kept(s.ranking.items)
-	s.found, s.ids, s.nodes, s.bitmap = kept(s.found), kept(s.ids), kept(s.nodes), kept(s.bitmap)
+	s.pool.items, s.ranking.items = recycle(s.pool.items), recycle(s.ranking.items)
+	s.found, s.ids, s.nodes, s.bitmap = recycle(s.found), recycle(s.ids), recycle(s.nodes), recycle(s.bitmap)
 	clear(s.rows[:])
 	s.reading.reset()
 	s.err = nil
 	searches.Put(s)
 }
 
-func kept[T any](buffer []T) []T {
+func recycle[T any](buffer []T) []T {
 	if cap(buffer) > maxKept {
 		return nil
 	}
@@ -183,16 +183,16 @@ func (s *search) best(ctx context.Context, k int) ([]scored, error) {
 	return s.nearest(ctx, k)
 }
 
-// nearest is best by distance alone.
+// nearest is like best, but ranks by the vector alone.
 func (s *search) nearest(ctx context.Context, k int) ([]scored, error) {
 	s.ranking.reset(s.reader, k)
 	var err error
-	switch way := s.chooseMethod(k); {
+	switch chosen := s.chooseMethod(k); {
 	case s.norm == 0:
 		err = s.rankZeroQuery(ctx)
-	case way == exactFloat64:
+	case chosen == exactFloat64:
 		err = s.rankAll(ctx)
-	case way == filteredFloat32:
+	case chosen == filteredFloat32:
 		err = s.scanExact(ctx, k)
 	default:
 		err = s.approximate(ctx, k)
@@ -201,8 +201,8 @@ func (s *search) nearest(ctx context.Context, k int) ([]scored, error) {
 		return nil, err
 	}
 	found := s.ranking.sorted()
-	if least := s.query.MinScore; least != nil {
-		for len(found) > 0 && found[len(found)-1].score < *least {
+	if minScore := s.query.MinScore; minScore != nil {
+		for len(found) > 0 && found[len(found)-1].score < *minScore {
 			found = found[:len(found)-1]
 		}
 	}

@@ -17,21 +17,21 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// dataEnv names the folder of the sets that the benchmarks search, without
-// which they are skipped: files NAME.base.vf32 and NAME.query.vf32 ("VF32",
-// version, count, dimension, all u32, then float32, little endian).
+// dataEnv names the directory of the data sets, without which the benchmarks are skipped:
+// files NAME.base.vf32 and NAME.query.vf32 ("VF32", version, count, dimension, all u32, then
+// float32, little endian).
 const dataEnv = "KISSVDB_VECTOR_DATA"
 
-// topics is how many parts the rows of a benchmark are cut into, each around
+// topics is the number of clusters into which the rows of a benchmark are divided, each around
 // one of its rows.
 const topics = 100
 
 // benchSet is a data set in a collection with one graph.
 type benchSet struct {
-	reader  *Reader
-	queries [][]float32
-	topics  []int // of the queries
-	judged  int   // number of queries whose recall is measured; 0 = 200
+	reader        *Reader
+	queries       [][]float32
+	topics        []int // of the queries
+	recallQueries int   // number of queries whose recall is measured; 0 = 200
 }
 
 var benchSets = map[string]func(tb testing.TB) *benchSet{
@@ -61,7 +61,7 @@ func loadSet(tb testing.TB, name string) *benchSet {
 		vector: func(_ *rand.Rand, row int) []float32 { return base[row] },
 		meta:   func(rng *rand.Rand, row int) string { return benchMeta(rng, topicOf(base, base[row])) },
 	}
-	f.graphs, f.effort = []int{f.rows}, 200
+	f.graphs, f.efConstruction = []int{f.rows}, 200
 	set := &benchSet{reader: f.reader(tb, 1), queries: queries}
 	for _, q := range queries {
 		set.topics = append(set.topics, topicOf(base, q))
@@ -72,11 +72,11 @@ func loadSet(tb testing.TB, name string) *benchSet {
 // permilles are the shares of rows that the benchmarks' filters match.
 var permilles = []int{1, 10, 50, 100, 200, 500, 900}
 
-// benchMeta has the row's topic and, for each share, whether it belongs to it.
+// benchMeta returns metadata with the row's topic and its membership in each share.
 func benchMeta(rng *rand.Rand, topic int) string {
-	meta, luck := fmt.Sprintf(`{"t":%d`, topic), rng.IntN(1000)
+	meta, draw := fmt.Sprintf(`{"t":%d`, topic), rng.IntN(1000)
 	for _, permille := range permilles {
-		meta += fmt.Sprintf(`,"in%d":%t`, permille, luck < permille)
+		meta += fmt.Sprintf(`,"in%d":%t`, permille, draw < permille)
 	}
 	return meta + "}"
 }
@@ -109,8 +109,8 @@ func readVectors(tb testing.TB, name string) [][]float32 {
 	return all
 }
 
-// measure runs queries one after another, b.N times all of them, and reports
-// the recall and the queries per second by the quickest run of each.
+// measure runs all queries b.N times, sequentially. It reports the recall, and the queries per
+// second from the fastest run of each.
 func (set *benchSet) measure(b *testing.B, query func(i int) Query) {
 	least := make([]time.Duration, len(set.queries))
 	found, wanted := 0, 0
@@ -123,7 +123,7 @@ func (set *benchSet) measure(b *testing.B, query func(i int) Query) {
 			if took := time.Since(start); round == 0 || took < least[i] {
 				least[i] = took
 			}
-			if round > 0 || i >= cmp.Or(set.judged, 200) {
+			if round > 0 || i >= cmp.Or(set.recallQueries, 200) {
 				continue
 			}
 			q.Exact = true
@@ -159,8 +159,7 @@ func BenchmarkSearch(b *testing.B) {
 	}
 }
 
-// BenchmarkFiltered searches with filters that have nothing to do with the
-// vectors.
+// BenchmarkFiltered searches with filters that are independent of the vectors.
 func BenchmarkFiltered(b *testing.B) {
 	for _, name := range []string{"glove100", "synth384"} {
 		for _, permille := range permilles {
@@ -172,8 +171,8 @@ func BenchmarkFiltered(b *testing.B) {
 	}
 }
 
-// BenchmarkTopics searches with filters that ask for some topics, wherever the
-// query is, and with filters that leave out all topics around the query's.
+// BenchmarkTopics searches with filters that select some topics regardless of the query, and
+// with filters that exclude the query's topic.
 func BenchmarkTopics(b *testing.B) {
 	for _, name := range []string{"glove100", "synth384"} {
 		for _, n := range []int{5, 10, 40} {

@@ -19,23 +19,23 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/sq8"
 )
 
-// fixture says what collection a test searches.
+// fixture describes the collection that a test searches.
 type fixture struct {
-	metric record.Metric
-	dim    int
-	rows   int
-	vector func(rng *rand.Rand, row int) []float32
-	meta   func(rng *rand.Rand, row int) string // nil = metaOf
-	dead   float64                              // share of dead rows
-	graphs []int                                // rows of each graph
-	codes  bool                                 // full chunks behind the graphs have codes
-	effort int                                  // EfConstruction of the graphs; 0 = few
+	metric         record.Metric
+	dim            int
+	rows           int
+	vector         func(rng *rand.Rand, row int) []float32
+	meta           func(rng *rand.Rand, row int) string // nil = metaOf
+	dead           float64                              // share of dead rows
+	graphs         []int                                // rows of each graph
+	codes          bool                                 // full chunks after the graphs have codes
+	efConstruction int                                  // of the graphs; 0 = 80
 }
 
 // readAt is the offset of a fixture's reader: rows die before and after it.
 const readAt = 1000
 
-// reader makes the collection, without a store.
+// reader builds the collection, without a store.
 func (f *fixture) reader(tb testing.TB, seed uint64) *Reader {
 	tb.Helper()
 	rng := rand.New(rand.NewPCG(seed, 1))
@@ -47,7 +47,7 @@ func (f *fixture) reader(tb testing.TB, seed uint64) *Reader {
 	names := rng.Perm(f.rows)
 	for i := range f.rows {
 		id := fmt.Sprintf("%d-%d", names[i], i)
-		t.add(newPoint([]byte(id), []byte(meta(rng, i))), record.AppendVector(nil, f.vector(rng, i)), 0, place{})
+		t.add(newPoint([]byte(id), []byte(meta(rng, i))), record.AppendVector(nil, f.vector(rng, i)), 0, extent{})
 	}
 	r := &Reader{table: t, name: "test", offset: readAt, filters: &filter.Index{}, index: &index{}}
 	for row := range r.rows {
@@ -95,7 +95,7 @@ func (f *fixture) index(tb testing.TB, r *Reader) {
 				rows = append(rows, row)
 			}
 		}
-		p := hnsw.Params{Dim: r.dim, Clip: r.clipsCodes(), EfConstruction: cmp.Or(f.effort, 80)}
+		p := hnsw.Params{Dim: r.dim, Clip: r.clipsCodes(), EfConstruction: cmp.Or(f.efConstruction, 80)}
 		g, err := hnsw.Build(context.Background(), p, nil, rows, r, hnsw.Workers{Count: 2})
 		if err != nil {
 			tb.Fatal(err)
@@ -126,11 +126,10 @@ func (f *fixture) index(tb testing.TB, r *Reader) {
 	}
 }
 
-// plainSearch answers a query as plainly as can be.
+// plainSearch is the reference implementation of a search.
 func plainSearch(r *Reader, q *Query) []Hit { return answer(plainOrder(r, q.Vector), q) }
 
-// plainOrder compares every point that lives with a vector, and sorts them. Its
-// sums have the order that kernel.DotExact promises.
+// plainOrder scores and sorts all live points. It sums in the order of kernel.DotExact.
 func plainOrder(r *Reader, vector []float32) []Hit {
 	var all []Hit
 	for row := range r.rows {
@@ -151,7 +150,7 @@ func plainOrder(r *Reader, vector []float32) []Hit {
 	return all
 }
 
-// answer takes the hits of a query from all points in its order.
+// answer selects the hits of a query from all points in order.
 func answer(order []Hit, q *Query) []Hit {
 	var hits []Hit
 	sizes := map[string]int{}
@@ -200,7 +199,7 @@ func plainDot(a, b []float32) float64 {
 	return ((s[0] + s[4]) + (s[2] + s[6])) + ((s[1] + s[5]) + (s[3] + s[7]))
 }
 
-// The vectors of fixtures.
+// Generators of vectors.
 
 func gaussian(dim int) func(*rand.Rand, int) []float32 {
 	return func(rng *rand.Rand, _ int) []float32 { return draw(rng, dim) }
@@ -214,7 +213,7 @@ func draw(rng *rand.Rand, dim int) []float32 {
 	return v
 }
 
-// grid gives small whole numbers: many scores are equal, and many rows zero.
+// grid generates small integers: many scores are equal, and many rows zero.
 func grid(dim int) func(*rand.Rand, int) []float32 {
 	return func(rng *rand.Rand, _ int) []float32 {
 		v := make([]float32, dim)
@@ -225,7 +224,7 @@ func grid(dim int) func(*rand.Rand, int) []float32 {
 	}
 }
 
-// nearTies gives rows that differ by less than float32 sums are exact.
+// nearTies generates rows that differ by less than the error of float32 sums.
 func nearTies(dim int) func(*rand.Rand, int) []float32 {
 	base := draw(rand.New(rand.NewPCG(7, 7)), dim)
 	return func(rng *rand.Rand, _ int) []float32 {
@@ -237,14 +236,14 @@ func nearTies(dim int) func(*rand.Rand, int) []float32 {
 	}
 }
 
-// zero gives rows of no length.
+// zero generates zero vectors.
 func zero(dim int) func(*rand.Rand, int) []float32 {
 	return func(*rand.Rand, int) []float32 { return make([]float32, dim) }
 }
 
-// wild gives rows of all magnitudes that a float32 has, some of them in one
-// vector, and zeros.
-func wild(dim int) func(*rand.Rand, int) []float32 {
+// extreme generates rows of all magnitudes of float32, also mixed within one vector, and
+// zeros.
+func extreme(dim int) func(*rand.Rand, int) []float32 {
 	magnitudes := []float64{0, 1e-44, 1e-40, 1e-30, 1e-16, 1e-14, 1, 1e14, 1e16, 1e30, 3e38}
 	return func(rng *rand.Rand, row int) []float32 {
 		v := draw(rng, dim)
@@ -262,8 +261,7 @@ func wild(dim int) func(*rand.Rand, int) []float32 {
 // centres is how many clusters there are.
 const centres = 50
 
-// clustered gives rows around some centres. The cluster of a row is row %
-// centres.
+// clustered generates rows around some centres. The cluster of a row is row % centres.
 func clustered(dim int) func(*rand.Rand, int) []float32 {
 	rng := rand.New(rand.NewPCG(3, 3))
 	var around [centres][]float32
@@ -279,23 +277,23 @@ func clustered(dim int) func(*rand.Rand, int) []float32 {
 	}
 }
 
-// walked is a collection with a graph that is large enough to be walked over,
-// also where half of it matches a filter.
-var walked = fixture{metric: record.Cosine, dim: 64, rows: 12000, vector: clustered(64), graphs: []int{12000}, dead: 0.1, effort: 40}
+// largeFixture is large enough for the planner to choose a graph search, even if only half of
+// the rows match.
+var largeFixture = fixture{metric: record.Cosine, dim: 64, rows: 12000, vector: clustered(64), graphs: []int{12000}, dead: 0.1, efConstruction: 40}
 
-var walkedReader struct {
+var largeReader struct {
 	once sync.Once
 	r    *Reader
 }
 
-// openWalked returns it, built once for all tests.
-func openWalked(tb testing.TB) *Reader {
+// openLarge returns the reader of largeFixture, which all tests share.
+func openLarge(tb testing.TB) *Reader {
 	tb.Helper()
 	if testing.Short() {
 		tb.Skip("building a large graph")
 	}
-	walkedReader.once.Do(func() { walkedReader.r = walked.reader(tb, 5) })
-	return walkedReader.r
+	largeReader.once.Do(func() { largeReader.r = largeFixture.reader(tb, 5) })
+	return largeReader.r
 }
 
 func parseFilter(tb testing.TB, text string) *filter.Filter {

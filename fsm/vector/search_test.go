@@ -36,8 +36,7 @@ func nearest(tb testing.TB, r *Reader, q *Query) []Hit {
 	return hits
 }
 
-// queries returns vectors to search for: like the rows, a row itself, and of
-// extreme lengths.
+// queries returns query vectors: typical ones, a stored row, and ones with extreme norms.
 func queries(r *Reader, vector func(*rand.Rand, int) []float32) [][]float32 {
 	rng := rand.New(rand.NewPCG(99, uint64(r.dim)))
 	all := [][]float32{vector(rng, 1), vector(rng, 5), draw(rng, r.dim), valuesOf(r, r.rows/2), make([]float32, r.dim)}
@@ -56,7 +55,7 @@ func TestExactEqualsPlain(t *testing.T) {
 		dim, rows int
 	}{{1, 300}, {2, 700}, {3, 65}, {7, 1500}, {8, 1700}, {100, 900}, {384, 500}, {4096, 80}}
 	kinds := map[string]func(dim int) func(*rand.Rand, int) []float32{
-		"gaussian": gaussian, "grid": grid, "near ties": nearTies, "wild": wild, "zero": zero,
+		"gaussian": gaussian, "grid": grid, "near ties": nearTies, "extreme": extreme, "zero": zero,
 	}
 	for name, kind := range kinds {
 		for _, shape := range shapes {
@@ -91,11 +90,10 @@ func testExact(t *testing.T, r *Reader, vector func(*rand.Rand, int) []float32) 
 
 func head(hits []Hit) []Hit { return hits[:min(len(hits), 12)] }
 
-// TestApproximate looks at what is always true of an approximate answer, and
-// at its recall.
+// TestApproximate checks the invariants and the recall of approximate searches.
 func TestApproximate(t *testing.T) {
 	t.Run("walks", func(t *testing.T) {
-		checkRecall(t, testApproximate(t, openWalked(t), walked.vector), 0.97)
+		checkRecall(t, testApproximate(t, openLarge(t), largeFixture.vector), 0.97)
 	})
 	cases := []struct {
 		name   string
@@ -105,7 +103,7 @@ func TestApproximate(t *testing.T) {
 		{"two graphs and a tail", fixture{dim: 24, rows: 4500, vector: clustered(24), graphs: []int{1500, 1000}, dead: 0.1, codes: true}, 0.97},
 		{"tail of codes", fixture{dim: 40, rows: 4500, vector: clustered(40), codes: true, dead: 0.1}, 0.97},
 		{"tail without codes", fixture{dim: 20, rows: 3500, vector: clustered(20), graphs: []int{1500}}, 0.97},
-		{"wild", fixture{dim: 16, rows: 4000, vector: wild(16), graphs: []int{1500}, codes: true, dead: 0.1}, 0.9},
+		{"extreme", fixture{dim: 16, rows: 4000, vector: extreme(16), graphs: []int{1500}, codes: true, dead: 0.1}, 0.9},
 		{"equal scores", fixture{dim: 16, rows: 4000, vector: grid(16), graphs: []int{1500}, codes: true, dead: 0.1}, 0},
 		{"zero", fixture{dim: 16, rows: 2500, vector: zero(16), graphs: []int{1000}, codes: true}, 0},
 		{"few rows", fixture{dim: 16, rows: 150, vector: gaussian(16), dead: 0.1}, 1},
@@ -186,8 +184,8 @@ func common(got, want []Hit) (n int) {
 	return n
 }
 
-// checkHits checks what is true of every answer: hits that live, match and
-// differ, with their final scores, in order.
+// checkHits checks that hits are alive, match, are distinct, have their exact scores and are
+// in order.
 func checkHits(t *testing.T, r *Reader, q *Query, hits []Hit) {
 	t.Helper()
 	seen := map[string]bool{}
@@ -209,15 +207,14 @@ func checkHits(t *testing.T, r *Reader, q *Query, hits []Hit) {
 	}
 }
 
-// TestApproximateAway has filters that leave out all that is near the query,
-// and such that all near it matches.
-func TestApproximateAway(t *testing.T) {
-	r := openWalked(t)
+// TestCorrelatedFilters uses filters that exclude, or include, all rows near the query.
+func TestCorrelatedFilters(t *testing.T) {
+	r := openLarge(t)
 	rng := rand.New(rand.NewPCG(8, 8))
 	for _, text := range []string{`{"c":{"$lt":1}}`, `{"c":{"$lt":10}}`, `{"c":{"$lt":30}}`, `{"c":{"$gte":1}}`, `{"c":{"$gte":20}}`} {
 		found, wanted := 0, 0
 		for i := range centres {
-			q := &Query{Vector: walked.vector(rng, i), K: 10, Filter: parseFilter(t, text), Ef: 32}
+			q := &Query{Vector: largeFixture.vector(rng, i), K: 10, Filter: parseFilter(t, text), Ef: 32}
 			got, want := nearest(t, r, q), plainSearch(r, q)
 			checkHits(t, r, q, got)
 			found += common(got, want)
@@ -248,7 +245,7 @@ func TestGroups(t *testing.T) {
 	}
 }
 
-func TestSearchRefuses(t *testing.T) {
+func TestInvalidQueries(t *testing.T) {
 	f := fixture{metric: record.Dot, dim: 3, rows: 10, vector: gaussian(3)}
 	r := f.reader(t, 1)
 	cases := []struct {
@@ -272,7 +269,7 @@ func TestSearchRefuses(t *testing.T) {
 	}
 }
 
-func TestSearchNothing(t *testing.T) {
+func TestSearchEmpty(t *testing.T) {
 	f := fixture{metric: record.Cosine, dim: 3, vector: gaussian(3)}
 	r := f.reader(t, 1)
 	if hits := nearest(t, r, &Query{Vector: draw(rand.New(rand.NewPCG(1, 1)), 3), K: 3}); len(hits) != 0 {
@@ -280,7 +277,7 @@ func TestSearchNothing(t *testing.T) {
 	}
 }
 
-func TestSearchStops(t *testing.T) {
+func TestSearchCanceled(t *testing.T) {
 	f := fixture{metric: record.Cosine, dim: 8, rows: 4000, vector: gaussian(8), graphs: []int{1000}, codes: true}
 	r := f.reader(t, 1)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -297,8 +294,8 @@ func TestSearchStops(t *testing.T) {
 	}
 }
 
-// TestSearchBeside searches while rows die: readers do not see it.
-func TestSearchBeside(t *testing.T) {
+// TestSearchDuringDeletes checks that readers do not see later deletes.
+func TestSearchDuringDeletes(t *testing.T) {
 	f := fixture{metric: record.Cosine, dim: 8, rows: 3500, vector: gaussian(8), graphs: []int{1000}, codes: true, dead: 0.1}
 	r := f.reader(t, 1)
 	var wg sync.WaitGroup
@@ -326,7 +323,7 @@ func TestSearchBeside(t *testing.T) {
 }
 
 func TestSearchAllocates(t *testing.T) {
-	r := openWalked(t)
+	r := openLarge(t)
 	for _, exact := range []bool{true, false} {
 		for _, text := range filters[:5] {
 			q := &Query{Vector: valuesOf(r, 3), K: 10, Exact: exact, Filter: parseFilter(t, text)}

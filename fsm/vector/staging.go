@@ -1,6 +1,6 @@
 package vector
 
-// begin excludes the maintenance until the entry is committed or aborted.
+// begin excludes the maintainer until the entry is committed or aborted.
 func (s *Store) begin() {
 	if !s.locked {
 		s.mu.Lock()
@@ -46,7 +46,7 @@ func (s *Store) Commit() {
 		d := c.data.Load()
 		c.replaceDeadlines(d)
 		d.commit()
-		s.follow(c)
+		s.scheduleExpiry(c)
 		c.stats = c.stagedStats
 		c.maintenance.setWritten()
 	}
@@ -58,7 +58,7 @@ func (s *Store) Commit() {
 		}
 	}
 	for _, c := range s.dropped {
-		s.forget(c)
+		s.unscheduleExpiry(c)
 		s.maintainer.drop(c)
 	}
 	if len(s.touched) > 0 {

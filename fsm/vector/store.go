@@ -20,24 +20,24 @@ import (
 
 // Config holds the settings of the store.
 type Config struct {
-	Dir     string // contains a folder for each collection; empty = in memory
+	Dir     string // contains a directory for each collection; empty = in memory
 	Workers int    // goroutines that build a graph; 0 = one per core, up to 4
 	// OpenFiles is how many collections may have an open file; 0 = 256.
 	OpenFiles    int
 	MinGraphRows int // minimum number of rows for a graph; 0 = 4096
-	// NoIndex is set for a store that nobody searches: it makes no codes and no graphs, but
-	// keeps the graphs that it is given.
+	// NoIndex is for a store that is never searched: it builds no codes and no graphs, but
+	// keeps the graphs that it restores.
 	NoIndex bool
 	// Resident is how many bytes of vectors stay in memory, until SetResident. Others are
 	// read from the files. 0 = 768 MiB.
 	Resident int64
 	// Cache holds the indexes of metadata; nil = there is no limit.
 	Cache *cache.Cache
-	// CheckSpace is called before an optional file of this size is written; an error
-	// prevents that for now. frees says that it replaces a larger file. nil = no check.
+	// CheckSpace is called before an optional file of this size is written; an error postpones
+	// that. frees is set if the file replaces a larger one. nil = no check.
 	CheckSpace func(bytes int64, frees bool) error
-	// OnGraphSaved is called after a graph was written to disk. A snapshot then helps the next
-	// start, which can load the graph. It must not block. It may be nil.
+	// OnGraphSaved is called after a graph was written to disk. A new snapshot then lets the
+	// next start load the graph. It must not block. It may be nil.
 	OnGraphSaved func()
 	// OnVacuum is called after a file was replaced by a smaller one. It must not block.
 	// It may be nil.
@@ -45,23 +45,23 @@ type Config struct {
 	Logger   *slog.Logger
 }
 
-// Store is all collections of a node.
+// Store holds all collections of a node.
 //
 // Create, Drop, Put, Update, Delete, the batches, DeleteMatching, Expire, RequestVacuum,
-// Savepoint, Flush, Commit, Abort, Freeze and NewRestore must be called by the writer, the goroutine that
-// applies entries. Commit and Restore.Commit must be called with readers excluded by a
-// lock; Reader, Readers and Get with the same lock held for reading. All other methods
-// are safe for concurrent use.
+// Savepoint, Flush, Commit, Abort, Freeze and NewRestore must be called by the writer, the
+// goroutine that applies entries. Commit and Restore.Commit must be called with readers
+// excluded by a lock; Reader, Readers and Get with the same lock held for reading. All other
+// methods are safe for concurrent use.
 type Store struct {
 	cfg        Config
 	log        *slog.Logger
 	maintainer *maintainer
 	files      openFiles
 	resident   atomic.Int64 // bytes of vectors that stay in memory
-	spare      atomic.Int64 // bytes that graphs may take in addition
+	headroom   atomic.Int64 // bytes that graphs may still allocate
 
-	// mu excludes the maintenance from the first change of an entry to its commit, and
-	// the writer while the maintenance installs new data.
+	// mu excludes the maintainer from the first change of an entry to its commit, and the
+	// writer while the maintainer installs new data.
 	mu     sync.Mutex
 	locked bool // by the current entry; used by the writer
 
@@ -119,9 +119,9 @@ func Open(cfg Config) (*Store, error) {
 	s := &Store{cfg: cfg, log: cfg.Logger, collections: map[string]*collection{}, staged: map[string]*collection{}, expiring: newExpiring()}
 	s.files.limit = cfg.OpenFiles
 	s.resident.Store(cfg.Resident)
-	s.spare.Store(math.MaxInt64)
+	s.headroom.Store(math.MaxInt64)
 	if cfg.Dir != "" {
-		if err := s.tidy(); err != nil {
+		if err := s.removeTemporary(); err != nil {
 			return nil, fmt.Errorf("vector: open: %w", err)
 		}
 	}
@@ -129,8 +129,8 @@ func Open(cfg Config) (*Store, error) {
 	return s, nil
 }
 
-// tidy removes incomplete changes after a crash.
-func (s *Store) tidy() error {
+// removeTemporary removes the directories of interrupted restores and dropped collections.
+func (s *Store) removeTemporary() error {
 	if err := os.MkdirAll(s.cfg.Dir, 0o700); err != nil {
 		return err
 	}
@@ -148,7 +148,7 @@ func (s *Store) tidy() error {
 	return nil
 }
 
-// Close ends the maintenance and closes the files. It may be called more than once.
+// Close stops the maintainer and closes the files. It is idempotent.
 func (s *Store) Close() error {
 	s.maintainer.close()
 	s.mu.Lock()
@@ -173,8 +173,8 @@ func (s *Store) Reader(name string, offset uint64, now int64) (*Reader, bool) {
 	return c.reader(offset, now), true
 }
 
-// Get returns a point, which must be loaded, unless it has expired at now, the store's
-// time. collection reports whether the collection exists.
+// Get returns a point unless it has expired at now, the store's time. collection reports
+// whether the collection exists. Call Point.Load before using the vector.
 func (s *Store) Get(name, id string, now int64) (p Point, collection, found bool) {
 	c, ok := s.collections[name]
 	if !ok {
@@ -197,7 +197,7 @@ func (s *Store) Readers(offset uint64, now int64) []*Reader {
 	return readers
 }
 
-// dirOf returns the folder of a collection.
+// dirOf returns the directory of a collection.
 func (s *Store) dirOf(name string) string {
 	if s.cfg.Dir == "" {
 		return ""

@@ -13,7 +13,7 @@ const (
 	benchBatch = 256
 )
 
-// benchItems are points as they come in a record, of random ids.
+// benchItems returns the items of a batch of random points.
 func benchItems(rnd *rand.Rand, from, n, dim int) []record.VectorPut {
 	items := make([]record.VectorPut, n)
 	for i := range items {
@@ -31,8 +31,8 @@ func BenchmarkApply(b *testing.B) {
 	for name, dir := range map[string]string{"memory": "", "disk": b.TempDir()} {
 		b.Run(name, func(b *testing.B) {
 			rnd := rand.New(rand.NewPCG(1, 1))
-			bed := newBed(b, Config{Dir: dir, MinGraphRows: 1 << 30})
-			bed.create("c", benchDim, record.Cosine)
+			h := newHarness(b, Config{Dir: dir, MinGraphRows: 1 << 30})
+			h.create("c", benchDim, record.Cosine)
 			batch := record.VectorPutBatch{Collection: []byte("c"), Items: benchItems(rnd, 0, benchBatch, benchDim)}
 			b.SetBytes(4 * benchDim * benchBatch)
 			next := 0
@@ -41,22 +41,22 @@ func BenchmarkApply(b *testing.B) {
 					batch.Items[i].ID = fmt.Appendf(batch.Items[i].ID[:0], "point-%08d", next)
 					next++
 				}
-				bed.entry(func(c *record.Change) { bed.s.PutBatch(c, &batch) })
+				h.entry(func(c *record.Change) { h.s.PutBatch(c, &batch) })
 			}
 			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(next), "ns/vector")
 		})
 	}
 }
 
-// BenchmarkPut applies entries of one small point each, to one collection and to
-// more of them in turn than have their files open.
+// BenchmarkPut applies entries of one small point each, to one collection and round-robin to
+// more collections than may have open files.
 func BenchmarkPut(b *testing.B) {
 	for _, collections := range []int{1, 500} {
 		b.Run(fmt.Sprintf("collections=%d", collections), func(b *testing.B) {
 			rnd := rand.New(rand.NewPCG(1, 1))
-			bed := newBed(b, Config{Dir: b.TempDir(), MinGraphRows: 1 << 30})
+			h := newHarness(b, Config{Dir: b.TempDir(), MinGraphRows: 1 << 30})
 			for i := range collections {
-				bed.create(fmt.Sprint(i), 8, record.Cosine)
+				h.create(fmt.Sprint(i), 8, record.Cosine)
 			}
 			items := benchItems(rnd, 0, 1000, 8)
 			next := 0
@@ -64,7 +64,7 @@ func BenchmarkPut(b *testing.B) {
 				put := items[next%len(items)]
 				put.Collection = fmt.Append(nil, next%collections)
 				next++
-				bed.entry(func(c *record.Change) { bed.s.Put(c, &put) })
+				h.entry(func(c *record.Change) { h.s.Put(c, &put) })
 			}
 		})
 	}
@@ -75,23 +75,23 @@ func BenchmarkPut(b *testing.B) {
 func BenchmarkStart(b *testing.B) {
 	rnd := rand.New(rand.NewPCG(1, 1))
 	cfg := Config{Dir: b.TempDir()}
-	bed := newBed(b, cfg)
-	bed.create("c", benchDim, record.Cosine)
+	h := newHarness(b, cfg)
+	h.create("c", benchDim, record.Cosine)
 	for from := 0; from < 100_000; from += 1000 {
 		batch := record.VectorPutBatch{Collection: []byte("c"), Items: benchItems(rnd, from, 1000, benchDim)}
-		bed.entry(func(c *record.Change) { bed.s.PutBatch(c, &batch) })
+		h.entry(func(c *record.Change) { h.s.PutBatch(c, &batch) })
 	}
-	for bed.info("c").Unindexed > 0 {
-		bed.build("c")
+	for h.info("c").Unindexed > 0 {
+		h.build("c")
 	}
-	s := bed.snapshot()
+	s := h.snapshot()
 	s.attached.Reset()
-	if err := bed.s.Close(); err != nil {
+	if err := h.s.Close(); err != nil {
 		b.Fatal(err)
 	}
 	b.ResetTimer()
 	for b.Loop() {
-		again := newBed(b, cfg)
+		again := newHarness(b, cfg)
 		if !again.restore(s) {
 			b.Fatal("its own files were not enough")
 		}

@@ -16,8 +16,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// bed is a store with what the rest of a state machine does for it.
-type bed struct {
+// harness drives a store as the state machine does.
+type harness struct {
 	t      testing.TB
 	s      *Store
 	change record.Change
@@ -25,7 +25,7 @@ type bed struct {
 	now    int64 // the store's time
 }
 
-func newBed(t testing.TB, cfg Config) *bed {
+func newHarness(t testing.TB, cfg Config) *harness {
 	t.Helper()
 	s, err := Open(cfg)
 	if err != nil {
@@ -36,11 +36,11 @@ func newBed(t testing.TB, cfg Config) *bed {
 			t.Error(err)
 		}
 	})
-	return &bed{t: t, s: s, now: 1000}
+	return &harness{t: t, s: s, now: 1000}
 }
 
 // entry applies one entry, and returns its events.
-func (b *bed) entry(records func(c *record.Change)) []record.Event {
+func (b *harness) entry(records func(c *record.Change)) []record.Event {
 	b.t.Helper()
 	b.change.Reset(b.now, b.offset)
 	records(&b.change)
@@ -52,7 +52,7 @@ func (b *bed) entry(records func(c *record.Change)) []record.Event {
 	return b.change.Events
 }
 
-func (b *bed) create(name string, dim int, metric record.Metric) {
+func (b *harness) create(name string, dim int, metric record.Metric) {
 	b.t.Helper()
 	b.entry(func(c *record.Change) {
 		res, err := b.s.Create(c, &record.VectorCreate{Collection: []byte(name), Dim: uint64(dim), Metric: metric})
@@ -63,7 +63,7 @@ func (b *bed) create(name string, dim int, metric record.Metric) {
 }
 
 // put writes points, in one entry.
-func (b *bed) put(name string, points ...Point) {
+func (b *harness) put(name string, points ...Point) {
 	b.t.Helper()
 	b.entry(func(c *record.Change) {
 		for _, p := range points {
@@ -78,8 +78,8 @@ func (b *bed) put(name string, points ...Point) {
 	})
 }
 
-// update applies an update that needs no file.
-func (b *bed) update(c *record.Change, r *record.VectorUpdate) record.Result {
+// update applies an update that must not fail with an I/O error.
+func (b *harness) update(c *record.Change, r *record.VectorUpdate) record.Result {
 	b.t.Helper()
 	res, err := b.s.Update(c, r)
 	if err != nil {
@@ -88,7 +88,7 @@ func (b *bed) update(c *record.Change, r *record.VectorUpdate) record.Result {
 	return res
 }
 
-func (b *bed) delete(name string, ids ...string) {
+func (b *harness) delete(name string, ids ...string) {
 	b.t.Helper()
 	b.entry(func(c *record.Change) {
 		for _, id := range ids {
@@ -99,7 +99,7 @@ func (b *bed) delete(name string, ids ...string) {
 	})
 }
 
-func (b *bed) reader(name string) *Reader {
+func (b *harness) reader(name string) *Reader {
 	b.t.Helper()
 	r, ok := b.s.Reader(name, b.offset, b.now)
 	if !ok {
@@ -108,13 +108,13 @@ func (b *bed) reader(name string) *Reader {
 	return r
 }
 
-func (b *bed) info(name string) Info {
+func (b *harness) info(name string) Info {
 	b.t.Helper()
 	return b.reader(name).Info()
 }
 
-// digest is what the state's hash would see.
-func (b *bed) digest() string {
+// digest returns the store's input to the state hash.
+func (b *harness) digest() string {
 	b.t.Helper()
 	var all []byte
 	err := b.s.Freeze(b.offset, false).Digest(context.Background(), func(block []byte) error {
@@ -127,14 +127,14 @@ func (b *bed) digest() string {
 	return string(all)
 }
 
-// snapshot is what a snapshot holds: the blocks, and what is attached.
+// snapshot is an encoded snapshot.
 type snapshot struct {
 	offset   uint64
 	blocks   [][]byte
 	attached bytes.Buffer
 }
 
-func (b *bed) snapshot() *snapshot {
+func (b *harness) snapshot() *snapshot {
 	b.t.Helper()
 	z := b.s.Freeze(b.offset, true)
 	s := &snapshot{offset: b.offset}
@@ -157,9 +157,8 @@ func (b *bed) snapshot() *snapshot {
 	return s
 }
 
-// restore puts a snapshot in place and reports whether the store's own files
-// were enough.
-func (b *bed) restore(s *snapshot) (local bool) {
+// restore restores a snapshot and reports whether the store's own files sufficed.
+func (b *harness) restore(s *snapshot) (local bool) {
 	b.t.Helper()
 	x := b.s.NewRestore()
 	for _, block := range s.blocks {
@@ -186,8 +185,8 @@ func (b *bed) restore(s *snapshot) (local bool) {
 	return local
 }
 
-// build builds the graphs that are due, as the maintenance does by and by.
-func (b *bed) build(name string) {
+// build synchronously builds the graphs that are due.
+func (b *harness) build(name string) {
 	b.t.Helper()
 	for again := true; again; {
 		var err error
@@ -202,15 +201,15 @@ func (b *bed) build(name string) {
 	}
 }
 
-// eventually waits for a fact that the maintenance brings about. On a busy machine, its workers
-// rest most of the time.
-func (b *bed) eventually(what string, fact func() bool) {
+// eventually waits until the maintainer makes a condition true. On a busy machine, its workers
+// are throttled most of the time.
+func (b *harness) eventually(what string, condition func() bool) {
 	b.t.Helper()
 	tick := time.NewTicker(2 * time.Millisecond)
 	defer tick.Stop()
-	for deadline := time.Now().Add(3 * time.Minute); !fact(); <-tick.C {
+	for deadline := time.Now().Add(3 * time.Minute); !condition(); <-tick.C {
 		if time.Now().After(deadline) {
-			b.t.Fatalf("never: %s", what)
+			b.t.Fatalf("timed out waiting for: %s", what)
 		}
 	}
 }
@@ -232,7 +231,7 @@ func points(rnd *rand.Rand, from, n, dim int) []Point {
 }
 
 func TestApplyRefusals(t *testing.T) {
-	b := newBed(t, Config{})
+	b := newHarness(t, Config{})
 	b.create("c", 2, record.Dot)
 	vector := record.AppendVector(nil, []float32{1, 2})
 	short := vector[:4]
@@ -289,9 +288,10 @@ func TestApplyRefusals(t *testing.T) {
 	}
 }
 
-// TestEntryIsOne has records of one entry see what the earlier ones did.
-func TestEntryIsOne(t *testing.T) {
-	b := newBed(t, Config{Dir: t.TempDir()})
+// TestStagedChangesAreVisible checks that records see the changes of earlier records in their
+// entry.
+func TestStagedChangesAreVisible(t *testing.T) {
+	b := newHarness(t, Config{Dir: t.TempDir()})
 	name, id := []byte("c"), []byte("a")
 	one, two := record.AppendVector(nil, []float32{1, 0}), record.AppendVector(nil, []float32{0, 1})
 	create := func(c *record.Change) {
@@ -310,7 +310,7 @@ func TestEntryIsOne(t *testing.T) {
 		b.update(c, &record.VectorUpdate{Collection: name, ID: id, Meta: []byte(`{"x":1}`), SetMeta: true})
 		b.s.Delete(c, &record.VectorDelete{Collection: name, ID: id})
 		b.s.Put(c, &record.VectorPut{Collection: name, ID: id, Vector: two})
-		b.update(c, &record.VectorUpdate{Collection: name, ID: id}) // names nothing
+		b.update(c, &record.VectorUpdate{Collection: name, ID: id}) // an empty update
 		if _, ok := b.s.collections["c"]; ok {
 			t.Error("it can be seen before it is committed")
 		}
@@ -335,9 +335,9 @@ func TestEntryIsOne(t *testing.T) {
 	}
 }
 
-// TestReaderStays proves that a reader does not see what came after it.
-func TestReaderStays(t *testing.T) {
-	b := newBed(t, Config{})
+// TestReaderIsolation checks that a reader does not see later changes.
+func TestReaderIsolation(t *testing.T) {
+	b := newHarness(t, Config{})
 	b.create("c", 1, record.Dot)
 	b.put("c", Point{ID: "a", Vector: []float32{1}}, Point{ID: "b", Vector: []float32{2}})
 	r := b.reader("c")

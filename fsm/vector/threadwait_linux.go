@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// threadWait returns a function that returns how long the calling thread has waited for
-// a core, according to the kernel, and a function that ends its use. If the kernel does
-// not count this, the first one returns false.
+// threadWait returns a function that reports how long the calling thread has waited on a run
+// queue, and one that releases it. The first returns false if the kernel does not keep this
+// statistic.
 func threadWait() (waited func() (time.Duration, bool), done func()) {
 	f, err := os.Open("/proc/thread-self/schedstat")
 	if err != nil {

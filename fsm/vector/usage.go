@@ -2,10 +2,10 @@ package vector
 
 import "unsafe"
 
-// idBytes is about how much memory an entry of data.ids takes.
+// idBytes is the approximate memory of an entry of data.ids.
 const idBytes = 40
 
-// memory returns about how much memory the collection takes without its graphs.
+// memory estimates the memory of the collection without its graphs.
 func (r *Reader) memory() int64 {
 	size := r.text + idBytes*int64(r.live) + r.filters.Bytes()
 	for _, c := range r.chunks {
@@ -14,7 +14,7 @@ func (r *Reader) memory() int64 {
 			size += 4 * rows * int64(r.stride)
 		}
 		size += rows * int64(unsafe.Sizeof(point{})+unsafe.Sizeof(c.scale[0])+unsafe.Sizeof(c.died[0]))
-		size += 8*int64(len(c.norm)) + int64(len(c.places))*int64(unsafe.Sizeof(place{}))
+		size += 8*int64(len(c.norm)) + int64(len(c.extents))*int64(unsafe.Sizeof(extent{}))
 		if expires := c.expires.Load(); expires != nil {
 			size += 8 * rows
 		}
@@ -25,7 +25,7 @@ func (r *Reader) memory() int64 {
 	return size
 }
 
-// OffHeapBytes returns how many bytes the graphs take outside of Go's heap.
+// OffHeapBytes returns the memory of the graphs that is outside the Go heap.
 func (s *Store) OffHeapBytes() uint64 {
 	var size int64
 	for _, c := range s.maintainer.collections() {

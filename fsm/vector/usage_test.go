@@ -11,8 +11,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestSmallCollections: a collection takes about the memory of its points, and keeps no
-// buffer of the size of its last batch.
+// TestSmallCollections checks that a collection takes about the memory of its points, and
+// retains no buffer of the size of its last batch.
 func TestSmallCollections(t *testing.T) {
 	const collections, dim, overhead = 50, 384, 4 << 10
 	heap := func() int {
@@ -22,7 +22,7 @@ func TestSmallCollections(t *testing.T) {
 		runtime.ReadMemStats(&stats)
 		return int(stats.HeapAlloc)
 	}
-	b := newBed(t, Config{Dir: t.TempDir()})
+	b := newHarness(t, Config{Dir: t.TempDir()})
 	for _, count := range []int{1, 128} {
 		batch := points(rand.New(rand.NewPCG(1, 1)), 0, count, dim)
 		fill := func(name string) {
@@ -40,11 +40,11 @@ func TestSmallCollections(t *testing.T) {
 	}
 }
 
-// TestUnindexedEnds: Unindexed falls to 0 whatever remains without a graph, and Info tells
-// why that does.
-func TestUnindexedEnds(t *testing.T) {
+// TestUnindexedReachesZero checks that points for which no graph is planned count as Scanned,
+// with a reason.
+func TestUnindexedReachesZero(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
-	b := newBed(t, Config{MinGraphRows: 300})
+	b := newHarness(t, Config{MinGraphRows: 300})
 	b.create("c", 8, record.Cosine)
 	want := func(scanned uint64, reason string) {
 		t.Helper()
@@ -62,7 +62,7 @@ func TestUnindexedEnds(t *testing.T) {
 	b.put("c", points(rnd, 300, idleRows-1, 8)...)
 	want(idleRows, "extended for 64 vectors")
 
-	// Writes that never pause delay a build only for so long.
+	// Continuous writes delay a build only up to maxPostpone.
 	b.put("c", points(rnd, 400, 1, 8)...)
 	u := &b.s.collections["c"].maintenance
 	u.written.Store(time.Now().Add(time.Hour).UnixNano())

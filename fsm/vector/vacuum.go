@@ -11,23 +11,23 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// A vacuum copies the living rows of a collection to new data with a new file, while
-// writes and reads continue. Then it excludes the writer for a moment, copies the
-// latest changes and installs the new data. Graphs are kept: their nodes get the new
-// row numbers, and nodes of removed rows only serve to find others.
+// A vacuum copies the live rows of a collection to new data with a new file, while writes and
+// reads continue. Then it briefly excludes the writer, copies the latest changes and installs
+// the new data. Graphs are kept: their nodes get the new row numbers, and nodes of removed
+// rows remain as tombstones that searches pass through.
 
 const (
 	newFilePrefix = fileName + ".new-"
 	oldFilePrefix = fileName + ".old-" // a replaced file that a snapshot still needs
 	// autoVacuum is the minimum number of dead rows for an automatic vacuum, which
-	// starts when there are more dead than living rows.
+	// starts when there are more dead than live rows.
 	autoVacuum = 8192
 	// catchUpRows is how many new rows may be copied while the writer is excluded.
 	catchUpRows = 256
 )
 
-// Vacuum vacuums a collection of a store to which no log is applied. It returns by how
-// many bytes the file has shrunk.
+// Vacuum vacuums a collection outside the log, for offline use. It returns how many bytes the
+// file has shrunk by.
 func (s *Store) Vacuum(ctx context.Context, name string) (reclaimed int64, err error) {
 	c, err := s.find(name)
 	if err != nil {
@@ -38,14 +38,14 @@ func (s *Store) Vacuum(ctx context.Context, name string) (reclaimed int64, err e
 	return c.maintenance.wait(ctx, number)
 }
 
-// AwaitVacuum waits until all requested vacuums of a collection are done on this node.
-// It returns by how many bytes the last one has shrunk the file.
+// AwaitVacuum waits until all requested vacuums of a collection are done on this node. It
+// returns how many bytes the last one reclaimed.
 func (s *Store) AwaitVacuum(ctx context.Context, name string) (reclaimed int64, err error) {
 	c, err := s.find(name)
 	if err != nil {
 		return 0, err
 	}
-	return c.maintenance.wait(ctx, c.maintenance.newest())
+	return c.maintenance.wait(ctx, c.maintenance.lastRequested())
 }
 
 func (s *Store) find(name string) (*collection, error) {
@@ -61,26 +61,26 @@ func (s *Store) find(name string) (*collection, error) {
 // vacuumIfDue vacuums a collection if that was requested or is due.
 func (k *maintainer) vacuumIfDue(c *collection) {
 	_, r := k.current(c)
-	shed := k.mustShed(r) && !c.maintenance.failing()
-	if shed {
+	dropGraphs := k.mustDropGraphs(r) && !c.maintenance.backingOff()
+	if dropGraphs {
 		c.maintenance.requestVacuum()
 	}
 	number, wanted := c.maintenance.pending()
 	if !wanted {
-		if dead := uint64(r.rows) - r.live; dead < autoVacuum || dead < r.live || c.maintenance.failing() {
+		if dead := uint64(r.rows) - r.live; dead < autoVacuum || dead < r.live || c.maintenance.backingOff() {
 			return
 		}
 	}
 	c.maintenance.job.Lock()
 	reclaimed, err := k.vacuum(c)
-	if shed && err == nil {
-		err = k.shed(c)
+	if dropGraphs && err == nil {
+		err = k.dropGraphs(c)
 	}
 	c.maintenance.job.Unlock()
 	if err != nil && !errors.Is(err, context.Canceled) && !errors.Is(err, errDropped) {
 		k.s.log.Error("vacuum failed", "collection", c.name, "error", err)
 	}
-	c.maintenance.finished(number, vacuumed{reclaimed: reclaimed, err: err})
+	c.maintenance.vacuumFinished(number, vacuumResult{reclaimed: reclaimed, err: err})
 	k.wake()
 }
 
@@ -102,7 +102,7 @@ func (k *maintainer) vacuum(c *collection) (reclaimed int64, err error) {
 		return 0, nil // nothing to remove
 	}
 	m := &vacuumRun{k: k, c: c, from: d}
-	if c.dir != "" {
+	if c.path != "" {
 		// Dead rows are not copied.
 		if err := k.s.cfg.CheckSpace(r.bytes/int64(max(r.rows, 1))*int64(r.live), true); err != nil {
 			return 0, err
@@ -132,13 +132,13 @@ func (m *vacuumRun) begin() error {
 	h := m.from.file.header
 	h.id = rand.Uint64()
 	f := newMemoryFile(h)
-	if m.c.dir != "" {
+	if m.c.path != "" {
 		var err error
-		if f, err = m.k.s.createFile(m.c.folder, newName(h), h); err != nil {
+		if f, err = m.k.s.createFile(m.c.directory, newName(h), h); err != nil {
 			return err
 		}
 	}
-	f.kept.Store(m.from.file.kept.Load())
+	f.residentBytes.Store(m.from.file.residentBytes.Load())
 	m.to = newData(m.c.dim, m.c.metric, f, m.c.cfg.Cache)
 	return nil
 }
@@ -148,17 +148,17 @@ func newName(h header) string { return fmt.Sprintf("%s%d", newFilePrefix, h.id) 
 
 // abandon removes the new data.
 func (m *vacuumRun) abandon() error {
-	if m.c.dir == "" {
+	if m.c.path == "" {
 		return nil
 	}
 	err := m.to.file.close()
-	if gone := m.c.folder.remove(m.to.file.name); !errors.Is(gone, os.ErrNotExist) {
-		err = errors.Join(err, gone)
+	if removeErr := m.c.directory.remove(m.to.file.name); !errors.Is(removeErr, os.ErrNotExist) {
+		err = errors.Join(err, removeErr)
 	}
 	return err
 }
 
-// copyRows copies the living rows that were not handled yet.
+// copyRows copies the live rows that were not handled yet.
 func (m *vacuumRun) copyRows(ctx context.Context, r *Reader) error {
 	vector := r.Rows()
 	for ; m.copied < r.rows; m.copied++ {
@@ -180,7 +180,7 @@ func (m *vacuumRun) copyRows(ctx context.Context, r *Reader) error {
 		if err := errors.Join(m.to.file.flush(), ctx.Err()); err != nil {
 			return err
 		}
-		if err := m.to.dropFull(); err != nil {
+		if err := m.to.evictFull(); err != nil {
 			return err
 		}
 	}
@@ -215,8 +215,8 @@ func (m *vacuumRun) finish() (reclaimed int64, err error) {
 	if err := m.to.file.flush(); err != nil {
 		return 0, err
 	}
-	if m.c.folder != nil {
-		if err := m.c.folder.replace(m.from.file, m.to.file); err != nil {
+	if m.c.directory != nil {
+		if err := m.c.directory.replace(m.from.file, m.to.file); err != nil {
 			return 0, err
 		}
 	}
@@ -262,12 +262,12 @@ func (m *vacuumRun) renumber(old *index) *index {
 
 // saveRenumbered writes the graphs with the new row numbers.
 func (k *maintainer) saveRenumbered(m *vacuumRun) error {
-	for place, g := range m.to.index.Load().graphs {
-		if err := k.save(m.c, m.to, place, g); err != nil {
+	for slot, g := range m.to.index.Load().graphs {
+		if err := k.save(m.c, m.to, slot, g); err != nil {
 			return err
 		}
 	}
-	if m.c.dir == "" {
+	if m.c.path == "" {
 		return nil
 	}
 	return k.saveManifest(m.c, m.to)

@@ -1,31 +1,30 @@
-// Package vector holds collections of vectors: points with an id, a vector of
-// float32 and optional JSON metadata, searched by similarity.
+// Package vector stores collections of points, each with an id, a float32 vector and optional
+// JSON metadata, and searches them by similarity.
 //
-// One goroutine writes, the one that applies entries. Points are in rows that
-// are only appended; replacing or deleting a point marks its row as dead from an
-// offset on. So a Reader shows a collection at one offset for as long as it is
-// used, and a search holds no lock.
+// One goroutine writes: the one that applies entries. Points are stored in append-only rows;
+// replacing or deleting a point marks its row as dead from an offset on. A Reader therefore
+// shows a collection at one offset for as long as it is used, and a search holds no lock.
 //
-// New rows are compared one by one. When there are enough, a copy of the graph
-// is extended by them in the background and replaces it. Graphs belong to a node
-// and are in no checksum. A search picks the cheapest way for the number of rows
-// that match, finds candidates by codes of one byte per dimension, and computes
-// the scores of the best exactly. For that it reads vectors for which there is no room in
-// memory from the file: only their codes stay.
+// New rows are scanned. When there are enough, a copy of the graph is extended with them in
+// the background and replaces it. Graphs are local to a node and are part of no checksum. A
+// search chooses the cheapest method for the number of matching rows, finds candidates by
+// codes of one byte per dimension, and rescores the best exactly. Vectors that do not fit into
+// memory are read from the file for that; only their codes stay resident.
 //
-//	store.go, apply.go, staging.go, savepoint.go  collections, and what each record does
-//	expiry.go                                     which points expire, and when
-//	collection.go, rows.go, reader.go             the rows, and a view of them at one offset
-//	ondisk.go, resident.go, usage.go              rows that are not in memory, and what is
-//	search.go, plan.go                            a search, and how it chooses its way
-//	approximate.go, exact.go, scan.go             the ways
-//	pool.go, rank.go, score.go, group.go          candidates, final scores, groups
-//	fuse.go                                       a search by vector and text
-//	maintainer.go, build.go, vacuum.go, save.go   maintenance in the background
-//	worn.go                                       graphs with many dead rows
-//	file.go, manifest.go, folder.go               vectors.bin, manifest.json and their folder
-//	frozen.go, restore.go                         snapshots
-//	hnsw, sq8, kernel                             graphs, codes, and the inner loops
+//	store.go, apply.go, staging.go, savepoint.go    collections, and the effect of each record
+//	expiry.go                                       which points expire, and when
+//	collection.go, rows.go, reader.go               the rows, and a view of them at one offset
+//	ondisk.go, resident.go, usage.go                evicted vectors, and memory accounting
+//	search.go, plan.go                              a search, and the choice of its method
+//	approximate.go, exact.go, scan.go               the methods
+//	pool.go, rank.go, score.go, group.go            candidates, final scores, groups
+//	fusion.go                                       hybrid search by vector and text
+//	maintainer.go, maintenance.go, workers.go       background work
+//	build.go, rebuild.go, save.go, vacuum.go        building, rebuilding and saving graphs; vacuum
+//	file.go, manifest.go, directory.go              vectors.bin, manifest.json and their directory
+//	openfiles.go                                    the limit of open files
+//	frozen.go, restore.go, restorecommit.go         snapshots
+//	hnsw, sq8, kernel, memory                       graphs, codes, inner loops, huge pages
 package vector
 
 import (
@@ -48,29 +47,29 @@ type Info struct {
 
 	Deleted    uint64 // dead rows
 	Segments   int    // graphs, plus one for rows without a graph
-	Unindexed  uint64 // living points that wait for a graph
+	Unindexed  uint64 // live points that wait for a graph
 	FileBytes  int64  // size of vectors.bin
 	IndexBytes int64  // size of the graphs
-	Memory     int64  // bytes that the collection takes, about
+	Memory     int64  // approximate bytes in memory
 
-	// Scanned is the living points for which no graph is planned, and ScannedReason
-	// tells users why.
+	// Scanned is the number of live points for which no graph is planned, and ScannedReason
+	// explains why to users.
 	Scanned       uint64
 	ScannedReason string
 
 	Builds       uint64  // graphs built since the start
-	BuildSeconds float64 // time their building took
+	BuildSeconds float64 // total duration of these builds
 }
 
-// Point is a point. It must not be changed.
+// Point is a stored point. It must not be modified.
 type Point struct {
 	ID     string
-	Vector []float32 // as it was sent
+	Vector []float32 // as it was written
 	Meta   string    // compact JSON; empty = null
 
 	ExpiresAt uint64 // Unix ms; 0 = never
 
-	unread *unread // until Load; nil = Vector is complete
+	lazyVector *lazyVector // until Load; nil = Vector is complete
 }
 
 // Query searches for the points nearest to a vector.
@@ -81,8 +80,8 @@ type Query struct {
 	Exact  bool           // compare with every point instead of using graphs
 	Ef     int            // number of candidates in a graph; 0 = depends on K
 
-	// Text, if it is not nil, makes the search rank points also by how much their metadata
-	// is about the $text in it. Hits are the best of both rankings, and have other scores.
+	// Text, if not nil, also ranks points by the relevance of their metadata to the $text in
+	// it. Hits are then the best of both rankings, and their scores are fused ones.
 	Text *filter.Filter
 
 	MinScore *float64 // leave out points whose score for Vector is lower; nil = none

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// workers are goroutines for work in the background. Each has its own thread. If the
-// process has enough additional Ps, the operating system decides which threads run. A
-// worker pauses when other threads need its core.
+// workers are goroutines for background work, each locked to its own thread. If the process
+// has enough additional Ps, the operating system schedules them. A worker pauses when other
+// threads need its core.
 type workers struct {
 	list []*worker
 	wg   sync.WaitGroup
@@ -26,12 +26,12 @@ const (
 	// checkInterval is how long a worker runs before it checks if other threads need
 	// the core.
 	checkInterval = 2 * time.Millisecond
-	// busyShare: they do if it has waited for a core for a tenth of that time.
+	// They do if it has waited for a core for 1/busyShare of that time.
 	busyShare = 10
-	// restFactor is the ratio between the pause and the work then. So on a busy
-	// machine, the work continues with a ninth of a core.
-	restFactor = 8
-	maxRest    = 100 * time.Millisecond
+	// pauseFactor is the ratio of pause to work in that case. On a busy machine, a worker
+	// therefore continues with a ninth of a core.
+	pauseFactor = 8
+	maxPause    = 100 * time.Millisecond
 )
 
 func newWorkers(n int) *workers {
@@ -70,18 +70,18 @@ func (c *workers) run(count int, work func(worker int)) {
 	wg.Wait()
 }
 
-// rest is called by a worker between two pieces of work.
-func (c *workers) rest(worker int) { c.list[worker].rest() }
+// throttle is called by a worker between two pieces of work.
+func (c *workers) throttle(worker int) { c.list[worker].throttle() }
 
-func (m *worker) rest() {
+func (m *worker) throttle() {
 	now := time.Now()
 	worked := now.Sub(m.at)
 	if worked < checkInterval {
 		return
 	}
 	wait, ok := m.waited()
-	if ok && worked < maxRest && wait-m.wait > worked/busyShare {
-		time.Sleep(min(restFactor*worked, maxRest))
+	if ok && worked < maxPause && wait-m.wait > worked/busyShare {
+		time.Sleep(min(pauseFactor*worked, maxPause))
 	}
 	m.at, m.wait = time.Now(), wait
 }

@@ -48,9 +48,9 @@ func BenchmarkBuild(b *testing.B) {
 	}
 }
 
-// BenchmarkSearch measures searches, the exact order of the best 2k candidates
-// included; an iteration is a pass over all queries. QPSmin takes for each query
-// its fastest pass: the machine may be busy with other things.
+// BenchmarkSearch measures searches, including the rescoring of the best 2k candidates; an
+// iteration is a pass over all queries. QPSmin uses the fastest pass of each query, to exclude
+// other load on the machine.
 func BenchmarkSearch(b *testing.B) {
 	for _, name := range benchSets {
 		var s *dataSet
@@ -67,8 +67,7 @@ func BenchmarkSearch(b *testing.B) {
 	}
 }
 
-// graphDir is where benchmarks keep the graphs that they have built for the
-// next time; not set = they do not.
+// graphDir names a directory in which benchmarks cache their graphs. It is optional.
 const graphDir = "KISSVDB_VECTOR_GRAPHS"
 
 func benchGraph(b *testing.B, name string, s *dataSet) *Graph {

@@ -9,7 +9,7 @@ import (
 // Params are the parameters of a graph. An extended graph keeps those of the old one.
 type Params struct {
 	Dim            int  // of the vectors
-	Clip           bool // all vectors have the same length or 0: values far out of range may be clipped, and there are no outliers
+	Clip           bool // all vectors have the same norm or 0: values far out of range may be clipped, and there are no outliers
 	M              int  // links of a node per layer, twice as many in the lowest layer; 0 = 16
 	EfConstruction int  // candidates for the links of a node; 0 = 200
 	Seed           uint64
@@ -33,11 +33,12 @@ type Workers struct {
 	// Run runs work(0) to work(count-1) concurrently and waits for them; nil = in new
 	// goroutines.
 	Run func(count int, work func(worker int))
-	// Rest is called by a worker between two pieces of work, which take less than a
-	// millisecond; nil = no pauses.
-	Rest func(worker int)
-	// Frugal keeps the codes of the old graph, even if other ones would suit the new rows better.
-	Frugal bool
+	// Throttle is called by a worker between two pieces of work, which take less than a
+	// millisecond each. It may be nil.
+	Throttle func(worker int)
+	// KeepQuantizer reuses the quantizer and codes of the old graph to save memory, even if
+	// retraining would suit the new rows better.
+	KeepQuantizer bool
 }
 
 // Build returns a graph with the nodes of prev, which may be nil, and new nodes for
@@ -57,11 +58,12 @@ func Build(ctx context.Context, p Params, prev *Graph, rows []uint32, v Vectors,
 	defer fail(nil)
 	b := &builder{ctx: ctx, fail: fail, v: v, workers: workers, prev: prev, graph: &Graph{params: prev.params}}
 	for range max(1, workers.Count) {
-		b.runners = append(b.runners, newWorker(b))
+		b.states = append(b.states, newWorker(b))
 	}
 	b.addNodes(rows)
-	for _, step := range []func(){b.encode, b.dropMisfits, b.findDuplicates, b.growLayers, b.insert} {
-		if step(); ctx.Err() != nil {
+	for _, step := range []func(){b.encode, b.dropOutliers, b.findDuplicates, b.growLayers, b.insert} {
+		step()
+		if ctx.Err() != nil {
 			b.graph.dropCodes(prev)
 			return nil, context.Cause(ctx)
 		}
@@ -77,7 +79,7 @@ type builder struct {
 	fail    context.CancelCauseFunc // ends the build
 	v       Vectors
 	workers Workers
-	runners []*worker
+	states  []*worker
 
 	prev  *Graph // has no nodes, layers and quantizer if there is none
 	graph *Graph // under construction
@@ -100,13 +102,13 @@ func (b *builder) parallel(count, size int, piece func(w *worker, start, end int
 			if start >= count {
 				return
 			}
-			piece(b.runners[number], start, min(start+size, count))
-			if b.workers.Rest != nil {
-				b.workers.Rest(number)
+			piece(b.states[number], start, min(start+size, count))
+			if b.workers.Throttle != nil {
+				b.workers.Throttle(number)
 			}
 		}
 	}
-	switch n := min(len(b.runners), (count+size-1)/size); {
+	switch n := min(len(b.states), (count+size-1)/size); {
 	case n == 0:
 	case b.workers.Run != nil:
 		b.workers.Run(n, run)

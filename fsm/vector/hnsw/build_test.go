@@ -10,14 +10,14 @@ import (
 	"testing"
 )
 
-// crews are ways to run a build.
-func crews() map[string]Workers {
+// workerConfigs returns different ways to run a build.
+func workerConfigs() map[string]Workers {
 	var mu sync.Mutex
-	rests := 0
+	pieces := 0
 	return map[string]Workers{
 		"none": {},
 		"one":  {Count: 1},
-		"two":  {Count: 2, Rest: func(int) { mu.Lock(); rests++; mu.Unlock() }},
+		"two":  {Count: 2, Throttle: func(int) { mu.Lock(); pieces++; mu.Unlock() }},
 		"three, one after another": {Count: 3, Run: func(count int, work func(int)) {
 			for i := range count {
 				work(count - 1 - i)
@@ -27,16 +27,16 @@ func crews() map[string]Workers {
 	}
 }
 
-func TestBuildIsTheSameWhateverWorkers(t *testing.T) {
-	for name, w := range map[string]*world{
-		"cosine": cosineWorld(3, size(2000), 16),
-		"dot":    dotWorld(4, size(2000), 16),
+func TestBuildIsDeterministic(t *testing.T) {
+	for name, w := range map[string]*corpus{
+		"cosine": cosineCorpus(3, size(2000), 16),
+		"dot":    dotCorpus(4, size(2000), 16),
 	} {
 		t.Run(name, func(t *testing.T) {
 			all := rowNumbers(0, w.base.Len())
 			half := len(all) / 2
 			var first, whole []byte
-			for crew, workers := range crews() {
+			for config, workers := range workerConfigs() {
 				g := mustBuild(t, w.params(), nil, all[:half], w.base, workers)
 				started := encoded(t, g)
 				g = mustBuild(t, w.params(), g, all[half:], w.base, workers)
@@ -45,7 +45,7 @@ func TestBuildIsTheSameWhateverWorkers(t *testing.T) {
 					first, whole = started, extended
 				}
 				if !bytes.Equal(started, first) || !bytes.Equal(extended, whole) {
-					t.Errorf("workers %q build another graph", crew)
+					t.Errorf("workers %q build another graph", config)
 				}
 			}
 		})
@@ -53,7 +53,7 @@ func TestBuildIsTheSameWhateverWorkers(t *testing.T) {
 }
 
 func TestSeed(t *testing.T) {
-	w := cosineWorld(3, 300, 8)
+	w := cosineCorpus(3, 300, 8)
 	p := w.params()
 	one := mustBuild(t, p, nil, rowNumbers(0, 300), w.base, Workers{})
 	p.Seed++
@@ -63,12 +63,12 @@ func TestSeed(t *testing.T) {
 	}
 }
 
-// TestExtend adds rows in three steps: the graph is as good as one built at
-// once, and each step leaves the graph before as it was.
+// TestExtend adds rows in three steps. The graph must be as good as one built at once, and no
+// step may change the previous graph.
 func TestExtend(t *testing.T) {
-	for name, w := range map[string]*world{
-		"cosine": cosineWorld(5, size(4000), 24),
-		"dot":    dotWorld(6, size(4000), 24),
+	for name, w := range map[string]*corpus{
+		"cosine": cosineCorpus(5, size(4000), 24),
+		"dot":    dotCorpus(6, size(4000), 24),
 	} {
 		t.Run(name, func(t *testing.T) {
 			all := rowNumbers(0, w.base.Len())
@@ -94,10 +94,9 @@ func TestExtend(t *testing.T) {
 	}
 }
 
-// TestExtendWithStrangers adds rows that the quantizer was not trained for, and
-// then nothing at all.
-func TestExtendWithStrangers(t *testing.T) {
-	for name, w := range map[string]*world{"cosine": cosineWorld(7, 800, 8), "dot": dotWorld(8, 800, 8)} {
+// TestExtendOutOfRange adds rows that the quantizer was not trained for, and then no rows.
+func TestExtendOutOfRange(t *testing.T) {
+	for name, w := range map[string]*corpus{"cosine": cosineCorpus(7, 800, 8), "dot": dotCorpus(8, 800, 8)} {
 		t.Run(name, func(t *testing.T) {
 			for row := 400; row < 800; row++ { // all of them on one side
 				w.base.at(row)[0] = 20
@@ -127,14 +126,14 @@ func TestExtendWithStrangers(t *testing.T) {
 	}
 }
 
-// slowVectors cancels when so many rows were read.
-type slowVectors struct {
+// cancelingVectors cancels after a number of rows were read.
+type cancelingVectors struct {
 	*table
 	left   atomic.Int64
 	cancel func()
 }
 
-func (v *slowVectors) Rows() func(uint32) (*float32, error) {
+func (v *cancelingVectors) Rows() func(uint32) (*float32, error) {
 	return func(row uint32) (*float32, error) {
 		if v.left.Add(-1) == 0 {
 			v.cancel()
@@ -143,20 +142,20 @@ func (v *slowVectors) Rows() func(uint32) (*float32, error) {
 	}
 }
 
-// TestCancel ends builds at several moments: hardly anything is done then.
+// TestCancel checks that a build stops promptly, whenever it is canceled.
 func TestCancel(t *testing.T) {
-	w := cosineWorld(9, 1000, 16)
+	w := cosineCorpus(9, 1000, 16)
 	all := rowNumbers(0, w.base.Len())
 	prev := mustBuild(t, w.params(), nil, all[:300], w.base, Workers{})
 	before := encoded(t, prev)
 	for _, after := range []int64{1, 2, 100, 600, 700, 720, 1000, 1300} { // pieces of work
 		ctx, cancel := context.WithCancel(context.Background())
 		var mu sync.Mutex
-		var rests int64
-		workers := Workers{Count: 2, Rest: func(int) {
-			mu.Lock() // so that the other one does not go on while this one cancels
+		var pieces int64
+		workers := Workers{Count: 2, Throttle: func(int) {
+			mu.Lock() // blocks the other worker while this one cancels
 			defer mu.Unlock()
-			if rests++; rests == after {
+			if pieces++; pieces == after {
 				cancel()
 			}
 		}}
@@ -164,14 +163,14 @@ func TestCancel(t *testing.T) {
 		if g != nil || !errors.Is(err, context.Canceled) {
 			t.Errorf("canceled after %d: %t, %v", after, g != nil, err)
 		}
-		if more := rests - after; more > 2 {
+		if more := pieces - after; more > 2 {
 			t.Errorf("%d pieces of work were done after the end", more)
 		}
 		cancel()
 	}
 	for _, after := range []int64{1, 300, 999} { // rows looked up
 		ctx, cancel := context.WithCancel(context.Background())
-		v := &slowVectors{table: w.base, cancel: cancel}
+		v := &cancelingVectors{table: w.base, cancel: cancel}
 		v.left.Store(after)
 		if g, err := Build(ctx, w.params(), prev, all[300:], v, Workers{Count: 2}); g != nil || !errors.Is(err, context.Canceled) {
 			t.Errorf("canceled at row %d: %t, %v", after, g != nil, err)
@@ -189,7 +188,7 @@ func TestCancel(t *testing.T) {
 }
 
 func TestParams(t *testing.T) {
-	w := cosineWorld(10, 200, 8)
+	w := cosineCorpus(10, 200, 8)
 	for _, c := range []struct {
 		m, ef int
 		floor float64
@@ -204,7 +203,7 @@ func TestParams(t *testing.T) {
 			t.Errorf("%+v: recall %.4f", p, recall)
 		}
 	}
-	// The parameters of a graph that is extended stay its own.
+	// An extended graph keeps its parameters.
 	g := mustBuild(t, Params{Dim: 8, Clip: true, M: 5}, nil, rowNumbers(0, 100), w.base, Workers{})
 	g = mustBuild(t, Params{}, g, rowNumbers(100, 100), w.base, Workers{})
 	if g.params.M != 5 || g.Dim() != 8 {
@@ -214,7 +213,7 @@ func TestParams(t *testing.T) {
 
 // TestRowsInAnyOrder checks that row numbers may have gaps and any order.
 func TestRowsInAnyOrder(t *testing.T) {
-	w := cosineWorld(11, 900, 8)
+	w := cosineCorpus(11, 900, 8)
 	var rows []uint32
 	for row := uint32(800); row > 100; row -= 7 {
 		rows = append(rows, row)
@@ -232,14 +231,14 @@ func TestRowsInAnyOrder(t *testing.T) {
 	}
 }
 
-// TestFrugalKeepsTheCodes: a graph that grows this much would get other ones.
-func TestFrugalKeepsTheCodes(t *testing.T) {
-	w := newWorld(1, 1000, 16)
+// TestKeepQuantizer extends a graph by enough rows to cause retraining otherwise.
+func TestKeepQuantizer(t *testing.T) {
+	w := newCorpus(1, 1000, 16)
 	small := mustBuild(t, w.params(), nil, rowNumbers(0, 200), w.base, Workers{})
-	for _, frugal := range []bool{false, true} {
-		g := mustBuild(t, w.params(), small, rowNumbers(0, 1000)[200:], w.base, Workers{Frugal: frugal})
-		if kept := g.Quantizer() == small.Quantizer(); kept != frugal {
-			t.Errorf("frugal %t: the codes were kept: %t", frugal, kept)
+	for _, keep := range []bool{false, true} {
+		g := mustBuild(t, w.params(), small, rowNumbers(0, 1000)[200:], w.base, Workers{KeepQuantizer: keep})
+		if kept := g.Quantizer() == small.Quantizer(); kept != keep {
+			t.Errorf("KeepQuantizer %t: the codes were kept: %t", keep, kept)
 		}
 	}
 }

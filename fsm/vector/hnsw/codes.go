@@ -2,10 +2,10 @@ package hnsw
 
 import "github.com/kissvdb/kissvdb/fsm/vector/memory"
 
-// The codes are most of a graph's memory. So a large graph shares them with the graph
-// that it extends: they are in a region where the new ones follow the old ones.
+// The codes are most of a graph's memory, so a large graph shares them with the graph that it
+// extends: they are in a region where the new ones follow the old ones.
 const (
-	minRegion   = 1 << 20 // bytes of codes from which on they are in a region
+	minRegion   = 1 << 20 // minimum size of codes that are stored in a region
 	regionNodes = 1 << 22 // nodes for which a region has space
 )
 
@@ -21,8 +21,7 @@ func newCodes(count, stride int) ([]byte, *memory.Region) {
 	return memory.Make[byte](count * stride), nil
 }
 
-// makeCodes makes memory for the codes of all nodes. The first kept ones are those of
-// the old graph.
+// makeCodes allocates the codes of all nodes. The first kept ones are those of the old graph.
 func (g *Graph) makeCodes(b *builder, kept int) {
 	stride := g.quantizer.Stride()
 	old := b.prev.codes[:kept*stride]
@@ -36,18 +35,18 @@ func (g *Graph) makeCodes(b *builder, kept int) {
 	copyTo(b, g.codes[:len(old)], old, 0)
 }
 
-// trimCodes gives back the memory behind the last node.
+// trimCodes releases the memory after the last node.
 func (g *Graph) trimCodes() {
 	used := g.Len() * g.quantizer.Stride()
 	if g.region != nil {
-		g.region.Cut(len(g.codes), used)
+		g.region.Truncate(len(g.codes), used)
 	}
 	g.codes = g.codes[:used]
 }
 
-// dropCodes gives back the codes that an incomplete graph does not share with prev.
+// dropCodes releases the codes that an incomplete graph does not share with prev.
 func (g *Graph) dropCodes(prev *Graph) {
 	if g.region != nil && g.region == prev.region {
-		g.region.Cut(len(g.codes), len(prev.codes))
+		g.region.Truncate(len(g.codes), len(prev.codes))
 	}
 }

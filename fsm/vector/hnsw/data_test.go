@@ -11,7 +11,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/memory"
 )
 
-// table is rows of vectors of one length.
+// table holds vectors of one dimension.
 type table struct {
 	dim    int
 	stride int
@@ -50,16 +50,15 @@ func rowNumbers(first, count int) []uint32 {
 	return rows
 }
 
-// dataSet is a set of vectors on disk, with the true neighbours of queries.
+// dataSet is a set of vectors and queries, with the true neighbours of each query.
 type dataSet struct {
 	base, queries *table
 	truth         [][]uint32
 }
 
-// dataDir is where the sets are that benchmarks use: files NAME.base.vf32,
-// NAME.query.vf32 (u32 "VF32", version, count, dim; then float32) and
-// NAME.truth.vgt (u32 "VGT1", version, queries, k; then u32 row numbers), all
-// little endian.
+// dataDir names the directory of the data sets: files NAME.base.vf32, NAME.query.vf32 (u32
+// "VF32", version, count, dim; then float32) and NAME.truth.vgt (u32 "VGT1", version, queries,
+// k; then u32 row numbers), all little endian.
 const dataDir = "KISSVDB_VECTOR_DATA"
 
 func openDataSet(t testing.TB, name string) *dataSet {

@@ -9,9 +9,9 @@ import (
 	"testing"
 )
 
-// flat is a table of count rows that fill makes.
-func flat(count, dim int, fill func(row int, vector []float32)) *world {
-	w := &world{base: newTable(count, dim), queries: newTable(3, dim)}
+// filledCorpus returns a corpus of count rows that fill generates.
+func filledCorpus(count, dim int, fill func(row int, vector []float32)) *corpus {
+	w := &corpus{base: newTable(count, dim), queries: newTable(3, dim)}
 	for row := range count {
 		fill(row, w.base.at(row)[:dim])
 	}
@@ -22,11 +22,11 @@ func flat(count, dim int, fill func(row int, vector []float32)) *world {
 	return w
 }
 
-func sortedByCluster(count int) *world {
-	sorted := cosineWorld(12, count, 16)
+func sortedByCluster(count int) *corpus {
+	sorted := cosineCorpus(12, count, 16)
 	order := rowNumbers(0, count)
 	slices.SortFunc(order, func(x, y uint32) int { return cmp.Compare(sorted.cluster[x], sorted.cluster[y]) })
-	w := flat(count, 16, func(row int, vector []float32) {
+	w := filledCorpus(count, 16, func(row int, vector []float32) {
 		scale := sorted.base.Scale(order[row])
 		for j := range vector {
 			vector[j] = sorted.base.at(int(order[row]))[j] * scale
@@ -36,30 +36,30 @@ func sortedByCluster(count int) *world {
 	return w
 }
 
-// TestDegenerate builds graphs over rows that are hard for one: every row is
-// held once, is found by a scan, and, but where it says so, by a search.
+// TestDegenerate builds graphs over degenerate rows. Every row must be in the graph once and
+// be found by a scan, and searches must return results.
 func TestDegenerate(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
-	for name, w := range map[string]*world{
-		"identical": flat(size(4000), 8, func(_ int, v []float32) { fillFloats(v, .3) }),
-		"zero":      flat(size(4000), 8, func(int, []float32) {}),
-		"half zero": flat(size(2000), 8, func(row int, v []float32) {
+	for name, w := range map[string]*corpus{
+		"identical": filledCorpus(size(4000), 8, func(_ int, v []float32) { fillFloats(v, .3) }),
+		"zero":      filledCorpus(size(4000), 8, func(int, []float32) {}),
+		"half zero": filledCorpus(size(2000), 8, func(row int, v []float32) {
 			if row%2 == 1 {
 				gaussian(random, v, 1)
 			}
 		}),
-		"few of each": flat(size(2000), 8, func(row int, v []float32) { v[row%7], v[row%3] = 1, -1 }),
+		"few of each": filledCorpus(size(2000), 8, func(row int, v []float32) { v[row%7], v[row%3] = 1, -1 }),
 		"sorted":      sortedByCluster(size(4000)),
-		"dim 1":       flat(size(500), 1, func(row int, v []float32) { v[0] = float32(row) }),
-		"dim 1 signs": flat(size(500), 1, func(row int, v []float32) { v[0] = float32(row%2*2 - 1) }),
-		"dim 3":       flat(size(1000), 3, func(_ int, v []float32) { gaussian(random, v, 1) }),
-		"line":        flat(size(1000), 5, func(row int, v []float32) { fillFloats(v, float32(row)/100) }),
-		"one row":     flat(1, 5, func(_ int, v []float32) { v[2] = 2 }),
-		"two rows":    flat(2, 5, func(row int, v []float32) { v[row] = 2 }),
-		"no rows":     flat(0, 5, nil),
-		"tiny":        flat(size(300), 5, func(_ int, v []float32) { gaussian(random, v, 1e-20) }),
-		"huge":        flat(size(300), 5, func(_ int, v []float32) { gaussian(random, v, 1e15) }),
-		"subnormal":   flat(size(300), 5, func(row int, v []float32) { v[0] = math.SmallestNonzeroFloat32 * float32(row) }),
+		"dim 1":       filledCorpus(size(500), 1, func(row int, v []float32) { v[0] = float32(row) }),
+		"dim 1 signs": filledCorpus(size(500), 1, func(row int, v []float32) { v[0] = float32(row%2*2 - 1) }),
+		"dim 3":       filledCorpus(size(1000), 3, func(_ int, v []float32) { gaussian(random, v, 1) }),
+		"line":        filledCorpus(size(1000), 5, func(row int, v []float32) { fillFloats(v, float32(row)/100) }),
+		"one row":     filledCorpus(1, 5, func(_ int, v []float32) { v[2] = 2 }),
+		"two rows":    filledCorpus(2, 5, func(row int, v []float32) { v[row] = 2 }),
+		"no rows":     filledCorpus(0, 5, nil),
+		"tiny":        filledCorpus(size(300), 5, func(_ int, v []float32) { gaussian(random, v, 1e-20) }),
+		"huge":        filledCorpus(size(300), 5, func(_ int, v []float32) { gaussian(random, v, 1e15) }),
+		"subnormal":   filledCorpus(size(300), 5, func(row int, v []float32) { v[0] = math.SmallestNonzeroFloat32 * float32(row) }),
 	} {
 		for _, clip := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s clip=%t", name, clip), func(t *testing.T) { testDegenerate(t, w, clip) })
@@ -73,7 +73,7 @@ func fillFloats(v []float32, x float32) {
 	}
 }
 
-func testDegenerate(t *testing.T, w *world, clip bool) {
+func testDegenerate(t *testing.T, w *corpus, clip bool) {
 	p := Params{Dim: w.base.dim, Clip: clip, M: 8, EfConstruction: 60, Seed: 3}
 	all := rowNumbers(0, w.base.Len())
 	once := mustBuild(t, p, nil, all, w.base, Workers{Count: 2})
@@ -96,8 +96,7 @@ func testDegenerate(t *testing.T, w *world, clip bool) {
 	}
 }
 
-// TestSortedRows checks that a graph over rows that come cluster by cluster is
-// as good as others.
+// TestSortedRows checks the recall of a graph whose rows are sorted by cluster.
 func TestSortedRows(t *testing.T) {
 	w := sortedByCluster(size(4000))
 	w.unit = true
@@ -106,10 +105,9 @@ func TestSortedRows(t *testing.T) {
 	}
 }
 
-// TestTwins checks that rows with the same vector are found together, and that
-// what is beyond the limit, and not admitted, is not.
-func TestTwins(t *testing.T) {
-	w := flat(3000, 8, func(row int, v []float32) { v[row%3] = 1 })
+// TestDuplicates checks that equal rows are found together, within ef and the filter.
+func TestDuplicates(t *testing.T) {
+	w := filledCorpus(3000, 8, func(row int, v []float32) { v[row%3] = 1 })
 	p := Params{Dim: 8, Clip: true, Seed: 3}
 	g := mustBuild(t, p, nil, rowNumbers(0, 1500), w.base, Workers{})
 	g = mustBuild(t, p, g, rowNumbers(1500, 1500), w.base, Workers{Count: 2})
@@ -135,13 +133,13 @@ func TestTwins(t *testing.T) {
 	}
 }
 
-// TestOutliers puts a few rows of enormous length among rows of length one.
+// TestOutliers puts a few rows of enormous norm among unit vectors.
 func TestOutliers(t *testing.T) {
 	count, far := 4100, []uint32{17, 500, 3001} // one in a thousand may be an outlier
 	if testing.Short() {
 		count, far = 1100, far[:1]
 	}
-	w := cosineWorld(13, count, 8)
+	w := cosineCorpus(13, count, 8)
 	w.unit = false
 	for row := range count {
 		for j := range w.base.dim {

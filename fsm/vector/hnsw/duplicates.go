@@ -8,8 +8,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// Many points may be equal, for example for the same text or vectors of zeros. With
-// links between them, a search could not leave such a group. So only one of them has
+// Many points may be equal, for example embeddings of the same text or zero vectors. If they
+// were linked to each other, a search could not leave such a group, so only one of them has
 // links.
 
 // findDuplicates creates lists of nodes with equal codes, each starting with the one
@@ -19,9 +19,9 @@ func (b *builder) findDuplicates() {
 	linked := b.prev.linked()
 	lead := make([]bool, g.Len())
 	copy(lead, linked)
-	twins := make([]uint32, g.Len())
-	fill(twins, None)
-	any := false
+	successors := make([]uint32, g.Len())
+	fill(successors, None)
+	found := false
 	for _, group := range b.sameCodes() {
 		first := group[0]
 		if i := slices.IndexFunc(group, func(n uint32) bool { return lead[n] }); i >= 0 {
@@ -30,17 +30,17 @@ func (b *builder) findDuplicates() {
 		last := first
 		for _, node := range group {
 			if node != first && !lead[node] {
-				twins[last], last = node, node
-				any = true
+				successors[last], last = node, node
+				found = true
 			}
 		}
 		lead[first] = true
 	}
-	if any {
-		g.duplicates = twins
+	if found {
+		g.duplicates = successors
 	}
 	follows := make([]bool, g.Len())
-	for _, next := range twins {
+	for _, next := range successors {
 		if next != None {
 			follows[next] = true
 		}

@@ -47,24 +47,24 @@ func (b *builder) random() *rand.Rand {
 // extended graph.
 func (b *builder) mustTrain(rows []uint32) bool {
 	prev := b.prev
-	if prev.quantizer != nil && b.workers.Frugal {
+	if prev.quantizer != nil && b.workers.KeepQuantizer {
 		return false
 	}
 	if prev.quantizer == nil || prev.trained < matureRows && prev.Len()+len(rows) >= retrainGrowth*int(prev.trained) {
 		return true
 	}
-	probed, strange := 0., 0.
+	probed, outOfRange := 0., 0.
 	code := make([]byte, prev.quantizer.Stride())
 	for i := 0; i < len(rows); i += max(1, len(rows)/probeRows) {
-		row, scale := b.runners[0].read(rows[i], None)
+		row, scale := b.states[0].read(rows[i], None)
 		probed++
 		if prev.quantizer.Encode(code, row, scale) {
-			strange += float64(prev.quantizer.Beyond(row, scale)) / float64(prev.params.Dim)
+			outOfRange += float64(prev.quantizer.OutOfRange(row, scale)) / float64(prev.params.Dim)
 		} else {
-			strange++
+			outOfRange++
 		}
 	}
-	return strange > maxOutOfRange*probed
+	return outOfRange > maxOutOfRange*probed
 }
 
 // encode creates the codes of all nodes. It keeps those of prev if the quantizer is the
@@ -75,7 +75,7 @@ func (b *builder) encode() {
 		g.quantizer, g.trained, start = b.train(), uint32(g.Len()), 0
 	}
 	g.makeCodes(b, start)
-	order := make([]uint64, 0, g.Len()-start) // rows may be in a file, so read them in their order
+	order := make([]uint64, 0, g.Len()-start) // rows may be in a file, so read them sequentially
 	for node := start; node < g.Len(); node++ {
 		order = append(order, uint64(g.rows[node])<<32|uint64(node))
 	}
@@ -90,7 +90,7 @@ func (b *builder) encode() {
 			}
 		}
 	})
-	for _, w := range b.runners {
+	for _, w := range b.states {
 		g.outliers = append(g.outliers, w.outliers...)
 	}
 	slices.Sort(g.outliers)
@@ -104,14 +104,14 @@ func (b *builder) train() *sq8.Quantizer {
 		zeros := make([]float32, width)
 		return sq8.Train(p.Dim, p.Clip, []*float32{&zeros[0]}, []float32{1})
 	}
-	most := max(minSample, min(sampleRows, sampleBytes/4/width))
-	random, w := b.random(), b.runners[0]
-	sample := make([]float32, min(count, most)*width)
+	limit := max(minSample, min(sampleRows, sampleBytes/4/width))
+	random, w := b.random(), b.states[0]
+	sample := make([]float32, min(count, limit)*width)
 	var vectors []*float32
 	var scales []float32
-	for i := range min(count, most) {
+	for i := range min(count, limit) {
 		node := i
-		if count > most {
+		if count > limit {
 			node = random.IntN(count)
 		}
 		first, scale := w.read(b.graph.rows[node], uint32(node))
@@ -121,9 +121,9 @@ func (b *builder) train() *sq8.Quantizer {
 	return sq8.Train(p.Dim, p.Clip, vectors, scales)
 }
 
-// dropMisfits removes new nodes whose rows have become outliers, and moves the last
-// nodes into their place. Old nodes remain, because others are linked to them.
-func (b *builder) dropMisfits() {
+// dropOutliers removes new nodes whose rows have become outliers, and moves the last nodes
+// into their place. Old nodes remain, because others link to them.
+func (b *builder) dropOutliers() {
 	g := b.graph
 	count := g.Len()
 	for node := b.prev.Len(); node < count; node++ {

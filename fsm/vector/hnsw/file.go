@@ -25,9 +25,9 @@ import (
 //	codes: nodes x stride bytes
 //	rows: nodes x u32
 //	outliers: u32 each
-//	twins, if the flag says so: nodes x u32
+//	duplicates, if the flag is set: nodes x u32
 //	layers, the lowest first, each: links, positions x width u32; kept,
-//	        positions x u8; and but for the lowest nodes and below, positions x u32
+//	        positions x u8; and above the lowest layer, nodes and below, positions x u32
 const (
 	magic      = "KISSHNSW"
 	version    = 1

@@ -20,27 +20,27 @@ import (
 
 var update = flag.Bool("update", false, "write the golden files; only for a layout that was never released")
 
-// tinyRows is how many rows tiny graphs are over.
+// tinyRows is the number of rows of the tiny graphs.
 const tinyRows = 48
 
-// tiny graphs have all that a file may have: several layers, twins, outliers
-// and nodes without a row.
+// tiny returns graphs with all features of a file: several layers, duplicates, outliers and
+// tombstones.
 func tiny(t testing.TB) map[string]*Graph {
-	w := cosineWorld(20, tinyRows, 3)
-	for row := 40; row < tinyRows; row++ { // two lists of twins
+	w := cosineCorpus(20, tinyRows, 3)
+	for row := 40; row < tinyRows; row++ { // two lists of duplicates
 		copy(w.base.at(row), w.base.at(row%2))
 		w.base.scales[row] = w.base.scales[row%2]
 	}
 	p := Params{Dim: 3, Clip: true, M: 4, EfConstruction: 20, Seed: 1}
-	twins := mustBuild(t, p, nil, rowNumbers(0, tinyRows), w.base, Workers{})
+	duplicates := mustBuild(t, p, nil, rowNumbers(0, tinyRows), w.base, Workers{})
 
-	w = dotWorld(21, tinyRows, 3)
+	w = dotCorpus(21, tinyRows, 3)
 	p.Clip = false
 	far := *mustBuild(t, p, nil, rowNumbers(0, 40), w.base, Workers{})
 	far.outliers = []uint32{43, 44, 45}
 	some := far.Renumber(func(row uint32) (uint32, bool) { return row, row%5 != 3 })
 	return map[string]*Graph{
-		"twins":    twins,
+		"twins":    duplicates,
 		"outliers": some,
 		"empty":    mustBuild(t, p, nil, nil, w.base, Workers{}),
 	}
@@ -50,9 +50,9 @@ func decode(data []byte) (*Graph, error) {
 	return Decode(bytes.NewReader(data), int64(len(data)), tinyRows)
 }
 
-// TestFile checks that what is read is what was written.
+// TestFile checks that graphs survive encoding and decoding.
 func TestFile(t *testing.T) {
-	w := dotWorld(22, 1500, 20)
+	w := dotCorpus(22, 1500, 20)
 	graphs := tiny(t)
 	graphs["large"] = w.build(t)
 	for name, g := range graphs {
@@ -63,14 +63,14 @@ func TestFile(t *testing.T) {
 				t.Fatal(err)
 			}
 			if !bytes.Equal(encoded(t, read), data) {
-				t.Error("what was read is written otherwise")
+				t.Error("the decoded value encodes differently")
 			}
 			sameAnswers(t, g, read)
 		})
 	}
 }
 
-// sameAnswers checks that two graphs hold the same and answer the same.
+// sameAnswers checks that two graphs have the same content and return the same results.
 func sameAnswers(t *testing.T, g, read *Graph) {
 	t.Helper()
 	if read.Len() != g.Len() || read.Dim() != g.Dim() || read.params != g.params || !slices.Equal(read.Outliers(), g.Outliers()) {
@@ -83,7 +83,7 @@ func sameAnswers(t *testing.T, g, read *Graph) {
 			t.Errorf("node %d has row %d, it had %d", node, read.Row(node), row)
 		}
 	}
-	w := dotWorld(23, 1, g.Dim())
+	w := dotCorpus(23, 1, g.Dim())
 	odd := func(row uint32) bool { return row%2 == 1 }
 	for i := range w.queries.Len() {
 		query := w.queries.at(i)
@@ -101,8 +101,8 @@ func sameAnswers(t *testing.T, g, read *Graph) {
 	}
 }
 
-// TestGolden reads files that were written before. Building the graphs again
-// may give others, their layout is what must stay.
+// TestGolden reads files of an earlier version. It pins their format, not the graphs that a
+// build produces.
 func TestGolden(t *testing.T) {
 	for name, g := range tiny(t) {
 		path := filepath.Join("testdata", name+".graph")
@@ -139,14 +139,15 @@ func TestGolden(t *testing.T) {
 		}
 		query := []float32{1, 0, 0, 0, 0, 0, 0, 0}
 		found, done := read.Search(&Search{Vector: query, Ef: tinyRows}, nil)
-		if checkFound(t, found, tinyRows, nil); !done || len(found) < len(want)*9/10 {
+		checkFound(t, found, tinyRows, nil)
+		if !done || len(found) < len(want)*9/10 {
 			t.Errorf("%s: %d found, done %t", name, len(found), done)
 		}
 	}
 }
 
-// TestDamaged cuts files, and turns bits in them: each is an error.
-func TestDamaged(t *testing.T) {
+// TestCorrupt checks that truncated files and flipped bits are errors.
+func TestCorrupt(t *testing.T) {
 	for name, g := range tiny(t) {
 		data := encoded(t, g)
 		for cut := 0; cut < len(data); cut += 37 {
@@ -183,7 +184,7 @@ func TestDamaged(t *testing.T) {
 	}
 }
 
-// fullDisk takes so many bytes.
+// fullDisk is a writer that accepts this many bytes.
 type fullDisk int
 
 var errFull = errors.New("the disk is full")
@@ -204,9 +205,8 @@ func TestEncodeFails(t *testing.T) {
 	}
 }
 
-// sections returns where each section of a file starts, and its size without
-// its checksum, as far as the header is right. The last two are the lists and
-// what is behind them in the highest layer.
+// sections returns the start and the size, without the checksum, of each section of a file, as
+// far as the header is valid.
 func sections(data []byte) (starts, sizes []int) {
 	if len(data) < headerSize+hashSize {
 		return nil, nil
@@ -236,9 +236,8 @@ func sections(data []byte) (starts, sizes []int) {
 	return starts, sizes
 }
 
-// resealed gives every section its right checksum, so that what it says is
-// looked at.
-func resealed(data []byte) []byte {
+// fixChecksums corrects the checksum of every section, so that its content is parsed.
+func fixChecksums(data []byte) []byte {
 	data = slices.Clone(data)
 	starts, sizes := sections(data)
 	for i, start := range starts {
@@ -248,52 +247,52 @@ func resealed(data []byte) []byte {
 	return data
 }
 
-// forged returns a file with another number in a section, well sealed.
+// forged returns a file with one number replaced, and valid checksums.
 func forged(data []byte, section, offset int, x uint32) []byte {
 	starts, _ := sections(data)
 	data = slices.Clone(data)
 	binary.LittleEndian.PutUint32(data[starts[section]+offset:], x)
-	return resealed(data)
+	return fixChecksums(data)
 }
 
-// TestForged changes what files say: none is believed, and none makes the
-// reader allocate much.
+// TestForged checks that inconsistent files with valid checksums are rejected without large
+// allocations.
 func TestForged(t *testing.T) {
 	graphs := tiny(t)
-	twins, outliers := encoded(t, graphs["twins"]), encoded(t, graphs["outliers"])
-	if !bytes.Equal(resealed(twins), twins) || !bytes.Equal(resealed(outliers), outliers) {
+	duplicates, outliers := encoded(t, graphs["twins"]), encoded(t, graphs["outliers"])
+	if !bytes.Equal(fixChecksums(duplicates), duplicates) || !bytes.Equal(fixChecksums(outliers), outliers) {
 		t.Fatal("sections are taken to lie elsewhere")
 	}
 	for name, data := range map[string][]byte{
-		"version":           forged(twins, 0, 8, 2),
-		"flags":             forged(twins, 0, 12, 7),
-		"no dimension":      forged(twins, 0, 16, 0),
-		"dimension":         forged(twins, 0, 16, 1<<31),
-		"many links":        forged(twins, 0, 20, 1<<30),
-		"no links":          forged(twins, 0, 20, 0),
-		"efConstruction":    forged(twins, 0, 24, None),
-		"many nodes":        forged(twins, 0, 36, 1<<31-1),
-		"too many nodes":    forged(twins, 0, 36, None),
-		"many outliers":     forged(twins, 0, 40, None),
-		"entry":             forged(twins, 0, 48, 40),
-		"no layers":         forged(twins, 0, 52, 0),
-		"many layers":       forged(twins, 0, 52, 1000),
-		"positions":         forged(twins, 0, 56, tinyRows-1),
-		"more above":        forged(twins, 0, 60, tinyRows+1),
-		"layers not in use": forged(twins, 0, 56+4*31, 1),
-		"range":             forged(twins, 1, 12, 0),
-		"row":               forged(twins, 3, 0, tinyRows),
-		"row twice":         forged(twins, 3, 4, binary.LittleEndian.Uint32(section(twins, 3))),
+		"version":           forged(duplicates, 0, 8, 2),
+		"flags":             forged(duplicates, 0, 12, 7),
+		"no dimension":      forged(duplicates, 0, 16, 0),
+		"dimension":         forged(duplicates, 0, 16, 1<<31),
+		"many links":        forged(duplicates, 0, 20, 1<<30),
+		"no links":          forged(duplicates, 0, 20, 0),
+		"efConstruction":    forged(duplicates, 0, 24, None),
+		"many nodes":        forged(duplicates, 0, 36, 1<<31-1),
+		"too many nodes":    forged(duplicates, 0, 36, None),
+		"many outliers":     forged(duplicates, 0, 40, None),
+		"entry":             forged(duplicates, 0, 48, 40),
+		"no layers":         forged(duplicates, 0, 52, 0),
+		"many layers":       forged(duplicates, 0, 52, 1000),
+		"positions":         forged(duplicates, 0, 56, tinyRows-1),
+		"more above":        forged(duplicates, 0, 60, tinyRows+1),
+		"layers not in use": forged(duplicates, 0, 56+4*31, 1),
+		"range":             forged(duplicates, 1, 12, 0),
+		"row":               forged(duplicates, 3, 0, tinyRows),
+		"row twice":         forged(duplicates, 3, 4, binary.LittleEndian.Uint32(section(duplicates, 3))),
 		"outlier":           forged(outliers, 4, 4, tinyRows),
 		"outlier none":      forged(outliers, 4, 4, None),
 		"outlier order":     forged(outliers, 4, 0, 47),
 		"outlier is a row":  forged(outliers, 4, 0, 1),
-		"twin":              forged(twins, 5, 0, tinyRows),
-		"twin of itself":    forged(twins, 5, 0, 0),
-		"link":              forged(twins, 6, 0, tinyRows),
-		"kept":              forged(twins, 7, 0, None),
-		"node above":        forged(twins, 10, 0, tinyRows),
-		"below":             forged(twins, 11, 0, tinyRows),
+		"twin":              forged(duplicates, 5, 0, tinyRows),
+		"twin of itself":    forged(duplicates, 5, 0, 0),
+		"link":              forged(duplicates, 6, 0, tinyRows),
+		"kept":              forged(duplicates, 7, 0, None),
+		"node above":        forged(duplicates, 10, 0, tinyRows),
+		"below":             forged(duplicates, 11, 0, tinyRows),
 	} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)

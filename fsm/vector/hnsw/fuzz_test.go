@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// FuzzDecode reads graphs that may be anything, with right checksums. What is
-// read can be used like any other graph.
+// FuzzDecode reads arbitrary files with valid checksums. Any graph that decodes must be
+// usable.
 func FuzzDecode(f *testing.F) {
 	for _, g := range tiny(f) {
 		data := encoded(f, g)
@@ -18,15 +18,15 @@ func FuzzDecode(f *testing.F) {
 			}
 		}
 	}
-	w := dotWorld(24, tinyRows, 3)
+	w := dotCorpus(24, tinyRows, 3)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		data = resealed(data)
+		data = fixChecksums(data)
 		g, err := decode(data)
 		if err != nil {
 			return
 		}
 		if !bytes.Equal(encoded(t, g), data) {
-			t.Error("what was read is written otherwise")
+			t.Error("the decoded value encodes differently")
 		}
 		if g.Dim() > 64 || g.params.EfConstruction > 1000 {
 			return
@@ -35,9 +35,9 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// useAll does with a graph whatever can be done. Only that it ends without a
-// panic counts: a forged graph may find nothing.
-func useAll(t *testing.T, g *Graph, w *world) {
+// useAll runs every operation on a graph. It checks only that none panics: a forged graph may
+// find nothing.
+func useAll(t *testing.T, g *Graph, w *corpus) {
 	query := make([]float32, padded(g.Dim()))
 	copy(query, w.queries.at(0)[:min(g.Dim(), 3)])
 	odd := func(row uint32) bool { return row%2 == 1 }

@@ -1,16 +1,21 @@
-// Package hnsw finds near vectors by walking over a graph of neighbours.
+// Package hnsw is an index for approximate nearest neighbor search.
 //
-// The graph is a hierarchical navigable small world (Malkov and Yashunin,
-// "Efficient and robust approximate nearest neighbor search using Hierarchical
-// Navigable Small World graphs", TPAMI 2020, arXiv 1603.09320) over vectors in
-// one byte per dimension. What it finds is a short list of candidates, which
-// the caller compares exactly. With very few dimensions many rows have the same
-// code, and a scan of the rows is the better way.
+// The graph is a hierarchical navigable small world (Malkov and Yashunin, "Efficient and
+// robust approximate nearest neighbor search using Hierarchical Navigable Small World graphs",
+// TPAMI 2020, arXiv 1603.09320) over vectors that are quantized to one byte per dimension. A
+// search returns a short list of candidates, which the caller rescores exactly. With very few
+// dimensions many rows have the same code, and a scan is the better method.
 //
-// It differs from the paper in how it is built: nodes are inserted in batches,
-// each against the graph as it was before, so that several goroutines build the
-// same graph as one, without locks; and rows of equal codes are one node to a
-// walk.
+// Construction differs from the paper. Nodes are inserted in batches, each against the graph
+// as it was before the batch, so that any number of goroutines build the same graph without
+// locks. Rows with equal codes count as one node in a search.
+//
+//	graph.go, layer.go, codes.go        the graph and its memory
+//	search.go, walk.go, scan.go         searches, with and without a filter, and scans
+//	pool.go, scratch.go                 the state of a search
+//	build.go, encode.go, duplicates.go  the steps of a build before linking
+//	insert.go, worker.go, selector.go   linking nodes
+//	file.go, check.go                   the file format and its validation
 package hnsw
 
 import (
@@ -43,7 +48,7 @@ type Graph struct {
 	trained   uint32 // number of nodes when the quantizer was trained
 
 	codes  []byte         // Len() x quantizer.Stride()
-	region *memory.Region // has the codes, and space for those of larger graphs; nil = the codes are ordinary memory
+	region *memory.Region // holds the codes, with space for larger graphs; nil = the codes are on the heap
 	layers []*layer       // from the lowest, which has all nodes, to the highest
 	entry  uint32         // position in the highest layer where each search starts
 
@@ -58,8 +63,8 @@ type Graph struct {
 
 	outliers []uint32 // rows that codes do not represent, ascending
 
-	every   bool // all nodes have a row
-	scratch *sync.Pool
+	noTombstones bool // all nodes have a row
+	scratch      *sync.Pool
 }
 
 // Len returns the number of nodes.
@@ -98,7 +103,7 @@ func (g *Graph) Bytes() int64 {
 	return int64(unsafe.Sizeof(*g)) + int64(len(g.codes)) + 4*int64(words)
 }
 
-// OffHeapBytes returns how much of that is outside of Go's heap.
+// OffHeapBytes returns the part of Bytes that is outside the Go heap.
 func (g *Graph) OffHeapBytes() int64 {
 	if g.region == nil {
 		return 0
@@ -106,9 +111,9 @@ func (g *Graph) OffHeapBytes() int64 {
 	return int64(len(g.codes))
 }
 
-// Renumber returns the graph with other row numbers, given by to. If to returns false,
-// the row no longer exists: its node only serves to find others. The graphs share their
-// memory.
+// Renumber returns the graph with the row numbers given by to. If to returns false, the row no
+// longer exists: its node remains as a tombstone that searches pass through. The graphs share
+// their memory.
 func (g *Graph) Renumber(to func(old uint32) (row uint32, ok bool)) *Graph {
 	renumbered := *g
 	renumbered.rows = make([]uint32, len(g.rows))
@@ -139,12 +144,12 @@ func renumber(row uint32, to func(uint32) (uint32, bool)) uint32 {
 // index sets nodes to the inverse of rows.
 func (g *Graph) index() {
 	first, last := None, uint32(0)
-	g.every = true
+	g.noTombstones = true
 	for _, row := range g.rows {
 		if row != None {
 			first, last = min(first, row), max(last, row)
 		} else {
-			g.every = false
+			g.noTombstones = false
 		}
 	}
 	g.scratch = &sync.Pool{New: func() any { return new(scratch) }}
@@ -167,8 +172,8 @@ func (g *Graph) code(node uint32) []byte {
 	return g.codes[int(node)*stride : (int(node)+1)*stride]
 }
 
-// release ends the use of a search's memory. Until then it keeps the graph, and so its
-// codes, alive.
+// release returns the memory of a search to the pool. Deferring it also keeps the graph, and
+// so its codes, alive.
 func (g *Graph) release(s *scratch) { g.scratch.Put(s) }
 
 func fill(s []uint32, value uint32) {

@@ -126,7 +126,7 @@ func (b *builder) setPeers(batch []item) {
 func (b *builder) linkBack() {
 	for i, l := range b.graph.layers {
 		var edges []uint64
-		for _, w := range b.runners {
+		for _, w := range b.states {
 			edges = append(edges, w.edges[i]...)
 			w.edges[i] = w.edges[i][:0]
 		}

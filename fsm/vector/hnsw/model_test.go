@@ -10,18 +10,18 @@ import (
 	"testing"
 )
 
-// world is a table of points in clusters, and queries of the same kind.
-type world struct {
+// corpus is a table of clustered points, with queries from the same distribution.
+type corpus struct {
 	base, queries *table
 	cluster       []int // of each row
-	unit          bool  // products are of unit length rows: scales make them so
+	unit          bool  // the scales normalize the rows
 }
 
 const clusters = 20
 
-// cosineWorld has rows of many lengths, whose scales give them length one.
-func cosineWorld(seed uint64, count, dim int) *world {
-	w := newWorld(seed, count, dim)
+// cosineCorpus returns rows of different norms, with scales that normalize them.
+func cosineCorpus(seed uint64, count, dim int) *corpus {
+	w := newCorpus(seed, count, dim)
 	w.unit = true
 	w.base.scales = make([]float32, count)
 	for row := range count {
@@ -30,17 +30,17 @@ func cosineWorld(seed uint64, count, dim int) *world {
 	return w
 }
 
-// dotWorld has rows of many lengths, up to about ten times as long as others.
-func dotWorld(seed uint64, count, dim int) *world { return newWorld(seed, count, dim) }
+// dotCorpus returns rows whose norms differ by up to a factor of about ten.
+func dotCorpus(seed uint64, count, dim int) *corpus { return newCorpus(seed, count, dim) }
 
-func newWorld(seed uint64, count, dim int) *world {
+func newCorpus(seed uint64, count, dim int) *corpus {
 	const queries = 60
 	random := rand.New(rand.NewPCG(seed, 1))
 	centers := newTable(clusters, dim)
 	for i := range clusters {
 		gaussian(random, centers.at(i)[:dim], 1)
 	}
-	w := &world{base: newTable(count, dim), queries: newTable(queries, dim), cluster: make([]int, count)}
+	w := &corpus{base: newTable(count, dim), queries: newTable(queries, dim), cluster: make([]int, count)}
 	for row := range count {
 		w.cluster[row] = random.IntN(clusters)
 		point(random, w.base.at(row)[:dim], centers.at(w.cluster[row]))
@@ -80,12 +80,12 @@ func length(vector []float32) float32 {
 	return float32(math.Sqrt(sum))
 }
 
-func (w *world) params() Params {
+func (w *corpus) params() Params {
 	return Params{Dim: w.base.dim, Clip: w.unit, EfConstruction: 100, Seed: 7}
 }
 
-// build makes a graph over all rows.
-func (w *world) build(t testing.TB) *Graph {
+// build builds a graph over all rows.
+func (w *corpus) build(t testing.TB) *Graph {
 	return mustBuild(t, w.params(), nil, rowNumbers(0, w.base.Len()), w.base, Workers{Count: 2})
 }
 
@@ -98,7 +98,7 @@ func mustBuild(t testing.TB, p Params, prev *Graph, rows []uint32, v Vectors, wo
 	return g
 }
 
-// product is the exact one of a query with a row as graphs see it.
+// product returns the exact product of a query with a scaled row.
 func (t *table) product(query []float32, row uint32) float64 {
 	sum := 0.0
 	for j, x := range t.at(int(row))[:t.dim] {
@@ -107,8 +107,8 @@ func (t *table) product(query []float32, row uint32) float64 {
 	return sum * float64(t.Scale(row))
 }
 
-// nearest compares a query with all rows that admit admits, nil = all, and
-// returns the best k products: the twin of a search.
+// nearest is the reference implementation of a search: it returns the best k products among
+// the rows that admit accepts; nil = all.
 func (t *table) nearest(query []float32, admit func(uint32) bool, k int) []float64 {
 	var products []float64
 	for row := range uint32(t.Len()) {
@@ -120,9 +120,8 @@ func (t *table) nearest(query []float32, admit func(uint32) bool, k int) []float
 	return products[:min(k, len(products))]
 }
 
-// hits counts how many of the k nearest are among the found rows and the
-// graph's outliers, which its user compares too. A row as near as the last of
-// the nearest is as good as it.
+// hits counts how many of the k nearest rows are among the found ones and the graph's
+// outliers, which callers compare too. Ties with the k-th row count as hits.
 func (t *table) hits(g *Graph, query []float32, admit func(uint32) bool, k int, found []Candidate) (hits, of int) {
 	truth := t.nearest(query, admit, k)
 	near := func(row uint32) bool {
@@ -141,8 +140,8 @@ func (t *table) hits(g *Graph, query []float32, admit func(uint32) bool, k int, 
 	return min(hits, len(truth)), len(truth)
 }
 
-// recall returns which part of the k nearest rows of all queries a graph finds.
-func (w *world) recall(g *Graph, ef, k int) float64 {
+// recall returns the recall@k of a graph over all queries.
+func (w *corpus) recall(g *Graph, ef, k int) float64 {
 	hits, of := 0, 0
 	for i := range w.queries.Len() {
 		query := w.queries.at(i)
@@ -153,8 +152,8 @@ func (w *world) recall(g *Graph, ef, k int) float64 {
 	return float64(hits) / float64(of)
 }
 
-// checkFound checks what holds for whatever a graph answers: at most limit rows,
-// best first, each admitted and there once.
+// checkFound checks the invariants of a result: at most limit rows, best first, each admitted
+// and distinct.
 func checkFound(t *testing.T, found []Candidate, limit int, admit func(uint32) bool) {
 	t.Helper()
 	if len(found) > limit {
@@ -214,7 +213,7 @@ func encoded(t testing.TB, g *Graph) []byte {
 	return b.Bytes()
 }
 
-// size returns full, or a small part of it if tests are to be short.
+// size returns full, or a fraction of it with -short.
 func size(full int) int {
 	if testing.Short() {
 		return full / 8

@@ -10,7 +10,7 @@ import (
 // both the list of candidates of a search and its result.
 //
 // An entry is a single number: the product, inverted so that better ones sort first,
-// then the position, then a bit that says that it was expanded.
+// then the position, then a flag for expanded entries.
 type pool struct {
 	entries    []uint64
 	limit      int   // maximum number of entries

@@ -5,17 +5,17 @@ import (
 	"testing"
 )
 
-// TestRenumber takes a third of the rows away and moves the others.
+// TestRenumber removes a third of the rows and renumbers the others.
 func TestRenumber(t *testing.T) {
-	for name, w := range map[string]*world{
-		"cosine": cosineWorld(14, size(1200), 8),
-		"dot":    dotWorld(15, size(1200), 8),
+	for name, w := range map[string]*corpus{
+		"cosine": cosineCorpus(14, size(1200), 8),
+		"dot":    dotCorpus(15, size(1200), 8),
 	} {
 		t.Run(name, func(t *testing.T) { testRenumber(t, w) })
 	}
 }
 
-func testRenumber(t *testing.T, w *world) {
+func testRenumber(t *testing.T, w *corpus) {
 	g := w.build(t)
 	before := encoded(t, g)
 	moved := newTable(w.base.Len(), w.base.dim) // the rows by their new numbers
@@ -47,7 +47,7 @@ func testRenumber(t *testing.T, w *world) {
 	}
 	checkAnswers(t, w, r, moved, rows)
 
-	// It is read again, and extended, like any other.
+	// It can be decoded and extended like any other graph.
 	data := encoded(t, r)
 	read, err := Decode(bytes.NewReader(data), int64(len(data)), uint32(len(rows)))
 	if err != nil {
@@ -65,7 +65,7 @@ func testRenumber(t *testing.T, w *world) {
 	checkRows(t, extended, rows)
 	checkAnswers(t, w, extended, moved, rows)
 
-	// When all rows are gone nothing is found any more.
+	// Without any rows, nothing is found.
 	none := extended.Renumber(func(uint32) (uint32, bool) { return 0, false })
 	checkRows(t, none, nil)
 	checkAnswers(t, w, none, moved, nil)
@@ -75,7 +75,7 @@ func testRenumber(t *testing.T, w *world) {
 }
 
 // checkAnswers checks that searches and scans find only rows, and the near ones.
-func checkAnswers(t *testing.T, w *world, g *Graph, base *table, rows []uint32) {
+func checkAnswers(t *testing.T, w *corpus, g *Graph, base *table, rows []uint32) {
 	t.Helper()
 	isRow := func(row uint32) bool { return row < uint32(len(rows)) }
 	var nodes []uint32

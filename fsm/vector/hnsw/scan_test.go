@@ -23,8 +23,8 @@ func (g *Graph) scores(vector []float32) []float32 {
 	return scores
 }
 
-// checkScan compares what a scan found with the best keep of all of nodes.
-// Which of equal ones comes first is open.
+// checkScan compares the result of a scan with the best keep of nodes. The order of ties is
+// unspecified.
 func checkScan(t *testing.T, g *Graph, scores []float32, nodes []uint32, keep int, found []Candidate) {
 	t.Helper()
 	checkFound(t, found, keep, nil)
@@ -45,7 +45,7 @@ func checkScan(t *testing.T, g *Graph, scores []float32, nodes []uint32, keep in
 	}
 }
 
-func testScan(t *testing.T, w *world, g *Graph) {
+func testScan(t *testing.T, w *corpus, g *Graph) {
 	query := w.queries.at(0)
 	scores := g.scores(query)
 	step := uint32(g.Len()/1000 + 1)
@@ -68,7 +68,7 @@ func testScan(t *testing.T, w *world, g *Graph) {
 	}
 }
 
-func testScanAll(t *testing.T, w *world, g *Graph) {
+func testScanAll(t *testing.T, w *corpus, g *Graph) {
 	for i := range 5 {
 		query := w.queries.at(i)
 		scores := g.scores(query)

@@ -13,16 +13,16 @@ type Candidate struct {
 
 // Search describes a graph search.
 type Search struct {
-	Vector []float32 // the query: any length except 0, padded with zeros
+	Vector []float32 // the query: any norm except 0, padded with zeros
 	Ef     int       // number of candidates to find; more are slower and more exact
 
-	// Admit returns whether a row may be a result; nil = all.
+	// Admit reports whether a row may be a result; nil = all.
 	Admit func(row uint32) bool
-	// Share is the known share of rows that Admit accepts; 0 = unknown. If it is set,
-	// the search gives up when the share among the first visited rows is lower by the
-	// factor Away (0 = 4), because the query is then far from the accepted rows.
-	Share float64
-	Away  float64
+	// Share is the known share of rows that Admit accepts; 0 = unknown. If it is set, the
+	// search gives up when the share among the first visited rows is lower by the factor
+	// MaxSkew (0 = 4), because the query is then far from the accepted rows.
+	Share   float64
+	MaxSkew float64
 	// Budget is how many nodes may be scored; 0 = no limit.
 	Budget int
 }
@@ -37,11 +37,11 @@ func (g *Graph) Search(s *Search, dst []Candidate) (found []Candidate, done bool
 	defer g.release(sc)
 	g.quantizer.Query(&sc.query, s.Vector)
 	from := g.entryPoints(sc)
-	if s.Admit == nil && s.Budget == 0 && g.every && g.duplicates == nil {
+	if s.Admit == nil && s.Budget == 0 && g.noTombstones && g.duplicates == nil {
 		g.walk(sc, g.layers[0], from, s.Ef)
 		return g.candidates(sc, &sc.pool, dst), true
 	}
-	done = g.sweep(sc, s, from)
+	done = g.filteredWalk(sc, s, from)
 	return g.candidates(sc, &sc.admitted, dst), done
 }
 
@@ -63,15 +63,15 @@ const (
 	maxPoolFactor = 16
 )
 
-// sweep searches the lowest layer and keeps nodes whose rows are accepted. It ends when
+// filteredWalk searches the lowest layer and keeps nodes whose rows are accepted. It ends when
 // no candidate is better than the worst of s.Ef results. It returns false if it gave
 // up.
-func (g *Graph) sweep(sc *scratch, s *Search, from []uint32) (done bool) {
+func (g *Graph) filteredWalk(sc *scratch, s *Search, from []uint32) (done bool) {
 	l := g.layers[0]
 	sc.startWalk(l.count())
 	sc.pool.reset(s.width())
 	sc.admitted.reset(s.Ef)
-	scored, admitted, judge := 0, 0, s.firstCheck()
+	scored, admitted, checkAt := 0, 0, s.firstCheck()
 	positions, ok := sc.positions[:sc.addUnvisited(from, 0)], true
 	for ok {
 		if s.Budget > 0 {
@@ -79,12 +79,12 @@ func (g *Graph) sweep(sc *scratch, s *Search, from []uint32) (done bool) {
 		}
 		products := g.score(sc, l, positions)
 		scored += len(positions)
-		admitted += g.admit(sc, s, positions, products, scored <= judge)
-		if scored > judge {
-			if float64(admitted) < float64(scored)*s.Share/cmp.Or(s.Away, 4) {
+		admitted += g.admit(sc, s, positions, products, scored <= checkAt)
+		if scored > checkAt {
+			if float64(admitted) < float64(scored)*s.Share/cmp.Or(s.MaxSkew, 4) {
 				return false
 			}
-			judge = math.MaxInt
+			checkAt = math.MaxInt
 		}
 		if s.Budget > 0 && scored >= s.Budget {
 			return false
@@ -122,7 +122,7 @@ func (s *Search) firstCheck() int {
 func (g *Graph) admit(sc *scratch, s *Search, positions []uint32, products []int32, all bool) (admitted int) {
 	for i, node := range positions {
 		product := products[i]
-		for look := all; look || product > sc.admitted.minProduct; look = false {
+		for check := all; check || product > sc.admitted.minProduct; check = false {
 			if row := g.rows[node]; row != None && (s.Admit == nil || s.Admit(row)) {
 				admitted++
 				if product > sc.admitted.minProduct {

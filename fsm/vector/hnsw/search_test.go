@@ -9,21 +9,21 @@ import (
 	"testing"
 )
 
-// eachWorld runs a test over rows of one length and rows of many.
-func eachWorld(t *testing.T, test func(t *testing.T, w *world, g *Graph)) {
-	for name, w := range map[string]*world{
-		"cosine": cosineWorld(1, size(5000), 24),
-		"dot":    dotWorld(2, size(5000), 24),
+// eachCorpus runs a test on normalized rows and on rows of different norms.
+func eachCorpus(t *testing.T, test func(t *testing.T, w *corpus, g *Graph)) {
+	for name, w := range map[string]*corpus{
+		"cosine": cosineCorpus(1, size(5000), 24),
+		"dot":    dotCorpus(2, size(5000), 24),
 	} {
 		t.Run(name, func(t *testing.T) { test(t, w, w.build(t)) })
 	}
 }
 
 func TestSearch(t *testing.T) {
-	eachWorld(t, func(t *testing.T, w *world, g *Graph) {
+	eachCorpus(t, func(t *testing.T, w *corpus, g *Graph) {
 		t.Run("recall", func(t *testing.T) { testRecall(t, w, g) })
 		t.Run("filter", func(t *testing.T) { testFilters(t, w, g) })
-		t.Run("away", func(t *testing.T) { testAway(t, w, g) })
+		t.Run("distant filter", func(t *testing.T) { testDistantFilter(t, w, g) })
 		t.Run("budget", func(t *testing.T) { testBudget(t, w, g) })
 		t.Run("concurrent", func(t *testing.T) { testConcurrent(t, w, g) })
 		t.Run("scores", func(t *testing.T) { testScores(t, w, g) })
@@ -32,7 +32,7 @@ func TestSearch(t *testing.T) {
 	})
 }
 
-func testRecall(t *testing.T, w *world, g *Graph) {
+func testRecall(t *testing.T, w *corpus, g *Graph) {
 	for _, c := range []struct {
 		ef    int
 		floor float64
@@ -54,9 +54,9 @@ func testRecall(t *testing.T, w *world, g *Graph) {
 	}
 }
 
-// testFilters searches under filters that have nothing to do with where rows
-// lie, with their share known and not.
-func testFilters(t *testing.T, w *world, g *Graph) {
+// testFilters searches with filters that are independent of the vectors, with and without
+// their known share.
+func testFilters(t *testing.T, w *corpus, g *Graph) {
 	for _, share := range []float64{.001, .01, .1, .5} {
 		random := rand.New(rand.NewPCG(3, 3))
 		admitted := make([]bool, w.base.Len())
@@ -66,32 +66,32 @@ func testFilters(t *testing.T, w *world, g *Graph) {
 		admit := func(row uint32) bool { return admitted[row] }
 		for _, known := range []float64{0, share} {
 			t.Run(fmt.Sprintf("%g known %g", share, known), func(t *testing.T) {
-				hits, of, through := 0, 0, 0
+				hits, of, completed := 0, 0, 0
 				for i := range w.queries.Len() {
 					query := w.queries.at(i)
 					found, done := g.Search(&Search{Vector: query, Ef: 64, Admit: admit, Share: known}, nil)
 					checkFound(t, found, 64, admit)
 					if done {
 						h, n := w.base.hits(g, query, admit, topK, found)
-						hits, of, through = hits+h, of+n, through+1
+						hits, of, completed = hits+h, of+n, completed+1
 					}
 				}
-				t.Logf("%d of %d done, %d of %d found", through, w.queries.Len(), hits, of)
+				t.Logf("%d of %d done, %d of %d found", completed, w.queries.Len(), hits, of)
 				if floor := w.filterFloor(share); float64(hits) < floor*float64(of) {
-					t.Errorf("%d of %d found, %.2f are due", hits, of, floor)
+					t.Errorf("%d of %d found, want a share of %.2f", hits, of, floor)
 				}
-				if share >= .1 && through < w.queries.Len()*4/5 {
-					t.Errorf("%d of %d were given up", w.queries.Len()-through, w.queries.Len())
+				if share >= .1 && completed < w.queries.Len()*4/5 {
+					t.Errorf("%d of %d were given up", w.queries.Len()-completed, w.queries.Len())
 				}
 			})
 		}
 	}
 }
 
-// filterFloor returns the least recall under a filter that admits a share of the
-// rows. In a graph of rows of many lengths hardly a link leads to short ones,
-// which are the nearest only if a filter leaves few others.
-func (w *world) filterFloor(share float64) float64 {
+// filterFloor returns the minimum recall with a filter that admits a share of the rows. If
+// norms differ, few links lead to short rows, which are the nearest only if a filter leaves
+// few others.
+func (w *corpus) filterFloor(share float64) float64 {
 	switch {
 	case share < .1:
 		return 0
@@ -101,10 +101,10 @@ func (w *world) filterFloor(share float64) float64 {
 	return .95
 }
 
-// testAway admits only the rows of the cluster that is the farthest from each
-// query: a walk gives up, or finds them.
-func testAway(t *testing.T, w *world, g *Graph) {
-	through, bad := 0, 0
+// testDistantFilter admits only the cluster that is farthest from each query. A search must
+// give up or find its rows.
+func testDistantFilter(t *testing.T, w *corpus, g *Graph) {
+	completed, bad := 0, 0
 	for i := range w.queries.Len() {
 		query := w.queries.at(i)
 		far, count := w.farthest(query)
@@ -115,12 +115,12 @@ func testAway(t *testing.T, w *world, g *Graph) {
 		if !done {
 			continue
 		}
-		through++
+		completed++
 		if hits, of := w.base.hits(g, query, admit, topK, found); 2*hits < of {
 			bad++
 		}
 	}
-	t.Logf("%d of %d done, %d without half of what is near", through, w.queries.Len(), bad)
+	t.Logf("%d of %d done, %d without half of what is near", completed, w.queries.Len(), bad)
 	if bad > w.queries.Len()/10 {
 		t.Errorf("%d walks ended without half of what is near and did not give up", bad)
 	}
@@ -128,7 +128,7 @@ func testAway(t *testing.T, w *world, g *Graph) {
 
 // farthest returns the cluster with the least mean product, and how many rows
 // it has.
-func (w *world) farthest(query []float32) (far, count int) {
+func (w *corpus) farthest(query []float32) (far, count int) {
 	sums, counts := make([]float64, clusters), make([]int, clusters)
 	for row, cluster := range w.cluster {
 		sums[cluster] += w.base.product(query, uint32(row))
@@ -143,9 +143,8 @@ func (w *world) farthest(query []float32) (far, count int) {
 	return far, counts[far]
 }
 
-// testBudget counts by a filter that admits nothing: a walk asks it for every
-// node that it has scored.
-func testBudget(t *testing.T, w *world, g *Graph) {
+// testBudget counts the scored nodes through a filter that admits nothing.
+func testBudget(t *testing.T, w *corpus, g *Graph) {
 	for _, budget := range []int{1, 50, 500} {
 		for i := range w.queries.Len() {
 			scored := 0
@@ -161,7 +160,7 @@ func testBudget(t *testing.T, w *world, g *Graph) {
 			}
 		}
 	}
-	for i := range w.queries.Len() { // a budget that is enough changes nothing
+	for i := range w.queries.Len() { // a sufficient budget changes nothing
 		s := Search{Vector: w.queries.at(i), Ef: 20, Admit: func(row uint32) bool { return row%2 == 0 }}
 		want, _ := g.Search(&s, nil)
 		s.Budget = g.Len() + maxWidth
@@ -171,10 +170,9 @@ func testBudget(t *testing.T, w *world, g *Graph) {
 	}
 }
 
-// TestSearchAllocates checks that searches leave nothing to the garbage
-// collector.
+// TestSearchAllocates checks that searches do not allocate.
 func TestSearchAllocates(t *testing.T) {
-	w := cosineWorld(11, 1000, 24)
+	w := cosineCorpus(11, 1000, 24)
 	g := w.build(t)
 	nodes := rowNumbers(0, g.Len())
 	admit := func(row uint32) bool { return row%2 == 0 }
@@ -185,7 +183,7 @@ func TestSearchAllocates(t *testing.T) {
 		"scan":     func() { g.Scan(w.queries.at(0), nodes, 20, found) },
 		"scan all": func() { g.ScanAll(w.queries.at(0), admit, 20, found) },
 	} {
-		least := math.Inf(1) // a pool forgets now and then, on purpose under the race detector
+		least := math.Inf(1) // a sync.Pool drops items, deliberately so under the race detector
 		for range 50 {
 			least = min(least, testing.AllocsPerRun(1, search))
 		}
@@ -195,8 +193,8 @@ func TestSearchAllocates(t *testing.T) {
 	}
 }
 
-// testConcurrent searches from several goroutines: they find what one finds.
-func testConcurrent(t *testing.T, w *world, g *Graph) {
+// testConcurrent checks that concurrent searches return the same results as sequential ones.
+func testConcurrent(t *testing.T, w *corpus, g *Graph) {
 	search := func(i int) []Candidate {
 		s := Search{Vector: w.queries.at(i), Ef: 32}
 		if i%2 == 1 {
@@ -222,9 +220,9 @@ func testConcurrent(t *testing.T, w *world, g *Graph) {
 	wg.Wait()
 }
 
-// testScores checks that scores are about the exact products, and that what is
-// found is appended. A row that lies a little out of range is the farthest off.
-func testScores(t *testing.T, w *world, g *Graph) {
+// testScores checks that scores approximate the exact products, and that results are appended.
+// Rows slightly out of range have the largest errors.
+func testScores(t *testing.T, w *corpus, g *Graph) {
 	largest := 0.0
 	for row := range w.base.Len() {
 		largest = max(largest, float64(length(w.base.at(row))*w.base.Scale(uint32(row))))

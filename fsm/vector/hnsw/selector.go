@@ -31,7 +31,7 @@ type linkCandidate struct {
 	position uint32
 	node     uint32
 	product  float32 // with the node
-	kept     bool    // was chosen before: known to be far from others that were
+	kept     bool    // was chosen before, so it need not be tested against others that were
 	ruledOut bool    // nearer to a better candidate than to the node
 }
 
@@ -51,7 +51,7 @@ func (s *selector) add(position uint32, kept bool) {
 }
 
 // choose returns up to limit candidates, best first. If there are fewer than least, the
-// best of those ruled out are added, because rows of very different lengths rule out
+// best of those ruled out are added, because rows of very different norms rule out
 // nearly all others. The first kept ones were chosen. Candidates are processed in
 // blocks; those of a block must be better than later ones. The result is valid until
 // the next start.

@@ -18,8 +18,8 @@ func newWorker(b *builder) *worker {
 	return &worker{b: b, row: b.v.Rows(), decoded: decoded, scratch: new(scratch), selector: selector{b: b, vector: decoded}}
 }
 
-// read returns the vector that row has, or, if it is None, that the node's code in the
-// old graph represents. It is valid until the next call.
+// read returns the vector of row or, if row is None, the decoded code of the node in the old
+// graph. It is valid until the next call.
 func (w *worker) read(row, node uint32) (first *float32, scale float32) {
 	if row != None {
 		first, err := w.row(row)

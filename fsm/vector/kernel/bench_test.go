@@ -7,14 +7,14 @@ import (
 )
 
 const (
-	batch   = 16        // rows a call, about what a step in a graph takes
+	batch   = 16        // rows per call, about as many as in a step of a graph search
 	hotRows = 64        // rows that stay in the first caches
 	warmSet = 32 << 20  // bytes of a set that only the last cache holds
 	coldSet = 600 << 20 // bytes of a set that no cache holds
 )
 
-// benchmark measures call, which multiplies the rows of ids, per row: with few
-// rows, and with rows all over a larger set.
+// benchmark measures the time per row of call, which multiplies the rows of ids, on sets of
+// three sizes.
 func benchmark(b *testing.B, stride, rowBytes int, call func(l level, rows int) func(ids []uint32)) {
 	for _, set := range []struct {
 		name string

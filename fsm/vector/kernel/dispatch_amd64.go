@@ -6,11 +6,10 @@ package kernel
 
 import "golang.org/x/sys/cpu"
 
-// active is the best level of this machine. AVX-512 (VPDPBUSD for codes, 16
-// lanes for floats) was measured and is not worth its code: codes are 1.2 to 1.8
-// times as fast, floats 1.2 times, if the rows are in the caches of a core, and
-// nothing is gained on rows from the last cache or from memory, where the rows
-// of a search are.
+// active is the best level of this machine. AVX-512 (VPDPBUSD for codes, 16 lanes for floats)
+// is not worth its code: it measured 1.2 to 1.8 times as fast for codes and 1.2 times for
+// floats on rows in a core's caches, but no faster on rows in the last-level cache or in
+// memory, where those of a search are.
 var active = detect()
 
 func detect() level {
@@ -25,11 +24,11 @@ func (l level) dotCodes(query []int8, codes []byte, ids []uint32, out []int32) {
 		dotCodesGo(query, codes, ids, out)
 		return
 	}
-	last := len(codes) - len(query) // where the last row may begin
+	last := len(codes) - len(query) // offset of the last valid row
 	for len(ids) > 0 {
 		n := min(len(ids), chunk)
 		if !dotCodesAVX2(query, codes, last, ids[:n], out[:n]) {
-			dotCodesGo(query, codes, ids, out) // panics at the row that is outside
+			dotCodesGo(query, codes, ids, out) // panics at the row that is out of range
 		}
 		ids, out = ids[n:], out[n:]
 	}

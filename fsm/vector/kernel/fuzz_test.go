@@ -71,8 +71,7 @@ func addFloats(f *testing.F) {
 	f.Add(values[:16], uint8(2), uint8(3), uint8(3))
 }
 
-// fuzzFloats makes a query and rows of the bits of data, over and over, each
-// time of other values beside one another.
+// fuzzFloats builds a query and rows by repeating the bits of data with varying offsets.
 func fuzzFloats(data []byte, lanes, n, shift uint8) *floatCase {
 	stride := FloatLane * (1 + int(lanes%40))
 	rows := int(n % maxFuzzRows)

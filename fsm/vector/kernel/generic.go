@@ -2,12 +2,12 @@ package kernel
 
 import "unsafe"
 
-// The functions of this file are what every machine can run, and what the
-// assembly is tested against.
+// The functions in this file are the portable implementation, and the reference for the tests
+// of the assembly.
 
 func dotCodesGo(query []int8, codes []byte, ids []uint32, out []int32) {
 	stride := len(query)
-	codes = codes[:len(codes):len(codes)] // so that a row can not end in what is only capacity
+	codes = codes[:len(codes):len(codes)] // so that a row cannot extend into the capacity
 	for i, id := range ids {
 		start := int(id) * stride
 		out[i] = dotCodeGo(query, codes[start:start+stride])
@@ -40,8 +40,8 @@ func dotExactGo(query []float32, rows []*float32, out []float64) {
 	}
 }
 
-// The loops below consume their slices from the front, eight values at a time:
-// the compiler sees that every index is in range.
+// The loops below consume their slices from the front, eight values at a time, so that the
+// compiler eliminates the bounds checks.
 
 func dotCodeGo(query []int8, row []byte) int32 {
 	var s0, s1, s2, s3 int32

@@ -1,13 +1,12 @@
-// Package kernel has the inner loops of vector search: products of one query
-// with many rows.
+// Package kernel implements the inner loops of vector search: dot products of one query with
+// many rows.
 //
-// A call takes a batch of rows, because the batch is what makes it fast: the
-// query is loaded once for several rows, and their cache misses overlap. All
-// functions are safe for concurrent use; none allocates or keeps its arguments.
+// A call takes a batch of rows, so that the query is loaded once for several rows and their
+// cache misses overlap. All functions are safe for concurrent use; none allocates or retains
+// its arguments.
 //
-// Rows and queries are padded with zeros to a stride, a multiple of FloatLane
-// or CodeLane. Lengths that do not fit together, and a row that does not lie in
-// its slice, are a mistake of the caller and panic.
+// Rows and queries are padded with zeros to a stride, a multiple of FloatLane or CodeLane.
+// Inconsistent lengths and rows that are out of range cause a panic.
 package kernel
 
 // Strides are multiples of these.
@@ -16,17 +15,17 @@ const (
 	CodeLane  = 32 // bytes
 )
 
-// MaxQueryCode bounds the values of a query of codes: -MaxQueryCode to
-// MaxQueryCode. Then two products with codes, 2*63*255 at most, fit into 16
-// bits, which is what lets one instruction multiply and add 32 codes.
+// MaxQueryCode is the maximum magnitude of the values of a quantized query. The sum of two
+// products with codes, at most 2*63*255, then fits into 16 bits, which lets one instruction
+// multiply and add 32 codes.
 const MaxQueryCode = 63
 
-// DotCodes computes products of query with rows of codes, by number:
+// DotCodes computes the products of query with the rows of codes given by ids:
 //
 //	out[i] = sum over j of query[j] * codes[ids[i]*len(query)+j]
 //
-// len(query) is the stride; up to 65536 the sums can not overflow. ids may
-// repeat. out has at least the length of ids. The result is exact.
+// len(query) is the stride; up to 65536 the sums cannot overflow. ids may repeat. out must be
+// at least as long as ids. The result is exact.
 func DotCodes(query []int8, codes []byte, ids []uint32, out []int32) {
 	checkStride(len(query), CodeLane)
 	checkLen(out, len(ids))
@@ -40,14 +39,14 @@ func DotCodeRows(query []int8, codes []byte, out []int32) {
 	active.dotCodeRows(query, codes, out)
 }
 
-// DotFloats computes products of query with rows of len(query) values, each
-// given by its first:
+// DotFloats computes the products of query with rows of len(query) values, each given by a
+// pointer to its first value:
 //
 //	out[i] = sum over j of query[j] * rows[i][j]
 //
-// The order of summation, and so the last bits of the result, are the
-// machine's; use DotExact where they matter. out has at least the length of
-// rows. That all values of a row exist is up to the caller.
+// The order of summation, and so the last bits of the result, depend on the machine; use
+// DotExact where they matter. out must be at least as long as rows. The caller must ensure
+// that each row has len(query) values.
 func DotFloats(query []float32, rows []*float32, out []float32) {
 	checkStride(len(query), FloatLane)
 	checkLen(out, len(rows))
@@ -61,11 +60,10 @@ func DotFloatRows(query []float32, rows []float32, out []float32) {
 	active.dotFloatRows(query, rows, out)
 }
 
-// DotExact is DotFloats in float64, with the same bits on every machine but
-// for those of a NaN: eight sums, of the values whose index has the same
-// remainder by eight, in order of index; then the sums s are added as
-// ((s0+s4)+(s2+s6)) + ((s1+s5)+(s3+s7)). A product of two float32 is exact in
-// float64, so that fusing multiplication and addition changes nothing.
+// DotExact is DotFloats in float64, with the same bits on every machine, except for those of a
+// NaN. Product j is added to sum s[j%8], in order; then the sums are added as
+// ((s0+s4)+(s2+s6)) + ((s1+s5)+(s3+s7)). A product of two float32 values is exact in float64,
+// so fused multiply-add does not change the result.
 func DotExact(query []float32, rows []*float32, out []float64) {
 	checkStride(len(query), FloatLane)
 	checkLen(out, len(rows))
@@ -78,7 +76,7 @@ func checkStride(stride, lane int) {
 	}
 }
 
-// checkLen panics as an index does if s is too short.
+// checkLen panics if s is shorter than n.
 func checkLen[T any](s []T, n int) {
 	if n > 0 {
 		_ = s[n-1]

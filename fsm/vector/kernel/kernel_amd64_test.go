@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// TestRowOutside has the assembly find the one bad row among n, wherever it
-// is, and find no other.
-func TestRowOutside(t *testing.T) {
+// TestRowOutOfRange checks that the assembly detects an invalid row at any position, and
+// accepts valid ones.
+func TestRowOutOfRange(t *testing.T) {
 	if active < levelAVX2 {
 		t.Skip("no AVX2")
 	}
@@ -37,7 +37,7 @@ func TestRowOutside(t *testing.T) {
 	}
 }
 
-// TestNoRows calls the assembly as its callers do not: with nothing to do.
+// TestNoRows calls the assembly with empty batches, which its callers never do.
 func TestNoRows(t *testing.T) {
 	if active < levelAVX2 {
 		t.Skip("no AVX2")

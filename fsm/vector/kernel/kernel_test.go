@@ -14,8 +14,8 @@ func eachLevel(t *testing.T, test func(t *testing.T, l level)) {
 	}
 }
 
-// shapes calls test with strides and numbers of rows, all that matter to the
-// loops: odd and even numbers of half lines, every rest, more than a chunk.
+// shapes calls test with all strides and batch sizes that matter to the loops: odd and even
+// numbers of half lines, every remainder, and more than a chunk.
 func shapes(lane int, test func(stride, n int)) {
 	most := 70
 	if testing.Short() {
@@ -79,7 +79,8 @@ func (c *codeCase) check(t *testing.T, l level) {
 	}
 	out := newCanary(len(c.ids), int32(-7))
 	l.dotCodes(c.query, c.codes, c.ids, out.values)
-	if out.check(t); !slices.Equal(out.values, want) {
+	out.check(t)
+	if !slices.Equal(out.values, want) {
 		t.Fatalf("stride %d, rows %v: got %v, want %v", stride, c.ids, out.values, want)
 	}
 
@@ -95,7 +96,8 @@ func (c *codeCase) check(t *testing.T, l level) {
 	dotCodesGo(c.query, c.codes, all, want)
 	out = newCanary(n, int32(-7))
 	l.dotCodeRows(c.query, c.codes, out.values)
-	if out.check(t); !slices.Equal(out.values, want) {
+	out.check(t)
+	if !slices.Equal(out.values, want) {
 		t.Fatalf("stride %d, %d consecutive rows: got %v, want %v", stride, n, out.values, want)
 	}
 }
@@ -168,7 +170,8 @@ func (c *floatCase) check(t *testing.T, l level) {
 	dotExactGo(c.query, c.rows, want)
 	exact := newCanary(len(c.rows), float64(-7))
 	l.dotExact(c.query, c.rows, exact.values)
-	if exact.check(t); !slices.EqualFunc(exact.values, want, sameBits) {
+	exact.check(t)
+	if !slices.EqualFunc(exact.values, want, sameBits) {
 		t.Fatalf("stride %d, %d rows, exact: got %v, want %v", len(c.query), len(c.rows), exact.values, want)
 	}
 
@@ -184,7 +187,7 @@ func (c *floatCase) check(t *testing.T, l level) {
 	}
 }
 
-// sameBits reports whether a and b are the same value, or not a number both.
+// sameBits reports whether a and b have the same bits or are both NaN.
 func sameBits(a, b float64) bool {
 	return math.Float64bits(a) == math.Float64bits(b) || math.IsNaN(a) && math.IsNaN(b)
 }
@@ -211,7 +214,7 @@ func TestDotFloatsExtremes(t *testing.T) {
 	})
 }
 
-// TestDotExactOrder has sums that depend on their order.
+// TestDotExactOrder uses sums whose result depends on their order.
 func TestDotExactOrder(t *testing.T) {
 	eachLevel(t, func(t *testing.T, l level) {
 		random := rand.New(rand.NewPCG(5, 6))
@@ -263,7 +266,7 @@ func TestCallerErrors(t *testing.T) {
 	}
 }
 
-func TestNothingToDo(*testing.T) {
+func TestEmptyArguments(*testing.T) {
 	DotCodes(nil, nil, nil, nil)
 	DotCodeRows(make([]int8, 32), nil, nil)
 	DotFloats(make([]float32, 8), nil, nil)

@@ -1,6 +1,6 @@
 package kernel
 
-// level is a set of instructions. A machine that has one has those before it.
+// level is an instruction set. Each level includes the ones below it.
 type level int
 
 const (
@@ -10,6 +10,6 @@ const (
 
 func (l level) String() string { return [...]string{"go", "avx2"}[l] }
 
-// chunk is how many rows one call into assembly takes at most. The scheduler
-// can not interrupt assembly, and a stop of the world waits for it.
+// chunk is the maximum number of rows per call into assembly. The scheduler cannot
+// preempt assembly, and a stop-the-world pause waits for it.
 const chunk = 256

@@ -7,7 +7,7 @@ import (
 	"unsafe"
 )
 
-// canary is a slice of results between values that nobody may write.
+// canary is a slice of results between guard values that must not be overwritten.
 type canary[T comparable] struct {
 	all, values []T
 	mark        T

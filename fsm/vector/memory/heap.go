@@ -10,12 +10,12 @@ const (
 	maxPrepared = 1 << 30
 )
 
-// Heap is a part of the addresses of Go's heap, which the runtime never gives up.
+// Heap is a set of address ranges in the Go heap, which the runtime never unmaps.
 type Heap []span
 
-// Prepare makes the next size bytes that the heap grows by come from huge pages, up to
-// maxPrepared. With small pages, the system needs about as long to provide them as the program to
-// fill them. Until they are used, they take no memory.
+// Prepare backs the next size bytes of heap growth, up to maxPrepared, with huge pages. With
+// small pages, the page faults take about as long as filling the memory. The pages take no
+// memory until they are used.
 func Prepare(size int64) Heap {
 	var steps [][]byte
 	var heap Heap
@@ -28,20 +28,20 @@ func Prepare(size int64) Heap {
 		return nil
 	}
 	runtime.KeepAlive(steps)
-	runtime.GC() // frees them, so that everything may use their memory
+	runtime.GC() // frees them for other allocations
 	return heap
 }
 
-// DisableHugePages is called before memory is returned to the system, which would otherwise slowly fill
-// the gaps again to make huge pages.
+// DisableHugePages is called before memory is returned to the kernel, which would otherwise
+// gradually refill the gaps to form huge pages.
 func (h Heap) DisableHugePages() {
 	for _, s := range h {
 		s.advise(false)
 	}
 }
 
-// Collapse undoes DisableHugePages, and moves what is in use to huge pages. It may wait for the system
-// to find some.
+// Collapse undoes DisableHugePages and moves the memory in use to huge pages. It may block
+// while the kernel compacts memory.
 func (h Heap) Collapse() {
 	for _, s := range h {
 		s.advise(true)

@@ -1,6 +1,5 @@
-// Package memory makes large slices on huge pages. Search jumps about in
-// hundreds of megabytes; with pages of 4 KiB, a good part of its time goes
-// into finding where they are.
+// Package memory allocates large slices on huge pages. A search accesses hundreds of megabytes
+// at random; with pages of 4 KiB, it spends much of its time on TLB misses.
 package memory
 
 import "unsafe"
@@ -18,7 +17,7 @@ func Make[T byte | uint32 | float32](n int) []T {
 	return s
 }
 
-// span is a range of addresses. It keeps nothing from being collected.
+// span is a range of addresses. It does not keep the memory alive.
 type span struct{ start, size uintptr }
 
 // hugePagesOf returns the part of b that fills whole huge pages.

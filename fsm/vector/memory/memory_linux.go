@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// advise says whether s should get huge pages when it is first written.
+// advise sets whether s gets huge pages when it is first written.
 func (s span) advise(huge bool) {
 	advice := uintptr(unix.MADV_NOHUGEPAGE)
 	if huge {
@@ -16,8 +16,8 @@ func (s span) advise(huge bool) {
 	_, _, _ = unix.Syscall(unix.SYS_MADVISE, s.start, s.size, advice)
 }
 
-// collapse replaces the small pages in s, from Linux 6.1 on. The system would do that even if
-// its operator has turned huge pages off.
+// collapse replaces the small pages in s, on Linux 6.1 and later. It checks the setting first,
+// because MADV_COLLAPSE also acts if the operator has disabled huge pages.
 func (s span) collapse() {
 	setting, err := os.ReadFile("/sys/kernel/mm/transparent_hugepage/enabled")
 	if err == nil && !bytes.Contains(setting, []byte("[never]")) {
@@ -25,7 +25,7 @@ func (s span) collapse() {
 	}
 }
 
-// reserve returns addresses without memory; nil if there are too few.
+// reserve reserves address space without memory. It returns nil on failure.
 func reserve(size int) []byte {
 	all, err := unix.Mmap(-1, 0, size, unix.PROT_NONE, unix.MAP_ANON|unix.MAP_PRIVATE|unix.MAP_NORESERVE)
 	if err != nil {
@@ -34,9 +34,8 @@ func reserve(size int) []byte {
 	return all
 }
 
-// unlock makes reserved addresses accessible. The system provides the memory when they
-// are first used.
-func unlock(b []byte) bool {
+// commit makes reserved addresses accessible. The kernel provides the memory on first use.
+func commit(b []byte) bool {
 	if unix.Mprotect(b, unix.PROT_READ|unix.PROT_WRITE) != nil {
 		return false
 	}
@@ -44,5 +43,5 @@ func unlock(b []byte) bool {
 	return true
 }
 
-// free frees what reserve has returned.
+// free releases a reservation.
 func free(all []byte) { _ = unix.Munmap(all) }

@@ -8,5 +8,5 @@ func (span) collapse()   {}
 
 // reserve returns nil on other systems.
 func reserve(int) []byte { return nil }
-func unlock([]byte) bool { return false }
+func commit([]byte) bool { return false }
 func free([]byte)        {}

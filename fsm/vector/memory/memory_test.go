@@ -28,7 +28,8 @@ func TestPrepare(t *testing.T) {
 		Prepare(size)
 	}
 	var m runtime.MemStats
-	if runtime.ReadMemStats(&m); m.HeapAlloc > prepareStep {
+	runtime.ReadMemStats(&m)
+	if m.HeapAlloc > prepareStep {
 		t.Errorf("%d bytes are still in use", m.HeapAlloc)
 	}
 }

@@ -5,9 +5,9 @@ import (
 	"sync"
 )
 
-// Region is memory that grows in place, so that its content is never copied. It takes
-// only the memory that was used, which is outside of Go's heap, and is freed when the
-// garbage collector finds that the Region is not in use. Slices of it do not count.
+// Region is memory outside the Go heap that grows in place, so that its content is never
+// copied. Only the pages that were touched take memory. It is freed when the Region is garbage
+// collected; slices of it do not keep it alive.
 type Region struct {
 	all []byte // reserved addresses
 
@@ -16,8 +16,8 @@ type Region struct {
 	used  int
 }
 
-// Reserve returns an empty region with space for size bytes. It returns nil if the
-// system does not offer that.
+// Reserve returns an empty region with space for size bytes, or nil if the system cannot
+// provide one.
 func Reserve(size int) *Region {
 	if !CanMap(int64(size)) {
 		return nil
@@ -31,9 +31,8 @@ func Reserve(size int) *Region {
 	return r
 }
 
-// Extend extends the content from one size to another, and returns all of it. It returns
-// nil if there is no space, or if the content has another size: somebody else has
-// extended it.
+// Extend grows the content from one size to another and returns all of it. It returns nil if
+// there is no space, or if the current size is not from because another user has extended it.
 func (r *Region) Extend(from, to int) []byte {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -42,7 +41,7 @@ func (r *Region) Extend(from, to int) []byte {
 	}
 	if to > r.ready {
 		ready := (to + hugePage - 1) / hugePage * hugePage
-		if !unlock(r.all[r.ready:ready]) {
+		if !commit(r.all[r.ready:ready]) {
 			return nil
 		}
 		r.ready = ready
@@ -51,8 +50,8 @@ func (r *Region) Extend(from, to int) []byte {
 	return r.all[:to:to]
 }
 
-// Cut undoes an Extend to a size, or a part of it.
-func (r *Region) Cut(from, to int) {
+// Truncate shrinks the content from one size to another, unless its current size is not from.
+func (r *Region) Truncate(from, to int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.used == from {

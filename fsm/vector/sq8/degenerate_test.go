@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestDegenerate trains on samples that are hard: every score is a number and
-// not far from the product.
+// TestDegenerate trains on degenerate samples. Every score must be finite and close to the
+// product.
 func TestDegenerate(t *testing.T) {
 	random := rand.New(rand.NewPCG(4, 4))
 	normal := func(deviation float64) func(int, int) float32 {
@@ -69,7 +69,7 @@ func testDegenerate(t *testing.T, s *sample, clip bool) {
 			}
 		}
 	}
-	// What comes later may be anything finite.
+	// Later rows may have any finite values.
 	later := newSample(6, s.dim, func(row, j int) float32 {
 		return []float32{0, 1, -1e-30, 1e18, -1e18, float32(j)}[row]
 	})
@@ -83,8 +83,8 @@ func testDegenerate(t *testing.T, s *sample, clip bool) {
 	}
 }
 
-// TestConstantDimension checks that a dimension that is constant in the sample
-// has room for rows that come later.
+// TestConstantDimension checks that a dimension that is constant in the sample gets a range
+// for later rows.
 func TestConstantDimension(t *testing.T) {
 	random := rand.New(rand.NewPCG(5, 5))
 	s := newSample(500, 4, func(_, j int) float32 {
@@ -105,7 +105,7 @@ func TestConstantDimension(t *testing.T) {
 	}
 }
 
-// TestFits checks which rows are outliers: with clip none.
+// TestFits checks which rows are outliers, and that there are none with clip.
 func TestFits(t *testing.T) {
 	s := gaussian(4096, 16)
 	for _, row := range []int{5, 77, 4000} { // fewer than one in a thousand
@@ -123,18 +123,18 @@ func TestFits(t *testing.T) {
 		if far := s.rows[row][0] == 1e12; far && ok {
 			t.Errorf("row %d fits", row)
 		}
-		if ok && q.Beyond(&s.rows[row][0], 1) > s.dim/2 {
+		if ok && q.OutOfRange(&s.rows[row][0], 1) > s.dim/2 {
 			t.Errorf("row %d fits, but most of it is out of range", row)
 		}
 	}
 	if outliers > 3+4096/1000 {
 		t.Errorf("%d outliers", outliers)
 	}
-	if beyond := q.Beyond(&s.rows[5][0], 1); beyond != s.dim {
+	if beyond := q.OutOfRange(&s.rows[5][0], 1); beyond != s.dim {
 		t.Errorf("%d values of an outlier are beyond", beyond)
 	}
-	for _, scale := range []float32{1e-12, 0} { // scaled, the row is another one
-		if !q.Encode(make([]byte, q.Stride()), &s.rows[5][0], scale) || q.Beyond(&s.rows[5][0], scale) > 0 {
+	for _, scale := range []float32{1e-12, 0} { // the scale brings the row into range
+		if !q.Encode(make([]byte, q.Stride()), &s.rows[5][0], scale) || q.OutOfRange(&s.rows[5][0], scale) > 0 {
 			t.Errorf("a row x %g does not fit", scale)
 		}
 	}

@@ -22,7 +22,7 @@ func BinarySize(dim int) int { return 8 * dim }
 
 var errRange = errors.New("sq8: a range is not valid")
 
-// Decode returns the quantizer that AppendBinary wrote; data holds exactly it.
+// Decode parses data, which must be exactly the output of AppendBinary.
 func Decode(dim int, clip bool, data []byte) (*Quantizer, error) {
 	if dim < 1 || len(data) != BinarySize(dim) {
 		return nil, errors.New("sq8: the ranges have another size")

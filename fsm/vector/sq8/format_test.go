@@ -22,7 +22,7 @@ func TestDecode(t *testing.T) {
 				t.Fatal(err)
 			}
 			if read.Dim() != dim || read.Stride() != q.Stride() || !bytes.Equal(read.AppendBinary(nil), data[1:]) {
-				t.Error("what was read is written otherwise")
+				t.Error("the decoded value encodes differently")
 			}
 			for i := range s.rows {
 				s.scales[i] = float32(i%7) / 2
@@ -67,14 +67,14 @@ func TestForged(t *testing.T) {
 	}
 }
 
-// forged returns data with another value at a place.
+// forged returns data with one value replaced.
 func forged(data []byte, at int, x float64) []byte {
 	data = slices.Clone(data)
 	binary.LittleEndian.PutUint32(data[4*at:], math.Float32bits(float32(x)))
 	return data
 }
 
-// FuzzDecode reads ranges that may be anything: what is read works.
+// FuzzDecode checks that any quantizer that decodes is usable.
 func FuzzDecode(f *testing.F) {
 	f.Add(gaussian(50, 3).train(true).AppendBinary(nil), float32(1))
 	f.Add(forged(gaussian(50, 1).train(true).AppendBinary(nil), 1, 1e-38), float32(-2))
@@ -86,7 +86,7 @@ func FuzzDecode(f *testing.F) {
 			return
 		}
 		if !bytes.Equal(q.AppendBinary(nil), data) {
-			t.Error("what was read is written otherwise")
+			t.Error("the decoded value encodes differently")
 		}
 		if !finite(x) {
 			return
@@ -95,7 +95,7 @@ func FuzzDecode(f *testing.F) {
 		codes, _ := s.encode(q)
 		for _, row := range s.rows {
 			scores(q, codes, row)
-			q.Beyond(&row[0], 1)
+			q.OutOfRange(&row[0], 1)
 		}
 	})
 }

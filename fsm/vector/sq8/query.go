@@ -6,25 +6,24 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/kernel"
 )
 
-// Query is a vector made ready for products with the codes of one quantizer.
-// The zero value is ready for Quantizer.Query, which may be called again and
-// again on the same one.
+// Query is a vector prepared for products with the codes of one quantizer. The zero value is
+// ready for Quantizer.Query, and may be reused.
 type Query struct {
 	Codes []int8 // Stride values, at most kernel.MaxQueryCode in magnitude
 
 	base, unit float64
 }
 
-// Query makes dst ready for products of vector, which has the quantizer's
-// dimension, is padded with zeros to a multiple of kernel.FloatLane and may have
-// any length for which products with rows are finite.
+// Query prepares dst for products with vector, which must have the quantizer's dimension and
+// be padded with zeros to a multiple of kernel.FloatLane. It may have any norm for which its
+// products with rows are finite.
 func (q *Quantizer) Query(dst *Query, vector []float32) {
 	q.query(dst, vector, q.largestWeight(vector))
 }
 
-// QueryCode is Query for what a code represents, multiplied with a factor that is the same
-// for all codes. So products can be compared, even of tiny vectors. It uses the memory of
-// vector.
+// QueryCode is Query for the vector that a code represents, scaled by a factor that is the
+// same for all codes, so that products of tiny vectors remain comparable. vector is scratch
+// space.
 func (q *Quantizer) QueryCode(dst *Query, code []byte, vector []float32) {
 	clear(vector[q.dim:])
 	values := vector[:q.dim]
@@ -46,7 +45,7 @@ func (q *Quantizer) query(dst *Query, vector []float32, largest float32) {
 	dst.Codes = dst.Codes[:q.stride]
 	dst.base = float64(q.product(vector))
 	dst.unit = 0
-	if !(largest > smallest) { // or it is not a number
+	if !(largest > smallest) { // also NaN
 		clear(dst.Codes)
 		return
 	}
@@ -60,19 +59,19 @@ func (q *Quantizer) query(dst *Query, vector []float32, largest float32) {
 		sum += code
 	}
 	clear(dst.Codes[q.dim:])
-	// The product is that with the middles of all ranges, plus what the codes
-	// differ from the middle.
+	// The product is that with the midpoints of all ranges, plus that with the offsets of the
+	// codes from the midpoint.
 	dst.unit = float64(largest) / kernel.MaxQueryCode
 	dst.base -= middle * dst.unit * float64(sum)
 }
 
-// Score returns what the vector's product with a row is, about, given the
-// product of the codes.
+// Score returns the approximate product of the vector with a row, given the product of their
+// codes.
 func (k *Query) Score(product int32) float32 {
 	return float32(k.base + k.unit*float64(product))
 }
 
-// rounding makes a value positive, so that cutting its fraction off rounds it.
+// rounding makes a value positive, so that truncation rounds it.
 const rounding = 128
 
 // product returns the product of vector with the middles of the ranges.

@@ -1,13 +1,12 @@
-// Package sq8 holds vectors in one byte per dimension (scalar quantization).
+// Package sq8 compresses vectors to one byte per dimension (scalar quantization).
 //
-// The code c of a value x is round((x - lo) / step), with lo and step of their
-// own for every dimension. The product of a query q with a row is then
+// The code c of a value x is round((x - lo) / step), with a separate lo and step for each
+// dimension. The product of a query q with a row is then
 //
 //	<q, x> = sum q[j]*lo[j] + sum q[j]*step[j]*c[j]
 //
-// The first sum is the same for all rows. For the second one the weights
-// q[j]*step[j] are cut to whole numbers of 7 bits, so that kernel.DotCodes
-// computes it in integers.
+// The first sum is the same for all rows. For the second one the weights q[j]*step[j] are
+// rounded to 7-bit integers, so that kernel.DotCodes can compute it.
 package sq8
 
 import (
@@ -22,12 +21,11 @@ const maxCode = 255
 // middle is the code in the middle of a range.
 const middle = float64(maxCode) / 2
 
-// Quantizer maps vectors to codes and queries to what the codes are multiplied
-// with. It is immutable.
+// Quantizer maps vectors to codes, and queries to weights for the codes. It is immutable.
 type Quantizer struct {
 	dim    int
 	stride int  // bytes from one row of codes to the next
-	clip   bool // values out of range are cut, however far they lie
+	clip   bool // values out of range are clipped, however far out they are
 
 	lo      []float32 // value of code 0, per dimension
 	step    []float32 // from one code to the next, above zero
@@ -62,14 +60,13 @@ func (q *Quantizer) Dim() int { return q.dim }
 // Stride returns the bytes from one row of codes to the next.
 func (q *Quantizer) Stride() int { return q.stride }
 
-// slack is how many codes out of range a value may lie and still be taken for
-// the last one, if the quantizer does not clip.
+// slack is how many steps out of range a value may be without making its row an outlier, if
+// the quantizer does not clip.
 const slack = 24
 
-// Encode writes the code of row x scale to dst, Stride bytes, of which those
-// behind the dimension become zero. fits is false if the row is an outlier: it
-// lies so far outside the range of the quantizer that its code does not
-// describe it. A quantizer that clips has no outliers.
+// Encode writes the code of row x scale to dst, padded with zeros to Stride bytes. fits is
+// false if the row is an outlier: it is so far out of range that its code does not represent
+// it. A quantizer that clips has no outliers.
 func (q *Quantizer) Encode(dst []byte, row *float32, scale float32) (fits bool) {
 	values := unsafe.Slice(row, q.dim)
 	lo, inverse, codes := q.lo[:len(values)], q.inverse[:len(values)], dst[:len(values)]
@@ -87,8 +84,7 @@ func (q *Quantizer) Encode(dst []byte, row *float32, scale float32) (fits bool) 
 	return fits || q.clip
 }
 
-// Decode writes the values that a code stands for to dst, of which those behind
-// the dimension become zero.
+// Decode writes the values that a code represents to dst, and zeros the rest of dst.
 func (q *Quantizer) Decode(dst []float32, code []byte) {
 	for j := range q.lo {
 		dst[j] = q.lo[j] + q.step[j]*float32(code[j])
@@ -96,8 +92,8 @@ func (q *Quantizer) Decode(dst []float32, code []byte) {
 	clear(dst[q.dim:])
 }
 
-// Beyond returns how many values of row x scale are out of range.
-func (q *Quantizer) Beyond(row *float32, scale float32) int {
+// OutOfRange returns how many values of row x scale are out of range.
+func (q *Quantizer) OutOfRange(row *float32, scale float32) int {
 	count := 0
 	for j, x := range unsafe.Slice(row, q.dim) {
 		if code := (x*scale-q.lo[j])*q.inverse[j] + 0.5; code < 0 || code > maxCode+1 {

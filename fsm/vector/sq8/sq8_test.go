@@ -19,7 +19,7 @@ type sample struct {
 	scales []float32
 }
 
-// newSample makes count rows of values of which value gives one each.
+// newSample returns count rows with the values that value generates.
 func newSample(count, dim int, value func(row, j int) float32) *sample {
 	s := &sample{dim: dim}
 	for row := range count {
@@ -32,8 +32,7 @@ func newSample(count, dim int, value func(row, j int) float32) *sample {
 	return s
 }
 
-// gaussian is a sample in which every dimension has a middle and a deviation of
-// its own.
+// gaussian returns a sample in which each dimension has its own mean and deviation.
 func gaussian(count, dim int) *sample {
 	random := rand.New(rand.NewPCG(uint64(count), uint64(dim)))
 	middle, deviation := make([]float64, dim), make([]float64, dim)
@@ -45,7 +44,7 @@ func gaussian(count, dim int) *sample {
 	})
 }
 
-// unit gives all rows length one by their scales.
+// unit sets the scales that normalize the rows.
 func (s *sample) unit() *sample {
 	for row, values := range s.rows {
 		s.scales[row] = float32(1 / math.Sqrt(dot(values, values)))
@@ -93,9 +92,8 @@ func scores(q *Quantizer, codes []byte, query []float32) []float32 {
 	return scores
 }
 
-// TestEncode checks that a value in range is at most half a step from what its
-// code stands for, that one out of range gets the code at its end, and that
-// codes have their padding and nothing behind it.
+// TestEncode checks that a value in range decodes to within half a step, that one out of range
+// gets the nearest code, and that exactly Stride bytes are written.
 func TestEncode(t *testing.T) {
 	for _, dim := range []int{1, 3, 31, 32, 33, 100} {
 		for _, clip := range []bool{false, true} {
@@ -170,7 +168,7 @@ func checkCode(t *testing.T, q *Quantizer, row []float32, scale float32, code []
 	if code[q.stride] != 0xee {
 		t.Error("Encode wrote behind the code")
 	}
-	if beyond := q.Beyond(&row[0], scale); beyond < out-1 || beyond > out+1 {
+	if beyond := q.OutOfRange(&row[0], scale); beyond < out-1 || beyond > out+1 {
 		t.Errorf("%d values are beyond, %d counted", out, beyond)
 	}
 	return out
@@ -192,7 +190,7 @@ func TestOrder(t *testing.T) {
 	}
 }
 
-// narrow has dimensions that vary little beside ones that vary much.
+// narrow generates dimensions of very different variance.
 func narrow() func(row, j int) float32 {
 	random := rand.New(rand.NewPCG(8, 8))
 	return func(_, j int) float32 { return float32(random.NormFloat64() * math.Pow(.5, float64(j))) }
@@ -236,8 +234,8 @@ func testOrder(t *testing.T, s *sample, clip bool) {
 	}
 }
 
-// TestQuery checks that a query leaves nothing of the one before, and that all
-// products fit kernels.
+// TestQuery checks that a reused Query keeps no state, and that its codes are within the range
+// of the kernels.
 func TestQuery(t *testing.T) {
 	wide, thin := gaussian(100, 70), gaussian(100, 3)
 	var k Query

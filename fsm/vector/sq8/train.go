@@ -10,16 +10,16 @@ import (
 // rows that may be outliers.
 const tail = 0.001
 
-// Train returns a quantizer for vectors like the sample, rows x scale, which
-// has at least one row and no value that is not finite.
+// Train returns a quantizer for vectors like the sample, rows x scale, which must have at
+// least one row and only finite values.
 //
-// The range of a dimension goes from its 0.1 % to its 99.9 % quantile. With
-// clip that is all, which suits vectors of one length: what lies outside is cut
-// a little. Without, large rows count most, so ranges are widened until they
-// hold all but one in a thousand rows of the sample; those are outliers.
+// The range of a dimension spans its 0.1 % to 99.9 % quantiles. With clip, which suits vectors
+// of equal norm, values outside it are clipped. Without, large rows matter most, so the ranges
+// are widened until they cover all but one in a thousand rows of the sample; the rest are
+// outliers.
 //
-// A dimension that hardly varies gets an eighth of the mean range, or all of it
-// if it is constant: its codes cost nothing, and rows that come later may vary.
+// A dimension that hardly varies gets an eighth of the mean range, or all of it if it is
+// constant: that costs nothing, and later rows may vary.
 func Train(dim int, clip bool, rows []*float32, scale []float32) *Quantizer {
 	t := trainer{dim: dim, rows: rows, scale: scale, lo: make([]float64, dim), hi: make([]float64, dim)}
 	t.quantiles()
@@ -42,8 +42,8 @@ type trainer struct {
 	lo, hi []float64 // range of each dimension
 }
 
-// quantiles sets each range from the values of its dimension. A small sample
-// shows less than the whole range: it is widened by what may be missing.
+// quantiles sets each range from the values of its dimension. A small sample underestimates
+// the range, so it gets a margin.
 func (t *trainer) quantiles() {
 	n := len(t.rows)
 	cut := int(tail * float64(n))
@@ -54,7 +54,7 @@ func (t *trainer) quantiles() {
 	low, high := t.tails(cut + 1)
 	for j := range t.dim {
 		lo, hi := float64(low.of(j)[cut]), -float64(high.of(j)[cut])
-		if lo == hi { // nearly always the same value: hold the others too
+		if lo == hi { // nearly constant: cover the other values too
 			lo, hi = float64(low.of(j)[0]), -float64(high.of(j)[0])
 		}
 		margin := (hi - lo) * missing
@@ -62,8 +62,7 @@ func (t *trainer) quantiles() {
 	}
 }
 
-// tails returns the lowest values of each dimension, and the highest ones with
-// their signs turned.
+// tails returns the lowest values of each dimension, and the highest ones negated.
 func (t *trainer) tails(keep int) (low, high *lowest) {
 	low, high = newLowest(t.dim, keep), newLowest(t.dim, keep)
 	for i, row := range t.rows {
@@ -111,7 +110,7 @@ func (l *lowest) add(j int, x float32) {
 	l.limit[j] = values[len(values)-1]
 }
 
-// widenNarrow gives every dimension a range that can be divided by.
+// widenNarrow gives every dimension a range that is safe to divide by.
 func (t *trainer) widenNarrow() {
 	sum, largest := 0.0, 0.0
 	for j := range t.dim {
@@ -139,8 +138,8 @@ func (t *trainer) widenNarrow() {
 // smallest is a range below which float32 has no precise steps.
 const smallest = 1e-30
 
-// widenForRows widens all ranges by one factor, so that they hold all values of
-// all but one in a hundred rows.
+// widenForRows widens all ranges by one factor, so that they cover all values of all but one
+// in a thousand rows.
 func (t *trainer) widenForRows() {
 	excess := make([]float64, len(t.rows))
 	for i, row := range t.rows {

@@ -12,9 +12,8 @@ import (
 	"github.com/mmcloughlin/avo/x86"
 )
 
-// assembler collects functions. It does what avo's package build does, without
-// a global context and without the modules that package needs to load types.
-// Its first error stays.
+// assembler collects functions. It replaces avo's package build, without its global context
+// and the modules that it needs to load types. The first error is sticky.
 type assembler struct {
 	*reg.Collection
 	file *ir.File
@@ -62,7 +61,7 @@ func (a *assembler) param(name string) gotypes.Component {
 	return a.fn.Signature.Params().Lookup(name)
 }
 
-// address returns where an argument is.
+// address returns the memory operand of an argument.
 func (a *assembler) address(c gotypes.Component) operand.Mem {
 	b, err := c.Resolve()
 	if err != nil {

@@ -6,11 +6,11 @@ import (
 	"github.com/mmcloughlin/avo/x86"
 )
 
-// codes multiplies unsigned with signed bytes: pairs of products as 16 bits,
-// which can not overflow, then pairs of those as 32 bits.
+// codes multiplies unsigned by signed bytes. It sums pairs of products in 16 bits, which
+// cannot overflow, then pairs of those in 32 bits.
 type codes struct {
 	*assembler
-	ones reg.Register   // in every 16 bits
+	ones reg.Register   // 1 in every 16-bit lane
 	sums []reg.Register // of each row
 }
 

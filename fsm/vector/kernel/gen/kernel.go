@@ -8,13 +8,13 @@ import (
 
 const (
 	group = 4  // rows that are multiplied at a time
-	line  = 64 // bytes of a row that are taken at a time: of a cache line
+	line  = 64 // bytes of a row that are processed at a time: one cache line
 )
 
-// source says where the rows of a kernel are.
+// source locates the rows of a kernel.
 type source interface {
 	signature() string
-	// pointers sets rows to the addresses of as many rows, from number first on.
+	// pointers loads the addresses of len(rows) rows, starting with row first.
 	pointers(first reg.GPVirtual, rows []reg.GPVirtual)
 	// finish ends the function.
 	finish()
@@ -22,24 +22,24 @@ type source interface {
 
 // product is the arithmetic of a kernel.
 type product interface {
-	needs() string  // instructions
+	needs() string  // required instruction sets
 	querySize() int // bytes of one value of the query
 	outSize() uint8 // bytes of one result
-	// prepare sets up what stays the same through a call.
+	// prepare sets up the constants of a call.
 	prepare()
-	// begin clears the sums of as many rows.
+	// begin clears the sums for this many rows.
 	begin(rows int)
-	// add adds the products of 32 bytes. part is 0 and 1 in turns, for a product
-	// that keeps two sums of a row to wait less for each.
+	// add accumulates the products of 32 bytes. part alternates between 0 and 1, so that a
+	// product can keep two sums per row and shorten its dependency chains.
 	add(part int, query operand.Mem, rows []operand.Mem)
 	// end stores the results of the rows.
 	end(out operand.Mem)
 }
 
-// kernel writes a function. It takes the rows in groups; the last group
-// overlaps the one before it if the rows are no multiple, which costs no more
-// than taking the rest row by row. While a group is multiplied, the next one is
-// fetched into the cache.
+// kernel generates a function. It processes the rows in groups. If their number is not a
+// multiple of the group size, the last group overlaps the previous one, which costs no more
+// than processing the rest one by one. While a group is multiplied, the next one is
+// prefetched.
 func kernel(a *assembler, name string, s source, p product) {
 	a.function(name, s.signature(), name+" needs "+p.needs()+".")
 	k := &loop{
@@ -64,7 +64,7 @@ func kernel(a *assembler, name string, s source, p product) {
 	s.finish()
 }
 
-// loop is the frame of a kernel.
+// loop generates the loops of a kernel.
 type loop struct {
 	*assembler
 	source
@@ -106,7 +106,7 @@ func (k *loop) advance(to reg.GPVirtual) {
 	k.emit(x86.CMOVQGT(k.last, to))
 }
 
-// few multiplies one row after the other, three at most.
+// few multiplies up to three rows, one by one.
 func (k *loop) few() {
 	k.label("few")
 	k.emit(x86.ADDQ(operand.Imm(group), k.last))
@@ -122,7 +122,7 @@ func (k *loop) few() {
 	k.emit(x86.JL(operand.LabelRef("row")))
 }
 
-// lines multiplies rows from start to end, and fetches as much of next.
+// lines multiplies rows from start to end, and prefetches the rows in next.
 func (k *loop) lines(name string, rows, next []reg.GPVirtual) {
 	offset := k.GP64()
 	k.emit(x86.XORQ(offset, offset))
@@ -158,7 +158,7 @@ func (k *loop) half(part int, offset reg.GPVirtual, rows []reg.GPVirtual) {
 	k.add(part, indexed(k.query, offset, 1).Offset(part*line/2), at)
 }
 
-// store ends the sums of the rows at position.
+// store reduces and stores the sums of the rows at position.
 func (k *loop) store() {
 	out := k.GP64()
 	k.load(k.param("out").Base(), out)

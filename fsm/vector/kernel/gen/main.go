@@ -13,7 +13,7 @@ import (
 )
 
 func main() {
-	dir := flag.String("dir", ".", "folder to write to")
+	dir := flag.String("dir", ".", "directory to write to")
 	flag.Parse()
 	if err := generate(*dir); err != nil {
 		log.New(os.Stderr, "gen: ", 0).Fatal(err)
@@ -43,7 +43,7 @@ func write(path string, p printer.Printer, file *ir.File) error {
 	return os.WriteFile(path, text, 0o644)
 }
 
-// program returns all kernels: every way to find rows with its arithmetic.
+// program returns all kernels, each a source of rows combined with an arithmetic.
 func program() (*ir.File, error) {
 	a, err := newAssembler("!purego")
 	if err != nil {

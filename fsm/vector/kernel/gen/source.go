@@ -63,7 +63,7 @@ func (s *byPointer) pointers(first reg.GPVirtual, rows []reg.GPVirtual) {
 
 func (s *byPointer) finish() { s.emit(x86.RET()) }
 
-// consecutive finds rows one after the other.
+// consecutive finds rows that are contiguous in memory.
 type consecutive struct {
 	*assembler
 	values string // their type

@@ -9,7 +9,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// plainFused fuses the order of all points by distance with that by their text.
+// plainFused is the reference implementation of a hybrid search.
 func plainFused(r *Reader, q *Query) []Hit {
 	near := answer(plainOrder(r, q.Vector), &Query{K: int(r.rows), Filter: q.Filter})
 	about := slices.DeleteFunc(slices.Clone(near), func(h Hit) bool { return !q.Text.MatchString(h.Meta) })

@@ -9,25 +9,25 @@ import (
 	"sync"
 )
 
-// folder contains the files of a collection. Its name changes when the collection is
-// dropped or restored. Files that a snapshot may need are kept until the snapshot is
-// released, without keeping them open.
-type folder struct {
+// directory holds the files of a collection. It is renamed when the collection is dropped or
+// restored. Files that a snapshot may need are kept, without being open, until the snapshot is
+// released.
+type directory struct {
 	mu     sync.Mutex // held while names change or a file is opened by name
 	path   string
 	pins   int      // number of snapshots that may need files
 	unused []string // files to remove after the last unpin
 }
 
-// pin keeps all files until unpin.
-func (d *folder) pin() {
+// pin defers the removal of files until unpin.
+func (d *directory) pin() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.pins++
 }
 
-// unpin removes unused files after the last pin.
-func (d *folder) unpin() error {
+// unpin releases a pin. The last one removes the unused files.
+func (d *directory) unpin() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.pins--; d.pins > 0 {
@@ -43,14 +43,14 @@ func (d *folder) unpin() error {
 	return nil
 }
 
-func (d *folder) pinned() bool {
+func (d *directory) pinned() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.pins > 0
 }
 
 // open opens a file for reading.
-func (d *folder) open(name string) (*os.File, error) {
+func (d *directory) open(name string) (*os.File, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return os.Open(filepath.Join(d.path, name))
@@ -58,20 +58,20 @@ func (d *folder) open(name string) (*os.File, error) {
 
 // reopen opens a vectors.bin by its current name.
 func (f *file) reopen() (*os.File, error) {
-	f.folder.mu.Lock()
-	defer f.folder.mu.Unlock()
-	return os.OpenFile(filepath.Join(f.folder.path, f.name), os.O_RDWR, 0)
+	f.directory.mu.Lock()
+	defer f.directory.mu.Unlock()
+	return os.OpenFile(filepath.Join(f.directory.path, f.name), os.O_RDWR, 0)
 }
 
 // path returns the current path of a vectors.bin.
 func (f *file) path() string {
-	f.folder.mu.Lock()
-	defer f.folder.mu.Unlock()
-	return filepath.Join(f.folder.path, f.name)
+	f.directory.mu.Lock()
+	defer f.directory.mu.Unlock()
+	return filepath.Join(f.directory.path, f.name)
 }
 
 // size returns the size of a file.
-func (d *folder) size(name string) (int64, error) {
+func (d *directory) size(name string) (int64, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	info, err := os.Stat(filepath.Join(d.path, name))
@@ -81,8 +81,8 @@ func (d *folder) size(name string) (int64, error) {
 	return info.Size(), nil
 }
 
-// move renames the folder.
-func (d *folder) move(to string) error {
+// move renames the directory.
+func (d *directory) move(to string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if err := os.Rename(d.path, to); err != nil {
@@ -93,7 +93,7 @@ func (d *folder) move(to string) error {
 }
 
 // remove removes a file, now or when no snapshot needs it.
-func (d *folder) remove(name string) error {
+func (d *directory) remove(name string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.pins > 0 {
@@ -106,7 +106,7 @@ func (d *folder) remove(name string) error {
 // replace gives a new file the name of an old one. If a snapshot needs the old file, it
 // is renamed. After a crash in between, there is no file with that name, and the next
 // start reads the collection from the snapshot, as after any vacuum since then.
-func (d *folder) replace(old, by *file) error {
+func (d *directory) replace(old, by *file) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	name := old.name

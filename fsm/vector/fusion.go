@@ -3,21 +3,21 @@ package vector
 import "context"
 
 const (
-	// fusedRows is how many rows of each ranking are fused, at least.
+	// fusedRows is the minimum number of rows that each ranking contributes.
 	fusedRows = 100
-	// rankOffset is how little it matters to be the first rather than the second of a
-	// ranking. 60 is the usual value.
+	// rankOffset is the constant of reciprocal rank fusion, which dampens the advantage of the
+	// top ranks. 60 is the usual value.
 	rankOffset = 60
 )
 
-// fused returns the best k rows of two rankings, by their distance and by their text:
-// those with the highest sum of 1 / (rankOffset + rank). They are valid until the next
-// call. k must not exceed s.count.
+// fused returns the best k rows by reciprocal rank fusion of the vector and text rankings:
+// those with the highest sum of 1 / (rankOffset + rank). They are valid until the next call. k
+// must not exceed s.count.
 func (s *search) fused(ctx context.Context, k int) ([]scored, error) {
-	most := max(fusedRows, 2*k)
+	depth := max(fusedRows, 2*k)
 	scores := make(map[uint32]float64)
 	for _, ranking := range []func(context.Context, int) ([]scored, error){s.nearest, s.relevant} {
-		found, err := ranking(ctx, min(most, s.count))
+		found, err := ranking(ctx, min(depth, s.count))
 		if err != nil {
 			return nil, err
 		}
@@ -32,8 +32,8 @@ func (s *search) fused(ctx context.Context, k int) ([]scored, error) {
 	return s.ranking.sorted(), nil
 }
 
-// relevant returns the k rows whose metadata is most about the text of the query, or all
-// if there are fewer. They are valid until the next call.
+// relevant returns up to k rows whose metadata is most relevant to the text of the query. They
+// are valid until the next call.
 func (s *search) relevant(ctx context.Context, k int) ([]scored, error) {
 	r := s.reader
 	rows := r.filters.Rows(nil, s.query.Text, r.rows, r.meta)

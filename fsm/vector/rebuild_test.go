@@ -10,13 +10,13 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestWornGraphAndMemory: a graph with many dead nodes stays while a second one does not fit. It
-// is replaced when one does, and when memory runs out.
-func TestWornGraphAndMemory(t *testing.T) {
-	for name, spare := range map[string]int64{"more": math.MaxInt64, "none": 0} {
+// TestRebuildAndMemory checks that a graph with many dead nodes stays while a second one does
+// not fit, and is replaced when one does or when memory runs out.
+func TestRebuildAndMemory(t *testing.T) {
+	for name, headroom := range map[string]int64{"more": math.MaxInt64, "none": 0} {
 		t.Run(name, func(t *testing.T) {
 			cfg := Config{Dir: t.TempDir(), MinGraphRows: 200, Resident: 1}
-			b, all := newBed(t, cfg), points(rand.New(rand.NewPCG(1, 1)), 0, 3000, 16)
+			b, all := newHarness(t, cfg), points(rand.New(rand.NewPCG(1, 1)), 0, 3000, 16)
 			nodes := func() (n int) {
 				_, r := b.s.maintainer.current(b.s.collections["c"])
 				for _, g := range r.index.graphs {
@@ -31,12 +31,13 @@ func TestWornGraphAndMemory(t *testing.T) {
 			for _, p := range all[:1000] {
 				b.delete("c", p.ID)
 			}
-			if b.build("c"); nodes() != 3000 {
+			b.build("c")
+			if nodes() != 3000 {
 				t.Fatalf("%d nodes: a second graph was built without memory for it", nodes())
 			}
 			want := b.digest()
 			frozen := b.s.Freeze(b.offset, true) // keeps the old files for a while
-			b.s.SetHeadroom(spare)
+			b.s.SetHeadroom(headroom)
 			b.eventually("a graph of the living", func() bool { return nodes() == 2000 })
 			b.build("c") // waits until it is saved
 			if err := frozen.Release(); err != nil {
@@ -49,26 +50,28 @@ func TestWornGraphAndMemory(t *testing.T) {
 				t.Errorf("files of graphs: %q", files)
 			}
 			s := b.snapshot()
-			b = newBed(t, Config{Dir: t.TempDir(), NoIndex: true})
-			if b.restore(s); b.digest() != want || nodes() != 2000 {
+			b = newHarness(t, Config{Dir: t.TempDir(), NoIndex: true})
+			b.restore(s)
+			if b.digest() != want || nodes() != 2000 {
 				t.Errorf("a copy has other points, or %d nodes", nodes())
 			}
 		})
 	}
 }
 
-// TestLargeCollectionIsReadLater: a restore leaves the vectors in their file, and the
-// maintenance brings them into memory.
-func TestLargeCollectionIsReadLater(t *testing.T) {
+// TestLargeCollectionIsLoadedLazily checks that a restore leaves the vectors in their file,
+// and that the maintainer loads them.
+func TestLargeCollectionIsLoadedLazily(t *testing.T) {
 	const dim = 2048
-	from, to := newBed(t, onDisk(t)), newBed(t, Config{Dir: t.TempDir(), MinGraphRows: 1 << 30})
+	from, to := newHarness(t, onDisk(t)), newHarness(t, Config{Dir: t.TempDir(), MinGraphRows: 1 << 30})
 	from.create("c", dim, record.Cosine)
 	from.put("c", points(rand.New(rand.NewPCG(1, 1)), 0, lazyBytes/4/dim, dim)...)
 	inMemory := func() bool {
 		return !slices.ContainsFunc(to.reader("c").chunks, func(c *chunk) bool { return c.vectors.Load() == nil })
 	}
 	to.s.maintainer.close()
-	if to.restore(from.snapshot()); inMemory() {
+	to.restore(from.snapshot())
+	if inMemory() {
 		t.Error("the restore has read all vectors into memory")
 	}
 	to.s.maintainer = newMaintainer(to.s)
