@@ -11,6 +11,7 @@ import (
 // TestWriterWithLittleAddressSpace checks that a lack of address space is a local failure, not
 // a refusal, for a statement that other nodes can run.
 func TestWriterWithLittleAddressSpace(t *testing.T) {
+	t.Parallel()
 	w, exec := testWriter(t)
 	exec("CREATE TABLE t AS SELECT hex(zeroblob(950000)) AS a")
 	commit(t, w)

@@ -46,7 +46,7 @@ func BenchmarkSnapshot(b *testing.B) {
 	r := large(b)
 	r.snapshot()
 	for b.Loop() {
-		r.must(sql("UPDATE t SET a = 1 WHERE id = 5000"))
+		r.must(sql("UPDATE t SET a = 1 WHERE id = 3000"))
 		r.snapshot()
 	}
 }

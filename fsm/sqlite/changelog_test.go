@@ -28,6 +28,7 @@ func formatChanges(s *record.SQLChanges) string {
 // TestChanges checks the captured changes of statements, including those made through
 // triggers, foreign keys and conflict resolution.
 func TestChanges(t *testing.T) {
+	t.Parallel()
 	r := newReplica(t, t.TempDir())
 	for _, test := range []struct{ sql, want string }{
 		{"CREATE TABLE t(id INTEGER PRIMARY KEY, u UNIQUE, v)", "[]"},
@@ -96,6 +97,7 @@ func TestChanges(t *testing.T) {
 
 // TestManyChanges checks that only the first rows are listed, however they are changed.
 func TestManyChanges(t *testing.T) {
+	t.Parallel()
 	r := newReplica(t, t.TempDir())
 	r.must(sql("CREATE TABLE a(x)"), sql("CREATE TABLE b(x)"))
 	r.must(rec(stmt("INSERT INTO a SELECT value FROM generate_series(1, 1200)"), stmt("INSERT INTO b SELECT 1")))
@@ -116,6 +118,7 @@ func TestManyChanges(t *testing.T) {
 // TestChangesOfRefusedRecords checks that rolled back changes are not captured, and repeated
 // ones only once.
 func TestChangesOfRefusedRecords(t *testing.T) {
+	t.Parallel()
 	r := newReplica(t, t.TempDir())
 	r.must(sql("CREATE TABLE t(id INTEGER PRIMARY KEY, v NOT NULL)"))
 	r.apply(

@@ -9,6 +9,7 @@ import (
 // TestSnapshotDuringWrites checks that a snapshot is consistent while pages are written and
 // checkpointed.
 func TestSnapshotDuringWrites(t *testing.T) {
+	t.Parallel()
 	r := large(t)
 	for range 2 {
 		sum := r.digest()
@@ -32,6 +33,7 @@ func TestSnapshotDuringWrites(t *testing.T) {
 
 // TestIncrementalCopy checks that a snapshot writes only the chunks that have changed.
 func TestIncrementalCopy(t *testing.T) {
+	t.Parallel()
 	r := large(t)
 	written := func(want int) {
 		t.Helper()
@@ -47,9 +49,9 @@ func TestIncrementalCopy(t *testing.T) {
 			t.Errorf("%d files were written, want %d", n, want)
 		}
 	}
-	written(5)
+	written(3)
 	written(0)
-	r.must(sql("UPDATE t SET a = 1 WHERE id = 5000"))
+	r.must(sql("UPDATE t SET a = 1 WHERE id = 3000"))
 	written(2) // one holds the replay log
 	s := r.snapshot()
 	r.close()
@@ -60,6 +62,7 @@ func TestIncrementalCopy(t *testing.T) {
 
 // TestCopyRemoved checks that missing files of the copy are written again.
 func TestCopyRemoved(t *testing.T) {
+	t.Parallel()
 	r := large(t)
 	r.snapshot()
 	dir := r.path + ".snapshot"
@@ -87,6 +90,7 @@ func TestCopyRemoved(t *testing.T) {
 // TestSnapshotAfterRestore checks a snapshot that is taken after a restore, without a write in
 // between.
 func TestSnapshotAfterRestore(t *testing.T) {
+	t.Parallel()
 	r := newReplica(t, t.TempDir())
 	r.must(sql("CREATE TABLE t(a)"), sql("INSERT INTO t VALUES (7)"))
 	sum := r.digest()
@@ -100,11 +104,11 @@ func TestSnapshotAfterRestore(t *testing.T) {
 	}
 }
 
-// large returns a store with 40 MB in one table.
+// large returns a store with 17 MiB in one table: two full chunks and a partial one.
 func large(t testing.TB) *replica {
 	r := newReplica(t, t.TempDir())
 	r.must(sql("CREATE TABLE t(id INTEGER PRIMARY KEY, a)"))
-	r.must(sql("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i < 10000) INSERT INTO t(a) SELECT randomblob(3000) FROM n"))
+	r.must(sql("INSERT INTO t(a) SELECT randomblob(3000) FROM generate_series(1, 4400)"))
 	return r
 }
 
@@ -124,6 +128,7 @@ func names(t *testing.T, dir string) map[string]bool {
 // TestCopyOfReplacedDatabase checks that a copy which finishes after a restore is not mistaken
 // for a copy of the new database.
 func TestCopyOfReplacedDatabase(t *testing.T) {
+	t.Parallel()
 	r, other := large(t), large(t)
 	r.must(sql("CREATE TABLE before(a)"))
 	other.must(sql("CREATE TABLE after(a)"))

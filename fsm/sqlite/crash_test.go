@@ -28,6 +28,7 @@ type recording struct {
 // TestCrash checks that a snapshot and a replay of the log reproduce the state and the results
 // from the files that a crash leaves at any step.
 func TestCrash(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	r := newReplica(t, dir)
 	want := recording{log: history(), at: 12}

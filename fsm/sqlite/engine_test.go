@@ -50,6 +50,7 @@ func engineFunctions(t *testing.T) map[string]string {
 // TestEngineNames checks that every function that the meter names exists, and that those it
 // treats as SQL functions are the reviewed ones.
 func TestEngineNames(t *testing.T) {
+	t.Parallel()
 	types := engineFunctions(t)
 	for _, file := range []string{"meter.go", "work.go"} {
 		source, err := parser.ParseFile(token.NewFileSet(), file, nil, 0)
@@ -85,6 +86,7 @@ func TestEngineNames(t *testing.T) {
 // TestEngineOffsets checks the offsets of values, results and statements through work whose
 // exact count is known.
 func TestEngineOffsets(t *testing.T) {
+	t.Parallel()
 	w, exec := testWriter(t)
 	exec("CREATE TABLE t(text, blob)")
 	exec("INSERT INTO t VALUES (replace(hex(zeroblob(8000)), '0', 'x'), randomblob(3200))")
@@ -125,6 +127,7 @@ func TestEngineOffsets(t *testing.T) {
 
 // TestFileHooks checks that written pages are reported.
 func TestFileHooks(t *testing.T) {
+	t.Parallel()
 	w, exec := testWriter(t)
 	clear(w.chunks)
 	exec("CREATE TABLE t AS SELECT hex(zeroblob(2000)) FROM generate_series(1, 2100)")

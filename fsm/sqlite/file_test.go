@@ -12,6 +12,7 @@ import (
 // TestOtherPrograms checks that other programs can read the file of an open store, but not
 // write it.
 func TestOtherPrograms(t *testing.T) {
+	t.Parallel()
 	r := newReplica(t, t.TempDir())
 	r.must(sql("CREATE TABLE t(a)"))
 	r.must(sql("INSERT INTO t VALUES (7)"))
@@ -44,6 +45,7 @@ func TestOtherPrograms(t *testing.T) {
 // TestFlippedBit checks that reading a corrupt page is fatal, and that the next start restores
 // the snapshot.
 func TestFlippedBit(t *testing.T) {
+	t.Parallel()
 	r := newReplica(t, t.TempDir())
 	r.must(sql("CREATE TABLE t(id INTEGER PRIMARY KEY, a)"))
 	r.must(sql("INSERT INTO t(a) VALUES ('a needle'), ('hay')"))
@@ -79,6 +81,7 @@ func TestFlippedBit(t *testing.T) {
 
 // TestForeignFile checks that another program's file is quarantined, not used.
 func TestForeignFile(t *testing.T) {
+	t.Parallel()
 	for _, content := range []string{"database", "text"} {
 		t.Run(content, func(t *testing.T) {
 			r := newReplica(t, t.TempDir())
@@ -113,8 +116,9 @@ func TestForeignFile(t *testing.T) {
 
 // TestWALIsBounded checks that the WAL restarts under continuous writes.
 func TestWALIsBounded(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
-		t.Skip("writes hundreds of megabytes")
+		t.Skip("writes about 100 MB")
 	}
 	r := newReplica(t, t.TempDir())
 	r.must(sql("CREATE TABLE t(id INTEGER PRIMARY KEY, a)"))
@@ -125,16 +129,15 @@ func TestWALIsBounded(t *testing.T) {
 		}
 		return info.Size()
 	}
+	// The file keeps its size when the WAL restarts, so the two numbers then drift apart.
 	const limit = 200 << 20
-	written := int64(0)
-	for written < 2*limit {
+	for written := int64(0); written-size(r.path+"-wal") < 32<<20; written += 4_000_000 {
 		r.must(sql("REPLACE INTO t VALUES (1, randomblob(2000000)), (2, randomblob(2000000))"))
-		written += 4_000_000
 		if got := size(r.path + "-wal"); got > limit {
-			t.Fatalf("the log has %d MB", got>>20)
+			t.Fatalf("the WAL has %d MB", got>>20)
 		}
 	}
 	if size(r.path) < 4_000_000 {
-		t.Error("the file has nothing of it")
+		t.Error("nothing was checkpointed")
 	}
 }

@@ -197,7 +197,24 @@ func (r *replica) digest() string {
 type snapshot struct {
 	index, offset uint64
 	blocks        [][]byte
-	attached      []byte
+	attached      [][]byte // the content of each file
+}
+
+// size returns the size of the attached files.
+func (s snapshot) size() (n int) {
+	for _, file := range s.attached {
+		n += len(file)
+	}
+	return n
+}
+
+// reader returns the attached files as one stream.
+func (s snapshot) reader() io.Reader {
+	var files []io.Reader
+	for _, file := range s.attached {
+		files = append(files, bytes.NewReader(file))
+	}
+	return io.MultiReader(files...)
 }
 
 func (r *replica) snapshot() snapshot {
@@ -223,8 +240,8 @@ func (r *replica) persist(z *sqlite.Frozen) (s snapshot) {
 	}
 	err = z.Attach(func(f *os.File, size int64) error {
 		part := make([]byte, size)
+		s.attached = append(s.attached, part)
 		_, err := f.ReadAt(part, 0)
-		s.attached = append(s.attached, part...)
 		return err
 	})
 	if err != nil {
@@ -245,7 +262,7 @@ func (r *replica) restore(s snapshot) (local bool) {
 			r.t.Fatal(err)
 		}
 	}
-	attached := bytes.NewReader(s.attached)
+	attached := s.reader()
 	local = x.Local()
 	if err := x.Read(attached); err != nil {
 		r.t.Fatal(err)

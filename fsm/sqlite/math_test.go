@@ -14,6 +14,7 @@ import (
 // TestMath compares with Go's functions, which are off by a few units of the
 // last digit at most.
 func TestMath(t *testing.T) {
+	t.Parallel()
 	reference := map[string]func(float64) float64{
 		"exp": math.Exp, "ln": math.Log, "log": math.Log10, "log10": math.Log10, "log2": math.Log2, "sin": math.Sin, "cos": math.Cos, "tan": math.Tan,
 		"asin": math.Asin, "acos": math.Acos, "atan": math.Atan, "sinh": math.Sinh, "cosh": math.Cosh, "tanh": math.Tanh,
@@ -46,6 +47,7 @@ func TestMath(t *testing.T) {
 
 // TestMathExact checks results that have a short exact value.
 func TestMathExact(t *testing.T) {
+	t.Parallel()
 	one := mathFunctions()
 	for _, tc := range []struct{ got, want float64 }{
 		{pow(2, 10), 1024}, {pow(10, 15), 1e15}, {pow(10, -3), 0.001}, {pow(-3, 3), -27}, {pow(9, 0.5), 3}, {pow(2, -1074), 5e-324}, {pow(2, 1024), math.Inf(1)},
@@ -60,6 +62,7 @@ func TestMathExact(t *testing.T) {
 
 // TestMathPortable checks that results have the same bits on every processor.
 func TestMathPortable(t *testing.T) {
+	t.Parallel()
 	rng := rand.New(rand.NewPCG(3, 4))
 	d := xxhash.New()
 	functions := mathFunctions()

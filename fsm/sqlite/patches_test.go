@@ -1,11 +1,11 @@
 package sqlite_test
 
 import (
-	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 )
 
@@ -35,11 +35,12 @@ func (r *replica) wantCopy(t *testing.T, s snapshot) {
 
 // TestPatchesCostWhatChanged checks that scattered updates write pages, not chunks.
 func TestPatchesCostWhatChanged(t *testing.T) {
+	t.Parallel()
 	r := large(t)
-	size, before := len(r.patched().attached), names(t, r.path+".snapshot")
-	r.must(sql("UPDATE t SET a = randomblob(3000) WHERE id % 100 = 0 AND id <= 8000"))
+	size, before := r.patched().size(), names(t, r.path+".snapshot")
+	r.must(sql("UPDATE t SET a = randomblob(3000) WHERE id % 50 = 0 AND id <= 4000"))
 	s := r.patched()
-	if pages := (len(s.attached) - size) / 4096; pages < 80 || pages > 90 {
+	if pages := (s.size() - size) / 4096; pages < 80 || pages > 90 {
 		t.Errorf("%d pages were added for 80 rows", pages)
 	}
 	for name := range names(t, r.path+".snapshot") {
@@ -48,8 +49,8 @@ func TestPatchesCostWhatChanged(t *testing.T) {
 		}
 	}
 	r.wantCopy(t, s)
-	if plain := r.snapshot(); len(plain.attached) != size {
-		t.Errorf("without patches there are %d bytes, want %d", len(plain.attached), size)
+	if plain := r.snapshot(); plain.size() != size {
+		t.Errorf("without patches there are %d bytes, want %d", plain.size(), size)
 	} else {
 		r.wantCopy(t, plain)
 	}
@@ -57,15 +58,16 @@ func TestPatchesCostWhatChanged(t *testing.T) {
 
 // TestPatchesAccumulate changes the database between snapshots until chunks are rewritten.
 func TestPatchesAccumulate(t *testing.T) {
+	t.Parallel()
 	r, rng := large(t), rand.New(rand.NewPCG(1, 1))
-	size := len(r.patched().attached)
+	size := r.patched().size()
 	for round := range 9 {
 		r.must(sql(fmt.Sprintf("UPDATE t SET a = randomblob(%d) WHERE id %% 5 = %d", 2500+rng.IntN(1000), rng.IntN(5))))
 		r.must(sql(fmt.Sprintf("DELETE FROM t WHERE id %% 97 = %d", rng.IntN(97))))
-		r.must(sql("INSERT INTO t(a) SELECT randomblob(6000) FROM generate_series(1, 100)"))
+		r.must(sql("INSERT INTO t(a) SELECT randomblob(6000) FROM generate_series(1, 40)"))
 		s := r.patched()
-		if len(s.attached) > 2*size+size/4 {
-			t.Fatalf("the copy of %d bytes has %d", size, len(s.attached))
+		if s.size() > 2*size+size/4 {
+			t.Fatalf("the copy of %d bytes has %d", size, s.size())
 		}
 		if round%4 == 0 {
 			r.wantCopy(t, s)
@@ -75,6 +77,7 @@ func TestPatchesAccumulate(t *testing.T) {
 
 // TestTornPatches checks the copy after its files were truncated, as by a crash.
 func TestTornPatches(t *testing.T) {
+	t.Parallel()
 	r := large(t)
 	r.patched()
 	for _, restart := range []bool{false, true} {
@@ -100,21 +103,23 @@ func TestTornPatches(t *testing.T) {
 // TestPatchFormat builds a snapshot by hand: the last page of a chunk is wrong, and so is the
 // first of its two patches.
 func TestPatchFormat(t *testing.T) {
+	t.Parallel()
 	r := large(t)
 	s := r.snapshot()
 	const end = 8 << 20
-	place, wrong := []byte{0xff, 0x07, 0, 0}, make([]byte, 4096)
-	s.attached = bytes.Join([][]byte{s.attached[:end-4096], wrong, place, wrong, place, s.attached[end-4096:]}, nil)
+	page, wrong := []byte{0xff, 0x07, 0, 0}, make([]byte, 4096)
+	chunk := s.attached[0]
+	s.attached[0] = slices.Concat(chunk[:end-4096], wrong, page, wrong, page, chunk[end-4096:])
 	s.blocks[0][10] = 2 // the source, after kind, entry and chain
-	s.blocks[0] = append(s.blocks[0], 2, 0, 0, 0, 0)
+	s.blocks[0] = append(s.blocks[0], 2, 0, 0)
 	r.wantCopy(t, s)
 
-	s.attached[end+1] = 0x08
+	s.attached[0][end+1] = 0x08
 	x := newReplica(t, t.TempDir()).NewRestore()
 	if err := x.Add(s.blocks[0]); err != nil {
 		t.Fatal(err)
 	}
-	if x.Read(bytes.NewReader(s.attached)) == nil {
+	if x.Read(s.reader()) == nil {
 		t.Error("a patch past the end of its chunk was accepted")
 	}
 }

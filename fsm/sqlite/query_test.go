@@ -64,6 +64,7 @@ func newReplicaWithTable(t testing.TB, dir string) *replica {
 // TestQueryIsolation checks that a query sees the tables as of its beginning, and does not
 // block commits.
 func TestQueryIsolation(t *testing.T) {
+	t.Parallel()
 	eachLocation(t, func(t *testing.T, dir string) {
 		r := newReplicaWithTable(t, dir)
 		r.must(sql("INSERT INTO t(v) VALUES (1), (2)"))
@@ -89,6 +90,7 @@ func TestQueryIsolation(t *testing.T) {
 
 // TestQueryDuringWrites checks that concurrent readers see only whole entries.
 func TestQueryDuringWrites(t *testing.T) {
+	t.Parallel()
 	eachLocation(t, func(t *testing.T, dir string) {
 		r := newReplicaWithTable(t, dir)
 		r.must(sql("INSERT INTO t VALUES (1, 500), (2, 500)"))
@@ -138,6 +140,7 @@ func TestQueryDuringWrites(t *testing.T) {
 // TestQueryRefused checks that only reads are allowed, and that a connection is usable after a
 // refusal.
 func TestQueryRefused(t *testing.T) {
+	t.Parallel()
 	r := newReplicaWithTable(t, t.TempDir())
 	r.must(sql("INSERT INTO t(v) VALUES (7)"))
 	before := r.digest()
@@ -200,6 +203,10 @@ func TestQueryRefused(t *testing.T) {
 	}
 }
 
+// spin is a query that never ends and returns no rows. Its steps are cheap, so it reaches
+// their limit quickly.
+var spin = "SELECT 1 FROM generate_series(1, 1e18) WHERE " + strings.Repeat("~", 50) + "value < 0"
+
 // TestQueryLimits checks that a query ends with its context or at the step limit.
 func TestQueryLimits(t *testing.T) {
 	r := newReplicaWithTable(t, t.TempDir())
@@ -217,7 +224,7 @@ func TestQueryLimits(t *testing.T) {
 	if testing.Short() {
 		return
 	}
-	if _, err := r.query(t.Context(), endless); !fault.Is(err, fault.SQLite) || !strings.Contains(err.Error(), "too long") {
+	if _, err := r.query(t.Context(), spin); !fault.Is(err, fault.SQLite) || !strings.Contains(err.Error(), "too long") {
 		t.Errorf("without a deadline: %v", err)
 	}
 }
@@ -225,6 +232,7 @@ func TestQueryLimits(t *testing.T) {
 // TestQueryDuringRestore checks that a running query continues on the old database, and the
 // next one sees the new one.
 func TestQueryDuringRestore(t *testing.T) {
+	t.Parallel()
 	eachLocation(t, func(t *testing.T, dir string) {
 		old, other := newReplicaWithTable(t, dir), newReplicaWithTable(t, "")
 		old.must(sql("INSERT INTO t(v) VALUES ('old')"))
@@ -289,6 +297,7 @@ func TestQueryConcurrency(t *testing.T) {
 
 // TestQueryClock checks that a query uses the time that was passed to Begin.
 func TestQueryClock(t *testing.T) {
+	t.Parallel()
 	r := newReplicaWithTable(t, "")
 	got, err := r.query(t.Context(), "SELECT datetime('now'), CURRENT_TIMESTAMP, unixepoch('now','subsec'), datetime('now','localtime')")
 	if want := "2023-11-14 22:13:20|2023-11-14 22:13:20|1.700000000123e+09|2023-11-14 22:13:20"; got != want || err != nil {
@@ -303,6 +312,7 @@ func TestQueryClock(t *testing.T) {
 // TestValidate checks that exactly those statements are refused that are invalid for any
 // schema.
 func TestValidate(t *testing.T) {
+	t.Parallel()
 	r := newReplicaWithTable(t, t.TempDir())
 	for _, c := range []struct {
 		s       record.SQLStatement
@@ -347,6 +357,7 @@ func TestValidate(t *testing.T) {
 // TestValidateDuringSchemaChanges checks that a missing table is never a validation error,
 // however the schema changes meanwhile.
 func TestValidateDuringSchemaChanges(t *testing.T) {
+	t.Parallel()
 	r := newReplica(t, t.TempDir())
 	r.apply(sql("CREATE TABLE t (x)"))
 	var validators sync.WaitGroup

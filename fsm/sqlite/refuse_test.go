@@ -11,6 +11,7 @@ import (
 // TestRefused checks that a refused record has no effect, also on the other records of its
 // entry.
 func TestRefused(t *testing.T) {
+	t.Parallel()
 	r := newReplica(t, t.TempDir())
 	r.must(rec(
 		stmt("CREATE TABLE t(id INTEGER PRIMARY KEY, a UNIQUE, b CHECK (b > 0))"),
@@ -99,6 +100,7 @@ func TestRefused(t *testing.T) {
 // TestRecordIsAtomic checks that a failed statement rolls back its record, and that the fault
 // names it.
 func TestRecordIsAtomic(t *testing.T) {
+	t.Parallel()
 	r := newReplica(t, t.TempDir())
 	r.must(sql("CREATE TABLE t(a UNIQUE)"))
 	f := r.apply(rec(stmt("CREATE TABLE u(a)"), stmt("INSERT INTO t VALUES (1)"), stmt("INSERT INTO t VALUES (1)"), stmt("SELECT 1")))[0].Fault
@@ -113,6 +115,7 @@ func TestRecordIsAtomic(t *testing.T) {
 // TestBudget checks the limits of steps, rows and bytes. The other records of the entry are
 // not affected.
 func TestBudget(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes as long as a statement may")
 	}
@@ -120,7 +123,7 @@ func TestBudget(t *testing.T) {
 	r.must(sql("CREATE TABLE t(a)"))
 	const endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n) "
 	for _, tc := range []struct{ sql, want string }{
-		{endless + "INSERT INTO t SELECT 1 FROM n WHERE i < 0", "the statement takes too long: more than 100 million steps"},
+		{"INSERT INTO t " + spin, "the statement takes too long: more than 100 million steps"},
 		{endless + "SELECT i FROM n", "more than 10000 rows are returned"},
 		{endless + "SELECT zeroblob(1000000) FROM n", "more than 4 MiB are returned"},
 	} {
@@ -137,13 +140,17 @@ func TestBudget(t *testing.T) {
 // TestOutOfMemory checks that exhausting the engine's memory is a refusal that keeps the
 // earlier records of the entry.
 func TestOutOfMemory(t *testing.T) {
-	if testing.Short() {
-		t.Skip("fills a gigabyte")
-	}
+	t.Parallel()
 	r := newReplica(t, t.TempDir())
 	r.must(sql("CREATE TABLE t(a)"), sql("CREATE TABLE large AS SELECT hex(zeroblob(950000)) AS x"))
-	all := "INSERT INTO t SELECT 0 FROM large WHERE max(" + strings.Repeat("x||'x', ", 600) + "0) = 0"
-	res := r.apply(sql("INSERT INTO t VALUES (1)"), sql(all), sql("INSERT INTO t VALUES (2)"))
+	// concat_ws allocates space for all separators but writes none between NULLs, so each
+	// call holds 38 MB of the engine's memory without touching it.
+	allocate := func(calls int) []byte {
+		call := "concat_ws(x" + strings.Repeat(", NULL", 21) + "), "
+		return sql("INSERT INTO t SELECT 0 FROM large WHERE max(" + strings.Repeat(call, calls) + "0) = 0")
+	}
+	r.must(allocate(25))
+	res := r.apply(sql("INSERT INTO t VALUES (1)"), allocate(31), sql("INSERT INTO t VALUES (2)"))
 	if res[0].Fault != nil || res[1].Fault == nil || res[2].Fault != nil {
 		t.Fatalf("got %+v", res)
 	}
@@ -158,6 +165,7 @@ func TestOutOfMemory(t *testing.T) {
 // TestRepeatedWorkIsLimited checks that rollbacks cannot make an entry repeat expensive
 // records indefinitely.
 func TestRepeatedWorkIsLimited(t *testing.T) {
+	t.Parallel()
 	r := newReplica(t, t.TempDir())
 	r.must(sql("CREATE TABLE t(a UNIQUE)"), sql("INSERT INTO t VALUES (0)"))
 	records := [][]byte{sql("INSERT INTO t SELECT sum(value) FROM generate_series(1, 1000000)")} // 5 million steps
@@ -186,7 +194,10 @@ func TestRepeatedWorkIsLimited(t *testing.T) {
 
 // TestNested checks that a statement which overflows the engine's stack is a refusal that does
 // not affect other records.
-func TestNested(t *testing.T) { eachLocation(t, testNested) }
+func TestNested(t *testing.T) {
+	t.Parallel()
+	eachLocation(t, testNested)
+}
 
 func testNested(t *testing.T, dir string) {
 	r := newReplica(t, dir)

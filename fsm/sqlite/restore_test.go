@@ -10,6 +10,7 @@ import (
 // TestRestoreOlder checks that a restore reverts later entries, and that applying them again
 // has the same effect.
 func TestRestoreOlder(t *testing.T) {
+	t.Parallel()
 	eachLocation(t, func(t *testing.T, dir string) {
 		r := newReplica(t, dir)
 		r.must(sql("CREATE TABLE t(a)"))
@@ -28,6 +29,7 @@ func TestRestoreOlder(t *testing.T) {
 // TestRestoreDuringQueries checks that a query which connects during a restore sees the new
 // database.
 func TestRestoreDuringQueries(t *testing.T) {
+	t.Parallel()
 	eachLocation(t, func(t *testing.T, dir string) {
 		r, other := newReplicaWithTable(t, dir), newReplicaWithTable(t, t.TempDir())
 		var (

@@ -15,6 +15,7 @@ import (
 // TestReviewed checks that statements can use nothing that was not reviewed for determinism.
 // The engine, the driver and the version of Go may each add something.
 func TestReviewed(t *testing.T) {
+	t.Parallel()
 	text, err := os.ReadFile("testdata/reviewed.txt")
 	if err != nil {
 		t.Fatal(err)
@@ -68,6 +69,7 @@ func (w *writer) refuses(sql string) bool {
 // TestRootPageIsHidden checks that writes cannot observe the page layout, which differs
 // between nodes.
 func TestRootPageIsHidden(t *testing.T) {
+	t.Parallel()
 	w, exec := testWriter(t)
 	exec("CREATE TABLE t(a, b)")
 	exec("CREATE VIEW v AS SELECT name, rootpage AS page FROM sqlite_schema WHERE name = 't'")

@@ -4,6 +4,7 @@ import "testing"
 
 // TestQueryAfterSchemaChange checks that a cached query has the columns of the current schema.
 func TestQueryAfterSchemaChange(t *testing.T) {
+	t.Parallel()
 	r := newReplica(t, t.TempDir())
 	for _, test := range []struct{ change, want string }{
 		{"CREATE TABLE t AS SELECT 1 AS a, 2 AS b", "1|2"},

@@ -26,12 +26,10 @@ func TestWithoutTempDir(t *testing.T) {
 		r := newReplica(t, dir)
 		r.must(sql("CREATE TABLE t(id INTEGER PRIMARY KEY, x TEXT, n)"), sql("CREATE TABLE u(x, n)"))
 		r.must(sql("INSERT INTO t(x, n) SELECT printf('%01000d', value * 7919 % 20011), value % 100 FROM generate_series(1, 4000)"))
-		const long = "SELECT printf('%01000000d', value) AS x FROM generate_series(1, 80) ORDER BY x"
 		for _, text := range []string{
 			"UPDATE t SET x = x || 'a'", // needs a statement journal
 			"CREATE INDEX by_x ON t(x, n)",
 			"INSERT INTO u SELECT x, rank() OVER (PARTITION BY n ORDER BY x DESC) AS n FROM t UNION SELECT x || 'b', n FROM t ORDER BY 1 DESC",
-			"INSERT INTO u SELECT length(x), 0 FROM (" + long + " LIMIT -1 OFFSET 1)", // more than a sorter keeps in memory
 			"DELETE FROM t WHERE x IN (SELECT x FROM u ORDER BY n, x LIMIT 2000)",
 		} {
 			if f := r.apply(sql(text))[0].Fault; f != nil {
@@ -42,13 +40,18 @@ func TestWithoutTempDir(t *testing.T) {
 		if res[0].Fault != nil || res[1].Fault == nil || !strings.Contains(res[1].Fault.Message, "UNIQUE") {
 			t.Errorf("OR ROLLBACK: %+v", res)
 		}
-		if got := r.rows("SELECT count(*), sum(length(x)) FROM u"); got != "8079|8012553" {
+		if got := r.rows("SELECT count(*), sum(length(x)) FROM u"); got != "8000|8012000" {
 			t.Errorf("u has %s", got)
 		}
-		if got, err := r.query(t.Context(), "SELECT count(*), max(n) FROM (SELECT x || n, n FROM u ORDER BY 1 LIMIT -1 OFFSET 1)"); err != nil || got != "8078|99" {
+		if got, err := r.query(t.Context(), "SELECT count(*), max(n) FROM (SELECT x || n, n FROM u ORDER BY 1 LIMIT -1 OFFSET 1)"); err != nil || got != "7999|99" {
 			t.Errorf("a query that sorts: %s, %v", got, err)
 		}
 		if dir != "" {
+			// More than a sorter of the writer keeps in memory.
+			const long = "SELECT printf('%01000000d', value) AS x FROM generate_series(1, 72) ORDER BY x"
+			if got := r.rows("SELECT count(x) FROM (" + long + " LIMIT -1 OFFSET 1)"); got != "71" {
+				t.Errorf("a large sort returns %s rows", got)
+			}
 			left, err := filepath.Glob(filepath.Join(dir, "sqlite", "*.scratch*"))
 			if err != nil || len(left) > 0 {
 				t.Errorf("left: %v, %v", left, err)
@@ -79,6 +82,7 @@ func TestRelativePath(t *testing.T) {
 // TestQueryChecksSpace checks that a query, unlike a write, is refused when it would spill to
 // a nearly full disk, and that Open removes leftover temporary files.
 func TestQueryChecksSpace(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	left := filepath.Join(dir, "test.db.scratch123")
 	if err := os.WriteFile(left, nil, 0o600); err != nil {

@@ -28,6 +28,7 @@ func script(t testing.TB, text string) []byte {
 }
 
 func TestSplit(t *testing.T) {
+	t.Parallel()
 	for _, tc := range []struct {
 		script string
 		want   []string
@@ -84,6 +85,7 @@ const recreate = `
 // TestRecreateTable checks that child rows survive the recreation of their parent table, and
 // that foreign keys are enforced again afterwards, also in the same script.
 func TestRecreateTable(t *testing.T) {
+	t.Parallel()
 	r := newReplica(t, t.TempDir())
 	r.must(script(t, family))
 	res := r.must(script(t, recreate+"DELETE FROM parent WHERE id = 2; SELECT count(*) FROM child"))[0]
@@ -102,6 +104,7 @@ func TestRecreateTable(t *testing.T) {
 // TestForeignKeyViolations checks that a script which leaves violations is refused as a whole,
 // with a list of them. Foreign keys are enforced again afterwards.
 func TestForeignKeyViolations(t *testing.T) {
+	t.Parallel()
 	r := newReplica(t, t.TempDir())
 	r.must(script(t, family))
 	before := r.digest()
@@ -130,6 +133,7 @@ func TestForeignKeyViolations(t *testing.T) {
 // TestScriptOnlyPragmas checks that pragmas which a script has run are still refused in other
 // records, despite the statement cache.
 func TestScriptOnlyPragmas(t *testing.T) {
+	t.Parallel()
 	r := newReplica(t, t.TempDir())
 	before := r.digest()
 	r.must(script(t, "PRAGMA user_version=7; PRAGMA application_id=-1; SELECT * FROM pragma_user_version; PRAGMA user_version"))
@@ -150,6 +154,7 @@ func TestScriptOnlyPragmas(t *testing.T) {
 
 // TestManyStatements checks that the results of a long script are limited.
 func TestManyStatements(t *testing.T) {
+	t.Parallel()
 	r := newReplica(t, t.TempDir())
 	const n = 20_000
 	r.must(sql("CREATE TABLE t(a)"))
@@ -169,6 +174,7 @@ func TestManyStatements(t *testing.T) {
 
 // TestPlanRefuses checks statements that make no sense within one request.
 func TestPlanRefuses(t *testing.T) {
+	t.Parallel()
 	for text, want := range map[string]string{
 		"PRAGMA foreign_keys=OFF":           "holds for one request",
 		"PRAGMA defer_foreign_keys=ON":      "holds for one request",
@@ -191,6 +197,7 @@ func TestPlanRefuses(t *testing.T) {
 
 // TestDump loads unmodified output of the sqlite3 shell's .dump.
 func TestDump(t *testing.T) {
+	t.Parallel()
 	text, err := os.ReadFile("testdata/dump.sql")
 	if err != nil {
 		t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 // that has just started, including the work inside functions and full-text search. So either
 // both refuse it or neither does.
 func TestStepsEqual(t *testing.T) {
+	t.Parallel()
 	const (
 		create = "CREATE VIRTUAL TABLE words USING fts5(text)"
 		insert = "INSERT INTO words SELECT 'a' || (value * %d) || ' and b' || value || ' or c' || (value / 3) FROM generate_series(1, 3000)"

@@ -7,6 +7,7 @@ import (
 )
 
 func TestExec(t *testing.T) {
+	t.Parallel()
 	for _, where := range []string{"file", "memory"} {
 		t.Run(where, func(t *testing.T) {
 			dir := ""
@@ -37,6 +38,7 @@ func TestExec(t *testing.T) {
 }
 
 func TestRestore(t *testing.T) {
+	t.Parallel()
 	for _, from := range []string{"file", "memory"} {
 		for _, to := range []string{"file", "memory"} {
 			t.Run(from+" to "+to, func(t *testing.T) {
@@ -67,6 +69,7 @@ func TestRestore(t *testing.T) {
 // TestSavepoint checks that Undo reverts exactly the records since the savepoint, even if
 // SQLite rolled back the transaction meanwhile.
 func TestSavepoint(t *testing.T) {
+	t.Parallel()
 	r := newReplica(t, t.TempDir())
 	r.must(sql("CREATE TABLE t(a UNIQUE)"))
 	insert := func(a int) []byte { return sql("INSERT INTO t VALUES (?)", a) }
@@ -130,6 +133,7 @@ func TestSavepoint(t *testing.T) {
 // TestInMemoryReplayLogIsPruned checks that an in-memory database does not retain results,
 // which are only needed after a crash.
 func TestInMemoryReplayLogIsPruned(t *testing.T) {
+	t.Parallel()
 	r := newReplica(t, "")
 	r.must(sql("CREATE TABLE t(a)"))
 	for range 30 {

@@ -10,6 +10,7 @@ import (
 // TestTables checks the changes in the events of requests, and those of format 3 where they
 // differ.
 func TestTables(t *testing.T) {
+	t.Parallel()
 	current, legacy := newReplica(t, ""), newReplica(t, "")
 	legacy.format = record.FormatCaptureRowChanges
 	for _, test := range []struct{ sql, want, legacy string }{
@@ -62,6 +63,7 @@ func TestTables(t *testing.T) {
 
 // TestTemporaryRowsAreNotCounted checks that they do not displace the rows of other tables.
 func TestTemporaryRowsAreNotCounted(t *testing.T) {
+	t.Parallel()
 	r := newReplica(t, "")
 	r.must(sql("CREATE TABLE t(x)"))
 	r.must(rec(stmt("CREATE TABLE tmp(x)"), stmt("INSERT INTO tmp SELECT value FROM generate_series(1, 1200)"),

@@ -36,6 +36,7 @@ func TestSlowQueries(t *testing.T) {
 // TestQueryMemory checks that a query which exceeds the memory limit is refused, and that the
 // next one succeeds.
 func TestQueryMemory(t *testing.T) {
+	t.Parallel()
 	r := newReplicaWithTable(t, t.TempDir())
 	large := "SELECT max(" + strings.Repeat("randomblob(2000000)||'x', ", 60) + "0)"
 	if _, err := r.query(t.Context(), large); err == nil || !strings.Contains(err.Error(), "memory") {

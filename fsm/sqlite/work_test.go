@@ -8,6 +8,7 @@ import (
 // TestWork checks that functions of long values exhaust the budget of a query and of a write,
 // and that ordinary calls do not.
 func TestWork(t *testing.T) {
+	t.Parallel()
 	r := newReplicaWithTable(t, t.TempDir())
 	const (
 		large = "WITH large(x) AS MATERIALIZED (SELECT hex(zeroblob(900000))) "
@@ -49,6 +50,7 @@ func TestWork(t *testing.T) {
 
 // TestOrdinaryWork checks that typical uses of long values stay within the budget.
 func TestOrdinaryWork(t *testing.T) {
+	t.Parallel()
 	r := newReplica(t, t.TempDir())
 	list := `[` + strings.Repeat(`{"a": 12, "b": "text"},`, 40000) + `{}]`
 	text := strings.Repeat("lorem ipsum dolor sit amet ", 35000)

@@ -42,6 +42,7 @@ func commit(t *testing.T, w *writer) {
 // TestRetainedMemory checks that memory retained from earlier statements does not decide
 // whether a statement is refused.
 func TestRetainedMemory(t *testing.T) {
+	t.Parallel()
 	w, exec := testWriter(t)
 	exec("CREATE TABLE t(x)")
 	commit(t, w)
@@ -64,6 +65,7 @@ func TestRetainedMemory(t *testing.T) {
 // TestGrowthWithFreePages checks that growth is measured exactly, and does not depend on the
 // number or position of free pages.
 func TestGrowthWithFreePages(t *testing.T) {
+	t.Parallel()
 	grown := func(before ...string) (pages []int64) {
 		w, exec := testWriter(t)
 		for _, sql := range before {
@@ -104,6 +106,7 @@ func TestGrowthWithFreePages(t *testing.T) {
 // TestGrowthRefused checks that excessive growth is refused, during a statement or at its end,
 // and that earlier records of the entry are kept.
 func TestGrowthRefused(t *testing.T) {
+	t.Parallel()
 	w, exec := testWriter(t)
 	exec("CREATE TABLE t(x)")
 	commit(t, w)
