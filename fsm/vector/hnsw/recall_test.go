@@ -1,33 +1,78 @@
 package hnsw
 
 import (
+	"cmp"
+	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/fsm/vector/kernel"
 )
 
-// TestRecallOfDataSets holds searches to what they find in real vectors, and
-// in 100,000 made-up ones, of those sets that there are.
+// TestRecallOfDataSets checks the recall of graphs with the default parameters against
+// floors, by ef. The generated set always runs. If dataDir is set, glove100 must be there,
+// and synth384 runs if it is.
 func TestRecallOfDataSets(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds graphs of 100,000 vectors")
+	t.Parallel()
+	t.Run("generated", func(t *testing.T) {
+		checkRecall(t, generateDataSet(6000, 300, 48), map[int]float64{12: .95, 24: .985, 64: .993})
+	})
+	dir := os.Getenv(dataDir)
+	if dir == "" {
+		return
 	}
-	for name, floors := range map[string]map[int]float64{
-		"glove100": {64: .90, 104: .95, 320: .989},
-		"synth384": {12: .94, 16: .96, 32: .99},
-	} {
-		t.Run(name, func(t *testing.T) {
-			s := openDataSet(t, name)
-			g := buildBench(t, s, 2)
-			for ef, floor := range floors {
-				if recall := recallOf(s, g, ef); recall < floor {
-					t.Errorf("ef %d: recall@%d is %.4f, at least %.3f is due", ef, topK, recall, floor)
-				}
-			}
-		})
+	t.Run("glove100", func(t *testing.T) {
+		if _, err := os.Stat(filepath.Join(dir, "glove100.base.vf32")); err != nil {
+			t.Fatalf("%s must be the absolute path of the data sets: %v", dataDir, err)
+		}
+		checkRecall(t, openDataSet(t, "glove100"), map[int]float64{64: .90, 104: .95, 320: .989})
+	})
+	t.Run("synth384", func(t *testing.T) {
+		checkRecall(t, openDataSet(t, "synth384"), map[int]float64{12: .94, 16: .96, 32: .99})
+	})
+}
+
+func checkRecall(t *testing.T, s *dataSet, floors map[int]float64) {
+	t.Helper()
+	g := buildBench(t, s, 2)
+	for _, ef := range slices.Sorted(maps.Keys(floors)) {
+		recall := recallOf(s, g, ef)
+		t.Logf("ef %d: recall@%d is %.4f", ef, topK, recall)
+		if recall < floors[ef] {
+			t.Errorf("ef %d: recall@%d is %.4f, want at least %.3f", ef, topK, recall, floors[ef])
+		}
 	}
 }
 
-// recallOf returns which share of the true best topK is found, over all queries.
+// generateDataSet returns clustered unit vectors, and held-out queries with their true
+// neighbours.
+func generateDataSet(rows, queries, dim int) *dataSet {
+	all := cosineCorpus(30, rows+queries, dim).base
+	for i := range all.values {
+		all.values[i] *= all.scales[i/all.stride]
+	}
+	s := &dataSet{
+		base:    &table{dim: dim, stride: all.stride, values: all.values[:rows*all.stride]},
+		queries: &table{dim: dim, stride: all.stride, values: all.values[rows*all.stride:]},
+	}
+	scores := make([]float32, rows)
+	byScore := func(a, b uint32) int { return cmp.Compare(scores[b], scores[a]) }
+	for i := range queries {
+		kernel.DotFloatRows(s.queries.at(i), s.base.values, scores)
+		var best []uint32
+		for row := range uint32(rows) {
+			if at, _ := slices.BinarySearchFunc(best, row, byScore); at < topK {
+				best = slices.Insert(best[:min(len(best), topK-1)], at, row)
+			}
+		}
+		s.truth = append(s.truth, best)
+	}
+	return s
+}
+
+// recallOf returns the share of the true best topK that searches find, over all queries.
 func recallOf(s *dataSet, g *Graph, ef int) float64 {
 	var r reranker
 	search := Search{Ef: ef}
