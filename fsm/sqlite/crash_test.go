@@ -106,28 +106,26 @@ func (want *recording) recover(t *testing.T, dir string) {
 	r := newReplica(t, dir)
 	local := r.restore(want.snapshot)
 	t.Logf("own file: %v, replaying: %v", local, r.Replaying())
-	for i := want.at; i < len(want.log); i++ {
-		if z, err := r.Freeze(false); r.Replaying() && !errors.Is(err, sqlite.ErrReplaying) {
+	// checkState compares the state after n entries, unless the database is still ahead.
+	checkState := func(n int) {
+		t.Helper()
+		if !r.Replaying() {
+			if r.digest() != want.sums[n-1] {
+				t.Fatalf("the state differs after %d entries", n)
+			}
+		} else if _, err := r.Freeze(false); !errors.Is(err, sqlite.ErrReplaying) {
 			t.Fatalf("a database that is ahead of the log was frozen: %v", err)
-		} else if err == nil {
-			if err := z.Release(); err != nil {
-				t.Fatal(err)
-			}
-			if got := r.digest(); got != want.sums[i-1] {
-				t.Fatalf("before entry %d: another state", i)
-			}
 		}
+	}
+	checkState(want.at)
+	for i := want.at; i < len(want.log); i++ {
 		if got := r.apply(want.log[i]...); !bytes.Equal(encode(got), encode(want.results[i])) {
 			t.Fatalf("entry %d: got\n%+v, want\n%+v", i, got, want.results[i])
 		}
 		if got := r.changes(); got != want.changes[i] {
 			t.Fatalf("entry %d changes\n%s, want\n%s", i, got, want.changes[i])
 		}
-		if !r.Replaying() {
-			if got := r.digest(); got != want.sums[i] {
-				t.Fatalf("entry %d: another state", i)
-			}
-		}
+		checkState(i + 1)
 	}
 	if r.Replaying() {
 		t.Error("it is ahead after the whole log")
