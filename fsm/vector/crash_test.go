@@ -17,6 +17,7 @@ import (
 // trailing garbage. A restart must find the state of the snapshot, and later entries must have
 // the same effect.
 func TestTornTail(t *testing.T) {
+	t.Parallel()
 	rnd := rand.New(rand.NewPCG(1, 1))
 	dir := t.TempDir()
 	b := newHarness(t, Config{Dir: dir})
@@ -72,6 +73,7 @@ func copyDir(t *testing.T, from, to string) {
 // TestCorruptFiles truncates and flips bits in every file. The store must fall back to the
 // snapshot's copy, and never serve corrupt data.
 func TestCorruptFiles(t *testing.T) {
+	t.Parallel()
 	rnd := rand.New(rand.NewPCG(2, 1))
 	dir := t.TempDir()
 	b := newHarness(t, Config{Dir: dir, MinGraphRows: 100, Workers: 1})
@@ -124,6 +126,7 @@ func checkCorruptFile(t *testing.T, s *snapshot, dir, name string, content []byt
 
 // TestLeftovers checks that a restart removes the files of an interrupted vacuum and build.
 func TestLeftovers(t *testing.T) {
+	t.Parallel()
 	rnd := rand.New(rand.NewPCG(8, 1))
 	dir := t.TempDir()
 	cfg := Config{Dir: dir, MinGraphRows: 100, Workers: 1}
@@ -160,6 +163,7 @@ func TestLeftovers(t *testing.T) {
 // TestRestoreCorruptAttachment checks that a restore from corrupt bytes fails without changing
 // the store.
 func TestRestoreCorruptAttachment(t *testing.T) {
+	t.Parallel()
 	rnd := rand.New(rand.NewPCG(3, 1))
 	b := newHarness(t, Config{Dir: t.TempDir()})
 	b.create("c", 3, record.Dot)
@@ -189,6 +193,7 @@ func TestRestoreCorruptAttachment(t *testing.T) {
 // TestNonFiniteFrame checks that a frame with a valid checksum but a non-finite value is
 // rejected.
 func TestNonFiniteFrame(t *testing.T) {
+	t.Parallel()
 	for _, bad := range []float32{float32(math.NaN()), float32(math.Inf(1)), float32(math.Inf(-1))} {
 		for _, metric := range []record.Metric{record.Cosine, record.Dot} {
 			d := newData(3, metric, newMemoryFile(header{}), nil)

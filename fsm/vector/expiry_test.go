@@ -87,6 +87,7 @@ func (m *model) wantDeleted(want []string, remove func(*Store, *record.Change) u
 // TestExpired checks that records treat an expired point as absent, and that a write to its id
 // first deletes it, with an event.
 func TestExpired(t *testing.T) {
+	t.Parallel()
 	b := newHarness(t, Config{})
 	b.create("c", 1, record.Dot)
 	put := record.VectorPut{Collection: []byte("c"), ID: []byte("a"), Vector: record.AppendVector(nil, []float32{1}), TTL: record.Some(5), Add: true}
@@ -122,6 +123,7 @@ func TestExpired(t *testing.T) {
 // TestDeleteManyPoints checks that a record deletes only the first matches and reports that
 // there are more, or is refused if it must delete all.
 func TestDeleteManyPoints(t *testing.T) {
+	t.Parallel()
 	const points = 2*record.MaxDocDelete + 7
 	b := newHarness(t, Config{MinGraphRows: 1 << 30})
 	b.create("c", 1, record.Dot)

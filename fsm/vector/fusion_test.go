@@ -35,6 +35,7 @@ func plainFused(r *Reader, q *Query) []Hit {
 }
 
 func TestFused(t *testing.T) {
+	t.Parallel()
 	texts := []string{`{"g":1,"t":"El niño, mañana"}`, `{"g":2,"t":["manana","manana"]}`, `{"g":1,"t":"manana"}`, `{"g":3,"t":"nino"}`, ""}
 	f := fixture{metric: record.Cosine, dim: 8, rows: fusedRows, vector: gaussian(8), dead: 0.1,
 		meta: func(rng *rand.Rand, _ int) string { return texts[rng.IntN(len(texts))] }}

@@ -38,6 +38,7 @@ func tryRestore(t *testing.T, s *Store, blocks [][]byte, attached []byte) error 
 // TestGraphsAreReused checks that a restart, an installed snapshot and a replay of the whole
 // log reuse a saved graph.
 func TestGraphsAreReused(t *testing.T) {
+	t.Parallel()
 	rnd := rand.New(rand.NewPCG(4, 1))
 	dir := t.TempDir()
 	cfg := Config{Dir: dir, MinGraphRows: 500, Workers: 2}
@@ -93,6 +94,7 @@ func (b *harness) snapshotGraphs(name string) []graphFile {
 // TestManifestIsChecked checks the manifest's checksum. A count of covered rows that is too
 // high would hide points from every search.
 func TestManifestIsChecked(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	h := header{incarnation: 1, id: 2}
 	write := func(text []byte) {
@@ -117,6 +119,7 @@ func TestManifestIsChecked(t *testing.T) {
 // TestVacuumDuringWrites vacuums repeatedly while points are written and deleted, and compares
 // with a store that was never vacuumed.
 func TestVacuumDuringWrites(t *testing.T) {
+	t.Parallel()
 	for _, dir := range []string{"", t.TempDir()} {
 		t.Run(fmt.Sprintf("disk=%v", dir != ""), func(t *testing.T) { testVacuumDuringWrites(t, dir) })
 	}
@@ -176,6 +179,7 @@ func fewerVacuums(b *harness, n uint64) bool {
 
 // TestAutoVacuum checks that a vacuum starts when dead rows outnumber live ones.
 func TestAutoVacuum(t *testing.T) {
+	t.Parallel()
 	rnd := rand.New(rand.NewPCG(6, 1))
 	b := newHarness(t, Config{Dir: t.TempDir(), MinGraphRows: 1 << 20})
 	b.create("c", 2, record.Dot)
@@ -191,6 +195,7 @@ func TestAutoVacuum(t *testing.T) {
 
 // TestDrop checks that a drop removes the directory and frees the name.
 func TestDrop(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	b := newHarness(t, Config{Dir: dir})
 	for i := range 3 {
@@ -219,6 +224,7 @@ func TestDrop(t *testing.T) {
 
 // TestDiskFull checks that a full disk prevents only optional writes.
 func TestDiskFull(t *testing.T) {
+	t.Parallel()
 	rnd := rand.New(rand.NewPCG(7, 1))
 	full := fault.New(fault.InsufficientStorage, "full")
 	b := newHarness(t, Config{Dir: t.TempDir(), MinGraphRows: 100, CheckSpace: func(int64, bool) error { return full }})
@@ -241,6 +247,7 @@ func TestDiskFull(t *testing.T) {
 // TestGraphsAreSavedWhenGrown checks that a graph is saved again only after enough growth, and
 // that a restart in between loses no points.
 func TestGraphsAreSavedWhenGrown(t *testing.T) {
+	t.Parallel()
 	rnd := rand.New(rand.NewPCG(4, 2))
 	cfg := Config{Dir: t.TempDir(), MinGraphRows: 500, Workers: 2}
 	b := newHarness(t, cfg)

@@ -20,9 +20,11 @@ type oracle map[string]Point
 // TestModel runs random writes, deletes, vacuums, snapshots and restores on a store on disk,
 // one in memory, and an oracle.
 func TestModel(t *testing.T) {
+	t.Parallel()
 	for _, metric := range []record.Metric{record.Cosine, record.Dot} {
 		for seed := range uint64(3) {
 			t.Run(fmt.Sprintf("%s/%d", metric, seed), func(t *testing.T) {
+				t.Parallel()
 				m := newModel(t, metric, seed)
 				for range 120 {
 					m.step()

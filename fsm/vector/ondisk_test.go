@@ -33,6 +33,7 @@ func (b *harness) awaitEvicted(name string) {
 // TestViewsOfOldRows searches collections as they were at several offsets, while points
 // are overwritten and deleted, rows are vacuumed, and the store is opened again.
 func TestViewsOfOldRows(t *testing.T) {
+	t.Parallel()
 	rnd := rand.New(rand.NewPCG(9, 1))
 	cfg := onDisk(t)
 	b := newHarness(t, cfg)
@@ -105,6 +106,7 @@ func compareView(r *Reader, want oracle, rnd *rand.Rand) error {
 // TestCorruptRows corrupts evicted vectors. Every operation that needs them must fail and name
 // the file.
 func TestCorruptRows(t *testing.T) {
+	t.Parallel()
 	for what, damage := range map[string]func(path string, whole []byte) error{
 		"cut short": func(path string, whole []byte) error { return os.Truncate(path, int64(len(whole)/4)) },
 		"another page": func(path string, whole []byte) error {
@@ -170,6 +172,7 @@ func TestCorruptRows(t *testing.T) {
 
 // TestMemory checks that a collection takes less memory once full chunks have codes.
 func TestMemory(t *testing.T) {
+	t.Parallel()
 	all := points(rand.New(rand.NewPCG(3, 1)), 0, 2048, 128)
 	memory := map[int64]int64{}
 	for _, resident := range []int64{1, 1 << 40} {

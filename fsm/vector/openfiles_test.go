@@ -15,6 +15,7 @@ import (
 // TestFewOpenFiles writes to many more collections than files may be open, and compares them
 // after a restart and after installing a snapshot.
 func TestFewOpenFiles(t *testing.T) {
+	t.Parallel()
 	const collections = 60
 	rnd := rand.New(rand.NewPCG(1, 1))
 	cfg := Config{Dir: t.TempDir(), OpenFiles: 3}
@@ -69,6 +70,7 @@ func checkOpenFiles(t *testing.T, b *harness) {
 // TestSnapshotKeepsItsFiles vacuums, drops and replaces the closed files that an unwritten
 // snapshot needs.
 func TestSnapshotKeepsItsFiles(t *testing.T) {
+	t.Parallel()
 	for what, meanwhile := range map[string]func(b *harness){
 		"a vacuum":            func(b *harness) { b.vacuum("c") },
 		"a drop":              func(b *harness) { b.drop("c"); b.create("c", 5, record.Dot) },
@@ -89,6 +91,7 @@ func TestSnapshotKeepsItsFiles(t *testing.T) {
 		},
 	} {
 		t.Run(what, func(t *testing.T) {
+			t.Parallel()
 			dir := t.TempDir()
 			b := newHarness(t, Config{Dir: dir, MinGraphRows: 100, Workers: 1, OpenFiles: 1})
 			b.create("c", 5, record.Cosine)

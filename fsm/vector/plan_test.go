@@ -10,6 +10,7 @@ import (
 // TestPlan pins the plans of some searches, so that the effects of a change to the costs are
 // visible.
 func TestPlan(t *testing.T) {
+	t.Parallel()
 	cases := []struct {
 		dim, rows, matches int // matches 0 = no filter
 		q                  Query

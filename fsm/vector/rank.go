@@ -9,8 +9,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/kernel"
 )
 
-// rank computes the final scores of up to batch rows into s.exact, and ranks the live
-// ones.
+// rank computes the final scores of up to batch rows into s.exact, and ranks the live ones.
 func (s *search) rank(rows []uint32) {
 	s.load(rows, func(from, to int) { kernel.DotExact(s.vector, s.rows[from:to], s.exact[from:to]) })
 	if s.err != nil {
@@ -39,8 +38,7 @@ func (s *search) rankAll(ctx context.Context) error {
 	return s.eachBatch(ctx, 0, s.rank)
 }
 
-// rankZeroQuery ranks all matching rows for a zero query, for which every score
-// is 0.
+// rankZeroQuery ranks all matching rows for a zero query, for which every score is 0.
 func (s *search) rankZeroQuery(ctx context.Context) error {
 	return s.eachBatch(ctx, 0, func(rows []uint32) {
 		for _, row := range rows {

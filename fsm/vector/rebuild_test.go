@@ -4,7 +4,6 @@ import (
 	"math"
 	"math/rand/v2"
 	"path/filepath"
-	"slices"
 	"testing"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -13,8 +12,10 @@ import (
 // TestRebuildAndMemory checks that a graph with many dead nodes stays while a second one does
 // not fit, and is replaced when one does or when memory runs out.
 func TestRebuildAndMemory(t *testing.T) {
+	t.Parallel()
 	for name, headroom := range map[string]int64{"more": math.MaxInt64, "none": 0} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			cfg := Config{Dir: t.TempDir(), MinGraphRows: 200, Resident: 1}
 			b, all := newHarness(t, cfg), points(rand.New(rand.NewPCG(1, 1)), 0, 3000, 16)
 			nodes := func() (n int) {
@@ -56,28 +57,5 @@ func TestRebuildAndMemory(t *testing.T) {
 				t.Errorf("a copy has other points, or %d nodes", nodes())
 			}
 		})
-	}
-}
-
-// TestLargeCollectionIsLoadedLazily checks that a restore leaves the vectors in their file,
-// and that the maintainer loads them.
-func TestLargeCollectionIsLoadedLazily(t *testing.T) {
-	const dim = 2048
-	from, to := newHarness(t, onDisk(t)), newHarness(t, Config{Dir: t.TempDir(), MinGraphRows: 1 << 30})
-	from.create("c", dim, record.Cosine)
-	from.put("c", points(rand.New(rand.NewPCG(1, 1)), 0, lazyBytes/4/dim, dim)...)
-	inMemory := func() bool {
-		return !slices.ContainsFunc(to.reader("c").chunks, func(c *chunk) bool { return c.vectors.Load() == nil })
-	}
-	to.s.maintainer.close()
-	to.restore(from.snapshot())
-	if inMemory() {
-		t.Error("the restore has read all vectors into memory")
-	}
-	to.s.maintainer = newMaintainer(to.s)
-	to.s.maintainer.wake()
-	to.eventually("all vectors are in memory", inMemory)
-	if to.digest() != from.digest() {
-		t.Error("the points differ")
 	}
 }

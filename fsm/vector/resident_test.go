@@ -2,6 +2,7 @@ package vector
 
 import (
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -10,6 +11,7 @@ import (
 // TestResident changes the budget for vectors. The first rows of each collection stay resident
 // or are loaded again, small collections first, and results do not change.
 func TestResident(t *testing.T) {
+	t.Parallel()
 	cfg := onDisk(t)
 	b := newHarness(t, cfg)
 	rnd := rand.New(rand.NewPCG(4, 1))
@@ -58,5 +60,33 @@ func TestResident(t *testing.T) {
 	}
 	if err := compareView(b.reader("large"), expected["large"], rnd); err != nil {
 		t.Errorf("after Evict: %v", err)
+	}
+}
+
+// TestLargeCollectionIsLoadedLazily checks that a restore leaves the vectors in their file,
+// and that the maintainer loads them.
+func TestLargeCollectionIsLoadedLazily(t *testing.T) {
+	t.Parallel()
+	const dim = 2048
+	from, to := newHarness(t, onDisk(t)), newHarness(t, Config{Dir: t.TempDir(), MinGraphRows: 1 << 30})
+	from.create("c", dim, record.Cosine)
+	const batch = 64
+	rnd := rand.New(rand.NewPCG(1, 1))
+	for first := 0; first < lazyBytes/4/dim; first += batch {
+		from.put("c", points(rnd, first, batch, dim)...)
+	}
+	inMemory := func() bool {
+		return !slices.ContainsFunc(to.reader("c").chunks, func(c *chunk) bool { return c.vectors.Load() == nil })
+	}
+	to.s.maintainer.close()
+	to.restore(from.snapshot())
+	if inMemory() {
+		t.Error("the restore has read all vectors into memory")
+	}
+	to.s.maintainer = newMaintainer(to.s)
+	to.s.maintainer.wake()
+	to.eventually("all vectors are in memory", inMemory)
+	if to.digest() != from.digest() {
+		t.Error("the points differ")
 	}
 }

@@ -14,8 +14,10 @@ import (
 // between and undoes them. The stores and their files must stay equal, and earlier readers
 // must not be affected.
 func TestSavepoint(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
 			rnd := rand.New(rand.NewPCG(seed, 11))
 			tried, plain := newHarness(t, Config{Dir: t.TempDir()}), newHarness(t, Config{Dir: t.TempDir()})
 			for _, b := range []*harness{tried, plain} {

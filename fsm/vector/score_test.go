@@ -1,15 +1,19 @@
 package vector
 
 import (
+	"fmt"
 	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/kissvdb/kissvdb/fsm/vector/hnsw"
 )
 
 func TestRound24(t *testing.T) {
+	t.Parallel()
 	ulp := math.Ldexp(1, -23) // of 24 bits, at 1
 	cases := []struct{ x, want float64 }{
 		{0, 0},
@@ -40,6 +44,7 @@ func TestRound24(t *testing.T) {
 }
 
 func TestSimilarity(t *testing.T) {
+	t.Parallel()
 	cases := []struct{ product, query, row, want float64 }{
 		{6, 2, 3, 1},
 		{6.1, 2, 3, 1},
@@ -58,7 +63,36 @@ func TestSimilarity(t *testing.T) {
 	}
 }
 
+// TestScoresPortable checks that exact searches return the same hits, with the same bits,
+// on every processor.
+func TestScoresPortable(t *testing.T) {
+	t.Parallel()
+	const dim = 100
+	// Unlike NormFloat64, this does not depend on the processor.
+	vector := func(rng *rand.Rand, _ int) []float32 {
+		v := make([]float32, dim)
+		for j := range v {
+			v[j] = float32(math.Ldexp(float64(rng.Int32()-1<<30), -rng.IntN(40)))
+		}
+		return v
+	}
+	d, rng := xxhash.New(), rand.New(rand.NewPCG(6, 6))
+	for _, metric := range metrics {
+		f := fixture{metric: metric, dim: dim, rows: 1000, vector: vector}
+		r := f.reader(t, 1)
+		for range 20 {
+			for _, h := range nearest(t, r, &Query{Vector: vector(rng, 0), K: 50, Exact: true}) {
+				fmt.Fprintf(d, "%s %x\n", h.ID, math.Float64bits(h.Score))
+			}
+		}
+	}
+	if got, want := d.Sum64(), uint64(0xcb361ea24cd4398b); got != want {
+		t.Errorf("the hash of all hits is %#x, want %#x", got, want)
+	}
+}
+
 func TestFloor32(t *testing.T) {
+	t.Parallel()
 	rng := rand.New(rand.NewPCG(1, 2))
 	for range 10000 {
 		x := rng.NormFloat64()
@@ -73,6 +107,7 @@ func TestFloor32(t *testing.T) {
 }
 
 func TestSelectBest(t *testing.T) {
+	t.Parallel()
 	rng := rand.New(rand.NewPCG(4, 4))
 	compare := func(a, b int) int { return a - b }
 	for range 3000 {
@@ -104,6 +139,7 @@ func TestSelectBest(t *testing.T) {
 
 // TestPool compares a pool with sorting.
 func TestPool(t *testing.T) {
+	t.Parallel()
 	rng := rand.New(rand.NewPCG(4, 5))
 	for range 500 {
 		keep, slack := 1+rng.IntN(60), float64(noSlack)

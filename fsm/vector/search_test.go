@@ -51,6 +51,7 @@ func queries(r *Reader, vector func(*rand.Rand, int) []float32) [][]float32 {
 }
 
 func TestExactEqualsPlain(t *testing.T) {
+	t.Parallel()
 	shapes := []struct {
 		dim, rows int
 	}{{1, 300}, {2, 700}, {3, 65}, {7, 1500}, {8, 1700}, {100, 900}, {384, 500}, {4096, 80}}
@@ -92,6 +93,7 @@ func head(hits []Hit) []Hit { return hits[:min(len(hits), 12)] }
 
 // TestApproximate checks the invariants and the recall of approximate searches.
 func TestApproximate(t *testing.T) {
+	t.Parallel()
 	t.Run("walks", func(t *testing.T) {
 		checkRecall(t, testApproximate(t, openLarge(t), largeFixture.vector), 0.97)
 	})
@@ -209,24 +211,31 @@ func checkHits(t *testing.T, r *Reader, q *Query, hits []Hit) {
 
 // TestCorrelatedFilters uses filters that exclude, or include, all rows near the query.
 func TestCorrelatedFilters(t *testing.T) {
+	t.Parallel()
 	r := openLarge(t)
 	rng := rand.New(rand.NewPCG(8, 8))
-	for _, text := range []string{`{"c":{"$lt":1}}`, `{"c":{"$lt":10}}`, `{"c":{"$lt":30}}`, `{"c":{"$gte":1}}`, `{"c":{"$gte":20}}`} {
-		found, wanted := 0, 0
-		for i := range centres {
-			q := &Query{Vector: largeFixture.vector(rng, i), K: 10, Filter: parseFilter(t, text), Ef: 32}
-			got, want := nearest(t, r, q), plainSearch(r, q)
+	texts := []string{`{"c":{"$lt":1}}`, `{"c":{"$lt":10}}`, `{"c":{"$lt":30}}`, `{"c":{"$gte":1}}`, `{"c":{"$gte":20}}`}
+	found, wanted := make([]int, len(texts)), make([]int, len(texts))
+	for cluster := range centres {
+		v := largeFixture.vector(rng, cluster)
+		order := plainOrder(r, v)
+		for i, text := range texts {
+			q := &Query{Vector: v, K: 10, Filter: parseFilter(t, text), Ef: 32}
+			got, want := nearest(t, r, q), answer(order, q)
 			checkHits(t, r, q, got)
-			found += common(got, want)
-			wanted += len(want)
+			found[i] += common(got, want)
+			wanted[i] += len(want)
 		}
-		if recall := float64(found) / float64(wanted); recall < 0.97 {
+	}
+	for i, text := range texts {
+		if recall := float64(found[i]) / float64(wanted[i]); recall < 0.97 {
 			t.Errorf("filter %s: recall %.3f", text, recall)
 		}
 	}
 }
 
 func TestGroups(t *testing.T) {
+	t.Parallel()
 	f := fixture{metric: record.Cosine, dim: 16, rows: 3500, vector: clustered(16), graphs: []int{1500}, dead: 0.1, codes: true}
 	r := f.reader(t, 2)
 	rng := rand.New(rand.NewPCG(8, 9))
@@ -246,6 +255,7 @@ func TestGroups(t *testing.T) {
 }
 
 func TestInvalidQueries(t *testing.T) {
+	t.Parallel()
 	f := fixture{metric: record.Dot, dim: 3, rows: 10, vector: gaussian(3)}
 	r := f.reader(t, 1)
 	cases := []struct {
@@ -270,6 +280,7 @@ func TestInvalidQueries(t *testing.T) {
 }
 
 func TestSearchEmpty(t *testing.T) {
+	t.Parallel()
 	f := fixture{metric: record.Cosine, dim: 3, vector: gaussian(3)}
 	r := f.reader(t, 1)
 	if hits := nearest(t, r, &Query{Vector: draw(rand.New(rand.NewPCG(1, 1)), 3), K: 3}); len(hits) != 0 {
@@ -278,6 +289,7 @@ func TestSearchEmpty(t *testing.T) {
 }
 
 func TestSearchCanceled(t *testing.T) {
+	t.Parallel()
 	f := fixture{metric: record.Cosine, dim: 8, rows: 4000, vector: gaussian(8), graphs: []int{1000}, codes: true}
 	r := f.reader(t, 1)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -296,6 +308,7 @@ func TestSearchCanceled(t *testing.T) {
 
 // TestSearchDuringDeletes checks that readers do not see later deletes.
 func TestSearchDuringDeletes(t *testing.T) {
+	t.Parallel()
 	f := fixture{metric: record.Cosine, dim: 8, rows: 3500, vector: gaussian(8), graphs: []int{1000}, codes: true, dead: 0.1}
 	r := f.reader(t, 1)
 	var wg sync.WaitGroup

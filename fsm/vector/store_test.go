@@ -144,6 +144,7 @@ func (b *harness) snapshot() *snapshot {
 	})
 	if err == nil {
 		err = z.Attach(func(f *os.File, size int64) error {
+			s.attached.Grow(int(size) + bytes.MinRead)
 			_, err := io.Copy(&s.attached, io.NewSectionReader(f, 0, size))
 			return err
 		})
@@ -195,7 +196,8 @@ func (b *harness) build(name string) {
 		}
 		c := b.s.collections[name]
 		c.maintenance.job.Lock()
-		_, later := b.s.maintainer.plan(c, b.reader(name))
+		_, r := b.s.maintainer.current(c)
+		_, later := b.s.maintainer.plan(c, r)
 		c.maintenance.job.Unlock()
 		again = again && !later
 	}
@@ -231,6 +233,7 @@ func points(rnd *rand.Rand, from, n, dim int) []Point {
 }
 
 func TestApplyRefusals(t *testing.T) {
+	t.Parallel()
 	b := newHarness(t, Config{})
 	b.create("c", 2, record.Dot)
 	vector := record.AppendVector(nil, []float32{1, 2})
@@ -291,6 +294,7 @@ func TestApplyRefusals(t *testing.T) {
 // TestStagedChangesAreVisible checks that records see the changes of earlier records in their
 // entry.
 func TestStagedChangesAreVisible(t *testing.T) {
+	t.Parallel()
 	b := newHarness(t, Config{Dir: t.TempDir()})
 	name, id := []byte("c"), []byte("a")
 	one, two := record.AppendVector(nil, []float32{1, 0}), record.AppendVector(nil, []float32{0, 1})
@@ -337,6 +341,7 @@ func TestStagedChangesAreVisible(t *testing.T) {
 
 // TestReaderIsolation checks that a reader does not see later changes.
 func TestReaderIsolation(t *testing.T) {
+	t.Parallel()
 	b := newHarness(t, Config{})
 	b.create("c", 1, record.Dot)
 	b.put("c", Point{ID: "a", Vector: []float32{1}}, Point{ID: "b", Vector: []float32{2}})
@@ -354,6 +359,7 @@ func TestReaderIsolation(t *testing.T) {
 }
 
 func TestFrameSize(t *testing.T) {
+	t.Parallel()
 	for _, f := range []frame{
 		{kind: frameDelete, offset: 1, id: []byte("a")},
 		{kind: framePut, offset: 1 << 40, id: bytes.Repeat([]byte("a"), 200), meta: []byte("{}"), vector: make([]byte, 400)},

@@ -43,6 +43,7 @@ func TestSmallCollections(t *testing.T) {
 // TestUnindexedReachesZero checks that points for which no graph is planned count as Scanned,
 // with a reason.
 func TestUnindexedReachesZero(t *testing.T) {
+	t.Parallel()
 	rnd := rand.New(rand.NewPCG(1, 2))
 	b := newHarness(t, Config{MinGraphRows: 300})
 	b.create("c", 8, record.Cosine)

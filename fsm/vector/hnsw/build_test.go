@@ -28,6 +28,7 @@ func workerConfigs() map[string]Workers {
 }
 
 func TestBuildIsDeterministic(t *testing.T) {
+	t.Parallel()
 	for name, w := range map[string]*corpus{
 		"cosine": cosineCorpus(3, size(2000), 16),
 		"dot":    dotCorpus(4, size(2000), 16),
@@ -53,6 +54,7 @@ func TestBuildIsDeterministic(t *testing.T) {
 }
 
 func TestSeed(t *testing.T) {
+	t.Parallel()
 	w := cosineCorpus(3, 300, 8)
 	p := w.params()
 	one := mustBuild(t, p, nil, rowNumbers(0, 300), w.base, Workers{})
@@ -66,6 +68,7 @@ func TestSeed(t *testing.T) {
 // TestExtend adds rows in three steps. The graph must be as good as one built at once, and no
 // step may change the previous graph.
 func TestExtend(t *testing.T) {
+	t.Parallel()
 	for name, w := range map[string]*corpus{
 		"cosine": cosineCorpus(5, size(4000), 24),
 		"dot":    dotCorpus(6, size(4000), 24),
@@ -96,6 +99,7 @@ func TestExtend(t *testing.T) {
 
 // TestExtendOutOfRange adds rows that the quantizer was not trained for, and then no rows.
 func TestExtendOutOfRange(t *testing.T) {
+	t.Parallel()
 	for name, w := range map[string]*corpus{"cosine": cosineCorpus(7, 800, 8), "dot": dotCorpus(8, 800, 8)} {
 		t.Run(name, func(t *testing.T) {
 			for row := 400; row < 800; row++ { // all of them on one side
@@ -188,6 +192,7 @@ func TestCancel(t *testing.T) {
 }
 
 func TestParams(t *testing.T) {
+	t.Parallel()
 	w := cosineCorpus(10, 200, 8)
 	for _, c := range []struct {
 		m, ef int
@@ -213,6 +218,7 @@ func TestParams(t *testing.T) {
 
 // TestRowsInAnyOrder checks that row numbers may have gaps and any order.
 func TestRowsInAnyOrder(t *testing.T) {
+	t.Parallel()
 	w := cosineCorpus(11, 900, 8)
 	var rows []uint32
 	for row := uint32(800); row > 100; row -= 7 {
@@ -233,6 +239,7 @@ func TestRowsInAnyOrder(t *testing.T) {
 
 // TestKeepQuantizer extends a graph by enough rows to cause retraining otherwise.
 func TestKeepQuantizer(t *testing.T) {
+	t.Parallel()
 	w := newCorpus(1, 1000, 16)
 	small := mustBuild(t, w.params(), nil, rowNumbers(0, 200), w.base, Workers{})
 	for _, keep := range []bool{false, true} {

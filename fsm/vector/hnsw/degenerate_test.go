@@ -39,6 +39,7 @@ func sortedByCluster(count int) *corpus {
 // TestDegenerate builds graphs over degenerate rows. Every row must be in the graph once and
 // be found by a scan, and searches must return results.
 func TestDegenerate(t *testing.T) {
+	t.Parallel()
 	random := rand.New(rand.NewPCG(1, 1))
 	for name, w := range map[string]*corpus{
 		"identical": filledCorpus(size(4000), 8, func(_ int, v []float32) { fillFloats(v, .3) }),
@@ -98,6 +99,7 @@ func testDegenerate(t *testing.T, w *corpus, clip bool) {
 
 // TestSortedRows checks the recall of a graph whose rows are sorted by cluster.
 func TestSortedRows(t *testing.T) {
+	t.Parallel()
 	w := sortedByCluster(size(4000))
 	w.unit = true
 	if recall := w.recall(w.build(t), 64, topK); recall < .95 {
@@ -107,6 +109,7 @@ func TestSortedRows(t *testing.T) {
 
 // TestDuplicates checks that equal rows are found together, within ef and the filter.
 func TestDuplicates(t *testing.T) {
+	t.Parallel()
 	w := filledCorpus(3000, 8, func(row int, v []float32) { v[row%3] = 1 })
 	p := Params{Dim: 8, Clip: true, Seed: 3}
 	g := mustBuild(t, p, nil, rowNumbers(0, 1500), w.base, Workers{})
@@ -135,6 +138,7 @@ func TestDuplicates(t *testing.T) {
 
 // TestOutliers puts a few rows of enormous norm among unit vectors.
 func TestOutliers(t *testing.T) {
+	t.Parallel()
 	count, far := 4100, []uint32{17, 500, 3001} // one in a thousand may be an outlier
 	if testing.Short() {
 		count, far = 1100, far[:1]

@@ -26,8 +26,10 @@ import (
 //	rows: nodes x u32
 //	outliers: u32 each
 //	duplicates, if the flag is set: nodes x u32
-//	layers, the lowest first, each: links, positions x width u32; kept,
-//	        positions x u8; and above the lowest layer, nodes and below, positions x u32
+//	each layer, the lowest first:
+//	        lists: positions x width u32
+//	        kept: positions x u8
+//	        nodes and below, except in the lowest layer: positions x u32 each
 const (
 	magic      = "KISSHNSW"
 	version    = 1

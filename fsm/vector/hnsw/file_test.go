@@ -52,6 +52,7 @@ func decode(data []byte) (*Graph, error) {
 
 // TestFile checks that graphs survive encoding and decoding.
 func TestFile(t *testing.T) {
+	t.Parallel()
 	w := dotCorpus(22, 1500, 20)
 	graphs := tiny(t)
 	graphs["large"] = w.build(t)
@@ -104,6 +105,7 @@ func sameAnswers(t *testing.T, g, read *Graph) {
 // TestGolden reads files of an earlier version. It pins their format, not the graphs that a
 // build produces.
 func TestGolden(t *testing.T) {
+	t.Parallel()
 	for name, g := range tiny(t) {
 		path := filepath.Join("testdata", name+".graph")
 		if *update {
@@ -148,6 +150,7 @@ func TestGolden(t *testing.T) {
 
 // TestCorrupt checks that truncated files and flipped bits are errors.
 func TestCorrupt(t *testing.T) {
+	t.Parallel()
 	for name, g := range tiny(t) {
 		data := encoded(t, g)
 		for cut := 0; cut < len(data); cut += 37 {
@@ -197,6 +200,7 @@ func (d *fullDisk) Write(b []byte) (int, error) {
 }
 
 func TestEncodeFails(t *testing.T) {
+	t.Parallel()
 	g := tiny(t)["twins"]
 	for room := range len(encoded(t, g)) {
 		if disk := fullDisk(room); !errors.Is(g.Encode(&disk), errFull) {
@@ -287,8 +291,8 @@ func TestForged(t *testing.T) {
 		"outlier none":      forged(outliers, 4, 4, None),
 		"outlier order":     forged(outliers, 4, 0, 47),
 		"outlier is a row":  forged(outliers, 4, 0, 1),
-		"twin":              forged(duplicates, 5, 0, tinyRows),
-		"twin of itself":    forged(duplicates, 5, 0, 0),
+		"duplicate":         forged(duplicates, 5, 0, tinyRows),
+		"own duplicate":     forged(duplicates, 5, 0, 0),
 		"link":              forged(duplicates, 6, 0, tinyRows),
 		"kept":              forged(duplicates, 7, 0, None),
 		"node above":        forged(duplicates, 10, 0, tinyRows),

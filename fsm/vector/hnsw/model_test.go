@@ -165,7 +165,7 @@ func checkFound(t *testing.T, found []Candidate, limit int, admit func(uint32) b
 			t.Errorf("row %d is not admitted, or twice", c.Row)
 		}
 		if i > 0 && c.Score > found[i-1].Score || c.Score-c.Score != 0 {
-			t.Errorf("score %g at %d, behind %g", c.Score, i, found[max(0, i-1)].Score)
+			t.Errorf("score %g at %d, after %g", c.Score, i, found[max(0, i-1)].Score)
 		}
 		seen[c.Row] = true
 	}

@@ -7,6 +7,7 @@ import (
 
 // TestRenumber removes a third of the rows and renumbers the others.
 func TestRenumber(t *testing.T) {
+	t.Parallel()
 	for name, w := range map[string]*corpus{
 		"cosine": cosineCorpus(14, size(1200), 8),
 		"dot":    dotCorpus(15, size(1200), 8),

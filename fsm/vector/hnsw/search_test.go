@@ -20,6 +20,7 @@ func eachCorpus(t *testing.T, test func(t *testing.T, w *corpus, g *Graph)) {
 }
 
 func TestSearch(t *testing.T) {
+	t.Parallel()
 	eachCorpus(t, func(t *testing.T, w *corpus, g *Graph) {
 		t.Run("recall", func(t *testing.T) { testRecall(t, w, g) })
 		t.Run("filter", func(t *testing.T) { testFilters(t, w, g) })

@@ -166,7 +166,7 @@ func checkCode(t *testing.T, q *Quantizer, row []float32, scale float32, code []
 		}
 	}
 	if code[q.stride] != 0xee {
-		t.Error("Encode wrote behind the code")
+		t.Error("Encode wrote past the code")
 	}
 	if beyond := q.OutOfRange(&row[0], scale); beyond < out-1 || beyond > out+1 {
 		t.Errorf("%d values are beyond, %d counted", out, beyond)
