@@ -6,8 +6,6 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
-
-	"github.com/hashicorp/raft"
 )
 
 // move gives nodes that are stopped other addresses, in the list of peers too.
@@ -24,7 +22,7 @@ func (c *testCluster) move(to map[string]string) {
 func (c *testCluster) settledAt() {
 	c.t.Helper()
 	eventually(c.t, "the configuration has the new addresses", func() bool {
-		for _, s := range c.leader().servers() {
+		for _, s := range c.leader().raft.Roster.Servers() {
 			if string(s.Address) != c.nodes[string(s.ID)].addr {
 				return false
 			}
@@ -36,10 +34,11 @@ func (c *testCluster) settledAt() {
 // TestNodesMove: nodes come back under other addresses, one while the leader
 // dies, then all at once, then with each other's.
 func TestNodesMove(t *testing.T) {
+	t.Parallel()
 	if raceDetector {
 		t.Skip("raft reads a peer's name, which never changes, while it writes the new address beside it")
 	}
-	c := startCluster(t, 3, patient)
+	c := startCluster(t, 3, longTimeout)
 	propose(t, c.follower(), "1")
 	c.sameTapes(1)
 
@@ -72,26 +71,12 @@ func TestNodesMove(t *testing.T) {
 	c.sameTapes(4)
 }
 
-// TestVoteNamesTheNode: what raft remembers of a vote tells two nodes apart
-// that had the same address one after the other.
-func TestVoteNamesTheNode(t *testing.T) {
-	var tr transport
-	a, b := tr.EncodePeer("n1", "host:1"), tr.EncodePeer("n2", "host:1")
-	if string(a) == string(b) {
-		t.Errorf("both are %q", a)
-	}
-	for _, peer := range [][]byte{a, b, []byte("host:1")} {
-		if got := tr.DecodePeer(peer); got != raft.ServerAddress("host:1") {
-			t.Errorf("%q is at %q", peer, got)
-		}
-	}
-}
-
 // TestCopyOfARunningNode: its folder is copied while it runs. Started beside
 // the node, the copy is refused; started instead of it, it is known to lack
 // what was promised since, though it starts with a higher number than the
 // original did.
 func TestCopyOfARunningNode(t *testing.T) {
+	t.Parallel()
 	anew := &logCounter{text: "joining the cluster again"}
 	c := startCluster(t, 3, func(cfg *Config) { cfg.Logger = slog.New(slog.NewTextHandler(anew, nil)) })
 	victim := c.follower()
@@ -107,7 +92,7 @@ func TestCopyOfARunningNode(t *testing.T) {
 
 	c.nodes["twin"] = &testNode{id: victim.id, addr: freeAddr(t), dir: beside}
 	twin := c.start("twin", func(cfg *Config) { cfg.ID = victim.id })
-	eventually(t, "the copy was refused", func() bool { return twin.identity.get().Lost })
+	eventually(t, "the copy was refused", func() bool { return twin.identity.State().Lost })
 	if twin.Status().Confirmed {
 		t.Error("a copy votes beside the node it was made of")
 	}

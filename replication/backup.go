@@ -9,30 +9,43 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/replication/consensus"
+	"github.com/kissvdb/kissvdb/replication/logpart"
+	"github.com/kissvdb/kissvdb/replication/machine"
 	"github.com/kissvdb/kissvdb/replication/storage"
 )
 
-// Backup is the content of a snapshot, for Replay. Reading it fails before the last bytes if
+// Backups gives access to the snapshots and the log of a running replica, in the forms that
+// package replay reads.
+type Backups struct {
+	raft     *consensus.Raft
+	storage  *storage.Store
+	applied  *machine.Watermark
+	inMemory bool
+	running  context.Context // ends when the replica stops
+}
+
+// Backup is the content of a snapshot. Reading it fails before the last bytes if
 // the snapshot is damaged.
 type Backup struct {
 	io.ReadCloser
 	Index uint64       // of the last log entry in it
-	Files []BackupFile // whose content follows one another
+	Files []BackupFile // in the order of the content
 }
 
 // BackupFile is a file of a snapshot.
 type BackupFile = storage.SnapshotFile
 
 // Create takes a snapshot of everything that was applied here and opens it. If from is not
-// nil, it returns how many of the first bytes of a file are left out, whose checksum the
-// reader must then compare.
-func (r *Replica) Create(ctx context.Context, from func(BackupFile) int64) (*Backup, error) {
-	take := r.Take
+// nil, it returns how many bytes to skip at the beginning of a file; the reader must then
+// verify that file's checksum.
+func (b *Backups) Create(ctx context.Context, from func(BackupFile) int64) (*Backup, error) {
+	take := b.raft.Snapshot
 	if from == nil {
-		take, from = r.wholeSnapshot, func(BackupFile) int64 { return 0 }
+		take, from = b.raft.WholeSnapshot, func(BackupFile) int64 { return 0 }
 	}
-	if r.cfg.Dir == "" {
-		index, files, content, err := r.storage.TakeTemporary(func() error { return take(r.ctx) }, from)
+	if b.inMemory {
+		index, files, content, err := b.storage.TakeTemporary(func() error { return take(b.running) }, from)
 		if err != nil {
 			return nil, err
 		}
@@ -42,18 +55,18 @@ func (r *Replica) Create(ctx context.Context, from func(BackupFile) int64) (*Bac
 		return nil, err
 	}
 	for {
-		list, err := r.storage.Snapshots.List()
+		list, err := b.storage.Snapshots.List()
 		if err != nil {
 			return nil, err
 		}
 		if len(list) == 0 {
 			return nil, fault.New(fault.NoLeader, "this node has no data yet")
 		}
-		files, content, err := r.storage.OpenSnapshot(list[0].ID, from)
+		files, content, err := b.storage.OpenSnapshot(list[0].ID, from)
 		if err == nil {
 			return &Backup{content, list[0].Index, files}, nil
 		}
-		if now, listErr := r.storage.Snapshots.List(); listErr != nil || len(now) > 0 && now[0].ID == list[0].ID {
+		if now, listErr := b.storage.Snapshots.List(); listErr != nil || len(now) > 0 && now[0].ID == list[0].ID {
 			return nil, err // it was not replaced by a newer one: it is damaged
 		}
 	}
@@ -67,19 +80,19 @@ type Origin struct {
 }
 
 // Origin returns the origin of the cluster; nil if this node does not have it.
-func (r *Replica) Origin() (*Origin, error) {
-	list, err := r.storage.Snapshots.List()
+func (b *Backups) Origin() (*Origin, error) {
+	list, err := b.storage.Snapshots.List()
 	if err != nil {
 		return nil, err
 	}
 	for _, meta := range list {
-		if meta.Term == foundingTerm {
+		if meta.Term == storage.FoundingTerm {
 			return &Origin{Index: meta.Index, snapshot: meta.ID}, nil
 		}
 	}
 	var l raft.Log
-	if err = r.storage.Log.GetLog(1, &l); err == nil { // the founding configuration, which has no time
-		err = r.storage.Log.GetLog(2, &l)
+	if err = b.storage.Log.GetLog(1, &l); err == nil { // the founding configuration, which has no time
+		err = b.storage.Log.GetLog(2, &l)
 	}
 	if errors.Is(err, raft.ErrLogNotFound) {
 		return nil, nil
@@ -90,17 +103,19 @@ func (r *Replica) Origin() (*Origin, error) {
 	return &Origin{Time: l.AppendedAt}, nil
 }
 
-// OpenOrigin is Backup for the origin of a restored cluster.
-func (r *Replica) OpenOrigin(o *Origin, from func(BackupFile) int64) (*Backup, error) {
-	files, content, err := r.storage.OpenSnapshot(o.snapshot, from)
+// OpenOrigin is like Create, for the origin of a restored cluster.
+func (b *Backups) OpenOrigin(o *Origin, from func(BackupFile) int64) (*Backup, error) {
+	files, content, err := b.storage.OpenSnapshot(o.snapshot, from)
 	if err != nil {
 		return nil, err
 	}
 	return &Backup{content, o.Index, files}, nil
 }
 
-// SkipHeader reads what comes before the state machine's own part of a backup.
-func SkipHeader(content io.Reader) error {
-	_, err := readSnapshotHeader(content)
-	return err
+// ReadLog returns the applied entries after an index; see logpart.Read.
+func (b *Backups) ReadLog(after uint64, limit int) (*logpart.Part, error) {
+	return logpart.Read(b.storage.Log, after, b.applied.Index(), limit)
 }
+
+// SkipHeader reads a backup up to the state machine's own bytes.
+func SkipHeader(content io.Reader) error { return machine.SkipHeader(content) }

@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/kissvdb/kissvdb/replication/storage"
 )
 
 // startLedger starts a node alone whose state is a ledger. The ledger may be
@@ -49,6 +51,7 @@ func diskOf(t *testing.T, dir string) (n int64) {
 // TestTrimGivesRoomBack: what the state machine has let go of leaves the disk
 // with the snapshots that held it.
 func TestTrimGivesRoomBack(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	n, _ := startLedger(t, dir)
 	snapshots := filepath.Join(dir, "snapshots")
@@ -57,7 +60,7 @@ func TestTrimGivesRoomBack(t *testing.T) {
 		for range 5 {
 			propose(t, n, big)
 		}
-		if err := n.Take(t.Context()); err != nil {
+		if err := n.Snapshots.Take(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -68,7 +71,7 @@ func TestTrimGivesRoomBack(t *testing.T) {
 	propose(t, n, "small")
 	propose(t, n, "vacuum")
 	for range 2 { // there may be nothing new
-		if err := n.Trim(t.Context()); err != nil {
+		if err := n.Snapshots.Trim(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if got, disk := namesIn(t, snapshots), diskOf(t, snapshots); len(got) != 1 || disk > 10_000 {
@@ -89,11 +92,12 @@ func TestTrimGivesRoomBack(t *testing.T) {
 // TestTrimWithNothingApplied: a node that has applied nothing since it was
 // started, here since it is without a majority, keeps the snapshot it stands on.
 func TestTrimWithNothingApplied(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, nil)
 	n := c.follower()
 	for i := range 3 {
 		propose(t, n, fmt.Sprint(i))
-		if err := n.Take(t.Context()); err != nil {
+		if err := n.Snapshots.Take(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -103,7 +107,7 @@ func TestTrimWithNothingApplied(t *testing.T) {
 	before := snapshotsOf(t, n.dir)
 	c.start(n.id, nil)
 	for range 2 {
-		if err := n.Trim(t.Context()); err != nil {
+		if err := n.Snapshots.Trim(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if got := namesIn(t, filepath.Join(n.dir, "snapshots")); len(got) != 1 || got[0] != before[0].ID {
@@ -116,15 +120,16 @@ func TestTrimWithNothingApplied(t *testing.T) {
 }
 
 func TestTrimWithoutSnapshots(t *testing.T) {
+	t.Parallel()
 	for name, tune := range map[string]func(*Config){
 		"in memory": func(cfg *Config) { cfg.Dir, cfg.Cluster.Peers = "", nil },
 		"never founded": func(cfg *Config) {
-			cfg.Cluster.Peers = append(cfg.Cluster.Peers, Member{"n2", "127.0.0.1:1"}, Member{"n3", "127.0.0.1:2"})
+			cfg.Cluster.Peers = append(cfg.Cluster.Peers, Member{ID: "n2", Address: "127.0.0.1:1"}, Member{ID: "n3", Address: "127.0.0.1:2"})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := startCluster(t, 1, tune)
-			if err := c.nodes["n1"].Trim(t.Context()); err != nil {
+			if err := c.nodes["n1"].Snapshots.Trim(t.Context()); err != nil {
 				t.Error(err)
 			}
 		})
@@ -132,18 +137,38 @@ func TestTrimWithoutSnapshots(t *testing.T) {
 }
 
 func TestSnapshotEndsWithItsContext(t *testing.T) {
+	t.Parallel()
 	n := startCluster(t, 1, nil).nodes["n1"]
 	propose(t, n, "1")
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	// It may be done before anybody looks at the context.
-	if err := n.Take(ctx); err != nil && !errors.Is(err, context.Canceled) {
+	if err := n.Snapshots.Take(ctx); err != nil && !errors.Is(err, context.Canceled) {
 		t.Errorf("err = %v", err)
 	}
 	if err := n.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := n.Trim(t.Context()); !errors.Is(err, raft.ErrRaftShutdown) {
+	if err := n.Snapshots.Trim(t.Context()); !errors.Is(err, raft.ErrRaftShutdown) {
 		t.Errorf("after Close: %v", err)
+	}
+}
+
+// TestLogWithoutVote: a node that has lost its term and vote is not opened, and
+// trying again does not help.
+func TestLogWithoutVote(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1, nil)
+	propose(t, c.nodes["n1"], "1")
+	c.stop("n1")
+	must(t, os.Remove(filepath.Join(c.nodes["n1"].dir, "stable.copy")))
+	for range 2 {
+		r, err := Open(testConfig("n1", freeAddr(t), c.nodes["n1"].dir, &tape{}, slog.New(slog.DiscardHandler)))
+		if err == nil {
+			must(t, r.Close(t.Context()))
+		}
+		if !errors.Is(err, storage.ErrDamaged) {
+			t.Fatalf("opened with %v", err)
+		}
 	}
 }

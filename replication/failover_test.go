@@ -11,30 +11,21 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/kissvdb/kissvdb/replication/failover"
 )
 
-// crash ends a node without a word, as SIGKILL does.
-func (c *testCluster) crash(id string) {
-	c.t.Helper()
-	n := c.nodes[id]
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	if err := n.Close(ctx); err != nil {
-		c.t.Errorf("close %s: %v", id, err)
-	}
-	n.Replica = nil
-}
-
-// patient is an election timeout that no test waits for: what happens in time
+// longTimeout is an election timeout that no test waits for: what happens in time
 // was decided by evidence.
-func patient(cfg *Config) { cfg.Timeouts.Heartbeat = time.Minute }
+func longTimeout(cfg *Config) { cfg.Timeouts.Heartbeat = time.Minute }
 
 // TestCrashedLeadersAreReplaced: five nodes lose two leaders, and four nodes
 // one, long before any timer.
 func TestCrashedLeadersAreReplaced(t *testing.T) {
+	t.Parallel()
 	for _, size := range []int{5, 4} {
 		t.Run(fmt.Sprint(size, " nodes"), func(t *testing.T) {
-			c := startCluster(t, size, patient)
+			c := startCluster(t, size, longTimeout)
 			propose(t, c.leader(), "0")
 			losses := (size - 1) / 2
 			for i := range losses {
@@ -49,7 +40,8 @@ func TestCrashedLeadersAreReplaced(t *testing.T) {
 // TestRestartedLeaderIsReplaced: its port answers again before anybody has
 // looked, so the new process is asked.
 func TestRestartedLeaderIsReplaced(t *testing.T) {
-	c := startCluster(t, 3, patient)
+	t.Parallel()
+	c := startCluster(t, 3, longTimeout)
 	propose(t, c.follower(), "1")
 	leader := c.leader()
 	c.crash(leader.id)
@@ -60,7 +52,8 @@ func TestRestartedLeaderIsReplaced(t *testing.T) {
 
 // TestNonVoterNeverLeads: it sees what the voters see, and has the same log.
 func TestNonVoterNeverLeads(t *testing.T) {
-	c := startCluster(t, 2, patient)
+	t.Parallel()
+	c := startCluster(t, 2, longTimeout)
 	propose(t, c.leader(), "1")
 	// n0 would be the first of equals.
 	c.nodes["n0"] = &testNode{id: "n0", addr: freeAddr(t), dir: filepath.Join(t.TempDir(), "n0")}
@@ -71,10 +64,10 @@ func TestNonVoterNeverLeads(t *testing.T) {
 	lost := c.leader()
 	c.crash(lost.id)
 	eventually(t, "n0 sees that nobody leads", func() bool {
-		s, err := n0.serveLeaderView(t.Context(), "", leaderQuery{Leader: lost.id})
+		s, err := n0.monitor.ServeView(t.Context(), "", failover.Query{Leader: lost.id})
 		return err == nil && s.Leaderless
 	})
-	if n0.canStand() {
+	if n0.monitor.CanStand() {
 		t.Error("a non-voter would stand")
 	}
 	c.start(lost.id, nil)
@@ -93,7 +86,8 @@ func (c *testCluster) elections(since uint64) uint64 {
 // TestBrokenConnectionsMakeNoElection: links that flap, and followers that come and go,
 // are no reason to replace a leader.
 func TestBrokenConnectionsMakeNoElection(t *testing.T) {
-	c := startCluster(t, 3, patient)
+	t.Parallel()
+	c := startCluster(t, 3, longTimeout)
 	propose(t, c.leader(), "0")
 	leader := c.leader()
 	term := leader.raft.CurrentTerm()
@@ -102,7 +96,7 @@ func TestBrokenConnectionsMakeNoElection(t *testing.T) {
 		for _, n := range c.nodes {
 			for id := range c.nodes {
 				if n == leader || id == leader.id {
-					n.peers.Disconnect(id)
+					n.port.Disconnect(id)
 				}
 			}
 		}
@@ -121,14 +115,15 @@ func TestBrokenConnectionsMakeNoElection(t *testing.T) {
 
 // TestRemovedMemberMakesNoElection: it has lost its leader, and nobody else has.
 func TestRemovedMemberMakesNoElection(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 4, nil)
 	propose(t, c.follower(), "1")
 	term := c.leader().raft.CurrentTerm()
 	removed := c.follower()
-	if err := c.leader().Remove(t.Context(), removed.id); err != nil {
+	if err := c.leader().Members.Remove(t.Context(), removed.id); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the removed node sees nobody who leads", func() bool { return removed.leaderView().Leaderless })
+	eventually(t, "the removed node sees nobody who leads", func() bool { return removed.monitor.View().Leaderless })
 	c.stop(removed.id)
 	propose(t, c.follower(), "2")
 	c.sameTapes(2)
@@ -139,33 +134,35 @@ func TestRemovedMemberMakesNoElection(t *testing.T) {
 
 // TestSilentLeaderIsReplaced: it may still run, but gives the others no sign of life.
 func TestSilentLeaderIsReplaced(t *testing.T) {
-	wall := newWall()
+	t.Parallel()
+	network := newPartition()
 	c := startCluster(t, 3, func(cfg *Config) {
-		patient(cfg)
-		cfg.Network.Dial = wall.dialer(cfg.Network.Address)
+		longTimeout(cfg)
+		cfg.Network.Dial = network.dialer(cfg.Network.Address)
 	})
 	propose(t, c.leader(), "1")
 	old, other := c.leader(), c.follower()
-	wall.cut(old.addr)
+	network.cut(old.addr)
 	propose(t, other, "2")
-	wall.cut("")
+	network.cut("")
 	c.sameTapes(2)
 }
 
 // TestFollowerThatIsCutOffMakesNoElection: it alone hears nothing of the leader.
 func TestFollowerThatIsCutOffMakesNoElection(t *testing.T) {
-	wall := newWall()
+	t.Parallel()
+	network := newPartition()
 	c := startCluster(t, 3, func(cfg *Config) {
-		patient(cfg)
-		cfg.Network.Dial = wall.dialer(cfg.Network.Address)
+		longTimeout(cfg)
+		cfg.Network.Dial = network.dialer(cfg.Network.Address)
 	})
 	propose(t, c.leader(), "1")
 	term := c.leader().raft.CurrentTerm()
 	alone := c.follower()
-	wall.cut(alone.addr)
-	eventually(t, "it sees that nobody leads", func() bool { return alone.leaderView().Leaderless })
+	network.cut(alone.addr)
+	eventually(t, "it sees that nobody leads", func() bool { return alone.monitor.View().Leaderless })
 	propose(t, c.leader(), "2")
-	wall.cut("")
+	network.cut("")
 	propose(t, alone, "3")
 	c.sameTapes(3)
 	if n := c.elections(term); n != 0 {
@@ -176,10 +173,11 @@ func TestFollowerThatIsCutOffMakesNoElection(t *testing.T) {
 // TestLeaderProcessEnded: only a refusal, or the word of who answers, ends a leader. A process
 // that is stopped, or whose queue is full, takes connections and says nothing.
 func TestLeaderProcessEnded(t *testing.T) {
-	c := startCluster(t, 3, patient)
+	t.Parallel()
+	c := startCluster(t, 3, longTimeout)
 	propose(t, c.leader(), "1")
 	n := c.follower()
-	leader, _ := n.leader()
+	leader, _ := n.raft.Leadership.Leader()
 	other := leader
 	for id, o := range c.nodes {
 		if id != n.id && id != leader.ID {
@@ -202,7 +200,7 @@ func TestLeaderProcessEnded(t *testing.T) {
 		{"nobody listens", Member{ID: leader.ID, Address: freeAddr(t)}, true},
 		{"silence", Member{ID: leader.ID, Address: silent.Addr().String()}, false},
 	} {
-		if got := n.leaderProcessEnded(t.Context(), tt.at); got != tt.gone {
+		if got := failover.ProcessEnded(t.Context(), n.port, tt.at); got != tt.gone {
 			t.Errorf("%s: gone = %v", tt.name, got)
 		}
 	}
@@ -211,9 +209,10 @@ func TestLeaderProcessEnded(t *testing.T) {
 // TestOlderLogGivesWay: a node that stands with an older log than others is
 // refused, and who refused it stands at once.
 func TestOlderLogGivesWay(t *testing.T) {
+	t.Parallel()
 	var deaf atomic.Pointer[string] // whom no entries reach
 	c := startCluster(t, 3, func(cfg *Config) {
-		patient(cfg)
+		longTimeout(cfg)
 		id := cfg.ID
 		cfg.Disk.Full = func() bool { d := deaf.Load(); return d != nil && *d == id }
 	})
@@ -224,7 +223,7 @@ func TestOlderLogGivesWay(t *testing.T) {
 	propose(t, leader, "2")
 	c.crash(leader.id)
 	deaf.Store(nil)
-	behind.campaign(0) // out of turn
+	behind.raft.Campaign(0) // out of turn
 	propose(t, behind, "3")
 	if l := c.leader(); l == behind {
 		t.Error("the older log leads")
@@ -235,7 +234,8 @@ func TestOlderLogGivesWay(t *testing.T) {
 // TestLoserOfAnElectionTakesOver: two nodes have stood in the same term. The one that lost
 // can still be handed the leadership.
 func TestLoserOfAnElectionTakesOver(t *testing.T) {
-	c := startCluster(t, 3, patient)
+	t.Parallel()
+	c := startCluster(t, 3, longTimeout)
 	propose(t, c.leader(), "1")
 	var loser *testNode
 	eventually(t, "somebody has lost an election", func() bool {
@@ -243,13 +243,13 @@ func TestLoserOfAnElectionTakesOver(t *testing.T) {
 		var standing sync.WaitGroup
 		for _, n := range c.nodes {
 			if n != old {
-				standing.Go(func() { n.campaign(0) })
+				standing.Go(func() { n.raft.Campaign(0) })
 			}
 		}
 		standing.Wait()
 		c.leader()
 		for _, n := range c.nodes {
-			if _, known := n.leader(); known && n.raft.State() == raft.Candidate {
+			if _, known := n.raft.Leadership.Leader(); known && n.raft.State() == raft.Candidate {
 				loser = n
 			}
 		}
@@ -257,7 +257,7 @@ func TestLoserOfAnElectionTakesOver(t *testing.T) {
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
-	if err := c.leader().TransferLeadership(ctx, loser.id); err != nil {
+	if err := c.leader().Members.TransferLeadership(ctx, loser.id); err != nil {
 		t.Fatal(err)
 	}
 	propose(t, loser, "2")
@@ -267,21 +267,22 @@ func TestLoserOfAnElectionTakesOver(t *testing.T) {
 // heartbeats go on. It hands over to a node whose disk works, and follows once
 // it can write again.
 func TestStalledDiskLosesTheLeadership(t *testing.T) {
+	t.Parallel()
 	var stalled atomic.Pointer[string] // whose disk stands still
 	moves := make(chan struct{})
 	c := startCluster(t, 3, func(cfg *Config) {
 		id := cfg.ID
-		cfg.Disk.BeforeWrite = func() {
+		cfg.Failpoint = beforeAppend(func() {
 			if s := stalled.Load(); s != nil && *s == id {
 				<-moves
 			}
-		}
+		})
 	})
 	propose(t, c.follower(), "1")
 	old, other := c.leader(), c.follower()
 	stalled.Store(&old.id)
 	propose(t, other, "2")
-	if l, _ := other.leader(); l.ID == old.id {
+	if l, _ := other.raft.Leadership.Leader(); l.ID == old.id {
 		t.Error("a leader that can not write still leads")
 	}
 	stalled.Store(nil)

@@ -8,10 +8,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kissvdb/kissvdb/replication/identity"
 )
 
 // TestWipedNodeComesBack: it has no vote until it has caught up, and then it has one again.
 func TestWipedNodeComesBack(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, nil)
 	for i := range 5 {
 		propose(t, c.follower(), fmt.Sprint(i))
@@ -23,8 +26,8 @@ func TestWipedNodeComesBack(t *testing.T) {
 	}
 	c.start(victim.id, nil)
 	eventually(t, "the wiped node votes again", func() bool { s := victim.Status(); return s.Voter && s.Confirmed })
-	if victim.identity.start().Boot < 2 {
-		t.Fatalf("boot number %d: the cluster saw a higher one", victim.identity.start().Boot)
+	if victim.identity.Start().Boot < 2 {
+		t.Fatalf("boot number %d: the cluster saw a higher one", victim.identity.Start().Boot)
 	}
 	propose(t, victim, "after")
 	c.sameTapes(6)
@@ -33,14 +36,15 @@ func TestWipedNodeComesBack(t *testing.T) {
 // TestRestartOnTheWayBack: a node that starts again before it has caught up still gets
 // its vote back.
 func TestRestartOnTheWayBack(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, nil)
 	propose(t, c.leader(), "1")
 	victim := c.follower()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	eventually(t, "the start is confirmed", func() bool { return victim.Status().Settled })
-	must(t, victim.identity.renew(0))
-	must(t, c.leader().Add(ctx, victim.id, victim.addr, false))
+	must(t, victim.identity.Renew(0))
+	must(t, c.leader().Members.Add(ctx, victim.id, victim.addr, false))
 	c.stop(victim.id)
 	c.start(victim.id, nil)
 	eventually(t, "the node votes again", func() bool { s := victim.Status(); return s.Settled && s.Voter })
@@ -49,26 +53,26 @@ func TestRestartOnTheWayBack(t *testing.T) {
 // TestRenewedNodeIsNoCopy: a voter may have seen later starts of a lost node than
 // the leader has. Who comes in its place is not taken for an old copy of it.
 func TestRenewedNodeIsNoCopy(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, nil)
 	propose(t, c.leader(), "1")
 	victim := c.follower()
 	c.stop(victim.id)
-	last := c.leader().identity.get().Peers[victim.id]
+	last := c.leader().identity.State().Peers[victim.id]
 	must(t, os.RemoveAll(victim.dir))
 	c.start(victim.id, nil)
 	eventually(t, "the node votes again", func() bool { s := victim.Status(); return s.Voter && s.Confirmed })
 	for id, n := range c.nodes {
 		if id != victim.id {
-			n.identity.mu.Lock()
-			n.identity.state.Peers[victim.id] = start{Boot: last.Boot + 100, Nonce: last.Nonce}
-			n.identity.mu.Unlock()
+			_, err := n.identity.Observe(victim.id, identity.Start{Boot: last.Boot + 100, Nonce: last.Nonce}, nil)
+			must(t, err)
 		}
 	}
-	victim.gossip() // or it ends
+	victim.Gossip.Round() // or it ends
 }
 
-// waits waits until a node says that it is no member yet because of why.
-func waits(t *testing.T, n *testNode, why string) {
+// expectWaits waits until the Status.Waits of a node contains why.
+func expectWaits(t *testing.T, n *testNode, why string) {
 	t.Helper()
 	eventually(t, n.id+" to say: "+why, func() bool { return strings.Contains(n.Status().Waits, why) })
 }
@@ -77,6 +81,7 @@ func waits(t *testing.T, n *testNode, why string) {
 // is away. They are a majority, and would begin an empty cluster; the third has all data
 // that is left. With the folder of one more the cluster goes on.
 func TestNothingIsFoundedBesideData(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, nil)
 	propose(t, c.leader(), "1")
 	c.sameTapes(1)
@@ -93,11 +98,11 @@ func TestNothingIsFoundedBesideData(t *testing.T) {
 		c.start(n.id, nil)
 	}
 	for _, n := range replaced {
-		waits(t, n, survivor.id+" does not answer")
+		expectWaits(t, n, survivor.id+" does not answer")
 	}
 	c.start(survivor.id, nil)
 	for _, n := range replaced {
-		waits(t, n, survivor.id+" has the data of a cluster")
+		expectWaits(t, n, survivor.id+" has the data of a cluster")
 		if n.Status().Cluster != "" {
 			t.Fatal("a second cluster was founded")
 		}
@@ -115,9 +120,10 @@ func TestNothingIsFoundedBesideData(t *testing.T) {
 // TestFounderThatWasFirst: it has bootstrapped when the others start again, and then
 // itself. It still counts as one that has nothing.
 func TestFounderThatWasFirst(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, nil)
 	first := c.start("n1", nil)
-	must(t, first.bootstrap(c.peers))
+	must(t, first.raft.Roster.Bootstrap(c.peers))
 	c.stop("n1")
 	for id := range c.nodes {
 		c.start(id, nil)
@@ -128,12 +134,13 @@ func TestFounderThatWasFirst(t *testing.T) {
 
 // TestFoundersAgreeOnTheList: nodes with different lists would found different clusters.
 func TestFoundersAgreeOnTheList(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, nil)
 	c.start("n3", nil)
 	for _, id := range []string{"n1", "n2"} {
 		c.start(id, func(cfg *Config) { cfg.Cluster.Peers = c.peers[:2] })
 	}
-	waits(t, c.nodes["n3"], "has another list")
+	expectWaits(t, c.nodes["n3"], "has another list")
 	// n1 and n2 need nobody else; n3 then joins them.
 	eventually(t, "n3 to be a voter", func() bool { return c.nodes["n3"].Status().Settled })
 	propose(t, c.nodes["n3"], "1")
@@ -143,6 +150,7 @@ func TestFoundersAgreeOnTheList(t *testing.T) {
 // TestOlderCopyIsNotTrusted: a directory that was copied, moved on, and put
 // back must not vote as if nothing had happened.
 func TestOlderCopyIsNotTrusted(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, nil)
 	propose(t, c.follower(), "1")
 	victim := c.follower()
@@ -154,7 +162,7 @@ func TestOlderCopyIsNotTrusted(t *testing.T) {
 	c.start(victim.id, nil)
 	propose(t, victim, "2")
 	eventually(t, "the start is confirmed", func() bool { return victim.Status().Confirmed })
-	boot := victim.identity.start().Boot
+	boot := victim.identity.Start().Boot
 	c.stop(victim.id)
 	if err := os.RemoveAll(victim.dir); err != nil {
 		t.Fatal(err)
@@ -165,7 +173,7 @@ func TestOlderCopyIsNotTrusted(t *testing.T) {
 	c.start(victim.id, nil)
 	eventually(t, "the older copy was noticed and admitted anew", func() bool {
 		s := victim.Status()
-		return s.Voter && s.Confirmed && victim.identity.start().Boot > boot
+		return s.Voter && s.Confirmed && victim.identity.Start().Boot > boot
 	})
 	propose(t, victim, "3")
 	c.sameTapes(3)

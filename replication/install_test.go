@@ -5,6 +5,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -12,18 +13,21 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/kissvdb/kissvdb/replication/machine"
+	"github.com/kissvdb/kissvdb/replication/session"
 	"github.com/kissvdb/kissvdb/replication/storage"
 )
 
-// TestConflictBehindSnapshot: a member catches up although its log has other entries than the
+// TestConflictAfterSnapshot: a member catches up although its log has other entries than the
 // leader's from its snapshot on.
-func TestConflictBehindSnapshot(t *testing.T) {
+func TestConflictAfterSnapshot(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, nil)
 	leader := c.leader()
 	propose(t, leader, "one")
 	c.sameTapes(1)
 	n := c.follower()
-	if err := n.Take(t.Context()); err != nil {
+	if err := n.Snapshots.Take(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	c.stop(n.id)
@@ -50,7 +54,7 @@ func TestConflictBehindSnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if err := leader.TransferLeadership(t.Context(), ""); err != nil {
+	if err := leader.Members.TransferLeadership(t.Context(), ""); err != nil {
 		t.Fatal(err)
 	}
 	leader = c.leader()
@@ -74,18 +78,18 @@ func (n *testNode) openStorage(t *testing.T) *storage.Store {
 
 // pausable is a tape whose applies and snapshots wait while a test holds a lock.
 type pausable struct {
-	*lockedTape
+	*tape
 	applying, persisting *sync.Mutex
 }
 
 func (p pausable) Apply(index, term uint64, entry []byte) ([][]byte, error) {
 	p.applying.Lock()
 	defer p.applying.Unlock()
-	return p.lockedTape.Apply(index, term, entry)
+	return p.tape.Apply(index, term, entry)
 }
 
 func (p pausable) Snapshot(whole bool) (func(io.Writer, func(*os.File, int64) error) error, func(), error) {
-	persist, release, err := p.lockedTape.Snapshot(whole)
+	persist, release, err := p.tape.Snapshot(whole)
 	return func(w io.Writer, attach func(*os.File, int64) error) error {
 		p.persisting.Lock()
 		defer p.persisting.Unlock()
@@ -103,28 +107,23 @@ func pause(t *testing.T, mu *sync.Mutex) (resume func()) {
 
 // withReplica starts a leader, and a read replica with a pausable tape. Both delete their log
 // after a snapshot. The replica refuses entries while full is set.
-func withReplica(t *testing.T, full *atomic.Bool) (c *testCluster, leader, replica *testNode, tape pausable) {
+func withReplica(t *testing.T, full *atomic.Bool) (c *testCluster, leader, replica *testNode, sm pausable) {
 	c = startCluster(t, 1, func(cfg *Config) { cfg.Retention.TrailingLogs = 1 })
 	leader = c.leader()
 	c.nodes["n2"] = &testNode{id: "n2", addr: freeAddr(t), dir: t.TempDir()}
 	t.Cleanup(c.close) // before the folder is removed
 	replica = c.start("n2", func(cfg *Config) {
-		tape = pausable{cfg.Machine.(*lockedTape), new(sync.Mutex), new(sync.Mutex)}
-		cfg.Cluster.Peers, cfg.Cluster.Join, cfg.Cluster.NonVoter, cfg.Machine, cfg.Disk.Full = nil, []string{leader.addr}, true, tape, full.Load
+		sm = pausable{cfg.Machine.(*tape), new(sync.Mutex), new(sync.Mutex)}
+		cfg.Cluster.Peers, cfg.Cluster.Join, cfg.Cluster.NonVoter, cfg.Machine, cfg.Disk.Full = nil, []string{leader.addr}, true, sm, full.Load
 	})
 	eventually(t, "n2 is a member", func() bool { return replica.Status().Settled })
 	propose(t, leader, "first")
 	c.sameTapes(1)
-	return c, leader, replica, tape
-}
-
-// header is that of the messages of a node.
-func (n *testNode) header() raft.RPCHeader {
-	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.id), Addr: []byte(n.addr)}
+	return c, leader, replica, sm
 }
 
 // sendSnapshot sends the newest snapshot of a leader, as raft does when answers were lost.
-func sendSnapshot(leader, to *testNode) error {
+func sendSnapshot(transport raft.Transport, leader, to *testNode) error {
 	list, err := leader.storage.Snapshots.List()
 	if err != nil {
 		return err
@@ -135,7 +134,7 @@ func sendSnapshot(leader, to *testNode) error {
 	}
 	defer content.Close()
 	var resp raft.InstallSnapshotResponse
-	err = leader.trans.InstallSnapshot(raft.ServerID(to.id), raft.ServerAddress(to.addr), &raft.InstallSnapshotRequest{
+	err = transport.InstallSnapshot(raft.ServerID(to.id), raft.ServerAddress(to.addr), &raft.InstallSnapshotRequest{
 		RPCHeader: leader.header(), SnapshotVersion: meta.Version, Term: leader.raft.CurrentTerm(),
 		LastLogIndex: meta.Index, LastLogTerm: meta.Term, Size: meta.Size,
 		Configuration: raft.EncodeConfiguration(meta.Configuration), ConfigurationIndex: meta.ConfigurationIndex,
@@ -149,18 +148,19 @@ func sendSnapshot(leader, to *testNode) error {
 // TestOlderSnapshot: a snapshot arrives while later entries wait to be applied. The node keeps
 // their records and their configuration.
 func TestOlderSnapshot(t *testing.T) {
-	c, leader, n, tape := withReplica(t, new(atomic.Bool))
-	resume := pause(t, tape.applying)
-	dispatched := func() bool { return n.raft.AppliedIndex() == leader.raft.LastIndex() }
+	t.Parallel()
+	c, leader, n, sm := withReplica(t, new(atomic.Bool))
+	resume := pause(t, sm.applying)
+	dispatched := func() bool { return n.raft.CommitIndex() == leader.raft.LastIndex() }
 	propose(t, leader, "second")
 	eventually(t, "n2 queues the entry", dispatched)
-	must(t, leader.Take(t.Context()))
+	must(t, leader.Snapshots.Take(t.Context()))
 	propose(t, leader, "acknowledged")
-	must(t, leader.Add(t.Context(), "n3", freeAddr(t), false))
+	must(t, leader.Members.Add(t.Context(), "n3", freeAddr(t), false))
 	eventually(t, "n2 queues the entries", dispatched)
 
-	sent := make(chan error, 1)
-	go func() { sent <- sendSnapshot(leader, n) }()
+	sent, transport := make(chan error, 1), leader.rawTransport(t)
+	go func() { sent <- sendSnapshot(transport, leader, n) }()
 	eventually(t, "n2 answers, or stores the snapshot", func() bool {
 		list, _ := n.storage.Snapshots.List()
 		return len(sent) > 0 || len(list) > 0
@@ -169,10 +169,10 @@ func TestOlderSnapshot(t *testing.T) {
 	must(t, <-sent)
 
 	must(t, n.ReadIndex(t.Context()))
-	if got := n.tape.records(t); !contains(got, "acknowledged") {
+	if got := n.tape.records(t); !slices.Contains(got, "acknowledged") {
 		t.Fatalf("a linearizable read misses an acknowledged write: %q", got)
 	}
-	if !n.isMember("n3") {
+	if !n.raft.Roster.IsMember("n3") {
 		t.Error("the node has forgotten a member")
 	}
 	propose(t, leader, "later")
@@ -181,14 +181,13 @@ func TestOlderSnapshot(t *testing.T) {
 
 // TestRestoreOfOlderSnapshot: whatever brings it there, the state machine does not go back.
 func TestRestoreOfOlderSnapshot(t *testing.T) {
+	t.Parallel()
 	_, leader, _, _ := withReplica(t, new(atomic.Bool))
-	old, err := leader.Create(t.Context(), nil)
+	old, err := leader.Backups.Create(t.Context(), nil)
 	must(t, err)
 	sm := &tape{}
-	m := &machine{sm: sm, cluster: leader.identity.cluster(), fatal: func(err error) { t.Fatal(err) }}
-	m.Apply(dataEntry(old.Index+1, 1, []byte("newer")))
-	before := fmt.Sprint(sm.entries)
-	if err := m.Restore(old); err == nil || fmt.Sprint(sm.entries) != before {
+	m := machine.New(sm, machine.Config{Applied: session.Position{Index: old.Index + 1, Term: 1}})
+	if err := m.Restore(old); err == nil || len(sm.entries) > 0 {
 		t.Fatalf("restore: %v; entries %q", err, sm.entries)
 	}
 }
@@ -196,12 +195,13 @@ func TestRestoreOfOlderSnapshot(t *testing.T) {
 // TestEntriesBeforeTheLog: a leader that has missed answers sends entries which the node has
 // already replaced by a snapshot. The node confirms them, so that the leader goes on.
 func TestEntriesBeforeTheLog(t *testing.T) {
+	t.Parallel()
 	c, leader, n, _ := withReplica(t, new(atomic.Bool))
 	previous := leader.raft.LastIndex()
 	propose(t, leader, "second")
 	propose(t, leader, "third")
 	c.sameTapes(3)
-	must(t, n.Take(t.Context()))
+	must(t, n.Snapshots.Take(t.Context()))
 
 	term := leader.raft.CurrentTerm()
 	req := &raft.AppendEntriesRequest{RPCHeader: leader.header(), Term: term, PrevLogEntry: previous, PrevLogTerm: term, Entries: []*raft.Log{{}, {}}}
@@ -209,7 +209,7 @@ func TestEntriesBeforeTheLog(t *testing.T) {
 		must(t, leader.storage.Log.GetLog(previous+1+uint64(i), l))
 	}
 	var resp raft.AppendEntriesResponse
-	must(t, leader.trans.AppendEntries("n2", raft.ServerAddress(n.addr), req, &resp))
+	must(t, leader.rawTransport(t).AppendEntries("n2", raft.ServerAddress(n.addr), req, &resp))
 	if !resp.Success {
 		t.Error("the entries were refused")
 	}
@@ -220,17 +220,18 @@ func TestEntriesBeforeTheLog(t *testing.T) {
 // TestOwnSnapshotEndsAfterInstall: a node goes on although raft regards its own, older snapshot
 // as the newest.
 func TestOwnSnapshotEndsAfterInstall(t *testing.T) {
+	t.Parallel()
 	var full atomic.Bool
-	c, leader, n, tape := withReplica(t, &full)
-	resume := pause(t, tape.persisting)
+	c, leader, n, sm := withReplica(t, &full)
+	resume := pause(t, sm.persisting)
 	taken := make(chan error, 1)
-	go func() { taken <- n.Take(t.Context()) }()
-	eventually(t, "n2 takes a snapshot", n.machine.backlog.writing)
+	go func() { taken <- n.Snapshots.Take(t.Context()) }()
+	eventually(t, "n2 takes a snapshot", n.machine.Backlog.Writing)
 
 	full.Store(true)
 	propose(t, leader, "second")
 	propose(t, leader, "third")
-	must(t, leader.Take(t.Context()))
+	must(t, leader.Snapshots.Take(t.Context()))
 	c.sameTapes(3)
 	resume()
 	must(t, <-taken)
@@ -242,6 +243,7 @@ func TestOwnSnapshotEndsAfterInstall(t *testing.T) {
 // TestInstallOverOtherEntries: a node catches up by a snapshot wherever its own entries, which
 // were never committed, end.
 func TestInstallOverOtherEntries(t *testing.T) {
+	t.Parallel()
 	for _, beyond := range []int{-1, 0, 2} {
 		t.Run(fmt.Sprint(beyond), func(t *testing.T) {
 			c, leader, n, _ := withReplica(t, new(atomic.Bool))
@@ -252,7 +254,7 @@ func TestInstallOverOtherEntries(t *testing.T) {
 			for _, record := range []string{"second", "third", "fourth"} {
 				propose(t, leader, record)
 			}
-			must(t, leader.Take(t.Context()))
+			must(t, leader.Snapshots.Take(t.Context()))
 
 			s := n.openStorage(t)
 			for end := uint64(int(leader.raft.LastIndex()) + beyond); s.Log.Last() < end; {

@@ -77,13 +77,14 @@ func fill(t *testing.T, n *testNode, bytes int) (last string) {
 		last = fmt.Sprintf("%6d%s", i, strings.Repeat("x", size))
 		propose(t, n, last)
 	}
-	eventually(t, "the log is within its bound", func() bool { return n.LogBytes() <= n.cfg.Retention.LogBytes })
+	eventually(t, "the log is within its bound", func() bool { return n.Disk.LogBytes() <= n.cfg.Retention.LogBytes })
 	return last
 }
 
 // TestLogStaysWithinItsBound: what was overwritten does not fill the disk, also
 // where a snapshot is never considered by time, and the rest is there after a start.
 func TestLogStaysWithinItsBound(t *testing.T) {
+	t.Parallel()
 	var cells []*cell
 	tune := func(cfg *Config) {
 		cells = append(cells, &cell{})
@@ -104,31 +105,33 @@ func TestLogStaysWithinItsBound(t *testing.T) {
 // TestLogOfAnotherBoundShrinks: a folder whose log has more bytes than are allowed
 // now, in larger segments, opens, and gives the room back as it is written on.
 func TestLogOfAnotherBoundShrinks(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1, func(cfg *Config) {
 		cfg.Machine, cfg.Retention.LogBytes = &cell{}, 10*testLogBytes
 	})
 	n := c.nodes["n1"]
 	for range 2 { // the newest two are kept
 		fill(t, n, 4*testLogBytes)
-		if err := n.Take(t.Context()); err != nil {
+		if err := n.Snapshots.Take(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
-	before := n.LogBytes()
+	before := n.Disk.LogBytes()
 	c.stop("n1")
 	n = c.start("n1", func(cfg *Config) { cfg.Retention.LogBytes = testLogBytes })
-	if got := n.LogBytes(); got > before*3/4 {
+	if got := n.Disk.LogBytes(); got > before*3/4 {
 		t.Errorf("the log has %d bytes after the start, %d before", got, before)
 	}
 	eventually(t, "the log shrinks", func() bool {
 		propose(t, n, strings.Repeat("z", 100<<10))
-		return n.LogBytes() <= n.cfg.Retention.LogBytes
+		return n.Disk.LogBytes() <= n.cfg.Retention.LogBytes
 	})
 }
 
 // TestSlowRestoreDoesNotLoop: a follower that takes a snapshot, while the leader
 // writes more than its log may have, goes on from there: it needs no other.
 func TestSlowRestoreDoesNotLoop(t *testing.T) {
+	t.Parallel()
 	var mu sync.Mutex
 	cells := map[string]*cell{}
 	tune := func(cfg *Config) {
@@ -158,11 +161,12 @@ func TestSlowRestoreDoesNotLoop(t *testing.T) {
 	if _, restored := cells[away.id].get(); restored != 1 {
 		t.Errorf("it took %d snapshots", restored)
 	}
-	eventually(t, "the leader's log shrinks", func() bool { return leader.LogBytes() <= testLogBytes })
+	eventually(t, "the leader's log shrinks", func() bool { return leader.Disk.LogBytes() <= testLogBytes })
 }
 
 // TestMemberIsAwayAndBack: the leader's log tells of both, once.
 func TestMemberIsAwayAndBack(t *testing.T) {
+	t.Parallel()
 	gone, back := &logCounter{text: "does not accept entries"}, &logCounter{text: "has caught up again"}
 	c := startCluster(t, 3, func(cfg *Config) {
 		cfg.Logger = slog.New(slog.NewTextHandler(io.MultiWriter(gone, back), nil))

@@ -12,6 +12,7 @@ import (
 )
 
 func TestJoinAndRemove(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, nil)
 	propose(t, c.follower(), "1")
 	c.nodes["n4"] = &testNode{id: "n4", addr: freeAddr(t), dir: filepath.Join(t.TempDir(), "n4")}
@@ -24,28 +25,29 @@ func TestJoinAndRemove(t *testing.T) {
 
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	if err := c.follower().Remove(ctx, "n4"); err != nil {
+	if err := c.follower().Members.Remove(ctx, "n4"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "n4 is gone", func() bool { return len(c.leader().List(ctx)) == 3 })
-	if err := c.follower().Remove(ctx, "n4"); err == nil {
+	eventually(t, "n4 is gone", func() bool { return len(c.leader().Members.List(ctx)) == 3 })
+	if err := c.follower().Members.Remove(ctx, "n4"); err == nil {
 		t.Fatal("a node that is no member was removed")
 	}
 }
 
 func TestTransferLeadership(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, nil)
 	propose(t, c.leader(), "1")
 	old, next := c.leader(), c.follower()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	if err := next.TransferLeadership(ctx, next.id); err != nil {
+	if err := next.Members.TransferLeadership(ctx, next.id); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "leadership moved", func() bool { _, ok := next.leading(); return ok })
+	eventually(t, "leadership moved", func() bool { _, ok := next.raft.Leadership.Leading(); return ok })
 	propose(t, old, "2")
 	c.sameTapes(2)
-	if err := next.TransferLeadership(ctx, "n9"); err == nil {
+	if err := next.Members.TransferLeadership(ctx, "n9"); err == nil {
 		t.Fatal("leadership was handed to nobody")
 	}
 }
@@ -53,6 +55,7 @@ func TestTransferLeadership(t *testing.T) {
 // TestRemovedStaysOut: neither the settings that a removed node had, nor an empty
 // folder, nor another leader bring it back; the operator does.
 func TestRemovedStaysOut(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, nil)
 	propose(t, c.leader(), "1")
 	join := func(cfg *Config) {
@@ -65,43 +68,43 @@ func TestRemovedStaysOut(t *testing.T) {
 	defer cancel()
 	out := func(n *testNode) {
 		t.Helper()
-		eventually(t, n.id+" to know that it is out", func() bool { return n.Removed() != nil })
+		eventually(t, n.id+" to know that it is out", func() bool { return n.Self.Removed() != nil })
 		if _, err := n.Propose(ctx, []byte("no")); !fault.Is(err, fault.NoLeader) {
 			t.Errorf("a write on %s: %v", n.id, err)
 		}
 		if err := n.ReadIndex(ctx); !fault.Is(err, fault.NoLeader) {
 			t.Errorf("a read on %s: %v", n.id, err)
 		}
-		if c.leader().isMember(n.id) {
+		if c.leader().raft.Roster.IsMember(n.id) {
 			t.Errorf("%s is a member again", n.id)
 		}
 	}
 
 	// While it runs, and when it starts again.
-	must(t, c.leader().Remove(ctx, "n4"))
+	must(t, c.leader().Members.Remove(ctx, "n4"))
 	out(n4)
 	c.stop("n4")
 	out(c.start("n4", join))
 
 	// With an empty folder, and another leader.
-	must(t, c.leader().TransferLeadership(ctx, ""))
+	must(t, c.leader().Members.TransferLeadership(ctx, ""))
 	c.stop("n4")
 	must(t, os.RemoveAll(n4.dir))
 	out(c.start("n4", join))
-	waits(t, n4, "was removed")
+	expectWaits(t, n4, "was removed")
 
 	// Until it is added.
-	must(t, c.leader().Add(ctx, "n4", n4.addr, true))
-	eventually(t, "n4 votes again", func() bool { return n4.Status().Settled && n4.Removed() == nil })
+	must(t, c.leader().Members.Add(ctx, "n4", n4.addr, true))
+	eventually(t, "n4 votes again", func() bool { return n4.Status().Settled && n4.Self.Removed() == nil })
 	propose(t, n4, "2")
 
 	// A founder that was away does not come back by its list; it does when it is told to join.
 	c.stop("n3")
-	must(t, c.leader().Remove(ctx, "n3"))
+	must(t, c.leader().Members.Remove(ctx, "n3"))
 	out(c.start("n3", nil))
 	c.stop("n3")
 	n3 := c.start("n3", join)
-	eventually(t, "n3 votes again", func() bool { return n3.Status().Settled && n3.Removed() == nil })
+	eventually(t, "n3 votes again", func() bool { return n3.Status().Settled && n3.Self.Removed() == nil })
 	propose(t, n3, "3")
 	c.sameTapes(3)
 }
@@ -110,6 +113,7 @@ func TestRemovedStaysOut(t *testing.T) {
 // else can use, is started with a list of three. The others copy its data, whoever
 // is there first.
 func TestOneBecomesThree(t *testing.T) {
+	t.Parallel()
 	for _, order := range [][]string{{"n1", "n2", "n3"}, {"n3", "n2", "n1"}} {
 		t.Run(order[0]+" first", func(t *testing.T) {
 			c := newCluster(t, 3, nil)
@@ -129,9 +133,10 @@ func TestOneBecomesThree(t *testing.T) {
 	}
 }
 
-// TestTwoClustersAreTold: nodes that were each founded alone, and have data, do not
+// TestTwoClustersAreReported: nodes that were each founded alone, and have data, do not
 // become one by a list; they say so.
-func TestTwoClustersAreTold(t *testing.T) {
+func TestTwoClustersAreReported(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 2, nil)
 	for id := range c.nodes {
 		propose(t, c.start(id, func(cfg *Config) { cfg.Cluster.Peers = nil }), id)
@@ -143,7 +148,7 @@ func TestTwoClustersAreTold(t *testing.T) {
 	for id, other := range map[string]string{"n1": "n2", "n2": "n1"} {
 		n := c.nodes[id]
 		eventually(t, id+" says that "+other+" has another cluster", func() bool {
-			n.gossip()
+			n.Gossip.Round()
 			return strings.Contains(n.Trouble(), other)
 		})
 		propose(t, n, "more")
@@ -153,6 +158,7 @@ func TestTwoClustersAreTold(t *testing.T) {
 // TestVoterGivesItsVoteBack: one that is started again as a read replica, when the
 // others can do without it.
 func TestVoterGivesItsVoteBack(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, nil)
 	propose(t, c.leader(), "1")
 	replica := func(cfg *Config) {
@@ -183,6 +189,7 @@ func TestVoterGivesItsVoteBack(t *testing.T) {
 // TestVoteOutlastsRestart: what an operator has said about a vote holds until the node is
 // started with another setting.
 func TestVoteOutlastsRestart(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, nil)
 	c.nodes["n4"] = &testNode{id: "n4", addr: freeAddr(t), dir: filepath.Join(t.TempDir(), "n4")}
 	start := func(nonVoter, votes bool, configured *JoinSetting) {
@@ -194,7 +201,13 @@ func TestVoteOutlastsRestart(t *testing.T) {
 				configured.Join = cfg.Cluster.Join
 			}
 		})
-		eventually(t, "n4 has what its settings ask for", func() bool { return n4.Status().Settled && n4.keepsVote.Load() })
+		setting := "voter"
+		if nonVoter && (configured == nil || configured.NonVoter) {
+			setting = "non-voter"
+		}
+		eventually(t, "n4 has what its settings ask for", func() bool {
+			return n4.Status().Settled && n4.joiner.BlockedBy() == "" && n4.identity.State().Vote == setting
+		})
 		if got := n4.Status().Voter; got != votes {
 			t.Errorf("non-voter %v: it votes: %v", nonVoter, got)
 		}
@@ -208,8 +221,8 @@ func TestVoteOutlastsRestart(t *testing.T) {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 		defer cancel()
-		must(t, c.leader().Add(ctx, "n4", c.nodes["n4"].addr, votes))
-		eventually(t, "n4 knows it", func() bool { return c.nodes["n4"].votes() == votes })
+		must(t, c.leader().Members.Add(ctx, "n4", c.nodes["n4"].addr, votes))
+		eventually(t, "n4 knows it", func() bool { return c.nodes["n4"].Status().Voter == votes })
 	}
 	restart(true, false)
 	say(true)
@@ -233,29 +246,31 @@ func TestVoteOutlastsRestart(t *testing.T) {
 // TestLeaderIsRemoved: it hands over first, so that nobody has to find out, and
 // answers though it is the one that was asked.
 func TestLeaderIsRemoved(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, func(cfg *Config) { cfg.Timeouts.Heartbeat = time.Minute }) // or nobody would lead for long
 	leader := c.leader()
 	propose(t, leader, "1")
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	must(t, leader.Remove(ctx, leader.id))
-	eventually(t, "it knows", func() bool { return leader.Removed() != nil })
+	must(t, leader.Members.Remove(ctx, leader.id))
+	eventually(t, "it knows", func() bool { return leader.Self.Removed() != nil })
 	c.stop(leader.id)
 	propose(t, c.follower(), "2")
-	if n := len(c.leader().servers()); n != 2 {
+	if n := len(c.leader().raft.Roster.Servers()); n != 2 {
 		t.Errorf("%d members", n)
 	}
 
 	// Of the two that are left both are needed.
 	other := c.follower()
 	c.stop(other.id)
-	if err := c.leader().Remove(ctx, c.leader().id); !fault.Is(err, fault.InvalidArgument) {
+	if err := c.leader().Members.Remove(ctx, c.leader().id); !fault.Is(err, fault.InvalidArgument) {
 		t.Errorf("the only voter that is up: %v", err)
 	}
 }
 
 // TestRemovalsAtOnce: of two removals that each leave a majority, but not both, one is refused.
 func TestRemovalsAtOnce(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 4, func(cfg *Config) { cfg.Timeouts.Heartbeat, cfg.Timeouts.Enqueue = 2*time.Second, 2*time.Second })
 	propose(t, c.leader(), "1")
 	c.sameTapes(1)
@@ -266,7 +281,7 @@ func TestRemovalsAtOnce(t *testing.T) {
 	answers := make(chan error, 2)
 	for _, n := range c.nodes {
 		if n != leader && n.Replica != nil {
-			go func() { answers <- leader.Remove(ctx, n.id) }()
+			go func() { answers <- leader.Members.Remove(ctx, n.id) }()
 		}
 	}
 	if first, second := <-answers, <-answers; first != nil || !fault.Is(second, fault.InvalidArgument) {

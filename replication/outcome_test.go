@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -12,30 +13,30 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// told is what clients were told of their records.
-type told struct {
-	mu   sync.Mutex
-	fate map[string]fault.Code // of records that were not acknowledged
-	ok   map[string]bool
+// answers are those that clients got for their records.
+type answers struct {
+	mu       sync.Mutex
+	failures map[string]fault.Code // of records that were not acknowledged
+	ok       map[string]bool
 }
 
-func (o *told) note(t *testing.T, rec string, err error) {
+func (o *answers) note(t *testing.T, rec string, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	switch {
 	case err == nil:
 		o.ok[rec] = true
 	case fault.Is(err, fault.NoLeader):
-		o.fate[rec] = fault.NoLeader
+		o.failures[rec] = fault.NoLeader
 	case fault.Is(err, fault.Timeout):
-		o.fate[rec] = fault.Timeout
+		o.failures[rec] = fault.Timeout
 	default:
 		t.Errorf("%s: %v", rec, err)
 	}
 }
 
-// check compares what clients were told with what was applied.
-func (o *told) check(t *testing.T, applied []string) {
+// check compares the answers with what was applied.
+func (o *answers) check(t *testing.T, applied []string) {
 	times := map[string]int{}
 	for _, rec := range applied {
 		times[rec]++
@@ -46,7 +47,7 @@ func (o *told) check(t *testing.T, applied []string) {
 			t.Errorf("%s was acknowledged, and is there %d times", rec, times[rec])
 		}
 	}
-	for rec, code := range o.fate {
+	for rec, code := range o.failures {
 		n := times[rec]
 		if code == fault.Timeout {
 			unknown++
@@ -56,17 +57,18 @@ func (o *told) check(t *testing.T, applied []string) {
 			t.Errorf("%s ended with %v, and is there %d times", rec, code, n)
 		}
 	}
-	t.Logf("%d acknowledged, %d refused, %d unknown of which %d were written", len(o.ok), len(o.fate)-unknown, unknown, written)
+	t.Logf("%d acknowledged, %d refused, %d unknown of which %d were written", len(o.ok), len(o.failures)-unknown, unknown, written)
 }
 
-// TestOutcomesAreTrue: clients with little patience write on all nodes, while
+// TestOutcomesAreTrue: clients with short timeouts write on all nodes, while
 // nodes are cut off, stopped and started again from small snapshots, and
 // leadership is handed on. What was acknowledged is there once, what was
 // refused never, and what was left open at most once.
 func TestOutcomesAreTrue(t *testing.T) {
-	wall := newWall()
+	t.Parallel()
+	network := newPartition()
 	c := startCluster(t, 3, func(cfg *Config) {
-		cfg.Network.Dial = wall.dialer(cfg.Network.Address)
+		cfg.Network.Dial = network.dialer(cfg.Network.Address)
 		cfg.Retention.SnapshotInterval, cfg.Retention.SnapshotEntries, cfg.Retention.TrailingLogs = 50*time.Millisecond, 30, 10
 	})
 	running := map[string]*atomic.Pointer[Replica]{}
@@ -74,17 +76,17 @@ func TestOutcomesAreTrue(t *testing.T) {
 		running[id] = &atomic.Pointer[Replica]{}
 		running[id].Store(n.Replica)
 	}
-	o := &told{fate: map[string]fault.Code{}, ok: map[string]bool{}}
+	o := &answers{failures: map[string]fault.Code{}, ok: map[string]bool{}}
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	var wg sync.WaitGroup
 	for id, r := range running {
 		for client := range 6 {
 			wg.Go(func() {
-				patience := 5 * time.Millisecond << client
+				timeout := 5 * time.Millisecond << client
 				for i := 0; ctx.Err() == nil; i++ {
 					rec := fmt.Sprintf("%s-%d-%d", id, client, i)
-					once, cancel := context.WithTimeout(context.Background(), patience)
+					once, cancel := context.WithTimeout(context.Background(), timeout)
 					_, err := r.Load().Propose(once, []byte(rec))
 					<-once.Done() // or a node that refuses at once is all they do
 					cancel()
@@ -101,22 +103,22 @@ func TestOutcomesAreTrue(t *testing.T) {
 		id := c.peers[rnd.IntN(len(c.peers))].ID
 		switch rnd.IntN(3) {
 		case 0:
-			wall.cut(c.nodes[id].addr)
+			network.cut(c.nodes[id].addr)
 			eventually(t, "the others lead", func() bool {
 				for _, n := range c.nodes {
-					if _, ok := n.leading(); ok && n.id != id {
+					if _, ok := n.raft.Leadership.Leading(); ok && n.id != id {
 						return true
 					}
 				}
 				return false
 			})
-			wall.cut("")
+			network.cut("")
 		case 1:
 			c.stop(id)
 			running[id].Store(c.start(id, nil).Replica)
 		case 2:
 			bounded, cancel := context.WithTimeout(ctx, 10*time.Second)
-			if err := c.leader().TransferLeadership(bounded, ""); err != nil {
+			if err := c.leader().Members.TransferLeadership(bounded, ""); err != nil {
 				t.Log("transfer:", err)
 			}
 			cancel()
@@ -127,7 +129,7 @@ func TestOutcomesAreTrue(t *testing.T) {
 	wg.Wait()
 	propose(t, c.follower(), "last")
 	for id, n := range c.nodes {
-		eventually(t, id+" has it all", func() bool { return contains(n.tape.records(t), "last") })
+		eventually(t, id+" has it all", func() bool { return slices.Contains(n.tape.records(t), "last") })
 		o.check(t, n.tape.records(t))
 	}
 }

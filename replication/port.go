@@ -2,181 +2,122 @@ package replication
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"net"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/replication/peer"
-	"github.com/kissvdb/kissvdb/replication/session"
 )
 
-// The methods of the peer port.
-const (
-	methodForward    = 1 // sends the leader a batch of records
-	methodReadIndex  = 2 // asks the leader for a read index
-	methodTerm       = 3 // asks a voter for its term
-	methodHello      = 5 // exchanges boot numbers, addresses and clocks
-	methodJoin       = 6 // asks to become a member
-	methodAdmin      = 7 // asks the leader to change the membership
-	methodInfo       = 8 // asks a member for its status
-	methodLeaderView = 9 // asks a member whether it sees a leader
+// openPort binds the peer port.
+func (r *Replica) openPort() (err error) {
+	network := r.cfg.Network
+	cfg := peer.Config{
+		Bind: network.Bind, Address: advertised(network.Address), MaxConns: network.MaxConns,
+		Credentials: network.Credentials, Dial: network.Dial, Listen: network.Listen, Logger: r.cfg.Logger,
+		Self: r.preface, Admit: r.admit, NodeAt: r.nodeAt,
+		ConnectionEnded: func(node string) { r.monitor.ConnectionEnded(node) },
+	}
+	r.port, err = peer.Open(cfg)
+	if err != nil && r.cfg.Alone() {
+		// A single node needs its peer port only for nodes that join.
+		r.cfg.Logger.Warn("no node can join: the peer port cannot be opened", "error", err)
+		cfg.Listen = func(string, string) (net.Listener, error) { return closedListener{}, nil }
+		r.port, err = peer.Open(cfg)
+	}
+	return err
+}
 
-	// Version 0.1 does not know these.
-	methodForwardTraced    = 10 // is methodForward with the ids of spans
-	methodForwardUndecided = 11 // is methodForward for a batch that may have been written
-)
+// serve connects the methods of the peer port to the parts, and accepts connections.
+func (r *Replica) serve() {
+	for method, handler := range map[byte]peer.Handler{
+		peer.MethodForward:          r.membersOnly(r.writer.ServeForward),
+		peer.MethodForwardTraced:    r.membersOnly(r.writer.ServeForwardTraced),
+		peer.MethodForwardUndecided: r.membersOnly(r.writer.ServeForwardUndecided),
+		peer.MethodReadIndex:        r.membersOnly(r.index.ServeIndex),
+		peer.MethodTerm:             r.membersOnly(r.index.ServeTerm),
+		peer.MethodAdmin:            r.membersOnly(peer.ServeJSON(r.Members.ServeAdmin)),
+		peer.MethodInfo:             r.membersOnly(peer.ServeJSON(r.Members.ServeInfo)),
+		peer.MethodLeaderView:       r.membersOnly(peer.ServeJSON(r.monitor.ServeView)),
+		peer.MethodHello:            peer.ServeJSON(r.Gossip.ServeHello),
+		peer.MethodJoin:             peer.ServeJSON(r.Members.ServeJoin),
+	} {
+		r.port.Handle(method, func(ctx context.Context, from string, req []byte) ([]byte, error) {
+			if !r.raft.Started() {
+				return nil, fault.New(fault.NoLeader, "this node is starting")
+			}
+			return handler(ctx, from, req)
+		})
+	}
+	r.port.Serve()
+}
 
-// maxNodeID is the longest id of a node, in bytes.
-const maxNodeID = 64
+// membersOnly refuses calls from nodes that are not members.
+func (r *Replica) membersOnly(h peer.Handler) peer.Handler {
+	return func(ctx context.Context, from string, req []byte) ([]byte, error) {
+		if !r.raft.Roster.IsMember(from) {
+			return nil, fault.New(fault.Unauthorized, "not a member of this cluster")
+		}
+		return h(ctx, from, req)
+	}
+}
 
-// self returns the preface that this node begins connections with.
-func (r *Replica) self() peer.Preface {
+// preface returns the one that this node begins connections with.
+func (r *Replica) preface() peer.Preface {
 	return peer.Preface{
-		Cluster:  r.identity.cluster(),
-		Founding: foundingHash(r.cfg.Cluster.Peers),
-		Machine:  shortHash(r.cfg.MachineVersion),
-		Boot:     r.identity.start().Boot,
+		Cluster:  r.identity.Cluster(),
+		Founding: peer.FoundingHash(r.cfg.Cluster.Peers),
+		Machine:  peer.ShortHash(r.cfg.MachineVersion),
+		Boot:     r.identity.Start().Boot,
 		Node:     r.cfg.ID,
 	}
 }
 
-// admit decides whether to speak with a node whose cluster id does not contradict
+// admit decides whether to accept a connection with a node whose cluster id does not contradict
 // ours. Raft's messages are accepted from members only, and from fellow founders
-// only while one side does not know the cluster's id yet. Calls are accepted from
+// only while one side lacks the cluster's id. Calls are accepted from
 // every node, because new ones must be able to join; each method checks the caller.
 func (r *Replica) admit(p peer.Preface) peer.Status {
-	if len(p.Node) > maxNodeID {
+	if len(p.Node) > peer.MaxNodeID {
 		return peer.StatusUnknownMember
 	}
 	if p.Kind != peer.KindRaft {
 		return peer.StatusOK
 	}
-	self := r.self()
+	self := r.preface()
 	if !p.Cluster.Known() || !self.Cluster.Known() {
 		if self.Founding == ([8]byte{}) || p.Founding != self.Founding {
 			return peer.StatusWrongCluster
 		}
 	}
-	select {
-	case <-r.started:
-		// Only a node that has a leader is sure to know all members.
-		if _, led := r.leader(); led && !r.isMember(p.Node) {
-			return peer.StatusUnknownMember
-		}
-		return peer.StatusOK
-	default:
+	if !r.raft.Started() {
 		return peer.StatusStarting
 	}
-}
-
-// openPort listens on the peer port.
-func (r *Replica) openPort() (err error) {
-	cfg := peer.Config{
-		Bind: r.cfg.Network.Bind, Address: advertised(r.cfg.Network.Address),
-		Self: r.self, Admit: r.admit, NodeAt: r.nodeAt,
-		Dial: r.cfg.Network.Dial, Listen: r.cfg.Network.Listen, ConnectionEnded: r.connectionEnded,
-		Logger: r.log, MaxConns: r.cfg.Network.MaxConns, Credentials: r.cfg.Network.Credentials,
+	// Only a node that has a leader is sure to have the latest configuration.
+	if _, led := r.raft.Leadership.Leader(); led && !r.raft.Roster.IsMember(p.Node) {
+		return peer.StatusUnknownMember
 	}
-	r.peers, err = peer.Open(cfg)
-	if err != nil && r.cfg.Alone() {
-		// A single node needs its peer port only for nodes that join.
-		r.log.Warn("no node can join: the peer port cannot be opened", "error", err)
-		cfg.Listen = func(string, string) (net.Listener, error) { return closedListener{}, nil }
-		r.peers, err = peer.Open(cfg)
-	}
-	if err != nil {
-		return err
-	}
-	r.cfg.Network.Address = r.peers.Address()
-	members := func(h peer.Handler) peer.Handler { return r.membersOnly(h) }
-	r.peers.Handle(methodForward, members(r.serveForward))
-	r.peers.Handle(methodForwardTraced, members(r.serveForwardTraced))
-	r.peers.Handle(methodForwardUndecided, members(r.serveForwardUndecided))
-	r.peers.Handle(methodReadIndex, members(r.serveReadIndex))
-	r.peers.Handle(methodTerm, members(r.serveTerm))
-	r.peers.Handle(methodAdmin, members(serveJSON(r.serveAdmin)))
-	r.peers.Handle(methodInfo, members(serveJSON(r.serveInfo)))
-	r.peers.Handle(methodLeaderView, members(serveJSON(r.serveLeaderView)))
-	r.peers.Handle(methodHello, r.ready(serveJSON(r.serveHello)))
-	r.peers.Handle(methodJoin, r.ready(serveJSON(r.serveJoin)))
-	r.peers.Serve()
-	return nil
-}
-
-// advertised returns the address to tell others; empty = the one that is bound.
-func advertised(addr string) string {
-	if _, port, err := net.SplitHostPort(addr); err == nil && port == "0" {
-		return ""
-	}
-	return addr
+	return peer.StatusOK
 }
 
 // nodeAt returns the id of the member at an address, because raft dials addresses.
 func (r *Replica) nodeAt(addr string) string {
-	select {
-	case <-r.started:
-	default:
+	if !r.raft.Started() {
 		return ""
 	}
-	for _, s := range r.servers() {
-		if r.addresses.of(s) == addr {
-			return string(s.ID)
+	for _, s := range r.raft.Roster.Servers() {
+		if m := r.raft.Roster.Member(s); m.Address == addr {
+			return m.ID
 		}
 	}
 	return ""
 }
 
-// membersOnly refuses calls from nodes that are not members.
-func (r *Replica) membersOnly(h peer.Handler) peer.Handler {
-	return r.ready(func(ctx context.Context, from string, req []byte) ([]byte, error) {
-		if !r.isMember(from) {
-			return nil, errNotMember
-		}
-		return h(ctx, from, req)
-	})
-}
-
-// ready refuses calls that arrive before raft is started.
-func (r *Replica) ready(h peer.Handler) peer.Handler {
-	return func(ctx context.Context, from string, req []byte) ([]byte, error) {
-		select {
-		case <-r.started:
-			return h(ctx, from, req)
-		default:
-			return nil, fault.New(fault.NoLeader, "this node is starting")
-		}
+// advertised returns the address to advertise; empty = the one that is bound.
+func advertised(addr string) string {
+	if _, port, err := net.SplitHostPort(addr); err == nil && port == "0" {
+		return ""
 	}
-}
-
-// serveJSON and callJSON are the two ends of a rare, small call.
-func serveJSON[Req, Resp any](h func(context.Context, string, Req) (Resp, error)) peer.Handler {
-	return func(ctx context.Context, from string, b []byte) ([]byte, error) {
-		var req Req
-		if err := json.Unmarshal(b, &req); err != nil {
-			return nil, fmt.Errorf("%w: %w", session.ErrMalformed, err)
-		}
-		resp, err := h(ctx, from, req)
-		if err != nil {
-			return nil, err
-		}
-		return json.Marshal(resp)
-	}
-}
-
-func callJSON[Resp any](ctx context.Context, p *peer.Port, to Member, method byte, req any) (resp Resp, err error) {
-	b, err := json.Marshal(req)
-	if err != nil {
-		return resp, err
-	}
-	reply, err := p.Call(ctx, to.Address, to.ID, peer.Control, method, b)
-	if err != nil {
-		return resp, err
-	}
-	if err := json.Unmarshal(reply, &resp); err != nil {
-		return resp, fmt.Errorf("%w: %w", session.ErrMalformed, err)
-	}
-	return resp, nil
+	return addr
 }
 
 // closedListener accepts no connections.

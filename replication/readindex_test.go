@@ -3,100 +3,23 @@ package replication
 import (
 	"context"
 	"encoding/binary"
+	"net"
+	"slices"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
-
-	"github.com/kissvdb/kissvdb/replication/session"
 )
-
-// TestRoundsNeverJoinARunningRound: a caller's answer always comes from a run
-// that began after the call, however many callers share it.
-func TestRoundsNeverJoinARunningRound(t *testing.T) {
-	var clock, runs atomic.Uint64
-	s := rounds{run: func() (session.Position, error) {
-		runs.Add(1)
-		return session.Position{Index: clock.Add(1)}, nil // when the run began
-	}}
-	const callers, each = 16, 200
-	var wg sync.WaitGroup
-	for range callers {
-		wg.Go(func() {
-			for range each {
-				before := clock.Add(1)
-				at, err := s.do(context.Background())
-				if err != nil || at.Index <= before {
-					t.Errorf("the run began at %d, before the call at %d (%v)", at.Index, before, err)
-					return
-				}
-			}
-		})
-	}
-	wg.Wait()
-	if n := runs.Load(); n > callers*each {
-		t.Fatalf("%d runs for %d calls", n, callers*each)
-	}
-}
-
-func TestRoundsShare(t *testing.T) {
-	var runs atomic.Int32
-	release := make(chan struct{})
-	started := make(chan struct{}, 8)
-	s := rounds{run: func() (session.Position, error) {
-		runs.Add(1)
-		started <- struct{}{}
-		<-release
-		return session.Position{}, nil
-	}}
-	var wg sync.WaitGroup
-	wg.Go(func() { _, _ = s.do(context.Background()) })
-	<-started // the first round is under way: everybody below waits for the second
-	const waiting = 20
-	var joined sync.WaitGroup
-	for range waiting {
-		joined.Add(1)
-		wg.Go(func() {
-			joined.Done()
-			_, _ = s.do(context.Background())
-		})
-	}
-	joined.Wait()
-	close(release)
-	wg.Wait()
-	if n := runs.Load(); n > 1+waiting || n < 2 {
-		t.Fatalf("%d runs", n)
-	}
-}
-
-func TestRoundsCallerMayLeave(t *testing.T) {
-	release, started := make(chan struct{}), make(chan struct{}, 2)
-	s := rounds{run: func() (session.Position, error) {
-		started <- struct{}{}
-		<-release
-		return session.Position{}, nil
-	}}
-	var wg sync.WaitGroup
-	wg.Go(func() { _, _ = s.do(context.Background()) })
-	<-started
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	if _, err := s.do(ctx); err == nil {
-		t.Fatal("a caller whose context has ended waited for the next round")
-	}
-	close(release)
-	wg.Wait()
-}
 
 // TestAskerConfirmsItsOwnRead: a leader whom nobody answers gives a read index only to a voter
 // that knows no newer term, and only if the two are a majority.
 func TestAskerConfirmsItsOwnRead(t *testing.T) {
+	t.Parallel()
 	for _, voters := range []int{3, 5} {
 		c := startCluster(t, voters, func(cfg *Config) { cfg.Timeouts.Heartbeat = 10 * time.Second })
-		eventually(t, "all vote", func() bool { return len(c.leader().voters()) == voters })
+		eventually(t, "all vote", func() bool { return len(c.leader().raft.Roster.Voters()) == voters })
 		leader, asker := c.leader(), c.follower().id
-		term, _ := leader.leading()
-		for _, v := range leader.otherVoters() {
+		term, _ := leader.raft.Leadership.Leading()
+		for _, v := range leader.raft.Roster.OtherVoters() {
 			c.stop(v.ID)
 		}
 		for _, q := range []struct {
@@ -109,9 +32,151 @@ func TestAskerConfirmsItsOwnRead(t *testing.T) {
 			{asker, nil, false},
 			{"replica", binary.AppendUvarint(nil, term), false},
 		} {
-			if _, err := leader.serveReadIndex(t.Context(), q.from, q.term); (err == nil) != q.answered {
+			if _, err := leader.index.ServeIndex(t.Context(), q.from, q.term); (err == nil) != q.answered {
 				t.Errorf("%d voters in term %d, %+v: %v", voters, term, q, err)
 			}
 		}
 	}
+}
+
+// valve holds back what arrives on connections. Each hold begins another lot, and
+// each release lets the oldest one go.
+type valve struct {
+	mu       sync.Mutex
+	lots     int           // begun
+	released int           // of them
+	arrived  int           // in the newest
+	changed  chan struct{} // closed with the next release
+}
+
+func newValve() *valve { return &valve{changed: make(chan struct{})} }
+
+func (v *valve) hold() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.lots++
+	v.arrived = 0
+}
+
+// held returns how much has arrived since the last hold.
+func (v *valve) held() int {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.arrived
+}
+
+func (v *valve) release() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.released++
+	close(v.changed)
+	v.changed = make(chan struct{})
+}
+
+// pass returns when what has just arrived may go on.
+func (v *valve) pass() {
+	v.mu.Lock()
+	lot := v.lots
+	v.arrived++
+	for v.released < lot {
+		changed := v.changed
+		v.mu.Unlock()
+		<-changed
+		v.mu.Lock()
+	}
+	v.mu.Unlock()
+}
+
+type valveConn struct {
+	net.Conn
+	valve *valve
+}
+
+func (c valveConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	c.valve.pass()
+	return n, err
+}
+
+type valveListener struct {
+	net.Listener
+	valve *valve
+}
+
+func (l valveListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return valveConn{conn, l.valve}, nil
+}
+
+// TestOldAnswersConfirmNothing: a leader hears nothing while the others elect
+// another one and write. Then it is asked, and after that it gets the answers
+// that they had sent before. They say nothing about now.
+func TestOldAnswersConfirmNothing(t *testing.T) {
+	t.Parallel()
+	answers, calls := newValve(), newValve()
+	c := startCluster(t, 3, nil)
+	c.leader()
+	c.stop("n1")
+	old := c.start("n1", func(cfg *Config) {
+		cfg.Timeouts.Heartbeat = 10 * time.Second // it does not step down while it waits
+		cfg.Network.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+			conn, err := (&net.Dialer{}).DialContext(ctx, network, address)
+			if err != nil {
+				return nil, err
+			}
+			return valveConn{conn, answers}, nil
+		}
+		cfg.Network.Listen = func(network, address string) (net.Listener, error) {
+			l, err := net.Listen(network, address)
+			if err != nil {
+				return nil, err
+			}
+			return valveListener{l, calls}, nil
+		}
+	})
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	eventually(t, "n1 leads", func() bool {
+		if _, leads := old.raft.Leadership.Leading(); leads {
+			return true
+		}
+		_ = c.leader().Members.TransferLeadership(ctx, old.id) // it may not be ready for it yet
+		return false
+	})
+	propose(t, old, "old")
+
+	calls.hold()
+	answers.hold()
+	var next *testNode
+	eventually(t, "another leader", func() bool {
+		for _, id := range []string{"n2", "n3"} {
+			if _, leads := c.nodes[id].raft.Leadership.Leading(); leads {
+				next = c.nodes[id]
+			}
+		}
+		return next != nil
+	})
+	propose(t, next, "new")
+
+	answers.hold() // those from now on come later
+	var reading sync.WaitGroup
+	for range 20 {
+		reading.Go(func() {
+			if err := old.ReadIndex(ctx); err != nil {
+				t.Error(err)
+			} else if !slices.Contains(old.tape.records(t), "new") {
+				t.Error("the old leader confirms a read without what was written since")
+			}
+		})
+	}
+	eventually(t, "they have asked", func() bool { return answers.held() > 0 })
+	asked := answers.held()
+	answers.release()
+	eventually(t, "the old answers are taken, since it goes on behind them", func() bool { return answers.held() > asked })
+	answers.release()
+	calls.release()
+	reading.Wait()
 }

@@ -12,20 +12,20 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// scissors cut a node's outgoing connections after a number of bytes.
-type scissors struct {
+// cutter cut a node's outgoing connections after a number of bytes.
+type cutter struct {
 	read, written atomic.Int64 // bytes that may still pass; negative = no limit
 	cuts          atomic.Int64
 }
 
-func newScissors() *scissors {
-	s := &scissors{}
+func newCutter() *cutter {
+	s := &cutter{}
 	s.read.Store(-1)
 	s.written.Store(-1)
 	return s
 }
 
-func (s *scissors) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+func (s *cutter) dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	var d net.Dialer
 	conn, err := d.DialContext(ctx, network, addr)
 	if err != nil {
@@ -36,12 +36,12 @@ func (s *scissors) dial(ctx context.Context, network, addr string) (net.Conn, er
 
 type cutConn struct {
 	net.Conn
-	s *scissors
+	s *cutter
 }
 
 // pass takes n bytes off a limit and returns how many of them may pass, and
 // whether the connection is to be cut behind them. A cut lifts the limit.
-func (s *scissors) pass(limit *atomic.Int64, n int) (int, bool) {
+func (s *cutter) pass(limit *atomic.Int64, n int) (int, bool) {
 	for {
 		left := limit.Load()
 		if left < 0 {
@@ -84,9 +84,10 @@ func (c *cutConn) Write(b []byte) (int, error) {
 // write's way to the leader and of its answer: the client sees nothing of it,
 // and the write is there once.
 func TestCutAtEveryByte(t *testing.T) {
-	cutters := map[string]*scissors{}
+	t.Parallel()
+	cutters := map[string]*cutter{}
 	c := startCluster(t, 3, func(cfg *Config) {
-		cutters[cfg.ID] = newScissors()
+		cutters[cfg.ID] = newCutter()
 		cfg.Network.Dial = cutters[cfg.ID].dial
 	})
 	n := c.follower()
@@ -112,21 +113,21 @@ func TestCutAtEveryByte(t *testing.T) {
 	c.sameTapes(writes)
 }
 
-// wall is a network that one node at a time can be cut off from: its
+// partition is a network that one node at a time can be cut off from: its
 // connections end, and new ones hang until it is let in again.
-type wall struct {
+type partition struct {
 	mu    sync.Mutex
 	out   string        // the peer address of who is cut off
 	moved chan struct{} // closed when out changes
 	conns map[net.Conn][2]string
 }
 
-func newWall() *wall {
-	return &wall{moved: make(chan struct{}), conns: map[net.Conn][2]string{}}
+func newPartition() *partition {
+	return &partition{moved: make(chan struct{}), conns: map[net.Conn][2]string{}}
 }
 
 // dialer is what the node at from dials with.
-func (w *wall) dialer(from string) func(context.Context, string, string) (net.Conn, error) {
+func (w *partition) dialer(from string) func(context.Context, string, string) (net.Conn, error) {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
@@ -152,7 +153,7 @@ func (w *wall) dialer(from string) func(context.Context, string, string) (net.Co
 }
 
 // cut cuts off the node at addr, and lets in who was cut off before.
-func (w *wall) cut(addr string) {
+func (w *partition) cut(addr string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.out = addr
@@ -170,8 +171,9 @@ func (w *wall) cut(addr string) {
 // while leadership is handed on, and leaders are cut off in the middle of it.
 // No client sees an error, and every write is there exactly once.
 func TestWritesOutliveTheirLeaders(t *testing.T) {
-	wall := newWall()
-	c := startCluster(t, 3, func(cfg *Config) { cfg.Network.Dial = wall.dialer(cfg.Network.Address) })
+	t.Parallel()
+	network := newPartition()
+	c := startCluster(t, 3, func(cfg *Config) { cfg.Network.Dial = network.dialer(cfg.Network.Address) })
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	var wg sync.WaitGroup
@@ -195,20 +197,20 @@ func TestWritesOutliveTheirLeaders(t *testing.T) {
 		more()
 		old := c.leader()
 		if round%2 == 0 {
-			wall.cut(old.addr)
+			network.cut(old.addr)
 			eventually(t, "another leader", func() bool {
 				for _, n := range c.nodes {
-					if _, ok := n.leading(); ok && n != old {
+					if _, ok := n.raft.Leadership.Leading(); ok && n != old {
 						return true
 					}
 				}
 				return false
 			})
-			wall.cut("")
+			network.cut("")
 			continue
 		}
 		bounded, cancel := context.WithTimeout(ctx, 10*time.Second)
-		if err := old.TransferLeadership(bounded, ""); err != nil {
+		if err := old.Members.TransferLeadership(bounded, ""); err != nil {
 			t.Log("transfer:", err)
 		}
 		cancel()
@@ -222,15 +224,16 @@ func TestWritesOutliveTheirLeaders(t *testing.T) {
 // TestNobodyWithinReach: a write that no leader could take is refused as such,
 // from the moment the leader is gone, and never happens.
 func TestNobodyWithinReach(t *testing.T) {
-	wall := newWall()
-	c := startCluster(t, 3, func(cfg *Config) { cfg.Network.Dial = wall.dialer(cfg.Network.Address) })
+	t.Parallel()
+	network := newPartition()
+	c := startCluster(t, 3, func(cfg *Config) { cfg.Network.Dial = network.dialer(cfg.Network.Address) })
 	propose(t, c.follower(), "before")
 	n := c.follower()
-	wall.cut(n.addr)
-	for _, leads := n.leading(); leads; _, leads = n.leading() { // it was elected meanwhile
-		wall.cut("")
+	network.cut(n.addr)
+	for _, leads := n.raft.Leadership.Leading(); leads; _, leads = n.raft.Leadership.Leading() { // it was elected meanwhile
+		network.cut("")
 		n = c.follower()
-		wall.cut(n.addr)
+		network.cut(n.addr)
 	}
 	for i := range 20 {
 		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Millisecond)
@@ -239,17 +242,18 @@ func TestNobodyWithinReach(t *testing.T) {
 		}
 		cancel()
 	}
-	wall.cut("")
+	network.cut("")
 	propose(t, n, "after")
 	c.sameTapes(2)
 }
 
 // TestUndecidedWriteOnFullDisks: the disks fill up while a write is on its way, and its node does
-// not know whether it has arrived. A refusal would not tell either, so the leader takes it.
+// not know whether it has arrived. A refusal would not decide that either, so the leader takes it.
 func TestUndecidedWriteOnFullDisks(t *testing.T) {
-	cutters := map[string]*scissors{}
+	t.Parallel()
+	cutters := map[string]*cutter{}
 	c := startCluster(t, 3, func(cfg *Config) {
-		cutters[cfg.ID] = newScissors()
+		cutters[cfg.ID] = newCutter()
 		cfg.Network.Dial, cfg.Timeouts.Heartbeat = cutters[cfg.ID].dial, 10*time.Second
 		cfg.Disk.Admit = func(frees bool) error {
 			if frees {

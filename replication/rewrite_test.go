@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/kissvdb/kissvdb/replication/peer"
+	"github.com/kissvdb/kissvdb/replication/replay"
 	"github.com/kissvdb/kissvdb/replication/storage"
 )
 
@@ -24,7 +24,7 @@ func rewritable(t *testing.T) (dir string) {
 		for _, rec := range records {
 			propose(t, n, rec)
 		}
-		if err := n.Take(t.Context()); err != nil {
+		if err := n.Snapshots.Take(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -51,10 +51,11 @@ func expectLines(t *testing.T, dir string, want ...string) {
 func rewrite(t *testing.T, dir string, change func(*ledger) error) error {
 	t.Helper()
 	l := openLedger(t, t.TempDir())
-	return RewriteSnapshot(dir, l, slog.New(slog.NewTextHandler(t.Output(), nil)), func() error { return change(l) })
+	return replay.RewriteSnapshot(dir, l, slog.New(slog.NewTextHandler(t.Output(), nil)), func() error { return change(l) })
 }
 
 func TestRewriteSnapshot(t *testing.T) {
+	t.Parallel()
 	dir := rewritable(t)
 	before := snapshotsOf(t, dir)
 	err := rewrite(t, dir, func(l *ledger) error {
@@ -81,6 +82,7 @@ func TestRewriteSnapshot(t *testing.T) {
 
 // TestRewriteSnapshotFails: whatever fails, the snapshots are as they were.
 func TestRewriteSnapshotFails(t *testing.T) {
+	t.Parallel()
 	dir := rewritable(t)
 	before := namesIn(t, filepath.Join(dir, "snapshots"))
 	errChange := errors.New("no change")
@@ -99,33 +101,10 @@ func TestRewriteSnapshotFails(t *testing.T) {
 	expectLines(t, dir, "a", "secret", "b", "c")
 }
 
-// TestRewriteSnapshotCrash: the new snapshot is there, and the old ones too.
-func TestRewriteSnapshotCrash(t *testing.T) {
-	dir := rewritable(t)
-	s, err := storage.OpenSnapshots(dir, slog.New(slog.DiscardHandler))
-	must(t, err)
-	meta, err := s.NewestVerified()
-	if err != nil {
-		t.Fatal(err)
-	}
-	l := openLedger(t, t.TempDir())
-	m := &machine{sm: l, adopt: func(peer.ClusterID) error { return nil }}
-	_, r, err := s.Open(meta.ID)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(m.Restore(r), l.vacuum()); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := replaceSnapshot(s, meta, m); err != nil {
-		t.Fatal(err)
-	}
-	expectLines(t, dir, "b", "c")
-}
-
 // TestRewriteSnapshotOfDamage: an older snapshot is rewritten where the newest
 // is damaged, which then goes; where none is intact nothing is.
 func TestRewriteSnapshotOfDamage(t *testing.T) {
+	t.Parallel()
 	dir := rewritable(t)
 	snapshots := filepath.Join(dir, "snapshots")
 	before := namesIn(t, snapshots)
@@ -147,6 +126,7 @@ func TestRewriteSnapshotOfDamage(t *testing.T) {
 }
 
 func TestRewriteNoSnapshot(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	for range 2 {
 		if err := rewrite(t, dir, func(*ledger) error { return nil }); !errors.Is(err, storage.ErrNoSnapshot) {
@@ -176,4 +156,15 @@ func namesIn(t *testing.T, dir string) (names []string) {
 		names = append(names, e.Name())
 	}
 	return names
+}
+
+// TestRewriteSnapshotCrash: the new snapshot is complete, and the old ones are not removed yet.
+func TestRewriteSnapshotCrash(t *testing.T) {
+	t.Parallel()
+	dir, old := rewritable(t), t.TempDir()
+	snapshots := filepath.Join(dir, "snapshots")
+	must(t, os.CopyFS(old, os.DirFS(snapshots)))
+	must(t, rewrite(t, dir, (*ledger).vacuum))
+	must(t, os.CopyFS(snapshots, os.DirFS(old)))
+	expectLines(t, dir, "b", "c")
 }

@@ -26,6 +26,7 @@ func (c *testCluster) survivor(n *testNode) {
 // TestSurvivorHasWhatWasCommitted: a node that starts without the others applies what its log
 // proves to be committed, and nothing else.
 func TestSurvivorHasWhatWasCommitted(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, nil)
 	leader := c.leader()
 	want := []string{"1", "2", "3", "4", "5"}
@@ -53,7 +54,7 @@ func TestSurvivorHasWhatWasCommitted(t *testing.T) {
 	if got := leader.tape.records(t); !slices.Equal(got, want) {
 		t.Errorf("it has %q, and %q were committed", got, want)
 	}
-	waits(t, leader, "kissvdb restore")
+	expectWaits(t, leader, "kissvdb restore")
 
 	for id, n := range c.nodes {
 		if n != leader {
@@ -67,6 +68,7 @@ func TestSurvivorHasWhatWasCommitted(t *testing.T) {
 // TestCopiesOfDifferentMoments: of a majority of old copies nobody can know what they lack. The
 // nodes say so, and what to do.
 func TestCopiesOfDifferentMoments(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, nil)
 	propose(t, c.leader(), "1")
 	c.sameTapes(1)
@@ -103,6 +105,7 @@ func TestCopiesOfDifferentMoments(t *testing.T) {
 
 // TestCopyBesideTheOriginal: it does no harm, and says what to do.
 func TestCopyBesideTheOriginal(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, nil)
 	n := c.follower()
 	propose(t, n, "1")
@@ -114,8 +117,8 @@ func TestCopyBesideTheOriginal(t *testing.T) {
 	peers := slices.Clone(c.peers)
 	peers[slices.IndexFunc(peers, func(m Member) bool { return m.ID == n.id })].Address = beside.addr
 	c.start("copy", func(cfg *Config) { cfg.ID, cfg.Cluster.Peers = n.id, peers })
-	waits(t, beside, "another process runs as node "+n.id)
-	waits(t, beside, "kissvdb restore")
+	expectWaits(t, beside, "another process runs as node "+n.id)
+	expectWaits(t, beside, "kissvdb restore")
 	propose(t, n, "2")
 	if s := n.Status(); !s.Settled || s.Cluster != c.leader().Status().Cluster {
 		t.Errorf("the original: %+v", s)

@@ -11,6 +11,8 @@ import (
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 	"go.opentelemetry.io/otel/trace"
+
+	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
 // traced is a cluster whose nodes keep their spans.
@@ -66,6 +68,7 @@ func (c *traced) below(above trace.SpanContext) string {
 // TestTraces writes on the leader and on a follower, many at a time, so that they share
 // batches. Each has its own spans.
 func TestTraces(t *testing.T) {
+	t.Parallel()
 	c := startTraced(t)
 	leader, follower := c.leader(), c.follower()
 	atLeader := fmt.Sprintf("%[1]s queue, %[1]s log, %[1]s apply", leader.id)
@@ -99,9 +102,10 @@ func TestTraces(t *testing.T) {
 
 // TestTracesWithOldLeader: a leader of version 0.1 gets the batch without spans.
 func TestTracesWithOldLeader(t *testing.T) {
+	t.Parallel()
 	c := startTraced(t)
 	leader, follower := c.leader(), c.follower()
-	leader.peers.Handle(methodForwardTraced, nil)
+	leader.port.Handle(peer.MethodForwardTraced, nil)
 	span := requestSpan(0, trace.FlagsSampled)
 	if _, err := follower.Propose(trace.ContextWithSpanContext(t.Context(), span), []byte("a")); err != nil {
 		t.Fatal(err)
@@ -110,22 +114,4 @@ func TestTracesWithOldLeader(t *testing.T) {
 		t.Errorf("%s, want %s", got, want)
 	}
 	c.sameTapes(1)
-}
-
-// TestNoTracesCostNothing: without a tracer, tracing allocates nothing.
-func TestNoTracesCostNothing(t *testing.T) {
-	r, ctx := &Replica{}, t.Context()
-	all := []*proposal{{}}
-	if n := testing.AllocsPerRun(100, func() {
-		all[0].trail = r.newTrail(ctx)
-		r.endLog(r.startSpans("log", all), all, outcome{})
-		r.startSpans("apply", all).end(nil)
-	}); n != 0 {
-		t.Errorf("%v allocations", n)
-	}
-}
-
-func FuzzDecodeTraced(f *testing.F) {
-	f.Add([]byte("\x02\x1aabcdefghijklmnopqrstuvwxyz\x01b"))
-	f.Fuzz(func(_ *testing.T, b []byte) { _, _, _ = decodeTraced(b) })
 }

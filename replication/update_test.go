@@ -2,6 +2,7 @@ package replication
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 
@@ -11,6 +12,7 @@ import (
 // TestUpdateOfTheMachine replaces one node after the other by a program whose
 // state machine is another version. The two kinds part; the majority works.
 func TestUpdateOfTheMachine(t *testing.T) {
+	t.Parallel()
 	version := func(v string) func(*Config) { return func(cfg *Config) { cfg.MachineVersion = v } }
 	c := startCluster(t, 3, version("1"))
 	propose(t, c.nodes["n1"], "before")
@@ -25,7 +27,7 @@ func TestUpdateOfTheMachine(t *testing.T) {
 		refusals := strings.Join(c.nodes["n1"].Refusals(), "\n")
 		return strings.Contains(refusals, "n2: "+peer.StatusWrongMachine.String()) && strings.Contains(refusals, "n3: "+peer.StatusWrongMachine.String())
 	})
-	if got := c.nodes["n1"].tape.records(t); contains(got, "two old ones") {
+	if got := c.nodes["n1"].tape.records(t); slices.Contains(got, "two old ones") {
 		t.Errorf("n1 follows nodes of another version: %v", got)
 	}
 

@@ -12,9 +12,10 @@ import (
 // off, and then the leader is gone. Only the new voter has the whole log, and
 // only the other one can vote for it, which does not know that it may stand.
 func TestNewVoterIsElected(t *testing.T) {
-	wall := newWall()
+	t.Parallel()
+	network := newPartition()
 	c := startCluster(t, 2, func(cfg *Config) {
-		cfg.Network.Dial = wall.dialer(cfg.Network.Address)
+		cfg.Network.Dial = network.dialer(cfg.Network.Address)
 		cfg.Timeouts.Heartbeat = time.Second // the leader must last until it has given the vote
 	})
 	c.nodes["n3"] = &testNode{id: "n3", addr: freeAddr(t), dir: filepath.Join(t.TempDir(), "n3")}
@@ -25,15 +26,15 @@ func TestNewVoterIsElected(t *testing.T) {
 	c.sameTapes(1)
 
 	old, other := c.leader(), c.follower()
-	wall.cut(other.addr)
-	if err := old.raft.AddVoter("n3", raft.ServerAddress(n3.addr), 0, 10*time.Second).Error(); err != nil {
+	network.cut(other.addr)
+	if err := old.raft.Roster.AddVoter(t.Context(), Member{ID: "n3", Address: n3.addr}); err != nil {
 		t.Fatal(err)
 	}
 	propose(t, n3, "2")
-	wall.cut(old.addr)
+	network.cut(old.addr)
 	propose(t, other, "3")
 	propose(t, n3, "4")
-	wall.cut("")
+	network.cut("")
 	c.sameTapes(4)
 }
 
@@ -41,15 +42,16 @@ func TestNewVoterIsElected(t *testing.T) {
 // vote in it, also after a restart. Of two voters, both have voted for the
 // leader.
 func TestVoteOutlivesRestart(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 2, nil)
 	propose(t, c.leader(), "1")
 	voter := c.follower()
 	c.stop(voter.id)
 	c.start(voter.id, nil)
 	propose(t, voter, "2")
-	eventually(t, "the voter is confirmed", voter.confirmed.Load)
+	eventually(t, "the voter is confirmed", voter.Self.Confirmed)
 	leader := c.leader()
-	term, _ := leader.leading()
+	term, _ := leader.raft.Leadership.Leading()
 	ask := raft.RequestVoteRequest{
 		RPCHeader:    raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("n3"), Addr: []byte("n3=elsewhere")},
 		Term:         term,
@@ -57,7 +59,7 @@ func TestVoteOutlivesRestart(t *testing.T) {
 		LeadershipTransfer: true, // so that it may not say that there is a leader
 	}
 	var answer raft.RequestVoteResponse
-	if err := leader.transport.RequestVote(raft.ServerID(voter.id), raft.ServerAddress(voter.addr), &ask, &answer); err != nil {
+	if err := leader.rawTransport(t).RequestVote(raft.ServerID(voter.id), raft.ServerAddress(voter.addr), &ask, &answer); err != nil {
 		t.Fatal(err)
 	}
 	if answer.Granted {
@@ -69,10 +71,12 @@ func TestVoteOutlivesRestart(t *testing.T) {
 // never committed, and hears from the new one that as many are, before it gets
 // the one that takes its place.
 func TestOldSuffixIsNotCommitted(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, nil)
 	propose(t, c.leader(), "1")
 	follower := c.follower()
 	c.sameTapes(1)
+	transport := c.leader().rawTransport(t)
 	for _, n := range c.nodes {
 		if n != follower {
 			c.crash(n.id)
@@ -81,10 +85,9 @@ func TestOldSuffixIsNotCommitted(t *testing.T) {
 	last, term := follower.raft.LastIndex(), follower.raft.CurrentTerm()+10
 	send := func(args *raft.AppendEntriesRequest) {
 		args.RPCHeader = raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("n9"), Addr: []byte("n9=elsewhere")}
-		answer := make(chan raft.RPCResponse, 1)
-		follower.transport.inject(t.Context(), raft.RPC{Command: args, RespChan: answer})
-		if a := <-answer; a.Error != nil || !a.Response.(*raft.AppendEntriesResponse).Success {
-			t.Fatalf("%+v", a)
+		var resp raft.AppendEntriesResponse
+		if err := transport.AppendEntries(raft.ServerID(follower.id), raft.ServerAddress(follower.addr), args, &resp); err != nil || !resp.Success {
+			t.Fatalf("%+v, %v", resp, err)
 		}
 	}
 	var prev raft.Log
@@ -93,6 +96,6 @@ func TestOldSuffixIsNotCommitted(t *testing.T) {
 	send(&raft.AppendEntriesRequest{Term: term, PrevLogEntry: last, PrevLogTerm: prev.Term, Entries: []*raft.Log{&old}})
 	send(&raft.AppendEntriesRequest{Term: term + 1, PrevLogEntry: last, PrevLogTerm: prev.Term, LeaderCommitIndex: last + 1})
 	if now := follower.raft.CommitIndex(); now > last {
-		t.Errorf("entry %d counts as committed, the leader has told of %d", now, last)
+		t.Errorf("entry %d counts as committed, the leader has shown %d", now, last)
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/replication/replay"
 )
 
 // sharing is a cell that prefers snapshots for itself, and cannot restore those of others.
@@ -46,6 +48,7 @@ func (s *sharing) Restore(r io.Reader) error {
 // TestOthersGetWholeSnapshots: a node starts from a snapshot that is only for itself, but
 // members that have fallen behind, and backups, get one that all versions can read.
 func TestOthersGetWholeSnapshots(t *testing.T) {
+	t.Parallel()
 	var mu sync.Mutex
 	machines := map[string]*sharing{}
 	tune := func(cfg *Config) {
@@ -58,22 +61,22 @@ func TestOthersGetWholeSnapshots(t *testing.T) {
 	leader, away := c.leader(), c.follower()
 	c.stop(away.id)
 	last := fill(t, leader, 3*testLogBytes)
-	if err := leader.Take(t.Context()); err != nil || !leader.storage.NewestIsPrivate() {
+	if err := leader.Snapshots.Take(t.Context()); err != nil || !leader.storage.NewestIsPrivate() {
 		t.Fatalf("the leader has no snapshot of its own: %v", err)
 	}
 	c.start(away.id, nil)
 	eventually(t, "the follower has caught up", func() bool { got, _ := machines[away.id].get(); return got == last })
 
-	if err := leader.Take(t.Context()); err != nil {
+	if err := leader.Snapshots.Take(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	backup, err := leader.Create(t.Context(), nil)
+	backup, err := leader.Backups.Create(t.Context(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer backup.Close()
 	other := &sharing{id: "other"}
-	if err := newOfflineMachine(other).Restore(backup); err != nil || other.last != last {
+	if err := replay.New(other).Backup(backup); err != nil || other.last != last {
 		t.Errorf("restored from a backup: %.6q, %v", other.last, err)
 	}
 

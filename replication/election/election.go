@@ -155,13 +155,13 @@ func (b *Backoff) Due(now time.Time, term uint64) bool {
 	}
 	b.term = term
 	if over {
-		b.Begun(now)
+		b.Started(now)
 	}
 	return false
 }
 
-// Begun notes that an election has been begun.
-func (b *Backoff) Begun(now time.Time) {
+// Started notes that an election has been begun.
+func (b *Backoff) Started(now time.Time) {
 	b.pause = min(max(2*b.pause, FirstPause), b.Longest)
 	b.next = now.Add(b.pause)
 }

@@ -144,7 +144,7 @@ func backoff(t *testing.T, lines []string) string {
 		if what == "leader" {
 			b.Reset(term)
 		} else if b.Due(now, term) {
-			b.Begun(now)
+			b.Started(now)
 			begun = append(begun, fmt.Sprint(at))
 		}
 	}

@@ -1,14 +1,156 @@
-// Package replay drives a state machine without a cluster.
+// Package replay drives a state machine without a cluster, from backups and from the data
+// directories of stopped nodes. A running replica does not use it.
 package replay
 
-import "github.com/kissvdb/kissvdb/replication"
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"math"
 
-// Replay applies a backup, and then the log after it.
-type Replay = replication.Replay
+	"github.com/hashicorp/raft"
 
-// The offline functions of package replication.
-var (
-	New             = replication.NewReplay
-	Found           = replication.Found
-	RewriteSnapshot = replication.RewriteSnapshot
+	"github.com/kissvdb/kissvdb/replication/consensus"
+	"github.com/kissvdb/kissvdb/replication/logpart"
+	"github.com/kissvdb/kissvdb/replication/machine"
+	"github.com/kissvdb/kissvdb/replication/peer"
+	"github.com/kissvdb/kissvdb/replication/session"
+	"github.com/kissvdb/kissvdb/replication/storage"
 )
+
+// Replay applies a backup, and then the log after it. Found turns the result into the beginning
+// of another cluster. An error of the state machine ends each method and is returned.
+type Replay struct {
+	m      *machine.Machine
+	failed error
+	last   uint32 // checksum of the last entry that came from a logpart.Part; 0 = none did
+}
+
+// New returns a Replay into sm.
+func New(sm machine.StateMachine) *Replay {
+	p := &Replay{}
+	p.m = machine.New(sm, machine.Config{Fatal: func(err error) { p.failed = err }})
+	return p
+}
+
+// Index returns the index of the last entry that was applied.
+func (p *Replay) Index() uint64 { return p.m.Applied.Index() }
+
+// Cluster returns the id of the cluster whose backup or log was applied.
+func (p *Replay) Cluster() string { return p.m.Cluster().String() }
+
+// Backup applies the content of a backup, and closes it.
+func (p *Replay) Backup(content io.ReadCloser) error { return p.m.Restore(content) }
+
+func (p *Replay) entry(l *raft.Log) error {
+	p.m.Apply(l)
+	return p.failed
+}
+
+// ErrOtherHistory is returned for a part of the log that does not follow what was applied.
+var ErrOtherHistory = errors.New("this part of the log does not follow the one before")
+
+// Log applies the entries of a part that are not applied yet. It refuses them if they follow
+// another entry than the last one: a copy of a data directory that has diverged has the same
+// cluster id and the same indexes.
+func (p *Replay) Log(part *logpart.Part) error {
+	if part.First > p.Index()+1 {
+		return logpart.ErrMalformed
+	}
+	return part.Walk(func(l *raft.Log, sum, previous uint32) error {
+		if l.Index != p.Index()+1 {
+			return nil
+		}
+		if p.last != 0 && previous != 0 && p.last != previous {
+			return fmt.Errorf("entry %d: %w", l.Index, ErrOtherHistory)
+		}
+		if err := p.entry(l); err != nil {
+			return err
+		}
+		p.last = sum
+		return nil
+	})
+}
+
+// Folder applies the data directory of a stopped replica: the newest snapshot, and the whole log
+// after it. That includes entries that are not known to be committed, because they may have been
+// acknowledged. It works on a copy in the empty directory work.
+func (p *Replay) Folder(dir, work string, log *slog.Logger) error {
+	if err := storage.Copy(dir, work); err != nil {
+		return fmt.Errorf("copy the log: %w", err)
+	}
+	s, err := openStorage(work, log)
+	if err != nil {
+		return err
+	}
+	return errors.Join(p.storage(s), s.Close())
+}
+
+// storage applies the newest snapshot that the state machine accepts, and the log after it;
+// without a snapshot, a log that goes back to the first entry.
+func (p *Replay) storage(s *storage.Store) error {
+	snapshots, err := s.Snapshots.List()
+	if err != nil {
+		return err
+	}
+	var refused error
+	for _, meta := range snapshots {
+		_, content, err := s.Snapshots.Open(meta.ID)
+		if err == nil {
+			err = p.Backup(content)
+		}
+		if err == nil {
+			refused = nil
+			break
+		}
+		refused = cmp.Or(refused, fmt.Errorf("snapshot of entry %d: %w", meta.Index, err))
+	}
+	next := p.Index() + 1
+	first, err := s.Log.FirstIndex()
+	if err != nil {
+		return err
+	}
+	if first > next || first == 0 && refused != nil {
+		return cmp.Or(refused, fmt.Errorf("%w: the log begins at entry %d, and there is no snapshot of %d. If the folder was copied while its node ran, take a backup instead, or stop the node first", storage.ErrDamaged, first, first-1))
+	}
+	for ; first > 0 && next <= s.Log.Last(); next++ {
+		var l raft.Log
+		if err := s.Log.GetLog(next, &l); err != nil {
+			return fmt.Errorf("read entry %d: %w", next, err)
+		}
+		if err := p.entry(&l); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Found prepares the empty directory dir, so that a replica starts a cluster of one from it: with
+// this cluster id, and with the state of sm as that after the entry at index.
+func Found(dir, cluster string, sm machine.StateMachine, index uint64, log *slog.Logger) (err error) {
+	id, err := peer.ParseClusterID(cluster)
+	if err != nil {
+		return err
+	}
+	s, err := openStorage(dir, log)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.Close()) }()
+	if err := s.Stable.SetUint64([]byte("CurrentTerm"), storage.FoundingTerm); err != nil {
+		return err
+	}
+	m := machine.New(sm, machine.Config{Cluster: id, Applied: session.Position{Index: index, Term: storage.FoundingTerm}})
+	// It has no members: whoever opens it is the first (storage.Config.Self).
+	_, err = writeSnapshot(s.Snapshots, &raft.SnapshotMeta{Version: 1, Index: index, Term: storage.FoundingTerm, ConfigurationIndex: index}, m)
+	return err
+}
+
+func openStorage(dir string, log *slog.Logger) (*storage.Store, error) {
+	return storage.Open(storage.Config{
+		Dir: dir, LogBytes: 1 << 30, Fatal: func(error) {}, Logger: log, WalLogger: consensus.NewLogger(log, "raft.wal"),
+		FreeSpace: func(string) (uint64, error) { return math.MaxUint64, nil },
+	})
+}

@@ -42,8 +42,7 @@ type Log struct {
 	stopped        atomic.Pointer[error] // why nothing more is written
 	Stored         chan struct{}         // signalled, never blocking, after entries were stored
 	since          atomic.Int64          // when the write under way began, Unix ns; 0 = none is
-	Times          syncTimes
-	before         func() // called before each write; nil but in tests
+	times          syncTimes
 	failpoint      failpoint.Hook
 }
 
@@ -79,9 +78,6 @@ func (s *Log) StoreLogs(logs []*raft.Log) error {
 	began := time.Now()
 	s.since.Store(began.UnixNano())
 	defer s.since.Store(0)
-	if s.before != nil {
-		s.before()
-	}
 	s.failpoint.Pass(failpoint.Point{Name: failpoint.BeforeAppend, Entries: logs})
 	if err := s.append(logs, began); err != nil {
 		return err
@@ -104,7 +100,7 @@ func (s *Log) append(logs []*raft.Log, began time.Time) error {
 		return err
 	}
 	s.recent.add(logs)
-	s.Times.add(began)
+	s.times.add(began)
 	if n := len(logs); n > 0 {
 		s.end.Store(logs[n-1].Index)
 	}

@@ -290,6 +290,10 @@ func (s *Snapshots) open(id string, from func(SnapshotFile) int64) (snapshotMeta
 	return m, &snapshotReader{dir: filepath.Join(s.dir, id), files: m.Files, size: m.size(), link: s.link, unpin: func() { s.unpin(id) }}, nil
 }
 
+// FoundingTerm is the term of the snapshot with which a restored cluster begins. The first
+// election is for the next term, so no other snapshot has this one.
+const FoundingTerm = 1
+
 // ErrNoSnapshot says that a data directory has no snapshot: all it holds is
 // in its log.
 var ErrNoSnapshot = errors.New("replication: the data directory has no snapshot")

@@ -30,15 +30,14 @@ import (
 
 // Config is what a storage needs.
 type Config struct {
-	Dir         string                           // empty = in memory
-	Self        raft.Server                      // this node, the only member of a cluster that begins with a backup
-	LogBytes    uint64                           // most bytes of the log on the disk
-	FreeSpace   func(dir string) (uint64, error) // the room left for a folder, in bytes
-	BeforeWrite func()                           // called before each write to the log; nil = nothing
-	Fatal       func(error)                      // told of every failed write: raft itself would go on after some of them
-	Logger      *slog.Logger
-	WalLogger   hclog.Logger // of raft-wal
-	Failpoint   failpoint.Hook
+	Dir       string                           // empty = in memory
+	Self      raft.Server                      // this node, the only member of a cluster that begins with a backup
+	LogBytes  uint64                           // most bytes of the log on the disk
+	FreeSpace func(dir string) (uint64, error) // the room left for a folder, in bytes
+	Fatal     func(error)                      // told of every failed write: raft itself would go on after some of them
+	Logger    *slog.Logger
+	WalLogger hclog.Logger // of raft-wal
+	Failpoint failpoint.Hook
 }
 
 // Store has the log (raft-wal), the term, vote and identity (raft-boltdb), and the snapshots.
@@ -107,7 +106,6 @@ func (s *Store) open(dir string) error {
 	}
 	s.closers = append(s.closers, w.Close)
 	s.Log = newLog(w, func(err error) { s.cfg.Fatal(errors.Join(err, markUnsynced(dir))) })
-	s.Log.before = s.cfg.BeforeWrite
 	s.Log.failpoint = s.cfg.Failpoint
 	// Check this before a new identity is written, which the next start would accept.
 	if !known && s.Log.lastAtOpen > 0 {

@@ -50,8 +50,10 @@ func (s *syncTimes) add(began time.Time) {
 	}
 }
 
-// Get returns the current values.
-func (s *syncTimes) Get() SyncTimes {
+// SyncTimes returns how long writes to the log take.
+func (s *Store) SyncTimes() SyncTimes { return s.Log.times.get() }
+
+func (s *syncTimes) get() SyncTimes {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	t := SyncTimes{Count: s.count, Sum: s.sum, Buckets: map[float64]uint64{}}

@@ -1,0 +1,47 @@
+// Package consensus runs hashicorp/raft. Everything that steers raft from the inside, by making
+// or changing its messages or by wrapping its stores, is in this package.
+//
+//	raft.go        starting and stopping, entries, snapshots
+//	leadership.go  who leads, and when a leader's term is open
+//	roster.go      the configuration, and where its members are reached
+//	campaign.go    elections without raft's timers
+//	commit.go      the commit index, sooner than raft would send it
+//	transport.go   raft's messages; install.go: snapshots; sendahead.go: entries
+//	followers.go   what a leader learns from its messages
+//	errors.go      which errors mean that nothing was written
+//	logger.go      raft's log lines
+//
+// # Updating raft
+//
+// The code relies on these properties of raft v1.7.3, which its API does not promise. Check each
+// in the source of the new version. The tests are in this package or in those above it.
+//
+//  1. Without a heartbeat handler, all messages go through the main loop, one at a time and in
+//     order (transport.SetHeartbeatHandler; TestHeartbeatsGoThroughTheMainLoop). A heartbeat has
+//     neither entries nor indexes (isHeartbeat).
+//  2. An AppendEntries without entries compares the previous entry and advances the commit index
+//     (commit.go, transport.hasEntry; TestFollowerLearnsCommitAtOnce). With PrevLogEntry 0 nothing
+//     is compared (transport.skipApplied; TestEntriesBeforeTheLog).
+//  3. A follower commits up to the end of its own log, not of the message (clampCommit;
+//     TestOldSuffixIsNotCommitted).
+//  4. A leader stores entries before it sends them, and takes a follower's progress from
+//     args.Entries after the call, so the transport may shorten them (sendahead.go, truncate;
+//     TestEntryIsSentWhileTheLeaderWrites). Pipelining is off: it can block after a refusal.
+//  5. Failed calls to a follower back off for up to 10 s (transport.waitReachable;
+//     TestPeerThatWasDownIsNotBackedOff).
+//  6. TimeoutNow makes a follower a candidate without a pre-vote, but a candidate ignores it. A
+//     RequestVote with LeadershipTransfer and an empty log raises the term and is refused
+//     (campaign.go; TestCrashedLeadersAreReplaced, TestLoserOfAnElectionTakesOver).
+//  7. A RequestVote without an ID is decided by the logs alone (transport.filterIncoming;
+//     TestNewVoterIsElected). A vote is stored as the bytes of EncodePeer (TestVoteNamesTheNode).
+//  8. Every snapshot that a leader sends is installed, and read on the main loop without a deadline
+//     (install.go; TestOlderSnapshot, TestStalledInstallIsCutOff). Afterwards raft empties the log
+//     but keeps its last index (storage.Log.Installed; TestInstallOverOtherEntries).
+//  9. Once it runs, raft lists snapshots only to send one, and not on its main loop (wholeSnapshots;
+//     TestOthersGetWholeSnapshots). It sends SnapshotMeta.Peers unread (storage/layout.go).
+//  10. No-op entries do not reach the state machine, configurations do (Leadership.openTerm).
+//  11. Only the errors in Definite mean that nothing was written (TestDefiniteErrors). A future may
+//     never complete after a shutdown (core.await).
+//  12. The term is stored under the key "CurrentTerm" (replay.Found), and log lines are recognized
+//     by their texts (logger.go).
+package consensus

@@ -1,0 +1,103 @@
+package consensus
+
+import (
+	"context"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// raft (1.7.3) installs every snapshot that a leader sends. That is right only if the log lacks
+// the snapshot's last entry. Otherwise the state would go back before entries that are applied
+// or queued for it, and raft would forget the configurations in the rest of its log. A leader
+// sends such a snapshot when answers were lost, for example while this node's disk stalled.
+
+// installStall is how long an incoming snapshot may make no progress.
+const installStall = 10 * time.Second
+
+// install handles a snapshot from a leader. No other message from the network reaches raft
+// until it returns, so the log cannot gain the entry between the check and the restore.
+func (t *transport) install(rpc raft.RPC, req *raft.InstallSnapshotRequest) {
+	present := t.hasEntry(req)
+	content, stop := t.abortIfStalled(rpc.Reader, string(req.ID))
+	if present {
+		t.wg.Go(func() {
+			defer stop()
+			_, err := io.Copy(io.Discard, content) // what follows on the connection is the next message
+			rpc.Respond(&raft.InstallSnapshotResponse{RPCHeader: anonymous(), Term: req.Term, Success: err == nil}, err)
+		})
+		return
+	}
+	defer stop()
+	t.expect(req)
+	resp := t.call(t.ctx, req, content)
+	rpc.Respond(resp.Response, resp.Error)
+}
+
+// hasEntry reports whether this node has the last entry of a snapshot. It injects an
+// AppendEntries that commits the log up to that entry, so the answer comes from raft's main
+// loop, after all earlier messages and in the sender's term.
+func (t *transport) hasEntry(req *raft.InstallSnapshotRequest) bool {
+	resp := t.call(t.ctx, &raft.AppendEntriesRequest{
+		RPCHeader: req.RPCHeader, Term: req.Term,
+		PrevLogEntry: req.LastLogIndex, PrevLogTerm: req.LastLogTerm, LeaderCommitIndex: req.LastLogIndex,
+	}, nil)
+	answer, ok := resp.Response.(*raft.AppendEntriesResponse)
+	return ok && answer.Success
+}
+
+// call injects a message and returns raft's answer. ctx limits only the wait until raft accepts it.
+func (t *transport) call(ctx context.Context, command any, content io.Reader) raft.RPCResponse {
+	answer := make(chan raft.RPCResponse, 1)
+	if t.inject(ctx, raft.RPC{Command: command, Reader: content, RespChan: answer}) {
+		select {
+		case resp := <-answer:
+			return resp
+		case <-t.ctx.Done():
+		}
+	}
+	return raft.RPCResponse{Error: raft.ErrTransportShutdown}
+}
+
+// abortIfStalled closes the connections of a node if its snapshot makes no progress for
+// installStall, until stop is called. raft reads it on its main loop without a deadline, so a
+// leader that stops in between would block this node.
+func (t *transport) abortIfStalled(content io.Reader, from string) (_ io.Reader, stop func()) {
+	r, stopped := &progressReader{Reader: content}, make(chan struct{})
+	t.wg.Go(func() {
+		tick := time.NewTicker(t.stall)
+		defer tick.Stop()
+		for last := r.n.Load(); ; {
+			select {
+			case <-stopped:
+				return
+			case <-tick.C:
+			}
+			n := r.n.Load()
+			if n == last && !r.done.Load() {
+				t.port.Disconnect(from)
+			}
+			last = n
+		}
+	})
+	return r, func() { close(stopped) }
+}
+
+// progressReader counts what was read.
+type progressReader struct {
+	io.Reader
+	n    atomic.Int64
+	done atomic.Bool // all is read, and is being restored
+}
+
+// Read implements io.Reader.
+func (r *progressReader) Read(b []byte) (int, error) {
+	n, err := r.Reader.Read(b)
+	r.n.Add(int64(n))
+	if err != nil {
+		r.done.Store(true)
+	}
+	return n, err
+}

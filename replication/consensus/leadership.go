@@ -1,0 +1,196 @@
+package consensus
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/kissvdb/kissvdb/replication/peer"
+	"github.com/kissvdb/kissvdb/replication/session"
+)
+
+// Leadership tracks who leads. When this node is elected, it opens the term: it commits a first
+// entry, after which everything that earlier leaders committed is applied here. Only then does
+// the node count as leading.
+type Leadership struct {
+	core      *core
+	ctx       context.Context
+	log       *slog.Logger
+	clusterID func() peer.ClusterID
+	onChange  func()
+
+	opened atomic.Uint64 // the term that this node leads and has opened; 0 = none
+	gained chan bool     // see Changes
+
+	mu      sync.Mutex
+	changed chan struct{} // closed and replaced at every change
+	current tenure
+}
+
+// tenure lasts until this node learns of another leader.
+type tenure struct {
+	leader peer.Member
+	ctx    context.Context
+	end    context.CancelCauseFunc
+}
+
+// Leading returns the term that this node leads, once it is open.
+func (l *Leadership) Leading() (term uint64, ok bool) {
+	term = l.opened.Load()
+	return term, term != 0 && l.core.State() == raft.Leader && l.core.CurrentTerm() == term
+}
+
+// Leads reports whether this node leads an open term.
+func (l *Leadership) Leads() bool {
+	_, ok := l.Leading()
+	return ok
+}
+
+// Leader returns the leader, if this node knows of one.
+func (l *Leadership) Leader() (peer.Member, bool) {
+	addr, id := l.core.LeaderWithID()
+	return peer.Member{ID: string(id), Address: string(addr)}, id != "" && addr != ""
+}
+
+// Remote is like Leader, but reports false if the leader is this node.
+func (l *Leadership) Remote() (peer.Member, bool) {
+	leader, ok := l.Leader()
+	return leader, ok && leader.ID != l.core.id
+}
+
+// Changes receives true when this node has opened a term, and false when it has lost the
+// leadership. Only the latest value is kept.
+func (l *Leadership) Changes() <-chan bool { return l.gained }
+
+// While returns a context for calls to a leader. It ends when this node learns of another one,
+// because the old one may never answer.
+func (l *Leadership) While(ctx context.Context, leader peer.Member) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	current := l.tenure()
+	if current.leader != leader {
+		cancel(errDeposed)
+		return ctx, func() {}
+	}
+	stop := context.AfterFunc(current.ctx, func() { cancel(errDeposed) })
+	return ctx, func() {
+		stop()
+		cancel(nil)
+	}
+}
+
+// retryInterval is the longest wait of WaitChange.
+const retryInterval = 20 * time.Millisecond
+
+// WaitChange is the pause before a retry. It ends early if the leader changes or ctx ends.
+func (l *Leadership) WaitChange(ctx context.Context) {
+	l.mu.Lock()
+	changed := l.changed
+	l.mu.Unlock()
+	select {
+	case <-changed:
+	case <-time.After(retryInterval):
+	case <-ctx.Done():
+	case <-l.ctx.Done():
+	}
+}
+
+// WaitOpen is like Leads, but if this node was just elected, it waits until the term is open.
+func (l *Leadership) WaitOpen(ctx context.Context) bool {
+	for !l.Leads() {
+		if l.core.State() != raft.Leader || ctx.Err() != nil || l.ctx.Err() != nil {
+			return false
+		}
+		l.WaitChange(ctx)
+	}
+	return true
+}
+
+// tenure returns that of the latest known leader, and ends the previous one.
+func (l *Leadership) tenure() tenure {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if now, ok := l.Leader(); ok && now != l.current.leader {
+		if l.current.end != nil {
+			l.current.end(errDeposed)
+		}
+		l.current.leader = now
+		l.current.ctx, l.current.end = context.WithCancelCause(context.Background())
+	}
+	return l.current
+}
+
+// watch follows who leads, and ends the calls to a former leader.
+func (l *Leadership) watch() {
+	changes, stop := observe[raft.LeaderObservation](l.core.Raft)
+	defer stop()
+	for {
+		select {
+		case <-l.ctx.Done():
+			return
+		case o := <-changes:
+			if seen, ok := o.Data.(raft.LeaderObservation); ok && seen.LeaderID != "" {
+				l.log.Info("new leader", "leader", string(seen.LeaderID), "term", l.core.CurrentTerm())
+			}
+		}
+		l.tenure()
+		l.broadcast()
+	}
+}
+
+// openTerms opens the terms that this node leads.
+func (l *Leadership) openTerms() {
+	for {
+		select {
+		case <-l.ctx.Done():
+			return
+		case leads := <-l.core.LeaderCh():
+			if leads {
+				l.openTerm()
+			} else {
+				l.setOpened(0)
+			}
+		}
+		l.broadcast()
+	}
+}
+
+// openTerm commits a first entry, which carries the cluster's id; raft's own no-op does not reach
+// the state machine. It returns when the term is open or lost.
+func (l *Leadership) openTerm() {
+	for l.core.State() == raft.Leader && l.ctx.Err() == nil {
+		term := l.core.CurrentTerm()
+		id := l.clusterID()
+		if !id.Known() {
+			id = peer.NewClusterID()
+		}
+		_, at, err := l.core.append(append([]byte{session.EntryOpening}, id[:]...))
+		if err == nil && at.Term == term {
+			l.setOpened(term)
+			return
+		}
+		l.log.Warn("the first entry of this leader's term is not committed yet", "term", term, "error", err)
+		l.WaitChange(l.ctx)
+	}
+}
+
+func (l *Leadership) setOpened(term uint64) {
+	l.opened.Store(term)
+	select {
+	case <-l.gained:
+	default:
+	}
+	l.gained <- term != 0
+}
+
+// broadcast wakes all callers of WaitChange.
+func (l *Leadership) broadcast() {
+	l.mu.Lock()
+	close(l.changed)
+	l.changed = make(chan struct{})
+	l.mu.Unlock()
+	l.onChange()
+}

@@ -1,0 +1,260 @@
+package consensus
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/kissvdb/kissvdb/replication/failpoint"
+	"github.com/kissvdb/kissvdb/replication/machine"
+	"github.com/kissvdb/kissvdb/replication/peer"
+	"github.com/kissvdb/kissvdb/replication/session"
+	"github.com/kissvdb/kissvdb/replication/storage"
+	"github.com/kissvdb/kissvdb/replication/task"
+)
+
+// Timeouts are the timers of a replica.
+type Timeouts struct {
+	Request        time.Duration // of a forwarded batch; default 30 s
+	Enqueue        time.Duration // how long raft's queue may be full; default 5 s
+	Probe          time.Duration // of one round of calls to peers; default 1 s
+	Heartbeat      time.Duration // the election timeout: how long a leader may be silent; default 2 s
+	CommitInterval time.Duration // until followers are notified of a commit that no entry follows; default 10 ms
+	CommitRepeat   time.Duration // until raft itself repeats the commit index; default 150 ms
+}
+
+// Config is what a Raft needs.
+type Config struct {
+	ID           string
+	Storage      *storage.Store
+	Machine      *machine.Machine
+	Port         *peer.Port
+	Timeouts     Timeouts
+	TrailingLogs uint64 // most entries kept before a snapshot
+
+	ClusterID      func() peer.ClusterID // zero = not known yet
+	Confirmed      func() bool           // reports whether this node may take part in elections
+	DiskFull       func() bool           // reports whether it must refuse entries
+	OnLeaderChange func()                // must not block
+
+	Tasks     *task.Group
+	Logger    *slog.Logger
+	Failpoint failpoint.Hook
+}
+
+// Forever is an interval that never ends.
+const Forever = 100 * 365 * 24 * time.Hour
+
+// Raft is one member's instance of raft. Before Start has succeeded, only Started, CloseTransport
+// and Shutdown may be called. All methods are safe for concurrent use.
+type Raft struct {
+	state
+	Leadership *Leadership
+	Roster     *Roster
+
+	cfg       Config
+	core      *core
+	transport *transport
+	commits   *commits
+	started   atomic.Bool
+}
+
+// state is the part of raft that other packages read directly.
+type state interface {
+	State() raft.RaftState
+	CurrentTerm() uint64
+	LastIndex() uint64
+	CommitIndex() uint64
+	LastContact() time.Time
+}
+
+// New prepares a Raft, so that the other parts of a replica can be wired to it before it starts.
+func New(cfg Config) *Raft {
+	c := &core{id: cfg.ID, enqueueTimeout: cfg.Timeouts.Enqueue, stopped: make(chan struct{})}
+	r := &Raft{state: c, cfg: cfg, core: c, Roster: &Roster{core: c}}
+	r.Leadership = &Leadership{
+		core: c, ctx: cfg.Tasks, log: cfg.Logger, clusterID: cfg.ClusterID, onChange: cfg.OnLeaderChange,
+		changed: make(chan struct{}), gained: make(chan bool, 1),
+	}
+	r.transport = &transport{
+		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+			Stream:                cfg.Port.StreamLayer(),
+			ServerAddressProvider: &r.Roster.addresses,
+			MaxPool:               maxPool,
+			// No pipelining: it gains nothing with one entry in flight, and raft's can
+			// block forever after a peer has refused an entry.
+			MaxRPCsInFlight: 1,
+			Timeout:         5 * time.Second,
+			Logger:          NewLogger(cfg.Logger, "raft.net"),
+		}),
+		ctx: cfg.Tasks, port: cfg.Port, addresses: &r.Roster.addresses, failpoint: cfg.Failpoint,
+		consumer: make(chan raft.RPC), stall: installStall, followers: newFollowers(cfg.Logger),
+		confirmed: cfg.Confirmed, full: cfg.DiskFull, term: r.CurrentTerm, applied: cfg.Machine.Applied.Index,
+		last: cfg.Storage.Log.Last, compacted: cfg.Storage.Log.Compacted, expect: cfg.Storage.Expect,
+		endCandidacy: r.endCandidacy,
+	}
+	r.commits = &commits{
+		core: c, roster: r.Roster, transport: r.transport, log: cfg.Storage.Log,
+		tasks: cfg.Tasks, interval: cfg.Timeouts.CommitInterval, noted: task.NewSignal(),
+	}
+	return r
+}
+
+// Start restores the newest snapshot and starts raft.
+func (r *Raft) Start() (err error) {
+	timeouts, store := r.cfg.Timeouts, r.cfg.Storage
+	c := raft.DefaultConfig()
+	c.LocalID = raft.ServerID(r.cfg.ID)
+	c.Logger = NewLogger(r.cfg.Logger, "raft")
+	// Package failover decides when to elect a leader; raft's own timers are a fallback.
+	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = 2*timeouts.Heartbeat, 2*timeouts.Heartbeat, timeouts.Heartbeat
+	c.CommitTimeout = max(timeouts.CommitRepeat, timeouts.CommitInterval)
+	c.MaxAppendEntries = maxAppendEntries
+	c.BatchApplyCh = true
+	// Package snapshot schedules snapshots and compaction by bytes; raft counts entries.
+	c.SnapshotInterval = Forever
+	c.TrailingLogs = r.cfg.TrailingLogs
+	c.ShutdownOnRemove = false
+	c.NoLegacyTelemetry = true
+	log, snapshots := raftLog{store.Log, r.sendAhead}, wholeSnapshots{store.Snapshots, r.ensureWhole}
+	if r.core.Raft, err = raft.NewRaft(c, r.cfg.Machine, log, store.Stable, snapshots, r.transport); err != nil {
+		return fmt.Errorf("start raft: %w", errors.Join(err, cmp.Or(r.cfg.Machine.RestoreError(), store.SnapshotDamage())))
+	}
+	r.started.Store(true)
+	for _, loop := range []func(){r.transport.filterIncoming, r.Leadership.watch, r.Leadership.openTerms, r.commits.deliver, r.commits.announce} {
+		r.cfg.Tasks.Go(loop)
+	}
+	return nil
+}
+
+// Started reports whether Start has succeeded.
+func (r *Raft) Started() bool { return r.started.Load() }
+
+// CloseTransport ends raft's connections. It is called before Shutdown, which would wait for them.
+func (r *Raft) CloseTransport() error { return r.transport.Close() }
+
+// Shutdown stops raft. Config.Tasks must have been cancelled.
+func (r *Raft) Shutdown() error {
+	defer close(r.core.stopped)
+	if !r.Started() {
+		return nil
+	}
+	return r.core.Shutdown().Error()
+}
+
+// Append appends an entry to the leader's log, and returns when it is applied here or has failed.
+func (r *Raft) Append(entry []byte) (results [][]byte, at session.Position, err error) {
+	return r.core.append(entry)
+}
+
+// LastEntry returns the position of the last entry in this node's log.
+func (r *Raft) LastEntry() session.Position {
+	var l raft.Log
+	if err := r.cfg.Storage.Log.GetLog(r.LastIndex(), &l); err != nil {
+		return r.cfg.Machine.Applied.Position() // the log is empty after a snapshot
+	}
+	return session.Position{Index: l.Index, Term: l.Term}
+}
+
+// FirstNeeded returns the first entry that a follower needs after its snapshot, and that must
+// stay even if the log exceeds its limit.
+func (r *Raft) FirstNeeded(logLimit uint64) uint64 {
+	return r.transport.followers.needed(r.CurrentTerm(), r.cfg.Storage.LogBytes(), logLimit)
+}
+
+// Snapshot takes a snapshot of at least everything that was applied before the call, and returns
+// when it is durable. If nothing was applied since the start, it does nothing. If ctx ends first,
+// the snapshot continues in the background.
+func (r *Raft) Snapshot(ctx context.Context) error {
+	err := r.core.await(ctx, func() error { return r.core.Snapshot().Error() }) // waits for one that is being taken
+	if errors.Is(err, raft.ErrNothingNewToSnapshot) {
+		return nil
+	}
+	return err
+}
+
+// WholeSnapshot is like Snapshot, but takes one that other nodes can restore.
+func (r *Raft) WholeSnapshot(ctx context.Context) error {
+	release := r.cfg.Machine.RequireWhole()
+	defer release()
+	return r.Snapshot(ctx)
+}
+
+// ensureWhole takes a whole snapshot if the newest one is private. While raft starts, it lists
+// snapshots to restore its own state, and any will do.
+func (r *Raft) ensureWhole() error {
+	if r.Started() && r.cfg.Storage.NewestIsPrivate() {
+		return r.WholeSnapshot(r.cfg.Tasks)
+	}
+	return nil
+}
+
+// wholeSnapshots are the snapshots as raft sees them. raft lists them to send the newest to
+// another member, which may run an older version, so that one must be whole.
+type wholeSnapshots struct {
+	raft.SnapshotStore
+	ensureWhole func() error
+}
+
+// List implements raft.SnapshotStore.
+func (s wholeSnapshots) List() ([]*raft.SnapshotMeta, error) {
+	if err := s.ensureWhole(); err != nil {
+		return nil, err
+	}
+	return s.SnapshotStore.List()
+}
+
+// core is the library's instance, which the types of this package share.
+type core struct {
+	*raft.Raft     // nil before Start
+	id             string
+	enqueueTimeout time.Duration
+	stopped        chan struct{} // closed after the shutdown
+}
+
+// await waits for a future of raft, which has no deadline and may never return
+// after a shutdown.
+func (c *core) await(ctx context.Context, future func() error) error {
+	done := make(chan error, 1)
+	go func() { done <- future() }()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-c.stopped:
+		return raft.ErrRaftShutdown
+	}
+}
+
+func (c *core) append(entry []byte) (results [][]byte, at session.Position, err error) {
+	future := c.ApplyLog(raft.Log{Data: entry}, c.enqueueTimeout)
+	if err := c.await(context.Background(), future.Error); err != nil {
+		return nil, at, err
+	}
+	response, ok := future.Response().(machine.Response)
+	switch {
+	case !ok:
+		return nil, at, machine.ErrFailed
+	case response.Void:
+		return nil, at, errVoid
+	}
+	return response.Results, session.Position{Index: future.Index(), Term: response.Term}, nil
+}
+
+// observe returns raft's observations of type T, until stop is called.
+func observe[T any](r *raft.Raft) (observed <-chan raft.Observation, stop func()) {
+	all := make(chan raft.Observation, 16)
+	o := raft.NewObserver(all, false, func(o *raft.Observation) bool {
+		_, ok := o.Data.(T)
+		return ok
+	})
+	r.RegisterObserver(o)
+	return all, func() { r.DeregisterObserver(o) }
+}

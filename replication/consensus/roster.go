@@ -1,0 +1,154 @@
+package consensus
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/kissvdb/kissvdb/replication/peer"
+)
+
+// Roster is the latest configuration in this node's log, committed or not, with the addresses at
+// which its members are reached. Only a leader can change it, and the caller must check that a
+// change is safe. A change returns when it is committed.
+//
+// Nodes can change their addresses, even all at once. Then there is no leader to update the
+// configuration until a majority has found each other. So every node remembers where it last
+// reached the others, and prefers that.
+type Roster struct {
+	core      *core
+	addresses addresses
+}
+
+// Servers returns the members with their configured addresses.
+func (r *Roster) Servers() []raft.Server {
+	f := r.core.GetConfiguration()
+	if f.Error() != nil {
+		return nil
+	}
+	return f.Configuration().Servers
+}
+
+// Empty reports whether this node has no configuration yet.
+func (r *Roster) Empty() bool { return len(r.Servers()) == 0 }
+
+// Lookup returns a member with its configured address.
+func (r *Roster) Lookup(id string) (raft.Server, bool) {
+	for _, s := range r.Servers() {
+		if string(s.ID) == id {
+			return s, true
+		}
+	}
+	return raft.Server{}, false
+}
+
+// IsMember reports whether a node is in the configuration.
+func (r *Roster) IsMember(id string) bool {
+	_, ok := r.Lookup(id)
+	return ok
+}
+
+// IsVoter reports whether a node is a member with a vote.
+func (r *Roster) IsVoter(id string) bool {
+	s, ok := r.Lookup(id)
+	return ok && s.Suffrage == raft.Voter
+}
+
+// Voters returns the members that may vote.
+func (r *Roster) Voters() (voters []peer.Member) {
+	for _, s := range r.Servers() {
+		if s.Suffrage == raft.Voter {
+			voters = append(voters, r.Member(s))
+		}
+	}
+	return voters
+}
+
+// OtherVoters returns the voters except this node.
+func (r *Roster) OtherVoters() []peer.Member {
+	return slices.DeleteFunc(r.Voters(), func(v peer.Member) bool { return v.ID == r.core.id })
+}
+
+// Role returns that of this node: leader, candidate, non-voter or follower.
+func (r *Roster) Role() string {
+	switch r.core.State() {
+	case raft.Leader:
+		return "leader"
+	case raft.Candidate:
+		return "candidate"
+	}
+	if s, ok := r.Lookup(r.core.id); ok && s.Suffrage != raft.Voter {
+		return "non-voter"
+	}
+	return "follower"
+}
+
+// Member returns s with the address at which it is reached.
+func (r *Roster) Member(s raft.Server) peer.Member {
+	return peer.Member{ID: string(s.ID), Address: r.addresses.of(s)}
+}
+
+// Reached records the address at which a node was reached.
+func (r *Roster) Reached(id, address string) {
+	r.addresses.seen.Store(raft.ServerID(id), raft.ServerAddress(address))
+}
+
+// Bootstrap writes the first configuration, unless there is one.
+func (r *Roster) Bootstrap(voters []peer.Member) error {
+	var c raft.Configuration
+	for _, m := range voters {
+		c.Servers = append(c.Servers, raft.Server{ID: raft.ServerID(m.ID), Address: raft.ServerAddress(m.Address), Suffrage: raft.Voter})
+	}
+	err := r.core.BootstrapCluster(c).Error()
+	if err != nil && !errors.Is(err, raft.ErrCantBootstrap) {
+		return fmt.Errorf("bootstrap: %w", err)
+	}
+	return nil
+}
+
+// AddVoter adds or promotes a member, or changes its address.
+func (r *Roster) AddVoter(ctx context.Context, m peer.Member) error {
+	return r.core.await(ctx, r.core.AddVoter(raft.ServerID(m.ID), raft.ServerAddress(m.Address), 0, r.core.enqueueTimeout).Error)
+}
+
+// AddNonvoter adds a member or changes its address. A voter keeps its vote.
+func (r *Roster) AddNonvoter(ctx context.Context, m peer.Member) error {
+	return r.core.await(ctx, r.core.AddNonvoter(raft.ServerID(m.ID), raft.ServerAddress(m.Address), 0, r.core.enqueueTimeout).Error)
+}
+
+// Demote makes a voter a non-voter.
+func (r *Roster) Demote(ctx context.Context, id string) error {
+	return r.core.await(ctx, r.core.DemoteVoter(raft.ServerID(id), 0, r.core.enqueueTimeout).Error)
+}
+
+// Remove removes a member, and returns the index of the configuration without it.
+func (r *Roster) Remove(ctx context.Context, id string) (index uint64, err error) {
+	future := r.core.RemoveServer(raft.ServerID(id), 0, r.core.enqueueTimeout)
+	if err := r.core.await(ctx, future.Error); err != nil {
+		return 0, err
+	}
+	return future.Index(), nil
+}
+
+// addresses remembers where members were reached since this node started.
+type addresses struct{ seen sync.Map } // from raft.ServerID to raft.ServerAddress
+
+// of returns where a member was last reached, else its configured address.
+func (a *addresses) of(s raft.Server) string {
+	if addr, err := a.ServerAddr(s.ID); err == nil {
+		return string(addr)
+	}
+	return string(s.Address)
+}
+
+// ServerAddr implements raft.ServerAddressProvider. After an error, raft uses the configured address.
+func (a *addresses) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
+	if addr, ok := a.seen.Load(id); ok {
+		return addr.(raft.ServerAddress), nil
+	}
+	return "", errors.New("not met yet")
+}

@@ -1,0 +1,267 @@
+package consensus
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/kissvdb/kissvdb/replication/failpoint"
+	"github.com/kissvdb/kissvdb/replication/peer"
+	"github.com/kissvdb/kissvdb/replication/session"
+	"github.com/kissvdb/kissvdb/replication/storage"
+)
+
+// maxAppendBytes limits one AppendEntries message: raft counts entries, not
+// bytes, and everything after a big message waits for it.
+const maxAppendBytes = 32 << 20
+
+// maxAppendEntries is how many entries of the usual size fit into maxAppendBytes.
+const maxAppendEntries = maxAppendBytes / session.MaxEntryBytes
+
+// maxPool is how many idle connections to a member raft keeps.
+const maxPool = 4
+
+// transport stands between raft and its network transport.
+//
+//   - Heartbeats go through raft's main loop like every other message. raft's fast path
+//     could change the term while a leader writes entries.
+//   - A peer that was down gets entries as soon as it is back. raft backs off for up to ten
+//     seconds between attempts, so an attempt waits here until the peer answers.
+//   - A node takes no part in elections until a majority has confirmed its start.
+//   - A node whose disk is full accepts only the entries that let it serve reads.
+//   - Entries that a snapshot has replaced count as present. See also install.go.
+//   - Messages are limited in bytes, and a snapshot that makes no progress is aborted.
+type transport struct {
+	*raft.NetworkTransport
+	ctx       context.Context
+	port      *peer.Port
+	addresses *addresses
+	followers *followers
+	failpoint failpoint.Hook
+	consumer  chan raft.RPC
+	stall     time.Duration  // timeout of an incoming snapshot without progress
+	wg        sync.WaitGroup // of the goroutines of install
+
+	confirmed func() bool                        // see Config.Confirmed
+	full      func() bool                        // see Config.DiskFull
+	term      func() uint64                      // raft's current term
+	applied   func() uint64                      // index of the last applied entry
+	last      func() uint64                      // index of the last entry in the log
+	compacted func(index uint64) bool            // see storage.Log.Compacted
+	expect    func(*raft.InstallSnapshotRequest) // called before raft stores another node's snapshot
+	// endCandidacy is called before raft gets a TimeoutNow, which a candidate would ignore.
+	endCandidacy func()
+}
+
+// EncodePeer implements raft.Transport. raft remembers by these bytes whom it
+// has voted for, so they include the id: if another node gets the address within a term,
+// it must not get the vote too.
+func (t *transport) EncodePeer(id raft.ServerID, addr raft.ServerAddress) []byte {
+	return []byte(string(id) + "=" + string(addr))
+}
+
+// DecodePeer implements raft.Transport.
+func (t *transport) DecodePeer(b []byte) raft.ServerAddress {
+	return raft.ServerAddress(b[bytes.LastIndexByte(b, '=')+1:])
+}
+
+// SetHeartbeatHandler implements raft.Transport by declining the fast path.
+func (t *transport) SetHeartbeatHandler(func(raft.RPC)) {}
+
+// Consumer implements raft.Transport.
+func (t *transport) Consumer() <-chan raft.RPC { return t.consumer }
+
+// filterIncoming passes messages on to raft until the context ends.
+func (t *transport) filterIncoming() {
+	defer t.wg.Wait()
+	for {
+		select {
+		case rpc := <-t.NetworkTransport.Consumer():
+			if !t.confirmed() && asksForVote(rpc.Command) {
+				rpc.Respond(nil, ErrNotConfirmed)
+				continue
+			}
+			if _, ok := rpc.Command.(*raft.TimeoutNowRequest); ok {
+				t.endCandidacy()
+			}
+			if install, ok := rpc.Command.(*raft.InstallSnapshotRequest); ok {
+				t.install(rpc, install)
+				continue
+			}
+			if vote, ok := rpc.Command.(*raft.RequestVoteRequest); ok {
+				// Without an id, raft votes by the logs alone. Otherwise it would refuse a new
+				// voter that this node does not know yet, which may have the longest log.
+				vote.ID = nil
+			}
+			if needsRoom(rpc.Command) && t.full() {
+				rpc.Respond(nil, errNoRoom)
+				continue
+			}
+			if !t.inject(t.ctx, rpc) {
+				rpc.Respond(nil, raft.ErrTransportShutdown)
+				return
+			}
+		case <-t.ctx.Done():
+			return
+		}
+	}
+}
+
+// asksForVote reports whether a message asks this node to vote or to stand.
+func asksForVote(command any) bool {
+	switch command.(type) {
+	case *raft.RequestVoteRequest, *raft.RequestPreVoteRequest, *raft.TimeoutNowRequest:
+		return true
+	}
+	return false
+}
+
+// errNoRoom refuses entries before they reach the log, where a failed write ends the
+// process.
+var errNoRoom = errors.New("replication: no room for entries on this node's disk")
+
+// needsRoom reports whether a message has entries that a full disk must refuse. The first
+// entries of a new leader are accepted: they are small and fit the allocated segment of
+// the log, and until they are committed, a restarted node cannot serve reads.
+func needsRoom(command any) bool {
+	req, ok := command.(*raft.AppendEntriesRequest)
+	if !ok || len(req.Entries) == 0 {
+		return false
+	}
+	size := 0
+	for _, l := range req.Entries {
+		size += len(l.Data)
+	}
+	last := req.Entries[len(req.Entries)-1]
+	opens := last.Type != raft.LogCommand || len(last.Data) > 0 && last.Data[0] == session.EntryOpening
+	return !opens || size > session.MaxEntryBytes
+}
+
+// inject passes a message to raft as if it had come from the network.
+func (t *transport) inject(ctx context.Context, rpc raft.RPC) bool {
+	if entries, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
+		clampCommit(entries)
+		t.skipApplied(entries)
+	}
+	select {
+	case t.consumer <- rpc:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// clampCommit limits the commit index to the entries that the message covers. Later ones
+// in the follower's log may be of an older leader and not committed, but raft (1.7.3)
+// would apply them. A new leader sends such a message if its first entry is committed
+// while it prepares the message.
+func clampCommit(args *raft.AppendEntriesRequest) {
+	args.LeaderCommitIndex = min(args.LeaderCommitIndex, args.PrevLogEntry+uint64(len(args.Entries)))
+}
+
+// skipApplied removes the applied entries from a message, and the comparison of the entry before
+// them, if that one is no longer in the log. Applied entries are committed, so every leader whose
+// term raft accepts has the same. raft (1.7.3) would refuse the message, and all others until the
+// leader has a newer snapshot.
+func (t *transport) skipApplied(args *raft.AppendEntriesRequest) {
+	applied := t.applied()
+	if args.PrevLogEntry > applied || !t.compacted(args.PrevLogEntry) {
+		return
+	}
+	args.Entries = args.Entries[min(applied-args.PrevLogEntry, uint64(len(args.Entries))):]
+	args.PrevLogEntry, args.PrevLogTerm = 0, 0
+}
+
+// AppendEntries implements raft.Transport.
+func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	if isHeartbeat(args) {
+		return t.NetworkTransport.AppendEntries(id, target, args, resp)
+	}
+	if err := t.waitReachable(id, target, args.Term); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(args.Entries, storage.IsPlaceholder) {
+		return storage.ErrDamaged // reported by the log
+	}
+	newest := t.last()
+	err := t.exchange(id, target, args, resp)
+	switch {
+	case err == nil && resp.Success:
+		t.followers.answered(id, args.Term, args.PrevLogEntry+uint64(len(args.Entries)), args.LeaderCommitIndex, newest)
+	case err == nil:
+		t.followers.answered(id, args.Term, 0, 0, newest)
+	case t.ctx.Err() == nil:
+		t.followers.failed(id, args.Term, err)
+	}
+	return err
+}
+
+// InstallSnapshot implements raft.Transport.
+func (t *transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	end := t.followers.beginInstall(id, args.Term, args.LastLogIndex)
+	err := t.NetworkTransport.InstallSnapshot(id, target, args, resp, data)
+	end(err == nil && resp.Success)
+	return err
+}
+
+// isHeartbeat reports whether a message is one of raft's heartbeats, which have only a term.
+func isHeartbeat(args *raft.AppendEntriesRequest) bool {
+	return len(args.Entries) == 0 && args.PrevLogEntry == 0 && args.LeaderCommitIndex == 0
+}
+
+// waitReachable waits until a peer that did not answer the last message answers a
+// handshake, or until this node no longer leads in term.
+func (t *transport) waitReachable(id raft.ServerID, target raft.ServerAddress, term uint64) error {
+	for t.followers.isUnreachable(id, term) && t.term() == term {
+		ctx, cancel := context.WithTimeout(t.ctx, 2*peer.DialTimeout) // longer than any answer takes
+		err := t.port.WaitReachable(ctx, t.addresses.of(raft.Server{ID: id, Address: target}), string(id))
+		cancel()
+		if err == nil {
+			return nil
+		}
+		if t.ctx.Err() != nil {
+			return raft.ErrTransportShutdown
+		}
+	}
+	return nil
+}
+
+// truncate drops entries beyond maxAppendBytes, but keeps at least one. raft sends the
+// others next.
+func truncate(args *raft.AppendEntriesRequest) {
+	size := 0
+	for i, e := range args.Entries {
+		size += len(e.Data)
+		if i > 0 && size > maxAppendBytes {
+			args.Entries = args.Entries[:i]
+			return
+		}
+	}
+}
+
+// RequestVote implements raft.Transport.
+func (t *transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+	if !t.confirmed() {
+		return ErrNotConfirmed
+	}
+	t.failpoint.Pass(failpoint.Point{Name: failpoint.VoteRequested, Term: args.Term, Peer: string(id)})
+	err := t.NetworkTransport.RequestVote(id, target, args, resp)
+	if err == nil && resp.Granted {
+		t.failpoint.Pass(failpoint.Point{Name: failpoint.VoteGranted, Term: args.Term, Peer: string(id)})
+	}
+	return err
+}
+
+// RequestPreVote implements raft.WithPreVote.
+func (t *transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+	if !t.confirmed() {
+		return ErrNotConfirmed
+	}
+	return t.NetworkTransport.RequestPreVote(id, target, args, resp)
+}

@@ -1,0 +1,146 @@
+package failover
+
+import (
+	"context"
+	"errors"
+	"syscall"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/replication/election"
+	"github.com/kissvdb/kissvdb/replication/peer"
+	"github.com/kissvdb/kissvdb/replication/task"
+)
+
+// Query asks a node for its view of the leadership.
+type Query struct {
+	Leader string `json:"leader"` // that may have ended; empty = the caller sees no leader
+}
+
+// View returns this node's view, without checking whether a known leader still runs.
+func (m *Monitor) View() election.View {
+	state, term, last := m.cfg.Raft.State(), m.cfg.Raft.CurrentTerm(), m.cfg.Raft.LastEntry()
+	_, known := m.cfg.Leadership.Leader()
+	return election.View{
+		ID: m.cfg.ID, Confirmed: m.cfg.Confirmed(), Term: term,
+		Leads: state == raft.Leader, Standing: state == raft.Candidate,
+		Leaderless: state != raft.Leader && (!known || m.silent.Load() == term),
+		LastIndex:  last.Index, LastTerm: last.Term,
+		Stalled: m.cfg.PendingWrite() > stallThreshold,
+	}
+}
+
+// ServeView serves peer.MethodLeaderView.
+func (m *Monitor) ServeView(ctx context.Context, from string, q Query) (election.View, error) {
+	v := m.View()
+	leader, known := m.cfg.Leadership.Leader()
+	if v.Leaderless || v.Leads || !known {
+		return v, nil
+	}
+	switch leader.ID {
+	case from:
+		v.Leaderless = true // the caller does not lead
+	case q.Leader:
+		v.Leaderless = m.leaderGone(ctx, leader)
+	}
+	return v, nil
+}
+
+// leaderGone checks the leader's process for another voter, and answers at once if this
+// node itself finds meanwhile that nobody leads.
+func (m *Monitor) leaderGone(ctx context.Context, leader peer.Member) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	m.cfg.Tasks.Go(func() {
+		for ctx.Err() == nil && !m.View().Leaderless {
+			m.cfg.Leadership.WaitChange(ctx)
+		}
+		cancel()
+	})
+	return ProcessEnded(ctx, m.cfg.Port, leader) || m.View().Leaderless
+}
+
+// processTimeout limits the check of a leader's process. One that has ended refuses
+// connections within a millisecond; one that is paused never answers.
+const processTimeout = 300 * time.Millisecond
+
+// ProcessEnded reports whether a leader has certainly ended: its port refuses
+// connections, or a process answers there that does not lead. No answer proves nothing,
+// and is left to the timers: the process may be paused, or the link broken.
+func ProcessEnded(ctx context.Context, port *peer.Port, leader peer.Member) bool {
+	ctx, cancel := context.WithTimeout(ctx, processTimeout)
+	defer cancel()
+	for ctx.Err() == nil {
+		_, err := port.Probe(ctx, leader.Address, leader.ID)
+		var refused *peer.RefusedError
+		switch {
+		case errors.Is(err, syscall.ECONNREFUSED):
+			return true
+		case errors.As(err, &refused) && refused.Status == peer.StatusWrongNode:
+			return true // another node has its address
+		case err == nil:
+			v, err := peer.CallJSON[election.View](ctx, port, leader, peer.MethodLeaderView, Query{})
+			if err == nil {
+				return !v.Leads
+			}
+			var f *fault.Error
+			if errors.As(err, &f) {
+				return true // it is starting, or has lost its data
+			}
+		}
+		if !task.Sleep(ctx, 5*time.Millisecond) {
+			return false
+		}
+	}
+	return false
+}
+
+// surveyGrace is how long to wait for the remaining voters once a majority has answered,
+// because their logs may be longer.
+const surveyGrace = 30 * time.Millisecond
+
+// survey asks the other voters whether they see a leader. suspect is the one that may
+// have ended.
+func (m *Monitor) survey(suspect string) *election.Survey {
+	ctx, cancel := context.WithTimeout(m.cfg.Tasks, m.cfg.Timeouts.Probe)
+	defer cancel()
+	term := m.cfg.Raft.CurrentTerm()
+	others := m.cfg.Roster.OtherVoters()
+	answers := m.cfg.ask(ctx, others, Query{Leader: suspect})
+	s := election.NewSurvey(len(others)+1, term)
+	var enough <-chan time.Time
+	for range others {
+		if enough == nil && s.Agreed() {
+			enough = time.After(surveyGrace)
+		}
+		select {
+		case v := <-answers:
+			s.Add(v)
+		case <-enough:
+			return s
+		case <-ctx.Done():
+			return s
+		}
+		if s.Led() {
+			return s
+		}
+	}
+	return s
+}
+
+// ask sends q to voters in parallel. The answer of one that fails is the zero View.
+func (c *Config) ask(ctx context.Context, voters []peer.Member, q Query) <-chan election.View {
+	all := make(chan election.View, len(voters))
+	for _, v := range voters {
+		c.Tasks.Go(func() {
+			view, err := peer.CallJSON[election.View](ctx, c.Port, v, peer.MethodLeaderView, q)
+			if err != nil {
+				view = election.View{}
+			}
+			all <- view
+		})
+	}
+	return all
+}

@@ -1,0 +1,295 @@
+package replication
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/kissvdb/kissvdb/internal/ports"
+	"github.com/kissvdb/kissvdb/replication/failpoint"
+	"github.com/kissvdb/kissvdb/replication/peer"
+)
+
+// The tests of this package run whole replicas over TCP and files. They mostly wait, so more
+// run at a time than there are cores.
+func TestMain(m *testing.M) {
+	_ = flag.Set("test.parallel", "6")
+	m.Run()
+}
+
+// testNode is one replica of a test cluster, over real TCP and real files.
+type testNode struct {
+	id, addr, dir string
+	tape          *tape
+	*Replica
+}
+
+type testCluster struct {
+	t     *testing.T
+	peers []Member
+	nodes map[string]*testNode
+	tune  func(*Config)
+}
+
+// freeAddr is a loopback address of the test's own.
+func freeAddr(t *testing.T) string {
+	t.Helper()
+	return ports.Addresses(t, 1)[0]
+}
+
+func startCluster(t *testing.T, n int, tune func(*Config)) *testCluster {
+	t.Helper()
+	c := newCluster(t, n, tune)
+	for _, p := range c.peers {
+		c.start(p.ID, nil)
+	}
+	return c
+}
+
+// newCluster is startCluster, but starts no node yet.
+func newCluster(t *testing.T, n int, tune func(*Config)) *testCluster {
+	t.Helper()
+	c := &testCluster{t: t, nodes: map[string]*testNode{}, tune: tune}
+	for i := range n {
+		c.peers = append(c.peers, Member{ID: fmt.Sprintf("n%d", i+1), Address: freeAddr(t)})
+	}
+	for _, p := range c.peers {
+		c.nodes[p.ID] = &testNode{id: p.ID, addr: p.Address, dir: filepath.Join(t.TempDir(), p.ID)}
+	}
+	t.Cleanup(c.close)
+	return c
+}
+
+// start starts a node on its directory; a nil tune founds with the peers.
+func (c *testCluster) start(id string, tune func(*Config)) *testNode {
+	c.t.Helper()
+	n := c.nodes[id]
+	n.tape = &tape{}
+	cfg := testConfig(id, n.addr, n.dir, n.tape, slog.New(slog.NewTextHandler(c.t.Output(), nil)).With("node", id))
+	cfg.Cluster.Peers, cfg.Timeouts.Heartbeat = c.peers, 300*time.Millisecond
+	if c.tune != nil {
+		c.tune(&cfg)
+	}
+	if tune != nil {
+		tune(&cfg)
+	}
+	if err := os.MkdirAll(n.dir, 0o700); err != nil {
+		c.t.Fatal(err)
+	}
+	var err error
+	if n.Replica, err = Open(cfg); err != nil {
+		c.t.Fatal(err)
+	}
+	return n
+}
+
+func (c *testCluster) stop(id string) {
+	c.t.Helper()
+	n := c.nodes[id]
+	if n.Replica == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	defer cancel()
+	if err := n.Close(ctx); err != nil {
+		c.t.Errorf("close %s: %v", id, err)
+	}
+	n.Replica = nil
+}
+
+// crash ends a node without notice, as SIGKILL does.
+func (c *testCluster) crash(id string) {
+	c.t.Helper()
+	n := c.nodes[id]
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	if err := n.Close(ctx); err != nil {
+		c.t.Errorf("close %s: %v", id, err)
+	}
+	n.Replica = nil
+}
+
+// close ends the cluster; nobody may have had a fatal error.
+func (c *testCluster) close() {
+	for id, n := range c.nodes {
+		if n.Replica == nil {
+			continue
+		}
+		select {
+		case err := <-n.Fatal():
+			c.t.Errorf("%s: fatal: %v", id, err)
+		default:
+		}
+		c.stop(id)
+	}
+}
+
+func eventually(t *testing.T, what string, f func() bool) {
+	t.Helper()
+	looks := time.NewTicker(5 * time.Millisecond)
+	defer looks.Stop()
+	deadline := time.After(time.Minute)
+	for !f() {
+		select {
+		case <-looks.C:
+		case <-deadline:
+			t.Fatalf("not in time: %s", what)
+		}
+	}
+}
+
+func (c *testCluster) leader() *testNode {
+	c.t.Helper()
+	var leader *testNode
+	eventually(c.t, "a leader", func() bool {
+		for _, n := range c.nodes {
+			if n.Replica != nil {
+				if _, ok := n.raft.Leadership.Leading(); ok {
+					leader = n
+					return true
+				}
+			}
+		}
+		return false
+	})
+	return leader
+}
+
+func (c *testCluster) follower() *testNode {
+	leader := c.leader()
+	for _, p := range c.peers {
+		if n := c.nodes[p.ID]; n != leader && n.Replica != nil {
+			return n
+		}
+	}
+	c.t.Fatal("no follower")
+	return nil
+}
+
+func propose(t *testing.T, n *testNode, rec string) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	result, err := n.Propose(ctx, []byte(rec))
+	if err != nil {
+		t.Fatalf("propose %q on %s: %v", rec, n.id, err)
+	}
+	if string(result) != rec {
+		t.Fatalf("result %q, want %q", result, rec)
+	}
+}
+
+// sameTapes waits until all running nodes have applied want, in one order.
+func (c *testCluster) sameTapes(want int) {
+	c.t.Helper()
+	for id, n := range c.nodes {
+		if n.Replica == nil {
+			continue
+		}
+		eventually(c.t, fmt.Sprintf("%s applies %d records", id, want), func() bool { return len(n.tape.records(c.t)) >= want })
+	}
+	var first []string
+	for id, n := range c.nodes {
+		if n.Replica == nil {
+			continue
+		}
+		got := n.tape.records(c.t)
+		if first == nil {
+			first = got
+		}
+		if len(got) != want || fmt.Sprint(got) != fmt.Sprint(first) {
+			c.t.Fatalf("%s has %d records, want %d:\n%v\n%v", id, len(got), want, got, first)
+		}
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// testConfig has what every replica needs.
+func testConfig(id, address, dir string, machine StateMachine, log *slog.Logger) Config {
+	began := time.Now()
+	return Config{
+		ID: id, Dir: dir, Machine: machine, Logger: log, LogEnds: func(uint64) {},
+		Network: Network{Address: address},
+		Cluster: Cluster{
+			Info:        func() []byte { return nil },
+			AdmitMember: func([]byte) error { return nil },
+			Clock:       func() Reading { return Reading{Wall: time.Now().UnixMicro()} },
+			Steady:      func() time.Duration { return time.Since(began) },
+		},
+		Disk: Disk{
+			Admit:      func(bool) error { return nil },
+			Frees:      func([]byte) bool { return false },
+			Full:       func() bool { return false },
+			NearlyFull: func() bool { return false },
+			FreeSpace:  func(string) (uint64, error) { return 1 << 40, nil },
+		},
+	}
+}
+
+// logCounter counts log lines that hold a text.
+type logCounter struct {
+	mu   sync.Mutex
+	text string
+	n    int
+}
+
+func (l *logCounter) Write(b []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.n += strings.Count(string(b), l.text)
+	return len(b), nil
+}
+
+func (l *logCounter) count() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.n
+}
+
+// beforeAppend returns a failpoint that calls f before each write to the log.
+func beforeAppend(f func()) failpoint.Hook {
+	return func(p failpoint.Point) error {
+		if p.Name == failpoint.BeforeAppend {
+			f()
+		}
+		return nil
+	}
+}
+
+// rawTransport sends raft's messages in the name of a node, past the checks of its own transport.
+func (n *testNode) rawTransport(t *testing.T) *raft.NetworkTransport {
+	t.Helper()
+	preface := n.preface()
+	port, err := peer.Open(peer.Config{
+		Bind: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler),
+		Self:            func() peer.Preface { return preface },
+		Admit:           func(peer.Preface) peer.Status { return peer.StatusOK },
+		NodeAt:          func(string) string { return "" },
+		ConnectionEnded: func(string) {},
+	})
+	must(t, err)
+	transport := raft.NewNetworkTransport(port.StreamLayer(), 1, time.Minute, io.Discard)
+	t.Cleanup(func() { _, _ = transport.Close(), port.Close() })
+	return transport
+}
+
+// header is that of the messages of a node.
+func (n *testNode) header() raft.RPCHeader {
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.id), Addr: []byte(n.addr)}
+}

@@ -1,0 +1,230 @@
+// Package machine applies the log to a StateMachine. It applies no batch twice, tracks the
+// applied position, and prefixes snapshots with the state of replication itself.
+package machine
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/kissvdb/kissvdb/replication/failpoint"
+	"github.com/kissvdb/kissvdb/replication/peer"
+	"github.com/kissvdb/kissvdb/replication/session"
+	"github.com/kissvdb/kissvdb/replication/task"
+)
+
+// StateMachine is changed by the entries of the log. Apply, Snapshot and Restore are
+// called from one goroutine.
+type StateMachine interface {
+	// EncodeEntry appends to dst an entry with these records and the store's time. It is
+	// called on the leader of term, from one goroutine, but concurrently with Apply.
+	EncodeEntry(dst []byte, term uint64, records [][]byte) []byte
+	// Apply applies a committed entry and returns one encoded result per
+	// record. An error is fatal: the node stops.
+	Apply(index, term uint64, entry []byte) ([][]byte, error)
+	// SnapshotCost returns about how many bytes a snapshot would write now, and whether it
+	// should be whole. It may be called from any goroutine.
+	SnapshotCost() (bytes int64, whole bool)
+	// Snapshot freezes the state in O(1). persist writes it later, on another
+	// goroutine, while entries are applied. attach appends the first size bytes of f
+	// to what was written to w. They must never change; f may grow. f must be open for
+	// reading, and the caller closes it. release is always called once. Every version of
+	// the state machine can restore a whole snapshot; any other is private to this node.
+	Snapshot(whole bool) (persist func(w io.Writer, attach func(f *os.File, size int64) error) error, release func(), err error)
+	// Restore replaces the state by what persist wrote and attached. If it fails, the
+	// state is unchanged. It need not read all of r, which may be storage.Files.
+	Restore(r io.Reader) error
+}
+
+// Config connects a Machine to its replica. The zero value suits offline use: all functions
+// may be nil. They are called on the goroutine that applies.
+type Config struct {
+	Cluster    peer.ClusterID   // zero = not known yet
+	Applied    session.Position // of the state machine at the beginning
+	FirstIndex uint64           // of the log; a snapshot that ends before it is refused
+	Traced     bool             // enables ApplyStart
+
+	OnCluster       func(peer.ClusterID) error                      // the cluster's id was learned
+	OnConfiguration func(index uint64, servers []raft.Server) error // a configuration is committed
+	OnRestore       func(index uint64) error                        // a snapshot has replaced entries, which do not count as applied yet
+	OnApplied       func(index, term uint64)                        // a batch of entries is applied
+	Fatal           func(error)                                     // nothing more will be applied
+	Failpoint       failpoint.Hook
+}
+
+// Machine adapts a StateMachine to raft.BatchingFSM, whose methods must be called from one
+// goroutine. The exported fields are safe for concurrent use.
+//
+// It needs no raft.ConfigurationStore: a batching FSM gets configuration
+// entries through ApplyBatch, and raft advances its snapshot index by them.
+type Machine struct {
+	Applied  Watermark
+	Sessions session.Table
+	Backlog  Backlog
+
+	sm         StateMachine
+	cfg        Config
+	cluster    peer.ClusterID
+	last       uint64       // index of the last entry that ApplyBatch was given
+	failed     bool         // after a fatal error nothing more is applied
+	restoreErr error        // of the last Restore
+	whole      atomic.Int32 // positive while snapshots must be whole
+	started    atomic.Pointer[applyStart]
+}
+
+// applyStart is when the machine began to apply an entry.
+type applyStart struct {
+	index uint64
+	at    time.Time
+}
+
+// New returns a Machine that drives sm.
+func New(sm StateMachine, cfg Config) *Machine {
+	m := &Machine{sm: sm, cfg: cfg, cluster: cfg.Cluster, Backlog: Backlog{grown: task.NewSignal()}}
+	m.Applied.advance(cfg.Applied)
+	return m
+}
+
+// Cluster returns the id of the cluster whose entries or snapshot were applied.
+func (m *Machine) Cluster() peer.ClusterID { return m.cluster }
+
+// ApplyStart returns when the machine began to apply an entry, if that is still the newest.
+// It may be called from any goroutine.
+func (m *Machine) ApplyStart(index uint64) (time.Time, bool) {
+	if s := m.started.Load(); s != nil && s.index == index {
+		return s.at, true
+	}
+	return time.Time{}, false
+}
+
+// ErrFailed is the response to all entries after a fatal error.
+var ErrFailed = errors.New("replication: the state machine has failed")
+
+// Response is the outcome of an entry.
+type Response struct {
+	Results [][]byte // one per record
+	Term    uint64   // of the entry
+	Void    bool     // the entry is never applied
+}
+
+// Apply implements raft.FSM.
+func (m *Machine) Apply(l *raft.Log) any { return m.ApplyBatch([]*raft.Log{l})[0] }
+
+// ApplyBatch implements raft.BatchingFSM. Each response is a Response or ErrFailed.
+func (m *Machine) ApplyBatch(logs []*raft.Log) []any {
+	responses := make([]any, len(logs))
+	m.cfg.Failpoint.Pass(failpoint.Point{Name: failpoint.BeforeApply, Entries: logs})
+	for i, l := range logs {
+		m.assertOrder(l.Index)
+		switch {
+		case m.failed:
+		case l.Type == raft.LogCommand:
+			began := time.Now()
+			response, err := m.apply(l)
+			m.Backlog.add(len(l.Data), time.Since(began))
+			if err != nil {
+				m.fail(fmt.Errorf("apply entry %d: %w", l.Index, err))
+			}
+			responses[i] = response
+		case l.Type == raft.LogConfiguration && m.cfg.OnConfiguration != nil:
+			// The stable store reports the error.
+			m.failed = m.cfg.OnConfiguration(l.Index, raft.DecodeConfiguration(l.Data).Servers) != nil
+		}
+		if m.failed {
+			responses[i] = ErrFailed
+			continue
+		}
+		m.Applied.advance(session.Position{Index: l.Index, Term: l.Term})
+	}
+	if m.cfg.OnApplied != nil {
+		at := m.Applied.Position()
+		m.cfg.OnApplied(at.Index, at.Term)
+	}
+	return responses
+}
+
+func (m *Machine) fail(err error) {
+	m.failed = true
+	if m.cfg.Fatal != nil {
+		m.cfg.Fatal(err)
+	}
+}
+
+// assertOrder stops the node if raft passes an entry that is not after the previous one: applying
+// it would change the data of this node alone.
+func (m *Machine) assertOrder(index uint64) {
+	if index <= m.last && !m.failed {
+		m.fail(fmt.Errorf("apply entry %d: entry %d is applied already", index, m.last))
+	}
+	m.last = index
+}
+
+func (m *Machine) apply(l *raft.Log) (Response, error) {
+	a := Response{Term: l.Term}
+	if len(l.Data) == 0 {
+		return a, errors.New("empty entry")
+	}
+	var err error
+	switch kind, data := l.Data[0], l.Data[1:]; kind {
+	case session.EntryOpening:
+		err = m.open(data)
+	case session.EntryBatches:
+		if m.cfg.Traced {
+			m.started.Store(&applyStart{index: l.Index, at: time.Now()})
+		}
+		a.Results, a.Void, err = m.applyBatches(session.Position{Index: l.Index, Term: l.Term}, data)
+	default:
+		err = fmt.Errorf("unknown kind of entry %d", kind)
+	}
+	return a, err
+}
+
+// applyBatches applies an entry completely or not at all. It is void if one of its batches
+// was applied before, which the leader did not know yet; the others are written again.
+func (m *Machine) applyBatches(at session.Position, data []byte) (results [][]byte, void bool, err error) {
+	batches, frame, err := session.TakeBatches(data)
+	if err != nil {
+		return nil, false, err
+	}
+	if !m.Sessions.AllNew(batches) {
+		return nil, true, nil
+	}
+	if results, err = m.sm.Apply(at.Index, at.Term, frame); err != nil {
+		return nil, false, err
+	}
+	records := 0
+	for _, p := range batches {
+		records += p.Records
+	}
+	if len(results) != records {
+		return nil, false, fmt.Errorf("%d results for %d records", len(results), records)
+	}
+	m.Sessions.Add(at, batches, results)
+	return results, false, nil
+}
+
+// open takes the cluster's id from the first opening entry; later ones repeat it.
+func (m *Machine) open(data []byte) error {
+	var id peer.ClusterID
+	if len(data) != len(id) {
+		return errors.New("malformed opening entry")
+	}
+	copy(id[:], data)
+	if m.cluster.Known() {
+		return nil
+	}
+	return m.adopt(id)
+}
+
+func (m *Machine) adopt(id peer.ClusterID) error {
+	m.cluster = id
+	if m.cfg.OnCluster == nil {
+		return nil
+	}
+	return m.cfg.OnCluster(id)
+}

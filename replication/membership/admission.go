@@ -1,0 +1,127 @@
+package membership
+
+import (
+	"context"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/replication/consensus"
+	"github.com/kissvdb/kissvdb/replication/identity"
+	"github.com/kissvdb/kissvdb/replication/peer"
+)
+
+// joinRequest asks the leader to make a node a member. Fresh means that it has no data,
+// so it must not keep a vote from before.
+type joinRequest struct {
+	Member  peer.Member    `json:"member"`
+	Voter   bool           `json:"voter"`
+	Fresh   bool           `json:"fresh"`
+	Applied uint64         `json:"applied"`
+	Start   identity.Start `json:"start"`
+	Info    []byte         `json:"info,omitempty"`  // its Settings.Info
+	Again   bool           `json:"again,omitempty"` // add it even if it was removed
+}
+
+type joinReply struct {
+	Leader  *peer.Member `json:"leader,omitempty"` // to be asked instead
+	Done    bool         `json:"done"`
+	Cluster string       `json:"cluster"`
+	Boot    uint64       `json:"boot"`  // the highest boot number seen of this node
+	Index   uint64       `json:"index"` // of the log, at which it is a member
+}
+
+// ServeJoin serves peer.MethodJoin: it takes the next step for a node that wants to be a member.
+func (a *Admin) ServeJoin(ctx context.Context, from string, req joinRequest) (joinReply, error) {
+	if !a.cfg.Leadership.Leads() {
+		if leader, ok := a.cfg.Leadership.Remote(); ok {
+			return joinReply{Leader: &leader}, nil
+		}
+		return joinReply{}, consensus.ErrNotLeader
+	}
+	if from != req.Member.ID {
+		return joinReply{}, fault.New(fault.InvalidArgument, "node %q asks in the name of %q", from, req.Member.ID)
+	}
+	if err := a.cfg.AdmitMember(req.Info); err != nil {
+		return joinReply{}, err
+	}
+	reply := joinReply{Cluster: a.cfg.Identity.Cluster().String(), Boot: a.cfg.Identity.State().Peers[from].Boot}
+	if a.gossip.hasDuplicate(ctx, from, req.Start, req.Member.Address) {
+		return joinReply{}, errDuplicate(from)
+	}
+	err := a.exclusively(ctx, func() (err error) {
+		reply.Done, err = a.joinStep(ctx, req)
+		return err
+	})
+	if err != nil {
+		return joinReply{}, consensus.ForPeer(err)
+	}
+	reply.Index = a.cfg.Raft.CommitIndex()
+	return reply, nil
+}
+
+// joinStep takes the next step towards what a node asks for, and reports whether it was the last.
+func (a *Admin) joinStep(ctx context.Context, req joinRequest) (done bool, err error) {
+	m, roster := req.Member, a.cfg.Roster
+	now, ok := roster.Lookup(m.ID)
+	if !ok {
+		if err := a.refuseRemoved(req); err != nil {
+			return false, err
+		}
+	}
+	if err := a.freeAddress(ctx, m); err != nil {
+		return false, err
+	}
+	roster.Reached(m.ID, m.Address) // a removed node with the same id may have had another address
+	voter, moved := ok && now.Suffrage == raft.Voter, string(now.Address) != m.Address
+	switch {
+	case req.Fresh && voter:
+		a.cfg.Logger.Info("a voter has lost its data, and cannot vote until it has caught up", "member", m.ID)
+		return false, roster.Demote(ctx, m.ID)
+	case !ok || moved && !voter:
+		return false, roster.AddNonvoter(ctx, m)
+	case voter && moved:
+		return false, roster.AddVoter(ctx, m)
+	case voter && !req.Voter:
+		return true, a.demote(ctx, m.ID)
+	case voter, !req.Voter && !req.Fresh:
+		return true, nil
+	case !a.caughtUp(req.Applied) || req.Fresh:
+		return false, nil
+	}
+	return true, roster.AddVoter(ctx, m)
+}
+
+// maxLag is how many entries a non-voter may be behind to become a voter.
+const maxLag = 256
+
+// caughtUp reports whether a non-voter that has applied an index may become a voter.
+func (a *Admin) caughtUp(applied uint64) bool { return applied+maxLag >= a.cfg.Applied.Index() }
+
+// refuseRemoved refuses a removed node that asks to join with its old settings. It may
+// join if the operator has changed them, or if another machine uses the same id.
+func (a *Admin) refuseRemoved(req joinRequest) error {
+	known := a.cfg.Identity.State()
+	was, out := known.RemovalOf(req.Member.ID)
+	if !out || req.Again || req.Fresh && was.Address != "" && was.Address != req.Member.Address {
+		return nil
+	}
+	return fault.New(fault.Unauthorized, "node %s was removed from this cluster: to take it in again, add it as a member (POST /v1/cluster/members on another node)", req.Member.ID)
+}
+
+// freeAddress prepares the configuration for m. Another member with the same address loses it
+// if it was reached elsewhere: the two may have swapped addresses.
+func (a *Admin) freeAddress(ctx context.Context, m peer.Member) error {
+	for _, s := range a.cfg.Roster.Servers() {
+		if string(s.ID) == m.ID || string(s.Address) != m.Address {
+			continue
+		}
+		other := a.cfg.Roster.Member(s)
+		if other.Address == m.Address {
+			return fault.New(fault.AlreadyExists, "member %s has the address %s: use another one, or remove that member first", s.ID, m.Address)
+		}
+		other.Address = other.ID + ".moved:0" // it will ask for its new address itself
+		return a.cfg.Roster.AddNonvoter(ctx, other)
+	}
+	return nil
+}

@@ -1,0 +1,28 @@
+package membership
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/kissvdb/kissvdb/replication/peer"
+)
+
+// TestReadings: the readings of voters advance with the steady clock; those of other
+// nodes do not count.
+func TestReadings(t *testing.T) {
+	const noon = int64(1767268800_000_000)
+	var c clocks
+	c.set("n2", Reading{Wall: noon, Store: noon, After: noon - 5, Sure: true}, time.Hour, time.Hour+2*time.Second)
+	c.set("n3", Reading{Wall: noon}, time.Hour, time.Hour)
+	c.set("x", Reading{Wall: noon}, time.Hour, time.Hour)
+	voters := []peer.Member{{ID: "n2"}, {ID: "n3"}, {ID: "n4"}}
+	minute := time.Minute.Microseconds()
+	want := []Reading{
+		{Wall: noon + minute - 1e6, Store: noon + minute - 2e6, After: noon - 5, Sure: true}, // it was read at some time in two seconds
+		{Wall: noon + minute},
+	}
+	if got := c.at(time.Hour+time.Minute, voters); !slices.Equal(got, want) {
+		t.Fatalf("%+v, want %+v", got, want)
+	}
+}

@@ -1,0 +1,139 @@
+// Package membership makes a node a member of its cluster, and keeps it one.
+//
+//	self.go    Self: whether this node may vote, and whether it was removed
+//	gossip.go  Gossip: hellos between nodes; clock.go, rivals.go, version01.go: what they carry
+//	joiner.go  Joiner: the steps of this node towards membership; founding.go: of a new cluster
+//	admin.go   Admin: changes that an operator requests; admission.go: those that a Joiner requests
+//
+// Each of these types uses only those before it. A node becomes a voter like this:
+//
+//   - An empty directory without peers founds a cluster of one.
+//   - An empty directory with a list of peers founds a cluster only if every node of
+//     the list answers and is empty too, because a missing one may have data. All
+//     founders bootstrap the same configuration, and elect a leader. If one of them
+//     has data, the node joins its cluster instead.
+//   - A node that joins becomes a non-voter, catches up, and is promoted.
+//     If it was a voter before, it is demoted first.
+//   - A node that starts sends its boot number to the voters. It does not vote until a
+//     majority has confirmed that they have seen no higher one. Otherwise its directory is
+//     an older copy, which may lack votes and entries, and it joins like an empty node.
+//   - A full member keeps the vote that an operator has given or taken, until it is started
+//     with another setting, or joins again.
+//   - A removed node stays out (package identity).
+package membership
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/replication/consensus"
+	"github.com/kissvdb/kissvdb/replication/identity"
+	"github.com/kissvdb/kissvdb/replication/machine"
+	"github.com/kissvdb/kissvdb/replication/peer"
+	"github.com/kissvdb/kissvdb/replication/task"
+)
+
+// Settings say which cluster a node belongs to, and what it exchanges with the other members.
+type Settings struct {
+	Peers    []peer.Member // founding members, including this node; empty = a single node
+	Join     []string      // peer addresses of a running cluster to join
+	NonVoter bool          // join as a read replica
+	// Configured is what the operator has set for Join and NonVoter, if this start overrides them.
+	Configured *JoinSetting
+
+	// Info returns the MemberStatus.Info of this node.
+	Info func() []byte
+	// AdmitMember is called with the Info of a node that wants to join; an error refuses it.
+	AdmitMember func(info []byte) error
+	// Clock returns this node's reading of the time, which is sent to the other voters.
+	Clock func() Reading
+	// Steady is a monotonic clock.
+	Steady func() time.Duration
+}
+
+// JoinSetting is how a node is configured to join.
+type JoinSetting struct {
+	Join     []string
+	NonVoter bool
+}
+
+func (s Settings) configured() JoinSetting {
+	if s.Configured != nil {
+		return *s.Configured
+	}
+	return JoinSetting{Join: s.Join, NonVoter: s.NonVoter}
+}
+
+// joinSetting returns the configured Join in the form in which it is stored.
+func (s Settings) joinSetting() string { return strings.Join(s.configured().Join, ",") }
+
+// voteSetting returns the configured NonVoter in the form in which it is stored; empty for
+// a node that does not join.
+func (s Settings) voteSetting() string {
+	switch c := s.configured(); {
+	case len(c.Join) == 0:
+		return ""
+	case c.NonVoter:
+		return "non-voter"
+	}
+	return "voter"
+}
+
+// Config is what Gossip, Admin and Joiner need.
+type Config struct {
+	Settings
+	ID, Address string
+	Timeouts    consensus.Timeouts
+
+	Self       *Self
+	Identity   *identity.Store
+	Raft       *consensus.Raft
+	Roster     *consensus.Roster
+	Leadership *consensus.Leadership
+	Port       *peer.Port
+	Applied    *machine.Watermark
+
+	LastStored   func() uint64                              // index of the last entry on this node's disk
+	SnapshotTurn func() int32                               // returns the Status.SnapshotTurn of this node
+	HandOver     func(ctx context.Context, to string) error // transfers the leadership; empty = to any voter
+	OnConfirmed  func()                                     // this node may now stand for election
+	Fatal        func(error)
+
+	Tasks  *task.Group
+	Logger *slog.Logger
+}
+
+// retryPause is the shortest pause between two attempts of a step.
+const retryPause = 100 * time.Millisecond
+
+// reason is an explanation for operators; empty = none. It is safe for concurrent use.
+type reason struct{ text atomic.Value }
+
+func (r *reason) set(text string) { r.text.Store(text) }
+
+func (r *reason) get() string {
+	text, _ := r.text.Load().(string)
+	return text
+}
+
+// shortError returns the error of the network or the peer, without its context.
+func shortError(err error) error {
+	var network *net.OpError
+	var refused *peer.RefusedError
+	var reported *fault.Error
+	switch {
+	case errors.As(err, &refused):
+		return refused
+	case errors.As(err, &network):
+		return network
+	case errors.As(err, &reported):
+		return errors.New(reported.Message)
+	}
+	return err
+}

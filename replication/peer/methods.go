@@ -1,0 +1,86 @@
+package peer
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Member is a node's id and its peer address, host:port.
+type Member struct{ ID, Address string }
+
+// MaxNodeID is the longest id of a node, in bytes.
+const MaxNodeID = 64
+
+// The methods of the peer port.
+const (
+	MethodForward    = 1 // sends the leader a batch of records
+	MethodReadIndex  = 2 // asks the leader for a read index
+	MethodTerm       = 3 // asks a voter for its term
+	MethodHello      = 5 // exchanges boot numbers, addresses and clocks
+	MethodJoin       = 6 // asks to become a member
+	MethodAdmin      = 7 // asks the leader to change the membership
+	MethodInfo       = 8 // asks a member for its status
+	MethodLeaderView = 9 // asks a member whether it sees a leader
+
+	// Version 0.1 does not know these.
+	MethodForwardTraced    = 10 // is MethodForward with the ids of spans
+	MethodForwardUndecided = 11 // is MethodForward for a batch that may have been written
+)
+
+var errMalformed = errors.New("replication: malformed message")
+
+// ServeJSON returns the Handler of a method whose messages are rare and small.
+func ServeJSON[Req, Resp any](h func(context.Context, string, Req) (Resp, error)) Handler {
+	return func(ctx context.Context, from string, b []byte) ([]byte, error) {
+		var req Req
+		if err := json.Unmarshal(b, &req); err != nil {
+			return nil, fmt.Errorf("%w: %w", errMalformed, err)
+		}
+		resp, err := h(ctx, from, req)
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(resp)
+	}
+}
+
+// CallJSON calls a method that is served by ServeJSON.
+func CallJSON[Resp any](ctx context.Context, p *Port, to Member, method byte, req any) (resp Resp, err error) {
+	b, err := json.Marshal(req)
+	if err != nil {
+		return resp, err
+	}
+	reply, err := p.Call(ctx, to.Address, to.ID, Control, method, b)
+	if err != nil {
+		return resp, err
+	}
+	if err := json.Unmarshal(reply, &resp); err != nil {
+		return resp, fmt.Errorf("%w: %w", errMalformed, err)
+	}
+	return resp, nil
+}
+
+// FoundingHash returns Preface.Founding for a list of founders in any order; zero without a
+// list. It identifies fellow founders until the cluster has an id.
+func FoundingHash(founders []Member) [8]byte {
+	lines := make([]string, len(founders))
+	for i, m := range founders {
+		lines[i] = m.ID + "=" + m.Address
+	}
+	slices.Sort(lines)
+	return ShortHash(strings.Join(lines, "\n"))
+}
+
+// ShortHash returns 8 bytes of a hash; zero for an empty text.
+func ShortHash(text string) (h [8]byte) {
+	if text != "" {
+		sum := sha256.Sum256([]byte(text))
+		copy(h[:], sum[:])
+	}
+	return h
+}

@@ -1,0 +1,212 @@
+// Package read decides when the state of this node may be read: after a read index (index.go,
+// rounds.go), or when no leader can be found (survivor.go).
+//
+// raft's VerifyLeader accepts answers to messages that were sent before it was called, which is
+// wrong if processes pause. Instead, a leader that has applied an entry of its term notes the
+// commit index and then asks every voter for its term. If a majority has no newer one, no newer
+// leader had committed anything when the read began, because voters store a new term before they
+// vote. Waiting reads share the next round, and never join one that has started.
+//
+// A follower sends its own term with its request. That is as good as an answer for its own
+// reads, which began before. So among three voters, the leader need not ask anybody for them.
+package read
+
+import (
+	"context"
+	"encoding/binary"
+	"time"
+
+	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/replication/consensus"
+	"github.com/kissvdb/kissvdb/replication/election"
+	"github.com/kissvdb/kissvdb/replication/machine"
+	"github.com/kissvdb/kissvdb/replication/peer"
+	"github.com/kissvdb/kissvdb/replication/session"
+	"github.com/kissvdb/kissvdb/replication/task"
+)
+
+// Config is what an Index needs.
+type Config struct {
+	ID         string
+	Raft       *consensus.Raft
+	Roster     *consensus.Roster
+	Leadership *consensus.Leadership
+	Applied    *machine.Watermark
+	Port       *peer.Port
+	Timeout    time.Duration // of one round
+
+	Confirmed func() bool  // reports whether this node may vote
+	Removed   func() error // is not nil while this node is not a member
+
+	Tasks *task.Group
+}
+
+// Index makes reads linearizable. It is safe for concurrent use.
+type Index struct {
+	cfg        Config
+	asFollower rounds
+	asLeader   rounds
+	recovered  chan struct{}
+}
+
+// NewIndex returns an Index.
+func NewIndex(cfg Config) *Index {
+	x := &Index{cfg: cfg, recovered: make(chan struct{})}
+	x.asFollower.run, x.asLeader.run = x.askLeader, x.confirmLeadership
+	return x
+}
+
+// Wait returns once this node has applied everything that was committed when it was
+// called. After an error, the read must not be answered.
+func (x *Index) Wait(ctx context.Context) error {
+	for {
+		if err := x.cfg.Removed(); err != nil {
+			return err
+		}
+		rounds := &x.asFollower
+		if x.cfg.Leadership.Leads() {
+			rounds = &x.asLeader
+		}
+		at, err := rounds.do(ctx)
+		if err == nil {
+			err = x.cfg.Applied.Wait(ctx, at.Index)
+		}
+		if err == nil {
+			return nil
+		}
+		if ctx.Err() != nil || x.cfg.Tasks.Err() != nil {
+			return fault.New(fault.NoLeader, "no leader confirmed the read in time")
+		}
+		x.cfg.Leadership.WaitChange(ctx)
+	}
+}
+
+// Recovered is closed once this node has applied everything that was committed when it
+// started. Until then, writes that it acknowledged earlier may be missing.
+func (x *Index) Recovered() <-chan struct{} { return x.recovered }
+
+// Recover waits for a first read index, and then closes Recovered.
+func (x *Index) Recover() {
+	for x.cfg.Tasks.Err() == nil {
+		if x.Wait(x.cfg.Tasks) == nil {
+			close(x.recovered)
+			return
+		}
+		x.cfg.Leadership.WaitChange(x.cfg.Tasks)
+	}
+}
+
+// askLeader is one round on a follower. It does not depend on the context of any
+// single reader.
+func (x *Index) askLeader() (session.Position, error) {
+	ctx, cancel := context.WithTimeout(x.cfg.Tasks, x.cfg.Timeout)
+	defer cancel()
+	leader, ok := x.cfg.Leadership.Remote()
+	if !ok {
+		return session.Position{}, consensus.ErrNotLeader
+	}
+	ctx, stop := x.cfg.Leadership.While(ctx, leader)
+	defer stop()
+	term, _ := x.ServeTerm(ctx, leader.ID, nil) // none if this node may not vote
+	reply, err := x.cfg.Port.Call(ctx, leader.Address, leader.ID, peer.Control, peer.MethodReadIndex, term)
+	if err != nil {
+		return session.Position{}, err
+	}
+	c := consensus.Commit{Leader: leader}
+	if _, err := session.TakeUvarints(reply, &c.Term, &c.At.Index, &c.At.Term); err != nil {
+		return session.Position{}, err
+	}
+	x.cfg.Raft.LearnCommit(c)
+	return c.At, nil
+}
+
+// ServeIndex serves peer.MethodReadIndex: the leader's term, and the index and term to wait for.
+func (x *Index) ServeIndex(ctx context.Context, from string, theirTerm []byte) ([]byte, error) {
+	term, ok := x.cfg.Leadership.Leading()
+	if !ok {
+		return nil, consensus.ErrNotLeader
+	}
+	at := session.Position{Index: x.cfg.Raft.CommitIndex(), Term: term}
+	if !isAtMost(theirTerm, term) || !x.isMajorityWith(from) || !x.leadsIn(term) {
+		var err error
+		if at, err = x.asLeader.do(ctx); err != nil {
+			return nil, err
+		}
+	}
+	b := binary.AppendUvarint(nil, term)
+	b = binary.AppendUvarint(b, at.Index)
+	return binary.AppendUvarint(b, at.Term), nil
+}
+
+// isMajorityWith reports whether this node and another are a majority of the voters.
+func (x *Index) isMajorityWith(other string) bool {
+	all, votes := x.cfg.Roster.Voters(), 0
+	for _, v := range all {
+		if v.ID == x.cfg.ID || v.ID == other {
+			votes++
+		}
+	}
+	return votes >= election.Majority(len(all))
+}
+
+// leadsIn reports whether this node still leads in term.
+func (x *Index) leadsIn(term uint64) bool {
+	now, ok := x.cfg.Leadership.Leading()
+	return ok && now == term
+}
+
+// confirmLeadership is one round on the leader. It returns what was committed when the
+// round began, not what was applied: a follower may already have applied more.
+func (x *Index) confirmLeadership() (session.Position, error) {
+	ctx, cancel := context.WithTimeout(x.cfg.Tasks, x.cfg.Timeout)
+	defer cancel()
+	term, ok := x.cfg.Leadership.Leading()
+	if !ok {
+		return session.Position{}, consensus.ErrNotLeader
+	}
+	at := session.Position{Index: x.cfg.Raft.CommitIndex(), Term: term}
+	voters := x.cfg.Roster.Voters()
+	need := election.Majority(len(voters))
+	answers := make(chan bool, len(voters))
+	for _, v := range voters {
+		if v.ID == x.cfg.ID {
+			answers <- true
+			continue
+		}
+		x.cfg.Tasks.Go(func() { answers <- x.hasNoNewerTerm(ctx, v, term) })
+	}
+	yes := 0
+	for range voters {
+		if <-answers {
+			yes++
+		}
+		if yes == need {
+			break
+		}
+	}
+	if yes < need || !x.leadsIn(term) {
+		return session.Position{}, consensus.ErrNotLeader
+	}
+	return at, nil
+}
+
+// hasNoNewerTerm asks a voter for its term. Every call is a message of its own, so the
+// answer is never older than the question.
+func (x *Index) hasNoNewerTerm(ctx context.Context, v peer.Member, term uint64) bool {
+	reply, err := x.cfg.Port.Call(ctx, v.Address, v.ID, peer.Control, peer.MethodTerm, nil)
+	return err == nil && isAtMost(reply, term)
+}
+
+// isAtMost reports whether an answer of ServeTerm has no newer term than this one.
+func isAtMost(answer []byte, term uint64) bool {
+	theirs, _, err := session.TakeUvarint(answer)
+	return err == nil && theirs <= term
+}
+
+// ServeTerm serves peer.MethodTerm: this node's term, if the node may vote.
+func (x *Index) ServeTerm(context.Context, string, []byte) ([]byte, error) {
+	if !x.cfg.Confirmed() {
+		return nil, consensus.ErrNotConfirmed
+	}
+	return binary.AppendUvarint(nil, x.cfg.Raft.CurrentTerm()), nil
+}

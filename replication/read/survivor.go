@@ -1,0 +1,90 @@
+package read
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/kissvdb/kissvdb/replication/consensus"
+	"github.com/kissvdb/kissvdb/replication/machine"
+	"github.com/kissvdb/kissvdb/replication/session"
+	"github.com/kissvdb/kissvdb/replication/storage"
+)
+
+// Survivor keeps a node readable whose cluster has lost its majority. raft applies nothing after
+// a start until a leader reports what is committed. If none appears, Survivor has it apply the
+// entries that are provably committed. The exported fields must be set before Run.
+type Survivor struct {
+	Raft            *consensus.Raft
+	Log             *storage.Log
+	Applied         *machine.Watermark
+	AppliedAtStart  session.Position // how far the previous run had applied; may be too low
+	Complete        func() bool      // reports whether this node has a cluster's data, and is not copying it
+	ElectionTimeout time.Duration
+
+	leaderless atomic.Bool
+}
+
+// leaderlessTicks is how many checks in a row, four per election timeout, must find no leader.
+const leaderlessTicks = 8
+
+// Leaderless reports whether no leader was found for several seconds, and this node has applied
+// everything that it can prove to be committed. Writes that other nodes have acknowledged may
+// be missing.
+func (s *Survivor) Leaderless() bool { return s.leaderless.Load() }
+
+// Run watches for a leader until ctx ends.
+func (s *Survivor) Run(ctx context.Context) {
+	tick := time.NewTicker(s.ElectionTimeout / 4)
+	defer tick.Stop()
+	for ticks := 0; ; ticks++ {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		if _, led := s.Raft.Leadership.Leader(); led {
+			ticks = 0
+		}
+		s.leaderless.Store(ticks >= leaderlessTicks && s.Complete() && s.reapplied())
+	}
+}
+
+// reapplied reports whether everything that is provably committed is applied. If not, it makes
+// raft apply it.
+func (s *Survivor) reapplied() bool {
+	known := s.knownCommitted()
+	if known.Index <= s.Applied.Index() {
+		return true
+	}
+	if known.Index > s.Raft.CommitIndex() {
+		s.Raft.AssumeCommitted(known)
+	}
+	return false
+}
+
+// knownCommitted returns the newest entry of the log that is certainly committed: the one that
+// the previous run applied last, or the one before the newest records of a leader, which writes
+// records only after its previous entry was applied.
+func (s *Survivor) knownCommitted() (known session.Position) {
+	var l raft.Log
+	if s.AppliedAtStart.Index > 0 && s.Log.GetLog(s.AppliedAtStart.Index, &l) == nil && l.Term == s.AppliedAtStart.Term {
+		known = s.AppliedAtStart
+	}
+	var records session.Position
+	for i := s.Log.Last(); i > known.Index && s.Log.GetLog(i, &l) == nil; i-- {
+		if l.Type != raft.LogCommand || len(l.Data) == 0 {
+			continue
+		}
+		at := session.Position{Index: l.Index, Term: l.Term}
+		if at.Term == records.Term {
+			return at
+		}
+		if l.Data[0] == session.EntryBatches {
+			records = at
+		}
+	}
+	return known
+}

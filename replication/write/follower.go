@@ -1,0 +1,182 @@
+package write
+
+import (
+	"context"
+
+	"go.opentelemetry.io/otel/trace"
+
+	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/replication/consensus"
+	"github.com/kissvdb/kissvdb/replication/peer"
+)
+
+// A follower sends waiting records to the leader in batches. The leader answers with the
+// results and the position of the entry. If the leader is lost, the batch goes to the next
+// one with the same ticket, so that it takes effect only once.
+
+// forwardsInFlight is how many batches a follower sends at a time: one is in the leader's
+// current entry, and one waits for the next.
+const forwardsInFlight = 2
+
+// route is the leader that gets the batches, and how many are in flight to it. A new
+// leader has its own count, so that it does not wait for calls to the old one.
+type route struct {
+	leader peer.Member
+	slots  chan struct{}
+}
+
+func (r *route) set(leader peer.Member) {
+	if r.slots == nil || r.leader != leader {
+		r.leader, r.slots = leader, make(chan struct{}, forwardsInFlight)
+	}
+}
+
+// forward starts to send one batch to the leader. It returns false if nothing waits.
+func (w *Writer) forward() bool {
+	slots := w.route.slots
+	select {
+	case slots <- struct{}{}:
+	case <-w.cfg.Reroute:
+		return true // the leader may have changed
+	case <-w.cfg.Tasks.Done():
+		return false
+	}
+	var own []*proposal
+	queued := !w.queue.empty()
+	// Connect first: what stays in the queue is certainly not written.
+	if queued && w.connect(w.route.leader) != nil {
+		w.cfg.Leadership.WaitChange(w.cfg.Tasks)
+	} else if queued {
+		var forwarded []*proposal
+		own, forwarded = split(w.queue.take())
+		finishAll(forwarded, outcome{err: consensus.ErrNotLeader})
+	}
+	if len(own) == 0 {
+		<-slots
+		return queued
+	}
+	b := w.newBatch(own)
+	w.cfg.Tasks.Go(func() {
+		defer func() { <-slots }()
+		w.forwardUntilDecided(b)
+	})
+	return true
+}
+
+// connect ensures that there is a connection to a leader.
+func (w *Writer) connect(leader peer.Member) error {
+	ctx, cancel := w.cfg.Leadership.While(w.cfg.Tasks, leader)
+	defer cancel()
+	return w.cfg.Port.Connect(ctx, leader.Address, leader.ID, peer.Bulk)
+}
+
+// forwardUntilDecided sends a batch to the leader, or to the next ones, until the outcome
+// is known, the time is up or no client waits. It answers the clients once this node has
+// applied the batch. If it was certainly not written, it goes back to the queue.
+func (w *Writer) forwardUntilDecided(b *batch) {
+	ctx, cancel := context.WithTimeout(w.cfg.Tasks, w.cfg.Timeout)
+	defer cancel()
+	for ctx.Err() == nil && b.awaited() {
+		o, err := w.send(ctx, b)
+		if err == nil {
+			w.session.End(b.seq)
+			resolveAll(b.own, o)
+			apply := w.tracer.start("apply", trace.SpanKindInternal, b.own)
+			// If this node cannot catch up in time, the result is still right.
+			_ = w.cfg.Machine.Applied.Wait(ctx, o.at.Index)
+			apply.end(nil)
+			for _, p := range b.own {
+				close(p.done)
+			}
+			return
+		}
+		switch {
+		case fault.Is(err, fault.Timeout): // the outcome will never be known
+			w.finish(b, err)
+			return
+		case b.outcomeUnknown:
+			b.retryDespiteFullDisk = b.retryDespiteFullDisk || fault.Is(err, fault.InsufficientStorage)
+			w.cfg.Leadership.WaitChange(ctx)
+		case consensus.NotWritten(err), fault.Is(err, fault.Unauthorized): // this node may have to join again
+			w.session.End(b.seq)
+			w.queue.requeue(b.own)
+			w.cfg.Leadership.WaitChange(w.cfg.Tasks)
+			w.cfg.Reroute.Notify()
+			return
+		case fault.Is(err, fault.Overloaded), fault.Is(err, fault.InsufficientStorage):
+			if b = w.refused(b, err); b == nil {
+				return
+			}
+		default:
+			b.outcomeUnknown = true
+			w.cfg.Logger.Info("sending a batch of writes again", "writes", len(b.records), "error", err)
+		}
+	}
+	if b.outcomeUnknown {
+		w.finish(b, errUnknown)
+	} else {
+		w.finish(b, consensus.ErrNotLeader)
+	}
+}
+
+// refused answers a batch that the leader has refused. If the disk is full, it returns the
+// records that free space as a new batch, or nil.
+func (w *Writer) refused(b *batch, err error) *batch {
+	var freeing, rest []*proposal
+	for _, p := range b.own {
+		if w.frees(p) {
+			freeing = append(freeing, p)
+		} else {
+			rest = append(rest, p)
+		}
+	}
+	if len(freeing) == 0 || len(rest) == 0 || !fault.Is(err, fault.InsufficientStorage) {
+		w.finish(b, err)
+		return nil
+	}
+	w.session.End(b.seq)
+	finishAll(rest, outcome{err: err})
+	return w.newBatch(freeing)
+}
+
+// send sends b to the leader once. This node may have become the leader.
+func (w *Writer) send(ctx context.Context, b *batch) (outcome, error) {
+	t := w.session.Ticket(b.seq)
+	if w.cfg.Leadership.Leads() {
+		return w.enqueueBatch(ctx, t, b.records, forwardOptions{parents: joinParents(b.own), undecided: b.retryDespiteFullDisk})
+	}
+	leader, ok := w.cfg.Leadership.Remote()
+	if !ok {
+		return outcome{}, consensus.ErrNotLeader
+	}
+	ctx, cancel := w.cfg.Leadership.While(ctx, leader)
+	defer cancel()
+	reply, err := w.callForward(ctx, leader, b, encodeForward(t, b.records))
+	if err != nil {
+		return outcome{}, err
+	}
+	o, err := decodeForwarded(reply, len(b.records))
+	if err == nil {
+		w.cfg.Raft.LearnCommit(consensus.Commit{Leader: leader, Term: o.leaderTerm, At: o.at})
+	}
+	return o, err
+}
+
+// callForward sends an encoded batch to the leader, with the ids of its spans if there are any.
+// A leader of version 0.1 has only peer.MethodForward, and gets the batch alone.
+func (w *Writer) callForward(ctx context.Context, leader peer.Member, b *batch, encoded []byte) ([]byte, error) {
+	forward := w.tracer.start("forward", trace.SpanKindClient, b.own)
+	method, req := byte(peer.MethodForward), encoded
+	switch {
+	case b.retryDespiteFullDisk:
+		method = peer.MethodForwardUndecided
+	case forward != nil:
+		method, req = peer.MethodForwardTraced, encodeTraced(forward, encoded)
+	}
+	reply, err := w.cfg.Port.Call(ctx, leader.Address, leader.ID, peer.Bulk, method, req)
+	if method != peer.MethodForward && fault.Is(err, fault.NotEnabled) {
+		reply, err = w.cfg.Port.Call(ctx, leader.Address, leader.ID, peer.Bulk, peer.MethodForward, encoded)
+	}
+	forward.end(err)
+	return reply, err
+}

@@ -1,0 +1,196 @@
+package write
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"go.opentelemetry.io/otel/trace"
+
+	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/replication/consensus"
+	"github.com/kissvdb/kissvdb/replication/peer"
+	"github.com/kissvdb/kissvdb/replication/session"
+)
+
+// commit writes what was taken from the queue as one entry, and answers it once it is
+// applied. If the outcome of this node's own records is unknown, it returns them, so that
+// they can be sent to the next leader.
+func (w *Writer) commit(term uint64, taken []*proposal) (undecided *batch) {
+	own, forwarded := split(taken)
+	own, forwarded = w.admit(own), w.admit(w.dropDuplicates(term, forwarded))
+	all := slices.Concat(own, forwarded)
+	if len(all) == 0 {
+		return nil
+	}
+	w.cfg.Throttle()
+	var b *batch
+	batches := make([]session.Batch, 0, 1+len(forwarded))
+	if len(own) > 0 {
+		b = w.newBatch(own)
+		batches = append(batches, session.Batch{Ticket: w.session.Ticket(b.seq), Records: len(b.records)})
+	}
+	for _, p := range forwarded {
+		batches = append(batches, session.Batch{Ticket: p.ticket, Records: len(p.records)})
+	}
+	o := w.write(term, batches, all)
+	unknown := o.err != nil && !consensus.Definite(o.err)
+	if unknown && b != nil {
+		finishAll(forwarded, o)
+		b.outcomeUnknown = true
+		return b
+	}
+	if b != nil {
+		w.session.End(b.seq)
+	}
+	if o.err != nil && !unknown {
+		w.queue.requeue(all)
+		w.cfg.Leadership.WaitChange(w.cfg.Tasks)
+		return nil
+	}
+	finishAll(all, o)
+	return nil
+}
+
+// dropDuplicates answers the batches that were applied before, and returns the others.
+// The table has them all, because everything committed so far is applied here.
+func (w *Writer) dropDuplicates(term uint64, forwarded []*proposal) []*proposal {
+	var repeated []*proposal
+	fresh := forwarded[:0]
+	for _, p := range forwarded {
+		before, state := w.cfg.Machine.Sessions.Find(p.ticket)
+		switch {
+		case state == session.BatchApplied:
+			p.finish(outcome{results: before.Results, at: before.At, leaderTerm: term})
+		case state == session.BatchClosed:
+			p.finish(outcome{err: errUnknown})
+		case slices.ContainsFunc(fresh, func(f *proposal) bool { return f.ticket.SameBatch(p.ticket) }):
+			repeated = append(repeated, p) // its answer is known when it is taken again
+		default:
+			fresh = append(fresh, p)
+		}
+	}
+	if len(repeated) > 0 {
+		w.queue.requeue(repeated)
+	}
+	return fresh
+}
+
+// admit refuses proposals if the disk is nearly full, and returns the others. Records
+// that free space are accepted for longer. A forwarded batch is accepted or refused as a
+// whole; its node then sends those records again on their own.
+//
+// An undecided batch is accepted for longer too, because only the log can decide it. There are
+// few: those that were on their way when a leader or a connection was lost.
+func (w *Writer) admit(all []*proposal) []*proposal {
+	refusal := w.cfg.Admit(false)
+	if refusal == nil {
+		return all
+	}
+	return slices.DeleteFunc(all, func(p *proposal) bool {
+		err := refusal
+		if p.undecided || w.frees(p) {
+			err = w.cfg.Admit(true)
+		}
+		if err != nil {
+			p.finish(outcome{err: err})
+		}
+		return err != nil
+	})
+}
+
+// frees reports whether all records of p free space.
+func (w *Writer) frees(p *proposal) bool {
+	return !slices.ContainsFunc(p.records, func(rec []byte) bool { return !w.cfg.Frees(rec) })
+}
+
+// write appends an entry with all these records to the log.
+func (w *Writer) write(term uint64, batches []session.Batch, all []*proposal) outcome {
+	records := w.scratch[:0]
+	for _, p := range all {
+		records = append(records, p.records...)
+	}
+	// The buffer is not reused, because raft keeps it.
+	entry := session.AppendBatches(make([]byte, 0, entryCapacity(batches, all)), batches)
+	entry = w.cfg.Encode(entry, term, records)
+	clear(records)
+	w.scratch = records
+	log := w.tracer.start("log", trace.SpanKindInternal, all)
+	o := outcome{leaderTerm: term}
+	o.results, o.at, o.err = w.cfg.Raft.Append(entry)
+	w.tracer.endLog(log, all, o)
+	return o
+}
+
+// entryCapacity is the size of an entry, or a little more.
+func entryCapacity(batches []session.Batch, all []*proposal) int {
+	const perRecord, perBatch, perEntry = 5, 24, 32
+	n := perEntry + perBatch*len(batches)
+	for _, p := range all {
+		n += p.bytes + perRecord*len(p.records)
+	}
+	return n
+}
+
+// ServeForward serves peer.MethodForward: a batch from a follower.
+func (w *Writer) ServeForward(ctx context.Context, _ string, req []byte) ([]byte, error) {
+	return w.serveBatch(ctx, req, forwardOptions{})
+}
+
+// ServeForwardUndecided serves peer.MethodForwardUndecided: a batch that a follower has sent
+// before, with an unknown outcome.
+func (w *Writer) ServeForwardUndecided(ctx context.Context, _ string, req []byte) ([]byte, error) {
+	return w.serveBatch(ctx, req, forwardOptions{undecided: true})
+}
+
+// ServeForwardTraced serves peer.MethodForwardTraced: a batch with the ids of spans.
+func (w *Writer) ServeForwardTraced(ctx context.Context, _ string, req []byte) ([]byte, error) {
+	parents, batch, err := decodeTraced(req)
+	if err != nil {
+		return nil, err
+	}
+	var options forwardOptions
+	if w.cfg.Tracer != nil {
+		options.parents = &traceParents{spans: parents, queued: time.Now()}
+	}
+	return w.serveBatch(ctx, batch, options)
+}
+
+func (w *Writer) serveBatch(ctx context.Context, req []byte, options forwardOptions) ([]byte, error) {
+	t, records, err := decodeForward(req)
+	if err != nil {
+		return nil, err
+	}
+	if !w.cfg.Leadership.WaitOpen(ctx) {
+		return nil, consensus.ErrNotLeader
+	}
+	o, err := w.enqueueBatch(ctx, t, records, options)
+	if err != nil {
+		return nil, err
+	}
+	reply := encodeForwarded(o)
+	if len(reply) > peer.MaxMessageBytes {
+		return nil, fault.New(fault.Timeout, "the results are too long to be sent")
+	}
+	return reply, nil
+}
+
+// enqueueBatch puts a forwarded batch into this leader's queue, and waits for its outcome.
+func (w *Writer) enqueueBatch(ctx context.Context, t session.Ticket, records [][]byte, options forwardOptions) (outcome, error) {
+	p := newProposal(records, t)
+	p.forwardOptions = options
+	if err := w.queue.put(p); err != nil {
+		return outcome{}, err
+	}
+	select {
+	case <-p.done:
+	case <-ctx.Done():
+		switch p.abandon() {
+		case stateQueued:
+			return outcome{}, consensus.ErrNotLeader
+		case stateTaken:
+			return outcome{}, context.Cause(ctx)
+		}
+	}
+	return p.outcome, consensus.ForPeer(p.outcome.err)
+}

@@ -1,0 +1,59 @@
+package write
+
+import (
+	"errors"
+
+	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/replication/consensus"
+	"github.com/kissvdb/kissvdb/replication/session"
+)
+
+// outcome is err, or one result per record and the position of their entry.
+type outcome struct {
+	results    [][]byte
+	at         session.Position
+	leaderTerm uint64 // the term of the leader that answered
+	err        error
+}
+
+// errUnknown is the answer if the time is up, or the node stops, during a write.
+var errUnknown = fault.New(fault.Timeout, "the write was not confirmed in time: its outcome is unknown")
+
+var errStopping = fault.New(fault.NoLeader, "this node is stopping")
+
+// asFault returns the error for a client, which says whether nothing was written or the
+// outcome is unknown.
+func asFault(err error) *fault.Error {
+	var f *fault.Error
+	if errors.As(err, &f) {
+		switch f.Code {
+		case fault.NoLeader, fault.Overloaded, fault.InsufficientStorage:
+			return f
+		}
+	}
+	if consensus.Definite(err) {
+		return fault.New(fault.NoLeader, "there is no leader")
+	}
+	return errUnknown
+}
+
+// resolveAll gives each proposal its own part of the results.
+func resolveAll(all []*proposal, o outcome) {
+	next := 0
+	for _, p := range all {
+		own := o
+		if o.err == nil {
+			own.results = o.results[next : next+len(p.records)]
+			next += len(p.records)
+		}
+		p.resolve(own)
+	}
+}
+
+// finishAll is resolveAll, and answers the clients.
+func finishAll(all []*proposal, o outcome) {
+	resolveAll(all, o)
+	for _, p := range all {
+		close(p.done)
+	}
+}

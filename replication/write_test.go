@@ -1,0 +1,81 @@
+package replication
+
+import (
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// TestClientsShareEntries: clients that write all the time soon get into the same entry. If
+// those that were just answered always missed the next one, it would have only the others.
+func TestClientsShareEntries(t *testing.T) {
+	const clients, each = 8, 10
+	c := startCluster(t, 1, func(cfg *Config) {
+		cfg.Failpoint = beforeAppend(func() { time.Sleep(10 * time.Millisecond) }) // a slow disk
+	})
+	n := c.leader()
+	for deadline := time.Now().Add(20 * time.Second); ; {
+		before := n.raft.LastIndex()
+		var wg sync.WaitGroup
+		for i := range clients {
+			wg.Go(func() {
+				for j := range each {
+					propose(t, n, fmt.Sprint(i, j))
+				}
+			})
+		}
+		wg.Wait()
+		entries := n.raft.LastIndex() - before
+		if entries <= each*3/2 {
+			return
+		}
+		if time.Now().After(deadline) { // a busy machine may need several attempts
+			t.Fatalf("%d clients wrote %d times each, in %d entries", clients, each, entries)
+		}
+	}
+}
+
+// TestEntryIsSentWhileTheLeaderWrites: followers store an entry while the leader's disk is still
+// at it, and the leader counts nothing as committed before it has its own copy.
+func TestEntryIsSentWhileTheLeaderWrites(t *testing.T) {
+	t.Parallel()
+	disks := map[string]*sync.Mutex{"n1": {}, "n2": {}, "n3": {}}
+	c := startCluster(t, 3, func(cfg *Config) {
+		disk := disks[cfg.ID]
+		cfg.Timeouts.Heartbeat *= 10 // nobody replaces the slow leader
+		cfg.Failpoint = beforeAppend(func() {
+			disk.Lock()
+			defer disk.Unlock()
+		})
+	})
+	leader := c.leader()
+	propose(t, leader, "first")
+	next := leader.raft.LastIndex() + 1
+
+	disks[leader.id].Lock()
+	release := sync.OnceFunc(disks[leader.id].Unlock)
+	defer release()
+	answered := make(chan error, 1)
+	go func() {
+		_, err := leader.Propose(t.Context(), []byte("second"))
+		answered <- err
+	}()
+	eventually(t, "a follower has the entry", func() bool {
+		for _, n := range c.nodes {
+			var l raft.Log
+			if n.storage.Log.GetLog(next, &l) == nil && l.Type == raft.LogCommand {
+				return true
+			}
+		}
+		return false
+	})
+	if leader.raft.CommitIndex() >= next {
+		t.Error("the entry is committed before the leader has written it")
+	}
+	release()
+	must(t, <-answered)
+	c.sameTapes(2)
+}
