@@ -14,6 +14,7 @@ func withAddresses(kib int, args []string) []string {
 }
 
 func TestLimitedAddressSpace(t *testing.T) {
+	t.Parallel()
 	c := newProcesses(t, 1, "--sqlite-enabled")
 	p := c.nodes[0]
 	tooFew := withAddresses(2_500_000, p.args)

@@ -142,6 +142,7 @@ func (d *backupData) insertRows(rows, every, bytes int) {
 // TestBackupOfChanges: after changes of 1 % that are scattered over all data, the next backup
 // stores at most 5 %. In a few megabytes, what each backup stores anyway takes some percent more.
 func TestBackupOfChanges(t *testing.T) {
+	t.Parallel()
 	node := StartProcesses(t, 1, "--sqlite-enabled").nodes[0]
 	d := &backupData{t: t, dir: t.TempDir(), node: node, rng: rand.New(rand.NewPCG(1, 2))}
 	d.change(1)

@@ -22,6 +22,7 @@ const boardKey = "the-API-key-of-the-cluster-of-the-board"
 // TestBoard uses docs/examples/board as two people do while every node ends once:
 // Ana has opened the file, Ben a copy on a web server.
 func TestBoard(t *testing.T) {
+	t.Parallel()
 	t.Run("nodes are killed", func(t *testing.T) {
 		c := startKeyed(t, boardKey)
 		testBoard(t, c, c.urls(), (*Process).Kill)

@@ -21,6 +21,7 @@ const hostile = `<img src=x onerror=document.title='run'> שלום`
 // TestConsole uses the views of the console as an operator does, while the leader is
 // killed. What users have stored remains text.
 func TestConsole(t *testing.T) {
+	t.Parallel()
 	c := startKeyed(t, consoleKey, "--sqlite-enabled", "--backup-to", filepath.Join(t.TempDir(), "backups"))
 	leader, node := c.Leader(), c.Followers()[0]
 	p := console{startChromium(t).open(node.URL + "/"), c.Followers()[1]}

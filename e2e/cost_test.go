@@ -73,6 +73,7 @@ func BenchmarkIdle(b *testing.B) {
 // TestMonitorSleepsLonger: the second thread of a Go program is the runtime's monitor. It has a
 // timer slack, and most others do not.
 func TestMonitorSleepsLonger(t *testing.T) {
+	t.Parallel()
 	p := StartProcesses(t, 1).nodes[0]
 	tasks, err := os.Open(fmt.Sprintf("/proc/%d/task", p.cmd.Process.Pid))
 	if err != nil {

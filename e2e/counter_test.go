@@ -78,6 +78,7 @@ func (c *counters) waitMore(n int64) {
 // a leader that was cut off or paused; only who is connected to a killed node
 // has to know it.
 func TestCountersOutliveLeaders(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3)
 	all := &counters{t: t, members: c.members, doors: make([]sync.RWMutex, len(c.members))}
 	ctx, stop := context.WithCancel(context.Background())

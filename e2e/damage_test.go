@@ -22,6 +22,7 @@ import (
 // node is a difference that no checksum of a file shows. The nodes find it when
 // they compare their data, and the node gets that of the others.
 func TestDifferentNodeIsRebuilt(t *testing.T) {
+	t.Parallel()
 	c := StartProcesses(t, 3, "--sqlite-enabled", "--checksum-interval-secs", "1")
 	n := c.Followers()[0]
 	for i, sql := range []string{"CREATE TABLE accounts (id INTEGER PRIMARY KEY, balance)", "INSERT INTO accounts VALUES (1, 100)"} {
@@ -87,6 +88,7 @@ func tamper(t *testing.T, path, sql string) {
 // TestDamagedFileIsFoundAtTheStart: a node whose log has a flipped bit does not
 // use it, and comes back with the data of the others.
 func TestDamagedFileIsFoundAtTheStart(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3)
 	n := c.Followers()[0]
 	offset := n.set("k", "a value that is easy to find")
@@ -115,11 +117,13 @@ func TestDamagedFileIsFoundAtTheStart(t *testing.T) {
 // TestTornLogIsNoMajority: a node that has lost the end of its log does not
 // elect a leader that never had it.
 func TestTornLogIsNoMajority(t *testing.T) {
+	t.Parallel()
 	forget(t, "the log ends at entry", func(*Member) {}, func(m *Member) { tear(t, m, "easy to find") })
 }
 
 // TestOldCopyIsNoMajority: nor does one that runs on an old copy of its folder.
 func TestOldCopyIsNoMajority(t *testing.T) {
+	t.Parallel()
 	old := filepath.Join(t.TempDir(), "old")
 	forget(t, "an older copy", func(m *Member) {
 		m.Stop()
@@ -204,6 +208,7 @@ func flip(t *testing.T, path, text string) {
 // TestDamageThatNobodyMeets: a node reads its files again and again, and finds
 // what is wrong in them before somebody needs it.
 func TestDamageThatNobodyMeets(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, smallLogs(func(cfg *node.Config) { cfg.ChecksumInterval = 50 * time.Millisecond }))
 	n := c.Followers()[0]
 	const block = "\x28\xb5\x2f\xfd" // how a compressed one begins
@@ -248,6 +253,7 @@ func TestDamageThatNobodyMeets(t *testing.T) {
 // damaged file leads no more, goes on while the others need it, and then has its
 // data anew.
 func TestDamagedLeaderStepsBack(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, smallLogs(func(cfg *node.Config) { cfg.ChecksumInterval = 50 * time.Millisecond }))
 	leader, away, next := c.Leader(), c.Followers()[0], c.Followers()[1]
 	for i := range 200 {
@@ -294,6 +300,7 @@ func (m *Member) found(pattern ...string) []string {
 // TestDamagedEventsAreFetchedAgain: a flipped bit in old events is found when
 // somebody reads them. The node stops, and has them again after its next start.
 func TestDamagedEventsAreFetchedAgain(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3)
 	n := c.Followers()[0]
 	for i := range 400 {

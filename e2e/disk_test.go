@@ -35,6 +35,7 @@ func (d disks) install(id string, h *node.Hooks) {
 // nobody has room, writes are refused and reads go on; when there is room
 // again, all is well again.
 func TestLowDisk(t *testing.T) {
+	t.Parallel()
 	room := newDisks("n1", "n2", "n3")
 	c := Start(t, 3, Options{Hooks: room.install})
 	offset := c.Leader().set("k", "v")
@@ -122,6 +123,7 @@ func (c *Cluster) deletesPass() {
 // TestLowMemory: each member holds all data, so the memory of one is enough for
 // the leader to refuse what makes the store bigger.
 func TestLowMemory(t *testing.T) {
+	t.Parallel()
 	live := map[string]*atomic.Uint64{"n1": {}, "n2": {}, "n3": {}}
 	c := Start(t, 3, Options{Hooks: func(id string, h *node.Hooks) {
 		live := live[id]
@@ -145,6 +147,7 @@ func TestLowMemory(t *testing.T) {
 // TestFullFollower: a follower without any room takes no entries and does not
 // fail; it serves what it has, and catches up when there is room.
 func TestFullFollower(t *testing.T) {
+	t.Parallel()
 	room := newDisks("n1", "n2", "n3")
 	c := Start(t, 3, Options{Hooks: room.install})
 	before := c.Leader().set("k", "before")
@@ -167,6 +170,7 @@ func TestFullFollower(t *testing.T) {
 // TestStartOnFullDisks: nodes start where not a byte is left, since they have set some
 // room aside, and serve what they have. Writes go on when there is room again.
 func TestStartOnFullDisks(t *testing.T) {
+	t.Parallel()
 	room := newDisks("n1", "n2", "n3")
 	c := Start(t, 3, Options{Hooks: room.install})
 	offset := c.Leader().set("k", "v")

@@ -56,6 +56,7 @@ func sendUntilAnswered(ctx context.Context, c *Client, method, path string, body
 // the leader is killed. Afterwards every node finds exactly what was written,
 // that which was restored from a snapshot included.
 func TestDocumentsThroughFailover(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, smallLogs())
 	leader := c.Leader()
 	followers := c.Followers()

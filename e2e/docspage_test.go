@@ -10,6 +10,7 @@ import (
 // TestDocsPage: the page about the API shows its operations, under its URL with and without
 // a slash at the end, and its policy allows all that it does.
 func TestDocsPage(t *testing.T) {
+	t.Parallel()
 	node := Start(t, 1).members[0]
 	browser := startChromium(t)
 	for _, path := range []string{"/docs", "/docs/"} {

@@ -55,6 +55,7 @@ func checkExpired(t *testing.T, c *Client, want map[string]int64) {
 }
 
 func TestExpireOnce(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3)
 	want := map[string]int64{}
 	for i := range 100 {
@@ -81,6 +82,7 @@ func TestExpireOnce(t *testing.T) {
 // TestExpireOverLeaderKill: keys that fall due around the death of the leader
 // go once, by the hand of whoever leads then.
 func TestExpireOverLeaderKill(t *testing.T) {
+	t.Parallel()
 	c := StartProcesses(t, 3)
 	leader := c.Leader()
 	want := map[string]int64{}
@@ -113,6 +115,7 @@ func TestExpireOverLeaderKill(t *testing.T) {
 // others'. Keys keep their time to live, and their deadlines are told in the
 // time of day that most members agree on.
 func TestExpireWithWrongClock(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, Options{Hooks: func(id string, h *node.Hooks) {
 		if id == "n1" {
 			h.Wall = func() time.Time { return time.Now().Add(time.Hour) }
@@ -139,6 +142,7 @@ func TestExpireWithWrongClock(t *testing.T) {
 // TestExpireAfterClockJump: somebody sets the clock of a node an hour ahead,
 // and at that moment it becomes the leader. Nothing expires early.
 func TestExpireAfterClockJump(t *testing.T) {
+	t.Parallel()
 	var jump atomic.Int64
 	c := Start(t, 3, Options{Hooks: func(id string, h *node.Hooks) {
 		if id == "n1" {
@@ -158,6 +162,7 @@ func TestExpireAfterClockJump(t *testing.T) {
 // start or from some moment. Whoever leads, and also after all were down, no key
 // goes early, and a short one goes.
 func TestExpireWithMostClocksWrong(t *testing.T) {
+	t.Parallel()
 	for _, fromStart := range []bool{true, false} {
 		t.Run(fmt.Sprintf("from the start: %t", fromStart), func(t *testing.T) {
 			var jump atomic.Int64
@@ -200,6 +205,7 @@ func TestExpireWithMostClocksWrong(t *testing.T) {
 // TestExpireAfterADayOff: all machines were off for a day. What fell due meanwhile
 // goes at once, though nobody writes, and nothing else.
 func TestExpireAfterADayOff(t *testing.T) {
+	t.Parallel()
 	var off atomic.Int64
 	began := time.Now()
 	c := Start(t, 3, Options{Hooks: func(_ string, h *node.Hooks) {
@@ -229,6 +235,7 @@ func TestExpireAfterADayOff(t *testing.T) {
 // TestWrongClockIsTold: a node whose clock is wrong is ready and says so, until it is
 // right again; the others have nothing to say.
 func TestWrongClockIsTold(t *testing.T) {
+	t.Parallel()
 	var jump atomic.Int64
 	c := Start(t, 3, Options{Hooks: func(id string, h *node.Hooks) {
 		if id == "n1" {

@@ -163,6 +163,7 @@ func loseLeader(t *testing.T, lose func(*Process), restore func(*Process)) {
 
 // TestFailoverKill: a leader's process dies, and its host says so.
 func TestFailoverKill(t *testing.T) {
+	t.Parallel()
 	loseLeader(t, func(p *Process) { p.Signal(syscall.SIGKILL) }, func(p *Process) {
 		<-p.done
 		p.Start()
@@ -171,6 +172,7 @@ func TestFailoverKill(t *testing.T) {
 
 // TestFailoverTerm: a leader that is asked to end hands over first.
 func TestFailoverTerm(t *testing.T) {
+	t.Parallel()
 	loseLeader(t, func(p *Process) { p.Signal(syscall.SIGTERM) }, func(p *Process) {
 		if err := p.Wait(10 * time.Second); err != nil {
 			t.Error(err)
@@ -182,12 +184,14 @@ func TestFailoverTerm(t *testing.T) {
 // TestFailoverStop: a leader's process stands still, and nobody can tell that
 // from a slow one but by waiting.
 func TestFailoverStop(t *testing.T) {
+	t.Parallel()
 	loseLeader(t, func(p *Process) { p.Signal(syscall.SIGSTOP) }, func(p *Process) { p.Signal(syscall.SIGCONT) })
 }
 
 // TestFailoverCut: nothing comes from the leader any more, and nothing gets
 // there.
 func TestFailoverCut(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, Options{Hooks: func(_ string, h *node.Hooks) { h.Heartbeat = 0 }}) // as in production
 	var all outages
 	for range *trials {

@@ -25,6 +25,7 @@ const fewFiles = 256
 // and as many streams as they take. Their health is told all the same, writes go on,
 // and nodes start again, one of them without its data.
 func TestFewFiles(t *testing.T) {
+	t.Parallel()
 	limit := fewFiles
 	if text := os.Getenv("KISSVDB_FILES"); text != "" {
 		var err error

@@ -37,6 +37,7 @@ var openings = [][]byte{
 // node, as fast as it can, and holds what it may. Writes through that node go on,
 // nobody is elected, and its memory is what it was.
 func TestFlood(t *testing.T) {
+	t.Parallel()
 	size := floodSize
 	if text := os.Getenv("KISSVDB_FLOOD"); text != "" {
 		var err error

@@ -120,6 +120,7 @@ func layerOf(pkg string) layer {
 var topFolders = []string{"api", "cmd", "data", "docs", "e2e", "fsm", "internal", "node", "replication"}
 
 func TestFloorPlan(t *testing.T) {
+	t.Parallel()
 	cmd := exec.Command("go", "list", "-json=ImportPath,Imports,TestImports,XTestImports", module+"...")
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
@@ -170,6 +171,7 @@ func inModule(paths []string) (names []string) {
 // TestClientIsLight: a program that imports the client gets the standard
 // library and nothing else.
 func TestClientIsLight(t *testing.T) {
+	t.Parallel()
 	const client = module + "api/client"
 	out, err := exec.Command("go", "list", "-deps", "-f", "{{if not .Standard}}{{.ImportPath}}{{end}}", client).Output()
 	if err != nil {

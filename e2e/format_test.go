@@ -14,6 +14,7 @@ import (
 // TestOlderMember: what a member that is not updated yet would not understand is
 // refused until it is, and afterwards no such node gets in.
 func TestOlderMember(t *testing.T) {
+	t.Parallel()
 	var updated atomic.Bool
 	c := Start(t, 3, Options{
 		Node:  func(cfg *node.Config) { cfg.SQL.Open = true },

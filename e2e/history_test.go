@@ -10,6 +10,7 @@ import (
 
 // TestRegisterModel shows that the checker sees what it is there to see.
 func TestRegisterModel(t *testing.T) {
+	t.Parallel()
 	type op = porcupine.Operation
 	put := func(v string, rev uint64, call, ret int64) op {
 		return op{Input: opInput{kind: opPut, key: "k", value: v}, Output: opOutput{revision: rev}, Call: call, Return: ret}

@@ -50,6 +50,7 @@ func putNamed(ctx context.Context, hc *http.Client, url, name string, patience t
 // their patience and go on to another node, while leaders crash: each write
 // takes effect once, and every node tells later what became of it.
 func TestNamedWritesRunOnce(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3)
 	const clients, writes = 4, 40
 	hc := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: clients}}

@@ -15,6 +15,7 @@ import (
 // TestGarbageOnPeerPort: bytes of a stranger close that connection and
 // nothing else.
 func TestGarbageOnPeerPort(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3)
 	leader := c.Leader()
 	term := c.term()
@@ -55,6 +56,7 @@ func (c *Cluster) term() uint64 {
 // TestStrangerIsRefused: a node that belongs to another cluster does not get
 // in, whether it asks to join or claims to be a member, and disturbs nobody.
 func TestStrangerIsRefused(t *testing.T) {
+	t.Parallel()
 	ours := Start(t, 3)
 	theirs := Start(t, 1)
 	stranger := theirs.Leader()
@@ -109,6 +111,7 @@ func peerAddresses(c *Cluster) []string {
 
 // TestManyConnectionsOnPeerPort: strangers who say nothing do not keep peers out.
 func TestManyConnectionsOnPeerPort(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3)
 	for range 100 {
 		for _, m := range c.members {

@@ -26,6 +26,7 @@ func ask(m *clienttest.Member, path string) (int, string, error) {
 // TestKeyIsMissing gives a cluster its key node by node, as a rolling restart
 // does, then starts nodes without it. Here a keyed node only says that it is.
 func TestKeyIsMissing(t *testing.T) {
+	t.Parallel()
 	c := clienttest.Start(t, 3)
 	serves := func(want string) {
 		t.Helper()

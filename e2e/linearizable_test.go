@@ -57,6 +57,7 @@ func traffic(ctx context.Context, h *History, nodes []*Client, clients, keys int
 // The others go on with a new one; the old one wakes up believing that it
 // still leads, with clients connected to it.
 func TestLinearizableOverLeaderPause(t *testing.T) {
+	t.Parallel()
 	c := StartProcesses(t, 3)
 	h := NewHistory()
 	var clients []*Client
@@ -94,6 +95,7 @@ func TestLinearizableOverLeaderPause(t *testing.T) {
 // place and writes go on. It wakes up with all these questions, and with answers
 // of its followers that are from before. It must not tell what was true then.
 func TestWokenLeader(t *testing.T) {
+	t.Parallel()
 	c := StartProcesses(t, 3)
 	for range 3 {
 		old, other := c.Leader(), c.Followers()[0]
@@ -131,6 +133,7 @@ func TestWokenLeader(t *testing.T) {
 // TestLinearizableOverPartition cuts the leader off, so that for a while two
 // nodes believe that they lead.
 func TestLinearizableOverPartition(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3)
 	h := NewHistory()
 	var clients []*Client
@@ -198,6 +201,7 @@ func (h *History) waitMore(t testing.TB, n int) {
 // TestCheckerSeesStaleReads: the same checker finds the fault when the
 // product is asked for less, a local read on a node that is cut off.
 func TestCheckerSeesStaleReads(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3)
 	h := NewHistory()
 	leader, behind := c.Leader(), c.Followers()[0]

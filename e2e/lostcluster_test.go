@@ -56,6 +56,7 @@ func (p *Process) command(args ...string) {
 // TestClusterIsLost: first the leader is lost, then all machines. From the continuous backup
 // comes a cluster with everything that was in it.
 func TestClusterIsLost(t *testing.T) {
+	t.Parallel()
 	backups := filepath.Join(t.TempDir(), "backups")
 	c := StartProcesses(t, 3, "--backup-to", backups)
 	const rounds = 3
@@ -92,6 +93,7 @@ func TestClusterIsLost(t *testing.T) {
 
 // TestSIGTERMCompletesBackup: all nodes stop at once, moments after the cluster was founded.
 func TestSIGTERMCompletesBackup(t *testing.T) {
+	t.Parallel()
 	backups := filepath.Join(t.TempDir(), "backups")
 	c := StartProcesses(t, 3, "--backup-to", backups)
 	const writes = 30
@@ -133,6 +135,7 @@ func (p *Process) says(ready bool, text string) {
 // TestRestoredBesideOldNodes: the restored node yields while the old cluster may serve, and no
 // longer once it has the majority.
 func TestRestoredBesideOldNodes(t *testing.T) {
+	t.Parallel()
 	file := filepath.Join(t.TempDir(), "backup")
 	c := StartProcesses(t, 3)
 	restored, second, third := c.nodes[0], c.nodes[1], c.nodes[2]
@@ -168,6 +171,7 @@ func TestRestoredBesideOldNodes(t *testing.T) {
 
 // TestBackupFolderIsNotShared: the node whose BACKUP_TO is another folder than the leader's warns.
 func TestBackupFolderIsNotShared(t *testing.T) {
+	t.Parallel()
 	c := newProcesses(t, 3)
 	for _, p := range c.nodes {
 		p.args = append(p.args, "--backup-to", t.TempDir())
@@ -179,6 +183,7 @@ func TestBackupFolderIsNotShared(t *testing.T) {
 // TestUndoMistake runs the commands of the manual, in a shell that has the cluster's settings:
 // what was dropped comes back whole, and what was written since stays.
 func TestUndoMistake(t *testing.T) {
+	t.Parallel()
 	if _, err := exec.LookPath("jq"); err != nil {
 		t.Skip("the manual uses jq")
 	}

@@ -16,6 +16,7 @@ import (
 // TestLostMajority: two of three machines are lost forever. The third serves what it has, and
 // its data folder becomes a new cluster with every answered write.
 func TestLostMajority(t *testing.T) {
+	t.Parallel()
 	c := StartProcesses(t, 3, "--sqlite-enabled")
 	survivor := c.Followers()[0]
 	all := writeAllModels(t, c)

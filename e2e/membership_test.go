@@ -45,6 +45,7 @@ func (c *Cluster) handOver(id string) {
 }
 
 func TestMembership(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3)
 	offset := c.Leader().set("k", "1")
 	fourth := c.Join("n4")
@@ -75,6 +76,7 @@ func TestMembership(t *testing.T) {
 // TestClusterView: every node tells the same of all of them, once they have
 // settled.
 func TestClusterView(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3)
 	offset := c.Leader().set("k", "v")
 	c.WaitApplied(offset)
@@ -113,6 +115,7 @@ func (c *Cluster) checkView(by *Member, v ClusterView, offset uint64) error {
 // TestRemovedMemberIsSilent: it tells no old data as if it were of today, says why,
 // and what to do; its health routes answer. Removed as the leader, it answers too.
 func TestRemovedMemberIsSilent(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3)
 	c.WaitApplied(c.Leader().set("k", "1"))
 	gone := c.Leader()
@@ -157,6 +160,7 @@ func TestRemovedMemberIsSilent(t *testing.T) {
 // TestReplacedWhileAway: two machines are replaced by empty ones while the third
 // starts again. They do not begin an empty cluster: they say for whom they wait.
 func TestReplacedWhileAway(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3)
 	offset := c.Leader().set("k", "v")
 	c.WaitApplied(offset)

@@ -17,6 +17,7 @@ import (
 // more indexes than its whole memory holds. They are answered, writes go on, and the indexes
 // make room for more data.
 func TestReadsLeaveMemoryToWrites(t *testing.T) {
+	t.Parallel()
 	const items, fields, values = 50, 6, 2000 // each distinct value takes 100 bytes of an index
 	c := newProcesses(t, 3)
 	for _, p := range c.nodes {

@@ -120,6 +120,7 @@ type dashboard struct {
 // TestObservability compares the dashboard and the alerts with what a node has at
 // /v1/metrics, and the links of the alerts with the manual.
 func TestObservability(t *testing.T) {
+	t.Parallel()
 	node := StartProcesses(t, 1, append(certificates(t), "--sqlite-enabled", "--backup-to", t.TempDir())...).nodes[0]
 	for _, r := range []struct{ method, path, body string }{
 		{"PUT", "/v1/state/a", `{"value":1}`},

@@ -47,10 +47,14 @@ func buildDir() string {
 	return filepath.Join(os.TempDir(), fmt.Sprintf("kissvdb-e2e-%d", os.Getpid()))
 }
 
-// build compiles the program once for all tests.
+// build compiles the program once for all tests, unless KISSVDB_PROGRAM is the absolute path
+// of one to use.
 var build = sync.OnceValues(func() (string, error) {
 	bin := filepath.Join(buildDir(), "kissvdb")
-	if out, err := exec.Command("go", "build", "-o", bin, module+"cmd/kissvdb").CombinedOutput(); err != nil {
+	if program := os.Getenv("KISSVDB_PROGRAM"); program != "" {
+		return bin, errors.Join(os.MkdirAll(buildDir(), 0o700), os.Symlink(program, bin))
+	}
+	if out, err := exec.Command("go", "build", "-ldflags=-w", "-o", bin, module+"cmd/kissvdb").CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build: %w\n%s", err, out)
 	}
 	return bin, nil

@@ -13,6 +13,7 @@ import (
 // TestReadReplicaIsRebuilt: a node without a vote gets its data anew too, stays
 // without a vote, and is known by its certificate all the while.
 func TestReadReplicaIsRebuilt(t *testing.T) {
+	t.Parallel()
 	const id = "reader"
 	ca, _, err := authority.Open(t.TempDir())
 	if err != nil {

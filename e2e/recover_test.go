@@ -9,6 +9,7 @@ import (
 // TestReadsAfterRestart: a node that was started again does not answer with
 // less than it had answered before: it waits for a leader, or says so.
 func TestReadsAfterRestart(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3)
 	m := c.Followers()[0]
 	m.expect("k", "v", m.set("k", "v"))

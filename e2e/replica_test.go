@@ -11,6 +11,7 @@ import (
 // TestReadReplicas: they serve reads, streams and writes like every node, but no majority
 // needs them, and they stay what they are until an operator gives them a vote.
 func TestReadReplicas(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, Options{Node: func(cfg *node.Config) { cfg.NonVoter = cfg.ID > "n3" }})
 	first := c.Leader().set("k", "1")
 	replica, other := c.Join("n4"), c.Join("n5")

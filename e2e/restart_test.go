@@ -11,6 +11,7 @@ import (
 )
 
 func TestFullRestart(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3)
 	var offset uint64
 	for i := range 50 {
@@ -48,6 +49,7 @@ func TestFullRestart(t *testing.T) {
 
 // TestOneNode is the smallest cluster: the same code, a majority of one.
 func TestOneNode(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 1)
 	m := c.Leader()
 	offset := m.set("k", "v")
@@ -63,6 +65,7 @@ func TestOneNode(t *testing.T) {
 
 // TestMemoryOnly has no directory, and no peer port to speak of.
 func TestMemoryOnly(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 1, Options{Node: func(cfg *node.Config) { cfg.Dir, cfg.Peers, cfg.Events.Dir = "", nil, "" }})
 	m := c.Leader()
 	m.expect("k", "v", m.set("k", "v"))
@@ -71,6 +74,7 @@ func TestMemoryOnly(t *testing.T) {
 // TestStartIsRefused: a data directory that cannot be this node's stops the
 // start with the reason.
 func TestStartIsRefused(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 1)
 	m := c.Leader()
 	refused := func(name, want string, change func(*node.Config)) {

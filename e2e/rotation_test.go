@@ -17,6 +17,7 @@ import (
 // TestKeysAreReplaced replaces the API key of a cluster node by node, as docs/SECURITY.md
 // says, while programs with keys and tokens write, read and follow the stream.
 func TestKeysAreReplaced(t *testing.T) {
+	t.Parallel()
 	const before, after = "the key before, of thirty-two bytes", "the key after, of thirty-two bytes!"
 	c := newProcesses(t, 3)
 	t.Cleanup(c.end)

@@ -13,6 +13,7 @@ import (
 // TestSIGTERMWithStreams: a node ends within 5 s whatever is open, says
 // nothing wrong, and hands leadership over first.
 func TestSIGTERMWithStreams(t *testing.T) {
+	t.Parallel()
 	c := StartProcesses(t, 3)
 	leader := c.Leader()
 	other := c.Followers()[0]
@@ -55,6 +56,7 @@ func TestSIGTERMWithStreams(t *testing.T) {
 
 // TestKillAllAndRestart: a power cut of everything loses nothing that was acknowledged.
 func TestKillAllAndRestart(t *testing.T) {
+	t.Parallel()
 	c := StartProcesses(t, 3)
 	var last uint64
 	for i := range 100 {

@@ -114,6 +114,7 @@ func fillers() []filler {
 // models until they refuse more. Reads and health checks are answered all the time, also
 // after a restart in that state; deletes free space, and writes are accepted again.
 func TestSmallMachines(t *testing.T) {
+	t.Parallel()
 	c := newProcesses(t, 3, "--sqlite-enabled")
 	c.onSmallMachines()
 	c.start()

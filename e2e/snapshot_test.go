@@ -32,6 +32,7 @@ const snapshotEntries = 50
 // TestSnapshotInstall: a node that was away past the trailing logs gets the
 // state and the history of the stream, not only what came after.
 func TestSnapshotInstall(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, smallLogs())
 	away := c.Followers()[0]
 	before := c.Leader().set("before", "1")
@@ -101,6 +102,7 @@ func (c *Cluster) expectShared(m *Member, path ...string) {
 // TestWipedNode: a voter that lost its directory comes back as a non-voter,
 // since it has forgotten its promises, and votes again once it has caught up.
 func TestWipedNode(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, smallLogs())
 	leader := c.Leader()
 	var offset uint64

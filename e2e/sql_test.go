@@ -78,6 +78,7 @@ func (c *Client) dump(t testing.TB, offset uint64) map[string]string {
 // TestSQLCorpus runs many statements through nodes whose clocks are hours
 // apart, one of which joins in the middle, and compares all there is.
 func TestSQLCorpus(t *testing.T) {
+	t.Parallel()
 	o := smallLogs(func(cfg *node.Config) { cfg.SQL.Open = true })
 	small := o.Hooks
 	o.Hooks = func(id string, h *node.Hooks) {
@@ -127,6 +128,7 @@ func TestSQLCorpus(t *testing.T) {
 // TestSQLKill kills every node once, in the middle of writes, and then looks
 // for each write that was answered, once, in databases that are whole.
 func TestSQLKill(t *testing.T) {
+	t.Parallel()
 	c := StartProcesses(t, 3, "--sqlite-enabled", "--snapshot-interval-secs", "1")
 	if _, err := c.Leader().exec(t, "CREATE TABLE t (w INTEGER, i INTEGER, at TEXT DEFAULT (datetime('now', 'localtime')), r INTEGER DEFAULT (random()))"); err != nil {
 		t.Fatal(err)

@@ -18,6 +18,7 @@ var stalls = flag.Duration("stalls", 4*time.Second, "how long the disks of TestS
 // TestStallingDisks: every two seconds no disk writes for 700 ms, as when all
 // are one. That is no reason for an election.
 func TestStallingDisks(t *testing.T) {
+	t.Parallel()
 	const period, stall = 2 * time.Second, 700 * time.Millisecond
 	var stalling atomic.Bool
 	c := Start(t, 3, Options{Hooks: func(_ string, h *node.Hooks) {

@@ -151,6 +151,7 @@ func (p *Process) await(what string, check func() error) {
 // TestStart measures how long a node takes until it answers the first read after it was
 // killed, and until it has copied all data of another.
 func TestStart(t *testing.T) {
+	t.Parallel()
 	c := newProcesses(t, 1, "--sqlite-enabled")
 	p, filled := c.nodes[0], false
 	if *data != "" {

@@ -41,6 +41,7 @@ func (m *Member) expectThere(key string, offset uint64) {
 }
 
 func TestWriteOnFollowerReadOnAll(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3)
 	for i, m := range append(c.Followers(), c.Leader()) {
 		key := fmt.Sprintf("key/%d/ñ", i)
@@ -70,6 +71,7 @@ func TestWriteOnFollowerReadOnAll(t *testing.T) {
 // TestStaleReadIsRefused: a token nobody has reached yet is answered with
 // what this node has, in bounded time. A follower says who leads.
 func TestStaleReadIsRefused(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3)
 	leader := c.Leader()
 	offset := leader.set("k", "v")
@@ -96,6 +98,7 @@ func TestStaleReadIsRefused(t *testing.T) {
 // TestRefusalsAreEqualEverywhere: what the store decides is the same through
 // the leader and through a follower, and makes no event.
 func TestRefusalsAreEqualEverywhere(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3)
 	offset := c.Leader().set("k", "v")
 	seven := uint64(7)

@@ -34,6 +34,7 @@ type storedData struct {
 // TestStoredData opens what an earlier release has left: the folders of three nodes that were
 // killed, and its backups.
 func TestStoredData(t *testing.T) {
+	t.Parallel()
 	var want storedData
 	text, err := os.ReadFile(filepath.Join(*stored, "want.json"))
 	if err == nil {

@@ -89,6 +89,7 @@ func (w *writer) count() int {
 // on other nodes and see every offset exactly once, every acknowledged write
 // is there, and all nodes tell the same bytes.
 func TestStreamOverLeaderKill(t *testing.T) {
+	t.Parallel()
 	c := StartProcesses(t, 3, "--wal-segment-max-bytes=65536", "--wal-retention-segments=100")
 	var clients []*Client
 	for _, p := range c.nodes {
@@ -176,6 +177,7 @@ func checkAcked(t *testing.T, text string, acked map[uint64]string) {
 // TestStreamHoldsAheadOfNode: an id this node has not reached, but the leader
 // has, is held until it has, on a node that is cut off meanwhile.
 func TestStreamHoldsAheadOfNode(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3)
 	behind := c.Followers()[0]
 	leader := c.Leader()

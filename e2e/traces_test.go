@@ -85,6 +85,7 @@ func (c *collector) below(trace, span string) string {
 
 // TestTraceOfAWrite follows a client's write from a follower to the leader and back.
 func TestTraceOfAWrite(t *testing.T) {
+	t.Parallel()
 	collector := newCollector(t)
 	c := newProcesses(t, 3)
 	for _, p := range c.nodes {

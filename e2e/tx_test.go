@@ -183,6 +183,7 @@ func (b *bank) waitMore(moves, audits int64) {
 // TestBank moves money between a key, a document and a row while leaders are
 // killed. Nobody, on no node and no level, ever sees a part of it.
 func TestBank(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, Options{Node: func(cfg *node.Config) { cfg.SQL.Open = true }})
 	b := &bank{t: t, members: c.members}
 	b.open(c.Leader())
@@ -212,6 +213,7 @@ func TestBank(t *testing.T) {
 
 // TestAuditSeesParts: the same audit finds what no transaction holds together.
 func TestAuditSeesParts(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 1, Options{Node: func(cfg *node.Config) { cfg.SQL.Open = true }})
 	b := &bank{t: t, members: c.members}
 	m := c.members[0]

@@ -126,6 +126,7 @@ func (c *Cluster) sameSearches(name string, offset uint64, rnd *rand.Rand) {
 // that goes through another node: nothing that was answered is lost, and exact
 // search is the same everywhere.
 func TestVectorsThroughFailover(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3)
 	leader := c.Leader()
 	through := c.Followers()[0]
@@ -182,6 +183,7 @@ func (c *Client) offset(t *testing.T) uint64 {
 // TestVectorInstall has a node that was away get the collections with their
 // graphs, and find them on its own disk after a crash.
 func TestVectorInstall(t *testing.T) {
+	t.Parallel()
 	quiet := func(cfg *node.Config) {
 		cfg.Vectors.MinGraphRows = 500 // all points: a few that come later may stay without one
 		cfg.Vectors.OpenFiles = 1      // of more collections
@@ -257,6 +259,7 @@ func (m *Member) newestSnapshot() string {
 // TestVectorVacuum: one request has every node compact, with the same answers
 // before and after.
 func TestVectorVacuum(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3)
 	leader := c.Leader()
 	c.WaitApplied(leader.createCollection("docs"))
@@ -305,6 +308,7 @@ func TestVectorVacuum(t *testing.T) {
 // TestVectorVacuumOffline compacts the folder of a stopped node, which comes
 // back with the same points.
 func TestVectorVacuumOffline(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, smallLogs())
 	leader := c.Leader()
 	c.WaitApplied(leader.createCollection("docs"))
