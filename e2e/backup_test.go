@@ -29,7 +29,7 @@ const (
 
 // backupData writes data of each kind to one node.
 type backupData struct {
-	t    *testing.T
+	t    testing.TB
 	dir  string
 	node *Process
 	rng  *rand.Rand
@@ -178,20 +178,21 @@ func (d *backupData) copySnapshot() {
 			d.t.Fatal(err)
 		}
 	}
-	d.t.Logf("%d MB copied in %s", d.size(to)/1e6, time.Since(began).Round(time.Millisecond))
+	d.t.Logf("%d MB copied in %s", dirSize(to)/1e6, time.Since(began).Round(time.Millisecond))
 }
 
 // backup takes a backup and returns by how many bytes the folder has grown.
 func (d *backupData) backup(to string) int64 {
 	d.t.Helper()
-	before, began := d.size(to), time.Now()
+	before, began := dirSize(to), time.Now()
 	out := d.run("backup", to+"/")
-	grown := d.size(to) - before
+	grown := dirSize(to) - before
 	d.t.Logf("%s%d bytes stored in %s", out, grown, time.Since(began).Round(time.Millisecond))
 	return grown
 }
 
-func (d *backupData) size(dir string) (bytes int64) {
+// dirSize returns the size of all files below dir.
+func dirSize(dir string) (bytes int64) {
 	_ = filepath.WalkDir(dir, func(_ string, entry os.DirEntry, err error) error { // it may not exist
 		if err == nil && !entry.IsDir() {
 			if info, err := entry.Info(); err == nil {

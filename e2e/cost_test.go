@@ -161,8 +161,8 @@ func (c *Processes) costs(b *testing.B) map[string]float64 {
 		total["cpu-us/put"] += 1e6 * metric(b, text, "process_cpu_seconds_total")
 		total["node-allocs/put"] += metric(b, text, "go_memstats_mallocs_total")
 		total["node-B/put"] += metric(b, text, "go_memstats_alloc_bytes_total")
-		total["reads/put"] += float64(p.counter("io", "syscr"))
-		total["writes/put"] += float64(p.counter("io", "syscw"))
+		total["reads/put"] += float64(procCounter(p.cmd.Process.Pid, "io", "syscr"))
+		total["writes/put"] += float64(procCounter(p.cmd.Process.Pid, "io", "syscw"))
 		total["switches/put"] += switches(b, p.cmd.Process.Pid)
 	}
 	return total

@@ -80,8 +80,9 @@ var floorPlan = map[string][]string{
 	"e2e/disk":       {},
 	"e2e/chaos":      {"api/access", "e2e", "internal/ports", "e2e/check", "e2e/disk", "cmd/kissvdb/authority", "api", "api/client", "node", "node/archive", "replication/replay", "fsm", "fsm/event"},
 
-	"e2e/compose": {"api/client"},
-	"e2e/large":   {"api/client", "fsm/vector/kernel"},
+	"e2e/benchmarks": {},
+	"e2e/compose":    {"api/client"},
+	"e2e/large":      {"api/client", "fsm/vector/kernel"},
 }
 
 // testImports lists what the tests of a package may import in addition.

@@ -19,39 +19,11 @@ import (
 	"github.com/kissvdb/kissvdb/internal/ports"
 )
 
-// keys and data make a measurement of TestStart. The first run fills the folder, later ones
-// use it again:
-//
-//	go test ./e2e -run 'TestStart$' -v -timeout 1h -args -trials 5 -keys 1000000 -data DIR
-var (
-	keys = flag.Int("keys", 1000, "how many keys the nodes of TestStart have; for each 10 there are 2 vectors and 3 rows")
-	data = flag.String("data", "", "a folder for the data of TestStart, which is kept")
-)
+var keys = flag.Int("keys", 1000, "the number of keys in TestStart, and the size of the benchmarks")
 
-// cost is what a node has used since its process started. On other systems than Linux only
-// the time is known.
-type cost struct {
-	took, processor time.Duration
-	memory, written int64 // bytes: at most, and to the disk
-}
-
-func (c cost) String() string {
-	return fmt.Sprintf("%s, %s of processor time, %d MB of memory, %d MB written",
-		c.took.Round(time.Millisecond), c.processor.Round(10*time.Millisecond), c.memory/1e6, c.written/1e6)
-}
-
-// startUntil starts p, and returns what it has used until check has no error.
-func (p *Process) startUntil(what string, check func() error) cost {
-	p.t.Helper()
-	began := time.Now()
-	p.Start()
-	p.await(what, check)
-	return cost{took: time.Since(began), processor: p.processor(), memory: p.counter("status", "VmHWM") << 10, written: p.counter("io", "write_bytes")}
-}
-
-// counter returns a field of a file about the process; 0 on other systems than Linux.
-func (p *Process) counter(file, field string) int64 {
-	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/%s", p.cmd.Process.Pid, file))
+// procCounter returns a field of /proc/PID/FILE, or 0 on systems other than Linux.
+func procCounter(pid int, file, field string) int64 {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, file))
 	found := regexp.MustCompile(`(?m)^` + field + `:?\s+(\d+)`).FindSubmatch(text)
 	if found == nil {
 		return 0
@@ -74,17 +46,10 @@ func (p *Process) processor() (used time.Duration) {
 	return used
 }
 
-// logCosts logs the median run, by time, and all times.
-func logCosts(t *testing.T, what string, all []cost) {
+// fillKeysAndRows writes -keys keys, a tenth of them documents, and three rows for ten keys.
+func fillKeysAndRows(t testing.TB, p *Process) *backupData {
 	t.Helper()
-	slices.SortFunc(all, func(a, b cost) int { return int(a.took - b.took) })
-	t.Logf("%s: %s; best %s, worst %s", what, all[len(all)/2], all[0].took.Round(time.Millisecond), all[len(all)-1].took.Round(time.Millisecond))
-}
-
-// fillForStart writes keys, a tenth of them documents, vectors and rows.
-func fillForStart(t *testing.T, c *Processes) {
-	t.Helper()
-	d := &backupData{t: t, dir: t.TempDir(), node: c.Leader(), rng: rand.New(rand.NewPCG(1, 2))}
+	d := &backupData{t: t, dir: t.TempDir(), node: p, rng: rand.New(rand.NewPCG(1, 2))}
 	value := func() string {
 		var b strings.Builder
 		for b.Len() < 240 {
@@ -102,14 +67,13 @@ func fillForStart(t *testing.T, c *Processes) {
 			fmt.Fprintf(w, `{"_id":"%d","n":%d,"text":%q}`+"\n", i, i%100, value())
 		}
 	})
-	d.loadVectors(*keys/5, 1)
 	d.insertRows(*keys*3/10, 1, 240)
+	return d
 }
 
 // addReplica adds a process that joins as a read replica when it is started.
 func (c *Processes) addReplica(id string) *Process {
 	first := c.nodes[0]
-	// The cluster may still know its address of an earlier run.
 	_, address, _ := strings.Cut(first.args[slices.Index(first.args, "--peers")+1], "=")
 	addresses := ports.Addresses(c.t, 2)
 	_, port, _ := strings.Cut(addresses[0], ":")
@@ -148,44 +112,41 @@ func (p *Process) await(what string, check func() error) {
 	}
 }
 
-// TestStart measures how long a node takes until it answers the first read after it was
-// killed, and until it has copied all data of another.
+// startUntilRead starts p and waits until it returns the last key of fillKeysAndRows.
+func (p *Process) startUntilRead() {
+	p.t.Helper()
+	p.Start()
+	p.await("first read", func() error {
+		_, _, err := p.Get(p.t.Context(), fmt.Sprintf("key-%d", *keys*9/10-1), "")
+		return err
+	})
+}
+
+// wipe kills p if it is up, and removes its data.
+func (p *Process) wipe() error {
+	if p.Up() {
+		p.Kill()
+	}
+	return os.RemoveAll(p.Dir)
+}
+
+// TestStart: a node with data of all models serves reads after it was killed, and so does a
+// replica that has to copy all of it, also for a second time.
 func TestStart(t *testing.T) {
 	t.Parallel()
-	c := newProcesses(t, 1, "--sqlite-enabled")
-	p, filled := c.nodes[0], false
-	if *data != "" {
-		_, err := os.Stat(*data)
-		p.Dir, filled = *data, err == nil
-		p.args = append(p.args, "--data-dir", *data)
-	}
-	c.start()
-	if !filled {
-		fillForStart(t, c)
-	}
+	c := StartProcesses(t, 1, "--sqlite-enabled")
+	p := c.nodes[0]
+	fillKeysAndRows(t, p).loadVectors(*keys/5, 1)
 	p.awaitSnapshot()
-	firstRead := func(p *Process) func() error {
-		return func() error {
-			_, _, err := p.Get(requestContext(t), fmt.Sprintf("key-%d", *keys*9/10-1), "")
-			return err
-		}
-	}
-	var starts, copies []cost
-	for range *trials {
+	for range 2 {
 		p.Kill()
-		starts = append(starts, p.startUntil("the first read", firstRead(p)))
+		p.startUntilRead()
 	}
-	logCosts(t, "a start", starts)
 	replica := c.addReplica("n2")
-	for range *trials {
-		copies = append(copies, replica.startUntil("all data", firstRead(replica)))
-		replica.Kill()
-		if err := os.RemoveAll(replica.Dir); err != nil {
+	for range 2 {
+		replica.startUntilRead()
+		if err := replica.wipe(); err != nil {
 			t.Fatal(err)
 		}
-	}
-	logCosts(t, "a copy", copies)
-	if *data != "" {
-		p.Kill() // comparing it with itself would take long
 	}
 }

@@ -1,13 +1,10 @@
-// Measures hnswlib, the peer of the vector search, on sets of vectors with known neighbours.
+// Measures hnswlib on a data set with known neighbours, on one thread:
 //
-//   bench build  DIR SET INDEX THREADS   builds a graph over DIR/SET.base.vf32 and saves it as INDEX
-//   bench search DIR SET INDEX EF...     asks every query of the set, one thread, once per pass and ef
+//   bench SET PASSES EF...
 //
-// Both print lines in the shape of Go's benchmarks. Of a search:
-//   recall@10  the part of the ten true neighbours that was found, mean over the queries
-//   QPS        queries per second of the best pass
-//   QPSmin     1 / mean over the queries of the shortest time that each took in any pass: steadier on a machine
-//              with other work
+// It builds a graph over SET.base.vf32, and runs all queries of SET.query.vf32 once for each pass and ef. It prints
+// lines in the format of Go's benchmarks. recall@10 is the share of the ten true neighbours, from SET.truth.vgt, that
+// were found.
 // Rows are of unit length, so that the inner product orders them as the cosine does.
 //
 // Files are little endian, as this program expects its machine to be.
@@ -17,18 +14,14 @@
 #include <hnswlib/hnswlib.h>
 
 #include <algorithm>
-#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <cstdio>
 #include <cstring>
-#include <ctime>
 #include <exception>
 #include <fstream>
-#include <limits>
 #include <stdexcept>
 #include <string>
-#include <thread>
 #include <vector>
 
 namespace {
@@ -36,19 +29,12 @@ namespace {
 constexpr size_t kNeighbours = 10;
 constexpr size_t kM = 16;
 constexpr size_t kEfConstruction = 200;
-constexpr int kPasses = 5;
-constexpr uint64_t kMostValues = uint64_t{1} << 32;
+constexpr uint64_t kMaxValues = uint64_t{1} << 32;
 
 using Graph = hnswlib::HierarchicalNSW<float>;
 using Clock = std::chrono::steady_clock;
 
-double Seconds(Clock::duration d) { return std::chrono::duration<double>(d).count(); }
-
-double ProcessorSeconds() {
-  timespec t{};
-  clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &t);
-  return static_cast<double>(t.tv_sec) + static_cast<double>(t.tv_nsec) * 1e-9;
-}
+double SecondsSince(Clock::time_point start) { return std::chrono::duration<double>(Clock::now() - start).count(); }
 
 // A table of a file: rows of equal length.
 template <typename T>
@@ -60,7 +46,7 @@ struct Table {
   const T* Row(size_t i) const { return values.data() + i * columns; }
 };
 
-// Reads the first table of a file. It throws when the file is not what its magic and its size say.
+// Reads the first table of a file. It throws if the file is malformed.
 template <typename T>
 Table<T> ReadTable(const std::string& path, const char* magic) {
   std::ifstream in(path, std::ios::binary);
@@ -75,107 +61,63 @@ Table<T> ReadTable(const std::string& path, const char* magic) {
   Table<T> table;
   table.rows = header[1];
   table.columns = header[2];
-  if (table.rows == 0 || table.columns == 0 || uint64_t{table.rows} * table.columns > kMostValues) {
+  if (table.rows == 0 || table.columns == 0 || uint64_t{table.rows} * table.columns > kMaxValues) {
     throw std::runtime_error(path + ": is empty or too large");
   }
   table.values.resize(table.rows * table.columns);
   if (!in.read(reinterpret_cast<char*>(table.values.data()), table.values.size() * sizeof(T))) {
-    throw std::runtime_error(path + ": is cut off");
+    throw std::runtime_error(path + ": is truncated");
   }
   return table;
 }
 
-// Adds every row to the graph. The first goes in alone: the others need an entry point.
-void AddRows(Graph& graph, const Table<float>& base, size_t threads) {
-  graph.addPoint(base.Row(0), 0);
-  std::atomic<size_t> next{1};
-  std::vector<std::thread> running;
-  for (size_t i = 0; i < threads; i++) {
-    running.emplace_back([&] {
-      for (size_t row = next++; row < base.rows; row = next++) graph.addPoint(base.Row(row), row);
-    });
-  }
-  for (auto& t : running) t.join();
-}
-
-void Build(const std::string& dir, const std::string& set, const std::string& index, size_t threads) {
-  const auto base = ReadTable<float>(dir + "/" + set + ".base.vf32", "VF32");
-  hnswlib::InnerProductSpace space(base.columns);
-  Graph graph(&space, base.rows, kM, kEfConstruction);
+void Build(Graph& graph, const Table<float>& base) {
   const auto start = Clock::now();
-  const double processor = ProcessorSeconds();
-  AddRows(graph, base, threads);
-  const double wall = Seconds(Clock::now() - start);
-  std::printf("BenchmarkBuild/%s/threads=%zu 1 %.0f ns/op %.1f wall-s %.1f cpu-s\n", set.c_str(), threads, wall * 1e9, wall,
-              ProcessorSeconds() - processor);
-  graph.saveIndex(index);
+  for (size_t row = 0; row < base.rows; row++) graph.addPoint(base.Row(row), row);
+  std::printf("BenchmarkHnswlibBuild 1 %.0f ns/op\n", SecondsSince(start) * 1e9);
 }
 
-// What one pass over the queries took: in all, and each at its best so far.
-struct Times {
-  double best_pass = std::numeric_limits<double>::infinity();
-  std::vector<double> best_query;
-};
-
-// Asks every query once and returns how many of the true neighbours came back.
-size_t Pass(const Graph& graph, const Table<float>& queries, const Table<uint32_t>& truth, Times& times) {
+// Runs every query once.
+void Search(Graph& graph, size_t ef, const Table<float>& queries, const Table<uint32_t>& truth) {
+  graph.setEf(ef);
   size_t hits = 0;
-  double all = 0;
+  double seconds = 0;
   for (size_t i = 0; i < queries.rows; i++) {
     const auto start = Clock::now();
     auto found = graph.searchKnn(queries.Row(i), kNeighbours);
-    const double took = Seconds(Clock::now() - start);
-    all += took;
-    times.best_query[i] = std::min(times.best_query[i], took);
+    seconds += SecondsSince(start);
     const uint32_t* want = truth.Row(i);
     for (; !found.empty(); found.pop()) hits += std::count(want, want + kNeighbours, found.top().second);
   }
-  times.best_pass = std::min(times.best_pass, all);
-  return hits;
+  const double n = static_cast<double>(queries.rows);
+  std::printf("BenchmarkHnswlibSearch/ef=%zu 1 %.0f QPS %.4f recall@10\n", ef, n / seconds,
+              static_cast<double>(hits) / (n * kNeighbours));
 }
 
-void Search(const std::string& dir, const std::string& set, const std::string& index, const std::vector<size_t>& efs) {
-  const auto queries = ReadTable<float>(dir + "/" + set + ".query.vf32", "VF32");
-  const auto truth = ReadTable<uint32_t>(dir + "/" + set + ".truth.vgt", "VGT1");
-  if (truth.rows != queries.rows || truth.columns < kNeighbours) throw std::runtime_error(set + ": truth and queries differ");
-  hnswlib::InnerProductSpace space(queries.columns);
-  Graph graph(&space, index);
-  for (const size_t ef : efs) {
-    graph.setEf(ef);
-    Times times;
-    times.best_query.assign(queries.rows, std::numeric_limits<double>::infinity());
-    size_t hits = 0;
-    for (int pass = 0; pass < kPasses; pass++) hits = Pass(graph, queries, truth, times);
-    double sum = 0;
-    for (const double t : times.best_query) sum += t;
-    const double n = static_cast<double>(queries.rows);
-    std::printf("BenchmarkPeer/%s/ef=%zu %zu %.0f ns/op %.4f recall@10 %.0f QPS %.0f QPSmin\n", set.c_str(), ef,
-                queries.rows * kPasses, times.best_pass / n * 1e9, static_cast<double>(hits) / (n * kNeighbours),
-                n / times.best_pass, n / sum);
-    std::fflush(stdout);
+void Run(const std::string& set, int passes, const std::vector<std::string>& efs) {
+  const auto base = ReadTable<float>(set + ".base.vf32", "VF32");
+  const auto queries = ReadTable<float>(set + ".query.vf32", "VF32");
+  const auto truth = ReadTable<uint32_t>(set + ".truth.vgt", "VGT1");
+  if (queries.columns != base.columns || truth.rows != queries.rows || truth.columns < kNeighbours) {
+    throw std::runtime_error(set + ": the files do not belong together");
   }
-}
-
-int Run(const std::vector<std::string>& args) {
-  if (args.size() == 5 && args[0] == "build") {
-    Build(args[1], args[2], args[3], std::stoul(args[4]));
-    return 0;
+  hnswlib::InnerProductSpace space(base.columns);
+  Graph graph(&space, base.rows, kM, kEfConstruction);
+  Build(graph, base);
+  for (const auto& ef : efs) {
+    for (int pass = 0; pass < passes; pass++) Search(graph, std::stoul(ef), queries, truth);
   }
-  if (args.size() >= 5 && args[0] == "search") {
-    std::vector<size_t> efs;
-    for (size_t i = 4; i < args.size(); i++) efs.push_back(std::stoul(args[i]));
-    Search(args[1], args[2], args[3], efs);
-    return 0;
-  }
-  std::fprintf(stderr, "usage: bench build DIR SET INDEX THREADS | bench search DIR SET INDEX EF...\n");
-  return 2;
 }
 
 }  // namespace
 
 int main(int argc, char** argv) {
+  if (argc < 4) {
+    std::fprintf(stderr, "usage: bench SET PASSES EF...\n");
+    return 2;
+  }
   try {
-    return Run(std::vector<std::string>(argv + 1, argv + argc));
+    Run(argv[1], std::stoi(argv[2]), std::vector<std::string>(argv + 3, argv + argc));
   } catch (const std::exception& e) {
     std::fprintf(stderr, "bench: %s\n", e.what());
     return 1;

@@ -18,8 +18,17 @@ import (
 
 const timeout = 15 * time.Second
 
-// connection speaks HTTP with one node. It is leaner than http.Client, because the load
-// shares the processors with the servers.
+// client sends requests to one node.
+type client interface {
+	put(key, value string) error
+	get(key string, linearizable bool) error
+	// leads reports whether the node is the leader. It fails if the node has none.
+	leads() (bool, error)
+	close()
+}
+
+// connection is an HTTP connection to one node. It is cheaper than an http.Client, which
+// matters because the clients share the processors with the servers.
 type connection struct {
 	net.Conn
 	in *bufio.Reader
@@ -47,22 +56,27 @@ func (c *connection) do(method, path, body string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	answer, err := io.ReadAll(response.Body)
+	reply, err := io.ReadAll(response.Body)
 	if err == nil && response.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s %s: %s: %s", method, path, response.Status, answer)
+		err = fmt.Errorf("%s %s: %s: %s", method, path, response.Status, reply)
 	}
-	return answer, err
+	return reply, err
 }
 
-// kiss is a client of KissVDB.
-type kiss struct{ *connection }
+// kissVDB is a client of KissVDB.
+type kissVDB struct{ *connection }
 
-func (c kiss) put(key, value string) error {
+func dialKissVDB(address string) (client, error) {
+	c, err := dial(address)
+	return kissVDB{c}, err
+}
+
+func (c kissVDB) put(key, value string) error {
 	_, err := c.do("PUT", "/v1/state/"+key, `{"value":"`+value+`"}`)
 	return err
 }
 
-func (c kiss) get(key string, linearizable bool) error {
+func (c kissVDB) get(key string, linearizable bool) error {
 	path := "/v1/state/" + key
 	if linearizable {
 		path += "?consistency=linearizable"
@@ -71,8 +85,8 @@ func (c kiss) get(key string, linearizable bool) error {
 	return err
 }
 
-func (c kiss) leads() (bool, error) {
-	answer, err := c.do("GET", "/v1/cluster", "")
+func (c kissVDB) leads() (bool, error) {
+	reply, err := c.do("GET", "/v1/cluster", "")
 	if err != nil {
 		return false, err
 	}
@@ -80,7 +94,7 @@ func (c kiss) leads() (bool, error) {
 		Leader  string
 		Members []struct{ ID, URL string }
 	}
-	if err := json.Unmarshal(answer, &view); err != nil {
+	if err := json.Unmarshal(reply, &view); err != nil {
 		return false, err
 	}
 	for _, m := range view.Members {
@@ -94,6 +108,11 @@ func (c kiss) leads() (bool, error) {
 // etcdHTTP is a client of etcd's JSON gateway.
 type etcdHTTP struct{ *connection }
 
+func dialEtcdHTTP(address string) (client, error) {
+	c, err := dial(address)
+	return etcdHTTP{c}, err
+}
+
 func (c etcdHTTP) put(key, value string) error {
 	_, err := c.do("POST", "/v3/kv/put", fmt.Sprintf(`{"key":"%s","value":"%s"}`, encoded(key), encoded(value)))
 	return err
@@ -105,7 +124,7 @@ func (c etcdHTTP) get(key string, linearizable bool) error {
 }
 
 func (c etcdHTTP) leads() (bool, error) {
-	answer, err := c.do("POST", "/v3/maintenance/status", "{}")
+	reply, err := c.do("POST", "/v3/maintenance/status", "{}")
 	if err != nil {
 		return false, err
 	}
@@ -115,7 +134,7 @@ func (c etcdHTTP) leads() (bool, error) {
 		}
 		Leader string
 	}
-	if err := json.Unmarshal(answer, &status); err != nil {
+	if err := json.Unmarshal(reply, &status); err != nil {
 		return false, err
 	}
 	if status.Leader == "" {
@@ -126,23 +145,23 @@ func (c etcdHTTP) leads() (bool, error) {
 
 func encoded(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }
 
-// etcdGRPC is etcd's own client. Its leader is that of etcdHTTP.
+// etcdGRPC is etcd's own client. It finds the leader over HTTP.
 type etcdGRPC struct {
 	etcdHTTP
 	*clientv3.Client
 }
 
-func dialGRPC(address string) (client, error) {
+func dialEtcdGRPC(address string) (client, error) {
 	c, err := dial(address)
 	if err != nil {
 		return nil, err
 	}
-	own, err := clientv3.New(clientv3.Config{Endpoints: []string{address}, DialTimeout: timeout, Logger: zap.NewNop()})
+	grpc, err := clientv3.New(clientv3.Config{Endpoints: []string{address}, DialTimeout: timeout, Logger: zap.NewNop()})
 	if err != nil {
 		c.close()
 		return nil, err
 	}
-	return etcdGRPC{etcdHTTP{c}, own}, nil
+	return etcdGRPC{etcdHTTP{c}, grpc}, nil
 }
 
 func (c etcdGRPC) put(key, value string) error {

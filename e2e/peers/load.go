@@ -1,167 +1,140 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"encoding/base64"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 )
 
 const (
-	keys       = 100_000
 	valueBytes = 256
-	warmUp     = time.Second
+	warmUp     = 500 * time.Millisecond
 )
 
-// client sends requests to one node.
-type client interface {
-	put(key, value string) error
-	get(key string, linearizable bool) error
-	// leads reports whether the node leads; an error if it knows no leader.
-	leads() (bool, error)
-	close()
+// load is a number of clients, each with one request in flight.
+type load struct {
+	name    string
+	clients int
+	all     bool // through all nodes; false = through the leader
+	request func(c client, key string) error
 }
 
-// store is a cluster and a way to speak with it.
-type store struct {
-	name      string
-	addresses []string
-	open      func(address string) (client, error)
-	conns     int // most connections to a node, which clients share; 0 = each has its own
-}
+func put(c client, key string) error             { return c.put(key, value()) }
+func get(c client, key string) error             { return c.get(key, false) }
+func getLinearizable(c client, key string) error { return c.get(key, true) }
 
-type result struct{ rate, p50, p99 float64 } // per second, and in ms
-
-func key(n int) string { return fmt.Sprintf("peers-%08d", n) }
-
-// value returns a value that does not compress well.
-func value() string {
-	const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
-	var b strings.Builder
-	for range valueBytes {
-		b.WriteByte(letters[rand.IntN(len(letters))])
+// measureLoads writes all keys to both clusters, and then measures each load.
+func measureLoads(ctx context.Context, kissvdb, etcd *cluster) error {
+	etcdGRPC := &cluster{name: "etcd-grpc", nodes: etcd.nodes, dial: dialEtcdGRPC, conns: 16}
+	if err := errors.Join(fill(ctx, kissvdb), fill(ctx, etcdGRPC)); err != nil {
+		return err
 	}
-	return b.String()
-}
-
-// leader waits until all nodes know a leader, and returns its address.
-func (s *store) leader(ctx context.Context) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	for {
-		address, err := s.findLeader()
-		if err == nil {
-			return address, nil
-		}
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-ctx.Done():
-			return "", errors.Join(context.Cause(ctx), err)
+	for _, l := range []load{
+		{"put-1", 1, false, put},
+		{"put-64", 64, false, put},
+		{"put-256", 256, false, put},
+		{"get-64", 64, false, get},
+		{"linearizable-64", 64, true, getLinearizable},
+	} {
+		for range *count {
+			for _, c := range []*cluster{kissvdb, etcd, etcdGRPC} {
+				if err := l.measure(ctx, c); err != nil {
+					return fmt.Errorf("%s: %s: %w", c.name, l.name, err)
+				}
+			}
 		}
 	}
+	return nil
 }
 
-func (s *store) findLeader() (leader string, err error) {
-	for _, address := range s.addresses {
-		c, err := s.open(address)
-		if err != nil {
-			return "", err
+// fill writes every key.
+func fill(ctx context.Context, to *cluster) error {
+	l := load{clients: 256}
+	return l.run(ctx, to, func(c client, number int) error {
+		for n := number; n < *keys && ctx.Err() == nil; n += l.clients {
+			if err := put(c, key(n)); err != nil {
+				return fmt.Errorf("fill %s: %w", to.name, err)
+			}
 		}
-		leads, err := c.leads()
-		c.close()
-		if err != nil {
-			return "", err
-		}
-		if leads {
-			leader = address
-		}
-	}
-	if leader == "" {
-		return "", errors.New("nobody leads")
-	}
-	return leader, nil
+		return nil
+	})
 }
 
-// each runs f for so many clients at the same time and returns the first error.
-func (s *store) each(ctx context.Context, clients int, all bool, f func(c client, number int) error) error {
-	leader, err := s.leader(ctx)
+// measure sends requests for random keys and prints the result. A failed request is an error.
+func (l load) measure(ctx context.Context, to *cluster) error {
+	start := time.Now().Add(warmUp)
+	end := start.Add(*duration)
+	latencies := make([][]time.Duration, l.clients)
+	err := l.run(ctx, to, func(c client, number int) error {
+		for sent := time.Now(); sent.Before(end) && ctx.Err() == nil; {
+			if err := l.request(c, key(rand.IntN(*keys))); err != nil {
+				return err
+			}
+			done := time.Now()
+			if done.After(start) && done.Before(end) {
+				latencies[number] = append(latencies[number], done.Sub(sent))
+			}
+			sent = done
+		}
+		return nil
+	})
 	if err != nil {
 		return err
 	}
-	nodes := []string{leader}
-	if all {
-		nodes = s.addresses
+	all := slices.Concat(latencies...)
+	if len(all) == 0 {
+		return errors.New("no request completed in time")
 	}
-	conns := make([]client, clients)
-	if s.conns > 0 {
-		conns = conns[:min(clients, s.conns*len(nodes))]
+	slices.Sort(all)
+	percentile := func(p int) float64 { return all[len(all)*p/100].Seconds() * 1000 }
+	_, err = fmt.Printf("BenchmarkLoad/%s/%s 1 %.0f requests/s %.3f p50-ms %.3f p99-ms\n",
+		l.name, to.name, float64(len(all))/duration.Seconds(), percentile(50), percentile(99))
+	return err
+}
+
+// run calls f concurrently for each client of the load, and returns the first error.
+func (l load) run(ctx context.Context, to *cluster, f func(c client, number int) error) error {
+	leader, err := to.leader(ctx, to.nodes)
+	if err != nil {
+		return err
+	}
+	nodes := []*node{leader}
+	if l.all {
+		nodes = to.nodes
+	}
+	conns := make([]client, l.clients)
+	if to.conns > 0 {
+		conns = conns[:min(l.clients, to.conns*len(nodes))]
 	}
 	for i := range conns {
-		if conns[i], err = s.open(nodes[i%len(nodes)]); err != nil {
+		if conns[i], err = to.dial(nodes[i%len(nodes)].address); err != nil {
 			return err
 		}
 		defer conns[i].close()
 	}
-	failed := make(chan error, clients)
+	errs := make([]error, l.clients)
 	var running sync.WaitGroup
-	for i := range clients {
-		running.Go(func() { failed <- f(conns[i%len(conns)], i) })
+	for i := range l.clients {
+		running.Go(func() { errs[i] = f(conns[i%len(conns)], i) })
 	}
 	running.Wait()
-	close(failed)
-	for err := range failed {
-		if err != nil {
-			return err
-		}
-	}
-	return context.Cause(ctx)
+	return cmp.Or(append(errs, ctx.Err())...)
 }
 
-// fill writes every key.
-func (s *store) fill(ctx context.Context) error {
-	const clients = 256
-	return s.each(ctx, clients, false, func(c client, number int) error {
-		for n := number; n < keys && ctx.Err() == nil; n += clients {
-			if err := c.put(key(n), value()); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}
+func key(n int) string { return fmt.Sprintf("peers-%08d", n) }
 
-// measure sends requests for random keys. A failed one ends it.
-func (s *store) measure(ctx context.Context, r row, duration time.Duration) (result, error) {
-	began := time.Now().Add(warmUp)
-	end := began.Add(duration)
-	took := make([][]time.Duration, r.clients)
-	err := s.each(ctx, r.clients, r.all, func(c client, number int) error {
-		for ctx.Err() == nil {
-			sent := time.Now()
-			if sent.After(end) {
-				break
-			}
-			if err := r.request(c, key(rand.IntN(keys))); err != nil {
-				return err
-			}
-			if done := time.Now(); sent.After(began) && done.Before(end) {
-				took[number] = append(took[number], done.Sub(sent))
-			}
-		}
-		return nil
-	})
-	if err != nil {
-		return result{}, err
+// value returns a random value, which does not compress well.
+func value() string {
+	var raw [valueBytes / 4 * 3]byte
+	for i := 0; i < len(raw); i += 8 {
+		binary.LittleEndian.PutUint64(raw[i:], rand.Uint64())
 	}
-	all := slices.Concat(took...)
-	if len(all) == 0 {
-		return result{}, errors.New("no request was answered in time")
-	}
-	slices.Sort(all)
-	at := func(part float64) float64 { return all[int(part*float64(len(all)))].Seconds() * 1000 }
-	return result{rate: float64(len(all)) / duration.Seconds(), p50: at(.5), p99: at(.99)}, nil
+	return base64.URLEncoding.EncodeToString(raw[:])
 }

@@ -1,102 +1,70 @@
-// Peers measures KissVDB beside etcd. It starts three nodes of each on this machine, gives
-// both the same load by turns, and prints a table in Markdown:
+// Command peers measures KissVDB beside etcd. It starts three processes of each on this
+// machine, with default settings, and alternates between them:
 //
-//	go run -C e2e/peers .
+//	peers -kissvdb PROGRAM load       throughput and latency of puts and gets
+//	peers -kissvdb PROGRAM failover   how long writes stall when the leader is lost
 //
-// It is a module of its own, so that KissVDB does not depend on etcd.
+// It prints a line in the format of Go's benchmarks for each run; e2e/benchmarks turns
+// these into tables. It is a module of its own, so that KissVDB does not depend on etcd.
 package main
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"os/signal"
-	"slices"
+	"runtime/debug"
 	"syscall"
 	"time"
 
 	"go.etcd.io/etcd/server/v3/etcdmain"
 )
 
-// row is a load: so many clients, each with one request at a time.
-type row struct {
-	name    string
-	clients int
-	all     bool // through all nodes; false = through the leader
-	request func(c client, key string) error
-}
-
-func rows() []row {
-	put := func(c client, key string) error { return c.put(key, value()) }
-	get := func(c client, key string) error { return c.get(key, false) }
-	linearizable := func(c client, key string) error { return c.get(key, true) }
-	return []row{
-		{"put, 1 client", 1, false, put},
-		{"put, 64 clients", 64, false, put},
-		{"put, 256 clients", 256, false, put},
-		{"put, 256 clients, all nodes", 256, true, put},
-		{"get, 64 clients", 64, false, get},
-		{"linearizable get, 64 clients, all nodes", 64, true, linearizable},
-	}
-}
+var (
+	program  = flag.String("kissvdb", "kissvdb", "the program of KissVDB")
+	count    = flag.Int("count", 3, "number of runs")
+	duration = flag.Duration("duration", 2*time.Second, "duration of a run of a load")
+	keys     = flag.Int("keys", 100_000, "number of keys of a load")
+)
 
 func main() {
-	if len(os.Args) > 1 && os.Args[1] == "etcd" { // a process that start has begun
+	if len(os.Args) > 1 && os.Args[1] == "etcd" { // a child process; see newEtcd
 		etcdmain.Main(os.Args[1:])
 		return
 	}
-	rounds := flag.Int("rounds", 3, "how often to measure; the median counts")
-	duration := flag.Duration("duration", 4*time.Second, "how long to measure each load")
 	flag.Parse()
+	debug.SetGCPercent(1000) // the clients share the processors with the servers
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := run(ctx, *rounds, *duration); err != nil {
+	if err := run(ctx, flag.Arg(0)); err != nil {
 		fmt.Fprintln(os.Stderr, "peers:", err)
 		os.Exit(1)
 	}
 }
 
-func run(ctx context.Context, rounds int, duration time.Duration) error {
+func run(ctx context.Context, mode string) error {
+	measure := map[string]func(ctx context.Context, kissvdb, etcd *cluster) error{"load": measureLoads, "failover": measureFailovers}[mode]
+	if measure == nil {
+		return errors.New("usage: peers [flags] load|failover")
+	}
 	dir, err := os.MkdirTemp("", "kissvdb-peers-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	family := newFamily(ctx)
-	defer family.stop()
-	stores, err := family.start(dir)
+	self, err := os.Executable()
 	if err != nil {
 		return err
 	}
-	for _, s := range stores[:2] { // the third is the second by another protocol
-		fmt.Fprintf(os.Stderr, "writing %d keys to %s\n", keys, s.name)
-		if err := s.fill(family.ctx); err != nil {
-			return fmt.Errorf("%s: %w", s.name, err)
+	ports := freeAddresses(4 * size)
+	kissvdb, etcd := newKissVDB(*program, dir, ports[:2*size]), newEtcd(self, dir, ports[2*size:])
+	for _, c := range []*cluster{kissvdb, etcd} {
+		defer c.stop()
+		if err := c.start(); err != nil {
+			return err
 		}
 	}
-	fmt.Println("| | KissVDB | p50 | p99 | etcd over HTTP | etcd over gRPC |\n|---|---|---|---|---|---|")
-	for _, r := range rows() {
-		results := make([][]result, len(stores))
-		for range rounds {
-			for i, s := range stores {
-				one, err := s.measure(family.ctx, r, duration)
-				if err != nil {
-					return fmt.Errorf("%s: %s: %w", s.name, r.name, err)
-				}
-				results[i] = append(results[i], one)
-			}
-		}
-		kiss, http, grpc := median(results[0]), median(results[1]), median(results[2])
-		fmt.Printf("| %s | %.0f/s | %.1f ms | %.1f ms | %.0f/s | %.0f/s |\n",
-			r.name, kiss.rate, kiss.p50, kiss.p99, http.rate, grpc.rate)
-	}
-	return nil
-}
-
-// median returns the result with the median rate.
-func median(all []result) result {
-	slices.SortFunc(all, func(a, b result) int { return cmp.Compare(a.rate, b.rate) })
-	return all[len(all)/2]
+	return measure(ctx, kissvdb, etcd)
 }

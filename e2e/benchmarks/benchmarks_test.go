@@ -1,0 +1,63 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"runtime"
+	"strings"
+	"testing"
+)
+
+func TestNumber(t *testing.T) {
+	for x, want := range map[float64]string{
+		0: "0", 0.01234: "0.012", 0.996: "1.0", 2.14: "2.1", 9.96: "10", 84.04: "84.0", 999.6: "1,000", 20849: "20,800", 1234567: "1,230,000",
+	} {
+		if got := number(x); got != want {
+			t.Errorf("number(%v) = %s, want %s", x, got, want)
+		}
+	}
+}
+
+func TestRender(t *testing.T) {
+	const out = `goos: linux
+BenchmarkBuild/glove100/workers=1-%[1]d 1 8500000000 ns/op 140 B/node
+BenchmarkSearch/glove100/ef=64-%[1]d 1 9000 QPS 0.94 recall@10
+BenchmarkSearch/glove100/ef=96-%[1]d 1 7000 QPS 0.96 recall@10
+BenchmarkSearch/glove100/ef=96-%[1]d 1 5000 QPS 0.96 recall@10
+BenchmarkSearch/glove100/ef=96-%[1]d 1 6000 QPS 0.96 recall@10
+BenchmarkSearch/glove100/ef=300-%[1]d 1 2000 QPS 0.99 recall@10
+BenchmarkHnswlibSearch/ef=300 1 1000 QPS 0.995 recall@10
+`
+	r := results{}
+	r.parse(fmt.Sprintf(out, runtime.GOMAXPROCS(0)))
+	if _, err := render("hnswlib", r); err == nil || !strings.Contains(err.Error(), "HnswlibBuild") {
+		t.Errorf("with a missing result: %v", err)
+	}
+	r.parse("BenchmarkHnswlibBuild 1 21300000000 ns/op\n")
+	const want = `| | KissVDB | hnswlib |
+|---|---|---|
+| searches at a recall of 0.95 | 6,000/s | 1,000/s |
+| searches at a recall of 0.99 | 2,000/s | 1,000/s |
+| building the index | 8.5 s | 21.3 s |
+`
+	if got, err := render("hnswlib", r); got != want || err != nil {
+		t.Errorf("got\n%s%v", got, err)
+	}
+}
+
+// TestPage checks that the page has a place for each table, and no other tables.
+func TestPage(t *testing.T) {
+	content, err := os.ReadFile("../../" + page)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := string(content)
+	for _, table := range append(plan("", "", fullSize), table{name: "machine"}) {
+		if text, err = replaceTable(text, table.name, "replaced\n"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if strings.Contains(text, "|---|") {
+		t.Errorf("the command does not measure a table of the page:\n%s", text)
+	}
+}

@@ -1,0 +1,187 @@
+// Command benchmarks measures every figure of docs/BENCHMARKS.md and prints the page's
+// tables. Run it in the repository's root, on Linux, while nothing else runs:
+//
+//	go run ./e2e/benchmarks -vectors DIR [-write] [TABLE...]
+//
+// Every figure comes from a Go benchmark, or from a program that prints the same format.
+// The raw results go to standard error, where benchstat can read them. The comparison with
+// hnswlib needs Debian's g++ and libhnswlib-dev.
+//
+//	plan.go     the programs, and the commands behind each table
+//	results.go  parsing of results; medians
+//	tables.go   rendering of tables.tmpl, and its place in the page
+//	machine.go  the description of the machine and the commit
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const page = "docs/BENCHMARKS.md"
+
+func main() {
+	vectors := flag.String("vectors", "", "directory with the data set glove100; see "+page)
+	write := flag.Bool("write", false, "replace the tables in "+page)
+	build := flag.Bool("build", false, "only compile, so that a later run finds everything in Go's cache")
+	quick := flag.Bool("quick", false, "one short run with little data, to test this command")
+	flag.Parse()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	r := &run{vectors: *vectors, tables: flag.Args(), write: *write, buildOnly: *build, size: fullSize}
+	if *quick {
+		r.size = quickSize
+	}
+	if err := r.do(ctx); err != nil {
+		fmt.Fprintln(os.Stderr, "benchmarks:", err)
+		os.Exit(1)
+	}
+}
+
+// run is one invocation of the command.
+type run struct {
+	vectors   string
+	tables    []string // empty = all
+	size      size
+	write     bool
+	buildOnly bool
+}
+
+// do compiles the programs and measures the tables. A table that fails does not stop the
+// others.
+func (r *run) do(ctx context.Context) error {
+	bin, err := os.MkdirTemp("", "kissvdb-benchmarks-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(bin)
+	tables, err := r.selectTables(bin)
+	if err != nil {
+		return err
+	}
+	host, err := describeMachine()
+	if err != nil {
+		return err
+	}
+	for _, c := range builds(bin) {
+		if _, err := c.output(ctx); err != nil {
+			return err
+		}
+	}
+	if r.buildOnly {
+		return nil
+	}
+	start := time.Now()
+	var errs []error
+	for _, t := range tables {
+		fmt.Fprintf(os.Stderr, "== %s (%.0f s)\n", t.name, time.Since(start).Seconds())
+		if err := r.measure(ctx, t); err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", t.name, err))
+		}
+	}
+	if len(r.tables) == 0 {
+		host.Duration = time.Since(start).Round(time.Second)
+		errs = append(errs, r.publish("machine", host))
+	}
+	return errors.Join(errs...)
+}
+
+// selectTables checks the arguments, and returns the tables that they name.
+func (r *run) selectTables(bin string) ([]table, error) {
+	if r.write && r.size != fullSize {
+		return nil, errors.New("the figures of -quick do not belong in the page")
+	}
+	vectors, err := filepath.Abs(r.vectors)
+	if err != nil {
+		return nil, err
+	}
+	all := plan(bin, vectors, r.size)
+	var selected []table
+	for _, name := range r.tables {
+		i := slices.IndexFunc(all, func(t table) bool { return t.name == name })
+		if i < 0 {
+			return nil, fmt.Errorf("there is no table %s", name)
+		}
+		selected = append(selected, all[i])
+	}
+	if selected == nil {
+		selected = all
+	}
+	if !r.buildOnly && slices.ContainsFunc(selected, func(t table) bool { return t.needsVectors }) {
+		if _, err := os.Stat(filepath.Join(vectors, dataSet+".base.vf32")); err != nil {
+			return nil, fmt.Errorf("-vectors: %w", err)
+		}
+	}
+	return selected, nil
+}
+
+// measure runs the commands of a table and publishes it.
+func (r *run) measure(ctx context.Context, t table) error {
+	found := results{}
+	for _, c := range t.commands {
+		unix.Sync() // the last command's writes must not slow this one
+		out, err := c.output(ctx)
+		if err != nil {
+			return err
+		}
+		found.parse(out)
+	}
+	return r.publish(t.name, found)
+}
+
+// publish prints a table, and writes it to the page if that was requested.
+func (r *run) publish(name string, data any) error {
+	text, err := render(name, data)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(os.Stdout, text)
+	if !r.write {
+		return nil
+	}
+	content, err := os.ReadFile(page)
+	if err != nil {
+		return err
+	}
+	updated, err := replaceTable(string(content), name, text)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(page, []byte(updated), 0o644)
+}
+
+// command is a program with its arguments.
+type command struct {
+	dir  string // relative to the repository's root
+	env  []string
+	args []string
+}
+
+// output runs the command and returns its standard output, which it also copies to
+// standard error.
+func (c command) output(ctx context.Context) (string, error) {
+	var out bytes.Buffer
+	cmd := exec.CommandContext(ctx, c.args[0], c.args[1:]...)
+	cmd.Dir, cmd.Env = c.dir, append(os.Environ(), c.env...)
+	cmd.Stdout, cmd.Stderr = io.MultiWriter(&out, os.Stderr), os.Stderr
+	// The nodes that it starts must end with it.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	if err := cmd.Run(); err != nil {
+		return "", fmt.Errorf("%s: %w", cmd, err)
+	}
+	return out.String(), nil
+}

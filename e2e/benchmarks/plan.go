@@ -1,0 +1,94 @@
+package main
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+)
+
+// dataSet names the vectors that are searched.
+const dataSet = "glove100"
+
+// size scales the measurements. The page's text describes fullSize.
+type size struct {
+	runs      int // of most measurements
+	failovers int
+	duration  time.Duration // of a run under load
+	keys      int
+	megabytes int // of the disk writes
+}
+
+var (
+	fullSize  = size{runs: 3, failovers: 5, duration: 1500 * time.Millisecond, keys: 100_000, megabytes: 100}
+	quickSize = size{runs: 1, failovers: 1, duration: 500 * time.Millisecond, keys: 1000, megabytes: 2}
+)
+
+// table is a table of the page, by its name in tables.tmpl, and the commands that measure it.
+type table struct {
+	name         string
+	needsVectors bool
+	commands     []command
+}
+
+// builds returns the commands that compile all programs into the directory bin.
+func builds(bin string) []command {
+	all := []command{
+		{args: []string{"go", "build", "-o", bin, "./cmd/kissvdb"}},
+		{dir: "e2e/peers", args: []string{"go", "build", "-o", bin, "."}},
+		{args: []string{"g++", "-O3", "-march=native", "-std=c++17", "-o", filepath.Join(bin, "hnswlib"), "e2e/hnswlib/bench.cc"}},
+	}
+	return append(all, command{args: []string{"go", "test", "-c", "-vet=off", "-o", bin, "./e2e", "./fsm/doc", "./fsm/state", "./fsm/vector/hnsw"}})
+}
+
+// plan returns all tables but that of the machine.
+func plan(bin, vectors string, s size) []table {
+	kissvdb := filepath.Join(bin, "kissvdb")
+	option := func(name string, value any) string { return fmt.Sprintf("-%s=%v", name, value) }
+	times := func(n int) string { return fmt.Sprint(n, "x") }
+
+	// bench runs the Go benchmarks of a package.
+	bench := func(pkg, pattern string, runs int, benchtime string, options ...string) command {
+		return command{dir: pkg, env: []string{"KISSVDB_PROGRAM=" + kissvdb, "KISSVDB_VECTOR_DATA=" + vectors},
+			args: append([]string{filepath.Join(bin, filepath.Base(pkg)+".test"), "-test.run=^$",
+				option("test.bench", pattern), option("test.count", runs), option("test.benchtime", benchtime)}, options...)}
+	}
+	// cluster runs a benchmark of package e2e whose duration does not depend on b.N.
+	cluster := func(pattern string, runs, keys int) command {
+		return bench("e2e", pattern, runs, "1x", option("duration", s.duration), option("keys", keys), option("megabytes", s.megabytes))
+	}
+	peers := func(mode string, runs int) command {
+		return command{args: []string{filepath.Join(bin, "peers"), option("kissvdb", kissvdb),
+			option("count", runs), option("duration", s.duration), option("keys", s.keys), mode}}
+	}
+	hnswlib := command{
+		env: []string{"GLIBC_TUNABLES=glibc.malloc.hugetlb=1"}, // huge pages, which KissVDB uses too
+		args: append([]string{filepath.Join(bin, "hnswlib"), filepath.Join(vectors, dataSet), fmt.Sprint(s.runs)},
+			strings.Fields("64 72 80 88 96 104 112 128 192 224 256 272 288 304 320 352 384 448")...),
+	}
+	return []table{
+		{"keys", false, []command{peers("load", s.runs)}},
+		{"cost", false, []command{
+			bench("e2e", "^BenchmarkPut$/clients=1$", s.runs, times(s.keys/50)),
+			bench("e2e", "^BenchmarkPut$/clients=(64|256)$", s.runs, times(s.keys*3/10)),
+		}},
+		{"sql", false, []command{cluster("^BenchmarkSQL$", s.runs, s.keys)}},
+		{"documents", false, []command{
+			bench("fsm/doc", "^BenchmarkFind$/^(unique|common|range_wide)$", s.runs, "200x"),
+			bench("fsm/doc", "^BenchmarkSort$/^(different_numbers|of_one_in_500)$", s.runs, "200x"),
+			bench("fsm/doc", "^BenchmarkFirst(Find|Sort)$", s.runs, "2x"),
+			bench("fsm/state", "^BenchmarkDeleteMatching$", s.runs, "5x"),
+		}},
+		{"hnswlib", true, []command{
+			hnswlib,
+			bench("fsm/vector/hnsw", "^BenchmarkBuild$/"+dataSet+"/workers=1$", 1, "1x"),
+			bench("fsm/vector/hnsw", "^BenchmarkSearch$/"+dataSet, s.runs, "1x"),
+		}},
+		{"vectors", true, []command{cluster("^BenchmarkVectors$", s.runs, s.keys)}},
+		{"streams", false, []command{cluster("^BenchmarkStreams$", s.runs, s.keys)}},
+		{"memory", false, []command{cluster("^BenchmarkMemory$", 1, s.keys)}},
+		{"disk", false, []command{cluster("^BenchmarkDiskWrites$/^(keys|rows)$", 1, s.keys)}},
+		{"failover", false, []command{peers("failover", s.failovers)}},
+		{"recovery", false, []command{cluster("^BenchmarkRecovery$", s.runs, 5*s.keys)}},
+	}
+}

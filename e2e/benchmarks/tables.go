@@ -1,0 +1,59 @@
+package main
+
+import (
+	_ "embed"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"text/template"
+)
+
+//go:embed tables.tmpl
+var tables string
+
+// render returns a table in Markdown.
+func render(name string, data any) (string, error) {
+	t, err := template.New("").Funcs(template.FuncMap{
+		"num": number,
+		"per": func(divisor, x float64) float64 { return x / divisor },
+	}).Parse(tables)
+	if err != nil {
+		return "", err
+	}
+	var text strings.Builder
+	if err := t.ExecuteTemplate(&text, name, data); err != nil {
+		return "", err
+	}
+	return strings.TrimSpace(text.String()) + "\n", nil
+}
+
+// number formats x, which is not negative, with three significant digits, or two below 10,
+// and with commas between thousands.
+func number(x float64) string {
+	digits := 3
+	if x < 10 {
+		digits = 2
+	}
+	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(x, 'e', digits-1, 64), 64) // it is a number
+	decimals := 0
+	if rounded > 0 {
+		decimals = max(0, digits-1-int(math.Floor(math.Log10(rounded))))
+	}
+	text := strconv.FormatFloat(rounded, 'f', decimals, 64)
+	for i := len(text) - 3; decimals == 0 && i > 0; i -= 3 {
+		text = text[:i] + "," + text[i:]
+	}
+	return text
+}
+
+// replaceTable replaces what the page has between the comments <!-- NAME --> and <!-- end -->.
+func replaceTable(content, name, table string) (string, error) {
+	start, end := "<!-- "+name+" -->\n", "<!-- end -->\n"
+	before, rest, started := strings.Cut(content, start)
+	_, after, ended := strings.Cut(rest, end)
+	if !started || !ended {
+		return "", fmt.Errorf("%s has no place for the table %s", page, name)
+	}
+	return before + start + "\n" + table + "\n" + end + after, nil
+}

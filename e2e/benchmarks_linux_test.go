@@ -1,0 +1,221 @@
+package e2e
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/bench"
+)
+
+// These benchmarks are for docs/BENCHMARKS.md, and e2e/benchmarks runs them. Their size
+// depends on -duration and -keys, not on b.N: use -benchtime 1x.
+var duration = flag.Duration("duration", 2*time.Second, "how long a benchmark applies a load")
+
+// benchConfig returns the configuration of a load on the leader.
+func benchConfig(op string, clients int, urls ...string) bench.Config {
+	return bench.Config{
+		Endpoints: urls, Op: op, To: bench.ToLeader, Clients: clients,
+		WarmUp: 500 * time.Millisecond, Duration: *duration, Keys: *keys, ValueBytes: 256,
+		Vectors: bench.Vectors{Collection: "bench", Dim: backupDim, Batch: 256, Base64: true, Settle: 10 * time.Minute, K: 10, Selectivity: 1},
+	}
+}
+
+// runBench runs a load in which nothing may fail.
+func runBench(b *testing.B, cfg bench.Config) *bench.Report {
+	b.Helper()
+	r, err := bench.Run(b.Context(), cfg)
+	if err != nil || r.Failed+r.Missed+r.Missing+r.Doubled > 0 {
+		b.Fatalf("%+v: %v", r, err)
+	}
+	return r
+}
+
+// benchLoad runs a load as a sub-benchmark.
+func benchLoad(b *testing.B, name string, cfg bench.Config) {
+	b.Run(name, func(b *testing.B) {
+		r := runBench(b, cfg)
+		b.ReportMetric(0, "ns/op")
+		b.ReportMetric(float64(r.Done)/r.Elapsed.Seconds(), "done/s")
+		b.ReportMetric(r.P50.Seconds()*1000, "p50-ms")
+		b.ReportMetric(r.P99.Seconds()*1000, "p99-ms")
+		if r.Vectors > 0 {
+			b.ReportMetric(float64(r.Vectors)/r.Elapsed.Seconds(), "vectors/s")
+		}
+		if r.Search != nil {
+			b.ReportMetric(r.Search.Recall, "recall")
+		}
+	})
+}
+
+// indexVectors writes the vectors of cfg and waits until they are indexed.
+func indexVectors(b *testing.B, cfg bench.Config) {
+	cfg.WarmUp, cfg.Duration = 0, 0
+	runBench(b, cfg)
+}
+
+// startForBenchmark starts a cluster whose nodes are not compared at the end, which would
+// take long.
+func startForBenchmark(b *testing.B, n int) *Processes {
+	c := StartProcesses(b, n, "--sqlite-enabled")
+	b.Cleanup(c.end)
+	return c
+}
+
+func BenchmarkSQL(b *testing.B) {
+	urls := startForBenchmark(b, 3).urls()
+	selects := benchConfig(bench.OpSQLSelect, 64, urls...)
+	selects.To = bench.ToAll
+	tx := benchConfig(bench.OpTx, 1, urls...)
+	tx.Vectors.Dim = 8
+	benchLoad(b, "select", selects)
+	benchLoad(b, "insert", benchConfig(bench.OpSQLInsert, 64, urls...))
+	benchLoad(b, "transaction", tx)
+}
+
+func BenchmarkStreams(b *testing.B) {
+	urls := startForBenchmark(b, 1).urls()
+	for _, streams := range []int{1, 500} {
+		cfg := benchConfig(bench.OpStream, streams, urls...)
+		cfg.Rate = 200
+		benchLoad(b, fmt.Sprint("streams=", streams), cfg)
+	}
+}
+
+// BenchmarkVectors searches the data set glove100 on one node, and writes it to three.
+func BenchmarkVectors(b *testing.B) {
+	dir := os.Getenv("KISSVDB_VECTOR_DATA")
+	if dir == "" {
+		b.Skip("KISSVDB_VECTOR_DATA is not set")
+	}
+	one := startForBenchmark(b, 1)
+	cfg := benchConfig(bench.OpSearch, 8, one.urls()...)
+	cfg.Vectors.Data = filepath.Join(dir, "glove100")
+	indexVectors(b, cfg)
+	cfg.Vectors.SkipLoad = true
+	benchLoad(b, "search", cfg)
+	for _, cfg.Vectors.Selectivity = range []float64{0.1, 0.01} {
+		benchLoad(b, fmt.Sprint("filter=", cfg.Vectors.Selectivity), cfg)
+	}
+	one.end()
+
+	cfg.Op, cfg.Endpoints = bench.OpIngest, startForBenchmark(b, 3).urls()
+	benchLoad(b, "write", cfg)
+}
+
+// BenchmarkMemory reports how much resident memory an item takes. A node in this process gets
+// the same number of items twice, and only the second half counts, which excludes its fixed
+// buffers.
+func BenchmarkMemory(b *testing.B) {
+	const batch = 100
+	value := map[string]string{"d": randomText(256 - len(`{"d":""}`))}
+	for _, kind := range []struct {
+		name    string
+		items   int
+		prepare func(m *Member, id string) operation
+	}{
+		{"keys", 2 * *keys, func(_ *Member, id string) operation {
+			return operation{"op": "state.put", "key": id, "value": value}
+		}},
+		{"documents", 2 * *keys, func(_ *Member, id string) operation {
+			return operation{"op": "doc.put", "collection": "c", "id": id, "doc": value}
+		}},
+		{"vectors", *keys / 5, func(_ *Member, id string) operation {
+			return operation{"op": "vector.upsert", "collection": "c", "id": id, "vector": embedding()}
+		}},
+		{"collections", *keys / 50, func(m *Member, id string) operation {
+			m.post("/v1/vector/"+id, map[string]any{"dim": 2, "metric": "dot"})
+			return operation{"op": "vector.upsert", "collection": id, "id": id, "vector": []int{1, 2}}
+		}},
+	} {
+		b.Run(kind.name, func(b *testing.B) {
+			c := Start(b, 1)
+			m := c.Leader()
+			defer m.Stop() // so that its stream is not read at the end
+			m.post("/v1/vector/c", map[string]any{"dim": backupDim, "metric": "dot"})
+			var resident [2]int64
+			for half := range resident {
+				for first := 0; first < kind.items; first += batch {
+					var operations []operation
+					for i := first; i < min(first+batch, kind.items); i++ {
+						operations = append(operations, kind.prepare(m, fmt.Sprintf("item-%d-%08d", half, i)))
+					}
+					m.post("/v1/tx", map[string]any{"operations": operations})
+				}
+				c.wait("the index", func() error {
+					if d := m.describe("c"); d.Unindexed > 0 {
+						return fmt.Errorf("%+v", d)
+					}
+					return nil
+				})
+				debug.FreeOSMemory()
+				debug.FreeOSMemory() // the second collection empties the pools
+				resident[half] = procCounter(os.Getpid(), "status", "RssAnon") << 10
+			}
+			b.ReportMetric(0, "ns/op")
+			b.ReportMetric(float64(resident[1]-resident[0])/float64(kind.items), "B/item")
+		})
+	}
+}
+
+// embedding returns a random vector that varies in few directions, as those of texts do.
+func embedding() []float32 {
+	const directions = 16
+	v := make([]float32, backupDim)
+	for i := range v {
+		v[i] = float32(rand.NormFloat64())
+		if i >= directions {
+			v[i] = v[i%directions] + v[i]/10
+		}
+	}
+	return v
+}
+
+func (m *Member) post(path string, body any) {
+	m.cluster.t.Helper()
+	_, err := m.Do(m.cluster.t.Context(), http.MethodPost, path, body, nil)
+	m.cluster.must(err)
+}
+
+// BenchmarkRecovery measures the ways in which a node gets its data back.
+func BenchmarkRecovery(b *testing.B) {
+	c := startForBenchmark(b, 1)
+	p := c.nodes[0]
+	d := fillKeysAndRows(b, p)
+	vectors := benchConfig(bench.OpSearch, 8, p.URL)
+	vectors.Keys /= 5
+	indexVectors(b, vectors)
+	p.awaitSnapshot()
+
+	backups, restored := filepath.Join(d.dir, "backups"), filepath.Join(d.dir, "restored")
+	replica := c.addReplica("n2")
+	// step measures do, after reset.
+	step := func(name string, reset func() error, do func(), bytes func() int64) {
+		b.Run(name, func(b *testing.B) {
+			if err := reset(); err != nil {
+				b.Fatal(err)
+			}
+			unix.Sync()
+			b.ResetTimer()
+			do()
+			b.StopTimer()
+			b.ReportMetric(float64(bytes())/1e6, "MB")
+		})
+	}
+	step("backup", func() error { return os.RemoveAll(backups) },
+		func() { d.run("backup", backups+"/") }, func() int64 { return dirSize(backups) })
+	step("restore", func() error { return os.RemoveAll(restored) },
+		func() { d.run("restore", backups, "--data-dir", restored) }, func() int64 { return dirSize(restored) })
+	step("start", func() error { p.Kill(); return nil }, p.startUntilRead, p.bytesWritten)
+	step("copy", replica.wipe, replica.startUntilRead, replica.bytesWritten)
+}
+
+func (p *Process) bytesWritten() int64 { return procCounter(p.cmd.Process.Pid, "io", "write_bytes") }

@@ -1,0 +1,162 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+)
+
+// size is the number of nodes in a cluster.
+const size = 3
+
+// node is a process of KissVDB or etcd.
+type node struct {
+	address string // for clients
+	args    []string
+	cmd     *exec.Cmd
+}
+
+func (n *node) start() error {
+	n.cmd = exec.Command(n.args[0], n.args[1:]...)
+	n.cmd.Stderr = os.Stderr
+	n.cmd.Env = []string{"LOGS=error", "TMPDIR=" + os.TempDir()} // and no settings of either product
+	return n.cmd.Start()
+}
+
+// cluster is the nodes of one product, and a protocol for its clients.
+type cluster struct {
+	name  string
+	nodes []*node
+	dial  func(address string) (client, error)
+	conns int // connections to a node that the clients share; 0 = one for each client
+}
+
+// newKissVDB returns a cluster that listens on two addresses per node.
+func newKissVDB(program, dir string, addresses []string) *cluster {
+	c := &cluster{name: "kissvdb", dial: dialKissVDB}
+	for i := range size {
+		id := nodeID(i)
+		_, port, _ := strings.Cut(addresses[i], ":")
+		c.nodes = append(c.nodes, &node{address: addresses[i], args: []string{program, "serve", "--node-id", id,
+			"--data-dir", filepath.Join(dir, c.name, id), "--port", port, "--peers", members("", addresses[size:])}})
+	}
+	return c
+}
+
+// newEtcd is like newKissVDB. program is this command, which has etcd linked in.
+func newEtcd(program, dir string, addresses []string) *cluster {
+	c := &cluster{name: "etcd", dial: dialEtcdHTTP}
+	for i := range size {
+		id, clients, peers := nodeID(i), "http://"+addresses[i], "http://"+addresses[size+i]
+		c.nodes = append(c.nodes, &node{address: addresses[i], args: []string{program, "etcd", "--name", id,
+			"--data-dir", filepath.Join(dir, c.name, id), "--log-level", "fatal",
+			"--listen-client-urls", clients, "--advertise-client-urls", clients,
+			"--listen-peer-urls", peers, "--initial-advertise-peer-urls", peers,
+			"--initial-cluster", members("http://", addresses[size:])}})
+	}
+	return c
+}
+
+func nodeID(i int) string { return fmt.Sprint("n", i+1) }
+
+// members returns the list of peers, as both products take it.
+func members(scheme string, addresses []string) string {
+	var list []string
+	for i, address := range addresses {
+		list = append(list, nodeID(i)+"="+scheme+address)
+	}
+	return strings.Join(list, ",")
+}
+
+func (c *cluster) start() error {
+	for _, n := range c.nodes {
+		if err := n.start(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// stop kills the nodes and waits for them.
+func (c *cluster) stop() {
+	for _, n := range c.nodes {
+		if n.cmd != nil && n.cmd.Process != nil {
+			_ = n.cmd.Process.Kill() // it may have exited
+			_ = n.cmd.Wait()
+		}
+	}
+}
+
+// call calls f with a new connection to n.
+func (c *cluster) call(n *node, f func(client) error) error {
+	conn, err := c.dial(n.address)
+	if err != nil {
+		return err
+	}
+	defer conn.close()
+	return f(conn)
+}
+
+// leader waits until each of the nodes has a leader and exactly one of them is it.
+func (c *cluster) leader(ctx context.Context, nodes []*node) (*node, error) {
+	var leaders []*node
+	err := retry(ctx, func() error {
+		leaders = nil
+		for _, n := range nodes {
+			if err := c.call(n, func(conn client) error {
+				leads, err := conn.leads()
+				if leads {
+					leaders = append(leaders, n)
+				}
+				return err
+			}); err != nil {
+				return err
+			}
+		}
+		if len(leaders) != 1 {
+			return fmt.Errorf("%d leaders", len(leaders))
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return leaders[0], nil
+}
+
+// retry calls f until it succeeds, for up to a minute.
+func retry(ctx context.Context, f func() error) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	for {
+		err := f()
+		if err == nil {
+			return nil
+		}
+		select {
+		case <-time.After(50 * time.Millisecond):
+		case <-ctx.Done():
+			return errors.Join(ctx.Err(), err)
+		}
+	}
+}
+
+// freeAddresses returns n unused addresses on loopback. Their ports are below the
+// ephemeral range, so no outgoing connection takes that of a node that is down.
+func freeAddresses(n int) (addresses []string) {
+	for len(addresses) < n {
+		l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", 12_000+rand.IntN(20_000)))
+		if err == nil {
+			defer l.Close()
+			addresses = append(addresses, l.Addr().String())
+		}
+	}
+	return addresses
+}
