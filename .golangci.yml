@@ -24,8 +24,8 @@ linters:
   settings:
     errcheck:
       exclude-functions:
-        # Closing what was only read, or what has failed already, has nothing to
-        # tell; where Close matters the code looks at it.
+        # Closing what was only read, or what has failed already, reports
+        # nothing new; where Close matters, the code checks its error.
         - (io.Closer).Close
         - (*os.File).Close
         - (net.Conn).Close
@@ -57,7 +57,7 @@ linters:
           pkg: ^log/slog$
           msg: use the slog.Logger that was passed in
     staticcheck:
-      checks: ["all", "-ST1000", "-ST1003", "-ST1020", "-ST1021", "-ST1022", "-QF*"] # comments are looked at by revive
+      checks: ["all", "-ST1000", "-ST1003", "-ST1020", "-ST1021", "-ST1022", "-QF*"] # revive checks comments
     revive:
       rules:
         - name: blank-imports

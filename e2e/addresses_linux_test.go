@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// withAddresses returns a command line that runs args under ulimit -v.
-func withAddresses(kib int, args []string) []string {
+// withAddressLimit returns a command line that runs args under ulimit -v.
+func withAddressLimit(kib int, args []string) []string {
 	return append([]string{"/bin/sh", "-c", fmt.Sprintf(`ulimit -v %d && exec "$0" "$@"`, kib)}, args...)
 }
 
@@ -17,18 +17,18 @@ func TestLimitedAddressSpace(t *testing.T) {
 	t.Parallel()
 	c := newProcesses(t, 1, "--sqlite-enabled")
 	p := c.nodes[0]
-	tooFew := withAddresses(2_500_000, p.args)
+	tooFew := withAddressLimit(2_500_000, p.args)
 	out, err := exec.CommandContext(requestContext(t), tooFew[0], tooFew[1:]...).CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "ulimit -v") || strings.Contains(string(out), "goroutine") {
 		t.Errorf("%v: %s", err, out)
 	}
 
-	p.args = withAddresses(4_000_000, p.args)
+	p.args = withAddressLimit(4_000_000, p.args)
 	c.start()
 	if _, err := p.exec(t, "CREATE TABLE t AS SELECT value AS a FROM generate_series(1, 50000)"); err != nil {
 		t.Fatal(err)
 	}
-	everywhere(t, 64, func(int) error { // each query that runs reserves addresses
+	concurrently(t, 64, func(int) error { // each query that runs reserves addresses
 		_, err := p.Do(requestContext(t), http.MethodPost, "/v1/sql/query", map[string]any{"sql": "SELECT sum(a) FROM t"}, nil)
 		return err
 	})

@@ -17,9 +17,9 @@ import (
 	"time"
 )
 
-// megabytes makes a measurement of TestBackupOfChanges:
+// megabytes makes a measurement of TestIncrementalBackup:
 //
-//	go test ./e2e -run BackupOfChanges -v -timeout 2h -megabytes 1000
+//	go test ./e2e -run IncrementalBackup -v -timeout 2h -megabytes 1000
 var megabytes = flag.Int("megabytes", 4, "how much of each kind of data is in a backup")
 
 const (
@@ -139,9 +139,9 @@ func (d *backupData) insertRows(rows, every, bytes int) {
 	}
 }
 
-// TestBackupOfChanges: after changes of 1 % that are scattered over all data, the next backup
+// TestIncrementalBackup: after changes of 1 % that are scattered over all data, the next backup
 // stores at most 5 %. In a few megabytes, what each backup stores anyway takes some percent more.
-func TestBackupOfChanges(t *testing.T) {
+func TestIncrementalBackup(t *testing.T) {
 	t.Parallel()
 	node := StartProcesses(t, 1, "--sqlite-enabled").nodes[0]
 	d := &backupData{t: t, dir: t.TempDir(), node: node, rng: rand.New(rand.NewPCG(1, 2))}
@@ -160,7 +160,7 @@ func TestBackupOfChanges(t *testing.T) {
 	d.copySnapshot()
 }
 
-// copySnapshot tells how long the disk takes to copy what a backup has.
+// copySnapshot logs how long a plain copy of the restored files takes.
 func (d *backupData) copySnapshot() {
 	d.t.Helper()
 	from, to := filepath.Join(d.dir, "restored", "raft", "snapshots"), filepath.Join(d.dir, "copy")

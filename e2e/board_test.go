@@ -69,7 +69,7 @@ func useBoard(t *testing.T, ana, ben board) {
 	ben.move("Paint", "ArrowRight")
 	waitBoards(t, "todo: Call Núñez <i>mañana</i>; doing: Paint; done: ", ana, ben)
 
-	// Ben's network is slow, so Ana is first. He is told, and moves the task again.
+	// Ben's network is slow, so Ana is first. He gets a notice, and moves the task again.
 	ben.eval(`window.send = fetch;
 		fetch = (url, init) => init.method === 'PATCH' ? new Promise(go => window.go = go).then(() => send(url, init)) : send(url, init); ''`)
 	ben.move("Paint", "ArrowRight")

@@ -130,7 +130,7 @@ func (b *chromium) do(session, method string, params map[string]any, result any)
 				b.t.Fatal(err)
 			}
 		}
-	case <-time.After(patience):
+	case <-time.After(requestTimeout):
 		b.t.Fatalf("chromium does not answer %s %s", method, encoded)
 	}
 }

@@ -26,7 +26,7 @@ func NewClient(url string) *Client {
 	return &Client{URL: url, http: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 64}}}
 }
 
-// Close lets go of idle connections.
+// Close closes idle connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
 // Failure is a response whose status is not 200.
@@ -48,7 +48,7 @@ type Item struct {
 	ExpiresAt *int64          `json:"expires_at_ms"`
 }
 
-// Checksum is the hash of a node's state at one place of the log.
+// Checksum is the hash of a node's state at one index of the log.
 type Checksum struct {
 	Index  uint64 `json:"index"`
 	Offset uint64 `json:"offset"`
@@ -136,7 +136,7 @@ func (c *Client) Get(ctx context.Context, key, query string) (Item, uint64, erro
 	return item, offset, err
 }
 
-// Delete removes a key and tells whether it was there.
+// Delete removes a key and reports whether it existed.
 func (c *Client) Delete(ctx context.Context, key string) (bool, uint64, error) {
 	var out struct{ Deleted bool }
 	offset, err := c.Do(ctx, http.MethodDelete, statePath(key), nil, &out)
@@ -152,7 +152,7 @@ func (c *Client) List(ctx context.Context, query url.Values) ([]Item, uint64, er
 
 func statePath(key string) string { return "/v1/state/" + url.PathEscape(key) }
 
-// Event is one event of a stream, with the exact bytes it came as.
+// Event is one event of a stream, with its exact bytes.
 type Event struct {
 	Type string
 	ID   uint64
@@ -252,7 +252,7 @@ func (c *Client) Cluster(ctx context.Context) (ClusterView, error) {
 	return v, err
 }
 
-// Ready tells whether /readyz answers 200, and what it said.
+// Ready reports whether /readyz responds with 200, and returns the body.
 func (c *Client) Ready(ctx context.Context) (bool, string) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()

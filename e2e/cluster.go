@@ -1,6 +1,6 @@
-// Package e2e puts whole clusters under test: in this process over real TCP
+// Package e2e tests whole clusters: in this process over real TCP
 // and real files, and as processes that are killed and stopped. Every test of
-// a cluster ends with a proof that its members are equal.
+// a cluster ends by checking that its members are equal.
 package e2e
 
 import (
@@ -15,10 +15,10 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// patience is how long one request of a test may take.
-const patience = time.Minute
+// requestTimeout limits one request of a test.
+const requestTimeout = time.Minute
 
-// Cluster is members in this process, with what only our own tests look at.
+// Cluster is a clienttest.Cluster with access to the internals that our own tests check.
 type Cluster struct {
 	t       testing.TB
 	log     *tail
@@ -26,14 +26,14 @@ type Cluster struct {
 	members []*Member // in order of their ids; the removed ones too
 }
 
-// Options changes what the members are opened with.
+// Options changes the configuration of the members.
 type Options struct {
 	Node  func(*node.Config)             // called for each start of each member
 	Hooks func(id string, h *node.Hooks) // likewise
 	API   func(*api.Config)
 }
 
-// Member is one node with its API in front, running or stopped.
+// Member is a node with its API server, running or stopped.
 type Member struct {
 	*clienttest.Member
 	*Client
@@ -43,8 +43,8 @@ type Member struct {
 	removed bool // no longer a member: not compared at the end
 }
 
-// Start founds a cluster of n members and waits until it leads. At the end
-// of t it heals the network, compares all running members and stops them.
+// Start bootstraps a cluster of n members and waits until it has a leader. At the end of t it
+// heals the network, compares all running members and stops them.
 func Start(t testing.TB, n int, options ...Options) *Cluster {
 	t.Helper()
 	c := &Cluster{t: t, log: newTail(t)}
@@ -60,7 +60,7 @@ func Start(t testing.TB, n int, options ...Options) *Cluster {
 	return c
 }
 
-// Join starts one more member, which asks the others to take it in.
+// Join starts another member, which asks to join the cluster.
 func (c *Cluster) Join(id string) *Member {
 	c.t.Helper()
 	return c.add(c.nodes.Join(id))
@@ -79,7 +79,7 @@ func (c *Cluster) Partition(m *Member) { c.nodes.Partition(m.Member) }
 // Heal lifts the partition of a member.
 func (c *Cluster) Heal(m *Member) { c.nodes.Heal(m.Member) }
 
-// Running returns the members that run, those removed from the cluster excepted.
+// Running returns the running members, except those removed from the cluster.
 func (c *Cluster) Running() []*Member {
 	var running []*Member
 	for _, m := range c.members {
@@ -118,7 +118,7 @@ func (c *Cluster) WaitApplied(offset uint64) {
 	}
 }
 
-// finish proves that the members are equal.
+// finish checks that the members are equal.
 func (c *Cluster) finish() {
 	for _, m := range c.members {
 		c.Heal(m)
@@ -128,7 +128,7 @@ func (c *Cluster) finish() {
 	}
 }
 
-// must ends the test on an error.
+// must fails the test on an error.
 func (c *Cluster) must(err error) {
 	c.t.Helper()
 	if err != nil {
@@ -142,12 +142,12 @@ func (c *Cluster) wait(what string, check func() error) {
 	clienttest.WaitFor(c.t, what, check)
 }
 
-// ctx bounds one request of a test.
+// ctx returns the context for one request of a test.
 func (c *Cluster) ctx() context.Context { return requestContext(c.t) }
 
-// requestContext ends with the test, or after patience.
+// requestContext returns a context that ends with the test, or after requestTimeout.
 func requestContext(t testing.TB) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }

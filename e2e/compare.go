@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// Compare proves, through their APIs alone, that nodes hold the same state at
-// one place of the log and the same stream up to it, byte for byte. It waits
-// for those that are behind until ctx ends, and returns the longest stream.
+// Compare checks, through their APIs alone, that nodes have the same state at one index of the
+// log and the same stream up to it, byte for byte. It waits for lagging nodes until ctx ends,
+// and returns the longest stream.
 func Compare(ctx context.Context, nodes map[string]*Client) (stream string, err error) {
 	var asked Checksum
 	err = poll(ctx, func() error {
@@ -28,12 +28,12 @@ func Compare(ctx context.Context, nodes map[string]*Client) (stream string, err 
 	streams := map[string]string{}
 	floors := map[string]uint64{}
 	for id, c := range nodes {
-		if err := poll(ctx, func() error { return sameChecksum(ctx, c, asked) }); err != nil {
+		if err := poll(ctx, func() error { return checkChecksum(ctx, c, asked) }); err != nil {
 			return "", fmt.Errorf("%s's checksum at index %d: %w", id, asked.Index, err)
 		}
 		var events string
 		var floor uint64
-		// It breaks where a node finds damage, which has its data anew then.
+		// A node that finds damage breaks the stream and is rebuilt.
 		err := poll(ctx, func() (err error) {
 			events, floor, err = readStream(ctx, c, asked.Offset)
 			return err
@@ -56,7 +56,7 @@ func Compare(ctx context.Context, nodes map[string]*Client) (stream string, err 
 	return stream, err
 }
 
-// poll calls check until it returns something else than that it must wait.
+// poll calls check until it returns nil or errDiffer, or ctx ends.
 func poll(ctx context.Context, check func() error) error {
 	for {
 		err := check()
@@ -81,10 +81,10 @@ func compareNodes(t testing.TB, nodes map[string]*Client) {
 
 var errDiffer = errors.New("nodes differ")
 
-var errNotYet = errors.New("not there yet")
+var errNotYet = errors.New("not yet")
 
-// sameChecksum returns errNotYet until the node has the checksum.
-func sameChecksum(ctx context.Context, c *Client, want Checksum) error {
+// checkChecksum returns errNotYet until the node has the checksum.
+func checkChecksum(ctx context.Context, c *Client, want Checksum) error {
 	var sums []Checksum
 	if _, err := c.Do(ctx, http.MethodGet, "/v1/cluster/checksum", nil, &sums); err != nil {
 		return err
@@ -132,7 +132,7 @@ func readStream(ctx context.Context, c *Client, offset uint64) (events string, f
 	return b.String(), floor, nil
 }
 
-// compare proves that the running members are equal, inside too.
+// compare checks that the running members are equal, including their hash chains.
 func (c *Cluster) compare() {
 	c.t.Helper()
 	nodes := map[string]*Client{}
@@ -143,15 +143,15 @@ func (c *Cluster) compare() {
 		return
 	}
 	compareNodes(c.t, nodes)
-	type stand struct{ head, chain uint64 }
+	type position struct{ head, chain uint64 }
 	c.wait("equal hash chains", func() error {
-		stands := map[stand][]string{}
+		positions := map[position][]string{}
 		for _, m := range c.Running() {
-			at := stand{m.Node.Events().Head(), m.Node.Events().Chain()}
-			stands[at] = append(stands[at], m.ID)
+			at := position{m.Node.Events().Head(), m.Node.Events().Chain()}
+			positions[at] = append(positions[at], m.ID)
 		}
-		if len(stands) != 1 {
-			return fmt.Errorf("%v", stands)
+		if len(positions) != 1 {
+			return fmt.Errorf("%v", positions)
 		}
 		return nil
 	})

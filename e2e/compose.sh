@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Tries docker-compose.yml as a user would: three containers, and beside them a
+# Tests docker-compose.yml as a user would: three containers, and beside them a
 # program that writes to all models and follows the stream, while the leader is
-# killed and brought back. In the end nothing may be lost or doubled.
+# killed and restarted. No write may be lost or duplicated.
 #
 #   bash e2e/compose.sh                       ends after that
 #   bash e2e/compose.sh --faults              also cuts networks, freezes containers, loses a volume
@@ -24,7 +24,7 @@ work=$(mktemp -d)
 trap finish EXIT
 
 if [ "${1:-}" = --upgrade ]; then
-  found_older "$revision"
+  start_older "$revision"
 else
   bash e2e/images.sh
   "${compose[@]}" up -d --build
@@ -46,7 +46,7 @@ esac
 end_program
 "${compose[@]}" exec -T n2 /kissvdb verify
 
-# An orderly end, with a stream open.
+# A graceful shutdown, with a stream open.
 call -N "$n3/v1/stream?since=0" >"$work/stream" &
 eventually "there is no stream" 20 test -s "$work/stream"
 "${compose[@]}" stop -t 8

@@ -60,19 +60,19 @@ func BenchmarkIdle(b *testing.B) {
 	nodes := map[string]*Process{"leader-%": leader, "follower-%": c.nodes[(slices.Index(c.nodes, leader)+1)%3]}
 	before := map[string]time.Duration{}
 	for unit, p := range nodes {
-		before[unit] = p.processor()
+		before[unit] = p.cpuTime()
 	}
 	for second := time.Tick(time.Second); b.Loop(); {
 		<-second
 	}
 	for unit, p := range nodes {
-		b.ReportMetric(100*float64(p.processor()-before[unit])/float64(b.Elapsed()), unit)
+		b.ReportMetric(100*float64(p.cpuTime()-before[unit])/float64(b.Elapsed()), unit)
 	}
 }
 
-// TestMonitorSleepsLonger: the second thread of a Go program is the runtime's monitor. It has a
+// TestMonitorTimerSlack: the second thread of a Go program is the runtime's monitor. It has a
 // timer slack, and most others do not.
-func TestMonitorSleepsLonger(t *testing.T) {
+func TestMonitorTimerSlack(t *testing.T) {
 	t.Parallel()
 	p := StartProcesses(t, 1).nodes[0]
 	tasks, err := os.Open(fmt.Sprintf("/proc/%d/task", p.cmd.Process.Pid))
@@ -182,7 +182,8 @@ func metric(b testing.TB, text []byte, name string) float64 {
 	return value
 }
 
-// switches returns how often the threads of a process have waited; 0 where Linux does not tell.
+// switches returns the voluntary context switches of a process, or 0 on systems other than
+// Linux.
 func switches(b *testing.B, pid int) (n float64) {
 	b.Helper()
 	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", pid))

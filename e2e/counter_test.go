@@ -13,13 +13,12 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
-// counters are clients that write without a pause and never ask twice. Each
-// has a key of its own, so that the n-th write must make revision n: a write
-// that was lost, or took effect twice, shows at once.
+// counters are clients that write continuously and never retry. Each has its own key, so that
+// the n-th write must create revision n: a write that was lost or applied twice shows at once.
 type counters struct {
 	t       *testing.T
 	members []*Member
-	doors   []sync.RWMutex // by member: held to keep clients out
+	gates   []sync.RWMutex // by member: held to keep clients out
 	writes  atomic.Int64
 }
 
@@ -29,7 +28,7 @@ func (c *counters) run(ctx context.Context, i, client int) {
 	for n := uint64(1); ctx.Err() == nil; n++ {
 		var item Item
 		var offset uint64
-		err := c.ask(i, func(ctx context.Context, m *Member) (err error) {
+		err := c.request(i, func(ctx context.Context, m *Member) (err error) {
 			item, offset, err = m.Put(ctx, key, Put{Value: strconv.AppendUint(nil, n, 10)})
 			return err
 		})
@@ -42,7 +41,7 @@ func (c *counters) run(ctx context.Context, i, client int) {
 		if n%2 == 0 {
 			fresh = fmt.Sprintf("wait_ms=10000&min_offset=%d", offset)
 		}
-		err = c.ask((i+1)%len(c.members), func(ctx context.Context, m *Member) (err error) {
+		err = c.request((i+1)%len(c.members), func(ctx context.Context, m *Member) (err error) {
 			item, _, err = m.Get(ctx, key, fresh)
 			return err
 		})
@@ -53,11 +52,11 @@ func (c *counters) run(ctx context.Context, i, client int) {
 	}
 }
 
-// ask sends one request to member i, unless its door is shut.
-func (c *counters) ask(i int, request func(context.Context, *Member) error) error {
-	c.doors[i].RLock()
-	defer c.doors[i].RUnlock()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+// request sends one request to member i, once its gate is open.
+func (c *counters) request(i int, request func(context.Context, *Member) error) error {
+	c.gates[i].RLock()
+	defer c.gates[i].RUnlock()
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	return request(ctx, c.members[i])
 }
@@ -73,14 +72,13 @@ func (c *counters) waitMore(n int64) {
 	})
 }
 
-// TestCountersOutliveLeaders: leaders are cut off, paused, killed and deposed
-// under clients that do not retry. None of them sees an error, also those of
-// a leader that was cut off or paused; only who is connected to a killed node
-// has to know it.
-func TestCountersOutliveLeaders(t *testing.T) {
+// TestCountersAcrossFailovers: leaders are partitioned, paused, killed and deposed under
+// clients that do not retry. No client sees an error, not even those of a partitioned or
+// paused leader. Only the clients of a killed node are held back.
+func TestCountersAcrossFailovers(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3)
-	all := &counters{t: t, members: c.members, doors: make([]sync.RWMutex, len(c.members))}
+	all := &counters{t: t, members: c.members, gates: make([]sync.RWMutex, len(c.members))}
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
 	var wg sync.WaitGroup
@@ -100,13 +98,13 @@ func TestCountersOutliveLeaders(t *testing.T) {
 	lose("cut off", c.Partition, c.Heal)
 	lose("paused", func(m *Member) { m.Pause() }, func(m *Member) { m.Resume() })
 	lose("killed", func(m *Member) {
-		all.doors[slices.Index(c.members, m)].Lock()
+		all.gates[slices.Index(c.members, m)].Lock()
 		m.Kill()
 	}, func(m *Member) {
 		m.Restart()
-		all.doors[slices.Index(c.members, m)].Unlock()
+		all.gates[slices.Index(c.members, m)].Unlock()
 	})
-	lose("deposed", func(*Member) { c.handOver(c.Followers()[0].ID) }, func(*Member) {})
+	lose("deposed", func(*Member) { c.transferLeadership(c.Followers()[0].ID) }, func(*Member) {})
 	all.waitMore(50)
 	stop()
 	wg.Wait()

@@ -18,10 +18,10 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// TestDifferentNodeIsRebuilt: a row that somebody changed behind the back of a
-// node is a difference that no checksum of a file shows. The nodes find it when
-// they compare their data, and the node gets that of the others.
-func TestDifferentNodeIsRebuilt(t *testing.T) {
+// TestDivergedNodeIsRebuilt: a row that was changed in the file of a stopped node is a
+// difference that no file checksum shows. The nodes find it when they compare their data, and
+// the node is rebuilt from the others.
+func TestDivergedNodeIsRebuilt(t *testing.T) {
 	t.Parallel()
 	c := StartProcesses(t, 3, "--sqlite-enabled", "--checksum-interval-secs", "1")
 	n := c.Followers()[0]
@@ -97,7 +97,7 @@ func TestDamagedFileIsFoundAtTheStart(t *testing.T) {
 	if err != nil || len(segments) == 0 {
 		t.Fatal(segments, err)
 	}
-	flip(t, segments[len(segments)-1], "easy to find")
+	flipBit(t, segments[len(segments)-1], "easy to find")
 	n.Restart()
 	c.WaitApplied(offset)
 	clienttest.WaitFor(t, "the node to be ready", func() error {
@@ -118,14 +118,14 @@ func TestDamagedFileIsFoundAtTheStart(t *testing.T) {
 // elect a leader that never had it.
 func TestTornLogIsNoMajority(t *testing.T) {
 	t.Parallel()
-	forget(t, "the log ends at entry", func(*Member) {}, func(m *Member) { tear(t, m, "easy to find") })
+	testLostWrite(t, "the log ends at entry", func(*Member) {}, func(m *Member) { tearLog(t, m, "easy to find") })
 }
 
 // TestOldCopyIsNoMajority: nor does one that runs on an old copy of its folder.
 func TestOldCopyIsNoMajority(t *testing.T) {
 	t.Parallel()
 	old := filepath.Join(t.TempDir(), "old")
-	forget(t, "an older copy", func(m *Member) {
+	testLostWrite(t, "an older copy", func(m *Member) {
 		m.Stop()
 		m.cluster.must(os.CopyFS(old, os.DirFS(m.Config.Dir)))
 		m.Restart()
@@ -134,23 +134,23 @@ func TestOldCopyIsNoMajority(t *testing.T) {
 	})
 }
 
-// forget has two nodes of three take a write, one of which then loses it to
-// harm. With the third, which never had it, it must not go on as if that had not
-// been, but notice, and say so in its log.
-func forget(t *testing.T, notice string, before, harm func(*Member)) {
+// testLostWrite has two of three nodes accept a write, which one of them then loses through
+// corrupt. That node must not elect a leader with the third, which never had the write. It
+// must notice the loss and log notice.
+func testLostWrite(t *testing.T, notice string, before, corrupt func(*Member)) {
 	c := Start(t, 3)
-	leader, forgetful, behind := c.Leader(), c.Followers()[0], c.Followers()[1]
-	before(forgetful)
+	leader, amnesiac, behind := c.Leader(), c.Followers()[0], c.Followers()[1]
+	before(amnesiac)
 	c.WaitApplied(leader.set("before", "v"))
 	c.Partition(behind)
 	leader.set("k", "easy to find")
-	forgetful.Stop()
+	amnesiac.Stop()
 	leader.Kill()
-	harm(forgetful)
+	corrupt(amnesiac)
 	c.Heal(behind)
-	forgetful.Restart()
+	amnesiac.Restart()
 	c.wait("the loss to be noticed, or a leader", func() error {
-		if view, err := behind.Cluster(c.ctx()); c.log.has(notice) || err == nil && view.Leader != nil && *view.Leader != leader.ID {
+		if view, err := behind.Cluster(c.ctx()); c.log.contains(notice) || err == nil && view.Leader != nil && *view.Leader != leader.ID {
 			return nil
 		}
 		return errNotYet
@@ -162,8 +162,8 @@ func forget(t *testing.T, notice string, before, harm func(*Member)) {
 	}
 }
 
-// tear cuts the log of a node that is down off at the text.
-func tear(t *testing.T, m *Member, text string) {
+// tearLog cuts the log of a node that is down off at the text.
+func tearLog(t *testing.T, m *Member, text string) {
 	t.Helper()
 	segments, err := filepath.Glob(filepath.Join(m.Config.Dir, "raft", "log", "*.wal"))
 	if err != nil || len(segments) == 0 {
@@ -184,8 +184,8 @@ func tear(t *testing.T, m *Member, text string) {
 	}
 }
 
-// flip flips a bit of the text in a file.
-func flip(t *testing.T, path, text string) {
+// flipBit flips a bit of the text in a file.
+func flipBit(t *testing.T, path, text string) {
 	t.Helper()
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -205,26 +205,26 @@ func flip(t *testing.T, path, text string) {
 	}
 }
 
-// TestDamageThatNobodyMeets: a node reads its files again and again, and finds
-// what is wrong in them before somebody needs it.
-func TestDamageThatNobodyMeets(t *testing.T) {
+// TestScrubFindsDamage: a node reads its files periodically, and finds damage before a request
+// does.
+func TestScrubFindsDamage(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3, smallLogs(func(cfg *node.Config) { cfg.ChecksumInterval = 50 * time.Millisecond }))
 	n := c.Followers()[0]
 	const block = "\x28\xb5\x2f\xfd" // how a compressed one begins
-	harm := map[string]func(){
-		"an old event":        func() { flip(t, n.found("events", "*.zst")[0], block) },
-		"the newest snapshot": func() { flip(t, n.found("raft", "snapshots", n.newestSnapshot(), "data")[0], block) },
-		"an entry of the log": func() { flip(t, n.found("raft", "log", "*.wal")[0], "an entry of the log 199") },
+	corrupt := map[string]func(){
+		"an old event":        func() { flipBit(t, n.glob("events", "*.zst")[0], block) },
+		"the newest snapshot": func() { flipBit(t, n.glob("raft", "snapshots", n.newestSnapshot(), "data")[0], block) },
+		"an entry of the log": func() { flipBit(t, n.glob("raft", "log", "*.wal")[0], "an entry of the log 199") },
 	}
-	for what, do := range harm {
+	for what, do := range corrupt {
 		for i := range 200 {
 			n.set(fmt.Sprint(what, " ", i), "v")
 		}
 		c.wait("a full segment, and a snapshot after which no other is due", func() error {
 			var term, index uint64
 			_, err := fmt.Sscanf(n.newestSnapshot(), "%d-%d-", &term, &index)
-			if err != nil || index+snapshotEntries <= n.Node.Progress().AppliedIndex || len(n.found("events", "*.zst")) < 2 {
+			if err != nil || index+snapshotEntries <= n.Node.Progress().AppliedIndex || len(n.glob("events", "*.zst")) < 2 {
 				return fmt.Errorf("snapshot of entry %d of %d: %w", index, n.Node.Progress().AppliedIndex, errNotYet)
 			}
 			return nil
@@ -249,10 +249,9 @@ func TestDamageThatNobodyMeets(t *testing.T) {
 	}
 }
 
-// TestDamagedLeaderStepsBack: who joins gets what the leader has. A leader with a
-// damaged file leads no more, goes on while the others need it, and then has its
-// data anew.
-func TestDamagedLeaderStepsBack(t *testing.T) {
+// TestDamagedLeaderStepsDown: joining nodes copy the leader's files. So a leader with a
+// damaged file steps down, keeps running while the quorum needs it, and is then rebuilt.
+func TestDamagedLeaderStepsDown(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3, smallLogs(func(cfg *node.Config) { cfg.ChecksumInterval = 50 * time.Millisecond }))
 	leader, away, next := c.Leader(), c.Followers()[0], c.Followers()[1]
@@ -260,13 +259,13 @@ func TestDamagedLeaderStepsBack(t *testing.T) {
 		leader.set(fmt.Sprint("k", i), "v")
 	}
 	c.wait("a full segment", func() error {
-		if len(leader.found("events", "*.zst")) < 2 {
+		if len(leader.glob("events", "*.zst")) < 2 {
 			return errNotYet
 		}
 		return nil
 	})
 	away.Stop()
-	flip(t, leader.found("events", "*.zst")[0], "\x28\xb5\x2f\xfd")
+	flipBit(t, leader.glob("events", "*.zst")[0], "\x28\xb5\x2f\xfd")
 	c.wait("another leader", func() error {
 		if view, err := next.Cluster(c.ctx()); err != nil || view.Leader == nil || *view.Leader != next.ID {
 			return errNotYet
@@ -289,8 +288,8 @@ func TestDamagedLeaderStepsBack(t *testing.T) {
 	}
 }
 
-// found returns the files in the member's folder that match.
-func (m *Member) found(pattern ...string) []string {
+// glob returns the files in the member's folder that match.
+func (m *Member) glob(pattern ...string) []string {
 	m.cluster.t.Helper()
 	paths, err := filepath.Glob(filepath.Join(append([]string{m.Config.Dir}, pattern...)...))
 	m.cluster.must(err)
@@ -313,7 +312,7 @@ func TestDamagedEventsAreFetchedAgain(t *testing.T) {
 		}
 		return nil
 	})
-	flip(t, segments[0], "\x28\xb5\x2f\xfd") // where a block begins
+	flipBit(t, segments[0], "\x28\xb5\x2f\xfd") // where a block begins
 	_, _, err := readStream(c.ctx(), n.Client, 1)
 	select {
 	case err := <-n.Node.Fatal():

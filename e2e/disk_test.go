@@ -14,7 +14,7 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// disks is how much room each member is told it has.
+// disks has the free space that each member sees.
 type disks map[string]*atomic.Uint64
 
 func newDisks(ids ...string) disks {
@@ -31,9 +31,8 @@ func (d disks) install(id string, h *node.Hooks) {
 	h.FreeSpace = func(string) (uint64, error) { return free.Load(), nil }
 }
 
-// TestLowDisk: a leader without room hands over, and no client notices; when
-// nobody has room, writes are refused and reads go on; when there is room
-// again, all is well again.
+// TestLowDisk: a leader without free space transfers leadership, and no client notices. When
+// no node has space, writes are refused and reads are served, until space is freed.
 func TestLowDisk(t *testing.T) {
 	t.Parallel()
 	room := newDisks("n1", "n2", "n3")
@@ -78,19 +77,20 @@ func TestLowDisk(t *testing.T) {
 	for _, m := range c.members {
 		c.wait("writes through "+m.ID+" to be refused", func() error {
 			_, _, err := m.Set(c.ctx(), "no", "room")
-			return refusedForRoom(err, "100 MiB free")
+			return checkInsufficientStorage(err, "100 MiB free")
 		})
 		m.expect("k", "v", offset)
 	}
-	c.deletesPass()
+	c.checkDeletesAccepted()
 	for _, free := range room {
 		free.Store(10 << 30)
 	}
 	c.WaitApplied(c.members[0].set("room", "again"))
 }
 
-// refusedForRoom returns an error unless err refuses a write for want of room.
-func refusedForRoom(err error, why string) error {
+// checkInsufficientStorage returns an error unless err refuses a write for lack of space, with
+// why in its message.
+func checkInsufficientStorage(err error, why string) error {
 	var f *Failure
 	if !errors.As(err, &f) || f.Status != http.StatusInsufficientStorage || f.Code != "insufficient_storage" || !strings.Contains(f.Message, why) {
 		return errors.Join(errNotYet, err)
@@ -98,15 +98,14 @@ func refusedForRoom(err error, why string) error {
 	return nil
 }
 
-// deletesPass demands that deletes are taken through every member, beside writes
-// that are refused.
-func (c *Cluster) deletesPass() {
+// checkDeletesAccepted checks that every member accepts deletes while it refuses writes.
+func (c *Cluster) checkDeletesAccepted() {
 	c.t.Helper()
 	var clients sync.WaitGroup
 	for _, m := range c.members {
 		for i := range 20 {
 			clients.Go(func() {
-				if _, _, err := m.Set(c.ctx(), "no", "room"); refusedForRoom(err, "") != nil {
+				if _, _, err := m.Set(c.ctx(), "no", "room"); checkInsufficientStorage(err, "") != nil {
 					c.t.Errorf("write through %s: %v", m.ID, err)
 				}
 			})
@@ -134,9 +133,9 @@ func TestLowMemory(t *testing.T) {
 	live[small.ID].Store(80 << 20)
 	c.wait("the leader to refuse writes", func() error {
 		_, _, err := small.Set(c.ctx(), "no", "room")
-		return refusedForRoom(err, small.ID+" uses 80 of its 100 MiB")
+		return checkInsufficientStorage(err, small.ID+" uses 80 of its 100 MiB")
 	})
-	c.deletesPass()
+	c.checkDeletesAccepted()
 	live[small.ID].Store(10 << 20)
 	c.wait("writes to be taken again", func() error {
 		_, _, err := small.Set(c.ctx(), "room", "again")
@@ -168,7 +167,7 @@ func TestFullFollower(t *testing.T) {
 }
 
 // TestStartOnFullDisks: nodes start where not a byte is left, since they have set some
-// room aside, and serve what they have. Writes go on when there is room again.
+// room aside, and serve what they have. Writes resume when space is freed.
 func TestStartOnFullDisks(t *testing.T) {
 	t.Parallel()
 	room := newDisks("n1", "n2", "n3")

@@ -26,15 +26,15 @@ import (
 const downtime = 6 * time.Second
 
 // TestStreamsOverAnOutage has the clients that people use follow the stream while
-// all nodes end in good order, are away, and come back: Chromium behind every
-// proxy of the manual, the others behind nginx. Each must go on by itself, with
+// all nodes shut down gracefully, stay down, and come back: Chromium behind every
+// proxy of the manual, the others behind nginx. Each must resume by itself, with
 // every event once and in order.
 func TestStreamsOverAnOutage(t *testing.T) {
 	if !*withProxies {
 		t.Skip("needs -proxies")
 	}
 	c := StartProcesses(t, 3)
-	saw := &sightings{ids: map[string][]string{}}
+	saw := &receivedIDs{ids: map[string][]string{}}
 	const query = "/v1/stream?key_prefix=seen/"
 	var pages []string
 	for _, kind := range proxyKinds {
@@ -62,7 +62,7 @@ func TestStreamsOverAnOutage(t *testing.T) {
 		node.Signal(syscall.SIGTERM)
 	}
 	for _, node := range c.nodes {
-		if err := node.Wait(patience); err != nil {
+		if err := node.Wait(requestTimeout); err != nil {
 			t.Errorf("%s ended with %v", node.ID, err)
 		}
 	}
@@ -75,20 +75,20 @@ func TestStreamsOverAnOutage(t *testing.T) {
 	write()
 }
 
-// sightings are the ids of the events that each client has been given.
-type sightings struct {
+// receivedIDs are the ids of the events that each client has been given.
+type receivedIDs struct {
 	mu  sync.Mutex
 	ids map[string][]string
 }
 
-func (s *sightings) add(client, id string) {
+func (s *receivedIDs) add(client, id string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.ids[client] = append(s.ids[client], id)
 }
 
 // all returns an error until that many clients have seen what is wanted.
-func (s *sightings) all(clients int, want []string) error {
+func (s *receivedIDs) all(clients int, want []string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.ids) != clients {
@@ -104,7 +104,7 @@ func (s *sightings) all(clients int, want []string) error {
 }
 
 // startPrinter starts a program that prints lines which begin with the id of an event.
-func startPrinter(t *testing.T, saw *sightings, name string, command ...string) {
+func startPrinter(t *testing.T, saw *receivedIDs, name string, command ...string) {
 	t.Helper()
 	cmd := exec.Command(command[0], command[1:]...)
 	cert, _ := writeCertificate(t, t.TempDir())
@@ -114,7 +114,7 @@ func startPrinter(t *testing.T, saw *sightings, name string, command ...string) 
 	if err != nil {
 		t.Fatal(err)
 	}
-	startUntilEnd(t, cmd)
+	startForTest(t, cmd)
 	go func() {
 		for lines := bufio.NewScanner(out); lines.Scan(); {
 			id, _, _ := strings.Cut(lines.Text(), " ")
@@ -124,7 +124,7 @@ func startPrinter(t *testing.T, saw *sightings, name string, command ...string) 
 }
 
 // browseStreams opens a page with an EventSource for each URL.
-func browseStreams(t *testing.T, saw *sightings, urls []string) {
+func browseStreams(t *testing.T, saw *receivedIDs, urls []string) {
 	t.Helper()
 	page := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/seen" {

@@ -79,8 +79,8 @@ func TestExpireOnce(t *testing.T) {
 	}
 }
 
-// TestExpireOverLeaderKill: keys that fall due around the death of the leader
-// go once, by the hand of whoever leads then.
+// TestExpireOverLeaderKill: keys that are due around the death of the leader expire once,
+// through whichever node leads then.
 func TestExpireOverLeaderKill(t *testing.T) {
 	t.Parallel()
 	c := StartProcesses(t, 3)
@@ -111,9 +111,8 @@ func TestExpireOverLeaderKill(t *testing.T) {
 	checkExpired(t, leader.Client, want)
 }
 
-// TestExpireWithWrongClock: the leader's time of day is an hour ahead of the
-// others'. Keys keep their time to live, and their deadlines are told in the
-// time of day that most members agree on.
+// TestExpireWithWrongClock: the leader's wall clock is an hour ahead of the others'. Keys keep
+// their time to live, and their deadlines are reported in the time that most members agree on.
 func TestExpireWithWrongClock(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3, Options{Hooks: func(id string, h *node.Hooks) {
@@ -122,7 +121,7 @@ func TestExpireWithWrongClock(t *testing.T) {
 		}
 	}})
 	for _, id := range []string{"n1", "n2", "n1"} {
-		c.handOver(id)
+		c.transferLeadership(id)
 		short, long := uint64(300), uint64(60_000)
 		item, _, err := c.members[2].Put(c.ctx(), "short", Put{Value: []byte("1"), TTL: &short})
 		c.must(err)
@@ -135,7 +134,7 @@ func TestExpireWithWrongClock(t *testing.T) {
 		if early := time.Until(time.UnixMilli(*item.ExpiresAt)); early > 10*time.Second {
 			t.Errorf("with %s leading, a key went %s early", id, early)
 		}
-		c.members[2].expectThere("long", offset+1)
+		c.members[2].expectExists("long", offset+1)
 	}
 }
 
@@ -149,13 +148,13 @@ func TestExpireAfterClockJump(t *testing.T) {
 			h.Wall = func() time.Time { return time.Now().Add(time.Duration(jump.Load())) }
 		}
 	}})
-	c.handOver("n2")
+	c.transferLeadership("n2")
 	ttl := uint64(60_000)
 	_, _, err := c.members[2].Put(c.ctx(), "k", Put{Value: []byte("1"), TTL: &ttl})
 	c.must(err)
 	jump.Store(int64(time.Hour))
-	c.handOver("n1")
-	c.members[2].expectThere("k", c.members[2].set("other", "v"))
+	c.transferLeadership("n1")
+	c.members[2].expectExists("k", c.members[2].set("other", "v"))
 }
 
 // TestExpireWithMostClocksWrong: two of three clocks are an hour ahead, from the
@@ -184,10 +183,10 @@ func TestExpireWithMostClocksWrong(t *testing.T) {
 				_, offset, err := c.members[2].Put(c.ctx(), "short", Put{Value: []byte("1"), TTL: &short})
 				c.must(err)
 				c.WaitApplied(offset + 1) // it has gone
-				c.members[2].expectThere("ten minutes", offset+1)
+				c.members[2].expectExists("ten minutes", offset+1)
 			}
 			for _, id := range []string{"n1", "n2", "n3", "n1"} {
-				c.handOver(id)
+				c.transferLeadership(id)
 				check()
 			}
 			for _, m := range c.members {
@@ -202,9 +201,9 @@ func TestExpireWithMostClocksWrong(t *testing.T) {
 	}
 }
 
-// TestExpireAfterADayOff: all machines were off for a day. What fell due meanwhile
+// TestExpireAfterDowntime: all machines were off for a day. What fell due meanwhile
 // goes at once, though nobody writes, and nothing else.
-func TestExpireAfterADayOff(t *testing.T) {
+func TestExpireAfterDowntime(t *testing.T) {
 	t.Parallel()
 	var off atomic.Int64
 	began := time.Now()
@@ -226,15 +225,15 @@ func TestExpireAfterADayOff(t *testing.T) {
 		m.Restart()
 	}
 	c.WaitApplied(3)
-	c.members[0].expectThere("two days", 3)
+	c.members[0].expectExists("two days", 3)
 	if _, _, err := c.members[0].Get(c.ctx(), "an hour", ""); err == nil {
 		t.Error("a key of an hour is there after a day")
 	}
 }
 
-// TestWrongClockIsTold: a node whose clock is wrong is ready and says so, until it is
-// right again; the others have nothing to say.
-func TestWrongClockIsTold(t *testing.T) {
+// TestWrongClockIsReported: a node whose clock is wrong stays ready and warns until the clock
+// is corrected. The others do not warn.
+func TestWrongClockIsReported(t *testing.T) {
 	t.Parallel()
 	var jump atomic.Int64
 	c := Start(t, 3, Options{Hooks: func(id string, h *node.Hooks) {

@@ -19,7 +19,7 @@ import (
 
 // trials makes a measurement of the failover tests:
 //
-//	go test ./e2e -run Failover -v -trials 20
+//	go test ./e2e -run Failover -v -parallel 1 -trials 20
 var trials = flag.Int("trials", 2, "how often each leader is lost")
 
 // load writes through some nodes, one write after the other on each
@@ -121,7 +121,7 @@ func (o outages) String() string {
 	}, "\n")
 }
 
-// measure writes through clients, and tells what lose does to them.
+// measure writes through clients, and returns the outage that lose causes.
 func measure(t *testing.T, clients []*Client, lose func()) outage {
 	t.Helper()
 	l := startLoad(clients)
@@ -161,7 +161,7 @@ func loseLeader(t *testing.T, lose func(*Process), restore func(*Process)) {
 	t.Logf("\n%s", all)
 }
 
-// TestFailoverKill: a leader's process dies, and its host says so.
+// TestFailoverKill: the leader's process dies, and its kernel resets the connections.
 func TestFailoverKill(t *testing.T) {
 	t.Parallel()
 	loseLeader(t, func(p *Process) { p.Signal(syscall.SIGKILL) }, func(p *Process) {
@@ -181,15 +181,13 @@ func TestFailoverTerm(t *testing.T) {
 	})
 }
 
-// TestFailoverStop: a leader's process stands still, and nobody can tell that
-// from a slow one but by waiting.
+// TestFailoverStop: the leader's process freezes, which only a timeout can detect.
 func TestFailoverStop(t *testing.T) {
 	t.Parallel()
 	loseLeader(t, func(p *Process) { p.Signal(syscall.SIGSTOP) }, func(p *Process) { p.Signal(syscall.SIGCONT) })
 }
 
-// TestFailoverCut: nothing comes from the leader any more, and nothing gets
-// there.
+// TestFailoverCut: the leader is partitioned from all others.
 func TestFailoverCut(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3, Options{Hooks: func(_ string, h *node.Hooks) { h.Heartbeat = 0 }}) // as in production

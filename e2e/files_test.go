@@ -16,15 +16,13 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
-// fewFiles is how many files a node of TestFewFiles may open, unless KISSVDB_FILES
-// says so.
+// fewFiles is the file limit of a node in TestLowFileLimit, unless KISSVDB_FILES sets another.
 const fewFiles = 256
 
-// TestFewFiles has nodes that may open few files, once they have raised their limit
-// as far as they may, hold half as many collections again,
-// and as many streams as they take. Their health is told all the same, writes go on,
-// and nodes start again, one of them without its data.
-func TestFewFiles(t *testing.T) {
+// TestLowFileLimit gives nodes a low hard limit on open files, half as many collections again
+// as that limit, and as many streams as they accept. Health checks and writes still succeed,
+// and the nodes restart, one of them without its data.
+func TestLowFileLimit(t *testing.T) {
 	t.Parallel()
 	limit := fewFiles
 	if text := os.Getenv("KISSVDB_FILES"); text != "" {
@@ -42,20 +40,20 @@ func TestFewFiles(t *testing.T) {
 	}
 	collections := limit + limit/2
 	n1 := c.nodes[0]
-	everywhere(t, collections, func(i int) error {
+	concurrently(t, collections, func(i int) error {
 		_, err := n1.Do(requestContext(t), http.MethodPost, fmt.Sprintf("/v1/vector/c%d", i), map[string]any{"dim": 2, "metric": "cosine"}, nil)
 		return err
 	})
 	fill := func(id string) {
 		t.Helper()
-		everywhere(t, collections, func(i int) error {
+		concurrently(t, collections, func(i int) error {
 			_, err := n1.Do(requestContext(t), http.MethodPost, fmt.Sprintf("/v1/vector/c%d/upsert", i), map[string]any{"id": id, "vector": []int{1, i}}, nil)
 			return err
 		})
 	}
 	fill("before")
 
-	streams, leave := crowd(t, n1, limit)
+	streams, closeStreams := exhaustStreams(t, n1, limit)
 	t.Logf("%d files: %d collections, %d streams", limit, collections, streams)
 	if streams < limit/4 {
 		t.Errorf("%d streams with %d files", streams, limit)
@@ -78,7 +76,7 @@ func TestFewFiles(t *testing.T) {
 	}
 	n1 = c.nodes[1]
 	fill("beside the streams")
-	leave()
+	closeStreams()
 
 	wiped := c.nodes[2]
 	wiped.Kill()
@@ -100,8 +98,8 @@ func TestFewFiles(t *testing.T) {
 	fill("after")
 }
 
-// everywhere calls fn for all numbers below n, several at a time.
-func everywhere(t *testing.T, n int, fn func(i int) error) {
+// concurrently calls fn for all numbers below n, several at a time.
+func concurrently(t *testing.T, n int, fn func(i int) error) {
 	t.Helper()
 	const workers = 16
 	failed := make(chan error, workers)
@@ -125,8 +123,8 @@ func everywhere(t *testing.T, n int, fn func(i int) error) {
 	}
 }
 
-// crowd opens streams until the node takes no more, and returns how many it took.
-func crowd(t *testing.T, p *Process, most int) (streams int, leave context.CancelFunc) {
+// exhaustStreams opens streams until the node refuses more, and returns how many it accepted.
+func exhaustStreams(t *testing.T, p *Process, most int) (streams int, closeStreams context.CancelFunc) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	t.Cleanup(cancel)

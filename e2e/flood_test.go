@@ -23,8 +23,8 @@ import (
 // KISSVDB_FLOOD says so.
 const floodSize = 1500
 
-// openings are what strangers send first.
-var openings = [][]byte{
+// garbagePrefixes are the first bytes of the connections of a flood.
+var garbagePrefixes = [][]byte{
 	nil, // and nothing after it
 	[]byte("GET /v1/state/a HT"),
 	[]byte("PUT /v1/state/a HTTP/1.1\r\nHost: x\r\nContent-Length: 1000000\r\n\r\n"),
@@ -34,7 +34,7 @@ var openings = [][]byte{
 }
 
 // TestFlood opens thousands of connections of garbage to both ports of a secured
-// node, as fast as it can, and holds what it may. Writes through that node go on,
+// node, as fast as it can, and holds what it may. Writes through that node continue,
 // nobody is elected, and its memory is what it was.
 func TestFlood(t *testing.T) {
 	t.Parallel()
@@ -63,7 +63,7 @@ func TestFlood(t *testing.T) {
 	if size > floodSize {
 		rest = 33 * time.Second // and longer after hard work
 	}
-	before := quietMemory(t, node, rest)
+	before := idleMemory(t, node, rest)
 	slack := statusBytes(t, node, "VmRSS") / 10
 	peak := flood(t, node, ports, size)
 	after := int64(0)
@@ -98,18 +98,18 @@ func certificates(t *testing.T) []string {
 // It returns what memory the process took when all were open.
 func flood(t *testing.T, node *Process, ports []string, n int) (peak int64) {
 	t.Helper()
-	writes := writeOn(t, node)
+	writes := startWriter(t, node)
 	began := time.Now()
-	strangers := make([][]net.Conn, len(ports))
+	conns := make([][]net.Conn, len(ports))
 	var wg sync.WaitGroup
 	for i, address := range ports {
-		wg.Go(func() { strangers[i] = open(t, address, n) })
+		wg.Go(func() { conns[i] = open(t, address, n) })
 	}
 	wg.Wait()
 	took, peak := time.Since(began), memoryOf(t, node)
-	writes.passes(t, 500)
+	writes.waitMore(t, 500)
 	writes.stop()
-	for _, conn := range slices.Concat(strangers...) {
+	for _, conn := range slices.Concat(conns...) {
 		conn.Close()
 	}
 	t.Logf("%d connections to each port in %v; %d writes beside, the slowest took %v", n, took.Round(time.Millisecond),
@@ -117,21 +117,21 @@ func flood(t *testing.T, node *Process, ports []string, n int) (peak int64) {
 	return peak
 }
 
-// held is how many connections of a flood stay open at a port: this process may
+// maxHeld is how many connections of a flood stay open at a port: this process may
 // not have more files.
-const held = 8000
+const maxHeld = 8000
 
 // open opens n connections, each with something to begin with, and returns those
 // it holds.
 func open(t *testing.T, address string, n int) (conns []net.Conn) {
 	for i := range n {
-		conn, err := net.DialTimeout("tcp", address, patience)
+		conn, err := net.DialTimeout("tcp", address, requestTimeout)
 		if err != nil {
 			t.Errorf("connection %d to %s: %v", i, address, err)
 			return conns
 		}
-		_, _ = conn.Write(openings[i%len(openings)]) // it may be closed already
-		if conns = append(conns, conn); len(conns) > held {
+		_, _ = conn.Write(garbagePrefixes[i%len(garbagePrefixes)]) // it may be closed already
+		if conns = append(conns, conn); len(conns) > maxHeld {
 			conns[0].Close()
 			conns = conns[1:]
 		}
@@ -139,17 +139,17 @@ func open(t *testing.T, address string, n int) (conns []net.Conn) {
 	return conns
 }
 
-// typist is a client that writes to one node without a pause.
-type typist struct {
+// steadyWriter is a client that writes to one node without a pause.
+type steadyWriter struct {
 	writes  atomic.Int64
 	slowest atomic.Int64 // ns
 	cancel  context.CancelFunc
 	done    chan struct{}
 }
 
-func writeOn(t *testing.T, node *Process) *typist {
+func startWriter(t *testing.T, node *Process) *steadyWriter {
 	ctx, cancel := context.WithCancel(context.Background())
-	w := &typist{cancel: cancel, done: make(chan struct{})}
+	w := &steadyWriter{cancel: cancel, done: make(chan struct{})}
 	t.Cleanup(w.stop)
 	go func() {
 		defer close(w.done)
@@ -167,13 +167,13 @@ func writeOn(t *testing.T, node *Process) *typist {
 }
 
 // stop ends the writes and returns when the last one is done.
-func (w *typist) stop() {
+func (w *steadyWriter) stop() {
 	w.cancel()
 	<-w.done
 }
 
-// passes waits for n more writes.
-func (w *typist) passes(t *testing.T, n int64) {
+// waitMore waits for n more writes.
+func (w *steadyWriter) waitMore(t *testing.T, n int64) {
 	t.Helper()
 	end := w.writes.Load() + n
 	clienttest.WaitFor(t, "writes", func() error {
@@ -184,8 +184,9 @@ func (w *typist) passes(t *testing.T, n int64) {
 	})
 }
 
-// quietMemory returns what an idle process takes, once it has taken no less for some time.
-func quietMemory(t *testing.T, p *Process, rest time.Duration) int64 {
+// idleMemory returns the memory of an idle process, once it has not fallen for the duration
+// rest.
+func idleMemory(t *testing.T, p *Process, rest time.Duration) int64 {
 	t.Helper()
 	least, since := memoryOf(t, p), time.Now()
 	for tick := time.Tick(100 * time.Millisecond); time.Since(since) < rest; <-tick {

@@ -169,9 +169,9 @@ func inModule(paths []string) (names []string) {
 	return names
 }
 
-// TestClientIsLight: a program that imports the client gets the standard
+// TestClientHasNoDependencies: a program that imports the client gets the standard
 // library and nothing else.
-func TestClientIsLight(t *testing.T) {
+func TestClientHasNoDependencies(t *testing.T) {
 	t.Parallel()
 	const client = module + "api/client"
 	out, err := exec.Command("go", "list", "-deps", "-f", "{{if not .Standard}}{{.ImportPath}}{{end}}", client).Output()

@@ -34,7 +34,7 @@ func TestOlderMember(t *testing.T) {
 			}
 		}
 	}
-	// What also works without it does, and tells less.
+	// What does not need the new format works, with less detail in its events.
 	count := func(text string) (n int) {
 		events, _, err := readStream(c.ctx(), c.Leader().Client, c.Leader().Node.Offset())
 		c.must(err)
@@ -43,7 +43,7 @@ func TestOlderMember(t *testing.T) {
 	_, err := c.Leader().exec(t, "CREATE TABLE t(x)")
 	c.must(err)
 	if count(`"statements":1`) != 1 || count(`"changes"`) != 0 {
-		t.Error("a statement tells its changes before all members know how")
+		t.Error("a statement reports its changes before all members support that")
 	}
 	order := func() error {
 		_, err := c.Leader().Do(c.ctx(), http.MethodPost, "/v1/tx", map[string]any{"operations": []map[string]string{
@@ -65,14 +65,14 @@ func TestOlderMember(t *testing.T) {
 	_, err = old.exec(t, "INSERT INTO t VALUES (1)")
 	c.must(err)
 	if count(`"changes":[{"op":"insert","rowid":1,"table":"t"}]`) != 1 {
-		t.Error("the change of a row is not told")
+		t.Error("the change of a row is not reported")
 	}
 	c.must(order())
 	if count(`"rowid":70,`) != 1 {
 		t.Error("last_insert_rowid() does not carry over")
 	}
 
-	// Who has seen such a record needs to ask nobody.
+	// Once such a record is applied, the members need not be asked again.
 	old.Stop()
 	c.must(set(c.Leader()))
 	old.Restart()
@@ -84,7 +84,7 @@ func TestOlderMember(t *testing.T) {
 	c.must(err)
 	defer n.Close(c.ctx())
 	c.wait("n4 to say why it is not taken in", func() error {
-		if !log.has("update it first") {
+		if !log.contains("update it first") {
 			return errors.New("it does not")
 		}
 		return nil

@@ -17,8 +17,7 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// History records what clients did to keys and saw, and judges whether one
-// store that does one thing at a time could have answered so.
+// History records the operations of clients on keys, and checks that they are linearizable.
 type History struct {
 	start  time.Time
 	values atomic.Int64
@@ -38,7 +37,7 @@ const (
 	opCAS opKind = "cas"
 )
 
-// opInput is what a client asked. Values are unique within a history.
+// opInput is the request of an operation. Values are unique within a history.
 type opInput struct {
 	kind     opKind
 	key      string
@@ -46,8 +45,8 @@ type opInput struct {
 	revision uint64 // of a cas: the expected one, 0 = absent
 }
 
-// opOutput is what it was told. unknown: no answer, so it may have happened
-// at any time after the call, or never.
+// opOutput is its response. If unknown is set, there was none: the operation may have taken
+// effect at any time after the call, or never.
 type opOutput struct {
 	unknown  bool
 	refused  bool // a cas that lost
@@ -75,12 +74,12 @@ func (h *History) add(client int, in opInput, call int64, out opOutput) {
 	h.ops = append(h.ops, porcupine.Operation{ClientId: client, Input: in, Call: call, Output: out, Return: end})
 }
 
-// Get reads linearizably and records what it saw.
+// Get reads linearizably and records the result.
 func (h *History) Get(ctx context.Context, client int, c *Client, key string) (revision uint64, err error) {
 	return h.read(ctx, client, c, key, "consistency=linearizable")
 }
 
-// read records a read of any level. One without an answer says nothing.
+// read records a read of any consistency. One without a response is left out.
 func (h *History) read(ctx context.Context, client int, c *Client, key, query string) (revision uint64, err error) {
 	call := h.now()
 	item, _, err := c.Get(ctx, key, query)
@@ -120,8 +119,8 @@ func (h *History) write(ctx context.Context, client int, c *Client, in opInput, 
 		h.add(client, in, call, opOutput{refused: true})
 		return nil
 	case errors.As(err, &f) && (f.Status == 503 || f.Status == 507):
-		// Nothing was written, they say: so it is not in the history, and a
-		// read that sees the value all the same cannot be explained.
+		// These statuses promise that nothing was written. So the write is left out, and
+		// a read of its value fails the check.
 	default:
 		h.add(client, in, call, opOutput{unknown: true})
 	}
@@ -178,7 +177,7 @@ func registerModel() porcupine.Model {
 	}
 }
 
-// step tells whether the register could answer so, and what it is then.
+// step reports whether the register can give this response, and returns its next state.
 func (r register) step(in opInput, out opOutput) (bool, register) {
 	if in.kind == opGet {
 		return out.revision == r.revision && out.value == r.value, r

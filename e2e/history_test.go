@@ -8,7 +8,7 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// TestRegisterModel shows that the checker sees what it is there to see.
+// TestRegisterModel shows that the checker detects each kind of violation.
 func TestRegisterModel(t *testing.T) {
 	t.Parallel()
 	type op = porcupine.Operation

@@ -12,44 +12,44 @@ import (
 	"time"
 )
 
-// named is what a write with an Idempotency-Key was answered.
-type named struct {
+// putResult is the response to a write with an Idempotency-Key.
+type putResult struct {
 	revision uint64
 	offset   string
 	replayed bool
 }
 
-// putNamed writes a key once, through one node, and gives up soon.
-func putNamed(ctx context.Context, hc *http.Client, url, name string, patience time.Duration) (named, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// putIdempotent sends one write with the Idempotency-Key name to one node.
+func putIdempotent(ctx context.Context, hc *http.Client, url, name string, timeout time.Duration) (putResult, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPut, url+"/v1/state/counter", strings.NewReader(`{"value":"`+name+`"}`))
 	if err != nil {
-		return named{}, err
+		return putResult{}, err
 	}
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("Idempotency-Key", name)
 	res, err := hc.Do(req)
 	if err != nil {
-		return named{}, err
+		return putResult{}, err
 	}
 	defer res.Body.Close()
 	body, err := io.ReadAll(res.Body)
 	if err != nil {
-		return named{}, err
+		return putResult{}, err
 	}
 	if res.StatusCode != http.StatusOK {
-		return named{}, fmt.Errorf("%d %s", res.StatusCode, body)
+		return putResult{}, fmt.Errorf("%d %s", res.StatusCode, body)
 	}
 	var item Item
 	err = json.Unmarshal(body, &item)
-	return named{item.Revision, res.Header.Get("Kiss-Offset"), res.Header.Get("Idempotency-Replayed") == "true"}, err
+	return putResult{item.Revision, res.Header.Get("Kiss-Offset"), res.Header.Get("Idempotency-Replayed") == "true"}, err
 }
 
-// TestNamedWritesRunOnce writes one key from several clients that soon lose
-// their patience and go on to another node, while leaders crash: each write
-// takes effect once, and every node tells later what became of it.
-func TestNamedWritesRunOnce(t *testing.T) {
+// TestIdempotentWritesApplyOnce writes one key from several clients that time out early and
+// retry on another node, while leaders crash. Each write takes effect once, and every node
+// replays its response later.
+func TestIdempotentWritesApplyOnce(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3)
 	const clients, writes = 4, 40
@@ -60,13 +60,13 @@ func TestNamedWritesRunOnce(t *testing.T) {
 		urls = append(urls, m.URL)
 	}
 	var mu sync.Mutex
-	answers := map[string]named{}
+	answers := map[string]putResult{}
 	var running sync.WaitGroup
 	for client := range clients {
 		running.Go(func() {
 			for i := range writes {
 				name := fmt.Sprintf("write-%d-%d", client, i)
-				answer, err := insist(c.ctx(), hc, urls, name, client+i)
+				answer, err := putWithRetries(c.ctx(), hc, urls, name, client+i)
 				if err != nil {
 					t.Errorf("%s: %v", name, err)
 					return
@@ -100,7 +100,7 @@ func TestNamedWritesRunOnce(t *testing.T) {
 		}
 		revisions[answer.revision] = name
 		for _, url := range urls {
-			again, err := putNamed(c.ctx(), hc, url, name, patience)
+			again, err := putIdempotent(c.ctx(), hc, url, name, requestTimeout)
 			if answer.replayed = true; err != nil || again != answer {
 				t.Errorf("%s again: %+v, %v; it was %+v", name, again, err, answer)
 			}
@@ -111,12 +111,11 @@ func TestNamedWritesRunOnce(t *testing.T) {
 	}
 }
 
-// insist sends a write to one node after the other until one has answered it.
-// Its patience begins at less than a write takes, so that many are left behind
-// in flight.
-func insist(ctx context.Context, hc *http.Client, urls []string, name string, first int) (answer named, err error) {
+// putWithRetries sends a write to one node after the other until one responds. The timeout
+// starts below the duration of a write, so that many attempts are abandoned in flight.
+func putWithRetries(ctx context.Context, hc *http.Client, urls []string, name string, first int) (answer putResult, err error) {
 	for try := 0; ; try++ {
-		answer, err = putNamed(ctx, hc, urls[(first+try)%len(urls)], name, time.Millisecond<<min(try, 9))
+		answer, err = putIdempotent(ctx, hc, urls[(first+try)%len(urls)], name, time.Millisecond<<min(try, 13))
 		if err == nil || ctx.Err() != nil {
 			return answer, err
 		}

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Makes the base image of the Dockerfile from the Go tool chain of this machine,
+# Builds the base image of the Dockerfile from the Go tool chain of this machine,
 # for machines that can not pull it. It holds the tool chain, a shell, git, the root
 # certificates, the modules that go.mod names and their compiled form, so a
 # build needs no network and little time. An image that was pulled is left alone,
@@ -13,14 +13,14 @@ trees=("$(dirname "$0")/.." "$@")
 image=$(awk '$1 == "FROM" && $3 == "AS" { print $2; exit }' "${trees[0]}/Dockerfile")
 sums=$(sha256sum "$0" "${trees[@]/%//go.sum}" | cut -d ' ' -f 1 | sort -u | tr '\n' ' ')
 
-# serves tells whether the image is there and was pulled, or made of this.
-serves() {
+# current reports whether the image exists and was pulled, or built from these modules.
+current() {
   local made sum
   made=$(docker image inspect --format '{{with .Config.Labels}}{{with .modules}}{{.}}{{end}}{{end}}' "$image" 2>/dev/null) || return 1
   for sum in $sums; do [[ -z "$made" || "$made" = *"$sum"* ]] || return 1; done
 }
 
-if serves; then
+if current; then
   echo "$image is here"
   exit 0
 fi

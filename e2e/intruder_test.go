@@ -12,8 +12,7 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// TestGarbageOnPeerPort: bytes of a stranger close that connection and
-// nothing else.
+// TestGarbageOnPeerPort: garbage closes its connection and affects nothing else.
 func TestGarbageOnPeerPort(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3)
@@ -28,7 +27,7 @@ func TestGarbageOnPeerPort(t *testing.T) {
 			_, _ = conn.Write(bytes) // it may be closed already
 			// A short one may be the beginning of something: end it.
 			_ = conn.(*net.TCPConn).CloseWrite()
-			c.must(conn.SetReadDeadline(time.Now().Add(patience)))
+			c.must(conn.SetReadDeadline(time.Now().Add(requestTimeout)))
 			if _, err := io.Copy(io.Discard, conn); isTimeout(err) {
 				t.Errorf("%s keeps a stranger's connection open", m.ID)
 			}
@@ -53,9 +52,9 @@ func (c *Cluster) term() uint64 {
 	return v.Term
 }
 
-// TestStrangerIsRefused: a node that belongs to another cluster does not get
+// TestForeignNodeIsRefused: a node that belongs to another cluster does not get
 // in, whether it asks to join or claims to be a member, and disturbs nobody.
-func TestStrangerIsRefused(t *testing.T) {
+func TestForeignNodeIsRefused(t *testing.T) {
 	t.Parallel()
 	ours := Start(t, 3)
 	theirs := Start(t, 1)
@@ -109,7 +108,7 @@ func peerAddresses(c *Cluster) []string {
 	return all
 }
 
-// TestManyConnectionsOnPeerPort: strangers who say nothing do not keep peers out.
+// TestManyConnectionsOnPeerPort: idle connections do not lock out peers.
 func TestManyConnectionsOnPeerPort(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3)

@@ -12,8 +12,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// ask returns the status and the body of an answer of m to somebody without a key.
-func ask(m *clienttest.Member, path string) (int, string, error) {
+// request returns the status and the body of an answer of m to somebody without a key.
+func request(m *clienttest.Member, path string) (int, string, error) {
 	res, err := http.Get(m.URL + path)
 	if err != nil {
 		return 0, "", err
@@ -23,9 +23,9 @@ func ask(m *clienttest.Member, path string) (int, string, error) {
 	return res.StatusCode, string(body), err
 }
 
-// TestKeyIsMissing gives a cluster its key node by node, as a rolling restart
+// TestMissingAPIKey gives a cluster its key node by node, as a rolling restart
 // does, then starts nodes without it. Here a keyed node only says that it is.
-func TestKeyIsMissing(t *testing.T) {
+func TestMissingAPIKey(t *testing.T) {
 	t.Parallel()
 	c := clienttest.Start(t, 3)
 	serves := func(want string) {
@@ -33,7 +33,7 @@ func TestKeyIsMissing(t *testing.T) {
 		clienttest.WaitFor(t, "only "+want+" to serve", func() error {
 			got := ""
 			for _, m := range c.Members() {
-				if status, _, err := ask(m, "/v1/state"); err != nil || status != http.StatusOK && status != http.StatusServiceUnavailable {
+				if status, _, err := request(m, "/v1/state"); err != nil || status != http.StatusOK && status != http.StatusServiceUnavailable {
 					return fmt.Errorf("%s: %d, %w", m.ID, status, err)
 				} else if status == http.StatusOK {
 					got += " " + m.ID
@@ -68,7 +68,7 @@ func TestKeyIsMissing(t *testing.T) {
 	if events, _ := io.ReadAll(stream.Body); strings.Contains(string(events), "event:") {
 		t.Errorf("a stream that was open goes on: %s", events)
 	}
-	if status, report, err := ask(n3, "/readyz"); status != http.StatusServiceUnavailable || !strings.Contains(report, "[-]api_key failed: this node was started without an API key") {
+	if status, report, err := request(n3, "/readyz"); status != http.StatusServiceUnavailable || !strings.Contains(report, "[-]api_key failed: this node was started without an API key") {
 		t.Errorf("readyz: %d %s %v", status, report, err)
 	}
 	restart(n3, true)
@@ -78,7 +78,7 @@ func TestKeyIsMissing(t *testing.T) {
 	n1.Stop()
 	n2.Stop()
 	restart(n3, false)
-	if status, answer, err := ask(n3, "/v1/cluster"); status != http.StatusServiceUnavailable || !strings.Contains(answer, "RUSTKISS_API_KEY") {
+	if status, answer, err := request(n3, "/v1/cluster"); status != http.StatusServiceUnavailable || !strings.Contains(answer, "RUSTKISS_API_KEY") {
 		t.Errorf("alone: %d %s %v", status, answer, err)
 	}
 	n1.Restart()

@@ -20,7 +20,7 @@ const opTimeout = 700 * time.Millisecond
 
 // traffic drives clients over nodes until ctx ends: reads, blind writes and
 // compare-and-sets on a few keys, all recorded. A client that has lost an
-// answer goes on as another one, as the model demands.
+// response continues as another one, as the model demands.
 func traffic(ctx context.Context, h *History, nodes []*Client, clients, keys int) *sync.WaitGroup {
 	var wg sync.WaitGroup
 	for id := range clients {
@@ -54,7 +54,7 @@ func traffic(ctx context.Context, h *History, nodes []*Client, clients, keys int
 }
 
 // TestLinearizableOverLeaderPause stops the leader for longer than its lease.
-// The others go on with a new one; the old one wakes up believing that it
+// The others continue with a new one; the old one wakes up believing that it
 // still leads, with clients connected to it.
 func TestLinearizableOverLeaderPause(t *testing.T) {
 	t.Parallel()
@@ -91,9 +91,9 @@ func TestLinearizableOverLeaderPause(t *testing.T) {
 	h.Check(t)
 }
 
-// TestWokenLeader asks a leader that stands still, while another one takes its
-// place and writes go on. It wakes up with all these questions, and with answers
-// of its followers that are from before. It must not tell what was true then.
+// TestWokenLeader sends reads to a frozen leader while another one takes over and accepts
+// writes. It resumes with these reads and with stale responses of its followers, and must not
+// return stale data.
 func TestWokenLeader(t *testing.T) {
 	t.Parallel()
 	c := StartProcesses(t, 3)
@@ -198,9 +198,9 @@ func (h *History) waitMore(t testing.TB, n int) {
 	})
 }
 
-// TestCheckerSeesStaleReads: the same checker finds the fault when the
+// TestCheckerDetectsStaleReads: the same checker finds the fault when the
 // product is asked for less, a local read on a node that is cut off.
-func TestCheckerSeesStaleReads(t *testing.T) {
+func TestCheckerDetectsStaleReads(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3)
 	h := NewHistory()

@@ -20,7 +20,7 @@ type tail struct {
 	buf bytes.Buffer
 }
 
-// newTail shows what it has if t fails.
+// newTail returns a tail that is logged if t fails.
 func newTail(t testing.TB) *tail {
 	b := &tail{}
 	t.Cleanup(func() {
@@ -43,8 +43,8 @@ func (b *tail) Write(p []byte) (int, error) {
 	return b.buf.Write(p)
 }
 
-// has tells whether text was logged, and not too long ago.
-func (b *tail) has(text string) bool {
+// contains reports whether the retained part of the log contains text.
+func (b *tail) contains(text string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return bytes.Contains(b.buf.Bytes(), []byte(text))

@@ -21,8 +21,8 @@ import (
 
 var backupOffset = regexp.MustCompile(`(?m)^kissvdb_backup_offset (.+)$`)
 
-// backedUp waits until the continuous backup has an offset, as the leader says.
-func (c *Processes) backedUp(offset uint64) {
+// waitBackedUp waits until the continuous backup has an offset, as the leader says.
+func (c *Processes) waitBackedUp(offset uint64) {
 	c.t.Helper()
 	clienttest.WaitFor(c.t, "the continuous backup", func() error {
 		response, err := http.Get(c.Leader().URL + "/v1/metrics")
@@ -65,9 +65,9 @@ func TestClusterIsLost(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.backedUp(offset)
+		c.waitBackedUp(offset)
 		if i == 0 {
-			c.Followers()[0].says(true, "[+]backup ok\n")
+			c.Followers()[0].waitReadyz(true, "[+]backup ok\n")
 			c.Leader().Kill()
 		}
 	}
@@ -88,7 +88,7 @@ func TestClusterIsLost(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.backedUp(offset)
+	c.waitBackedUp(offset)
 }
 
 // TestSIGTERMCompletesBackup: all nodes stop at once, moments after the cluster was founded.
@@ -115,8 +115,8 @@ func TestSIGTERMCompletesBackup(t *testing.T) {
 	}
 }
 
-// says waits until /readyz of a node has this state and contains a text.
-func (p *Process) says(ready bool, text string) {
+// waitReadyz waits until /readyz of a node has this state and contains a text.
+func (p *Process) waitReadyz(ready bool, text string) {
 	p.t.Helper()
 	clienttest.WaitFor(p.t, p.ID+" to say "+text, func() error {
 		response, err := http.Get(p.URL + "/readyz")
@@ -156,15 +156,15 @@ func TestRestoredBesideOldNodes(t *testing.T) {
 		}
 		return nil
 	})
-	restored.says(false, "another cluster")
-	second.says(true, "")
+	restored.waitReadyz(false, "another cluster")
+	second.waitReadyz(true, "")
 
 	second.Kill()
 	if err := os.RemoveAll(second.Dir); err != nil {
 		t.Fatal(err)
 	}
 	second.Start()
-	restored.says(true, "another cluster") // a warning about the third
+	restored.waitReadyz(true, "another cluster") // a warning about the third
 	third.Kill()
 	c.WaitReady()
 }
@@ -177,7 +177,7 @@ func TestBackupFolderIsNotShared(t *testing.T) {
 		p.args = append(p.args, "--backup-to", t.TempDir())
 	}
 	c.start()
-	c.Followers()[0].says(true, "is not shared")
+	c.Followers()[0].waitReadyz(true, "is not shared")
 }
 
 // TestUndoMistake runs the commands of the manual, in a shell that has the cluster's settings:
@@ -206,7 +206,7 @@ func TestUndoMistake(t *testing.T) {
 	moment := offset()
 	walk.try(`kissvdb doc del books --all; kissvdb sql 'DROP TABLE orders; DELETE FROM customers'
 		kissvdb doc put books 1 '{"v":"new"}'; kissvdb sql "INSERT INTO customers VALUES (1, 'new')"`, "")
-	c.backedUp(offset())
+	c.waitBackedUp(offset())
 
 	_, section, _ := strings.Cut(readPage(t, "docs/BACKUP.md"), "## Undo a mistake")
 	section, _, _ = strings.Cut(section, "\n## ")

@@ -31,16 +31,15 @@ func (c *Cluster) waitMembers(m *Member, want map[string]bool) {
 	})
 }
 
-// handOver gives leadership to a member, by a request to a follower.
-func (c *Cluster) handOver(id string) {
+// transferLeadership makes a member the leader, by a request to a follower.
+func (c *Cluster) transferLeadership(id string) {
 	c.t.Helper()
-	_, err := c.Followers()[0].Do(c.ctx(), http.MethodPost, "/v1/cluster/leader", map[string]string{"id": id}, nil)
-	c.must(err)
-	c.wait(id+" to lead", func() error {
-		if l := c.Leader(); l.ID != id {
+	c.wait(id+" to lead", func() error { // on a busy machine, an election may undo the transfer
+		_, err := c.Followers()[0].Do(c.ctx(), http.MethodPost, "/v1/cluster/leader", map[string]string{"id": id}, nil)
+		if l := c.Leader(); err == nil && l.ID != id {
 			return fmt.Errorf("%s leads", l.ID)
 		}
-		return nil
+		return err
 	})
 }
 
@@ -53,10 +52,10 @@ func TestMembership(t *testing.T) {
 	fourth.expect("k", "1", offset)
 	c.WaitApplied(fourth.set("k", "2"))
 
-	c.handOver("n4")
+	c.transferLeadership("n4")
 	fourth.set("k", "3")
 
-	// A leader that is removed lets go of its office.
+	// A leader that is removed steps down.
 	c.wait("n4 to be removed", func() error {
 		_, err := c.members[0].Do(c.ctx(), http.MethodDelete, "/v1/cluster/members/n4", nil, nil)
 		return err
@@ -66,15 +65,14 @@ func TestMembership(t *testing.T) {
 	fourth.Stop()
 	c.WaitApplied(c.Leader().set("k", "4"))
 
-	// Its name is free again, for a node that knows nothing and is elsewhere.
+	// Its name is free again, for an empty node at another address.
 	c.must(os.RemoveAll(fourth.Config.Dir))
 	next := c.Join("n4")
 	c.waitMembers(c.Leader(), map[string]bool{"n1": true, "n2": true, "n3": true, "n4": true})
 	c.WaitApplied(next.set("k", "5"))
 }
 
-// TestClusterView: every node tells the same of all of them, once they have
-// settled.
+// TestClusterView: every node eventually reports the same view of all members.
 func TestClusterView(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3)
@@ -112,9 +110,9 @@ func (c *Cluster) checkView(by *Member, v ClusterView, offset uint64) error {
 	return nil
 }
 
-// TestRemovedMemberIsSilent: it tells no old data as if it were of today, says why,
-// and what to do; its health routes answer. Removed as the leader, it answers too.
-func TestRemovedMemberIsSilent(t *testing.T) {
+// TestRemovedMemberRefusesRequests: a removed leader serves no stale data. Its errors give the
+// reason and the remedy, and its health routes respond.
+func TestRemovedMemberRefusesRequests(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3)
 	c.WaitApplied(c.Leader().set("k", "1"))
@@ -172,7 +170,7 @@ func TestReplacedWhileAway(t *testing.T) {
 		c.must(os.Rename(m.Config.Dir, m.Config.Dir+".old"))
 		m.Restart()
 	}
-	says := func(m *Member, text string) {
+	waitReadyz := func(m *Member, text string) {
 		t.Helper()
 		c.wait(m.ID+" to say: "+text, func() error {
 			if ready, why := m.Ready(c.ctx()); ready || !strings.Contains(why, text) {
@@ -181,9 +179,9 @@ func TestReplacedWhileAway(t *testing.T) {
 			return nil
 		})
 	}
-	says(first, away.ID+" does not answer")
+	waitReadyz(first, away.ID+" does not answer")
 	away.Restart()
-	says(second, away.ID+" has the data")
+	waitReadyz(second, away.ID+" has the data")
 
 	// What was replaced in error comes back; the other is a member again by itself.
 	first.Stop()

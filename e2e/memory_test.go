@@ -14,7 +14,7 @@ import (
 )
 
 // TestReadsLeaveMemoryToWrites has concurrent finds and searches on a small follower ask for
-// more indexes than its whole memory holds. They are answered, writes go on, and the indexes
+// more indexes than its whole memory holds. They are answered, writes continue, and the indexes
 // make room for more data.
 func TestReadsLeaveMemoryToWrites(t *testing.T) {
 	t.Parallel()

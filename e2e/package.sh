@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Makes a release for this machine, installs its package on a clean Debian system, and
-# lives with it there: start, update, remove, install again, purge. Where Docker is
+# Builds a release for this machine, installs its package on a clean Debian system, and
+# runs its life cycle there: start, upgrade, remove, install again, purge. Where Docker is
 # installed, also compares the image of the release with the Dockerfile's.
 #
 # Needs root, and Debian's mmdebstrap and systemd-container.

@@ -18,7 +18,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/ports"
 )
 
-// module is the prefix of every package of ours.
+// module is the prefix of the import paths of this module.
 const module = "github.com/kissvdb/kissvdb/"
 
 // Processes is a cluster of the real program, one process per node.
@@ -36,13 +36,14 @@ type Process struct {
 	t       testing.TB
 	log     *tail
 	args    []string
-	environ []string // beside what every node gets
+	environ []string // in addition to that of every node
 	cmd     *exec.Cmd
-	done    chan struct{} // closed when cmd has ended
-	err     error         // how; read after done
+	done    chan struct{} // closed when cmd has exited
+	err     error         // the result of cmd.Wait; read after done
 }
 
-// buildDir is where this run of the tests keeps the program; TestMain removes it.
+// buildDir returns the directory of the program for this run of the tests. TestMain removes
+// it.
 func buildDir() string {
 	return filepath.Join(os.TempDir(), fmt.Sprintf("kissvdb-e2e-%d", os.Getpid()))
 }
@@ -60,9 +61,8 @@ var build = sync.OnceValues(func() (string, error) {
 	return bin, nil
 })
 
-// StartProcesses founds a cluster of n processes and waits until all are
-// ready. With flags, every node gets them. At the end of t all nodes that are
-// up are compared, then killed.
+// StartProcesses bootstraps a cluster of n processes with these flags and waits until all are
+// ready. At the end of t, the nodes that are up are compared and then killed.
 func StartProcesses(t testing.TB, n int, flags ...string) *Processes {
 	t.Helper()
 	c := newProcesses(t, n, flags...)
@@ -120,7 +120,7 @@ func (c *Processes) start() {
 	c.WaitReady()
 }
 
-// zones is where some nodes think they are: it must not matter.
+// zones has the time zones of some nodes, which must not affect their data.
 var zones = map[string]string{"n1": "America/Lima", "n2": "Asia/Kathmandu"}
 
 // Start starts the process.
@@ -139,7 +139,7 @@ func (p *Process) Start() {
 	}()
 }
 
-// Up tells whether the process has been started and has not ended.
+// Up reports whether the process has been started and has not exited.
 func (p *Process) Up() bool {
 	if p.cmd == nil {
 		return false
@@ -163,14 +163,14 @@ func (p *Process) Signal(s syscall.Signal) {
 	}
 }
 
-// Kill ends the process at once, as a power cut does, and waits for its end.
+// Kill kills the process and waits for it to exit.
 func (p *Process) Kill() {
 	p.t.Helper()
 	p.Signal(syscall.SIGKILL)
 	<-p.done
 }
 
-// Wait waits for the end of the process, within limit, and returns how it ended.
+// Wait waits up to limit for the process to exit, and returns its error.
 func (p *Process) Wait(limit time.Duration) error {
 	select {
 	case <-p.done:
@@ -230,7 +230,7 @@ func (c *Processes) Followers() []*Process {
 	return slices.DeleteFunc(c.Up(), func(p *Process) bool { return p == leader })
 }
 
-// finish compares the nodes that are up and ends them all.
+// finish compares the nodes that are up and kills them.
 func (c *Processes) finish() {
 	nodes := map[string]*Client{}
 	for _, p := range c.Up() {
@@ -244,7 +244,7 @@ func (c *Processes) finish() {
 	c.end()
 }
 
-// end ends all nodes at once.
+// end kills all nodes.
 func (c *Processes) end() {
 	for _, p := range c.nodes {
 		p.Client.Close()

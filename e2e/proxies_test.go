@@ -78,22 +78,22 @@ func TestProxies(t *testing.T) {
 		t.Run(kind.name, func(t *testing.T) {
 			p := startProxy(t, kind.name, c.urls())
 			t.Run("fresh reads", func(t *testing.T) { testFreshReads(t, p) })
-			t.Run("keys", func(t *testing.T) { testKeysBehind(t, p) })
-			t.Run("events at once", func(t *testing.T) { testEventsAtOnce(t, p) })
-			t.Run("pages", func(t *testing.T) { testPagesBehind(t, p) })
+			t.Run("keys", func(t *testing.T) { testProxiedKeys(t, p) })
+			t.Run("events at once", func(t *testing.T) { testEventsUnbuffered(t, p) })
+			t.Run("pages", func(t *testing.T) { testProxiedPages(t, p) })
 			if kind.repeats > 0 {
-				t.Run("lost answers", func(t *testing.T) { testLostAnswers(t, c, kind.name, kind.repeats) })
+				t.Run("lost answers", func(t *testing.T) { testLostResponses(t, c, kind.name, kind.repeats) })
 			}
 			t.Run("nodes die", func(t *testing.T) {
-				testWritesBehind(t, c, p, kind.repeats > 0, func(node *Process) { node.Kill() })
+				testProxiedWrites(t, c, p, kind.repeats > 0, func(node *Process) { node.Kill() })
 			})
 			t.Run("rolling restart", func(t *testing.T) {
-				testWritesBehind(t, c, p, true, func(node *Process) {
+				testProxiedWrites(t, c, p, true, func(node *Process) {
 					node.Signal(syscall.SIGTERM)
 					if kind.checks {
 						waitDrained(t, p, node)
 					}
-					if err := node.Wait(patience); err != nil {
+					if err := node.Wait(requestTimeout); err != nil {
 						t.Errorf("%s ended with %v", node.ID, err)
 					}
 				})
@@ -126,7 +126,7 @@ func startProxy(t *testing.T, name string, nodes []string) *Client {
 		cmd := exec.Command(args[0], args[1:]...)
 		log := newTail(t)
 		cmd.Stdout, cmd.Stderr = log, log
-		startUntilEnd(t, cmd)
+		startForTest(t, cmd)
 		scheme := "http://"
 		if kind.secure {
 			scheme = "https://"
@@ -147,15 +147,15 @@ func startProxy(t *testing.T, name string, nodes []string) *Client {
 	return nil
 }
 
-// startUntilEnd starts a program that runs until t ends.
-func startUntilEnd(t *testing.T, cmd *exec.Cmd) {
+// startForTest starts a program that runs until t ends.
+func startForTest(t *testing.T, cmd *exec.Cmd) {
 	t.Helper()
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
 		_ = cmd.Process.Signal(syscall.SIGTERM)
-		_ = cmd.Wait() // what is told to end has no status of interest
+		_ = cmd.Wait() // it was signaled
 	})
 }
 
@@ -243,9 +243,9 @@ func fetch(t *testing.T, p *Client, req *http.Request) string {
 	return body.String()
 }
 
-// testKeysBehind writes keys that a proxy may take for something else, with
+// testProxiedKeys writes keys that a proxy may take for something else, with
 // and without the prefix. Those of dots are as the Go client sends them.
-func testKeysBehind(t *testing.T, p *Client) {
+func testProxiedKeys(t *testing.T, p *Client) {
 	ctx := requestContext(t)
 	below := &Client{URL: p.URL + "/kiss", http: p.http}
 	for _, key := range []string{"a/b", "a//b", "a b", "a+b", "a%2Fb", "a?b#c", "mañana", "a\\b", "a/../b", "a;b", "kiss"} {
@@ -268,9 +268,9 @@ func testKeysBehind(t *testing.T, p *Client) {
 	}
 }
 
-// testEventsAtOnce looks for a proxy that holds events back. One that does holds
+// testEventsUnbuffered looks for a proxy that holds events back. One that does holds
 // back each of them, a busy machine does not.
-func testEventsAtOnce(t *testing.T, p *Client) {
+func testEventsUnbuffered(t *testing.T, p *Client) {
 	ctx := requestContext(t)
 	_, offset, err := p.Set(ctx, "event", "first")
 	if err != nil {
@@ -301,9 +301,9 @@ func testEventsAtOnce(t *testing.T, p *Client) {
 	}
 }
 
-// testPagesBehind looks for the files of the page about the API where the page
+// testProxiedPages looks for the files of the page about the API where the page
 // says that they are.
-func testPagesBehind(t *testing.T, p *Client) {
+func testProxiedPages(t *testing.T, p *Client) {
 	ctx := requestContext(t)
 	for _, page := range []string{"/docs", "/docs/", "/kiss/docs", "/kiss/docs/", "/", "/kiss/"} {
 		req, _ := http.NewRequestWithContext(ctx, http.MethodGet, p.URL+page, nil)
@@ -329,9 +329,9 @@ func testPagesBehind(t *testing.T, p *Client) {
 	}
 }
 
-// testLostAnswers lets nodes carry out what the proxy sends, and breaks the
+// testLostResponses lets nodes carry out what the proxy sends, and breaks the
 // connection instead of the answer: it must send it again, to the same effect.
-func testLostAnswers(t *testing.T, c *Processes, proxy string, most int) {
+func testLostResponses(t *testing.T, c *Processes, proxy string, most int) {
 	ctx := requestContext(t)
 	var losing atomic.Bool
 	var fronts []string
@@ -410,11 +410,11 @@ func waitDrained(t *testing.T, p *Client, node *Process) {
 	}
 }
 
-// testWritesBehind writes while one follower, and then the leader, go and come
+// testProxiedWrites writes while one follower, and then the leader, go and come
 // back. Every write must be answered as what it did: with if_revision, one that was
 // carried out twice is a conflict. Where the proxy does not send a write again, the
 // client does, with the same key.
-func testWritesBehind(t *testing.T, c *Processes, p *Client, repeats bool, end func(*Process)) {
+func testProxiedWrites(t *testing.T, c *Processes, p *Client, repeats bool, end func(*Process)) {
 	ctx, stop := context.WithCancel(context.Background())
 	var writers sync.WaitGroup
 	defer writers.Wait()
@@ -424,7 +424,7 @@ func testWritesBehind(t *testing.T, c *Processes, p *Client, repeats bool, end f
 		writers.Go(func() {
 			key := fmt.Sprintf("%s-%d", t.Name(), i)
 			for revision := uint64(0); ctx.Err() == nil; written[i].Add(1) {
-				next, err := putOver(p, key, revision, repeats)
+				next, err := putIfRevision(p, key, revision, repeats)
 				if err != nil {
 					t.Errorf("write %d of %s: %v", written[i].Load(), key, err)
 					stop()
@@ -456,8 +456,8 @@ func testWritesBehind(t *testing.T, c *Processes, p *Client, repeats bool, end f
 	progress()
 }
 
-// putOver writes key over revision and returns the next one.
-func putOver(p *Client, key string, revision uint64, repeats bool) (uint64, error) {
+// putIfRevision writes key over revision and returns the next one.
+func putIfRevision(p *Client, key string, revision uint64, repeats bool) (uint64, error) {
 	name := rand.Text()
 	for {
 		req, err := http.NewRequest(http.MethodPut, fmt.Sprintf("%s%s?if_revision=%d", p.URL, statePath(key), revision), strings.NewReader(`{"value":1}`))

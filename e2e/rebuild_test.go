@@ -10,7 +10,7 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// TestReadReplicaIsRebuilt: a node without a vote gets its data anew too, stays
+// TestReadReplicaIsRebuilt: a non-voter is rebuilt too, stays
 // without a vote, and is known by its certificate all the while.
 func TestReadReplicaIsRebuilt(t *testing.T) {
 	t.Parallel()
@@ -36,7 +36,7 @@ func TestReadReplicaIsRebuilt(t *testing.T) {
 	n.set("k", "a value that is easy to find")
 	offset := n.set("l", "what follows") // the last entry could be one that was never finished
 	n.Stop()
-	flip(t, filepath.Join(n.Config.Dir, "raft", "log", "00000000000000000001-0000000000000000.wal"), "easy to find")
+	flipBit(t, filepath.Join(n.Config.Dir, "raft", "log", "00000000000000000001-0000000000000000.wal"), "easy to find")
 	n.Restart()
 	c.WaitApplied(offset)
 	c.wait("the end of the rebuild", func() error {

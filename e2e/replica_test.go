@@ -60,6 +60,6 @@ func TestReadReplicas(t *testing.T) {
 	replica.Stop()
 	replica.Restart()
 	c.waitMembers(replica, map[string]bool{"n1": true, "n2": true, "n3": true, "n4": true, "n5": false})
-	c.handOver(replica.ID)
+	c.transferLeadership(replica.ID)
 	c.WaitApplied(replica.set("k", "4"))
 }

@@ -14,9 +14,9 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-// TestKeysAreReplaced replaces the API key of a cluster node by node, as docs/SECURITY.md
+// TestKeyRotation replaces the API key of a cluster node by node, as docs/SECURITY.md
 // says, while programs with keys and tokens write, read and follow the stream.
-func TestKeysAreReplaced(t *testing.T) {
+func TestKeyRotation(t *testing.T) {
 	t.Parallel()
 	const before, after = "the key before, of thirty-two bytes", "the key after, of thirty-two bytes!"
 	c := newProcesses(t, 3)

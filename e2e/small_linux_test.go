@@ -57,7 +57,7 @@ type filler struct {
 	clear func(ctx context.Context, c *Client, i int) error // deletes what write has written
 }
 
-func noise(size int) string {
+func randomHex(size int) string {
 	b := make([]byte, size/2)
 	_, _ = rand.Read(b) // never fails
 	return hex.EncodeToString(b)
@@ -73,12 +73,12 @@ func fillers() []filler {
 	return []filler{
 		{"keys",
 			func(ctx context.Context, c *Client, i int) error {
-				return do(ctx, c, http.MethodPut, key(i), map[string]any{"value": noise(60_000)})
+				return do(ctx, c, http.MethodPut, key(i), map[string]any{"value": randomHex(60_000)})
 			},
 			func(ctx context.Context, c *Client, i int) error { return do(ctx, c, http.MethodDelete, key(i), nil) }},
 		{"documents",
 			func(ctx context.Context, c *Client, i int) error {
-				return do(ctx, c, http.MethodPut, doc(i), map[string]any{"number": i, "text": noise(60_000)})
+				return do(ctx, c, http.MethodPut, doc(i), map[string]any{"number": i, "text": randomHex(60_000)})
 			},
 			func(ctx context.Context, c *Client, i int) error { return do(ctx, c, http.MethodDelete, doc(i), nil) }},
 		{"vectors",
@@ -102,7 +102,7 @@ func fillers() []filler {
 			}},
 		{"rows",
 			func(ctx context.Context, c *Client, i int) error {
-				return do(ctx, c, http.MethodPost, "/v1/sql/exec", map[string]any{"sql": "INSERT INTO fill VALUES (?, ?)", "params": []any{i, noise(60_000)}})
+				return do(ctx, c, http.MethodPost, "/v1/sql/exec", map[string]any{"sql": "INSERT INTO fill VALUES (?, ?)", "params": []any{i, randomHex(60_000)}})
 			},
 			func(ctx context.Context, c *Client, i int) error {
 				return do(ctx, c, http.MethodPost, "/v1/sql/exec", map[string]any{"sql": "DELETE FROM fill WHERE id = ?", "params": []any{i}})
@@ -164,7 +164,7 @@ func (c *Processes) fill(ctx context.Context) []int {
 			for ; err == nil; written[i]++ {
 				err = f.write(ctx, c.nodes[written[i]%len(c.nodes)].Client, written[i])
 			}
-			if refusedForRoom(err, "") != nil {
+			if checkInsufficientStorage(err, "") != nil {
 				c.t.Errorf("%s, write %d: %v", f.name, written[i], err)
 			}
 		})
@@ -216,7 +216,7 @@ func (c *Processes) watch(ctx context.Context, offset uint64) (done func()) {
 			}
 		})
 		watchers.Go(func() {
-			if err := followed(ctx, p.Client, offset); err != nil && ctx.Err() == nil {
+			if err := followStream(ctx, p.Client, offset); err != nil && ctx.Err() == nil {
 				c.t.Errorf("the stream of %s: %v", p.ID, err)
 			}
 		})
@@ -246,9 +246,9 @@ func (c *Processes) healthy(ctx context.Context, p *Process) error {
 	return nil
 }
 
-// followed reads a stream until ctx ends. It returns an error if events are missing and no
+// followStream reads a stream until ctx ends. It returns an error if events are missing and no
 // gap says so.
-func followed(ctx context.Context, c *Client, since uint64) error {
+func followStream(ctx context.Context, c *Client, since uint64) error {
 	s, err := c.Stream(ctx, since)
 	if err != nil {
 		return err

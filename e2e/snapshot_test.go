@@ -59,10 +59,10 @@ func TestSnapshotInstall(t *testing.T) {
 	away.Restart()
 	c.WaitApplied(offset)
 	away.expect("k39", "279", offset)
-	// raft says so a moment after the state is there. Without an install this
+	// raft says so a moment after the state is restored. Without an install this
 	// test would show nothing.
-	c.wait("the log to tell of an installed snapshot", func() error {
-		if !c.log.has("Installed remote snapshot") {
+	c.wait("the log to report an installed snapshot", func() error {
+		if !c.log.contains("Installed remote snapshot") {
 			return errNotYet
 		}
 		return nil
@@ -115,7 +115,7 @@ func TestWipedNode(t *testing.T) {
 	wiped.Restart()
 	c.WaitApplied(offset)
 	c.waitMembers(leader, map[string]bool{"n1": true, "n2": true, "n3": true})
-	// Its vote counts: with one other node gone, the two go on.
+	// Its vote counts: with one other node gone, the two are a quorum.
 	for _, m := range c.Followers() {
 		if m != wiped {
 			m.Kill()

@@ -32,8 +32,8 @@ func procCounter(pid int, file, field string) int64 {
 	return n
 }
 
-// processor returns the processor time of the process; 0 on other systems than Linux.
-func (p *Process) processor() (used time.Duration) {
+// cpuTime returns the processor time of the process; 0 on other systems than Linux.
+func (p *Process) cpuTime() (used time.Duration) {
 	// The fields after the name, which is in brackets, are numbers; the 12th and 13th are the
 	// processor time in 1/100 s.
 	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.cmd.Process.Pid))

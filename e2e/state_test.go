@@ -32,8 +32,8 @@ func (m *Member) expect(key, value string, offset uint64) {
 	}
 }
 
-// expectThere reads key on m no older than offset, whatever its value.
-func (m *Member) expectThere(key string, offset uint64) {
+// expectExists reads key on m no older than offset, whatever its value.
+func (m *Member) expectExists(key string, offset uint64) {
 	m.cluster.t.Helper()
 	if _, _, err := m.Get(m.cluster.ctx(), key, fmt.Sprintf("min_offset=%d", offset)); err != nil {
 		m.cluster.t.Errorf("%s: get %s: %v", m.ID, key, err)
@@ -81,7 +81,7 @@ func TestStaleReadIsRefused(t *testing.T) {
 		if m == leader {
 			want = ""
 		}
-		c.wait("the others to tell "+m.ID+" their URLs", func() error {
+		c.wait("the others to send "+m.ID+" their URLs", func() error {
 			_, at, err := m.Get(c.ctx(), "k", fmt.Sprintf("min_offset=%d&wait_ms=20", offset+1))
 			var f *Failure
 			if !errors.As(err, &f) || f.Status != http.StatusServiceUnavailable || f.Code != "stale_read" || at != offset {

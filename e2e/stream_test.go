@@ -85,9 +85,9 @@ func (w *writer) count() int {
 	return len(w.acked)
 }
 
-// TestStreamOverLeaderKill: while the leader dies by kill -9, readers resume
-// on other nodes and see every offset exactly once, every acknowledged write
-// is there, and all nodes tell the same bytes.
+// TestStreamOverLeaderKill: while the leader is killed, readers resume on other nodes and see
+// every offset exactly once. Every acknowledged write is in the stream, and all nodes send the
+// same bytes.
 func TestStreamOverLeaderKill(t *testing.T) {
 	t.Parallel()
 	c := StartProcesses(t, 3, "--wal-segment-max-bytes=65536", "--wal-retention-segments=100")
@@ -140,7 +140,7 @@ func TestStreamOverLeaderKill(t *testing.T) {
 			t.Fatalf("%s: from %d: %v", p.ID, floor, err)
 		}
 		if same != text {
-			t.Errorf("%s tells another stream than the reader saw", p.ID)
+			t.Errorf("%s has another stream than the reader saw", p.ID)
 		}
 	}
 	checkAcked(t, text, w.acked)
@@ -174,9 +174,9 @@ func checkAcked(t *testing.T, text string, acked map[uint64]string) {
 	}
 }
 
-// TestStreamHoldsAheadOfNode: an id this node has not reached, but the leader
-// has, is held until it has, on a node that is cut off meanwhile.
-func TestStreamHoldsAheadOfNode(t *testing.T) {
+// TestStreamWaitsForLaggingNode: a stream from an offset that the leader has reached, but a
+// partitioned node has not, waits until that node has it.
+func TestStreamWaitsForLaggingNode(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3)
 	behind := c.Followers()[0]

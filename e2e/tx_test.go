@@ -129,11 +129,11 @@ func (b *bank) run(ctx context.Context, client int) {
 	}
 }
 
-// errPart is what an audit finds when a part of a transaction can be seen.
-var errPart = errors.New("money is missing")
+// errPartialTx is what an audit finds when a part of a transaction can be seen.
+var errPartialTx = errors.New("money is missing")
 
-// audit looks at all models. What it sees is of one moment when all answers
-// reflect one offset; if they do not, it tells nothing.
+// audit reads all models and checks the balances. It checks nothing unless all responses
+// reflect the same offset.
 func (b *bank) audit(ctx context.Context, m *Member, level string) error {
 	state, doc, offset, err := b.accounts(ctx, m, level)
 	if err != nil {
@@ -152,7 +152,7 @@ func (b *bank) audit(ctx context.Context, m *Member, level string) error {
 	b.audits.Add(1)
 	row := table.Rows[0].Balance
 	if total := state.Value + doc.Value + row; total != bankTotal || shown.Vector[0].String() != fmt.Sprint(state.Value) {
-		return fmt.Errorf("%w: %s has %d, %d and %d at offset %d (%s), and shows %s", errPart, m.ID, state.Value, doc.Value, row, offset, level, shown.Vector[0])
+		return fmt.Errorf("%w: %s has %d, %d and %d at offset %d (%s), and shows %s", errPartialTx, m.ID, state.Value, doc.Value, row, offset, level, shown.Vector[0])
 	}
 	return nil
 }
@@ -162,9 +162,9 @@ func (b *bank) watch(ctx context.Context) {
 	for i := 0; ctx.Err() == nil; i++ {
 		once, cancel := context.WithTimeout(context.Background(), opTimeout)
 		level := []string{"linearizable", "local"}[i/len(b.members)%2]
-		if err := b.audit(once, b.members[i%len(b.members)], level); errors.Is(err, errPart) {
+		if err := b.audit(once, b.members[i%len(b.members)], level); errors.Is(err, errPartialTx) {
 			b.t.Error(err)
-		} // else the node is down and has nothing to tell
+		} // else the node is down and cannot be audited
 		cancel()
 	}
 }
@@ -211,8 +211,8 @@ func TestBank(t *testing.T) {
 	t.Logf("%d moves, %d refused, %d audits", b.moves.Load(), b.refused.Load(), b.audits.Load())
 }
 
-// TestAuditSeesParts: the same audit finds what no transaction holds together.
-func TestAuditSeesParts(t *testing.T) {
+// TestAuditDetectsPartialWrites: the same audit finds what no transaction holds together.
+func TestAuditDetectsPartialWrites(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 1, Options{Node: func(cfg *node.Config) { cfg.SQL.Open = true }})
 	b := &bank{t: t, members: c.members}
@@ -226,7 +226,7 @@ func TestAuditSeesParts(t *testing.T) {
 	} {
 		_, err := m.transact(c.ctx(), part)
 		c.must(err)
-		if err := b.audit(c.ctx(), m, "local"); !errors.Is(err, errPart) {
+		if err := b.audit(c.ctx(), m, "local"); !errors.Is(err, errPartialTx) {
 			t.Errorf("after %v the audit says %v", part, err)
 		}
 	}

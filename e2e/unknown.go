@@ -22,34 +22,33 @@ import (
 func resolveUnknown(ops []porcupine.Operation) []porcupine.Operation {
 	s := resolver{reads: map[string]porcupine.Operation{}, written: map[uint64]bool{}}
 	for _, op := range ops {
-		s.look(op)
+		s.observe(op)
 	}
 	for _, op := range ops {
-		s.take(op)
+		s.classify(op)
 	}
 	for revision := uint64(1); revision <= s.highest; revision++ {
 		if !s.written[revision] {
 			s.fill(revision, s.seenAfter(revision))
 		}
 	}
-	// A compare-and-set that lost against the last revision that was seen has
-	// met one more.
-	if lost := s.lostAt(s.highest); lost < math.MaxInt64 {
+	// If a compare-and-set of the highest revision seen was refused, a higher one exists.
+	if lost := s.refusedAt(s.highest); lost < math.MaxInt64 {
 		s.fill(s.highest+1, lost)
 	}
-	return s.settled
+	return s.resolved
 }
 
 // resolver is the state of resolveUnknown.
 type resolver struct {
-	reads   map[string]porcupine.Operation // by value: the read of it that was answered first
-	highest uint64                         // revision anybody saw
-	settled []porcupine.Operation
-	open    []porcupine.Operation // unknown writes that nobody read
-	written map[uint64]bool       // revisions that have their write
+	reads    map[string]porcupine.Operation // by value: the read of it that was answered first
+	highest  uint64                         // revision anybody saw
+	resolved []porcupine.Operation
+	open     []porcupine.Operation // unknown writes that nobody read
+	written  map[uint64]bool       // revisions that have their write
 }
 
-func (s *resolver) look(op porcupine.Operation) {
+func (s *resolver) observe(op porcupine.Operation) {
 	in, out := op.Input.(opInput), op.Output.(opOutput)
 	s.highest = max(s.highest, out.revision)
 	if in.kind != opGet || out.revision == 0 {
@@ -60,7 +59,7 @@ func (s *resolver) look(op porcupine.Operation) {
 	}
 }
 
-func (s *resolver) take(op porcupine.Operation) {
+func (s *resolver) classify(op porcupine.Operation) {
 	in, out := op.Input.(opInput), op.Output.(opOutput)
 	if out.unknown {
 		read, seen := s.reads[in.value]
@@ -74,7 +73,7 @@ func (s *resolver) take(op porcupine.Operation) {
 	if in.kind != opGet && !out.refused {
 		s.written[out.revision] = true
 	}
-	s.settled = append(s.settled, op)
+	s.resolved = append(s.resolved, op)
 }
 
 // fill gives revision to an unknown write that was called before end. A
@@ -92,18 +91,18 @@ func (s *resolver) fill(revision uint64, end int64) {
 		i = fits(opPut)
 	}
 	if i < 0 {
-		return // nothing explains it, and the checker will say so
+		return // no write explains it, which the checker reports
 	}
 	op := s.open[i]
 	s.open = slices.Delete(s.open, i, i+1)
 	op.Output = opOutput{revision: revision}
-	s.settled = append(s.settled, op)
+	s.resolved = append(s.resolved, op)
 }
 
 // seenAfter returns when a revision above this one was seen first.
 func (s *resolver) seenAfter(revision uint64) int64 {
 	first := int64(math.MaxInt64)
-	for _, op := range s.settled {
+	for _, op := range s.resolved {
 		if op.Output.(opOutput).revision > revision {
 			first = min(first, op.Return)
 		}
@@ -111,10 +110,10 @@ func (s *resolver) seenAfter(revision uint64) int64 {
 	return first
 }
 
-// lostAt returns when a compare-and-set of this revision was first refused.
-func (s *resolver) lostAt(revision uint64) int64 {
+// refusedAt returns when a compare-and-set of this revision was first refused.
+func (s *resolver) refusedAt(revision uint64) int64 {
 	first := int64(math.MaxInt64)
-	for _, op := range s.settled {
+	for _, op := range s.resolved {
 		if op.Output.(opOutput).refused && op.Input.(opInput).revision == revision {
 			first = min(first, op.Return)
 		}

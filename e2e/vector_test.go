@@ -31,7 +31,7 @@ type hit struct {
 	Meta  json.RawMessage `json:"meta"`
 }
 
-// collection is what the API tells of one.
+// collection is the API's description of a collection.
 type collection struct {
 	Dim       int    `json:"dim"`
 	Count     uint64 `json:"count"`
@@ -101,8 +101,8 @@ func (m *Member) search(name string, offset uint64, query map[string]any) []hit 
 	return answer.Hits
 }
 
-// sameSearches compares exact searches on all nodes, to the digit.
-func (c *Cluster) sameSearches(name string, offset uint64, rnd *rand.Rand) {
+// checkSameSearches compares exact searches on all nodes, to the digit.
+func (c *Cluster) checkSameSearches(name string, offset uint64, rnd *rand.Rand) {
 	c.t.Helper()
 	for i := range 10 {
 		query := map[string]any{"vector": newVector(rnd), "k": 20, "exact": true, "include_meta": true}
@@ -167,7 +167,7 @@ func TestVectorsThroughFailover(t *testing.T) {
 			t.Errorf("%s has %d points, want %d", m.ID, got, batches*size)
 		}
 	}
-	c.sameSearches("docs", offset, rnd)
+	c.checkSameSearches("docs", offset, rnd)
 }
 
 // offset returns what the node has applied.
@@ -224,20 +224,20 @@ func TestVectorInstall(t *testing.T) {
 	}
 	away.Restart()
 	c.WaitApplied(offset)
-	c.wait("the log to tell of an installed snapshot", func() error {
-		if !c.log.has("Installed remote snapshot") {
+	c.wait("the log to report an installed snapshot", func() error {
+		if !c.log.contains("Installed remote snapshot") {
 			return errNotYet
 		}
 		return nil
 	})
-	c.sameSearches("docs", offset, rnd)
+	c.checkSameSearches("docs", offset, rnd)
 	away.Kill()
 	away.Restart()
 	c.WaitApplied(offset)
 	if d := away.describe("docs"); d.Count != 500 || d.Unindexed > 0 {
 		t.Errorf("after a restart: %+v", d)
 	}
-	c.sameSearches("docs", offset, rnd)
+	c.checkSameSearches("docs", offset, rnd)
 }
 
 // newestSnapshot names the newest snapshot on the member's disk.
@@ -298,11 +298,11 @@ func TestVectorVacuum(t *testing.T) {
 			t.Errorf("%s answers %s, before it was %s", m.ID, after, before)
 		}
 	}
-	c.sameSearches("docs", offset, rnd)
+	c.checkSameSearches("docs", offset, rnd)
 	asked.Kill()
 	asked.Restart()
 	c.WaitApplied(offset)
-	c.sameSearches("docs", offset, rnd)
+	c.checkSameSearches("docs", offset, rnd)
 }
 
 // TestVectorVacuumOffline compacts the folder of a stopped node, which comes
@@ -320,7 +320,7 @@ func TestVectorVacuumOffline(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for i := range 100 { // behind a snapshot that has most of them
+	for i := range 100 { // after a snapshot that has most of them
 		offset = leader.set(fmt.Sprintf("k%d", i), "1")
 	}
 	c.WaitApplied(offset)
@@ -348,5 +348,5 @@ func TestVectorVacuumOffline(t *testing.T) {
 	if d := stopped.describe("docs"); d.Count != 200 {
 		t.Errorf("%+v", d)
 	}
-	c.sameSearches("docs", offset, rnd)
+	c.checkSameSearches("docs", offset, rnd)
 }

@@ -21,7 +21,7 @@ import (
 var writesNodes = flag.Int("nodes", 1, "how many nodes BenchmarkDiskWrites starts")
 
 // BenchmarkDiskWrites fills a cluster with -megabytes of keys, documents, vectors or rows, and
-// then writes three times as much, most of it in place of what is there. It reports how many
+// then writes three times as much, most of it over existing values. It reports how many
 // bytes a node writes to its disk for each byte of data that clients wrote, and how long single
 // puts take while a node writes a snapshot, and while none does:
 //

@@ -1,5 +1,5 @@
-# The cluster of docker-compose.yml, and how to speak to it from this machine.
-# $work is a folder for what is left to look at.
+# The cluster of docker-compose.yml, and functions that reach it from this machine.
+# $work is a temporary directory.
 
 n1=http://127.0.0.1:9917 n2=http://127.0.0.1:9927 n3=http://127.0.0.1:9937
 export RUSTKISS_API_KEY=a-key-for-this-test

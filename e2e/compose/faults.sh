@@ -1,4 +1,4 @@
-# What can happen to containers, one node after the other.
+# Faults of containers, injected into one node after the other.
 
 faults() {
   local node id
@@ -18,7 +18,7 @@ faults() {
   "${compose[@]}" rm -sf n3
   docker volume rm "${COMPOSE_PROJECT_NAME}_n3"
   "${compose[@]}" up -d --no-deps n3
-  eventually "n3 did not get its data anew" 60 healthy n3
+  eventually "n3 was not rebuilt" 60 healthy n3
   for node in n1 n2 n3; do
     echo "$node: restart"
     "${compose[@]}" restart -t 8 $node

@@ -1,10 +1,10 @@
-// Command compose is a program beside a cluster in containers, on their network:
+// Command compose is a client of a cluster in containers, on their network:
 //
 //	compose http://n1:9917 http://n2:9917 http://n3:9917
 //
 // It writes to all models and follows the stream, whatever happens to the
-// nodes, until it is asked to end. Then it holds what it was told against what
-// each node tells. Nobody else may write meanwhile.
+// nodes, until it gets SIGTERM. Then it compares the events that it received
+// with those of each node. Nobody else may write meanwhile.
 package main
 
 import (
@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	writers  = 3
-	pace     = 50 * time.Millisecond // between two transactions of one writer
-	patience = 2 * time.Minute       // for the nodes to tell the same in the end
+	writers       = 3
+	interval      = 50 * time.Millisecond // between two transactions of one writer
+	verifyTimeout = 2 * time.Minute       // for the final comparison
 )
 
 func main() {
@@ -34,8 +34,8 @@ func main() {
 	}
 }
 
-// run works until ctx ends. Its calls go on then: what was begun must be known
-// to have happened.
+// run writes until ctx ends. Calls in flight are not canceled then, because their outcome must
+// be known.
 func run(ctx context.Context, urls []string) error {
 	c, err := client.Open(client.Config{Endpoints: urls, APIKey: os.Getenv("RUSTKISS_API_KEY"), WaitForNodes: true})
 	if err != nil {
@@ -60,7 +60,7 @@ func run(ctx context.Context, urls []string) error {
 	})
 	for id := range written {
 		writing.Go(func() {
-			for tick := time.Tick(pace); ctx.Err() == nil && calls.Err() == nil; <-tick {
+			for tick := time.Tick(interval); ctx.Err() == nil && calls.Err() == nil; <-tick {
 				if err := write(calls, c, id, written[id]); err != nil {
 					fail(err)
 					return
@@ -70,14 +70,14 @@ func run(ctx context.Context, urls []string) error {
 		})
 	}
 	writing.Wait()
-	time.AfterFunc(patience, func() { fail(fmt.Errorf("the nodes did not tell the same after %s", patience)) })
+	time.AfterFunc(verifyTimeout, func() { fail(fmt.Errorf("the nodes did not agree after %s", verifyTimeout)) })
 	if _, err := c.Put(calls, end, true); err != nil {
 		fail(err)
 	}
 	following.Wait()
 	err = verify(calls, c, urls, events, written)
 	if err == nil {
-		err = sort(calls, c, urls)
+		err = spill(calls, c, urls)
 	}
 	if cause := context.Cause(calls); cause != nil {
 		return cause // it came first

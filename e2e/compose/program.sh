@@ -1,5 +1,5 @@
 # The program beside the cluster: e2e/compose/main.go, in a container of its own.
-# It knows the nodes by their names on the network.
+# It reaches the nodes by their names on the network.
 
 program=$COMPOSE_PROJECT_NAME-program
 
@@ -12,11 +12,11 @@ start_program() {
   docker start "$program"
 }
 
-# end_program asks it to end, and prints what it says of the cluster.
+# end_program stops it, and prints its verdict.
 end_program() {
   docker stop -t 180 "$program" >/dev/null
   docker logs "$program"
-  [ "$(docker inspect --format '{{.State.ExitCode}}' "$program")" = 0 ] || fail "the program beside the cluster is not content"
+  [ "$(docker inspect --format '{{.State.ExitCode}}' "$program")" = 0 ] || fail "the program beside the cluster has failed"
 }
 
 remove_program() { docker rm -fv "$program" >/dev/null 2>&1 || true; }

@@ -4,9 +4,9 @@
 # and the commit before this one while there is none.
 older() { git rev-parse --verify --short "${1:-$(git describe --tags --abbrev=0 2>/dev/null || echo HEAD^)}^{commit}"; }
 
-# found_older starts a cluster from a revision as its users did: from their clone
+# start_older starts a cluster from a revision as its users did: from their clone
 # of it, with its Dockerfile and its docker-compose.yml.
-found_older() {
+start_older() {
   echo "the cluster begins with $(git log -1 --format='%h %s' "$1")"
   mkdir "$work/older"
   git archive "$1" | tar -x -C "$work/older"
@@ -22,9 +22,9 @@ upgrade() {
     "${compose[@]}" up -d --no-deps $node
     eventually "$node did not start with its data" 60 settled $node
   done
-  for node in n1 n2 n3; do eventually "$node is not healthy among its like" 60 healthy $node; done
+  for node in n1 n2 n3; do eventually "$node is not healthy after the upgrade" 60 healthy $node; done
 }
 
-# settled tells whether a new node is ready, or says that it waits for more of its
-# version: the old ones do not speak with it.
+# settled reports whether a new node is ready, or waits for more nodes of its version
+# because the old ones refuse it.
 settled() { healthy "$1" || { "${compose[@]}" exec -T "$1" /kissvdb health --ready 2>&1 || true; } | grep -q 'data may differ'; }

@@ -39,10 +39,10 @@ func write(ctx context.Context, c *client.Client, writer, n int) error {
 	return nil
 }
 
-// follow returns the events behind an offset, up to the last. Now and then it
-// leaves its node, and goes on with the next one.
+// follow returns the events after an offset, up to that of the key end. It moves to the next
+// node periodically.
 func follow(ctx context.Context, c *client.Client, offset uint64) ([]client.Event, error) {
-	const stay = 100
+	const eventsPerNode = 100
 	var events []client.Event
 	for {
 		for event, err := range c.Stream(ctx, client.Events{After: offset}) {
@@ -56,14 +56,14 @@ func follow(ctx context.Context, c *client.Client, offset uint64) ([]client.Even
 			if event.Key == end {
 				return events, nil
 			}
-			if len(events)%stay == 0 {
+			if len(events)%eventsPerNode == 0 {
 				break
 			}
 		}
 	}
 }
 
-// verify compares the events with what was written, and with what each node has.
+// verify compares the events with the writes, and with the data of each node.
 func verify(ctx context.Context, c *client.Client, urls []string, events []client.Event, written []int) error {
 	times, total := map[string]int{}, 0
 	for _, event := range events {
@@ -89,7 +89,7 @@ func verify(ctx context.Context, c *client.Client, urls []string, events []clien
 	return nil
 }
 
-// compare holds the events, and the rows they have made, against those of one node.
+// compare checks that a node has these events, and the rows that they wrote.
 func compare(ctx context.Context, node *client.Client, events []client.Event, rows int) error {
 	next := 0
 	for event, err := range node.Stream(ctx, client.Events{After: events[0].Offset - 1}) {
@@ -114,10 +114,9 @@ func compare(ctx context.Context, node *client.Client, events []client.Event, ro
 	return err
 }
 
-// sort updates, indexes and sorts more than the SQL engine keeps in its memory, and
-// compares what came of it on each node. It is the last to write: a cluster that is
-// being upgraded is new by then.
-func sort(ctx context.Context, c *client.Client, urls []string) error {
+// spill updates, indexes and sorts more data than the SQL engine keeps in memory, and checks
+// the result on each node. It writes last, when an upgrade of the cluster is complete.
+func spill(ctx context.Context, c *client.Client, urls []string) error {
 	for _, sql := range []string{
 		"CREATE TABLE texts (x TEXT)",
 		"WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n WHERE i < 1000) INSERT INTO texts SELECT printf('%0100d', i) FROM n",

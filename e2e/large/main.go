@@ -1,6 +1,6 @@
-// Command large measures a node whose vectors do not fit into its memory: how much of
-// it the node takes while it loads them, builds the index, takes snapshots,
-// starts again and replaces a third of them, and how fast and how well it searches.
+// Command large measures a node whose vectors do not fit into its memory: how much
+// memory it uses while it loads them, builds the index, takes snapshots,
+// restarts and replaces a third of them, and the speed and recall of its searches.
 //
 //	docker build -t kissvdb .
 //	go run ./e2e/large --rows 1000000 --memory 3g
@@ -60,8 +60,8 @@ func (p *plan) run(ctx context.Context, out io.Writer) (err error) {
 		return err
 	}
 	defer func() {
-		if gone := n.remove(); err == nil {
-			err = gone
+		if removeErr := n.remove(); err == nil {
+			err = removeErr
 		}
 	}()
 	c, err := client.Open(client.Config{Endpoints: []string{n.url}, RetryFor: 10 * time.Minute})
@@ -79,27 +79,27 @@ func (p *plan) run(ctx context.Context, out io.Writer) (err error) {
 		do   func() (string, error)
 	}{
 		{"load", func() (string, error) { return p.load(ctx, vectors, set, p.rows) }},
-		{"index", func() (string, error) { return indexed(ctx, vectors) }},
+		{"index", func() (string, error) { return waitIndexed(ctx, vectors) }},
 		{"search", func() (string, error) { return p.search(ctx, n, vectors, set) }},
 		{"restart", func() (string, error) { return "", n.restart(ctx) }},
 		{"search", func() (string, error) { return p.search(ctx, n, vectors, set) }},
 		// by the same vectors, so that the searches have the same answers
 		{"replace", func() (string, error) { return p.load(ctx, vectors, newSet(p.dim, p.queries, p.k), p.rows*35/100) }},
-		{"index", func() (string, error) { return indexed(ctx, vectors) }},
+		{"index", func() (string, error) { return waitIndexed(ctx, vectors) }},
 		{"search", func() (string, error) { return p.search(ctx, n, vectors, set) }},
 	}
 	for _, step := range steps {
 		n.peak.Store(0)
-		start, used := time.Now(), n.processor()
+		start, used := time.Now(), n.cpuTime()
 		result, err := step.do()
 		if err != nil {
-			return fmt.Errorf("%s: %w", step.name, n.explain(err))
+			return fmt.Errorf("%s: %w", step.name, n.withLog(err))
 		}
 		if step.name == "restart" {
 			used = 0
 		}
 		fmt.Fprintf(out, "%-8s %7.1f s, %6.1f s of processor time, memory %5d MiB, at most %5d MiB, disk %6d MiB  %s\n",
-			step.name, time.Since(start).Seconds(), (n.processor() - used).Seconds(), n.memory()>>20, n.peak.Load()>>20, n.disk()>>20, result)
+			step.name, time.Since(start).Seconds(), (n.cpuTime() - used).Seconds(), n.memory()>>20, n.peak.Load()>>20, n.disk()>>20, result)
 	}
 	return nil
 }

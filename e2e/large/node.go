@@ -39,7 +39,7 @@ func startNode(ctx context.Context, p *plan) (*node, error) {
 		err = n.ready(ctx)
 	}
 	if err != nil {
-		return nil, errors.Join(n.explain(err), n.remove())
+		return nil, errors.Join(n.withLog(err), n.remove())
 	}
 	return n, nil
 }
@@ -98,8 +98,8 @@ func (n *node) restart(ctx context.Context) error {
 	return n.ready(ctx)
 }
 
-// explain adds the end of the log to an error.
-func (n *node) explain(err error) error {
+// withLog adds the end of the log to an error.
+func (n *node) withLog(err error) error {
 	state, _ := docker("inspect", "--format", "killed for its memory: {{.State.OOMKilled}}", n.container)
 	log, _ := exec.Command("docker", "logs", "--tail", "10", n.container).CombinedOutput()
 	return fmt.Errorf("%w\n%s\n%s", err, state, log)
@@ -111,7 +111,7 @@ func (n *node) remove() error {
 	return err
 }
 
-// watch notes the peak of the memory.
+// watch samples the memory and records its peak.
 func (n *node) watch(ctx context.Context) {
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
@@ -120,8 +120,7 @@ func (n *node) watch(ctx context.Context) {
 	}
 }
 
-// memory returns the memory of the node without files that the system has cached; 0 = it
-// does not run.
+// memory returns the node's memory without the page cache, or 0 if it is not running.
 func (n *node) memory() int64 {
 	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.pid.Load()))
 	_, rest, _ := bytes.Cut(status, []byte("RssAnon:"))
@@ -130,8 +129,8 @@ func (n *node) memory() int64 {
 	return size << 10
 }
 
-// processor returns the processor time that the node has used.
-func (n *node) processor() time.Duration {
+// cpuTime returns the processor time that the node has used.
+func (n *node) cpuTime() time.Duration {
 	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.pid.Load()))
 	fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
 	if len(fields) < 13 {
@@ -142,7 +141,7 @@ func (n *node) processor() time.Duration {
 	return time.Duration(user+system) * 10 * time.Millisecond
 }
 
-// disk returns the space of all files. Those with several names count once.
+// disk returns the size of all files. Hard links count once.
 func (n *node) disk() int64 {
 	out, _ := exec.Command("du", "--summarize", "--bytes", n.data).Output() // it complains about files that disappear
 	size, _, _ := bytes.Cut(out, []byte("\t"))

@@ -19,18 +19,18 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector/kernel"
 )
 
-// set draws vectors that vary around the centers of topics in few directions, like those
-// of texts, and knows which of them are nearest to the queries.
+// set generates vectors that vary around the centers of topics in few directions, like those
+// of texts, and tracks which of them are nearest to the queries.
 type set struct {
 	dim, k              int
 	random              *rand.Rand
 	centers, directions [][]float32
 	queries             [][]float32
-	nearest             [][]found // of each query, best first
+	nearest             [][]neighbor // of each query, best first
 	drawn               int
 }
 
-type found struct {
+type neighbor struct {
 	row   int
 	score float32
 }
@@ -44,7 +44,7 @@ func newSet(dim, queries, k int) *set {
 	for range queries {
 		s.queries = append(s.queries, s.draw())
 	}
-	s.nearest = make([][]found, queries)
+	s.nearest = make([][]neighbor, queries)
 	return s
 }
 
@@ -97,8 +97,8 @@ func (s *set) batch(count int) []client.Point {
 		best := s.nearest[q]
 		for i, score := range scores {
 			if len(best) < s.k || score > best[len(best)-1].score {
-				at, _ := slices.BinarySearchFunc(best, score, func(f found, score float32) int { return cmp.Compare(score, f.score) })
-				best = slices.Insert(best, at, found{s.drawn + i, score})
+				at, _ := slices.BinarySearchFunc(best, score, func(f neighbor, score float32) int { return cmp.Compare(score, f.score) })
+				best = slices.Insert(best, at, neighbor{s.drawn + i, score})
 				best = best[:min(len(best), s.k)]
 			}
 		}
@@ -132,8 +132,8 @@ func (p *plan) load(ctx context.Context, to client.Vectors, s *set, rows int) (s
 	return fmt.Sprintf("refused for lack of memory for %d s", refusals.Load()/int64(p.loaders)), err
 }
 
-// indexed waits until the index has nearly all vectors.
-func indexed(ctx context.Context, of client.Vectors) (string, error) {
+// waitIndexed waits until the index has nearly all vectors.
+func waitIndexed(ctx context.Context, of client.Vectors) (string, error) {
 	for {
 		info, err := of.Describe(ctx)
 		if err != nil {
@@ -167,16 +167,16 @@ func (p *plan) search(ctx context.Context, n *node, in client.Vectors, s *set) (
 	recall := float64(right) / float64(p.k*len(s.queries))
 	ctx, cancel := context.WithTimeout(ctx, p.duration)
 	defer cancel()
-	used, start := n.processor(), time.Now()
+	used, start := n.cpuTime(), time.Now()
 	var count atomic.Int64
 	var failed atomic.Pointer[error]
 	var clients sync.WaitGroup
 	for number := range p.clients {
 		random := rand.New(rand.NewPCG(uint64(number), uint64(s.drawn)))
-		mine := &set{dim: s.dim, random: random, centers: s.centers, directions: s.directions}
-		var queries [][]float32 // others than those whose answers are in the cache
+		own := &set{dim: s.dim, random: random, centers: s.centers, directions: s.directions}
+		var queries [][]float32 // not those of the recall, whose vectors are cached
 		for range 500 {
-			queries = append(queries, mine.draw())
+			queries = append(queries, own.draw())
 		}
 		clients.Go(func() {
 			for i := 0; ctx.Err() == nil; i++ {
@@ -196,5 +196,5 @@ func (p *plan) search(ctx context.Context, n *node, in client.Vectors, s *set) (
 	}
 	searches, elapsed := count.Load(), time.Since(start)
 	return fmt.Sprintf("recall %.3f, %.0f searches/s, %.2f ms of processor time each", recall,
-		float64(searches)/elapsed.Seconds(), float64((n.processor()-used).Microseconds())/1000/float64(max(searches, 1))), nil
+		float64(searches)/elapsed.Seconds(), float64((n.cpuTime()-used).Microseconds())/1000/float64(max(searches, 1))), nil
 }

@@ -1,6 +1,6 @@
 // Package clienttest runs whole clusters in the tests of programs that use
 // KissVDB: real nodes in the process of the test, over real TCP on loopback,
-// with their data in folders that the test removes.
+// with their data in temporary directories.
 //
 //	func TestOrders(t *testing.T) {
 //		cluster := clienttest.Start(t, 3)
@@ -29,14 +29,16 @@ import (
 )
 
 const (
-	// patience is how long a test waits for a fact that must become true.
-	patience = time.Minute
-	// pollEvery is how often it looks, where nothing can wake it.
-	pollEvery = 5 * time.Millisecond
+	// waitTimeout limits each wait for a condition.
+	waitTimeout = time.Minute
+	// pollInterval is the time between two checks of a condition.
+	pollInterval = 5 * time.Millisecond
+	// bindTimeout limits the wait for the ports of a node.
+	bindTimeout = 5 * time.Second
 )
 
-// Cluster is the nodes of one cluster. Its methods end the test when something
-// that must work does not, and are for the goroutine of the test.
+// Cluster is a set of nodes. Its methods fail the test on unexpected errors, so they must be
+// called from the test's goroutine.
 type Cluster struct {
 	t       testing.TB
 	net     *network
@@ -45,9 +47,8 @@ type Cluster struct {
 	members []*Member // in order of their start
 }
 
-// Options changes what the nodes are opened with. The zero Options is the
-// default of every setting, but for timeouts, which are short. This opens the
-// database of SQL:
+// Options changes the configuration of the nodes. With the zero Options, all settings have
+// their defaults, except that timeouts are short. This enables SQL:
 //
 //	clienttest.Options{Node: func(cfg *node.Config) { cfg.SQL.Open = true }}
 type Options struct {
@@ -57,7 +58,7 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// Start founds a cluster of n nodes, n1 and so on, and waits until it takes
+// Start bootstraps a cluster of n nodes, named n1 and so on, and waits until it serves
 // requests. The nodes are stopped at the end of t.
 func Start(t testing.TB, n int, options ...Options) *Cluster {
 	t.Helper()
@@ -82,12 +83,12 @@ func Start(t testing.TB, n int, options ...Options) *Cluster {
 	}
 	c.Leader()
 	for _, m := range c.members {
-		WaitFor(t, m.ID+" to answer", m.answers)
+		WaitFor(t, m.ID+" to answer", m.serving)
 	}
 	return c
 }
 
-// Join starts one more node, which asks the others to take it in.
+// Join starts another node, which asks to join the cluster.
 func (c *Cluster) Join(id string) *Member {
 	c.t.Helper()
 	var join []string
@@ -118,12 +119,12 @@ func (c *Cluster) add(p node.Peer, listen string, set func(*node.Config)) *Membe
 // Members returns every node, running or not, in order of their first start.
 func (c *Cluster) Members() []*Member { return slices.Clone(c.members) }
 
-// Running returns the nodes that run; a paused one does.
+// Running returns the nodes that are running, including paused ones.
 func (c *Cluster) Running() []*Member {
 	return slices.DeleteFunc(c.Members(), func(m *Member) bool { return !m.running })
 }
 
-// URLs returns where the API of every node is, running or not.
+// URLs returns the URL of the API of every node, running or not.
 func (c *Cluster) URLs() []string {
 	var urls []string
 	for _, m := range c.members {
@@ -142,8 +143,8 @@ func (c *Cluster) Client() *client.Client {
 	return opened
 }
 
-// Leader waits until a majority of the running nodes agree on a leader that
-// takes requests, and returns it.
+// Leader waits until a majority of the running nodes agree on a leader that is ready, and
+// returns it.
 func (c *Cluster) Leader() *Member {
 	c.t.Helper()
 	var leader *Member
@@ -162,10 +163,10 @@ func (c *Cluster) Leader() *Member {
 	return leader
 }
 
-// votes asks all members at once who leads: one that is cut off takes its time
-// to answer.
+// votes counts how many members name each node as the leader. It asks them concurrently,
+// because a partitioned member is slow to respond.
 func (c *Cluster) votes(members []*Member) map[string]int {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	leaders := make(chan string, len(members))
 	for _, m := range members {
@@ -193,7 +194,7 @@ func (c *Cluster) Followers() []*Member {
 	return slices.DeleteFunc(c.Running(), func(m *Member) bool { return m == leader })
 }
 
-// WaitReady waits until every running node takes requests.
+// WaitReady waits until every running node is ready.
 func (c *Cluster) WaitReady() {
 	c.t.Helper()
 	for _, m := range c.Running() {
@@ -201,20 +202,20 @@ func (c *Cluster) WaitReady() {
 	}
 }
 
-// answers tells why a node does not take reads: it is not over its start.
-func (m *Member) answers() error {
+// serving returns an error while the node is starting and refuses reads.
+func (m *Member) serving() error {
 	_, _, err := m.Node.State.List(context.Background(), "", "", 1, nil, node.Read{})
 	return err
 }
 
-// Partition cuts the links between m and all other nodes, both ways; clients
-// still reach it. A cut link loses nothing: what is on it waits for Heal.
-func (c *Cluster) Partition(m *Member) { c.net.set(m.ID, true) }
+// Partition cuts the links between m and all other nodes in both directions; clients still
+// reach it. No bytes are lost: they are delivered after Heal.
+func (c *Cluster) Partition(m *Member) { c.net.setCut(m.ID, true) }
 
 // Heal lifts the partition of m.
-func (c *Cluster) Heal(m *Member) { c.net.set(m.ID, false) }
+func (c *Cluster) Heal(m *Member) { c.net.setCut(m.ID, false) }
 
-// close stops what still runs.
+// close stops the nodes that are still running.
 func (c *Cluster) close() {
 	c.net.healAll()
 	for _, m := range slices.Backward(c.members) {
@@ -226,7 +227,7 @@ func (c *Cluster) close() {
 	c.net.close()
 }
 
-// must ends the test on an error.
+// must fails the test on an error.
 func (c *Cluster) must(err error) {
 	c.t.Helper()
 	if err != nil {
@@ -234,13 +235,13 @@ func (c *Cluster) must(err error) {
 	}
 }
 
-// WaitFor calls check until it returns nil, and ends the test when that takes
-// too long.
+// WaitFor calls check until it returns nil, and fails the test if that takes more than a
+// minute.
 func WaitFor(t testing.TB, what string, check func() error) {
 	t.Helper()
-	deadline := time.NewTimer(patience)
+	deadline := time.NewTimer(waitTimeout)
 	defer deadline.Stop()
-	tick := time.NewTicker(pollEvery)
+	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for {
 		err := check()
@@ -249,13 +250,13 @@ func WaitFor(t testing.TB, what string, check func() error) {
 		}
 		select {
 		case <-deadline.C:
-			t.Fatalf("waited %s for %s: %v", patience, what, err)
+			t.Fatalf("waited %s for %s: %v", waitTimeout, what, err)
 		case <-tick.C:
 		}
 	}
 }
 
-// ready returns why the node takes no requests yet.
+// ready returns an error unless all readiness checks pass.
 func (m *Member) ready() error {
 	var errs []error
 	for _, check := range m.Node.Ready(context.Background()) {

@@ -28,7 +28,7 @@ func put(m *Member, within time.Duration) (int, error) {
 	return res.StatusCode, res.Body.Close()
 }
 
-func TestKilledNodeRefuses(t *testing.T) {
+func TestKilledNodeRefusesConnections(t *testing.T) {
 	c := Start(t, 3)
 	leader := c.Leader()
 	idle, err := net.Dial("tcp", leader.URL[len("http://"):])
@@ -37,7 +37,7 @@ func TestKilledNodeRefuses(t *testing.T) {
 	}
 	defer idle.Close()
 	leader.Kill()
-	if _, err := put(leader, patience); !errors.Is(err, syscall.ECONNREFUSED) {
+	if _, err := put(leader, waitTimeout); !errors.Is(err, syscall.ECONNREFUSED) {
 		t.Errorf("a request to a dead node: %v", err)
 	}
 	if _, err := c.net.dialer("n0")(context.Background(), "tcp", leader.Config.PeerAddress); !errors.Is(err, syscall.ECONNREFUSED) {
@@ -47,17 +47,17 @@ func TestKilledNodeRefuses(t *testing.T) {
 		t.Error("a connection outlived its node")
 	}
 	next := c.Leader()
-	if status, err := put(next, patience); status != http.StatusOK {
+	if status, err := put(next, waitTimeout); status != http.StatusOK {
 		t.Errorf("a write after it: %d, %v", status, err)
 	}
 	leader.Restart()
 	c.WaitReady()
-	if status, err := put(leader, patience); status != http.StatusOK {
+	if status, err := put(leader, waitTimeout); status != http.StatusOK {
 		t.Errorf("a write through the node that is back: %d, %v", status, err)
 	}
 }
 
-func TestPausedNodeIsSilent(t *testing.T) {
+func TestPausedNodeDoesNotRespond(t *testing.T) {
 	c := Start(t, 3)
 	paused := c.Leader()
 	paused.Pause()

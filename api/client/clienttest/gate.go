@@ -5,14 +5,14 @@ import (
 	"sync"
 )
 
-// gate is the listener of a member's API. It can stand still, as the ports of
-// a stopped process do, and break, as those of a dead one.
+// gate is the listener of a member's API. It can freeze its connections, like a stopped
+// process, or reset them, like a killed one.
 type gate struct {
 	net.Listener
 
 	mu    sync.Mutex
 	conns map[*gatedConn]struct{}
-	open  chan struct{} // closed while bytes pass; renewed by freeze
+	open  chan struct{} // closed while bytes pass; replaced by freeze
 }
 
 func newGate(l net.Listener) *gate {
@@ -34,7 +34,7 @@ func (g *gate) Accept() (net.Conn, error) {
 	return c, nil
 }
 
-// freeze stops all bytes of all connections, later ones too, until thaw.
+// freeze blocks reads and writes on all connections, including later ones, until thaw.
 func (g *gate) freeze() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -51,15 +51,14 @@ func (g *gate) thaw() {
 	}
 }
 
-// cut closes the port and resets every connection, in the middle of whatever
-// it carries.
-func (g *gate) cut() {
+// reset closes the listener and resets every connection, even in the middle of a request.
+func (g *gate) reset() {
 	g.Listener.Close()
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for c := range g.conns {
 		if tcp, ok := c.Conn.(*net.TCPConn); ok {
-			_ = tcp.SetLinger(0) // it is closed with a reset, if it still can be
+			_ = tcp.SetLinger(0) // fails only if it is closed already
 		}
 		c.Conn.Close()
 	}
@@ -73,8 +72,8 @@ type gatedConn struct {
 	closed chan struct{}
 }
 
-// pass returns when bytes may pass, or the connection is closed.
-func (c *gatedConn) pass() {
+// await blocks until the gate is open or the connection is closed.
+func (c *gatedConn) await() {
 	c.gate.mu.Lock()
 	open := c.gate.open
 	c.gate.mu.Unlock()
@@ -87,13 +86,13 @@ func (c *gatedConn) pass() {
 // Read implements net.Conn.
 func (c *gatedConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	c.pass()
+	c.await()
 	return n, err
 }
 
 // Write implements net.Conn.
 func (c *gatedConn) Write(b []byte) (int, error) {
-	c.pass()
+	c.await()
 	return c.Conn.Write(b)
 }
 

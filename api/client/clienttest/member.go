@@ -5,29 +5,41 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"syscall"
 	"time"
 
 	"github.com/kissvdb/kissvdb/api"
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// Member is one node with its API in front.
+// Member is a node with its API server.
 type Member struct {
 	ID     string
-	URL    string      // of its API; it stays the same over restarts
-	Config node.Config // what it is opened with; a change holds from the next start
-	Node   *node.Node  // the one that runs, or ran last
+	URL    string      // of its API; the same across restarts
+	Config node.Config // changes take effect at the next start
+	Node   *node.Node  // the current instance, or the last one if stopped
 
 	cluster *Cluster
 	listen  string
 	running bool
 	gate    *gate
 	api     *api.Server
-	served  chan error // what Serve returned
+	served  chan error // receives the result of Serve
 }
 
-// start opens the node and serves its API.
+// start is open, with retries while a port is in use: a child process that a parallel test
+// forks keeps a listener open until its exec, even if the node has closed it since.
 func (m *Member) start() error {
+	for deadline := time.Now().Add(bindTimeout); ; time.Sleep(pollInterval) {
+		err := m.open()
+		if !errors.Is(err, syscall.EADDRINUSE) || time.Now().After(deadline) {
+			return err
+		}
+	}
+}
+
+// open opens the node and serves its API.
+func (m *Member) open() error {
 	cfg := m.Config
 	if set := m.cluster.options.Node; set != nil {
 		set(&cfg)
@@ -54,30 +66,30 @@ func (m *Member) start() error {
 	return nil
 }
 
-// Running tells whether the node has been started and not been ended.
+// Running reports whether the node has been started and not stopped since.
 func (m *Member) Running() bool { return m.running }
 
-// Stop ends the node in good order, as SIGTERM does.
+// Stop shuts the node down gracefully, as SIGTERM does.
 func (m *Member) Stop() {
 	m.cluster.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	if err := m.stop(ctx); err != nil && ctx.Err() == nil {
 		m.cluster.t.Errorf("stop %s: %v", m.ID, err)
 	}
 }
 
-// Kill ends the node as kill -9 does: without a word to anybody, with every
-// connection reset and its ports closed.
+// Kill stops the node as SIGKILL does: it notifies nobody, its connections are reset and its
+// ports closed.
 func (m *Member) Kill() {
 	if !m.running {
 		return
 	}
 	m.cluster.net.kill(m.ID)
-	m.gate.cut()
+	m.gate.reset()
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	_ = m.stop(ctx) // nobody hears what went wrong with a process that is dead
+	_ = m.stop(ctx) // a killed process reports no errors
 }
 
 func (m *Member) stop(ctx context.Context) error {
@@ -89,23 +101,22 @@ func (m *Member) stop(ctx context.Context) error {
 	return errors.Join(err, <-m.served, m.Node.Close(ctx))
 }
 
-// Restart starts a node that was ended again, with the same addresses and
-// data.
+// Restart starts a stopped node again, with the same addresses and data.
 func (m *Member) Restart() {
 	m.cluster.t.Helper()
 	m.cluster.net.revive(m.ID)
 	m.cluster.must(m.start())
 }
 
-// Pause makes a running node stand still for everybody else, as SIGSTOP does:
-// nothing that is sent to it is answered, and nothing is refused.
+// Pause makes a running node look frozen, as SIGSTOP does: it neither responds to connections
+// nor refuses them.
 func (m *Member) Pause() {
-	m.cluster.net.set(m.ID, true)
+	m.cluster.net.setCut(m.ID, true)
 	m.gate.freeze()
 }
 
 // Resume ends a Pause.
 func (m *Member) Resume() {
-	m.cluster.net.set(m.ID, false)
+	m.cluster.net.setCut(m.ID, false)
 	m.gate.thaw()
 }

@@ -9,16 +9,15 @@ import (
 	"syscall"
 )
 
-// network is the wire between the members' peer ports: real TCP over
-// loopback, through a forwarder per connection that can be stopped. A cut
-// link loses nothing and resets nothing: bytes stand still, as they do when
-// packets are dropped, until the link is healed or an end gives up.
+// network connects the members' peer ports: real TCP over loopback, through a forwarder per
+// connection that can be blocked. A cut link loses no bytes and resets no connection. As when
+// packets are dropped, the bytes wait until the link is healed or an end times out.
 type network struct {
 	mu      sync.Mutex
 	members map[string]string // peer address -> member id
 	cuts    map[link]bool
 	dead    map[string]chan struct{} // by member id: closed while the member is dead
-	changed chan struct{}            // closed and renewed whenever cuts changes
+	changed chan struct{}            // closed and replaced whenever cuts changes
 	done    chan struct{}            // closed at the end
 	wg      sync.WaitGroup
 }
@@ -43,15 +42,15 @@ func (n *network) join(id, address string) {
 	n.dead[id] = make(chan struct{})
 }
 
-// kill resets every connection of id and refuses new ones, as the kernel does
-// for a process that has ended, until revive.
+// kill resets every connection of id and refuses new ones until revive, as the kernel does for
+// a process that has exited.
 func (n *network) kill(id string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	close(n.dead[id])
 }
 
-// revive lets a member that was killed be dialled, and dial, again.
+// revive lets a killed member dial and accept connections again.
 func (n *network) revive(id string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -62,8 +61,8 @@ func (n *network) revive(id string) {
 	}
 }
 
-// set cuts or heals both directions between id and everybody else.
-func (n *network) set(id string, cut bool) {
+// setCut cuts or heals the links between id and all other members, in both directions.
+func (n *network) setCut(id string, cut bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, other := range n.members {
@@ -84,17 +83,16 @@ func (n *network) healAll() {
 	n.changed = make(chan struct{})
 }
 
-// close ends all forwarders; the members must be closed before.
+// close stops all forwarders. The members must be closed first.
 func (n *network) close() {
 	close(n.done)
 	n.wg.Wait()
 }
 
-var errGone = errors.New("clienttest: the connection or the network is gone")
+var errClosed = errors.New("clienttest: the connection or the network is gone")
 
-// pass returns once l carries bytes, or an error when gone or the network
-// closes first.
-func (n *network) pass(l link, gone <-chan struct{}) error {
+// await blocks until l is not cut. It fails if the connection or the network is closed first.
+func (n *network) await(l link, closed <-chan struct{}) error {
 	for {
 		n.mu.Lock()
 		cut, changed := n.cuts[l], n.changed
@@ -104,15 +102,15 @@ func (n *network) pass(l link, gone <-chan struct{}) error {
 		}
 		select {
 		case <-changed:
-		case <-gone:
-			return errGone
+		case <-closed:
+			return errClosed
 		case <-n.done:
-			return errGone
+			return errClosed
 		}
 	}
 }
 
-// dialer is what member from dials its peers with.
+// dialer returns the function with which a member dials its peers.
 func (n *network) dialer(from string) func(ctx context.Context, network, address string) (net.Conn, error) {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		n.mu.Lock()
@@ -120,8 +118,8 @@ func (n *network) dialer(from string) func(ctx context.Context, network, address
 		ends := [2]chan struct{}{n.dead[from], n.dead[to]}
 		n.mu.Unlock()
 		out, back := link{from, to}, link{to, from}
-		if n.pass(out, ctx.Done()) != nil || n.pass(back, ctx.Done()) != nil {
-			return nil, &net.OpError{Op: "dial", Net: network, Err: errGone}
+		if n.await(out, ctx.Done()) != nil || n.await(back, ctx.Done()) != nil {
+			return nil, &net.OpError{Op: "dial", Net: network, Err: errClosed}
 		}
 		if isClosed(ends[0]) || isClosed(ends[1]) {
 			return nil, &net.OpError{Op: "dial", Net: network, Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
@@ -149,20 +147,20 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// connect carries bytes between a and b until either ends, or a member at one
-// of the ends dies.
+// connect forwards bytes between a and b until either is closed, or the member at either end
+// is killed.
 func (n *network) connect(a, b net.Conn, out, back link, ends [2]chan struct{}) {
-	gone := make(chan struct{})
+	closed := make(chan struct{})
 	end := sync.OnceFunc(func() {
-		close(gone)
+		close(closed)
 		a.Close()
 		b.Close()
 	})
-	n.wg.Go(func() { n.carry(b, a, out, gone); end() })
-	n.wg.Go(func() { n.carry(a, b, back, gone); end() })
+	n.wg.Go(func() { n.forward(b, a, out, closed); end() })
+	n.wg.Go(func() { n.forward(a, b, back, closed); end() })
 	n.wg.Go(func() {
 		select {
-		case <-gone:
+		case <-closed:
 			return
 		case <-ends[0]:
 		case <-ends[1]:
@@ -172,12 +170,12 @@ func (n *network) connect(a, b net.Conn, out, back link, ends [2]chan struct{}) 
 	})
 }
 
-func (n *network) carry(dst, src net.Conn, l link, gone <-chan struct{}) {
+func (n *network) forward(dst, src net.Conn, l link, closed <-chan struct{}) {
 	buf := make([]byte, 64<<10)
 	for {
 		size, err := src.Read(buf)
 		if size > 0 {
-			if n.pass(l, gone) != nil {
+			if n.await(l, closed) != nil {
 				return
 			}
 			if _, err := dst.Write(buf[:size]); err != nil {
@@ -185,8 +183,8 @@ func (n *network) carry(dst, src net.Conn, l link, gone <-chan struct{}) {
 			}
 		}
 		if err != nil {
-			// The end of a connection travels over the link too.
-			_ = n.pass(l, gone)
+			// A cut link delays the close too.
+			_ = n.await(l, closed)
 			return
 		}
 	}
@@ -210,6 +208,6 @@ func tcpPair() (near, far net.Conn, err error) {
 		if far.RemoteAddr().String() == near.LocalAddr().String() {
 			return near, far, nil
 		}
-		far.Close() // a stranger on the machine was faster
+		far.Close() // another process connected first
 	}
 }

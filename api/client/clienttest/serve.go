@@ -11,9 +11,8 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// Serve starts one node that keeps everything in memory, with SQL, where there
-// is no test to end it: in a TestMain or an example. It returns the URL of its
-// API; stop ends it.
+// Serve starts an in-memory node with SQL, for use where there is no testing.TB: in a TestMain
+// or an example. It returns the URL of its API and a function that stops it.
 func Serve() (url string, stop func(), err error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -30,13 +29,13 @@ func Serve() (url string, stop func(), err error) {
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(l) }()
 	return url, func() {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 		defer cancel()
-		_ = errors.Join(server.Shutdown(ctx), <-served, n.Close(ctx)) // it is gone either way
+		_ = errors.Join(server.Shutdown(ctx), <-served, n.Close(ctx)) // the node is stopped either way
 	}, nil
 }
 
-// apiConfig is the limits that a node has by default, with a shorter timeout.
+// apiConfig returns the default limits of a node, with a shorter timeout.
 func apiConfig() api.Config {
 	return api.Config{
 		RequestTimeout: 10 * time.Second,

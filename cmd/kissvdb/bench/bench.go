@@ -1,5 +1,5 @@
-// Package bench loads a running cluster over HTTP and measures it. It knows
-// the public API and nothing else.
+// Package bench loads a running cluster over HTTP and measures it. It uses
+// only the public API.
 package bench
 
 import (
@@ -35,7 +35,7 @@ const (
 // requestTimeout is how long one request may take before it is an error.
 const requestTimeout = 15 * time.Second
 
-// Config says what to do to which cluster.
+// Config describes a load and its cluster.
 type Config struct {
 	Endpoints   []string // URLs of nodes; Run finds the leader through them
 	Key         string   // API key, empty for an open cluster
@@ -53,21 +53,21 @@ type Config struct {
 	PIDs        []int // server processes on this machine whose processor time is measured
 }
 
-// Vectors says what to do to which collection, for ingest and search.
+// Vectors describes the collection and the requests of ingest and search.
 type Vectors struct {
 	Collection  string
-	Data        string        // start of the names of the files of a set; empty = Config.Keys made-up vectors
-	Dim         int           // of made-up vectors
+	Data        string        // common prefix of the files of a data set; empty = Config.Keys random vectors
+	Dim         int           // of random vectors
 	Batch       int           // vectors of a write
 	Base64      bool          // sends vectors as base64 instead of numbers
-	SkipLoad    bool          // search: the vectors are there already
-	Settle      time.Duration // search: how long graphs may take after loading
+	SkipLoad    bool          // search: the vectors are loaded already
+	Settle      time.Duration // search: how long to wait for the index after loading
 	K           int           // hits of a search
 	Ef          int           // 0 = the node's choice
-	Selectivity float64       // part of the vectors that the filter of a search matches; 1 = no filter
+	Selectivity float64       // fraction of the vectors that the filter of a search matches; 1 = no filter
 }
 
-// Report is what was measured.
+// Report is the result of a run.
 type Report struct {
 	Op      string
 	Elapsed time.Duration
@@ -78,32 +78,32 @@ type Report struct {
 
 	P50, P90, P99, Max time.Duration
 
-	got uint64 // by the requests that succeeded
+	got uint64 // items found or written by the requests that succeeded
 
 	// Processor time while measuring, with Config.PIDs only.
 	Server time.Duration // of them together
 	Client time.Duration // of this process
 
 	// Of vectors only.
-	Vectors uint64    // written
-	Search  *Searched // nil unless they were searched
+	Vectors uint64        // written
+	Search  *SearchReport // nil unless they were searched
 
 	// Of streams only.
 	Streams int
 	Writes  uint64 // acknowledged while measuring
-	Missing uint64 // deliveries of acknowledged writes that never came
-	Doubled uint64 // deliveries that came again
+	Missing uint64 // events of acknowledged writes that were not delivered
+	Doubled uint64 // events that were delivered again
 }
 
-// Searched is what came before measuring the searches, and how good they are.
-type Searched struct {
-	Load      *Report       // of the vectors; nil when they were there
+// SearchReport describes the loading of the vectors, and the recall of the searches.
+type SearchReport struct {
+	Load      *Report       // of the vectors; nil with SkipLoad
 	Count     uint64        // vectors of the collection
-	Unindexed uint64        // of them in no graph, when measuring began
-	Settled   time.Duration // how long graphs took after loading
+	Unindexed uint64        // those not indexed when the measurement began
+	Settled   time.Duration // how long indexing took after loading
 	K         int
-	Recall    float64 // part of the K true neighbours that was found, mean over the queries
-	Queries   int     // of the recall; 0 = not known, as the set has no truth
+	Recall    float64 // fraction of the K true neighbours that was found, mean over the queries
+	Queries   int     // of the recall; 0 = unknown, as the set has no ground truth
 }
 
 // Run measures until it is done or ctx ends.
@@ -173,28 +173,28 @@ func findLeader(nodes []target) (string, error) {
 	err := errors.New("no endpoint")
 	for _, node := range nodes {
 		var address string
-		if address, err = askLeader(node); err == nil {
+		if address, err = fetchLeader(node); err == nil {
 			return address, nil
 		}
 	}
 	return "", fmt.Errorf("find the leader: %w", err)
 }
 
-func askLeader(node target) (string, error) {
+func fetchLeader(node target) (string, error) {
 	c := newConn(node, requestTimeout)
 	defer c.close()
-	status, answer, err := c.do("GET", "/v1/cluster", nil)
+	status, response, err := c.do("GET", "/v1/cluster", nil)
 	if err != nil {
 		return "", err
 	}
 	if status != 200 {
-		return "", fmt.Errorf("GET /v1/cluster on %s: %d %s", node.address, status, answer)
+		return "", fmt.Errorf("GET /v1/cluster on %s: %d %s", node.address, status, response)
 	}
 	var view struct {
 		Leader  *string
 		Members []struct{ ID, URL string }
 	}
-	if err := json.Unmarshal(answer, &view); err != nil {
+	if err := json.Unmarshal(response, &view); err != nil {
 		return "", fmt.Errorf("GET /v1/cluster on %s: %w", node.address, err)
 	}
 	for _, member := range view.Members {

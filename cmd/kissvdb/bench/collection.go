@@ -14,7 +14,7 @@ const (
 	// query. It may never build a graph for so few.
 	maxExactSearch    = 5000
 	maxUnindexedShare = 100 // one in this many vectors may be unindexed
-	pollEvery         = 100 * time.Millisecond
+	pollInterval      = 100 * time.Millisecond
 )
 
 // collectionPath returns the path of a collection's routes.
@@ -34,27 +34,27 @@ func createCollection(to target, name string, dim int) error {
 	c := newConn(to, requestTimeout)
 	defer c.close()
 	body := fmt.Appendf(nil, `{"dim":%d,"metric":%q}`, dim, metric)
-	status, answer, err := c.do("POST", collectionPath(name), body)
+	status, response, err := c.do("POST", collectionPath(name), body)
 	if err == nil && status != 200 && status != 409 {
-		err = fmt.Errorf("%d %.200s", status, answer)
+		err = fmt.Errorf("%d %.200s", status, response)
 	}
 	if err != nil {
 		return fmt.Errorf("create collection %s: %w", name, err)
 	}
-	info, err := askCollection(c, name)
+	info, err := describeCollection(c, name)
 	if err == nil && (info.Dim != dim || info.Metric != metric) {
 		err = fmt.Errorf("collection %s is there with dimension %d and metric %s, want %d and %s", name, info.Dim, info.Metric, dim, metric)
 	}
 	return err
 }
 
-func askCollection(c *conn, name string) (info collectionInfo, err error) {
-	status, answer, err := c.do("GET", collectionPath(name), nil)
+func describeCollection(c *conn, name string) (info collectionInfo, err error) {
+	status, response, err := c.do("GET", collectionPath(name), nil)
 	if err == nil && status != 200 {
-		err = fmt.Errorf("%d %.200s", status, answer)
+		err = fmt.Errorf("%d %.200s", status, response)
 	}
 	if err == nil {
-		err = json.Unmarshal(answer, &info)
+		err = json.Unmarshal(response, &info)
 	}
 	if err != nil {
 		return info, fmt.Errorf("collection %s on %s: %w", name, c.target.address, err)
@@ -62,14 +62,14 @@ func askCollection(c *conn, name string) (info collectionInfo, err error) {
 	return info, nil
 }
 
-// waitIndexed waits until a node has all loaded vectors, and then up to atMost until
+// waitIndexed waits until a node has all loaded vectors, and then up to timeout until
 // nearly all are indexed.
-func waitIndexed(ctx context.Context, to target, name string, loaded uint64, atMost time.Duration) (info collectionInfo, err error) {
+func waitIndexed(ctx context.Context, to target, name string, loaded uint64, timeout time.Duration) (info collectionInfo, err error) {
 	c := newConn(to, requestTimeout)
 	defer c.close()
-	end := time.Now().Add(atMost)
+	end := time.Now().Add(timeout)
 	for {
-		if info, err = askCollection(c, name); err != nil || ctx.Err() != nil {
+		if info, err = describeCollection(c, name); err != nil || ctx.Err() != nil {
 			return info, err
 		}
 		graphs := info.Unindexed*maxUnindexedShare <= info.Count || info.Count < maxExactSearch
@@ -80,6 +80,6 @@ func waitIndexed(ctx context.Context, to target, name string, loaded uint64, atM
 		case late:
 			return info, fmt.Errorf("collection %s on %s: %d vectors of %d", name, to.address, info.Count, loaded)
 		}
-		pause(ctx, pollEvery)
+		sleep(ctx, pollInterval)
 	}
 }

@@ -13,13 +13,13 @@ import (
 )
 
 const (
-	connBuffer = 8 << 10
-	maxHeaders = 100
-	maxAnswer  = 64 << 20
+	connBuffer       = 8 << 10
+	maxHeaders       = 100
+	maxResponseBytes = 64 << 20
 )
 
-// errAnswer is a response that a node would not send.
-var errAnswer = errors.New("malformed answer")
+// errMalformed is a response that a node would not send.
+var errMalformed = errors.New("malformed answer")
 
 // conn is a persistent HTTP/1.1 connection with one request at a time. It does not use
 // net/http, because the client shares the processors with the servers that it measures.
@@ -70,13 +70,13 @@ func (t target) appendRequest(r []byte, method, path string, body []byte) []byte
 
 // do sends a request and returns the status and the body, which is valid until the next
 // call. After an error, the next call connects again.
-func (c *conn) do(method, path string, body []byte) (status int, answer []byte, err error) {
+func (c *conn) do(method, path string, body []byte) (status int, response []byte, err error) {
 	c.request = c.target.appendRequest(c.request[:0], method, path, body)
 	return c.exchange(c.request)
 }
 
 // exchange sends a request from appendRequest.
-func (c *conn) exchange(request []byte) (status int, answer []byte, err error) {
+func (c *conn) exchange(request []byte) (status int, response []byte, err error) {
 	status, chunked, length, err := c.send(request)
 	if err == nil {
 		err = c.readBody(chunked, length)
@@ -98,7 +98,7 @@ func (c *conn) open(path string) (io.Reader, error) {
 			err = fmt.Errorf("GET %s: %d %s", path, status, c.body)
 		}
 	case !chunked:
-		err = fmt.Errorf("GET %s: %w: no stream", path, errAnswer)
+		err = fmt.Errorf("GET %s: %w: no stream", path, errMalformed)
 	default:
 		err = c.tcp.SetDeadline(time.Time{})
 	}
@@ -139,10 +139,10 @@ func (c *conn) readHead() (status int, chunked bool, length int, err error) {
 		return 0, false, 0, err
 	}
 	if len(line) < len("HTTP/1.1 200") {
-		return 0, false, 0, errAnswer
+		return 0, false, 0, errMalformed
 	}
 	if status, err = strconv.Atoi(string(line[9:12])); err != nil {
-		return 0, false, 0, errAnswer
+		return 0, false, 0, errMalformed
 	}
 	length = -1
 	for range maxHeaders {
@@ -153,19 +153,19 @@ func (c *conn) readHead() (status int, chunked bool, length int, err error) {
 		switch {
 		case !found && len(name) == 0:
 			if length < 0 && !chunked {
-				return 0, false, 0, fmt.Errorf("%w: no length", errAnswer)
+				return 0, false, 0, fmt.Errorf("%w: no length", errMalformed)
 			}
 			return status, chunked, length, nil
 		case bytes.EqualFold(name, []byte("Content-Length")):
 			length, err = strconv.Atoi(string(bytes.TrimSpace(value)))
-			if err != nil || length < 0 || length > maxAnswer {
-				return 0, false, 0, errAnswer
+			if err != nil || length < 0 || length > maxResponseBytes {
+				return 0, false, 0, errMalformed
 			}
 		case bytes.EqualFold(name, []byte("Transfer-Encoding")):
 			chunked = true
 		}
 	}
-	return 0, false, 0, fmt.Errorf("%w: too many headers", errAnswer)
+	return 0, false, 0, fmt.Errorf("%w: too many headers", errMalformed)
 }
 
 func (c *conn) readBody(chunked bool, length int) error {
@@ -174,7 +174,7 @@ func (c *conn) readBody(chunked bool, length int) error {
 		_, err := io.ReadFull(c.in, c.body)
 		return err
 	}
-	body, err := io.ReadAll(io.LimitReader(httputil.NewChunkedReader(c.in), maxAnswer))
+	body, err := io.ReadAll(io.LimitReader(httputil.NewChunkedReader(c.in), maxResponseBytes))
 	if err != nil {
 		return err
 	}

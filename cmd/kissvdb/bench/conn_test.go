@@ -45,13 +45,13 @@ func TestConn(t *testing.T) {
 		if test.body != "" {
 			body = []byte(test.body)
 		}
-		status, answer, err := c.do(test.method, test.path, body)
+		status, response, err := c.do(test.method, test.path, body)
 		if err != nil {
 			t.Fatalf("%s %s: %v", test.method, test.path, err)
 		}
 		want := fmt.Sprintf("%s %s Bearer secret %s", test.method, test.path, test.body)
-		if status != test.status || string(answer) != want {
-			t.Errorf("%s %s: got %d %q, want %d %q", test.method, test.path, status, answer, test.status, want)
+		if status != test.status || string(response) != want {
+			t.Errorf("%s %s: got %d %q, want %d %q", test.method, test.path, status, response, test.status, want)
 		}
 	}
 	server.CloseClientConnections()
@@ -63,32 +63,32 @@ func TestConn(t *testing.T) {
 	}
 }
 
-// FuzzAnswer looks for an answer that takes the client down.
-func FuzzAnswer(f *testing.F) {
+// FuzzResponse looks for a response that crashes the client.
+func FuzzResponse(f *testing.F) {
 	f.Add([]byte("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"))
 	f.Add([]byte("HTTP/1.1 404 Not Found\r\ntransfer-encoding: chunked\r\n\r\n2\r\nok\r\n0\r\n\r\n"))
 	f.Add([]byte("HTTP/1.1 200 OK\r\n\r\n"))
-	f.Fuzz(func(t *testing.T, answer []byte) {
-		c := &conn{in: bufio.NewReader(bytes.NewReader(answer))}
+	f.Fuzz(func(t *testing.T, response []byte) {
+		c := &conn{in: bufio.NewReader(bytes.NewReader(response))}
 		_, chunked, length, err := c.readHead()
-		if err != nil || length > len(answer) {
+		if err != nil || length > len(response) {
 			return
 		}
-		if err := c.readBody(chunked, length); err == nil && len(c.body) > len(answer) {
-			t.Errorf("a body of %d bytes from an answer of %d", len(c.body), len(answer))
+		if err := c.readBody(chunked, length); err == nil && len(c.body) > len(response) {
+			t.Errorf("a body of %d bytes from a response of %d", len(c.body), len(response))
 		}
 	})
 }
 
-func TestBadAnswers(t *testing.T) {
-	for _, answer := range []string{
+func TestMalformedResponses(t *testing.T) {
+	for _, response := range []string{
 		"", "HTTP/1.1\r\n", "HTTP/1.1 abc OK\r\n\r\n", "HTTP/1.1 200 OK\r\nContent-Length: -1\r\n\r\n",
 		"HTTP/1.1 200 OK\r\nContent-Length: 99999999999999\r\n\r\n", "HTTP/1.1 200 OK\r\n\r\n",
 		"HTTP/1.1 200 OK\r\n" + strings.Repeat("a: b\r\n", maxHeaders+1),
 	} {
-		c := &conn{in: bufio.NewReader(strings.NewReader(answer))}
-		if _, _, _, err := c.readHead(); !errors.Is(err, errAnswer) && !errors.Is(err, io.EOF) {
-			t.Errorf("%.40q: got %v", answer, err)
+		c := &conn{in: bufio.NewReader(strings.NewReader(response))}
+		if _, _, _, err := c.readHead(); !errors.Is(err, errMalformed) && !errors.Is(err, io.EOF) {
+			t.Errorf("%.40q: got %v", response, err)
 		}
 	}
 }

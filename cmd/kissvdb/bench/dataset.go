@@ -29,9 +29,9 @@ type dataset struct {
 //	NAME.truth.vgt                    "VGT1", u32 version 1, u32 queries, u32 depth, queries x depth u32 rows,
 //	                                  best first, queries x depth f32 cosines
 const (
-	setHeader  = 16
-	setVersion = 1
-	maxSetFile = 64 << 30
+	setHeader    = 16
+	setVersion   = 1
+	maxFileBytes = 64 << 30
 )
 
 // readDataset reads the three files of a set. The vectors have length 1.
@@ -64,8 +64,8 @@ func readMatrix[T any](path, magic string, value func(uint32) T) (m matrix[T], e
 	if err != nil {
 		return m, err
 	}
-	if info.Size() > maxSetFile {
-		return m, fmt.Errorf("%s is larger than %d bytes", path, int64(maxSetFile))
+	if info.Size() > maxFileBytes {
+		return m, fmt.Errorf("%s is larger than %d bytes", path, int64(maxFileBytes))
 	}
 	content, err := os.ReadFile(path)
 	if err != nil {
@@ -100,7 +100,7 @@ const (
 	topicSpread = 0.8
 )
 
-// randomDataset returns random vectors around topics, without truth. The same arguments
+// randomDataset returns random vectors around topics, without ground truth. The same arguments
 // return the same vectors.
 func randomDataset(rows, dim int) *dataset {
 	random := rand.New(rand.NewPCG(3, uint64(dim)))

@@ -122,14 +122,14 @@ var errOverloaded = errors.New("overloaded")
 
 // write is a step that writes one batch.
 func (b *batches) write(c *conn, number int) (vectors int, err error) {
-	status, answer, err := c.do("POST", b.path, b.bodies[number])
+	status, response, err := c.do("POST", b.path, b.bodies[number])
 	switch {
 	case err != nil:
 		return 0, err
 	case status == 503:
-		return 0, fmt.Errorf("upsert_batch: %d %.200s: %w", status, answer, errOverloaded)
-	case status != 200 || bytes.Contains(answer, []byte(`"status":"error"`)):
-		return 0, fmt.Errorf("upsert_batch: %d %.200s", status, answer)
+		return 0, fmt.Errorf("upsert_batch: %d %.200s: %w", status, response, errOverloaded)
+	case status != 200 || bytes.Contains(response, []byte(`"status":"error"`)):
+		return 0, fmt.Errorf("upsert_batch: %d %.200s", status, response)
 	}
 	return b.sizes[number], nil
 }
@@ -179,6 +179,6 @@ func (w *worker) loadOne(ctx context.Context, b *batches, number int) error {
 		case attempt == loadAttempts || !errors.Is(err, errOverloaded) || ctx.Err() != nil:
 			return err
 		}
-		pause(ctx, afterError)
+		sleep(ctx, errorBackoff)
 	}
 }

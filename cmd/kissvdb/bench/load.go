@@ -12,10 +12,10 @@ import (
 )
 
 const (
-	keyPrefix  = "bench-"
-	fillBatch  = 100
-	fillBytes  = 512 << 10 // most bytes of values in one batch
-	afterError = 10 * time.Millisecond
+	keyPrefix    = "bench-"
+	fillBatch    = 100
+	fillBytes    = 512 << 10 // most bytes of values in one batch
+	errorBackoff = 10 * time.Millisecond
 )
 
 // runLoad writes and reads random keys.
@@ -41,11 +41,11 @@ func measure(ctx context.Context, cfg Config, workers []*worker) (*Report, error
 	for _, w := range workers {
 		running.Go(func() { w.run(ctx, &phase) })
 	}
-	pause(ctx, cfg.WarmUp)
+	sleep(ctx, cfg.WarmUp)
 	usage, usageErr := startUsage(cfg.PIDs)
 	phase.Store(phaseMeasure)
 	start := time.Now()
-	pause(ctx, cfg.Duration)
+	sleep(ctx, cfg.Duration)
 	phase.Store(phaseStop)
 	report := &Report{Op: cfg.Op, Elapsed: time.Since(start)}
 	if usageErr == nil {
@@ -66,8 +66,8 @@ const (
 	phaseStop
 )
 
-// pause waits for d, or until ctx ends.
-func pause(ctx context.Context, d time.Duration) {
+// sleep waits for d, or until ctx ends.
+func sleep(ctx context.Context, d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
@@ -139,7 +139,7 @@ func (w *worker) run(ctx context.Context, phase *atomic.Int32) {
 					w.failure = err.Error()
 				}
 			}
-			pause(ctx, afterError)
+			sleep(ctx, errorBackoff)
 		case measured:
 			w.latencies.add(took)
 			w.got += uint64(got)
@@ -154,7 +154,7 @@ type stateClient struct {
 	random *rand.Rand
 	number uint64
 	head   []byte // header lines of every request
-	named  []byte // the same with an Idempotency-Key
+	keyed  []byte // the same with an Idempotency-Key
 	query  string
 	path   []byte
 	body   []byte
@@ -176,7 +176,7 @@ func (s *stateClient) request() (got int, err error) {
 	if put {
 		method = "PUT"
 		if s.cfg.Idempotent {
-			s.name()
+			s.setIdempotencyKey()
 		}
 		s.body = append(s.body[:0], `{"value":`...)
 		s.body = append(appendValue(s.body, s.cfg.ValueBytes, s.random), '}')
@@ -184,7 +184,7 @@ func (s *stateClient) request() (got int, err error) {
 	} else {
 		s.path = append(s.path, s.query...)
 	}
-	status, answer, err := s.conn.do(method, string(s.path), body)
+	status, response, err := s.conn.do(method, string(s.path), body)
 	switch {
 	case err != nil:
 		return 0, err
@@ -193,15 +193,15 @@ func (s *stateClient) request() (got int, err error) {
 	case status == 404 && !put:
 		return 0, nil
 	}
-	return 0, fmt.Errorf("%s: %d %.200s", method, status, answer)
+	return 0, fmt.Errorf("%s: %d %.200s", method, status, response)
 }
 
-// name sets a new Idempotency-Key: a UUID of version 7.
-func (s *stateClient) name() {
+// setIdempotencyKey sets a new Idempotency-Key: a UUID of version 7.
+func (s *stateClient) setIdempotencyKey() {
 	ms, random := time.Now().UnixMilli(), s.random.Uint64()
-	s.named = fmt.Appendf(append(s.named[:0], s.head...), "Idempotency-Key: %08x-%04x-7%03x-8%03x-%012x\r\n",
+	s.keyed = fmt.Appendf(append(s.keyed[:0], s.head...), "Idempotency-Key: %08x-%04x-7%03x-8%03x-%012x\r\n",
 		ms>>16, ms&0xffff, random>>52, s.number&0xfff, random&(1<<48-1))
-	s.conn.target.head = s.named
+	s.conn.target.head = s.keyed
 }
 
 func appendKey(b []byte, n int) []byte {
@@ -256,12 +256,12 @@ func fill(ctx context.Context, cfg Config, to target) error {
 			body = append(appendValue(body, cfg.ValueBytes, random), '}')
 		}
 		body = append(body, `]}`...)
-		status, answer, err := c.do("POST", "/v1/state/batch_put", body)
+		status, response, err := c.do("POST", "/v1/state/batch_put", body)
 		if err != nil {
 			return fmt.Errorf("fill: %w", err)
 		}
-		if status != 200 || bytes.Contains(answer, []byte(`"status":"error"`)) {
-			return fmt.Errorf("fill: %d %.200s", status, answer)
+		if status != 200 || bytes.Contains(response, []byte(`"status":"error"`)) {
+			return fmt.Errorf("fill: %d %.200s", status, response)
 		}
 	}
 	return nil

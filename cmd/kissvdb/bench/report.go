@@ -54,7 +54,7 @@ func (r *Report) printUsage(w io.Writer, what string) error {
 	return err
 }
 
-func (s *Searched) write(w io.Writer) error {
+func (s *SearchReport) write(w io.Writer) error {
 	if s.Load != nil {
 		if err := s.Load.Print(w); err != nil {
 			return err

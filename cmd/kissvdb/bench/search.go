@@ -32,7 +32,7 @@ func runSearch(ctx context.Context, cfg Config, to targets) (*Report, error) {
 	if d.truth.rows > 0 && cfg.Vectors.K > d.truth.columns {
 		return nil, fmt.Errorf("k is %d, the set has %d neighbours of each query", cfg.Vectors.K, d.truth.columns)
 	}
-	searched := &Searched{K: cfg.Vectors.K}
+	searched := &SearchReport{K: cfg.Vectors.K}
 	if err := prepareCollection(ctx, cfg, to, d, searched); err != nil {
 		return nil, err
 	}
@@ -46,11 +46,11 @@ func runSearch(ctx context.Context, cfg Config, to targets) (*Report, error) {
 		}
 	}
 	workers := newWorkers(cfg, to, func(c *conn, number int) step {
-		mine := requests[c.target.address]
-		next := number * len(mine) / cfg.Clients
+		own := requests[c.target.address]
+		next := number * len(own) / cfg.Clients
 		return func() (int, error) {
-			next = (next + 1) % len(mine)
-			_, err := search(c, mine[next])
+			next = (next + 1) % len(own)
+			_, err := search(c, own[next])
 			return 1, err
 		}
 	})
@@ -61,7 +61,7 @@ func runSearch(ctx context.Context, cfg Config, to targets) (*Report, error) {
 
 // prepareCollection loads the vectors if necessary, and waits until all nodes have
 // them.
-func prepareCollection(ctx context.Context, cfg Config, to targets, d *dataset, searched *Searched) error {
+func prepareCollection(ctx context.Context, cfg Config, to targets, d *dataset, searched *SearchReport) error {
 	v, loaded := cfg.Vectors, 0
 	if !v.SkipLoad {
 		if err := createCollection(to.leader, v.Collection, d.base.columns); err != nil {
@@ -117,16 +117,16 @@ func slotsOf(selectivity float64) int {
 }
 
 // search sends a prepared request.
-func search(c *conn, request []byte) (answer []byte, err error) {
-	status, answer, err := c.exchange(request)
+func search(c *conn, request []byte) (response []byte, err error) {
+	status, response, err := c.exchange(request)
 	if err == nil && status != 200 {
-		err = fmt.Errorf("search: %d %.200s", status, answer)
+		err = fmt.Errorf("search: %d %.200s", status, response)
 	}
-	return answer, err
+	return response, err
 }
 
 // measureRecall sends each query once, to the nodes in turn.
-func measureRecall(ctx context.Context, cfg Vectors, to targets, d *dataset, requests map[string][][]byte, searched *Searched) error {
+func measureRecall(ctx context.Context, cfg Vectors, to targets, d *dataset, requests map[string][][]byte, searched *SearchReport) error {
 	conns := make([]*conn, len(to.used))
 	for i, node := range to.used {
 		conns[i] = newConn(node, requestTimeout)
@@ -138,11 +138,11 @@ func measureRecall(ctx context.Context, cfg Vectors, to targets, d *dataset, req
 			return err
 		}
 		c := conns[query%len(conns)]
-		answer, err := search(c, requests[c.target.address][query])
+		response, err := search(c, requests[c.target.address][query])
 		if err != nil {
 			return err
 		}
-		part, err := recallOf(answer, d.nearest(query, cfg.K, slotsOf(cfg.Selectivity)))
+		part, err := recallOf(response, d.nearest(query, cfg.K, slotsOf(cfg.Selectivity)))
 		if err != nil {
 			return fmt.Errorf("query %d: %w", query, err)
 		}
@@ -154,11 +154,11 @@ func measureRecall(ctx context.Context, cfg Vectors, to targets, d *dataset, req
 }
 
 // recallOf returns the fraction of the wanted rows that a response contains.
-func recallOf(answer []byte, want []uint32) (float64, error) {
+func recallOf(response []byte, want []uint32) (float64, error) {
 	var found struct {
 		Hits []struct{ ID string }
 	}
-	if err := json.Unmarshal(answer, &found); err != nil {
+	if err := json.Unmarshal(response, &found); err != nil {
 		return 0, err
 	}
 	if len(found.Hits) > len(want) {
@@ -180,7 +180,7 @@ func recallOf(answer []byte, want []uint32) (float64, error) {
 }
 
 // nearest returns the k rows nearest to a query among those in slots lower than below.
-// It uses the truth of the set if that is sufficient.
+// It uses the ground truth of the set if that is sufficient.
 func (d *dataset) nearest(query, k, below int) []uint32 {
 	found := make([]uint32, 0, k)
 	for _, row := range d.truth.row(query) {

@@ -30,9 +30,9 @@ func prepareTable(ctx context.Context, cfg Config, to target) error {
 	c := newConn(to, requestTimeout)
 	defer c.close()
 	exec := func(sql string) error {
-		status, answer, err := c.do("POST", "/v1/sql/exec", []byte(`{"sql":"`+sql+`"}`))
+		status, response, err := c.do("POST", "/v1/sql/exec", []byte(`{"sql":"`+sql+`"}`))
 		if err == nil && status != 200 {
-			err = fmt.Errorf("%d %.200s", status, answer)
+			err = fmt.Errorf("%d %.200s", status, response)
 		}
 		return err
 	}
@@ -77,17 +77,17 @@ func (s *sqlClient) request() (got int, err error) {
 		s.body = append(s.body[:0], `{"sql":"INSERT INTO bench (value) VALUES (?)","params":["`...)
 		s.body = append(appendLetters(s.body, s.cfg.ValueBytes, s.random), `"]}`...)
 	}
-	status, answer, err := s.conn.do("POST", s.path, s.body)
+	status, response, err := s.conn.do("POST", s.path, s.body)
 	switch {
 	case err != nil:
 		return 0, err
 	case status != 200:
-		return 0, fmt.Errorf("%s: %d %.200s", s.path, status, answer)
-	case string(answer[:min(len(answer), len(noRows))]) == noRows:
+		return 0, fmt.Errorf("%s: %d %.200s", s.path, status, response)
+	case string(response[:min(len(response), len(emptyResult))]) == emptyResult:
 		return 0, nil
 	}
 	return 1, nil
 }
 
-// noRows is the start of the response to a query without results.
-const noRows = `{"rows":[]`
+// emptyResult is the start of the response to a query without results.
+const emptyResult = `{"rows":[]`

@@ -14,12 +14,12 @@ import (
 )
 
 const (
-	writers     = 64 // maximum number of concurrent writes
-	settleTime  = 10 * time.Second
-	settlePoll  = 20 * time.Millisecond
-	streamPath  = "/v1/stream?since=now&key_prefix=" + keyPrefix
-	valueMarker = `"value":{"n":`
-	timeMarker  = `,"t":`
+	writers      = 64 // maximum number of concurrent writes
+	drainTimeout = 10 * time.Second
+	drainPoll    = 20 * time.Millisecond
+	streamPath   = "/v1/stream?since=now&key_prefix=" + keyPrefix
+	valueMarker  = `"value":{"n":`
+	timeMarker   = `,"t":`
 )
 
 // runStreams opens the streams, writes at a constant rate, and counts the events of
@@ -41,7 +41,7 @@ func runStreams(ctx context.Context, cfg Config, to targets) (*Report, error) {
 	if err = errors.Join(ctx.Err(), err); err != nil {
 		return nil, err
 	}
-	run.settle(ctx)
+	run.drain(ctx)
 	run.close()
 	reading.Wait()
 	run.count(report)
@@ -105,13 +105,13 @@ func (s *stream) read() {
 			return
 		}
 		if bytes.HasPrefix(line, []byte("data: ")) {
-			s.take(line, time.Now().UnixNano())
+			s.record(line, time.Now().UnixNano())
 		}
 	}
 }
 
-// take counts an event.
-func (s *stream) take(line []byte, now int64) {
+// record counts an event.
+func (s *stream) record(line []byte, now int64) {
 	number, sent, ok := parseEvent(line)
 	if !ok || number >= len(s.run.acked) {
 		return // from another bench
@@ -188,7 +188,7 @@ func (r *streamRun) write(ctx context.Context, to target, report *Report) error 
 // are busy, it falls behind and does not catch up, which shows as fewer writes.
 func (r *streamRun) pace(ctx context.Context, numbers chan<- int, next int, d time.Duration) int {
 	if r.cfg.Rate == 0 {
-		pause(ctx, d)
+		sleep(ctx, d)
 		return next
 	}
 	ticker := time.NewTicker(time.Second / time.Duration(r.cfg.Rate))
@@ -231,31 +231,31 @@ func (w *streamWriter) put(number int) error {
 		w.body = append(w.body, 'p')
 	}
 	w.body = append(w.body, `"}}`...)
-	status, answer, err := w.conn.do("PUT", string(w.path), w.body)
+	status, response, err := w.conn.do("PUT", string(w.path), w.body)
 	switch {
 	case err != nil:
 		return err
 	case status != 200:
-		return fmt.Errorf("PUT: %d %.200s", status, answer)
+		return fmt.Errorf("PUT: %d %.200s", status, response)
 	}
 	w.run.acked[number].Store(true)
 	w.run.writes.Add(1)
 	return nil
 }
 
-// settle waits until every stream has all acknowledged writes, or until settleTime has
+// drain waits until every stream has all acknowledged writes, or until drainTimeout has
 // passed.
-func (r *streamRun) settle(ctx context.Context) {
-	deadline := time.Now().Add(settleTime)
+func (r *streamRun) drain(ctx context.Context) {
+	deadline := time.Now().Add(drainTimeout)
 	for time.Now().Before(deadline) && ctx.Err() == nil {
-		behind := false
+		lagging := false
 		for _, s := range r.streams {
-			behind = behind || s.seen.Load() < r.writes.Load()
+			lagging = lagging || s.seen.Load() < r.writes.Load()
 		}
-		if !behind {
+		if !lagging {
 			return
 		}
-		pause(ctx, settlePoll)
+		sleep(ctx, drainPoll)
 	}
 }
 

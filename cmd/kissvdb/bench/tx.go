@@ -34,17 +34,17 @@ func runTx(ctx context.Context, cfg Config, to targets) (*Report, error) {
 func createTable(to target) (hasSQL bool, err error) {
 	c := newConn(to, requestTimeout)
 	defer c.close()
-	status, answer, err := c.do("POST", "/v1/sql/exec", []byte(`{"sql":"CREATE TABLE IF NOT EXISTS `+txTable+`(id INTEGER PRIMARY KEY, value TEXT)"}`))
+	status, response, err := c.do("POST", "/v1/sql/exec", []byte(`{"sql":"CREATE TABLE IF NOT EXISTS `+txTable+`(id INTEGER PRIMARY KEY, value TEXT)"}`))
 	var refused struct{ Error string }
 	switch {
 	case err != nil:
 		return false, err
 	case status == 200:
 		return true, nil
-	case json.Unmarshal(answer, &refused) == nil && refused.Error == "not_enabled":
+	case json.Unmarshal(response, &refused) == nil && refused.Error == "not_enabled":
 		return false, nil
 	}
-	return false, fmt.Errorf("create table: %d %.200s", status, answer)
+	return false, fmt.Errorf("create table: %d %.200s", status, response)
 }
 
 // txClient runs transactions on one connection.
@@ -75,9 +75,9 @@ func (t *txClient) request() (got int, err error) {
 		b = append(strconv.AppendInt(b, int64(n), 10), `,"text"]`...)
 	}
 	t.body = append(b, `}]}`...)
-	status, answer, err := t.conn.do("POST", "/v1/tx", t.body)
+	status, response, err := t.conn.do("POST", "/v1/tx", t.body)
 	if err == nil && status != 200 {
-		err = fmt.Errorf("tx: %d %.200s", status, answer)
+		err = fmt.Errorf("tx: %d %.200s", status, response)
 	}
 	return 1, err
 }

@@ -157,7 +157,7 @@ func (n *node) search(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// writeSet writes a set of made-up vectors with its truth, and returns its name.
+// writeSet writes a set of random vectors with its truth, and returns its name.
 func writeSet(t *testing.T, rows, dim, depth int) string {
 	t.Helper()
 	d := randomDataset(rows, dim)
@@ -362,7 +362,7 @@ func TestUsage(t *testing.T) {
 	}
 }
 
-// FuzzMatrix looks for a file that takes the reader down, or makes it allocate
+// FuzzMatrix looks for a file that crashes the reader, or makes it allocate
 // more than the file has.
 func FuzzMatrix(f *testing.F) {
 	f.Add([]byte("VF32\x01\x00\x00\x00\x01\x00\x00\x00\x01\x00\x00\x00\x00\x00\x80\x3f"))
