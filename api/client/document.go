@@ -123,7 +123,8 @@ func (d Documents) DeleteMatching(ctx context.Context, filter Filter) (deleted i
 	return d.client.deleteMatching(ctx, filter, "doc", d.name, "delete")
 }
 
-// deleteMatching repeats a delete request until nothing matches.
+// deleteMatching repeats a delete request until nothing matches. Later rounds derive their
+// idempotency keys from the caller's, which would only replay the result of the first.
 func (c *Client) deleteMatching(ctx context.Context, filter Filter, segments ...string) (deleted int, err error) {
 	route, err := path(segments...)
 	if err != nil {
@@ -133,12 +134,16 @@ func (c *Client) deleteMatching(ctx context.Context, filter Filter, segments ...
 	if err != nil {
 		return 0, err
 	}
-	for {
+	for round := 0; ; round++ {
+		sender := c
+		if c.key != "" && round > 0 {
+			sender = c.WithKey(c.key + "/" + strconv.Itoa(round))
+		}
 		var out struct {
 			Deleted int
 			More    bool
 		}
-		err := c.do(ctx, &request{kind: write, method: http.MethodPost, path: route, body: body}, &out)
+		err := sender.do(ctx, &request{kind: write, method: http.MethodPost, path: route, body: body}, &out)
 		if deleted += out.Deleted; err != nil || !out.More {
 			return deleted, err
 		}

@@ -141,7 +141,7 @@ func document(d client.Document, err error) (any, error) {
 }
 
 func (c *goDriver) documents(name string, a *args) (any, error) {
-	docs := c.client.Documents(a.Collection)
+	docs := c.client.WithKey(a.IdempotencyKey).Documents(a.Collection)
 	switch name {
 	case "doc.get":
 		return document(docs.Get(c.ctx, a.ID))
@@ -180,7 +180,7 @@ func point(p client.Point, err error) (any, error) {
 }
 
 func (c *goDriver) vectors(name string, a *args) (any, error) {
-	vectors := c.client.Vectors(a.Collection)
+	vectors := c.client.WithKey(a.IdempotencyKey).Vectors(a.Collection)
 	switch name {
 	case "vector.create":
 		return nil, vectors.Create(c.ctx, a.Dim, a.Metric)

@@ -3,6 +3,7 @@ package client_test
 import (
 	"bufio"
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httputil"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -32,6 +34,7 @@ type gateways struct {
 	discovered bool     // the client has fetched the membership
 	version    string   // "old" or "updating": what the nodes pretend to be
 	cut        bool     // cut the next stream after an event of a transaction
+	more       int      // how many more deletes by filter report that items are left
 	expire     func()   // ends the last stream as if its token had expired
 }
 
@@ -208,9 +211,27 @@ func (f *gateway) observe(res *http.Response) error {
 	f.answered = f
 	if f.lose && res.Request.Header.Get("Idempotency-Key") != "" {
 		f.lose = false
-		return errors.New("the answer is lost")
+		return errors.New("the response is lost")
+	}
+	if f.more > 0 && strings.Contains(path, "/delete") {
+		return f.reportMore(res)
 	}
 	return nil
+}
+
+// reportMore makes the response to a delete that removed something claim that more items
+// match, as a node does after 10,000. f.mu must be held.
+func (f *gateway) reportMore(res *http.Response) error {
+	body, err := io.ReadAll(res.Body)
+	res.Body.Close()
+	var result struct{ Deleted int }
+	if json.Unmarshal(body, &result) == nil && result.Deleted > 0 {
+		f.more--
+		body = fmt.Appendf(nil, `{"deleted":%d,"more":true}`, result.Deleted)
+	}
+	res.Body = io.NopCloser(bytes.NewReader(body))
+	res.Header.Set("Content-Length", strconv.Itoa(len(body)))
+	return err
 }
 
 // fault injects the fault that a step names.
@@ -221,6 +242,8 @@ func (f *gateways) fault(t *testing.T, fault, node string) {
 		f.locked(func() { f.lose = true })
 	case "cut":
 		f.locked(func() { f.cut = true })
+	case "more":
+		f.locked(func() { f.more = 10 }) // bounded, so that a client that loops fails
 	case "old", "updating":
 		f.locked(func() { f.version = fault })
 	case "expire":
@@ -228,7 +251,7 @@ func (f *gateways) fault(t *testing.T, fault, node string) {
 		f.locked(func() { expire = f.expire })
 		expire()
 	case "restart":
-		f.locked(func() { f.version, f.cut = "", false })
+		f.locked(func() { f.version, f.cut, f.more = "", false, 0 })
 		f.restart(t)
 	case "none":
 		clienttest.WaitFor(t, "the client to ask for the members", func() error {

@@ -68,7 +68,8 @@ const calls = {
   'doc.delete': ({ collection, id, ...options }) => db.documents(collection).delete(id, options),
   'doc.find': ({ collection, filter, ...options }) => all(db.documents(collection).find(filter, options)),
   'doc.count': ({ collection, filter }) => db.documents(collection).count(filter),
-  'doc.delete_matching': ({ collection, filter, ...options }) => db.documents(collection).deleteMatching(filter, options),
+  'doc.delete_matching': ({ collection, filter, idempotency_key, ...options }) =>
+    db.with({ idempotency_key }).documents(collection).deleteMatching(filter, options),
   'doc.drop': ({ collection, ...options }) => db.documents(collection).drop(options),
 
   'vector.create': ({ collection, dim, metric }) => db.vectors(collection).create(dim, metric),
@@ -79,7 +80,8 @@ const calls = {
   'vector.update': ({ collection, ...point }) => db.vectors(collection).update(point),
   'vector.get': ({ collection, id }) => found(db.vectors(collection).get(id)),
   'vector.delete': ({ collection, id }) => db.vectors(collection).delete(id),
-  'vector.delete_matching': ({ collection, filter }) => db.vectors(collection).deleteMatching(filter),
+  'vector.delete_matching': ({ collection, filter, idempotency_key }) =>
+    db.with({ idempotency_key }).vectors(collection).deleteMatching(filter),
   'vector.list': ({ collection }) => all(db.vectors(collection).list()),
   'vector.search': ({ collection, ...search }) => db.vectors(collection).search(search),
   'vector.upsert_batch': async ({ collection, items }) =>

@@ -84,6 +84,7 @@ export function real(number: number): unknown;
  * @property {string} [accept]
  * @property {(text: string) => any} [parse] parses the response, unless the client has its own `parse`
  * @property {boolean} [tentative] the caller has a fallback, so `overloaded` is final
+ * @property {number} [round] numbers the requests of one write from 0, so that each has its own idempotency key
  */
 /**
  * @typedef {'invalid_argument' | 'dim_mismatch' | 'sqlite_error' | 'unauthorized' | 'forbidden' | 'not_found'
@@ -600,6 +601,10 @@ export type Call = {
      * the caller has a fallback, so `overloaded` is final
      */
     tentative?: boolean | undefined;
+    /**
+     * numbers the requests of one write from 0, so that each has its own idempotency key
+     */
+    round?: number | undefined;
 };
 /**
  * as described in docs/HTTP.md

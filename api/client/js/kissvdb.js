@@ -140,6 +140,7 @@ const OPTIONS = {
  * @property {string} [accept]
  * @property {(text: string) => any} [parse] parses the response, unless the client has its own `parse`
  * @property {boolean} [tentative] the caller has a fallback, so `overloaded` is final
+ * @property {number} [round] numbers the requests of one write from 0, so that each has its own idempotency key
  */
 
 /**
@@ -462,7 +463,8 @@ export class KissVDB {
   async #send(method, path, call, read) {
     const { reads = method === 'GET' } = call, { idempotency_key, retry_ms = 0, signal } = this.#options;
     const deadline = Date.now() + retry_ms, retry = this.#retryPolicy(!reads, deadline, call.tentative);
-    const newKey = () => (reads ? undefined : idempotency_key ?? uuid(Date.now() + this.#nodes.skew));
+    const ownKey = idempotency_key && call.round ? `${idempotency_key}/${call.round}` : idempotency_key;
+    const newKey = () => (reads ? undefined : ownKey ?? uuid(Date.now() + this.#nodes.skew));
     for (let idempotencyKey = newKey(), first = true; ; first = false) {
       const request = await this.#request(method, path, call, idempotencyKey);
       const connection = this.#nodes.connect(CHECK_INTERVAL, deadline, signal);
@@ -1057,8 +1059,8 @@ async function keepExpiry({ revision: if_revision, expires_at_ms }, value, write
 /** Repeats a request, which deletes up to 10,000 items, until nothing matches.
  *  @type {(db: KissVDB, path: string, filter: Filter) => Promise<number>} */
 async function deleteMatching(db, path, filter) {
-  for (let deleted = 0; ;) {
-    const result = await db.call('POST', path, { body: checkValues({ filter }) });
+  for (let deleted = 0, round = 0; ; round++) {
+    const result = await db.call('POST', path, { body: checkValues({ filter }), round });
     deleted += result.deleted;
     if (!result.more) return deleted;
   }

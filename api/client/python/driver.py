@@ -125,7 +125,8 @@ class Driver:
             a["with_meta"] = a.pop("include_meta")
         family, _, verb = name.rpartition(".")
         if family:
-            things = getattr(self.db, {"doc": "documents", "vector": "vectors"}[family])(
+            db = self.db.using(key=a.pop("idempotency_key", None))
+            things = getattr(db, {"doc": "documents", "vector": "vectors"}[family])(
                 a.pop("collection")
             )
             return self.collection(things, verb, a)

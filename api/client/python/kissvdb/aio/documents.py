@@ -8,6 +8,7 @@ from typing import Any, AsyncIterator, Callable, Dict, Optional, Sequence, Union
 from ..call import Options
 from ..caller import AsyncCaller
 from ..core import Core
+from ..delete import delete_matching
 from ..errors import InvalidRequest
 from ..models import TTL, Document, Filter, encode, omit_none, put_options, read_document
 from ..request import Request, path, read_request, write_request
@@ -120,14 +121,8 @@ class AsyncDocuments(AsyncCaller):
         The filter must not be empty. Each request deletes up to 10,000 documents, so a larger
         delete is not atomic.
         """
-        deleted = 0
-        while True:
-            response = await self._do(
-                write_request("POST", path("doc", self._name, "delete"), encode({"filter": filter}))
-            )
-            deleted += response["deleted"]
-            if not response.get("more"):
-                return deleted
+        at = path("doc", self._name, "delete")
+        return await self._run(delete_matching(self._core, self._options, at, filter))
 
     async def drop(self) -> int:
         """Delete all documents of the collection, and return their number."""

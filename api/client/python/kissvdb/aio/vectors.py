@@ -7,6 +7,7 @@ from typing import Any, AsyncIterator, Dict, Iterable, List, Optional
 from ..call import Options
 from ..caller import AsyncCaller
 from ..core import Core
+from ..delete import delete_matching
 from ..errors import Error
 from ..models import (
     TTL,
@@ -93,12 +94,8 @@ class AsyncVectors(AsyncCaller):
 
     async def delete_matching(self, filter: Filter) -> int:
         """Delete the vectors whose metadata matches a filter. See `Documents.delete_matching`."""
-        deleted = 0
-        while True:
-            response = await self._write("delete_matching", filter=filter)
-            deleted += response["deleted"]
-            if not response.get("more"):
-                return deleted
+        at = path("vector", self._name, "delete_matching")
+        return await self._run(delete_matching(self._core, self._options, at, filter))
 
     async def get(self, id: str) -> Point:
         """Return a vector exactly as it was written, or raise NotFound."""

@@ -9,6 +9,7 @@ from typing import Any, Iterator, Callable, Dict, Optional, Sequence, Union
 from ..call import Options
 from ..caller import Caller
 from ..core import Core
+from ..delete import delete_matching
 from ..errors import InvalidRequest
 from ..models import TTL, Document, Filter, encode, omit_none, put_options, read_document
 from ..request import Request, path, read_request, write_request
@@ -121,14 +122,8 @@ class Documents(Caller):
         The filter must not be empty. Each request deletes up to 10,000 documents, so a larger
         delete is not atomic.
         """
-        deleted = 0
-        while True:
-            response = self._do(
-                write_request("POST", path("doc", self._name, "delete"), encode({"filter": filter}))
-            )
-            deleted += response["deleted"]
-            if not response.get("more"):
-                return deleted
+        at = path("doc", self._name, "delete")
+        return self._run(delete_matching(self._core, self._options, at, filter))
 
     def drop(self) -> int:
         """Delete all documents of the collection, and return their number."""
