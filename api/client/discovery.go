@@ -20,8 +20,7 @@ const (
 )
 
 // discover keeps the endpoints up to date: which have recovered, which node leads, and
-// which members are new. It is idle until the first request, and returns when ctx is
-// done.
+// which members are new. It idles until the first request, and returns when ctx is done.
 func (c *core) discover(ctx context.Context) {
 	timer := time.NewTimer(discoveryInterval)
 	timer.Stop() // an unused client sends no requests

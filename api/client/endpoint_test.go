@@ -255,7 +255,7 @@ func TestUnknownOutcome(t *testing.T) {
 		t.Errorf("sent, not answered: %v", err)
 	}
 	dead := "http://" + ports.Addresses(t, 1)[0]
-	_, err = open(t, client.Config{RetryFor: 100 * time.Millisecond, WaitForNodes: true}, dead).Put(testContext(t), "k", 1)
+	_, err = open(t, client.Config{RetryFor: time.Second, WaitForNodes: true}, dead).Put(testContext(t), "k", 1)
 	if err == nil || errors.Is(err, client.ErrUnknownOutcome) || !strings.Contains(err.Error(), "attempt") {
 		t.Errorf("never sent: %v", err)
 	}

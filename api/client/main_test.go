@@ -4,6 +4,8 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"runtime"
+	"strconv"
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
@@ -25,14 +27,17 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// raiseParallelism lets more tests run at once than there are CPUs, because they mostly wait
-// for elections and backoffs. It does nothing if -parallel is given, or when
-// fuzzing, where the flag is the number of workers.
+// testsPerCPU is above one because the tests mostly wait for elections and backoffs. With
+// many more clusters at once, elections time out on a busy machine.
+const testsPerCPU = 3
+
+// raiseParallelism changes the default of -parallel, except for fuzzing, where the flag is
+// the number of workers.
 func raiseParallelism() {
 	flag.Parse()
 	keep := false
 	flag.Visit(func(f *flag.Flag) { keep = keep || f.Name == "test.parallel" || f.Name == "test.fuzz" })
 	if !keep {
-		flag.Set("test.parallel", "32")
+		flag.Set("test.parallel", strconv.Itoa(testsPerCPU*runtime.GOMAXPROCS(0)))
 	}
 }

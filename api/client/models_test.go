@@ -185,7 +185,8 @@ func TestSQLRows(t *testing.T) {
 			Data client.Blob
 		}
 		must(t, row.Decode(&both))
-		if n++; last != again || both.ID != last || !bytes.Equal(data, []byte{1, 2}) || !bytes.Equal(both.Data, data) {
+		n++
+		if last != again || both.ID != last || !bytes.Equal(data, []byte{1, 2}) || !bytes.Equal(both.Data, data) {
 			t.Fatalf("row %d: %s", n, row.Values)
 		}
 	}

@@ -54,7 +54,8 @@ func TestStreamOverReconnects(t *testing.T) {
 			if i >= len(seen) || event.Offset != uint64(i+1) || seen[i].Offset != event.Offset || string(seen[i].Raw) != string(event.Raw) {
 				t.Fatalf("event %d of %s: %s", i, m.ID, event.Raw)
 			}
-			if i++; i == events {
+			i++
+			if i == events {
 				break
 			}
 		}

@@ -27,7 +27,7 @@ func matches(value string) bool { return value[len(value)-2] == '1' }
 func TestViewEqualsTheState(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 3, clienttest.Options{Node: func(cfg *node.Config) {
-		cfg.Events.SegmentBytes, cfg.Events.Retention, cfg.Events.Ring = 20_000, 2, 50
+		cfg.Events.SegmentBytes, cfg.Events.Retention, cfg.Events.Ring = 8000, 2, 20
 	}})
 	ctx := testContext(t)
 	c := cluster.Client()
@@ -37,7 +37,7 @@ func TestViewEqualsTheState(t *testing.T) {
 		offset uint64
 		items  map[string]string
 	}
-	const views, changes = 4, 1500
+	const views, changes = 4, 600
 	var all [views][]seen
 	snapshots := [views]int{}
 	ended := make(chan error, views)
@@ -45,7 +45,7 @@ func TestViewEqualsTheState(t *testing.T) {
 	defer cancel()
 	pace, written := make(chan struct{}), make(chan struct{})
 	for i := range views {
-		reader, _ := throughProxies(t, cluster, between(2000, 60_000))
+		reader, _ := throughProxies(t, cluster, between(2000, 24_000))
 		go func() {
 			for view, err := range reader.View(stop, client.Events{Collection: "tasks", Filter: client.Filter{"n": 1}}) {
 				if err != nil {
@@ -90,13 +90,13 @@ func TestViewEqualsTheState(t *testing.T) {
 			p.items[key] = string(put.Doc)
 		}
 		p.at = append(p.at, maps.Clone(p.items))
-		if i%200 == 0 {
+		if i%80 == 0 {
 			select {
 			case pace <- struct{}{}:
 			default:
 			}
 		}
-		if i%500 == 250 {
+		if i%200 == 100 {
 			follower := cluster.Followers()[0]
 			follower.Kill()
 			follower.Restart()

@@ -204,7 +204,8 @@ func (c *FindDocuments) Run(ctx context.Context, s *Session) error {
 		if err := rows.Add(documentJSON(doc), doc.ID, strconv.FormatUint(doc.Revision, 10), string(doc.Doc)); err != nil {
 			return err
 		}
-		if left--; left == 0 {
+		left--
+		if left == 0 {
 			break
 		}
 	}

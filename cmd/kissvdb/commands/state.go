@@ -148,7 +148,8 @@ func (c *List) Run(ctx context.Context, s *Session) error {
 		if err := rows.Add(itemJSON(i), i.Key, strconv.FormatUint(i.Revision, 10), formatTime(i.Expires), string(i.Value)); err != nil {
 			return err
 		}
-		if left--; left == 0 {
+		left--
+		if left == 0 {
 			break
 		}
 	}

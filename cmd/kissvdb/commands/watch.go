@@ -55,7 +55,8 @@ func (c *Watch) Run(ctx context.Context, s *Session) error {
 		if err := s.printEvent(&event); err != nil {
 			return err
 		}
-		if left--; left == 0 {
+		left--
+		if left == 0 {
 			return nil
 		}
 	}

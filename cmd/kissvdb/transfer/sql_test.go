@@ -193,7 +193,8 @@ type lostResponse struct {
 func (l *lostResponse) RoundTrip(r *http.Request) (*http.Response, error) {
 	res, err := http.DefaultTransport.RoundTrip(r)
 	if err == nil && strings.HasSuffix(r.URL.Path, "/exec") {
-		if l.requests--; l.requests == 0 {
+		l.requests--
+		if l.requests == 0 {
 			res.Body.Close()
 			l.cancel()
 			return nil, errors.New("the connection broke")
