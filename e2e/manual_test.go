@@ -18,7 +18,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/ports"
 )
 
-// manualPages returns the pages of the manual, from the root of the module.
+// manualPages returns the paths of all pages, relative to the root of the module.
 func manualPages(t *testing.T) []string {
 	t.Helper()
 	pages := []string{"README.md", "CONTRIBUTING.md", "CHANGELOG.md"}
@@ -43,33 +43,38 @@ func readPage(t *testing.T, page string) string {
 	return string(text)
 }
 
-// manualBlock is a block that the tests follow: commands, marked sh, with the
-// block that comes next, which is what they print; or the variables of a node,
-// marked ini; or a web page, marked html; or a part of the page's program, marked with
-// its language.
-var manualBlock = regexp.MustCompile("(?ms)^```(sh|ini|html|js|python)\n(.*?)^```\n(?:\n```[a-z]+\n(.*?)^```\n)?")
+// manualBlock matches a code block that TestManual runs, and the block directly after it,
+// which is its expected output. The language determines what is done:
+//
+//	sh          run the commands
+//	ini         start a node with these variables
+//	html        open the page in a browser
+//	go          save it as main.go, if it is a whole program
+//	js, python  run all such blocks of the page as one program
+var manualBlock = regexp.MustCompile("(?ms)^```(sh|ini|html|go|js|python)\n(.*?)^```\n(?:\n```[a-z]+\n(.*?)^```\n)?")
 
-// languages has the command that runs a program from its standard input.
-var languages = map[string]string{"js": "node --input-type=module", "python": "python3 -"}
+// interpreters maps a language to the command that runs a program from standard input.
+var interpreters = map[string]string{"js": "node --input-type=module", "python": "python3 -"}
 
-// threeNodes is what nodes need beside the variables that a page is about.
+// threeNodes completes an ini block that does not describe a whole node.
 const threeNodes = `NODE_ID=n1
 BIND_ADDR=db1
 DATA_DIR=/var/lib/kissvdb
 CLUSTER_PEERS=n1=db1:9918,n2=db2:9918,n3=db3:9918
 `
 
-// consoleLine is what a web page of a page must have written to the console in the end.
+// consoleLine matches the line that the html block of a page must eventually log.
 var consoleLine = regexp.MustCompile("The console shows `([^`]+)`")
 
-// TestManual follows each page from top to bottom, on a cluster of its own, and
-// compares what the commands print with what the page shows. A page that says
-// how to start nodes has those, every other one three that run already.
+// TestManual runs the examples of each page from top to bottom and compares their output
+// with the page. Like a reader, it first runs those of the README, on a new cluster of
+// three nodes. A page with ini blocks starts its own nodes instead.
 func TestManual(t *testing.T) {
+	t.Parallel()
+	readme := readPage(t, "README.md")
 	for _, page := range manualPages(t) {
 		text := readPage(t, page)
-		blocks := manualBlock.FindAllStringSubmatch(text, -1)
-		if blocks == nil || strings.HasSuffix(page, ".es.md") {
+		if !manualBlock.MatchString(text) || strings.HasSuffix(page, ".es.md") {
 			continue // a translation has the blocks of its original
 		}
 		t.Run(page, func(t *testing.T) {
@@ -77,39 +82,22 @@ func TestManual(t *testing.T) {
 			walk := newWalkthrough(t)
 			if !strings.Contains(text, "\n```ini\n") {
 				walk.use(StartProcesses(t, 3, "--sqlite-enabled"))
-			}
-			var run, program, printed string
-			for _, block := range blocks {
-				switch block[1] {
-				case "sh":
-					walk.try(block[2], block[3])
-				case "ini":
-					if !strings.Contains(block[2], "NODE_ID=") {
-						block[2] = threeNodes + block[2]
-					}
-					walk.start(block[2])
-				case "html":
-					for _, line := range consoleLine.FindAllStringSubmatch(text, -1) {
-						defer walk.browse(block[2])(line[1])
-					}
-				case "js", "python":
-					run, program, printed = languages[block[1]], program+block[2], printed+block[3]
+				if text != readme {
+					walk.follow(readme)
 				}
 			}
-			if program != "" {
-				walk.try(run+" <<'END'\n"+program+"END\n", printed)
-			}
+			walk.follow(text)
 		})
 	}
 }
 
-// walkthrough is a reader of a page, whose machines are this one.
+// walkthrough runs the examples of a page, with the page's hosts mapped to local ports.
 type walkthrough struct {
 	t         *testing.T
 	dir       string
 	environ   []string          // of the shell
 	addresses *strings.Replacer // from those of the page to those of the nodes
-	nodes     *Processes        // that the page has started
+	nodes     *Processes        // started by the page
 	variables map[string]string // of the node that was started last
 }
 
@@ -127,9 +115,7 @@ func newWalkthrough(t *testing.T) *walkthrough {
 	}
 	w := &walkthrough{t: t, dir: t.TempDir(), nodes: &Processes{t: t}, variables: map[string]string{}}
 	w.environ = []string{"PATH=" + filepath.Dir(bin) + ":" + os.Getenv("PATH"), "CURL_HOME=" + w.dir, "PYTHONPATH=" + python}
-	if err := os.WriteFile(filepath.Join(w.dir, ".curlrc"), []byte("silent\nshow-error\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	w.save(".curlrc", "silent\nshow-error\n")
 	t.Cleanup(w.nodes.end)
 	listen := ports.Addresses(t, 8)
 	var pairs []string
@@ -146,7 +132,70 @@ func portOf(address string) string {
 	return port
 }
 
-// use has the commands of the page talk to a cluster.
+// follow runs the examples of a page.
+func (w *walkthrough) follow(page string) {
+	w.t.Helper()
+	var interpreter, program, output string
+	for _, block := range manualBlock.FindAllStringSubmatch(page, -1) {
+		switch language, code, want := block[1], block[2], block[3]; language {
+		case "sh":
+			if strings.Contains(code, "go get ") {
+				code = w.offline(code)
+			}
+			w.try(code, want)
+		case "ini":
+			if !strings.Contains(code, "NODE_ID=") {
+				code = threeNodes + code
+			}
+			w.start(code)
+		case "html":
+			for _, line := range consoleLine.FindAllStringSubmatch(page, -1) {
+				defer w.browse(code)(line[1])
+			}
+		case "go":
+			if strings.HasPrefix(code, "package main\n") {
+				w.save("main.go", w.addresses.Replace(code))
+			}
+		default:
+			interpreter, program, output = interpreters[language], program+code, output+want
+		}
+	}
+	if program != "" {
+		w.try(interpreter+" <<'END'\n"+program+"END\n", output)
+	}
+}
+
+// offline rewrites commands so that go get takes this module from the working tree, and
+// lets the go command use the caches of this test but not the network.
+func (w *walkthrough) offline(commands string) string {
+	w.t.Helper()
+	root, err := filepath.Abs("..")
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	for _, name := range []string{"GOCACHE", "GOMODCACHE"} {
+		dir, err := exec.Command("go", "env", name).Output()
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		w.environ = append(w.environ, name+"="+strings.TrimSpace(string(dir)))
+	}
+	w.environ = append(w.environ, "GOPROXY=off", "GOSUMDB=off")
+	replace := fmt.Sprintf("go mod edit -replace '%s=%s'\n", strings.TrimSuffix(module, "/"), root)
+	return strings.Replace(commands, "go get ", replace+"go get ", 1)
+}
+
+// save writes a file in the working directory of the examples and returns its path.
+func (w *walkthrough) save(name, content string) string {
+	w.t.Helper()
+	path := filepath.Join(w.dir, name)
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+		w.t.Fatal(err)
+	}
+	return path
+}
+
+// use directs the examples to a running cluster.
 func (w *walkthrough) use(c *Processes) {
 	var pairs []string
 	for i, p := range c.nodes {
@@ -156,8 +205,8 @@ func (w *walkthrough) use(c *Processes) {
 	w.environ = append(w.environ, "PORT="+portOf(pairs[1]))
 }
 
-// start starts a node with the variables of a block beside those of the last
-// one. The first block is that of n1, which n2 and n3 have with their own names.
+// start starts a node with the variables of block added to those of the previous node.
+// The first block of a page describes n1, and also starts n2 and n3.
 func (w *walkthrough) start(block string) {
 	w.t.Helper()
 	texts := []string{block}
@@ -189,8 +238,8 @@ func (w *walkthrough) start(block string) {
 	w.nodes.WaitReady()
 }
 
-// try runs commands until they have printed want, in which "..." stands for
-// anything and white space for nothing. Without want they must succeed.
+// try runs commands until their output matches want, in which "..." matches any text and
+// white space is ignored. If want is empty, they must succeed.
 func (w *walkthrough) try(commands, want string) {
 	w.t.Helper()
 	shell := exec.Command("bash", "-euo", "pipefail", "-c", w.addresses.Replace(commands))
@@ -204,11 +253,11 @@ func (w *walkthrough) try(commands, want string) {
 	ended := make(chan error, 1)
 	go func() { ended <- shell.Wait() }()
 	defer func() {
-		_ = syscall.Kill(-shell.Process.Pid, syscall.SIGKILL) // a stream goes on
+		_ = syscall.Kill(-shell.Process.Pid, syscall.SIGKILL) // a stream never ends
 	}()
 
 	pattern := regexp.MustCompile("(?s)^" + strings.ReplaceAll(regexp.QuoteMeta(squeeze(want)), `\.\.\.`, ".*") + "$")
-	clienttest.WaitFor(w.t, "the answer to "+commands, func() error {
+	clienttest.WaitFor(w.t, "the output of "+commands, func() error {
 		select {
 		case err := <-ended:
 			ended <- err
@@ -233,11 +282,7 @@ func (w *walkthrough) browse(html string) func(line string) {
 		w.t.Log("there is no chromium to try the web page with")
 		return func(string) {}
 	}
-	page := filepath.Join(w.dir, "page.html")
-	if err := os.WriteFile(page, []byte(w.addresses.Replace(html)), 0o600); err != nil {
-		w.t.Fatal(err)
-	}
-	opened := startChromium(w.t).open("file://" + page)
+	opened := startChromium(w.t).open("file://" + w.save("page.html", w.addresses.Replace(html)))
 	return func(line string) {
 		w.t.Helper()
 		clienttest.WaitFor(w.t, "the web page to show "+line, func() error {
@@ -276,8 +321,8 @@ func (t *transcript) String() string {
 	return t.text.String()
 }
 
-// outline is what a page and its translation have in common: the blocks of code,
-// and what kind of thing each other line begins.
+// outline returns what a page and its translation must have in common: the code blocks,
+// and the sequence of headings, table rows and list items.
 func outline(text string) (lines []string) {
 	lines = fenced.FindAllString(text, -1)
 	for line := range strings.Lines(fenced.ReplaceAllString(text, "")) {
@@ -306,7 +351,7 @@ var (
 	notInURL = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
 )
 
-// anchors returns what a page can be linked at, as GitHub names it.
+// anchors returns the anchors that GitHub generates for the headings of a page.
 func anchors(text string) map[string]bool {
 	all := map[string]bool{"": true}
 	for _, h := range heading.FindAllStringSubmatch(fenced.ReplaceAllString(text, ""), -1) {
@@ -328,7 +373,7 @@ func TestManualLinks(t *testing.T) {
 				target = filepath.Join(filepath.Dir(page), path)
 			}
 			if _, err := os.Stat(filepath.Join("..", target)); err != nil {
-				t.Errorf("%s links to %s, which is not there", page, l[1])
+				t.Errorf("%s links to %s, which does not exist", page, l[1])
 			} else if anchor != "" && !anchors(readPage(t, target))[anchor] {
 				t.Errorf("%s links to %s, which has no such heading", page, l[1])
 			}
@@ -342,8 +387,7 @@ var (
 	testName  = regexp.MustCompile(`-(?:run|bench) '?\^?(\w+)`)
 )
 
-// TestManualGoCommands looks whether packages and tests that the pages have run
-// are there.
+// TestManualGoCommands checks that the packages and tests named in go commands exist.
 func TestManualGoCommands(t *testing.T) {
 	for _, page := range manualPages(t) {
 		for _, command := range goCommand.FindAllString(readPage(t, page), -1) {

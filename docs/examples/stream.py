@@ -8,10 +8,10 @@ import time
 
 import requests
 
-last = "0"  # a program that stores it goes on there when it is started again
+last = "0"  # store this to resume after a restart of the program
 while True:
     try:
-        # The nodes say something every 15 seconds. One that is silent for a minute is gone.
+        # Nodes send a keepalive every 15 seconds, so a minute of silence means a failure.
         with requests.get(sys.argv[1], headers={"Last-Event-ID": last}, stream=True, timeout=60) as stream:
             stream.raise_for_status()
             for line in stream.iter_lines():

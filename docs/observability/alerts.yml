@@ -2,7 +2,7 @@
 groups:
   - name: kissvdb
     rules:
-      # Clients notice.
+      # Clients are affected.
       - alert: KissVDBNoMetrics
         expr: absent(kissvdb_build_info)
         for: 2m
@@ -34,7 +34,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }} has lost its majority and cannot write"
-          description: Start the missing nodes with their data folders, and repair the network between them.
+          description: Start the missing nodes with their data directories, and repair the network between them.
           runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#lost-majority
       - alert: KissVDBNoLeader
         expr: max by (job) (kissvdb_leader_known) == 0
@@ -75,17 +75,17 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Clients of {{ $labels.instance }} have missed events
-          description: They were away for longer than the node's history reaches back. Raise WAL_RETENTION_SEGMENTS on all nodes.
+          description: They were disconnected for longer than the node's stream history covers. Raise WAL_RETENTION_SEGMENTS on all nodes.
           runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#stream-history
 
-      # Clients would notice the next failure.
+      # The next failure would affect clients.
       - alert: KissVDBMemberDown
         expr: max by (job, member) (kissvdb_member_reachable) == 0
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.member }} of {{ $labels.job }} does not answer the other nodes"
-          description: Start it with its data folder. If the machine is lost, replace it.
+          description: Start it with its data directory. If the machine is lost, replace it.
           runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#replace-a-lost-machine
       - alert: KissVDBMemberLags
         expr: |
@@ -103,7 +103,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has elected a leader {{ $value }} times in 15 minutes"
           description: Look for nodes that restart, slow disks, and an unreliable network between the nodes.
-          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#monitoring
+          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/MONITORING.md#health-checks
       - alert: KissVDBBackupOld
         expr: min by (job) (kissvdb_backup_age_seconds) > 300
         labels: {severity: warning}
@@ -125,9 +125,9 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has a problem with: {{ $labels.check }}"
           description: Run kissvdb status. It says what to do.
-          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#monitoring
+          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/MONITORING.md#health-checks
 
-      # There is time, but it runs out.
+      # Action is needed soon.
       - alert: KissVDBDiskLow
         expr: |
           kissvdb_disk_free_bytes < 2 * kissvdb_disk_reserve_bytes
@@ -186,7 +186,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Keys of {{ $labels.job }} expire {{ $value | humanizeDuration }} late
-          description: If the clocks of all machines are right, let the nodes forget what they know about the time.
+          description: If the clocks of all machines are right, stop all nodes and delete the file CLOCK in their data directories.
           runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#clocks
       - alert: KissVDBFewFilesLeft
         expr: process_open_fds / process_max_fds > 0.75 and on (job, instance) kissvdb_build_info

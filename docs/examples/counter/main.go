@@ -1,10 +1,10 @@
-// Command counter counts in a cluster, ten times a second, and tells of every
-// step. It begins with the nodes of `kissvdb dev`:
+// Command counter increments a key ten times per second and prints each value
+// with its latency. It connects to the nodes of `kissvdb dev`:
 //
 //	go run ./docs/examples/counter
 //
-// End any node with kill -9 and start it again: the counter goes on, and leaves
-// no number out.
+// Stop any node with kill -9 and restart it: the counter continues and skips no
+// number.
 package main
 
 import (
@@ -36,7 +36,7 @@ func count(ctx context.Context) error {
 	}
 	defer c.Close()
 	for tick := time.Tick(100 * time.Millisecond); ; <-tick {
-		began := time.Now()
+		start := time.Now()
 		item, err := c.Update(ctx, "counter", func(old client.Item) (any, error) {
 			n := 0
 			if old.Revision > 0 {
@@ -49,6 +49,6 @@ func count(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(os.Stdout, "%s in %v\n", item.Value, time.Since(began).Round(time.Millisecond))
+		fmt.Fprintf(os.Stdout, "%s in %v\n", item.Value, time.Since(start).Round(time.Millisecond))
 	}
 }
