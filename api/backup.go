@@ -16,7 +16,7 @@ var backupType = []string{"application/octet-stream"}
 
 // backup answers with a file that holds all data.
 func (s *Server) backup(rw *response, r *http.Request) error {
-	return s.sendBackup(rw, r, archive.Write, s.node.Backup)
+	return s.sendBackup(rw, r, archive.Write, s.node.Backups.Full)
 }
 
 // backupChanges answers with what is not in a repository that has the files in the body.
@@ -30,7 +30,7 @@ func (s *Server) backupChanges(rw *response, r *http.Request) error {
 		return fault.New(fault.InvalidArgument, "the body is no list of files: %v", err)
 	}
 	return s.sendBackup(rw, r, archive.WriteChanges, func(ctx context.Context) (*archive.Backup, error) {
-		return s.node.BackupChanges(ctx, stored.Files)
+		return s.node.Backups.Changes(ctx, stored.Files)
 	})
 }
 
@@ -69,7 +69,7 @@ func (s *Server) sendBackup(rw *response, r *http.Request, write func(io.Writer,
 func (s *Server) listBackups(rw *response, r *http.Request) error {
 	ctx, cancel := s.deadline(r)
 	defer cancel()
-	saved, err := s.node.SavedBackups(ctx)
+	saved, err := s.node.Backups.List(ctx)
 	if err != nil {
 		return err
 	}
@@ -79,7 +79,7 @@ func (s *Server) listBackups(rw *response, r *http.Request) error {
 
 // startBackup begins a full backup to where the continuous one is kept.
 func (s *Server) startBackup(rw *response, _ *http.Request) error {
-	if err := s.node.StartBackup(); err != nil {
+	if err := s.node.Backups.Start(); err != nil {
 		return err
 	}
 	rw.setOffset(s.node.Offset())

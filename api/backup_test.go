@@ -11,6 +11,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/node"
 	"github.com/kissvdb/kissvdb/node/archive"
+	"github.com/kissvdb/kissvdb/node/backup"
 )
 
 // TestLongBackup: a backup may take longer than a request.
@@ -55,7 +56,7 @@ func TestSavedBackups(t *testing.T) {
 	f.put("/v1/state/k", `{"value":1}`)
 	offset := n.Offset()
 	f.post("/v1/backups", "").want(t, 200, `{"running":true}`)
-	list := func() (saved node.SavedBackups) {
+	list := func() (saved backup.Listing) {
 		if err := json.Unmarshal([]byte(f.get("/v1/backups").body), &saved); err != nil {
 			t.Fatal(err)
 		}

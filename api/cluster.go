@@ -12,7 +12,7 @@ import (
 func (s *Server) getCluster(rw *response, r *http.Request) error {
 	ctx, cancel := s.deadline(r)
 	defer cancel()
-	view, err := s.node.Cluster(ctx)
+	view, err := s.node.Members.Cluster(ctx)
 	if err != nil {
 		return err
 	}
@@ -53,7 +53,7 @@ func (s *Server) addMember(rw *response, r *http.Request) error {
 	}
 	ctx, cancel := s.deadline(r)
 	defer cancel()
-	if err := s.node.AddMember(ctx, m.id, m.address, m.voter); err != nil {
+	if err := s.node.Members.Add(ctx, m.id, m.address, m.voter); err != nil {
 		return err
 	}
 	return rw.sendOK()
@@ -119,7 +119,7 @@ func (s *Server) removeMember(rw *response, r *http.Request) error {
 	}
 	ctx, cancel := s.deadline(r)
 	defer cancel()
-	if err := s.node.RemoveMember(ctx, id); err != nil {
+	if err := s.node.Members.Remove(ctx, id); err != nil {
 		return err
 	}
 	rw.out = append(rw.out[:0], `{"deleted":true}`...)
@@ -141,7 +141,7 @@ func (s *Server) transferLeadership(rw *response, r *http.Request) error {
 	}
 	ctx, cancel := s.deadline(r)
 	defer cancel()
-	if err := s.node.TransferLeadership(ctx, id); err != nil {
+	if err := s.node.Members.TransferLeadership(ctx, id); err != nil {
 		return err
 	}
 	return rw.sendOK()

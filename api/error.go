@@ -69,7 +69,7 @@ func (rw *response) fail(r *http.Request, err error) {
 	switch f.Code {
 	case fault.NoLeader, fault.StaleRead, fault.Timeout:
 		pointed := *f
-		pointed.Leader = rw.server.node.LeaderURL()
+		pointed.Leader = rw.server.node.Members.LeaderURL()
 		f = &pointed
 	}
 	header := rw.Header()

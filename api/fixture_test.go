@@ -63,7 +63,7 @@ func openNodeWith(t testing.TB, cfg node.Config) *node.Node {
 		}
 	})
 	eventually(t, func() bool {
-		for _, c := range n.Ready(context.Background()) {
+		for _, c := range n.Health.Ready(context.Background()) {
 			if c.Err != nil {
 				return false
 			}

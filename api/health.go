@@ -14,14 +14,14 @@ func (s *Server) health(rw *response, _ *http.Request) error {
 }
 
 func (s *Server) livez(rw *response, _ *http.Request) error {
-	rw.sendChecks(s.node.Live())
+	rw.sendChecks(s.node.Health.Live())
 	return nil
 }
 
 func (s *Server) readyz(rw *response, r *http.Request) error {
 	ctx, cancel := s.deadline(r)
 	defer cancel()
-	checks := s.node.Ready(ctx)
+	checks := s.node.Health.Ready(ctx)
 	if s.leaving.Load() {
 		checks = append(checks, node.Check{Name: "serving", Err: errors.New("this node is ending")})
 	}

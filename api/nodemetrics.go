@@ -130,22 +130,22 @@ func (c *nodeCollector) Collect(ch chan<- prometheus.Metric) {
 	ch <- prometheus.MustNewConstHistogram(c.logSync, log.Syncs.Count, log.Syncs.Sum.Seconds(), log.Syncs.Buckets)
 	ch <- prometheus.MustNewConstMetric(c.replay, prometheus.GaugeValue, log.Replay.Seconds())
 	count(ch, c.failures, log.SnapshotFailures)
-	data := c.node.Integrity()
+	data := c.node.Integrity.Status()
 	gauge(ch, c.checked, uint64(max(0, data.Checked.Unix())))
 	gauge(ch, c.verified, data.Verified)
 	gauge(ch, c.differs, boolValue(data.Differs))
 	gauge(ch, c.rebuilding, boolValue(data.Rebuilding))
-	for _, check := range c.node.LocalChecks() {
+	for _, check := range c.node.Health.LocalChecks() {
 		gauge(ch, c.warning, boolValue(check.Err != nil || check.Warning != ""), check.Name)
 	}
-	if backup := c.node.ContinuousBackup(); backup != nil {
+	if backup := c.node.Backups.Progress(); backup != nil {
 		gauge(ch, c.backupOffset, backup.Offset)
 		ch <- prometheus.MustNewConstMetric(c.backupAge, prometheus.GaugeValue, backup.Age().Seconds())
 	}
-	off := c.node.ClockSkew()
+	off := c.node.Health.ClockSkew()
 	ch <- prometheus.MustNewConstMetric(c.clockAhead, prometheus.GaugeValue, off.Voters.Seconds())
 	ch <- prometheus.MustNewConstMetric(c.storeBehind, prometheus.GaugeValue, off.Store.Seconds())
-	r := c.node.Resources()
+	r := c.node.Reserves.Resources()
 	gauge(ch, c.diskFree, r.DiskFree)
 	gauge(ch, c.diskTotal, r.DiskTotal)
 	gauge(ch, c.reserve, r.DiskReserve)
@@ -156,7 +156,7 @@ func (c *nodeCollector) Collect(ch chan<- prometheus.Metric) {
 }
 
 func (c *nodeCollector) collectCaches(ch chan<- prometheus.Metric) {
-	caches := c.node.Caches()
+	caches := c.node.Reserves.Caches()
 	gauge(ch, c.cacheBytes, uint64(caches.Indexes.Bytes), "indexes")
 	gauge(ch, c.cacheBytes, uint64(caches.EventBytes), "events")
 	gauge(ch, c.cacheBytes, uint64(caches.SQLBytes), "sql")
@@ -168,7 +168,7 @@ func (c *nodeCollector) collectCaches(ch chan<- prometheus.Metric) {
 func (c *nodeCollector) collectCluster(ch chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(context.Background(), scrapeTimeout)
 	defer cancel()
-	view, err := c.node.Cluster(ctx)
+	view, err := c.node.Members.Cluster(ctx)
 	if err != nil {
 		gauge(ch, c.leaderKnown, 0)
 		return

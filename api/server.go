@@ -128,7 +128,7 @@ func New(cfg Config, n *node.Node) *Server {
 		cfg:    cfg,
 		node:   n,
 		log:    cfg.Logger.With("component", "api", "node", n.ID()),
-		auth:   newAuthorizer(&cfg, n.MissingKey),
+		auth:   newAuthorizer(&cfg, n.Health.MissingKey),
 		cors:   newCORS(cfg.CORSOrigins),
 		ids:    newRequestIDs(),
 		nodeID: []string{n.ID()},

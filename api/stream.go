@@ -79,7 +79,7 @@ func (s *Server) stream(rw *response, r *http.Request) error {
 	if _, given := q.get("wait_ms"); !given {
 		level.Wait = s.cfg.RequestTimeout
 	}
-	if member := s.node.Membership(); member.Err() != nil {
+	if member := s.node.Members.Membership(); member.Err() != nil {
 		return context.Cause(member) // it would wait forever
 	}
 	st := &stream{server: s, rw: rw, ctl: http.NewResponseController(rw.ResponseWriter),
@@ -102,7 +102,7 @@ func (st *stream) serve(r *http.Request, from streamStart, level node.Read) erro
 		st.server.writeUntil(st.ctl, time.Now().Add(time.Second)) // also ends a write that blocks
 	}
 	defer afterDone(st.server.streams, leave)()
-	defer afterDone(st.server.node.Membership(), leave)()
+	defer afterDone(st.server.node.Members.Membership(), leave)()
 	valid, release := st.rw.bearer.valid()
 	defer release()
 	defer afterDone(valid, leave)()

@@ -241,7 +241,7 @@ func TestScrubFindsDamage(t *testing.T) {
 		n.Stop()
 		n.Restart()
 		c.wait("the end of the rebuild", func() error {
-			if n.Node.Integrity().Rebuilding {
+			if n.Node.Integrity.Status().Rebuilding {
 				return errNotYet
 			}
 			return nil

@@ -18,7 +18,7 @@ import (
 // non-test files may import. Imports run one way; above all, replication and
 // fsm never import each other.
 var floorPlan = map[string][]string{
-	"cmd/kissvdb":           {"api", "api/access", "api/client", "node", "node/archive", "fsm/event", "fsm/sqlite", "fsm/vector", "fsm/vector/memory", "internal/fault", "cmd/kissvdb/authority", "cmd/kissvdb/bench", "cmd/kissvdb/commands", "cmd/kissvdb/results", "cmd/kissvdb/transfer"},
+	"cmd/kissvdb":           {"api", "api/access", "api/client", "node", "node/archive", "node/backup", "node/offline", "fsm/event", "fsm/sqlite", "fsm/vector", "fsm/vector/memory", "internal/fault", "cmd/kissvdb/authority", "cmd/kissvdb/bench", "cmd/kissvdb/commands", "cmd/kissvdb/results", "cmd/kissvdb/transfer"},
 	"cmd/kissvdb/authority": {},
 	"cmd/kissvdb/bench":     {},
 	"cmd/kissvdb/commands":  {"api/client", "cmd/kissvdb/results", "fsm/sqlite"},
@@ -31,8 +31,12 @@ var floorPlan = map[string][]string{
 	"api/client/clienttest": {"api", "api/client", "node", "fsm/event", "internal/ports"},
 	"docs/examples/counter": {"api/client"},
 
-	"node":         {"replication/failpoint", "fsm/cache", "node/archive", "replication", "replication/logpart", "replication/replay", "fsm", "fsm/idempotency", "fsm/sqlite", "fsm/state", "fsm/doc", "fsm/vector", "fsm/filter", "fsm/event", "fsm/record", "internal/durable", "internal/fault"},
-	"node/archive": {"internal/durable"},
+	"node":          {"replication/failpoint", "fsm/cache", "node/backup", "node/host", "replication", "fsm", "fsm/idempotency", "fsm/sqlite", "fsm/state", "fsm/doc", "fsm/vector", "fsm/filter", "fsm/event", "fsm/record", "internal/durable", "internal/fault"},
+	"node/archive":  {"internal/durable"},
+	"node/backup":   {"node/archive", "node/host", "replication", "replication/logpart", "fsm", "internal/fault"},
+	"node/host":     {"internal/durable", "internal/fault"},
+	"node/nodetest": {"node", "node/archive", "node/offline", "fsm/event", "fsm/record", "internal/fault", "internal/ports"},
+	"node/offline":  {"node", "node/archive", "node/host", "replication/logpart", "replication/replay", "fsm", "fsm/event", "fsm/record", "fsm/sqlite", "fsm/vector"},
 
 	"replication":            {"replication/consensus", "replication/failover", "replication/failpoint", "replication/identity", "replication/logpart", "replication/machine", "replication/membership", "replication/peer", "replication/read", "replication/session", "replication/snapshot", "replication/storage", "replication/task", "replication/write", "internal/fault"},
 	"replication/consensus":  {"replication/failpoint", "replication/machine", "replication/peer", "replication/session", "replication/storage", "replication/task", "internal/fault"},
@@ -78,7 +82,7 @@ var floorPlan = map[string][]string{
 	"internal/ports": {},
 	"e2e/check":      {},
 	"e2e/disk":       {},
-	"e2e/chaos":      {"api/access", "e2e", "internal/ports", "e2e/check", "e2e/disk", "cmd/kissvdb/authority", "api", "api/client", "node", "node/archive", "replication/replay", "fsm", "fsm/event"},
+	"e2e/chaos":      {"api/access", "e2e", "internal/ports", "e2e/check", "e2e/disk", "cmd/kissvdb/authority", "api", "api/client", "node", "node/archive", "node/offline", "replication/replay", "fsm", "fsm/event"},
 
 	"e2e/benchmarks": {},
 	"e2e/compose":    {"api/client"},
@@ -89,11 +93,13 @@ var floorPlan = map[string][]string{
 var testImports = map[string][]string{
 	"cmd/kissvdb":          {"internal/ports"},
 	"cmd/kissvdb/transfer": {"api/client/clienttest", "node"},
-	"api":                  {"fsm/sqlite"},
+	"api":                  {"fsm/sqlite", "node/backup"},
 	"api/client":           {"api/client/clienttest", "api", "api/access", "node", "internal/fault", "internal/ports"},
-	"node":                 {"internal/ports"},
+	"node":                 {"node/nodetest", "internal/ports"},
+	"node/backup":          {"node", "node/nodetest", "node/offline"},
+	"node/offline":         {"node/nodetest"},
 	"replication":          {"replication/replay", "internal/ports"},
-	"e2e":                  {"replication/failpoint", "api/client", "cmd/kissvdb/authority", "fsm/record", "internal/fault"},
+	"e2e":                  {"replication/failpoint", "api/client", "cmd/kissvdb/authority", "node/offline", "fsm/record", "internal/fault"},
 }
 
 // layer orders the packages by purpose. Whatever floorPlan says, non-test files

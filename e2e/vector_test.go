@@ -13,6 +13,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node"
+	"github.com/kissvdb/kissvdb/node/offline"
 )
 
 const vectorDim = 16
@@ -332,14 +333,14 @@ func TestVectorVacuumOffline(t *testing.T) {
 		}
 		return err
 	})
-	if _, err := node.VacuumOffline(c.ctx(), stopped.Config, "docs"); err == nil {
+	if _, err := offline.Vacuum(c.ctx(), offline.Config{Dir: stopped.Config.Dir, Events: stopped.Config.Events}, "docs"); err == nil {
 		t.Error("it vacuumed the folder of a running node")
 	}
 	stopped.Stop()
-	if _, err := node.VacuumOffline(c.ctx(), stopped.Config, "none"); !fault.Is(err, fault.NotFound) {
+	if _, err := offline.Vacuum(c.ctx(), offline.Config{Dir: stopped.Config.Dir, Events: stopped.Config.Events}, "none"); !fault.Is(err, fault.NotFound) {
 		t.Errorf("got %v", err)
 	}
-	reclaimed, err := node.VacuumOffline(c.ctx(), stopped.Config, "docs")
+	reclaimed, err := offline.Vacuum(c.ctx(), offline.Config{Dir: stopped.Config.Dir, Events: stopped.Config.Events}, "docs")
 	if err != nil || reclaimed <= 0 {
 		t.Errorf("reclaimed %d bytes, %v", reclaimed, err)
 	}

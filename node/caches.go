@@ -2,22 +2,22 @@ package node
 
 import (
 	"context"
-	"runtime"
+	"log/slog"
 	"time"
 
-	"github.com/kissvdb/kissvdb/fsm/cache"
+	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/node/host"
 )
 
 // What a node can rebuild or read again gets only the memory that its data leaves, and is
 // evicted before a write is refused:
 //
-//	indexes, sort orders   fsm/cache   memory.forCaches
+//	indexes, sort orders   fsm/cache   Memory.ForCaches
 //	the newest events      fsm/event   a part of that
 //	idle SQL connections   fsm/sqlite  a part of that
-//	vectors with codes     fsm/vector  memory.forVectors
+//	vectors with codes     fsm/vector  Memory.ForVectors
 //
 // Only the indexes are subtracted from the memory in use; the others reduce their limit.
-// The functions in this file that change limits are called by watchReserves.
 
 const (
 	// smallCacheShare: events and SQL connections may each take a quarter of the memory for
@@ -26,68 +26,62 @@ const (
 	minSmallCache   = 2 << 20
 )
 
-// Caches describes the memory that a node evicts before it refuses writes.
-type Caches struct {
-	Indexes              cache.Stats
-	EventBytes, SQLBytes int64
+// caches sets the memory limits of the store's caches. Its methods are called by Reserves.run.
+type caches struct {
+	memory *host.Memory
+	store  *fsm.FSM
+	log    *slog.Logger
+
+	offHeap uint64          // bytes of vectors outside of Go's heap, as of the last call of balance
+	nextGC  <-chan struct{} // closed after the next garbage collection
 }
 
-// Caches returns the current state of the caches.
-func (n *Node) Caches() Caches {
-	return Caches{Indexes: n.fsm.Cache().Stats(), EventBytes: n.fsm.Events().CacheBytes(), SQLBytes: n.fsm.SQL().CacheBytes()}
+// limit measures the memory and sets the limits of the caches.
+func (c *caches) limit() {
+	c.memory.Measure(c.offHeap, uint64(c.store.Cache().Stats().Bytes))
+	budget := c.memory.ForCaches()
+	c.store.Cache().SetLimit(budget)
+	c.store.Events().SetCacheLimit(max(budget/smallCacheShare, minSmallCache))
+	c.store.SQL().SetCacheLimit(max(budget/smallCacheShare, minSmallCache))
 }
 
-// limitCaches measures the memory and sets the limits of the caches. See memory.measure.
-func (n *Node) limitCaches(outside uint64) {
-	n.memory.measure(outside, uint64(n.fsm.Cache().Stats().Bytes))
-	room := n.memory.forCaches()
-	n.fsm.Cache().SetLimit(room)
-	n.fsm.Events().SetCacheLimit(max(room/smallCacheShare, minSmallCache))
-	n.fsm.SQL().SetCacheLimit(max(room/smallCacheShare, minSmallCache))
-}
-
-// balanceMemory divides the memory, and decides whether it is low. It becomes low only if
+// balance divides the memory, and decides whether it is low. It becomes low only if
 // a garbage collection finds so after the caches were evicted.
-func (n *Node) balanceMemory() {
-	m, vectors, offset := n.memory, n.fsm.Vectors(), n.fsm.Offset()
-	n.limitCaches(vectors.OffHeapBytes())
-	if m.short() && (!m.low.Load() || m.collectionDue(offset)) {
+func (c *caches) balance() {
+	vectors, offset := c.store.Vectors(), c.store.Offset()
+	c.offHeap = vectors.OffHeapBytes()
+	c.limit()
+	if c.memory.CollectionDue(offset) {
 		if err := vectors.Evict(); err != nil {
-			n.log.Warn("cannot evict vectors from memory", "error", err)
+			c.log.Warn("cannot evict vectors from memory", "error", err)
 		}
-		runtime.GC()
-		m.vectors, m.offset, m.collected = 0, offset, time.Now()
-		if !m.low.Load() {
-			m.lowSince = m.collected
-		}
-		n.limitCaches(m.outside.Load())
+		c.memory.Collect(offset)
+		c.limit()
 	}
-	m.low.Store(m.short())
-	if bytes, ok := m.forVectors(vectors.Resident()); ok {
+	c.memory.UpdateLow()
+	if bytes, ok := c.memory.ForVectors(vectors.Resident()); ok {
 		vectors.SetResident(bytes)
 	}
-	vectors.SetHeadroom(m.spare())
+	vectors.SetHeadroom(c.memory.Headroom())
 }
 
-// followCollections is like sleep, but calls limitCaches after each garbage collection, so
-// that the caches shrink as fast as the data grows.
-func (n *Node) followCollections(ctx context.Context, d time.Duration) bool {
-	m, timer := n.memory, time.NewTimer(d)
+// followCollections is like host.Sleep, but under a memory limit it calls limit after each
+// garbage collection, so that the caches shrink as fast as the data grows.
+func (c *caches) followCollections(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(d)
 	defer timer.Stop()
 	for {
-		if m.nextGC == nil && m.limit.Load() > 0 {
-			done := make(chan struct{})
-			runtime.AddCleanup(new(*byte), func(done chan struct{}) { close(done) }, done)
-			m.nextGC = done
+		if _, limit := c.memory.Usage(); limit > 0 && c.nextGC == nil {
+			c.nextGC = host.NextCollection()
 		}
 		select {
 		case <-ctx.Done():
 			return false
 		case <-timer.C:
 			return true
-		case <-m.nextGC:
-			m.nextGC = nil
-			n.limitCaches(m.outside.Load())
+		case <-c.nextGC:
+			c.nextGC = nil
+			c.limit()
 		}
 	}
 }

@@ -16,7 +16,7 @@ func (n *Node) Checksum(ctx context.Context) (fsm.Checksum, error) {
 	}
 	sum, err := n.fsm.WaitChecksum(ctx, res.Index)
 	if err != nil {
-		return fsm.Checksum{}, n.fault(err)
+		return fsm.Checksum{}, toFault(err)
 	}
 	return sum, nil
 }

@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/kissvdb/kissvdb/node/host"
 )
 
 // usage is what a folder takes on the disk: a file with several names counts once.
@@ -51,7 +53,7 @@ func TestOverwritesDoNotFillTheDisk(t *testing.T) {
 		c.LogBytes, c.Events.SegmentBytes, c.Events.Retention, c.Events.Expendable = 16<<20, 8<<20, 100, true
 		c.FreeSpace = func(string) (uint64, error) {
 			used, err := usage(c.Dir)
-			return diskReserve + room - min(used, diskReserve+room), err
+			return host.DiskReserve + room - min(used, host.DiskReserve+room), err
 		}
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)

@@ -7,18 +7,22 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/internal/durable"
+	"github.com/kissvdb/kissvdb/node/host"
+	"github.com/kissvdb/kissvdb/replication"
 )
 
 const (
-	// clockFile holds what this node knew about the time when it last ran.
+	// clockFile holds this node's last reading of the clocks.
 	clockFile = "CLOCK"
 	// clockSaveInterval is how often the file is written. If a clock was set, it is
 	// written within a second.
@@ -41,16 +45,37 @@ func (c savedClock) sum() uint64 {
 	return xxhash.Sum64(b)
 }
 
-// clockSources returns what the store's clock is based on. The functions are called
-// before openReplica is set, too.
-func (n *Node) clockSources() fsm.Clocks {
+// clock provides the sources of the store's time, and carries its reading over a restart.
+type clock struct {
+	dir    string // empty = in memory
+	log    *slog.Logger
+	wall   func() time.Time
+	boot   string
+	steady func() time.Duration
+
+	replica atomic.Pointer[replication.Replica] // nil until the log is open
+}
+
+// voterReadings returns the clock readings that the other voters last reported. r may be nil.
+func voterReadings(r *replication.Replica) (others []fsm.Reading) {
+	if r != nil {
+		readings, _ := r.Gossip.Readings()
+		for _, reading := range readings {
+			others = append(others, fsm.Reading(reading))
+		}
+	}
+	return others
+}
+
+// sources returns the inputs of the store's clock.
+func (c *clock) sources() fsm.Clocks {
 	return fsm.Clocks{
-		Wall:   n.hooks.Wall,
-		Steady: n.hooks.Steady,
-		Others: n.otherClocks,
-		Agreed: n.clocksAgree,
+		Wall:   c.wall,
+		Steady: c.steady,
+		Others: func() []fsm.Reading { return voterReadings(c.replica.Load()) },
+		Agreed: c.votersAgree,
 		CaughtUp: func() bool {
-			r := n.openReplica.Load()
+			r := c.replica.Load()
 			if r == nil {
 				return false
 			}
@@ -61,86 +86,75 @@ func (n *Node) clockSources() fsm.Clocks {
 				return false
 			}
 		},
-		Saved: n.loadClock(),
+		Saved: c.load(),
 	}
 }
 
-// otherClocks returns what the other voters know about the time.
-func (n *Node) otherClocks() (others []fsm.Reading) {
-	if r := n.openReplica.Load(); r != nil {
-		readings, _ := r.Gossip.Readings()
-		for _, reading := range readings {
-			others = append(others, fsm.Reading(reading))
-		}
-	}
-	return others
-}
-
-// clocksAgree reports whether all voters have reported their clocks and these agree
+// votersAgree reports whether all voters have reported their clocks and these agree
 // with the one of this machine.
-func (n *Node) clocksAgree() bool {
-	r := n.openReplica.Load()
+func (c *clock) votersAgree() bool {
+	r := c.replica.Load()
 	if r == nil {
 		return false
 	}
 	readings, all := r.Gossip.Readings()
-	here := n.hooks.Wall().UnixMicro()
+	own := c.wall().UnixMicro()
 	for _, reading := range readings {
-		if apart := time.Duration(reading.Wall-here) * time.Microsecond; apart.Abs() > clockTolerance {
+		if skew := time.Duration(reading.Wall-own) * time.Microsecond; skew.Abs() > clockTolerance {
 			return false
 		}
 	}
 	return all
 }
 
-// loadClock returns what the last run saved. If the machine has not restarted since,
-// its monotonic clock tells how long ago that was, and the reading stays reliable.
-func (n *Node) loadClock() fsm.Reading {
-	if n.dir == nil {
+// load returns what the last run saved. If the machine has not restarted since,
+// its monotonic clock shows how long ago that was, and the reading stays reliable.
+func (c *clock) load() fsm.Reading {
+	if c.dir == "" {
 		return fsm.Reading{}
 	}
-	var note savedClock
-	b, err := os.ReadFile(filepath.Join(n.cfg.Dir, clockFile))
+	var saved savedClock
+	b, err := os.ReadFile(filepath.Join(c.dir, clockFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return fsm.Reading{}
 	}
 	if err == nil {
-		err = json.Unmarshal(b, &note)
+		err = json.Unmarshal(b, &saved)
 	}
-	if err == nil && note.Sum != note.sum() {
+	if err == nil && saved.Sum != saved.sum() {
 		err = errors.New("wrong checksum")
 	}
 	if err != nil {
-		n.log.Warn("cannot read the saved time", "file", clockFile, "error", err)
+		c.log.Warn("cannot read the saved time", "file", clockFile, "error", err)
 		return fsm.Reading{}
 	}
-	r := note.Reading
-	since := n.hooks.Steady() - note.Steady
-	r.Sure = r.Sure && n.hooks.Boot != "" && n.hooks.Boot == note.Boot && since >= 0
+	r := saved.Reading
+	since := c.steady() - saved.Steady
+	r.Sure = r.Sure && c.boot != "" && c.boot == saved.Boot && since >= 0
 	if r.Sure {
 		r.After, r.Store = r.Store, r.Store+since.Microseconds()
 	}
 	return r
 }
 
-// saveClockLoop keeps clockFile up to date, and writes it once more when ctx ends.
-func (n *Node) saveClockLoop(ctx context.Context) {
+// run keeps clockFile up to date, and writes it once more when ctx ends.
+func (c *clock) run(ctx context.Context, read func() fsm.Reading) {
 	var last savedClock
 	warned := false
 	for running := true; running; {
-		running = sleep(ctx, time.Second)
-		note := savedClock{Boot: n.hooks.Boot, Steady: n.hooks.Steady(), Reading: n.fsm.Reading()}
-		if note.Reading.Store == 0 || running && !note.due(&last) {
+		running = host.Sleep(ctx, time.Second)
+		saved := savedClock{Boot: c.boot, Steady: c.steady(), Reading: read()}
+		if saved.Reading.Store == 0 || running && !saved.due(&last) {
 			continue
 		}
-		if err := n.saveClock(note); err != nil {
+		if err := c.save(saved); err != nil {
 			if !warned {
-				n.log.Warn("cannot save the time", "error", err)
+				c.log.Warn("cannot save the time", "error", err)
 			}
 			warned = true
 			continue
 		}
-		last, warned = note, false
+		last, warned = saved, false
 	}
 }
 
@@ -152,9 +166,9 @@ func (c *savedClock) due(last *savedClock) bool {
 	return r.Sure != l.Sure || set.Abs() > time.Second || c.Steady-last.Steady >= clockSaveInterval
 }
 
-func (n *Node) saveClock(note savedClock) error {
-	note.Sum = note.sum()
-	err := durable.Write(filepath.Join(n.cfg.Dir, clockFile), func(w io.Writer) error { return json.NewEncoder(w).Encode(note) })
+func (c *clock) save(saved savedClock) error {
+	saved.Sum = saved.sum()
+	err := durable.Write(filepath.Join(c.dir, clockFile), func(w io.Writer) error { return json.NewEncoder(w).Encode(saved) })
 	if err != nil {
 		return fmt.Errorf("write %s: %w", clockFile, err)
 	}

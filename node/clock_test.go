@@ -9,9 +9,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestClockNote: over a restart a node knows how much time went by, whatever the
-// time of day is then. A damaged note is none.
-func TestClockNote(t *testing.T) {
+// TestSavedClock: a node measures the time that passes over a restart, whatever the
+// wall clock says. A damaged file is ignored.
+func TestSavedClock(t *testing.T) {
 	var ahead, up time.Duration
 	began, dir := time.Now(), t.TempDir()
 	start := func() *Node {

@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/node/host"
 )
 
 const (
@@ -21,51 +24,64 @@ const (
 	compareRounds = 14
 )
 
-// checksumLoop makes all members hash their data at intervals while this node leads. It
+// comparer detects divergence between members by comparing checksums of their data.
+type comparer struct {
+	store    *fsm.FSM
+	members  *Members
+	log      *slog.Logger
+	version  string
+	interval time.Duration
+	checksum func(context.Context) (fsm.Checksum, error) // Node.Checksum
+	onError  func(error)                                 // called if a checksum cannot be computed
+
+	verified atomic.Uint64 // the newest offset at which a majority had the same data
+	differs  atomic.Bool   // the members have different data, and there is no majority
+}
+
+// requestChecksums makes all members hash their data at intervals while this node leads. It
 // writes nothing if the data has not changed or there are no other members.
-func (n *Node) checksumLoop(ctx context.Context) {
+func (c *comparer) requestChecksums(ctx context.Context) {
 	var last time.Time
-	for sleep(ctx, n.cfg.ChecksumInterval) {
-		if time.Since(last) < checksumShare*n.fsm.ChecksumTime() || !n.replica.Status().Leads || !n.changedSinceChecksum() || len(n.members(ctx)) < 2 {
+	for host.Sleep(ctx, c.interval) {
+		if time.Since(last) < checksumShare*c.store.ChecksumTime() || !c.members.leads() || !c.changedSinceChecksum() || len(c.members.poll(ctx)) < 2 {
 			continue
 		}
 		last = time.Now()
-		if _, err := n.Checksum(ctx); err != nil && ctx.Err() == nil {
-			n.log.Info("cannot compute a checksum of the data", "error", err)
+		if _, err := c.checksum(ctx); err != nil && ctx.Err() == nil {
+			c.log.Info("cannot compute a checksum of the data", "error", err)
 		}
 	}
 }
 
 // changedSinceChecksum reports whether the data has changed since the newest checksum.
-func (n *Node) changedSinceChecksum() bool {
-	sums := n.fsm.Checksums()
-	return len(sums) == 0 || sums[len(sums)-1].Offset != n.fsm.Offset()
+func (c *comparer) changedSinceChecksum() bool {
+	sums := c.store.Checksums()
+	return len(sums) == 0 || sums[len(sums)-1].Offset != c.store.Offset()
 }
 
-// compareChecksums compares each checksum of this node with those of the others. If a
-// majority has other data, the node stops and schedules a rebuild.
-func (n *Node) compareChecksums(ctx context.Context) {
+// compare compares each checksum of this node with those of the others. It returns an error
+// when a majority has other data, and nil when the node closes.
+func (c *comparer) compare(ctx context.Context) error {
 	var last uint64
 	for {
-		sum, err := n.fsm.NextChecksum(ctx, last)
+		sum, err := c.store.NextChecksum(ctx, last)
 		if ctx.Err() != nil || errors.Is(err, fsm.ErrClosed) {
-			return
+			return nil //nolint:nilerr // the node is closing
 		}
 		if err != nil {
-			n.SQL.stopIfDamaged(err)
+			c.onError(err)
 			continue
 		}
 		last = sum.Index
-		switch n.compareWithVoters(ctx, sum) {
+		switch c.compareWithVoters(ctx, sum) {
 		case sameHash:
-			n.differs.Store(false)
-			n.verified.Store(sum.Offset)
+			c.differs.Store(false)
+			c.verified.Store(sum.Offset)
 		case otherHash:
-			n.stop(n.scheduleRebuild(ctx, fmt.Errorf("at offset %d the data of this node differs from the majority", sum.Offset)))
-			return
+			return fmt.Errorf("at offset %d the data of this node differs from the majority", sum.Offset)
 		case noMajority:
-			n.differs.Store(true)
-			n.log.Error("the members have different data, and there is no majority: compare them with kissvdb verify",
+			c.differs.Store(true)
+			c.log.Error("the members have different data, and there is no majority: compare them with kissvdb verify",
 				"offset", sum.Offset, "hash", sum.Hash)
 		case unknownHashes:
 		}
@@ -74,45 +90,45 @@ func (n *Node) compareChecksums(ctx context.Context) {
 
 // compareWithVoters asks the voters for their hashes until a majority is known, a newer
 // checksum exists, or compareRounds are over.
-func (n *Node) compareWithVoters(ctx context.Context, sum fsm.Checksum) comparison {
+func (c *comparer) compareWithVoters(ctx context.Context, sum fsm.Checksum) comparison {
 	pause, result := comparePause, unknownHashes
 	for range compareRounds {
-		switch v := compareHashes(sum, n.voterHashes(ctx, sum.Index)); v {
+		switch v := compareHashes(sum, c.voterHashes(ctx, sum.Index)); v {
 		case sameHash, otherHash:
 			return v
 		case noMajority:
 			result = v
 		case unknownHashes:
 		}
-		if !sleep(ctx, pause) {
+		if !host.Sleep(ctx, pause) {
 			return unknownHashes
 		}
 		pause *= 2
-		if n.newerChecksum(sum.Index) {
+		if c.newerChecksum(sum.Index) {
 			break
 		}
 	}
 	return result
 }
 
-func (n *Node) newerChecksum(index uint64) bool {
-	sums := n.fsm.Checksums()
+func (c *comparer) newerChecksum(index uint64) bool {
+	sums := c.store.Checksums()
 	return len(sums) > 0 && sums[len(sums)-1].Index > index
 }
 
 // voterHashes returns each voter's hash of the data at index, or "" where it is
 // unknown. Voters of another version count as unknown, because they may hash
 // differently.
-func (n *Node) voterHashes(ctx context.Context, index uint64) (hashes []string) {
+func (c *comparer) voterHashes(ctx context.Context, index uint64) (hashes []string) {
 	ctx, cancel := context.WithTimeout(ctx, clusterTimeout)
 	defer cancel()
-	for _, m := range n.members(ctx) {
+	for _, m := range c.members.poll(ctx) {
 		if !m.Voter {
 			continue
 		}
 		hash, in := "", decodeInfo(m.Info)
 		for _, sum := range in.Checksums {
-			if sum.Index == index && in.Version == n.cfg.Version {
+			if sum.Index == index && in.Version == c.version {
 				hash = sum.Hash
 			}
 		}
@@ -150,21 +166,4 @@ func compareHashes(own fsm.Checksum, hashes []string) comparison {
 		return noMajority
 	}
 	return unknownHashes
-}
-
-// Integrity is what this node knows about the condition of its data.
-type Integrity struct {
-	Checked    time.Time // when all files were last found intact; zero = not since the start
-	Verified   uint64    // the newest offset at which a majority had the same data
-	Differs    bool      // the members have different data, and there is no majority
-	Rebuilding bool      // damaged data is being replaced with a copy from the others
-}
-
-// Integrity returns what this node knows about the condition of its data.
-func (n *Node) Integrity() Integrity {
-	in := Integrity{Verified: n.verified.Load(), Differs: n.differs.Load(), Rebuilding: n.rebuilding.Load() != nil}
-	if at := n.scrubbed.Load(); at > 0 {
-		in.Checked = time.Unix(0, at)
-	}
-	return in
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm"
 )
 
-func TestJudge(t *testing.T) {
+func TestCompareHashes(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		votes []string // of all voters; this node has "a"

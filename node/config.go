@@ -7,11 +7,11 @@ import (
 
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/event"
-	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/fsm/vector"
+	"github.com/kissvdb/kissvdb/node/backup"
+	"github.com/kissvdb/kissvdb/node/host"
 	"github.com/kissvdb/kissvdb/replication"
 )
 
@@ -21,6 +21,12 @@ type Peer = replication.Member
 // Credentials are the certificate that a node shows its peers and the authority it
 // trusts.
 type Credentials = replication.Credentials
+
+// ContinuousBackup holds the settings of the backup that the cluster keeps of itself.
+type ContinuousBackup = backup.Config
+
+// Check is the result of one health check.
+type Check = host.Check
 
 // Config holds the settings of a node. ID is required; with Peers or Join, so are Dir
 // and PeerAddress.
@@ -80,46 +86,4 @@ func (c *Config) validate() error {
 		c.ChecksumInterval = 10 * time.Minute
 	}
 	return nil
-}
-
-// replicationConfig returns the settings of the replicated log, which calls back into
-// n.
-func (n *Node) replicationConfig(dir string) replication.Config {
-	c, h := n.cfg, n.hooks
-	if c.LogBytes == 0 && c.Dir != "" {
-		c.LogBytes = min(n.disk.defaultShare(), maxLogBytes)
-	}
-	return replication.Config{
-		ID:             c.ID,
-		Dir:            dir,
-		Machine:        n.fsm,
-		MachineVersion: fsm.Version,
-		LogEnds:        n.fsm.LogEnds,
-		Network: replication.Network{
-			Address: c.PeerAddress, Bind: c.PeerBind, MaxConns: c.MaxPeerConns, Credentials: c.Credentials,
-			Dial: h.Dial, Listen: h.Listen,
-		},
-		Cluster: replication.Cluster{
-			Peers: c.Peers, Join: c.Join, NonVoter: c.NonVoter, Configured: n.configuredJoin,
-			Info:        n.info,
-			AdmitMember: n.admitMember,
-			Clock:       func() replication.Reading { return replication.Reading(n.fsm.Reading()) },
-			Steady:      h.Steady,
-		},
-		Disk: replication.Disk{
-			Admit:      n.admit,
-			Frees:      record.FreesSpace,
-			NearlyFull: func() bool { return n.disk.below(cleanupThreshold) },
-			Full:       n.disk.full,
-			FreeSpace:  n.disk.freeSpace,
-		},
-		Retention: replication.Retention{
-			LogBytes: c.LogBytes, KeepLog: n.continuous != nil, TrailingLogs: h.TrailingLogs,
-			SnapshotInterval: c.SnapshotInterval, SnapshotEntries: h.SnapshotEntries,
-		},
-		Timeouts:  replication.Timeouts{Request: c.RequestTimeout, Heartbeat: h.Heartbeat},
-		Logger:    c.Logger.With("component", "replication", "node", c.ID),
-		Tracer:    c.Tracer,
-		Failpoint: h.Failpoint,
-	}
 }

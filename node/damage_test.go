@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"bytes"
@@ -14,45 +14,47 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/node"
+	"github.com/kissvdb/kissvdb/node/nodetest"
 )
 
-// harms are what may happen to the content of a file. The end of some is unused, and all zeros.
-var harms = map[string]func([]byte) []byte{
+// corruptions change the content of a file. The end of some files is unused, and all zeros.
+var corruptions = map[string]func([]byte) []byte{
 	"first byte": func(b []byte) []byte { b[0] ^= 0x10; return b },
 	"middle":     func(b []byte) []byte { b[len(bytes.TrimRight(b, "\x00"))/2] ^= 0x10; return b },
 	"half":       func(b []byte) []byte { return b[:len(bytes.TrimRight(b, "\x00"))/2] },
 	"end":        func(b []byte) []byte { return b[:len(b)-min(len(b), 100)] },
 }
 
-// TestEveryFileDamaged: whichever file of a data folder is damaged, a node either has all data
+// TestEveryFileDamaged: whichever file of a data directory is damaged, a node either has all data
 // or says that it is damaged, on which a member of a cluster copies that of the others.
 func TestEveryFileDamaged(t *testing.T) {
-	n := open(t, func(cfg *settings) { cfg.SQL.Open, cfg.ManyKeys, cfg.LogBytes = true, 1, 2<<20 })
+	n := nodetest.Open(t, func(cfg *nodetest.Settings) { cfg.SQL.Open, cfg.ManyKeys, cfg.LogBytes = true, 1, 2<<20 })
 	const rounds = 3
 	w := fillAllModels(t, n, rounds)
-	cfg, offset := n.cfg, n.Offset()
-	if err := n.Close(timeout(t)); err != nil {
+	cfg, offset := n.Config(), n.Offset()
+	if err := n.Close(nodetest.Timeout(t)); err != nil {
 		t.Fatal(err)
 	}
-	sound, harmed := os.DirFS(cfg.Dir), filepath.Join(t.TempDir(), "harmed")
-	cfg.Dir, cfg.Logger = harmed, slog.New(slog.DiscardHandler)
-	err := fs.WalkDir(sound, ".", func(name string, entry fs.DirEntry, err error) error {
+	intact, damaged := os.DirFS(cfg.Dir), filepath.Join(t.TempDir(), "damaged")
+	cfg.Dir, cfg.Logger = damaged, slog.New(slog.DiscardHandler)
+	err := fs.WalkDir(intact, ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
 		}
-		if name == spareFile {
-			return os.Remove(filepath.Join(n.cfg.Dir, name))
+		if name == "SPARE" {
+			return os.Remove(filepath.Join(n.Config().Dir, name))
 		}
-		for how, harm := range harms {
-			content, err := fs.ReadFile(sound, name)
+		for how, corrupt := range corruptions {
+			content, err := fs.ReadFile(intact, name)
 			if err != nil || len(content) == 0 {
 				return err
 			}
-			if err := errors.Join(os.RemoveAll(harmed), os.CopyFS(harmed, sound), os.WriteFile(filepath.Join(harmed, name), harm(content), 0o600)); err != nil {
+			if err := errors.Join(os.RemoveAll(damaged), os.CopyFS(damaged, intact), os.WriteFile(filepath.Join(damaged, name), corrupt(content), 0o600)); err != nil {
 				return err
 			}
 			t.Run(name+" "+how, func(t *testing.T) {
-				if err := hasAllModels(t, settings{cfg, n.hooks}, w, offset, rounds); err != nil && !isDamage(err) && !errors.Is(err, record.ErrCorrupt) {
+				if err := hasAllModels(t, nodetest.Settings{Config: cfg, Hooks: node.Hooks{ManyKeys: 1}}, w, offset, rounds); err != nil && !node.IsDamage(err) && !errors.Is(err, record.ErrCorrupt) {
 					t.Error(err)
 				}
 			})
@@ -66,38 +68,38 @@ func TestEveryFileDamaged(t *testing.T) {
 
 // TestCopyOfRunningNode: its log was copied before the other files, which have later changes.
 func TestCopyOfRunningNode(t *testing.T) {
-	n := open(t, func(cfg *settings) { cfg.SQL.Open = true })
+	n := nodetest.Open(t, func(cfg *nodetest.Settings) { cfg.SQL.Open = true })
 	const rounds = 2
 	w := fillAllModels(t, n, rounds)
-	cfg, offset, early := n.cfg, n.Offset(), filepath.Join(t.TempDir(), "raft")
+	cfg, offset, early := n.Config(), n.Offset(), filepath.Join(t.TempDir(), "raft")
 	log := filepath.Join(cfg.Dir, "raft")
-	if err := errors.Join(n.Close(timeout(t)), os.CopyFS(early, os.DirFS(log))); err != nil {
+	if err := errors.Join(n.Close(nodetest.Timeout(t)), os.CopyFS(early, os.DirFS(log))); err != nil {
 		t.Fatal(err)
 	}
-	n = open(t, func(again *settings) { again.Config = cfg })
-	if err := errors.Join(execSQL(t, n, "INSERT INTO t VALUES (7)"), n.Close(timeout(t)), os.RemoveAll(log), os.Rename(early, log)); err != nil {
+	n = nodetest.Open(t, func(again *nodetest.Settings) { again.Config = cfg })
+	if err := errors.Join(execSQL(t, n, "INSERT INTO t VALUES (7)"), n.Close(nodetest.Timeout(t)), os.RemoveAll(log), os.Rename(early, log)); err != nil {
 		t.Fatal(err)
 	}
-	if err := hasAllModels(t, settings{Config: cfg}, w, offset, rounds); err != nil {
+	if err := hasAllModels(t, nodetest.Settings{Config: cfg}, w, offset, rounds); err != nil {
 		t.Error(err)
 	}
 }
 
-func execSQL(t *testing.T, n *Node, sql string) error {
+func execSQL(t *testing.T, n *node.Node, sql string) error {
 	_, err := n.SQL.Exec(t.Context(), record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(sql)}}})
 	return err
 }
 
 // fillAllModels writes keys, a vector and a row in each round, with snapshots between the rounds.
-func fillAllModels(t *testing.T, n *Node, rounds int) (w *written) {
+func fillAllModels(t *testing.T, n *node.Node, rounds int) (w *nodetest.Written) {
 	t.Helper()
 	_, err := n.Vectors.Create(t.Context(), record.VectorCreate{Collection: []byte("v"), Dim: 1, Metric: record.Dot})
 	err = errors.Join(err, execSQL(t, n, "CREATE TABLE t (x)"))
 	for round := range rounds {
 		if round > 0 {
-			err = errors.Join(err, n.replica.Snapshots.Take(t.Context()))
+			err = errors.Join(err, n.TakeSnapshot(t.Context()))
 		}
-		w = fill(t, n)
+		w = nodetest.Fill(t, n)
 		_, put := n.Vectors.Put(t.Context(), record.VectorPut{Collection: []byte("v"), ID: fmt.Append(nil, round), Vector: make([]byte, 4)})
 		err = errors.Join(err, put, execSQL(t, n, "INSERT INTO t VALUES (7)"))
 	}
@@ -109,33 +111,33 @@ func fillAllModels(t *testing.T, n *Node, rounds int) (w *written) {
 
 // hasAllModels starts a node and compares its data with what fillAllModels has written. It
 // returns the error with which the node ends.
-func hasAllModels(t *testing.T, cfg settings, w *written, offset uint64, rounds int) error {
-	n, err := OpenWithHooks(cfg.Config, cfg.Hooks)
+func hasAllModels(t *testing.T, cfg nodetest.Settings, w *nodetest.Written, offset uint64, rounds int) error {
+	n, err := node.OpenWithHooks(cfg.Config, cfg.Hooks)
 	if err != nil {
 		return err
 	}
 	defer n.Close(context.Background())
 	var ended error
-	waitFor(t, func() error {
+	nodetest.WaitFor(t, func() error {
 		select {
 		case ended = <-n.Fatal():
 			return nil
 		default:
-			return firstError(n.Ready(timeout(t)))
+			return nodetest.FirstError(n.Health.Ready(nodetest.Timeout(t)))
 		}
 	})
 	if ended != nil {
 		return ended
 	}
-	w.same(t, n, offset)
-	n.fsm.View(func(v *fsm.View) {
+	w.Verify(t, n, offset)
+	n.Store().View(func(v *fsm.View) {
 		for round := range rounds {
 			if _, _, found := v.Vectors.Get("v", fmt.Sprint(round), v.Time); !found {
 				t.Errorf("vector %d is missing", round)
 			}
 		}
 	})
-	rows, at, err := n.SQL.Query(t.Context(), record.SQLStatement{SQL: []byte("SELECT x FROM t WHERE x = 7")}, Read{})
+	rows, at, err := n.SQL.Query(t.Context(), record.SQLStatement{SQL: []byte("SELECT x FROM t WHERE x = 7")}, node.Read{})
 	if err != nil && strings.Contains(err.Error(), "is damaged and will be restored") {
 		return nil
 	}

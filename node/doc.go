@@ -50,9 +50,9 @@ func checkDelete(m *record.DocDelete) error {
 
 // Drop deletes all documents of a collection, by as many records as it takes. The result
 // is that of the last one, with the number of all. If ctx has an idempotency key, each
-// record has its own, so a request that is repeated goes on where it was interrupted.
+// record has its own, so a request that is repeated resumes where it was interrupted.
 func (d *Docs) Drop(ctx context.Context, collection string) (record.Result, error) {
-	named, _ := ctx.Value(idempotencyKey{}).(*Idempotency)
+	once, _ := ctx.Value(idempotencyKey{}).(*Idempotency)
 	for deleted := uint64(0); ; {
 		res, err := d.n.write(ctx, &record.DocDelete{Collection: []byte(collection)})
 		if err != nil && deleted > 0 {
@@ -62,8 +62,8 @@ func (d *Docs) Drop(ctx context.Context, collection string) (record.Result, erro
 			res.Count = deleted
 			return res, err
 		}
-		if named != nil {
-			named.part++
+		if once != nil {
+			once.part++
 		}
 	}
 }
@@ -101,7 +101,7 @@ func (d *Docs) List(ctx context.Context, r Read) ([]DocCollection, uint64, error
 type Found struct {
 	Items  []*state.Item
 	More   bool // more documents follow
-	Count  int  // of all that match, if it was asked for
+	Count  int  // of all that match, if requested
 	Offset uint64
 }
 

@@ -13,9 +13,9 @@ import (
 // The index of documents can be read under docidx: keys. They are not stored, but
 // computed when they are read, at one offset and without blocking writes.
 
-// fewCollections is how many collections a list first searches for index keys. This is
+// initialCollections is how many collections a list first searches for index keys. This is
 // nearly always enough.
-const fewCollections = 32
+const initialCollections = 32
 
 // indexKey returns the item of an index key, or nil.
 func (s *State) indexKey(ctx context.Context, key string) (*state.Item, uint64, error) {
@@ -36,9 +36,9 @@ func (s *State) indexKey(ctx context.Context, key string) (*state.Item, uint64, 
 }
 
 // list returns the first items whose key starts with prefix and is greater than after,
-// including index keys. It looks only within some spans.
+// including index keys. It searches only the spans in within.
 func (s *State) list(ctx context.Context, prefix, after string, limit int, within []state.Span) ([]*state.Item, uint64, error) {
-	for few := fewCollections; ; few *= 8 {
+	for collections := initialCollections; ; collections *= 8 {
 		var (
 			items  []*state.Item
 			keys   *doc.Keys
@@ -48,17 +48,17 @@ func (s *State) list(ctx context.Context, prefix, after string, limit int, withi
 			offset = v.Offset
 			items = v.State.List(prefix, after, limit, v.Time, within)
 			if len(items) < limit || limit > 0 && items[limit-1].Key() > doc.KeyPrefix {
-				keys = v.Docs.Keys(prefix, after, few, offset, v.Time, within)
+				keys = v.Docs.Keys(prefix, after, collections, offset, v.Time, within)
 			}
 		})
 		if keys == nil {
 			return items, offset, nil
 		}
-		derived, whole, err := keys.List(ctx, limit)
+		derived, complete, err := keys.List(ctx, limit)
 		if err != nil {
 			return nil, offset, scanFault(err).At(offset)
 		}
-		if whole {
+		if complete {
 			return merge(items, derived, limit), offset, nil
 		}
 	}

@@ -2,9 +2,12 @@ package node
 
 import (
 	"context"
+	"log/slog"
 	"time"
 
+	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/replication"
 )
 
 const (
@@ -21,57 +24,64 @@ const (
 	expireMaxSleep = 5 * time.Second
 )
 
-// expire deletes keys and vectors when they expire. While this node leads, it sleeps
+// expirer deletes keys and vectors when they expire. While this node leads, it sleeps
 // until the next deadline and proposes one record at a time. The store's clock decides
 // what has expired. Followers and reads never delete.
-func (n *Node) expire(ctx context.Context) {
+type expirer struct {
+	store     *fsm.FSM
+	replica   *replication.Replica
+	log       *slog.Logger
+	replicate func(ctx context.Context, rec []byte) (record.Result, error) // Node.replicate
+}
+
+func (e *expirer) run(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	leading := false
 	for {
 		if leading {
-			timer.Reset(n.expireDue(ctx))
+			timer.Reset(e.expireDue(ctx))
 		} else {
 			timer.Stop()
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case leading = <-n.replica.Leadership():
-			if _, ok := n.fsm.NextExpiry(); leading && ok {
-				n.expireOnce(ctx) // advances the store's clock: the whole cluster may have been down
+		case leading = <-e.replica.Leadership():
+			if _, ok := e.store.NextExpiry(); leading && ok {
+				e.expireOnce(ctx) // advances the store's clock: the whole cluster may have been down
 			}
-		case <-n.fsm.ExpiryChanged():
+		case <-e.store.ExpiryChanged():
 		case <-timer.C:
 		}
 	}
 }
 
 // expireDue deletes everything that has expired, and returns how long to sleep.
-func (n *Node) expireDue(ctx context.Context) time.Duration {
+func (e *expirer) expireDue(ctx context.Context) time.Duration {
 	const never = time.Duration(1<<63 - 1)
 	for {
-		deadline, ok := n.fsm.NextExpiry()
+		deadline, ok := e.store.NextExpiry()
 		if !ok {
 			return never
 		}
-		if wait := deadline - n.fsm.Now(); wait > 0 {
+		if wait := deadline - e.store.Now(); wait > 0 {
 			return time.Duration(min(wait, expireMaxSleep.Milliseconds())) * time.Millisecond
 		}
-		if !n.replica.Status().Leads || !n.expireOnce(ctx) {
+		if !e.replica.Status().Leads || !e.expireOnce(ctx) {
 			return expireRetry
 		}
 	}
 }
 
 // expireOnce reports whether something was deleted.
-func (n *Node) expireOnce(ctx context.Context) bool {
+func (e *expirer) expireOnce(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, expireTimeout)
 	defer cancel()
 	rec := record.StateExpire{Max: expireBatch}
-	res, err := n.replicate(ctx, rec.Append(nil))
+	res, err := e.replicate(ctx, rec.Append(nil))
 	if err != nil {
-		n.log.Debug("cannot delete expired keys", "error", err)
+		e.log.Debug("cannot delete expired keys", "error", err)
 		return false
 	}
 	return res.Count > 0

@@ -3,11 +3,13 @@ package node
 import (
 	"context"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/node/host"
 	"github.com/kissvdb/kissvdb/replication"
 )
 
@@ -17,98 +19,99 @@ import (
 // until all members are updated. Once the log contains a record of a format, nodes that
 // do not understand it cannot join.
 
-// formatsEvery is how often the members are asked, until all of them support the format
+// formatPollInterval is how often the members are asked, until all of them support the format
 // of this node.
-const formatsEvery = 5 * time.Second
+const formatPollInterval = 5 * time.Second
 
-// slowAnswer is the duration of a round of questions that suggests that one of them timed out.
-const slowAnswer = 900 * time.Millisecond
+// slowPoll is the duration of a poll that suggests that a request timed out.
+const slowPoll = 900 * time.Millisecond
 
-// format returns the record format that this node reports.
-func (n *Node) format() uint64 {
-	if n.hooks.FirstFormat {
-		return 0
-	}
-	return record.Format
+// formats negotiates the record format with the other members.
+type formats struct {
+	store   *fsm.FSM
+	members *Members
+	legacy  legacyCheck
+
+	slowAt atomic.Pointer[time.Time] // when the last poll timed out with a member outdated; nil = it did not
 }
 
 // usedFormat returns the newest format of the records in the log so far.
-func (n *Node) usedFormat() (used uint64) {
-	n.fsm.View(func(v *fsm.View) { used = v.Format })
+func usedFormat(store *fsm.FSM) (used uint64) {
+	store.View(func(v *fsm.View) { used = v.Format })
 	return used
 }
 
-// checkFormat returns an error if a member does not understand a record format.
-func (n *Node) checkFormat(ctx context.Context, format uint64) error {
-	if format == 0 || format <= n.usedFormat() {
+// require returns an error if a member does not understand a record format.
+func (f *formats) require(ctx context.Context, format uint64) error {
+	if format == 0 || format <= usedFormat(f.store) {
 		return nil
 	}
-	behind, err := n.outdatedMembers(ctx, format)
-	if err != nil || len(behind) == 0 {
+	names, err := f.outdated(ctx, format)
+	if err != nil || len(names) == 0 {
 		return err
 	}
-	return fault.New(fault.Overloaded, "a member does not know yet how to do this: update %s first", strings.Join(behind, ", "))
+	return fault.New(fault.Overloaded, "a member does not know yet how to do this: update %s first", strings.Join(names, ", "))
 }
 
-// chooseFormat returns the format by whose rules rec is applied: the newest one that matters for
+// choose returns the format by whose rules rec is applied: the newest one that matters for
 // it and that all members understand. It refuses a record that older rules would get wrong.
-func (n *Node) chooseFormat(ctx context.Context, rec []byte) (uint64, error) {
+func (f *formats) choose(ctx context.Context, rec []byte) (uint64, error) {
 	if !record.NeedsVersion(rec) {
 		return 0, nil
 	}
-	if n.allKnowFormat(ctx, record.FormatVersioned) {
+	if f.allSupport(ctx, record.FormatVersioned) {
 		return record.FormatVersioned, nil
 	}
-	switch differs, err := n.legacyDiffers(ctx, rec); {
+	switch differs, err := f.legacy.differs(ctx, rec); {
 	case err != nil:
-		return 0, n.fault(err)
+		return 0, toFault(err)
 	case differs:
-		return record.FormatVersioned, n.checkFormat(ctx, record.FormatVersioned)
-	case record.HasSQL(rec) && n.allKnowFormat(ctx, record.FormatCaptureRowChanges):
+		return record.FormatVersioned, f.require(ctx, record.FormatVersioned)
+	case record.HasSQL(rec) && f.allSupport(ctx, record.FormatCaptureRowChanges):
 		return record.FormatCaptureRowChanges, nil
 	}
 	return 0, nil
 }
 
-// allKnowFormat reports whether all members understand a record format. It is for records
+// allSupport reports whether all members understand a record format. It is for records
 // that can also be written without it, so it does not wait for a member that was slow lately.
-func (n *Node) allKnowFormat(ctx context.Context, format uint64) bool {
-	if format <= n.usedFormat() {
+func (f *formats) allSupport(ctx context.Context, format uint64) bool {
+	if format <= usedFormat(f.store) {
 		return true
 	}
-	if at := n.infos.slowAt.Load(); at != nil && time.Since(*at) < formatsEvery+2*slowAnswer {
+	if at := f.slowAt.Load(); at != nil && time.Since(*at) < formatPollInterval+2*slowPoll {
 		return false
 	}
-	behind, err := n.outdatedMembers(ctx, format)
-	return err == nil && len(behind) == 0
+	names, err := f.outdated(ctx, format)
+	return err == nil && len(names) == 0
 }
 
-// outdatedMembers describes the members that are not known to understand format.
-func (n *Node) outdatedMembers(ctx context.Context, format uint64) (behind []string, err error) {
+// outdated describes the members that are not known to understand format.
+func (f *formats) outdated(ctx context.Context, format uint64) (names []string, err error) {
 	start := time.Now()
-	members := n.members(ctx)
+	members := f.members.poll(ctx)
 	now := time.Now()
-	for ; len(members) == 0; members = n.members(ctx) { // this node has just started
-		if !sleep(ctx, keyCheckFirst) {
+	for ; len(members) == 0; members = f.members.poll(ctx) { // this node has just started
+		if !host.Sleep(ctx, startPollInterval) {
 			return nil, fault.New(fault.NoLeader, "this node does not know the members yet")
 		}
 	}
 	for _, m := range members {
-		told, ever := n.infos.get(m.ID)
+		last, answered := f.members.lastInfo(m.ID)
 		switch {
-		case told.Format >= format:
-		case ever:
-			behind = append(behind, m.ID+" (version "+versionOf(m)+")")
+		case last.Format >= format:
+		case answered:
+			names = append(names, m.ID+" (version "+versionOf(m)+")")
 		default:
-			behind = append(behind, m.ID+" (it cannot be reached; remove it if it is gone)")
+			names = append(names, m.ID+" (it cannot be reached; remove it if it is gone)")
 		}
 	}
-	if len(behind) > 0 && now.Sub(start) >= slowAnswer {
-		n.infos.slowAt.Store(&now)
+	if len(names) > 0 && now.Sub(start) >= slowPoll {
+		f.slowAt.Store(&now)
 	} else if format == record.Format {
-		n.infos.slowAt.Store(nil)
+		f.slowAt.Store(nil)
 	}
-	return behind, nil
+	return names, nil
 }
 
 func versionOf(m replication.MemberStatus) string {
@@ -118,20 +121,20 @@ func versionOf(m replication.MemberStatus) string {
 	return "unknown"
 }
 
-// awaitFormats asks the members until all are known to support the format of this node,
-// so that checkFormat knows them even if one is down later.
-func (n *Node) awaitFormats(ctx context.Context) {
+// discover asks the members until all are known to support the format of this node,
+// so that require succeeds even if one is down later.
+func (f *formats) discover(ctx context.Context) {
 	for {
-		if behind, err := n.outdatedMembers(ctx, record.Format); err != nil || len(behind) == 0 || !sleep(ctx, formatsEvery) {
+		if names, err := f.outdated(ctx, record.Format); err != nil || len(names) == 0 || !host.Sleep(ctx, formatPollInterval) {
 			return
 		}
 	}
 }
 
-// admitMember returns an error if a node with this info would not understand the log.
-func (n *Node) admitMember(told []byte) error {
-	joining := decodeInfo(told)
-	if used := n.usedFormat(); joining.Format < used {
+// checkJoiningFormat returns an error if a node with this info would not understand the log.
+func checkJoiningFormat(store *fsm.FSM, encodedInfo []byte) error {
+	joining := decodeInfo(encodedInfo)
+	if used := usedFormat(store); joining.Format < used {
 		return fault.New(fault.Overloaded, "version %s does not understand the records of this cluster: update it first", joining.Version)
 	}
 	return nil

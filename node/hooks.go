@@ -5,6 +5,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/kissvdb/kissvdb/node/host"
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
@@ -34,9 +35,9 @@ func (h *Hooks) setDefaults() {
 		h.Wall = time.Now
 	}
 	if h.Steady == nil {
-		h.Boot, h.Steady = boot(), steady
+		h.Boot, h.Steady = host.BootID(), host.Uptime
 	}
 	if h.Memory == nil {
-		h.Memory = heapMemory
+		h.Memory = host.HeapMemory
 	}
 }

@@ -13,8 +13,14 @@ import (
 // While a member does not understand record.Versioned, requests are applied by the legacy rules.
 // Most have the same result by them. The others are refused until the update is complete.
 
-// legacyDiffers reports whether rec would have a wrong result without record.Versioned.
-func (n *Node) legacyDiffers(ctx context.Context, rec []byte) (differs bool, err error) {
+// legacyCheck finds the requests that must be refused.
+type legacyCheck struct {
+	docs    *Docs
+	vectors *Vectors
+}
+
+// differs reports whether rec would have a wrong result without record.Versioned.
+func (l *legacyCheck) differs(ctx context.Context, rec []byte) (differs bool, err error) {
 	operations := [][]byte{rec}
 	if tx, err := record.DecodeTx(rec); err == nil {
 		operations = tx.Operations
@@ -28,15 +34,15 @@ func (n *Node) legacyDiffers(ctx context.Context, rec []byte) (differs bool, err
 				differs = slices.ContainsFunc(x.Statements, func(s record.SQLStatement) bool { return sqlite.ReadsCounters(string(s.SQL)) })
 			}
 		case record.KindDocDelete, record.KindVectorDeleteMatching:
-			differs, err = n.legacyDeleteDiffers(ctx, op, earlier)
+			differs, err = l.deleteDiffers(ctx, op, earlier)
 		}
 	}
 	return differs, err
 }
 
-// legacyDeleteDiffers reports whether a delete by $text would select other items than a find,
+// deleteDiffers reports whether a delete by $text would select other items than a find,
 // among those that are stored and those that the earlier operations of its transaction write.
-func (n *Node) legacyDeleteDiffers(ctx context.Context, rec []byte, earlier [][]byte) (bool, error) {
+func (l *legacyCheck) deleteDiffers(ctx context.Context, rec []byte, earlier [][]byte) (bool, error) {
 	d, err := record.DecodeDeleteByFilter(rec)
 	if err != nil || !d.Text {
 		return false, err
@@ -51,9 +57,9 @@ func (n *Node) legacyDeleteDiffers(ctx context.Context, rec []byte, earlier [][]
 		return true, nil //nolint:nilerr // a filter that apply cannot parse would stop all nodes
 	}
 	if record.KindOf(rec) == record.KindDocDelete {
-		return n.anyDocument(ctx, string(d.Collection), differs)
+		return l.anyDocument(ctx, string(d.Collection), differs)
 	}
-	return n.anyMeta(ctx, string(d.Collection), differs)
+	return l.anyMeta(ctx, string(d.Collection), differs)
 }
 
 // mayWrite reports whether an operation may write a value that satisfies match.
@@ -67,10 +73,10 @@ func mayWrite(op []byte, match func(value string) bool) bool {
 	return record.KindOf(op) == record.KindDocPatch // its result is only known in apply
 }
 
-func (n *Node) anyDocument(ctx context.Context, collection string, match func(value string) bool) (bool, error) {
+func (l *legacyCheck) anyDocument(ctx context.Context, collection string, match func(value string) bool) (bool, error) {
 	q := doc.Query{Limit: record.MaxDocDelete}
 	for {
-		page, err := n.Docs.Find(ctx, collection, &q, false, Read{Linearizable: q.After == ""})
+		page, err := l.docs.Find(ctx, collection, &q, false, Read{Linearizable: q.After == ""})
 		for _, item := range page.Items {
 			if match(item.Value()) {
 				return true, nil
@@ -83,8 +89,8 @@ func (n *Node) anyDocument(ctx context.Context, collection string, match func(va
 	}
 }
 
-func (n *Node) anyMeta(ctx context.Context, collection string, match func(meta string) bool) (bool, error) {
-	reader, _, err := n.Vectors.reader(ctx, collection, Read{Linearizable: true})
+func (l *legacyCheck) anyMeta(ctx context.Context, collection string, match func(meta string) bool) (bool, error) {
+	reader, _, err := l.vectors.reader(ctx, collection, Read{Linearizable: true})
 	if reader == nil {
 		return false, err
 	}

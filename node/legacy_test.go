@@ -57,7 +57,7 @@ func TestLegacyDiffers(t *testing.T) {
 			}
 			rec = &tx
 		}
-		if got, err := n.legacyDiffers(ctx, record.Encode(rec)); got != c.want || err != nil {
+		if got, err := n.formats.legacy.differs(ctx, record.Encode(rec)); got != c.want || err != nil {
 			t.Errorf("case %d: %v, %v", i, got, err)
 		}
 	}

@@ -16,11 +16,11 @@ import (
 const pageItems = 4096
 
 // LiveSnapshot is everything that the filter of a stream selects, at one offset. The
-// events after Offset lead on from there.
+// events after Offset continue from there.
 type LiveSnapshot struct {
 	Offset uint64
 
-	node    *Node
+	onError func(error) error // reports damaged data
 	filter  *event.Filter
 	reader  LiveReader
 	now     int64
@@ -29,16 +29,16 @@ type LiveSnapshot struct {
 	vectors []*vector.Reader
 }
 
-// LiveReader is who reads a snapshot.
+// LiveReader holds the permissions of the client that reads a snapshot.
 type LiveReader struct {
-	Keys []state.Span               // what it may read of them, in order and without overlap
-	Sees func(e *record.Event) bool // whether it may read what an event is about
+	Keys []state.Span               // the keys it may read, in order and without overlap
+	Sees func(e *record.Event) bool // reports whether it may read the subject of an event
 }
 
 // LiveSnapshot returns the store as the filter selects it for a reader. Reading it does
 // not block writes.
 func (n *Node) LiveSnapshot(f *event.Filter, reader LiveReader) *LiveSnapshot {
-	s := &LiveSnapshot{node: n, filter: f, reader: reader}
+	s := &LiveSnapshot{onError: n.Integrity.reportDamage, filter: f, reader: reader}
 	n.fsm.View(func(v *fsm.View) {
 		s.Offset, s.now = v.Offset, v.Time
 		collection := f.Collection()
@@ -68,7 +68,7 @@ func (s *LiveSnapshot) Events(ctx context.Context) iter.Seq2[*event.Event, error
 // each calls yield for each selected item until it returns false.
 func (s *LiveSnapshot) each(ctx context.Context, yield func(*event.Event) bool) error {
 	var e event.Event
-	show := func(item record.Event) bool {
+	emit := func(item record.Event) bool {
 		item.Offset, item.Time, item.Old = s.Offset, s.now, record.Old{Known: true}
 		e.Event = item
 		return s.filter.Select(&e) == nil || !s.reader.Sees(&e.Event) || yield(&e)
@@ -88,7 +88,7 @@ func (s *LiveSnapshot) each(ctx context.Context, yield func(*event.Event) bool) 
 		}
 		for _, item := range page {
 			after = item.Key()
-			if !show(record.Event{Type: record.StateUpdated, Key: []byte(after), Value: []byte(item.Value()), Revision: item.Revision, ExpiresAt: item.ExpiresAt}) {
+			if !emit(record.Event{Type: record.StateUpdated, Key: []byte(after), Value: []byte(item.Value()), Revision: item.Revision, ExpiresAt: item.ExpiresAt}) {
 				return nil
 			}
 		}
@@ -97,7 +97,7 @@ func (s *LiveSnapshot) each(ctx context.Context, yield func(*event.Event) bool) 
 		if onlyKeys {
 			continue
 		}
-		if more, err := s.eachPoint(r, show); !more {
+		if more, err := s.eachPoint(r, emit); !more {
 			return err
 		}
 	}
@@ -114,15 +114,15 @@ func (s *LiveSnapshot) page(ctx context.Context, prefix, after string) ([]*state
 	return page, len(page) == pageItems, nil
 }
 
-// eachPoint calls show for a vector collection and its points until it returns false, or a
+// eachPoint calls emit for a vector collection and its points until it returns false, or a
 // point cannot be read.
-func (s *LiveSnapshot) eachPoint(r *vector.Reader, show func(record.Event) bool) (more bool, err error) {
+func (s *LiveSnapshot) eachPoint(r *vector.Reader, emit func(record.Event) bool) (more bool, err error) {
 	name := []byte(r.Name())
 	created := record.Event{Type: record.VectorCollectionCreated, Collection: name, Dim: uint64(r.Dim()), Metric: r.Metric()}
 	if !s.reader.Sees(&created) {
 		return true, nil
 	}
-	if !show(created) {
+	if !emit(created) {
 		return false, nil
 	}
 	written := record.VectorUpserted
@@ -136,10 +136,10 @@ func (s *LiveSnapshot) eachPoint(r *vector.Reader, show func(record.Event) bool)
 	}
 	for p := range r.Points(s.filter.Content()) {
 		if err := p.Load(); err != nil {
-			return false, s.node.reportDamage(err)
+			return false, s.onError(err)
 		}
 		e := record.Event{Type: written, Collection: name, ID: []byte(p.ID), Meta: []byte(p.Meta), Vector: record.AppendVector(nil, p.Vector), ExpiresAt: p.ExpiresAt}
-		if !show(e) {
+		if !emit(e) {
 			return false, nil
 		}
 	}

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/kissvdb/kissvdb/replication"
@@ -26,24 +25,14 @@ func (n *Node) Log() Log {
 	return l
 }
 
-// A log is slow if a typical write takes slowSync. This needs at least minSyncs writes.
-const (
-	slowSync = 100 * time.Millisecond
-	minSyncs = 5
-)
+// Progress is how far this node has followed the log.
+type Progress struct {
+	Term                                 uint64
+	AppliedIndex, CommitIndex, LastIndex uint64
+}
 
-// checkLog warns about a slow disk, which delays every write.
-func (n *Node) checkLog() Check {
-	c := Check{Name: "log"}
-	s := n.replica.Disk.SyncTimes()
-	if s.Recent < minSyncs {
-		return c
-	}
-	typical, worst := s.Typical.Round(100*time.Microsecond), s.Worst.Round(100*time.Microsecond)
-	c.Detail = fmt.Sprintf("a write to the log takes %v, at most %v", typical, worst)
-	if s.Typical >= slowSync {
-		c.Warning = fmt.Sprintf("the disk is slow: a write to the log typically takes %v, at most %v, which delays every client; use a faster disk, or share it with fewer programs",
-			typical, worst)
-	}
-	return c
+// Progress returns how far this node has followed the log, without asking the others.
+func (n *Node) Progress() Progress {
+	s := n.replica.Status()
+	return Progress{Term: s.Term, AppliedIndex: s.AppliedIndex, CommitIndex: s.CommitIndex, LastIndex: s.LastIndex}
 }

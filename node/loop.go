@@ -2,41 +2,61 @@ package node
 
 import (
 	"context"
+	"sync"
 	"time"
+
+	"github.com/kissvdb/kissvdb/node/host"
 )
 
-// sleep waits for d. It returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
+// A signal wakes a loop. Notifications that arrive while the loop is busy are coalesced.
+type signal chan struct{}
+
+func newSignal() signal { return make(signal, 1) }
+
+func (s signal) notify() {
 	select {
-	case <-ctx.Done():
-		return false
-	case <-timer.C:
-		return true
+	case s <- struct{}{}:
+	default:
 	}
 }
 
-// notifier returns a function that sends to c without blocking.
-func notifier(c chan<- struct{}) func() {
-	return func() {
-		select {
-		case c <- struct{}{}:
-		default:
-		}
-	}
-}
-
-// onNotify calls do after each notification, with a pause after each call, until ctx ends.
-func onNotify(ctx context.Context, c <-chan struct{}, pause time.Duration, do func(context.Context)) {
+// serve calls do after each notification, with a pause after each call, until ctx ends.
+func (s signal) serve(ctx context.Context, pause time.Duration, do func(context.Context)) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-c:
+		case <-s:
 		}
-		if do(ctx); !sleep(ctx, pause) {
+		do(ctx)
+		if !host.Sleep(ctx, pause) {
 			return
 		}
+	}
+}
+
+// An errorSlot passes the first of several errors to a loop.
+type errorSlot chan error
+
+func newErrorSlot() errorSlot { return make(errorSlot, 1) }
+
+// report never blocks: it drops err if an earlier error is pending.
+func (s errorSlot) report(err error) {
+	select {
+	case s <- err:
+	default:
+	}
+}
+
+// startLoops runs each loop on a goroutine. stop cancels their context and waits for them.
+func startLoops(loops []func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	for _, loop := range loops {
+		running.Go(func() { loop(ctx) })
+	}
+	return func() {
+		cancel()
+		running.Wait()
 	}
 }

@@ -33,12 +33,12 @@ func TestLowMemory(t *testing.T) {
 	if _, err := n.State.Delete(ctx, record.StateDelete{Key: []byte("k")}); err != nil {
 		t.Errorf("delete: %v", err)
 	}
-	if err := firstError(n.Ready(ctx)); err != nil {
+	if err := firstError(n.Health.Ready(ctx)); err != nil {
 		t.Errorf("not ready: %v", err)
 	}
 	live.Store(66 << 20)
 	waitFor(t, func() error {
-		if now := n.memory.live.Load(); now != live.Load() {
+		if now := n.Reserves.Resources().MemoryLive; now != live.Load() {
 			return fmt.Errorf("measured %d", now)
 		}
 		return nil
@@ -60,7 +60,7 @@ func TestCachesBeforeRefusals(t *testing.T) {
 		c.SQL.Open = true
 		c.Memory = func() (uint64, uint64) {
 			if n := opened.Load(); n != nil {
-				return data.Load() + uint64(n.Caches().Indexes.Bytes), limit
+				return data.Load() + uint64(n.Reserves.Caches().Indexes.Bytes), limit
 			}
 			return 0, limit
 		}
@@ -94,7 +94,7 @@ func TestCachesBeforeRefusals(t *testing.T) {
 	for _, r := range readers {
 		r.Close()
 	}
-	if c := n.Caches(); min(c.Indexes.Bytes, c.EventBytes, c.SQLBytes) <= minSmallCache {
+	if c := n.Reserves.Caches(); min(c.Indexes.Bytes, c.EventBytes, c.SQLBytes) <= minSmallCache {
 		t.Fatalf("the caches are too small for the test: %+v", c)
 	}
 	data.Store(limit / 100 * 69) // with the indexes, more than memoryReserve
@@ -102,49 +102,10 @@ func TestCachesBeforeRefusals(t *testing.T) {
 		if err := write(0); err != nil {
 			t.Fatal(err)
 		}
-		if c := n.Caches(); c.Indexes.Bytes > 0 || max(c.EventBytes, c.SQLBytes) > minSmallCache {
+		if c := n.Reserves.Caches(); c.Indexes.Bytes > 0 || max(c.EventBytes, c.SQLBytes) > minSmallCache {
 			return fmt.Errorf("%+v", c)
 		}
 		return nil
 	})
 	find()
-}
-
-// TestMemoryForVectors: vectors have what other data leaves of half the memory, as far as a
-// garbage collection has found out.
-func TestMemoryForVectors(t *testing.T) {
-	const mib = 1 << 20
-	var live uint64
-	m := &memory{probe: func() (uint64, uint64) { return live, 1000 * mib }}
-	for i, c := range []struct {
-		live, resident, bytes int64
-		ok                    bool
-	}{
-		{300, 100, 300, true},
-		{300, 200, 0, false}, // no collection since then
-		{290, 100, 0, false}, // hardly more
-		{200, 100, 400, true},
-		{700, 400, 200, true},
-		{900, 200, 0, true},
-	} {
-		live = uint64(c.live * mib)
-		m.measure(0, 0)
-		if bytes, ok := m.forVectors(c.resident * mib); ok != c.ok || bytes/mib != c.bytes {
-			t.Errorf("%d: %d MiB, %v, want %d, %v", i, bytes/mib, ok, c.bytes, c.ok)
-		}
-	}
-}
-
-// TestMemoryOutside: data outside of Go's heap needs no reserve, but leaves less for the rest.
-func TestMemoryOutside(t *testing.T) {
-	m := &memory{probe: func() (uint64, uint64) { return 300 << 20, 500 << 20 }}
-	for outside, low := range map[uint64]bool{0: false, 1500 << 20: false} {
-		if m.measure(outside, 0); m.short() != low {
-			t.Errorf("%d MiB outside: low is %v", outside>>20, !low)
-		}
-	}
-	m.probe = func() (uint64, uint64) { return 300 << 20, 400 << 20 }
-	if m.measure(1600<<20, 0); !m.short() || m.reserve()>>20 != 120 {
-		t.Errorf("300 of 400 MiB are no shortage, or the reserve is %d MiB", m.reserve()>>20)
-	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/state"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/internal/ports"
+	"github.com/kissvdb/kissvdb/node/host"
 )
 
 // settings is what a test opens a node with.
@@ -40,7 +41,7 @@ func open(t testing.TB, change func(*settings)) *Node {
 			t.Error(err)
 		}
 	})
-	waitFor(t, func() error { return firstError(n.Ready(timeout(t))) })
+	waitFor(t, func() error { return firstError(n.Health.Ready(timeout(t))) })
 	return n
 }
 
@@ -248,7 +249,7 @@ func TestLowDisk(t *testing.T) {
 	if _, err := n.State.Put(ctx, put("k", "1")); err != nil {
 		t.Fatal(err)
 	}
-	for _, left := range []uint64{diskReserve - 1, 0} {
+	for _, left := range []uint64{host.DiskReserve - 1, 0} {
 		free.Store(left)
 		waitFor(t, func() error {
 			if _, err := n.State.Put(ctx, put("k", "1")); !fault.Is(err, fault.InsufficientStorage) {
@@ -259,13 +260,13 @@ func TestLowDisk(t *testing.T) {
 		if _, _, err := n.State.Get(ctx, "k", Read{Linearizable: true}); err != nil {
 			t.Errorf("read on a full disk: %v", err)
 		}
-		if refused := firstError(n.Ready(ctx)) != nil; refused != (left == 0) {
+		if refused := firstError(n.Health.Ready(ctx)) != nil; refused != (left == 0) {
 			t.Errorf("with %d bytes left: not ready is %v", left, refused)
 		}
 		if _, err := n.State.Delete(ctx, record.StateDelete{Key: []byte("k")}); (err != nil) != (left == 0) {
 			t.Errorf("delete with %d bytes left: %v", left, err)
 		}
-		if err := firstError(n.Live()); err != nil {
+		if err := firstError(n.Health.Live()); err != nil {
 			t.Errorf("not alive on a full disk: %v", err)
 		}
 		free.Store(1 << 30)

@@ -19,16 +19,16 @@ func (n *Node) write(ctx context.Context, rec record.Record) (record.Result, err
 // propose adds a client's encoded record to the log, with the idempotency key in ctx,
 // if any. Client writes of all models use it.
 func (n *Node) propose(ctx context.Context, rec []byte) (record.Result, error) {
-	if err := n.checkFormat(ctx, record.FormatOf(rec)); err != nil {
+	if err := n.formats.require(ctx, record.FormatOf(rec)); err != nil {
 		return record.Result{}, err
 	}
-	format, err := n.chooseFormat(ctx, rec)
+	format, err := n.formats.choose(ctx, rec)
 	if err != nil {
 		return record.Result{}, err
 	}
-	named, ok := ctx.Value(idempotencyKey{}).(*Idempotency)
+	once, ok := ctx.Value(idempotencyKey{}).(*Idempotency)
 	if ok {
-		rec = named.wrap(rec)
+		rec = once.wrap(rec)
 	}
 	switch format {
 	case record.FormatVersioned:
@@ -38,7 +38,7 @@ func (n *Node) propose(ctx context.Context, rec []byte) (record.Result, error) {
 	}
 	res, err := n.replicate(ctx, rec)
 	if ok {
-		named.replayed = res.Replayed
+		once.replayed = res.Replayed
 	}
 	return res, err
 }
@@ -53,7 +53,7 @@ func (n *Node) propose(ctx context.Context, rec []byte) (record.Result, error) {
 func (n *Node) replicate(ctx context.Context, rec []byte) (record.Result, error) {
 	out, err := n.replica.Propose(ctx, rec)
 	if err != nil {
-		return record.Result{}, n.fault(err)
+		return record.Result{}, toFault(err)
 	}
 	res, err := record.DecodeResult(out)
 	if err != nil {
@@ -66,10 +66,12 @@ func (n *Node) replicate(ctx context.Context, rec []byte) (record.Result, error)
 	return res, nil
 }
 
-// fault converts any error to a *fault.Error.
-func (n *Node) fault(err error) error {
+// toFault converts any error but nil to a *fault.Error.
+func toFault(err error) error {
 	var f *fault.Error
 	switch {
+	case err == nil:
+		return nil
 	case errors.As(err, &f):
 		return f
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):

@@ -11,7 +11,7 @@ import (
 // DefaultWait is how long a read waits for MinOffset when Read.Wait is 0.
 const DefaultWait = 5 * time.Second
 
-// Read says how recent the data of a read must be. The zero value is a local read: it
+// Read specifies how recent the data of a read must be. The zero value is a local read: it
 // returns what this node has applied, without waiting, except after a start, when the
 // node first reapplies what it had. If it finds no leader for several seconds, it answers
 // with what it knows to be committed. Both conditions can be combined.
@@ -24,7 +24,7 @@ type Read struct {
 // Await waits until this node may answer a read with the conditions of r. The caller
 // then reads data and offset in the same fsm.View.
 func (n *Node) Await(ctx context.Context, r Read) error {
-	if n.failure.Load() != nil {
+	if n.failure.err() != nil {
 		return fault.New(fault.StaleRead, "this node has failed and cannot trust its data")
 	}
 	if err := n.replica.Self.Removed(); err != nil {
@@ -57,8 +57,8 @@ func (n *Node) Await(ctx context.Context, r Read) error {
 	return nil
 }
 
-// caughtUp reports whether this node has what it had applied before it started, or all of
-// it that can be known without a leader, if there is none.
+// caughtUp reports whether this node has reapplied what it had applied before it started. If
+// there is no leader, the entries that it knows to be committed suffice.
 func (n *Node) caughtUp() bool {
 	select {
 	case <-n.replica.Recovered():
@@ -75,7 +75,7 @@ func (n *Node) readFault(err error) error {
 		return fault.New(fault.NoLeader, "no leader confirmed the read in time").At(n.fsm.Offset())
 	}
 	var f *fault.Error
-	if errors.As(n.fault(err), &f) && !f.HasOffset {
+	if errors.As(toFault(err), &f) && !f.HasOffset {
 		return f.At(n.fsm.Offset())
 	}
 	return err

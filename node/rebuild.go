@@ -7,273 +7,161 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"time"
 
-	"github.com/kissvdb/kissvdb/fsm/event"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
-	"github.com/kissvdb/kissvdb/fsm/vector"
 	"github.com/kissvdb/kissvdb/internal/durable"
+	"github.com/kissvdb/kissvdb/node/host"
 	"github.com/kissvdb/kissvdb/replication"
 )
 
 // A member whose data is damaged replaces it with a copy from the others. It writes a
-// rebuild file and stops. When it is opened again, it moves the data to another folder
+// rebuild file and stops. When it is opened again, it moves the data to another directory
 // and joins as an empty node: without a vote until it has caught up, because its
 // earlier votes are lost. The rebuild file remains until then, so that the procedure
 // continues after a crash.
-
-// ErrDamaged is wrapped by the error of a node that stopped because its data is
-// damaged. Opening the node again starts the rebuild.
-var ErrDamaged = errors.New("the data of this node is damaged")
-
-// isDamage reports whether err means that a file does not contain what was written.
-func isDamage(err error) bool {
-	return errors.Is(err, replication.ErrDamaged) || errors.Is(err, event.ErrCorrupt) || errors.Is(err, vector.ErrCorrupt)
-}
 
 const (
 	rebuildFile = "REBUILD"
 	asidePrefix = "damaged-"
 )
 
-// dataFolders returns the folders of a data directory that hold the store.
-func dataFolders() []string { return []string{"raft", "state", "events", "vectors", "sqlite"} }
-
-// rebuild is the content of the rebuild file.
-type rebuild struct {
+// rebuildPlan is the content of the rebuild file.
+type rebuildPlan struct {
 	Reason   string   `json:"reason"`
 	Contacts []string `json:"contacts"` // peer addresses of the other members
 	NonVoter bool     `json:"non_voter,omitempty"`
-	Aside    string   `json:"aside"`           // the folder for the damaged data
-	Moved    bool     `json:"moved,omitempty"` // the data is there
+	Aside    string   `json:"aside"`           // the directory for the damaged data
+	Moved    bool     `json:"moved,omitempty"` // the data was moved to Aside
 }
 
-func readRebuild(dir string) (*rebuild, error) {
+func readRebuildPlan(dir string) (*rebuildPlan, error) {
 	b, err := os.ReadFile(filepath.Join(dir, rebuildFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
-	r := &rebuild{}
+	p := &rebuildPlan{}
 	if err == nil {
-		err = json.Unmarshal(b, r)
+		err = json.Unmarshal(b, p)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", rebuildFile, err)
 	}
-	return r, nil
+	return p, nil
 }
 
-func (r *rebuild) save(dir string) error {
+func (p *rebuildPlan) save(dir string) error {
 	return durable.Write(filepath.Join(dir, rebuildFile), func(w io.Writer) error {
-		return json.NewEncoder(w).Encode(r)
+		return json.NewEncoder(w).Encode(p)
 	})
 }
 
-// scheduleRebuild arranges that the next start replaces the damaged data of this node,
-// and returns the error to stop with. A single node keeps its data.
-func (n *Node) scheduleRebuild(ctx context.Context, reason error) error {
-	return n.saveRebuild(&rebuild{
-		Reason:   reason.Error(),
-		Contacts: contacts(n.members(ctx), n.cfg.ID),
-		NonVoter: staysNonVoter(n.replica.Status(), n.cfg.NonVoter),
-	}, reason)
+// rebuilder manages the files of a rebuild.
+type rebuilder struct {
+	dir  string
+	log  *slog.Logger
+	plan atomic.Pointer[rebuildPlan] // of the rebuild in progress; nil = the node has its data
 }
 
-// contacts returns the peer addresses of the other members. There are none if no other
-// member is a voter, because then no leader could admit this node again.
-func contacts(members []replication.MemberStatus, self string) (addresses []string) {
-	led := false
-	for _, m := range members {
-		if m.ID != self {
-			addresses = append(addresses, m.Address)
-			led = led || m.Voter
-		}
-	}
-	if !led {
-		return nil
-	}
-	return addresses
-}
-
-// staysNonVoter reports whether a node will have no vote. Before its membership is
-// settled, this is what its configuration says.
-func staysNonVoter(s replication.Status, told bool) bool {
-	if !s.Settled {
-		return told
-	}
-	return !s.Voter
-}
-
-// othersHaveQuorum reports whether a majority of the voters is reachable without node
-// self.
-func othersHaveQuorum(members []replication.MemberStatus, self string) bool {
-	voters, there := 0, 0
-	for _, m := range members {
-		if m.Voter {
-			voters++
-			if m.ID != self && m.Reachable {
-				there++
-			}
-		}
-	}
-	return there > voters/2
-}
-
-// saveRebuild writes the rebuild file and returns the error to stop with.
-func (n *Node) saveRebuild(r *rebuild, reason error) error {
-	if len(r.Contacts) == 0 {
+// schedule arranges that the next start replaces the damaged data of this node, and returns
+// the error to stop with. A node without contacts keeps its data.
+func (r *rebuilder) schedule(contacts []string, nonVoter bool, reason error) error {
+	if len(contacts) == 0 {
 		return fmt.Errorf("no other voter has a copy, so nothing was changed: restore a backup or, if this is a member of a cluster, start it with --join: %w", reason)
 	}
-	r.Aside = asidePrefix + time.Now().UTC().Format("20060102T150405.000")
-	if err := r.save(n.cfg.Dir); err != nil {
+	p := &rebuildPlan{Reason: reason.Error(), Contacts: contacts, NonVoter: nonVoter}
+	p.Aside = asidePrefix + time.Now().UTC().Format("20060102T150405.000")
+	if err := p.save(r.dir); err != nil {
 		return errors.Join(reason, err)
 	}
-	n.log.Error("the data of this node is damaged: it will be replaced with a copy from the other members", "reason", reason)
+	r.log.Error("the data of this node is damaged: it will be replaced with a copy from the other members", "reason", reason)
 	return fmt.Errorf("%w: %w", ErrDamaged, reason)
 }
 
-// reportDamagedFile reports a damaged file that this node does not need to serve.
-func (n *Node) reportDamagedFile(err error) {
-	select {
-	case n.damagedFile <- err:
-	default: // one is enough
+// resume starts or continues a scheduled rebuild, and returns its plan; nil if there is none.
+// sqlPath is the configured path of the SQL database, if any.
+func (r *rebuilder) resume(sqlPath string) (*rebuildPlan, error) {
+	p, err := readRebuildPlan(r.dir)
+	if p == nil || err != nil {
+		return nil, err
 	}
+	if !p.Moved {
+		if err := r.setAside(p.Aside, sqlPath); err != nil {
+			return nil, fmt.Errorf("move the damaged data: %w", err)
+		}
+		p.Moved = true
+		if err := p.save(r.dir); err != nil {
+			return nil, err
+		}
+	}
+	r.log.Warn("the data of this node is being replaced with a copy from the other members", "reason", p.Reason, "old_data", filepath.Join(r.dir, p.Aside))
+	r.plan.Store(p)
+	return p, nil
 }
 
-// reportDamage is reportDamagedFile for an error of any kind, which it returns.
-func (n *Node) reportDamage(err error) error {
-	if isDamage(err) {
-		n.reportDamagedFile(err)
-	}
-	return err
-}
-
-// sparePause is how often a member with damaged files checks whether the others can
-// spare it.
-const sparePause = 2 * time.Second
-
-// watchDamagedFiles rebuilds a member with damaged files as soon as the others have a
-// majority without it. Until then it serves its data, but does not lead, because new
-// members copy the files of the leader. A single node continues.
-func (n *Node) watchDamagedFiles(ctx context.Context) {
-	var rotten error
-	select {
-	case <-ctx.Done():
-		return
-	case rotten = <-n.damagedFile:
-	}
-	n.hasDamage.Store(true)
-	for members := n.members(ctx); len(members) > 1; members = n.members(ctx) {
-		if othersHaveQuorum(members, n.cfg.ID) {
-			n.stop(n.scheduleRebuild(ctx, rotten))
-			return
-		}
-		if n.replica.Status().Leads {
-			n.handOver(ctx, "damaged files")
-		}
-		if !sleep(ctx, sparePause) {
-			return
-		}
-	}
-}
-
-// scheduleRebuildUnopened is scheduleRebuild for a node that could not be opened. It
-// knows the other members only from its configuration.
-func (n *Node) scheduleRebuildUnopened(reason error) error {
-	r := &rebuild{Reason: reason.Error(), Contacts: n.cfg.Join, NonVoter: n.cfg.NonVoter}
-	for _, p := range n.cfg.Peers {
-		if p.ID != n.cfg.ID {
-			r.Contacts = append(r.Contacts, p.Address)
-		}
-	}
-	return n.saveRebuild(r, reason)
-}
-
-// prepareRebuild follows the rebuild file, if there is one.
-func (n *Node) prepareRebuild() error {
-	r, err := readRebuild(n.cfg.Dir)
-	if r == nil || err != nil {
-		return err
-	}
-	if !r.Moved {
-		if err := n.setAside(r.Aside); err != nil {
-			return fmt.Errorf("move the damaged data: %w", err)
-		}
-		r.Moved = true
-		if err := r.save(n.cfg.Dir); err != nil {
-			return err
-		}
-	}
-	n.log.Warn("the data of this node is being replaced with a copy from the other members", "reason", r.Reason, "old_data", filepath.Join(n.cfg.Dir, r.Aside))
-	// It must not found a cluster: two such nodes out of three would found one without
-	// the third one's data.
-	n.configuredJoin = &replication.JoinSetting{Join: n.cfg.Join, NonVoter: n.cfg.NonVoter}
-	n.cfg.Peers, n.cfg.Join, n.cfg.NonVoter = nil, r.Contacts, r.NonVoter
-	n.rebuilding.Store(r)
-	return nil
-}
-
-// setAside moves the data to the folder name, which may already contain some of it.
-func (n *Node) setAside(name string) error {
-	aside := filepath.Join(n.cfg.Dir, name)
+// setAside moves the data to the directory name, which may already contain some of it.
+func (r *rebuilder) setAside(name, sqlPath string) error {
+	aside := filepath.Join(r.dir, name)
 	if err := durable.MkdirAll(aside, 0o700); err != nil {
 		return err
 	}
-	for _, folder := range dataFolders() {
-		err := os.Rename(filepath.Join(n.cfg.Dir, folder), filepath.Join(aside, folder))
+	for _, sub := range host.StoreDirs() {
+		err := os.Rename(filepath.Join(r.dir, sub), filepath.Join(aside, sub))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
-	if path := n.cfg.SQL.Path; path != "" {
-		if err := sqlite.Quarantine(path); err != nil {
+	if sqlPath != "" {
+		if err := sqlite.Quarantine(sqlPath); err != nil {
 			return err
 		}
 	}
-	return errors.Join(durable.SyncDir(aside), durable.SyncDir(n.cfg.Dir))
+	return errors.Join(durable.SyncDir(aside), durable.SyncDir(r.dir))
 }
 
-// removeSetAside removes all folders of damaged data except one.
-func (n *Node) removeSetAside(but string) error {
-	entries, err := os.ReadDir(n.cfg.Dir)
+// removeSetAside removes all directories of damaged data except keep.
+func (r *rebuilder) removeSetAside(keep string) error {
+	entries, err := os.ReadDir(r.dir)
 	if err != nil {
 		return err
 	}
 	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), asidePrefix) && e.Name() != but {
-			err = errors.Join(err, os.RemoveAll(filepath.Join(n.cfg.Dir, e.Name())))
+		if strings.HasPrefix(e.Name(), asidePrefix) && e.Name() != keep {
+			err = errors.Join(err, os.RemoveAll(filepath.Join(r.dir, e.Name())))
 		}
 	}
 	return err
 }
 
-// finishRebuild removes the rebuild file once this node has all data and its vote
+// finish removes the rebuild file once this node has all data and its vote
 // again.
-func (n *Node) finishRebuild(ctx context.Context) {
-	r := n.rebuilding.Load()
-	if r == nil {
+func (r *rebuilder) finish(ctx context.Context, replica *replication.Replica) {
+	p := r.plan.Load()
+	if p == nil {
 		return
 	}
 	select {
 	case <-ctx.Done():
 		return
-	case <-n.replica.Recovered():
+	case <-replica.Recovered():
 	}
-	for !n.replica.Status().Settled {
-		if !sleep(ctx, comparePause) {
+	for !replica.Status().Settled {
+		if !host.Sleep(ctx, comparePause) {
 			return
 		}
 	}
-	err := os.Remove(filepath.Join(n.cfg.Dir, rebuildFile))
+	err := os.Remove(filepath.Join(r.dir, rebuildFile))
 	if err == nil {
-		err = n.removeSetAside(r.Aside) // of earlier rebuilds
+		err = r.removeSetAside(p.Aside) // of earlier rebuilds
 	}
 	if err != nil {
-		n.log.Warn("cannot remove a file of the rebuild", "error", err)
+		r.log.Warn("cannot remove a file of the rebuild", "error", err)
 	}
-	n.rebuilding.Store(nil)
-	n.log.Warn("this node has all data again; the old data can be removed", "old_data", filepath.Join(n.cfg.Dir, r.Aside))
+	r.plan.Store(nil)
+	r.log.Warn("this node has all data again; the old data can be removed", "old_data", filepath.Join(r.dir, p.Aside))
 }

@@ -2,11 +2,13 @@ package node
 
 import (
 	"context"
-	"fmt"
+	"log/slog"
 	"sync/atomic"
 	"time"
 
+	"github.com/kissvdb/kissvdb/fsm/cache"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/node/host"
 	"github.com/kissvdb/kissvdb/replication"
 )
 
@@ -39,33 +41,11 @@ func (r *refusals) admit(frees bool) error {
 	return nil
 }
 
-// watchReserves measures disk and memory, and updates the refusals. If this node leads
-// and its disk is low, it hands over to a member with more space.
-func (n *Node) watchReserves(ctx context.Context) {
-	for ok := true; ok; ok = n.followCollections(ctx, reserveInterval) {
-		n.disk.measure()
-		if err := n.disk.createSpare(); err != nil {
-			n.log.Warn("cannot create the spare file", "error", err)
-		}
-		n.balanceMemory()
-		low, leads := n.disk.low(), n.replica.Status().Leads
-		if low && leads {
-			n.handOver(ctx, "low disk")
-		}
-		if low || leads {
-			n.updateRefusals(n.replica.Members.List(ctx))
-		} else {
-			n.refusals.growing.Store(nil)
-			n.refusals.freeing.Store(nil)
-		}
-	}
-}
-
-// updateRefusals decides from the infos of the members which writes this node refuses
+// update decides from the infos of the members which writes node self refuses
 // as the leader. It refuses none while it cannot reach a majority, as right after a
 // restart: no write is confirmed then, and members that did not answer may have space.
-func (n *Node) updateRefusals(members []replication.MemberStatus) {
-	voters, reachable, roomy, writable := 0, 0, 0, 0
+func (r *refusals) update(members []replication.MemberStatus, self string) {
+	voters, reachable, withSpace, writable := 0, 0, 0, 0
 	var diskShort, memoryShort string
 	for _, m := range members {
 		i := decodeInfo(m.Info)
@@ -76,7 +56,7 @@ func (n *Node) updateRefusals(members []replication.MemberStatus) {
 			continue
 		}
 		voters++
-		if i.DiskLow && (diskShort == "" || m.ID == n.cfg.ID) {
+		if i.DiskLow && (diskShort == "" || m.ID == self) {
 			diskShort = m.ID + i.diskShortage()
 		}
 		if !m.Reachable {
@@ -84,7 +64,7 @@ func (n *Node) updateRefusals(members []replication.MemberStatus) {
 		}
 		reachable++
 		if !i.DiskLow {
-			roomy++
+			withSpace++
 		}
 		if !i.DiskFull {
 			writable++
@@ -94,14 +74,44 @@ func (n *Node) updateRefusals(members []replication.MemberStatus) {
 	if memoryShort != "" {
 		growing = fault.New(fault.InsufficientStorage, "%s: delete data, or give it more memory", memoryShort)
 	}
-	if diskShort != "" && reachable > voters/2 && roomy <= voters/2 {
+	if diskShort != "" && reachable > voters/2 && withSpace <= voters/2 {
 		growing = fault.New(fault.InsufficientStorage, "%s: delete data, or give it a larger disk", diskShort)
 		if writable <= voters/2 {
 			freeing = fault.New(fault.InsufficientStorage, "%s, and is too full even for deletes: give it a larger disk", diskShort)
 		}
 	}
-	n.refusals.growing.Store(growing)
-	n.refusals.freeing.Store(freeing)
+	r.growing.Store(growing)
+	r.freeing.Store(freeing)
+}
+
+// Reserves keeps a reserve of disk space and memory.
+type Reserves struct {
+	disk     *host.Disk
+	caches   caches
+	members  *Members
+	log      *slog.Logger
+	refusals refusals
+}
+
+// run measures disk and memory, and updates the refusals. If this node leads and its disk is
+// low, it hands over to a member with more space.
+func (r *Reserves) run(ctx context.Context) {
+	for ok := true; ok; ok = r.caches.followCollections(ctx, reserveInterval) {
+		r.disk.Measure()
+		if err := r.disk.CreateSpare(); err != nil {
+			r.log.Warn("cannot create the spare file", "error", err)
+		}
+		r.caches.balance()
+		low, leads := r.disk.Low(), r.members.leads()
+		if low && leads {
+			r.members.handOver(ctx, "low disk")
+		}
+		var members []replication.MemberStatus // none = no refusals
+		if low || leads {
+			members = r.members.poll(ctx)
+		}
+		r.refusals.update(members, r.members.self)
+	}
 }
 
 // Resources is the disk space and memory of a node in bytes; 0 = unknown.
@@ -111,15 +121,19 @@ type Resources struct {
 }
 
 // Resources returns the values of the last measurement.
-func (n *Node) Resources() Resources {
-	r := Resources{MemoryLive: n.memory.live.Load(), MemoryLimit: n.memory.limit.Load()}
-	if n.disk.dir != "" {
-		r.DiskFree, r.DiskTotal, r.DiskReserve = n.disk.free.Load(), n.disk.total.Load(), diskReserve
-	}
-	return r
+func (r *Reserves) Resources() Resources {
+	live, limit := r.caches.memory.Usage()
+	return Resources{DiskFree: r.disk.Free(), DiskTotal: r.disk.Total(), DiskReserve: r.disk.Reserve(), MemoryLive: live, MemoryLimit: limit}
 }
 
-// diskShortage describes the free space of a member, to follow its id.
-func (i *info) diskShortage() string {
-	return fmt.Sprintf(" has %d MiB free on its disk and keeps %d MiB in reserve", i.DiskFree>>20, diskReserve>>20)
+// Caches describes the memory that a node evicts before it refuses writes.
+type Caches struct {
+	Indexes              cache.Stats
+	EventBytes, SQLBytes int64
+}
+
+// Caches returns the current state of the caches.
+func (r *Reserves) Caches() Caches {
+	store := r.caches.store
+	return Caches{Indexes: store.Cache().Stats(), EventBytes: store.Events().CacheBytes(), SQLBytes: store.SQL().CacheBytes()}
 }

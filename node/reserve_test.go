@@ -30,9 +30,9 @@ func TestRefusals(t *testing.T) {
 		{"one is low, the others start", [3]*info{low, nil, nil}, false, false},
 		{"one is full, the others start", [3]*info{full, nil, nil}, false, false},
 	} {
-		n := &Node{}
-		n.updateRefusals([]replication.MemberStatus{member("n1", c.infos[0]), member("n2", c.infos[1]), member("n3", c.infos[2])})
-		if growing, freeing := n.refusals.admit(false) != nil, n.refusals.admit(true) != nil; growing != c.growing || freeing != c.freeing {
+		var r refusals
+		r.update([]replication.MemberStatus{member("n1", c.infos[0]), member("n2", c.infos[1]), member("n3", c.infos[2])}, "n1")
+		if growing, freeing := r.admit(false) != nil, r.admit(true) != nil; growing != c.growing || freeing != c.freeing {
 			t.Errorf("%s: refused are growing writes: %v, freeing writes: %v", c.name, growing, freeing)
 		}
 	}

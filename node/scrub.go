@@ -2,7 +2,13 @@ package node
 
 import (
 	"context"
+	"log/slog"
+	"sync/atomic"
 	"time"
+
+	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/node/host"
+	"github.com/kissvdb/kissvdb/replication"
 )
 
 const (
@@ -13,23 +19,34 @@ const (
 	scrubPause = 2 * time.Second
 )
 
-// scrub checks the files of the store at intervals. Otherwise damage in a file that is
+// scrubber checks the files of the store at intervals. Otherwise damage in a file that is
 // never read could remain unnoticed until other members have damage, too.
-func (n *Node) scrub(ctx context.Context) {
-	for sleep(ctx, n.cfg.ChecksumInterval) {
-		damaged := n.fsm.Events().Stats().Corrupt
-		err := n.checkFiles(ctx)
+type scrubber struct {
+	store    *fsm.FSM
+	replica  *replication.Replica
+	log      *slog.Logger
+	interval time.Duration
+	checksum func(context.Context) (fsm.Checksum, error) // Node.Checksum
+	damaged  errorSlot
+
+	intactAt atomic.Int64 // when all files were last found intact, in Unix ns; 0 = not yet
+}
+
+func (s *scrubber) run(ctx context.Context) {
+	for host.Sleep(ctx, s.interval) {
+		corrupt := s.store.Events().Stats().Corrupt
+		err := s.checkFiles(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return
 		case err != nil:
-			n.log.Error("a file of the store is damaged", "error", err)
-			if isDamage(err) {
-				n.reportDamagedFile(err)
+			s.log.Error("a file of the store is damaged", "error", err)
+			if IsDamage(err) {
+				s.damaged.report(err)
 			}
-			n.renewSnapshot(ctx)
-		case n.fsm.Events().Stats().Corrupt == damaged:
-			n.scrubbed.Store(time.Now().UnixNano())
+			s.renewSnapshot(ctx)
+		case s.store.Events().Stats().Corrupt == corrupt:
+			s.intactAt.Store(time.Now().UnixNano())
 		}
 	}
 }
@@ -37,33 +54,33 @@ func (n *Node) scrub(ctx context.Context) {
 // checkFiles checks the data that is not in memory: old events, the newest snapshot
 // with the files that it shares with the store, and the log. It uses about one
 // percent of a core.
-func (n *Node) checkFiles(ctx context.Context) error {
-	began := time.Now()
-	rest := func() error {
-		worked := time.Since(began)
+func (s *scrubber) checkFiles(ctx context.Context) error {
+	start := time.Now()
+	throttle := func() error {
+		worked := time.Since(start)
 		if worked < scrubStep {
 			return nil
 		}
-		if !sleep(ctx, min(checksumShare*worked, scrubPause)) {
+		if !host.Sleep(ctx, min(checksumShare*worked, scrubPause)) {
 			return context.Cause(ctx)
 		}
-		began = time.Now()
+		start = time.Now()
 		return nil
 	}
-	if err := n.fsm.Events().Check(rest); err != nil {
+	if err := s.store.Events().Check(throttle); err != nil {
 		return err
 	}
-	return n.replica.Disk.Check(rest)
+	return s.replica.Disk.Check(throttle)
 }
 
 // renewSnapshot replaces a damaged snapshot with a new one, since its content is still
 // in memory. A snapshot needs a new entry, which Checksum writes.
-func (n *Node) renewSnapshot(ctx context.Context) {
-	_, err := n.Checksum(ctx)
+func (s *scrubber) renewSnapshot(ctx context.Context) {
+	_, err := s.checksum(ctx)
 	if err == nil {
-		err = n.replica.Snapshots.Take(ctx)
+		err = s.replica.Snapshots.Take(ctx)
 	}
 	if err != nil && ctx.Err() == nil {
-		n.log.Warn("cannot replace a damaged snapshot", "error", err)
+		s.log.Warn("cannot replace a damaged snapshot", "error", err)
 	}
 }

@@ -45,8 +45,7 @@ func (s *SQL) Exec(ctx context.Context, x record.SQLExec) (record.Result, error)
 	return s.n.propose(ctx, record.Encode(&x))
 }
 
-// check returns an error if x would be refused whatever the data is. It adds the
-// encoded size of x to size.
+// check returns an error if x would be refused whatever the data is.
 func (s *SQL) check(ctx context.Context, x *record.SQLExec, reads bool) error {
 	if err := s.CheckEnabled(); err != nil {
 		return err
@@ -58,7 +57,7 @@ func (s *SQL) check(ctx context.Context, x *record.SQLExec, reads bool) error {
 		return fault.New(fault.InvalidArgument, "statements has %d, it must have from 1 to %d", n, MaxStatements)
 	}
 	if err := s.store().Validate(ctx, x, reads); err != nil {
-		return s.toFault(ctx, err)
+		return s.fault(ctx, err)
 	}
 	return nil
 }
@@ -73,7 +72,7 @@ func (s *SQL) Query(ctx context.Context, q record.SQLStatement, r Read) (record.
 	defer reader.Close()
 	res, err := reader.Query(ctx, &q)
 	if err != nil {
-		return record.SQLResult{}, offset, s.toFault(ctx, err).At(offset)
+		return record.SQLResult{}, offset, s.fault(ctx, err).At(offset)
 	}
 	return res, offset, nil
 }
@@ -101,7 +100,7 @@ func (s *SQL) Rows(ctx context.Context, r Read) (*Rows, error) {
 // Stream runs a statement that only reads, and passes all rows to out.
 func (r *Rows) Stream(ctx context.Context, q record.SQLStatement, out SQLSink) error {
 	if err := r.reader.Stream(ctx, &q, out); err != nil {
-		return r.s.toFault(ctx, err).At(r.Offset)
+		return r.s.fault(ctx, err).At(r.Offset)
 	}
 	return nil
 }
@@ -119,24 +118,24 @@ func (s *SQL) reader(ctx context.Context, r Read) (*sqlite.Reader, uint64, error
 	}
 	reader, err := s.store().Reader(ctx)
 	if err != nil {
-		return nil, 0, s.toFault(ctx, err)
+		return nil, 0, s.fault(ctx, err)
 	}
 	var (
-		offset uint64
-		behind bool
-		now    = s.n.fsm.Now()
+		offset    uint64
+		replaying bool
+		now       = s.n.fsm.Now()
 	)
 	s.n.fsm.View(func(v *fsm.View) {
-		offset, behind = v.Offset, v.SQL.Replaying()
+		offset, replaying = v.Offset, v.SQL.Replaying()
 		err = reader.Begin(max(now, v.Time))
 	})
 	switch {
-	case behind:
+	case replaying:
 		reader.Close()
 		return nil, offset, fault.New(fault.StaleRead, "this node is still reading its log").At(offset)
 	case err != nil:
 		reader.Close()
-		return nil, offset, s.toFault(ctx, err).At(offset)
+		return nil, offset, s.fault(ctx, err).At(offset)
 	}
 	return reader, offset, nil
 }
@@ -175,14 +174,14 @@ func (s *SQL) store() (store *sqlite.Store) {
 // stops, and the next start restores the database from the log.
 func (s *SQL) stopIfDamaged(err error) (damaged bool) {
 	if damaged = s.store().CheckCorruption(err); damaged {
-		s.n.stop(fmt.Errorf("%w: the SQL database: %w", ErrDamaged, err))
+		s.n.failure.stop.report(fmt.Errorf("%w: the SQL database: %w", ErrDamaged, err))
 	}
 	return damaged
 }
 
-// toFault converts an error of the database to a *fault.Error that the caller may
+// fault converts an error of the database to a *fault.Error that the caller may
 // change.
-func (s *SQL) toFault(ctx context.Context, err error) *fault.Error {
+func (s *SQL) fault(ctx context.Context, err error) *fault.Error {
 	var f *fault.Error
 	switch {
 	case errors.As(err, &f):

@@ -45,8 +45,8 @@ func (s *State) Get(ctx context.Context, key string, r Read) (*state.Item, uint6
 }
 
 // List returns up to limit items whose key starts with prefix and is greater than
-// after, in byte order, and the offset at which they were read. It looks only
-// within some spans, which are in order and do not overlap.
+// after, in byte order, and the offset at which they were read. It searches only
+// the spans in within, which must be sorted and disjoint.
 func (s *State) List(ctx context.Context, prefix, after string, limit int, within []state.Span, r Read) ([]*state.Item, uint64, error) {
 	if err := s.n.Await(ctx, r); err != nil {
 		return nil, 0, err
@@ -65,7 +65,7 @@ func (s *State) Put(ctx context.Context, p record.StatePut) (record.Result, erro
 	return s.n.write(ctx, &p)
 }
 
-// Delete removes a key. The result says whether it existed.
+// Delete removes a key. The result reports whether it existed.
 func (s *State) Delete(ctx context.Context, d record.StateDelete) (record.Result, error) {
 	return s.n.write(ctx, &d)
 }

@@ -72,7 +72,7 @@ func (v *Vectors) Vacuum(ctx context.Context, collection string) (reclaimed int6
 	case res.Replayed && fault.Is(err, fault.NotFound): // it was dropped after the first request
 		return 0, res, nil
 	case err != nil:
-		return 0, res, v.n.fault(err)
+		return 0, res, toFault(err)
 	}
 	return reclaimed, res, nil
 }
@@ -158,7 +158,7 @@ func (v *Vectors) Get(ctx context.Context, collection, id string, r Read) (vecto
 // Search returns the points nearest to q.Vector at the returned offset. Searches and
 // writes do not block each other.
 func (v *Vectors) Search(ctx context.Context, collection string, q *vector.Query, r Read) ([]vector.Hit, uint64, error) {
-	reader, offset, err := v.searched(ctx, collection, r)
+	reader, offset, err := v.searchReader(ctx, collection, r)
 	if err != nil {
 		return nil, offset, err
 	}
@@ -172,7 +172,7 @@ func (v *Vectors) Search(ctx context.Context, collection string, q *vector.Query
 // SearchBatch answers several queries at the same offset. An error has the index of its
 // query.
 func (v *Vectors) SearchBatch(ctx context.Context, collection string, queries []*vector.Query, r Read) ([][]vector.Hit, uint64, error) {
-	reader, offset, err := v.searched(ctx, collection, r)
+	reader, offset, err := v.searchReader(ctx, collection, r)
 	if err != nil {
 		return nil, offset, err
 	}
@@ -185,8 +185,8 @@ func (v *Vectors) SearchBatch(ctx context.Context, collection string, queries []
 	return found, offset, nil
 }
 
-// searched is reader for a search, which needs the collection.
-func (v *Vectors) searched(ctx context.Context, collection string, r Read) (*vector.Reader, uint64, error) {
+// searchReader is reader for a search, which needs the collection.
+func (v *Vectors) searchReader(ctx context.Context, collection string, r Read) (*vector.Reader, uint64, error) {
 	reader, offset, err := v.reader(ctx, collection, r)
 	if err == nil && reader == nil {
 		err = fault.New(fault.NotFound, "collection or id not found").At(offset)
@@ -204,7 +204,7 @@ func (n *Node) searchFault(err error) *fault.Error {
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		return fault.New(fault.Overloaded, "the search did not finish in time")
 	}
-	return fault.New(fault.Internal, "search: %v", n.reportDamage(err))
+	return fault.New(fault.Internal, "search: %v", n.Integrity.reportDamage(err))
 }
 
 func collectionNotFound(offset uint64) *fault.Error {

@@ -58,7 +58,7 @@ func TestDamagedVectors(t *testing.T) {
 		return nil
 	})
 	waitFor(t, func() error {
-		if !n.hasDamage.Load() {
+		if !n.Integrity.hasDamage.Load() {
 			return errors.New("the damage is not known")
 		}
 		return nil
@@ -118,9 +118,9 @@ func TestVectors(t *testing.T) {
 	step("drop", 8, res, err)
 }
 
-// TestVectorsNotThere asks for what is not there: all of it is NotFound, at an
+// TestVectorsNotFound asks for what is not there: all of it is NotFound, at an
 // offset.
-func TestVectorsNotThere(t *testing.T) {
+func TestVectorsNotFound(t *testing.T) {
 	n, ctx := openVectors(t), timeout(t)
 	none, id := []byte("none"), []byte("a")
 	for _, c := range []struct {
@@ -181,9 +181,9 @@ func codeAndMessage(err error, offset uint64) string {
 	return f.Error()
 }
 
-// TestVectorBounds tries what no configuration allows. A record like that
+// TestVectorLimits tries what no configuration allows. A record like that
 // would stop every node, so none may reach the log.
-func TestVectorBounds(t *testing.T) {
+func TestVectorLimits(t *testing.T) {
 	n, ctx := openVectors(t), timeout(t)
 	long, wide := strings.Repeat("x", record.MaxCollectionLen+1), make([]float32, record.MaxDim+1)
 	inf, nan := float32(math.Inf(-1)), float32(math.NaN())

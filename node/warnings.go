@@ -2,8 +2,9 @@ package node
 
 import (
 	"context"
-	"errors"
 	"time"
+
+	"github.com/kissvdb/kissvdb/node/host"
 )
 
 // Warning is something that an operator should look at although the node still works:
@@ -13,26 +14,11 @@ type Warning struct {
 	Message string `json:"message"`
 }
 
-// LocalChecks returns the checks of this machine, without asking other members.
-func (n *Node) LocalChecks() []Check {
-	checks := []Check{n.disk.check(), n.memory.check(), n.checkLog(), n.checkClock(), n.checkMember()}
-	if n.missingKey.Load() {
-		checks = append(checks, Check{Name: "api_key", Err: errors.New(errNoKey.Message)})
-	}
-	if n.continuous != nil {
-		checks = append(checks, n.continuous.checks()...)
-	}
-	if n.cfg.Checks != nil {
-		checks = append(checks, n.cfg.Checks()...)
-	}
-	return checks
-}
-
 // warnings returns the warnings of LocalChecks, and why there has been no leader for a while.
-func (n *Node) warnings() (found []Warning) {
-	checks := n.LocalChecks()
-	if n.replica.Leaderless() {
-		checks = append(checks, n.checkLeader(n.replica.Status()))
+func (h *Health) warnings() (found []Warning) {
+	checks := h.LocalChecks()
+	if h.replica.Leaderless() {
+		checks = append(checks, h.checkLeader(h.replica.Status()))
 	}
 	for _, c := range checks {
 		if c.Err != nil {
@@ -48,21 +34,21 @@ func (n *Node) warnings() (found []Warning) {
 const warningInterval = 5 * time.Second
 
 // logWarnings logs each warning when it begins and when it ends.
-func (n *Node) logWarnings(ctx context.Context) {
-	told := map[string]bool{}
-	for ok := true; ok; ok = sleep(ctx, warningInterval) {
+func (h *Health) logWarnings(ctx context.Context) {
+	logged := map[string]bool{}
+	for ok := true; ok; ok = host.Sleep(ctx, warningInterval) {
 		found := map[string]bool{}
-		for _, w := range n.warnings() {
+		for _, w := range h.warnings() {
 			found[w.Check] = true
-			if !told[w.Check] {
-				n.log.Warn("warning", "check", w.Check, "message", w.Message)
+			if !logged[w.Check] {
+				h.log.Warn("warning", "check", w.Check, "message", w.Message)
 			}
 		}
-		for check := range told {
+		for check := range logged {
 			if !found[check] {
-				n.log.Info("warning ended", "check", check)
+				h.log.Info("warning ended", "check", check)
 			}
 		}
-		told = found
+		logged = found
 	}
 }

@@ -25,10 +25,10 @@ func TestWarnings(t *testing.T) {
 	})
 	seen := func() []Warning {
 		t.Helper()
-		if err := firstError(n.Ready(t.Context())); err != nil {
+		if err := firstError(n.Health.Ready(t.Context())); err != nil {
 			t.Error(err)
 		}
-		view, err := n.Cluster(t.Context())
+		view, err := n.Members.Cluster(t.Context())
 		if err != nil || len(view.Members) != 1 {
 			t.Fatal(view, err)
 		}
@@ -43,8 +43,8 @@ func TestWarnings(t *testing.T) {
 	}
 }
 
-// TestSlowDiskIsTold: writes that wait for the disk are a warning, with how long.
-func TestSlowDiskIsTold(t *testing.T) {
+// TestSlowDiskWarning: writes that wait for the disk are a warning, with how long.
+func TestSlowDiskWarning(t *testing.T) {
 	var slow atomic.Bool
 	n := open(t, func(cfg *settings) {
 		cfg.Failpoint = func(p failpoint.Point) error {
@@ -54,8 +54,8 @@ func TestSlowDiskIsTold(t *testing.T) {
 			return nil
 		}
 	})
-	told := func() string {
-		for _, w := range n.warnings() {
+	warning := func() string {
+		for _, w := range n.Health.warnings() {
 			if w.Check == "log" {
 				return w.Message
 			}
@@ -67,12 +67,12 @@ func TestSlowDiskIsTold(t *testing.T) {
 		if _, err := n.State.Put(timeout(t), put("k", "1")); err != nil {
 			t.Fatal(err)
 		}
-		if told() != "" {
+		if warning() != "" {
 			break
 		}
 	}
-	if got := told(); !strings.Contains(got, "typically takes") {
-		t.Errorf("told %q", got)
+	if got := warning(); !strings.Contains(got, "typically takes") {
+		t.Errorf("warning %q", got)
 	}
 	if log := n.Log(); log.Bytes == 0 || log.Syncs.Count < minSyncs {
 		t.Errorf("%+v", log)

@@ -300,7 +300,7 @@ func (f *gateways) restart(t *testing.T) {
 	f.cluster.WaitReady()
 	for _, m := range f.cluster.Members() {
 		clienttest.WaitFor(t, m.ID+" to reach all", func() error {
-			view, err := m.Node.Cluster(t.Context())
+			view, err := m.Node.Members.Cluster(t.Context())
 			for _, other := range view.Members {
 				if !other.Reachable { // its URL would not be advertised
 					err = errors.Join(err, fmt.Errorf("%s is out of reach", other.ID))

@@ -19,8 +19,8 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
-	"github.com/kissvdb/kissvdb/node"
 	"github.com/kissvdb/kissvdb/node/archive"
+	"github.com/kissvdb/kissvdb/node/backup"
 )
 
 // backupCommand is the verbs about backups. Without one, it takes one.
@@ -157,7 +157,7 @@ func fetchChanges(ctx context.Context, from *client.Client, stored archive.Store
 	if err != nil {
 		return nil, errors.Join(err, r.Close())
 	}
-	b.Unpack = node.UnpackBackup
+	b.Unpack = backup.Unpack
 	b.ReadCloser = &fetched{b.ReadCloser, r}
 	return b, nil
 }

@@ -1,10 +1,6 @@
 package main
 
-import (
-	"runtime"
-	"testing"
-	"time"
-)
+import "testing"
 
 func TestGCPercent(t *testing.T) {
 	for _, c := range []struct {
@@ -42,15 +38,5 @@ func TestActivity(t *testing.T) {
 				t.Errorf("after %s: busy %v, tidy %v", periods[:i+1], busy, tidy)
 			}
 		}
-	}
-}
-
-func TestNextCollection(t *testing.T) {
-	collected := nextCollection()
-	runtime.GC()
-	select {
-	case <-collected:
-	case <-time.After(time.Minute):
-		t.Error("a collection was not noticed")
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
-	"github.com/kissvdb/kissvdb/node"
+	"github.com/kissvdb/kissvdb/node/offline"
 )
 
 // inspectCommand says what is in a backup or a data folder.
@@ -41,7 +41,7 @@ func (c *inspectCommand) Run(ctx context.Context, p *Program) error {
 	if err != nil {
 		return err
 	}
-	contents, err := node.Inspect(ctx, node.Config{
+	contents, err := offline.Inspect(ctx, offline.Config{
 		Dir: temp, Logger: newLogger(p.Stderr, LogLevel(slog.LevelWarn), logText),
 	}, c.source(c.Source, p), to)
 	if err = errors.Join(err, os.RemoveAll(temp)); err != nil {
@@ -84,7 +84,7 @@ func isWithin(path, dir string) bool {
 }
 
 // describe returns the contents as text.
-func describe(c *node.Contents) string {
+func describe(c *offline.Contents) string {
 	var text strings.Builder
 	fmt.Fprintln(&text, describeMoment(c.Offset, c.Time))
 	fmt.Fprintf(&text, "snapshot at offset %d, log with %d entries after it\n", c.Snapshot, c.Entries)

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
-	"github.com/kissvdb/kissvdb/node"
 	"github.com/kissvdb/kissvdb/node/archive"
+	"github.com/kissvdb/kissvdb/node/offline"
 )
 
 // restoreCommand makes the data of a new cluster from a backup, or from what is left of
@@ -44,7 +44,7 @@ func (c *restoreCommand) Run(ctx context.Context, p *Program) error {
 	if err != nil {
 		return err
 	}
-	restored, err := node.Restore(ctx, node.Config{
+	restored, err := offline.Restore(ctx, offline.Config{
 		Dir: string(c.DataDir), Events: c.eventConfig(),
 		Logger: newLogger(p.Stderr, LogLevel(slog.LevelWarn), logText),
 	}, c.source(c.Source, p), to)
@@ -55,7 +55,7 @@ func (c *restoreCommand) Run(ctx context.Context, p *Program) error {
 		c.DataDir, describeMoment(restored.Offset, restored.Time))
 }
 
-func (m *Moment) parse() (to node.Moment, err error) {
+func (m *Moment) parse() (to offline.RestorePoint, err error) {
 	to.Cluster = m.Cluster
 	if m.To == "" {
 		return to, nil

@@ -137,7 +137,7 @@ func (c *serveCommand) serve(ctx context.Context, cfg node.Config, front api.Con
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(secured(listener, pair)) }()
 	c.logStart(log)
-	manager.serving(strings.Join(c.advertised(), ","), n.Live)
+	manager.serving(strings.Join(c.advertised(), ","), n.Health.Live)
 	handover, drain := handoverTime, time.Duration(c.DrainSecs)*time.Second
 	select {
 	case <-ctx.Done():
@@ -200,7 +200,7 @@ func stop(server *api.Server, n *node.Node, handover time.Duration) error {
 	defer cancel()
 	handingOver, cancelHandover := context.WithTimeout(ctx, handover)
 	defer cancelHandover()
-	_ = n.StepDown(handingOver) // Close tries again and returns the error
+	_ = n.Members.StepDown(handingOver) // Close tries again and returns the error
 	draining, cancelDraining := context.WithTimeout(ctx, drainTime)
 	defer cancelDraining()
 	_ = server.Shutdown(draining) // the others have had enough time

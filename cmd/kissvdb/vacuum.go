@@ -7,7 +7,7 @@ import (
 	"log/slog"
 	"syscall"
 
-	"github.com/kissvdb/kissvdb/node"
+	"github.com/kissvdb/kissvdb/node/offline"
 )
 
 // vacuumCommand removes the dead rows of a collection on all nodes, or in the data of a
@@ -47,8 +47,7 @@ func (c *vacuumCommand) Run(ctx context.Context, p *Program) error {
 
 // offline vacuums the data of a node that is not running.
 func (c *vacuumCommand) offline(ctx context.Context, p *Program) (reclaimed int64, err error) {
-	return node.VacuumOffline(ctx, node.Config{
-		ID:     "vacuum",
+	return offline.Vacuum(ctx, offline.Config{
 		Dir:    string(c.DataDir),
 		Events: c.eventConfig(),
 		Logger: newLogger(p.Stderr, LogLevel(slog.LevelWarn), logText),

@@ -48,7 +48,7 @@ const logBytes = 1 << 20
 var allEvents = event.Config{SegmentBytes: 256 << 10, Retention: 1 << 20, Ring: 512}
 
 // The free space of a node. With little, it refuses writes at once, but can finish what it has
-// begun and still take deletes (node/disk.go).
+// begun and still take deletes (node/host/disk.go).
 const (
 	plenty = 10 << 30
 	little = 160 << 20
@@ -139,7 +139,7 @@ func serve(ctx context.Context, cfg node.Config, hooks node.Hooks, address strin
 	}
 	ending, cancel := context.WithTimeout(context.Background(), 4*time.Second)
 	defer cancel()
-	_ = n.StepDown(ending) // it may have nobody to hand over to
+	_ = n.Members.StepDown(ending) // it may have nobody to hand over to
 	_ = server.Shutdown(ending)
 	return errors.Join(err, n.Close(ending))
 }

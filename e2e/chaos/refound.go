@@ -17,8 +17,8 @@ import (
 
 	"github.com/kissvdb/kissvdb/e2e/check"
 	"github.com/kissvdb/kissvdb/fsm"
-	"github.com/kissvdb/kissvdb/node"
 	"github.com/kissvdb/kissvdb/node/archive"
+	"github.com/kissvdb/kissvdb/node/offline"
 	"github.com/kissvdb/kissvdb/replication/replay"
 )
 
@@ -139,12 +139,12 @@ func (c *cluster) refound(first *process, source archive.Target, least uint64, r
 		}
 	}
 	// A cluster that lost its majority may have backed up more than its survivor had.
-	moment := node.Moment{Cluster: c.id}
+	moment := offline.RestorePoint{Cluster: c.id}
 	if source.Name == "" {
-		source.Name, moment = filepath.Join(aside, first.config.ID), node.Moment{}
+		source.Name, moment = filepath.Join(aside, first.config.ID), offline.RestorePoint{}
 	}
 	log, made := slog.New(slog.NewTextHandler(first.log, nil)), filepath.Join(aside, "made")
-	restored, err := node.Restore(context.Background(), node.Config{Dir: made, Events: allEvents, Logger: log}, source, moment)
+	restored, err := offline.Restore(context.Background(), offline.Config{Dir: made, Events: allEvents, IncrementalBytes: 1, Logger: log}, source, moment)
 	if err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}

@@ -297,7 +297,7 @@ var mutations = []mutation{
 	{
 		name:   "no-memory-limit",
 		breaks: "no member's memory is filled",
-		file:   "node/memory.go",
+		file:   "node/host/memory.go",
 		old:    "return m.above(memoryReserve) || m.low.Load() && m.above(memoryResume)",
 		new:    "return false",
 		by:     test("e2e", "TestLowMemory"), says: "the leader to refuse writes",

@@ -171,7 +171,7 @@ func (c *Cluster) votes(members []*Member) map[string]int {
 	leaders := make(chan string, len(members))
 	for _, m := range members {
 		go func() {
-			view, err := m.Node.Cluster(ctx)
+			view, err := m.Node.Members.Cluster(ctx)
 			if err != nil || view.Leader == nil {
 				leaders <- ""
 				return
@@ -259,7 +259,7 @@ func WaitFor(t testing.TB, what string, check func() error) {
 // ready returns an error unless all readiness checks pass.
 func (m *Member) ready() error {
 	var errs []error
-	for _, check := range m.Node.Ready(context.Background()) {
+	for _, check := range m.Node.Health.Ready(context.Background()) {
 		errs = append(errs, check.Err)
 	}
 	return errors.Join(errs...)

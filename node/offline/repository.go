@@ -1,4 +1,4 @@
-package node
+package offline
 
 import (
 	"errors"
@@ -12,8 +12,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/replay"
 )
 
-// replayRepository replays the newest backup that is not later than the moment, and the log
-// behind it.
+// replayRepository replays the newest backup that is not past the restore point, and the log
+// after it.
 func (r *restore) replayRepository(p *replay.Replay) error {
 	repository, err := archive.Open(r.ctx, r.source)
 	if err != nil {
@@ -24,7 +24,8 @@ func (r *restore) replayRepository(p *replay.Replay) error {
 	if err != nil {
 		return err
 	}
-	if r.chosen = true; !e.Empty() {
+	r.chosen = true
+	if !e.Empty() {
 		r.Preallocate(e.Size())
 		if err := p.Backup(repository.Open(r.ctx, e)); err != nil {
 			return err
@@ -57,7 +58,7 @@ func (r *restore) replayRepository(p *replay.Replay) error {
 	return r.endAtGap()
 }
 
-// endAtGap is called where a part of the log is missing. It fails if a moment was asked for.
+// endAtGap is called where a part of the log is missing. It fails if a restore point was given.
 func (r *restore) endAtGap() error {
 	if r.to.Offset == 0 && r.to.Time.IsZero() {
 		r.incomplete = true
@@ -69,8 +70,8 @@ func (r *restore) endAtGap() error {
 	return fmt.Errorf("%s does not reach that moment: %w after offset %d of %s", r.source.Name, archive.ErrGap, r.Offset(), end.Format(time.RFC3339Nano))
 }
 
-// choose returns the newest backup that is not later than the moment, and the next one if
-// its cluster existed at that moment.
+// choose returns the newest backup that is not past the restore point, and the next one if
+// its cluster existed at that point.
 func (r *restore) choose(repository *archive.Repository) (e, next *archive.Entry, err error) {
 	list, err := repository.Lineage(r.ctx, r.to.Cluster)
 	if err != nil {

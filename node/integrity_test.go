@@ -7,9 +7,9 @@ import (
 	"github.com/kissvdb/kissvdb/replication"
 )
 
-// TestWhoCanSpareANode: a node gives its data up only where the others can
-// take it in again, and damaged events alone never stop a cluster.
-func TestWhoCanSpareANode(t *testing.T) {
+// TestRebuildNeedsOthers: a node discards its data only if the others can
+// admit it again, and damaged events alone never stop a cluster.
+func TestRebuildNeedsOthers(t *testing.T) {
 	member := func(id string, voter, reachable bool) replication.MemberStatus {
 		return replication.MemberStatus{Member: replication.Member{ID: id, Address: id + ":1"}, Voter: voter, Reachable: reachable}
 	}
@@ -18,7 +18,7 @@ func TestWhoCanSpareANode(t *testing.T) {
 		name     string
 		members  []replication.MemberStatus
 		contacts []string
-		spared   bool
+		quorum   bool
 	}{
 		{"alone", []replication.MemberStatus{self}, nil, false},
 		{"the only voter", []replication.MemberStatus{self, member("r", false, true)}, nil, false},
@@ -30,8 +30,8 @@ func TestWhoCanSpareANode(t *testing.T) {
 		if got := contacts(c.members, "self"); !slices.Equal(got, c.contacts) {
 			t.Errorf("%s: contacts %v, want %v", c.name, got, c.contacts)
 		}
-		if got := othersHaveQuorum(c.members, "self"); got != c.spared {
-			t.Errorf("%s: spared %v", c.name, got)
+		if got := othersHaveQuorum(c.members, "self"); got != c.quorum {
+			t.Errorf("%s: quorum %v", c.name, got)
 		}
 	}
 }
@@ -40,17 +40,17 @@ func TestWhoCanSpareANode(t *testing.T) {
 // to its vote does not cost it the vote.
 func TestVoteOfARebuiltNode(t *testing.T) {
 	for _, c := range []struct {
-		name   string
-		status replication.Status
-		told   bool
-		want   bool
+		name       string
+		status     replication.Status
+		configured bool
+		want       bool
 	}{
 		{"a voter", replication.Status{Settled: true, Voter: true}, false, false},
-		{"a read replica, told by its leader", replication.Status{Settled: true}, false, true},
+		{"a read replica, according to its leader", replication.Status{Settled: true}, false, true},
 		{"a voter that catches up", replication.Status{}, false, false},
 		{"a read replica that catches up", replication.Status{}, true, true},
 	} {
-		if got := staysNonVoter(c.status, c.told); got != c.want {
+		if got := staysNonVoter(c.status, c.configured); got != c.want {
 			t.Errorf("%s: read replica %v", c.name, got)
 		}
 	}

@@ -1,4 +1,4 @@
-package node
+package offline
 
 import (
 	"context"
@@ -14,34 +14,33 @@ import (
 	"github.com/kissvdb/kissvdb/node/archive"
 )
 
-// Contents says what is in a backup or a data directory.
+// Contents describes a backup or a data directory.
 type Contents struct {
 	Offset    uint64         `json:"offset"` // of the newest change
 	Time      time.Time      `json:"time"`
 	Snapshot  uint64         `json:"snapshot"`    // offset of the newest snapshot
-	Entries   int            `json:"log_entries"` // of the log behind the snapshot
-	Segments  int            `json:"segments"`    // of the history of the stream
+	Entries   int            `json:"log_entries"` // after the snapshot
+	Segments  int            `json:"segments"`    // of the event log
 	Oldest    uint64         `json:"oldest"`      // offset of the oldest event there
 	Keys      int            `json:"keys"`        // without documents
 	Documents map[string]int `json:"documents"`
 	Vectors   []VectorCount  `json:"vectors"`
 	Tables    map[string]int `json:"tables"`   // rows
-	Complete  bool           `json:"complete"` // false = the source has later changes behind a missing part
+	Complete  bool           `json:"complete"` // false = the source has later changes after a gap in its log
 }
 
-// VectorCount is how many vectors a collection has.
+// VectorCount is the size of a vector collection.
 type VectorCount struct {
 	Collection string `json:"collection"`
 	Dim        int    `json:"dim"`
 	Count      uint64 `json:"count"`
 }
 
-// Inspect reads everything that source has, as Restore would, and compares all checksums.
-// It changes nothing there, and needs as much room in cfg.Dir, a temporary directory.
-func Inspect(ctx context.Context, cfg Config, source archive.Target, to Moment) (*Contents, error) {
-	cfg.SQL.Open = true
-	cfg.Events = event.Config{SegmentBytes: 64 << 20, Retention: 1 << 16} // all there is
-	r := &restore{ctx: ctx, cfg: cfg, source: source, to: to}
+// Inspect reads all of source, as Restore would, and verifies all checksums. It does not
+// change source, and needs space for a copy in cfg.Dir, a temporary directory.
+func Inspect(ctx context.Context, cfg Config, source archive.Target, to RestorePoint) (*Contents, error) {
+	cfg.Events = event.Config{SegmentBytes: 64 << 20, Retention: 1 << 16} // keeps all events
+	r := &restore{ctx: ctx, cfg: cfg, sql: sqlite.Config{Open: true}, source: source, to: to}
 	c := &Contents{Documents: map[string]int{}, Vectors: []VectorCount{}, Tables: map[string]int{}}
 	err := r.run(func(uint64) error {
 		c.Snapshot, c.Entries, c.Complete = r.snapshot, r.entries, !r.incomplete

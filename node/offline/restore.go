@@ -1,4 +1,4 @@
-package node
+package offline
 
 import (
 	"bytes"
@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -15,48 +14,46 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/fsm/vector"
-	"github.com/kissvdb/kissvdb/internal/durable"
+	"github.com/kissvdb/kissvdb/node"
 	"github.com/kissvdb/kissvdb/node/archive"
+	"github.com/kissvdb/kissvdb/node/host"
 	"github.com/kissvdb/kissvdb/replication/replay"
 )
 
-// restoringFile is in a data directory for as long as a restore writes to it: what is
-// there is not whole.
-const restoringFile = "RESTORING"
-
-// Moment is up to when a restore goes; zero = as far as it can.
-type Moment struct {
+// RestorePoint is where a restore stops; the zero value means the latest state.
+type RestorePoint struct {
 	Offset  uint64    // of the last change
 	Time    time.Time // of the store; what was written at that millisecond is included
-	Cluster string    // whose, if a repository has backups of several: how its id begins
+	Cluster string    // a prefix of the cluster's id, if a repository has backups of several
 }
 
-// before reports whether the moment is before a state of the store.
-func (m Moment) before(offset uint64, timeMS int64) bool {
-	return m.Offset != 0 && m.Offset < offset || !m.Time.IsZero() && m.Time.UnixMilli() < timeMS
+// before reports whether the restore point precedes a state of the store.
+func (p RestorePoint) before(offset uint64, timeMS int64) bool {
+	return p.Offset != 0 && p.Offset < offset || !p.Time.IsZero() && p.Time.UnixMilli() < timeMS
 }
 
-// Restored says what a restore has made.
+// Restored describes the result of a restore.
 type Restored struct {
 	Cluster string    `json:"cluster"` // the id of the new cluster
-	Offset  uint64    `json:"offset"`  // of the last change that is there
-	Time    time.Time `json:"time"`    // when that was
-	Next    uint64    `json:"next"`    // offsets go on behind this one
+	Offset  uint64    `json:"offset"`  // of the last restored change
+	Time    time.Time `json:"time"`    // of that change
+	Next    uint64    `json:"next"`    // new offsets start after this one
 
-	Complete bool `json:"complete"` // false = the source has later changes behind a missing part
+	Complete bool `json:"complete"` // false = the source has later changes after a gap in its log
 }
 
-// Restore makes the data directory of a new cluster from source: a backup, a repository, or
+// Restore creates the data directory of a new cluster from source: a backup, a repository, or
 // the data directory of a node that is not running. It writes to cfg.Dir, which must be
 // empty. The node that is started there is the first member; all others begin empty and copy
 // its data.
-func Restore(ctx context.Context, cfg Config, source archive.Target, to Moment) (*Restored, error) {
+func Restore(ctx context.Context, cfg Config, source archive.Target, to RestorePoint) (*Restored, error) {
 	var restored *Restored
 	cfg.Events.Retention = 1 // the new cluster begins without the old events
 	r := &restore{ctx: ctx, cfg: cfg, source: source, to: to}
 	err := r.run(func(index uint64) (err error) {
-		restored, err = r.found(index)
+		restored, err = r.foundCluster(index)
 		return err
 	})
 	if err != nil {
@@ -65,59 +62,29 @@ func Restore(ctx context.Context, cfg Config, source archive.Target, to Moment) 
 	return restored, nil
 }
 
-// createDataDir locks a data directory that must be empty, and marks it.
-func createDataDir(path string) (*dataDir, error) {
-	entries, err := os.ReadDir(path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
-	for _, entry := range entries {
-		if entry.Name() != "lost+found" {
-			return nil, fmt.Errorf("%s is not empty: restore to a new directory", path)
-		}
-	}
-	if err := durable.MkdirAll(path, 0o755); err != nil {
-		return nil, err
-	}
-	mark := []byte("A restore to this directory has not finished. Empty it and restore again.\n")
-	if err := os.WriteFile(filepath.Join(path, restoringFile), mark, 0o644); err != nil {
-		return nil, err
-	}
-	return lockDataDir(path)
-}
-
-// emptyDir removes what a restore has written so far.
-func emptyDir(path string) error {
-	entries, err := os.ReadDir(path)
-	for _, entry := range entries {
-		if entry.Name() != "lost+found" {
-			err = errors.Join(err, os.RemoveAll(filepath.Join(path, entry.Name())))
-		}
-	}
-	return err
-}
-
-// restore is one restore. Its state machine applies the log up to a moment.
+// restore is a restore in progress. It is a state machine that applies the log up to a
+// restore point.
 type restore struct {
 	*fsm.FSM
 
 	ctx    context.Context
 	cfg    Config
+	sql    sqlite.Config
 	source archive.Target
-	to     Moment
+	to     RestorePoint
 
-	// An entry may hold more than what is wanted. Only after it was applied is it known
-	// which of its records belong to the moment, so everything is done again.
+	// The restore point may lie within an entry. Which of its records precede that point is
+	// known only after it was applied, so the restore is repeated with the entry cut there.
 	cutIndex   uint64
 	cutRecords int
 
 	applied    uint64 // index of the newest entry of which something was applied
 	cluster    string // id of the source's cluster
-	chosen     bool   // the snapshot is of a backup that was chosen for the moment
+	chosen     bool   // the snapshot is of a backup that was chosen for the restore point
 	incomplete bool   // a part of the log is missing
 
 	snapshot uint64 // offset of the snapshot with which the source begins
-	entries  int    // of the log behind it
+	entries  int    // log entries after it
 }
 
 var (
@@ -125,7 +92,7 @@ var (
 	errCutEntry = errors.New("the moment is within an entry")
 )
 
-// tooEarlyError means that the source begins after the moment.
+// tooEarlyError means that the source begins after the restore point.
 type tooEarlyError struct {
 	source string
 	offset uint64 // with which it begins
@@ -137,64 +104,61 @@ func (e *tooEarlyError) Error() string {
 	return fmt.Sprintf("%s cannot be restored to a moment before offset %d of %s", e.source, e.offset, time.UnixMilli(e.timeMS).UTC().Format(time.RFC3339Nano))
 }
 
-// run restores to cfg.Dir, which must be empty, and calls then with the index of the last
+// run restores to cfg.Dir, which must be empty, and calls finish with the index of the last
 // entry. After an error, the directory is empty again, or gone if it did not exist.
-func (r *restore) run(then func(index uint64) error) (err error) {
+func (r *restore) run(finish func(index uint64) error) (err error) {
+	r.cfg.setDefaults()
 	_, absent := os.Stat(r.cfg.Dir)
-	dir, err := createDataDir(r.cfg.Dir)
+	dir, err := host.CreateDataDir(r.cfg.Dir)
 	if err != nil {
 		return err
 	}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, emptyDir(r.cfg.Dir))
+			err = errors.Join(err, dir.AbortRestore())
 		}
-		if err = errors.Join(err, dir.close()); err != nil && absent != nil {
+		if err = errors.Join(err, dir.Close()); err != nil && absent != nil {
 			os.Remove(r.cfg.Dir)
 		}
 	}()
 	// The directory of a node looks like a repository by its name.
-	_, notThere := os.Stat(filepath.Join(r.source.Name, "raft"))
-	fromNode := notThere == nil
+	_, statErr := os.Stat(filepath.Join(r.source.Name, "raft"))
+	fromNode := statErr == nil
 	if fromNode {
-		held, inUse := readDataDir(r.source.Name)
+		held, inUse := host.ShareDataDir(r.source.Name)
 		if inUse != nil {
 			return fmt.Errorf("%w: stop the node that uses it, or take a backup of it", inUse)
 		}
 		if held != nil {
-			defer func() { err = errors.Join(err, held.close()) }()
+			defer func() { err = errors.Join(err, held.Close()) }()
 		}
 	}
-	err = r.try(fromNode, then)
-	if errors.Is(err, errCutEntry) { // now it is known where to stop
-		err = r.try(fromNode, then)
+	err = r.try(fromNode, finish)
+	if errors.Is(err, errCutEntry) { // cutIndex and cutRecords are set now
+		err = r.try(fromNode, finish)
 	}
 	var early *tooEarlyError
 	switch {
 	case errors.As(err, &early):
 		return early // the path to it means nothing to the user
-	case isDamage(err), errors.Is(err, record.ErrCorrupt):
+	case node.IsDamage(err), errors.Is(err, record.ErrCorrupt):
 		return fmt.Errorf("%s is damaged or incomplete: %w", r.source.Name, err)
 	case err != nil:
 		return err
 	}
-	// After a power failure, the mark must not be there again, nor be gone before the data.
-	if err := durable.SyncDir(r.cfg.Dir); err != nil {
-		return err
-	}
-	return errors.Join(os.Remove(filepath.Join(r.cfg.Dir, restoringFile)), durable.SyncDir(r.cfg.Dir))
+	return dir.FinishRestore()
 }
 
 // try restores once, beginning with an empty directory.
-func (r *restore) try(fromNode bool, then func(index uint64) error) (err error) {
-	for _, name := range append(dataFolders(), "source") {
+func (r *restore) try(fromNode bool, finish func(index uint64) error) (err error) {
+	for _, name := range append(host.StoreDirs(), "source") {
 		if err := os.RemoveAll(filepath.Join(r.cfg.Dir, name)); err != nil {
 			return err
 		}
 	}
 	r.snapshot, r.entries = 0, 0
 	vectors := vector.Config{NoIndex: true, Resident: 1}
-	r.FSM, err = fsm.Open(fsm.Config{Dir: r.cfg.Dir, Events: r.cfg.Events, Vectors: vectors, SQL: r.cfg.SQL, Logger: r.cfg.Logger})
+	r.FSM, err = fsm.Open(fsm.Config{Dir: r.cfg.Dir, Events: r.cfg.Events, Vectors: vectors, IncrementalBytes: r.cfg.IncrementalBytes, SQL: r.sql, Logger: r.cfg.Logger})
 	if err != nil {
 		return fmt.Errorf("open store: %w", err)
 	}
@@ -209,11 +173,11 @@ func (r *restore) try(fromNode bool, then func(index uint64) error) (err error) 
 	if r.Offset() < r.to.Offset && r.cutIndex == 0 {
 		return fmt.Errorf("%s ends at offset %d", r.source.Name, r.Offset())
 	}
-	return then(max(index, r.applied))
+	return finish(max(index, r.applied))
 }
 
-// found makes a new cluster of what was restored.
-func (r *restore) found(index uint64) (restored *Restored, err error) {
+// foundCluster founds a new cluster with the restored state.
+func (r *restore) foundCluster(index uint64) (restored *Restored, err error) {
 	restored = &Restored{Cluster: archive.DescendantID(r.cluster, r.Offset()), Offset: r.Offset(), Complete: !r.incomplete}
 	r.View(func(v *fsm.View) { restored.Time = time.UnixMilli(v.Time) })
 	restored.Next = max(restored.Offset+1, uint64(time.Now().UnixMicro()))
@@ -249,10 +213,10 @@ func (r *restore) replayFile(p *replay.Replay) error {
 	if early := (*tooEarlyError)(nil); err == nil || errors.As(err, &early) {
 		return errors.Join(err, b.Close())
 	}
-	return cmp.Or(b.Verify(), err) // what a damaged file leads to says less
+	return cmp.Or(b.Verify(), err) // damage to the file explains more than the error it caused
 }
 
-// Restore implements replication.StateMachine. It refuses a snapshot of a later moment.
+// Restore implements replication.StateMachine. It refuses a snapshot that is past the restore point.
 func (r *restore) Restore(content io.Reader) error {
 	var head bytes.Buffer
 	at, err := fsm.ReadPosition(io.TeeReader(content, &head))
@@ -270,10 +234,10 @@ func (r *restore) Restore(content io.Reader) error {
 	return err
 }
 
-// reached reports whether the store has the offset that was asked for.
+// reached reports whether the store has the requested offset.
 func (r *restore) reached() bool { return r.to.Offset != 0 && r.Offset() >= r.to.Offset }
 
-// Apply implements replication.StateMachine. It ends with errReached.
+// Apply implements replication.StateMachine. It returns errReached at the restore point.
 func (r *restore) Apply(index, term uint64, entry []byte) ([][]byte, error) {
 	if err := r.ctx.Err(); err != nil {
 		return nil, err

@@ -1,4 +1,4 @@
-package node
+package host
 
 import (
 	"os"
@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// boot returns an id of the current boot of the machine; empty = unknown.
-func boot() string {
+// BootID returns an id of the current boot of the machine; empty = unknown.
+func BootID() string {
 	id, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
 		return ""
@@ -17,8 +17,8 @@ func boot() string {
 	return strings.TrimSpace(string(id))
 }
 
-// steady returns the time since boot, including sleep. It cannot be set.
-func steady() time.Duration {
+// Uptime returns the time since boot, including sleep. It cannot be set.
+func Uptime() time.Duration {
 	var t unix.Timespec
 	if unix.ClockGettime(unix.CLOCK_BOOTTIME, &t) != nil {
 		_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &t) // always available

@@ -1,4 +1,4 @@
-package node
+package host
 
 import (
 	"errors"
@@ -15,21 +15,21 @@ const (
 	spareBytes = 16 << 20
 )
 
-// useSpare deletes the spare file if the disk is full.
-func (d *disk) useSpare() error {
-	if !d.below(spareBytes) {
+// ReleaseSpare deletes the spare file if the disk is full.
+func (d *Disk) ReleaseSpare() error {
+	if !d.Below(spareBytes) {
 		return nil
 	}
 	if err := os.Remove(filepath.Join(d.dir, spareFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	d.measure()
+	d.Measure()
 	return nil
 }
 
-// createSpare creates the spare file if it is missing and there is enough free space.
-func (d *disk) createSpare() error {
-	if d.dir == "" || d.below(cleanupThreshold+spareBytes) {
+// CreateSpare creates the spare file if it is missing and there is enough free space.
+func (d *Disk) CreateSpare() error {
+	if d.dir == "" || d.Below(cleanupThreshold+spareBytes) {
 		return nil
 	}
 	f, err := os.OpenFile(filepath.Join(d.dir, spareFile), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)

@@ -1,0 +1,172 @@
+// Package backup takes the backups of a running node: on request, and continuously to a
+// repository. Package archive defines how they are stored.
+//
+//	backup.go      Service, and the backups that clients request
+//	source.go      what a node provides, and how a snapshot becomes a backup
+//	continuous.go  a node's part in the continuous backup, as leader or follower
+//	writer.go      writes log runs and full backups to the repository
+package backup
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/node/archive"
+	"github.com/kissvdb/kissvdb/node/host"
+)
+
+// Config holds the settings of the continuous backup.
+type Config struct {
+	To       archive.Target // a repository; an empty name disables the continuous backup
+	Interval time.Duration  // between full backups
+	KeepDays int            // how long they are kept; 0 = forever
+}
+
+// Service takes the backups of one node. Its methods are safe for concurrent use.
+type Service struct {
+	cfg        Config
+	src        *Source
+	log        *slog.Logger
+	continuous *continuous // nil = disabled
+
+	// The full backup that Start requests.
+	start   chan struct{}
+	running atomic.Bool
+	lastErr atomic.Pointer[error]
+}
+
+// New returns the service for src. The continuous backup starts with Run.
+func New(cfg Config, src *Source, log *slog.Logger) *Service {
+	s := &Service{cfg: cfg, src: src, log: log, start: make(chan struct{}, 1)}
+	if cfg.To.Name != "" {
+		s.continuous = newContinuous(cfg, src, log)
+	}
+	return s
+}
+
+// Run keeps the continuous backup up to date and serves Start until ctx ends. It returns at
+// once if the continuous backup is disabled.
+func (s *Service) Run(ctx context.Context) {
+	if s.continuous == nil {
+		return
+	}
+	var loop sync.WaitGroup
+	defer loop.Wait()
+	loop.Go(func() { s.continuous.run(ctx) })
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.start:
+			s.saveRequested(ctx)
+		}
+	}
+}
+
+// Flush writes the entries that this node has applied and the continuous backup lacks. Call it
+// after Run has returned.
+func (s *Service) Flush(ctx context.Context) {
+	if s.continuous != nil {
+		s.continuous.flush(ctx)
+	}
+}
+
+// Progress returns the last known progress of the continuous backup; nil if it is disabled.
+func (s *Service) Progress() *Progress {
+	if s.continuous == nil {
+		return nil
+	}
+	return s.continuous.progress.Load()
+}
+
+// Checks returns the health checks of the continuous backup, if it is enabled.
+func (s *Service) Checks() []host.Check {
+	if s.continuous == nil {
+		return nil
+	}
+	return s.continuous.checks()
+}
+
+// Full returns the data as it is now, or a moment later. The backup must be closed.
+func (s *Service) Full(ctx context.Context) (*archive.Backup, error) { return s.src.backup(ctx, nil) }
+
+// Changes is Full for a repository. It omits what is stored there.
+func (s *Service) Changes(ctx context.Context, stored archive.Stored) (*archive.Backup, error) {
+	return s.src.backup(ctx, storedBytes(stored))
+}
+
+// maxListed is how many of the newest backups are listed: each is a file to read.
+const maxListed = 50
+
+// Listing describes the target of the continuous backup.
+type Listing struct {
+	Target  string          `json:"target"`
+	Running bool            `json:"running"`         // this node is taking a requested backup
+	Error   string          `json:"error,omitempty"` // why the listing or the requested backup failed
+	Backups []archive.Saved `json:"backups"`         // the newest ones, the oldest of them first
+}
+
+func errDisabled() error {
+	return fault.New(fault.NotEnabled, "this cluster has no continuous backup: start its nodes with BACKUP_TO, or use kissvdb backup TARGET")
+}
+
+// List lists the backups in the target of the continuous backup.
+func (s *Service) List(ctx context.Context) (*Listing, error) {
+	if s.continuous == nil {
+		return nil, errDisabled()
+	}
+	l := &Listing{Target: s.cfg.To.Name, Running: s.running.Load()}
+	if err := s.lastErr.Load(); err != nil && !l.Running {
+		l.Error = (*err).Error()
+	}
+	saved, err := listBackups(ctx, s.cfg.To)
+	if err != nil {
+		l.Error = err.Error()
+	}
+	l.Backups = append([]archive.Saved{}, saved...) // [] in JSON if there are none
+	return l, nil
+}
+
+func listBackups(ctx context.Context, in archive.Target) ([]archive.Saved, error) {
+	repository, err := archive.Open(ctx, in)
+	if errors.Is(err, archive.ErrEmpty) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer repository.Close()
+	return repository.Saved(ctx, maxListed)
+}
+
+// Start requests a full backup to the target of the continuous backup, unless an earlier
+// request to this node is still running.
+func (s *Service) Start() error {
+	if s.continuous == nil {
+		return errDisabled()
+	}
+	if s.running.CompareAndSwap(false, true) {
+		s.start <- struct{}{}
+	}
+	return nil
+}
+
+func (s *Service) saveRequested(ctx context.Context) {
+	repository, err := archive.Create(ctx, s.cfg.To)
+	if err == nil {
+		err = s.src.save(ctx, repository, func(uint64) {})
+		repository.Close()
+	}
+	if err != nil {
+		s.log.Warn("the backup that was asked for failed", "error", err)
+		s.lastErr.Store(&err)
+	} else {
+		s.lastErr.Store(nil)
+	}
+	s.running.Store(false)
+}

@@ -1,0 +1,243 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/kissvdb/kissvdb/node/archive"
+	"github.com/kissvdb/kissvdb/node/host"
+)
+
+// The leader writes the continuous backup: full backups at intervals, and the log between
+// them. Followers poll its progress and retain their logs from that index, so that each can
+// take over. Two nodes that believe they lead write the same entries, which is harmless.
+const (
+	writeInterval  = 2 * time.Second  // how often the log is written
+	followInterval = 10 * time.Second // how often followers poll the progress
+	maxLag         = 30 * time.Second // how far the backup may lag without a warning
+
+	startPoll        = 50 * time.Millisecond // how often a starting node checks whether it has caught up
+	signatureTimeout = 2 * time.Second       // of checkShared
+)
+
+// continuous is one node's part in the continuous backup.
+type continuous struct {
+	cfg      Config
+	src      *Source
+	log      *slog.Logger
+	progress tracker
+	unshared atomic.Pointer[string] // why this node's target is not the leader's; nil = it is, or unknown
+}
+
+// Progress describes how far the continuous backup reaches.
+type Progress struct {
+	Index  uint64    `json:"index"`  // of the newest log entry in it
+	Offset uint64    `json:"offset"` // of the newest change in it; 0 = there is no full backup yet
+	Time   time.Time `json:"time"`   // when the backup was last complete; initially, when the node started
+	Error  string    `json:"error,omitempty"`
+
+	FullError string `json:"full_error,omitempty"` // why the last full backup has failed
+	Writer    string `json:"writer,omitempty"`     // the name with which the leader has signed the target
+}
+
+func newContinuous(cfg Config, src *Source, log *slog.Logger) *continuous {
+	c := &continuous{cfg: cfg, src: src, log: log}
+	c.progress.Store(&Progress{Time: time.Now()})
+	return c
+}
+
+// Age returns how far the backup lags.
+func (p *Progress) Age() time.Duration { return max(0, time.Since(p.Time)) }
+
+// tracker publishes the progress. It has one writer: run, and after that flush.
+type tracker struct{ atomic.Pointer[Progress] }
+
+func (t *tracker) update(change func(*Progress)) {
+	p := *t.Load()
+	change(&p)
+	t.Store(&p)
+}
+
+func (c *continuous) checks() []host.Check {
+	p := c.progress.Load()
+	check := host.Check{Name: "backup", Detail: fmt.Sprintf("offset %d in %s", p.Offset, c.cfg.To.Name)}
+	if p.Age() >= maxLag {
+		check.Warning = fmt.Sprintf("%s has nothing since %s", c.cfg.To.Name, p.Time.UTC().Format(time.RFC3339))
+		if p.Error != "" {
+			check.Warning += ": " + p.Error
+		}
+	}
+	if unshared := c.unshared.Load(); unshared != nil {
+		check.Warning = *unshared
+	}
+	full := host.Check{Name: "full_backup", Detail: "none has failed"}
+	if p.FullError != "" {
+		full.Warning = fmt.Sprintf("the last full backup to %s has failed: %s", c.cfg.To.Name, p.FullError)
+	}
+	return []host.Check{check, full}
+}
+
+func (c *continuous) run(ctx context.Context) {
+	var w *writer
+	var polled time.Time
+	for c.src.Status().Cluster == "" || !c.src.CaughtUp() {
+		if !host.Sleep(ctx, startPoll) {
+			return
+		}
+	}
+	for ok := true; ok; ok = host.Sleep(ctx, writeInterval) {
+		if !c.src.Status().Leads || c.src.Contested() {
+			if w != nil {
+				w.close()
+				w = nil
+			}
+			if time.Since(polled) >= followInterval || c.progress.Load().Index == 0 {
+				polled = time.Now()
+				c.follow(ctx)
+				c.checkShared(ctx)
+			}
+			continue
+		}
+		var err error
+		if w == nil {
+			c.unshared.Store(nil)
+			w, err = c.takeOver(ctx)
+		}
+		if err == nil {
+			err = w.step(ctx)
+		}
+		if errors.Is(err, archive.ErrGone) {
+			c.log.Warn("the target of the backup was emptied or replaced: continuing from what it has", "target", c.cfg.To.Name)
+			c.progress.update(func(p *Progress) { p.Index, p.Offset, p.Writer = 0, 0, "" })
+			w.close()
+			w = nil
+		}
+		if err != nil && ctx.Err() == nil {
+			c.progress.update(func(p *Progress) { p.Error = err.Error() })
+		}
+	}
+	if w != nil {
+		w.close()
+	}
+}
+
+// openWriter opens the repository.
+func (c *continuous) openWriter(ctx context.Context) (*writer, error) {
+	repository, err := archive.Create(ctx, c.cfg.To)
+	if err != nil {
+		return nil, err
+	}
+	return &writer{cfg: c.cfg, src: c.src, log: c.log, progress: &c.progress, cluster: c.src.Status().Cluster, repository: repository}, nil
+}
+
+// takeOver continues the backup from where the last leader left it.
+func (c *continuous) takeOver(ctx context.Context) (*writer, error) {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	w, err := c.openWriter(ctx)
+	if err != nil {
+		return nil, err
+	}
+	signature := w.cluster + "-" + c.src.NodeID
+	if err = w.locate(ctx); err == nil {
+		err = w.repository.Sign(ctx, signature)
+	}
+	if err != nil {
+		w.close()
+		return nil, err
+	}
+	c.progress.update(func(p *Progress) { p.Writer = signature })
+	return w, nil
+}
+
+// follow adopts the leader's progress.
+func (c *continuous) follow(ctx context.Context) {
+	if p := c.src.LeaderProgress(ctx); p != nil {
+		c.progress.Store(p)
+		c.src.KeepLog(p.Index + 1)
+	}
+}
+
+// checkShared looks for the leader's signature in this node's target.
+func (c *continuous) checkShared(ctx context.Context) {
+	signature := c.progress.Load().Writer
+	if signature == "" { // the leader has not reached its target, or runs an older version
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, signatureTimeout)
+	defer cancel()
+	signed, err := c.cfg.To.Signed(ctx, signature)
+	warning := fmt.Sprintf("%s is not shared with the leader: BACKUP_TO must be the same folder or bucket on all nodes, or each leader leaves only a part of the backup", c.cfg.To.Name)
+	switch {
+	case signed:
+		c.unshared.Store(nil)
+		return
+	case err != nil:
+		warning = fmt.Sprintf("this node could not continue the backup in %s: %v", c.cfg.To.Name, err)
+	}
+	c.unshared.Store(&warning)
+}
+
+// A node that stops writes the rest of the log, whether it leads or not: if all nodes stop at
+// once, none may lead, but each write was applied by the node that answered it.
+const (
+	flushTimeout     = 3 * time.Second
+	flushReserve     = 750 * time.Millisecond // of the time to stop, for closing the log and the stores
+	flushPollTimeout = 250 * time.Millisecond // to poll the leader's progress
+	flushAttempts    = 3
+)
+
+func (c *continuous) flush(ctx context.Context) {
+	if ctx.Err() != nil || c.src.Status().Cluster == "" || c.src.Contested() {
+		return
+	}
+	limit := flushTimeout
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(deadline)-flushReserve)
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	saved := c.progress.Load().Index
+	if !c.src.Status().Leads {
+		polling, cancel := context.WithTimeout(ctx, flushPollTimeout)
+		defer cancel()
+		c.follow(polling)
+		saved = max(saved, c.progress.Load().Index)
+	}
+	if saved >= c.src.Status().AppliedIndex {
+		return
+	}
+	err := c.writeRest(ctx, saved)
+	for try := 1; err != nil && try < flushAttempts && ctx.Err() == nil; try++ {
+		err = c.writeRest(ctx, 0)
+	}
+	if err != nil {
+		c.log.Warn("the latest changes could not be written to the backup", "target", c.cfg.To.Name, "error", err)
+	}
+}
+
+// writeRest writes the log after an index. With 0 it finds that index in the repository, which
+// takes long if there are many runs.
+func (c *continuous) writeRest(ctx context.Context, after uint64) error {
+	w, err := c.openWriter(ctx)
+	if err != nil {
+		return err
+	}
+	defer w.close()
+	if w.at = after; after == 0 {
+		if err := w.locate(ctx); err != nil {
+			return err
+		}
+	}
+	if !w.canLog() {
+		return errors.New("there is no full backup yet")
+	}
+	if err := w.writeLog(ctx); err != nil || w.origin == nil {
+		return err
+	}
+	return c.src.saveOrigin(ctx, w.repository, w.origin)
+}

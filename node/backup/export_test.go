@@ -1,0 +1,11 @@
+package backup
+
+import "context"
+
+// Log returns the log that s reads.
+func (s *Service) Log() Log { return s.src.Log }
+
+// Prune removes old backups, as the leader does after a full backup.
+func (s *Service) Prune(ctx context.Context) {
+	(&writer{cfg: s.cfg, log: s.log, cluster: s.src.Status().Cluster}).prune(ctx)
+}

@@ -1,0 +1,47 @@
+package node
+
+import (
+	"context"
+	"log/slog"
+	"time"
+)
+
+const (
+	trimPause     = 10 * time.Second // minimum time between two calls of Trim
+	snapshotPause = 30 * time.Second // minimum time between two snapshots for new graphs
+)
+
+// snapshots takes and removes the snapshots of the replicated log.
+type snapshots interface {
+	Take(ctx context.Context) error
+	Trim(ctx context.Context) error
+	MakeRoom(ctx context.Context) error
+}
+
+// compactor takes the snapshots that background work of the vector store calls for.
+type compactor struct {
+	log        *slog.Logger
+	vacuumed   signal // a vacuum has replaced files that older snapshots still hold
+	graphSaved signal
+}
+
+func (c *compactor) loops(s snapshots) []func(context.Context) {
+	trim := func(ctx context.Context) {
+		if err := s.Trim(ctx); err != nil && ctx.Err() == nil {
+			// For example, a membership change is not applied yet.
+			c.log.Warn("cannot free the space of a vacuumed collection yet", "error", err)
+			c.vacuumed.notify()
+		}
+	}
+	// With new graphs in a snapshot, the next start loads them instead of building them
+	// again. The snapshot shares the files of the points.
+	take := func(ctx context.Context) {
+		if err := s.Take(ctx); err != nil && ctx.Err() == nil {
+			c.log.Info("cannot take a snapshot of new graphs", "error", err)
+		}
+	}
+	return []func(context.Context){
+		func(ctx context.Context) { c.vacuumed.serve(ctx, trimPause, trim) },
+		func(ctx context.Context) { c.graphSaved.serve(ctx, snapshotPause, take) },
+	}
+}

@@ -1,0 +1,43 @@
+package node
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/kissvdb/kissvdb/node/host"
+)
+
+// failure holds the error after which a node must stop.
+type failure struct {
+	stop  errorSlot // errors outside of Apply that must stop the node
+	cause atomic.Pointer[error]
+	fatal chan error // receives the cause once
+}
+
+func newFailure() *failure { return &failure{stop: newErrorSlot(), fatal: make(chan error, 1)} }
+
+// err returns why the node has failed, or nil.
+func (f *failure) err() error {
+	if cause := f.cause.Load(); cause != nil {
+		return *cause
+	}
+	return nil
+}
+
+// watch waits for a fatal error of the log or one sent to stop, and publishes it. If the log
+// reports damaged data, it first schedules a rebuild.
+func (f *failure) watch(ctx context.Context, log <-chan error, disk *host.Disk, scheduleRebuild func(context.Context, error) error) {
+	var err error
+	select {
+	case <-ctx.Done():
+		return
+	case err = <-log:
+		if IsDamage(err) {
+			err = scheduleRebuild(ctx, err)
+		}
+	case err = <-f.stop:
+	}
+	err = disk.ExplainFull(err)
+	f.cause.Store(&err)
+	f.fatal <- err
+}

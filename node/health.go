@@ -1,0 +1,148 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"time"
+
+	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/node/backup"
+	"github.com/kissvdb/kissvdb/node/host"
+	"github.com/kissvdb/kissvdb/replication"
+)
+
+// Health runs the health checks of a node.
+type Health struct {
+	store     *fsm.FSM
+	replica   *replication.Replica
+	log       *slog.Logger
+	disk      *host.Disk
+	memory    *host.Memory
+	failure   *failure
+	rebuilder *rebuilder
+	apiKey    *apiKeyGuard
+	backups   *backup.Service
+	extra     func() []Check // Config.Checks
+}
+
+// Live reports whether this process can still work. If not, only a restart helps.
+func (h *Health) Live() []Check { return []Check{h.checkStore()} }
+
+// readyTimeout is how long Ready waits for the leader.
+const readyTimeout = time.Second
+
+// Ready reports whether this node should receive requests. Like a linearizable read, it
+// asks the leader: this node's view of the leader and the commit index may be
+// out of date, especially after a start.
+func (h *Health) Ready(ctx context.Context) []Check {
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
+	defer cancel()
+	err := h.replica.ReadIndex(ctx)
+	if err == nil {
+		select {
+		case <-h.replica.Recovered(): // closes shortly after the first read index
+		case <-ctx.Done():
+			err = ctx.Err()
+		}
+	}
+	status := h.replica.Status()
+	applied := Check{Name: "applied", Detail: fmt.Sprintf("entry %d of %d", status.AppliedIndex, status.CommitIndex)}
+	if err != nil {
+		applied.Err = fmt.Errorf("this node has not applied what is committed: it is at %s (%w)", applied.Detail, err)
+	}
+	store := h.checkStore()
+	if r := h.rebuilder.plan.Load(); r != nil && store.Err == nil {
+		store.Err = fmt.Errorf("the data is being replaced with a copy from the other members: %s", r.Reason)
+	}
+	return append([]Check{h.checkLeader(status), applied, store}, h.LocalChecks()...)
+}
+
+// LocalChecks returns the checks of this machine, without asking other members.
+func (h *Health) LocalChecks() []Check {
+	checks := []Check{h.disk.Check(), h.memory.Check(), h.checkLog(), h.checkClock(), h.checkMember()}
+	if h.apiKey.missing.Load() {
+		checks = append(checks, Check{Name: "api_key", Err: errors.New(errNoKey.Message)})
+	}
+	checks = append(checks, h.backups.Checks()...)
+	if h.extra != nil {
+		checks = append(checks, h.extra()...)
+	}
+	return checks
+}
+
+// MissingKey returns an error if this node has no API key and the other members do.
+func (h *Health) MissingKey() error {
+	if h.apiKey.missing.Load() {
+		return errNoKey
+	}
+	return nil
+}
+
+func (h *Health) checkLeader(status replication.Status) Check {
+	c := Check{Name: "leader", Detail: status.Leader.ID}
+	if status.Leader.ID == "" {
+		why := append([]string{"no leader is known"}, h.replica.Refusals()...)
+		if status.Waits != "" {
+			why = append(why, status.Waits)
+		}
+		c.Err = errors.New(strings.Join(why, "; "))
+	}
+	return c
+}
+
+func (h *Health) checkStore() Check {
+	return Check{Name: "store", Detail: fmt.Sprintf("offset %d", h.store.Offset()), Err: h.failure.err()}
+}
+
+// checkMember reports whether this node is a member of the cluster it belongs to.
+func (h *Health) checkMember() Check {
+	c := Check{Name: "member", Warning: h.replica.Trouble()}
+	var removed *fault.Error
+	if errors.As(h.replica.Self.Removed(), &removed) {
+		c.Err = errors.New(removed.Message)
+	} else if err := contested(h.store, h.replica); err != nil {
+		c.Err = errors.New(err.Message)
+	}
+	return c
+}
+
+// contested returns an error if this cluster was restored, and the peers in its settings may
+// still serve another one. Both would take writes from the same clients, so this one yields.
+func contested(store *fsm.FSM, replica *replication.Replica) *fault.Error {
+	rivals := replica.Gossip.Contested()
+	if rivals == "" {
+		return nil
+	}
+	var restored bool
+	store.View(func(v *fsm.View) { restored = v.Epoch != 0 })
+	if !restored {
+		return nil
+	}
+	return fault.New(fault.NoLeader, "this restored node takes no writes: %s", rivals)
+}
+
+// A log is slow if a typical write takes slowSync. This needs at least minSyncs writes.
+const (
+	slowSync = 100 * time.Millisecond
+	minSyncs = 5
+)
+
+// checkLog warns about a slow disk, which delays every write.
+func (h *Health) checkLog() Check {
+	c := Check{Name: "log"}
+	s := h.replica.Disk.SyncTimes()
+	if s.Recent < minSyncs {
+		return c
+	}
+	typical, worst := s.Typical.Round(100*time.Microsecond), s.Worst.Round(100*time.Microsecond)
+	c.Detail = fmt.Sprintf("a write to the log takes %v, at most %v", typical, worst)
+	if s.Typical >= slowSync {
+		c.Warning = fmt.Sprintf("the disk is slow: a write to the log typically takes %v, at most %v, which delays every client; use a faster disk, or share it with fewer programs",
+			typical, worst)
+	}
+	return c
+}

@@ -1,0 +1,170 @@
+package host
+
+import (
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+// Thresholds of free disk space.
+const (
+	// DiskWarning is where operators are warned.
+	DiskWarning = 2 * DiskReserve
+	// cleanupThreshold is where a node starts to remove files. It is above the reserve, so
+	// that writes need not be refused if something can be removed.
+	cleanupThreshold = DiskReserve + DiskReserve/2
+	// DiskReserve is where writes that make the store larger are refused.
+	DiskReserve = 256 << 20
+	// trimReserve is where these writes are refused at once. Between the two, they are
+	// accepted for trimTime, so that a cleanup can free space first.
+	trimReserve = 192 << 20
+	trimTime    = 2 * time.Second
+	// deleteReserve is where deletes are refused, too. The space between the two is for
+	// writes that free space, and for the background work that they cause.
+	deleteReserve = 96 << 20
+	// hardReserve is where a follower accepts no more entries. It still serves reads,
+	// and catches up once there is space again.
+	hardReserve = 64 << 20
+	// compactionReserve must remain after writing a file that will free space. It is enough
+	// for the next segment of the log, which is allocated at once.
+	compactionReserve = 32 << 20
+)
+
+// Disk measures the free space for the data directory.
+type Disk struct {
+	dir         string // empty = in memory: never full
+	probe       func(dir string) (free, total uint64, err error)
+	free, total atomic.Uint64
+	err         atomic.Pointer[error] // why the last probe failed; nil = it did not
+	lastAbove   atomic.Int64          // when there was more than DiskReserve, in Unix ns
+}
+
+// NewDisk returns the disk of the data directory dir, not yet measured. If freeSpace is not
+// nil, it replaces the free space that the file system reports.
+func NewDisk(dir string, freeSpace func(dir string) (uint64, error)) *Disk {
+	d := &Disk{dir: dir, probe: space}
+	if freeSpace != nil {
+		d.probe = func(dir string) (free, total uint64, err error) {
+			if _, total, err = space(dir); err == nil {
+				free, err = freeSpace(dir)
+			}
+			return free, total, err
+		}
+	}
+	return d
+}
+
+// Measure probes the disk. If that fails, the disk counts as full.
+func (d *Disk) Measure() {
+	if d.dir == "" {
+		return
+	}
+	free, total, err := d.probe(d.dir)
+	if err != nil {
+		d.free.Store(0)
+		d.err.Store(&err)
+		return
+	}
+	d.free.Store(free)
+	d.total.Store(total)
+	d.err.Store(nil)
+	if free >= DiskReserve {
+		d.lastAbove.Store(time.Now().UnixNano())
+	}
+}
+
+// FreeSpace probes the free space for a subdirectory of the data directory.
+func (d *Disk) FreeSpace(dir string) (uint64, error) {
+	free, _, err := d.probe(dir)
+	return free, err
+}
+
+const (
+	diskShare    = 8 // DefaultShare is this fraction of the disk
+	minDiskShare = 16 << 20
+)
+
+// DefaultShare returns the default size limit of the Raft log and of the event log.
+func (d *Disk) DefaultShare() uint64 { return max(d.total.Load()/diskShare, minDiskShare) }
+
+// Below reports whether less than reserve was free at the last measurement.
+func (d *Disk) Below(reserve uint64) bool { return d.dir != "" && d.free.Load() < reserve }
+
+// Low reports whether writes that make the store larger must be refused.
+func (d *Disk) Low() bool {
+	return d.Below(trimReserve) || d.Below(DiskReserve) && time.Since(time.Unix(0, d.lastAbove.Load())) > trimTime
+}
+
+// Check reports the free space, with a warning if it is low.
+func (d *Disk) Check() Check {
+	if d.dir == "" {
+		return Check{Name: "disk", Detail: "memory only"}
+	}
+	free := d.free.Load()
+	c := Check{Name: "disk", Detail: fmt.Sprintf("%d MiB free", free>>20)}
+	switch err := d.err.Load(); {
+	case err != nil:
+		c.Err = *err
+	case free < DiskReserve:
+		c.Warning = fmt.Sprintf("%d MiB free, below the reserve of %d MiB: only writes that free space are accepted; delete data or use a larger disk",
+			free>>20, DiskReserve>>20)
+	case free < DiskWarning:
+		c.Warning = fmt.Sprintf("%d MiB free: below %d MiB, writes that make the store larger are refused", free>>20, DiskReserve>>20)
+	}
+	return c
+}
+
+// NeedsCleanup reports whether the node should remove the files that it can do without.
+func (d *Disk) NeedsCleanup() bool { return d.Below(cleanupThreshold) }
+
+// RefusesDeletes reports whether even writes that free space must be refused.
+func (d *Disk) RefusesDeletes() bool { return d.Below(deleteReserve) }
+
+// Full reports whether even a follower must not write.
+func (d *Disk) Full() bool { return d.Below(hardReserve) }
+
+// Free returns the free bytes at the last measurement; 0 also if unknown.
+func (d *Disk) Free() uint64 { return d.free.Load() }
+
+// Total returns the size of the disk in bytes; 0 if unknown.
+func (d *Disk) Total() uint64 { return d.total.Load() }
+
+// Reserve returns DiskReserve, or 0 for a node in memory.
+func (d *Disk) Reserve() uint64 {
+	if d.dir == "" {
+		return 0
+	}
+	return DiskReserve
+}
+
+// CheckSpace returns an error if a file of this size does not fit without using the
+// reserve. frees says that the file replaces a larger one; it may then use most of it.
+func (d *Disk) CheckSpace(bytes int64, frees bool) error {
+	reserve := uint64(DiskReserve)
+	if frees {
+		reserve = compactionReserve
+	}
+	free, err := d.FreeSpace(d.dir)
+	if err != nil {
+		return fault.New(fault.InsufficientStorage, "cannot read the free space of the disk: %v", err)
+	}
+	if free < reserve+uint64(bytes) {
+		return fault.New(fault.InsufficientStorage, "the disk has %d MiB free, %d MiB are needed and %d MiB are kept in reserve: delete data or use a larger disk",
+			free>>20, bytes>>20, reserve>>20)
+	}
+	return nil
+}
+
+// ExplainFull adds an explanation to err if the cause is a full disk.
+func (d *Disk) ExplainFull(err error) error {
+	if !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
+		return err
+	}
+	free, _ := d.FreeSpace(d.dir)
+	return fmt.Errorf("the disk of the data directory %s is full, %d MiB are free: remove other files or use a larger disk, then start the node again; no confirmed write is lost: %w",
+		d.dir, free>>20, err)
+}

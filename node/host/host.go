@@ -1,0 +1,16 @@
+// Package host measures and manages the machine that a node runs on. It knows nothing
+// about the store or the cluster.
+//
+//	disk.go     free space and its thresholds; spare.go reserves some for the next start
+//	memory.go   memory in use, and how it is divided between data, caches and vectors
+//	datadir.go  the data directory and its lock
+//	clock.go    waiting; clock_linux.go has the boot id and the time since boot
+package host
+
+// Check is the result of one health check. The check has passed if Err is nil.
+type Check struct {
+	Name    string
+	Err     error
+	Warning string // what an operator should look at although the node works
+	Detail  string
+}

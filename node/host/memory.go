@@ -1,0 +1,194 @@
+package host
+
+import (
+	"fmt"
+	"math"
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+	"sync/atomic"
+	"time"
+)
+
+// Thresholds of the memory that data may use, in percent of the limit. The rest is for
+// running requests and searches and their garbage, for snapshots, which hold on to data
+// that changes meanwhile, and for the next start, which holds a snapshot and the newest
+// log entries. Data outside of Go's heap causes no garbage, so it needs no reserve.
+const (
+	memoryWarning = 60 // operators are warned
+	memoryReserve = 70 // writes that make the store larger are refused
+	memoryResume  = 65 // they are accepted again; caches may fill the memory up to here
+	// Vectors that are also in files stay in memory up to this share. At a start
+	// they are loaded before the size of the other data is known, so the share is smaller.
+	memoryVectors        = 50
+	memoryVectorsAtStart = 12
+)
+
+// collectPause is the minimum time between two forced garbage collections.
+const collectPause = 5 * time.Second
+
+// Memory measures the memory that this process uses for data. Usage, Shortage and Check are
+// safe for concurrent use; the other methods belong to one goroutine.
+type Memory struct {
+	probe   func() (live, limit uint64)
+	live    atomic.Uint64 // bytes in use, without garbage and cached indexes
+	offHeap atomic.Uint64 // those outside of Go's heap
+	limit   atomic.Uint64 // 0 = no limit
+	low     atomic.Bool
+
+	heap      uint64    // bytes in use in Go's heap, at the last garbage collection
+	indexes   uint64    // those of cached indexes
+	budgeted  uint64    // heap when the memory for vectors was last determined
+	vectors   int64     // memory for vectors
+	offset    uint64    // of the store at the last forced collection
+	collected time.Time // when that was
+	lowSince  time.Time
+}
+
+// NewMemory returns a Memory that measures with probe, which is HeapMemory except in tests.
+func NewMemory(probe func() (live, limit uint64)) *Memory { return &Memory{probe: probe} }
+
+// HeapMemory returns what the last garbage collection found in use, and the memory
+// limit of the Go runtime (GOMEMLIMIT, or as set by the program).
+func HeapMemory() (live, limit uint64) {
+	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	metrics.Read(heap)
+	if l := debug.SetMemoryLimit(-1); l < math.MaxInt64 {
+		limit = uint64(l)
+	}
+	return heap[0].Value.Uint64(), limit
+}
+
+// Measure measures the memory in use. offHeap is how much data is outside of Go's heap,
+// and so not in the limit of the runtime. indexes is the size of the cached indexes.
+func (m *Memory) Measure(offHeap, indexes uint64) {
+	heap, limit := m.probe()
+	if heap != m.heap { // both sizes must be of the same moment
+		m.heap, m.indexes = heap, min(indexes, heap)
+	}
+	if limit > 0 {
+		limit += offHeap
+	}
+	m.offHeap.Store(offHeap)
+	m.live.Store(heap - m.indexes + offHeap)
+	m.limit.Store(limit)
+}
+
+// Usage returns the bytes in use and their limit at the last measurement; 0 = no limit.
+func (m *Memory) Usage() (live, limit uint64) { return m.live.Load(), m.limit.Load() }
+
+// UpdateLow decides from the last measurement whether memory is low.
+func (m *Memory) UpdateLow() { m.low.Store(m.short()) }
+
+// short reports whether the last measurement requires refusing writes.
+func (m *Memory) short() bool {
+	return m.above(memoryReserve) || m.low.Load() && m.above(memoryResume)
+}
+
+// ForCaches returns how much of Go's heap the data leaves to caches.
+func (m *Memory) ForCaches() int64 {
+	limit, offHeap := int64(m.limit.Load()), int64(m.offHeap.Load())
+	if limit == 0 {
+		return math.MaxInt64
+	}
+	return max(0, (limit-offHeap)/100*memoryResume-(int64(m.live.Load())-offHeap))
+}
+
+// above reports whether more than this share is in use of the memory that Go's heap may
+// take.
+func (m *Memory) above(percent int) bool {
+	limit, offHeap := int64(m.limit.Load()), int64(m.offHeap.Load())
+	return limit > 0 && int64(m.live.Load())-offHeap > (limit-offHeap)/100*int64(percent)
+}
+
+// Headroom returns how much more data there may be outside of Go's heap while writes are accepted.
+func (m *Memory) Headroom() int64 {
+	limit, offHeap := int64(m.limit.Load()), int64(m.offHeap.Load())
+	if limit == 0 {
+		return math.MaxInt64
+	}
+	return limit - offHeap - (int64(m.live.Load())-offHeap)/memoryResume*100
+}
+
+// reserve returns how much memory is kept free.
+func (m *Memory) reserve() uint64 {
+	return (m.limit.Load() - m.offHeap.Load()) / 100 * (100 - memoryReserve)
+}
+
+// Shortage describes the shortage, to follow this node's id. It is empty if there is
+// none.
+func (m *Memory) Shortage() string {
+	if !m.low.Load() {
+		return ""
+	}
+	limit := m.limit.Load()
+	return fmt.Sprintf(" uses %d of its %d MiB of memory for data and keeps %d MiB in reserve",
+		m.live.Load()>>20, limit>>20, m.reserve()>>20)
+}
+
+// ForVectorsAtStart is ForVectors before the first measurement; 0 = no limit.
+func (m *Memory) ForVectorsAtStart() int64 {
+	_, limit := m.probe()
+	return int64(limit / 100 * memoryVectorsAtStart)
+}
+
+// ForVectors returns how many bytes of vectors may stay in memory, given that resident
+// bytes do now. Indexes have priority, because a scan costs more than reading some vectors.
+// ok is false if the result has hardly changed.
+func (m *Memory) ForVectors(resident int64) (bytes int64, ok bool) {
+	limit := int64(m.limit.Load())
+	if limit == 0 || m.heap == m.budgeted {
+		return 0, false // only a garbage collection yields a new measurement
+	}
+	m.budgeted = m.heap
+	bytes = max(0, resident+limit/100*memoryVectors-int64(m.live.Load()+m.indexes))
+	if bytes >= m.vectors && bytes-m.vectors < limit/16 {
+		return 0, false
+	}
+	m.vectors = bytes
+	return bytes, true
+}
+
+// Check reports the memory in use, with a warning if it is high.
+func (m *Memory) Check() Check {
+	live, limit := m.live.Load()>>20, m.limit.Load()>>20
+	c := Check{Name: "memory", Detail: fmt.Sprintf("%d MiB in use", live)}
+	if limit == 0 {
+		return c
+	}
+	c.Detail = fmt.Sprintf("%d of %d MiB in use", live, limit)
+	switch {
+	case m.low.Load():
+		c.Warning = fmt.Sprintf("%s, and %d are kept in reserve: only writes that free space are accepted; delete data, or raise GOMEMLIMIT or the limit of the container", c.Detail, m.reserve()>>20)
+	case m.above(memoryWarning):
+		c.Warning = fmt.Sprintf("%s: when %d MiB are left, writes that make the store larger are refused", c.Detail, m.reserve()>>20)
+	}
+	return c
+}
+
+// CollectionDue reports whether to force a garbage collection: before memory is declared low,
+// and at intervals while it is. Otherwise deleted data and finished requests could count as in
+// use for minutes. The intervals double while offset, that of the store, stays the same.
+func (m *Memory) CollectionDue(offset uint64) bool {
+	pause := collectPause
+	if offset == m.offset {
+		pause = max(pause, m.collected.Sub(m.lowSince))
+	}
+	return m.short() && (!m.low.Load() || time.Since(m.collected) >= pause)
+}
+
+// Collect forces a garbage collection after the vectors were evicted, at an offset of the store.
+func (m *Memory) Collect(offset uint64) {
+	runtime.GC()
+	m.vectors, m.offset, m.collected = 0, offset, time.Now()
+	if !m.low.Load() {
+		m.lowSince = m.collected
+	}
+}
+
+// NextCollection returns a channel that is closed after the next garbage collection.
+func NextCollection() <-chan struct{} {
+	done := make(chan struct{})
+	runtime.AddCleanup(new(*byte), func(done chan struct{}) { close(done) }, done)
+	return done
+}

@@ -1,0 +1,176 @@
+package node
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/node/backup"
+	"github.com/kissvdb/kissvdb/replication"
+)
+
+// clusterTimeout limits the requests that a node sends to the other members on its own
+// initiative.
+const clusterTimeout = 2 * time.Second
+
+// startPollInterval is how often a starting node checks whether it knows the members.
+const startPollInterval = 20 * time.Millisecond
+
+// Cluster is this node's view of the cluster.
+type Cluster struct {
+	Cluster string   `json:"cluster"` // its id
+	Node    string   `json:"node"`    // this member's id
+	Leader  *string  `json:"leader"`  // member id; null if none is known
+	Term    uint64   `json:"term"`
+	Members []Member `json:"members"`
+}
+
+// Member is a member as this node sees it. The fields after Reachable are what the
+// member reports about itself, and are zero if it cannot be reached.
+type Member struct {
+	ID            string `json:"id"`
+	URL           string `json:"url"`
+	Address       string `json:"address"`
+	Voter         bool   `json:"voter"`
+	Role          string `json:"role"`
+	Reachable     bool   `json:"reachable"`
+	AppliedOffset uint64 `json:"applied_offset"`
+	Lag           uint64 `json:"lag"` // the leader's applied offset minus this member's
+	Version       string `json:"version"`
+	DiskFree      uint64 `json:"disk_free,omitzero"` // bytes; 0 also if unknown
+
+	Checksum *fsm.Checksum `json:"checksum,omitempty"` // the newest; nil if there is none yet
+	Warnings []Warning     `json:"warnings,omitempty"`
+	URLs     []string      `json:"urls,omitempty"` // all addresses for clients, URL first
+}
+
+// Members observes and changes the membership of the cluster.
+type Members struct {
+	self    string // this member's id
+	replica *replication.Replica
+	log     *slog.Logger
+
+	mu    sync.Mutex
+	infos map[string]info // the last one of each member, by id
+}
+
+// poll asks every member for its status, and remembers the infos.
+func (ms *Members) poll(ctx context.Context) []replication.MemberStatus {
+	members := ms.replica.Members.List(ctx)
+	ms.mu.Lock()
+	defer ms.mu.Unlock()
+	for _, m := range members {
+		if m.Reachable {
+			ms.infos[m.ID] = decodeInfo(m.Info)
+		}
+	}
+	return members
+}
+
+// lastInfo returns what a member reported when it last answered a poll.
+func (ms *Members) lastInfo(id string) (i info, ok bool) {
+	ms.mu.Lock()
+	defer ms.mu.Unlock()
+	i, ok = ms.infos[id]
+	return i, ok
+}
+
+// leads reports whether this node is the leader.
+func (ms *Members) leads() bool { return ms.replica.Status().Leads }
+
+// leaderBackup polls the leader's progress in the continuous backup; nil = unknown.
+func (ms *Members) leaderBackup(ctx context.Context) *backup.Progress {
+	ms.poll(ctx)
+	i, _ := ms.lastInfo(ms.replica.Status().Leader.ID)
+	return i.Backup
+}
+
+// LeaderURL returns the leader's address for clients, as last reported. It is empty if
+// no other node is known to lead.
+func (ms *Members) LeaderURL() string {
+	leader := ms.replica.Status().Leader.ID
+	if leader == ms.self {
+		return ""
+	}
+	i, _ := ms.lastInfo(leader)
+	return i.URL
+}
+
+// Cluster asks all members, with a time limit for each, and returns what they report.
+func (ms *Members) Cluster(ctx context.Context) (Cluster, error) {
+	status := ms.replica.Status()
+	c := Cluster{Cluster: status.Cluster, Node: status.ID, Term: status.Term}
+	if status.Leader.ID != "" {
+		c.Leader = &status.Leader.ID
+	}
+	var head uint64
+	for _, m := range ms.poll(ctx) {
+		i := decodeInfo(m.Info)
+		c.Members = append(c.Members, Member{
+			ID: m.ID, URL: i.URL, Address: m.Address, Voter: m.Voter, Role: m.Role,
+			Reachable: m.Reachable, AppliedOffset: i.Offset, Version: i.Version, DiskFree: i.DiskFree, Checksum: i.newestChecksum(), Warnings: i.Warnings, URLs: i.URLs,
+		})
+		if m.ID == status.Leader.ID {
+			head = i.Offset
+		}
+	}
+	for i := range c.Members {
+		if m := &c.Members[i]; m.Reachable && m.AppliedOffset < head {
+			m.Lag = head - m.AppliedOffset
+		}
+	}
+	return c, nil
+}
+
+// Add adds a member that listens at address, or will soon.
+func (ms *Members) Add(ctx context.Context, id, address string, voter bool) error {
+	return toFault(ms.replica.Members.Add(ctx, id, address, voter))
+}
+
+// Remove removes a member permanently.
+func (ms *Members) Remove(ctx context.Context, id string) error {
+	return toFault(ms.replica.Members.Remove(ctx, id))
+}
+
+// Membership returns a context that ends when this node is removed from the cluster.
+// Its cause is a *fault.Error. The node serves no data from then on.
+func (ms *Members) Membership() context.Context { return ms.replica.Self.Membership() }
+
+// TransferLeadership makes the member id the leader. If id is empty, the member with
+// the longest log becomes the leader.
+func (ms *Members) TransferLeadership(ctx context.Context, id string) error {
+	return toFault(ms.replica.Members.TransferLeadership(ctx, id))
+}
+
+// StepDown hands over leadership if this node leads. The node continues to serve, and
+// forwards writes to the new leader. Call it before Node.Close, so that no request fails.
+func (ms *Members) StepDown(ctx context.Context) error { return ms.replica.StepDown(ctx) }
+
+// handOver makes another voter the leader: of those that are reachable and have neither
+// a low disk nor damaged files, the one with the highest offset. If there is none, this
+// node continues to lead.
+func (ms *Members) handOver(ctx context.Context, reason string) {
+	ctx, cancel := context.WithTimeout(ctx, clusterTimeout)
+	defer cancel()
+	var best string
+	var bestOffset uint64
+	for _, m := range ms.poll(ctx) {
+		info := decodeInfo(m.Info)
+		if m.ID == ms.self || !m.Voter || !m.Reachable || info.DiskLow || info.Damaged {
+			continue
+		}
+		if best == "" || info.Offset > bestOffset {
+			best, bestOffset = m.ID, info.Offset
+		}
+	}
+	if best == "" {
+		return
+	}
+	if err := ms.replica.Members.TransferLeadership(ctx, best); err != nil {
+		ms.log.Warn("cannot hand over leadership", "reason", reason, "to", best, "error", err)
+		return
+	}
+	ms.log.Info("leadership handed over", "reason", reason, "to", best)
+}

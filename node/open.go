@@ -1,0 +1,286 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+
+	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/node/backup"
+	"github.com/kissvdb/kissvdb/node/host"
+	"github.com/kissvdb/kissvdb/replication"
+)
+
+// Open starts a node: it locks the data directory, recovers the store and opens the
+// log. It returns before a leader is known; see Health.Ready. If the data is damaged, a
+// member of a cluster starts without it and copies the data of the others.
+func Open(cfg Config) (*Node, error) { return OpenWithHooks(cfg, Hooks{}) }
+
+// OpenWithHooks is Open for tests.
+func OpenWithHooks(cfg Config, hooks Hooks) (*Node, error) {
+	if err := cfg.validate(); err != nil {
+		return nil, err
+	}
+	hooks.setDefaults()
+	n, err := newBuilder(cfg, hooks).open()
+	if errors.Is(err, ErrDamaged) {
+		return newBuilder(cfg, hooks).open() // a rebuild is scheduled now
+	}
+	return n, err
+}
+
+// A builder assembles a Node. It holds the parts that must exist first, because the store and
+// the log call them while they open.
+type builder struct {
+	cfg   Config
+	hooks Hooks
+	log   *slog.Logger
+
+	disk      *host.Disk
+	memory    *host.Memory
+	rebuilder *rebuilder
+	apiKey    *apiKeyGuard
+	clock     *clock
+	compactor *compactor
+	damaged   errorSlot
+
+	dir   *host.DataDir // nil = in memory
+	store *fsm.FSM
+	node  atomic.Pointer[Node] // nil until the log is open
+}
+
+func newBuilder(cfg Config, hooks Hooks) *builder {
+	log := cfg.Logger.With("component", "node", "node", cfg.ID)
+	return &builder{
+		cfg: cfg, hooks: hooks, log: log,
+
+		disk:      host.NewDisk(cfg.Dir, hooks.FreeSpace),
+		memory:    host.NewMemory(hooks.Memory),
+		rebuilder: &rebuilder{dir: cfg.Dir, log: log},
+		apiKey:    &apiKeyGuard{dir: cfg.Dir, log: log, keyed: map[string]bool{}},
+		clock:     &clock{dir: cfg.Dir, log: log, wall: hooks.Wall, boot: hooks.Boot, steady: hooks.Steady},
+		compactor: &compactor{log: log, vacuumed: newSignal(), graphSaved: newSignal()},
+		damaged:   newErrorSlot(),
+	}
+}
+
+func (b *builder) open() (*Node, error) {
+	replica, err := b.openData()
+	if err != nil {
+		if b.dir != nil && (IsDamage(err) || errors.Is(err, record.ErrCorrupt)) {
+			err = b.rebuilder.schedule(configuredContacts(&b.cfg), b.cfg.NonVoter, err)
+		}
+		return nil, errors.Join(b.disk.ExplainFull(err), closeStore(b.store, b.dir))
+	}
+	n := b.assemble(replica)
+	b.clock.replica.Store(replica)
+	b.node.Store(n)
+	if b.apiKey.missing.Load() {
+		b.apiKey.poll(context.Background(), n.Members) // otherwise a single node would refuse its first requests
+	}
+	n.stopLoops = startLoops(b.loops(n))
+	return n, nil
+}
+
+// openData opens the data directory, the store and the log, in this order.
+func (b *builder) openData() (_ *replication.Replica, err error) {
+	var configured *replication.JoinSetting
+	if b.cfg.Dir != "" {
+		if configured, err = b.openDir(); err != nil {
+			return nil, err
+		}
+	}
+	if b.store, err = fsm.Open(b.storeConfig()); err != nil {
+		return nil, fmt.Errorf("open store: %w", err)
+	}
+	replica, err := replication.Open(b.logConfig(configured))
+	if err != nil {
+		return nil, fmt.Errorf("open log: %w", err)
+	}
+	return replica, nil
+}
+
+// openDir locks the data directory and resumes a scheduled rebuild. A rebuild overrides how
+// the node joins its cluster; configured is then the operator's setting.
+func (b *builder) openDir() (configured *replication.JoinSetting, err error) {
+	if b.dir, err = host.OpenDataDir(b.cfg.Dir); err != nil {
+		return nil, err
+	}
+	b.disk.Measure()
+	if err := b.disk.ReleaseSpare(); err != nil {
+		return nil, err
+	}
+	plan, err := b.rebuilder.resume(b.cfg.SQL.Path)
+	if err != nil {
+		return nil, err
+	}
+	if plan != nil {
+		// The node must not found a cluster: two such nodes out of three would found one
+		// without the third one's data.
+		configured = &replication.JoinSetting{Join: b.cfg.Join, NonVoter: b.cfg.NonVoter}
+		b.cfg.Peers, b.cfg.Join, b.cfg.NonVoter = nil, plan.Contacts, plan.NonVoter
+	}
+	b.apiKey.load(b.cfg.Keyed)
+	return configured, nil
+}
+
+func (b *builder) storeConfig() fsm.Config {
+	c := fsm.Config{
+		Dir:              b.cfg.Dir,
+		IncrementalBytes: b.hooks.ManyKeys,
+		Clocks:           b.clock.sources(),
+		Events:           b.cfg.Events,
+		Vectors:          b.cfg.Vectors,
+		SQL:              b.cfg.SQL,
+		Logger:           b.cfg.Logger.With("component", "fsm", "node", b.cfg.ID),
+	}
+	c.Events.Damaged = b.damaged.report
+	c.Vectors.OnVacuum, c.Vectors.OnGraphSaved = b.compactor.vacuumed.notify, b.compactor.graphSaved.notify
+	c.Vectors.Resident = cmp.Or(c.Vectors.Resident, b.memory.ForVectorsAtStart())
+	if c.Dir != "" {
+		c.CheckSpace, c.Vectors.CheckSpace, c.SQL.CheckSpace = b.disk.CheckSpace, b.disk.CheckSpace, b.disk.CheckSpace
+		if c.Events.Expendable {
+			c.Events.SegmentBytes = min(c.Events.SegmentBytes, int64(b.disk.DefaultShare())/int64(max(c.Events.Retention, 1)))
+		}
+	}
+	return c
+}
+
+func (b *builder) logConfig(configured *replication.JoinSetting) replication.Config {
+	c, h, dir := b.cfg, b.hooks, ""
+	if c.Dir != "" {
+		dir = filepath.Join(c.Dir, "raft")
+		c.LogBytes = cmp.Or(c.LogBytes, min(b.disk.DefaultShare(), maxLogBytes))
+	}
+	return replication.Config{
+		ID:             c.ID,
+		Dir:            dir,
+		Machine:        b.store,
+		MachineVersion: fsm.Version,
+		LogEnds:        b.store.LogEnds,
+		Network: replication.Network{
+			Address: c.PeerAddress, Bind: c.PeerBind, MaxConns: c.MaxPeerConns, Credentials: c.Credentials,
+			Dial: h.Dial, Listen: h.Listen,
+		},
+		Cluster: replication.Cluster{
+			Peers: c.Peers, Join: c.Join, NonVoter: c.NonVoter, Configured: configured,
+			Info:        b.info,
+			AdmitMember: func(info []byte) error { return checkJoiningFormat(b.store, info) },
+			Clock:       func() replication.Reading { return replication.Reading(b.store.Reading()) },
+			Steady:      h.Steady,
+		},
+		Disk: replication.Disk{
+			Admit:      b.admit,
+			Frees:      record.FreesSpace,
+			NearlyFull: b.disk.NeedsCleanup,
+			Full:       b.disk.Full,
+			FreeSpace:  b.disk.FreeSpace,
+		},
+		Retention: replication.Retention{
+			LogBytes: c.LogBytes, KeepLog: c.Backup.To.Name != "", TrailingLogs: h.TrailingLogs,
+			SnapshotInterval: c.SnapshotInterval, SnapshotEntries: h.SnapshotEntries,
+		},
+		Timeouts:  replication.Timeouts{Request: c.RequestTimeout, Heartbeat: h.Heartbeat},
+		Logger:    c.Logger.With("component", "replication", "node", c.ID),
+		Tracer:    c.Tracer,
+		Failpoint: h.Failpoint,
+	}
+}
+
+// admit is called on the leader before each entry. If it returns an error, nothing is written.
+func (b *builder) admit(frees bool) error {
+	n := b.node.Load()
+	if n == nil {
+		return nil
+	}
+	if err := contested(n.fsm, n.replica); err != nil {
+		return err
+	}
+	return n.Reserves.refusals.admit(frees)
+}
+
+// info returns this node's encoded info. Replication calls it whenever a member asks, and
+// when this node asks to join, which may be before the log is open.
+func (b *builder) info() []byte {
+	i := info{
+		URL: b.cfg.URL, URLs: b.cfg.URLs, Version: b.cfg.Version, Keyed: b.cfg.Keyed,
+		Format: record.Format, Offset: b.store.Offset(), Checksums: b.store.Checksums(),
+		DiskLow: b.disk.Low(), DiskFull: b.disk.RefusesDeletes(), DiskFree: b.disk.Free(), MemoryLow: b.memory.Shortage(),
+	}
+	if b.hooks.FirstFormat {
+		i.Format = 0
+	}
+	if n := b.node.Load(); n != nil {
+		i.Damaged, i.Warnings, i.Backup = n.Integrity.hasDamage.Load(), n.Health.warnings(), n.Backups.Progress()
+	}
+	return i.encode()
+}
+
+// assemble creates the node and the parts that need the open log.
+func (b *builder) assemble(replica *replication.Replica) *Node {
+	cfg, store, log := b.cfg, b.store, b.log
+	n := &Node{cfg: cfg, log: log, dir: b.dir, fsm: store, replica: replica, failure: newFailure()}
+	n.State, n.Docs, n.Vectors, n.SQL = &State{n}, &Docs{n}, &Vectors{n}, &SQL{n}
+	members := &Members{self: cfg.ID, replica: replica, log: log, infos: map[string]info{}}
+	n.Members = members
+	n.formats = &formats{store: store, members: members, legacy: legacyCheck{n.Docs, n.Vectors}}
+	n.Reserves = &Reserves{
+		disk: b.disk, members: members, log: log,
+		caches: caches{memory: b.memory, store: store, log: log},
+	}
+	n.Integrity = &Integrity{
+		replica: replica, members: members, nonVoter: cfg.NonVoter,
+		rebuilder: b.rebuilder, damaged: b.damaged, stop: n.failure.stop,
+		comparer: &comparer{
+			store: store, members: members, log: log, version: cfg.Version, interval: cfg.ChecksumInterval,
+			checksum: n.Checksum, onError: func(err error) { n.SQL.stopIfDamaged(err) },
+		},
+		scrubber: &scrubber{
+			store: store, replica: replica, log: log, interval: cfg.ChecksumInterval,
+			checksum: n.Checksum, damaged: b.damaged,
+		},
+	}
+	n.Backups = backup.New(cfg.Backup, &backup.Source{
+		NodeID: cfg.ID, Version: cfg.Version, Store: store, Log: replica.Backups,
+		Status:         replica.Status,
+		KeepLog:        replica.Snapshots.KeepLog,
+		Await:          func(ctx context.Context) error { return n.Await(ctx, Read{}) },
+		CaughtUp:       n.caughtUp,
+		Contested:      func() bool { return contested(store, replica) != nil },
+		LeaderProgress: members.leaderBackup,
+	}, log)
+	n.Health = &Health{
+		store: store, replica: replica, log: log, disk: b.disk, memory: b.memory,
+		failure: n.failure, rebuilder: b.rebuilder, apiKey: b.apiKey, backups: n.Backups, extra: cfg.Checks,
+	}
+	return n
+}
+
+// loops returns the background work of n.
+func (b *builder) loops(n *Node) []func(context.Context) {
+	expirer := &expirer{store: n.fsm, replica: n.replica, log: b.log, replicate: n.replicate}
+	loops := []func(context.Context){
+		func(ctx context.Context) {
+			n.failure.watch(ctx, n.replica.Fatal(), b.disk, n.Integrity.scheduleRebuild)
+		},
+		expirer.run,
+		n.Reserves.run,
+		n.Health.logWarnings,
+		n.formats.discover,
+	}
+	if b.dir == nil {
+		return loops
+	}
+	if !b.cfg.Keyed {
+		loops = append(loops, func(ctx context.Context) { b.apiKey.run(ctx, n.Members) })
+	}
+	cleaner := &cleaner{disk: b.disk, store: n.fsm, snapshots: n.replica.Snapshots, rebuilder: b.rebuilder, log: b.log, checksum: n.Checksum}
+	loops = append(loops, cleaner.run, n.Backups.Run, func(ctx context.Context) { b.clock.run(ctx, n.fsm.Reading) })
+	return slices.Concat(loops, n.Integrity.loops(), b.compactor.loops(n.replica.Snapshots))
+}
