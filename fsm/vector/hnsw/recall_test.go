@@ -3,6 +3,7 @@ package hnsw
 import (
 	"cmp"
 	"maps"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,7 +18,7 @@ import (
 func TestRecallOfDataSets(t *testing.T) {
 	t.Parallel()
 	t.Run("generated", func(t *testing.T) {
-		checkRecall(t, generateDataSet(6000, 300, 48), map[int]float64{12: .95, 24: .985, 64: .993})
+		checkRecall(t, generateDataSet(5000, 300, 48), map[int]float64{16: .68, 48: .89, 128: .985})
 	})
 	dir := os.Getenv(dataDir)
 	if dir == "" {
@@ -46,17 +47,23 @@ func checkRecall(t *testing.T, s *dataSet, floors map[int]float64) {
 	}
 }
 
-// generateDataSet returns clustered unit vectors, and held-out queries with their true
-// neighbours.
+// generateDataSet returns random unit vectors and queries, with their true neighbours.
+// They have no clusters, which makes the recall sensitive to the quality of the graph.
 func generateDataSet(rows, queries, dim int) *dataSet {
-	all := cosineCorpus(30, rows+queries, dim).base
-	for i := range all.values {
-		all.values[i] *= all.scales[i/all.stride]
+	random := rand.New(rand.NewPCG(30, 1))
+	unitVectors := func(count int) *table {
+		t := newTable(count, dim)
+		for i := range count {
+			v := t.at(i)[:dim]
+			gaussian(random, v, 1)
+			norm := length(v)
+			for j := range v {
+				v[j] /= norm
+			}
+		}
+		return t
 	}
-	s := &dataSet{
-		base:    &table{dim: dim, stride: all.stride, values: all.values[:rows*all.stride]},
-		queries: &table{dim: dim, stride: all.stride, values: all.values[rows*all.stride:]},
-	}
+	s := &dataSet{base: unitVectors(rows), queries: unitVectors(queries)}
 	scores := make([]float32, rows)
 	byScore := func(a, b uint32) int { return cmp.Compare(scores[b], scores[a]) }
 	for i := range queries {
