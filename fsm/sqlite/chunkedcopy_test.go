@@ -129,7 +129,7 @@ func names(t *testing.T, dir string) map[string]bool {
 // for a copy of the new database.
 func TestCopyOfReplacedDatabase(t *testing.T) {
 	t.Parallel()
-	r, other := large(t), large(t)
+	r, other := newReplica(t, t.TempDir()), newReplica(t, t.TempDir())
 	r.must(sql("CREATE TABLE before(a)"))
 	other.must(sql("CREATE TABLE after(a)"))
 	frozen, err := r.Freeze(true)

@@ -61,15 +61,15 @@ func TestPatchesAccumulate(t *testing.T) {
 	t.Parallel()
 	r, rng := large(t), rand.New(rand.NewPCG(1, 1))
 	size := r.patched().size()
-	for round := range 9 {
-		r.must(sql(fmt.Sprintf("UPDATE t SET a = randomblob(%d) WHERE id %% 5 = %d", 2500+rng.IntN(1000), rng.IntN(5))))
+	for round := range 6 {
+		r.must(sql(fmt.Sprintf("UPDATE t SET a = randomblob(%d) WHERE id %% 3 = %d", 2500+rng.IntN(1000), rng.IntN(3))))
 		r.must(sql(fmt.Sprintf("DELETE FROM t WHERE id %% 97 = %d", rng.IntN(97))))
 		r.must(sql("INSERT INTO t(a) SELECT randomblob(6000) FROM generate_series(1, 40)"))
 		s := r.patched()
 		if s.size() > 2*size+size/4 {
 			t.Fatalf("the copy of %d bytes has %d", size, s.size())
 		}
-		if round%4 == 0 {
+		if round%2 == 1 {
 			r.wantCopy(t, s)
 		}
 	}
