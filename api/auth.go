@@ -12,52 +12,49 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// authorizer finds out who sent a request.
-type authorizer struct {
-	keys        [][sha256.Size]byte // hashes of the API keys
-	tokens      *access.Verifier    // nil = nothing is required
-	checkKeySet func() error        // returns an error if no key is configured although the cluster requires one
+// authenticator identifies the sender of a request.
+type authenticator struct {
+	keys       [][sha256.Size]byte // hashes of the API keys
+	tokens     *access.Verifier    // nil = no credentials are required
+	missingKey func() error        // fails if no key is configured although the cluster requires one
 }
 
-// bearer is who sent a request.
-type bearer struct {
-	token     *access.Token // nil = there are no limits
-	principal []byte        // identifies the bearer in stored data; nil = no key is required
-}
+// requiresKey reports whether requests must have a key or a token.
+func (c *Config) requiresKey() bool { return c.APIKey != "" || c.PreviousKey != "" || c.TokenKey != "" }
 
-func newAuthorizer(cfg *Config, missing func() error) authorizer {
-	a := authorizer{checkKeySet: missing}
+func newAuthenticator(cfg *Config, missingKey func() error) authenticator {
+	a := authenticator{missingKey: missingKey}
 	for _, key := range []string{cfg.APIKey, cfg.PreviousKey} {
 		if key != "" {
 			a.keys = append(a.keys, sha256.Sum256([]byte(key)))
 		}
 	}
-	if len(a.keys) > 0 || cfg.TokenKey != "" {
+	if cfg.requiresKey() {
 		a.tokens = access.NewVerifier(cmp.Or(cfg.TokenKey, cfg.APIKey), cfg.PreviousKey)
 		a.tokens.Audience = cfg.TokenAudience
 	}
 	return a
 }
 
-// identify returns the bearer of a request. It fails without a right key or token, unless
-// the path is open. A key is sent as Authorization: Bearer KEY or as X-API-Key, a token
+// identify returns the bearer of a request. It fails without a valid key or token, unless
+// the path is public. A key is sent as Authorization: Bearer KEY or as X-API-Key, a token
 // only as the former. A stream also takes a token from the query, because browsers cannot
 // set headers there.
-func (a *authorizer) identify(r *http.Request) (bearer, error) {
-	missing := a.checkKeySet()
-	if a.tokens == nil && missing == nil || openPath(path.Clean(r.URL.EscapedPath())) && openPath(path.Clean(r.URL.Path)) {
+func (a *authenticator) identify(r *http.Request) (bearer, error) {
+	missing := a.missingKey()
+	if a.tokens == nil && missing == nil || isPublic(path.Clean(r.URL.EscapedPath())) && isPublic(path.Clean(r.URL.Path)) {
 		return bearer{}, nil
 	}
 	if missing != nil {
 		return bearer{}, missing
 	}
 	// The Authorization header may be for a proxy.
-	own := r.Header.Get("X-Api-Key")
-	if by, ok := a.match(own); ok {
-		return by, nil
+	apiKey := r.Header.Get("X-Api-Key")
+	if b, ok := a.match(apiKey); ok {
+		return b, nil
 	}
-	given := r.Header.Get("Authorization")
-	scheme, credential, ok := strings.Cut(given, " ")
+	authorization := r.Header.Get("Authorization")
+	scheme, credential, ok := strings.Cut(authorization, " ")
 	isBearer := ok && strings.EqualFold(scheme, "Bearer")
 	if token := queryToken(r); token != "" && !isBearer {
 		if !access.IsToken(token) {
@@ -66,26 +63,26 @@ func (a *authorizer) identify(r *http.Request) (bearer, error) {
 		return a.verify(token)
 	}
 	switch {
-	case given == "" && own == "":
+	case authorization == "" && apiKey == "":
 		return bearer{}, fault.New(fault.Unauthorized, "missing authorization header")
-	case !isBearer && own == "":
+	case !isBearer && apiKey == "":
 		return bearer{}, fault.New(fault.Unauthorized, "invalid authorization header: Bearer KEY is expected")
 	case !isBearer:
 		return bearer{}, errWrongKey
 	}
 	credential = strings.TrimSpace(credential)
-	if by, ok := a.match(credential); ok {
-		return by, nil
+	if b, ok := a.match(credential); ok {
+		return b, nil
 	}
 	return a.verify(credential)
 }
 
 var errWrongKey = fault.New(fault.Unauthorized, "invalid api key")
 
-// match reports whether a text is an API key. Hashes are compared, so that the time does
-// not reveal anything about a key or its length. The hash also identifies the users of
-// the key: only a part of it, because it is stored.
-func (a *authorizer) match(text string) (by bearer, ok bool) {
+// match reports whether text is an API key. It compares hashes, so that timing reveals
+// nothing about a key or its length. The principal is only a part of the hash, because it
+// is stored.
+func (a *authenticator) match(text string) (bearer, bool) {
 	if text == "" {
 		return bearer{}, false
 	}
@@ -98,7 +95,7 @@ func (a *authorizer) match(text string) (by bearer, ok bool) {
 	return bearer{}, false
 }
 
-func (a *authorizer) verify(text string) (bearer, error) {
+func (a *authenticator) verify(text string) (bearer, error) {
 	if !access.IsToken(text) {
 		return bearer{}, errWrongKey
 	}
@@ -118,10 +115,10 @@ func queryToken(r *http.Request) string {
 	return r.URL.Query().Get("access_token")
 }
 
-// openPath reports whether a path needs no key. It compares whole segments. For the
+// isPublic reports whether a path needs no key. It compares whole segments. For the
 // router, an encoded slash or dot is not a separator, but a proxy may decode it. So a
-// path is open only if both forms are.
-func openPath(cleaned string) bool {
+// path is public only if both forms are.
+func isPublic(cleaned string) bool {
 	switch cleaned {
 	case "/", "/v1/health", "/livez", "/readyz", "/openapi.yaml", "/docs", "/client.js":
 		return true
@@ -129,10 +126,10 @@ func openPath(cleaned string) bool {
 	return strings.HasPrefix(cleaned, docsPath) || strings.HasPrefix(cleaned, "/console/")
 }
 
-// cleanPath reports whether an escaped path has no dot segments and no empty segments
+// isCleanPath reports whether an escaped path has no dot segments and no empty segments
 // except the last. The router accepts no others, so a path is always routed in the form
 // in which it was authorized.
-func cleanPath(escaped string) bool {
+func isCleanPath(escaped string) bool {
 	if !strings.Contains(escaped, "//") && !strings.Contains(escaped, "/.") {
 		return strings.HasPrefix(escaped, "/")
 	}

@@ -18,7 +18,7 @@ func TestEveryRouteNeedsTheKey(t *testing.T) {
 	open := map[string]bool{"/": true, "/v1/health": true, "/livez": true, "/readyz": true, "/docs": true, "/docs/*": true, "/console/*": true,
 		"/openapi.yaml": true, "/docs/openapi.yaml": true, "/client.js": true}
 	routes := 0
-	err := chi.Walk(f.server.mux, func(method, pattern string, _ http.Handler, _ ...func(http.Handler) http.Handler) error {
+	err := chi.Walk(f.server.router.mux, func(method, pattern string, _ http.Handler, _ ...func(http.Handler) http.Handler) error {
 		routes++
 		path := strings.NewReplacer("{key}", "openapi.yaml", "{id}", "docs", "{collection}", "docs", "*", "favicon-32x32.png").Replace(pattern)
 		for _, given := range []string{"", "Bearer wrong", "Bearer ", "Bearer secret2", "Basic secret", "secret", "Bearer secretsecret"} {
@@ -78,7 +78,7 @@ func TestOpenListIsWholeSegments(t *testing.T) {
 		}
 	}
 	for _, path := range []string{"/docs/%2e%2e/v1/state/k", "/docs/%2E%2E/%2E%2E/v1/state"} { // no page is there, whoever asks
-		if _, err := f.server.auth.identify(httptest.NewRequest("GET", path, nil)); !fault.Is(err, fault.Unauthorized) {
+		if _, err := f.server.router.auth.identify(httptest.NewRequest("GET", path, nil)); !fault.Is(err, fault.Unauthorized) {
 			t.Errorf("%s: %v", path, err)
 		}
 	}

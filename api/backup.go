@@ -6,22 +6,27 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"time"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node/archive"
+	"github.com/kissvdb/kissvdb/node/backup"
 )
 
-var backupType = []string{"application/octet-stream"}
-
-// backup answers with a file that holds all data.
-func (s *Server) backup(rw *response, r *http.Request) error {
-	return s.sendBackup(rw, r, archive.Write, s.node.Backups.Full)
+// backupHandlers serves /v1/backup and /v1/backups.
+type backupHandlers struct {
+	service *backup.Service
+	offset  func() uint64 // that the node has applied
+	policy  streamPolicy
 }
 
-// backupChanges answers with what is not in a repository that has the files in the body.
-func (s *Server) backupChanges(rw *response, r *http.Request) error {
-	body, err := rw.readJSON(r)
+// full sends a file that holds all data.
+func (h *backupHandlers) full(w *response, r *request) error {
+	return h.send(w, r, archive.Write, h.service.Full)
+}
+
+// incremental sends the files that a repository lacks. The body lists those that it has.
+func (h *backupHandlers) incremental(w *response, r *request) error {
+	body, err := r.readJSON()
 	if err != nil {
 		return err
 	}
@@ -29,87 +34,47 @@ func (s *Server) backupChanges(rw *response, r *http.Request) error {
 	if err := json.Unmarshal(body, &stored); err != nil {
 		return fault.New(fault.InvalidArgument, "the body is no list of files: %v", err)
 	}
-	return s.sendBackup(rw, r, archive.WriteChanges, func(ctx context.Context) (*archive.Backup, error) {
-		return s.node.Backups.Changes(ctx, stored.Files)
+	return h.send(w, r, archive.WriteChanges, func(ctx context.Context) (*archive.Backup, error) {
+		return h.service.Changes(ctx, stored.Files)
 	})
 }
 
-// sendBackup sends the backup that take returns. When something goes wrong on the way, the
-// connection breaks off: what has arrived is no backup, and its reader says so.
-func (s *Server) sendBackup(rw *response, r *http.Request, write func(io.Writer, archive.Info, io.Reader) error,
+// send sends the backup that take returns. After an error, the connection is aborted, and
+// the reader of the backup detects that it is truncated.
+func (h *backupHandlers) send(w *response, r *request, write func(io.Writer, archive.Info, io.Reader) error,
 	take func(context.Context) (*archive.Backup, error),
 ) error {
-	// First the node writes down its state, which takes longer than a request may if it is large.
-	wait, cancel := context.WithCancel(r.Context())
+	// The request timeout does not apply, because a snapshot of a large state takes longer.
+	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	defer context.AfterFunc(s.streams, cancel)()
-	b, err := take(wait)
+	defer context.AfterFunc(h.policy.draining, cancel)()
+	b, err := take(ctx)
 	if err != nil {
 		return err
 	}
 	defer b.Close()
-	rw.streaming = true
-	rw.setOffset(b.Offset)
-	rw.Header()["Content-Type"] = backupType
-	rw.Header().Set("Content-Disposition", fmt.Sprintf(`attachment; filename="kissvdb-%d.backup"`, b.Offset))
-	rw.WriteHeader(http.StatusOK)
-	if r.Method == http.MethodHead {
-		return nil
-	}
-	w, end := s.newPatientWriter(rw)
-	defer end()
-	if err := write(w, b.Info, b); err != nil {
-		s.log.Warn("a backup was cut off", "request_id", rw.id, "error", err)
+	w.setOffset(b.Offset)
+	w.Header().Set("Content-Disposition", fmt.Sprintf(`attachment; filename="kissvdb-%d.backup"`, b.Offset))
+	if err := h.policy.download(w, r, binaryType, func(body io.Writer) error { return write(body, b.Info, b) }); err != nil {
+		w.log.Warn("a backup was cut off", "request_id", w.requestID, "error", err)
 		panic(http.ErrAbortHandler)
 	}
 	return nil
 }
 
-// listBackups lists what the continuous backup has.
-func (s *Server) listBackups(rw *response, r *http.Request) error {
-	ctx, cancel := s.deadline(r)
-	defer cancel()
-	saved, err := s.node.Backups.List(ctx)
+// list lists the contents of the continuous backup.
+func (h *backupHandlers) list(w *response, r *request) error {
+	saved, err := h.service.List(r.deadline())
 	if err != nil {
 		return err
 	}
-	rw.setOffset(s.node.Offset())
-	return rw.sendValue(saved)
+	return w.reply(h.offset(), saved)
 }
 
-// startBackup begins a full backup to where the continuous one is kept.
-func (s *Server) startBackup(rw *response, _ *http.Request) error {
-	if err := s.node.Backups.Start(); err != nil {
+// start starts a full backup to the destination of the continuous one.
+func (h *backupHandlers) start(w *response, _ *request) error {
+	if err := h.service.Start(); err != nil {
 		return err
 	}
-	rw.setOffset(s.node.Offset())
-	return rw.sendValue(map[string]bool{"running": true})
-}
-
-// patientWriter gives a client time for each write, not for all of them, until ctx ends.
-type patientWriter struct {
-	server *Server
-	ctx    context.Context
-	rw     *response
-	ctl    *http.ResponseController
-}
-
-// newPatientWriter returns a writer for a response that ends with the node at the latest,
-// and a function to call after the last write.
-func (s *Server) newPatientWriter(rw *response) (w *patientWriter, end func()) {
-	w = &patientWriter{server: s, ctx: s.streams, rw: rw, ctl: http.NewResponseController(rw.ResponseWriter)}
-	stop := afterDone(s.streams, func() { s.writeUntil(w.ctl, time.Now().Add(time.Second)) })
-	return w, func() {
-		stop()
-		s.writeUntil(w.ctl, time.Time{})
-	}
-}
-
-// Write implements io.Writer.
-func (w *patientWriter) Write(b []byte) (int, error) {
-	if err := w.ctx.Err(); err != nil {
-		return 0, err
-	}
-	w.server.writeUntil(w.ctl, time.Now().Add(w.server.cfg.StreamWriteTimeout))
-	return w.rw.Write(b)
+	return w.reply(h.offset(), map[string]bool{"running": true})
 }

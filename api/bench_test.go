@@ -131,13 +131,14 @@ func benchSend(b *testing.B, h http.Handler, method, path, text string) {
 
 func BenchmarkDecodePut(b *testing.B) {
 	body := []byte(`{"value":"` + strings.Repeat("x", 256) + `"}`)
+	names := nameChecker{route: put("/", nil, takes(shapeOf[putBody]()))}
 	b.ReportAllocs()
 	for b.Loop() {
-		parsed, err := parseJSON(body)
+		parsed, err := names.checkBody(body)
 		if err != nil {
 			b.Fatal(err)
 		}
-		if _, err := decodePut(parsed); err != nil {
+		if err := decodeObject(parsed, "the body", new(putBody)); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -20,160 +22,151 @@ const (
 	// response.
 	lingerBytes = 16 << 20
 	lingerTime  = 2 * time.Second
-	// maxPooled is the maximum size of a buffer that is kept for the next request.
-	maxPooled = 256 << 10
+	// largeBody is the size above which bodies share a memory quota. If it is used up,
+	// requests wait.
+	largeBody = 1 << 20
 )
 
-// expectBody sets the deadline for the body. It is called for all routes, because the
-// server reads the rest of any body before it reuses the connection.
-func (rw *response) expectBody(r *http.Request) error {
+// bodyLimits limits the bodies of all requests.
+type bodyLimits struct {
+	maxBytes int
+	timeout  time.Duration
+	quota    *semaphore.Weighted // bytes of large bodies
+}
+
+func newBodyLimits(cfg *Config) *bodyLimits {
+	quota := cfg.BodyMemory
+	if quota <= 0 { // a small share of the memory limit, because bodies are copied
+		quota = max(min(debug.SetMemoryLimit(-1)/16, 256<<20), int64(cfg.MaxBodyBytes))
+	}
+	return &bodyLimits{maxBytes: cfg.MaxBodyBytes, timeout: cfg.RequestTimeout, quota: semaphore.NewWeighted(quota)}
+}
+
+// bodyReader reads the body of a request within the limits.
+type bodyReader struct {
+	limits   *bodyLimits
+	w        *response // controls the connection
+	buf      []byte
+	reserved int64 // bytes of the quota
+}
+
+// expect sets the deadline for the body. It is called for all routes, because net/http
+// reads the rest of any body before it reuses the connection.
+func (b *bodyReader) expect(r *http.Request) error {
 	if r.ContentLength == 0 {
 		return nil
 	}
-	rw.setReadDeadline(time.Now().Add(rw.server.cfg.RequestTimeout))
-	if r.ContentLength > int64(rw.server.cfg.MaxBodyBytes) {
-		return rw.tooLarge(r)
+	b.w.setReadDeadline(time.Now().Add(b.limits.timeout))
+	if r.ContentLength > int64(b.limits.maxBytes) {
+		return b.refuseTooLarge(r)
 	}
 	return nil
 }
 
-// setReadDeadline sets the deadline of the connection. In tests, there may be none.
-func (rw *response) setReadDeadline(t time.Time) {
-	err := http.NewResponseController(rw.ResponseWriter).SetReadDeadline(t)
-	if err != nil && !errors.Is(err, http.ErrNotSupported) {
-		rw.server.log.Debug("read deadline", "error", err)
-	}
-}
-
-// tooLarge reads more of the body, so that the client can receive the response.
-func (rw *response) tooLarge(r *http.Request) error {
+// refuseTooLarge discards more of the body, so that the client can receive the error.
+func (b *bodyReader) refuseTooLarge(r *http.Request) error {
 	if r.Header.Get("Expect") == "" {
-		rw.setReadDeadline(time.Now().Add(lingerTime))
+		b.w.setReadDeadline(time.Now().Add(lingerTime))
 		if _, err := io.CopyN(io.Discard, r.Body, lingerBytes); err != nil && !errors.Is(err, io.EOF) {
-			rw.server.log.Debug("discard body", "error", err)
+			b.w.log.Debug("discard body", "error", err)
 		}
 	}
-	return fault.New(fault.PayloadTooLarge, "body too large: at most %d bytes are allowed (MAX_BODY_BYTES)", rw.server.cfg.MaxBodyBytes)
+	return fault.New(fault.PayloadTooLarge, "body too large: at most %d bytes are allowed (MAX_BODY_BYTES)", b.limits.maxBytes)
 }
 
-// readJSON reads the body and returns it as one valid JSON value without surrounding
-// white space. The caller may change it. It is valid until the response is released.
-func (rw *response) readJSON(r *http.Request) ([]byte, error) {
-	if err := checkContentType(r.Header); err != nil {
-		return nil, err
+// readJSON is read for a body whose content type must be JSON. It does not parse it.
+func (b *bodyReader) readJSON(r *http.Request) ([]byte, error) {
+	if types := r.Header["Content-Type"]; len(types) != 1 || !isJSONType(types[0]) {
+		return nil, fault.New(fault.UnsupportedMediaType, "content type must be application/json")
 	}
-	if err := rw.readBody(r); err != nil {
-		return nil, err
-	}
-	body, err := parseJSON(skipMark(rw.in))
-	if err != nil {
-		return nil, err
-	}
-	return body, rw.checkMembers(body)
+	body, err := b.read(r)
+	return trimBOM(body), err
 }
 
-// readBody reads the body into rw.in.
-func (rw *response) readBody(r *http.Request) error {
-	from, err := decode(r)
+// read returns the decompressed body. It is valid until the handler returns.
+func (b *bodyReader) read(r *http.Request) ([]byte, error) {
+	src, err := decompress(r)
 	if err != nil {
-		rw.in = rw.in[:0]
-		return rw.bodyEnd(err)
+		return nil, b.end(err)
 	}
-	defer from.Close()
-	limit := rw.server.cfg.MaxBodyBytes
-	n := int(r.ContentLength)
-	if from != r.Body {
-		n = -1 // the length is that of the compressed body
+	defer src.Close()
+	size := int(r.ContentLength)
+	if src != r.Body {
+		size = -1 // the length is that of the compressed body
 	}
-	buf := rw.in[:0]
-	if n >= 0 && cap(buf) <= n {
-		if err := rw.reserveMemory(r, n); err != nil {
-			return err
+	if size >= 0 && cap(b.buf) <= size {
+		if err := b.reserve(r.Context(), size); err != nil {
+			return nil, err
 		}
-		buf = make([]byte, 0, n+1) // one more byte, to detect the end without growing
+		b.buf = make([]byte, 0, size+1) // one more byte, to detect the end without growing
 	}
 	for {
-		if n < 0 && len(buf) > largeBody {
-			if err := rw.reserveMemory(r, limit); err != nil {
-				return err
+		if size < 0 && len(b.buf) > largeBody {
+			if err := b.reserve(r.Context(), b.limits.maxBytes); err != nil {
+				return nil, err
 			}
 		}
-		if len(buf) == cap(buf) {
-			buf = append(buf, 0)[:len(buf)]
+		if len(b.buf) == cap(b.buf) {
+			b.buf = append(b.buf, 0)[:len(b.buf)]
 		}
-		read, err := from.Read(buf[len(buf):cap(buf)])
-		buf = buf[:len(buf)+read]
-		rw.in = buf
-		if len(buf) > limit {
-			return rw.tooLarge(r)
+		n, err := src.Read(b.buf[len(b.buf):cap(b.buf)])
+		b.buf = b.buf[:len(b.buf)+n]
+		if len(b.buf) > b.limits.maxBytes {
+			return nil, b.refuseTooLarge(r)
 		}
 		if err != nil {
-			return rw.bodyEnd(err)
+			return b.buf, b.end(err)
 		}
 	}
 }
 
-// bodyEnd removes the deadline after the body was read, because the server then uses
-// the connection to notice that the client has gone.
-func (rw *response) bodyEnd(err error) error {
-	var f *fault.Error
-	switch {
-	case errors.As(err, &f):
+// end translates the error that ended the body. After io.EOF it clears the deadline,
+// because net/http then reads the connection to detect that the client has gone.
+func (b *bodyReader) end(err error) error {
+	if f, ok := errors.AsType[*fault.Error](err); ok {
 		return f
+	}
+	switch {
 	case errors.Is(err, io.EOF):
-		rw.setReadDeadline(time.Time{})
+		b.w.setReadDeadline(time.Time{})
 		return nil
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		rw.Header()["Connection"] = []string{"close"}
-		return fault.New(fault.RequestTimeout, "the body did not arrive within %s", rw.server.cfg.RequestTimeout)
+		b.w.closeConn()
+		return fault.New(fault.RequestTimeout, "the body did not arrive within %s", b.limits.timeout)
 	}
 	return fault.New(fault.InvalidArgument, "the body could not be read: %v", err)
 }
 
-// checkContentType accepts application/json and application/*+json with any parameters.
-func checkContentType(header http.Header) error {
-	given := header["Content-Type"]
-	if len(given) == 1 && (given[0] == "application/json" || isJSONType(given[0])) {
+// reserve waits until the quota has room for a body of n bytes.
+func (b *bodyReader) reserve(ctx context.Context, n int) error {
+	if n <= largeBody || b.reserved > 0 {
 		return nil
 	}
-	return fault.New(fault.UnsupportedMediaType, "content type must be application/json")
-}
-
-func isJSONType(contentType string) bool {
-	media, _, err := mime.ParseMediaType(contentType)
-	if err != nil {
-		return false
-	}
-	return media == "application/json" || strings.HasPrefix(media, "application/") && strings.HasSuffix(media, "+json")
-}
-
-// largeBody is the size from which request bodies share limited memory. If it is used
-// up, requests wait.
-const largeBody = 1 << 20
-
-// reserveMemory waits until there is memory for a body of n bytes. It is released at
-// the end of the request.
-func (rw *response) reserveMemory(r *http.Request, n int) error {
-	if n <= largeBody || rw.reserved > 0 {
-		return nil
-	}
-	wait := rw.server.cfg.RequestTimeout / 2
-	ctx, cancel := context.WithTimeout(r.Context(), wait)
+	wait := b.limits.timeout / 2
+	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	if err := rw.server.bodies.Acquire(ctx, int64(n)); err != nil {
-		rw.Header()["Connection"] = []string{"close"} // because the body was not read
+	if err := b.limits.quota.Acquire(ctx, int64(n)); err != nil {
+		b.w.closeConn() // because the body was not read
 		return fault.New(fault.Overloaded, "other large requests took all the memory that there is for them for %s", wait)
 	}
-	rw.reserved = int64(n)
-	rw.setReadDeadline(time.Now().Add(rw.server.cfg.RequestTimeout))
+	b.reserved = int64(n)
+	b.w.setReadDeadline(time.Now().Add(b.limits.timeout))
 	return nil
 }
 
-// bodyMemory returns how many bytes of large bodies may be processed at a time: a small
-// share of the memory limit, because bodies are copied.
-func (c *Config) bodyMemory() int64 {
-	if c.BodyMemory > 0 {
-		return c.BodyMemory
+// release returns what was reserved.
+func (b *bodyReader) release() {
+	if b.reserved > 0 {
+		b.limits.quota.Release(b.reserved)
+		b.reserved = 0
 	}
-	return max(min(debug.SetMemoryLimit(-1)/16, 256<<20), int64(c.MaxBodyBytes))
+}
+
+// isJSONType accepts application/json and application/*+json with any parameters.
+func isJSONType(contentType string) bool {
+	if contentType == "application/json" {
+		return true
+	}
+	media, _, err := mime.ParseMediaType(contentType)
+	return err == nil && (media == "application/json" || strings.HasPrefix(media, "application/") && strings.HasSuffix(media, "+json"))
 }

@@ -156,9 +156,9 @@ func TestLargeBodiesTakeTurns(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, func() bool { // it is being read
-		free := f.server.bodies.TryAcquire(size)
+		free := f.server.router.bodies.quota.TryAcquire(size)
 		if free {
-			f.server.bodies.Release(size)
+			f.server.router.bodies.quota.Release(size)
 		}
 		return !free
 	})
@@ -187,9 +187,9 @@ func TestNoRoomForALargeBody(t *testing.T) {
 	f := newFixture(t, func(cfg *Config) {
 		cfg.MaxBodyBytes, cfg.BodyMemory, cfg.RequestTimeout = 4<<20, 3<<20, 200*time.Millisecond
 	})
-	if !f.server.bodies.TryAcquire(3 << 20) {
+	if !f.server.router.bodies.quota.TryAcquire(3 << 20) {
 		t.Fatal("somebody takes the memory")
 	}
-	defer f.server.bodies.Release(3 << 20)
+	defer f.server.router.bodies.quota.Release(3 << 20)
 	f.put("/v1/state/a", `{"value":1}`+strings.Repeat(" ", 2<<20)).want(t, 503, "overloaded")
 }

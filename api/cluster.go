@@ -1,188 +1,104 @@
 package api
 
 import (
+	"cmp"
+	"context"
 	"net/http"
 
-	"github.com/go-json-experiment/json"
-
+	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/node"
 )
 
-func (s *Server) getCluster(rw *response, r *http.Request) error {
-	ctx, cancel := s.deadline(r)
-	defer cancel()
-	view, err := s.node.Members.Cluster(ctx)
+// clusterHandlers serves /v1/cluster.
+type clusterHandlers struct {
+	members *node.Members
+	data    interface {
+		Checksum(context.Context) (fsm.Checksum, error)
+		Checksums() []fsm.Checksum
+		Offset() uint64
+	}
+	limits *limits
+}
+
+func (h *clusterHandlers) get(w *response, r *request) error {
+	view, err := h.members.Cluster(r.deadline())
 	if err != nil {
 		return err
 	}
-	return rw.sendValue(view)
+	return w.sendJSON(http.StatusOK, view)
 }
 
-// sendValue sends a value as JSON, for routes that are rarely called.
-func (rw *response) sendValue(v any) error {
-	out, err := json.Marshal(v)
-	if err != nil {
-		return err
-	}
-	rw.out = append(rw.out[:0], out...)
-	rw.sendJSON(http.StatusOK)
-	return nil
+type memberBody struct {
+	ID      text         `json:"id"`
+	Address text         `json:"address"`
+	Voter   optionalBool `json:"voter"`
 }
 
-func (rw *response) sendOK() error {
-	rw.out = append(rw.out[:0], `{"ok":true}`...)
-	rw.sendJSON(http.StatusOK)
-	return nil
+func (h *clusterHandlers) addMember(w *response, r *request) error {
+	body := memberBody{Voter: true}
+	if err := r.decodeJSON(&body); err != nil {
+		return err
+	}
+	if err := cmp.Or(require("id", body.ID), require("address", body.Address)); err != nil {
+		return err
+	}
+	id, address := string(body.ID), string(body.Address)
+	if address == "" {
+		return fault.New(fault.InvalidArgument, "address is empty")
+	}
+	if err := cmp.Or(h.limits.id.checkLength("address", len(address)), h.limits.checkID(id)); err != nil {
+		return err
+	}
+	if !record.CollectionName(id) { // node names follow the same rules
+		return fault.New(fault.InvalidArgument, "id %q is no name: only A-Z a-z 0-9 _ . - are allowed, and no leading dot", id)
+	}
+	if err := h.members.Add(r.deadline(), id, address, bool(body.Voter)); err != nil {
+		return err
+	}
+	return w.sendJSON(http.StatusOK, okResult{true})
 }
 
-// newMember is the body of a request that adds a member.
-type newMember struct {
-	id, address string
-	voter       bool
+func (h *clusterHandlers) removeMember(w *response, r *request) error {
+	if err := h.members.Remove(r.deadline(), r.id); err != nil {
+		return err
+	}
+	return w.sendJSON(http.StatusOK, deleteResult{true})
 }
 
-func (s *Server) addMember(rw *response, r *http.Request) error {
-	body, err := rw.readJSON(r)
-	if err != nil {
-		return err
-	}
-	m, err := s.decodeMember(body)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := s.deadline(r)
-	defer cancel()
-	if err := s.node.Members.Add(ctx, m.id, m.address, m.voter); err != nil {
-		return err
-	}
-	return rw.sendOK()
-}
-
-func (s *Server) decodeMember(body []byte) (newMember, error) {
-	obj, err := object(body, "the body")
-	if err != nil {
-		return newMember{}, err
-	}
-	m := newMember{voter: true}
-	var id, address []byte
-	for obj.next() {
-		name := obj.member()
-		v := obj.value()
-		var err error
-		switch string(name) {
-		case "id":
-			id, err = v.text("id")
-		case "address":
-			address, err = v.text("address")
-		case "voter":
-			m.voter, err = v.optionalBool("voter", true)
-		}
-		if err != nil {
-			return newMember{}, err
-		}
-	}
-	switch {
-	case id == nil:
-		return newMember{}, unprocessable("id is missing")
-	case address == nil:
-		return newMember{}, unprocessable("address is missing")
-	}
-	m.id, m.address = string(id), string(address)
-	if err := s.checkMemberText("address", m.address); err != nil {
-		return newMember{}, err
-	}
-	if err := s.checkMemberText("id", m.id); err != nil {
-		return newMember{}, err
-	}
-	if !record.CollectionName(m.id) { // node names follow the same rules
-		return newMember{}, fault.New(fault.InvalidArgument, "id %q is no name: only A-Z a-z 0-9 _ . - are allowed, and no leading dot", m.id)
-	}
-	return m, nil
-}
-
-// checkMemberText checks the length of a member's id or address.
-func (s *Server) checkMemberText(what, text string) error {
-	if text == "" {
-		return fault.New(fault.InvalidArgument, "%s is empty", what)
-	}
-	return checkLength(what, len(text), s.cfg.MaxIDLen, "MAX_ID_LEN")
-}
-
-func (s *Server) removeMember(rw *response, r *http.Request) error {
-	id, err := rw.pathParam(r, "id")
-	if err != nil {
-		return err
-	}
-	if err := s.checkMemberText("id", id); err != nil {
-		return err
-	}
-	ctx, cancel := s.deadline(r)
-	defer cancel()
-	if err := s.node.Members.Remove(ctx, id); err != nil {
-		return err
-	}
-	rw.out = append(rw.out[:0], `{"deleted":true}`...)
-	rw.sendJSON(http.StatusOK)
-	return nil
+type leaderBody struct {
+	ID optionalText `json:"id"`
 }
 
 // transferLeadership accepts an empty body.
-func (s *Server) transferLeadership(rw *response, r *http.Request) error {
-	id := ""
+func (h *clusterHandlers) transferLeadership(w *response, r *request) error {
+	var body leaderBody
 	if r.ContentLength != 0 {
-		body, err := rw.readJSON(r)
-		if err != nil {
-			return err
-		}
-		if id, err = s.decodeLeader(body); err != nil {
+		if err := r.decodeJSON(&body); err != nil {
 			return err
 		}
 	}
-	ctx, cancel := s.deadline(r)
-	defer cancel()
-	if err := s.node.Members.TransferLeadership(ctx, id); err != nil {
+	if body.ID != nil {
+		if err := h.limits.checkID(string(body.ID)); err != nil {
+			return err
+		}
+	}
+	if err := h.members.TransferLeadership(r.deadline(), string(body.ID)); err != nil {
 		return err
 	}
-	return rw.sendOK()
+	return w.sendJSON(http.StatusOK, okResult{true})
 }
 
-func (s *Server) decodeLeader(body []byte) (string, error) {
-	obj, err := object(body, "the body")
-	if err != nil {
-		return "", err
-	}
-	id := ""
-	for obj.next() {
-		name := obj.member()
-		v := obj.value()
-		if string(name) != "id" || v.isNull() {
-			continue
-		}
-		text, err := v.text("id")
-		if err != nil {
-			return "", err
-		}
-		if id = string(text); id == "" {
-			return "", fault.New(fault.InvalidArgument, "id is empty")
-		}
-	}
-	return id, checkLength("id", len(id), s.cfg.MaxIDLen, "MAX_ID_LEN")
-}
-
-func (s *Server) addChecksum(rw *response, r *http.Request) error {
-	ctx, cancel := s.deadline(r)
-	defer cancel()
-	sum, err := s.node.Checksum(ctx)
+func (h *clusterHandlers) addChecksum(w *response, r *request) error {
+	sum, err := h.data.Checksum(r.deadline())
 	if err != nil {
 		return err
 	}
-	rw.setOffset(sum.Offset)
-	return rw.sendValue(sum)
+	return w.reply(sum.Offset, sum)
 }
 
-func (s *Server) listChecksums(rw *response, _ *http.Request) error {
-	sums := s.node.Checksums()
-	rw.setOffset(s.node.Offset())
-	return rw.sendValue(sums)
+func (h *clusterHandlers) listChecksums(w *response, _ *request) error {
+	sums := h.data.Checksums()
+	return w.reply(h.data.Offset(), sums)
 }

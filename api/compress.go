@@ -13,10 +13,10 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// compressFrom is the minimum size of a response that is compressed.
-const compressFrom = 1 << 10
+// minCompressed is the minimum size of a response that is compressed.
+const minCompressed = 1 << 10
 
-// coding is a compression format.
+// coding is a content coding.
 type coding uint8
 
 const (
@@ -27,12 +27,12 @@ const (
 
 var codings = [...][]string{codingGzip: {"gzip"}, codingZstd: {"zstd"}}
 
-// acceptedCoding returns the client's preferred supported format.
+// acceptedCoding returns the client's preferred supported coding.
 func acceptedCoding(accept []string) (best coding) {
 	if len(accept) == 0 || len(accept) == 1 && accept[0] == "identity" {
 		return codingNone
 	}
-	most := 0.0
+	bestWeight := 0.0
 	for part := range strings.SplitSeq(strings.Join(accept, ","), ",") {
 		name, params, _ := strings.Cut(part, ";")
 		weight := 1.0
@@ -46,21 +46,21 @@ func acceptedCoding(accept []string) (best coding) {
 		case "zstd":
 			c = codingZstd
 		}
-		if c != codingNone && weight > 0 && (weight > most || weight == most && c > best) {
-			best, most = c, weight
+		if c != codingNone && weight > 0 && (weight > bestWeight || weight == bestWeight && c > best) {
+			best, bestWeight = c, weight
 		}
 	}
 	return best
 }
 
-// encoder compresses responses, one after the other.
-type encoder interface {
+// compressor compresses one response at a time.
+type compressor interface {
 	io.WriteCloser
 	Reset(io.Writer)
 }
 
-// encoders are pooled because each uses some hundred kilobytes.
-var encoders = [...]sync.Pool{
+// compressors are pooled because each uses some hundred kilobytes.
+var compressors = [...]sync.Pool{
 	codingGzip: {New: func() any {
 		w, _ := gzip.NewWriterLevel(nil, gzip.BestSpeed) // fails for unknown levels only
 		return w
@@ -72,47 +72,12 @@ var encoders = [...]sync.Pool{
 	}},
 }
 
-// compress makes the rest of the response compressed, if the client supports it.
-func (rw *response) compress() {
-	if rw.accepts == codingNone {
-		return
-	}
-	header := rw.Header()
-	header.Add("Vary", "Accept-Encoding")
-	header["Content-Encoding"] = codings[rw.accepts]
-	rw.encoder = encoders[rw.accepts].Get().(encoder)
-	rw.encoder.Reset(rw.ResponseWriter)
-}
-
-// write appends to the response.
-func (rw *response) write(b []byte) error {
-	var err error
-	if rw.encoder == nil {
-		_, err = rw.Write(b)
-	} else {
-		rw.begin(http.StatusOK)
-		_, err = rw.encoder.Write(b)
-	}
-	return err
-}
-
-// endEncoding ends a compressed response and releases the encoder.
-func (rw *response) endEncoding() error {
-	if rw.encoder == nil {
-		return nil
-	}
-	err := rw.encoder.Close()
-	encoders[rw.accepts].Put(rw.encoder)
-	rw.encoder = nil
-	return err
-}
-
 // maxWindow is the maximum window size of a compressed body, which determines the
 // memory to decompress it.
 const maxWindow = 8 << 20
 
-// decode returns a reader of the decompressed body.
-func decode(r *http.Request) (decoded io.ReadCloser, err error) {
+// decompress returns a reader of the decompressed body.
+func decompress(r *http.Request) (decoded io.ReadCloser, err error) {
 	switch encoding := r.Header.Get("Content-Encoding"); strings.ToLower(encoding) {
 	case "", "identity":
 		return r.Body, nil
@@ -124,7 +89,7 @@ func decode(r *http.Request) (decoded io.ReadCloser, err error) {
 			decoded = d.IOReadCloser()
 		}
 	default:
-		return nil, fault.New(fault.UnsupportedMediaType, "content encoding %q is not supported, only gzip and zstd", clip([]byte(encoding)))
+		return nil, fault.New(fault.UnsupportedMediaType, "content encoding %q is not supported, only gzip and zstd", clip(encoding))
 	}
 	return decoded, err
 }

@@ -63,7 +63,7 @@ func TestCompressedAnswers(t *testing.T) {
 		for accept, coding := range map[string]string{
 			"gzip": "gzip", "zstd": "zstd", "gzip, deflate, br, zstd": "zstd", "gzip;q=1.0, zstd;q=0.5": "gzip", "br": "", "gzip;q=0": "",
 		} {
-			if len(want.body) <= compressFrom {
+			if len(want.body) <= minCompressed {
 				coding = ""
 			}
 			a := f.do("GET", path, "", headers{"Accept-Encoding": accept})

@@ -20,31 +20,9 @@ const (
 	ifNoneMatch = "If-None-Match"
 )
 
-// revisioned declares that the handler of a write evaluates If-Match and If-None-Match.
-func revisioned(to *route) { to.schema.revisioned = true }
-
-// implies declares that a write without revisions behaves as if it had this header with the
-// value *.
-func implies(header string) routeOption {
-	return func(to *route) { to.schema.implied = header }
-}
-
-// checkConditional refuses a write with a precondition that its route cannot evaluate.
-func (rw *response) checkConditional(r *http.Request) error {
-	if !rw.route.writes() || rw.route.schema.revisioned {
-		return nil
-	}
-	for _, header := range []string{ifMatch, ifNoneMatch} {
-		if tags := parseTags(r.Header[header]); tags.given && (!tags.any || header != rw.route.schema.implied) {
-			return fault.New(fault.InvalidArgument, "%s works only on a single key or document; the operations of batches and transactions take if_revision", header)
-		}
-	}
-	return nil
-}
-
 // entityTags is the value of If-Match or If-None-Match.
 type entityTags struct {
-	given     bool
+	present   bool
 	any       bool     // it is *
 	revisions []uint64 // ascending; other tags never match
 }
@@ -52,7 +30,7 @@ type entityTags struct {
 // parseTags parses the lines of a header. A weak tag counts as a strong one, because proxies
 // weaken the tags of responses that they compress. The quotes may be missing.
 func parseTags(lines []string) entityTags {
-	tags := entityTags{given: lines != nil}
+	tags := entityTags{present: lines != nil}
 	for _, line := range lines {
 		for tag := range strings.SplitSeq(line, ",") {
 			tag = strings.TrimSpace(tag)
@@ -70,50 +48,57 @@ func (t entityTags) match(revision uint64) bool {
 	return t.any || slices.Contains(t.revisions, revision)
 }
 
-func (rw *response) setETag(revision uint64) {
-	var buf [22]byte
-	rw.Header()["Etag"] = []string{string(append(strconv.AppendUint(append(buf[:0], '"'), revision, 10), '"'))}
-}
-
-// sendRevision sends rw.out as the answer to a read of a revision, subject to the
-// preconditions of r.
-func (rw *response) sendRevision(r *http.Request, revision uint64) error {
-	rw.setETag(revision)
-	if tags := parseTags(r.Header[ifMatch]); tags.given && !tags.match(revision) {
-		rw.conditional = true
-		return fault.New(fault.RevisionMismatch, "If-Match does not match revision %d", revision)
-	}
-	if parseTags(r.Header[ifNoneMatch]).match(revision) {
-		rw.WriteHeader(http.StatusNotModified)
+// checkUnconditional refuses a write with a precondition that its route cannot evaluate.
+func checkUnconditional(h http.Header, rt *route) error {
+	if !rt.writes() || rt.revisioned {
 		return nil
 	}
-	rw.sendJSON(http.StatusOK)
+	for _, header := range []string{ifMatch, ifNoneMatch} {
+		if tags := parseTags(h[header]); tags.present && (!tags.any || header != rt.implied) {
+			return fault.New(fault.InvalidArgument, "%s works only on a single key or document; the operations of batches and transactions take if_revision", header)
+		}
+	}
 	return nil
 }
 
-// precondition merges if_revision of the query and the conditional headers of a write to key
-// into ifRevision. mustExist reports If-Match: *.
-func (s *Server) precondition(rw *response, r *http.Request, key string, ifRevision *record.Optional) (mustExist bool, err error) {
-	if err := rw.query.merge("if_revision", ifRevision); err != nil {
+// replyRevision answers the read of a key or a document, subject to the preconditions of r.
+func replyRevision(w *response, r *request, offset, revision uint64, body any) error {
+	w.setOffset(offset)
+	w.setETag(revision)
+	if tags := parseTags(r.Header[ifMatch]); tags.present && !tags.match(revision) {
+		r.conditional = true
+		return fault.New(fault.RevisionMismatch, "If-Match does not match revision %d", revision)
+	}
+	if parseTags(r.Header[ifNoneMatch]).match(revision) {
+		w.WriteHeader(http.StatusNotModified)
+		return nil
+	}
+	return w.sendJSON(http.StatusOK, body)
+}
+
+// mergePrecondition merges if_revision of the query and the conditional headers of a write to
+// key into ifRevision. mustExist reports If-Match: *.
+func mergePrecondition(r *request, store *node.State, key string, ifRevision *record.Optional) (mustExist bool, err error) {
+	if err := r.query.merge("if_revision", ifRevision); err != nil {
 		return false, err
 	}
 	match, noneMatch := parseTags(r.Header[ifMatch]), parseTags(r.Header[ifNoneMatch])
-	rw.conditional = match.given || noneMatch.given
+	r.conditional = match.present || noneMatch.present
 	header, want := ifNoneMatch, uint64(0)
 	switch {
-	case !rw.conditional:
+	case !r.conditional:
 		return false, nil
-	case match.given && noneMatch.given:
+	case match.present && noneMatch.present:
 		return false, fault.New(fault.InvalidArgument, "If-Match and If-None-Match exclude each other")
-	case noneMatch.given && !noneMatch.any:
+	case noneMatch.present && !noneMatch.any:
 		return false, fault.New(fault.InvalidArgument, "If-None-Match must be * on a write")
 	case match.any && *ifRevision == record.Some(0):
 		return false, fault.New(fault.InvalidArgument, "If-Match: * contradicts if_revision 0")
 	case match.any:
 		return !ifRevision.Set, nil
-	case match.given:
+	case match.present:
 		header = ifMatch
-		if want, err = s.chooseRevision(r, key, match.revisions); err != nil {
+		if want, err = chooseRevision(r, store, key, match.revisions); err != nil {
 			return false, err
 		}
 	}
@@ -127,16 +112,14 @@ func (s *Server) precondition(rw *response, r *http.Request, key string, ifRevis
 // chooseRevision returns the one of the revisions in If-Match on which a write must depend:
 // the highest that the key has reached. A retry of the write chooses the same, unless the
 // list has the revision that it created.
-func (s *Server) chooseRevision(r *http.Request, key string, revisions []uint64) (uint64, error) {
+func chooseRevision(r *request, store *node.State, key string, revisions []uint64) (uint64, error) {
 	switch len(revisions) {
 	case 0:
 		return 0, fault.New(fault.RevisionMismatch, `If-Match names no revision; it takes an ETag such as "3"`)
 	case 1:
 		return revisions[0], nil
 	}
-	ctx, cancel := s.deadline(r)
-	defer cancel()
-	item, _, err := s.node.State.Get(ctx, key, node.Read{Linearizable: true})
+	item, _, err := store.Get(r.deadline(), key, node.Read{Linearizable: true})
 	if fault.Is(err, fault.NotFound) {
 		return revisions[len(revisions)-1], nil
 	}

@@ -74,7 +74,7 @@ func TestConditionalReplays(t *testing.T) {
 
 func TestETag(t *testing.T) {
 	f := newFixture(t, nil)
-	large := `{"value":"` + strings.Repeat("x", 2*compressFrom) + `"}`
+	large := `{"value":"` + strings.Repeat("x", 2*minCompressed) + `"}`
 	for _, path := range []string{"/v1/state/k", "/v1/doc/c/1"} {
 		f.put(path, large)
 		for _, tt := range []struct {
@@ -110,9 +110,9 @@ func TestETag(t *testing.T) {
 func TestPreconditionWithoutRevisions(t *testing.T) {
 	f := newVectorFixture(t, nil)
 	fill := strings.NewReplacer("{collection}", "docs", "{id}", "n1")
-	for _, to := range f.server.routes {
-		if to.writes() && !to.schema.revisioned {
-			a := f.do(to.method, fill.Replace(to.pattern), `{}`, headers{ifMatch: `"1"`})
+	for _, rt := range f.server.router.routes {
+		if rt.writes() && !rt.revisioned {
+			a := f.do(rt.method, fill.Replace(rt.pattern), `{}`, headers{ifMatch: `"1"`})
 			a.want(t, 400, "invalid_argument")
 			a.says(t, ifMatch)
 		}

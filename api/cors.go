@@ -17,7 +17,7 @@ var (
 	corsMaxAge        = []string{"600"}
 )
 
-// cors sets which pages of other origins may read responses. Header names are listed
+// cors decides which pages of other origins may read responses. Header names are listed
 // individually because the wildcard does not include Authorization and not all browsers
 // support it.
 type cors struct {
@@ -30,14 +30,14 @@ func newCORS(origins []string) cors {
 	}
 	c := cors{}
 	for _, origin := range origins {
-		c.origins = append(c.origins, normalOrigin(origin))
+		c.origins = append(c.origins, normalizeOrigin(origin))
 	}
 	return c
 }
 
-// normalOrigin returns an origin as browsers write it: in lower case, without the
+// normalizeOrigin returns an origin as browsers write it: in lower case, without the
 // default port and without a trailing slash.
-func normalOrigin(origin string) string {
+func normalizeOrigin(origin string) string {
 	origin = strings.TrimSuffix(strings.ToLower(origin), "/")
 	for scheme, port := range map[string]string{"http://": ":80", "https://": ":443"} {
 		if strings.HasPrefix(origin, scheme) {
@@ -55,7 +55,7 @@ func (c *cors) apply(header http.Header, r *http.Request) {
 		header["Access-Control-Allow-Origin"] = corsAnyOrigin
 	default:
 		header["Vary"] = corsVary
-		if len(origin) == 1 && slices.Contains(c.origins, normalOrigin(origin[0])) {
+		if len(origin) == 1 && slices.Contains(c.origins, normalizeOrigin(origin[0])) {
 			header["Access-Control-Allow-Origin"] = []string{origin[0]}
 		}
 	}
@@ -66,13 +66,13 @@ func (c *cors) apply(header http.Header, r *http.Request) {
 
 // preflight responds to OPTIONS on any path. No key is required, because browsers send
 // none.
-func (c *cors) preflight(rw *response) {
-	header := rw.Header()
+func (c *cors) preflight(w http.ResponseWriter) {
+	header := w.Header()
 	header["Access-Control-Allow-Methods"] = corsMethods
 	header["Access-Control-Allow-Headers"] = corsAllowed
 	header["Access-Control-Max-Age"] = corsMaxAge
 	if c.origins != nil {
 		header["Vary"] = corsVaryPreflight
 	}
-	rw.WriteHeader(http.StatusOK)
+	w.WriteHeader(http.StatusOK)
 }

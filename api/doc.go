@@ -1,12 +1,10 @@
 package api
 
 import (
+	"cmp"
 	"mime"
-	"net/http"
-	"slices"
-	"strconv"
 
-	"github.com/prometheus/client_golang/prometheus"
+	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -14,300 +12,253 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-func (s *Server) getDoc(rw *response, r *http.Request) error {
-	collection, id, err := s.document(rw, r)
-	if err != nil {
-		return err
-	}
-	_, level, err := s.readQuery(rw, r)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := s.readDeadline(r, level)
-	defer cancel()
-	item, offset, err := s.node.Docs.Get(ctx, collection, id, level)
-	if err != nil {
-		return err
-	}
-	rw.setOffset(offset)
-	rw.out = appendDoc(rw.out[:0], id, item.Revision, item.ExpiresAt, item.Value())
-	return rw.sendRevision(r, item.Revision)
-}
-
-func (s *Server) putDoc(rw *response, r *http.Request) error {
-	collection, id, err := s.writableDocument(rw, r)
-	if err != nil {
-		return err
-	}
-	body, err := rw.readJSON(r)
-	if err != nil {
-		return err
-	}
-	var put record.StatePut
-	if put.Value, err = s.decodeDoc((&scanner{b: body}).value()); err != nil {
-		return err
-	}
-	res, err := s.putKey(rw, r, record.DocumentKey(collection, id), &put)
-	if err != nil {
-		return err
-	}
-	rw.out = appendDoc(rw.out[:0], id, res.Revision, res.ExpiresAt, put.Value)
-	rw.sendJSON(http.StatusOK)
-	return nil
-}
-
-func (s *Server) deleteDoc(rw *response, r *http.Request) error {
-	collection, id, err := s.writableDocument(rw, r)
-	if err != nil {
-		return err
-	}
-	return s.deleteKey(rw, r, record.DocumentKey(collection, id))
-}
-
-func (s *Server) patchDoc(rw *response, r *http.Request) error {
-	collection, id, err := s.writableDocument(rw, r)
-	if err != nil {
-		return err
-	}
-	media, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")) // readJSON refuses an invalid one
-	if media == "application/json-patch+json" {
-		rw.Header()["Accept-Patch"] = []string{mergePatchType}
-		return fault.New(fault.UnsupportedMediaType, "JSON Patch (RFC 6902) is not supported: send a merge patch (RFC 7396) as %s", mergePatchType)
-	}
-	body, err := rw.readJSON(r)
-	if err != nil {
-		return err
-	}
-	newPatch := s.newPatch
-	if media == mergePatchType {
-		newPatch = s.newMergePatch
-	}
-	patch, err := newPatch(collection, id, (&scanner{b: body}).value(), record.Optional{})
-	if err != nil {
-		return err
-	}
-	if _, err := s.precondition(rw, r, string(patch.Key), &patch.IfRevision); err != nil { // a patch never creates
-		return err
-	}
-	ctx, cancel := s.deadline(r)
-	defer cancel()
-	res, err := s.node.Docs.Patch(ctx, patch)
-	if err != nil {
-		return err
-	}
-	s.metrics.statePuts.Inc()
-	rw.setOffset(res.Offset)
-	rw.setETag(res.Revision)
-	rw.out = appendDoc(rw.out[:0], id, res.Revision, res.ExpiresAt, res.Value)
-	rw.sendJSON(http.StatusOK)
-	return nil
-}
-
 const mergePatchType = "application/merge-patch+json"
 
-// newPatch is newMergePatch for a patch that does not declare its format. It refuses a JSON
-// Patch, which as a merge patch would replace the document.
-func (s *Server) newPatch(collection, id string, v value, ifRevision record.Optional) (record.DocPatch, error) {
-	if isJSONPatch(v.raw) {
-		return record.DocPatch{}, fault.New(fault.InvalidArgument,
-			`this is a JSON Patch (RFC 6902), but a merge patch (RFC 7396) is expected: an object with the fields to set, such as {"age":32}`)
-	}
-	return s.newMergePatch(collection, id, v, ifRevision)
+// docHandlers serves /v1/doc, and decodes the operations on documents.
+type docHandlers struct {
+	store  *node.Docs
+	writer *keyWriter
+	limits *limits
 }
 
-// isJSONPatch reports whether a value is an array that is empty, like the difference of equal
+// docResult is a document in the response of its own routes.
+type docResult struct {
+	ID        string  `json:"id"`
+	Revision  uint64  `json:"revision"`
+	Doc       rawJSON `json:"doc"`
+	ExpiresAt uint64  `json:"expires_at_ms,omitzero"`
+}
+
+func writtenDoc(id string, doc []byte, res *record.Result) *docResult {
+	return &docResult{ID: id, Revision: res.Revision, Doc: rawJSON(doc), ExpiresAt: res.ExpiresAt}
+}
+
+func (h *docHandlers) get(w *response, r *request) error {
+	item, offset, err := h.store.Get(r.readDeadline(), r.collection, r.id, r.level)
+	if err != nil {
+		return err
+	}
+	return replyRevision(w, r, offset, item.Revision, &docResult{r.id, item.Revision, rawJSON(item.Value()), item.ExpiresAt})
+}
+
+func (h *docHandlers) put(w *response, r *request) error {
+	body, err := r.readJSON()
+	if err != nil {
+		return err
+	}
+	doc, err := decodeStored(body, "doc", h.limits)
+	if err != nil {
+		return err
+	}
+	res, err := h.writer.put(w, r, record.StatePut{Key: []byte(record.DocumentKey(r.collection, r.id)), Value: doc})
+	if err != nil {
+		return err
+	}
+	return w.reply(res.Offset, writtenDoc(r.id, doc, &res))
+}
+
+func (h *docHandlers) delete(w *response, r *request) error {
+	return h.writer.delete(w, r, record.DocumentKey(r.collection, r.id))
+}
+
+func (h *docHandlers) patch(w *response, r *request) error {
+	media, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")) // readJSON refuses an invalid one
+	if media == "application/json-patch+json" {
+		w.Header()["Accept-Patch"] = []string{mergePatchType}
+		return fault.New(fault.UnsupportedMediaType, "JSON Patch (RFC 6902) is not supported: send a merge patch (RFC 7396) as %s", mergePatchType)
+	}
+	body, err := r.readJSON()
+	if err != nil {
+		return err
+	}
+	if media != mergePatchType && isJSONPatch(body) {
+		return errJSONPatch
+	}
+	key := record.DocumentKey(r.collection, r.id)
+	patch, err := newPatch([]byte(key), body, h.limits)
+	if err != nil {
+		return err
+	}
+	if _, err := mergePrecondition(r, h.writer.store, key, &patch.IfRevision); err != nil { // a patch never creates
+		return err
+	}
+	res, err := h.store.Patch(r.deadline(), patch)
+	if err != nil {
+		return err
+	}
+	h.writer.puts.Inc()
+	w.setETag(res.Revision)
+	return w.reply(res.Offset, writtenDoc(r.id, res.Value, &res))
+}
+
+func (h *docHandlers) find(w *response, r *request) error {
+	body, err := r.readJSON()
+	if err != nil {
+		return err
+	}
+	f, err := decodeFind(body, h.limits)
+	if err != nil {
+		return err
+	}
+	found, err := h.store.Find(r.deadline(), r.collection, &f.query, f.count, r.level)
+	if err != nil {
+		return err
+	}
+	return w.replyChunked(found.Offset, f.page(&found))
+}
+
+func (h *docHandlers) listCollections(w *response, r *request) error {
+	all, offset, err := h.store.List(r.deadline(), r.level)
+	if err != nil {
+		return err
+	}
+	type collection struct {
+		Name  string `json:"collection"`
+		Count int    `json:"count"`
+	}
+	var list collectionList[collection]
+	for _, c := range all {
+		if r.bearer.mayRead(access.Documents(c.Name)) {
+			list.Collections = append(list.Collections, collection{c.Name, c.Count})
+		}
+	}
+	return w.reply(offset, &list)
+}
+
+func (h *docHandlers) drop(w *response, r *request) error {
+	if err := r.refuseBody(); err != nil {
+		return err
+	}
+	res, err := h.store.Drop(r.deadline(), r.collection)
+	if err != nil {
+		return err
+	}
+	return w.reply(res.Offset, countDeleted(&res, h.writer.deletes))
+}
+
+func (h *docHandlers) deleteMatching(w *response, r *request) error {
+	matching, err := readMatching(r, h.limits)
+	if err != nil {
+		return err
+	}
+	res, err := h.store.DeleteMatching(r.deadline(), matching)
+	if err != nil {
+		return err
+	}
+	return w.reply(res.Offset, countDeleted(&res, h.writer.deletes))
+}
+
+type docPutBody struct {
+	docRef
+	Doc jsontext.Value `json:"doc"`
+	putOptions
+}
+
+func (h *docHandlers) txPut(in txInput) (operation, error) {
+	var body docPutBody
+	if err := in.decode(&body); err != nil {
+		return operation{}, err
+	}
+	if err := body.check(h.limits, require("doc", body.Doc)); err != nil {
+		return operation{}, err
+	}
+	doc, err := decodeStored(body.Doc, "doc", h.limits)
+	put := body.record(body.key(), doc)
+	return h.writer.putOperation(&put, put.Key, func(res *record.Result) any { return writtenDoc(string(body.ID), doc, res) }), err
+}
+
+type docPatchBody struct {
+	docRef
+	Patch      patchMember  `json:"patch"`
+	Doc        patchMember  `json:"doc"`
+	IfRevision optionalUint `json:"if_revision"`
+}
+
+// patchMember is one of the two names of a patch.
+type patchMember struct{ patch *jsontext.Value }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (m *patchMember) UnmarshalJSON(v []byte) error {
+	if *m.patch != nil {
+		return fault.New(fault.InvalidArgument, "doc and patch are the same member")
+	}
+	return m.patch.UnmarshalJSON(v)
+}
+
+func (h *docHandlers) txPatch(in txInput) (operation, error) {
+	var v jsontext.Value
+	body := docPatchBody{Patch: patchMember{&v}, Doc: patchMember{&v}}
+	if err := in.decode(&body); err != nil {
+		return operation{}, err
+	}
+	if err := body.check(h.limits, require("patch", v)); err != nil {
+		return operation{}, err
+	}
+	if isJSONPatch(v) {
+		return operation{}, errJSONPatch
+	}
+	patch, err := newPatch(body.key(), v, h.limits)
+	patch.IfRevision = body.IfRevision.Optional
+	return h.writer.putOperation(&patch, patch.Key, func(res *record.Result) any { return writtenDoc(string(body.ID), res.Value, res) }), err
+}
+
+type docDeleteBody struct {
+	docRef
+	IfRevision optionalUint `json:"if_revision"`
+}
+
+func (h *docHandlers) txDelete(in txInput) (operation, error) {
+	var body docDeleteBody
+	if err := in.decode(&body); err != nil {
+		return operation{}, err
+	}
+	return h.writer.deleteOperation(body.key(), body.IfRevision.Optional), body.check(h.limits, nil)
+}
+
+func (h *docHandlers) txDeleteMatching(in txInput) (operation, error) {
+	matching, err := decodeTxMatching(in, h.limits)
+	return matchingOperation(&matching, access.Documents(string(matching.Collection)), h.writer.deletes), err
+}
+
+// docRef names the document of an operation.
+type docRef struct {
+	Collection text `json:"collection"`
+	ID         text `json:"id"`
+}
+
+func (d *docRef) key() []byte { return []byte(record.DocumentKey(string(d.Collection), string(d.ID))) }
+
+// check checks the names. missing is the error for the operation's other required members,
+// which ranks between a missing and an invalid name.
+func (d *docRef) check(l *limits, missing error) error {
+	return cmp.Or(require("collection", d.Collection), require("id", d.ID), missing,
+		l.checkCollection(string(d.Collection)), l.checkID(string(d.ID)))
+}
+
+// newPatch returns the record of a merge patch. It contains this node's size limit, so that
+// all nodes decide alike.
+func newPatch(key []byte, v jsontext.Value, l *limits) (record.DocPatch, error) {
+	patch, err := decodeStored(v, "doc", l)
+	return record.DocPatch{Key: key, Patch: patch, MaxBytes: uint64(l.json.max)}, err
+}
+
+// errJSONPatch refuses a JSON Patch that does not declare its format: as a merge patch, it
+// would replace the document.
+var errJSONPatch = fault.New(fault.InvalidArgument,
+	`this is a JSON Patch (RFC 6902), but a merge patch (RFC 7396) is expected: an object with the fields to set, such as {"age":32}`)
+
+// isJSONPatch reports whether v is an array that is empty, like the difference of equal
 // documents, or has an object with op and path.
-func isJSONPatch(raw []byte) bool {
-	if raw[0] != '[' {
+func isJSONPatch(v jsontext.Value) bool {
+	if v.Kind() != '[' {
 		return false
 	}
-	for array := (scanner{b: raw}); array.next(); {
-		element := array.value().raw
-		found := 0
-		for obj := (scanner{b: element}); element[0] == '{' && obj.next(); obj.value() {
-			if name := string(obj.member()); name == "op" || name == "path" {
-				found++
-			}
-		}
-		if found == 2 {
+	empty := true
+	for element := range elements(v) {
+		if element.Kind() == '{' && lookup(element, "op") != nil && lookup(element, "path") != nil {
 			return true
 		}
+		empty = false
 	}
-	return elements(raw) == 0
-}
-
-// newMergePatch returns the record of a patch. It contains this node's size limit, so that
-// all nodes decide alike.
-func (s *Server) newMergePatch(collection, id string, v value, ifRevision record.Optional) (record.DocPatch, error) {
-	patch, err := s.decodeDoc(v)
-	return record.DocPatch{
-		Key:        []byte(record.DocumentKey(collection, id)),
-		Patch:      patch,
-		MaxBytes:   uint64(s.cfg.MaxJSONBytes),
-		IfRevision: ifRevision,
-	}, err
-}
-
-func (s *Server) listDocCollections(rw *response, r *http.Request) error {
-	_, level, err := s.readQuery(rw, r)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := s.deadline(r)
-	defer cancel()
-	all, offset, err := s.node.Docs.List(ctx, level)
-	if err != nil {
-		return err
-	}
-	all = slices.DeleteFunc(all, func(c node.DocCollection) bool { return !rw.mayRead(access.Documents(c.Name)) })
-	rw.setOffset(offset)
-	rw.out = append(rw.out[:0], `{"collections":[`...)
-	for i, c := range all {
-		if i > 0 {
-			rw.out = append(rw.out, ',')
-		}
-		rw.out = appendString(append(rw.out, `{"collection":`...), c.Name)
-		rw.out = append(strconv.AppendInt(append(rw.out, `,"count":`...), int64(c.Count), 10), '}')
-	}
-	rw.out = append(rw.out, `]}`...)
-	rw.sendJSON(http.StatusOK)
-	return nil
-}
-
-func (s *Server) dropDocs(rw *response, r *http.Request) error {
-	collection, err := s.droppedCollection(rw, r)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := s.deadline(r)
-	defer cancel()
-	res, err := s.node.Docs.Drop(ctx, collection)
-	if err != nil {
-		return err
-	}
-	return rw.sendDeletedMany(&res, s.metrics.stateDeletes)
-}
-
-func (s *Server) deleteDocs(rw *response, r *http.Request) error {
-	matching, err := s.readMatching(rw, r)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := s.deadline(r)
-	defer cancel()
-	res, err := s.node.Docs.DeleteMatching(ctx, matching)
-	if err != nil {
-		return err
-	}
-	return rw.sendDeletedMany(&res, s.metrics.stateDeletes)
-}
-
-// readMatching reads the request to delete the documents or vectors that match a filter.
-func (s *Server) readMatching(rw *response, r *http.Request) (record.DocDelete, error) {
-	collection, err := s.writableCollection(rw, r)
-	if err != nil {
-		return record.DocDelete{}, err
-	}
-	body, err := rw.readJSON(r)
-	if err != nil {
-		return record.DocDelete{}, err
-	}
-	matching, err := s.decodeMatching(body)
-	matching.Collection = []byte(collection)
-	return matching, err
-}
-
-// decodeMatching decodes what to delete. others are the members that it may have besides
-// the filter. All others are refused, because a misspelled one could select more than was
-// meant.
-func (s *Server) decodeMatching(raw []byte, others ...string) (record.DocDelete, error) {
-	obj, err := object(raw, "the body")
-	if err != nil {
-		return record.DocDelete{}, err
-	}
-	var compact []byte
-	for obj.next() {
-		name := string(obj.member())
-		v := obj.value()
-		switch {
-		case name == "filter", name == "filters":
-			if err := decodeFilter(&compact, v); err != nil {
-				return record.DocDelete{}, err
-			}
-		case !slices.Contains(others, name):
-			return record.DocDelete{}, errUnknown("member", name, append(others, "filter"))
-		}
-	}
-	switch {
-	case compact == nil:
-		return record.DocDelete{}, unprocessable("filter is missing")
-	case len(compact) == len("{}"):
-		return record.DocDelete{}, fault.New(fault.InvalidArgument, "filter is empty; to delete everything, delete the collection")
-	}
-	f, err := s.newFilter("filter", compact)
-	if err == nil && f.HasEmpty() {
-		err = fault.New(fault.InvalidArgument, "filter has an empty object in $and, $or or $not, which matches everything; to delete everything, delete the collection")
-	}
-	return record.DocDelete{Filter: compact}, err
-}
-
-// sendDeletedMany sends how many documents or vectors were deleted, and counts them.
-func (rw *response) sendDeletedMany(res *record.Result, counter prometheus.Counter) error {
-	counter.Add(float64(res.Count))
-	rw.setOffset(res.Offset)
-	rw.out = appendDeletedMany(rw.out[:0], res)
-	rw.sendJSON(http.StatusOK)
-	return nil
-}
-
-func appendDeletedMany(dst []byte, res *record.Result) []byte {
-	dst = strconv.AppendUint(append(dst, `{"deleted":`...), res.Count, 10)
-	if res.More {
-		dst = append(dst, `,"more":true`...)
-	}
-	return append(dst, '}')
-}
-
-// decodeDoc returns a document as it is stored.
-func (s *Server) decodeDoc(v value) ([]byte, error) {
-	if v.depth > maxDepth {
-		return nil, unprocessable("doc is nested %d deep, at most %d is allowed", v.depth, maxDepth)
-	}
-	compact := v.compact()
-	return compact, checkSize("doc", len(compact), s.cfg.MaxJSONBytes, "MAX_JSON_BYTES")
-}
-
-// document returns the collection and the id in the path.
-func (s *Server) document(rw *response, r *http.Request) (collection, id string, err error) {
-	if collection, err = s.collection(rw, r); err != nil {
-		return "", "", err
-	}
-	if id, err = rw.pathParam(r, "id"); err != nil {
-		return "", "", err
-	}
-	return collection, id, s.checkID([]byte(id))
-}
-
-// writableDocument returns the document in the path of a write, and checks the query.
-func (s *Server) writableDocument(rw *response, r *http.Request) (collection, id string, err error) {
-	if collection, id, err = s.document(rw, r); err == nil {
-		_, err = s.writeQuery(rw, r)
-	}
-	return collection, id, err
-}
-
-// appendDoc appends a document in the format of the document routes.
-func appendDoc[T ~string | ~[]byte](dst []byte, id string, revision, expiresAt uint64, compact T) []byte {
-	dst = appendString(append(dst, `{"id":`...), id)
-	dst = strconv.AppendUint(append(dst, `,"revision":`...), revision, 10)
-	dst = append(append(dst, `,"doc":`...), compact...)
-	return append(appendExpiry(dst, expiresAt), '}')
-}
-
-// appendExpiry appends the member expires_at_ms of an item that expires.
-func appendExpiry(dst []byte, expiresAt uint64) []byte {
-	if expiresAt == 0 {
-		return dst
-	}
-	return strconv.AppendUint(append(dst, `,"expires_at_ms":`...), expiresAt, 10)
+	return empty
 }

@@ -24,18 +24,18 @@ const docsPath = "/docs/"
 var docsPolicy = []string{"default-src 'self' 'unsafe-inline'; img-src 'self' data:; object-src 'none'; base-uri 'none'; " +
 	"form-action 'none'; frame-ancestors 'none'"}
 
-// docs serves the description of the API and the page that shows it, from the binary.
-type docs struct {
+// docsPage serves the description of the API and the page that shows it, from the binary.
+type docsPage struct {
 	root      http.Handler    // the page at /docs, and its files
-	subfolder http.Handler    // the page at /docs/
+	withSlash http.Handler    // the page at /docs/
 	assets    map[string]bool // file names of the page
 	etag      []string        // of the page and the description
 }
 
-func newDocs() *docs {
-	d := &docs{
-		root:      newPage("docs/"),
-		subfolder: newPage("./"),
+func newDocsPage() *docsPage {
+	d := &docsPage{
+		root:      newSwaggerUI("docs/"),
+		withSlash: newSwaggerUI("./"),
 		assets:    map[string]bool{},
 		etag:      etag(openapi),
 	}
@@ -49,10 +49,10 @@ func newDocs() *docs {
 	return d
 }
 
-// newPage returns the page. Its files and the description have relative URLs, so that a
+// newSwaggerUI returns the page. Its files and the description have relative URLs, so that a
 // proxy can serve it under another path. The page looks for the description below /docs/,
 // whether or not its own URL ends with a slash.
-func newPage(files string) http.Handler {
+func newSwaggerUI(files string) http.Handler {
 	return v5emb.NewHandlerWithConfig(swgui.Config{
 		Title:            "KissVDB",
 		SwaggerJSON:      "../openapi.yaml",
@@ -61,12 +61,12 @@ func newPage(files string) http.Handler {
 	})
 }
 
-func (d *docs) page(rw *response, r *http.Request) error { return d.send(rw, r, d.root) }
+func (d *docsPage) index(w *response, r *request) error { return d.send(w, r, d.root) }
 
-func (d *docs) send(rw *response, r *http.Request, page http.Handler) error {
-	rw.Header()["Content-Security-Policy"] = docsPolicy
-	if !rw.notModified(r, d.etag) {
-		page.ServeHTTP(rw, r)
+func (d *docsPage) send(w *response, r *request, page http.Handler) error {
+	w.Header()["Content-Security-Policy"] = docsPolicy
+	if !notModified(w, r, d.etag) {
+		page.ServeHTTP(w, r.Request)
 	}
 	return nil
 }
@@ -76,36 +76,36 @@ func etag(file []byte) []string {
 	return []string{fmt.Sprintf("%q", fmt.Sprintf("%x", sha256.Sum256(file))[:16])}
 }
 
-// notModified reports whether the client already has the version with this tag. Clients
-// may cache files, but must revalidate them.
-func (rw *response) notModified(r *http.Request, tag []string) bool {
-	header := rw.Header()
+// notModified responds with 304 and reports true if the client has the version with this
+// tag. Clients may cache files, but must revalidate them.
+func notModified(w *response, r *request, tag []string) bool {
+	header := w.Header()
 	header["Cache-Control"], header["Etag"] = noCache, tag
 	if !strings.Contains(r.Header.Get("If-None-Match"), tag[0]) {
 		return false
 	}
-	rw.WriteHeader(http.StatusNotModified)
+	w.WriteHeader(http.StatusNotModified)
 	return true
 }
 
 // asset serves a file of the page. It checks the name itself, because the file server
 // would return an error that is not JSON.
-func (d *docs) asset(rw *response, r *http.Request) error {
+func (d *docsPage) asset(w *response, r *request) error {
 	name := strings.TrimPrefix(r.URL.Path, docsPath)
 	if name == "" {
-		return d.send(rw, r, d.subfolder)
+		return d.send(w, r, d.withSlash)
 	}
 	if !d.assets[name] {
 		return fault.New(fault.NotFound, "no such page")
 	}
-	rw.Header()["Cache-Control"] = noCache // the file server sets an ETag
-	d.root.ServeHTTP(rw, r)
+	w.Header()["Cache-Control"] = noCache // the file server sets an ETag
+	d.root.ServeHTTP(w, r.Request)
 	return nil
 }
 
-func (d *docs) spec(rw *response, r *http.Request) error {
-	if !rw.notModified(r, d.etag) {
-		rw.send(http.StatusOK, yamlType, openapi)
+func (d *docsPage) spec(w *response, r *request) error {
+	if !notModified(w, r, d.etag) {
+		w.send(http.StatusOK, yamlType, openapi)
 	}
 	return nil
 }

@@ -1,10 +1,7 @@
 package api
 
 import (
-	"context"
-	"errors"
 	"net/http"
-	"strconv"
 	"strings"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
@@ -44,79 +41,39 @@ func statusOf(code fault.Code) int {
 	return http.StatusInternalServerError
 }
 
-// hiddenMessage replaces the message of internal errors.
-const hiddenMessage = "internal error"
-
-// fail sends an error as a status and a JSON body. All errors of handlers are sent
-// here. Internal errors and those that are not a fault are logged and sent as "internal
-// error". If the response has already started, the connection is closed instead.
-func (rw *response) fail(r *http.Request, err error) {
-	var f *fault.Error
-	if !errors.As(err, &f) {
-		f = &fault.Error{Code: fault.Internal, Message: err.Error()}
-	}
-	if f.Code == fault.Internal {
-		if !errors.Is(r.Context().Err(), context.Canceled) {
-			rw.server.log.Error("request failed", "request_id", rw.id, "method", r.Method, "path", r.URL.Path, "error", err)
-		}
-		hidden := *f
-		hidden.Message = hiddenMessage
-		f = &hidden
-	}
-	if rw.status != 0 {
-		panic(http.ErrAbortHandler)
-	}
-	switch f.Code {
-	case fault.NoLeader, fault.StaleRead, fault.Timeout:
-		pointed := *f
-		pointed.Leader = rw.server.node.Members.LeaderURL()
-		f = &pointed
-	}
-	header := rw.Header()
-	status := statusOf(f.Code)
-	if f.Code == fault.RevisionMismatch && rw.conditional {
-		status = http.StatusPreconditionFailed
-	}
-	switch status {
-	case http.StatusServiceUnavailable:
-		header["Retry-After"] = []string{"1"}
-	case http.StatusUnauthorized:
-		header["Www-Authenticate"] = []string{"Bearer"}
-	}
-	if f.HasOffset {
-		rw.setOffset(f.Offset)
-	}
-	rw.out = appendError(rw.out[:0], f, rw.id)
-	rw.sendJSON(status)
+// errorSummary holds the members that every error has. The items of a batch have no others.
+type errorSummary struct {
+	Code    string `json:"error"`
+	Message string `json:"message"`
 }
 
-// appendError appends the body of an error response.
-func appendError(dst []byte, f *fault.Error, requestID string) []byte {
-	dst = appendErrorPair(dst, f)
-	dst = dst[:len(dst)-1]
-	if requestID != "" {
-		dst = appendString(append(dst, `,"request_id":`...), requestID)
+// summarize returns the summary of f, or nil if f is nil.
+func summarize(f *fault.Error) *errorSummary {
+	if f == nil {
+		return nil
 	}
-	if f.Code.Retryable() {
-		dst = append(dst, `,"retryable":true`...)
-	}
-	if f.Leader != "" {
-		dst = appendString(append(dst, `,"leader":`...), f.Leader)
-	}
+	return &errorSummary{Code: f.Code.String(), Message: strings.ToValidUTF8(f.Message, "\uFFFD")}
+}
+
+// errorBody is the body of an error response.
+type errorBody struct {
+	*errorSummary
+	RequestID string  `json:"request_id,omitzero"`
+	Retryable bool    `json:"retryable,omitzero"`
+	Leader    string  `json:"leader,omitzero"`
+	Offset    *uint64 `json:"offset,omitzero"`
+	Operation *int    `json:"operation,omitzero"`
+}
+
+func newErrorBody(f *fault.Error, requestID string) *errorBody {
+	body := &errorBody{errorSummary: summarize(f), RequestID: requestID, Retryable: f.Code.Retryable(), Leader: f.Leader}
 	if f.HasOffset {
-		dst = strconv.AppendUint(append(dst, `,"offset":`...), f.Offset, 10)
+		body.Offset = &f.Offset
 	}
 	if f.HasOperation {
-		dst = strconv.AppendInt(append(dst, `,"operation":`...), int64(f.Operation), 10)
+		body.Operation = &f.Operation
 	}
-	return append(dst, '}')
-}
-
-// appendErrorPair appends an object with the two members that every error has.
-func appendErrorPair(dst []byte, f *fault.Error) []byte {
-	dst = appendString(append(dst, `{"error":`...), f.Code.String())
-	dst = appendString(append(dst, `,"message":`...), f.Message)
-	return append(dst, '}')
+	return body
 }
 
 // errNoRoute returns the error for an unknown path, with a hint at the likely cause.
@@ -129,12 +86,15 @@ func errNoRoute(r *http.Request) error {
 	return fault.New(fault.NotFound, "no such route")
 }
 
-// notFound is called if no route matches. It returns 405 if another method would.
-func (s *Server) notFound(rw *response, r *http.Request) error {
-	allowed := s.allowedMethods(r)
-	if allowed == "" {
-		return errNoRoute(r)
+func unprocessable(format string, args ...any) error {
+	return fault.New(fault.Unprocessable, format, args...)
+}
+
+// clip shortens a part of a request for an error message.
+func clip[T ~string | ~[]byte](text T) string {
+	const maxLen = 120
+	if len(text) <= maxLen {
+		return string(text)
 	}
-	rw.Header()["Allow"] = []string{allowed}
-	return fault.New(fault.MethodNotAllowed, "method %s is not allowed here, use %s", r.Method, allowed)
+	return strings.ToValidUTF8(string(text[:maxLen]), "") + "..."
 }

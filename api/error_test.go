@@ -55,8 +55,7 @@ func TestErrorBodies(t *testing.T) {
 		{fault.New(fault.InvalidArgument, "bad \xff"), 400, "{\"error\":\"invalid_argument\",\"message\":\"bad \uFFFD\",\"request_id\":\"r1\"}", nil},
 	} {
 		w := httptest.NewRecorder()
-		rw := &response{ResponseWriter: w, server: s, id: "r1"}
-		rw.fail(httptest.NewRequest("GET", "/", nil), c.err)
+		s.router.fail(&response{ResponseWriter: w, requestID: "r1"}, &request{Request: httptest.NewRequest("GET", "/", nil)}, c.err)
 		if w.Code != c.status || w.Body.String() != c.body {
 			t.Errorf("%v: %d %s, want %d %s", c.err, w.Code, w.Body, c.status, c.body)
 		}
@@ -71,12 +70,12 @@ func TestErrorBodies(t *testing.T) {
 func TestPanicIsInternal(t *testing.T) {
 	f := newFixture(t, nil)
 	var logged strings.Builder
-	f.server.log = newTestLogger(&logged)
-	f.server.on(f.server.mux, "GET", "/panic", func(*response, *http.Request) error { panic("boom") })
-	f.server.on(f.server.mux, "GET", "/late", func(rw *response, _ *http.Request) error {
-		rw.WriteHeader(200)
+	f.server.router.log = newTestLogger(&logged)
+	f.server.router.add(get("/panic", func(*response, *request) error { panic("boom") }))
+	f.server.router.add(get("/late", func(w *response, _ *request) error {
+		w.WriteHeader(200)
 		return errors.New("too late")
-	})
+	}))
 	req := httptest.NewRequest("GET", "/panic", nil)
 	req.Header.Set("X-Request-Id", "mine")
 	w := httptest.NewRecorder()

@@ -38,7 +38,9 @@ func testConfig() Config {
 	}
 }
 
-// newFixture starts a server; change may alter how it is configured.
+var testLimits = newLimits(new(testConfig()))
+
+// newFixture starts a server; change may alter its configuration.
 func newFixture(t testing.TB, change func(*Config)) *fixture {
 	t.Helper()
 	return newFixtureOn(t, openNode(t, 10000), change)
@@ -218,7 +220,7 @@ func decodable(header http.Header) bool {
 func (f *fixture) pattern(req *http.Request) string {
 	path := req.URL.EscapedPath()
 	ctx := chi.NewRouteContext()
-	if !cleanPath(path) || !f.server.mux.Match(ctx, req.Method, path) {
+	if !isCleanPath(path) || !f.server.router.mux.Match(ctx, req.Method, path) {
 		return ""
 	}
 	return described(ctx.RoutePattern())

@@ -13,15 +13,15 @@ import (
 
 // appendFloats appends the numbers of the JSON array at the start of b to dst, each as
 // the nearest float32 in little endian. It returns the length of the array in b, or 0
-// if it is not an array of 1 to most numbers in the range of float32. The caller then
-// finds out what is wrong.
-func appendFloats(dst, b []byte, most int) (out []byte, length int) {
+// if it is not an array of 1 to limit numbers in the range of float32. The caller then
+// determines the error.
+func appendFloats(dst, b []byte, limit int) (out []byte, length int) {
 	if len(b) == 0 || b[0] != '[' {
 		return dst, 0
 	}
 	out = dst
 	i := 1
-	for n := range most {
+	for n := range limit {
 		i = skipSpace(b, i)
 		var f float32
 		var size int
@@ -76,19 +76,19 @@ func leadingFloat(b []byte) (f float32, length int) {
 }
 
 const (
-	floatWindow = 32 // bytes, a power of two: a sign, a digit, the point, three words, and room
+	floatWindow = 32 // bytes, a power of two: a sign, a digit, the point, three words, and padding
 	shortDigits = 19 // after the point, when a 0 is before it: they fit into a uint64
 )
 
 // shortFloat is leadingFloat for numbers with one digit before the point, 1 to
 // shortDigits after it and no exponent, which covers nearly all that clients send. It
-// returns the length 0 for others, and for numbers too close to the middle between two
+// returns the length 0 for others, and for numbers too close to the midpoint of two
 // float32s.
 //
 // The digits become a float64, which is multiplied by a power of ten. Each of the three
 // has an error of at most half a unit in the last place, so that of the product is less
 // than 4 units. Rounding it to float32 has the same result as rounding the exact
-// number, unless a middle lies between the two; there, the 29 dropped bits are a 1
+// number, unless a midpoint lies between the two; there, the 29 dropped bits are a 1
 // followed by zeros. See Clinger, How to Read Floating Point Numbers Accurately, 1990.
 func shortFloat(b *[floatWindow]byte) (f float32, length int) {
 	i := 0
@@ -104,29 +104,29 @@ func shortFloat(b *[floatWindow]byte) (f float32, length int) {
 	i += 2
 	digits := 0
 	word := binary.LittleEndian.Uint64(b[i:]) ^ eightZeros
-	others := notDigits(word)
-	if others == 0 {
-		n = n*1e8 + joinEight(word)
+	nonDigits := nonDigitMask(word)
+	if nonDigits == 0 {
+		n = n*1e8 + parseEight(word)
 		word = binary.LittleEndian.Uint64(b[i+8:]) ^ eightZeros
-		others = notDigits(word)
+		nonDigits = nonDigitMask(word)
 		digits = 8
-		if others == 0 {
-			n = n*1e8 + joinEight(word)
+		if nonDigits == 0 {
+			n = n*1e8 + parseEight(word)
 			word = binary.LittleEndian.Uint64(b[i+16:]) ^ eightZeros
-			others = notDigits(word)
+			nonDigits = nonDigitMask(word)
 			digits = 16
 		}
 	}
-	rest := uint(bits.TrailingZeros64(others)) / 8
-	n = n*powers10[rest] + joinEight(word<<(64-8*rest))
+	rest := uint(bits.TrailingZeros64(nonDigits)) / 8
+	n = n*powers10[rest] + parseEight(word<<(64-8*rest))
 	digits += int(rest)
 	i += digits
 	if uint(digits-1) >= shortDigits || digits == shortDigits && whole > 0 || b[i&(floatWindow-1)]|0x20 == 'e' {
 		return 0, 0
 	}
 	x := float64(n) * inverse10[digits]
-	const dropped, middle, margin = 1<<29 - 1, 1 << 28, 4
-	if math.Float64bits(x)&dropped-(middle-margin) <= 2*margin {
+	const dropped, midpoint, margin = 1<<29 - 1, 1 << 28, 4
+	if math.Float64bits(x)&dropped-(midpoint-margin) <= 2*margin {
 		return 0, 0
 	}
 	return math.Float32frombits(math.Float32bits(float32(x)) | sign), i
@@ -134,7 +134,6 @@ func shortFloat(b *[floatWindow]byte) (f float32, length int) {
 
 // powers10 and inverse10 are powers of ten.
 var (
-	// powers10 and inverse10 are powers of ten.
 	powers10  = [...]uint64{1e0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8}
 	inverse10 = [shortDigits + 1]float64{1e0, 1e-1, 1e-2, 1e-3, 1e-4, 1e-5, 1e-6, 1e-7, 1e-8, 1e-9,
 		1e-10, 1e-11, 1e-12, 1e-13, 1e-14, 1e-15, 1e-16, 1e-17, 1e-18, 1e-19}
@@ -144,15 +143,15 @@ var (
 // all other bytes into values above 9.
 const eightZeros = 0x3030303030303030
 
-// notDigits returns a word in which the highest bit of each byte is set if the byte is
+// nonDigitMask returns a word in which the highest bit of each byte is set if the byte is
 // above 9: adding 118 to the low 7 bits sets it, unless it was set already.
-func notDigits(word uint64) uint64 {
+func nonDigitMask(word uint64) uint64 {
 	return (word&0x7f7f7f7f7f7f7f7f + 0x7676767676767676 | word) & 0x8080808080808080
 }
 
-// joinEight returns the number whose digits are the bytes of word, the first one in the
+// parseEight returns the number whose digits are the bytes of word, the first one in the
 // lowest byte. It combines neighbours into pairs, and then the four pairs.
-func joinEight(word uint64) uint64 {
+func parseEight(word uint64) uint64 {
 	const pairs = 0x000000ff000000ff
 	word = word*10 + word>>8
 	return (word&pairs*(100+1000000<<32) + word>>16&pairs*(1+10000<<32)) >> 32

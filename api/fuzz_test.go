@@ -12,8 +12,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// FuzzPutBody holds the two-step reading of JSON against encoding/json: what
-// is taken must be valid there, mean the same, and be compact.
+// FuzzPutBody compares the two passes over a body with encoding/json: what
+// is accepted must be valid there, mean the same, and be compact.
 func FuzzPutBody(f *testing.F) {
 	for _, seed := range []string{`{"value":1}`, `{"value": {"a" : [1, 2.50, "x\"\\\\"] } , "ttl_ms":5}`, `{"value":"\\"}`, `{"value":"\u00e9\ud83d\ude00","if_revision":0}`,
 		`{"value":[[[]]],"x":{"y":null}}`, `{}`, ` `, `{"value":1}x`, `{"value":{"a":1,"a":2}}`, `{"value":"\\\""}`, "{\"value\":\"\xff\"}"} {
@@ -21,7 +21,11 @@ func FuzzPutBody(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		sent := bytes.Clone(body)
-		parsed, err := parseJSON(body)
+		names := nameChecker{route: put("/", nil, takes(shapeOf[putBody]()))}
+		parsed, err := names.checkBody(body)
+		if _, invalid := parseJSON(body); invalid != nil && err == nil {
+			t.Fatalf("%q was accepted: %v", sent, invalid)
+		}
 		if err != nil {
 			if code := fault.CodeOf(err); code != fault.InvalidArgument && code != fault.Unprocessable {
 				t.Fatalf("%v", err)
@@ -29,11 +33,11 @@ func FuzzPutBody(f *testing.F) {
 			return
 		}
 		if !stdjson.Valid(sent) || !utf8.Valid(sent) {
-			t.Fatalf("%q was taken", sent)
+			t.Fatalf("%q was accepted", sent)
 		}
-		put, err := decodePut(parsed)
-		if err != nil {
-			if fault.CodeOf(err) != fault.Unprocessable {
+		var put putBody
+		if err := decodeObject(parsed, "the body", &put); err != nil || put.Value == nil {
+			if err != nil && fault.CodeOf(err) != fault.Unprocessable {
 				t.Fatalf("%v", err)
 			}
 			return
@@ -57,22 +61,25 @@ func FuzzBatchBody(f *testing.F) {
 		`{"operations":[[],{}]}`, `{"operations":5}`, `[]`} {
 		f.Add([]byte(seed))
 	}
-	s := &Server{cfg: testConfig()}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		parsed, err := parseJSON(body)
 		if err != nil {
 			return
 		}
-		b, err := s.decodeBatch(parsed)
+		var decoded batchBody
+		var b batch
+		if err = decodeObject(parsed, "the body", &decoded); err == nil {
+			b, err = decoded.decode(testLimits)
+		}
 		if err != nil {
 			if code := fault.CodeOf(err); code != fault.InvalidArgument && code != fault.Unprocessable {
 				t.Fatalf("%v", err)
 			}
 			return
 		}
-		for _, op := range b.operations {
-			if !stdjson.Valid(op.put.Value) || !utf8.Valid(op.put.Key) {
-				t.Fatalf("%q made %q = %q", body, op.put.Key, op.put.Value)
+		for _, put := range b.puts {
+			if !stdjson.Valid(put.Value) || !utf8.Valid(put.Key) {
+				t.Fatalf("%q made %q = %q", body, put.Key, put.Value)
 			}
 		}
 	})
@@ -99,8 +106,7 @@ func FuzzStreamParameters(f *testing.F) {
 	})
 }
 
-// FuzzExecBody: statements that are taken can be written down, and read again
-// as the same.
+// FuzzExecBody: statements that are accepted survive encoding and decoding.
 func FuzzExecBody(f *testing.F) {
 	for _, seed := range []string{`{"sql":"SELECT 1"}`, `{"sql":"x","params":[null,true,1,-1.5e3,"a\n",{"blob":"AQI"},[]]}`, `{"statements":[{"sql":"a"},{"sql":"b","params":[{}]}]}`,
 		`{"statements":[],"sql":null}`, `{"sql":"","params":{"blob":1}}`, `{"sql":"SELECT :a, ?3","params":{"a":1,"3":null}}`,
@@ -112,7 +118,11 @@ func FuzzExecBody(f *testing.F) {
 		if err != nil {
 			return
 		}
-		exec, err := decodeExec(parsed)
+		var decoded execBody
+		var exec exec
+		if err = decodeObject(parsed, "the body", &decoded); err == nil {
+			exec, err = decoded.exec()
+		}
 		if err != nil {
 			if code := fault.CodeOf(err); code != fault.Unprocessable && code != fault.InvalidArgument && code != fault.SQLite {
 				t.Fatal(err)

@@ -63,9 +63,9 @@ var shownOnly = []string{"state/shown:*", "doc/shown", "vector/shown"}
 // TestEveryRouteDeclaresItsResource: see grants.go for how.
 func TestEveryRouteDeclaresItsResource(t *testing.T) {
 	f := newFixture(t, nil)
-	for _, to := range f.server.routes {
-		if !openPath(strings.TrimSuffix(to.pattern, "*")) && !to.grant.perItem && to.grant.kind == "" {
-			t.Errorf("%s %s declares no resource: add reads(...), writes(...) or perItem to it", to.method, to.pattern)
+	for _, rt := range f.server.router.routes {
+		if !isPublic(strings.TrimSuffix(rt.pattern, "*")) && !rt.grant.perItem && rt.grant.kind == "" {
+			t.Errorf("%s %s declares no resource: add reads(...), writes(...) or perItem to it", rt.method, rt.pattern)
 		}
 	}
 }
@@ -85,7 +85,7 @@ func TestTokenSeesNothingElse(t *testing.T) {
 		for method := range item.Operations() {
 			route := method + " " + path
 			switch body, overMany := bodies[route]; {
-			case openPath(path) || strings.HasPrefix(path, "/docs/"):
+			case isPublic(path) || strings.HasPrefix(path, "/docs/"):
 			case path == "/v1/stream" || path == "/v1/events": // TestTokenOnStreams
 			case overMany:
 				if a := f.do(method, path, body, given); !strings.Contains(a.body, `"forbidden"`) || strings.Contains(a.body, "revision") {
@@ -236,7 +236,7 @@ func TestTokenOnLists(t *testing.T) {
 	}
 	for _, patterns := range [][]string{{"state/*"}, {"state/1*", "state/3", "doc/c1"}, {"doc/c*"}, {"doc/c3", "doc/c5"}, {"vector/*"}, {"*"}, nil} {
 		given := token(t, patterns, nil, time.Hour)
-		bearer, err := f.server.auth.verify(strings.TrimPrefix(given, "Bearer "))
+		bearer, err := f.server.router.auth.verify(strings.TrimPrefix(given, "Bearer "))
 		if err != nil {
 			t.Fatal(err)
 		}

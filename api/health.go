@@ -2,53 +2,53 @@ package api
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
+	"sync/atomic"
 
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// health only shows that the process responds.
-func (s *Server) health(rw *response, _ *http.Request) error {
-	rw.send(http.StatusOK, textType, append(rw.out[:0], "ok"...))
+// healthHandlers serves the probes of load balancers and supervisors.
+type healthHandlers struct {
+	health  *node.Health
+	leaving *atomic.Bool // see Server.Leave
+}
+
+// ping only shows that the process responds.
+func (h *healthHandlers) ping(w *response, _ *request) error {
+	w.send(http.StatusOK, textType, []byte("ok"))
 	return nil
 }
 
-func (s *Server) livez(rw *response, _ *http.Request) error {
-	rw.sendChecks(s.node.Health.Live())
+func (h *healthHandlers) live(w *response, _ *request) error {
+	sendChecks(w, h.health.Live())
 	return nil
 }
 
-func (s *Server) readyz(rw *response, r *http.Request) error {
-	ctx, cancel := s.deadline(r)
-	defer cancel()
-	checks := s.node.Health.Ready(ctx)
-	if s.leaving.Load() {
+func (h *healthHandlers) ready(w *response, r *request) error {
+	checks := h.health.Ready(r.deadline())
+	if h.leaving.Load() {
 		checks = append(checks, node.Check{Name: "serving", Err: errors.New("this node is ending")})
 	}
-	rw.sendChecks(checks)
+	sendChecks(w, checks)
 	return nil
 }
 
 // sendChecks sends one line for each check. The status is 503 if one has failed.
-func (rw *response) sendChecks(checks []node.Check) {
+func sendChecks(w *response, checks []node.Check) {
 	status := http.StatusOK
-	out := rw.out[:0]
+	var body []byte
 	for _, c := range checks {
-		if c.Err == nil {
-			out = append(append(append(out, "[+]"...), c.Name...), " ok"...)
-			if c.Warning != "" {
-				out = append(append(out, ", warning: "...), c.Warning...)
-			}
-			out = append(out, '\n')
-			continue
+		switch {
+		case c.Err != nil:
+			status = http.StatusServiceUnavailable
+			body = fmt.Appendf(body, "[-]%s failed: %v\n", c.Name, c.Err)
+		case c.Warning != "":
+			body = fmt.Appendf(body, "[+]%s ok, warning: %s\n", c.Name, c.Warning)
+		default:
+			body = fmt.Appendf(body, "[+]%s ok\n", c.Name)
 		}
-		status = http.StatusServiceUnavailable
-		out = append(append(append(out, "[-]"...), c.Name...), " failed: "...)
-		out = append(append(out, c.Err.Error()...), '\n')
 	}
-	if status != http.StatusOK {
-		rw.Header()["Retry-After"] = []string{"1"}
-	}
-	rw.out = out
-	rw.send(status, textType, out)
+	w.send(status, textType, body)
 }

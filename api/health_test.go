@@ -26,8 +26,7 @@ func TestHealth(t *testing.T) {
 
 func TestFailedChecks(t *testing.T) {
 	w := httptest.NewRecorder()
-	rw := &response{ResponseWriter: w}
-	rw.sendChecks([]node.Check{{Name: "store"}, {Name: "clock", Warning: "1 h ahead"}, {Name: "leader", Err: errors.New("no leader is known")}})
+	sendChecks(&response{ResponseWriter: w}, []node.Check{{Name: "store"}, {Name: "clock", Warning: "1 h ahead"}, {Name: "leader", Err: errors.New("no leader is known")}})
 	if w.Code != 503 || w.Body.String() != "[+]store ok\n[+]clock ok, warning: 1 h ahead\n[-]leader failed: no leader is known\n" {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}

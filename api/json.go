@@ -4,336 +4,323 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"iter"
 	"strconv"
 	"strings"
 	"sync"
+	"unicode/utf8"
 
+	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
-	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// JSON is parsed in two steps. parseJSON checks the whole body with jsontext once:
-// grammar, UTF-8 and duplicate names. The scanner then finds members and values in a
-// text that is known to be valid, and needs no error handling.
+// A body is read in two passes. The first checks its syntax, its UTF-8 and its names, so
+// that those errors take precedence. The second decodes it into a struct. All functions
+// that take a jsontext.Value assume that it is valid and has no surrounding white space.
 
-// maxDepth is how deep the arrays and objects of a stored value may be nested.
-const maxDepth = 128
+const (
+	// maxDepth is how deep the arrays and objects of a stored value may be nested.
+	maxDepth  = 128
+	jsonSpace = " \t\r\n"
+)
 
-// parser is a reusable jsontext decoder for text in memory.
-type parser struct {
-	src bytes.Buffer
-	dec *jsontext.Decoder
+var (
+	// skipDuplicateCheck is for texts that have passed the first pass.
+	skipDuplicateCheck = jsontext.AllowDuplicateNames(true)
+	// encodeOptions leave stored values as they were sent.
+	encodeOptions = json.JoinOptions(jsontext.PreserveRawStrings(true), jsontext.AllowInvalidUTF8(true), skipDuplicateCheck)
+)
+
+// decoder is a pooled jsontext.Decoder for text in memory.
+type decoder struct {
+	jsontext.Decoder
+	text []byte
+	src  bytes.Buffer
 }
 
-var parsers = sync.Pool{New: func() any { return &parser{dec: jsontext.NewDecoder(new(bytes.Buffer))} }}
+var decoders = sync.Pool{New: func() any { return new(decoder) }}
+
+func newDecoder(text []byte, opts ...jsontext.Options) *decoder {
+	d := decoders.Get().(*decoder)
+	d.text, d.src = text, *bytes.NewBuffer(text)
+	d.Reset(&d.src, opts...)
+	return d
+}
+
+func (d *decoder) release() { decoders.Put(d) }
+
+// next is ReadValue with a result that remains valid: a slice of the text.
+func (d *decoder) next() (jsontext.Value, error) {
+	v, err := d.ReadValue()
+	end := int(d.InputOffset())
+	return d.text[end-len(v) : end : end], err
+}
+
+// checkEOF returns an error if anything but white space is unread.
+func (d *decoder) checkEOF() error {
+	if len(bytes.TrimLeft(d.text[d.InputOffset():], jsonSpace)) != 0 {
+		return errors.New("bytes follow the value")
+	}
+	return nil
+}
 
 // parseJSON returns the single JSON value in body without surrounding white space. The
 // error is fault.InvalidArgument for invalid syntax, invalid UTF-8 or more than one
 // value, and fault.Unprocessable for duplicate names in an object.
-func parseJSON(body []byte) ([]byte, error) {
-	p := parsers.Get().(*parser)
-	defer parsers.Put(p)
-	value, err := p.read(body)
+func parseJSON(body []byte) (jsontext.Value, error) {
+	v, err := singleValue(body)
 	if err == nil {
-		return value, nil
+		return v, nil
 	}
 	if errors.Is(err, jsontext.ErrDuplicateName) {
-		if _, syntax := p.read(body, jsontext.AllowDuplicateNames(true)); syntax == nil {
-			return nil, fault.New(fault.Unprocessable, "a name appears twice in one object: %s", describe(err))
+		if _, syntax := singleValue(body, skipDuplicateCheck); syntax == nil {
+			return nil, unprocessable("a name appears twice in one object: %s", describeSyntax(err))
 		}
 	}
 	if strings.Contains(err.Error(), "exceeded max depth") { // jsontext's own limit, far above ours
 		return nil, unprocessable("the body is nested too deep, at most %d is allowed", maxDepth)
 	}
-	if encodingOf(body) != "" {
+	if wideEncoding(body) != "" || !mostlyUTF8(body) {
 		return nil, errNotUTF8(body)
 	}
-	return nil, fault.New(fault.InvalidArgument, "body is not valid JSON: %s", describe(err))
+	return nil, fault.New(fault.InvalidArgument, "body is not valid JSON: %s", describeSyntax(err))
 }
 
-func (p *parser) read(body []byte, opts ...jsontext.Options) ([]byte, error) {
-	p.src = *bytes.NewBuffer(body)
-	p.dec.Reset(&p.src, opts...)
-	value, err := p.dec.ReadValue()
+func singleValue(text []byte, opts ...jsontext.Options) (jsontext.Value, error) {
+	d := newDecoder(text, opts...)
+	defer d.release()
+	v, err := d.next()
 	if err != nil {
 		return nil, err
 	}
-	rest := body[p.dec.InputOffset():]
-	if len(bytes.TrimLeft(rest, " \t\r\n")) != 0 {
-		return nil, errors.New("bytes follow the value")
-	}
-	return value, nil
+	return v, d.checkEOF()
 }
 
-// describe returns jsontext's error as a short line.
-func describe(err error) string {
+// describeSyntax returns an error of jsontext as a short line.
+func describeSyntax(err error) string {
 	if errors.Is(err, io.EOF) {
 		return "it is empty"
 	}
-	var syntax *jsontext.SyntacticError
-	if errors.As(err, &syntax) && errors.Is(err, jsontext.ErrDuplicateName) {
-		return clip([]byte(strconv.Quote(syntax.JSONPointer.LastToken())))
+	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok && errors.Is(err, jsontext.ErrDuplicateName) {
+		return clip(strconv.Quote(syntax.JSONPointer.LastToken()))
 	}
-	return clip([]byte(strings.TrimPrefix(err.Error(), "jsontext: ")))
+	return clip(strings.TrimPrefix(err.Error(), "jsontext: "))
 }
 
-// clip shortens a part of a request for an error message.
-func clip(b []byte) string {
-	const most = 120
-	if len(b) <= most {
-		return string(b)
+// trimBOM removes the byte order mark that some programs write at the start of UTF-8.
+func trimBOM(text []byte) []byte { return bytes.TrimPrefix(text, []byte("\uFEFF")) }
+
+// wideEncoding returns "UTF-16" or "UTF-32" if text starts like one of them, or else "".
+func wideEncoding(text []byte) string {
+	switch {
+	case bytes.HasPrefix(text, []byte{0xff, 0xfe, 0, 0}), bytes.HasPrefix(text, []byte{0, 0, 0xfe, 0xff}):
+		return "UTF-32"
+	case bytes.HasPrefix(text, []byte{0xff, 0xfe}), bytes.HasPrefix(text, []byte{0xfe, 0xff}),
+		len(text) > 1 && (text[0] == 0) != (text[1] == 0): // an ASCII character
+		return "UTF-16"
 	}
-	return strings.ToValidUTF8(string(b[:most]), "") + "..."
+	return ""
 }
 
-// value is a value in a valid JSON text.
-type value struct {
-	raw    []byte // its text
-	depth  int    // nesting of arrays and objects; 0 = scalar
-	spaced bool   // contains insignificant white space
-}
-
-func (v value) isNull() bool { return v.raw[0] == 'n' }
-
-// compact removes insignificant white space in place. The same amount is added after
-// the value, so that the surrounding text remains valid.
-func (v value) compact() []byte {
-	if !v.spaced {
-		return v.raw
-	}
-	out := v.raw[:0]
-	for i := 0; i < len(v.raw); {
-		switch v.raw[i] {
-		case ' ', '\t', '\r', '\n':
-			i++
-		case '"':
-			end := stringEnd(v.raw, i)
-			out = append(out, v.raw[i:end]...)
-			i = end
-		default:
-			out = append(out, v.raw[i])
-			i++
+// mostlyUTF8 reports whether text is UTF-8 with at most a few errors, whose position is then
+// more useful than a remark about the encoding.
+func mostlyUTF8(text []byte) bool {
+	multibyte, invalid := 0, 0
+	for len(text) > 0 {
+		r, n := utf8.DecodeRune(text)
+		if n > 1 {
+			multibyte++
+		} else if r == utf8.RuneError {
+			invalid++
 		}
+		text = text[n:]
 	}
-	for i := len(out); i < len(v.raw); i++ {
-		v.raw[i] = ' '
-	}
-	return out
+	return invalid == 0 || multibyte > invalid
 }
 
-// stringEnd returns the index after the string that starts at b[i].
-func stringEnd(b []byte, i int) int {
-	for i++; ; i++ {
-		i += bytes.IndexByte(b[i:], '"')
-		back := i
-		for b[back-1] == '\\' {
-			back--
-		}
-		if (i-back)%2 == 0 {
-			return i + 1
-		}
+func errNotUTF8(text []byte) error {
+	if encoding := wideEncoding(text); encoding != "" {
+		return fault.New(fault.InvalidArgument, "the body must be UTF-8, and looks like %s: save or convert it as UTF-8", encoding)
 	}
+	return fault.New(fault.InvalidArgument, "the body must be UTF-8, and has bytes that are not")
 }
 
-// scanner reads a valid JSON text.
-type scanner struct {
-	b []byte
-	i int
-}
-
-// peek returns the next byte that is not white space.
-func (s *scanner) peek() byte {
-	for {
-		switch c := s.b[s.i]; c {
-		case ' ', '\t', '\r', '\n':
-			s.i++
-		default:
-			return c
-		}
+// checkObject returns an error if v is not an object.
+func checkObject(v jsontext.Value, what string) error {
+	if v.Kind() != '{' {
+		return unprocessable("%s must be an object", what)
 	}
+	return nil
 }
 
-// value returns the next value.
-func (s *scanner) value() value {
-	c := s.peek()
-	start := s.i
-	switch c {
-	case '"':
-		s.i = stringEnd(s.b, s.i)
-	case '{', '[':
-		return s.composite()
-	default:
-		for s.i < len(s.b) && !endsScalar(s.b[s.i]) {
-			s.i++
-		}
+// decodeObject decodes an object into the struct that out points to, whose fields have the
+// types of member.go. The error is that of the first invalid member.
+func decodeObject(v jsontext.Value, what string, out any) error {
+	if err := checkObject(v, what); err != nil {
+		return err
 	}
-	return value{raw: s.b[start:s.i]}
+	return translateError(json.Unmarshal(v, out, skipDuplicateCheck))
 }
 
-func endsScalar(c byte) bool {
-	switch c {
-	case ',', ']', '}', ' ', '\t', '\r', '\n':
-		return true
+// translateError returns the fault for an error of json.Unmarshal.
+func translateError(err error) error {
+	if semantic, ok := errors.AsType[*json.SemanticError](err); ok {
+		return nameError(semantic.Err, semantic.JSONPointer.LastToken())
 	}
-	return false
+	return err
 }
 
-// composite returns the array or object that starts here.
-func (s *scanner) composite() value {
-	v := value{}
-	start := s.i
-	for depth := 0; ; {
-		switch s.b[s.i] {
-		case '"':
-			s.i = stringEnd(s.b, s.i)
-			continue
-		case '{', '[':
-			depth++
-			v.depth = max(v.depth, depth)
-		case '}', ']':
-			if depth--; depth == 0 {
-				s.i++
-				v.raw = s.b[start:s.i]
-				return v
+// members returns the names and values of an object, in order.
+func members(object jsontext.Value) iter.Seq2[[]byte, jsontext.Value] {
+	return func(yield func([]byte, jsontext.Value) bool) {
+		var name jsontext.Value
+		for v := range elements(object) {
+			if name == nil {
+				name = v
+				continue
 			}
-		case ' ', '\t', '\r', '\n':
-			v.spaced = true
+			if !yield(unquote(name), v) {
+				return
+			}
+			name = nil
 		}
-		s.i++
 	}
 }
 
-// next enters the array or object that starts here, or moves past the comma before the
-// next element. At the end it returns false.
-func (s *scanner) next() bool {
-	switch s.peek() {
-	case '{', '[', ',':
-		s.i++
+// lookup returns the value of a member of an object, or nil.
+func lookup(object jsontext.Value, name string) jsontext.Value {
+	for member, v := range members(object) {
+		if string(member) == name {
+			return v
+		}
 	}
-	switch s.peek() {
-	case '}', ']':
-		s.i++
-		return false
-	}
-	return true
+	return nil
 }
 
-// elements returns the number of elements of an array.
-func elements(array []byte) (n int) {
-	for s := (scanner{b: array}); s.next(); n++ {
-		s.value()
+// elements returns the elements of an array, or the names and values of an object in turn.
+func elements(array jsontext.Value) iter.Seq[jsontext.Value] {
+	return func(yield func(jsontext.Value) bool) {
+		d := newDecoder(array, skipDuplicateCheck)
+		defer d.release()
+		if _, err := d.ReadToken(); err != nil {
+			return
+		}
+		for d.PeekKind() != ']' && d.PeekKind() != '}' {
+			if v, err := d.next(); err != nil || !yield(v) {
+				return
+			}
+		}
 	}
-	return n
 }
 
-// member returns a member's name and moves to its value.
-func (s *scanner) member() (name []byte) {
-	name = unquote(s.value().raw)
-	s.peek()
-	s.i++ // the colon
-	return name
+// split returns the first elements of an array, at most limit, and the number of all.
+func split(array jsontext.Value, limit int) (first []jsontext.Value, n int) {
+	for v := range elements(array) {
+		if n < limit {
+			first = append(first, v)
+		}
+		n++
+	}
+	return first, n
 }
 
-// unquote returns the text of a JSON string. It is a slice of raw if possible.
-func unquote(raw []byte) []byte {
-	if bytes.IndexByte(raw, '\\') < 0 {
-		return raw[1 : len(raw)-1]
+// decodeList decodes the member name of a batch, which must be an array of 1 to l.max
+// elements. The number is checked first, so that a batch that is too large is not decoded.
+// The error for an element has its index, and is returned with the items before it.
+func decodeList[T any](array jsontext.Value, name string, l limit, decode func(jsontext.Value) (T, error)) ([]T, error) {
+	if array.Kind() != '[' {
+		return nil, unprocessable("%s must be an array", name)
 	}
-	text, err := jsontext.AppendUnquote(nil, raw)
-	if err != nil {
-		return nil // cannot happen: the body was checked
+	values, n := split(array, l.max)
+	switch {
+	case n == 0:
+		return nil, fault.New(fault.InvalidArgument, "%s required", name)
+	case n > l.max:
+		return nil, fault.New(fault.InvalidArgument, "too many %s: %d, %s", name, n, l)
 	}
+	items := make([]T, 0, n)
+	for i, v := range values {
+		item, err := decode(v)
+		if err != nil {
+			return items, fault.InOperation(err, i)
+		}
+		items = append(items, item)
+	}
+	return items, nil
+}
+
+// isNull reports whether a member is null or missing.
+func isNull(v jsontext.Value) bool { return v == nil || v.Kind() == 'n' }
+
+// unquote returns the text of a JSON string. It is a slice of quoted if possible.
+func unquote(quoted jsontext.Value) []byte {
+	if bytes.IndexByte(quoted, '\\') < 0 {
+		return quoted[1 : len(quoted)-1]
+	}
+	text, _ := jsontext.AppendUnquote(nil, quoted) // quoted is valid
 	return text
 }
 
-// object returns a scanner of raw, or an error if it is not an object.
-func object(raw []byte, what string) (scanner, error) {
-	if raw[0] != '{' {
-		return scanner{}, unprocessable("%s must be an object", what)
-	}
-	return scanner{b: raw}, nil
-}
-
-func unprocessable(format string, args ...any) error {
-	return fault.New(fault.Unprocessable, format, args...)
-}
-
-// optionalUint returns an optional number; null means that it is not set.
-func (v value) optionalUint(name string) (record.Optional, error) {
-	if v.isNull() {
-		return record.Optional{}, nil
-	}
-	n, err := strconv.ParseUint(string(v.raw), 10, 64)
-	if err != nil {
-		return record.Optional{}, unprocessable("%s must be a whole number from 0 to 2^64-1, not %s", name, clip(v.raw))
-	}
-	return record.Some(n), nil
-}
-
-// optionalFloat returns a number; nil = null.
-func (v value) optionalFloat(name string) (*float64, error) {
-	if v.isNull() {
-		return nil, nil
-	}
-	if v.raw[0] != '-' && !isDigit(v.raw[0]) {
-		return nil, unprocessable("%s must be a number, not %s", name, clip(v.raw))
-	}
-	f, err := strconv.ParseFloat(string(v.raw), 64)
-	if err != nil {
-		return nil, fault.New(fault.InvalidArgument, "%s is out of range: %s", name, clip(v.raw))
-	}
-	return &f, nil
-}
-
-// optionalBool returns a boolean; null means unset.
-func (v value) optionalBool(name string, unset bool) (bool, error) {
-	switch v.raw[0] {
-	case 'n':
-		return unset, nil
-	case 't', 'f':
-		return v.raw[0] == 't', nil
-	}
-	return false, unprocessable("%s must be true or false, not %s", name, clip(v.raw))
-}
-
-// text returns a required string.
-func (v value) text(name string) ([]byte, error) {
-	if v.raw[0] != '"' {
-		return nil, unprocessable("%s must be a string, not %s", name, clip(v.raw))
-	}
-	return unquote(v.raw), nil
-}
-
-// texts returns a string, or an array of strings.
-func (v value) texts(name string) ([]string, error) {
-	if v.raw[0] == '"' {
-		return []string{string(unquote(v.raw))}, nil
-	}
-	if v.raw[0] != '[' {
-		return nil, unprocessable("%s must be an array of strings, not %s", name, clip(v.raw))
-	}
-	texts := []string{}
-	for array := (scanner{b: v.raw}); array.next(); {
-		text, err := array.value().text("each element of " + name)
-		if err != nil {
-			return nil, err
+// compact returns a copy of v without insignificant white space.
+func compact(v jsontext.Value) []byte {
+	for _, space := range []byte(jsonSpace) {
+		if bytes.IndexByte(v, space) >= 0 {
+			out, _ := jsontext.AppendFormat(nil, v, encodeOptions) // v is valid
+			return out
 		}
-		texts = append(texts, string(text))
 	}
-	return texts, nil
+	return bytes.Clone(v)
 }
 
-// appendString appends s as a JSON string. Invalid UTF-8 is replaced.
-func appendString[T ~string | ~[]byte](dst []byte, s T) []byte {
-	out, err := jsontext.AppendQuote(dst, s)
-	if err == nil {
-		return out
+// excessiveDepth reports whether v is nested deeper than maxDepth, and if so, how deep.
+func excessiveDepth(v jsontext.Value) (depth int, excessive bool) {
+	if bytes.Count(v, []byte("{"))+bytes.Count(v, []byte("[")) <= maxDepth {
+		return 0, false
 	}
-	out, err = jsontext.AppendQuote(dst, strings.ToValidUTF8(string(s), "\uFFFD"))
-	if err != nil {
-		return append(dst, `""`...)
+	d := newDecoder(v, skipDuplicateCheck)
+	defer d.release()
+	for {
+		if _, err := d.ReadToken(); err != nil { // io.EOF
+			return depth, depth > maxDepth
+		}
+		depth = max(depth, d.StackDepth())
 	}
-	return out
 }
+
+// appendJSON appends v, whose type must be one that can always be encoded.
+func appendJSON(dst []byte, v any) []byte {
+	buf := bytes.NewBuffer(dst)
+	if err := json.MarshalWrite(buf, v, encodeOptions); err != nil {
+		panic(err)
+	}
+	return buf.Bytes()
+}
+
+// rawJSON is a stored value in a response; empty = null.
+type rawJSON string
+
+// MarshalJSONTo implements json.MarshalerTo.
+func (r rawJSON) MarshalJSONTo(enc *jsontext.Encoder) error {
+	if r == "" {
+		return enc.WriteToken(jsontext.Null)
+	}
+	return enc.WriteValue(append(enc.AvailableBuffer(), r...))
+}
+
+// Results that several routes share.
+type (
+	okResult struct {
+		OK bool `json:"ok"`
+	}
+	deleteResult struct {
+		Deleted bool `json:"deleted"`
+	}
+	resultList[T any] struct {
+		Results []T `json:"results"`
+	}
+	collectionList[T any] struct {
+		Collections []T `json:"collections"`
+	}
+)

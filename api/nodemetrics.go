@@ -12,189 +12,148 @@ import (
 // scrapeTimeout is how long a scrape waits for the other members.
 const scrapeTimeout = 2 * time.Second
 
-// nodeCollector reads the metrics of the node when they are requested. Those of the
-// members are collected like /v1/cluster.
-type nodeCollector struct {
-	node *node.Node
+// nodeCollector reads the metrics of the node at each scrape. Those of the members are
+// collected like /v1/cluster.
+type nodeCollector struct{ node *node.Node }
 
-	events, applied, oldest        *prometheus.Desc
-	segments, bytes, damaged       *prometheus.Desc
-	delivered                      *prometheus.Desc
-	named, namedBytes              *prometheus.Desc
-	keys, documents, docIndexBytes *prometheus.Desc
-	term, leaderKnown, leads       *prometheus.Desc
-	logApplied, logCommit, logLast *prometheus.Desc
-	logBytes, logSync              *prometheus.Desc
-	replay, failures               *prometheus.Desc
-	reachable, voter               *prometheus.Desc
-	lag, memberApplied             *prometheus.Desc
-	checked, verified, differs     *prometheus.Desc
-	rebuilding, warning            *prometheus.Desc
-	clockAhead, storeBehind        *prometheus.Desc
-	diskFree, diskTotal, reserve   *prometheus.Desc
-	memoryLive, memoryLimit        *prometheus.Desc
-	cacheBytes, cacheLimit         *prometheus.Desc
-	evictions, refusals            *prometheus.Desc
-	backupOffset, backupAge        *prometheus.Desc
-}
-
-func newNodeCollector(n *node.Node) *nodeCollector {
-	desc := func(name, help string, labels ...string) *prometheus.Desc {
-		return prometheus.NewDesc(name, help, labels, nil)
-	}
-	return &nodeCollector{
-		node:          n,
-		events:        desc("events_total", "Events of the store, as far as this node has applied them."),
-		applied:       desc("kissvdb_applied_offset", "Offset this node has applied."),
-		oldest:        desc("kissvdb_stream_oldest_offset", "Offset of the oldest event that is retained on this node."),
-		segments:      desc("kissvdb_stream_segments", "Segment files of the event log."),
-		bytes:         desc("kissvdb_stream_segment_bytes", "Size of the segment files of the event log."),
-		damaged:       desc("kissvdb_stream_corrupt_total", "Damaged places found in segment files."),
-		delivered:     desc("kissvdb_stream_events_read_total", "Events read by streams, by where they were found.", "source"),
-		named:         desc("kissvdb_idempotency_keys", "Idempotency-Keys that are remembered."),
-		namedBytes:    desc("kissvdb_idempotency_bytes", "Memory that the remembered keys and their answers take, about."),
-		keys:          desc("kissvdb_keys", "Keys on this node, including those of documents."),
-		documents:     desc("kissvdb_documents", "Documents on this node."),
-		docIndexBytes: desc("kissvdb_document_index_bytes", "Memory that the index of the documents takes beside them, about."),
-		term:          desc("kissvdb_raft_term", "Term of the log, as this node knows it."),
-		logApplied:    desc("kissvdb_raft_applied_index", "Index of the newest log entry this node has applied."),
-		logCommit:     desc("kissvdb_raft_commit_index", "Index up to which the log is committed, as this node knows it."),
-		logLast:       desc("kissvdb_raft_last_index", "Index of the newest log entry on this node."),
-		logBytes:      desc("kissvdb_raft_log_bytes", "What the log takes on the disk of this node."),
-		failures:      desc("kissvdb_snapshot_failures_total", "Snapshots that could not be written since the start of this node."),
-		logSync:       desc("kissvdb_raft_log_sync_duration_seconds", "Time to bring entries to the disk of this node."),
-		replay:        desc("kissvdb_raft_log_replay_seconds", "How long a start of this node would take to apply its log after the newest snapshot."),
-		leaderKnown:   desc("kissvdb_leader_known", "1 when this node knows a leader."),
-		leads:         desc("kissvdb_leader", "1 when this node is the leader."),
-		reachable:     desc("kissvdb_member_reachable", "1 when the member answers this node.", "member"),
-		voter:         desc("kissvdb_member_voter", "1 when the member has a vote.", "member"),
-		lag:           desc("kissvdb_member_lag_offsets", "Offsets that a reachable member is behind the leader.", "member"),
-		memberApplied: desc("kissvdb_member_applied_offset", "Offset that a reachable member has applied.", "member"),
-		checked:       desc("kissvdb_data_checked_timestamp_seconds", "When all files of this node were last read and found to be as they were written, 0 = not yet since its start."),
-		verified:      desc("kissvdb_data_verified_offset", "Newest offset at which a majority was seen to hold the same data as this node."),
-		differs:       desc("kissvdb_data_differs", "1 when the nodes' data differs and no majority says which is right."),
-		diskFree:      desc("kissvdb_disk_free_bytes", "Room left for the data folder; 0 without one."),
-		diskTotal:     desc("kissvdb_disk_bytes", "Size of the disk that the data folder is on."),
-		reserve:       desc("kissvdb_disk_reserve_bytes", "Room below which nothing is written that makes the store bigger."),
-		memoryLive:    desc("kissvdb_memory_live_bytes", "Memory in use, without garbage and cached indexes."),
-		memoryLimit:   desc("kissvdb_memory_limit_bytes", "Memory that the node may use, 0 = no limit is known."),
-		cacheBytes:    desc("kissvdb_cache_bytes", "Memory of what this node evicts before it refuses writes.", "cache"),
-		cacheLimit:    desc("kissvdb_index_cache_limit_bytes", "Memory that the data leaves to cached indexes."),
-		evictions:     desc("kissvdb_index_cache_evictions_total", "Parts of indexes that were evicted for lack of memory."),
-		refusals:      desc("kissvdb_index_cache_refusals_total", "Parts of indexes that were not built for lack of memory, so that a read scanned their rows."),
-		rebuilding:    desc("kissvdb_data_rebuilding", "1 while this node gets its data anew from the others, because it was damaged."),
-		clockAhead:    desc("kissvdb_clock_ahead_seconds", "How far the clock of this machine is ahead of those of most voters, or of the other one's of two; negative = behind."),
-		storeBehind:   desc("kissvdb_store_time_behind_seconds", "How far the store's time is behind the clock of this machine; negative = ahead."),
-		backupOffset:  desc("kissvdb_backup_offset", "Newest offset in the continuous backup, 0 = there is no full backup yet."),
-		backupAge:     desc("kissvdb_backup_age_seconds", "How long the continuous backup does not have everything."),
-		warning:       desc("kissvdb_warning", "1 when an operator should look at this check of the node's; /readyz says why.", "check"),
-	}
-}
-
-// Describe implements prometheus.Collector.
-func (c *nodeCollector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{c.events, c.applied, c.oldest, c.segments, c.bytes, c.damaged, c.delivered, c.named, c.namedBytes,
-		c.keys, c.documents, c.docIndexBytes, c.replay, c.failures, c.voter,
-		c.term, c.logApplied, c.logCommit, c.logLast, c.logBytes, c.logSync, c.leaderKnown, c.leads, c.reachable, c.lag, c.memberApplied,
-		c.backupOffset, c.backupAge, c.checked, c.verified, c.differs, c.rebuilding, c.warning, c.clockAhead, c.storeBehind,
-		c.diskFree, c.diskTotal, c.reserve, c.memoryLive, c.memoryLimit, c.cacheBytes, c.cacheLimit, c.evictions, c.refusals} {
-		ch <- d
-	}
-}
+// Describe implements prometheus.Collector. It describes nothing in advance, so that each
+// metric is named in one place only.
+func (nodeCollector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
-func (c *nodeCollector) Collect(ch chan<- prometheus.Metric) {
+func (c nodeCollector) Collect(out chan<- prometheus.Metric) {
+	c.collectStores(out)
+	c.collectVectors(out)
+	c.collectLog(out)
+	c.collectHealth(out)
+	c.collectCaches(out)
+	c.collectCluster(out)
+}
+
+func (c nodeCollector) collectStores(out samples) {
 	stats := c.node.Events().Stats()
-	count(ch, c.events, stats.Head)
-	gauge(ch, c.applied, c.node.Offset())
-	gauge(ch, c.oldest, stats.Oldest)
-	gauge(ch, c.segments, uint64(stats.Segments))
-	gauge(ch, c.bytes, uint64(stats.Bytes))
-	count(ch, c.damaged, stats.Corrupt)
-	count(ch, c.delivered, stats.RingEvents, "memory")
-	count(ch, c.delivered, stats.FileEvents, "files")
-	named := c.node.Idempotency()
-	gauge(ch, c.named, uint64(named.Rows))
-	gauge(ch, c.namedBytes, uint64(named.Bytes))
-	gauge(ch, c.keys, uint64(c.node.State.Len()))
+	out.counter("events_total", float64(stats.Head), "Events of the store, as far as this node has applied them.")
+	out.gauge("kissvdb_applied_offset", float64(c.node.Offset()), "Offset this node has applied.")
+	out.gauge("kissvdb_stream_oldest_offset", float64(stats.Oldest), "Offset of the oldest event that is retained on this node.")
+	out.gauge("kissvdb_stream_segments", float64(stats.Segments), "Segment files of the event log.")
+	out.gauge("kissvdb_stream_segment_bytes", float64(stats.Bytes), "Size of the segment files of the event log.")
+	out.counter("kissvdb_stream_corrupt_total", float64(stats.Corrupt), "Damaged places found in segment files.")
+	out.counter("kissvdb_stream_events_read_total", float64(stats.RingEvents), "Events read by streams, by where they were found.", "source", "memory")
+	out.counter("kissvdb_stream_events_read_total", float64(stats.FileEvents), "Events read by streams, by where they were found.", "source", "files")
+	keys := c.node.Idempotency()
+	out.gauge("kissvdb_idempotency_keys", float64(keys.Rows), "Idempotency-Keys that are remembered.")
+	out.gauge("kissvdb_idempotency_bytes", float64(keys.Bytes), "Memory that the remembered keys and their answers take, about.")
+	out.gauge("kissvdb_keys", float64(c.node.State.Len()), "Keys on this node, including those of documents.")
 	documents, indexBytes := c.node.Docs.Stats()
-	gauge(ch, c.documents, uint64(documents))
-	gauge(ch, c.docIndexBytes, uint64(indexBytes))
+	out.gauge("kissvdb_documents", float64(documents), "Documents on this node.")
+	out.gauge("kissvdb_document_index_bytes", float64(indexBytes), "Memory that the index of the documents takes beside them, about.")
+	out.gauge("kissvdb_sql_queries_running", float64(c.node.SQL.Running()), "SQL queries that run on this node now.")
+	out.gauge("kissvdb_sql_file_bytes", float64(c.node.SQL.FileBytes()), "Size of the SQL database's files.")
+}
+
+func (c nodeCollector) collectLog(out samples) {
 	progress := c.node.Progress()
-	gauge(ch, c.term, progress.Term)
-	gauge(ch, c.logApplied, progress.AppliedIndex)
-	gauge(ch, c.logCommit, progress.CommitIndex)
-	gauge(ch, c.logLast, progress.LastIndex)
+	out.gauge("kissvdb_raft_term", float64(progress.Term), "Term of the log, as this node knows it.")
+	out.gauge("kissvdb_raft_applied_index", float64(progress.AppliedIndex), "Index of the newest log entry this node has applied.")
+	out.gauge("kissvdb_raft_commit_index", float64(progress.CommitIndex), "Index up to which the log is committed, as this node knows it.")
+	out.gauge("kissvdb_raft_last_index", float64(progress.LastIndex), "Index of the newest log entry on this node.")
 	log := c.node.Log()
-	gauge(ch, c.logBytes, log.Bytes)
-	ch <- prometheus.MustNewConstHistogram(c.logSync, log.Syncs.Count, log.Syncs.Sum.Seconds(), log.Syncs.Buckets)
-	ch <- prometheus.MustNewConstMetric(c.replay, prometheus.GaugeValue, log.Replay.Seconds())
-	count(ch, c.failures, log.SnapshotFailures)
+	out.gauge("kissvdb_raft_log_bytes", float64(log.Bytes), "What the log takes on the disk of this node.")
+	out <- prometheus.MustNewConstHistogram(prometheus.NewDesc("kissvdb_raft_log_sync_duration_seconds", "Time to bring entries to the disk of this node.", nil, nil),
+		log.Syncs.Count, log.Syncs.Sum.Seconds(), log.Syncs.Buckets)
+	out.gauge("kissvdb_raft_log_replay_seconds", log.Replay.Seconds(), "How long a start of this node would take to apply its log after the newest snapshot.")
+	out.counter("kissvdb_snapshot_failures_total", float64(log.SnapshotFailures), "Snapshots that could not be written since the start of this node.")
+}
+
+func (c nodeCollector) collectHealth(out samples) {
 	data := c.node.Integrity.Status()
-	gauge(ch, c.checked, uint64(max(0, data.Checked.Unix())))
-	gauge(ch, c.verified, data.Verified)
-	gauge(ch, c.differs, boolValue(data.Differs))
-	gauge(ch, c.rebuilding, boolValue(data.Rebuilding))
+	out.gauge("kissvdb_data_checked_timestamp_seconds", float64(max(0, data.Checked.Unix())), "When all files of this node were last read and found to be as they were written, 0 = not yet since its start.")
+	out.gauge("kissvdb_data_verified_offset", float64(data.Verified), "Newest offset at which a majority was seen to hold the same data as this node.")
+	out.gauge("kissvdb_data_differs", boolValue(data.Differs), "1 when the nodes' data differs and no majority says which is right.")
+	out.gauge("kissvdb_data_rebuilding", boolValue(data.Rebuilding), "1 while this node gets its data anew from the others, because it was damaged.")
 	for _, check := range c.node.Health.LocalChecks() {
-		gauge(ch, c.warning, boolValue(check.Err != nil || check.Warning != ""), check.Name)
+		out.gauge("kissvdb_warning", boolValue(check.Err != nil || check.Warning != ""), "1 when an operator should look at this check of the node's; /readyz says why.", "check", check.Name)
 	}
 	if backup := c.node.Backups.Progress(); backup != nil {
-		gauge(ch, c.backupOffset, backup.Offset)
-		ch <- prometheus.MustNewConstMetric(c.backupAge, prometheus.GaugeValue, backup.Age().Seconds())
+		out.gauge("kissvdb_backup_offset", float64(backup.Offset), "Newest offset in the continuous backup, 0 = there is no full backup yet.")
+		out.gauge("kissvdb_backup_age_seconds", backup.Age().Seconds(), "How long the continuous backup does not have everything.")
 	}
-	off := c.node.Health.ClockSkew()
-	ch <- prometheus.MustNewConstMetric(c.clockAhead, prometheus.GaugeValue, off.Voters.Seconds())
-	ch <- prometheus.MustNewConstMetric(c.storeBehind, prometheus.GaugeValue, off.Store.Seconds())
+	skew := c.node.Health.ClockSkew()
+	out.gauge("kissvdb_clock_ahead_seconds", skew.Voters.Seconds(), "How far the clock of this machine is ahead of those of most voters, or of the other one's of two; negative = behind.")
+	out.gauge("kissvdb_store_time_behind_seconds", skew.Store.Seconds(), "How far the store's time is behind the clock of this machine; negative = ahead.")
 	r := c.node.Reserves.Resources()
-	gauge(ch, c.diskFree, r.DiskFree)
-	gauge(ch, c.diskTotal, r.DiskTotal)
-	gauge(ch, c.reserve, r.DiskReserve)
-	gauge(ch, c.memoryLive, r.MemoryLive)
-	gauge(ch, c.memoryLimit, r.MemoryLimit)
-	c.collectCaches(ch)
-	c.collectCluster(ch)
+	out.gauge("kissvdb_disk_free_bytes", float64(r.DiskFree), "Room left for the data folder; 0 without one.")
+	out.gauge("kissvdb_disk_bytes", float64(r.DiskTotal), "Size of the disk that the data folder is on.")
+	out.gauge("kissvdb_disk_reserve_bytes", float64(r.DiskReserve), "Room below which nothing is written that makes the store bigger.")
+	out.gauge("kissvdb_memory_live_bytes", float64(r.MemoryLive), "Memory in use, without garbage and cached indexes.")
+	out.gauge("kissvdb_memory_limit_bytes", float64(r.MemoryLimit), "Memory that the node may use, 0 = no limit is known.")
 }
 
-func (c *nodeCollector) collectCaches(ch chan<- prometheus.Metric) {
+func (c nodeCollector) collectCaches(out samples) {
 	caches := c.node.Reserves.Caches()
-	gauge(ch, c.cacheBytes, uint64(caches.Indexes.Bytes), "indexes")
-	gauge(ch, c.cacheBytes, uint64(caches.EventBytes), "events")
-	gauge(ch, c.cacheBytes, uint64(caches.SQLBytes), "sql")
-	gauge(ch, c.cacheLimit, uint64(caches.Indexes.Limit))
-	count(ch, c.evictions, caches.Indexes.Evictions)
-	count(ch, c.refusals, caches.Indexes.Refusals)
+	out.gauge("kissvdb_cache_bytes", float64(caches.Indexes.Bytes), "Memory of what this node evicts before it refuses writes.", "cache", "indexes")
+	out.gauge("kissvdb_cache_bytes", float64(caches.EventBytes), "Memory of what this node evicts before it refuses writes.", "cache", "events")
+	out.gauge("kissvdb_cache_bytes", float64(caches.SQLBytes), "Memory of what this node evicts before it refuses writes.", "cache", "sql")
+	out.gauge("kissvdb_index_cache_limit_bytes", float64(caches.Indexes.Limit), "Memory that the data leaves to cached indexes.")
+	out.counter("kissvdb_index_cache_evictions_total", float64(caches.Indexes.Evictions), "Parts of indexes that were evicted for lack of memory.")
+	out.counter("kissvdb_index_cache_refusals_total", float64(caches.Indexes.Refusals), "Parts of indexes that were not built for lack of memory, so that a read scanned their rows.")
 }
 
-func (c *nodeCollector) collectCluster(ch chan<- prometheus.Metric) {
+func (c nodeCollector) collectCluster(out samples) {
 	ctx, cancel := context.WithTimeout(context.Background(), scrapeTimeout)
 	defer cancel()
 	view, err := c.node.Members.Cluster(ctx)
+	out.gauge("kissvdb_leader_known", boolValue(err == nil && view.Leader != nil), "1 when this node knows a leader.")
 	if err != nil {
-		gauge(ch, c.leaderKnown, 0)
 		return
 	}
-	gauge(ch, c.leaderKnown, boolValue(view.Leader != nil))
-	gauge(ch, c.leads, boolValue(view.Leader != nil && *view.Leader == view.Node))
+	out.gauge("kissvdb_leader", boolValue(view.Leader != nil && *view.Leader == view.Node), "1 when this node is the leader.")
 	for _, m := range view.Members {
-		gauge(ch, c.reachable, boolValue(m.Reachable), m.ID)
-		gauge(ch, c.voter, boolValue(m.Voter), m.ID)
+		out.gauge("kissvdb_member_reachable", boolValue(m.Reachable), "1 when the member answers this node.", "member", m.ID)
+		out.gauge("kissvdb_member_voter", boolValue(m.Voter), "1 when the member has a vote.", "member", m.ID)
 		if m.Reachable {
-			gauge(ch, c.lag, m.Lag, m.ID)
-			gauge(ch, c.memberApplied, m.AppliedOffset, m.ID)
+			out.gauge("kissvdb_member_lag_offsets", float64(m.Lag), "Offsets that a reachable member is behind the leader.", "member", m.ID)
+			out.gauge("kissvdb_member_applied_offset", float64(m.AppliedOffset), "Offset that a reachable member has applied.", "member", m.ID)
 		}
 	}
 }
 
-func count(ch chan<- prometheus.Metric, d *prometheus.Desc, v uint64, labels ...string) {
-	ch <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(v), labels...)
+func (c nodeCollector) collectVectors(out samples) {
+	infos, _ := c.node.Vectors.Infos()
+	for i := range infos {
+		info := &infos[i]
+		out.gauge("kissvdb_vector_live", float64(info.Live), "Points of the collection.", "collection", info.Name)
+		out.gauge("kissvdb_vector_deleted", float64(info.Deleted), "Points replaced or deleted since the collection's last vacuum here.", "collection", info.Name)
+		out.gauge("kissvdb_vector_unindexed", float64(info.Unindexed), "Points of the collection that wait for a graph here.", "collection", info.Name)
+		out.gauge("kissvdb_vector_scanned", float64(info.Scanned), "Points of the collection for which no graph is planned here.", "collection", info.Name)
+		out.gauge("kissvdb_vector_segments", float64(info.Segments), "Graphs of the collection, and one for the points that are in none.", "collection", info.Name)
+		out.gauge("kissvdb_vector_file_bytes", float64(info.FileBytes), "Size of the collection's file.", "collection", info.Name)
+		out.gauge("kissvdb_vector_index_bytes", float64(info.IndexBytes), "Size of the collection's graphs.", "collection", info.Name)
+		out.gauge("kissvdb_vector_memory_bytes", float64(info.Memory), "Memory that the collection takes, about.", "collection", info.Name)
+		out.counter("kissvdb_vector_builds_total", float64(info.Builds), "Graphs of the collection that were built since the start.", "collection", info.Name)
+		out.counter("kissvdb_vector_build_seconds_total", info.BuildSeconds, "Time that building them took.", "collection", info.Name)
+	}
 }
 
-func gauge(ch chan<- prometheus.Metric, d *prometheus.Desc, v uint64, labels ...string) {
-	ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(v), labels...)
+// samples receives the metrics of a scrape. label is empty, or the name and the value of one
+// label.
+type samples chan<- prometheus.Metric
+
+func (s samples) gauge(name string, value float64, help string, label ...string) {
+	s.send(prometheus.GaugeValue, name, value, help, label)
 }
 
-func boolValue(on bool) uint64 {
-	if on {
+func (s samples) counter(name string, value float64, help string, label ...string) {
+	s.send(prometheus.CounterValue, name, value, help, label)
+}
+
+func (s samples) send(kind prometheus.ValueType, name string, value float64, help string, label []string) {
+	names, values := label[:len(label)/2], label[len(label)/2:]
+	s <- prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, names, nil), kind, value, values...)
+}
+
+func boolValue(b bool) float64 {
+	if b {
 		return 1
 	}
 	return 0

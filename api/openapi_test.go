@@ -20,7 +20,7 @@ func TestDescriptionIsComplete(t *testing.T) {
 		t.Fatal(err)
 	}
 	routed := map[string]bool{}
-	err := chi.Walk(f.server.mux, func(method, pattern string, _ http.Handler, _ ...func(http.Handler) http.Handler) error {
+	err := chi.Walk(f.server.router.mux, func(method, pattern string, _ http.Handler, _ ...func(http.Handler) http.Handler) error {
 		path := described(pattern)
 		routed[method+" "+path] = true
 		if item := f.spec.Paths.Value(path); item == nil || item.GetOperation(method) == nil {

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"maps"
 	"net/http"
 	"net/url"
@@ -15,10 +14,10 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// pathParam returns a decoded segment of the path. The router uses the escaped path if
-// that is different from the decoded one, as with %2F.
-func (rw *response) pathParam(r *http.Request, name string) (string, error) {
-	param := rw.routing.URLParam(name)
+// pathParam returns a decoded segment of the path. chi routes on the escaped path if that
+// differs from the decoded one, as with %2F.
+func pathParam(r *http.Request, name string) (string, error) {
+	param := r.PathValue(name)
 	if r.URL.RawPath != "" {
 		decoded, err := url.PathUnescape(param)
 		if err != nil {
@@ -49,7 +48,7 @@ func parseQuery(r *http.Request) (query, error) {
 			return query{}, fault.New(fault.InvalidArgument, "the query string is not valid UTF-8")
 		}
 		if len(given) > 1 {
-			return query{}, fault.New(fault.InvalidArgument, "parameter %s is given %d times", clip([]byte(name)), len(given))
+			return query{}, fault.New(fault.InvalidArgument, "parameter %s is given %d times", clip(name), len(given))
 		}
 	}
 	return query{values}, nil
@@ -67,34 +66,24 @@ func (q query) get(name string) (string, bool) {
 // alias returns a parameter that has two names. Both may be set to the same value.
 func (q query) alias(name, other string) (text string, ok bool, err error) {
 	text, ok = q.get(name)
-	again, twice := q.get(other)
+	otherText, otherOK := q.get(other)
 	switch {
 	case !ok:
-		return again, twice, nil
-	case twice && again != text:
+		return otherText, otherOK, nil
+	case otherOK && otherText != text:
 		return "", false, fault.New(fault.InvalidArgument, "%s and %s are the same parameter, and say different things", name, other)
 	}
 	return text, true, nil
 }
 
-// hasOnly reports whether all parameters are among these, or among those of all routes.
-func (q query) hasOnly(known []string) bool {
-	for name := range q.values {
-		if !slices.Contains(known, name) && !slices.Contains(commonParams, name) {
-			return false
-		}
-	}
-	return true
-}
-
 // names returns the names of the parameters in order.
 func (q query) names() []string { return slices.Sorted(maps.Keys(q.values)) }
 
-// uint returns a number; unset if it is missing.
-func (q query) uint(name string, unset uint64) (uint64, error) {
+// uint returns a number, or fallback if the parameter is missing.
+func (q query) uint(name string, fallback uint64) (uint64, error) {
 	text, ok := q.get(name)
 	if !ok {
-		return unset, nil
+		return fallback, nil
 	}
 	return parseUint(name, text)
 }
@@ -107,7 +96,7 @@ func (q query) flag(name string) (bool, error) {
 	case text == "1":
 		return true, nil
 	default:
-		return false, fault.New(fault.InvalidArgument, "%s must be 0 or 1, not %q", name, clip([]byte(text)))
+		return false, fault.New(fault.InvalidArgument, "%s must be 0 or 1, not %q", name, clip(text))
 	}
 }
 
@@ -139,7 +128,7 @@ func (q query) mergeTTL(put *record.StatePut) error {
 	if text, given := q.get("keep_ttl"); given {
 		keep, err := strconv.ParseBool(text)
 		if err != nil {
-			return fault.New(fault.InvalidArgument, "keep_ttl must be true or false, not %q", clip([]byte(text)))
+			return fault.New(fault.InvalidArgument, "keep_ttl must be true or false, not %q", clip(text))
 		}
 		put.KeepTTL = put.KeepTTL || keep
 	}
@@ -149,7 +138,7 @@ func (q query) mergeTTL(put *record.StatePut) error {
 func parseUint(name, text string) (uint64, error) {
 	n, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		return 0, fault.New(fault.InvalidArgument, "%s must be a whole number from 0 to 2^64-1, not %q", name, clip([]byte(text)))
+		return 0, fault.New(fault.InvalidArgument, "%s must be a whole number from 0 to 2^64-1, not %q", name, clip(text))
 	}
 	return n, nil
 }
@@ -157,10 +146,10 @@ func parseUint(name, text string) (uint64, error) {
 // defaultWait is how long a read waits for its minimum offset by default.
 const defaultWait = 5 * time.Second
 
-// readLevel returns how recent the data must be, from Kiss-Min-Offset or min_offset
-// (the higher one), wait_ms and consistency.
-func (s *Server) readLevel(r *http.Request, q query) (node.Read, error) {
-	header := r.Header["Kiss-Min-Offset"]
+// parseLevel returns how recent the data of a read must be, from Kiss-Min-Offset or
+// min_offset (the higher one), wait_ms and consistency. The wait is limited to maxWait.
+func parseLevel(h http.Header, q query, maxWait time.Duration) (node.Read, error) {
+	header := h["Kiss-Min-Offset"]
 	if header == nil && q.values == nil {
 		return node.Read{}, nil
 	}
@@ -176,7 +165,7 @@ func (s *Server) readLevel(r *http.Request, q query) (node.Read, error) {
 		minOffset = max(minOffset, n)
 	}
 	level := node.Read{MinOffset: minOffset}
-	if level.Wait, err = s.wait(q); err != nil {
+	if level.Wait, err = parseWait(q, maxWait); err != nil {
 		return node.Read{}, err
 	}
 	switch consistency, ok := q.get("consistency"); {
@@ -184,47 +173,20 @@ func (s *Server) readLevel(r *http.Request, q query) (node.Read, error) {
 	case consistency == "linearizable":
 		level.Linearizable = true
 	default:
-		return node.Read{}, fault.New(fault.InvalidArgument, "consistency must be local or linearizable, not %q", clip([]byte(consistency)))
+		return node.Read{}, fault.New(fault.InvalidArgument, "consistency must be local or linearizable, not %q", clip(consistency))
 	}
 	return level, nil
 }
 
-// readQuery returns the query of a read, and how recent the data must be.
-func (s *Server) readQuery(rw *response, r *http.Request) (query, node.Read, error) {
-	if rw.queryErr != nil {
-		return query{}, node.Read{}, rw.queryErr
-	}
-	level, err := s.readLevel(r, rw.query)
-	return rw.query, level, err
-}
-
-// readDeadline returns the context of a read. It ends after the request timeout if the
-// read has to wait.
-func (s *Server) readDeadline(r *http.Request, level node.Read) (context.Context, context.CancelFunc) {
-	if level == (node.Read{}) {
-		return r.Context(), func() {}
-	}
-	return s.deadline(r)
-}
-
-// wait returns wait_ms, limited by the request timeout. 0 becomes the shortest
-// duration, because node.Read uses its default for 0.
-func (s *Server) wait(q query) (time.Duration, error) {
-	most := s.cfg.RequestTimeout
+// parseWait returns wait_ms, limited to maxWait. 0 becomes the shortest duration, because
+// node.Read uses its default for 0.
+func parseWait(q query, maxWait time.Duration) (time.Duration, error) {
 	ms, err := q.uint("wait_ms", uint64(defaultWait.Milliseconds()))
 	if err != nil {
 		return 0, err
 	}
-	if ms > uint64(most.Milliseconds()) {
-		return most, nil
+	if ms > uint64(maxWait.Milliseconds()) {
+		return maxWait, nil
 	}
 	return max(time.Duration(ms)*time.Millisecond, time.Nanosecond), nil
-}
-
-// writeQuery returns the query of a write. Every write satisfies any minimum offset and
-// consistency, because it is applied after all confirmed writes; so these are only
-// checked for errors.
-func (s *Server) writeQuery(rw *response, r *http.Request) (query, error) {
-	q, _, err := s.readQuery(rw, r)
-	return q, err
 }

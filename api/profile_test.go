@@ -54,7 +54,7 @@ func TestProfilesWithoutKey(t *testing.T) {
 	r := httptest.NewRequest("GET", "/debug/pprof/heap", nil)
 	for address, allowed := range map[string]bool{"127.0.0.1:1": true, "[::1]:1": true, "[::ffff:127.0.0.1]:1": true, "192.0.2.1:1": false, "[2001:db8::1]:1": false} {
 		r.RemoteAddr = address
-		if err := new(response).checkProfiling(r); fault.Is(err, fault.Forbidden) == allowed {
+		if err := checkProfiling(&request{Request: r}); fault.Is(err, fault.Forbidden) == allowed {
 			t.Errorf("%s: %v", address, err)
 		}
 	}

@@ -2,14 +2,17 @@ package api
 
 import (
 	"math"
-	"net/http"
 	"strconv"
 	"time"
+
+	"github.com/go-json-experiment/json/jsontext"
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/vector"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/node"
 )
 
 const (
@@ -17,253 +20,232 @@ const (
 	maxGroupBy = 1 << 10 // size limit of the path in group_by
 )
 
-func (s *Server) search(rw *response, r *http.Request) error {
-	s.metrics.vectorOps.Inc()
-	collection, err := s.collection(rw, r)
-	if err != nil {
-		return err
-	}
-	_, level, err := s.readQuery(rw, r)
-	if err != nil {
-		return err
-	}
-	body, err := rw.readVectors(r, inPoint)
-	if err != nil {
-		return err
-	}
-	ask, err := s.decodeSearch(&rw.vectors, body, "the body")
-	if err != nil {
-		return err
-	}
-	q, err := s.newQuery(&ask)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := s.deadline(r)
-	defer cancel()
-	start := time.Now()
-	hits, offset, err := s.node.Vectors.Search(ctx, collection, q, level)
-	if err != nil {
-		return err
-	}
-	s.metrics.searchSeconds.Observe(time.Since(start).Seconds())
-	rw.setOffset(offset)
-	rw.out = rw.out[:0]
-	if err := rw.writeHits(hits, ask.includeMeta); err != nil {
-		return err
-	}
-	return rw.finishJSON()
+// searchHandlers serves the searches for vectors.
+type searchHandlers struct {
+	store   *node.Vectors
+	limits  *limits
+	ops     prometheus.Counter
+	seconds prometheus.Observer
 }
 
-// searchBatch answers several searches at the same offset.
-func (s *Server) searchBatch(rw *response, r *http.Request) error {
-	collection, err := s.collection(rw, r)
+func (h *searchHandlers) search(w *response, r *request) error {
+	h.ops.Inc()
+	body, err := r.readVectors("", h.limits.vectorDim)
 	if err != nil {
 		return err
 	}
-	_, level, err := s.readQuery(rw, r)
+	s, err := decodeSearch(body, "the body", &r.vectors)
 	if err != nil {
 		return err
 	}
-	body, err := rw.readVectors(r, inSearches)
+	q, err := s.query(h.limits)
 	if err != nil {
 		return err
 	}
-	asks, err := decodeBatch(s, body, "searches", func(raw value) (search, error) {
-		return s.decodeSearch(&rw.vectors, raw.raw, "a search")
+	start := time.Now()
+	hits, offset, err := h.store.Search(r.deadline(), r.collection, q, r.level)
+	if err != nil {
+		return err
+	}
+	h.seconds.Observe(time.Since(start).Seconds())
+	return w.replyChunked(offset, s.result(hits))
+}
+
+// searchBatch runs several searches at the same offset.
+func (h *searchHandlers) searchBatch(w *response, r *request) error {
+	body, err := r.readVectors("searches", h.limits.vectorDim)
+	if err != nil {
+		return err
+	}
+	searches, err := decodeVectorBatch(body, "searches", h.limits, func(v jsontext.Value) (search, error) {
+		return decodeSearch(v, "a search", &r.vectors)
 	})
 	if err != nil {
 		return err
 	}
-	queries := make([]*vector.Query, len(asks))
-	for i := range asks {
-		if queries[i], err = s.newQuery(&asks[i]); err != nil {
+	queries := make([]*vector.Query, len(searches))
+	for i := range searches {
+		if queries[i], err = searches[i].query(h.limits); err != nil {
 			return fault.InOperation(err, i)
 		}
 	}
-	s.metrics.vectorOps.Add(float64(len(queries)))
-	ctx, cancel := s.deadline(r)
-	defer cancel()
-	found, offset, err := s.node.Vectors.SearchBatch(ctx, collection, queries, level)
+	h.ops.Add(float64(len(queries)))
+	found, offset, err := h.store.SearchBatch(r.deadline(), r.collection, queries, r.level)
 	if err != nil {
 		return err
 	}
-	rw.setOffset(offset)
-	rw.out = append(rw.out[:0], `{"results":[`...)
+	results := make([]*searchResult, len(found))
 	for i, hits := range found {
-		if i > 0 {
-			rw.out = append(rw.out, ',')
-		}
-		if err := rw.writeHits(hits, asks[i].includeMeta); err != nil {
-			return err
-		}
+		results[i] = searches[i].result(hits)
 	}
-	rw.out = append(rw.out, `]}`...)
-	return rw.finishJSON()
+	return w.replyChunked(offset, &resultList[*searchResult]{results})
 }
 
-// writeHits writes the results of a search.
-func (rw *response) writeHits(hits []vector.Hit, includeMeta bool) error {
-	rw.out = append(rw.out, `{"hits":[`...)
-	for i := range hits {
-		h := &hits[i]
-		if i > 0 {
-			rw.out = append(rw.out, ',')
-		}
-		rw.out = appendString(append(rw.out, `{"id":`...), h.ID)
-		rw.out = appendScore(append(rw.out, `,"score":`...), h.Score)
-		meta := ""
-		if includeMeta {
-			meta = h.Meta
-		}
-		rw.out = append(appendMeta(rw.out, meta), '}')
-		if err := rw.writeLong(); err != nil {
-			return err
-		}
-	}
-	rw.out = append(rw.out, `]}`...)
-	return nil
-}
-
-// appendScore appends the shortest number that reads back as the same value. Only a
-// score that is not a float32 needs the digits of a float64. It is above 1e38 or below
-// 1e-37, so its exponent has two digits in either format.
-func appendScore(dst []byte, score float64) []byte {
-	if f := float32(score); float64(f) == score {
-		return record.AppendFloat32(dst, f)
-	}
-	return strconv.AppendFloat(dst, score, 'e', -1, 64)
-}
-
-// search is the body of a search.
+// search is a search in a request.
 type search struct {
 	refusal
-	vector      vectorInput
-	filters     []byte // compact; empty = none
-	text        []byte // a JSON string; empty = none
-	groupBy     []byte // nil = none
-	k           record.Optional
-	ef          record.Optional
-	groupLimit  record.Optional
-	minScore    *float64
-	includeMeta bool
-	exact       bool
+	vector             vectorMember
+	filter             compactFilter
+	text               jsontext.Value // nil = none
+	groupBy            optionalText
+	k, ef, groupLimit  optionalUint
+	minScore           *float64
+	includeMeta, exact optionalBool
 }
 
-// decodeSearch decodes a search.
-func (s *Server) decodeSearch(vectors *vectors, raw []byte, what string) (search, error) {
-	obj, err := object(raw, what)
-	if err != nil {
-		return search{}, err
+func searchShape() *shape {
+	return newShape("vector", "vector_b64", "k", "filters", "filter", "text", "min_score", "include_meta", "exact", "ef",
+		"group_by", "group_limit", "options").with("options", newShape("filter", "filters", "include_meta"))
+}
+
+func decodeSearch(object jsontext.Value, what string, vectors *vectors) (s search, err error) {
+	if err := checkObject(object, what); err != nil {
+		return s, err
 	}
-	var ask search
-	for obj.next() {
-		name := obj.member()
-		v := obj.value()
-		switch string(name) {
-		case "vector", "vector_b64":
-			err = ask.vector.decode(vectors, name, v, s.cfg.MaxVectorDim)
-		case "options":
-			err = ask.decodeOptions(v)
-		default:
-			err = ask.decodeOption(name, v)
-		}
-		if err = ask.keep(err); err != nil {
-			return search{}, err
+	for name, v := range members(object) {
+		if err := s.postpone(s.decodeMember(name, v, vectors)); err != nil {
+			return s, err
 		}
 	}
 	switch {
-	case !ask.vector.given:
-		return search{}, unprocessable("vector is missing")
-	case !ask.k.Set:
-		return search{}, unprocessable("k is missing")
+	case !s.vector.present:
+		return s, errMissing("vector")
+	case !s.k.Set:
+		return s, errMissing("k")
 	}
-	return ask, nil
+	return s, nil
+}
+
+func (s *search) decodeMember(name []byte, v jsontext.Value, vectors *vectors) (err error) {
+	if isNull(v) {
+		return nil
+	}
+	switch string(name) {
+	case "vector", "vector_b64":
+		err = s.vector.decode(name, v, vectors)
+	case "k":
+		err = s.k.UnmarshalJSON(v)
+	case "filter", "filters":
+		err = s.filter.UnmarshalJSON(v)
+	case "text":
+		s.text = v
+	case "min_score":
+		s.minScore, err = decodeMinScore(v)
+	case "include_meta":
+		var include optionalBool
+		err = include.UnmarshalJSON(v)
+		s.includeMeta = s.includeMeta || include
+	case "exact":
+		err = s.exact.UnmarshalJSON(v)
+	case "ef":
+		err = s.ef.UnmarshalJSON(v)
+	case "group_by":
+		err = s.groupBy.UnmarshalJSON(v)
+	case "group_limit":
+		err = s.groupLimit.UnmarshalJSON(v)
+	case "options":
+		err = s.decodeOptions(v)
+	}
+	return nameError(err, name)
 }
 
 // decodeOptions decodes the member options, in which clients of RustKissVDB send some members
 // of a search.
-func (ask *search) decodeOptions(options value) error {
-	if options.isNull() {
-		return nil
+func (s *search) decodeOptions(options jsontext.Value) error {
+	if err := checkObject(options, "options"); err != nil {
+		return err
 	}
-	obj, err := object(options.raw, "options")
-	for err == nil && obj.next() {
-		name := obj.member()
-		switch v := obj.value(); string(name) {
+	for name, v := range members(options) {
+		switch string(name) {
 		case "filter", "filters", "include_meta":
-			err = ask.decodeOption(name, v)
+			if err := s.decodeMember(name, v, nil); err != nil {
+				return err
+			}
 		}
 	}
-	return err
+	return nil
 }
 
-// decodeOption decodes an optional member.
-func (ask *search) decodeOption(name []byte, v value) (err error) {
-	switch string(name) {
-	case "k":
-		ask.k, err = v.optionalUint("k")
-	case "ef":
-		ask.ef, err = v.optionalUint("ef")
-	case "min_score":
-		ask.minScore, err = v.optionalFloat("min_score")
-	case "group_limit":
-		ask.groupLimit, err = v.optionalUint("group_limit")
-	case "filters", "filter":
-		err = decodeFilter(&ask.filters, v)
-	case "include_meta":
-		var include bool
-		include, err = v.optionalBool("include_meta", false)
-		ask.includeMeta = ask.includeMeta || include
-	case "exact":
-		ask.exact, err = v.optionalBool("exact", false)
-	case "text":
-		if !v.isNull() {
-			ask.text = v.raw
-		}
-	case "group_by":
-		if !v.isNull() {
-			ask.groupBy, err = v.text("group_by")
-		}
+func decodeMinScore(v jsontext.Value) (*float64, error) {
+	if v.Kind() != '0' {
+		return nil, mustBe("a number", v)
 	}
-	return err
+	f, err := strconv.ParseFloat(string(v), 64)
+	if err != nil {
+		return nil, fault.New(fault.InvalidArgument, "min_score is out of range: %s", clip(v))
+	}
+	return &f, nil
 }
 
-// newQuery checks the values of a search.
-func (s *Server) newQuery(ask *search) (*vector.Query, error) {
-	switch k := ask.k.Value; {
-	case k == 0 || k > uint64(s.cfg.MaxK):
-		return nil, fault.New(fault.InvalidArgument, "invalid k: %d, it must be from 1 to %d (MAX_K)", k, s.cfg.MaxK)
-	case ask.refused != nil:
-		return nil, ask.refused
-	case ask.ef.Set && (ask.ef.Value == 0 || ask.ef.Value > maxEf):
-		return nil, fault.New(fault.InvalidArgument, "invalid ef: %d, it must be from 1 to %d", ask.ef.Value, maxEf)
-	case ask.groupLimit.Set && ask.groupLimit.Value == 0:
+// query checks the values of the search.
+func (s *search) query(l *limits) (*vector.Query, error) {
+	switch k := s.k.Value; {
+	case k == 0 || k > uint64(l.k):
+		return nil, fault.New(fault.InvalidArgument, "invalid k: %d, it must be from 1 to %d (MAX_K)", k, l.k)
+	case s.refused != nil:
+		return nil, s.refused
+	case s.ef.Set && (s.ef.Value == 0 || s.ef.Value > maxEf):
+		return nil, fault.New(fault.InvalidArgument, "invalid ef: %d, it must be from 1 to %d", s.ef.Value, maxEf)
+	case s.groupLimit.Set && s.groupLimit.Value == 0:
 		return nil, fault.New(fault.InvalidArgument, "invalid group_limit: it must be at least 1")
-	case ask.groupBy != nil && len(ask.groupBy) == 0:
+	case s.groupBy != nil && len(s.groupBy) == 0:
 		return nil, fault.New(fault.InvalidArgument, "group_by is empty")
 	}
-	if err := checkLength("group_by", len(ask.groupBy), maxGroupBy, ""); err != nil {
+	err := limit{max: maxGroupBy}.checkLength("group_by", len(s.groupBy))
+	if err != nil {
 		return nil, err
 	}
 	q := &vector.Query{
-		Vector:     record.DecodeVector(nil, ask.vector.values),
-		K:          int(ask.k.Value),
-		Exact:      ask.exact,
-		Ef:         int(ask.ef.Value),
-		MinScore:   ask.minScore,
-		GroupBy:    string(ask.groupBy),
+		Vector:     record.DecodeVector(nil, s.vector.values),
+		K:          int(s.k.Value),
+		Exact:      bool(s.exact),
+		Ef:         int(s.ef.Value),
+		MinScore:   s.minScore,
+		GroupBy:    string(s.groupBy),
 		GroupLimit: 1,
 	}
-	if ask.groupLimit.Set {
-		q.GroupLimit = int(min(ask.groupLimit.Value, math.MaxInt32))
+	if s.groupLimit.Set {
+		q.GroupLimit = int(min(s.groupLimit.Value, math.MaxInt32))
 	}
-	var err error
-	if ask.text != nil {
-		if q.Text, err = filter.ParseText(ask.text); err != nil {
+	if s.text != nil {
+		if q.Text, err = filter.ParseText(s.text); err != nil {
 			return nil, err
 		}
 	}
-	q.Filter, err = s.newFilter("filters", ask.filters)
+	q.Filter, err = s.filter.parse("filters", l)
 	return q, err
+}
+
+type searchResult struct {
+	Hits []hit `json:"hits"`
+}
+
+type hit struct {
+	ID    string  `json:"id"`
+	Score score   `json:"score"`
+	Meta  rawJSON `json:"meta"`
+}
+
+func (s *search) result(hits []vector.Hit) *searchResult {
+	result := &searchResult{make([]hit, len(hits))}
+	for i, h := range hits {
+		result.Hits[i] = hit{ID: h.ID, Score: score(h.Score)}
+		if s.includeMeta {
+			result.Hits[i].Meta = rawJSON(h.Meta)
+		}
+	}
+	return result
+}
+
+// score is encoded as the shortest number that reads back as the same value. Only a score
+// that is not a float32 needs the digits of a float64. It is above 1e38 or below 1e-37, so
+// its exponent has two digits in either format.
+type score float64
+
+// MarshalJSONTo implements json.MarshalerTo.
+func (s score) MarshalJSONTo(enc *jsontext.Encoder) error {
+	if f := float32(s); score(f) == s {
+		return enc.WriteValue(record.AppendFloat32(enc.AvailableBuffer(), f))
+	}
+	return enc.WriteValue(strconv.AppendFloat(enc.AvailableBuffer(), float64(s), 'e', -1, 64))
 }

@@ -76,12 +76,12 @@ func TestSearchLongAnswer(t *testing.T) {
 }
 
 func TestScores(t *testing.T) {
-	for score, want := range map[float64]string{
+	for value, want := range map[float64]string{
 		0: "0", 1: "1", -1: "-1", float64(float32(0.1)): "0.1", float64(float32(0.70710677)): "0.70710677", 16777216: "16777216",
 		float64(float32(1e-7)): "1e-7", float64(float32(3e38)): "3e+38", 0x1p128: "3.402823669209385e+38", -0x1.8p200: "-2.4104070663884854e+60", 0x1p-160: "6.842277657836021e-49",
 	} {
-		if got := string(appendScore(nil, score)); got != want {
-			t.Errorf("%g is %s, want %s", score, got, want)
+		if got := string(appendJSON(nil, score(value))); got != want {
+			t.Errorf("%g is %s, want %s", value, got, want)
 		}
 	}
 }

@@ -1,38 +1,43 @@
-// Package api is the HTTP API of a node: routes, decoding, statuses, limits, the event
-// stream, metrics and the documentation page. It decodes requests, calls package node
-// and encodes the results. Server.ServeHTTP passes each request to the router, which
-// calls a handler. The handler sends a response or returns an error, which
-// response.fail sends.
+// Package api is the HTTP API of a node. It decodes requests, calls package node and
+// encodes the results.
 //
-//	server.go, routes.go, middleware.go               the server, the routing table, a request's way through it
-//	listener.go, connlimit.go                         connections: errors of net/http, and how many there may be
-//	auth.go, grants.go                                who sent a request, and what the bearer of a token may do
-//	cors.go, idempotency.go, conditional.go           headers of all requests
-//	params.go, schema.go, shapes.go                   the query, and unknown parameters and members
-//	body.go, compress.go, json.go, textencoding.go    bodies: reading, compression, JSON
-//	error.go                                          the status and the format of errors
-//	state.go, batch.go, doc.go                        keys and documents
-//	vector*.go, search.go, floats.go                  vectors
-//	sql*.go                                           SQL
-//	tx.go, txoperation.go                             transactions
-//	stream*.go                                        the event stream
-//	cluster.go, health.go, *metrics.go                operation
-//	tracing.go, profile.go                            traces of requests, and profiles of the process
-//	console.go, docspage.go, clientmodule.go          pages, and the client for JavaScript
+// Package httpd accepts the connections. The router takes each request through the steps
+// that all routes share, and calls the handler that routes.go names. The handler sends a
+// response, or returns an error for the router to send. Handlers are grouped in one type
+// for each model, which holds only what they use.
+//
+//	server.go, routes.go                     the server, and the tables of routes and operations
+//	router.go, route.go                      the steps of every request, and what a route declares
+//	request.go, params.go, body.go           a request, its query and its body
+//	response.go, download.go, compress.go    a response, long responses, compression
+//	header.go, cors.go, error.go             common headers, and the format of errors
+//	auth.go, grants.go                       authentication and authorization
+//	limits.go, conditional.go                size limits, and conditional requests
+//	json.go, member.go                       JSON, and the types of members in request bodies
+//	shape.go, unknown.go                     known and unknown parameters and members
+//	state.go, batch.go                       keys
+//	doc.go, find.go, filter.go               documents, and filters
+//	vector*.go, search.go, floats.go         vectors
+//	sql*.go                                  SQL
+//	tx.go                                    transactions
+//	stream*.go                               the event stream
+//	cluster.go, backup.go, health.go         administration
+//	*metrics.go, tracing.go, profile.go      metrics, traces and profiles
+//	console.go, docspage.go                  pages, and the client for JavaScript
 package api
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
+	"net"
 	"net/http"
-	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/go-chi/chi/v5"
 	"go.opentelemetry.io/otel/trace"
-	"golang.org/x/sync/semaphore"
 
+	"github.com/kissvdb/kissvdb/api/httpd"
 	"github.com/kissvdb/kissvdb/node"
 )
 
@@ -40,7 +45,7 @@ import (
 // Values equal to a limit are allowed.
 type Config struct {
 	APIKey         string        // empty = no key is required, unless TokenKey is set
-	PreviousKey    string        // is accepted, too, while keys are replaced; empty = none
+	PreviousKey    string        // is also accepted, during a key rotation; empty = none
 	TokenKey       string        // signs tokens; empty = the API key does
 	TokenAudience  string        // must be in the claim aud, if a token has it; empty = aud is ignored
 	CORSOrigins    []string      // empty or containing "*" = all origins
@@ -72,7 +77,7 @@ type Config struct {
 	Logger  *slog.Logger
 	Tracer  trace.Tracer // of requests; nil = they are not traced
 
-	// Keepalive is how long a stream may be silent before it sends a comment; 0 = 15 s.
+	// Keepalive is how long a stream may be idle before it sends a comment; 0 = 15 s.
 	Keepalive time.Duration
 	// StreamWriteTimeout is how long a write to a stream may block before the stream is
 	// closed; 0 = 2 min.
@@ -81,73 +86,102 @@ type Config struct {
 
 // Defaults of Config.
 const (
+	defaultSpareConns         = 16
 	defaultKeepalive          = 15 * time.Second
 	defaultStreamWriteTimeout = 2 * time.Minute
 )
 
+// maxHeaderBytes limits the header of a request, not counting a percent-encoded key.
+const maxHeaderBytes = 64 << 10
+
 // Server handles the HTTP requests of a node.
 type Server struct {
-	cfg       Config
-	node      *node.Node
-	log       *slog.Logger
-	mux       *chi.Mux
-	routes    []*route
-	byPattern map[string]map[string]*route // by method and pattern
-	auth      authorizer
-	cors      cors
-	metrics   *metrics
-	ids       requestIDs
-	nodeID    []string            // value of the Kiss-Node header
-	cluster   headerCache         // value of the Kiss-Cluster header
-	pool      sync.Pool           // of *response
-	frames    sync.Pool           // of *[]byte, for streams
-	bodies    *semaphore.Weighted // bytes of large bodies
-	leaving   atomic.Bool
-	streams   context.Context    // ends when all streams must end
-	drain     context.CancelFunc // cancels streams
-	httpd     *http.Server
-
-	conns connLimiter
+	conns   *httpd.Server
+	router  *router
+	leaving atomic.Bool
+	drain   context.CancelFunc
 }
 
-// New returns a Server for n. Close it with Drain and Shutdown before n.
+// New returns a Server for n. Shut it down before n is closed.
 func New(cfg Config, n *node.Node) *Server {
-	if cfg.Keepalive == 0 {
-		cfg.Keepalive = defaultKeepalive
-	}
-	if cfg.StreamWriteTimeout == 0 {
-		cfg.StreamWriteTimeout = defaultStreamWriteTimeout
-	}
-	if cfg.SpareConns == 0 {
-		cfg.SpareConns = defaultSpare
-	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
-	s := &Server{
-		cfg:    cfg,
-		node:   n,
-		log:    cfg.Logger.With("component", "api", "node", n.ID()),
-		auth:   newAuthorizer(&cfg, n.Health.MissingKey),
-		cors:   newCORS(cfg.CORSOrigins),
-		ids:    newRequestIDs(),
-		nodeID: []string{n.ID()},
+	cfg.SpareConns = cmp.Or(cfg.SpareConns, defaultSpareConns)
+	cfg.Keepalive = cmp.Or(cfg.Keepalive, defaultKeepalive)
+	cfg.StreamWriteTimeout = cmp.Or(cfg.StreamWriteTimeout, defaultStreamWriteTimeout)
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)).With("component", "api", "node", n.ID())
 
-		byPattern: map[string]map[string]*route{},
+	draining, drain := context.WithCancel(context.Background())
+	m := newMetrics(n, cfg.Version, cfg.Certificates)
+	s := &Server{router: newRouter(&cfg, n, m), drain: drain}
+	for _, rt := range newHandlers(draining, &cfg, n, m, &s.leaving).routes() {
+		s.router.add(rt)
 	}
-	s.conns.most, s.conns.spare = cfg.MaxConns, cfg.SpareConns
-	s.streams, s.drain = context.WithCancel(context.Background())
-	s.metrics = newMetrics(n, cfg.Version, cfg.Certificates)
-	s.bodies = semaphore.NewWeighted(cfg.bodyMemory())
-	s.pool.New = func() any { return &response{server: s} }
-	s.frames.New = func() any {
-		buf := make([]byte, 0, frameBuffer)
-		return &buf
-	}
-	s.mux = s.newRouter()
-	s.httpd = s.newHTTPServer()
+	s.conns = httpd.New(httpd.Config{
+		Handler:       s,
+		ErrorResponse: s.router.headers.errorResponse,
+		// One timeout each to receive the body, to handle the request, and for the client to
+		// read the response. Streams set their own deadlines.
+		WriteTimeout:   3 * cfg.RequestTimeout,
+		MaxHeaderBytes: maxHeaderBytes + 3*cfg.MaxKeyLen,
+		MaxConns:       cfg.MaxConns,
+		SpareConns:     cfg.SpareConns,
+		Logger:         cfg.Logger,
+	})
 	return s
 }
+
+// handlers holds the handlers of all models.
+type handlers struct {
+	keys        *keyHandlers
+	docs        *docHandlers
+	collections *collectionHandlers
+	points      *pointHandlers
+	searches    *searchHandlers
+	sql         *sqlHandlers
+	tx          *txHandler
+	stream      *streamHandler
+	cluster     *clusterHandlers
+	backups     *backupHandlers
+	health      *healthHandlers
+	metrics     http.Handler
+	profiles    *profileHandler
+	console     *console
+	docsPage    *docsPage
+}
+
+// newHandlers connects the handlers to the parts of n that they use.
+func newHandlers(draining context.Context, cfg *Config, n *node.Node, m *metrics, leaving *atomic.Bool) *handlers {
+	limits := newLimits(cfg)
+	policy := streamPolicy{draining: draining, writeTimeout: cfg.StreamWriteTimeout}
+	writer := &keyWriter{store: n.State, puts: m.statePuts, deletes: m.stateDeletes}
+	h := &handlers{
+		keys:        &keyHandlers{store: n.State, writer: writer, offset: n.Offset, limits: limits},
+		docs:        &docHandlers{store: n.Docs, writer: writer, limits: limits},
+		collections: &collectionHandlers{store: n.Vectors, limits: limits, ops: m.vectorOps},
+		points:      &pointHandlers{store: n.Vectors, offset: n.Offset, limits: limits, policy: policy, ops: m.vectorOps},
+		searches:    &searchHandlers{store: n.Vectors, limits: limits, ops: m.vectorOps, seconds: m.searchSeconds},
+		sql:         &sqlHandlers{db: n.SQL, policy: policy, queries: m.sqlQueries, statements: m.sqlStatements},
+		stream: &streamHandler{
+			source: n, membership: n.Members.Membership, missingKey: n.Health.MissingKey,
+			limits: limits, policy: policy, keepalive: cfg.Keepalive, clients: m.sseClients, gaps: m.gaps,
+		},
+		cluster:  &clusterHandlers{members: n.Members, data: n, limits: limits},
+		backups:  &backupHandlers{service: n.Backups, offset: n.Offset, policy: policy},
+		health:   &healthHandlers{health: n.Health, leaving: leaving},
+		metrics:  m.handler,
+		profiles: &profileHandler{policy: policy},
+		console:  &console{keyed: cfg.requiresKey()},
+		docsPage: newDocsPage(),
+	}
+	h.tx = &txHandler{node: n, operations: h.operations(), maxDim: cfg.MaxVectorDim}
+	return h
+}
+
+// Serve handles the connections of l until Shutdown, and then returns nil. It closes l.
+// TLS, if any, is provided by l.
+func (s *Server) Serve(l net.Listener) error { return s.conns.Serve(l) }
+
+// ServeHTTP implements http.Handler.
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) { s.router.mux.ServeHTTP(w, r) }
 
 // Handler returns the handler for all requests.
 func (s *Server) Handler() http.Handler { return s }
@@ -159,3 +193,10 @@ func (s *Server) Leave() { s.leaving.Store(true) }
 // Drain ends the open streams and refuses new ones, so that Shutdown does not wait for
 // them. It does not block.
 func (s *Server) Drain() { s.drain() }
+
+// Shutdown ends the streams and waits for running requests. When ctx ends, it closes
+// the remaining connections.
+func (s *Server) Shutdown(ctx context.Context) error {
+	s.Drain()
+	return s.conns.Shutdown(ctx)
+}

@@ -2,144 +2,183 @@ package api
 
 import (
 	"context"
+	"errors"
+	"mime"
 	"net/http"
-	"strconv"
 
+	"github.com/go-json-experiment/json/jsontext"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/node"
 )
 
-func (s *Server) querySQL(rw *response, r *http.Request) error {
-	if err := s.node.SQL.CheckEnabled(); err != nil {
-		return err
-	}
-	_, level, err := s.readQuery(rw, r)
-	if err != nil {
-		return err
-	}
-	body, err := rw.readJSON(r)
-	if err != nil {
-		return err
-	}
-	obj, err := object(body, "the body")
-	if err != nil {
-		return err
-	}
-	shape, err := decodeShape(obj)
-	if err != nil {
-		return err
-	}
-	statement, err := decodeStatement(obj)
-	if err != nil {
-		return err
-	}
-	s.metrics.sql.queries.Inc()
-	if wantsLines(r.Header) {
-		return s.streamSQL(rw, r, statement, shape, level)
-	}
-	ctx, cancel := s.deadline(r)
-	defer cancel()
-	res, offset, err := s.node.SQL.Query(ctx, statement, level)
-	if err != nil {
-		return err
-	}
-	rw.setOffset(offset)
-	rw.out = append(rw.out[:0], '{')
-	if shape.arrays {
-		rw.out = append(shape.appendHead(rw.out, res.Columns, res.Types), ',')
-		if err := rw.writeRows(&res, shape); err != nil {
-			return err
-		}
-	} else {
-		if err := rw.writeRows(&res, shape); err != nil {
-			return err
-		}
-		rw.out = appendNames(append(rw.out, `,"columns":`...), res.Columns)
-	}
-	rw.out = append(rw.out, '}')
-	return rw.finishJSON()
+// sqlHandlers serves /v1/sql, and decodes the statements of transactions.
+type sqlHandlers struct {
+	db                  *node.SQL
+	policy              streamPolicy
+	queries, statements prometheus.Counter
 }
 
-func (s *Server) execSQL(rw *response, r *http.Request) error {
-	if err := s.node.SQL.CheckEnabled(); err != nil {
+func (h *sqlHandlers) query(w *response, r *request) error {
+	var body queryBody
+	if err := r.decodeJSON(&body); err != nil {
 		return err
 	}
-	if _, err := s.writeQuery(rw, r); err != nil {
-		return err
-	}
-	x, err := readExec(rw, r)
+	statement, err := body.statement()
 	if err != nil {
 		return err
 	}
-	ctx, cancel := s.deadline(r)
+	h.queries.Inc()
+	if acceptsNDJSON(r.Header) {
+		return h.streamRows(w, r, statement, body.rowFormat)
+	}
+	res, offset, err := h.db.Query(r.deadline(), statement, r.level)
+	if err != nil {
+		return err
+	}
+	rows := &sqlRows{&res, body.rowFormat}
+	if body.Arrays {
+		return w.replyChunked(offset, &resultSet{newColumnInfo(res.Columns, res.Types), rows})
+	}
+	return w.replyChunked(offset, &struct {
+		Rows    *sqlRows `json:"rows"`
+		Columns []string `json:"columns"`
+	}{rows, res.Columns})
+}
+
+// streamRows sends the result of a query of any size. The first line has the columns. An
+// error after the first row is the last line.
+func (h *sqlHandlers) streamRows(w *response, r *request, statement record.SQLStatement, format rowFormat) error {
+	rows, err := h.db.Rows(r.deadline(), r.level)
+	if err != nil {
+		return err
+	}
+	defer rows.Close()
+	w.setOffset(rows.Offset)
+	out := newRowStream(w, format, h.policy)
+	defer out.close()
+	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	res, err := s.node.SQL.Exec(ctx, x.SQLExec)
+	defer afterDone(h.policy.draining, func() {
+		cancel()
+		w.interrupt()
+	})()
+	err = rows.Stream(ctx, statement, out)
+	if err != nil && r.Context().Err() == nil && h.policy.draining.Err() != nil {
+		err = fault.New(fault.Overloaded, "this node ends: ask another one").At(rows.Offset)
+	}
+	switch f, isFault := errors.AsType[*fault.Error](err); {
+	case err == nil:
+	case !out.started:
+		return err
+	case isFault && f.Code != fault.Internal:
+		out.appendLine(newErrorBody(f, w.requestID))
+	default:
+		w.log.Debug("rows ended", "request_id", w.requestID, "cause", err) // usually because the client has gone
+		panic(http.ErrAbortHandler)
+	}
+	return out.Flush()
+}
+
+func (h *sqlHandlers) exec(w *response, r *request) error {
+	x, err := readExec(r)
 	if err != nil {
 		return err
 	}
-	s.metrics.sql.statements.Add(float64(max(uint64(len(res.SQL)), res.SQLTotal.Statements)))
-	rw.setOffset(res.Offset)
-	s.addTypes(ctx, res.SQL, x.Statements, x.shape)
-	if x.Script {
-		rw.out = strconv.AppendUint(append(rw.out[:0], `{"statements":`...), res.SQLTotal.Statements, 10)
-		rw.out = strconv.AppendUint(append(rw.out, `,"rows_affected":`...), res.SQLTotal.RowsAffected, 10)
-		rw.out = x.shape.appendInt(append(rw.out, `,"last_insert_id":`...), res.SQLTotal.LastInsertID)
-		rw.out = append(rw.out, `,"results":[`...)
-	} else if rw.out = rw.out[:0]; x.several {
-		rw.out = append(rw.out, `{"results":[`...)
+	res, err := h.db.Exec(r.deadline(), x.SQLExec)
+	if err != nil {
+		return err
 	}
+	h.statements.Add(float64(max(uint64(len(res.SQL)), res.SQLTotal.Statements)))
+	results := make([]*execResult, len(res.SQL))
 	for i := range res.SQL {
-		if i > 0 {
-			rw.out = append(rw.out, ',')
-		}
-		if err := rw.writeExecuted(&res.SQL[i], x.shape); err != nil {
-			return err
-		}
+		results[i] = h.result(r.deadline(), x.Statements[i], &res.SQL[i], x.format)
 	}
-	if x.several || x.Script {
-		rw.out = append(rw.out, `]}`...)
+	switch total := res.SQLTotal; {
+	case x.Script:
+		return w.replyChunked(res.Offset, &scriptResult{total.Statements, total.RowsAffected, x.format.appendInt(nil, total.LastInsertID), results})
+	case x.several:
+		return w.replyChunked(res.Offset, &resultList[*execResult]{results})
+	case len(results) != 1:
+		return errResults(len(results))
 	}
-	return rw.finishJSON()
+	return w.replyChunked(res.Offset, results[0])
 }
 
-// addTypes adds the declared types of the columns to results, if the shape shows them.
-func (s *Server) addTypes(ctx context.Context, results []record.SQLResult, statements []record.SQLStatement, shape rowShape) {
-	for i := range results {
-		if shape.arrays && len(results[i].Columns) > 0 {
-			results[i].Types = s.node.SQL.Types(ctx, statements[i].SQL)
+// readExec reads the body of an exec request. A script may also be the whole body.
+func readExec(r *request) (exec, error) {
+	if media, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err == nil && media == "application/sql" {
+		text, err := r.body.read(r.Request)
+		if err != nil {
+			return exec{}, err
 		}
+		script, err := decodeScript(trimBOM(text), nil)
+		return exec{SQLExec: script}, err
 	}
+	var body execBody
+	if err := r.decodeJSON(&body); err != nil {
+		return exec{}, err
+	}
+	return body.exec()
 }
 
-// writeExecuted writes the result of a statement that writes.
-func (rw *response) writeExecuted(res *record.SQLResult, shape rowShape) error {
-	rw.out = strconv.AppendUint(append(rw.out, `{"rows_affected":`...), res.RowsAffected, 10)
-	rw.out = shape.appendInt(append(rw.out, `,"last_insert_id":`...), res.LastInsertID)
-	if len(res.Columns) > 0 {
-		rw.out = append(rw.out, ',')
-		if shape.arrays {
-			rw.out = append(shape.appendHead(rw.out, res.Columns, res.Types), ',')
-		}
-		if err := rw.writeRows(res, shape); err != nil {
-			return err
-		}
+// txExec decodes a statement. Its members override the row format of the transaction.
+func (h *sqlHandlers) txExec(in txInput) (operation, error) {
+	if err := h.db.CheckEnabled(); err != nil {
+		return operation{}, err
 	}
-	rw.out = append(rw.out, '}')
-	return nil
+	body := queryBody{rowFormat: in.rows}
+	if err := in.decode(&body); err != nil {
+		return operation{}, err
+	}
+	statement, err := body.statement()
+	return operation{
+		record:   &record.SQLExec{Statements: []record.SQLStatement{statement}},
+		resource: access.SQL,
+		result: func(ctx context.Context, res *record.Result) (any, error) {
+			h.statements.Inc()
+			if len(res.SQL) != 1 {
+				return nil, errResults(len(res.SQL))
+			}
+			return h.result(ctx, statement, &res.SQL[0], body.rowFormat), nil
+		},
+	}, err
 }
 
-// writeRows writes rows as the member of this name.
-func (rw *response) writeRows(res *record.SQLResult, shape rowShape) error {
-	names := quotedNames(res.Columns)
-	rw.out = append(rw.out, `"rows":[`...)
-	for i, row := range res.Rows {
-		if i > 0 {
-			rw.out = append(rw.out, ',')
-		}
-		rw.out = shape.appendRow(rw.out, names, row)
-		if err := rw.writeLong(); err != nil {
-			return err
-		}
+func errResults(n int) error { return fault.New(fault.Internal, "a statement has %d results", n) }
+
+// result returns the result of a statement that writes. The declared types of its columns
+// are not replicated, so it looks them up if the format shows them.
+func (h *sqlHandlers) result(ctx context.Context, statement record.SQLStatement, res *record.SQLResult, format rowFormat) *execResult {
+	result := &execResult{RowsAffected: res.RowsAffected, LastInsertID: format.appendInt(nil, res.LastInsertID)}
+	if len(res.Columns) == 0 {
+		return result
 	}
-	rw.out = append(rw.out, ']')
-	return nil
+	result.Rows = &sqlRows{res, format}
+	if format.Arrays {
+		result.columnInfo = newColumnInfo(res.Columns, h.db.Types(ctx, statement.SQL))
+	}
+	return result
+}
+
+// resultSet holds rows, after their columns if the rows are arrays.
+type resultSet struct {
+	*columnInfo
+	Rows *sqlRows `json:"rows,omitzero"`
+}
+
+type execResult struct {
+	RowsAffected uint64         `json:"rows_affected"`
+	LastInsertID jsontext.Value `json:"last_insert_id"`
+	resultSet
+}
+
+type scriptResult struct {
+	Statements   uint64         `json:"statements"`
+	RowsAffected uint64         `json:"rows_affected"`
+	LastInsertID jsontext.Value `json:"last_insert_id"`
+	Results      []*execResult  `json:"results"`
 }

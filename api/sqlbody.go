@@ -1,186 +1,139 @@
 package api
 
 import (
-	"mime"
-	"net/http"
 	"unicode/utf8"
+
+	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// execBody is the body of an exec request.
+// statementBody is a statement with its parameters. What the members mean depends on others,
+// so they are decoded later.
+type statementBody struct {
+	SQL    jsontext.Value `json:"sql"`
+	Params jsontext.Value `json:"params"`
+}
+
+func (b *statementBody) text() ([]byte, error) {
+	var sql optionalText
+	if b.SQL != nil {
+		if err := sql.UnmarshalJSON(b.SQL); err != nil {
+			return nil, nameError(err, "sql")
+		}
+	}
+	return sql, require("sql", sql)
+}
+
+func (b *statementBody) statement() (s record.SQLStatement, err error) {
+	if s.SQL, err = b.text(); err != nil || isNull(b.Params) {
+		return s, err
+	}
+	if b.Params.Kind() != '{' {
+		s.Params, err = decodeParams(b.Params)
+		return s, err
+	}
+	named, err := decodeNamedParams(b.Params)
+	if err == nil {
+		s.Params, err = node.NamedSQLParams(s.SQL, named)
+	}
+	return s, err
+}
+
+// queryBody is a query, or a statement of a transaction.
+type queryBody struct {
+	statementBody
+	rowFormat
+}
+
+// execBody is one statement, several in one transaction, or a script.
 type execBody struct {
+	statementBody
+	Script jsontext.Value `json:"script"`
+	rowFormat
+	Statements jsontext.Value `json:"statements"`
+}
+
+// exec is a checked execBody.
+type exec struct {
 	record.SQLExec
-	several bool // it has a list of statements
-	shape   rowShape
+	several bool // the body has a list of statements
+	format  rowFormat
 }
 
-// readExec reads the body of an exec request: one statement, several in one
-// transaction, or a script. A script may also be the whole body.
-func readExec(rw *response, r *http.Request) (x execBody, err error) {
-	if media, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err == nil && media == "application/sql" {
-		if err := rw.readBody(r); err != nil {
-			return x, err
+func (b *execBody) exec() (x exec, err error) {
+	var script optionalBool
+	if b.Script != nil {
+		if err := script.UnmarshalJSON(b.Script); err != nil {
+			return x, nameError(err, "script")
 		}
-		x.SQLExec, err = decodeScript(skipMark(rw.in), nil)
-		return x, err
 	}
-	body, err := rw.readJSON(r)
-	if err != nil {
-		return x, err
+	x.format, x.several = b.rowFormat, !isNull(b.Statements)
+	switch {
+	case x.several && b.Statements.Kind() != '[':
+		err = unprocessable("statements must be an array")
+	case x.several && (bool(script) || !isNull(b.SQL)):
+		err = unprocessable("statements excludes sql and script")
+	case x.several:
+		x.Statements, err = decodeStatements(b.Statements)
+	case bool(script):
+		var text []byte
+		if text, err = b.text(); err == nil {
+			x.SQLExec, err = decodeScript(text, b.Params)
+		}
+	default:
+		x.Statements = make([]record.SQLStatement, 1)
+		x.Statements[0], err = b.statement()
 	}
-	return decodeExec(body)
+	return x, err
 }
 
-func decodeExec(body []byte) (x execBody, err error) {
-	obj, err := object(body, "the body")
-	if err != nil {
-		return x, err
+func decodeStatements(array jsontext.Value) (statements []record.SQLStatement, err error) {
+	values, n := split(array, node.MaxStatements)
+	if n == 0 || n > node.MaxStatements {
+		return nil, fault.New(fault.InvalidArgument, "statements has %d, it must have from 1 to %d; a script may have more", n, node.MaxStatements)
 	}
-	if x.shape, err = decodeShape(obj); err != nil {
-		return x, err
-	}
-	list, script, err := statementList(obj)
-	if err != nil {
-		return x, err
-	}
-	if script {
-		text, params, err := statementParts(obj)
-		if err == nil {
-			x.SQLExec, err = decodeScript(text, params)
+	statements = make([]record.SQLStatement, n)
+	for i, v := range values {
+		var body statementBody
+		if err := decodeObject(v, "a statement", &body); err != nil {
+			return nil, err
 		}
-		return x, err
-	}
-	if list == nil {
-		one, err := decodeStatement(obj)
-		x.Statements = append(x.Statements, one)
-		return x, err
-	}
-	x.several = true
-	if n := elements(list); n == 0 || n > node.MaxStatements {
-		return x, fault.New(fault.InvalidArgument, "statements has %d, it must have from 1 to %d; a script may have more", n, node.MaxStatements)
-	}
-	for array := (scanner{b: list}); array.next(); {
-		obj, err := object(array.value().raw, "a statement")
-		if err != nil {
-			return x, err
+		if statements[i], err = body.statement(); err != nil {
+			return nil, err
 		}
-		one, err := decodeStatement(obj)
-		if err != nil {
-			return x, err
-		}
-		x.Statements = append(x.Statements, one)
 	}
-	return x, nil
+	return statements, nil
 }
 
 // decodeScript splits a script into statements. params has names and applies to all of
 // them.
-func decodeScript(text []byte, params *value) (x record.SQLExec, err error) {
+func decodeScript(text []byte, params jsontext.Value) (x record.SQLExec, err error) {
 	if !utf8.Valid(text) {
 		return x, errNotUTF8(text)
 	}
-	if x, err = node.SQLScript(text); err != nil || params == nil {
+	if x, err = node.SQLScript(text); err != nil || isNull(params) {
 		return x, err
 	}
-	if params.raw[0] != '{' {
+	if params.Kind() != '{' {
 		return x, unprocessable("a script takes its params by name: params must be an object")
 	}
-	named, err := decodeNamed(*params)
+	named, err := decodeNamedParams(params)
 	for i := 0; i < len(x.Statements) && err == nil; i++ {
 		x.Statements[i].Params, err = node.NamedSQLParams(x.Statements[i].SQL, named)
 	}
 	return x, err
 }
 
-func errNotUTF8(text []byte) error {
-	encoding := encodingOf(text)
-	if encoding == "" {
-		return fault.New(fault.InvalidArgument, "the body must be UTF-8, and has bytes that are not")
-	}
-	return fault.New(fault.InvalidArgument, "the body must be UTF-8, and looks like %s: save or convert it as UTF-8", encoding)
-}
-
-// statementList returns the member statements, or nil, and whether the body has a
-// script instead.
-func statementList(obj scanner) (list []byte, script bool, err error) {
-	single := false
-	for obj.next() {
-		name := obj.member()
-		v := obj.value()
-		switch {
-		case v.isNull():
-		case string(name) == "sql":
-			single = true
-		case string(name) == "script":
-			if script, err = v.optionalBool("script", false); err != nil {
-				return nil, false, err
-			}
-		case string(name) == "statements":
-			if v.raw[0] != '[' {
-				return nil, false, unprocessable("statements must be an array")
-			}
-			list = v.raw
-		}
-	}
-	if list != nil && (single || script) {
-		return nil, false, unprocessable("statements excludes sql and script")
-	}
-	return list, script, nil
-}
-
-// decodeStatement decodes a statement with its parameters.
-func decodeStatement(obj scanner) (x record.SQLStatement, err error) {
-	text, params, err := statementParts(obj)
-	if err != nil {
-		return x, err
-	}
-	x.SQL = text
-	switch {
-	case params == nil:
-	case params.raw[0] == '{':
-		named, err := decodeNamed(*params)
-		if err != nil {
-			return x, err
-		}
-		x.Params, err = node.NamedSQLParams(text, named)
-		return x, err
-	default:
-		x.Params, err = decodeParams(*params)
-	}
-	return x, err
-}
-
-// statementParts returns the members sql and params. params may be nil.
-func statementParts(obj scanner) (text []byte, params *value, err error) {
-	for obj.next() {
-		name := obj.member()
-		v := obj.value()
-		switch {
-		case v.isNull():
-		case string(name) == "sql":
-			if text, err = v.text("sql"); err != nil {
-				return nil, nil, err
-			}
-		case string(name) == "params":
-			params = &v
-		}
-	}
-	if text == nil {
-		return nil, nil, unprocessable("sql is missing")
-	}
-	return text, params, nil
-}
-
-func decodeParams(v value) ([]record.SQLValue, error) {
-	if v.raw[0] != '[' {
+func decodeParams(array jsontext.Value) ([]record.SQLValue, error) {
+	if array.Kind() != '[' {
 		return nil, unprocessable("params must be an array, or an object of names")
 	}
-	params := make([]record.SQLValue, 0, elements(v.raw))
-	for array := (scanner{b: v.raw}); array.next(); {
-		p, err := decodeParam(array.value())
+	var params []record.SQLValue
+	for v := range elements(array) {
+		p, err := decodeParam(v)
 		if err != nil {
 			return nil, err
 		}
@@ -189,16 +142,14 @@ func decodeParams(v value) ([]record.SQLValue, error) {
 	return params, nil
 }
 
-// decodeNamed decodes params that are an object.
-func decodeNamed(v value) (map[string]record.SQLValue, error) {
+func decodeNamedParams(object jsontext.Value) (map[string]record.SQLValue, error) {
 	named := map[string]record.SQLValue{}
-	for obj := (scanner{b: v.raw}); obj.next(); {
-		name := string(obj.member())
-		p, err := decodeParam(obj.value())
+	for name, v := range members(object) {
+		p, err := decodeParam(v)
 		if err != nil {
 			return nil, err
 		}
-		named[name] = p
+		named[string(name)] = p
 	}
 	return named, nil
 }

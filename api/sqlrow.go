@@ -4,90 +4,81 @@ import (
 	"encoding/base64"
 	"slices"
 	"strconv"
+	"strings"
+
+	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// rowShape is the format of rows. The zero value is one object for each row.
-type rowShape struct {
-	arrays  bool // arrays with all columns in order, in which blobs differ from text
-	strings bool // integers that a float64 cannot represent are strings
+// rowFormat is the format of rows, and the members that choose it. The zero value is one
+// object for each row.
+type rowFormat struct {
+	Arrays  rowsOption        `json:"rows"`         // arrays with all columns in order, in which blobs differ from text
+	Strings bigIntegersOption `json:"big_integers"` // integers that a float64 cannot represent are strings
 }
 
-// maxExact is the limit up to which a float64 represents every integer.
-const maxExact = 1 << 53
+type (
+	rowsOption        bool
+	bigIntegersOption bool
+)
 
-// decodeShape decodes the members rows and big_integers of a body.
-func decodeShape(obj scanner) (rowShape, error) { return rowShape{}.with(obj) }
-
-// with returns s, overridden by the members rows and big_integers of obj.
-func (s rowShape) with(obj scanner) (shape rowShape, err error) {
-	for shape = s; obj.next(); {
-		name := obj.member()
-		v := obj.value()
-		if v.isNull() {
-			continue
-		}
-		switch string(name) {
-		case "rows":
-			shape.arrays, err = oneOf(v, "rows", "objects", "arrays")
-		case "big_integers":
-			shape.strings, err = oneOf(v, "big_integers", "numbers", "strings")
-		}
-		if err != nil {
-			return shape, err
-		}
-	}
-	return shape, nil
+// UnmarshalJSON implements json.Unmarshaler.
+func (o *rowsOption) UnmarshalJSON(v []byte) error {
+	return decodeChoice((*bool)(o), v, "objects", "arrays")
 }
 
-// oneOf reports whether a member is the second of two words.
-func oneOf(v value, name, first, second string) (bool, error) {
-	text, err := v.text(name)
-	if err == nil && string(text) != first && string(text) != second {
-		err = unprocessable("%s must be %q or %q, not %s", name, first, second, clip(v.raw))
-	}
-	return string(text) == second, err
+// UnmarshalJSON implements json.Unmarshaler.
+func (o *bigIntegersOption) UnmarshalJSON(v []byte) error {
+	return decodeChoice((*bool)(o), v, "numbers", "strings")
 }
 
-// appendHead appends the members columns and types. Expressions have no type.
-func (s rowShape) appendHead(dst []byte, columns, types []string) []byte {
-	dst = appendNames(append(dst, `"columns":`...), columns)
-	dst = append(dst, `,"types":[`...)
-	for i := range columns {
-		if i > 0 {
-			dst = append(dst, ',')
-		}
-		if i < len(types) && types[i] != "" {
-			dst = appendString(dst, types[i])
-		} else {
-			dst = append(dst, `null`...)
-		}
-	}
-	return append(dst, ']')
+// columnInfo describes the columns of a result.
+type columnInfo struct {
+	Columns []string  `json:"columns"`
+	Types   []*string `json:"types"` // nil for an expression
 }
 
-func appendNames(dst []byte, names []string) []byte {
-	dst = append(dst, '[')
-	for i, name := range names {
-		if i > 0 {
-			dst = append(dst, ',')
+func newColumnInfo(columns, types []string) *columnInfo {
+	info := &columnInfo{Columns: columns, Types: make([]*string, len(columns))}
+	for i := range min(len(columns), len(types)) {
+		if types[i] != "" {
+			info.Types[i] = &types[i]
 		}
-		dst = appendString(dst, name)
 	}
-	return append(dst, ']')
+	return info
+}
+
+// sqlRows is the array of a result's rows.
+type sqlRows struct {
+	result *record.SQLResult
+	format rowFormat
+}
+
+// MarshalJSONTo implements json.MarshalerTo.
+func (r *sqlRows) MarshalJSONTo(enc *jsontext.Encoder) error {
+	if err := enc.WriteToken(jsontext.BeginArray); err != nil {
+		return err
+	}
+	names := quotedNames(r.result.Columns)
+	for _, row := range r.result.Rows {
+		if err := enc.WriteValue(r.format.appendRow(enc.AvailableBuffer(), names, row)); err != nil {
+			return err
+		}
+	}
+	return enc.WriteToken(jsontext.EndArray)
 }
 
 // appendRow appends a row. In an object, the last of several columns with the same name
 // is shown.
-func (s rowShape) appendRow(dst []byte, names [][]byte, row []record.SQLValue) []byte {
-	if s.arrays {
+func (f rowFormat) appendRow(dst []byte, names [][]byte, row []record.SQLValue) []byte {
+	if f.Arrays {
 		dst = append(dst, '[')
 		for i := range row {
 			if i > 0 {
 				dst = append(dst, ',')
 			}
-			dst = s.appendValue(dst, &row[i])
+			dst = f.appendValue(dst, &row[i])
 		}
 		return append(dst, ']')
 	}
@@ -99,7 +90,7 @@ func (s rowShape) appendRow(dst []byte, names [][]byte, row []record.SQLValue) [
 		if dst[len(dst)-1] != '{' {
 			dst = append(dst, ',')
 		}
-		dst = s.appendValue(append(dst, names[i]...), &row[i])
+		dst = f.appendValue(append(dst, names[i]...), &row[i])
 	}
 	return append(dst, '}')
 }
@@ -119,16 +110,16 @@ func quotedNames(columns []string) [][]byte {
 }
 
 // appendValue appends a value of a row. Infinity becomes null.
-func (s rowShape) appendValue(dst []byte, v *record.SQLValue) []byte {
+func (f rowFormat) appendValue(dst []byte, v *record.SQLValue) []byte {
 	switch v.Type {
 	case record.SQLInteger:
-		return s.appendInt(dst, v.Int)
+		return f.appendInt(dst, v.Int)
 	case record.SQLReal:
 		return appendReal(dst, v.Real)
 	case record.SQLText:
 		return appendString(dst, v.Bytes)
 	case record.SQLBlob:
-		if s.arrays {
+		if f.Arrays {
 			dst = base64.StdEncoding.AppendEncode(append(dst, `{"blob":"`...), v.Bytes)
 			return append(dst, `"}`...)
 		}
@@ -138,9 +129,22 @@ func (s rowShape) appendValue(dst []byte, v *record.SQLValue) []byte {
 	return append(dst, `null`...)
 }
 
-func (s rowShape) appendInt(dst []byte, n int64) []byte {
-	if !s.strings || n >= -maxExact && n <= maxExact {
+// maxExactInt is the limit up to which a float64 represents every integer.
+const maxExactInt = 1 << 53
+
+func (f rowFormat) appendInt(dst []byte, n int64) []byte {
+	if !bool(f.Strings) || n >= -maxExactInt && n <= maxExactInt {
 		return strconv.AppendInt(dst, n, 10)
 	}
 	return append(strconv.AppendInt(append(dst, '"'), n, 10), '"')
+}
+
+// appendString appends s as a JSON string. Invalid UTF-8 is replaced.
+func appendString[T ~string | ~[]byte](dst []byte, s T) []byte {
+	out, err := jsontext.AppendQuote(dst, s)
+	if err == nil {
+		return out
+	}
+	out, _ = jsontext.AppendQuote(dst, strings.ToValidUTF8(string(s), "\uFFFD")) // fails only for invalid UTF-8
+	return out
 }

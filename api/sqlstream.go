@@ -1,27 +1,21 @@
 package api
 
 import (
-	"context"
-	"errors"
 	"net/http"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
-	"github.com/kissvdb/kissvdb/internal/fault"
-	"github.com/kissvdb/kissvdb/node"
 )
-
-var linesType = []string{"application/x-ndjson"}
 
 // rowFlushInterval is how long a row may wait to be sent together with others.
 const rowFlushInterval = 20 * time.Millisecond
 
-// wantsLines reports whether a client requests rows as a stream of lines.
-func wantsLines(header http.Header) bool {
+// acceptsNDJSON reports whether a client requests rows as a stream of lines.
+func acceptsNDJSON(header http.Header) bool {
 	for _, accept := range header["Accept"] {
-		if strings.Contains(accept, linesType[0]) {
+		if strings.Contains(accept, ndjsonType[0]) {
 			return true
 		}
 	}
@@ -30,121 +24,94 @@ func wantsLines(header http.Header) bool {
 
 // rowStream sends the rows of a query as they are found, one per line.
 type rowStream struct {
-	server *Server
-	ctl    *http.ResponseController
-	shape  rowShape
-	names  [][]byte
+	policy  streamPolicy
+	format  rowFormat
+	names   [][]byte
+	started bool // there was a row, so the response may have started
 
-	mu         sync.Mutex // guards the following fields, which the timer uses, too
-	rw         *response  // nil = the request has ended
-	flushTimer *time.Timer
-	timerSet   bool  // flushTimer will fire
-	started    bool  // a line was written: an error becomes another line
-	err        error // of a write
+	mu       sync.Mutex // guards the following fields, which the timer uses, too
+	w        *response  // nil = closed
+	buf      []byte
+	timer    *time.Timer
+	timerSet bool  // timer will fire
+	err      error // of a write
 }
 
-// streamSQL sends the result of a query of any size. The first line has the columns. An
-// error after that is the last line.
-func (s *Server) streamSQL(rw *response, r *http.Request, statement record.SQLStatement, shape rowShape, level node.Read) error {
-	wait, cancel := s.deadline(r)
-	defer cancel()
-	rows, err := s.node.SQL.Rows(wait, level)
-	if err != nil {
-		return err
-	}
-	defer rows.Close()
-	rw.streaming = true
-	rw.setOffset(rows.Offset)
-	rw.Header()["Content-Type"] = linesType
-	rw.Header()["X-Accel-Buffering"] = noBuffering
-	st := &rowStream{server: s, rw: rw, ctl: http.NewResponseController(rw.ResponseWriter), shape: shape}
-	st.flushTimer = time.AfterFunc(time.Hour, st.flushPending)
-	defer st.end()
-	ctx, stop := context.WithCancel(r.Context())
-	defer stop()
-	defer afterDone(s.streams, func() {
-		stop()
-		s.writeUntil(st.ctl, time.Now().Add(time.Second)) // also ends a write that blocks
-	})()
-	err = rows.Stream(ctx, statement, st)
-	if err != nil && r.Context().Err() == nil && s.streams.Err() != nil {
-		err = fault.New(fault.Overloaded, "this node ends: ask another one").At(rows.Offset)
-	}
-	var f *fault.Error
-	switch {
-	case err == nil:
-		return st.Flush()
-	case !st.started:
-		return err
-	case !errors.As(err, &f) || f.Code == fault.Internal:
-		s.log.Debug("rows ended", "request_id", rw.id, "cause", err) // usually because the client has gone
-		panic(http.ErrAbortHandler)
-	}
-	st.mu.Lock()
-	rw.out = append(appendError(rw.out, f, rw.id), '\n')
-	st.mu.Unlock()
-	return st.Flush()
+// newRowStream sets the headers of w. The caller must close the stream.
+func newRowStream(w *response, format rowFormat, policy streamPolicy) *rowStream {
+	w.streaming = true
+	w.Header()["Content-Type"] = ndjsonType
+	w.Header()["X-Accel-Buffering"] = noBuffering
+	s := &rowStream{policy: policy, format: format, w: w}
+	s.timer = time.AfterFunc(time.Hour, s.flushPending)
+	return s
 }
 
 // Head implements node.SQLSink.
-func (st *rowStream) Head(columns, types []string) {
-	st.names = quotedNames(columns)
-	st.rw.out = append(st.shape.appendHead(append(st.rw.out[:0], '{'), columns, types), '}', '\n')
+func (s *rowStream) Head(columns, types []string) {
+	s.names = quotedNames(columns)
+	s.buf = s.buf[:0]
+	s.appendLine(newColumnInfo(columns, types))
 }
 
 // Row implements node.SQLSink.
-func (st *rowStream) Row(values []record.SQLValue) (full bool) {
-	st.mu.Lock()
-	defer st.mu.Unlock()
-	st.started = true
-	st.rw.out = append(st.shape.appendRow(st.rw.out, st.names, values), '\n')
-	if !st.timerSet {
-		st.timerSet = true
-		st.flushTimer.Reset(rowFlushInterval)
+func (s *rowStream) Row(values []record.SQLValue) (full bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.started = true
+	s.buf = append(s.format.appendRow(s.buf, s.names, values), '\n')
+	if !s.timerSet {
+		s.timerSet = true
+		s.timer.Reset(rowFlushInterval)
 	}
-	return len(st.rw.out) >= pieceBytes || st.err != nil
+	return len(s.buf) >= chunkSize || s.err != nil
 }
 
-// flushPending sends the rows that are waiting. The timer calls it.
-func (st *rowStream) flushPending() {
-	st.mu.Lock()
-	defer st.mu.Unlock()
-	st.timerSet = false
-	if st.rw != nil {
-		st.flush()
-	}
+// appendLine buffers a line that is not a row.
+func (s *rowStream) appendLine(v any) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.buf = append(appendJSON(s.buf, v), '\n')
 }
 
 // Flush implements node.SQLSink.
-func (st *rowStream) Flush() error {
-	st.mu.Lock()
-	defer st.mu.Unlock()
-	st.flush()
-	return st.err
+func (s *rowStream) Flush() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.flushLocked()
+	return s.err
 }
 
-// flush sends the buffered lines. If the client does not read for too long, the stream
+// flushPending is called by the timer.
+func (s *rowStream) flushPending() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.timerSet = false
+	if s.w != nil {
+		s.flushLocked()
+	}
+}
+
+// flushLocked sends the buffered lines. If the client does not read for too long, the stream
 // ends.
-func (st *rowStream) flush() {
-	if st.err != nil || len(st.rw.out) == 0 {
+func (s *rowStream) flushLocked() {
+	if s.err != nil || len(s.buf) == 0 {
 		return
 	}
-	if st.server.streams.Err() == nil {
-		st.server.writeUntil(st.ctl, time.Now().Add(st.server.cfg.StreamWriteTimeout))
+	if s.policy.draining.Err() == nil {
+		s.w.setWriteDeadline(time.Now().Add(s.policy.writeTimeout))
 	}
-	_, err := st.rw.Write(st.rw.out)
-	st.rw.out = st.rw.out[:0]
-	if err == nil {
-		err = st.ctl.Flush()
+	if _, s.err = s.w.Write(s.buf); s.err == nil {
+		s.err = s.w.flush()
 	}
-	st.err = err
+	s.buf = s.buf[:0]
 }
 
-// end releases the response.
-func (st *rowStream) end() {
-	st.flushTimer.Stop()
-	st.mu.Lock()
-	defer st.mu.Unlock()
-	st.rw = nil
-	st.server.writeUntil(st.ctl, time.Time{})
+// close releases the response.
+func (s *rowStream) close() {
+	s.timer.Stop()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.w.setWriteDeadline(time.Time{})
+	s.w = nil
 }

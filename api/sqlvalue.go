@@ -6,14 +6,16 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/go-json-experiment/json/jsontext"
+
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // decodeParam decodes a parameter. A number without fraction and exponent is an integer
 // if it is in range; others are reals. A BLOB is an object: {"blob": base64}.
-func decodeParam(v value) (record.SQLValue, error) {
-	switch v.raw[0] {
+func decodeParam(v jsontext.Value) (record.SQLValue, error) {
+	switch v.Kind() {
 	case 'n':
 		return record.SQLValue{}, nil
 	case 't':
@@ -21,38 +23,38 @@ func decodeParam(v value) (record.SQLValue, error) {
 	case 'f':
 		return record.SQLValue{Type: record.SQLInteger}, nil
 	case '"':
-		return record.SQLValue{Type: record.SQLText, Bytes: unquote(v.raw)}, nil
+		return record.SQLValue{Type: record.SQLText, Bytes: unquote(v)}, nil
 	case '{':
 		return decodeBlob(v)
 	case '[':
-		return record.SQLValue{}, errParam()
+		return record.SQLValue{}, errParamType
 	}
-	if n, err := strconv.ParseInt(string(v.raw), 10, 64); err == nil {
+	if n, err := strconv.ParseInt(string(v), 10, 64); err == nil {
 		return record.SQLValue{Type: record.SQLInteger, Int: n}, nil
 	}
-	f, err := strconv.ParseFloat(string(v.raw), 64)
+	f, err := strconv.ParseFloat(string(v), 64)
 	if err != nil {
-		return record.SQLValue{}, fault.New(fault.InvalidArgument, "parameter %s is out of range", clip(v.raw))
+		return record.SQLValue{}, fault.New(fault.InvalidArgument, "parameter %s is out of range", clip(v))
 	}
 	return record.SQLValue{Type: record.SQLReal, Real: f}, nil
 }
 
-func errParam() error {
-	return fault.New(fault.InvalidArgument, `unsupported parameter type (only null, bool, number, string and {"blob": base64})`)
-}
+var errParamType = fault.New(fault.InvalidArgument, `unsupported parameter type (only null, bool, number, string and {"blob": base64})`)
 
-func decodeBlob(v value) (record.SQLValue, error) {
-	obj := scanner{b: v.raw}
-	if !obj.next() || string(obj.member()) != "blob" {
-		return record.SQLValue{}, errParam()
+func decodeBlob(object jsontext.Value) (record.SQLValue, error) {
+	var text jsontext.Value
+	for name, v := range members(object) {
+		if string(name) != "blob" {
+			return record.SQLValue{}, errParamType
+		}
+		text = v
 	}
-	text := obj.value()
-	if text.raw[0] != '"' || obj.next() {
-		return record.SQLValue{}, errParam()
+	if text.Kind() != '"' {
+		return record.SQLValue{}, errParamType
 	}
-	blob, err := base64.RawStdEncoding.AppendDecode([]byte{}, bytes.TrimRight(unquote(text.raw), "="))
+	blob, err := base64.RawStdEncoding.AppendDecode([]byte{}, bytes.TrimRight(unquote(text), "="))
 	if err != nil {
-		return record.SQLValue{}, fault.New(fault.InvalidArgument, "blob is not standard base64: %s", clip(text.raw))
+		return record.SQLValue{}, fault.New(fault.InvalidArgument, "blob is not standard base64: %s", clip(text))
 	}
 	return record.SQLValue{Type: record.SQLBlob, Bytes: blob}, nil
 }

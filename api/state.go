@@ -1,11 +1,14 @@
 package api
 
 import (
-	"fmt"
-	"net/http"
-	"strconv"
+	"cmp"
+	"context"
 	"strings"
 
+	"github.com/go-json-experiment/json/jsontext"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/fsm/doc"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/state"
@@ -15,283 +18,285 @@ import (
 
 const defaultListLimit = 100
 
-func (s *Server) getState(rw *response, r *http.Request) error {
-	key, err := s.stateKey(rw, r)
-	if err != nil {
-		return err
-	}
-	_, level, err := s.readQuery(rw, r)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := s.readDeadline(r, level)
-	defer cancel()
-	item, offset, err := s.node.State.Get(ctx, key, level)
-	if err != nil {
-		return err
-	}
-	rw.setOffset(offset)
-	rw.out = appendItem(rw.out[:0], item)
-	if strings.HasPrefix(key, doc.KeyPrefix) { // its revision does not change with its value
-		rw.sendJSON(http.StatusOK)
-		return nil
-	}
-	return rw.sendRevision(r, item.Revision)
+// keyHandlers serves /v1/state, and decodes the operations on keys.
+type keyHandlers struct {
+	store  *node.State
+	writer *keyWriter
+	offset func() uint64 // that the node has applied
+	limits *limits
 }
 
-func (s *Server) listState(rw *response, r *http.Request) error {
-	q, level, err := s.readQuery(rw, r)
+func (h *keyHandlers) get(w *response, r *request) error {
+	item, offset, err := h.store.Get(r.readDeadline(), r.key, r.level)
 	if err != nil {
 		return err
 	}
-	limit, err := q.uint("limit", defaultListLimit)
+	result := newKeyItem(item)
+	if strings.HasPrefix(r.key, doc.KeyPrefix) { // its revision does not change with its value
+		return w.reply(offset, &result)
+	}
+	return replyRevision(w, r, offset, item.Revision, &result)
+}
+
+func (h *keyHandlers) list(w *response, r *request) error {
+	limit, err := r.query.uint("limit", defaultListLimit)
 	if err != nil {
 		return err
 	}
 	if limit == 0 {
 		return fault.New(fault.InvalidArgument, "limit must be at least 1")
 	}
-	prefix, _, err := q.alias("prefix", "key_prefix")
+	prefix, _, err := r.query.alias("prefix", "key_prefix")
 	if err != nil {
 		return err
 	}
-	after, _ := q.get("after")
-	if err := checkLength("prefix", len(prefix), s.cfg.MaxKeyLen, "MAX_KEY_LEN"); err != nil {
+	after, _ := r.query.get("after")
+	if err := cmp.Or(h.limits.key.checkLength("prefix", len(prefix)), h.limits.key.checkLength("after", len(after))); err != nil {
 		return err
 	}
-	if err := checkLength("after", len(after), s.cfg.MaxKeyLen, "MAX_KEY_LEN"); err != nil {
-		return err
-	}
-	ctx, cancel := s.readDeadline(r, level)
-	defer cancel()
-	items, offset, err := s.node.State.List(ctx, prefix, after, int(min(limit, node.MaxListLimit)), rw.bearer.token.Keys(), level)
+	items, offset, err := h.store.List(r.readDeadline(), prefix, after, int(min(limit, node.MaxListLimit)), r.bearer.token.Keys(), r.level)
 	if err != nil {
 		return err
 	}
-	rw.setOffset(offset)
-	return rw.sendItems(items)
+	results := make([]keyItem, len(items))
+	for i, item := range items {
+		results[i] = newKeyItem(item)
+	}
+	return w.replyChunked(offset, results)
 }
 
-// sendItems sends items as an array.
-func (rw *response) sendItems(items []*state.Item) error {
-	rw.out = append(rw.out[:0], '[')
-	for i, item := range items {
-		if i > 0 {
-			rw.out = append(rw.out, ',')
-		}
-		rw.out = appendItem(rw.out, item)
-		if err := rw.writeLong(); err != nil {
+func (h *keyHandlers) put(w *response, r *request) error {
+	var body putBody
+	if err := r.decodeJSON(&body); err != nil {
+		return err
+	}
+	if body.Value == nil {
+		return errMissing("value")
+	}
+	if err := h.limits.json.checkSize("value", body.Value); err != nil {
+		return err
+	}
+	res, err := h.writer.put(w, r, body.record([]byte(r.key), body.Value))
+	if err != nil {
+		return err
+	}
+	return w.reply(res.Offset, &putResult{r.key, versionOf(&res)})
+}
+
+func (h *keyHandlers) delete(w *response, r *request) error { return h.writer.delete(w, r, r.key) }
+
+// putBatch writes the valid puts of a batch as one record.
+func (h *keyHandlers) putBatch(w *response, r *request) error {
+	var body batchBody
+	if err := r.decodeJSON(&body); err != nil {
+		return err
+	}
+	b, err := body.decode(h.limits)
+	if err != nil {
+		return err
+	}
+	if text, ok := r.query.get("atomic"); ok && !b.atomic && text != "false" && text != "0" {
+		return fault.New(fault.InvalidArgument, "atomic belongs in the body of a batch, not in its query")
+	}
+	rec, err := b.record(h.limits, r.bearer)
+	if err != nil {
+		return err
+	}
+	res := record.Result{Offset: h.offset()}
+	if len(rec.Puts) > 0 {
+		if res, err = h.store.Batch(r.deadline(), rec); err != nil {
 			return err
 		}
 	}
-	rw.out = append(rw.out, ']')
-	return rw.finishJSON()
+	if len(res.Batch) != len(rec.Puts) {
+		return fault.New(fault.Internal, "batch of %d puts has %d results", len(rec.Puts), len(res.Batch))
+	}
+	results, written := b.results(res.Batch)
+	h.writer.puts.Add(float64(written))
+	return w.reply(res.Offset, &resultList[batchResult]{results})
 }
 
-func (s *Server) putState(rw *response, r *http.Request) error {
-	key, err := s.writableKey(rw, r)
+func (h *keyHandlers) txPut(in txInput) (operation, error) {
+	put, err := decodeKeyPut(in.object)
 	if err != nil {
-		return err
+		return operation{}, err
 	}
-	body, err := rw.readJSON(r)
-	if err != nil {
-		return err
-	}
-	put, err := decodePut(body)
-	if err != nil {
-		return err
-	}
-	if err := s.checkValue(put.Value); err != nil {
-		return err
-	}
-	res, err := s.putKey(rw, r, key, &put)
-	if err != nil {
-		return err
-	}
-	rw.out = appendPutResult(append(rw.out[:0], '{'), put.Key, &res)
-	rw.sendJSON(http.StatusOK)
-	return nil
+	return h.writer.putOperation(&put, put.Key, func(res *record.Result) any {
+		return &putResult{string(put.Key), versionOf(res)}
+	}), checkPut(&put, h.limits)
 }
 
-// putKey completes a put of a key or a document from the query and the headers, and writes it.
-func (s *Server) putKey(rw *response, r *http.Request, key string, put *record.StatePut) (res record.Result, err error) {
-	put.Key = []byte(key)
-	if err := rw.query.mergeTTL(put); err != nil {
+func (h *keyHandlers) txDelete(in txInput) (operation, error) {
+	body, err := decodeKey(in, h.limits)
+	return h.writer.deleteOperation(body.Key, body.IfRevision.Optional), err
+}
+
+func (h *keyHandlers) txCheck(in txInput) (operation, error) {
+	body, err := decodeKey(in, h.limits)
+	if err == nil && !body.IfRevision.Set {
+		err = errMissing("if_revision")
+	}
+	return operation{
+		record:   &record.StateCheck{Key: body.Key, Revision: body.IfRevision.Value},
+		resource: access.Key(string(body.Key)),
+		readOnly: true,
+		result:   func(context.Context, *record.Result) (any, error) { return okResult{true}, nil },
+	}, err
+}
+
+// keyWriter puts and deletes keys, and documents, which are stored as keys.
+type keyWriter struct {
+	store         *node.State
+	puts, deletes prometheus.Counter
+}
+
+// put completes a put from the query and the headers of r, writes it, and sets the ETag.
+func (k *keyWriter) put(w *response, r *request, put record.StatePut) (res record.Result, err error) {
+	if err := r.query.mergeTTL(&put); err != nil {
 		return res, err
 	}
-	if put.IfExists, err = s.precondition(rw, r, key, &put.IfRevision); err != nil {
+	if put.IfExists, err = mergePrecondition(r, k.store, string(put.Key), &put.IfRevision); err != nil {
 		return res, err
 	}
-	ctx, cancel := s.deadline(r)
-	defer cancel()
-	if res, err = s.node.State.Put(ctx, *put); err != nil {
+	if res, err = k.store.Put(r.deadline(), put); err != nil {
 		return res, err
 	}
-	s.metrics.statePuts.Inc()
-	rw.setOffset(res.Offset)
-	rw.setETag(res.Revision)
+	k.puts.Inc()
+	w.setETag(res.Revision)
 	return res, nil
 }
 
-func (s *Server) deleteState(rw *response, r *http.Request) error {
-	key, err := s.writableKey(rw, r)
+// delete deletes a key, and replies whether it existed.
+func (k *keyWriter) delete(w *response, r *request, key string) error {
+	if err := r.discardBody(); err != nil {
+		return err
+	}
+	rec := record.StateDelete{Key: []byte(key)}
+	mustExist, err := mergePrecondition(r, k.store, key, &rec.IfRevision)
 	if err != nil {
 		return err
 	}
-	return s.deleteKey(rw, r, key)
-}
-
-// deleteKey deletes a key or a document, and reports whether it existed.
-func (s *Server) deleteKey(rw *response, r *http.Request, key string) error {
-	if err := rw.checkUnusedBody(r); err != nil {
-		return err
-	}
-	del := record.StateDelete{Key: []byte(key)}
-	mustExist, err := s.precondition(rw, r, key, &del.IfRevision)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := s.deadline(r)
-	defer cancel()
-	res, err := s.node.State.Delete(ctx, del)
+	res, err := k.store.Delete(r.deadline(), rec)
 	if err != nil {
 		return err
 	}
 	if res.Deleted {
-		s.metrics.stateDeletes.Inc()
+		k.deletes.Inc()
 	} else if mustExist {
 		return fault.New(fault.RevisionMismatch, "the key does not exist").At(res.Offset)
 	}
-	rw.setOffset(res.Offset)
-	rw.out = strconv.AppendBool(append(rw.out[:0], `{"deleted":`...), res.Deleted)
-	rw.out = append(rw.out, '}')
-	rw.sendJSON(http.StatusOK)
-	return nil
+	return w.reply(res.Offset, &deleteResult{res.Deleted})
 }
 
-// decodePut decodes the body of a put, which does not contain the key.
-func decodePut(body []byte) (record.StatePut, error) {
-	obj, err := object(body, "the body")
-	if err != nil {
+// putOperation returns the operation of a transaction for a record that writes key.
+func (k *keyWriter) putOperation(rec node.Operation, key []byte, result func(*record.Result) any) operation {
+	return operation{record: rec, resource: access.Key(string(key)), result: func(_ context.Context, res *record.Result) (any, error) {
+		k.puts.Inc()
+		return result(res), nil
+	}}
+}
+
+// deleteOperation returns the operation of a transaction that deletes key.
+func (k *keyWriter) deleteOperation(key []byte, ifRevision record.Optional) operation {
+	return operation{
+		record:   &record.StateDelete{Key: key, IfRevision: ifRevision},
+		resource: access.Key(string(key)),
+		result: func(_ context.Context, res *record.Result) (any, error) {
+			if res.Deleted {
+				k.deletes.Inc()
+			}
+			return deleteResult{res.Deleted}, nil
+		},
+	}
+}
+
+// putOptions are the optional members of a put of a key or a document.
+type putOptions struct {
+	TTL        optionalUint `json:"ttl_ms"`
+	KeepTTL    optionalBool `json:"keep_ttl"`
+	IfRevision optionalUint `json:"if_revision"`
+}
+
+func (o *putOptions) record(key, value []byte) record.StatePut {
+	return record.StatePut{Key: key, Value: value, TTL: o.TTL.Optional, KeepTTL: bool(o.KeepTTL), IfRevision: o.IfRevision.Optional}
+}
+
+// putBody is a put whose key is in the path.
+type putBody struct {
+	Value storedValue `json:"value"`
+	putOptions
+}
+
+// keyPutBody is a put in a batch or a transaction.
+type keyPutBody struct {
+	Key text `json:"key"`
+	putBody
+}
+
+func decodeKeyPut(v jsontext.Value) (record.StatePut, error) {
+	var body keyPutBody
+	switch err := decodeObject(v, "an operation", &body); {
+	case err != nil:
 		return record.StatePut{}, err
+	case body.Key == nil:
+		return record.StatePut{}, errMissing("key")
+	case body.Value == nil:
+		return record.StatePut{}, errMissing("value")
 	}
-	var put record.StatePut
-	for obj.next() {
-		name := obj.member()
-		if _, err := decodePutMember(&put, name, obj.value()); err != nil {
-			return record.StatePut{}, err
-		}
+	return body.record(body.Key, body.Value), nil
+}
+
+// checkPut checks a put as far as this is possible without the store.
+func checkPut(put *record.StatePut, l *limits) error {
+	if err := cmp.Or(l.checkWritableKey(string(put.Key)), l.json.checkSize("value", put.Value)); err != nil {
+		return err
 	}
-	if put.Value == nil {
-		return record.StatePut{}, unprocessable("value is missing")
+	return record.Validate(put)
+}
+
+// keyBody is an operation on a key without a value.
+type keyBody struct {
+	Key        text         `json:"key"`
+	IfRevision optionalUint `json:"if_revision"`
+}
+
+func decodeKey(in txInput, l *limits) (body keyBody, err error) {
+	if err := in.decode(&body); err != nil {
+		return body, err
 	}
-	return put, nil
-}
-
-// decodePutMember decodes a member of a put. known is false for other members.
-func decodePutMember(put *record.StatePut, name []byte, v value) (known bool, err error) {
-	switch string(name) {
-	case "value":
-		if v.depth > maxDepth {
-			return true, unprocessable("value is nested %d deep, at most %d is allowed", v.depth, maxDepth)
-		}
-		put.Value = v.compact()
-	case "ttl_ms":
-		put.TTL, err = v.optionalUint("ttl_ms")
-	case "keep_ttl":
-		put.KeepTTL, err = v.optionalBool("keep_ttl", false)
-	case "if_revision":
-		put.IfRevision, err = v.optionalUint("if_revision")
-	default:
-		return false, nil
+	if body.Key == nil {
+		return body, errMissing("key")
 	}
-	return true, err
+	return body, l.checkWritableKey(string(body.Key))
 }
 
-// stateKey returns the key in the path.
-func (s *Server) stateKey(rw *response, r *http.Request) (string, error) {
-	key, err := rw.pathParam(r, "key")
-	if err != nil {
-		return "", err
-	}
-	return key, s.checkKey(key)
+// keyItem is a key in a response.
+type keyItem struct {
+	Key   string  `json:"key"`
+	Value rawJSON `json:"value"`
+	version
 }
 
-// writableKey returns the key in the path if clients may write it, and checks the query.
-func (s *Server) writableKey(rw *response, r *http.Request) (string, error) {
-	key, err := s.stateKey(rw, r)
-	if err != nil {
-		return "", err
-	}
-	if err := checkWritable(key); err != nil {
-		return "", err
-	}
-	_, err = s.writeQuery(rw, r)
-	return key, err
+func newKeyItem(item *state.Item) keyItem {
+	return keyItem{item.Key(), rawJSON(item.Value()), newVersion(item.Revision, item.ExpiresAt)}
 }
 
-func (s *Server) checkKey(key string) error {
-	return checkLength("key", len(key), s.cfg.MaxKeyLen, "MAX_KEY_LEN")
+type putResult struct {
+	Key string `json:"key"`
+	version
 }
 
-func checkWritable(key string) error {
-	if strings.HasPrefix(key, doc.KeyPrefix) {
-		return fault.New(fault.InvalidArgument, "keys that begin with %s belong to the document index and cannot be written", doc.KeyPrefix)
-	}
-	return nil
+// version holds the last members of items and of the results of puts.
+type version struct {
+	Revision  uint64  `json:"revision"`
+	ExpiresAt *uint64 `json:"expires_at_ms"` // nil = never
 }
 
-// checkLength returns an error if a text of n bytes exceeds most. setting is the name
-// of the limit; empty = it is a constant.
-func checkLength(what string, n, most int, setting string) error {
-	if n > most {
-		return fault.New(fault.InvalidArgument, "%s too long: %d bytes, %s", what, n, describeLimit(most, setting))
-	}
-	return nil
-}
-
-// describeLimit returns the last part of an error about a limit.
-func describeLimit(most int, setting string) string {
-	text := fmt.Sprintf("at most %d are allowed", most)
-	if setting != "" {
-		text += " (" + setting + ")"
-	}
-	return text
-}
-
-func (s *Server) checkValue(compact []byte) error {
-	return checkSize("value", len(compact), s.cfg.MaxJSONBytes, "MAX_JSON_BYTES")
-}
-
-// checkSize returns an error if n bytes of compact JSON exceed most.
-func checkSize(what string, n, most int, setting string) error {
-	if n > most {
-		return fault.New(fault.PayloadTooLarge, "%s too large: %d bytes of compact JSON, %s", what, n, describeLimit(most, setting))
-	}
-	return nil
-}
-
-// appendItem appends an item in the format of the API.
-func appendItem(dst []byte, item *state.Item) []byte {
-	dst = appendString(append(dst, `{"key":`...), item.Key())
-	dst = append(append(dst, `,"value":`...), item.Value()...)
-	dst = appendVersion(dst, item.Revision, item.ExpiresAt)
-	return append(dst, '}')
-}
-
-// appendPutResult appends the result of a put, without the opening brace.
-func appendPutResult(dst, key []byte, res *record.Result) []byte {
-	dst = appendString(append(dst, `"key":`...), key)
-	dst = appendVersion(dst, res.Revision, res.ExpiresAt)
-	return append(dst, '}')
-}
-
-// appendVersion appends the last members of items and put results.
-func appendVersion(dst []byte, revision, expiresAt uint64) []byte {
-	dst = strconv.AppendUint(append(dst, `,"revision":`...), revision, 10)
-	dst = append(dst, `,"expires_at_ms":`...)
+func newVersion(revision, expiresAt uint64) version {
 	if expiresAt == 0 {
-		return append(dst, `null`...)
+		return version{Revision: revision}
 	}
-	return strconv.AppendUint(dst, expiresAt, 10)
+	return version{revision, new(expiresAt)}
 }
+
+func versionOf(res *record.Result) version { return newVersion(res.Revision, res.ExpiresAt) }

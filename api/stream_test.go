@@ -196,7 +196,7 @@ func TestStreamBadInput(t *testing.T) {
 		t.Errorf("HEAD: %d %v", a.status, a.header)
 	}
 	f.do("HEAD", "/v1/stream?types=", "", nil)
-	eventually(t, func() bool { return testutil.ToFloat64(f.server.metrics.sseClients) == 0 })
+	eventually(t, func() bool { return testutil.ToFloat64(f.server.router.metrics.sseClients) == 0 })
 }
 
 func TestStreamFilters(t *testing.T) {
@@ -252,7 +252,7 @@ func TestStreamGap(t *testing.T) {
 	f.listen("/v1/stream?types=state_deleted", nil).want("gap:6")
 	f.listen("/v1/stream", headers{"Last-Event-ID": "6"}).want("state_updated:7")
 	f.listen("/v1/stream?since=oldest", nil).want("state_updated:7")
-	if got := testutil.ToFloat64(f.server.metrics.gaps); got != 2 {
+	if got := testutil.ToFloat64(f.server.router.metrics.gaps); got != 2 {
 		t.Errorf("%v gaps counted", got)
 	}
 }
@@ -341,20 +341,20 @@ func TestStreamResumes(t *testing.T) {
 		l.close()
 	}
 	<-written
-	eventually(t, func() bool { return testutil.ToFloat64(f.server.metrics.sseClients) == 0 })
+	eventually(t, func() bool { return testutil.ToFloat64(f.server.router.metrics.sseClients) == 0 })
 }
 
 func TestStreamEndsOnDrain(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.Keepalive = 20 * time.Millisecond })
 	idle := f.listen("/v1/stream", nil)
 	foreign := f.listen("/v1/stream?since=99", nil)
-	eventually(t, func() bool { return testutil.ToFloat64(f.server.metrics.sseClients) == 2 })
+	eventually(t, func() bool { return testutil.ToFloat64(f.server.router.metrics.sseClients) == 2 })
 	f.server.Drain()
 	idle.breaksOff()
 	foreign.breaksOff()
 	f.listen("/v1/stream", nil).breaksOff()
 	f.get("/v1/health").want(t, 200, "ok")
-	eventually(t, func() bool { return testutil.ToFloat64(f.server.metrics.sseClients) == 0 })
+	eventually(t, func() bool { return testutil.ToFloat64(f.server.router.metrics.sseClients) == 0 })
 }
 
 // TestStreamWaits: a stream that cannot begin yet answers 200, is kept alive, and
@@ -394,7 +394,7 @@ func TestStreamOfStuckClient(t *testing.T) {
 				t.Fatal(err)
 			}
 			fmt.Fprint(conn, "GET /v1/stream HTTP/1.1\r\nHost: x\r\n\r\n")
-			eventually(t, func() bool { return testutil.ToFloat64(f.server.metrics.sseClients) == 1 })
+			eventually(t, func() bool { return testutil.ToFloat64(f.server.router.metrics.sseClients) == 1 })
 			value := strings.Repeat("v", 60000)
 			for i := range 200 { // 12 MB, more than the kernel holds for a connection
 				f.put("/v1/state/k"+strconv.Itoa(i), `{"value":"`+value+`"}`)
@@ -402,7 +402,7 @@ func TestStreamOfStuckClient(t *testing.T) {
 			if c.name == "drain" {
 				f.server.Drain()
 			}
-			eventually(t, func() bool { return testutil.ToFloat64(f.server.metrics.sseClients) == 0 })
+			eventually(t, func() bool { return testutil.ToFloat64(f.server.router.metrics.sseClients) == 0 })
 		})
 	}
 }

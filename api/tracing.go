@@ -2,7 +2,6 @@ package api
 
 import (
 	"net/http"
-	"strings"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
@@ -10,32 +9,25 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// traced adds a span for each request of a route, below the one in the request's traceparent.
-// Streams have none, because they last for hours, and neither do routes for the health of the
-// node. Without a tracer, h is returned.
-func (s *Server) traced(to *route, h handler) handler {
-	if s.cfg.Tracer == nil || to.grant == (grant{}) || to.grant.kind == "metrics" || strings.HasSuffix(to.pattern, "/stream") || strings.HasSuffix(to.pattern, "/events") {
-		return h
-	}
-	name := to.method + " " + to.pattern
-	attributes := trace.WithAttributes(attribute.String("http.request.method", to.method), attribute.String("http.route", to.pattern))
-	return func(rw *response, r *http.Request) error {
+// withSpan returns a handler that calls respond within a span, a child of the one in the
+// request's traceparent.
+func withSpan(tracer trace.Tracer, rt *route, respond func(*response, *request)) handler {
+	name := rt.method + " " + rt.pattern
+	attributes := trace.WithAttributes(attribute.String("http.request.method", rt.method), attribute.String("http.route", rt.pattern))
+	return func(w *response, r *request) error {
 		ctx := propagation.TraceContext{}.Extract(r.Context(), propagation.HeaderCarrier(r.Header))
-		ctx, span := s.cfg.Tracer.Start(ctx, name, trace.WithSpanKind(trace.SpanKindServer), attributes)
-		if !span.IsRecording() {
-			return h(rw, r)
+		ctx, span := tracer.Start(ctx, name, trace.WithSpanKind(trace.SpanKindServer), attributes)
+		if span.IsRecording() {
+			r.Request = r.WithContext(ctx)
+			defer func() {
+				span.SetAttributes(attribute.Int("http.response.status_code", w.status), attribute.String("kissvdb.request_id", w.requestID))
+				if w.status == 0 || w.status >= http.StatusInternalServerError { // 0: the handler panics
+					span.SetStatus(codes.Error, "")
+				}
+				span.End()
+			}()
 		}
-		defer func() {
-			span.SetAttributes(attribute.Int("http.response.status_code", rw.status), attribute.String("kissvdb.request_id", rw.id))
-			if rw.status == 0 || rw.status >= http.StatusInternalServerError { // 0: the handler panics
-				span.SetStatus(codes.Error, "")
-			}
-			span.End()
-		}()
-		r = r.WithContext(ctx)
-		if err := h(rw, r); err != nil {
-			rw.fail(r, err) // here, so that the span has the status
-		}
+		respond(w, r)
 		return nil
 	}
 }

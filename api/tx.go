@@ -1,135 +1,150 @@
 package api
 
 import (
+	"cmp"
 	"context"
-	"net/http"
 
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// txOperation is an operation of a transaction: its record, and a function that appends
-// the result to rw.out in the format of the operation's own route.
-type txOperation struct {
+// operation is a decoded operation of a transaction.
+type operation struct {
 	record node.Operation
-	answer func(rw *response, res *record.Result) error // appends the result
-	shape  rowShape                                     // of the rows of sql.exec
+	// resource is what a token must be allowed to write, or to read if readOnly is set. If
+	// it is not set, only the pattern * grants it.
+	resource access.Resource
+	readOnly bool
+	// result returns what the operation's own route would send, and updates the same metrics.
+	result func(context.Context, *record.Result) (any, error)
 }
 
-func (s *Server) transact(rw *response, r *http.Request) error {
-	if _, err := s.writeQuery(rw, r); err != nil {
-		return err
+func (op *operation) authorize(sender bearer) error {
+	resource := cmp.Or(op.resource, access.Everything)
+	if op.readOnly {
+		return sender.checkRead(resource)
 	}
-	body, err := rw.readVectors(r, inOperations)
+	return sender.checkWrite(resource)
+}
+
+// txInput is an operation before it is decoded.
+type txInput struct {
+	object  jsontext.Value
+	vectors *vectors  // of the body
+	rows    rowFormat // of the transaction
+}
+
+// decode decodes the operation into the struct that out points to.
+func (in txInput) decode(out any) error { return decodeObject(in.object, "an operation", out) }
+
+// collection returns the checked member collection.
+func (in txInput) collection(l *limits) ([]byte, error) {
+	name, err := lookupText(in.object, "collection")
 	if err != nil {
-		return err
+		return nil, err
 	}
-	operations, refused := s.decodeTx(&rw.vectors, body)
-	if allowed, err := rw.checkOperations(operations); err != nil {
-		operations, refused = allowed, err
-	}
-	records := make([]node.Operation, len(operations))
-	for i := range operations {
-		records[i] = operations[i].record
-	}
-	ctx, cancel := s.deadline(r)
-	defer cancel()
-	if refused != nil {
-		if err := s.node.CheckOperations(ctx, records); err != nil {
-			return err // of an earlier operation
+	return name, l.checkCollection(string(name))
+}
+
+// operationTable holds the types of operations by name.
+type operationTable map[string]struct {
+	// decode checks an operation like a request to its own route.
+	decode func(txInput) (operation, error)
+	// shape has the members besides op; nil = decode refuses unknown ones itself.
+	shape *shape
+}
+
+// shape returns the shape of an operation of any type.
+func (t operationTable) shape() *shape {
+	byOp := map[string]*shape{}
+	for name, op := range t {
+		if op.shape != nil {
+			withOp := *op.shape
+			withOp.members = append([]string{"op"}, withOp.members...)
+			byOp[name] = &withOp
 		}
-		return refused
 	}
-	res, err := s.node.Transact(ctx, records)
+	return &shape{byOp: byOp}
+}
+
+// operationName returns the member op of an operation.
+func operationName(v jsontext.Value) ([]byte, error) {
+	if err := checkObject(v, "an operation"); err != nil {
+		return nil, err
+	}
+	return lookupText(v, "op")
+}
+
+type txBody struct {
+	rowFormat
+	Operations jsontext.Value `json:"operations"`
+}
+
+// decodeTx decodes the body of a transaction. An error is about the first invalid operation,
+// and is returned with the operations before it.
+func (t operationTable) decodeTx(v jsontext.Value, vectors *vectors) ([]operation, error) {
+	var body txBody
+	if err := decodeObject(v, "the body", &body); err != nil {
+		return nil, err
+	}
+	return decodeList(body.Operations, "operations", limit{max: record.MaxTx}, func(v jsontext.Value) (operation, error) {
+		name, err := operationName(v)
+		if err != nil {
+			return operation{}, err
+		}
+		op, ok := t[string(name)]
+		if !ok {
+			return operation{}, unprocessable("there is no operation %q", clip(name))
+		}
+		return op.decode(txInput{object: v, vectors: vectors, rows: body.rowFormat})
+	})
+}
+
+// txHandler serves /v1/tx.
+type txHandler struct {
+	node interface {
+		CheckOperations(context.Context, []node.Operation) error
+		Transact(context.Context, []node.Operation) (record.Result, error)
+	}
+	operations operationTable
+	maxDim     int
+}
+
+// transact runs a transaction. If several operations are refused before the log, the error
+// is that of the first, whichever check has found it.
+func (h *txHandler) transact(w *response, r *request) error {
+	body, err := r.readVectors("operations", h.maxDim)
 	if err != nil {
 		return err
 	}
-	return s.sendTx(ctx, rw, operations, &res)
-}
-
-// sendTx sends the results of all operations.
-func (s *Server) sendTx(ctx context.Context, rw *response, operations []txOperation, res *record.Result) error {
+	operations, refused := h.operations.decodeTx(body, &r.vectors)
+	records := make([]node.Operation, 0, len(operations))
+	for i, op := range operations {
+		if err := op.authorize(r.bearer); err != nil {
+			refused = fault.InOperation(err, i)
+			break
+		}
+		records = append(records, op.record)
+	}
+	if refused != nil {
+		return cmp.Or(h.node.CheckOperations(r.deadline(), records), refused)
+	}
+	res, err := h.node.Transact(r.deadline(), records)
+	if err != nil {
+		return err
+	}
 	if len(res.Batch) != len(operations) {
 		return fault.New(fault.Internal, "transaction of %d operations has %d results", len(operations), len(res.Batch))
 	}
-	rw.setOffset(res.Offset)
-	rw.out = append(rw.out[:0], `{"results":[`...)
-	for i := range operations {
-		if i > 0 {
-			rw.out = append(rw.out, ',')
-		}
-		s.countOperation(&res.Batch[i])
-		if x, ok := operations[i].record.(*record.SQLExec); ok {
-			s.addTypes(ctx, res.Batch[i].SQL, x.Statements, operations[i].shape)
-		}
-		if err := operations[i].answer(rw, &res.Batch[i]); err != nil {
-			return err
-		}
-		if err := rw.writeLong(); err != nil {
+	results := make([]any, len(operations))
+	for i, op := range operations {
+		if results[i], err = op.result(r.deadline(), &res.Batch[i]); err != nil {
 			return err
 		}
 	}
-	rw.out = append(rw.out, `]}`...)
-	return rw.finishJSON()
-}
-
-// countOperation updates the metrics like the operation's own route.
-func (s *Server) countOperation(res *record.Result) {
-	switch res.Kind {
-	case record.KindStatePut, record.KindDocPatch:
-		s.metrics.statePuts.Inc()
-	case record.KindStateDelete:
-		if res.Deleted {
-			s.metrics.stateDeletes.Inc()
-		}
-	case record.KindDocDelete:
-		s.metrics.stateDeletes.Add(float64(res.Count))
-	case record.KindVectorDeleteMatching:
-		s.metrics.vectorOps.Add(float64(res.Count))
-	case record.KindVectorPut, record.KindVectorDelete:
-		s.metrics.vectorOps.Inc()
-	case record.KindSQLExec:
-		s.metrics.sql.statements.Inc()
-	}
-}
-
-// decodeTx decodes the body of a transaction. It checks the number of operations first
-// and then each operation completely. An error is about the first invalid operation,
-// and is returned with those before it.
-func (s *Server) decodeTx(vectors *vectors, body []byte) (operations []txOperation, err error) {
-	obj, err := object(body, "the body")
-	if err != nil {
-		return nil, err
-	}
-	shape, err := decodeShape(obj)
-	if err != nil {
-		return nil, err
-	}
-	var raw []byte
-	for obj.next() {
-		name := obj.member()
-		if v := obj.value(); string(name) == "operations" {
-			raw = v.raw
-		}
-	}
-	if len(raw) == 0 || raw[0] != '[' {
-		return nil, unprocessable("operations must be an array")
-	}
-	switch n := elements(raw); {
-	case n == 0:
-		return nil, fault.New(fault.InvalidArgument, "operations required")
-	case n > record.MaxTx:
-		return nil, fault.New(fault.InvalidArgument, "too many operations: %d, %s", n, describeLimit(record.MaxTx, ""))
-	default:
-		operations = make([]txOperation, 0, n)
-		for array := (scanner{b: raw}); array.next(); {
-			op, err := s.decodeTxOperation(vectors, array.value().raw, shape)
-			if err != nil {
-				return operations, fault.InOperation(err, len(operations))
-			}
-			operations = append(operations, op)
-		}
-		return operations, nil
-	}
+	return w.replyChunked(res.Offset, &resultList[any]{results})
 }

@@ -239,9 +239,10 @@ func FuzzTxBody(f *testing.F) {
 		`{"operations":[{"op":"vector.upsert","vector":[1e39],"id":"p","collection":"c"}]}`, `{"operations":[{"op":"state.put"}]}`, `{"operations":[1]}`} {
 		f.Add([]byte(seed))
 	}
-	s := New(testConfig(), openSQLNode(f))
+	n := openSQLNode(f)
+	table := newHandlers(f.Context(), new(testConfig()), n, newMetrics(n, "", nil), nil).operations()
 	decodeRecords := func(v *vectors, body []byte) (any, error) {
-		operations, err := s.decodeTx(v, body)
+		operations, err := table.decodeTx(body, v)
 		var records [][]byte
 		for _, op := range operations {
 			records = append(records, op.record.Append(nil))
@@ -249,11 +250,11 @@ func FuzzTxBody(f *testing.F) {
 		return records, err
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		if fast, slow, _ := readBoth(body, inOperations, decodeRecords); fast != slow {
+		if fast, slow, _ := readBoth(body, "operations", decodeRecords); fast != slow {
 			t.Errorf("%q: %s, slowly %s", body, fast, slow)
 		}
 		var v vectors
-		parsed, err := v.parse(body, inOperations, testConfig().MaxVectorDim)
+		parsed, err := v.parse(body, "operations", testLimits.vectorDim, parseJSON)
 		if err != nil {
 			return
 		}

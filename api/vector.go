@@ -1,287 +1,145 @@
 package api
 
 import (
-	"bytes"
-	"net/http"
-	"slices"
-	"strconv"
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/vector"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/node"
 )
 
-func (s *Server) createCollection(rw *response, r *http.Request) error {
-	collection, err := s.writableCollection(rw, r)
-	if err != nil {
-		return err
-	}
-	body, err := rw.readJSON(r)
-	if err != nil {
-		return err
-	}
-	create, err := s.decodeCreate(body)
-	if err != nil {
-		return err
-	}
-	create.Collection = []byte(collection)
-	ctx, cancel := s.deadline(r)
-	defer cancel()
-	res, err := s.node.Vectors.Create(ctx, create)
-	if err != nil {
-		return err
-	}
-	s.metrics.vectorOps.Inc()
-	rw.setOffset(res.Offset)
-	rw.out = append(appendKind(rw.out[:0], collection, int(create.Dim), create.Metric), '}')
-	rw.sendJSON(http.StatusOK)
-	return nil
+// collectionHandlers serves the collections of vectors.
+type collectionHandlers struct {
+	store  *node.Vectors
+	limits *limits
+	ops    prometheus.Counter
 }
 
-func (s *Server) dropCollection(rw *response, r *http.Request) error {
-	collection, err := s.droppedCollection(rw, r)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := s.deadline(r)
-	defer cancel()
-	res, err := s.node.Vectors.Drop(ctx, record.VectorDrop{Collection: []byte(collection)})
-	if err != nil {
-		return err
-	}
-	return rw.sendDone(&res, `{"deleted":true}`)
+type createBody struct {
+	Dim    optionalUint `json:"dim"`
+	Metric text         `json:"metric"`
 }
 
-func (s *Server) vacuumCollection(rw *response, r *http.Request) error {
-	collection, err := s.writableCollection(rw, r)
+func (h *collectionHandlers) create(w *response, r *request) error {
+	var body createBody
+	if err := r.decodeJSON(&body); err != nil {
+		return err
+	}
+	dim := body.Dim.Value
+	metric, ok := record.ParseMetric(string(body.Metric))
+	switch {
+	case !body.Dim.Set:
+		return errMissing("dim")
+	case body.Metric == nil:
+		return errMissing("metric")
+	case !ok:
+		return unprocessable("metric must be cosine or dot, not %q", clip(body.Metric))
+	case dim == 0 || dim > uint64(h.limits.vectorDim):
+		return fault.New(fault.InvalidArgument, "invalid dim: %d, it must be from 1 to %d", dim, h.limits.vectorDim)
+	}
+	res, err := h.store.Create(r.deadline(), record.VectorCreate{Collection: []byte(r.collection), Dim: dim, Metric: metric})
 	if err != nil {
 		return err
 	}
-	ctx, cancel := s.deadline(r)
-	defer cancel()
-	reclaimed, res, err := s.node.Vectors.Vacuum(ctx, collection)
-	if err != nil {
-		return err
-	}
-	rw.setOffset(res.Offset)
-	rw.out = strconv.AppendInt(append(rw.out[:0], `{"ok":true,"reclaimed_bytes":`...), reclaimed, 10)
-	rw.out = append(rw.out, '}')
-	rw.sendJSON(http.StatusOK)
-	return nil
+	h.ops.Inc()
+	return w.reply(res.Offset, &collectionSpec{r.collection, int(dim), metric.String()})
 }
 
-func (s *Server) listCollections(rw *response, r *http.Request) error {
-	_, level, err := s.readQuery(rw, r)
+func (h *collectionHandlers) drop(w *response, r *request) error {
+	if err := r.refuseBody(); err != nil {
+		return err
+	}
+	res, err := h.store.Drop(r.deadline(), record.VectorDrop{Collection: []byte(r.collection)})
 	if err != nil {
 		return err
 	}
-	ctx, cancel := s.readDeadline(r, level)
-	defer cancel()
-	infos, offset, err := s.node.Vectors.List(ctx, level)
+	return w.reply(res.Offset, deleteResult{true})
+}
+
+func (h *collectionHandlers) vacuum(w *response, r *request) error {
+	reclaimed, res, err := h.store.Vacuum(r.deadline(), r.collection)
 	if err != nil {
 		return err
 	}
-	infos = slices.DeleteFunc(infos, func(c vector.Info) bool { return !rw.mayRead(access.Vectors(c.Name)) })
-	rw.setOffset(offset)
-	rw.out = append(rw.out[:0], `{"collections":[`...)
-	for i := range infos {
-		if i > 0 {
-			rw.out = append(rw.out, ',')
+	return w.reply(res.Offset, struct {
+		okResult
+		Reclaimed int64 `json:"reclaimed_bytes"`
+	}{okResult{true}, reclaimed})
+}
+
+func (h *collectionHandlers) get(w *response, r *request) error {
+	c, offset, err := h.store.Describe(r.readDeadline(), r.collection, r.level)
+	if err != nil {
+		return err
+	}
+	return w.reply(offset, &describedCollection{
+		collectionSpec: specOf(&c), Count: c.Live, CreatedAt: c.CreatedMS, UpdatedAt: c.UpdatedMS,
+		Segments: c.Segments, Deleted: c.Deleted, indexState: indexStateOf(&c),
+	})
+}
+
+func (h *collectionHandlers) list(w *response, r *request) error {
+	all, offset, err := h.store.List(r.readDeadline(), r.level)
+	if err != nil {
+		return err
+	}
+	var list collectionList[listedCollection]
+	for _, c := range all {
+		if r.bearer.mayRead(access.Vectors(c.Name)) {
+			list.Collections = append(list.Collections, listedCollection{
+				collectionSpec: specOf(&c), Live: c.Live, Records: c.Records, Upserts: c.Upserts, FileLen: c.FileBytes, Offset: c.Offset,
+				CreatedAt: c.CreatedMS, UpdatedAt: c.UpdatedMS, Segments: c.Segments, Deleted: c.Deleted, indexState: indexStateOf(&c),
+			})
 		}
-		rw.out = appendListed(rw.out, &infos[i])
-		if err := rw.writeLong(); err != nil {
-			return err
-		}
 	}
-	rw.out = append(rw.out, `]}`...)
-	return rw.finishJSON()
+	return w.replyChunked(offset, &list)
 }
 
-func (s *Server) getCollection(rw *response, r *http.Request) error {
-	collection, err := s.collection(rw, r)
-	if err != nil {
-		return err
-	}
-	_, level, err := s.readQuery(rw, r)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := s.readDeadline(r, level)
-	defer cancel()
-	info, offset, err := s.node.Vectors.Describe(ctx, collection, level)
-	if err != nil {
-		return err
-	}
-	rw.setOffset(offset)
-	rw.out = appendDescribed(rw.out[:0], &info)
-	rw.sendJSON(http.StatusOK)
-	return nil
+// collectionSpec holds what is fixed when a collection is created.
+type collectionSpec struct {
+	Name   string `json:"collection"`
+	Dim    int    `json:"dim"`
+	Metric string `json:"metric"`
 }
 
-func (s *Server) addPoint(rw *response, r *http.Request) error { return s.putPoint(rw, r, true) }
+func specOf(c *vector.Info) collectionSpec { return collectionSpec{c.Name, c.Dim, c.Metric.String()} }
 
-func (s *Server) upsertPoint(rw *response, r *http.Request) error { return s.putPoint(rw, r, false) }
-
-func (s *Server) putPoint(rw *response, r *http.Request, add bool) error {
-	collection, p, err := s.readPoint(rw, r)
-	if err != nil {
-		return err
-	}
-	if !p.vector.given {
-		return unprocessable("vector is missing")
-	}
-	if p.refused != nil {
-		return p.refused
-	}
-	ctx, cancel := s.deadline(r)
-	defer cancel()
-	put := p.put()
-	put.Collection, put.Add = []byte(collection), add
-	res, err := s.node.Vectors.Put(ctx, put)
-	if err != nil {
-		return err
-	}
-	s.metrics.vectorOps.Inc()
-	return rw.sendDone(&res, `{"ok":true}`)
+// indexState counts the points that are in no graph, and the memory of a collection.
+type indexState struct {
+	Unindexed     uint64 `json:"unindexed"`
+	Scanned       uint64 `json:"scanned"`
+	ScannedReason string `json:"scanned_reason,omitzero"`
+	Memory        int64  `json:"memory"`
 }
 
-func (s *Server) updatePoint(rw *response, r *http.Request) error {
-	collection, p, err := s.readPoint(rw, r)
-	if err != nil {
-		return err
-	}
-	if p.refused != nil {
-		return p.refused
-	}
-	ctx, cancel := s.deadline(r)
-	defer cancel()
-	res, err := s.node.Vectors.Update(ctx, record.VectorUpdate{
-		Collection: []byte(collection), ID: p.id, Vector: p.vector.values, Meta: p.meta, SetMeta: p.hasMeta})
-	if err != nil {
-		return err
-	}
-	s.metrics.vectorOps.Inc()
-	return rw.sendDone(&res, `{"ok":true}`)
+func indexStateOf(c *vector.Info) indexState {
+	return indexState{c.Unindexed, c.Scanned, c.ScannedReason, c.Memory}
 }
 
-// readPoint reads the collection in the path and the point in the body.
-func (s *Server) readPoint(rw *response, r *http.Request) (collection string, p point, err error) {
-	if collection, err = s.writableCollection(rw, r); err != nil {
-		return "", point{}, err
-	}
-	body, err := rw.readVectors(r, inPoint)
-	if err != nil {
-		return "", point{}, err
-	}
-	p, err = s.decodePoint(&rw.vectors, body, "the body")
-	return collection, p, err
+// describedCollection is a collection in the response of its own route.
+type describedCollection struct {
+	collectionSpec
+	Count     uint64 `json:"count"`
+	CreatedAt int64  `json:"created_at_ms"`
+	UpdatedAt int64  `json:"updated_at_ms"`
+	Segments  int    `json:"segments"`
+	Deleted   uint64 `json:"deleted"`
+	indexState
 }
 
-func (s *Server) deletePoint(rw *response, r *http.Request) error {
-	collection, err := s.writableCollection(rw, r)
-	if err != nil {
-		return err
-	}
-	body, err := rw.readJSON(r)
-	if err != nil {
-		return err
-	}
-	id, err := decodeID(body)
-	if err != nil {
-		return err
-	}
-	if err := s.checkID(id); err != nil {
-		return err
-	}
-	ctx, cancel := s.deadline(r)
-	defer cancel()
-	res, err := s.node.Vectors.Delete(ctx, record.VectorDelete{Collection: []byte(collection), ID: id})
-	if err != nil {
-		return err
-	}
-	s.metrics.vectorOps.Inc()
-	return rw.sendDone(&res, `{"deleted":true}`)
-}
-
-func (s *Server) getPoint(rw *response, r *http.Request) error {
-	collection, err := s.collection(rw, r)
-	if err != nil {
-		return err
-	}
-	q, level, err := s.readQuery(rw, r)
-	if err != nil {
-		return err
-	}
-	id, ok := q.get("id")
-	if !ok {
-		return fault.New(fault.InvalidArgument, "parameter id is missing")
-	}
-	if err := s.checkID([]byte(id)); err != nil {
-		return err
-	}
-	ctx, cancel := s.readDeadline(r, level)
-	defer cancel()
-	p, offset, err := s.node.Vectors.Get(ctx, collection, id, level)
-	if err != nil {
-		return err
-	}
-	rw.setOffset(offset)
-	rw.out = appendPoint(rw.out[:0], &p)
-	rw.sendJSON(http.StatusOK)
-	return nil
-}
-
-// collection returns the collection in the path.
-func (s *Server) collection(rw *response, r *http.Request) (string, error) {
-	name, err := rw.pathParam(r, "collection")
-	if err != nil {
-		return "", err
-	}
-	return name, s.checkCollection(name)
-}
-
-func (s *Server) checkCollection(name string) error {
-	if err := checkLength("collection", len(name), s.cfg.MaxCollectionLen, "MAX_COLLECTION_LEN"); err != nil {
-		return err
-	}
-	if !record.CollectionName(name) {
-		return fault.New(fault.InvalidArgument, "collection %q is no name: only A-Z a-z 0-9 _ . - are allowed, and no leading dot", clip([]byte(name)))
-	}
-	return nil
-}
-
-// writableCollection returns the collection in the path of a write, and checks the
-// query.
-func (s *Server) writableCollection(rw *response, r *http.Request) (string, error) {
-	name, err := s.collection(rw, r)
-	if err != nil {
-		return "", err
-	}
-	_, err = s.writeQuery(rw, r)
-	return name, err
-}
-
-// droppedCollection returns the collection that a request deletes as a whole. A body is
-// refused, because everything would be deleted in spite of it.
-func (s *Server) droppedCollection(rw *response, r *http.Request) (string, error) {
-	name, err := s.writableCollection(rw, r)
-	if err != nil || r.ContentLength == 0 {
-		return name, err
-	}
-	if err := rw.readBody(r); err != nil {
-		return "", err
-	}
-	if body := string(bytes.TrimSpace(rw.in)); body != "" && body != "{}" && body != "null" {
-		return "", rw.errDrop("body")
-	}
-	return name, nil
-}
-
-// sendDone sends a fixed body for a write without a result.
-func (rw *response) sendDone(res *record.Result, body string) error {
-	rw.setOffset(res.Offset)
-	rw.out = append(rw.out[:0], body...)
-	rw.sendJSON(http.StatusOK)
-	return nil
+// listedCollection is a collection in the list.
+type listedCollection struct {
+	collectionSpec
+	Live      uint64 `json:"live_count"`
+	Records   uint64 `json:"total_records"`
+	Upserts   uint64 `json:"upsert_count"`
+	FileLen   int64  `json:"file_len"`
+	Offset    uint64 `json:"applied_offset"`
+	CreatedAt int64  `json:"created_at_ms"`
+	UpdatedAt int64  `json:"updated_at_ms"`
+	Segments  int    `json:"segments"`
+	Deleted   uint64 `json:"deleted_count"`
+	indexState
 }

@@ -5,101 +5,71 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"math"
-	"net/http"
 	"strconv"
+	"strings"
+
+	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// vectors holds the vectors of a request body. Usually, a body is parsed in two parts:
-// appendFloats parses the arrays of numbers, and parseJSON the rest, with empty arrays
-// in their place. The rest is valid exactly if the body is. If it is not, or the body
+// vectors decodes the vectors of a request body. Usually, a body is parsed in two parts:
+// appendFloats parses the arrays of numbers, and jsontext the rest, with the index of each
+// vector in its place. The rest is valid exactly if the body is. If it is not, or the body
 // has an unusual form, the original body is parsed, so that errors are the same in both
 // cases.
 type vectors struct {
+	maxDim    int
 	extracted bool   // all vectors were taken out of the body
 	rest      []byte // the body without them
 	ends      []int  // end of each vector in values
-	next      int    // index of the next vector to return
 	values    []byte // of all vectors, as float32 in little endian
 }
 
-// vectorPath says where a body has its vectors.
-type vectorPath int
-
-const (
-	inPoint      vectorPath = iota // member vector of an object
-	inItems                        // member vector of the objects in items
-	inOperations                   // member vector of the objects in operations
-	inSearches                     // member vector of the objects in searches
-)
-
-// readVectors is readJSON for a body with vectors. It sets rw.vectors.
-func (rw *response) readVectors(r *http.Request, at vectorPath) ([]byte, error) {
-	if err := checkContentType(r.Header); err != nil {
-		return nil, err
-	}
-	if err := rw.readBody(r); err != nil {
-		return nil, err
-	}
-	body, err := rw.vectors.parse(skipMark(rw.in), at, rw.server.cfg.MaxVectorDim)
-	if err != nil {
-		return nil, err
-	}
-	return body, rw.checkMembers(body)
-}
-
-// parse is parseJSON for a body with vectors of up to maxDim values.
-func (v *vectors) parse(body []byte, at vectorPath, maxDim int) ([]byte, error) {
-	*v = vectors{rest: v.rest[:0], ends: v.ends[:0], values: v.values[:0]}
-	l := extractor{vectors: v, body: body, maxDim: maxDim}
-	if l.extract(at) {
-		if parsed, err := parseJSON(v.rest); err == nil {
+// parse returns the value of a body with vectors of up to maxDim values. They are in the
+// member vector of the body if list is empty, and otherwise of the objects in the member
+// list. check is parseJSON, or something stricter.
+func (v *vectors) parse(body []byte, list string, maxDim int, check func([]byte) (jsontext.Value, error)) (jsontext.Value, error) {
+	*v = vectors{maxDim: maxDim, rest: v.rest[:0], ends: v.ends[:0], values: v.values[:0]}
+	x := extractor{vectors: v, body: body}
+	if x.extract(list) {
+		if parsed, err := check(v.rest); err == nil {
 			v.extracted = true
 			return parsed, nil
 		}
 	}
 	v.values = v.values[:0]
-	return parseJSON(body)
+	return check(body)
 }
 
-// array returns the values of a member named vector. It must be called for all of them
-// in the order of the body. If it is not an array of numbers, the error is
-// fault.Unprocessable.
-func (v *vectors) array(member value, maxDim int) ([]byte, error) {
+// array returns the values of a member named vector. If it is not an array of numbers, the
+// error is fault.Unprocessable.
+func (v *vectors) array(member jsontext.Value) ([]byte, error) {
 	if !v.extracted {
-		return v.parseArray(member, maxDim)
+		return v.parseArray(member)
 	}
-	start := 0
-	if v.next > 0 {
-		start = v.ends[v.next-1]
+	i, _ := strconv.Atoi(string(member)) // written by the extractor
+	start, end := 0, v.ends[i]
+	if i > 0 {
+		start = v.ends[i-1]
 	}
-	end := v.ends[v.next]
-	v.next++
 	return v.values[start:end:end], nil
 }
 
-// skip skips a member named vector that is not needed.
-func (v *vectors) skip() {
-	if v.extracted {
-		v.next++
-	}
-}
-
 // parseArray parses an array slowly, with exact errors.
-func (v *vectors) parseArray(member value, maxDim int) ([]byte, error) {
-	if member.raw[0] != '[' {
-		return nil, unprocessable("vector must be an array of numbers, not %s", clip(member.raw))
+func (v *vectors) parseArray(member jsontext.Value) ([]byte, error) {
+	if member.Kind() != '[' {
+		return nil, unprocessable("vector must be an array of numbers, not %s", clip(member))
 	}
 	var refused error
 	start, n := len(v.values), 0
-	for array := (scanner{b: member.raw}); array.next(); n++ {
-		number := array.value().raw
-		if number[0] != '-' && !isDigit(number[0]) {
+	for number := range elements(member) {
+		if number.Kind() != '0' {
 			return nil, unprocessable("vector must hold numbers only, not %s", clip(number))
 		}
-		if n >= maxDim || refused != nil {
+		n++
+		if n > v.maxDim || refused != nil {
 			continue
 		}
 		f, err := strconv.ParseFloat(string(number), 32)
@@ -108,24 +78,24 @@ func (v *vectors) parseArray(member value, maxDim int) ([]byte, error) {
 		}
 		v.values = binary.LittleEndian.AppendUint32(v.values, math.Float32bits(float32(f)))
 	}
-	if n > maxDim {
-		return nil, vectorTooLarge(n, maxDim)
+	if n > v.maxDim {
+		return nil, errVectorTooLarge(n, v.maxDim)
 	}
 	return v.values[start:len(v.values):len(v.values)], refused
 }
 
 // base64 returns the values of a member named vector_b64.
-func (v *vectors) base64(member value, maxDim int) ([]byte, error) {
-	text, err := member.text("vector_b64")
-	if err != nil {
-		return nil, err
+func (v *vectors) base64(member jsontext.Value) ([]byte, error) {
+	if member.Kind() != '"' {
+		return nil, mustBe("a string", member)
 	}
+	text := unquote(member)
 	encoding := base64.StdEncoding
 	if len(text)%4 != 0 {
 		encoding = base64.RawStdEncoding
 	}
-	if n := encoding.DecodedLen(len(text)) / 4; n > maxDim {
-		return nil, vectorTooLarge(n, maxDim)
+	if n := encoding.DecodedLen(len(text)) / 4; n > v.maxDim {
+		return nil, errVectorTooLarge(n, v.maxDim)
 	}
 	start := len(v.values)
 	values, err := encoding.AppendDecode(v.values, text)
@@ -143,15 +113,16 @@ func (v *vectors) base64(member value, maxDim int) ([]byte, error) {
 	return values, nil
 }
 
-func vectorTooLarge(values, most int) error {
-	return fault.New(fault.InvalidArgument, "vector too large: %d values, %s", values, describeLimit(most, "MAX_VECTOR_DIM"))
+func errVectorTooLarge(values, maxDim int) error {
+	return fault.New(fault.InvalidArgument, "vector too large: %d values, %s", values, limit{maxDim, "MAX_VECTOR_DIM"})
 }
 
-// shrink releases buffers that are too large to keep.
-func (v *vectors) shrink() {
+// recycle returns the buffers of v for another body, unless they are too large to keep.
+func (v *vectors) recycle() vectors {
 	if cap(v.rest) > maxPooled || cap(v.values) > maxPooled || cap(v.ends) > maxPooled/8 {
-		*v = vectors{}
+		return vectors{}
 	}
+	return vectors{rest: v.rest, ends: v.ends, values: v.values}
 }
 
 // extractor copies a body without its vectors. It only checks the syntax as far as
@@ -161,122 +132,120 @@ type extractor struct {
 	body   []byte
 	i      int
 	copied int // the body up to here is in rest
-	maxDim int
 }
 
-func (l *extractor) extract(at vectorPath) bool {
-	if !l.object(at) {
+func (x *extractor) extract(list string) bool {
+	if !x.object(list) {
 		return false
 	}
-	l.rest = append(l.rest, l.body[l.copied:]...)
+	x.rest = append(x.rest, x.body[x.copied:]...)
 	return true
 }
 
 // expect moves past white space and c.
-func (l *extractor) expect(c byte) bool {
-	l.i = skipSpace(l.body, l.i)
-	if l.i == len(l.body) || l.body[l.i] != c {
+func (x *extractor) expect(c byte) bool {
+	x.i = skipSpace(x.body, x.i)
+	if x.i == len(x.body) || x.body[x.i] != c {
 		return false
 	}
-	l.i++
+	x.i++
 	return true
 }
 
-// object moves past an object.
-func (l *extractor) object(at vectorPath) bool {
-	if !l.expect('{') {
+// object moves past an object. list is as in vectors.parse.
+func (x *extractor) object(list string) bool {
+	if !x.expect('{') {
 		return false
 	}
-	if l.expect('}') {
+	if x.expect('}') {
 		return true
 	}
 	for {
-		name, ok := l.name()
+		name, ok := x.name()
 		switch {
 		case !ok:
 			return false
-		case at == inPoint && string(name) == "vector":
-			ok = l.vector()
-		case at == inItems && string(name) == "items", at == inOperations && string(name) == "operations",
-			at == inSearches && string(name) == "searches":
-			ok = l.items()
+		case list == "" && string(name) == "vector":
+			ok = x.vector()
+		case list != "" && string(name) == list:
+			ok = x.items()
 		default:
-			ok = l.skip()
+			ok = x.skip()
 		}
 		if !ok {
 			return false
 		}
-		if !l.expect(',') {
-			return l.expect('}')
+		if !x.expect(',') {
+			return x.expect('}')
 		}
 	}
 }
 
 // name moves past a member's name and the colon. It gives up if the name has an escape.
-func (l *extractor) name() ([]byte, bool) {
-	if !l.expect('"') {
+func (x *extractor) name() ([]byte, bool) {
+	if !x.expect('"') {
 		return nil, false
 	}
-	n := bytes.IndexByte(l.body[l.i:], '"')
+	n := bytes.IndexByte(x.body[x.i:], '"')
 	if n < 0 {
 		return nil, false
 	}
-	name := l.body[l.i : l.i+n]
-	l.i += n + 1
-	return name, bytes.IndexByte(name, '\\') < 0 && l.expect(':')
+	name := x.body[x.i : x.i+n]
+	x.i += n + 1
+	return name, bytes.IndexByte(name, '\\') < 0 && x.expect(':')
 }
 
 // vector extracts an array.
-func (l *extractor) vector() bool {
-	l.i = skipSpace(l.body, l.i)
-	values, n := appendFloats(l.values, l.body[l.i:], l.maxDim)
+func (x *extractor) vector() bool {
+	x.i = skipSpace(x.body, x.i)
+	values, n := appendFloats(x.values, x.body[x.i:], x.maxDim)
 	if n == 0 {
 		return false
 	}
-	l.values = values
-	l.ends = append(l.ends, len(values))
-	l.rest = append(append(l.rest, l.body[l.copied:l.i]...), "[]"...)
-	l.i += n
-	l.copied = l.i
+	x.values = values
+	x.rest = strconv.AppendInt(append(x.rest, x.body[x.copied:x.i]...), int64(len(x.ends)), 10)
+	x.ends = append(x.ends, len(values))
+	x.i += n
+	x.copied = x.i
 	return true
 }
 
-// items moves past an array of points or operations.
-func (l *extractor) items() bool {
-	if !l.expect('[') {
+// items moves past an array of objects with vectors.
+func (x *extractor) items() bool {
+	if !x.expect('[') {
 		return false
 	}
-	if l.expect(']') {
+	if x.expect(']') {
 		return true
 	}
-	for l.object(inPoint) {
-		if !l.expect(',') {
-			return l.expect(']')
+	for x.object("") {
+		if !x.expect(',') {
+			return x.expect(']')
 		}
 	}
 	return false
 }
 
 // skip moves past any value.
-func (l *extractor) skip() bool {
-	l.i = skipSpace(l.body, l.i)
-	for depth := 0; l.i < len(l.body); {
-		switch c := l.body[l.i]; {
+func (x *extractor) skip() bool {
+	x.i = skipSpace(x.body, x.i)
+	for depth := 0; x.i < len(x.body); {
+		switch c := x.body[x.i]; {
 		case c == '"':
-			if !l.string() {
+			if !x.string() {
 				return false
 			}
 		case c == '{' || c == '[':
 			depth++
-			l.i++
+			x.i++
 		case depth > 0 && (c == '}' || c == ']'):
 			depth--
-			l.i++
+			x.i++
 		case depth > 0:
-			l.i++
+			x.i++
 			continue
 		default:
-			return l.scalar()
+			return x.scalar()
 		}
 		if depth == 0 {
 			return true
@@ -286,29 +255,29 @@ func (l *extractor) skip() bool {
 }
 
 // scalar moves past a number, true, false or null.
-func (l *extractor) scalar() bool {
-	start := l.i
-	for l.i < len(l.body) && !endsScalar(l.body[l.i]) {
-		l.i++
+func (x *extractor) scalar() bool {
+	start := x.i
+	for x.i < len(x.body) && strings.IndexByte(",]}"+jsonSpace, x.body[x.i]) < 0 {
+		x.i++
 	}
-	return l.i > start
+	return x.i > start
 }
 
 // string moves past the string that starts here.
-func (l *extractor) string() bool {
-	start := l.i
+func (x *extractor) string() bool {
+	start := x.i
 	for {
-		n := bytes.IndexByte(l.body[l.i+1:], '"')
+		n := bytes.IndexByte(x.body[x.i+1:], '"')
 		if n < 0 {
 			return false
 		}
-		l.i += n + 1
-		back := l.i - 1
-		for back > start && l.body[back] == '\\' {
+		x.i += n + 1
+		back := x.i - 1
+		for back > start && x.body[back] == '\\' {
 			back--
 		}
-		if (l.i-back)%2 == 1 {
-			l.i++
+		if (x.i-back)%2 == 1 {
+			x.i++
 			return true
 		}
 	}

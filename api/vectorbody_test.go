@@ -8,19 +8,21 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/go-json-experiment/json/jsontext"
+
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// parsePlain is vectors.parse without the fast way.
+// parsePlain is vectors.parse without the fast path.
 func (v *vectors) parsePlain(body []byte) ([]byte, error) {
-	*v = vectors{}
+	*v = vectors{maxDim: testLimits.vectorDim}
 	return parseJSON(body)
 }
 
-// readBoth decodes a body in the fast way and in the slow one, and returns
+// readBoth decodes a body on the fast path and on the slow one, and returns
 // both results as text.
-func readBoth(body []byte, at vectorPath, decode func(*vectors, []byte) (any, error)) (fast, slow string, lifted bool) {
+func readBoth(body []byte, list string, decode func(*vectors, []byte) (any, error)) (fast, slow string, extracted bool) {
 	var v vectors
 	show := func(parsed []byte, err error) string {
 		var decoded any
@@ -36,11 +38,11 @@ func readBoth(body []byte, at vectorPath, decode func(*vectors, []byte) (any, er
 		}
 		return string(text)
 	}
-	parsed, err := v.parse(bytes.Clone(body), at, testConfig().MaxVectorDim)
-	lifted = v.extracted
+	parsed, err := v.parse(bytes.Clone(body), list, testLimits.vectorDim, parseJSON)
+	extracted = v.extracted
 	fast = show(parsed, err)
 	parsed, err = v.parsePlain(bytes.Clone(body))
-	return fast, show(parsed, err), lifted
+	return fast, show(parsed, err), extracted
 }
 
 func describeFault(err error) any {
@@ -60,17 +62,16 @@ type shownPoint struct {
 }
 
 func showPoint(p point) shownPoint {
-	return shownPoint{p.id, p.meta, p.vector.values, p.vector.given, p.hasMeta, p.refused}
+	return shownPoint{p.id, p.meta, p.vector.values, p.vector.present, p.hasMeta, p.refused}
 }
 
 func decodeOnePoint(v *vectors, body []byte) (any, error) {
-	p, err := (&Server{cfg: testConfig()}).decodePoint(v, body, "the body")
+	p, err := decodePoint(body, "the body", v, testLimits)
 	return showPoint(p), err
 }
 
 func decodeItems(v *vectors, body []byte) (any, error) {
-	s := &Server{cfg: testConfig()}
-	points, err := decodeBatch(s, body, "items", func(raw value) (point, error) { return s.decodePoint(v, raw.raw, "an item") })
+	points, err := decodeVectorBatch(body, "items", testLimits, func(item jsontext.Value) (point, error) { return decodePoint(item, "an item", v, testLimits) })
 	var shown []shownPoint
 	for _, p := range points {
 		shown = append(shown, showPoint(p))
@@ -78,67 +79,68 @@ func decodeItems(v *vectors, body []byte) (any, error) {
 	return shown, err
 }
 
-// TestBodyWays lists bodies and whether their vectors are taken out; in either
-// way they must be read the same.
-func TestBodyWays(t *testing.T) {
+// TestBodyPaths lists bodies and whether their vectors are extracted. Both paths
+// must decode them alike.
+func TestBodyPaths(t *testing.T) {
 	for _, c := range []struct {
-		body   string
-		at     vectorPath
-		lifted bool
+		body      string
+		list      string
+		extracted bool
 	}{
-		{`{"id":"a","vector":[1,2.5,-3e2],"meta":{"vector":[1,2]}}`, inPoint, true},
-		{" \t\r\n{ \"id\" : \"a\" , \"vector\" : [ 1 , 2.5 ] , \"x\" : \"\\\\\" , \"meta\" : null } \n", inPoint, true},
-		{`{"meta":{"a":"}]\"","b":[[{}]],"vector":[1,"x"]},"id":"\"\\","vector":[1]}`, inPoint, true},
-		{`{"vector":[1],"n":-1.5e3,"t":true,"id":"x"}`, inPoint, true},
-		{`{"items":[{"id":"a","vector":[1]},{"id":"b","vector":[2,3],"meta":[]},{"id":"c","vector_b64":"AACAPw=="}],"vector":["x"]}`, inItems, true},
-		{`{"items":[]}`, inItems, true},
-		{`{"items":[{},{}]}`, inItems, true},
-		{`{}`, inPoint, true},
-		{`{"id":"a"}`, inPoint, true},
-		{`{"vector":null,"id":"a"}`, inPoint, false},
-		{`{"vector":[],"id":"a"}`, inPoint, false},
-		{`{"vector":[1,"2"],"id":"a"}`, inPoint, false},
-		{`{"vector":[1e39],"id":"a"}`, inPoint, false},
-		{`{"v\u0065ctor":[1],"id":"a"}`, inPoint, false},
-		{`{"vector":[1],"v\u0065ctor":[1],"id":"a"}`, inPoint, false},
-		{`{"vector":[1],"vector":[2],"id":"a"}`, inPoint, false},
-		{`{"vector":[` + strings.Repeat("1,", 4096) + `1],"id":"a"}`, inPoint, false},
-		{`{"items":[{"id":"a","vector":[1]},7]}`, inItems, false},
-		{`{"items":[{"id":"a","vector":[1]},{"id":"b","vector":null}]}`, inItems, false},
-		{`{"items":{"id":"a","vector":[1]}}`, inItems, false},
-		{`{"items":[{"id":"a","vector":[1]}],"items":[{"id":"b","vector":[1]}]}`, inItems, false},
-		{`[{"vector":[1]}]`, inPoint, false},
-		{`{"id":"a","vector":[1]}x`, inPoint, false},
-		{`{"id":"a","vector":[1]e5}`, inPoint, false},
-		{`{"id":"a","vector":[1] 5}`, inPoint, false},
-		{`{"id":"a","vector":[1],}`, inPoint, false},
-		{`{"id":"a","vector":[1]`, inPoint, false},
-		{`{"id":"a","vector":[1`, inPoint, false},
-		{`{"id":"a","vector":`, inPoint, false},
-		{`{"id":"a","vector"`, inPoint, false},
-		{`{"id":"a","vect`, inPoint, false},
-		{`{"id":"a`, inPoint, false},
-		{`{"id":"a\`, inPoint, false},
-		{`{"id":`, inPoint, false},
-		{`{"id":[`, inPoint, false},
-		{`{"id":["x"`, inPoint, false},
-		{`{"id":}`, inPoint, false},
-		{`{"id":nul,"vector":[1]}`, inPoint, false},
-		{`{"id":{],"vector":[1]}`, inPoint, false},
-		{"{\"id\":\"\xff\",\"vector\":[1]}", inPoint, false},
-		{`{`, inPoint, false},
-		{``, inPoint, false},
+		{`{"id":"a","vector":[1,2.5,-3e2],"meta":{"vector":[1,2]}}`, "", true},
+		{" \t\r\n{ \"id\" : \"a\" , \"vector\" : [ 1 , 2.5 ] , \"x\" : \"\\\\\" , \"meta\" : null } \n", "", true},
+		{`{"meta":{"a":"}]\"","b":[[{}]],"vector":[1,"x"]},"id":"\"\\","vector":[1]}`, "", true},
+		{`{"vector":[1],"n":-1.5e3,"t":true,"id":"x"}`, "", true},
+		{`{"items":[{"id":"a","vector":[1]},{"id":"b","vector":[2,3],"meta":[]},{"id":"c","vector_b64":"AACAPw=="}],"vector":["x"]}`, "items", true},
+		{`{"items":[]}`, "items", true},
+		{`{"items":[{},{}]}`, "items", true},
+		{`{}`, "", true},
+		{`{"id":"a"}`, "", true},
+		{`{"vector":null,"id":"a"}`, "", false},
+		{`{"vector":[],"id":"a"}`, "", false},
+		{`{"vector":[1,"2"],"id":"a"}`, "", false},
+		{`{"vector":[1e39],"id":"a"}`, "", false},
+		{`{"v\u0065ctor":[1],"id":"a"}`, "", false},
+		{`{"vector":[1],"v\u0065ctor":[1],"id":"a"}`, "", false},
+		{`{"vector":[1],"vector":[2],"id":"a"}`, "", false},
+		{`{"vector":[` + strings.Repeat("1,", 4096) + `1],"id":"a"}`, "", false},
+		{`{"items":[{"id":"a","vector":[1]},7]}`, "items", false},
+		{`{"items":[{"id":"a","vector":[1]},{"id":"b","vector":null}]}`, "items", false},
+		{`{"items":{"id":"a","vector":[1]}}`, "items", false},
+		{`{"items":[{"id":"a","vector":[1]}],"items":[{"id":"b","vector":[1]}]}`, "items", false},
+		{`[{"vector":[1]}]`, "", false},
+		{`{"id":"a","vector":[1]}x`, "", false},
+		{`{"id":"a","vector":[1]e5}`, "", false},
+		{`{"id":"a","vector":[1]5}`, "", false},
+		{`{"id":"a","vector":[1] 5}`, "", false},
+		{`{"id":"a","vector":[1],}`, "", false},
+		{`{"id":"a","vector":[1]`, "", false},
+		{`{"id":"a","vector":[1`, "", false},
+		{`{"id":"a","vector":`, "", false},
+		{`{"id":"a","vector"`, "", false},
+		{`{"id":"a","vect`, "", false},
+		{`{"id":"a`, "", false},
+		{`{"id":"a\`, "", false},
+		{`{"id":`, "", false},
+		{`{"id":[`, "", false},
+		{`{"id":["x"`, "", false},
+		{`{"id":}`, "", false},
+		{`{"id":nul,"vector":[1]}`, "", false},
+		{`{"id":{],"vector":[1]}`, "", false},
+		{"{\"id\":\"\xff\",\"vector\":[1]}", "", false},
+		{`{`, "", false},
+		{``, "", false},
 	} {
 		decode := decodeOnePoint
-		if c.at == inItems {
+		if c.list == "items" {
 			decode = decodeItems
 		}
-		fast, slow, lifted := readBoth([]byte(c.body), c.at, decode)
+		fast, slow, extracted := readBoth([]byte(c.body), c.list, decode)
 		if fast != slow {
 			t.Errorf("%.200q: %s, slowly %s", c.body, fast, slow)
 		}
-		if lifted != c.lifted {
-			t.Errorf("%.200q: taken out: %v", c.body, lifted)
+		if extracted != c.extracted {
+			t.Errorf("%.200q: extracted: %v", c.body, extracted)
 		}
 	}
 }
@@ -153,23 +155,23 @@ func TestBodyOfManyVectors(t *testing.T) {
 		}
 		items = append(items, `{"meta":[[1]],"vector":`+strings.ReplaceAll(string(numbers), "0", strings.Repeat("9", i%5+1))+`,"id":"x"}`)
 	}
-	fast, slow, lifted := readBoth([]byte(`{"items":[`+strings.Join(items, ",")+`]}`), inItems, decodeItems)
-	if fast != slow || !lifted {
+	fast, slow, extracted := readBoth([]byte(`{"items":[`+strings.Join(items, ",")+`]}`), "items", decodeItems)
+	if fast != slow || !extracted {
 		t.Errorf("%s\n%s", fast, slow)
 	}
 }
 
-// FuzzVectorBody holds the two ways to read a body against each other.
+// FuzzVectorBody compares the fast path with the slow one.
 func FuzzVectorBody(f *testing.F) {
 	for _, seed := range []string{`{"id":"a","vector":[1,2.5,-3e2],"meta":{"vector":[1,2]}}`, `{"items":[{"id":"a","vector":[1]},{"vector_b64":"AACAPw==","id":"b","meta":null}]}`,
 		`{"items":[{"vector":[1],"id":"\u0041"}],"vector":[1]}`, `{"vector":[1]e5,"id":""}`, `{"vector":[0.1,NaN]}`, `{"items":[1]}`, `{"id":"a","vector_b64":"AAAAAA","vector":[1]}`} {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		if fast, slow, _ := readBoth(body, inPoint, decodeOnePoint); fast != slow {
+		if fast, slow, _ := readBoth(body, "", decodeOnePoint); fast != slow {
 			t.Errorf("point %q: %s, slowly %s", body, fast, slow)
 		}
-		if fast, slow, _ := readBoth(body, inItems, decodeItems); fast != slow {
+		if fast, slow, _ := readBoth(body, "items", decodeItems); fast != slow {
 			t.Errorf("items %q: %s, slowly %s", body, fast, slow)
 		}
 	})
@@ -181,28 +183,27 @@ func FuzzSearchBody(f *testing.F) {
 		`{"vector":[],"k":0}`, `{"vector":[1],"k":1,"filters":[[]]}`} {
 		f.Add([]byte(seed))
 	}
-	s := &Server{cfg: testConfig()}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		var v vectors
-		parsed, err := v.parse(body, inPoint, s.cfg.MaxVectorDim)
+		parsed, err := v.parse(body, "", testLimits.vectorDim, parseJSON)
 		if err != nil {
 			return
 		}
-		ask, err := s.decodeSearch(&v, parsed, "the body")
+		s, err := decodeSearch(parsed, "the body", &v)
 		if err != nil {
 			if fault.CodeOf(err) != fault.Unprocessable {
 				t.Fatalf("%v", err)
 			}
 			return
 		}
-		q, err := s.newQuery(&ask)
+		q, err := s.query(testLimits)
 		if err != nil {
 			if code := fault.CodeOf(err); code != fault.InvalidArgument && code != fault.PayloadTooLarge {
 				t.Fatalf("%v", err)
 			}
 			return
 		}
-		if q.K < 1 || q.K > s.cfg.MaxK || q.Ef < 0 || q.Ef > maxEf || q.GroupLimit < 1 || q.GroupLimit > math.MaxInt32 || len(q.Vector) > s.cfg.MaxVectorDim ||
+		if q.K < 1 || q.K > testLimits.k || q.Ef < 0 || q.Ef > maxEf || q.GroupLimit < 1 || q.GroupLimit > math.MaxInt32 || len(q.Vector) > testLimits.vectorDim ||
 			!record.FiniteVector(record.AppendVector(nil, q.Vector)) {
 			t.Fatalf("%q made %+v", body, q)
 		}
@@ -210,7 +211,6 @@ func FuzzSearchBody(f *testing.F) {
 }
 
 func BenchmarkReadPoint(b *testing.B) {
-	s := &Server{cfg: testConfig()}
 	for name, format := range map[string]func(float32) string{"shortest": shortest, "double": asDouble} {
 		var bodies [256][]byte
 		for i := range bodies {
@@ -221,9 +221,9 @@ func BenchmarkReadPoint(b *testing.B) {
 			b.SetBytes(int64(len(bodies[0])))
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {
-				parsed, err := v.parse(bodies[i%len(bodies)], inPoint, 4096)
+				parsed, err := v.parse(bodies[i%len(bodies)], "", 4096, parseJSON)
 				if err == nil {
-					_, err = s.decodePoint(&v, parsed, "the body")
+					_, err = decodePoint(parsed, "the body", &v, testLimits)
 				}
 				if err != nil || !v.extracted {
 					b.Fatal(err)

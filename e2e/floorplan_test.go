@@ -25,7 +25,8 @@ var floorPlan = map[string][]string{
 	"cmd/kissvdb/results":   {},
 	"cmd/kissvdb/transfer":  {"api/client", "fsm/sqlite"},
 
-	"api":                   {"api/access", "node", "node/archive", "fsm", "fsm/state", "fsm/doc", "fsm/vector", "fsm/filter", "fsm/event", "fsm/record", "internal/fault"},
+	"api":                   {"api/access", "api/httpd", "node", "node/archive", "fsm", "fsm/state", "fsm/doc", "fsm/vector", "fsm/filter", "fsm/event", "fsm/record", "internal/fault"},
+	"api/httpd":             {"internal/fault"},
 	"api/access":            {"fsm/state", "fsm/doc", "fsm/record", "internal/fault"},
 	"api/client":            {},
 	"api/client/clienttest": {"api", "api/client", "node", "fsm/event", "internal/ports"},

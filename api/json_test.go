@@ -4,16 +4,12 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf16"
-
-	"golang.org/x/text/encoding/charmap"
-	"golang.org/x/text/encoding/simplifiedchinese"
 )
 
-// TestBodiesAsPeopleSaveThem: a byte-order mark is no part of the text, and
-// another encoding than UTF-8 is named.
-func TestBodiesAsPeopleSaveThem(t *testing.T) {
+// TestBodyEncodings: a byte order mark is ignored, and UTF-16 is named in the error.
+func TestBodyEncodings(t *testing.T) {
 	f := newFixture(t, nil)
-	const spanish, chinese = `{"value":"mañana en «París», el café está más allá"}`, `{"value":"中文文档，保存为另一种编码。abc"}`
+	const spanish = `{"value":"mañana en «París», el café está más allá"}`
 	wide := func(text string, big bool) string {
 		out := []byte{}
 		for _, u := range utf16.Encode([]rune(text)) {
@@ -25,33 +21,23 @@ func TestBodiesAsPeopleSaveThem(t *testing.T) {
 		}
 		return string(out)
 	}
-	encode := func(text string, err error) string {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-		return text
-	}
-	latin := encode(charmap.Windows1252.NewEncoder().String(spanish))
-	gbk := encode(simplifiedchinese.GBK.NewEncoder().String(chinese))
-	for _, tt := range []struct{ name, body, looksLike string }{
+	for _, tt := range []struct{ name, body, message string }{
 		{"UTF-8", spanish, ""},
 		{"UTF-8 with a mark", "\uFEFF" + spanish + "\r\n", ""},
-		{"UTF-16 as Windows saves it", wide("\uFEFF"+spanish, false), "UTF-16"},
-		{"UTF-16, big-endian, without a mark", wide(spanish, true), "UTF-16"},
-		{"Windows-1252", latin, "Windows-1252"},
-		{"GBK", gbk, "GBK"},
+		{"UTF-16 as Windows saves it", wide("\uFEFF"+spanish, false), "looks like UTF-16"},
+		{"UTF-16, big-endian, without a mark", wide(spanish, true), "looks like UTF-16"},
+		{"Windows-1252", "{\"value\":\"ma\xf1ana\"}", "must be UTF-8, and has bytes that are not"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			a := f.put("/v1/state/a", tt.body)
-			if tt.looksLike == "" {
+			if tt.message == "" {
 				if got := f.get("/v1/state/a"); a.status != 200 || !strings.Contains(got.body, spanish[1:len(spanish)-1]) {
 					t.Errorf("%d %s, and then %s", a.status, a.body, got.body)
 				}
 				return
 			}
 			a.want(t, 400, "invalid_argument")
-			a.says(t, "looks like "+tt.looksLike)
+			a.says(t, tt.message)
 		})
 	}
 	fault := f.put("/v1/state/a", `{"value":"mañana y pasado mañana `+"\xff"+`"}`)

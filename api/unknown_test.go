@@ -88,31 +88,31 @@ func TestBothSpellings(t *testing.T) {
 // TestRoutesKnowWhatIsDescribed compares the routing table with openapi.yaml.
 func TestRoutesKnowWhatIsDescribed(t *testing.T) {
 	f := newFixture(t, nil)
-	for _, to := range f.server.routes {
-		if to.method == "HEAD" {
+	for _, rt := range f.server.router.routes {
+		if rt.method == "HEAD" {
 			continue // it knows what GET does
 		}
-		op := f.spec.Paths.Value(described(to.pattern)).GetOperation(to.method)
+		op := f.spec.Paths.Value(described(rt.pattern)).GetOperation(rt.method)
 		var inQuery []string
 		for _, p := range op.Parameters {
 			if p.Value.In == "query" && !slices.Contains(commonParams, p.Value.Name) {
 				inQuery = append(inQuery, p.Value.Name)
 			}
 		}
-		same(t, to, "parameters", to.schema.params, inQuery)
+		same(t, rt, "parameters", rt.params, inQuery)
 		var inBody []string
-		if op.RequestBody != nil && to.schema.members != nil {
+		if op.RequestBody != nil && rt.body.members != nil {
 			inBody = properties(op.RequestBody.Value.Content.Get("application/json").Schema.Value)
 		}
-		same(t, to, "members", to.schema.members, inBody)
-		if to.schema.inner != nil {
-			sameInner(t, to, &to.schema.shape, op.RequestBody.Value.Content.Get("application/json").Schema.Value)
+		same(t, rt, "members", rt.body.members, inBody)
+		if rt.body.inner != nil {
+			sameInner(t, rt, rt.body, op.RequestBody.Value.Content.Get("application/json").Schema.Value)
 		}
 	}
 }
 
 // sameInner compares the shapes of the objects inside a body with their description.
-func sameInner(t *testing.T, to *route, outer *shape, described *openapi3.Schema) {
+func sameInner(t *testing.T, rt *route, outer *shape, described *openapi3.Schema) {
 	t.Helper()
 	for name, inner := range outer.inner {
 		object := property(described, name)
@@ -120,13 +120,13 @@ func sameInner(t *testing.T, to *route, outer *shape, described *openapi3.Schema
 			object = object.Items.Value
 		}
 		if inner.byOp == nil {
-			same(t, to, name, inner.members, properties(object))
-			sameInner(t, to, inner, object)
+			same(t, rt, name, inner.members, properties(object))
+			sameInner(t, rt, inner, object)
 		}
 		for _, operation := range object.OneOf {
 			op := property(operation.Value, "op").Enum[0].(string)
 			if !strings.HasSuffix(op, "delete_matching") {
-				same(t, to, op, inner.byOp[op].members, properties(operation.Value))
+				same(t, rt, op, inner.byOp[op].members, properties(operation.Value))
 			}
 		}
 	}
@@ -157,10 +157,10 @@ func properties(s *openapi3.Schema) (names []string) {
 	return names
 }
 
-func same(t *testing.T, to *route, what string, known, described []string) {
+func same(t *testing.T, rt *route, what string, known, described []string) {
 	t.Helper()
 	known, described = slices.Sorted(slices.Values(known)), slices.Compact(slices.Sorted(slices.Values(described)))
 	if !slices.Equal(known, described) {
-		t.Errorf("%s %s knows the %s %v, described are %v", to.method, to.pattern, what, known, described)
+		t.Errorf("%s %s knows the %s %v, described are %v", rt.method, rt.pattern, what, known, described)
 	}
 }

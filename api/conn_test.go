@@ -2,15 +2,88 @@ package api
 
 import (
 	"bufio"
-	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
-	"os"
+	"net/http/httptest"
 	"strings"
 	"testing"
-	"time"
 )
+
+// client is one connection.
+type client struct {
+	t    testing.TB
+	conn net.Conn
+	r    *bufio.Reader
+}
+
+func (f *fixture) dial() *client {
+	f.t.Helper()
+	c, err := net.Dial("tcp", f.addr)
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	f.t.Cleanup(func() { c.Close() })
+	return &client{t: f.t, conn: c, r: bufio.NewReader(c)}
+}
+
+// send sends a request and returns the header of the response.
+func (c *client) send(method, path string) (*http.Response, error) {
+	if _, err := fmt.Fprintf(c.conn, "%s %s HTTP/1.1\r\nHost: x\r\n\r\n", method, path); err != nil {
+		return nil, err
+	}
+	return http.ReadResponse(c.r, nil)
+}
+
+// get sends a request and returns its status and body.
+func (c *client) get(path string) (int, string) {
+	c.t.Helper()
+	answer, err := c.send("GET", path)
+	if err != nil {
+		c.t.Fatalf("GET %s: %v", path, err)
+	}
+	body, err := io.ReadAll(answer.Body)
+	if err != nil {
+		c.t.Fatalf("GET %s: %v", path, err)
+	}
+	return answer.StatusCode, string(body)
+}
+
+// TestStreamsUseAllConns: the node still reports its health, and other requests get an
+// error that names the cause.
+func TestStreamsUseAllConns(t *testing.T) {
+	const maxConns = 8
+	f := newFixture(t, func(cfg *Config) { cfg.MaxConns, cfg.SpareConns = maxConns, 4 })
+	put := httptest.NewRequest("PUT", "/v1/state/a", strings.NewReader(`{"value":1}`))
+	put.Header.Set("Content-Type", "application/json")
+	f.server.ServeHTTP(httptest.NewRecorder(), put) // without a connection
+	var streams []*client
+	for range maxConns {
+		c := f.dial()
+		if answer, err := c.send("GET", "/v1/stream"); err != nil || answer.StatusCode != 200 {
+			t.Fatalf("%+v, %v", answer, err)
+		}
+		streams = append(streams, c)
+	}
+	// Silent connections do not block the spare ones.
+	for range 20 {
+		f.dial()
+	}
+	for range 10 {
+		for _, path := range []string{"/livez", "/readyz", "/v1/health", "/v1/metrics", "/v1/cluster", "/v1/cluster/checksum"} {
+			if status, body := f.dial().get(path); status != 200 {
+				t.Fatalf("%s: %d %s", path, status, body)
+			}
+		}
+		status, body := f.dial().get("/v1/state/a")
+		if status != 503 || !strings.Contains(body, `"error":"overloaded"`) || !strings.Contains(body, "all 8 client connections") || !strings.Contains(body, "ulimit -n") {
+			t.Fatalf("%d %s", status, body)
+		}
+	}
+	streams[0].conn.Close()
+	eventually(t, func() bool { status, _ := f.dial().get("/v1/state/a"); return status == 200 })
+}
 
 // TestErrorsBeforeTheHandler sends what net/http refuses by itself.
 func TestErrorsBeforeTheHandler(t *testing.T) {
@@ -42,7 +115,7 @@ func TestErrorsBeforeTheHandler(t *testing.T) {
 	}
 }
 
-// TestInvalidUTF8InThePath reaches the handlers: it is decoded well.
+// TestInvalidUTF8InThePath reaches the handlers: its percent-encoding is valid.
 func TestInvalidUTF8InThePath(t *testing.T) {
 	f := newFixture(t, nil)
 	for _, key := range []string{"%FF", "a%C3", "%ED%A0%80", "%C0%AF", "x%2F%FF"} {
@@ -53,87 +126,5 @@ func TestInvalidUTF8InThePath(t *testing.T) {
 	// Bytes that are sent as they are, without encoding, are the same bytes.
 	if got := f.raw("GET /v1/state/\xff HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"); !strings.HasPrefix(got, "HTTP/1.1 400 ") {
 		t.Error(got)
-	}
-}
-
-// TestLookalikeBodiesAreLeftAlone stores what a canned answer looks like.
-func TestLookalikeBodiesAreLeftAlone(t *testing.T) {
-	if f := cannedError([]byte("HTTP/1.1 400 Bad Request\r\nDate: x\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n")); f != nil {
-		t.Error(f)
-	}
-	for _, text := range []string{"", "H", "HTTP/1.1 ", "HTTP/1.1 400\r\n", "HTTP/1.1 200 OK" + string(cannedHeaders)} {
-		if f := cannedError([]byte(text)); f != nil {
-			t.Errorf("%q: %v", text, f)
-		}
-	}
-}
-
-// TestFloodOfNewcomers: connections that say nothing cost those that do nothing,
-// and keep nobody out.
-func TestFloodOfNewcomers(t *testing.T) {
-	f := newFixture(t, nil)
-	f.put("/v1/state/a", `{"value":1}`)
-	dial := func() net.Conn {
-		c, err := net.Dial("tcp", f.addr)
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { c.Close() })
-		return c
-	}
-	served := dial()
-	answers := bufio.NewReader(served)
-	ask := func() {
-		t.Helper()
-		if _, err := io.WriteString(served, "GET /v1/health HTTP/1.1\r\nHost: x\r\n\r\n"); err != nil {
-			t.Fatal(err)
-		}
-		response, err := http.ReadResponse(answers, nil)
-		if err != nil {
-			t.Fatalf("a connection that has been served was closed: %v", err)
-		}
-		if _, err := io.Copy(io.Discard, response.Body); err != nil {
-			t.Fatal(err)
-		}
-	}
-	ask()
-	first := dial()
-	for i := range maxPendingConns + 50 {
-		if _, err := dial().Write([]byte("GET /v1/state/a HT")); err != nil {
-			t.Logf("connection %d: %v", i, err) // it went already
-		}
-	}
-	if err := first.SetReadDeadline(time.Now().Add(5 * time.Second)); err != nil { // sooner than the header's time is up
-		t.Fatal(err)
-	}
-	if _, err := first.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("the oldest newcomer is still there: %v", err)
-	}
-	if a := f.get("/v1/state/a"); a.status != 200 {
-		t.Errorf("beside the flood: %d %s", a.status, a.body)
-	}
-	ask()
-	f.server.conns.mu.Lock()
-	defer f.server.conns.mu.Unlock()
-	if n := f.server.conns.pendingConns.Len(); n > maxPendingConns {
-		t.Errorf("%d newcomers", n)
-	}
-}
-
-// fullConn always has something to read.
-type fullConn struct{ net.Conn }
-
-func (fullConn) Read(b []byte) (int, error) { return len(b), nil }
-
-// TestReadsDoNotAllocate: every request reads its connection several times.
-func TestReadsDoNotAllocate(t *testing.T) {
-	c, b := &conn{reader: hangupReader{conn: fullConn{}}}, make([]byte, 4096)
-	allocated := testing.AllocsPerRun(100, func() {
-		if _, err := c.Read(b); err != nil {
-			t.Error(err)
-		}
-	})
-	if allocated > 0 {
-		t.Errorf("a read allocates %v times", allocated)
 	}
 }

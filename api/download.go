@@ -1,0 +1,59 @@
+package api
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"time"
+)
+
+// streamPolicy governs the responses that may outlast the request timeout: each write has
+// a timeout instead, and all of them end when the server drains.
+type streamPolicy struct {
+	draining     context.Context
+	writeTimeout time.Duration
+}
+
+// download sends a body of any length, which write produces. After an error, the handler
+// must abort the connection, so that the client notices that the body is incomplete.
+func (p streamPolicy) download(w *response, r *request, contentType []string, write func(io.Writer) error) error {
+	w.streaming = true
+	w.Header()["Content-Type"] = contentType
+	w.WriteHeader(http.StatusOK)
+	if r.Method == http.MethodHead {
+		return nil
+	}
+	defer w.setWriteDeadline(time.Time{})
+	defer afterDone(p.draining, w.interrupt)()
+	return write(deadlineWriter{w, p})
+}
+
+// deadlineWriter extends the write deadline before each write.
+type deadlineWriter struct {
+	w      *response
+	policy streamPolicy
+}
+
+// Write implements io.Writer.
+func (d deadlineWriter) Write(b []byte) (int, error) {
+	if err := d.policy.draining.Err(); err != nil {
+		return 0, err
+	}
+	d.w.setWriteDeadline(time.Now().Add(d.policy.writeTimeout))
+	return d.w.Write(b)
+}
+
+// afterDone calls f when ctx ends, unless stop was called before. Unlike with
+// context.AfterFunc, f does not run after stop has returned, so it may use the response.
+func afterDone(ctx context.Context, f func()) (stop func()) {
+	done := make(chan struct{})
+	prevent := context.AfterFunc(ctx, func() {
+		defer close(done)
+		f()
+	})
+	return func() {
+		if !prevent() {
+			<-done
+		}
+	}
+}

@@ -1,0 +1,124 @@
+package api
+
+import (
+	"bytes"
+	"context"
+	"errors"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/fsm/filter"
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/node"
+)
+
+// compactFilter is a filter in compact JSON; nil = missing or null.
+type compactFilter []byte
+
+// filterMembers are the two names of a filter. Both may be used, with the same value.
+type filterMembers struct {
+	Filter  *compactFilter `json:"filter"`
+	Filters *compactFilter `json:"filters"`
+}
+
+// members returns the members that decode into f.
+func (f *compactFilter) members() filterMembers { return filterMembers{f, f} }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (f *compactFilter) UnmarshalJSON(v []byte) error {
+	if isNull(v) {
+		return nil
+	}
+	if depth, excessive := excessiveDepth(v); excessive {
+		return unprocessable("filters are nested %d deep, at most %d is allowed", depth, maxDepth)
+	}
+	if v[0] != '{' {
+		return fault.New(fault.InvalidArgument, "filter must be an object, not %s", clip(v))
+	}
+	decoded := compact(v)
+	if *f != nil && !bytes.Equal(*f, decoded) {
+		return fault.New(fault.InvalidArgument, "the filter is given twice, and the two say different things")
+	}
+	*f = decoded
+	return nil
+}
+
+// parse returns the filter, or nil if there is none.
+func (f compactFilter) parse(name string, l *limits) (*filter.Filter, error) {
+	if f == nil {
+		return nil, nil
+	}
+	if err := l.json.checkSize(name, f); err != nil {
+		return nil, err
+	}
+	return filter.Parse(f)
+}
+
+// checkSelective returns an error unless f is a filter that may be used to delete: one that
+// does not match everything by mistake.
+func (f compactFilter) checkSelective(l *limits) error {
+	switch {
+	case f == nil:
+		return errMissing("filter")
+	case string(f) == "{}":
+		return fault.New(fault.InvalidArgument, "filter is empty; to delete everything, delete the collection")
+	}
+	parsed, err := f.parse("filter", l)
+	if err == nil && parsed.HasEmpty() {
+		err = fault.New(fault.InvalidArgument, "filter has an empty object in $and, $or or $not, which matches everything; to delete everything, delete the collection")
+	}
+	return err
+}
+
+// readMatching reads a request to delete the documents or points that match a filter.
+func readMatching(r *request, l *limits) (record.DocDelete, error) {
+	var where compactFilter
+	if err := r.decodeJSON(new(where.members())); err != nil {
+		return record.DocDelete{}, err
+	}
+	return record.DocDelete{Collection: []byte(r.collection), Filter: where}, where.checkSelective(l)
+}
+
+// decodeTxMatching is readMatching for an operation of a transaction. It refuses unknown
+// members, because a misspelled one could select more than was meant.
+func decodeTxMatching(in txInput, l *limits) (record.DocDelete, error) {
+	collection, err := in.collection(l)
+	if err != nil {
+		return record.DocDelete{}, err
+	}
+	var where compactFilter
+	err = json.Unmarshal(in.object, &struct {
+		Op         jsontext.Value `json:"op"`
+		Collection jsontext.Value `json:"collection"`
+		filterMembers
+	}{filterMembers: where.members()}, json.RejectUnknownMembers(true))
+	if semantic, ok := errors.AsType[*json.SemanticError](err); ok && errors.Is(err, json.ErrUnknownName) {
+		err = errUnknown("member", semantic.JSONPointer.LastToken(), []string{"op", "collection", "filter"})
+	}
+	if err != nil {
+		return record.DocDelete{}, translateError(err)
+	}
+	return record.DocDelete{Collection: collection, Filter: where, All: true}, where.checkSelective(l)
+}
+
+// matchingOperation returns the operation of a transaction for a delete by a filter.
+func matchingOperation(rec node.Operation, resource access.Resource, deletes prometheus.Counter) operation {
+	return operation{record: rec, resource: resource, result: func(_ context.Context, res *record.Result) (any, error) {
+		return countDeleted(res, deletes), nil
+	}}
+}
+
+type deleteManyResult struct {
+	Deleted uint64 `json:"deleted"`
+	More    bool   `json:"more,omitzero"`
+}
+
+// countDeleted adds the deleted documents or points to a counter, and returns the result.
+func countDeleted(res *record.Result, deletes prometheus.Counter) *deleteManyResult {
+	deletes.Add(float64(res.Count))
+	return &deleteManyResult{res.Count, res.More}
+}

@@ -1,0 +1,132 @@
+package httpd
+
+import (
+	"bytes"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"time"
+
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+// listener wraps the connections that it accepts in conn.
+type listener struct {
+	net.Listener
+	limiter       *limiter
+	errorResponse func(*fault.Error) []byte
+}
+
+// Accept implements net.Listener.
+func (l *listener) Accept() (net.Conn, error) {
+	raw, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err // net/http retries if the process is out of file descriptors
+	}
+	return &conn{Conn: raw, limiter: l.limiter, slot: l.limiter.acquire(raw), errorResponse: l.errorResponse}, nil
+}
+
+// conn is a connection that holds a slot of the limiter, and on which all errors have the
+// format of the API.
+//
+// net/http answers requests that it cannot parse, such as an invalid percent-encoding or a
+// header that is too long, in plain text. Clients are promised one format for all errors, so
+// Write replaces those responses.
+type conn struct {
+	net.Conn
+	limiter       *limiter
+	slot          *slot
+	errorResponse func(*fault.Error) []byte
+	received      bool // the first bytes have been read
+}
+
+// minRequestLen is how many bytes net/http waits for to detect the HTTP version.
+const minRequestLen = len("GET / HTTP/1.1")
+
+// Read implements net.Conn. It refuses first bytes to which net/http would not respond.
+func (c *conn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if c.received {
+		return n, err
+	}
+	c.received = n > 0
+	if header, ok := errors.AsType[tls.RecordHeaderError](err); ok && header.Conn != nil && isHTTP(header.RecordHeader[:]) {
+		c.refuse(header.Conn, "this port speaks HTTPS only: use https://, and --tls-ca with the verbs of kissvdb")
+	}
+	if n < minRequestLen && bytes.IndexByte(b[:n], '\n') >= 0 {
+		c.refuse(c.Conn, "the request is malformed: it begins with %q", b[:n])
+		return 0, io.EOF
+	}
+	return n, err
+}
+
+// isHTTP reports whether the header of an invalid TLS record is the start of an HTTP request.
+func isHTTP(header []byte) bool {
+	switch string(header) {
+	case "GET /", "HEAD ", "POST ", "PUT /", "DELET", "OPTIO", "PATCH":
+		return true
+	}
+	return false
+}
+
+// halfCloser is a connection whose directions can be closed separately.
+type halfCloser interface{ CloseWrite() error }
+
+// refuse writes an error response to raw, bypassing net/http.
+func (c *conn) refuse(raw net.Conn, format string, args ...any) {
+	_ = raw.SetDeadline(time.Now().Add(time.Second))
+	if _, err := raw.Write(c.errorResponse(fault.New(fault.InvalidArgument, format, args...))); err != nil {
+		return
+	}
+	if half, ok := raw.(halfCloser); ok && half.CloseWrite() == nil {
+		_, _ = io.Copy(io.Discard, raw) // closing with unread data could discard the response
+	}
+}
+
+// Write implements net.Conn.
+func (c *conn) Write(b []byte) (int, error) {
+	f := cannedError(b)
+	if f == nil {
+		return c.Conn.Write(b)
+	}
+	if _, err := c.Conn.Write(c.errorResponse(f)); err != nil {
+		return 0, err
+	}
+	return len(b), nil
+}
+
+// cannedHeaders follow the status line in net/http's own responses, each of which is
+// written in one call. The responses of handlers have a Date, and so never match.
+var cannedHeaders = []byte("\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n")
+
+// cannedError returns the fault for one of net/http's own responses, or nil if b is
+// something else.
+func cannedError(b []byte) *fault.Error {
+	line, rest, ok := bytes.Cut(b[:min(len(b), 512)], []byte("\r\n"))
+	status, isResponse := bytes.CutPrefix(line, []byte("HTTP/1.1 "))
+	if !ok || !isResponse || len(status) < 4 || status[0] < '4' {
+		return nil
+	}
+	if !bytes.HasPrefix(rest, cannedHeaders[2:]) && string(status[:3]) != "417" {
+		return nil
+	}
+	if string(status[:3]) == "431" {
+		return fault.New(fault.PayloadTooLarge, "the request's header is too large")
+	}
+	return fault.New(fault.InvalidArgument, "the request is malformed: %s", status)
+}
+
+// CloseWrite lets net/http close one direction and keep reading.
+func (c *conn) CloseWrite() error {
+	if half, ok := c.Conn.(halfCloser); ok {
+		return half.CloseWrite()
+	}
+	return c.Conn.Close()
+}
+
+// Close implements net.Conn.
+func (c *conn) Close() error {
+	c.limiter.release(c.slot)
+	return c.Conn.Close()
+}

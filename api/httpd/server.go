@@ -1,0 +1,99 @@
+// Package httpd manages the connections of the API: their timeouts, how many may be open,
+// and the errors that are sent before a request reaches a handler. It knows no routes.
+package httpd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+const (
+	headerTimeout = 10 * time.Second // to receive the header of a request
+	idleTimeout   = 2 * time.Minute  // between two requests on a connection
+)
+
+// Config holds the settings of a Server.
+type Config struct {
+	Handler http.Handler
+	// ErrorResponse returns the complete HTTP/1.1 response to a malformed request.
+	ErrorResponse func(*fault.Error) []byte
+
+	WriteTimeout   time.Duration // as in http.Server
+	MaxHeaderBytes int           // as in http.Server
+	MaxConns       int           // of clients; 0 = no limit
+	SpareConns     int           // beyond MaxConns, at least 1; see IsSpare
+
+	Logger *slog.Logger
+}
+
+// Server serves HTTP/1.1 and HTTP/2 on a limited number of connections.
+type Server struct {
+	http          *http.Server
+	limiter       *limiter
+	errorResponse func(*fault.Error) []byte
+}
+
+// New returns a Server.
+func New(cfg Config) *Server {
+	// HTTP/2 is recognized by its preface even if TLS has negotiated it, because net/http
+	// does not see the TLS connection inside a conn.
+	protocols := new(http.Protocols)
+	protocols.SetHTTP1(true)
+	protocols.SetUnencryptedHTTP2(true)
+	limiter := &limiter{maxClients: cfg.MaxConns, maxSpare: cfg.SpareConns}
+	return &Server{limiter: limiter, errorResponse: cfg.ErrorResponse, http: &http.Server{
+		Protocols:         protocols,
+		Handler:           cfg.Handler,
+		ReadHeaderTimeout: headerTimeout,
+		IdleTimeout:       idleTimeout,
+		WriteTimeout:      cfg.WriteTimeout,
+		MaxHeaderBytes:    cfg.MaxHeaderBytes,
+		ErrorLog:          slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
+		ConnState: func(c net.Conn, state http.ConnState) {
+			limiter.setState(c.(*conn).slot, state)
+		},
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
+			return context.WithValue(ctx, slotKey{}, c.(*conn).slot)
+		},
+	}}
+}
+
+// Serve handles the connections of l until Shutdown, and then returns nil. It closes l.
+// TLS, if any, is provided by l.
+func (s *Server) Serve(l net.Listener) error {
+	err := s.http.Serve(&listener{Listener: l, limiter: s.limiter, errorResponse: s.errorResponse})
+	if errors.Is(err, http.ErrServerClosed) {
+		return nil
+	}
+	return err
+}
+
+// Shutdown waits for running requests. When ctx ends, it closes the remaining connections.
+func (s *Server) Shutdown(ctx context.Context) error {
+	if err := s.http.Shutdown(ctx); err != nil {
+		return errors.Join(fmt.Errorf("requests were cut: %w", err), s.http.Close())
+	}
+	return nil
+}
+
+// slotKey is the context key for the slot of a request's connection.
+type slotKey struct{}
+
+// IsSpare reports whether r arrived on a spare connection: one that was accepted although
+// all client connections are busy. The handler should answer briefly and close it.
+//
+// If the connection has just been evicted, IsSpare aborts the handler.
+func IsSpare(r *http.Request) bool {
+	s, ok := r.Context().Value(slotKey{}).(*slot)
+	if ok && s.released.Load() {
+		panic(http.ErrAbortHandler)
+	}
+	return ok && s.spare.Load()
+}

@@ -1,0 +1,204 @@
+package httpd
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+// fixture is a Server on a real socket. A request for /stream stays open; others get 200,
+// or 503 on a spare connection.
+type fixture struct {
+	t       *testing.T
+	limiter *limiter
+	addr    string
+}
+
+func newFixture(t *testing.T, maxConns, spareConns int) *fixture {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := New(Config{
+		MaxConns: maxConns, SpareConns: spareConns, Logger: slog.New(slog.DiscardHandler),
+		ErrorResponse: func(*fault.Error) []byte { return nil },
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if IsSpare(r) {
+				w.WriteHeader(http.StatusServiceUnavailable)
+			} else if r.URL.Path == "/stream" {
+				http.NewResponseController(w).Flush()
+				<-r.Context().Done()
+			}
+		}),
+	})
+	served := make(chan error, 1)
+	go func() { served <- s.Serve(l) }()
+	t.Cleanup(func() {
+		if err := errors.Join(s.Shutdown(context.Background()), <-served); err != nil {
+			t.Error(err)
+		}
+	})
+	return &fixture{t: t, limiter: s.limiter, addr: l.Addr().String()}
+}
+
+// await waits until a condition on the limiter holds.
+func (f *fixture) await(condition func(*limiter) bool) {
+	f.t.Helper()
+	eventually(f.t, func() bool {
+		f.limiter.mu.Lock()
+		defer f.limiter.mu.Unlock()
+		return condition(f.limiter)
+	})
+}
+
+func eventually(t *testing.T, condition func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(time.Minute); !condition(); <-time.After(2 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("timed out")
+		}
+	}
+}
+
+// client is one connection.
+type client struct {
+	net.Conn
+	r *bufio.Reader
+}
+
+func (f *fixture) dial() *client {
+	f.t.Helper()
+	c, err := net.Dial("tcp", f.addr)
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	f.t.Cleanup(func() { c.Close() })
+	return &client{c, bufio.NewReader(c)}
+}
+
+// get returns the status of a request, or 0 if the connection is closed.
+func (c *client) get(path string) int {
+	if _, err := io.WriteString(c, "GET "+path+" HTTP/1.1\r\nHost: x\r\n\r\n"); err != nil {
+		return 0
+	}
+	res, err := http.ReadResponse(c.r, nil)
+	if err != nil {
+		return 0
+	}
+	return res.StatusCode
+}
+
+func (f *fixture) want(c *client, path string, status int) {
+	f.t.Helper()
+	if got := c.get(path); got != status {
+		f.t.Fatalf("GET %s: status %d, want %d", path, got, status)
+	}
+}
+
+// TestSilentClientsAreEvicted: a connection that is idle, or has sent nothing within the
+// grace period, makes room for a new one.
+func TestSilentClientsAreEvicted(t *testing.T) {
+	const maxConns = 8
+	f := newFixture(t, maxConns, 4)
+	idle := make([]*client, maxConns)
+	for i := range idle {
+		idle[i] = f.dial()
+		f.want(idle[i], "/", 200)
+		f.await(func(l *limiter) bool { return l.idle.Len() == i+1 })
+	}
+	f.want(f.dial(), "/stream", 200)
+	f.want(idle[0], "/", 0)
+	f.want(idle[1], "/", 200)
+	for range 3 * maxConns {
+		f.dial()
+	}
+	eventually(t, func() bool { return f.dial().get("/") == 200 })
+	f.await(func(l *limiter) bool { return l.clients <= maxConns })
+}
+
+// TestIdleSpareStaysSpare: a spare connection that is kept alive, as after a preflight or
+// with HTTP/2, frees no place of a client when it is evicted.
+func TestIdleSpareStaysSpare(t *testing.T) {
+	f := newFixture(t, 1, 1)
+	f.want(f.dial(), "/stream", 200)
+	spare := f.dial()
+	f.want(spare, "/", 503)
+	f.await(func(l *limiter) bool { return l.idle.Len()+l.idleSpare.Len() == 1 })
+	f.want(f.dial(), "/stream", 503)
+	f.want(spare, "/", 0)
+	f.await(func(l *limiter) bool { return l.clients == 1 && l.busySpare.Len() == 0 })
+}
+
+// TestManyPendingConns: connections without a request evict only each other, and lock
+// nobody out.
+func TestManyPendingConns(t *testing.T) {
+	f := newFixture(t, 0, 4)
+	served := f.dial()
+	f.want(served, "/", 200)
+	first := f.dial()
+	for i := range maxPending + 50 {
+		if _, err := io.WriteString(f.dial(), "GET /v1/state/a HT"); err != nil {
+			t.Logf("connection %d: %v", i, err) // it is already evicted
+		}
+	}
+	if err := first.SetReadDeadline(time.Now().Add(headerTimeout / 2)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := first.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Errorf("the oldest pending connection is still open: %v", err)
+	}
+	f.want(f.dial(), "/", 200)
+	f.want(served, "/", 200)
+	f.limiter.mu.Lock()
+	defer f.limiter.mu.Unlock()
+	if n := f.limiter.pending.Len(); n > maxPending {
+		t.Errorf("%d pending connections", n)
+	}
+}
+
+// TestDisconnectCancelsRequest: a handler that waits ends when its client has gone.
+func TestDisconnectCancelsRequest(t *testing.T) {
+	f := newFixture(t, 0, 1)
+	c := f.dial()
+	f.want(c, "/stream", 200)
+	c.Close()
+	f.await(func(l *limiter) bool { return l.clients == 0 })
+}
+
+// TestOnlyCannedErrorsAreReplaced passes texts that resemble net/http's own responses.
+func TestOnlyCannedErrorsAreReplaced(t *testing.T) {
+	for _, text := range []string{"", "H", "HTTP/1.1 ", "HTTP/1.1 400\r\n", "HTTP/1.1 200 OK" + string(cannedHeaders),
+		"HTTP/1.1 400 Bad Request\r\nDate: x" + string(cannedHeaders)} {
+		if f := cannedError([]byte(text)); f != nil {
+			t.Errorf("%q: %v", text, f)
+		}
+	}
+}
+
+// fullConn always has something to read.
+type fullConn struct{ net.Conn }
+
+func (fullConn) Read(b []byte) (int, error) { return len(b), nil }
+
+// TestReadsDoNotAllocate: every request reads its connection several times.
+func TestReadsDoNotAllocate(t *testing.T) {
+	c, b := &conn{Conn: fullConn{}}, make([]byte, 4096)
+	allocs := testing.AllocsPerRun(100, func() {
+		if _, err := c.Read(b); err != nil {
+			t.Error(err)
+		}
+	})
+	if allocs > 0 {
+		t.Errorf("a read allocates %v times", allocs)
+	}
+}

@@ -1,0 +1,208 @@
+package api
+
+import (
+	"bytes"
+	"context"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/node"
+)
+
+// request is an HTTP request with what has been decoded from it. When a handler is called,
+// the path and the query are decoded and valid; the handler reads the body.
+type request struct {
+	*http.Request
+	route  *route // nil = not admitted, or there is none
+	bearer bearer
+
+	key, collection, id string // parameters of the path
+	query               query
+	queryErr            error     // only routes that serve data refuse an invalid query
+	level               node.Read // how recent the data of a read must be
+
+	conditional bool              // a header has set the precondition
+	idempotency *node.Idempotency // nil = there is no Idempotency-Key
+
+	names   nameChecker
+	body    bodyReader
+	vectors vectors // of the body
+
+	timeout time.Duration
+	ctx     context.Context // see deadline
+	cancel  context.CancelFunc
+}
+
+// init prepares a new or reset request.
+func (r *request) init(req *http.Request, w *response, bodies *bodyLimits, timeout time.Duration) {
+	r.Request, r.timeout = req, timeout
+	r.body.w, r.body.limits = w, bodies
+	w.annotator = r
+}
+
+// release frees the timer and the memory quota of the request.
+func (r *request) release() {
+	if r.cancel != nil {
+		r.cancel()
+	}
+	r.body.release()
+}
+
+// reset clears everything but the buffers.
+func (r *request) reset() {
+	*r = request{body: bodyReader{buf: recycle(r.body.buf)}, vectors: r.vectors.recycle()}
+}
+
+// deadline returns a context that ends with the request, or when the request timeout has
+// passed since the first call.
+func (r *request) deadline() context.Context {
+	if r.ctx == nil {
+		r.ctx, r.cancel = context.WithTimeout(r.Context(), r.timeout)
+	}
+	return r.ctx
+}
+
+// readDeadline is deadline for a short read. It saves the timer if the read cannot wait.
+func (r *request) readDeadline() context.Context {
+	if r.level == (node.Read{}) {
+		return r.Context()
+	}
+	return r.deadline()
+}
+
+// decodeQuery decodes the query and checks its names. Public routes ignore it.
+func (r *request) decodeQuery() error {
+	r.names = nameChecker{route: r.route, strict: r.route.strict}
+	if isPublic(r.route.pattern) {
+		return nil
+	}
+	r.query, r.queryErr = parseQuery(r.Request)
+	return r.names.checkQuery(r.Request, r.query)
+}
+
+// decodeIdempotencyKey adds the Idempotency-Key of a write to its context.
+func (r *request) decodeIdempotencyKey() error {
+	keys, ok := r.Header["Idempotency-Key"]
+	if !ok || r.Method == http.MethodGet || r.Method == http.MethodHead {
+		return nil
+	}
+	if len(keys) != 1 {
+		return fault.New(fault.InvalidArgument, "Idempotency-Key is given %d times", len(keys))
+	}
+	ctx, idempotency, err := node.WithIdempotency(r.Context(), r.bearer.principal, keys[0])
+	if err != nil {
+		return err
+	}
+	r.Request, r.idempotency = r.WithContext(ctx), idempotency
+	return nil
+}
+
+// decodeArguments decodes and checks the parameters of the path and the read level.
+//
+// A write satisfies every level, because it is applied after all acknowledged writes, so its
+// level is only checked for errors.
+func (r *request) decodeArguments(l *limits) (err error) {
+	checkKey := l.checkKey
+	if r.route.grant.write {
+		checkKey = l.checkWritableKey
+	}
+	if r.key, err = r.pathArgument("key", checkKey); err != nil {
+		return err
+	}
+	if r.collection, err = r.pathArgument("collection", l.checkCollection); err != nil {
+		return err
+	}
+	if r.id, err = r.pathArgument("id", l.checkID); err != nil || !r.route.servesData() {
+		return err
+	}
+	if r.queryErr != nil {
+		return r.queryErr
+	}
+	r.level, err = parseLevel(r.Header, r.query, r.timeout)
+	return err
+}
+
+// pathArgument returns a checked parameter of the path, or "" if the route has none.
+func (r *request) pathArgument(name string, check func(string) error) (string, error) {
+	value, err := pathParam(r.Request, name)
+	if err != nil || value == "" {
+		return "", err
+	}
+	return value, check(value)
+}
+
+// replayed reports whether the result is that of an earlier request with the same
+// Idempotency-Key.
+func (r *request) replayed() bool { return r.idempotency != nil && r.idempotency.Replayed() }
+
+// annotate implements annotator.
+func (r *request) annotate(header http.Header) {
+	if len(r.names.ignored) > 0 {
+		header["Kiss-Ignored"] = []string{strings.Join(r.names.ignored, ", ")}
+	}
+	if r.replayed() {
+		header["Idempotency-Replayed"] = []string{"true"}
+	}
+}
+
+// readJSON returns the body, which must be one valid JSON value, without surrounding white
+// space. It is valid until the handler returns.
+func (r *request) readJSON() (jsontext.Value, error) {
+	text, err := r.body.readJSON(r.Request)
+	if err != nil {
+		return nil, err
+	}
+	return r.names.checkBody(text)
+}
+
+// decodeJSON decodes the body, which must be an object, into the struct that v points to.
+func (r *request) decodeJSON(v any) error {
+	body, err := r.readJSON()
+	if err != nil {
+		return err
+	}
+	return decodeObject(body, "the body", v)
+}
+
+// readVectors is readJSON for a body with vectors of up to maxDim values, which r.vectors
+// then decodes. list is as in vectors.parse.
+func (r *request) readVectors(list string, maxDim int) (jsontext.Value, error) {
+	text, err := r.body.readJSON(r.Request)
+	if err != nil {
+		return nil, err
+	}
+	return r.vectors.parse(text, list, maxDim, r.names.checkBody)
+}
+
+// discardBody reads the body of a route that takes none, and checks the names in it.
+func (r *request) discardBody() error {
+	if r.ContentLength == 0 {
+		return nil
+	}
+	body, err := r.body.read(r.Request)
+	if err != nil {
+		return err
+	}
+	return r.names.checkUnusedBody(body)
+}
+
+// refuseBody returns an error if a request that drops a collection has a body, because
+// everything would be deleted regardless of it.
+func (r *request) refuseBody() error {
+	if r.ContentLength == 0 {
+		return nil
+	}
+	body, err := r.body.read(r.Request)
+	if err != nil {
+		return err
+	}
+	switch string(bytes.TrimSpace(body)) {
+	case "", "{}", "null":
+		return nil
+	}
+	return r.route.errDrop(r.Request, "body")
+}

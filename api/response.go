@@ -1,0 +1,215 @@
+package api
+
+import (
+	"bytes"
+	"errors"
+	"log/slog"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/go-json-experiment/json"
+)
+
+const (
+	// maxAutoLength is the size up to which net/http sets Content-Length itself.
+	maxAutoLength = 2048
+	// chunkSize is the size of the chunks in which long responses are written.
+	chunkSize = 64 << 10
+	// maxPooled is the maximum size of a buffer that is kept for the next request.
+	maxPooled = 256 << 10
+)
+
+// recycle returns b emptied, or nil if it is too large to keep.
+func recycle(b []byte) []byte {
+	if cap(b) > maxPooled {
+		return nil
+	}
+	return b[:0]
+}
+
+// response writes the response to a request: it encodes and compresses the body, and
+// records the status.
+type response struct {
+	http.ResponseWriter
+	requestID string
+	log       *slog.Logger
+	annotator annotator // nil = none
+
+	status    int  // 0 = the header is not written yet
+	streaming bool // the duration depends on the client, and so is not recorded
+
+	buf        bytes.Buffer
+	coding     coding     // that the client accepts
+	compressor compressor // nil = the body is not compressed
+}
+
+// annotator adds the headers that are known only when a response starts.
+type annotator interface{ annotate(http.Header) }
+
+// init prepares a new or reset response.
+func (w *response) init(rw http.ResponseWriter, requestID string, accepted coding, log *slog.Logger) {
+	w.ResponseWriter, w.requestID, w.coding, w.log = rw, requestID, accepted, log
+}
+
+// reset clears everything but the buffer.
+func (w *response) reset() {
+	w.buf.Reset()
+	*w = response{buf: *bytes.NewBuffer(recycle(w.buf.Bytes()))}
+}
+
+// WriteHeader implements http.ResponseWriter.
+func (w *response) WriteHeader(status int) {
+	w.start(status)
+	w.ResponseWriter.WriteHeader(status)
+}
+
+// Write implements http.ResponseWriter.
+func (w *response) Write(b []byte) (int, error) {
+	w.start(http.StatusOK)
+	if w.compressor != nil {
+		return w.compressor.Write(b)
+	}
+	return w.ResponseWriter.Write(b)
+}
+
+// Unwrap is for http.ResponseController.
+func (w *response) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+// start records the status and completes the header, unless that is already written.
+func (w *response) start(status int) {
+	if w.status != 0 {
+		return
+	}
+	w.status = status
+	if status == http.StatusServiceUnavailable {
+		w.Header()["Retry-After"] = []string{"1"}
+	}
+	if w.annotator != nil {
+		w.annotator.annotate(w.Header())
+	}
+}
+
+// setOffset sets the header with the offset that the response reflects.
+func (w *response) setOffset(offset uint64) {
+	w.Header()["Kiss-Offset"] = []string{strconv.FormatUint(offset, 10)}
+}
+
+func (w *response) setETag(revision uint64) {
+	var buf [22]byte
+	w.Header()["Etag"] = []string{string(append(strconv.AppendUint(append(buf[:0], '"'), revision, 10), '"'))}
+}
+
+// closeConn closes the connection after the response.
+func (w *response) closeConn() { w.Header()["Connection"] = []string{"close"} }
+
+// reply sends a successful result that reflects an offset.
+func (w *response) reply(offset uint64, result any) error {
+	w.setOffset(offset)
+	return w.sendJSON(http.StatusOK, result)
+}
+
+// replyChunked is reply for a result that may be long. That is written in chunks, so that
+// many large values are not in memory twice.
+func (w *response) replyChunked(offset uint64, result any) error {
+	w.setOffset(offset)
+	w.buf.Reset()
+	if err := json.MarshalWrite(chunkWriter{w}, result, encodeOptions); err != nil {
+		return err
+	}
+	if w.status == 0 {
+		w.send(http.StatusOK, jsonType, w.buf.Bytes())
+		return nil
+	}
+	return w.end(w.buf.Bytes())
+}
+
+// chunkWriter buffers JSON, and starts the response when it has a full chunk.
+type chunkWriter struct{ w *response }
+
+// Write implements io.Writer.
+func (c chunkWriter) Write(b []byte) (int, error) {
+	w := c.w
+	w.buf.Write(b)
+	if w.buf.Len() < chunkSize {
+		return len(b), nil
+	}
+	if w.status == 0 {
+		w.Header()["Content-Type"] = jsonType
+		w.compress()
+	}
+	_, err := w.buf.WriteTo(w)
+	return len(b), err
+}
+
+// sendJSON sends v as the whole body.
+func (w *response) sendJSON(status int, v any) error {
+	w.buf.Reset()
+	if err := json.MarshalWrite(&w.buf, v, encodeOptions); err != nil {
+		return err
+	}
+	w.send(status, jsonType, w.buf.Bytes())
+	return nil
+}
+
+// send sends a whole body. Errors are only logged: they mean that the client has gone.
+func (w *response) send(status int, contentType []string, body []byte) {
+	header := w.Header()
+	header["Content-Type"] = contentType
+	if len(body) > minCompressed {
+		w.compress()
+	}
+	if len(body) > maxAutoLength && w.compressor == nil {
+		header["Content-Length"] = []string{strconv.Itoa(len(body))}
+	}
+	w.WriteHeader(status)
+	if err := w.end(body); err != nil {
+		w.log.Debug("write response", "request_id", w.requestID, "error", err)
+	}
+}
+
+// compress compresses the body if the client supports it. end must follow.
+func (w *response) compress() {
+	if w.coding == codingNone {
+		return
+	}
+	header := w.Header()
+	header.Add("Vary", "Accept-Encoding")
+	header["Content-Encoding"] = codings[w.coding]
+	w.compressor = compressors[w.coding].Get().(compressor)
+	w.compressor.Reset(w.ResponseWriter)
+}
+
+// end writes the rest of the body and releases the compressor.
+func (w *response) end(rest []byte) error {
+	_, err := w.Write(rest)
+	if w.compressor != nil {
+		err = errors.Join(err, w.compressor.Close())
+		compressors[w.coding].Put(w.compressor)
+		w.compressor = nil
+	}
+	return err
+}
+
+// flush sends what has been written.
+func (w *response) flush() error { return http.NewResponseController(w.ResponseWriter).Flush() }
+
+// setReadDeadline sets the read deadline of the connection, if there is one.
+func (w *response) setReadDeadline(t time.Time) {
+	err := http.NewResponseController(w.ResponseWriter).SetReadDeadline(t)
+	if err != nil && !errors.Is(err, http.ErrNotSupported) {
+		w.log.Debug("read deadline", "error", err)
+	}
+}
+
+// setWriteDeadline sets the write deadline of the connection, if there is one. It may be
+// called concurrently with Write.
+func (w *response) setWriteDeadline(t time.Time) {
+	err := http.NewResponseController(w.ResponseWriter).SetWriteDeadline(t)
+	if err != nil && !errors.Is(err, http.ErrNotSupported) {
+		w.log.Debug("write deadline", "error", err)
+	}
+}
+
+// interrupt makes a blocked write fail soon. It may be called concurrently with Write.
+func (w *response) interrupt() { w.setWriteDeadline(time.Now().Add(time.Second)) }

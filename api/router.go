@@ -1,0 +1,256 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"runtime/debug"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/go-chi/chi/v5"
+	"go.opentelemetry.io/otel/trace"
+
+	"github.com/kissvdb/kissvdb/api/httpd"
+	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/node"
+)
+
+// router takes each request through the steps that all routes share. They are plain calls
+// instead of middlewares, which would cost as much time as a local read.
+type router struct {
+	mux    *chi.Mux
+	routes []*route
+
+	headers   *commonHeaders
+	auth      authenticator
+	limits    *limits
+	bodies    *bodyLimits
+	leaderURL func() string
+
+	log      *slog.Logger
+	tracer   trace.Tracer // nil = none
+	metrics  *metrics
+	unrouted *routeMetrics // of requests that were not admitted, or have no route
+
+	exchanges sync.Pool // of *exchange
+}
+
+// exchange is a request and its response. It is reused: nothing may keep it or its buffers
+// after the handler has returned.
+type exchange struct {
+	request  request
+	response response
+}
+
+func newRouter(cfg *Config, n *node.Node, m *metrics) *router {
+	rr := &router{
+		mux:       chi.NewRouter(),
+		headers:   newCommonHeaders(n.ID(), n.ClusterID, cfg.CORSOrigins),
+		auth:      newAuthenticator(cfg, n.Health.MissingKey),
+		limits:    newLimits(cfg),
+		bodies:    newBodyLimits(cfg),
+		leaderURL: n.Members.LeaderURL,
+		log:       cfg.Logger,
+		tracer:    cfg.Tracer,
+		metrics:   m,
+		unrouted:  m.forRoute("", ""),
+		exchanges: sync.Pool{New: func() any { return new(exchange) }},
+	}
+	notFound := rr.serve(nil, rr.notFound, rr.unrouted)
+	rr.mux.NotFound(notFound)
+	rr.mux.MethodNotAllowed(notFound)
+	return rr
+}
+
+// add registers a route. One for GET also serves HEAD, for which net/http drops the body.
+func (rr *router) add(rt *route) {
+	rr.routes = append(rr.routes, rt)
+	rr.mux.Method(rt.method, rt.pattern, rr.serve(rt, rr.dispatch(rt), rr.metrics.forRoute(rt.method, rt.pattern)))
+	if rt.method == http.MethodGet {
+		head := *rt
+		head.method = http.MethodHead
+		rr.add(&head)
+	}
+}
+
+// serve returns the function that chi calls for a route; nil = for requests without one.
+// It calls h for the requests that are admitted.
+func (rr *router) serve(rt *route, h handler, metrics *routeMetrics) http.HandlerFunc {
+	return func(rw http.ResponseWriter, req *http.Request) {
+		start := time.Now()
+		x := rr.exchanges.Get().(*exchange)
+		w, r := &x.response, &x.request
+		w.init(rw, rr.headers.set(rw.Header(), req), acceptedCoding(req.Header["Accept-Encoding"]), rr.log)
+		r.init(req, w, rr.bodies, rr.limits.timeout)
+		defer rr.finish(x, metrics, start)
+
+		if r.Method == http.MethodOptions {
+			rr.headers.cors.preflight(w)
+			return
+		}
+		err := rr.admit(w, r)
+		if err == nil {
+			r.route = rt
+			err = h(w, r)
+		}
+		if err != nil {
+			rr.fail(w, r, err)
+		}
+	}
+}
+
+// admit applies the checks that do not depend on the route, and sets r.bearer.
+func (rr *router) admit(w *response, r *request) (err error) {
+	if httpd.IsSpare(r.Request) {
+		w.closeConn()
+		if !isMaintenance(r.URL.Path) {
+			return fault.New(fault.Overloaded, "all %d client connections of this node are in use: ask another node, or raise the limit of open files (ulimit -n, LimitNOFILE)", rr.limits.conns)
+		}
+	}
+	if err := r.body.expect(r.Request); err != nil {
+		return err
+	}
+	if r.bearer, err = rr.auth.identify(r.Request); err != nil {
+		return err
+	}
+	if !isCleanPath(r.URL.EscapedPath()) {
+		return errNoRoute(r.Request)
+	}
+	return nil
+}
+
+// isMaintenance reports whether a path is about the health and maintenance of this node.
+// Only those are served on spare connections.
+func isMaintenance(path string) bool {
+	switch path {
+	case "/livez", "/readyz", "/v1/health", "/v1/metrics", "/v1/cluster":
+		return true
+	}
+	return strings.HasPrefix(path, "/v1/cluster/")
+}
+
+// dispatch returns a handler that enforces what a route declares, decodes the path and the
+// query, and calls the route's handler.
+func (rr *router) dispatch(rt *route) handler {
+	run := rr.traced(rt, func(w *response, r *request) error {
+		if rt.available != nil {
+			if err := rt.available(); err != nil {
+				return err
+			}
+		}
+		if err := r.decodeArguments(rr.limits); err != nil {
+			return err
+		}
+		return rt.handler(w, r)
+	})
+	return func(w *response, r *request) error {
+		if err := r.bearer.checkGrant(r.Request, rt.grant); err != nil {
+			return err
+		}
+		if err := r.decodeQuery(); err != nil {
+			return err
+		}
+		if err := checkUnconditional(r.Header, rt); err != nil {
+			return err
+		}
+		if err := r.decodeIdempotencyKey(); err != nil {
+			return err
+		}
+		return run(w, r)
+	}
+}
+
+// traced returns h with a span for each request, if the route has spans.
+func (rr *router) traced(rt *route, h handler) handler {
+	if rr.tracer == nil || rt.untraced || isPublic(rt.pattern) {
+		return h
+	}
+	return withSpan(rr.tracer, rt, func(w *response, r *request) {
+		if err := h(w, r); err != nil {
+			rr.fail(w, r, err) // here, so that the span has the status
+		}
+	})
+}
+
+// notFound handles requests without a route. It returns 405 if the path has one for another
+// method.
+func (rr *router) notFound(w *response, r *request) error {
+	path := r.URL.RawPath
+	if path == "" {
+		path = r.URL.Path
+	}
+	var methods []string
+	for _, method := range []string{http.MethodGet, http.MethodHead, http.MethodPut, http.MethodPatch, http.MethodPost, http.MethodDelete} {
+		if rr.mux.Match(chi.NewRouteContext(), method, path) {
+			methods = append(methods, method)
+		}
+	}
+	if methods == nil {
+		return errNoRoute(r.Request)
+	}
+	allowed := strings.Join(append(methods, http.MethodOptions), ", ")
+	w.Header()["Allow"] = []string{allowed}
+	return fault.New(fault.MethodNotAllowed, "method %s is not allowed here, use %s", r.Method, allowed)
+}
+
+// fail sends an error. Internal errors and those that are not a fault are logged, and their
+// message is hidden. If the response has already started, the connection is aborted.
+func (rr *router) fail(w *response, r *request, err error) {
+	f := fault.Error{Code: fault.Internal}
+	if cause, ok := errors.AsType[*fault.Error](err); ok {
+		f = *cause
+	}
+	status := statusOf(f.Code)
+	switch f.Code {
+	case fault.Internal:
+		if !errors.Is(r.Context().Err(), context.Canceled) {
+			rr.log.Error("request failed", "request_id", w.requestID, "method", r.Method, "path", r.URL.Path, "error", err)
+		}
+		f.Message = "internal error"
+	case fault.NoLeader, fault.StaleRead, fault.Timeout:
+		f.Leader = rr.leaderURL()
+	case fault.RevisionMismatch:
+		if r.conditional {
+			status = http.StatusPreconditionFailed
+		}
+	case fault.Unauthorized:
+		w.Header()["Www-Authenticate"] = []string{"Bearer"}
+	}
+	if w.status != 0 {
+		panic(http.ErrAbortHandler)
+	}
+	if f.HasOffset {
+		w.setOffset(f.Offset)
+	}
+	w.send(status, jsonType, appendJSON(nil, newErrorBody(&f, w.requestID)))
+}
+
+// finish ends every request: it responds if the handler has panicked, updates the metrics
+// and recycles the exchange. It must be deferred.
+func (rr *router) finish(x *exchange, metrics *routeMetrics, start time.Time) {
+	w, r := &x.response, &x.request
+	r.release()
+	if cause := recover(); cause != nil {
+		if err, ok := cause.(error); ok && errors.Is(err, http.ErrAbortHandler) {
+			panic(cause)
+		}
+		rr.log.Error("handler panicked", "request_id", w.requestID, "panic", cause, "stack", string(debug.Stack()))
+		rr.fail(w, r, fmt.Errorf("panic: %v", cause))
+	}
+	if r.route == nil {
+		metrics = rr.unrouted
+	} else if !w.streaming {
+		metrics.seconds().Observe(time.Since(start).Seconds())
+	}
+	metrics.count(w.status)
+	if r.replayed() {
+		rr.metrics.replays.Inc()
+	}
+	w.reset()
+	r.reset()
+	rr.exchanges.Put(x)
+}

@@ -1,0 +1,203 @@
+package api
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/kissvdb/kissvdb/fsm/event"
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+// streamHandler serves /v1/stream and its old name, /v1/events.
+type streamHandler struct {
+	source     streamSource
+	membership func() context.Context // ends when the node is removed
+	missingKey func() error
+	limits     *limits
+	policy     streamPolicy
+	keepalive  time.Duration
+	clients    prometheus.Gauge
+	gaps       prometheus.Counter
+}
+
+func (h *streamHandler) serve(w *response, r *request) (err error) {
+	s := &stream{
+		source: h.source, log: h.source.Events(), gaps: h.gaps, missingKey: h.missingKey, bearer: r.bearer,
+		out: eventWriter{w: w, policy: h.policy, keepalive: h.keepalive},
+	}
+	if s.filter, err = parseStreamFilter(r, h.limits); err != nil {
+		return err
+	}
+	if s.live, err = r.query.flag("snapshot"); err != nil {
+		return err
+	}
+	from, err := parseStart(r.Request, r.query, s.live)
+	if err != nil {
+		return err
+	}
+	if s.progress, err = r.query.flag("progress"); err != nil {
+		return err
+	}
+	if _, ok := r.query.get("wait_ms"); !ok {
+		r.level.Wait = h.limits.timeout
+	}
+	if member := h.membership(); member.Err() != nil {
+		return context.Cause(member) // it would wait forever
+	}
+	return h.run(w, r, s, from)
+}
+
+// run sends the header at once, and then events until the client disconnects, its token
+// expires, or the node stops or is removed. If the stream has to wait, the status is 200
+// anyway: after any other status, a browser's EventSource gives up, but after a lost
+// connection it reconnects, perhaps to another node.
+func (h *streamHandler) run(w *response, r *request, s *stream, from streamStart) error {
+	w.streaming = true
+	w.buf, r.body.buf, r.vectors = bytes.Buffer{}, nil, vectors{} // not needed while the stream lasts
+	w.setReadDeadline(time.Time{})
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	stop := func() {
+		cancel()
+		w.interrupt()
+	}
+	authorized, release := r.bearer.untilExpiry()
+	defer release()
+	defer afterDone(h.policy.draining, stop)()
+	defer afterDone(h.membership(), stop)()
+	defer afterDone(authorized, stop)()
+	h.clients.Inc()
+	defer h.clients.Dec()
+
+	header := w.Header()
+	header["Content-Type"] = eventStreamType
+	header["Cache-Control"] = noCache
+	header["X-Accel-Buffering"] = noBuffering
+	head := s.log.Head()
+	if from.now {
+		from.after = head // the stream has all later events
+	}
+	w.setOffset(head)
+	w.WriteHeader(http.StatusOK)
+	if r.Method == http.MethodHead {
+		return nil
+	}
+	err := s.run(ctx, from, r.level)
+	if errors.Is(err, event.ErrCorrupt) {
+		return err
+	}
+	w.log.Debug("stream ended", "request_id", w.requestID, "cause", err)
+	switch {
+	case r.Context().Err() != nil: // the client has gone
+	case authorized.Err() != nil:
+		s.out.expire()
+	default:
+		s.out.abort()
+	}
+	return nil
+}
+
+// parseStreamFilter returns the filter of a stream.
+func parseStreamFilter(r *request, l *limits) (event.Filter, error) {
+	q := r.query
+	prefix, _, err := q.alias("key_prefix", "prefix")
+	if err != nil {
+		return event.Filter{}, err
+	}
+	if err := l.key.checkLength("key_prefix", len(prefix)); err != nil {
+		return event.Filter{}, err
+	}
+	collection, _ := q.get("collection")
+	if err := l.collection.checkLength("collection", len(collection)); err != nil {
+		return event.Filter{}, err
+	}
+	p := event.Params{Types: q.values["types"], KeyPrefix: q.values["key_prefix"], Collection: q.values["collection"], Tables: q.values["tables"]}
+	if p.KeyPrefix == nil {
+		p.KeyPrefix = q.values["prefix"]
+	}
+	if p.Content, err = parseContentFilter(q, l); err != nil {
+		return event.Filter{}, err
+	}
+	filter, err := event.ParseFilter(p)
+	if err != nil {
+		return event.Filter{}, err
+	}
+	if err := r.bearer.checkSelection(collection, p.Tables != nil); err != nil {
+		return event.Filter{}, err
+	}
+	types, _ := q.get("types")
+	for name := range strings.SplitSeq(types, ",") {
+		name = strings.TrimSpace(name)
+		if _, known := record.ParseEventType(name); name != "" && !known {
+			r.names.ignore(name) // not an error: a newer version may define it
+		}
+	}
+	return filter, nil
+}
+
+// parseContentFilter returns the filter on documents and metadata in compact JSON; nil if
+// there is none.
+func parseContentFilter(q query, l *limits) ([]byte, error) {
+	var where compactFilter
+	for _, name := range []string{"filter", "filters"} {
+		text, given := q.get(name)
+		if !given {
+			continue
+		}
+		v, err := parseJSON([]byte(text))
+		if f, ok := errors.AsType[*fault.Error](err); ok {
+			return nil, fault.New(fault.InvalidArgument, "%s", strings.Replace(f.Message, "body", name, 1))
+		}
+		if err := where.UnmarshalJSON(v); err != nil {
+			return nil, err
+		}
+	}
+	return where, l.json.checkSize("filter", where)
+}
+
+// streamStart is where a stream begins.
+type streamStart struct {
+	after    uint64
+	now      bool // after the newest event
+	oldest   bool // at the oldest event
+	snapshot bool // with a snapshot
+}
+
+// parseStart returns the position from Last-Event-ID, or lastEventId for clients that
+// cannot set headers, or since. An id that is not a number is ignored: browsers resend
+// the last id that any server has sent, and could not recover from an error.
+//
+// A live stream resumes from an id too, and otherwise starts with a snapshot.
+func parseStart(r *http.Request, q query, live bool) (streamStart, error) {
+	since, given := q.get("since")
+	from := streamStart{snapshot: live}
+	switch {
+	case live && given:
+		return streamStart{}, fault.New(fault.InvalidArgument, "a stream with snapshot=1 has no since: it starts with everything that there is")
+	case since == "now":
+		from.now = true
+	case since == "oldest":
+		from.oldest = true
+	case given:
+		after, err := parseUint("since", since)
+		if err != nil {
+			return streamStart{}, fault.New(fault.InvalidArgument, "since must be an offset, now or oldest, not %q", clip(since))
+		}
+		from.after = after
+	}
+	inQuery, _ := q.get("lastEventId")
+	for _, last := range []string{r.Header.Get("Last-Event-ID"), inQuery} {
+		if id, err := strconv.ParseUint(last, 10, 64); err == nil {
+			return streamStart{after: id}, nil
+		}
+	}
+	return from, nil
+}

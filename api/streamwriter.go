@@ -1,0 +1,147 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/kissvdb/kissvdb/fsm/event"
+)
+
+// deadlineRefresh is how often the write deadline of a stream is extended. Doing so with
+// each write would be expensive.
+const deadlineRefresh = 10 * time.Second
+
+// eventWriter writes server-sent events, and keeps their connection alive.
+type eventWriter struct {
+	w         *response
+	policy    streamPolicy
+	keepalive time.Duration
+
+	flushed  time.Time // when something was last sent
+	extended time.Time // when the write deadline was last extended
+}
+
+// write writes b with a deadline, so that a stream ends if its client has disappeared.
+func (ew *eventWriter) write(b []byte) error {
+	if now := time.Now(); now.Sub(ew.extended) > deadlineRefresh {
+		ew.extended = now
+		ew.w.setWriteDeadline(now.Add(deadlineRefresh + ew.policy.writeTimeout))
+		if err := ew.policy.draining.Err(); err != nil {
+			return err // the deadline that ends the stream may have been overwritten
+		}
+	}
+	if len(b) == 0 {
+		return nil
+	}
+	_, err := ew.w.Write(b)
+	return err
+}
+
+// flush writes b and sends everything.
+func (ew *eventWriter) flush(b []byte) error {
+	if err := ew.write(b); err != nil {
+		return err
+	}
+	ew.flushed = time.Now()
+	return ew.w.flush()
+}
+
+// untilKeepalive returns the time until a keepalive is due.
+func (ew *eventWriter) untilKeepalive() time.Duration { return ew.keepalive - time.Since(ew.flushed) }
+
+// keepAlive sends a comment if one is due.
+func (ew *eventWriter) keepAlive() error {
+	if ew.untilKeepalive() > 0 {
+		return nil
+	}
+	return ew.flush([]byte(": keepalive\n\n"))
+}
+
+// sleep waits for d and keeps the connection alive.
+func (ew *eventWriter) sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(d):
+		return ew.keepAlive()
+	}
+}
+
+// expire notifies the client that its token has expired. The response then ends normally,
+// so that the connection can be reused.
+func (ew *eventWriter) expire() {
+	if ew.flush(appendEvent(nil, "expired", struct{}{})) != nil {
+		panic(http.ErrAbortHandler)
+	}
+	ew.w.setWriteDeadline(time.Time{})
+}
+
+// abort closes the connection like a failure. After a normal end, many clients do not
+// reconnect.
+func (ew *eventWriter) abort() {
+	ew.w.interrupt()
+	if _, err := ew.w.Write([]byte("retry: 1000\n\n")); err == nil {
+		_ = ew.w.flush() // the connection is closed either way
+	}
+	panic(http.ErrAbortHandler)
+}
+
+// The data of the events that a stream adds to those of the log.
+type (
+	helloData struct {
+		Cluster string `json:"cluster"`
+		Node    string `json:"node"`
+		Head    uint64 `json:"head"`
+		Oldest  uint64 `json:"oldest"`
+	}
+	offsetData struct { // of snapshot and progress
+		Offset uint64 `json:"offset"`
+	}
+	caughtUpData struct {
+		Head uint64 `json:"head"`
+	}
+)
+
+// appendEvent appends an event. fields are its other lines, such as an id.
+func appendEvent(dst []byte, name string, data any, fields ...string) []byte {
+	dst = fmt.Appendf(dst, "event: %s\n", name)
+	for _, field := range fields {
+		dst = append(append(dst, field...), '\n')
+	}
+	return append(appendJSON(append(dst, "data: "...), data), "\n\n"...)
+}
+
+func idField(offset uint64) string { return fmt.Sprint("id: ", offset) }
+
+// appendProgress appends the position of a stream. The event has an id, so that a client can
+// resume from there even if its filter has not matched for a long time.
+func appendProgress(dst []byte, offset uint64) []byte {
+	return appendEvent(dst, "progress", offsetData{offset}, idField(offset))
+}
+
+// txBoundary marks the end of a transaction with a progress event if the stream shows some
+// of its events, but not the last.
+type txBoundary struct {
+	enabled bool
+	last    uint64 // of the open transaction; 0 = none
+}
+
+// track records that e is sent.
+func (b *txBoundary) track(e *event.Event) {
+	b.last = 0
+	if b.enabled && e.Offset < e.TxLast {
+		b.last = e.TxLast
+	}
+}
+
+// appendEnd appends progress if the open transaction ends at or before offset.
+func (b *txBoundary) appendEnd(dst []byte, offset uint64) []byte {
+	if b.last == 0 || b.last > offset {
+		return dst
+	}
+	dst = appendProgress(dst, b.last)
+	b.last = 0
+	return dst
+}

@@ -1,0 +1,249 @@
+package api
+
+import (
+	"bytes"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+// commonParams are accepted by every route.
+var commonParams = []string{"min_offset", "wait_ms", "consistency", "strict"}
+
+// maxIgnored is the maximum number of names in Kiss-Ignored.
+const maxIgnored = 16
+
+// nameChecker finds the parameters and members of a request that its route does not
+// declare. They are ignored and listed in Kiss-Ignored. A strict request is refused
+// instead, so that a misspelled filter does not select everything.
+type nameChecker struct {
+	route   *route
+	strict  bool
+	ignored []string // percent-encoded, so that each remains one entry of the header
+}
+
+// checkQuery determines whether the request is strict, and checks its parameters.
+func (c *nameChecker) checkQuery(r *http.Request, q query) error {
+	strict := r.Header["Kiss-Strict"]
+	if param, ok := q.get("strict"); ok {
+		strict = append(slices.Clone(strict), param)
+	}
+	for _, text := range strict {
+		if text != "0" && text != "1" {
+			return fault.New(fault.InvalidArgument, "strict (Kiss-Strict) must be 0 or 1, not %q", clip(text))
+		}
+		c.strict = c.strict || text == "1"
+	}
+	var unknown []string
+	for name := range q.values {
+		if !slices.Contains(c.route.params, name) && !slices.Contains(commonParams, name) {
+			unknown = append(unknown, name)
+		}
+	}
+	slices.Sort(unknown)
+	for _, name := range unknown {
+		if c.route.narrower != "" {
+			return c.route.errDrop(r, fmt.Sprintf("parameter %q", clip(name)))
+		}
+		if !c.strict {
+			c.ignore(name)
+		}
+		if err := c.checkCondition("parameter", name, c.route.body); err != nil {
+			return err
+		}
+		if c.strict {
+			return errUnknown("parameter", name, slices.Concat(c.route.params, commonParams))
+		}
+	}
+	return nil
+}
+
+// checkBody is parseJSON for the body of the route. It checks the members in the same pass.
+func (c *nameChecker) checkBody(body []byte) (jsontext.Value, error) {
+	before := c.ignored
+	err := c.checkText(body, c.route.body)
+	if err == nil {
+		return bytes.Trim(body, jsonSpace), nil
+	}
+	if _, invalid := parseJSON(body); invalid != nil { // takes precedence
+		c.ignored = before
+		return nil, invalid
+	}
+	return nil, err
+}
+
+// checkUnusedBody checks the body, JSON or a form, of a request whose route takes none.
+func (c *nameChecker) checkUnusedBody(body []byte) error {
+	empty := &shape{members: []string{}}
+	if v, err := parseJSON(trimBOM(body)); err == nil {
+		return c.checkText(v, empty)
+	}
+	form, _ := url.ParseQuery(string(body)) // it may be any text
+	for _, name := range (query{form}).names() {
+		if err := c.checkCondition("member", name, empty); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkText checks a text that must be a single JSON value.
+func (c *nameChecker) checkText(text []byte, s *shape) error {
+	d := newDecoder(text)
+	defer d.release()
+	if err := c.checkValue(d, s); err != nil {
+		return err
+	}
+	return d.checkEOF()
+}
+
+// checkValue reads the next value and, if it is an object, checks its members.
+func (c *nameChecker) checkValue(d *decoder, s *shape) error {
+	if s == nil || s.members == nil || d.PeekKind() != '{' {
+		v, err := d.ReadValue()
+		if err != nil || s == nil || s.byOp == nil {
+			return err
+		}
+		op, _ := operationName(v) // the handler reports the error
+		return c.checkText(v, s.byOp[string(op)])
+	}
+	_, err := d.ReadToken()
+	for err == nil && d.PeekKind() != '}' {
+		err = c.checkMember(d, s)
+	}
+	if err == nil {
+		_, err = d.ReadToken()
+	}
+	return err
+}
+
+// checkMember reads the next member of an object of shape s.
+func (c *nameChecker) checkMember(d *decoder, s *shape) error {
+	quoted, err := d.ReadValue()
+	if err != nil {
+		return err
+	}
+	name := unquote(quoted)
+	if inner := s.inner[string(name)]; inner != nil {
+		return c.checkInner(d, inner)
+	}
+	if !slices.Contains(s.members, string(name)) {
+		if err := c.unknownMember(string(name), d.PeekKind() == 'n', s); err != nil {
+			return err
+		}
+	}
+	_, err = d.ReadValue()
+	return err
+}
+
+// checkInner is checkValue for an object or an array of objects.
+func (c *nameChecker) checkInner(d *decoder, s *shape) error {
+	if d.PeekKind() != '[' {
+		return c.checkValue(d, s)
+	}
+	if _, err := d.ReadToken(); err != nil {
+		return err
+	}
+	for i := 0; d.PeekKind() != ']'; i++ {
+		if err := c.checkValue(d, s); err != nil {
+			return fault.InOperation(err, i)
+		}
+	}
+	_, err := d.ReadToken()
+	return err
+}
+
+// unknownMember ignores or refuses a member that s does not have. Programs write back the
+// items that they have read, with all their members, so in an inner object a strict request
+// refuses only misspellings.
+func (c *nameChecker) unknownMember(name string, isNull bool, s *shape) error {
+	if err := c.checkCondition("member", name, s); err != nil && !isNull {
+		return err
+	}
+	if c.strict && (s == c.route.body || slices.ContainsFunc(s.members, func(known string) bool { return resembles(name, known) })) {
+		return errUnknown("member", name, s.members)
+	}
+	c.ignore(name)
+	return nil
+}
+
+// checkCondition refuses an unknown name that is meant to limit a write, which would otherwise
+// happen unconditionally.
+func (c *nameChecker) checkCondition(what, name string, s *shape) error {
+	deletes := s.deletes || c.route.method == http.MethodDelete
+	switch {
+	case !c.route.writes():
+	case name == "if_revision" && slices.Contains(c.route.params, name):
+		return fault.New(fault.InvalidArgument, "if_revision belongs in the query of this route, not in its body")
+	case name == "if_revision":
+		return fault.New(fault.InvalidArgument, "%s if_revision has no effect here: it belongs to the operation on a single key or document", what)
+	case deletes && (name == "filter" || name == "filters"):
+		return fault.New(fault.InvalidArgument, "%s %s has no effect here: a delete by a filter has its own route, and takes the filter in the body", what, name)
+	case deletes && resembles(name, "if_revision"):
+		return errUnknown(what, name, []string{"if_revision"})
+	}
+	return nil
+}
+
+// ignore adds a name to Kiss-Ignored.
+func (c *nameChecker) ignore(name string) {
+	name = url.QueryEscape(clip(name))
+	if len(c.ignored) < maxIgnored && !slices.Contains(c.ignored, name) {
+		c.ignored = append(c.ignored, name)
+	}
+}
+
+func errUnknown(what, name string, known []string) error {
+	return fault.New(fault.InvalidArgument, "unknown %s %q; the nearest known one is %q", what, clip(name), nearest(name, known))
+}
+
+// resembles reports whether name is probably a misspelling or an abbreviation of known.
+func resembles(name, known string) bool {
+	name = strings.ToLower(clip(name))
+	return abbreviates(name, known) || editDistance(name, known) <= len(known)/4
+}
+
+func abbreviates(name, known string) bool { return len(name) >= 3 && strings.HasPrefix(known, name) }
+
+// nearest returns the name that name abbreviates, or else the one with the smallest edit
+// distance to it.
+func nearest(name string, names []string) string {
+	best, least := "", -1
+	for _, candidate := range names {
+		if abbreviates(name, candidate) {
+			return candidate
+		}
+		if n := editDistance(clip(name), candidate); least < 0 || n < least {
+			best, least = candidate, n
+		}
+	}
+	return best
+}
+
+// editDistance returns how many bytes must be inserted, removed or replaced to turn a
+// into b.
+func editDistance(a, b string) int {
+	row := make([]int, len(b)+1)
+	for j := range row {
+		row[j] = j
+	}
+	for i := range len(a) {
+		diagonal := row[0]
+		row[0] = i + 1
+		for j := range len(b) {
+			replaced := diagonal
+			if a[i] != b[j] {
+				replaced++
+			}
+			diagonal = row[j+1]
+			row[j+1] = min(replaced, row[j]+1, diagonal+1)
+		}
+	}
+	return row[len(b)]
+}

@@ -1,0 +1,275 @@
+package api
+
+import (
+	"bufio"
+	"context"
+	"io"
+	"math"
+	"net/http"
+
+	"github.com/go-json-experiment/json/jsontext"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/vector"
+	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/node"
+)
+
+// pointHandlers serves the points of a collection, and decodes the operations on them.
+//
+// A batch of points is a single record, but its points are independent: if one is refused,
+// the others are still written. Only an invalid body or an unknown collection refuses the
+// whole batch.
+type pointHandlers struct {
+	store  *node.Vectors
+	offset func() uint64 // that the node has applied
+	limits *limits
+	policy streamPolicy
+	ops    prometheus.Counter
+}
+
+func (h *pointHandlers) get(w *response, r *request) error {
+	id, ok := r.query.get("id")
+	if !ok {
+		return fault.New(fault.InvalidArgument, "parameter id is missing")
+	}
+	if err := h.limits.checkID(id); err != nil {
+		return err
+	}
+	p, offset, err := h.store.Get(r.readDeadline(), r.collection, id, r.level)
+	if err != nil {
+		return err
+	}
+	return w.reply(offset, newPointResult(&p))
+}
+
+// list sends all points of a collection in byte order of their ids, one per line. The ids
+// are those at the offset of the response. A point that is changed meanwhile may be sent in
+// its new state, and one that is deleted may be missing.
+func (h *pointHandlers) list(w *response, r *request) error {
+	info, _, err := h.store.Describe(r.deadline(), r.collection, r.level)
+	if err != nil {
+		return err
+	}
+	// For a zero vector all scores are equal, and then the order is that of the ids.
+	all := &vector.Query{Vector: make([]float32, info.Dim), K: math.MaxInt, Exact: true}
+	hits, offset, err := h.store.Search(r.deadline(), r.collection, all, r.level)
+	if err != nil {
+		return err
+	}
+	w.setOffset(offset)
+	err = h.policy.download(w, r, ndjsonType, func(body io.Writer) error {
+		out := bufio.NewWriterSize(body, chunkSize)
+		for _, hit := range hits {
+			p, _, err := h.store.Get(r.Context(), r.collection, hit.ID, node.Read{})
+			if err == nil {
+				_, err = out.Write(append(appendJSON(out.AvailableBuffer(), newPointResult(&p)), '\n'))
+			}
+			if err != nil && !fault.Is(err, fault.NotFound) {
+				return err
+			}
+		}
+		return out.Flush()
+	})
+	if err != nil {
+		w.log.Debug("a list of points was cut off", "request_id", w.requestID, "cause", err)
+		panic(http.ErrAbortHandler)
+	}
+	return nil
+}
+
+func (h *pointHandlers) add(w *response, r *request) error { return h.put(w, r, true) }
+
+func (h *pointHandlers) upsert(w *response, r *request) error { return h.put(w, r, false) }
+
+func (h *pointHandlers) put(w *response, r *request, add bool) error {
+	p, err := readPoint(r, h.limits, decodeFullPoint)
+	if err != nil {
+		return err
+	}
+	put := p.record()
+	put.Collection, put.Add = []byte(r.collection), add
+	res, err := h.store.Put(r.deadline(), put)
+	if err != nil {
+		return err
+	}
+	h.ops.Inc()
+	return w.reply(res.Offset, okResult{true})
+}
+
+func (h *pointHandlers) update(w *response, r *request) error {
+	p, err := readPoint(r, h.limits, decodePoint)
+	if err != nil {
+		return err
+	}
+	res, err := h.store.Update(r.deadline(), record.VectorUpdate{
+		Collection: []byte(r.collection), ID: p.id, Vector: p.vector.values, Meta: p.meta, SetMeta: p.hasMeta})
+	if err != nil {
+		return err
+	}
+	h.ops.Inc()
+	return w.reply(res.Offset, okResult{true})
+}
+
+type idBody struct {
+	ID text `json:"id"`
+}
+
+func (h *pointHandlers) delete(w *response, r *request) error {
+	var body idBody
+	if err := r.decodeJSON(&body); err != nil {
+		return err
+	}
+	if body.ID == nil {
+		return errMissing("id")
+	}
+	if err := h.limits.checkID(string(body.ID)); err != nil {
+		return err
+	}
+	res, err := h.store.Delete(r.deadline(), record.VectorDelete{Collection: []byte(r.collection), ID: body.ID})
+	if err != nil {
+		return err
+	}
+	h.ops.Inc()
+	return w.reply(res.Offset, deleteResult{true})
+}
+
+func (h *pointHandlers) deleteMatching(w *response, r *request) error {
+	matching, err := readMatching(r, h.limits)
+	if err != nil {
+		return err
+	}
+	res, err := h.store.DeleteMatching(r.deadline(), record.VectorDeleteMatching(matching))
+	if err != nil {
+		return err
+	}
+	return w.reply(res.Offset, countDeleted(&res, h.ops))
+}
+
+func (h *pointHandlers) upsertBatch(w *response, r *request) error {
+	body, err := r.readVectors("items", h.limits.vectorDim)
+	if err != nil {
+		return err
+	}
+	points, err := decodeVectorBatch(body, "items", h.limits, func(v jsontext.Value) (point, error) {
+		return decodeFullPoint(v, "an item", &r.vectors, h.limits)
+	})
+	if err != nil {
+		return err
+	}
+	batch := record.VectorPutBatch{Collection: []byte(r.collection), Items: make([]record.VectorPut, 0, len(points))}
+	for i := range points {
+		if points[i].refused == nil {
+			batch.Items = append(batch.Items, points[i].record())
+		}
+	}
+	return h.writeBatch(w, points, len(batch.Items), "upserted", func() (record.Result, error) {
+		return h.store.PutBatch(r.deadline(), batch)
+	})
+}
+
+func (h *pointHandlers) deleteBatch(w *response, r *request) error {
+	body, err := r.readJSON()
+	if err != nil {
+		return err
+	}
+	points, err := decodeVectorBatch(body, "ids", h.limits, func(v jsontext.Value) (p point, err error) {
+		if err := nameError(p.id.UnmarshalJSON(v), "an id"); err != nil {
+			return p, err
+		}
+		err = p.postpone(h.limits.checkID(string(p.id)))
+		return p, err
+	})
+	if err != nil {
+		return err
+	}
+	batch := record.VectorDeleteBatch{Collection: []byte(r.collection), IDs: make([][]byte, 0, len(points))}
+	for i := range points {
+		if points[i].refused == nil {
+			batch.IDs = append(batch.IDs, points[i].id)
+		}
+	}
+	return h.writeBatch(w, points, len(batch.IDs), "deleted", func() (record.Result, error) {
+		return h.store.DeleteBatch(r.deadline(), batch)
+	})
+}
+
+// pointStatus is the result of one point of a batch.
+type pointStatus struct {
+	Status string        `json:"status"`
+	ID     string        `json:"id"`
+	Error  *errorSummary `json:"error,omitzero"`
+}
+
+// writeBatch calls write for the valid points, if there are any, and sends the results of
+// all. success is the status of those that were written.
+func (h *pointHandlers) writeBatch(w *response, points []point, valid int, success string, write func() (record.Result, error)) (err error) {
+	res := record.Result{Offset: h.offset()}
+	if valid > 0 {
+		if res, err = write(); err != nil {
+			return err
+		}
+	}
+	applied := res.Batch
+	if len(applied) != valid {
+		return fault.New(fault.Internal, "batch of %d points has %d results", valid, len(applied))
+	}
+	results := make([]pointStatus, len(points))
+	for i := range points {
+		refused, status := points[i].refused, "error"
+		if refused == nil {
+			refused, applied = applied[0].Fault, applied[1:]
+		}
+		if refused == nil {
+			status = success
+			h.ops.Inc()
+		}
+		results[i] = pointStatus{status, string(points[i].id), summarize(refused)}
+	}
+	return w.replyChunked(res.Offset, &resultList[pointStatus]{results})
+}
+
+func (h *pointHandlers) txUpsert(in txInput) (operation, error) {
+	p, err := decodeFullPoint(in.object, "an operation", in.vectors, h.limits)
+	if err != nil {
+		return operation{}, err
+	}
+	put := p.record()
+	if put.Collection, err = in.collection(h.limits); err != nil {
+		return operation{}, err
+	}
+	return operation{
+		record:   &put,
+		resource: access.Vectors(string(put.Collection)),
+		result: func(context.Context, *record.Result) (any, error) {
+			h.ops.Inc()
+			return okResult{true}, nil
+		},
+	}, p.err()
+}
+
+func (h *pointHandlers) txDelete(in txInput) (operation, error) {
+	id, err := lookupText(in.object, "id")
+	if err != nil {
+		return operation{}, err
+	}
+	collection, err := in.collection(h.limits)
+	if err != nil {
+		return operation{}, err
+	}
+	return operation{
+		record:   &record.VectorDelete{Collection: collection, ID: id},
+		resource: access.Vectors(string(collection)),
+		result: func(_ context.Context, res *record.Result) (any, error) {
+			h.ops.Inc()
+			return deleteResult{res.Deleted}, nil
+		},
+	}, h.limits.checkID(string(id))
+}
+
+func (h *pointHandlers) txDeleteMatching(in txInput) (operation, error) {
+	matching, err := decodeTxMatching(in, h.limits)
+	return matchingOperation((*record.VectorDeleteMatching)(&matching), access.Vectors(string(matching.Collection)), h.ops), err
+}
