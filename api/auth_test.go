@@ -11,8 +11,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// TestEveryRouteNeedsTheKey walks the routing table: what is not on the list
-// of the open ones must answer 401 without the key, and with a wrong one.
+// TestEveryRouteNeedsTheKey walks the routing table: every route that is not
+// public must answer 401 without the key, and with a wrong one.
 func TestEveryRouteNeedsTheKey(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.APIKey = "secret" })
 	open := map[string]bool{"/": true, "/v1/health": true, "/livez": true, "/readyz": true, "/docs": true, "/docs/*": true, "/console/*": true,
@@ -40,7 +40,7 @@ func TestEveryRouteNeedsTheKey(t *testing.T) {
 	}
 }
 
-func TestKeyOpens(t *testing.T) {
+func TestKeyGrantsAccess(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.APIKey = "s3cr et" })
 	for _, given := range []string{"Bearer s3cr et", "bearer s3cr et", "BEARER  s3cr et "} {
 		if a := f.do("PUT", "/v1/state/k", `{"value":1}`, headers{"Authorization": given}); a.status != 200 {
@@ -57,9 +57,9 @@ func TestKeyOpens(t *testing.T) {
 	}
 }
 
-// TestOpenListIsWholeSegments tries to get at closed routes by paths that look
-// like open ones.
-func TestOpenListIsWholeSegments(t *testing.T) {
+// TestPublicPathsAreWholeSegments requests protected routes by paths that
+// resemble public ones.
+func TestPublicPathsAreWholeSegments(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.APIKey = "secret" })
 	for _, path := range []string{
 		"/v1/state/x.openapi.yaml", "/v1/state/openapi.yaml", "/v1/state/docs", "/v1/healthz", "/v1/health2", "/docsx", "/livezz", "/v1/state",

@@ -48,7 +48,7 @@ func TestSavedBackups(t *testing.T) {
 	if refused.status != http.StatusNotFound {
 		t.Errorf("without a continuous backup: %d %s", refused.status, refused.body)
 	}
-	refused.says(t, "BACKUP_TO")
+	refused.contains(t, "BACKUP_TO")
 
 	target := archive.Target{Name: t.TempDir() + "/"}
 	n := openNodeWith(t, node.Config{Dir: t.TempDir(), Backup: node.ContinuousBackup{To: target, Interval: time.Hour}})

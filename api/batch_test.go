@@ -26,7 +26,7 @@ func TestBatch(t *testing.T) {
 		t.Errorf("Kiss-Offset is %q", got)
 	}
 	f.get("/v1/state/a").want(t, 200, `{"key":"a","value":2,"revision":2,"expires_at_ms":null}`)
-	// Nothing but refusals: nothing is written, and the answer is the same.
+	// All puts are refused: nothing is written, and the response has the same form.
 	none := f.batch(`{"operations":[{"key":"","value":1}]}`)
 	if none.status != 200 || !strings.Contains(none.body, `"status":"error"`) || f.node.Offset() != 3 {
 		t.Errorf("%d %s at %d", none.status, none.body, f.node.Offset())
@@ -95,7 +95,7 @@ func TestBatchShapes(t *testing.T) {
 			body = `{"operations":[1,2,3,4]}`
 		}
 		if a := f.batch(body); !strings.Contains(a.body, message) {
-			t.Errorf("%s does not say %q", a.body, message)
+			t.Errorf("%s does not contain %q", a.body, message)
 		}
 	}
 	if a := f.batch(`{"atomic":null,"other":[],"operations":[{"key":"a","value":` + strings.Repeat("[", 128) + strings.Repeat("]", 128) + `},{"key":"b","value":1},{"key":"c","value":1}]}`); a.status != 200 {

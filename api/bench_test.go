@@ -15,8 +15,8 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// discard is a writer that costs next to nothing, so that what is measured is
-// the way through the handlers.
+// discard is a writer that costs next to nothing, so that only the handlers
+// are measured.
 type discard struct{ header http.Header }
 
 func (d *discard) Header() http.Header             { return d.header }
@@ -27,7 +27,7 @@ func (d *discard) SetReadDeadline(time.Time) error { return nil }
 var benchBody = `{"value":{"d":"` + strings.Repeat("x", 256) + `"}}`
 
 // BenchmarkBareGet is what chi alone costs, with an answer of the same size:
-// the yardstick for BenchmarkGet.
+// the baseline for BenchmarkGet.
 func BenchmarkBareGet(b *testing.B) {
 	mux := chi.NewRouter()
 	answer := []byte(`{"key":"key-00000001",` + benchBody[1:])
@@ -72,7 +72,7 @@ func benchGet(b *testing.B, h http.Handler, header ...string) {
 	}
 }
 
-// BenchmarkPut includes the log of a node alone in memory.
+// BenchmarkPut includes the log of a single node in memory.
 func BenchmarkPut(b *testing.B) {
 	benchSend(b, newFixture(b, nil).server, "PUT", "/v1/state/key-00000001", benchBody)
 }
@@ -95,8 +95,8 @@ func BenchmarkUpsertPoint(b *testing.B) {
 	benchSend(b, f.server, "POST", "/v1/vector/docs/upsert", string(vectorBody(384, 1, shortest)))
 }
 
-// BenchmarkSearch is what the way to a search costs: there is one point to
-// find.
+// BenchmarkSearch measures the overhead of a search: the collection has one
+// point.
 func BenchmarkSearch(b *testing.B) {
 	f := newFixture(b, nil)
 	f.post("/v1/vector/docs", `{"dim":384,"metric":"cosine"}`)

@@ -27,7 +27,7 @@ func TestContentTypes(t *testing.T) {
 	f.do("PUT", "/v1/state/k", `{"value":1}`, headers{"Content-Encoding": "identity"}).want(t, 200, `{"key":"k","revision":6,"expires_at_ms":null}`)
 }
 
-// TestBodyLimitWithoutLength sends a body that does not say how long it is.
+// TestBodyLimitWithoutLength sends a body without a Content-Length.
 func TestBodyLimitWithoutLength(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.MaxBodyBytes = 5000 })
 	send := func(n int) answer {
@@ -57,9 +57,9 @@ func TestBodyLimitWithoutLength(t *testing.T) {
 	send(3<<20).want(t, 413, "payload_too_large")
 }
 
-// TestLargeBodiesAreTold checks that a client which writes its whole body
-// before it reads gets to see why it was refused.
-func TestLargeBodiesAreTold(t *testing.T) {
+// TestOversizedBodyGetsResponse checks that a client which writes its whole body
+// before it reads receives the reason why it was refused.
+func TestOversizedBodyGetsResponse(t *testing.T) {
 	f := newFixture(t, nil)
 	const size = 8 << 20
 	c, err := net.Dial("tcp", f.addr)
@@ -135,9 +135,9 @@ func TestBodyCutShort(t *testing.T) {
 	}
 }
 
-// TestLargeBodiesTakeTurns: however many large bodies come at once, the memory
-// for them is bounded, and each is taken in the end.
-func TestLargeBodiesTakeTurns(t *testing.T) {
+// TestLargeBodiesShareQuota: however many large bodies arrive at once, their
+// memory is limited, and each is eventually accepted.
+func TestLargeBodiesShareQuota(t *testing.T) {
 	const size = 2 << 20
 	body := func(key string) string {
 		pad := strings.Repeat(" ", size)
@@ -182,8 +182,8 @@ func TestLargeBodiesTakeTurns(t *testing.T) {
 	}
 }
 
-// TestNoRoomForALargeBody: who waits too long for its turn is told so.
-func TestNoRoomForALargeBody(t *testing.T) {
+// TestBodyQuotaTimeout: a request that waits too long for memory is refused.
+func TestBodyQuotaTimeout(t *testing.T) {
 	f := newFixture(t, func(cfg *Config) {
 		cfg.MaxBodyBytes, cfg.BodyMemory, cfg.RequestTimeout = 4<<20, 3<<20, 200*time.Millisecond
 	})

@@ -50,8 +50,8 @@ func plainText(t *testing.T, a answer) string {
 	return string(text)
 }
 
-// TestCompressedAnswers: short and long answers, written at once or in pieces.
-func TestCompressedAnswers(t *testing.T) {
+// TestCompressedResponses: short and long responses, written at once or in chunks.
+func TestCompressedResponses(t *testing.T) {
 	f := newFixture(t, nil)
 	long := strings.Repeat("palabra ", 2000)
 	for i := range 12 {
@@ -77,7 +77,7 @@ func TestCompressedAnswers(t *testing.T) {
 	}
 }
 
-// TestCompressedBodies: limits count what comes out.
+// TestCompressedBodies: limits apply to the decompressed size.
 func TestCompressedBodies(t *testing.T) {
 	f := newFixture(t, func(cfg *Config) { cfg.MaxBodyBytes = 2 << 20 })
 	for _, coding := range []string{"gzip", "zstd"} {

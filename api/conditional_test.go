@@ -114,7 +114,7 @@ func TestPreconditionWithoutRevisions(t *testing.T) {
 		if rt.writes() && !rt.revisioned {
 			a := f.do(rt.method, fill.Replace(rt.pattern), `{}`, headers{ifMatch: `"1"`})
 			a.want(t, 400, "invalid_argument")
-			a.says(t, ifMatch)
+			a.contains(t, ifMatch)
 		}
 	}
 	const point = `{"id":"a","vector":[1,0,0]}`
@@ -130,7 +130,7 @@ func TestKeepTTL(t *testing.T) {
 		t.Fatal("the answer has no expiry")
 	}
 	expiry = `"expires_at_ms":` + expiry
-	f.tx(`{"op":"doc.put","collection":"d","id":"1","doc":1,"ttl_ms":600000}`).says(t, `"doc":1,"expires_at_ms":`)
+	f.tx(`{"op":"doc.put","collection":"d","id":"1","doc":1,"ttl_ms":600000}`).contains(t, `"doc":1,"expires_at_ms":`)
 	for _, tt := range []struct{ method, path, body string }{
 		{"PUT", "/v1/doc/c/1?keep_ttl=true", `{}`},
 		{"PUT", "/v1/state/doc:c:1?keep_ttl=1", `{"value":{}}`},
@@ -143,11 +143,11 @@ func TestKeepTTL(t *testing.T) {
 		{"GET", "/v1/doc/c/1", ``},
 		{"POST", "/v1/doc/c/find", `{}`},
 	} {
-		f.do(tt.method, tt.path, tt.body, headers{"Kiss-Strict": "1"}).says(t, expiry)
+		f.do(tt.method, tt.path, tt.body, headers{"Kiss-Strict": "1"}).contains(t, expiry)
 	}
 	f.put("/v1/doc/c/1?keep_ttl=true&ttl_ms=5", `{}`).want(t, 400, "invalid_argument")
 	f.put("/v1/doc/c/1?keep_ttl=yes", `{}`).want(t, 400, "invalid_argument")
 	f.post("/v1/state/batch_put", `{"operations":[{"key":"a","value":1,"keep_ttl":true,"ttl_ms":5},{"key":"b","value":1,"keep_ttl":true}]}`).
-		says(t, `}},{"status":"ok","key":"b","revision":1,"expires_at_ms":null}`)
+		contains(t, `}},{"status":"ok","key":"b","revision":1,"expires_at_ms":null}`)
 	f.put("/v1/doc/c/1?keep_ttl=false", `{}`).want(t, 200, `{"id":"1","revision":10,"doc":{}}`)
 }

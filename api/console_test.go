@@ -51,8 +51,8 @@ func imports(from, content string) (paths []string) {
 	return paths
 }
 
-// TestHomeOfPrograms: what asks for JSON gets JSON, as it did before there was a page.
-func TestHomeOfPrograms(t *testing.T) {
+// TestRootWithAcceptJSON: a client that accepts only JSON gets a JSON error.
+func TestRootWithAcceptJSON(t *testing.T) {
 	f := newFixture(t, nil)
 	f.do("GET", "/", "", headers{"Accept": "application/json"}).want(t, 404, "not_found")
 	for _, accept := range []string{"*/*", "text/html, application/json"} {

@@ -51,7 +51,7 @@ func TestMistakesChangeNothing(t *testing.T) {
 		method, path, _ := strings.Cut(tt.request, " ")
 		a := f.do(method, path, tt.body, nil)
 		a.want(t, 400, "invalid_argument")
-		a.says(t, tt.says)
+		a.contains(t, tt.says)
 	}
 	for _, filter := range []string{
 		`{"$or":[{"n":9},{}]}`, `{"$and":[{ }]}`, `{"n":1,"$or":[{"$and":[{"n":9},{}]}]}`, `{"$not":{"$or":[{}]}}`, `{"$not":{"$not":{}}}`,

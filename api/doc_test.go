@@ -15,7 +15,7 @@ func TestDocRoundTrip(t *testing.T) {
 	for i, scalar := range []string{`null`, `"text"`, `-0.0`, `false`, `[]`, `{}`} {
 		f.put("/v1/doc/c/1", scalar).want(t, 200, fmt.Sprintf(`{"id":"1","revision":%d,"doc":%s}`, i+2, scalar))
 	}
-	// An id may hold anything but nothing.
+	// An id may be any text but the empty one.
 	for _, id := range []string{"a%2Fb", "a:b", "find", "%C3%B1", "a%22b", "%00"} {
 		if a := f.put("/v1/doc/c/"+id, `1`); a.status != 200 || f.get("/v1/doc/c/"+id).body != a.body {
 			t.Errorf("%s: %d %s", id, a.status, a.body)
@@ -28,7 +28,7 @@ func TestDocRoundTrip(t *testing.T) {
 	if !strings.Contains(a.body, `"message":"document not found"`) || a.header.Get("Kiss-Offset") == "" {
 		t.Errorf("%v %s", a.header, a.body)
 	}
-	// It goes on from where it was, so that no revision means two documents.
+	// The revision continues, so that no revision means two documents.
 	f.put("/v1/doc/c/1", `1`).want(t, 200, `{"id":"1","revision":8,"doc":1}`)
 }
 
@@ -40,8 +40,8 @@ func TestDocConditions(t *testing.T) {
 	f.put("/v1/doc/c/1?if_revision=1", `2`).want(t, 200, `{"id":"1","revision":2,"doc":2}`)
 	f.do("DELETE", "/v1/doc/c/1?if_revision=1", "", nil).want(t, 409, "revision_mismatch")
 	f.do("DELETE", "/v1/doc/c/1?if_revision=2", "", nil).want(t, 200, `{"deleted":true}`)
-	// At once gone, and answered all the same.
-	f.put("/v1/doc/c/2?ttl_ms=0", `{"a":"x"}`).says(t, `{"id":"2","revision":1,"doc":{"a":"x"},"expires_at_ms":`)
+	// It expires at once, but the response still has it.
+	f.put("/v1/doc/c/2?ttl_ms=0", `{"a":"x"}`).contains(t, `{"id":"2","revision":1,"doc":{"a":"x"},"expires_at_ms":`)
 	f.get("/v1/doc/c/2").want(t, 404, "not_found")
 	f.do("DELETE", "/v1/doc/c/2", "", nil).want(t, 200, `{"deleted":false}`)
 	f.find("c", `{}`).want(t, 200, `{"documents":[]}`)
@@ -204,8 +204,7 @@ func TestDocFind(t *testing.T) {
 	f.do("POST", "/v1/doc/people/find?min_offset=10&wait_ms=1", `{}`, nil).want(t, 503, "stale_read")
 }
 
-// TestDocFindMissesNone pages through matches that are far apart: the old
-// server looked at the first few documents only.
+// TestDocFindMissesNone pages through matches that are far apart.
 func TestDocFindMissesNone(t *testing.T) {
 	f := newFixture(t, nil)
 	const documents = 500
@@ -284,7 +283,7 @@ func TestDocIndexKeys(t *testing.T) {
 }
 
 // TestDocWritersShareAValue has many clients write documents with one field in
-// common at once, which made the old server fail after it had written.
+// common, concurrently.
 func TestDocWritersShareAValue(t *testing.T) {
 	f := newFixture(t, nil)
 	const clients, each = 8, 12

@@ -78,7 +78,7 @@ func cacheable(t *testing.T, f *fixture, path string, a answer) {
 	}
 }
 
-// TestNothingIsCached: a proxy that kept an answer would give it to who asks for a newer one.
+// TestNothingIsCached: a proxy that cached a response would serve stale data.
 func TestNothingIsCached(t *testing.T) {
 	f := newFixture(t, nil)
 	for _, path := range []string{"/v1/state", "/v1/state/none", "/v1/cluster", "/v1/health", "/v1/nope", "/livez", "/readyz"} {

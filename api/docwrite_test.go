@@ -71,7 +71,7 @@ func TestDeleteDocuments(t *testing.T) {
 
 	f.post("/v1/doc/many/delete?limit=1", `{"filter":{"n":1}}`).want(t, 400, "invalid_argument")
 
-	// A drop goes on by itself. Sent again, it answers the same and deletes nothing new.
+	// A drop continues in the background. A retry gets the same response and deletes nothing new.
 	f.putMany("many", many)
 	named := headers{"Idempotency-Key": "drop"}
 	f.do("DELETE", "/v1/doc/many", "", named).want(t, 200, `{"deleted":22000}`)
@@ -85,7 +85,7 @@ func TestDeleteDocuments(t *testing.T) {
 	f.get("/v1/doc").want(t, 200, `{"collections":[{"collection":"a","count":1},{"collection":"a-b","count":1}]}`)
 }
 
-// TestDropTakesNoFilter: who sends one does not want to lose everything.
+// TestDropTakesNoFilter: a client that sends one does not mean to delete everything.
 func TestDropTakesNoFilter(t *testing.T) {
 	f := newVectorFixture(t, nil)
 	f.put("/v1/doc/docs/1", `{"n":1}`)
@@ -165,9 +165,9 @@ func TestFindOptions(t *testing.T) {
 		want(t, 200, `{"documents":[{"id":"1","doc":{"name":"ann","home":{"city":"Quito"}},"revision":1},{"id":"2","doc":{"name":"bob"},"revision":1}],"count":5,"next":"2"}`)
 }
 
-// TestPagesBesideWrites reads sorted pages while others write. What nobody touches is
-// there once, and in order.
-func TestPagesBesideWrites(t *testing.T) {
+// TestPagesDuringWrites reads sorted pages while others write. Each unchanged document
+// appears once, and in order.
+func TestPagesDuringWrites(t *testing.T) {
 	f := newFixture(t, nil)
 	const documents = 6000 // more than a segment has
 	f.putMany("c", documents)

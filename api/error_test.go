@@ -89,7 +89,7 @@ func TestPanicIsInternal(t *testing.T) {
 	func() {
 		defer func() {
 			if recover() != http.ErrAbortHandler {
-				t.Error("an answer that had begun was not cut")
+				t.Error("a response that had started was not aborted")
 			}
 		}()
 		f.server.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("GET", "/late", nil))
@@ -162,7 +162,7 @@ func TestRequestIDs(t *testing.T) {
 	}
 }
 
-// TestErrorPage holds the table of docs/HTTP.md against the codes: each has a row
+// TestErrorPage compares the table of docs/HTTP.md with the codes: each has a row
 // with its status, and the last column begins with "no" unless it is retryable.
 func TestErrorPage(t *testing.T) {
 	text, err := os.ReadFile("../docs/HTTP.md")

@@ -46,7 +46,7 @@ func newFixture(t testing.TB, change func(*Config)) *fixture {
 	return newFixtureOn(t, openNode(t, 10000), change)
 }
 
-// openNode opens a node alone, in memory, and waits until it takes writes.
+// openNode opens a single node in memory, and waits until it accepts writes.
 func openNode(t testing.TB, ring int) *node.Node {
 	t.Helper()
 	return openNodeWith(t, node.Config{Events: event.Config{BufferSize: ring}})
@@ -106,7 +106,7 @@ func newFixtureOn(t testing.TB, n *node.Node, change func(*Config)) *fixture {
 }
 
 // loadSpec returns the description. What it calls closed has no other members
-// today; clients must be able to bear some, so it does not say that to them.
+// today; clients must tolerate new ones, so the published schema allows them.
 func loadSpec(t testing.TB) *openapi3.T {
 	t.Helper()
 	closed := bytes.ReplaceAll(openapi, []byte("x-closed: true"), []byte("additionalProperties: false"))
@@ -117,13 +117,13 @@ func loadSpec(t testing.TB) *openapi3.T {
 	return spec
 }
 
-// eventually waits for a fact.
+// eventually waits until a condition holds.
 func eventually(t testing.TB, fact func() bool) {
 	t.Helper()
 	deadline := time.Now().Add(time.Minute)
 	for !fact() {
 		if time.Now().After(deadline) {
-			t.Fatal("it did not come true")
+			t.Fatal("timed out")
 		}
 		<-time.After(2 * time.Millisecond)
 	}
@@ -267,11 +267,11 @@ func (a answer) want(t testing.TB, status int, text string) {
 	}
 }
 
-// says checks what the message of an error has in it.
-func (a answer) says(t testing.TB, text string) {
+// contains checks that the body contains a text.
+func (a answer) contains(t testing.TB, text string) {
 	t.Helper()
 	if !strings.Contains(a.body, text) {
-		t.Errorf("body %s does not say %q", a.body, text)
+		t.Errorf("body %s does not contain %q", a.body, text)
 	}
 }
 

@@ -51,7 +51,7 @@ func randomNumbers(rng *rand.Rand, n int) []string {
 }
 
 // padded is an array that begins with text, and is long enough for text to be
-// read by the words.
+// read a word at a time.
 func padded(text string) []byte {
 	return []byte("[" + text + ",0" + strings.Repeat(" ", floatWindow) + "]")
 }
@@ -72,9 +72,9 @@ func slowFloats(array []byte) (floats []float32, ok bool) {
 	return floats, len(floats) > 0
 }
 
-// agree holds appendFloats against slowFloats, bit by bit. text may go on after
+// checkFloats compares appendFloats with slowFloats, bit by bit. text may continue after
 // its array.
-func agree(t testing.TB, text []byte) {
+func checkFloats(t testing.TB, text []byte) {
 	t.Helper()
 	got, n := appendFloats(nil, text, math.MaxInt)
 	if n > 0 {
@@ -92,20 +92,20 @@ func agree(t testing.TB, text []byte) {
 func TestFloatsAgreeWithStrconv(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for _, text := range randomNumbers(rng, 100_000) {
-		agree(t, padded(text))
+		checkFloats(t, padded(text))
 	}
 	for _, text := range []string{"0", "-0", "-0.0", "0e5", "0.0e-999", "1e22", "1e23", "-1e-22", "1e-23", "16777217", "16777219", "3.4028235e38", "3.4028234663852886e38",
 		"3.4028235677973366e38", "3.40282357e38", "1e39", "-1e39", "1e400", "1e-400", "1e99999999999999999999", "1e-99999999999999999999", "1.401298464324817e-45", "7e-46",
 		"1.1754943508222875e-38", "1.1754942e-38", "9999999999999999999", "18446744073709551615", "18446744073709551616", "99999999999999999999", "0.00000000000000000001",
 		"0.000000000000000000000000000001", "1.00000005960464477539", "1.000000059604644775390625", "1.0000000596046447753906251", "0.10000000149011612", "0.1", "123456789.123456789",
 		"0.00012345678901234567", "1E5", "1E+5", "1e-05", strings.Repeat("9", 400), "0." + strings.Repeat("0", 400) + "1", "0." + strings.Repeat("3", 400)} {
-		agree(t, padded(text))
-		agree(t, []byte("["+text+"]"))
+		checkFloats(t, padded(text))
+		checkFloats(t, []byte("["+text+"]"))
 	}
 }
 
-// TestFloatsAreFast checks that what clients send takes the path that costs
-// little, and that a doubt is left to strconv.
+// TestFloatsAreFast checks that what clients send takes the fast path, and that
+// ambiguous cases are left to strconv.
 func TestFloatsAreFast(t *testing.T) {
 	short := func(text string) bool {
 		var window [floatWindow]byte
@@ -129,8 +129,8 @@ func TestFloatsAreFast(t *testing.T) {
 func TestFloatGrammar(t *testing.T) {
 	for _, text := range []string{"", "-", "+1", ".5", "1.", "-.5", "01", "00", "-01", "01.5", "1.e5", "1e", "1e+", "1e-", "1ex", "1.5e", "1.5.5", "0.1234567:", "NaN", "Infinity", "-Infinity", "nan", "inf", "0x10",
 		"null", `"1"`, "--1", "1 2", "[1]", "1_0", "1.5f"} {
-		agree(t, padded(text))
-		agree(t, []byte("["+text+"]"))
+		checkFloats(t, padded(text))
+		checkFloats(t, []byte("["+text+"]"))
 		if _, n := appendFloats(nil, padded(text), 99); n != 0 {
 			t.Errorf("%q is taken", text)
 		}
@@ -166,8 +166,8 @@ func FuzzFloats(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		agree(t, padded(text))
-		agree(t, []byte("["+text+"]"))
+		checkFloats(t, padded(text))
+		checkFloats(t, []byte("["+text+"]"))
 	})
 }
 

@@ -20,9 +20,9 @@ import (
 
 const signingKey = "a key of thirty-two bytes, or more"
 
-// newGuardedFixture returns a server with a key, and data that holds the word hidden, or
+// newKeyedFixture returns a server with a key, and data that holds the word hidden, or
 // shown where a token of shownOnly may read it.
-func newGuardedFixture(t *testing.T) *fixture {
+func newKeyedFixture(t *testing.T) *fixture {
 	t.Helper()
 	n := openNodeWith(t, node.Config{Events: event.Config{BufferSize: 100}, SQL: sqlite.Config{Open: true}})
 	f := newFixtureOn(t, n, func(c *Config) { c.APIKey = signingKey })
@@ -73,7 +73,7 @@ func TestEveryRouteDeclaresItsResource(t *testing.T) {
 // TestTokenSeesNothingElse walks all routes of the description with a token that may read
 // and write other things.
 func TestTokenSeesNothingElse(t *testing.T) {
-	f := newGuardedFixture(t)
+	f := newKeyedFixture(t)
 	given := headers{"Authorization": token(t, nil, shownOnly, time.Hour), "Idempotency-Key": "k"}
 	fill := strings.NewReplacer("{key}", "hidden:1", "{collection}", "hidden", "{id}", "1", "{file}", "swagger-ui.css")
 	bodies := map[string]string{ // of routes over many resources
@@ -109,9 +109,9 @@ func TestTokenSeesNothingElse(t *testing.T) {
 	}
 }
 
-// TestTokenReaches what it names, and reading is not writing.
-func TestTokenReaches(t *testing.T) {
-	f := newGuardedFixture(t)
+// TestTokenGrants: a token grants what it names, and reading does not imply writing.
+func TestTokenGrants(t *testing.T) {
+	f := newKeyedFixture(t)
 	tests := []struct {
 		method, path, body string
 		read, write        string // what a token needs
@@ -177,7 +177,7 @@ func TestTokenReaches(t *testing.T) {
 
 // TestTokenInBatches: what is allowed of a batch is written, and of a transaction nothing.
 func TestTokenInBatches(t *testing.T) {
-	f := newGuardedFixture(t)
+	f := newKeyedFixture(t)
 	given := headers{"Authorization": token(t, nil, shownOnly, time.Hour)}
 	operations := `"operations":[{"key":"shown:2","value":2},{"key":"hidden:1","value":2,"if_revision":99}]`
 	a := f.do("POST", "/v1/state/batch_put", "{"+operations+"}", given)
@@ -186,19 +186,19 @@ func TestTokenInBatches(t *testing.T) {
 	}
 	a = f.do("POST", "/v1/state/batch_put", `{"atomic":true,`+operations+"}", given)
 	a.want(t, 403, "forbidden")
-	a.says(t, `"operation":1`)
+	a.contains(t, `"operation":1`)
 	a = f.do("POST", "/v1/tx", `{"operations":[{"op":"state.delete","key":"shown:2"},{"op":"doc.put","collection":"hidden","id":"1","doc":1}]}`, given)
 	a.want(t, 403, "forbidden")
-	a.says(t, `"operation":1`)
-	a.says(t, "doc/hidden")
+	a.contains(t, `"operation":1`)
+	a.contains(t, "doc/hidden")
 	if a := f.do("GET", "/v1/state/shown:2", "", given); a.status != 200 {
 		t.Errorf("the transaction was applied: %d %s", a.status, a.body)
 	}
 }
 
-// TestTokenAndReplays: an answer belongs to the bearer who asked for it first.
+// TestTokenAndReplays: an answer is replayed only to the same bearer.
 func TestTokenAndReplays(t *testing.T) {
-	f := newGuardedFixture(t)
+	f := newKeyedFixture(t)
 	put := func(authorization string) answer {
 		return f.do("PUT", "/v1/state/shown:1", `{"value":7}`, headers{"Authorization": authorization, "Idempotency-Key": "once"})
 	}
@@ -216,7 +216,7 @@ func TestTokenAndReplays(t *testing.T) {
 
 // TestTokenOnLists compares pages of a token with the readable part of the whole list.
 func TestTokenOnLists(t *testing.T) {
-	f := newGuardedFixture(t)
+	f := newKeyedFixture(t)
 	for i := range 40 {
 		f.do("PUT", "/v1/state/"+strconv.Itoa(i), `{"value":1}`, headers{"X-API-Key": signingKey})
 		f.do("PUT", "/v1/doc/c"+strconv.Itoa(i%7)+"/"+strconv.Itoa(i), `{"f":"v"}`, headers{"X-API-Key": signingKey})
@@ -253,7 +253,7 @@ func TestTokenOnLists(t *testing.T) {
 
 // TestTokenOnStreams reads streams until their tokens expire.
 func TestTokenOnStreams(t *testing.T) {
-	f := newGuardedFixture(t)
+	f := newKeyedFixture(t)
 	for _, test := range []struct {
 		patterns []string
 		want     int // events
@@ -285,7 +285,7 @@ func TestTokenOnStreams(t *testing.T) {
 }
 
 func TestTokenInTheQuery(t *testing.T) {
-	f := newGuardedFixture(t)
+	f := newKeyedFixture(t)
 	text := strings.TrimPrefix(token(t, []string{"*"}, nil, time.Hour), "Bearer ")
 	for _, path := range []string{"/v1/state", "/v1/state/stream", "/v1/cluster", "/v1/stream/", "/v1/doc/v1/stream"} {
 		f.get(path+"?access_token="+text).want(t, 401, "unauthorized")
@@ -294,7 +294,7 @@ func TestTokenInTheQuery(t *testing.T) {
 	for _, path := range []string{"/v1/stream", "/v1/events"} {
 		withKey := f.get(path + "?access_token=" + url.QueryEscape(signingKey))
 		withKey.want(t, 401, "unauthorized")
-		withKey.says(t, "access_token must be a token")
+		withKey.contains(t, "access_token must be a token")
 		f.get(path+"?types=none&strict=1&access_token="+text).want(t, 400, "invalid_argument")
 		f.do("GET", path+"?types=none&access_token="+text, "", headers{"Authorization": "Basic cHJveHk="}).want(t, 400, "invalid_argument")
 	}

@@ -63,7 +63,7 @@ var writeRequests = []write{
 }
 
 // TestEveryWriteIsReplayed sends each write twice at once, and again after all
-// others: it is answered with the same status, body and offset, and makes no
+// others: it is answered with the same status, body and offset, and creates no
 // event.
 func TestEveryWriteIsReplayed(t *testing.T) {
 	f := newFixtureOn(t, openSQLNode(t), func(c *Config) { c.APIKey = "secret" })
@@ -78,7 +78,7 @@ func TestEveryWriteIsReplayed(t *testing.T) {
 		t.Helper()
 		before := f.node.Offset()
 		a := send(i)
-		if a.status != first[i].status || decided(a.body) != decided(first[i].body) || a.header.Get("Kiss-Offset") != first[i].header.Get("Kiss-Offset") {
+		if a.status != first[i].status || replicatedPart(a.body) != replicatedPart(first[i].body) || a.header.Get("Kiss-Offset") != first[i].header.Get("Kiss-Offset") {
 			t.Errorf("%+v answers %d %s at %s, before it was %d %s at %s", writeRequests[i], a.status, a.body, a.header.Get("Kiss-Offset"),
 				first[i].status, first[i].body, first[i].header.Get("Kiss-Offset"))
 		}
@@ -113,9 +113,9 @@ func TestEveryWriteIsReplayed(t *testing.T) {
 	}
 }
 
-// decided returns what of a body the store has decided: how many bytes a vacuum
-// gave back is this node's alone.
-func decided(body string) string {
+// replicatedPart returns the part of a body that all nodes agree on: the bytes that a
+// vacuum reclaimed are local.
+func replicatedPart(body string) string {
 	before, _, _ := strings.Cut(body, `"reclaimed_bytes"`)
 	return before
 }
@@ -180,8 +180,8 @@ func TestIdempotencyKeyRefusals(t *testing.T) {
 	}
 }
 
-// TestSentAgainWhileInFlight sends one write many times at once.
-func TestSentAgainWhileInFlight(t *testing.T) {
+// TestRetryWhileInFlight sends one write many times at once.
+func TestRetryWhileInFlight(t *testing.T) {
 	f := newFixture(t, nil)
 	const rounds, copies = 20, 8
 	for round := range rounds {
@@ -209,10 +209,10 @@ func TestSentAgainWhileInFlight(t *testing.T) {
 	}
 }
 
-// TestAnswerCutAnywhere sends writes through a connection that breaks after
+// TestRetryAfterDisconnect sends writes through a connection that breaks after
 // each possible byte of the request, and of the answer. Each is sent again,
 // whole, until it is answered: it has run once.
-func TestAnswerCutAnywhere(t *testing.T) {
+func TestRetryAfterDisconnect(t *testing.T) {
 	f := newFixture(t, nil)
 	request := func(n int) string {
 		return fmt.Sprintf("POST /v1/state/batch_put HTTP/1.1\r\nHost: x\r\nConnection: close\r\nX-Request-Id: r\r\n"+

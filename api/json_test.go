@@ -37,12 +37,12 @@ func TestBodyEncodings(t *testing.T) {
 				return
 			}
 			a.want(t, 400, "invalid_argument")
-			a.says(t, tt.message)
+			a.contains(t, tt.message)
 		})
 	}
 	fault := f.put("/v1/state/a", `{"value":"mañana y pasado mañana `+"\xff"+`"}`)
 	fault.want(t, 400, "invalid_argument")
-	fault.says(t, "not valid JSON")
+	fault.contains(t, "not valid JSON")
 	for _, request := range [][2]string{
 		{"/v1/vector/docs", `{"dim":2,"metric":"dot"}`},
 		{"/v1/vector/docs/upsert", `{"id":"1","vector":[1,2]}`},

@@ -61,8 +61,8 @@ func TestSearch(t *testing.T) {
 	}
 }
 
-// TestSearchLongAnswer has hits that are written in several pieces.
-func TestSearchLongAnswer(t *testing.T) {
+// TestSearchLongResponse has hits that are written in several chunks.
+func TestSearchLongResponse(t *testing.T) {
 	f := newVectorFixture(t, nil)
 	meta := strings.Repeat("m", 60_000)
 	for i := range 12 {

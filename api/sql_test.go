@@ -18,21 +18,20 @@ const (
 	execPath  = "/v1/sql/exec"
 )
 
-// openSQLNode is openNode for a node that takes SQL.
+// openSQLNode is openNode for a node with SQL enabled.
 func openSQLNode(t testing.TB) *node.Node {
 	t.Helper()
 	return openNodeWith(t, node.Config{SQL: sqlite.Config{Open: true}, Events: event.Config{BufferSize: 10000}})
 }
 
-// newSQLFixture returns a fixture whose node takes SQL, with an empty table t.
+// newSQLFixture returns a fixture with SQL enabled, with an empty table t.
 func newSQLFixture(t testing.TB) *fixture {
 	f := newFixtureOn(t, openSQLNode(t), nil)
 	f.post(execPath, `{"sql":"CREATE TABLE t(id INTEGER PRIMARY KEY, v)"}`).want(t, 200, `{"rows_affected":0,"last_insert_id":0}`)
 	return f
 }
 
-// TestSQLWalk goes over what both routes answer, as one client does, and then
-// looks at the events it made.
+// TestSQLWalk exercises both routes, and then checks the events.
 func TestSQLWalk(t *testing.T) {
 	f := newSQLFixture(t)
 	for i, step := range []struct{ path, body, want, offset string }{
@@ -111,7 +110,7 @@ func TestSQLValues(t *testing.T) {
 	f.post(queryPath, `{"sql":"SELECT CAST(x'61ff62' AS TEXT) AS v"}`).want(t, 200, `{"rows":[{"v":"a`+"\uFFFD"+`b"}],"columns":["v"]}`)
 }
 
-// TestSQLRefused sends what is refused, and sees that nothing was done.
+// TestSQLRefused checks that refused statements have no effect.
 func TestSQLRefused(t *testing.T) {
 	f := newSQLFixture(t)
 	for _, c := range []struct {
@@ -179,9 +178,8 @@ func TestSQLRefused(t *testing.T) {
 	a.wantOffset(t, "1")
 }
 
-// TestSQLSharesNothing: what a client does is nothing to another: a transaction
-// it asked for, a setting, or a query that never ends.
-func TestSQLSharesNothing(t *testing.T) {
+// TestSQLClientsAreIsolated: no client is affected by that of another: a transaction, a setting, or a query that never ends.
+func TestSQLClientsAreIsolated(t *testing.T) {
 	f := newSQLFixture(t)
 	ctx, leave := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
@@ -209,6 +207,6 @@ func TestSQLSharesNothing(t *testing.T) {
 	}
 	leave()
 	wg.Wait()
-	// A query whose client has left ends, and gives back its place.
+	// A query whose client has disconnected ends, and releases its slot.
 	eventually(t, func() bool { return strings.Contains(f.get("/v1/metrics").body, "\nkissvdb_sql_queries_running 0\n") })
 }

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestRowShapes: what a tool needs to know of a row.
-func TestRowShapes(t *testing.T) {
+// TestRowFormats: the details of rows that tools need.
+func TestRowFormats(t *testing.T) {
 	f := newSQLFixture(t)
 	for _, tc := range []struct{ path, body, want string }{
 		{queryPath, `{"sql":"SELECT 1 AS a, x'0102' AS a, 'AQI=' AS b, 9007199254740993 AS c, 9007199254740992 AS d, id FROM (SELECT 1), t LEFT JOIN (SELECT 2)","rows":"arrays"}`,
@@ -114,8 +114,8 @@ func TestRowsAsLines(t *testing.T) {
 	}
 }
 
-// TestSlowReaderOfRows: a client that goes away frees its query; one that reads slowly
-// sees one moment, while others write.
+// TestSlowReaderOfRows: a client that disconnects frees its query; one that reads slowly
+// sees a consistent snapshot, while others write.
 func TestSlowReaderOfRows(t *testing.T) {
 	f := newSQLFixture(t)
 	f.post(execPath, `{"sql":"INSERT INTO t SELECT value, hex(zeroblob(500)) FROM generate_series(1, 20000)"}`).want(t, 200, `{"rows_affected":20000,"last_insert_id":20000}`)

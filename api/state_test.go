@@ -175,7 +175,7 @@ func TestStateList(t *testing.T) {
 	f.get("/v1/state/").want(t, 404, "not_found")
 }
 
-// TestStateLongList makes a list that is written in several pieces.
+// TestStateLongList requests a list that is written in several chunks.
 func TestStateLongList(t *testing.T) {
 	f := newFixture(t, nil)
 	value := strings.Repeat("v", 60000)
@@ -277,7 +277,7 @@ func TestReadLevels(t *testing.T) {
 			t.Errorf("%s: %s %v", path, a.body, a.header)
 		}
 	}
-	// A read that waits is answered as soon as the write is there.
+	// A read that waits is answered as soon as the write is applied.
 	got := make(chan answer, 1)
 	go func() { got <- f.get("/v1/state/later?min_offset=2&wait_ms=20000") }()
 	f.put("/v1/state/later", `{"value":2}`)
@@ -301,7 +301,7 @@ func TestHeadIsGetWithoutBody(t *testing.T) {
 	}
 }
 
-// TestWriteHeaders checks what a write may say beside its body.
+// TestWriteHeaders checks what a write may specify besides its body.
 func TestWriteHeaders(t *testing.T) {
 	f := newFixture(t, nil)
 	write := func(path string, with headers) []answer {

@@ -18,8 +18,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 )
 
-// listening is an open stream under test.
-type listening struct {
+// eventReader is an open stream under test.
+type eventReader struct {
 	f      *fixture
 	body   *bufio.Reader
 	header http.Header
@@ -27,7 +27,7 @@ type listening struct {
 }
 
 // listen opens a stream. It must be closed, or ended by the server.
-func (f *fixture) listen(path string, with headers) *listening {
+func (f *fixture) listen(path string, with headers) *eventReader {
 	f.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	f.t.Cleanup(cancel)
@@ -48,11 +48,11 @@ func (f *fixture) listen(path string, with headers) *listening {
 		b, _ := io.ReadAll(res.Body)
 		f.t.Fatalf("%s: %d %s", path, res.StatusCode, b)
 	}
-	return &listening{f, bufio.NewReader(res.Body), res.Header, cancel}
+	return &eventReader{f, bufio.NewReader(res.Body), res.Header, cancel}
 }
 
 // frame returns the next frame, with its closing blank line.
-func (l *listening) frame() string {
+func (l *eventReader) frame() string {
 	l.f.t.Helper()
 	text := ""
 	for {
@@ -68,7 +68,7 @@ func (l *listening) frame() string {
 
 // want checks the next frames by their pattern: a word is the name of an
 // event, one with a colon also its id.
-func (l *listening) want(frames ...string) {
+func (l *eventReader) want(frames ...string) {
 	l.f.t.Helper()
 	for _, want := range frames {
 		got := l.frame()
@@ -83,9 +83,9 @@ func (l *listening) want(frames ...string) {
 	}
 }
 
-// breaksOff reads until the server has ended the stream: as a failure would, so
-// that every client comes again, and soon.
-func (l *listening) breaksOff() {
+// wantAbort reads until the server has ended the stream: as a failure would, so
+// that every client reconnects soon.
+func (l *eventReader) wantAbort() {
 	l.f.t.Helper()
 	b, err := io.ReadAll(l.body)
 	if !errors.Is(err, io.ErrUnexpectedEOF) || !strings.HasSuffix(string(b), "retry: 1000\n\n") {
@@ -126,26 +126,26 @@ func TestStreamNow(t *testing.T) {
 	f.put("/v1/state/before", `{"value":1}`)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	client := &slowHeader{ResponseRecorder: httptest.NewRecorder(), begin: func() { f.put("/v1/state/after", `{"value":2}`) }, end: cancel}
+	client := &headerHook{ResponseRecorder: httptest.NewRecorder(), begin: func() { f.put("/v1/state/after", `{"value":2}`) }, end: cancel}
 	f.server.ServeHTTP(client, httptest.NewRequestWithContext(ctx, "GET", "/v1/stream?since=now", nil))
 	if head, body := client.Header().Get("Kiss-Offset"), client.Body.String(); head != "1" || !strings.Contains(body, "id: 2\n") {
 		t.Errorf("the stream begins at %s with %q", head, body)
 	}
 }
 
-// slowHeader is a client to whom something happens between the header of a
+// headerHook calls a function between the header of a
 // stream and its first bytes.
-type slowHeader struct {
+type headerHook struct {
 	*httptest.ResponseRecorder
 	begin, end func()
 }
 
-func (s *slowHeader) WriteHeader(status int) {
+func (s *headerHook) WriteHeader(status int) {
 	s.begin()
 	s.ResponseRecorder.WriteHeader(status)
 }
 
-func (s *slowHeader) Write(b []byte) (int, error) {
+func (s *headerHook) Write(b []byte) (int, error) {
 	defer s.end()
 	return s.ResponseRecorder.Write(b)
 }
@@ -248,7 +248,7 @@ func TestStreamGap(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	l.want("state_updated:7", "state_updated:8", "state_updated:9", "state_updated:10")
-	// The gap ignores filters, and its id is where a client goes on.
+	// The gap ignores filters, and its id is where a client resumes.
 	f.listen("/v1/stream?types=state_deleted", nil).want("gap:6")
 	f.listen("/v1/stream", headers{"Last-Event-ID": "6"}).want("state_updated:7")
 	f.listen("/v1/stream?since=oldest", nil).want("state_updated:7")
@@ -284,7 +284,7 @@ func TestStreamKeepalive(t *testing.T) {
 			t.Errorf("got %q", got)
 		}
 	}
-	// Events that the filter holds back are silence too.
+	// Events that the filter excludes do not delay the keepalive.
 	quiet := f.listen("/v1/stream?types=state_deleted&since=0", nil)
 	if got := quiet.frame(); got != ": keepalive\n\n" {
 		t.Errorf("got %q", got)
@@ -317,7 +317,7 @@ func TestStreamProgress(t *testing.T) {
 }
 
 // TestStreamResumes cuts a stream again and again while events are written,
-// and goes on from the last id: every offset must come exactly once.
+// and resumes from the last id: every offset must come exactly once.
 func TestStreamResumes(t *testing.T) {
 	f := newFixture(t, nil)
 	const n = 300
@@ -350,15 +350,15 @@ func TestStreamEndsOnDrain(t *testing.T) {
 	foreign := f.listen("/v1/stream?since=99", nil)
 	eventually(t, func() bool { return testutil.ToFloat64(f.server.router.metrics.sseClients) == 2 })
 	f.server.Drain()
-	idle.breaksOff()
-	foreign.breaksOff()
-	f.listen("/v1/stream", nil).breaksOff()
+	idle.wantAbort()
+	foreign.wantAbort()
+	f.listen("/v1/stream", nil).wantAbort()
 	f.get("/v1/health").want(t, 200, "ok")
 	eventually(t, func() bool { return testutil.ToFloat64(f.server.router.metrics.sseClients) == 0 })
 }
 
 // TestStreamWaits: a stream that cannot begin yet answers 200, is kept alive, and
-// breaks off when it has waited for as long as a request may take.
+// is aborted when it has waited for as long as a request may take.
 func TestStreamWaits(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.Keepalive, c.RequestTimeout = 20*time.Millisecond, 500*time.Millisecond })
 	f.put("/v1/state/k", `{"value":1}`)
@@ -372,8 +372,8 @@ func TestStreamWaits(t *testing.T) {
 			t.Fatalf("got %q", got)
 		}
 	}
-	f.listen("/v1/stream?min_offset=99", nil).breaksOff()
-	f.listen("/v1/stream?min_offset=99&wait_ms=1", nil).breaksOff()
+	f.listen("/v1/stream?min_offset=99", nil).wantAbort()
+	f.listen("/v1/stream?min_offset=99&wait_ms=1", nil).wantAbort()
 }
 
 // TestStreamOfStuckClient has a client that never reads: it must cost the
@@ -426,8 +426,8 @@ func TestStreamOutlivesTheRequestTimeout(t *testing.T) {
 	}
 }
 
-// TestMeanwhileEnds: what runs beside a handler is over when the handler returns.
-func TestMeanwhileEnds(t *testing.T) {
+// TestAfterDone: the function has returned when stop does.
+func TestAfterDone(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	entered, release, over := make(chan struct{}), make(chan struct{}), false
 	stop := afterDone(ctx, func() {

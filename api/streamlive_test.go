@@ -12,7 +12,7 @@ import (
 )
 
 // wantFrames checks the next frames to the byte; "..." stands for a time.
-func (l *listening) wantFrames(frames ...string) {
+func (l *eventReader) wantFrames(frames ...string) {
 	l.f.t.Helper()
 	for _, want := range frames {
 		got := l.frame()
@@ -102,7 +102,7 @@ func TestStreamFilter(t *testing.T) {
 
 // TestTokenOnSnapshots has a token see only its own part of a snapshot.
 func TestTokenOnSnapshots(t *testing.T) {
-	f := newGuardedFixture(t)
+	f := newKeyedFixture(t)
 	for _, test := range []struct {
 		patterns []string
 		query    string

@@ -32,7 +32,7 @@ func TestProgressEndsTransactions(t *testing.T) {
 	byToken.want("hello", "caught_up")
 
 	f.putAll("", "a1", "b", "a2", "b")
-	for _, l := range []*listening{live, byToken} {
+	for _, l := range []*eventReader{live, byToken} {
 		l.want("state_updated:1", "state_updated:3")
 		l.wantFrames("event: progress\nid: 4\ndata: {\"offset\":4}")
 	}
@@ -64,9 +64,9 @@ func TestProgressEndsTransactionsOnDisk(t *testing.T) {
 }
 
 func TestStreamOfTablesAndItems(t *testing.T) {
-	f := newGuardedFixture(t)
+	f := newKeyedFixture(t)
 	all := headers{"X-API-Key": signingKey}
-	streams := []*listening{
+	streams := []*eventReader{
 		f.listen("/v1/stream?snapshot=1&tables=hidden&collection=c&filter=%7B%22n%22:1%7D", all),
 		f.listen("/v1/stream?snapshot=1&tables=hidden&key_prefix=doc:c:", all),
 	}
@@ -84,7 +84,7 @@ func TestStreamOfTablesAndItems(t *testing.T) {
 }
 
 func TestStreamOfForbiddenSelection(t *testing.T) {
-	f := newGuardedFixture(t)
+	f := newKeyedFixture(t)
 	with := headers{"Authorization": token(t, []string{"doc/d", "vector/v"}, nil, time.Hour)}
 	for _, query := range []string{"collection=hidden", "collection=hidden&snapshot=1", "tables=hidden", "collection=d&tables=hidden"} {
 		f.do("GET", "/v1/stream?"+query, "", with).want(t, 403, "forbidden")

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
@@ -51,7 +52,7 @@ func TestTx(t *testing.T) {
 	f.post("/v1/doc/notes/find", `{"filter":{"tag":"x"}}`).want(t, 200, `{"documents":[{"id":"n:1","doc":{"tag":"x","vector":[1]},"revision":1}]}`)
 }
 
-// TestTxOrderOfMembers: a member is found behind one that had white space in it.
+// TestTxOrderOfMembers: a member is found after one that had white space in it.
 func TestTxOrderOfMembers(t *testing.T) {
 	f := newTxFixture(t)
 	f.tx(`{"meta":{ "n" : [ 1, 2 ] , "s" : "}" },"vector":[1,2],"id":"p","op":"vector.upsert","collection":"docs"}`).want(t, 200, `{"results":[{"ok":true}]}`)
@@ -59,7 +60,7 @@ func TestTxOrderOfMembers(t *testing.T) {
 }
 
 // TestTxRefusals: the first operation that fails answers as its route would,
-// with its place, whoever refuses it; and nothing of the others is done.
+// with its index, whichever layer refuses it; and the others have no effect.
 func TestTxRefusals(t *testing.T) {
 	f := newTxFixture(t)
 	const fine = `{"op":"state.put","key":"x","value":1,"vector":[3]},{"op":"vector.upsert","collection":"docs","id":"x","vector":[1,2]},`
@@ -137,7 +138,7 @@ func TestTxRefusals(t *testing.T) {
 }
 
 // TestTxSQL: statements take part, see what was done before them, also to the
-// tables, and are taken back with the rest.
+// tables, and are rolled back with the rest.
 func TestTxSQL(t *testing.T) {
 	f := newSQLFixture(t)
 	a := f.tx(`{"op":"state.put","key":"a","value":1},{"op":"sql.exec","sql":"CREATE TABLE u(x UNIQUE)"},
@@ -208,7 +209,7 @@ func TestTxShapes(t *testing.T) {
 }
 
 // TestTxStream: the events name their transaction, and a client that was cut
-// off inside it goes on with the rest.
+// off inside one resumes with the rest.
 func TestTxStream(t *testing.T) {
 	f := newTxFixture(t)
 	f.tx(`{"op":"state.put","key":"b","value":1},{"op":"vector.upsert","collection":"docs","id":"p","vector":[1,2]},{"op":"state.delete","key":"b"}`)
@@ -226,9 +227,8 @@ func TestTxStream(t *testing.T) {
 	l.want("caught_up")
 }
 
-// FuzzTxBody holds the two ways to read a body with vectors against each
-// other, and what it becomes to what the log takes: a node stops at a record
-// that does not decode.
+// FuzzTxBody compares the fast and the slow path for a body with vectors, and
+// checks that its records decode: a node stops at one that does not.
 func FuzzTxBody(f *testing.F) {
 	for _, seed := range []string{`{"operations":[{"op":"state.put","key":"a","value":{"x":1},"ttl_ms":5,"vector":[1]},{"op":"vector.upsert","collection":"c","id":"p","vector":[1,2.5],"meta":{}}]}`,
 		`{"operations":[{"vector":[1],"op":"vector.delete","id":"p","collection":"c"},{"op":"vector.upsert","id":"p","vector_b64":"AACAPw==","collection":"c"}]}`,
@@ -239,8 +239,7 @@ func FuzzTxBody(f *testing.F) {
 		`{"operations":[{"op":"vector.upsert","vector":[1e39],"id":"p","collection":"c"}]}`, `{"operations":[{"op":"state.put"}]}`, `{"operations":[1]}`} {
 		f.Add([]byte(seed))
 	}
-	n := openSQLNode(f)
-	table := newHandlers(f.Context(), new(testConfig()), n, newMetrics(n, "", nil), nil).operations()
+	table := newOperationTable(f)
 	decodeRecords := func(v *vectors, body []byte) (any, error) {
 		operations, err := table.decodeTx(body, v)
 		var records [][]byte
@@ -275,6 +274,45 @@ func FuzzTxBody(f *testing.F) {
 			}
 		}
 	})
+}
+
+// TestEveryTxKindHasAnOperation fails when a kind of record is allowed in transactions, but
+// no operation produces it, or when an operation does not name its resource.
+func TestEveryTxKindHasAnOperation(t *testing.T) {
+	samples := map[string]string{
+		"state.put":              `"key":"a","value":1`,
+		"state.delete":           `"key":"a"`,
+		"state.check":            `"key":"a","if_revision":1`,
+		"doc.put":                `"collection":"c","id":"a","doc":1`,
+		"doc.patch":              `"collection":"c","id":"a","patch":{}`,
+		"doc.delete":             `"collection":"c","id":"a"`,
+		"doc.delete_matching":    `"collection":"c","filter":{"a":1}`,
+		"vector.upsert":          `"collection":"c","id":"a","vector":[1]`,
+		"vector.delete":          `"collection":"c","id":"a"`,
+		"vector.delete_matching": `"collection":"c","filter":{"a":1}`,
+		"sql.exec":               `"sql":"DELETE FROM t"`,
+	}
+	produced := map[record.Kind]bool{}
+	for name, entry := range newOperationTable(t) {
+		op, err := entry.decode(txInput{object: []byte("{" + samples[name] + "}"), vectors: &vectors{maxDim: 1}})
+		if err != nil {
+			t.Fatalf("%s needs a valid sample: %v", name, err)
+		}
+		if op.resource == (access.Resource{}) || op.result == nil {
+			t.Errorf("%s has no resource or no result", name)
+		}
+		produced[record.KindOf(op.record.Append(nil))] = true
+	}
+	for _, kind := range record.Kinds() {
+		if produced[kind] != record.InTx(kind) {
+			t.Errorf("%s: has an operation: %t, allowed in a transaction: %t", kind, produced[kind], record.InTx(kind))
+		}
+	}
+}
+
+func newOperationTable(t testing.TB) operationTable {
+	n := openSQLNode(t)
+	return newHandlers(t.Context(), new(testConfig()), n, newMetrics(n, "", nil), nil).operations()
 }
 
 func decodes(rec []byte) (err error) {

@@ -15,8 +15,8 @@ func TestTxOrderLines(t *testing.T) {
 	f.tx(line).want(t, 200, `{"results":[{"rows_affected":1,"last_insert_id":2,"rows":[{"parent":0,"n":0}]}]}`)
 }
 
-// TestTxRowShapes: the options of an operation override those of the transaction.
-func TestTxRowShapes(t *testing.T) {
+// TestTxRowFormats: the options of an operation override those of the transaction.
+func TestTxRowFormats(t *testing.T) {
 	f := newSQLFixture(t)
 	f.tx(`{"op":"sql.exec","sql":"CREATE TABLE big(id INTEGER PRIMARY KEY, data BLOB)"}`)
 	const insert = `"sql":"REPLACE INTO big VALUES (9007199254740993, x'010203') RETURNING id, data"`

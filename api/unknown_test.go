@@ -9,7 +9,7 @@ import (
 	"github.com/getkin/kin-openapi/openapi3"
 )
 
-// TestUnknownNames: what a route does not know is named, and refused of a
+// TestUnknownNames: undeclared names are reported, and refused in a
 // strict request.
 func TestUnknownNames(t *testing.T) {
 	f := newFixture(t, nil)
@@ -37,7 +37,7 @@ func TestUnknownNames(t *testing.T) {
 			if a.status != 400 {
 				t.Errorf("strict %s %s: %d %s", tt.method, path, a.status, a.body)
 			} else if tt.nearest != "" && tt.method != "HEAD" {
-				a.says(t, `\"`+tt.nearest+`\"`)
+				a.contains(t, `\"`+tt.nearest+`\"`)
 			}
 		}
 	}
@@ -85,12 +85,12 @@ func TestBothSpellings(t *testing.T) {
 	}
 }
 
-// TestRoutesKnowWhatIsDescribed compares the routing table with openapi.yaml.
-func TestRoutesKnowWhatIsDescribed(t *testing.T) {
+// TestRoutesMatchDescription compares the routing table with openapi.yaml.
+func TestRoutesMatchDescription(t *testing.T) {
 	f := newFixture(t, nil)
 	for _, rt := range f.server.router.routes {
 		if rt.method == "HEAD" {
-			continue // it knows what GET does
+			continue // it is a copy of GET
 		}
 		op := f.spec.Paths.Value(described(rt.pattern)).GetOperation(rt.method)
 		var inQuery []string
@@ -122,6 +122,11 @@ func sameInner(t *testing.T, rt *route, outer *shape, described *openapi3.Schema
 		if inner.byOp == nil {
 			same(t, rt, name, inner.members, properties(object))
 			sameInner(t, rt, inner, object)
+		}
+		for op := range inner.byOp {
+			if !slices.ContainsFunc(object.OneOf, func(s *openapi3.SchemaRef) bool { return property(s.Value, "op").Enum[0] == op }) {
+				t.Errorf("the operation %s is not described", op)
+			}
 		}
 		for _, operation := range object.OneOf {
 			op := property(operation.Value, "op").Enum[0].(string)
@@ -161,6 +166,6 @@ func same(t *testing.T, rt *route, what string, known, described []string) {
 	t.Helper()
 	known, described = slices.Sorted(slices.Values(known)), slices.Compact(slices.Sorted(slices.Values(described)))
 	if !slices.Equal(known, described) {
-		t.Errorf("%s %s knows the %s %v, described are %v", rt.method, rt.pattern, what, known, described)
+		t.Errorf("%s %s declares the %s %v, described are %v", rt.method, rt.pattern, what, known, described)
 	}
 }

@@ -28,8 +28,7 @@ func (a answer) wantOffset(t testing.TB, offset string) {
 	}
 }
 
-// TestVectorWalk goes over all routes, as one client does, and then looks at
-// the events it made.
+// TestVectorWalk exercises all routes, and then checks the events.
 func TestVectorWalk(t *testing.T) {
 	f := newFixture(t, nil)
 	for i, step := range []struct {

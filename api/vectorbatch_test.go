@@ -47,7 +47,7 @@ func TestVectorBatches(t *testing.T) {
 		`{"status":"deleted","id":"h"}`,
 	}, ",")+`]}`)
 	a.wantOffset(t, "6")
-	// Nothing but refusals: the log is not asked, nor is the collection.
+	// All points are refused: neither the log nor the collection is consulted.
 	for path, body := range map[string]string{"upsert_batch": `{"items":[{"id":"","vector":[1,0,0]}]}`, "delete_batch": `{"ids":[""]}`} {
 		for _, collection := range []string{"docs", "none"} {
 			none := f.post("/v1/vector/"+collection+"/"+path, body)

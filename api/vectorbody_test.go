@@ -53,28 +53,28 @@ func describeFault(err error) any {
 	return err
 }
 
-// shownPoint is a point that can be compared as JSON.
-type shownPoint struct {
+// comparablePoint is a point that can be compared as JSON.
+type comparablePoint struct {
 	ID, Meta       []byte
 	Vector         []byte
 	Given, HasMeta bool
 	Refused        *fault.Error
 }
 
-func showPoint(p point) shownPoint {
-	return shownPoint{p.id, p.meta, p.vector.values, p.vector.present, p.hasMeta, p.refused}
+func toComparable(p point) comparablePoint {
+	return comparablePoint{p.id, p.meta, p.vector.values, p.vector.present, p.hasMeta, p.refused}
 }
 
 func decodeOnePoint(v *vectors, body []byte) (any, error) {
 	p, err := decodePoint(body, "the body", v, testLimits)
-	return showPoint(p), err
+	return toComparable(p), err
 }
 
 func decodeItems(v *vectors, body []byte) (any, error) {
 	points, err := decodeVectorBatch(body, "items", testLimits, func(item jsontext.Value) (point, error) { return decodePoint(item, "an item", v, testLimits) })
-	var shown []shownPoint
+	var shown []comparablePoint
 	for _, p := range points {
-		shown = append(shown, showPoint(p))
+		shown = append(shown, toComparable(p))
 	}
 	return shown, err
 }

@@ -144,7 +144,7 @@ func TestVectorRefusals(t *testing.T) {
 		a := f.post("/v1/vector"+c.path, c.body)
 		a.want(t, c.status, c.code)
 		if !strings.Contains(a.body, c.text) {
-			t.Errorf("%s %s: %s does not say %q", c.path, c.body, a.body, c.text)
+			t.Errorf("%s %s: %s does not contain %q", c.path, c.body, a.body, c.text)
 		}
 	}
 	if got := f.node.Offset(); got != 2 {
@@ -152,7 +152,7 @@ func TestVectorRefusals(t *testing.T) {
 	}
 }
 
-// TestVectorRefusedReads tries reads that fail, and which offset they tell.
+// TestVectorRefusedReads tries reads that fail, and checks their offsets.
 func TestVectorRefusedReads(t *testing.T) {
 	f := newVectorFixture(t, func(c *Config) { c.MaxIDLen = 6 })
 	for _, c := range []struct {
@@ -178,7 +178,7 @@ func TestVectorRefusedReads(t *testing.T) {
 		a.want(t, c.status, c.code)
 		a.wantOffset(t, c.offset)
 		if !strings.Contains(a.body, c.text) {
-			t.Errorf("%s: %s does not say %q", c.path, a.body, c.text)
+			t.Errorf("%s: %s does not contain %q", c.path, a.body, c.text)
 		}
 		if head := f.do("HEAD", "/v1/vector"+c.path, "", nil); head.status != c.status || head.body != "" {
 			t.Errorf("HEAD %s: %d %q", c.path, head.status, head.body)

@@ -25,7 +25,7 @@ var floorPlan = map[string][]string{
 	"cmd/kissvdb/results":   {},
 	"cmd/kissvdb/transfer":  {"api/client", "fsm/sqlite"},
 
-	"api":                   {"api/access", "api/httpd", "node", "node/archive", "fsm", "fsm/state", "fsm/doc", "fsm/vector", "fsm/filter", "fsm/event", "fsm/record", "internal/fault"},
+	"api":                   {"api/access", "api/httpd", "node", "node/archive", "node/backup", "fsm", "fsm/state", "fsm/doc", "fsm/vector", "fsm/filter", "fsm/event", "fsm/record", "internal/fault"},
 	"api/httpd":             {"internal/fault"},
 	"api/access":            {"fsm/state", "fsm/doc", "fsm/record", "internal/fault"},
 	"api/client":            {},
@@ -94,7 +94,7 @@ var floorPlan = map[string][]string{
 var testImports = map[string][]string{
 	"cmd/kissvdb":          {"internal/ports"},
 	"cmd/kissvdb/transfer": {"api/client/clienttest", "node"},
-	"api":                  {"fsm/sqlite", "node/backup"},
+	"api":                  {"fsm/sqlite"},
 	"api/client":           {"api/client/clienttest", "api", "api/access", "node", "internal/fault", "internal/ports"},
 	"node":                 {"node/nodetest", "internal/ports"},
 	"node/backup":          {"node", "node/nodetest", "node/offline"},

@@ -1,5 +1,5 @@
-// Package access decides what the bearer of a token may read and write. It knows no
-// HTTP: package api asks it about resources.
+// Package access decides what the bearer of a token may read and write. It is
+// independent of HTTP: package api queries it about resources.
 //
 // A resource is named like its path in the API, without /v1: state/KEY, doc/COLLECTION,
 // vector/COLLECTION, sql, cluster, metrics. Documents can also be reached as keys, doc:...
@@ -23,7 +23,7 @@ type Resource struct {
 	name string // decoded
 }
 
-// Everything is the resource of what concerns all data, such as a backup. Only the pattern
+// Everything is the resource of operations on all data, such as a backup. Only the pattern
 // * grants it.
 var Everything = Resource{kind: "*"}
 
@@ -136,7 +136,7 @@ func CheckPattern(text string) error {
 	return nil
 }
 
-func anyMatches(patterns []pattern, r Resource) bool {
+func matchesAny(patterns []pattern, r Resource) bool {
 	for _, p := range patterns {
 		if p.matches(r) {
 			return true

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// minMilliseconds is the value from which a date is taken for milliseconds. In seconds
+	// minMilliseconds is the value from which a date is assumed to be in milliseconds. In seconds
 	// it is the year 33658.
 	minMilliseconds = 1e12
 	// leeway is how far the clock of the signer may be ahead for nbf.

@@ -7,8 +7,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/state"
 )
 
-// Keys returns the keys that the bearer may read, in order. A list of keys so passes over
-// all others at once.
+// Keys returns the keys that the bearer may read, in order. This lets a list skip all
+// others without reading them.
 func (t *Token) Keys() []state.Span {
 	if t == nil {
 		return state.AllKeys
@@ -23,7 +23,7 @@ func keySpans(patterns []pattern) []state.Span {
 		if names, ok := p.within(kindState); ok {
 			selected := []state.Span{names.span()}
 			for _, prefix := range documentPrefixes {
-				selected = cut(selected, state.Prefix(prefix))
+				selected = subtract(selected, state.Prefix(prefix))
 			}
 			spans = append(spans, selected...)
 		}
@@ -56,8 +56,8 @@ func (p pattern) span() state.Span {
 	return state.Span{From: p.text, To: p.text + "\x00"}
 }
 
-// cut returns what is left of spans without another one.
-func cut(spans []state.Span, out state.Span) (rest []state.Span) {
+// subtract returns spans without the keys of out.
+func subtract(spans []state.Span, out state.Span) (rest []state.Span) {
 	for _, s := range spans {
 		rest = append(rest, s.Without(out)...)
 	}

@@ -15,8 +15,8 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// MinKey is the minimum length of a key that signs tokens. From a token, its bearer
-// could guess a short one.
+// MinKey is the minimum length of a key that signs tokens. The bearer of a token
+// could find a short one by brute force.
 const MinKey = 32
 
 // maxCached is how many parsed tokens are kept.
@@ -41,11 +41,11 @@ type Token struct {
 
 // MayRead reports whether the bearer may read a resource.
 func (t *Token) MayRead(r Resource) bool {
-	return t == nil || anyMatches(t.read, r) || anyMatches(t.write, r)
+	return t == nil || matchesAny(t.read, r) || matchesAny(t.write, r)
 }
 
 // MayWrite reports whether the bearer may change a resource.
-func (t *Token) MayWrite(r Resource) bool { return t == nil || anyMatches(t.write, r) }
+func (t *Token) MayWrite(r Resource) bool { return t == nil || matchesAny(t.write, r) }
 
 func newToken(claims *Claims) *Token {
 	t := &Token{Expires: claims.ExpiresAt.Time}
@@ -67,7 +67,7 @@ func newToken(claims *Claims) *Token {
 	return t
 }
 
-// Verifier checks tokens. It keeps the newest ones that it has parsed. It is safe for
+// Verifier checks tokens. It caches those that it has parsed. It is safe for
 // concurrent use.
 type Verifier struct {
 	// Audience must be in the claim aud of a token that has one; empty = aud is ignored.
