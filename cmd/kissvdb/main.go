@@ -6,10 +6,12 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/tuning"
 )
 
 func main() {
-	limitArenas()
+	tuning.LimitArenas()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	// The first signal starts an orderly shutdown. After that, signals have their
 	// default effect, so a second one ends the process at once.

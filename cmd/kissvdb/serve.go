@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/tuning"
 	"github.com/kissvdb/kissvdb/node"
 )
 
@@ -39,7 +40,7 @@ func (*serveCommand) Help() string {
 // Run implements run. It returns when ctx ends or the node fails. If the data is
 // damaged, it restarts the node, which then copies the data of the others.
 func (c *serveCommand) Run(ctx context.Context, p *Program) error {
-	calmSysmon()
+	tuning.ThrottleSysmon()
 	if err := c.checkReach(ctx); err != nil {
 		return err
 	}
@@ -58,10 +59,9 @@ func (c *serveCommand) Run(ctx context.Context, p *Program) error {
 	ctx, end := p.notifyContext(ctx, signalHandler(log, manager, pair, peerPair), syscall.SIGHUP, syscall.SIGPIPE)
 	defer end()
 	go manager.watch(ctx)
-	go limitMemory("/")(ctx)
-	go tuneGC(ctx, prepareHeap())
+	tuning.Start(ctx)
 	files := shareFiles(fileLimit())
-	cfg := c.nodeConfig(base, addBuilders(), files)
+	cfg := c.nodeConfig(base, tuning.AddBuilders(), files)
 	if peerPair != nil {
 		cfg.Credentials = peerPair.current
 	}

@@ -1,4 +1,4 @@
-package main
+package tuning
 
 import (
 	"math"
@@ -22,15 +22,15 @@ func addressableMemory() int64 {
 	return (limit - used + int64(mapped[0].Value.Uint64())) / 3 * 2
 }
 
-// limitArenas executes the program again with one malloc arena if its address space is limited.
+// LimitArenas executes the program again with one malloc arena if its address space is limited.
 // In a build with cgo, glibc reserves 64 MiB for each thread, and reads the variable only at the start.
-func limitArenas() {
+func LimitArenas() {
 	const variable = "MALLOC_ARENA_MAX"
 	if _, _, limited := memory.AddressSpace(); !limited {
 		return
 	}
 	_, set := os.LookupEnv(variable)
 	if program, err := os.Executable(); err == nil && !set {
-		_ = syscall.Exec(program, os.Args, append(os.Environ(), variable+"=1")) // or it runs as it is
+		_ = syscall.Exec(program, os.Args, append(os.Environ(), variable+"=1")) // on failure, the process continues unchanged
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package tuning
 
 import "testing"
 
@@ -32,10 +32,10 @@ func TestActivity(t *testing.T) {
 		var allocated uint64
 		for i, period := range periods {
 			if period == 'b' || period == 'B' {
-				allocated += hardWork / 3
+				allocated += busyGarbage / 3
 			}
-			if busy, tidy := process.look(1<<20, allocated); busy != (period == 'B') || tidy != (period == 'T') {
-				t.Errorf("after %s: busy %v, tidy %v", periods[:i+1], busy, tidy)
+			if busy, release := process.observe(1<<20, allocated); busy != (period == 'B') || release != (period == 'T') {
+				t.Errorf("after %s: busy %v, tidy %v", periods[:i+1], busy, release)
 			}
 		}
 	}

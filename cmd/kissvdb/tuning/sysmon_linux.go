@@ -1,4 +1,4 @@
-package main
+package tuning
 
 import (
 	"os"
@@ -17,16 +17,16 @@ const (
 	spareThreads = 16
 )
 
-// calmSysmon makes sysmon, the thread that watches Go's scheduler, wake up less often. In a
+// ThrottleSysmon makes sysmon, the thread that watches Go's scheduler, wake up less often. In a
 // process that keeps waiting for disk and network, it asks for that every 20 µs, which takes a
-// fifth of a write's processor time on a virtual machine. Goroutines behind a blocked system
-// call do not depend on it as long as there is an idle P: see addBuilders.
+// fifth of a write's processor time on a virtual machine. Goroutines queued after a blocked system
+// call do not depend on it as long as there is an idle P: see AddBuilders.
 //
 // The runtime has no setting for this, and sysmon runs no code of ours. So all threads get a
-// timer slack, and those that run goroutines take it back. It must be called while the process
+// timer slack, and those that run goroutines reset it. It must be called while the process
 // is idle. Where the system refuses, nothing changes.
-func calmSysmon() {
-	usual, _, errno := syscall.RawSyscall(syscall.SYS_PRCTL, syscall.PR_GET_TIMERSLACK, 0, 0)
+func ThrottleSysmon() {
+	defaultSlack, _, errno := syscall.RawSyscall(syscall.SYS_PRCTL, syscall.PR_GET_TIMERSLACK, 0, 0)
 	if errno != 0 || os.Getenv("GOMAXPROCS") == "1" {
 		return
 	}
@@ -37,7 +37,7 @@ func calmSysmon() {
 		}
 	}
 	onThreads(runtime.GOMAXPROCS(0)+spareThreads, func() {
-		_, _, _ = syscall.RawSyscall(syscall.SYS_PRCTL, syscall.PR_SET_TIMERSLACK, usual, 0)
+		_, _, _ = syscall.RawSyscall(syscall.SYS_PRCTL, syscall.PR_SET_TIMERSLACK, defaultSlack, 0)
 	})
 }
 

@@ -1,4 +1,4 @@
-package main
+package tuning
 
 import (
 	"math"
@@ -57,7 +57,7 @@ func TestMachineMemory(t *testing.T) {
 
 func TestHeapLimit(t *testing.T) {
 	const gib = 1 << 30
-	for _, c := range []struct{ told, machine, outside, want int64 }{
+	for _, c := range []struct{ configured, machine, outside, want int64 }{
 		{math.MaxInt64, 100 * gib, 0, 90 * gib},
 		{math.MaxInt64, 100 * gib, 20 * gib, 70 * gib},
 		{3 * gib, 100 * gib, 0, 3 * gib},
@@ -65,8 +65,8 @@ func TestHeapLimit(t *testing.T) {
 		{3 * gib, 100 * gib, 5 * gib, minLimit},
 		{minLimit / 2, 100 * gib, gib, minLimit / 2},
 	} {
-		if got := heapLimit(c.told, c.machine, c.outside); got != c.want {
-			t.Errorf("GOMEMLIMIT %d, machine %d, %d outside: %d, want %d", c.told, c.machine, c.outside, got, c.want)
+		if got := heapLimit(c.configured, c.machine, c.outside); got != c.want {
+			t.Errorf("GOMEMLIMIT %d, machine %d, %d outside: %d, want %d", c.configured, c.machine, c.outside, got, c.want)
 		}
 	}
 }

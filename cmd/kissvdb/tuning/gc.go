@@ -1,4 +1,4 @@
-package main
+package tuning
 
 import (
 	"context"
@@ -9,29 +9,30 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm/vector/memory"
+	"github.com/kissvdb/kissvdb/node/host"
 )
 
 // Tuning of the garbage collector. By default, it runs when the heap has doubled. With
 // a small store, it would run many times per second because of the garbage of requests;
 // a large store would need twice its size.
 const (
-	smallHeap        = 256 << 20 // up to this size, a heap may double and grow by garbageRoom
-	garbageRoom      = 48 << 20
+	smallHeap        = 256 << 20 // up to this size, a heap may double and grow by garbageHeadroom
+	garbageHeadroom  = 48 << 20
 	largeHeapPercent = 50   // GOGC for a larger heap, at most
 	maxPercent       = 1200 // maximum of GOGC
 	gcTunePeriod     = 2 * time.Second
 
-	// A process that allocates less than idleGarbage in a period is idle. After shortRest, it
+	// A process that allocates less than idleGarbage in a period is idle. After shortIdle, it
 	// returns memory to the system, if it has at least minReclaim. That splits its huge pages and
-	// makes the next requests slower. So one that has allocated hardWork since the last time gets
-	// huge pages again, and waits for longRest.
+	// makes the next requests slower. So one that has allocated busyGarbage since the last time gets
+	// huge pages again, and waits for longIdle.
 	idleGarbage = 4 << 20
 	minReclaim  = 16 << 20
-	hardWork    = 2 * garbageRoom
-	shortRest   = 8 * time.Second
-	longRest    = 30 * time.Second
+	busyGarbage = 2 * garbageHeadroom
+	shortIdle   = 8 * time.Second
+	longIdle    = 30 * time.Second
 
-	// minHugeLimit is the least memory limit under which the heap gets huge pages.
+	// minHugeLimit is the lowest memory limit with which the heap gets huge pages.
 	minHugeLimit = 4 * smallHeap
 )
 
@@ -45,31 +46,31 @@ func prepareHeap() memory.Heap {
 
 // activity decides from a process's allocations when it returns memory to the system.
 type activity struct {
-	last, tidied uint64 // bytes allocated at the last look, and when memory was returned
-	work         uint64 // bytes allocated since then in periods that were not idle
-	idle         time.Duration
-	again        bool // memory was returned only once since the last burst
+	last, released uint64 // bytes allocated at the last observation, and when memory was returned
+	garbage        uint64 // bytes allocated since then in periods that were not idle
+	idle           time.Duration
+	repeat         bool // memory was returned only once since the last burst
 }
 
-// look is called after each period, with the bytes that are in use and those ever allocated.
-// It reports whether the process has begun to work hard, and whether to return memory.
+// observe is called after each period, with the bytes that are in use and those ever allocated.
+// It reports whether the process has become busy, and whether to return memory.
 // Memory is returned twice, because connections that close some time after a burst cause little
 // garbage, but may have held much memory.
-func (a *activity) look(live, allocated uint64) (busy, tidy bool) {
-	garbage := allocated - a.last
+func (a *activity) observe(live, allocated uint64) (busy, release bool) {
+	delta := allocated - a.last
 	a.last = allocated
-	if garbage >= idleGarbage {
-		busy = a.work < hardWork && a.work+garbage >= hardWork
-		a.work, a.idle = a.work+garbage, 0
+	if delta >= idleGarbage {
+		busy = a.garbage < busyGarbage && a.garbage+delta >= busyGarbage
+		a.garbage, a.idle = a.garbage+delta, 0
 		return busy, false
 	}
 	a.idle += gcTunePeriod
-	rested := a.idle >= longRest || a.idle >= shortRest && a.work < hardWork
-	burst := allocated-a.tidied > max(minReclaim, live/8)
-	if tidy = rested && (burst || a.again); tidy {
-		*a = activity{last: allocated, tidied: allocated, again: burst}
+	idle := a.idle >= longIdle || a.idle >= shortIdle && a.garbage < busyGarbage
+	burst := allocated-a.released > max(minReclaim, live/8)
+	if release = idle && (burst || a.repeat); release {
+		*a = activity{last: allocated, released: allocated, repeat: burst}
 	}
-	return false, tidy
+	return false, release
 }
 
 // tuneGC adapts GOGC to the heap until ctx ends, and returns memory to the system after
@@ -81,10 +82,10 @@ func tuneGC(ctx context.Context, prepared memory.Heap) {
 	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/scan/heap:bytes"}}
 	metrics.Read(heap)
 	live, allocated, scanned := &heap[0].Value, &heap[1].Value, &heap[2].Value
-	process := activity{last: allocated.Uint64(), tidied: allocated.Uint64()}
+	process := activity{last: allocated.Uint64(), released: allocated.Uint64()}
 	tick := time.NewTicker(gcTunePeriod)
 	defer tick.Stop()
-	collected := nextCollection()
+	collected := host.NextCollection()
 	for set := 0; ; {
 		// Setting it stops all goroutines for a moment, so do it only if it matters.
 		if want := gcPercent(live.Uint64(), scanned.Uint64()); want < set*9/10 || want > set*11/10 {
@@ -95,14 +96,14 @@ func tuneGC(ctx context.Context, prepared memory.Heap) {
 		case <-ctx.Done():
 			return
 		case <-collected:
-			collected = nextCollection()
+			collected = host.NextCollection()
 			metrics.Read(heap)
 		case <-tick.C:
 			metrics.Read(heap)
-			switch busy, tidy := process.look(live.Uint64(), allocated.Uint64()); {
+			switch busy, release := process.observe(live.Uint64(), allocated.Uint64()); {
 			case busy:
 				prepared.Collapse()
-			case tidy:
+			case release:
 				prepared.DisableHugePages()
 				runtime.GC() // pools are only emptied by the second collection
 				debug.FreeOSMemory()
@@ -111,19 +112,12 @@ func tuneGC(ctx context.Context, prepared memory.Heap) {
 	}
 }
 
-// nextCollection returns a channel that is closed after the next garbage collection.
-func nextCollection() <-chan struct{} {
-	done := make(chan struct{})
-	runtime.AddCleanup(new(*byte), func(done chan struct{}) { close(done) }, done)
-	return done
-}
-
 // gcPercent returns GOGC for a heap with live bytes in use, of which the collector scans
 // some. If it has little to scan, as with many vectors, it may run often.
 func gcPercent(live, scanned uint64) int {
 	if live >= smallHeap {
 		return int(min(max(scanned, smallHeap)*100/live, largeHeapPercent))
 	}
-	room := min(live+garbageRoom, smallHeap-live)
-	return int(min(max(room*100/max(live, 1), largeHeapPercent), maxPercent))
+	headroom := min(live+garbageHeadroom, smallHeap-live)
+	return int(min(max(headroom*100/max(live, 1), largeHeapPercent), maxPercent))
 }

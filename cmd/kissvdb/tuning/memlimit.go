@@ -1,4 +1,4 @@
-package main
+package tuning
 
 import (
 	"bytes"
@@ -27,11 +27,11 @@ const (
 // Go's heap, which SQLite and the graphs of vectors use. GOMEMLIMIT=off disables it. The
 // returned function adapts the limit to that memory until ctx ends.
 func limitMemory(root string) (follow func(ctx context.Context)) {
-	told, machine := debug.SetMemoryLimit(-1), machineMemory(root)
+	configured, machine := debug.SetMemoryLimit(-1), machineMemory(root)
 	if os.Getenv("GOMEMLIMIT") == "off" || machine == math.MaxInt64 {
 		return func(context.Context) {}
 	}
-	limit := func() int64 { return heapLimit(told, min(machine, addressableMemory()), outsideMemory(root)) }
+	limit := func() int64 { return heapLimit(configured, min(machine, addressableMemory()), outsideMemory(root)) }
 	set := limit()
 	debug.SetMemoryLimit(set)
 	return func(ctx context.Context) {
@@ -52,8 +52,8 @@ func limitMemory(root string) (follow func(ctx context.Context)) {
 }
 
 // heapLimit returns the limit for Go's heap, given what is used outside of it.
-func heapLimit(told, machine, outside int64) int64 {
-	return min(told, max(min(told, machine/100*machineShare)-outside, minLimit))
+func heapLimit(configured, machine, outside int64) int64 {
+	return min(configured, max(min(configured, machine/100*machineShare)-outside, minLimit))
 }
 
 // machineMemory returns the memory limit of this process and its container;

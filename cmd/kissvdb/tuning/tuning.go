@@ -1,0 +1,37 @@
+// Package tuning adapts the Go runtime to a node. Everything here affects the whole process,
+// so only the program uses it. What the user has set (GOGC, GOMAXPROCS, GOMEMLIMIT) is respected.
+//
+//	gc.go            GOGC, huge pages for the heap, and returning memory to the system
+//	memlimit.go      the memory limit, from the machine and its cgroups
+//	addresses.go     running under a limit of the address space
+//	sysmon_linux.go  fewer wakeups of the scheduler's monitor
+package tuning
+
+import (
+	"context"
+	"os"
+	"runtime"
+)
+
+// Start sets the memory limit and tunes the garbage collector. Both follow the load until ctx ends.
+func Start(ctx context.Context) {
+	go limitMemory("/")(ctx)
+	go tuneGC(ctx, prepareHeap()) // depends on the limit
+}
+
+// maxBuilders is the maximum number of threads that build vector graphs.
+const maxBuilders = 4
+
+// AddBuilders raises GOMAXPROCS for the threads that build vector graphs, and returns
+// their number, which depends on the number of cores. With additional Ps in Go's
+// scheduler, the operating system decides which threads run, and requests never wait
+// for a P. The builders pause when other threads need the cores. It does not change a
+// GOMAXPROCS that the user has set.
+func AddBuilders() int {
+	procs := runtime.GOMAXPROCS(0)
+	builders := min(procs, maxBuilders)
+	if os.Getenv("GOMAXPROCS") == "" {
+		runtime.GOMAXPROCS(procs + builders)
+	}
+	return builders
+}
