@@ -12,6 +12,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/state"
+	"github.com/kissvdb/kissvdb/internal/rawzstd"
 )
 
 // Snapshots and runs are made of block streams, in which each block is compressed separately:
@@ -76,7 +77,7 @@ func (b *blockWriter) write(block []byte) error {
 	b.content += int64(len(block))
 	b.buf = append(b.buf[:0], make([]byte, blockHeader)...)
 	if b.enc == nil {
-		b.buf = appendUncompressed(b.buf, block)
+		b.buf = rawzstd.Append(b.buf, block)
 	} else {
 		b.buf = b.enc.EncodeAll(block, b.buf)
 	}

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"io"
 )
@@ -51,29 +50,4 @@ func (u *unpacker) Read(b []byte) (int, error) {
 func (u *unpacker) Close() error {
 	u.from.close()
 	return nil
-}
-
-// appendUncompressed appends a zstd frame that has data as it is.
-func appendUncompressed(dst, data []byte) []byte {
-	const (
-		magic      = 0xfd2fb528
-		descriptor = 2<<6 | 1<<5 // the size follows in 4 bytes, and the window is as large
-		maxRaw     = 128 << 10   // bytes of a raw block
-	)
-	dst = binary.LittleEndian.AppendUint32(dst, magic)
-	dst = append(dst, descriptor)
-	dst = binary.LittleEndian.AppendUint32(dst, uint32(len(data)))
-	for {
-		raw := data[:min(len(data), maxRaw)]
-		data = data[len(raw):]
-		head := uint32(len(raw)) << 3
-		if len(data) == 0 {
-			head |= 1 // the last one
-		}
-		dst = append(dst, byte(head), byte(head>>8), byte(head>>16))
-		dst = append(dst, raw...)
-		if len(data) == 0 {
-			return dst
-		}
-	}
 }

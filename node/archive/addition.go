@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/kissvdb/kissvdb/internal/rawzstd"
 )
 
 // Save adds the backup that take returns, which may leave out what is stored, and closes it.
@@ -280,7 +282,9 @@ func (a *addition) pack(b *buffer) error {
 		return nil
 	}
 	frame := bytes.NewBuffer(slices.Grow(b.packed[:0], len(b.data)+len(b.data)/1024+64))
-	err := writeRaw(frame, b.data)
+	raw := rawzstd.NewWriter(frame)
+	_, err := raw.Write(b.data)
+	err = errors.Join(err, raw.Close())
 	b.packed = frame.Bytes()
 	return err
 }

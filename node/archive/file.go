@@ -23,6 +23,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/kissvdb/kissvdb/internal/durable"
+	"github.com/kissvdb/kissvdb/internal/rawzstd"
 )
 
 // A file begins with a line that identifies it and a line of JSON that describes the
@@ -76,12 +77,13 @@ func Write(w io.Writer, info Info, content io.Reader) error {
 // WriteChanges writes a backup that may leave out what a repository has, for ReadChanges. It
 // does not compress it, because the reader does.
 func WriteChanges(w io.Writer, info Info, content io.Reader) error {
-	buffered := bufio.NewWriterSize(w, 4*rawBlock)
-	frame := newRawFrame(buffered)
-	if err := write(buffered, changesMagic, info, frame, content); err != nil {
+	buffered := bufio.NewWriterSize(w, 4*rawzstd.MaxBlock)
+	frame := rawzstd.NewWriter(buffered)
+	blocks := bufio.NewWriterSize(frame, rawzstd.MaxBlock)
+	if err := write(buffered, changesMagic, info, blocks, content); err != nil {
 		return err
 	}
-	return errors.Join(frame.Close(), buffered.Flush())
+	return errors.Join(blocks.Flush(), frame.Close(), buffered.Flush())
 }
 
 // write writes the beginning of a file to w, and the content to packed.

@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"io"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/internal/rawzstd"
 )
 
 // TestChanges: damage and a missing end are noticed.
 func TestChanges(t *testing.T) {
-	for _, size := range []int{0, 1, rawBlock, rawBlock + 1, 3*rawBlock + 5} {
+	for _, size := range []int{0, 1, rawzstd.MaxBlock, rawzstd.MaxBlock + 1, 3*rawzstd.MaxBlock + 5} {
 		content := noise(size)
 		var file bytes.Buffer
 		b := backup(1, content)
