@@ -38,8 +38,8 @@ func usage(dir string) (bytes uint64, err error) {
 	return bytes, err
 }
 
-// TestOverwritesDoNotFillTheDisk: what was overwritten is let go of before a write is
-// refused, however many times the disk's room is written.
+// TestOverwritesDoNotFillTheDisk: overwritten data is released before a write is
+// refused, however many times the disk's capacity is written.
 func TestOverwritesDoNotFillTheDisk(t *testing.T) {
 	if testing.Short() {
 		t.Skip("writes 200 MB, which takes a minute with the race detector")

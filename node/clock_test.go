@@ -12,6 +12,7 @@ import (
 // TestSavedClock: a node measures the time that passes over a restart, whatever the
 // wall clock says. A damaged file is ignored.
 func TestSavedClock(t *testing.T) {
+	t.Parallel()
 	var ahead, up time.Duration
 	began, dir := time.Now(), t.TempDir()
 	start := func() *Node {

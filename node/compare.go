@@ -162,7 +162,8 @@ func compareHashes(own fsm.Checksum, hashes []string) comparison {
 			return otherHash
 		}
 	}
-	if delete(count, own.Hash); len(count) > 0 {
+	delete(count, own.Hash)
+	if len(count) > 0 {
 		return noMajority
 	}
 	return unknownHashes

@@ -29,6 +29,7 @@ var corruptions = map[string]func([]byte) []byte{
 // TestEveryFileDamaged: whichever file of a data directory is damaged, a node either has all data
 // or says that it is damaged, on which a member of a cluster copies that of the others.
 func TestEveryFileDamaged(t *testing.T) {
+	t.Parallel()
 	n := nodetest.Open(t, func(cfg *nodetest.Settings) { cfg.SQL.Open, cfg.ManyKeys, cfg.LogBytes = true, 1, 2<<20 })
 	const rounds = 3
 	w := fillAllModels(t, n, rounds)
@@ -68,6 +69,7 @@ func TestEveryFileDamaged(t *testing.T) {
 
 // TestCopyOfRunningNode: its log was copied before the other files, which have later changes.
 func TestCopyOfRunningNode(t *testing.T) {
+	t.Parallel()
 	n := nodetest.Open(t, func(cfg *nodetest.Settings) { cfg.SQL.Open = true })
 	const rounds = 2
 	w := fillAllModels(t, n, rounds)

@@ -14,6 +14,7 @@ import (
 // TestFormat1 opens the data of a node of release 0.1.0 that was killed: a snapshot, and the
 // log after it. testdata/format-1.tgz must never be made again.
 func TestFormat1(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	if out, err := exec.Command("tar", "xzf", "testdata/format-1.tgz", "-C", dir).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)

@@ -9,6 +9,7 @@ import (
 
 // TestLegacyDiffers: during an update, only requests with a wrong result have to wait.
 func TestLegacyDiffers(t *testing.T) {
+	t.Parallel()
 	n, ctx := open(t, nil), timeout(t)
 	point := func(meta string) *record.VectorPut {
 		return &record.VectorPut{Collection: []byte("c"), ID: []byte("p"), Vector: []byte{0, 0, 0x80, 0x3f}, Meta: []byte(meta)}

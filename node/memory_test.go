@@ -13,9 +13,10 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// TestLowMemory: near the limit only what frees room is taken, until there is
-// clearly room again.
+// TestLowMemory: near the limit only writes that free space are accepted, until usage
+// is clearly lower.
 func TestLowMemory(t *testing.T) {
+	t.Parallel()
 	var live atomic.Uint64
 	n := open(t, func(c *settings) { c.Memory = func() (uint64, uint64) { return live.Load(), 100 << 20 } })
 	ctx := timeout(t)
@@ -53,6 +54,7 @@ func TestLowMemory(t *testing.T) {
 // TestCachesBeforeRefusals: data that grows evicts the indexes, the events and the idle SQL
 // connections that reads have left, and writes are refused only for the data itself.
 func TestCachesBeforeRefusals(t *testing.T) {
+	t.Parallel()
 	const limit = 100 << 20
 	var data atomic.Uint64
 	var opened atomic.Pointer[Node]

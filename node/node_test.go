@@ -82,6 +82,7 @@ func put(key, value string) record.StatePut {
 }
 
 func TestState(t *testing.T) {
+	t.Parallel()
 	n := open(t, nil)
 	ctx := timeout(t)
 	res, err := n.State.Put(ctx, put("a", `{"x":1}`))
@@ -128,6 +129,7 @@ func offsetOf(err error) uint64 {
 // TestRefusedBeforeLog: what can be refused without the state never reaches
 // the log.
 func TestRefusedBeforeLog(t *testing.T) {
+	t.Parallel()
 	n := open(t, nil)
 	ctx := timeout(t)
 	before := n.replica.Status().LastIndex
@@ -167,6 +169,7 @@ func TestRefusedBeforeLog(t *testing.T) {
 }
 
 func TestReadLevels(t *testing.T) {
+	t.Parallel()
 	n := open(t, nil)
 	ctx := timeout(t)
 	if _, err := n.State.Put(ctx, put("k", "1")); err != nil {
@@ -194,6 +197,7 @@ func TestReadLevels(t *testing.T) {
 }
 
 func TestExpire(t *testing.T) {
+	t.Parallel()
 	n := open(t, nil)
 	ctx := timeout(t)
 	for i, ttl := range []uint64{0, 60, 30, 3_600_000} {
@@ -214,6 +218,7 @@ func TestExpire(t *testing.T) {
 
 // TestExpireMany: more keys of one deadline than one record takes.
 func TestExpireMany(t *testing.T) {
+	t.Parallel()
 	n := open(t, nil)
 	ctx := timeout(t)
 	const keys = 2*expireBatch + 7
@@ -235,6 +240,7 @@ func TestExpireMany(t *testing.T) {
 }
 
 func TestLowDisk(t *testing.T) {
+	t.Parallel()
 	var free atomic.Uint64
 	free.Store(1 << 30)
 	n := open(t, func(c *settings) {
@@ -275,6 +281,7 @@ func TestLowDisk(t *testing.T) {
 }
 
 func TestChecksum(t *testing.T) {
+	t.Parallel()
 	n := open(t, nil)
 	ctx := timeout(t)
 	first, err := n.Checksum(ctx)
@@ -294,6 +301,7 @@ func TestChecksum(t *testing.T) {
 }
 
 func TestAfterClose(t *testing.T) {
+	t.Parallel()
 	n := open(t, nil)
 	ctx := timeout(t)
 	if err := n.Close(ctx); err != nil {

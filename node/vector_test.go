@@ -35,6 +35,7 @@ func pointOf(collection, id string, v ...float32) record.VectorPut {
 // TestDamagedVectors damages the file from which searches read vectors: they fail, and the
 // node reports the damage, so that the others can replace its data.
 func TestDamagedVectors(t *testing.T) {
+	t.Parallel()
 	n := open(t, func(c *settings) { c.Vectors.Resident = 1 })
 	ctx, docs := timeout(t), []byte("docs")
 	if _, err := n.Vectors.Create(ctx, record.VectorCreate{Collection: docs, Dim: 2, Metric: record.Dot}); err != nil {
@@ -66,6 +67,7 @@ func TestDamagedVectors(t *testing.T) {
 }
 
 func TestVectors(t *testing.T) {
+	t.Parallel()
 	n, ctx := openVectors(t), timeout(t)
 	docs := []byte("docs")
 	step := func(name string, offset uint64, res record.Result, err error) {
@@ -121,6 +123,7 @@ func TestVectors(t *testing.T) {
 // TestVectorsNotFound asks for what is not there: all of it is NotFound, at an
 // offset.
 func TestVectorsNotFound(t *testing.T) {
+	t.Parallel()
 	n, ctx := openVectors(t), timeout(t)
 	none, id := []byte("none"), []byte("a")
 	for _, c := range []struct {
@@ -169,7 +172,7 @@ func TestVectorsNotFound(t *testing.T) {
 	}
 }
 
-// codeAndMessage describes a fault, and whether it tells the offset.
+// codeAndMessage describes a fault, and whether it has an offset.
 func codeAndMessage(err error, offset uint64) string {
 	var f *fault.Error
 	switch {
@@ -184,6 +187,7 @@ func codeAndMessage(err error, offset uint64) string {
 // TestVectorLimits tries what no configuration allows. A record like that
 // would stop every node, so none may reach the log.
 func TestVectorLimits(t *testing.T) {
+	t.Parallel()
 	n, ctx := openVectors(t), timeout(t)
 	long, wide := strings.Repeat("x", record.MaxCollectionLen+1), make([]float32, record.MaxDim+1)
 	inf, nan := float32(math.Inf(-1)), float32(math.NaN())
@@ -282,6 +286,7 @@ func TestVectorLimits(t *testing.T) {
 }
 
 func TestVectorReadLevels(t *testing.T) {
+	t.Parallel()
 	n := openVectors(t)
 	if _, _, err := n.Vectors.List(timeout(t), Read{}); err != nil { // it is over its start
 		t.Fatal(err)

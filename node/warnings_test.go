@@ -13,6 +13,7 @@ import (
 // TestWarnings: a check that passes with a warning shows everywhere, and leaves
 // the node ready.
 func TestWarnings(t *testing.T) {
+	t.Parallel()
 	var wrong atomic.Bool
 	n := open(t, func(cfg *settings) {
 		cfg.Checks = func() []Check {
@@ -45,6 +46,7 @@ func TestWarnings(t *testing.T) {
 
 // TestSlowDiskWarning: writes that wait for the disk are a warning, with how long.
 func TestSlowDiskWarning(t *testing.T) {
+	t.Parallel()
 	var slow atomic.Bool
 	n := open(t, func(cfg *settings) {
 		cfg.Failpoint = func(p failpoint.Point) error {

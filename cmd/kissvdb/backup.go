@@ -23,7 +23,7 @@ import (
 	"github.com/kissvdb/kissvdb/node/backup"
 )
 
-// backupCommand is the verbs about backups. Without one, it takes one.
+// backupCommand groups the subcommands for backups. The default one takes a backup.
 type backupCommand struct {
 	Create createBackup `cmd:"" default:"withargs" help:"Save all data of the running cluster. This is the default."`
 	List   listBackups  `cmd:"" help:"List the backups in a folder."`
@@ -32,12 +32,12 @@ type backupCommand struct {
 	Keygen createKey    `cmd:"" help:"Make a key file, with which backups are encrypted."`
 }
 
-// Help is the longer text of --help.
+// Help returns the long text of --help.
 func (*backupCommand) Help() string {
 	return "Examples:\n\n  kissvdb backup monday.backup\n  kissvdb backup /mnt/backups/\n  kissvdb backup list /mnt/backups/"
 }
 
-// Backups says how to reach and to read backups.
+// Backups holds the settings for accessing and decrypting backups.
 type Backups struct {
 	Endpoint string `name:"s3-endpoint" env:"AWS_ENDPOINT_URL_S3,AWS_ENDPOINT_URL" placeholder:"URL" group:"Backup:" help:"S3 service of the bucket, if it is not Amazon's. The URL may have a path."`
 	KeyFile  Path   `env:"BACKUP_KEY_FILE" placeholder:"FILE" group:"Backup:" help:"Key that encrypts the backups, as kissvdb backup keygen or age-keygen makes it."`
@@ -56,12 +56,12 @@ func (b *Backups) source(name BackupTarget, p *Program) archive.Target {
 	return from
 }
 
-// BackupTarget is a file, a folder or a bucket with backups.
+// BackupTarget is a file, a directory or a bucket with backups.
 type BackupTarget string
 
 var urlScheme = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+.-]*:/`)
 
-// parseBackupTarget refuses other URLs than those of a bucket. As the name of a folder, they would keep
+// parseBackupTarget refuses other URLs than those of a bucket. As the name of a directory, they would keep
 // a backup on this machine that is believed to be elsewhere.
 func parseBackupTarget(text string, tag *kong.Tag) (BackupTarget, error) {
 	switch {
@@ -81,7 +81,7 @@ type createBackup struct {
 	To BackupTarget `arg:"" name:"target" help:"File to write, - for standard output, or a place for many backups: s3://BUCKET/PREFIX or a folder, whose name ends in a slash if it is new."`
 }
 
-// Help is the longer text of --help.
+// Help returns the long text of --help.
 func (*createBackup) Help() string {
 	return "Asks the node on this machine. The cluster continues to work meanwhile. Backups in a folder or bucket share what did not change between them. Credentials for a bucket come from the AWS_ variables, a profile, or the role of the pod, task or machine. Examples:\n\n  kissvdb backup monday.backup\n  kissvdb backup /mnt/backups/\n  kissvdb backup s3://backups/kissvdb"
 }
@@ -115,7 +115,7 @@ func (c *createBackup) Run(ctx context.Context, p *Program) error {
 	return err
 }
 
-// fetchBackup begins to fetch a backup from a node. Closing it ends that.
+// fetchBackup starts downloading a backup from a node. Closing it cancels the download.
 func fetchBackup(fetch func(w io.Writer) (offset uint64, err error)) io.ReadCloser {
 	r, w := io.Pipe()
 	go func() {
@@ -146,7 +146,7 @@ func addBackup(ctx context.Context, to archive.Target, out io.Writer, from *clie
 	return err
 }
 
-// fetchChanges begins to fetch what a repository does not have.
+// fetchChanges starts downloading what a repository lacks.
 func fetchChanges(ctx context.Context, from *client.Client, stored archive.Stored) (*archive.Backup, error) {
 	body, err := json.Marshal(map[string]archive.Stored{"files": stored})
 	if err != nil {
@@ -158,18 +158,18 @@ func fetchChanges(ctx context.Context, from *client.Client, stored archive.Store
 		return nil, errors.Join(err, r.Close())
 	}
 	b.Unpack = backup.Unpack
-	b.ReadCloser = &fetched{b.ReadCloser, r}
+	b.ReadCloser = &transferReader{b.ReadCloser, r}
 	return b, nil
 }
 
-// fetched ends a transfer when its content is closed.
-type fetched struct {
+// transferReader ends a transfer when its content is closed.
+type transferReader struct {
 	io.ReadCloser
 	from io.Closer
 }
 
 // Close implements io.Closer.
-func (f *fetched) Close() error { return errors.Join(f.ReadCloser.Close(), f.from.Close()) }
+func (f *transferReader) Close() error { return errors.Join(f.ReadCloser.Close(), f.from.Close()) }
 
 func megabytes(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }
 
@@ -265,7 +265,7 @@ type pruneBackups struct {
 	Cluster  string       `placeholder:"ID" help:"Prune only the cluster whose id begins like this. With --keep 0 --keep-days 0, all its backups are removed."`
 }
 
-// maxKeepDays is as good as forever, and does not overflow a time.
+// maxKeepDays is practically forever, and does not overflow a time.
 const maxKeepDays = 365_000
 
 // Help returns the long text of --help.
@@ -290,12 +290,12 @@ func (c *pruneBackups) Run(ctx context.Context, p *Program) error {
 	return err
 }
 
-// createKey makes a key file.
+// createKey creates a key file.
 type createKey struct {
 	File Path `arg:"" help:"File to write."`
 }
 
-// Help is the longer text of --help.
+// Help returns the long text of --help.
 func (*createKey) Help() string {
 	return "Without this file, nobody can read the backups: keep a copy of it elsewhere. A file that has only the public key, which is printed, is enough to write backups. Example:\n\n  kissvdb backup keygen backup.key\n  kissvdb backup monday.backup --key-file backup.key"
 }

@@ -26,11 +26,11 @@ func TestBackupAndRestore(t *testing.T) {
 		}
 	}
 	put("early")
-	stdout, stderr, code := run1("backup", file, "--port", port)
+	stdout, stderr, code := runOnce("backup", file, "--port", port)
 	if code != exitOK || !strings.HasPrefix(stdout, file+": offset 1, ") {
 		t.Fatalf("exit %d, %q, %q", code, stdout, stderr)
 	}
-	if _, stderr, code := run1("backup", temp, "--port", port); code != exitError || !strings.Contains(stderr, "use an empty folder") {
+	if _, stderr, code := runOnce("backup", temp, "--port", port); code != exitError || !strings.Contains(stderr, "use an empty folder") {
 		t.Errorf("to a folder of something else: exit %d, %q", code, stderr)
 	}
 	socket := filepath.Join(temp, "socket")
@@ -40,7 +40,7 @@ func TestBackupAndRestore(t *testing.T) {
 	}
 	defer device.Close()
 	for _, args := range [][]string{{"backup", socket}, {"export", "state", "--format", "csv", "-o", socket}} {
-		if _, stderr, code := run1(append(args, "--port", port)...); code != exitError {
+		if _, stderr, code := runOnce(append(args, "--port", port)...); code != exitError {
 			t.Errorf("%s to a socket: exit %d, %q", args[0], code, stderr)
 		}
 		if info, err := os.Stat(socket); err != nil || info.Mode().IsRegular() {
@@ -48,32 +48,32 @@ func TestBackupAndRestore(t *testing.T) {
 		}
 	}
 	folder := filepath.Join(temp, "backups") + "/"
-	if stdout, stderr, code := run1("backup", folder, "--port", port); code != exitOK || !strings.Contains(stdout, ": offset 1, ") {
+	if stdout, stderr, code := runOnce("backup", folder, "--port", port); code != exitOK || !strings.Contains(stdout, ": offset 1, ") {
 		t.Errorf("exit %d, %q, %q", code, stdout, stderr)
 	}
 	put("late")
-	if stdout, stderr, code := run1("backup", folder, "--port", port); code != exitOK || !strings.Contains(stdout, ": offset 2, ") {
+	if stdout, stderr, code := runOnce("backup", folder, "--port", port); code != exitOK || !strings.Contains(stdout, ": offset 2, ") {
 		t.Errorf("exit %d, %q, %q", code, stdout, stderr)
 	}
-	if _, stderr, code := run1("backup", "list", file); code != exitError || !strings.Contains(stderr, "is a file") {
+	if _, stderr, code := runOnce("backup", "list", file); code != exitError || !strings.Contains(stderr, "is a file") {
 		t.Errorf("list a file: exit %d, %q", code, stderr)
 	}
 	for _, c := range []struct{ verb, want string }{{"list", "Z  2  "}, {"verify", ": ok"}, {"prune", ": 0 backups removed"}} {
-		if stdout, stderr, code := run1("backup", c.verb, folder); code != exitOK || !strings.Contains(stdout, c.want) && !strings.Contains(strings.Join(strings.Fields(stdout), "  "), c.want) {
+		if stdout, stderr, code := runOnce("backup", c.verb, folder); code != exitOK || !strings.Contains(stdout, c.want) && !strings.Contains(strings.Join(strings.Fields(stdout), "  "), c.want) {
 			t.Errorf("%s: exit %d, %q, %q", c.verb, code, stdout, stderr)
 		}
 	}
-	if _, stderr, code := run1("restore", old, "--data-dir", filepath.Join(temp, "x")); code != exitError || !strings.Contains(stderr, "in use") {
+	if _, stderr, code := runOnce("restore", old, "--data-dir", filepath.Join(temp, "x")); code != exitError || !strings.Contains(stderr, "in use") {
 		t.Errorf("of a running node: exit %d, %q", code, stderr)
 	}
 	node.stop(t)
 	for source, want := range map[string]string{file: "state  1 keys", folder: "state  2 keys", old: "state  2 keys"} {
-		if stdout, stderr, code := run1("inspect", source, "--temp", t.TempDir()); code != exitOK || !strings.Contains(stdout, want) {
+		if stdout, stderr, code := runOnce("inspect", source, "--temp", t.TempDir()); code != exitOK || !strings.Contains(stdout, want) {
 			t.Errorf("inspect %s: exit %d, %q, %q", source, code, stdout, stderr)
 		}
 	}
 
-	stdout, stderr, code = run1("inspect", folder, "--temp", t.TempDir(), "-o", "json")
+	stdout, stderr, code = runOnce("inspect", folder, "--temp", t.TempDir(), "-o", "json")
 	var contents struct{ Offset, Snapshot, Keys, Segments int }
 	if err := json.Unmarshal([]byte(stdout), &contents); err != nil || code != exitOK || contents.Offset != 2 || contents.Snapshot != 2 || contents.Keys != 2 || contents.Segments != 1 {
 		t.Errorf("exit %d, %+v, %v, %q", code, contents, err, stderr)
@@ -92,7 +92,7 @@ func TestBackupAndRestore(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "new")
-			stdout, stderr, code := run1(append([]string{"restore", "--data-dir", dir}, c.args...)...)
+			stdout, stderr, code := runOnce(append([]string{"restore", "--data-dir", dir}, c.args...)...)
 			if code != exitOK || !strings.Contains(stdout, "restored up to offset ") {
 				t.Fatalf("exit %d, %q, %q", code, stdout, stderr)
 			}
@@ -105,7 +105,7 @@ func TestBackupAndRestore(t *testing.T) {
 		})
 	}
 	for _, args := range [][]string{{file}, {file, "--data-dir", filepath.Join(temp, "y"), "--to", "yesterday"}} {
-		if _, stderr, code := run1(append([]string{"restore"}, args...)...); code != exitUsage {
+		if _, stderr, code := runOnce(append([]string{"restore"}, args...)...); code != exitUsage {
 			t.Errorf("%q: exit %d, %q", args, code, stderr)
 		}
 	}
@@ -122,11 +122,11 @@ func TestEncryptedBackup(t *testing.T) {
 	temp := t.TempDir()
 	_, port := serveOnFreePort(t, "--data-dir", filepath.Join(temp, "data"), "--cluster-addr", loopback(freePorts(t, 1)), "--logs", "error")
 	key, file, folder := filepath.Join(temp, "key"), filepath.Join(temp, "file"), filepath.Join(temp, "folder")+"/"
-	public, stderr, code := run1("backup", "keygen", key)
+	public, stderr, code := runOnce("backup", "keygen", key)
 	if code != exitOK || !strings.HasPrefix(public, "age1") {
 		t.Fatalf("exit %d, %q, %q", code, public, stderr)
 	}
-	if _, _, code := run1("backup", "keygen", key); code != exitError {
+	if _, _, code := runOnce("backup", "keygen", key); code != exitError {
 		t.Errorf("a key was replaced: exit %d", code)
 	}
 	for _, args := range [][]string{
@@ -136,15 +136,15 @@ func TestEncryptedBackup(t *testing.T) {
 		{"restore", file, "--data-dir", filepath.Join(temp, "1")}, {"restore", folder, "--data-dir", filepath.Join(temp, "2")},
 	} {
 		if args[len(args)-2] != "--port" {
-			if _, stderr, code := run1(args...); code != exitError || !strings.Contains(stderr, "BACKUP_KEY_FILE") {
+			if _, stderr, code := runOnce(args...); code != exitError || !strings.Contains(stderr, "BACKUP_KEY_FILE") {
 				t.Errorf("%q without a key: exit %d, %q", args, code, stderr)
 			}
 		}
-		if _, stderr, code := run1(append(args, "--key-file", key)...); code != exitOK {
+		if _, stderr, code := runOnce(append(args, "--key-file", key)...); code != exitOK {
 			t.Errorf("%q: exit %d, %q", args, code, stderr)
 		}
 	}
-	stdout, stderr, code := run1("backup", "-", "--port", port, "--key-file", key)
+	stdout, stderr, code := runOnce("backup", "-", "--port", port, "--key-file", key)
 	if code != exitOK || !strings.HasPrefix(stdout, "age-encryption.org/") {
 		t.Errorf("to the standard output: exit %d, %q", code, stderr)
 	}
@@ -154,7 +154,7 @@ func TestEncryptedBackup(t *testing.T) {
 func TestBackupThroughPipe(t *testing.T) {
 	_, port := serveOnFreePort(t, "--logs", "error")
 	(&call{args: []string{"put", "k", "v"}, stdout: "k: revision 1\n"}).check(t, port)
-	backup, stderr, code := run1("backup", "-", "--port", port)
+	backup, stderr, code := runOnce("backup", "-", "--port", port)
 	if code != exitOK {
 		t.Fatal(stderr)
 	}
@@ -172,14 +172,14 @@ func TestBackupThroughPipe(t *testing.T) {
 	}
 }
 
-// TestTargetsThatAreNoFolders: none of these may become a folder on this machine.
+// TestTargetsThatAreNoFolders: none of these may become a directory on this machine.
 func TestTargetsThatAreNoFolders(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for target, want := range map[string]string{
 		"gs://bucket/x/": "s3://BUCKET", "S3://bucket/x/": "s3://BUCKET", "s3:/bucket/x/": "s3://BUCKET", "~/backups/": "only a shell",
 	} {
 		for _, args := range [][]string{{"backup", target, "--port", "1"}, {"config", "--data-dir", "data", "--backup-to", target}} {
-			if _, stderr, code := run1(args...); code != exitUsage || !strings.Contains(stderr, want) {
+			if _, stderr, code := runOnce(args...); code != exitUsage || !strings.Contains(stderr, want) {
 				t.Errorf("%q: exit %d, %q", args, code, stderr)
 			}
 		}

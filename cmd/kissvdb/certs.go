@@ -47,7 +47,7 @@ The same files work for HTTPS: use node.crt as TLS_CERT and node.key as TLS_KEY,
 func parseHolder(text string, tag *kong.Tag) (Holder, error) {
 	id, hosts, _ := strings.Cut(text, "=")
 	if id == "" {
-		return Holder{}, fmt.Errorf("%s is not ID or ID=HOST", shown(text))
+		return Holder{}, fmt.Errorf("%s is not ID or ID=HOST", quoteValue(text))
 	}
 	parsed, err := parseNodeID(id, tag)
 	if err != nil {
@@ -60,7 +60,7 @@ func parseHolder(text string, tag *kong.Tag) (Holder, error) {
 			return Holder{}, err
 		}
 		if host == "" {
-			return Holder{}, fmt.Errorf("%s has an empty host", shown(text))
+			return Holder{}, fmt.Errorf("%s has an empty host", quoteValue(text))
 		}
 		holder.Hosts = append(holder.Hosts, string(host))
 	}

@@ -17,10 +17,10 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// makeCerts runs the verb and returns what it says.
+// makeCerts runs the command and returns its output.
 func makeCerts(t *testing.T, args ...string) string {
 	t.Helper()
-	stdout, stderr, code := run1(append([]string{"certs"}, args...)...)
+	stdout, stderr, code := runOnce(append([]string{"certs"}, args...)...)
 	if code != exitOK || stderr != "" {
 		t.Fatalf("certs %q: exit %d, %s", args, code, stderr)
 	}
@@ -45,7 +45,7 @@ func readFile(t *testing.T, path ...string) string {
 	return string(text)
 }
 
-// TestCerts runs the verb again and again on one folder: keys stay, names stay,
+// TestCerts runs the verb again and again on one directory: keys stay, names stay,
 // and a certificate is renewed when there is a reason.
 func TestCerts(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "certs")
@@ -107,7 +107,7 @@ func TestCertsRefusals(t *testing.T) {
 	damage("not a key", "n1", "node.key")
 	damage(readFile(t, dir, "ca.key"), "n2", "node.key")
 	for _, args := range [][]string{{"n1"}, {"n2"}, {"--renew", "n1"}, {"--renew", "n2"}} {
-		_, stderr, code := run1(append([]string{"certs", "--dir", dir}, args...)...)
+		_, stderr, code := runOnce(append([]string{"certs", "--dir", dir}, args...)...)
 		if code != exitError || !strings.Contains(stderr, "node.key") {
 			t.Errorf("%q: exit %d, %s", args, code, stderr)
 		}
@@ -118,7 +118,7 @@ func TestCertsRefusals(t *testing.T) {
 	if err := os.Remove(filepath.Join(dir, "ca.key")); err != nil {
 		t.Fatal(err)
 	}
-	if _, stderr, code := run1("certs", "--dir", dir, "n3"); code != exitError || !strings.Contains(stderr, "ca.key") {
+	if _, stderr, code := runOnce("certs", "--dir", dir, "n3"); code != exitError || !strings.Contains(stderr, "ca.key") {
 		t.Errorf("without the authority's key: exit %d, %s", code, stderr)
 	}
 }
@@ -141,15 +141,15 @@ func TestSecuredNodes(t *testing.T) {
 	trust := []string{"--tls-ca", filepath.Join(dir, "ca.crt"), "--port"}
 	for _, node := range plan {
 		eventually(t, node.id+" ready", func() bool {
-			_, _, code := run1(append([]string{"health", "--ready"}, append(trust, fmt.Sprint(node.port))...)...)
+			_, _, code := runOnce(append([]string{"health", "--ready"}, append(trust, fmt.Sprint(node.port))...)...)
 			return code == exitOK
 		})
 	}
 	first := fmt.Sprint(plan[0].port)
-	if stdout, stderr, code := run1(append([]string{"verify"}, append(trust, first)...)...); code != exitOK || strings.Count(stdout, "equal") != 3 {
+	if stdout, stderr, code := runOnce(append([]string{"verify"}, append(trust, first)...)...); code != exitOK || strings.Count(stdout, "equal") != 3 {
 		t.Errorf("verify: exit %d, %s, %s", code, stdout, stderr)
 	}
-	if _, stderr, code := run1("status", "--bind", "localhost", "--tls-ca", filepath.Join(dir, "ca.crt"), "--port", first); code != exitError || !strings.Contains(stderr, "not localhost") {
+	if _, stderr, code := runOnce("status", "--bind", "localhost", "--tls-ca", filepath.Join(dir, "ca.crt"), "--port", first); code != exitError || !strings.Contains(stderr, "not localhost") {
 		t.Errorf("a host that the certificate does not name: exit %d, %s", code, stderr)
 	}
 	makeCerts(t, "--dir", filepath.Join(dir, "others"), "n1")
@@ -160,7 +160,7 @@ func TestSecuredNodes(t *testing.T) {
 		{first, "--tls-ca", filepath.Join(dir, "others", "ca.crt")},
 		{plain.URL[strings.LastIndexByte(plain.URL, ':')+1:], "--tls-ca", filepath.Join(dir, "ca.crt")},
 	} {
-		if _, stderr, code := run1(append([]string{"status", "--port"}, wrong...)...); code != exitError || !strings.Contains(stderr, "--tls-ca") {
+		if _, stderr, code := runOnce(append([]string{"status", "--port"}, wrong...)...); code != exitError || !strings.Contains(stderr, "--tls-ca") {
 			t.Errorf("with %q: exit %d, %s", wrong, code, stderr)
 		}
 	}
@@ -208,7 +208,7 @@ func TestKeyPairIsRenewed(t *testing.T) {
 	}
 }
 
-func TestEnding(t *testing.T) {
+func TestDescribeExpiry(t *testing.T) {
 	const day = 24 * time.Hour
 	now := time.Date(2030, 1, 31, 0, 0, 0, 0, time.UTC)
 	for _, test := range []struct {

@@ -190,15 +190,15 @@ func (s *Settings) otherNodes() (others []peerAddress) {
 	return others
 }
 
-// checkReach returns an error if this node would report a peer address that nodes on
+// checkReachable returns an error if this node would report a peer address that nodes on
 // other machines cannot reach, such as a loopback address.
-func (s *Settings) checkReach(ctx context.Context) error {
+func (s *Settings) checkReachable(ctx context.Context) error {
 	host, port := s.ClusterAddr.split()
 	if !isLoopback(host) {
 		return nil
 	}
 	for _, other := range s.otherNodes() {
-		if host, _ := other.address.split(); isHere(ctx, host) {
+		if host, _ := other.address.split(); isLocalHost(ctx, host) {
 			continue
 		}
 		setting := clusterAddr
@@ -215,13 +215,13 @@ func (s *Settings) checkReach(ctx context.Context) error {
 	return nil
 }
 
-// isHere reports whether host is a name or address of this machine. If it cannot be
+// isLocalHost reports whether host is a name or address of this machine. If it cannot be
 // resolved, it is not.
-func isHere(ctx context.Context, host string) bool {
+func isLocalHost(ctx context.Context, host string) bool {
 	if isLoopback(host) {
 		return true
 	}
-	ctx, cancel := context.WithTimeout(ctx, resolveTime)
+	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	found, err := net.DefaultResolver.LookupIPAddr(ctx, host)
 	if err != nil {
@@ -241,15 +241,15 @@ func isHere(ctx context.Context, host string) bool {
 
 // warnings describes settings that work, but probably not as intended.
 func (s *Settings) warnings() (doubts []string) {
-	doubt := func(is bool, text string, args ...any) {
+	warn := func(is bool, text string, args ...any) {
 		if is {
 			doubts = append(doubts, fmt.Sprintf(text, args...))
 		}
 	}
-	doubt(isQuoted(string(s.APIKey)), "the quotes around the API key are part of it; leave them out of RUSTKISS_API_KEY unless clients send them too")
-	doubt(s.WALSegmentMaxBytes < minSegment, "WAL_SEGMENT_MAX_BYTES is %d; %d are taken, the least that a segment may have", s.WALSegmentMaxBytes, minSegment)
-	doubt(s.MaxJSONBytes > s.MaxBodyBytes, "MAX_JSON_BYTES is %d, but no request may be larger than MAX_BODY_BYTES, %d", s.MaxJSONBytes, s.MaxBodyBytes)
-	doubt(s.RequestTimeoutSecs < minRequestTimeout, "REQUEST_TIMEOUT_SECS is %d; below %d, writes fail while a lost leader is replaced", s.RequestTimeoutSecs, minRequestTimeout)
+	warn(isQuoted(string(s.APIKey)), "the quotes around the API key are part of it; leave them out of RUSTKISS_API_KEY unless clients send them too")
+	warn(s.WALSegmentMaxBytes < minSegment, "WAL_SEGMENT_MAX_BYTES is %d; %d are taken, the least that a segment may have", s.WALSegmentMaxBytes, minSegment)
+	warn(s.MaxJSONBytes > s.MaxBodyBytes, "MAX_JSON_BYTES is %d, but no request may be larger than MAX_BODY_BYTES, %d", s.MaxJSONBytes, s.MaxBodyBytes)
+	warn(s.RequestTimeoutSecs < minRequestTimeout, "REQUEST_TIMEOUT_SECS is %d; below %d, writes fail while a lost leader is replaced", s.RequestTimeoutSecs, minRequestTimeout)
 	return doubts
 }
 

@@ -22,8 +22,8 @@ import (
 // callTimeout is how long a command waits for a node.
 const callTimeout = 10 * time.Second
 
-// retryTime is how long a command tries again while the cluster is not available.
-const retryTime = 10 * time.Second
+// retryTimeout is how long a command tries again while the cluster is not available.
+const retryTimeout = 10 * time.Second
 
 // newClient returns a client of a single node, given the settings with which the node
 // was started. It does not repeat requests. It must be closed.
@@ -47,7 +47,7 @@ func (c *Cluster) urls() []string {
 // asks the one on this machine, and repeats requests for retryFor. It must be closed.
 func (c *Cluster) newClient(retryFor time.Duration) (*client.Client, error) {
 	if len(c.Endpoints) > 0 {
-		return c.open(c.Endpoints, max(retryFor, retryTime))
+		return c.open(c.Endpoints, max(retryFor, retryTimeout))
 	}
 	opened, err := c.open(c.urls(), retryFor)
 	if err != nil {

@@ -20,15 +20,15 @@ type commandLine struct {
 	Serve serveCommand `cmd:"" default:"withargs" help:"Run one node. This is the default command."`
 	Dev   devCommand   `cmd:"" help:"Run a cluster on this machine, to try things out."`
 
-	Get    use[commands.Get]   `cmd:"" help:"Print the value of a key."`
-	Put    use[commands.Put]   `cmd:"" help:"Write a key."`
-	Del    use[commands.Del]   `cmd:"" help:"Delete a key."`
-	List   use[commands.List]  `cmd:"" help:"List keys."`
-	Doc    docCommands         `cmd:"" help:"Read and write documents."`
-	Vector vectorCommands      `cmd:"" help:"Search and write vectors."`
-	SQL    use[commands.SQL]   `cmd:"" help:"Run SQL, or a shell for it."`
-	Watch  use[commands.Watch] `cmd:"" help:"Print changes as they happen."`
-	Tx     use[commands.Tx]    `cmd:"" help:"Run a transaction."`
+	Get    clientCommand[commands.Get]   `cmd:"" help:"Print the value of a key."`
+	Put    clientCommand[commands.Put]   `cmd:"" help:"Write a key."`
+	Del    clientCommand[commands.Del]   `cmd:"" help:"Delete a key."`
+	List   clientCommand[commands.List]  `cmd:"" help:"List keys."`
+	Doc    docCommands                   `cmd:"" help:"Read and write documents."`
+	Vector vectorCommands                `cmd:"" help:"Search and write vectors."`
+	SQL    clientCommand[commands.SQL]   `cmd:"" help:"Run SQL, or a shell for it."`
+	Watch  clientCommand[commands.Watch] `cmd:"" help:"Print changes as they happen."`
+	Tx     clientCommand[commands.Tx]    `cmd:"" help:"Run a transaction."`
 
 	Health     healthCommand     `cmd:"" help:"Check the node on this machine."`
 	Status     statusCommand     `cmd:"" help:"Show all nodes of the cluster."`
@@ -51,29 +51,29 @@ type commandLine struct {
 
 // docCommands are the commands for documents.
 type docCommands struct {
-	Get   use[commands.GetDocument]     `cmd:"" help:"Print a document."`
-	Put   use[commands.PutDocument]     `cmd:"" help:"Write a document."`
-	Patch use[commands.PatchDocument]   `cmd:"" help:"Change some fields of a document."`
-	Del   use[commands.DeleteDocuments] `cmd:"" help:"Delete documents."`
-	Find  use[commands.FindDocuments]   `cmd:"" help:"Find documents by their fields."`
-	List  use[commands.ListCollections] `cmd:"" help:"List the collections of documents."`
+	Get   clientCommand[commands.GetDocument]     `cmd:"" help:"Print a document."`
+	Put   clientCommand[commands.PutDocument]     `cmd:"" help:"Write a document."`
+	Patch clientCommand[commands.PatchDocument]   `cmd:"" help:"Change some fields of a document."`
+	Del   clientCommand[commands.DeleteDocuments] `cmd:"" help:"Delete documents."`
+	Find  clientCommand[commands.FindDocuments]   `cmd:"" help:"Find documents by their fields."`
+	List  clientCommand[commands.ListCollections] `cmd:"" help:"List the collections of documents."`
 }
 
 // vectorCommands are the commands for vectors.
 type vectorCommands struct {
-	Create use[commands.CreateVectors] `cmd:"" help:"Create a collection of vectors."`
-	Put    use[commands.PutVector]     `cmd:"" help:"Write a vector."`
-	Get    use[commands.GetVector]     `cmd:"" help:"Print a vector."`
-	Del    use[commands.DeleteVectors] `cmd:"" help:"Delete vectors, or a collection of them."`
-	Search use[commands.SearchVectors] `cmd:"" help:"Find the most similar vectors."`
-	List   use[commands.ListVectors]   `cmd:"" help:"List the collections of vectors."`
+	Create clientCommand[commands.CreateVectors] `cmd:"" help:"Create a collection of vectors."`
+	Put    clientCommand[commands.PutVector]     `cmd:"" help:"Write a vector."`
+	Get    clientCommand[commands.GetVector]     `cmd:"" help:"Print a vector."`
+	Del    clientCommand[commands.DeleteVectors] `cmd:"" help:"Delete vectors, or a collection of them."`
+	Search clientCommand[commands.SearchVectors] `cmd:"" help:"Find the most similar vectors."`
+	List   clientCommand[commands.ListVectors]   `cmd:"" help:"List the collections of vectors."`
 }
 
 // clusterCommands are the commands for members.
 type clusterCommands struct {
-	Add    use[commands.AddMember]    `cmd:"" help:"Add a node."`
-	Remove use[commands.RemoveMember] `cmd:"" help:"Remove a node for good."`
-	Lead   use[commands.MoveLeader]   `cmd:"" help:"Make another node the leader."`
+	Add    clientCommand[commands.AddMember]    `cmd:"" help:"Add a node."`
+	Remove clientCommand[commands.RemoveMember] `cmd:"" help:"Remove a node for good."`
+	Lead   clientCommand[commands.MoveLeader]   `cmd:"" help:"Make another node the leader."`
 }
 
 // run is implemented by every command.

@@ -19,7 +19,7 @@ func (*completionCommand) Help() string {
 	return "Load it in the startup file of your shell. Examples:\n\n  source <(kissvdb completion bash)\n  kissvdb completion fish | source"
 }
 
-// completionScripts let each shell ask the program. If it has no proposal, files are
+// completionScripts let each shell ask the program. If it has no completion, files are
 // completed.
 var completionScripts = map[string]string{
 	"bash": `_kissvdb() {
@@ -55,7 +55,7 @@ func (c *completionCommand) Run(_ context.Context, p *Program) error {
 	return err
 }
 
-// completeCommand prints proposals for the last of some words, one in each line.
+// completeCommand prints completions for the last word, one in each line.
 type completeCommand struct {
 	Words []string `arg:"" optional:"" passthrough:""`
 }
@@ -70,21 +70,21 @@ func (c *completeCommand) Run(_ context.Context, p *Program) error {
 		return err
 	}
 	before, last := c.Words[:len(c.Words)-1], c.Words[len(c.Words)-1]
-	for _, proposal := range proposals(parser.Model.Node, before, last) {
-		if strings.HasPrefix(proposal, last) {
-			fmt.Fprintln(p.Stdout, proposal)
+	for _, completion := range completions(parser.Model.Node, before, last) {
+		if strings.HasPrefix(completion, last) {
+			fmt.Fprintln(p.Stdout, completion)
 		}
 	}
 	return nil
 }
 
-// proposals returns what can follow some words: flags if it begins with a minus, the
+// completions returns what can follow some words: flags if it begins with a minus, the
 // choices of a flag, or commands.
-func proposals(command *kong.Node, before []string, last string) (all []string) {
-	var valued *kong.Flag // needs the next word
+func completions(command *kong.Node, before []string, last string) (all []string) {
+	var needsValue *kong.Flag // needs the next word
 	for _, word := range before {
-		if valued != nil {
-			valued = nil
+		if needsValue != nil {
+			needsValue = nil
 			continue
 		}
 		for _, child := range command.Children {
@@ -93,10 +93,10 @@ func proposals(command *kong.Node, before []string, last string) (all []string) 
 				break
 			}
 		}
-		valued = findFlag(command, word)
+		needsValue = findFlag(command, word)
 	}
-	if valued != nil {
-		return choices(valued)
+	if needsValue != nil {
+		return choices(needsValue)
 	}
 	if strings.HasPrefix(last, "-") {
 		if command.DefaultCmd != nil {

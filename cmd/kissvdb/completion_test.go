@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestProposals(t *testing.T) {
+func TestCompletions(t *testing.T) {
 	for line, want := range map[string]string{
 		"do":                 "doc",
 		"doc f":              "find",
@@ -22,7 +22,7 @@ func TestProposals(t *testing.T) {
 		"tx ":                "",
 		"__":                 "",
 	} {
-		stdout, stderr, code := run1(append([]string{"__complete"}, strings.Split(line, " ")...)...)
+		stdout, stderr, code := runOnce(append([]string{"__complete"}, strings.Split(line, " ")...)...)
 		if got := strings.Join(strings.Fields(stdout), " "); got != want || stderr != "" || code != exitOK {
 			t.Errorf("%q: exit %d, %q, %q; want %q", line, code, got, stderr, want)
 		}

@@ -53,7 +53,7 @@ func (c *serveCommand) nodeConfig(log *slog.Logger, builders int, files fileShar
 func (c *serveCommand) continuousBackup() node.ContinuousBackup {
 	to := c.target(c.BackupTo)
 	if to.Name != "" && !to.IsRepository() {
-		to.Name += "/" // a folder that does not exist yet
+		to.Name += "/" // a directory that does not exist yet
 	}
 	return node.ContinuousBackup{To: to, Interval: time.Duration(c.BackupIntervalSecs) * time.Second, KeepDays: int(c.BackupKeepDays)}
 }

@@ -67,7 +67,7 @@ func (c *devCommand) Run(ctx context.Context, p *Program) (err error) {
 	if c.DataDir == "" {
 		return &usageError{"--data-dir", "is empty"}
 	}
-	dir, err := filepath.Abs(string(c.DataDir)) // nodes may be restarted from another folder
+	dir, err := filepath.Abs(string(c.DataDir)) // nodes may be restarted from another directory
 	if err != nil {
 		return err
 	}

@@ -31,7 +31,7 @@ func TestDev(t *testing.T) {
 	if len(nodes) != 3 || strings.Count(greeting, "  curl ") != 3 || strings.Contains(greeting, "the-key") {
 		t.Fatalf("the greeting is not what it should be:\n%s", greeting)
 	}
-	if stdout, stderr, code := run1("verify", "--port", nodes[1][2], "--api-key", "the-key"); code != exitOK || strings.Count(stdout, "equal") != 3 {
+	if stdout, stderr, code := runOnce("verify", "--port", nodes[1][2], "--api-key", "the-key"); code != exitOK || strings.Count(stdout, "equal") != 3 {
 		t.Errorf("verify: exit %d, %q, %q", code, stdout, stderr)
 	}
 
@@ -45,7 +45,7 @@ func TestDev(t *testing.T) {
 	eventually(t, "news of the dead node", func() bool {
 		return strings.Contains(dev.stdout.String(), fmt.Sprintf("n3 (pid %d) ended: signal: killed. Start it again", pid))
 	})
-	comeBack(t, dev.stdout.String(), nodes[2][2])
+	restartFromShell(t, dev.stdout.String(), nodes[2][2])
 	if code := dev.stop(t); code != exitOK {
 		t.Errorf("exit %d", code)
 	}
@@ -56,9 +56,9 @@ func TestDev(t *testing.T) {
 	}
 }
 
-// comeBack pastes the command that dev has printed for n3 into a shell that has
+// restartFromShell pastes the command that dev has printed for n3 into a shell that has
 // none of its settings.
-func comeBack(t *testing.T, printed, port string) {
+func restartFromShell(t *testing.T, printed, port string) {
 	t.Helper()
 	_, command, found := strings.Cut(printed, "in another terminal, with:\n  ")
 	command, _, _ = strings.Cut(command, "\n")
@@ -68,14 +68,14 @@ func comeBack(t *testing.T, printed, port string) {
 	log, end := paste(t, command)
 	defer end()
 	eventually(t, "the node is back", func() bool {
-		_, _, code := run1("health", "--ready", "--port", port)
+		_, _, code := runOnce("health", "--ready", "--port", port)
 		return code == exitOK
 	})
 	url := "http://127.0.0.1:" + port + "/v1/state/"
 	if status, answer := request(t, "GET", url+"k", ""); status != 401 {
 		t.Errorf("the node came back without its key: %d %s\n%s", status, answer, command)
 	}
-	if stdout, stderr, code := run1("verify", "--port", port, "--api-key", "the-key"); code != exitOK || strings.Count(stdout, "equal") != 3 {
+	if stdout, stderr, code := runOnce("verify", "--port", port, "--api-key", "the-key"); code != exitOK || strings.Count(stdout, "equal") != 3 {
 		t.Errorf("verify: exit %d, %q, %q", code, stdout, stderr)
 	}
 	if !strings.Contains(command, "MAX_KEY_LEN=3 ") || strings.Contains(command, "PORT=") || log.String() != "" {

@@ -15,7 +15,7 @@ const (
 	exitError       = 1
 	exitUsage       = 2
 	exitNotFound    = 3
-	exitConflict    = 4 // with what is there
+	exitConflict    = 4 // with existing data
 	exitUnavailable = 5
 )
 

@@ -27,8 +27,8 @@ const (
 	// otherFiles is what a node needs besides: the log, the database, snapshots, events
 	// that streams read, and its connections to other nodes.
 	otherFiles = 96
-	// fewFiles is a limit below which the log says what it is enough for.
-	fewFiles = 4096 // below this limit, the log contains a warning
+	// lowFileLimit is the limit below which a warning is logged.
+	lowFileLimit = 4096 // below this limit, the log contains a warning
 )
 
 // shareFiles divides a limit.
@@ -53,32 +53,32 @@ func fileLimit() int {
 	return int(min(files.Cur, 1<<20))
 }
 
-// raiseFiles tells the user how to raise the limit.
-const raiseFiles = "raise the limit (ulimit -n, LimitNOFILE)"
+// raiseLimitHint explains how to raise the limit.
+const raiseLimitHint = "raise the limit (ulimit -n, LimitNOFILE)"
 
 // openFiles counts the open files of this process.
 type openFiles struct {
 	limit int
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	counted time.Time
 	open    int
 }
 
-// countEvery is how long a count is used, because counting takes a while if there are
+// countInterval is how long a count is used, because counting takes a while if there are
 // many files.
-const countEvery = 5 * time.Second
+const countInterval = 5 * time.Second
 
 // check warns if few files are left.
 func (o *openFiles) check() node.Check {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if time.Since(o.counted) >= countEvery {
+	if time.Since(o.counted) >= countInterval {
 		o.counted, o.open = time.Now(), countFiles(o.limit)
 	}
 	c := node.Check{Name: "files", Detail: fmt.Sprintf("%d of %d open", o.open, o.limit)}
 	if o.open > o.limit/4*3 {
-		c.Warning = fmt.Sprintf("%d files and connections are open, of %d that this process may have: %s", o.open, o.limit, raiseFiles)
+		c.Warning = fmt.Sprintf("%d files and connections are open, of %d that this process may have: %s", o.open, o.limit, raiseLimitHint)
 	}
 	return c
 }
@@ -98,5 +98,5 @@ func countFiles(limit int) int {
 	if err != nil {
 		return limit
 	}
-	return len(names) - 1 // without the folder itself
+	return len(names) - 1 // without the directory itself
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 )
 
-// TestShareFiles: nobody's share is at another's expense, and clients get three
-// quarters wherever there is room for that.
+// TestShareFiles: the shares fit within the limit, and clients get three
+// quarters wherever the limit allows.
 func TestShareFiles(t *testing.T) {
 	for _, limit := range []int{256, 512, 1024, 1500, 4096, 20000, 65536, 1 << 20} {
 		s := shareFiles(limit)

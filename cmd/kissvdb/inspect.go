@@ -17,7 +17,7 @@ import (
 	"github.com/kissvdb/kissvdb/node/offline"
 )
 
-// inspectCommand says what is in a backup or a data folder.
+// inspectCommand describes the contents of a backup or a data directory.
 type inspectCommand struct {
 	Backups
 	Source BackupTarget `arg:"" help:"A backup, a folder or bucket of backups, or the data folder of a node that is not running; - is the standard input."`
@@ -26,7 +26,7 @@ type inspectCommand struct {
 	Temp   Path           `placeholder:"DIR" help:"Folder for a temporary copy of the data. The default is that of the system, or else DATA_DIR or the working folder."`
 }
 
-// Help is the longer text of --help.
+// Help returns the long text of --help.
 func (*inspectCommand) Help() string {
 	return "Reads all data and compares its checksums, but changes nothing. Example:\n\n  kissvdb inspect monday.backup"
 }
@@ -37,7 +37,7 @@ func (c *inspectCommand) Run(ctx context.Context, p *Program) error {
 	if err != nil {
 		return err
 	}
-	temp, err := c.makeTemp(newEnvironment(p.Environ))
+	temp, err := c.createTemp(newEnvironment(p.Environ))
 	if err != nil {
 		return err
 	}
@@ -50,9 +50,9 @@ func (c *inspectCommand) Run(ctx context.Context, p *Program) error {
 	return p.printer(c.Output).Note(contents, "%s", describe(contents))
 }
 
-// makeTemp creates the folder for the copy of the data. A container may have no /tmp, so it
+// createTemp creates the directory for the copy of the data. A container may have no /tmp, so it
 // tries other places, but none within the source.
-func (c *inspectCommand) makeTemp(env environment) (string, error) {
+func (c *inspectCommand) createTemp(env environment) (string, error) {
 	const pattern = "kissvdb-inspect-"
 	if c.Temp != "" {
 		return os.MkdirTemp(string(c.Temp), pattern)
@@ -68,7 +68,7 @@ func (c *inspectCommand) makeTemp(env environment) (string, error) {
 	return "", &usageError{"--temp", "is required: " + os.TempDir() + " is no folder that can hold a temporary copy of the data"}
 }
 
-// isWithin reports whether path is the folder dir, or below it.
+// isWithin reports whether path is the directory dir, or below it.
 func isWithin(path, dir string) bool {
 	folder, err := os.Stat(dir)
 	for last := os.FileInfo(nil); err == nil; path += "/.." {
@@ -100,7 +100,7 @@ func describe(c *offline.Contents) string {
 	for _, name := range slices.Sorted(maps.Keys(c.Tables)) {
 		fmt.Fprintf(table, "\nsql/%s\t%d rows", name, c.Tables[name])
 	}
-	_ = table.Flush() // text takes everything
+	_ = table.Flush() // writing to text cannot fail
 	return text.String()
 }
 

@@ -29,16 +29,16 @@ type keyPair struct {
 	usable func(node.Credentials) error // may refuse a pair; nil = accept all
 	log    *slog.Logger
 
-	mu        sync.Mutex // guards what follows
+	mu        sync.Mutex // guards the fields below
 	pair      node.Credentials
 	texts     [][]byte  // content of the files of pair
 	reloadErr string    // why newer files were not used
-	looked    time.Time // when the files were last checked
+	checked   time.Time // when the files were last checked
 }
 
 // openKeyPair reads the files. usable may refuse a pair; it may be nil.
 func openKeyPair(log *slog.Logger, usable func(node.Credentials) error, files ...string) (*keyPair, error) {
-	k := &keyPair{files: files, usable: usable, log: log, looked: time.Now()}
+	k := &keyPair{files: files, usable: usable, log: log, checked: time.Now()}
 	if _, err := k.read(); err != nil {
 		return nil, err
 	}
@@ -50,10 +50,10 @@ func (k *keyPair) current() node.Credentials {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	now := time.Now()
-	if now.Sub(k.looked) < reloadInterval {
+	if now.Sub(k.checked) < reloadInterval {
 		return k.pair
 	}
-	k.looked = now
+	k.checked = now
 	trouble := ""
 	renewed, err := k.read()
 	if err != nil {
@@ -72,7 +72,7 @@ func (k *keyPair) current() node.Credentials {
 // reload checks the files now.
 func (k *keyPair) reload() {
 	k.mu.Lock()
-	k.looked = time.Time{}
+	k.checked = time.Time{}
 	k.mu.Unlock()
 	k.current()
 }
@@ -94,7 +94,7 @@ func (k *keyPair) check(name, setting string) node.Check {
 	return c
 }
 
-// describeExpiry says when a certificate expires, if that is soon or in the past.
+// describeExpiry reports when a certificate expires, if that is soon or in the past.
 func describeExpiry(leaf *x509.Certificate, now time.Time) string {
 	left, life := leaf.NotAfter.Sub(now), leaf.NotAfter.Sub(leaf.NotBefore)
 	switch {

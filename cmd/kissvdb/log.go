@@ -29,7 +29,7 @@ func readable(_ []string, a slog.Attr) slog.Attr {
 		}
 	case time.Duration:
 		a.Value = slog.StringValue(value.String())
-	case error: // the handler knows them
+	case error: // the handler formats them
 	case fmt.Stringer:
 		if a.Value.Kind() == slog.KindAny {
 			a.Value = slog.StringValue(value.String())

@@ -41,7 +41,7 @@ func TestJSONLog(t *testing.T) {
 	if status, _ := request(t, "PUT", "http://127.0.0.1:"+port+"/v1/state/a", `{"value":1}`); status != http.StatusOK {
 		t.Error(status)
 	}
-	_, stderr, code := run1("serve", "--node-id", "db1", "--port", port, "--log-format=json")
+	_, stderr, code := runOnce("serve", "--node-id", "db1", "--port", port, "--log-format=json")
 	if lines := jsonLog(t, stderr); code != exitError || len(lines) != 1 || lines[0].Level != "CRITICAL" || !strings.Contains(lines[0].Msg, "address already in use") {
 		t.Errorf("a taken port: exit %d, %s", code, stderr)
 	}

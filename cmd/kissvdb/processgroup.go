@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// killAfter is how long a process may take to exit after SIGTERM. A node promises 5 s.
-const killAfter = 6 * time.Second
+// killTimeout is how long a process may take to exit after SIGTERM. A node promises 5 s.
+const killTimeout = 6 * time.Second
 
 // processGroup runs this program several times as child processes. They exit when this
 // process does, even if it is killed.
@@ -82,7 +82,7 @@ func (f *processGroup) stop() {
 	for _, c := range f.children {
 		c.signal(syscall.SIGTERM)
 	}
-	timer := time.NewTimer(killAfter)
+	timer := time.NewTimer(killTimeout)
 	defer timer.Stop()
 	for _, c := range f.children {
 		select {

@@ -116,7 +116,7 @@ func serveOnFreePort(t *testing.T, args ...string) (r *running, port string) {
 		if r.ended() {
 			t.Fatalf("exit %d: %s", r.code, r.stderr.String())
 		}
-		_, _, code := run1(append([]string{"health", "--ready", "--port", port}, endpointFlags(args)...)...)
+		_, _, code := runOnce(append([]string{"health", "--ready", "--port", port}, endpointFlags(args)...)...)
 		return code == exitOK
 	})
 	return r, port
@@ -133,8 +133,8 @@ func endpointFlags(args []string) []string {
 	return flags
 }
 
-// run1 runs a program that ends by itself.
-func run1(args ...string) (stdout, stderr string, code int) {
+// runOnce runs a program that ends by itself.
+func runOnce(args ...string) (stdout, stderr string, code int) {
 	var out, err bytes.Buffer
 	p := Program{Args: args, Stdout: &out, Stderr: &err}
 	code = p.Run(context.Background())

@@ -14,7 +14,7 @@ import (
 	"github.com/kissvdb/kissvdb/node/offline"
 )
 
-// restoreCommand makes the data of a new cluster from a backup, or from what is left of
+// restoreCommand creates the data of a new cluster from a backup, or from what is left of
 // an old one.
 type restoreCommand struct {
 	Storage
@@ -24,13 +24,13 @@ type restoreCommand struct {
 	Output results.Format `short:"o" default:"table" placeholder:"table|json|jsonl" help:"How to print the result."`
 }
 
-// Moment says up to when a source is restored.
+// Moment holds the flags that select a restore point.
 type Moment struct {
 	To      string `placeholder:"MOMENT" help:"Offset or time (RFC 3339) up to which to go. A continuous backup and a data folder have every moment."`
 	Cluster string `placeholder:"ID" help:"Whose backup to take, if a folder or bucket has those of several clusters: the beginning of its id."`
 }
 
-// Help is the longer text of --help.
+// Help returns the long text of --help.
 func (*restoreCommand) Help() string {
 	return "--data-dir must be empty. The result is a new cluster with one member: start it with its usual settings, then start the other nodes with empty folders. They copy the data. Example:\n\n  kissvdb restore monday.backup --data-dir new-data\n  kissvdb restore data/n3 --data-dir new-data --to 2026-12-18T10:00:00Z"
 }

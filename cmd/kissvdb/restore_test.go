@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// tree describes everything in a folder, so that a change shows.
+// tree describes everything in a directory, so that a change shows.
 func tree(t *testing.T, dir string) string {
 	t.Helper()
 	var text strings.Builder
@@ -44,7 +44,7 @@ func TestTargetOfTwoClusters(t *testing.T) {
 	}
 	expect := func(code int, want string, args ...string) string {
 		t.Helper()
-		stdout, stderr, got := run1(args...)
+		stdout, stderr, got := runOnce(args...)
 		if got != code || !strings.Contains(stdout+stderr, want) {
 			t.Fatalf("%q: exit %d, %q, %q", args, got, stdout, stderr)
 		}
@@ -79,7 +79,7 @@ func TestTargetOfTwoClusters(t *testing.T) {
 	expect(exitUsage, "--to", "restore", target, "--data-dir", made, "--to", "0001-01-01T00:00:00Z")
 	expect(exitOK, `"complete":true`, "restore", target, "--data-dir", made, "-o", "jsonl")
 
-	// A container may have no folder for temporary files.
+	// A container may have no directory for temporary files.
 	t.Setenv("TMPDIR", filepath.Join(temp, "absent"))
 	expect(exitOK, "state  2 keys", "inspect", target)
 	expect(exitOK, "state  2 keys", "inspect", folder)

@@ -18,13 +18,13 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// A node stops within 5 s. Handing over leadership may take handoverTime, running
-// requests drainTime, and the node itself the rest of stopTime.
+// A node stops within 5 s. Handing over leadership may take handoverTimeout, running
+// requests drainTimeout, and the node itself the rest of stopTimeout.
 const (
-	handoverTime = time.Second
-	drainTime    = 1500 * time.Millisecond
-	stopTime     = 4500 * time.Millisecond
-	resolveTime  = 3 * time.Second
+	handoverTimeout = time.Second
+	drainTimeout    = 1500 * time.Millisecond
+	stopTimeout     = 4500 * time.Millisecond
+	resolveTimeout  = 3 * time.Second
 )
 
 // serveCommand runs a node.
@@ -41,7 +41,7 @@ func (*serveCommand) Help() string {
 // damaged, it restarts the node, which then copies the data of the others.
 func (c *serveCommand) Run(ctx context.Context, p *Program) error {
 	tuning.ThrottleSysmon()
-	if err := c.checkReach(ctx); err != nil {
+	if err := c.checkReachable(ctx); err != nil {
 		return err
 	}
 	base := newLogger(p.Stderr, c.Logs, c.LogFormat)
@@ -67,16 +67,16 @@ func (c *serveCommand) Run(ctx context.Context, p *Program) error {
 	}
 	certificates, opened := certificateChecks(pair, peerPair), &openFiles{limit: files.limit}
 	cfg.Checks = func() []node.Check { return append(certificates(), opened.check()) }
-	if files.limit < fewFiles {
-		log.Warn("the limit of open files is low: "+raiseFiles, "limit", files.limit, "connections_of_clients", files.clients)
+	if files.limit < lowFileLimit {
+		log.Warn("the limit of open files is low: "+raiseLimitHint, "limit", files.limit, "connections_of_clients", files.clients)
 	}
 	tracer, flush := c.openTracer(log)
 	defer flush()
 	cfg.Tracer = tracer
 	for {
-		front := c.apiConfig(base, pair, peerPair, files)
-		front.Tracer = tracer
-		again, err := c.serve(ctx, cfg, front, pair, manager)
+		apiCfg := c.apiConfig(base, pair, peerPair, files)
+		apiCfg.Tracer = tracer
+		again, err := c.serve(ctx, cfg, apiCfg, pair, manager)
 		if !again {
 			return err
 		}
@@ -120,7 +120,7 @@ func certificateChecks(pair, peerPair *keyPair) func() []node.Check {
 
 // serve runs the node once. again means that its data is damaged and a restart will
 // repair it.
-func (c *serveCommand) serve(ctx context.Context, cfg node.Config, front api.Config, pair *keyPair, manager *systemd) (again bool, err error) {
+func (c *serveCommand) serve(ctx context.Context, cfg node.Config, apiCfg api.Config, pair *keyPair, manager *systemd) (again bool, err error) {
 	log := c.logger(cfg.Logger)
 	listener, err := c.listen(ctx)
 	if err != nil {
@@ -133,12 +133,12 @@ func (c *serveCommand) serve(ctx context.Context, cfg node.Config, front api.Con
 	if err != nil {
 		return false, err
 	}
-	server := api.New(front, n)
+	server := api.New(apiCfg, n)
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(secured(listener, pair)) }()
 	c.logStart(log)
 	manager.serving(strings.Join(c.advertised(), ","), n.Health.Live)
-	handover, drain := handoverTime, time.Duration(c.DrainSecs)*time.Second
+	handover, drain := handoverTimeout, time.Duration(c.DrainSecs)*time.Second
 	select {
 	case <-ctx.Done():
 		log.Info("stopping", "drain", drain)
@@ -178,7 +178,7 @@ func openNode(ctx context.Context, cfg node.Config) (*node.Node, error) {
 	select {
 	case o := <-done:
 		return o.node, o.err
-	case <-time.After(stopTime):
+	case <-time.After(stopTimeout):
 		return nil, errors.New("stopped while the node was opening its data")
 	}
 }
@@ -196,12 +196,12 @@ func secured(listener net.Listener, pair *keyPair) net.Listener {
 // stop hands over leadership while requests are still accepted, ends the streams, waits
 // for running requests, and closes the node.
 func stop(server *api.Server, n *node.Node, handover time.Duration) error {
-	ctx, cancel := context.WithTimeout(context.Background(), stopTime)
+	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
 	handingOver, cancelHandover := context.WithTimeout(ctx, handover)
 	defer cancelHandover()
 	_ = n.Members.StepDown(handingOver) // Close tries again and returns the error
-	draining, cancelDraining := context.WithTimeout(ctx, drainTime)
+	draining, cancelDraining := context.WithTimeout(ctx, drainTimeout)
 	defer cancelDraining()
 	_ = server.Shutdown(draining) // the others have had enough time
 	closed := make(chan error, 1)
@@ -217,7 +217,7 @@ func stop(server *api.Server, n *node.Node, handover time.Duration) error {
 // listen opens the port of the API. A host that cannot be resolved is a usage error; a
 // port that is in use is not.
 func (c *serveCommand) listen(ctx context.Context) (net.Listener, error) {
-	resolving, cancel := context.WithTimeout(ctx, resolveTime)
+	resolving, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	if _, err := net.DefaultResolver.LookupHost(resolving, string(c.Bind)); err != nil {
 		return nil, &usageError{"BIND_ADDR (--bind)", err.Error()}
@@ -284,8 +284,8 @@ func (c *serveCommand) logWarnings(log *slog.Logger) {
 	if c.DataDir == "" {
 		log.Warn("all data is in memory and will be lost when the node stops: set DATA_DIR")
 	}
-	for _, doubt := range c.warnings() {
-		log.Warn(doubt)
+	for _, warn := range c.warnings() {
+		log.Warn(warn)
 	}
 }
 

@@ -28,16 +28,16 @@ func TestServe(t *testing.T) {
 	if status, answer := request(t, "PUT", url+"/v1/state/a", `{"value":1}`); status != 200 {
 		t.Fatalf("PUT: %d %s", status, answer)
 	}
-	if stdout, stderr, code := run1("health", "--port", port); code != exitOK || !strings.Contains(stdout, "ok") {
+	if stdout, stderr, code := runOnce("health", "--port", port); code != exitOK || !strings.Contains(stdout, "ok") {
 		t.Errorf("health: exit %d, %q, %q", code, stdout, stderr)
 	}
-	if stdout, stderr, code := run1("status", "--port", port); code != exitOK || !strings.Contains(stdout, "leader n1") || !strings.Contains(stdout, url) {
+	if stdout, stderr, code := runOnce("status", "--port", port); code != exitOK || !strings.Contains(stdout, "leader n1") || !strings.Contains(stdout, url) {
 		t.Errorf("status: exit %d, %q, %q", code, stdout, stderr)
 	}
-	if stdout, stderr, code := run1("status", "--json", "--port", port); code != exitOK || !strings.HasPrefix(stdout, "{") {
+	if stdout, stderr, code := runOnce("status", "--json", "--port", port); code != exitOK || !strings.HasPrefix(stdout, "{") {
 		t.Errorf("status --json: exit %d, %q, %q", code, stdout, stderr)
 	}
-	if stdout, stderr, code := run1("verify", "--port", port); code != exitOK || !strings.Contains(stdout, "n1  equal") {
+	if stdout, stderr, code := runOnce("verify", "--port", port); code != exitOK || !strings.Contains(stdout, "n1  equal") {
 		t.Errorf("verify: exit %d, %q, %q", code, stdout, stderr)
 	}
 
@@ -61,12 +61,12 @@ func TestServe(t *testing.T) {
 			t.Errorf("the log does not say %q", want)
 		}
 	}
-	if stdout, stderr, code := run1("health", "--port", port); code != exitError || strings.Count(stderr, "\n") != 1 {
+	if stdout, stderr, code := runOnce("health", "--port", port); code != exitError || strings.Count(stderr, "\n") != 1 {
 		t.Errorf("health of a stopped node: exit %d, %q, %q", code, stdout, stderr)
 	}
 }
 
-// TestDrain: a node that is asked to end tells the balancers at once, and goes on
+// TestDrain: a node that is asked to stop fails its readiness check at once, and keeps
 // serving until they have noticed.
 func TestDrain(t *testing.T) {
 	node, port := serveOnFreePort(t, "--drain-secs", "2")
@@ -98,7 +98,7 @@ func TestRestart(t *testing.T) {
 		if status, answer := request(t, "GET", url, ""); status != 200 || !strings.Contains(answer, `"kept"`) {
 			t.Errorf("round %d: GET: %d %s", round, status, answer)
 		}
-		if _, stderr, code := run1("serve", "--port", fmt.Sprint(freePorts(t, 1)), "--data-dir", dir, "--cluster-addr", loopback(freePorts(t, 1))); code != exitError {
+		if _, stderr, code := runOnce("serve", "--port", fmt.Sprint(freePorts(t, 1)), "--data-dir", dir, "--cluster-addr", loopback(freePorts(t, 1))); code != exitError {
 			t.Errorf("a second node on the same folder: exit %d, %q", code, stderr)
 		}
 		if code := node.stop(t); code != exitOK {
@@ -118,7 +118,7 @@ func TestPortTaken(t *testing.T) {
 	defer listener.Close()
 	_, port, _ := strings.Cut(listener.Addr().String(), ":")
 	for _, verb := range []string{"serve", "dev"} {
-		stdout, stderr, code := run1(verb, "--port", port)
+		stdout, stderr, code := runOnce(verb, "--port", port)
 		if code != exitError || strings.Count(stderr, "\n") != 1 || !strings.Contains(stderr, "address already in use") {
 			t.Errorf("%s: exit %d, %q, %q", verb, code, stdout, stderr)
 		}
@@ -130,10 +130,10 @@ func TestAPIKey(t *testing.T) {
 	if status, answer := request(t, "GET", "http://127.0.0.1:"+port+"/v1/state/a", ""); status != 401 {
 		t.Errorf("without the key: %d %s", status, answer)
 	}
-	if _, stderr, code := run1("status", "--port", port); code != exitError || !strings.Contains(stderr, "unauthorized") {
+	if _, stderr, code := runOnce("status", "--port", port); code != exitError || !strings.Contains(stderr, "unauthorized") {
 		t.Errorf("status without the key: exit %d, %q", code, stderr)
 	}
-	if stdout, stderr, code := run1("status", "--port", port, "--api-key", "the-key"); code != exitOK {
+	if stdout, stderr, code := runOnce("status", "--port", port, "--api-key", "the-key"); code != exitOK {
 		t.Errorf("status: exit %d, %q, %q", code, stdout, stderr)
 	}
 	if strings.Contains(node.stderr.String(), "the-key") || strings.Contains(node.stderr.String(), "the API requires no key") {
@@ -147,10 +147,10 @@ func TestHTTPS(t *testing.T) {
 	cert, key := selfSigned(t)
 	other, _ := selfSigned(t)
 	_, port := serveOnFreePort(t, "--tls-cert", cert, "--tls-key", key)
-	if stdout, stderr, code := run1("status", "--port", port, "--tls-cert", cert, "--tls-key", key); code != exitOK || !strings.Contains(stdout, "https://127.0.0.1:"+port) {
+	if stdout, stderr, code := runOnce("status", "--port", port, "--tls-cert", cert, "--tls-key", key); code != exitOK || !strings.Contains(stdout, "https://127.0.0.1:"+port) {
 		t.Errorf("status: exit %d, %q, %q", code, stdout, stderr)
 	}
-	if stdout, _, _ := run1("health", "--ready", "--port", port, "--tls-cert", cert, "--tls-key", key); !strings.Contains(stdout, "[+]api_certificate ok, warning: TLS_CERT ends at ") {
+	if stdout, _, _ := runOnce("health", "--ready", "--port", port, "--tls-cert", cert, "--tls-key", key); !strings.Contains(stdout, "[+]api_certificate ok, warning: TLS_CERT ends at ") {
 		t.Errorf("a certificate that ends in an hour: %s", stdout)
 	}
 	tabs := &http.Client{Transport: &http.Transport{ForceAttemptHTTP2: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
@@ -173,10 +173,10 @@ func TestHTTPS(t *testing.T) {
 	if text, err := io.ReadAll(res.Body); err != nil || res.StatusCode != 400 || !strings.Contains(string(text), "use https://") {
 		t.Errorf("plain HTTP: %s %s, %v", res.Status, text, err)
 	}
-	if _, stderr, code := run1("health", "--port", port, "--tls-cert", other, "--tls-key", key); code != exitError || !strings.Contains(stderr, "x509") {
+	if _, stderr, code := runOnce("health", "--port", port, "--tls-cert", other, "--tls-key", key); code != exitError || !strings.Contains(stderr, "x509") {
 		t.Errorf("health with another certificate: exit %d, %q", code, stderr)
 	}
-	if _, stderr, code := run1("health", "--port", port); code != exitError {
+	if _, stderr, code := runOnce("health", "--port", port); code != exitError {
 		t.Errorf("health in clear: exit %d, %q", code, stderr)
 	}
 }

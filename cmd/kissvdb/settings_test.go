@@ -264,9 +264,9 @@ func TestValues(t *testing.T) {
 	}
 }
 
-// TestNamesThatAreThere are of data that an earlier release has made: it took
+// TestLegacyNames are of data that an earlier release has made: it took
 // every path as it was written.
-func TestNamesThatAreThere(t *testing.T) {
+func TestLegacyNames(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, name := range []string{`"data"`, "data ", "~", "$HOME", "${DIR}"} {
 		if err := os.Mkdir(name, 0o700); err != nil {
@@ -281,8 +281,8 @@ func TestNamesThatAreThere(t *testing.T) {
 	}
 }
 
-// TestDoubts are values that go on working, though not as they are meant.
-func TestDoubts(t *testing.T) {
+// TestSettingWarnings covers values that keep working, though not as they are meant.
+func TestSettingWarnings(t *testing.T) {
 	if doubts := new(settingsOf(t, nil)).warnings(); len(doubts) > 0 {
 		t.Errorf("the defaults: %q", doubts)
 	}
@@ -299,7 +299,7 @@ func TestDoubts(t *testing.T) {
 }
 
 // TestEverySetting keeps the variables and the flags of the settings: a
-// deployment written for them must go on working.
+// deployment written for them must keep working.
 func TestEverySetting(t *testing.T) {
 	var got []string
 	eachSetting(t, func(flag *kong.Flag) {
@@ -368,7 +368,7 @@ func TestExamples(t *testing.T) {
 
 func TestVersion(t *testing.T) {
 	for _, arg := range []string{"version", "--version"} {
-		if stdout, stderr, code := run1(arg); code != exitOK || !strings.HasPrefix(stdout, "kissvdb "+version) {
+		if stdout, stderr, code := runOnce(arg); code != exitOK || !strings.HasPrefix(stdout, "kissvdb "+version) {
 			t.Errorf("%s: exit %d, %q, %q", arg, code, stdout, stderr)
 		}
 	}

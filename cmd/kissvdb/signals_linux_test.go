@@ -105,9 +105,9 @@ func TestTerminalCloses(t *testing.T) {
 	}
 }
 
-// TestNobodyReadsTheLog ends the program behind the pipe first, as Ctrl-C does
+// TestClosedLogPipe ends the program behind the pipe first, as Ctrl-C does
 // with `kissvdb serve | tee`: the node still has an orderly end.
-func TestNobodyReadsTheLog(t *testing.T) {
+func TestClosedLogPipe(t *testing.T) {
 	reader, writer, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
@@ -119,7 +119,7 @@ func TestNobodyReadsTheLog(t *testing.T) {
 	}
 	reader.Close()
 	send(t, node, syscall.SIGHUP) // which it writes about
-	if _, stderr, code := run1("health", "--port", port); code != exitOK {
+	if _, stderr, code := runOnce("health", "--port", port); code != exitOK {
 		t.Errorf("health: %s", stderr)
 	}
 	send(t, node, syscall.SIGTERM)

@@ -12,7 +12,7 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
-// statusCommand prints what the node on this machine knows about all nodes.
+// statusCommand prints the local node's view of the cluster.
 type statusCommand struct {
 	Cluster
 	Output results.Format `short:"o" default:"table" placeholder:"table|json|jsonl" help:"How to print them: json is the answer of GET /v1/cluster, and jsonl has a node in each line."`
@@ -77,7 +77,7 @@ func printCluster(w io.Writer, v *client.Cluster) error {
 	fmt.Fprintln(table, "NODE\tROLE\tVOTER\tREACHABLE\tOFFSET\tLAG\tURL\tPEER ADDRESS\tVERSION")
 	for _, m := range v.Members {
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", m.ID, m.Role, yes(m.Voter), yes(m.Reachable),
-			known(&m, m.AppliedOffset), known(&m, m.Lag), m.URL, m.Address, m.Version)
+			ifReachable(&m, m.AppliedOffset), ifReachable(&m, m.Lag), m.URL, m.Address, m.Version)
 	}
 	if err := table.Flush(); err != nil {
 		return err
@@ -92,8 +92,8 @@ func printCluster(w io.Writer, v *client.Cluster) error {
 	return nil
 }
 
-// known returns a figure, or nothing if the member did not respond.
-func known(m *client.Member, figure uint64) string {
+// ifReachable returns a figure, or nothing if the member did not respond.
+func ifReachable(m *client.Member, figure uint64) string {
 	if !m.Reachable {
 		return "-"
 	}

@@ -12,27 +12,27 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// startSilence is how long systemd waits for a sign of life while a node reads its data.
-const startSilence = 30 * time.Second
+// startTimeout is how long systemd waits for a keep-alive message while a node reads its data.
+const startTimeout = 30 * time.Second
 
-// systemd tells the service manager about this process, as sd_notify(3) describes. If
-// no service manager wants to know, it does nothing.
+// systemd reports the state of this process to the service manager, as sd_notify(3) describes. Without
+// a service manager, it does nothing.
 type systemd struct {
-	socket   string        // empty = nobody listens
-	interval time.Duration // between signs of life
+	socket   string        // empty = no service manager
+	interval time.Duration // between keep-alive messages
 	log      *slog.Logger
 	live     atomic.Pointer[func() []node.Check] // nil = the node is not open yet
 }
 
 func newSystemd(env environment, log *slog.Logger) *systemd {
-	s := &systemd{socket: env["NOTIFY_SOCKET"], interval: startSilence / 3, log: log}
+	s := &systemd{socket: env["NOTIFY_SOCKET"], interval: startTimeout / 3, log: log}
 	if watchdog, err := strconv.ParseInt(env["WATCHDOG_USEC"], 10, 64); err == nil && watchdog > 0 {
 		s.interval = min(s.interval, time.Duration(watchdog)*time.Microsecond/3)
 	}
 	return s
 }
 
-// watch gives signs of life until ctx ends.
+// watch sends keep-alive messages until ctx ends.
 func (s *systemd) watch(ctx context.Context) {
 	if s.socket == "" {
 		return
@@ -44,17 +44,17 @@ func (s *systemd) watch(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			s.tell(s.sign())
+			s.tell(s.keepAlive())
 		}
 	}
 }
 
-// sign returns a sign of life; empty if only a restart helps. While the node reads its
-// data, the sign also extends the time that the start may take.
-func (s *systemd) sign() string {
+// keepAlive returns a keep-alive message; empty if only a restart helps. While the node reads its
+// data, the message also extends the time that the start may take.
+func (s *systemd) keepAlive() string {
 	live := s.live.Load()
 	if live == nil {
-		return fmt.Sprintf("WATCHDOG=1\nEXTEND_TIMEOUT_USEC=%d", startSilence.Microseconds())
+		return fmt.Sprintf("WATCHDOG=1\nEXTEND_TIMEOUT_USEC=%d", startTimeout.Microseconds())
 	}
 	for _, check := range (*live)() {
 		if check.Err != nil {
@@ -64,22 +64,22 @@ func (s *systemd) sign() string {
 	return "WATCHDOG=1"
 }
 
-// starting says that the node reads its data.
+// starting reports that the node is reading its data.
 func (s *systemd) starting() {
 	s.live.Store(nil)
-	s.tell("STATUS=reading the data\n" + s.sign())
+	s.tell("STATUS=reading the data\n" + s.keepAlive())
 }
 
-// serving says that the node takes requests. From then on, live decides whether
+// serving reports that the node accepts requests. From then on, live decides whether
 // it is alive.
 func (s *systemd) serving(url string, live func() []node.Check) {
 	s.live.Store(&live)
 	s.tell("READY=1\nSTATUS=serving " + url)
 }
 
-// stopping says that the node ends, after it has served for some more time.
+// stopping reports that the node will stop, after it has served for some more time.
 func (s *systemd) stopping(drain time.Duration) {
-	s.tell(fmt.Sprintf("STOPPING=1\nSTATUS=stopping\nEXTEND_TIMEOUT_USEC=%d", (drain + 2*stopTime).Microseconds()))
+	s.tell(fmt.Sprintf("STOPPING=1\nSTATUS=stopping\nEXTEND_TIMEOUT_USEC=%d", (drain + 2*stopTimeout).Microseconds()))
 }
 
 // reload calls work, which reads settings again.

@@ -13,7 +13,7 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// TestSystemd runs a node as systemd does, and reads what it is told.
+// TestSystemd runs a node as systemd does, and reads its notifications.
 func TestSystemd(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "notify")
 	manager, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
@@ -47,7 +47,7 @@ func TestSystemd(t *testing.T) {
 	node := process(t, nil, &log, "serve", "--port", port, "--drain-secs", "1")
 	told("STATUS=reading the data\nWATCHDOG=1\nEXTEND_TIMEOUT_USEC=30000000")
 	told("READY=1\nSTATUS=serving http://127.0.0.1:" + port)
-	if _, stderr, code := run1("health", "--port", port); code != exitOK {
+	if _, stderr, code := runOnce("health", "--port", port); code != exitOK {
 		t.Errorf("ready, but not alive: %s", stderr)
 	}
 	told("WATCHDOG=1")
@@ -61,19 +61,19 @@ func TestSystemd(t *testing.T) {
 	}
 }
 
-// TestSignsOfLife: systemd restarts a node for the same reason as whoever asks /livez.
-func TestSignsOfLife(t *testing.T) {
+// TestWatchdog: systemd restarts a node for the same reason as whoever asks /livez.
+func TestWatchdog(t *testing.T) {
 	s := newSystemd(nil, nil)
-	if sign := s.sign(); !strings.Contains(sign, "WATCHDOG=1") {
-		t.Errorf("while it reads its data: %q", sign)
+	if keepAlive := s.keepAlive(); !strings.Contains(keepAlive, "WATCHDOG=1") {
+		t.Errorf("while it reads its data: %q", keepAlive)
 	}
 	var failure error
 	s.serving("", func() []node.Check { return []node.Check{{}, {Err: failure}} })
-	if sign := s.sign(); sign != "WATCHDOG=1" {
-		t.Errorf("alive: %q", sign)
+	if keepAlive := s.keepAlive(); keepAlive != "WATCHDOG=1" {
+		t.Errorf("alive: %q", keepAlive)
 	}
 	failure = errors.New("the disk failed")
-	if sign := s.sign(); sign != "" {
-		t.Errorf("dead: %q", sign)
+	if keepAlive := s.keepAlive(); keepAlive != "" {
+		t.Errorf("dead: %q", keepAlive)
 	}
 }

@@ -70,7 +70,7 @@ func (c *tokenCommand) Run(_ context.Context, p *Program) error {
 	return err
 }
 
-// shortKey says why a key cannot sign tokens.
+// shortKey explains why a key cannot sign tokens.
 func shortKey(key Secret) string {
 	return fmt.Sprintf("has %d bytes; a key that signs tokens needs %d, or it could be guessed from a token", len(key), access.MinKey)
 }

@@ -33,9 +33,9 @@ import (
 )
 
 const (
-	uploadTime  = 10 * time.Second       // for one request to the collector, by default
-	uploadPause = time.Second            // before the first repetition; doubles
-	flushTime   = 400 * time.Millisecond // for the last spans when the node ends
+	uploadTimeout = 10 * time.Second       // for one request to the collector, by default
+	uploadBackoff = time.Second            // before the first retry; doubles
+	flushTimeout  = 400 * time.Millisecond // for the last spans when the node ends
 
 	tracesPath = "/v1/traces"
 )
@@ -47,7 +47,7 @@ func decodeCollectorURL(ctx *kong.DecodeContext, target reflect.Value) error {
 	return decoder[CollectorURL](func(text string, _ *kong.Tag) (CollectorURL, error) {
 		u, err := url.Parse(text)
 		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
-			return "", fmt.Errorf("%s is not http://HOST:PORT or https://HOST:PORT", shown(text))
+			return "", fmt.Errorf("%s is not http://HOST:PORT or https://HOST:PORT", quoteValue(text))
 		}
 		if from.variable != "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT" && !strings.HasSuffix(u.Path, tracesPath) {
 			u = u.JoinPath(tracesPath)
@@ -103,7 +103,7 @@ func (c *serveCommand) openTracer(log *slog.Logger) (trace.Tracer, func()) {
 	}
 	provider := sdk.NewTracerProvider(sdk.WithBatcher(otlptrace.NewUnstarted(to)), sdk.WithResource(about))
 	return provider.Tracer("github.com/kissvdb/kissvdb", trace.WithInstrumentationVersion(version)), func() {
-		ctx, cancel := context.WithTimeout(context.Background(), flushTime)
+		ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
 		defer cancel()
 		if err := provider.Shutdown(ctx); err != nil {
 			otel.Handle(err)
@@ -124,7 +124,7 @@ type collector struct {
 func newCollector(url CollectorURL, headers Headers, log *slog.Logger) (*collector, error) {
 	otelChoice(log, otlpVariable("PROTOCOL"), "http/protobuf")
 	transport := http.DefaultTransport.(*http.Transport).Clone()
-	client := &http.Client{Transport: transport, Timeout: uploadTime}
+	client := &http.Client{Transport: transport, Timeout: uploadTimeout}
 	timeout := otlpVariable("TIMEOUT")
 	if ms, err := strconv.ParseUint(os.Getenv(timeout), 10, 31); err == nil {
 		client.Timeout = time.Duration(ms) * time.Millisecond // 0 = none
@@ -176,7 +176,7 @@ func (c *collector) UploadTraces(ctx context.Context, spans []*tracepb.ResourceS
 		_ = w.Close()
 		body = packed.Bytes()
 	}
-	for pause := uploadPause; ; pause *= 2 {
+	for pause := uploadBackoff; ; pause *= 2 {
 		again, err := c.post(ctx, body)
 		if !again {
 			return err

@@ -64,7 +64,8 @@ func TestTracingCanBeDisabled(t *testing.T) {
 			t.Setenv(c.name, c.value)
 			var log output
 			tracer, flush := (&serveCommand{Settings: Settings{OTLPEndpoint: "http://127.0.0.1:1"}}).openTracer(slog.New(slog.NewTextHandler(&log, nil)))
-			if flush(); (tracer != nil) != c.traces || strings.Contains(log.String(), c.name) != c.logged {
+			flush()
+			if (tracer != nil) != c.traces || strings.Contains(log.String(), c.name) != c.logged {
 				t.Errorf("%s: tracer %v, log %q", c.value, tracer != nil, log.String())
 			}
 		})

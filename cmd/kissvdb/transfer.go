@@ -10,9 +10,9 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer"
 )
 
-// transferRetry is how long an import or export tries again when the cluster is not
+// transferRetryTimeout is how long an import or export tries again when the cluster is not
 // available.
-const transferRetry = time.Minute
+const transferRetryTimeout = time.Minute
 
 // exportCommand writes data of a running cluster to a file that other programs read.
 type exportCommand struct {
@@ -23,14 +23,14 @@ type exportCommand struct {
 	Plain  bool   `help:"Do not mark text that a spreadsheet would run as a formula. For csv and tsv that programs read."`
 }
 
-// Help is the longer text of --help.
+// Help returns the long text of --help.
 func (*exportCommand) Help() string {
 	return "Asks the node on this machine. kissvdb import reads the file back. Examples:\n\n  kissvdb export doc/books -o books.csv\n  kissvdb export state > keys.jsonl"
 }
 
 // Run implements run.
 func (c *exportCommand) Run(ctx context.Context, p *Program) error {
-	node, err := c.newClient(transferRetry)
+	node, err := c.newClient(transferRetryTimeout)
 	if err != nil {
 		return err
 	}
@@ -66,14 +66,14 @@ type importCommand struct {
 	Resume    bool   `help:"Continue an import of this file that was interrupted."`
 }
 
-// Help is the longer text of --help.
+// Help returns the long text of --help.
 func (*importCommand) Help() string {
 	return "Asks the node on this machine. Existing data with the same ids is replaced, but not rows of SQL tables. The options are needed only if the file does not tell by itself. Rows that are rejected are reported with their line, the others are written, and the exit code is 1. Example:\n\n  kissvdb import doc/books books.csv"
 }
 
 // Run implements run.
 func (c *importCommand) Run(ctx context.Context, p *Program) error {
-	node, err := c.newClient(transferRetry)
+	node, err := c.newClient(transferRetryTimeout)
 	if err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ func TestExportAndImport(t *testing.T) {
 		{"export doc/books -o " + dir + "/books.xlsx", exitUsage, "", "kissvdb: --format: is required, because the name " + dir + "/books.xlsx does not tell the format\n"},
 		{"import doc/books " + file + " --decimal ;", exitUsage, "", "kissvdb: --decimal: is . or ,\n"},
 	} {
-		stdout, stderr, code := run1(append(strings.Fields(tt.args), "--port", port)...)
+		stdout, stderr, code := runOnce(append(strings.Fields(tt.args), "--port", port)...)
 		if code != tt.code || stdout != tt.stdout || stderr != tt.stderr {
 			t.Errorf("%s: exit %d, %q, %q", tt.args, code, stdout, stderr)
 		}

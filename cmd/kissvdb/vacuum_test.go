@@ -22,7 +22,7 @@ func TestVacuum(t *testing.T) {
 		writeVectors(t, url, collection)
 	}
 	vacuum := func(collection string, args ...string) (stdout, stderr string, code int) {
-		return run1(append([]string{"vacuum", "--collection", collection, "--port", port}, args...)...)
+		return runOnce(append([]string{"vacuum", "--collection", collection, "--port", port}, args...)...)
 	}
 	if stdout, stderr, code := vacuum("more"); code != exitOK || !some.MatchString(stdout) {
 		t.Errorf("exit %d, %q, %q", code, stdout, stderr)
@@ -63,8 +63,8 @@ func TestVacuum(t *testing.T) {
 	}
 }
 
-// TestVacuumOfALog: what has no snapshot yet has no room to give back, and what
-// is no data folder is not made one.
+// TestVacuumOfALog: what has no snapshot yet has no space to reclaim, and what
+// is no data directory is not made one.
 func TestVacuumOfALog(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "n1")
 	node, port := serveOnFreePort(t, "--data-dir", dir, "--cluster-addr", loopback(freePorts(t, 1)), "--logs", "error", "--snapshot-interval-secs", "0")
@@ -72,10 +72,10 @@ func TestVacuumOfALog(t *testing.T) {
 	if code := node.stop(t); code != exitOK {
 		t.Fatalf("exit %d", code)
 	}
-	if stdout, stderr, code := run1("vacuum", "--collection", "docs", "--port", port, "--data-dir", dir); code != exitOK || stdout != "docs: 0 bytes reclaimed\n" {
+	if stdout, stderr, code := runOnce("vacuum", "--collection", "docs", "--port", port, "--data-dir", dir); code != exitOK || stdout != "docs: 0 bytes reclaimed\n" {
 		t.Errorf("exit %d, %q, %q", code, stdout, stderr)
 	}
-	if _, stderr, code := run1("vacuum", "--collection", "docs", "--port", port, "--data-dir", dir+"x"); code != exitError || !strings.Contains(stderr, "no node has its data in") {
+	if _, stderr, code := runOnce("vacuum", "--collection", "docs", "--port", port, "--data-dir", dir+"x"); code != exitError || !strings.Contains(stderr, "no node has its data in") {
 		t.Errorf("of no folder: exit %d, %q", code, stderr)
 	}
 	if _, err := os.Stat(dir + "x"); !os.IsNotExist(err) {

@@ -21,7 +21,7 @@ import (
 // The types of settings. Each has a function in this file that parses the text of a
 // flag or an environment variable. The zero value means unset.
 type (
-	// Path is the name of a file or folder.
+	// Path is the name of a file or directory.
 	Path string
 	// Secret is a text that is never printed.
 	Secret string
@@ -72,7 +72,7 @@ const (
 	maxCollection = 255
 	maxPeers      = 15
 	maxURLs       = 8
-	maxShown      = 40 // how many bytes of an invalid value an error repeats
+	maxQuoted     = 40 // how many bytes of an invalid value an error repeats
 	maxSetting    = 4096
 )
 
@@ -107,7 +107,7 @@ func parsePath(text string, _ *kong.Tag) (Path, error) {
 	}
 	if wrong != "" {
 		if _, err := os.Lstat(text); err != nil {
-			return "", fmt.Errorf("%s %s (or make what has that very name first)", shown(text), wrong)
+			return "", fmt.Errorf("%s %s (or make what has that very name first)", quoteValue(text), wrong)
 		}
 	}
 	return Path(text), nil
@@ -146,10 +146,10 @@ func parseWhole(text string, tag *kong.Tag) (int64, error) {
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
 	if errors.Is(err, strconv.ErrSyntax) {
-		return 0, fmt.Errorf("%s is not a whole number", shown(text))
+		return 0, fmt.Errorf("%s is not a whole number", quoteValue(text))
 	}
 	if err != nil || n < low || n > high {
-		return 0, fmt.Errorf("%s is out of range, %d to %d", shown(text), low, high)
+		return 0, fmt.Errorf("%s is out of range, %d to %d", quoteValue(text), low, high)
 	}
 	return n, nil
 }
@@ -174,7 +174,7 @@ func parseSwitch(text string, _ *kong.Tag) (bool, error) {
 	case "0", "false", "off", "":
 		return false, nil
 	}
-	return false, fmt.Errorf("%s is none of 1, true, on, 0, false, off", shown(text))
+	return false, fmt.Errorf("%s is none of 1, true, on, 0, false, off", quoteValue(text))
 }
 
 func parseHost(text string, _ *kong.Tag) (Host, error) {
@@ -189,7 +189,7 @@ func parseHost(text string, _ *kong.Tag) (Host, error) {
 		return Host(bare), nil
 	}
 	if !isHostName(text) {
-		return "", fmt.Errorf("%s is no IP address and no host name", shown(text))
+		return "", fmt.Errorf("%s is no IP address and no host name", quoteValue(text))
 	}
 	return Host(text), nil
 }
@@ -200,7 +200,7 @@ func parseHostPort(text string, tag *kong.Tag) (HostPort, error) {
 	}
 	host, port, err := net.SplitHostPort(text)
 	if err != nil || host == "" {
-		return "", fmt.Errorf("%s is not HOST:PORT", shown(text))
+		return "", fmt.Errorf("%s is not HOST:PORT", quoteValue(text))
 	}
 	parsed, err := parseHost(host, tag)
 	if err != nil {
@@ -208,7 +208,7 @@ func parseHostPort(text string, tag *kong.Tag) (HostPort, error) {
 	}
 	n, err := strconv.ParseUint(port, 10, 16)
 	if err != nil || n == 0 {
-		return "", fmt.Errorf("%s has no port from 1 to 65535", shown(text))
+		return "", fmt.Errorf("%s has no port from 1 to 65535", quoteValue(text))
 	}
 	return HostPort(net.JoinHostPort(string(parsed), strconv.FormatUint(n, 10))), nil
 }
@@ -230,7 +230,7 @@ func checkName(text string, most int) error {
 		return fmt.Errorf("is longer than %d bytes", most)
 	}
 	if strings.ContainsFunc(text, func(r rune) bool { return !isNameByte(r) }) || strings.HasPrefix(text, ".") {
-		return fmt.Errorf("%s may hold only A-Z a-z 0-9 _ . - and no leading dot", shown(text))
+		return fmt.Errorf("%s may hold only A-Z a-z 0-9 _ . - and no leading dot", quoteValue(text))
 	}
 	return nil
 }
@@ -240,7 +240,7 @@ func parseURLs(text string, _ *kong.Tag) (AdvertisedURLs, error) {
 	for _, part := range split(text) {
 		u, err := url.Parse(part)
 		if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "" {
-			return nil, fmt.Errorf("%s is not http://HOST:PORT or https://HOST:PORT", shown(part))
+			return nil, fmt.Errorf("%s is not http://HOST:PORT or https://HOST:PORT", quoteValue(part))
 		}
 		if u.User != nil || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "" {
 			return nil, errors.New("may hold a scheme, a host and a port only")
@@ -270,7 +270,7 @@ func parseFormat(text string, _ *kong.Tag) (results.Format, error) {
 	case results.Table, results.JSON, results.JSONLines:
 		return format, nil
 	}
-	return "", fmt.Errorf("%s is none of table, json, jsonl", shown(text))
+	return "", fmt.Errorf("%s is none of table, json, jsonl", quoteValue(text))
 }
 
 func parseOrigins(text string, _ *kong.Tag) (Origins, error) {
@@ -278,7 +278,7 @@ func parseOrigins(text string, _ *kong.Tag) (Origins, error) {
 	for _, part := range split(text) {
 		u, err := url.Parse(part)
 		if part != "*" && (err != nil || u.Scheme == "" || u.Host == "" || u.Scheme+"://"+u.Host != part) {
-			return nil, fmt.Errorf("%s is not an origin such as https://app.example.com", shown(part))
+			return nil, fmt.Errorf("%s is not an origin such as https://app.example.com", quoteValue(part))
 		}
 		origins = append(origins, part)
 	}
@@ -293,7 +293,7 @@ func parseMembers(text string, tag *kong.Tag) (Members, error) {
 			return nil, err
 		}
 		if address == "" {
-			return nil, fmt.Errorf("%s has an empty entry", shown(text))
+			return nil, fmt.Errorf("%s has an empty entry", quoteValue(text))
 		}
 		members = append(members, address)
 	}
@@ -312,7 +312,7 @@ func parsePeers(text string, tag *kong.Tag) (Peers, error) {
 		}
 		for _, other := range peers {
 			if other.ID == peer.ID || other.Address == peer.Address {
-				return nil, fmt.Errorf("names %s twice", shown(part))
+				return nil, fmt.Errorf("names %s twice", quoteValue(part))
 			}
 		}
 		peers = append(peers, peer)
@@ -326,7 +326,7 @@ func parsePeers(text string, tag *kong.Tag) (Peers, error) {
 func parsePeer(text string, tag *kong.Tag) (Peer, error) {
 	id, address, found := strings.Cut(text, "=")
 	if !found || id == "" || address == "" {
-		return Peer{}, fmt.Errorf("%s is not ID=HOST:PORT", shown(text))
+		return Peer{}, fmt.Errorf("%s is not ID=HOST:PORT", quoteValue(text))
 	}
 	var peer Peer
 	var err error
@@ -343,7 +343,7 @@ func parseLogLevel(text string, _ *kong.Tag) (LogLevel, error) {
 			return LogLevel(level), nil
 		}
 	}
-	return 0, fmt.Errorf("%s is none of info, warning, error, critical", shown(text))
+	return 0, fmt.Errorf("%s is none of info, warning, error, critical", quoteValue(text))
 }
 
 // The formats of the log.
@@ -356,7 +356,7 @@ func parseLogFormat(text string, _ *kong.Tag) (LogFormat, error) {
 	if format := LogFormat(text); format == logText || format == logJSON {
 		return format, nil
 	}
-	return "", fmt.Errorf("%s is none of text, json", shown(text))
+	return "", fmt.Errorf("%s is none of text, json", quoteValue(text))
 }
 
 // parseHeaders parses NAME=VALUE,... as OpenTelemetry does: values may be percent-encoded.
@@ -389,10 +389,10 @@ func split(text string) []string {
 	return parts
 }
 
-// shown quotes an invalid value for an error, shortened to fit on a line.
-func shown(text string) string {
-	if len(text) > maxShown {
-		text = text[:maxShown] + "..."
+// quoteValue quotes an invalid value for an error, shortened to fit on a line.
+func quoteValue(text string) string {
+	if len(text) > maxQuoted {
+		text = text[:maxQuoted] + "..."
 	}
 	return strconv.Quote(text)
 }

@@ -82,12 +82,12 @@ func SyncDir(dir string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-// MkdirAll is os.MkdirAll, and makes the names of the folders that it creates durable.
+// MkdirAll is os.MkdirAll, and makes the names of the directories that it creates durable.
 func MkdirAll(path string, perm os.FileMode) error {
 	path = filepath.Clean(path)
 	parent := filepath.Dir(path)
 	if _, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) || parent == path {
-		return os.MkdirAll(path, perm) // it fails unless this is a folder
+		return os.MkdirAll(path, perm) // it fails unless this is a directory
 	}
 	if err := MkdirAll(parent, perm); err != nil {
 		return err

@@ -7,13 +7,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// WriteBack begins to write the first size bytes of f to the disk, without metadata, so that
-// fsync has less to do. It first waits for what the last call began. So the disk works while
+// WriteBack starts writing the first size bytes of f to the disk, without metadata, so that
+// fsync has less to do. It first waits for the writes of the last call. So the disk works while
 // the caller prepares the next bytes, and never has more to do than one such step.
 func WriteBack(f *os.File, size int64) error {
 	err := unix.SyncFileRange(int(f.Fd()), 0, size, unix.SYNC_FILE_RANGE_WAIT_BEFORE|unix.SYNC_FILE_RANGE_WRITE)
 	if errors.Is(err, unix.EINVAL) || errors.Is(err, unix.ENOSYS) {
-		return nil // a file system that has none; the fsync at the end is what counts
+		return nil // not supported by the file system; the final fsync suffices
 	}
 	return err
 }
@@ -28,6 +28,6 @@ func SyncData(f File) error {
 	}
 }
 
-// Uncache removes a durable file that nobody will read soon from the system's cache, where it
-// would take the place of others.
+// Uncache removes a durable file that will not be read soon from the system's cache, where it
+// would evict others.
 func Uncache(f File) { _ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) }

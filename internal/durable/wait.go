@@ -28,7 +28,7 @@ func ReadDir(path string) ([]os.DirEntry, error) {
 	return Await(func() ([]os.DirEntry, error) { return os.ReadDir(path) })
 }
 
-// RemoveAll is like os.RemoveAll, but waits, because it opens folders.
+// RemoveAll is like os.RemoveAll, but waits, because it opens directories.
 func RemoveAll(path string) error {
 	return Retry(func() error { return os.RemoveAll(path) })
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"syscall"
 	"testing"
 )
 
@@ -16,7 +17,7 @@ const (
 	highest = 32_000
 )
 
-// Claim returns the first of n ports in a row that nobody uses. No Claim, in
+// Claim returns the first of n consecutive unused ports. No Claim, in
 // this or another process, returns one of them before release is called or the
 // process ends.
 func Claim(n int) (first int, release func(), err error) {
@@ -53,8 +54,11 @@ func claim(first, n int) (release func(), err error) {
 	return release, nil
 }
 
-// unused returns an error if somebody listens on a TCP port.
+// unused returns an error if a TCP port is in use.
 func unused(port int) error {
+	// A child that is forked meanwhile would keep the port bound until it executes.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
 	l, err := net.Listen("tcp", Address(port))
 	if err != nil {
 		return err
@@ -62,10 +66,10 @@ func unused(port int) error {
 	return l.Close()
 }
 
-// Address is a port on loopback.
+// Address returns the loopback address of a port.
 func Address(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
 
-// Addresses returns n addresses that are a test's own until it ends.
+// Addresses returns n addresses that are reserved for a test until it ends.
 func Addresses(t testing.TB, n int) []string {
 	t.Helper()
 	first, release, err := Claim(n)
@@ -76,7 +80,7 @@ func Addresses(t testing.TB, n int) []string {
 	return List(first, n)
 }
 
-// List is n ports on loopback from the first on.
+// List returns the loopback addresses of n consecutive ports.
 func List(first, n int) []string {
 	addresses := make([]string, n)
 	for i := range addresses {

@@ -15,16 +15,16 @@ import (
 	"github.com/kissvdb/kissvdb/internal/rawzstd"
 )
 
-// Save adds the backup that take returns, which may leave out what is stored, and closes it.
+// Save adds the backup that take returns, which may omit data that is stored already, and closes it.
 // It returns how many bytes were stored for it. It replaces a backup of the same offset.
 func (r *Repository) Save(ctx context.Context, take func(Stored) (*Backup, error)) (info *Info, stored int64, err error) {
-	unlock, err := r.objects.lock(ctx, toAdd)
+	unlock, err := r.objects.lock(ctx, lockAdd)
 	if err != nil {
 		return nil, 0, err
 	}
 	defer unlock()
 	info, stored, err = r.save(ctx, take, true)
-	if errors.Is(err, errOtherFile) {
+	if errors.Is(err, errPrefixChanged) {
 		var more int64
 		info, more, err = r.save(ctx, take, false)
 		stored += more
@@ -59,7 +59,7 @@ func (r *Repository) save(ctx context.Context, take func(Stored) (*Backup, error
 		}
 	}
 	if same, err := r.entry(ctx, e.name()); err == nil && same.Cluster == e.Cluster {
-		e.TimeMS = min(e.TimeMS, same.TimeMS) // it also stands for the moments of the one it replaces
+		e.TimeMS = min(e.TimeMS, same.TimeMS) // it also covers the restore points of the one it replaces
 	}
 	text, err := json.Marshal(e)
 	if err != nil {
@@ -71,24 +71,24 @@ func (r *Repository) save(ctx context.Context, take func(Stored) (*Backup, error
 // addition stores the chunks of a backup.
 type addition struct {
 	*Repository
-	starts, ends map[uint64]string // ids of the chunks of the last backup by their borders
+	starts, ends map[uint64]string // ids of the chunks of the last backup by their boundary hashes
 	files        []oldFile         // of that backup
 	lost         map[string]bool   // its chunks that are missing or damaged
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	known  inventory
-	sound  map[string]bool // chunks that need not be read back
+	intact map[string]bool // chunks that need not be read back
 	stored int64           // bytes
 }
 
-// begin prepares to add a backup: it finds out what the repository has.
+// begin prepares to add a backup: it takes an inventory of the repository.
 func (r *Repository) begin(ctx context.Context) (*addition, error) {
 	known, err := r.inventory(ctx)
 	if err != nil {
 		return nil, err
 	}
 	a := &addition{Repository: r, known: known, starts: map[uint64]string{}, ends: map[uint64]string{}}
-	a.lost, a.sound = map[string]bool{}, map[string]bool{}
+	a.lost, a.intact = map[string]bool{}, map[string]bool{}
 	heads, err := r.heads(ctx)
 	if err != nil || len(heads) == 0 {
 		return a, err
@@ -110,12 +110,12 @@ func (r *Repository) begin(ctx context.Context) (*addition, error) {
 	return a, nil
 }
 
-// add stores the chunks of a backup that are not there, and describes it in e.
+// add stores the chunks of a backup that are missing, and describes it in e.
 func (a *addition) add(ctx context.Context, e *Entry, from *Backup) error {
 	put, end := a.objects.batch()
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(transfers)
-	l := &listing{addition: a, cutter: newCutter(), entry: e}
+	l := &chunkList{addition: a, chunker: newChunker(), entry: e}
 	l.store = func(sum *string, b *buffer, similar []string) {
 		group.Go(func() error {
 			defer l.buffers.Put(b)
@@ -133,18 +133,18 @@ func (a *addition) add(ctx context.Context, e *Entry, from *Backup) error {
 	return errors.Join(err, end())
 }
 
-// listing lists the chunks of a backup while they are read and stored.
-type listing struct {
+// chunkList lists the chunks of a backup while they are read and stored.
+type chunkList struct {
 	*addition
-	cutter *cutter
-	store  func(sum *string, b *buffer, similar []string) // on another goroutine
+	chunker *chunker
+	store   func(sum *string, b *buffer, similar []string) // on another goroutine
 
 	entry *Entry
 	sums  []*string // each is known once the chunk is stored
 	size  int64
 }
 
-func (l *listing) read(ctx context.Context, from *Backup) error {
+func (l *chunkList) read(ctx context.Context, from *Backup) error {
 	for i, f := range from.Files {
 		n, err := l.beginFile(f, from)
 		if err != nil {
@@ -167,15 +167,15 @@ func (l *listing) read(ctx context.Context, from *Backup) error {
 		}
 		l.entry.Files = append(l.entry.Files, n.StoredFile)
 	}
-	return l.cut(ctx, from, func([]byte) {}) // all, if nothing is known about its files
+	return l.cut(ctx, from, func([]byte) {}) // the whole content, if it is not divided into files
 }
 
 // cut splits content into chunks, and calls each with them before they are stored.
-func (l *listing) cut(ctx context.Context, content io.Reader, each func(chunk []byte)) error {
-	l.cutter.r.Reset(content)
+func (l *chunkList) cut(ctx context.Context, content io.Reader, each func(chunk []byte)) error {
+	l.chunker.r.Reset(content)
 	for ctx.Err() == nil {
 		b := l.buffer()
-		data, border, err := l.cutter.next(b.data)
+		data, boundary, err := l.chunker.next(b.data)
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
@@ -190,44 +190,44 @@ func (l *listing) cut(ctx context.Context, content io.Reader, each func(chunk []
 			start = l.entry.Borders[n-1]
 		}
 		sum := new(string)
-		l.add(sum, border)
-		l.store(sum, b, []string{l.starts[start], l.ends[border]})
+		l.add(sum, boundary)
+		l.store(sum, b, []string{l.starts[start], l.ends[boundary]})
 	}
 	return ctx.Err()
 }
 
 // add lists a chunk.
-func (l *listing) add(sum *string, border uint64) {
-	l.sums, l.entry.Borders = append(l.sums, sum), append(l.entry.Borders, border)
+func (l *chunkList) add(sum *string, boundary uint64) {
+	l.sums, l.entry.Borders = append(l.sums, sum), append(l.entry.Borders, boundary)
 }
 
-// store stores a chunk unless it is there and intact.
+// store stores a chunk unless an intact copy exists.
 func (a *addition) store(ctx context.Context, sum string, b *buffer, similar []string, put putFunc) error {
 	id := a.id(sum)
 	a.mu.Lock()
 	base, exists := a.known[id]
-	sound := a.sound[id]
-	a.sound[id] = true // so that nobody else stores it
+	intact := a.intact[id]
+	a.intact[id] = true // so that no other goroutine stores it
 	a.mu.Unlock()
-	if sound || exists && a.readable(ctx, id, base) {
+	if intact || exists && a.readable(ctx, id, base) {
 		return nil
 	}
 	if exists || a.lost[id] {
 		similar = nil // only a whole chunk takes precedence over the damaged one, and can be a base
 	}
-	packed, base, err := a.smallest(ctx, b, similar)
+	compressed, base, err := a.smallest(ctx, b, similar)
 	if err != nil {
 		return err
 	}
 	a.mu.Lock()
-	a.stored += int64(len(packed))
+	a.stored += int64(len(compressed))
 	a.mu.Unlock()
-	return put(ctx, chunkName(id, base), packed)
+	return put(ctx, chunkName(id, base), compressed)
 }
 
 // smallest compresses a chunk with the first similar chunk that can be read, or without one if
 // that does not save much.
-func (a *addition) smallest(ctx context.Context, b *buffer, similar []string) (packed []byte, base string, err error) {
+func (a *addition) smallest(ctx context.Context, b *buffer, similar []string) (compressed []byte, base string, err error) {
 	dictionary := a.buffer()
 	defer a.buffers.Put(dictionary)
 	for _, base = range similar {
@@ -242,21 +242,21 @@ func (a *addition) smallest(ctx context.Context, b *buffer, similar []string) (p
 		if a.load(ctx, base, "", dictionary) != nil {
 			continue
 		}
-		if packed, err = a.packWith(dictionary.data, b.data); err != nil {
+		if compressed, err = a.compressWith(dictionary.data, b.data); err != nil {
 			return nil, "", err
 		}
 		break
 	}
-	if packed != nil && len(packed) < len(b.data)/8 {
-		return packed, base, nil
+	if compressed != nil && len(compressed) < len(b.data)/8 {
+		return compressed, base, nil
 	}
-	if err := a.pack(b); err != nil {
+	if err := a.compress(b); err != nil {
 		return nil, "", err
 	}
-	if packed != nil && len(packed) < len(b.packed)/2 {
-		return packed, base, nil
+	if compressed != nil && len(compressed) < len(b.compressed)/2 {
+		return compressed, base, nil
 	}
-	return b.packed, "", nil
+	return b.compressed, "", nil
 }
 
 const (
@@ -264,8 +264,8 @@ const (
 	sampleBytes = 4 << 10
 )
 
-// pack compresses a chunk on its own, unless samples show that it would hardly shrink.
-func (a *addition) pack(b *buffer) error {
+// compress compresses a chunk on its own, unless samples show that it would hardly shrink.
+func (a *addition) compress(b *buffer) error {
 	sample := b.data
 	if len(sample) > 2*samples*sampleBytes {
 		sample = make([]byte, 0, samples*sampleBytes)
@@ -274,17 +274,17 @@ func (a *addition) pack(b *buffer) error {
 			sample = append(sample, b.data[at:at+sampleBytes]...)
 		}
 	}
-	b.packed = a.encoder.EncodeAll(sample, b.packed[:0])
-	if len(b.packed) <= len(sample)/8*7 {
+	b.compressed = a.encoder.EncodeAll(sample, b.compressed[:0])
+	if len(b.compressed) <= len(sample)/8*7 {
 		if len(sample) < len(b.data) {
-			b.packed = a.encoder.EncodeAll(b.data, b.packed[:0])
+			b.compressed = a.encoder.EncodeAll(b.data, b.compressed[:0])
 		}
 		return nil
 	}
-	frame := bytes.NewBuffer(slices.Grow(b.packed[:0], len(b.data)+len(b.data)/1024+64))
+	frame := bytes.NewBuffer(slices.Grow(b.compressed[:0], len(b.data)+len(b.data)/1024+64))
 	raw := rawzstd.NewWriter(frame)
 	_, err := raw.Write(b.data)
 	err = errors.Join(err, raw.Close())
-	b.packed = frame.Bytes()
+	b.compressed = frame.Bytes()
 	return err
 }

@@ -40,7 +40,7 @@ func backup(offset uint64, files ...[]byte) *Backup {
 	return b
 }
 
-// inEach runs a test in a folder, in one that is encrypted, and in a bucket of a real S3 service.
+// inEach runs a test in a directory, in one that is encrypted, and in a bucket of a real S3 service.
 func inEach(t *testing.T, test func(t *testing.T, to Target)) {
 	t.Run("folder", func(t *testing.T) { test(t, Target{Name: filepath.Join(t.TempDir(), "new") + "/"}) })
 	t.Run("encrypted", func(t *testing.T) {
@@ -78,7 +78,7 @@ func add(t *testing.T, to Target, b *Backup) (stored int64) {
 	return stored
 }
 
-// contents returns what each backup of a folder holds.
+// contents returns what each backup of a directory holds.
 func contents(t *testing.T, from Target) (all [][]byte) {
 	t.Helper()
 	f, err := Open(t.Context(), from)
@@ -100,7 +100,7 @@ func contents(t *testing.T, from Target) (all [][]byte) {
 	return all
 }
 
-// TestRepository: every backup is there as it was, and takes only what is new in it.
+// TestRepository: every backup is restored unchanged, and stores only its new data.
 func TestRepository(t *testing.T) { inEach(t, testRepository) }
 
 func testRepository(t *testing.T, to Target) {
@@ -172,12 +172,12 @@ func testDamagedRepository(t *testing.T, to Target) {
 		t.Fatal(err)
 	}
 	name := chunkName(f.id(list[1].Chunks[0]), "")
-	packed, err := f.objects.get(t.Context(), name, nil)
+	compressed, err := f.objects.get(t.Context(), name, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	packed[len(packed)/2] ^= 1
-	if err := f.objects.put(t.Context(), name, packed); err != nil {
+	compressed[len(compressed)/2] ^= 1
+	if err := f.objects.put(t.Context(), name, compressed); err != nil {
 		t.Fatal(err)
 	}
 	err = f.Verify(t.Context())

@@ -14,12 +14,12 @@ import (
 // lost in a crash.
 const batchFiles = 128
 
-// folderBatch stores many objects in a folder. A file gets its name once its content is on
+// dirBatch stores many objects in a directory. A file gets its name once its content is on
 // the disk, so a crash leaves no incomplete objects.
-type folderBatch struct {
-	folder
+type dirBatch struct {
+	directory
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	files []batchFile
 }
 
@@ -29,7 +29,7 @@ type batchFile struct {
 	path string
 }
 
-func (b *folderBatch) put(_ context.Context, name string, data []byte) error {
+func (b *dirBatch) put(_ context.Context, name string, data []byte) error {
 	path := b.path(name)
 	if err := durable.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err

@@ -13,9 +13,9 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// A chunk is an object chunks/ID, in one of 256 folders, that is compressed by zstd. If it
-// resembles a chunk of the last backup, it is an object chunks/ID-BASE instead, which is
-// compressed with that one as its dictionary, or has the differences. A base never has a base
+// A chunk is an object chunks/ID, in one of 256 directories, that is compressed by zstd. If it
+// is similar to a chunk of the last backup, it is an object chunks/ID-BASE instead, which is
+// compressed with that one as its dictionary, or holds a diff against it. A base never has a base
 // itself.
 const chunksPrefix = "chunks/"
 
@@ -36,7 +36,7 @@ func sumOf(data []byte) string {
 	return hex.EncodeToString(hash[:])
 }
 
-// chunkName returns the name of the object that has a chunk.
+// chunkName returns the name of the object that holds a chunk.
 func chunkName(id, base string) string {
 	name := chunksPrefix + id[:min(2, len(id))] + "/" + id
 	if base != "" {
@@ -74,10 +74,10 @@ func (r *Repository) inventory(ctx context.Context) (inventory, error) {
 	return found, err
 }
 
-// buffer is the memory for a chunk, which is used again for others.
-type buffer struct{ data, packed []byte }
+// buffer is the memory for a chunk, which is reused.
+type buffer struct{ data, compressed []byte }
 
-// buffer returns one that is to be put back into r.buffers.
+// buffer returns a buffer that the caller must put back into r.buffers.
 func (r *Repository) buffer() *buffer { return r.buffers.Get().(*buffer) }
 
 // load reads the content of a chunk into b.data.
@@ -92,35 +92,35 @@ func (r *Repository) load(ctx context.Context, id, base string, b *buffer) (err 
 		}
 		dictionary = other.data
 	}
-	if b.packed, err = r.objects.get(ctx, name, b.packed); err != nil {
+	if b.compressed, err = r.objects.get(ctx, name, b.compressed); err != nil {
 		return damaged(name, err)
 	}
-	b.data, err = r.unpack(b.packed, dictionary, b.data[:0])
+	b.data, err = r.decompress(b.compressed, dictionary, b.data[:0])
 	if err != nil || r.id(sumOf(b.data)) != id {
 		return damaged(name, errors.Join(errDamaged, err))
 	}
 	return nil
 }
 
-// damagedObject is the error about an object that is not what was stored.
-type damagedObject struct {
+// damagedError is the error about an object that is not what was stored.
+type damagedError struct {
 	name string
 	error
 }
 
 // Unwrap returns the cause, which wraps errDamaged.
-func (d *damagedObject) Unwrap() error { return d.error }
+func (d *damagedError) Unwrap() error { return d.error }
 
 func damaged(name string, err error) error {
 	err = fmt.Errorf("%s: %w", name, err)
 	if errors.Is(err, errDamaged) {
-		return &damagedObject{name, err}
+		return &damagedError{name, err}
 	}
 	return err
 }
 
-// packWith compresses a chunk with a similar one.
-func (r *Repository) packWith(dictionary, data []byte) ([]byte, error) {
+// compressWith compresses a chunk with a similar one.
+func (r *Repository) compressWith(dictionary, data []byte) ([]byte, error) {
 	if differences := diff(dictionary, data); differences != nil {
 		return r.encoder.EncodeAll(differences, []byte(diffMagic)), nil
 	}
@@ -133,14 +133,14 @@ func (r *Repository) packWith(dictionary, data []byte) ([]byte, error) {
 	return encoder.EncodeAll(data, nil), encoder.Close()
 }
 
-// unpack returns the content of a chunk, for which it may use the empty buf. The dictionary is
+// decompress returns the content of a chunk, for which it may use the empty buf. The dictionary is
 // nil if it was compressed without.
-func (r *Repository) unpack(packed, dictionary, buf []byte) ([]byte, error) {
+func (r *Repository) decompress(compressed, dictionary, buf []byte) ([]byte, error) {
 	if dictionary == nil {
-		return r.decoder.DecodeAll(packed, buf)
+		return r.decoder.DecodeAll(compressed, buf)
 	}
-	if packed, isDiff := bytes.CutPrefix(packed, []byte(diffMagic)); isDiff {
-		differences, err := r.decoder.DecodeAll(packed, nil)
+	if compressed, isDiff := bytes.CutPrefix(compressed, []byte(diffMagic)); isDiff {
+		differences, err := r.decoder.DecodeAll(compressed, nil)
 		if err != nil {
 			return nil, err
 		}
@@ -151,20 +151,20 @@ func (r *Repository) unpack(packed, dictionary, buf []byte) ([]byte, error) {
 		return nil, err
 	}
 	defer decoder.Close()
-	return decoder.DecodeAll(packed, buf)
+	return decoder.DecodeAll(compressed, buf)
 }
 
-// joined reads chunks one after the other, and some of them ahead.
-type joined struct {
+// chunkReader reads chunks one after the other, and some of them ahead.
+type chunkReader struct {
 	repository *Repository
 	ctx        context.Context
 	cancel     func()
-	sums       []string  // of those to come
+	sums       []string  // of the remaining chunks
 	inventory  inventory // nil before the first read
 	ahead      []chan loaded
 	current    *buffer // nil before the first chunk
-	data       []byte  // what is left of it
-	err        error   // sticks
+	data       []byte  // its unread part
+	err        error   // sticky
 }
 
 type loaded struct {
@@ -173,7 +173,7 @@ type loaded struct {
 }
 
 // Read implements io.Reader.
-func (j *joined) Read(b []byte) (int, error) {
+func (j *chunkReader) Read(b []byte) (int, error) {
 	if j.inventory == nil && j.err == nil {
 		j.inventory, j.err = j.repository.inventory(j.ctx)
 	}
@@ -207,7 +207,7 @@ func (j *joined) Read(b []byte) (int, error) {
 }
 
 // Close implements io.Closer.
-func (j *joined) Close() error {
+func (j *chunkReader) Close() error {
 	j.cancel()
 	for _, next := range j.ahead {
 		<-next

@@ -18,7 +18,7 @@ import (
 
 const (
 	stsTimeout      = 30 * time.Second
-	metadataTimeout = 3 * time.Second // outside a cloud, nothing answers
+	metadataTimeout = 3 * time.Second // outside a cloud, the request times out
 	staticRefresh   = time.Minute     // for credentials without an expiry, so that files can be rotated
 )
 
@@ -151,7 +151,7 @@ func assumeRole(keys map[string]string, via []string) (func(*credentials.CredCon
 }
 
 // readProfile returns the settings of a profile in the two shared files. A default file that
-// cannot be read counts as absent: a service often has no access to a home folder.
+// cannot be read counts as absent: a service often has no access to a home directory.
 func readProfile(name string) (map[string]string, error) {
 	keys := map[string]string{}
 	home, _ := os.UserHomeDir()

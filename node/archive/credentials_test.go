@@ -50,7 +50,7 @@ func identityServices(t *testing.T, lifetime time.Duration, issued *atomic.Int64
 }
 
 // withIdentity returns a target whose credentials come from these variables, in which $URL is
-// that of the services and $DIR a folder with files. used receives the identity of each request.
+// that of the services and $DIR a directory with files. used receives the identity of each request.
 func withIdentity(t *testing.T, services, variables string, used *atomic.Value) Target {
 	to := behind(t, func(w http.ResponseWriter, r *http.Request, service http.Handler) {
 		if !signedWith(r, "secret") {

@@ -50,7 +50,7 @@ func equalBlocks(old, data []byte, from int, equal bool) int {
 	return at - from
 }
 
-// patch returns the chunk whose differences to an old one these are. It may use the memory of buf.
+// patch returns the result of applying diff to old. It may use the memory of buf.
 func patch(old, diff, buf []byte) ([]byte, error) {
 	size, n := binary.Uvarint(diff)
 	if n <= 0 || size > maxChunk {
@@ -58,7 +58,7 @@ func patch(old, diff, buf []byte) ([]byte, error) {
 	}
 	diff = diff[n:]
 	data := slices.Grow(buf[:0], int(size))
-	// take appends the next blocks from one of both.
+	// take appends the next blocks from old or from the diff.
 	take := func(from []byte, blocks uint64) bool {
 		n := min(min(blocks, maxChunk)*diffBlock, size-uint64(len(data)))
 		if uint64(len(from)) < n {

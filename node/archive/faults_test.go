@@ -67,9 +67,9 @@ func (s stopping) remove(ctx context.Context, name string) error {
 	return s.call(func() error { return s.store.remove(ctx, name) })
 }
 
-// TestEndAnywhere ends the process at each step of a backup and of a prune: all other backups
+// TestCrashAtEveryStep ends the process at each step of a backup and of a prune: all other backups
 // stay whole, and the next try succeeds.
-func TestEndAnywhere(t *testing.T) {
+func TestCrashAtEveryStep(t *testing.T) {
 	base := noise(3 << 20)
 	version := func(n int) []byte { // they share a part, resemble each other in another, and differ in the last
 		changed := bytes.Clone(base)
@@ -82,15 +82,15 @@ func TestEndAnywhere(t *testing.T) {
 	add(t, Target{Name: stored}, backup(2, two))
 	for _, op := range []struct {
 		name string
-		use  use
+		mode lockMode
 		do   func(ctx context.Context, r *Repository) error
 		want [][]byte // afterwards
 	}{
-		{"backup", toFill, func(ctx context.Context, r *Repository) error {
+		{"backup", lockNone, func(ctx context.Context, r *Repository) error {
 			_, err := addTo(ctx, r, backup(3, three))
 			return err
 		}, [][]byte{one, two, three}},
-		{"prune", toRemove, func(ctx context.Context, r *Repository) error {
+		{"prune", lockRemove, func(ctx context.Context, r *Repository) error {
 			_, _, err := r.prune(ctx, Retention{Newest: 1})
 			return err
 		}, [][]byte{two}},
@@ -102,7 +102,7 @@ func TestEndAnywhere(t *testing.T) {
 					if err := os.CopyFS(to.Name, os.DirFS(stored)); err != nil {
 						t.Fatal(err)
 					}
-					r, err := open(t.Context(), to, op.use)
+					r, err := open(t.Context(), to, op.mode)
 					if err != nil {
 						t.Fatal(err)
 					}
@@ -139,7 +139,7 @@ func equal(a, b [][]byte) bool {
 }
 
 // TestBadService stores backups through a proxy that does something wrong with every third
-// request. What is there afterwards is whole.
+// request. What is stored afterwards is complete.
 func TestBadService(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "key")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")

@@ -1,15 +1,15 @@
-// Package archive stores backups: one in a file, or many in a folder, where they share
+// Package archive stores backups: one in a file, or many in a directory, where they share
 // what did not change between them.
 //
 //	file.go         the format of a file, which is also what GET /v1/backup returns
 //	repository.go   many backups in one place: add, list, open; verify.go, prune.go
 //	lineage.go      which of several clusters in one place is restored
-//	chunks.go       their content, in pieces that are named by their hash
+//	chunks.go       their content, in chunks that are named by their hash; chunker.go, diff.go
 //	addition.go     how a backup is added; files.go: without what did not change
 //	scrub.go        how it replaces damaged chunks
-//	key.go          encryption of either
+//	key.go          encryption of files and repositories
 //	log.go          the log between them
-//	store.go, s3.go where these are: a folder, or a bucket
+//	store.go, s3.go where objects are stored: a directory, or a bucket
 package archive
 
 import (
@@ -31,7 +31,7 @@ import (
 // incomplete or changed file is detected.
 const fileMagic = "KissVDB backup 1\n"
 
-// changesMagic begins the same for what is not in a repository yet, which is no backup by itself.
+// changesMagic starts a file of the same format with the data that a repository lacks. It is not a backup by itself.
 const changesMagic = "KissVDB changes 1\n"
 
 // maxInfo is the size limit of the description. It has about 70 bytes for each file.
@@ -63,18 +63,18 @@ func (i *Info) Size() (bytes int64) {
 
 // Write writes a file. After an error, what was written is not a backup.
 func Write(w io.Writer, info Info, content io.Reader) error {
-	packed, err := zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedFastest))
+	compressed, err := zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedFastest))
 	if err != nil {
 		return err
 	}
-	if err := write(w, fileMagic, info, packed, content); err != nil {
-		packed.Reset(nil) // without an end
+	if err := write(w, fileMagic, info, compressed, content); err != nil {
+		compressed.Reset(nil) // leaves the frame unterminated
 		return err
 	}
-	return packed.Close()
+	return compressed.Close()
 }
 
-// WriteChanges writes a backup that may leave out what a repository has, for ReadChanges. It
+// WriteChanges writes a backup that may omit what a repository holds, for ReadChanges. It
 // does not compress it, because the reader does.
 func WriteChanges(w io.Writer, info Info, content io.Reader) error {
 	buffered := bufio.NewWriterSize(w, 4*rawzstd.MaxBlock)
@@ -87,13 +87,13 @@ func WriteChanges(w io.Writer, info Info, content io.Reader) error {
 }
 
 // write writes the beginning of a file to w, and the content to packed.
-func write(w io.Writer, magic string, info Info, packed io.Writer, content io.Reader) error {
+func write(w io.Writer, magic string, info Info, compressed io.Writer, content io.Reader) error {
 	head, err := json.Marshal(info)
 	if err == nil {
 		_, err = fmt.Fprintf(w, "%s%s\n", magic, head)
 	}
 	if err == nil {
-		_, err = io.Copy(packed, content)
+		_, err = io.Copy(compressed, content)
 	}
 	return err
 }
@@ -104,14 +104,14 @@ type Backup struct {
 	Info
 	io.ReadCloser
 	// Unpack is called by Save with the first of the files. What it returns is stored, and is
-	// as good, but resembles what it returns for other backups. nil = nothing is
+	// equivalent, but deduplicates better against other backups. nil = nothing is
 	Unpack func(io.Reader) (io.ReadCloser, error)
 }
 
-// Read begins to read a file from r. Closing the backup does not close r.
+// Read starts reading a file from r. Closing the backup does not close r.
 func Read(r io.Reader) (*Backup, error) { return readFile(r, fileMagic) }
 
-// ReadChanges begins to read what WriteChanges has written, for Save.
+// ReadChanges starts reading what WriteChanges has written, for Save.
 func ReadChanges(r io.Reader) (*Backup, error) { return readFile(r, changesMagic) }
 
 func readFile(r io.Reader, magic string) (*Backup, error) {
@@ -130,7 +130,7 @@ func readFile(r io.Reader, magic string) (*Backup, error) {
 		err = json.Unmarshal(head, &b.Info)
 	}
 	if err == nil {
-		_, err = buffered.Peek(1) // zstd takes nothing for an empty content
+		_, err = buffered.Peek(1) // zstd would accept missing input as empty content
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the beginning of the backup is damaged: %w", err)
@@ -175,8 +175,8 @@ func Copy(t Target, w io.Writer, r io.Reader) (*Info, error) {
 	return &b.Info, encrypted.Close()
 }
 
-// Save is Copy to the file that the target names. It is there completely and durably, or as
-// it was.
+// Save is Copy to the file that the target names. The file is replaced atomically and
+// durably.
 func Save(t Target, r io.Reader) (info *Info, err error) {
 	if old, err := os.Stat(t.Name); err == nil && !old.Mode().IsRegular() {
 		return nil, fmt.Errorf("%s is not a file that can be replaced: - is the standard output", t.Name)
@@ -204,15 +204,15 @@ func OpenFile(t Target) (*Backup, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: %w", t.Name, err), f.Close())
 	}
-	b.ReadCloser = &bothClosed{b.ReadCloser, f}
+	b.ReadCloser = &fileReader{b.ReadCloser, f}
 	return b, nil
 }
 
 // read is Read for a file that is encrypted if there is a key.
 func (k *key) read(r io.Reader) (*Backup, error) {
 	buffered := bufio.NewReader(r)
-	intro, _ := buffered.Peek(len(ageIntro)) // it may be shorter
-	switch isEncrypted := string(intro) == ageIntro; {
+	header, _ := buffered.Peek(len(ageHeader)) // it may be shorter
+	switch isEncrypted := string(header) == ageHeader; {
 	case isEncrypted && k == nil:
 		return nil, errors.New("it is encrypted: --key-file (BACKUP_KEY_FILE) is required")
 	case !isEncrypted && k != nil:
@@ -227,14 +227,14 @@ func (k *key) read(r io.Reader) (*Backup, error) {
 	return Read(plain)
 }
 
-// bothClosed closes a file with its reader.
-type bothClosed struct {
+// fileReader closes a file with its reader.
+type fileReader struct {
 	io.ReadCloser
 	file io.Closer
 }
 
 // Close implements io.Closer.
-func (b *bothClosed) Close() error { return errors.Join(b.ReadCloser.Close(), b.file.Close()) }
+func (b *fileReader) Close() error { return errors.Join(b.ReadCloser.Close(), b.file.Close()) }
 
 // Verify reads a backup to its end and closes it.
 func (b *Backup) Verify() error {

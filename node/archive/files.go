@@ -9,29 +9,29 @@ import (
 )
 
 // File is a piece of a backup that was a file of the node. If it has an ID, its first bytes
-// never change, and other backups may share it. So of what the last backup has, nothing has to
-// be read again.
+// never change, and other backups may share it. The part that the last backup holds is not read
+// again.
 type File struct {
 	ID   string `json:"id,omitempty"`
 	Size int64  `json:"size"`
 	Sum  uint32 `json:"crc32c"`         // of the whole file
-	From int64  `json:"from,omitempty"` // how many of its first bytes are left out
+	From int64  `json:"from,omitempty"` // how many leading bytes are omitted
 }
 
 // StoredFile is a file in a repository.
 type StoredFile struct {
 	File
 	Chunks int `json:"chunks"`
-	// Last is where its last chunk begins, which is another one once the file has grown, and
+	// Last is the offset of its last chunk, which is replaced when the file grows, and
 	// LastSum the sum of the bytes before.
 	Last    int64  `json:"last"`
 	LastSum uint32 `json:"last_crc32c"`
 }
 
-// Stored is the files in a repository that may be left out of the next backup.
+// Stored is the files in a repository that may be omitted from the next backup.
 type Stored []StoredFile
 
-// From returns how many of the first bytes of a file can be left out.
+// From returns how many leading bytes of a file can be omitted.
 func (s Stored) From(id string, size int64, sum uint32) int64 {
 	i := s.find(id)
 	switch {
@@ -49,8 +49,8 @@ func (s Stored) find(id string) int {
 	return slices.IndexFunc(s, func(f StoredFile) bool { return f.ID == id && id != "" })
 }
 
-// errOtherFile is wrapped by the error about a file whose first bytes are not what was stored.
-var errOtherFile = errors.New("its content has changed")
+// errPrefixChanged is wrapped by the error about a file whose first bytes are not what was stored.
+var errPrefixChanged = errors.New("its content has changed")
 
 // oldFile is a file in the last backup.
 type oldFile struct {
@@ -59,7 +59,7 @@ type oldFile struct {
 	borders []uint64
 }
 
-// oldFiles returns the files of the last backup all of whose chunks are there.
+// oldFiles returns the files of the last backup whose chunks all exist.
 func (a *addition) oldFiles(last *Entry) (files []oldFile) {
 	next := 0
 	for _, f := range last.Files {
@@ -78,14 +78,14 @@ func (a *addition) oldFiles(last *Entry) (files []oldFile) {
 // newFile is a file that is being added.
 type newFile struct {
 	StoredFile
-	rest io.LimitedReader // what was not left out
+	rest io.LimitedReader // the part that was not omitted
 	at   int64            // how many bytes are in chunks
 	sum  uint32           // of these
 }
 
-// beginFile begins to add a file, whose content follows in r. It lists the chunks of what was
-// left out.
-func (l *listing) beginFile(f File, r io.Reader) (*newFile, error) {
+// beginFile begins to add a file, whose content follows in r. It lists the chunks of the omitted
+// part.
+func (l *chunkList) beginFile(f File, r io.Reader) (*newFile, error) {
 	n := &newFile{StoredFile: StoredFile{File: f}, rest: io.LimitedReader{R: r, N: f.Size - f.From}}
 	n.File.From = 0
 	if f.From == 0 {
@@ -93,7 +93,7 @@ func (l *listing) beginFile(f File, r io.Reader) (*newFile, error) {
 	}
 	i := slices.IndexFunc(l.files, func(old oldFile) bool { return old.ID == f.ID })
 	if i < 0 || f.From != l.files[i].Size && f.From != l.files[i].Last {
-		return nil, fmt.Errorf("%d bytes of file %q were left out: %w", f.From, f.ID, errOtherFile)
+		return nil, fmt.Errorf("%d bytes of file %q were left out: %w", f.From, f.ID, errPrefixChanged)
 	}
 	old := l.files[i]
 	n.Chunks, n.Last, n.LastSum = old.Chunks, old.Last, old.LastSum
@@ -123,7 +123,7 @@ func (n *newFile) end() error {
 		return io.ErrUnexpectedEOF
 	}
 	if n.ID != "" && (n.at != n.Size || n.sum != n.Sum) {
-		return fmt.Errorf("file %s: %w", n.ID, errOtherFile)
+		return fmt.Errorf("file %s: %w", n.ID, errPrefixChanged)
 	}
 	return nil
 }

@@ -16,16 +16,16 @@ import (
 	"filippo.io/age"
 )
 
-// ageIntro begins everything that is encrypted.
-const ageIntro = "age-encryption.org/v1\n"
+// ageHeader starts all encrypted data.
+const ageHeader = "age-encryption.org/v1\n"
 
 // key encrypts backups. Whoever has only the public half can write them, but not read them.
 type key struct {
 	file   string // where it was read from
 	public age.Recipient
 	secret age.Identity // nil = unknown
-	// naming makes the names of chunks. It is derived from the public half, which age does
-	// not reveal in what it encrypts. So nobody else can tell from a name what is in a chunk.
+	// naming derives the names of chunks. It is derived from the public half, which age does
+	// not reveal in what it encrypts. So a name reveals nothing about a chunk without the key.
 	naming []byte
 }
 
@@ -134,22 +134,22 @@ func (e encrypted) get(ctx context.Context, name string, buf []byte) ([]byte, er
 }
 
 func (e encrypted) put(ctx context.Context, name string, data []byte) error {
-	return e.sealing(e.store.put)(ctx, name, data)
+	return e.encrypting(e.store.put)(ctx, name, data)
 }
 
 func (e encrypted) batch() (put putFunc, end func() error) {
 	put, end = e.store.batch()
-	return e.sealing(put), end
+	return e.encrypting(put), end
 }
 
-// sealing returns put for encrypted data.
-func (e encrypted) sealing(put putFunc) putFunc {
+// encrypting returns put for encrypted data.
+func (e encrypted) encrypting(put putFunc) putFunc {
 	return func(ctx context.Context, name string, data []byte) error {
 		if name == repositoryFile {
 			return put(ctx, name, data)
 		}
-		var packed bytes.Buffer
-		w, err := e.key.encrypt(&packed)
+		var compressed bytes.Buffer
+		w, err := e.key.encrypt(&compressed)
 		if err == nil {
 			_, err = w.Write(data)
 		}
@@ -159,7 +159,7 @@ func (e encrypted) sealing(put putFunc) putFunc {
 		if err != nil {
 			return err
 		}
-		return put(ctx, name, packed.Bytes())
+		return put(ctx, name, compressed.Bytes())
 	}
 }
 

@@ -116,8 +116,8 @@ func read(t *testing.T, path string) string {
 	return string(text)
 }
 
-// TestEncryptedNames: those who have the key share chunks. Nobody else can tell from a name
-// whether something that they know is there.
+// TestEncryptedNames: those who have the key share chunks. Without it, a name does not reveal
+// whether known content is stored.
 func TestEncryptedNames(t *testing.T) {
 	content := noise(1000)
 	secret := newKey(t)

@@ -13,9 +13,8 @@ import (
 	"github.com/minio/minio-go/v7"
 )
 
-// S3 has no locks. An object locks/add-ID or locks/remove-ID says that somebody adds or
-// removes, and is renewed while that goes on. Everybody first writes their own and then
-// looks for others, so at least one of two notices the other.
+// S3 has no locks. An object locks/add-ID or locks/remove-ID marks an operation in progress,
+// and is renewed while it lasts. Each client first writes its own and then lists the others, so at least one of two detects the conflict.
 const (
 	locksPrefix = "locks/"
 	lockRetry   = 2 * time.Second
@@ -73,20 +72,20 @@ func (l *lease) guard(ctx context.Context, fn func(context.Context) error) error
 
 // lock implements store. Reading needs no lock, and no permission to write: a backup that is
 // removed meanwhile is an error to its reader.
-func (b *bucket) lock(ctx context.Context, use use) (unlock func(), err error) {
-	if use == toRead {
+func (b *bucket) lock(ctx context.Context, mode lockMode) (unlock func(), err error) {
+	if mode == lockRead {
 		return func() {}, nil
 	}
 	own := locksPrefix + "add-" + rand.Text()
-	if use == toRemove {
+	if mode == lockRemove {
 		own = locksPrefix + "remove-" + rand.Text()
 	}
 	remove := func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lockRetry)
 		defer cancel()
-		_ = b.remove(ctx, own) // or it gets stale
+		_ = b.remove(ctx, own) // otherwise it expires
 	}
-	written, err := b.acquire(ctx, own, use)
+	written, err := b.acquire(ctx, own, mode)
 	if err != nil {
 		remove()
 		return nil, err
@@ -109,13 +108,13 @@ func (b *bucket) lock(ctx context.Context, use use) (unlock func(), err error) {
 }
 
 // acquire waits until the object own is a lock without conflicts, and returns when it was written.
-func (b *bucket) acquire(ctx context.Context, own string, use use) (time.Time, error) {
+func (b *bucket) acquire(ctx context.Context, own string, mode lockMode) (time.Time, error) {
 	for {
 		written := time.Now()
 		if err := b.put(ctx, own, []byte(lockText)); err != nil {
 			return written, err
 		}
-		if free, err := b.noConflict(ctx, own, use); free || err != nil {
+		if free, err := b.noConflict(ctx, own, mode); free || err != nil {
 			return written, err
 		}
 		if err := b.remove(ctx, own); err != nil {
@@ -150,15 +149,15 @@ func (b *bucket) renew(l *lease, own string) {
 	}
 }
 
-// noConflict reports whether nobody else holds a lock that excludes this use. Ages are
+// noConflict reports whether no other client holds a lock that conflicts with mode. Ages are
 // compared by the clock of the service.
-func (b *bucket) noConflict(ctx context.Context, own string, use use) (bool, error) {
+func (b *bucket) noConflict(ctx context.Context, own string, mode lockMode) (bool, error) {
 	var now, newest time.Time // of the own lock, and of those that exclude it
 	err := b.walk(ctx, locksPrefix, func(name string, object minio.ObjectInfo) bool {
 		switch {
 		case name == own:
 			now = object.LastModified
-		case (use == toRemove || strings.HasPrefix(name, locksPrefix+"remove-")) && object.LastModified.After(newest):
+		case (mode == lockRemove || strings.HasPrefix(name, locksPrefix+"remove-")) && object.LastModified.After(newest):
 			newest = object.LastModified
 		}
 		return true

@@ -22,14 +22,14 @@ const (
 	idDigits = 32
 )
 
-// DescendantID draws the id of a cluster that is restored from another one at an offset.
+// DescendantID generates the id of a cluster that is restored from another one at an offset.
 func DescendantID(parent string, offset uint64) string {
 	var random [parentAt / 2]byte
 	_, _ = rand.Read(random[:]) // it never fails
 	return fmt.Sprintf("%x%08.8s%014x", random, parent, offset%(1<<56))
 }
 
-// Cluster is what a repository has of one cluster.
+// Cluster summarizes the backups of one cluster in a repository.
 type Cluster struct {
 	ID          string
 	From, Until time.Time // of its oldest backup, and of its newest change
@@ -113,13 +113,13 @@ func matching(clusters []*Cluster, prefix string) []*Cluster {
 
 // extend moves the end of a cluster to that of its log, even if a gap precedes it.
 func (r *Repository) extend(ctx context.Context, c *Cluster) error {
-	for tries := 0; ; tries++ {
+	for readAttempts := 0; ; readAttempts++ {
 		runs, err := r.runs(ctx, c.ID)
 		if err != nil || len(runs) == 0 {
 			return err
 		}
 		last, err := r.loadRun(ctx, lastRun(runs))
-		if errors.Is(err, fs.ErrNotExist) && tries < logTries {
+		if errors.Is(err, fs.ErrNotExist) && readAttempts < runReadAttempts {
 			continue // it was replaced by a longer one
 		}
 		if err != nil {

@@ -15,7 +15,7 @@ import (
 
 // A repository also holds the log of a cluster between its backups, in runs: an object
 // log/CLUSTER/FIRST-LAST has the entries with these indexes. Runs may overlap. One may be
-// removed once another has all of its entries, so nobody needs a lock for them.
+// removed once another has all of its entries, so runs need no lock.
 
 // Run is a piece of the log.
 type Run struct {
@@ -28,18 +28,18 @@ type Run struct {
 }
 
 const (
-	logPrefix   = "log/"
-	maxRunBytes = 4 << 30
-	logTries    = 5 // to read a run that is replaced meanwhile
+	logPrefix       = "log/"
+	maxRunBytes     = 4 << 30
+	runReadAttempts = 5 // to read a run that is replaced meanwhile
 )
 
-func logFolder(cluster string) string { return logPrefix + cluster + "/" }
+func logDir(cluster string) string { return logPrefix + cluster + "/" }
 
 func (r *Run) name() string {
-	return fmt.Sprintf("%s%020d-%020d", logFolder(r.Cluster), r.First, r.Last)
+	return fmt.Sprintf("%s%020d-%020d", logDir(r.Cluster), r.First, r.Last)
 }
 
-// parseRun returns what the name of an object says.
+// parseRun parses the name of a run's object.
 func parseRun(name string) (r Run, ok bool) {
 	rest, isRun := strings.CutPrefix(name, logPrefix)
 	var indexes string
@@ -48,7 +48,7 @@ func parseRun(name string) (r Run, ok bool) {
 	return r, isRun && ok && err == nil && n == 2 && name == r.name()
 }
 
-// AddRun stores a run that goes on from the last one; nil = there is none. If it has all entries
+// AddRun stores a run that continues the last one; nil = there is none. If it has all entries
 // of that one, it replaces it. It fails as CheckRun does if the last one is gone.
 func (r *Repository) AddRun(ctx context.Context, run, last *Run) error {
 	head, err := json.Marshal(run)
@@ -71,7 +71,7 @@ func (r *Repository) AddRun(ctx context.Context, run, last *Run) error {
 // ErrGone means that a target was emptied or replaced since the repository was opened.
 var ErrGone = errors.New("what was written there is gone")
 
-// CheckRun returns ErrGone unless a run is still there, or with nil the repository itself.
+// CheckRun returns ErrGone unless run still exists or, if run is nil, the repository.
 func (r *Repository) CheckRun(ctx context.Context, run *Run) error {
 	name := repositoryFile
 	if run != nil {
@@ -86,11 +86,11 @@ func (r *Repository) CheckRun(ctx context.Context, run *Run) error {
 
 // loadRun reads a run, of which only the name is known.
 func (r *Repository) loadRun(ctx context.Context, run Run) (*Run, error) {
-	packed, err := r.objects.get(ctx, run.name(), nil)
+	compressed, err := r.objects.get(ctx, run.name(), nil)
 	if err != nil {
 		return nil, damaged(run.name(), err)
 	}
-	content, err := r.logDecoder.DecodeAll(packed, nil) // it has a checksum
+	content, err := r.logDecoder.DecodeAll(compressed, nil) // it has a checksum
 	head, entries, _ := bytes.Cut(content, []byte("\n"))
 	found := &Run{}
 	if err == nil {
@@ -106,9 +106,9 @@ func (r *Repository) loadRun(ctx context.Context, run Run) (*Run, error) {
 	return found, nil
 }
 
-// runs returns what the names of a cluster's runs say, in the order of their first entries.
+// runs returns a cluster's runs without their content, in the order of their first entries.
 func (r *Repository) runs(ctx context.Context, cluster string) (all []Run, err error) {
-	err = r.objects.list(ctx, logFolder(cluster), func(name string, _ int64) error {
+	err = r.objects.list(ctx, logDir(cluster), func(name string, _ int64) error {
 		if run, ok := parseRun(name); ok {
 			all = append(all, run)
 		}
@@ -127,7 +127,7 @@ func lastRun(runs []Run) (last Run) {
 	return last
 }
 
-// chain returns the runs that lead on from an index, as few as possible.
+// chain returns the runs that continue the log after an index, as few as possible.
 func chain(runs []Run, after uint64) (next []Run) {
 	for i := 0; i < len(runs); {
 		best := Run{Last: after}
@@ -144,7 +144,7 @@ func chain(runs []Run, after uint64) (next []Run) {
 	return next
 }
 
-// LogEnd returns up to which index the log of a cluster leads on from another.
+// LogEnd returns the last index of a cluster's contiguous log after an index.
 func (r *Repository) LogEnd(ctx context.Context, cluster string, after uint64) (uint64, error) {
 	runs, err := r.runs(ctx, cluster)
 	return chainEnd(runs, after), err
@@ -157,7 +157,7 @@ func chainEnd(runs []Run, after uint64) uint64 {
 	return after
 }
 
-// ErrGap means that the log has later entries than those to which it leads.
+// ErrGap means that entries are missing in the middle of the log.
 var ErrGap = errors.New("a part of the log is missing")
 
 // checkGap returns ErrGap if the runs do not lead from an index to their last entry.
@@ -168,9 +168,9 @@ func checkGap(runs []Run, after uint64) error {
 	return nil
 }
 
-// ReadLog calls fn with the runs that lead on from an index. If others remain, it returns ErrGap.
+// ReadLog calls fn with the runs that continue the log after an index. If others remain, it returns ErrGap.
 func (r *Repository) ReadLog(ctx context.Context, cluster string, after uint64, fn func(*Run) error) error {
-	for tries := 0; ; tries++ {
+	for readAttempts := 0; ; readAttempts++ {
 		runs, err := r.runs(ctx, cluster)
 		if err != nil {
 			return err
@@ -179,14 +179,14 @@ func (r *Repository) ReadLog(ctx context.Context, cluster string, after uint64, 
 			if err := fn(run); err != nil {
 				return err
 			}
-			after, tries = run.Last, 0
+			after, readAttempts = run.Last, 0
 			return nil
 		})
 		if err == nil {
 			return checkGap(runs, after)
 		}
-		// A cluster that works may have replaced a run by a longer one since it was listed.
-		if !errors.Is(err, fs.ErrNotExist) || tries == logTries {
+		// A running cluster may have replaced a run by a longer one since it was listed.
+		if !errors.Is(err, fs.ErrNotExist) || readAttempts == runReadAttempts {
 			return err
 		}
 	}
@@ -219,7 +219,7 @@ func (r *Repository) fetch(ctx context.Context, runs []Run, fn func(*Run) error)
 	return nil
 }
 
-// logEnds returns for each backup the last run of the log that leads on from it; nil = none.
+// logEnds returns for each backup the last run of the contiguous log after it; nil = none.
 func (r *Repository) logEnds(ctx context.Context, list []Entry) ([]*Run, error) {
 	logs, loaded := map[string][]Run{}, map[string]*Run{}
 	ends := make([]*Run, len(list))

@@ -10,7 +10,7 @@ import (
 
 // Retention says which backups Prune keeps. It applies to each cluster separately.
 type Retention struct {
-	Newest int       // so many of the newest backups
+	Newest int       // number of the newest backups
 	Since  time.Time // and what is needed to restore every moment from then on; zero = nothing more
 	// Of the backups before Daily, one per day is enough as long as the log leads from it to
 	// the others; zero = all are kept.
@@ -39,7 +39,7 @@ func (p Retention) keeps(backups []Entry, i int, kept *Entry, runs []Run) bool {
 // Prune removes the backups that are not retained, and all chunks and runs of the log that
 // no other one needs.
 func Prune(ctx context.Context, t Target, keep Retention) (removed int, freed int64, err error) {
-	r, err := open(ctx, t, toRemove)
+	r, err := open(ctx, t, lockRemove)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -50,7 +50,7 @@ func Prune(ctx context.Context, t Target, keep Retention) (removed int, freed in
 func (r *Repository) prune(ctx context.Context, keep Retention) (removed int, freed int64, err error) {
 	clusters, err := r.clusters(ctx)
 	if err != nil {
-		return 0, 0, err // nothing may go while it is unknown what needs it
+		return 0, 0, err // nothing may be removed while its references are unknown
 	}
 	if n := len(matching(clusters, keep.Cluster)); keep.Cluster != "" && n != 1 {
 		return 0, 0, fmt.Errorf("the ids of %d clusters begin with %q: see kissvdb backup list", n, keep.Cluster)
@@ -77,7 +77,7 @@ func (r *Repository) prune(ctx context.Context, keep Retention) (removed int, fr
 				removed++
 				continue
 			}
-			// The last run stays: without it, its writer takes the target for emptied.
+			// The last run stays: without it, its writer assumes that the target was emptied.
 			kept, obsolete[c.ID] = e, min(obsolete[c.ID], e.Index, max(lastRun(runs).Last, 1)-1)
 			for _, sum := range e.Chunks {
 				id := r.id(sum)

@@ -41,9 +41,9 @@ type Repository struct {
 }
 
 // Open opens a repository to read backups.
-func Open(ctx context.Context, t Target) (*Repository, error) { return open(ctx, t, toRead) }
+func Open(ctx context.Context, t Target) (*Repository, error) { return open(ctx, t, lockRead) }
 
-// Create opens a repository to add backups. It makes one if the target is empty.
+// Create opens a repository to add backups. It creates one if the target is empty.
 func Create(ctx context.Context, t Target) (*Repository, error) {
 	objects, key, err := t.store()
 	if err != nil {
@@ -69,10 +69,10 @@ func Create(ctx context.Context, t Target) (*Repository, error) {
 			return nil, err
 		}
 	}
-	return open(ctx, t, toFill)
+	return open(ctx, t, lockNone)
 }
 
-func open(ctx context.Context, t Target, use use) (*Repository, error) {
+func open(ctx context.Context, t Target, mode lockMode) (*Repository, error) {
 	r := &Repository{buffers: sync.Pool{New: func() any { return new(buffer) }}}
 	var err error
 	if r.objects, r.key, err = t.store(); err != nil {
@@ -99,13 +99,14 @@ func open(ctx context.Context, t Target, use use) (*Repository, error) {
 	if r.logDecoder, err = zstd.NewReader(nil, zstd.WithDecoderMaxMemory(maxRunBytes)); err != nil {
 		return nil, err
 	}
-	if r.unlock = func() {}; use != toFill {
-		r.unlock, err = r.objects.lock(ctx, use)
+	r.unlock = func() {}
+	if mode != lockNone {
+		r.unlock, err = r.objects.lock(ctx, mode)
 	}
 	return r, err
 }
 
-// Close ends the use of the repository.
+// Close releases the lock of the repository.
 func (r *Repository) Close() { r.unlock() }
 
 // Entry is one backup in a repository.
@@ -122,10 +123,10 @@ func (e *Entry) name() string {
 }
 
 // Empty reports whether this is the backup of a cluster before its first log entry. It has
-// no content: the log alone leads on from it.
+// no content: the log alone restores the cluster.
 func (e *Entry) Empty() bool { return e.Index == 0 && e.Offset == 0 && len(e.Chunks) == 0 }
 
-// entry reads what is known about a backup.
+// entry reads the description of a backup.
 func (r *Repository) entry(ctx context.Context, name string) (*Entry, error) {
 	text, err := r.objects.get(ctx, name, nil)
 	if err != nil {
@@ -230,23 +231,23 @@ func (r *Repository) Saved(ctx context.Context, limit int) ([]Saved, error) {
 	}
 	saved := make([]Saved, len(list))
 	for i, e := range list {
-		saved[i] = Saved{Time: second(e.TimeMS), Offset: e.Offset, Bytes: e.Size(), Cluster: e.Cluster}
+		saved[i] = Saved{Time: formatMillis(e.TimeMS), Offset: e.Offset, Bytes: e.Size(), Cluster: e.Cluster}
 		if ends[i] != nil {
-			saved[i].LogUntil = second(ends[i].TimeMS)
+			saved[i].LogUntil = formatMillis(ends[i].TimeMS)
 		}
 	}
 	return saved, nil
 }
 
-func second(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
+func formatMillis(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
 
 // Open opens a backup of the list. Closing it does not close the repository.
 func (r *Repository) Open(ctx context.Context, e *Entry) *Backup {
 	ctx, cancel := context.WithCancel(ctx)
-	return &Backup{Info: e.Info, ReadCloser: &joined{repository: r, ctx: ctx, cancel: cancel, sums: e.Chunks}}
+	return &Backup{Info: e.Info, ReadCloser: &chunkReader{repository: r, ctx: ctx, cancel: cancel, sums: e.Chunks}}
 }
 
-// Sign records that a node writes to this repository. With Signed, other nodes find out
+// Sign records that a node writes to this repository. With Signed, other nodes check
 // whether their target is the same one.
 func (r *Repository) Sign(ctx context.Context, writer string) error {
 	return r.objects.put(ctx, writersPrefix+writer, []byte("this node has written here\n"))

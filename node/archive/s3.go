@@ -23,9 +23,9 @@ import (
 	"github.com/minio/minio-go/v7/pkg/signer"
 )
 
-// Target is where backups are.
+// Target is the location of backups.
 type Target struct {
-	Name     string    // a folder, or s3://BUCKET/PREFIX
+	Name     string    // a directory, or s3://BUCKET/PREFIX
 	Endpoint string    // URL of the S3 service; empty = Amazon's
 	KeyFile  string    // key that encrypts the backups; empty = they are not encrypted
 	Stream   io.Reader // is read in place of the file; nil = none
@@ -35,11 +35,11 @@ type Target struct {
 
 const s3Scheme = "s3://"
 
-// tries is how often an object is read that arrives incomplete.
-const tries = 5
+// readAttempts is how often an object is read that arrives incomplete.
+const readAttempts = 5
 
 // IsRepository reports whether a target is, or is meant to be, a repository and not a file:
-// a bucket, an existing folder, or a name that ends in a slash.
+// a bucket, an existing directory, or a name that ends in a slash.
 func (t Target) IsRepository() bool {
 	if strings.HasPrefix(t.Name, s3Scheme) || strings.HasSuffix(t.Name, "/") {
 		return true
@@ -60,7 +60,7 @@ func (t Target) store() (store, *key, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	var objects store = folder(t.Name)
+	var objects store = directory(t.Name)
 	if strings.HasPrefix(t.Name, s3Scheme) {
 		if objects, err = t.bucket(); err != nil {
 			return nil, nil, err
@@ -93,7 +93,7 @@ func (t Target) bucket() (*bucket, error) {
 		return nil, err
 	}
 	options := &minio.Options{
-		Creds: credentials.New(&credentialChain{}), Secure: secure, Transport: uploadEnder{transport}, Region: os.Getenv("AWS_REGION"),
+		Creds: credentials.New(&credentialChain{}), Secure: secure, Transport: uploadGuard{transport}, Region: os.Getenv("AWS_REGION"),
 	}
 	// Some providers show the URL of the bucket as its endpoint.
 	if base := strings.TrimRight(address.Path, "/"); base != "" && base != "/"+name {
@@ -164,7 +164,7 @@ func (b *bucket) get(ctx context.Context, name string, buf []byte) (data []byte,
 			}
 			data, err = readAll(body, buf)
 			body.Close()
-			if err == nil || try == tries {
+			if err == nil || try == readAttempts {
 				return err
 			}
 		}

@@ -155,7 +155,7 @@ func TestFolderMarkers(t *testing.T) {
 		io.WriteString(w, strings.Replace(list.Body.String(), "</ListBucketResult>", markers+"</ListBucketResult>", 1))
 	})
 	roundTrip(t, to)
-	unlock, err := bucketOf(t, to).lock(t.Context(), toRemove) // a marker in locks/ is no lock
+	unlock, err := bucketOf(t, to).lock(t.Context(), lockRemove) // a marker in locks/ is no lock
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -251,7 +251,7 @@ func TestLostLock(t *testing.T) {
 // TestLockAfterAPause: a process that was frozen for longer than its lease removes nothing more.
 func TestLockAfterAPause(t *testing.T) {
 	b := bucketOf(t, behind(t, unchanged))
-	unlock, err := b.lock(t.Context(), toRemove)
+	unlock, err := b.lock(t.Context(), lockRemove)
 	if err = errors.Join(err, b.put(t.Context(), "chunk", noise(10))); err != nil {
 		t.Fatal(err)
 	}
@@ -268,13 +268,14 @@ func TestLockAfterAPause(t *testing.T) {
 func TestLockOutlastsItsFirstLease(t *testing.T) {
 	writes := make(chan struct{}, 100)
 	to := behind(t, func(w http.ResponseWriter, r *http.Request, service http.Handler) {
-		if service.ServeHTTP(w, r); r.Method == http.MethodPut {
+		service.ServeHTTP(w, r)
+		if r.Method == http.MethodPut {
 			writes <- struct{}{}
 		}
 	})
 	to.renewal = 400 * time.Millisecond
 	b := bucketOf(t, to)
-	unlock, err := b.lock(t.Context(), toAdd)
+	unlock, err := b.lock(t.Context(), lockAdd)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,14 +8,14 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// A backup that refers to a damaged chunk cannot be restored, although its data was at hand.
+// A backup that refers to a damaged chunk cannot be restored, although its data was available.
 // So an addition reads back the chunks that it shares, and stores damaged ones again. Of the
 // chunks of the last backup it reads a random sample, which bounds the cost for large data.
 
 // scrubChunks is the size of that sample.
 const scrubChunks = 256
 
-// scrub sorts the chunks of the last backup into sound and lost ones, and removes the lost
+// scrub sorts the chunks of the last backup into intact and lost ones, and removes the lost
 // ones from the inventory.
 func (a *addition) scrub(ctx context.Context, last *Entry) error {
 	ids := make([]string, len(last.Chunks))
@@ -39,7 +39,7 @@ func (a *addition) scrub(ctx context.Context, last *Entry) error {
 		return err
 	}
 	for i, id := range ids {
-		if a.sound[id] = intact[i]; !intact[i] {
+		if a.intact[id] = intact[i]; !intact[i] {
 			a.lost[id] = true
 			delete(a.known, id)
 		}

@@ -35,26 +35,26 @@ func newTransport(secure bool, limit time.Duration) (*http.Transport, error) {
 		if err != nil {
 			return nil, err
 		}
-		return &movingConn{conn, limit}, nil
+		return &stallConn{conn, limit}, nil
 	}
 	return transport, nil
 }
 
-// movingConn fails when it has transferred nothing for some time. Progress in one direction
+// stallConn fails when it has transferred nothing for some time. Progress in one direction
 // extends the deadline of both, because net/http waits for the response during an upload.
-type movingConn struct {
+type stallConn struct {
 	net.Conn
 	limit time.Duration
 }
 
-func (c *movingConn) Read(b []byte) (int, error) {
+func (c *stallConn) Read(b []byte) (int, error) {
 	if err := c.extend(); err != nil {
 		return 0, err
 	}
 	return c.Conn.Read(b)
 }
 
-func (c *movingConn) Write(b []byte) (int, error) {
+func (c *stallConn) Write(b []byte) (int, error) {
 	if err := c.extend(); err != nil {
 		return 0, err
 	}
@@ -65,4 +65,4 @@ func (c *movingConn) Write(b []byte) (int, error) {
 	return n, err
 }
 
-func (c *movingConn) extend() error { return c.SetDeadline(time.Now().Add(c.limit)) }
+func (c *stallConn) extend() error { return c.SetDeadline(time.Now().Add(c.limit)) }

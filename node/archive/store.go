@@ -22,18 +22,18 @@ type store interface {
 	// is fs.ErrNotExist.
 	get(ctx context.Context, name string, buf []byte) ([]byte, error)
 	has(ctx context.Context, name string) (bool, error)
-	// put stores an object. It is there completely and durably, or not at all.
+	// put stores an object. The write is atomic and durable.
 	put(ctx context.Context, name string, data []byte) error
-	// batch begins to store many objects. Those that put was called with are there once end
+	// batch starts storing many objects. Those passed to put are durable once end
 	// has returned, which must be called after all calls of put.
 	batch() (put putFunc, end func() error)
 	// list calls fn with all objects whose name begins with prefix, which is empty or ends
 	// in a slash, in the order of their names.
 	list(ctx context.Context, prefix string, fn func(name string, size int64) error) error
 	remove(ctx context.Context, name string) error
-	// lock waits until nobody uses the store in a way that excludes this one. A store
+	// lock waits until no other client holds a conflicting lock. A store
 	// holds one lock at a time. If it loses the lock, its methods fail until unlock is called.
-	lock(ctx context.Context, use use) (unlock func(), err error)
+	lock(ctx context.Context, mode lockMode) (unlock func(), err error)
 }
 
 type putFunc func(ctx context.Context, name string, data []byte) error
@@ -45,22 +45,24 @@ func readAll(r io.Reader, buf []byte) ([]byte, error) {
 	return all.Bytes(), err
 }
 
-// use is what a store is locked for.
-type use int
+// lockMode is the operation that a store is locked for.
+type lockMode int
 
 const (
-	toFill use = iota // needs no lock but while a backup is added
-	toRead
-	toAdd    // objects that others may need
-	toRemove // excludes all others
+	lockNone lockMode = iota // the lock is taken only while a backup is added
+	lockRead
+	lockAdd    // objects that others may need
+	lockRemove // excludes all others
 )
 
-// folder is a store in the file system.
-type folder string
+// directory is a store in the file system.
+type directory string
 
-func (f folder) path(name string) string { return filepath.Join(string(f), filepath.FromSlash(name)) }
+func (f directory) path(name string) string {
+	return filepath.Join(string(f), filepath.FromSlash(name))
+}
 
-func (f folder) get(_ context.Context, name string, buf []byte) ([]byte, error) {
+func (f directory) get(_ context.Context, name string, buf []byte) ([]byte, error) {
 	file, err := os.Open(f.path(name))
 	if err != nil {
 		return nil, err
@@ -70,7 +72,7 @@ func (f folder) get(_ context.Context, name string, buf []byte) ([]byte, error) 
 	return readAll(file, buf)
 }
 
-func (f folder) has(_ context.Context, name string) (bool, error) {
+func (f directory) has(_ context.Context, name string) (bool, error) {
 	_, err := os.Stat(f.path(name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
@@ -78,7 +80,7 @@ func (f folder) has(_ context.Context, name string) (bool, error) {
 	return err == nil, err
 }
 
-func (f folder) put(_ context.Context, name string, data []byte) error {
+func (f directory) put(_ context.Context, name string, data []byte) error {
 	path := f.path(name)
 	if err := durable.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
@@ -89,13 +91,13 @@ func (f folder) put(_ context.Context, name string, data []byte) error {
 	})
 }
 
-func (f folder) batch() (put putFunc, end func() error) {
-	b := &folderBatch{folder: f}
+func (f directory) batch() (put putFunc, end func() error) {
+	b := &dirBatch{directory: f}
 	return b.put, func() error { return commit(b.files) }
 }
 
 // list implements store. A file that is removed meanwhile may be listed, with a size of 0.
-func (f folder) list(ctx context.Context, prefix string, fn func(name string, size int64) error) error {
+func (f directory) list(ctx context.Context, prefix string, fn func(name string, size int64) error) error {
 	root := f.path(prefix) + "/" // follows a symbolic link
 	return filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 		switch {
@@ -120,15 +122,15 @@ func (f folder) list(ctx context.Context, prefix string, fn func(name string, si
 	})
 }
 
-func (f folder) remove(_ context.Context, name string) error { return os.Remove(f.path(name)) }
+func (f directory) remove(_ context.Context, name string) error { return os.Remove(f.path(name)) }
 
 // lock locks the file that identifies the repository.
-func (f folder) lock(ctx context.Context, use use) (unlock func(), err error) {
-	how, mode := unix.LOCK_SH, os.O_RDONLY
-	if use == toRemove {
-		how, mode = unix.LOCK_EX, os.O_RDWR // NFS locks exclusively only what is open for writing
+func (f directory) lock(ctx context.Context, mode lockMode) (unlock func(), err error) {
+	how, flag := unix.LOCK_SH, os.O_RDONLY
+	if mode == lockRemove {
+		how, flag = unix.LOCK_EX, os.O_RDWR // NFS locks exclusively only what is open for writing
 	}
-	file, err := os.OpenFile(f.path(repositoryFile), mode, 0)
+	file, err := os.OpenFile(f.path(repositoryFile), flag, 0)
 	if errors.Is(err, fs.ErrPermission) {
 		file, err = os.Open(f.path(repositoryFile)) // enough for a local file system
 	}

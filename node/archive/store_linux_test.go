@@ -8,13 +8,13 @@ import (
 
 // TestExclusiveLockIsOnAWritableFile: NFS refuses any other. A reader needs no permission to write.
 func TestExclusiveLockIsOnAWritableFile(t *testing.T) {
-	f := folder(t.TempDir())
+	f := directory(t.TempDir())
 	if err := f.put(t.Context(), repositoryFile, []byte(repositoryMagic)); err != nil {
 		t.Fatal(err)
 	}
 	file, _ := os.Stat(f.path(repositoryFile))
-	for use, want := range map[use]os.FileMode{toRead: 0o400, toRemove: 0o600} {
-		unlock, err := f.lock(t.Context(), use)
+	for mode, want := range map[lockMode]os.FileMode{lockRead: 0o400, lockRemove: 0o600} {
+		unlock, err := f.lock(t.Context(), mode)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -26,8 +26,9 @@ func TestExclusiveLockIsOnAWritableFile(t *testing.T) {
 				got = info.Mode() & 0o600
 			}
 		}
-		if unlock(); got != want {
-			t.Errorf("the file for use %d is open as %v", use, got)
+		unlock()
+		if got != want {
+			t.Errorf("the file for use %d is open as %v", mode, got)
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 // TestListOfChangingFolder: a cluster renames and removes files while a restore lists them. Those
 // behind such a file must not be left out.
 func TestListOfChangingFolder(t *testing.T) {
-	f := folder(t.TempDir())
+	f := directory(t.TempDir())
 	all := []string{"log/a", "log/b", "log/c"}
 	for _, name := range all {
 		if err := f.put(t.Context(), name, []byte(name)); err != nil {
@@ -33,7 +33,7 @@ func TestListOfChangingFolder(t *testing.T) {
 // TestFolderOnAVolume: the target is a symbolic link to the root of a file system.
 func TestFolderOnAVolume(t *testing.T) {
 	volume, to := t.TempDir(), Target{Name: filepath.Join(t.TempDir(), "backups")}
-	if err := errors.Join(os.Symlink(volume, to.Name), folder(volume).put(t.Context(), "lost+found/#12", nil)); err != nil {
+	if err := errors.Join(os.Symlink(volume, to.Name), directory(volume).put(t.Context(), "lost+found/#12", nil)); err != nil {
 		t.Fatal(err)
 	}
 	add(t, to, backup(1, noise(1000)))

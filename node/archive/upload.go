@@ -6,13 +6,13 @@ import (
 	"sync"
 )
 
-// uploadEnder is a transport that reads no more of a request's body once the request has failed or
-// its response is closed. net/http may go on reading it if the service answers early, while the S3
+// uploadGuard is a transport that reads no more of a request's body once the request has failed or
+// its response is closed. net/http may continue to read it if the service answers early, while the S3
 // library rewinds it for the next attempt, or its buffer gets the next chunk.
-type uploadEnder struct{ next http.RoundTripper }
+type uploadGuard struct{ next http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.
-func (t uploadEnder) RoundTrip(r *http.Request) (*http.Response, error) {
+func (t uploadGuard) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Body == nil || r.Body == http.NoBody {
 		return t.next.RoundTrip(r)
 	}
@@ -23,7 +23,7 @@ func (t uploadEnder) RoundTrip(r *http.Request) (*http.Response, error) {
 		body.end()
 		return nil, err
 	}
-	response.Body = uploadAnswer{response.Body, body}
+	response.Body = uploadResponse{response.Body, body}
 	return response, nil
 }
 
@@ -49,13 +49,13 @@ func (u *upload) end() {
 	u.ended = true
 }
 
-// uploadAnswer is the body of the response to an upload.
-type uploadAnswer struct {
+// uploadResponse is the body of the response to an upload.
+type uploadResponse struct {
 	io.ReadCloser
 	to *upload
 }
 
-func (a uploadAnswer) Close() error {
+func (a uploadResponse) Close() error {
 	defer a.to.end()
 	return a.ReadCloser.Close()
 }

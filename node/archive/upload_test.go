@@ -25,7 +25,7 @@ func TestUploadEndsWithItsAttempt(t *testing.T) {
 	for _, failure := range []error{nil, io.ErrUnexpectedEOF} {
 		hasty := &hastyTransport{err: failure}
 		request := httptest.NewRequestWithContext(t.Context(), http.MethodPut, "/chunk", strings.NewReader("data"))
-		if response, err := (uploadEnder{hasty}).RoundTrip(request); err == nil {
+		if response, err := (uploadGuard{hasty}).RoundTrip(request); err == nil {
 			if _, err := hasty.body.Read(make([]byte, 1)); err != nil {
 				t.Errorf("while the response is open: %v", err)
 			}

@@ -42,16 +42,17 @@ func Repair(ctx context.Context, t Target) (removed []string, err error) {
 	}
 	v := &verification{Repository: r}
 	err = v.run(ctx)
-	if r.Close(); err != nil || len(v.damaged) == 0 {
+	r.Close()
+	if err != nil || len(v.damaged) == 0 {
 		return nil, err
 	}
-	if v.Repository, err = open(ctx, t, toRemove); err != nil {
+	if v.Repository, err = open(ctx, t, lockRemove); err != nil {
 		return nil, err
 	}
 	defer v.Close()
 	for _, name := range v.damaged {
 		// Read it again under the exclusive lock: a backup may have replaced it.
-		if object := (*damagedObject)(nil); !errors.As(v.read(ctx, name), &object) || object.name != name {
+		if object := (*damagedError)(nil); !errors.As(v.read(ctx, name), &object) || object.name != name {
 			continue
 		}
 		if err := v.objects.remove(ctx, name); err != nil {
@@ -135,7 +136,7 @@ func (v *verification) check(read func() error) error {
 	if errors.Is(err, errDamaged) {
 		err = read()
 	}
-	if object := (*damagedObject)(nil); errors.As(err, &object) && !slices.Contains(v.damaged, object.name) {
+	if object := (*damagedError)(nil); errors.As(err, &object) && !slices.Contains(v.damaged, object.name) {
 		v.damaged = append(v.damaged, object.name)
 	}
 	return err

@@ -35,6 +35,7 @@ func awaitBackup(t *testing.T, n *node.Node) {
 // TestContinuousBackup: a target that is down delays no write, and afterwards every moment
 // can be restored, over a restart and with more than one full backup.
 func TestContinuousBackup(t *testing.T) {
+	t.Parallel()
 	dir, target := t.TempDir(), filepath.Join(t.TempDir(), "backups")
 	if err := os.WriteFile(target, nil, 0o600); err != nil {
 		t.Fatal(err)
@@ -96,6 +97,7 @@ func TestContinuousBackup(t *testing.T) {
 // TestBackupOutlivesLog: if the log was trimmed while the target was down, a full backup
 // closes the gap.
 func TestBackupOutlivesLog(t *testing.T) {
+	t.Parallel()
 	target := filepath.Join(t.TempDir(), "backups")
 	if err := os.WriteFile(target, nil, 0o600); err != nil {
 		t.Fatal(err)

@@ -42,6 +42,7 @@ func replayed(t *testing.T, dir string, index uint64) fsm.Checksum {
 
 // TestRestore goes back to moments of a log and to a backup.
 func TestRestore(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	n := nodetest.Open(t, func(cfg *nodetest.Settings) { cfg.Dir, cfg.SQL.Open = dir, true })
 	if _, err := n.SQL.Exec(t.Context(), record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte("CREATE TABLE t AS SELECT 7 AS x")}}}); err != nil {
@@ -154,6 +155,7 @@ func writeBackup(t *testing.T, n *node.Node, path string) {
 // TestDamagedBackup: whatever is changed or cut off, nothing is restored and nothing
 // is left behind.
 func TestDamagedBackup(t *testing.T) {
+	t.Parallel()
 	n := nodetest.Open(t, nil)
 	nodetest.Fill(t, n)
 	path := filepath.Join(t.TempDir(), "backup")
@@ -191,6 +193,7 @@ func TestDamagedBackup(t *testing.T) {
 // TestRestoreUpToAGap: a restore point after a missing part of the log is refused. Without one,
 // what can be restored is, and the user learns that there was more.
 func TestRestoreUpToAGap(t *testing.T) {
+	t.Parallel()
 	target := archive.Target{Name: t.TempDir()}
 	n := nodetest.Open(t, nil)
 	nodetest.Fill(t, n)

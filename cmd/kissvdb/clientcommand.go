@@ -19,19 +19,21 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
-// use is a command of package commands, with the flags that all of them have.
-type use[Command any] struct {
+// clientCommand is a command of package commands, with the flags that all of them have.
+type clientCommand[Command any] struct {
 	Command Command        `embed:""`
 	Output  results.Format `short:"o" placeholder:"table|json|jsonl" help:"How to print the result; jsonl is a JSON object in each line. Without it, a terminal gets a table, and a pipe its rows with tabs between the cells."`
 	Cluster
 }
 
 // Help returns the long text of --help.
-func (c *use[Command]) Help() string { return any(&c.Command).(interface{ Help() string }).Help() }
+func (c *clientCommand[Command]) Help() string {
+	return any(&c.Command).(interface{ Help() string }).Help()
+}
 
 // Run implements run.
-func (c *use[Command]) Run(ctx context.Context, p *Program) error {
-	cluster, err := c.open(c.urls(), retryTime)
+func (c *clientCommand[Command]) Run(ctx context.Context, p *Program) error {
+	cluster, err := c.open(c.urls(), retryTimeout)
 	if err != nil {
 		return err
 	}
@@ -73,7 +75,7 @@ func (c *Cluster) reach(ctx context.Context, cluster *client.Client) error {
 	var failed *url.Error
 	for range urls {
 		if err := <-answers; !errors.As(err, &failed) {
-			return nil // it answers; what it says is for the command
+			return nil // it answers; the command handles the response
 		}
 	}
 	var dial *net.OpError

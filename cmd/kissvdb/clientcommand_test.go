@@ -155,7 +155,7 @@ func TestSQL(t *testing.T) {
 	} {
 		c.check(t, port)
 	}
-	if stdout, _, code := run1("status", "--port", port, "-o", "jsonl"); code != exitOK || !strings.HasPrefix(stdout, `{"id":"n1",`) {
+	if stdout, _, code := runOnce("status", "--port", port, "-o", "jsonl"); code != exitOK || !strings.HasPrefix(stdout, `{"id":"n1",`) {
 		t.Errorf("status: exit %d, %s", code, stdout)
 	}
 	_, closed := serveOnFreePort(t, "--logs", "error")
@@ -192,7 +192,7 @@ func TestWatch(t *testing.T) {
 		if again.ended() {
 			t.Fatal("the node did not start again")
 		}
-		_, _, code := run1("health", "--ready", "--port", port)
+		_, _, code := runOnce("health", "--ready", "--port", port)
 		return code == exitOK
 	})
 	put("a:3")
@@ -205,7 +205,7 @@ func TestWatch(t *testing.T) {
 	} {
 		c.check(t, port)
 	}
-	if stdout, _, _ := run1("watch", "b:", "--snapshot", "--limit", "3", "--port", port); !strings.Contains(stdout, "b:1\t1\n4\t\tprogress\t\tand then each change\n") {
+	if stdout, _, _ := runOnce("watch", "b:", "--snapshot", "--limit", "3", "--port", port); !strings.Contains(stdout, "b:1\t1\n4\t\tprogress\t\tand then each change\n") {
 		t.Errorf("a view: %q", stdout)
 	}
 	if code := watch.stop(t); code != exitOK || watch.stderr.String() != "" {

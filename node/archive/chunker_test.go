@@ -12,10 +12,10 @@ import (
 
 func cutAll(t *testing.T, data []byte) (sizes []int, borders []uint64) {
 	t.Helper()
-	c := newCutter()
+	c := newChunker()
 	c.r.Reset(iotest.HalfReader(bytes.NewReader(data)))
 	for at := 0; ; {
-		chunk, border, err := c.next(nil)
+		chunk, boundary, err := c.next(nil)
 		if errors.Is(err, io.EOF) && at == len(data) {
 			return sizes, borders
 		}
@@ -23,7 +23,7 @@ func cutAll(t *testing.T, data []byte) (sizes []int, borders []uint64) {
 			t.Fatalf("at %d: %v, or other bytes", at, err)
 		}
 		at += len(chunk)
-		sizes, borders = append(sizes, len(chunk)), append(borders, border)
+		sizes, borders = append(sizes, len(chunk)), append(borders, boundary)
 	}
 }
 
@@ -38,8 +38,8 @@ func TestCut(t *testing.T) {
 	}
 	_, changed := cutAll(t, slices.Insert(data, 3<<20, []byte("something else")...))
 	same := 0
-	for _, border := range changed {
-		if slices.Contains(borders, border) {
+	for _, boundary := range changed {
+		if slices.Contains(borders, boundary) {
 			same++
 		}
 	}
@@ -54,15 +54,15 @@ func TestCut(t *testing.T) {
 // TestCutByteByByte compares the borders with their definition. With other ones, a backup would
 // share nothing with those of older versions.
 func TestCutByteByByte(t *testing.T) {
-	c, data := newCutter(), make([]byte, 32<<20+1)
+	c, data := newChunker(), make([]byte, 32<<20+1)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(data) // never fails
 	for len(data) > 0 {
-		ahead, size, border := data[:min(len(data), maxChunk)], 0, uint64(0)
-		for ; size < len(ahead) && (size < minChunk || border>>(64-borderBits) != 0); size++ {
-			border = border<<1 + c.gear[ahead[size]]
+		ahead, size, boundary := data[:min(len(data), maxChunk)], 0, uint64(0)
+		for ; size < len(ahead) && (size < minChunk || boundary>>(64-boundaryBits) != 0); size++ {
+			boundary = boundary<<1 + c.gear[ahead[size]]
 		}
-		if gotSize, gotBorder := c.cut(ahead); gotSize != size || gotBorder != border {
-			t.Fatalf("%d bytes and %x, want %d and %x", gotSize, gotBorder, size, border)
+		if gotSize, gotBorder := c.cut(ahead); gotSize != size || gotBorder != boundary {
+			t.Fatalf("%d bytes and %x, want %d and %x", gotSize, gotBorder, size, boundary)
 		}
 		data = data[size:]
 	}

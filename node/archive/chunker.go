@@ -1,0 +1,73 @@
+package archive
+
+import (
+	"bufio"
+	"errors"
+	"io"
+	"slices"
+)
+
+const (
+	// Chunks have about 1 MiB. Their boundaries depend on the 64 bytes before them, so an insertion
+	// changes only the chunk that contains it.
+	minChunk     = 512 << 10
+	maxChunk     = 2 << 20
+	boundaryBits = 19 // a boundary follows once in 2^19 bytes, on average
+	borderBytes  = 64
+)
+
+// chunker splits streams into content-defined chunks.
+type chunker struct {
+	r    *bufio.Reader
+	gear [256]uint64 // a random number for each byte; other values would move all boundaries
+}
+
+// newChunker returns a cutter. Reset its reader before each stream.
+func newChunker() *chunker {
+	c := &chunker{r: bufio.NewReaderSize(nil, 4*maxChunk)}
+	var seed uint64
+	for i := range c.gear { // splitmix64
+		seed += 0x9e3779b97f4a7c15
+		z := (seed ^ seed>>30) * 0xbf58476d1ce4e5b9
+		z = (z ^ z>>27) * 0x94d049bb133111eb
+		c.gear[i] = z ^ z>>31
+	}
+	return c
+}
+
+// next puts the next chunk into buf if it fits, and returns it with a hash of the bytes
+// before its end. It returns io.EOF after the last one.
+func (c *chunker) next(buf []byte) (data []byte, boundary uint64, err error) {
+	ahead, err := c.r.Peek(maxChunk)
+	if err != nil && (!errors.Is(err, io.EOF) || len(ahead) == 0) {
+		return nil, 0, err
+	}
+	size, boundary := c.cut(ahead)
+	data = slices.Grow(buf[:0], size)[:size]
+	_, err = io.ReadFull(c.r, data)
+	return data, boundary, err
+}
+
+// cut returns the size of the first chunk of data.
+func (c *chunker) cut(data []byte) (size int, boundary uint64) {
+	least := min(minChunk, len(data))
+	for _, b := range data[max(least-borderBytes, 0):least] {
+		boundary = boundary<<1 + c.gear[b]
+	}
+	// Two bytes in one step, since each step has to wait for the one before it.
+	const below = 1 << (64 - boundaryBits)
+	for gear := &c.gear; least+1 < len(data) && boundary >= below; least += 2 {
+		first := gear[data[least]]
+		if boundary<<1+first < below {
+			break
+		}
+		boundary = boundary<<2 + (first<<1 + gear[data[least+1]])
+	}
+	for i, b := range data[least:] {
+		if boundary < below {
+			return least + i, boundary
+		}
+		boundary = boundary<<1 + c.gear[b]
+	}
+	return len(data), boundary
+}
