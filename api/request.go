@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
@@ -159,9 +160,19 @@ func (r *request) readJSON() (jsontext.Value, error) {
 	return r.names.checkBody(text)
 }
 
-// decodeJSON decodes the body, which must be an object, into the struct that v points to.
+// decodeJSON decodes the body, which must be an object, into the struct that v points to. The
+// shape of the route must be that of v.
 func (r *request) decodeJSON(v any) error {
-	body, err := r.readJSON()
+	text, err := r.body.readJSON(r.Request)
+	if err != nil {
+		return err
+	}
+	// One pass suffices for a valid body that has only the members of v, and no inner objects
+	// whose names must be checked.
+	if r.route.body.inner == nil && jsontext.Value(text).Kind() == '{' && json.Unmarshal(text, v, json.RejectUnknownMembers(true)) == nil {
+		return nil
+	}
+	body, err := r.names.checkBody(text)
 	if err != nil {
 		return err
 	}

@@ -1,5 +1,5 @@
 // Package httpd manages the connections of the API: their timeouts, how many may be open,
-// and the errors that are sent before a request reaches a handler. It knows no routes.
+// and the errors that are sent before a request reaches a handler. It is independent of routes.
 package httpd
 
 import (
