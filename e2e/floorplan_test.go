@@ -38,7 +38,7 @@ var floorPlan = map[string][]string{
 	"node/backup":   {"node/archive", "node/host", "replication", "replication/logpart", "fsm", "internal/fault"},
 	"node/host":     {"internal/durable", "internal/fault"},
 	"node/nodetest": {"node", "node/archive", "node/offline", "fsm/event", "fsm/record", "internal/fault", "internal/ports"},
-	"node/offline":  {"node", "node/archive", "node/host", "replication/logpart", "replication/replay", "fsm", "fsm/event", "fsm/record", "fsm/sqlite", "fsm/vector"},
+	"node/offline":  {"node", "node/archive", "node/host", "replication", "replication/logpart", "replication/replay", "fsm", "fsm/event", "fsm/record", "fsm/sqlite", "fsm/vector"},
 
 	"replication":            {"replication/consensus", "replication/failover", "replication/failpoint", "replication/identity", "replication/logpart", "replication/machine", "replication/membership", "replication/peer", "replication/read", "replication/session", "replication/snapshot", "replication/storage", "replication/task", "replication/write", "internal/fault"},
 	"replication/consensus":  {"replication/failpoint", "replication/machine", "replication/peer", "replication/session", "replication/storage", "replication/task", "internal/fault"},

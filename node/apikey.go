@@ -26,7 +26,7 @@ const keyedFile = "KEYED"
 
 const (
 	keyPollInterval  = 2 * time.Second        // how often the others are asked
-	keyRetryInterval = 100 * time.Millisecond // while this node is blocked, or nobody has answered
+	keyRetryInterval = 100 * time.Millisecond // while this node is blocked, or no member has answered
 )
 
 var errNoKey = fault.New(fault.NoLeader,

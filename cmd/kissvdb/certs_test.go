@@ -45,7 +45,7 @@ func readFile(t *testing.T, path ...string) string {
 	return string(text)
 }
 
-// TestCerts runs the verb again and again on one directory: keys stay, names stay,
+// TestCerts runs the command again and again on one directory: keys stay, names stay,
 // and a certificate is renewed when there is a reason.
 func TestCerts(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "certs")
@@ -124,7 +124,7 @@ func TestCertsRefusals(t *testing.T) {
 }
 
 // TestSecuredNodes runs three nodes with what certs made, for the peer port and
-// the API alike, and asks them with the other verbs.
+// the API alike, and asks them with the other commands.
 func TestSecuredNodes(t *testing.T) {
 	dir := t.TempDir()
 	makeCerts(t, "--dir", dir, "n1=127.0.0.1", "n2=127.0.0.1", "n3=127.0.0.1")
@@ -187,7 +187,7 @@ func TestKeyPairIsRenewed(t *testing.T) {
 		if err := os.WriteFile(crt, []byte(bad), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		for range 2 { // and told of once
+		for range 2 { // and reported once
 			if look() != first {
 				t.Error("a bad certificate was taken")
 			}

@@ -122,7 +122,7 @@ func serveOnFreePort(t *testing.T, args ...string) (r *running, port string) {
 	return r, port
 }
 
-// endpointFlags are those of the flags of a node that the other verbs take too.
+// endpointFlags are those of the flags of a node that the other commands take too.
 func endpointFlags(args []string) []string {
 	var flags []string
 	for i := 0; i+1 < len(args); i += 2 {

@@ -20,7 +20,7 @@ import (
 	"time"
 )
 
-// TestServe runs a node in memory, asks it with the other verbs, and stops it
+// TestServe runs a node in memory, asks it with the other commands, and stops it
 // while a stream is open.
 func TestServe(t *testing.T) {
 	node, port := serveOnFreePort(t)
@@ -141,7 +141,7 @@ func TestAPIKey(t *testing.T) {
 	}
 }
 
-// TestHTTPS serves with a certificate that names no address at all: the verbs
+// TestHTTPS serves with a certificate that names no address at all: the commands
 // know it by the same settings.
 func TestHTTPS(t *testing.T) {
 	cert, key := selfSigned(t)

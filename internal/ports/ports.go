@@ -36,7 +36,7 @@ func claim(first, n int) (release func(), err error) {
 	var held []net.PacketConn
 	release = func() {
 		for _, conn := range held {
-			conn.Close()
+			_ = conn.Close() // nothing was written
 		}
 	}
 	for port := first; port < first+n; port++ {

@@ -120,7 +120,7 @@ func testRepository(t *testing.T, to Target) {
 		t.Errorf("%d backups, or other content", len(got))
 	}
 
-	// One that breaks off leaves the others, and its next try goes on from there.
+	// An interrupted backup leaves the others intact, and its next attempt resumes.
 	more := noise(5 * maxChunk)
 	cut := backup(3, more)
 	cut.ReadCloser = io.NopCloser(io.MultiReader(bytes.NewReader(more[:4*maxChunk]), iotest.ErrReader(errors.New("cut"))))

@@ -80,7 +80,7 @@ func testLog(t *testing.T, to Target) {
 		t.Errorf("%+v, %v", ends, err)
 	}
 
-	// The last run is replaced by one that goes on, after it was listed.
+	// The last run is replaced by a longer one after it was listed.
 	whole := r.objects
 	r.objects = &replacing{whole, func() {
 		r.objects = whole

@@ -159,7 +159,7 @@ func TestBackupTargetIsReplaced(t *testing.T) {
 	verifyAfter(errors.Join(os.Rename(target, filepath.Join(aside, "second")), os.Rename(filepath.Join(aside, "first"), target)))
 }
 
-// TestFullBackupFails: that is a warning until it has been repeated, also if nobody writes.
+// TestFullBackupFails: that is a warning until it has been repeated, also without further writes.
 func TestFullBackupFails(t *testing.T) {
 	t.Parallel()
 	target := archive.Target{Name: t.TempDir()}
