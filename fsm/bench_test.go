@@ -23,7 +23,7 @@ func benchConfig(dir string) fsm.Config {
 	return fsm.Config{Dir: dir, Events: event.Config{SegmentBytes: 64 << 20, Retention: 8, Ring: 4096, BufferSize: 10000}}
 }
 
-// loader makes entries of puts with random bytes as values.
+// loader generates entries of puts with random bytes as values.
 type loader struct {
 	rng   *rand.ChaCha8
 	index uint64

@@ -13,6 +13,7 @@ import (
 
 // TestChecksumCovers: everything that is replicated changes the hash.
 func TestChecksumCovers(t *testing.T) {
+	t.Parallel()
 	ttl := put("a", "1")
 	ttl.TTL = record.Some(1000)
 	seen := map[string]string{}
@@ -44,8 +45,9 @@ func TestChecksumCovers(t *testing.T) {
 	}
 }
 
-// TestChecksumIsOfTheWholeEntry, and of no later one.
+// TestChecksumIsOfTheWholeEntry: it covers all of its entry, and no later one.
 func TestChecksumIsOfTheWholeEntry(t *testing.T) {
+	t.Parallel()
 	a, b := opened(t, inMemory()), opened(t, inMemory())
 	apply(t, a, 1, entry(storeTime, put("a", "1"), record.Checksum{}, put("b", "1")))
 	apply(t, a, 2, entry(storeTime, put("c", "1")))
@@ -60,9 +62,10 @@ func TestChecksumIsOfTheWholeEntry(t *testing.T) {
 	}
 }
 
-// TestChecksumsKept: the newest 16, also over a snapshot; who asks for an
-// older one is told, who asks for one to come waits.
+// TestChecksumsKept: the newest 16 are kept, also across a snapshot. Waiting for an older
+// one fails; waiting for a future one blocks.
 func TestChecksumsKept(t *testing.T) {
+	t.Parallel()
 	f := opened(t, inMemory())
 	for i := uint64(1); i <= 20; i++ {
 		apply(t, f, 2*i, entry(storeTime, put("a", fmt.Sprint(i))))
@@ -94,6 +97,7 @@ func TestChecksumsKept(t *testing.T) {
 
 // TestCloseEndsChecksums closes while hashes wait to be computed.
 func TestCloseEndsChecksums(t *testing.T) {
+	t.Parallel()
 	f := open(t, inMemory())
 	for i := range uint64(100) {
 		apply(t, f, i+1, entry(storeTime, put("a", "1"), record.Checksum{}))

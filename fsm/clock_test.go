@@ -8,7 +8,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// machine is a node's two clocks, moved by hand.
+// machine is a node's two clocks, which the test advances.
 type machine struct {
 	wall   time.Time
 	mono   time.Duration
@@ -32,13 +32,13 @@ func (m *machine) open(noted Reading) {
 	})
 }
 
-// pass lets d go by.
+// pass advances the clocks by d.
 func (m *machine) pass(d time.Duration) {
 	m.mono += d
 	m.wall = m.wall.Add(d)
 }
 
-// lead lets d go by and stamps and applies an entry every step.
+// lead advances the clocks by d, and stamps and applies an entry every step.
 func (m *machine) lead(t *testing.T, term uint64, d, step time.Duration) (ms int64) {
 	t.Helper()
 	for ; d > 0; d -= step {
@@ -63,6 +63,7 @@ func near(t *testing.T, what string, got, want, within int64) {
 const day = int64(1767225600000) // a time of day, Unix ms
 
 func TestClockStartsAtTheTimeOfDay(t *testing.T) {
+	t.Parallel()
 	m := newMachine(day)
 	near(t, "now", m.clock.now(), day, 0)
 	near(t, "first stamp", m.clock.stamp(1), day, 0)
@@ -76,6 +77,7 @@ func TestClockStartsAtTheTimeOfDay(t *testing.T) {
 // TestClockRunsAtTheMonotonicRate: stamps far denser than a slew's granularity
 // lose nothing, at any rate.
 func TestClockRunsAtTheMonotonicRate(t *testing.T) {
+	t.Parallel()
 	for _, step := range []time.Duration{700 * time.Nanosecond, 3 * time.Microsecond, 90 * time.Microsecond, 7 * time.Millisecond} {
 		m := newMachine(day)
 		m.clock.stamp(1)
@@ -83,10 +85,10 @@ func TestClockRunsAtTheMonotonicRate(t *testing.T) {
 	}
 }
 
-// TestClockSlews: a difference to the time of day is made up for at a tenth
-// of the time that passes, or, where that would take much from the keys, at a
-// thousandth; never by a jump.
+// TestClockSlews: an offset from the time of day is corrected at a tenth of the elapsed
+// time, or at a thousandth if keys would expire much too early; never by a step.
 func TestClockSlews(t *testing.T) {
+	t.Parallel()
 	for _, tc := range []struct {
 		name string
 		off  int64 // how far the time of day jumps while leading
@@ -109,6 +111,7 @@ func TestClockSlews(t *testing.T) {
 
 // TestClockMedian: one clock that is an hour off, ours included, moves nothing.
 func TestClockMedian(t *testing.T) {
+	t.Parallel()
 	const hour = 3600_000
 	for _, tc := range []struct {
 		name   string
@@ -133,10 +136,10 @@ func TestClockMedian(t *testing.T) {
 	}
 }
 
-// TestClockOverLeaderChanges passes the lead around nodes that agree on the
-// time of day: the store's time never goes back, stays true, and all nodes
-// know it.
+// TestClockOverLeaderChanges rotates the leadership among nodes that agree on the time of
+// day: the store's time never goes back, and is accurate on all nodes.
 func TestClockOverLeaderChanges(t *testing.T) {
+	t.Parallel()
 	nodes := []*machine{newMachine(day), newMachine(day), newMachine(day)}
 	var store, passed int64
 	for term := uint64(1); term <= 12; term++ {
@@ -162,9 +165,10 @@ func TestClockOverLeaderChanges(t *testing.T) {
 	}
 }
 
-// TestClockGoesOnFromTheEstimate: a new leader whose own time of day is
-// behind goes on from the old leader's time, plus what has passed since.
-func TestClockGoesOnFromTheEstimate(t *testing.T) {
+// TestClockContinuesFromTheEstimate: a new leader whose wall clock is slow continues from
+// the old leader's time, plus the time elapsed since.
+func TestClockContinuesFromTheEstimate(t *testing.T) {
+	t.Parallel()
 	m := newMachine(day - 3600_000)
 	m.clock.applied(1, day)
 	m.pass(4 * time.Second)
@@ -173,9 +177,10 @@ func TestClockGoesOnFromTheEstimate(t *testing.T) {
 	near(t, "slewing back", m.lead(t, 2, 10*time.Second, time.Millisecond), day+4000+9000, 2)
 }
 
-// TestClockStepsForward where nobody knows the time: only forward, only over more
-// than two seconds, and only in the first minutes.
+// TestClockStepsForward: if no reading is sure, the clock steps, but only forward, by
+// more than two seconds, and in the first minutes.
 func TestClockStepsForward(t *testing.T) {
+	t.Parallel()
 	for _, tc := range []struct {
 		name        string
 		ahead, want int64
@@ -202,6 +207,7 @@ func TestClockStepsForward(t *testing.T) {
 // TestClockNeverBelowApplied: entries of an earlier leader that are applied
 // only after the term began raise the clock, which then runs on from there.
 func TestClockNeverBelowApplied(t *testing.T) {
+	t.Parallel()
 	m := newMachine(day)
 	m.clock.stamp(5)
 	m.clock.applied(4, day+60_000)
@@ -219,6 +225,7 @@ func TestClockNeverBelowApplied(t *testing.T) {
 // TestClockOwnEntriesDoNotHoldItBack: applying what it stamped a while ago
 // does not set a leader's clock back.
 func TestClockOwnEntriesDoNotHoldItBack(t *testing.T) {
+	t.Parallel()
 	m := newMachine(day)
 	for range 1000 {
 		ms := m.clock.stamp(1)

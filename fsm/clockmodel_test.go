@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// world is a cluster of clocks and the true time. Entries reach all nodes that
-// are up; what they know of each other is told every few seconds.
+// world is a cluster of clocks and the true time. Entries reach all running nodes, which
+// exchange their readings every few seconds.
 type world struct {
 	t       *testing.T
 	now     time.Duration // true time since day
@@ -51,7 +51,7 @@ type member struct {
 
 func (m *member) steady() time.Duration { return m.w.now - m.booted }
 
-// others is what replication makes of what was heard.
+// others returns the received readings as replication does.
 func (m *member) others() (readings []Reading) {
 	for from, r := range m.heard {
 		since := (m.steady() - m.at[from]).Microseconds()
@@ -73,7 +73,7 @@ func newWorld(t *testing.T, n int) *world {
 	return w
 }
 
-// start starts nodes: they have what was noted, hear of each other, and catch up.
+// start starts nodes: they load their saved readings, exchange readings, and catch up.
 func (w *world) start(members ...*member) {
 	for _, m := range members {
 		noted := m.noted
@@ -89,7 +89,7 @@ func (w *world) start(members ...*member) {
 		m.applied = 0
 		w.catchUp(m)
 	}
-	w.greet()
+	w.exchangeReadings()
 	if w.leader == nil || !w.leader.up {
 		w.elect(members[0])
 	}
@@ -122,8 +122,8 @@ func (w *world) elect(m *member) {
 	w.term++
 }
 
-// greet has all nodes that are up tell each other, and note, what they know.
-func (w *world) greet() {
+// exchangeReadings makes all running nodes exchange and save their readings.
+func (w *world) exchangeReadings() {
 	for _, m := range w.members {
 		if !m.up {
 			continue
@@ -155,12 +155,12 @@ func (w *world) write() time.Duration {
 	return w.log[len(w.log)-1].off()
 }
 
-// pass lets time go by, with an entry and a word between the nodes every 5 s.
+// pass advances the time, with an entry and an exchange of readings every 5 s.
 func (w *world) pass(d time.Duration) (off time.Duration) {
 	for ; d > 0; d -= 5 * time.Second {
 		w.now += min(d, 5*time.Second)
 		off = w.write()
-		w.greet()
+		w.exchangeReadings()
 	}
 	return off
 }
@@ -178,8 +178,9 @@ func within(t *testing.T, what string, got, want time.Duration) {
 	}
 }
 
-// TestClockAfterADayOff: what is believed after no node was running.
-func TestClockAfterADayOff(t *testing.T) {
+// TestClockAfterDowntime checks which time is used after all nodes were down.
+func TestClockAfterDowntime(t *testing.T) {
+	t.Parallel()
 	const off = 24 * time.Hour
 	for _, c := range []struct {
 		name          string
@@ -208,9 +209,10 @@ func TestClockAfterADayOff(t *testing.T) {
 	}
 }
 
-// TestClocksSetAfterAStart: the machines were off for a day, and do not know it
-// when they start. The keys do not live a day longer for that.
+// TestClocksSetAfterAStart: the machines were off for a day, and their clocks are only
+// corrected after the start. Keys must not live a day longer.
 func TestClocksSetAfterAStart(t *testing.T) {
+	t.Parallel()
 	for _, lost := range []time.Duration{12 * time.Hour, 48 * time.Hour} {
 		w := newWorld(t, 3)
 		w.pass(time.Minute)
@@ -223,7 +225,7 @@ func TestClocksSetAfterAStart(t *testing.T) {
 		w.elect(w.members[1])
 		w.pass(2 * time.Minute)
 		w.set(0, w.members...)
-		w.greet()
+		w.exchangeReadings()
 		within(t, "when they are set", w.write(), 0)
 		w.pass(settleTime)
 		w.set(time.Hour, w.members...)
@@ -232,9 +234,10 @@ func TestClocksSetAfterAStart(t *testing.T) {
 	}
 }
 
-// TestClockWithoutNotes: a store whose time is behind believes the clocks again once
-// the notes are removed.
-func TestClockWithoutNotes(t *testing.T) {
+// TestClockWithoutSavedReadings: a store whose time lags trusts the wall clocks again
+// once the saved readings are removed.
+func TestClockWithoutSavedReadings(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 3)
 	w.set(-24*time.Hour, w.members...)
 	w.start(w.members...)
@@ -249,9 +252,9 @@ func TestClockWithoutNotes(t *testing.T) {
 	within(t, "without", w.write(), 0)
 }
 
-// TestClockOfASleeper: a machine that stood still leads with the time of those
-// that did not.
-func TestClockOfASleeper(t *testing.T) {
+// TestClockAfterPause: a machine that was paused leads with the time of the others.
+func TestClockAfterPause(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 3)
 	w.pass(time.Minute)
 	sleeper := w.members[1]
@@ -262,18 +265,19 @@ func TestClockOfASleeper(t *testing.T) {
 	sleeper.up = true
 	w.catchUp(sleeper)
 	w.now += 8 * time.Minute // nobody writes
-	w.greet()
+	w.exchangeReadings()
 	w.stop(false, w.leader)
 	w.elect(sleeper)
 	within(t, "with the sleeper leading", w.write(), 0)
 }
 
-// TestClockModel lets everything happen to clocks and nodes, while a majority
-// runs or comes back on machines that were up. Whatever the clocks say, the
-// store's time is never much ahead of what has really gone by since any earlier
-// entry, so that no key goes early, and never far behind: a tenth at most where
-// most clocks are, and seconds where they are right.
+// TestClockModel injects random faults into clocks and nodes, while a majority runs or
+// restarts on machines that stayed up. Regardless of the wall clocks, the store's time
+// never advances much more than the true time since any earlier entry, so no key expires
+// early. Nor does it lag far: by a tenth at most if most clocks are slow, and by seconds
+// if they are right.
 func TestClockModel(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(25) {
 		for _, minority := range []bool{true, false} {
 			t.Run(fmt.Sprintf("seed %d, only few are wrong: %t", seed, minority), func(t *testing.T) { clockModel(t, seed, minority) })
@@ -290,7 +294,7 @@ func clockModel(t *testing.T, seed uint64, minority bool) {
 	}
 	wrong := w.members[:1+r.IntN(most)] // may ever be
 	w.write()
-	w.greet()
+	w.exchangeReadings()
 	began := w.now
 	lowest := time.Duration(0) // how far the store was behind at worst
 	for range 100 {
@@ -317,10 +321,10 @@ func clockModel(t *testing.T, seed uint64, minority bool) {
 		w.pass(time.Duration(r.IntN(300)) * time.Second)
 		for range r.IntN(20) { // nobody writes
 			w.now += 30 * time.Second
-			w.greet()
+			w.exchangeReadings()
 		}
 		off, since := w.write(), w.now-began
-		w.greet() // a node notes soon that the store's time is not what it thought
+		w.exchangeReadings() // a node notes soon that the store's time is not what it thought
 		if early := off - lowest; early > farAhead+since/farSlew+time.Second {
 			t.Fatalf("after %s keys go %s early", since, early)
 		}

@@ -8,9 +8,10 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/event"
 )
 
-// TestEpoch: what is written after a backup was restored has no revision and no
-// offset that what is undone may have had, and who followed the stream is told.
+// TestEpoch: writes after a restore reuse no revision or offset of the undone writes, and
+// streams from before get a gap.
 func TestEpoch(t *testing.T) {
+	t.Parallel()
 	const epoch = 1_800_000_000_000_000
 	f := open(t, onDisk(t.TempDir()))
 	applyAll(t, f, 1, sampleEntries(100))

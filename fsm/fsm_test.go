@@ -83,8 +83,8 @@ func apply(t testing.TB, f *fsm.FSM, index uint64, e []byte) []record.Result {
 	return results
 }
 
-// snapshot returns a whole snapshot, the attached files behind it as the
-// replicated log sends them.
+// snapshot returns a whole snapshot followed by its attached files, as the replicated log
+// sends them.
 func snapshot(t testing.TB, f *fsm.FSM) []byte {
 	t.Helper()
 	persist, release, err := f.Snapshot(true)
@@ -107,7 +107,7 @@ func persisted(t testing.TB, persist func(io.Writer, func(*os.File, int64) error
 	return whole.Bytes()
 }
 
-// checksum applies a checksum record at index and returns what it gave.
+// checksum applies a checksum record at index and returns the checksum.
 func checksum(t testing.TB, f *fsm.FSM, index uint64) fsm.Checksum {
 	t.Helper()
 	apply(t, f, index, entry(0, record.Checksum{}))
@@ -148,6 +148,7 @@ func listing(f *fsm.FSM) string {
 }
 
 func TestApplyResults(t *testing.T) {
+	t.Parallel()
 	f := opened(t, inMemory())
 	refused := put("a", "9")
 	refused.IfRevision = record.Some(7)
@@ -199,6 +200,7 @@ func TestApplyResults(t *testing.T) {
 
 // TestStoreTimeNeverGoesBack, not even where an entry says so.
 func TestStoreTimeNeverGoesBack(t *testing.T) {
+	t.Parallel()
 	f := opened(t, inMemory())
 	apply(t, f, 1, entry(storeTime, put("a", "1")))
 	apply(t, f, 2, entry(storeTime-5000, put("b", "1")))
@@ -215,9 +217,10 @@ func TestStoreTimeNeverGoesBack(t *testing.T) {
 	})
 }
 
-// TestApplyFatal: what does not decode, or comes from a newer version, ends
-// the FSM, and leaves what readers see.
+// TestApplyFatal: an entry that does not decode, or is of a newer version, stops the FSM
+// without changing what readers see.
 func TestApplyFatal(t *testing.T) {
+	t.Parallel()
 	for name, bad := range map[string][]byte{
 		"no entry":           {},
 		"cut":                entry(storeTime, put("a", "2"))[:9],
@@ -250,6 +253,7 @@ func TestApplyFatal(t *testing.T) {
 
 // TestEncodeEntry: what EncodeEntry stamps, Apply takes as the store's time.
 func TestEncodeEntry(t *testing.T) {
+	t.Parallel()
 	cfg := inMemory()
 	cfg.Clocks.Wall = func() time.Time { return time.UnixMilli(storeTime) }
 	f := opened(t, cfg)
@@ -270,6 +274,7 @@ func TestEncodeEntry(t *testing.T) {
 }
 
 func TestWaitOffset(t *testing.T) {
+	t.Parallel()
 	f := opened(t, inMemory())
 	done := make(chan error)
 	go func() { done <- f.WaitOffset(t.Context(), 2) }()
@@ -284,10 +289,10 @@ func TestWaitOffset(t *testing.T) {
 	}
 }
 
-// TestReadersSeeWholeEntries writes two keys to the same value in every entry
-// beside readers that must never see them differ, nor an offset or an event
-// log that does not belong to them.
+// TestReadersSeeWholeEntries writes the same value to two keys in every entry. Concurrent
+// readers must see equal values, with the matching offset and event log.
 func TestReadersSeeWholeEntries(t *testing.T) {
+	t.Parallel()
 	f := opened(t, onDisk(t.TempDir()))
 	apply(t, f, 1, entry(storeTime, put("a", "0"), put("b", "0")))
 	stop := make(chan struct{})

@@ -7,8 +7,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestSnapshotOfNewerFormat: it is refused, but not as damage, which would set the data aside.
+// TestSnapshotOfNewerFormat: it is refused, but not as damage, which would quarantine the data.
 func TestSnapshotOfNewerFormat(t *testing.T) {
+	t.Parallel()
 	var s restored
 	if err := s.parseHeader([]byte{1, 1, 1, 0, record.Format}, versionFormat); err != nil {
 		t.Error(err)

@@ -17,10 +17,11 @@ func sql(text string) *record.SQLExec {
 	return &record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(text)}}}
 }
 
-// TestNamedRecords sends records of all models twice: in one entry, later, and
+// TestIdempotentRecords sends records of all models twice: in one entry, later, and
 // to a node that was restored in between. Each runs once, refusals too, and
 // answers the same.
-func TestNamedRecords(t *testing.T) {
+func TestIdempotentRecords(t *testing.T) {
+	t.Parallel()
 	one := []byte{0, 0, 128, 63}
 	lost := put("a", "2")
 	lost.IfRevision = record.Some(9)
@@ -78,9 +79,10 @@ func sameOutcome(t *testing.T, got, want record.Result) {
 	}
 }
 
-// TestNameOfAnotherRecord: a name stands for one record of one principal, and
-// one that is too old to be told from a forgotten one for none.
-func TestNameOfAnotherRecord(t *testing.T) {
+// TestIdempotencyKeyMismatch: a key identifies one record of one principal. A key old
+// enough to have been evicted is refused.
+func TestIdempotencyKeyMismatch(t *testing.T) {
+	t.Parallel()
 	f := opened(t, inMemory())
 	other := named("k", put("a", "2"))
 	other.Principal = nil

@@ -15,7 +15,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/state"
 )
 
-// generator makes random entries, with clocks that jump both ways.
+// generator generates random entries, with clocks that jump both ways.
 type generator struct {
 	rng *rand.Rand
 	now int64
@@ -43,8 +43,8 @@ func (g *generator) put() *record.StatePut {
 	return p
 }
 
-// record returns a record that in one of four cases has one of few names, so
-// that some come again, alike or not.
+// record returns a record. One in four has one of a few idempotency keys, so that keys
+// repeat, with equal or different records.
 func (g *generator) record() interface{ Append([]byte) []byte } {
 	rec := g.unnamed()
 	if g.rng.IntN(4) > 0 {
@@ -115,8 +115,7 @@ func (g *generator) entry() []byte {
 	return entry(g.now, records...)
 }
 
-// twin is what the stream and the results say, told simply: a client that
-// replays the events has the state.
+// twin is a reference model: a client that rebuilds the state from events and results.
 type twin struct {
 	t      *testing.T
 	items  map[string]*event.Event
@@ -188,7 +187,7 @@ func (w *twin) compare(f *fsm.FSM) {
 	})
 }
 
-// documents compares what can be found with what is there, on any node.
+// documents compares the results of finds with the stored documents.
 func (w *twin) documents(f *fsm.FSM) {
 	w.t.Helper()
 	var (
@@ -221,8 +220,9 @@ func (w *twin) documents(f *fsm.FSM) {
 // TestNodesStayEqual feeds random entries to a node in memory and to one on
 // disk that is now and then replaced: by one that restores the other's
 // snapshot, or by itself after a restart. Results, states, hashes and event
-// bytes are the same, and the events tell the state.
+// bytes are the same, and the events reproduce the state.
 func TestNodesStayEqual(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { nodesStayEqual(t, seed) })
 	}
@@ -288,7 +288,7 @@ func (r *restarter) open() {
 	r.node = open(r.t, cfg)
 }
 
-// replace goes on with an empty node.
+// replace continues with an empty node.
 func (r *restarter) replace() {
 	if r.node != nil {
 		closeFSM(r.t, r.node)

@@ -13,9 +13,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestOutOfFiles applies entries, each of which has to open files, while there are
-// none to be had: they wait, or take one that is open for something else, and do
-// the same as ever.
+// TestOutOfFiles applies entries that open files while no file descriptor is available.
+// They wait, or close another file, and have their usual effect.
 func TestOutOfFiles(t *testing.T) {
 	cfg := onDisk(t.TempDir())
 	cfg.Vectors.OpenFiles = 1
@@ -40,13 +39,13 @@ func TestOutOfFiles(t *testing.T) {
 		e := entry(storeTime, c.rec)
 		want := apply(t, twin, index, e)
 		done := make(chan error, 1)
-		letGo := takeAllFiles(t)
+		release := exhaustFiles(t)
 		go func() {
 			_, err := f.Apply(index, 1, e)
 			done <- err
 		}()
 		waited, err := waitsForFiles(done)
-		letGo()
+		release()
 		if waited {
 			err = <-done
 		}
@@ -57,8 +56,8 @@ func TestOutOfFiles(t *testing.T) {
 	sameFSM(t, f, twin, index+1)
 }
 
-// takeAllFiles leaves this process no file to open until letGo.
-func takeAllFiles(t *testing.T) (letGo func()) {
+// exhaustFiles uses up the file descriptors of this process until release.
+func exhaustFiles(t *testing.T) (release func()) {
 	t.Helper()
 	var before syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &before); err != nil {
@@ -90,8 +89,8 @@ func takeAllFiles(t *testing.T) (letGo func()) {
 
 var waiting = regexp.MustCompile(`time\.Sleep\(.*\n.*\n.*internal/durable\.Retry`)
 
-// waitsForFiles returns true once somebody waits for a file, or what comes of done
-// before that.
+// waitsForFiles returns true once a goroutine waits for a file descriptor, or the error
+// from done if that comes first.
 func waitsForFiles(done <-chan error) (waits bool, err error) {
 	stacks := make([]byte, 1<<20)
 	tick := time.NewTicker(time.Millisecond)

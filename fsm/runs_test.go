@@ -49,10 +49,11 @@ func runsIn(t testing.TB, dir string) map[string]int64 {
 	return sizes
 }
 
-// TestRunsAreTheState writes, deletes and expires keys between snapshots that write only
-// the changes. Each of them is the whole state, for the node itself after a start, which
-// goes on from there, and for one that has nothing.
-func TestRunsAreTheState(t *testing.T) {
+// TestIncrementalSnapshots writes, deletes and expires keys between incremental
+// snapshots. Each restores the whole state, both on the restarted node, which continues
+// from there, and on an empty one.
+func TestIncrementalSnapshots(t *testing.T) {
+	t.Parallel()
 	rng := rand.New(rand.NewPCG(1, 1))
 	dir := t.TempDir()
 	f, want := open(t, onDisk(dir)), opened(t, inMemory())
@@ -98,6 +99,7 @@ func TestRunsAreTheState(t *testing.T) {
 // TestRunsCostWhatChanged: with many keys, snapshots write what was written since the last
 // one, and all of them no more than four times what clients wrote.
 func TestRunsCostWhatChanged(t *testing.T) {
+	t.Parallel()
 	const keys, share = 40 * entryPuts, 10
 	dir := t.TempDir()
 	cfg := onDisk(dir)
@@ -135,9 +137,10 @@ func TestRunsCostWhatChanged(t *testing.T) {
 	}
 }
 
-// TestCostBesideSnapshot: the next snapshot is estimated while one is written. Whoever waited
-// for the files there would keep all writes waiting.
-func TestCostBesideSnapshot(t *testing.T) {
+// TestCostDuringSnapshot: the next snapshot is estimated while one is written. Waiting
+// for the files there would block all writes.
+func TestCostDuringSnapshot(t *testing.T) {
+	t.Parallel()
 	cfg := onDisk(t.TempDir())
 	cfg.IncrementalBytes = 1
 	var f *fsm.FSM
@@ -157,8 +160,9 @@ func TestCostBesideSnapshot(t *testing.T) {
 }
 
 // TestSnapshotOfVersion4 restores one with three runs, after which keys were deleted.
-// testdata/runs.snapshot must never be made again.
+// testdata/runs.snapshot must never be regenerated.
 func TestSnapshotOfVersion4(t *testing.T) {
+	t.Parallel()
 	snap, err := os.ReadFile("testdata/runs.snapshot")
 	if err != nil {
 		t.Fatal(err)
@@ -183,6 +187,7 @@ func versionedEntries() [][]byte {
 
 // TestRunsOfABackupAreKept: a store that is restored from runs does not write their keys again.
 func TestRunsOfABackupAreKept(t *testing.T) {
+	t.Parallel()
 	from, to := t.TempDir(), t.TempDir()
 	f := opened(t, onDisk(from))
 	newLoader().fill(t, f, 4*entryPuts)
@@ -202,6 +207,7 @@ func TestRunsOfABackupAreKept(t *testing.T) {
 
 // TestPatchesStayOnTheNode: other members and backups get a format that older versions read.
 func TestPatchesStayOnTheNode(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	cfg := onDisk(dir)
 	cfg.IncrementalBytes = 1 << 20
@@ -229,6 +235,7 @@ func TestPatchesStayOnTheNode(t *testing.T) {
 
 // TestDamagedRunsAreRefused cuts a snapshot with runs at each of its bytes, and changes each.
 func TestDamagedRunsAreRefused(t *testing.T) {
+	t.Parallel()
 	snap, err := os.ReadFile("testdata/runs.snapshot")
 	if err != nil {
 		t.Fatal(err)

@@ -58,8 +58,9 @@ func sameFSM(t testing.TB, got, want *fsm.FSM, index uint64) {
 }
 
 // TestSnapshotBetweenAnyTwo restores the snapshot of a node in memory on one
-// with a disk, and the other way, and goes on.
+// with a disk, and vice versa, and continues.
 func TestSnapshotBetweenAnyTwo(t *testing.T) {
+	t.Parallel()
 	entries := sampleEntries(300)
 	for _, tc := range []struct {
 		name     string
@@ -87,15 +88,17 @@ func diskConfig(t *testing.T) fsm.Config { return onDisk(t.TempDir()) }
 
 // TestEmptySnapshot: a state without a single entry is a state.
 func TestEmptySnapshot(t *testing.T) {
+	t.Parallel()
 	from, to := opened(t, diskConfig(t)), opened(t, diskConfig(t))
 	applyAll(t, to, 1, sampleEntries(3))
 	restore(t, to, snapshot(t, from))
 	sameFSM(t, to, from, 1)
 }
 
-// TestSnapshotIsOfItsMoment: what is applied between Snapshot and persist, or
-// beside it, is not in it.
-func TestSnapshotIsOfItsMoment(t *testing.T) {
+// TestSnapshotIsolation: entries applied after Snapshot, before or during persist, are
+// not in the snapshot.
+func TestSnapshotIsolation(t *testing.T) {
+	t.Parallel()
 	entries := sampleEntries(400)
 	f, want, got := opened(t, diskConfig(t)), opened(t, diskConfig(t)), opened(t, diskConfig(t))
 	applyAll(t, f, 1, entries[:200])
@@ -118,6 +121,7 @@ func TestSnapshotIsOfItsMoment(t *testing.T) {
 // and from none at all: the log is cut back and written again by the same
 // entries, with the same bytes.
 func TestRestart(t *testing.T) {
+	t.Parallel()
 	entries := sampleEntries(300)
 	want := opened(t, inMemory())
 	applyAll(t, want, 1, entries)
@@ -161,6 +165,7 @@ func withoutEvents(t testing.TB, snap []byte) []byte {
 // TestDamagedSnapshotIsRefused cuts a snapshot at, and flips a bit of, many
 // places: it is refused each time, and the state stays as it was.
 func TestDamagedSnapshotIsRefused(t *testing.T) {
+	t.Parallel()
 	from := opened(t, onDisk(t.TempDir()))
 	applyAll(t, from, 1, sampleEntries(100))
 	snap := snapshot(t, from)
@@ -195,8 +200,9 @@ func refuse(t *testing.T, f *fsm.FSM, snap []byte, what string) {
 	}
 }
 
-// TestPersistFails where the writer does.
+// TestPersistFails: an error of the writer is returned.
 func TestPersistFails(t *testing.T) {
+	t.Parallel()
 	f := opened(t, inMemory())
 	applyAll(t, f, 1, sampleEntries(50))
 	size := len(snapshot(t, f))
@@ -215,7 +221,7 @@ func TestPersistFails(t *testing.T) {
 
 var errFull = errors.New("no space left")
 
-// fullWriter is a disk with room for so many bytes.
+// fullWriter fails after a number of bytes, like a full disk.
 type fullWriter struct{ room int }
 
 func (w *fullWriter) Write(b []byte) (int, error) {

@@ -31,9 +31,10 @@ func docs() *record.VectorCreate {
 	return &record.VectorCreate{Collection: []byte("docs"), Dim: 2, Metric: record.Cosine}
 }
 
-// TestTx: a later operation sees what the earlier ones did, the events know
-// their transaction, and one that fails leaves nothing of the others.
+// TestTx: an operation sees the effects of earlier ones, events name their transaction,
+// and a refused operation rolls back the others.
 func TestTx(t *testing.T) {
+	t.Parallel()
 	f := opened(t, onDisk(t.TempDir()))
 	apply(t, f, 1, entry(storeTime, docs(), put("a", "1")))
 	second := put("b", "2")
@@ -73,9 +74,10 @@ func TestTx(t *testing.T) {
 	})
 }
 
-// TestTxSharesLimits: the statements of a transaction have the limits of one
-// record between them, and those behind it their own again.
+// TestTxSharesLimits: the statements of a transaction share the limits of one record;
+// later records have their own.
 func TestTxSharesLimits(t *testing.T) {
+	t.Parallel()
 	f := opened(t, inMemory())
 	apply(t, f, 1, entry(storeTime, exec(sqlCreate)))
 	many := exec("WITH RECURSIVE c(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM c WHERE i < 6000) INSERT OR REPLACE INTO t SELECT i, i FROM c RETURNING n")
@@ -97,7 +99,7 @@ func TestTxSharesLimits(t *testing.T) {
 	}
 }
 
-// operation makes a random one that mostly succeeds.
+// operation returns a random operation that mostly succeeds.
 func (g *generator) operation() appender {
 	id := fmt.Appendf(nil, "p%d", g.rng.IntN(12))
 	switch g.rng.IntN(15) {
@@ -138,6 +140,7 @@ func (g *generator) operation() appender {
 // operations of their own, several to an entry, over two nodes and the twin.
 // One node is now and then restarted, or replaced by way of a snapshot.
 func TestTxModel(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(3) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { txModel(t, seed) })
 	}
@@ -235,6 +238,7 @@ func checkTransactions(t *testing.T, f *fsm.FSM) {
 // TestResumeInsideTx: a client that was cut off inside a transaction gets the
 // rest of it, from memory and from files.
 func TestResumeInsideTx(t *testing.T) {
+	t.Parallel()
 	f := opened(t, onDisk(t.TempDir()))
 	operations := make([]appender, record.MaxTx)
 	for i := range operations {

@@ -11,7 +11,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/state"
 )
 
-// txTwin is the store told simply: maps, copied to take something back.
+// txTwin is a reference model of the store: maps, which are copied for a rollback.
 type txTwin struct {
 	items  map[string]txItem
 	last   map[string]uint64 // revision of every key there ever was
@@ -32,7 +32,7 @@ func (w *txTwin) clone() *txTwin {
 	return &c
 }
 
-// revision returns that of a living key, 0 for none.
+// revision returns the revision of a live key, or 0.
 func (w *txTwin) revision(key string) uint64 {
 	if item := w.items[key]; item.expiresAt == 0 || item.expiresAt > storeTime {
 		return item.revision
@@ -40,7 +40,7 @@ func (w *txTwin) revision(key string) uint64 {
 	return 0
 }
 
-// apply does one operation, or returns false and leaves whatever.
+// apply applies one operation. If it returns false, the state is undefined.
 func (w *txTwin) apply(op appender) bool {
 	switch op := op.(type) {
 	case *record.StateCheck:

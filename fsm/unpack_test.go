@@ -28,6 +28,7 @@ func unpacked(t *testing.T, snap []byte) []byte {
 
 // TestUnpack: an unpacked snapshot is a snapshot of the same, and shows values as they are.
 func TestUnpack(t *testing.T) {
+	t.Parallel()
 	from, to := opened(t, onDisk(t.TempDir())), opened(t, onDisk(t.TempDir()))
 	applyAll(t, from, 1, sampleEntries(300))
 	long := `"` + strings.Repeat("of several raw blocks ", 20000) + `"`
@@ -44,6 +45,7 @@ func TestUnpack(t *testing.T) {
 }
 
 func TestUnpackDamaged(t *testing.T) {
+	t.Parallel()
 	from := opened(t, inMemory())
 	applyAll(t, from, 1, sampleEntries(300))
 	snap := snapshot(t, from)

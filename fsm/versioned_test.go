@@ -31,6 +31,7 @@ func statement(sql string) *record.SQLExec {
 // TestCountersInTransaction: they carry over between the statements of a versioned transaction
 // and nowhere else, also if SQLite rolls back and the entry is repeated, and in a replay.
 func TestCountersInTransaction(t *testing.T) {
+	t.Parallel()
 	note := statement("INSERT INTO seen VALUES (last_insert_rowid() || ' ' || changes() || ' ' || total_changes()) RETURNING x")
 	insert := statement("INSERT OR REPLACE INTO t VALUES (6), (7)")
 	order := transaction(insert, put("k", "1"), note)
@@ -74,6 +75,7 @@ func TestCountersInTransaction(t *testing.T) {
 
 // TestDeleteByWordsOfItsFormat deletes "news" beside "rice", which differ by a tone mark.
 func TestDeleteByWordsOfItsFormat(t *testing.T) {
+	t.Parallel()
 	texts := []string{`{"a":["ข่าว"]}`, `{"a":["ข้าว"]}`}
 	for _, filter := range []string{`{"$text":"ข่าว"}`, `{"a":{"$elemMatch":{"$text":"ข่าว"}}}`} {
 		docs := record.DocDelete{Collection: []byte("c"), Filter: []byte(filter), Text: true}

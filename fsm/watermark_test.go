@@ -7,8 +7,9 @@ import (
 	"testing"
 )
 
-// TestWatermarkWakesThoseThatAreDue runs many waits beside a rising offset.
-func TestWatermarkWakesThoseThatAreDue(t *testing.T) {
+// TestWatermarkWakesDueWaiters runs many waits beside a rising offset.
+func TestWatermarkWakesDueWaiters(t *testing.T) {
+	t.Parallel()
 	w := newWatermark()
 	const top = 500
 	var wg sync.WaitGroup
@@ -36,6 +37,7 @@ func TestWatermarkWakesThoseThatAreDue(t *testing.T) {
 // TestWatermarkSeenByALateWaiter: the offset rose after the waiter looked at
 // it and before it was registered.
 func TestWatermarkSeenByALateWaiter(t *testing.T) {
+	t.Parallel()
 	w := newWatermark()
 	w.set(5)
 	me := &waiter{offset: 5, done: make(chan struct{})}
@@ -48,6 +50,7 @@ func TestWatermarkSeenByALateWaiter(t *testing.T) {
 }
 
 func TestWatermarkWaitEnds(t *testing.T) {
+	t.Parallel()
 	w := newWatermark()
 	w.set(5)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -83,6 +86,7 @@ func (w *watermark) waiting() int {
 }
 
 func TestDeadlineSignalsOnlyWhatIsEarlier(t *testing.T) {
+	t.Parallel()
 	d := newDeadline()
 	for _, tc := range []struct {
 		name   string

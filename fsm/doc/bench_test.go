@@ -79,7 +79,7 @@ func BenchmarkFind(b *testing.B) {
 }
 
 // BenchmarkSort finds a page of 20 among 100,000 documents in an order that was asked for
-// before. One in 4,096 writes makes a segment full, whose order must be made.
+// before. One in 4,096 writes makes a segment full, whose order must be built.
 func BenchmarkSort(b *testing.B) {
 	store, index, change := people(b, 100_000)
 	for _, c := range []struct {
@@ -203,7 +203,7 @@ func BenchmarkReplace(b *testing.B) {
 }
 
 // BenchmarkRestore reads a million documents from a snapshot, as a start does,
-// and makes their index.
+// and builds their index.
 func BenchmarkRestore(b *testing.B) {
 	store, _, _ := people(b, 1_000_000)
 	var blocks [][]byte

@@ -100,7 +100,7 @@ func (w *world) step() {
 // document is one of the naive model.
 type document struct{ collection, id, value string }
 
-// documents returns all that are there, by key.
+// documents returns all live documents, by key.
 func (w *world) documents() []document {
 	var all []document
 	for _, item := range w.store.List("doc:", "", 1<<30, w.change.Time, state.AllKeys) {
@@ -111,9 +111,8 @@ func (w *world) documents() []document {
 	return all
 }
 
-// look is a question with the answer it must have, which later changes do not
-// alter.
-type look struct {
+// probe is a query with its expected result, which later changes do not alter.
+type probe struct {
 	reader *doc.Reader
 	query  doc.Query
 	text   string
@@ -121,10 +120,10 @@ type look struct {
 	count  int
 }
 
-func (w *world) look(all []document) look {
+func (w *world) probe(all []document) probe {
 	filters := []string{"", `{}`, `{"a":"x"}`, `{"n":{"$gte":10,"$lt":30}}`, `{"n":7}`, `{"a":{"$ne":"x"}}`, `{"a.b":{"$exists":true}}`,
 		`{"list":{"$contains":"y"},"n":{"$in":[1,2,3,4]}}`, `{"$or":[{"u":"17"},{"n":null}]}`, `[]`, `{"a":{"$gt":"b"}}`, `{"$text":"Ý"}`, `{"$text":"x y","n":{"$lt":40}}`}
-	l := look{text: filters[w.rng.IntN(len(filters))], query: doc.Query{Limit: 1 + w.rng.IntN(60)}}
+	l := probe{text: filters[w.rng.IntN(len(filters))], query: doc.Query{Limit: 1 + w.rng.IntN(60)}}
 	if l.text != "" {
 		f, err := filter.Parse([]byte(l.text))
 		if err != nil {
@@ -180,7 +179,7 @@ func (w *world) sort(q *doc.Query, all []document) []document {
 	return all[at+1:]
 }
 
-func (l *look) check(t *testing.T) {
+func (l *probe) check(t *testing.T) {
 	t.Helper()
 	items, more, err := l.reader.Find(t.Context(), &l.query)
 	if err != nil {
@@ -314,10 +313,10 @@ func (w *world) checkKey(key string, ids []string) {
 	}
 }
 
-// TestModel compares the index with looking at every document, for readers
-// that look at once and for those that look after many more changes, with
-// ample, little and no memory for indexes.
+// TestModel compares the index with a scan of all documents, for readers that are used at
+// once or after many more changes, with ample, little and no memory for indexes.
 func TestModel(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct{ ids, steps, every, memory int }{
 		{30, 7000, 40, math.MaxInt}, {12000, 16000, 1500, math.MaxInt}, {12000, 16000, 3000, 200 << 10}, {12000, 16000, 5000, 0},
 	} {
@@ -326,7 +325,7 @@ func TestModel(t *testing.T) {
 			w.cache.SetLimit(int64(c.memory))
 			w.index = doc.New(w.store, w.cache)
 			var (
-				kept  []look
+				kept  []probe
 				spans []span
 			)
 			for i := range c.steps {
@@ -340,7 +339,7 @@ func TestModel(t *testing.T) {
 					t.Fatalf("%d documents, want %d", n, len(all))
 				}
 				for range 6 {
-					l := w.look(all)
+					l := w.probe(all)
 					l.check(t)
 					kept = append(kept, l)
 				}

@@ -13,10 +13,11 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/state"
 )
 
-// TestReadersBesideWriter has every entry give all documents the same new
-// version. Whoever looks sees all of them, at one version, while rows die,
-// segments are given up and what is worked out for them is shared.
-func TestReadersBesideWriter(t *testing.T) {
+// TestConcurrentReaders gives all documents the same new version in every entry. Readers
+// see all of them at one version, while rows die, segments are rebuilt and cached indexes
+// are shared.
+func TestConcurrentReaders(t *testing.T) {
+	t.Parallel()
 	const documents, entries, readers = 300, 60, 2
 	var (
 		mu     sync.RWMutex
@@ -91,8 +92,9 @@ func findVersion(t *testing.T, reader *doc.Reader, version string, documents int
 	}
 }
 
-// TestScanEndsWithItsContext: who has gone away is not worked for.
+// TestScanEndsWithItsContext: a canceled request stops its scan.
 func TestScanEndsWithItsContext(t *testing.T) {
+	t.Parallel()
 	store := state.New()
 	var change record.Change
 	store.Put(&change, &record.StatePut{Key: []byte("doc:c:1"), Value: []byte(`{"a":"b"}`)})

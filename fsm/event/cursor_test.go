@@ -11,7 +11,8 @@ import (
 // it gets the next event as long as its segment is there, and the exact gap
 // afterwards.
 func TestSlowCursorGapsOnlyBehindRetention(t *testing.T) {
-	cfg, m := testConfig(t.TempDir()), maker{value: 300}
+	t.Parallel()
+	cfg, m := testConfig(t.TempDir()), generator{value: 300}
 	cfg.Retention, cfg.Ring = 3, 4
 	l := open(t, cfg)
 	fill(t, l, m, 10, 1)
@@ -38,7 +39,8 @@ func TestSlowCursorGapsOnlyBehindRetention(t *testing.T) {
 }
 
 func TestMemoryModeKeepsBufferSize(t *testing.T) {
-	cfg, m := testConfig(""), maker{value: 10}
+	t.Parallel()
+	cfg, m := testConfig(""), generator{value: 10}
 	cfg.BufferSize = 30
 	l := open(t, cfg)
 	fill(t, l, m, 30, 1)
@@ -59,6 +61,7 @@ func TestMemoryModeKeepsBufferSize(t *testing.T) {
 // TestMemoryModeDropsWholeTransactions also covers one that is larger than
 // the ring: it is a gap as a whole.
 func TestMemoryModeDropsWholeTransactions(t *testing.T) {
+	t.Parallel()
 	cfg := testConfig("")
 	cfg.BufferSize = 4
 	l := open(t, cfg)
@@ -92,10 +95,11 @@ func TestMemoryModeDropsWholeTransactions(t *testing.T) {
 	}
 }
 
-// TestCursorAheadHolds covers an offset that this node has not applied yet.
-func TestCursorAheadHolds(t *testing.T) {
+// TestCursorAheadWaits covers an offset that this node has not applied yet.
+func TestCursorAheadWaits(t *testing.T) {
+	t.Parallel()
 	for _, dir := range []string{"", t.TempDir()} {
-		l, m := open(t, testConfig(dir)), maker{value: 10}
+		l, m := open(t, testConfig(dir)), generator{value: 10}
 		fill(t, l, m, 5, 1)
 		c := l.Cursor(10)
 		fill(t, l, m, 10, 1)
@@ -113,7 +117,8 @@ func TestCursorAheadHolds(t *testing.T) {
 // TestResumeInsideTransaction delivers the rest of it: the client has seen the
 // start.
 func TestResumeInsideTransaction(t *testing.T) {
-	m := maker{value: 10}
+	t.Parallel()
+	m := generator{value: 10}
 	for name, ring := range map[string]int{"ring": 100, "files": 1} {
 		cfg := testConfig(t.TempDir())
 		cfg.Ring = ring
@@ -126,10 +131,11 @@ func TestResumeInsideTransaction(t *testing.T) {
 	}
 }
 
-// TestRingAndFilesGiveTheSame reads the same events from memory and, after a
+// TestRingAndFilesAgree reads the same events from memory and, after a
 // reopening, from the files.
-func TestRingAndFilesGiveTheSame(t *testing.T) {
-	cfg, m := testConfig(t.TempDir()), maker{value: 100}
+func TestRingAndFilesAgree(t *testing.T) {
+	t.Parallel()
+	cfg, m := testConfig(t.TempDir()), generator{value: 100}
 	cfg.Ring = 1000
 	l := open(t, cfg)
 	fill(t, l, m, 300, 9)
@@ -148,9 +154,10 @@ func TestRingAndFilesGiveTheSame(t *testing.T) {
 }
 
 func TestRingIsBoundedByBytes(t *testing.T) {
+	t.Parallel()
 	r := newRing(1000, 5000, 0, 0)
 	for offset := uint64(1); offset <= 100; offset++ {
-		e := &Event{Event: maker{value: 500}.event(offset)}
+		e := &Event{Event: generator{value: 500}.event(offset)}
 		r.add(e)
 		if r.bytes > 5000 && r.low != r.high {
 			t.Fatalf("%d bytes in %d..%d", r.bytes, r.low, r.high)
@@ -164,9 +171,10 @@ func TestRingIsBoundedByBytes(t *testing.T) {
 	}
 }
 
-// TestReplaysTakeTurns checks the bound on files read at once.
-func TestReplaysTakeTurns(t *testing.T) {
-	cfg, m := testConfig(t.TempDir()), maker{value: 100}
+// TestReplayLimit checks the limit on files read at once.
+func TestReplayLimit(t *testing.T) {
+	t.Parallel()
+	cfg, m := testConfig(t.TempDir()), generator{value: 100}
 	cfg.Ring = 1
 	l := open(t, cfg)
 	fill(t, l, m, 200, 9)
@@ -189,6 +197,7 @@ func TestReplaysTakeTurns(t *testing.T) {
 // TestFileEndsInsideTransaction reads a file whose last block ends inside a transaction of
 // which the ring has all events.
 func TestFileEndsInsideTransaction(t *testing.T) {
+	t.Parallel()
 	l := open(t, Config{Dir: t.TempDir(), SegmentBytes: 1 << 20, Retention: 2, Ring: 2})
 	put := func(offset uint64, size int) record.Event {
 		return record.Event{Type: record.StateUpdated, Offset: offset, Key: []byte("k"), Value: bytes.Repeat([]byte("1"), size)}

@@ -11,7 +11,8 @@ import (
 // TestTornTail cuts the active segment at every byte of its last records. The
 // log must end with the last record that is whole, and take new ones.
 func TestTornTail(t *testing.T) {
-	cfg, m := testConfig(t.TempDir()), maker{value: 20}
+	t.Parallel()
+	cfg, m := testConfig(t.TempDir()), generator{value: 20}
 	l := open(t, cfg)
 	var ends []int64
 	for offset := uint64(1); offset <= 12; offset++ {
@@ -54,7 +55,8 @@ func TestTornTail(t *testing.T) {
 
 // TestZeroedTail covers a file that was made longer before its bytes arrived.
 func TestZeroedTail(t *testing.T) {
-	cfg, m := testConfig(t.TempDir()), maker{value: 20}
+	t.Parallel()
+	cfg, m := testConfig(t.TempDir()), generator{value: 20}
 	l := open(t, cfg)
 	fill(t, l, m, 5, 1)
 	if err := l.Close(); err != nil {
@@ -74,8 +76,8 @@ func TestZeroedTail(t *testing.T) {
 }
 
 // mixedLog returns a log with sealed segments, full ones that are not, and an active one,
-// whose background rests until release.
-func mixedLog(t *testing.T, m maker) (l *Log, release func()) {
+// whose sealer is paused until release.
+func mixedLog(t *testing.T, m generator) (l *Log, release func()) {
 	t.Helper()
 	cfg := testConfig(t.TempDir())
 	cfg.SegmentBytes, cfg.Ring = 2<<10, 1
@@ -123,7 +125,8 @@ func writeFileRaw(t *testing.T, path string, content []byte) {
 // TestFlippedBitUnderOpenLog flips bits in the files of a running log: what is
 // served is right, and damage among the records is found.
 func TestFlippedBitUnderOpenLog(t *testing.T) {
-	m := maker{value: 120}
+	t.Parallel()
+	m := generator{value: 120}
 	l, release := mixedLog(t, m)
 	defer release()
 	segs := l.catalog.current().segs
@@ -153,23 +156,24 @@ func TestFlippedBitUnderOpenLog(t *testing.T) {
 // TestCheck damages the files of a running log, which Check finds though nobody
 // reads them, each once.
 func TestCheck(t *testing.T) {
-	l, release := mixedLog(t, maker{value: 120})
+	t.Parallel()
+	l, release := mixedLog(t, generator{value: 120})
 	defer release()
-	var told []error
-	l.dir.damaged = func(err error) { told = append(told, err) }
+	var reported []error
+	l.dir.damaged = func(err error) { reported = append(reported, err) }
 	check := func() int {
 		t.Helper()
-		told = nil
+		reported = nil
 		if err := l.Check(func() error { return nil }); err != nil {
 			t.Fatal(err)
 		}
-		return len(told)
+		return len(reported)
 	}
 	for i, seg := range l.catalog.current().segs {
 		flips(t, seg.path, func(at int, content []byte) {
 			writeFileRaw(t, seg.path, content)
-			if found := check(); found != 1 || !errors.Is(told[0], ErrCorrupt) {
-				t.Errorf("segment %d, byte %d: found %d times, %v", i, at, found, told)
+			if found := check(); found != 1 || !errors.Is(reported[0], ErrCorrupt) {
+				t.Errorf("segment %d, byte %d: found %d times, %v", i, at, found, reported)
 			}
 		})
 		content, err := os.ReadFile(seg.path)
@@ -180,25 +184,26 @@ func TestCheck(t *testing.T) {
 			if err := os.Truncate(seg.path, int64(size)); err != nil {
 				t.Fatal(err)
 			}
-			if found := check(); found != 1 || !errors.Is(told[0], ErrCorrupt) {
-				t.Errorf("segment %d of %d bytes: found %d times, %v", i, size, found, told)
+			if found := check(); found != 1 || !errors.Is(reported[0], ErrCorrupt) {
+				t.Errorf("segment %d of %d bytes: found %d times, %v", i, size, found, reported)
 			}
 			writeFileRaw(t, seg.path, content)
 		}
 	}
 	if check() > 0 {
-		t.Errorf("without damage: %v", told)
+		t.Errorf("without damage: %v", reported)
 	}
 	enough := errors.New("enough")
-	if err := l.Check(func() error { return enough }); !errors.Is(err, enough) || len(told) > 0 {
-		t.Errorf("%v, %v", err, told)
+	if err := l.Check(func() error { return enough }); !errors.Is(err, enough) || len(reported) > 0 {
+		t.Errorf("%v, %v", err, reported)
 	}
 }
 
 // TestFlippedBitBeforeOpen opens directories with one wrong bit. The log may
 // be shorter or refuse to read on, but what it serves is right.
 func TestFlippedBitBeforeOpen(t *testing.T) {
-	m := maker{value: 120}
+	t.Parallel()
+	m := generator{value: 120}
 	l, release := mixedLog(t, m)
 	head, cfg := l.Head(), l.cfg
 	l.sealer.waiting.Add(1) // what is not sealed stays so
@@ -228,9 +233,10 @@ func TestFlippedBitBeforeOpen(t *testing.T) {
 }
 
 // TestDamageDoesNotSpread persists a log with a damaged segment: the snapshot
-// has what is behind it, and can be restored.
+// has the segments after it, and can be restored.
 func TestDamageDoesNotSpread(t *testing.T) {
-	m := maker{value: 120}
+	t.Parallel()
+	m := generator{value: 120}
 	l, release := mixedLog(t, m)
 	defer release()
 	segs := l.catalog.current().segs

@@ -9,6 +9,7 @@ import (
 )
 
 func TestFilterMatch(t *testing.T) {
+	t.Parallel()
 	updated := func(key string) *Event {
 		return &Event{Event: record.Event{Type: record.StateUpdated, Key: []byte(key)}}
 	}
@@ -78,6 +79,7 @@ func TestFilterMatchAllocates(t *testing.T) {
 }
 
 func TestParseFilterRefuses(t *testing.T) {
+	t.Parallel()
 	tests := []struct {
 		name                      string
 		types, prefix, collection []string

@@ -15,7 +15,7 @@ import (
 
 // rawSeed returns a raw segment's bytes.
 func rawSeed(head uint64) []byte {
-	m, b := maker{value: 30, vectors: true}, appendHeader(nil, rawMagic, 1, 0)
+	m, b := generator{value: 30, vectors: true}, appendHeader(nil, rawMagic, 1, 0)
 	for offset := uint64(1); offset <= head; offset++ {
 		e := m.event(offset)
 		b = appendFrame(b, &e)
@@ -32,9 +32,9 @@ func fuzzLog(f *testing.F) *Log {
 	return l
 }
 
-// resum puts the right checksum behind the bytes before at, so that the fuzzer
-// gets behind it.
-func resum(b []byte, from, at int) {
+// fixChecksum writes the checksum of the bytes before at, so that the fuzzer gets past
+// its verification.
+func fixChecksum(b []byte, from, at int) {
 	if from >= 0 && at >= from && at+4 <= len(b) {
 		binary.LittleEndian.PutUint32(b[at:], crc32.Checksum(b[from:at], castagnoli))
 	}
@@ -49,7 +49,7 @@ func FuzzRawSegment(f *testing.F) {
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		b = bytes.Clone(b)
-		resum(b, 0, headerSize-4)
+		fixChecksum(b, 0, headerSize-4)
 		cfg := testConfig(t.TempDir())
 		if err := os.WriteFile(rawPath(cfg.Dir, 1), b, 0o644); err != nil {
 			t.Fatal(err)
@@ -67,7 +67,7 @@ func FuzzRawSegment(f *testing.F) {
 			}
 		}
 		if l.Head() < math.MaxInt64 {
-			next := maker{}.event(1)
+			next := generator{}.event(1)
 			next.Offset = l.Head() + 1
 			if err := l.Append([]record.Event{next}); err != nil {
 				t.Fatal(err)
@@ -87,7 +87,7 @@ func FuzzSealedSegment(f *testing.F) {
 			f.Fatal(err)
 		}
 		for offset := 1; offset <= n; offset++ {
-			e := maker{value: 400, vectors: true}.event(uint64(offset))
+			e := generator{value: 400, vectors: true}.event(uint64(offset))
 			if err := s.add(appendFrame(nil, &e), &e); err != nil {
 				f.Fatal(err)
 			}
@@ -100,7 +100,7 @@ func FuzzSealedSegment(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		b = bytes.Clone(b)
-		resum(b, 0, headerSize-4)
+		fixChecksum(b, 0, headerSize-4)
 		if len(b) >= headerSize+trailerSize {
 			blocks := int64(binary.LittleEndian.Uint32(b[len(b)-12:]))
 			if from := int64(len(b)) - trailerSize - blocks*indexEntry; from >= headerSize {
@@ -133,7 +133,7 @@ func FuzzSealedSegment(f *testing.F) {
 // FuzzRestore restores any bytes, with the checksum of the manifest made
 // right. What is refused leaves the log as it was.
 func FuzzRestore(f *testing.F) {
-	m := maker{value: 60, vectors: true}
+	m := generator{value: 60, vectors: true}
 	for _, head := range []uint64{0, 1, 100} {
 		l, err := Open(testConfig(""))
 		if err != nil {
@@ -150,7 +150,7 @@ func FuzzRestore(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		b = bytes.Clone(b)
 		if len(b) >= manifestHeader {
-			resum(b, 0, manifestHeader+manifestEntry*int(binary.LittleEndian.Uint32(b[24:])))
+			fixChecksum(b, 0, manifestHeader+manifestEntry*int(binary.LittleEndian.Uint32(b[24:])))
 		}
 		for _, dir := range []string{"", t.TempDir()} {
 			l := open(t, testConfig(dir))

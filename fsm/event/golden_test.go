@@ -15,7 +15,8 @@ const goldenHead = 44
 // TestGoldenFormats reads directories and snapshots that earlier versions have written. The
 // newest segment of v1 is raw, and that of v2 has labels but no index.
 func TestGoldenFormats(t *testing.T) {
-	m := maker{value: 300}
+	t.Parallel()
+	m := generator{value: 300}
 	if *update {
 		writeGolden(t, testConfig(t.TempDir()), m)
 	}
@@ -45,7 +46,7 @@ func TestGoldenFormats(t *testing.T) {
 	}
 }
 
-func writeGolden(t *testing.T, cfg Config, m maker) {
+func writeGolden(t *testing.T, cfg Config, m generator) {
 	t.Helper()
 	l := open(t, cfg)
 	fill(t, l, m, goldenHead, 1)

@@ -17,15 +17,15 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// maker makes events that are a function of their offset and a seed, as the
-// replicated log would: what was cut comes again with the same bytes.
-type maker struct {
+// generator generates events that are a function of their offset and a seed. As in a
+// replay of the replicated log, truncated events return with the same bytes.
+type generator struct {
 	seed    uint64
 	value   int  // bytes of a value, at most
 	vectors bool // every other event is of vectors
 }
 
-func (m maker) event(offset uint64) record.Event {
+func (m generator) event(offset uint64) record.Event {
 	rng := rand.New(rand.NewPCG(m.seed, offset))
 	e := record.Event{
 		Offset: offset, Time: 1767225600000 + int64(offset), Type: record.StateUpdated,
@@ -76,7 +76,7 @@ func vectorEvent(rng *rand.Rand, offset uint64, timeMS int64) record.Event {
 }
 
 // events returns the events from..to; to is moved to the end of a transaction.
-func (m maker) events(from, to uint64) []record.Event {
+func (m generator) events(from, to uint64) []record.Event {
 	var events []record.Event
 	for offset := from; ; offset++ {
 		e := m.event(offset)
@@ -88,7 +88,7 @@ func (m maker) events(from, to uint64) []record.Event {
 }
 
 // chain returns the hash chain after offset.
-func (m maker) chain(offset uint64) uint64 {
+func (m generator) chain(offset uint64) uint64 {
 	var chain uint64
 	for o := uint64(1); o <= offset; o++ {
 		e := m.event(o)
@@ -97,7 +97,7 @@ func (m maker) chain(offset uint64) uint64 {
 	return chain
 }
 
-func (m maker) frame(offset uint64) string {
+func (m generator) frame(offset uint64) string {
 	e := &Event{Event: m.event(offset)}
 	return string(e.SSE())
 }
@@ -121,7 +121,7 @@ func open(t testing.TB, cfg Config) *Log {
 }
 
 // fill appends and publishes events up to offset to, in calls of per.
-func fill(t testing.TB, l *Log, m maker, to uint64, per uint64) {
+func fill(t testing.TB, l *Log, m generator, to uint64, per uint64) {
 	t.Helper()
 	for l.Head() < to {
 		if err := l.Append(m.events(l.Head()+1, min(l.Head()+per, to))); err != nil {
@@ -133,7 +133,7 @@ func fill(t testing.TB, l *Log, m maker, to uint64, per uint64) {
 
 // drain reads from a new cursor up to the head. It checks that offsets are
 // dense, that batches end outside transactions and that every frame is right.
-func drain(t testing.TB, l *Log, m maker, after uint64, limit int) (gap *Gap, events int, err error) {
+func drain(t testing.TB, l *Log, m generator, after uint64, limit int) (gap *Gap, events int, err error) {
 	t.Helper()
 	c := l.Cursor(after)
 	for c.Position() < l.Head() {
@@ -165,7 +165,7 @@ func drain(t testing.TB, l *Log, m maker, after uint64, limit int) (gap *Gap, ev
 }
 
 // wantHistory checks that the log serves all of oldest..head, and nothing else.
-func wantHistory(t testing.TB, l *Log, m maker, oldest, head uint64) {
+func wantHistory(t testing.TB, l *Log, m generator, oldest, head uint64) {
 	t.Helper()
 	if l.Oldest() != oldest || l.Head() != head {
 		t.Fatalf("log holds %d..%d, want %d..%d", l.Oldest(), l.Head(), oldest, head)
@@ -195,7 +195,7 @@ func await(t testing.TB, what string, ok func() bool) {
 	}
 }
 
-// awaitSealed waits until every full segment is compressed and nothing else
+// awaitSealed waits until every full segment is sealed and nothing else
 // is left in the directory.
 func awaitSealed(t testing.TB, l *Log) {
 	t.Helper()
@@ -219,7 +219,7 @@ func files(t testing.TB, dir string) []string {
 	return names
 }
 
-// snapshot returns what Persist wrote, with the attached files behind it.
+// snapshot returns the output of Persist, followed by the attached files.
 func snapshot(t testing.TB, f *Frozen) []byte {
 	t.Helper()
 	var buf bytes.Buffer

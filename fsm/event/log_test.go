@@ -12,8 +12,9 @@ import (
 )
 
 func TestAppendIsInvisibleUntilPublish(t *testing.T) {
+	t.Parallel()
 	for _, dir := range []string{"", t.TempDir()} {
-		l, m := open(t, testConfig(dir)), maker{value: 50}
+		l, m := open(t, testConfig(dir)), generator{value: 50}
 		c := l.Cursor(0)
 		if err := l.Append(m.events(1, 3)); err != nil {
 			t.Fatal(err)
@@ -30,7 +31,8 @@ func TestAppendIsInvisibleUntilPublish(t *testing.T) {
 }
 
 func TestAppendRefusesHoles(t *testing.T) {
-	l, m := open(t, testConfig(t.TempDir())), maker{value: 5}
+	t.Parallel()
+	l, m := open(t, testConfig(t.TempDir())), generator{value: 5}
 	fill(t, l, m, 2, 1)
 	for _, first := range []uint64{2, 4} {
 		if err := l.Append(m.events(first, first)); err == nil {
@@ -40,6 +42,7 @@ func TestAppendRefusesHoles(t *testing.T) {
 }
 
 func TestAppendCopies(t *testing.T) {
+	t.Parallel()
 	l := open(t, testConfig(""))
 	key := []byte("aaa")
 	if err := l.Append([]record.Event{{Offset: 1, Type: record.StateDeleted, Key: key, Reason: record.Explicit}}); err != nil {
@@ -54,7 +57,8 @@ func TestAppendCopies(t *testing.T) {
 }
 
 func TestReopen(t *testing.T) {
-	dir, m := t.TempDir(), maker{value: 200}
+	t.Parallel()
+	dir, m := t.TempDir(), generator{value: 200}
 	var head uint64
 	for range 5 {
 		l := open(t, testConfig(dir))
@@ -69,7 +73,8 @@ func TestReopen(t *testing.T) {
 }
 
 func TestRetentionKeepsTheNewestSegments(t *testing.T) {
-	cfg, m := testConfig(t.TempDir()), maker{value: 300}
+	t.Parallel()
+	cfg, m := testConfig(t.TempDir()), generator{value: 300}
 	cfg.Retention = 3
 	l := open(t, cfg)
 	fill(t, l, m, 200, 5)
@@ -95,6 +100,7 @@ func TestRetentionKeepsTheNewestSegments(t *testing.T) {
 }
 
 func TestCloseWakesCursors(t *testing.T) {
+	t.Parallel()
 	for _, dir := range []string{"", t.TempDir()} {
 		l := open(t, testConfig(dir))
 		errs := make(chan error, 10)
@@ -119,7 +125,8 @@ func TestCloseWakesCursors(t *testing.T) {
 // TestSealedInPlace: events are written once, compressed. Sealing their segment neither copies
 // it nor disturbs a cursor that is in the middle of it.
 func TestSealedInPlace(t *testing.T) {
-	cfg, m := testConfig(t.TempDir()), maker{value: 400}
+	t.Parallel()
+	cfg, m := testConfig(t.TempDir()), generator{value: 400}
 	cfg.SegmentBytes = 1 << 20
 	cfg.Ring = 1
 	l := open(t, cfg)
@@ -155,7 +162,8 @@ func TestSealedInPlace(t *testing.T) {
 // TestCrashWhileSealing opens directories as a crash in the middle of a seal leaves them, and
 // of the conversion of a raw segment.
 func TestCrashWhileSealing(t *testing.T) {
-	cfg, m := testConfig(t.TempDir()), maker{value: 300}
+	t.Parallel()
+	cfg, m := testConfig(t.TempDir()), generator{value: 300}
 	l := open(t, cfg)
 	fill(t, l, m, 60, 30)
 	awaitSealed(t, l)
@@ -202,11 +210,12 @@ func TestCrashWhileSealing(t *testing.T) {
 	}
 }
 
-// TestCursorsBesideTheWriter runs cursors of different speed beside a writer
+// TestConcurrentCursors runs cursors of different speed concurrently with a writer
 // that rotates and seals. Each must see every offset once.
-func TestCursorsBesideTheWriter(t *testing.T) {
+func TestConcurrentCursors(t *testing.T) {
+	t.Parallel()
 	for _, dir := range []string{"", t.TempDir()} {
-		cfg, m := testConfig(dir), maker{value: 100}
+		cfg, m := testConfig(dir), generator{value: 100}
 		cfg.BufferSize = 4000
 		l := open(t, cfg)
 		const head = 3004

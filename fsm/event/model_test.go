@@ -57,6 +57,7 @@ func (w twin) cut(offset uint64) twin {
 }
 
 func TestModel(t *testing.T) {
+	t.Parallel()
 	did := map[string]int{}
 	for seed := range uint64(16) {
 		for _, memory := range []bool{false, true} {
@@ -71,7 +72,7 @@ func TestModel(t *testing.T) {
 					Ring: 1 + m.rng.IntN(40), BufferSize: 1 + m.rng.IntN(200),
 				}
 				m.log = open(t, m.cfg)
-				m.examine()
+				m.checkConcurrently()
 				for range 150 {
 					m.step()
 				}
@@ -89,9 +90,9 @@ func TestModel(t *testing.T) {
 	}
 }
 
-// examine has the files checked, again and again, beside all that happens to
-// them: check then expects that nothing was found to be damaged.
-func (m *model) examine() {
+// checkConcurrently runs Check repeatedly during all other steps; check then expects that
+// it has found no damage.
+func (m *model) checkConcurrently() {
 	ctx, cancel := context.WithCancel(m.Context())
 	done := make(chan error)
 	go func(l *Log) {
@@ -154,7 +155,7 @@ func (m *model) check() {
 // depend on the twin's past, so that a rewritten history is another one.
 func (m *model) append() {
 	m.did["append"]++
-	source := maker{seed: m.rng.Uint64(), value: 300, vectors: true}
+	source := generator{seed: m.rng.Uint64(), value: 300, vectors: true}
 	for range 1 + m.rng.IntN(3) {
 		events := source.events(m.head()+1, m.head()+1+m.rng.Uint64N(12))
 		for i := range events {
@@ -222,7 +223,7 @@ func (m *model) reopen() {
 		m.Fatal(err)
 	}
 	m.log, m.cursors = open(m.T, m.cfg), nil
-	m.examine()
+	m.checkConcurrently()
 }
 
 func (m *model) truncate() {
@@ -245,7 +246,7 @@ func (m *model) truncate() {
 	}
 }
 
-// thaw gives up what is frozen: a snapshot need not survive a Truncate.
+// thaw releases the Frozen: a snapshot need not survive a Truncate.
 func (m *model) thaw() {
 	if m.frozen != nil {
 		m.frozen.Release()

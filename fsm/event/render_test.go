@@ -13,6 +13,7 @@ import (
 )
 
 func TestSSE(t *testing.T) {
+	t.Parallel()
 	tests := []struct {
 		name  string
 		event record.Event
@@ -103,15 +104,17 @@ func TestSSE(t *testing.T) {
 }
 
 func TestGapSSE(t *testing.T) {
+	t.Parallel()
 	want := "event: gap\nid: 9\ndata: {\"from_offset\":3,\"to_offset\":9,\"dropped\":7,\"reason\":\"history_gone\"}\n\n"
 	if got := string((&Gap{From: 3, To: 9}).SSE()); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
-// TestFrameSize: the room that is made for a frame is enough for vectors as
-// they come, and little more.
+// TestFrameSize: the estimated size of a frame suffices for typical vectors, without much
+// excess.
 func TestFrameSize(t *testing.T) {
+	t.Parallel()
 	rng := rand.New(rand.NewPCG(1, 2))
 	for _, dim := range []int{1, 384, 4096} {
 		v := make([]float32, dim)

@@ -12,7 +12,8 @@ import (
 // TestFreezeOutlivesTheLog persists long after Freeze, when retention,
 // compression and new events have changed every file.
 func TestFreezeOutlivesTheLog(t *testing.T) {
-	m := maker{value: 120}
+	t.Parallel()
+	m := generator{value: 120}
 	l, release := mixedLog(t, m)
 	f := l.Freeze()
 	head := l.Head()
@@ -48,7 +49,8 @@ func TestFreezeOutlivesTheLog(t *testing.T) {
 // TestRestoreUnderCursors restores logs that are behind, equal, ahead and of
 // another history, with cursors open.
 func TestRestoreUnderCursors(t *testing.T) {
-	m := maker{value: 120}
+	t.Parallel()
+	m := generator{value: 120}
 	source, release := mixedLog(t, m)
 	defer release()
 	f := source.Freeze()
@@ -91,7 +93,8 @@ func TestRestoreUnderCursors(t *testing.T) {
 }
 
 func TestRestoreKeepsRetention(t *testing.T) {
-	m := maker{value: 120}
+	t.Parallel()
+	m := generator{value: 120}
 	source, release := mixedLog(t, m)
 	defer release()
 	f := source.Freeze()
@@ -113,7 +116,8 @@ func TestRestoreKeepsRetention(t *testing.T) {
 }
 
 func TestRestoreEmpty(t *testing.T) {
-	m := maker{value: 10}
+	t.Parallel()
+	m := generator{value: 10}
 	for _, from := range []string{"", t.TempDir()} {
 		source := open(t, testConfig(from))
 		if err := source.Truncate(77, m.chain(77)); err != nil {
@@ -135,9 +139,10 @@ func TestRestoreEmpty(t *testing.T) {
 }
 
 // TestRestoreRefusesDamage flips bits and cuts the stream: the log must stay as
-// it was and go on.
+// it was and remain usable.
 func TestRestoreRefusesDamage(t *testing.T) {
-	m := maker{value: 120}
+	t.Parallel()
+	m := generator{value: 120}
 	source, release := mixedLog(t, m)
 	defer release()
 	f := source.Freeze()
@@ -170,7 +175,8 @@ func TestRestoreRefusesDamage(t *testing.T) {
 // TestCrashWhileRestoring opens directories as a crash at each step of a
 // restore leaves them: the history is the old one or the new one.
 func TestCrashWhileRestoring(t *testing.T) {
-	m := maker{value: 120}
+	t.Parallel()
+	m := generator{value: 120}
 	source, release := mixedLog(t, m)
 	defer release()
 	f := source.Freeze()
@@ -234,7 +240,8 @@ func TestCrashWhileRestoring(t *testing.T) {
 }
 
 func TestDiscard(t *testing.T) {
-	m := maker{value: 20}
+	t.Parallel()
+	m := generator{value: 20}
 	for _, dir := range []string{"", t.TempDir()} {
 		l := open(t, testConfig(dir))
 		fill(t, l, m, 30, 6)

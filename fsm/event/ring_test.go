@@ -4,7 +4,8 @@ import "testing"
 
 // TestCacheLimit: events that a lower limit evicts from the ring are read from the files.
 func TestCacheLimit(t *testing.T) {
-	var m maker
+	t.Parallel()
+	var m generator
 	l := open(t, testConfig(t.TempDir()))
 	fill(t, l, m, 100, 1)
 	limit := l.CacheBytes() / 2

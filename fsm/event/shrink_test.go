@@ -5,7 +5,8 @@ import "testing"
 // TestShrink: the oldest segments go, but none with events that no snapshot has, and
 // what is left is whole, also after the next start.
 func TestShrink(t *testing.T) {
-	cfg, m := testConfig(t.TempDir()), maker{value: 300}
+	t.Parallel()
+	cfg, m := testConfig(t.TempDir()), generator{value: 300}
 	cfg.Retention = 1000
 	l := open(t, cfg)
 	fill(t, l, m, 200, 5)

@@ -62,8 +62,9 @@ type clientView struct {
 }
 
 // TestSubscriptionsAreViews lets many subscriptions begin at any offset, read quickly or
-// slowly, and compares what they make of the events with the documents.
+// slowly, and compares the views that they build with the documents.
 func TestSubscriptionsAreViews(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(4) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		ring := 4096
@@ -154,6 +155,7 @@ func (v *clientView) follow(ctx context.Context, s *Subscription, pace int) erro
 // TestInterests checks that an event reaches all filters that select it, through any
 // list, and that nothing remains of those that left.
 func TestInterests(t *testing.T) {
+	t.Parallel()
 	l := open(t, Config{Ring: 16, BufferSize: 16})
 	d := newDispatcher(l.catalog.current)
 	var groups []*group

@@ -7,7 +7,8 @@ import (
 // TestTruncate cuts logs at every kind of place and lets them be written
 // again, as a start does.
 func TestTruncate(t *testing.T) {
-	m := maker{value: 120}
+	t.Parallel()
+	m := generator{value: 120}
 	for _, offset := range []uint64{0, 1, 2, 39, 44, 45, 60, 61, 70, 79} {
 		l, release := mixedLog(t, m)
 		head := l.Head()
@@ -41,7 +42,8 @@ func TestTruncate(t *testing.T) {
 
 // TestTruncateOtherHistory empties logs that do not have the asked place.
 func TestTruncateOtherHistory(t *testing.T) {
-	m := maker{value: 120}
+	t.Parallel()
+	m := generator{value: 120}
 	for name, at := range map[string]struct{ offset, chain uint64 }{
 		"another chain":          {30, 1},
 		"another chain at head":  {60, 1},
@@ -86,7 +88,8 @@ func TestTruncateOtherHistory(t *testing.T) {
 }
 
 func TestTruncateMemoryMode(t *testing.T) {
-	m := maker{value: 20}
+	t.Parallel()
+	m := generator{value: 20}
 	cfg := testConfig("")
 	cfg.BufferSize = 30
 	for offset := uint64(30); offset <= 60; offset++ {
@@ -111,7 +114,8 @@ func TestTruncateMemoryMode(t *testing.T) {
 
 // TestTruncateWakesCursors moves the head over a waiting cursor.
 func TestTruncateWakesCursors(t *testing.T) {
-	m := maker{value: 20}
+	t.Parallel()
+	m := generator{value: 20}
 	for _, dir := range []string{"", t.TempDir()} {
 		l := open(t, testConfig(dir))
 		fill(t, l, m, 60, 6)

@@ -119,6 +119,7 @@ var matchCases = []struct {
 }
 
 func TestMatch(t *testing.T) {
+	t.Parallel()
 	for _, c := range matchCases {
 		f := mustParse(t, c.filter)
 		docs, queries := append(c.yes[:len(c.yes):len(c.yes)], c.no...), len(c.yes)
@@ -139,6 +140,7 @@ func TestMatch(t *testing.T) {
 }
 
 func TestNilAndZero(t *testing.T) {
+	t.Parallel()
 	var none *Filter
 	docs := func(uint32) string { return "" }
 	if !none.Match(nil) || NewIndex().Rows(nil, none, 70, docs).Count() != 70 {
@@ -152,6 +154,7 @@ func TestNilAndZero(t *testing.T) {
 
 // TestDeep has values and documents as deep as they may be.
 func TestDeep(t *testing.T) {
+	t.Parallel()
 	const depth = 128
 	path := "a" + strings.Repeat(".a", depth-1)
 	doc := strings.Repeat(`{"b":[],"a":`, depth) + "1" + strings.Repeat("}", depth)

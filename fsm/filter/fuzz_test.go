@@ -11,7 +11,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// checked tells whether text is what Parse and Match may expect: one value of
+// checked reports whether text is what Parse and Match may expect: one value of
 // valid JSON in valid UTF-8, without a name twice in an object.
 func checked(text []byte) bool {
 	d := jsontext.NewDecoder(bytes.NewReader(text))
@@ -30,7 +30,7 @@ func FuzzParse(f *testing.F) {
 			f.Add([]byte(c.filter), []byte(doc), []byte("{}"))
 		}
 	}
-	m := newMaker(1)
+	m := newGenerator(1)
 	for range 100 {
 		f.Add([]byte(m.filter(3)), []byte(m.doc()), []byte(m.doc()))
 	}
@@ -62,7 +62,7 @@ func FuzzParse(f *testing.F) {
 
 // FuzzStrings compares what Strings yields with what a decoder sees.
 func FuzzStrings(f *testing.F) {
-	m := newMaker(2)
+	m := newGenerator(2)
 	for range 50 {
 		f.Add([]byte(m.doc()))
 	}

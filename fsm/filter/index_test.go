@@ -38,6 +38,7 @@ func from(docs []string) func(uint32) string {
 // TestIndexReadsOnce counts the documents a column asks for: each row once and
 // in order, whatever n the filters come with.
 func TestIndexReadsOnce(t *testing.T) {
+	t.Parallel()
 	docs := samples(1000)
 	x := NewIndex()
 	next := uint32(0)
@@ -64,6 +65,7 @@ func TestIndexReadsOnce(t *testing.T) {
 
 // TestIndexManyRows has postings of every shape, asked below what they hold.
 func TestIndexManyRows(t *testing.T) {
+	t.Parallel()
 	rows := uint32(70_000) // more than a container of a roaring bitmap
 	if testing.Short() {
 		rows = 10_000
@@ -98,6 +100,7 @@ func TestIndexManyRows(t *testing.T) {
 
 // TestIndexConcurrent asks from many goroutines while rows are added.
 func TestIndexConcurrent(t *testing.T) {
+	t.Parallel()
 	docs := samples(3000)
 	x := NewIndex()
 	var wg sync.WaitGroup
@@ -129,6 +132,7 @@ func TestIndexConcurrent(t *testing.T) {
 // TestIndexWithinLimit asks for more columns than fit, and for one that alone does not. The
 // rest is scanned, nothing is rebuilt, and complete columns still narrow the scan.
 func TestIndexWithinLimit(t *testing.T) {
+	t.Parallel()
 	const rows, limit = 10_000, 600 << 10
 	docs, c := samples(rows), cache.New()
 	c.SetLimit(limit)
@@ -160,8 +164,9 @@ func TestIndexWithinLimit(t *testing.T) {
 	}
 }
 
-// TestIndexPanic asks again after a document could not be had.
+// TestIndexPanic repeats a query after its doc function has panicked.
 func TestIndexPanic(t *testing.T) {
+	t.Parallel()
 	docs := samples(100)
 	x := NewIndex()
 	f := mustParse(t, `{"tags":{"$contains":"t3"}}`)
@@ -238,7 +243,7 @@ func BenchmarkParse(b *testing.B) {
 
 const benchRows = 100_000
 
-// BenchmarkColumn tells what a row costs when a path is first named.
+// BenchmarkColumn measures the cost per row of the first filter on a path.
 func BenchmarkColumn(b *testing.B) {
 	docs := samples(benchRows)
 	for _, filter := range []string{`{"id":1}`, `{"group":"g07"}`, `{"flag":true}`, `{"lang":"en"}`, `{"author.name":"n1"}`, `{"tags":{"$contains":"t1"}}`, `{"tags":["t1"]}`, `{"missing":1}`, `{}`} {

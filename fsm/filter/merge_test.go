@@ -98,7 +98,7 @@ func naiveFields(t testing.TB, doc string, paths []string) string {
 }
 
 // compact returns a document of m without insignificant white space.
-func (m maker) compact(t testing.TB) string {
+func (m generator) compact(t testing.TB) string {
 	t.Helper()
 	var b bytes.Buffer
 	if err := json.Compact(&b, []byte(m.value(3))); err != nil {
@@ -110,7 +110,8 @@ func (m maker) compact(t testing.TB) string {
 // TestMergeAndFieldsTwins compares random changes and parts of documents with what is
 // simple, byte for byte.
 func TestMergeAndFieldsTwins(t *testing.T) {
-	m := newMaker(11)
+	t.Parallel()
+	m := newGenerator(11)
 	changed, parts := 0, 0
 	for range 20_000 {
 		doc, patch := m.compact(t), m.compact(t)
@@ -142,6 +143,7 @@ func TestMergeAndFieldsTwins(t *testing.T) {
 // TestMergeKeepsBytes has examples, among them those of the RFC's appendix that are
 // about more than one thing.
 func TestMergeKeepsBytes(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct{ doc, patch, want string }{
 		{`{"b":1.0,"a":"\u00e9","c":1e2}`, `{"a":null,"d":{"x":null,"y":2.50}}`, `{"b":1.0,"c":1e2,"d":{"y":2.50}}`},
 		{`{"a":{"b":"c","d":1.00}}`, `{"a":{"b":"d","c":null}}`, `{"a":{"b":"d","d":1.00}}`},

@@ -143,7 +143,7 @@ func naiveOperator(name string, operand, value any, found bool) bool {
 	panic("no operator " + name)
 }
 
-// naiveIsOperatorObject tells whether one of the names in an object that are not $and, $or,
+// naiveIsOperatorObject reports whether one of the names in an object that are not $and, $or,
 // $not or $text is an operator.
 func naiveIsOperatorObject(object any) bool {
 	members, _ := object.(map[string]any)
@@ -165,7 +165,7 @@ func naiveIsOperatorObject(object any) bool {
 	return false
 }
 
-// naiveText tells whether all words of a text are in a value.
+// naiveText reports whether all words of a text are in a value.
 func naiveText(text, value any) bool {
 	there, wanted := naiveWords(value), naiveWords(text)
 	for i, word := range wanted {
@@ -177,7 +177,7 @@ func naiveText(text, value any) bool {
 	return true
 }
 
-// naiveWords knows no languages without spaces.
+// naiveWords does not support scripts without spaces.
 func naiveWords(value any) (all []string) {
 	switch value := value.(type) {
 	case map[string]any:

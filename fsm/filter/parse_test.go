@@ -24,6 +24,7 @@ func list(n int, element func(int) string) string {
 func number(i int) string { return fmt.Sprint(i) }
 
 func TestParseRefuses(t *testing.T) {
+	t.Parallel()
 	long := strings.Repeat("é", 200)
 	for _, c := range []struct{ filter, message string }{
 		{`{"a":{"$foo":1}}`, `unknown operator $foo at "a"`},
@@ -74,6 +75,7 @@ func TestParseRefuses(t *testing.T) {
 
 // TestParseLimits has filters that are as large as they may be.
 func TestParseLimits(t *testing.T) {
+	t.Parallel()
 	if mustParse(t, nested(32)).MatchString(`{"a":1}`) {
 		t.Error("31 complements are one")
 	}
@@ -93,6 +95,7 @@ func TestParseLimits(t *testing.T) {
 
 // TestParseKeepsNothing changes the bytes that were parsed.
 func TestParseKeepsNothing(t *testing.T) {
+	t.Parallel()
 	raw := []byte(`{"a":"x","b":{"$in":["y"]},"c":{"$gt":"z"}}`)
 	f, err := Parse(raw)
 	if err != nil {

@@ -9,18 +9,18 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/cache"
 )
 
-// maker makes random filters and documents of few names and values, so that
-// they meet often.
-type maker struct{ *rand.Rand }
+// generator generates random filters and documents from few names and values, so that
+// they often match.
+type generator struct{ *rand.Rand }
 
-func newMaker(seed uint64) maker { return maker{rand.New(rand.NewPCG(seed, 1))} }
+func newGenerator(seed uint64) generator { return generator{rand.New(rand.NewPCG(seed, 1))} }
 
-func (m maker) pick(of ...string) string { return of[m.IntN(len(of))] }
+func (m generator) pick(of ...string) string { return of[m.IntN(len(of))] }
 
-func (m maker) space() string { return m.pick("", "", "", "", " ", "\n\t") }
+func (m generator) space() string { return m.pick("", "", "", "", " ", "\n\t") }
 
 // name returns a name and the same name as it may be written.
-func (m maker) name() (name, written string) {
+func (m generator) name() (name, written string) {
 	name = m.pick("a", "a", "b", "b", "c", "a.b", "b.a", "a.b.c", "", "é")
 	if m.IntN(8) == 0 && strings.HasPrefix(name, "a") {
 		return name, `"\u0061` + name[1:] + `"`
@@ -28,11 +28,11 @@ func (m maker) name() (name, written string) {
 	return name, `"` + name + `"`
 }
 
-func (m maker) path() string {
+func (m generator) path() string {
 	return m.pick("a", "a", "b", "c", "a.b", "a.b", "a.b.c", "b.a", "a.a", "b.c.a", "", "a.", ".", "x", "é")
 }
 
-func (m maker) scalar() string {
+func (m generator) scalar() string {
 	return m.pick(
 		"null", "true", "false",
 		"0", "-0", "0.0", "1", "1.0", "10e-1", "0.1E+1", "-1", "-10e-1", "2", "1.5", "15e-1", "10", "1e1", "0.5", "-0.5",
@@ -41,7 +41,7 @@ func (m maker) scalar() string {
 	)
 }
 
-func (m maker) value(depth int) string {
+func (m generator) value(depth int) string {
 	switch n := m.IntN(10); {
 	case depth > 0 && n < 3:
 		return m.object(depth)
@@ -55,7 +55,7 @@ func (m maker) value(depth int) string {
 	return m.scalar()
 }
 
-func (m maker) object(depth int) string {
+func (m generator) object(depth int) string {
 	members, seen := []string{}, map[string]bool{}
 	for range m.IntN(5) {
 		name, written := m.name()
@@ -67,7 +67,7 @@ func (m maker) object(depth int) string {
 	return "{" + m.space() + strings.Join(members, ",") + "}"
 }
 
-func (m maker) doc() string {
+func (m generator) doc() string {
 	switch m.IntN(12) {
 	case 0:
 		return ""
@@ -77,7 +77,7 @@ func (m maker) doc() string {
 	return m.space() + m.object(3) + m.space()
 }
 
-func (m maker) filter(depth int) string {
+func (m generator) filter(depth int) string {
 	members, seen := []string{}, map[string]bool{}
 	for range m.pickInt(0, 1, 1, 1, 2, 2, 3) {
 		name := m.path()
@@ -93,7 +93,7 @@ func (m maker) filter(depth int) string {
 	return "{" + strings.Join(members, ",") + "}"
 }
 
-func (m maker) filterMember(name string, depth int) string {
+func (m generator) filterMember(name string, depth int) string {
 	switch {
 	case name == "$not":
 		return m.filter(depth - 1)
@@ -107,7 +107,7 @@ func (m maker) filterMember(name string, depth int) string {
 	return m.operators(2)
 }
 
-func (m maker) list(element func() string) string {
+func (m generator) list(element func() string) string {
 	all := make([]string, 1+m.IntN(3))
 	for i := range all {
 		all[i] = element()
@@ -115,7 +115,7 @@ func (m maker) list(element func() string) string {
 	return "[" + strings.Join(all, ", ") + "]"
 }
 
-func (m maker) operators(depth int) string {
+func (m generator) operators(depth int) string {
 	members, seen := []string{}, map[string]bool{}
 	for range m.pickInt(1, 1, 1, 2, 3) {
 		name := m.pick("$eq", "$ne", "$gt", "$gte", "$lt", "$lte", "$in", "$nin", "$exists", "$contains", "$contains", "$elemMatch", "$text")
@@ -130,7 +130,7 @@ func (m maker) operators(depth int) string {
 	return "{" + strings.Join(members, ",") + "}"
 }
 
-func (m maker) operand(name string, depth int) string {
+func (m generator) operand(name string, depth int) string {
 	switch name {
 	case "$in", "$nin":
 		return m.list(func() string { return m.value(1) })
@@ -153,22 +153,23 @@ func (m maker) operand(name string, depth int) string {
 	return m.value(m.pickInt(0, 0, 1))
 }
 
-func (m maker) text() string {
+func (m generator) text() string {
 	return m.pick(`"a"`, `"A"`, `"b a"`, `"é"`, `"E, ab"`, `"a*"`, `"c ab*"`, `"1"`, `"a.c"`)
 }
 
-func (m maker) pickInt(of ...int) int { return of[m.IntN(len(of))] }
+func (m generator) pickInt(of ...int) int { return of[m.IntN(len(of))] }
 
 // TestTwins compares Match with the naive evaluator, and Rows with Match while
 // rows arrive in steps, on random filters and documents.
 func TestTwins(t *testing.T) {
+	t.Parallel()
 	rounds := 150
 	if testing.Short() {
 		rounds = 40
 	}
 	matched, compared := 0, 0
 	for seed := range rounds {
-		m := newMaker(uint64(seed))
+		m := newGenerator(uint64(seed))
 		docs, decoded := make([]string, 200), make([]any, 200)
 		for i := range docs {
 			docs[i] = m.doc()
@@ -216,7 +217,8 @@ func (b Bitmap) count(n uint32) int {
 // TestForms checks that canonical forms are equal exactly when values are, and
 // mean what the value means.
 func TestForms(t *testing.T) {
-	m := newMaker(7)
+	t.Parallel()
+	m := newGenerator(7)
 	for range 10000 {
 		a, b := m.value(2), m.value(2)
 		if m.IntN(4) == 0 {

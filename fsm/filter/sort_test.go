@@ -49,10 +49,11 @@ func naiveClass(value any) int {
 	return 5
 }
 
-// TestSortTwin compares the order of random documents with a simple one. A place that
-// is told by the fields alone is the same.
+// TestSortTwin compares the order of random documents with a naive one. A Place decoded
+// from AppendKey sorts the same.
 func TestSortTwin(t *testing.T) {
-	m := newMaker(12)
+	t.Parallel()
+	m := newGenerator(12)
 	for range 20_000 {
 		fields := []string{m.pick("a", "-a", "a.b"), m.pick("-b", "b", "c", "-a.b.c")}[:1+m.IntN(2)]
 		s, err := ParseSort(fields)
@@ -72,6 +73,7 @@ func TestSortTwin(t *testing.T) {
 }
 
 func TestBadSortsAndFields(t *testing.T) {
+	t.Parallel()
 	for _, names := range [][]string{nil, {""}, {"-"}, strings.Split("a.b.c.d.e.f.g.h.i", ".")} {
 		if _, err := ParseSort(names); !fault.Is(err, fault.InvalidArgument) {
 			t.Errorf("sort %q: %v", names, err)

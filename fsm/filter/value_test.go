@@ -7,6 +7,7 @@ import (
 )
 
 func TestLookup(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		doc, path, form string
 		ok              bool
@@ -33,6 +34,7 @@ func TestLookup(t *testing.T) {
 }
 
 func TestCanonical(t *testing.T) {
+	t.Parallel()
 	digits := "123456789012345678901"
 	for _, c := range []struct{ value, form string }{
 		{`0`, `0`}, {`-0`, `0`}, {`0.0`, `0`}, {`-0e5`, `0`}, {`0e-99999999999999999999`, `0`},
@@ -61,6 +63,7 @@ func TestCanonical(t *testing.T) {
 
 // TestNumberOrder compares every two of a list of numbers.
 func TestNumberOrder(t *testing.T) {
+	t.Parallel()
 	ascending := [][]string{
 		{`-1e99999999999999999999`, `-10e99999999999999999998`},
 		{`-1e400`},
@@ -106,6 +109,7 @@ func compareInts(a, b int) int {
 }
 
 func TestBitmap(t *testing.T) {
+	t.Parallel()
 	rows := func(n uint32, set ...uint32) Bitmap {
 		b := Bitmap(nil).sized(n)
 		for _, row := range set {
@@ -163,6 +167,7 @@ func TestBitmap(t *testing.T) {
 }
 
 func TestStrings(t *testing.T) {
+	t.Parallel()
 	for doc, want := range map[string]string{
 		``: "", `null`: "", `"a"`: "", `[{"a":"b"}]`: "", `{}`: "",
 		`{"a":"b","n":1,"in":{"c":"d"},"list":["e"],"":"","q\u0022":"x\ny"}`: `"a"="b" ""="" "q\""="x\ny" `,

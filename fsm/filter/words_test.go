@@ -17,6 +17,7 @@ import (
 
 // TestWords has texts, what finds them and what does not.
 func TestWords(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		text     string
 		yes, not []string
@@ -79,6 +80,7 @@ func unspacedText(n int) string {
 // nodes of different releases: if a sum is another one after an update of Go, the code has
 // to be corrected, not the sum.
 func TestWordsNeverChange(t *testing.T) {
+	t.Parallel()
 	current, legacy := fnv.New64a(), fnv.New64a()
 	for r := ' '; r <= unicode.MaxRune; r++ {
 		if r == '"' || r == '\\' || !utf8.ValidRune(r) {
@@ -102,6 +104,7 @@ func TestWordsNeverChange(t *testing.T) {
 
 // TestTextFindsItself tries random mixtures of all roles of characters.
 func TestTextFindsItself(t *testing.T) {
+	t.Parallel()
 	alphabet := []rune("aZ1٢²ᵃ ™'ʼ\u0301\u200b\u200c\ufe0fـبข้าカﾞ東й")
 	rng := rand.New(rand.NewPCG(1, 2))
 	for range 20_000 {
@@ -117,6 +120,7 @@ func TestTextFindsItself(t *testing.T) {
 }
 
 func TestBadTexts(t *testing.T) {
+	t.Parallel()
 	many := make([]string, maxWords+1)
 	for i := range many {
 		many[i] = fmt.Sprint(i)
@@ -140,6 +144,7 @@ func TestBadTexts(t *testing.T) {
 
 // TestScore has texts from the best one to the worst.
 func TestScore(t *testing.T) {
+	t.Parallel()
 	s, err := SortByScore(mustParse(t, `{"$text":"go raft"}`))
 	if err != nil {
 		t.Fatal(err)

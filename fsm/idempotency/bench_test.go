@@ -9,8 +9,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// BenchmarkDo is what a name adds to applying a put, in a table that is full
-// and has to forget a row for each new one, and the memory that a row takes.
+// BenchmarkDo measures what an idempotency key adds to a put, in a full table that evicts
+// a row for each new one, and the memory of a row.
 func BenchmarkDo(b *testing.B) {
 	before := heap()
 	table := New()

@@ -2,7 +2,7 @@ package idempotency
 
 import "testing"
 
-func TestMadeAt(t *testing.T) {
+func TestKeyTime(t *testing.T) {
 	for key, want := range map[string]int64{
 		"017F22E2-79B0-7CC3-98C4-DC0C0C07398F":   1645557742000, // RFC 9562
 		"017f22e2-79b0-7cc3-98c4-dc0c0c07398f":   1645557742000,

@@ -19,7 +19,7 @@ const storeTime = 1767225600000
 // small are limits that a test reaches.
 func small() limits { return limits{window: 1000, slack: 100, bytes: 4000, outcome: 200} }
 
-// twin is the table told simply: a list that is searched from end to end.
+// twin is a reference model of the table: a list that is searched linearly.
 type twin struct {
 	limits      limits
 	rows        []remembered
@@ -78,15 +78,15 @@ func (w *twin) bytes() (sum int) {
 	return sum
 }
 
-// TestTableIsItsTwin runs random records, most of which come again, through a
-// table that is now and then replaced by what its snapshot gives.
-func TestTableIsItsTwin(t *testing.T) {
+// TestTableAgainstTwin runs random records, most of them retries, through a table that is
+// sometimes restored from its snapshot.
+func TestTableAgainstTwin(t *testing.T) {
 	for seed := range uint64(6) {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { tableIsItsTwin(t, rand.New(rand.NewPCG(seed, 1))) })
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { checkAgainstTwin(t, rand.New(rand.NewPCG(seed, 1))) })
 	}
 }
 
-func tableIsItsTwin(t *testing.T, rng *rand.Rand) {
+func checkAgainstTwin(t *testing.T, rng *rand.Rand) {
 	table, told := newTable(small()), &twin{limits: small()}
 	counts := map[string]int{}
 	now, offset := int64(storeTime), uint64(0)
@@ -150,8 +150,8 @@ func sameResult(got, want record.Result) bool {
 	return bytes.Equal(got.Append(nil), want.Append(nil))
 }
 
-// randomRecord names one of few records by one of few keys, some of which bear
-// the time at which they were made.
+// randomRecord returns one of a few records with one of a few keys, some of which contain
+// their creation time.
 func randomRecord(rng *rand.Rand, now int64) (rec *record.Idempotent, made int64) {
 	key := fmt.Sprintf("key%d", rng.IntN(60))
 	if rng.IntN(2) == 0 {
@@ -229,8 +229,8 @@ func fill(t testing.TB, table *Table, n int) {
 	}
 }
 
-// TestFrozenTableStands while the running one forgets all that was in it.
-func TestFrozenTableStands(t *testing.T) {
+// TestFrozenIsImmutable evicts all rows from the table after Freeze.
+func TestFrozenIsImmutable(t *testing.T) {
 	l := defaultLimits()
 	l.bytes = 2 << 20
 	table := newTable(l)
@@ -264,7 +264,7 @@ func TestFrozenTableStands(t *testing.T) {
 	}
 }
 
-// TestExpireIsBounded: one entry does not pay for a whole night.
+// TestExpireIsBounded: one entry does not expire all rows after a long pause.
 func TestExpireIsBounded(t *testing.T) {
 	table := New()
 	fill(t, table, 3*maxExpired)
@@ -277,7 +277,7 @@ func TestExpireIsBounded(t *testing.T) {
 	}
 }
 
-// TestBuilderRefuses what no table gives.
+// TestBuilderRefuses passes blocks that Encode never writes.
 func TestBuilderRefuses(t *testing.T) {
 	table := New()
 	fill(t, table, 2000)
@@ -318,7 +318,7 @@ func FuzzBuilder(f *testing.F) {
 	})
 }
 
-// TestBlocks holds the layout to the bytes that were once written down.
+// TestBlocks pins the layout of the blocks.
 func TestBlocks(t *testing.T) {
 	table := New()
 	fill(t, table, 1)
@@ -333,8 +333,8 @@ func TestBlocks(t *testing.T) {
 	}
 }
 
-// TestBadMoment: a record that was refused because of others runs when it is sent again.
-func TestBadMoment(t *testing.T) {
+// TestOverloadIsNotStored: a record that was refused because of others runs when it is sent again.
+func TestOverloadIsNotStored(t *testing.T) {
 	var (
 		table = New()
 		c     record.Change

@@ -8,10 +8,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// fuzzDecoder holds a decoder to three promises on any input: no panic, no
-// more memory than a multiple of the input (the fuzzer itself allocates a
-// little beside it), and that what decodes
-// encodes to the same bytes again.
+// fuzzDecoder checks three properties of a decoder on any input: it does not panic, it
+// allocates at most a multiple of the input (plus a little for the fuzzer), and what
+// decodes encodes to the same bytes.
 func fuzzDecoder(f *testing.F, seeds []sample, decode func([]byte) (any, []byte, error)) {
 	for _, s := range seeds {
 		f.Add(s.bytes)

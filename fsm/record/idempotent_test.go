@@ -8,7 +8,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// idempotentSamples are the records that a client named, and what they answer.
+// idempotentSamples are records with an idempotency key, and their results.
 func idempotentSamples() []sample {
 	put := record.StatePut{Key: []byte("job:1"), Value: []byte(`{"x":1}`)}
 	named := record.Idempotent{Principal: []byte{}, Key: []byte("k"), Record: put.Append(nil)}

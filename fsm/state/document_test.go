@@ -71,6 +71,7 @@ func (m *model) deleteMatching() {
 // TestDeleteMany: one record deletes the first documents, and says that there are more;
 // one that must delete all is refused.
 func TestDeleteMany(t *testing.T) {
+	t.Parallel()
 	const documents = record.MaxDocDelete + 5
 	var (
 		store = state.New()
@@ -111,9 +112,11 @@ func TestDeleteMany(t *testing.T) {
 	}
 }
 
-// TestPatchesOfLargeDocuments: many small patches do not fill the memory with what they
-// write. Who is refused because of others can try again, a transaction cannot.
+// TestPatchesOfLargeDocuments: many small patches cannot exhaust the memory with what
+// they write. A record that is refused because of others can be retried; a transaction
+// that exceeds the limit alone cannot.
 func TestPatchesOfLargeDocuments(t *testing.T) {
+	t.Parallel()
 	var (
 		store = state.New()
 		c     record.Change

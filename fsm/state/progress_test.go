@@ -6,6 +6,7 @@ import "testing"
 // and again. Neither the number of runs nor their total size grows, and an item is written
 // three times at most.
 func TestRunsAreMerged(t *testing.T) {
+	t.Parallel()
 	const items = 1 << 30
 	for _, snapshots := range []int64{4, 50, 300, 3000} { // while all is written once
 		p, size, total := Progress{}, Size{Items: items}, int64(0)

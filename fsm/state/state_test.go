@@ -72,8 +72,9 @@ func ifRevision(r uint64) func(*record.StatePut) {
 	return func(p *record.StatePut) { p.IfRevision = record.Some(r) }
 }
 
-// TestNoABA: a compare-and-set with a revision of a key's former life fails.
+// TestNoABA: a compare-and-set with a revision from before the key was deleted fails.
 func TestNoABA(t *testing.T) {
+	t.Parallel()
 	w := newWriter()
 	old := w.put(1, "k", "1").Revision
 	w.delete(2, "k")
@@ -93,7 +94,8 @@ func TestNoABA(t *testing.T) {
 	}
 }
 
-func TestRefusalsSayTheNumbers(t *testing.T) {
+func TestRefusalMessages(t *testing.T) {
+	t.Parallel()
 	w := newWriter()
 	for range 5 {
 		w.put(1, "k", "1")
@@ -118,6 +120,7 @@ func TestRefusalsSayTheNumbers(t *testing.T) {
 }
 
 func TestDeadline(t *testing.T) {
+	t.Parallel()
 	w := newWriter()
 	for _, tc := range []struct {
 		name    string
@@ -154,9 +157,10 @@ func TestDeadline(t *testing.T) {
 	}
 }
 
-// TestWriteOverExpired: whoever touches an expired key first ends its life
-// with an event, exactly once, and a refusal does not.
+// TestWriteOverExpired: the first write to an expired key deletes it with exactly one
+// event; a refused write does not.
 func TestWriteOverExpired(t *testing.T) {
+	t.Parallel()
 	w := newWriter()
 	w.put(1000, "a", "1", ttl(10))
 	w.put(1000, "b", "1", ttl(10))
@@ -176,10 +180,11 @@ func TestWriteOverExpired(t *testing.T) {
 	}
 }
 
-// TestRetiredBound removes more keys than are remembered: the first are
-// forgotten, and new lives of them start above a floor that no forgotten
-// revision passes, the same after a restore.
-func TestRetiredBound(t *testing.T) {
+// TestTombstoneLimit deletes more keys than there is room for tombstones. The oldest are
+// evicted, and their keys restart above a floor that no evicted revision exceeds, also
+// after a restore.
+func TestTombstoneLimit(t *testing.T) {
+	t.Parallel()
 	w := newWriter()
 	pad := strings.Repeat("x", 64<<10)
 	key := func(i int) string { return fmt.Sprintf("%04d%s", i, pad) }
@@ -206,8 +211,9 @@ func TestRetiredBound(t *testing.T) {
 	}
 }
 
-// TestFrozenStaysAsItWas writes on beside a frozen copy.
-func TestFrozenStaysAsItWas(t *testing.T) {
+// TestFrozenIsImmutable keeps writing after Freeze.
+func TestFrozenIsImmutable(t *testing.T) {
+	t.Parallel()
 	w := newWriter()
 	for i := range 20000 {
 		w.put(1, fmt.Sprintf("k%d", i), strings.Repeat("v", 40), ttl(uint64(i+1)))
@@ -229,6 +235,7 @@ func TestFrozenStaysAsItWas(t *testing.T) {
 }
 
 func TestBuilderRefuses(t *testing.T) {
+	t.Parallel()
 	w := newWriter()
 	w.put(1, "a", "1")
 	w.put(1, "b", "2", ttl(50))
@@ -304,6 +311,7 @@ func FuzzBuilder(f *testing.F) {
 }
 
 func TestKeepTTL(t *testing.T) {
+	t.Parallel()
 	keep := func(p *record.StatePut) { p.KeepTTL = true }
 	w := newWriter()
 	w.put(100, "expires", "1", ttl(50))

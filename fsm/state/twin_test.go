@@ -13,7 +13,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// twin is the store told simply: a map, copied to undo, sorted to list.
+// twin is a reference model of the store: a map, copied to undo, sorted to list.
 type twin struct {
 	items map[string]twinItem
 	last  map[string]uint64 // the last revision of every key there ever was
@@ -321,7 +321,7 @@ func (m *model) compareExpiry() {
 	}
 }
 
-// restore goes on with a store built of the frozen one.
+// restore continues with a store that is rebuilt from a frozen copy.
 func (m *model) restore() {
 	blocks := encode(m.t, m.store.Freeze())
 	store := build(m.t, blocks)
@@ -332,6 +332,7 @@ func (m *model) restore() {
 }
 
 func TestStoreAgainstTwin(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(16) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			m := &model{t: t, rng: rand.New(rand.NewPCG(seed, 1)), prefix: []string{"k", "doc:c:"}[seed%2], store: state.New(), twin: newTwin(), now: 1000}
