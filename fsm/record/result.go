@@ -60,7 +60,8 @@ func (res *Result) Append(dst []byte) []byte {
 	return res.append(append(dst, resultVersion))
 }
 
-func (res *Result) append(dst []byte) []byte {
+// appendHeader appends the kind, the flags, the offset and any fault.
+func (res *Result) appendHeader(dst []byte) []byte {
 	var flags byte
 	if res.Fault != nil {
 		flags |= flagFault
@@ -82,12 +83,17 @@ func (res *Result) append(dst []byte) []byte {
 		if res.Fault.HasOperation {
 			dst = AppendUint(dst, uint64(res.Fault.Operation))
 		}
-		return dst
 	}
-	return res.appendFields(dst, kinds[res.Kind].result)
+	return dst
 }
 
-func (res *Result) appendFields(dst []byte, fields resultFields) []byte {
+// append is Append without the version byte.
+func (res *Result) append(dst []byte) []byte {
+	dst = res.appendHeader(dst)
+	if res.Fault != nil {
+		return dst
+	}
+	fields := kinds[res.Kind].result
 	if fields&withRevision != 0 {
 		dst = AppendUint(AppendUint(dst, res.Revision), res.ExpiresAt)
 	}
