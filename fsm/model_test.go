@@ -234,7 +234,7 @@ func nodesStayEqual(t *testing.T, seed uint64) {
 	b := &restarter{t: t, rng: g.rng}
 	b.replace()
 	defer func() { closeFSM(t, b.node) }()
-	told := &twin{t: t, items: map[string]*event.Event{}}
+	reference := &twin{t: t, items: map[string]*event.Event{}}
 	for index := uint64(1); index <= 600; index++ {
 		e := g.entry()
 		want, err := a.Apply(index, 1, e)
@@ -245,12 +245,12 @@ func nodesStayEqual(t *testing.T, seed uint64) {
 		if !bytes.Equal(bytes.Join(got, nil), bytes.Join(want, nil)) || len(got) != len(want) {
 			t.Fatalf("entry %d: results\n%x\n%x", index, got, want)
 		}
-		told.follow(a)
-		told.compare(a)
-		told.comparePoints(a)
-		told.comparePoints(b.node)
-		told.documents(a)
-		told.documents(b.node)
+		reference.follow(a)
+		reference.compare(a)
+		reference.comparePoints(a)
+		reference.comparePoints(b.node)
+		reference.documents(a)
+		reference.documents(b.node)
 		switch g.rng.IntN(60) {
 		case 0:
 			b.replace()
@@ -265,8 +265,8 @@ func nodesStayEqual(t *testing.T, seed uint64) {
 	if len(stream(t, a)) != int(a.Offset()) {
 		t.Fatal("the twin did not keep all events")
 	}
-	if told.sql < 20 || told.expired < 5 {
-		t.Fatalf("only %d records of SQL did something, and %d points expired", told.sql, told.expired)
+	if reference.sql < 20 || reference.expired < 5 {
+		t.Fatalf("only %d records of SQL did something, and %d points expired", reference.sql, reference.expired)
 	}
 }
 

@@ -209,10 +209,10 @@ func TestIndexBytes(t *testing.T) {
 		f := mustParse(t, filter)
 		before, counted := heap(), x.Bytes()
 		x.Rows(nil, f, rows, func(row uint32) string { return sample(row) + padding })
-		took, told := heap()-before, x.Bytes()-counted
-		t.Logf("%s: heap %d, told %d", filter, took, told)
-		if told < took*4/5-20_000 || told > took*3/2+bitmapRowBytes*rows {
-			t.Errorf("a column of %s took %d bytes, and tells %d", filter, took, told)
+		took, reported := heap()-before, x.Bytes()-counted
+		t.Logf("%s: heap %d, reported %d", filter, took, reported)
+		if reported < took*4/5-20_000 || reported > took*3/2+bitmapRowBytes*rows {
+			t.Errorf("a column of %s took %d bytes, and reports %d", filter, took, reported)
 		}
 	}
 	runtime.KeepAlive(x)

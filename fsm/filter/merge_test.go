@@ -136,7 +136,7 @@ func TestMergeAndFieldsTwins(t *testing.T) {
 		}
 	}
 	if changed < 1000 || parts < 1000 {
-		t.Errorf("%d changes and %d parts: the test tells little", changed, parts)
+		t.Errorf("%d changes and %d parts: the test proves little", changed, parts)
 	}
 }
 

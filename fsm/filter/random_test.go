@@ -199,7 +199,7 @@ func TestTwins(t *testing.T) {
 		}
 	}
 	if matched < compared/10 || matched > compared*9/10 {
-		t.Errorf("%d of %d matched: the test tells little", matched, compared)
+		t.Errorf("%d of %d matched: the test proves little", matched, compared)
 	}
 }
 

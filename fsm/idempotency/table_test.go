@@ -87,13 +87,13 @@ func TestTableAgainstTwin(t *testing.T) {
 }
 
 func checkAgainstTwin(t *testing.T, rng *rand.Rand) {
-	table, told := newTable(small()), &twin{limits: small()}
+	table, reference := newTable(small()), &twin{limits: small()}
 	counts := map[string]int{}
 	now, offset := int64(storeTime), uint64(0)
 	for range 6000 {
 		now += int64(rng.IntN(40))
 		table.Expire(now)
-		told.expire(now)
+		reference.expire(now)
 		rec, made := randomRecord(rng, now)
 		var c record.Change
 		c.Reset(now, offset)
@@ -108,7 +108,7 @@ func checkAgainstTwin(t *testing.T, rng *rand.Rand) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		want, runs := told.do(now, made, rec, first)
+		want, runs := reference.do(now, made, rec, first)
 		counts[outcomeOf(got, ran)]++
 		if ran != runs || !sameResult(got, want) {
 			t.Fatalf("%s at %d: got %+v (ran %v), want %+v (ran %v)", rec.Key, now, got, ran, want, runs)
@@ -116,8 +116,8 @@ func checkAgainstTwin(t *testing.T, rng *rand.Rand) {
 		if ran {
 			offset++
 		}
-		if s := table.Stats(); s.Rows != len(told.rows) || s.Bytes != told.bytes() {
-			t.Fatalf("%+v, want %d rows of %d bytes", s, len(told.rows), told.bytes())
+		if s := table.Stats(); s.Rows != len(reference.rows) || s.Bytes != reference.bytes() {
+			t.Fatalf("%+v, want %d rows of %d bytes", s, len(reference.rows), reference.bytes())
 		}
 		if rng.IntN(50) == 0 {
 			table = rebuilt(t, table)

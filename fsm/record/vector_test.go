@@ -92,8 +92,8 @@ func TestDecodeVectorRefuses(t *testing.T) {
 	nan, inf := float32(math.NaN()), float32(math.Inf(-1))
 	for _, s := range []sample{
 		sampleOf("create without a name", record.VectorCreate{Dim: 1, Metric: record.Dot}, record.DecodeVectorCreate),
-		sampleOf("create above its folder", record.VectorCreate{Collection: []byte(".."), Dim: 1, Metric: record.Dot}, record.DecodeVectorCreate),
-		sampleOf("create in a folder", record.VectorCreate{Collection: []byte("a/b"), Dim: 1, Metric: record.Dot}, record.DecodeVectorCreate),
+		sampleOf("create above its directory", record.VectorCreate{Collection: []byte(".."), Dim: 1, Metric: record.Dot}, record.DecodeVectorCreate),
+		sampleOf("create in a directory", record.VectorCreate{Collection: []byte("a/b"), Dim: 1, Metric: record.Dot}, record.DecodeVectorCreate),
 		sampleOf("create without dimensions", record.VectorCreate{Collection: docs, Metric: record.Dot}, record.DecodeVectorCreate),
 		sampleOf("create of too many dimensions", record.VectorCreate{Collection: docs, Dim: record.MaxDim + 1, Metric: record.Dot}, record.DecodeVectorCreate),
 		sampleOf("create without a metric", record.VectorCreate{Collection: docs, Dim: 1}, record.DecodeVectorCreate),
