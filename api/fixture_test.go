@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -109,13 +110,17 @@ func newFixtureOn(t testing.TB, n *node.Node, change func(*Config)) *fixture {
 // today; clients must tolerate new ones, so the published schema allows them.
 func loadSpec(t testing.TB) *openapi3.T {
 	t.Helper()
-	closed := bytes.ReplaceAll(openapi, []byte("x-closed: true"), []byte("additionalProperties: false"))
-	spec, err := openapi3.NewLoader().LoadFromData(closed)
+	spec, err := parseSpec()
 	if err != nil {
 		t.Fatal(err)
 	}
 	return spec
 }
+
+var parseSpec = sync.OnceValues(func() (*openapi3.T, error) {
+	closed := bytes.ReplaceAll(openapi, []byte("x-closed: true"), []byte("additionalProperties: false"))
+	return openapi3.NewLoader().LoadFromData(closed)
+})
 
 // eventually waits until a condition holds.
 func eventually(t testing.TB, fact func() bool) {
