@@ -71,7 +71,7 @@ func TestNodesMove(t *testing.T) {
 	c.sameTapes(4)
 }
 
-// TestCopyOfARunningNode: its folder is copied while it runs. Started beside
+// TestCopyOfARunningNode: its directory is copied while it runs. Started beside
 // the node, the copy is refused; started instead of it, it is known to lack
 // what was promised since, though it starts with a higher number than the
 // original did.

@@ -189,7 +189,7 @@ func TestDataDirectoryOfAnotherNode(t *testing.T) {
 	t.Log(err)
 }
 
-// TestSecuredCluster founds over TLS, writes, and goes on with certificates of
+// TestSecuredCluster founds over TLS, writes, and continues with certificates of
 // another authority, which came while it ran.
 func TestSecuredCluster(t *testing.T) {
 	t.Parallel()

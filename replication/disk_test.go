@@ -17,7 +17,7 @@ import (
 )
 
 // startLedger starts a node alone whose state is a ledger. The ledger may be
-// looked at while nothing is being written.
+// read while nothing is being written.
 func startLedger(t *testing.T, dir string) (*testNode, *ledger) {
 	t.Helper()
 	l := openLedger(t, t.TempDir())
@@ -48,9 +48,9 @@ func diskOf(t *testing.T, dir string) (n int64) {
 	return n
 }
 
-// TestTrimGivesRoomBack: what the state machine has let go of leaves the disk
-// with the snapshots that held it.
-func TestTrimGivesRoomBack(t *testing.T) {
+// TestTrimFreesSpace: files that the state machine has deleted are freed
+// together with the snapshots that held them.
+func TestTrimFreesSpace(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	n, _ := startLedger(t, dir)
@@ -90,7 +90,7 @@ func TestTrimGivesRoomBack(t *testing.T) {
 }
 
 // TestTrimWithNothingApplied: a node that has applied nothing since it was
-// started, here since it is without a majority, keeps the snapshot it stands on.
+// started, here since it is without a majority, keeps the snapshot it started from.
 func TestTrimWithNothingApplied(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)

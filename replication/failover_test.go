@@ -78,7 +78,7 @@ func TestNonVoterNeverLeads(t *testing.T) {
 	c.sameTapes(2)
 }
 
-// elections counts the terms that a cluster has begun since its first leader.
+// elections counts the terms that a cluster has started since its first leader.
 func (c *testCluster) elections(since uint64) uint64 {
 	return c.leader().raft.CurrentTerm() - since
 }
@@ -170,7 +170,7 @@ func TestFollowerThatIsCutOffMakesNoElection(t *testing.T) {
 	}
 }
 
-// TestLeaderProcessEnded: only a refusal, or the word of who answers, ends a leader. A process
+// TestLeaderProcessEnded: only a refused connection or an answer proves that a leader has ended. A process
 // that is stopped, or whose queue is full, takes connections and says nothing.
 func TestLeaderProcessEnded(t *testing.T) {
 	t.Parallel()
@@ -206,9 +206,9 @@ func TestLeaderProcessEnded(t *testing.T) {
 	}
 }
 
-// TestOlderLogGivesWay: a node that stands with an older log than others is
-// refused, and who refused it stands at once.
-func TestOlderLogGivesWay(t *testing.T) {
+// TestOlderLogLosesElection: a node that stands with an older log than others is
+// refused, and the node that refused it stands at once.
+func TestOlderLogLosesElection(t *testing.T) {
 	t.Parallel()
 	var deaf atomic.Pointer[string] // whom no entries reach
 	c := startCluster(t, 3, func(cfg *Config) {
@@ -218,14 +218,14 @@ func TestOlderLogGivesWay(t *testing.T) {
 	})
 	propose(t, c.follower(), "1")
 	c.sameTapes(1)
-	leader, behind := c.leader(), c.follower()
-	deaf.Store(&behind.id)
+	leader, lagging := c.leader(), c.follower()
+	deaf.Store(&lagging.id)
 	propose(t, leader, "2")
 	c.crash(leader.id)
 	deaf.Store(nil)
-	behind.raft.Campaign(0) // out of turn
-	propose(t, behind, "3")
-	if l := c.leader(); l == behind {
+	lagging.raft.Campaign(0) // out of turn
+	propose(t, lagging, "3")
+	if l := c.leader(); l == lagging {
 		t.Error("the older log leads")
 	}
 	c.sameTapes(3)
@@ -263,12 +263,12 @@ func TestLoserOfAnElectionTakesOver(t *testing.T) {
 	propose(t, loser, "2")
 }
 
-// TestStalledDiskLosesTheLeadership: the leader's disk stands still and its
-// heartbeats go on. It hands over to a node whose disk works, and follows once
+// TestStalledDiskLosesTheLeadership: the leader's disk stalls and its
+// heartbeats continue. It hands over to a node whose disk works, and follows once
 // it can write again.
 func TestStalledDiskLosesTheLeadership(t *testing.T) {
 	t.Parallel()
-	var stalled atomic.Pointer[string] // whose disk stands still
+	var stalled atomic.Pointer[string] // whose disk stalls
 	moves := make(chan struct{})
 	c := startCluster(t, 3, func(cfg *Config) {
 		id := cfg.ID

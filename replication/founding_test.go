@@ -33,9 +33,9 @@ func TestWipedNodeComesBack(t *testing.T) {
 	c.sameTapes(6)
 }
 
-// TestRestartOnTheWayBack: a node that starts again before it has caught up still gets
+// TestRestartWhileRejoining: a node that starts again before it has caught up still gets
 // its vote back.
-func TestRestartOnTheWayBack(t *testing.T) {
+func TestRestartWhileRejoining(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)
 	propose(t, c.leader(), "1")
@@ -51,7 +51,7 @@ func TestRestartOnTheWayBack(t *testing.T) {
 }
 
 // TestRenewedNodeIsNoCopy: a voter may have seen later starts of a lost node than
-// the leader has. Who comes in its place is not taken for an old copy of it.
+// the leader has. Its replacement is not mistaken for an old copy of it.
 func TestRenewedNodeIsNoCopy(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)
@@ -79,7 +79,7 @@ func expectWaits(t *testing.T, n *testNode, why string) {
 
 // TestNothingIsFoundedBesideData: two of three machines are replaced while the third
 // is away. They are a majority, and would begin an empty cluster; the third has all data
-// that is left. With the folder of one more the cluster goes on.
+// that is left. With the directory of one more the cluster continues.
 func TestNothingIsFoundedBesideData(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)

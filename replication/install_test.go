@@ -40,7 +40,7 @@ func TestConflictAfterSnapshot(t *testing.T) {
 	}
 	end, term := snapshots[0].Index, leader.raft.CurrentTerm()
 	if last := s.Log.Last(); last > end {
-		t.Fatalf("the log goes on to %d behind the snapshot of %d", last, end)
+		t.Fatalf("the log ends at %d, after the snapshot of %d", last, end)
 	}
 	if err := s.Log.DeleteRange(1, end); err != nil {
 		t.Fatal(err)
@@ -111,7 +111,7 @@ func withReplica(t *testing.T, full *atomic.Bool) (c *testCluster, leader, repli
 	c = startCluster(t, 1, func(cfg *Config) { cfg.Retention.TrailingLogs = 1 })
 	leader = c.leader()
 	c.nodes["n2"] = &testNode{id: "n2", addr: freeAddr(t), dir: t.TempDir()}
-	t.Cleanup(c.close) // before the folder is removed
+	t.Cleanup(c.close) // before the directory is removed
 	replica = c.start("n2", func(cfg *Config) {
 		sm = pausable{cfg.Machine.(*tape), new(sync.Mutex), new(sync.Mutex)}
 		cfg.Cluster.Peers, cfg.Cluster.Join, cfg.Cluster.NonVoter, cfg.Machine, cfg.Disk.Full = nil, []string{leader.addr}, true, sm, full.Load
@@ -193,7 +193,7 @@ func TestRestoreOfOlderSnapshot(t *testing.T) {
 }
 
 // TestEntriesBeforeTheLog: a leader that has missed answers sends entries which the node has
-// already replaced by a snapshot. The node confirms them, so that the leader goes on.
+// already replaced by a snapshot. The node confirms them, so that the leader continues.
 func TestEntriesBeforeTheLog(t *testing.T) {
 	t.Parallel()
 	c, leader, n, _ := withReplica(t, new(atomic.Bool))
@@ -217,7 +217,7 @@ func TestEntriesBeforeTheLog(t *testing.T) {
 	c.sameTapes(4)
 }
 
-// TestOwnSnapshotEndsAfterInstall: a node goes on although raft regards its own, older snapshot
+// TestOwnSnapshotEndsAfterInstall: a node continues although raft regards its own, older snapshot
 // as the newest.
 func TestOwnSnapshotEndsAfterInstall(t *testing.T) {
 	t.Parallel()

@@ -53,7 +53,7 @@ func TestTransferLeadership(t *testing.T) {
 }
 
 // TestRemovedStaysOut: neither the settings that a removed node had, nor an empty
-// folder, nor another leader bring it back; the operator does.
+// directory, nor another leader bring it back; the operator does.
 func TestRemovedStaysOut(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)
@@ -86,7 +86,7 @@ func TestRemovedStaysOut(t *testing.T) {
 	c.stop("n4")
 	out(c.start("n4", join))
 
-	// With an empty folder, and another leader.
+	// With an empty directory, and another leader.
 	must(t, c.leader().Members.TransferLeadership(ctx, ""))
 	c.stop("n4")
 	must(t, os.RemoveAll(n4.dir))
@@ -98,7 +98,7 @@ func TestRemovedStaysOut(t *testing.T) {
 	eventually(t, "n4 votes again", func() bool { return n4.Status().Settled && n4.Self.Removed() == nil })
 	propose(t, n4, "2")
 
-	// A founder that was away does not come back by its list; it does when it is told to join.
+	// A founder that was away does not come back by its list; it does when it is configured to join.
 	c.stop("n3")
 	must(t, c.leader().Members.Remove(ctx, "n3"))
 	out(c.start("n3", nil))
@@ -155,9 +155,9 @@ func TestTwoClustersAreReported(t *testing.T) {
 	}
 }
 
-// TestVoterGivesItsVoteBack: one that is started again as a read replica, when the
+// TestVoterDemotesItself: one that is started again as a read replica, when the
 // others can do without it.
-func TestVoterGivesItsVoteBack(t *testing.T) {
+func TestVoterDemotesItself(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)
 	propose(t, c.leader(), "1")

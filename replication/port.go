@@ -61,7 +61,7 @@ func (r *Replica) membersOnly(h peer.Handler) peer.Handler {
 	}
 }
 
-// preface returns the one that this node begins connections with.
+// preface returns how this node introduces itself in a handshake.
 func (r *Replica) preface() peer.Preface {
 	return peer.Preface{
 		Cluster:  r.identity.Cluster(),
@@ -112,7 +112,7 @@ func (r *Replica) nodeAt(addr string) string {
 	return ""
 }
 
-// advertised returns the address to advertise; empty = the one that is bound.
+// advertised returns addr, or the empty string if the system chooses the port.
 func advertised(addr string) string {
 	if _, port, err := net.SplitHostPort(addr); err == nil && port == "0" {
 		return ""

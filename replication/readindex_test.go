@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// TestAskerConfirmsItsOwnRead: a leader whom nobody answers gives a read index only to a voter
-// that knows no newer term, and only if the two are a majority.
-func TestAskerConfirmsItsOwnRead(t *testing.T) {
+// TestCallerConfirmsItsOwnRead: a leader whom nobody answers gives a read index only to a voter
+// that has no newer term, and only if the two are a majority.
+func TestCallerConfirmsItsOwnRead(t *testing.T) {
 	t.Parallel()
 	for _, voters := range []int{3, 5} {
 		c := startCluster(t, voters, func(cfg *Config) { cfg.Timeouts.Heartbeat = 10 * time.Second })
@@ -43,7 +43,7 @@ func TestAskerConfirmsItsOwnRead(t *testing.T) {
 // each release lets the oldest one go.
 type valve struct {
 	mu       sync.Mutex
-	lots     int           // begun
+	lots     int           // started
 	released int           // of them
 	arrived  int           // in the newest
 	changed  chan struct{} // closed with the next release
@@ -73,7 +73,7 @@ func (v *valve) release() {
 	v.changed = make(chan struct{})
 }
 
-// pass returns when what has just arrived may go on.
+// pass returns when what has just arrived may continue.
 func (v *valve) pass() {
 	v.mu.Lock()
 	lot := v.lots
@@ -175,7 +175,7 @@ func TestOldAnswersConfirmNothing(t *testing.T) {
 	eventually(t, "they have asked", func() bool { return answers.held() > 0 })
 	asked := answers.held()
 	answers.release()
-	eventually(t, "the old answers are taken, since it goes on behind them", func() bool { return answers.held() > asked })
+	eventually(t, "the old answers are taken, since newer ones arrive", func() bool { return answers.held() > asked })
 	answers.release()
 	calls.release()
 	reading.Wait()

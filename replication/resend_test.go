@@ -12,7 +12,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// cutter cut a node's outgoing connections after a number of bytes.
+// cutter cuts a node's outgoing connections after a number of bytes.
 type cutter struct {
 	read, written atomic.Int64 // bytes that may still pass; negative = no limit
 	cuts          atomic.Int64
@@ -40,7 +40,7 @@ type cutConn struct {
 }
 
 // pass takes n bytes off a limit and returns how many of them may pass, and
-// whether the connection is to be cut behind them. A cut lifts the limit.
+// whether the connection is to be cut after them. A cut lifts the limit.
 func (s *cutter) pass(limit *atomic.Int64, n int) (int, bool) {
 	for {
 		left := limit.Load()
@@ -221,9 +221,9 @@ func TestWritesOutliveTheirLeaders(t *testing.T) {
 	c.sameTapes(int(writes.Load()))
 }
 
-// TestNobodyWithinReach: a write that no leader could take is refused as such,
+// TestWriteWithoutReachableLeader: a write that no leader could take is refused as such,
 // from the moment the leader is gone, and never happens.
-func TestNobodyWithinReach(t *testing.T) {
+func TestWriteWithoutReachableLeader(t *testing.T) {
 	t.Parallel()
 	network := newPartition()
 	c := startCluster(t, 3, func(cfg *Config) { cfg.Network.Dial = network.dialer(cfg.Network.Address) })

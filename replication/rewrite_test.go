@@ -15,7 +15,7 @@ import (
 )
 
 // rewritable is the data directory of a node that was stopped: two snapshots,
-// of "a" and of "a", "secret", "b"; and "c" in the log behind them.
+// of "a" and of "a", "secret", "b"; and "c" in the log after them.
 func rewritable(t *testing.T) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
@@ -102,7 +102,7 @@ func TestRewriteSnapshotFails(t *testing.T) {
 }
 
 // TestRewriteSnapshotOfDamage: an older snapshot is rewritten where the newest
-// is damaged, which then goes; where none is intact nothing is.
+// is damaged, which is then removed; where none is intact nothing is.
 func TestRewriteSnapshotOfDamage(t *testing.T) {
 	t.Parallel()
 	dir := rewritable(t)
@@ -138,7 +138,7 @@ func TestRewriteNoSnapshot(t *testing.T) {
 	}
 }
 
-// snapshotsOf lists the snapshots in a node's folder, the newest first.
+// snapshotsOf lists the snapshots in a node's directory, the newest first.
 func snapshotsOf(t *testing.T, dir string) []*raft.SnapshotMeta {
 	t.Helper()
 	s, err := storage.OpenSnapshots(dir, slog.New(slog.DiscardHandler))

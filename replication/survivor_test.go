@@ -65,9 +65,9 @@ func TestSurvivorHasWhatWasCommitted(t *testing.T) {
 	propose(t, leader, "6")
 }
 
-// TestCopiesOfDifferentMoments: of a majority of old copies nobody can know what they lack. The
+// TestMajorityOfOlderCopies: of a majority of old copies nobody can know what they lack. The
 // nodes say so, and what to do.
-func TestCopiesOfDifferentMoments(t *testing.T) {
+func TestMajorityOfOlderCopies(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)
 	propose(t, c.leader(), "1")

@@ -39,9 +39,9 @@ func TestPeerThatWasDownIsNotBackedOff(t *testing.T) {
 	c.sameTapes(writes)
 }
 
-// TestFollowerBehindASlowLink: where connections take long to make, over a long
+// TestFollowerOverSlowLink: where connections take long to make, over a long
 // way or between busy machines, a follower still gets entries after one broke.
-func TestFollowerBehindASlowLink(t *testing.T) {
+func TestFollowerOverSlowLink(t *testing.T) {
 	t.Parallel()
 	var slow atomic.Bool
 	c := startCluster(t, 3, func(cfg *Config) {

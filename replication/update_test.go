@@ -10,7 +10,7 @@ import (
 )
 
 // TestUpdateOfTheMachine replaces one node after the other by a program whose
-// state machine is another version. The two kinds part; the majority works.
+// state machine is another version. The two versions refuse each other; the majority works.
 func TestUpdateOfTheMachine(t *testing.T) {
 	t.Parallel()
 	version := func(v string) func(*Config) { return func(cfg *Config) { cfg.MachineVersion = v } }

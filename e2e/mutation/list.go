@@ -113,8 +113,8 @@ var mutations = []mutation{
 	{
 		name:   "count-entries",
 		breaks: "the log is bounded in bytes",
-		file:   "replication/storage/logbound.go",
-		old:    "	last := max(s.segments.excess(ample-room, min(older, wanted-1)), s.segments.excess(bound-room, newest))\n",
+		file:   "replication/storage/compaction.go",
+		old:    "	last := max(s.segments.excess(small-room, min(older, wanted-1)), s.segments.excess(logBytes-room, newest))\n",
 		new:    "	last := min(older, newest, max(s.Log.Last(), 32768)-32768)\n",
 		by:     chaos("kill,pause"), says: large,
 	},

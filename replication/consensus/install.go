@@ -10,7 +10,7 @@ import (
 )
 
 // raft (1.7.3) installs every snapshot that a leader sends. That is right only if the log lacks
-// the snapshot's last entry. Otherwise the state would go back before entries that are applied
+// the snapshot's last entry. Otherwise the state would lose entries that are applied
 // or queued for it, and raft would forget the configurations in the rest of its log. A leader
 // sends such a snapshot when answers were lost, for example while this node's disk stalled.
 

@@ -96,7 +96,7 @@ func (t *transport) filterIncoming() {
 			}
 			if vote, ok := rpc.Command.(*raft.RequestVoteRequest); ok {
 				// Without an id, raft votes by the logs alone. Otherwise it would refuse a new
-				// voter that this node does not know yet, which may have the longest log.
+				// voter that is not in its configuration yet, which may have the longest log.
 				vote.ID = nil
 			}
 			if needsRoom(rpc.Command) && t.full() {

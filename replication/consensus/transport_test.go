@@ -97,9 +97,9 @@ func TestLogIsKeptUntilTheLastEntry(t *testing.T) {
 	}
 }
 
-// TestNoPromisesBeforeConfirmation: an unconfirmed start neither votes nor
+// TestNoVotesBeforeConfirmation: an unconfirmed start neither votes nor
 // asks for votes nor stands on request.
-func TestNoPromisesBeforeConfirmation(t *testing.T) {
+func TestNoVotesBeforeConfirmation(t *testing.T) {
 	from, to := transportPair(t, false)
 	addr := raft.ServerAddress(to.port.Address())
 	var vote raft.RequestVoteResponse

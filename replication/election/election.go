@@ -1,5 +1,5 @@
-// Package election decides from what the voters see whether somebody stands for
-// election, and who. It has no clock and no network; testdata has its cases.
+// Package election decides from the views of the voters whether an election is needed, and who
+// stands. It uses neither clock nor network; its test cases are the scripts in testdata.
 package election
 
 import (
@@ -8,53 +8,53 @@ import (
 	"time"
 )
 
-// Majority is how many of so many voters have to agree.
+// Majority returns the quorum of a number of voters.
 func Majority(voters int) int { return voters/2 + 1 }
 
-// View is what a node sees of the leadership, as it tells the voters.
+// View is a node's view of the leadership, as it is sent to other voters.
 type View struct {
 	ID         string `json:"id"`
 	Confirmed  bool   `json:"votes"` // it may vote and stand
 	Term       uint64 `json:"term"`
-	Leads      bool   `json:"leads"`    // it leads itself
+	Leads      bool   `json:"leads"`    // it is the leader
 	Standing   bool   `json:"standing"` // it is a candidate
-	Leaderless bool   `json:"orphan"`   // it sees nobody who leads
+	Leaderless bool   `json:"orphan"`   // it sees no leader
 	LastIndex  uint64 `json:"index"`    // of the last entry of its log
 	LastTerm   uint64 `json:"last_term"`
 	Stalled    bool   `json:"stalled"` // its log has been waiting for the disk for a while
 }
 
-// compare orders the nodes that could stand: the longest log first, since nobody
-// else could win, then who has begun, then by name.
+// compare orders the nodes that could stand: the longest log first, since no
+// other could win, then candidates, then by id.
 func compare(a, b View) int {
-	begun := func(v View) int {
+	rank := func(v View) int {
 		if v.Standing {
 			return 0
 		}
 		return 1
 	}
 	return cmp.Or(cmp.Compare(b.LastTerm, a.LastTerm), cmp.Compare(b.LastIndex, a.LastIndex),
-		cmp.Compare(begun(a), begun(b)), cmp.Compare(a.ID, b.ID))
+		cmp.Compare(rank(a), rank(b)), cmp.Compare(a.ID, b.ID))
 }
 
 // Watch decides when a leader is silent. It counts checks instead of time: a process that
 // was paused itself has missed what the leader sent.
 type Watch struct {
-	// So many checks in a row make a leader silent that find
-	Messages int // no message of its raft, which may wait for a disk
-	Signs    int // no message and no answer, which needs no disk
+	// A leader is silent after so many checks in a row:
+	Messages int // without a message of its raft, which may wait for a disk
+	Signs    int // without a message or an answer to a ping, which needs no disk
 
 	term            uint64
 	messages, signs int // checks since the last one
-	asked           int // checks since the last question
+	asked           int // checks since the last ping
 	delay           int // how many the last answer took
 }
 
-// askAgain is after how many checks a leader is asked even if it sends messages, to know
-// how long its answers take.
+// askAgain is after how many checks a leader is pinged even if it sends messages, to measure
+// its latency.
 const askAgain = 20
 
-// Check takes what has come since the last check from the leader of a term: a message of
+// Check records what has arrived since the last check from the leader of a term: a message of
 // its raft, or an answer.
 func (w *Watch) Check(term uint64, message, answer bool) {
 	if term != w.term { // until it answers, it may be far away
@@ -71,16 +71,16 @@ func (w *Watch) Check(term uint64, message, answer bool) {
 	}
 }
 
-// Ask reports whether to ask the leader something, unless a question is open.
+// Ask reports whether to ping the leader, unless a ping is in flight.
 func (w *Watch) Ask() bool { return w.signs > 1 || w.asked > askAgain }
 
-// Asked notes that it is being asked.
+// Asked records that a ping was sent.
 func (w *Watch) Asked() { w.asked = 0 }
 
-// Silent reports whether the leader is silent. Slow answers make the watch patient.
+// Silent reports whether the leader is silent. Its latency extends the timeout.
 func (w *Watch) Silent() bool { return w.messages >= w.Messages || w.signs >= w.Signs+w.delay }
 
-// Survey is what a voter that sees nobody who leads hears from the others.
+// Survey collects the views of the other voters, for one that sees no leader.
 type Survey struct {
 	voters     int
 	term       uint64
@@ -88,10 +88,10 @@ type Survey struct {
 	led        bool
 }
 
-// NewSurvey begins one among so many voters, by a node in a term.
+// NewSurvey returns an empty Survey among so many voters, for a node in term.
 func NewSurvey(voters int, term uint64) *Survey { return &Survey{voters: voters, term: term} }
 
-// Add takes an answer; the zero View is that of a node that gave none.
+// Add records an answer; the zero View is that of a node that gave none.
 func (s *Survey) Add(v View) {
 	s.led = s.led || v.Leads && v.Term >= s.term
 	if v.Leaderless && v.Confirmed {
@@ -99,14 +99,14 @@ func (s *Survey) Add(v View) {
 	}
 }
 
-// Led reports whether somebody says that it leads.
+// Led reports whether a node claims to be the leader.
 func (s *Survey) Led() bool { return s.led }
 
-// Agreed reports whether a majority, the asker included, sees nobody who leads.
+// Agreed reports whether a majority, including the caller, sees no leader.
 func (s *Survey) Agreed() bool { return !s.led && len(s.leaderless)+1 >= Majority(s.voters) }
 
-// Turn returns how many nodes should stand before the asker, whose view is mine,
-// and the highest term that any of them knows.
+// Turn returns how many nodes should stand before the caller, whose view is mine,
+// and the highest term among them.
 func (s *Survey) Turn(mine View) (turn int, term uint64) {
 	term = mine.Term
 	for _, v := range s.leaderless {
@@ -118,22 +118,22 @@ func (s *Survey) Turn(mine View) (turn int, term uint64) {
 	return turn, term
 }
 
-// Successors returns those that a leader among so many voters can hand over to, by
-// the answers of the others, the best first. There are none when one of them leads
-// already, or when too few are there to elect one.
+// Successors returns the nodes that a leader among so many voters can hand over to, given the
+// answers of the others, the best first. There are none if one of them leads already, or if
+// those that are eligible are no quorum.
 func Successors(voters int, answers []View) []View {
 	if slices.ContainsFunc(answers, func(v View) bool { return v.Leads }) {
 		return nil
 	}
-	able := slices.DeleteFunc(slices.Clone(answers), func(v View) bool { return !v.Confirmed || v.Stalled })
-	if len(able)+1 < Majority(voters) {
+	eligible := slices.DeleteFunc(slices.Clone(answers), func(v View) bool { return !v.Confirmed || v.Stalled })
+	if len(eligible)+1 < Majority(voters) {
 		return nil
 	}
-	slices.SortFunc(able, compare)
-	return able
+	slices.SortFunc(eligible, compare)
+	return eligible
 }
 
-// FirstPause is how long an election under way is left alone, at first.
+// FirstPause is the initial backoff: how long an election may run undisturbed.
 const FirstPause = 150 * time.Millisecond
 
 // Backoff keeps elections apart. The pause doubles up to Longest, so that on slow
@@ -143,11 +143,11 @@ type Backoff struct {
 
 	term  uint64
 	pause time.Duration // the last one
-	next  time.Time     // nothing is begun before
+	next  time.Time     // the earliest start of the next election
 }
 
-// Due reports whether an election may be begun now. A new term is one that somebody
-// else has begun.
+// Due reports whether an election may start now. A new term counts as an election that
+// another node has started.
 func (b *Backoff) Due(now time.Time, term uint64) bool {
 	over := !now.Before(b.next)
 	if term == b.term {
@@ -160,7 +160,7 @@ func (b *Backoff) Due(now time.Time, term uint64) bool {
 	return false
 }
 
-// Started notes that an election has been begun.
+// Started records that an election has started.
 func (b *Backoff) Started(now time.Time) {
 	b.pause = min(max(2*b.pause, FirstPause), b.Longest)
 	b.next = now.Add(b.pause)

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// TestScripts runs testdata/*.txt. A line that begins with => is what is to come of
-// the lines before it; what they mean is told at the top of each file.
+// TestScripts runs testdata/*.txt. A line that begins with => is the expected result of
+// the lines before it; their meaning is explained at the top of each file.
 func TestScripts(t *testing.T) {
 	for name, run := range map[string]func(*testing.T, []string) string{
 		"stand.txt": stand, "handover.txt": handOver, "backoff.txt": backoff, "silence.txt": silence,
@@ -39,7 +39,7 @@ func TestScripts(t *testing.T) {
 				cases++
 			}
 			if cases == 0 || len(lines) > 0 {
-				t.Errorf("%d cases, and %d lines behind the last", cases, len(lines))
+				t.Errorf("%d cases, and %d lines after the last", cases, len(lines))
 			}
 		})
 	}
@@ -82,7 +82,7 @@ func viewOf(t *testing.T, line string) (v View, up bool) {
 	return v, true
 }
 
-// stand tells whose turn it is, as each node finds out that sees nobody who leads.
+// stand returns the turn of each node that sees no leader.
 func stand(t *testing.T, lines []string) string {
 	var turns []string
 	for i, line := range lines {
@@ -129,10 +129,10 @@ func handOver(t *testing.T, lines []string) string {
 	return strings.Join(names, ", ")
 }
 
-// backoff returns when elections are begun.
+// backoff returns when elections start.
 func backoff(t *testing.T, lines []string) string {
 	b := Backoff{Longest: time.Second}
-	var begun []string
+	var started []string
 	for _, line := range lines {
 		var at int
 		var what string
@@ -145,13 +145,13 @@ func backoff(t *testing.T, lines []string) string {
 			b.Reset(term)
 		} else if b.Due(now, term) {
 			b.Started(now)
-			begun = append(begun, fmt.Sprint(at))
+			started = append(started, fmt.Sprint(at))
 		}
 	}
-	return strings.Join(begun, ", ")
+	return strings.Join(started, ", ")
 }
 
-// silence tells at which check a follower finds that its leader is silent.
+// silence returns at which check a follower finds that its leader is silent.
 func silence(t *testing.T, lines []string) string {
 	w := Watch{Messages: 40, Signs: 6}
 	check, asking := 0, false

@@ -29,7 +29,7 @@ type Store struct {
 	mu     sync.Mutex // held while the disk writes
 	stable raft.StableStore
 	state  State
-	nonce  uint64 // of this Start
+	nonce  uint64 // of this start
 	// public is what handshakes need. It is read without waiting for the disk, so that a
 	// node with a slow one does not look dead.
 	public atomic.Pointer[public]
@@ -117,7 +117,7 @@ func (id *Store) decodeCluster() (peer.ClusterID, error) {
 // Cluster returns the id of the cluster; zero = not known yet. It does not wait for the disk.
 func (id *Store) Cluster() peer.ClusterID { return id.public.Load().cluster }
 
-// Start returns this Start of the node. It does not wait for the disk.
+// Start returns this start of the node. It does not wait for the disk.
 func (id *Store) Start() Start { return id.public.Load().start }
 
 // State returns a copy of the state.
@@ -184,7 +184,7 @@ func (id *Store) MarkLost() error {
 const renewalGap = 1 << 16
 
 // Renew gives a node that lost its data a boot number above all earlier ones. floor is
-// the highest that the leader knows, which has taken the node's vote away.
+// the highest one seen by the leader, which has demoted the node.
 func (id *Store) Renew(floor uint64) error {
 	return id.update(func(s *State) bool {
 		s.Lost, s.Joining = false, true
@@ -203,7 +203,7 @@ func (id *Store) Rejoined() error {
 }
 
 // Observe stores a peer's start, and reports whether it is not older than the latest
-// one that is known. others are the starts that the peer knows, which are stored too.
+// one that is known. others are the starts that the peer has seen, which are stored too.
 func (id *Store) Observe(peer string, s Start, others map[string]Start) (ok bool, err error) {
 	err = id.update(func(now *State) (changed bool) {
 		for name, theirs := range others {

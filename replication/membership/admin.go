@@ -17,7 +17,7 @@ import (
 )
 
 // Admin lists and changes the members. Its methods may be called on any member, concurrently; the
-// leader runs one change at a time, and refuses any that would leave no reachable majority.
+// leader runs one change at a time, and gives up no voter that a majority needs.
 type Admin struct {
 	cfg      *Config
 	gossip   *Gossip

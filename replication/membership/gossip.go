@@ -34,7 +34,7 @@ type helloReply struct {
 	Behind    bool           `json:"behind"`         // a later start of the caller is known
 	Duplicate bool           `json:"twin"`           // another process runs with the caller's id
 	Lost      bool           `json:"lost,omitempty"` // votes or entries of the node that answers are missing
-	Wall      int64          `json:"wall"`           // see time
+	Wall      int64          `json:"wall"`           // Unix ns, for version 0.1
 	Time      *Reading       `json:"time"`
 
 	Blank    bool                        `json:"blank,omitempty"`

@@ -2,8 +2,8 @@
 //
 //	self.go    Self: whether this node may vote, and whether it was removed
 //	gossip.go  Gossip: hellos between nodes; clock.go, rivals.go, version01.go: what they carry
+//	admin.go   Admin: changes that an operator requests; admission.go: those that a node requests
 //	joiner.go  Joiner: the steps of this node towards membership; founding.go: of a new cluster
-//	admin.go   Admin: changes that an operator requests; admission.go: those that a Joiner requests
 //
 // Each of these types uses only those before it. A node becomes a voter like this:
 //
@@ -47,7 +47,7 @@ type Settings struct {
 	// Configured is what the operator has set for Join and NonVoter, if this start overrides them.
 	Configured *JoinSetting
 
-	// Info returns the MemberStatus.Info of this node.
+	// Info returns the Status.Info of this node.
 	Info func() []byte
 	// AdmitMember is called with the Info of a node that wants to join; an error refuses it.
 	AdmitMember func(info []byte) error

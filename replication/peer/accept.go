@@ -37,7 +37,7 @@ func (p *Port) accept() {
 }
 
 // admitConn serves a new connection. If there are too many, the oldest one without a
-// handshake is closed, so that strangers cannot block the nodes.
+// handshake is closed, so that other programs cannot block the nodes.
 func (p *Port) admitConn(raw net.Conn) bool {
 	if !p.makeRoom() || !p.track(raw, &connInfo{inbound: true, since: time.Now()}) {
 		return false
@@ -56,19 +56,19 @@ func (p *Port) makeRoom() bool {
 	if p.inbound < p.cfg.MaxConns {
 		return true
 	}
-	var late net.Conn
+	var oldest net.Conn
 	var since time.Time
 	for c, info := range p.conns {
-		if info.inbound && info.node == "" && !info.leaving && (late == nil || info.since.Before(since)) {
-			late, since = c, info.since
+		if info.inbound && info.node == "" && !info.evicted && (oldest == nil || info.since.Before(since)) {
+			oldest, since = c, info.since
 		}
 	}
-	if late == nil {
+	if oldest == nil {
 		return false
 	}
-	p.conns[late].leaving = true
+	p.conns[oldest].evicted = true
 	p.inbound-- // its own goroutine does the rest
-	_ = late.Close()
+	_ = oldest.Close()
 	return true
 }
 
@@ -158,13 +158,13 @@ func (p *Port) assignNode(raw net.Conn, remote Preface) Status {
 		}
 	}
 	if n >= p.cfg.maxConnsOfPeer && remote.Kind != kindProbe { // a probe ends at once
-		return statusCrowded
+		return statusTooManyConns
 	}
 	info.node, info.kind = remote.Node, remote.Kind
 	return StatusOK
 }
 
-// retryNow ends the pauses before a node is dialled again, because it has just connected.
+// retryNow ends the backoff before a node is dialled again, because it has just connected.
 func (p *Port) retryNow(node string) {
 	p.reach.wake(node)
 	for _, r := range p.remotesOf(node) {

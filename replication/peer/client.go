@@ -38,7 +38,7 @@ var (
 	errBacklog = errors.New("too many requests wait for the peer")
 )
 
-// Bounds of the calls that wait on one connection.
+// Limits of the calls that wait on one connection.
 const (
 	maxPendingCalls = 4096
 	maxQueuedBytes  = 64 << 20
@@ -52,7 +52,7 @@ const (
 
 // Call sends req to the peer at addr, which must be node wantID ("" = any), and returns its
 // reply. An error of the peer is a *fault.Error; all others wrap ErrNotSent or
-// ErrMaybeSent. The peer knows the deadline of ctx. req must not be changed afterwards,
+// ErrMaybeSent. The deadline of ctx is sent along. req must not be changed afterwards,
 // even after an error.
 func (p *Port) Call(ctx context.Context, addr, wantID string, class Class, method byte, req []byte) ([]byte, error) {
 	c, err := p.connection(ctx, endpoint{addr: addr, id: wantID, class: class})
@@ -74,9 +74,9 @@ type clientConn struct {
 	stall time.Duration // how long a peer that works on a call may be silent
 
 	mu      sync.Mutex              // guards what follows
-	pending map[uint64]*pendingCall // nil if the caller has given up
+	pending map[uint64]*pendingCall // nil if the caller has abandoned the call
 	lastSeq uint64
-	busy    time.Time // since when there is always something pending
+	busy    time.Time // since when pending has not been empty
 	err     error     // why the connection ended
 
 	silent int // checks in a row that found the peer silent; used by the reader
@@ -190,7 +190,7 @@ func (c *clientConn) start(x *pendingCall) error {
 	return nil
 }
 
-// abandon gives up a call and returns its error, or nil if it has just ended. A reply is
+// abandon stops waiting for a call and returns its error, or nil if it has just ended. A reply is
 // still expected, so that a dead peer is noticed even if callers have little time.
 func (c *clientConn) abandon(x *pendingCall, cause error) error {
 	c.mu.Lock()
@@ -218,7 +218,7 @@ func (c *clientConn) fail(err error) {
 	err = c.err
 	c.mu.Unlock()
 	c.out.close()
-	_ = c.conn.Close() // the error that counts is known
+	_ = c.conn.Close() // the first error is already recorded
 	for _, x := range calls {
 		if x != nil {
 			x.err = unanswered(x, err)
@@ -275,7 +275,8 @@ func (c *clientConn) Read(b []byte) (int, error) {
 			return 0, err
 		}
 		now := time.Now()
-		if c.silent++; !c.owed(now) {
+		c.silent++
+		if !c.expectsData(now) {
 			c.silent = 0
 		}
 		if c.silent == silentChecks {
@@ -287,8 +288,8 @@ func (c *clientConn) Read(b []byte) (int, error) {
 	}
 }
 
-// owed reports whether the peer should have sent something since the last check.
-func (c *clientConn) owed(now time.Time) bool {
+// expectsData reports whether the peer should have sent something since the last check.
+func (c *clientConn) expectsData(now time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.pending) > 0 && now.Sub(c.busy) >= c.checkInterval()

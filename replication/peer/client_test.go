@@ -66,7 +66,7 @@ func TestPayloadSizes(t *testing.T) {
 	}
 }
 
-func TestErrorsTravel(t *testing.T) {
+func TestErrorsPropagate(t *testing.T) {
 	tests := []error{
 		fault.New(fault.NoLeader, "not me"),
 		&fault.Error{Code: fault.RevisionMismatch, Message: "revision is 3", Leader: "http://n1", Offset: 9, HasOffset: true, Operation: 2, HasOperation: true},
@@ -95,7 +95,7 @@ func TestErrorsTravel(t *testing.T) {
 	}
 }
 
-func TestDeadlineTravels(t *testing.T) {
+func TestDeadlinePropagates(t *testing.T) {
 	a := startPeer(t, "a", nil, map[byte]Handler{1: func(ctx context.Context, _ string, _ []byte) ([]byte, error) {
 		d, ok := ctx.Deadline()
 		if !ok {
@@ -117,7 +117,7 @@ func TestDeadlineTravels(t *testing.T) {
 	}
 }
 
-func TestCallGivesUpInTime(t *testing.T) {
+func TestCallTimesOut(t *testing.T) {
 	ended, left := make(chan error, 1), make(chan struct{})
 	a := startPeer(t, "a", nil, map[byte]Handler{1: echo, 2: func(ctx context.Context, _ string, _ []byte) ([]byte, error) {
 		<-ctx.Done()
@@ -259,7 +259,7 @@ func TestNotSentWhileTheWriterIsStuck(t *testing.T) {
 }
 
 // TestSlowHandlersPushBack: with the window full the server stops reading;
-// nothing is lost, other classes go on, and no one is taken for dead.
+// nothing is lost, other classes continue, and no one is taken for dead.
 func TestSlowHandlersPushBack(t *testing.T) {
 	release := make(chan struct{})
 	var working, most atomic.Int64
@@ -289,7 +289,7 @@ func TestSlowHandlersPushBack(t *testing.T) {
 	if _, err := b.Call(within(t, 5*time.Second), a.Address(), "a", Control, 1, nil); err != nil {
 		t.Errorf("control call beside it: %v", err)
 	}
-	// Longer than the stall time: only the signs of life keep the connection.
+	// Longer than the stall time: only the keep-alives keep the connection.
 	<-within(t, 1200*time.Millisecond).Done()
 	close(release)
 	wg.Wait()

@@ -6,7 +6,7 @@ import (
 	"fmt"
 )
 
-// ClusterID names one cluster for ever. The first leader draws it and the
+// ClusterID identifies a cluster permanently. The first leader generates it and the
 // log carries it, so that two clusters never mix; all zero = not known yet.
 type ClusterID [16]byte
 
@@ -16,7 +16,7 @@ func (c ClusterID) String() string { return hex.EncodeToString(c[:]) }
 // Known reports whether c is the id of a cluster.
 func (c ClusterID) Known() bool { return c != ClusterID{} }
 
-// ParseClusterID reads what String has written.
+// ParseClusterID parses the result of String.
 func ParseClusterID(s string) (ClusterID, error) {
 	var c ClusterID
 	b, err := hex.DecodeString(s)
@@ -27,7 +27,7 @@ func ParseClusterID(s string) (ClusterID, error) {
 	return c, nil
 }
 
-// NewClusterID draws an id at random.
+// NewClusterID returns a random id.
 func NewClusterID() ClusterID {
 	var c ClusterID
 	_, _ = rand.Read(c[:]) // crypto/rand never fails

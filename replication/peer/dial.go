@@ -20,11 +20,11 @@ type endpoint struct {
 	class Class
 }
 
-// remote is the connection to an endpoint, which is made on demand.
+// remote is the connection to an endpoint, which is dialled on demand.
 type remote struct {
 	mu      sync.Mutex // guards what follows
 	conn    *clientConn
-	attempt *attempt // under way
+	attempt *attempt // in progress; may be nil
 	retryAt time.Time
 	pause   time.Duration
 	err     error // of the last attempt
@@ -44,7 +44,7 @@ func (p *Port) Connect(ctx context.Context, addr, id string, class Class) error 
 	return err
 }
 
-// connection returns the connection to e, and makes it if there is none.
+// connection returns the connection to e, and dials if there is none.
 func (p *Port) connection(ctx context.Context, e endpoint) (*clientConn, error) {
 	p.mu.Lock()
 	r := p.remotes[e]
@@ -66,7 +66,7 @@ func (p *Port) connection(ctx context.Context, e endpoint) (*clientConn, error) 
 	}
 }
 
-// attemptOf returns the connection, or the attempt to make one, or an error.
+// attemptOf returns the connection, or the attempt to dial it, or an error.
 func (p *Port) attemptOf(r *remote, e endpoint) (*attempt, *clientConn, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -86,7 +86,7 @@ func (p *Port) attemptOf(r *remote, e endpoint) (*attempt, *clientConn, error) {
 	return a, nil, nil
 }
 
-// maintain makes the connection and serves it until it ends.
+// maintain dials the connection and serves it until it ends.
 func (p *Port) maintain(r *remote, e endpoint, a *attempt) {
 	conn, _, err := p.dialPeer(p.ctx, kindRPC, e.addr, e.id)
 	if err != nil {
@@ -137,7 +137,7 @@ func (p *Port) remotesOf(id string) (known []*remote) {
 	return known
 }
 
-// Refusal returns why a node and this one refuse to speak with each other; nil if they do
+// Refusal returns why the last handshake with a node was refused, by either side; nil if it was
 // not.
 func (p *Port) Refusal(id string) *RefusedError {
 	for _, r := range p.remotesOf(id) {

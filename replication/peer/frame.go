@@ -12,6 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/kissvdb/kissvdb/replication/task"
 )
 
 // After the preface an rpc connection carries frames: requests one way,
@@ -19,8 +21,8 @@ import (
 //
 //	checksum u32  CRC-32C of all that follows
 //	length   u32  of the payload
-//	seq      u64  of the request, from 1; 0 in a reply is a sign of life
-//	budget   u32  request: ms left for the answer, 0 = no bound
+//	seq      u64  of the request, from 1; 0 in a reply is a keep-alive
+//	budget   u32  request: ms left for the answer, 0 = no deadline
 //	code     u8   request: method; reply: how it ended
 //	payload
 
@@ -114,7 +116,7 @@ func (f *outgoing) claim() bool { return f.claimed.CompareAndSwap(false, true) }
 
 // outbox is a queue of frames for the writer of a connection.
 type outbox struct {
-	wake chan struct{} // holds a token when there may be something new
+	wake task.Signal // the queue may have changed
 
 	mu     sync.Mutex // guards what follows
 	queue  []*outgoing
@@ -122,7 +124,7 @@ type outbox struct {
 	closed bool
 }
 
-func newOutbox() *outbox { return &outbox{wake: make(chan struct{}, 1)} }
+func newOutbox() *outbox { return &outbox{wake: task.NewSignal()} }
 
 // put queues f. It returns false if the outbox is closed or would exceed limit bytes (0 = no
 // limit).
@@ -135,16 +137,9 @@ func (o *outbox) put(f *outgoing, limit int) bool {
 	}
 	o.mu.Unlock()
 	if ok {
-		o.signal()
+		o.wake.Notify()
 	}
 	return ok
-}
-
-func (o *outbox) signal() {
-	select {
-	case o.wake <- struct{}{}:
-	default:
-	}
 }
 
 // take returns all frames. The queue reuses the memory of spare.
@@ -160,7 +155,7 @@ func (o *outbox) close() {
 	o.mu.Lock()
 	o.closed = true
 	o.mu.Unlock()
-	o.signal()
+	o.wake.Notify()
 }
 
 // writer writes the frames of an outbox to a connection. Frames that wait together share a
@@ -168,11 +163,11 @@ func (o *outbox) close() {
 type writer struct {
 	out  *outbox
 	conn net.Conn
-	// timeout bounds one write; 0 = none.
+	// timeout limits one write; 0 = none.
 	timeout time.Duration
 	// written is called for every frame that has left the outbox; may be nil.
 	written func(*outgoing)
-	// beat, if set, asks every interval whether to send a sign of life.
+	// beat, if set, asks every interval whether to send a keep-alive.
 	beat     func() bool
 	interval time.Duration
 }
@@ -192,7 +187,7 @@ func (w *writer) run() error {
 		if closed {
 			return net.ErrClosed
 		}
-		spare = batch // the two slices take turns
+		spare = batch // the two slices alternate
 		if len(batch) > 0 {
 			if err := w.writeAll(buf, batch); err != nil {
 				return err
@@ -232,7 +227,7 @@ func (w *writer) writeAll(buf *bufio.Writer, batch []*outgoing) error {
 	return nil
 }
 
-// Write implements io.Writer for the buffer: one bounded write.
+// Write implements io.Writer for the buffer: one write with a deadline.
 func (w *writer) Write(b []byte) (int, error) {
 	if w.timeout > 0 {
 		if err := w.conn.SetWriteDeadline(time.Now().Add(w.timeout)); err != nil {

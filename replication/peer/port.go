@@ -5,6 +5,7 @@
 //	tls.go, preface.go      the handshake: certificates, then ids
 //	dial.go, reach.go       connecting on demand; waiting for a node that is down
 //	client.go, server.go    calls, over the frames of frame.go
+//	methods.go              the methods that nodes call
 //	streamlayer.go          connections for raft
 package peer
 
@@ -23,18 +24,18 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Bounds of the peer port.
+// Limits of the peer port.
 const (
 	maxPeerConns   = 1024 // accepted connections, including those in their handshake, which are closed first
 	maxConnsOfPeer = 64   // accepted connections of one node
 
 	acceptTimeout = 5 * time.Second        // for the handshake of an accepted connection
 	DialTimeout   = time.Second            // for dial and handshake
-	probeTimeout  = 300 * time.Millisecond // after which another probe is sent beside one without an answer
+	probeTimeout  = 300 * time.Millisecond // after which another probe is sent although the last has no answer
 	probePause    = 100 * time.Millisecond // between two probes
 	stallTimeout  = 3 * time.Second        // a peer that works on a call and is silent for so long is down
 
-	unacknowledged = 30 * time.Second // how long the system sends data again without an acknowledgement
+	userTimeout = 30 * time.Second // how long the kernel retransmits data without an acknowledgement
 )
 
 var errClosed = errors.New("the peer port is closed")
@@ -42,12 +43,12 @@ var errClosed = errors.New("the peer port is closed")
 // Config is what a Port needs. Zero durations and limits mean the constants above.
 type Config struct {
 	Bind    string // listened on
-	Address string // told to the others; empty = what was bound
+	Address string // advertised to other nodes; empty = what was bound
 	Logger  *slog.Logger
 
 	// Self returns this node's current preface, without want and kind.
 	Self func() Preface
-	// Admit decides on both sides whether to speak with the other node. It is called
+	// Admit decides on both sides whether to accept the other node. It is called
 	// after ids and clusters were compared.
 	Admit func(Preface) Status
 	// ConnectionEnded is called when a connection with a node has ended, except probes.
@@ -61,7 +62,7 @@ type Config struct {
 	// plain TCP.
 	Credentials func() Credentials
 
-	// Dial and listen are the network; nil = TCP.
+	// Dial and Listen are the network; nil = TCP.
 	Dial   func(ctx context.Context, network, addr string) (net.Conn, error)
 	Listen func(network, addr string) (net.Listener, error)
 
@@ -73,11 +74,11 @@ func (c Config) withDefaults() Config {
 	// A host that vanished is noticed by keep-alives within about ten seconds.
 	keepAlive := net.KeepAliveConfig{Enable: true, Idle: 4 * time.Second, Interval: 2 * time.Second, Count: 3}
 	if c.Dial == nil {
-		c.Dial = (&net.Dialer{KeepAliveConfig: keepAlive, Control: boundUnacknowledged}).DialContext
+		c.Dial = (&net.Dialer{KeepAliveConfig: keepAlive, Control: setUserTimeout}).DialContext
 	}
 	if c.Listen == nil {
 		c.Listen = func(network, addr string) (net.Listener, error) {
-			lc := net.ListenConfig{KeepAliveConfig: keepAlive, Control: boundUnacknowledged}
+			lc := net.ListenConfig{KeepAliveConfig: keepAlive, Control: setUserTimeout}
 			return lc.Listen(context.Background(), network, addr)
 		}
 	}
@@ -98,7 +99,7 @@ type Port struct {
 	stream   *streamLayer
 	reach    *reachability
 
-	ctx    context.Context // ends when close begins
+	ctx    context.Context // ends when Close begins
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
@@ -117,7 +118,7 @@ type connInfo struct {
 	kind    Kind
 	inbound bool
 	since   time.Time // when it was accepted
-	leaving bool      // closed to make room, and no longer counted
+	evicted bool      // closed to make room, and no longer counted
 }
 
 // Open binds the peer port. Connections wait until Serve is called.
@@ -141,7 +142,7 @@ func Open(cfg Config) (*Port, error) {
 	return p, nil
 }
 
-// Handle registers the handler of a method; before serve only.
+// Handle registers the handler of a method. It must be called before Serve.
 func (p *Port) Handle(method byte, h Handler) { p.handlers[method] = h }
 
 // Serve starts accepting connections.
@@ -153,7 +154,7 @@ func (p *Port) Address() string { return p.cfg.Address }
 // StreamLayer returns the part of the port that raft uses.
 func (p *Port) StreamLayer() raft.StreamLayer { return p.stream }
 
-// spawn runs f on a goroutine that close waits for; false when closing.
+// spawn runs f on a goroutine that Close waits for; false when closing.
 func (p *Port) spawn(f func()) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -191,7 +192,7 @@ func (p *Port) Disconnect(id string) {
 	p.closeConns(func(c *connInfo) bool { return c.node == id })
 }
 
-// closeConns closes connections; who uses them gets an error.
+// closeConns closes connections; their users get an error.
 func (p *Port) closeConns(which func(*connInfo) bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -220,25 +221,25 @@ func (p *Port) untrack(raw net.Conn) {
 	p.mu.Lock()
 	info := p.conns[raw]
 	delete(p.conns, raw)
-	if info != nil && info.inbound && !info.leaving {
+	if info != nil && info.inbound && !info.evicted {
 		p.inbound--
 	}
-	tell := info != nil && info.node != "" && info.kind != kindProbe && !p.closed
+	report := info != nil && info.node != "" && info.kind != kindProbe && !p.closed
 	p.mu.Unlock()
-	if tell {
+	if report {
 		p.cfg.ConnectionEnded(info.node)
 	}
 }
 
 // peerConn is a registered connection. Close removes it.
 type peerConn struct {
-	net.Conn // what is read and written: the secure channel or the raw one
+	net.Conn // what is read and written: the TLS connection or the raw one
 	raw      net.Conn
 	port     *Port
 }
 
-// Close implements net.Conn. It takes no leave: a secure channel would wait for
-// a peer that no longer reads. What peers send each other shows where it ends.
+// Close implements net.Conn. It sends no TLS close_notify, which could block on a peer that no
+// longer reads. Messages are framed, so truncation is detected without it.
 func (c *peerConn) Close() error {
 	c.port.untrack(c.raw)
 	return c.raw.Close()

@@ -57,7 +57,7 @@ func (p *Port) connCount() (all, inbound int) {
 	return len(p.conns), p.inbound
 }
 
-func TestHandshakeTellsWhoIsThere(t *testing.T) {
+func TestHandshakeIdentifiesPeer(t *testing.T) {
 	var seen Preface
 	var mu sync.Mutex
 	a := startPeer(t, "a", func(c *Config) {
@@ -111,7 +111,7 @@ func TestHandshakeRefusals(t *testing.T) {
 			dialer: func(c *Config) { c.Admit = func(Preface) Status { return StatusUnknownMember } },
 		},
 		{
-			name: "too many of one node", status: statusCrowded,
+			name: "too many of one node", status: statusTooManyConns,
 			acceptor: func(c *Config) { c.maxConnsOfPeer = -1 },
 		},
 	}
@@ -167,9 +167,9 @@ func TestOtherVersionIsAnswered(t *testing.T) {
 	}
 }
 
-// TestBadOpeningsEndAlone sends what no peer sends. Each such connection ends
-// within the handshake's time, without an answer, and calls go on beside it.
-func TestBadOpeningsEndAlone(t *testing.T) {
+// TestBadHandshakesAreIsolated sends what no peer sends. Each such connection ends
+// within the handshake's time, without an answer, and calls continue beside it.
+func TestBadHandshakesAreIsolated(t *testing.T) {
 	good, err := appendPreface(nil, uint8(kindRPC), Preface{Node: "b", Cluster: ClusterID{1}})
 	if err != nil {
 		t.Fatal(err)
@@ -208,8 +208,8 @@ func TestBadOpeningsEndAlone(t *testing.T) {
 	eventually(t, "only b's connection is left", func() bool { _, n := a.connCount(); return n == 1 })
 }
 
-// TestConnectionBounds: strangers give way, the oldest first; peers do not.
-func TestConnectionBounds(t *testing.T) {
+// TestConnectionLimit: connections without a handshake are evicted, the oldest first.
+func TestConnectionLimit(t *testing.T) {
 	a := startPeer(t, "a", func(c *Config) { c.MaxConns = 3 }, map[byte]Handler{1: echo})
 	var silent []net.Conn
 	for i := range 3 {
@@ -233,7 +233,7 @@ func TestConnectionBounds(t *testing.T) {
 	}
 }
 
-func TestConnectionsOfOnePeerAreBounded(t *testing.T) {
+func TestConnectionLimitPerPeer(t *testing.T) {
 	a := startPeer(t, "a", func(c *Config) { c.maxConnsOfPeer = 2 }, nil)
 	b := startPeer(t, "b", nil, nil)
 	go func() { // raft's part, which takes what it gets
@@ -256,7 +256,7 @@ func TestConnectionsOfOnePeerAreBounded(t *testing.T) {
 	}
 	_, err := b.StreamLayer().Dial(raftAddr(a), time.Second)
 	var refused *RefusedError
-	if !errors.As(err, &refused) || refused.Status != statusCrowded {
+	if !errors.As(err, &refused) || refused.Status != statusTooManyConns {
 		t.Fatalf("third connection: %v", err)
 	}
 	if _, err := b.Probe(within(t, time.Second), a.Address(), "a"); err != nil {

@@ -41,7 +41,7 @@ type Kind uint8
 const (
 	KindRaft  Kind = iota + 1 // raft's own messages
 	kindRPC                   // our calls
-	kindProbe                 // only to see whether somebody answers
+	kindProbe                 // only checks whether the node answers
 )
 
 // Status is the answer to a preface.
@@ -49,7 +49,7 @@ type Status uint8
 
 // The answers; all but the first are refusals.
 const (
-	StatusOK            Status = iota // welcome
+	StatusOK            Status = iota // accepted
 	StatusWrongCluster                // of another cluster, or with another list of founders
 	StatusWrongNode                   // the dialer expects another id, or has the same id as this node
 	StatusUnknownMember               // not in the configuration
@@ -60,7 +60,7 @@ const (
 
 	StatusStarting // not ready to answer
 	statusStopping
-	statusCrowded // too many connections
+	statusTooManyConns // too many connections
 )
 
 var statusNames = [...]string{
@@ -72,7 +72,7 @@ var statusNames = [...]string{
 	statusBusy:          "it is starting or stopping, or has too many connections",
 	StatusStarting:      "it is starting",
 	statusStopping:      "it is stopping",
-	statusCrowded:       "it has too many connections from this node",
+	statusTooManyConns:  "it has too many connections from this node",
 	StatusWrongMachine:  "another version, whose data may differ",
 
 	statusWrongCertificate: "the certificate is not for this node",
@@ -184,8 +184,8 @@ func checkNames(self, other Preface) Status {
 	return StatusOK
 }
 
-// RefusedError means that a peer answered, but that one of the two refuses to speak with the
-// other.
+// RefusedError means that a peer answered, but that one of the two sides refused the
+// connection.
 type RefusedError struct {
 	Status Status
 	byUs   bool
@@ -210,9 +210,9 @@ func (e *RefusedError) Error() string {
 }
 
 // offerPreface sends a preface and returns the peer's reply, which is also valid with a
-// *RefusedError. proves reports whether the peer has a certificate for its id; without one,
+// *RefusedError. certified reports whether the peer has a certificate for its id; without one,
 // the rest of its reply is ignored.
-func offerPreface(rw io.ReadWriter, self Preface, proves func(node string) bool, admit func(Preface) Status) (Preface, error) {
+func offerPreface(rw io.ReadWriter, self Preface, certified func(node string) bool, admit func(Preface) Status) (Preface, error) {
 	b, err := appendPreface(nil, uint8(self.Kind), self)
 	if err != nil {
 		return Preface{}, err
@@ -226,7 +226,7 @@ func offerPreface(rw io.ReadWriter, self Preface, proves func(node string) bool,
 		return Preface{}, &RefusedError{Status: statusWrongVersion}
 	case err != nil:
 		return Preface{}, fmt.Errorf("read the reply to the preface: %w", err)
-	case !proves(remote.Node):
+	case !certified(remote.Node):
 		return remote, &RefusedError{Status: statusWrongCertificate, byUs: true, Remote: remote}
 	case Status(code) != StatusOK:
 		return remote, &RefusedError{Status: fromWire(code, remote.want), Remote: remote}

@@ -37,8 +37,8 @@ func TestPrefaceRoundTrip(t *testing.T) {
 	}
 }
 
-// TestBusyTellsWhy: older nodes know one status for three reasons.
-func TestBusyTellsWhy(t *testing.T) {
+// TestBusyCarriesReason: older nodes know one status for three reasons.
+func TestBusyCarriesReason(t *testing.T) {
 	for word, why := range busy {
 		var wire bytes.Buffer
 		must(t, replyPreface(&wire, why, Preface{Node: "n1"}))
@@ -116,7 +116,7 @@ func FuzzFault(f *testing.F) {
 	})
 }
 
-func TestFrameLengthBound(t *testing.T) {
+func TestFrameLengthLimit(t *testing.T) {
 	for length, want := range map[uint32]error{MaxMessageBytes: nil, MaxMessageBytes + 1: errFrameTooBig} {
 		var head [frameHeadLen]byte
 		binary.BigEndian.PutUint32(head[4:], length)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/kissvdb/kissvdb/replication/task"
 )
 
 // reachability waits for peers that do not answer.
@@ -14,7 +16,7 @@ type reachability struct {
 	probers map[target]*prober
 }
 
-// target is a node at an address; id "" = whoever is there.
+// target is a node at an address; id "" = any node.
 type target struct{ addr, id string }
 
 // prober probes one target while somebody waits for it.
@@ -23,7 +25,7 @@ type prober struct {
 	waiters int           // guarded by reach.mu
 	back    chan struct{} // closed when it has answered
 	once    sync.Once     // closes back
-	hurry   chan struct{} // holds a token when the next probe should not wait
+	wake    task.Signal   // the next probe should not wait
 	ctx     context.Context
 	cancel  context.CancelFunc
 }
@@ -55,7 +57,7 @@ func (r *reachability) join(t target) (*prober, error) {
 	defer r.mu.Unlock()
 	w := r.probers[t]
 	if w == nil {
-		w = &prober{target: t, back: make(chan struct{}), hurry: make(chan struct{}, 1)}
+		w = &prober{target: t, back: make(chan struct{}), wake: task.NewSignal()}
 		w.ctx, w.cancel = context.WithCancel(r.port.ctx)
 		if !r.port.spawn(func() { r.probeUntilReachable(w) }) {
 			w.cancel()
@@ -71,7 +73,8 @@ func (r *reachability) join(t target) (*prober, error) {
 func (r *reachability) leave(w *prober) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if w.waiters--; w.waiters == 0 {
+	w.waiters--
+	if w.waiters == 0 {
 		r.drop(w)
 	}
 }
@@ -116,7 +119,7 @@ func (r *reachability) answered(w *prober) {
 func (w *prober) pause(d time.Duration) {
 	select {
 	case <-time.After(d):
-	case <-w.hurry:
+	case <-w.wake:
 	case <-w.ctx.Done():
 	}
 }
@@ -127,10 +130,7 @@ func (r *reachability) wake(id string) {
 	defer r.mu.Unlock()
 	for t, w := range r.probers {
 		if t.id == id {
-			select {
-			case w.hurry <- struct{}{}:
-			default:
-			}
+			w.wake.Notify()
 		}
 	}
 }

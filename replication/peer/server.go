@@ -18,8 +18,8 @@ import (
 // change its reply afterwards.
 type Handler func(ctx context.Context, from string, req []byte) ([]byte, error)
 
-// The window of one connection bounds the requests that are being handled. Each counts for
-// at least minCallWeight, which bounds their number too. When the window is full, no more
+// The window of one connection limits the requests that are being handled. Each counts for
+// at least minCallWeight, which limits their number too. When the window is full, no more
 // are read.
 const (
 	windowBytes   = 64 << 20
@@ -27,10 +27,10 @@ const (
 	minCallWeight = windowBytes / windowCalls
 )
 
-// beatsPerStall is how often a busy server sends a sign of life within stallTimeout.
+// beatsPerStall is how often a busy server sends a keep-alive within stallTimeout.
 const beatsPerStall = 4
 
-// replyTimeout bounds a write to a peer that does not read its replies.
+// replyTimeout limits a write to a peer that does not read its replies.
 const replyTimeout = 30 * time.Second
 
 // serverConn is a connection on which a peer calls this node.
@@ -93,9 +93,9 @@ func (s *serverConn) read(ctx context.Context, wg *sync.WaitGroup) {
 // reply was written.
 func (s *serverConn) answer(ctx context.Context, f frame, weight int64, payload []byte) {
 	if f.budget > 0 {
-		bounded, cancel := context.WithTimeout(ctx, time.Duration(f.budget)*time.Millisecond)
+		limited, cancel := context.WithTimeout(ctx, time.Duration(f.budget)*time.Millisecond)
 		defer cancel()
-		ctx = bounded
+		ctx = limited
 	}
 	reply := &outgoing{seq: f.seq, code: replyOK, weight: weight}
 	var err error

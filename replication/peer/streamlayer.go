@@ -76,8 +76,8 @@ func (s *streamLayer) Close() error {
 	return nil
 }
 
-// Addr implements net.Listener with the address that peers dial: raft takes
-// it for this node's address.
+// Addr implements net.Listener with the address that peers dial: raft uses
+// it as this node's address.
 func (s *streamLayer) Addr() net.Addr { return peerAddr(s.port.cfg.Address) }
 
 // peerAddr is a host and port as it was configured, not resolved.

@@ -60,7 +60,7 @@ func (c Credentials) config(usage x509.ExtKeyUsage) *tls.Config {
 				chain = append(chain, link.Raw)
 			}
 			if err := c.verify(state.PeerCertificates[0], chain, usage); err != nil {
-				return &distrustError{err}
+				return &certificateError{err}
 			}
 			return nil
 		},
@@ -74,20 +74,20 @@ func certifies(c net.Conn, node string) bool {
 	return !ok || slices.Contains(secured.ConnectionState().PeerCertificates[0].DNSNames, node)
 }
 
-// distrustError says why a certificate is not accepted.
-type distrustError struct{ error }
+// certificateError says why a certificate is not accepted.
+type certificateError struct{ error }
 
 // Unwrap implements the interface of errors.As.
-func (e *distrustError) Unwrap() error { return e.error }
+func (e *certificateError) Unwrap() error { return e.error }
 
 // handshakeAdvice returns what an operator should do about a failed handshake, or "" if the
 // failure may be temporary.
 func handshakeAdvice(err error) string {
-	var distrust *distrustError
+	var untrusted *certificateError
 	var plain tls.RecordHeaderError
 	var alert *net.OpError
 	switch {
-	case errors.As(err, &distrust):
+	case errors.As(err, &untrusted):
 		return "the peer's certificate is not accepted; CLUSTER_TLS_CA names the authorities of all nodes"
 	case errors.As(err, &plain):
 		return "the other side does not speak TLS; set CLUSTER_TLS_CERT, CLUSTER_TLS_KEY and CLUSTER_TLS_CA on all nodes"
@@ -97,7 +97,7 @@ func handshakeAdvice(err error) string {
 	return ""
 }
 
-// logHandshakeAdvice logs it, but not for every attempt.
+// logHandshakeAdvice logs the handshakeAdvice for err, with a rate limit.
 func (p *Port) logHandshakeAdvice(raw net.Conn, err error) {
 	if what := handshakeAdvice(err); what != "" && p.refusals.Allow(what, time.Now()) {
 		p.log.Warn("no secure connection to a peer: "+what, "peer", raw.RemoteAddr().String(), "error", err)

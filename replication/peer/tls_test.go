@@ -147,9 +147,9 @@ func TestCheckCredentials(t *testing.T) {
 	}
 }
 
-// TestMisunderstandingsAreLogged, once for the many attempts: an operator must
+// TestTLSFailuresAreLogged, once for the many attempts: an operator must
 // see which node has the wrong certificate.
-func TestMisunderstandingsAreLogged(t *testing.T) {
+func TestTLSFailuresAreLogged(t *testing.T) {
 	ours, theirs := newAuthority(t), newAuthority(t)
 	var mu sync.Mutex
 	logs := map[string]*bytes.Buffer{"a": {}, "b": {}}

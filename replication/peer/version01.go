@@ -1,8 +1,8 @@
 package peer
 
-// busy has the statuses that nodes of version 0.1 do not know. They are sent as statusBusy,
+// busy lists the statuses that version 0.1 lacks. They are sent as statusBusy,
 // with a word in the preface's want.
-var busy = map[string]Status{"starting": StatusStarting, "stopping": statusStopping, "crowded": statusCrowded}
+var busy = map[string]Status{"starting": StatusStarting, "stopping": statusStopping, "crowded": statusTooManyConns}
 
 // toWire returns a status as it is sent, and the word that goes with it.
 func (s Status) toWire() (sent Status, word string) {

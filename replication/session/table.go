@@ -8,7 +8,7 @@ import (
 	"sync"
 )
 
-// Bounds of the table. They are constants, so that it is equal on all nodes. The last
+// Limits of the table. They are constants, so that it is equal on all nodes. The last
 // batches of a node that has stopped stay until newer sessions replace them.
 const (
 	maxSessions     = 64
@@ -51,14 +51,14 @@ func (d *appliedBatch) cost() int {
 	return n
 }
 
-// BatchState is what the table knows about a batch.
+// BatchState is the state of a batch in the table.
 type BatchState int
 
 // The states of a batch.
 const (
 	BatchNew     BatchState = iota // not applied
 	BatchApplied                   // applied, and the results are known
-	BatchClosed                    // given up by its node, or the results were removed
+	BatchClosed                    // abandoned by its node, or its results were evicted
 )
 
 // Find returns the state of the batch of t, and its results.
@@ -68,7 +68,7 @@ func (s *Table) Find(t Ticket) (appliedBatch, BatchState) {
 	return s.find(t)
 }
 
-// find is find with mu held.
+// find is Find with mu held.
 func (s *Table) find(t Ticket) (appliedBatch, BatchState) {
 	i, ok := s.search(t.Session)
 	if !ok {
@@ -93,7 +93,7 @@ func (st *State) search(seq uint64) (int, bool) {
 }
 
 // AllNew reports whether an entry with these batches may be applied: none was applied or closed
-// before, and none is there twice.
+// before, and none occurs twice.
 func (s *Table) AllNew(parts []Batch) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -144,7 +144,7 @@ func (s *Table) closeBelow(state *State, low uint64) {
 }
 
 // evict removes the least recently used sessions and the oldest results until the table is
-// within its bounds.
+// within its limits.
 func (s *Table) evict() {
 	for len(s.all) > maxSessions {
 		i := s.first(func(st *State) uint64 { return st.used })

@@ -25,10 +25,10 @@ type sender struct {
 	sent []uint64
 }
 
-// TestSessionsAgainstTwin drives the table with batches that come once, more
-// than once, late and after they were given up, and compares what it knows
-// with a twin that forgets nothing.
-func TestSessionsAgainstTwin(t *testing.T) {
+// TestSessionsAgainstModel drives the table with batches that come once, more
+// than once, late and after they were abandoned, and compares it
+// with a model that forgets nothing.
+func TestSessionsAgainstModel(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	senders := make([]*sender, 5)
 	for i := range senders {
@@ -130,7 +130,7 @@ func TestSessionsAreBounded(t *testing.T) {
 	}
 }
 
-// TestFrozenSessionsStay: a snapshot is written beside further entries.
+// TestFrozenSessionsStay: a snapshot is written while further entries are applied.
 func TestFrozenSessionsStay(t *testing.T) {
 	var s Table
 	for seq := uint64(1); seq <= 4; seq++ {
@@ -213,7 +213,7 @@ func FuzzDecodeSessions(f *testing.F) {
 	})
 }
 
-// TestClosedInItsOwnEntry: a batch may be given up when it is already on its way
+// TestClosedInItsOwnEntry: a batch may be abandoned when it is already on its way
 // into an entry, and a later one of its session be written beside it.
 func TestClosedInItsOwnEntry(t *testing.T) {
 	var s Table

@@ -1,6 +1,6 @@
 // Package session ensures that a batch of writes takes effect once, even if it is sent
 // several times. Each batch has a ticket, which is part of its log entry, and a replicated
-// table has the results by ticket.
+// table holds the results by ticket.
 //
 //	ticket.go   tickets, and the session that issues them
 //	entry.go    the header of a log entry
@@ -52,7 +52,7 @@ func TakeTicket(b []byte) (t Ticket, rest []byte, err error) {
 }
 
 // Session issues the tickets for one start of a node. A batch is open until it is answered or
-// given up.
+// abandoned.
 type Session struct {
 	id uint64
 
@@ -86,5 +86,5 @@ func (s *Session) Ticket(seq uint64) Ticket {
 	return Ticket{Session: s.id, Seq: seq, Low: s.open[0]}
 }
 
-// New returns a session with a random id.
+// New returns a session. Its id must be random.
 func New(id uint64) *Session { return &Session{id: id} }

@@ -29,7 +29,7 @@ func DecodeList(b []byte) ([][]byte, error) {
 	return items, err
 }
 
-// takeList is DecodeList of what b begins with; it returns the rest of b too.
+// takeList reads a list, and returns the rest of b.
 func takeList(b []byte) (items [][]byte, rest []byte, err error) {
 	n, b, err := TakeUvarint(b)
 	if err != nil || n > min(uint64(len(b)), MaxRecords) {
@@ -55,7 +55,7 @@ func TakeUvarint(b []byte) (uint64, []byte, error) {
 	return v, b[n:], nil
 }
 
-// TakeUvarints reads several.
+// TakeUvarints reads several numbers, and returns the rest of b.
 func TakeUvarints(b []byte, to ...*uint64) (rest []byte, err error) {
 	for _, v := range to {
 		if *v, b, err = TakeUvarint(b); err != nil {
@@ -65,5 +65,5 @@ func TakeUvarints(b []byte, to ...*uint64) (rest []byte, err error) {
 	return b, nil
 }
 
-// ErrMalformed means that a message or an entry has another format.
+// ErrMalformed means that a message or an entry cannot be decoded.
 var ErrMalformed = errors.New("replication: malformed message")

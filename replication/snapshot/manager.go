@@ -23,7 +23,7 @@ import (
 type Retention struct {
 	LogBytes         uint64        // size limit of the log on disk; default 1 GiB
 	KeepLog          bool          // keep all entries that LogBytes allows, until the first call of KeepLog
-	TrailingLogs     uint64        // longest entries kept before a snapshot; default as many as LogBytes allows
+	TrailingLogs     uint64        // most entries kept before a snapshot; default as many as LogBytes allows
 	SnapshotInterval time.Duration // how often to compare with SnapshotEntries; default never
 	SnapshotEntries  uint64        // entries since the last snapshot that make one due; default 8192
 }
@@ -155,7 +155,7 @@ func (m *Manager) Replay() (took time.Duration, failures uint64) {
 }
 
 // throttlePause is how long an entry waits while the log outruns a snapshot, and
-// longestThrottle how long at longest where the disk is nearly full.
+// longestThrottle the limit if the disk is nearly full.
 const (
 	throttlePause   = 50 * time.Millisecond
 	longestThrottle = time.Second

@@ -29,7 +29,7 @@ func openApplied(dir string) (*Applied, error) {
 	return a, nil
 }
 
-// Position returns what was stored last, or 0.
+// Position returns the last stored position, or zero.
 func (a *Applied) Position() (index, term uint64) { return a.index, a.term }
 
 // Note stores a position, unless a later one is known. It is called from one goroutine.
@@ -42,5 +42,5 @@ func (a *Applied) Note(index, term uint64) {
 	binary.LittleEndian.PutUint64(b[:], index)
 	binary.LittleEndian.PutUint64(b[8:], term)
 	binary.LittleEndian.PutUint64(b[16:], xxhash.Sum64(b[:16]))
-	_, _ = a.file.WriteAt(b[:], 0) // an older position is as good, only less
+	_, _ = a.file.WriteAt(b[:], 0) // an older position is still correct
 }

@@ -11,7 +11,7 @@ import (
 
 var errOutdated = errors.New("replication: the snapshot has to go")
 
-// outdated reports whether a snapshot is to be removed, so that a check should not delay that.
+// outdated reports whether a snapshot is to be removed, which a check must not delay.
 func (s *Snapshots) outdated(n snapshotName) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -19,7 +19,7 @@ func (s *Snapshots) outdated(n snapshotName) bool {
 }
 
 // check verifies the newest snapshot, even if it is so damaged that it is not listed.
-func (s *Snapshots) check(rest func() error) error {
+func (s *Snapshots) check(pace func() error) error {
 	names, err := s.names()
 	if err != nil || len(names) == 0 {
 		return err
@@ -29,7 +29,7 @@ func (s *Snapshots) check(rest func() error) error {
 		if s.outdated(names[0]) {
 			return errOutdated
 		}
-		return rest()
+		return pace()
 	})
 	switch {
 	case errors.Is(err, errOutdated), err != nil && !s.exists(id):
@@ -41,13 +41,13 @@ func (s *Snapshots) check(rest func() error) error {
 }
 
 // check reads every entry.
-func (s *Log) check(rest func() error) error {
+func (s *Log) check(pace func() error) error {
 	first, err := s.FirstIndex()
 	if err != nil {
 		return err
 	}
 	for i := first; i <= s.Last(); i++ {
-		if err := rest(); err != nil {
+		if err := pace(); err != nil {
 			return err
 		}
 		if err := s.checkEntry(i); err != nil {

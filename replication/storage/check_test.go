@@ -12,17 +12,17 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-func unhurried() error { return nil }
+func noPacing() error { return nil }
 
 // TestCheckSnapshots: damage in any file of the newest snapshot is found, and
-// rest ends the search for it.
+// pace ends the search for it.
 func TestCheckSnapshots(t *testing.T) {
 	src := t.TempDir()
 	s := openTestSnapshots(t, t.TempDir())
-	must(t, s.check(unhurried)) // there is none yet
+	must(t, s.check(noPacing)) // there is none yet
 	takeSnapshot(t, s, 1, 1, "an old one")
 	id := takeSnapshot(t, s, 1, 2, "data", writeFile(t, src, "1", "attached"))
-	must(t, s.check(unhurried))
+	must(t, s.check(noPacing))
 	enough := errors.New("enough")
 	if err := s.check(func() error { return enough }); !errors.Is(err, enough) || errors.Is(err, ErrDamaged) {
 		t.Errorf("with no time: %v", err)
@@ -37,18 +37,18 @@ func TestCheckSnapshots(t *testing.T) {
 			"removed": func() error { return os.Remove(path) },
 		} {
 			must(t, harm())
-			if err := s.check(unhurried); !errors.Is(err, ErrDamaged) {
+			if err := s.check(noPacing); !errors.Is(err, ErrDamaged) {
 				t.Errorf("%s %s: %v", name, what, err)
 			}
 			must(t, os.WriteFile(path, good, 0o600))
 		}
 	}
-	must(t, s.check(unhurried))
+	must(t, s.check(noPacing))
 }
 
-// TestCheckLetsGo: a snapshot that has to make room does not wait until it has been
+// TestCheckReleasesOutdatedSnapshot: a snapshot that has to make room does not wait until it has been
 // read, which may take hours.
-func TestCheckLetsGo(t *testing.T) {
+func TestCheckReleasesOutdatedSnapshot(t *testing.T) {
 	s := openTestSnapshots(t, t.TempDir())
 	old := takeSnapshot(t, s, 1, 1, strings.Repeat("replaced", attachBuffer))
 	pieces := 0
@@ -71,7 +71,7 @@ func TestCheckEntries(t *testing.T) {
 	for i := range uint64(10) {
 		must(t, s.Log.StoreLog(&raft.Log{Index: i + 1, Term: 1, Data: []byte("easy to find")}))
 	}
-	must(t, s.Log.check(unhurried))
+	must(t, s.Log.check(noPacing))
 	path := filepath.Join(dir, "log", segmentOf(t, dir))
 	content, err := os.ReadFile(path)
 	must(t, err)
@@ -80,7 +80,7 @@ func TestCheckEntries(t *testing.T) {
 	_, err = f.WriteAt([]byte("E"), int64(bytes.Index(content, []byte("easy to find"))))
 	must(t, err)
 	must(t, f.Close())
-	if err := s.Log.check(unhurried); !errors.Is(err, ErrDamaged) {
+	if err := s.Log.check(noPacing); !errors.Is(err, ErrDamaged) {
 		t.Error(err)
 	}
 	must(t, s.Close())
@@ -100,7 +100,7 @@ func TestCheckBusyLog(t *testing.T) {
 				done <- nil
 				return
 			default:
-				err = s.Log.check(unhurried)
+				err = s.Log.check(noPacing)
 				checks.Add(1)
 			}
 		}

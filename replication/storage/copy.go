@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// Copy copies the storage in from, which nobody has open, into the folder to. What
-// never changes again is linked where the file system can.
+// Copy copies the storage in from, which must not be open, into the directory to. Snapshots are
+// immutable, so they are hard-linked if the file system allows.
 func Copy(from, to string) error {
 	from += "/" // follows a symbolic link
 	return filepath.WalkDir(from, func(path string, entry fs.DirEntry, err error) error {

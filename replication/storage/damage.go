@@ -58,11 +58,11 @@ func placeholder(index uint64) raft.Log { return raft.Log{Index: index, Type: ra
 // IsPlaceholder reports whether l is a placeholder for a damaged entry.
 func IsPlaceholder(l *raft.Log) bool { return l.Type == raft.LogCommand && len(l.Data) == 0 }
 
-// asDamage wraps an error in ErrDamaged, unless it is one of the system, such as a permission.
+// asDamage wraps an error in ErrDamaged, unless it is a system error such as EACCES.
 func asDamage(what string, err error) error {
 	var errno syscall.Errno
-	elsewhere := errors.As(err, &errno) && errno != syscall.ENOENT
-	if elsewhere || errors.Is(err, ErrDamaged) {
+	system := errors.As(err, &errno) && errno != syscall.ENOENT
+	if system || errors.Is(err, ErrDamaged) {
 		return fmt.Errorf("%s: %w", what, err)
 	}
 	return fmt.Errorf("%w: %s: %w", ErrDamaged, what, err)

@@ -18,7 +18,7 @@ const damagePrefix = 64 << 10
 
 // TestFlippedBits flips bits all over the log, its catalogue and the stable
 // store: a node that starts either says that its files are damaged, or has all
-// that it had. bbolt's file is mended by its copy.
+// that it had. bbolt's file is repaired from its copy.
 func TestFlippedBits(t *testing.T) {
 	from := t.TempDir()
 	s := openTestStorage(t, from)
@@ -105,7 +105,7 @@ func prefix(t *testing.T, path string) []byte {
 	return b
 }
 
-// copyDamaged copies a folder with a bit flipped in one of its files.
+// copyDamaged copies a directory with a bit flipped in one of its files.
 func copyDamaged(t *testing.T, from, to, name string, at int) {
 	t.Helper()
 	must(t, filepath.WalkDir(from, func(path string, e fs.DirEntry, err error) error {
@@ -127,7 +127,7 @@ func copyDamaged(t *testing.T, from, to, name string, at int) {
 }
 
 // TestDamagedEntryWhileRunning: raft gets something that it neither applies nor
-// sends, the process hears of it, and nothing is written behind it.
+// sends, the error is fatal, and nothing is written after it.
 func TestDamagedEntryWhileRunning(t *testing.T) {
 	var fatal error
 	mem := raft.NewInmemStore()
@@ -147,7 +147,7 @@ func TestDamagedEntryWhileRunning(t *testing.T) {
 		t.Errorf("the process heard %v", fatal)
 	}
 	if err := s.StoreLog(&raft.Log{Index: last + 1, Term: 1, Data: []byte("more")}); !errors.Is(err, ErrDamaged) {
-		t.Errorf("a write behind it: %v", err)
+		t.Errorf("a write after it: %v", err)
 	}
 	if err := s.DeleteRange(1, 1); !errors.Is(err, ErrDamaged) {
 		t.Errorf("a cut: %v", err)
@@ -174,9 +174,9 @@ const (
 	goldenSum  = `80ac5d0198870e86`
 )
 
-// TestStableStoreIsMadeAnew: bbolt's file may be older than the last write, or
+// TestStableStoreIsRebuilt: bbolt's file may be older than the last write, or
 // gone; what was written is in its copy.
-func TestStableStoreIsMadeAnew(t *testing.T) {
+func TestStableStoreIsRebuilt(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "stable.db")
 	s := openTestStable(t, dir)

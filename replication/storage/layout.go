@@ -11,7 +11,7 @@ import (
 
 // A snapshot is sent as one stream. So that the receiver can store it in the same files, and
 // share them as the sender does, their sizes are sent in a field that raft only uses in its
-// version 0: a JSON array. Nodes that do not know it store a single file.
+// version 0: a JSON array. Nodes that ignore it store a single file.
 
 const (
 	// minPart is the size from which on a part gets a file of its own.
@@ -50,7 +50,7 @@ func parts(layout []byte) (cuts []int64) {
 	return cuts
 }
 
-// Expect is called before raft creates a snapshot for what another node sends.
+// Expect is called before raft creates a snapshot from the one that another node sends.
 func (s *Store) Expect(req *raft.InstallSnapshotRequest) {
 	if s.disk == nil {
 		return
@@ -80,7 +80,7 @@ type Files interface {
 	Size() int64
 }
 
-// Unwrap returns a snapshot with the methods of Files, if it has them inside of raft's wrapper.
+// Unwrap returns a snapshot with the methods of Files, if raft's wrapper hides them.
 func Unwrap(r io.Reader) io.Reader {
 	wrapper, ok := r.(raft.ReadCloserWrapper)
 	if !ok {

@@ -35,7 +35,7 @@ func newLogFiles(dir string, hook failpoint.Hook) types.SegmentFiler {
 // Create implements types.VFS.
 func (l *logFiles) Create(dir, name string, size uint64) (types.WritableFile, error) {
 	f := l.segment(dir, name)
-	f.unsynced.Store(true) // the name of the file is not
+	f.unsynced.Store(true) // its directory entry is not synced yet
 	return f, l.add(f, func() (types.WritableFile, error) { return l.VFS.Create(dir, name, size) })
 }
 
@@ -78,7 +78,7 @@ func (l *logFiles) add(f *segmentFile, open func() (types.WritableFile, error)) 
 		return err
 	}
 	if len(l.open) >= maxOpenSegments {
-		// Not one that is not synced: an error of its sync would be lost.
+		// Close only a synced one: otherwise a write-back error could be lost.
 		if i := slices.IndexFunc(l.open, func(f *segmentFile) bool { return !f.unsynced.Load() }); i >= 0 {
 			first := l.open[i]
 			l.open = slices.Delete(l.open, i, i+1)
@@ -95,7 +95,7 @@ type segmentFile struct {
 	dir, name string
 	path      string
 	unsynced  atomic.Bool
-	named     atomic.Bool // its name is durable
+	dirSynced atomic.Bool // its directory entry is durable
 
 	mu   sync.RWMutex // held for reading while the file is in use
 	file types.WritableFile
@@ -144,11 +144,11 @@ func (f *segmentFile) Sync() error {
 			return err
 		}
 		err := durable.SyncData(file.(durable.File))
-		if err == nil && !f.named.Load() {
+		if err == nil && !f.dirSynced.Load() {
 			err = durable.SyncDir(f.dir)
 		}
 		if err == nil {
-			f.named.Store(true)
+			f.dirSynced.Store(true)
 			f.unsynced.Store(false)
 			f.files.failpoint.Pass(failpoint.Point{Name: failpoint.AfterSync, Path: f.path})
 		}
@@ -156,7 +156,7 @@ func (f *segmentFile) Sync() error {
 	})
 }
 
-// Close implements io.Closer. The file is not used after it.
+// Close implements io.Closer. The file must not be used afterwards.
 func (f *segmentFile) Close() error {
 	f.files.mu.Lock()
 	defer f.files.mu.Unlock()

@@ -56,7 +56,7 @@ func TestFewOpenSegments(t *testing.T) {
 	}
 }
 
-// TestKilledBetweenSegments: the last segment is full, and the next one was not begun.
+// TestKilledBetweenSegments: the last segment is full, and the next one was not created.
 func TestKilledBetweenSegments(t *testing.T) {
 	dir := t.TempDir()
 	s := openTestStorage(t, dir)

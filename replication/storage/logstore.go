@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 
 	"github.com/kissvdb/kissvdb/replication/failpoint"
+	"github.com/kissvdb/kissvdb/replication/task"
 )
 
 // monotonicLog is a log without gaps. raft empties it when it installs a snapshot, because the
@@ -27,7 +28,7 @@ type memoryLog struct{ *raft.InmemStore }
 // IsMonotonic implements raft.MonotonicLogStore.
 func (memoryLog) IsMonotonic() bool { return true }
 
-// Log ends the process after a failed write, because the entries may or may not be on disk.
+// Log is the raft.LogStore. It ends the process after a failed write, because the entries may or may not be on disk.
 type Log struct {
 	monotonicLog
 	recent     recent
@@ -40,8 +41,8 @@ type Log struct {
 	// deleted; may be nil.
 	BeforeTruncate func(last uint64) error
 	stopped        atomic.Pointer[error] // why nothing more is written
-	Stored         chan struct{}         // signalled, never blocking, after entries were stored
-	since          atomic.Int64          // when the write under way began, Unix ns; 0 = none is
+	Stored         task.Signal           // notified after entries were stored
+	since          atomic.Int64          // when the pending write began, Unix ns; 0 = there is none
 	times          syncTimes
 	failpoint      failpoint.Hook
 }
@@ -56,7 +57,7 @@ func (s *Log) PendingWrite() time.Duration {
 }
 
 func newLog(l monotonicLog, fatal func(error)) *Log {
-	s := &Log{monotonicLog: l, fatal: fatal, Stored: make(chan struct{}, 1)}
+	s := &Log{monotonicLog: l, fatal: fatal, Stored: task.NewSignal()}
 	if last, err := l.LastIndex(); err == nil {
 		s.end.Store(last)
 		s.lastAtOpen = last
@@ -104,10 +105,7 @@ func (s *Log) append(logs []*raft.Log, began time.Time) error {
 	if n := len(logs); n > 0 {
 		s.end.Store(logs[n-1].Index)
 	}
-	select {
-	case s.Stored <- struct{}{}:
-	default:
-	}
+	s.Stored.Notify()
 	return nil
 }
 
@@ -159,7 +157,7 @@ func (s *Log) Compacted(index uint64) bool {
 
 // Installed deletes the entries up to index, which a snapshot from another member has replaced:
 // they may never have been committed. raft empties the log next, but (1.7.3) still believes
-// afterwards that it has the entries behind the snapshot, and could lead with a log that lacks
+// afterwards that it has the entries after the snapshot, and could lead with a log that lacks
 // them. So those are kept.
 func (s *Log) Installed(index uint64) error {
 	s.writing.Lock()
@@ -222,5 +220,5 @@ func (s *Log) deleteRange(first, last uint64) error {
 	return nil
 }
 
-// Last is the index of the last entry, without a lock.
+// Last returns the index of the last entry, without a lock.
 func (s *Log) Last() uint64 { return s.end.Load() }

@@ -19,7 +19,7 @@ func openTestStorage(t *testing.T, dir string) *Store {
 
 func testConfig(dir string, fatal func(error)) Config {
 	return Config{
-		Dir: dir, LogBytes: 8 << 20, FreeSpace: plenty,
+		Dir: dir, LogBytes: 8 << 20, FreeSpace: ampleSpace,
 		Fatal: fatal, Logger: slog.New(slog.DiscardHandler), WalLogger: hclog.NewNullLogger(),
 	}
 }

@@ -27,8 +27,8 @@ func (s *memorySnapshots) Create(version raft.SnapshotVersion, index, term uint6
 	return s.DiscardSnapshotStore.Create(version, index, term, configuration, configurationIndex, transport)
 }
 
-// TakeTemporary opens the snapshot that take makes of data in memory. It is in a temporary folder
-// until it is closed. The files are as those of OpenSnapshot.
+// TakeTemporary opens the snapshot that take creates of data in memory. It is in a temporary directory
+// until it is closed. from and files are as in OpenSnapshot.
 func (s *Store) TakeTemporary(take func() error, from func(SnapshotFile) int64) (index uint64, files []SnapshotFile, content io.ReadCloser, err error) {
 	s.memory.taking.Lock()
 	defer s.memory.taking.Unlock()
@@ -62,7 +62,7 @@ func (s *Store) TakeTemporary(take func() error, from func(SnapshotFile) int64) 
 	return m.Index, m.Files, &temporary{content, dir}, err
 }
 
-// temporary removes the folder of what it reads when it is closed.
+// temporary is a snapshot whose directory is removed when it is closed.
 type temporary struct {
 	io.ReadCloser
 	dir string

@@ -6,32 +6,33 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// What is kept of the end of the log: at most 8 MiB.
+// Limits of the cache: at most 8 MiB.
 const (
 	recentEntries    = 16
 	recentEntryBytes = 512 << 10 // longer entries are read from the disk
 )
 
-// recent has the newest entries of the log with their checksums. Every entry is read soon after
+// recent caches the newest entries of the log with their checksums. Every entry is read soon after
 // it was written: to send it to each follower, to apply it, and to compare it with the next.
 type recent struct {
 	mu      sync.RWMutex
-	entries [recentEntries]raft.Log // an entry's place follows from its index; Index 0 = none
+	entries [recentEntries]raft.Log // an entry's slot follows from its index; Index 0 = none
 }
 
-// add takes entries that are on the disk. They must not be changed afterwards.
+// add caches entries that are on the disk. They must not be changed afterwards.
 func (r *recent) add(logs []*raft.Log) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, l := range logs[max(0, len(logs)-recentEntries):] {
-		place := &r.entries[l.Index%recentEntries]
-		if *place = (raft.Log{}); len(l.Data) <= recentEntryBytes {
-			*place = *l
+		slot := &r.entries[l.Index%recentEntries]
+		*slot = raft.Log{}
+		if len(l.Data) <= recentEntryBytes {
+			*slot = *l
 		}
 	}
 }
 
-// get reports whether it has an entry, and returns it in l.
+// get copies an entry to l, and reports whether it is cached.
 func (r *recent) get(index uint64, l *raft.Log) bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

@@ -63,7 +63,8 @@ func TestRecentEntries(t *testing.T) {
 	long := &raft.Log{Index: last, Term: 2, Data: make([]byte, recentEntryBytes+1)}
 	must(t, s.StoreLog(long))
 	disk.reads = 0
-	if must(t, s.GetLog(last, new(raft.Log))); disk.reads != 1 {
+	must(t, s.GetLog(last, new(raft.Log)))
+	if disk.reads != 1 {
 		t.Error("a long entry is kept in memory")
 	}
 }

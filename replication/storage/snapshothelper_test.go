@@ -12,12 +12,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// plenty of room is left everywhere.
-func plenty(string) (uint64, error) { return 1 << 40, nil }
+// ampleSpace reports ample free space for every directory.
+func ampleSpace(string) (uint64, error) { return 1 << 40, nil }
 
 func openTestSnapshots(t *testing.T, dir string) *Snapshots {
 	t.Helper()
-	s, err := newSnapshots(dir, 2, plenty, slog.New(slog.DiscardHandler))
+	s, err := newSnapshots(dir, 2, ampleSpace, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -42,7 +42,7 @@ type SnapshotFile struct {
 	// ID is the same in all snapshots of this node that share the file: its first bytes are
 	// the same in all of them. It is empty if it belongs to one snapshot only.
 	ID   string `json:"id,omitempty"`
-	From int64  `json:"-"` // how many of its first bytes are left out by OpenSnapshot
+	From int64  `json:"-"` // how many of its first bytes are skipped by OpenSnapshot
 }
 
 // sealedMeta is the metadata as it is stored, with a checksum.

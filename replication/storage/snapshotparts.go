@@ -35,7 +35,7 @@ func (k *snapshotSink) Attach(f *os.File, size int64) error {
 	return nil
 }
 
-// attach makes the file of a part and returns the part with its checksum.
+// attach creates the file of a part and returns the part with its checksum.
 func (k *snapshotSink) attach(f *os.File, part SnapshotFile) (SnapshotFile, error) {
 	info, err := f.Stat()
 	if err != nil {
@@ -59,9 +59,9 @@ func (k *snapshotSink) attach(f *os.File, part SnapshotFile) (SnapshotFile, erro
 	return part, err
 }
 
-// link makes a hard link, and reports whether it is the right file: another one may have that
+// link creates a hard link, and reports whether it is the right file: another one may have that
 // name now.
-func (k *snapshotSink) link(from, to string, should os.FileInfo) (bool, error) {
+func (k *snapshotSink) link(from, to string, want os.FileInfo) (bool, error) {
 	if err := k.store.link(from, to); err != nil {
 		if cannotLink(err) {
 			return false, nil
@@ -72,7 +72,7 @@ func (k *snapshotSink) link(from, to string, should os.FileInfo) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if os.SameFile(info, should) {
+	if os.SameFile(info, want) {
 		return true, nil
 	}
 	return false, os.Remove(to)
@@ -95,7 +95,7 @@ func (k *snapshotSink) copyFile(f *os.File, size int64, to string) (sum uint32, 
 	if err != nil {
 		return 0, err
 	}
-	var room int64 // how many bytes may still be written before the next look at the disk
+	var room int64 // how many bytes may still be written before free space is checked again
 	err = readInSteps(f, 0, size, func(b []byte) error {
 		if room <= 0 {
 			room = roomStep
@@ -117,8 +117,8 @@ func (k *snapshotSink) copyFile(f *os.File, size int64, to string) (sum uint32, 
 // attachBuffer is how much of a file is read at once.
 const attachBuffer = 256 << 10
 
-// readInSteps calls fn with the bytes of f between two offsets. It sends those of
-// written to the disk in steps.
+// readInSteps calls fn with the bytes of f between two offsets. It starts the write-back of the
+// file written in steps.
 func readInSteps(f io.ReaderAt, from, to int64, fn func(b []byte) error, written *os.File) error {
 	buf := make([]byte, min(attachBuffer, to-from))
 	for at, flushed := from, from; at < to; {
@@ -143,14 +143,14 @@ func readInSteps(f io.ReaderAt, from, to int64, fn func(b []byte) error, written
 	return nil
 }
 
-// knownParts has the attached files of older snapshots. These are pinned, so that no new file can
+// knownParts are the attached files of older snapshots. These are pinned, so that no new file can
 // get the inode of an old one.
 type knownParts struct {
 	ids   []string
 	parts []knownPart
 }
 
-// knownPart is an attached file of an older snapshot. Its checksum is used again, which saves
+// knownPart is an attached file of an older snapshot. Its checksum is reused, which saves
 // reading the file, and still reveals damage.
 type knownPart struct {
 	info os.FileInfo
@@ -178,7 +178,7 @@ func (s *Snapshots) knownParts() *knownParts {
 	return k
 }
 
-// find returns the longest known beginning of the file, at most size bytes of it.
+// find returns the longest known prefix of the file, at most size bytes of it.
 func (k *knownParts) find(info os.FileInfo, size int64) (best knownPart) {
 	for _, p := range k.parts {
 		if p.size <= size && p.size >= best.size && os.SameFile(p.info, info) {

@@ -11,15 +11,15 @@ import (
 )
 
 // snapshotReader reads the files of a snapshot as one stream. It returns the last bytes of a file
-// only if the checksum is right, so that nobody can receive a complete but damaged snapshot. Who
-// leaves out the beginning of a file must compare the checksum.
+// only if the checksum is right, so that nobody can receive a complete but damaged snapshot. A
+// caller that skips the beginning of a file must verify the checksum itself.
 type snapshotReader struct {
 	dir   string
 	files []SnapshotFile // the one being read and those that follow
 	file  *os.File       // nil before the first read of files[0]
-	left  int64          // bytes of it to come
-	sum   uint32         // of those that came
-	err   error          // sticks
+	left  int64          // its unread bytes
+	sum   uint32         // of the bytes that were read
+	err   error          // sticky
 	link  func(from, to string) error
 	once  sync.Once
 	unpin func()
@@ -36,7 +36,8 @@ func (r *snapshotReader) Read(p []byte) (int, error) {
 	}
 	for r.err == nil {
 		n, err := r.read(p)
-		if r.err = err; n > 0 {
+		r.err = err
+		if n > 0 {
 			return n, nil
 		}
 	}
@@ -83,7 +84,7 @@ func (r *snapshotReader) Link(path string, size int64) bool {
 		return false
 	}
 	from := filepath.Join(r.dir, r.files[0].Name)
-	// A file that has grown also has what follows the snapshot.
+	// A file that has grown contains more than the snapshot.
 	if info, err := os.Lstat(from); err != nil || info.Size() != size {
 		return false
 	}

@@ -17,11 +17,12 @@ func (s *Snapshots) pin(id string) {
 	s.pins[id]++
 }
 
-// unpin ends pins, and removes old snapshots.
+// unpin releases pins, and removes old snapshots.
 func (s *Snapshots) unpin(ids ...string) {
 	s.mu.Lock()
 	for _, id := range ids {
-		if s.pins[id]--; s.pins[id] <= 0 {
+		s.pins[id]--
+		if s.pins[id] <= 0 {
 			delete(s.pins, id)
 		}
 	}
@@ -56,15 +57,15 @@ func (s *Snapshots) trimmedTo(id string) bool {
 	return s.oldestKept.String() == id
 }
 
-// verify checks the checksums of a snapshot. It calls rest before each piece, whose error ends it.
-func (s *Snapshots) verify(id string, rest func() error) error {
+// verify checks the checksums of a snapshot. It calls pace before each chunk, and stops at its error.
+func (s *Snapshots) verify(id string, pace func() error) error {
 	_, r, err := s.Open(id)
 	if err != nil {
 		return err
 	}
 	defer r.Close()
 	for err == nil {
-		if err := rest(); err != nil {
+		if err := pace(); err != nil {
 			return err
 		}
 		_, err = io.CopyN(io.Discard, r, attachBuffer)
@@ -111,7 +112,7 @@ func (s *Snapshots) remove(id string) error {
 	return os.RemoveAll(path + snapshotTmp)
 }
 
-// hide renames the folder unless it is pinned.
+// hide renames the directory unless it is pinned.
 func (s *Snapshots) hide(id, path string) (bool, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

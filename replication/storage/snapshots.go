@@ -28,10 +28,10 @@ var (
 	_ raft.SnapshotSink  = (*snapshotSink)(nil)
 )
 
-// Layout of the folder of snapshots:
+// Layout of the directory of snapshots:
 //
 //	<term>-<index>-<ms>/       one snapshot, complete
-//	    meta.json              what it is, with the size and checksum of every file
+//	    meta.json              its metadata, with the size and checksum of every file
 //	    data                   what was written to the sink first
 //	    001.part, 002.part ... files that were attached, as hard links: of each only
 //	                           the first bytes, as many as meta.json says, are the
@@ -50,7 +50,7 @@ const (
 // log can shrink after a snapshot.
 const snapshotReserve = 32 << 20
 
-// Snapshots is a raft.SnapshotStore that keeps the newest snapshots as folders of files with
+// Snapshots is a raft.SnapshotStore that keeps the newest snapshots as directories of files with
 // checksums. It does not remove a snapshot that is being read.
 type Snapshots struct {
 	failpoint failpoint.Hook
@@ -60,7 +60,7 @@ type Snapshots struct {
 	log    *slog.Logger
 	link   func(from, to string) error      // os.Link
 	free   func(dir string) (uint64, error) // bytes left on the disk
-	self   raft.Configuration               // what a snapshot without members stands for
+	self   raft.Configuration               // the configuration of a snapshot without members
 
 	mu         sync.Mutex      // guards what follows
 	oldestKept snapshotName    // older ones are removed
@@ -69,7 +69,7 @@ type Snapshots struct {
 	expected   *raft.InstallSnapshotRequest
 }
 
-// newSnapshots opens or creates the folder, and removes unfinished snapshots.
+// newSnapshots opens or creates the directory, and removes unfinished snapshots.
 func newSnapshots(dir string, retain int, free func(dir string) (uint64, error), log *slog.Logger) (*Snapshots, error) {
 	s := &Snapshots{
 		dir: dir, retain: retain, log: log, link: os.Link, free: free,
@@ -93,13 +93,13 @@ func newSnapshots(dir string, retain int, free func(dir string) (uint64, error),
 	return s, nil
 }
 
-// snapshotName is the parsed name of a snapshot's folder.
+// snapshotName is the parsed name of a snapshot's directory.
 type snapshotName struct {
 	term, index uint64
 	millis      int64
 }
 
-// String is the name of the folder.
+// String is the name of the directory.
 func (n snapshotName) String() string { return fmt.Sprintf("%d-%d-%d", n.term, n.index, n.millis) }
 
 func (n snapshotName) compare(m snapshotName) int {
@@ -183,7 +183,7 @@ func (s *Snapshots) List() ([]*raft.SnapshotMeta, error) {
 	return list, nil
 }
 
-// describe returns what raft needs to know of a snapshot. One that a backup was
+// describe returns raft's metadata of a snapshot. One that a backup was
 // restored to has no members yet: this node is the first.
 func (s *Snapshots) describe(m snapshotMeta) *raft.SnapshotMeta {
 	meta := m.raft()
@@ -193,9 +193,8 @@ func (s *Snapshots) describe(m snapshotMeta) *raft.SnapshotMeta {
 	return meta
 }
 
-// OpenSnapshot opens a snapshot like Snapshots.Open, but leaves out what from returns of each
-// file: the number of its first bytes. It also returns the files, whose content follows one
-// another.
+// OpenSnapshot opens a snapshot like Snapshots.Open, but skips as many bytes at the beginning
+// of each file as from returns. It also returns the files, in the order of the content.
 func (s *Store) OpenSnapshot(id string, from func(SnapshotFile) int64) ([]SnapshotFile, io.ReadCloser, error) {
 	m, content, err := s.disk.open(id, from)
 	return m.Files, content, err
@@ -266,8 +265,8 @@ func (s *Snapshots) checkRoom() error {
 }
 
 // Open implements raft.SnapshotStore. The snapshot stays until the reader is
-// closed. A file that is not what it was when it was written ends the reader
-// with an error, before its last bytes are handed out.
+// closed. A damaged file ends the reader with an error, before its last bytes
+// are returned.
 func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	m, content, err := s.open(id, func(SnapshotFile) int64 { return 0 })
 	if err != nil {
@@ -276,7 +275,7 @@ func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	return s.describe(m), content, nil
 }
 
-// open opens a snapshot without what from returns of each file: the number of its first bytes.
+// open opens a snapshot, and skips as many bytes at the beginning of each file as from returns.
 func (s *Snapshots) open(id string, from func(SnapshotFile) int64) (snapshotMeta, io.ReadCloser, error) {
 	s.pin(id)
 	m, err := readSnapshotMeta(s.dir, id)
@@ -294,7 +293,7 @@ func (s *Snapshots) open(id string, from func(SnapshotFile) int64) (snapshotMeta
 // election is for the next term, so no other snapshot has this one.
 const FoundingTerm = 1
 
-// ErrNoSnapshot says that a data directory has no snapshot: all it holds is
+// ErrNoSnapshot means that a data directory has no snapshot: all its data is
 // in its log.
 var ErrNoSnapshot = errors.New("replication: the data directory has no snapshot")
 

@@ -106,7 +106,7 @@ func TestSnapshotCrashLeftovers(t *testing.T) {
 	if _, err := sink.Write([]byte("half")); err != nil {
 		t.Fatal(err)
 	}
-	// The process ends here; another opens the folder.
+	// The process ends here; another opens the directory.
 	s = openTestSnapshots(t, dir)
 	if got := folders(t, dir); !slices.Equal(got, []string{id}) {
 		t.Errorf("folders = %v", got)

@@ -22,13 +22,13 @@ var errSnapshotClosed = errors.New("snapshot: use after close")
 // snapshot exists once Close has made it durable.
 type snapshotSink struct {
 	store *Snapshots
-	dir   string // the unfinished folder
+	dir   string // the unfinished directory
 	meta  snapshotMeta
 
-	file    *os.File // what is written to; nil after Attach
+	file    *os.File // the current file; nil after Attach
 	buf     *bufio.Writer
 	data    SnapshotFile // describes it
-	checked int64        // data.Size at the last look at the disk
+	checked int64        // data.Size when free space was last checked
 	known   *knownParts  // nil before the first Attach
 	cuts    []int64      // sizes of the next files, if they are known
 	closed  bool
@@ -45,7 +45,7 @@ func newSnapshotSink(s *Snapshots, meta snapshotMeta, cuts []int64) (*snapshotSi
 	return k, nil
 }
 
-// begin creates the file for what is written next.
+// begin creates the file for the next writes.
 func (k *snapshotSink) begin(name string) error {
 	f, err := os.OpenFile(filepath.Join(k.dir, name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
@@ -56,7 +56,7 @@ func (k *snapshotSink) begin(name string) error {
 	return nil
 }
 
-// end makes the file durable that was written to, if there is one.
+// end syncs and closes the current file, if there is one.
 func (k *snapshotSink) end() error {
 	if k.file == nil {
 		return nil

@@ -32,28 +32,28 @@ type stableStore struct {
 
 	failpoint failpoint.Hook
 
-	mu   sync.Mutex // guards held, and the order of writes
-	held stableCopy
+	mu     sync.Mutex // guards copied, and the order of writes
+	copied stableCopy
 }
 
-// stableCopy has the values of bbolt's file, and its checksum (xxhash64).
+// stableCopy holds the values of bbolt's file, and its checksum (xxhash64).
 type stableCopy struct {
 	Values map[string][]byte `json:"values"`
 	Sum    uint64            `json:"sum"`
 }
 
-// openStableStore opens or creates the store in a folder. exists tells which.
+// openStableStore opens or creates the store in a directory. exists reports which.
 func openStableStore(dir string, fatal func(error)) (s *stableStore, exists bool, err error) {
 	s = &stableStore{path: filepath.Join(dir, "stable.db"), copy: smallFile(filepath.Join(dir, "stable.copy")), fatal: fatal}
-	if exists, err = s.copy.read(&s.held); err != nil {
+	if exists, err = s.copy.read(&s.copied); err != nil {
 		return nil, exists, err
 	}
 	sum, err := sumOfFile(s.path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, exists, err
 	}
-	whole := exists && err == nil && sum == s.held.Sum
-	if !whole && err == nil { // keep it: the copy may have been deleted by mistake
+	intact := exists && err == nil && sum == s.copied.Sum
+	if !intact && err == nil { // keep it: the copy may have been deleted by mistake
 		if err := os.Rename(s.path, s.path+".aside"); err != nil {
 			return nil, exists, err
 		}
@@ -64,7 +64,7 @@ func openStableStore(dir string, fatal func(error)) (s *stableStore, exists bool
 	if err != nil {
 		return nil, exists, err
 	}
-	if !whole {
+	if !intact {
 		err = s.restoreFromCopy()
 	}
 	if err != nil {
@@ -75,7 +75,7 @@ func openStableStore(dir string, fatal func(error)) (s *stableStore, exists bool
 
 // restoreFromCopy writes the values of the copy to an empty file.
 func (s *stableStore) restoreFromCopy() error {
-	for key, val := range s.held.Values {
+	for key, val := range s.copied.Values {
 		if err := s.BoltStore.Set([]byte(key), val); err != nil {
 			return err
 		}
@@ -102,14 +102,14 @@ func (s *stableStore) Set(key, val []byte) error {
 
 // copyValue is called with mu held.
 func (s *stableStore) copyValue(key, val []byte) (err error) {
-	if s.held.Values == nil {
-		s.held.Values = map[string][]byte{}
+	if s.copied.Values == nil {
+		s.copied.Values = map[string][]byte{}
 	}
-	s.held.Values[string(key)] = append([]byte(nil), val...)
-	if s.held.Sum, err = sumOfFile(s.path); err != nil {
+	s.copied.Values[string(key)] = append([]byte(nil), val...)
+	if s.copied.Sum, err = sumOfFile(s.path); err != nil {
 		return err
 	}
-	return s.copy.write(s.held)
+	return s.copy.write(s.copied)
 }
 
 // SetUint64 implements raft.StableStore, in the form that GetUint64 reads.

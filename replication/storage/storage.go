@@ -3,7 +3,8 @@
 //
 //	storage.go                  opening and checking everything
 //	logstore.go, logfiles.go    the log, and its files; recent.go keeps its end in memory
-//	logbound.go, leftover.go    how much of the log is kept
+//	compaction.go               how much of the log is kept
+//	obsoletelog.go              a log that a snapshot has replaced
 //	stablestore.go              term, vote and identity
 //	applied.go                  how far the log was applied
 //	snapshots.go                the snapshots; snapshotsink.go writes one,
@@ -28,19 +29,19 @@ import (
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
-// Config is what a storage needs.
+// Config is what a Store needs.
 type Config struct {
 	Dir       string                           // empty = in memory
 	Self      raft.Server                      // this node, the only member of a cluster that begins with a backup
-	LogBytes  uint64                           // most bytes of the log on the disk
-	FreeSpace func(dir string) (uint64, error) // the room left for a folder, in bytes
-	Fatal     func(error)                      // told of every failed write: raft itself would go on after some of them
+	LogBytes  uint64                           // size limit of the log on disk
+	FreeSpace func(dir string) (uint64, error) // returns the bytes that can still be written to a directory
+	Fatal     func(error)                      // called for every failed write: raft itself would continue after some of them
 	Logger    *slog.Logger
 	WalLogger hclog.Logger // of raft-wal
 	Failpoint failpoint.Hook
 }
 
-// Store has the log (raft-wal), the term, vote and identity (raft-boltdb), and the snapshots.
+// Store holds the log (raft-wal), the term, vote and identity (raft-boltdb), and the snapshots.
 // With an empty Config.Dir, all of it is in memory.
 type Store struct {
 	cfg       Config
@@ -141,15 +142,16 @@ func (s *Store) Trim(ctx context.Context) error {
 	return s.disk.trim(ctx)
 }
 
-// Check verifies the checksums of the newest snapshot and of the whole log. It calls rest
-// after every few 100 KiB, whose error ends it.
-func (s *Store) Check(rest func() error) error {
+// Check verifies the checksums of the newest snapshot and of the whole log; if they are wrong, the
+// error wraps ErrDamaged. It calls pace after every few 100 KiB, which can slow it down, or end it
+// with an error.
+func (s *Store) Check(pace func() error) error {
 	if s.disk != nil {
-		if err := s.disk.check(rest); err != nil {
+		if err := s.disk.check(pace); err != nil {
 			return err
 		}
 	}
-	return s.Log.check(rest)
+	return s.Log.check(pace)
 }
 
 // SnapshotDamage returns an error if there are snapshots, but none is intact.

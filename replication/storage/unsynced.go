@@ -13,7 +13,7 @@ import (
 
 // syncInherited makes durable what a process that was killed may have written and not synced:
 // the end of the log, and the names of the vote, the list of segments and the snapshots. A start
-// reads all that from the system's cache, and the node confirms it to others as if it were on disk.
+// reads all that from the page cache, and the node confirms it to others as if it were on disk.
 func syncInherited(dir string, hook failpoint.Hook) error {
 	segments, err := fs.Glob(os.DirFS(dir), "log/*.wal")
 	if err != nil {
@@ -49,8 +49,8 @@ func markUnsynced(dir string) error {
 
 // rewriteUnsynced writes the newest segment again if the last run could not sync it.
 func rewriteUnsynced(dir string) error {
-	note := filepath.Join(dir, unsyncedFile)
-	if _, err := os.Stat(note); errors.Is(err, fs.ErrNotExist) {
+	marker := filepath.Join(dir, unsyncedFile)
+	if _, err := os.Stat(marker); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	segments, err := fs.Glob(os.DirFS(dir), "log/*.wal") // in their order
@@ -60,7 +60,7 @@ func rewriteUnsynced(dir string) error {
 	if err != nil {
 		return err
 	}
-	return os.Remove(note)
+	return os.Remove(marker)
 }
 
 // rewriteFile writes the content of a file again, and syncs it.

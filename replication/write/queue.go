@@ -86,7 +86,7 @@ type queue struct {
 	items  []*proposal
 	bytes  int
 	closed bool
-	enough int         // put notifies wake only from so many items on
+	wakeAt int         // put notifies wake only from so many items on
 	wake   task.Signal // notified when there may be something to take
 }
 
@@ -104,7 +104,7 @@ func (q *queue) put(p *proposal) error {
 	}
 	q.items = append(q.items, p)
 	q.bytes += p.bytes
-	if len(q.items) >= q.enough {
+	if len(q.items) >= q.wakeAt {
 		q.wake.Notify()
 	}
 	return nil
@@ -117,18 +117,18 @@ func (q *queue) len() int {
 	return len(q.items)
 }
 
-// await reports whether fewer than so many proposals wait. If so, put notifies wake only once
-// there are enough, until the next call of await.
-func (q *queue) await(enough int) bool {
+// setWakeThreshold reports whether fewer than n proposals wait. If so, put notifies wake only
+// once there are n, until the next call.
+func (q *queue) setWakeThreshold(n int) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if len(q.items) >= enough {
-		q.enough = 0
+	if len(q.items) >= n {
+		q.wakeAt = 0
 		return false
 	}
-	q.enough = enough
+	q.wakeAt = n
 	select {
-	case <-q.wake: // of earlier ones
+	case <-q.wake: // drop an earlier notification
 	default:
 	}
 	return true

@@ -167,7 +167,7 @@ func (w *Writer) gather(answered int, took time.Duration) {
 		w.gatherSkips--
 		return
 	}
-	if !w.queue.await(int(share * float64(answered+w.queue.len()))) {
+	if !w.queue.setWakeThreshold(int(share * float64(answered+w.queue.len()))) {
 		return
 	}
 	timer := time.NewTimer(gatherTime(answered, took))
@@ -180,7 +180,7 @@ func (w *Writer) gather(answered int, took time.Duration) {
 		w.gatherSkips = w.gatherBackoff
 	case <-w.cfg.Tasks.Done():
 	}
-	w.queue.await(0)
+	w.queue.setWakeThreshold(0)
 }
 
 // split separates the records of this node's clients from batches of followers.
@@ -201,7 +201,7 @@ type batch struct {
 	own                  []*proposal
 	records              [][]byte
 	outcomeUnknown       bool // it may have been written
-	retryDespiteFullDisk bool // that, and a leader has refused it for lack of space
+	retryDespiteFullDisk bool // it may have been written, and a leader has since refused it for lack of space
 }
 
 func (w *Writer) newBatch(own []*proposal) *batch {

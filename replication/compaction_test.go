@@ -13,7 +13,7 @@ import (
 )
 
 // cell is a state machine that keeps its last record, like a key that is
-// overwritten. It may be looked at at any time.
+// overwritten. It may be read at any time.
 type cell struct {
 	tape
 	restoring func() // called before each Restore; may be nil
@@ -69,7 +69,7 @@ func (c *cell) Restore(r io.Reader) error {
 const testLogBytes = 2 << 20
 
 // fill writes records of 20 KB, so many bytes of them in all. The log may run ahead of a
-// snapshot that the disk is slow to keep, and in the end it is within its bound.
+// snapshot that the disk is slow to keep, and in the end it is within its limit.
 func fill(t *testing.T, n *testNode, bytes int) (last string) {
 	t.Helper()
 	const size = 20 << 10
@@ -77,13 +77,13 @@ func fill(t *testing.T, n *testNode, bytes int) (last string) {
 		last = fmt.Sprintf("%6d%s", i, strings.Repeat("x", size))
 		propose(t, n, last)
 	}
-	eventually(t, "the log is within its bound", func() bool { return n.Disk.LogBytes() <= n.cfg.Retention.LogBytes })
+	eventually(t, "the log is within its limit", func() bool { return n.Disk.LogBytes() <= n.cfg.Retention.LogBytes })
 	return last
 }
 
-// TestLogStaysWithinItsBound: what was overwritten does not fill the disk, also
+// TestLogStaysWithinItsLimit: what was overwritten does not fill the disk, also
 // where a snapshot is never considered by time, and the rest is there after a start.
-func TestLogStaysWithinItsBound(t *testing.T) {
+func TestLogStaysWithinItsLimit(t *testing.T) {
 	t.Parallel()
 	var cells []*cell
 	tune := func(cfg *Config) {
@@ -102,9 +102,9 @@ func TestLogStaysWithinItsBound(t *testing.T) {
 	}
 }
 
-// TestLogOfAnotherBoundShrinks: a folder whose log has more bytes than are allowed
-// now, in larger segments, opens, and gives the room back as it is written on.
-func TestLogOfAnotherBoundShrinks(t *testing.T) {
+// TestLogShrinksToLowerLimit: a directory whose log has more bytes than are allowed
+// now, in larger segments, opens, and shrinks as more is written.
+func TestLogShrinksToLowerLimit(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, func(cfg *Config) {
 		cfg.Machine, cfg.Retention.LogBytes = &cell{}, 10*testLogBytes
@@ -129,7 +129,7 @@ func TestLogOfAnotherBoundShrinks(t *testing.T) {
 }
 
 // TestSlowRestoreDoesNotLoop: a follower that takes a snapshot, while the leader
-// writes more than its log may have, goes on from there: it needs no other.
+// writes more than its log may have, continues from there: it needs no other.
 func TestSlowRestoreDoesNotLoop(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex
@@ -144,19 +144,19 @@ func TestSlowRestoreDoesNotLoop(t *testing.T) {
 	leader, away := c.leader(), c.follower()
 	c.stop(away.id)
 	fill(t, leader, 3*testLogBytes)
-	begun, goOn := make(chan struct{}), make(chan struct{})
+	started, resume := make(chan struct{}), make(chan struct{})
 	var once sync.Once
 	c.start(away.id, func(cfg *Config) {
-		cells[cfg.ID].restoring = func() { once.Do(func() { close(begun); <-goOn }) }
+		cells[cfg.ID].restoring = func() { once.Do(func() { close(started); <-resume }) }
 	})
-	<-begun
+	<-started
 	var last string
 	const size = 200 << 10 // few, since the leader sends a small snapshot again after 5 s
 	for i := range 3 * testLogBytes / size {
 		last = fmt.Sprintf("%6d%s", i, strings.Repeat("y", size))
 		propose(t, leader, last)
 	}
-	close(goOn)
+	close(resume)
 	eventually(t, "the follower has caught up", func() bool { got, _ := cells[away.id].get(); return got == last })
 	if _, restored := cells[away.id].get(); restored != 1 {
 		t.Errorf("it took %d snapshots", restored)
@@ -164,8 +164,8 @@ func TestSlowRestoreDoesNotLoop(t *testing.T) {
 	eventually(t, "the leader's log shrinks", func() bool { return leader.Disk.LogBytes() <= testLogBytes })
 }
 
-// TestMemberIsAwayAndBack: the leader's log tells of both, once.
-func TestMemberIsAwayAndBack(t *testing.T) {
+// TestMemberOutageIsLogged: the leader logs both, once.
+func TestMemberOutageIsLogged(t *testing.T) {
 	t.Parallel()
 	gone, back := &logCounter{text: "does not accept entries"}, &logCounter{text: "has caught up again"}
 	c := startCluster(t, 3, func(cfg *Config) {
@@ -177,14 +177,14 @@ func TestMemberIsAwayAndBack(t *testing.T) {
 	eventually(t, "nobody is away", func() bool { return gone.count() == back.count() })
 	before := gone.count() // some may have started later than the first leader
 	c.stop(away.id)
-	eventually(t, "the log tells that it is gone", func() bool { return gone.count() > before })
+	eventually(t, "the leader logs that it is down", func() bool { return gone.count() > before })
 	for i := range 50 {
 		propose(t, leader, fmt.Sprint(i))
 	}
 	c.start(away.id, nil)
 	c.sameTapes(51)
-	eventually(t, "the log tells that it is back", func() bool { return back.count() > before })
+	eventually(t, "the leader logs that it is back", func() bool { return back.count() > before })
 	if gone.count() != before+1 || back.count() != before+1 {
-		t.Errorf("told %d and %d times more", gone.count()-before, back.count()-before)
+		t.Errorf("logged %d and %d times more", gone.count()-before, back.count()-before)
 	}
 }

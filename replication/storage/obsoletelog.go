@@ -38,7 +38,7 @@ func (s *Store) dropObsoleteLog() error {
 	}
 	_, r, err := s.Snapshots.Open(newest.ID)
 	if err != nil {
-		return nil //nolint:nilerr // raft will say so, and take an older one
+		return nil //nolint:nilerr // raft will report it, and use an older one
 	}
 	_, err = io.Copy(io.Discard, r)
 	if err = errors.Join(err, r.Close()); err != nil {

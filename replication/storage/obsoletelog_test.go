@@ -9,7 +9,7 @@ import (
 )
 
 // TestKilledBeforeLogWasEmptied: a node that was killed right after it had
-// installed a snapshot goes on behind that.
+// installed a snapshot continues after it.
 func TestKilledBeforeLogWasEmptied(t *testing.T) {
 	for _, tt := range []struct {
 		name             string
@@ -56,9 +56,9 @@ func TestKilledBeforeLogWasEmptied(t *testing.T) {
 	}
 }
 
-// TestLogBehindAnInstalledSnapshot: entries behind a snapshot from another member stay, since
-// raft believes so. All others go, and so do entries that another leader replaces.
-func TestLogBehindAnInstalledSnapshot(t *testing.T) {
+// TestLogAfterInstalledSnapshot: entries after a snapshot from another member stay, since
+// raft believes so. All others are deleted, and so are entries that another leader replaces.
+func TestLogAfterInstalledSnapshot(t *testing.T) {
 	for _, tt := range []struct{ snapshot, first, last uint64 }{{snapshot: 6, first: 7, last: 10}, {snapshot: 10}, {snapshot: 20}} {
 		s := openTestStorage(t, t.TempDir())
 		for i := range uint64(10) {
@@ -71,7 +71,7 @@ func TestLogBehindAnInstalledSnapshot(t *testing.T) {
 		last, err := s.Log.LastIndex()
 		must(t, err)
 		if first != tt.first || last != tt.last {
-			t.Errorf("behind a snapshot of %d, the log has %d to %d", tt.snapshot, first, last)
+			t.Errorf("after a snapshot of %d, the log has %d to %d", tt.snapshot, first, last)
 		}
 		next := tt.snapshot + 1
 		if last > 0 {

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestUnacknowledgedIsBounded looks at both ends of a connection.
-func TestUnacknowledgedIsBounded(t *testing.T) {
+// TestUserTimeout looks at both ends of a connection.
+func TestUserTimeout(t *testing.T) {
 	cfg := Config{}.withDefaults()
 	l, err := cfg.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
@@ -25,7 +25,7 @@ func TestUnacknowledgedIsBounded(t *testing.T) {
 		must(t, err)
 		must(t, raw.Control(func(fd uintptr) {
 			ms, err := unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT)
-			if err != nil || ms != int(unacknowledged.Milliseconds()) {
+			if err != nil || ms != int(userTimeout.Milliseconds()) {
 				t.Errorf("%d ms, %v", ms, err)
 			}
 		}))

@@ -10,18 +10,20 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
+
+	"github.com/kissvdb/kissvdb/replication/task"
 )
 
 // How much of the log is kept. Entries before a snapshot are still needed by members that are
 // behind, and by the older snapshot if the newest is damaged:
 //
 //   - entries after the older snapshot, and those that are not in the continuous backup yet,
-//     are kept, up to the bound;
+//     are kept, up to the limit;
 //   - older ones are kept while the log is small;
 //   - entries after a snapshot that is being sent to a member are always kept, or the
 //     member would need another snapshot afterwards.
 
-// SmallLogBytes is up to which size a log counts as small.
+// SmallLogBytes is the size up to which a log counts as small.
 const SmallLogBytes = 512 << 20
 
 // segmentCatalog is the types.MetaStore of raft-wal: the list of segments.
@@ -30,17 +32,17 @@ type segmentCatalog struct {
 	limit   uint32 // of a segment's size
 	file    smallFile
 	state   atomic.Pointer[types.PersistentState]
-	changed chan struct{} // signalled, never blocking, when segments come or go
+	changed task.Signal // segments were added or removed
 }
 
 func newSegmentCatalog(segmentBytes uint64) *segmentCatalog {
-	c := &segmentCatalog{limit: uint32(segmentBytes), changed: make(chan struct{}, 1)}
+	c := &segmentCatalog{limit: uint32(segmentBytes), changed: task.NewSignal()}
 	c.state.Store(&types.PersistentState{})
 	return c
 }
 
-// Load implements types.MetaStore. A segment that was begun with another size
-// ends at the size there is now.
+// Load implements types.MetaStore. A segment that was created with a larger size limit
+// gets the current one.
 func (c *segmentCatalog) Load(dir string) (state types.PersistentState, err error) {
 	c.dir, c.file = dir, smallFile(filepath.Join(dir, "segments"))
 	_, err = c.file.read(&state)
@@ -53,8 +55,8 @@ func (c *segmentCatalog) Load(dir string) (state types.PersistentState, err erro
 	return state, err
 }
 
-// finishRotation begins the next segment if a crash came after the last one was filled. raft-wal
-// (0.4.2) would neither append to that one nor begin another.
+// finishRotation creates the next segment if a crash came after the last one was filled. raft-wal
+// (0.4.2) would neither append to that one nor create another.
 func (c *segmentCatalog) finishRotation(dir string, files types.SegmentFiler) error {
 	state, err := c.Load(dir)
 	n := len(state.Segments)
@@ -82,10 +84,7 @@ func (c *segmentCatalog) finishRotation(dir string, files types.SegmentFiler) er
 // CommitState implements types.MetaStore.
 func (c *segmentCatalog) CommitState(state types.PersistentState) error {
 	c.state.Store(&state)
-	select {
-	case c.changed <- struct{}{}:
-	default:
-	}
+	c.changed.Notify()
 	return c.file.write(state)
 }
 
@@ -100,7 +99,7 @@ func (*segmentCatalog) SetStable(_, _ []byte) error { return errNoStable }
 // Close implements types.MetaStore.
 func (*segmentCatalog) Close() error { return nil }
 
-// size is what a segment takes on the disk.
+// size returns the size of a segment on disk.
 func (c *segmentCatalog) size(s types.SegmentInfo) uint64 {
 	info, err := os.Stat(filepath.Join(c.dir, segment.FileName(s)))
 	if err != nil {
@@ -109,7 +108,7 @@ func (c *segmentCatalog) size(s types.SegmentInfo) uint64 {
 	return uint64(info.Size())
 }
 
-// bytes is what the log takes on the disk.
+// bytes returns the size of the log on disk.
 func (c *segmentCatalog) bytes() (n uint64) {
 	for _, s := range c.state.Load().Segments {
 		n += c.size(s)
@@ -132,7 +131,7 @@ func (c *segmentCatalog) excess(bytes, limit uint64) (last uint64) {
 }
 
 // SnapshotIndexes returns the last entries of the newest and of the older snapshot; 0 = there
-// is none, or the log does not belong to the newest one (leftover.go).
+// is none, or the log does not belong to the newest one (obsoletelog.go).
 func (s *Store) SnapshotIndexes() (newest, older uint64, err error) {
 	snapshots, err := s.Snapshots.List()
 	if err != nil || len(snapshots) == 0 {
@@ -151,30 +150,30 @@ func (s *Store) SnapshotIndexes() (newest, older uint64, err error) {
 	return snapshots[0].Index, older, err
 }
 
-// CompactLog deletes old entries so that the log has at most bound bytes. needed is the first
-// entry that must be kept; wanted is the first one that is kept if the bound allows it.
-func (s *Store) CompactLog(bound, needed, wanted uint64) error {
-	ample := SmallLog(bound)
-	room := 2 * segmentBytes(bound) // for the next segment, and for what is written in the meantime
-	if s.segments.bytes() <= ample-room {
+// CompactLog deletes old entries so that the log has at most logBytes. needed is the first
+// entry that must be kept; wanted is the first one that is kept if logBytes allows it.
+func (s *Store) CompactLog(logBytes, needed, wanted uint64) error {
+	small := SmallLog(logBytes)
+	room := 2 * segmentBytes(logBytes) // for the next segment, and for what is written in the meantime
+	if s.segments.bytes() <= small-room {
 		return nil
 	}
 	newest, older, err := s.SnapshotIndexes()
 	if err != nil {
 		return err
 	}
-	last := max(s.segments.excess(ample-room, min(older, wanted-1)), s.segments.excess(bound-room, newest))
+	last := max(s.segments.excess(small-room, min(older, wanted-1)), s.segments.excess(logBytes-room, newest))
 	return s.Log.compact(min(last, needed-1))
 }
 
-// SmallLog returns up to which size a log with this bound counts as small.
-func SmallLog(bound uint64) uint64 { return min(bound, SmallLogBytes) }
+// SmallLog returns the size up to which a log with this size limit counts as small.
+func SmallLog(logBytes uint64) uint64 { return min(logBytes, SmallLogBytes) }
 
 // segmentBytes returns the size of the log's files, which are deleted as a whole.
-func segmentBytes(bound uint64) uint64 { return max(SmallLog(bound)/8, bound/256) }
+func segmentBytes(logBytes uint64) uint64 { return max(SmallLog(logBytes)/8, logBytes/256) }
 
-// LogBytes is what the log takes on the disk; 0 in memory.
+// LogBytes returns the size of the log on disk; 0 in memory.
 func (s *Store) LogBytes() uint64 { return s.segments.bytes() }
 
-// SegmentsChanged is signalled, never blocking, when segments come or go.
+// SegmentsChanged receives when segments were added or removed.
 func (s *Store) SegmentsChanged() <-chan struct{} { return s.segments.changed }

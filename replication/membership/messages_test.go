@@ -1,0 +1,30 @@
+package membership
+
+import (
+	"encoding/json"
+	"testing"
+)
+
+// TestMessages pins the JSON that nodes of different releases exchange.
+func TestMessages(t *testing.T) {
+	const start, removed = `{"boot":1,"nonce":2}`, `{"n3":{"index":3,"address":"c:1"}}`
+	for text, message := range map[string]any{
+		`{"start":` + start + `,"address":"a:1","empty":true,"blank":true,"seen":{"n2":` + start + `},"founding":"f","removed":` + removed + `}`: &hello{},
+
+		`{"start":` + start + `,"empty":true,"holds":true,"member":true,"behind":true,"twin":true,"lost":true,"wall":1,` +
+			`"time":{"wall":1,"store":2,"after":3,"sure":true},"blank":true,"founding":"f","removed":` + removed + `}`: &helloReply{},
+
+		`{"member":{"ID":"n1","Address":"a:1"},"voter":true,"fresh":true,"applied":1,"start":` + start + `,"info":"eA==","again":true}`: &joinRequest{},
+
+		`{"leader":{"ID":"n1","Address":"a:1"},"done":true,"cluster":"c","boot":1,"index":2}`: &joinReply{},
+		`{"op":"add","member":{"ID":"n1","Address":"a:1"},"voter":true}`:                      &adminRequest{},
+		`{"role":"leader","applied":1,"info":"eA==","snapshot":2}`:                            &info{},
+	} {
+		if err := json.Unmarshal([]byte(text), message); err != nil {
+			t.Fatal(err)
+		}
+		if again, err := json.Marshal(message); err != nil || string(again) != text {
+			t.Errorf("%T is\n%s, want\n%s (%v)", message, again, text, err)
+		}
+	}
+}
