@@ -92,8 +92,9 @@ func (r *Replica) admit(p peer.Preface) peer.Status {
 	if !r.raft.Started() {
 		return peer.StatusStarting
 	}
-	// Only a node that has a leader is sure to have the latest configuration.
-	if _, led := r.raft.Leadership.Leader(); led && !r.raft.Roster.IsMember(p.Node) {
+	// Only a node that has a leader is sure to have the latest configuration, and only once
+	// that leader has sent its log.
+	if leader, led := r.raft.Leadership.Leader(); led && leader.ID != p.Node && !r.raft.Roster.IsMember(p.Node) {
 		return peer.StatusUnknownMember
 	}
 	return peer.StatusOK

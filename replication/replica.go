@@ -139,6 +139,13 @@ func (r *Replica) openStorage() (err error) {
 	if err := r.identity.Truncated(r.storage.Log.Last()); err != nil {
 		return err
 	}
+	snapshots, err := r.storage.Snapshots.List()
+	if err == nil && len(snapshots) == 0 && r.storage.Log.Last() == 0 && !r.identity.Cluster().Known() {
+		err = r.identity.SetFresh(true)
+	}
+	if err != nil {
+		return err
+	}
 	return snapshot.CompactAtStart(r.storage, cfg.Retention)
 }
 

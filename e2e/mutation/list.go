@@ -79,6 +79,14 @@ var mutations = []mutation{
 		by:     test("e2e", "TestReplacedWhileAway"), says: "to say: n1 does not answer",
 	},
 	{
+		name:   "stale-configuration",
+		breaks: "a node that rejoins does not vote by the configuration of an old snapshot",
+		file:   "replication/membership/joiner.go",
+		old:    "	if stale {\n",
+		new:    "	if stale && false {\n",
+		by:     test("replication", "TestStaleConfigurationConfirmsNothing"), says: "has confirmed its own start",
+	},
+	{
 		name:   "removed-returns",
 		breaks: "a member that was removed does not come back by itself",
 		file:   "replication/membership/admission.go",

@@ -73,3 +73,18 @@ func (r *Raft) injectSoon(command any) {
 
 // anonymous returns the header of a message without a sender.
 func anonymous() raft.RPCHeader { return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax} }
+
+// voteGate is the stable store as raft sees it. It stores no vote until this node's start is
+// confirmed. The transport cannot enforce that alone: a sole voter is elected without a message.
+type voteGate struct {
+	raft.StableStore
+	confirmed func() bool
+}
+
+// SetUint64 implements raft.StableStore.
+func (g voteGate) SetUint64(key []byte, val uint64) error {
+	if string(key) == "LastVoteTerm" && !g.confirmed() {
+		return ErrNotConfirmed
+	}
+	return g.StableStore.SetUint64(key, val)
+}

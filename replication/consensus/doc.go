@@ -4,7 +4,7 @@
 //	raft.go        starting and stopping, entries, snapshots
 //	leadership.go  who leads, and when a leader's term is open
 //	roster.go      the configuration, and where its members are reached
-//	campaign.go    elections without raft's timers
+//	campaign.go    elections without raft's timers, and none before a confirmation
 //	commit.go      the commit index, sooner than raft would send it
 //	transport.go   raft's messages; install.go: snapshots; sendahead.go: entries
 //	followers.go   what a leader learns from its messages
@@ -44,4 +44,6 @@
 //     never complete after a shutdown (core.await).
 //  12. The term is stored under the key "CurrentTerm" (replay.Found), and log lines are recognized
 //     by their texts (logger.go).
+//  13. A candidate counts its own vote only after it has stored "LastVoteTerm", and survives an
+//     error there (voteGate; TestUnconfirmedSoleVoterIsNotElected).
 package consensus

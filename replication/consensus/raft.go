@@ -123,7 +123,8 @@ func (r *Raft) Start() (err error) {
 	c.ShutdownOnRemove = false
 	c.NoLegacyTelemetry = true
 	log, snapshots := raftLog{store.Log, r.sendAhead}, wholeSnapshots{store.Snapshots, r.ensureWhole}
-	if r.core.Raft, err = raft.NewRaft(c, r.cfg.Machine, log, store.Stable, snapshots, r.transport); err != nil {
+	stable := voteGate{store.Stable, r.cfg.Confirmed}
+	if r.core.Raft, err = raft.NewRaft(c, r.cfg.Machine, log, stable, snapshots, r.transport); err != nil {
 		return fmt.Errorf("start raft: %w", errors.Join(err, cmp.Or(r.cfg.Machine.RestoreError(), store.SnapshotDamage())))
 	}
 	r.started.Store(true)

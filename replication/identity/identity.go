@@ -49,6 +49,8 @@ type State struct {
 	Stored  uint64           `json:"stored,omitempty"` // the log has reached this index
 	Peers   map[string]Start `json:"peers,omitempty"`
 
+	Fresh      bool               `json:"fresh,omitempty"`      // the directory began empty, and the node has neither founded nor joined
+	RenewedAt  uint64             `json:"renewed_at,omitempty"` // the leader's commit index at the last Renew
 	Joining    bool               `json:"joining,omitempty"`    // it has lost its data, and is not a full member again yet
 	Joined     string             `json:"joined,omitempty"`     // the join setting when it was last a member
 	Vote       string             `json:"vote,omitempty"`       // the setting of its vote that was last put into effect
@@ -184,12 +186,23 @@ func (id *Store) MarkLost() error {
 const renewalGap = 1 << 16
 
 // Renew gives a node that lost its data a boot number above all earlier ones. floor is
-// the highest one seen by the leader, which has demoted the node.
-func (id *Store) Renew(floor uint64) error {
+// the highest one seen by the leader, which has demoted the node. index is the leader's
+// commit index after that.
+func (id *Store) Renew(floor, index uint64) error {
 	return id.update(func(s *State) bool {
-		s.Lost, s.Joining = false, true
+		s.Lost, s.Fresh, s.Joining, s.RenewedAt = false, false, true, index
 		s.Boot = max(s.Boot, floor+renewalGap)
 		return true
+	})
+}
+
+// SetFresh stores whether the node has yet to found or join a cluster. A snapshot can arrive
+// before the reply to a join, so the content of the directory does not show that.
+func (id *Store) SetFresh(fresh bool) error {
+	return id.update(func(s *State) bool {
+		changed := s.Fresh != fresh
+		s.Fresh = fresh
+		return changed
 	})
 }
 

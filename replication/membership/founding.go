@@ -81,6 +81,9 @@ func (j *Joiner) foundCluster() (holder string, err error) {
 	if len(missing) > 0 {
 		return "", fmt.Errorf("a cluster is founded when all nodes of CLUSTER_PEERS answer and have the same list, but %s. Start what is missing; only if there has never been a cluster, you can take it out of the list on all nodes instead", strings.Join(missing, ", "))
 	}
+	if err := j.cfg.Identity.SetFresh(false); err != nil {
+		return "", err
+	}
 	return "", j.cfg.Roster.Bootstrap(list)
 }
 

@@ -40,7 +40,7 @@ const longestRetryPause = time.Second
 
 // Run returns when this node is settled, or Config.Tasks ends.
 func (j *Joiner) Run() {
-	fresh := j.cfg.Roster.Empty()
+	fresh := j.cfg.Roster.Empty() || j.cfg.Identity.State().Fresh
 	logged := ""
 	for tries := 0; j.cfg.Tasks.Err() == nil; tries++ {
 		done, err := j.step(&fresh)
@@ -107,7 +107,7 @@ func (j *Joiner) step(fresh *bool) (done bool, err error) {
 		return false, err
 	case *fresh && !empty && j.foundedByOthers():
 		*fresh = false
-		return false, nil
+		return false, j.cfg.Identity.SetFresh(false)
 	case !j.cfg.Self.Confirmed() && !*fresh:
 		*fresh, err = j.confirmStart()
 		return false, err
@@ -122,13 +122,21 @@ func (j *Joiner) step(fresh *bool) (done bool, err error) {
 	return false, err
 }
 
+var errCatchingUp = errors.New("this node copies the data of the cluster, and has not caught up yet")
+
 // confirmStart announces this start to the voters. behind reports whether one has seen a later one.
 func (j *Joiner) confirmStart() (behind bool, err error) {
+	// Before the index at which the node rejoined, the configuration is stale: it may even name
+	// this node as the only voter. Read the index first, so that the voters are not older.
+	stale := j.cfg.Raft.LastIndex() < j.cfg.Identity.State().RenewedAt
 	voters := j.cfg.Roster.Voters()
 	confirmed, last := 0, error(nil)
 	votersWithoutUs := 0 // voters that do not count it as a member
 	if len(voters) == 0 {
 		return false, errors.New("the leader has not sent the configuration yet")
+	}
+	if stale {
+		return false, errCatchingUp
 	}
 	for _, v := range voters {
 		if v.ID == j.cfg.ID {
@@ -203,10 +211,10 @@ func (j *Joiner) join(fresh bool) (stillFresh bool, err error) {
 		if err != nil {
 			return fresh, err
 		}
-		return false, j.cfg.Identity.Renew(reply.Boot)
+		return false, j.cfg.Identity.Renew(reply.Boot, reply.Index)
 	}
 	if !reply.Done {
-		return false, errors.New("this node copies the data of the cluster, and has not caught up yet")
+		return false, errCatchingUp
 	}
 	// Trust the leader: this node's own log may still give it a vote that was
 	// taken away.

@@ -1,0 +1,129 @@
+package replication
+
+import (
+	"math"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/replication/failpoint"
+	"github.com/kissvdb/kissvdb/replication/peer"
+)
+
+
+// wipeFirstNode grows a cluster from n1 alone, so that the snapshot that its leader sends names n1
+// as the only voter. It returns with n1 stopped and wiped, and a record as the last entry.
+func wipeFirstNode(t *testing.T, tune func(*Config)) (c *testCluster, n1 *testNode) {
+	t.Helper()
+	c = newCluster(t, 3, tune)
+	n1 = c.start("n1", func(cfg *Config) { cfg.Cluster.Peers, cfg.Retention.TrailingLogs = nil, 1 })
+	propose(t, n1, "1")
+	propose(t, n1, "2")
+	must(t, n1.Snapshots.Take(t.Context()))
+	c.stop("n1")
+	for id := range c.nodes {
+		c.start(id, nil)
+	}
+	for id, n := range c.nodes {
+		eventually(t, id+" votes", func() bool { s := n.Status(); return s.Settled && s.Voter })
+	}
+	c.stop("n1")
+	propose(t, c.leader(), "3")
+	must(t, os.RemoveAll(n1.dir))
+	return c, n1
+}
+
+// expectUnconfirmed waits until a node says why it waits, and fails if its start is confirmed first.
+func expectUnconfirmed(t *testing.T, n *testNode, why string) {
+	t.Helper()
+	eventually(t, n.id+" to say: "+why, func() bool { s := n.Status(); return s.Confirmed || strings.Contains(s.Waits, why) })
+	if n.Status().Confirmed {
+		t.Errorf("%s has confirmed its own start, by a stale configuration", n.id)
+	}
+}
+
+// TestStaleConfigurationConfirmsNothing: a node that rejoins gets a snapshot in which it is the
+// only voter. It waits for the log instead of leading, and accepts the leader that sends it.
+func TestStaleConfigurationConfirmsNothing(t *testing.T) {
+	t.Parallel()
+	c, n1 := wipeFirstNode(t, longTimeout)
+	appends := make(chan struct{})
+	resume := sync.OnceFunc(func() { close(appends) })
+	defer resume()
+	c.start("n1", func(cfg *Config) { cfg.Failpoint = beforeAppend(func() { <-appends }) })
+	eventually(t, "n1 has the snapshot", func() bool { return len(n1.raft.Roster.Servers()) == 1 })
+	expectUnconfirmed(t, n1, "has not caught up")
+
+	leader := c.leader().preface()
+	leader.Kind = peer.KindRaft
+	if status := n1.admit(leader); status != peer.StatusOK {
+		t.Errorf("the leader is refused: %s", status)
+	}
+	if t.Failed() {
+		return
+	}
+	resume()
+	eventually(t, "n1 votes again", func() bool { s := n1.Status(); return s.Settled && s.Voter })
+	propose(t, n1, "4")
+	c.sameTapes(4)
+}
+
+// TestCrashBeforeJoinReply: a wiped node gets a snapshot before the leader has accepted it, and
+// restarts. Its directory is no longer empty, but it must still join.
+func TestCrashBeforeJoinReply(t *testing.T) {
+	t.Parallel()
+	var held atomic.Bool
+	c, n1 := wipeFirstNode(t, func(cfg *Config) {
+		longTimeout(cfg)
+		cfg.Cluster.AdmitMember = refuseWhile(&held)
+	})
+	held.Store(true)
+	var restored atomic.Bool
+	withoutEntries := func(cfg *Config) {
+		cfg.Disk.Full = restored.Load
+		cfg.Failpoint = func(p failpoint.Point) error {
+			if p.Name == failpoint.AfterRestore {
+				restored.Store(true)
+			}
+			return nil
+		}
+	}
+	c.start("n1", withoutEntries)
+	eventually(t, "n1 has the snapshot", func() bool { return len(n1.raft.Roster.Servers()) == 1 })
+	c.crash("n1")
+	c.start("n1", withoutEntries)
+	expectUnconfirmed(t, n1, "not now")
+}
+
+// refuseWhile returns a Cluster.AdmitMember that refuses all nodes while held is set.
+func refuseWhile(held *atomic.Bool) func([]byte) error {
+	return func([]byte) error {
+		if held.Load() {
+			return fault.New(fault.InvalidArgument, "not now")
+		}
+		return nil
+	}
+}
+
+// TestUnconfirmedSoleVoterIsNotElected: raft's timer lets it stand, which takes no message.
+func TestUnconfirmedSoleVoterIsNotElected(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1, nil)
+	n := c.leader()
+	term := n.raft.CurrentTerm()
+	must(t, n.identity.Renew(0, math.MaxUint64)) // its log never catches up
+	c.stop(n.id)
+	c.start(n.id, func(cfg *Config) { cfg.Timeouts.Heartbeat = 20 * time.Millisecond })
+	eventually(t, "it has stood twice", func() bool {
+		if n.raft.State() == raft.Leader {
+			t.Fatal("an unconfirmed node has elected itself")
+		}
+		return n.raft.CurrentTerm() > term+2
+	})
+}
