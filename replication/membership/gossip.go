@@ -109,12 +109,13 @@ func (g *Gossip) Round() {
 	defer rivals.Wait()
 	rivals.Go(g.probeRivals)
 	others := g.cfg.Roster.OtherVoters()
+	confirmed := g.cfg.Self.Confirmed() // if not, the node may rejoin before the replies arrive
 	answers := g.helloAll(others)
 	g.noQuorum.set(g.explainNoQuorum(others, answers))
 	votersWithoutUs := 0
 	for _, a := range answers {
 		switch {
-		case a.err == nil && a.reply.Behind && g.cfg.Self.Confirmed():
+		case a.err == nil && a.reply.Behind && confirmed:
 			g.cfg.Fatal(fault.New(fault.Internal, "node %s has been started again elsewhere, or on an older copy of its folder: this process ends", g.cfg.ID))
 		case a.err == nil && !a.reply.Member && !a.reply.Empty:
 			votersWithoutUs++
