@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -56,5 +57,19 @@ func TestLateHelloReply(t *testing.T) {
 	case err := <-n.Fatal():
 		t.Error(err)
 	default:
+	}
+}
+
+// TestStopAfterDeadline: a node stores where its log ends even if no time is left to stop.
+func TestStopAfterDeadline(t *testing.T) {
+	t.Parallel()
+	n := startCluster(t, 1, nil).leader()
+	propose(t, n, "1")
+	last := n.raft.LastIndex()
+	ctx, cancel := context.WithTimeout(t.Context(), 0)
+	defer cancel()
+	must(t, n.Close(ctx))
+	if stored := n.identity.State().Stored; stored != last {
+		t.Errorf("the log ends at %d, and %d is stored", last, stored)
 	}
 }

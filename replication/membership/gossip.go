@@ -82,9 +82,10 @@ func (g *Gossip) Run() {
 
 // AnnounceStop raises the boot number a last time, so that a copy of the data
 // directory that was taken while this node ran is recognized at once, and so is a log
-// that loses its end.
+// that loses its end. It does so even if a handover has used up the deadline of ctx, but not if
+// ctx is cancelled.
 func (g *Gossip) AnnounceStop(ctx context.Context) {
-	if ctx.Err() != nil || !g.cfg.Self.Confirmed() {
+	if errors.Is(ctx.Err(), context.Canceled) || !g.cfg.Self.Confirmed() {
 		return
 	}
 	if g.cfg.Identity.NextBoot(g.cfg.LastStored) != nil || len(g.cfg.Roster.Voters()) < 2 {
