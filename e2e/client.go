@@ -18,16 +18,16 @@ import (
 type Client struct {
 	URL  string
 	Key  string // of the API; empty = none
-	http *http.Client
+	HTTP *http.Client
 }
 
 // NewClient returns a client of the node at url, with connections of its own.
 func NewClient(url string) *Client {
-	return &Client{URL: url, http: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 64}}}
+	return &Client{URL: url, HTTP: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 64}}}
 }
 
 // Close closes idle connections.
-func (c *Client) Close() { c.http.CloseIdleConnections() }
+func (c *Client) Close() { c.HTTP.CloseIdleConnections() }
 
 // Failure is a response whose status is not 200.
 type Failure struct {
@@ -83,7 +83,7 @@ func (c *Client) Do(ctx context.Context, method, path string, body, out any) (ui
 	if c.Key != "" {
 		req.Header.Set("Authorization", "Bearer "+c.Key)
 	}
-	resp, err := c.http.Do(req)
+	resp, err := c.HTTP.Do(req)
 	if err != nil {
 		return 0, err
 	}
@@ -176,7 +176,7 @@ func (c *Client) Stream(ctx context.Context, since uint64) (*Stream, error) {
 	if c.Key != "" {
 		req.Header.Set("Authorization", "Bearer "+c.Key)
 	}
-	resp, err := c.http.Do(req)
+	resp, err := c.HTTP.Do(req)
 	if err != nil {
 		return nil, err
 	}
@@ -263,7 +263,7 @@ func (c *Client) Ready(ctx context.Context) (bool, string) {
 	if c.Key != "" {
 		req.Header.Set("Authorization", "Bearer "+c.Key)
 	}
-	resp, err := c.http.Do(req)
+	resp, err := c.HTTP.Do(req)
 	if err != nil {
 		return false, err.Error()
 	}

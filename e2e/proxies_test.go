@@ -131,7 +131,7 @@ func startProxy(t *testing.T, name string, nodes []string) *Client {
 		if kind.secure {
 			scheme = "https://"
 		}
-		p := &Client{URL: scheme + address, http: &http.Client{Transport: &http.Transport{
+		p := &Client{URL: scheme + address, HTTP: &http.Client{Transport: &http.Transport{
 			MaxIdleConnsPerHost: 64, ForceAttemptHTTP2: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
 		}}}
 		t.Cleanup(p.Close)
@@ -231,7 +231,7 @@ func testFreshReads(t *testing.T, p *Client) {
 // fetch returns the body of an answer that must be a 200.
 func fetch(t *testing.T, p *Client, req *http.Request) string {
 	t.Helper()
-	resp, err := p.http.Do(req)
+	resp, err := p.HTTP.Do(req)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -247,7 +247,7 @@ func fetch(t *testing.T, p *Client, req *http.Request) string {
 // and without the prefix. Those of dots are as the Go client sends them.
 func testProxiedKeys(t *testing.T, p *Client) {
 	ctx := requestContext(t)
-	below := &Client{URL: p.URL + "/kiss", http: p.http}
+	below := &Client{URL: p.URL + "/kiss", HTTP: p.HTTP}
 	for _, key := range []string{"a/b", "a//b", "a b", "a+b", "a%2Fb", "a?b#c", "mañana", "a\\b", "a/../b", "a;b", "kiss"} {
 		for _, to := range []*Client{p, below} {
 			if item, _, err := to.Set(ctx, key, "x"); err != nil || item.Key != key {
@@ -307,7 +307,7 @@ func testProxiedPages(t *testing.T, p *Client) {
 	ctx := requestContext(t)
 	for _, page := range []string{"/docs", "/docs/", "/kiss/docs", "/kiss/docs/", "/", "/kiss/"} {
 		req, _ := http.NewRequestWithContext(ctx, http.MethodGet, p.URL+page, nil)
-		resp, err := p.http.Do(req)
+		resp, err := p.HTTP.Do(req)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -359,7 +359,7 @@ func testLostResponses(t *testing.T, c *Processes, proxy string, most int) {
 	everyNode := func() error { // one that broke off is left alone for a moment
 		asked := map[string]bool{}
 		for range 20 {
-			resp, err := p.http.Get(p.URL + "/v1/state/lost")
+			resp, err := p.HTTP.Get(p.URL + "/v1/state/lost")
 			if err != nil {
 				return err
 			}
@@ -394,7 +394,7 @@ func waitDrained(t *testing.T, p *Client, node *Process) {
 	t.Helper()
 	clienttest.WaitFor(t, "the proxy to leave "+node.ID, func() error {
 		for range 20 {
-			resp, err := p.http.Get(p.URL + "/v1/state/drained")
+			resp, err := p.HTTP.Get(p.URL + "/v1/state/drained")
 			if err != nil {
 				return err
 			}
@@ -468,7 +468,7 @@ func putIfRevision(p *Client, key string, revision uint64, repeats bool) (uint64
 		if !repeats {
 			req.Header.Set("Idempotency-Key", name)
 		}
-		resp, err := p.http.Do(req)
+		resp, err := p.HTTP.Do(req)
 		if err != nil {
 			return 0, err
 		}

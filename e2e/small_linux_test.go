@@ -235,7 +235,7 @@ func (c *Processes) healthy(ctx context.Context, p *Process) error {
 		if err != nil {
 			return err
 		}
-		resp, err := p.http.Do(req)
+		resp, err := p.HTTP.Do(req)
 		if err != nil {
 			return err
 		}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"os"
 	"testing"
 	"time"
@@ -9,13 +8,7 @@ import (
 
 // TestMain lets the program of the tests be the nodes, too.
 func TestMain(m *testing.M) {
-	if text := os.Getenv(nodeEnv); text != "" {
-		if err := runNode(text, os.Stdin, os.Stderr); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			os.Exit(1)
-		}
-		return
-	}
+	runChild()
 	os.Exit(m.Run())
 }
 
@@ -31,10 +24,10 @@ func TestChaos(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Logf("seed %d", seed)
-	report, err := execute(plan{
-		Seed: seed, Duration: 10 * time.Second, Progress: 30 * time.Second, // the machine may be busy
-		Nodes: 3, Clients: 6, Faults: possible(t.Output()), Dir: dir, Out: t.Output(),
-	})
+	p := processPlan(t.Output())
+	p.Seed, p.Dir, p.Faults = seed, dir, processFaults(t.Output())
+	p.Duration, p.Progress = 10*time.Second, 30*time.Second // the machine may be busy
+	report, err := new(run).execute(p)
 	if err != nil {
 		t.Error(err)
 	}

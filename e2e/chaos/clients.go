@@ -27,13 +27,13 @@ const (
 	docName = "doc:" + people + ":"
 )
 
-// tables returns what makes the table that is written to, and others that change with
-// every twentieth of its rows, by statements of ordinary size: over 64 KiB are updated,
-// indexed and sorted.
-func tables() (all []client.Statement) {
+// tables returns the statements that create the table of the clients, and two that a trigger
+// rewrites at every twentieth row. With 400 bulk rows, it updates, indexes and sorts over 64 KiB,
+// for which SQLite needs temporary files.
+func tables(bulkRows int) (all []client.Statement) {
 	for _, sql := range []string{
 		"CREATE TABLE audit (t TEXT, r INTEGER DEFAULT (random()), at TEXT DEFAULT (datetime('now','subsec')))",
-		"CREATE TABLE bulk AS SELECT value AS id, printf('%0300d', value) AS x FROM generate_series(1, 400)",
+		"CREATE TABLE bulk AS SELECT value AS id, printf('%0300d', value) AS x FROM generate_series(1, " + strconv.Itoa(bulkRows) + ")",
 		"CREATE INDEX by_x ON bulk (x)",
 		"CREATE TABLE sorted (x TEXT, place INTEGER)",
 		`CREATE TRIGGER fills AFTER INSERT ON audit WHEN new.rowid % 20 = 0 BEGIN
@@ -74,8 +74,7 @@ func outcomeOf(status int, err error) (check.Outcome, error) {
 	return "", err
 }
 
-// vector returns the vector that goes with a value, so that both tell of a
-// write.
+// vector returns the vector of a value.
 func vector(value string) []float32 {
 	h := fnv.New32a()
 	h.Write([]byte(value))
@@ -83,7 +82,7 @@ func vector(value string) []float32 {
 	return []float32{1, float32(sum & 0xff), float32(sum >> 8 & 0xff), float32(sum >> 16 & 0xff)}
 }
 
-// split tells which model a name belongs to, and its id there.
+// split returns the model of a name, and its id in that model.
 func split(name string) (model, id string) {
 	if id, ok := strings.CutPrefix(name, docName); ok {
 		return "doc", id
@@ -99,13 +98,18 @@ func split(name string) (model, id string) {
 
 // httpClient sends each request once to one of the nodes in turn, over plain HTTP.
 type httpClient struct {
-	nodes []*process
+	nodes []*member
 	next  int
 }
 
 func (d *httpClient) node() *e2e.Client {
 	d.next++
 	return d.nodes[d.next%len(d.nodes)].Client
+}
+
+// lastNodeOffset returns the offset of a local read on the node that got the last request.
+func (d *httpClient) lastNodeOffset(ctx context.Context) (uint64, error) {
+	return d.nodes[d.next%len(d.nodes)].Do(ctx, http.MethodGet, "/v1/state?prefix=none", nil, nil)
 }
 
 func (d *httpClient) write(ctx context.Context, writes []check.Write) (uint64, bool, error) {
@@ -222,7 +226,7 @@ func (d *httpClient) read(ctx context.Context, r *check.Read) (uint64, error) {
 		var out struct{ Rows []struct{ N int } }
 		offset, err := c.Do(ctx, http.MethodPost, "/v1/sql/query?"+query.Encode(), map[string]any{"sql": "SELECT count(*) AS n FROM audit"}, &out)
 		if err == nil {
-			r.Saw[check.SQLRows] = check.Thing{Value: strconv.Itoa(out.Rows[0].N)}
+			r.Saw[check.SQLRows] = check.Item{Value: strconv.Itoa(out.Rows[0].N)}
 		}
 		return offset, err
 	case model == "vector":
@@ -235,7 +239,7 @@ func (d *httpClient) read(ctx context.Context, r *check.Read) (uint64, error) {
 		body := map[string]any{"vector": []int{1, 2, 3, 4}, "k": 256, "include_meta": true, "exact": true}
 		offset, err := c.Do(ctx, http.MethodPost, "/v1/vector/"+points+"/search?"+query.Encode(), body, &out)
 		for _, hit := range out.Hits {
-			r.Saw[check.VectorName(points, hit.ID)] = check.Thing{Value: string(hit.Meta)}
+			r.Saw[check.VectorName(points, hit.ID)] = check.Item{Value: string(hit.Meta)}
 		}
 		return offset, err
 	case r.Name != "":
@@ -244,7 +248,7 @@ func (d *httpClient) read(ctx context.Context, r *check.Read) (uint64, error) {
 			return failure.Offset, nil
 		}
 		if err == nil {
-			r.Saw[r.Name] = thing(item)
+			r.Saw[r.Name] = checked(item)
 		}
 		return offset, err
 	}
@@ -253,7 +257,7 @@ func (d *httpClient) read(ctx context.Context, r *check.Read) (uint64, error) {
 		body := map[string]any{"filter": group(r.Contains), "limit": 100}
 		offset, err := c.Do(ctx, http.MethodPost, "/v1/doc/"+people+"/find?"+query.Encode(), body, &out)
 		for _, doc := range out.Documents {
-			r.Saw[docName+doc.ID] = check.Thing{Value: string(doc.Doc), Revision: doc.Revision}
+			r.Saw[docName+doc.ID] = check.Item{Value: string(doc.Doc), Revision: doc.Revision}
 		}
 		return offset, err
 	}
@@ -261,13 +265,13 @@ func (d *httpClient) read(ctx context.Context, r *check.Read) (uint64, error) {
 	query.Set("limit", "1000")
 	items, offset, err := c.List(ctx, query)
 	for _, item := range items {
-		r.Saw[item.Key] = thing(item)
+		r.Saw[item.Key] = checked(item)
 	}
 	return offset, err
 }
 
-func thing(item e2e.Item) check.Thing {
-	t := check.Thing{Value: string(item.Value), Revision: item.Revision}
+func checked(item e2e.Item) check.Item {
+	t := check.Item{Value: string(item.Value), Revision: item.Revision}
 	if item.ExpiresAt != nil {
 		t.Expires = *item.ExpiresAt
 	}
@@ -386,24 +390,24 @@ func (d goClient) read(ctx context.Context, r *check.Read) (uint64, error) {
 		if err := rows.Decode(&counted); err != nil {
 			return 0, err
 		}
-		r.Saw[check.SQLRows] = check.Thing{Value: strconv.Itoa(counted[0].N)}
+		r.Saw[check.SQLRows] = check.Item{Value: strconv.Itoa(counted[0].N)}
 	case model == "vector":
 		hits, err := c.Vectors(points).Search(ctx, client.Search{Vector: []float32{1, 2, 3, 4}, K: 256, WithMeta: true, Exact: true})
 		if err != nil {
 			return 0, err
 		}
 		for _, hit := range hits {
-			r.Saw[check.VectorName(points, hit.ID)] = check.Thing{Value: string(hit.Meta)}
+			r.Saw[check.VectorName(points, hit.ID)] = check.Item{Value: string(hit.Meta)}
 		}
 	case r.Name == "":
-		return d.several(ctx, c, r)
+		return d.firstPage(ctx, c, r)
 	default:
 		item, err := c.Get(ctx, r.Name)
 		if err != nil && !errors.Is(err, client.ErrNotFound) {
 			return 0, err
 		}
 		if err == nil {
-			t := check.Thing{Value: string(item.Value), Revision: item.Revision}
+			t := check.Item{Value: string(item.Value), Revision: item.Revision}
 			if !item.Expires.IsZero() {
 				t.Expires = item.Expires.UnixMilli()
 			}
@@ -413,10 +417,10 @@ func (d goClient) read(ctx context.Context, r *check.Read) (uint64, error) {
 	return d.Offset(), nil
 }
 
-// several reads the items of a prefix, or the documents of a group, that are
+// firstPage reads the items of a prefix, or the documents of a group, that are
 // in the first page: later ones may be of another offset.
-func (d goClient) several(ctx context.Context, c *client.Client, r *check.Read) (offset uint64, err error) {
-	see := func(name string, t check.Thing) {
+func (d goClient) firstPage(ctx context.Context, c *client.Client, r *check.Read) (offset uint64, err error) {
+	see := func(name string, t check.Item) {
 		if len(r.Saw) == 0 {
 			offset = d.Offset()
 		}
@@ -429,14 +433,14 @@ func (d goClient) several(ctx context.Context, c *client.Client, r *check.Read) 
 			if err != nil {
 				return 0, err
 			}
-			see(item.Key, check.Thing{Value: string(item.Value), Revision: item.Revision})
+			see(item.Key, check.Item{Value: string(item.Value), Revision: item.Revision})
 		}
 	} else {
 		for doc, err := range c.Documents(people).Find(ctx, group(r.Contains)) {
 			if err != nil {
 				return 0, err
 			}
-			see(docName+doc.ID, check.Thing{Value: string(doc.Doc), Revision: doc.Revision})
+			see(docName+doc.ID, check.Item{Value: string(doc.Doc), Revision: doc.Revision})
 		}
 	}
 	if len(r.Saw) == 0 {
@@ -462,5 +466,5 @@ func (d goClient) outcome(err error) (check.Outcome, error) {
 	if errors.As(err, &refused) {
 		return outcomeOf(refused.Status, err)
 	}
-	return check.Never, nil // it knows that nothing was sent, or heard that nothing was done
+	return check.Never, nil // the client guarantees that nothing was written
 }

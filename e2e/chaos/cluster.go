@@ -2,14 +2,15 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
+	"net"
+	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -17,72 +18,84 @@ import (
 	"github.com/kissvdb/kissvdb/e2e"
 	"github.com/kissvdb/kissvdb/e2e/check"
 	"github.com/kissvdb/kissvdb/e2e/disk"
-	"github.com/kissvdb/kissvdb/internal/ports"
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// process is a node of the cluster. Its methods must not be called concurrently, except
-// tell.
-type process struct {
-	*e2e.Client
-	config nodeConfig
-	log    *os.File
+// platform runs the nodes: as processes of this machine, or inside a simulation.
+type platform interface {
+	// start starts a node that writes its log to a file.
+	start(config nodeConfig, env environment, log *os.File) (instance, error)
+	// addresses reserves n addresses to listen on.
+	addresses(n int) ([]string, error)
+	// dial connects a client to a node.
+	dial(ctx context.Context, network, address string) (net.Conn, error)
+	// mount puts a disk that can lose data on dir. Without such disks, it returns disk.ErrUnavailable.
+	mount(dir string) (*disk.Disk, error)
+	// restored is called while all nodes are down, before they start as a restored cluster.
+	restored()
+}
 
-	cmd  *exec.Cmd
-	done chan struct{} // closed when cmd has ended
-	err  error         // how; read after done
-
-	mu          sync.Mutex // guards what follows
-	environment environment
-	orders      io.WriteCloser
+// instance is one run of a node, from its start to its exit.
+type instance interface {
+	// signal handles SIGKILL, SIGQUIT, SIGTERM, SIGSTOP and SIGCONT.
+	signal(syscall.Signal) error
+	configure(environment)
+	// wait waits for the exit. After SIGTERM it returns nil, unless the shutdown failed.
+	wait() error
 }
 
 // cluster is the nodes of one run.
 type cluster struct {
+	platform  platform
+	tuning    tuning
 	dir       string
-	nodes     []*process
-	authority *authority.Authority  // of their certificates
-	disks     map[string]*disk.Disk // by id; empty where there can be none
+	nodes     []*member
+	authority *authority.Authority  // signs the nodes' certificates
+	disks     map[string]*disk.Disk // by id; empty if the platform has none
 	history   *check.History        // of the clients
-	epochs    []epoch               // that restores have ended
-	id        string                // of the cluster that the last restore made; empty = there was none
-	origin    uint64                // of the current one: its first event is behind this offset
-	refounded time.Time             // when the last restore ended; zero = there was none
-	refounds  time.Duration         // how long the slowest restore took
+
+	epochs         []epoch // those that a restore has ended
+	id             string  // of the cluster that the last restore created; empty = there was none
+	origin         uint64  // the current epoch begins after this offset
+	slowestRestore time.Duration
+
+	skewed   sync.Mutex                // held while the clock of one node is wrong
+	rebooted atomic.Pointer[time.Time] // when a restore or a reboot last interrupted monotonic clocks
 }
 
-// found starts n nodes that found a cluster, with their data and logs in dir.
-func found(dir string, n int) (*cluster, error) {
-	first, _, err := ports.Claim(2 * n) // until we end
+// bootstrap starts n nodes that found a cluster, with their data and logs in dir.
+func bootstrap(p platform, t tuning, dir string, n int) (*cluster, error) {
+	addresses, err := p.addresses(2 * n)
 	if err != nil {
 		return nil, err
 	}
-	addresses := ports.List(first, 2*n)
 	var peers []node.Peer
 	for i := range n {
 		peers = append(peers, node.Peer{ID: fmt.Sprintf("n%d", i+1), Address: addresses[i]})
 	}
-	c := &cluster{dir: dir, disks: map[string]*disk.Disk{}}
+	c := &cluster{platform: p, tuning: t, dir: dir, disks: map[string]*disk.Disk{}}
 	if c.authority, _, err = authority.Open(dir); err != nil {
 		return nil, err
 	}
-	if err := c.begin(peers, addresses[n:]); err != nil {
+	if err := c.startFounders(peers, addresses[n:]); err != nil {
 		return nil, errors.Join(err, c.close(false))
 	}
 	return c, nil
 }
 
-// begin starts the nodes that found the cluster, and waits until they are ready.
-func (c *cluster) begin(peers []node.Peer, listen []string) error {
+// startFounders starts the founding nodes and waits until they are ready.
+func (c *cluster) startFounders(peers []node.Peer, listen []string) error {
 	for i, peer := range peers {
 		data, err := c.mount(peer.ID)
 		if err != nil {
 			return err
 		}
-		p, err := c.add(nodeConfig{
+		config := nodeConfig{
 			ID: peer.ID, Dir: data, RealDisk: c.disks[peer.ID] != nil,
-			Address: peer.Address, Listen: listen[i], Peers: peers, SnapshotEntries: 100 << i,
-		})
+			Address: peer.Address, Listen: listen[i], Peers: peers, Tuning: c.tuning,
+		}
+		config.Tuning.SnapshotEntries <<= i // the nodes take snapshots at different entries
+		p, err := c.add(config)
 		if err != nil {
 			return err
 		}
@@ -91,175 +104,83 @@ func (c *cluster) begin(peers []node.Peer, listen []string) error {
 	return c.waitReady()
 }
 
-// add starts a process with a folder, a certificate and a log of its own.
-func (c *cluster) add(config nodeConfig) (*process, error) {
+// add starts a node with its own certificate and log file.
+func (c *cluster) add(config nodeConfig) (*member, error) {
 	own := filepath.Join(c.dir, config.ID)
-	config.Certs, config.Backup = own+".certs", c.backup()
-	if _, _, err := c.authority.Provide(config.Certs, config.ID, nil, 24*time.Hour, false); err != nil {
-		return nil, err
+	config.Backup = c.backup()
+	if c.tuning.TLS {
+		config.Certs = own + ".certs"
+		if _, _, err := c.authority.Provide(config.Certs, config.ID, nil, 24*time.Hour, false); err != nil {
+			return nil, err
+		}
 	}
-	log, err := os.Create(own + ".log")
+	log, err := os.OpenFile(own+".log", os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
 		return nil, err
 	}
-	p := &process{Client: e2e.NewClient("http://" + config.Listen), config: config, log: log, environment: environment{Links: map[string]link{}, Room: plenty}}
-	p.Key = apiKey
+	p := &member{
+		Client:   &e2e.Client{URL: "http://" + config.Listen, Key: apiKey, HTTP: c.httpClient()},
+		platform: c.platform, config: config, log: log,
+		environment: environment{Links: map[string]link{}, FreeSpace: ampleSpace},
+	}
 	return p, p.start()
 }
 
-// start starts the process, with the clock and the world that it is to have.
-func (p *process) start() error {
-	program, err := os.Executable()
-	if err != nil {
-		return err
-	}
-	config, err := json.Marshal(p.config)
-	if err != nil {
-		return err
-	}
-	cmd := exec.Command(program)
-	// As in the product's image, there is no folder for temporary files.
-	cmd.Env = append(os.Environ(), nodeEnv+"="+string(config), "TMPDIR=/nonexistent", "SQLITE_TMPDIR=/nonexistent")
-	cmd.Stdout, cmd.Stderr = p.log, p.log
-	orders, err := cmd.StdinPipe()
-	if err != nil {
-		return err
-	}
-	if err := cmd.Start(); err != nil {
-		return err
-	}
-	done := make(chan struct{})
-	p.cmd, p.done = cmd, done
-	go func() {
-		p.err = cmd.Wait()
-		close(done)
-	}()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.orders = orders
-	p.send()
-	return nil
+// httpClient returns a client with its own connections to the nodes.
+func (c *cluster) httpClient() *http.Client {
+	return &http.Client{Transport: &http.Transport{DialContext: c.platform.dial, MaxIdleConnsPerHost: 64, DisableCompression: c.tuning.Uncompressed}}
 }
 
-// tell changes the environment of the process. A paused process receives this later, a
-// stopped one when it starts.
-func (p *process) tell(change func(*environment)) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	change(&p.environment)
-	p.send()
-}
-
-// link changes the connections from the process to another one.
-func (p *process) link(to *process, change func(*link)) {
-	p.tell(func(o *environment) {
-		l := o.Links[to.config.ID]
-		change(&l)
-		o.Links[to.config.ID] = l
-	})
-}
-
-func (p *process) send() {
-	line, err := json.Marshal(p.environment)
-	if err != nil {
-		panic(err) // it is ours
-	}
-	_, _ = p.orders.Write(append(line, '\n')) // it may be down
-}
-
-func (p *process) up() bool {
-	select {
-	case <-p.done:
-		return false
-	default:
-		return true
-	}
-}
-
-// kill ends the process at once and waits for its end.
-func (p *process) kill() error {
-	if !p.up() {
-		return fmt.Errorf("%s had ended by itself: %w", p.config.ID, p.err)
-	}
-	err := p.cmd.Process.Signal(syscall.SIGKILL)
-	<-p.done
-	return err
-}
-
-// stop asks the process to end and waits for its end.
-func (p *process) stop() error {
-	if err := p.signal(syscall.SIGTERM); err != nil {
-		return err
-	}
-	select {
-	case <-p.done:
-		if early := p.cmd.ProcessState.Sys().(syscall.WaitStatus); p.err == nil || early.Signaled() && early.Signal() == syscall.SIGTERM {
-			return nil // when it had only begun, the system has ended it
-		}
-		return fmt.Errorf("%s was asked to end: %w", p.config.ID, p.err)
-	case <-time.After(patience):
-		return errors.Join(fmt.Errorf("%s did not end within %s", p.config.ID, patience), p.kill())
-	}
-}
-
-func (p *process) signal(s syscall.Signal) error {
-	if !p.up() {
-		return fmt.Errorf("%s has ended by itself: %w", p.config.ID, p.err)
-	}
-	return p.cmd.Process.Signal(s)
-}
-
-// close ends all nodes. With tell, they first write the stacks of all goroutines to
-// their logs.
-func (c *cluster) close(tell bool) error {
-	for _, p := range c.nodes {
-		if p.cmd != nil && p.up() {
-			if tell && p.signal(syscall.SIGQUIT) == nil {
-				<-p.done
-				continue
-			}
-			_ = p.kill() // it may end at this moment
-		}
+// close kills all nodes. With dump, they first write their goroutines' stacks to their logs.
+func (c *cluster) close(dump bool) error {
+	signal := syscall.SIGKILL
+	if dump {
+		signal = syscall.SIGQUIT
 	}
 	for _, p := range c.nodes {
-		p.Client.Close()
-		p.log.Close()
+		if p.signal(signal) == nil {
+			<-p.done
+		}
+		p.release()
 	}
 	return c.unmount()
 }
 
-// ended returns an error if a node has exited unexpectedly.
-func (c *cluster) ended() error {
+// others returns all nodes but p.
+func (c *cluster) others(p *member) []*member {
+	return slices.DeleteFunc(slices.Clone(c.nodes), func(other *member) bool { return other == p })
+}
+
+// exited returns an error if a node has exited unexpectedly.
+func (c *cluster) exited() error {
 	for _, p := range c.nodes {
 		if !p.up() {
-			return fmt.Errorf("%s %w: %w", p.config.ID, errEnded, p.err)
+			return p.exitError()
 		}
 	}
 	return nil
 }
 
-var errEnded = errors.New("has ended by itself")
+// recoveryTimeout is how long a cluster may take to recover after a fault.
+const recoveryTimeout = 60 * time.Second
 
-// patience is how long a cluster may take to recover after a fault.
-const patience = 60 * time.Second
-
-// eventually calls check until it returns nil.
-func eventually(limit time.Duration, what string, check func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
+// eventually calls check until it returns nil or errExited, or the timeout expires.
+func eventually(timeout time.Duration, what string, check func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	var last error
-	for {
+	for backoff := 20 * time.Millisecond; ; backoff = min(backoff*3/2, 250*time.Millisecond) {
 		err := check(ctx)
-		if err == nil || errors.Is(err, errEnded) {
+		if err == nil || errors.Is(err, errExited) {
 			return err
 		}
-		if last == nil || ctx.Err() == nil { // otherwise it only says that the time is up
+		if last == nil || ctx.Err() == nil { // otherwise it only reports the timeout
 			last = err
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("waited %s for %s: %w", limit, what, last)
-		case <-time.After(20 * time.Millisecond):
+			return fmt.Errorf("waited %s for %s: %w", timeout, what, last)
+		case <-time.After(backoff):
 		}
 	}
 }
@@ -267,8 +188,8 @@ func eventually(limit time.Duration, what string, check func(context.Context) er
 // waitReady waits until every node is up, ready and a voter.
 func (c *cluster) waitReady() error {
 	for _, p := range c.nodes {
-		err := eventually(patience, p.config.ID+" to be ready", func(ctx context.Context) error {
-			return errors.Join(c.ended(), p.settled(ctx))
+		err := eventually(recoveryTimeout, p.config.ID+" to be ready", func(ctx context.Context) error {
+			return errors.Join(c.exited(), p.healthy(ctx))
 		})
 		if err != nil {
 			return err
@@ -277,25 +198,27 @@ func (c *cluster) waitReady() error {
 	return nil
 }
 
-// settled returns why the node is not ready, or sees members that are not.
-func (p *process) settled(ctx context.Context) error {
-	if ok, why := p.Ready(ctx); !ok {
-		return errors.New(why)
-	}
-	view, err := p.Cluster(ctx)
-	if err != nil {
-		return err
-	}
-	for _, m := range view.Members {
-		if !m.Voter || !m.Reachable {
-			return fmt.Errorf("%+v", m)
+// waitWrite waits until a write that was sent after the given time is acknowledged.
+func (c *cluster) waitWrite(timeout time.Duration, since time.Time) error {
+	err := eventually(timeout, "writes to resume", func(context.Context) error {
+		for _, op := range slices.Backward(c.history.Ops()) {
+			if c.history.Began.Add(op.End).Before(since) {
+				break
+			}
+			if op.Read == nil && op.Outcome == check.Done && c.history.Began.Add(op.Call).After(since) {
+				return nil
+			}
 		}
+		return errors.New("none was acknowledged")
+	})
+	if err != nil {
+		return errors.Join(c.exited(), err)
 	}
 	return nil
 }
 
-// leader returns the node that most nodes follow, nil when nobody answers.
-func (c *cluster) leader() *process {
+// leader returns the leader according to the first node that has one, or nil.
+func (c *cluster) leader() *member {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
 	for _, p := range c.nodes {

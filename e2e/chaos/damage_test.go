@@ -19,12 +19,12 @@ func TestDamageInEveryKindOfFile(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes")
 	}
-	c, err := found(t.TempDir(), 3)
+	c, err := bootstrap(processes{}, processTuning, t.TempDir(), 3)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.close(false)
-	r := &run{cluster: c, history: check.NewHistory()}
+	r := &run{plan: processPlan(t.Output()), cluster: c, history: check.NewHistory()}
 	if err := r.prepare(); err != nil {
 		t.Fatal(err)
 	}
@@ -36,7 +36,7 @@ func TestDamageInEveryKindOfFile(t *testing.T) {
 		"sqlite/rustkiss.db", "sqlite/rustkiss.db-wal", "sqlite/*.snapshot/*",
 	} {
 		fill(t, r, kind)
-		err := eventually(patience, kind, func(context.Context) error {
+		err := eventually(recoveryTimeout, kind, func(context.Context) error {
 			_, err := largest(victim.config.Dir, kind)
 			return err
 		})
@@ -67,7 +67,7 @@ func TestDamageInEveryKindOfFile(t *testing.T) {
 // events.
 func fill(t *testing.T, r *run, note string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	defer cancel()
 	c, err := r.client(apiKey)
 	if err != nil {

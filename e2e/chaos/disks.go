@@ -16,43 +16,42 @@ import (
 
 // diskFaults need a disk that can lose data.
 var diskFaults = []fault{
-	{name: "power", strike: cutPower},
-	{name: "blackout", alone: true, strike: func(c *cluster, _ *process, r *rand.Rand) error {
-		return endAll(c, r, func(p *process) error { return c.disks[p.config.ID].Cut(r) })
+	{name: "power", inject: cutPower},
+	{name: "blackout", exclusive: true, inject: func(c *cluster, _ *member, r *rand.Rand) error {
+		return killAll(c, r, func(p *member) error { return c.disks[p.config.ID].Cut(r) })
 	}},
-	{name: "sync", strike: failSyncs},
-	{name: "stall", strike: stallDisk},
-	{name: "disk", strike: fillRealDisk},
+	{name: "sync", inject: failSyncs},
+	{name: "stall", inject: stallDisk},
+	{name: "disk", inject: fillRealDisk},
 }
 
-// possible returns the faults that this machine supports, and prints which are missing.
-func possible(out io.Writer) []fault {
+// processFaults returns the faults that this machine supports, and prints which are missing.
+func processFaults(out io.Writer) []fault {
 	if err := disk.Available(); err != nil {
 		fmt.Fprintf(out, "without power cuts and failing disks: %v\n", err)
 		return faults
 	}
 	fmt.Fprintln(out, "the nodes' data is on disks that can lose what was not synced")
-	all := slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return f.name == "disk" })
+	all := slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return f.name == "disk" || f.name == "full-start" })
 	for i, f := range all {
-		if f.alone && f.name != "all" {
-			all[i].strike = lasting(f.strike)
+		if f.exclusive && f.name != "all" {
+			all[i].inject = synced(f.inject)
 		}
 	}
 	return append(all, diskFaults...)
 }
 
-// lasting syncs what a fault has done to the files of a node.
-func lasting(strike func(*cluster, *process, *rand.Rand) error) func(*cluster, *process, *rand.Rand) error {
-	return func(c *cluster, p *process, r *rand.Rand) error {
-		return errors.Join(strike(c, p, r), c.disks[p.config.ID].Sync())
+// synced syncs what a fault has done to the files of the nodes.
+func synced(inject func(*cluster, *member, *rand.Rand) error) func(*cluster, *member, *rand.Rand) error {
+	return func(c *cluster, p *member, r *rand.Rand) error {
+		return errors.Join(inject(c, p, r), each(c.nodes, func(p *member) error { return c.disks[p.config.ID].Sync() }))
 	}
 }
 
-// mount gives a node its disk, if there can be one, and returns where its data
-// is to be.
+// mount gives a node its disk, if the platform has disks, and returns its data directory.
 func (c *cluster) mount(id string) (dir string, err error) {
 	dir = filepath.Join(c.dir, id)
-	d, err := disk.Open(dir)
+	d, err := c.platform.mount(dir)
 	if errors.Is(err, disk.ErrUnavailable) {
 		return dir, nil
 	}
@@ -73,24 +72,24 @@ func (c *cluster) unmount() (err error) {
 }
 
 // cutPower simulates a power failure of one machine.
-func cutPower(c *cluster, p *process, r *rand.Rand) error {
+func cutPower(c *cluster, p *member, r *rand.Rand) error {
 	return restartAfter(p, r, p.kill, func() error { return c.disks[p.config.ID].Cut(r) })
 }
 
 // failSyncs makes the syncs of a node slow, or fail. If they fail, the node may exit.
 // Data that was not synced is lost when it starts again, or when a later fault cuts the
 // power.
-func failSyncs(c *cluster, p *process, r *rand.Rand) error {
+func failSyncs(c *cluster, p *member, r *rand.Rand) error {
 	d := c.disks[p.config.ID]
 	if r.IntN(2) == 0 {
 		d.SlowSync(time.Duration(r.IntN(1000)) * time.Millisecond)
-		pauseFor(r)
+		linger(r)
 		d.SlowSync(0)
 		return nil
 	}
 	d.FailSync(1 + r.IntN(20))
-	pauseFor(r)
-	p.end()
+	linger(r)
+	p.killIfUp()
 	d.FailSync(0)
 	if r.IntN(2) == 0 {
 		if err := d.Cut(r); err != nil {
@@ -104,7 +103,7 @@ func failSyncs(c *cluster, p *process, r *rand.Rand) error {
 // second may outlast raft's timeout, so that the leader misses answers and sends a snapshot of
 // what the node already has. Or the node is killed before that sync, confirms after its start
 // what it finds in the system's cache, and loses its power.
-func stallDisk(c *cluster, p *process, r *rand.Rand) error {
+func stallDisk(c *cluster, p *member, r *rand.Rand) error {
 	d := c.disks[p.config.ID]
 	stall := func(longest time.Duration) (end func(drop bool)) {
 		end = d.Stall()
@@ -126,20 +125,20 @@ func stallDisk(c *cluster, p *process, r *rand.Rand) error {
 	if err := p.start(); err != nil {
 		return err
 	}
-	pauseFor(r)
+	linger(r)
 	return cutPower(c, p, r)
 }
 
 // fillRealDisk leaves so little space on a node's disk that it must refuse writes, or
 // suddenly none at all; it may exit then.
-func fillRealDisk(c *cluster, p *process, r *rand.Rand) error {
+func fillRealDisk(c *cluster, p *member, r *rand.Rand) error {
 	d := c.disks[p.config.ID]
 	defer d.Unlimit()
 	if r.IntN(2) == 0 {
-		d.Limit(little)
-		pauseFor(r)
+		d.Limit(lowSpace)
+		linger(r)
 		d.Unlimit()
-		return eventually(patience, p.config.ID+" to answer", func(ctx context.Context) error {
+		return eventually(recoveryTimeout, p.config.ID+" to answer", func(ctx context.Context) error {
 			if !p.up() { // it had only begun, and does not start without room
 				return errors.Join(p.start(), errors.New("it was started again"))
 			}
@@ -148,14 +147,8 @@ func fillRealDisk(c *cluster, p *process, r *rand.Rand) error {
 		})
 	}
 	d.Limit(r.Int64N(1 << 20))
-	pauseFor(r)
-	p.end()
+	linger(r)
+	p.killIfUp()
 	d.Unlimit()
 	return p.start()
-}
-
-// end kills a node that may have ended by itself.
-func (p *process) end() {
-	_ = p.cmd.Process.Signal(syscall.SIGKILL)
-	<-p.done
 }

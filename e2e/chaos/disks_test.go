@@ -31,7 +31,7 @@ func needDisks(t *testing.T) {
 // entry must survive a loss of power from then on.
 func TestKilledBeforeSync(t *testing.T) {
 	needDisks(t)
-	c, err := found(t.TempDir(), 2)
+	c, err := bootstrap(processes{}, processTuning, t.TempDir(), 2)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +53,7 @@ func TestKilledBeforeSync(t *testing.T) {
 	}
 	end := d.Stall()
 	go other.Set(t.Context(), "k", value)
-	err = errors.Join(eventually(patience, "the entry", inLog), p.signal(syscall.SIGKILL), other.kill())
+	err = errors.Join(eventually(recoveryTimeout, "the entry", inLog), p.signal(syscall.SIGKILL), other.kill())
 	end(true)
 	if <-p.done; err != nil {
 		t.Fatal(err)
@@ -62,7 +62,7 @@ func TestKilledBeforeSync(t *testing.T) {
 		_, err := p.Cluster(ctx)
 		return err
 	}
-	err = errors.Join(p.start(), eventually(patience, "the start", answers), p.kill(), d.Cut(rand.New(rand.NewPCG(1, 0))))
+	err = errors.Join(p.start(), eventually(recoveryTimeout, "the start", answers), p.kill(), d.Cut(rand.New(rand.NewPCG(1, 0))))
 	if err = errors.Join(err, inLog(t.Context())); err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +73,7 @@ func TestKilledBeforeSync(t *testing.T) {
 // it must survive a loss of power all the same.
 func TestFailedSync(t *testing.T) {
 	needDisks(t)
-	c, err := found(t.TempDir(), 1)
+	c, err := bootstrap(processes{}, processTuning, t.TempDir(), 1)
 	if err != nil {
 		t.Fatal(err)
 	}

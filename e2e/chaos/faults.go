@@ -5,68 +5,85 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"math/rand/v2"
 	"net/http"
-	"os"
-	"path/filepath"
+	"slices"
+	"strings"
 	"syscall"
 	"time"
 
 	"github.com/kissvdb/kissvdb/e2e"
-	"github.com/kissvdb/kissvdb/internal/ports"
 )
 
-// fault is a kind of fault, which begins, lasts for some time and ends.
+// fault is a kind of fault. inject starts it, lets it last for some time, and heals it.
 type fault struct {
 	name string
-	// alone: there must be no other fault at the same time. If a node loses votes or
-	// data, the cluster must be healthy before and after.
-	alone  bool
-	strike func(c *cluster, victim *process, r *rand.Rand) error
+	// An exclusive fault starts and ends with a healthy cluster, because it takes away data or
+	// votes. Only benign faults overlap with it: those that merely delay.
+	exclusive, benign bool
+	inject            func(c *cluster, victim *member, r *rand.Rand) error
 }
 
-// faults are the faults that need no special machine. See possible.
+// faults are those that every platform supports.
 var faults = []fault{
-	{name: "kill", strike: func(_ *cluster, p *process, r *rand.Rand) error {
-		return restartAfter(p, r, p.kill, func() error { return nil })
-	}},
-	{name: "stop", strike: func(_ *cluster, p *process, r *rand.Rand) error {
-		return restartAfter(p, r, p.stop, func() error { return nil })
-	}},
-	{name: "pause", strike: pauseProcess},
-	{name: "cut", strike: network(func(l *link, _ *rand.Rand) { l.Cut = true }, func(l *link) { l.Cut = false })},
-	{name: "slow", strike: network(func(l *link, r *rand.Rand) {
+	{name: "kill", inject: func(_ *cluster, p *member, r *rand.Rand) error { return restartAfter(p, r, p.kill, nothing) }},
+	{name: "stop", inject: func(_ *cluster, p *member, r *rand.Rand) error { return restartAfter(p, r, p.stop, nothing) }},
+	{name: "pause", inject: pauseNode},
+	{name: "cut", benign: true, inject: network(func(l *link, _ *rand.Rand) { l.Cut = true }, func(l *link) { l.Cut = false })},
+	{name: "slow", benign: true, inject: network(func(l *link, r *rand.Rand) {
 		l.Delay, l.Rate = time.Duration(r.IntN(200))*time.Millisecond, 50_000<<r.IntN(8)
 	}, func(l *link) { l.Delay, l.Rate = 0, 0 })},
-	{name: "halfopen", strike: network(func(l *link, r *rand.Rand) { l.Age++; l.Twice = r.IntN(2) == 0 }, func(l *link) { l.Twice = false })},
-	{name: "disk", strike: fillDisk},
-	{name: "clock", strike: setClock},
-	{name: "leader", strike: moveLeader},
-	{name: "clocks", alone: true, strike: setMostClocks},
-	{name: "all", alone: true, strike: func(c *cluster, _ *process, r *rand.Rand) error {
-		return endAll(c, r, func(*process) error { return nil })
+	{name: "late", benign: true, inject: network(func(l *link, r *rand.Rand) {
+		l.Late = choose(r, 100*time.Millisecond, time.Second, 7*time.Second)
+	}, func(l *link) { l.Late = 0 })},
+	{name: "halfopen", inject: network(func(l *link, r *rand.Rand) { l.Generation++; l.Duplicate = r.IntN(2) == 0 }, func(l *link) { l.Duplicate = false })},
+	{name: "disk", inject: fillDisk},
+	{name: "clock", inject: setClock},
+	{name: "leader", inject: moveLeader},
+	{name: "download", inject: downloadBackup},
+	{name: "garbage", benign: true, inject: sendGarbage},
+	{name: "move", exclusive: true, inject: moveAddress},
+	{name: "clocks", exclusive: true, inject: setMostClocks},
+	{name: "all", exclusive: true, inject: func(c *cluster, _ *member, r *rand.Rand) error {
+		return killAll(c, r, func(*member) error { return nil })
 	}},
-	{name: "wipe", alone: true, strike: func(_ *cluster, p *process, r *rand.Rand) error {
-		return restartAfter(p, r, p.kill, func() error { return os.RemoveAll(p.config.Dir) })
-	}},
-	{name: "copy", alone: true, strike: oldCopy},
-	{name: "flip", alone: true, strike: damage(func(content []byte, r *rand.Rand) []byte {
+	{name: "wipe", exclusive: true, inject: func(_ *cluster, p *member, r *rand.Rand) error { return restartAfter(p, r, p.kill, p.wipe) }},
+	{name: "copy", exclusive: true, inject: oldCopy},
+	{name: "flip", exclusive: true, inject: damage(func(content []byte, r *rand.Rand) []byte {
 		content[r.IntN(len(content))] ^= 1 << r.IntN(8)
 		return content
 	})},
-	{name: "tear", alone: true, strike: damage(func(content []byte, r *rand.Rand) []byte {
+	{name: "tear", exclusive: true, inject: damage(func(content []byte, r *rand.Rand) []byte {
 		return content[:len(content)-1-r.IntN(min(len(content), 5000))]
 	})},
-	{name: "member", alone: true, strike: joinAndLeave},
-	{name: "full", alone: true, strike: fillAll},
-	{name: "lost-majority", alone: true, strike: loseMajority},
-	{name: "restore", alone: true, strike: loseAll},
+	{name: "amnesia", exclusive: true, inject: amnesia},
+	{name: "unmount", exclusive: true, inject: unmountMajority},
+	{name: "member", exclusive: true, inject: joinAndLeave},
+	{name: "remove", exclusive: true, inject: leaveAndReturn},
+	{name: "demote", exclusive: true, inject: demote},
+	{name: "full", exclusive: true, inject: fillAll},
+	{name: "full-start", exclusive: true, inject: startOnFullDisks},
+	{name: "lost-majority", exclusive: true, inject: loseMajority},
+	{name: "restore", exclusive: true, inject: loseAll},
 }
 
-// pauseFor waits while a fault lasts: usually for a moment, sometimes longer than any
+func choose[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
+
+func nothing() error { return nil }
+
+// each calls do for each node, until it fails.
+func each(nodes []*member, do func(*member) error) error {
+	for _, p := range nodes {
+		if err := do(p); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// linger waits while a fault lasts: usually for a moment, sometimes longer than any
 // lease.
-func pauseFor(r *rand.Rand) {
+func linger(r *rand.Rand) {
 	longest := 500
 	if r.IntN(3) == 0 {
 		longest = 4000
@@ -74,72 +91,73 @@ func pauseFor(r *rand.Rand) {
 	time.Sleep(time.Duration(r.IntN(longest)) * time.Millisecond)
 }
 
-// restartAfter ends a node, calls meanwhile, and starts it again.
-func restartAfter(p *process, r *rand.Rand, end, meanwhile func() error) error {
+// restartAfter ends a node, calls whileDown, and starts it again.
+func restartAfter(p *member, r *rand.Rand, end, whileDown func() error) error {
 	if err := end(); err != nil {
 		return err
 	}
-	pauseFor(r)
-	if err := meanwhile(); err != nil {
+	linger(r)
+	if err := whileDown(); err != nil {
 		return err
 	}
 	return p.start()
 }
 
-// pauseProcess stops a node with SIGSTOP for some time.
-func pauseProcess(_ *cluster, p *process, r *rand.Rand) error {
+// pauseNode stops a node with SIGSTOP for some time.
+func pauseNode(_ *cluster, p *member, r *rand.Rand) error {
 	if err := p.signal(syscall.SIGSTOP); err != nil {
 		return err
 	}
-	pauseFor(r)
+	linger(r)
 	return p.signal(syscall.SIGCONT)
 }
 
 // network returns a fault of the links between a node and the others. Sometimes it only
-// affects connections that the node has opened.
-func network(worsen func(l *link, r *rand.Rand), mend func(*link)) func(*cluster, *process, *rand.Rand) error {
-	return func(c *cluster, p *process, r *rand.Rand) error {
+// affects one of them, or only the connections that the node has opened.
+func network(degrade func(l *link, r *rand.Rand), heal func(*link)) func(*cluster, *member, *rand.Rand) error {
+	return func(c *cluster, p *member, r *rand.Rand) error {
 		half := r.IntN(3) == 0
+		others := c.others(p)
+		if len(others) > 1 && r.IntN(3) == 0 {
+			others = []*member{choose(r, others...)}
+		}
 		change := func(how func(*link)) {
-			for _, other := range c.nodes {
-				if other == p {
-					continue
-				}
+			for _, other := range others {
 				p.link(other, how)
 				if !half {
 					other.link(p, how)
 				}
 			}
 		}
-		change(func(l *link) { worsen(l, r) })
-		pauseFor(r)
-		change(mend)
+		change(func(l *link) { degrade(l, r) })
+		linger(r)
+		change(heal)
 		return nil
 	}
 }
 
 // fillDisk leaves so little space for a node that it must refuse writes.
-func fillDisk(_ *cluster, p *process, r *rand.Rand) error {
-	p.tell(func(o *environment) { o.Room = little })
-	pauseFor(r)
-	p.tell(func(o *environment) { o.Room = plenty })
+func fillDisk(_ *cluster, p *member, r *rand.Rand) error {
+	p.configure(func(o *environment) { o.FreeSpace = lowSpace })
+	linger(r)
+	p.configure(func(o *environment) { o.FreeSpace = ampleSpace })
 	return nil
 }
 
-// fillAll leaves all nodes little room. What makes the store bigger must be
-// refused then, and what frees room be taken. Neither request changes anything.
-func fillAll(c *cluster, p *process, r *rand.Rand) error {
+// fillAll leaves all nodes little free space. They must refuse writes that grow the store,
+// and accept deletes. Neither request changes anything.
+func fillAll(c *cluster, p *member, r *rand.Rand) error {
 	for _, one := range c.nodes {
 		if d := c.disks[one.config.ID]; d != nil {
-			d.Limit(little)
+			d.Limit(lowSpace)
 			defer d.Unlimit()
 			continue
 		}
-		one.tell(func(o *environment) { o.Room = little })
-		defer one.tell(func(o *environment) { o.Room = plenty })
+		one.configure(func(o *environment) { o.FreeSpace = lowSpace })
+		defer one.configure(func(o *environment) { o.FreeSpace = ampleSpace })
 	}
 	never := uint64(1 << 40)
-	err := eventually(patience, "a write to be refused on full disks", func(ctx context.Context) error {
+	err := eventually(recoveryTimeout, "a write to be refused on full disks", func(ctx context.Context) error {
 		_, _, err := p.Put(ctx, "absent", e2e.Put{Value: json.RawMessage("1"), IfRevision: &never})
 		var f *e2e.Failure
 		if !errors.As(err, &f) || f.Status != http.StatusInsufficientStorage {
@@ -150,33 +168,80 @@ func fillAll(c *cluster, p *process, r *rand.Rand) error {
 	if err != nil {
 		return err
 	}
-	pauseFor(r)
-	return eventually(patience, "a delete on full disks", func(ctx context.Context) error {
+	linger(r)
+	return eventually(recoveryTimeout, "a delete on full disks", func(ctx context.Context) error {
 		_, _, err := p.Delete(ctx, "absent")
 		return err
 	})
 }
 
+// startOnFullDisks restarts all nodes with so little free space that they accept no writes. They
+// must still elect a leader and serve reads.
+func startOnFullDisks(c *cluster, _ *member, r *rand.Rand) error {
+	for _, one := range c.nodes {
+		defer one.configure(func(o *environment) { o.FreeSpace = ampleSpace })
+	}
+	err := killAll(c, r, func(one *member) error {
+		one.configure(func(o *environment) { o.FreeSpace = 48 << 20 })
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return eventually(recoveryTimeout, "a read on full disks", func(ctx context.Context) (err error) {
+		for _, one := range c.nodes { // one that was far behind cannot catch up
+			if _, err = one.Do(ctx, http.MethodGet, "/v1/state?limit=1&consistency=linearizable", nil, nil); err == nil {
+				break
+			}
+		}
+		return err
+	})
+}
+
+// downloadBackup reads a backup from a node, which takes a snapshot for it.
+func downloadBackup(_ *cluster, p *member, _ *rand.Rand) error {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	_, _ = p.Do(ctx, http.MethodGet, "/v1/backup", nil, nil) // other faults may interrupt it
+	return nil
+}
+
+// sendGarbage connects to the peer port of a node, as a port scanner or a misconfigured client would.
+func sendGarbage(c *cluster, p *member, r *rand.Rand) error {
+	conn, err := c.platform.dial(context.Background(), "tcp", p.config.Peers[slices.Index(c.nodes, p)].Address)
+	if err != nil {
+		return nil //nolint:nilerr // the node may be down
+	}
+	defer conn.Close()
+	fmt.Fprint(conn, choose(r, "", "GET / HTTP/1.1\r\nHost: a\r\n\r\n", "\x16\x03\x01\x00\x05hello", strings.Repeat("\xff", 300)))
+	linger(r)
+	return nil
+}
+
 // setClock starts a node with a clock that is an hour off, and later with a
 // right one.
-func setClock(_ *cluster, p *process, r *rand.Rand) error {
+func setClock(c *cluster, p *member, r *rand.Rand) error {
+	if !c.skewed.TryLock() { // see setMostClocks
+		return restartAfter(p, r, p.kill, nothing)
+	}
+	defer c.skewed.Unlock()
 	p.config.Skew = time.Hour
 	if r.IntN(2) == 0 {
 		p.config.Skew = -time.Hour
 	}
-	if err := restartAfter(p, r, p.kill, func() error { return nil }); err != nil {
+	if err := restartAfter(p, r, p.kill, nothing); err != nil {
 		return err
 	}
-	pauseFor(r)
+	linger(r)
 	p.config.Skew = 0
-	return restartAfter(p, r, p.kill, func() error { return nil })
+	return restartAfter(p, r, p.kill, nothing)
 }
 
 // setMostClocks starts all nodes but one with clocks that are an hour off, one after
-// the other, and later with right ones. Nobody can outvote them. It does nothing for ten
-// minutes after a restore, while the store believes most clocks (decision 8).
-func setMostClocks(c *cluster, p *process, r *rand.Rand) error {
-	if time.Since(c.refounded) < 10*time.Minute {
+// the other, and later with right ones. It does nothing for ten
+// minutes after a restore or a reboot, while the store may trust the majority of clocks (decision 8).
+func setMostClocks(c *cluster, p *member, r *rand.Rand) error {
+	if at := c.rebooted.Load(); at != nil && time.Since(*at) < 10*time.Minute {
 		return nil
 	}
 	skew := time.Hour
@@ -184,34 +249,22 @@ func setMostClocks(c *cluster, p *process, r *rand.Rand) error {
 		skew = -time.Hour
 	}
 	for _, skew := range []time.Duration{skew, 0} {
-		for _, wrong := range c.nodes {
-			if wrong == p {
-				continue
-			}
+		for _, wrong := range c.others(p) {
 			wrong.config.Skew = skew
-			if err := restartAfter(wrong, r, wrong.kill, func() error { return nil }); err != nil {
+			if err := restartAfter(wrong, r, wrong.kill, nothing); err != nil {
 				return err
 			}
 		}
 		if err := moveLeader(c, p, r); err != nil {
 			return err
 		}
-		pauseFor(r)
+		linger(r)
 	}
 	return nil
 }
 
-// moveLeader asks for another leader.
-func moveLeader(_ *cluster, p *process, _ *rand.Rand) error {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	_, _ = p.Do(ctx, http.MethodPost, "/v1/cluster/leader", map[string]any{}, nil) // it may be refused
-	return nil
-}
-
-// endAll ends all nodes at once, does something to what they leave behind, and
-// starts them.
-func endAll(c *cluster, r *rand.Rand, meanwhile func(*process) error) error {
+// killAll kills all nodes at once, calls whileDown for each, and starts them.
+func killAll(c *cluster, r *rand.Rand, whileDown func(*member) error) error {
 	for _, p := range c.nodes {
 		if err := p.signal(syscall.SIGKILL); err != nil {
 			return err
@@ -219,12 +272,12 @@ func endAll(c *cluster, r *rand.Rand, meanwhile func(*process) error) error {
 	}
 	for _, p := range c.nodes {
 		<-p.done
-		if err := meanwhile(p); err != nil {
+		if err := whileDown(p); err != nil {
 			return err
 		}
 	}
 	for _, i := range r.Perm(len(c.nodes)) {
-		pauseFor(r)
+		linger(r)
 		if err := c.nodes[i].start(); err != nil {
 			return err
 		}
@@ -232,130 +285,18 @@ func endAll(c *cluster, r *rand.Rand, meanwhile func(*process) error) error {
 	return nil
 }
 
-// oldCopy starts a node on what its folder was some time ago.
-func oldCopy(_ *cluster, p *process, r *rand.Rand) error {
-	old := p.config.Dir + ".old"
-	defer os.RemoveAll(old)
-	err := restartAfter(p, r, p.kill, func() error { return os.CopyFS(old, os.DirFS(p.config.Dir)) })
-	if err != nil {
-		return err
-	}
-	pauseFor(r)
-	return restartAfter(p, r, p.kill, func() error {
-		if err := os.RemoveAll(p.config.Dir); err != nil {
-			return err
-		}
-		return os.Rename(old, p.config.Dir)
-	})
-}
-
-// damage starts a node with something wrong in one of its files. It has to find
-// that before it tells anybody something wrong, which its clients would notice,
-// and to come back by itself. What it has not met after a while is gone with all of
-// the node's files: met later, while another node loses its own, it would be one
-// loss too many.
-func damage(harm func(content []byte, r *rand.Rand) []byte) func(*cluster, *process, *rand.Rand) error {
-	return func(_ *cluster, p *process, r *rand.Rand) error {
-		before := p.setAside()
-		err := restartAfter(p, r, p.kill, func() error {
-			path, err := harmFile(p.config.Dir, harm, r)
-			fmt.Fprintf(p.log, "something is wrong in %s\n", path)
-			return err
-		})
-		if err == nil {
-			err = eventually(patience, p.config.ID+" to be ready", p.settled)
-		}
-		if err != nil || p.setAside() > before {
-			return err
-		}
-		return restartAfter(p, r, p.kill, func() error { return os.RemoveAll(p.config.Dir) })
-	}
-}
-
-// setAside returns how often the node has found its data damaged.
-func (p *process) setAside() int {
-	folders, _ := filepath.Glob(filepath.Join(p.config.Dir, "damaged-*")) // the pattern is good
-	return len(folders)
-}
-
-// harmFile changes some file below dir and returns which.
-func harmFile(dir string, harm func([]byte, *rand.Rand) []byte, r *rand.Rand) (path string, err error) {
-	var paths []string
-	err = filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
-		if err == nil && entry.Type().IsRegular() {
-			paths = append(paths, path)
-		}
-		return err
-	})
-	if err != nil || len(paths) == 0 {
-		return "", err
-	}
-	path = paths[r.IntN(len(paths))]
-	content, err := os.ReadFile(path)
-	if err != nil || len(content) == 0 {
-		return path, err
-	}
-	return path, os.WriteFile(path, harm(content, r), 0o600)
-}
-
-// joinAndLeave adds a node, waits until it is a voter, and removes it.
-func joinAndLeave(c *cluster, p *process, r *rand.Rand) error {
-	first, release, err := ports.Claim(2)
-	if err != nil {
-		return err
-	}
-	defer release()
-	// The last guest may have had the same address: it stays out until it is asked in.
-	invitation := map[string]any{"id": "guest", "address": ports.Address(first), "voter": false}
-	err = eventually(patience, "the guest to be asked in", func(ctx context.Context) error {
-		_, err := p.Do(ctx, http.MethodPost, "/v1/cluster/members", invitation, nil)
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	guest, err := c.add(nodeConfig{
-		ID: "guest", Dir: filepath.Join(c.dir, "guest"), Address: ports.Address(first), Listen: ports.Address(first + 1), SnapshotEntries: 100,
-		Join: []string{p.config.Address},
-	})
-	if err != nil {
-		return err
-	}
-	defer guest.log.Close()
-	defer guest.Client.Close()
-	if err := eventually(patience, "the guest to be a voter", guest.settled); err != nil {
-		return err
-	}
-	pauseFor(r)
-	err = eventually(patience, "the guest to be removed", func(ctx context.Context) error {
-		_, err := p.Do(ctx, http.MethodDelete, "/v1/cluster/members/guest", nil, nil)
-		if failure := (*e2e.Failure)(nil); errors.As(err, &failure) && failure.Status == http.StatusNotFound {
-			return nil // an earlier request did it
-		}
-		return err
-	})
-	if err != nil || !guest.up() {
-		return errors.Join(err, os.RemoveAll(guest.config.Dir))
-	}
-	return errors.Join(guest.kill(), os.RemoveAll(guest.config.Dir))
-}
-
-// pick returns those of these names, all for none.
+// pick returns the faults with these names, or all of them without names.
 func pick(faults []fault, names []string) ([]fault, error) {
 	if len(names) == 0 {
 		return faults, nil
 	}
 	var picked []fault
 	for _, name := range names {
-		found := false
-		for _, f := range faults {
-			if f.name == name {
-				picked, found = append(picked, f), true
-			}
-		}
-		if !found {
+		i := slices.IndexFunc(faults, func(f fault) bool { return f.name == name })
+		if i < 0 {
 			return nil, fmt.Errorf("there is no fault %q here", name)
 		}
+		picked = append(picked, faults[i])
 	}
 	return picked, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"sync"
@@ -13,159 +14,172 @@ import (
 )
 
 // link is the state of the connections from one node to another. The zero value is a
-// good network.
+// healthy network.
 type link struct {
-	Cut   bool          // nothing arrives, but connections do not break; the data arrives later
-	Delay time.Duration // maximum latency; data is not reordered
-	Rate  int           // bytes per second; 0 = no limit
-	Twice bool          // each dial also opens a second connection that remains silent
-	// Age is raised when the network forgets the connections that there are. One
-	// end of them is gone, and the other never hears of it; new ones are good.
-	Age int
+	Cut       bool          // nothing arrives, but connections stay open; the data arrives later
+	Delay     time.Duration // maximum latency; data is not reordered
+	Rate      int           // bytes per second; 0 = no limit
+	Late      time.Duration // one message in lateOdds is delayed by up to this
+	Duplicate bool          // each dial also opens a second connection that remains silent
+	// Generation is incremented to make the existing connections half-open: one end is closed,
+	// and the other is not notified. New connections work.
+	Generation int
 }
 
-// keepAlive is after what time the system ends a connection that the network has
-// forgotten.
+const lateOdds = 8
+
+// keepAlive is the time after which the system closes a half-open connection.
 const keepAlive = 10 * time.Second
 
-// links are the connections that a node has opened to its peers.
+type dialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
+
+// links is a proxy for the connections that a node opens to its peers.
 type links struct {
+	dial    dialFunc
+	names   map[string]string // id by peer address
+	latency time.Duration     // added to the Delay of every link
+
 	mu      sync.Mutex
-	names   map[string]string // peer address -> id
-	state   map[string]link   // by id
-	changed chan struct{}     // closed and renewed by set
+	state   map[string]link // by id
+	changed chan struct{}   // closed and replaced by set
 }
 
-func newLinks() *links {
-	return &links{names: map[string]string{}, changed: make(chan struct{})}
+func newLinks(peers []node.Peer, dial dialFunc) *links {
+	l := &links{dial: dial, names: map[string]string{}, changed: make(chan struct{})}
+	for _, p := range peers {
+		l.names[p.Address] = p.ID
+	}
+	return l
 }
 
-func (l *links) name(p node.Peer) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.names[p.Address] = p.ID
-}
-
-// set says what all links are like from now on.
+// set replaces the state of all links.
 func (l *links) set(state map[string]link) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.state = state
+	l.state = maps.Clone(state)
 	close(l.changed)
 	l.changed = make(chan struct{})
 }
 
-// to returns what the link to address is like, and what is closed when that may
-// have changed.
+// to returns the link to address, and a channel that is closed when it may have changed.
 func (l *links) to(address string) (link, <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.state[l.names[address]], l.changed
+	state := l.state[l.names[address]]
+	state.Delay += l.latency
+	return state, l.changed
 }
 
-// pass returns what the link to address is like once it is not cut, or false
-// when done is closed before.
-func (l *links) pass(address string, done <-chan struct{}) (link, bool) {
+// await waits until the link to address satisfies a condition. It returns false if done is
+// closed first.
+func (l *links) await(address string, done <-chan struct{}, condition func(link) bool) (link, bool) {
 	for {
-		now, changed := l.to(address)
-		if !now.Cut {
-			return now, true
+		state, changed := l.to(address)
+		if condition(state) {
+			return state, true
 		}
 		select {
 		case <-changed:
 		case <-done:
-			return now, false
+			return state, false
 		}
 	}
 }
 
-func (l *links) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	state, ok := l.pass(address, ctx.Done())
-	if !ok {
-		return nil, &net.OpError{Op: "dial", Net: network, Err: ctx.Err()}
+func (l link) open() bool { return !l.Cut }
+
+// transit returns how long n bytes take to arrive.
+func (l link) transit(n int) time.Duration {
+	d := l.Delay/2 + rand.N(l.Delay/2+1)
+	if l.Rate > 0 {
+		d += time.Duration(n) * time.Second / time.Duration(l.Rate)
 	}
-	var d net.Dialer
-	if state.Twice {
-		if idle, err := d.DialContext(ctx, network, address); err == nil {
-			go func() {
-				defer idle.Close()
-				_, _ = io.Copy(io.Discard, idle) // until the peer has had enough
-			}()
+	if l.Late > 0 && rand.IntN(lateOdds) == 0 {
+		d += rand.N(l.Late)
+	}
+	return d
+}
+
+// dialer returns the node's dial function. pipe connects the node with the proxy.
+func (l *links) dialer(pipe func() (near, far net.Conn, err error)) dialFunc {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		state, ok := l.await(address, ctx.Done(), link.open)
+		if !ok {
+			return nil, &net.OpError{Op: "dial", Net: network, Err: ctx.Err()}
 		}
+		if state.Duplicate {
+			l.dialIdle(ctx, network, address)
+		}
+		far, err := l.dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		near, inner, err := pipe()
+		if err != nil {
+			return nil, errors.Join(err, far.Close())
+		}
+		r := &relay{links: l, address: address, generation: state.Generation, closed: make(chan struct{})}
+		r.close = sync.OnceFunc(func() {
+			close(r.closed)
+			inner.Close()
+			far.Close()
+		})
+		go r.copy(far, inner)
+		go r.copy(inner, far)
+		go r.halfOpen(inner, far)
+		return near, nil
 	}
-	far, err := d.DialContext(ctx, network, address)
-	if err != nil {
-		return nil, err
-	}
-	near, inner, err := pair()
-	if err != nil {
-		return nil, errors.Join(err, far.Close())
-	}
-	w := &wire{links: l, address: address, made: state.Age, gone: make(chan struct{})}
-	w.end = sync.OnceFunc(func() {
-		close(w.gone)
-		inner.Close()
-		far.Close()
-	})
-	go w.carry(far, inner)
-	go w.carry(inner, far)
-	go w.forget(inner, far)
-	return near, nil
 }
 
-// wire is one connection on its way through the network.
-type wire struct {
-	links   *links
-	address string
-	made    int           // the link's Age then
-	gone    chan struct{} // closed by end
-	end     func()        // closes both ends
+// dialIdle opens a connection that sends nothing, until the peer closes it.
+func (l *links) dialIdle(ctx context.Context, network, address string) {
+	if idle, err := l.dial(ctx, network, address); err == nil {
+		go func() {
+			defer idle.Close()
+			_, _ = io.Copy(io.Discard, idle)
+		}()
+	}
 }
 
-// carry passes on bytes as the link lets them, and the end of the connection too.
-func (w *wire) carry(to, from net.Conn) {
-	buf := make([]byte, 64<<10)
+// relay passes one connection through a link.
+type relay struct {
+	links      *links
+	address    string
+	generation int           // of the link when the connection was opened
+	closed     chan struct{} // by close
+	close      func()        // closes both ends
+}
+
+// copy forwards data, and the end of the connection, as the link allows.
+func (r *relay) copy(to, from net.Conn) {
+	buf := make([]byte, 1<<10)
 	for {
 		n, err := from.Read(buf)
-		state, ok := w.links.pass(w.address, w.gone)
+		state, ok := r.links.await(r.address, r.closed, link.open)
 		if !ok || errors.Is(err, net.ErrClosed) {
 			return
 		}
-		if state.Age == w.made { // else nobody hears it
-			time.Sleep(state.takes(n))
+		if state.Generation == r.generation { // otherwise the data is lost
+			time.Sleep(state.transit(n))
 			if _, failed := to.Write(buf[:n]); !errors.Is(failed, net.ErrClosed) {
 				err = errors.Join(err, failed)
 			}
 		}
 		if err != nil {
-			w.end()
+			r.close()
 			return
+		}
+		if n == len(buf) && n < 64<<10 {
+			buf = make([]byte, 8*n)
 		}
 	}
 }
 
-// takes returns how long n bytes are on their way.
-func (l link) takes(n int) time.Duration {
-	d := l.Delay/2 + rand.N(l.Delay/2+1)
-	if l.Rate > 0 {
-		d += time.Duration(n) * time.Second / time.Duration(l.Rate)
-	}
-	return d
-}
-
-// forget waits until the network forgets the connection. Then one end is gone,
-// and the other is left until it gives up.
-func (w *wire) forget(one, other net.Conn) {
-	for {
-		state, changed := w.links.to(w.address)
-		if state.Age != w.made {
-			break
-		}
-		select {
-		case <-changed:
-		case <-w.gone:
-			return
-		}
+// halfOpen waits for the link's next generation. Then it closes one end at once, and the other
+// after keepAlive.
+func (r *relay) halfOpen(one, other net.Conn) {
+	if _, ok := r.links.await(r.address, r.closed, func(l link) bool { return l.Generation != r.generation }); !ok {
+		return
 	}
 	if rand.IntN(2) == 0 {
 		one = other
@@ -173,23 +187,7 @@ func (w *wire) forget(one, other net.Conn) {
 	one.Close()
 	select {
 	case <-time.After(keepAlive):
-		w.end()
-	case <-w.gone:
+		r.close()
+	case <-r.closed:
 	}
-}
-
-// pair returns the two ends of a connection within this process.
-func pair() (near, far net.Conn, err error) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return nil, nil, err
-	}
-	defer listener.Close()
-	if near, err = net.Dial("tcp", listener.Addr().String()); err != nil {
-		return nil, nil, err
-	}
-	if far, err = listener.Accept(); err != nil {
-		return nil, nil, errors.Join(err, near.Close())
-	}
-	return near, far, nil
 }

@@ -1,60 +1,104 @@
-// Command chaos runs a cluster of processes, lets clients use all of it, does
-// to the nodes whatever can happen to them, and judges what the clients were
-// told:
+// Command chaos runs a cluster, lets clients use all its models, injects faults, and checks
+// every response against the stream of events. The nodes run as processes in real time, or
+// in simulated time with far more faults:
 //
 //	go run ./e2e/chaos --duration 10m --faults kill,pause,wipe
+//	go run ./e2e/chaos --duration 10m --simulate
 //
-// The faults follow from the seed, which is printed. What a run that failed
-// leaves behind is kept: the history of the clients, the stream, the nodes'
-// logs and data.
+// The seed determines the faults, but not the order of goroutines. A failed run keeps its files:
+// the history of the clients, the stream, and the logs and data of the nodes.
+//
+//	run.go, verify.go, report.go      a run, the checks at its end, and its result
+//	work.go, clients.go               the clients; readers.go and viewer.go follow the stream
+//	faults.go, datafaults.go          faults; also members.go and restore.go
+//	cluster.go, member.go, node.go    the nodes; links.go is the network between them
+//	process.go, disks.go              nodes as processes, on disks that can lose data
+//	seeds.go, simulation.go           simulated runs, one process for each seed
+//	simnode.go, machine.go            a simulated node and its computer
+//	steps.go, invariants.go           faults and assertions at single steps of replication
 package main
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"os"
+	"runtime"
 	"strings"
 	"time"
 )
 
 func main() {
+	runChild()
+	exit(command(os.Args[1:], os.Stdout))
+}
+
+// runChild does not return if this process was started to run a node or a seed.
+func runChild() {
 	if text := os.Getenv(nodeEnv); text != "" {
-		if err := runNode(text, os.Stdin, os.Stderr); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			os.Exit(1)
-		}
-		return
+		exit(runProcess(text, os.Stdin, os.Stderr))
 	}
-	if err := command(os.Args[1:], os.Stdout); err != nil {
+	if text := os.Getenv(seedEnv); text != "" {
+		exit(runSeed(text))
+	}
+}
+
+func exit(err error) {
+	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
+	os.Exit(0)
 }
 
 func command(args []string, out io.Writer) error {
 	flags := flag.NewFlagSet("chaos", flag.ExitOnError)
-	p := plan{Out: out}
-	flags.Uint64Var(&p.Seed, "seed", uint64(time.Now().UnixNano()), "what the faults follow from")
-	flags.DurationVar(&p.Duration, "duration", time.Minute, "how long faults happen")
-	flags.DurationVar(&p.Progress, "progress", 10*time.Second, "within which writes must go on after a fault")
-	flags.IntVar(&p.Nodes, "nodes", 3, "nodes of the cluster")
-	flags.IntVar(&p.Clients, "clients", 6, "clients that use it")
-	names := flags.String("faults", "", "kinds of faults, separated by commas; empty = all")
+	p, c := processPlan(out), campaign{Out: out}
+	flags.Uint64Var(&p.Seed, "seed", uint64(time.Now().UnixNano()), "determines the faults; with --simulate, the first seed")
+	flags.DurationVar(&p.Duration, "duration", time.Minute, "how long to inject faults, in real time")
+	list := flags.String("faults", "", "kinds of faults, separated by commas; empty = all")
+	flags.DurationVar(&p.Progress, "progress", p.Progress, "without --simulate: how soon writes must resume after a fault")
+	flags.IntVar(&p.Nodes, "nodes", p.Nodes, "without --simulate: number of nodes")
+	flags.IntVar(&p.Clients, "clients", p.Clients, "without --simulate: number of clients")
+	simulated := flags.Bool("simulate", false, "run in simulated time; each seed picks the cluster, its limits and its faults")
+	flags.IntVar(&c.Seeds, "seeds", 0, "with --simulate: the most seeds to run; 0 = no limit")
+	flags.IntVar(&c.Workers, "workers", runtime.GOMAXPROCS(0), "with --simulate: seeds that run at a time")
+	flags.BoolVar(&c.Continue, "continue", false, "with --simulate: continue after a seed has failed")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
+	if flags.NArg() > 0 || p.Duration <= 0 || min(p.Nodes, p.Clients, c.Workers) < 1 {
+		return errors.New("chaos takes only flags, and --duration, --nodes, --clients and --workers must be positive")
+	}
+	names := strings.FieldsFunc(*list, func(c rune) bool { return c == ',' })
+	if *simulated {
+		if _, err := simulationPlan(p.Seed, names, nil); err != nil {
+			return err
+		}
+		c.First, c.Duration, c.Faults = p.Seed, p.Duration, names
+		fmt.Fprintf(out, "seeds from %d\n", c.First)
+		return c.run()
+	}
 	var err error
-	if p.Faults, err = pick(possible(out), strings.FieldsFunc(*names, func(c rune) bool { return c == ',' })); err != nil {
+	if p.Faults, err = pick(processFaults(out), names); err != nil {
 		return err
 	}
 	if p.Dir, err = os.MkdirTemp("", "kissvdb-chaos-"); err != nil {
 		return err
 	}
 	fmt.Fprintf(out, "seed %d, %s\n", p.Seed, p.Dir)
-	report, err := execute(p)
+	report, err := new(run).execute(p)
 	if report != nil {
 		fmt.Fprint(out, report)
 	}
 	return err
+}
+
+// processPlan returns the defaults of a run with processes.
+func processPlan(out io.Writer) plan {
+	return plan{
+		Progress: 10 * time.Second, Nodes: 3, Clients: 6, Overlap: 2, Out: out,
+		Platform: processes{}, Tuning: processTuning, Workload: workload{LargeValue: 30 << 10, BulkRows: 400},
+	}
 }

@@ -1,19 +1,15 @@
 package main
 
 import (
-	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net"
-	"os"
-	"os/signal"
-	"sync/atomic"
-	"syscall"
 	"time"
+
+	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 
 	"github.com/kissvdb/kissvdb/api"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/authority"
@@ -22,86 +18,109 @@ import (
 	"github.com/kissvdb/kissvdb/node/archive"
 )
 
-// nodeEnv makes this program run a node; its value is a nodeConfig.
-const nodeEnv = "KISSVDB_CHAOS_NODE"
-
-// nodeConfig is what a node's process is told at its start.
+// nodeConfig holds the settings of a node.
 type nodeConfig struct {
 	ID, Dir, Listen string
 	Address         string        // of its peer port
 	Peers           []node.Peer   // that found the cluster
-	Join            []string      // or the peer ports of one that is there
+	Join            []string      // or the peer ports of a running one
+	NonVoter        bool          // with Join
 	Skew            time.Duration // of its clock
-	SnapshotEntries uint64
-	Certs           string // folder of its certificate, which the others know it by
-	RealDisk        bool   // which tells itself how much room there is
-	Backup          string // folder of the continuous backup
+	Certs           string        // directory of its certificate; empty = no TLS
+	RealDisk        bool          // the disk reports the free space, not the environment
+	Backup          string        // directory of the continuous backup
+	Tuning          tuning
 }
+
+// tuning holds the settings that all nodes of a run share.
+type tuning struct {
+	Heartbeat        time.Duration // 0 = the product's default
+	SnapshotInterval time.Duration
+	ChecksumInterval time.Duration
+	BackupInterval   time.Duration // 0 = no continuous backup
+	SnapshotEntries  uint64
+	TrailingLogs     uint64 // 0 = as many as LogBytes allows
+	LogBytes         uint64
+	SegmentBytes     int64 // of the event log
+	Ring             int   // events in memory
+	ManyKeys         int64
+	TLS              bool // between nodes
+	Traced           bool
+	Uncompressed     bool // clients do not ask for compressed responses
+}
+
+// processTuning keeps a few seconds of writes in the log.
+var processTuning = tuning{
+	SnapshotInterval: 200 * time.Millisecond, ChecksumInterval: 5 * time.Second, BackupInterval: 30 * time.Second,
+	SnapshotEntries: 100, LogBytes: 1 << 20, SegmentBytes: 256 << 10, Ring: 512, ManyKeys: 1, TLS: true,
+}
+
+// events retains all events, because the checkers need them.
+func (t tuning) events() event.Config {
+	return event.Config{SegmentBytes: t.SegmentBytes, Retention: 1 << 20, Ring: t.Ring}
+}
+
+// environment is the state of a node's network and disk.
+type environment struct {
+	Links     map[string]link // to other nodes, by their ids
+	FreeSpace uint64
+}
+
+// The free space of a node. With lowSpace it refuses writes at once, but finishes what it has
+// begun and accepts deletes.
+const (
+	ampleSpace = 10 << 30
+	lowSpace   = 160 << 20
+)
 
 // apiKey is the key of the cluster. It also signs tokens.
 const apiKey = "thirty-two bytes that all know.."
 
-// logBytes is the bound of each node's log: some seconds of writes.
-const logBytes = 1 << 20
+// server runs a node and its API, like `kissvdb serve`.
+type server struct {
+	node    node.Config
+	hooks   node.Hooks
+	address string // of the API
+	listen  func(network, address string) (net.Listener, error)
+	opened  func() // called when the node is open
+}
 
-// allEvents keeps all events: they are what the checkers hold everything against.
-var allEvents = event.Config{SegmentBytes: 256 << 10, Retention: 1 << 20, Ring: 512}
-
-// The free space of a node. With little, it refuses writes at once, but can finish what it has
-// begun and still take deletes (node/host/disk.go).
-const (
-	plenty = 10 << 30
-	little = 160 << 20
-)
-
-// runNode runs a node of the store in its own process, with a clock and a disk that the
-// runner controls. It reads an environment from each line of its standard input, and
-// exits at its end, so that no node outlives the runner.
-func runNode(text string, in io.Reader, out io.Writer) error {
-	var c nodeConfig
-	if err := json.Unmarshal([]byte(text), &c); err != nil {
-		return err
-	}
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
-	defer stop()
-	log := slog.New(slog.NewTextHandler(out, nil))
-	links := newLinks()
-	var room atomic.Uint64
-	room.Store(plenty)
-	go readOrders(in, links, &room)
-
-	certificate, authorities, err := authority.Load(c.Certs)
-	if err != nil {
-		return err
-	}
+func newServer(c nodeConfig, log io.Writer, freeSpace func() uint64) (*server, error) {
+	t := c.Tuning
 	cfg := node.Config{
-		ID: c.ID, Dir: c.Dir, Keyed: true, URL: "http://" + c.Listen, Version: "chaos", Logger: log,
-		Peers: c.Peers, Join: c.Join, PeerAddress: c.Address,
-		SnapshotInterval: 200 * time.Millisecond, ChecksumInterval: 5 * time.Second, LogBytes: logBytes,
-		Events: allEvents,
-		Backup: node.ContinuousBackup{To: archive.Target{Name: c.Backup}, Interval: 30 * time.Second},
-
-		Credentials: func() node.Credentials {
-			return node.Credentials{Certificate: certificate, Authorities: authorities}
-		},
+		ID: c.ID, Dir: c.Dir, Keyed: true, URL: "http://" + c.Listen, Version: "chaos", Logger: slog.New(slog.NewTextHandler(log, nil)),
+		Peers: c.Peers, Join: c.Join, NonVoter: c.NonVoter, PeerAddress: c.Address,
+		SnapshotInterval: t.SnapshotInterval, ChecksumInterval: t.ChecksumInterval, LogBytes: t.LogBytes, Events: t.events(),
 	}
 	hooks := node.Hooks{
-		SnapshotEntries: c.SnapshotEntries, ManyKeys: 1,
-		Wall:      func() time.Time { return time.Now().Add(c.Skew) },
-		FreeSpace: func(string) (uint64, error) { return room.Load(), nil },
-		Dial:      links.dial,
-	}
-	if c.RealDisk {
-		hooks.FreeSpace = nil
+		Heartbeat: t.Heartbeat, SnapshotEntries: t.SnapshotEntries, TrailingLogs: t.TrailingLogs, ManyKeys: t.ManyKeys,
+		Wall: func() time.Time { return time.Now().Add(c.Skew) },
 	}
 	cfg.SQL.Open = true
-	for _, p := range c.Peers {
-		links.name(p)
+	if !c.RealDisk {
+		hooks.FreeSpace = func(string) (uint64, error) { return freeSpace(), nil }
 	}
+	if t.BackupInterval > 0 {
+		cfg.Backup = node.ContinuousBackup{To: archive.Target{Name: c.Backup}, Interval: t.BackupInterval}
+	}
+	if t.Traced {
+		cfg.Tracer = sdktrace.NewTracerProvider().Tracer("chaos")
+	}
+	if c.Certs != "" {
+		certificate, authorities, err := authority.Load(c.Certs)
+		if err != nil {
+			return nil, err
+		}
+		cfg.Credentials = func() node.Credentials { return node.Credentials{Certificate: certificate, Authorities: authorities} }
+	}
+	return &server{node: cfg, hooks: hooks, address: c.Listen, listen: net.Listen, opened: func() {}}, nil
+}
+
+// run serves until ctx ends or the node fails; the end of abort cuts the shutdown short. Like
+// the product, it restarts a node whose data is damaged.
+func (s *server) run(ctx, abort context.Context) error {
 	for {
-		// As the product does: a node with damaged data starts again, unless it is
-		// to end.
-		err := serve(ctx, cfg, hooks, c.Listen)
+		err := s.serve(ctx, abort)
 		if !errors.Is(err, node.ErrDamaged) {
 			return err
 		}
@@ -111,23 +130,23 @@ func runNode(text string, in io.Reader, out io.Writer) error {
 	}
 }
 
-// serve runs the node and its API until ctx ends, or the node fails.
-func serve(ctx context.Context, cfg node.Config, hooks node.Hooks, address string) error {
-	listener, err := net.Listen("tcp", address)
+func (s *server) serve(ctx, abort context.Context) error {
+	listener, err := s.listen("tcp", s.address)
 	if err != nil {
 		return err
 	}
 	defer listener.Close()
-	n, err := node.OpenWithHooks(cfg, hooks)
+	n, err := node.OpenWithHooks(s.node, s.hooks)
 	if err != nil {
 		return fmt.Errorf("open: %w", err)
 	}
+	s.opened()
 	server := api.New(api.Config{
 		APIKey:         apiKey,
 		RequestTimeout: 10 * time.Second,
 		MaxBodyBytes:   1 << 20, MaxJSONBytes: 1 << 16, MaxKeyLen: 512, MaxCollectionLen: 64, MaxIDLen: 128,
 		MaxVectorDim: 4096, MaxK: 256, MaxStateBatch: 256, MaxVectorBatch: 256, MaxDocFind: 100,
-		Version: "chaos", Logger: cfg.Logger,
+		Version: "chaos", Logger: s.node.Logger, Tracer: s.node.Tracer,
 	}, n)
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(listener) }()
@@ -137,27 +156,9 @@ func serve(ctx context.Context, cfg node.Config, hooks node.Hooks, address strin
 		err = fmt.Errorf("the node failed: %w", err)
 	case err = <-served:
 	}
-	ending, cancel := context.WithTimeout(context.Background(), 4*time.Second)
+	shutdown, cancel := context.WithTimeout(abort, 4*time.Second)
 	defer cancel()
-	_ = n.Members.StepDown(ending) // it may have nobody to hand over to
-	_ = server.Shutdown(ending)
-	return errors.Join(err, n.Close(ending))
-}
-
-// environment is what a node's network and disk are like.
-type environment struct {
-	Links map[string]link // to other nodes, by their ids
-	Room  uint64          // on its disk
-}
-
-func readOrders(in io.Reader, links *links, room *atomic.Uint64) {
-	for lines := bufio.NewScanner(in); lines.Scan(); {
-		var o environment
-		if err := json.Unmarshal(lines.Bytes(), &o); err != nil {
-			break
-		}
-		links.set(o.Links)
-		room.Store(o.Room)
-	}
-	os.Exit(1) // the runner is gone
+	_ = n.Members.StepDown(shutdown) // there may be no successor
+	_ = server.Shutdown(shutdown)
+	return errors.Join(err, n.Close(shutdown))
 }

@@ -17,7 +17,7 @@ import (
 // reader follows the stream during all faults and keeps its bytes.
 type reader struct {
 	name string
-	// follow reads on behind last and keeps what comes, until it breaks.
+	// follow reads the events after last until the stream breaks.
 	follow func(ctx context.Context, r *reader) error
 	bare   bool   // it sees the data of the events, not their frames
 	part   string // of the data of an event that it may see; empty = it may see all
@@ -45,12 +45,12 @@ func (r *run) readers() ([]*reader, error) {
 			return nil // this node is down: the next one
 		}
 		defer s.Close()
-		// It moves on by itself now and then.
+		// Change nodes without a fault, too.
 		defer time.AfterFunc(time.Second, func() { s.Close() }).Stop()
 		for {
 			e, err := s.Next()
 			if err != nil {
-				return nil // it goes on with the next node
+				return nil // continue with the next node
 			}
 			if e.Type == "gap" && strings.Contains(string(e.Data), `"restored"`) {
 				to.restart(e.ID)
@@ -101,7 +101,7 @@ func (r *reader) take(offset uint64, text string) error {
 	return nil
 }
 
-// restart begins a new epoch behind an offset.
+// restart begins a new epoch after an offset.
 func (r *reader) restart(begin uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -115,6 +115,7 @@ func (r *reader) run(ctx context.Context) error {
 		if err := r.follow(ctx, r); err != nil && ctx.Err() == nil {
 			return err
 		}
+		time.Sleep(retryPause)
 	}
 	return nil
 }
@@ -137,14 +138,14 @@ func (r *reader) seen(stream string) string {
 // it may have missed the end, or seen what a restore has undone.
 func (r *reader) check(before []epoch, stream string) error {
 	stream = r.seen(stream)
-	err := eventually(patience, r.name+" to see all", func(context.Context) error {
+	err := eventually(recoveryTimeout, r.name+" to see all", func(context.Context) error {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		switch seen := r.text.String(); {
 		case len(seen) < len(stream):
 			return errors.New("it is behind")
 		case !strings.HasPrefix(seen, stream):
-			return errors.New("it saw other bytes than the nodes tell")
+			return errors.New("its bytes differ from those of the nodes")
 		}
 		return nil
 	})

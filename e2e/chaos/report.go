@@ -10,17 +10,18 @@ import (
 	"github.com/kissvdb/kissvdb/e2e/check"
 )
 
-// report is what a run tells at its end.
+// report is the result of a run, or the sum of several.
 type report struct {
 	Outcomes map[check.Outcome]int // of writes
 	Reads    int
 	Events   int
 	Faults   map[string]int
-	Terms    uint64        // of Raft: how often somebody stood for leader
+	Terms    uint64        // of Raft
+	Took     time.Duration // on the clock of the run
 	Gap      time.Duration // longest time without an acknowledged write
 	Progress time.Duration // longest time from the end of a fault to a write
-	Whole    time.Duration // longest time from there until all nodes were ready
-	Verdicts []*check.Result
+	Recovery time.Duration // longest time from the end of a fault until all nodes were ready
+	Results  []*check.Result
 }
 
 func (r *report) count(ops []check.Op) {
@@ -41,6 +42,33 @@ func (r *report) count(ops []check.Op) {
 	}
 }
 
+// add adds the report of a run that has passed.
+func (r *report) add(other *report) {
+	if r.Faults == nil {
+		*r = *other
+		return
+	}
+	for outcome, n := range other.Outcomes {
+		r.Outcomes[outcome] += n
+	}
+	for name, n := range other.Faults {
+		r.Faults[name] += n
+	}
+	for i, result := range other.Results {
+		r.Results[i].Checked += result.Checked
+	}
+	r.Reads, r.Events, r.Terms, r.Took = r.Reads+other.Reads, r.Events+other.Events, r.Terms+other.Terms, r.Took+other.Took
+	r.Gap, r.Progress, r.Recovery = max(r.Gap, other.Gap), max(r.Progress, other.Progress), max(r.Recovery, other.Recovery)
+}
+
+// faults returns the number of all faults.
+func (r *report) faults() (n int) {
+	for _, count := range r.Faults {
+		n += count
+	}
+	return n
+}
+
 // String implements fmt.Stringer.
 func (r *report) String() string {
 	var b strings.Builder
@@ -49,8 +77,8 @@ func (r *report) String() string {
 		fmt.Fprintf(&b, " %s %d", name, r.Faults[name])
 	}
 	fmt.Fprintf(&b, "\nterms    %d\nlongest  %s without a write, %s from a fault's end to a write, %s until all were ready\n",
-		r.Terms, r.Gap.Round(time.Millisecond), r.Progress.Round(time.Millisecond), r.Whole.Round(time.Millisecond))
-	for _, v := range r.Verdicts {
+		r.Terms, r.Gap.Round(time.Millisecond), r.Progress.Round(time.Millisecond), r.Recovery.Round(time.Millisecond))
+	for _, v := range r.Results {
 		fmt.Fprintln(&b, v)
 	}
 	return b.String()

@@ -31,7 +31,7 @@ func (r *run) view(ctx context.Context, id, group int) error {
 			}
 			read := &check.Read{Prefix: docName, Contains: fmt.Sprintf(`"g":%d}`, group), Saw: check.Store{}}
 			for key, e := range v.Keys {
-				read.Saw[key] = check.Thing{Value: string(e.Value), Revision: e.Revision}
+				read.Saw[key] = check.Item{Value: string(e.Value), Revision: e.Revision}
 			}
 			r.history.Add(check.Op{Client: id, Call: called, Outcome: check.Done, Offset: v.Offset, Read: read})
 			called = r.history.Now()

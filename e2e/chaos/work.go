@@ -11,7 +11,7 @@ import (
 	"github.com/kissvdb/kissvdb/e2e/check"
 )
 
-// How many things of each model the clients share.
+// How many items of each model the clients share.
 const (
 	keys      = 12
 	documents = 20
@@ -19,9 +19,21 @@ const (
 	groups    = 4 // of documents and vectors, for finds and deletes
 )
 
-// pause is how long a client waits after a failure, so that it does not hammer
-// a node that is down.
-const pause = 20 * time.Millisecond
+const (
+	// retryPause is how long a client waits after a failure.
+	retryPause = 20 * time.Millisecond
+	// requestTimeout is how long it waits for a response.
+	requestTimeout = 15 * time.Second
+	// largeEvery says how many values are written for each large one.
+	largeEvery = 20
+)
+
+// workload says how hard the clients work.
+type workload struct {
+	Think      time.Duration // mean pause of a client between two requests
+	LargeValue int           // size of the values that fill the log
+	BulkRows   int           // see tables
+}
 
 // worker is a client that sends one request after the other and records the responses.
 type worker struct {
@@ -29,7 +41,7 @@ type worker struct {
 	api      clientAPI
 	history  *check.History
 	random   *rand.Rand
-	patience time.Duration // for one answer
+	workload workload
 
 	writes    int
 	seen      uint64            // the highest offset it was shown
@@ -41,7 +53,7 @@ type worker struct {
 func (w *worker) run(ctx context.Context) error {
 	w.revisions = map[string]uint64{}
 	for ctx.Err() == nil {
-		once, cancel := context.WithTimeout(context.WithoutCancel(ctx), w.patience)
+		once, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 		var err error
 		switch pick := w.random.IntN(80); {
 		case pick == 0:
@@ -52,6 +64,7 @@ func (w *worker) run(ctx context.Context) error {
 			err = w.read(once)
 		}
 		cancel()
+		time.Sleep(time.Duration(w.random.ExpFloat64() * float64(w.workload.Think)))
 		if err != nil {
 			return fmt.Errorf("client %d: %w", w.id, err)
 		}
@@ -65,19 +78,16 @@ func (w *worker) value() string {
 	return fmt.Sprintf(`"%d-%d"`, w.id, w.writes)
 }
 
-// fillings make every so many values large.
-const fillings, filling = 20, 30 << 10
-
 // maybeLarge returns a value that nobody else writes, and that fills a log now and then.
 func (w *worker) maybeLarge() string {
 	value := w.value()
-	if w.writes%fillings == 0 {
-		value = value[:len(value)-1] + strings.Repeat("x", filling) + `"`
+	if w.writes%largeEvery == 0 {
+		value = value[:len(value)-1] + strings.Repeat("x", w.workload.LargeValue) + `"`
 	}
 	return value
 }
 
-// change makes up one write.
+// change generates one write.
 func (w *worker) change(model int) check.Write {
 	switch model {
 	case 0, 1:
@@ -94,7 +104,7 @@ func (w *worker) change(model int) check.Write {
 	return check.Write{Name: check.SQLRows, Value: w.value()}
 }
 
-// documents makes up writes of n different documents, of which a view may show any.
+// documents generates writes of n different documents, of which a view may show any.
 func (w *worker) documents(n int) (writes []check.Write) {
 	for i, id := range w.random.Perm(documents)[:n] {
 		writes = append(writes, check.Write{Name: fmt.Sprint(docName, id), Value: w.grouped(), Patch: i == 0 && w.random.IntN(3) == 0})
@@ -125,7 +135,16 @@ func (w *worker) write(ctx context.Context) error {
 	if err == nil && !found {
 		op.Outcome = check.Refused
 	}
-	return w.note(&op, offset, err)
+	if err := w.record(&op, offset, err); err != nil || op.Outcome != check.Done {
+		return err
+	}
+	// A node that responds promptly has applied the write, so a local read there sees it.
+	if c, ok := w.api.(*httpClient); ok && w.history.Now()-op.Call < time.Second && w.random.IntN(4) == 0 {
+		if at, err := c.lastNodeOffset(ctx); err == nil && at < offset {
+			return fmt.Errorf("%v: the node responded before it applied the write, and is at offset %d", &op, at)
+		}
+	}
+	return nil
 }
 
 // clear deletes the documents or vectors of a group.
@@ -136,7 +155,7 @@ func (w *worker) clear(ctx context.Context) error {
 	}
 	op := check.Op{Client: w.id, Call: w.history.Now(), Outcome: check.Done, Clear: c}
 	offset, err := w.api.clear(ctx, c)
-	return w.note(&op, offset, err)
+	return w.record(&op, offset, err)
 }
 
 // grouped returns a value that nobody else writes, in a group.
@@ -145,8 +164,8 @@ func (w *worker) grouped() string { return fmt.Sprintf(`{"v":%s,%s`, w.value(), 
 // group returns what the documents and vectors of a group contain.
 func (w *worker) group() string { return fmt.Sprintf(`"g":%d}`, w.random.IntN(groups)) }
 
-// note records a write with its answer.
-func (w *worker) note(op *check.Op, offset uint64, err error) error {
+// record records a write with its answer.
+func (w *worker) record(op *check.Op, offset uint64, err error) error {
 	op.Offset = offset
 	if err != nil {
 		if op.Outcome, err = w.api.outcome(err); err != nil {
@@ -158,7 +177,7 @@ func (w *worker) note(op *check.Op, offset uint64, err error) error {
 	switch op.Outcome {
 	case check.Unknown, check.Never:
 		op.Offset = 0
-		time.Sleep(pause)
+		time.Sleep(retryPause)
 	}
 	w.seen = max(w.seen, op.Offset)
 	w.history.Add(*op)
@@ -189,11 +208,11 @@ func (w *worker) read(ctx context.Context) error {
 	op := check.Op{Client: w.id, Call: w.history.Now(), Outcome: check.Done, Read: r}
 	offset, err := w.api.read(ctx, r)
 	if err != nil {
-		// One that was not answered says nothing, but it must have a reason.
+		// A failed read proves nothing, but its error must be an allowed one.
 		if what, err := w.api.outcome(err); err != nil || what == check.Refused {
 			return fmt.Errorf("%+v: %w", *r, err)
 		}
-		time.Sleep(pause)
+		time.Sleep(retryPause)
 		return nil
 	}
 	if r.Name != "" {

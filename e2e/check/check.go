@@ -25,18 +25,18 @@ const (
 
 // Write is a requested change. Values are unique within a history.
 type Write struct {
-	Name       string // of the thing, as in a Store; SQLRows for a row
+	Name       string // of the item, as in a Store; SQLRows for a row
 	Value      string // JSON; empty = a delete
 	IfRevision *uint64
 	TTL        time.Duration // 0 = for good
-	Patch      bool          // refused unless the thing is there
+	Patch      bool          // refused unless the item is there
 
 	Revision uint64 // that was answered; 0 = none was
 }
 
 // Read is what a client wanted to read, and the result.
 type Read struct {
-	Name     string // of one thing
+	Name     string // of one item
 	Prefix   string // or of all whose names begin so
 	Contains string // and whose values contain this
 	Latest   bool   // linearizable

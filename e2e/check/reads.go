@@ -100,30 +100,30 @@ func asOfOffset(ops []Op, stream []Event) *Result {
 func (r *Read) differs(store Store) string {
 	want := Store{}
 	if r.Name != "" {
-		if thing, there := store[r.Name]; there {
-			want[r.Name] = thing
+		if item, exists := store[r.Name]; exists {
+			want[r.Name] = item
 		}
 	} else {
-		for name, thing := range store {
-			if strings.HasPrefix(name, r.Prefix) && strings.Contains(thing.Value, r.Contains) {
-				want[name] = thing
+		for name, item := range store {
+			if strings.HasPrefix(name, r.Prefix) && strings.Contains(item.Value, r.Contains) {
+				want[name] = item
 			}
 		}
 	}
-	for name, thing := range want {
-		saw, there := r.Saw[name]
-		if !there && thing.Expires != 0 {
+	for name, item := range want {
+		saw, exists := r.Saw[name]
+		if !exists && item.Expires != 0 {
 			continue // hidden since, and deleted later: wellFormed looks at when
 		}
 		if strings.HasPrefix(name, vectorPrefix) {
-			saw.Expires = thing.Expires // a search does not tell
+			saw.Expires = item.Expires // a search does not tell
 		}
-		if saw != thing {
-			return fmt.Sprintf("%s is %+v, and was shown as %+v", name, thing, saw)
+		if saw != item {
+			return fmt.Sprintf("%s is %+v, and was shown as %+v", name, item, saw)
 		}
 	}
 	for name := range maps.Keys(r.Saw) {
-		if _, there := want[name]; !there {
+		if _, exists := want[name]; !exists {
 			return fmt.Sprintf("%s was shown as %+v and is not there", name, r.Saw[name])
 		}
 	}
@@ -134,10 +134,10 @@ func (r *Read) differs(store Store) string {
 // explained by the store.
 func (op *Op) wronglyRefused(store Store) string {
 	for _, w := range op.Writes {
-		if thing, there := store[w.Name]; w.Value == "" && w.IfRevision == nil && (!there || thing.Expires != 0) {
+		if item, exists := store[w.Name]; w.Value == "" && w.IfRevision == nil && (!exists || item.Expires != 0) {
 			return "" // there was nothing to delete
 		}
-		if thing, there := store[w.Name]; w.Patch && (!there || thing.Expires != 0) {
+		if item, exists := store[w.Name]; w.Patch && (!exists || item.Expires != 0) {
 			return ""
 		}
 		if w.IfRevision != nil && (store[w.Name].Revision != *w.IfRevision || store[w.Name].Expires != 0) {

@@ -54,28 +54,28 @@ func VectorName(collection, id string) string { return vectorPrefix + collection
 
 const vectorPrefix = "vector:"
 
-// Thing is what a Store holds under a name.
-type Thing struct {
+// Item is what a Store holds under a name.
+type Item struct {
 	Value    string // JSON; of a vector its meta
 	Revision uint64 // of a vector 0
 	Expires  int64  // Unix ms; 0 = never
 }
 
 // Store is what a stream makes of an empty store.
-type Store map[string]Thing
+type Store map[string]Item
 
 // Apply does what an event tells. It returns the name of what changed.
 func (s Store) Apply(e *Event) string {
 	switch e.Type {
 	case "state_updated":
-		s[e.Data.Key] = Thing{Value: string(e.Data.Value), Revision: e.Data.Revision, Expires: e.Data.ExpiresAt}
+		s[e.Data.Key] = Item{Value: string(e.Data.Value), Revision: e.Data.Revision, Expires: e.Data.ExpiresAt}
 		return e.Data.Key
 	case "state_deleted":
 		delete(s, e.Data.Key)
 		return e.Data.Key
 	case "vector_added", "vector_upserted", "vector_updated":
 		name := VectorName(e.Data.Collection, e.Data.ID)
-		s[name] = Thing{Value: string(bytes.TrimSpace(e.Data.Meta)), Expires: e.Data.ExpiresAt}
+		s[name] = Item{Value: string(bytes.TrimSpace(e.Data.Meta)), Expires: e.Data.ExpiresAt}
 		return name
 	case "vector_deleted":
 		name := VectorName(e.Data.Collection, e.Data.ID)
@@ -83,7 +83,7 @@ func (s Store) Apply(e *Event) string {
 		return name
 	case "sql_executed":
 		rows, _ := strconv.Atoi(s[SQLRows].Value) // nothing is 0
-		s[SQLRows] = Thing{Value: strconv.Itoa(rows + e.Data.RowsAffected)}
+		s[SQLRows] = Item{Value: strconv.Itoa(rows + e.Data.RowsAffected)}
 		return SQLRows
 	}
 	return ""
@@ -125,8 +125,8 @@ func wellFormed(stream []Event) *Result {
 			revisions[e.Data.Key] = e.Data.Revision
 		}
 		if name, deleted := e.deleted(); deleted {
-			old, there := store[name]
-			if !there {
+			old, exists := store[name]
+			if !exists {
 				v.violated("offset %d: %s is deleted and was not there", e.Offset, name)
 			}
 			if e.Data.Reason == "ttl" && (old.Expires == 0 || old.Expires > e.TsMs) {

@@ -19,8 +19,8 @@ func written(stream []Event) map[nameValue][]uint64 {
 	store := Store{}
 	for i := range stream {
 		name := store.Apply(&stream[i])
-		if thing, there := store[name]; there && name != SQLRows {
-			p := nameValue{name, thing.Value}
+		if item, exists := store[name]; exists && name != SQLRows {
+			p := nameValue{name, item.Value}
 			at[p] = append(at[p], stream[i].Offset)
 		}
 	}
@@ -61,14 +61,14 @@ func (w *Write) made(e *Event) bool {
 	if after.Apply(e) != w.Name {
 		return false
 	}
-	thing, there := after[w.Name]
+	item, exists := after[w.Name]
 	if w.Name == SQLRows {
-		return thing.Value == "1"
+		return item.Value == "1"
 	}
 	if w.Value == "" {
-		return !there && e.Data.Reason != "ttl"
+		return !exists && e.Data.Reason != "ttl"
 	}
-	return there && thing.Value == w.Value && (w.Revision == 0 || w.Revision == thing.Revision)
+	return exists && item.Value == w.Value && (w.Revision == 0 || w.Revision == item.Revision)
 }
 
 // atMostOnce finds what happened though it was refused, happened twice, or in
@@ -110,7 +110,7 @@ func atMostOnce(ops []Op, stream []Event) *Result {
 	return v
 }
 
-// cleared finds that every delete of many things has deleted all that were there at its
+// cleared finds that every delete of many items has deleted all that were there at its
 // place in the stream, and nothing else.
 func cleared(ops []Op, stream []Event) *Result {
 	v := &Result{Name: "deletes by a filter delete all that matches"}

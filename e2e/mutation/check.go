@@ -22,15 +22,21 @@ type check struct {
 
 func test(pkg, name string) check { return check{pkg: pkg, name: name} }
 
-// chaos is a run with these faults alone. Which come when is always the same.
+// chaos is a run with these faults alone. Their schedule is always the same.
 func chaos(faults string) check {
 	return check{pkg: "e2e/chaos", args: "--seed 1 --duration 20s --progress 30s --faults " + faults}
 }
+
+// simulation is a run in simulated time, with all faults.
+var simulation = check{pkg: "e2e/chaos", args: "--simulate --seed 1 --duration 10m"}
 
 // String implements fmt.Stringer.
 func (j check) String() string {
 	if j.name != "" {
 		return j.name
+	}
+	if j == simulation {
+		return "simulation"
 	}
 	_, faults, _ := strings.Cut(j.args, "--faults ")
 	return "chaos " + faults
@@ -48,7 +54,7 @@ func (v *failure) Error() string {
 // failed, the error is a *failure. dir is for temporary files.
 func (j check) try(ctx context.Context, root, dir, flag string) (took time.Duration, err error) {
 	env := append(os.Environ(), "GOFLAGS="+strings.TrimSpace(os.Getenv("GOFLAGS")+" "+flag), "TMPDIR="+dir)
-	program := filepath.Join(dir, "judge")
+	program := filepath.Join(dir, "check")
 	build, args := []string{"build"}, strings.Fields(j.args)
 	if j.name != "" {
 		build, args = []string{"test", "-c"}, []string{"-test.run=^" + j.name + "$", "-test.timeout=5m"}

@@ -5,7 +5,7 @@ const (
 	wal  = "github.com/hashicorp/raft-wal"
 )
 
-// What the checkers of e2e/chaos and e2e say.
+// Messages of the checkers of e2e/chaos and e2e.
 const (
 	lost    = "acknowledged writes are in the stream"
 	twice   = "unknown ones at most once"
@@ -15,8 +15,8 @@ const (
 	differs = "nodes differ"
 	rows    = "rows of SQL are there once"
 	clock   = "the store's time is near that of its clients"
-	ended   = "has ended by itself"
-	stuck   = "for writes to go on"
+	ended   = "has exited unexpectedly"
+	stuck   = "for writes to resume"
 	large   = "to be within its bound"
 )
 

@@ -1,12 +1,12 @@
 // Command mutation breaks the product on purpose, in one place at a time, and
-// demands that somebody notices:
+// requires that a check fails:
 //
 //	go run ./e2e/mutation                   all of them
-//	go run ./e2e/mutation no-undo stale-read
+//	go run ./e2e/mutation no-undo one-voter
+//	go run ./e2e/mutation --simulate        those of replication, against the simulation
 //
 // The product has no switches for it: the compiler is given an edited copy of a
-// source file. Whoever is to notice must first be content with the product as
-// it is.
+// source file. The check must first pass with the unchanged product.
 package main
 
 import (
@@ -17,6 +17,7 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"strings"
 	"syscall"
 )
 
@@ -30,6 +31,10 @@ func main() {
 }
 
 func command(ctx context.Context, names []string, out io.Writer) error {
+	simulate := len(names) > 0 && names[0] == "--simulate"
+	if simulate {
+		names = names[1:]
+	}
 	picked, err := pick(names)
 	if err != nil {
 		return err
@@ -38,7 +43,11 @@ func command(ctx context.Context, names []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	sound := map[check]error{} // what they say of the product as it is
+	sound := map[check]error{} // the result of each check without a mutation
+	if simulate {
+		picked = simulated(picked)
+		sound[simulation] = nil // it takes ten minutes to pass, and CI runs it
+	}
 	var errs []error
 	for _, m := range picked {
 		if _, known := sound[m.by]; !known {
@@ -48,7 +57,7 @@ func command(ctx context.Context, names []string, out io.Writer) error {
 			})
 		}
 		if err := sound[m.by]; err != nil {
-			errs = append(errs, fmt.Errorf("%s is not content with the product as it is: %w", m.by, err))
+			errs = append(errs, fmt.Errorf("%s fails without a mutation: %w", m.by, err))
 			continue
 		}
 		err := in(func(dir string) error {
@@ -69,7 +78,7 @@ func command(ctx context.Context, names []string, out io.Writer) error {
 	return errors.Join(errs...)
 }
 
-// in calls f with a folder that is there for so long.
+// in calls f with a temporary directory.
 func in(f func(dir string) error) error {
 	dir, err := os.MkdirTemp("", "kissvdb-mutation-")
 	if err != nil {
@@ -79,7 +88,18 @@ func in(f func(dir string) error) error {
 	return f(dir)
 }
 
-// pick returns the mutations of these names, all for none.
+// simulated returns the mutations of replication and its libraries, with the simulation as their check.
+func simulated(all []mutation) (picked []mutation) {
+	for _, m := range all {
+		if m.module != "" || strings.HasPrefix(m.file, "replication/") {
+			m.by, m.says = simulation, "FAIL"
+			picked = append(picked, m)
+		}
+	}
+	return picked
+}
+
+// pick returns the mutations with these names, or all of them without names.
 func pick(names []string) ([]mutation, error) {
 	if len(names) == 0 {
 		return mutations, nil

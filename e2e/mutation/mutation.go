@@ -34,7 +34,7 @@ func (m *mutation) try(ctx context.Context, root, dir string) (said string, took
 	took, err = m.by.try(ctx, root, dir, flag)
 	var v *failure
 	if err == nil {
-		return "", took, errors.New("nobody noticed")
+		return "", took, errors.New("the check has passed")
 	}
 	if !errors.As(err, &v) {
 		return "", took, err
@@ -42,7 +42,7 @@ func (m *mutation) try(ctx context.Context, root, dir string) (said string, took
 	for line := range strings.Lines(v.output) {
 		for reason := range strings.SplitSeq(m.says, "|") {
 			if strings.Contains(line, reason) {
-				return reason, took, nil
+				return fmt.Sprintf("%.120s", strings.TrimSpace(line)), took, nil
 			}
 		}
 	}

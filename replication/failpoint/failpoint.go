@@ -14,7 +14,7 @@ const (
 	BeforeRead    Name = "before-read"    // the entry at Index is about to be read
 	BeforeApply   Name = "before-apply"   // Entries are about to be applied
 	BeforePersist Name = "before-persist" // the snapshot at Index is about to be written; an error fails it
-	BeforeRestore Name = "before-restore" // a snapshot is about to replace the state
+	BeforeRestore Name = "before-restore" // the snapshot at Index is about to replace the state
 	AfterRestore  Name = "after-restore"  // the snapshot at Index has replaced the state
 )
 
@@ -24,7 +24,7 @@ const (
 	BeforeSync    Name = "before-sync"    // the log segment at Path is about to be synced; an error fails the sync
 	AfterSync     Name = "after-sync"     // the file at Path is synced
 	AfterTruncate Name = "after-truncate" // entries were deleted from the log
-	StableWrite   Name = "stable-write"   // term, vote or identity is in one of its two files; an error fails the write
+	StableWrite   Name = "stable-write"   // Key is in one of the two files of the stable store; an error fails the write
 	BeforeCommit  Name = "before-commit"  // a snapshot is complete but not visible yet; an error discards it
 	VoteRequested Name = "vote-requested" // this node asks Peer for its vote in Term
 	VoteGranted   Name = "vote-granted"   // Peer has voted for this node in Term
@@ -38,6 +38,7 @@ type Point struct {
 	Term    uint64
 	Path    string
 	Peer    string
+	Key     string
 }
 
 // Hook is called at each step, on the goroutine that executes it. Its error is ignored unless

@@ -37,7 +37,6 @@ func (m *Machine) Snapshot() (raft.FSMSnapshot, error) {
 // Restore implements raft.FSM: at the start, and when a leader installs its snapshot here.
 // It refuses a snapshot that is older than what is applied.
 func (m *Machine) Restore(rc io.ReadCloser) error {
-	m.cfg.Failpoint.Pass(failpoint.Point{Name: failpoint.BeforeRestore})
 	m.restoreErr = m.restore(rc)
 	if m.restoreErr == nil {
 		m.cfg.Failpoint.Pass(failpoint.Point{Name: failpoint.AfterRestore, Index: m.Applied.Index()})
@@ -54,6 +53,7 @@ func (m *Machine) restore(rc io.ReadCloser) error {
 	if err != nil {
 		return err
 	}
+	m.cfg.Failpoint.Pass(failpoint.Point{Name: failpoint.BeforeRestore, Index: h.at.Index})
 	if applied := m.Applied.Index(); h.at.Index < applied {
 		return fmt.Errorf("the snapshot is of entry %d, and entry %d is applied", h.at.Index, applied)
 	}

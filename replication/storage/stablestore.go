@@ -89,7 +89,7 @@ func (s *stableStore) Set(key, val []byte) error {
 	defer s.mu.Unlock()
 	err := s.BoltStore.Set(key, val)
 	if err == nil {
-		err = s.failpoint.Try(failpoint.Point{Name: failpoint.StableWrite})
+		err = s.failpoint.Try(failpoint.Point{Name: failpoint.StableWrite, Key: string(key)})
 	}
 	if err == nil {
 		err = s.copyValue(key, val)

@@ -24,22 +24,22 @@ import (
 
 // epoch is the stream up to a restore.
 type epoch struct {
-	begin  uint64 // its first event is behind this offset
+	begin  uint64 // its first event is after this offset
 	stream string
 }
 
-// loseMajority loses all nodes but one forever, and goes on with what that one has.
-func loseMajority(c *cluster, survivor *process, r *rand.Rand) error {
+// loseMajority loses all nodes but one forever, and restores the cluster from that one.
+func loseMajority(c *cluster, survivor *member, r *rand.Rand) error {
 	for _, p := range c.nodes {
 		if p == survivor {
 			continue
 		}
-		if err := errors.Join(p.kill(), os.RemoveAll(p.config.Dir)); err != nil {
+		if err := errors.Join(p.kill(), p.wipe()); err != nil {
 			return err
 		}
 	}
-	pauseFor(r)
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	linger(r)
+	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	defer cancel()
 	had, err := survivor.Do(ctx, http.MethodGet, "/v1/state?limit=1", nil, nil)
 	if err != nil {
@@ -48,16 +48,16 @@ func loseMajority(c *cluster, survivor *process, r *rand.Rand) error {
 	if err := survivor.kill(); err != nil {
 		return err
 	}
-	return c.refound(survivor, archive.Target{}, had, r)
+	return c.restore(survivor, archive.Target{}, had, r)
 }
 
 // backupDelay is how far the continuous backup may be behind.
 const backupDelay = 5 * time.Second
 
-// loseAll loses all nodes forever, and goes on with the continuous backup.
-func loseAll(c *cluster, p *process, r *rand.Rand) error {
+// loseAll loses all nodes forever, and restores the cluster from the continuous backup.
+func loseAll(c *cluster, p *member, r *rand.Rand) error {
 	var now uint64
-	err := eventually(patience, "the continuous backup to work", func(ctx context.Context) (err error) {
+	err := eventually(recoveryTimeout, "the continuous backup to work", func(ctx context.Context) (err error) {
 		if now == 0 {
 			if now, err = p.Do(ctx, http.MethodGet, "/v1/state?limit=1", nil, nil); err != nil {
 				return err
@@ -68,7 +68,7 @@ func loseAll(c *cluster, p *process, r *rand.Rand) error {
 	if err != nil {
 		return err
 	}
-	pauseFor(r)
+	linger(r)
 	before := c.history.Now() - backupDelay
 	for _, one := range c.nodes {
 		if err := one.kill(); err != nil {
@@ -81,7 +81,7 @@ func loseAll(c *cluster, p *process, r *rand.Rand) error {
 			least = max(least, op.Offset)
 		}
 	}
-	return c.refound(p, archive.Target{Name: c.backup()}, least, r)
+	return c.restore(p, archive.Target{Name: c.backup()}, least, r)
 }
 
 // backup is the folder of the continuous backup.
@@ -98,7 +98,7 @@ func (c *cluster) backedUp(ctx context.Context, offset uint64) error {
 		return err
 	}
 	req.Header.Set("Authorization", "Bearer "+apiKey)
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := leader.HTTP.Do(req)
 	if err != nil {
 		return err
 	}
@@ -114,17 +114,17 @@ func (c *cluster) backedUp(ctx context.Context, offset uint64) error {
 	return errors.New("there is none")
 }
 
-// refound makes a new cluster of a backup, or of what first has left if source is empty, and
+// restore makes a new cluster of a backup, or of what first has left if source is empty, and
 // starts all nodes, which are down. The source must have everything up to an offset, and one
-// of the nodes' folders at least as much as the source: it tells what the stream was.
+// of the nodes' folders at least as much as the source: it supplies the stream.
 //
 // All of it happens in a folder aside. This process serves the nodes' disks, and would hang if
 // it mapped a file there.
-func (c *cluster) refound(first *process, source archive.Target, least uint64, r *rand.Rand) (err error) {
+func (c *cluster) restore(first *member, source archive.Target, least uint64, r *rand.Rand) (err error) {
 	began := time.Now()
 	defer func() {
-		c.refounded = time.Now()
-		c.refounds = max(c.refounds, c.refounded.Sub(began))
+		c.rebooted.Store(new(time.Now()))
+		c.slowestRestore = max(c.slowestRestore, time.Since(began))
 	}()
 	aside := filepath.Join(c.dir, "aside")
 	defer func() { err = errors.Join(err, os.RemoveAll(aside)) }()
@@ -134,17 +134,17 @@ func (c *cluster) refound(first *process, source archive.Target, least uint64, r
 			continue
 		}
 		left = append(left, filepath.Join(aside, p.config.ID))
-		if err := errors.Join(os.CopyFS(left[len(left)-1], os.DirFS(p.config.Dir)), os.RemoveAll(p.config.Dir)); err != nil {
+		if err := errors.Join(os.CopyFS(left[len(left)-1], os.DirFS(p.config.Dir)), p.wipe()); err != nil {
 			return err
 		}
 	}
 	// A cluster that lost its majority may have backed up more than its survivor had.
-	moment := offline.RestorePoint{Cluster: c.id}
+	point := offline.RestorePoint{Cluster: c.id}
 	if source.Name == "" {
-		source.Name, moment = filepath.Join(aside, first.config.ID), offline.RestorePoint{}
+		source.Name, point = filepath.Join(aside, first.config.ID), offline.RestorePoint{}
 	}
 	log, made := slog.New(slog.NewTextHandler(first.log, nil)), filepath.Join(aside, "made")
-	restored, err := offline.Restore(context.Background(), offline.Config{Dir: made, Events: allEvents, IncrementalBytes: 1, Logger: log}, source, moment)
+	restored, err := offline.Restore(context.Background(), offline.Config{Dir: made, Events: c.tuning.events(), IncrementalBytes: c.tuning.ManyKeys, Logger: log}, source, point)
 	if err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
@@ -161,6 +161,7 @@ func (c *cluster) refound(first *process, source archive.Target, least uint64, r
 	}
 	c.epochs = append(c.epochs, epoch{c.origin, stream})
 	c.id, c.origin = restored.Cluster, restored.Next
+	c.platform.restored()
 	if err := os.CopyFS(first.config.Dir, os.DirFS(made)); err != nil {
 		return err
 	}
@@ -184,7 +185,7 @@ func readFolder(dir string, last uint64, log *slog.Logger) (stream string, err e
 		return "", err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(work)) }()
-	store, err := fsm.Open(fsm.Config{Dir: filepath.Join(work, "store"), Events: allEvents, Logger: log})
+	store, err := fsm.Open(fsm.Config{Dir: filepath.Join(work, "store"), Events: processTuning.events(), Logger: log})
 	if err != nil {
 		return "", err
 	}
@@ -195,7 +196,7 @@ func readFolder(dir string, last uint64, log *slog.Logger) (stream string, err e
 	if store.Offset() < last {
 		return "", fmt.Errorf("it ends at offset %d, before %d", store.Offset(), last)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	defer cancel()
 	var text strings.Builder
 	for cursor := store.Events().Cursor(0); cursor.Position() < last; {

@@ -1,0 +1,166 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/kissvdb/kissvdb/node/offline"
+)
+
+// oldCopy starts a node on an older copy of its directory.
+func oldCopy(_ *cluster, p *member, r *rand.Rand) error {
+	old := p.config.Dir + ".old"
+	defer os.RemoveAll(old)
+	err := restartAfter(p, r, p.kill, func() error { return os.CopyFS(old, os.DirFS(p.config.Dir)) })
+	if err != nil {
+		return err
+	}
+	linger(r)
+	return restartAfter(p, r, p.kill, func() error { return replaceDir(p.config.Dir, old) })
+}
+
+// damage corrupts one file of a node. The node must detect that before it gives a wrong response,
+// and recover by itself. If it has not read the corrupt bytes when it is ready, it is wiped:
+// otherwise it could lose its data later, at the same time as another node.
+func damage(corrupt func(content []byte, r *rand.Rand) []byte) func(*cluster, *member, *rand.Rand) error {
+	return func(_ *cluster, p *member, r *rand.Rand) error {
+		before := p.rebuilds()
+		err := restartAfter(p, r, p.kill, func() error {
+			path, err := corruptFile(p.config.Dir, corrupt, r)
+			fmt.Fprintf(p.log, "corrupted %s\n", path)
+			return err
+		})
+		if err == nil {
+			err = eventually(recoveryTimeout, p.config.ID+" to be ready", p.healthy)
+		}
+		if err != nil || p.rebuilds() > before {
+			return err
+		}
+		return restartAfter(p, r, p.kill, p.wipe)
+	}
+}
+
+// rebuilds returns how often the node has found its data damaged.
+func (p *member) rebuilds() int {
+	folders, _ := filepath.Glob(filepath.Join(p.config.Dir, "damaged-*")) // the pattern is good
+	return len(folders)
+}
+
+// corruptFile changes a random file below dir and returns its path.
+func corruptFile(dir string, corrupt func([]byte, *rand.Rand) []byte, r *rand.Rand) (path string, err error) {
+	var paths []string
+	err = filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.Type().IsRegular() {
+			paths = append(paths, path)
+		}
+		return err
+	})
+	if err != nil || len(paths) == 0 {
+		return "", err
+	}
+	path = paths[r.IntN(len(paths))]
+	content, err := os.ReadFile(path)
+	if err != nil || len(content) == 0 {
+		return path, err
+	}
+	return path, os.WriteFile(path, corrupt(content, r), 0o600)
+}
+
+// amnesia makes a node lose writes that only a bare majority has, and then starts it with the
+// nodes that lack them. These would be a majority, so the node must not vote.
+func amnesia(c *cluster, p *member, r *rand.Rand) error {
+	others := c.others(p)
+	r.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
+	lagging, current := others[:(len(c.nodes)-1)/2], others[(len(c.nodes)-1)/2:]
+	old := p.config.Dir + ".old"
+	defer os.RemoveAll(old)
+	end, forget := p.kill, func() error { return replaceDir(p.config.Dir, old) }
+	switch r.IntN(3) {
+	case 0:
+		forget = p.wipe
+	case 1: // a node records the length of its log every few seconds, and at a shutdown
+		end, forget = p.stop, p.tearLog
+	}
+	return inOrder(
+		func() error {
+			return restartAfter(p, r, p.kill, func() error { return os.CopyFS(old, os.DirFS(p.config.Dir)) })
+		},
+		c.waitReady,
+		func() error { return each(lagging, (*member).kill) },
+		func() error { return c.waitWrite(recoveryTimeout, time.Now()) },
+		func() error { linger(r); return each(current, (*member).kill) },
+		end,
+		forget,
+		func() error { return each(append(slices.Clip(lagging), p), (*member).start) },
+		func() error { time.Sleep(time.Second); linger(r); return each(current, (*member).start) },
+	)
+}
+
+// inOrder calls the functions until one fails.
+func inOrder(steps ...func() error) error {
+	for _, step := range steps {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// tearLog erases the end of the log of a node that is down.
+func (p *member) tearLog() error {
+	segments, err := filepath.Glob(filepath.Join(p.config.Dir, "raft", "log", "*.wal"))
+	if err != nil || len(segments) == 0 {
+		return err
+	}
+	last := segments[len(segments)-1]
+	content, err := os.ReadFile(last)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(p.log, "erased the end of %s\n", last)
+	const header = 32 // of a segment
+	clear(content[min(len(content), max(header, len(bytes.TrimRight(content, "\x00"))/4)):])
+	return os.WriteFile(last, content, 0o600)
+}
+
+// unmountMajority starts a majority with empty directories while the others are down, as if
+// their volumes were not mounted. They must not found a new cluster.
+func unmountMajority(c *cluster, p *member, r *rand.Rand) error {
+	others := c.others(p)
+	empty, down := append(others[:len(c.nodes)/2:len(c.nodes)/2], p), others[len(c.nodes)/2:]
+	return inOrder(
+		func() error { return each(c.nodes, (*member).kill) },
+		func() error {
+			return each(empty, func(p *member) error { return errors.Join(os.Rename(p.config.Dir, p.config.Dir+".old"), p.start()) })
+		},
+		func() error {
+			time.Sleep(time.Second)
+			linger(r)
+			if ready, _ := p.Ready(context.Background()); ready && len(down) > 0 {
+				return errors.New("empty nodes have founded a second cluster")
+			}
+			return each(empty, (*member).kill)
+		},
+		func() error {
+			return each(empty, func(p *member) error { return replaceDir(p.config.Dir, p.config.Dir+".old") })
+		},
+		func() error { return each(c.nodes, (*member).start) },
+	)
+}
+
+// vacuumOffline rewrites the vectors of a node while it is down.
+func vacuumOffline(c *cluster, p *member, r *rand.Rand) error {
+	return restartAfter(p, r, p.stop, func() error {
+		_, err := offline.Vacuum(context.Background(), offline.Config{Dir: p.config.Dir, Events: c.tuning.events()}, points)
+		fmt.Fprintf(p.log, "vacuum: %v\n", err) // no snapshot may have the collection yet
+		return nil
+	})
+}

@@ -1,0 +1,144 @@
+package main
+
+import (
+	"bytes"
+	"errors"
+	"io/fs"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/kissvdb/kissvdb/replication/failpoint"
+)
+
+// machine is the simulated computer of a node: what outlives its restarts.
+type machine struct {
+	links     *links
+	freeSpace atomic.Uint64
+	cache     pageCache
+	traps     traps
+	booted    time.Time // changed only while the node is down
+}
+
+// pageCache tracks which writes to the Raft log a power failure would lose. Other files count as
+// written through; the disks of package disk cover those.
+type pageCache struct {
+	mu     sync.Mutex
+	onDisk map[string][]byte // content of each segment with unsynced writes, by path
+}
+
+// observe records writes and syncs. If an append ends with unsynced writes, it returns their file.
+func (c *pageCache) observe(p failpoint.Point) (unsynced string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch p.Name {
+	case failpoint.BeforeWrite:
+		if c.onDisk == nil {
+			c.onDisk = map[string][]byte{}
+		}
+		if _, dirty := c.onDisk[p.Path]; !dirty {
+			c.onDisk[p.Path], _ = os.ReadFile(p.Path) // the node has it open
+		}
+	case failpoint.AfterSync:
+		delete(c.onDisk, p.Path)
+	case failpoint.AfterAppend:
+		for path := range c.onDisk {
+			if _, err := os.Stat(path); err == nil {
+				return path
+			}
+		}
+	}
+	return ""
+}
+
+// dirtyFiles returns the cached content of the files with unsynced writes, and forgets those
+// that were removed.
+func (c *pageCache) dirtyFiles() map[string][]byte {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	files := map[string][]byte{}
+	for path, old := range c.onDisk {
+		if content, err := os.ReadFile(path); err != nil || bytes.Equal(content, old) {
+			delete(c.onDisk, path)
+		} else {
+			files[path] = content
+		}
+	}
+	return files
+}
+
+// stillDirty returns a file that has not changed and was not synced since dirtyFiles returned it.
+func (c *pageCache) stillDirty(before map[string][]byte) string {
+	if len(before) == 0 {
+		return ""
+	}
+	for path, content := range c.dirtyFiles() {
+		if bytes.Equal(content, before[path]) {
+			return path
+		}
+	}
+	return ""
+}
+
+// drop loses a random part of the unsynced writes, sector by sector.
+func (c *pageCache) drop(r *rand.Rand) (err error) {
+	const sector = 512
+	files := c.dirtyFiles()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for path, content := range files {
+		old := append(c.onDisk[path], make([]byte, len(content))...)
+		for i := 0; i < len(content); i += sector {
+			if r.IntN(2) == 0 {
+				copy(content[i:], old[i:min(i+sector, len(old))])
+			}
+		}
+		err = errors.Join(err, os.WriteFile(path, content, 0o600))
+	}
+	clear(c.onDisk)
+	return err
+}
+
+// copyDir copies a data directory, if it exists, and keeps its hard links.
+func copyDir(to, from string) error {
+	copies := map[uint64]string{} // by inode
+	err := filepath.WalkDir(from, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		target := to + path[len(from):]
+		if entry.IsDir() {
+			return os.Mkdir(target, 0o700)
+		}
+		if entry.Name() == "SPARE" { // large, and never written
+			return os.Link(path, target)
+		}
+		info, err := entry.Info()
+		if err != nil {
+			return err
+		}
+		inode := info.Sys().(*syscall.Stat_t).Ino
+		if first, ok := copies[inode]; ok {
+			return os.Link(first, target)
+		}
+		copies[inode] = target
+		content, err := os.ReadFile(path)
+		return errors.Join(err, os.WriteFile(target, content, 0o600))
+	})
+	if _, missing := os.Stat(from); errors.Is(missing, fs.ErrNotExist) {
+		return os.Mkdir(to, 0o700)
+	}
+	return err
+}
+
+// replaceDir moves the directory from to the place of dir.
+func replaceDir(dir, from string) error {
+	if err := os.RemoveAll(dir); err != nil {
+		return err
+	}
+	return os.Rename(from, dir)
+}

@@ -1,0 +1,142 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/kissvdb/kissvdb/e2e"
+)
+
+// member is a node of the cluster, across its restarts. Only configure and link are safe for
+// concurrent use.
+type member struct {
+	*e2e.Client
+	platform platform
+	config   nodeConfig // takes effect at the next start
+	log      *os.File
+
+	done chan struct{} // closed when the instance has exited
+	err  error         // of the exit; read after done
+
+	mu          sync.Mutex // guards what follows
+	instance    instance
+	environment environment
+}
+
+var errExited = errors.New("has exited unexpectedly")
+
+func (p *member) start() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	instance, err := p.platform.start(p.config, p.environment, p.log)
+	if err != nil {
+		return err
+	}
+	done := make(chan struct{})
+	p.instance, p.done = instance, done
+	go func() {
+		p.err = instance.wait()
+		close(done)
+	}()
+	return nil
+}
+
+// configure changes the node's environment, also for later starts.
+func (p *member) configure(change func(*environment)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	change(&p.environment)
+	p.instance.configure(p.environment)
+}
+
+// link changes the connections from the node to another one.
+func (p *member) link(to *member, change func(*link)) {
+	p.configure(func(env *environment) {
+		l := env.Links[to.config.ID]
+		change(&l)
+		env.Links[to.config.ID] = l
+	})
+}
+
+func (p *member) up() bool {
+	select {
+	case <-p.done:
+		return false
+	default:
+		return true
+	}
+}
+
+func (p *member) exitError() error { return fmt.Errorf("%s %w: %w", p.config.ID, errExited, p.err) }
+
+func (p *member) signal(s syscall.Signal) error {
+	if !p.up() {
+		return p.exitError()
+	}
+	return p.instance.signal(s)
+}
+
+// kill ends the node at once and waits for its exit.
+func (p *member) kill() error {
+	err := p.signal(syscall.SIGKILL)
+	<-p.done
+	return err
+}
+
+// killIfUp is kill for a node that may have exited.
+func (p *member) killIfUp() { _ = p.kill() }
+
+// stop shuts the node down and waits for its exit.
+func (p *member) stop() error {
+	if err := p.signal(syscall.SIGTERM); err != nil {
+		return err
+	}
+	select {
+	case <-p.done:
+		if p.err != nil {
+			return fmt.Errorf("shutdown of %s: %w", p.config.ID, p.err)
+		}
+		return nil
+	case <-time.After(recoveryTimeout):
+		return errors.Join(fmt.Errorf("%s did not exit within %s", p.config.ID, recoveryTimeout), p.kill())
+	}
+}
+
+// wipe removes the data of a node that is down.
+func (p *member) wipe() error { return os.RemoveAll(p.config.Dir) }
+
+// release closes the client and the log file of a node that will not start again.
+func (p *member) release() {
+	p.Client.Close()
+	p.log.Close()
+}
+
+// healthy returns an error unless the node is ready and sees all members as reachable voters.
+func (p *member) healthy(ctx context.Context) error {
+	if ok, why := p.Ready(ctx); !ok {
+		return errors.New(why)
+	}
+	view, err := p.Cluster(ctx)
+	if err != nil {
+		return err
+	}
+	for _, m := range view.Members {
+		if !m.Voter || !m.Reachable {
+			return fmt.Errorf("%+v", m)
+		}
+	}
+	return nil
+}
+
+// request repeats a request until it succeeds.
+func (p *member) request(method, path string, body any) error {
+	return eventually(recoveryTimeout, method+" "+path, func(ctx context.Context) error {
+		_, err := p.Do(ctx, method, path, body, nil)
+		return err
+	})
+}

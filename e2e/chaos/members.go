@@ -1,0 +1,133 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"path/filepath"
+	"time"
+
+	"github.com/kissvdb/kissvdb/e2e"
+)
+
+// moveLeader asks for a leadership transfer, to the victim or to any node.
+func moveLeader(_ *cluster, p *member, r *rand.Rand) error {
+	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
+	defer cancel()
+	body := choose(r, map[string]any{}, map[string]any{"id": p.config.ID})
+	_, _ = p.Do(ctx, http.MethodPost, "/v1/cluster/leader", body, nil) // it may be refused
+	return nil
+}
+
+// addMember adds a member through p, or changes its vote.
+func (p *member) addMember(c nodeConfig, voter bool) error {
+	return p.request(http.MethodPost, "/v1/cluster/members", map[string]any{"id": c.ID, "address": c.Address, "voter": voter})
+}
+
+// removeMember removes a running member through p, and checks that it stays out, also after a
+// restart.
+func (p *member) removeMember(removed *member, r *rand.Rand) error {
+	id := removed.config.ID
+	err := eventually(recoveryTimeout, id+" to be removed", func(ctx context.Context) error {
+		_, err := p.Do(ctx, http.MethodDelete, "/v1/cluster/members/"+id, nil, nil)
+		if failure := (*e2e.Failure)(nil); errors.As(err, &failure) && failure.Status == http.StatusNotFound {
+			return nil // an earlier attempt has succeeded
+		}
+		return err
+	})
+	if err == nil && r.IntN(2) == 0 {
+		err = restartAfter(removed, r, removed.kill, choose(r, nothing, removed.wipe))
+	}
+	if err != nil {
+		return err
+	}
+	time.Sleep(time.Second)
+	linger(r)
+	return eventually(recoveryTimeout, id+" to stay out", func(ctx context.Context) error {
+		view, err := p.Cluster(ctx)
+		for _, m := range view.Members {
+			if m.ID == id {
+				return fmt.Errorf("%s is a member again", id)
+			}
+		}
+		return err
+	})
+}
+
+// joinAndLeave adds a voter or a read replica, waits until it is ready, and removes it.
+func joinAndLeave(c *cluster, p *member, r *rand.Rand) error {
+	addresses, err := c.platform.addresses(2)
+	if err != nil {
+		return err
+	}
+	config := nodeConfig{
+		ID: "guest", Dir: filepath.Join(c.dir, "guest"), Address: addresses[0], Listen: addresses[1],
+		Join: []string{p.config.Address}, NonVoter: r.IntN(4) == 0, Tuning: c.tuning,
+	}
+	if err := p.addMember(config, false); err != nil { // the previous guest was removed
+		return err
+	}
+	guest, err := c.add(config)
+	if err != nil {
+		return err
+	}
+	defer guest.release()
+	defer guest.wipe()
+	defer guest.killIfUp()
+	err = eventually(recoveryTimeout, "the guest to be ready", func(ctx context.Context) error {
+		if !config.NonVoter {
+			return guest.healthy(ctx)
+		}
+		if ok, why := guest.Ready(ctx); !ok {
+			return errors.New(why)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	linger(r)
+	return p.removeMember(guest, r)
+}
+
+// leaveAndReturn removes a member, which may be the leader, and adds it again.
+func leaveAndReturn(c *cluster, p *member, r *rand.Rand) error {
+	through := choose(r, c.others(p)...)
+	if err := through.removeMember(p, r); err != nil {
+		return err
+	}
+	return through.addMember(p.config, true)
+}
+
+// demote takes the vote of a member for a while.
+func demote(c *cluster, p *member, r *rand.Rand) error {
+	through := choose(r, c.nodes...)
+	if err := through.addMember(p.config, false); err != nil {
+		return err
+	}
+	linger(r)
+	return through.addMember(p.config, true)
+}
+
+// moveAddress restarts a node with another peer address, and later with its own.
+func moveAddress(c *cluster, p *member, r *rand.Rand) error {
+	other, err := c.platform.addresses(1)
+	if err != nil {
+		return err
+	}
+	for _, address := range []string{other[0], p.config.Address} {
+		err := restartAfter(p, r, p.kill, func() error {
+			p.config.Address = address
+			return nil
+		})
+		if err == nil {
+			err = c.waitReady()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

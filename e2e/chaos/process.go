@@ -1,0 +1,125 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"os/signal"
+	"sync/atomic"
+	"syscall"
+
+	"github.com/kissvdb/kissvdb/e2e/disk"
+	"github.com/kissvdb/kissvdb/internal/ports"
+)
+
+// nodeEnv makes this program run a node; its value is a nodeConfig.
+const nodeEnv = "KISSVDB_CHAOS_NODE"
+
+// processes is the platform that runs each node as a process, over TCP and in real time.
+type processes struct{}
+
+func (processes) addresses(n int) ([]string, error) {
+	first, _, err := ports.Claim(n) // until this process exits
+	return ports.List(first, n), err
+}
+
+func (processes) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, network, address)
+}
+
+func (processes) mount(dir string) (*disk.Disk, error) { return disk.Open(dir) }
+
+func (processes) restored() {}
+
+func (processes) start(config nodeConfig, env environment, log *os.File) (instance, error) {
+	program, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	text, err := json.Marshal(config)
+	if err != nil {
+		return nil, err
+	}
+	p := &process{cmd: exec.Command(program)}
+	// As in the product's image, there is no directory for temporary files.
+	p.cmd.Env = append(os.Environ(), nodeEnv+"="+string(text), "TMPDIR=/nonexistent", "SQLITE_TMPDIR=/nonexistent")
+	p.cmd.Stdout, p.cmd.Stderr = log, log
+	if p.stdin, err = p.cmd.StdinPipe(); err != nil {
+		return nil, err
+	}
+	if err := p.cmd.Start(); err != nil {
+		return nil, err
+	}
+	p.configure(env)
+	return p, nil
+}
+
+// process is an instance that runs runProcess.
+type process struct {
+	cmd   *exec.Cmd
+	stdin io.Writer
+}
+
+func (p *process) signal(s syscall.Signal) error { return p.cmd.Process.Signal(s) }
+
+func (p *process) configure(env environment) {
+	_ = json.NewEncoder(p.stdin).Encode(env) // the process may be down
+}
+
+func (p *process) wait() error {
+	err := p.cmd.Wait()
+	if status := p.cmd.ProcessState.Sys().(syscall.WaitStatus); status.Signaled() && status.Signal() == syscall.SIGTERM {
+		return nil // it had not installed its handler yet
+	}
+	return err
+}
+
+// runProcess runs a node in this process. It reads environments from in, and exits at the end
+// of in, so that no node outlives the runner.
+func runProcess(text string, in io.Reader, log io.Writer) error {
+	var c nodeConfig
+	if err := json.Unmarshal([]byte(text), &c); err != nil {
+		return err
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	defer stop()
+	links := newLinks(c.Peers, processes{}.dial)
+	var free atomic.Uint64
+	free.Store(ampleSpace)
+	go func() {
+		for decoder := json.NewDecoder(in); ; {
+			var env environment
+			if decoder.Decode(&env) != nil {
+				os.Exit(1)
+			}
+			links.set(env.Links)
+			free.Store(env.FreeSpace)
+		}
+	}()
+	s, err := newServer(c, log, free.Load)
+	if err != nil {
+		return err
+	}
+	s.hooks.Dial = links.dialer(loopbackPipe)
+	return s.run(ctx, context.Background())
+}
+
+// loopbackPipe returns the two ends of a TCP connection within this process.
+func loopbackPipe() (near, far net.Conn, err error) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, nil, err
+	}
+	defer listener.Close()
+	if near, err = net.Dial("tcp", listener.Addr().String()); err != nil {
+		return nil, nil, err
+	}
+	if far, err = listener.Accept(); err != nil {
+		near.Close()
+		return nil, nil, err
+	}
+	return near, far, nil
+}

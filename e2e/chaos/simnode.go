@@ -1,0 +1,235 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"runtime"
+	"runtime/metrics"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/kissvdb/kissvdb/e2e/disk"
+	"github.com/kissvdb/kissvdb/e2e/simnet"
+	"github.com/kissvdb/kissvdb/replication/failpoint"
+)
+
+// simulator is the platform that runs all nodes in one synctest bubble, on one processor, with
+// real files and a network in memory.
+type simulator struct {
+	network    simnet.Network
+	outside    *simnet.Host // of the clients and the links
+	delays     delays
+	invariants *invariants
+	crashing   sync.Mutex // held by the one goroutine that may be in quiesce
+
+	mu       sync.Mutex
+	ports    int
+	machines map[string]*machine // by id
+}
+
+// delays says how long things take at most without a fault.
+type delays struct {
+	Link     time.Duration
+	Step     time.Duration
+	Snapshot time.Duration
+}
+
+func newSimulator(d delays, violated func(error)) *simulator {
+	s := &simulator{delays: d, invariants: newInvariants(violated), machines: map[string]*machine{}}
+	s.outside = s.network.NewHost()
+	return s
+}
+
+func (s *simulator) addresses(n int) (list []string, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for range n {
+		s.ports++
+		list = append(list, fmt.Sprintf("127.0.0.1:%d", 10_000+s.ports))
+	}
+	return list, nil
+}
+
+func (s *simulator) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	return s.outside.Dial(ctx, network, address)
+}
+
+func (*simulator) mount(string) (*disk.Disk, error) { return nil, disk.ErrUnavailable }
+
+func (s *simulator) restored() { s.invariants.reset() }
+
+// machine returns the machine of a node that has been started.
+func (s *simulator) machine(id string) *machine {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.machines[id]
+}
+
+// provision creates the machine of a node, unless it has one.
+func (s *simulator) provision(c nodeConfig) *machine {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.machines[c.ID] == nil {
+		s.machines[c.ID] = &machine{links: newLinks(c.Peers, s.dial), booted: time.Now()}
+		s.machines[c.ID].links.latency = s.delays.Link
+	}
+	return s.machines[c.ID]
+}
+
+func (s *simulator) start(c nodeConfig, env environment, log *os.File) (instance, error) {
+	m := s.provision(c)
+	n := &simNode{simulator: s, machine: m, config: c, log: log, host: s.network.NewHost(), done: make(chan struct{})}
+	server, err := newServer(c, n, m.freeSpace.Load)
+	if err != nil {
+		return nil, err
+	}
+	n.alive, n.die = context.WithCancel(context.Background())
+	serving, stop := context.WithCancel(n.alive)
+	n.stop = stop
+	n.configure(env)
+
+	booted := m.booted
+	hooks := &server.hooks
+	hooks.Boot, hooks.Steady = booted.String(), func() time.Duration { return time.Since(booted) }
+	hooks.Memory = func() (live, limit uint64) { return 0, 0 }
+	hooks.Failpoint = n.failpoint
+	hooks.Dial = m.links.dialer(func() (near, far net.Conn, err error) { return n.host.Pipe(s.outside) })
+	hooks.Listen = func(network, address string) (net.Listener, error) {
+		s.invariants.opening(c.ID) // the peer port opens before raft restores a snapshot
+		return n.host.Listen(network, address)
+	}
+	inherited := m.cache.dirtyFiles()
+	server.listen = n.host.Listen
+	server.opened = func() {
+		if path := m.cache.stillDirty(inherited); path != "" && n.alive.Err() == nil {
+			s.invariants.violate("%s has started with entries in %s that are not on its disk", c.ID, path)
+		}
+	}
+	go func() { n.exit(server.run(serving, n.alive)) }()
+	return n, nil
+}
+
+// simNode is an instance in a simulation. Goroutines cannot be killed, so a crash copies the data
+// directory and disconnects the node. When its goroutines have ended, the copy replaces what
+// they have left.
+type simNode struct {
+	simulator *simulator
+	machine   *machine
+	config    nodeConfig
+	log       *os.File
+	host      *simnet.Host
+	stop      func()          // begins an orderly shutdown
+	alive     context.Context // ends with a crash or the exit
+	die       func()
+	done      chan struct{} // closed after the exit
+	crashed   bool          // guarded by simulator.crashing
+	err       error         // read after done
+}
+
+func (n *simNode) configure(env environment) {
+	n.machine.links.set(env.Links)
+	n.machine.freeSpace.Store(env.FreeSpace)
+}
+
+// signal implements instance. A paused node neither sends nor receives, but its timers run.
+func (n *simNode) signal(s syscall.Signal) error {
+	switch s {
+	case syscall.SIGTERM:
+		n.stop()
+	case syscall.SIGSTOP, syscall.SIGCONT:
+		n.host.Pause(s == syscall.SIGSTOP)
+	default:
+		n.crash()
+	}
+	return nil
+}
+
+func (n *simNode) wait() error {
+	<-n.done
+	return n.err
+}
+
+// Write writes to the node's log, unless it has crashed.
+func (n *simNode) Write(b []byte) (int, error) {
+	if n.alive.Err() != nil {
+		return len(b), nil
+	}
+	return n.log.Write(b)
+}
+
+func (n *simNode) image() string { return n.config.Dir + ".image" }
+
+// crash ends the node as SIGKILL would. It may be called at any step of the node itself.
+func (n *simNode) crash() {
+	n.simulator.crashing.Lock()
+	defer n.simulator.crashing.Unlock()
+	if n.alive.Err() != nil {
+		return
+	}
+	quiesce()
+	fmt.Fprintf(n.log, "time=%s killed %s\n", time.Now().UTC().Format("2006-01-02T15:04:05.000Z"), n.config.ID)
+	n.crashed, n.err = true, errors.Join(errors.New("killed"), copyDir(n.image(), n.config.Dir))
+	n.die()
+	n.host.Kill()
+}
+
+// exit is called when the node's goroutines have ended.
+func (n *simNode) exit(err error) {
+	n.simulator.crashing.Lock()
+	defer n.simulator.crashing.Unlock()
+	defer close(n.done)
+	n.die()
+	n.host.Kill()
+	if !n.crashed {
+		n.err = err
+	} else if err := replaceDir(n.config.Dir, n.image()); err != nil {
+		n.simulator.invariants.violate("crash of %s: %w", n.config.ID, err)
+	}
+}
+
+// failpoint is called at each step of the node.
+func (n *simNode) failpoint(p failpoint.Point) (err error) {
+	if n.alive.Err() == nil {
+		n.simulator.invariants.observe(n.config.ID, p)
+		if path := n.machine.cache.observe(p); path != "" {
+			n.simulator.invariants.violate("%s has stored entries in %s that are not on its disk", n.config.ID, path)
+		}
+		err = n.machine.traps.spring(n, p.Name)
+	}
+	switch {
+	case p.Key == "CurrentTerm" && err != nil:
+		n.crash() // raft would panic, and end all nodes
+		return nil
+	case p.Name == failpoint.BeforeSync && err == nil:
+		return n.alive.Err() // a node that has crashed commits nothing
+	}
+	return err
+}
+
+// sleep delays the calling goroutine of the node, but not beyond a crash.
+func (n *simNode) sleep(d time.Duration) {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-n.alive.Done():
+	}
+}
+
+// quiesce returns when all other goroutines are blocked, so that no file changes until the
+// caller blocks too. Unlike synctest.Wait, it accepts goroutines that wait for a mutex, which the
+// caller may hold.
+func quiesce() {
+	samples := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}, {Name: "/sched/goroutines/not-in-go:goroutines"}}
+	for {
+		runtime.Gosched()
+		metrics.Read(samples)
+		if samples[0].Value.Uint64()+samples[1].Value.Uint64() == 0 {
+			return
+		}
+	}
+}

@@ -1,0 +1,90 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// seedDuration is how long faults are injected under one seed, in simulated time.
+const seedDuration = 90 * time.Second
+
+// simulationPlan derives a run from a seed: the cluster, its tiny limits, its clients, and a subset
+// of the faults. Few kinds at a time reach states that all together would disturb too early. If
+// names are given, the run has exactly those faults.
+func simulationPlan(seed uint64, names []string, violated func(error)) (plan, error) {
+	const ms = time.Millisecond
+	r := rand.New(rand.NewPCG(seed, 1<<32))
+	s := newSimulator(delays{
+		Link:     choose(r, ms/5, ms, 5*ms, 20*ms),
+		Step:     choose(r, 0, ms/5, 2*ms, 10*ms),
+		Snapshot: choose(r, 0, 100*ms, 4*time.Second),
+	}, violated)
+	p := plan{
+		Seed: seed, Duration: seedDuration, Progress: 30 * time.Second, Platform: s,
+		Nodes: choose(r, 3, 3, 3, 5), Clients: choose(r, 2, 4, 6), Overlap: choose(r, 2, 3, 4),
+		Tuning: tuning{
+			Heartbeat:        choose(r, 300*ms, 500*ms, time.Second, 2*time.Second),
+			SnapshotInterval: choose(r, 200*ms, time.Second, 5*time.Second),
+			ChecksumInterval: choose(r, 5*time.Second, time.Minute),
+			BackupInterval:   choose(r, 0, 0, 0, 30*time.Second),
+			SnapshotEntries:  choose[uint64](r, 4, 16, 64),
+			TrailingLogs:     choose[uint64](r, 0, 1, 8, 32),
+			LogBytes:         choose[uint64](r, 32<<10, 64<<10, 256<<10),
+			SegmentBytes:     choose[int64](r, 16<<10, 64<<10, 256<<10),
+			Ring:             choose(r, 8, 512),
+			ManyKeys:         choose[int64](r, 0, 1),
+			TLS:              r.IntN(10) == 0,
+			Traced:           r.IntN(10) == 0,
+			Uncompressed:     true,
+		},
+		Workload: workload{LargeValue: 2 << 10, BulkRows: 4},
+	}
+	p.Workload.Think = time.Duration(p.Clients) * choose(r, 25*ms, 50*ms, 100*ms)
+	all := slices.Concat(faults, s.faults())
+	if p.Tuning.BackupInterval == 0 && len(names) > 0 {
+		p.Tuning.BackupInterval = 30 * time.Second
+	}
+	var err error
+	if p.Faults, err = pick(all, names); err != nil || len(names) > 0 {
+		return p, err
+	}
+	for p.Faults = nil; len(p.Faults) < 3; {
+		p.Faults = slices.DeleteFunc(slices.Clone(all), func(f fault) bool {
+			odds := 2
+			if f.exclusive { // these take long
+				odds = 8
+			}
+			return r.IntN(odds) > 0 || f.name == "restore" && p.Tuning.BackupInterval == 0
+		})
+	}
+	return p, nil
+}
+
+// simulate runs one seed in a synctest bubble, and passes the result to exit, which must end the
+// process. A process runs one seed only, so that no goroutine or pooled object outlives its bubble.
+func simulate(seed uint64, names []string, dir string, out io.Writer, exit func(*report, error)) {
+	runtime.GOMAXPROCS(1) // see quiesce
+	debug.SetGCPercent(400)
+	inBubble := func(*testing.T) {
+		r := &run{}
+		p, err := simulationPlan(seed, names, r.fail)
+		if err != nil {
+			exit(nil, err)
+		}
+		p.Dir, p.Out = dir, out
+		fmt.Fprintf(out, "%d nodes, %d clients, %+v, %+v, delays %+v\n", p.Nodes, p.Clients, p.Tuning, p.Workload, p.Platform.(*simulator).delays)
+		exit(r.execute(p))
+	}
+	// synctest is only available to a test.
+	os.Args = os.Args[:1]
+	testing.Main(func(_, _ string) (bool, error) { return true, nil },
+		[]testing.InternalTest{{Name: "simulation", F: func(t *testing.T) { synctest.Test(t, inBubble) }}}, nil, nil)
+}

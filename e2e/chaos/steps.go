@@ -1,0 +1,194 @@
+package main
+
+import (
+	"errors"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/kissvdb/kissvdb/replication/failpoint"
+)
+
+// The steps of a node, by what a fault may do there.
+var (
+	blockingSteps = []failpoint.Name{
+		failpoint.BeforeAppend, failpoint.AfterAppend, failpoint.BeforeRead, failpoint.BeforeApply,
+		failpoint.BeforePersist, failpoint.BeforeRestore, failpoint.AfterRestore,
+	}
+	fallibleSteps = []failpoint.Name{failpoint.BeforeSync, failpoint.StableWrite, failpoint.BeforePersist, failpoint.BeforeCommit}
+	allSteps      = slices.Concat(blockingSteps, fallibleSteps, []failpoint.Name{
+		failpoint.BeforeWrite, failpoint.AfterSync, failpoint.AfterTruncate, failpoint.VoteRequested, failpoint.VoteGranted,
+	})
+)
+
+// trap runs an action whenever a node reaches a step.
+type trap struct {
+	step   failpoint.Name
+	action func(*simNode) error
+}
+
+// traps are those that are set on a machine.
+type traps struct {
+	mu  sync.Mutex
+	set []*trap // copied on write
+}
+
+// add sets a trap until remove is called.
+func (t *traps) add(step failpoint.Name, action func(*simNode) error) (remove func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	added := &trap{step, action}
+	t.set = append(slices.Clip(t.set), added)
+	return func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.set = slices.DeleteFunc(slices.Clone(t.set), func(other *trap) bool { return other == added })
+	}
+}
+
+// once sets a trap for one of the next few times that a node reaches a step. The returned function
+// waits until the action has run or the timeout has expired, and removes the trap.
+func (t *traps) once(step failpoint.Name, r *rand.Rand, action func(*simNode) error) (wait func(timeout time.Duration)) {
+	var mu sync.Mutex
+	skip, sprung := r.IntN(1<<r.IntN(3)), make(chan struct{})
+	remove := t.add(step, func(n *simNode) error {
+		mu.Lock()
+		skip--
+		due := skip == -1
+		mu.Unlock()
+		if !due {
+			return nil
+		}
+		defer close(sprung)
+		return action(n)
+	})
+	return func(timeout time.Duration) {
+		defer remove()
+		select {
+		case <-sprung:
+		case <-time.After(timeout):
+		}
+	}
+}
+
+// spring runs the traps of a step. A step that may block also takes a random time, which
+// varies the order of goroutines.
+func (t *traps) spring(n *simNode, step failpoint.Name) (err error) {
+	t.mu.Lock()
+	set := t.set
+	t.mu.Unlock()
+	for _, trap := range set {
+		if trap.step == step {
+			err = errors.Join(err, trap.action(n))
+		}
+	}
+	switch d := n.simulator.delays; {
+	case step == failpoint.BeforePersist && d.Snapshot > 0:
+		n.sleep(rand.N(d.Snapshot))
+	case d.Step > 0 && rand.IntN(4) == 0 && slices.Contains(blockingSteps, step):
+		n.sleep(rand.N(d.Step))
+	}
+	return err
+}
+
+// faults returns the faults that only a simulation can inject.
+func (s *simulator) faults() []fault {
+	return []fault{
+		{name: "crash", inject: func(_ *cluster, p *member, r *rand.Rand) error {
+			return s.crashAtStep(p, r, choose(r, allSteps...), nothing)
+		}},
+		{name: "power", inject: s.cutPower},
+		{name: "vacuum", inject: vacuumOffline}, // it maps files, which would hang on a disk of package disk
+		{name: "io-error", inject: s.failStep},
+		{name: "slow-step", benign: true, inject: s.slowStep},
+		{name: "stall", benign: true, inject: s.stallStep},
+	}
+}
+
+// stepTimeout is how long a fault waits for a node to reach a step.
+const stepTimeout = 1500 * time.Millisecond
+
+// atStep runs an action at a step of the running node, or of its next start: only a node that
+// catches up reaches some steps. Then it restarts the node.
+func (s *simulator) atStep(p *member, r *rand.Rand, step failpoint.Name, action func(*simNode) error, whileDown func() error) error {
+	restart := r.IntN(3) == 0
+	if restart {
+		if err := p.kill(); err != nil {
+			return err
+		}
+		linger(r)
+	}
+	wait := s.machine(p.config.ID).traps.once(step, r, action)
+	if restart {
+		if err := p.start(); err != nil {
+			return err
+		}
+	}
+	wait(stepTimeout)
+	time.Sleep(rand.N(50 * time.Millisecond)) // the node may act on an error
+	return restartAfter(p, r, func() error { p.killIfUp(); return nil }, whileDown)
+}
+
+func (s *simulator) crashAtStep(p *member, r *rand.Rand, step failpoint.Name, whileDown func() error) error {
+	return s.atStep(p, r, step, func(n *simNode) error { n.crash(); return nil }, whileDown)
+}
+
+// failStep makes one write or sync fail.
+func (s *simulator) failStep(_ *cluster, p *member, r *rand.Rand) error {
+	return s.atStep(p, r, choose(r, fallibleSteps...), func(*simNode) error { return syscall.EIO }, nothing)
+}
+
+// cutPower crashes a node between a write to its log and the sync. It loses that write or finds
+// it in the page cache, and then the machine reboots.
+func (s *simulator) cutPower(c *cluster, p *member, r *rand.Rand) error {
+	m := s.machine(p.config.ID)
+	reboot := func() error {
+		m.booted = time.Now()
+		c.rebooted.Store(new(m.booted))
+		for _, other := range c.others(p) {
+			other.link(p, func(l *link) { l.Generation++ })
+		}
+		return errors.Join(m.cache.drop(r), os.RemoveAll(filepath.Join(p.config.Dir, "raft", "applied")))
+	}
+	if r.IntN(2) == 0 {
+		return s.crashAtStep(p, r, failpoint.BeforeSync, reboot)
+	}
+	if err := s.crashAtStep(p, r, failpoint.BeforeSync, nothing); err != nil {
+		return err
+	}
+	linger(r)
+	return restartAfter(p, r, p.kill, reboot)
+}
+
+// delay returns an action that takes a random time.
+func delay(longest time.Duration) func(*simNode) error {
+	return func(n *simNode) error {
+		n.sleep(rand.N(longest))
+		return nil
+	}
+}
+
+// slowStep delays one step of a node every time, as a slow disk or a busy processor would.
+func (s *simulator) slowStep(_ *cluster, p *member, r *rand.Rand) error {
+	longest := choose(r, 5*time.Millisecond, 50*time.Millisecond, 500*time.Millisecond)
+	defer s.machine(p.config.ID).traps.add(choose(r, blockingSteps...), delay(longest))()
+	linger(r)
+	linger(r)
+	return nil
+}
+
+// stallStep blocks one step of a node twice. During the first stall the node falls behind. The
+// second may outlast raft's timeout, so that the leader misses the response to a large batch.
+func (s *simulator) stallStep(_ *cluster, p *member, r *rand.Rand) error {
+	traps, step := &s.machine(p.config.ID).traps, choose(r, choose(r, blockingSteps...), failpoint.AfterAppend)
+	defer traps.add(failpoint.BeforeApply, delay(choose(r, time.Microsecond, 20*time.Millisecond)))()
+	for _, longest := range []time.Duration{2 * time.Second, 8 * time.Second} {
+		d := time.Duration(r.Int64N(int64(longest)))
+		traps.once(step, r, func(n *simNode) error { n.sleep(d); return nil })(stepTimeout + d)
+	}
+	return nil
+}
