@@ -52,6 +52,9 @@ func simulationPlan(seed uint64, names []string, violated func(error)) (plan, er
 	if p.Tuning.BackupInterval == 0 && len(names) > 0 {
 		p.Tuning.BackupInterval = 30 * time.Second
 	}
+	if p.Tuning.BackupInterval > 0 { // the log must last until it is backed up
+		p.Tuning.TrailingLogs, p.Tuning.LogBytes = 0, 256<<10
+	}
 	var err error
 	if p.Faults, err = pick(all, names); err != nil || len(names) > 0 {
 		return p, err
