@@ -131,7 +131,7 @@ func TestLogShrinksToLowerLimit(t *testing.T) {
 // TestSlowRestoreDoesNotLoop: a follower that takes a snapshot, while the leader
 // writes more than its log may have, continues from there: it needs no other.
 func TestSlowRestoreDoesNotLoop(t *testing.T) {
-	t.Parallel()
+	// Not parallel: the writes must end before the leader sends its snapshot again.
 	var mu sync.Mutex
 	cells := map[string]*cell{}
 	tune := func(cfg *Config) {

@@ -16,7 +16,6 @@ import (
 	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
-
 // wipeFirstNode grows a cluster from n1 alone, so that the snapshot that its leader sends names n1
 // as the only voter. It returns with n1 stopped and wiped, and a record as the last entry.
 func wipeFirstNode(t *testing.T, tune func(*Config)) (c *testCluster, n1 *testNode) {
