@@ -103,7 +103,7 @@ var testImports = map[string][]string{
 	"node/backup":          {"node", "node/nodetest", "node/offline"},
 	"node/offline":         {"node/nodetest"},
 	"replication":          {"replication/replay", "internal/ports"},
-	"e2e":                  {"replication/failpoint", "api/client", "cmd/kissvdb/authority", "node/offline", "fsm/record", "internal/fault"},
+	"e2e":                  {"replication/failpoint", "api/client", "cmd/kissvdb/authority", "cmd/kissvdb/bench", "node/offline", "fsm/record", "internal/fault"},
 }
 
 // layer orders the packages by purpose. Whatever floorPlan says, non-test files
@@ -219,7 +219,7 @@ func TestPackageMaps(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			comment, _, _ := strings.Cut(string(text), "\npackage ")
+			comment, _, _ := strings.Cut("\n"+string(text), "\npackage ")
 			for line := range strings.Lines(comment) {
 				if !strings.HasPrefix(line, "//\t") {
 					continue

@@ -43,6 +43,15 @@ func (c *Cluster) transferLeadership(id string) {
 	})
 }
 
+// addVoter asks the leader to make m a voter.
+func (c *Cluster) addVoter(m *Member) {
+	c.t.Helper()
+	c.wait(m.ID+" to be added", func() error { // on a busy machine, an election may interrupt that
+		_, err := c.Leader().Do(c.ctx(), http.MethodPost, "/v1/cluster/members", map[string]string{"id": m.ID, "address": m.Config.PeerAddress}, nil)
+		return err
+	})
+}
+
 func TestMembership(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3)
@@ -148,8 +157,7 @@ func TestRemovedMemberRefusesRequests(t *testing.T) {
 		t.Errorf("ready %v: %s", ready, why)
 	}
 
-	_, err = c.Leader().Do(c.ctx(), http.MethodPost, "/v1/cluster/members", map[string]string{"id": gone.ID, "address": gone.Config.PeerAddress}, nil)
-	c.must(err)
+	c.addVoter(gone)
 	gone.removed = false
 	c.waitMembers(c.Leader(), map[string]bool{"n1": true, "n2": true, "n3": true})
 	c.WaitApplied(gone.set("k", "4"))

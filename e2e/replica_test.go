@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"net/http"
 	"testing"
 
 	"github.com/kissvdb/kissvdb/node"
@@ -55,8 +54,7 @@ func TestReadReplicas(t *testing.T) {
 		return nil
 	})
 
-	_, err = c.Leader().Do(c.ctx(), http.MethodPost, "/v1/cluster/members", map[string]string{"id": replica.ID, "address": replica.Config.PeerAddress}, nil)
-	c.must(err)
+	c.addVoter(replica)
 	replica.Stop()
 	replica.Restart()
 	c.waitMembers(replica, map[string]bool{"n1": true, "n2": true, "n3": true, "n4": true, "n5": false})
