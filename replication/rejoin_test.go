@@ -126,3 +126,20 @@ func TestUnconfirmedSoleVoterIsNotElected(t *testing.T) {
 		return n.raft.CurrentTerm() > term+2
 	})
 }
+
+// TestOldCopyIsNoFounder: a node on an old copy and an empty node are no majority of blank
+// founders. The old copy asks to join, and backs off while nobody leads.
+func TestOldCopyIsNoFounder(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3, nil)
+	propose(t, c.leader(), "1")
+	c.sameTapes(1)
+	old, empty := c.nodes["n1"], c.nodes["n2"]
+	must(t, old.identity.MarkLost())
+	c.crash(old.id)
+	c.crash(empty.id)
+	must(t, os.RemoveAll(empty.dir))
+	c.start(empty.id, nil)
+	c.start(old.id, nil)
+	eventually(t, "the old copy asks to join", func() bool { return strings.HasPrefix(old.joiner.BlockedBy(), "join:") })
+}

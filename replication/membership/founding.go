@@ -96,5 +96,5 @@ func (j *Joiner) foundedByOthers() bool {
 			blank++
 		}
 	}
-	return blank >= election.Majority(len(j.cfg.Peers)) && len(j.cfg.Peers) > 0
+	return blank >= election.Majority(len(j.cfg.Peers)) && len(j.cfg.Peers) > 0 && !j.cfg.Identity.State().Lost
 }
