@@ -3,6 +3,7 @@ package e2e
 import (
 	"errors"
 	"net/http"
+	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -94,4 +95,39 @@ func TestOlderMember(t *testing.T) {
 	if len(v.Members) != 3 {
 		t.Errorf("members: %+v", v.Members)
 	}
+}
+
+// TestNotReadyBeforeRejoining: a wiped voter gets the data from the leader although its request to
+// join is refused. It cannot vote, so it must not report that the next node may be replaced.
+func TestNotReadyBeforeRejoining(t *testing.T) {
+	t.Parallel()
+	var outdated atomic.Bool
+	c := Start(t, 3, Options{
+		Node:  func(cfg *node.Config) { cfg.SQL.Open = true },
+		Hooks: func(id string, h *node.Hooks) { h.FirstFormat = id == "n3" && outdated.Load() },
+	})
+	c.wait("a record in a later format", func() error {
+		_, err := c.Leader().exec(t, "PRAGMA user_version = 7")
+		return err
+	})
+	wiped := c.members[2]
+	wiped.Stop()
+	c.must(os.RemoveAll(wiped.Config.Dir))
+	outdated.Store(true)
+	wiped.Restart()
+	c.WaitApplied(c.Leader().set("k", "v"))
+	c.wait("the reason", func() error {
+		ready, why := wiped.Ready(c.ctx())
+		if ready {
+			t.Fatal("a node that has not rejoined is ready")
+		}
+		if !strings.Contains(why, "update it first") {
+			return errors.New(why)
+		}
+		return nil
+	})
+	wiped.Stop()
+	outdated.Store(false)
+	wiped.Restart()
+	c.nodes.WaitReady()
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -90,6 +91,8 @@ func (h *Health) checkLeader(status replication.Status) Check {
 			why = append(why, status.Waits)
 		}
 		c.Err = errors.New(strings.Join(why, "; "))
+	} else if status.Joining { // it cannot stand in for a voter that is stopped next
+		c.Err = fmt.Errorf("this node is not a full member yet: %s", cmp.Or(status.Waits, "it is joining"))
 	}
 	return c
 }

@@ -15,6 +15,7 @@ type Status struct {
 	Role         string
 	Voter        bool
 	Confirmed    bool   // a majority confirmed this start
+	Joining      bool   // it is unconfirmed, or has joined without data and has not caught up
 	Settled      bool   // this node is the kind of member that it is configured to be
 	Waits        string // why it is not
 	AppliedIndex uint64
@@ -26,6 +27,7 @@ type Status struct {
 func (r *Replica) Status() Status {
 	s := Status{
 		ID: r.cfg.ID, Term: r.raft.CurrentTerm(), Role: r.raft.Roster.Role(), Confirmed: r.Self.Confirmed(),
+		Joining:      r.Self.Joining(),
 		Settled:      r.joiner.Settled(),
 		AppliedIndex: r.machine.Applied.Index(),
 		CommitIndex:  r.raft.CommitIndex(),

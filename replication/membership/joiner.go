@@ -65,7 +65,7 @@ func (j *Joiner) Run() {
 func (j *Joiner) Settled() bool {
 	self := j.cfg.Self
 	s, ok := j.cfg.Roster.Lookup(j.cfg.ID)
-	if !ok || !self.Confirmed() || self.rejoining.Load() || string(s.Address) != j.cfg.Address || self.Removed() != nil {
+	if !ok || self.Joining() || string(s.Address) != j.cfg.Address || self.Removed() != nil {
 		return false
 	}
 	switch {
@@ -83,7 +83,7 @@ func (j *Joiner) BlockedBy() string { return j.blockedBy.get() }
 // DemotionBlockedBy is like BlockedBy, but only for a working member that is configured as a
 // non-voter, such as one that cannot give up its vote.
 func (j *Joiner) DemotionBlockedBy() string {
-	if j.cfg.NonVoter && j.cfg.Self.Confirmed() && !j.cfg.Self.rejoining.Load() {
+	if j.cfg.NonVoter && !j.cfg.Self.Joining() {
 		return j.blockedBy.get()
 	}
 	return ""

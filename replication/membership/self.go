@@ -53,6 +53,10 @@ func NewSelf(ident *identity.Store, log *slog.Logger, onRemoved func()) *Self {
 // Confirmed reports whether a majority has confirmed this start, so that the node may vote.
 func (s *Self) Confirmed() bool { return s.confirmed.Load() }
 
+// Joining reports whether this start is unconfirmed, or the node is still catching up after it
+// has joined without data.
+func (s *Self) Joining() bool { return !s.Confirmed() || s.rejoining.Load() }
+
 // Membership returns a context that ends when this node is removed from the cluster.
 // Its cause is a *fault.Error that says what to do. After the node was added again,
 // Membership returns another context.
