@@ -18,6 +18,7 @@ func TestChaos(t *testing.T) {
 	if testing.Short() {
 		t.Skip("kills processes for a while")
 	}
+	t.Parallel()
 	seed := uint64(time.Now().UnixNano())
 	dir, err := os.MkdirTemp("", "kissvdb-chaos-")
 	if err != nil {
@@ -33,5 +34,20 @@ func TestChaos(t *testing.T) {
 	}
 	if report != nil {
 		t.Logf("\n%s", report)
+	}
+}
+
+// TestSimulation runs one seed; .ci/run runs many.
+func TestSimulation(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs a cluster for a while")
+	}
+	t.Parallel()
+	c := campaign{First: 1, Seeds: 1, Duration: time.Minute, Workers: 1, Out: t.Output()}
+	if err := c.run(); err != nil {
+		t.Fatal(err)
+	}
+	if c.total.faults() == 0 || c.total.Events == 0 {
+		t.Errorf("nothing has happened:\n%s", &c.total)
 	}
 }

@@ -19,6 +19,7 @@ func TestDamageInEveryKindOfFile(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes")
 	}
+	t.Parallel()
 	c, err := bootstrap(processes{}, processTuning, t.TempDir(), 3)
 	if err != nil {
 		t.Fatal(err)

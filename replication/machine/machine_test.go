@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"os"
 	"testing"
 	"time"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/replication/peer"
 	"github.com/kissvdb/kissvdb/replication/session"
+	"github.com/kissvdb/kissvdb/replication/storage"
 )
 
 // tape is a state machine that keeps the entries it was given.
@@ -234,5 +236,43 @@ func TestBacklog(t *testing.T) {
 	b.restored()
 	if size := b.Size(); size != (Growth{}) {
 		t.Errorf("after an installed one: %+v", size)
+	}
+}
+
+func TestEntryIsNotAppliedTwice(t *testing.T) {
+	var fatal error
+	sm := &tape{}
+	m := New(sm, Config{Fatal: func(err error) { fatal = err }})
+	m.ApplyBatch([]*raft.Log{dataEntry(5, 1, []byte("a"))})
+	m.ApplyBatch([]*raft.Log{dataEntry(4, 1, []byte("b"))})
+	if fatal == nil || len(sm.entries) != 1 {
+		t.Errorf("%d entries are applied, fatal error %v", len(sm.entries), fatal)
+	}
+}
+
+func TestSnapshotIndexMatchesContent(t *testing.T) {
+	m := New(&tape{}, Config{})
+	m.ApplyBatch([]*raft.Log{dataEntry(5, 1, []byte("a"))})
+	store, err := storage.Open(storage.Config{
+		Dir: t.TempDir(), LogBytes: 1 << 20, FreeSpace: func(string) (uint64, error) { return 1 << 40, nil },
+		Fatal: func(err error) { t.Error(err) }, Logger: slog.New(slog.DiscardHandler),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer store.Close()
+	for index, ok := range map[uint64]bool{4: false, 5: true} {
+		frozen, err := m.Snapshot()
+		if err != nil {
+			t.Fatal(err)
+		}
+		sink, err := store.Snapshots.Create(1, index, 1, raft.Configuration{}, 1, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := frozen.Persist(sink); (err == nil) != ok {
+			t.Errorf("the state of entry 5 as a snapshot of entry %d: %v", index, err)
+		}
+		frozen.Release()
 	}
 }
