@@ -1,9 +1,8 @@
-// Package check judges a cluster by what its clients did and were told. The
-// stream of events is the order in which everything happened, so every answer
-// can be held against it: a write must stand in it where the answer says, a
-// read must tell what the stream has made of the store up to the offset of the
-// answer, and no answer may be older than one that was there before it was
-// asked for.
+// Package check verifies a cluster against the history of its clients' requests and responses.
+// The event stream is the total order of all writes, so every response can be checked against
+// it: a write must appear at the offset of its response, a read must return the state that
+// results from replaying the stream up to its offset, and no write or linearizable read may be
+// ordered before an operation that completed before it was invoked.
 package check
 
 import (
@@ -12,7 +11,7 @@ import (
 	"time"
 )
 
-// Outcome is what a client knows about a write.
+// Outcome is the result of a write as its client observed it.
 type Outcome string
 
 // The outcomes.
@@ -28,42 +27,42 @@ type Write struct {
 	Name       string // of the item, as in a Store; SQLRows for a row
 	Value      string // JSON; empty = a delete
 	IfRevision *uint64
-	TTL        time.Duration // 0 = for good
-	Patch      bool          // refused unless the item is there
+	TTL        time.Duration // 0 = no expiry
+	Patch      bool          // refused unless the item exists
 
-	Revision uint64 // that was answered; 0 = none was
+	Revision uint64 // from the response; 0 = none
 }
 
-// Read is what a client wanted to read, and the result.
+// Read is a read request and its result.
 type Read struct {
 	Name     string // of one item
-	Prefix   string // or of all whose names begin so
+	Prefix   string // or of all items with this name prefix
 	Contains string // and whose values contain this
 	Latest   bool   // linearizable
 	AtLeast  uint64 // the offset it must reflect
 	Saw      Store
 }
 
-// Clear is a delete of everything whose name begins with Prefix and whose value contains
+// Clear is a bulk delete of all items whose name begins with Prefix and whose value contains
 // Contains.
 type Clear struct {
 	Prefix   string
 	Contains string
-	Deleted  int // that was answered
+	Deleted  int // from the response
 }
 
-// Op is one request that was answered, or a write that was not.
+// Op is a request that received a response, or a write that did not.
 type Op struct {
 	Client    int
 	Call, End time.Duration // since the history began
 	Outcome   Outcome
-	Offset    uint64  // Kiss-Offset of the answer
+	Offset    uint64  // Kiss-Offset of the response
 	Writes    []Write // more than one is a transaction
 	Read      *Read
 	Clear     *Clear
 }
 
-// History is everything that the clients did and saw. It is safe for concurrent use.
+// History records the operations of all clients. It is safe for concurrent use.
 type History struct {
 	Began time.Time
 
@@ -77,7 +76,7 @@ func NewHistory() *History { return &History{Began: time.Now()} }
 // Now returns the time since the history began.
 func (h *History) Now() time.Duration { return time.Since(h.Began) }
 
-// Add notes an operation that has just ended.
+// Add records an operation that has just ended.
 func (h *History) Add(op Op) {
 	op.End = h.Now()
 	h.mu.Lock()
@@ -92,8 +91,8 @@ func (h *History) Ops() []Op {
 	return h.ops[:len(h.ops):len(h.ops)]
 }
 
-// shown is how many violations of one kind a verdict tells in words.
-const shown = 10
+// maxExamples limits the violations that a Result describes.
+const maxExamples = 10
 
 // Result is the result of a checker.
 type Result struct {
@@ -104,7 +103,7 @@ type Result struct {
 }
 
 func (v *Result) violated(format string, args ...any) {
-	if v.Violated++; len(v.Examples) < shown {
+	if v.Violated++; len(v.Examples) < maxExamples {
 		v.Examples = append(v.Examples, fmt.Sprintf(format, args...))
 	}
 }
@@ -128,9 +127,9 @@ func Check(began time.Time, ops []Op, stream []Event) []*Result {
 		wellFormed(stream),
 		acknowledged(ops, stream),
 		atMostOnce(ops, stream),
-		inOrder(ops, stream),
+		realTimeOrder(ops, stream),
 		asOfOffset(ops, stream),
 		cleared(ops, stream),
-		inTime(began, ops, stream),
+		clockSkew(began, ops, stream),
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// stream is a good one: two writes of a key, a transaction of a document, a
-// vector and a row, and a key that expires.
+// stream is a valid stream: two writes of a key, a transaction of a document, a vector and a
+// row, and a key that expires.
 const stream = `{"offset":1,"ts_ms":1000,"type":"state_updated","data":{"expires_at_ms":null,"key":"k","revision":1,"value":"a"}}
 {"offset":2,"ts_ms":1010,"type":"state_updated","data":{"expires_at_ms":null,"key":"k","revision":2,"value":"b"}}
 {"offset":3,"ts_ms":1020,"tx":[3,5],"type":"state_updated","data":{"collection":"c","expires_at_ms":null,"id":"d","key":"doc:c:d","revision":1,"value":{"v":"c"}}}
@@ -38,7 +38,7 @@ func events(t *testing.T, text string) []Event {
 
 func revision(n uint64) *uint64 { return &n }
 
-// history is what clients could have seen of the stream.
+// history returns a history that is consistent with stream.
 func history() []Op {
 	ms := time.Millisecond
 	tx := []Write{{Name: "doc:c:d", Value: `{"v":"c"}`}, {Name: VectorName("p", "1"), Value: `{"v":"c"}`}, {Name: SQLRows, Value: "c"}}
@@ -78,8 +78,7 @@ func TestGoodHistory(t *testing.T) {
 	}
 }
 
-// TestBadHistories changes what clients were told, so that no correct store
-// can have told it.
+// TestBadHistories alters responses so that no correct store could have sent them.
 func TestBadHistories(t *testing.T) {
 	for name, tt := range map[string]struct {
 		change func(ops []Op)
@@ -118,7 +117,7 @@ func TestBadHistories(t *testing.T) {
 	}
 }
 
-// TestBadStreams changes the stream, so that it can not be one.
+// TestBadStreams alters the stream so that it violates an invariant.
 func TestBadStreams(t *testing.T) {
 	for name, tt := range map[string]struct{ old, new, want string }{
 		"a hole":                       {`"offset":2`, `"offset":3`, "is due"},
@@ -164,7 +163,7 @@ func TestRows(t *testing.T) {
 	}
 }
 
-// TestHistoryIsKept: a history that was written down can be judged again.
+// TestHistoryIsKept: a history saved as JSON can be checked again.
 func TestHistoryIsKept(t *testing.T) {
 	text, err := json.Marshal(history())
 	if err != nil {
@@ -179,8 +178,8 @@ func TestHistoryIsKept(t *testing.T) {
 	}
 }
 
-// TestJoin: after a restore to offset 5, the rest of the history happens at other offsets, and
-// what clients were told of offset 6 and 7 is undone.
+// TestJoin: after a restore to offset 5, the history continues at other offsets, and the
+// responses about offsets 6 and 7 are void.
 func TestJoin(t *testing.T) {
 	const begin = 1000
 	all := events(t, stream)

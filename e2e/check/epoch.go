@@ -2,15 +2,15 @@ package check
 
 import "slices"
 
-// Epoch is the stream from the beginning or a restore up to the next restore.
+// Epoch is the part of the stream between two restores, or before the first or after the last.
 type Epoch struct {
-	Begin  uint64 // its first event is behind this offset
+	Begin  uint64 // its first event follows this offset
 	Events []Event
 }
 
-// Join numbers the events of all epochs in one sequence from 1, and the offsets that clients
-// were told accordingly, as if nothing had been restored. What they were told of events that a
-// restore has undone says nothing any more: those writes are unknown, and the reads left out.
+// Join concatenates the epochs into one stream numbered from 1, as if nothing had been
+// restored, and renumbers the offsets of ops to match. Responses about events that a restore
+// rolled back prove nothing: such writes become Unknown, and such reads are dropped.
 func Join(ops []Op, epochs []Epoch) ([]Op, []Event) {
 	var joined []Event
 	starts := make([]uint64, len(epochs)) // number of events before each
@@ -25,8 +25,9 @@ func Join(ops []Op, epochs []Epoch) ([]Op, []Event) {
 			joined = append(joined, e)
 		}
 	}
-	// number returns the place of an offset in the sequence; undone: it has none any more.
-	number := func(offset uint64) (at uint64, undone bool) {
+	// renumber maps an offset to the joined stream, and reports whether a restore rolled it
+	// back.
+	renumber := func(offset uint64) (at uint64, undone bool) {
 		i := len(epochs) - 1
 		for i > 0 && offset < epochs[i].Begin {
 			i--
@@ -43,12 +44,12 @@ func Join(ops []Op, epochs []Epoch) ([]Op, []Event) {
 	ops = slices.Clone(ops)
 	for i := range ops {
 		op := &ops[i]
-		at, undone := number(op.Offset)
+		at, undone := renumber(op.Offset)
 		op.Offset = at
 		switch {
 		case op.Read != nil:
 			read := *op.Read
-			read.AtLeast, _ = number(read.AtLeast)
+			read.AtLeast, _ = renumber(read.AtLeast)
 			op.Read = &read
 			if undone {
 				op.Outcome = Never

@@ -9,15 +9,15 @@ import (
 	"time"
 )
 
-// inOrder proves that the order of the stream is one that clients could have
-// seen happen: whoever asks after an answer gets what is not older. With the
-// answers that asOfOffset looks at, this is linearizability.
-func inOrder(ops []Op, stream []Event) *Result {
+// realTimeOrder checks that the stream respects real-time order: an operation invoked after
+// another has completed is not ordered before it. Together with asOfOffset, this is
+// linearizability.
+func realTimeOrder(ops []Op, stream []Event) *Result {
 	v := &Result{Name: "writes and linearizable reads are behind all that was answered before"}
 	ended := slices.SortedFunc(slices.Values(ops), func(a, b Op) int { return cmp.Compare(a.End, b.End) })
 	called := slices.SortedFunc(slices.Values(ops), func(a, b Op) int { return cmp.Compare(a.Call, b.Call) })
 	at := written(stream)
-	before, next := Op{}, 0 // the highest answer there was, and the first in ended that was not
+	before, next := Op{}, 0 // the completed op with the highest offset; the first in ended that is still pending
 	for i := range called {
 		op := &called[i]
 		for ; next < len(ended) && ended[next].End < op.Call; next++ {
@@ -59,8 +59,8 @@ func inOrder(ops []Op, stream []Event) *Result {
 	return v
 }
 
-// asOfOffset replays the stream and finds that every read told what the store
-// was at its offset, and that every refusal was right.
+// asOfOffset replays the stream and checks that every read returned the state at its offset,
+// and that every refusal was justified.
 func asOfOffset(ops []Op, stream []Event) *Result {
 	v := &Result{Name: "reads and refusals tell the store as it was at their offset"}
 	store := Store{}
@@ -84,7 +84,7 @@ func asOfOffset(ops []Op, stream []Event) *Result {
 		}
 		var why string
 		if op.Read != nil {
-			why = op.Read.differs(store)
+			why = op.Read.diff(store)
 		} else {
 			why = op.wronglyRefused(store)
 		}
@@ -95,9 +95,9 @@ func asOfOffset(ops []Op, stream []Event) *Result {
 	return v
 }
 
-// differs returns what a read should have seen of the store and did not, or
-// the other way round.
-func (r *Read) differs(store Store) string {
+// diff describes a difference between the result of the read and store, or returns "" if there
+// is none.
+func (r *Read) diff(store Store) string {
 	want := Store{}
 	if r.Name != "" {
 		if item, exists := store[r.Name]; exists {
@@ -113,10 +113,10 @@ func (r *Read) differs(store Store) string {
 	for name, item := range want {
 		saw, exists := r.Saw[name]
 		if !exists && item.Expires != 0 {
-			continue // hidden since, and deleted later: wellFormed looks at when
+			continue // expired but not yet deleted; wellFormed checks the time of the delete
 		}
 		if strings.HasPrefix(name, vectorPrefix) {
-			saw.Expires = item.Expires // a search does not tell
+			saw.Expires = item.Expires // search results omit the expiry
 		}
 		if saw != item {
 			return fmt.Sprintf("%s is %+v, and was shown as %+v", name, item, saw)
@@ -130,8 +130,7 @@ func (r *Read) differs(store Store) string {
 	return ""
 }
 
-// wronglyRefused returns why the refusal of a conditional write can not be
-// explained by the store.
+// wronglyRefused returns "" if store justifies the refusal of op, and the violation otherwise.
 func (op *Op) wronglyRefused(store Store) string {
 	for _, w := range op.Writes {
 		if item, exists := store[w.Name]; w.Value == "" && w.IfRevision == nil && (!exists || item.Expires != 0) {

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Event is one event of the stream, as far as the checkers look at it.
+// Event holds the fields of a stream event that the checkers use.
 type Event struct {
 	Offset uint64    `json:"offset"`
 	TsMs   int64     `json:"ts_ms"`
@@ -27,7 +27,7 @@ type Event struct {
 	} `json:"data"`
 }
 
-// Parse reads the frames of a stream.
+// Parse decodes a stream of server-sent events.
 func Parse(text string) ([]Event, error) {
 	var events []Event
 	for frame := range strings.SplitSeq(text, "\n\n") {
@@ -48,23 +48,23 @@ func Parse(text string) ([]Event, error) {
 // written.
 const SQLRows = "sql:rows"
 
-// VectorName is the name of a vector in a Store. Keys of the state are their
-// own names, and documents are such keys.
+// VectorName returns the name of a vector in a Store. The name of a key is the key itself, and
+// documents are stored as keys.
 func VectorName(collection, id string) string { return vectorPrefix + collection + ":" + id }
 
 const vectorPrefix = "vector:"
 
-// Item is what a Store holds under a name.
+// Item is an entry of a Store.
 type Item struct {
-	Value    string // JSON; of a vector its meta
-	Revision uint64 // of a vector 0
+	Value    string // JSON; for a vector, its metadata
+	Revision uint64 // 0 for a vector
 	Expires  int64  // Unix ms; 0 = never
 }
 
-// Store is what a stream makes of an empty store.
+// Store is a model of the cluster's state, built by replaying the stream.
 type Store map[string]Item
 
-// Apply does what an event tells. It returns the name of what changed.
+// Apply applies an event and returns the name of the item that it changed.
 func (s Store) Apply(e *Event) string {
 	switch e.Type {
 	case "state_updated":
@@ -82,14 +82,14 @@ func (s Store) Apply(e *Event) string {
 		delete(s, name)
 		return name
 	case "sql_executed":
-		rows, _ := strconv.Atoi(s[SQLRows].Value) // nothing is 0
+		rows, _ := strconv.Atoi(s[SQLRows].Value) // absent = 0
 		s[SQLRows] = Item{Value: strconv.Itoa(rows + e.Data.RowsAffected)}
 		return SQLRows
 	}
 	return ""
 }
 
-// deleted returns the name of what an event deletes.
+// deleted returns the name of the item that e deletes, if any.
 func (e *Event) deleted() (name string, ok bool) {
 	switch e.Type {
 	case "state_deleted":
@@ -100,8 +100,9 @@ func (e *Event) deleted() (name string, ok bool) {
 	return "", false
 }
 
-// wellFormed looks at the stream alone: no hole, transactions whole, revisions
-// that never repeat, expiry in time and of what was there.
+// wellFormed checks the invariants of the stream alone: offsets are contiguous, time is
+// monotonic, transactions are complete, revisions increase, only existing items are deleted,
+// and nothing expires early.
 func wellFormed(stream []Event) *Result {
 	v := &Result{Name: "the stream is without holes, revisions rise, nothing expires early"}
 	store, revisions := Store{}, map[string]uint64{}

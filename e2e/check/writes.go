@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// slack is how far the time of the store may be from that of the clients,
-// whatever the clocks of a minority say.
-const slack = 10 * time.Second
+// maxSkew is the tolerated difference between the store's time and the clients', however wrong
+// the clocks of a minority are.
+const maxSkew = 10 * time.Second
 
-// nameValue is a value of a name, which only one write has written.
+// nameValue identifies a write, because values are unique within a history.
 type nameValue struct{ name, value string }
 
-// written tells at which offsets each value was written.
+// written returns the offsets at which each value was written.
 func written(stream []Event) map[nameValue][]uint64 {
 	at := map[nameValue][]uint64{}
 	store := Store{}
@@ -27,7 +27,8 @@ func written(stream []Event) map[nameValue][]uint64 {
 	return at
 }
 
-// acknowledged finds every acknowledged write where its answer says.
+// acknowledged checks that every acknowledged write is in the stream at the offset of its
+// response.
 func acknowledged(ops []Op, stream []Event) *Result {
 	v := &Result{Name: "acknowledged writes are in the stream, at their offsets"}
 	for i := range ops {
@@ -43,7 +44,7 @@ func acknowledged(ops []Op, stream []Event) *Result {
 		}
 		events := stream[end-uint64(len(op.Writes)) : end]
 		for j := range op.Writes {
-			if w := &op.Writes[j]; !w.made(&events[j]) {
+			if w := &op.Writes[j]; !w.matches(&events[j]) {
 				v.violated("%v is lost: offset %d is %+v", op, events[j].Offset, events[j])
 				break
 			}
@@ -55,8 +56,8 @@ func acknowledged(ops []Op, stream []Event) *Result {
 	return v
 }
 
-// made tells whether an event is what this write makes.
-func (w *Write) made(e *Event) bool {
+// matches reports whether e is the event of this write.
+func (w *Write) matches(e *Event) bool {
 	after := Store{}
 	if after.Apply(e) != w.Name {
 		return false
@@ -71,12 +72,12 @@ func (w *Write) made(e *Event) bool {
 	return exists && item.Value == w.Value && (w.Revision == 0 || w.Revision == item.Revision)
 }
 
-// atMostOnce finds what happened though it was refused, happened twice, or in
-// part.
+// atMostOnce checks that no write took effect despite a refusal, more than once, partially, or
+// without a request.
 func atMostOnce(ops []Op, stream []Event) *Result {
 	v := &Result{Name: "refused writes never happened, unknown ones at most once and whole"}
 	at := written(stream)
-	asked := map[nameValue]bool{}
+	requested := map[nameValue]bool{}
 	for i := range ops {
 		op := &ops[i]
 		found, values := 0, 0
@@ -87,7 +88,7 @@ func atMostOnce(ops []Op, stream []Event) *Result {
 			v.Checked++
 			values++
 			p := nameValue{w.Name, w.Value}
-			asked[p] = true
+			requested[p] = true
 			switch times := len(at[p]); {
 			case times > 1:
 				v.violated("%v happened at %v", op, at[p])
@@ -103,15 +104,15 @@ func atMostOnce(ops []Op, stream []Event) *Result {
 		}
 	}
 	for p, offsets := range at {
-		if !asked[p] {
+		if !requested[p] {
 			v.violated("offset %d: nobody wrote %s to %s", offsets[0], p.value, p.name)
 		}
 	}
 	return v
 }
 
-// cleared finds that every delete of many items has deleted all that were there at its
-// place in the stream, and nothing else.
+// cleared checks that every bulk delete removed exactly the items that matched at its position
+// in the stream.
 func cleared(ops []Op, stream []Event) *Result {
 	v := &Result{Name: "deletes by a filter delete all that matches"}
 	first := func(op *Op) uint64 { return op.Offset - uint64(op.Clear.Deleted) }
@@ -137,17 +138,16 @@ func cleared(ops []Op, stream []Event) *Result {
 				r.Saw[name] = store[name]
 			}
 		}
-		if why := r.differs(store); why != "" || len(r.Saw) != op.Clear.Deleted {
+		if why := r.diff(store); why != "" || len(r.Saw) != op.Clear.Deleted {
 			v.violated("%v: %d of its events are deletes: %s", op, len(r.Saw), why)
 		}
 	}
 	return v
 }
 
-// inTime proves that the store's time is that of the clients, so that nothing
-// expires an hour early or late because one clock is wrong. The history began
-// at the given time.
-func inTime(began time.Time, ops []Op, stream []Event) *Result {
+// clockSkew checks that the store's time is close to the clients', so that one wrong clock
+// cannot make items expire early or late. The history began at the given time.
+func clockSkew(began time.Time, ops []Op, stream []Event) *Result {
 	v := &Result{Name: "the store's time is near that of its clients"}
 	for i := range ops {
 		op := &ops[i]
@@ -156,15 +156,14 @@ func inTime(began time.Time, ops []Op, stream []Event) *Result {
 		}
 		v.Checked++
 		at := time.UnixMilli(stream[op.Offset-1].TsMs)
-		if at.Before(began.Add(op.Call-slack)) || at.After(began.Add(op.End+slack)) {
+		if at.Before(began.Add(op.Call-maxSkew)) || at.After(began.Add(op.End+maxSkew)) {
 			v.violated("%v happened at %s, %s after the history began", op, at, at.Sub(began))
 		}
 	}
 	return v
 }
 
-// Rows compares the rows that are in the table of all clients with what they
-// wrote there.
+// Rows checks the rows of the clients' shared SQL table against the outcomes of their inserts.
 func Rows(ops []Op, rows []string) *Result {
 	v := &Result{Name: "rows of SQL are there once if acknowledged, never if refused"}
 	times := map[string]int{}

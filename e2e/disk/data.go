@@ -10,28 +10,28 @@ import (
 )
 
 const (
-	pageBytes   = 4096 // what the system writes as one
-	sectorBytes = 512  // what a disk writes whole or not at all
-	// dirtyPages of one file are as many as wait; the system writes by itself
-	// when there are more.
-	dirtyPages = 1 << 14
+	pageBytes   = 4096 // the unit of writeback from the page cache
+	sectorBytes = 512  // the unit that a disk writes atomically
+	// maxDirtyPages limits the dirty pages of one file. Above it, they are written back
+	// without a sync.
+	maxDirtyPages = 1 << 14
 )
 
-// unsynced is how a file was at its last sync, as far as it has changed since.
+// unsynced is the undo log of a file: what is needed to roll it back to its last sync.
 type unsynced struct {
-	file *os.File
-	size int64
-	low  int64 // the shortest that it has been since
-	// old is what changed pages had; nil = zeros, or nothing
+	file    *os.File
+	size    int64
+	minSize int64 // the minimum size since the sync
+	// old holds the synced content of each dirty page; nil = zeros, or past the end.
 	old map[int64][]byte
-	// lost is the same for pages whose sync has failed and that were not written
-	// again since. No sync writes them.
+	// lost holds the same for pages whose writeback failed and that were not dirtied again.
+	// They count as clean, so no sync writes them.
 	lost map[int64][]byte
 }
 
 func newUnsynced(f *os.File) (*unsynced, error) {
 	size, err := sizeOf(f)
-	return &unsynced{file: f, size: size, low: size, old: map[int64][]byte{}, lost: map[int64][]byte{}}, err
+	return &unsynced{file: f, size: size, minSize: size, old: map[int64][]byte{}, lost: map[int64][]byte{}}, err
 }
 
 func sizeOf(f *os.File) (int64, error) {
@@ -42,7 +42,8 @@ func sizeOf(f *os.File) (int64, error) {
 	return info.Size(), nil
 }
 
-// save keeps the pages from..to, which are about to change.
+// save records the synced content of the pages that cover the bytes [from, to), before they
+// are modified.
 func (u *unsynced) save(from, to int64) error {
 	for p := from / pageBytes; p*pageBytes < to; p++ {
 		if _, saved := u.old[p]; saved {
@@ -67,62 +68,62 @@ func (u *unsynced) save(from, to int64) error {
 	return nil
 }
 
-// truncate saves what the file has behind size.
+// truncate saves the pages that a truncation to size discards.
 func (u *unsynced) truncate(size int64) error {
-	now, err := sizeOf(u.file)
-	if err == nil && size < now {
-		err = u.save(size, now)
-		u.low = min(u.low, size)
+	current, err := sizeOf(u.file)
+	if err == nil && size < current {
+		err = u.save(size, current)
+		u.minSize = min(u.minSize, size)
 	}
 	return err
 }
 
-// synced makes durable what the file has, but for lost pages.
+// synced makes the current content durable, except for lost pages.
 func (u *unsynced) synced() (err error) {
 	clear(u.old)
 	u.size, err = sizeOf(u.file)
-	u.low = u.size
+	u.minSize = u.size
 	return err
 }
 
-// failed is a sync that failed.
+// failed records a failed sync: all dirty pages become lost pages.
 func (u *unsynced) failed() {
-	u.shorten()
+	u.commitTruncation()
 	maps.Copy(u.lost, u.old)
 	clear(u.old)
 }
 
-// shorten makes durable that the file was cut short, if it was.
-func (u *unsynced) shorten() {
-	if u.low >= u.size {
+// commitTruncation makes a pending truncation durable.
+func (u *unsynced) commitTruncation() {
+	if u.minSize >= u.size {
 		return
 	}
 	for _, pages := range []map[int64][]byte{u.old, u.lost} {
 		for p, content := range pages {
-			pages[p] = content[:max(0, min(int64(len(content)), u.low-p*pageBytes))]
+			pages[p] = content[:max(0, min(int64(len(content)), u.minSize-p*pageBytes))]
 		}
 	}
-	u.size = u.low
+	u.size = u.minSize
 }
 
-// cut is a power cut.
+// cut rewrites the file to a random state that a power cut can leave.
 func (u *unsynced) cut(r *rand.Rand) error {
-	now, err := sizeOf(u.file)
+	current, err := sizeOf(u.file)
 	if err != nil {
 		return err
 	}
 	keep := survivors(r, len(u.old))
-	if u.low < u.size && r.IntN(2) == 0 {
-		// That it was cut short is lost, and so is what was written after it.
-		keep, now = func(int) int64 { return 0 }, u.size
+	if u.minSize < u.size && r.IntN(2) == 0 {
+		// The truncation is lost, and so are the writes after it.
+		keep, current = func(int) int64 { return 0 }, u.size
 	} else {
-		u.shorten()
+		u.commitTruncation()
 	}
 	end := u.size
 	for i, p := range slices.Sorted(maps.Keys(u.old)) {
 		kept := keep(i)
 		if kept > 0 {
-			end = max(end, min(now, p*pageBytes+kept))
+			end = max(end, min(current, p*pageBytes+kept))
 		}
 		if err := u.restore(p, u.old[p], kept); err != nil {
 			return err
@@ -134,12 +135,12 @@ func (u *unsynced) cut(r *rand.Rand) error {
 		}
 	}
 	if r.IntN(2) == 0 {
-		end = now // with zeros where nothing was written
+		end = current // the size is durable; unwritten pages read as zeros
 	}
 	return u.file.Truncate(end)
 }
 
-// restore gives a page its old content, but for its first kept bytes.
+// restore rolls page p back to content, except for its first kept bytes.
 func (u *unsynced) restore(p int64, content []byte, kept int64) error {
 	page := make([]byte, pageBytes)
 	copy(page, content)
@@ -150,8 +151,9 @@ func (u *unsynced) restore(p int64, content []byte, kept int64) error {
 	return err
 }
 
-// survivors returns how much of each of n changed pages is on the disk: of all
-// nothing, of all everything, everything up to some page, or any of them.
+// survivors returns a function that gives the number of bytes of each of n dirty pages that
+// reached the disk. It picks one of four patterns: no page, every page, a prefix that ends in
+// a torn page, or a random outcome for each page.
 func survivors(r *rand.Rand, n int) func(i int) int64 {
 	torn := func() int64 { return sectorBytes * r.Int64N(pageBytes/sectorBytes) }
 	switch kind := r.IntN(4); {

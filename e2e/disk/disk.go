@@ -1,28 +1,27 @@
-// Package disk is a disk for tests that can lose what was not synced, fail to
-// sync, be slow at it, stall, and be full. It is a file system in user space (FUSE)
-// over a folder, so it needs Linux, root and /dev/fuse.
+// Package disk is a fault-injecting disk for tests: it can lose unsynced writes, fail, delay
+// or stall syncs, and run out of space. It is a FUSE file system over a backing directory, so
+// it needs Linux, root and /dev/fuse.
 //
 // # What a power cut leaves
 //
-// Cut does what a loss of power does to a disk whose files were written through
-// the cache of the system: what was synced is there, and of the rest some.
+// Cut simulates a power failure under the kernel's page cache: everything that was synced
+// survives, and a random part of the rest.
 //
-//   - Data. fsync and fdatasync make all durable that the file has. Of what was
-//     written since, some pages of 4 KiB are there and some are not; one may be
-//     torn between two sectors. A file that has grown may be as long as it was,
-//     or long and full of zeros. One that was cut short may be as it was before.
-//   - Names. fsync of a folder makes the names in it durable. fsync of a file or
-//     folder that is new does that for its first name, as ext4, XFS and Btrfs do.
-//     All else (rename, link, unlink) needs the sync of a folder. What was not
-//     synced is undone from the end: such file systems keep a journal. A rename
-//     happens as a whole or not at all.
-//   - A sync that fails takes what it should have written for written, as Linux
-//     does: the next one succeeds, the data is still in the cache, and a power cut
-//     takes it.
+//   - Data. fsync and fdatasync make the content of a file durable. Of the 4 KiB
+//     pages dirtied since, any subset survives, and a page may be torn at a sector
+//     boundary. An extended file may revert to its old size, or keep the new one
+//     with zeros for the lost data. A truncation may be rolled back.
+//   - Directory entries. fsync of a directory makes its entries durable. fsync of a
+//     new file or directory also makes its first entry durable, as on ext4, XFS and
+//     Btrfs. Rename, link and unlink need an fsync of the directory. Unsynced
+//     operations are rolled back newest first, as in a journaling file system. A
+//     rename is atomic.
+//   - Failed syncs. As on Linux, a failed sync marks the dirty pages clean: the next
+//     sync succeeds, the data stays readable in the page cache, and a power cut
+//     loses it.
 //
-// Modes, owners and times are durable at once. A process that is killed loses
-// nothing, and neither does one whose memory-mapped files are written by the
-// system when it ends.
+// Modes, owners and timestamps are durable immediately. Killing a process loses nothing, not
+// even its writes to memory-mapped files: the kernel writes those back when it exits.
 package disk
 
 import (
@@ -43,25 +42,25 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 )
 
-// Disk is a mounted file system. Its methods may be called from any goroutine,
-// but for Cut and Close.
+// Disk is a mounted file system. Its methods are safe for concurrent use, except for Cut and
+// Close.
 type Disk struct {
-	dir    string
-	server *fuse.Server // nil when it is not mounted
-	guard  io.Closer
+	dir       string
+	server    *fuse.Server // nil when it is not mounted
+	unmounter io.Closer
 
-	mu      sync.Mutex // guards what follows, and each change of the files
+	mu      sync.Mutex // guards the fields below, and serializes changes to the files
 	files   map[uint64]*unsynced
 	journal journal
 	faults  faults
-	calm    chan struct{} // closed when the slow syncs under way are to end
+	wake    chan struct{} // closed to end the slow syncs in progress
 }
 
 // ErrUnavailable is wrapped by the error of Open where no file system can be
 // mounted.
 var ErrUnavailable = errors.New("no file system in user space can be mounted here: that needs Linux, root and /dev/fuse")
 
-// Available returns why there can be no Disk here, nil when there can.
+// Available returns nil if a Disk can be mounted on this machine, and the reason otherwise.
 func Available() error {
 	dir, err := os.MkdirTemp("", "disk-")
 	if err != nil {
@@ -75,15 +74,15 @@ func Available() error {
 	return d.Close()
 }
 
-// Open makes a disk in the folder dir, which may hold what an earlier one has
-// left. What is on it stays in dir/files.
+// Open mounts a disk in the directory dir, which may hold the files of an earlier disk. The
+// files persist in dir/files.
 func Open(dir string) (*Disk, error) {
-	d := &Disk{dir: dir, files: map[uint64]*unsynced{}, calm: make(chan struct{})}
-	d.journal.attic = filepath.Join(dir, "attic")
-	if err := os.RemoveAll(d.journal.attic); err != nil {
+	d := &Disk{dir: dir, files: map[uint64]*unsynced{}, wake: make(chan struct{})}
+	d.journal.trash = filepath.Join(dir, "attic")
+	if err := os.RemoveAll(d.journal.trash); err != nil {
 		return nil, err
 	}
-	for _, path := range []string{d.backing(), d.Path(), d.journal.attic} {
+	for _, path := range []string{d.backing(), d.Path(), d.journal.trash} {
 		if err := os.MkdirAll(path, 0o700); err != nil {
 			return nil, err
 		}
@@ -92,16 +91,16 @@ func Open(dir string) (*Disk, error) {
 		return nil, fmt.Errorf("%w: %w", ErrUnavailable, errors.Join(err, d.Close()))
 	}
 	var err error
-	if d.guard, err = unmountAfterUs(d.Path()); err != nil {
+	if d.unmounter, err = unmountOnExit(d.Path()); err != nil {
 		return nil, errors.Join(err, d.Close())
 	}
 	return d, nil
 }
 
-// Path is the folder in which the files are.
+// Path returns the mount point.
 func (d *Disk) Path() string { return filepath.Join(d.dir, "disk") }
 
-// backing is where they really are.
+// backing returns the directory that stores the files.
 func (d *Disk) backing() string { return filepath.Join(d.dir, "files") }
 
 func (d *Disk) mount() error {
@@ -109,12 +108,12 @@ func (d *Disk) mount() error {
 	if err != nil {
 		return err
 	}
-	long := time.Hour // nobody else changes the files
+	cacheTTL := time.Hour // the kernel may cache: all changes go through the mount
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
-	defer keepConnections()
+	defer closeFUSEOnExec()
 	d.server, err = fs.Mount(d.Path(), &node{LoopbackNode: root.(*fs.LoopbackNode), disk: d}, &fs.Options{
-		EntryTimeout: &long, AttrTimeout: &long,
+		EntryTimeout: &cacheTTL, AttrTimeout: &cacheTTL,
 		MountOptions: fuse.MountOptions{DirectMountStrict: true, Name: "kissvdb-test", FsName: d.dir, MaxWrite: 1 << 20},
 	})
 	if err != nil {
@@ -123,10 +122,10 @@ func (d *Disk) mount() error {
 	return err
 }
 
-// keepConnections sees to it that no process that we start gets our connections
-// with the system. Ours ends with them open otherwise, and whoever uses the files
-// then waits for an answer for ever, even the system when it is to end that process.
-func keepConnections() {
+// closeFUSEOnExec keeps child processes from inheriting the FUSE connections. An inherited
+// connection stays open after this process exits, and every request to the file system then
+// blocks forever, even those that the kernel makes to end the child.
+func closeFUSEOnExec() {
 	const dir = "/proc/self/fd"
 	entries, _ := os.ReadDir(dir)
 	for _, e := range entries {
@@ -142,9 +141,9 @@ func (d *Disk) unmount() error {
 	if d.server == nil {
 		return nil
 	}
-	d.SlowSync(0) // nobody is to wait for it any longer
+	d.SlowSync(0) // release the delayed syncs
 	err := d.server.Unmount()
-	for range 50 { // of some 0.2 s: whoever looks at a process that has ended keeps its files for a moment
+	for range 50 { // about 0.2 s each; inspecting an exited process briefly keeps its files open
 		if !errors.Is(err, syscall.EBUSY) {
 			break
 		}
@@ -157,11 +156,11 @@ func (d *Disk) unmount() error {
 	return nil
 }
 
-// unmountAfterUs unmounts path when this process ends, in whatever way, or the
-// result is closed.
-func unmountAfterUs(path string) (io.Closer, error) {
+// unmountOnExit starts a process that unmounts path when this process exits, however it does,
+// or when the result is closed.
+func unmountOnExit(path string) (io.Closer, error) {
 	cmd := exec.Command("sh", "-c", `read -r _; umount -l "$0" 2>/dev/null`, path)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // no Ctrl-C for it
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // out of reach of Ctrl-C
 	end, err := cmd.StdinPipe()
 	if err != nil {
 		return nil, err
@@ -180,17 +179,17 @@ type closer func() error
 
 func (c closer) Close() error { return c() }
 
-// Close unmounts the disk. It loses nothing. Processes that still use the files
-// get errors from then on.
+// Close unmounts the disk without losing data. Processes that still use the files get errors
+// from then on.
 func (d *Disk) Close() error {
 	err := d.unmount()
-	if d.guard != nil {
-		err = errors.Join(err, d.guard.Close()) // which unmounts by force
+	if d.unmounter != nil {
+		err = errors.Join(err, d.unmounter.Close()) // forces the unmount
 	}
-	return errors.Join(err, d.Sync(), os.Remove(d.Path()), os.RemoveAll(d.journal.attic))
+	return errors.Join(err, d.Sync(), os.Remove(d.Path()), os.RemoveAll(d.journal.trash))
 }
 
-// Sync makes everything durable that is on the disk now.
+// Sync makes all changes so far durable.
 func (d *Disk) Sync() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -198,11 +197,11 @@ func (d *Disk) Sync() error {
 		u.file.Close()
 		delete(d.files, ino)
 	}
-	return d.journal.settle(all)
+	return d.journal.commit(all)
 }
 
-// Cut is a power cut: some of what was not synced is lost; r says what. No
-// process may use the files.
+// Cut simulates a power cut: it discards unsynced changes, chosen by r. No process may be
+// using the files.
 func (d *Disk) Cut(r *rand.Rand) error {
 	if err := d.unmount(); err != nil {
 		return err
@@ -213,7 +212,7 @@ func (d *Disk) Cut(r *rand.Rand) error {
 	for ino := range d.files {
 		inos = append(inos, ino)
 	}
-	slices.Sort(inos) // r must meet them in the same order each time
+	slices.Sort(inos) // a fixed order, so that r determines the outcome
 	for _, ino := range inos {
 		errs = append(errs, d.files[ino].cut(r), d.files[ino].file.Close())
 		delete(d.files, ino)

@@ -19,7 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// open opens a disk that ends with the test.
+// open opens a disk that is closed when the test ends.
 func open(t *testing.T) *Disk {
 	t.Helper()
 	if err := Available(); err != nil {
@@ -47,7 +47,7 @@ func must(t *testing.T, errs ...error) {
 	}
 }
 
-// write writes text to the file at path, and syncs it if it is to.
+// write writes text to the file at path, and optionally syncs it.
 func write(t *testing.T, path, text string, sync bool) {
 	t.Helper()
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
@@ -67,7 +67,7 @@ func syncDir(t *testing.T, path string) {
 	must(t, f.Sync(), f.Close())
 }
 
-// read returns what is in the file at path, "-" when there is none.
+// read returns the content of the file at path, or "-" if it does not exist.
 func read(t *testing.T, path string) string {
 	t.Helper()
 	b, err := os.ReadFile(path)
@@ -78,9 +78,8 @@ func read(t *testing.T, path string) string {
 	return string(b)
 }
 
-// outcomes cuts the power many times after do and returns what was left, as
-// look tells it.
-func outcomes(t *testing.T, do func(dir string), look func(dir string) string) map[string]int {
+// outcomes repeatedly runs do and cuts the power, and counts the states that inspect reports.
+func outcomes(t *testing.T, do func(dir string), inspect func(dir string) string) map[string]int {
 	t.Helper()
 	d := open(t)
 	seen := map[string]int{}
@@ -90,12 +89,12 @@ func outcomes(t *testing.T, do func(dir string), look func(dir string) string) m
 		must(t, d.Sync())
 		do(dir)
 		must(t, d.Cut(rand.New(rand.NewPCG(seed, 0))))
-		seen[look(dir)]++
+		seen[inspect(dir)]++
 	}
 	return seen
 }
 
-// TestCut tells what can be left after a power cut, and that all of it happens.
+// TestCut lists the states that a power cut can leave, and checks that exactly those occur.
 func TestCut(t *testing.T) {
 	for _, c := range []struct {
 		name  string
@@ -177,8 +176,8 @@ func TestCut(t *testing.T) {
 	}
 }
 
-// TestCutPages: what was synced of a file stays, whatever was written around it,
-// and torn pages are torn between sectors.
+// TestCutPages: synced pages survive whatever is written next to them, and pages tear only at
+// sector boundaries.
 func TestCutPages(t *testing.T) {
 	const pages = 8
 	seen := outcomes(t, func(dir string) {
@@ -206,8 +205,8 @@ func TestCutPages(t *testing.T) {
 	}
 }
 
-// TestMapped: writes through mapped memory are writes, and what is mapped shows
-// what is written.
+// TestMapped: a power cut can lose writes through a mapping like any others, and a mapping is
+// coherent with write calls.
 func TestMapped(t *testing.T) {
 	d := open(t)
 	path := filepath.Join(d.Path(), "a")
@@ -228,8 +227,8 @@ func TestMapped(t *testing.T) {
 	}
 }
 
-// mapFile writes "one" to the file, expects to see that in mapped memory, and
-// changes it to "two" there. Whoever serves the files must not map them.
+// mapFile writes "one" to the file, expects to read it through a mapping, and changes it to
+// "two" there. It runs in a child: the FUSE server must not map its own files.
 func mapFile(path string) error {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
@@ -253,8 +252,8 @@ func mapFile(path string) error {
 	return unix.Munmap(m)
 }
 
-// TestNamesOfOneFile: a file is there under one name whatever happens to its
-// others.
+// TestNamesOfOneFile: a file stays accessible while its other hard links are created, renamed
+// and removed.
 func TestNamesOfOneFile(t *testing.T) {
 	d := open(t)
 	path := filepath.Join(d.Path(), "a")
@@ -289,8 +288,8 @@ func TestNamesOfOneFile(t *testing.T) {
 	must(t, <-done)
 }
 
-// TestFailSync: after a sync that failed the data is there until the power is
-// cut, whatever later syncs say.
+// TestFailSync: after a failed sync the data stays in the page cache, and a power cut loses it
+// even though later syncs succeed.
 func TestFailSync(t *testing.T) {
 	d := open(t)
 	path := filepath.Join(d.Path(), "a")
@@ -333,18 +332,18 @@ func TestSlowSync(t *testing.T) {
 		case <-done:
 			stopped = true
 		default:
-			d.SlowSync(0) // before the sync or while it waits
+			d.SlowSync(0) // before or during the sync
 		}
 	}
 }
 
-// TestLimit: a full disk takes what fits, says how much that is, and has room
-// again when something is removed.
+// TestLimit: a nearly full disk reports its free space, accepts a short write, and regains
+// space when a file is removed.
 func TestLimit(t *testing.T) {
 	d := open(t)
 	path := filepath.Join(d.Path(), "a")
 	const room = 10 * pageBytes
-	d.Limit(room + pageBytes) // the name takes some
+	d.Limit(room + pageBytes) // one page for the directory entry
 	f, err := os.Create(path)
 	must(t, err)
 	var st unix.Statfs_t
@@ -370,7 +369,7 @@ func TestLimit(t *testing.T) {
 
 const childEnv = "KISSVDB_DISK_CHILD"
 
-// child is a process that does something to a path.
+// child returns a command that runs an action of TestMain on path.
 func child(what, path string) *exec.Cmd {
 	cmd := exec.Command(os.Args[0], path)
 	cmd.Env = append(os.Environ(), childEnv+"="+what)
@@ -405,14 +404,15 @@ func TestKilled(t *testing.T) {
 	if line != "<nil>\n" || !mounted(t, dir) {
 		t.Errorf("not mounted: %s", line)
 	}
-	// Not as an os.File: the runtime polls those, and each change is told once.
+	// Not an os.File: the runtime's poller would consume the notifications, which are
+	// delivered only once.
 	mounts, err := unix.Open("/proc/self/mounts", unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	must(t, err)
 	defer unix.Close(mounts)
 	must(t, cmd.Process.Kill())
 	_ = cmd.Wait() // it was killed
 	for mounted(t, dir) {
-		// The system tells of every change since the file was opened.
+		// The kernel reports every change since the file was opened.
 		_, err := unix.Poll([]unix.PollFd{{Fd: int32(mounts), Events: unix.POLLPRI}}, -1)
 		if !errors.Is(err, unix.EINTR) {
 			must(t, err)
@@ -420,8 +420,8 @@ func TestKilled(t *testing.T) {
 	}
 }
 
-// TestConnectionStays: a process that is started while a disk is there does not
-// get its connection, and so keeps nobody waiting when the disk's own is killed.
+// TestConnectionStays: a child process does not inherit the FUSE connection, which would block
+// users of the disk after its server is killed.
 func TestConnectionStays(t *testing.T) {
 	open(t)
 	files, err := exec.Command("ls", "-l", "/proc/self/fd").Output()

@@ -5,24 +5,24 @@ import (
 	"time"
 )
 
-// faults is what is wrong with the disk.
+// faults is the set of injected faults.
 type faults struct {
-	slow time.Duration // that each sync takes
-	fail int           // how many syncs are yet to fail
-	room int64         // bytes that can still be written
-	full bool          // room counts
+	slow    time.Duration // latency of each sync
+	fail    int           // number of upcoming syncs that fail
+	free    int64         // free space in bytes
+	limited bool          // whether free is enforced
 
-	stall *stall // nil = syncs go on
+	stall *stall // nil = not stalled
 }
 
-// stall holds syncs back until ended is closed.
+// stall blocks syncs until ended is closed.
 type stall struct {
 	ended chan struct{}
-	drop  bool // read after ended
+	drop  bool // valid once ended is closed
 }
 
-// Stall holds every sync back until end is called. With drop, those that wait then have no
-// effect, as if their process had been killed just before it asked for them.
+// Stall blocks every sync until end is called. With drop, the blocked syncs have no effect, as
+// if their process had been killed just before the system call.
 func (d *Disk) Stall() (end func(drop bool)) {
 	s := &stall{ended: make(chan struct{})}
 	d.mu.Lock()
@@ -36,56 +36,58 @@ func (d *Disk) Stall() (end func(drop bool)) {
 	}
 }
 
-// SlowSync has each sync take so long from now on. Those that wait already end.
+// SlowSync sets the latency of each subsequent sync. Syncs that are already delayed return
+// immediately.
 func (d *Disk) SlowSync(each time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.faults.slow = each
-	close(d.calm)
-	d.calm = make(chan struct{})
+	close(d.wake)
+	d.wake = make(chan struct{})
 }
 
-// FailSync has the next n syncs fail.
+// FailSync makes the next n syncs fail with EIO.
 func (d *Disk) FailSync(n int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.faults.fail = n
 }
 
-// Limit leaves so many bytes of room. Removing files makes more.
-func (d *Disk) Limit(room int64) {
+// Limit sets the free space in bytes. Removing files increases it.
+func (d *Disk) Limit(free int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.faults.room, d.faults.full, d.journal.freed = room, true, 0
+	d.faults.free, d.faults.limited, d.journal.freed = free, true, 0
 }
 
-// Unlimit leaves as much room as there really is.
+// Unlimit removes the limit, leaving the free space of the backing file system.
 func (d *Disk) Unlimit() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.faults.full = false
+	d.faults.limited = false
 }
 
-// take takes room for n more bytes and returns for how many there is. A negative
-// n gives it back.
-func (d *Disk) take(n int64) (int64, error) {
+// allocate reserves up to n bytes of free space and returns how many it reserved. A negative n
+// releases space.
+func (d *Disk) allocate(n int64) (int64, error) {
 	f := &d.faults
-	if !f.full {
+	if !f.limited {
 		return n, nil
 	}
 	var err error
-	if n > f.room+d.journal.freed {
-		err = d.journal.settle(all) // file systems do that for what was removed
+	if n > f.free+d.journal.freed {
+		err = d.journal.commit(all) // like a real file system, reclaim the space of unlinked files
 	}
-	f.room += d.journal.freed
+	f.free += d.journal.freed
 	d.journal.freed = 0
-	n = min(n, f.room)
-	f.room -= n
+	n = min(n, f.free)
+	f.free -= n
 	return n, err
 }
 
-// sync is fsync: settle is called when the disk does what it should.
-func (d *Disk) sync(settle, fail func() error) syscall.Errno {
+// sync implements fsync with the injected faults. It calls commit if the sync succeeds and
+// fail if it fails.
+func (d *Disk) sync(commit, fail func() error) syscall.Errno {
 	d.mu.Lock()
 	if s := d.faults.stall; s != nil {
 		d.mu.Unlock()
@@ -97,16 +99,16 @@ func (d *Disk) sync(settle, fail func() error) syscall.Errno {
 	if d.faults.fail > 0 {
 		defer d.mu.Unlock()
 		d.faults.fail--
-		_ = fail() // it has failed anyway
+		_ = fail() // the result is EIO either way
 		return syscall.EIO
 	}
-	// What is written while a slow sync waits is not part of it.
-	err, slow, calm := settle(), d.faults.slow, d.calm
+	// Commit before the delay: writes during a slow sync are not covered by it.
+	err, slow, wake := commit(), d.faults.slow, d.wake
 	d.mu.Unlock()
 	if slow > 0 {
 		select {
 		case <-time.After(slow):
-		case <-calm:
+		case <-wake:
 		}
 	}
 	return errno(err)

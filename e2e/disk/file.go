@@ -9,89 +9,92 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// file is an open file. What changes nothing it leaves to the library.
+// file is a handle of an open file. Read-only operations are delegated to LoopbackFile.
 type file struct {
 	*fs.LoopbackFile
-	disk *Disk
-	real *os.File // the library closes it
-	ino  uint64
+	disk    *Disk
+	backing *os.File // closed by LoopbackFile
+	ino     uint64
 }
 
-// open opens a file for reading, too, since what a write replaces is kept.
+// open always opens a file read-write, because a write first saves the pages that it
+// overwrites.
 func (d *Disk) open(path string) (*file, syscall.Errno) {
-	real, err := os.OpenFile(path, os.O_RDWR, 0)
+	backing, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		return nil, errno(err)
 	}
 	var st unix.Stat_t
-	if err := unix.Fstat(int(real.Fd()), &st); err != nil {
-		real.Close()
+	if err := unix.Fstat(int(backing.Fd()), &st); err != nil {
+		backing.Close()
 		return nil, errno(err)
 	}
-	return &file{LoopbackFile: fs.NewLoopbackFileFromOS(real), disk: d, real: real, ino: st.Ino}, 0
+	return &file{LoopbackFile: fs.NewLoopbackFileFromOS(backing), disk: d, backing: backing, ino: st.Ino}, 0
 }
 
-// PassthroughFd would have the kernel write without us.
+// PassthroughFd disables passthrough, with which the kernel would write to the backing file
+// directly.
 func (f *file) PassthroughFd() (int, bool) { return 0, false }
 
-// unsynced returns what is kept of the file. The disk is locked.
+// unsynced returns the undo log of the file, creating it if needed. The caller holds disk.mu.
 func (f *file) unsynced() (*unsynced, error) {
 	if u, ok := f.disk.files[f.ino]; ok {
 		return u, nil
 	}
-	fd, err := unix.FcntlInt(f.real.Fd(), unix.F_DUPFD_CLOEXEC, 0)
+	fd, err := unix.FcntlInt(f.backing.Fd(), unix.F_DUPFD_CLOEXEC, 0)
 	if err != nil {
 		return nil, err
 	}
-	u, err := newUnsynced(os.NewFile(uintptr(fd), f.real.Name()))
+	u, err := newUnsynced(os.NewFile(uintptr(fd), f.backing.Name()))
 	f.disk.files[f.ino] = u
 	return u, err
 }
 
-// grow takes the room that the file needs to be so long, and returns how long it
-// can be.
+// grow allocates the space to extend the file to size, and returns the size that the free
+// space allows.
 func (f *file) grow(size int64) (int64, error) {
-	now, err := sizeOf(f.real)
-	if err != nil || size <= now {
+	current, err := sizeOf(f.backing)
+	if err != nil || size <= current {
 		return size, err
 	}
-	got, err := f.disk.take(size - now)
-	return now + got, err
+	got, err := f.disk.allocate(size - current)
+	return current + got, err
 }
 
 // Write implements fs.FileWriter.
-func (f *file) Write(_ context.Context, data []byte, at int64) (uint32, syscall.Errno) {
+func (f *file) Write(_ context.Context, data []byte, off int64) (uint32, syscall.Errno) {
 	f.disk.mu.Lock()
 	defer f.disk.mu.Unlock()
-	end, err := f.grow(at + int64(len(data)))
+	end, err := f.grow(off + int64(len(data)))
 	if err != nil {
 		return 0, errno(err)
 	}
-	if end <= at && len(data) > 0 {
+	if end <= off && len(data) > 0 {
 		return 0, syscall.ENOSPC
 	}
 	u, err := f.unsynced()
 	if err == nil {
-		err = u.save(at, end)
+		err = u.save(off, end)
 	}
 	if err != nil {
 		return 0, errno(err)
 	}
-	n, err := f.real.WriteAt(data[:end-at], at)
-	if len(u.old) > dirtyPages {
+	n, err := f.backing.WriteAt(data[:end-off], off)
+	if len(u.old) > maxDirtyPages {
 		err = u.synced()
 	}
 	return uint32(n), errno(err)
 }
 
-// truncate prepares another size. The disk is locked.
+// truncate updates the free space and the undo log before the size changes. The caller holds
+// disk.mu.
 func (f *file) truncate(size int64) error {
-	now, err := sizeOf(f.real)
+	current, err := sizeOf(f.backing)
 	if err != nil {
 		return err
 	}
-	if size < now {
-		_, _ = f.disk.take(size - now)
+	if size < current {
+		_, _ = f.disk.allocate(size - current)
 	}
 	u, err := f.unsynced()
 	if err != nil {
@@ -100,31 +103,31 @@ func (f *file) truncate(size int64) error {
 	return u.truncate(size)
 }
 
-// Allocate implements fs.FileAllocater. It only makes a file longer.
-func (f *file) Allocate(ctx context.Context, at, size uint64, mode uint32) syscall.Errno {
+// Allocate implements fs.FileAllocater. It supports only mode 0, which extends the file.
+func (f *file) Allocate(ctx context.Context, off, size uint64, mode uint32) syscall.Errno {
 	if mode != 0 {
 		return syscall.EOPNOTSUPP
 	}
 	f.disk.mu.Lock()
 	defer f.disk.mu.Unlock()
-	want := int64(at + size)
+	want := int64(off + size)
 	got, err := f.grow(want)
 	if err != nil {
 		return errno(err)
 	}
 	if got < want {
-		if now, err := sizeOf(f.real); err == nil {
-			_, _ = f.disk.take(now - got) // all or nothing
+		if current, err := sizeOf(f.backing); err == nil {
+			_, _ = f.disk.allocate(current - got) // all or nothing
 		}
 		return syscall.ENOSPC
 	}
 	if _, err := f.unsynced(); err != nil {
 		return errno(err)
 	}
-	return f.LoopbackFile.Allocate(ctx, at, size, mode)
+	return f.LoopbackFile.Allocate(ctx, off, size, mode)
 }
 
-// synced is a sync that succeeded. The disk is locked.
+// synced records a successful sync. The caller holds disk.mu.
 func (f *file) synced() error {
 	if u, ok := f.disk.files[f.ino]; ok {
 		if err := u.synced(); err != nil {
@@ -135,10 +138,10 @@ func (f *file) synced() error {
 			u.file.Close()
 		}
 	}
-	return f.disk.journal.settle(func(s *step) bool { return s.made == f.ino })
+	return f.disk.journal.commit(func(op *dirOp) bool { return op.created == f.ino })
 }
 
-// failed is one that failed.
+// failed records a failed sync. The caller holds disk.mu.
 func (f *file) failed() error {
 	if u, ok := f.disk.files[f.ino]; ok {
 		u.failed()
@@ -146,7 +149,7 @@ func (f *file) failed() error {
 	return nil
 }
 
-// prune forgets files that were removed for good. The disk is locked.
+// prune drops the undo logs of files whose removal is durable. The caller holds d.mu.
 func (d *Disk) prune() error {
 	for ino, u := range d.files {
 		var st unix.Stat_t

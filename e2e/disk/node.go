@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// node is a file or folder. What changes nothing it leaves to the loopback file
-// system of the library.
+// node is the inode of a file or directory. Read-only operations are delegated to
+// LoopbackNode.
 type node struct {
 	*fs.LoopbackNode
 	disk *Disk
@@ -29,109 +29,110 @@ func errno(err error) syscall.Errno { return fs.ToErrno(err) }
 
 func (n *node) path() string { return filepath.Join(n.disk.backing(), n.Path(n.Root())) }
 
-// named does something to this file by its path. The library takes the newest of
-// several names, and hears that one has changed or gone only after that was done:
-// what is not there is looked for again, since the file itself is.
-func (n *node) named(do func() syscall.Errno) syscall.Errno {
-	failed := do()
+// retryByPath runs an operation that accesses this file by path, and retries it on ENOENT.
+// go-fuse builds the path from the newest hard link, and updates its tree only after a rename
+// or unlink has completed, so the path of an existing file can be briefly stale.
+func (n *node) retryByPath(do func() syscall.Errno) syscall.Errno {
+	status := do()
 	for range 100 {
-		if failed != syscall.ENOENT {
+		if status != syscall.ENOENT {
 			break
 		}
 		time.Sleep(100 * time.Microsecond)
-		failed = do()
+		status = do()
 	}
-	return failed
+	return status
 }
 
-// change makes a step at name in this folder, once do has done it.
-func (n *node) change(name string, do func(s *step) error) syscall.Errno {
+// change calls do to modify the entry name of this directory, and journals the operation if it
+// succeeds.
+func (n *node) change(name string, do func(op *dirOp) error) syscall.Errno {
 	at, err := openEntry(n.path(), name)
 	if err != nil {
 		return errno(err)
 	}
-	s := &step{at: []entry{at}}
-	if err := do(s); err != nil {
-		_ = s.close()
+	op := &dirOp{entries: []entry{at}}
+	if err := do(op); err != nil {
+		_ = op.close()
 		return errno(err)
 	}
-	return errno(n.disk.journal.add(s))
+	return errno(n.disk.journal.add(op))
 }
 
 // Create implements fs.NodeCreater.
 func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out *fuse.EntryOut) (child *fs.Inode, h fs.FileHandle, _ uint32, _ syscall.Errno) {
-	failed := n.make(name, func() syscall.Errno {
-		var theirs fs.FileHandle
-		var failed syscall.Errno
-		child, theirs, _, failed = n.LoopbackNode.Create(ctx, name, flags|syscall.O_EXCL, mode, out)
-		if failed != 0 {
-			return failed
+	status := n.addEntry(name, func() syscall.Errno {
+		var loopback fs.FileHandle
+		var status syscall.Errno
+		child, loopback, _, status = n.LoopbackNode.Create(ctx, name, flags|syscall.O_EXCL, mode, out)
+		if status != 0 {
+			return status
 		}
-		theirs.(fs.FileReleaser).Release(ctx)
-		h, failed = n.disk.open(filepath.Join(n.path(), name))
-		return failed
+		loopback.(fs.FileReleaser).Release(ctx)
+		h, status = n.disk.open(filepath.Join(n.path(), name))
+		return status
 	})
-	return child, h, 0, failed
+	return child, h, 0, status
 }
 
-// make is change for something new. It needs some room.
-func (n *node) make(name string, do func() syscall.Errno) syscall.Errno {
+// addEntry is change for a new entry, which takes one page of free space.
+func (n *node) addEntry(name string, do func() syscall.Errno) syscall.Errno {
 	n.disk.mu.Lock()
 	defer n.disk.mu.Unlock()
-	if got, err := n.disk.take(pageBytes); err != nil || got < pageBytes {
+	if got, err := n.disk.allocate(pageBytes); err != nil || got < pageBytes {
 		return syscall.ENOSPC
 	}
-	return n.change(name, func(s *step) error {
-		if failed := do(); failed != 0 {
-			return failed
+	return n.change(name, func(op *dirOp) error {
+		if status := do(); status != 0 {
+			return status
 		}
-		st, err := s.at[0].stat()
+		st, err := op.entries[0].stat()
 		if st.Nlink == 1 || st.Mode&unix.S_IFMT == unix.S_IFDIR {
-			s.made = st.Ino
+			op.created = st.Ino
 		}
 		return err
 	})
 }
 
 // Mkdir implements fs.NodeMkdirer.
-func (n *node) Mkdir(ctx context.Context, name string, mode uint32, out *fuse.EntryOut) (child *fs.Inode, failed syscall.Errno) {
-	failed = n.make(name, func() syscall.Errno {
-		child, failed = n.LoopbackNode.Mkdir(ctx, name, mode, out)
-		return failed
+func (n *node) Mkdir(ctx context.Context, name string, mode uint32, out *fuse.EntryOut) (child *fs.Inode, status syscall.Errno) {
+	status = n.addEntry(name, func() syscall.Errno {
+		child, status = n.LoopbackNode.Mkdir(ctx, name, mode, out)
+		return status
 	})
-	return child, failed
+	return child, status
 }
 
 // Mknod implements fs.NodeMknoder.
-func (n *node) Mknod(ctx context.Context, name string, mode, dev uint32, out *fuse.EntryOut) (child *fs.Inode, failed syscall.Errno) {
-	failed = n.make(name, func() syscall.Errno {
-		child, failed = n.LoopbackNode.Mknod(ctx, name, mode, dev, out)
-		return failed
+func (n *node) Mknod(ctx context.Context, name string, mode, dev uint32, out *fuse.EntryOut) (child *fs.Inode, status syscall.Errno) {
+	status = n.addEntry(name, func() syscall.Errno {
+		child, status = n.LoopbackNode.Mknod(ctx, name, mode, dev, out)
+		return status
 	})
-	return child, failed
+	return child, status
 }
 
 // Symlink implements fs.NodeSymlinker.
-func (n *node) Symlink(ctx context.Context, target, name string, out *fuse.EntryOut) (child *fs.Inode, failed syscall.Errno) {
-	failed = n.make(name, func() syscall.Errno {
-		child, failed = n.LoopbackNode.Symlink(ctx, target, name, out)
-		return failed
+func (n *node) Symlink(ctx context.Context, target, name string, out *fuse.EntryOut) (child *fs.Inode, status syscall.Errno) {
+	status = n.addEntry(name, func() syscall.Errno {
+		child, status = n.LoopbackNode.Symlink(ctx, target, name, out)
+		return status
 	})
-	return child, failed
+	return child, status
 }
 
 // Link implements fs.NodeLinker.
-func (n *node) Link(ctx context.Context, target fs.InodeEmbedder, name string, out *fuse.EntryOut) (child *fs.Inode, failed syscall.Errno) {
-	failed = n.make(name, func() syscall.Errno {
-		return n.named(func() syscall.Errno {
-			child, failed = n.LoopbackNode.Link(ctx, target, name, out)
-			return failed
+func (n *node) Link(ctx context.Context, target fs.InodeEmbedder, name string, out *fuse.EntryOut) (child *fs.Inode, status syscall.Errno) {
+	status = n.addEntry(name, func() syscall.Errno {
+		return n.retryByPath(func() syscall.Errno {
+			child, status = n.LoopbackNode.Link(ctx, target, name, out)
+			return status
 		})
 	})
-	return child, failed
+	return child, status
 }
 
-// Tmpfile implements fs.NodeTmpfiler: there are no files without a name.
+// Tmpfile implements fs.NodeTmpfiler. O_TMPFILE is not supported.
 func (n *node) Tmpfile(context.Context, uint32, uint32, *fuse.EntryOut) (*fs.Inode, fs.FileHandle, uint32, syscall.Errno) {
 	return nil, nil, 0, syscall.EOPNOTSUPP
 }
@@ -140,11 +141,11 @@ func (n *node) Tmpfile(context.Context, uint32, uint32, *fuse.EntryOut) (*fs.Ino
 func (n *node) Unlink(_ context.Context, name string) syscall.Errno {
 	n.disk.mu.Lock()
 	defer n.disk.mu.Unlock()
-	return n.change(name, func(s *step) (err error) {
-		if s.attic, err = n.disk.journal.hide(); err != nil {
+	return n.change(name, func(op *dirOp) (err error) {
+		if op.trash, err = n.disk.journal.newTrashEntry(); err != nil {
 			return err
 		}
-		return s.at[0].move(s.attic)
+		return op.entries[0].move(op.trash)
 	})
 }
 
@@ -152,19 +153,19 @@ func (n *node) Unlink(_ context.Context, name string) syscall.Errno {
 func (n *node) Rmdir(_ context.Context, name string) syscall.Errno {
 	n.disk.mu.Lock()
 	defer n.disk.mu.Unlock()
-	return n.change(name, func(s *step) error {
+	return n.change(name, func(op *dirOp) error {
 		if entries, err := os.ReadDir(filepath.Join(n.path(), name)); err != nil || len(entries) > 0 {
 			return syscall.ENOTEMPTY
 		}
-		st, err := s.at[0].stat()
+		st, err := op.entries[0].stat()
 		if err != nil {
 			return err
 		}
-		s.gone = st.Ino
-		if s.attic, err = n.disk.journal.hide(); err != nil {
+		op.removed = st.Ino
+		if op.trash, err = n.disk.journal.newTrashEntry(); err != nil {
 			return err
 		}
-		return s.at[0].move(s.attic)
+		return op.entries[0].move(op.trash)
 	})
 }
 
@@ -175,36 +176,36 @@ func (n *node) Rename(_ context.Context, name string, parent fs.InodeEmbedder, n
 	}
 	n.disk.mu.Lock()
 	defer n.disk.mu.Unlock()
-	return n.change(name, func(s *step) error {
+	return n.change(name, func(op *dirOp) error {
 		to, err := openEntry(parent.(*node).path(), newName)
 		if err != nil {
 			return err
 		}
-		s.at = append(s.at, to)
+		op.entries = append(op.entries, to)
 		if old, err := to.stat(); err == nil {
 			if old.Mode&unix.S_IFMT == unix.S_IFDIR {
 				return syscall.ENOTEMPTY
 			}
-			if s.attic, err = n.disk.journal.hide(); err != nil {
+			if op.trash, err = n.disk.journal.newTrashEntry(); err != nil {
 				return err
 			}
-			// A second name, so that the first always stands for something.
-			if err := unix.Linkat(to.fd, to.name, s.attic.fd, s.attic.name, 0); err != nil {
+			// Link instead of moving, so that the target name exists at all times.
+			if err := unix.Linkat(to.fd, to.name, op.trash.fd, op.trash.name, 0); err != nil {
 				return err
 			}
 		}
-		return s.at[0].move(to)
+		return op.entries[0].move(to)
 	})
 }
 
 // Getattr implements fs.NodeGetattrer.
 func (n *node) Getattr(ctx context.Context, h fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
-	return n.named(func() syscall.Errno { return n.LoopbackNode.Getattr(ctx, h, out) })
+	return n.retryByPath(func() syscall.Errno { return n.LoopbackNode.Getattr(ctx, h, out) })
 }
 
 // Setattr implements fs.NodeSetattrer.
 func (n *node) Setattr(ctx context.Context, h fs.FileHandle, in *fuse.SetAttrIn, out *fuse.AttrOut) syscall.Errno {
-	return n.named(func() syscall.Errno { return n.setattr(ctx, h, in, out) })
+	return n.retryByPath(func() syscall.Errno { return n.setattr(ctx, h, in, out) })
 }
 
 func (n *node) setattr(ctx context.Context, h fs.FileHandle, in *fuse.SetAttrIn, out *fuse.AttrOut) syscall.Errno {
@@ -213,9 +214,9 @@ func (n *node) setattr(ctx context.Context, h fs.FileHandle, in *fuse.SetAttrIn,
 	if size, ok := in.GetSize(); ok {
 		f, opened := h.(*file)
 		if !opened {
-			var failed syscall.Errno
-			if f, failed = n.disk.open(n.path()); failed != 0 {
-				return failed
+			var status syscall.Errno
+			if f, status = n.disk.open(n.path()); status != 0 {
+				return status
 			}
 			defer f.Release(ctx)
 		}
@@ -228,15 +229,16 @@ func (n *node) setattr(ctx context.Context, h fs.FileHandle, in *fuse.SetAttrIn,
 
 // Open implements fs.NodeOpener.
 func (n *node) Open(context.Context, uint32) (h fs.FileHandle, _ uint32, _ syscall.Errno) {
-	failed := n.named(func() (failed syscall.Errno) {
-		h, failed = n.disk.open(n.path())
-		return failed
+	status := n.retryByPath(func() (status syscall.Errno) {
+		h, status = n.disk.open(n.path())
+		return status
 	})
-	return h, 0, failed
+	return h, 0, status
 }
 
-// listing is an open folder. The library's would sync by itself.
-type listing struct {
+// dirHandle is a handle of an open directory. It hides the Fsyncdir method of the loopback
+// handle, which would bypass the journal.
+type dirHandle struct {
 	fs.FileReaddirenter
 	fs.FileSeekdirer
 	fs.FileReleasedirer
@@ -244,14 +246,14 @@ type listing struct {
 
 // OpendirHandle implements fs.NodeOpendirHandler.
 func (n *node) OpendirHandle(ctx context.Context, flags uint32) (fs.FileHandle, uint32, syscall.Errno) {
-	h, more, failed := n.LoopbackNode.OpendirHandle(ctx, flags)
-	if failed != 0 {
-		return nil, 0, failed
+	h, fuseFlags, status := n.LoopbackNode.OpendirHandle(ctx, flags)
+	if status != 0 {
+		return nil, 0, status
 	}
-	return listing{h.(fs.FileReaddirenter), h.(fs.FileSeekdirer), h.(fs.FileReleasedirer)}, more, 0
+	return dirHandle{h.(fs.FileReaddirenter), h.(fs.FileSeekdirer), h.(fs.FileReleasedirer)}, fuseFlags, 0
 }
 
-// Fsync implements fs.NodeFsyncer for files and folders.
+// Fsync implements fs.NodeFsyncer for files and directories.
 func (n *node) Fsync(_ context.Context, h fs.FileHandle, _ uint32) syscall.Errno {
 	d := n.disk
 	if f, ok := h.(*file); ok {
@@ -262,22 +264,22 @@ func (n *node) Fsync(_ context.Context, h fs.FileHandle, _ uint32) syscall.Errno
 		return errno(err)
 	}
 	return d.sync(func() error {
-		err := d.journal.settle(func(s *step) bool { return s.made == st.Ino || s.in(st.Ino) })
+		err := d.journal.commit(func(op *dirOp) bool { return op.created == st.Ino || op.modifies(st.Ino) })
 		return errors.Join(err, d.prune())
 	}, func() error { return nil })
 }
 
 // Statfs implements fs.NodeStatfser.
 func (n *node) Statfs(ctx context.Context, out *fuse.StatfsOut) syscall.Errno {
-	failed := n.LoopbackNode.Statfs(ctx, out)
-	// Room is counted in fragments. The block that is best written at once is much
-	// larger on file systems that are reached over a network, or from a container on a Mac.
+	status := n.LoopbackNode.Statfs(ctx, out)
+	// Free space is counted in units of Frsize. Bsize, the preferred I/O size, is much larger
+	// on network file systems and in containers on macOS; imitate them.
 	out.Bsize = 256 * out.Frsize
 	n.disk.mu.Lock()
 	defer n.disk.mu.Unlock()
-	if f := n.disk.faults; f.full {
-		out.Bfree = uint64(f.room+n.disk.journal.freed) / uint64(out.Frsize)
+	if f := n.disk.faults; f.limited {
+		out.Bfree = uint64(f.free+n.disk.journal.freed) / uint64(out.Frsize)
 		out.Bavail = out.Bfree
 	}
-	return failed
+	return status
 }

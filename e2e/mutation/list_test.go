@@ -26,14 +26,13 @@ func TestMutationsFit(t *testing.T) {
 	}
 }
 
-// TestMutationsCompile builds the code with all mutations, as many at a time as are in
-// different files.
+// TestMutationsCompile compiles every mutation. Mutations of different files share a build.
 func TestMutationsCompile(t *testing.T) {
 	root, err := goTool(t.Context(), ".", "list", "-m", "-f", "{{.Dir}}")
 	if err != nil {
 		t.Fatal(err)
 	}
-	var builds []map[string]string // broken file by original
+	var builds []map[string]string // original path to mutated path
 	for _, m := range mutations {
 		text, err := m.edit(root)
 		if m.module != "" || err != nil {

@@ -1,12 +1,12 @@
-// Command mutation breaks the product on purpose, in one place at a time, and
+// Command mutation is a mutation tester: it injects one bug at a time into the product and
 // requires that a check fails:
 //
 //	go run ./e2e/mutation                   all of them
 //	go run ./e2e/mutation no-undo one-voter
 //	go run ./e2e/mutation --simulate        those of replication, against the simulation
 //
-// The product has no switches for it: the compiler is given an edited copy of a
-// source file. The check must first pass with the unchanged product.
+// The product has no hooks for this: the compiler is given a mutated copy of a source file.
+// The check must first pass without the mutation.
 package main
 
 import (
@@ -43,29 +43,29 @@ func command(ctx context.Context, names []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	sound := map[check]error{} // the result of each check without a mutation
+	baseline := map[check]error{} // the result of each check without a mutation
 	if simulate {
 		picked = simulated(picked)
-		sound[simulation] = nil // it takes ten minutes to pass, and CI runs it
+		baseline[simulation] = nil // it takes ten minutes to pass, and CI runs it
 	}
 	var errs []error
 	for _, m := range picked {
-		if _, known := sound[m.by]; !known {
-			sound[m.by] = in(func(dir string) error {
-				_, err := m.by.try(ctx, root, dir, "")
+		if _, known := baseline[m.by]; !known {
+			baseline[m.by] = withTempDir(func(dir string) error {
+				_, err := m.by.run(ctx, root, dir, "")
 				return err
 			})
 		}
-		if err := sound[m.by]; err != nil {
+		if err := baseline[m.by]; err != nil {
 			errs = append(errs, fmt.Errorf("%s fails without a mutation: %w", m.by, err))
 			continue
 		}
-		err := in(func(dir string) error {
-			said, took, err := m.try(ctx, root, dir)
+		err := withTempDir(func(dir string) error {
+			matched, took, err := m.run(ctx, root, dir)
 			if err != nil {
-				said = "MISSED"
+				matched = "MISSED"
 			}
-			fmt.Fprintf(out, "| `%s` | %s | %s | %s | %.0f s |\n", m.name, m.breaks, m.by, said, took.Seconds())
+			fmt.Fprintf(out, "| `%s` | %s | %s | %s | %.0f s |\n", m.name, m.breaks, m.by, matched, took.Seconds())
 			return err
 		})
 		if err != nil {
@@ -78,8 +78,8 @@ func command(ctx context.Context, names []string, out io.Writer) error {
 	return errors.Join(errs...)
 }
 
-// in calls f with a temporary directory.
-func in(f func(dir string) error) error {
+// withTempDir calls f with a temporary directory.
+func withTempDir(f func(dir string) error) error {
 	dir, err := os.MkdirTemp("", "kissvdb-mutation-")
 	if err != nil {
 		return err

@@ -12,26 +12,26 @@ import (
 	"time"
 )
 
-// mutation is one way to break the product.
+// mutation is one deliberate bug in the product.
 type mutation struct {
 	name   string
-	breaks string // the promise that no longer holds
+	breaks string // the guarantee that it violates
 	module string // of the file; empty = this one
 	file   string
 	old    string // occurs once in the file
-	new    string // takes its place
+	new    string // replaces old
 	by     check  // the check that must fail
 	says   string // part of the expected output; alternatives are separated by |
 }
 
-// try returns the expected output of the check with the mutation, and how long it took.
-// It is an error if the check succeeds or fails for another reason.
-func (m *mutation) try(ctx context.Context, root, dir string) (said string, took time.Duration, err error) {
+// run runs the check with the mutation, and returns the line of output that matches m.says and
+// the duration. It is an error if the check passes or fails for another reason.
+func (m *mutation) run(ctx context.Context, root, dir string) (matched string, took time.Duration, err error) {
 	flag, err := m.apply(ctx, root, dir)
 	if err != nil {
 		return "", 0, err
 	}
-	took, err = m.by.try(ctx, root, dir, flag)
+	took, err = m.by.run(ctx, root, dir, flag)
 	var v *failure
 	if err == nil {
 		return "", took, errors.New("the check has passed")
@@ -63,8 +63,8 @@ func (m *mutation) apply(ctx context.Context, root, dir string) (flag string, er
 	return "-overlay=" + overlay, errors.Join(err, os.WriteFile(edited, text, 0o600), os.WriteFile(overlay, list, 0o600))
 }
 
-// applyToModule breaks a copy of a module that ours depends on, since Go
-// overlays no files of such.
+// applyToModule mutates a copy of a dependency, because -overlay cannot replace files in the
+// module cache.
 func (m *mutation) applyToModule(ctx context.Context, root, dir string) (flag string, err error) {
 	source, err := goTool(ctx, root, "list", "-m", "-f", "{{.Dir}}", m.module)
 	if err != nil {
@@ -74,20 +74,20 @@ func (m *mutation) applyToModule(ctx context.Context, root, dir string) (flag st
 	if err != nil {
 		return "", err
 	}
-	broken, mod := filepath.Join(dir, "module"), filepath.Join(dir, "go.mod")
+	mutated, mod := filepath.Join(dir, "module"), filepath.Join(dir, "go.mod")
 	err = errors.Join(
-		os.CopyFS(broken, os.DirFS(source)),
-		os.WriteFile(filepath.Join(broken, m.file), text, 0o600),
+		os.CopyFS(mutated, os.DirFS(source)),
+		os.WriteFile(filepath.Join(mutated, m.file), text, 0o600),
 		copyFile(mod, filepath.Join(root, "go.mod")),
 		copyFile(filepath.Join(dir, "go.sum"), filepath.Join(root, "go.sum")),
 	)
 	if err == nil {
-		_, err = goTool(ctx, root, "mod", "edit", "-replace="+m.module+"="+broken, mod)
+		_, err = goTool(ctx, root, "mod", "edit", "-replace="+m.module+"="+mutated, mod)
 	}
 	return "-modfile=" + mod, err
 }
 
-// edit returns the broken file below a folder.
+// edit returns the mutated content of m.file, which is relative to root.
 func (m *mutation) edit(root string) ([]byte, error) {
 	text, err := os.ReadFile(filepath.Join(root, m.file))
 	if err != nil {
@@ -107,7 +107,7 @@ func copyFile(to, from string) error {
 	return os.WriteFile(to, b, 0o600)
 }
 
-// goTool runs a go command in a folder and returns what it prints.
+// goTool runs a go command in dir and returns its standard output.
 func goTool(ctx context.Context, dir string, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, "go", args...)
 	cmd.Dir = dir
