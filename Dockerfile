@@ -8,8 +8,8 @@ ARG GOPROXY
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-# `kissvdb version` tells the commit, if the context is a whole clone. What
-# .dockerignore leaves out is no change to it.
+# `kissvdb version` reports the commit if the context is a full clone. Files that
+# .dockerignore excludes must not count as modifications.
 RUN git ls-files -dz | git update-index -z --skip-worktree --stdin; \
     CGO_ENABLED=0 go build -buildvcs="$(git log -1 --format=tformat:auto || echo false)" \
       -trimpath -ldflags="-s -w" -o /out/root/kissvdb ./cmd/kissvdb

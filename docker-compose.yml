@@ -8,7 +8,7 @@
 #
 # The API is available on this machine only, at 127.0.0.1:9917, :9927 and :9937.
 # Containers in the same network use http://n1:9917, http://n2:9917 and
-# http://n3:9917. The nodes tell clients both addresses.
+# http://n3:9917. The nodes advertise both addresses.
 #
 # Set RUSTKISS_API_KEY in the environment to protect the API. Without it, the API
 # is open.

@@ -77,7 +77,7 @@ func TestPublicPathsAreWholeSegments(t *testing.T) {
 			t.Errorf("%s answered %d", path, a.status)
 		}
 	}
-	for _, path := range []string{"/docs/%2e%2e/v1/state/k", "/docs/%2E%2E/%2E%2E/v1/state"} { // no page is there, whoever asks
+	for _, path := range []string{"/docs/%2e%2e/v1/state/k", "/docs/%2E%2E/%2E%2E/v1/state"} { // no such page, for any caller
 		if _, err := f.server.router.auth.identify(httptest.NewRequest("GET", path, nil)); !fault.Is(err, fault.Unauthorized) {
 			t.Errorf("%s: %v", path, err)
 		}

@@ -77,7 +77,8 @@ func TestDeleteDocuments(t *testing.T) {
 	f.do("DELETE", "/v1/doc/many", "", named).want(t, 200, `{"deleted":22000}`)
 	f.put("/v1/doc/many/1", `1`)
 	again := f.do("DELETE", "/v1/doc/many", "", named)
-	if again.want(t, 200, `{"deleted":22000}`); again.header.Get("Idempotency-Replayed") != "true" {
+	again.want(t, 200, `{"deleted":22000}`)
+	if again.header.Get("Idempotency-Replayed") != "true" {
 		t.Errorf("%v", again.header)
 	}
 	f.do("DELETE", "/v1/doc/many", "", nil).want(t, 200, `{"deleted":1}`)

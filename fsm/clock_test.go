@@ -23,12 +23,12 @@ func newMachine(wallMS int64) *machine {
 }
 
 // open starts the node, again or for the first time.
-func (m *machine) open(noted Reading) {
+func (m *machine) open(saved Reading) {
 	m.clock = newClock(Clocks{
 		Wall:   func() time.Time { return m.wall },
 		Steady: func() time.Duration { return m.mono },
 		Others: func() []Reading { return m.others },
-		Saved:  noted,
+		Saved:  saved,
 	})
 }
 

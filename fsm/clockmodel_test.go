@@ -40,10 +40,10 @@ type member struct {
 	applied int
 	clock   *clock
 
-	noted   Reading
-	notedAt time.Duration // by the steady clock
-	boots   int
-	noteOf  int // boots when it was noted
+	saved     Reading
+	savedAt   time.Duration // by the steady clock
+	boots     int
+	savedBoot int // boots when it was saved
 
 	heard map[*member]Reading
 	at    map[*member]time.Duration
@@ -76,15 +76,15 @@ func newWorld(t *testing.T, n int) *world {
 // start starts nodes: they load their saved readings, exchange readings, and catch up.
 func (w *world) start(members ...*member) {
 	for _, m := range members {
-		noted := m.noted
-		noted.Sure = noted.Sure && m.boots == m.noteOf
-		if noted.Sure {
-			noted.After, noted.Store = noted.Store, noted.Store+(m.steady()-m.notedAt).Microseconds()
+		saved := m.saved
+		saved.Sure = saved.Sure && m.boots == m.savedBoot
+		if saved.Sure {
+			saved.After, saved.Store = saved.Store, saved.Store+(m.steady()-m.savedAt).Microseconds()
 		}
 		m.up, m.caught, m.heard, m.at = true, false, map[*member]Reading{}, map[*member]time.Duration{}
 		m.clock = newClock(Clocks{
 			Wall:   func() time.Time { return time.UnixMilli(day).Add(w.now + m.skew) },
-			Steady: m.steady, Others: m.others, CaughtUp: func() bool { return m.caught }, Saved: noted,
+			Steady: m.steady, Others: m.others, CaughtUp: func() bool { return m.caught }, Saved: saved,
 		})
 		m.applied = 0
 		w.catchUp(m)
@@ -134,7 +134,7 @@ func (w *world) exchangeReadings() {
 			}
 		}
 		if r := m.clock.reading(); r.Store != 0 {
-			m.noted, m.notedAt, m.noteOf = r, m.steady(), m.boots
+			m.saved, m.savedAt, m.savedBoot = r, m.steady(), m.boots
 		}
 	}
 }
@@ -246,7 +246,7 @@ func TestClockWithoutSavedReadings(t *testing.T) {
 	within(t, "with notes", w.pass(time.Minute), -24*time.Hour)
 	w.stop(false, w.members...)
 	for _, m := range w.members {
-		m.noted = Reading{}
+		m.saved = Reading{}
 	}
 	w.start(w.members...)
 	within(t, "without", w.write(), 0)

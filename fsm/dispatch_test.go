@@ -85,7 +85,7 @@ func TestDispatchDoesNotAllocate(t *testing.T) {
 	}
 }
 
-// stagingFSM returns an FSM that has begun its first entry.
+// stagingFSM returns an FSM that is staging its first entry.
 func stagingFSM(t *testing.T) *FSM {
 	f, err := Open(Config{SQL: sqlite.Config{Open: true}})
 	if err != nil {

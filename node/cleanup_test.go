@@ -15,7 +15,7 @@ import (
 	"github.com/kissvdb/kissvdb/node/host"
 )
 
-// usage is what a folder takes on the disk: a file with several names counts once.
+// usage returns the disk usage of a directory. Hard links to one file count once.
 func usage(dir string) (bytes uint64, err error) {
 	seen := map[uint64]bool{}
 	err = filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, err error) error {
@@ -24,7 +24,7 @@ func usage(dir string) (bytes uint64, err error) {
 			info, err = entry.Info()
 		}
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil // it went a moment ago
+			return nil // removed concurrently
 		}
 		if err != nil {
 			return err
@@ -45,7 +45,7 @@ func TestOverwritesDoNotFillTheDisk(t *testing.T) {
 		t.Skip("writes 200 MB, which takes a minute with the race detector")
 	}
 	const (
-		room    = 96 << 20 // beside the reserve
+		room    = 96 << 20 // in addition to the reserve
 		clients = 16
 		size    = 60_000
 	)

@@ -9,8 +9,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestSavedClock: a node measures the time that passes over a restart, whatever the
-// wall clock says. A damaged file is ignored.
+// TestSavedClock: a node measures the elapsed time across a restart, regardless of the wall
+// clock. A corrupt file is ignored.
 func TestSavedClock(t *testing.T) {
 	t.Parallel()
 	var ahead, up time.Duration

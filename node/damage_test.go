@@ -26,8 +26,8 @@ var corruptions = map[string]func([]byte) []byte{
 	"end":        func(b []byte) []byte { return b[:len(b)-min(len(b), 100)] },
 }
 
-// TestEveryFileDamaged: whichever file of a data directory is damaged, a node either has all data
-// or says that it is damaged, on which a member of a cluster copies that of the others.
+// TestEveryFileDamaged: whichever file of a data directory is corrupt, a node either has all
+// data or reports the corruption, upon which a cluster member rebuilds from its peers.
 func TestEveryFileDamaged(t *testing.T) {
 	t.Parallel()
 	n := nodetest.Open(t, func(cfg *nodetest.Settings) { cfg.SQL.Open, cfg.ManyKeys, cfg.LogBytes = true, 1, 2<<20 })
@@ -67,7 +67,8 @@ func TestEveryFileDamaged(t *testing.T) {
 	}
 }
 
-// TestCopyOfRunningNode: its log was copied before the other files, which have later changes.
+// TestCopyOfRunningNode: the log was copied before the other files, which contain later
+// changes.
 func TestCopyOfRunningNode(t *testing.T) {
 	t.Parallel()
 	n := nodetest.Open(t, func(cfg *nodetest.Settings) { cfg.SQL.Open = true })
@@ -111,8 +112,8 @@ func fillAllModels(t *testing.T, n *node.Node, rounds int) (w *nodetest.Written)
 	return w
 }
 
-// hasAllModels starts a node and compares its data with what fillAllModels has written. It
-// returns the error with which the node ends.
+// hasAllModels starts a node and compares its data with what fillAllModels wrote. It returns
+// the error with which the node stops.
 func hasAllModels(t *testing.T, cfg nodetest.Settings, w *nodetest.Written, offset uint64, rounds int) error {
 	n, err := node.OpenWithHooks(cfg.Config, cfg.Hooks)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/vector"
 )
 
-// TestFormat1 opens the data of a node of release 0.1.0 that was killed: a snapshot, and the
-// log after it. testdata/format-1.tgz must never be made again.
+// TestFormat1 opens the data of a killed node of release 0.1.0: a snapshot, and the log after
+// it. testdata/format-1.tgz must never be regenerated.
 func TestFormat1(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -36,8 +36,8 @@ func TestRebuildNeedsOthers(t *testing.T) {
 	}
 }
 
-// TestVoteOfARebuiltNode: data that is damaged again while a node is on its way
-// to its vote does not cost it the vote.
+// TestVoteOfARebuiltNode: a node whose data is corrupted again before it is promoted still
+// regains its vote.
 func TestVoteOfARebuiltNode(t *testing.T) {
 	for _, c := range []struct {
 		name       string

@@ -51,8 +51,8 @@ func TestLowMemory(t *testing.T) {
 	waitFor(t, write)
 }
 
-// TestCachesBeforeRefusals: data that grows evicts the indexes, the events and the idle SQL
-// connections that reads have left, and writes are refused only for the data itself.
+// TestCachesBeforeRefusals: growing data evicts cached indexes, events and idle SQL
+// connections, and writes are refused only when the data itself does not fit.
 func TestCachesBeforeRefusals(t *testing.T) {
 	t.Parallel()
 	const limit = 100 << 20

@@ -16,13 +16,13 @@ import (
 	"github.com/kissvdb/kissvdb/node/host"
 )
 
-// settings is what a test opens a node with.
+// settings configures the node of a test.
 type settings struct {
 	Config
 	Hooks
 }
 
-// open starts a node alone and waits until it leads.
+// open starts a single node and waits until it is the leader.
 func open(t testing.TB, change func(*settings)) *Node {
 	t.Helper()
 	cfg := settings{Config: Config{
@@ -126,8 +126,8 @@ func offsetOf(err error) uint64 {
 	return 0
 }
 
-// TestRefusedBeforeLog: what can be refused without the state never reaches
-// the log.
+// TestRefusedBeforeLog: a request that is invalid regardless of the state never reaches the
+// log.
 func TestRefusedBeforeLog(t *testing.T) {
 	t.Parallel()
 	n := open(t, nil)
@@ -207,7 +207,7 @@ func TestExpire(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := n.fsm.WaitOffset(ctx, 7); err != nil { // four puts, three of them gone
+	if err := n.fsm.WaitOffset(ctx, 7); err != nil { // four puts, three of them removed
 		t.Fatal(err)
 	}
 	items, offset, err := n.State.List(ctx, "", "", 10, state.AllKeys, Read{})
@@ -216,7 +216,7 @@ func TestExpire(t *testing.T) {
 	}
 }
 
-// TestExpireMany: more keys of one deadline than one record takes.
+// TestExpireMany: more keys expire at once than fit in one record.
 func TestExpireMany(t *testing.T) {
 	t.Parallel()
 	n := open(t, nil)

@@ -42,7 +42,7 @@ func TestDamagedVectors(t *testing.T) {
 		t.Fatal(err)
 	}
 	batch := record.VectorPutBatch{Collection: docs}
-	for i := range 1100 { // enough for codes
+	for i := range 1100 { // enough for quantization
 		batch.Items = append(batch.Items, record.VectorPut{ID: fmt.Append(nil, i), Vector: values(1, float32(i))})
 	}
 	if _, err := n.Vectors.PutBatch(ctx, batch); err != nil {
@@ -120,8 +120,7 @@ func TestVectors(t *testing.T) {
 	step("drop", 8, res, err)
 }
 
-// TestVectorsNotFound asks for what is not there: all of it is NotFound, at an
-// offset.
+// TestVectorsNotFound: every request for a missing item returns NotFound with an offset.
 func TestVectorsNotFound(t *testing.T) {
 	t.Parallel()
 	n, ctx := openVectors(t), timeout(t)
@@ -184,8 +183,8 @@ func codeAndMessage(err error, offset uint64) string {
 	return f.Error()
 }
 
-// TestVectorLimits tries what no configuration allows. A record like that
-// would stop every node, so none may reach the log.
+// TestVectorLimits exceeds the limits that hold in every configuration. Such a record would
+// stop every node, so none may reach the log.
 func TestVectorLimits(t *testing.T) {
 	t.Parallel()
 	n, ctx := openVectors(t), timeout(t)
@@ -267,7 +266,7 @@ func TestVectorLimits(t *testing.T) {
 	if now := n.Progress().LastIndex; now != before {
 		t.Errorf("%d entries were written", now-before)
 	}
-	// At the bounds all is well.
+	// Values at the limits are accepted.
 	name, id := []byte(strings.Repeat("x", record.MaxCollectionLen)), strings.Repeat("x", record.MaxIDLen)
 	for _, call := range []func() error{
 		create(record.VectorCreate{Collection: name, Dim: record.MaxDim, Metric: record.Cosine}),
@@ -288,7 +287,7 @@ func TestVectorLimits(t *testing.T) {
 func TestVectorReadLevels(t *testing.T) {
 	t.Parallel()
 	n := openVectors(t)
-	if _, _, err := n.Vectors.List(timeout(t), Read{}); err != nil { // it is over its start
+	if _, _, err := n.Vectors.List(timeout(t), Read{}); err != nil { // it has finished starting
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -302,7 +301,7 @@ func TestVectorReadLevels(t *testing.T) {
 			t.Errorf("read %d: %v", i, err)
 		}
 	}
-	// A search that has no time writes nothing, so nothing is unknown.
+	// A search that times out writes nothing, so its outcome is never unknown.
 	cancel()
 	if _, _, err := n.Vectors.Search(ctx, "docs", &vector.Query{Vector: []float32{1, 1}, K: 1}, Read{}); !fault.Is(err, fault.Overloaded) {
 		t.Errorf("search without time: %v", err)

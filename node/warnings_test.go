@@ -10,8 +10,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
-// TestWarnings: a check that passes with a warning shows everywhere, and leaves
-// the node ready.
+// TestWarnings: the warning of a passing check is reported everywhere, and the node stays
+// ready.
 func TestWarnings(t *testing.T) {
 	t.Parallel()
 	var wrong atomic.Bool
@@ -44,7 +44,7 @@ func TestWarnings(t *testing.T) {
 	}
 }
 
-// TestSlowDiskWarning: writes that wait for the disk are a warning, with how long.
+// TestSlowDiskWarning: writes blocked on the disk raise a warning that includes the duration.
 func TestSlowDiskWarning(t *testing.T) {
 	t.Parallel()
 	var slow atomic.Bool

@@ -81,8 +81,8 @@ func fill(t *testing.T, n *testNode, bytes int) (last string) {
 	return last
 }
 
-// TestLogStaysWithinItsLimit: what was overwritten does not fill the disk, also
-// where a snapshot is never considered by time, and the rest is there after a start.
+// TestLogStaysWithinItsLimit: overwritten data does not fill the disk, even without periodic
+// snapshots, and the rest survives a restart.
 func TestLogStaysWithinItsLimit(t *testing.T) {
 	t.Parallel()
 	var cells []*cell

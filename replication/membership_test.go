@@ -109,9 +109,8 @@ func TestRemovedStaysOut(t *testing.T) {
 	c.sameTapes(3)
 }
 
-// TestOneBecomesThree: a node that was founded alone, under an address that nobody
-// else can use, is started with a list of three. The others copy its data, whoever
-// is there first.
+// TestOneBecomesThree: a node that was founded alone, under an address that no peer can reach,
+// is started with a list of three. The others copy its data, whichever node starts first.
 func TestOneBecomesThree(t *testing.T) {
 	t.Parallel()
 	for _, order := range [][]string{{"n1", "n2", "n3"}, {"n3", "n2", "n1"}} {

@@ -62,8 +62,8 @@ func (o *answers) check(t *testing.T, applied []string) {
 
 // TestOutcomesAreTrue: clients with short timeouts write on all nodes, while
 // nodes are cut off, stopped and started again from small snapshots, and
-// leadership is handed on. What was acknowledged is there once, what was
-// refused never, and what was left open at most once.
+// leadership is transferred. An acknowledged write is applied once, a refused
+// one never, and one with an unknown outcome at most once.
 func TestOutcomesAreTrue(t *testing.T) {
 	t.Parallel()
 	network := newPartition()

@@ -82,7 +82,7 @@ func (c *cutConn) Write(b []byte) (int, error) {
 
 // TestCutAtEveryByte cuts the connection of a follower at every byte of a
 // write's way to the leader and of its answer: the client sees nothing of it,
-// and the write is there once.
+// and the write is applied once.
 func TestCutAtEveryByte(t *testing.T) {
 	t.Parallel()
 	cutters := map[string]*cutter{}
@@ -169,7 +169,7 @@ func (w *partition) cut(addr string) {
 
 // TestWritesOutliveTheirLeaders: clients of all nodes write without a pause
 // while leadership is handed on, and leaders are cut off in the middle of it.
-// No client sees an error, and every write is there exactly once.
+// No client sees an error, and every write is applied exactly once.
 func TestWritesOutliveTheirLeaders(t *testing.T) {
 	t.Parallel()
 	network := newPartition()

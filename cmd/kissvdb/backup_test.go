@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// TestBackupAndRestore takes a backup of a running node and starts another one from it,
-// and a third from what the first has left.
+// TestBackupAndRestore backs up a running node and starts a second node from the backup, and a
+// third from the data that the first left.
 func TestBackupAndRestore(t *testing.T) {
 	temp := t.TempDir()
 	old, file := filepath.Join(temp, "old"), filepath.Join(temp, "monday.backup")
@@ -34,7 +34,7 @@ func TestBackupAndRestore(t *testing.T) {
 		t.Errorf("to a folder of something else: exit %d, %q", code, stderr)
 	}
 	socket := filepath.Join(temp, "socket")
-	device, err := net.Listen("unix", socket) // like /dev/null, it is not to be replaced by a file
+	device, err := net.Listen("unix", socket) // like /dev/null, it must not be replaced by a file
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -117,7 +117,7 @@ func TestBackupAndRestore(t *testing.T) {
 	}
 }
 
-// TestEncryptedBackup: with a key file, every command about backups works as without.
+// TestEncryptedBackup: every backup command works the same with a key file.
 func TestEncryptedBackup(t *testing.T) {
 	temp := t.TempDir()
 	_, port := serveOnFreePort(t, "--data-dir", filepath.Join(temp, "data"), "--cluster-addr", loopback(freePorts(t, 1)), "--logs", "error")

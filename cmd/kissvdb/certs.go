@@ -83,21 +83,21 @@ func (c *certsCommand) Run(_ context.Context, p *Program) error {
 		return err
 	}
 	table := tabwriter.NewWriter(p.Stdout, 0, 0, 2, ' ', 0)
-	verdict := "kept"
+	status := "kept"
 	if founded {
-		verdict = "new"
+		status = "new"
 	}
-	fmt.Fprintf(table, "%s\t%s\tuntil %s\n", filepath.Join(string(c.Dir), "ca.crt"), verdict, ca.Certificate.NotAfter.Format(time.DateOnly))
+	fmt.Fprintf(table, "%s\t%s\tuntil %s\n", filepath.Join(string(c.Dir), "ca.crt"), status, ca.Certificate.NotAfter.Format(time.DateOnly))
 	for _, holder := range c.Nodes {
-		leaf, verdict, err := ca.Provide(c.folder(holder), string(holder.ID), holder.Hosts, time.Duration(c.Days)*24*time.Hour, c.Renew)
+		leaf, status, err := ca.Provide(c.holderDir(holder), string(holder.ID), holder.Hosts, time.Duration(c.Days)*24*time.Hour, c.Renew)
 		if err != nil {
 			return errors.Join(err, table.Flush())
 		}
-		fmt.Fprintf(table, "%s\t%s\tuntil %s\tfor %s\n", c.folder(holder), verdict, leaf.NotAfter.Format(time.DateOnly), strings.Join(authority.Names(leaf), ", "))
+		fmt.Fprintf(table, "%s\t%s\tuntil %s\tfor %s\n", c.holderDir(holder), status, leaf.NotAfter.Format(time.DateOnly), strings.Join(authority.Names(leaf), ", "))
 	}
 	return table.Flush()
 }
 
-func (c *certsCommand) folder(holder Holder) string {
+func (c *certsCommand) holderDir(holder Holder) string {
 	return filepath.Join(string(c.Dir), string(holder.ID))
 }

@@ -45,8 +45,8 @@ func readFile(t *testing.T, path ...string) string {
 	return string(text)
 }
 
-// TestCerts runs the command again and again on one directory: keys stay, names stay,
-// and a certificate is renewed when there is a reason.
+// TestCerts runs the command repeatedly on one directory: keys and names are preserved, and a
+// certificate is renewed only when needed.
 func TestCerts(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "certs")
 	if said := makeCerts(t, "--dir", dir); strings.Count(said, "new") != 4 {
@@ -64,7 +64,7 @@ func TestCerts(t *testing.T) {
 		{"--renew n1", "renewed", "n1 db1.example 10.0.0.1"},
 		{"--renew n1=::1", "renewed", "n1 ::1"},
 		{"--renew --days 1 n1", "renewed", "n1 ::1"},
-		{"n1", "kept", "n1 ::1"}, // the day that a clock may be late counts as lived
+		{"n1", "kept", "n1 ::1"}, // the day of backdating for clock skew counts as elapsed
 	} {
 		said := makeCerts(t, append([]string{"--dir", dir}, strings.Fields(step.args)...)...)
 		lines := strings.Split(said, "\n")
@@ -95,7 +95,7 @@ func TestCerts(t *testing.T) {
 	}
 }
 
-// TestCertsRefusals: what is damaged is named, and left as it is.
+// TestCertsRefusals: a corrupt file is reported and left unchanged.
 func TestCertsRefusals(t *testing.T) {
 	dir := t.TempDir()
 	makeCerts(t, "--dir", dir, "n1", "n2")
@@ -123,8 +123,8 @@ func TestCertsRefusals(t *testing.T) {
 	}
 }
 
-// TestSecuredNodes runs three nodes with what certs made, for the peer port and
-// the API alike, and asks them with the other commands.
+// TestSecuredNodes runs three nodes with generated certificates on both the peer port and the
+// API, and queries them with the other commands.
 func TestSecuredNodes(t *testing.T) {
 	dir := t.TempDir()
 	makeCerts(t, "--dir", dir, "n1=127.0.0.1", "n2=127.0.0.1", "n3=127.0.0.1")

@@ -240,17 +240,17 @@ func isLocalHost(ctx context.Context, host string) bool {
 }
 
 // warnings describes settings that work, but probably not as intended.
-func (s *Settings) warnings() (doubts []string) {
+func (s *Settings) warnings() (warnings []string) {
 	warn := func(is bool, text string, args ...any) {
 		if is {
-			doubts = append(doubts, fmt.Sprintf(text, args...))
+			warnings = append(warnings, fmt.Sprintf(text, args...))
 		}
 	}
 	warn(isQuoted(string(s.APIKey)), "the quotes around the API key are part of it; leave them out of RUSTKISS_API_KEY unless clients send them too")
 	warn(s.WALSegmentMaxBytes < minSegment, "WAL_SEGMENT_MAX_BYTES is %d; %d are taken, the least that a segment may have", s.WALSegmentMaxBytes, minSegment)
 	warn(s.MaxJSONBytes > s.MaxBodyBytes, "MAX_JSON_BYTES is %d, but no request may be larger than MAX_BODY_BYTES, %d", s.MaxJSONBytes, s.MaxBodyBytes)
 	warn(s.RequestTimeoutSecs < minRequestTimeout, "REQUEST_TIMEOUT_SECS is %d; below %d, writes fail while a lost leader is replaced", s.RequestTimeoutSecs, minRequestTimeout)
-	return doubts
+	return warnings
 }
 
 // minRequestTimeout is in seconds. An unreachable leader is replaced after about two.

@@ -22,7 +22,7 @@ import (
 // callTimeout is how long a command waits for a node.
 const callTimeout = 10 * time.Second
 
-// retryTimeout is how long a command tries again while the cluster is not available.
+// retryTimeout is how long a command retries while the cluster is unavailable.
 const retryTimeout = 10 * time.Second
 
 // newClient returns a client of a single node, given the settings with which the node
@@ -130,12 +130,12 @@ func (t *Target) dialTLS() (dialer, error) {
 			chain.AddCert(certificate)
 		}
 		_, err := leaf.Verify(x509.VerifyOptions{DNSName: host, Roots: roots, Intermediates: chain})
-		var stranger x509.UnknownAuthorityError
-		var misnamed x509.HostnameError
+		var unknownCA x509.UnknownAuthorityError
+		var wrongHost x509.HostnameError
 		switch {
-		case errors.As(err, &stranger):
+		case errors.As(err, &unknownCA):
 			return fmt.Errorf("%w: --tls-ca (TLS_CA) names the authority that signed it", err)
-		case errors.As(err, &misnamed):
+		case errors.As(err, &wrongHost):
 			return fmt.Errorf("%w: --endpoints or --bind (BIND_ADDR) names the host to ask", err)
 		}
 		return err

@@ -59,22 +59,22 @@ func (c *clientCommand[Command]) Run(ctx context.Context, p *Program) error {
 	}).Run(ctx, session)
 }
 
-// reach returns an error at once if no node answers, because the client would try again
+// reach returns an error at once if no node answers, because the client would retry
 // for some time.
 func (c *Cluster) reach(ctx context.Context, cluster *client.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	urls := c.urls()
-	answers := make(chan error, len(urls))
+	probes := make(chan error, len(urls))
 	for _, node := range urls {
 		go func() {
 			_, err := cluster.At(node).Live(ctx)
-			answers <- err
+			probes <- err
 		}()
 	}
 	var failed *url.Error
 	for range urls {
-		if err := <-answers; !errors.As(err, &failed) {
+		if err := <-probes; !errors.As(err, &failed) {
 			return nil // it answers; the command handles the response
 		}
 	}

@@ -11,12 +11,12 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// call is a run of the program, and what it must print.
+// call is an invocation of the program and its expected output.
 type call struct {
 	args           []string
 	stdin          string
 	code           int
-	stdout, stderr string // of stderr, the beginning
+	stdout, stderr string // for stderr, a prefix
 }
 
 // check runs the program against the node at a port.
@@ -162,7 +162,7 @@ func TestSQL(t *testing.T) {
 	(&call{args: []string{"sql", "SELECT 1"}, code: exitError, stderr: "kissvdb: "}).check(t, closed)
 }
 
-// TestWatch follows the stream over a restart of the node.
+// TestWatch follows the stream across a restart of the node.
 func TestWatch(t *testing.T) {
 	dir := t.TempDir()
 	node, port := serveOnFreePort(t, "--logs", "error", "--data-dir", dir)

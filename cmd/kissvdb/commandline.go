@@ -88,13 +88,13 @@ func parse(args []string, env environment, stdout io.Writer) (verb run, err erro
 		args = []string{"version"} // a common attempt
 	}
 	var grammar commandLine
-	helped := false
-	parser, err := newParser(&grammar, env, stdout, func(int) { helped = true })
+	helpPrinted := false
+	parser, err := newParser(&grammar, env, stdout, func(int) { helpPrinted = true })
 	if err != nil {
 		return nil, err
 	}
 	chosen, err := parser.Parse(args)
-	if helped {
+	if helpPrinted {
 		return nil, nil
 	}
 	if err == nil {

@@ -16,7 +16,7 @@ import (
 
 var nodeLine = regexp.MustCompile(`(?m)^  (n\d)  http://127\.0\.0\.1:(\d+)  pid (\d+)$`)
 
-// TestDev runs a cluster of child processes, kills one, and ends the rest.
+// TestDev runs a cluster of child processes, kills one, and stops the rest.
 func TestDev(t *testing.T) {
 	port := freePorts(t, 3)
 	dev := start(t, append(os.Environ(), asProgram+"=1", "API_KEY=the-key", "LOGS=error", "MAX_KEY_LEN=3", "PORT=1", "SQLITE_DB_PATH="+filepath.Join(t.TempDir(), "shared.db")), "dev", "--ephemeral", "--port", fmt.Sprint(port))
@@ -110,7 +110,7 @@ func paste(t *testing.T, command string) (log *output, end func()) {
 	})
 }
 
-// TestDevDies looks after the children of a cluster whose parent is killed.
+// TestDevDies checks that the nodes exit when their parent process is killed.
 func TestDevDies(t *testing.T) {
 	port := freePorts(t, 3)
 	dev := exec.Command(os.Args[0], "dev", "--data-dir", t.TempDir(), "--port", fmt.Sprint(port), "--nodes", "2")
@@ -130,7 +130,7 @@ func TestDevDies(t *testing.T) {
 	}
 }
 
-// TestDevDoesNotStart shows the reason of a child that refuses its settings.
+// TestDevDoesNotStart: dev prints the error of a child that rejects its settings.
 func TestDevDoesNotStart(t *testing.T) {
 	dev := start(t, append(os.Environ(), asProgram+"=1", "MAX_K=none"), "dev", "--ephemeral", "--port", fmt.Sprint(freePorts(t, 3)))
 	eventually(t, "end", dev.ended)

@@ -70,13 +70,13 @@ func (c *inspectCommand) createTemp(env environment) (string, error) {
 
 // isWithin reports whether path is the directory dir, or below it.
 func isWithin(path, dir string) bool {
-	folder, err := os.Stat(dir)
+	dirInfo, err := os.Stat(dir)
 	for last := os.FileInfo(nil); err == nil; path += "/.." {
 		var info os.FileInfo
 		if info, err = os.Stat(path); err != nil || last != nil && os.SameFile(info, last) {
 			break // the root is its own parent
 		}
-		if last = info; os.SameFile(info, folder) {
+		if last = info; os.SameFile(info, dirInfo) {
 			return true
 		}
 	}

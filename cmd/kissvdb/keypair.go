@@ -31,7 +31,7 @@ type keyPair struct {
 
 	mu        sync.Mutex // guards the fields below
 	pair      node.Credentials
-	texts     [][]byte  // content of the files of pair
+	contents  [][]byte  // content of the files of pair
 	reloadErr string    // why newer files were not used
 	checked   time.Time // when the files were last checked
 }
@@ -54,15 +54,15 @@ func (k *keyPair) current() node.Credentials {
 		return k.pair
 	}
 	k.checked = now
-	trouble := ""
+	errText := ""
 	renewed, err := k.read()
 	if err != nil {
-		trouble = err.Error()
+		errText = err.Error()
 	}
-	if trouble != "" && trouble != k.reloadErr {
+	if errText != "" && errText != k.reloadErr {
 		k.log.Warn("cannot use the new certificate, keeping the old one", "file", k.files[0], "error", err)
 	}
-	k.reloadErr = trouble
+	k.reloadErr = errText
 	if renewed {
 		k.log.Info("certificate renewed", "file", k.files[0], "valid_until", k.pair.Certificate.Leaf.NotAfter)
 	}
@@ -116,27 +116,27 @@ func (k *keyPair) certificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 
 // read uses the files if they are new and valid. mu is held, except during openKeyPair.
 func (k *keyPair) read() (renewed bool, err error) {
-	texts := make([][]byte, len(k.files))
+	contents := make([][]byte, len(k.files))
 	for i, file := range k.files {
-		if texts[i], err = authority.ReadPEM(file); err != nil {
+		if contents[i], err = authority.ReadPEM(file); err != nil {
 			return false, err
 		}
 	}
-	same := len(k.texts) == len(texts)
-	for i := range k.texts {
-		same = same && bytes.Equal(texts[i], k.texts[i])
+	same := len(k.contents) == len(contents)
+	for i := range k.contents {
+		same = same && bytes.Equal(contents[i], k.contents[i])
 	}
 	if same {
 		return false, nil
 	}
-	pair, err := tls.X509KeyPair(texts[0], texts[1])
+	pair, err := tls.X509KeyPair(contents[0], contents[1])
 	if err != nil {
 		return false, fmt.Errorf("%s, %s: %w", k.files[0], k.files[1], err)
 	}
 	credentials := node.Credentials{Certificate: &pair}
-	if len(texts) > 2 {
+	if len(contents) > 2 {
 		credentials.Authorities = x509.NewCertPool()
-		if !credentials.Authorities.AppendCertsFromPEM(texts[2]) {
+		if !credentials.Authorities.AppendCertsFromPEM(contents[2]) {
 			return false, fmt.Errorf("%s holds no certificate", k.files[2])
 		}
 	}
@@ -145,6 +145,6 @@ func (k *keyPair) read() (renewed bool, err error) {
 			return false, fmt.Errorf("%s: %w", k.files[0], err)
 		}
 	}
-	k.pair, k.texts = credentials, texts
+	k.pair, k.contents = credentials, contents
 	return true, nil
 }

@@ -19,7 +19,8 @@ type logLine struct {
 	More                        map[string]any `json:",embed"`
 }
 
-// jsonLog returns the lines of a log, each of which must be a JSON object without a name twice.
+// jsonLog returns the lines of a log, each of which must be a JSON object without duplicate
+// keys.
 func jsonLog(t *testing.T, text string) (lines []logLine) {
 	t.Helper()
 	for line := range strings.Lines(text) {
@@ -32,7 +33,7 @@ func jsonLog(t *testing.T, text string) (lines []logLine) {
 	return lines
 }
 
-// TestJSONLog runs a node from its first line to its last.
+// TestJSONLog checks the log of a node from start to shutdown.
 func TestJSONLog(t *testing.T) {
 	node, port := serveOnFreePort(t, "--node-id", "db1", "--log-format", "json", "--data-dir", t.TempDir(), "--cluster-addr", loopback(freePorts(t, 1)))
 	if err := log.Output(1, "of a library"); err != nil {
@@ -58,7 +59,8 @@ func TestJSONLog(t *testing.T) {
 	}
 }
 
-// TestJSONLogOfRefusedSettings: even then, the only line is JSON if a node was to be started.
+// TestJSONLogOfRefusedSettings: a node with invalid settings logs a single line, which is JSON
+// too.
 func TestJSONLogOfRefusedSettings(t *testing.T) {
 	for _, arguments := range [][]string{{"--port", "x"}, {"serve", "--none"}, {}} {
 		r := start(t, []string{"LOG_FORMAT=json", "NODE_ID=db1", "PORT=0"}, arguments...)
@@ -73,7 +75,7 @@ func TestJSONLogOfRefusedSettings(t *testing.T) {
 	}
 }
 
-// TestJSONLogValues: values look as in a text.
+// TestJSONLogValues: values are formatted as in the text log.
 func TestJSONLogValues(t *testing.T) {
 	var out output
 	newLogger(&out, 0, logJSON).With("component", "c", "node", "db1").Warn("m", "secret", Secret("hidden"), "took", 1500*time.Millisecond, "error", errors.New("a\nb"), "n", 7, "list", []string{"x"})

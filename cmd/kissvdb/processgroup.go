@@ -88,8 +88,8 @@ func (f *processGroup) stop() {
 		select {
 		case <-c.done:
 		case <-timer.C:
-			for _, late := range f.children {
-				late.signal(syscall.SIGKILL)
+			for _, straggler := range f.children {
+				straggler.signal(syscall.SIGKILL)
 			}
 			<-c.done
 		}

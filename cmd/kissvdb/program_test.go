@@ -21,7 +21,7 @@ import (
 const asProgram = "KISSVDB_TEST_AS_PROGRAM"
 
 func TestMain(m *testing.M) {
-	os.Setenv("AWS_EC2_METADATA_DISABLED", "true") // no test may ask for the role of this machine
+	os.Setenv("AWS_EC2_METADATA_DISABLED", "true") // no test may query the instance role
 	if os.Getenv(asProgram) != "" {
 		main()
 	}
@@ -67,7 +67,7 @@ func (r *running) stop(t *testing.T) int {
 	return r.code
 }
 
-// ended reports whether the program has ended by itself.
+// ended reports whether the program has exited on its own.
 func (r *running) ended() bool {
 	select {
 	case <-r.done:
@@ -77,7 +77,7 @@ func (r *running) ended() bool {
 	}
 }
 
-// output is a buffer for several goroutines.
+// output is a buffer that is safe for concurrent use.
 type output struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -95,7 +95,7 @@ func (o *output) String() string {
 	return o.text.String()
 }
 
-// eventually waits for a fact.
+// eventually waits until a condition holds.
 func eventually(t *testing.T, what string, fact func() bool) {
 	t.Helper()
 	look := time.NewTicker(5 * time.Millisecond)
@@ -122,7 +122,7 @@ func serveOnFreePort(t *testing.T, args ...string) (r *running, port string) {
 	return r, port
 }
 
-// endpointFlags are those of the flags of a node that the other commands take too.
+// endpointFlags returns the flags of a node that the other commands also accept.
 func endpointFlags(args []string) []string {
 	var flags []string
 	for i := 0; i+1 < len(args); i += 2 {
@@ -133,7 +133,7 @@ func endpointFlags(args []string) []string {
 	return flags
 }
 
-// runOnce runs a program that ends by itself.
+// runOnce runs a program until it exits.
 func runOnce(args ...string) (stdout, stderr string, code int) {
 	var out, err bytes.Buffer
 	p := Program{Args: args, Stdout: &out, Stderr: &err}
@@ -141,8 +141,8 @@ func runOnce(args ...string) (stdout, stderr string, code int) {
 	return out.String(), err.String(), code
 }
 
-// freePorts returns the first port of those that a dev cluster of so many
-// nodes takes; they are the test's own.
+// freePorts reserves the ports of a dev cluster of the given size for the test, and returns
+// the first.
 func freePorts(t *testing.T, nodes int) int64 {
 	t.Helper()
 	first, release, err := ports.Claim(nodes * devPortStep)

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// tree describes everything in a directory, so that a change shows.
+// tree describes the contents of a directory, to detect changes.
 func tree(t *testing.T, dir string) string {
 	t.Helper()
 	var text strings.Builder

@@ -76,8 +76,8 @@ func (c *serveCommand) Run(ctx context.Context, p *Program) error {
 	for {
 		apiCfg := c.apiConfig(base, pair, peerPair, files)
 		apiCfg.Tracer = tracer
-		again, err := c.serve(ctx, cfg, apiCfg, pair, manager)
-		if !again {
+		restart, err := c.serve(ctx, cfg, apiCfg, pair, manager)
+		if !restart {
 			return err
 		}
 		log.Error("restarting the node", "cause", err)
@@ -118,9 +118,9 @@ func certificateChecks(pair, peerPair *keyPair) func() []node.Check {
 	}
 }
 
-// serve runs the node once. again means that its data is damaged and a restart will
+// serve runs the node once. restart means that its data is damaged and a restart will
 // repair it.
-func (c *serveCommand) serve(ctx context.Context, cfg node.Config, apiCfg api.Config, pair *keyPair, manager *systemd) (again bool, err error) {
+func (c *serveCommand) serve(ctx context.Context, cfg node.Config, apiCfg api.Config, pair *keyPair, manager *systemd) (restart bool, err error) {
 	log := c.logger(cfg.Logger)
 	listener, err := c.listen(ctx)
 	if err != nil {
@@ -152,10 +152,10 @@ func (c *serveCommand) serve(ctx context.Context, cfg node.Config, apiCfg api.Co
 	case err = <-n.Fatal():
 		err = fmt.Errorf("the node failed: %w", err)
 		handover = 0 // it must not respond any more
-		again = errors.Is(err, node.ErrDamaged)
+		restart = errors.Is(err, node.ErrDamaged)
 	case err = <-served:
 	}
-	return again && ctx.Err() == nil, errors.Join(err, stop(server, n, handover))
+	return restart && ctx.Err() == nil, errors.Join(err, stop(server, n, handover))
 }
 
 // openNode opens the node. If ctx ends while the node is still reading its data,
@@ -200,7 +200,7 @@ func stop(server *api.Server, n *node.Node, handover time.Duration) error {
 	defer cancel()
 	handingOver, cancelHandover := context.WithTimeout(ctx, handover)
 	defer cancelHandover()
-	_ = n.Members.StepDown(handingOver) // Close tries again and returns the error
+	_ = n.Members.StepDown(handingOver) // Close retries and returns the error
 	draining, cancelDraining := context.WithTimeout(ctx, drainTimeout)
 	defer cancelDraining()
 	_ = server.Shutdown(draining) // the others have had enough time

@@ -20,8 +20,8 @@ import (
 	"time"
 )
 
-// TestServe runs a node in memory, asks it with the other commands, and stops it
-// while a stream is open.
+// TestServe runs a node in memory, queries it with the other commands, and stops it while a
+// stream is open.
 func TestServe(t *testing.T) {
 	node, port := serveOnFreePort(t)
 	url := "http://127.0.0.1:" + port
@@ -66,8 +66,8 @@ func TestServe(t *testing.T) {
 	}
 }
 
-// TestDrain: a node that is asked to stop fails its readiness check at once, and keeps
-// serving until they have noticed.
+// TestDrain: a stopping node fails its readiness check immediately, and keeps serving during
+// the drain period.
 func TestDrain(t *testing.T) {
 	node, port := serveOnFreePort(t, "--drain-secs", "2")
 	url := "http://127.0.0.1:" + port
@@ -141,8 +141,8 @@ func TestAPIKey(t *testing.T) {
 	}
 }
 
-// TestHTTPS serves with a certificate that names no address at all: the commands
-// know it by the same settings.
+// TestHTTPS serves with a certificate that lists no address: the commands recognize it through
+// the same settings.
 func TestHTTPS(t *testing.T) {
 	cert, key := selfSigned(t)
 	other, _ := selfSigned(t)
@@ -155,7 +155,7 @@ func TestHTTPS(t *testing.T) {
 	}
 	tabs := &http.Client{Transport: &http.Transport{ForceAttemptHTTP2: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
 	defer tabs.CloseIdleConnections()
-	for range 10 { // more streams than a browser has connections for
+	for range 10 { // more streams than a browser's connection limit
 		res, err := tabs.Get("https://127.0.0.1:" + port + "/v1/stream")
 		if err != nil {
 			t.Fatal(err)

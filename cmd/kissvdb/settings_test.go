@@ -19,7 +19,7 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the golden files and docs/SETTINGS.md")
 
-// settingsOf parses a command line that must be good.
+// settingsOf parses a command line that must be valid.
 func settingsOf(t *testing.T, environ []string, args ...string) Settings {
 	t.Helper()
 	verb, err := parse(args, newEnvironment(environ), io.Discard)
@@ -29,13 +29,13 @@ func settingsOf(t *testing.T, environ []string, args ...string) Settings {
 	return verb.(*serveCommand).Settings
 }
 
-// refusal runs a program that must end as a usage error, and returns its line.
+// refusal runs a program that must exit with a usage error, and returns the message.
 func refusal(t *testing.T, environ []string, args ...string) string {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
 	p := Program{Args: args, Environ: environ, Stdout: &stdout, Stderr: &stderr}
 	ctx, cancel := context.WithCancel(context.Background())
-	cancel() // a program that is not refused ends at once
+	cancel() // a program that does start exits immediately
 	if code := p.Run(ctx); code != exitUsage {
 		t.Fatalf("%q with %q: exit %d, want %d; stderr %q", args, environ, code, exitUsage, stderr.String())
 	}
@@ -105,7 +105,7 @@ func TestRefusals(t *testing.T) {
 		name    string
 		environ []string
 		args    []string
-		want    string // the beginning of the line
+		want    string // prefix of the message
 	}{
 		{"unknown flag", nil, []string{"--no-such-flag"}, "unknown flag --no-such-flag"},
 		{"unknown flag of a verb", nil, []string{"health", "--data-dir", "x"}, "unknown flag --data-dir"},
@@ -264,8 +264,7 @@ func TestValues(t *testing.T) {
 	}
 }
 
-// TestLegacyNames are of data that an earlier release has made: it took
-// every path as it was written.
+// TestLegacyNames covers the data of an earlier release, which took every path literally.
 func TestLegacyNames(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, name := range []string{`"data"`, "data ", "~", "$HOME", "${DIR}"} {
@@ -281,7 +280,7 @@ func TestLegacyNames(t *testing.T) {
 	}
 }
 
-// TestSettingWarnings covers values that keep working, though not as they are meant.
+// TestSettingWarnings covers values that are still accepted but do not work as intended.
 func TestSettingWarnings(t *testing.T) {
 	if doubts := new(settingsOf(t, nil)).warnings(); len(doubts) > 0 {
 		t.Errorf("the defaults: %q", doubts)
@@ -298,8 +297,8 @@ func TestSettingWarnings(t *testing.T) {
 	}
 }
 
-// TestEverySetting keeps the variables and the flags of the settings: a
-// deployment written for them must keep working.
+// TestEverySetting pins the variables and flags of the settings: existing deployments must
+// keep working.
 func TestEverySetting(t *testing.T) {
 	var got []string
 	eachSetting(t, func(flag *kong.Flag) {
@@ -314,7 +313,7 @@ func TestEverySetting(t *testing.T) {
 	golden(t, "settings.txt", strings.Join(got, "\n")+"\n")
 }
 
-// TestVariablesOfPlainTexts: kong parses texts of no type of ours.
+// TestVariablesOfPlainTexts covers plain string settings, which kong parses itself.
 func TestVariablesOfPlainTexts(t *testing.T) {
 	parser, err := newParser(&commandLine{}, newEnvironment([]string{"AWS_ENDPOINT_URL=http://s3", "KISSVDB_ENDPOINTS=http://n1"}), io.Discard, func(int) {})
 	if err != nil {
@@ -351,7 +350,7 @@ func TestHelp(t *testing.T) {
 	}
 }
 
-// TestExamples looks whether the help of each command has an example.
+// TestExamples checks that the help of each command has an example.
 func TestExamples(t *testing.T) {
 	parser, err := newParser(&commandLine{}, nil, io.Discard, func(int) {})
 	if err != nil {
@@ -420,7 +419,7 @@ func TestSettingsPage(t *testing.T) {
 	}
 }
 
-// settingsTable prints the settings for people.
+// settingsTable formats the settings as a Markdown table.
 func settingsTable(t *testing.T) string {
 	var table strings.Builder
 	table.WriteString("| variable | flag | default | |\n|---|---|---|---|\n")
@@ -443,7 +442,7 @@ func settingsTable(t *testing.T) string {
 	return table.String()
 }
 
-// TestPackagedSettings: a node takes each setting in the file of the Debian package.
+// TestPackagedSettings: a node accepts every setting in the file of the Debian package.
 func TestPackagedSettings(t *testing.T) {
 	text, err := os.ReadFile("debian/env")
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestShell types at a terminal.
+// TestShell drives the shell through a pseudo-terminal.
 func TestShell(t *testing.T) {
 	_, port := serveOnFreePort(t, "--logs", "error", "--sqlite-enabled")
 	home := t.TempDir()
@@ -27,7 +27,7 @@ func TestShell(t *testing.T) {
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(func() { _ = cmd.Process.Kill() }) // it may have ended
+		t.Cleanup(func() { _ = cmd.Process.Kill() }) // it may have exited
 		terminal.Close()
 		screen := &output{}
 		go func() { _, _ = io.Copy(screen, window) }() // until the terminal is closed

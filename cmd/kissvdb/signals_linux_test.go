@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// process starts this program as a process that leads a session of its own, and
-// so has no terminal unless it is given one. It is killed in the end.
+// process starts this program as a session leader, so it has no controlling terminal unless it
+// is given one. It is killed when the test ends.
 func process(t *testing.T, terminal *os.File, log io.Writer, args ...string) *exec.Cmd {
 	t.Helper()
 	cmd := exec.Command(os.Args[0], args...)
@@ -31,11 +31,11 @@ func process(t *testing.T, terminal *os.File, log io.Writer, args ...string) *ex
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = cmd.Process.Kill() }) // it may have ended
+	t.Cleanup(func() { _ = cmd.Process.Kill() }) // it may have exited
 	return cmd
 }
 
-// openTerminal returns both ends of one; closing the first is closing its window.
+// openTerminal returns both ends of a pseudo-terminal. Closing the first is a hangup.
 func openTerminal(t *testing.T) (window, terminal *os.File) {
 	t.Helper()
 	window, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
@@ -82,7 +82,7 @@ func TestReload(t *testing.T) {
 	}
 }
 
-// TestTerminalCloses closes the window in which a node, and a cluster, run.
+// TestTerminalCloses hangs up the terminal of a node, and of a cluster.
 func TestTerminalCloses(t *testing.T) {
 	port := freePorts(t, 3)
 	for verb, args := range map[string][]string{"serve": nil, "dev": {"--ephemeral", "--nodes", "2"}} {
@@ -105,8 +105,8 @@ func TestTerminalCloses(t *testing.T) {
 	}
 }
 
-// TestClosedLogPipe ends the program behind the pipe first, as Ctrl-C does
-// with `kissvdb serve | tee`: the node still has an orderly end.
+// TestClosedLogPipe closes the read end of the log pipe first, as Ctrl-C does with `kissvdb
+// serve | tee`: the node still shuts down cleanly.
 func TestClosedLogPipe(t *testing.T) {
 	reader, writer, err := os.Pipe()
 	if err != nil {
@@ -118,7 +118,7 @@ func TestClosedLogPipe(t *testing.T) {
 	for lines := bufio.NewScanner(reader); lines.Scan() && !strings.Contains(lines.Text(), "msg=serving"); {
 	}
 	reader.Close()
-	send(t, node, syscall.SIGHUP) // which it writes about
+	send(t, node, syscall.SIGHUP) // which it logs
 	if _, stderr, code := runOnce("health", "--port", port); code != exitOK {
 		t.Errorf("health: %s", stderr)
 	}

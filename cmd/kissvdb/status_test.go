@@ -15,7 +15,7 @@ func TestStatusShowsWarnings(t *testing.T) {
 		t.Fatal(err)
 	}
 	if view.Members[0] == view.Members[1] {
-		t.Error("two members are the same") // that they compare is promised
+		t.Error("two members are the same") // members must stay comparable
 	}
 	var out strings.Builder
 	if err := printCluster(&out, &view); err != nil || !strings.HasSuffix(out.String(), "\nwarning of n2: clock: an hour ahead\n") {

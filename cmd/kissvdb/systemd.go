@@ -44,7 +44,7 @@ func (s *systemd) watch(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			s.tell(s.keepAlive())
+			s.notify(s.keepAlive())
 		}
 	}
 }
@@ -67,31 +67,31 @@ func (s *systemd) keepAlive() string {
 // starting reports that the node is reading its data.
 func (s *systemd) starting() {
 	s.live.Store(nil)
-	s.tell("STATUS=reading the data\n" + s.keepAlive())
+	s.notify("STATUS=reading the data\n" + s.keepAlive())
 }
 
 // serving reports that the node accepts requests. From then on, live decides whether
 // it is alive.
 func (s *systemd) serving(url string, live func() []node.Check) {
 	s.live.Store(&live)
-	s.tell("READY=1\nSTATUS=serving " + url)
+	s.notify("READY=1\nSTATUS=serving " + url)
 }
 
 // stopping reports that the node will stop, after it has served for some more time.
 func (s *systemd) stopping(drain time.Duration) {
-	s.tell(fmt.Sprintf("STOPPING=1\nSTATUS=stopping\nEXTEND_TIMEOUT_USEC=%d", (drain + 2*stopTimeout).Microseconds()))
+	s.notify(fmt.Sprintf("STOPPING=1\nSTATUS=stopping\nEXTEND_TIMEOUT_USEC=%d", (drain + 2*stopTimeout).Microseconds()))
 }
 
 // reload calls work, which reads settings again.
 func (s *systemd) reload(work func()) {
 	if s.live.Load() != nil {
-		s.tell("RELOADING=1")
-		defer s.tell("READY=1")
+		s.notify("RELOADING=1")
+		defer s.notify("READY=1")
 	}
 	work()
 }
 
-func (s *systemd) tell(state string) {
+func (s *systemd) notify(state string) {
 	if s.socket == "" || state == "" {
 		return
 	}

@@ -21,7 +21,7 @@ func TestSystemd(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer manager.Close()
-	told := func(want string) { // the next message but signs of life
+	expect := func(want string) { // checks the next message, skipping keep-alives
 		t.Helper()
 		if err := manager.SetReadDeadline(time.Now().Add(30 * time.Second)); err != nil {
 			t.Fatal(err)
@@ -45,23 +45,23 @@ func TestSystemd(t *testing.T) {
 	var log output
 	port := fmt.Sprint(freePorts(t, 1))
 	node := process(t, nil, &log, "serve", "--port", port, "--drain-secs", "1")
-	told("STATUS=reading the data\nWATCHDOG=1\nEXTEND_TIMEOUT_USEC=30000000")
-	told("READY=1\nSTATUS=serving http://127.0.0.1:" + port)
+	expect("STATUS=reading the data\nWATCHDOG=1\nEXTEND_TIMEOUT_USEC=30000000")
+	expect("READY=1\nSTATUS=serving http://127.0.0.1:" + port)
 	if _, stderr, code := runOnce("health", "--port", port); code != exitOK {
 		t.Errorf("ready, but not alive: %s", stderr)
 	}
-	told("WATCHDOG=1")
+	expect("WATCHDOG=1")
 	send(t, node, syscall.SIGHUP)
-	told("RELOADING=1")
-	told("READY=1")
+	expect("RELOADING=1")
+	expect("READY=1")
 	send(t, node, syscall.SIGTERM)
-	told("STOPPING=1\nSTATUS=stopping\nEXTEND_TIMEOUT_USEC=10000000")
+	expect("STOPPING=1\nSTATUS=stopping\nEXTEND_TIMEOUT_USEC=10000000")
 	if err := node.Wait(); err != nil {
 		t.Errorf("%v: %s", err, log.String())
 	}
 }
 
-// TestWatchdog: systemd restarts a node for the same reason as whoever asks /livez.
+// TestWatchdog: the systemd watchdog fails under the same condition as /livez.
 func TestWatchdog(t *testing.T) {
 	s := newSystemd(nil, nil)
 	if keepAlive := s.keepAlive(); !strings.Contains(keepAlive, "WATCHDOG=1") {

@@ -162,7 +162,7 @@ func (*collector) Start(context.Context) error { return nil }
 // Stop implements otlptrace.Client.
 func (*collector) Stop(context.Context) error { return nil }
 
-// UploadTraces implements otlptrace.Client. It tries again until ctx ends if the collector
+// UploadTraces implements otlptrace.Client. It retries until ctx ends if the collector
 // cannot be reached or asks for it.
 func (c *collector) UploadTraces(ctx context.Context, spans []*tracepb.ResourceSpans) error {
 	body, err := proto.Marshal(&tracepb.TracesData{ResourceSpans: spans}) // has the fields of an ExportTraceServiceRequest
@@ -177,8 +177,8 @@ func (c *collector) UploadTraces(ctx context.Context, spans []*tracepb.ResourceS
 		body = packed.Bytes()
 	}
 	for pause := uploadBackoff; ; pause *= 2 {
-		again, err := c.post(ctx, body)
-		if !again {
+		retry, err := c.post(ctx, body)
+		if !retry {
 			return err
 		}
 		select {
@@ -189,8 +189,8 @@ func (c *collector) UploadTraces(ctx context.Context, spans []*tracepb.ResourceS
 	}
 }
 
-// post sends a request. again means that it may succeed later.
-func (c *collector) post(ctx context.Context, body []byte) (again bool, err error) {
+// post sends a request. retry means that it may succeed later.
+func (c *collector) post(ctx context.Context, body []byte) (retry bool, err error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url, bytes.NewReader(body))
 	if err != nil {
 		return false, err
@@ -212,8 +212,8 @@ func (c *collector) post(ctx context.Context, body []byte) (again bool, err erro
 	case http.StatusOK, http.StatusAccepted, http.StatusNoContent:
 		return false, nil
 	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-		again = true
+		retry = true
 	}
 	reason, err := io.ReadAll(io.LimitReader(response.Body, 200))
-	return again, errors.Join(fmt.Errorf("the collector answers %s: %q", response.Status, reason), err)
+	return retry, errors.Join(fmt.Errorf("the collector answers %s: %q", response.Status, reason), err)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer"
 )
 
-// transferRetryTimeout is how long an import or export tries again when the cluster is not
+// transferRetryTimeout is how long an import or export retries when the cluster is not
 // available.
 const transferRetryTimeout = time.Minute
 

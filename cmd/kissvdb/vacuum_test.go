@@ -9,8 +9,7 @@ import (
 	"testing"
 )
 
-// TestVacuum vacuums one collection of a node that runs, and another while it
-// does not.
+// TestVacuum vacuums one collection while the node runs, and another while it is stopped.
 func TestVacuum(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "n1")
 	serve := []string{"--data-dir", dir, "--cluster-addr", loopback(freePorts(t, 1)), "--logs", "error"}
@@ -36,7 +35,7 @@ func TestVacuum(t *testing.T) {
 	if _, stderr, code := vacuum("docs", "--port", fmt.Sprint(freePorts(t, 1)), "--data-dir", dir); code != exitError || strings.Count(stderr, "\n") != 1 {
 		t.Errorf("of data in use: exit %d, %q", code, stderr)
 	}
-	// What lies there at rest is the newest snapshot; a vacuum makes one.
+	// The data at rest is the newest snapshot; a vacuum takes one.
 	eventually(t, "a snapshot", func() bool {
 		snapshots, err := filepath.Glob(filepath.Join(dir, "raft", "snapshots", "*[0-9]")) // not those still being written
 		return err == nil && len(snapshots) > 0
@@ -63,8 +62,8 @@ func TestVacuum(t *testing.T) {
 	}
 }
 
-// TestVacuumOfALog: what has no snapshot yet has no space to reclaim, and what
-// is no data directory is not made one.
+// TestVacuumOfALog: data without a snapshot has no space to reclaim, and vacuum never creates
+// a data directory.
 func TestVacuumOfALog(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "n1")
 	node, port := serveOnFreePort(t, "--data-dir", dir, "--cluster-addr", loopback(freePorts(t, 1)), "--logs", "error", "--snapshot-interval-secs", "0")
@@ -83,7 +82,7 @@ func TestVacuumOfALog(t *testing.T) {
 	}
 }
 
-// writeVectors makes a collection of five points that were written ten times.
+// writeVectors creates a collection of five points, each written ten times.
 func writeVectors(t *testing.T, url, collection string) {
 	t.Helper()
 	write := func(path, body string) {

@@ -35,11 +35,11 @@ func (c *verifyCommand) Run(ctx context.Context, p *Program) error {
 	defer node.Close()
 	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()
-	asked, err := node.Checksum(ctx)
+	target, err := node.Checksum(ctx)
 	if err != nil {
 		return err
 	}
-	members, err := waitChecksums(ctx, node, asked.Index)
+	members, err := waitChecksums(ctx, node, target.Index)
 	if err != nil {
 		return err
 	}
@@ -48,19 +48,19 @@ func (c *verifyCommand) Run(ctx context.Context, p *Program) error {
 	table := tabwriter.NewWriter(p.Stdout, 0, 0, 2, ' ', 0)
 	var failed []string
 	for _, m := range members {
-		verdict := "equal"
+		status := "equal"
 		switch {
 		case !m.Reachable:
-			verdict = "not reachable"
+			status = "not reachable"
 		case m.Checksum.Index < want.Index:
-			verdict = "did not reach that place of the log in time"
+			status = "did not reach that place of the log in time"
 		case m.Checksum != want:
-			verdict = fmt.Sprintf("DIFFERENT: offset %d, hash %s", m.Checksum.Offset, m.Checksum.Hash)
+			status = fmt.Sprintf("DIFFERENT: offset %d, hash %s", m.Checksum.Offset, m.Checksum.Hash)
 		}
-		if verdict != "equal" {
+		if status != "equal" {
 			failed = append(failed, m.ID)
 		}
-		fmt.Fprintf(table, "%s\t%s\n", m.ID, verdict)
+		fmt.Fprintf(table, "%s\t%s\n", m.ID, status)
 	}
 	if err := table.Flush(); err != nil {
 		return err
@@ -79,14 +79,14 @@ func waitChecksums(ctx context.Context, node *client.Client, index uint64) ([]cl
 		if err != nil {
 			return nil, err
 		}
-		behind := false
+		lagging := false
 		for _, m := range view.Members {
 			index = max(index, m.Checksum.Index)
 		}
 		for _, m := range view.Members {
-			behind = behind || m.Reachable && m.Checksum.Index < index
+			lagging = lagging || m.Reachable && m.Checksum.Index < index
 		}
-		if end, _ := ctx.Deadline(); !behind || time.Until(end) < callTimeout {
+		if end, _ := ctx.Deadline(); !lagging || time.Until(end) < callTimeout {
 			return view.Members, nil
 		}
 		time.Sleep(verifyPause)

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestClientsHaveTheVersion: the packages of a release are one release.
+// TestClientsHaveTheVersion: the client packages have the version of the program.
 func TestClientsHaveTheVersion(t *testing.T) {
 	for file, line := range map[string]string{
 		"js/package.json":       `"version": "` + version + `"`,
@@ -23,7 +23,7 @@ func TestClientsHaveTheVersion(t *testing.T) {
 	}
 }
 
-// TestVersionOfEachBuild has what Go notes in a program, by the ways of building it.
+// TestVersionOfEachBuild covers the build information that Go embeds for each way of building.
 func TestVersionOfEachBuild(t *testing.T) {
 	clone := []debug.BuildSetting{{Key: "vcs.revision", Value: "b09cf5cf8ea5fa3811fa68cd82e9162325d44905"}, {Key: "vcs.time", Value: "2026-12-23T03:58:51Z"}}
 	for want, info := range map[string]*debug.BuildInfo{

@@ -76,10 +76,12 @@ func TestSetLimit(t *testing.T) {
 			t.Errorf("the limit is %d right after an eviction", got)
 		}
 		time.Sleep(minIdle)
-		if c.SetLimit(100 * unit); c.Stats().Limit != 100*unit {
+		c.SetLimit(100 * unit)
+		if c.Stats().Limit != 100*unit {
 			t.Errorf("the limit stays at %d", c.Stats().Limit)
 		}
-		if c.Clear(); c.Stats().Bytes != 0 {
+		c.Clear()
+		if c.Stats().Bytes != 0 {
 			t.Errorf("%+v after Clear", c.Stats())
 		}
 	})

@@ -7,9 +7,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// TestSlowCursorGapsOnlyBehindRetention lets a cursor fall back step by step:
-// it gets the next event as long as its segment is there, and the exact gap
-// afterwards.
+// TestSlowCursorGapsOnlyBehindRetention lets a cursor lag step by step: it gets the next event
+// as long as its segment is retained, and the exact gap afterwards.
 func TestSlowCursorGapsOnlyBehindRetention(t *testing.T) {
 	t.Parallel()
 	cfg, m := testConfig(t.TempDir()), generator{value: 300}

@@ -177,7 +177,7 @@ func (m *model) read(c *Cursor) {
 	next := c.Position() + 1
 	var b Batch
 	err := context.Canceled
-	// A done context may lose its turn at the files; what is there must come.
+	// A done context may fail to acquire the files; the stored events must still be returned.
 	for range 100 {
 		if b, err = c.Next(ctx, 1+m.rng.IntN(20)); err == nil || next > m.head() {
 			break

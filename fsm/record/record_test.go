@@ -100,7 +100,8 @@ func TestChange(t *testing.T) {
 	if e := c.Events[1]; e.Offset != 9 || e.Time != 1000 || string(e.Key) != "d" || e.Type != record.StateDeleted {
 		t.Fatalf("%+v", e)
 	}
-	if c.Reset(2000, 9); c.Time != 2000 || c.Offset != 9 || len(c.Events) != 0 {
+	c.Reset(2000, 9)
+	if c.Time != 2000 || c.Offset != 9 || len(c.Events) != 0 {
 		t.Fatalf("%+v", c)
 	}
 }

@@ -47,7 +47,7 @@ const (
 )
 
 // openImage opens the database at path as it is now. It must be called between two
-// transactions of the writer, just after the caller's read transaction has begun.
+// transactions of the writer, just after the caller starts its read transaction.
 func openImage(path string) (*image, error) {
 	i := &image{}
 	var err error

@@ -40,7 +40,8 @@ func (m *model) patch() {
 	res := m.store.Patch(&m.c, &p)
 	events, refused := m.twin.patch(&p, m.now)
 	m.want = append(m.want, events...)
-	if m.fault(res, events == nil); events == nil && res.Fault.Code != refused {
+	m.fault(res, events == nil)
+	if events == nil && res.Fault.Code != refused {
 		m.t.Fatalf("fault %v, want %v", res.Fault, refused)
 	}
 	if item := m.twin.items[string(p.Key)]; events != nil && (string(res.Value) != item.value || res.Revision != item.revision || res.ExpiresAt != item.expiresAt) {
@@ -63,7 +64,8 @@ func (m *model) deleteMatching() {
 			deleted++
 		}
 	}
-	if m.fault(res, false); res.Count != uint64(deleted) || res.More {
+	m.fault(res, false)
+	if res.Count != uint64(deleted) || res.More {
 		m.t.Fatalf("deleted %+v, twin %d", res, deleted)
 	}
 }
@@ -82,7 +84,8 @@ func TestDeleteMany(t *testing.T) {
 	}
 	c.Reset(1, 0)
 	for i := range documents {
-		if put(fmt.Sprintf("doc:c:%05d", i)); i == documents/2 {
+		put(fmt.Sprintf("doc:c:%05d", i))
+		if i == documents/2 {
 			store.Commit(nil) // one half is visible, the other staged
 		}
 	}

@@ -210,7 +210,8 @@ func (m *model) expire() {
 	res := m.store.Expire(&m.c, &x)
 	events := m.twin.expire(x.Max, m.now)
 	m.want = append(m.want, events...)
-	if m.fault(res, false); res.Count != uint64(len(events)) {
+	m.fault(res, false)
+	if res.Count != uint64(len(events)) {
 		m.t.Fatalf("expired %d, twin %d", res.Count, len(events))
 	}
 }

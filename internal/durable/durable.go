@@ -56,14 +56,14 @@ func WriteBy(rename func(from, to string) error, path string, fill func(io.Write
 }
 
 // Steady returns a writer for an empty file that sends what was written to the disk in steps.
-func Steady(f *os.File) io.Writer { return &steady{f: f} }
+func Steady(f *os.File) io.Writer { return &steadyWriter{f: f} }
 
-type steady struct {
+type steadyWriter struct {
 	f                *os.File
 	written, flushed int64
 }
 
-func (s *steady) Write(b []byte) (int, error) {
+func (s *steadyWriter) Write(b []byte) (int, error) {
 	n, err := s.f.Write(b)
 	s.written += int64(n)
 	if err == nil && s.written-s.flushed >= FlushStep {

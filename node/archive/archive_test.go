@@ -20,10 +20,10 @@ import (
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 )
 
-// noise returns bytes that do not compress.
+// noise returns n random, incompressible bytes.
 func noise(n int) []byte { return noiseOf(rand.Uint64(), n) }
 
-// noiseOf returns noise that is the same for the same seed.
+// noiseOf is noise with a fixed seed.
 func noiseOf(seed uint64, n int) []byte {
 	b := make([]byte, n)
 	_, _ = rand.NewChaCha8([32]byte(binary.LittleEndian.AppendUint64(make([]byte, 24), seed))).Read(b) // it never fails
@@ -40,7 +40,8 @@ func backup(offset uint64, files ...[]byte) *Backup {
 	return b
 }
 
-// inEach runs a test in a directory, in one that is encrypted, and in a bucket of a real S3 service.
+// inEach runs a test against a directory, an encrypted directory, and a bucket of a real S3
+// service.
 func inEach(t *testing.T, test func(t *testing.T, to Target)) {
 	t.Run("folder", func(t *testing.T) { test(t, Target{Name: filepath.Join(t.TempDir(), "new") + "/"}) })
 	t.Run("encrypted", func(t *testing.T) {
@@ -104,7 +105,8 @@ func contents(t *testing.T, from Target) (all [][]byte) {
 func TestRepository(t *testing.T) { inEach(t, testRepository) }
 
 func testRepository(t *testing.T, to Target) {
-	// Without a seed, long chunks that have no border of their own may follow one another.
+	// Fixed seeds: random data may yield consecutive chunks without a content-defined
+	// boundary.
 	state, vectors := noiseOf(1, 1000), noiseOf(2, 3*maxChunk+100)
 	add(t, to, backup(1, state, nil, vectors))
 	grown := append(bytes.Clone(vectors), noise(500)...)
@@ -151,7 +153,8 @@ func testRepository(t *testing.T, to Target) {
 	}
 }
 
-// TestDamagedRepository: damage is found, and named by the backups that it concerns.
+// TestDamagedRepository: corruption is detected, and reported with the backups that it
+// affects.
 func TestDamagedRepository(t *testing.T) { inEach(t, testDamagedRepository) }
 
 func testDamagedRepository(t *testing.T, to Target) {
@@ -196,7 +199,7 @@ func testDamagedRepository(t *testing.T, to Target) {
 	}
 }
 
-// TestDamagedBase damages a chunk that another one is the difference to.
+// TestDamagedBase corrupts a chunk that is the base of a delta.
 func TestDamagedBase(t *testing.T) {
 	to := Target{Name: t.TempDir()}
 	base := noise(100000)
@@ -217,7 +220,7 @@ func TestDamagedBase(t *testing.T) {
 	}
 	defer r.Close()
 	for _, c := range []struct {
-		content []byte // of a backup before
+		content []byte // from an earlier backup
 		damaged []string
 	}{{nil, []string{"1", "2"}}, {changed, []string{"1"}}, {base, nil}} {
 		if c.content != nil {

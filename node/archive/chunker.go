@@ -13,7 +13,7 @@ const (
 	minChunk     = 512 << 10
 	maxChunk     = 2 << 20
 	boundaryBits = 19 // a boundary follows once in 2^19 bytes, on average
-	borderBytes  = 64
+	windowBytes  = 64
 )
 
 // chunker splits streams into content-defined chunks.
@@ -51,7 +51,7 @@ func (c *chunker) next(buf []byte) (data []byte, boundary uint64, err error) {
 // cut returns the size of the first chunk of data.
 func (c *chunker) cut(data []byte) (size int, boundary uint64) {
 	least := min(minChunk, len(data))
-	for _, b := range data[max(least-borderBytes, 0):least] {
+	for _, b := range data[max(least-windowBytes, 0):least] {
 		boundary = boundary<<1 + c.gear[b]
 	}
 	// Two bytes in one step, since each step has to wait for the one before it.

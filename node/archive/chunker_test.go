@@ -10,49 +10,49 @@ import (
 	"testing/iotest"
 )
 
-func cutAll(t *testing.T, data []byte) (sizes []int, borders []uint64) {
+func cutAll(t *testing.T, data []byte) (sizes []int, boundaries []uint64) {
 	t.Helper()
 	c := newChunker()
 	c.r.Reset(iotest.HalfReader(bytes.NewReader(data)))
 	for at := 0; ; {
 		chunk, boundary, err := c.next(nil)
 		if errors.Is(err, io.EOF) && at == len(data) {
-			return sizes, borders
+			return sizes, boundaries
 		}
 		if err != nil || !bytes.HasPrefix(data[at:], chunk) {
 			t.Fatalf("at %d: %v, or other bytes", at, err)
 		}
 		at += len(chunk)
-		sizes, borders = append(sizes, len(chunk)), append(borders, boundary)
+		sizes, boundaries = append(sizes, len(chunk)), append(boundaries, boundary)
 	}
 }
 
-// TestCut: borders never change, or the next backup would store everything again. They
-// depend only on what is near them.
+// TestCut: chunk boundaries never change, or the next backup would store everything again.
+// They depend only on nearby content.
 func TestCut(t *testing.T) {
 	data := make([]byte, 8<<20)
 	_, _ = rand.NewChaCha8([32]byte{1}).Read(data)
-	sizes, borders := cutAll(t, data)
+	sizes, boundaries := cutAll(t, data)
 	if want := []int{632537, 525181, 526334, 1319251, 844785, 813260, 1008226, 1304206, 662718, 752110}; !slices.Equal(sizes, want) {
 		t.Errorf("chunks of %d bytes, want %d", sizes, want)
 	}
 	_, changed := cutAll(t, slices.Insert(data, 3<<20, []byte("something else")...))
 	same := 0
 	for _, boundary := range changed {
-		if slices.Contains(borders, boundary) {
+		if slices.Contains(boundaries, boundary) {
 			same++
 		}
 	}
-	if same < len(borders)-1 {
-		t.Errorf("%d of %d borders are still there", same, len(borders))
+	if same < len(boundaries)-1 {
+		t.Errorf("%d of %d borders are still there", same, len(boundaries))
 	}
-	for _, n := range []int{0, 1, borderBytes, minChunk, minChunk + 1, maxChunk, maxChunk + 1, 3 * maxChunk} {
+	for _, n := range []int{0, 1, windowBytes, minChunk, minChunk + 1, maxChunk, maxChunk + 1, 3 * maxChunk} {
 		cutAll(t, make([]byte, n))
 	}
 }
 
-// TestCutByteByByte compares the borders with their definition. With other ones, a backup would
-// share nothing with those of older versions.
+// TestCutByteByByte compares the boundaries with a reference implementation. With different
+// ones, a backup would share no chunks with those of older versions.
 func TestCutByteByByte(t *testing.T) {
 	c, data := newChunker(), make([]byte, 32<<20+1)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(data) // never fails

@@ -28,7 +28,7 @@ func (r *Repository) id(sum string) string {
 	if r.key == nil {
 		return sum
 	}
-	return hex.EncodeToString(mac(r.key.naming, []byte(sum)))
+	return hex.EncodeToString(mac(r.key.nameKey, []byte(sum)))
 }
 
 func sumOf(data []byte) string {
@@ -67,7 +67,7 @@ func (r *Repository) inventory(ctx context.Context) (inventory, error) {
 	})
 	for _, b := range based {
 		_, isWhole := found[b[0]]
-		if base, there := found[b[1]]; !isWhole && there && base == "" {
+		if base, ok := found[b[1]]; !isWhole && ok && base == "" {
 			found[b[0]] = b[1]
 		}
 	}
@@ -121,8 +121,8 @@ func damaged(name string, err error) error {
 
 // compressWith compresses a chunk with a similar one.
 func (r *Repository) compressWith(dictionary, data []byte) ([]byte, error) {
-	if differences := diff(dictionary, data); differences != nil {
-		return r.encoder.EncodeAll(differences, []byte(diffMagic)), nil
+	if delta := diff(dictionary, data); delta != nil {
+		return r.encoder.EncodeAll(delta, []byte(diffMagic)), nil
 	}
 	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderDictRaw(1, dictionary), zstd.WithWindowSize(2*maxChunk),
 		zstd.WithEncoderLevel(zstd.SpeedBetterCompression), // faster ones do not find most of a large dictionary
@@ -140,11 +140,11 @@ func (r *Repository) decompress(compressed, dictionary, buf []byte) ([]byte, err
 		return r.decoder.DecodeAll(compressed, buf)
 	}
 	if compressed, isDiff := bytes.CutPrefix(compressed, []byte(diffMagic)); isDiff {
-		differences, err := r.decoder.DecodeAll(compressed, nil)
+		delta, err := r.decoder.DecodeAll(compressed, nil)
 		if err != nil {
 			return nil, err
 		}
-		return patch(dictionary, differences, buf)
+		return patch(dictionary, delta, buf)
 	}
 	decoder, err := zstd.NewReader(nil, zstd.WithDecoderDictRaw(1, dictionary), zstd.WithDecoderMaxMemory(2*maxChunk), zstd.WithDecoderConcurrency(1))
 	if err != nil {

@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// identityServices returns the URL of a server that is STS, the container's agent and the instance
-// metadata service. The access keys that it issues name what was asked for.
+// identityServices returns the URL of a fake of STS, the container agent and the instance
+// metadata service. The access keys that it issues identify the request.
 func identityServices(t *testing.T, lifetime time.Duration, issued *atomic.Int64) string {
 	expiry := func() string {
 		issued.Add(1)
@@ -49,10 +49,11 @@ func identityServices(t *testing.T, lifetime time.Duration, issued *atomic.Int64
 	return server.URL
 }
 
-// withIdentity returns a target whose credentials come from these variables, in which $URL is
-// that of the services and $DIR a directory with files. used receives the identity of each request.
+// withIdentity returns a target whose credentials come from these variables, in which $URL
+// expands to services and $DIR to a directory of fixtures. used receives the identity of each
+// request.
 func withIdentity(t *testing.T, services, variables string, used *atomic.Value) Target {
-	to := behind(t, func(w http.ResponseWriter, r *http.Request, service http.Handler) {
+	to := proxiedTarget(t, func(w http.ResponseWriter, r *http.Request, service http.Handler) {
 		if !signedWith(r, "secret") {
 			w.WriteHeader(http.StatusForbidden)
 			return
@@ -117,7 +118,7 @@ func TestCredentialChain(t *testing.T) {
 		{variables: "", identity: "machine+session"},
 		{variables: "CONFIG_FILE=$DIR/none SHARED_CREDENTIALS_FILE=$DIR/none", identity: "machine+session"},
 
-		// A source that fails is not replaced by the role of the machine.
+		// A failing source does not fall back to the instance role.
 		{variables: "ACCESS_KEY_ID=key", failure: "must both be set"},
 		{variables: "PROFILE=typo", failure: `"typo" has no credentials`},
 		{variables: "PROFILE=loop", failure: `"loop" has no credentials`},

@@ -18,7 +18,7 @@ const (
 	diffBlock = 64
 )
 
-// diff returns the differences between chunks, or nil if a quarter or more is different.
+// diff returns the delta between chunks, or nil if a quarter or more is different.
 func diff(old, data []byte) []byte {
 	out := binary.AppendUvarint(nil, uint64(len(data)))
 	for at := 0; at < len(data); {

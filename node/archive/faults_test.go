@@ -24,14 +24,14 @@ import (
 
 var errStopped = errors.New("the process has ended")
 
-// stopping is a store whose process ends at some call: the later ones do nothing.
-type stopping struct {
+// crashingStore simulates a crash at a given call: later calls have no effect.
+type crashingStore struct {
 	store
-	left  *atomic.Int64 // calls before that
-	after bool          // the last call still has its effect
+	left  *atomic.Int64 // calls until the crash
+	after bool          // the last call still takes effect
 }
 
-func (s stopping) call(do func() error) error {
+func (s crashingStore) call(do func() error) error {
 	left := s.left.Add(-1)
 	if left < 0 && (left < -1 || !s.after) {
 		return errStopped
@@ -43,35 +43,35 @@ func (s stopping) call(do func() error) error {
 	return err
 }
 
-func (s stopping) get(ctx context.Context, name string, buf []byte) (data []byte, err error) {
+func (s crashingStore) get(ctx context.Context, name string, buf []byte) (data []byte, err error) {
 	err = s.call(func() (err error) { data, err = s.store.get(ctx, name, buf); return err })
 	return data, err
 }
 
-func (s stopping) put(ctx context.Context, name string, data []byte) error {
+func (s crashingStore) put(ctx context.Context, name string, data []byte) error {
 	return s.call(func() error { return s.store.put(ctx, name, data) })
 }
 
-func (s stopping) batch() (putFunc, func() error) {
+func (s crashingStore) batch() (putFunc, func() error) {
 	put, end := s.store.batch()
 	return func(ctx context.Context, name string, data []byte) error {
 		return s.call(func() error { return put(ctx, name, data) })
 	}, func() error { return s.call(end) }
 }
 
-func (s stopping) list(ctx context.Context, prefix string, fn func(name string, size int64) error) error {
+func (s crashingStore) list(ctx context.Context, prefix string, fn func(name string, size int64) error) error {
 	return s.call(func() error { return s.store.list(ctx, prefix, fn) })
 }
 
-func (s stopping) remove(ctx context.Context, name string) error {
+func (s crashingStore) remove(ctx context.Context, name string) error {
 	return s.call(func() error { return s.store.remove(ctx, name) })
 }
 
-// TestCrashAtEveryStep ends the process at each step of a backup and of a prune: all other backups
-// stay whole, and the next try succeeds.
+// TestCrashAtEveryStep crashes at each step of a backup and of a prune: all other backups stay
+// intact, and the next attempt succeeds.
 func TestCrashAtEveryStep(t *testing.T) {
 	base := noise(3 << 20)
-	version := func(n int) []byte { // they share a part, resemble each other in another, and differ in the last
+	version := func(n int) []byte { // one part is shared, one similar, and the last different
 		changed := bytes.Clone(base)
 		copy(changed[100000*n:], noise(100))
 		return append(changed, noise(1000)...)
@@ -109,7 +109,7 @@ func TestCrashAtEveryStep(t *testing.T) {
 					whole := r.objects
 					left := &atomic.Int64{}
 					left.Store(steps)
-					r.objects = stopping{whole, left, after}
+					r.objects = crashingStore{whole, left, after}
 					ended := op.do(t.Context(), r)
 					r.objects = whole
 					if err := r.Verify(t.Context()); err != nil {
@@ -138,8 +138,8 @@ func equal(a, b [][]byte) bool {
 	return bytes.Equal(bytes.Join(a, []byte("|")), bytes.Join(b, []byte("|")))
 }
 
-// TestBadService stores backups through a proxy that does something wrong with every third
-// request. What is stored afterwards is complete.
+// TestBadService stores backups through a proxy that injects a fault into every third request.
+// The stored backups are complete.
 func TestBadService(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "key")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
@@ -161,7 +161,7 @@ func TestBadService(t *testing.T) {
 			panic(http.ErrAbortHandler)
 		},
 		"never answers": func(_ http.ResponseWriter, r *http.Request, _ http.Handler) {
-			_, _ = io.Copy(io.Discard, r.Body) // only then is it noticed that the client has gone
+			_, _ = io.Copy(io.Discard, r.Body) // the server detects a disconnect only after the body is read
 			<-r.Context().Done()
 		},
 		"stalls within an answer": func(w http.ResponseWriter, r *http.Request, next http.Handler) {
@@ -197,7 +197,7 @@ func TestBadService(t *testing.T) {
 				r.Out.Host = r.In.Host // it is signed
 			}, ErrorLog: log.New(io.Discard, "", 0)}
 			var requests atomic.Int64
-			var failed sync.Map // what has failed once, so that no request fails each time it is repeated
+			var failed sync.Map // requests that have failed once, so that their retries succeed
 			proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if requests.Add(1)%3 == 0 {
 					if _, again := failed.LoadOrStore(r.Method+r.URL.String(), true); !again {
@@ -231,7 +231,7 @@ func TestBadService(t *testing.T) {
 	}
 }
 
-// stalling sends the first byte of an answer's body, and no more.
+// stalling sends only the first byte of a response body.
 type stalling struct {
 	http.ResponseWriter
 	sent bool

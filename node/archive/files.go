@@ -55,8 +55,8 @@ var errPrefixChanged = errors.New("its content has changed")
 // oldFile is a file in the last backup.
 type oldFile struct {
 	StoredFile
-	chunks  []string
-	borders []uint64
+	chunks     []string
+	boundaries []uint64
 }
 
 // oldFiles returns the files of the last backup whose chunks all exist.
@@ -67,7 +67,7 @@ func (a *addition) oldFiles(last *Entry) (files []oldFile) {
 		if next += f.Chunks; f.Chunks < 0 || next > len(last.Chunks) {
 			return nil // nothing writes this
 		}
-		missing := func(sum string) bool { _, there := a.known[a.id(sum)]; return !there }
+		missing := func(sum string) bool { _, ok := a.known[a.id(sum)]; return !ok }
 		if chunks := last.Chunks[first:next]; f.ID != "" && !slices.ContainsFunc(chunks, missing) {
 			files = append(files, oldFile{f, chunks, last.Borders[first:next]})
 		}
@@ -103,7 +103,7 @@ func (l *chunkList) beginFile(f File, r io.Reader) (*newFile, error) {
 		n.at, n.sum = old.Last, old.LastSum
 	}
 	for i, sum := range old.chunks[:n.Chunks] {
-		l.add(&sum, old.borders[i])
+		l.add(&sum, old.boundaries[i])
 	}
 	l.size += f.From
 	return n, nil

@@ -10,13 +10,13 @@ import (
 	"testing"
 )
 
-// nodeFiles are the files of a node, by the order in a backup. Each may grow.
+// nodeFiles are the files of a node, in backup order. Each may grow.
 type nodeFiles []struct {
 	id      string
 	content []byte
 }
 
-// save adds a backup of them, and returns how many bytes of them were read for it.
+// save adds a backup of the files, and returns the number of bytes read from them.
 func (n nodeFiles) save(t *testing.T, to Target, offset uint64) (read int) {
 	t.Helper()
 	r, err := Create(t.Context(), to)
@@ -43,9 +43,8 @@ func (n nodeFiles) save(t *testing.T, to Target, offset uint64) (read int) {
 	return read
 }
 
-// TestFilesAreReadOnce: of files that the last backup has, only what is new is read, and every
-// backup is complete anyway. A file that is not what it was, or that is no longer there, is read
-// again.
+// TestFilesAreReadOnce: only the appended part of a file in the last backup is read, yet every
+// backup is complete. A file that has changed, or is no longer stored, is read again.
 func TestFilesAreReadOnce(t *testing.T) {
 	to := Target{Name: t.TempDir() + "/"}
 	n := nodeFiles{{"", noise(100)}, {"growing", noise(5 * maxChunk)}, {"empty", nil}, {"same", noise(3 * maxChunk)}, {"old", noise(10)}}

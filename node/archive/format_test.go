@@ -16,8 +16,8 @@ func TestStoredBackups(t *testing.T) {
 	copy(changed[500000:], "something else")
 	for format, want := range map[string][2][]byte{
 		"1": {append(bytes.Clone(first), second...), bytes.Join([][]byte{first, []byte("more"), second}, nil)},
-		"2": {first, changed}, // the second one is compressed with the first
-		"3": {first, changed}, // it has the differences, and files
+		"2": {first, changed}, // the second is compressed with the first as its dictionary
+		"3": {first, changed}, // with deltas and files
 	} {
 		dir := filepath.Join("testdata", format)
 		for name, key := range map[string]string{"": "", "encrypted-": filepath.Join(dir, "key")} {

@@ -24,9 +24,9 @@ type key struct {
 	file   string // where it was read from
 	public age.Recipient
 	secret age.Identity // nil = unknown
-	// naming derives the names of chunks. It is derived from the public half, which age does
+	// nameKey derives the names of chunks. It is derived from the public half, which age does
 	// not reveal in what it encrypts. So a name reveals nothing about a chunk without the key.
-	naming []byte
+	nameKey []byte
 }
 
 // NewKey returns the text of a key file with a new key, and its public half.
@@ -67,7 +67,7 @@ func (t Target) key() (*key, error) {
 		return nil, fmt.Errorf("%s has %d keys: it must have one", t.KeyFile, len(public))
 	}
 	k.public = public[0]
-	k.naming = mac([]byte("KissVDB chunk names"), []byte(fmt.Sprint(k.public)))
+	k.nameKey = mac([]byte("KissVDB chunk names"), []byte(fmt.Sprint(k.public)))
 	return k, nil
 }
 
@@ -78,7 +78,7 @@ func mac(secret, data []byte) []byte {
 }
 
 // id identifies the key to those who have it.
-func (k *key) id() string { return hex.EncodeToString(mac(k.naming, []byte("id"))[:8]) }
+func (k *key) id() string { return hex.EncodeToString(mac(k.nameKey, []byte("id"))[:8]) }
 
 // errDamaged is wrapped by the error about an object that is not what was stored.
 var errDamaged = errors.New("it is damaged")

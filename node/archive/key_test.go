@@ -32,7 +32,7 @@ func keyFile(t *testing.T, text string) string {
 	return path
 }
 
-// publicOf returns a file that has only the public half of a key.
+// publicOf returns a key file with only the public key.
 func publicOf(t *testing.T, secret string) string {
 	t.Helper()
 	k, err := Target{KeyFile: secret}.key()
@@ -42,8 +42,8 @@ func publicOf(t *testing.T, secret string) string {
 	return keyFile(t, k.public.(*age.X25519Recipient).String()+"\n")
 }
 
-// TestKeys: what is encrypted is only for those who have the key, and every other attempt is
-// refused with the reason.
+// TestKeys: encrypted backups can be read only with their key, and every other attempt fails
+// with the reason.
 func TestKeys(t *testing.T) {
 	secret, other := newKey(t), newKey(t)
 	public := publicOf(t, secret)
@@ -116,8 +116,8 @@ func read(t *testing.T, path string) string {
 	return string(text)
 }
 
-// TestEncryptedNames: those who have the key share chunks. Without it, a name does not reveal
-// whether known content is stored.
+// TestEncryptedNames: writers with the same key share chunks. Without the key, a name does not
+// reveal whether known content is stored.
 func TestEncryptedNames(t *testing.T) {
 	content := noise(1000)
 	secret := newKey(t)

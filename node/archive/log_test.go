@@ -10,8 +10,8 @@ import (
 
 const testCluster = "0123456789abcdef"
 
-// piece is a run whose entries are its indexes.
-func piece(first, last uint64) *Run {
+// indexRun returns a run whose entries are their own indexes.
+func indexRun(first, last uint64) *Run {
 	r := &Run{Cluster: testCluster, First: first, Last: last, Offset: 10 * last, TimeMS: int64(last)}
 	for i := first; i <= last; i++ {
 		r.Entries = fmt.Appendf(r.Entries, "%d,", i)
@@ -30,7 +30,7 @@ func (s *replacing) list(ctx context.Context, prefix string, fn func(name string
 	return s.store.list(ctx, prefix, fn)
 }
 
-// TestLog: the runs that lead on from a backup are read as few as possible, and go with the
+// TestLog: replay after a backup reads as few runs as possible, and runs are pruned with the
 // last backup that needs them.
 func TestLog(t *testing.T) { inEach(t, testLog) }
 
@@ -43,7 +43,7 @@ func testLog(t *testing.T, to Target) {
 		t.Fatal(err)
 	}
 	defer r.Close()
-	for _, run := range []*Run{piece(1, 2), piece(2, 5), piece(3, 7), piece(6, 9), piece(8, 8), piece(10, 11), piece(13, 14)} {
+	for _, run := range []*Run{indexRun(1, 2), indexRun(2, 5), indexRun(3, 7), indexRun(6, 9), indexRun(8, 8), indexRun(10, 11), indexRun(13, 14)} {
 		if err := r.AddRun(t.Context(), run, nil); err != nil {
 			t.Fatal(err)
 		}
@@ -84,7 +84,7 @@ func testLog(t *testing.T, to Target) {
 	whole := r.objects
 	r.objects = &replacing{whole, func() {
 		r.objects = whole
-		if err := r.AddRun(t.Context(), piece(10, 12), piece(10, 11)); err != nil {
+		if err := r.AddRun(t.Context(), indexRun(10, 12), indexRun(10, 11)); err != nil {
 			t.Error(err)
 		}
 	}}
@@ -105,7 +105,7 @@ func testLog(t *testing.T, to Target) {
 	if err := r.Verify(t.Context()); err != nil {
 		t.Error(err)
 	}
-	name := piece(13, 14).name()
+	name := indexRun(13, 14).name()
 	if err := r.objects.put(t.Context(), name, []byte("something else")); err != nil {
 		t.Fatal(err)
 	}

@@ -34,11 +34,11 @@ func TestRetention(t *testing.T) {
 	}{
 		"each cluster counts": {Retention{Newest: 1}, ages{3 * day, 2 * day, day}, nil, []uint64{2, 30}, 0},
 		"one cluster":         {Retention{Newest: 1, Cluster: "01"}, ages{2 * day, day}, nil, []uint64{1, 2, 20}, 0},
-		"a whole cluster":     {Retention{Cluster: "01"}, ages{2 * day, day}, []*Run{piece(11, 25)}, []uint64{1, 2}, 0},
-		"the last run stays":  {Retention{Newest: 1}, ages{0}, []*Run{piece(1, 4), piece(5, 8)}, []uint64{2, 10}, 1},
-		"after a quiet spell": {month, ages{60 * day, 50 * day, 0}, []*Run{piece(11, 20), piece(21, 30)}, []uint64{2, 20, 30}, 1},
-		"one per day":         {month, ages{5 * day, 5*day - time.Hour, 4 * day, time.Hour, 0}, []*Run{piece(11, 50)}, []uint64{2, 10, 30, 40, 50}, 1},
-		"after a gap":         {month, ages{5 * day, 5*day - time.Hour, 0}, []*Run{piece(11, 15), piece(21, 30)}, []uint64{2, 10, 20, 30}, 2},
+		"a whole cluster":     {Retention{Cluster: "01"}, ages{2 * day, day}, []*Run{indexRun(11, 25)}, []uint64{1, 2}, 0},
+		"the last run stays":  {Retention{Newest: 1}, ages{0}, []*Run{indexRun(1, 4), indexRun(5, 8)}, []uint64{2, 10}, 1},
+		"after a quiet spell": {month, ages{60 * day, 50 * day, 0}, []*Run{indexRun(11, 20), indexRun(21, 30)}, []uint64{2, 20, 30}, 1},
+		"one per day":         {month, ages{5 * day, 5*day - time.Hour, 4 * day, time.Hour, 0}, []*Run{indexRun(11, 50)}, []uint64{2, 10, 30, 40, 50}, 1},
+		"after a gap":         {month, ages{5 * day, 5*day - time.Hour, 0}, []*Run{indexRun(11, 15), indexRun(21, 30)}, []uint64{2, 10, 20, 30}, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			to := Target{Name: t.TempDir()}
@@ -71,7 +71,8 @@ func TestRetention(t *testing.T) {
 	}
 }
 
-// TestReplacedBackupKeepsItsTime: a backup of the same offset does not make moments unreachable.
+// TestReplacedBackupKeepsItsTime: a second backup at the same offset makes no restore point
+// unreachable.
 func TestReplacedBackupKeepsItsTime(t *testing.T) {
 	to := Target{Name: t.TempDir()}
 	for _, ms := range []int64{1000, 2000} {

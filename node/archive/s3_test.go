@@ -41,8 +41,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// behind returns a target in an S3 service whose requests pass through front.
-func behind(t *testing.T, front func(w http.ResponseWriter, r *http.Request, service http.Handler)) Target {
+// proxiedTarget returns a target in an S3 service whose requests pass through front.
+func proxiedTarget(t *testing.T, front func(w http.ResponseWriter, r *http.Request, service http.Handler)) Target {
 	t.Setenv("AWS_ACCESS_KEY_ID", "key")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
 	backend := s3mem.New()
@@ -81,7 +81,7 @@ func roundTrip(t *testing.T, to Target) {
 }
 
 func TestUploadsHaveAChecksum(t *testing.T) {
-	roundTrip(t, behind(t, func(w http.ResponseWriter, r *http.Request, service http.Handler) {
+	roundTrip(t, proxiedTarget(t, func(w http.ResponseWriter, r *http.Request, service http.Handler) {
 		body, _ := io.ReadAll(r.Body)
 		sum := md5.Sum(body)
 		if got := r.Header.Get("Content-MD5"); r.Method == http.MethodPut && got != base64.StdEncoding.EncodeToString(sum[:]) {
@@ -127,7 +127,7 @@ func TestEndpointWithPath(t *testing.T) {
 	} {
 		t.Run(c.path, func(t *testing.T) {
 			t.Setenv("AWS_REGION", c.region)
-			to := behind(t, func(w http.ResponseWriter, r *http.Request, service http.Handler) {
+			to := proxiedTarget(t, func(w http.ResponseWriter, r *http.Request, service http.Handler) {
 				if !signedWith(r, "secret") || !strings.Contains(r.Header.Get("Authorization"), c.region+"/s3/") || strings.Contains(r.URL.Path, "/backups/backups") {
 					t.Errorf("%s %s has %q", r.Method, r.URL, r.Header.Get("Authorization"))
 				}
@@ -140,7 +140,7 @@ func TestEndpointWithPath(t *testing.T) {
 }
 
 func TestFolderMarkers(t *testing.T) {
-	to := behind(t, func(w http.ResponseWriter, r *http.Request, service http.Handler) {
+	to := proxiedTarget(t, func(w http.ResponseWriter, r *http.Request, service http.Handler) {
 		if !r.URL.Query().Has("list-type") {
 			service.ServeHTTP(w, r)
 			return
@@ -176,9 +176,9 @@ func TestSlowTransfers(t *testing.T) {
 	}
 	var requests atomic.Int64
 	t.Setenv("AWS_REGION", "us-east-1")
-	to := behind(t, func(w http.ResponseWriter, r *http.Request, service http.Handler) {
+	to := proxiedTarget(t, func(w http.ResponseWriter, r *http.Request, service http.Handler) {
 		if requests.Add(1) > 2 {
-			w.WriteHeader(http.StatusForbidden) // an attempt was given up
+			w.WriteHeader(http.StatusForbidden) // an attempt was abandoned
 			return
 		}
 		body, answer := &bytes.Buffer{}, httptest.NewRecorder()
@@ -200,7 +200,7 @@ func TestSlowTransfers(t *testing.T) {
 
 func TestStalledUploadIsRepeated(t *testing.T) {
 	var stalled atomic.Bool
-	to := behind(t, func(w http.ResponseWriter, r *http.Request, service http.Handler) {
+	to := proxiedTarget(t, func(w http.ResponseWriter, r *http.Request, service http.Handler) {
 		if r.Method == http.MethodPut && !stalled.Swap(true) {
 			<-t.Context().Done() // without reading
 			return
@@ -216,7 +216,7 @@ func TestStalledUploadIsRepeated(t *testing.T) {
 // TestLostLock: a backup whose lock is not renewed is cancelled, and is not listed.
 func TestLostLock(t *testing.T) {
 	hang := func(_ http.ResponseWriter, r *http.Request) {
-		io.Copy(io.Discard, r.Body) // only then is it noticed that the client has gone
+		io.Copy(io.Discard, r.Body) // the server detects a disconnect only after the body is read
 		<-r.Context().Done()
 	}
 	for name, renewal := range map[string]http.HandlerFunc{
@@ -225,7 +225,7 @@ func TestLostLock(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var locks atomic.Int64
-			to := behind(t, func(w http.ResponseWriter, r *http.Request, service http.Handler) {
+			to := proxiedTarget(t, func(w http.ResponseWriter, r *http.Request, service http.Handler) {
 				switch put := r.Method == http.MethodPut; {
 				case put && strings.Contains(r.URL.Path, locksPrefix) && locks.Add(1) > 1:
 					renewal(w, r)
@@ -250,7 +250,7 @@ func TestLostLock(t *testing.T) {
 
 // TestLockAfterAPause: a process that was frozen for longer than its lease removes nothing more.
 func TestLockAfterAPause(t *testing.T) {
-	b := bucketOf(t, behind(t, unchanged))
+	b := bucketOf(t, proxiedTarget(t, unchanged))
 	unlock, err := b.lock(t.Context(), lockRemove)
 	if err = errors.Join(err, b.put(t.Context(), "chunk", noise(10))); err != nil {
 		t.Fatal(err)
@@ -267,7 +267,7 @@ func TestLockAfterAPause(t *testing.T) {
 
 func TestLockOutlastsItsFirstLease(t *testing.T) {
 	writes := make(chan struct{}, 100)
-	to := behind(t, func(w http.ResponseWriter, r *http.Request, service http.Handler) {
+	to := proxiedTarget(t, func(w http.ResponseWriter, r *http.Request, service http.Handler) {
 		service.ServeHTTP(w, r)
 		if r.Method == http.MethodPut {
 			writes <- struct{}{}

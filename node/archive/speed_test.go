@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// BenchmarkAdd adds text to an empty folder, as it comes from a node on the same machine.
+// BenchmarkAdd adds text to an empty directory, as from a node on the same machine.
 func BenchmarkAdd(b *testing.B) {
 	var text bytes.Buffer
 	for text.Len() < 128<<20 {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestExclusiveLockIsOnAWritableFile: NFS refuses any other. A reader needs no permission to write.
+// TestExclusiveLockIsOnAWritableFile: NFS requires that. A reader needs no write permission.
 func TestExclusiveLockIsOnAWritableFile(t *testing.T) {
 	f := directory(t.TempDir())
 	if err := f.put(t.Context(), repositoryFile, []byte(repositoryMagic)); err != nil {
@@ -22,7 +22,7 @@ func TestExclusiveLockIsOnAWritableFile(t *testing.T) {
 		descriptors, _ := filepath.Glob("/proc/self/fd/*")
 		for _, link := range descriptors {
 			if open, err := os.Stat(link); err == nil && os.SameFile(open, file) {
-				info, _ := os.Lstat(link) // has the access mode as its permissions
+				info, _ := os.Lstat(link) // its permission bits show the access mode
 				got = info.Mode() & 0o600
 			}
 		}

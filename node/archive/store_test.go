@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestListOfChangingFolder: a cluster renames and removes files while a restore lists them. Those
-// behind such a file must not be left out.
+// TestListOfChangingFolder: a cluster renames and removes files while a restore lists them.
+// The listing must not skip the entries after such a file.
 func TestListOfChangingFolder(t *testing.T) {
 	f := directory(t.TempDir())
 	all := []string{"log/a", "log/b", "log/c"}

@@ -8,13 +8,13 @@ import (
 	"testing"
 )
 
-// hastyTransport answers before it has read the body, and keeps it.
-type hastyTransport struct {
+// earlyTransport responds before it has read the request body, and retains the body.
+type earlyTransport struct {
 	err  error
 	body io.Reader
 }
 
-func (h *hastyTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+func (h *earlyTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if h.body = r.Body; h.err != nil {
 		return nil, h.err
 	}
@@ -23,7 +23,7 @@ func (h *hastyTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 
 func TestUploadEndsWithItsAttempt(t *testing.T) {
 	for _, failure := range []error{nil, io.ErrUnexpectedEOF} {
-		hasty := &hastyTransport{err: failure}
+		hasty := &earlyTransport{err: failure}
 		request := httptest.NewRequestWithContext(t.Context(), http.MethodPut, "/chunk", strings.NewReader("data"))
 		if response, err := (uploadGuard{hasty}).RoundTrip(request); err == nil {
 			if _, err := hasty.body.Read(make([]byte, 1)); err != nil {

@@ -61,7 +61,7 @@ func testVerifyAndRepair(t *testing.T, to Target) {
 	add(t, to, backup(2, noise(100)))
 	add(t, to, backup(3, second))
 	r := create(t, to)
-	if err := r.AddRun(t.Context(), piece(1, 2), nil); err != nil {
+	if err := r.AddRun(t.Context(), indexRun(1, 2), nil); err != nil {
 		t.Fatal(err)
 	}
 	whole := r.objects
@@ -71,7 +71,7 @@ func testVerifyAndRepair(t *testing.T, to Target) {
 	}
 	r.objects = whole
 
-	damaged := []string{chunkName(r.id(sumOf(first)), ""), (&Entry{Info: backup(2).Info}).name(), chunkName(r.id(sumOf(second)), ""), piece(1, 2).name()}
+	damaged := []string{chunkName(r.id(sumOf(first)), ""), (&Entry{Info: backup(2).Info}).name(), chunkName(r.id(sumOf(second)), ""), indexRun(1, 2).name()}
 	for _, name := range damaged {
 		corrupt(t, r, name)
 	}
@@ -92,8 +92,8 @@ func testVerifyAndRepair(t *testing.T, to Target) {
 	}
 }
 
-// TestDamagedChunkIsStoredAgain: whatever a backup would share with a damaged chunk, it succeeds
-// and can be restored.
+// TestDamagedChunkIsStoredAgain: a backup that would reuse a corrupt chunk in any way still
+// succeeds and can be restored.
 func TestDamagedChunkIsStoredAgain(t *testing.T) {
 	base := noise(100000)
 	similar := bytes.Clone(base)

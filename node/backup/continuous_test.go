@@ -20,7 +20,7 @@ import (
 	"github.com/kissvdb/kissvdb/replication/logpart"
 )
 
-// awaitBackup waits until the continuous backup has everything that n has now.
+// awaitBackup waits until the continuous backup has caught up with n.
 func awaitBackup(t *testing.T, n *node.Node) {
 	t.Helper()
 	offset := n.Offset()
@@ -32,8 +32,8 @@ func awaitBackup(t *testing.T, n *node.Node) {
 	})
 }
 
-// TestContinuousBackup: a target that is down delays no write, and afterwards every moment
-// can be restored, over a restart and with more than one full backup.
+// TestContinuousBackup: an unavailable target delays no write, and afterwards every point in
+// time can be restored, across a restart and several full backups.
 func TestContinuousBackup(t *testing.T) {
 	t.Parallel()
 	dir, target := t.TempDir(), filepath.Join(t.TempDir(), "backups")
@@ -132,8 +132,8 @@ func TestBackupOutlivesLog(t *testing.T) {
 	}
 }
 
-// TestBackupTargetIsReplaced: a target that is emptied gets a full backup again, and one that
-// returns as it was earlier, like a volume that is mounted again, gets the log that it lacks.
+// TestBackupTargetIsReplaced: an emptied target gets a new full backup, and one that reverts
+// to an earlier state, like a remounted volume, gets the missing part of the log.
 func TestBackupTargetIsReplaced(t *testing.T) {
 	t.Parallel()
 	target, aside := filepath.Join(t.TempDir(), "backups"), t.TempDir()
@@ -159,7 +159,8 @@ func TestBackupTargetIsReplaced(t *testing.T) {
 	verifyAfter(errors.Join(os.Rename(target, filepath.Join(aside, "second")), os.Rename(filepath.Join(aside, "first"), target)))
 }
 
-// TestFullBackupFails: that is a warning until it has been repeated, also without further writes.
+// TestFullBackupFails: a failed full backup is a warning until a retry succeeds, even without
+// further writes.
 func TestFullBackupFails(t *testing.T) {
 	t.Parallel()
 	target := archive.Target{Name: t.TempDir()}
@@ -195,8 +196,8 @@ func inspect(t *testing.T, source archive.Target, to offline.RestorePoint) (*off
 	return offline.Inspect(t.Context(), offline.Config{Dir: t.TempDir()}, source, to)
 }
 
-// TestEveryOffsetIsRestored: the backup reaches from the first write of a cluster, founded or
-// restored, to the last one before its node stopped.
+// TestEveryOffsetIsRestored: the backup covers every write of a new or restored cluster, from
+// the first to the last before its node stopped.
 func TestEveryOffsetIsRestored(t *testing.T) {
 	t.Parallel()
 	for _, late := range []bool{false, true} { // whether the target appears only after the writes
@@ -238,7 +239,8 @@ func TestEveryOffsetIsRestored(t *testing.T) {
 	}
 }
 
-// TestRetentionAfterIdlePeriod: the first write after more than the kept days can be undone.
+// TestRetentionAfterIdlePeriod: the first write after an idle period longer than the retention
+// can be undone.
 func TestRetentionAfterIdlePeriod(t *testing.T) {
 	t.Parallel()
 	target, dir := archive.Target{Name: t.TempDir()}, t.TempDir()

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// TestMemoryForVectors: vectors get what other data leaves of half the memory, as of the last
-// garbage collection.
+// TestMemoryForVectors: the budget for vectors is half the memory minus other data, as of the
+// last garbage collection.
 func TestMemoryForVectors(t *testing.T) {
 	const mib = 1 << 20
 	var live uint64
@@ -31,7 +31,7 @@ func TestMemoryForVectors(t *testing.T) {
 	}
 }
 
-// TestMemoryOffHeap: data outside of Go's heap needs no reserve, but leaves less for the rest.
+// TestMemoryOffHeap: off-heap data needs no reserve, but reduces the memory left for the heap.
 func TestMemoryOffHeap(t *testing.T) {
 	m := &Memory{probe: func() (uint64, uint64) { return 300 << 20, 500 << 20 }}
 	for outside, low := range map[uint64]bool{0: false, 1500 << 20: false} {

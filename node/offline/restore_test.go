@@ -22,7 +22,8 @@ import (
 	"github.com/kissvdb/kissvdb/replication/replay"
 )
 
-// replayed returns the checksum that a state machine has at an entry of a node's log.
+// replayed returns the checksum of a state machine after replaying a node's log up to an
+// entry.
 func replayed(t *testing.T, dir string, index uint64) fsm.Checksum {
 	t.Helper()
 	store, err := fsm.Open(fsm.Config{Dir: t.TempDir()})
@@ -40,7 +41,7 @@ func replayed(t *testing.T, dir string, index uint64) fsm.Checksum {
 	return sum
 }
 
-// TestRestore goes back to moments of a log and to a backup.
+// TestRestore restores to points in time of a log, and to a backup.
 func TestRestore(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -64,7 +65,7 @@ func TestRestore(t *testing.T) {
 	if err := n.Close(context.Background()); err != nil {
 		t.Fatal(err)
 	}
-	elsewhere := filepath.Join(t.TempDir(), "raft") // as on a disk of its own
+	elsewhere := filepath.Join(t.TempDir(), "raft") // like a separate mount
 	if err := errors.Join(os.Rename(filepath.Join(dir, "raft"), elsewhere), os.Symlink(elsewhere, filepath.Join(dir, "raft"))); err != nil {
 		t.Fatal(err)
 	}
@@ -98,7 +99,7 @@ func TestRestore(t *testing.T) {
 	}
 }
 
-// TestBackupOfMemory: what a node has in memory only can be moved to a data folder.
+// TestBackupOfMemory: the data of an in-memory node can be restored to a data directory.
 func TestBackupOfMemory(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	n := nodetest.Open(t, func(cfg *nodetest.Settings) { cfg.Dir, cfg.SQL.Open = "", true })
@@ -152,8 +153,8 @@ func writeBackup(t *testing.T, n *node.Node, path string) {
 	}
 }
 
-// TestDamagedBackup: whatever is changed or cut off, nothing is restored and nothing
-// is left behind.
+// TestDamagedBackup: after any corruption or truncation, nothing is restored and no files
+// remain.
 func TestDamagedBackup(t *testing.T) {
 	t.Parallel()
 	n := nodetest.Open(t, nil)
@@ -177,7 +178,7 @@ func TestDamagedBackup(t *testing.T) {
 			t.Fatal(err)
 		}
 		if lines := bytes.SplitAfterN(good, []byte("\n"), 3); i%2 == 1 && at >= len(lines[0]) && at < len(lines[0])+len(lines[1]) {
-			continue // what only describes it
+			continue // only metadata
 		}
 		if _, err := offline.Restore(t.Context(), offline.Config{Dir: dir}, archive.Target{Name: path}, offline.RestorePoint{}); err == nil {
 			t.Fatalf("byte %d of %d, cut %v: it was restored", at, len(good), i%2 == 0)
@@ -190,8 +191,8 @@ func TestDamagedBackup(t *testing.T) {
 	}
 }
 
-// TestRestoreUpToAGap: a restore point after a missing part of the log is refused. Without one,
-// what can be restored is, and the user learns that there was more.
+// TestRestoreUpToAGap: a restore point after a gap in the log is refused. Without a restore
+// point, the restore stops at the gap and reports it.
 func TestRestoreUpToAGap(t *testing.T) {
 	t.Parallel()
 	target := archive.Target{Name: t.TempDir()}
@@ -242,7 +243,7 @@ func TestRestoreUpToAGap(t *testing.T) {
 	}
 	refused()
 
-	// Only the next full backup shows that there was more.
+	// Only the next full backup reveals the gap.
 	if err := os.RemoveAll(filepath.Join(target.Name, "log")); err != nil {
 		t.Fatal(err)
 	}

@@ -66,8 +66,8 @@ type commits struct {
 	tasks     *task.Group
 	interval  time.Duration
 
-	newest atomic.Pointer[Commit]
-	noted  task.Signal
+	newest  atomic.Pointer[Commit]
+	updated task.Signal
 }
 
 // note keeps the newest commit for deliver.
@@ -81,7 +81,7 @@ func (s *commits) note(c Commit) {
 			break
 		}
 	}
-	s.noted.Notify()
+	s.updated.Notify()
 }
 
 // deliver injects the newest commit as soon as its entry is in this node's log.
@@ -90,7 +90,7 @@ func (s *commits) deliver() {
 		select {
 		case <-s.tasks.Done():
 			return
-		case <-s.noted:
+		case <-s.updated:
 		case <-s.log.Stored:
 		}
 		c := s.newest.Load()

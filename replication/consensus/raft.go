@@ -101,7 +101,7 @@ func New(cfg Config) *Raft {
 	}
 	r.commits = &commits{
 		core: c, roster: r.Roster, transport: r.transport, log: cfg.Storage.Log,
-		tasks: cfg.Tasks, interval: cfg.Timeouts.CommitInterval, noted: task.NewSignal(),
+		tasks: cfg.Tasks, interval: cfg.Timeouts.CommitInterval, updated: task.NewSignal(),
 	}
 	return r
 }

@@ -137,7 +137,7 @@ func Successors(voters int, answers []View) []View {
 const FirstPause = 150 * time.Millisecond
 
 // Backoff keeps elections apart. The pause doubles up to Longest, so that on slow
-// machines candidates do not cancel each other for ever.
+// machines candidates do not cancel each other forever.
 type Backoff struct {
 	Longest time.Duration
 

@@ -167,7 +167,8 @@ func silence(t *testing.T, lines []string) string {
 				t.Fatalf("check %d: an answer without a question", check)
 			}
 			asking = asking && what != "answer"
-			if w.Check(1, what == "message", what == "answer"); w.Silent() {
+			w.Check(1, what == "message", what == "answer")
+			if w.Silent() {
 				return fmt.Sprintf("silent at check %d", check)
 			}
 			if !asking && w.Ask() {
