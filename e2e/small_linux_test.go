@@ -20,8 +20,9 @@ import (
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
-// smallDisk is what each node of TestSmallMachines has.
-const smallDisk = "size=520m"
+// smallDisk is the disk of each node in TestSmallMachines. Its free space starts above the
+// threshold at which a node cleans up.
+const smallDisk = "size=420m"
 
 // onSmallMachines gives each node its own small disk, 1,024 open files and 512 MiB of
 // memory. Only this goroutine and the processes that it starts see the disks, which

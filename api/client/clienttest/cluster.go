@@ -31,8 +31,10 @@ import (
 const (
 	// waitTimeout limits each wait for a condition.
 	waitTimeout = time.Minute
-	// pollInterval is the time between two checks of a condition.
-	pollInterval = 5 * time.Millisecond
+	// The time between two checks of a condition grows from pollInterval to maxPollInterval,
+	// so that long waits leave the processor to parallel tests.
+	pollInterval    = 5 * time.Millisecond
+	maxPollInterval = 100 * time.Millisecond
 	// bindTimeout limits the wait for the ports of a node.
 	bindTimeout = 5 * time.Second
 )
@@ -239,20 +241,16 @@ func (c *Cluster) must(err error) {
 // minute.
 func WaitFor(t testing.TB, what string, check func() error) {
 	t.Helper()
-	deadline := time.NewTimer(waitTimeout)
-	defer deadline.Stop()
-	tick := time.NewTicker(pollInterval)
-	defer tick.Stop()
-	for {
+	for start := time.Now(); ; {
 		err := check()
 		if err == nil {
 			return
 		}
-		select {
-		case <-deadline.C:
+		waited := time.Since(start)
+		if waited > waitTimeout {
 			t.Fatalf("waited %s for %s: %v", waitTimeout, what, err)
-		case <-tick.C:
 		}
+		time.Sleep(min(pollInterval+waited/20, maxPollInterval))
 	}
 }
 
