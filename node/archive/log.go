@@ -150,6 +150,12 @@ func (r *Repository) LogEnd(ctx context.Context, cluster string, after uint64) (
 	return chainEnd(runs, after), err
 }
 
+// LastIndex returns the highest index in a cluster's log, or 0.
+func (r *Repository) LastIndex(ctx context.Context, cluster string) (uint64, error) {
+	runs, err := r.runs(ctx, cluster)
+	return lastRun(runs).Last, err
+}
+
 func chainEnd(runs []Run, after uint64) uint64 {
 	if c := chain(runs, after); len(c) > 0 {
 		return c[len(c)-1].Last

@@ -1,6 +1,7 @@
 package backup_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -236,6 +237,39 @@ func TestEveryOffsetIsRestored(t *testing.T) {
 				t.Fatalf("late %v, generation %d: %+v, %v", late, generation, r, err)
 			}
 		}
+	}
+}
+
+// TestTakeOverAfterFullBackup: a leader that fails just after a full backup leaves no gap in the
+// log before it.
+func TestTakeOverAfterFullBackup(t *testing.T) {
+	t.Parallel()
+	target, dir := archive.Target{Name: filepath.Join(t.TempDir(), "backups") + "/"}, t.TempDir()
+	settings := func(cfg *nodetest.Settings) {
+		cfg.Dir, cfg.Backup = dir, backup.Config{To: target, Interval: time.Hour}
+	}
+	n := nodetest.Open(t, settings)
+	nodetest.PutKeys(t, n, 1)
+	awaitBackup(t, n)
+	nodetest.PutKeys(t, n, 3)
+	if err := n.Backups.Start(); err != nil {
+		t.Fatal(err)
+	}
+	nodetest.WaitFor(t, func() error {
+		if l, err := n.Backups.List(t.Context()); err != nil || l.Running {
+			return fmt.Errorf("%+v, %w", l, err)
+		}
+		return nil
+	})
+	killed, cancel := context.WithCancel(t.Context())
+	cancel()
+	n.Close(killed)
+
+	n = nodetest.Open(t, settings)
+	nodetest.PutKeys(t, n, 1)
+	awaitBackup(t, n)
+	if c, err := inspect(t, target, offline.RestorePoint{Offset: 3}); err != nil || c.Offset != 3 {
+		t.Errorf("%+v, %v", c, err)
 	}
 }
 

@@ -52,11 +52,25 @@ func (w *writer) locate(ctx context.Context) error {
 	}
 	if newest != nil && newest.Index > 0 {
 		w.restorable, w.fullAt, w.nextFull = true, newest.Index, newest.Created.Add(w.cfg.Interval)
-		w.at, err = w.repository.LogEnd(ctx, w.cluster, newest.Index)
-		return err
+		if w.at, err = w.repository.LogEnd(ctx, w.cluster, newest.Index); err != nil || w.at > newest.Index {
+			return err
+		}
+		return w.rewind(ctx)
 	}
 	if w.origin, err = w.src.Log.Origin(); w.origin != nil {
 		w.at, err = w.repository.LogEnd(ctx, w.cluster, w.origin.Index)
+	}
+	return err
+}
+
+// rewind continues the log where it ends if that is before the newest full backup, and this node
+// still has those entries. They are needed for the restore points in between.
+func (w *writer) rewind(ctx context.Context) error {
+	last, err := w.repository.LastIndex(ctx, w.cluster)
+	if err == nil && last > 0 && last < w.at {
+		if _, missing := w.src.Log.ReadLog(last, 1); missing == nil {
+			w.at = last
+		}
 	}
 	return err
 }
