@@ -139,7 +139,7 @@ func fillRealDisk(c *cluster, p *member, r *rand.Rand) error {
 		linger(r)
 		d.Unlimit()
 		return eventually(recoveryTimeout, p.config.ID+" to answer", func(ctx context.Context) error {
-			if !p.up() { // it had only begun, and does not start without room
+			if !p.up() { // it was starting, which needs free space
 				return errors.Join(p.start(), errors.New("it was started again"))
 			}
 			_, err := p.Cluster(ctx)

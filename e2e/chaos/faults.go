@@ -40,7 +40,9 @@ var faults = []fault{
 	{name: "disk", inject: fillDisk},
 	{name: "clock", inject: setClock},
 	{name: "leader", inject: moveLeader},
-	{name: "download", inject: downloadBackup},
+	{name: "download", inject: func(_ *cluster, p *member, _ *rand.Rand) error { p.downloadBackup(); return nil }},
+	{name: "mistake", inject: makeMistake},
+	{name: "stranger", inject: startStranger},
 	{name: "garbage", benign: true, inject: sendGarbage},
 	{name: "move", exclusive: true, inject: moveAddress},
 	{name: "clocks", exclusive: true, inject: setMostClocks},
@@ -68,6 +70,10 @@ var faults = []fault{
 }
 
 func choose[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
+
+func between(r *rand.Rand, least, most time.Duration) time.Duration {
+	return least + time.Duration(r.Int64N(int64(most-least)))
+}
 
 func nothing() error { return nil }
 
@@ -196,14 +202,6 @@ func startOnFullDisks(c *cluster, _ *member, r *rand.Rand) error {
 		}
 		return err
 	})
-}
-
-// downloadBackup reads a backup from a node, which takes a snapshot for it.
-func downloadBackup(_ *cluster, p *member, _ *rand.Rand) error {
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-	defer cancel()
-	_, _ = p.Do(ctx, http.MethodGet, "/v1/backup", nil, nil) // other faults may interrupt it
-	return nil
 }
 
 // sendGarbage connects to the peer port of a node, as a port scanner or a misconfigured client would.

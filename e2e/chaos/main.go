@@ -16,6 +16,7 @@
 //	seeds.go, simulation.go           simulated runs, one process for each seed
 //	simnode.go, machine.go            a simulated node and its computer
 //	steps.go, invariants.go           faults and assertions at single steps of replication
+//	scenarios.go                      faults that are timed against each other
 package main
 
 import (

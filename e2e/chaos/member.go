@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"sync"
 	"syscall"
@@ -139,4 +140,11 @@ func (p *member) request(method, path string, body any) error {
 		_, err := p.Do(ctx, method, path, body, nil)
 		return err
 	})
+}
+
+// downloadBackup reads a backup from the node, which takes a snapshot for it. Faults may interrupt that.
+func (p *member) downloadBackup() {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	_, _ = p.Do(ctx, http.MethodGet, "/v1/backup", nil, nil)
 }

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/kissvdb/kissvdb/e2e"
@@ -130,4 +131,57 @@ func moveAddress(c *cluster, p *member, r *rand.Rand) error {
 		}
 	}
 	return nil
+}
+
+// makeMistake requests a change of the members that must be refused.
+func makeMistake(_ *cluster, p *member, r *rand.Rand) error {
+	type request struct {
+		method, path string
+		body         map[string]any
+	}
+	const members, leader = "/v1/cluster/members", "/v1/cluster/leader"
+	q := choose(r,
+		request{http.MethodPost, members, map[string]any{"id": "x", "address": "no port"}},
+		request{http.MethodPost, members, map[string]any{"id": strings.Repeat("x", 100), "address": "127.0.0.1:1"}},
+		request{http.MethodPost, leader, map[string]any{"id": "x"}},
+		request{http.MethodDelete, members + "/x", nil},
+	)
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
+	defer cancel()
+	if _, err := p.Do(ctx, q.method, q.path, q.body, nil); err == nil {
+		return fmt.Errorf("%+v is accepted", q)
+	}
+	return nil
+}
+
+// startStranger runs a node that has nothing to do with the cluster: one in memory, or the founder
+// of another cluster that is then told to join this one.
+func startStranger(c *cluster, p *member, r *rand.Rand) error {
+	addresses, err := c.platform.addresses(2)
+	if err != nil {
+		return err
+	}
+	config := nodeConfig{ID: "stranger-" + p.config.ID, Address: addresses[0], Listen: addresses[1], Tuning: c.tuning, Foreign: true}
+	config.Tuning.BackupInterval = 0
+	if r.IntN(2) == 0 {
+		config.Dir = filepath.Join(c.dir, config.ID)
+	}
+	stranger, err := c.add(config)
+	if err != nil {
+		return err
+	}
+	defer stranger.release()
+	defer stranger.wipe()
+	if err := stranger.request(http.MethodPut, "/v1/state/k0", e2e.Put{Value: []byte("0")}); err != nil {
+		return errors.Join(err, stranger.stop())
+	}
+	stranger.downloadBackup()
+	if config.Dir != "" {
+		stranger.config.Join = []string{p.config.Address}
+		if err := restartAfter(stranger, r, stranger.stop, nothing); err != nil {
+			return err
+		}
+		linger(r)
+	}
+	return stranger.stop()
 }

@@ -27,6 +27,7 @@ type nodeConfig struct {
 	NonVoter        bool          // with Join
 	Skew            time.Duration // of its clock
 	Certs           string        // directory of its certificate; empty = no TLS
+	Foreign         bool          // it belongs to another cluster
 	RealDisk        bool          // the disk reports the free space, not the environment
 	Backup          string        // directory of the continuous backup
 	Tuning          tuning
@@ -67,7 +68,7 @@ type environment struct {
 }
 
 // The free space of a node. With lowSpace it refuses writes at once, but finishes what it has
-// begun and accepts deletes.
+// started and accepts deletes.
 const (
 	ampleSpace = 10 << 30
 	lowSpace   = 160 << 20

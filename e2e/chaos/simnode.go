@@ -96,7 +96,9 @@ func (s *simulator) start(c nodeConfig, env environment, log *os.File) (instance
 	hooks := &server.hooks
 	hooks.Boot, hooks.Steady = booted.String(), func() time.Duration { return time.Since(booted) }
 	hooks.Memory = func() (live, limit uint64) { return 0, 0 }
-	hooks.Failpoint = n.failpoint
+	if !c.Foreign {
+		hooks.Failpoint = n.failpoint
+	}
 	hooks.Dial = m.links.dialer(func() (near, far net.Conn, err error) { return n.host.Pipe(s.outside) })
 	hooks.Listen = func(network, address string) (net.Listener, error) {
 		s.invariants.opening(c.ID) // the peer port opens before raft restores a snapshot

@@ -59,11 +59,12 @@ func simulationPlan(seed uint64, names []string, violated func(error)) (plan, er
 	if p.Faults, err = pick(all, names); err != nil || len(names) > 0 {
 		return p, err
 	}
+	exclusiveOdds := choose(r, 3, 6, 12) // these take long
 	for p.Faults = nil; len(p.Faults) < 3; {
 		p.Faults = slices.DeleteFunc(slices.Clone(all), func(f fault) bool {
 			odds := 2
-			if f.exclusive { // these take long
-				odds = 8
+			if f.exclusive {
+				odds = exclusiveOdds
 			}
 			return r.IntN(odds) > 0 || f.name == "restore" && p.Tuning.BackupInterval == 0
 		})

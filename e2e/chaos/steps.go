@@ -50,11 +50,16 @@ func (t *traps) add(step failpoint.Name, action func(*simNode) error) (remove fu
 	}
 }
 
-// once sets a trap for one of the next few times that a node reaches a step. The returned function
-// waits until the action has run or the timeout has expired, and removes the trap.
+// once sets a trap for one of the next few times that a node reaches a step.
 func (t *traps) once(step failpoint.Name, r *rand.Rand, action func(*simNode) error) (wait func(timeout time.Duration)) {
+	return t.after(r.IntN(1<<r.IntN(3)), step, action)
+}
+
+// after sets a trap that springs once, when a node has passed a step skip times. The returned
+// function waits until the action has run or the timeout has expired, and removes the trap.
+func (t *traps) after(skip int, step failpoint.Name, action func(*simNode) error) (wait func(timeout time.Duration)) {
 	var mu sync.Mutex
-	skip, sprung := r.IntN(1<<r.IntN(3)), make(chan struct{})
+	sprung := make(chan struct{})
 	remove := t.add(step, func(n *simNode) error {
 		mu.Lock()
 		skip--
@@ -106,6 +111,9 @@ func (s *simulator) faults() []fault {
 		{name: "io-error", inject: s.failStep},
 		{name: "slow-step", benign: true, inject: s.slowStep},
 		{name: "stall", benign: true, inject: s.stallStep},
+		{name: "compact", benign: true, inject: s.compactDuringStall},
+		{name: "depose", benign: true, inject: s.deposeLeader},
+		{name: "founder", exclusive: true, inject: s.replaceFounder},
 	}
 }
 
@@ -164,6 +172,14 @@ func (s *simulator) cutPower(c *cluster, p *member, r *rand.Rand) error {
 	return restartAfter(p, r, p.kill, reboot)
 }
 
+// block returns an action that takes a fixed time.
+func block(d time.Duration) func(*simNode) error {
+	return func(n *simNode) error {
+		n.sleep(d)
+		return nil
+	}
+}
+
 // delay returns an action that takes a random time.
 func delay(longest time.Duration) func(*simNode) error {
 	return func(n *simNode) error {
@@ -187,8 +203,8 @@ func (s *simulator) stallStep(_ *cluster, p *member, r *rand.Rand) error {
 	traps, step := &s.machine(p.config.ID).traps, choose(r, choose(r, blockingSteps...), failpoint.AfterAppend)
 	defer traps.add(failpoint.BeforeApply, delay(choose(r, time.Microsecond, 20*time.Millisecond)))()
 	for _, longest := range []time.Duration{2 * time.Second, 8 * time.Second} {
-		d := time.Duration(r.Int64N(int64(longest)))
-		traps.once(step, r, func(n *simNode) error { n.sleep(d); return nil })(stepTimeout + d)
+		d := between(r, 0, longest)
+		traps.once(step, r, block(d))(stepTimeout + d)
 	}
 	return nil
 }
