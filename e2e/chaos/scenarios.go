@@ -15,21 +15,24 @@ import (
 // is overdue. The leader then sends a snapshot of entries that the follower has.
 func (s *simulator) compactDuringStall(c *cluster, p *member, r *rand.Rand) error {
 	leader := c.leader()
-	if leader == nil {
+	if leader == nil || !s.compacting.TryLock() { // with two stalled followers nothing would commit
 		return nil
 	}
+	defer s.compacting.Unlock()
 	if p == leader {
 		p = choose(r, c.others(leader)...)
 	}
-	lag, overdue := between(r, time.Second, 2*time.Second), between(r, 5*time.Second, 7*time.Second)
+	const lag = 2 * time.Second
+	overdue := between(r, 5*time.Second, 7*time.Second)
 	follower := &s.machine(p.config.ID).traps
-	defer follower.add(failpoint.BeforeApply, delay(50*time.Millisecond))()
-	defer s.machine(leader.config.ID).traps.add(failpoint.BeforePersist, block(4*time.Second))()
+	defer follower.add(failpoint.BeforeApply, delay(200*time.Millisecond))()
 	var snapshot sync.WaitGroup
 	defer snapshot.Wait()
-	snapshot.Go(func() {
+	snapshot.Go(func() { // it starts before the batch is sent, ends after that, and has no successor in time
 		time.Sleep(lag / 2)
+		defer s.machine(leader.config.ID).traps.add(failpoint.BeforePersist, block(2*lag+lag/4))()
 		leader.downloadBackup()
+		time.Sleep(lag)
 	})
 	follower.after(0, failpoint.AfterAppend, block(lag))(stepTimeout + lag)
 	follower.after(r.IntN(2), failpoint.AfterAppend, block(overdue))(stepTimeout + overdue)

@@ -25,6 +25,7 @@ type simulator struct {
 	delays     delays
 	invariants *invariants
 	crashing   sync.Mutex // held by the one goroutine that may be in quiesce
+	compacting sync.Mutex // held by compactDuringStall
 
 	mu       sync.Mutex
 	ports    int

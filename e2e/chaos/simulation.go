@@ -36,7 +36,7 @@ func simulationPlan(seed uint64, names []string, violated func(error)) (plan, er
 			ChecksumInterval: choose(r, 5*time.Second, time.Minute),
 			BackupInterval:   choose(r, 0, 0, 0, 30*time.Second),
 			SnapshotEntries:  choose[uint64](r, 4, 16, 64),
-			TrailingLogs:     choose[uint64](r, 0, 1, 8, 32),
+			TrailingLogs:     choose[uint64](r, 0, 1, 2, 16),
 			LogBytes:         choose[uint64](r, 32<<10, 64<<10, 256<<10),
 			SegmentBytes:     choose[int64](r, 16<<10, 64<<10, 256<<10),
 			Ring:             choose(r, 8, 512),
@@ -49,7 +49,7 @@ func simulationPlan(seed uint64, names []string, violated func(error)) (plan, er
 	}
 	p.Workload.Think = time.Duration(p.Clients) * choose(r, 25*ms, 50*ms, 100*ms)
 	all := slices.Concat(faults, s.faults())
-	if p.Tuning.BackupInterval == 0 && len(names) > 0 {
+	if slices.Contains(names, "restore") {
 		p.Tuning.BackupInterval = 30 * time.Second
 	}
 	if p.Tuning.BackupInterval > 0 { // the log must last until it is backed up
