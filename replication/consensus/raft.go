@@ -122,7 +122,7 @@ func (r *Raft) Start() (err error) {
 	c.TrailingLogs = r.cfg.TrailingLogs
 	c.ShutdownOnRemove = false
 	c.NoLegacyTelemetry = true
-	log, snapshots := raftLog{store.Log, r.sendAhead}, wholeSnapshots{store.Snapshots, r.ensureWhole}
+	log, snapshots := raftLog{store.Log, r.sendAhead}, wholeSnapshots{store.Snapshots, r.cfg.Tasks, r.ensureWhole}
 	stable := voteGate{store.Stable, r.cfg.Confirmed}
 	if r.core.Raft, err = raft.NewRaft(c, r.cfg.Machine, log, stable, snapshots, r.transport); err != nil {
 		return fmt.Errorf("start raft: %w", errors.Join(err, cmp.Or(r.cfg.Machine.RestoreError(), store.SnapshotDamage())))
@@ -200,12 +200,18 @@ func (r *Raft) ensureWhole() error {
 // another member, which may run an older version, so that one must be whole.
 type wholeSnapshots struct {
 	raft.SnapshotStore
+	ctx         context.Context // ends the backoff
 	ensureWhole func() error
 }
+
+// listBackoff delays a List that has failed. raft has no backoff of its own there, and during a
+// leadership transfer it refuses every snapshot and retries at once.
+const listBackoff = 100 * time.Millisecond
 
 // List implements raft.SnapshotStore.
 func (s wholeSnapshots) List() ([]*raft.SnapshotMeta, error) {
 	if err := s.ensureWhole(); err != nil {
+		task.Sleep(s.ctx, listBackoff)
 		return nil, err
 	}
 	return s.SnapshotStore.List()

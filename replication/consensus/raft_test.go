@@ -1,0 +1,21 @@
+package consensus
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// TestFailedListBacksOff: during a leadership transfer, raft retries at once.
+func TestFailedListBacksOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := wholeSnapshots{ctx: t.Context(), ensureWhole: func() error { return raft.ErrLeadershipTransferInProgress }}
+		began := time.Now()
+		if _, err := s.List(); !errors.Is(err, raft.ErrLeadershipTransferInProgress) || time.Since(began) == 0 {
+			t.Errorf("%v after %s", err, time.Since(began))
+		}
+	})
+}
