@@ -4,10 +4,13 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/kissvdb/kissvdb/replication/identity"
+
+	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
 // TestLateHelloReply: replies that call a node outdated are harmless if it has rejoined since it
@@ -71,5 +74,33 @@ func TestStopAfterDeadline(t *testing.T) {
 	must(t, n.Close(ctx))
 	if stored := n.identity.State().Stored; stored != last {
 		t.Errorf("the log ends at %d, and %d is stored", last, stored)
+	}
+}
+
+// TestCloseWithoutSuccessor: a leader whose successor has stopped too closes before its deadline.
+func TestCloseWithoutSuccessor(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 2, longTimeout)
+	leader, follower := c.leader(), c.follower()
+	c.stop(follower.id)
+	c.start(follower.id, func(cfg *Config) {
+		cfg.Failpoint = func(p failpoint.Point) error {
+			if p.Key == "LastVoteTerm" { // it stands for election, and fails
+				return syscall.EIO
+			}
+			return nil
+		}
+	})
+	eventually(t, "the follower is back", func() bool { return follower.Status().Settled })
+	propose(t, leader, "1")
+	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
+	defer cancel()
+	must(t, leader.Close(ctx))
+	if ctx.Err() != nil {
+		t.Error("the handover has left no time to close")
+	}
+	select {
+	case <-follower.Fatal(): // expected, unless the handover has not reached it
+	default:
 	}
 }

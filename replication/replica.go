@@ -19,6 +19,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -265,10 +266,16 @@ func (r *Replica) fail(err error) {
 }
 
 // Close hands over the leadership, refuses queued writes, and stops: the network first, then raft,
-// then the storage. ctx limits the handover.
+// then the storage. The handover may take half of the time until the deadline of ctx.
 func (r *Replica) Close(ctx context.Context) (err error) {
 	r.once.Do(func() {
-		if err := r.StepDown(ctx); err != nil {
+		handover := ctx
+		if deadline, ok := ctx.Deadline(); ok {
+			var cancel func()
+			handover, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
+			defer cancel()
+		}
+		if err := r.StepDown(handover); err != nil {
 			r.cfg.Logger.Info("leadership could not be handed over", "error", err)
 		}
 		r.Gossip.AnnounceStop(ctx)
