@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
-	"github.com/kissvdb/kissvdb/node"
 )
 
 // trials makes a measurement of the failover tests:
@@ -190,7 +189,7 @@ func TestFailoverStop(t *testing.T) {
 // TestFailoverCut: the leader is partitioned from all others.
 func TestFailoverCut(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, Options{Hooks: func(_ string, h *node.Hooks) { h.Heartbeat = 0 }}) // as in production
+	c := Start(t, 3, productionTimeouts)
 	var all outages
 	for range *trials {
 		leader := c.Leader()

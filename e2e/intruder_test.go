@@ -15,7 +15,7 @@ import (
 // TestGarbageOnPeerPort: garbage closes its connection and affects nothing else.
 func TestGarbageOnPeerPort(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3)
+	c := Start(t, 3, productionTimeouts)
 	leader := c.Leader()
 	term := c.term()
 	noise := make([]byte, 8<<10)
@@ -56,7 +56,7 @@ func (c *Cluster) term() uint64 {
 // in, whether it asks to join or claims to be a member, and disturbs nobody.
 func TestForeignNodeIsRefused(t *testing.T) {
 	t.Parallel()
-	ours := Start(t, 3)
+	ours := Start(t, 3, productionTimeouts)
 	theirs := Start(t, 1)
 	stranger := theirs.Leader()
 	stranger.set("k", "theirs")
@@ -126,3 +126,6 @@ func TestManyConnectionsOnPeerPort(t *testing.T) {
 		c.WaitApplied(c.Leader().set("k", fmt.Sprint(i)))
 	}
 }
+
+// productionTimeouts is for tests that expect no election, even on a busy machine.
+var productionTimeouts = Options{Hooks: func(_ string, h *node.Hooks) { h.Heartbeat = 0 }}

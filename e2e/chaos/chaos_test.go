@@ -44,7 +44,7 @@ func TestSimulation(t *testing.T) {
 	}
 	t.Parallel()
 	c := campaign{First: 1, Seeds: 1, Duration: time.Minute, Workers: 1, Out: t.Output()}
-	if err := c.run(); err != nil {
+	if err := c.run(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if c.total.faults() == 0 || c.total.Events == 0 {

@@ -20,13 +20,16 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"os"
+	"os/signal"
 	"runtime"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -79,7 +82,9 @@ func command(args []string, out io.Writer) error {
 		}
 		c.First, c.Duration, c.Faults = p.Seed, p.Duration, names
 		fmt.Fprintf(out, "seeds from %d\n", c.First)
-		return c.run()
+		ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+		defer stop()
+		return c.run(ctx)
 	}
 	var err error
 	if p.Faults, err = pick(processFaults(out), names); err != nil {

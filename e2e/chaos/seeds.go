@@ -2,12 +2,14 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -32,6 +34,7 @@ func runSeed(text string) error {
 	if err := json.Unmarshal([]byte(text), &job); err != nil {
 		return err
 	}
+	signal.Ignore(os.Interrupt) // the campaign waits for this seed
 	simulate(job.Seed, job.Faults, job.Dir, os.Stderr, func(r *report, err error) {
 		if err != nil && r != nil {
 			fmt.Fprint(os.Stderr, r)
@@ -64,14 +67,15 @@ type campaign struct {
 
 // hangTimeout is how much real time a seed may take. Simulated time stands still while a
 // goroutine spins, or waits for a mutex whose holder waits for time.
-const hangTimeout = 5 * time.Minute
+const hangTimeout = 3 * time.Minute
 
-func (c *campaign) run() error {
+// run simulates seeds until the time is up or ctx ends, and prints their sum.
+func (c *campaign) run(ctx context.Context) error {
 	began := time.Now()
 	var workers sync.WaitGroup
 	for range c.Workers {
 		workers.Go(func() {
-			for time.Since(began) < c.Duration {
+			for time.Since(began) < c.Duration && ctx.Err() == nil {
 				seed, ok := c.next()
 				if !ok {
 					return
