@@ -7,6 +7,7 @@ import (
 
 // TestBench runs every operation against a node in memory.
 func TestBench(t *testing.T) {
+	t.Parallel()
 	_, port := serveOnFreePort(t, "--logs", "error", "--max-json-bytes", "1024", "--sqlite-enabled")
 	endpoint := "http://127.0.0.1:" + port
 	for _, args := range []string{"--op put", "--op put --idempotent", "--op get --consistency linearizable --to all", "--op mixed", "--op stream --rate 100 --to all",

@@ -64,6 +64,7 @@ func eachSetting(t *testing.T, fn func(flag *kong.Flag)) {
 }
 
 func TestNumbersOutOfRange(t *testing.T) {
+	t.Parallel()
 	numbers := 0
 	eachSetting(t, func(flag *kong.Flag) {
 		if flag.Target.Kind() != reflect.Int64 {

@@ -18,7 +18,6 @@ func TestChaos(t *testing.T) {
 	if testing.Short() {
 		t.Skip("kills processes for a while")
 	}
-	t.Parallel()
 	seed := uint64(time.Now().UnixNano())
 	dir, err := os.MkdirTemp("", "kissvdb-chaos-")
 	if err != nil {

@@ -11,7 +11,13 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/e2e/check"
+	"github.com/kissvdb/kissvdb/e2e/disk"
 )
+
+// plainDisks is the platform of processes on the machine's own disk.
+type plainDisks struct{ processes }
+
+func (plainDisks) mount(string) (*disk.Disk, error) { return nil, disk.ErrUnavailable }
 
 // TestDamageInEveryKindOfFile flips a bit in one file of a node after the other,
 // while it is down. Each time the node comes back by itself, equal to the others.
@@ -20,12 +26,13 @@ func TestDamageInEveryKindOfFile(t *testing.T) {
 		t.Skip("starts processes")
 	}
 	t.Parallel()
-	c, err := bootstrap(processes{}, processTuning, t.TempDir(), 3)
+	c, err := bootstrap(plainDisks{}, processTuning, t.TempDir(), 3)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.close(false)
 	r := &run{plan: processPlan(t.Output()), cluster: c, history: check.NewHistory()}
+	r.Workload.BulkRows = 40
 	if err := r.prepare(); err != nil {
 		t.Fatal(err)
 	}
@@ -47,7 +54,7 @@ func TestDamageInEveryKindOfFile(t *testing.T) {
 		if err := victim.kill(); err != nil {
 			t.Fatal(err)
 		}
-		path, err := largest(victim.config.Dir, kind) // the first may have been in the making
+		path, err := largest(victim.config.Dir, kind) // the first may have been incomplete
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -31,7 +31,6 @@ func needDisks(t *testing.T) {
 // entry must survive a loss of power from then on.
 func TestKilledBeforeSync(t *testing.T) {
 	needDisks(t)
-	t.Parallel()
 	c, err := bootstrap(processes{}, processTuning, t.TempDir(), 2)
 	if err != nil {
 		t.Fatal(err)
@@ -74,7 +73,6 @@ func TestKilledBeforeSync(t *testing.T) {
 // it must survive a loss of power all the same.
 func TestFailedSync(t *testing.T) {
 	needDisks(t)
-	t.Parallel()
 	c, err := bootstrap(processes{}, processTuning, t.TempDir(), 1)
 	if err != nil {
 		t.Fatal(err)

@@ -57,7 +57,10 @@ func TestMutationsCompile(t *testing.T) {
 		if err != nil || os.WriteFile(overlay, list, 0o600) != nil {
 			t.Fatal("cannot write the overlay")
 		}
-		build := exec.CommandContext(t.Context(), "go", "build", "-overlay="+overlay, "./fsm/...", "./node", "./replication/...")
+		build := exec.CommandContext(t.Context(), "go", "build", "-overlay="+overlay)
+		for original := range files {
+			build.Args = append(build.Args, filepath.Dir(original))
+		}
 		build.Dir = root
 		if out, err := build.CombinedOutput(); err != nil {
 			t.Errorf("%v\n%s", err, out)
