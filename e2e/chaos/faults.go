@@ -208,7 +208,7 @@ func startOnFullDisks(c *cluster, _ *member, r *rand.Rand) error {
 func sendGarbage(c *cluster, p *member, r *rand.Rand) error {
 	conn, err := c.platform.dial(context.Background(), "tcp", p.config.Peers[slices.Index(c.nodes, p)].Address)
 	if err != nil {
-		return nil //nolint:nilerr // the node may be down
+		return nil // the node may be down
 	}
 	defer conn.Close()
 	fmt.Fprint(conn, choose(r, "", "GET / HTTP/1.1\r\nHost: a\r\n\r\n", "\x16\x03\x01\x00\x05hello", strings.Repeat("\xff", 300)))

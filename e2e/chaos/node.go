@@ -120,15 +120,12 @@ func newServer(c nodeConfig, log io.Writer, freeSpace func() uint64) (*server, e
 // run serves until ctx ends or the node fails; the end of abort cuts the shutdown short. Like
 // the product, it restarts a node whose data is damaged.
 func (s *server) run(ctx, abort context.Context) error {
-	for {
-		err := s.serve(ctx, abort)
-		if !errors.Is(err, node.ErrDamaged) {
+	for ctx.Err() == nil {
+		if err := s.serve(ctx, abort); !errors.Is(err, node.ErrDamaged) {
 			return err
 		}
-		if ctx.Err() != nil {
-			return nil
-		}
 	}
+	return nil
 }
 
 func (s *server) serve(ctx, abort context.Context) error {

@@ -108,7 +108,7 @@ func (s *simulator) start(c nodeConfig, env environment, log *os.File) (instance
 	inherited := m.cache.dirtyFiles()
 	server.listen = n.host.Listen
 	server.opened = func() {
-		if path := m.cache.stillDirty(inherited); path != "" && n.alive.Err() == nil {
+		if path := m.cache.stillDirty(inherited); path != "" && n.running() {
 			s.invariants.violate("%s has started with entries in %s that are not on its disk", c.ID, path)
 		}
 	}
@@ -158,11 +158,13 @@ func (n *simNode) wait() error {
 
 // Write writes to the node's log, unless it has crashed.
 func (n *simNode) Write(b []byte) (int, error) {
-	if n.alive.Err() != nil {
+	if !n.running() {
 		return len(b), nil
 	}
 	return n.log.Write(b)
 }
+
+func (n *simNode) running() bool { return n.alive.Err() == nil }
 
 func (n *simNode) image() string { return n.config.Dir + ".image" }
 
@@ -170,7 +172,7 @@ func (n *simNode) image() string { return n.config.Dir + ".image" }
 func (n *simNode) crash() {
 	n.simulator.crashing.Lock()
 	defer n.simulator.crashing.Unlock()
-	if n.alive.Err() != nil {
+	if !n.running() {
 		return
 	}
 	quiesce()
@@ -196,7 +198,7 @@ func (n *simNode) exit(err error) {
 
 // failpoint is called at each step of the node.
 func (n *simNode) failpoint(p failpoint.Point) (err error) {
-	if n.alive.Err() == nil {
+	if n.running() {
 		n.simulator.invariants.observe(n.config.ID, p)
 		if path := n.machine.cache.observe(p); path != "" {
 			n.simulator.invariants.violate("%s has stored entries in %s that are not on its disk", n.config.ID, path)
@@ -206,7 +208,7 @@ func (n *simNode) failpoint(p failpoint.Point) (err error) {
 	switch {
 	case p.Key == "CurrentTerm" && err != nil:
 		n.crash() // raft would panic, and end all nodes
-		return nil
+		err = nil
 	case p.Name == failpoint.BeforeSync && err == nil:
 		return n.alive.Err() // a node that has crashed commits nothing
 	}
