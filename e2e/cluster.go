@@ -48,10 +48,16 @@ type Member struct {
 func Start(t testing.TB, n int, options ...Options) *Cluster {
 	t.Helper()
 	c := &Cluster{t: t, log: newTail(t)}
-	o := clienttest.Options{Logger: c.log.logger()}
+	var own Options
 	if len(options) > 0 {
-		o.Node, o.Hooks, o.API = options[0].Node, options[0].Hooks, options[0].API
+		own = options[0]
 	}
+	o := clienttest.Options{Logger: c.log.logger(), Node: own.Node, API: own.API, Hooks: func(id string, h *node.Hooks) {
+		h.Heartbeat = time.Second // the parallel tests would starve a leader with a shorter lease
+		if own.Hooks != nil {
+			own.Hooks(id, h)
+		}
+	}}
 	c.nodes = clienttest.Start(t, n, o)
 	t.Cleanup(c.finish) // runs before the nodes are stopped
 	for _, m := range c.nodes.Members() {

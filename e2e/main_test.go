@@ -13,9 +13,12 @@ import (
 const testsPerCore = 4
 
 func TestMain(m *testing.M) {
-	// m.Run parses the command line, which overrides this.
-	if err := flag.Set("test.parallel", strconv.Itoa(testsPerCore*runtime.GOMAXPROCS(0))); err != nil {
-		panic(err)
+	flag.Parse()
+	if !testing.Short() { // the short tests are those of the race detector, which keeps the cores busy
+		if err := flag.Set("test.parallel", strconv.Itoa(testsPerCore*runtime.GOMAXPROCS(0))); err != nil {
+			panic(err)
+		}
+		flag.Parse() // the command line overrides that
 	}
 	defer os.RemoveAll(buildDir())
 	m.Run()
