@@ -163,6 +163,7 @@ func TestRestoredBesideOldNodes(t *testing.T) {
 	if err := os.RemoveAll(second.Dir); err != nil {
 		t.Fatal(err)
 	}
+	third.waitReadyz(false, "no leader is known") // or it would send its data to the empty node
 	second.Start()
 	restored.waitReadyz(true, "another cluster") // a warning about the third
 	third.Kill()

@@ -136,8 +136,10 @@ func TestOldCopyIsNoFounder(t *testing.T) {
 	c.sameTapes(1)
 	old, empty := c.nodes["n1"], c.nodes["n2"]
 	must(t, old.identity.MarkLost())
-	c.crash(old.id)
-	c.crash(empty.id)
+	for id := range c.nodes {
+		c.crash(id)
+	}
+	c.start("n3", nil) // it no longer leads
 	must(t, os.RemoveAll(empty.dir))
 	c.start(empty.id, nil)
 	c.start(old.id, nil)
