@@ -163,8 +163,10 @@ func TestRestoredBesideOldNodes(t *testing.T) {
 	if err := os.RemoveAll(second.Dir); err != nil {
 		t.Fatal(err)
 	}
-	third.waitReadyz(false, "no leader is known") // or it would send its data to the empty node
+	third.Signal(syscall.SIGSTOP) // or it could send its data to the empty node
 	second.Start()
+	second.waitReadyz(true, "")
+	third.Signal(syscall.SIGCONT)
 	restored.waitReadyz(true, "another cluster") // a warning about the third
 	third.Kill()
 	c.WaitReady()
