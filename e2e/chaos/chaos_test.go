@@ -2,6 +2,7 @@ package main
 
 import (
 	"os"
+	"strings"
 	"testing"
 	"time"
 )
@@ -48,5 +49,13 @@ func TestSimulation(t *testing.T) {
 	}
 	if c.total.faults() == 0 || c.total.Events == 0 {
 		t.Errorf("nothing has happened:\n%s", &c.total)
+	}
+}
+
+func TestFlagsWithoutEffectAreRefused(t *testing.T) {
+	for _, args := range []string{"--simulate --nodes 5", "--seeds 3", "--simulate --seeds -1"} {
+		if err := command(strings.Fields(args+" --duration 1ns"), t.Output()); err == nil {
+			t.Errorf("%s is accepted", args)
+		}
 	}
 }

@@ -72,8 +72,11 @@ func command(args []string, out io.Writer) error {
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
-	if flags.NArg() > 0 || p.Duration <= 0 || min(p.Nodes, p.Clients, c.Workers) < 1 {
-		return errors.New("chaos takes only flags, and --duration, --nodes, --clients and --workers must be positive")
+	if flags.NArg() > 0 || p.Duration <= 0 || min(p.Nodes, p.Clients, c.Workers) < 1 || c.Seeds < 0 {
+		return errors.New("chaos takes only flags; --duration, --nodes, --clients and --workers must be positive, and --seeds not negative")
+	}
+	if err := checkMode(flags, *simulated); err != nil {
+		return err
 	}
 	names := strings.FieldsFunc(*list, func(c rune) bool { return c == ',' })
 	if *simulated {
@@ -98,6 +101,20 @@ func command(args []string, out io.Writer) error {
 	if report != nil {
 		fmt.Fprint(out, report)
 	}
+	return err
+}
+
+// checkMode refuses a flag that would have no effect in the chosen mode.
+func checkMode(flags *flag.FlagSet, simulated bool) (err error) {
+	other := "with --simulate"
+	if simulated {
+		other = "without --simulate"
+	}
+	flags.Visit(func(f *flag.Flag) {
+		if strings.HasPrefix(f.Usage, other+":") {
+			err = fmt.Errorf("--%s applies only %s", f.Name, other)
+		}
+	})
 	return err
 }
 

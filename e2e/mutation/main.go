@@ -46,6 +46,9 @@ func command(ctx context.Context, names []string, out io.Writer) error {
 	baseline := map[check]error{} // the result of each check without a mutation
 	if simulate {
 		picked = simulated(picked)
+		if len(picked) < len(names) {
+			return errors.New("--simulate takes only mutations of replication and its libraries")
+		}
 		baseline[simulation] = nil // it takes ten minutes to pass, and CI runs it
 	}
 	var errs []error
