@@ -151,7 +151,9 @@ func (s *Store) SnapshotIndexes() (newest, older uint64, err error) {
 }
 
 // CompactLog deletes old entries so that the log has at most logBytes. needed is the first
-// entry that must be kept; wanted is the first one that is kept if logBytes allows it.
+// entry that must be kept; wanted is the first one that is kept if logBytes allows it. The last
+// entry of the newest snapshot stays: once there is a later snapshot, raft reads from it the term
+// with which a follower continues after installing this one.
 func (s *Store) CompactLog(logBytes, needed, wanted uint64) error {
 	small := SmallLog(logBytes)
 	room := 2 * segmentBytes(logBytes) // for the next segment, and for what is written in the meantime
@@ -159,10 +161,10 @@ func (s *Store) CompactLog(logBytes, needed, wanted uint64) error {
 		return nil
 	}
 	newest, older, err := s.SnapshotIndexes()
-	if err != nil {
+	if err != nil || newest == 0 {
 		return err
 	}
-	last := max(s.segments.excess(small-room, min(older, wanted-1)), s.segments.excess(logBytes-room, newest))
+	last := max(s.segments.excess(small-room, min(older, newest-1, wanted-1)), s.segments.excess(logBytes-room, newest-1))
 	return s.Log.compact(min(last, needed-1))
 }
 
