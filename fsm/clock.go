@@ -12,6 +12,9 @@ const (
 	// slew limits the rate at which the leader's clock approaches the time of day: it
 	// runs at most 1/slew faster or slower than the monotonic clock.
 	slew = 10
+	// A follower's clock falls back by at most 1/followSlew of the time between two entries
+	// of one leader. That covers the leader's slew, and the drift between their clocks.
+	followSlew = slew - 2
 	// If the time of day is ahead by more than farAhead, it may be wrong, and approaching
 	// it makes keys expire too early. Then farSlew applies instead, unless all clocks
 	// agree. Smaller differences result from changes of the leader.
@@ -83,8 +86,8 @@ func (c Clocks) withDefaults() Clocks {
 // leader uses clock to timestamp them, and every node to estimate the current time of
 // the store.
 //
-// A follower takes the store's time at the newest entry and adds the monotonic time since
-// then. A new leader continues from the voters' readings. So no more time passes between
+// A follower takes the store's time at the leader's entries and adds the monotonic time
+// since then. A new leader continues from the voters' readings. So no more time passes between
 // two timestamps than has really passed, regardless of the wall clocks. Only if no
 // reading is sure, because all machines were off, does the leader use their wall clocks.
 type clock struct {
@@ -95,9 +98,10 @@ type clock struct {
 	term   uint64     // the term in which this node leads; 0 = it is a follower
 	read   int64      // the newest reading, in Unix us
 	readAt time.Duration
-	sure   bool  // read is not an estimate
-	credit int64 // us that have passed since the last slew
-	floor  int64 // the newest timestamp or applied time, in Unix ms; 0 = none yet
+	sure   bool   // read is not an estimate
+	credit int64  // us that have passed since the last slew
+	floor  int64  // the newest timestamp or applied time, in Unix ms; 0 = none yet
+	source uint64 // the term of the newest applied entry; 0 = unknown
 }
 
 func newClock(clocks Clocks) *clock {
@@ -141,13 +145,21 @@ func (c *clock) applied(term uint64, ms int64) {
 	if term > c.term {
 		c.term = 0 // another node leads and sets the time
 	}
-	if c.term != 0 {
-		c.advance()
-	}
-	// A leader is behind only after an entry of an earlier leader whose clock was ahead.
-	if c.term == 0 || c.read < ms*1000 {
+	c.advance()
+	switch {
+	case c.term != 0:
+		// A leader is behind only after an entry of an earlier leader whose clock was ahead.
+		if c.read < ms*1000 {
+			c.setReading(ms * 1000)
+		}
+	case term == c.source:
+		// The entry may be old, as after an outage. Its leader's clock has not lost more
+		// since the previous entry than slewing allows.
+		c.setReading(max(ms*1000, c.read-max(ms-c.floor, 0)*1000/followSlew))
+	default:
 		c.setReading(ms * 1000)
 	}
+	c.source = term
 	first := c.floor == 0
 	c.floor = max(c.floor, ms)
 	if first && c.CaughtUp() {
@@ -160,7 +172,7 @@ func (c *clock) applied(term uint64, ms int64) {
 func (c *clock) restored(ms int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.term, c.floor, c.sure = 0, ms, false
+	c.term, c.source, c.floor, c.sure = 0, 0, ms, false
 	c.setReading(ms * 1000)
 }
 

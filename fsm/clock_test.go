@@ -234,3 +234,31 @@ func TestClockOwnEntriesDoNotHoldItBack(t *testing.T) {
 	}
 	near(t, "now", m.clock.now(), day+5000, 1)
 }
+
+// TestClockAfterLateEntry: the last entry of a failed leader is applied only after the outage.
+// The next leader still counts the outage.
+func TestClockAfterLateEntry(t *testing.T) {
+	t.Parallel()
+	m := newMachine(day)
+	m.clock.applied(1, day)
+	m.pass(time.Hour)
+	m.clock.applied(1, day+80)
+	near(t, "first stamp", m.clock.stamp(2), day+3600_000, 10)
+}
+
+// TestClockFollowsTheLeaderBack: a follower is not ahead of a leader that slews back, nor of
+// a new one that has lost time.
+func TestClockFollowsTheLeaderBack(t *testing.T) {
+	t.Parallel()
+	leader, follower := newMachine(day), newMachine(day)
+	follower.clock.applied(1, leader.clock.stamp(1))
+	leader.wall = leader.wall.Add(-time.Hour)
+	for range 100 {
+		follower.pass(time.Second)
+		follower.clock.applied(1, leader.lead(t, 1, time.Second, time.Second))
+	}
+	near(t, "slewing", follower.clock.now(), day+90_000, 0)
+	follower.pass(time.Minute)
+	follower.clock.applied(2, day+90_001)
+	near(t, "new leader", follower.clock.now(), day+90_001, 0)
+}
