@@ -151,6 +151,7 @@ func (r *Raft) Shutdown() error {
 
 // Append appends an entry to the leader's log, and returns when it is applied here or has failed.
 func (r *Raft) Append(entry []byte) (results [][]byte, at session.Position, err error) {
+	r.cfg.Failpoint.Pass(failpoint.Point{Name: failpoint.BeforePropose})
 	return r.core.append(entry)
 }
 
