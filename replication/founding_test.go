@@ -43,7 +43,7 @@ func TestRestartWhileRejoining(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	eventually(t, "the start is confirmed", func() bool { return victim.Status().Settled })
-	must(t, victim.identity.Renew(0, 0))
+	must(t, victim.identity.Renew(0, 0, 0))
 	must(t, c.leader().Members.Add(ctx, victim.id, victim.addr, false))
 	c.stop(victim.id)
 	c.start(victim.id, nil)

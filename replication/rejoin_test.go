@@ -3,6 +3,7 @@ package replication
 import (
 	"math"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -26,16 +27,22 @@ func wipeFirstNode(t *testing.T, tune func(*Config)) (c *testCluster, n1 *testNo
 	propose(t, n1, "2")
 	must(t, n1.Snapshots.Take(t.Context()))
 	c.stop("n1")
-	for id := range c.nodes {
-		c.start(id, nil)
-	}
-	for id, n := range c.nodes {
-		eventually(t, id+" votes", func() bool { s := n.Status(); return s.Settled && s.Voter })
-	}
+	c.grow()
 	c.stop("n1")
 	propose(t, c.leader(), "3")
 	must(t, os.RemoveAll(n1.dir))
 	return c, n1
+}
+
+// grow starts all nodes, and waits until they vote.
+func (c *testCluster) grow() {
+	c.t.Helper()
+	for id := range c.nodes {
+		c.start(id, nil)
+	}
+	for id, n := range c.nodes {
+		eventually(c.t, id+" votes", func() bool { s := n.Status(); return s.Settled && s.Voter })
+	}
 }
 
 // expectUnconfirmed waits until a node says why it waits, and fails if its start is confirmed first.
@@ -71,6 +78,78 @@ func TestStaleConfigurationConfirmsNothing(t *testing.T) {
 	eventually(t, "n1 votes again", func() bool { s := n1.Status(); return s.Settled && s.Voter })
 	propose(t, n1, "4")
 	c.sameTapes(4)
+}
+
+// TestDivergentLogConfirmsNothing: an old copy has more entries than the cluster, but they were
+// never committed. It waits for the leader's log like a node with a short one.
+func TestDivergentLogConfirmsNothing(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3, nil)
+	propose(t, c.leader(), "1")
+	c.sameTapes(1)
+	old := c.leader()
+	for id := range c.nodes {
+		if id != old.id {
+			c.crash(id)
+		}
+	}
+	last := old.raft.LastEntry()
+	var suffix []*raft.Log
+	for i := range uint64(1000) {
+		suffix = append(suffix, &raft.Log{Index: last.Index + 1 + i, Term: last.Term, Type: raft.LogNoop})
+	}
+	must(t, old.storage.Log.StoreLogs(suffix))
+	must(t, old.identity.MarkLost())
+	c.crash(old.id)
+	for id := range c.nodes {
+		if id != old.id {
+			c.start(id, nil)
+		}
+	}
+	propose(t, c.leader(), "2")
+
+	appends := make(chan struct{})
+	resume := sync.OnceFunc(func() { close(appends) })
+	defer resume()
+	c.start(old.id, func(cfg *Config) { cfg.Failpoint = beforeAppend(func() { <-appends }) })
+	expectUnconfirmed(t, old, "has not caught up")
+	resume()
+	eventually(t, "it votes again", func() bool { s := old.Status(); return s.Settled && s.Voter })
+	c.sameTapes(2)
+}
+
+// TestOldCopyOfSoleVoter: a copy from before the cluster grew names its node as the only voter.
+// The configured peers know a later start, so it joins them instead of leading.
+func TestOldCopyOfSoleVoter(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3, nil)
+	n1 := c.start("n1", func(cfg *Config) { cfg.Cluster.Peers = nil })
+	propose(t, n1, "1")
+	c.stop("n1")
+	old := filepath.Join(t.TempDir(), "old")
+	must(t, os.CopyFS(old, os.DirFS(n1.dir)))
+	c.grow()
+	c.stop("n1")
+	propose(t, c.leader(), "2")
+	n1.dir = old
+	c.start("n1", nil)
+	eventually(t, "n1 is confirmed", func() bool { return n1.Status().Confirmed })
+	if n1.identity.State().RenewedAt == 0 {
+		t.Fatal("n1 has confirmed its own start, by a stale configuration")
+	}
+	propose(t, n1, "3")
+	c.sameTapes(3)
+}
+
+// TestLostSoleVoterIsNotConfirmed: a node that is known to be an old copy stays one, whatever
+// configuration it has at its next start.
+func TestLostSoleVoterIsNotConfirmed(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1, nil)
+	n := c.leader()
+	must(t, n.identity.MarkLost())
+	c.crash(n.id)
+	expectUnconfirmed(t, c.start(n.id, nil), "older copy")
 }
 
 // TestCrashBeforeJoinReply: a wiped node gets a snapshot before the leader has accepted it, and
@@ -116,7 +195,7 @@ func TestUnconfirmedSoleVoterIsNotElected(t *testing.T) {
 	c := startCluster(t, 1, nil)
 	n := c.leader()
 	term := n.raft.CurrentTerm()
-	must(t, n.identity.Renew(0, math.MaxUint64)) // its log never catches up
+	must(t, n.identity.Renew(0, math.MaxUint64, 0)) // its log never catches up
 	c.stop(n.id)
 	c.start(n.id, func(cfg *Config) { cfg.Timeouts.Heartbeat = 20 * time.Millisecond })
 	eventually(t, "it has stood twice", func() bool {

@@ -51,6 +51,7 @@ type State struct {
 
 	Fresh      bool               `json:"fresh,omitempty"`      // the directory began empty, and the node has neither founded nor joined
 	RenewedAt  uint64             `json:"renewed_at,omitempty"` // the leader's commit index at the last Renew
+	RenewedIn  uint64             `json:"renewed_in,omitempty"` // and its term
 	Joining    bool               `json:"joining,omitempty"`    // it has lost its data, and is not a full member again yet
 	Joined     string             `json:"joined,omitempty"`     // the join setting when it was last a member
 	Vote       string             `json:"vote,omitempty"`       // the setting of its vote that was last put into effect
@@ -186,11 +187,12 @@ func (id *Store) MarkLost() error {
 const renewalGap = 1 << 16
 
 // Renew gives a node that lost its data a boot number above all earlier ones. floor is
-// the highest one seen by the leader, which has demoted the node. index is the leader's
-// commit index after that.
-func (id *Store) Renew(floor, index uint64) error {
+// the highest one seen by the leader, which has demoted the node. index and term are the
+// leader's commit index and term after that.
+func (id *Store) Renew(floor, index, term uint64) error {
 	return id.update(func(s *State) bool {
-		s.Lost, s.Fresh, s.Joining, s.RenewedAt = false, false, true, index
+		s.Lost, s.Fresh, s.Joining = false, false, true
+		s.RenewedAt, s.RenewedIn = index, term
 		s.Boot = max(s.Boot, floor+renewalGap)
 		return true
 	})

@@ -114,7 +114,7 @@ func TestObserve(t *testing.T) {
 			t.Fatalf("%s: ok = %v, err = %v, want %v", step.name, ok, err, step.ok)
 		}
 	}
-	if err := id.Renew(9, 0); err != nil || id.Start().Boot <= 9 {
+	if err := id.Renew(9, 0, 0); err != nil || id.Start().Boot <= 9 {
 		t.Fatalf("boot %d after beginning anew above 9 (%v)", id.Start().Boot, err)
 	}
 }

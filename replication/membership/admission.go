@@ -27,8 +27,9 @@ type joinReply struct {
 	Leader  *peer.Member `json:"leader,omitempty"` // to be asked instead
 	Done    bool         `json:"done"`
 	Cluster string       `json:"cluster"`
-	Boot    uint64       `json:"boot"`  // the highest boot number seen of this node
-	Index   uint64       `json:"index"` // of the log, at which it is a member
+	Boot    uint64       `json:"boot"`           // the highest boot number seen of this node
+	Index   uint64       `json:"index"`          // of the log, at which it is a member
+	Term    uint64       `json:"term,omitempty"` // of the leader, not below that of Index; 0 before release 0.3
 }
 
 // ServeJoin serves peer.MethodJoin: it takes the next step for a node that wants to be a member.
@@ -56,7 +57,7 @@ func (a *Admin) ServeJoin(ctx context.Context, from string, req joinRequest) (jo
 	if err != nil {
 		return joinReply{}, consensus.ForPeer(err)
 	}
-	reply.Index = a.cfg.Raft.CommitIndex()
+	reply.Index, reply.Term = a.cfg.Raft.CommitIndex(), a.cfg.Raft.CurrentTerm()
 	return reply, nil
 }
 

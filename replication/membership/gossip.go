@@ -108,7 +108,7 @@ func (g *Gossip) AnnounceStop(ctx context.Context) {
 func (g *Gossip) Round() {
 	var rivals sync.WaitGroup
 	defer rivals.Wait()
-	rivals.Go(g.probeRivals)
+	rivals.Go(func() { g.probeRivals() })
 	others := g.cfg.Roster.OtherVoters()
 	confirmed := g.cfg.Self.Confirmed() // if not, the node may rejoin before the replies arrive
 	answers := g.helloAll(others)

@@ -126,9 +126,7 @@ var errCatchingUp = errors.New("this node copies the data of the cluster, and ha
 
 // confirmStart announces this start to the voters. behind reports whether one has seen a later one.
 func (j *Joiner) confirmStart() (behind bool, err error) {
-	// Before the index at which the node rejoined, the configuration is stale: it may even name
-	// this node as the only voter. Read the index first, so that the voters are not older.
-	stale := j.cfg.Raft.LastIndex() < j.cfg.Identity.State().RenewedAt
+	stale := j.staleLog() // first, so that the voters are not older
 	voters := j.cfg.Roster.Voters()
 	confirmed, last := 0, error(nil)
 	votersWithoutUs := 0 // voters that do not count it as a member
@@ -148,8 +146,7 @@ func (j *Joiner) confirmStart() (behind bool, err error) {
 		case err != nil:
 			last = err
 		case reply.Behind || j.cfg.Identity.State().Lost:
-			j.cfg.Logger.Warn("this data directory is an older copy: joining the cluster again", "peer", v.ID)
-			return true, j.cfg.Identity.MarkLost()
+			return true, j.markLost()
 		case reply.Empty: // it has no configuration at all
 			confirmed++
 		default:
@@ -165,12 +162,27 @@ func (j *Joiner) confirmStart() (behind bool, err error) {
 	if err := j.gossip.inferRemoval(votersWithoutUs); err != nil {
 		return false, err
 	}
-	if j.gossip.outnumbered() {
-		j.gossip.probeRivals() // before this node can lead
+	// Before this node can lead, it asks the peers that its configuration lacks. A sole voter
+	// has asked nobody yet.
+	if j.gossip.outnumbered() && j.gossip.probeRivals() || j.cfg.Identity.State().Lost {
+		return true, j.markLost()
 	}
 	j.cfg.Self.confirmed.Store(true)
 	j.cfg.OnConfirmed()
 	return false, nil
+}
+
+// staleLog reports whether the log may lack the entry at which this node last rejoined. Its
+// configuration may then even name it as the only voter. The length alone does not show that:
+// an old copy may end with entries of an earlier term that were never committed.
+func (j *Joiner) staleLog() bool {
+	last, state := j.cfg.Raft.LastEntry(), j.cfg.Identity.State()
+	return last.Index < state.RenewedAt || last.Term < state.RenewedIn
+}
+
+func (j *Joiner) markLost() error {
+	j.cfg.Logger.Warn("this data directory is an older copy: joining the cluster again")
+	return j.cfg.Identity.MarkLost()
 }
 
 // join asks the leader to take one step: to add this node as a non-voter or, once it
@@ -211,7 +223,7 @@ func (j *Joiner) join(fresh bool) (stillFresh bool, err error) {
 		if err != nil {
 			return fresh, err
 		}
-		return false, j.cfg.Identity.Renew(reply.Boot, reply.Index)
+		return false, j.cfg.Identity.Renew(reply.Boot, reply.Index, reply.Term)
 	}
 	if !reply.Done {
 		return false, errCatchingUp

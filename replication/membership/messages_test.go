@@ -16,9 +16,9 @@ func TestMessages(t *testing.T) {
 
 		`{"member":{"ID":"n1","Address":"a:1"},"voter":true,"fresh":true,"applied":1,"start":` + start + `,"info":"eA==","again":true}`: &joinRequest{},
 
-		`{"leader":{"ID":"n1","Address":"a:1"},"done":true,"cluster":"c","boot":1,"index":2}`: &joinReply{},
-		`{"op":"add","member":{"ID":"n1","Address":"a:1"},"voter":true}`:                      &adminRequest{},
-		`{"role":"leader","applied":1,"info":"eA==","snapshot":2}`:                            &info{},
+		`{"leader":{"ID":"n1","Address":"a:1"},"done":true,"cluster":"c","boot":1,"index":2,"term":3}`: &joinReply{},
+		`{"op":"add","member":{"ID":"n1","Address":"a:1"},"voter":true}`:                               &adminRequest{},
+		`{"role":"leader","applied":1,"info":"eA==","snapshot":2}`:                                     &info{},
 	} {
 		if err := json.Unmarshal([]byte(text), message); err != nil {
 			t.Fatal(err)

@@ -52,10 +52,12 @@ func (g *Gossip) watchRivals(tick <-chan time.Time) bool {
 }
 
 // probeRivals says hello to the configured peers that are not members, and records the rivals.
-func (g *Gossip) probeRivals() {
+// behind reports whether one of them counts this node as a member, and has seen a later start.
+func (g *Gossip) probeRivals() (behind bool) {
 	var rivals []string
 	outsiders := g.configuredNonMembers()
 	for i, a := range g.helloAll(outsiders) {
+		behind = behind || a.reply.Member && a.reply.Behind
 		var refused *peer.RefusedError
 		if errors.As(a.err, &refused) && refused.Status == peer.StatusWrongCluster && refused.Remote.Cluster.Known() {
 			rivals = append(rivals, fmt.Sprintf("%s at %s", refused.Remote.Node, outsiders[i].Address))
@@ -63,10 +65,11 @@ func (g *Gossip) probeRivals() {
 	}
 	if len(rivals) == 0 {
 		g.rivals.set("")
-		return
+		return behind
 	}
 	text := fmt.Sprintf("this node was told to be in a cluster with %s, which has data of another cluster: decide whose data is to stay, and start the other with an empty DATA_DIR. To keep both clusters, give them different addresses in CLUSTER_PEERS", strings.Join(rivals, " and "))
 	g.rivals.set(text)
+	return behind
 }
 
 // configuredNonMembers returns the nodes of CLUSTER_PEERS and CLUSTER_JOIN that are not
