@@ -13,7 +13,7 @@ import (
 )
 
 // nodeConfig returns the configuration of the node. builders is how many goroutines may
-// build vector graphs.
+// build vector graphs; 0 = the default of the store.
 func (c *serveCommand) nodeConfig(log *slog.Logger, builders int, files fileShares) node.Config {
 	cfg := node.Config{
 		ID:               string(c.NodeID),

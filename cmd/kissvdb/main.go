@@ -16,6 +16,9 @@ func main() {
 	// The first signal starts an orderly shutdown. After that, signals have their
 	// default effect, so a second one ends the process at once.
 	context.AfterFunc(ctx, stop)
-	program := Program{Args: os.Args[1:], Environ: os.Environ(), Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Notify: signal.Notify}
+	program := Program{
+		Args: os.Args[1:], Environ: os.Environ(), Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
+		Notify: signal.Notify, Tune: tuning.Start,
+	}
 	os.Exit(program.Run(ctx))
 }

@@ -20,6 +20,9 @@ type Program struct {
 
 	// Notify registers for signals like signal.Notify; nil = signals are ignored.
 	Notify func(c chan<- os.Signal, wanted ...os.Signal)
+
+	// Tune adapts the Go runtime to a node like tuning.Start; nil = it is left unchanged.
+	Tune func(ctx context.Context) (builders int)
 }
 
 // Run runs the command until it is done or ctx ends, and returns the exit code. It

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api"
-	"github.com/kissvdb/kissvdb/cmd/kissvdb/tuning"
 	"github.com/kissvdb/kissvdb/node"
 )
 
@@ -40,7 +39,10 @@ func (*serveCommand) Help() string {
 // Run implements run. It returns when ctx ends or the node fails. If the data is
 // damaged, it restarts the node, which then copies the data of the others.
 func (c *serveCommand) Run(ctx context.Context, p *Program) error {
-	tuning.ThrottleSysmon()
+	builders := 0
+	if p.Tune != nil {
+		builders = p.Tune(ctx)
+	}
 	if err := c.checkReachable(ctx); err != nil {
 		return err
 	}
@@ -59,9 +61,8 @@ func (c *serveCommand) Run(ctx context.Context, p *Program) error {
 	ctx, end := p.notifyContext(ctx, signalHandler(log, manager, pair, peerPair), syscall.SIGHUP, syscall.SIGPIPE)
 	defer end()
 	go manager.watch(ctx)
-	tuning.Start(ctx)
 	files := shareFiles(fileLimit())
-	cfg := c.nodeConfig(base, tuning.AddBuilders(), files)
+	cfg := c.nodeConfig(base, builders, files)
 	if peerPair != nil {
 		cfg.Credentials = peerPair.current
 	}

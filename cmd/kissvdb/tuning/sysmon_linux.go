@@ -17,15 +17,15 @@ const (
 	spareThreads = 16
 )
 
-// ThrottleSysmon makes sysmon, the thread that watches Go's scheduler, wake up less often. In a
+// throttleSysmon makes sysmon, the thread that watches Go's scheduler, wake up less often. In a
 // process that keeps waiting for disk and network, it asks for that every 20 µs, which takes a
 // fifth of a write's processor time on a virtual machine. Goroutines queued after a blocked system
-// call do not depend on it as long as there is an idle P: see AddBuilders.
+// call do not depend on it as long as there is an idle P: see addBuilders.
 //
 // The runtime has no setting for this, and sysmon runs no code of ours. So all threads get a
 // timer slack, and those that run goroutines reset it. It must be called while the process
 // is idle. Where the system refuses, nothing changes.
-func ThrottleSysmon() {
+func throttleSysmon() {
 	defaultSlack, _, errno := syscall.RawSyscall(syscall.SYS_PRCTL, syscall.PR_GET_TIMERSLACK, 0, 0)
 	if errno != 0 || os.Getenv("GOMAXPROCS") == "1" {
 		return

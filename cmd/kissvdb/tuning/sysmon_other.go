@@ -2,5 +2,5 @@
 
 package tuning
 
-// ThrottleSysmon is an optimisation that this system does not offer.
-func ThrottleSysmon() {}
+// throttleSysmon is an optimisation that this system does not offer.
+func throttleSysmon() {}

@@ -13,21 +13,25 @@ import (
 	"runtime"
 )
 
-// Start sets the memory limit and tunes the garbage collector. Both follow the load until ctx ends.
-func Start(ctx context.Context) {
+// Start tunes the scheduler, the memory limit and the garbage collector. The last two follow the
+// load until ctx ends. It returns the number of threads that may build vector graphs. A process
+// may call it only once, while it is idle.
+func Start(ctx context.Context) (builders int) {
+	throttleSysmon()
 	go limitMemory("/")(ctx)
 	go tuneGC(ctx, prepareHeap()) // depends on the limit
+	return addBuilders()
 }
 
 // maxBuilders is the maximum number of threads that build vector graphs.
 const maxBuilders = 4
 
-// AddBuilders raises GOMAXPROCS for the threads that build vector graphs, and returns
+// addBuilders raises GOMAXPROCS for the threads that build vector graphs, and returns
 // their number, which depends on the number of cores. With additional Ps in Go's
 // scheduler, the operating system decides which threads run, and requests never wait
 // for a P. The builders pause when other threads need the cores. It does not change a
 // GOMAXPROCS that the user has set.
-func AddBuilders() int {
+func addBuilders() int {
 	procs := runtime.GOMAXPROCS(0)
 	builders := min(procs, maxBuilders)
 	if os.Getenv("GOMAXPROCS") == "" {
