@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -87,9 +89,8 @@ func parse(args []string, env environment, stdout io.Writer) (verb run, err erro
 	if len(args) == 1 && args[0] == "--version" {
 		args = []string{"version"} // a common attempt
 	}
-	var grammar commandLine
 	helpPrinted := false
-	parser, err := newParser(&grammar, env, stdout, func(int) { helpPrinted = true })
+	parser, err := newParser(grammarFor(args), env, stdout, func(int) { helpPrinted = true })
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +107,22 @@ func parse(args []string, env environment, stdout io.Writer) (verb run, err erro
 	return chosen.Selected().Target.Addr().Interface().(run), nil
 }
 
-func newParser(grammar *commandLine, env environment, stdout io.Writer, exit func(int)) (*kong.Kong, error) {
+// grammarFor returns the part of commandLine that args select, or all of it if they do not begin
+// with a command. Building the parser for all commands takes longer than most of them run.
+func grammarFor(args []string) any {
+	name := "serve"
+	if len(args) > 0 {
+		name = args[0]
+	}
+	for field := range reflect.TypeFor[commandLine]().Fields() {
+		if name == cmp.Or(field.Tag.Get("name"), strings.ToLower(field.Name)) {
+			return reflect.New(reflect.StructOf([]reflect.StructField{field})).Interface()
+		}
+	}
+	return &commandLine{}
+}
+
+func newParser(grammar any, env environment, stdout io.Writer, exit func(int)) (*kong.Kong, error) {
 	options := append(decoders(),
 		kong.Name("kissvdb"),
 		kong.Description(description),
