@@ -17,7 +17,8 @@ type benchCommand struct {
 	To          string        `enum:"leader,all" default:"leader" help:"Where to send requests or open streams: to the leader, or to all endpoints in turn."`
 	Consistency string        `enum:"local,linearizable" default:"local" help:"Consistency of reads: local or linearizable."`
 	Clients     int64         `default:"64" max:"100000" help:"Number of connections. Each has one request at a time, or one stream."`
-	Duration    time.Duration `default:"5s" help:"How long to measure, after one second of warm-up."`
+	Duration    time.Duration `default:"5s" help:"How long to measure, after the warm-up."`
+	WarmUp      time.Duration `default:"1s" help:"How long to send requests before measuring."`
 	ValueBytes  int64         `default:"256" max:"16777216" help:"Size of a value in bytes."`
 	Keys        int64         `default:"100000" max:"99999999" help:"Number of different keys or vectors. For get, mixed, search and sql-select they are written first. They are not deleted."`
 	Rate        int64         `default:"200" min:"0" max:"100000" help:"Writes per second while measuring streams; 0 leaves the streams idle."`
@@ -36,8 +37,6 @@ type benchCommand struct {
 	Selectivity float64       `default:"1" help:"Fraction of the vectors that match the filter, such as 0.01; 1 searches without a filter."`
 }
 
-const benchWarmUp = time.Second
-
 // Help returns the long text of --help.
 func (*benchCommand) Help() string {
 	return "Writes its own keys and collections, and does not delete them. Example:\n\n  kissvdb bench --op put --clients 64 --duration 10s"
@@ -49,6 +48,8 @@ func (c *benchCommand) Run(ctx context.Context, p *Program) error {
 	switch {
 	case c.Duration <= 0:
 		return &usageError{"--duration", "must be above zero"}
+	case c.WarmUp < 0:
+		return &usageError{"--warm-up", "must not be negative"}
 	case c.Settle < 0:
 		return &usageError{"--settle", "must not be negative"}
 	case !(c.Selectivity > 0 && c.Selectivity <= 1):
@@ -65,7 +66,7 @@ func (c *benchCommand) Run(ctx context.Context, p *Program) error {
 		To:          c.To,
 		Consistency: c.Consistency,
 		Clients:     int(c.Clients),
-		WarmUp:      benchWarmUp,
+		WarmUp:      c.WarmUp,
 		Duration:    c.Duration,
 		ValueBytes:  int(c.ValueBytes),
 		Keys:        int(c.Keys),

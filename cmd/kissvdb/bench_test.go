@@ -1,9 +1,22 @@
 package main
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+	"time"
 )
+
+// benchUntilAnswered runs bench for ever longer times, until it has measured a response or an event.
+func benchUntilAnswered(endpoint, args string) (stdout, stderr string, code int) {
+	for duration := 50 * time.Millisecond; ; duration *= 2 {
+		line := fmt.Sprintf("bench --endpoints %s --clients 4 --keys 50 --warm-up 10ms --duration %s %s", endpoint, duration, args)
+		stdout, stderr, code = runOnce(strings.Fields(line)...)
+		if !strings.Contains(stdout, "max 0s, 0 failed") || duration > 10*time.Second {
+			return stdout, stderr, code
+		}
+	}
+}
 
 // TestBench runs every operation against a node in memory.
 func TestBench(t *testing.T) {
@@ -13,12 +26,12 @@ func TestBench(t *testing.T) {
 	for _, args := range []string{"--op put", "--op put --idempotent", "--op get --consistency linearizable --to all", "--op mixed", "--op stream --rate 100 --to all",
 		"--op ingest --dim 8 --batch 20", "--op search --dim 8 --base64 --selectivity .5", "--op tx --dim 8",
 		"--op sql-insert --to all", "--op sql-select --consistency linearizable"} {
-		stdout, stderr, code := runOnce(append([]string{"bench", "--endpoints", endpoint, "--clients", "4", "--duration", "500ms", "--keys", "50"}, strings.Fields(args)...)...)
+		stdout, stderr, code := benchUntilAnswered(endpoint, args)
 		if code != exitOK || !strings.Contains(stdout, "p99") || !strings.Contains(stdout, " 0 failed") {
 			t.Errorf("%s: exit %d, %q, %q", args, code, stdout, stderr)
 		}
 	}
-	if _, stderr, code := runOnce("bench", "--endpoints", endpoint, "--value-bytes", "2000", "--duration", "100ms"); code != exitError || !strings.Contains(stderr, "no request succeeded") {
+	if _, stderr, code := benchUntilAnswered(endpoint, "--value-bytes 2000"); code != exitError || !strings.Contains(stderr, "no request succeeded") {
 		t.Errorf("values that are too large: exit %d, %q", code, stderr)
 	}
 	for _, bad := range []string{"ftp://x:1", "https://127.0.0.1:1", "nothing"} {

@@ -190,6 +190,7 @@ func TestRefusals(t *testing.T) {
 		{"vacuum of a path", nil, []string{"vacuum", "--collection", "../x"}, `--collection: "../x" may hold only`},
 		{"vacuum of a long name", nil, []string{"vacuum", "--collection", strings.Repeat("x", 256)}, "--collection: is longer than 255 bytes"},
 		{"bench operation", nil, []string{"bench", "--op", "fly"}, "--op must be one of"},
+		{"bench warm-up", nil, []string{"bench", "--warm-up=-1s"}, "--warm-up: must not be negative"},
 		{"bench duration", nil, []string{"bench", "--duration", "0s"}, "--duration: must be above zero"},
 		{"dev nodes", nil, []string{"dev", "--nodes", "0"}, `--nodes: "0" is out of range, 1 to 9`},
 	}
