@@ -52,12 +52,19 @@ func Start(t testing.TB, n int, options ...Options) *Cluster {
 	if len(options) > 0 {
 		own = options[0]
 	}
-	o := clienttest.Options{Logger: c.log.logger(), Node: own.Node, API: own.API, Hooks: func(id string, h *node.Hooks) {
+	o := clienttest.Options{Logger: c.log.logger(), Node: own.Node}
+	o.API = func(cfg *api.Config) {
+		cfg.RequestTimeout = requestTimeout
+		if own.API != nil {
+			own.API(cfg)
+		}
+	}
+	o.Hooks = func(id string, h *node.Hooks) {
 		h.Heartbeat = time.Second // the parallel tests would starve a leader with a shorter lease
 		if own.Hooks != nil {
 			own.Hooks(id, h)
 		}
-	}}
+	}
 	c.nodes = clienttest.Start(t, n, o)
 	t.Cleanup(c.finish) // runs before the nodes are stopped
 	for _, m := range c.nodes.Members() {
@@ -104,11 +111,19 @@ func (c *Cluster) Leader() *Member {
 	return c.members[slices.IndexFunc(c.members, func(m *Member) bool { return m.Member == leader })]
 }
 
+// Roles returns the leader and the other running members. Unlike the results of Leader and
+// Followers, between which an election may fall, they are always distinct.
+func (c *Cluster) Roles() (leader *Member, followers []*Member) {
+	c.t.Helper()
+	leader = c.Leader()
+	return leader, slices.DeleteFunc(c.Running(), func(m *Member) bool { return m == leader })
+}
+
 // Followers returns the running members that do not lead.
 func (c *Cluster) Followers() []*Member {
 	c.t.Helper()
-	leader := c.Leader()
-	return slices.DeleteFunc(c.Running(), func(m *Member) bool { return m == leader })
+	_, followers := c.Roles()
+	return followers
 }
 
 // WaitApplied waits until every running member has applied offset.

@@ -23,8 +23,9 @@ const hostile = `<img src=x onerror=document.title='run'> שלום`
 func TestConsole(t *testing.T) {
 	t.Parallel()
 	c := startKeyed(t, consoleKey, "--sqlite-enabled", "--backup-to", filepath.Join(t.TempDir(), "backups"))
-	leader, node := c.Leader(), c.Followers()[0]
-	p := console{startChromium(t).open(node.URL + "/"), c.Followers()[1]}
+	leader, followers := c.Roles()
+	node := followers[0]
+	p := console{startChromium(t).open(node.URL + "/"), followers[1]}
 	p.wait("dialog input", "")
 	p.write(consoleKey)
 	p.press("Enter")

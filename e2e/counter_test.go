@@ -39,7 +39,7 @@ func (c *counters) run(ctx context.Context, i, client int) {
 		c.writes.Add(1)
 		fresh := "consistency=linearizable"
 		if n%2 == 0 {
-			fresh = fmt.Sprintf("wait_ms=10000&min_offset=%d", offset)
+			fresh = atLeast(offset)
 		}
 		err = c.request((i+1)%len(c.members), func(ctx context.Context, m *Member) (err error) {
 			item, _, err = m.Get(ctx, key, fresh)

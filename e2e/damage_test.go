@@ -100,12 +100,7 @@ func TestDamagedFileIsFoundAtTheStart(t *testing.T) {
 	flipBit(t, segments[len(segments)-1], "easy to find")
 	n.Restart()
 	c.WaitApplied(offset)
-	clienttest.WaitFor(t, "the node to be ready", func() error {
-		if ok, why := n.Ready(c.ctx()); !ok {
-			return errors.New(why)
-		}
-		return nil
-	})
+	waitReadyz(t, n.Client, true, "")
 	if item, _, err := n.Get(c.ctx(), "k", ""); err != nil || !strings.Contains(string(item.Value), "easy to find") {
 		t.Errorf("%s, %v", item.Value, err)
 	}
@@ -139,7 +134,8 @@ func TestOldCopyIsNoMajority(t *testing.T) {
 // must notice the loss and log notice.
 func testLostWrite(t *testing.T, notice string, before, corrupt func(*Member)) {
 	c := Start(t, 3)
-	leader, amnesiac, behind := c.Leader(), c.Followers()[0], c.Followers()[1]
+	leader, followers := c.Roles()
+	amnesiac, behind := followers[0], followers[1]
 	before(amnesiac)
 	c.WaitApplied(leader.set("before", "v"))
 	c.Partition(behind)
@@ -254,7 +250,8 @@ func TestScrubFindsDamage(t *testing.T) {
 func TestDamagedLeaderStepsDown(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3, smallLogs(func(cfg *node.Config) { cfg.ChecksumInterval = 50 * time.Millisecond }))
-	leader, away, next := c.Leader(), c.Followers()[0], c.Followers()[1]
+	leader, followers := c.Roles()
+	away, next := followers[0], followers[1]
 	for i := range 200 {
 		leader.set(fmt.Sprint("k", i), "v")
 	}

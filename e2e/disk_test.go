@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -66,9 +67,7 @@ func TestLowDisk(t *testing.T) {
 	})
 	close(stop)
 	writers.Wait()
-	if ok, why := first.Ready(c.ctx()); !ok || !strings.Contains(why, "below the reserve") {
-		t.Errorf("the node with the full disk, which still serves: %v, %s", ok, why)
-	}
+	waitReadyz(t, first.Client, true, "below the reserve")
 	offset = max(offset, first.set("through", "the full node"))
 
 	for _, free := range room {
@@ -101,12 +100,20 @@ func checkInsufficientStorage(err error, why string) error {
 // checkDeletesAccepted checks that every member accepts deletes while it refuses writes.
 func (c *Cluster) checkDeletesAccepted() {
 	c.t.Helper()
-	var clients sync.WaitGroup
-	for _, m := range c.members {
-		for i := range 20 {
+	// A new leader accepts writes until it has asked the members for their resources.
+	inOneTerm(c.t, c.members[0].Client, func() error {
+		write := func(m *Member) error {
+			_, _, err := m.Set(c.ctx(), "no", "room")
+			return checkInsufficientStorage(err, "")
+		}
+		c.wait("writes to be refused", func() error { return write(c.members[0]) })
+		var clients sync.WaitGroup
+		accepted := make([]error, 20*len(c.members))
+		for i := range accepted {
+			m := c.members[i%len(c.members)]
 			clients.Go(func() {
-				if _, _, err := m.Set(c.ctx(), "no", "room"); checkInsufficientStorage(err, "") != nil {
-					c.t.Errorf("write through %s: %v", m.ID, err)
+				if err := write(m); err != nil {
+					accepted[i] = fmt.Errorf("write through %s: %w", m.ID, err)
 				}
 			})
 			clients.Go(func() {
@@ -115,8 +122,9 @@ func (c *Cluster) checkDeletesAccepted() {
 				}
 			})
 		}
-	}
-	clients.Wait()
+		clients.Wait()
+		return errors.Join(accepted...)
+	})
 }
 
 // TestLowMemory: each member holds all data, so the memory of one is enough for

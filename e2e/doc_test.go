@@ -29,7 +29,7 @@ func (m *Member) findAll(collection string, offset uint64, filter any) []documen
 			Documents []document
 			Next      string
 		}
-		path := fmt.Sprintf("/v1/doc/%s/find?min_offset=%d", collection, offset)
+		path := fmt.Sprintf("/v1/doc/%s/find?%s", collection, atLeast(offset))
 		if _, err := m.Client.Do(requestContext(m.cluster.t), http.MethodPost, path, query, &page); err != nil {
 			m.cluster.t.Fatal(err)
 		}
@@ -58,8 +58,7 @@ func sendUntilAnswered(ctx context.Context, c *Client, method, path string, body
 func TestDocumentsThroughFailover(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3, smallLogs())
-	leader := c.Leader()
-	followers := c.Followers()
+	leader, followers := c.Roles()
 	const writers, rounds = 3, 80
 	written := make([]map[string]int, writers) // id -> n, of each writer
 	half := make(chan struct{}, writers)

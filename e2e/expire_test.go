@@ -70,7 +70,7 @@ func TestExpireOnce(t *testing.T) {
 		checkExpired(t, m.Client, want)
 	}
 	for _, m := range c.members {
-		_, _, err := m.Get(c.ctx(), "k4", fmt.Sprintf("min_offset=%d", kept))
+		_, _, err := m.Get(c.ctx(), "k4", atLeast(kept))
 		var f *Failure
 		if !errors.As(err, &f) || f.Status != http.StatusNotFound {
 			t.Errorf("%s still answers an expired key: %v", m.ID, err)
@@ -122,14 +122,16 @@ func TestExpireWithWrongClock(t *testing.T) {
 	}})
 	for _, id := range []string{"n1", "n2", "n1"} {
 		c.transferLeadership(id)
-		short, long := uint64(300), uint64(60_000)
-		item, _, err := c.members[2].Put(c.ctx(), "short", Put{Value: []byte("1"), TTL: &short})
+		began := time.Now()
+		short, long := uint64(300), uint64(10*60_000)
+		kept, _, err := c.members[2].Put(c.ctx(), "long", Put{Value: []byte("1"), TTL: &long})
 		c.must(err)
-		kept, offset, err := c.members[2].Put(c.ctx(), "long", Put{Value: []byte("1"), TTL: &long})
-		c.must(err)
-		if wrong := time.Until(time.UnixMilli(*kept.ExpiresAt)) - time.Minute; wrong.Abs() > 10*time.Second {
-			t.Errorf("with %s leading, the deadline is %s off", id, wrong)
+		put := time.UnixMilli(*kept.ExpiresAt - int64(long))
+		if put.Before(began.Add(-10*time.Second)) || time.Until(put) > 10*time.Second {
+			t.Errorf("with %s leading, the deadline counts from %s", id, put)
 		}
+		item, offset, err := c.members[2].Put(c.ctx(), "short", Put{Value: []byte("1"), TTL: &short})
+		c.must(err)
 		c.WaitApplied(offset + 1) // short has gone
 		if early := time.Until(time.UnixMilli(*item.ExpiresAt)); early > 10*time.Second {
 			t.Errorf("with %s leading, a key went %s early", id, early)
@@ -149,7 +151,7 @@ func TestExpireAfterClockJump(t *testing.T) {
 		}
 	}})
 	c.transferLeadership("n2")
-	ttl := uint64(60_000)
+	ttl := uint64(10 * 60_000)
 	_, _, err := c.members[2].Put(c.ctx(), "k", Put{Value: []byte("1"), TTL: &ttl})
 	c.must(err)
 	jump.Store(int64(time.Hour))

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"slices"
@@ -148,9 +147,9 @@ func loseLeader(t *testing.T, lose func(*Process), restore func(*Process)) {
 	c := StartProcesses(t, 3)
 	var all outages
 	for range *trials {
-		leader := c.Leader()
+		leader, followers := c.Roles()
 		var others []*Client
-		for _, p := range c.Followers() {
+		for _, p := range followers {
 			others = append(others, p.Client)
 		}
 		all = append(all, measure(t, others, func() { lose(leader) }))
@@ -173,7 +172,7 @@ func TestFailoverKill(t *testing.T) {
 func TestFailoverTerm(t *testing.T) {
 	t.Parallel()
 	loseLeader(t, func(p *Process) { p.Signal(syscall.SIGTERM) }, func(p *Process) {
-		if err := p.Wait(10 * time.Second); err != nil {
+		if err := p.Wait(requestTimeout); err != nil {
 			t.Error(err)
 		}
 		p.Start()
@@ -192,19 +191,14 @@ func TestFailoverCut(t *testing.T) {
 	c := Start(t, 3, productionTimeouts)
 	var all outages
 	for range *trials {
-		leader := c.Leader()
+		leader, followers := c.Roles()
 		var others []*Client
-		for _, m := range c.Followers() {
+		for _, m := range followers {
 			others = append(others, m.Client)
 		}
 		all = append(all, measure(t, others, func() { c.Partition(leader) }))
 		c.Heal(leader)
-		c.wait(leader.ID+" to follow", func() error {
-			if ok, why := leader.Ready(c.ctx()); !ok {
-				return errors.New(why)
-			}
-			return nil
-		})
+		waitReadyz(t, leader.Client, true, "")
 	}
 	t.Logf("\n%s", all)
 }

@@ -11,7 +11,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
@@ -31,13 +30,11 @@ func TestLowFileLimit(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	c := StartProcesses(t, 3, "--sqlite-enabled")
+	c := newProcesses(t, 3, "--sqlite-enabled")
 	for _, p := range c.nodes {
 		p.args = append([]string{"/bin/sh", "-c", fmt.Sprintf(`ulimit -S -n 128 && ulimit -H -n %d && exec "$0" "$@"`, limit)}, p.args...)
-		p.Kill()
-		p.Start()
-		c.WaitReady()
 	}
+	c.start()
 	collections := limit + limit/2
 	n1 := c.nodes[0]
 	concurrently(t, collections, func(i int) error {
@@ -58,17 +55,20 @@ func TestLowFileLimit(t *testing.T) {
 	if streams < limit/4 {
 		t.Errorf("%d streams with %d files", streams, limit)
 	}
-	fresh := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: 10 * time.Second}
+	fresh := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: requestTimeout}
 	for _, path := range []string{"/livez", "/readyz", "/v1/health", "/v1/cluster", "/v1/metrics"} {
-		resp, err := fresh.Get(n1.URL + path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		body, err := io.ReadAll(resp.Body)
-		resp.Body.Close()
-		if err != nil || resp.StatusCode != http.StatusOK {
-			t.Errorf("%s: %d %s, %v", path, resp.StatusCode, body, err)
-		}
+		var body []byte
+		clienttest.WaitFor(t, path+" to succeed", func() error { // a node is not ready during an election
+			resp, err := fresh.Get(n1.URL + path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer resp.Body.Close()
+			if body, err = io.ReadAll(resp.Body); err == nil && resp.StatusCode != http.StatusOK {
+				return fmt.Errorf("%d %s", resp.StatusCode, body)
+			}
+			return err
+		})
 		// Go raises the limit to one below the hard one.
 		if path == "/v1/metrics" && !bytes.Contains(body, fmt.Appendf(nil, "\nprocess_max_fds %d\n", limit-1)) {
 			t.Error("the metrics do not know the limit")

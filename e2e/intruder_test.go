@@ -16,40 +16,31 @@ import (
 func TestGarbageOnPeerPort(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3, productionTimeouts)
-	leader := c.Leader()
-	term := c.term()
 	noise := make([]byte, 8<<10)
 	rand.Read(noise)
-	for _, bytes := range [][]byte{[]byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n"), {0}, noise, make([]byte, 8<<10)} {
-		for _, m := range c.members {
-			conn, err := net.Dial("tcp", m.Config.PeerAddress)
-			c.must(err)
-			_, _ = conn.Write(bytes) // it may be closed already
-			// A short one may be the beginning of something: end it.
-			_ = conn.(*net.TCPConn).CloseWrite()
-			c.must(conn.SetReadDeadline(time.Now().Add(requestTimeout)))
-			if _, err := io.Copy(io.Discard, conn); isTimeout(err) {
-				t.Errorf("%s keeps a stranger's connection open", m.ID)
+	inOneTerm(t, c.members[0].Client, func() error {
+		for _, bytes := range [][]byte{[]byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n"), {0}, noise, make([]byte, 8<<10)} {
+			for _, m := range c.members {
+				conn, err := net.Dial("tcp", m.Config.PeerAddress)
+				c.must(err)
+				_, _ = conn.Write(bytes) // it may be closed already
+				// A short one may be the beginning of something: end it.
+				_ = conn.(*net.TCPConn).CloseWrite()
+				c.must(conn.SetReadDeadline(time.Now().Add(requestTimeout)))
+				if _, err := io.Copy(io.Discard, conn); isTimeout(err) {
+					t.Errorf("%s keeps a stranger's connection open", m.ID)
+				}
+				conn.Close()
 			}
-			conn.Close()
 		}
-	}
-	c.WaitApplied(leader.set("k", "v"))
-	if now := c.term(); now != term {
-		t.Errorf("term was %d and is %d", term, now)
-	}
+		c.WaitApplied(c.Leader().set("k", "v"))
+		return nil
+	})
 }
 
 func isTimeout(err error) bool {
 	e, ok := err.(net.Error)
 	return ok && e.Timeout()
-}
-
-func (c *Cluster) term() uint64 {
-	c.t.Helper()
-	v, err := c.Leader().Cluster(c.ctx())
-	c.must(err)
-	return v.Term
 }
 
 // TestForeignNodeIsRefused: a node that belongs to another cluster does not get
@@ -61,7 +52,6 @@ func TestForeignNodeIsRefused(t *testing.T) {
 	stranger := theirs.Leader()
 	stranger.set("k", "theirs")
 	offset := ours.Leader().set("k", "ours")
-	term := ours.term()
 	stranger.Stop()
 	founding := stranger.Config.Peers
 
@@ -73,22 +63,13 @@ func TestForeignNodeIsRefused(t *testing.T) {
 	} {
 		cfg := stranger.Config
 		change(&cfg)
-		n, err := node.Open(cfg)
-		if err == nil { // then it must stay what it is, or stop by itself
-			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-			select {
-			case err := <-n.Fatal():
-				t.Logf("%s: %v", name, err)
-			case <-ctx.Done():
-			}
-			cancel()
-			n.Close(context.Background())
-		} else {
-			t.Logf("%s: %v", name, err)
-		}
+		inOneTerm(t, ours.members[0].Client, func() error {
+			t.Logf("%s: %v", name, runBriefly(cfg))
+			return nil
+		})
 		v, err := ours.Leader().Cluster(ours.ctx())
 		ours.must(err)
-		if len(v.Members) != 3 || v.Term != term {
+		if len(v.Members) != 3 {
 			t.Errorf("%s: the cluster is now %+v", name, v)
 		}
 		ours.Leader().expect("k", "ours", offset)
@@ -98,6 +79,21 @@ func TestForeignNodeIsRefused(t *testing.T) {
 	stranger.Restart()
 	theirs.Leader()
 	stranger.expect("k", "theirs", 1)
+}
+
+// runBriefly runs a node for a second, and returns why it does not start or stops earlier.
+func runBriefly(cfg node.Config) error {
+	n, err := node.Open(cfg)
+	if err != nil {
+		return err
+	}
+	defer n.Close(context.Background())
+	select {
+	case err := <-n.Fatal():
+		return err
+	case <-time.After(time.Second):
+		return nil
+	}
 }
 
 func peerAddresses(c *Cluster) []string {
@@ -127,5 +123,5 @@ func TestManyConnectionsOnPeerPort(t *testing.T) {
 	}
 }
 
-// productionTimeouts is for tests that expect no election, even on a busy machine.
+// productionTimeouts is for tests that count elections.
 var productionTimeouts = Options{Hooks: func(_ string, h *node.Hooks) { h.Heartbeat = 0 }}

@@ -27,7 +27,7 @@ func request(m *clienttest.Member, path string) (int, string, error) {
 // does, then starts nodes without it. Here a keyed node only says that it is.
 func TestMissingAPIKey(t *testing.T) {
 	t.Parallel()
-	c := clienttest.Start(t, 3)
+	c := Start(t, 3).nodes
 	serves := func(want string) {
 		t.Helper()
 		clienttest.WaitFor(t, "only "+want+" to serve", func() error {

@@ -98,7 +98,8 @@ func TestWokenLeader(t *testing.T) {
 	t.Parallel()
 	c := StartProcesses(t, 3)
 	for range 3 {
-		old, other := c.Leader(), c.Followers()[0]
+		old, followers := c.Roles()
+		other := followers[0]
 		if _, _, err := old.Set(requestContext(t), "k", "old"); err != nil {
 			t.Fatal(err)
 		}
@@ -204,7 +205,8 @@ func TestCheckerDetectsStaleReads(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3)
 	h := NewHistory()
-	leader, behind := c.Leader(), c.Followers()[0]
+	leader, followers := c.Roles()
+	behind := followers[0]
 	c.must(h.Put(c.ctx(), 0, leader.Client, "k"))
 	c.WaitApplied(1)
 	c.Partition(behind)

@@ -13,7 +13,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 	"github.com/kissvdb/kissvdb/internal/ports"
@@ -67,7 +66,7 @@ func TestClusterIsLost(t *testing.T) {
 		}
 		c.waitBackedUp(offset)
 		if i == 0 {
-			c.Followers()[0].waitReadyz(true, "[+]backup ok\n")
+			waitReadyz(t, c.Followers()[0].Client, true, "[+]backup ok\n")
 			c.Leader().Kill()
 		}
 	}
@@ -106,30 +105,13 @@ func TestSIGTERMCompletesBackup(t *testing.T) {
 		p.Signal(syscall.SIGTERM)
 	}
 	for _, p := range c.nodes {
-		if err := p.Wait(10 * time.Second); err != nil {
+		if err := p.Wait(requestTimeout); err != nil {
 			t.Fatalf("%s: %v", p.ID, err)
 		}
 	}
 	for _, offset := range []int{1, writes} {
 		c.nodes[0].command("inspect", backups, "--to", fmt.Sprint(offset))
 	}
-}
-
-// waitReadyz waits until /readyz of a node has this state and contains a text.
-func (p *Process) waitReadyz(ready bool, text string) {
-	p.t.Helper()
-	clienttest.WaitFor(p.t, p.ID+" to say "+text, func() error {
-		response, err := http.Get(p.URL + "/readyz")
-		if err != nil {
-			return err
-		}
-		defer response.Body.Close()
-		body, err := io.ReadAll(response.Body)
-		if (response.StatusCode == http.StatusOK) != ready || !strings.Contains(string(body), text) {
-			return fmt.Errorf("%d %s: %w", response.StatusCode, body, err)
-		}
-		return nil
-	})
 }
 
 // TestRestoredBesideOldNodes: the restored node yields while the old cluster may serve, and no
@@ -156,8 +138,8 @@ func TestRestoredBesideOldNodes(t *testing.T) {
 		}
 		return nil
 	})
-	restored.waitReadyz(false, "another cluster")
-	second.waitReadyz(true, "")
+	waitReadyz(t, restored.Client, false, "another cluster")
+	waitReadyz(t, second.Client, true, "")
 
 	second.Kill()
 	if err := os.RemoveAll(second.Dir); err != nil {
@@ -165,9 +147,9 @@ func TestRestoredBesideOldNodes(t *testing.T) {
 	}
 	third.Signal(syscall.SIGSTOP) // or it could send its data to the empty node
 	second.Start()
-	second.waitReadyz(true, "")
+	waitReadyz(t, second.Client, true, "")
 	third.Signal(syscall.SIGCONT)
-	restored.waitReadyz(true, "another cluster") // a warning about the third
+	waitReadyz(t, restored.Client, true, "another cluster") // a warning about the third
 	third.Kill()
 	c.WaitReady()
 }
@@ -180,7 +162,7 @@ func TestBackupFolderIsNotShared(t *testing.T) {
 		p.args = append(p.args, "--backup-to", t.TempDir())
 	}
 	c.start()
-	c.Followers()[0].waitReadyz(true, "is not shared")
+	waitReadyz(t, c.Followers()[0].Client, true, "is not shared")
 }
 
 // TestUndoMistake runs the commands of the manual, in a shell that has the cluster's settings:

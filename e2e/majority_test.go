@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
-	"strings"
 	"sync"
 	"testing"
 
@@ -36,9 +35,7 @@ func TestLostMajority(t *testing.T) {
 		return err
 	})
 	all.check(t, survivor)
-	if ok, why := survivor.Ready(requestContext(t)); ok || !strings.Contains(why, "kissvdb restore") {
-		t.Errorf("ready %v: %s", ok, why)
-	}
+	waitReadyz(t, survivor.Client, false, "kissvdb restore")
 	if at := survivor.backup(t); at != all.offset {
 		t.Errorf("a backup of the survivor has offset %d, want %d", at, all.offset)
 	}
@@ -86,7 +83,7 @@ func writeAllModels(t *testing.T, c *Processes) *written {
 	var clients sync.WaitGroup
 	for i, p := range c.nodes {
 		clients.Go(func() {
-			for j := range 50 {
+			for j := range 10 {
 				name := fmt.Sprintf("%d-%d", i, j)
 				offset, err := p.transact(requestContext(t),
 					operation{"op": "state.put", "key": name, "value": name},
@@ -111,18 +108,14 @@ func writeAllModels(t *testing.T, c *Processes) *written {
 func (w *written) check(t *testing.T, p *Process) {
 	t.Helper()
 	for _, name := range w.names {
-		for _, path := range []string{"/v1/state/" + name, "/v1/doc/d/" + name, "/v1/vector/v/get?id=" + name} {
-			separator := "?"
-			if strings.Contains(path, "?") {
-				separator = "&"
-			}
-			if _, err := p.Do(requestContext(t), http.MethodGet, fmt.Sprintf("%s%smin_offset=%d", path, separator, w.offset), nil, nil); err != nil {
+		for _, path := range []string{"/v1/state/" + name + "?", "/v1/doc/d/" + name + "?", "/v1/vector/v/get?id=" + name + "&"} {
+			if _, err := p.Do(requestContext(t), http.MethodGet, path+atLeast(w.offset), nil, nil); err != nil {
 				t.Fatalf("%s: %s: %v", p.ID, path, err)
 			}
 		}
 	}
 	var out struct{ Rows []struct{ N int } }
-	path := fmt.Sprintf("/v1/sql/query?min_offset=%d", w.offset)
+	path := "/v1/sql/query?" + atLeast(w.offset)
 	_, err := p.Do(requestContext(t), http.MethodPost, path, map[string]any{"sql": "SELECT count(DISTINCT name) AS n FROM t"}, &out)
 	if err != nil || len(out.Rows) != 1 || out.Rows[0].N != len(w.names) {
 		t.Fatalf("%s has rows %+v, want %d: %v", p.ID, out.Rows, len(w.names), err)

@@ -52,6 +52,19 @@ func (c *Cluster) addVoter(m *Member) {
 	})
 }
 
+// remove removes m from the cluster, by a request to through.
+func (c *Cluster) remove(m, through *Member) {
+	c.t.Helper()
+	c.wait(m.ID+" to be removed", func() error {
+		_, err := through.Do(c.ctx(), http.MethodDelete, "/v1/cluster/members/"+m.ID, nil, nil)
+		if err != nil && strings.Contains(err.Error(), "was removed") {
+			return nil // by an attempt that an election has interrupted
+		}
+		return err
+	})
+	m.removed = true
+}
+
 func TestMembership(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3)
@@ -65,11 +78,7 @@ func TestMembership(t *testing.T) {
 	fourth.set("k", "3")
 
 	// A leader that is removed steps down.
-	c.wait("n4 to be removed", func() error {
-		_, err := c.members[0].Do(c.ctx(), http.MethodDelete, "/v1/cluster/members/n4", nil, nil)
-		return err
-	})
-	fourth.removed = true
+	c.remove(fourth, c.members[0])
 	c.waitMembers(c.Leader(), map[string]bool{"n1": true, "n2": true, "n3": true})
 	fourth.Stop()
 	c.WaitApplied(c.Leader().set("k", "4"))
@@ -129,9 +138,7 @@ func TestRemovedMemberRefusesRequests(t *testing.T) {
 	stream, err := gone.Stream(c.ctx(), 0)
 	c.must(err)
 	defer stream.Close()
-	_, err = gone.Do(c.ctx(), http.MethodDelete, "/v1/cluster/members/"+gone.ID, nil, nil)
-	c.must(err)
-	gone.removed = true
+	c.remove(gone, gone)
 	c.WaitApplied(c.Leader().set("k", "2"))
 
 	refused := func(what string, err error) {
@@ -153,9 +160,7 @@ func TestRemovedMemberRefusesRequests(t *testing.T) {
 	refused("a write", err)
 	_, err = gone.Stream(c.ctx(), 0)
 	refused("a stream", err)
-	if ready, why := gone.Ready(c.ctx()); ready || !strings.Contains(why, "POST /v1/cluster/members") {
-		t.Errorf("ready %v: %s", ready, why)
-	}
+	waitReadyz(t, gone.Client, false, "POST /v1/cluster/members")
 
 	c.addVoter(gone)
 	gone.removed = false
@@ -178,18 +183,9 @@ func TestReplacedWhileAway(t *testing.T) {
 		c.must(os.Rename(m.Config.Dir, m.Config.Dir+".old"))
 		m.Restart()
 	}
-	waitReadyz := func(m *Member, text string) {
-		t.Helper()
-		c.wait(m.ID+" to say: "+text, func() error {
-			if ready, why := m.Ready(c.ctx()); ready || !strings.Contains(why, text) {
-				return fmt.Errorf("ready %v: %s", ready, why)
-			}
-			return nil
-		})
-	}
-	waitReadyz(first, away.ID+" does not answer")
+	waitReadyz(t, first.Client, false, away.ID+" does not answer")
 	away.Restart()
-	waitReadyz(second, away.ID+" has the data")
+	waitReadyz(t, second.Client, false, away.ID+" has the data")
 
 	// What was replaced in error comes back; the other is a member again by itself.
 	first.Stop()

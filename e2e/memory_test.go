@@ -26,7 +26,8 @@ func TestReadsLeaveMemoryToWrites(t *testing.T) {
 	c.start()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	leader, follower := c.Leader(), c.Followers()[0]
+	leader, followers := c.Roles()
+	follower := followers[0]
 	var offset uint64
 	write := func(method, path string, body any) {
 		t.Helper()
@@ -56,7 +57,7 @@ func TestReadsLeaveMemoryToWrites(t *testing.T) {
 			readers.Go(func() {
 				for range 6 {
 					var found struct{ Documents, Hits []struct{ ID string } }
-					_, err := follower.Do(ctx, http.MethodPost, fmt.Sprint(path, "?min_offset=", offset), body, &found)
+					_, err := follower.Do(ctx, http.MethodPost, path+"?"+atLeast(offset), body, &found)
 					if got := fmt.Sprint(append(found.Documents, found.Hits...)); err != nil || got != "[{42}]" {
 						t.Errorf("%s %v: %s, %v", path, filter, got, err)
 					}

@@ -223,11 +223,18 @@ func (c *Processes) Leader() *Process {
 	return leader
 }
 
+// Roles is like Cluster.Roles, for the nodes that are up.
+func (c *Processes) Roles() (leader *Process, followers []*Process) {
+	c.t.Helper()
+	leader = c.Leader()
+	return leader, slices.DeleteFunc(c.Up(), func(p *Process) bool { return p == leader })
+}
+
 // Followers returns the nodes that are up and do not lead.
 func (c *Processes) Followers() []*Process {
 	c.t.Helper()
-	leader := c.Leader()
-	return slices.DeleteFunc(c.Up(), func(p *Process) bool { return p == leader })
+	_, followers := c.Roles()
+	return followers
 }
 
 // finish compares the nodes that are up and kills them.

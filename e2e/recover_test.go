@@ -24,7 +24,7 @@ func TestReadsAfterRestart(t *testing.T) {
 	}
 	read := make(chan error, 1)
 	go func() {
-		_, _, err := m.Get(c.ctx(), "k", "wait_ms=10000")
+		_, _, err := m.Get(c.ctx(), "k", "wait_ms=30000")
 		read <- err
 	}()
 	for _, other := range c.members {

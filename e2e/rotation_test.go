@@ -9,7 +9,6 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
 )
@@ -32,7 +31,7 @@ func TestKeyRotation(t *testing.T) {
 		t.Helper()
 		for _, p := range c.nodes {
 			p.Signal(syscall.SIGTERM)
-			if err := p.Wait(20 * time.Second); err != nil {
+			if err := p.Wait(requestTimeout); err != nil {
 				t.Fatal(err)
 			}
 			p.environ = environ

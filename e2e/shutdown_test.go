@@ -15,8 +15,7 @@ import (
 func TestSIGTERMWithStreams(t *testing.T) {
 	t.Parallel()
 	c := StartProcesses(t, 3)
-	leader := c.Leader()
-	other := c.Followers()[0]
+	leader, followers := c.Roles()
 	ended := make(chan error, 20)
 	for range cap(ended) {
 		s, err := leader.Stream(context.Background(), 0)
@@ -38,7 +37,7 @@ func TestSIGTERMWithStreams(t *testing.T) {
 	}
 	start := time.Now()
 	leader.Signal(syscall.SIGTERM)
-	if err := leader.Wait(5 * time.Second); err != nil {
+	if err := leader.Wait(requestTimeout); err != nil { // it fails by itself if it misses its deadline
 		t.Fatalf("SIGTERM: %v", err)
 	}
 	t.Logf("ended after %s", time.Since(start))
@@ -46,7 +45,7 @@ func TestSIGTERMWithStreams(t *testing.T) {
 		<-ended
 	}
 	clienttest.WaitFor(t, "a write after the handover", func() error {
-		_, _, err := other.Set(requestContext(t), "k", "w")
+		_, _, err := followers[0].Set(requestContext(t), "k", "w")
 		return err
 	})
 	t.Logf("a write was accepted %s after SIGTERM", time.Since(start))
@@ -75,7 +74,7 @@ func TestKillAllAndRestart(t *testing.T) {
 	c.WaitReady()
 	t.Logf("all ready after %s", time.Since(start))
 	for _, p := range c.nodes {
-		item, _, err := p.Get(requestContext(t), "k99", fmt.Sprintf("min_offset=%d", last))
+		item, _, err := p.Get(requestContext(t), "k99", atLeast(last))
 		if err != nil || string(item.Value) != `"99"` {
 			t.Errorf("%s: %s, %v", p.ID, item.Value, err)
 		}

@@ -203,7 +203,7 @@ func (c *Processes) watch(ctx context.Context, offset uint64) (done func()) {
 			tick := time.NewTicker(50 * time.Millisecond)
 			defer tick.Stop()
 			for ; ctx.Err() == nil; <-tick.C {
-				item, _, err := p.Get(ctx, "k", fmt.Sprintf("min_offset=%d", offset))
+				item, _, err := p.Get(ctx, "k", atLeast(offset))
 				if err == nil && !bytes.Equal(item.Value, []byte(`"v"`)) {
 					err = fmt.Errorf("the value is %s", item.Value)
 				}

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -52,7 +51,7 @@ func (c *Client) exec(t testing.TB, sql string, params ...any) (uint64, error) {
 func (c *Client) query(t testing.TB, sql string, offset uint64) string {
 	t.Helper()
 	var out struct{ Rows json.RawMessage }
-	path := "/v1/sql/query?consistency=linearizable&wait_ms=20000&min_offset=" + strconv.FormatUint(offset, 10)
+	path := "/v1/sql/query?consistency=linearizable&" + atLeast(offset)
 	if _, err := c.Do(requestContext(t), http.MethodPost, path, map[string]any{"sql": sql}, &out); err != nil {
 		t.Fatalf("%s: %v", sql, err)
 	}
@@ -162,7 +161,8 @@ func TestSQLKill(t *testing.T) {
 			return nil
 		})
 	}
-	for _, node := range append(c.Followers(), c.Leader()) {
+	leader, followers := c.Roles()
+	for _, node := range append(followers, leader) {
 		more()
 		node.Kill()
 		more()

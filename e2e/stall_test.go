@@ -31,32 +31,25 @@ func TestStallingDisks(t *testing.T) {
 			return nil
 		}
 	}})
-	term := c.Leader().term(c)
 	var clients []*Client
 	for _, m := range c.Running() {
 		clients = append(clients, m.Client)
 	}
-	stalling.Store(true)
-	l := startLoad(clients)
-	<-time.After(*stalls)
-	slowest, errors := l.stop()
-	stalling.Store(false)
-	t.Logf("%d writes in %s, the slowest took %s", len(l.writes), *stalls, slowest)
-	if len(errors) > 0 {
-		t.Errorf("%d errors, the first: %v", len(errors), errors[0])
-	}
-	if now := c.Leader().term(c); now != term {
-		t.Errorf("%d elections", now-term)
-	}
-	if slowest < stall/2 {
-		t.Error("no disk has stalled")
-	}
-}
-
-func (m *Member) term(c *Cluster) uint64 {
-	v, err := m.Cluster(c.ctx())
-	c.must(err)
-	return v.Term
+	inOneTerm(t, clients[0], func() error {
+		stalling.Store(true)
+		defer stalling.Store(false)
+		l := startLoad(clients)
+		<-time.After(*stalls)
+		slowest, errors := l.stop()
+		t.Logf("%d writes in %s, the slowest took %s", len(l.writes), *stalls, slowest)
+		if len(errors) > 0 {
+			t.Errorf("%d errors, the first: %v", len(errors), errors[0])
+		}
+		if slowest < stall/2 {
+			t.Error("no disk has stalled")
+		}
+		return nil
+	})
 }
 
 // BenchmarkSlowDisks is one client's puts where each write to a log takes 5 ms longer.

@@ -20,10 +20,14 @@ func (m *Member) set(key, value string) uint64 {
 	return offset
 }
 
+// atLeast returns the query of a read that reflects offset, for which the node waits longer than
+// it does by default.
+func atLeast(offset uint64) string { return fmt.Sprintf("min_offset=%d&wait_ms=30000", offset) }
+
 // expect reads key on m no older than offset and compares its value.
 func (m *Member) expect(key, value string, offset uint64) {
 	m.cluster.t.Helper()
-	item, at, err := m.Get(m.cluster.ctx(), key, fmt.Sprintf("min_offset=%d", offset))
+	item, at, err := m.Get(m.cluster.ctx(), key, atLeast(offset))
 	if err != nil {
 		m.cluster.t.Fatalf("%s: get %s: %v", m.ID, key, err)
 	}
@@ -35,7 +39,7 @@ func (m *Member) expect(key, value string, offset uint64) {
 // expectExists reads key on m no older than offset, whatever its value.
 func (m *Member) expectExists(key string, offset uint64) {
 	m.cluster.t.Helper()
-	if _, _, err := m.Get(m.cluster.ctx(), key, fmt.Sprintf("min_offset=%d", offset)); err != nil {
+	if _, _, err := m.Get(m.cluster.ctx(), key, atLeast(offset)); err != nil {
 		m.cluster.t.Errorf("%s: get %s: %v", m.ID, key, err)
 	}
 }
@@ -43,7 +47,8 @@ func (m *Member) expectExists(key string, offset uint64) {
 func TestWriteOnFollowerReadOnAll(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3)
-	for i, m := range append(c.Followers(), c.Leader()) {
+	leader, followers := c.Roles()
+	for i, m := range append(followers, leader) {
 		key := fmt.Sprintf("key/%d/ñ", i)
 		item, offset, err := m.Set(c.ctx(), key, m.ID)
 		if err != nil {
@@ -73,15 +78,14 @@ func TestWriteOnFollowerReadOnAll(t *testing.T) {
 func TestStaleReadIsRefused(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3)
-	leader := c.Leader()
-	offset := leader.set("k", "v")
+	offset := c.Leader().set("k", "v")
 	for _, m := range c.Running() {
 		m.expect("k", "v", offset)
-		want := leader.URL
-		if m == leader {
-			want = ""
-		}
 		c.wait("the others to send "+m.ID+" their URLs", func() error {
+			want := ""
+			if leader := c.Leader(); leader != m {
+				want = leader.URL
+			}
 			_, at, err := m.Get(c.ctx(), "k", fmt.Sprintf("min_offset=%d&wait_ms=20", offset+1))
 			var f *Failure
 			if !errors.As(err, &f) || f.Status != http.StatusServiceUnavailable || f.Code != "stale_read" || at != offset {

@@ -127,7 +127,7 @@ func TestStreamOverLeaderKill(t *testing.T) {
 	started := time.Now()
 	leader.Start()
 	clienttest.WaitFor(t, "the restarted node to be readable", func() error {
-		_, _, err := leader.Get(reading, "w0/0", fmt.Sprintf("min_offset=%d", w.high))
+		_, _, err := leader.Get(reading, "w0/0", atLeast(w.high))
 		return err
 	})
 	t.Logf("the killed node was readable %s after its start", time.Since(started))
@@ -179,8 +179,8 @@ func checkAcked(t *testing.T, text string, acked map[uint64]string) {
 func TestStreamWaitsForLaggingNode(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3)
-	behind := c.Followers()[0]
-	leader := c.Leader()
+	leader, followers := c.Roles()
+	behind := followers[0]
 	c.WaitApplied(leader.set("k", "0"))
 	c.Partition(behind)
 	var offset uint64

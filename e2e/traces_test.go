@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -92,19 +93,23 @@ func TestTraceOfAWrite(t *testing.T) {
 		p.environ = []string{"OTEL_EXPORTER_OTLP_ENDPOINT=" + collector.URL, "OTEL_EXPORTER_OTLP_HEADERS=x-key=a%20b", "OTEL_BSP_SCHEDULE_DELAY=10"}
 	}
 	c.start()
-	leader, follower := c.Leader(), c.Followers()[0]
-	const trace, span = "the trace, 16 by", "the span"
-	request, err := http.NewRequestWithContext(t.Context(), "PUT", follower.URL+"/v1/state/a", strings.NewReader(`{"value":1}`))
-	if err != nil {
-		t.Fatal(err)
-	}
-	request.Header = http.Header{"Content-Type": {"application/json"}, "Traceparent": {fmt.Sprintf("00-%x-%x-01", trace, span)}}
-	response, err := http.DefaultClient.Do(request)
-	if err != nil || response.StatusCode != 200 {
-		t.Fatal(response, err)
-	}
-	response.Body.Close()
-	want := fmt.Sprintf("%[1]s PUT /v1/state/{key}(%[1]s queue, %[1]s forward(%[2]s queue, %[2]s log, %[2]s apply), %[1]s apply)", follower.ID, leader.ID)
+	const span = "the span"
+	var trace, want string
+	inOneTerm(t, c.nodes[0].Client, func() error {
+		leader, followers := c.Roles()
+		trace = rand.Text()[:16]
+		want = fmt.Sprintf("%[1]s PUT /v1/state/{key}(%[1]s queue, %[1]s forward(%[2]s queue, %[2]s log, %[2]s apply), %[1]s apply)", followers[0].ID, leader.ID)
+		request, err := http.NewRequestWithContext(t.Context(), "PUT", followers[0].URL+"/v1/state/a", strings.NewReader(`{"value":1}`))
+		if err != nil {
+			return err
+		}
+		request.Header = http.Header{"Content-Type": {"application/json"}, "Traceparent": {fmt.Sprintf("00-%x-%x-01", trace, span)}}
+		response, err := http.DefaultClient.Do(request)
+		if err != nil || response.StatusCode != 200 {
+			t.Fatal(response, err)
+		}
+		return response.Body.Close()
+	})
 	clienttest.WaitFor(t, "the trace", func() error {
 		collector.mu.Lock()
 		defer collector.mu.Unlock()

@@ -95,7 +95,7 @@ func (m *Member) describe(name string) (c collection) {
 func (m *Member) search(name string, offset uint64, query map[string]any) []hit {
 	m.cluster.t.Helper()
 	var answer struct{ Hits []hit }
-	path := fmt.Sprintf("/v1/vector/%s/search?min_offset=%d", name, offset)
+	path := fmt.Sprintf("/v1/vector/%s/search?%s", name, atLeast(offset))
 	if _, err := m.Client.Do(requestContext(m.cluster.t), http.MethodPost, path, query, &answer); err != nil {
 		m.cluster.t.Fatal(err)
 	}
@@ -129,8 +129,8 @@ func (c *Cluster) checkSameSearches(name string, offset uint64, rnd *rand.Rand) 
 func TestVectorsThroughFailover(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3)
-	leader := c.Leader()
-	through := c.Followers()[0]
+	leader, followers := c.Roles()
+	through := followers[0]
 	c.WaitApplied(leader.createCollection("docs"))
 	const batches, size = 60, 50
 	rnd := rand.New(rand.NewPCG(1, 1))
@@ -190,8 +190,8 @@ func TestVectorInstall(t *testing.T) {
 		cfg.Vectors.OpenFiles = 1      // of more collections
 	}
 	c := Start(t, 3, smallLogs(quiet))
-	leader := c.Leader()
-	away := c.Followers()[0]
+	leader, followers := c.Roles()
+	away := followers[0]
 	c.WaitApplied(leader.createCollection("docs"))
 	away.Stop()
 	rnd := rand.New(rand.NewPCG(2, 1))

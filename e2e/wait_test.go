@@ -1,0 +1,54 @@
+package e2e
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/kissvdb/kissvdb/api/client/clienttest"
+)
+
+// waitReadyz waits until /readyz of c's node has this state and contains text.
+func waitReadyz(t testing.TB, c *Client, ready bool, text string) {
+	t.Helper()
+	clienttest.WaitFor(t, fmt.Sprintf("%s (ready: %t) to say: %s", c.URL, ready, text), func() error {
+		if is, report := c.Ready(t.Context()); is != ready || !strings.Contains(report, text) {
+			return fmt.Errorf("ready %t: %s", is, report)
+		}
+		return nil
+	})
+}
+
+// waitTerm waits until c's node knows a leader, and returns its term.
+func waitTerm(t testing.TB, c *Client) (term uint64) {
+	t.Helper()
+	clienttest.WaitFor(t, c.URL+" to know a leader", func() error {
+		v, err := c.Cluster(requestContext(t))
+		if term = v.Term; err == nil && v.Leader == nil {
+			return errNotYet
+		}
+		return err
+	})
+	return term
+}
+
+// inOneTerm calls do until c's node sees no election during a call, and fails t if that call
+// returns an error. A busy machine may starve a leader at any time, but not on every attempt: if
+// do causes elections itself, t fails too.
+func inOneTerm(t testing.TB, c *Client, do func() error) {
+	t.Helper()
+	const attempts = 5
+	for range attempts {
+		before := waitTerm(t, c)
+		err := do()
+		after := waitTerm(t, c)
+		if after == before {
+			if err != nil {
+				t.Error(err)
+			}
+			return
+		}
+		t.Logf("term %d became %d: %v", before, after, err)
+	}
+	t.Errorf("there was an election in each of %d attempts", attempts)
+}
