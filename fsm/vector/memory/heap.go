@@ -3,6 +3,8 @@ package memory
 import (
 	"runtime"
 	"runtime/debug"
+	"strings"
+	"unsafe"
 )
 
 const (
@@ -21,8 +23,10 @@ func Prepare(size int64) Heap {
 	var heap Heap
 	limit := debug.SetMemoryLimit(-1) / 2 // beyond it, the collector would run all the time
 	for left := min(size, maxPrepared, limit); left >= prepareStep; left -= prepareStep {
-		step := Make[byte](prepareStep)
-		steps, heap = append(steps, step), append(heap, hugePagesOf(step))
+		step := untouched(prepareStep)
+		pages := hugePagesOf(step)
+		pages.advise(true)
+		steps, heap = append(steps, step), append(heap, pages)
 	}
 	if len(steps) == 0 {
 		return nil
@@ -30,6 +34,15 @@ func Prepare(size int64) Heap {
 	runtime.KeepAlive(steps)
 	runtime.GC() // frees them for other allocations
 	return heap
+}
+
+// untouched allocates size bytes without clearing them. make clears them all, and so faults in
+// every page, if a single one has been used before.
+func untouched(size int) []byte {
+	var b strings.Builder
+	b.Grow(size)
+	b.WriteByte(0) // an empty string need not point to the buffer
+	return unsafe.Slice(unsafe.StringData(b.String()), size)
 }
 
 // DisableHugePages is called before memory is returned to the kernel, which would otherwise

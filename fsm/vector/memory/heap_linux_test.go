@@ -3,6 +3,7 @@ package memory
 import (
 	"fmt"
 	"os"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -28,6 +29,32 @@ func TestHeapAsksForHugePages(t *testing.T) {
 	want("DisableHugePages", "nh")
 	heap.Collapse()
 	want("Collapse", "hg")
+}
+
+// TestPrepareTakesNoMemory prepares pages that have been allocated before, which the runtime
+// does not know to be zero.
+func TestPrepareTakesNoMemory(t *testing.T) {
+	Prepare(2 * prepareStep)
+	debug.FreeOSMemory()
+	before := resident(t)
+	Prepare(2 * prepareStep)
+	if grown := resident(t) - before; grown > prepareStep/2 {
+		t.Errorf("the process has grown by %d MiB", grown>>20)
+	}
+}
+
+// resident returns the bytes of this process that are in memory.
+func resident(t *testing.T) int {
+	t.Helper()
+	var size, pages int
+	statm, err := os.ReadFile("/proc/self/statm")
+	if err == nil {
+		_, err = fmt.Sscan(string(statm), &size, &pages)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return pages * os.Getpagesize()
 }
 
 // flagsAt returns the flags of the mapping at an address.
