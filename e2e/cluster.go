@@ -52,7 +52,13 @@ func Start(t testing.TB, n int, options ...Options) *Cluster {
 	if len(options) > 0 {
 		own = options[0]
 	}
-	o := clienttest.Options{Logger: c.log.logger(), Node: own.Node}
+	o := clienttest.Options{Logger: c.log.logger()}
+	o.Node = func(cfg *node.Config) {
+		cfg.RequestTimeout = requestTimeout
+		if own.Node != nil {
+			own.Node(cfg)
+		}
+	}
 	o.API = func(cfg *api.Config) {
 		cfg.RequestTimeout = requestTimeout
 		if own.API != nil {

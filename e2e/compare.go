@@ -56,9 +56,10 @@ func Compare(ctx context.Context, nodes map[string]*Client) (stream string, err 
 	return stream, err
 }
 
-// poll calls check until it returns nil or errDiffer, or ctx ends.
+// poll calls check until it returns nil or errDiffer, or ctx ends. It pauses for longer as
+// time passes, which delays the result by a hundredth.
 func poll(ctx context.Context, check func() error) error {
-	for {
+	for start := time.Now(); ; {
 		err := check()
 		if err == nil || errors.Is(err, errDiffer) {
 			return err
@@ -66,7 +67,7 @@ func poll(ctx context.Context, check func() error) error {
 		select {
 		case <-ctx.Done():
 			return errors.Join(ctx.Err(), err)
-		case <-time.After(5 * time.Millisecond):
+		case <-time.After(5*time.Millisecond + min(time.Since(start)/100, 100*time.Millisecond)):
 		}
 	}
 }

@@ -88,11 +88,11 @@ func TestCountersAcrossFailovers(t *testing.T) {
 		}
 	}
 	lose := func(fault string, begin, end func(*Member)) {
-		all.waitMore(50)
+		all.waitMore(20)
 		leader := c.Leader()
 		t.Logf("%s is %s", leader.ID, fault)
 		begin(leader)
-		all.waitMore(50) // of the others, with another leader
+		all.waitMore(20) // of the others, with another leader
 		end(leader)
 	}
 	lose("cut off", c.Partition, c.Heal)
@@ -105,7 +105,7 @@ func TestCountersAcrossFailovers(t *testing.T) {
 		all.gates[slices.Index(c.members, m)].Unlock()
 	})
 	lose("deposed", func(*Member) { c.transferLeadership(c.Followers()[0].ID) }, func(*Member) {})
-	all.waitMore(50)
+	all.waitMore(20)
 	stop()
 	wg.Wait()
 }

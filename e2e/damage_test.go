@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -165,56 +166,56 @@ func tearLog(t *testing.T, m *Member, text string) {
 	if err != nil || len(segments) == 0 {
 		t.Fatal(segments, err)
 	}
-	last := segments[len(segments)-1]
-	b, err := os.ReadFile(last)
-	if err != nil {
-		t.Fatal(err)
-	}
-	at := bytes.Index(b, []byte(text))
-	if at < 0 {
-		t.Fatalf("%s does not have %q", last, text)
-	}
-	clear(b[at:]) // the file has room for more, all zeros
-	if err := os.WriteFile(last, b, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	alter(t, segments[len(segments)-1], text, func(b []byte) []byte {
+		return make([]byte, len(b)) // the file has room for more, all zeros
+	})
 }
 
 // flipBit flips a bit of the text in a file.
 func flipBit(t *testing.T, path, text string) {
 	t.Helper()
-	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	at := bytes.Index(b, []byte(text))
-	if at < 0 {
-		t.Fatalf("%s does not have %q", path, text)
-	}
+	alter(t, path, text, func(b []byte) []byte { return []byte{b[0] ^ 4} })
+}
+
+// alter finds text in the first MiB of a file, and writes there what change returns for the rest
+// of that MiB.
+func alter(t *testing.T, path, text string, change func([]byte) []byte) {
+	t.Helper()
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	if _, err := f.WriteAt([]byte{b[at] ^ 4}, int64(at)); err != nil {
+	b, err := io.ReadAll(io.LimitReader(f, 1<<20))
+	at := bytes.Index(b, []byte(text))
+	if err != nil || at < 0 {
+		t.Fatalf("%s does not have %q: %v", path, text, err)
+	}
+	if _, err := f.WriteAt(change(b[at:]), int64(at)); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// scrubOften makes a node read its files often, and a few dozen events fill a segment.
+func scrubOften(cfg *node.Config) {
+	cfg.ChecksumInterval, cfg.Events.SegmentBytes = 200*time.Millisecond, 1<<10
 }
 
 // TestScrubFindsDamage: a node reads its files periodically, and finds damage before a request
 // does.
 func TestScrubFindsDamage(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, smallLogs(func(cfg *node.Config) { cfg.ChecksumInterval = 50 * time.Millisecond }))
+	c := Start(t, 3, smallLogs(scrubOften))
 	n := c.Followers()[0]
+	const writes = snapshotEntries + 20
 	const block = "\x28\xb5\x2f\xfd" // how a compressed one begins
 	corrupt := map[string]func(){
 		"an old event":        func() { flipBit(t, n.glob("events", "*.zst")[0], block) },
 		"the newest snapshot": func() { flipBit(t, n.glob("raft", "snapshots", n.newestSnapshot(), "data")[0], block) },
-		"an entry of the log": func() { flipBit(t, n.glob("raft", "log", "*.wal")[0], "an entry of the log 199") },
+		"an entry of the log": func() { flipBit(t, n.glob("raft", "log", "*.wal")[0], fmt.Sprint("an entry of the log ", writes-1)) },
 	}
 	for what, do := range corrupt {
-		for i := range 200 {
+		for i := range writes {
 			n.set(fmt.Sprint(what, " ", i), "v")
 		}
 		c.wait("a full segment, and a snapshot after which no other is due", func() error {
@@ -249,10 +250,10 @@ func TestScrubFindsDamage(t *testing.T) {
 // damaged file steps down, keeps running while the quorum needs it, and is then rebuilt.
 func TestDamagedLeaderStepsDown(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, smallLogs(func(cfg *node.Config) { cfg.ChecksumInterval = 50 * time.Millisecond }))
+	c := Start(t, 3, smallLogs(scrubOften))
 	leader, followers := c.Roles()
 	away, next := followers[0], followers[1]
-	for i := range 200 {
+	for i := range 70 {
 		leader.set(fmt.Sprint("k", i), "v")
 	}
 	c.wait("a full segment", func() error {
@@ -299,9 +300,10 @@ func TestDamagedEventsAreFetchedAgain(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3)
 	n := c.Followers()[0]
-	for i := range 400 {
-		n.set(fmt.Sprintf("k%d", i), strings.Repeat("0123456789abcdef", 32))
-	}
+	concurrently(t, 400, func(i int) error {
+		_, _, err := n.Set(c.ctx(), fmt.Sprintf("k%d", i), strings.Repeat("0123456789abcdef", 32))
+		return err
+	})
 	var segments []string
 	c.wait("a full segment", func() error {
 		if segments, _ = filepath.Glob(filepath.Join(n.Config.Dir, "events", "*.zst")); len(segments) < 2 {

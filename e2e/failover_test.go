@@ -37,7 +37,8 @@ type write struct{ sent, took time.Duration }
 // writersPerNode is how many connections a load has to each node.
 const writersPerNode = 4
 
-func startLoad(nodes []*Client) *load {
+// startLoad starts a load whose connections pause after each write.
+func startLoad(nodes []*Client, pause time.Duration) *load {
 	ctx, cancel := context.WithCancel(context.Background())
 	l := &load{began: time.Now(), cancel: cancel}
 	var key atomic.Uint64
@@ -48,6 +49,7 @@ func startLoad(nodes []*Client) *load {
 					sent := time.Since(l.began)
 					_, _, err := node.Set(ctx, fmt.Sprintf("load-%d-%d", i, key.Add(1)%1000), "v")
 					l.note(write{sent: sent, took: time.Since(l.began) - sent}, err, ctx.Err() != nil)
+					time.Sleep(pause)
 				}
 			})
 		}
@@ -122,7 +124,7 @@ func (o outages) String() string {
 // measure writes through clients, and returns the outage that lose causes.
 func measure(t *testing.T, clients []*Client, lose func()) outage {
 	t.Helper()
-	l := startLoad(clients)
+	l := startLoad(clients, 0)
 	since := func(at time.Time) func() error {
 		return func() error {
 			if l.accepted(at) == 0 {

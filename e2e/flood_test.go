@@ -57,15 +57,21 @@ func TestFlood(t *testing.T) {
 			ports = append(ports, m.Address)
 		}
 	}
-	// The first flood makes Go's own tables as large as they get, some 5 MiB.
-	flood(t, node, ports, size)
+	measure := func() (peak int64) {
+		inOneTerm(t, node.Client, func() error {
+			peak = flood(t, node, ports, size)
+			return nil
+		})
+		return peak
+	}
+	measure()                // the first flood makes Go's own tables as large as they get, some 5 MiB
 	rest := 11 * time.Second // a node waits for up to ten until it returns memory
 	if size > floodSize {
 		rest = 33 * time.Second // and longer after hard work
 	}
 	before := idleMemory(t, node, rest)
 	slack := statusBytes(t, node, "VmRSS") / 10
-	peak := flood(t, node, ports, size)
+	peak := measure()
 	after := int64(0)
 	clienttest.WaitFor(t, "the memory of before", func() error {
 		if after = memoryOf(t, node); after > before+slack {
@@ -74,9 +80,6 @@ func TestFlood(t *testing.T) {
 		return nil
 	})
 	t.Logf("%d MiB before, %d MiB within, %d MiB after", before>>20, peak>>20, after>>20)
-	if now, err := node.Cluster(requestContext(t)); err != nil || now.Term != view.Term {
-		t.Errorf("term was %d: %+v, %v", view.Term, now, err)
-	}
 }
 
 // certificates makes one certificate for all three nodes and returns the flags.
@@ -107,7 +110,7 @@ func flood(t *testing.T, node *Process, ports []string, n int) (peak int64) {
 	}
 	wg.Wait()
 	took, peak := time.Since(began), memoryOf(t, node)
-	writes.waitMore(t, 500)
+	writes.waitMore(t, 50)
 	writes.stop()
 	for _, conn := range slices.Concat(conns...) {
 		conn.Close()

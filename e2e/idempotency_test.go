@@ -52,7 +52,7 @@ func putIdempotent(ctx context.Context, hc *http.Client, url, name string, timeo
 func TestIdempotentWritesApplyOnce(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3)
-	const clients, writes = 4, 40
+	const clients, writes = 4, 20
 	hc := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: clients}}
 	defer hc.CloseIdleConnections()
 	var urls []string

@@ -74,7 +74,7 @@ func TestManual(t *testing.T) {
 	readme := readPage(t, "README.md")
 	for _, page := range manualPages(t) {
 		text := readPage(t, page)
-		if !manualBlock.MatchString(text) || strings.HasSuffix(page, ".es.md") {
+		if !hasExamples(text) || strings.HasSuffix(page, ".es.md") {
 			continue // a translation has the blocks of its original
 		}
 		t.Run(page, func(t *testing.T) {
@@ -89,6 +89,11 @@ func TestManual(t *testing.T) {
 			walk.follow(text)
 		})
 	}
+}
+
+// hasExamples reports whether a page has a block to run. Go code runs only through an sh block.
+func hasExamples(page string) bool {
+	return slices.ContainsFunc(manualBlock.FindAllStringSubmatch(page, -1), func(block []string) bool { return block[1] != "go" })
 }
 
 // walkthrough runs the examples of a page, with the page's hosts mapped to local ports.

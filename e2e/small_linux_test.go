@@ -200,7 +200,7 @@ func (c *Processes) watch(ctx context.Context, offset uint64) (done func()) {
 	var watchers sync.WaitGroup
 	for _, p := range c.nodes {
 		watchers.Go(func() {
-			tick := time.NewTicker(50 * time.Millisecond)
+			tick := time.NewTicker(200 * time.Millisecond)
 			defer tick.Stop()
 			for ; ctx.Err() == nil; <-tick.C {
 				item, _, err := p.Get(ctx, "k", atLeast(offset))

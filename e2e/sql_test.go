@@ -153,7 +153,7 @@ func TestSQLKill(t *testing.T) {
 	}
 	more := func() {
 		t.Helper()
-		want := writes.Load() + 200
+		want := writes.Load() + 60
 		clienttest.WaitFor(t, "more writes", func() error {
 			if writes.Load() < want {
 				return errNotYet

@@ -38,7 +38,7 @@ func TestStallingDisks(t *testing.T) {
 	inOneTerm(t, clients[0], func() error {
 		stalling.Store(true)
 		defer stalling.Store(false)
-		l := startLoad(clients)
+		l := startLoad(clients, stall/10)
 		<-time.After(*stalls)
 		slowest, errors := l.stop()
 		t.Logf("%d writes in %s, the slowest took %s", len(l.writes), *stalls, slowest)
