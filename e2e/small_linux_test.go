@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
-	"encoding/hex"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"net/http"
@@ -58,10 +58,11 @@ type filler struct {
 	clear func(ctx context.Context, c *Client, i int) error // deletes what write has written
 }
 
-func randomHex(size int) string {
-	b := make([]byte, size/2)
+// incompressible returns text that hardly compresses, so that little of it fills a disk.
+func incompressible(size int) string {
+	b := make([]byte, size/4*3)
 	_, _ = rand.Read(b) // never fails
-	return hex.EncodeToString(b)
+	return base64.StdEncoding.EncodeToString(b)
 }
 
 func fillers() []filler {
@@ -74,21 +75,21 @@ func fillers() []filler {
 	return []filler{
 		{"keys",
 			func(ctx context.Context, c *Client, i int) error {
-				return do(ctx, c, http.MethodPut, key(i), map[string]any{"value": randomHex(60_000)})
+				return do(ctx, c, http.MethodPut, key(i), map[string]any{"value": incompressible(60_000)})
 			},
 			func(ctx context.Context, c *Client, i int) error { return do(ctx, c, http.MethodDelete, key(i), nil) }},
 		{"documents",
 			func(ctx context.Context, c *Client, i int) error {
-				return do(ctx, c, http.MethodPut, doc(i), map[string]any{"number": i, "text": randomHex(60_000)})
+				return do(ctx, c, http.MethodPut, doc(i), map[string]any{"number": i, "text": incompressible(60_000)})
 			},
 			func(ctx context.Context, c *Client, i int) error { return do(ctx, c, http.MethodDelete, doc(i), nil) }},
 		{"vectors",
 			func(ctx context.Context, c *Client, i int) error {
 				var items []any
 				for j := range 30 {
-					vector := make([]float32, 512)
+					vector := make([]int, 512)
 					for k := range vector {
-						vector[k] = float32((i*31+j*17+k*7)%101) / 101
+						vector[k] = (i*31 + j*17 + k*7) % 101
 					}
 					items = append(items, map[string]any{"id": fmt.Sprint(i, "-", j), "vector": vector})
 				}
@@ -103,7 +104,7 @@ func fillers() []filler {
 			}},
 		{"rows",
 			func(ctx context.Context, c *Client, i int) error {
-				return do(ctx, c, http.MethodPost, "/v1/sql/exec", map[string]any{"sql": "INSERT INTO fill VALUES (?, ?)", "params": []any{i, randomHex(60_000)}})
+				return do(ctx, c, http.MethodPost, "/v1/sql/exec", map[string]any{"sql": "INSERT INTO fill VALUES (?, ?)", "params": []any{i, incompressible(60_000)}})
 			},
 			func(ctx context.Context, c *Client, i int) error {
 				return do(ctx, c, http.MethodPost, "/v1/sql/exec", map[string]any{"sql": "DELETE FROM fill WHERE id = ?", "params": []any{i}})
