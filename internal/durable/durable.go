@@ -19,7 +19,8 @@ type File interface {
 	Sync() error
 }
 
-const bufferBytes = 256 << 10
+// bufferBytes is modest, because most files are tiny and large writes bypass the buffer.
+const bufferBytes = 64 << 10
 
 // FlushStep is after how many bytes data is sent to the disk. Otherwise the final fsync of
 // a large file would block those of other files.
