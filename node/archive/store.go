@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -69,6 +70,9 @@ func (f directory) get(_ context.Context, name string, buf []byte) ([]byte, erro
 	}
 	defer file.Close()
 	defer durable.Uncache(file)
+	if info, err := file.Stat(); err == nil {
+		buf = slices.Grow(buf[:0], int(min(info.Size(), 2*maxChunk))+bytes.MinRead)
+	}
 	return readAll(file, buf)
 }
 
