@@ -54,9 +54,6 @@ func inEach(t *testing.T, test func(t *testing.T, to Target)) {
 		}
 		server := httptest.NewServer(gofakes3.New(backend).Server())
 		t.Cleanup(server.Close)
-		t.Setenv("AWS_ACCESS_KEY_ID", "key")
-		t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
-		t.Setenv("AWS_REGION", "us-east-1")
 		test(t, Target{Name: "s3://backups/kissvdb", Endpoint: server.URL})
 	})
 }
@@ -92,7 +89,7 @@ func contents(t *testing.T, from Target) (all [][]byte) {
 		t.Fatal(err)
 	}
 	for _, e := range list {
-		content, err := io.ReadAll(f.Open(t.Context(), &e))
+		content, err := readAll(f.Open(t.Context(), &e), make([]byte, e.Parts[0]+bytes.MinRead))
 		if err != nil {
 			t.Fatal(err)
 		}

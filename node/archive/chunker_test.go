@@ -55,6 +55,9 @@ func TestCut(t *testing.T) {
 // ones, a backup would share no chunks with those of older versions.
 func TestCutByteByByte(t *testing.T) {
 	c, data := newChunker(), make([]byte, 32<<20+1)
+	if testing.Short() {
+		data = data[:4<<20+1]
+	}
 	_, _ = rand.NewChaCha8([32]byte{}).Read(data) // never fails
 	for len(data) > 0 {
 		ahead, size, boundary := data[:min(len(data), maxChunk)], 0, uint64(0)

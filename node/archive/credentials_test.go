@@ -89,7 +89,7 @@ source_profile = loop
 			t.Fatal(err)
 		}
 	}
-	const base = `ACCESS_KEY_ID= SECRET_ACCESS_KEY= CONFIG_FILE=$DIR/config SHARED_CREDENTIALS_FILE=$DIR/credentials
+	const base = `ACCESS_KEY_ID= SECRET_ACCESS_KEY= REGION= CONFIG_FILE=$DIR/config SHARED_CREDENTIALS_FILE=$DIR/credentials
 		ENDPOINT_URL_STS=$URL EC2_METADATA_SERVICE_ENDPOINT=$URL/ EC2_METADATA_DISABLED=false`
 	for _, pair := range slices.Concat(strings.Fields(base), strings.Fields(variables)) {
 		name, value, _ := strings.Cut(pair, "=")

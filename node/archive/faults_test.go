@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -70,8 +71,11 @@ func (s crashingStore) remove(ctx context.Context, name string) error {
 // TestCrashAtEveryStep crashes at each step of a backup and of a prune: all other backups stay
 // intact, and the next attempt succeeds.
 func TestCrashAtEveryStep(t *testing.T) {
-	base := noise(3 << 20)
-	version := func(n int) []byte { // one part is shared, one similar, and the last different
+	t.Parallel()
+	base := noiseOf(1, 3*minChunk)
+	sizes, _ := cutAll(t, base)
+	base = base[:sizes[0]+sizes[1]]
+	version := func(n int) []byte { // the first chunk is similar, the second shared, and the last different
 		changed := bytes.Clone(base)
 		copy(changed[100000*n:], noise(100))
 		return append(changed, noise(1000)...)
@@ -96,6 +100,9 @@ func TestCrashAtEveryStep(t *testing.T) {
 		}, [][]byte{two}},
 	} {
 		for _, after := range []bool{false, true} {
+			if testing.Short() && !after {
+				continue
+			}
 			t.Run(op.name+map[bool]string{false: " before a step", true: " after a step"}[after], func(t *testing.T) {
 				for steps := int64(0); ; steps++ {
 					to := Target{Name: filepath.Join(t.TempDir(), strconv.FormatInt(steps, 10))}
@@ -135,16 +142,16 @@ func TestCrashAtEveryStep(t *testing.T) {
 }
 
 func equal(a, b [][]byte) bool {
-	return bytes.Equal(bytes.Join(a, []byte("|")), bytes.Join(b, []byte("|")))
+	return slices.EqualFunc(a, b, bytes.Equal)
 }
 
 // TestBadService stores backups through a proxy that injects a fault into every third request.
 // The stored backups are complete.
 func TestBadService(t *testing.T) {
-	t.Setenv("AWS_ACCESS_KEY_ID", "key")
-	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
-	t.Setenv("AWS_REGION", "us-east-1")
-	for name, fault := range map[string]func(w http.ResponseWriter, r *http.Request, next http.Handler){
+	t.Parallel()
+	var all sync.WaitGroup // not t.Parallel, which limits the number of tests that wait at once
+	defer all.Wait()
+	for name, fault := range map[string]serviceFault{
 		"answers errors": func(w http.ResponseWriter, _ *http.Request, _ http.Handler) {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		},
@@ -180,54 +187,58 @@ func TestBadService(t *testing.T) {
 			panic(http.ErrAbortHandler)
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			backend := s3mem.New()
-			if err := backend.CreateBucket("backups"); err != nil {
+		all.Go(func() { t.Run(name, func(t *testing.T) { testBadService(t, fault) }) })
+	}
+}
+
+// serviceFault handles a request in place of the service next.
+type serviceFault func(w http.ResponseWriter, r *http.Request, next http.Handler)
+
+func testBadService(t *testing.T, fault serviceFault) {
+	backend := s3mem.New()
+	if err := backend.CreateBucket("backups"); err != nil {
+		t.Fatal(err)
+	}
+	service := httptest.NewServer(gofakes3.New(backend).Server())
+	defer service.Close()
+	address, err := url.Parse(service.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	next := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
+		r.SetURL(address)
+		r.Out.Host = r.In.Host // it is signed
+	}, ErrorLog: log.New(io.Discard, "", 0)}
+	var requests atomic.Int64
+	var failed sync.Map // requests that have failed once, so that their retries succeed
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if requests.Add(1)%3 == 0 {
+			if _, again := failed.LoadOrStore(r.Method+r.URL.String(), true); !again {
+				fault(w, r, next)
+				return
+			}
+		}
+		next.ServeHTTP(w, r)
+	}))
+	defer proxy.Close()
+	through, direct := Target{Name: "s3://backups", Endpoint: proxy.URL, stall: time.Second / 2}, Target{Name: "s3://backups", Endpoint: service.URL}
+	want := [][]byte{noise(2 << 20), noise(1000)}
+	for i, content := range want {
+		for try := 0; ; try++ {
+			err := tryAdd(t.Context(), through, backup(uint64(i+1), content))
+			if err == nil {
+				break
+			}
+			if try == 5 {
 				t.Fatal(err)
 			}
-			service := httptest.NewServer(gofakes3.New(backend).Server())
-			defer service.Close()
-			address, err := url.Parse(service.URL)
-			if err != nil {
-				t.Fatal(err)
-			}
-			next := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
-				r.SetURL(address)
-				r.Out.Host = r.In.Host // it is signed
-			}, ErrorLog: log.New(io.Discard, "", 0)}
-			var requests atomic.Int64
-			var failed sync.Map // requests that have failed once, so that their retries succeed
-			proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				if requests.Add(1)%3 == 0 {
-					if _, again := failed.LoadOrStore(r.Method+r.URL.String(), true); !again {
-						fault(w, r, next)
-						return
-					}
-				}
-				next.ServeHTTP(w, r)
-			}))
-			defer proxy.Close()
-			through, direct := Target{Name: "s3://backups", Endpoint: proxy.URL, stall: time.Second / 2}, Target{Name: "s3://backups", Endpoint: service.URL}
-			want := [][]byte{noise(2 << 20), noise(1000)}
-			for i, content := range want {
-				for try := 0; ; try++ {
-					err := tryAdd(t.Context(), through, backup(uint64(i+1), content))
-					if err == nil {
-						break
-					}
-					if try == 5 {
-						t.Fatal(err)
-					}
-				}
-			}
-			if got := contents(t, direct); !equal(got, want) {
-				t.Errorf("%d backups, or other content", len(got))
-			}
-			if got := contents(t, through); !equal(got, want) {
-				t.Errorf("read through the proxy: %d backups, or other content", len(got))
-			}
-		})
+		}
+	}
+	if got := contents(t, direct); !equal(got, want) {
+		t.Errorf("%d backups, or other content", len(got))
+	}
+	if got := contents(t, through); !equal(got, want) {
+		t.Errorf("read through the proxy: %d backups, or other content", len(got))
 	}
 }
 

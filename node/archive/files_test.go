@@ -16,6 +16,21 @@ type nodeFiles []struct {
 	content []byte
 }
 
+func (n nodeFiles) size() (size int) {
+	for _, f := range n {
+		size += len(f.content)
+	}
+	return size
+}
+
+func (n nodeFiles) content() []byte {
+	content := make([]byte, 0, n.size())
+	for _, f := range n {
+		content = append(content, f.content...)
+	}
+	return content
+}
+
 // save adds a backup of the files, and returns the number of bytes read from them.
 func (n nodeFiles) save(t *testing.T, to Target, offset uint64) (read int) {
 	t.Helper()
@@ -26,15 +41,15 @@ func (n nodeFiles) save(t *testing.T, to Target, offset uint64) (read int) {
 	defer r.Close()
 	_, _, err = r.Save(t.Context(), func(stored Stored) (*Backup, error) {
 		b := &Backup{Info: Info{Cluster: "0123456789abcdef", Offset: offset}}
-		var content []byte
+		var parts []io.Reader
 		for _, f := range n {
 			sum := crc32.Checksum(f.content, castagnoli)
 			from := stored.From(f.id, int64(len(f.content)), sum)
 			b.Files = append(b.Files, File{ID: f.id, Size: int64(len(f.content)), Sum: sum, From: from})
-			content = append(content, f.content[from:]...)
+			parts = append(parts, bytes.NewReader(f.content[from:]))
+			read += len(f.content[from:])
 		}
-		read += len(content)
-		b.ReadCloser = io.NopCloser(bytes.NewReader(content))
+		b.ReadCloser = io.NopCloser(io.MultiReader(parts...))
 		return b, nil
 	})
 	if err != nil {
@@ -47,22 +62,16 @@ func (n nodeFiles) save(t *testing.T, to Target, offset uint64) (read int) {
 // backup is complete. A file that has changed, or is no longer stored, is read again.
 func TestFilesAreReadOnce(t *testing.T) {
 	to := Target{Name: t.TempDir() + "/"}
-	n := nodeFiles{{"", noise(100)}, {"growing", noise(5 * maxChunk)}, {"empty", nil}, {"same", noise(3 * maxChunk)}, {"old", noise(10)}}
-	all := func() (content []byte) {
-		for _, f := range n {
-			content = append(content, f.content...)
-		}
-		return content
-	}
+	n := nodeFiles{{"", noise(100)}, {"growing", noise(3 * maxChunk)}, {"empty", nil}, {"same", noise(maxChunk + 1)}, {"old", noise(10)}}
 	var want [][]byte
 	save := func(least, most int) {
 		t.Helper()
-		want = append(want, all())
+		want = append(want, n.content())
 		if read := n.save(t, to, uint64(len(want))); read < least || read > most {
 			t.Errorf("backup %d: %d bytes were read", len(want), read)
 		}
 	}
-	save(len(all()), len(all()))
+	save(n.size(), n.size())
 
 	n[0].content = noise(200)
 	save(200, 200)
@@ -73,7 +82,7 @@ func TestFilesAreReadOnce(t *testing.T) {
 
 	n[1].content = append(bytes.Clone(n[1].content), 1)
 	n[1].content[0]++
-	save(len(all()), 2*len(all()))
+	save(n.size(), 2*n.size())
 
 	if got := contents(t, to); !slices.EqualFunc(got, want, bytes.Equal) {
 		t.Error("the backups have other contents")
@@ -87,8 +96,8 @@ func TestFilesAreReadOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	save(len(all()), len(all()))
-	if got := contentsOf(t, to, len(want)); !bytes.Equal(got, all()) {
+	save(n.size(), n.size())
+	if got := contentsOf(t, to, len(want)); !bytes.Equal(got, n.content()) {
 		t.Error("the last backup does not repair what was lost")
 	}
 }

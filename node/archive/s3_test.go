@@ -23,28 +23,31 @@ import (
 
 	"github.com/johannesboyne/gofakes3"
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
+	"github.com/minio/minio-go/v7"
 )
 
-// TestMain hides the credentials of this machine, and replaces each default address of the
-// credential chain by a closed port.
+// TestMain replaces the credentials of this machine, and each default address of the credential
+// chain by a closed port. It shortens the pause before a request is repeated.
 func TestMain(m *testing.M) {
 	for _, pair := range os.Environ() {
 		if name, _, _ := strings.Cut(pair, "="); strings.HasPrefix(name, "AWS_") {
 			os.Unsetenv(name)
 		}
 	}
+	os.Setenv("AWS_ACCESS_KEY_ID", "key")
+	os.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
+	os.Setenv("AWS_REGION", "us-east-1")
 	os.Setenv("AWS_EC2_METADATA_DISABLED", "true")
 	os.Setenv("AWS_EC2_METADATA_SERVICE_ENDPOINT", "http://127.0.0.1:1")
 	os.Setenv("AWS_ENDPOINT_URL_STS", "http://127.0.0.1:1")
 	os.Setenv("AWS_CONFIG_FILE", os.DevNull)
 	os.Setenv("AWS_SHARED_CREDENTIALS_FILE", os.DevNull)
+	minio.DefaultRetryUnit = time.Millisecond
 	os.Exit(m.Run())
 }
 
 // proxiedTarget returns a target in an S3 service whose requests pass through front.
 func proxiedTarget(t *testing.T, front func(w http.ResponseWriter, r *http.Request, service http.Handler)) Target {
-	t.Setenv("AWS_ACCESS_KEY_ID", "key")
-	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
 	backend := s3mem.New()
 	if err := backend.CreateBucket("backups"); err != nil {
 		t.Fatal(err)
@@ -164,6 +167,7 @@ func TestFolderMarkers(t *testing.T) {
 
 // TestSlowTransfers moves an object at a rate at which it takes three times the stall limit.
 func TestSlowTransfers(t *testing.T) {
+	t.Parallel()
 	const limit, steps, step = time.Second, 60, 32 << 10
 	trickle := func(to io.Writer, from io.Reader) {
 		tick := time.NewTicker(3 * limit / steps)
@@ -175,7 +179,6 @@ func TestSlowTransfers(t *testing.T) {
 		}
 	}
 	var requests atomic.Int64
-	t.Setenv("AWS_REGION", "us-east-1")
 	to := proxiedTarget(t, func(w http.ResponseWriter, r *http.Request, service http.Handler) {
 		if requests.Add(1) > 2 {
 			w.WriteHeader(http.StatusForbidden) // an attempt was abandoned
@@ -199,6 +202,7 @@ func TestSlowTransfers(t *testing.T) {
 }
 
 func TestStalledUploadIsRepeated(t *testing.T) {
+	t.Parallel()
 	var stalled atomic.Bool
 	to := proxiedTarget(t, func(w http.ResponseWriter, r *http.Request, service http.Handler) {
 		if r.Method == http.MethodPut && !stalled.Swap(true) {
@@ -215,6 +219,7 @@ func TestStalledUploadIsRepeated(t *testing.T) {
 
 // TestLostLock: a backup whose lock is not renewed is cancelled, and is not listed.
 func TestLostLock(t *testing.T) {
+	t.Parallel()
 	hang := func(_ http.ResponseWriter, r *http.Request) {
 		io.Copy(io.Discard, r.Body) // the server detects a disconnect only after the body is read
 		<-r.Context().Done()
@@ -266,6 +271,7 @@ func TestLockAfterAPause(t *testing.T) {
 }
 
 func TestLockOutlastsItsFirstLease(t *testing.T) {
+	t.Parallel()
 	writes := make(chan struct{}, 100)
 	to := proxiedTarget(t, func(w http.ResponseWriter, r *http.Request, service http.Handler) {
 		service.ServeHTTP(w, r)
