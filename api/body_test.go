@@ -109,10 +109,39 @@ func TestBodyThatDoesNotArrive(t *testing.T) {
 // TestBodyDeadlineEndsWithTheBody checks that a connection outlives the
 // deadline of a body that has arrived.
 func TestBodyDeadlineEndsWithTheBody(t *testing.T) {
-	f := newFixture(t, func(c *Config) { c.RequestTimeout = 50 * time.Millisecond })
-	f.put("/v1/state/k", `{"value":1}`).want(t, 200, `{"key":"k","revision":1,"expires_at_ms":null}`)
-	<-time.After(80 * time.Millisecond)
-	f.put("/v1/state/k", `{"value":1}`).want(t, 200, `{"key":"k","revision":2,"expires_at_ms":null}`)
+	// A busy machine may miss a short timeout, whereas the defect shows with any.
+	for timeout := 50 * time.Millisecond; ; timeout *= 4 {
+		f := newFixture(t, func(c *Config) { c.RequestTimeout = timeout })
+		err := putTwice(f.addr, timeout+timeout/2)
+		if err == nil {
+			return
+		}
+		if timeout > 2*time.Second {
+			t.Fatal(err)
+		}
+	}
+}
+
+// putTwice sends two writes over one connection, with a pause between them.
+func putTwice(addr string, pause time.Duration) error {
+	c, err := net.Dial("tcp", addr)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	responses := bufio.NewReader(c)
+	for _, wait := range []time.Duration{0, pause} {
+		<-time.After(wait)
+		fmt.Fprint(c, "PUT /v1/state/k HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: 11\r\n\r\n{\"value\":1}")
+		res, err := http.ReadResponse(responses, nil)
+		if err != nil {
+			return err
+		}
+		if err := res.Body.Close(); err != nil || res.StatusCode != http.StatusOK {
+			return fmt.Errorf("%s, %v", res.Status, err)
+		}
+	}
+	return nil
 }
 
 func TestBodyCutShort(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"github.com/go-chi/chi/v5"
 
 	"github.com/kissvdb/kissvdb/fsm/event"
+	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/node"
 )
 
@@ -179,6 +180,14 @@ func (f *fixture) put(path, body string) answer { f.t.Helper(); return f.do("PUT
 func (f *fixture) post(path, body string) answer {
 	f.t.Helper()
 	return f.do("POST", path, body, nil)
+}
+
+// putDirectly writes a key without a request, which a short RequestTimeout could fail.
+func (f *fixture) putDirectly(key, value string) {
+	f.t.Helper()
+	if _, err := f.node.State.Put(f.t.Context(), record.StatePut{Key: []byte(key), Value: []byte(value)}); err != nil {
+		f.t.Fatal(err)
+	}
 }
 
 // conforms checks an answer against openapi.yaml.

@@ -361,12 +361,12 @@ func TestStreamEndsOnDrain(t *testing.T) {
 // is aborted when it has waited for as long as a request may take.
 func TestStreamWaits(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.Keepalive, c.RequestTimeout = 20*time.Millisecond, 500*time.Millisecond })
-	f.put("/v1/state/k", `{"value":1}`)
+	f.putDirectly("k", "1")
 	late := f.listen("/v1/stream?min_offset=2&since=1", nil)
 	if got := late.frame(); got != ": keepalive\n\n" {
 		t.Errorf("got %q", got)
 	}
-	f.put("/v1/state/k", `{"value":2}`)
+	f.putDirectly("k", "2")
 	for got := late.frame(); !strings.HasPrefix(got, "event: state_updated\nid: 2\n"); got = late.frame() {
 		if got != ": keepalive\n\n" {
 			t.Fatalf("got %q", got)
@@ -416,7 +416,7 @@ func TestStreamOutlivesTheRequestTimeout(t *testing.T) {
 			t.Fatalf("got %q", got)
 		}
 	}
-	f.put("/v1/state/k", `{"value":1}`)
+	f.putDirectly("k", "1")
 	for {
 		if got := l.frame(); strings.HasPrefix(got, "event: state_updated\nid: 1\n") {
 			return
