@@ -52,7 +52,8 @@ type member struct {
 func (m *member) steady() time.Duration { return m.w.now - m.booted }
 
 // others returns the received readings as replication does.
-func (m *member) others() (readings []Reading) {
+func (m *member) others() []Reading {
+	readings := make([]Reading, 0, len(m.heard)+1) // the clock appends its own
 	for from, r := range m.heard {
 		since := (m.steady() - m.at[from]).Microseconds()
 		r.Wall += since
@@ -279,6 +280,9 @@ func TestClockAfterPause(t *testing.T) {
 func TestClockModel(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(25) {
+		if testing.Short() && seed > 1 {
+			break
+		}
 		for _, minority := range []bool{true, false} {
 			t.Run(fmt.Sprintf("seed %d, only few are wrong: %t", seed, minority), func(t *testing.T) { clockModel(t, seed, minority) })
 		}

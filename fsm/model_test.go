@@ -224,6 +224,9 @@ func (w *twin) documents(f *fsm.FSM) {
 func TestNodesStayEqual(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(4) {
+		if testing.Short() && seed > 0 {
+			break
+		}
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { nodesStayEqual(t, seed) })
 	}
 }

@@ -100,6 +100,9 @@ func TestIncrementalSnapshots(t *testing.T) {
 // one, and all of them no more than four times what clients wrote.
 func TestRunsCostWhatChanged(t *testing.T) {
 	t.Parallel()
+	if testing.Short() {
+		t.Skip("needs many keys")
+	}
 	const keys, share = 40 * entryPuts, 10
 	dir := t.TempDir()
 	cfg := onDisk(dir)
@@ -245,6 +248,9 @@ func TestDamagedRunsAreRefused(t *testing.T) {
 	for _, cfg := range []fsm.Config{inMemory(), onDisk(t.TempDir())} {
 		f := opened(t, cfg)
 		for at := range snap {
+			if testing.Short() && at%13 != 0 {
+				continue
+			}
 			refuse(t, f, snap[:at], fmt.Sprintf("cut at %d of %d", at, len(snap)))
 			flipped := bytes.Clone(snap)
 			flipped[at] ^= 0x10

@@ -142,6 +142,9 @@ func (g *generator) operation() appender {
 func TestTxModel(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(3) {
+		if testing.Short() && seed > 0 {
+			break
+		}
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { txModel(t, seed) })
 	}
 }

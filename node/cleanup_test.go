@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/node/host"
 )
 
@@ -61,12 +62,15 @@ func TestOverwritesDoNotFillTheDisk(t *testing.T) {
 	var writers sync.WaitGroup
 	for c := range clients {
 		writers.Go(func() {
-			value := make([]byte, size)
+			random := rand.NewChaCha8([32]byte{byte(c)})
 			for i := range 2 * room / size / clients {
-				for i := range value {
-					value[i] = 'a' + byte(rand.N(26))
+				value := make([]byte, size+2)
+				_, _ = random.Read(value) // never fails
+				for i, b := range value {
+					value[i] = 'a' + b%26
 				}
-				if _, err := n.State.Put(ctx, put(fmt.Sprint(c, i%8), `"`+string(value)+`"`)); err != nil {
+				value[0], value[size+1] = '"', '"'
+				if _, err := n.State.Put(ctx, record.StatePut{Key: fmt.Append(nil, c, i%8), Value: value}); err != nil {
 					t.Errorf("write %d of client %d: %v", i, c, err)
 					return
 				}

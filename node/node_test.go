@@ -134,6 +134,7 @@ func TestRefusedBeforeLog(t *testing.T) {
 	ctx := timeout(t)
 	before := n.replica.Status().LastIndex
 	long := make([]byte, record.MaxKeyLen+1)
+	huge := record.StatePut{Key: []byte("k"), Value: make([]byte, 33<<20)}
 	many := make([]record.StatePut, record.MaxBatch+1)
 	for i := range many {
 		many[i] = put("k", "1")
@@ -146,7 +147,7 @@ func TestRefusedBeforeLog(t *testing.T) {
 		"long key":      {func() error { _, err := n.State.Put(ctx, put(string(long), "1")); return err }, fault.InvalidArgument},
 		"key not UTF-8": {func() error { _, err := n.State.Put(ctx, put("\xff", "1")); return err }, fault.InvalidArgument},
 		"no value":      {func() error { _, err := n.State.Put(ctx, put("k", "")); return err }, fault.InvalidArgument},
-		"huge value":    {func() error { _, err := n.State.Put(ctx, put("k", string(make([]byte, 33<<20)))); return err }, fault.PayloadTooLarge},
+		"huge value":    {func() error { _, err := n.State.Put(ctx, huge); return err }, fault.PayloadTooLarge},
 		"delete no key": {func() error { _, err := n.State.Delete(ctx, record.StateDelete{}); return err }, fault.InvalidArgument},
 		"empty batch":   {func() error { _, err := n.State.Batch(ctx, record.StateBatch{}); return err }, fault.InvalidArgument},
 		"big batch":     {func() error { _, err := n.State.Batch(ctx, record.StateBatch{Puts: many}); return err }, fault.PayloadTooLarge},

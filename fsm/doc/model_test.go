@@ -320,6 +320,9 @@ func TestModel(t *testing.T) {
 	for _, c := range []struct{ ids, steps, every, memory int }{
 		{30, 7000, 40, math.MaxInt}, {12000, 16000, 1500, math.MaxInt}, {12000, 16000, 3000, 200 << 10}, {12000, 16000, 5000, 0},
 	} {
+		if testing.Short() {
+			c.steps /= 4
+		}
 		t.Run(fmt.Sprint(c.ids, "/", c.memory), func(t *testing.T) {
 			w := &world{t: t, rng: rand.New(rand.NewPCG(uint64(c.ids), 2)), ids: c.ids, store: state.New(), cache: cache.New()}
 			w.cache.SetLimit(int64(c.memory))

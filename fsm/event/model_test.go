@@ -60,6 +60,9 @@ func TestModel(t *testing.T) {
 	t.Parallel()
 	did := map[string]int{}
 	for seed := range uint64(16) {
+		if testing.Short() && seed > 3 {
+			break
+		}
 		for _, memory := range []bool{false, true} {
 			dir := ""
 			if !memory {

@@ -81,6 +81,9 @@ func unspacedText(n int) string {
 // to be corrected, not the sum.
 func TestWordsNeverChange(t *testing.T) {
 	t.Parallel()
+	if testing.Short() {
+		t.Skip("splits a million texts")
+	}
 	current, legacy := fnv.New64a(), fnv.New64a()
 	for r := ' '; r <= unicode.MaxRune; r++ {
 		if r == '"' || r == '\\' || !utf8.ValidRune(r) {

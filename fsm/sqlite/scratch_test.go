@@ -46,7 +46,7 @@ func TestWithoutTempDir(t *testing.T) {
 		if got, err := r.query(t.Context(), "SELECT count(*), max(n) FROM (SELECT x || n, n FROM u ORDER BY 1 LIMIT -1 OFFSET 1)"); err != nil || got != "7999|99" {
 			t.Errorf("a query that sorts: %s, %v", got, err)
 		}
-		if dir != "" {
+		if dir != "" && !testing.Short() {
 			// More than a sorter of the writer keeps in memory.
 			const long = "SELECT printf('%01000000d', value) AS x FROM generate_series(1, 72) ORDER BY x"
 			if got := r.rows("SELECT count(x) FROM (" + long + " LIMIT -1 OFFSET 1)"); got != "71" {

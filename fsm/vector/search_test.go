@@ -59,8 +59,11 @@ func TestExactEqualsPlain(t *testing.T) {
 		"gaussian": gaussian, "grid": grid, "near ties": nearTies, "extreme": extreme, "zero": zero,
 	}
 	for name, kind := range kinds {
-		for _, shape := range shapes {
-			for _, metric := range metrics {
+		for s, shape := range shapes {
+			for m, metric := range metrics {
+				if testing.Short() && m != s%len(metrics) {
+					continue
+				}
 				t.Run(fmt.Sprintf("%s/%d/%s", name, shape.dim, metric), func(t *testing.T) {
 					t.Parallel()
 					f := fixture{metric: metric, dim: shape.dim, rows: shape.rows, vector: kind(shape.dim), dead: 0.15}
@@ -111,8 +114,11 @@ func TestApproximate(t *testing.T) {
 		{"few rows", fixture{dim: 16, rows: 150, vector: gaussian(16), dead: 0.1}, 1},
 		{"few dimensions", fixture{dim: 3, rows: 3000, vector: gaussian(3), graphs: []int{1500}, codes: true}, 1},
 	}
-	for _, c := range cases {
-		for _, metric := range metrics {
+	for i, c := range cases {
+		for m, metric := range metrics {
+			if testing.Short() && m != i%len(metrics) {
+				continue
+			}
 			t.Run(c.name+"/"+metric.String(), func(t *testing.T) {
 				t.Parallel()
 				f := c.f

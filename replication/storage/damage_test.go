@@ -31,10 +31,14 @@ func TestFlippedBits(t *testing.T) {
 	must(t, s.Stable.Set([]byte("LastVoteCand"), []byte("n2")))
 	must(t, s.Close())
 
+	flips := 100 // in each file
+	if testing.Short() {
+		flips = 20
+	}
 	for name, mended := range map[string]bool{"stable.db": true, "stable.copy": false, "log/segments": false, "log/" + segmentOf(t, from): false} {
 		found := 0
 		places := used(t, filepath.Join(from, name))
-		for i := 0; i < len(places); i += max(1, len(places)/100) {
+		for i := 0; i < len(places); i += max(1, len(places)/flips) {
 			at := places[i]
 			dir := filepath.Join(t.TempDir(), "copy")
 			copyDamaged(t, from, dir, name, at)
