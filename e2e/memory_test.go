@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -10,7 +9,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 )
 
 // TestReadsLeaveMemoryToWrites has concurrent finds and searches on a small follower ask for
@@ -24,15 +22,13 @@ func TestReadsLeaveMemoryToWrites(t *testing.T) {
 		p.args = append([]string{"env", "GOMEMLIMIT=96MiB"}, p.args...)
 	}
 	c.start()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
 	leader, followers := c.Roles()
 	follower := followers[0]
 	var offset uint64
 	write := func(method, path string, body any) {
 		t.Helper()
 		var err error
-		if offset, err = leader.Do(ctx, method, path, body, nil); err != nil {
+		if offset, err = leader.Do(requestContext(t), method, path, body, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -57,7 +53,7 @@ func TestReadsLeaveMemoryToWrites(t *testing.T) {
 			readers.Go(func() {
 				for range 6 {
 					var found struct{ Documents, Hits []struct{ ID string } }
-					_, err := follower.Do(ctx, http.MethodPost, path+"?"+atLeast(offset), body, &found)
+					_, err := follower.Do(requestContext(t), http.MethodPost, path+"?"+atLeast(offset), body, &found)
 					if got := fmt.Sprint(append(found.Documents, found.Hits...)); err != nil || got != "[{42}]" {
 						t.Errorf("%s %v: %s, %v", path, filter, got, err)
 					}

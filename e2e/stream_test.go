@@ -114,8 +114,7 @@ func TestStreamOverLeaderKill(t *testing.T) {
 	acked(300)
 	leader := c.Leader()
 	r := &reader{t: t, nodes: clients, next: int(leader.ID[1] - '1')}
-	reading := requestContext(t)
-	r.readTo(reading, 150) // on the leader, about half-way
+	r.readTo(requestContext(t), 150) // on the leader, about half-way
 	leader.Kill()
 	killed := time.Now()
 	acked(w.count() + 1)
@@ -123,11 +122,11 @@ func TestStreamOverLeaderKill(t *testing.T) {
 	acked(w.count() + 300)
 	stop()
 	writers.Wait()
-	r.readTo(reading, w.high)
+	r.readTo(requestContext(t), w.high)
 	started := time.Now()
 	leader.Start()
 	clienttest.WaitFor(t, "the restarted node to be readable", func() error {
-		_, _, err := leader.Get(reading, "w0/0", atLeast(w.high))
+		_, _, err := leader.Get(requestContext(t), "w0/0", atLeast(w.high))
 		return err
 	})
 	t.Logf("the killed node was readable %s after its start", time.Since(started))
@@ -135,7 +134,7 @@ func TestStreamOverLeaderKill(t *testing.T) {
 
 	text := r.text.String()
 	for _, p := range c.nodes {
-		same, floor, err := readStream(reading, p.Client, w.high)
+		same, floor, err := readStream(requestContext(t), p.Client, w.high)
 		if err != nil || floor != 1 {
 			t.Fatalf("%s: from %d: %v", p.ID, floor, err)
 		}
