@@ -34,10 +34,11 @@ func TestHeapAsksForHugePages(t *testing.T) {
 // TestPrepareTakesNoMemory prepares pages that have been allocated before, which the runtime
 // does not know to be zero.
 func TestPrepareTakesNoMemory(t *testing.T) {
-	Prepare(2 * prepareStep)
 	debug.FreeOSMemory()
 	before := resident(t)
-	Prepare(2 * prepareStep)
+	for range 2 {
+		Prepare(2 * prepareStep)
+	}
 	if grown := resident(t) - before; grown > prepareStep/2 {
 		t.Errorf("the process has grown by %d MiB", grown>>20)
 	}
