@@ -99,6 +99,10 @@ func (t *transport) filterIncoming() {
 				// voter that is not in its configuration yet, which may have the longest log.
 				vote.ID = nil
 			}
+			if err := t.failpoint.Try(failpoint.Point{Name: failpoint.BeforeReceive}); err != nil {
+				rpc.Respond(nil, err)
+				continue
+			}
 			if needsRoom(rpc.Command) && t.full() {
 				rpc.Respond(nil, errNoRoom)
 				continue

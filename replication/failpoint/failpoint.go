@@ -10,6 +10,7 @@ type Name string
 // At these steps no lock is held, so a Hook may block.
 const (
 	BeforePropose Name = "before-propose" // this node has found that it leads, and is about to give raft an entry
+	BeforeReceive Name = "before-receive" // a message other than a snapshot is about to reach raft; an error refuses it
 	BeforeAppend  Name = "before-append"  // Entries are about to be stored in the log
 	AfterAppend   Name = "after-append"   // Entries are stored and synced; raft does not know yet
 	BeforeRead    Name = "before-read"    // the entry at Index is about to be read
