@@ -71,6 +71,27 @@ func TestNodesMove(t *testing.T) {
 	c.sameTapes(4)
 }
 
+// TestLeaderHasSwappedItsAddress: two nodes swap addresses that no list of peers knows of, so they
+// cannot greet each other. One of them leads, and must give up its old address itself.
+func TestLeaderHasSwappedItsAddress(t *testing.T) {
+	t.Parallel()
+	if raceDetector {
+		t.Skip("see TestNodesMove")
+	}
+	c := startCluster(t, 3, nil)
+	propose(t, c.leader(), "1")
+	c.sameTapes(1)
+	a, b := c.nodes["n1"], c.nodes["n2"]
+	c.stop("n3")
+	propose(t, a, "2") // n3 lacks it, and cannot lead
+	c.crash(a.id)
+	c.crash(b.id)
+	a.addr, b.addr = b.addr, a.addr
+	c.grow()
+	propose(t, b, "3")
+	c.sameTapes(3)
+}
+
 // TestCopyOfARunningNode: its directory is copied while it runs. Started beside
 // the node, the copy is refused; started instead of it, it is known to lack
 // what was promised since, though it starts with a higher number than the

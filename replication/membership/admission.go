@@ -111,13 +111,16 @@ func (a *Admin) refuseRemoved(req joinRequest) error {
 }
 
 // freeAddress prepares the configuration for m. Another member with the same address loses it
-// if it was reached elsewhere: the two may have swapped addresses.
+// if it is known to be elsewhere: the two may have swapped addresses.
 func (a *Admin) freeAddress(ctx context.Context, m peer.Member) error {
 	for _, s := range a.cfg.Roster.Servers() {
 		if string(s.ID) == m.ID || string(s.Address) != m.Address {
 			continue
 		}
 		other := a.cfg.Roster.Member(s)
+		if other.ID == a.cfg.ID {
+			other.Address = a.cfg.Address
+		}
 		if other.Address == m.Address {
 			return fault.New(fault.AlreadyExists, "member %s has the address %s: use another one, or remove that member first", s.ID, m.Address)
 		}
