@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"github.com/kissvdb/kissvdb/internal/durable"
+	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
 // Attach appends the first size bytes of f to the snapshot. They must never change; f may grow.
@@ -76,6 +77,14 @@ func (k *snapshotSink) link(from, to string, want os.FileInfo) (bool, error) {
 		return true, nil
 	}
 	return false, os.Remove(to)
+}
+
+// link is os.Link with a failpoint.
+func (s *Snapshots) link(from, to string) error {
+	if err := s.failpoint.Try(failpoint.Point{Name: failpoint.BeforeLink}); err != nil {
+		return err
+	}
+	return os.Link(from, to)
 }
 
 // cannotLink reports whether the file must be copied instead.

@@ -10,6 +10,8 @@ import (
 
 	"github.com/kissvdb/kissvdb/internal/durable"
 	"github.com/kissvdb/kissvdb/internal/fault"
+
+	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
 func TestSnapshotFailedAttachLeavesNothing(t *testing.T) {
@@ -72,14 +74,14 @@ func TestSnapshotCopiesWhereLinksFail(t *testing.T) {
 	path := writeFile(t, t.TempDir(), "segment", "sealed and more")
 	for _, reason := range []error{syscall.EXDEV, syscall.EMLINK, syscall.EPERM} {
 		s := openTestSnapshots(t, t.TempDir())
-		s.link = func(from, to string) error { return &os.LinkError{Op: "link", Old: from, New: to, Err: reason} }
+		s.failpoint = failLinks(reason)
 		id := snapshotOf(t, s, 1, openFile(t, path), 6)
 		if got, err := readSnapshot(t, s, id); err != nil || got != "sealed" {
 			t.Errorf("%v: %q %v", reason, got, err)
 		}
 	}
 	s := openTestSnapshots(t, t.TempDir())
-	s.link = func(string, string) error { return syscall.EIO }
+	s.failpoint = failLinks(syscall.EIO)
 	sink := createSnapshot(t, s, 1, 1)
 	if err := attach(t, sink, path); !errors.Is(err, syscall.EIO) {
 		t.Errorf("err = %v", err)
@@ -182,7 +184,7 @@ func TestSnapshotOfManySteps(t *testing.T) {
 	}
 	f := openFile(t, writeFile(t, t.TempDir(), "vectors.bin", string(b)))
 	linked, copied := openTestSnapshots(t, t.TempDir()), openTestSnapshots(t, t.TempDir())
-	copied.link = func(string, string) error { return syscall.EXDEV }
+	copied.failpoint = failLinks(syscall.EXDEV)
 	for _, s := range []*Snapshots{linked, copied} {
 		for i, n := range []int64{durable.FlushStep/2 + 1, size} {
 			id := snapshotOf(t, s, uint64(i+1), f, n)
@@ -196,11 +198,21 @@ func TestSnapshotOfManySteps(t *testing.T) {
 // TestSnapshotCopyNeedsRoom: a copy does not eat into the disk's reserve.
 func TestSnapshotCopyNeedsRoom(t *testing.T) {
 	s := openTestSnapshots(t, t.TempDir())
-	s.link = func(string, string) error { return syscall.EXDEV }
+	s.failpoint = failLinks(syscall.EXDEV)
 	sink := createSnapshot(t, s, 1, 1)
 	s.free = func(string) (uint64, error) { return snapshotReserve - 1, nil }
 	if err := attach(t, sink, writeFile(t, t.TempDir(), "segment", "sealed")); !fault.Is(err, fault.InsufficientStorage) {
 		t.Errorf("err = %v", err)
 	}
 	_ = sink.Cancel()
+}
+
+// failLinks returns a failpoint that fails all hard links.
+func failLinks(reason error) failpoint.Hook {
+	return func(p failpoint.Point) error {
+		if p.Name == failpoint.BeforeLink {
+			return &os.LinkError{Op: "link", Err: reason}
+		}
+		return nil
+	}
 }

@@ -58,7 +58,6 @@ type Snapshots struct {
 	dir    string
 	retain int
 	log    *slog.Logger
-	link   func(from, to string) error      // os.Link
 	free   func(dir string) (uint64, error) // bytes left on the disk
 	self   raft.Configuration               // the configuration of a snapshot without members
 
@@ -72,7 +71,7 @@ type Snapshots struct {
 // newSnapshots opens or creates the directory, and removes unfinished snapshots.
 func newSnapshots(dir string, retain int, free func(dir string) (uint64, error), log *slog.Logger) (*Snapshots, error) {
 	s := &Snapshots{
-		dir: dir, retain: retain, log: log, link: os.Link, free: free,
+		dir: dir, retain: retain, log: log, free: free,
 		pins: map[string]int{}, warned: map[string]bool{},
 	}
 	if err := durable.MkdirAll(dir, 0o700); err != nil {
