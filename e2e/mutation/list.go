@@ -114,9 +114,10 @@ var mutations = []mutation{
 		name:   "old-log-stays",
 		breaks: "a log is emptied when a snapshot takes its place",
 		file:   "replication/storage/logstore.go",
-		old:    "// StoreLog implements raft.LogStore.\n",
-		new:    "// IsMonotonic is a lie.\nfunc (s *Log) IsMonotonic() bool { return false }\n\n// StoreLog implements raft.LogStore.\n",
-		by:     test("e2e", "TestSnapshotInstall"), says: "at offset 301",
+		// Both Installed and raft empty the log, so neither may.
+		old: "func (s *Log) Installed(index uint64) error {\n",
+		new: "func (s *Log) IsMonotonic() bool { return false }\n\nfunc (s *Log) Installed(index uint64) error {\n	if index > 0 {\n		return nil\n	}\n",
+		by:  test("e2e", "TestSnapshotInstall"), says: "at offset 301",
 	},
 	{
 		name:   "count-entries",
@@ -261,6 +262,14 @@ var mutations = []mutation{
 		old:    "	if c.floor == 0 { // the store is new\n",
 		new:    "	if c.floor == 0 || c.medianWall()-c.read > stepAhead.Microseconds() {\n",
 		by:     chaos("clocks"), says: clock,
+	},
+	{
+		name:   "late-entry",
+		breaks: "the store's clock counts the time without a leader",
+		file:   "fsm/clock.go",
+		old:    "	case term == c.source:\n",
+		new:    "	case term == c.source && ms < 0:\n",
+		by:     test("fsm", "TestClockAfterLateEntry"), says: "first stamp",
 	},
 	{
 		name:   "machine-time",
