@@ -59,8 +59,9 @@ type cluster struct {
 	origin         uint64  // the current epoch begins after this offset
 	slowestRestore time.Duration
 
-	skewed   sync.Mutex                // held while the clock of one node is wrong
-	rebooted atomic.Pointer[time.Time] // when a restore or a reboot last interrupted monotonic clocks
+	skewed     sync.Mutex                // held while the clock of one node is wrong
+	lastSkewed *member                   // that node, or the last one; guarded by skewed
+	rebooted   atomic.Pointer[time.Time] // when a restore or a reboot last interrupted monotonic clocks
 }
 
 // bootstrap starts n nodes that found a cluster, with their data and logs in dir.

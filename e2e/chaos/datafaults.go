@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"time"
 
@@ -54,19 +56,22 @@ func (p *member) rebuilds() int {
 	return len(folders)
 }
 
-// corruptFile changes a random file below dir and returns its path.
+// corruptFile changes a random file below dir and returns its path. Each kind of file is equally
+// likely, however many there are of it.
 func corruptFile(dir string, corrupt func([]byte, *rand.Rand) []byte, r *rand.Rand) (path string, err error) {
-	var paths []string
+	numbers := regexp.MustCompile(`[0-9][0-9a-f]*`)
+	kinds := map[string][]string{} // paths, by their names without numbers
 	err = filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.Type().IsRegular() {
-			paths = append(paths, path)
+			kind := numbers.ReplaceAllString(entry.Name(), "")
+			kinds[kind] = append(kinds[kind], path)
 		}
 		return err
 	})
-	if err != nil || len(paths) == 0 {
+	if err != nil || len(kinds) == 0 {
 		return "", err
 	}
-	path = paths[r.IntN(len(paths))]
+	path = choose(r, kinds[choose(r, slices.Sorted(maps.Keys(kinds))...)]...)
 	content, err := os.ReadFile(path)
 	if err != nil || len(content) == 0 {
 		return path, err
@@ -74,25 +79,29 @@ func corruptFile(dir string, corrupt func([]byte, *rand.Rand) []byte, r *rand.Ra
 	return path, os.WriteFile(path, corrupt(content, r), 0o600)
 }
 
-// amnesia makes a node lose writes that only a bare majority has, and then starts it with the
-// nodes that lack them. These would be a majority, so the node must not vote.
+// amnesia makes a node lose acknowledged writes with its directory, or by an old copy of it.
 func amnesia(c *cluster, p *member, r *rand.Rand) error {
+	old := p.config.Dir + ".old"
+	defer os.RemoveAll(old)
+	if err := restartAfter(p, r, p.kill, func() error { return os.CopyFS(old, os.DirFS(p.config.Dir)) }); err != nil {
+		return err
+	}
+	return loseWrites(c, p, r, p.kill, choose(r, p.wipe, func() error { return replaceDir(p.config.Dir, old) }))
+}
+
+// truncateLog makes a node lose acknowledged writes with the end of its log. The node is shut
+// down, because it records the length of its log only then and every few seconds.
+func truncateLog(c *cluster, p *member, r *rand.Rand) error {
+	return loseWrites(c, p, r, p.stop, p.tearLog)
+}
+
+// loseWrites ends a node and makes it forget writes that only a bare majority has. Then it starts
+// it with the nodes that lack them. These would be a majority, so the node must not vote.
+func loseWrites(c *cluster, p *member, r *rand.Rand, end, forget func() error) error {
 	others := c.others(p)
 	r.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 	lagging, current := others[:(len(c.nodes)-1)/2], others[(len(c.nodes)-1)/2:]
-	old := p.config.Dir + ".old"
-	defer os.RemoveAll(old)
-	end, forget := p.kill, func() error { return replaceDir(p.config.Dir, old) }
-	switch r.IntN(3) {
-	case 0:
-		forget = p.wipe
-	case 1: // a node records the length of its log every few seconds, and at a shutdown
-		end, forget = p.stop, p.tearLog
-	}
 	return inOrder(
-		func() error {
-			return restartAfter(p, r, p.kill, func() error { return os.CopyFS(old, os.DirFS(p.config.Dir)) })
-		},
 		c.waitReady,
 		func() error { return each(lagging, (*member).kill) },
 		func() error { return c.waitWrite(recoveryTimeout, time.Now()) },

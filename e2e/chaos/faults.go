@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -44,7 +43,9 @@ var faults = []fault{
 	{name: "mistake", inject: makeMistake},
 	{name: "stranger", inject: startStranger},
 	{name: "garbage", benign: true, inject: sendGarbage},
+	{name: "malformed", benign: true, inject: sendMalformed},
 	{name: "move", exclusive: true, inject: moveAddress},
+	{name: "swap", exclusive: true, inject: swapAddresses},
 	{name: "clocks", exclusive: true, inject: setMostClocks},
 	{name: "all", exclusive: true, inject: func(c *cluster, _ *member, r *rand.Rand) error {
 		return killAll(c, r, func(*member) error { return nil })
@@ -59,6 +60,7 @@ var faults = []fault{
 		return content[:len(content)-1-r.IntN(min(len(content), 5000))]
 	})},
 	{name: "amnesia", exclusive: true, inject: amnesia},
+	{name: "truncate", exclusive: true, inject: truncateLog},
 	{name: "unmount", exclusive: true, inject: unmountMajority},
 	{name: "member", exclusive: true, inject: joinAndLeave},
 	{name: "remove", exclusive: true, inject: leaveAndReturn},
@@ -204,18 +206,6 @@ func startOnFullDisks(c *cluster, _ *member, r *rand.Rand) error {
 	})
 }
 
-// sendGarbage connects to the peer port of a node, as a port scanner or a misconfigured client would.
-func sendGarbage(c *cluster, p *member, r *rand.Rand) error {
-	conn, err := c.platform.dial(context.Background(), "tcp", p.config.Peers[slices.Index(c.nodes, p)].Address)
-	if err != nil {
-		return nil // the node may be down
-	}
-	defer conn.Close()
-	fmt.Fprint(conn, choose(r, "", "GET / HTTP/1.1\r\nHost: a\r\n\r\n", "\x16\x03\x01\x00\x05hello", strings.Repeat("\xff", 300)))
-	linger(r)
-	return nil
-}
-
 // setClock starts a node with a clock that is an hour off, and later with a
 // right one.
 func setClock(c *cluster, p *member, r *rand.Rand) error {
@@ -223,6 +213,11 @@ func setClock(c *cluster, p *member, r *rand.Rand) error {
 		return restartAfter(p, r, p.kill, nothing)
 	}
 	defer c.skewed.Unlock()
+	// The others may still count the last wrong clock, and with a second one it would be a majority.
+	if c.trustsClocks() && c.lastSkewed != nil && c.lastSkewed != p {
+		return restartAfter(p, r, p.kill, nothing)
+	}
+	c.lastSkewed = p
 	p.config.Skew = time.Hour
 	if r.IntN(2) == 0 {
 		p.config.Skew = -time.Hour
@@ -235,11 +230,17 @@ func setClock(c *cluster, p *member, r *rand.Rand) error {
 	return restartAfter(p, r, p.kill, nothing)
 }
 
+// trustsClocks reports whether the store may follow the majority of the wall clocks, as it does
+// for ten minutes after a restore or a reboot (decision 8).
+func (c *cluster) trustsClocks() bool {
+	at := c.rebooted.Load()
+	return at != nil && time.Since(*at) < 10*time.Minute
+}
+
 // setMostClocks starts all nodes but one with clocks that are an hour off, one after
-// the other, and later with right ones. It does nothing for ten
-// minutes after a restore or a reboot, while the store may trust the majority of clocks (decision 8).
+// the other, and later with right ones.
 func setMostClocks(c *cluster, p *member, r *rand.Rand) error {
-	if at := c.rebooted.Load(); at != nil && time.Since(*at) < 10*time.Minute {
+	if c.trustsClocks() {
 		return nil
 	}
 	skew := time.Hour

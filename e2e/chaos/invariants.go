@@ -18,7 +18,7 @@ type invariants struct {
 
 	mu         sync.Mutex
 	stored     map[position]uint64 // hash of each entry that a node has stored
-	committed  map[uint64]entry    // each entry that a node has applied, by index
+	committed  map[uint64]entry    // each entry that a node has applied, by index; zero = a no-op
 	applied    map[string]uint64   // index of each node's state
 	votes      map[ballot]string   // the candidate that got each vote
 	candidates map[ballot]bool     // votes of running nodes for themselves
@@ -99,7 +99,10 @@ func (v *invariants) store(id string, l *raft.Log) {
 // apply checks state machine safety: all nodes apply the same entries, in order, and skip none.
 func (v *invariants) apply(id string, l *raft.Log) {
 	e := entry{l.Term, hashOf(l)}
-	if first, ok := v.committed[l.Index]; ok && first != e {
+	switch first, ok := v.committed[l.Index]; {
+	case ok && first == entry{}:
+		v.violate("%s applies entry %d of term %d, where another node has a no-op", id, l.Index, l.Term)
+	case ok && first != e:
 		v.violate("%s applies entry %d of term %d, another node that of term %d", id, l.Index, l.Term, first.term)
 	}
 	v.committed[l.Index] = e
@@ -107,10 +110,11 @@ func (v *invariants) apply(id string, l *raft.Log) {
 		v.violate("%s goes back from entry %d to entry %d", id, v.applied[id], l.Index)
 	}
 	for i := v.applied[id] + 1; i < l.Index; i++ { // no-op entries are not applied
-		if _, ok := v.committed[i]; ok {
+		if v.committed[i] != (entry{}) {
 			v.violate("%s skips entry %d", id, i)
 			break
 		}
+		v.committed[i] = entry{}
 	}
 	v.applied[id] = l.Index
 }

@@ -34,6 +34,7 @@ func TestInvariants(t *testing.T) {
 		{"second entry 2", []step{entry("n1", failpoint.AfterAppend, 2, 1, "a"), entry("n2", failpoint.AfterAppend, 2, 1, "b")}},
 		{"applies entry 2 of term 2", []step{apply("n1", 2, 1), apply("n2", 2, 2)}},
 		{"goes back from entry 2 to entry 2", []step{apply("n1", 2, 1), apply("n1", 2, 1)}},
+		{"has a no-op", []step{apply("n1", 3, 2), apply("n2", 2, 1)}},
 		{"skips entry 2", []step{apply("n1", 2, 1), apply("n2", 3, 1)}},
 		{"to a snapshot of entry 1", []step{apply("n1", 2, 1), {"n1", failpoint.Point{Name: failpoint.BeforeRestore, Index: 1}}}},
 		{"n3 votes twice", []step{vote("n1", failpoint.VoteGranted, "n3", 1), vote("n2", failpoint.VoteGranted, "n3", 1)}},

@@ -133,6 +133,17 @@ func moveAddress(c *cluster, p *member, r *rand.Rand) error {
 	return nil
 }
 
+// swapAddresses restarts two nodes with each other's peer addresses, and later with their own.
+func swapAddresses(c *cluster, p *member, r *rand.Rand) error {
+	q := choose(r, c.others(p)...)
+	swap := func() error {
+		p.config.Address, q.config.Address = q.config.Address, p.config.Address
+		return nil
+	}
+	once := func() error { return inOrder(p.kill, q.kill, swap, p.start, q.start, c.waitReady) }
+	return inOrder(once, once)
+}
+
 // makeMistake requests a change of the members that must be refused.
 func makeMistake(_ *cluster, p *member, r *rand.Rand) error {
 	type request struct {
@@ -165,6 +176,8 @@ func startStranger(c *cluster, p *member, r *rand.Rand) error {
 	config.Tuning.BackupInterval = 0
 	if r.IntN(2) == 0 {
 		config.Dir = filepath.Join(c.dir, config.ID)
+	} else if r.IntN(2) == 0 {
+		config.Address = config.Listen // a single node must work without its peer port
 	}
 	stranger, err := c.add(config)
 	if err != nil {

@@ -90,7 +90,7 @@ func newServer(c nodeConfig, log io.Writer, freeSpace func() uint64) (*server, e
 	t := c.Tuning
 	cfg := node.Config{
 		ID: c.ID, Dir: c.Dir, Keyed: true, URL: "http://" + c.Listen, Version: "chaos", Logger: slog.New(slog.NewTextHandler(log, nil)),
-		Peers: c.Peers, Join: c.Join, NonVoter: c.NonVoter, PeerAddress: c.Address,
+		Peers: c.Peers, Join: c.Join, NonVoter: c.NonVoter, PeerAddress: c.Address, MaxPeerConns: maxPeerConns,
 		SnapshotInterval: t.SnapshotInterval, ChecksumInterval: t.ChecksumInterval, LogBytes: t.LogBytes, Events: t.events(),
 	}
 	hooks := node.Hooks{

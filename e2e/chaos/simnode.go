@@ -26,6 +26,7 @@ type simulator struct {
 	invariants *invariants
 	crashing   sync.Mutex // held by the one goroutine that may be in quiesce
 	compacting sync.Mutex // held by compactDuringStall
+	orphaning  sync.Mutex // held by orphanEntry
 
 	mu       sync.Mutex
 	ports    int

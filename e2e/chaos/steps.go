@@ -16,11 +16,13 @@ import (
 // The steps of a node, by what a fault may do there.
 var (
 	blockingSteps = []failpoint.Name{
-		failpoint.BeforeAppend, failpoint.AfterAppend, failpoint.BeforeRead, failpoint.BeforeApply,
-		failpoint.BeforePersist, failpoint.BeforeRestore, failpoint.AfterRestore,
+		failpoint.BeforePropose, failpoint.BeforeReceive, failpoint.BeforeAppend, failpoint.AfterAppend, failpoint.BeforeRead,
+		failpoint.BeforeApply, failpoint.BeforePersist, failpoint.BeforeRestore, failpoint.AfterRestore,
 	}
-	fallibleSteps = []failpoint.Name{failpoint.BeforeSync, failpoint.StableWrite, failpoint.BeforePersist, failpoint.BeforeCommit}
-	allSteps      = slices.Concat(blockingSteps, fallibleSteps, []failpoint.Name{
+	fallibleSteps = []failpoint.Name{
+		failpoint.BeforeSync, failpoint.StableWrite, failpoint.BeforePersist, failpoint.BeforeLink, failpoint.BeforeCommit,
+	}
+	allSteps = slices.Concat(blockingSteps, fallibleSteps, []failpoint.Name{
 		failpoint.BeforeWrite, failpoint.AfterSync, failpoint.AfterTruncate, failpoint.VoteRequested, failpoint.VoteGranted,
 	})
 )
@@ -56,7 +58,7 @@ func (t *traps) once(step failpoint.Name, r *rand.Rand, action func(*simNode) er
 }
 
 // after sets a trap that springs once, when a node has passed a step skip times. The returned
-// function waits until the action has run or the timeout has expired, and removes the trap.
+// function waits until the action has run, or has not begun within the timeout, and removes the trap.
 func (t *traps) after(skip int, step failpoint.Name, action func(*simNode) error) (wait func(timeout time.Duration)) {
 	var mu sync.Mutex
 	sprung := make(chan struct{})
@@ -76,6 +78,13 @@ func (t *traps) after(skip int, step failpoint.Name, action func(*simNode) error
 		select {
 		case <-sprung:
 		case <-time.After(timeout):
+			mu.Lock()
+			begun := skip < 0
+			skip = -1
+			mu.Unlock()
+			if begun {
+				<-sprung
+			}
 		}
 	}
 }
@@ -109,10 +118,14 @@ func (s *simulator) faults() []fault {
 		{name: "power", inject: s.cutPower},
 		{name: "vacuum", inject: vacuumOffline}, // it maps files, which would hang on a disk of package disk
 		{name: "io-error", inject: s.failStep},
+		{name: "no-links", benign: true, inject: s.failLinks},
 		{name: "slow-step", benign: true, inject: s.slowStep},
 		{name: "stall", benign: true, inject: s.stallStep},
 		{name: "compact", benign: true, inject: s.compactDuringStall},
 		{name: "depose", benign: true, inject: s.deposeLeader},
+		{name: "supersede", benign: true, inject: s.supersedeLeader},
+		{name: "orphan", benign: true, inject: s.orphanEntry},
+		{name: "outage", exclusive: true, inject: s.longOutage},
 		{name: "founder", exclusive: true, inject: s.replaceFounder},
 	}
 }
@@ -148,6 +161,15 @@ func (s *simulator) crashAtStep(p *member, r *rand.Rand, step failpoint.Name, wh
 // failStep makes one write or sync fail.
 func (s *simulator) failStep(_ *cluster, p *member, r *rand.Rand) error {
 	return s.atStep(p, r, choose(r, fallibleSteps...), func(*simNode) error { return syscall.EIO }, nothing)
+}
+
+// failLinks makes a node's file system refuse hard links for a while, so that its snapshots must
+// copy files.
+func (s *simulator) failLinks(_ *cluster, p *member, r *rand.Rand) error {
+	defer s.machine(p.config.ID).traps.add(failpoint.BeforeLink, func(*simNode) error { return syscall.EMLINK })()
+	linger(r)
+	linger(r)
+	return nil
 }
 
 // cutPower crashes a node between a write to its log and the sync. It loses that write or finds
