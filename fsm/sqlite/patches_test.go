@@ -59,6 +59,9 @@ func TestPatchesCostWhatChanged(t *testing.T) {
 // TestPatchesAccumulate changes the database between snapshots until chunks are rewritten.
 func TestPatchesAccumulate(t *testing.T) {
 	t.Parallel()
+	if testing.Short() {
+		t.Skip("rewrites a large database several times")
+	}
 	r, rng := large(t), rand.New(rand.NewPCG(1, 1))
 	size := r.patched().size()
 	for round := range 6 {
@@ -78,6 +81,9 @@ func TestPatchesAccumulate(t *testing.T) {
 // TestTornPatches checks the copy after its files were truncated, as by a crash.
 func TestTornPatches(t *testing.T) {
 	t.Parallel()
+	if testing.Short() {
+		t.Skip("copies a large database several times")
+	}
 	r := large(t)
 	r.patched()
 	for _, restart := range []bool{false, true} {

@@ -43,7 +43,9 @@ func backup(offset uint64, files ...[]byte) *Backup {
 // inEach runs a test against a directory, an encrypted directory, and a bucket of a real S3
 // service.
 func inEach(t *testing.T, test func(t *testing.T, to Target)) {
-	t.Run("folder", func(t *testing.T) { test(t, Target{Name: filepath.Join(t.TempDir(), "new") + "/"}) })
+	if !testing.Short() { // the next one uses a directory, too
+		t.Run("folder", func(t *testing.T) { test(t, Target{Name: filepath.Join(t.TempDir(), "new") + "/"}) })
+	}
 	t.Run("encrypted", func(t *testing.T) {
 		test(t, Target{Name: filepath.Join(t.TempDir(), "new") + "/", KeyFile: newKey(t)})
 	})
