@@ -116,9 +116,7 @@ func (b *bank) move(ctx context.Context, m *Member, random *rand.Rand) error {
 func (b *bank) run(ctx context.Context, client int) {
 	random := rand.New(rand.NewPCG(7, uint64(client)))
 	for i := client; ctx.Err() == nil; i++ {
-		once, cancel := context.WithTimeout(context.Background(), opTimeout)
-		err := b.move(once, b.members[i%len(b.members)], random)
-		cancel()
+		err := b.move(ctx, b.members[i%len(b.members)], random)
 		var f *Failure
 		switch {
 		case err == nil:
@@ -160,12 +158,10 @@ func (b *bank) audit(ctx context.Context, m *Member, level string) error {
 // watch audits the nodes in turn until ctx ends.
 func (b *bank) watch(ctx context.Context) {
 	for i := 0; ctx.Err() == nil; i++ {
-		once, cancel := context.WithTimeout(context.Background(), opTimeout)
 		level := []string{"linearizable", "local"}[i/len(b.members)%2]
-		if err := b.audit(once, b.members[i%len(b.members)], level); errors.Is(err, errPartialTx) {
+		if err := b.audit(ctx, b.members[i%len(b.members)], level); errors.Is(err, errPartialTx) {
 			b.t.Error(err)
 		} // else the node is down and cannot be audited
-		cancel()
 	}
 }
 
