@@ -1,10 +1,18 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
+	"go/ast"
+	"go/importer"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"io"
 	"os"
-	"os/exec"
+	"path"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -26,44 +34,72 @@ func TestMutationsFit(t *testing.T) {
 	}
 }
 
-// TestMutationsCompile compiles every mutation. Mutations of different files share a build.
+// TestMutationsCompile type-checks the package of every mutation, against the export data of the
+// packages that it imports.
 func TestMutationsCompile(t *testing.T) {
 	root, err := goTool(t.Context(), ".", "list", "-m", "-f", "{{.Dir}}")
 	if err != nil {
 		t.Fatal(err)
 	}
-	var builds []map[string]string // original path to mutated path
+	module, err := goTool(t.Context(), root, "list", "-m")
+	if err != nil {
+		t.Fatal(err)
+	}
+	importPath := func(m mutation) string { return path.Join(cmp.Or(m.module, module), path.Dir(m.file)) }
+	var paths []string
 	for _, m := range mutations {
-		text, err := m.edit(root)
-		if m.module != "" || err != nil {
-			continue
+		paths = append(paths, importPath(m))
+	}
+	packages, files := listPackages(t, root, paths), token.NewFileSet()
+	config := types.Config{Importer: importer.ForCompiler(files, "gc", func(path string) (io.ReadCloser, error) {
+		return os.Open(packages[path].Export)
+	})}
+	for _, m := range mutations {
+		p := packages[importPath(m)]
+		text, err := m.edit(p.Module.Dir)
+		if err != nil {
+			continue // see TestMutationsFit
 		}
-		original, edited := filepath.Join(root, m.file), filepath.Join(t.TempDir(), m.name+".go")
-		if err := os.WriteFile(edited, text, 0o600); err != nil {
+		var parsed []*ast.File
+		for _, name := range p.GoFiles {
+			var source any // nil = the file's content
+			if name == path.Base(m.file) {
+				source = text
+			}
+			f, err := parser.ParseFile(files, filepath.Join(p.Dir, name), source, parser.SkipObjectResolution)
+			if err != nil {
+				t.Fatalf("%s: %v", m.name, err)
+			}
+			parsed = append(parsed, f)
+		}
+		if _, err := config.Check(p.ImportPath, files, parsed, nil); err != nil {
+			t.Errorf("%s: %v", m.name, err)
+		}
+	}
+}
+
+// listedPackage is a package as go list prints it.
+type listedPackage struct {
+	ImportPath, Dir, Export string
+	GoFiles                 []string
+	Module                  struct{ Dir string }
+}
+
+// listPackages returns packages and their dependencies, by import path.
+func listPackages(t *testing.T, root string, paths []string) map[string]listedPackage {
+	t.Helper()
+	args := append([]string{"list", "-deps", "-export", "-json=ImportPath,Dir,Export,GoFiles,Module"}, paths...)
+	out, err := goTool(t.Context(), root, args...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	packages := map[string]listedPackage{}
+	for list := json.NewDecoder(strings.NewReader(out)); list.More(); {
+		var p listedPackage
+		if err := list.Decode(&p); err != nil {
 			t.Fatal(err)
 		}
-		i := 0
-		for i < len(builds) && builds[i][original] != "" {
-			i++
-		}
-		if i == len(builds) {
-			builds = append(builds, map[string]string{})
-		}
-		builds[i][original] = edited
+		packages[p.ImportPath] = p
 	}
-	for _, files := range builds {
-		list, err := json.Marshal(map[string]any{"Replace": files})
-		overlay := filepath.Join(t.TempDir(), "overlay.json")
-		if err != nil || os.WriteFile(overlay, list, 0o600) != nil {
-			t.Fatal("cannot write the overlay")
-		}
-		build := exec.CommandContext(t.Context(), "go", "build", "-overlay="+overlay)
-		for original := range files {
-			build.Args = append(build.Args, filepath.Dir(original))
-		}
-		build.Dir = root
-		if out, err := build.CombinedOutput(); err != nil {
-			t.Errorf("%v\n%s", err, out)
-		}
-	}
+	return packages
 }
