@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"math/rand/v2"
+	"net"
 	"os"
 	"path/filepath"
 	"sync"
@@ -19,9 +20,24 @@ import (
 type machine struct {
 	links     *links
 	freeSpace atomic.Uint64
+	exhausted atomic.Bool // the peer port gets no file descriptors
 	cache     pageCache
 	traps     traps
 	booted    time.Time // changed only while the node is down
+}
+
+// peerListener is the listener of a machine's peer port.
+type peerListener struct {
+	net.Listener
+	machine *machine
+}
+
+// Accept implements net.Listener.
+func (l peerListener) Accept() (net.Conn, error) {
+	if l.machine.exhausted.Load() {
+		return nil, syscall.EMFILE
+	}
+	return l.Listener.Accept()
 }
 
 // pageCache tracks which writes to the Raft log a power failure would lose. Other files count as

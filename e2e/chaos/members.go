@@ -18,13 +18,13 @@ func moveLeader(_ *cluster, p *member, r *rand.Rand) error {
 	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	defer cancel()
 	body := choose(r, map[string]any{}, map[string]any{"id": p.config.ID})
-	_, _ = p.Do(ctx, http.MethodPost, "/v1/cluster/leader", body, nil) // it may be refused
+	_, _ = p.Do(ctx, http.MethodPost, leaderPath, body, nil) // it may be refused
 	return nil
 }
 
 // addMember adds a member through p, or changes its vote.
 func (p *member) addMember(c nodeConfig, voter bool) error {
-	return p.request(http.MethodPost, "/v1/cluster/members", map[string]any{"id": c.ID, "address": c.Address, "voter": voter})
+	return p.request(http.MethodPost, membersPath, map[string]any{"id": c.ID, "address": c.Address, "voter": voter})
 }
 
 // removeMember removes a running member through p, and checks that it stays out, also after a
@@ -32,7 +32,7 @@ func (p *member) addMember(c nodeConfig, voter bool) error {
 func (p *member) removeMember(removed *member, r *rand.Rand) error {
 	id := removed.config.ID
 	err := eventually(recoveryTimeout, id+" to be removed", func(ctx context.Context) error {
-		_, err := p.Do(ctx, http.MethodDelete, "/v1/cluster/members/"+id, nil, nil)
+		_, err := p.Do(ctx, http.MethodDelete, membersPath+"/"+id, nil, nil)
 		if failure := (*e2e.Failure)(nil); errors.As(err, &failure) && failure.Status == http.StatusNotFound {
 			return nil // an earlier attempt has succeeded
 		}
@@ -144,25 +144,45 @@ func swapAddresses(c *cluster, p *member, r *rand.Rand) error {
 	return inOrder(once, once)
 }
 
-// makeMistake requests a change of the members that must be refused.
-func makeMistake(_ *cluster, p *member, r *rand.Rand) error {
-	type request struct {
-		method, path string
-		body         map[string]any
-	}
-	const members, leader = "/v1/cluster/members", "/v1/cluster/leader"
-	q := choose(r,
-		request{http.MethodPost, members, map[string]any{"id": "x", "address": "no port"}},
-		request{http.MethodPost, members, map[string]any{"id": strings.Repeat("x", 100), "address": "127.0.0.1:1"}},
-		request{http.MethodPost, leader, map[string]any{"id": "x"}},
-		request{http.MethodDelete, members + "/x", nil},
-	)
+// adminRequest is a request to change the members or the leader.
+type adminRequest struct {
+	method, path string
+	body         map[string]any
+}
+
+const membersPath, leaderPath = "/v1/cluster/members", "/v1/cluster/leader"
+
+// refuses returns an error if the node accepts a request.
+func (p *member) refuses(q adminRequest) error {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	if _, err := p.Do(ctx, q.method, q.path, q.body, nil); err == nil {
 		return fmt.Errorf("%+v is accepted", q)
 	}
 	return nil
+}
+
+// makeMistake requests a change of the members that must be refused.
+func makeMistake(_ *cluster, p *member, r *rand.Rand) error {
+	return p.refuses(choose(r,
+		adminRequest{http.MethodPost, membersPath, map[string]any{"id": "x", "address": "no port"}},
+		adminRequest{http.MethodPost, membersPath, map[string]any{"id": strings.Repeat("x", 100), "address": "127.0.0.1:1"}},
+		adminRequest{http.MethodPost, leaderPath, map[string]any{"id": "x"}},
+		adminRequest{http.MethodDelete, membersPath + "/x", nil},
+	))
+}
+
+// keepsSoleVoter checks that a single node gives up neither its membership, its vote nor its
+// address, and that adding it again is harmless.
+func (p *member) keepsSoleVoter() error {
+	id, address := p.config.ID, p.config.Address
+	return errors.Join(
+		p.refuses(adminRequest{http.MethodDelete, membersPath + "/" + id, nil}),
+		p.refuses(adminRequest{http.MethodPost, membersPath, map[string]any{"id": id, "address": address, "voter": false}}),
+		p.refuses(adminRequest{http.MethodPost, membersPath, map[string]any{"id": "x", "address": address}}),
+		p.refuses(adminRequest{http.MethodPost, leaderPath, map[string]any{}}),
+		p.addMember(p.config, true),
+	)
 }
 
 // startStranger runs a node that has nothing to do with the cluster: one in memory, or the founder
@@ -190,6 +210,9 @@ func startStranger(c *cluster, p *member, r *rand.Rand) error {
 	}
 	stranger.downloadBackup()
 	if config.Dir != "" {
+		if err := stranger.keepsSoleVoter(); err != nil {
+			return errors.Join(err, stranger.stop())
+		}
 		stranger.config.Join = []string{p.config.Address}
 		if err := restartAfter(stranger, r, stranger.stop, nothing); err != nil {
 			return err

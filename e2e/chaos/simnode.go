@@ -104,7 +104,11 @@ func (s *simulator) start(c nodeConfig, env environment, log *os.File) (instance
 	hooks.Dial = m.links.dialer(func() (near, far net.Conn, err error) { return n.host.Pipe(s.outside) })
 	hooks.Listen = func(network, address string) (net.Listener, error) {
 		s.invariants.opening(c.ID) // the peer port opens before raft restores a snapshot
-		return n.host.Listen(network, address)
+		l, err := n.host.Listen(network, address)
+		if err != nil {
+			return nil, err
+		}
+		return peerListener{l, m}, nil
 	}
 	inherited := m.cache.dirtyFiles()
 	server.listen = n.host.Listen

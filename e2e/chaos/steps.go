@@ -119,6 +119,7 @@ func (s *simulator) faults() []fault {
 		{name: "vacuum", inject: vacuumOffline}, // it maps files, which would hang on a disk of package disk
 		{name: "io-error", inject: s.failStep},
 		{name: "no-links", benign: true, inject: s.failLinks},
+		{name: "no-files", benign: true, inject: s.exhaustFiles},
 		{name: "slow-step", benign: true, inject: s.slowStep},
 		{name: "stall", benign: true, inject: s.stallStep},
 		{name: "compact", benign: true, inject: s.compactDuringStall},
@@ -168,6 +169,15 @@ func (s *simulator) failStep(_ *cluster, p *member, r *rand.Rand) error {
 func (s *simulator) failLinks(_ *cluster, p *member, r *rand.Rand) error {
 	defer s.machine(p.config.ID).traps.add(failpoint.BeforeLink, func(*simNode) error { return syscall.EMLINK })()
 	linger(r)
+	linger(r)
+	return nil
+}
+
+// exhaustFiles leaves a node no file descriptors to accept connections from its peers for a while.
+func (s *simulator) exhaustFiles(_ *cluster, p *member, r *rand.Rand) error {
+	exhausted := &s.machine(p.config.ID).exhausted
+	exhausted.Store(true)
+	defer exhausted.Store(false)
 	linger(r)
 	return nil
 }
