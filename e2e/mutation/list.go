@@ -123,8 +123,8 @@ var mutations = []mutation{
 		name:   "count-entries",
 		breaks: "the log is bounded in bytes",
 		file:   "replication/storage/compaction.go",
-		old:    "	last := max(s.segments.excess(small-room, min(older, wanted-1)), s.segments.excess(logBytes-room, newest))\n",
-		new:    "	last := min(older, newest, max(s.Log.Last(), 32768)-32768)\n",
+		old:    "	last := max(s.segments.excess(small-room, min(older, newest-1, wanted-1)), s.segments.excess(logBytes-room, newest-1))\n",
+		new:    "	last := min(older, newest-1, max(s.Log.Last(), 32768)-32768)\n",
 		by:     chaos("kill,pause"), says: large,
 	},
 	{
