@@ -36,15 +36,16 @@ func TestDamageInEveryKindOfFile(t *testing.T) {
 	if err := r.prepare(); err != nil {
 		t.Fatal(err)
 	}
-	victim := c.nodes[0] // takes a snapshot every 100 entries
+	victim := c.nodes[0]                     // takes a snapshot every 100 entries
+	fill(t, r, "enough for a snapshot", 120) // and for a sealed segment of events
 	for _, kind := range []string{
 		"raft/log/*.wal", "raft/log/segments", "raft/stable.db", "raft/stable.copy",
 		"raft/snapshots/*/meta.json", "raft/snapshots/*/data", "raft/snapshots/*/*.part",
 		"events/*.zst", "vectors/*/vectors.bin", "vectors/*/manifest.json",
 		"sqlite/rustkiss.db", "sqlite/rustkiss.db-wal", "sqlite/*.snapshot/*",
 	} {
-		fill(t, r, kind)
 		err := eventually(recoveryTimeout, kind, func(context.Context) error {
+			fill(t, r, kind, 10)
 			_, err := largest(victim.config.Dir, kind)
 			return err
 		})
@@ -71,9 +72,8 @@ func TestDamageInEveryKindOfFile(t *testing.T) {
 	}
 }
 
-// fill writes some of every model, enough for a snapshot and a sealed segment of
-// events.
-func fill(t *testing.T, r *run, note string) {
+// fill commits n transactions that write to every model.
+func fill(t *testing.T, r *run, note string, n int) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	defer cancel()
@@ -82,7 +82,7 @@ func fill(t *testing.T, r *run, note string) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	for i := range 120 {
+	for i := range n {
 		var tx client.Tx
 		tx.Put(fmt.Sprintf("k%d", i), strings.Repeat(note, 200))
 		tx.UpsertVector(points, client.Point{ID: note, Vector: vector(note)})
