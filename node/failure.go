@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync/atomic"
 
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/node/host"
 )
 
@@ -32,8 +33,11 @@ func (f *failure) watch(ctx context.Context, log <-chan error, disk *host.Disk, 
 	case <-ctx.Done():
 		return
 	case err = <-log:
-		if IsDamage(err) {
+		switch {
+		case IsDamage(err):
 			err = scheduleRebuild(ctx, err)
+		case sqlite.IsCorruption(err):
+			err = damagedDatabase(err)
 		}
 	case err = <-f.stop:
 	}

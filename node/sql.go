@@ -174,10 +174,12 @@ func (s *SQL) store() (store *sqlite.Store) {
 // stops, and the next start restores the database from the log.
 func (s *SQL) stopIfDamaged(err error) (damaged bool) {
 	if damaged = s.store().CheckCorruption(err); damaged {
-		s.n.failure.stop.report(fmt.Errorf("%w: the SQL database: %w", ErrDamaged, err))
+		s.n.failure.stop.report(damagedDatabase(err))
 	}
 	return damaged
 }
+
+func damagedDatabase(err error) error { return fmt.Errorf("%w: the SQL database: %w", ErrDamaged, err) }
 
 // fault converts an error of the database to a *fault.Error that the caller may
 // change.

@@ -114,7 +114,7 @@ func Open(cfg Config) (*Store, error) {
 	if err = s.location.checkSize(); err == nil {
 		err = s.open()
 	}
-	if err != nil && exists && s.isCorruption(err) {
+	if err != nil && exists && IsCorruption(err) {
 		s.log.Warn("the SQL database cannot be used: it is set aside and will be restored", "path", cfg.Path, "error", err)
 		if err = s.location.quarantine(); err == nil {
 			err = s.open()
@@ -212,13 +212,14 @@ func (s *Store) Replaying() bool { return s.replaying.Load() }
 // must stop: Close quarantines the file, and the next start restores the database from a
 // snapshot and the log.
 func (s *Store) CheckCorruption(err error) (corrupted bool) {
-	if !s.isCorruption(err) {
+	if !IsCorruption(err) {
 		return false
 	}
 	s.corrupted.Store(true)
 	return true
 }
 
-func (s *Store) isCorruption(err error) bool {
+// IsCorruption reports whether err means that the database file is corrupt.
+func IsCorruption(err error) bool {
 	return errors.Is(err, sqlite3.NOTADB) || errors.Is(err, sqlite3.IOERR_DATA) || errors.Is(err, sqlite3.CORRUPT) || errors.Is(err, errDiverged)
 }

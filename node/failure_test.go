@@ -1,0 +1,25 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/ncruces/go-sqlite3"
+
+	"github.com/kissvdb/kissvdb/node/host"
+)
+
+// TestCorruptDatabaseInApplyIsDamage: the node then restarts by itself, which restores the
+// database. After other errors of the disk it exits.
+func TestCorruptDatabaseInApplyIsDamage(t *testing.T) {
+	t.Parallel()
+	for cause, damaged := range map[error]bool{sqlite3.IOERR_DATA: true, sqlite3.CORRUPT: true, sqlite3.IOERR_WRITE: false} {
+		f, log := newFailure(), make(chan error, 1)
+		log <- fmt.Errorf("apply entry 1: %w", cause)
+		f.watch(t.Context(), log, &host.Disk{}, nil)
+		if err := f.err(); errors.Is(err, ErrDamaged) != damaged {
+			t.Errorf("%v: the node stops with %v", cause, err)
+		}
+	}
+}
