@@ -78,7 +78,7 @@ func TestLeaderHasSwappedItsAddress(t *testing.T) {
 	if raceDetector {
 		t.Skip("see TestNodesMove")
 	}
-	c := startCluster(t, 3, nil)
+	c := startCluster(t, 3, longTimeout)
 	propose(t, c.leader(), "1")
 	c.sameTapes(1)
 	a, b := c.nodes["n1"], c.nodes["n2"]

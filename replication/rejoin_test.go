@@ -108,12 +108,20 @@ func TestDivergentLogConfirmsNothing(t *testing.T) {
 	}
 	propose(t, c.leader(), "2")
 
-	appends := make(chan struct{})
-	resume := sync.OnceFunc(func() { close(appends) })
-	defer resume()
-	c.start(old.id, func(cfg *Config) { cfg.Failpoint = beforeAppend(func() { <-appends }) })
-	expectUnconfirmed(t, old, "has not caught up")
-	resume()
+	var receives atomic.Bool
+	c.start(old.id, func(cfg *Config) {
+		cfg.Failpoint = func(p failpoint.Point) error {
+			if p.Name == failpoint.BeforeReceive && !receives.Load() {
+				return os.ErrDeadlineExceeded
+			}
+			return nil
+		}
+	})
+	eventually(t, "it has joined", func() bool { return strings.Contains(old.joiner.BlockedBy(), "has not caught up") })
+	if old.Status().Confirmed {
+		t.Error("its start is confirmed, by a stale configuration")
+	}
+	receives.Store(true)
 	eventually(t, "it votes again", func() bool { s := old.Status(); return s.Settled && s.Voter })
 	c.sameTapes(2)
 }
