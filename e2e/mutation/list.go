@@ -117,7 +117,7 @@ var mutations = []mutation{
 		// Both Installed and raft empty the log, so neither may.
 		old: "func (s *Log) Installed(index uint64) error {\n",
 		new: "func (s *Log) IsMonotonic() bool { return false }\n\nfunc (s *Log) Installed(index uint64) error {\n	if index > 0 {\n		return nil\n	}\n",
-		by:  test("e2e", "TestSnapshotInstall"), says: "at offset 301",
+		by:  test("replication/storage", "TestLogAfterInstalledSnapshot"), says: "after a snapshot of",
 	},
 	{
 		name:   "count-entries",
