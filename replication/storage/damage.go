@@ -87,6 +87,9 @@ func (s *Store) CheckReplay(stored uint64) error {
 		return err
 	}
 	last := s.Log.Last()
+	if first > last && last > 0 {
+		return fmt.Errorf("%w: the log begins at entry %d and ends at %d", ErrDamaged, first, last)
+	}
 	if first > newest+1 {
 		return fmt.Errorf("%w: the log begins at entry %d, the newest snapshot is of %d", ErrDamaged, first, newest)
 	}

@@ -44,7 +44,7 @@ func (s *Store) dropObsoleteLog() error {
 	if err = errors.Join(err, r.Close()); err != nil {
 		return nil //nolint:nilerr // as above
 	}
-	if err := s.Log.DeleteRange(first, last); err != nil {
+	if err := s.Log.DeleteRange(1, max(first, last)); err != nil { // a torn end may lie before first
 		return fmt.Errorf("empty the log before snapshot %s: %w", newest.ID, err)
 	}
 	return nil

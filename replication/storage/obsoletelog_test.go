@@ -81,3 +81,31 @@ func TestLogAfterInstalledSnapshot(t *testing.T) {
 		must(t, s.Close())
 	}
 }
+
+// TestLogEndsBeforeItBegins: its last segment has lost all entries that were not compacted. The
+// snapshot has them.
+func TestLogEndsBeforeItBegins(t *testing.T) {
+	dir := t.TempDir()
+	s := openTestStorage(t, dir)
+	must(t, s.Stable.SetUint64([]byte("CurrentTerm"), 1))
+	var early []byte
+	for i := range uint64(10) {
+		must(t, s.Log.StoreLog(&raft.Log{Index: i + 1, Term: 1, Data: []byte("x")}))
+		if i == 2 {
+			var err error
+			early, err = os.ReadFile(filepath.Join(dir, "log", segmentOf(t, dir)))
+			must(t, err)
+		}
+	}
+	takeSnapshot(t, s.disk, 10, 1, "data")
+	must(t, s.Log.compact(7))
+	must(t, s.Close())
+	must(t, os.WriteFile(filepath.Join(dir, "log", segmentOf(t, dir)), early, 0o600))
+	s = openTestStorage(t, dir)
+	defer s.Close()
+	must(t, s.CheckReplay(10))
+	if last, err := s.Log.LastIndex(); err != nil || last != 0 {
+		t.Fatalf("the log ends at %d, %v", last, err)
+	}
+	must(t, s.Log.StoreLog(&raft.Log{Index: 11, Term: 1, Data: []byte("x")}))
+}
