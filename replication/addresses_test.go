@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/internal/ports"
 )
 
 // move gives nodes that are stopped other addresses, in the list of peers too.
@@ -130,4 +132,18 @@ func TestCopyOfARunningNode(t *testing.T) {
 	eventually(t, "the copy joined anew", func() bool { return anew.count() == 1 && victim.Status().Confirmed })
 	propose(t, victim, "4")
 	c.sameTapes(4)
+}
+
+// TestRememberedAddressIsOutdated: a member that was removed may return at another address, which
+// the others know only from the configuration.
+func TestRememberedAddressIsOutdated(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3, nil)
+	propose(t, c.leader(), "1")
+	n1, n2 := c.nodes["n1"], c.nodes["n2"]
+	n1.raft.Roster.Reached(n2.id, ports.Addresses(t, 1)[0])
+	eventually(t, "n1 has found n2", func() bool {
+		s, _ := n1.raft.Roster.Lookup(n2.id)
+		return n1.raft.Roster.Member(s).Address == n2.addr
+	})
 }

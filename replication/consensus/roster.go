@@ -18,7 +18,7 @@ import (
 //
 // Nodes can change their addresses, even all at once. Then there is no leader to update the
 // configuration until a majority has found each other. So every node remembers where it last
-// reached the others, and prefers that.
+// reached the others, and prefers that as long as they answer there.
 type Roster struct {
 	core      *core
 	addresses addresses

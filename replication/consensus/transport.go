@@ -220,13 +220,19 @@ func isHeartbeat(args *raft.AppendEntriesRequest) bool {
 }
 
 // waitReachable waits until a peer that did not answer the last message answers a
-// handshake, or until this node no longer leads in term.
+// handshake, or until this node no longer leads in term. It tries both the address at which the
+// peer was last reached and the configured one.
 func (t *transport) waitReachable(id raft.ServerID, target raft.ServerAddress, term uint64) error {
-	for t.followers.isUnreachable(id, term) && t.term() == term {
+	for try := 0; t.followers.isUnreachable(id, term) && t.term() == term; try++ {
+		address := string(target)
+		if try%2 == 0 {
+			address = t.addresses.of(raft.Server{ID: id, Address: target})
+		}
 		ctx, cancel := context.WithTimeout(t.ctx, 2*peer.DialTimeout) // longer than any answer takes
-		err := t.port.WaitReachable(ctx, t.addresses.of(raft.Server{ID: id, Address: target}), string(id))
+		err := t.port.WaitReachable(ctx, address, string(id))
 		cancel()
 		if err == nil {
+			t.addresses.seen.Store(id, raft.ServerAddress(address))
 			return nil
 		}
 		if t.ctx.Err() != nil {

@@ -74,6 +74,18 @@ func TestHeartbeatsGoThroughTheMainLoop(t *testing.T) {
 	}
 }
 
+// TestConfiguredAddressIsTried: a member has left the address at which it was last reached.
+func TestConfiguredAddressIsTried(t *testing.T) {
+	t.Parallel()
+	from, to := transportPair(t, true)
+	from.addresses.seen.Store(raft.ServerID("n2"), raft.ServerAddress(from.port.Address()))
+	from.followers.failed("n2", 1, io.EOF)
+	n2 := raft.Server{ID: "n2", Address: raft.ServerAddress(to.port.Address())}
+	if err := from.waitReachable(n2.ID, n2.Address, 1); err != nil || from.addresses.of(n2) != to.port.Address() {
+		t.Errorf("it is reached at %s: %v", from.addresses.of(n2), err)
+	}
+}
+
 // TestLogIsKeptUntilTheLastEntry: after its snapshot, a member may lack only a few entries, and
 // these may still have more bytes than the log keeps.
 func TestLogIsKeptUntilTheLastEntry(t *testing.T) {

@@ -66,7 +66,7 @@ func (j *Joiner) foundCluster() (holder string, err error) {
 	list := j.cfg.founders()
 	others := slices.DeleteFunc(slices.Clone(list), func(m peer.Member) bool { return m.ID == j.cfg.ID })
 	var missing []string
-	for i, a := range j.gossip.helloAll(others) {
+	for i, a := range helloAll(others, j.gossip.sayHello) {
 		p := others[i]
 		switch {
 		case a.err != nil:

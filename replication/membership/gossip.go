@@ -111,7 +111,7 @@ func (g *Gossip) Round() {
 	rivals.Go(func() { g.probeRivals() })
 	others := g.cfg.Roster.OtherVoters()
 	confirmed := g.cfg.Self.Confirmed() // if not, the node may rejoin before the replies arrive
-	answers := g.helloAll(others)
+	answers := helloAll(others, g.helloVoter)
 	g.noQuorum.set(g.explainNoQuorum(others, answers))
 	votersWithoutUs := 0
 	for _, a := range answers {
@@ -237,10 +237,13 @@ func (g *Gossip) sayHello(m peer.Member) (helloReply, error) {
 	return reply, nil
 }
 
-// helloVoter says hello to a voter at its last address, and then at the one in the list
-// of founders, which the operator may have changed.
+// helloVoter says hello to a voter at its last address, then at the configured one, and then at the
+// one in the list of founders, which the operator may have changed.
 func (g *Gossip) helloVoter(v peer.Member) (helloReply, error) {
 	reply, err := g.sayHello(v)
+	if s, ok := g.cfg.Roster.Lookup(v.ID); err != nil && ok && string(s.Address) != v.Address {
+		reply, err = g.sayHello(peer.Member{ID: v.ID, Address: string(s.Address)})
+	}
 	for _, p := range g.cfg.Peers {
 		if err != nil && p.ID == v.ID && p.Address != v.Address {
 			reply, err = g.sayHello(p)
@@ -256,11 +259,11 @@ type helloResult struct {
 }
 
 // helloAll says hello to several nodes in parallel.
-func (g *Gossip) helloAll(to []peer.Member) []helloResult {
+func helloAll(to []peer.Member, hello func(peer.Member) (helloReply, error)) []helloResult {
 	answers := make([]helloResult, len(to))
 	var wg sync.WaitGroup
 	for i, m := range to {
-		wg.Go(func() { answers[i].reply, answers[i].err = g.sayHello(m) })
+		wg.Go(func() { answers[i].reply, answers[i].err = hello(m) })
 	}
 	wg.Wait()
 	return answers

@@ -56,7 +56,7 @@ func (g *Gossip) watchRivals(tick <-chan time.Time) bool {
 func (g *Gossip) probeRivals() (behind bool) {
 	var rivals []string
 	outsiders := g.configuredNonMembers()
-	for i, a := range g.helloAll(outsiders) {
+	for i, a := range helloAll(outsiders, g.sayHello) {
 		behind = behind || a.reply.Member && a.reply.Behind
 		var refused *peer.RefusedError
 		if errors.As(a.err, &refused) && refused.Status == peer.StatusWrongCluster && refused.Remote.Cluster.Known() {
