@@ -21,6 +21,8 @@ var statuses = [...]int{
 	fault.RequestTimeout:       http.StatusRequestTimeout,
 	fault.RevisionMismatch:     http.StatusConflict,
 	fault.AlreadyExists:        http.StatusConflict,
+	fault.TransactionEnded:     http.StatusConflict,
+	fault.RowsMismatch:         http.StatusConflict,
 	fault.PayloadTooLarge:      http.StatusRequestEntityTooLarge,
 	fault.UnsupportedMediaType: http.StatusUnsupportedMediaType,
 	fault.Unprocessable:        http.StatusUnprocessableEntity,
@@ -58,15 +60,16 @@ func summarize(f *fault.Error) *errorSummary {
 // errorBody is the body of an error response.
 type errorBody struct {
 	*errorSummary
-	RequestID string  `json:"request_id,omitzero"`
-	Retryable bool    `json:"retryable,omitzero"`
-	Leader    string  `json:"leader,omitzero"`
-	Offset    *uint64 `json:"offset,omitzero"`
-	Operation *int    `json:"operation,omitzero"`
+	SQLiteCode string  `json:"sqlite_code,omitzero"`
+	RequestID  string  `json:"request_id,omitzero"`
+	Retryable  bool    `json:"retryable,omitzero"`
+	Leader     string  `json:"leader,omitzero"`
+	Offset     *uint64 `json:"offset,omitzero"`
+	Operation  *int    `json:"operation,omitzero"`
 }
 
 func newErrorBody(f *fault.Error, requestID string) *errorBody {
-	body := &errorBody{errorSummary: summarize(f), RequestID: requestID, Retryable: f.Code.Retryable(), Leader: f.Leader}
+	body := &errorBody{errorSummary: summarize(f), SQLiteCode: f.SQLiteCode, RequestID: requestID, Retryable: f.Code.Retryable(), Leader: f.Leader}
 	if f.HasOffset {
 		body.Offset = &f.Offset
 	}

@@ -1543,7 +1543,8 @@ paths:
         Statements that write are refused.
 
         With `Accept: application/x-ndjson`, the answer is not limited: the first line has `columns` and `types`, and each further line is
-        a row. If an error occurs, it is the last line, an object with `error`.
+        a row. If an error occurs, it is the last line, an object with `error`. Within a `transaction`, such an answer is
+        limited to 64 MiB.
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/MinOffset'
@@ -1573,11 +1574,13 @@ paths:
         '403': {$ref: '#/components/responses/Forbidden'}
         '404': {$ref: '#/components/responses/NotEnabled'}
         '408': {$ref: '#/components/responses/BodyTimeout'}
+        '409': {$ref: '#/components/responses/Conflict'}
         '413': {$ref: '#/components/responses/TooLarge'}
         '415': {$ref: '#/components/responses/UnsupportedMediaType'}
         '422': {$ref: '#/components/responses/Unprocessable'}
         '500': {$ref: '#/components/responses/Internal'}
         '503': {$ref: '#/components/responses/Unavailable'}
+        '507': {$ref: '#/components/responses/InsufficientStorage'}
 
   /v1/sql/exec:
     post:
@@ -1590,6 +1593,9 @@ paths:
 
         A script is a text of many statements, such as a dump. Send it as `sql` with `"script": true`, or as the body with the type
         `application/sql`. `PRAGMA foreign_keys=OFF` holds until the end of the request, when all rows are checked.
+
+        While a transaction or a slow statement writes, the request waits for its turn. Within a `transaction`, a single statement may
+        also be `SAVEPOINT`, `RELEASE` or `ROLLBACK TO`, and the pragmas about foreign keys hold until the commit.
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
@@ -1619,6 +1625,135 @@ paths:
         '403': {$ref: '#/components/responses/Forbidden'}
         '404': {$ref: '#/components/responses/NotEnabled'}
         '408': {$ref: '#/components/responses/BodyTimeout'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '415': {$ref: '#/components/responses/UnsupportedMediaType'}
+        '422': {$ref: '#/components/responses/Unprocessable'}
+        '500': {$ref: '#/components/responses/Internal'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        '504': {$ref: '#/components/responses/Unknown'}
+        '507': {$ref: '#/components/responses/InsufficientStorage'}
+
+  /v1/sql/begin:
+    post:
+      tags: [sql]
+      operationId: sqlBegin
+      summary: Begin a transaction
+      description: |
+        Send the id as `transaction` to `/v1/sql/query`, `/v1/sql/exec`, `/v1/sql/commit` and `/v1/sql/rollback`, on any node and with the
+        same API key or token. The transaction outlives a failover. It is rolled back `timeout_ms` after its last statement, or five
+        minutes after its begin; requests then fail with 409 `transaction_ended`.
+      parameters:
+        - $ref: '#/components/parameters/MinOffsetHeader'
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/SQLBegin'}
+      responses:
+        '200':
+          description: The transaction is open.
+          headers:
+            Idempotency-Replayed: {$ref: '#/components/headers/IdempotencyReplayed'}
+            Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
+            Kiss-Node: {$ref: '#/components/headers/KissNode'}
+            Kiss-Cluster: {$ref: '#/components/headers/KissCluster'}
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Kiss-Ignored: {$ref: '#/components/headers/KissIgnored'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/SQLTransaction'}
+        '400': {$ref: '#/components/responses/BadSQL'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotEnabled'}
+        '408': {$ref: '#/components/responses/BodyTimeout'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '415': {$ref: '#/components/responses/UnsupportedMediaType'}
+        '422': {$ref: '#/components/responses/Unprocessable'}
+        '500': {$ref: '#/components/responses/Internal'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        '504': {$ref: '#/components/responses/Unknown'}
+        '507': {$ref: '#/components/responses/InsufficientStorage'}
+
+  /v1/sql/commit:
+    post:
+      tags: [sql]
+      operationId: sqlCommit
+      summary: Commit a transaction
+      description: |
+        Its changes become visible at once, with one event. If a deferred foreign key is violated, the transaction is rolled back.
+      parameters:
+        - $ref: '#/components/parameters/MinOffsetHeader'
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/SQLTransaction'}
+      responses:
+        '200':
+          description: It is committed.
+          headers:
+            Idempotency-Replayed: {$ref: '#/components/headers/IdempotencyReplayed'}
+            Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
+            Kiss-Node: {$ref: '#/components/headers/KissNode'}
+            Kiss-Cluster: {$ref: '#/components/headers/KissCluster'}
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Kiss-Ignored: {$ref: '#/components/headers/KissIgnored'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Done'}
+        '400': {$ref: '#/components/responses/BadSQL'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotEnabled'}
+        '408': {$ref: '#/components/responses/BodyTimeout'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '415': {$ref: '#/components/responses/UnsupportedMediaType'}
+        '422': {$ref: '#/components/responses/Unprocessable'}
+        '500': {$ref: '#/components/responses/Internal'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        '504': {$ref: '#/components/responses/Unknown'}
+        '507': {$ref: '#/components/responses/InsufficientStorage'}
+
+  /v1/sql/rollback:
+    post:
+      tags: [sql]
+      operationId: sqlRollback
+      summary: Roll a transaction back
+      description: |
+        It has no effect and no event.
+      parameters:
+        - $ref: '#/components/parameters/MinOffsetHeader'
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/SQLTransaction'}
+      responses:
+        '200':
+          description: It is rolled back.
+          headers:
+            Idempotency-Replayed: {$ref: '#/components/headers/IdempotencyReplayed'}
+            Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
+            Kiss-Node: {$ref: '#/components/headers/KissNode'}
+            Kiss-Cluster: {$ref: '#/components/headers/KissCluster'}
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Kiss-Ignored: {$ref: '#/components/headers/KissIgnored'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Done'}
+        '400': {$ref: '#/components/responses/BadSQL'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotEnabled'}
+        '408': {$ref: '#/components/responses/BodyTimeout'}
+        '409': {$ref: '#/components/responses/Conflict'}
         '413': {$ref: '#/components/responses/TooLarge'}
         '415': {$ref: '#/components/responses/UnsupportedMediaType'}
         '422': {$ref: '#/components/responses/Unprocessable'}
@@ -2488,7 +2623,7 @@ components:
         application/json:
           schema: {$ref: '#/components/schemas/Error'}
     Conflict:
-      description: '`revision_mismatch` or `already_exists`.'
+      description: '`revision_mismatch`, `already_exists`, `rows_mismatch` or `transaction_ended`.'
       headers:
         Idempotency-Replayed: {$ref: '#/components/headers/IdempotencyReplayed'}
         Kiss-Offset: {$ref: '#/components/headers/KissOffsetIfKnown'}
@@ -2617,6 +2752,8 @@ components:
         - overloaded
         - timeout
         - insufficient_storage
+        - transaction_ended
+        - rows_mismatch
     Error:
       type: object
       required: [error, message]
@@ -2624,6 +2761,7 @@ components:
       properties:
         error: {$ref: '#/components/schemas/ErrorCode'}
         message: {type: string, minLength: 1}
+        sqlite_code: {type: string, description: 'The extended result code of a refused statement, such as `SQLITE_CONSTRAINT_UNIQUE`.'}
         request_id: {type: string}
         retryable: {type: boolean, description: A retry may succeed.}
         leader: {type: string, description: 'URL of the leader, if the node knows it and could not answer in time itself.'}
@@ -2671,13 +2809,49 @@ components:
           nullable: true
           enum: [numbers, strings, null]
           description: The format of integers beyond 2^53, which many JSON parsers round.
+    SQLExpectRows:
+      type: object
+      properties:
+        expect_rows:
+          type: integer
+          format: uint64
+          minimum: 0
+          nullable: true
+          description: Unless the statement changes this many rows, the request fails with 409 `rows_mismatch` and writes nothing.
+    SQLWrite:
+      allOf:
+        - $ref: '#/components/schemas/SQLStatement'
+        - $ref: '#/components/schemas/SQLExpectRows'
+    SQLBegin:
+      type: object
+      properties:
+        mode:
+          type: string
+          nullable: true
+          enum: [immediate, deferred, read, null]
+          description: |
+            `immediate`, the default, waits for its turn as the only writer. `deferred` waits at its first write, which fails with
+            `SQLITE_BUSY_SNAPSHOT` if the database has changed since its first query. `read` never writes.
+        timeout_ms: {type: integer, minimum: 1, maximum: 60000, nullable: true, description: 'How long it may be idle; default 5,000.'}
+    SQLTransaction:
+      type: object
+      required: [transaction]
+      properties:
+        transaction: {type: string, description: The id of the transaction.}
+    SQLWithin:
+      type: object
+      properties:
+        transaction: {type: string, nullable: true, description: The id from `/v1/sql/begin`.}
     SQLQuery:
       allOf:
+        - $ref: '#/components/schemas/SQLWithin'
         - $ref: '#/components/schemas/SQLStatement'
         - $ref: '#/components/schemas/SQLShape'
     SQLExec:
       description: Either `sql`, or `statements`.
       allOf:
+        - $ref: '#/components/schemas/SQLWithin'
+        - $ref: '#/components/schemas/SQLExpectRows'
         - $ref: '#/components/schemas/SQLShape'
         - type: object
           properties:
@@ -2695,7 +2869,7 @@ components:
               type: array
               minItems: 1
               maxItems: 1024
-              items: {$ref: '#/components/schemas/SQLStatement'}
+              items: {$ref: '#/components/schemas/SQLWrite'}
     SQLRow:
       type: object
       description: |
@@ -3236,7 +3410,7 @@ components:
                   collection: {$ref: '#/components/schemas/CollectionName'}
                   filters: {type: object, minProperties: 1}
               - allOf:
-                  - $ref: '#/components/schemas/SQLStatement'
+                  - $ref: '#/components/schemas/SQLWrite'
                   - $ref: '#/components/schemas/SQLShape'
                   - type: object
                     required: [op]

@@ -47,7 +47,10 @@ func (h *handlers) routes() []*route {
 		post(vectors+"/search_batch", h.searches.searchBatch, readsVectors, takes(newShape("searches").with("searches", searchShape()))),
 
 		post("/v1/sql/query", h.sql.query, reads("sql"), withSQL, takes(shapeOf[queryBody]())),
-		post("/v1/sql/exec", h.sql.exec, writes("sql"), withSQL, takes(shapeOf[execBody]().with("statements", shapeOf[statementBody]()))),
+		post("/v1/sql/exec", h.sql.exec, writes("sql"), withSQL, takes(shapeOf[execBody]().with("statements", shapeOf[writeBody]()))),
+		post("/v1/sql/begin", h.sql.begin, perItem, withSQL, takes(shapeOf[beginBody]())),
+		post("/v1/sql/commit", h.sql.commit, perItem, withSQL, takes(shapeOf[transactionMember]())),
+		post("/v1/sql/rollback", h.sql.rollback, perItem, withSQL, takes(shapeOf[transactionMember]())),
 
 		post("/v1/tx", h.tx.transact, perItem, takes(shapeOf[txBody]().with("operations", h.tx.operations.shape()))),
 
@@ -99,6 +102,6 @@ func (h *handlers) operations() operationTable {
 		"vector.delete":          {h.points.txDelete, newShape("collection", "id").deleting()},
 		"vector.delete_matching": {h.points.txDeleteMatching, nil},
 
-		"sql.exec": {h.sql.txExec, shapeOf[queryBody]()},
+		"sql.exec": {h.sql.txExec, shapeOf[txExecBody]()},
 	}
 }

@@ -32,12 +32,22 @@ func (h *sqlHandlers) query(w *response, r *request) error {
 		return err
 	}
 	h.queries.Inc()
-	if acceptsNDJSON(r.Header) {
+	var res record.SQLResult
+	var offset uint64
+	lines := acceptsNDJSON(r.Header)
+	switch tx := h.transaction(r, body.transactionMember); {
+	case tx != nil:
+		res, offset, err = tx.Query(r.deadline(), statement, lines)
+	case lines:
 		return h.streamRows(w, r, statement, body.rowFormat)
+	default:
+		res, offset, err = h.db.Query(r.deadline(), statement, r.level)
 	}
-	res, offset, err := h.db.Query(r.deadline(), statement, r.level)
 	if err != nil {
 		return err
+	}
+	if lines {
+		return h.sendRows(w, offset, &res, body.rowFormat)
 	}
 	rows := &sqlRows{&res, body.rowFormat}
 	if body.Arrays {
@@ -83,12 +93,30 @@ func (h *sqlHandlers) streamRows(w *response, r *request, statement record.SQLSt
 	return out.Flush()
 }
 
+// sendRows sends a complete result in the format of streamRows.
+func (h *sqlHandlers) sendRows(w *response, offset uint64, res *record.SQLResult, format rowFormat) error {
+	w.setOffset(offset)
+	out := newRowStream(w, format, h.policy)
+	defer out.close()
+	out.Head(res.Columns, res.Types)
+	for _, row := range res.Rows {
+		if out.Row(row) && out.Flush() != nil {
+			panic(http.ErrAbortHandler)
+		}
+	}
+	return out.Flush()
+}
+
 func (h *sqlHandlers) exec(w *response, r *request) error {
 	x, err := readExec(r)
 	if err != nil {
 		return err
 	}
-	res, err := h.db.Exec(r.deadline(), x.SQLExec)
+	run := h.db.Exec
+	if tx := h.transaction(r, x.transactionMember); tx != nil {
+		run = tx.Exec
+	}
+	res, err := run(r.deadline(), x.SQLExec)
 	if err != nil {
 		return err
 	}
@@ -130,7 +158,7 @@ func (h *sqlHandlers) txExec(in txInput) (operation, error) {
 	if err := h.db.CheckEnabled(); err != nil {
 		return operation{}, err
 	}
-	body := queryBody{rowFormat: in.rows}
+	body := txExecBody{rowFormat: in.rows}
 	if err := in.decode(&body); err != nil {
 		return operation{}, err
 	}

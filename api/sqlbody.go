@@ -17,6 +17,18 @@ type statementBody struct {
 	Params jsontext.Value `json:"params"`
 }
 
+// writeBody is a statement that writes.
+type writeBody struct {
+	statementBody
+	ExpectRows optionalUint `json:"expect_rows"`
+}
+
+func (b *writeBody) statement() (record.SQLStatement, error) {
+	s, err := b.statementBody.statement()
+	s.ExpectRows = b.ExpectRows.Optional
+	return s, err
+}
+
 func (b *statementBody) text() ([]byte, error) {
 	var sql optionalText
 	if b.SQL != nil {
@@ -42,15 +54,22 @@ func (b *statementBody) statement() (s record.SQLStatement, err error) {
 	return s, err
 }
 
-// queryBody is a query, or a statement of a transaction.
 type queryBody struct {
 	statementBody
+	rowFormat
+	transactionMember
+}
+
+// txExecBody is an operation of /v1/tx.
+type txExecBody struct {
+	writeBody
 	rowFormat
 }
 
 // execBody is one statement, several in one transaction, or a script.
 type execBody struct {
-	statementBody
+	writeBody
+	transactionMember
 	Script jsontext.Value `json:"script"`
 	rowFormat
 	Statements jsontext.Value `json:"statements"`
@@ -61,6 +80,7 @@ type exec struct {
 	record.SQLExec
 	several bool // the body has a list of statements
 	format  rowFormat
+	transactionMember
 }
 
 func (b *execBody) exec() (x exec, err error) {
@@ -70,12 +90,14 @@ func (b *execBody) exec() (x exec, err error) {
 			return x, nameError(err, "script")
 		}
 	}
-	x.format, x.several = b.rowFormat, !isNull(b.Statements)
+	x.format, x.transactionMember, x.several = b.rowFormat, b.transactionMember, !isNull(b.Statements)
 	switch {
 	case x.several && b.Statements.Kind() != '[':
 		err = unprocessable("statements must be an array")
 	case x.several && (bool(script) || !isNull(b.SQL)):
 		err = unprocessable("statements excludes sql and script")
+	case (x.several || bool(script)) && b.ExpectRows.Set:
+		err = unprocessable("expect_rows belongs to a single statement")
 	case x.several:
 		x.Statements, err = decodeStatements(b.Statements)
 	case bool(script):
@@ -97,7 +119,7 @@ func decodeStatements(array jsontext.Value) (statements []record.SQLStatement, e
 	}
 	statements = make([]record.SQLStatement, n)
 	for i, v := range values {
-		var body statementBody
+		var body writeBody
 		if err := decodeObject(v, "a statement", &body); err != nil {
 			return nil, err
 		}

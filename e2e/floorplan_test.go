@@ -33,7 +33,7 @@ var floorPlan = map[string][]string{
 	"api/client/clienttest": {"api", "api/client", "node", "fsm/event", "internal/ports"},
 	"docs/examples/counter": {"api/client"},
 
-	"node":          {"replication/failpoint", "fsm/cache", "node/backup", "node/host", "replication", "fsm", "fsm/idempotency", "fsm/sqlite", "fsm/state", "fsm/doc", "fsm/vector", "fsm/filter", "fsm/event", "fsm/record", "internal/durable", "internal/fault"},
+	"node":          {"replication/failpoint", "fsm/cache", "node/backup", "node/host", "replication", "fsm", "fsm/idempotency", "fsm/sqlite", "fsm/sqltx", "fsm/state", "fsm/doc", "fsm/vector", "fsm/filter", "fsm/event", "fsm/record", "internal/durable", "internal/fault"},
 	"node/archive":  {"internal/durable", "internal/rawzstd"},
 	"node/backup":   {"node/archive", "node/host", "replication", "replication/logpart", "fsm", "internal/fault"},
 	"node/host":     {"internal/durable", "internal/fault"},
@@ -58,7 +58,8 @@ var floorPlan = map[string][]string{
 	"replication/task":       {},
 	"replication/write":      {"replication/consensus", "replication/machine", "replication/peer", "replication/session", "replication/task", "internal/fault"},
 
-	"fsm":             {"fsm/cache", "internal/durable", "internal/rawzstd", "fsm/sqlite", "fsm/state", "fsm/doc", "fsm/vector", "fsm/vector/memory", "fsm/event", "fsm/idempotency", "fsm/record", "internal/fault"},
+	"fsm":             {"fsm/cache", "internal/durable", "internal/rawzstd", "fsm/sqlite", "fsm/sqltx", "fsm/state", "fsm/doc", "fsm/vector", "fsm/vector/memory", "fsm/event", "fsm/idempotency", "fsm/record", "internal/fault"},
+	"fsm/sqltx":       {"fsm/sqlite", "fsm/record", "internal/fault"},
 	"fsm/sqlite":      {"internal/durable", "fsm/record", "internal/fault"},
 	"fsm/state":       {"fsm/filter", "fsm/record", "internal/fault"},
 	"fsm/doc":         {"fsm/cache", "fsm/state", "fsm/filter", "fsm/record", "internal/fault"},

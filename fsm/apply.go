@@ -3,6 +3,7 @@ package fsm
 import (
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
@@ -25,10 +26,16 @@ const resultBytes = 24
 // After a crash in between, the state is rebuilt from the snapshot and the log, and the
 // events after the snapshot are removed and written again with the same bytes.
 func (f *FSM) Apply(index, term uint64, entry []byte) ([][]byte, error) {
+	return f.ApplyFirst(math.MaxInt, index, term, entry)
+}
+
+// ApplyFirst is Apply for the first n requests of an entry: its records, and then the SQL writes
+// that have waited for it. It is for a restore to an offset within the entry.
+func (f *FSM) ApplyFirst(n int, index, term uint64, entry []byte) ([][]byte, error) {
 	if f.failed != nil {
 		return nil, f.failed
 	}
-	results, err := f.apply(index, term, entry)
+	results, err := f.apply(n, index, term, entry)
 	if err != nil {
 		f.view.Vectors.Abort()
 		f.failed = fmt.Errorf("apply entry %d of term %d: %w", index, term, err)
@@ -37,7 +44,11 @@ func (f *FSM) Apply(index, term uint64, entry []byte) ([][]byte, error) {
 	return results, nil
 }
 
-func (f *FSM) apply(index, term uint64, entry []byte) ([][]byte, error) {
+// RequestOffsets returns the offset before each request of the last entry. It must be called by the
+// applying goroutine.
+func (f *FSM) RequestOffsets() []uint64 { return f.requestOffsets }
+
+func (f *FSM) apply(n int, index, term uint64, entry []byte) ([][]byte, error) {
 	if err := f.startStores(); err != nil {
 		return nil, err
 	}
@@ -49,8 +60,15 @@ func (f *FSM) apply(index, term uint64, entry []byte) ([][]byte, error) {
 	f.idempotency.Expire(f.change.Time)
 	results := newResults(len(e.Records))
 	wantChecksum := false
+	f.requestOffsets = f.requestOffsets[:0]
+	more := func() bool {
+		f.requestOffsets = append(f.requestOffsets, f.change.Offset)
+		return len(f.requestOffsets) <= n
+	}
 	for i, rec := range e.Records {
-		f.view.State.BeginRecord()
+		if !more() {
+			break
+		}
 		res, err := f.applyRequest(index, rec)
 		if err != nil {
 			return nil, fmt.Errorf("record %d: %w", i, err)
@@ -58,13 +76,10 @@ func (f *FSM) apply(index, term uint64, entry []byte) ([][]byte, error) {
 		results.add(&res)
 		wantChecksum = wantChecksum || res.Kind == record.KindChecksum
 	}
-	if err := f.view.Vectors.Flush(); err != nil {
+	if err := f.sql.Resume(&f.change, index, more); err != nil {
 		return nil, err
 	}
-	if err := f.view.SQL.Flush(); err != nil {
-		return nil, err
-	}
-	if err := f.events.Append(f.change.Events); err != nil {
+	if err := f.flush(index); err != nil {
 		return nil, err
 	}
 	if err := f.publish(index); err != nil {
@@ -77,6 +92,18 @@ func (f *FSM) apply(index, term uint64, entry []byte) ([][]byte, error) {
 		}
 	}
 	return results.split(), nil
+}
+
+// flush writes what the entry has staged.
+func (f *FSM) flush(index uint64) error {
+	f.sql.Flush(&f.change, index)
+	if err := f.view.Vectors.Flush(); err != nil {
+		return err
+	}
+	if err := f.view.SQL.Flush(); err != nil {
+		return err
+	}
+	return f.events.Append(f.change.Events)
 }
 
 // startChecksum starts to compute the hash of all stores as they are after the entry at
@@ -120,11 +147,12 @@ func (f *FSM) publish(index uint64) error {
 	}
 	f.view.State.Commit(func(old, item *state.Item) { f.view.Docs.Replace(f.change.Offset, old, item) })
 	f.view.Vectors.Commit()
-	f.view.Offset, f.view.Time = f.change.Offset, f.change.Time
+	f.view.Index, f.view.Offset, f.view.Time = index, f.change.Offset, f.change.Time
 	f.view.Idempotency, f.view.Format = f.idempotency.Stats(), f.format
 	f.events.Publish()
 	f.mu.Unlock()
 	f.notify()
+	f.sql.Publish()
 	return f.view.SQL.Next()
 }
 

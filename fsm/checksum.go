@@ -280,5 +280,8 @@ func (z *frozen) hash(ctx context.Context) (string, error) {
 	if err == nil {
 		err = z.sql.Digest(ctx, write)
 	}
+	if err == nil {
+		err = z.sqlTx.Encode(write)
+	}
 	return fmt.Sprintf("%016x", d.Sum64()), err
 }

@@ -4,15 +4,28 @@ import (
 	"fmt"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqltx"
 	"github.com/kissvdb/kissvdb/fsm/state"
 	"github.com/kissvdb/kissvdb/fsm/vector"
 )
 
 // The functions in this file stage records. An error is fatal; a refusal is a result.
 
-// applyRequest stages one record of the entry at index, by the rules of the format that it is
-// wrapped in.
+// applyRequest stages one record of the entry at index.
 func (f *FSM) applyRequest(index uint64, rec []byte) (record.Result, error) {
+	switch kind := record.KindOf(rec); {
+	case kind == record.KindQueued:
+		f.format = max(f.format, record.FormatQueued)
+		return f.sql.Submit(&f.change, index, rec)
+	case f.sql.Locked() && record.HasSQL(rec):
+		return record.Result{Kind: record.KindQueued, Offset: f.change.Offset, Fault: sqltx.ErrLocked}, nil
+	}
+	return f.applyVersioned(index, rec)
+}
+
+// applyVersioned stages a record by the rules of the format that it is wrapped in.
+func (f *FSM) applyVersioned(index uint64, rec []byte) (record.Result, error) {
+	f.view.State.BeginRecord()
 	c := &f.change
 	c.Format = 0
 	switch record.KindOf(rec) {
@@ -91,8 +104,14 @@ func (f *FSM) dispatch(index uint64, rec []byte) (record.Result, error) {
 		return stage(vectors, c, rec, record.DecodeVectorDeleteBatch, (*vector.Store).DeleteBatch)
 	case record.KindVectorDeleteMatching:
 		return tryStage(vectors, c, rec, record.DecodeVectorDeleteMatching, (*vector.Store).DeleteMatching)
-	case record.KindSQLExec, record.KindSQLScript:
+	case record.KindSQLExec, record.KindSQLScript, record.KindSQLExpect:
 		return f.view.SQL.Exec(c, index, rec)
+	case record.KindSQLBegin:
+		return f.sql.Table.Begin(c, index, rec)
+	case record.KindSQLStep:
+		return f.sql.Table.Step(c, index, rec)
+	case record.KindSQLAdvance:
+		return f.sql.Advance(c, index, rec)
 	case record.KindChecksum:
 		_, err := record.DecodeChecksum(rec)
 		return record.Result{Kind: record.KindChecksum, Offset: c.Offset, Index: index}, err

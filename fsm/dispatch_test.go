@@ -43,6 +43,11 @@ func kindSamples() [][]byte {
 		&record.VectorDrop{Collection: name},
 		sql(true, "CREATE TABLE t(x)"),
 		sql(false, "INSERT INTO t VALUES (1)"),
+		&record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte("INSERT INTO t VALUES (1)"), ExpectRows: record.Some(1)}}},
+		&record.Queued{Ticket: 1, Record: record.Encode(&record.Versioned{Format: record.FormatVersioned, Record: insert})},
+		&record.SQLBegin{Mode: record.SQLDeferred},
+		&record.SQLStep{Transaction: sqlite.Seed(sqlite.Seed(1, 1), 1000) | 1<<63, Op: record.StepRead}, // the id of that begin
+		&record.SQLAdvance{},
 		record.Checksum{},
 		&record.Tx{Operations: [][]byte{record.Encode(&put), insert}},
 		&record.Idempotent{Key: key, Record: record.Encode(&put)},

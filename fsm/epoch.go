@@ -4,7 +4,8 @@ import "fmt"
 
 // StartEpoch starts a new range of offsets after a restore. offset must be at least as
 // high as all offsets and revisions that were issued after the restore point, so that
-// none is reused. The event log restarts after offset, and older streams get a gap. It
+// none is reused. The event log restarts after offset, and older streams get a gap. SQL
+// that was open or waiting at the restore point has no effect. StartEpoch
 // must be called by the applying goroutine.
 func (f *FSM) StartEpoch(offset uint64) error {
 	if f.failed != nil {
@@ -20,6 +21,9 @@ func (f *FSM) StartEpoch(offset uint64) error {
 	defer f.mu.Unlock()
 	if err := f.events.StartEpoch(offset); err != nil {
 		f.failed = fmt.Errorf("start an epoch: %w", err)
+		return f.failed
+	}
+	if f.failed = f.sql.Reset(); f.failed != nil {
 		return f.failed
 	}
 	f.view.Offset = offset

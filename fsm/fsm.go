@@ -9,6 +9,7 @@
 //
 //	fsm.go                         the stores, and reading them
 //	apply.go, dispatch.go, tx.go   applying an entry, a record, a transaction
+//	sql.go                         the connection to the scheduler of SQL writers
 //	clock.go, deadline.go          the store's time, and the next expiry
 //	watermark.go                   waiting for an offset
 //	checksum.go                    hashes of all data, to compare nodes
@@ -33,6 +34,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/idempotency"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/fsm/sqltx"
 	"github.com/kissvdb/kissvdb/fsm/state"
 	"github.com/kissvdb/kissvdb/fsm/vector"
 )
@@ -70,6 +72,7 @@ type Config struct {
 
 // View is the stores after a whole number of entries.
 type View struct {
+	Index   uint64        // of the last entry that was applied, not restored
 	Offset  uint64        // of the newest event
 	Time    int64         // the store's time, Unix ms
 	State   *state.Store  // read only
@@ -91,6 +94,7 @@ type FSM struct {
 	offset    *watermark
 	deadline  *deadline
 	checksums *checksums
+	sql       *sqltx.Scheduler
 	backups   atomic.Int32 // between BeginBackup and its end
 
 	// mu guards view. The applying goroutine holds it for writing only to put prepared
@@ -99,12 +103,13 @@ type FSM struct {
 	view View
 
 	// Used by the applying goroutine only, which may also read view without mu.
-	change      record.Change
-	format      uint64 // View.Format after the current entry
-	idempotency *idempotency.Table
-	runs        *runs // of view.State; guarded by mu
-	started     bool  // the event log is at the position of the state
-	failed      error // permanent, because the stores may be inconsistent
+	change         record.Change
+	requestOffsets []uint64 // see RequestOffsets
+	format         uint64   // View.Format after the current entry
+	idempotency    *idempotency.Table
+	runs           *runs // of view.State; guarded by mu
+	started        bool  // the event log is at the position of the state
+	failed         error // permanent, because the stores may be inconsistent
 }
 
 // Open opens the stores. They are empty until a snapshot is restored or the log is
@@ -146,7 +151,7 @@ func Open(cfg Config) (*FSM, error) {
 		runs.dir = filepath.Join(cfg.Dir, "state")
 	}
 	empty := state.New()
-	return &FSM{
+	f := &FSM{
 		log:         cfg.Logger,
 		events:      events,
 		cache:       indexes,
@@ -157,7 +162,9 @@ func Open(cfg Config) (*FSM, error) {
 		view:        View{State: empty, Docs: doc.New(empty, indexes), Vectors: vectors, SQL: sql},
 		idempotency: idempotency.New(),
 		runs:        runs,
-	}, nil
+	}
+	f.sql = sqltx.New(requests{f}, sql)
+	return f, nil
 }
 
 // Close ends all waiting calls with ErrClosed and closes the stores. It must not run
@@ -165,6 +172,7 @@ func Open(cfg Config) (*FSM, error) {
 func (f *FSM) Close() error {
 	f.offset.close()
 	f.checksums.close()
+	f.sql.Close()
 	return errors.Join(f.view.SQL.Close(), f.view.Vectors.Close(), f.events.Close())
 }
 

@@ -8,7 +8,7 @@ import (
 
 // A whole snapshot consists of:
 //
-//	a block stream: header, keys, idempotency table, collections, SQL database
+//	a block stream: header, keys, idempotency table, collections, SQL database and transactions
 //	the event log, in the format of package event
 //	the attached files of events, vectors and SQL
 //
@@ -16,7 +16,7 @@ import (
 //
 //	a block stream: header
 //	a block stream for each run, attached
-//	a block stream: tombstones, idempotency table, collections, SQL database
+//	a block stream: tombstones, idempotency table, collections, SQL database and transactions
 //
 // The header is one block: offset, time, hash chain of the events, number of checksums,
 // index, offset and hash of each, and then the fields that later versions have added.

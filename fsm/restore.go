@@ -11,6 +11,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/event"
 	"github.com/kissvdb/kissvdb/fsm/idempotency"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/fsm/sqltx"
 	"github.com/kissvdb/kissvdb/fsm/state"
 	"github.com/kissvdb/kissvdb/fsm/vector"
 	"github.com/kissvdb/kissvdb/fsm/vector/memory"
@@ -33,6 +34,7 @@ type restored struct {
 	idempotency *idempotency.Table
 	vectors     *vector.Restore
 	sql         *sqlite.Restore
+	sqlTx       sqltx.Restore
 	events      func() error // installs the events
 	staged      *event.Staged
 }
@@ -143,6 +145,9 @@ func (f *FSM) swap(s *restored) error {
 	if err := s.sql.Commit(); err != nil {
 		return err
 	}
+	if err := f.sql.Install(&s.sqlTx); err != nil {
+		return err
+	}
 	f.view.Offset, f.view.Time = s.offset, s.time
 	f.view.State, f.view.Docs = s.state, s.docs
 	f.idempotency, f.view.Idempotency = s.idempotency, s.idempotency.Stats()
@@ -236,6 +241,8 @@ func (s *restored) readStores(blocks *blockReader, b *state.Builder) error {
 			return table.Add(block)
 		case !s.vectors.Done():
 			return s.vectors.Add(block)
+		case sqltx.Owns(block):
+			return s.sqlTx.Add(block)
 		}
 		return s.sql.Add(block)
 	})

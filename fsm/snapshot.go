@@ -11,6 +11,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/idempotency"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/fsm/sqltx"
 	"github.com/kissvdb/kissvdb/fsm/state"
 	"github.com/kissvdb/kissvdb/fsm/vector"
 )
@@ -30,6 +31,7 @@ type frozen struct {
 	idempotency *idempotency.Frozen
 	vectors     *vector.Frozen
 	sql         *sqlite.Frozen
+	sqlTx       *sqltx.Frozen
 }
 
 // freeze returns a copy of the stores in O(1), which must be released. It can be written
@@ -44,7 +46,7 @@ func (f *FSM) freeze(index uint64, files bool) (*frozen, error) {
 	return &frozen{
 		index: index, offset: f.view.Offset, time: f.view.Time,
 		chain: f.events.Chain(), format: f.format, epoch: f.view.Epoch, state: f.view.State.Freeze(), idempotency: f.idempotency.Freeze(),
-		vectors: f.view.Vectors.Freeze(f.view.Offset, files), sql: sql,
+		vectors: f.view.Vectors.Freeze(f.view.Offset, files), sql: sql, sqlTx: f.sql.Freeze(),
 	}, nil
 }
 
@@ -138,7 +140,7 @@ func (s *snapshot) persist(w io.Writer, attach func(f *os.File, size int64) erro
 }
 
 // writeBlocks writes the position and the checksums in the first block, then the state,
-// the idempotency table, the collections and the SQL database.
+// the idempotency table, the collections, the SQL database and its transactions.
 func (s *snapshot) writeBlocks(w io.Writer) error {
 	blocks, err := newBlockWriter(w, s.version())
 	if err != nil {
@@ -197,6 +199,9 @@ func (s *snapshot) writeOthers(blocks *blockWriter) error {
 		return err
 	}
 	if err := s.stores.sql.Encode(blocks.write); err != nil {
+		return err
+	}
+	if err := s.stores.sqlTx.Encode(blocks.write); err != nil {
 		return err
 	}
 	return blocks.end()

@@ -34,6 +34,11 @@ func WithIdempotency(ctx context.Context, principal []byte, key string) (context
 	return context.WithValue(ctx, idempotencyKey{}, i), i, nil
 }
 
+// withoutIdempotency returns a context for the other records that a write needs.
+func withoutIdempotency(ctx context.Context) context.Context {
+	return context.WithValue(ctx, idempotencyKey{}, nil)
+}
+
 // Replayed reports whether the write had been applied earlier and the stored result was
 // returned. Call it after the write, on the same goroutine.
 func (i *Idempotency) Replayed() bool { return i.replayed }

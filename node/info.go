@@ -18,6 +18,7 @@ type info struct {
 	DiskLow bool   `json:"disk_low,omitempty"` // its disk has no space for writes that make the store larger
 	Keyed   bool   `json:"keyed,omitempty"`    // its API requires a key
 	Damaged bool   `json:"damaged,omitempty"`  // it has damaged files, and waits until the others have a quorum without it
+	SQLBusy bool   `json:"sql_busy,omitempty"` // it is running SQL in the background
 
 	DiskFull  bool   `json:"disk_full,omitempty"`  // its disk has no space even for writes that free space
 	DiskFree  uint64 `json:"disk_free,omitempty"`  // bytes; 0 also if unknown

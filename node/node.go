@@ -10,6 +10,7 @@
 //	read.go                        consistency levels of reads
 //	state.go, doc.go, docindex.go  keys and documents
 //	vector.go, sql.go, tx.go       vectors, SQL, and transactions over all models
+//	sqltx.go                       SQL transactions over several requests
 //	event.go, live.go              the event log, and snapshots for streams
 //	checksum.go, log.go            checksums of the store; statistics of the Raft log
 //
@@ -26,6 +27,7 @@
 //	cleanup.go, compact.go         frees disk space; snapshots after background work
 //	clock.go, skew.go              the sources of the store's time, and their skew
 //	expire.go                      deletes expired items
+//	sqlqueue.go                    waits for the SQL write lock; ends idle transactions
 //
 // Package host measures the machine, backup takes backups, and offline restores them.
 package node
@@ -55,13 +57,14 @@ type Node struct {
 	Reserves  *Reserves
 	Backups   *backup.Service
 
-	cfg     Config
-	log     *slog.Logger
-	dir     *host.DataDir // nil = in memory
-	fsm     *fsm.FSM
-	replica *replication.Replica
-	formats *formats
-	failure *failure
+	cfg      Config
+	log      *slog.Logger
+	dir      *host.DataDir // nil = in memory
+	fsm      *fsm.FSM
+	replica  *replication.Replica
+	formats  *formats
+	sqlQueue *sqlQueue
+	failure  *failure
 
 	stopLoops func()
 	closeOnce sync.Once

@@ -210,7 +210,7 @@ func (b *builder) admit(frees bool) error {
 func (b *builder) info() []byte {
 	i := info{
 		URL: b.cfg.URL, URLs: b.cfg.URLs, Version: b.cfg.Version, Keyed: b.cfg.Keyed,
-		Format: record.Format, Offset: b.store.Offset(), Checksums: b.store.Checksums(),
+		Format: record.Format, Offset: b.store.Offset(), Checksums: b.store.Checksums(), SQLBusy: b.store.SQLTransactions().Stats().Busy,
 		DiskLow: b.disk.Low(), DiskFull: b.disk.RefusesDeletes(), DiskFree: b.disk.Free(), MemoryLow: b.memory.Shortage(),
 	}
 	if b.hooks.FirstFormat {
@@ -230,6 +230,7 @@ func (b *builder) assemble(replica *replication.Replica) *Node {
 	members := &Members{self: cfg.ID, replica: replica, log: log, infos: map[string]info{}}
 	n.Members = members
 	n.formats = &formats{store: store, members: members, legacy: legacyCheck{n.Docs, n.Vectors}}
+	n.sqlQueue = &sqlQueue{store: store, replica: replica, members: members, log: log, replicate: n.replicate}
 	n.Reserves = &Reserves{
 		disk: b.disk, members: members, log: log,
 		caches: caches{memory: b.memory, store: store, log: log},
@@ -270,6 +271,7 @@ func (b *builder) loops(n *Node) []func(context.Context) {
 			n.failure.watch(ctx, n.replica.Fatal(), b.disk, n.Integrity.scheduleRebuild)
 		},
 		expirer.run,
+		n.sqlQueue.run,
 		n.Reserves.run,
 		n.Health.logWarnings,
 		n.formats.discover,

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"log/slog"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
@@ -26,8 +27,12 @@ func (n *Node) propose(ctx context.Context, rec []byte) (record.Result, error) {
 	if err != nil {
 		return record.Result{}, err
 	}
-	once, ok := ctx.Value(idempotencyKey{}).(*Idempotency)
-	if ok {
+	once, _ := ctx.Value(idempotencyKey{}).(*Idempotency)
+	replicate := n.replicate
+	if format == record.FormatVersioned && record.HasSQL(rec) {
+		replicate = n.sqlQueue.submit
+	}
+	if once != nil {
 		rec = once.wrap(rec)
 	}
 	switch format {
@@ -36,8 +41,8 @@ func (n *Node) propose(ctx context.Context, rec []byte) (record.Result, error) {
 	case record.FormatCaptureRowChanges:
 		rec = record.CaptureRowChanges(rec)
 	}
-	res, err := n.replicate(ctx, rec)
-	if ok {
+	res, err := replicate(ctx, rec)
+	if once != nil {
 		once.replayed = res.Replayed
 	}
 	return res, err
@@ -55,9 +60,14 @@ func (n *Node) replicate(ctx context.Context, rec []byte) (record.Result, error)
 	if err != nil {
 		return record.Result{}, toFault(err)
 	}
-	res, err := record.DecodeResult(out)
+	return decodeResult(n.log, out)
+}
+
+// decodeResult returns a result, and its refusal as an error.
+func decodeResult(log *slog.Logger, encoded []byte) (record.Result, error) {
+	res, err := record.DecodeResult(encoded)
 	if err != nil {
-		n.log.Error("cannot decode a result", "error", err)
+		log.Error("cannot decode a result", "error", err)
 		return record.Result{}, fault.New(fault.Internal, "result: %v", err)
 	}
 	if res.Fault != nil {

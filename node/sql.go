@@ -35,14 +35,19 @@ func (s *SQL) CheckEnabled() error {
 // SQL result for each statement; for a script, only for the first ones. A script may
 // also read.
 func (s *SQL) Exec(ctx context.Context, x record.SQLExec) (record.Result, error) {
-	reads := x.Script
-	if err := sqlite.Plan(&x); err != nil {
-		return record.Result{}, err
-	}
-	if err := s.check(ctx, &x, reads); err != nil {
+	if err := s.plan(ctx, &x, false); err != nil {
 		return record.Result{}, err
 	}
 	return s.n.propose(ctx, record.Encode(&x))
+}
+
+// plan prepares x for the log, and checks it. open is that of sqlite.Plan.
+func (s *SQL) plan(ctx context.Context, x *record.SQLExec, open bool) error {
+	reads := x.Script
+	if err := sqlite.Plan(x, open); err != nil {
+		return err
+	}
+	return s.check(ctx, x, reads)
 }
 
 // check returns an error if x would be refused whatever the data is.
@@ -70,7 +75,7 @@ func (s *SQL) Query(ctx context.Context, q record.SQLStatement, r Read) (record.
 		return record.SQLResult{}, offset, err
 	}
 	defer reader.Close()
-	res, err := reader.Query(ctx, &q)
+	res, err := reader.Query(ctx, &sqlite.Query{SQLStatement: q})
 	if err != nil {
 		return record.SQLResult{}, offset, s.fault(ctx, err).At(offset)
 	}
@@ -162,13 +167,13 @@ func NamedSQLParams(sql []byte, values map[string]record.SQLValue) ([]record.SQL
 // Running returns the number of queries that are running on this node.
 func (s *SQL) Running() int { return s.store().Running() }
 
+// Transactions returns the number of open transactions.
+func (s *SQL) Transactions() int { return s.n.fsm.SQLTransactions().Stats().Open }
+
 // FileBytes returns the size of the database files; 0 in memory.
 func (s *SQL) FileBytes() int64 { return s.store().FileBytes() }
 
-func (s *SQL) store() (store *sqlite.Store) {
-	s.n.fsm.View(func(v *fsm.View) { store = v.SQL })
-	return store
-}
+func (s *SQL) store() *sqlite.Store { return s.n.fsm.SQL() }
 
 // stopIfDamaged reports whether err means that the database is damaged. If so, the node
 // stops, and the next start restores the database from the log.

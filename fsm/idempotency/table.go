@@ -94,11 +94,18 @@ func (t *Table) Do(c *record.Change, rec *record.Idempotent, apply func(rec []by
 	}
 	// Records of older formats store this refusal like any other; their effect must not
 	// change.
-	if res.Fault != nil && res.Fault.Code == fault.Overloaded && record.FormatOf(rec.Record) >= record.FormatRetryOverloaded {
+	if res.Fault != nil && res.Fault.Code == fault.Overloaded &&
+		(c.Format >= record.FormatNoOverload || record.FormatOf(rec.Record) >= record.FormatRetryOverloaded) {
 		return res, nil
 	}
 	t.insert(&row{key: key, sum: sum, time: c.Time, outcome: t.outcome(&res)})
 	return res, nil
+}
+
+// Knows reports whether Do would answer rec from the table.
+func (t *Table) Knows(rec *record.Idempotent) bool {
+	_, known := t.index[hashKey(rec)]
+	return known
 }
 
 func refused(c *record.Change, f *fault.Error) record.Result {

@@ -151,6 +151,7 @@ func goldenSamples() map[string][]sample {
 		"tx-result-v1.golden":     txResultSamples(),
 		"idempotent-v1.golden":    idempotentSamples(),
 		"versioned-v1.golden":     versionedSamples(),
+		"sql-tx-v1.golden":        sqlTxSamples(),
 		"capture-v1.golden":       captureSamples(),
 		"doc-record-v1.golden":    docSamples(),
 		"doc-result-v1.golden":    docResultSamples(),

@@ -35,6 +35,11 @@ const (
 	KindVectorPutTTLs        Kind = 22
 	KindVectorDeleteMatching Kind = 23
 	KindVersioned            Kind = 24
+	KindSQLExpect            Kind = 25
+	KindSQLBegin             Kind = 26
+	KindSQLStep              Kind = 27
+	KindSQLAdvance           Kind = 28
+	KindQueued               Kind = 29
 )
 
 // Format is the newest record format that this program understands. A format consists
@@ -48,7 +53,8 @@ const (
 //	4: KindVectorPutTTLs, KindVectorDeleteMatching, the ttl of KindVectorPut
 //	5: the filter of KindDocDelete and KindVectorDeleteMatching may have $text
 //	6: KindVersioned, StatePut.KeepTTL, StatePut.IfExists
-const Format = 6
+//	7: KindSQLExpect, KindSQLBegin, KindSQLStep, KindSQLAdvance, KindQueued
+const Format = 7
 
 // FormatCaptureRowChanges is the format of KindCaptureRowChanges.
 const FormatCaptureRowChanges = 3
@@ -99,6 +105,11 @@ var kinds = [math.MaxUint8 + 1]kindInfo{
 
 	KindSQLExec:   {name: "SQLExec", format: since(0), result: withSQL, inTx: true, sql: true, frees: onlyDeletes, versioned: always},
 	KindSQLScript: {name: "SQLScript", format: since(1), result: withSQLTotal | withSQL, sql: true, frees: onlyDeletes, versioned: always},
+	KindSQLExpect: {name: "SQLExpect", format: since(7), result: borrowed, inTx: true, sql: true, frees: onlyDeletes, versioned: always},
+
+	KindSQLBegin:   {name: "SQLBegin", format: since(7), result: withTransaction, sql: true, frees: always, versioned: always},
+	KindSQLStep:    {name: "SQLStep", format: since(7), result: withCount | withIndex, sql: true, frees: stepFrees, versioned: always},
+	KindSQLAdvance: {name: "SQLAdvance", format: since(7), result: headerOnly, frees: always},
 
 	KindChecksum: {name: "Checksum", format: since(0), result: withIndex, frees: always},
 
@@ -106,6 +117,7 @@ var kinds = [math.MaxUint8 + 1]kindInfo{
 	KindIdempotent:        {name: "Idempotent", format: since(0), result: headerOnly, split: splitIdempotent},
 	KindCaptureRowChanges: {name: "CaptureRowChanges", format: since(FormatCaptureRowChanges), result: borrowed, split: splitCaptureRowChanges},
 	KindVersioned:         {name: "Versioned", format: formatOfVersioned, result: borrowed, split: splitVersioned},
+	KindQueued:            {name: "Queued", format: since(FormatQueued), result: headerOnly, split: splitQueued},
 }
 
 // since returns the format function of a kind whose records all have one format.

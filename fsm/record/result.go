@@ -9,7 +9,7 @@ import "github.com/kissvdb/kissvdb/internal/fault"
 //
 // Layout: version byte, kind, flags, offset, then the fields of the kind in the order of
 // resultFields. A refusal has instead the fault's code byte, its message, and with
-// flagOperation the index of the operation.
+// flagOperation the index of the operation, and with flagSQLiteCode that code.
 type Result struct {
 	// The header.
 	Kind     Kind
@@ -27,6 +27,8 @@ type Result struct {
 	Batch     []Result    // one per item of a batch or operation of a transaction
 	SQLTotal  SQLTotal    // of a script
 	SQL       []SQLResult // one per statement; of a script only the first ones
+
+	Transaction uint64 // the id of an SQL transaction
 }
 
 // resultFields is the set of fields that a result encodes after its header. A new one goes
@@ -34,25 +36,27 @@ type Result struct {
 type resultFields uint16
 
 const (
-	borrowed       resultFields = 1 << iota // no result has this kind: the record returns that of another
-	headerOnly                              // no further fields
-	withRevision                            // Revision, ExpiresAt
-	withValue                               // Value
-	withCount                               // Count
-	withMore                                // More
-	withIndex                               // Index
-	withBatch                               // Batch, of the kind kindInfo.item
-	withOperations                          // Batch, of any kinds that InTx allows
-	withSQLTotal                            // SQLTotal
-	withSQL                                 // SQL
+	borrowed        resultFields = 1 << iota // no result has this kind: the record returns that of another
+	headerOnly                               // no further fields
+	withRevision                             // Revision, ExpiresAt
+	withValue                                // Value
+	withCount                                // Count
+	withMore                                 // More
+	withIndex                                // Index
+	withBatch                                // Batch, of the kind kindInfo.item
+	withOperations                           // Batch, of any kinds that InTx allows
+	withSQLTotal                             // SQLTotal
+	withSQL                                  // SQL
+	withTransaction                          // Transaction
 )
 
 const (
-	resultVersion = 1
-	flagFault     = 1 << 0
-	flagOperation = 1 << 1
-	flagDeleted   = 1 << 2
-	flagReplayed  = 1 << 3
+	resultVersion  = 1
+	flagFault      = 1 << 0
+	flagOperation  = 1 << 1
+	flagDeleted    = 1 << 2
+	flagReplayed   = 1 << 3
+	flagSQLiteCode = 1 << 4
 )
 
 // Append appends the encoded result to dst.
@@ -68,6 +72,9 @@ func (res *Result) appendHeader(dst []byte) []byte {
 		if res.Fault.HasOperation {
 			flags |= flagOperation
 		}
+		if res.Fault.SQLiteCode != "" {
+			flags |= flagSQLiteCode
+		}
 	}
 	if res.Deleted {
 		flags |= flagDeleted
@@ -82,6 +89,9 @@ func (res *Result) appendHeader(dst []byte) []byte {
 		dst = AppendBytes(dst, res.Fault.Message)
 		if res.Fault.HasOperation {
 			dst = AppendUint(dst, uint64(res.Fault.Operation))
+		}
+		if res.Fault.SQLiteCode != "" {
+			dst = AppendBytes(dst, res.Fault.SQLiteCode)
 		}
 	}
 	return dst
@@ -121,6 +131,9 @@ func (res *Result) append(dst []byte) []byte {
 	if fields&withSQL != 0 {
 		dst = appendSQLResults(dst, res.SQL)
 	}
+	if fields&withTransaction != 0 {
+		dst = AppendUint(dst, res.Transaction)
+	}
 	return dst
 }
 
@@ -143,8 +156,8 @@ func decodeResult(r *Reader, kind Kind) Result {
 		r.fail("result kind")
 	}
 	res := Result{Kind: kind}
-	flags := r.flags(flagFault|flagOperation|flagDeleted|flagReplayed, "result flags")
-	if flags&(flagFault|flagOperation) == flagOperation {
+	flags := r.flags(flagFault|flagOperation|flagDeleted|flagReplayed|flagSQLiteCode, "result flags")
+	if flags&flagFault == 0 && flags&(flagOperation|flagSQLiteCode) != 0 {
 		r.fail("result flags")
 	}
 	res.Deleted = flags&flagDeleted != 0
@@ -186,6 +199,9 @@ func (res *Result) decodeFields(r *Reader, k *kindInfo) {
 	if k.result&withSQL != 0 {
 		res.SQL = r.sqlResults()
 	}
+	if k.result&withTransaction != 0 {
+		res.Transaction = r.Uint("result transaction")
+	}
 }
 
 // decodeBatch reads the results in a batch, all of one kind. That is never the kind of a
@@ -222,6 +238,11 @@ func decodeFault(r *Reader, flags byte, offset uint64) *fault.Error {
 			r.fail("fault operation")
 		}
 		f.Operation, f.HasOperation = int(op), true
+	}
+	if flags&flagSQLiteCode != 0 {
+		if f.SQLiteCode = string(r.Bytes("sqlite code")); f.SQLiteCode == "" {
+			r.fail("sqlite code")
+		}
 	}
 	return f
 }

@@ -34,6 +34,8 @@ type SQLStatement struct {
 	SQL    []byte
 	Params []SQLValue
 	Action SQLAction // other than SQLRun only in a script, and then without parameters
+
+	ExpectRows Optional // how many rows it must change
 }
 
 // SQLAction is the effect of a statement in a script. Statements that SQLite ignores or
@@ -57,6 +59,9 @@ const (
 //
 // A script allows more statements and more kinds of them, and returns totals and the
 // first results. Its kind is KindSQLScript, and each statement begins with its action.
+//
+// If a statement has ExpectRows, the record is preceded by KindSQLExpect, the number of such
+// statements, and of each its index and ExpectRows.
 type SQLExec struct {
 	Statements []SQLStatement
 	Script     bool
@@ -65,13 +70,17 @@ type SQLExec struct {
 // MaxScript is the maximum number of statements in a script.
 const MaxScript = 1 << 20
 
+// Kind returns KindSQLExec or KindSQLScript, which is also the kind of the result.
+func (x *SQLExec) Kind() Kind {
+	if x.Script {
+		return KindSQLScript
+	}
+	return KindSQLExec
+}
+
 // Append appends the encoded record to dst.
 func (x *SQLExec) Append(dst []byte) []byte {
-	kind := KindSQLExec
-	if x.Script {
-		kind = KindSQLScript
-	}
-	dst = AppendUint(append(dst, byte(kind)), uint64(len(x.Statements)))
+	dst = AppendUint(append(x.appendExpected(dst), byte(x.Kind())), uint64(len(x.Statements)))
 	for i := range x.Statements {
 		s := &x.Statements[i]
 		if x.Script {
@@ -86,11 +95,47 @@ func (x *SQLExec) Append(dst []byte) []byte {
 	return dst
 }
 
-// DecodeSQLExec parses a record of KindSQLExec or KindSQLScript. Texts and values
+func (x *SQLExec) appendExpected(dst []byte) []byte {
+	var n uint64
+	var pairs []byte
+	for i := range x.Statements {
+		if rows := x.Statements[i].ExpectRows; rows.Set {
+			n, pairs = n+1, AppendUint(AppendUint(pairs, uint64(i)), rows.Value)
+		}
+	}
+	if n == 0 {
+		return dst
+	}
+	return append(AppendUint(append(dst, byte(KindSQLExpect)), n), pairs...)
+}
+
+// expectedRows reads the prefix of KindSQLExpect, if there is one: ExpectRows by statement.
+func (r *Reader) expectedRows() (expected map[uint64]uint64) {
+	if KindOf(r.b) != KindSQLExpect {
+		return nil
+	}
+	expectKind(r, KindSQLExpect)
+	expected = map[uint64]uint64{}
+	var least uint64
+	for n := r.operations("expected rows"); n > 0 && r.err == nil; n-- {
+		i := r.Uint("statement with expected rows")
+		if i < least || i > MaxScript {
+			r.fail("statement with expected rows")
+		}
+		expected[i], least = r.Uint("expected rows"), i+1
+	}
+	if len(expected) == 0 {
+		r.fail("expected rows")
+	}
+	return expected
+}
+
+// DecodeSQLExec parses a record of KindSQLExec, KindSQLScript or KindSQLExpect. Texts and values
 // are slices of rec.
 func DecodeSQLExec(rec []byte) (SQLExec, error) {
 	r := Reader{b: rec}
-	x := SQLExec{Script: KindOf(rec) == KindSQLScript}
+	expected := r.expectedRows()
+	x := SQLExec{Script: KindOf(r.b) == KindSQLScript}
 	limit := MaxBatch
 	if x.Script {
 		expectKind(&r, KindSQLScript)
@@ -110,6 +155,13 @@ func DecodeSQLExec(rec []byte) (SQLExec, error) {
 			s.Params = append(s.Params, r.sqlValue("sql param"))
 		}
 		x.Statements = append(x.Statements, s)
+	}
+	for i, rows := range expected {
+		if i >= uint64(len(x.Statements)) {
+			r.fail("statement with expected rows")
+			break
+		}
+		x.Statements[i].ExpectRows = Some(rows)
 	}
 	return x, r.Done("sql")
 }

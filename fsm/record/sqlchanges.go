@@ -42,6 +42,18 @@ type SQLChange struct {
 	RowID Optional // as an int64; not set for a table WITHOUT ROWID
 }
 
+// Add adds the changes of a later record. A copy of s that was made before keeps its content, as
+// long as nothing is added to that copy.
+func (s *SQLChanges) Add(later *SQLChanges) {
+	tables := slices.Concat(s.Tables, later.Tables)
+	slices.Sort(tables)
+	s.Tables = slices.Compact(tables)
+	if !s.More {
+		n := min(len(later.Rows), MaxSQLChanges-len(s.Rows))
+		s.Rows, s.More = append(s.Rows, later.Rows[:n]...), later.More || n < len(later.Rows)
+	}
+}
+
 // Append appends the encoded changes to dst.
 func (s *SQLChanges) Append(dst []byte) []byte {
 	dst = AppendUint(dst, uint64(len(s.Tables)))

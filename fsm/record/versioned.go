@@ -9,10 +9,15 @@ const (
 	FormatAtomicEvents = 6 // the events of an atomic batch or a delete by filter are a transaction
 	FormatSQLCounters  = 6 // last_insert_rowid() and changes() carry over within a transaction
 	FormatSQLTables    = 6 // SQL events name renamed tables, and no shadow or temporary ones
+	FormatSQLCodes     = 7 // a refusal of SQL has SQLite's result code
+	FormatNoOverload   = 7 // an idempotency key stores no refusal with fault.Overloaded
 )
 
-// FormatVersioned is the newest of these, which nodes write into a Versioned.
-const FormatVersioned = 6
+// FormatQueued is the format of KindQueued.
+const FormatQueued = 7
+
+// FormatVersioned is the newest format with such a rule, which nodes write into a Versioned.
+const FormatVersioned = 7
 
 // firstVersioned is the format that introduced KindVersioned.
 const firstVersioned = 6
@@ -44,7 +49,7 @@ func DecodeVersioned(rec []byte) (Versioned, error) {
 		r.fail(fmt.Sprintf("record format %d: a newer version wrote it", v.Format))
 	case v.Format < firstVersioned:
 		r.fail("record format")
-	case kind == 0 || kind == KindVersioned || kind == KindCaptureRowChanges:
+	case kind == 0 || kind == KindVersioned || kind == KindCaptureRowChanges || kind == KindQueued:
 		r.fail("kind of a versioned record")
 	}
 	return v, r.Done("versioned record")

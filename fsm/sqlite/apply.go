@@ -18,51 +18,62 @@ const maxResultBytes = 64 << 20
 type entry struct {
 	at      position // after the records applied so far
 	records uint64
+	steps   int          // of its requests that had a quota
 	results []byte       // encoded results of its records
 	saved   savedResults // during a replay, their results from the earlier run
 }
 
-// Exec stages a KindSQLExec or KindSQLScript record of the entry at index, and its event,
-// under the rules of c.Format. An error is fatal. A refusal is a result and has no effect.
+// Exec stages an encoded record.SQLExec of the entry at index, and its event, under the rules of
+// c.Format. An error is fatal. A refusal is a result and has no effect.
 func (s *Store) Exec(c *record.Change, index uint64, rec []byte) (record.Result, error) {
-	capture := c.Format >= record.FormatCaptureRowChanges
 	x, err := record.DecodeSQLExec(rec)
 	if err != nil {
 		return record.Result{}, err
 	}
+	return s.stage(c, index, rec, func(seed uint64) (record.Result, *record.SQLChanges, error) {
+		switch {
+		case s.completing:
+			return s.nextOutcome()
+		case len(s.entry.results) > maxResultBytes:
+			return record.Result{Kind: x.Kind(), Fault: refuse("other statements return too much at the moment")}, nil, nil
+		}
+		all, f, err := s.w.exec(operation{
+			x: &x, format: c.Format, now: c.Time, seed: seed, shared: s.shared, quota: s.quota, counters: s.counters,
+		})
+		if s.shared != nil && c.Format >= record.FormatSQLCounters {
+			s.counters = all.counters
+		}
+		return all.result(&x, f), all.changes, err
+	})
+}
+
+// stage gets the result of a record from run, or during a replay from the replay log, and stages
+// it with its event. rec identifies the record.
+func (s *Store) stage(c *record.Change, index uint64, rec []byte, run func(seed uint64) (record.Result, *record.SQLChanges, error)) (record.Result, error) {
 	if err := s.beginEntry(index); err != nil {
 		return record.Result{}, s.fatal(err)
 	}
 	e := &s.entry
 	e.at = position{entry: index, chain: e.at.extend(index, c.Time, rec)}
 	e.records++
-	res := record.Result{Kind: record.KindOf(rec)}
-	var changes *record.SQLChanges
-	switch {
-	case index <= s.replayUntil:
-		res, changes, err = e.saved.next(capture)
-	case len(e.results) > maxResultBytes:
-		res.Fault = refuse("other statements return too much at the moment")
-	default:
-		var all execResult
-		all, res.Fault, err = s.w.exec(operation{
-			x: &x, format: c.Format, now: c.Time, seed: seed(index, e.records), shared: s.shared, counters: s.counters,
-		})
-		if s.shared != nil && c.Format >= record.FormatSQLCounters {
-			s.counters = all.counters
-		}
-		changes = all.changes
-		if res.SQL = all.results; x.Script {
-			res.SQLTotal = all.total
-		}
+	capture := c.Format >= record.FormatCaptureRowChanges
+	if index <= s.replayUntil {
+		run = func(uint64) (record.Result, *record.SQLChanges, error) { return e.saved.next(capture, s.quota) }
 	}
+	res, changes, err := run(Seed(index, e.records))
 	if err != nil {
 		return record.Result{}, s.fatal(err)
 	}
-	if res.Fault == nil {
-		emit(c, &res).Changes = changes
+	switch {
+	case res.Fault == nil:
+		emit(c, &res, changes)
+	case c.Format < record.FormatSQLCodes:
+		res.Fault.SQLiteCode = ""
 	}
 	res.Offset = c.Offset
+	if s.quota != nil {
+		e.results = record.AppendUint(e.results, uint64(min(s.quota.used, quickSteps+1)))
+	}
 	e.results = record.AppendBytes(e.results, res.Append(nil))
 	if res.Fault == nil && capture {
 		e.results = changes.Append(e.results)
@@ -89,23 +100,24 @@ func (s *Store) beginEntry(index uint64) error {
 	return err
 }
 
-// emit adds the event of a record that was not refused.
-func emit(c *record.Change, res *record.Result) *record.Event {
-	e := c.Emit(record.SQLExecuted)
-	if res.Kind == record.KindSQLScript {
-		e.Statements, e.RowsAffected = res.SQLTotal.Statements, res.SQLTotal.RowsAffected
-		return e
+// emit adds the event of a record that was not refused, unless it has run no statement.
+func emit(c *record.Change, res *record.Result, changes *record.SQLChanges) {
+	total := res.SQLTotal
+	if res.Kind != record.KindSQLScript {
+		total.Statements = uint64(len(res.SQL))
+		for i := range res.SQL {
+			total.RowsAffected += res.SQL[i].RowsAffected
+		}
 	}
-	e.Statements = uint64(len(res.SQL))
-	for i := range res.SQL {
-		e.RowsAffected += res.SQL[i].RowsAffected
+	if total.Statements > 0 {
+		e := c.Emit(record.SQLExecuted)
+		e.Statements, e.RowsAffected, e.Changes = total.Statements, total.RowsAffected, changes
 	}
-	return e
 }
 
-// seed returns the seed of the random numbers for a record. It depends on the record's
+// Seed returns the seed of the random numbers for a record. It depends on the record's
 // position, because the same statement may occur again.
-func seed(index, record uint64) uint64 {
+func Seed(index, record uint64) uint64 {
 	var b [16]byte
 	binary.LittleEndian.PutUint64(b[:], index)
 	binary.LittleEndian.PutUint64(b[8:], record)
@@ -117,8 +129,8 @@ func seed(index, record uint64) uint64 {
 // no longer than one record can. They also share the counters of the connection.
 func (s *Store) Savepoint() error {
 	s.shared = newBudget()
-	if s.w == nil {
-		return nil // the database is still empty
+	if !s.hasWriter() {
+		return nil
 	}
 	return s.fatal(s.w.savepoint())
 }
@@ -129,15 +141,22 @@ func (s *Store) Keep() { s.shared, s.counters = nil, counters{} }
 // Undo reverts the changes since the last Savepoint.
 func (s *Store) Undo() error {
 	s.shared, s.counters = nil, counters{}
-	if s.w == nil {
+	if !s.hasWriter() {
 		return nil
 	}
 	return s.fatal(s.w.undo())
 }
 
+// hasWriter reports whether there is a database whose writer is not that of a lane.
+func (s *Store) hasWriter() bool { return s.w != nil && s.lane == nil && !s.completing }
+
 // Flush writes the results of the current entry to the replay log. It is the last step before
 // Commit.
 func (s *Store) Flush() error {
+	if s.lane != nil && s.lane.failure() != nil {
+		_, err := s.closeLane()
+		return err
+	}
 	e := &s.entry
 	switch {
 	case e.records == 0:
@@ -174,6 +193,7 @@ func (s *Store) Commit(index uint64) error {
 		s.at = e.at
 		*e = entry{results: reuse(e.results)}
 	}
+	e.steps = 0
 	if s.replayUntil != 0 && index >= s.replayUntil {
 		s.replayUntil = 0
 		s.replaying.Store(false)
@@ -181,13 +201,15 @@ func (s *Store) Commit(index uint64) error {
 	return nil
 }
 
-// Next begins the transaction of the next entry.
+// Next begins the transaction of the next entry, or starts the lane.
 func (s *Store) Next() error {
-	if !s.committed {
-		return nil
+	if s.committed {
+		s.committed = false
+		if err := s.w.next(); err != nil {
+			return s.fatal(err)
+		}
 	}
-	s.committed = false
-	return s.fatal(s.w.next())
+	return s.StartLane()
 }
 
 // reuse truncates b for the next entry, or returns nil if b is too large to retain.

@@ -19,6 +19,7 @@ const replayTable = "_kissvdb"
 type authorizer struct {
 	writer     bool         // the connection may write
 	client     bool         // the statement is a client's, not an internal one
+	querying   bool         // it is a query on the connection that writes
 	validating bool         // it is compiled only to validate it for the writer
 	script     bool         // it is part of a script, which may do more
 	scriptOnly bool         // it does something that is only allowed in scripts
@@ -64,7 +65,7 @@ func (a *authorizer) recordTables(action sqlite3.AuthorizerActionCode, name3rd, 
 var (
 	errAttach        = refuse("ATTACH and DETACH are not allowed: there is one database, the same on every node")
 	errVacuum        = refuse("VACUUM is not allowed: each node looks after its own file")
-	errTxControl     = refuse("transactions are not opened by hand: send the statements in one request, as \"statements\", or use /v1/tx")
+	errTxControl     = refuse("transactions are not controlled by statements: use /v1/sql/begin, or send the statements in one request, as \"statements\"")
 	errTemp          = refuse("temporary objects are not allowed: no connection belongs to one client")
 	errReservedTable = refuse("the table " + replayTable + " belongs to the store")
 	errNotAllowed    = refuse("the statement is not allowed")
@@ -86,7 +87,10 @@ func (a *authorizer) explain(err error) error {
 
 // authorize implements SQLite's callback. The meaning of the names depends on the
 // action.
-func (a *authorizer) authorize(action sqlite3.AuthorizerActionCode, name3rd, name4th, schema, _ string) sqlite3.AuthorizerReturnCode {
+func (a *authorizer) authorize(action sqlite3.AuthorizerActionCode, name3rd, name4th, schema, inner string) sqlite3.AuthorizerReturnCode {
+	if a.querying && a.client {
+		return a.authorizeRead(action, name3rd, name4th, schema, inner)
+	}
 	if a.writer && action == sqlite3.AUTH_READ && name4th == "rootpage" && strings.EqualFold(name3rd, "sqlite_master") {
 		return sqlite3.AUTH_IGNORE // rootpage depends on this node's file: statements that write see NULL
 	}

@@ -305,7 +305,11 @@ func nonNil(b []byte) []byte {
 func (c *conn) results(s *statement, left *budget) (res record.SQLResult, err error) {
 	c.db.SetInterrupt(left)
 	defer c.db.SetInterrupt(context.Background())
-	c.host.meter.start(left.steps)
+	limit := left.steps
+	if left.quota != nil {
+		limit = min(limit, quickSteps-left.quota.used)
+	}
+	c.host.meter.start(limit)
 	defer c.host.meter.stop()
 	c.host.resetSteps()
 	n := s.ColumnCount()
@@ -320,7 +324,7 @@ func (c *conn) results(s *statement, left *budget) (res record.SQLResult, err er
 	for left.checks++; s.Step(); left.checks++ {
 		row, size, err := s.row(raw)
 		if err == nil {
-			err = left.addRow(size)
+			err = left.addRow(size + n*left.perValue)
 		}
 		if err != nil {
 			return res, err

@@ -50,10 +50,15 @@ type budget struct {
 	steps       int
 	rows        int
 	bytes       int
+	perValue    int          // bytes that each value of a row counts in addition
 	checkGrowth func() error // for writes: returns an error if the tables have grown too much
 	growthErr   error        // the error of checkGrowth
 
-	// Only for queries, which can also be canceled and time out.
+	// Only for writes within apply.
+	quota *quota
+	host  *host
+
+	// Only for queries, which can also time out.
 	deadline time.Time
 	timedOut bool // the query was canceled or its deadline has passed
 	slice    timeSlice
@@ -68,6 +73,9 @@ func (b *budget) Err() error {
 	if b.checks--; b.checks < 0 {
 		return context.DeadlineExceeded
 	}
+	if b.quota != nil && b.host.inOutermostStatement() && !b.quota.progress() {
+		return context.DeadlineExceeded
+	}
 	if b.checkGrowth != nil {
 		if err := b.checkGrowth(); err != nil {
 			b.growthErr = err
@@ -75,7 +83,7 @@ func (b *budget) Err() error {
 		}
 	}
 	if b.deadline.IsZero() {
-		return nil
+		return b.Context.Err()
 	}
 	now := time.Now()
 	if b.Context.Err() != nil || now.After(b.deadline) || !b.slice.renew(b.Context, now, b.deadline) {
@@ -99,24 +107,21 @@ func (b *budget) addRow(bytes int) error {
 	b.bytes -= bytes
 	switch {
 	case b.rows < 0:
-		return refuse("more than %d rows are returned", maxRows)
+		return refuseAs(sqlite3.TOOBIG, "more than %d rows are returned", maxRows)
 	case b.bytes < 0:
-		return refuse("more than %d MiB are returned", maxRowBytes>>20)
+		return refuseAs(sqlite3.TOOBIG, "more than %d MiB are returned", maxRowBytes>>20)
 	}
 	return nil
 }
 
-// refuse returns the error of a refused statement.
-func refuse(format string, args ...any) *fault.Error { return fault.New(fault.SQLite, format, args...) }
-
 var (
-	errSteps      = refuse("the statement takes too long: more than %d million steps", maxSteps/1_000_000)
-	errGrowth     = refuse("the tables grow by more than 512 MiB at once, or one is out of row numbers")
-	errForeignKey = refuse("FOREIGN KEY constraint failed")
+	errSteps      = refuseAs(sqlite3.INTERRUPT, "the statement takes too long: more than %d million steps", maxSteps/1_000_000)
+	errGrowth     = refuseAs(sqlite3.FULL, "the tables grow by more than 512 MiB at once, or one is out of row numbers")
+	errForeignKey = refuseAs(sqlite3.CONSTRAINT_FOREIGNKEY, "FOREIGN KEY constraint failed")
 )
 
 func errMemory() *fault.Error {
-	return refuse("the statement takes too much memory, or is nested too deep")
+	return refuseAs(sqlite3.NOMEM, "the statement takes too much memory, or is nested too deep")
 }
 
 func errOverloaded() *fault.Error {
@@ -151,7 +156,7 @@ func (c *conn) refusal(err error) *fault.Error {
 	case sqlite3.IOERR, sqlite3.NOTADB, sqlite3.CANTOPEN, sqlite3.PERM, sqlite3.BUSY, sqlite3.PROTOCOL, sqlite3.READONLY:
 		return nil
 	}
-	return refuse("%s", message(err, extended))
+	return refuseAs(extended, "%s", message(err, extended))
 }
 
 // message returns SQLite's message without the driver's prefix.

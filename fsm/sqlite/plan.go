@@ -11,8 +11,9 @@ import (
 // Plan sets the action of statements that SQLite does not run inside a transaction, such as
 // BEGIN and some pragmas. If there are any, the request becomes a script. Plan refuses
 // statements that make no sense within a single request.
-func Plan(x *record.SQLExec) error {
-	p := plan{multi: len(x.Statements) > 1}
+// If open is set, the request is part of a transaction, until whose end its pragmas hold.
+func Plan(x *record.SQLExec, open bool) error {
+	p := plan{multi: len(x.Statements) > 1, open: open}
 	for i := range x.Statements {
 		s := &x.Statements[i]
 		if reason := p.add(s); reason != nil {
@@ -32,9 +33,36 @@ func Plan(x *record.SQLExec) error {
 	return nil
 }
 
+// ParseSavepoint parses SAVEPOINT, RELEASE and ROLLBACK TO. The name is in lower case. For all
+// other statements, it returns record.StepExec.
+func ParseSavepoint(sql []byte) (op record.SQLStepOp, name string) {
+	l := lexer{text: string(sql[:min(len(sql), maxCachedLen)])}
+	switch {
+	case l.accept("SAVEPOINT"):
+		op = record.StepSavepoint
+	case l.accept("RELEASE"):
+		op = record.StepRelease
+	case l.accept("ROLLBACK", "TO"), l.accept("ROLLBACK", "TRANSACTION", "TO"):
+		op = record.StepRollbackTo
+	default:
+		return record.StepExec, ""
+	}
+	if op != record.StepSavepoint {
+		l.accept("SAVEPOINT")
+	}
+	kind, name := l.next()
+	for l.accept(";") {
+	}
+	if end, _ := l.next(); end != tokenEnd || kind != tokenWord && kind != tokenName && kind != tokenText {
+		return record.StepExec, ""
+	}
+	return op, foldName(unquoted(name))
+}
+
 // plan is the state of Plan between two statements.
 type plan struct {
 	multi  bool
+	open   bool
 	inTx   bool // between BEGIN and COMMIT
 	script bool // the request must become a script
 
@@ -43,7 +71,7 @@ type plan struct {
 
 var (
 	errLonePragma      = refuse("the PRAGMA holds for one request: send it with the statements that it is for, as \"statements\" or as a script")
-	errPartialRollback = refuse("a request is one transaction, and takes effect as a whole or not at all: only BEGIN and COMMIT may stand around its statements")
+	errPartialRollback = refuse("a request is one transaction, and takes effect as a whole or not at all: only BEGIN and COMMIT may stand around its statements. A savepoint needs /v1/sql/begin, and a request of its own")
 	errNestedBegin     = refuse("there is a BEGIN before, without its COMMIT")
 	errNoBegin         = refuse("there is no BEGIN before")
 )
@@ -121,6 +149,7 @@ func (p *plan) set(s *record.SQLStatement, action record.SQLAction) *fault.Error
 
 func (p *plan) pragma(s *record.SQLStatement) *fault.Error {
 	name, value := parsePragma(string(s.SQL))
+	lasts := p.multi || p.open // a later statement can profit from it
 	switch {
 	case name == "user_version" || name == "application_id":
 		p.script = p.script || value != "" || p.multi
@@ -130,13 +159,13 @@ func (p *plan) pragma(s *record.SQLStatement) *fault.Error {
 		return p.set(s, record.SQLForeignKeysOn)
 	case name == "defer_foreign_keys" && !isOn(value), name == "legacy_alter_table" && !isOn(value):
 		return p.set(s, record.SQLSkip) // off is the state after each request
-	case name == "foreign_keys" && p.multi:
+	case name == "foreign_keys" && lasts:
 		return p.set(s, record.SQLForeignKeysOff)
-	case name == "defer_foreign_keys" && p.multi:
+	case name == "defer_foreign_keys" && lasts:
 		return p.set(s, record.SQLDeferForeignKey)
 	case name == "foreign_keys" || name == "defer_foreign_keys":
 		return errLonePragma
-	case p.multi && isTuningPragma(name):
+	case lasts && isTuningPragma(name):
 		return p.set(s, record.SQLSkip)
 	default:
 		p.script = p.script || p.multi

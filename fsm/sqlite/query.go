@@ -14,15 +14,40 @@ import (
 // work of a step depends on the size of its values.
 const queryTime = 10 * time.Second
 
+// maxLargeBytes limits the result of a large Query.
+// Each value counts with largeValueBytes more, for its memory.
+const (
+	maxLargeBytes   = 64 << 20
+	largeValueBytes = 48
+)
+
+// Query is a read-only statement whose rows are collected in memory.
+type Query struct {
+	record.SQLStatement
+	// Large lifts the limit of rows, and raises that of bytes. It is for transactions, which cannot
+	// stream rows, because their next statement may come before the last row is read.
+	Large bool
+	Now   int64 // the time of day in Unix ms; not used by Reader.Query
+}
+
+// queryAt is Query at the time of day of q.
+func (r *Reader) queryAt(ctx context.Context, q *Query) (record.SQLResult, error) {
+	r.c.host.now = q.Now
+	return r.Query(ctx, q)
+}
+
 // Query runs a read-only statement and returns its rows. It has the same limits as a write,
 // and is canceled with ctx. A refusal is a *fault.Error; other errors are local failures.
-func (r *Reader) Query(ctx context.Context, x *record.SQLStatement) (res record.SQLResult, err error) {
-	left := newBudget()
+func (r *Reader) Query(ctx context.Context, q *Query) (res record.SQLResult, err error) {
+	left, tooLarge := newBudget(), errResultTooLarge
+	if q.Large {
+		left.rows, left.bytes, left.perValue, tooLarge = maxLargeBytes, maxLargeBytes, largeValueBytes, errTransactionResultTooLarge
+	}
 	now := time.Now()
 	left.Context, left.deadline = ctx, now.Add(queryTime)
 	left.slice = timeSlice{cores: r.readers.cores, until: now.Add(sliceTime)}
 	defer left.slice.release()
-	err = r.run(left, x, func(s *statement) (err error) {
+	err = r.run(left, &q.SQLStatement, func(s *statement) (err error) {
 		if res, err = r.c.results(s, left); err == nil && r.c.host.meter.steps > left.steps {
 			err = errSteps // the meter has interrupted a function
 		}
@@ -30,13 +55,15 @@ func (r *Reader) Query(ctx context.Context, x *record.SQLStatement) (res record.
 		return err
 	})
 	if left.rows < 0 || left.bytes < 0 {
-		err = errResultTooLarge
+		err = tooLarge
 	}
 	return res, r.explain(left, err)
 }
 
 // errResultTooLarge is for queries only; writes cannot stream their rows.
-var errResultTooLarge = refuse("the query returns more than %d rows or %d MiB: ask for fewer with LIMIT, or for lines without a limit by \"Accept: application/x-ndjson\"", maxRows, maxRowBytes>>20)
+var errResultTooLarge = refuseAs(sqlite3.TOOBIG, "the query returns more than %d rows or %d MiB: ask for fewer with LIMIT, or for lines without a limit by \"Accept: application/x-ndjson\"", maxRows, maxRowBytes>>20)
+
+var errTransactionResultTooLarge = refuseAs(sqlite3.TOOBIG, "the query returns more than %d MiB within a transaction: ask for fewer rows with LIMIT, or outside the transaction", maxLargeBytes>>20)
 
 // reads reports whether a statement returns rows and changes nothing. EXPLAIN does not run the
 // explained statement.

@@ -29,7 +29,7 @@ func (r *replica) query(ctx context.Context, text string, params ...any) (string
 
 func queryRows(ctx context.Context, q *sqlite.Reader, text string, params ...any) (string, error) {
 	s := stmt(text, params...)
-	res, err := q.Query(ctx, &s)
+	res, err := q.Query(ctx, &sqlite.Query{SQLStatement: s})
 	if err != nil {
 		return "", err
 	}
@@ -154,11 +154,11 @@ func TestQueryRefused(t *testing.T) {
 		{"ANALYZE", "the statement writes"},
 		{"VACUUM", "VACUUM is not allowed"},
 		{"VACUUM INTO '/tmp/x'", "VACUUM is not allowed"},
-		{"BEGIN", "transactions are not opened by hand"},
-		{"COMMIT", "transactions are not opened by hand"},
-		{"ROLLBACK", "transactions are not opened by hand"},
-		{"SAVEPOINT x", "transactions are not opened by hand"},
-		{"RELEASE x", "transactions are not opened by hand"},
+		{"BEGIN", "transactions are not controlled by statements"},
+		{"COMMIT", "transactions are not controlled by statements"},
+		{"ROLLBACK", "transactions are not controlled by statements"},
+		{"SAVEPOINT x", "transactions are not controlled by statements"},
+		{"RELEASE x", "transactions are not controlled by statements"},
 		{"ATTACH 'x' AS x", "ATTACH and DETACH are not allowed"},
 		{"DETACH main", "ATTACH and DETACH are not allowed"},
 		{"PRAGMA journal_mode = DELETE", "PRAGMA journal_mode: only a PRAGMA that describes"},
@@ -337,7 +337,7 @@ func TestValidate(t *testing.T) {
 		{stmt("WITH x AS (SELECT 1) SELECT * FROM x"), "only reads"},
 		{stmt("PRAGMA table_info(t)"), "only reads"},
 		{stmt("EXPLAIN DELETE FROM t"), "only reads"},
-		{stmt("BEGIN"), "transactions are not opened by hand"},
+		{stmt("BEGIN"), "transactions are not controlled by statements"},
 		{stmt("PRAGMA user_version = 1"), "PRAGMA user_version: only a PRAGMA that describes"},
 		{stmt("CREATE TEMP TABLE x(y)"), "temporary objects are not allowed"},
 		{stmt("VACUUM"), "VACUUM is not allowed"},
@@ -395,7 +395,7 @@ func BenchmarkQuery(b *testing.B) {
 			if err != nil {
 				b.Fatal(err)
 			}
-			res, err := c.Query(b.Context(), &q)
+			res, err := c.Query(b.Context(), &sqlite.Query{SQLStatement: q})
 			if err != nil || len(res.Rows) != 1 {
 				b.Fatal(fmt.Sprint(res, err))
 			}

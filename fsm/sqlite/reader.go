@@ -32,6 +32,7 @@ type readers struct {
 
 	streams  chan struct{} // semaphore of streaming queries
 	walPages atomic.Int64  // pages in the WAL
+	pins     atomic.Int64  // number of open Pins
 
 	mu         sync.Mutex // guards the fields below
 	idle       []*conn    // most recently used last
@@ -52,6 +53,7 @@ type Reader struct {
 	c          *conn
 	generation int
 	internal   bool          // it does not count as a running query
+	borrowed   bool          // c is the connection that writes
 	hold       *sqlite3.Stmt // a started query, which keeps the read transaction open
 }
 
@@ -233,7 +235,9 @@ func (q *readers) trim() {
 func (r *Reader) drop() {
 	c := r.c
 	r.c, r.hold = nil, nil
-	_ = c.abandon() // nothing is lost: it only reads
+	if !r.borrowed {
+		_ = c.abandon() // nothing is lost: it only reads
+	}
 }
 
 func (q *readers) replaced(generation int) bool {

@@ -11,6 +11,7 @@ import (
 // TestRefused checks that a refused record has no effect, also on the other records of its
 // entry.
 func TestRefused(t *testing.T) {
+	const txControl = `transactions are not controlled by statements: use /v1/sql/begin, or send the statements in one request, as "statements"`
 	t.Parallel()
 	r := newReplica(t, t.TempDir())
 	r.must(rec(
@@ -28,13 +29,13 @@ func TestRefused(t *testing.T) {
 		{"VACUUM", "VACUUM is not allowed: each node looks after its own file"},
 		{"VACUUM INTO 'x.db'", "VACUUM is not allowed: each node looks after its own file"},
 		{"SELECT load_extension('x')", "no such function: load_extension"},
-		{"BEGIN", "transactions are not opened by hand: send the statements in one request, as \"statements\", or use /v1/tx"},
-		{"COMMIT", "transactions are not opened by hand: send the statements in one request, as \"statements\", or use /v1/tx"},
-		{"END", "transactions are not opened by hand: send the statements in one request, as \"statements\", or use /v1/tx"},
-		{"ROLLBACK", "transactions are not opened by hand: send the statements in one request, as \"statements\", or use /v1/tx"},
-		{"SAVEPOINT x", "transactions are not opened by hand: send the statements in one request, as \"statements\", or use /v1/tx"},
-		{"RELEASE record", "transactions are not opened by hand: send the statements in one request, as \"statements\", or use /v1/tx"},
-		{"ROLLBACK TO mark", "transactions are not opened by hand: send the statements in one request, as \"statements\", or use /v1/tx"},
+		{"BEGIN", txControl},
+		{"COMMIT", txControl},
+		{"END", txControl},
+		{"ROLLBACK", txControl},
+		{"SAVEPOINT x", txControl},
+		{"RELEASE record", txControl},
+		{"ROLLBACK TO mark", txControl},
 		{"CREATE TEMP TABLE x(a)", "temporary objects are not allowed: no connection belongs to one client"},
 		{"CREATE TABLE temp.x(a)", "temporary objects are not allowed: no connection belongs to one client"},
 		{"CREATE TEMP VIEW x AS SELECT 1", "temporary objects are not allowed: no connection belongs to one client"},

@@ -110,8 +110,13 @@ func positionOf(row []any) (position, error) {
 var errDiverged = errors.New("sqlite: the database has another past than the log")
 
 // hasPosition reports whether p is in the history of the database.
-func (w *writer) hasPosition(p position) (bool, error) {
-	row, err := w.c.queryRow("SELECT entry, chain FROM "+replayTable+" WHERE entry = ?", p.entry)
+func (s *Store) hasPosition(p position) (bool, error) {
+	r, err := s.view() // the writer may be in use
+	if err != nil {
+		return false, err
+	}
+	defer r.Close()
+	row, err := r.c.queryRow("SELECT entry, chain FROM "+replayTable+" WHERE entry = ?", p.entry)
 	if row == nil || err != nil {
 		return false, err
 	}
@@ -160,8 +165,12 @@ func (w *writer) loadResults(entry uint64) (savedResults, error) {
 	return savedResults{chain: uint64(chain), reader: record.NewReader(results)}, nil
 }
 
-// next returns the result of the next record and, if capture is set, its row changes.
-func (a *savedResults) next(capture bool) (record.Result, *record.SQLChanges, error) {
+// next returns the result of the next record and, if capture is set, its row changes. A record
+// with a quota is preceded by the steps that its request had used.
+func (a *savedResults) next(capture bool, q *quota) (record.Result, *record.SQLChanges, error) {
+	if q != nil {
+		q.used = int(min(a.reader.Uint("steps"), quickSteps+1))
+	}
 	encoded := a.reader.Bytes("answer")
 	if a.reader.Failed() {
 		return record.Result{}, nil, errDiverged

@@ -82,7 +82,7 @@ func (x *Restore) Local() bool {
 	if x.s.w == nil || x.s.replayUntil == 0 && x.s.at.entry > x.at.entry {
 		return false // there is no database, or it would have to go back
 	}
-	found, err := x.s.w.hasPosition(x.at)
+	found, err := x.s.hasPosition(x.at)
 	if err != nil || !found || x.s.replayUntil > max(x.s.logEnd, x.at.entry) {
 		x.s.log.Info("restoring the SQL database from the snapshot", "entry", x.at.entry, "error", err)
 		return false
@@ -141,6 +141,9 @@ func truncatedError(err error) error {
 // cannot be used; restarting from the same snapshot works.
 func (x *Restore) Commit() error {
 	s := x.s
+	if err := s.RollbackLane(); err != nil {
+		return err
+	}
 	s.entry, s.committed = entry{}, false
 	s.saved.Store(x.at.entry)
 	if !x.local && (s.w != nil || x.at.entry != 0) {

@@ -21,7 +21,7 @@ func script(t testing.TB, text string) []byte {
 		t.Fatal(err)
 	}
 	x := record.SQLExec{Script: true, Statements: statements}
-	if err := sqlite.Plan(&x); err != nil {
+	if err := sqlite.Plan(&x, false); err != nil {
 		t.Fatal(err)
 	}
 	return x.Append(nil)
@@ -178,7 +178,7 @@ func TestPlanRefuses(t *testing.T) {
 	for text, want := range map[string]string{
 		"PRAGMA foreign_keys=OFF":           "holds for one request",
 		"PRAGMA defer_foreign_keys=ON":      "holds for one request",
-		"BEGIN":                             "transactions are not opened by hand",
+		"BEGIN":                             "transactions are not controlled by statements",
 		"BEGIN; SELECT 1":                   "BEGIN without COMMIT",
 		"BEGIN; BEGIN; COMMIT":              "statement 2, BEGIN: there is a BEGIN before",
 		"SELECT 1; COMMIT":                  "statement 2, COMMIT: there is no BEGIN before",
@@ -189,7 +189,7 @@ func TestPlanRefuses(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := sqlite.Plan(&record.SQLExec{Statements: statements}); err == nil || !strings.Contains(err.Error(), want) {
+		if err := sqlite.Plan(&record.SQLExec{Statements: statements}, false); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", text, err, want)
 		}
 	}

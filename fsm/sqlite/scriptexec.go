@@ -9,6 +9,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // maxResults is how many statements of a script return results. The others only count in the
@@ -43,7 +44,17 @@ func (a *execResult) add(res record.SQLResult) {
 	}
 }
 
-// foreignKeys is the state of foreign key enforcement while a record runs.
+// result returns the result of x, which was refused if f is set.
+func (a *execResult) result(x *record.SQLExec, f *fault.Error) record.Result {
+	res := record.Result{Kind: x.Kind(), Fault: f, SQL: a.results}
+	if x.Script {
+		res.SQLTotal = a.total
+	}
+	return res
+}
+
+// foreignKeys is the state of foreign key enforcement until the end of a record, or of a
+// transaction that spans entries.
 type foreignKeys struct {
 	off      bool
 	wereOff  bool
@@ -51,7 +62,8 @@ type foreignKeys struct {
 }
 
 // perform performs the action that replaces a statement.
-func (w *writer) perform(keys *foreignKeys, action record.SQLAction) error {
+func (w *writer) perform(action record.SQLAction) error {
+	keys := &w.keys
 	switch action {
 	case record.SQLForeignKeysOff, record.SQLForeignKeysOn:
 		keys.off = action == record.SQLForeignKeysOff
@@ -67,9 +79,10 @@ func (w *writer) perform(keys *foreignKeys, action record.SQLAction) error {
 	return nil
 }
 
-// resetForeignKeys resets the foreign key settings after a record.
-func (w *writer) resetForeignKeys(keys *foreignKeys) error {
-	var err error
+// resetForeignKeys resets the foreign key settings.
+func (w *writer) resetForeignKeys() (err error) {
+	keys := w.keys
+	w.keys = foreignKeys{}
 	if keys.off {
 		_, err = w.c.db.Config(sqlite3.DBCONFIG_ENABLE_FKEY, true)
 	}
@@ -80,15 +93,16 @@ func (w *writer) resetForeignKeys(keys *foreignKeys) error {
 }
 
 // checkForeignKeys refuses a record that leaves rows that violate a foreign key.
-func (w *writer) checkForeignKeys(keys *foreignKeys) error {
+func (w *writer) checkForeignKeys() error {
 	open, _, err := w.c.db.Status(sqlite3.DBSTATUS_DEFERRED_FKS, false)
 	if err == nil && open != 0 {
 		err = errForeignKey
 	}
-	if err != nil || !keys.wereOff {
+	if err != nil || !w.keys.wereOff {
 		return err
 	}
 	left := newBudget()
+	left.Context = w.ctx
 	w.c.db.SetInterrupt(left)
 	defer w.c.db.SetInterrupt(context.Background())
 	check, _, err := w.c.db.Prepare("PRAGMA foreign_key_check")
@@ -110,5 +124,5 @@ func (w *writer) checkForeignKeys(keys *foreignKeys) error {
 	if len(broken) > maxViolations {
 		broken[maxViolations] = "and more"
 	}
-	return refuse("%s: %s", errForeignKey.Message, strings.Join(broken, ", "))
+	return refuseAs(sqlite3.CONSTRAINT_FOREIGNKEY, "%s: %s", errForeignKey.Message, strings.Join(broken, ", "))
 }

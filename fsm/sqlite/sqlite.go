@@ -8,6 +8,10 @@
 // file.
 //
 //	sqlite.go, apply.go, writer.go               the store, and the connection that writes
+//	rollback.go                                  undoing records, and repeating the others
+//	quick.go                                     which requests are too slow for apply
+//	transaction.go, lane.go, session.go          transactions that span entries, beside apply
+//	pin.go                                       earlier versions, for transactions that only read
 //	conn.go, addressspace.go                     a connection to the engine, and its memory
 //	replaylog.go                                 which entries the file contains, and their results
 //	plan.go, script.go, undump.go, validate.go   before the log: requests, scripts, dumps, validation
@@ -16,7 +20,7 @@
 //	host.go, math.go, scratch.go                 deterministic time, randomness, math and temporary files
 //	limits.go, work.go, meter.go                 deterministic accounting of a statement's work
 //	changelog.go, tables.go, counters.go         the rows and tables that a record changes
-//	authorize.go                                 what statements may do
+//	authorize.go, codes.go                       what statements may do; result codes
 //	reader.go, query.go, stream.go, timeslice.go queries, concurrent with writes
 //	frozen.go, restore.go, digest.go             snapshots and checksums
 //	image.go, chunkedcopy.go, patches.go         incremental copies of the file for snapshots
@@ -81,6 +85,12 @@ type Store struct {
 	entry       entry         // the current one
 	shared      *budget       // shared by all records since the savepoint; nil = no savepoint
 	counters    counters      // after the last record since the savepoint
+	quota       *quota        // see Quickly
+
+	lane        *Lane     // has the writer; nil = none
+	slowRequest bool      // see OpenLane
+	completing  bool      // see CompleteLane
+	outcomes    []Outcome // that Exec returns meanwhile
 	// committed is true from Commit to Next, while the writer has no transaction.
 	committed bool
 
@@ -190,8 +200,9 @@ func (s *Store) disconnect() error {
 
 // Close closes the database. It is idempotent.
 func (s *Store) Close() error {
+	_, err := s.closeLane()
 	s.readers.close()
-	err := s.disconnect()
+	err = errors.Join(err, s.disconnect())
 	err = errors.Join(err, s.checkpointer.close())
 	if s.corrupted.Swap(false) {
 		err = errors.Join(err, s.location.quarantine())

@@ -85,18 +85,25 @@ func (r *Reader) stream(left *budget, s *statement, out Sink) error {
 	}
 }
 
+var errWrites = &fault.Error{Code: fault.InvalidArgument, Message: "the statement writes: queries only read, /v1/sql/exec writes", SQLiteCode: ErrReadOnly.SQLiteCode}
+
 // run compiles a read-only statement and calls fn to run it.
 func (r *Reader) run(left *budget, x *record.SQLStatement, fn func(*statement) error) (err error) {
 	defer recoverEngine(&err)
 	c := r.c
 	c.host.ioErr = nil
-	s, err := c.prepare(x.SQL)
+	var s *statement
+	if r.borrowed { // writes are compiled differently, and must not find it in the cache
+		s, err = c.newStatement(string(x.SQL))
+	} else {
+		s, err = c.prepare(x.SQL)
+	}
 	if err != nil {
 		return err
 	}
 	defer c.release(s)
 	if !s.reads() {
-		return fault.New(fault.InvalidArgument, "the statement writes: queries only read, /v1/sql/exec writes")
+		return errWrites
 	}
 	if err := s.bindAll(x.Params); err != nil {
 		return err
@@ -119,7 +126,7 @@ func (r *Reader) explain(left *budget, err error) error {
 		return errMemory()
 	}
 	if errors.Is(err, sqlite3.INTERRUPT) && left.timedOut {
-		return refuse("the statement takes too long")
+		return refuseAs(sqlite3.INTERRUPT, "the statement takes too long")
 	}
 	if f := r.c.refusal(err); f != nil {
 		return f

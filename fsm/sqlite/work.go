@@ -121,7 +121,8 @@ func (h *host) accumulatedLength(ctx int32) int {
 
 // Offsets in sqlite3, the connection, and in Vdbe, a compiled statement.
 const (
-	dbPrograms   = 4 // head of a linked list, newest first
+	dbPrograms   = 4   // head of a linked list, newest first
+	dbExecuting  = 208 // sqlite3.nVdbeExec
 	programNext  = 8
 	programSteps = 180
 )
@@ -155,6 +156,10 @@ func (h *host) usedPages() int64 {
 	}
 	return int64(all) - int64(free)
 }
+
+// inOutermostStatement reports whether the engine is running a statement, and not one that this
+// statement has started.
+func (h *host) inOutermostStatement() bool { return h.get32(uint32(h.db)+dbExecuting) == 1 }
 
 // firstProgram returns the head of the connection's list of compiled statements.
 func (h *host) firstProgram() uint32 { return h.get32(uint32(h.db) + dbPrograms) }

@@ -1,6 +1,7 @@
 package sqlite
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
@@ -40,6 +41,7 @@ type writer struct {
 	pages       int             // in the WAL
 	maxPages    int64           // limit of the database file
 	usedAtStart int64           // pages in use when the current entry began
+	uncommitted roaring.Bitmap  // like written, but since the last commit
 	written     roaring.Bitmap  // zero-based indexes of the pages written since the last snapshot
 	chunks      map[uint32]bool // the chunks of those pages
 
@@ -48,6 +50,14 @@ type writer struct {
 	mark     int         // index in done of the savepoint; -1 = there is none
 	marked   bool        // the savepoint exists in SQLite too; it is created lazily
 	schema   bool        // the current entry has changed the schema
+	keys     foreignKeys
+
+	// While a Lane has the writer, ctx is that of the lane, and a transaction that SQLite rolls
+	// back is not repeated, but aborted.
+	ctx      context.Context
+	detached bool
+	aborted  bool
+	large    bool // the transaction of the current entry is that of a lane
 }
 
 // operation is a record with everything that its result depends on.
@@ -58,7 +68,10 @@ type operation struct {
 	now      int64    // the store's time in Unix ms
 	seed     uint64   // of its random numbers
 	shared   *budget  // shared by several records; nil = it has its own
+	quota    *quota   // nil = none
+	open     bool     // the transaction goes on, so foreign keys are checked later
 	cost     int      // the steps that it took
+	control  string   // a statement about a client's savepoint, which replaces all of the above
 }
 
 const (
@@ -79,7 +92,7 @@ func openWriter(loc location, committed func(pages int)) (*writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := &writer{location: loc, space: space, committed: committed, chunks: map[uint32]bool{}}
+	w := &writer{location: loc, space: space, committed: committed, ctx: context.Background(), chunks: map[uint32]bool{}}
 	return w, w.connect()
 }
 
@@ -101,11 +114,8 @@ func (w *writer) tryConnect() error {
 		w.pages = pages
 		return nil
 	})
-	c.host.written = func(page uint32) {
-		w.written.Add(page - 1)
-		w.chunks[(page-1)/chunkPages] = true
-	}
-	w.c, w.maxPages, w.log = c, 0, &changeLog{c: c}
+	c.host.written = func(page uint32) { w.uncommitted.Add(page - 1) }
+	w.c, w.maxPages, w.log, w.keys = c, 0, &changeLog{c: c}, foreignKeys{}
 	return w.begin()
 }
 
@@ -171,13 +181,19 @@ func (w *writer) tryExec(op operation, fresh bool) (execResult, *fault.Error, er
 	if left == nil {
 		left = newBudget()
 	}
-	left.checkGrowth = w.checkGrowth
+	left.Context, left.checkGrowth, left.quota, left.host = w.ctx, w.checkGrowth, op.quota, &w.c.host
 	before := *left
+	var quotaBefore quota
+	if op.quota != nil {
+		quotaBefore = *op.quota
+	}
 	results, err := w.run(op, left)
 	var panicked *enginePanic
 	if errors.As(err, &panicked) && !fresh {
 		// This happens only on some nodes, so it must not count against any limit.
-		*left = before
+		if *left = before; op.quota != nil {
+			*op.quota = quotaBefore
+		}
 		repeated := w.repeated
 		err := w.reconnect()
 		w.repeated = repeated
@@ -190,7 +206,7 @@ func (w *writer) tryExec(op operation, fresh bool) (execResult, *fault.Error, er
 		f, err := w.refuse(err)
 		return execResult{}, f, err
 	}
-	op.shared = nil // a repetition gets a budget of its own
+	op.shared, op.quota = nil, nil // a repetition gets a budget of its own
 	op.cost = before.steps - left.steps
 	w.done = append(w.done, op)
 	return results, nil, w.c.exec(sqlKeep)
@@ -208,33 +224,33 @@ func (w *writer) run(op operation, left *budget) (all execResult, err error) {
 	defer w.log.end()
 	c.authorizer.script = op.x.Script
 	defer func() { c.authorizer.script = false }()
-	var keys foreignKeys
 	all = newExecResult(op.x)
 	for i := range op.x.Statements {
-		var res record.SQLResult
-		s := &op.x.Statements[i]
-		if s.Action == record.SQLRun {
-			res, err = w.statement(s, i, left)
-		} else {
-			res.LastInsertID, err = c.db.LastInsertRowID(), w.perform(&keys, s.Action)
-		}
+		res, err := w.statement(&op.x.Statements[i], i, left)
 		if err != nil {
-			err = &statementError{statement: i, of: op.x, err: err}
-			break
+			return all, w.endRecord(op, &statementError{statement: i, of: op.x, err: err})
 		}
 		all.add(res)
 	}
-	if err == nil {
-		all.counters = c.counters()
-		err = w.checkForeignKeys(&keys)
-	}
+	all.counters = c.counters()
 	if w.captures {
 		all.changes = w.log.changes()
 	}
-	if resetErr := w.resetForeignKeys(&keys); resetErr != nil {
-		return all, resetErr
+	return all, w.endRecord(op, nil)
+}
+
+// endRecord checks and resets the foreign keys after a record whose statements returned err.
+func (w *writer) endRecord(op operation, err error) error {
+	if op.open {
+		return err
 	}
-	return all, err
+	if err == nil {
+		err = w.checkForeignKeys()
+	}
+	if resetErr := w.resetForeignKeys(); resetErr != nil {
+		return resetErr
+	}
+	return err
 }
 
 // setCapture turns the capture of row changes on or off for a record. Statements compile
@@ -252,6 +268,23 @@ func (w *writer) setCapture(op operation) {
 
 // statement runs the statement at index of a record.
 func (w *writer) statement(x *record.SQLStatement, index int, left *budget) (record.SQLResult, error) {
+	if err := left.quota.start(x); err != nil {
+		return record.SQLResult{}, err
+	}
+	res := record.SQLResult{LastInsertID: w.c.db.LastInsertRowID()}
+	var err error
+	if x.Action == record.SQLRun {
+		res, err = w.runStatement(x, index, left)
+	} else {
+		err = w.perform(x.Action)
+	}
+	if err == nil && x.ExpectRows.Set && res.RowsAffected != x.ExpectRows.Value {
+		err = fault.New(fault.RowsMismatch, "the statement changes %d rows, but expect_rows is %d", res.RowsAffected, x.ExpectRows.Value)
+	}
+	return res, err
+}
+
+func (w *writer) runStatement(x *record.SQLStatement, index int, left *budget) (record.SQLResult, error) {
 	prepare := w.c.prepare
 	if w.captures {
 		prepare = w.log.prepare
@@ -272,6 +305,11 @@ func (w *writer) statement(x *record.SQLStatement, index int, left *budget) (rec
 		return record.SQLResult{}, err
 	}
 	res, err := w.c.results(s, left)
+	if left.quota != nil {
+		if slow := left.quota.spend(s.Status(sqlite3.STMTSTATUS_VM_STEP, false) + w.c.host.meter.steps); slow != nil {
+			return res, slow
+		}
+	}
 	if left.growthErr != nil {
 		return res, left.growthErr
 	}
@@ -291,149 +329,46 @@ func (w *writer) statement(x *record.SQLStatement, index int, left *budget) (rec
 	return res, err
 }
 
-// statementError is the error of one statement of a record.
-type statementError struct {
-	statement int
-	of        *record.SQLExec
-	err       error
-}
-
-func (f *statementError) Error() string { return fmt.Sprintf("statement %d: %v", f.statement, f.err) }
-func (f *statementError) Unwrap() error { return f.err }
-
-// refuse rolls back a record after the error of a statement, and returns the record's fault.
-// An error is a local failure.
-func (w *writer) refuse(cause error) (*fault.Error, error) {
-	w.log.invalidate()
-	var panicked *enginePanic
-	if errors.As(cause, &panicked) {
-		if w.space < writerSpace && panicked.outOfMemory() { // other nodes may have enough
-			return nil, errors.Join(errWriterSpace, w.reconnect())
-		}
-		return errMemory(), w.reconnect()
-	}
-	f := w.c.refusal(cause)
-	if f == nil && errors.Is(cause, sqlite3.CORRUPT) && w.isIntact() {
-		f = refuse("%s", "the data of a virtual table is malformed")
-	}
-	if f == nil {
-		return nil, cause
-	}
-	clone := *f // the caller may change it
-	f = &clone
-	var failed *statementError
-	if errors.As(cause, &failed) && len(failed.of.Statements) > 1 {
-		if failed.of.Script {
-			f.Message = refuseStatement(failed.statement, failed.of.Statements[failed.statement].SQL, "%s", f.Message).Message
-		}
-		f.Operation, f.HasOperation = failed.statement, true
-	}
-	if w.c.db.GetAutocommit() {
-		return f, w.redo()
-	}
-	return f, errors.Join(w.c.exec(sqlUndo), w.c.exec(sqlKeep))
-}
-
-// isIntact reports whether the database is intact although SQLite reported corruption:
-// malformed data that a client wrote to a virtual table causes the same error.
-func (w *writer) isIntact() bool {
-	row, err := w.c.queryRow("PRAGMA quick_check(1)")
-	return err == nil && len(row) == 1 && row[0] == "ok"
-}
-
-// reconnect replaces a connection after the engine has failed, and repeats the entry so
-// far.
-func (w *writer) reconnect() error {
-	if err := w.c.abandon(); err != nil {
-		return err
-	}
-	if err := w.connect(); err != nil {
-		return err
-	}
-	return w.repeat()
-}
-
-// redo begins the entry's transaction again and repeats the entry so far.
-func (w *writer) redo() error {
-	if err := w.begin(); err != nil {
-		return err
-	}
-	return w.repeat()
-}
-
-func (w *writer) repeat() error {
-	done := w.done
-	w.done, w.marked = nil, false
-	mark := w.mark
-	w.mark = -1
-	for i, op := range done {
-		if i == mark {
-			w.mark = mark
-		}
-		w.repeated += op.cost
-		if _, f, err := w.tryExec(op, true); err != nil {
-			return err
-		} else if f != nil {
-			return fmt.Errorf("sqlite: a record does not repeat: %w", f)
-		}
-	}
-	w.mark = mark
-	return nil
-}
-
-// savepoint sets the point that undo returns to. Savepoints do not nest.
-func (w *writer) savepoint() error {
-	if err := w.unmark(); err != nil {
-		return err
-	}
-	w.mark = len(w.done)
-	return nil
-}
-
-func (w *writer) unmark() error {
-	w.mark = -1
-	if !w.marked {
-		return nil
-	}
-	w.marked = false
-	return w.c.exec(sqlUnmark)
-}
-
-// undo reverts everything since the savepoint.
-func (w *writer) undo() error {
-	w.log.invalidate()
-	w.done = w.done[:w.mark]
-	if !w.marked {
-		return w.unmark()
-	}
-	return errors.Join(w.c.exec(sqlToMark), w.unmark())
-}
-
 // commit makes the changes of the entry visible. next must follow.
 func (w *writer) commit() error {
 	clear(w.done)
 	w.done, w.mark, w.marked, w.repeated = w.done[:0], -1, false, 0
-	return w.c.exec(sqlCommit)
+	if err := w.c.exec(sqlCommit); err != nil {
+		return err
+	}
+	for pages := w.uncommitted.Iterator(); pages.HasNext(); {
+		w.chunks[pages.Next()/chunkPages] = true
+	}
+	w.written.Or(&w.uncommitted)
+	w.uncommitted.Clear()
+	return nil
 }
 
 // next begins the transaction of the next entry.
 func (w *writer) next() error {
-	if w.schema {
-		// A connection's in-memory schema depends on the statements that built it, and so may
-		// the order in which a statement finds rows. Reload it, so that it is the same as on a
-		// node that has just started.
-		w.schema = false
-		if err := w.c.exec("PRAGMA writable_schema=RESET"); err != nil {
-			return err
-		}
+	if err := w.reloadSchema(); err != nil {
+		return err
 	}
 	w.committed(w.pages)
-	if w.pages > restartPages {
+	large := w.large
+	if w.large = false; w.pages > restartPages && !large { // a large one is left to the checkpointer
 		if _, _, err := w.c.db.WALCheckpoint("main", sqlite3.CHECKPOINT_PASSIVE); err != nil && !errors.Is(err, sqlite3.BUSY) {
 			return err
 		}
 	}
 	return w.begin()
+}
+
+// reloadSchema makes the connection equal to that of a node that has just started, if the schema
+// has changed. The in-memory schema depends on the statements that built it, and so may the order
+// in which a statement finds rows.
+func (w *writer) reloadSchema() error {
+	if !w.schema {
+		return nil
+	}
+	w.schema = false
+	w.c.clearCache()
+	return w.c.exec("PRAGMA writable_schema=RESET")
 }
 
 func (w *writer) close() error { return w.c.close() }

@@ -36,6 +36,8 @@ const (
 	Timeout                          // the outcome of a write is unknown
 	InsufficientStorage              // nothing was written: the disk is full
 	Forbidden                        // the token does not allow it
+	TransactionEnded                 // the SQL transaction is not open
+	RowsMismatch                     // a statement changed another number of rows than expected
 	numCodes
 )
 
@@ -62,6 +64,8 @@ var names = [numCodes]string{
 	Timeout:              "timeout",
 	InsufficientStorage:  "insufficient_storage",
 	Forbidden:            "forbidden",
+	TransactionEnded:     "transaction_ended",
+	RowsMismatch:         "rows_mismatch",
 }
 
 // Codes returns every code, in order.
@@ -105,6 +109,8 @@ type Error struct {
 	// transaction, if HasOperation is set.
 	Operation    int
 	HasOperation bool
+	// SQLiteCode is the name of SQLite's extended result code, if a statement was refused.
+	SQLiteCode string
 }
 
 // New returns an Error with a formatted message.

@@ -102,7 +102,7 @@ func column(ctx context.Context, store *fsm.FSM, sql string) (values []string, e
 	if err := reader.Begin(now); err != nil {
 		return nil, err
 	}
-	res, err := reader.Query(ctx, &record.SQLStatement{SQL: []byte(sql)})
+	res, err := reader.Query(ctx, &sqlite.Query{SQLStatement: record.SQLStatement{SQL: []byte(sql)}})
 	for _, row := range res.Rows {
 		if row[0].Type == record.SQLInteger {
 			values = append(values, strconv.FormatInt(row[0].Int, 10))

@@ -73,10 +73,10 @@ type restore struct {
 	source archive.Target
 	to     RestorePoint
 
-	// The restore point may lie within an entry. Which of its records precede that point is
+	// The restore point may lie within an entry. Which of its requests precede that point is
 	// known only after it was applied, so the restore is repeated with the entry cut there.
-	cutIndex   uint64
-	cutRecords int
+	cutIndex    uint64
+	cutRequests int
 
 	applied    uint64 // index of the newest entry of which something was applied
 	cluster    string // id of the source's cluster
@@ -134,7 +134,7 @@ func (r *restore) run(finish func(index uint64) error) (err error) {
 		}
 	}
 	err = r.try(fromNode, finish)
-	if errors.Is(err, errCutEntry) { // cutIndex and cutRecords are set now
+	if errors.Is(err, errCutEntry) { // cutIndex and cutRequests are set now
 		err = r.try(fromNode, finish)
 	}
 	var early *tooEarlyError
@@ -253,9 +253,9 @@ func (r *restore) Apply(index, term uint64, entry []byte) ([][]byte, error) {
 		return nil, errReached
 	}
 	if index == r.cutIndex {
-		if r.cutRecords > 0 {
+		if r.cutRequests > 0 {
 			r.applied = index
-			_, err = r.FSM.Apply(index, term, record.AppendEntry(nil, e.Time, e.Records[:r.cutRecords]))
+			_, err = r.ApplyFirst(r.cutRequests, index, term, entry)
 		}
 		return nil, errors.Join(err, errReached)
 	}
@@ -264,13 +264,9 @@ func (r *restore) Apply(index, term uint64, entry []byte) ([][]byte, error) {
 	if err != nil || r.to.Offset == 0 || r.Offset() <= r.to.Offset {
 		return results, err
 	}
-	for ; r.cutRecords < len(results); r.cutRecords++ {
-		result, err := record.DecodeResult(results[r.cutRecords])
-		if err != nil {
-			return nil, err
-		}
-		if result.Offset > r.to.Offset {
-			break
+	for _, end := range r.RequestOffsets()[1:] { // each request ends where the next begins
+		if end <= r.to.Offset {
+			r.cutRequests++
 		}
 	}
 	r.cutIndex = index

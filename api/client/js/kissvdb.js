@@ -148,6 +148,7 @@ const OPTIONS = {
  *   | 'not_enabled' | 'method_not_allowed' | 'request_timeout' | 'revision_mismatch' | 'already_exists'
  *   | 'payload_too_large' | 'unsupported_media_type' | 'unprocessable' | 'idempotency_mismatch' | 'idempotency_expired'
  *   | 'internal' | 'no_leader' | 'stale_read' | 'overloaded' | 'timeout' | 'insufficient_storage'
+ *   | 'transaction_ended' | 'rows_mismatch'
  *   | 'unreachable' | 'unknown_outcome'} Code as described in docs/HTTP.md
  */
 

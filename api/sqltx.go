@@ -1,0 +1,114 @@
+package api
+
+import (
+	"context"
+	"time"
+
+	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/node"
+)
+
+// beginBody begins an SQL transaction.
+type beginBody struct {
+	Mode      optionalText `json:"mode"`
+	TimeoutMS optionalUint `json:"timeout_ms"`
+}
+
+// transactionMember names the SQL transaction that a request belongs to.
+type transactionMember struct {
+	Transaction optionalText `json:"transaction"`
+}
+
+func (b *beginBody) mode() (record.SQLMode, error) {
+	switch mode := string(b.Mode); {
+	case b.Mode == nil, mode == "immediate":
+		return record.SQLImmediate, nil
+	case mode == "deferred":
+		return record.SQLDeferred, nil
+	case mode == "read":
+		return record.SQLReadOnly, nil
+	}
+	return 0, fault.New(fault.InvalidArgument, "mode is %q, it must be immediate, deferred or read", clip(b.Mode))
+}
+
+func (b *beginBody) timeout() (time.Duration, error) {
+	switch ms, most := b.TimeoutMS.Value, uint64(node.MaxSQLTimeout.Milliseconds()); {
+	case !b.TimeoutMS.Set:
+		return node.DefaultSQLTimeout, nil
+	case ms == 0 || ms > most:
+		return 0, fault.New(fault.InvalidArgument, "timeout_ms is %d, it must be from 1 to %d", ms, most)
+	default:
+		return time.Duration(ms) * time.Millisecond, nil
+	}
+}
+
+func (h *sqlHandlers) begin(w *response, r *request) error {
+	var body beginBody
+	if r.ContentLength != 0 {
+		if err := r.decodeJSON(&body); err != nil {
+			return err
+		}
+	}
+	mode, err := body.mode()
+	if err != nil {
+		return err
+	}
+	timeout, err := body.timeout()
+	if err != nil {
+		return err
+	}
+	check := r.bearer.checkWrite
+	if mode == record.SQLReadOnly {
+		check = r.bearer.checkRead
+	}
+	if err := check(access.SQL); err != nil {
+		return err
+	}
+	id, offset, err := h.db.Begin(r.deadline(), r.bearer.principal, mode, timeout)
+	if err != nil {
+		return err
+	}
+	return w.replyChunked(offset, &struct {
+		Transaction string `json:"transaction"`
+	}{id})
+}
+
+// transaction returns the transaction that a body names, or nil.
+func (h *sqlHandlers) transaction(r *request, m transactionMember) *node.SQLTransaction {
+	if m.Transaction == nil {
+		return nil
+	}
+	return h.db.Transaction(string(m.Transaction), r.bearer.principal)
+}
+
+func (h *sqlHandlers) commit(w *response, r *request) error {
+	return h.end(w, r, (*node.SQLTransaction).Commit)
+}
+
+func (h *sqlHandlers) rollback(w *response, r *request) error {
+	return h.end(w, r, (*node.SQLTransaction).Rollback)
+}
+
+func (h *sqlHandlers) end(w *response, r *request, end func(*node.SQLTransaction, context.Context) (uint64, error)) error {
+	if !r.bearer.mayRead(access.SQL) {
+		if err := r.bearer.checkWrite(access.SQL); err != nil {
+			return err
+		}
+	}
+	var body transactionMember
+	if err := r.decodeJSON(&body); err != nil {
+		return err
+	}
+	if err := require("transaction", body.Transaction); err != nil {
+		return err
+	}
+	offset, err := end(h.transaction(r, body), r.deadline())
+	if err != nil {
+		return err
+	}
+	return w.replyChunked(offset, &struct {
+		OK bool `json:"ok"`
+	}{true})
+}

@@ -1,0 +1,163 @@
+package record
+
+// The records of SQL transactions that span several requests, and of the queue of SQL writers.
+// Package sqltx applies them.
+
+// SQLMode is the mode of a transaction. The numbers must not change.
+type SQLMode uint8
+
+// The modes.
+const (
+	SQLImmediate SQLMode = 0 // takes the write lock when it begins
+	SQLDeferred  SQLMode = 1 // takes it at its first write
+	SQLReadOnly  SQLMode = 2
+)
+
+// SQLBegin begins a transaction. Layout: kind, owner, mode, timeout.
+type SQLBegin struct {
+	Owner     []byte // the principal who may use it
+	Mode      SQLMode
+	TimeoutMS int64 // how long it may be idle
+}
+
+// Append appends the encoded record to dst.
+func (b *SQLBegin) Append(dst []byte) []byte {
+	dst = AppendBytes(append(dst, byte(KindSQLBegin)), b.Owner)
+	return AppendUint(append(dst, byte(b.Mode)), uint64(b.TimeoutMS))
+}
+
+func (b *SQLBegin) validate() error { return nil }
+func (b *SQLBegin) size() int       { return overhead + len(b.Owner) }
+
+// DecodeSQLBegin parses a record of KindSQLBegin. Owner is a slice of rec.
+func DecodeSQLBegin(rec []byte) (SQLBegin, error) {
+	r := Reader{b: rec}
+	expectKind(&r, KindSQLBegin)
+	b := SQLBegin{Owner: r.Bytes("transaction owner"), Mode: SQLMode(r.Byte("transaction mode")), TimeoutMS: r.Time("transaction timeout")}
+	if b.Mode > SQLReadOnly {
+		r.fail("transaction mode")
+	}
+	return b, r.Done("begin")
+}
+
+// SQLStepOp is what a step of a transaction does. The numbers must not change.
+type SQLStepOp uint8
+
+// The steps.
+const (
+	StepExec       SQLStepOp = 0 // Data is an encoded SQLExec
+	StepSavepoint  SQLStepOp = 1 // Data is the name of a savepoint, as for the next two
+	StepRelease    SQLStepOp = 2
+	StepRollbackTo SQLStepOp = 3
+	StepCheck      SQLStepOp = 4 // checks the foreign keys ahead of the commit
+	StepRead       SQLStepOp = 5 // announces a query, which only the node that was asked runs
+	StepKeepAlive  SQLStepOp = 6 // restarts the timeout
+	StepCommit     SQLStepOp = 7
+	StepRollback   SQLStepOp = 8
+)
+
+// SQLStep continues or ends a transaction. Layout: kind, transaction, owner, op, data.
+type SQLStep struct {
+	Transaction uint64
+	Owner       []byte
+	Op          SQLStepOp
+	Data        []byte
+}
+
+// Append appends the encoded record to dst.
+func (s *SQLStep) Append(dst []byte) []byte {
+	dst = AppendBytes(AppendUint(append(dst, byte(KindSQLStep)), s.Transaction), s.Owner)
+	return AppendBytes(append(dst, byte(s.Op)), s.Data)
+}
+
+func (s *SQLStep) validate() error { return nil }
+func (s *SQLStep) size() int       { return overhead + len(s.Owner) + len(s.Data) }
+
+// DecodeSQLStep parses a record of KindSQLStep. Owner and Data are slices of rec; the record in
+// Data is not parsed.
+func DecodeSQLStep(rec []byte) (SQLStep, error) {
+	r := Reader{b: rec}
+	expectKind(&r, KindSQLStep)
+	s := SQLStep{Transaction: r.Uint("transaction"), Owner: r.Bytes("transaction owner"), Op: SQLStepOp(r.Byte("step")), Data: r.Bytes("step data")}
+	if s.Op > StepRollback {
+		r.fail("step")
+	}
+	return s, r.Done("step")
+}
+
+// stepFrees reports whether a step adds no data.
+func stepFrees(rec []byte) bool {
+	s, err := DecodeSQLStep(rec)
+	return err == nil && (s.Op != StepExec || onlyDeletes(s.Data))
+}
+
+// SQLAdvance moves the queue of SQL writers on. It is not a request of a client. Layout: kind,
+// ticket, number of ends, then the transaction and the activity of each.
+type SQLAdvance struct {
+	Withdraw uint64 // the ticket of a request whose client has gone; 0 = none
+	Ends     []SQLEnd
+}
+
+// SQLEnd rolls back an idle transaction, or completes a slow request.
+type SQLEnd struct {
+	Transaction uint64
+	Activity    uint64 // its number of steps; after a further one, the end has no effect
+}
+
+// Append appends the encoded record to dst.
+func (a *SQLAdvance) Append(dst []byte) []byte {
+	dst = AppendUint(AppendUint(append(dst, byte(KindSQLAdvance)), a.Withdraw), uint64(len(a.Ends)))
+	for _, end := range a.Ends {
+		dst = AppendUint(AppendUint(dst, end.Transaction), end.Activity)
+	}
+	return dst
+}
+
+func (a *SQLAdvance) validate() error { return nil }
+func (a *SQLAdvance) size() int       { return overhead * (1 + len(a.Ends)) }
+
+// DecodeSQLAdvance parses a record of KindSQLAdvance.
+func DecodeSQLAdvance(rec []byte) (SQLAdvance, error) {
+	r := Reader{b: rec}
+	expectKind(&r, KindSQLAdvance)
+	a := SQLAdvance{Withdraw: r.Uint("ticket")}
+	for n := r.operations("ends"); n > 0 && r.err == nil; n-- {
+		a.Ends = append(a.Ends, SQLEnd{Transaction: r.Uint("transaction"), Activity: r.Uint("activity")})
+	}
+	return a, r.Done("advance")
+}
+
+// Queued is a request with SQL that may wait for the write lock, or run in the background. If it
+// does, its result has KindQueued, and the final one is delivered later under its ticket.
+// Otherwise it returns the result of the request. Layout: kind, ticket, wait, record as a byte
+// string.
+type Queued struct {
+	Ticket uint64 // chosen at random by the node that was asked
+	WaitMS int64  // how long it may wait for the lock
+	Record []byte // of KindVersioned
+}
+
+// Append appends the encoded record to dst.
+func (q *Queued) Append(dst []byte) []byte {
+	dst = AppendUint(AppendUint(append(dst, byte(KindQueued)), q.Ticket), uint64(q.WaitMS))
+	return AppendBytes(dst, q.Record)
+}
+
+func (q *Queued) validate() error { return nil }
+func (q *Queued) size() int       { return overhead + len(q.Record) }
+
+// DecodeQueued parses a record of KindQueued. Record is a slice of rec.
+func DecodeQueued(rec []byte) (Queued, error) {
+	r := Reader{b: rec}
+	expectKind(&r, KindQueued)
+	q := Queued{Ticket: r.Uint("ticket"), WaitMS: r.Time("wait"), Record: r.Bytes("queued record")}
+	if KindOf(q.Record) != KindVersioned {
+		r.fail("kind of a queued record")
+	}
+	return q, r.Done("queued record")
+}
+
+func splitQueued(rec []byte) ([][]byte, error) {
+	q, err := DecodeQueued(rec)
+	return [][]byte{q.Record}, err
+}

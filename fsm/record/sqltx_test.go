@@ -1,0 +1,27 @@
+package record_test
+
+import (
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+func sqlTxSamples() []sample {
+	expecting := record.SQLExec{Statements: []record.SQLStatement{
+		{SQL: []byte("DELETE FROM a")}, {SQL: []byte("DELETE FROM b"), ExpectRows: record.Some(300)}, {SQL: []byte("DELETE FROM c"), ExpectRows: record.Some(0)},
+	}}
+	step := record.SQLStep{Transaction: 1<<63 + 5, Owner: []byte("ann"), Op: record.StepRelease, Data: []byte("s1")}
+	queued := record.Queued{Ticket: 77, WaitMS: 29000, Record: record.Encode(&record.Versioned{Format: 7, Record: record.Encode(&step)})}
+	unique := &fault.Error{Code: fault.SQLite, Message: "UNIQUE constraint failed: t.a", SQLiteCode: "SQLITE_CONSTRAINT_UNIQUE", Operation: 1, HasOperation: true}
+	return []sample{
+		sampleOf("expect rows", expecting, record.DecodeSQLExec),
+		sampleOf("begin", record.SQLBegin{Owner: []byte("ann"), Mode: record.SQLDeferred, TimeoutMS: 5000}, record.DecodeSQLBegin),
+		sampleOf("step", step, record.DecodeSQLStep),
+		sampleOf("advance", record.SQLAdvance{Withdraw: 77, Ends: []record.SQLEnd{{Transaction: 1<<63 + 5, Activity: 3}}}, record.DecodeSQLAdvance),
+		sampleOf("queued", queued, record.DecodeQueued),
+		sampleOf("begun", record.Result{Kind: record.KindSQLBegin, Offset: 9, Transaction: 1<<63 + 5}, record.DecodeResult),
+		sampleOf("stepped", record.Result{Kind: record.KindSQLStep, Offset: 9, Count: 2, Index: 40}, record.DecodeResult),
+		sampleOf("advanced", record.Result{Kind: record.KindSQLAdvance, Offset: 9}, record.DecodeResult),
+		sampleOf("pending", record.Result{Kind: record.KindQueued, Offset: 9}, record.DecodeResult),
+		sampleOf("refused with a code", record.Result{Kind: record.KindSQLExec, Offset: 9, Fault: unique.At(9)}, record.DecodeResult),
+	}
+}

@@ -1,0 +1,80 @@
+package sqlite
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+)
+
+// maxPins is how many versions of the database a node keeps for transactions. Each takes a
+// connection.
+const maxPins = 256
+
+// Pin keeps a version of the database readable after later commits. It is safe for concurrent use.
+type Pin struct {
+	readers *readers
+	reader  chan *Reader // holds the reader while no query uses it
+	refs    atomic.Int64
+}
+
+// Pin returns the committed database with one reference, or nil if this node cannot keep it. It is
+// called by the writer.
+func (s *Store) Pin() *Pin {
+	q := s.readers
+	if s.replayUntil != 0 || q.pins.Load() >= maxPins {
+		return nil
+	}
+	r := &Reader{readers: q, internal: true}
+	err := r.connect()
+	if err == nil {
+		err = r.Begin(0)
+	}
+	if err != nil {
+		r.Close()
+		s.log.Warn("cannot keep a version of the SQL database for its readers", "error", err)
+		return nil
+	}
+	q.pins.Add(1)
+	p := &Pin{readers: q, reader: make(chan *Reader, 1)}
+	p.reader <- r
+	p.refs.Store(1)
+	return p
+}
+
+// PinsFillDisk reports whether the WAL, which cannot restart while there are pins, is too long.
+func (s *Store) PinsFillDisk() bool { return s.readers.walPages.Load() > maxPinnedPages }
+
+// Retain adds a reference, and returns p. p may be nil.
+func (p *Pin) Retain() *Pin {
+	if p != nil {
+		p.refs.Add(1)
+	}
+	return p
+}
+
+// Release drops a reference. p may be nil.
+func (p *Pin) Release() {
+	if p != nil && p.refs.Add(-1) == 0 {
+		(<-p.reader).Close()
+		p.readers.pins.Add(-1)
+	}
+}
+
+// Query is Reader.Query. The caller holds a reference. It returns ErrOutdated if the version is
+// lost, as it is if p is nil.
+func (p *Pin) Query(ctx context.Context, q *Query) (record.SQLResult, error) {
+	if p == nil {
+		return record.SQLResult{}, ErrOutdated
+	}
+	select {
+	case r := <-p.reader:
+		defer func() { p.reader <- r }()
+		if r.c == nil {
+			return record.SQLResult{}, ErrOutdated
+		}
+		return r.queryAt(ctx, q)
+	case <-ctx.Done():
+		return record.SQLResult{}, ctx.Err()
+	}
+}

@@ -1,0 +1,95 @@
+package sqlite
+
+import (
+	"bytes"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+// A request first runs within apply, where it delays all other writes. If it needs more than
+// quickSteps, it is undone, and runs again in a Lane. All nodes must decide alike, so only steps
+// that are exactly the same everywhere count: those of the client's statements and their triggers,
+// and those of the meter. The statements of virtual tables do not count, because they depend on
+// what a connection has cached.
+const (
+	// quickSteps is about 10 ms of work.
+	quickSteps = 150_000
+	// statementSteps, and a step for each byte of its text, is the cost of starting a statement.
+	statementSteps = 20
+)
+
+// errSlow refuses a record that exceeds quickSteps. It does not reach clients.
+var errSlow = fault.New(fault.Overloaded, "the statement continues in the background")
+
+// quota counts the steps of a request that runs within apply. A nil quota has no limit.
+type quota struct {
+	used    int
+	running int // lower bound of the steps of the current statement
+}
+
+func (q *quota) exceeded() bool { return q != nil && q.used > quickSteps }
+
+// spend counts steps, and returns errSlow if there are too many.
+func (q *quota) spend(steps int) error {
+	if q == nil {
+		return nil
+	}
+	if q.used, q.running = q.used+max(steps, q.running), 0; q.exceeded() {
+		return errSlow
+	}
+	return nil
+}
+
+// progress counts progressSteps of the current statement, and reports whether it may go on.
+func (q *quota) progress() bool {
+	q.running += progressSteps
+	return q.used+q.running <= quickSteps
+}
+
+// start counts the work of a statement that is known before it runs.
+func (q *quota) start(s *record.SQLStatement) error {
+	if q == nil {
+		return nil
+	}
+	steps := statementSteps + len(s.SQL)
+	for i := range s.Params {
+		steps += 1 + len(s.Params[i].Bytes)/bytesPerStep
+	}
+	if steps <= quickSteps && hidesWork(s) {
+		steps += quickSteps
+	}
+	return q.spend(steps)
+}
+
+// hidesWork reports whether a statement can process a whole table in a few steps.
+func hidesWork(s *record.SQLStatement) bool {
+	sql := string(s.SQL)
+	switch firstWord(sql) {
+	case "DROP", "ALTER":
+		return true
+	case "DELETE":
+		_, truncates := truncatedTable(sql)
+		return truncates
+	case "INSERT": // commands of FTS5
+		for _, command := range []string{"'rebuild'", "'optimize'", "'merge'", "'integrity-check'", "'delete-all'"} {
+			if bytes.Contains(s.SQL, []byte(command)) {
+				return true
+			}
+		}
+	}
+	return s.Action == record.SQLForeignKeysOff // all tables are checked at the end
+}
+
+// Quickly calls apply, during which Exec has a quota of steps. It reports whether that was
+// exceeded; the record was then refused.
+func (s *Store) Quickly(apply func()) (exceeded bool) {
+	s.quota = &quota{}
+	apply()
+	exceeded, s.entry.steps = s.quota.exceeded(), s.entry.steps+s.quota.used
+	s.quota = nil
+	return exceeded
+}
+
+// EntryIsFull reports whether the current entry has run as much SQL as it may.
+func (s *Store) EntryIsFull() bool { return s.entry.steps > quickSteps }

@@ -1,0 +1,118 @@
+package sqlite
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+// session is a transaction that spans entries, as the writing connection sees it. It is used by one
+// goroutine at a time.
+type session struct {
+	w *writer
+	// shared is the budget of all steps of a slow request, whose first refusal ends it. It is nil
+	// for the transaction of a client.
+	shared   *budget
+	counters counters
+	ended    bool
+	effect   effect
+	marks    []effect // at each savepoint
+}
+
+// effect is what the steps so far have changed.
+type effect struct {
+	total   record.SQLTotal
+	changes record.SQLChanges
+}
+
+// run runs a step. An error is a local failure.
+func (s *session) run(step *Step) (o Outcome, err error) {
+	res := record.Result{Kind: record.KindSQLExec}
+	switch {
+	case s.ended:
+		res.Fault = errAborted
+	case step.Op == record.StepExec:
+		res, o.changes, err = s.exec(step)
+	case step.Op == record.StepCheck:
+		if err = s.w.checkForeignKeys(); err != nil {
+			res.Fault, err = s.w.c.refusalOr(err)
+			s.ended = true
+		}
+	default:
+		res.SQL, err = []record.SQLResult{{LastInsertID: s.counters.lastInsertID}}, s.savepoint(step)
+	}
+	o.Result, o.Ended = res.Append(nil), s.ended
+	o.unchecked = s.w.keys.wereOff && step.Op != record.StepCheck
+	return o, err
+}
+
+func (s *session) exec(step *Step) (record.Result, *record.SQLChanges, error) {
+	x, err := record.DecodeSQLExec(step.Exec)
+	if err != nil {
+		return record.Result{}, nil, err
+	}
+	keys := s.w.keys
+	all, f, err := s.w.exec(operation{
+		x: &x, format: step.Format, now: step.Time, seed: step.Seed, counters: s.counters, shared: s.shared, open: s.shared == nil,
+	})
+	res := all.result(&x, f)
+	if f != nil || err != nil {
+		// A refused record is not repeated on a new connection, so it must leave no setting behind.
+		s.ended = err != nil || s.shared != nil || s.w.aborted || ExceedsLimit(f) || s.w.keys != keys
+		return res, nil, err
+	}
+	s.counters = all.counters
+	if s.shared != nil {
+		return res, all.changes, nil
+	}
+	s.effect.total.Statements += all.total.Statements
+	s.effect.total.RowsAffected += all.total.RowsAffected
+	s.effect.changes.Add(all.changes)
+	return res, nil, nil
+}
+
+func (s *session) savepoint(step *Step) error {
+	verb := "SAVEPOINT"
+	switch step.Op {
+	case record.StepRelease:
+		verb, s.marks = "RELEASE", s.marks[:step.Depth]
+	case record.StepRollbackTo:
+		verb, s.marks, s.effect = "ROLLBACK TO", s.marks[:step.Depth+1], s.marks[step.Depth]
+	default:
+		s.marks = append(s.marks, s.effect)
+	}
+	return s.w.control(fmt.Sprintf("%s client%d", verb, step.Depth))
+}
+
+// query runs a read-only statement. err is that of Reader.Query; after a failure, the session
+// cannot go on.
+func (s *session) query(ctx context.Context, pool *readers, q *Query) (res record.SQLResult, err, failure error) {
+	if s.ended {
+		return res, errAborted, nil
+	}
+	c := s.w.c
+	c.setCounters(s.counters)
+	c.authorizer.querying = true
+	r := Reader{readers: pool, c: c, borrowed: true}
+	res, err = r.queryAt(ctx, q)
+	if r.c == nil { // the engine has panicked
+		return res, err, s.w.reconnect()
+	}
+	c.authorizer.querying = false
+	c.host.unseed()
+	if c.db.GetAutocommit() { // after an I/O error, which need not happen on other nodes
+		return res, err, errors.Join(errors.New("a query has ended the transaction"), err)
+	}
+	return res, err, nil
+}
+
+// refusalOr returns the refusal that err stands for, or err if it is a local failure.
+func (c *conn) refusalOr(err error) (*fault.Error, error) {
+	if f := c.refusal(err); f != nil {
+		return f, nil
+	}
+	return nil, err
+}

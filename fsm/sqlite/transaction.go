@@ -1,0 +1,138 @@
+package sqlite
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"github.com/ncruces/go-sqlite3"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+// The methods in this file hand the writing connection to a Lane and take it back. They are called
+// by the writer.
+//
+// SQLite commits nothing while there is a lane. So if the database is ahead of a replayed log, it
+// also has the end of the lane's transaction, and the lane is not started.
+
+// Refusals of statements in transactions that do not hold the write lock.
+var (
+	ErrOutdated = refuseAs(sqlite3.BUSY_SNAPSHOT, "the database has changed since the transaction read it: roll back, and begin again")
+	ErrReadOnly = refuseAs(sqlite3.READONLY, "the transaction was begun with the mode \"read\"")
+)
+
+// ErrNoSavepoint returns the refusal of an unknown savepoint.
+func ErrNoSavepoint(name string) *fault.Error { return refuse("no such savepoint: %s", name) }
+
+// OpenLane returns the lane for a transaction of a client, or for the records of a slow request.
+// It starts after the current entry. Exec must not be called until the lane is closed or joined.
+func (s *Store) OpenLane(steps []Step, slowRequest bool) *Lane {
+	s.lane, s.slowRequest = newLane(s.readers, steps), slowRequest
+	return s.lane
+}
+
+// StartLane starts the lane, if one is waiting. It is called between entries.
+func (s *Store) StartLane() error {
+	if s.lane == nil || s.lane.done != nil || s.replayUntil != 0 {
+		return nil
+	}
+	if s.w == nil {
+		if err := s.open(); err != nil {
+			return s.fatal(err)
+		}
+	}
+	session := &session{w: s.w}
+	if s.slowRequest {
+		session.shared = newBudget()
+	}
+	s.w.detach(s.lane.ctx)
+	s.lane.start(session)
+	return nil
+}
+
+// joinLane waits for all steps and closes the lane. The changes stay in the transaction of the
+// current entry. It returns nil during a replay.
+func (s *Store) joinLane() (*session, []Outcome, error) {
+	l := s.lane
+	s.entry.steps = quickSteps + 1 // after an interrupt, a later record would repeat all steps
+	if l.done != nil {
+		l.noMore()
+		_ = l.Wait(context.Background()) // closeLane reports a failure
+	}
+	session, err := s.closeLane()
+	return session, l.outcomes, err
+}
+
+// closeLane closes the lane, if there is one. It returns the session, if the lane was started.
+func (s *Store) closeLane() (*session, error) {
+	l := s.lane
+	if s.lane = nil; l == nil {
+		return nil, nil
+	}
+	session := l.close()
+	if err := l.failure(); !errors.Is(err, ErrLaneClosed) {
+		return nil, s.fatal(err)
+	}
+	return session, nil
+}
+
+// CommitLane stages the transaction of a client, with one event if it has run a statement. If it is
+// refused, it is rolled back.
+func (s *Store) CommitLane(c *record.Change, index uint64) (*fault.Error, error) {
+	steps := s.lane.steps
+	var chain uint64
+	for i := range steps {
+		chain = record.Chain(chain, []byte{byte(steps[i].Op)}, steps[i].Exec)
+	}
+	if !slices.ContainsFunc(steps, func(s Step) bool { return s.Op == record.StepExec }) {
+		return nil, s.RollbackLane()
+	}
+	if steps[len(steps)-1].Op != record.StepCheck {
+		s.lane.Add(Step{Op: record.StepCheck})
+	}
+	session, outcomes, err := s.joinLane()
+	if err != nil {
+		return nil, err
+	}
+	res, err := s.stage(c, index, binary.LittleEndian.AppendUint64(nil, chain), func(uint64) (record.Result, *record.SQLChanges, error) {
+		check, err := record.DecodeResult(outcomes[len(outcomes)-1].Result)
+		res := record.Result{Kind: record.KindSQLScript, Fault: check.Fault, SQLTotal: session.effect.total}
+		return res, &session.effect.changes, errors.Join(err, s.w.attach(check.Fault == nil))
+	})
+	return res.Fault, err
+}
+
+// CompleteLane calls apply, during which Exec returns the results of the steps of a slow request in
+// order. Unless apply returns true, their changes are rolled back.
+func (s *Store) CompleteLane(apply func() (keep bool)) error {
+	session, outcomes, err := s.joinLane()
+	if err != nil {
+		return err
+	}
+	s.completing, s.outcomes = true, outcomes
+	keep := apply()
+	s.completing, s.outcomes = false, nil
+	if session == nil {
+		return nil
+	}
+	return s.fatal(s.w.attach(keep))
+}
+
+// nextOutcome returns the next result of the slow request that is being completed.
+func (s *Store) nextOutcome() (record.Result, *record.SQLChanges, error) {
+	o := s.outcomes[0]
+	s.outcomes = s.outcomes[1:]
+	res, err := record.DecodeResult(o.Result)
+	return res, o.changes, err
+}
+
+// RollbackLane closes the lane, if there is one, without waiting for its steps.
+func (s *Store) RollbackLane() error {
+	if session, err := s.closeLane(); session == nil {
+		return err
+	}
+	return s.fatal(s.w.attach(false))
+}

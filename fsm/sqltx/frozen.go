@@ -1,0 +1,222 @@
+package sqltx
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
+)
+
+// The snapshot blocks; the first byte of each is its kind. A transaction is followed by its steps,
+// and a slow request also by its request. The waiting requests come last.
+//
+//	transaction: id, owner, mode, timeout, began, active, activity, readAt, outdated, lockedAt,
+//	             number of savepoints, their names
+//	steps:       of each: op, depth, format, time, record
+//	request:     deadline, number of tickets, the tickets, record
+const (
+	blockTransaction = 64
+	blockSteps       = 65
+	blockSlow        = 66 // a request
+	blockWaiting     = 67 // a request
+
+	// blockBytes is the size from which a block of steps is full.
+	blockBytes = 256 << 10
+)
+
+// Frozen is an immutable copy of the replicated state.
+type Frozen struct {
+	transactions []transaction // by id
+	waiting      []request
+}
+
+// Freeze returns a copy that shares the statements. It must be called between entries.
+func (s *Scheduler) Freeze() *Frozen {
+	z := &Frozen{}
+	for _, t := range s.Table.open {
+		z.transactions = append(z.transactions, *t)
+	}
+	if t := s.Table.holder; t != nil && t.request != nil {
+		slow := *t
+		slow.request = t.request.frozen()
+		z.transactions = append(z.transactions, slow)
+	}
+	slices.SortFunc(z.transactions, func(a, b transaction) int { return cmp.Compare(a.id, b.id) })
+	for _, r := range s.queue.waiting {
+		z.waiting = append(z.waiting, *r.frozen())
+	}
+	return z
+}
+
+func (r *request) frozen() *request {
+	return &request{rec: r.rec, tickets: slices.Clone(r.tickets), deadline: r.deadline}
+}
+
+// Encode passes the blocks to emit, which must not retain them. There are none if nothing is open.
+func (z *Frozen) Encode(emit func(block []byte) error) error {
+	for i := range z.transactions {
+		if err := z.transactions[i].encode(emit); err != nil {
+			return err
+		}
+	}
+	for i := range z.waiting {
+		if err := emit(z.waiting[i].append([]byte{blockWaiting})); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *transaction) encode(emit func(block []byte) error) error {
+	b := record.AppendBytes(record.AppendUint([]byte{blockTransaction}, t.id), t.owner)
+	var outdated uint64
+	if t.outdated {
+		outdated = 1
+	}
+	for _, n := range []uint64{
+		uint64(t.mode), uint64(t.timeoutMS), uint64(t.began), uint64(t.active), t.activity, t.readAt, outdated, t.lockedAt, uint64(len(t.savepoints)),
+	} {
+		b = record.AppendUint(b, n)
+	}
+	for _, name := range t.savepoints {
+		b = record.AppendBytes(b, name)
+	}
+	err := emit(b)
+	for steps := t.steps; len(steps) > 0 && err == nil; err = emit(b) {
+		for b = append(b[:0], blockSteps); len(steps) > 0 && len(b) < blockBytes; steps = steps[1:] {
+			s := &steps[0]
+			b = record.AppendUint(record.AppendUint(append(b, byte(s.Op)), s.Depth), s.Format)
+			b = record.AppendBytes(record.AppendUint(b, uint64(s.Time)), s.Exec)
+		}
+	}
+	if err != nil || t.request == nil {
+		return err
+	}
+	return emit(t.request.append([]byte{blockSlow}))
+}
+
+func (r *request) append(dst []byte) []byte {
+	dst = record.AppendUint(record.AppendUint(dst, uint64(r.deadline)), uint64(len(r.tickets)))
+	for _, ticket := range r.tickets {
+		dst = record.AppendUint(dst, ticket)
+	}
+	return record.AppendBytes(dst, r.rec)
+}
+
+// Restore reads the blocks of a snapshot. The zero Restore has nothing open.
+type Restore struct {
+	transactions []*transaction
+	holder       *transaction
+	queue        queue
+}
+
+// Owns reports whether a block is one of this package.
+func Owns(block []byte) bool {
+	return len(block) > 0 && block[0] >= blockTransaction && block[0] <= blockWaiting
+}
+
+func corrupt(what string) error { return fmt.Errorf("%w: %s", record.ErrCorrupt, what) }
+
+// Add reads the next block, which it does not retain.
+func (x *Restore) Add(block []byte) error {
+	r := record.NewReader(bytes.Clone(block))
+	kind := r.Byte("kind of block")
+	var last *transaction
+	if n := len(x.transactions); n > 0 {
+		last = x.transactions[n-1]
+	}
+	switch {
+	case kind == blockTransaction:
+		return x.addTransaction(r)
+	case kind == blockSteps && last != nil:
+		return last.readSteps(r)
+	case kind == blockSlow && last != nil && last == x.holder:
+		var err error
+		last.request, err = readRequest(r)
+		return err
+	case kind == blockWaiting:
+		waiting, err := readRequest(r)
+		if err == nil && !x.queue.push(waiting) {
+			err = corrupt("too many waiting SQL requests")
+		}
+		return err
+	}
+	return corrupt("a block of the SQL transactions")
+}
+
+func (x *Restore) addTransaction(r *record.Reader) error {
+	t := &transaction{
+		id: r.Uint("id"), owner: r.Bytes("owner"), mode: record.SQLMode(r.Uint("mode")), timeoutMS: r.Time("timeout"),
+		began: r.Time("begin"), active: r.Time("last step"), activity: r.Uint("activity"),
+		readAt: r.Uint("entry read"), outdated: r.Uint("outdated") != 0, lockedAt: r.Uint("entry locked"),
+	}
+	for n := r.Count("savepoints"); n > 0 && !r.Failed(); n-- {
+		t.savepoints = append(t.savepoints, string(r.Bytes("savepoint")))
+	}
+	if t.lockedAt != 0 {
+		if x.holder != nil {
+			return corrupt("two SQL transactions hold the lock")
+		}
+		x.holder = t
+	}
+	x.transactions = append(x.transactions, t)
+	return r.Done("SQL transaction")
+}
+
+func (t *transaction) readSteps(r *record.Reader) error {
+	for r.Len() > 0 && !r.Failed() {
+		t.addStep(sqlite.Step{
+			Op: record.SQLStepOp(r.Byte("step")), Depth: r.Uint("depth"), Format: r.Uint("format"), Time: r.Time("time"), Exec: r.Bytes("statements"),
+		})
+	}
+	return r.Done("steps of an SQL transaction")
+}
+
+func readRequest(r *record.Reader) (*request, error) {
+	deadline := int64(r.Uint("deadline"))
+	var tickets []uint64
+	for n := r.Count("tickets"); n > 0 && !r.Failed(); n-- {
+		tickets = append(tickets, r.Uint("ticket"))
+	}
+	rec := r.Bytes("request")
+	if err := r.Done("SQL request"); err != nil {
+		return nil, err
+	}
+	req, err := parseRequest(rec)
+	if err != nil {
+		return nil, err
+	}
+	req.tickets, req.deadline = tickets, deadline
+	return req, nil
+}
+
+// Install replaces the state. The database must have been restored, which closes the old lane.
+func (s *Scheduler) Install(x *Restore) error {
+	tb, tickets := s.Table, map[uint64]bool{}
+	s.Close()
+	requests := slices.Clone(x.queue.waiting)
+	tb.mu.Lock()
+	tb.holder, tb.news, s.queue = nil, true, x.queue
+	for _, t := range x.transactions {
+		if t.request == nil {
+			tb.open[t.id] = t
+		} else {
+			requests = append(requests, t.request)
+		}
+	}
+	if x.holder != nil {
+		tb.lock(x.holder, x.holder.lockedAt)
+	}
+	tb.mu.Unlock()
+	for _, r := range requests {
+		for _, ticket := range r.tickets {
+			tickets[ticket] = true
+		}
+	}
+	s.Tickets.keepOnly(tickets)
+	s.Publish()
+	return s.db.StartLane()
+}

@@ -1,0 +1,319 @@
+package sqltx
+
+import (
+	"bytes"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+// Limits of transactions. They are part of the meaning of the log.
+const (
+	maxOpen       = 4096
+	maxSteps      = 100_000
+	maxBytes      = 64 << 20 // of the statements and parameters of one transaction
+	maxSavepoints = 256      // nested ones
+	maxNameBytes  = 256      // of a savepoint
+	maxLifetimeMS = int64(5 * time.Minute / time.Millisecond)
+)
+
+var (
+	// ErrEnded refuses a transaction that is not open, or is that of another owner.
+	ErrEnded     = fault.New(fault.TransactionEnded, "the transaction is not open: it is committed, rolled back, or has timed out")
+	errTooMany   = fault.New(fault.Overloaded, "%d SQL transactions are open already", maxOpen)
+	errTooEarly  = fault.New(fault.Overloaded, "the commit has arrived together with the first write")
+	errTooLarge  = fault.New(fault.PayloadTooLarge, "the transaction is rolled back: it has more than %d requests that write, or more than %d MiB of statements and parameters", maxSteps, maxBytes>>20)
+	errSavepoint = fault.New(fault.InvalidArgument, "at most %d savepoints may be nested, with names of at most %d bytes", maxSavepoints, maxNameBytes)
+)
+
+// transaction is a transaction of a client, or a slow request.
+type transaction struct {
+	id        uint64
+	owner     []byte
+	mode      record.SQLMode
+	timeoutMS int64
+	began     int64  // in the store's time
+	active    int64  // time of its last step
+	activity  uint64 // number of its steps, including queries
+
+	readAt   uint64 // it reads the database as it was after this entry; 0 = it has not read
+	outdated bool   // the database has changed since
+	lockedAt uint64 // the entry in which it took the lock; 0 = it has not
+
+	savepoints []string
+	steps      []sqlite.Step
+	bytes      int      // of steps
+	request    *request // nil = it is that of a client
+
+	// Not replicated.
+	lane *sqlite.Lane // while it holds the lock
+	pin  *sqlite.Pin  // while it is outdated; nil = this node has lost that version
+}
+
+// Table holds the open transactions. Begin and Step must be called by the applying goroutine. Its
+// other exported methods are safe for concurrent use.
+type Table struct {
+	db      *sqlite.Store
+	changed chan struct{} // see Changed
+	begun   uint64        // number of transactions that the current entry has begun
+	news    bool          // the current entry has changed the Agenda
+
+	// mu guards changes of the following fields and of the transactions. Only the applying goroutine
+	// makes them, so it may read without mu.
+	mu       sync.Mutex
+	open     map[uint64]*transaction // of clients
+	holder   *transaction            // has the lock; nil = none
+	deadline int64                   // the earliest one in the queue; 0 = it is empty
+}
+
+func newTable(db *sqlite.Store) *Table {
+	return &Table{db: db, changed: make(chan struct{}, 1), open: map[uint64]*transaction{}}
+}
+
+// newID returns an id that is not 0. The time sets it apart from the ids of a cluster that was
+// restored from the same backup.
+func (tb *Table) newID(c *record.Change, index uint64) uint64 {
+	tb.begun++
+	tb.news = true
+	return sqlite.Seed(sqlite.Seed(index, tb.begun), uint64(c.Time)) | 1<<63
+}
+
+// Begin stages a record.SQLBegin. An error is fatal.
+func (tb *Table) Begin(c *record.Change, index uint64, rec []byte) (record.Result, error) {
+	b, err := record.DecodeSQLBegin(rec)
+	res := record.Result{Kind: record.KindSQLBegin, Offset: c.Offset}
+	switch {
+	case err != nil:
+		return res, err
+	case len(tb.open) == maxOpen:
+		res.Fault = errTooMany
+		return res, nil
+	case b.Mode == record.SQLImmediate && tb.holder != nil:
+		res.Fault = ErrLocked
+		return res, nil
+	}
+	t := &transaction{id: tb.newID(c, index), owner: bytes.Clone(b.Owner), mode: b.Mode, timeoutMS: b.TimeoutMS, began: c.Time, active: c.Time}
+	tb.mu.Lock()
+	defer tb.mu.Unlock()
+	switch tb.open[t.id], res.Transaction = t, t.id; b.Mode {
+	case record.SQLImmediate:
+		tb.lock(t, index)
+	case record.SQLReadOnly:
+		t.readAt = index
+	}
+	return res, nil
+}
+
+// beginSlow gives the lock to a request whose SQL runs in the background.
+func (tb *Table) beginSlow(c *record.Change, index uint64, r *request) error {
+	statements, err := r.statements()
+	t := &transaction{id: tb.newID(c, index), request: r}
+	for _, rec := range statements {
+		t.addStep(sqlite.Step{Exec: rec, Format: r.format, Time: c.Time})
+	}
+	tb.mu.Lock()
+	defer tb.mu.Unlock()
+	tb.lock(t, index)
+	return err
+}
+
+// lock is called with mu held.
+func (tb *Table) lock(t *transaction, index uint64) {
+	tb.holder, t.lockedAt, t.readAt = t, index, 0
+	t.lane = tb.db.OpenLane(t.steps, t.request != nil)
+}
+
+func (t *transaction) addStep(step sqlite.Step) {
+	step.Seed = sqlite.Seed(t.id, uint64(len(t.steps)))
+	t.steps, t.bytes = append(t.steps, step), t.bytes+len(step.Exec)
+	if t.lane != nil {
+		t.lane.Add(step)
+	}
+}
+
+// find returns an open transaction of an owner, or nil.
+func (tb *Table) find(id uint64, owner []byte) *transaction {
+	if t := tb.open[id]; t != nil && bytes.Equal(t.owner, owner) {
+		return t
+	}
+	return nil
+}
+
+// wouldLock reports whether a write of a transaction would take the lock.
+func (tb *Table) wouldLock(c *record.Change, index, id uint64, owner []byte) bool {
+	t := tb.find(id, owner)
+	if t == nil || t.mode != record.SQLDeferred || t == tb.holder {
+		return false
+	}
+	tb.noteWrites(c, index)
+	return !t.outdated
+}
+
+// Step stages a record.SQLStep. An error is fatal. If the lane has the result, Count is the number
+// of the step.
+func (tb *Table) Step(c *record.Change, index uint64, rec []byte) (res record.Result, err error) {
+	step, err := record.DecodeSQLStep(rec)
+	if err != nil {
+		return res, err
+	}
+	res = record.Result{Kind: record.KindSQLStep, Index: index}
+	switch t := tb.find(step.Transaction, step.Owner); {
+	case t == nil:
+		res.Fault = ErrEnded
+	case c.Time-t.began > maxLifetimeMS:
+		res.Fault, err = ErrEnded, tb.rollback(t)
+	case step.Op == record.StepCommit:
+		res.Fault, err = tb.commit(c, index, t)
+	case step.Op == record.StepRollback:
+		err = tb.rollback(t)
+	case step.Op <= record.StepCheck && (len(t.steps) == maxSteps || t.bytes+len(step.Data) > maxBytes):
+		res.Fault, err = errTooLarge, tb.rollback(t)
+	default:
+		if step.Op == record.StepExec && t != tb.holder {
+			tb.noteWrites(c, index)
+		}
+		res.Count, res.Fault = tb.proceed(c, index, t, &step)
+	}
+	res.Offset = c.Offset
+	return res, err
+}
+
+// proceed stages a step that does not end its transaction.
+func (tb *Table) proceed(c *record.Change, index uint64, t *transaction, step *record.SQLStep) (number uint64, refused *fault.Error) {
+	tb.mu.Lock()
+	defer tb.mu.Unlock()
+	t.active, t.activity = c.Time, t.activity+1
+	next := sqlite.Step{Op: step.Op, Format: c.Format, Time: c.Time}
+	switch step.Op {
+	case record.StepKeepAlive:
+		return 0, nil
+	case record.StepRead:
+		if t.readAt == 0 && t != tb.holder {
+			t.readAt = index
+		}
+		return 0, nil
+	case record.StepExec:
+		next.Exec, refused = bytes.Clone(step.Data), tb.upgrade(t, index)
+	case record.StepSavepoint, record.StepRelease, record.StepRollbackTo:
+		next.Depth, refused = t.savepoint(step.Op, string(step.Data))
+	}
+	if refused != nil {
+		return 0, refused
+	}
+	if t != tb.holder { // nothing is written, so only the open savepoints matter
+		t.steps = nil
+		for depth := range t.savepoints {
+			t.addStep(sqlite.Step{Op: record.StepSavepoint, Depth: uint64(depth)})
+		}
+		return 0, nil
+	}
+	t.addStep(next)
+	return uint64(len(t.steps)), nil
+}
+
+// upgrade takes the lock for a write. It is called with mu held.
+func (tb *Table) upgrade(t *transaction, index uint64) *fault.Error {
+	switch {
+	case t == tb.holder:
+	case t.mode == record.SQLReadOnly:
+		return sqlite.ErrReadOnly
+	case t.outdated:
+		return sqlite.ErrOutdated
+	case tb.holder != nil:
+		return ErrLocked
+	default:
+		tb.lock(t, index)
+	}
+	return nil
+}
+
+// savepoint changes the stack of savepoints, and returns the depth of the named one.
+func (t *transaction) savepoint(op record.SQLStepOp, name string) (depth uint64, refused *fault.Error) {
+	if op == record.StepSavepoint {
+		if len(t.savepoints) == maxSavepoints || len(name) > maxNameBytes {
+			return 0, errSavepoint
+		}
+		t.savepoints = append(slices.Clip(t.savepoints), name) // snapshots share the old slice
+		return uint64(len(t.savepoints) - 1), nil
+	}
+	for i, have := range slices.Backward(t.savepoints) {
+		if have == name {
+			if t.savepoints = t.savepoints[:i+1]; op == record.StepRelease {
+				t.savepoints = t.savepoints[:i]
+			}
+			return uint64(i), nil
+		}
+	}
+	return 0, sqlite.ErrNoSavepoint(name)
+}
+
+func (tb *Table) commit(c *record.Change, index uint64, t *transaction) (refused *fault.Error, err error) {
+	if t.lockedAt == index {
+		return errTooEarly, nil // its lane has not started
+	}
+	if t == tb.holder {
+		refused, err = tb.db.CommitLane(c, index)
+	}
+	tb.remove(t)
+	return refused, err
+}
+
+func (tb *Table) rollback(t *transaction) (err error) {
+	if t == tb.holder {
+		err = tb.db.RollbackLane()
+	}
+	tb.remove(t)
+	return err
+}
+
+func (tb *Table) remove(t *transaction) {
+	tb.mu.Lock()
+	defer tb.mu.Unlock()
+	if delete(tb.open, t.id); t == tb.holder {
+		tb.holder = nil
+	}
+	t.pin.Release()
+}
+
+// noteWrites marks the readers as outdated if the entry has changed the database so far. They keep
+// its committed version.
+func (tb *Table) noteWrites(c *record.Change, index uint64) {
+	if len(tb.open) == 0 || !slices.ContainsFunc(c.Events, func(e record.Event) bool { return e.Type == record.SQLExecuted }) {
+		return
+	}
+	pin := sync.OnceValue(tb.db.Pin)
+	full, pinned := tb.db.PinsFillDisk(), false
+	tb.mu.Lock()
+	defer tb.mu.Unlock()
+	for _, t := range tb.open {
+		if t.readAt != 0 && t.readAt < index && !t.outdated {
+			t.outdated, t.pin, pinned = true, pin().Retain(), true
+		}
+		if full {
+			t.pin.Release()
+			t.pin = nil
+		}
+	}
+	if pinned {
+		pin().Release()
+	}
+}
+
+// publish ends an entry. deadline is the earliest one in the queue.
+func (tb *Table) publish(deadline int64) {
+	news := tb.news || deadline != tb.deadline || deadline != 0 && tb.holder == nil
+	if tb.begun, tb.news = 0, false; !news {
+		return
+	}
+	tb.mu.Lock()
+	tb.deadline = deadline
+	tb.mu.Unlock()
+	select {
+	case tb.changed <- struct{}{}:
+	default:
+	}
+}
