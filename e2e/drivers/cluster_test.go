@@ -1,0 +1,67 @@
+package drivers
+
+import (
+	"log"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/kissvdb/kissvdb/e2e"
+)
+
+// TestMain builds the program with the dependencies of its own module, unless KISSVDB_PROGRAM is
+// the absolute path of one to use.
+func TestMain(m *testing.M) {
+	dir, err := os.MkdirTemp("", "kissvdb-drivers-")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer os.RemoveAll(dir)
+	if os.Getenv("KISSVDB_PROGRAM") == "" {
+		program := filepath.Join(dir, "kissvdb")
+		if out, err := exec.Command("go", "-C", "../..", "build", "-ldflags=-w", "-o", program, "./cmd/kissvdb").CombinedOutput(); err != nil {
+			log.Panicf("build: %v\n%s", err, out)
+		}
+		os.Setenv("KISSVDB_PROGRAM", program)
+	}
+	os.Setenv("TMPDIR", dir) // package e2e leaves a directory there
+	m.Run()
+}
+
+// A cluster is three processes. At the end of the test, their data is compared.
+type cluster struct {
+	*e2e.Processes
+	follower *e2e.Process // it follows at the start, and is never killed
+}
+
+// startCluster starts a cluster with these flags of kissvdb serve.
+func startCluster(t *testing.T, flags ...string) *cluster {
+	t.Helper()
+	c := &cluster{Processes: e2e.StartProcesses(t, 3, flags...)}
+	c.follower = c.Followers()[0]
+	return c
+}
+
+// followerURL returns the URL of a node that followed at the start, and outlives killLeader.
+func (c *cluster) followerURL() string { return c.follower.URL }
+
+// urls returns the URLs of the nodes that are up.
+func (c *cluster) urls() (urls []string) {
+	for _, p := range c.Up() {
+		urls = append(urls, p.URL)
+	}
+	return urls
+}
+
+// killLeader kills the leader with SIGKILL, and returns without waiting for the next one. If an
+// election has made the node of followerURL the leader, it kills another node instead. To kill
+// again, first call Start of the result and then WaitReady.
+func (c *cluster) killLeader() *e2e.Process {
+	victim, others := c.Roles()
+	if victim == c.follower {
+		victim = others[0]
+	}
+	victim.Kill()
+	return victim
+}
