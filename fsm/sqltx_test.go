@@ -1,0 +1,376 @@
+package fsm_test
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+// sqlLog applies entries to a node, and keeps them for others.
+type sqlLog struct {
+	t       *testing.T
+	f       *fsm.FSM
+	now     int64
+	tickets uint64
+	entries [][]byte
+	results [][][]byte
+}
+
+// sqlCall is a request whose result may arrive later.
+type sqlCall struct {
+	record.Queued
+	later  <-chan []byte
+	result *record.Result
+}
+
+func newSQLLog(t *testing.T) *sqlLog {
+	l := &sqlLog{t: t, now: storeTime, f: opened(t, onDisk(t.TempDir()))}
+	l.do(sqlExec("CREATE TABLE t(a)"))
+	return l
+}
+
+func sqlExec(sql string) *record.SQLExec {
+	return &record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(sql)}}}
+}
+
+func sqlStep(id uint64, op record.SQLStepOp, data string) *record.SQLStep {
+	step := &record.SQLStep{Transaction: id, Op: op, Data: []byte(data)}
+	if op == record.StepExec {
+		step.Data = record.Encode(sqlExec(data))
+	}
+	return step
+}
+
+// insertAfter inserts a value after counting to n.
+func insertAfter(value, n int) string {
+	return fmt.Sprintf("INSERT INTO t SELECT %d FROM (SELECT sum(value) FROM generate_series(0, %d))", value, n)
+}
+
+const (
+	slowCount  = 60_000
+	endlessSQL = "INSERT INTO t WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n) SELECT i FROM n WHERE i < 0"
+)
+
+func (l *sqlLog) call(r record.Record, waitMS int64) *sqlCall {
+	l.tickets++
+	c := &sqlCall{Queued: record.Queued{
+		Ticket: l.tickets, WaitMS: waitMS, Record: record.Encode(&record.Versioned{Format: record.FormatVersioned, Record: record.Encode(r)}),
+	}}
+	c.later, _ = l.f.SQLTickets().Expect(c.Ticket)
+	return c
+}
+
+// done returns the result, or nil.
+func (c *sqlCall) done() *record.Result {
+	select {
+	case encoded := <-c.later:
+		res, _ := record.DecodeResult(encoded)
+		c.result = &res
+	default:
+	}
+	return c.result
+}
+
+func (l *sqlLog) apply(records ...interface{ Append([]byte) []byte }) {
+	l.t.Helper()
+	l.entries = append(l.entries, entry(l.now, records...))
+	results, err := l.f.Apply(uint64(len(l.entries)), 1, l.entries[len(l.entries)-1])
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	l.results = append(l.results, results)
+	for i, rec := range records {
+		if res, err := record.DecodeResult(results[i]); err != nil {
+			l.t.Fatal(err)
+		} else if c, ok := rec.(*sqlCall); ok && (res.Kind != record.KindQueued || res.Fault != nil) {
+			c.result = &res
+		}
+	}
+}
+
+// do applies a request in an entry of its own.
+func (l *sqlLog) do(r record.Record) *sqlCall {
+	c := l.call(r, 1000)
+	l.apply(c)
+	return c
+}
+
+// advance returns what a leader would propose, without waiting for a slow request.
+func (l *sqlLog) advance() *record.SQLAdvance {
+	a := l.f.SQLTransactions().Agenda(l.now, 0)
+	if a.Slow != nil {
+		a.Advance.Ends = append(a.Advance.Ends, a.SlowEnd)
+	}
+	return &a.Advance
+}
+
+// list returns the rows of t as a transaction sees them, or with id 0 the committed ones.
+func (l *sqlLog) list(f *fsm.FSM, id uint64) string {
+	l.t.Helper()
+	q := &sqlite.Query{SQLStatement: sqlExec("SELECT coalesce(group_concat(a, ' '), '') FROM (SELECT a FROM t ORDER BY rowid)").Statements[0]}
+	a, _ := f.SQLTransactions().Access(id, nil)
+	defer a.Pin.Release()
+	query := a.Pin.Query
+	if a.Lane != nil {
+		query = a.Lane.Query
+	} else if !a.Outdated {
+		r, err := f.SQL().Reader(l.t.Context())
+		if err != nil || r.Begin(0) != nil {
+			l.t.Fatal("no reader", err)
+		}
+		defer r.Close()
+		query = r.Query
+	}
+	res, err := query(l.t.Context(), q)
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	return string(res.Rows[0][0].Bytes)
+}
+
+// replay applies the entries after index to another node, which must have the same results.
+func (l *sqlLog) replay(f *fsm.FSM, index int) {
+	l.t.Helper()
+	for ; index < len(l.entries); index++ {
+		results, err := f.Apply(uint64(index+1), 1, l.entries[index])
+		if err != nil || !reflect.DeepEqual(results, l.results[index]) {
+			l.t.Fatalf("entry %d: %v\n got %q\nwant %q", index+1, err, results, l.results[index])
+		}
+	}
+}
+
+// TestSlowSQLRunsBesideApply: other writes are applied while a statement runs that would take
+// seconds, and a rollback does not wait for it.
+func TestSlowSQLRunsBesideApply(t *testing.T) {
+	t.Parallel()
+	l := newSQLLog(t)
+	id := l.do(&record.SQLBegin{TimeoutMS: 1000}).done().Transaction
+	l.do(sqlStep(id, record.StepExec, endlessSQL))
+	waiting, runaway := l.do(sqlExec(insertAfter(1, 1))), l.do(sqlExec(endlessSQL))
+	l.apply(put("a", "1"))
+	if !l.f.SQLTransactions().Stats().Busy || l.f.Offset() != 2 || waiting.done() != nil {
+		t.Fatalf("offset %d, the waiting write has %+v", l.f.Offset(), waiting.done())
+	}
+	l.do(sqlStep(id, record.StepRollback, ""))
+	l.apply(put("b", "1"))
+	if !l.f.SQLTransactions().Stats().Busy || l.f.Offset() != 4 || waiting.done() == nil || runaway.done() != nil {
+		t.Fatalf("offset %d, the waiting write has %+v, the runaway one %+v", l.f.Offset(), waiting.done(), runaway.done())
+	}
+	if res := apply(t, l.f, uint64(len(l.entries)+1), entry(0, sqlExec(insertAfter(2, 1)))); res[0].Fault == nil || res[0].Fault.Code != fault.Overloaded {
+		t.Errorf("a record of an older format has %+v", res[0])
+	}
+}
+
+// TestWaitingBeginIsRepeated: a retry shares the place and the result of the first attempt.
+func TestWaitingBeginIsRepeated(t *testing.T) {
+	t.Parallel()
+	l := newSQLLog(t)
+	begin := &record.SQLBegin{TimeoutMS: 1000}
+	once := &record.Idempotent{Key: []byte("k"), Record: record.Encode(begin)}
+	holder := l.do(begin).done().Transaction
+	gone, first, other, retry := l.do(begin), l.do(once), l.do(begin), l.do(once)
+	l.apply(&record.SQLAdvance{Withdraw: gone.Ticket})
+	l.do(sqlStep(holder, record.StepCommit, ""))
+	for _, again := range []*record.Result{retry.done(), l.do(once).done()} {
+		if first.done() == nil || again == nil || !again.Replayed || again.Transaction != first.result.Transaction {
+			t.Fatalf("first %+v, again %+v", first.result, again)
+		}
+	}
+	if gone.done() != nil || other.done() != nil {
+		t.Errorf("out of turn: %+v, %+v", gone.result, other.result)
+	}
+}
+
+// TestEpochDropsOpenSQL: a restored cluster does not complete what had no effect at the restore point.
+func TestEpochDropsOpenSQL(t *testing.T) {
+	t.Parallel()
+	l := newSQLLog(t)
+	l.do(sqlExec(insertAfter(1, slowCount)))
+	l.do(sqlExec(insertAfter(2, 1)))
+	if err := l.f.StartEpoch(100); err != nil {
+		t.Fatal(err)
+	}
+	l.apply(l.advance())
+	l.do(sqlExec(insertAfter(3, 1)))
+	if got := l.list(l.f, 0); got != "3" {
+		t.Errorf("the rows are %q", got)
+	}
+}
+
+// TestQuotaIgnoresVirtualTables: their statements, whose number of steps depends on caches, do not
+// decide whether a request is slow.
+func TestQuotaIgnoresVirtualTables(t *testing.T) {
+	t.Parallel()
+	l := newSQLLog(t)
+	l.do(sqlExec("CREATE VIRTUAL TABLE r USING rtree(id, x0, x1)"))
+	if l.do(sqlExec("INSERT INTO r SELECT value, value, value FROM generate_series(1, 5000)")).done() == nil {
+		t.Error("the request is slow")
+	}
+}
+
+// sqlClient has one request at a time, and knows what its transaction must see.
+type sqlClient struct {
+	call  *sqlCall
+	then  func(res *record.Result) // called if the request succeeds
+	id    uint64                   // of its transaction; 0 = none
+	seen  []int                    // the committed rows that it reads; nil = the current ones
+	rows  []int                    // its own
+	marks []int                    // len(rows) at each savepoint
+}
+
+// sqlModel runs random clients, and computes the table from the results alone.
+type sqlModel struct {
+	*sqlLog
+	random    *rand.Rand
+	values    int
+	committed map[uint64][]int // by offset
+}
+
+func (m *sqlModel) table() []int {
+	rows := []int{}
+	for _, offset := range slices.Sorted(maps.Keys(m.committed)) {
+		rows = append(rows, m.committed[offset]...)
+	}
+	return rows
+}
+
+func spaced(rows []int) string { return strings.Trim(fmt.Sprint(rows), "[]") }
+
+// request returns the next request of a client, and what to do if it succeeds.
+func (m *sqlModel) request(c *sqlClient) (record.Record, func(*record.Result)) {
+	m.values++
+	value, n := m.values, m.random.IntN(12)
+	insert := insertAfter(value, []int{1, 1, 1, 15_000, slowCount}[m.random.IntN(5)])
+	commit := func(res *record.Result) { m.committed[res.Offset] = []int{value} }
+	switch nothing := func(*record.Result) {}; {
+	case c.id == 0 && n < 3:
+		return sqlExec(insert), commit
+	case c.id == 0 && n < 5:
+		lock := &record.StatePut{Key: []byte("k"), Value: []byte("1"), IfRevision: record.Some(0), TTL: record.Some(0)}
+		return &record.Tx{Operations: [][]byte{record.Encode(sqlExec(insert)), record.Encode(lock)}}, commit
+	case c.id == 0:
+		mode := []record.SQLMode{record.SQLImmediate, record.SQLImmediate, record.SQLDeferred}[n%3]
+		return &record.SQLBegin{Mode: mode, TimeoutMS: 200}, func(res *record.Result) { *c = sqlClient{id: res.Transaction} }
+	case n < 4:
+		return sqlStep(c.id, record.StepExec, insert), func(*record.Result) { c.rows = append(c.rows, value) }
+	case n == 4:
+		return sqlStep(c.id, record.StepExec, "INSERT INTO t VALUES (0), (abs(1 << 63))"), nothing // fails in the lane
+	case n == 5:
+		return sqlStep(c.id, record.StepSavepoint, "s"), func(*record.Result) { c.marks = append(c.marks, len(c.rows)) }
+	case n == 6:
+		return sqlStep(c.id, record.StepRollbackTo, "s"), func(*record.Result) { c.rows = c.rows[:c.marks[len(c.marks)-1]] }
+	case n < 9:
+		return sqlStep(c.id, record.StepRead, ""), func(*record.Result) { m.read(c) }
+	case n == 9:
+		return sqlStep(c.id, record.StepRollback, ""), func(*record.Result) { c.id = 0 }
+	}
+	return sqlStep(c.id, record.StepCommit, ""), func(res *record.Result) {
+		if c.id = 0; len(c.rows) == 0 {
+			return
+		}
+		if c.seen != nil && !slices.Equal(c.seen, m.table()) {
+			m.t.Fatalf("a transaction commits that has read %v of %v", c.seen, m.table())
+		}
+		m.committed[res.Offset] = c.rows
+	}
+}
+
+func (m *sqlModel) read(c *sqlClient) {
+	if _, open := m.f.SQLTransactions().Access(c.id, nil); !open {
+		return // it has timed out in the same entry
+	}
+	if c.seen == nil {
+		c.seen = m.table()
+	}
+	if got, want := m.list(m.f, c.id), spaced(slices.Concat(c.seen, c.rows)); got != want {
+		m.t.Fatalf("a transaction reads %q, want %q", got, want)
+	}
+}
+
+// step applies an entry with the requests of some clients.
+func (m *sqlModel) step(clients []*sqlClient) {
+	m.now += m.random.Int64N(30)
+	records := []interface{ Append([]byte) []byte }{&record.StateExpire{Max: uint64(m.random.IntN(2))}}
+	for _, c := range clients {
+		if c.call == nil && m.random.IntN(2) == 0 {
+			var r record.Record
+			r, c.then = m.request(c)
+			c.call = m.call(r, 100)
+			records = append(records, c.call)
+		}
+	}
+	m.apply(slices.Insert(records, m.random.IntN(len(records)), interface{ Append([]byte) []byte }(m.advance()))...)
+	answered := slices.DeleteFunc(slices.Clone(clients), func(c *sqlClient) bool { return c.call == nil || c.call.done() == nil })
+	order := func(c *sqlClient) uint64 {
+		if step, err := record.DecodeSQLStep(c.call.Record[3:]); err == nil && step.Op == record.StepRead {
+			return math.MaxUint64 // it sees the whole entry
+		}
+		return c.call.result.Offset
+	}
+	slices.SortFunc(answered, func(a, b *sqlClient) int { return cmp.Compare(order(a), order(b)) })
+	for _, c := range answered {
+		res, then := c.call.result, c.then
+		if c.call = nil; res.Fault == nil {
+			then(res)
+		} else if res.Fault.Code == fault.TransactionEnded {
+			c.id = 0
+		}
+	}
+}
+
+// TestSQLTransactionsModel: histories are serializable, and equal on a node that restarts with its
+// database ahead of the log and on one that installs snapshots, whatever is open at those moments.
+func TestSQLTransactionsModel(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(3) {
+		m := &sqlModel{sqlLog: newSQLLog(t), random: rand.New(rand.NewPCG(seed, 0)), committed: map[uint64][]int{}}
+		clients := []*sqlClient{{}, {}, {}, {}}
+		dir := t.TempDir()
+		restarting, installing := open(t, onDisk(dir)), opened(t, inMemory())
+		var own []byte
+		ownAt, applied := 0, 0
+		for round := range 12 {
+			for range 1 + m.random.IntN(15) {
+				m.step(clients)
+			}
+			m.replay(restarting, applied)
+			if round%2 == 0 {
+				m.replay(installing, applied)
+			} else {
+				restore(t, installing, snapshot(t, m.f))
+			}
+			if applied = len(m.entries); m.random.IntN(3) == 0 {
+				own, ownAt = snapshot(t, restarting), applied
+			}
+			closeFSM(t, restarting)
+			if restarting = open(t, onDisk(dir)); own != nil {
+				restore(t, restarting, own)
+			}
+			m.replay(restarting, ownAt)
+			if got, want := m.list(m.f, 0), spaced(m.table()); got != want {
+				t.Fatalf("seed %d: the rows are %q, want %q", seed, got, want)
+			}
+		}
+		want := checksum(t, m.f, uint64(applied+1))
+		for _, f := range []*fsm.FSM{restarting, installing} {
+			if got := checksum(t, f, want.Index); got != want {
+				t.Errorf("seed %d: checksum %+v, want %+v", seed, got, want)
+			}
+		}
+		closeFSM(t, restarting)
+		if len(m.committed) < 3 {
+			t.Errorf("seed %d: only %d commits", seed, len(m.committed))
+		}
+	}
+}
