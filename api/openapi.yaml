@@ -3576,12 +3576,24 @@ components:
               properties:
                 changes:
                   type: array
-                  description: The changed rows in order, at most 1,000. Missing in events of earlier versions, as is `tables`.
+                  description: |
+                    The changed rows in order: at most 1,000, with at most 128 KiB of keys. Missing in events of earlier versions, as is
+                    `tables`.
                   items:
                     type: object
                     required: [op, rowid, table]
                     x-closed: true
                     properties:
+                      key:
+                        type: object
+                        description: |
+                          The columns of the primary key, or `rowid` if the table has none; after the change unless it is a delete.
+                          Missing in events of earlier versions.
+                        additionalProperties: {$ref: '#/components/schemas/SQLParam'}
+                      old_key:
+                        type: object
+                        description: The key before an update that has changed it.
+                        additionalProperties: {$ref: '#/components/schemas/SQLParam'}
                       op: {enum: [insert, update, delete], type: string}
                       rowid: {type: integer, format: int64, nullable: true, description: null for a table WITHOUT ROWID.}
                       table: {type: string}

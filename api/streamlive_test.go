@@ -133,8 +133,8 @@ func TestStreamOfTables(t *testing.T) {
 	f.put("/v1/state/k", `{"value":1}`)
 	f.post("/v1/tx", `{"operations":[{"op":"sql.exec","sql":"INSERT INTO b VALUES (2)"},{"op":"sql.exec","sql":"DELETE FROM a"}]}`)
 	for _, want := range []string{
-		`"data":{"changes":[{"op":"insert","rowid":1,"table":"a"},{"op":"insert","rowid":2,"table":"a"}],"rows_affected":2,"statements":1,"tables":["a"]}}`,
-		`"data":{"changes":[{"op":"delete","rowid":1,"table":"a"},{"op":"delete","rowid":2,"table":"a"}],"rows_affected":2,"statements":1,"tables":["a"]}}`,
+		`"data":{"changes":[{"key":{"rowid":1},"op":"insert","rowid":1,"table":"a"},{"key":{"rowid":2},"op":"insert","rowid":2,"table":"a"}],"rows_affected":2,"statements":1,"tables":["a"]}}`,
+		`"data":{"changes":[{"key":{"rowid":1},"op":"delete","rowid":1,"table":"a"},{"key":{"rowid":2},"op":"delete","rowid":2,"table":"a"}],"rows_affected":2,"statements":1,"tables":["a"]}}`,
 	} {
 		got := l.frame()
 		f.isRecord(got)
@@ -144,7 +144,7 @@ func TestStreamOfTables(t *testing.T) {
 	}
 	other := f.listen("/v1/stream?tables=b", nil).frame()
 	f.isRecord(other)
-	if !strings.Contains(other, `{"op":"insert","rowid":null,"table":"b"}`) {
+	if !strings.Contains(other, `{"key":{"k":1},"op":"insert","rowid":null,"table":"b"}`) {
 		t.Error(other)
 	}
 	f.get("/v1/stream?tables=,").want(t, 400, "invalid_argument")

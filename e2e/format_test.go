@@ -65,7 +65,7 @@ func TestOlderMember(t *testing.T) {
 	c.must(set(old))
 	_, err = old.exec(t, "INSERT INTO t VALUES (1)")
 	c.must(err)
-	if count(`"changes":[{"op":"insert","rowid":1,"table":"t"}]`) != 1 {
+	if count(`"changes":[{"key":{"rowid":1},"op":"insert","rowid":1,"table":"t"}]`) != 1 {
 		t.Error("the change of a row is not reported")
 	}
 	c.must(order())

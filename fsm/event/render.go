@@ -1,6 +1,7 @@
 package event
 
 import (
+	"encoding/base64"
 	"encoding/binary"
 	"math"
 	"strconv"
@@ -21,7 +22,7 @@ func (e *Event) frameSize() int {
 	// A document's collection and id are part of its key, and are repeated.
 	n := 0
 	if e.Changes != nil {
-		n = renderedChange * (len(e.Changes.Rows) + len(e.Changes.Tables))
+		n = renderedChange*(len(e.Changes.Rows)+len(e.Changes.Tables)) + 2*e.Changes.KeyBytes()
 	}
 	return n + renderOverhead + 2*len(e.Key) + len(e.Value) +
 		len(e.Collection) + len(e.ID) + len(e.Meta) + len(e.Vector)/4*renderedFloat
@@ -165,17 +166,11 @@ func (e *Event) appendPoint(dst []byte) []byte {
 func (e *Event) appendSQL(dst []byte) []byte {
 	if e.Changes != nil {
 		dst = append(dst, `"changes":[`...)
-		for i, row := range e.Changes.Rows {
+		for i := range e.Changes.Rows {
 			if i > 0 {
 				dst = append(dst, ',')
 			}
-			dst = append(append(append(dst, `{"op":"`...), row.Op.String()...), `","rowid":`...)
-			if row.RowID.Set {
-				dst = strconv.AppendInt(dst, int64(row.RowID.Value), 10)
-			} else {
-				dst = append(dst, "null"...)
-			}
-			dst = append(appendMember(append(dst, ','), "table", row.Table), '}')
+			dst = appendChange(dst, &e.Changes.Rows[i])
 		}
 		dst = append(dst, "],"...)
 		if e.Changes.More {
@@ -197,6 +192,46 @@ func (e *Event) appendSQL(dst []byte) []byte {
 		dst, _ = jsontext.AppendQuote(dst, name)
 	}
 	return append(dst, ']')
+}
+
+func appendChange(dst []byte, row *record.SQLChange) []byte {
+	dst = append(dst, '{')
+	if row.Key != "" {
+		dst = append(appendKey(append(dst, `"key":`...), row.Key), ',')
+	}
+	if row.OldKey != "" {
+		dst = append(appendKey(append(dst, `"old_key":`...), row.OldKey), ',')
+	}
+	dst = append(appendMember(dst, "op", row.Op.String()), `,"rowid":`...)
+	if row.RowID.Set {
+		dst = strconv.AppendInt(dst, int64(row.RowID.Value), 10)
+	} else {
+		dst = append(dst, "null"...)
+	}
+	return append(appendMember(append(dst, ','), "table", row.Table), '}')
+}
+
+// appendKey appends a primary key. Its values have the form of a statement's parameters, in
+// which there is no infinity: it becomes null.
+func appendKey(dst []byte, key record.SQLKey) []byte {
+	separator := byte('{')
+	for column, v := range key.Columns() {
+		dst, _ = jsontext.AppendQuote(append(dst, separator), column)
+		dst, separator = append(dst, ':'), ','
+		switch {
+		case v.Type == record.SQLInteger:
+			dst = strconv.AppendInt(dst, v.Int, 10)
+		case v.Type == record.SQLReal && !math.IsInf(v.Real, 0):
+			dst = strconv.AppendFloat(dst, v.Real, 'g', -1, 64)
+		case v.Type == record.SQLText:
+			dst, _ = jsontext.AppendQuote(dst, v.Bytes)
+		case v.Type == record.SQLBlob:
+			dst = append(base64.StdEncoding.AppendEncode(append(dst, `{"blob":"`...), v.Bytes), `"}`...)
+		default:
+			dst = append(dst, "null"...)
+		}
+	}
+	return append(dst, '}')
 }
 
 // appendMember appends "name":"value" with minimal escapes. Invalid UTF-8 becomes

@@ -14,6 +14,17 @@ import (
 
 func TestSSE(t *testing.T) {
 	t.Parallel()
+	var key []byte
+	for i, v := range []record.SQLValue{
+		{}, {Type: record.SQLInteger, Int: math.MinInt64}, {Type: record.SQLReal, Real: 0.5}, {Type: record.SQLReal, Real: math.Inf(1)},
+		{Type: record.SQLText, Bytes: []byte("\n\xff")}, {Type: record.SQLBlob, Bytes: []byte{1}},
+	} {
+		key = record.AppendSQLKey(key, `z"abcd`[i:i+1], v)
+	}
+	changes := &record.SQLChanges{Tables: []string{"t"}, Rows: []record.SQLChange{
+		{Table: "t", Op: record.SQLDelete, RowID: record.Some(1)},
+		{Table: "t", Op: record.SQLUpdate, Key: record.SQLKey(key), OldKey: record.SQLKey(record.AppendSQLKey(nil, "k", record.SQLValue{}))},
+	}}
 	tests := []struct {
 		name  string
 		event record.Event
@@ -88,6 +99,13 @@ func TestSSE(t *testing.T) {
 			"sql executed",
 			record.Event{Offset: 10, Time: 5, Type: record.SQLExecuted, RowsAffected: 1000, Statements: 2},
 			"event: sql_executed\nid: 10\ndata: {\"offset\":10,\"ts_ms\":5,\"type\":\"sql_executed\",\"data\":{\"rows_affected\":1000,\"statements\":2}}\n\n",
+		},
+		{
+			"rows without and with keys",
+			record.Event{Offset: 10, Time: 5, Type: record.SQLExecuted, RowsAffected: 2, Statements: 2, Changes: changes},
+			"event: sql_executed\nid: 10\n" + `data: {"offset":10,"ts_ms":5,"type":"sql_executed","data":{"changes":[{"op":"delete","rowid":1,"table":"t"},` +
+				`{"key":{"z":null,"\"":-9223372036854775808,"a":0.5,"b":null,"c":"\n` + "\uFFFD" + `","d":{"blob":"AQ=="}},"old_key":{"k":null},` +
+				`"op":"update","rowid":null,"table":"t"}],"rows_affected":2,"statements":2,"tables":["t"]}}` + "\n\n",
 		},
 	}
 	for _, tt := range tests {

@@ -147,6 +147,7 @@ func goldenSamples() map[string][]sample {
 		"sql-v1.golden":           sqlSamples(),
 		"sql-script-v1.golden":    scriptSamples(),
 		"sql-changes-v1.golden":   changesSamples(),
+		"sql-keys-v1.golden":      keySamples(),
 		"tx-record-v1.golden":     txSamples(),
 		"tx-result-v1.golden":     txResultSamples(),
 		"idempotent-v1.golden":    idempotentSamples(),

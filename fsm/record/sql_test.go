@@ -50,6 +50,18 @@ func changesSamples() []sample {
 	}
 }
 
+// keySamples are of format 7.
+func keySamples() []sample {
+	var all []byte
+	for _, v := range sqlValues() {
+		all = record.AppendSQLKey(all, "ñ", v)
+	}
+	changes := record.SQLChanges{Tables: []string{"t"}}
+	changes.AddRow(record.SQLChange{Table: "t", Op: record.SQLDelete, RowID: record.Some(7), Key: textKey(1)})
+	changes.AddRow(record.SQLChange{Table: "t", Op: record.SQLUpdate, Key: record.SQLKey(all), OldKey: textKey(0)})
+	return []sample{sampleOf("keys", record.Event{Type: record.SQLExecuted, Offset: 9, Time: 1, Statements: 1, Changes: &changes}, record.DecodeEvent)}
+}
+
 func sqlValues() []record.SQLValue {
 	return []record.SQLValue{
 		{},

@@ -1,6 +1,9 @@
 package record
 
-import "slices"
+import (
+	"iter"
+	"slices"
+)
 
 // SQLOp is the type of a row change. The numbers must not change.
 type SQLOp uint8
@@ -23,35 +26,100 @@ func (o SQLOp) String() string {
 	return "delete"
 }
 
-// MaxSQLChanges is the maximum number of rows that an event lists.
-const MaxSQLChanges = 1000
+// Limits of the rows that an event lists.
+const (
+	MaxSQLChanges  = 1000
+	MaxSQLKeyBytes = 128 << 10 // of all their encoded keys
+)
 
 // SQLChanges is what an SQL record changed. Layout: number of tables, their names, more
-// as a byte, number of rows, then of each: change, index of its table, whether it has a
-// row id, and that (zigzag varint).
+// as a byte, number of rows, then of each: change, index of its table, flags, and those that
+// it has of row id (zigzag varint), key and old key.
 type SQLChanges struct {
-	Tables []string // all, in byte order
-	Rows   []SQLChange
-	More   bool // Rows has only the first ones
+	Tables []string    // all, in byte order
+	Rows   []SQLChange // see AddRow
+	More   bool        // Rows has only the first ones
+
+	keyBytes int // of Rows
 }
 
 // SQLChange is the change of a row.
 type SQLChange struct {
-	Table string // one of Tables
-	Op    SQLOp
-	RowID Optional // as an int64; not set for a table WITHOUT ROWID
+	Table  string // one of Tables
+	Op     SQLOp
+	RowID  Optional // as an int64; not set for a table WITHOUT ROWID
+	Key    SQLKey   // empty before FormatSQLKeys
+	OldKey SQLKey   // empty unless an update has changed the key
+}
+
+// Flags of an encoded SQLChange.
+const (
+	changeRowID = 1 << iota
+	changeKey
+	changeOldKey
+)
+
+// SQLKey is the encoded primary key of a row. Layout: name and value of each column.
+type SQLKey string
+
+// AppendSQLKey appends a column to an encoded key.
+func AppendSQLKey(key []byte, column string, v SQLValue) []byte {
+	return v.append(AppendBytes(key, column))
+}
+
+// Columns returns the names and values of the key's columns, in the order of its declaration.
+func (k SQLKey) Columns() iter.Seq2[[]byte, SQLValue] {
+	return func(yield func([]byte, SQLValue) bool) {
+		for r := (Reader{b: []byte(k)}); r.Len() > 0 && r.err == nil; {
+			if !yield(r.Bytes("key column"), r.sqlValue("key value")) {
+				return
+			}
+		}
+	}
+}
+
+func (r *Reader) sqlKey() SQLKey {
+	key := r.Bytes("key of a row")
+	columns := Reader{b: key}
+	for columns.Len() > 0 && columns.err == nil {
+		columns.Bytes("key column")
+		columns.sqlValue("key value")
+	}
+	if len(key) == 0 || columns.err != nil {
+		r.fail("key of a row")
+	}
+	return SQLKey(key)
+}
+
+// AddRow lists a row. From the first one that would exceed a limit, it sets More instead.
+func (s *SQLChanges) AddRow(row SQLChange) {
+	keyBytes := s.keyBytes + len(row.Key) + len(row.OldKey)
+	s.More = s.More || len(s.Rows) == MaxSQLChanges || keyBytes > MaxSQLKeyBytes
+	if !s.More {
+		s.Rows, s.keyBytes = append(s.Rows, row), keyBytes
+	}
+}
+
+// KeyBytes returns the size of the encoded keys.
+func (s *SQLChanges) KeyBytes() int { return s.keyBytes }
+
+// AddTable lists a table, unless it is listed.
+func (s *SQLChanges) AddTable(name string) {
+	if i, found := slices.BinarySearch(s.Tables, name); !found {
+		s.Tables = slices.Insert(slices.Clip(s.Tables), i, name) // copies of s keep their array
+	}
 }
 
 // Add adds the changes of a later record. A copy of s that was made before keeps its content, as
 // long as nothing is added to that copy.
 func (s *SQLChanges) Add(later *SQLChanges) {
-	tables := slices.Concat(s.Tables, later.Tables)
-	slices.Sort(tables)
-	s.Tables = slices.Compact(tables)
-	if !s.More {
-		n := min(len(later.Rows), MaxSQLChanges-len(s.Rows))
-		s.Rows, s.More = append(s.Rows, later.Rows[:n]...), later.More || n < len(later.Rows)
+	for _, name := range later.Tables {
+		s.AddTable(name)
 	}
+	for i := 0; i < len(later.Rows) && !s.More; i++ {
+		s.AddRow(later.Rows[i])
+	}
+	s.More = s.More || later.More
 }
 
 // Append appends the encoded changes to dst.
@@ -68,12 +136,26 @@ func (s *SQLChanges) Append(dst []byte) []byte {
 	for i := range s.Rows {
 		row := &s.Rows[i]
 		table, _ := slices.BinarySearch(s.Tables, row.Table)
-		dst = AppendUint(append(dst, byte(row.Op)), uint64(table))
-		if row.RowID.Set {
-			dst = appendInt(append(dst, 1), int64(row.RowID.Value))
-		} else {
-			dst = append(dst, 0)
-		}
+		dst = row.appendIdentity(AppendUint(append(dst, byte(row.Op)), uint64(table)))
+	}
+	return dst
+}
+
+// appendIdentity appends the flags, the row id and the keys.
+func (c *SQLChange) appendIdentity(dst []byte) []byte {
+	flags := len(dst)
+	dst = append(dst, 0)
+	if c.RowID.Set {
+		dst[flags] |= changeRowID
+		dst = appendInt(dst, int64(c.RowID.Value))
+	}
+	if c.Key != "" {
+		dst[flags] |= changeKey
+		dst = AppendBytes(dst, string(c.Key))
+	}
+	if c.OldKey != "" {
+		dst[flags] |= changeOldKey
+		dst = AppendBytes(dst, string(c.OldKey))
 	}
 	return dst
 }
@@ -98,12 +180,19 @@ func (r *Reader) SQLChanges() *SQLChanges {
 		if r.err == nil && table >= uint64(len(s.Tables)) {
 			r.fail("table of a changed row")
 		}
-		if r.flags(1, "row id") != 0 {
+		flags := r.flags(changeRowID|changeKey|changeOldKey, "flags of a changed row")
+		if flags&changeRowID != 0 {
 			row.RowID = Some(uint64(r.int("row id")))
+		}
+		if flags&changeKey != 0 {
+			row.Key = r.sqlKey()
+		}
+		if flags&changeOldKey != 0 {
+			row.OldKey = r.sqlKey()
 		}
 		if r.err == nil {
 			row.Table = s.Tables[table]
-			s.Rows = append(s.Rows, row)
+			s.Rows, s.keyBytes = append(s.Rows, row), s.keyBytes+len(row.Key)+len(row.OldKey)
 		}
 	}
 	return s

@@ -10,6 +10,7 @@ const (
 	FormatSQLCounters  = 6 // last_insert_rowid() and changes() carry over within a transaction
 	FormatSQLTables    = 6 // SQL events name renamed tables, and no shadow or temporary ones
 	FormatSQLCodes     = 7 // a refusal of SQL has SQLite's result code
+	FormatSQLKeys      = 7 // SQL events have the primary keys of changed rows
 	FormatNoOverload   = 7 // an idempotency key stores no refusal with fault.Overloaded
 )
 

@@ -18,11 +18,10 @@ import (
 // before statements are compiled, so that all nodes get the same program. The exception is an
 // unconditional DELETE: it is compiled without the hook, after its first rows were read.
 type changeLog struct {
-	c      *conn
-	tables []string           // that were changed
-	rows   []record.SQLChange // in order
-	more   bool
+	c   *conn
+	all record.SQLChanges
 
+	keyed     bool           // the record follows record.FormatSQLKeys; see primarykey.go
 	exact     bool           // the record follows record.FormatSQLTables; see tables.go
 	drops     map[string]int // see lastDrops
 	temporary []string       // folded names of the tables that exist only within the record
@@ -33,19 +32,21 @@ type changeLog struct {
 	reported  int                // number of rows that the hook has reported
 	lastTable string             // table of the last reported row
 	ignored   bool               // the rows of lastTable are ignored
-	truncated []record.SQLChange // the first rows of the table that it truncates; nil for other statements
-	first     int                // index of its first row in rows
+	truncated *record.SQLChanges // the first rows of the table that it truncates; nil for other statements
+	first     int                // index of its first row in all
 	before    int64              // total changes before it
+	err       error              // why the hook could not read a key
 
 	// Cached properties of tables, valid until the schema changes.
-	withoutRowID map[string]bool // by name
-	virtual      map[string]bool // by foldName; nil = not loaded
-	shadow       map[string]bool // by name
+	withoutRowID map[string]bool        // by name
+	virtual      map[string]bool        // by foldName; nil = not loaded
+	shadow       map[string]bool        // by name
+	primaryKeys  map[string]*primaryKey // by name
 }
 
 // begin starts capturing the changes of a record.
 func (l *changeLog) begin(op operation) {
-	l.tables, l.rows, l.more = nil, nil, false
+	l.all, l.keyed = record.SQLChanges{}, op.format >= record.FormatSQLKeys
 	if l.exact = op.format >= record.FormatSQLTables; l.exact {
 		l.drops = lastDrops(op.x.Statements)
 	}
@@ -58,60 +59,62 @@ func (l *changeLog) end() {
 }
 
 // invalidate drops the cached properties of tables after a possible schema change.
-func (l *changeLog) invalidate() { l.withoutRowID, l.virtual, l.shadow = nil, nil, nil }
+func (l *changeLog) invalidate() {
+	l.withoutRowID, l.virtual, l.shadow, l.primaryKeys = nil, nil, nil, nil
+}
 
 // changes returns the changes since begin.
 func (l *changeLog) changes() *record.SQLChanges {
-	slices.Sort(l.tables)
-	return &record.SQLChanges{Tables: l.tables, Rows: l.rows, More: l.more}
+	all := l.all
+	return &all
 }
 
-// row is the preupdate hook.
+// row is the preupdate hook. It must run no SQL, which would count as steps of the statement.
 func (l *changeLog) row(u sqlite3.PreUpdateData) {
 	if u.Table != l.lastTable {
 		l.lastTable = u.Table
 		// Other tables are shadow tables or SQLite's own.
 		l.ignored = !slices.Contains(l.mayWrite, u.Table)
 		if !l.ignored {
-			l.table(u.Table)
+			l.all.AddTable(u.Table)
 		}
 	}
 	if l.ignored {
 		return
 	}
-	l.reported++
-	switch {
-	case u.Op == sqlite3.AUTH_INSERT:
-		l.add(u.Table, record.SQLInsert, u.NewRowID)
-	case u.Op == sqlite3.AUTH_DELETE:
-		l.add(u.Table, record.SQLDelete, u.OldRowID)
-	case u.OldRowID == u.NewRowID:
-		l.add(u.Table, record.SQLUpdate, u.NewRowID)
-	default:
-		l.add(u.Table, record.SQLDelete, u.OldRowID)
-		l.add(u.Table, record.SQLInsert, u.NewRowID)
-	}
-}
-
-func (l *changeLog) table(name string) {
-	if !slices.Contains(l.tables, name) {
-		l.tables = append(l.tables, name)
-	}
-}
-
-func (l *changeLog) add(table string, op record.SQLOp, rowID int64) {
-	if len(l.rows) == record.MaxSQLChanges {
-		l.more = true
+	if l.reported++; l.all.More {
 		return
 	}
-	l.rows = append(l.rows, record.SQLChange{Table: table, Op: op, RowID: record.Some(uint64(rowID))})
+	deleted := record.SQLChange{Table: u.Table, Op: record.SQLDelete, RowID: record.Some(uint64(u.OldRowID))}
+	inserted := record.SQLChange{Table: u.Table, Op: record.SQLInsert, RowID: record.Some(uint64(u.NewRowID))}
+	if u.Op != sqlite3.AUTH_INSERT {
+		l.identify(&deleted, u.Old)
+	}
+	if u.Op != sqlite3.AUTH_DELETE {
+		l.identify(&inserted, u.New)
+	}
+	switch {
+	case u.Op == sqlite3.AUTH_INSERT:
+		l.all.AddRow(inserted)
+	case u.Op == sqlite3.AUTH_DELETE:
+		l.all.AddRow(deleted)
+	case u.OldRowID == u.NewRowID:
+		updated := inserted
+		if updated.Op = record.SQLUpdate; deleted.Key != inserted.Key {
+			updated.OldKey = deleted.Key
+		}
+		l.all.AddRow(updated)
+	default:
+		l.all.AddRow(deleted)
+		l.all.AddRow(inserted)
+	}
 }
 
-// prepare compiles a statement whose changes are captured. The caller must call finish after
-// running it.
+// prepare compiles a statement whose changes are captured. The caller must call start before
+// running it, and finish afterwards.
 func (l *changeLog) prepare(sql []byte) (*statement, error) {
-	l.reported, l.lastTable, l.truncated = 0, "", nil
-	l.first, l.before = len(l.rows), l.c.db.TotalChanges()
+	l.reported, l.lastTable, l.truncated, l.err = 0, "", nil, nil
+	l.first, l.before = len(l.all.Rows), l.c.db.TotalChanges()
 	s, err := l.prepareTruncate(string(sql))
 	if s == nil && err == nil {
 		s, err = l.c.prepare(sql)
@@ -120,6 +123,22 @@ func (l *changeLog) prepare(sql []byte) (*statement, error) {
 		l.mayWrite, l.alters = s.writes, s.alters
 	}
 	return s, err
+}
+
+// start loads what the hook needs to know about the tables of the statement at index.
+func (l *changeLog) start(s *statement, index int) error {
+	if !l.exact {
+		return nil
+	}
+	if err := l.dropInternal(s, index); err != nil || !l.keyed {
+		return err
+	}
+	for _, name := range l.mayWrite {
+		if _, err := l.primaryKey(name); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // prepareTruncate compiles an unconditional DELETE so that SQLite can truncate the table. It
@@ -138,12 +157,22 @@ func (l *changeLog) prepareTruncate(sql string) (*statement, error) {
 	}
 	l.c.db.PreUpdateHook(nil)
 	defer l.c.db.PreUpdateHook(l.row)
-	return l.c.newStatement(sql)
+	s, err := l.c.newStatement(sql)
+	if err == nil && l.keyed && len(s.writes) > 1 { // a trigger could truncate another table unseen
+		return nil, s.Close()
+	}
+	return s, err
 }
 
 // readFirst sets truncated to the first rows of a table, whose name may be quoted.
 func (l *changeLog) readFirst(table string) error {
 	name := unquoted(table)
+	if l.keyed {
+		if quote := table[:1]; quote == `"` || quote == "`" {
+			name = strings.ReplaceAll(name, quote+quote, quote)
+		}
+		return l.readFirstKeys(name)
+	}
 	virtual, err := l.isVirtual(name)
 	if virtual || err != nil {
 		return err
@@ -156,12 +185,12 @@ func (l *changeLog) readFirst(table string) error {
 	if withoutRowID {
 		query = "SELECT 0 FROM " + table
 	}
-	read := []record.SQLChange{}
+	read := &record.SQLChanges{}
 	err = l.c.queryEach(fmt.Sprintf("%s LIMIT %d", query, record.MaxSQLChanges+1), func(row *sqlite3.Stmt) error {
 		if row.ColumnType(0) != sqlite3.INTEGER {
 			return sqlite3.ERROR
 		}
-		read = append(read, record.SQLChange{Op: record.SQLDelete, RowID: record.Some(uint64(row.ColumnInt64(0)))})
+		read.AddRow(record.SQLChange{Op: record.SQLDelete, RowID: record.Some(uint64(row.ColumnInt64(0)))})
 		return nil
 	})
 	l.truncated = read
@@ -184,29 +213,32 @@ func truncatedTable(sql string) (table string, ok bool) {
 // finish completes the changes of a statement that has run.
 func (l *changeLog) finish(s *statement) error {
 	for _, name := range l.alters {
-		l.table(name)
+		l.all.AddTable(name)
 	}
 	if s.schema {
 		l.invalidate()
 	}
-	if l.c.db.TotalChanges() == l.before {
-		return nil
+	if l.err != nil || l.c.db.TotalChanges() == l.before {
+		return l.err
 	}
-	if l.reported == 0 && len(s.writes) == 1 && len(l.mayWrite) == 1 { // the table was truncated
-		for _, row := range l.truncated {
-			l.table(s.writes[0])
-			l.add(s.writes[0], row.Op, int64(row.RowID.Value))
+	if l.truncated != nil && l.reported == 0 && len(s.writes) == 1 && len(l.mayWrite) == 1 {
+		for i := range l.truncated.Rows {
+			l.truncated.Rows[i].Table = s.writes[0]
 		}
+		if len(l.truncated.Rows) > 0 || l.truncated.More {
+			l.truncated.Tables = s.writes
+		}
+		l.all.Add(l.truncated)
 	}
 	for _, name := range l.mayWrite {
 		if virtual, err := l.isVirtual(name); err != nil {
 			return err
 		} else if virtual {
-			l.table(name)
+			l.all.AddTable(name)
 		}
 	}
-	for i := l.first; i < len(l.rows); i++ {
-		row := &l.rows[i]
+	for i := l.first; i < len(l.all.Rows) && !l.keyed; i++ {
+		row := &l.all.Rows[i]
 		if row.RowID.Value != 0 { // SQLite reports 0 for a row without an id
 			continue
 		}

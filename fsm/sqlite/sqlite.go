@@ -20,6 +20,7 @@
 //	host.go, math.go, scratch.go                 deterministic time, randomness, math and temporary files
 //	limits.go, work.go, meter.go                 deterministic accounting of a statement's work
 //	changelog.go, tables.go, counters.go         the rows and tables that a record changes
+//	primarykey.go                                the keys of those rows
 //	authorize.go, codes.go                       what statements may do; result codes
 //	reader.go, query.go, stream.go, timeslice.go queries, concurrent with writes
 //	frozen.go, restore.go, digest.go             snapshots and checksums

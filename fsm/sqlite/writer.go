@@ -259,6 +259,7 @@ func (w *writer) setCapture(op operation) {
 	captures := op.format >= record.FormatCaptureRowChanges
 	if w.captures != captures {
 		w.captures = captures
+		w.log.invalidate()
 		w.c.clearCache()
 	}
 	if captures {
@@ -298,8 +299,8 @@ func (w *writer) runStatement(x *record.SQLStatement, index int, left *budget) (
 		w.schema = true
 		defer w.c.clearCache() // they were compiled for the old schema
 	}
-	if err = s.bindAll(x.Params); err == nil && w.log.exact {
-		err = w.log.dropInternal(s, index)
+	if err = s.bindAll(x.Params); err == nil {
+		err = w.log.start(s, index)
 	}
 	if err != nil {
 		return record.SQLResult{}, err

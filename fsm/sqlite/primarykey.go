@@ -1,0 +1,152 @@
+package sqlite
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/ncruces/go-sqlite3"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+)
+
+// primaryKey describes how the rows of a table are identified. It depends only on the schema.
+type primaryKey struct {
+	columns      []keyColumn // in the order of the key; only "rowid" if none is declared
+	index        string      // the index of the key; "" if the key is the row id
+	withoutRowID bool
+	hidesRowID   bool // a column is named _rowid_
+}
+
+type keyColumn struct {
+	name     string
+	position int // in the table, counting generated columns
+	rank     int // in the key
+}
+
+// primaryKey returns the key of a table, or nil if the table is virtual. It may run SQL.
+func (l *changeLog) primaryKey(table string) (*primaryKey, error) {
+	if key := l.primaryKeys[table]; key != nil {
+		return key, nil
+	}
+	if virtual, err := l.isVirtual(table); virtual || err != nil {
+		return nil, err
+	}
+	key, quoted := &primaryKey{}, sqlite3.QuoteIdentifier(table)
+	columnsErr := l.c.queryEach("PRAGMA main.table_xinfo("+quoted+")", func(row *sqlite3.Stmt) error {
+		column := keyColumn{position: row.ColumnInt(0), name: row.ColumnText(1), rank: row.ColumnInt(5)}
+		if column.rank > 0 {
+			key.columns = append(key.columns, column)
+		}
+		key.hidesRowID = key.hidesRowID || foldName(column.name) == "_rowid_"
+		return nil
+	})
+	indexErr := l.c.queryEach("PRAGMA main.index_list("+quoted+")", func(row *sqlite3.Stmt) error {
+		if row.ColumnText(3) == "pk" {
+			key.index = row.ColumnText(1)
+		}
+		return nil
+	})
+	withoutRowID, err := l.isWithoutRowID(table)
+	if err := cmp.Or(columnsErr, indexErr, err); err != nil {
+		return nil, err
+	}
+	key.withoutRowID = withoutRowID
+	slices.SortFunc(key.columns, func(a, b keyColumn) int { return a.rank - b.rank })
+	if key.columns == nil {
+		key.columns = []keyColumn{{name: "rowid"}}
+	}
+	if l.primaryKeys == nil {
+		l.primaryKeys = map[string]*primaryKey{}
+	}
+	l.primaryKeys[table] = key
+	return key, nil
+}
+
+// identify completes a row that the hook reports. value returns a column by its position.
+func (l *changeLog) identify(row *record.SQLChange, value func(int) (sqlite3.Value, error)) {
+	if !l.keyed || l.err != nil {
+		return
+	}
+	key := l.primaryKeys[row.Table]
+	l.err = key.set(row, func(i int) (sqlite3.Value, error) { return value(key.columns[i].position) })
+}
+
+// set sets the key of a row that has its row id. value returns the ith column of the key.
+func (k *primaryKey) set(row *record.SQLChange, value func(i int) (sqlite3.Value, error)) error {
+	encoded := make([]byte, 0, 64)
+	for i, column := range k.columns {
+		v := record.SQLValue{Type: record.SQLInteger, Int: int64(row.RowID.Value)}
+		if k.index != "" {
+			stored, err := value(i)
+			if err != nil {
+				return err
+			}
+			v = borrowValue(stored)
+		}
+		encoded = record.AppendSQLKey(encoded, column.name, v)
+	}
+	if row.Key = record.SQLKey(encoded); k.withoutRowID {
+		row.RowID = record.Optional{}
+	}
+	return nil
+}
+
+// borrowValue converts a value. Its bytes are valid until the next call of the engine.
+func borrowValue(v sqlite3.Value) record.SQLValue {
+	switch v.Type() {
+	case sqlite3.INTEGER:
+		return record.SQLValue{Type: record.SQLInteger, Int: v.Int64()}
+	case sqlite3.FLOAT:
+		return record.SQLValue{Type: record.SQLReal, Real: v.Float()}
+	case sqlite3.TEXT:
+		return record.SQLValue{Type: record.SQLText, Bytes: v.RawText()}
+	case sqlite3.BLOB:
+		return record.SQLValue{Type: record.SQLBlob, Bytes: v.RawBlob()}
+	default:
+		return record.SQLValue{}
+	}
+}
+
+// errEnough ends a query early.
+var errEnough = errors.New("sqlite: enough rows")
+
+// readFirstKeys sets truncated to the first rows of a table, in the order in which it stores
+// them. It leaves it nil if they cannot be read.
+func (l *changeLog) readFirstKeys(table string) error {
+	key, err := l.primaryKey(table)
+	if key == nil || key.hidesRowID {
+		return err
+	}
+	read := &record.SQLChanges{}
+	err = l.c.queryEach(key.scan(table), func(row *sqlite3.Stmt) error {
+		deleted := record.SQLChange{Op: record.SQLDelete, RowID: record.Some(uint64(row.ColumnInt64(0)))}
+		if err := key.set(&deleted, func(i int) (sqlite3.Value, error) { return row.ColumnValue(1 + i), nil }); err != nil {
+			return err
+		}
+		if read.AddRow(deleted); read.More {
+			return errEnough
+		}
+		return nil
+	})
+	if err != nil && !errors.Is(err, errEnough) {
+		return err
+	}
+	l.truncated = read
+	return nil
+}
+
+// scan returns a query for the row id and the key of all rows. It leaves the planner no choice
+// of their order, and needs no sorting.
+func (k *primaryKey) scan(table string) string {
+	var columns strings.Builder
+	for i := 0; i < len(k.columns) && k.index != ""; i++ {
+		columns.WriteString(", " + sqlite3.QuoteIdentifier(k.columns[i].name))
+	}
+	from := columns.String() + " FROM main." + sqlite3.QuoteIdentifier(table)
+	if k.withoutRowID {
+		return "SELECT 0" + from + " INDEXED BY " + sqlite3.QuoteIdentifier(k.index)
+	}
+	return "SELECT _rowid_" + from + " NOT INDEXED ORDER BY _rowid_"
+}
