@@ -48,7 +48,9 @@ func (c nodeCollector) collectStores(out samples) {
 	out.gauge("kissvdb_documents", float64(documents), "Documents on this node.")
 	out.gauge("kissvdb_document_index_bytes", float64(indexBytes), "Memory that the index of the documents takes beside them, about.")
 	out.gauge("kissvdb_sql_queries_running", float64(c.node.SQL.Running()), "SQL queries that run on this node now.")
-	out.gauge("kissvdb_sql_transactions_open", float64(c.node.SQL.Transactions()), "SQL transactions that are open in the cluster.")
+	transactions := c.node.SQL.Transactions()
+	out.gauge("kissvdb_sql_transactions_open", float64(transactions.Open), "SQL transactions that are open in the cluster.")
+	out.gauge("kissvdb_sql_writes_waiting", float64(transactions.Waiting), "Requests in the cluster that wait for the write lock of the SQL database.")
 	out.gauge("kissvdb_sql_file_bytes", float64(c.node.SQL.FileBytes()), "Size of the SQL database's files.")
 }
 

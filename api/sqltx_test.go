@@ -211,3 +211,17 @@ func TestSlowSQLInTransaction(t *testing.T) {
 	f.post("/v1/tx", body).has(t, 409, `"operation":2`)
 	f.querySQL("SELECT count(*) AS n FROM t").has(t, 200, `"n":30000`)
 }
+
+func TestSQLTransactionBelongsToItsBearer(t *testing.T) {
+	f := newKeyedFixture(t)
+	sql := []string{"sql"}
+	as := func(bearer, path, body string) answer {
+		return f.do("POST", "/v1/sql/"+path, body, headers{"Authorization": bearer})
+	}
+	reader, writer := token(t, sql, nil, time.Hour), token(t, sql, sql, time.Hour)
+	as(reader, "begin", `{"mode":"deferred"}`).has(t, 403, "forbidden")
+	tx := sqlTx{f, strings.Split(as(reader, "begin", `{"mode":"read","timeout_ms":60000}`).body, `"`)[3]}
+	as(writer, "query", tx.body("SELECT 1")).has(t, 409, "transaction_ended")
+	as(writer, "rollback", fmt.Sprintf(`{"transaction":%q}`, tx.id)).has(t, 409, "transaction_ended")
+	as(reader, "query", tx.body("SELECT 1")).has(t, 200, "rows")
+}

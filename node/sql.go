@@ -8,6 +8,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/fsm/sqltx"
 	"github.com/kissvdb/kissvdb/internal/durable"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
@@ -167,8 +168,8 @@ func NamedSQLParams(sql []byte, values map[string]record.SQLValue) ([]record.SQL
 // Running returns the number of queries that are running on this node.
 func (s *SQL) Running() int { return s.store().Running() }
 
-// Transactions returns the number of open transactions.
-func (s *SQL) Transactions() int { return s.n.fsm.SQLTransactions().Stats().Open }
+// Transactions returns the numbers of open transactions and of waiting writes.
+func (s *SQL) Transactions() sqltx.Stats { return s.n.fsm.SQLTransactions().Stats() }
 
 // FileBytes returns the size of the database files; 0 in memory.
 func (s *SQL) FileBytes() int64 { return s.store().FileBytes() }

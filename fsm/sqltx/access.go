@@ -32,15 +32,16 @@ func (tb *Table) Access(id uint64, owner []byte) (a Access, open bool) {
 
 // Stats describes the transactions on this node.
 type Stats struct {
-	Open int  // transactions of clients
-	Busy bool // the lane has steps to run
+	Open    int  // transactions of clients
+	Waiting int  // requests that wait for the lock
+	Busy    bool // the lane has steps to run
 }
 
 // Stats returns the current state.
 func (tb *Table) Stats() Stats {
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
-	return Stats{Open: len(tb.open), Busy: tb.holder != nil && tb.holder.lane.Progress().Busy}
+	return Stats{Open: len(tb.open), Waiting: tb.waiting, Busy: tb.holder != nil && tb.holder.lane.Progress().Busy}
 }
 
 // Agenda is what the leader has to propose.

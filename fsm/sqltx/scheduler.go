@@ -183,7 +183,7 @@ func (s *Scheduler) Flush(c *record.Change, index uint64) { s.Table.noteWrites(c
 
 // Publish is called when the entry is visible.
 func (s *Scheduler) Publish() {
-	s.Table.publish(s.queue.earliestDeadline())
+	s.Table.publish(&s.queue)
 	s.Tickets.publish()
 }
 

@@ -68,6 +68,7 @@ type Table struct {
 	open     map[uint64]*transaction // of clients
 	holder   *transaction            // has the lock; nil = none
 	deadline int64                   // the earliest one in the queue; 0 = it is empty
+	waiting  int                     // its length
 }
 
 func newTable(db *sqlite.Store) *Table {
@@ -303,14 +304,15 @@ func (tb *Table) noteWrites(c *record.Change, index uint64) {
 	}
 }
 
-// publish ends an entry. deadline is the earliest one in the queue.
-func (tb *Table) publish(deadline int64) {
-	news := tb.news || deadline != tb.deadline || deadline != 0 && tb.holder == nil
+// publish ends an entry.
+func (tb *Table) publish(q *queue) {
+	deadline := q.earliestDeadline()
+	news := tb.news || deadline != tb.deadline || len(q.waiting) != tb.waiting || deadline != 0 && tb.holder == nil
 	if tb.begun, tb.news = 0, false; !news {
 		return
 	}
 	tb.mu.Lock()
-	tb.deadline = deadline
+	tb.deadline, tb.waiting = deadline, len(q.waiting)
 	tb.mu.Unlock()
 	select {
 	case tb.changed <- struct{}{}:

@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -263,4 +265,48 @@ func lastWrite(t *testing.T, n *node.Node) int64 {
 		t.Fatal(err)
 	}
 	return b.Events[0].Time
+}
+
+// TestRestoreAmongWaitingSQL: writes that have waited for a transaction take effect in one entry.
+// A restore can stop between them, and does not run the others later.
+func TestRestoreAmongWaitingSQL(t *testing.T) {
+	t.Parallel()
+	dir, ctx := t.TempDir(), nodetest.Timeout(t)
+	n := nodetest.Open(t, func(cfg *nodetest.Settings) { cfg.Dir, cfg.SQL.Open = dir, true })
+	statement := func(sql string) record.SQLExec {
+		return record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(sql)}}}
+	}
+	insert := func(n *node.Node) {
+		if _, err := n.SQL.Exec(ctx, statement("INSERT INTO t VALUES (1)")); err != nil {
+			t.Error(err)
+		}
+	}
+	_, err := n.SQL.Exec(ctx, statement("CREATE TABLE t(a)"))
+	id, _, beginErr := n.SQL.Begin(ctx, nil, record.SQLImmediate, time.Minute)
+	tx := n.SQL.Transaction(id, nil)
+	_, execErr := tx.Exec(ctx, statement("INSERT INTO t VALUES (1)"))
+	const waiting = 3
+	var writers sync.WaitGroup
+	for range waiting {
+		writers.Go(func() { insert(n) })
+	}
+	nodetest.WaitFor(t, func() error {
+		if got := n.SQL.Transactions().Waiting; got < waiting {
+			return fmt.Errorf("%d writes wait", got)
+		}
+		return nil
+	})
+	_, commitErr := tx.Commit(ctx)
+	writers.Wait()
+	if err := errors.Join(err, beginErr, execErr, commitErr, n.Close(ctx)); err != nil {
+		t.Fatal(err)
+	}
+	for to := uint64(2); to <= 2+waiting; to++ {
+		m, _ := nodetest.Restore(t, dir, offline.RestorePoint{Offset: to})
+		insert(m)
+		res, _, err := m.SQL.Query(ctx, record.SQLStatement{SQL: []byte("SELECT * FROM t")}, node.Read{})
+		if err != nil || uint64(len(res.Rows)) != to {
+			t.Errorf("restored to %d, and inserted one row: %d rows, %v", to, len(res.Rows), err)
+		}
+	}
 }

@@ -1,0 +1,117 @@
+package e2e
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/node"
+)
+
+// sqlCall posts to a route of /v1/sql, and repeats the request with its idempotency key until the
+// node decides it. It returns the status and the body.
+func (c *Client) sqlCall(t *testing.T, route, body string) (answer string) {
+	t.Helper()
+	key := rand.Text()
+	clienttest.WaitFor(t, route+" "+body, func() error {
+		req, _ := http.NewRequestWithContext(requestContext(t), http.MethodPost, c.URL+"/v1/sql/"+route, strings.NewReader(body))
+		req.Header = http.Header{"Content-Type": {"application/json"}, "Idempotency-Key": {key}}
+		res, err := c.HTTP.Do(req)
+		if err != nil {
+			return err
+		}
+		defer res.Body.Close()
+		var got json.RawMessage
+		if err = json.NewDecoder(res.Body).Decode(&got); err == nil && res.StatusCode >= http.StatusInternalServerError {
+			err = fmt.Errorf("%d %s", res.StatusCode, got)
+		}
+		answer = fmt.Sprintf("%d %s", res.StatusCode, got)
+		return err
+	})
+	return answer
+}
+
+// openTx is an SQL transaction that a test continues on any node.
+type openTx struct {
+	t  *testing.T
+	id string
+}
+
+func beginSQL(t *testing.T, c *Client, mode string) openTx {
+	return openTx{t, strings.Split(c.sqlCall(t, "begin", `{"timeout_ms":60000,"mode":"`+mode+`"}`), `"`)[3]}
+}
+
+// want sends a statement, or with an empty one ends the transaction.
+func (tx openTx) want(c *Client, route, sql, want string) {
+	tx.t.Helper()
+	if got := c.sqlCall(tx.t, route, fmt.Sprintf(`{"transaction":%q,"sql":%q}`, tx.id, sql)); !strings.Contains(got, want) {
+		tx.t.Fatalf("%s %s: got %s, want %s", route, sql, got, want)
+	}
+}
+
+const listRows = "SELECT group_concat(a) AS l FROM t"
+
+// TestSQLTransactionOutlivesProcesses kills the leader between two statements, and then all nodes,
+// with an open transaction and just after a rollback.
+func TestSQLTransactionOutlivesProcesses(t *testing.T) {
+	t.Parallel()
+	c := StartProcesses(t, 3, "--sqlite-enabled")
+	restartAll := func() {
+		for _, p := range c.Up() {
+			p.Kill()
+		}
+		for _, p := range c.nodes {
+			p.Start()
+		}
+		c.WaitReady()
+	}
+	leader, followers := c.Roles()
+	a, b := followers[0].Client, followers[1].Client
+	leader.sqlCall(t, "exec", `{"sql":"CREATE TABLE t AS SELECT 0 AS a"}`)
+	reader, tx := beginSQL(t, leader.Client, "read"), beginSQL(t, leader.Client, "immediate")
+	tx.want(leader.Client, "exec", "INSERT INTO t VALUES (1)", "200")
+	leader.Kill()
+	tx.want(a, "exec", "INSERT INTO t VALUES (last_insert_rowid())", "200")
+	tx.want(b, "query", listRows, `"0,1,2"`)
+	tx.want(b, "commit", "", "200")
+	reader.want(a, "query", listRows, `"0"`)
+
+	tx = beginSQL(t, a, "deferred")
+	tx.want(a, "exec", "INSERT INTO t VALUES (3)", "200")
+	restartAll()
+	tx.want(leader.Client, "query", listRows, `"0,1,2,3"`)
+	tx.want(b, "commit", "", "200")
+
+	tx = beginSQL(t, a, "immediate")
+	tx.want(a, "exec", "DROP TABLE t", "200")
+	tx.want(b, "rollback", "", "200")
+	restartAll()
+	tx.want(a, "commit", "", "transaction_ended")
+	for _, p := range c.nodes {
+		if got := p.query(t, listRows, 0); got != `[{"l":"0,1,2,3"}]` {
+			t.Errorf("%s has %s", p.ID, got)
+		}
+	}
+}
+
+// TestSQLTransactionOnJoinedNode: the node gets the open transaction with a snapshot.
+func TestSQLTransactionOnJoinedNode(t *testing.T) {
+	t.Parallel()
+	c := Start(t, 3, smallLogs(func(cfg *node.Config) { cfg.SQL.Open = true }))
+	first := c.members[0].Client
+	tx := beginSQL(t, first, "immediate")
+	tx.want(first, "exec", "CREATE TABLE t(a, r DEFAULT (random()))", "200")
+	for range 3 * snapshotEntries {
+		tx.want(first, "exec", "INSERT INTO t(a) VALUES (1)", "200")
+	}
+	joined := c.Join("n4").Client
+	tx.want(joined, "query", "SELECT count(*) AS n FROM t", fmt.Sprintf(`"n":%d`, 3*snapshotEntries))
+	tx.want(joined, "commit", "", "200")
+	if got, want := joined.query(t, "SELECT * FROM t", 0), first.query(t, "SELECT * FROM t", 0); got != want {
+		t.Errorf("the joined node has %s, the first one %s", got, want)
+	}
+}
