@@ -2809,6 +2809,11 @@ components:
           nullable: true
           enum: [numbers, strings, null]
           description: The format of integers beyond 2^53, which many JSON parsers round.
+        infinity:
+          type: string
+          nullable: true
+          enum: ['null', numbers, null]
+          description: With `numbers`, infinity is `9e999` or `-9e999`, which many JSON parsers refuse.
     SQLExpectRows:
       type: object
       properties:
@@ -2873,7 +2878,7 @@ components:
     SQLRow:
       type: object
       description: |
-        The values by column. Infinity is null, and a blob is base64 without padding. If several columns have the same name, only the last
+        The values by column. By default infinity is null, and a blob is base64 without padding. If several columns have the same name, only the last
         is included.
       additionalProperties:
         nullable: true
@@ -3323,7 +3328,7 @@ components:
     Transaction:
       type: object
       required: [operations]
-      description: '`rows` and `big_integers` are defaults for all `sql.exec`.'
+      description: '`rows`, `big_integers` and `infinity` are defaults for all `sql.exec`.'
       allOf:
         - $ref: '#/components/schemas/SQLShape'
       properties:

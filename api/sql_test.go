@@ -3,12 +3,14 @@ package api
 import (
 	"context"
 	"fmt"
+	"math"
 	"net/http"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/kissvdb/kissvdb/fsm/event"
+	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/node"
 )
@@ -107,6 +109,11 @@ func TestSQLValues(t *testing.T) {
 			`{"rows":[{"t":"`+c.kind+`","v":`+c.value+`}],"columns":["t","v"]}`)
 	}
 	f.post(queryPath, `{"sql":"SELECT 9e999 AS a, -9e999 AS b, 9e999 - 9e999 AS c"}`).want(t, 200, `{"rows":[{"a":null,"b":null,"c":null}],"columns":["a","b","c"]}`)
+	f.post(queryPath, `{"sql":"SELECT ? = 9e999 AS a, ? = -9e999 AS b","params":[1e999,-1e999],"infinity":"numbers"}`).want(t, 200, `{"rows":[{"a":1,"b":1}],"columns":["a","b"]}`)
+	infinite := []record.SQLValue{{Type: record.SQLReal, Real: math.Inf(1)}, {Type: record.SQLReal, Real: math.Inf(-1)}}
+	if got := (rowFormat{Arrays: true, Infinity: true}).appendRow(nil, nil, infinite); string(got) != "[9e999,-9e999]" { // which the fixture cannot parse
+		t.Errorf("infinity is %s", got)
+	}
 	f.post(queryPath, `{"sql":"SELECT CAST(x'61ff62' AS TEXT) AS v"}`).want(t, 200, `{"rows":[{"v":"a`+"\uFFFD"+`b"}],"columns":["v"]}`)
 }
 
@@ -127,7 +134,6 @@ func TestSQLRefused(t *testing.T) {
 		{queryPath, `{"sql":"SELECT ?","params":[{"blob":1}]}`, 400, "invalid_argument"},
 		{queryPath, `{"sql":"SELECT ?","params":[{"blob":"*"}]}`, 400, "invalid_argument"},
 		{queryPath, `{"sql":"SELECT ?","params":[{"blob":"","x":1}]}`, 400, "invalid_argument"},
-		{queryPath, `{"sql":"SELECT ?","params":[1e999]}`, 400, "invalid_argument"},
 		{queryPath, `{"sql":"SELECT 1"} x`, 400, "invalid_argument"},
 		{queryPath, `{"sql":"SELECT 1 FROM none"}`, 400, "sqlite_error"},
 		{queryPath, `{"sql":""}`, 400, "sqlite_error"},

@@ -2,6 +2,7 @@ package api
 
 import (
 	"encoding/base64"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,13 +15,15 @@ import (
 // rowFormat is the format of rows, and the members that choose it. The zero value is one
 // object for each row.
 type rowFormat struct {
-	Arrays  rowsOption        `json:"rows"`         // arrays with all columns in order, in which blobs differ from text
-	Strings bigIntegersOption `json:"big_integers"` // integers that a float64 cannot represent are strings
+	Arrays   rowsOption        `json:"rows"`         // arrays with all columns in order, in which blobs differ from text
+	Strings  bigIntegersOption `json:"big_integers"` // integers that a float64 cannot represent are strings
+	Infinity infinityOption    `json:"infinity"`     // infinity is 9e999 instead of null
 }
 
 type (
 	rowsOption        bool
 	bigIntegersOption bool
+	infinityOption    bool
 )
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -31,6 +34,11 @@ func (o *rowsOption) UnmarshalJSON(v []byte) error {
 // UnmarshalJSON implements json.Unmarshaler.
 func (o *bigIntegersOption) UnmarshalJSON(v []byte) error {
 	return decodeChoice((*bool)(o), v, "numbers", "strings")
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (o *infinityOption) UnmarshalJSON(v []byte) error {
+	return decodeChoice((*bool)(o), v, "null", "numbers")
 }
 
 // columnInfo describes the columns of a result.
@@ -109,12 +117,18 @@ func quotedNames(columns []string) [][]byte {
 	return names
 }
 
-// appendValue appends a value of a row. Infinity becomes null.
+// appendValue appends a value of a row.
 func (f rowFormat) appendValue(dst []byte, v *record.SQLValue) []byte {
 	switch v.Type {
 	case record.SQLInteger:
 		return f.appendInt(dst, v.Int)
 	case record.SQLReal:
+		if bool(f.Infinity) && math.IsInf(v.Real, 0) {
+			if v.Real < 0 {
+				dst = append(dst, '-')
+			}
+			return append(dst, "9e999"...) // as in SQLite's JSON
+		}
 		return appendReal(dst, v.Real)
 	case record.SQLText:
 		return appendString(dst, v.Bytes)

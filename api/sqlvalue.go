@@ -32,10 +32,7 @@ func decodeParam(v jsontext.Value) (record.SQLValue, error) {
 	if n, err := strconv.ParseInt(string(v), 10, 64); err == nil {
 		return record.SQLValue{Type: record.SQLInteger, Int: n}, nil
 	}
-	f, err := strconv.ParseFloat(string(v), 64)
-	if err != nil {
-		return record.SQLValue{}, fault.New(fault.InvalidArgument, "parameter %s is out of range", clip(v))
-	}
+	f, _ := strconv.ParseFloat(string(v), 64) // out of range, it is infinite, as in SQLite
 	return record.SQLValue{Type: record.SQLReal, Real: f}, nil
 }
 
