@@ -46,7 +46,11 @@ type changeLog struct {
 
 // begin starts capturing the changes of a record.
 func (l *changeLog) begin(op operation) {
-	l.all, l.keyed = record.SQLChanges{}, op.format >= record.FormatSQLKeys
+	l.all = record.SQLChanges{}
+	if keyed := op.format >= record.FormatSQLKeys; keyed != l.keyed {
+		l.keyed = keyed
+		l.c.clearCache() // see forgetStatements
+	}
 	if l.exact = op.format >= record.FormatSQLTables; l.exact {
 		l.drops = lastDrops(op.x.Statements)
 	}
@@ -61,6 +65,15 @@ func (l *changeLog) end() {
 // invalidate drops the cached properties of tables after a possible schema change.
 func (l *changeLog) invalidate() {
 	l.withoutRowID, l.virtual, l.shadow, l.primaryKeys = nil, nil, nil, nil
+}
+
+// forgetStatements drops the cached statements when they may come to write other tables: SQLite
+// would compile them again without updating statement.writes. Records before
+// record.FormatSQLKeys keep them, and their events lack the rows of those tables.
+func (l *changeLog) forgetStatements() {
+	if l.keyed {
+		l.c.clearCache()
+	}
 }
 
 // changes returns the changes since begin.

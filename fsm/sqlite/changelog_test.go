@@ -132,3 +132,45 @@ func TestChangesOfRefusedRecords(t *testing.T) {
 		t.Errorf("%s, want %s", got, want)
 	}
 }
+
+// TestChangesOfCachedStatements checks that a statement reports all its rows, although it has run
+// before while it could change fewer tables.
+func TestChangesOfCachedStatements(t *testing.T) {
+	t.Parallel()
+	const remove = "DELETE FROM p WHERE id > 0"
+	for name, before := range map[string]func(*replica){
+		"without foreign keys": func(r *replica) {
+			script := record.SQLExec{Script: true, Statements: []record.SQLStatement{
+				{Action: record.SQLForeignKeysOff}, stmt(remove), stmt("INSERT INTO p VALUES (1)"),
+			}}
+			r.stage(script.Append(nil))
+		},
+		"in a refused record": func(r *replica) { r.stage(statements("DROP TABLE c; " + remove + "; DELETE FROM none")) },
+		"before an undo": func(r *replica) {
+			if err := r.Savepoint(); err != nil {
+				t.Fatal(err)
+			}
+			r.stage(statements("DROP TABLE c; " + remove))
+			if err := r.Undo(); err != nil {
+				t.Fatal(err)
+			}
+		},
+	} {
+		r := newReplica(t, "")
+		r.must(statements("CREATE TABLE p(id INTEGER PRIMARY KEY); CREATE TABLE c(p REFERENCES p ON DELETE CASCADE); INSERT INTO p VALUES (1); INSERT INTO c VALUES (1)"))
+		r.index++
+		before(r)
+		r.stage(sql(remove))
+		if got := formatChanges(r.change.Events[len(r.change.Events)-1].Changes); got != "-p1 -c1 [c p]" {
+			t.Errorf("after it has run %s: %s", name, got)
+		}
+	}
+}
+
+// stage runs a record without ending the entry.
+func (r *replica) stage(rec []byte) {
+	r.t.Helper()
+	if _, err := r.exec(rec); err != nil {
+		r.t.Fatal(err)
+	}
+}

@@ -24,7 +24,6 @@ func (f *statementError) Unwrap() error { return f.err }
 // refuse rolls back a record after the error of a statement, and returns the record's fault.
 // An error is a local failure.
 func (w *writer) refuse(cause error) (*fault.Error, error) {
-	w.log.invalidate()
 	var panicked *enginePanic
 	if errors.As(cause, &panicked) {
 		if w.space < writerSpace && panicked.outOfMemory() { // other nodes may have enough
@@ -32,6 +31,7 @@ func (w *writer) refuse(cause error) (*fault.Error, error) {
 		}
 		return errMemory(), w.reconnect()
 	}
+	w.forgetSchema()
 	f := w.c.refusal(cause)
 	if f == nil && errors.Is(cause, sqlite3.CORRUPT) && w.isIntact() {
 		f = refuseAs(sqlite3.CORRUPT_VTAB, "the data of a virtual table is malformed")
@@ -55,6 +55,14 @@ func (w *writer) refuse(cause error) (*fault.Error, error) {
 		return f, w.redo()
 	}
 	return f, errors.Join(w.c.exec(sqlUndo), w.c.exec(sqlKeep))
+}
+
+// forgetSchema drops what was cached for a schema that may be rolled back.
+func (w *writer) forgetSchema() {
+	w.log.invalidate()
+	if w.schema {
+		w.log.forgetStatements()
+	}
 }
 
 // isIntact reports whether the database is intact although SQLite reported corruption:
@@ -130,7 +138,7 @@ func (w *writer) unmark() error {
 
 // undo reverts everything since the savepoint.
 func (w *writer) undo() error {
-	w.log.invalidate()
+	w.forgetSchema()
 	w.done = w.done[:w.mark]
 	if !w.marked {
 		return w.unmark()
@@ -140,10 +148,7 @@ func (w *writer) undo() error {
 
 // control runs a statement about a savepoint of a client.
 func (w *writer) control(sql string) error {
-	w.log.invalidate()
-	if w.schema {
-		w.c.clearCache() // they may have been compiled for a schema that is rolled back
-	}
+	w.forgetSchema()
 	w.done = append(w.done, operation{control: sql})
 	return w.c.db.Exec(sql)
 }

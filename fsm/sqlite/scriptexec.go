@@ -68,10 +68,7 @@ func (w *writer) perform(action record.SQLAction) error {
 	case record.SQLForeignKeysOff, record.SQLForeignKeysOn:
 		keys.off = action == record.SQLForeignKeysOff
 		keys.wereOff = keys.wereOff || keys.off
-		// The pragma foreign_keys has no effect inside a transaction, and one is always
-		// open.
-		_, err := w.c.db.Config(sqlite3.DBCONFIG_ENABLE_FKEY, !keys.off)
-		return err
+		return w.enforceForeignKeys(!keys.off)
 	case record.SQLDeferForeignKey:
 		keys.deferred = true
 		return w.c.db.Exec("PRAGMA defer_foreign_keys=1")
@@ -79,12 +76,19 @@ func (w *writer) perform(action record.SQLAction) error {
 	return nil
 }
 
+// enforceForeignKeys replaces the pragma foreign_keys, which has no effect inside a transaction.
+func (w *writer) enforceForeignKeys(on bool) error {
+	w.log.forgetStatements()
+	_, err := w.c.db.Config(sqlite3.DBCONFIG_ENABLE_FKEY, on)
+	return err
+}
+
 // resetForeignKeys resets the foreign key settings.
 func (w *writer) resetForeignKeys() (err error) {
 	keys := w.keys
 	w.keys = foreignKeys{}
 	if keys.off {
-		_, err = w.c.db.Config(sqlite3.DBCONFIG_ENABLE_FKEY, true)
+		err = w.enforceForeignKeys(true)
 	}
 	if keys.deferred {
 		err = errors.Join(err, w.c.db.Exec("PRAGMA defer_foreign_keys=0"))
