@@ -38,6 +38,7 @@ func TestPatchesCostWhatChanged(t *testing.T) {
 	t.Parallel()
 	r := large(t)
 	size, before := r.patched().size(), names(t, r.path+".snapshot")
+	r.format = 0 // the list of changed rows would grow the replay log, and so the file
 	r.must(sql("UPDATE t SET a = randomblob(3000) WHERE id % 50 = 0 AND id <= 4000"))
 	s := r.patched()
 	if pages := (s.size() - size) / 4096; pages < 80 || pages > 90 {
