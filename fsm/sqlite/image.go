@@ -47,7 +47,7 @@ const (
 )
 
 // openImage opens the database at path as it is now. It must be called between two
-// transactions of the writer, just after the caller starts its read transaction.
+// commits, just after the caller starts its read transaction.
 func openImage(path string) (*image, error) {
 	i := &image{}
 	var err error
@@ -78,7 +78,12 @@ func (i *image) readIndex(path string) error {
 		return err
 	}
 	var b [indexBytes]byte
-	if _, err := io.ReadFull(f, b[:]); err != nil {
+	// A lane may restart the WAL meanwhile, which resets the header and then the number of
+	// checkpointed frames. So they are read in the other order.
+	if _, err = f.ReadAt(b[indexBackfilled:], indexBackfilled); err == nil {
+		_, err = f.ReadAt(b[:indexBackfilled], 0)
+	}
+	if err != nil {
 		return errors.Join(err, f.Close())
 	}
 	i.frames = binary.NativeEndian.Uint32(b[indexFrames:])
