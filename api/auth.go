@@ -120,7 +120,7 @@ func queryToken(r *http.Request) string {
 // path is public only if both forms are.
 func isPublic(cleaned string) bool {
 	switch cleaned {
-	case "/", "/v1/health", "/livez", "/readyz", "/openapi.yaml", "/docs", "/client.js":
+	case "/", "/v1/health", "/livez", "/readyz", "/openapi.yaml", "/docs", "/client.js", "/v2", "/v3":
 		return true
 	}
 	return strings.HasPrefix(cleaned, docsPath) || strings.HasPrefix(cleaned, "/console/")

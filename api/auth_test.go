@@ -16,7 +16,7 @@ import (
 func TestEveryRouteNeedsTheKey(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.APIKey = "secret" })
 	open := map[string]bool{"/": true, "/v1/health": true, "/livez": true, "/readyz": true, "/docs": true, "/docs/*": true, "/console/*": true,
-		"/openapi.yaml": true, "/docs/openapi.yaml": true, "/client.js": true}
+		"/openapi.yaml": true, "/docs/openapi.yaml": true, "/client.js": true, "/v2": true, "/v3": true}
 	routes := 0
 	err := chi.Walk(f.server.router.mux, func(method, pattern string, _ http.Handler, _ ...func(http.Handler) http.Handler) error {
 		routes++

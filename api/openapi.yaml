@@ -41,6 +41,8 @@ tags:
     description: Health, metrics and these pages
   - name: sql
     description: One SQLite database; needs SQLITE_ENABLED
+  - name: libsql
+    description: The SQL database for the clients of libSQL, whose protocol is Hrana; needs SQLITE_ENABLED
 
 paths:
   /v1/state:
@@ -1762,6 +1764,131 @@ paths:
         '504': {$ref: '#/components/responses/Unknown'}
         '507': {$ref: '#/components/responses/InsufficientStorage'}
 
+  /v2:
+    get:
+      tags: [libsql]
+      operationId: hrana2
+      summary: Whether version 2 of the protocol is supported
+      security: [{}]
+      responses:
+        '200':
+          description: It is.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Done'}
+    head:
+      tags: [libsql]
+      operationId: headHrana2
+      summary: The headers of GET
+      security: [{}]
+      responses:
+        '200': {$ref: '#/components/responses/Head'}
+        default: {$ref: '#/components/responses/Head'}
+
+  /v2/pipeline:
+    post:
+      tags: [libsql]
+      operationId: hrana2Pipeline
+      summary: Run requests on a stream
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/HranaPipeline'}
+      responses:
+        '200':
+          description: Each request has a result, which may be an error.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/HranaResults'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotEnabled'}
+        '408': {$ref: '#/components/responses/BodyTimeout'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '415': {$ref: '#/components/responses/UnsupportedMediaType'}
+        '500': {$ref: '#/components/responses/Internal'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+
+  /v3:
+    get:
+      tags: [libsql]
+      operationId: hrana3
+      summary: Whether version 3 of the protocol is supported
+      security: [{}]
+      responses:
+        '200':
+          description: It is.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Done'}
+    head:
+      tags: [libsql]
+      operationId: headHrana3
+      summary: The headers of GET
+      security: [{}]
+      responses:
+        '200': {$ref: '#/components/responses/Head'}
+        default: {$ref: '#/components/responses/Head'}
+
+  /v3/pipeline:
+    post:
+      tags: [libsql]
+      operationId: hrana3Pipeline
+      summary: Run requests on a stream
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/HranaPipeline'}
+      responses:
+        '200':
+          description: Each request has a result, which may be an error.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/HranaResults'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotEnabled'}
+        '408': {$ref: '#/components/responses/BodyTimeout'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '415': {$ref: '#/components/responses/UnsupportedMediaType'}
+        '500': {$ref: '#/components/responses/Internal'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+
+  /v3/cursor:
+    post:
+      tags: [libsql]
+      operationId: hrana3Cursor
+      summary: Run a batch on a stream, and return its results as lines
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [batch]
+              properties:
+                baton: {$ref: '#/components/schemas/HranaBaton'}
+                batch: {$ref: '#/components/schemas/HranaBatch'}
+      responses:
+        '200':
+          description: A line with the baton. Then for each step that has run, `step_begin`, its rows and `step_end`, or `step_error`.
+          content:
+            application/x-ndjson:
+              schema: {type: string}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotEnabled'}
+        '408': {$ref: '#/components/responses/BodyTimeout'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '415': {$ref: '#/components/responses/UnsupportedMediaType'}
+        '500': {$ref: '#/components/responses/Internal'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+
   /v1/cluster:
     get:
       tags: [cluster]
@@ -2767,6 +2894,88 @@ components:
         leader: {type: string, description: 'URL of the leader, if the node knows it and could not answer in time itself.'}
         offset: {$ref: '#/components/schemas/Uint64'}
         operation: {type: integer, minimum: 0, description: Index of the operation that failed.}
+    HranaBaton:
+      type: string
+      nullable: true
+      description: The state of a stream, for its next request to any node. Null begins a stream, or says that it is closed.
+    HranaValue:
+      type: object
+      required: [type]
+      properties:
+        type: {type: string, enum: ['null', integer, float, text, blob]}
+        value: {description: 'A number for a float, and a string for an integer or a text.'}
+        base64: {type: string}
+    HranaStatement:
+      type: object
+      properties:
+        sql: {type: string, description: One statement.}
+        sql_id: {type: integer, description: 'Instead of `sql`: a text of `store_sql`.'}
+        args: {type: array, items: {$ref: '#/components/schemas/HranaValue'}}
+        named_args:
+          type: array
+          items:
+            type: object
+            required: [name, value]
+            properties:
+              name: {type: string}
+              value: {$ref: '#/components/schemas/HranaValue'}
+        want_rows: {type: boolean, default: true}
+    HranaBatch:
+      type: object
+      required: [steps]
+      properties:
+        steps:
+          type: array
+          items:
+            type: object
+            required: [stmt]
+            properties:
+              stmt: {$ref: '#/components/schemas/HranaStatement'}
+              condition:
+                type: object
+                nullable: true
+                description: '`type` is `ok` or `error` with `step`, `not` with `cond`, `and` or `or` with `conds`, or `is_autocommit`.'
+    HranaPipeline:
+      type: object
+      required: [requests]
+      example: {requests: [{type: execute, stmt: {sql: SELECT 1}}, {type: close}]}
+      properties:
+        baton: {$ref: '#/components/schemas/HranaBaton'}
+        requests:
+          type: array
+          items:
+            type: object
+            required: [type]
+            properties:
+              type: {type: string, enum: [execute, batch, sequence, describe, store_sql, close_sql, get_autocommit, close]}
+              stmt: {$ref: '#/components/schemas/HranaStatement'}
+              batch: {$ref: '#/components/schemas/HranaBatch'}
+              sql: {type: string}
+              sql_id: {type: integer}
+    HranaResults:
+      type: object
+      required: [baton, base_url, results]
+      x-closed: true
+      properties:
+        baton: {$ref: '#/components/schemas/HranaBaton'}
+        base_url: {type: string, nullable: true, description: Always null.}
+        results:
+          type: array
+          items:
+            type: object
+            required: [type]
+            x-closed: true
+            properties:
+              type: {type: string, enum: [ok, error]}
+              response: {type: object, description: 'Has the `type` of its request, and `result` or `is_autocommit` if that returns any.'}
+              error:
+                type: object
+                required: [message, code]
+                x-closed: true
+                properties:
+                  message: {type: string}
+                  code: {type: string, description: 'The primary result code of SQLite, `TRANSACTION_CLOSED`, or an `ErrorCode` in upper case.'}
+                  extended_code: {type: string, description: The extended result code of SQLite.}
     SQLStatement:
       type: object
       required: [sql]

@@ -52,6 +52,12 @@ func (h *handlers) routes() []*route {
 		post("/v1/sql/commit", h.sql.commit, perItem, withSQL, takes(shapeOf[transactionMember]())),
 		post("/v1/sql/rollback", h.sql.rollback, perItem, withSQL, takes(shapeOf[transactionMember]())),
 
+		get("/v2", h.sql.hranaVersion),
+		get("/v3", h.sql.hranaVersion),
+		post("/v2/pipeline", h.sql.hranaPipeline, reads("sql"), withSQL),
+		post("/v3/pipeline", h.sql.hranaPipeline, reads("sql"), withSQL),
+		post("/v3/cursor", h.sql.hranaCursor, reads("sql"), withSQL),
+
 		post("/v1/tx", h.tx.transact, perItem, takes(shapeOf[txBody]().with("operations", h.tx.operations.shape()))),
 
 		get("/v1/stream", h.stream.serve, perItem, streamParams, untraced),

@@ -19,6 +19,7 @@
 //	doc.go, find.go, filter.go               documents, and filters
 //	vector*.go, search.go, floats.go         vectors
 //	sql*.go                                  SQL
+//	hrana.go                                 libSQL's protocol, which package hrana implements
 //	tx.go                                    transactions
 //	stream*.go                               the event stream
 //	cluster.go, backup.go, health.go         administration

@@ -26,7 +26,8 @@ var floorPlan = map[string][]string{
 	"cmd/kissvdb/results":   {},
 	"cmd/kissvdb/transfer":  {"api/client", "fsm/sqlite"},
 
-	"api":                   {"api/access", "api/httpd", "node", "node/archive", "node/backup", "fsm", "fsm/state", "fsm/doc", "fsm/vector", "fsm/filter", "fsm/event", "fsm/record", "internal/fault"},
+	"api":                   {"api/access", "api/hrana", "api/httpd", "node", "node/archive", "node/backup", "fsm", "fsm/state", "fsm/doc", "fsm/vector", "fsm/filter", "fsm/event", "fsm/record", "internal/fault"},
+	"api/hrana":             {"node", "fsm/record", "fsm/sqlite", "internal/fault"},
 	"api/httpd":             {"internal/fault"},
 	"api/access":            {"fsm/state", "fsm/doc", "fsm/record", "internal/fault"},
 	"api/client":            {},
@@ -103,6 +104,7 @@ var testImports = map[string][]string{
 	"node":                 {"node/nodetest", "internal/ports"},
 	"node/backup":          {"node", "node/nodetest", "node/offline"},
 	"node/offline":         {"node/nodetest"},
+	"api/hrana":            {"node/nodetest"},
 	"replication":          {"replication/replay", "internal/ports"},
 	"e2e":                  {"replication/failpoint", "api/client", "cmd/kissvdb/authority", "cmd/kissvdb/bench", "node/offline", "fsm/record", "internal/fault"},
 }

@@ -1,0 +1,51 @@
+package api
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/api/hrana"
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+// hranaVersion confirms that a version of libSQL's protocol is supported.
+func (h *sqlHandlers) hranaVersion(w *response, _ *request) error {
+	return w.sendJSON(http.StatusOK, okResult{true})
+}
+
+func (h *sqlHandlers) hranaPipeline(w *response, r *request) error {
+	return h.serveHrana(w, r, hrana.Client.Pipeline, jsonType)
+}
+
+func (h *sqlHandlers) hranaCursor(w *response, r *request) error {
+	return h.serveHrana(w, r, hrana.Client.Cursor, ndjsonType)
+}
+
+func (h *sqlHandlers) serveHrana(w *response, r *request, serve func(hrana.Client, context.Context, []byte) (*hrana.Response, error), contentType []string) error {
+	if r.idempotency != nil || r.Header[ifMatch] != nil || r.Header[ifNoneMatch] != nil {
+		return fault.New(fault.InvalidArgument, "this route cannot honor Idempotency-Key, %s or %s", ifMatch, ifNoneMatch)
+	}
+	// The client for Go sends no content type. Browsers must, so that pages of other origins need
+	// a preflight.
+	read := r.body.read
+	if r.Header["Origin"] != nil {
+		read = r.body.readJSON
+	}
+	body, err := read(r.Request)
+	if err != nil {
+		return err
+	}
+	client := hrana.Client{DB: h.db, Principal: r.bearer.principal, ReadOnly: r.bearer.checkWrite(access.SQL), Log: w.log}
+	res, err := serve(client, r.deadline(), body)
+	if err != nil {
+		return err
+	}
+	h.queries.Add(float64(res.Queries))
+	h.statements.Add(float64(res.Writes))
+	if res.Offset > 0 {
+		w.setOffset(res.Offset)
+	}
+	w.send(http.StatusOK, contentType, res.Body)
+	return nil
+}

@@ -1,0 +1,209 @@
+package hrana
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/node"
+)
+
+// Limits of a group. The pragma for foreign keys may be one more statement.
+const (
+	maxGroup      = node.MaxStatements - 1
+	maxGroupBytes = 1 << 20 // it ends with the statement that exceeds them
+)
+
+// batchRun is a running batch.
+//
+// Each record costs a round of the log. So writes that each depend only on the success of the
+// previous one form a group, which is tried as one record, and so does a whole transaction of
+// them. A refused group has no effect. It is split, until the error belongs to its first step.
+type batchRun struct {
+	s       *stream
+	steps   []step
+	results []*result
+	errs    []error
+	split   int // no group goes past this step, unless it begins there or later
+	singly  int // the steps before this one form no groups
+}
+
+func (s *stream) batch(ctx context.Context, steps []step) *batchResult {
+	b := &batchRun{s: s, steps: steps}
+	res := &batchResult{Errors: make([]*failure, len(steps))}
+	b.run(ctx, func(i int) bool {
+		res.Errors[i] = s.report(b.errs[i])
+		return true
+	})
+	res.Results = b.results
+	return res
+}
+
+// sequence runs the statements of a script until one fails.
+func (s *stream) sequence(ctx context.Context, t text) error {
+	if err := s.exhausted(ctx); err != nil {
+		return err
+	}
+	script, err := s.sql(t)
+	if err != nil {
+		return err
+	}
+	statements, err := sqlite.Split(script)
+	if err != nil {
+		return err
+	}
+	if len(statements) > maxElements {
+		return refuse("a sequence may have %d statements", maxElements)
+	}
+	b := &batchRun{s: s, steps: make([]step, len(statements))}
+	for i := range statements {
+		b.steps[i].Stmt = &stmt{text: text{SQL: new(string(statements[i].SQL))}, WantRows: new(false)}
+		if i > 0 {
+			b.steps[i].Condition = &condition{Type: "ok", Step: new(uint32(i - 1))}
+		}
+	}
+	b.run(ctx, func(i int) bool {
+		err = b.errs[i]
+		return false
+	})
+	return err
+}
+
+// run runs the steps. It calls failed for each that fails, and goes on if that returns true.
+func (b *batchRun) run(ctx context.Context, failed func(step int) bool) {
+	b.results, b.errs = make([]*result, len(b.steps)), make([]error, len(b.steps))
+	for i := range b.steps {
+		if b.results[i] != nil || !b.holds(ctx, b.steps[i].Condition) {
+			continue
+		}
+		if b.errs[i] = b.step(ctx, i); b.errs[i] != nil && !failed(i) {
+			return
+		}
+	}
+}
+
+func (b *batchRun) holds(ctx context.Context, c *condition) bool {
+	if c == nil {
+		return true
+	}
+	switch c.Type {
+	case "ok":
+		return b.results[*c.Step] != nil
+	case "error":
+		return b.errs[*c.Step] != nil
+	case "not":
+		return !b.holds(ctx, c.Cond)
+	case "and":
+		return !slices.ContainsFunc(c.Conds, func(inner condition) bool { return !b.holds(ctx, &inner) })
+	case "or":
+		return slices.ContainsFunc(c.Conds, func(inner condition) bool { return b.holds(ctx, &inner) })
+	}
+	return b.s.autocommit(ctx)
+}
+
+// step runs step i, and the following ones of its group.
+func (b *batchRun) step(ctx context.Context, i int) error {
+	st, err := b.s.prepare(ctx, b.steps[i].Stmt)
+	if err != nil {
+		return err
+	}
+	switch {
+	case st.Verb == sqlite.VerbWrite:
+		return b.writes(ctx, i, st)
+	case st.Verb == sqlite.VerbBegin && st.Mode != record.SQLReadOnly && b.s.Tx.ID == "":
+		if done, err := b.transaction(ctx, i); done {
+			return err
+		}
+	}
+	b.results[i], err = b.s.run(ctx, st)
+	return err
+}
+
+// writes runs the group that begins with first, which is step i.
+func (b *batchRun) writes(ctx context.Context, i int, first *statement) error {
+	for {
+		group, _ := b.gather(ctx, i, []*statement{first}, b.s.Tx.ID != "")
+		results, err := b.s.write(ctx, group...)
+		if err == nil {
+			copy(b.results[i:], results)
+			return nil
+		}
+		f, refused := refusal(err)
+		switch {
+		case !refused || len(group) == 1 || f.HasOperation && f.Operation == 0:
+			return err
+		case b.s.Tx.ID == "" && b.s.ForeignKeysOff: // a part of the group may not pass their check
+			return err
+		case b.s.Tx.ID != "" && b.s.db.ended(ctx, b.s.Tx.ID):
+			return err
+		case f.HasOperation:
+			b.split = i + f.Operation
+		default:
+			b.singly = i + len(group)
+		}
+	}
+}
+
+// transaction tries to run the BEGIN at step i and the steps up to its COMMIT as one group.
+func (b *batchRun) transaction(ctx context.Context, i int) (done bool, err error) {
+	group, next := b.gather(ctx, i, []*statement{nil}, true)
+	if len(group) == 1 || next == nil || next.Verb != sqlite.VerbCommit {
+		return false, nil
+	}
+	results, err := b.s.write(ctx, group[1:]...)
+	if f, refused := refusal(err); refused {
+		if f.HasOperation && !b.s.ForeignKeysOff {
+			b.split = i + 1 + f.Operation
+		}
+		return false, nil
+	}
+	if err == nil {
+		copy(b.results[i:], slices.Concat([]*result{{}}, results, []*result{{}}))
+	}
+	return true, err
+}
+
+// gather appends the writes that follow step i to its group. next is the statement that ends the
+// group, if it also depends only on its success.
+func (b *batchRun) gather(ctx context.Context, i int, group []*statement, inTx bool) (_ []*statement, next *statement) {
+	for size := 0; i >= b.singly && len(group) < maxGroup && size < maxGroupBytes; {
+		j := i + len(group)
+		if j == len(b.steps) || j == b.split || !b.steps[j].Condition.follows(j, inTx) {
+			break
+		}
+		st, err := b.s.prepare(ctx, b.steps[j].Stmt)
+		if err != nil {
+			break
+		}
+		if st.Verb != sqlite.VerbWrite {
+			return group, st
+		}
+		group, size = append(group, st), size+len(st.SQL)
+		for _, p := range st.Params {
+			size += len(p.Bytes) + 8
+		}
+	}
+	return group, nil
+}
+
+// follows reports whether c, the condition of step i, holds if and only if the previous step has
+// succeeded. inTx is whether a transaction is open then.
+func (c *condition) follows(i int, inTx bool) bool {
+	switch {
+	case c == nil:
+		return false
+	case c.Type == "and" && len(c.Conds) == 2 && inTx: // what clients of version 3 send
+		second := &c.Conds[1]
+		return c.Conds[0].follows(i, inTx) && second.Type == "not" && second.Cond.Type == "is_autocommit"
+	}
+	return c.Type == "ok" && int(*c.Step) == i-1
+}
+
+// refusal reports whether err means that statements had no effect because of what they say.
+func refusal(err error) (*fault.Error, bool) {
+	f, ok := errors.AsType[*fault.Error](err)
+	return f, ok && (f.Code == fault.SQLite || f.Code == fault.InvalidArgument || f.Code == fault.Forbidden)
+}

@@ -1,0 +1,168 @@
+package hrana
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/node"
+)
+
+const (
+	// firstPause and maxPause bound the pause between two attempts, which doubles.
+	firstPause = 5 * time.Millisecond
+	maxPause   = 250 * time.Millisecond
+	// maxReserve is how long before the deadline the last attempt begins at the latest. A later one
+	// might turn a refusal into an unknown outcome.
+	maxReserve = 2 * time.Second
+)
+
+var linearizable = node.Read{Linearizable: true}
+
+// database is node.SQL for one request. Clients of this protocol do not retry, so its methods do.
+// A parameter tx is the id of a transaction, or empty.
+type database struct {
+	Client
+	totals Response
+}
+
+func (d *database) response(body []byte) *Response {
+	d.totals.Body = body
+	return &d.totals
+}
+
+func (d *database) transaction(tx string) *node.SQLTransaction {
+	return d.DB.Transaction(tx, d.Principal)
+}
+
+// retry calls attempt until it returns anything but a temporary failure, or ctx is about to end.
+func (d *database) retry(ctx context.Context, attempt func() (offset uint64, err error)) error {
+	deadline, limited := ctx.Deadline()
+	last := deadline.Add(-min(time.Until(deadline)/4, maxReserve))
+	var unknown error // an attempt may have taken effect
+	for pause := firstPause; ; pause = min(2*pause, maxPause) {
+		offset, err := attempt()
+		d.totals.Offset = max(d.totals.Offset, offset)
+		switch fault.CodeOf(err) {
+		case fault.Timeout:
+			unknown = err
+		case fault.NoLeader, fault.StaleRead, fault.Overloaded:
+		default:
+			return err
+		}
+		if !limited || time.Now().Add(pause).Before(last) {
+			select {
+			case <-time.After(pause):
+				continue
+			case <-ctx.Done():
+			}
+		}
+		return errors.Join(unknown, err) // the first decides the code
+	}
+}
+
+// once is retry for a write, which takes effect at most once.
+func (d *database) once(ctx context.Context, attempt func(context.Context) (offset uint64, err error)) error {
+	ctx, _, err := node.WithIdempotency(ctx, d.Principal, "hrana:"+rand.Text())
+	if err != nil {
+		return err
+	}
+	return d.retry(ctx, func() (uint64, error) { return attempt(ctx) })
+}
+
+func (d *database) begin(ctx context.Context, mode record.SQLMode) (tx string, err error) {
+	err = d.once(ctx, func(ctx context.Context) (offset uint64, err error) {
+		tx, offset, err = d.DB.Begin(ctx, d.Principal, mode, node.DefaultSQLTimeout)
+		return offset, err
+	})
+	return tx, err
+}
+
+func (d *database) commit(ctx context.Context, tx string) error {
+	return d.once(ctx, d.transaction(tx).Commit)
+}
+
+// rollback also succeeds if the transaction has ended.
+func (d *database) rollback(ctx context.Context, tx string) error {
+	err := d.retry(ctx, func() (uint64, error) { return d.transaction(tx).Rollback(ctx) })
+	if fault.Is(err, fault.TransactionEnded) {
+		return nil
+	}
+	return err
+}
+
+// ended reports whether a transaction is known to have ended.
+func (d *database) ended(ctx context.Context, tx string) bool {
+	return fault.Is(d.retry(ctx, func() (uint64, error) {
+		_, offset, err := d.transaction(tx).Query(ctx, record.SQLStatement{SQL: []byte("SELECT 1")}, false)
+		return offset, err
+	}), fault.TransactionEnded)
+}
+
+// exec runs statements, all or none, and returns a result for each.
+func (d *database) exec(ctx context.Context, tx string, statements ...record.SQLStatement) (results []record.SQLResult, err error) {
+	run := d.DB.Exec
+	if tx != "" {
+		run = d.transaction(tx).Exec
+	}
+	err = d.once(ctx, func(ctx context.Context) (uint64, error) {
+		res, err := run(ctx, record.SQLExec{Statements: slices.Clone(statements)}) // it changes them
+		results = res.SQL
+		return res.Offset, err
+	})
+	if err == nil && len(results) != len(statements) {
+		return nil, fault.New(fault.Internal, "%d statements have %d results", len(statements), len(results))
+	}
+	d.totals.Writes += len(results)
+	return results, err
+}
+
+// query runs a statement that reads, and adds its rows to out.
+func (d *database) query(ctx context.Context, tx string, q record.SQLStatement, out *result) error {
+	d.totals.Queries++
+	empty := *out
+	return d.retry(ctx, func() (offset uint64, err error) {
+		*out = empty
+		var res record.SQLResult
+		if tx != "" {
+			res, offset, err = d.transaction(tx).Query(ctx, q, true)
+		} else if res, offset, err = d.DB.Query(ctx, q, linearizable); sqliteCode(err) == "SQLITE_TOOBIG" {
+			return d.stream(ctx, q, out) // not at once, because only a few queries may stream at a time
+		}
+		if err != nil {
+			return offset, err
+		}
+		if out.Head(res.Columns, res.Types); slices.ContainsFunc(res.Rows, out.Row) {
+			return offset, errTooLarge
+		}
+		return offset, nil
+	})
+}
+
+func (d *database) stream(ctx context.Context, q record.SQLStatement, out *result) (offset uint64, err error) {
+	rows, err := d.DB.Rows(ctx, linearizable)
+	if err != nil {
+		return 0, err
+	}
+	defer rows.Close()
+	return rows.Offset, rows.Stream(ctx, q, out)
+}
+
+func (d *database) columns(ctx context.Context, sql string) (names, types []string, err error) {
+	err = d.retry(ctx, func() (_ uint64, err error) {
+		names, types, err = d.DB.Columns(ctx, sql, linearizable)
+		return 0, err
+	})
+	return names, types, err
+}
+
+func sqliteCode(err error) string {
+	if f, ok := errors.AsType[*fault.Error](err); ok {
+		return f.SQLiteCode
+	}
+	return ""
+}

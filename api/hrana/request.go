@@ -1,0 +1,262 @@
+package hrana
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
+)
+
+// maxElements limits every array of a request, and the statements of a sequence.
+const maxElements = 1 << 16
+
+// checker is a part of a request that has rules beyond its types.
+type checker interface{ check() error }
+
+// list is an array whose elements are checked as they are decoded. Valid ones are not short, so a
+// request needs only a small multiple of its size in memory.
+type list[T any] []T
+
+// UnmarshalJSONFrom implements json.UnmarshalerFrom.
+func (l *list[T]) UnmarshalJSONFrom(dec *jsontext.Decoder) error {
+	switch start, err := dec.ReadToken(); {
+	case err != nil || start.Kind() == 'n':
+		return err
+	case start.Kind() != '[':
+		return errors.New("an array is expected")
+	}
+	for *l = (list[T]{}); dec.PeekKind() != ']'; {
+		if len(*l) == maxElements {
+			return fmt.Errorf("an array may have %d elements", maxElements)
+		}
+		element := new(T)
+		if err := json.UnmarshalDecode(dec, element); err != nil {
+			return err
+		}
+		if err := any(element).(checker).check(); err != nil {
+			return &json.SemanticError{JSONPointer: dec.StackPointer(), Err: err}
+		}
+		*l = append(*l, *element)
+	}
+	_, err := dec.ReadToken()
+	return err
+}
+
+func require(present bool, member string) error {
+	if present {
+		return nil
+	}
+	return fmt.Errorf("%s is missing", member)
+}
+
+type pipelineRequest struct {
+	Baton    string              `json:"baton"`
+	Requests list[streamRequest] `json:"requests"`
+}
+
+func (p *pipelineRequest) check() error { return require(p.Requests != nil, "requests") }
+
+type cursorRequest struct {
+	Baton string `json:"baton"`
+	Batch *batch `json:"batch"`
+}
+
+func (r *cursorRequest) check() error { return r.Batch.check() }
+
+type streamRequest struct {
+	Type  string `json:"type"`
+	Stmt  *stmt  `json:"stmt"`
+	Batch *batch `json:"batch"`
+	text
+}
+
+func (r *streamRequest) check() error {
+	switch r.Type {
+	case "execute":
+		return r.Stmt.check()
+	case "batch":
+		return r.Batch.check()
+	case "sequence", "describe":
+		return r.text.check()
+	case "store_sql":
+		return require(r.SQL != nil && r.SQLID != nil, "sql or sql_id")
+	case "close_sql":
+		return require(r.SQLID != nil, "sql_id")
+	case "get_autocommit", "close":
+		return nil
+	}
+	return fmt.Errorf("%q is no type of request", r.Type)
+}
+
+// text is SQL, or the id under which the stream has stored it.
+type text struct {
+	SQL   *string `json:"sql"`
+	SQLID *int32  `json:"sql_id"`
+}
+
+func (t *text) check() error {
+	if (t.SQL == nil) == (t.SQLID == nil) {
+		return errors.New("exactly one of sql and sql_id is expected")
+	}
+	return nil
+}
+
+type stmt struct {
+	text
+	Args      list[value]    `json:"args"`
+	NamedArgs list[namedArg] `json:"named_args"`
+	WantRows  *bool          `json:"want_rows"`
+}
+
+func (s *stmt) check() error {
+	if s == nil {
+		return require(false, "stmt")
+	}
+	return s.text.check()
+}
+
+func (s *stmt) wantsRows() bool { return s.WantRows == nil || *s.WantRows }
+
+// bind returns the statement with its arguments by position. Named ones take precedence, and need
+// no prefix. Those that sql does not use are ignored.
+func (s *stmt) bind(sql string) (record.SQLStatement, error) {
+	bound := record.SQLStatement{SQL: []byte(sql), Params: make([]record.SQLValue, len(s.Args))}
+	for i := range s.Args {
+		bound.Params[i] = s.Args[i].decoded
+	}
+	if len(s.NamedArgs) == 0 {
+		return bound, nil
+	}
+	named := make(map[string]*value, len(s.NamedArgs))
+	for i := range s.NamedArgs {
+		named[s.NamedArgs[i].Name] = &s.NamedArgs[i].Value
+	}
+	for i, name := range sqlite.ParamNames(sql) {
+		v := named[name]
+		if v == nil && name != "" {
+			v = named[name[1:]]
+		}
+		switch {
+		case v != nil && i < len(s.Args):
+			bound.Params[i] = v.decoded
+		case v != nil:
+			bound.Params = append(bound.Params, v.decoded)
+		case i >= len(s.Args):
+			return bound, refuse("there is no argument for parameter %d %.100s", i+1, name)
+		}
+	}
+	return bound, nil
+}
+
+type namedArg struct {
+	Name  string `json:"name"`
+	Value value  `json:"value"`
+}
+
+func (a *namedArg) check() error {
+	if a.Name == "" {
+		return require(false, "name")
+	}
+	return a.Value.check()
+}
+
+type value struct {
+	Type   string         `json:"type"`
+	Value  jsontext.Value `json:"value"`
+	Base64 *string        `json:"base64"`
+
+	decoded record.SQLValue // set by check
+}
+
+func (v *value) check() (err error) {
+	switch d := &v.decoded; {
+	case v.Type == "null":
+	case v.Type == "integer":
+		d.Type = record.SQLInteger
+		d.Int, err = strconv.ParseInt(strings.Trim(string(v.Value), `"`), 10, 64)
+	case v.Type == "float" && v.Value.Kind() == '0':
+		d.Type = record.SQLReal
+		d.Real, _ = strconv.ParseFloat(string(v.Value), 64) // infinite if it is out of range
+	case v.Type == "text" && v.Value.Kind() == '"':
+		d.Type = record.SQLText
+		d.Bytes, err = jsontext.AppendUnquote(nil, v.Value)
+	case v.Type == "blob" && v.Base64 != nil:
+		d.Type = record.SQLBlob
+		d.Bytes, err = base64.RawStdEncoding.DecodeString(strings.TrimRight(*v.Base64, "="))
+	default:
+		err = errors.ErrUnsupported
+	}
+	if err != nil {
+		return fmt.Errorf("this is no value of type %q: there are null, integer (64 bits), float, text, and blob with base64", v.Type)
+	}
+	v.Value, v.Base64 = nil, nil
+	return nil
+}
+
+type batch struct {
+	Steps list[step] `json:"steps"`
+}
+
+func (b *batch) check() error {
+	if b == nil || b.Steps == nil {
+		return require(false, "batch with steps")
+	}
+	for i := range b.Steps {
+		if b.Steps[i].Condition.refersFrom(i) {
+			return fmt.Errorf("the condition of step %d refers to a step that is not before it", i)
+		}
+	}
+	return nil
+}
+
+type step struct {
+	Condition *condition `json:"condition"` // nil = true
+	Stmt      *stmt      `json:"stmt"`
+}
+
+func (s *step) check() error {
+	if s.Condition != nil {
+		if err := s.Condition.check(); err != nil {
+			return err
+		}
+	}
+	return s.Stmt.check()
+}
+
+type condition struct {
+	Type  string          `json:"type"`
+	Step  *uint32         `json:"step"`
+	Cond  *condition      `json:"cond"`
+	Conds list[condition] `json:"conds"`
+}
+
+func (c *condition) check() error {
+	if c == nil {
+		return require(false, "cond")
+	}
+	switch c.Type {
+	case "ok", "error":
+		return require(c.Step != nil, "step")
+	case "not":
+		return c.Cond.check()
+	case "and", "or":
+		return require(c.Conds != nil, "conds")
+	case "is_autocommit":
+		return nil
+	}
+	return fmt.Errorf("%q is no type of condition", c.Type)
+}
+
+// refersFrom reports whether c refers to step i or a later one.
+func (c *condition) refersFrom(i int) bool {
+	return c != nil && (c.Step != nil && int64(*c.Step) >= int64(i) || c.Cond.refersFrom(i) ||
+		slices.ContainsFunc(c.Conds, func(inner condition) bool { return inner.refersFrom(i) }))
+}

@@ -1,0 +1,191 @@
+package hrana
+
+import (
+	"encoding/base64"
+	"math"
+	"strconv"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+// maxResponseBytes limits the results of a request. The statement that exceeds it fails if it
+// reads. One that writes is not undone; its rows have a limit of their own.
+const maxResponseBytes = 32 << 20
+
+var errTooLarge = &fault.Error{Code: fault.SQLite, SQLiteCode: "SQLITE_TOOBIG",
+	Message: "the response has more than " + strconv.Itoa(maxResponseBytes>>20) + " MiB: ask for fewer rows with LIMIT"}
+
+// continuation tells the client how to go on with its stream.
+type continuation struct {
+	Baton   *string `json:"baton"`    // nil = it is closed
+	BaseURL *string `json:"base_url"` // always nil: any node will do
+}
+
+type pipelineResponse struct {
+	continuation
+	Results []streamResult `json:"results"`
+}
+
+type streamResult struct {
+	Type     string          `json:"type"`
+	Response *streamResponse `json:"response,omitzero"`
+	Error    *failure        `json:"error,omitzero"`
+}
+
+type streamResponse struct {
+	Type         string `json:"type"`
+	Result       any    `json:"result,omitzero"`
+	IsAutocommit *bool  `json:"is_autocommit,omitzero"`
+}
+
+type failure struct {
+	Message      string `json:"message"`
+	Code         string `json:"code"`
+	ExtendedCode string `json:"extended_code,omitzero"`
+}
+
+type description struct {
+	Params     []param  `json:"params"`
+	Cols       []column `json:"cols"`
+	IsExplain  bool     `json:"is_explain"`
+	IsReadonly bool     `json:"is_readonly"`
+}
+
+type param struct {
+	Name *string `json:"name"`
+}
+
+type column struct {
+	Name     string  `json:"name"`
+	Decltype *string `json:"decltype"`
+}
+
+// newColumns returns the columns of a result. types may be missing.
+func newColumns(names, types []string) []column {
+	columns := make([]column, len(names))
+	for i, name := range names {
+		if columns[i].Name = name; len(types) == len(names) {
+			columns[i].Decltype = orNull(types[i])
+		}
+	}
+	return columns
+}
+
+func orNull(s string) *string {
+	if s == "" {
+		return nil
+	}
+	return &s
+}
+
+// result is the result of a statement. It implements node.SQLSink.
+type result struct {
+	Cols []column         `json:"cols"`
+	Rows []jsontext.Value `json:"rows"`
+	changes
+
+	wantRows bool
+	room     int // remaining bytes of the response
+}
+
+type changes struct {
+	AffectedRowCount uint64 `json:"affected_row_count"`
+	LastInsertRowID  *int64 `json:"last_insert_rowid,string"`
+}
+
+// Head sets the columns.
+func (r *result) Head(names, types []string) {
+	if r.Cols = newColumns(names, types); len(names) > 0 {
+		r.room -= len(appendJSON(nil, r.Cols))
+	}
+}
+
+// Row adds a row, and reports whether the response is full.
+func (r *result) Row(values []record.SQLValue) (full bool) {
+	if !r.wantRows {
+		return false
+	}
+	row := append(make([]byte, 0, 40*len(values)), '[')
+	for i := range values {
+		if i > 0 {
+			row = append(row, ',')
+		}
+		row = appendValue(row, &values[i])
+	}
+	r.Rows, r.room = append(r.Rows, append(row, ']')), r.room-len(row)-len("],")
+	return r.room < 0
+}
+
+// Flush ends a query that has filled the response.
+func (r *result) Flush() error { return errTooLarge }
+
+func appendValue(dst []byte, v *record.SQLValue) []byte {
+	switch v.Type {
+	case record.SQLInteger:
+		return append(strconv.AppendInt(append(dst, `{"type":"integer","value":"`...), v.Int, 10), `"}`...)
+	case record.SQLReal:
+		dst = append(dst, `{"type":"float","value":`...)
+		switch {
+		case math.IsInf(v.Real, 1): // as in SQLite's JSON
+			return append(dst, `9e999}`...)
+		case math.IsInf(v.Real, -1):
+			return append(dst, `-9e999}`...)
+		}
+		return append(strconv.AppendFloat(dst, v.Real, 'g', -1, 64), '}')
+	case record.SQLText:
+		dst, _ = jsontext.AppendQuote(append(dst, `{"type":"text","value":`...), v.Bytes) // it replaces invalid UTF-8
+		return append(dst, '}')
+	case record.SQLBlob: // the client for Go reads a padded blob as NULL
+		return append(base64.RawStdEncoding.AppendEncode(append(dst, `{"type":"blob","base64":"`...), v.Bytes), `"}`...)
+	}
+	return append(dst, `{"type":"null"}`...)
+}
+
+// batchResult has a result or an error for each step, or neither if it was skipped.
+type batchResult struct {
+	Results []*result  `json:"step_results"`
+	Errors  []*failure `json:"step_errors"`
+}
+
+// appendEntries appends the lines of a cursor.
+func (b *batchResult) appendEntries(dst []byte) []byte {
+	type entry struct {
+		Type  string         `json:"type"`
+		Step  *int           `json:"step,omitzero"`
+		Cols  []column       `json:"cols,omitzero"`
+		Row   jsontext.Value `json:"row,omitzero"`
+		Error *failure       `json:"error,omitzero"`
+		*changes
+	}
+	for i, res := range b.Results {
+		if b.Errors[i] != nil {
+			dst = appendLine(dst, &entry{Type: "step_error", Step: &i, Error: b.Errors[i]})
+		}
+		if res == nil {
+			continue
+		}
+		dst = appendLine(dst, &entry{Type: "step_begin", Step: &i, Cols: append([]column{}, res.Cols...)})
+		for _, row := range res.Rows {
+			dst = appendLine(dst, &entry{Type: "row", Row: row})
+		}
+		dst = appendLine(dst, &entry{Type: "step_end", changes: &res.changes})
+	}
+	return dst
+}
+
+func appendLine(dst []byte, v any) []byte { return append(appendJSON(dst, v), '\n') }
+
+func appendJSON(dst []byte, v any) []byte {
+	encoded, err := json.Marshal(v, jsontext.AllowInvalidUTF8(true), jsontext.PreserveRawStrings(true))
+	if err != nil {
+		panic(err) // all types of this package can be encoded
+	}
+	if dst == nil {
+		return encoded
+	}
+	return append(dst, encoded...)
+}

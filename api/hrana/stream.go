@@ -1,0 +1,315 @@
+package hrana
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/node"
+)
+
+// stream is a stream during one request.
+type stream struct {
+	state
+	db      database
+	resumed string // the transaction in the baton of the request
+	room    int    // remaining bytes of the response
+	closes  bool   // the request ends by closing the stream
+	closed  bool
+}
+
+// statement is a statement that is ready to run.
+type statement struct {
+	record.SQLStatement
+	sqlite.Class
+	wantRows bool
+}
+
+var (
+	foreignKeysOff = record.SQLStatement{SQL: []byte("PRAGMA foreign_keys=OFF")}
+
+	errCounters = refuse("last_insert_rowid() and changes() know only the writes of their own transaction: use one, RETURNING, or the result of the write")
+	errLate     = fault.New(fault.RequestTimeout, "the statement was not run: the request has taken too long (REQUEST_TIMEOUT_SECS)")
+)
+
+// refuse returns an error that SQLite would report as SQLITE_ERROR.
+func refuse(format string, args ...any) error {
+	return &fault.Error{Code: fault.SQLite, SQLiteCode: "SQLITE_ERROR", Message: strings.TrimSpace(fmt.Sprintf(format, args...))}
+}
+
+// report returns an error as clients receive it. Like libSQL, it has SQLite's primary code.
+func (s *stream) report(err error) *failure {
+	f, ok := errors.AsType[*fault.Error](err)
+	if !ok || f.Code == fault.Internal {
+		s.db.Log.Error("statement failed", "error", err)
+		f = fault.New(fault.Internal, "internal error")
+	}
+	out := &failure{Message: strings.ToValidUTF8(f.Message, "\uFFFD"), Code: strings.ToUpper(f.Code.String()), ExtendedCode: f.SQLiteCode}
+	if name, ok := strings.CutPrefix(f.SQLiteCode, "SQLITE_"); ok {
+		primary, _, _ := strings.Cut(name, "_")
+		out.Code = "SQLITE_" + primary
+	} else if f.Code == fault.TransactionEnded {
+		out.Code = "TRANSACTION_CLOSED" // as in @libsql/client
+	}
+	s.room -= len(out.Message)
+	return out
+}
+
+// classify returns the SQL of a text and its class. Once the time or the room of the request is
+// used up, it fails, except for a ROLLBACK.
+func (s *stream) classify(ctx context.Context, t text) (sql string, class sqlite.Class, err error) {
+	if t.SQL == nil || *t.SQL != "ROLLBACK" {
+		if err := s.exhausted(ctx); err != nil {
+			return "", class, err
+		}
+	}
+	if sql, err = s.sql(t); err != nil {
+		return "", class, err
+	}
+	class, err = sqlite.Classify(sql)
+	return sql, class, err
+}
+
+func (s *stream) exhausted(ctx context.Context) error {
+	switch {
+	case ctx.Err() != nil:
+		return errLate
+	case s.room < 0:
+		return errTooLarge
+	}
+	return nil
+}
+
+func (s *stream) prepare(ctx context.Context, in *stmt) (*statement, error) {
+	sql, class, err := s.classify(ctx, in.text)
+	if err != nil {
+		return nil, err
+	}
+	bound, err := in.bind(sql)
+	return &statement{bound, class, in.wantsRows()}, err
+}
+
+func (s *stream) execute(ctx context.Context, in *stmt) (*result, error) {
+	st, err := s.prepare(ctx, in)
+	if err != nil {
+		return nil, err
+	}
+	return s.run(ctx, st)
+}
+
+func (s *stream) run(ctx context.Context, st *statement) (res *result, err error) {
+	res = &result{wantRows: st.wantRows, room: s.room}
+	switch st.Verb {
+	case sqlite.VerbWrite, sqlite.VerbPragma:
+		results, err := s.write(ctx, st)
+		if err != nil {
+			return nil, err
+		}
+		return results[0], nil
+	case sqlite.VerbRead, sqlite.VerbExplain:
+		if st.ReadsCounters && s.CountersLost {
+			return nil, errCounters
+		}
+		err = s.note(s.db.query(ctx, s.Tx.ID, st.SQLStatement, res))
+	case sqlite.VerbForeignKeys:
+		on := record.SQLValue{Type: record.SQLInteger, Int: 1}
+		if s.ForeignKeysOff {
+			on.Int = 0
+		}
+		res.Head([]string{"foreign_keys"}, nil)
+		res.Row([]record.SQLValue{on})
+	default:
+		err = s.control(ctx, st)
+	}
+	if err != nil {
+		return nil, err
+	}
+	s.room = res.room
+	return res, nil
+}
+
+// control runs a statement that changes only the state of the stream or its transaction.
+func (s *stream) control(ctx context.Context, st *statement) error {
+	switch open := s.Tx.ID != ""; st.Verb {
+	case sqlite.VerbSetForeignKeys:
+		if !open { // SQLite ignores it within a transaction
+			s.ForeignKeysOff = !st.On
+		}
+	case sqlite.VerbDeferForeignKeys:
+		if open { // it would end with the statement otherwise
+			_, err := s.exec(ctx, st.SQLStatement)
+			return err
+		}
+	case sqlite.VerbBegin:
+		return s.begin(ctx, st.Mode)
+	case sqlite.VerbCommit:
+		if !open {
+			return refuse("cannot commit - no transaction is active")
+		}
+		return s.commit(ctx)
+	case sqlite.VerbRollback:
+		if !open {
+			return refuse("cannot rollback - no transaction is active")
+		}
+		return s.rollback(ctx)
+	case sqlite.VerbSavepoint, sqlite.VerbRelease, sqlite.VerbRollbackTo:
+		return s.savepoint(ctx, st)
+	}
+	return nil
+}
+
+// note records whether a statement of the transaction has failed, and returns its error.
+func (s *stream) note(err error) error {
+	s.Tx.Failed = err != nil && s.Tx.ID != ""
+	return err
+}
+
+// autocommit reports whether the stream is outside a transaction.
+//
+// A transaction can end without the client's wish: by its timeout, a limit, or a conflict clause.
+// The stream leaves it only when the client asks, or rolls back. Until then, statements fail, so
+// that the rest of a transaction never takes effect without its beginning.
+func (s *stream) autocommit(ctx context.Context) bool {
+	if s.Tx.Failed && s.db.ended(ctx, s.Tx.ID) {
+		s.leave()
+	}
+	return s.Tx.ID == ""
+}
+
+func (s *stream) begin(ctx context.Context, mode record.SQLMode) error {
+	if !s.autocommit(ctx) {
+		return refuse("cannot start a transaction within a transaction")
+	}
+	if s.db.ReadOnly != nil {
+		if mode == record.SQLImmediate {
+			return s.db.ReadOnly
+		}
+		mode = record.SQLReadOnly
+	}
+	id, err := s.db.begin(ctx, mode)
+	if err == nil {
+		s.Tx = transaction{ID: id}
+	}
+	return err
+}
+
+func (s *stream) commit(ctx context.Context) error {
+	err := s.note(s.db.commit(ctx, s.Tx.ID))
+	if err == nil {
+		s.leave()
+	}
+	return err
+}
+
+// rollback goes on when the request ends, because others may wait for the transaction.
+func (s *stream) rollback(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), node.DefaultSQLTimeout)
+	defer cancel()
+	defer s.leave() // if it fails, the timeout of the transaction does the same
+	return s.db.rollback(ctx, s.Tx.ID)
+}
+
+func (s *stream) leave() { s.Tx, s.CountersLost = transaction{}, s.CountersLost || s.Tx.Wrote }
+
+func (s *stream) close(ctx context.Context) {
+	if s.closed = true; s.Tx.ID != "" {
+		_ = s.rollback(ctx)
+	}
+}
+
+// savepoint runs a statement about a savepoint. As in SQLite, one outside a transaction begins
+// one, which its release commits.
+func (s *stream) savepoint(ctx context.Context, st *statement) error {
+	begins := s.Tx.ID == ""
+	if begins {
+		if st.Verb != sqlite.VerbSavepoint {
+			return sqlite.ErrNoSavepoint(st.Name)
+		}
+		if err := s.begin(ctx, record.SQLDeferred); err != nil {
+			return err
+		}
+	}
+	if _, err := s.db.exec(ctx, s.Tx.ID, record.SQLStatement{SQL: st.SQL}); s.note(err) != nil {
+		if begins {
+			_ = s.rollback(ctx)
+		}
+		return err
+	}
+	open := &s.Tx.Savepoints
+	if !begins && len(*open) == 0 {
+		return nil
+	}
+	if st.Verb == sqlite.VerbSavepoint {
+		*open = append(*open, st.Name)
+		return nil
+	}
+	for i, name := range slices.Backward(*open) {
+		switch {
+		case name != st.Name:
+			continue
+		case st.Verb == sqlite.VerbRollbackTo:
+			*open = (*open)[:i+1]
+		case i > 0:
+			*open = (*open)[:i]
+		default:
+			return s.commit(ctx)
+		}
+		break
+	}
+	return nil
+}
+
+// write runs statements that write, all or none.
+func (s *stream) write(ctx context.Context, statements ...*statement) ([]*result, error) {
+	if statements[0].ReadsCounters && s.CountersLost {
+		return nil, errCounters
+	}
+	texts := make([]record.SQLStatement, len(statements))
+	for i, st := range statements {
+		texts[i] = st.SQLStatement
+	}
+	done, err := s.exec(ctx, texts...)
+	if err != nil {
+		return nil, err
+	}
+	s.Tx.Wrote, s.CountersLost = s.Tx.ID != "", s.Tx.ID == ""
+	results := make([]*result, len(statements))
+	for i, st := range statements {
+		res := &result{changes: changes{done[i].RowsAffected, &done[i].LastInsertID}, wantRows: st.wantRows, room: s.room}
+		if len(done[i].Columns) > 0 {
+			res.Head(done[i].Columns, s.db.DB.Types(ctx, st.SQL))
+		}
+		for _, row := range done[i].Rows {
+			res.Row(row)
+		}
+		results[i], s.room = res, res.room
+	}
+	return results, nil
+}
+
+// exec is database.exec with the rights and settings of the stream.
+func (s *stream) exec(ctx context.Context, statements ...record.SQLStatement) ([]record.SQLResult, error) {
+	switch {
+	case s.db.ReadOnly != nil:
+		return nil, s.db.ReadOnly
+	case !s.ForeignKeysOff || s.Tx.ForeignKeysOff:
+	case s.Tx.ID == "":
+		results, err := s.db.exec(ctx, "", slices.Concat([]record.SQLStatement{foreignKeysOff}, statements)...)
+		if err != nil {
+			return nil, err
+		}
+		return results[1:], nil
+	default: // not at BEGIN, because it takes the write lock
+		if _, err := s.db.exec(ctx, s.Tx.ID, foreignKeysOff); s.note(err) != nil {
+			return nil, err
+		}
+		s.Tx.ForeignKeysOff = true
+	}
+	results, err := s.db.exec(ctx, s.Tx.ID, statements...)
+	return results, s.note(err)
+}
