@@ -328,8 +328,8 @@ paths:
       operationId: dropDocs
       summary: Delete a collection with all its documents
       description: |
-        The documents are deleted in steps of 10,000, between which others can read and write. If the request ends with 504, some of them may be
-        left: repeat it. A body or an unknown parameter is refused.
+        Up to 10,000 documents are deleted at once, and more in steps, between which others can read and write. If the request ends with 504,
+        some of them may be left: repeat it. A body or an unknown parameter is refused.
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'

@@ -85,6 +85,7 @@ func (f *FSM) apply(n int, index, term uint64, entry []byte) ([][]byte, error) {
 	if err := f.publish(index); err != nil {
 		return nil, err
 	}
+	f.selections.prune(f.view.Offset, f.sql.Locked()) // a request with slow SQL is staged twice
 	f.clock.applied(term, f.view.Time)
 	if wantChecksum {
 		if err := f.startChecksum(index); err != nil {
@@ -149,6 +150,7 @@ func (f *FSM) publish(index uint64) error {
 	f.view.Vectors.Commit()
 	f.view.Index, f.view.Offset, f.view.Time = index, f.change.Offset, f.change.Time
 	f.view.Idempotency, f.view.Format = f.idempotency.Stats(), f.format
+	f.view.Examined += f.change.Examined
 	f.events.Publish()
 	f.mu.Unlock()
 	f.notify()

@@ -84,8 +84,10 @@ func (f *FSM) dispatch(index uint64, rec []byte) (record.Result, error) {
 		return stage(f, c, rec, record.DecodeStateExpire, (*FSM).expire)
 	case record.KindDocPatch:
 		return stage(keys, c, rec, record.DecodeDocPatch, (*state.Store).Patch)
-	case record.KindDocDelete:
-		return tryStage(keys, c, rec, record.DecodeDocDelete, (*state.Store).DeleteMatching)
+	case record.KindDocDelete, record.KindVectorDeleteMatching:
+		return f.deleteMatching(rec)
+	case record.KindSelection:
+		return f.selections.add(c, rec)
 	case record.KindVectorCreate:
 		return tryStage(vectors, c, rec, record.DecodeVectorCreate, (*vector.Store).Create)
 	case record.KindVectorDrop:
@@ -102,8 +104,6 @@ func (f *FSM) dispatch(index uint64, rec []byte) (record.Result, error) {
 		return stage(vectors, c, rec, record.DecodeVectorPutBatch, (*vector.Store).PutBatch)
 	case record.KindVectorDeleteBatch:
 		return stage(vectors, c, rec, record.DecodeVectorDeleteBatch, (*vector.Store).DeleteBatch)
-	case record.KindVectorDeleteMatching:
-		return tryStage(vectors, c, rec, record.DecodeVectorDeleteMatching, (*vector.Store).DeleteMatching)
 	case record.KindSQLExec, record.KindSQLScript, record.KindSQLExpect:
 		return f.view.SQL.Exec(c, index, rec)
 	case record.KindSQLBegin:

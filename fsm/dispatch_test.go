@@ -28,6 +28,7 @@ func kindSamples() [][]byte {
 		&record.StateBatch{Puts: []record.StatePut{put}},
 		&record.StateDelete{Key: key},
 		&record.DocPatch{Key: doc, Patch: []byte(`{"a":1}`), MaxBytes: 100},
+		&record.Selection{},
 		&record.DocDelete{Collection: name},
 		&record.VectorCreate{Collection: name, Dim: 2, Metric: record.Dot},
 		&point,

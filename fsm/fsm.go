@@ -10,6 +10,7 @@
 //	fsm.go                         the stores, and reading them
 //	apply.go, dispatch.go, tx.go   applying an entry, a record, a transaction
 //	sql.go                         the connection to the scheduler of SQL writers
+//	selection.go                   the matches of deletes by filter, found outside apply
 //	clock.go, deadline.go          the store's time, and the next expiry
 //	watermark.go                   waiting for an offset
 //	checksum.go                    hashes of all data, to compare nodes
@@ -83,6 +84,7 @@ type View struct {
 	Epoch   uint64        // the offset at which the newest restored backup began; 0 = none
 
 	Idempotency idempotency.Stats
+	Examined    uint64 // how many items apply has compared with a filter since Open
 }
 
 // FSM holds all stores of a node.
@@ -107,6 +109,7 @@ type FSM struct {
 	requestOffsets []uint64 // see RequestOffsets
 	format         uint64   // View.Format after the current entry
 	idempotency    *idempotency.Table
+	selections     selections
 	runs           *runs // of view.State; guarded by mu
 	started        bool  // the event log is at the position of the state
 	failed         error // permanent, because the stores may be inconsistent

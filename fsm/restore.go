@@ -154,7 +154,7 @@ func (f *FSM) swap(s *restored) error {
 	f.format, f.view.Format = s.format, s.format
 	f.runs = restoredRuns(f.runs, s.runs, s.ratio)
 	f.setEpoch(s.epoch)
-	f.started = true
+	f.started, f.selections = true, selections{}
 	f.clock.restored(s.time)
 	f.checksums.restore(s.checksums)
 	f.notify()

@@ -53,8 +53,13 @@ func checkDelete(m *record.DocDelete) error {
 // record has its own, so a request that is repeated resumes where it was interrupted.
 func (d *Docs) Drop(ctx context.Context, collection string) (record.Result, error) {
 	once, _ := ctx.Value(idempotencyKey{}).(*Idempotency)
+	step := record.DocDelete{Collection: []byte(collection), Step: d.dropsInSteps(ctx, collection)}
 	for deleted := uint64(0); ; {
-		res, err := d.n.write(ctx, &record.DocDelete{Collection: []byte(collection)})
+		res, err := d.n.write(ctx, &step)
+		if fault.Is(err, fault.IdempotencyMismatch) && d.n.formats.allSupport(ctx, record.FormatDeleteStep) {
+			step.Step = !step.Step // an earlier attempt may have chosen otherwise
+			res, err = d.n.write(ctx, &step)
+		}
 		if err != nil && deleted > 0 {
 			return res, fault.New(fault.Timeout, "%d documents were deleted, but then: %v", deleted, err)
 		}
@@ -66,6 +71,15 @@ func (d *Docs) Drop(ctx context.Context, collection string) (record.Result, erro
 			once.part++
 		}
 	}
+}
+
+// dropsInSteps reports whether a collection is too large to be dropped atomically, and can be
+// dropped in small steps instead, which delay other writes less.
+func (d *Docs) dropsInSteps(ctx context.Context, collection string) bool {
+	var reader *doc.Reader
+	d.n.fsm.View(func(v *fsm.View) { reader = v.Docs.Reader(collection, v.Offset, v.Time) })
+	count, err := reader.Count(ctx, nil)
+	return err == nil && count > record.MaxDocDelete && d.n.formats.allSupport(ctx, record.FormatDeleteStep)
 }
 
 // DocCollection describes a collection of documents.

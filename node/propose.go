@@ -27,6 +27,11 @@ func (n *Node) propose(ctx context.Context, rec []byte) (record.Result, error) {
 	if err != nil {
 		return record.Result{}, err
 	}
+	if format >= record.FormatSelection {
+		if err := n.preselect(ctx, rec); err != nil {
+			return record.Result{}, err
+		}
+	}
 	once, _ := ctx.Value(idempotencyKey{}).(*Idempotency)
 	replicate := n.replicate
 	if format == record.FormatVersioned && record.HasSQL(rec) {

@@ -1,5 +1,7 @@
 package record
 
+import "slices"
+
 // Change collects the events of an entry while its records are applied, and assigns
 // their offsets. Only the applying goroutine uses it.
 type Change struct {
@@ -8,6 +10,8 @@ type Change struct {
 	Epoch  uint64 // the offset that the newest restored backup began with; 0 = none
 	Format uint64 // whose rules apply to the current record; see Versioned
 	Events []Event
+
+	Examined uint64 // how many items the records have compared with a filter
 }
 
 // maxEventsKept limits the memory that is kept for the events of the next entry.
@@ -29,6 +33,9 @@ func (c *Change) Emit(t EventType) *Event {
 	c.Events = append(c.Events, Event{Type: t, Offset: c.Offset, Time: c.Time})
 	return &c.Events[len(c.Events)-1]
 }
+
+// Grow makes room for n more events.
+func (c *Change) Grow(n int) { c.Events = slices.Grow(c.Events, n) }
 
 // Undo removes all events after the first n.
 func (c *Change) Undo(n int) {

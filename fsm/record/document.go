@@ -77,6 +77,12 @@ func (p *DocPatch) size() int { return overhead + len(p.Key) + len(p.Patch) }
 // deletes.
 const MaxDocDelete = 10_000
 
+// DeleteStep replaces MaxDocDelete for a DocDelete with Step.
+const DeleteStep = 2000
+
+// FormatDeleteStep is the format of DocDelete.Step.
+const FormatDeleteStep = 7
+
 // DocDelete deletes the documents of a collection that match a filter: those with the
 // lowest ids, if there are more than MaxDocDelete. Layout: kind, flags, collection,
 // filter.
@@ -85,12 +91,22 @@ type DocDelete struct {
 	Filter     []byte // compact JSON; empty = all documents
 	All        bool   // refuse if there are more than MaxDocDelete
 	Text       bool   // the filter has $text
+	Step       bool   // delete at most DeleteStep
+}
+
+// Limit returns how many items the record deletes at most.
+func (d *DocDelete) Limit() int {
+	if d.Step {
+		return DeleteStep
+	}
+	return MaxDocDelete
 }
 
 // Flags of DocDelete.
 const (
 	flagDeleteAll  = 1
 	flagDeleteText = 2
+	flagDeleteStep = 4
 )
 
 // Append appends the encoded record to dst.
@@ -103,6 +119,9 @@ func (d *DocDelete) append(dst []byte, kind Kind) []byte {
 	}
 	if d.Text {
 		flags |= flagDeleteText
+	}
+	if d.Step {
+		flags |= flagDeleteStep
 	}
 	dst = append(dst, byte(kind), flags)
 	return AppendBytes(AppendBytes(dst, d.Collection), d.Filter)
@@ -126,8 +145,8 @@ func DecodeDeleteByFilter(rec []byte) (DocDelete, error) {
 func decodeDelete(rec []byte, kind Kind) (DocDelete, error) {
 	r := Reader{b: rec}
 	expectKind(&r, kind)
-	flags := r.flags(flagDeleteAll|flagDeleteText, "delete flags")
-	d := DocDelete{All: flags&flagDeleteAll != 0, Text: flags&flagDeleteText != 0}
+	flags := r.flags(flagDeleteAll|flagDeleteText|flagDeleteStep, "delete flags")
+	d := DocDelete{All: flags&flagDeleteAll != 0, Text: flags&flagDeleteText != 0, Step: flags&flagDeleteStep != 0}
 	d.Collection, d.Filter = r.collection("delete collection"), r.Bytes("delete filter")
 	return d, r.Done("delete")
 }
@@ -136,7 +155,10 @@ func decodeDelete(rec []byte, kind Kind) (DocDelete, error) {
 // the format that introduced the kind.
 func formatOfDelete(first uint64) func(rec []byte) uint64 {
 	return func(rec []byte) uint64 {
-		if hasFlag(rec, flagDeleteText) {
+		switch {
+		case hasFlag(rec, flagDeleteStep):
+			return FormatDeleteStep
+		case hasFlag(rec, flagDeleteText):
 			return 5
 		}
 		return first

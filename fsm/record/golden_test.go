@@ -153,6 +153,7 @@ func goldenSamples() map[string][]sample {
 		"idempotent-v1.golden":    idempotentSamples(),
 		"versioned-v1.golden":     versionedSamples(),
 		"sql-tx-v1.golden":        sqlTxSamples(),
+		"selection-v1.golden":     selectionSamples(),
 		"capture-v1.golden":       captureSamples(),
 		"doc-record-v1.golden":    docSamples(),
 		"doc-result-v1.golden":    docResultSamples(),

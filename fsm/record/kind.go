@@ -40,6 +40,7 @@ const (
 	KindSQLStep              Kind = 27
 	KindSQLAdvance           Kind = 28
 	KindQueued               Kind = 29
+	KindSelection            Kind = 30
 )
 
 // Format is the newest record format that this program understands. A format consists
@@ -53,7 +54,8 @@ const (
 //	4: KindVectorPutTTLs, KindVectorDeleteMatching, the ttl of KindVectorPut
 //	5: the filter of KindDocDelete and KindVectorDeleteMatching may have $text
 //	6: KindVersioned, StatePut.KeepTTL, StatePut.IfExists
-//	7: KindSQLExpect, KindSQLBegin, KindSQLStep, KindSQLAdvance, KindQueued
+//	7: KindSQLExpect, KindSQLBegin, KindSQLStep, KindSQLAdvance, KindQueued, KindSelection,
+//	   DocDelete.Step
 const Format = 7
 
 // FormatCaptureRowChanges is the format of KindCaptureRowChanges.
@@ -111,7 +113,8 @@ var kinds = [math.MaxUint8 + 1]kindInfo{
 	KindSQLStep:    {name: "SQLStep", format: since(7), result: withCount | withIndex, sql: true, frees: stepFrees, versioned: always},
 	KindSQLAdvance: {name: "SQLAdvance", format: since(7), result: headerOnly, frees: always},
 
-	KindChecksum: {name: "Checksum", format: since(0), result: withIndex, frees: always},
+	KindChecksum:  {name: "Checksum", format: since(0), result: withIndex, frees: always},
+	KindSelection: {name: "Selection", format: since(FormatSelection), result: headerOnly, frees: always},
 
 	KindTx:                {name: "Tx", format: since(0), result: withOperations, split: splitTx},
 	KindIdempotent:        {name: "Idempotent", format: since(0), result: headerOnly, split: splitIdempotent},

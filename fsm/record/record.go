@@ -12,6 +12,7 @@
 //	kind.go                             the table of record kinds, and the formats
 //	record.go, validate.go              what all records share; checks before the log
 //	state.go, document.go               records of keys and documents
+//	selection.go                        what a delete by filter matches
 //	vector.go, vectorbatch.go, float.go records of vectors
 //	sql.go, sqlchanges.go               records of SQL, and the rows that they changed
 //	tx.go, idempotent.go, versioned.go  records that contain others

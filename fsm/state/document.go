@@ -70,26 +70,50 @@ func (s *Store) DeleteMatching(c *record.Change, d *record.DocDelete) (record.Re
 	if err != nil {
 		return record.Result{}, fmt.Errorf("filter of a delete: %w", err)
 	}
-	found := s.matching(record.DocumentKey(string(d.Collection), ""), f, record.MaxDocDelete+1, c.Time)
-	more := len(found) > record.MaxDocDelete
+	return s.deleteFirst(c, d, s.matching(c, record.DocumentKey(string(d.Collection), ""), f, d.Limit()+1)), nil
+}
+
+// DeleteSelected is DeleteMatching for a filter whose matches are known. ids has the lowest ones in
+// order, or all if complete is set; they may have expired. If they are too few to decide the
+// result, ok is false and nothing is staged.
+func (s *Store) DeleteSelected(c *record.Change, d *record.DocDelete, ids []string, complete bool) (_ record.Result, ok bool) {
+	prefix := record.DocumentKey(string(d.Collection), "")
+	found := make([]*Item, 0, min(len(ids), d.Limit()+1))
+	for i := 0; i < len(ids) && len(found) <= d.Limit(); i++ {
+		if item := s.latest(prefix + ids[i]); item != nil && !item.Expired(c.Time) {
+			found = append(found, item)
+		}
+	}
+	if !complete && len(found) <= d.Limit() {
+		return record.Result{}, false
+	}
+	return s.deleteFirst(c, d, found), true
+}
+
+// deleteFirst stages the removal of as many of the first matches as a record may delete.
+func (s *Store) deleteFirst(c *record.Change, d *record.DocDelete, found []*Item) record.Result {
+	more := len(found) > d.Limit()
 	if more && d.All {
 		return record.Result{Kind: record.KindDocDelete, Offset: c.Offset,
-			Fault: fault.New(fault.InvalidArgument, "more than %d documents match, which is the most that a transaction deletes", record.MaxDocDelete)}, nil
+			Fault: fault.New(fault.InvalidArgument, "more than %d documents match, which is the most that a transaction deletes", d.Limit())}
 	}
-	found = found[:min(len(found), record.MaxDocDelete)]
+	found = found[:min(len(found), d.Limit())]
+	c.Grow(len(found))
+	s.staged.grow(len(found))
 	for _, item := range found {
 		s.remove(item)
 		emitDeleted(c, []byte(item.Key()), item, record.Explicit)
 	}
-	return record.Result{Kind: record.KindDocDelete, Offset: c.Offset, Count: uint64(len(found)), More: more}, nil
+	return record.Result{Kind: record.KindDocDelete, Offset: c.Offset, Count: uint64(len(found)), More: more}
 }
 
 // matching returns the first items that match, in the order of their keys, including
 // changes by earlier records of the entry.
-func (s *Store) matching(prefix string, f *filter.Filter, limit int, now int64) []*Item {
+func (s *Store) matching(c *record.Change, prefix string, f *filter.Filter, limit int) []*Item {
 	var found []*Item
 	matches := func(item *Item) bool {
-		return item.Key() != prefix && !item.Expired(now) && f.MatchString(item.Value())
+		c.Examined++
+		return item.Key() != prefix && !item.Expired(c.Time) && f.MatchString(item.Value())
 	}
 	for item := range s.All(prefix) {
 		if _, changed := s.staged.get(item.Key()); !changed && matches(item) {

@@ -1,5 +1,10 @@
 package state
 
+import (
+	"maps"
+	"slices"
+)
+
 // maxStagingKept limits the memory that is kept for staged changes, because clearing
 // the map costs its size.
 const maxStagingKept = 4096
@@ -39,6 +44,16 @@ func (t *staging) add(key string, item *Item) {
 	}
 	t.newest[key] = len(t.changes)
 	t.changes = append(t.changes, change{key: key, item: item, previous: before})
+}
+
+// grow makes room for n more changes.
+func (t *staging) grow(n int) {
+	if n <= max(len(t.changes), maxStagingKept) {
+		return
+	}
+	newest := make(map[string]int, len(t.newest)+n)
+	maps.Copy(newest, t.newest)
+	t.changes, t.newest = slices.Grow(t.changes, n), newest
 }
 
 // undo drops all changes after the first n.

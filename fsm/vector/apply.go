@@ -1,13 +1,10 @@
 package vector
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 
-	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
@@ -250,58 +247,6 @@ func (s *Store) DeleteBatch(c *record.Change, b *record.VectorDeleteBatch) recor
 		results[i] = s.remove(c, col, id)
 	}
 	return record.Result{Kind: record.KindVectorDeleteBatch, Offset: c.Offset, Batch: results}
-}
-
-// DeleteMatching stages the deletion of the points whose metadata matches a filter. It scans
-// all points and uses no index, because the result must not depend on what a node has indexed.
-// An error is fatal: a newer version wrote the filter.
-func (s *Store) DeleteMatching(c *record.Change, r *record.VectorDeleteMatching) (record.Result, error) {
-	s.begin()
-	res := record.Result{Kind: record.KindVectorDeleteMatching, Offset: c.Offset}
-	col, exists := s.latest(r.Collection)
-	if !exists {
-		res.Fault = collectionNotFound()
-		return res, nil
-	}
-	f, err := filter.ParseStored(r.Filter, c.Format < record.FormatWords)
-	if err != nil {
-		return res, fmt.Errorf("filter of a delete: %w", err)
-	}
-	found := col.data.Load().matching(f, record.MaxDocDelete+1, uint64(c.Time))
-	if res.More = len(found) > record.MaxDocDelete; res.More && r.All {
-		res.More = false
-		res.Fault = fault.New(fault.InvalidArgument, "more than %d vectors match, which is the most that a transaction deletes", record.MaxDocDelete)
-		return res, nil
-	}
-	found = found[:min(len(found), record.MaxDocDelete)]
-	for _, row := range found {
-		s.removeRow(c, col, row, []byte(col.data.Load().point(row).id), 0)
-	}
-	res.Offset, res.Count = c.Offset, uint64(len(found))
-	return res, nil
-}
-
-// matching returns the rows of the first points that match, in the order of their ids,
-// including changes by earlier records of the entry.
-func (d *data) matching(f *filter.Filter, limit int, now uint64) []uint32 {
-	var found []uint32
-	sort := func() {
-		slices.SortFunc(found, func(a, b uint32) int { return cmp.Compare(d.point(a).id, d.point(b).id) })
-		found = found[:min(len(found), limit)]
-	}
-	last := "" // highest id among the best limit matches; empty until there are enough
-	for row := range d.rows {
-		p := d.point(row)
-		if d.diedAt(row) != 0 || d.expired(row, now) || last != "" && p.id > last || !f.MatchString(p.meta) {
-			continue
-		}
-		if found = append(found, row); len(found) == 2*limit {
-			sort()
-			last = d.point(found[limit-1]).id
-		}
-	}
-	sort()
-	return found
 }
 
 // RequestVacuum starts a vacuum of the collection in the background. It has no visible

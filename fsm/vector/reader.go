@@ -55,6 +55,17 @@ func (r *Reader) Points(f *filter.Filter) iter.Seq[Point] {
 	}
 }
 
+// Metadata returns the ids and the metadata of all points, in the order of their last writes.
+func (r *Reader) Metadata() iter.Seq2[string, string] {
+	return func(yield func(id, meta string) bool) {
+		for row := range r.rows {
+			if p := r.point(row); r.alive(row) && !yield(p.id, p.meta) {
+				return
+			}
+		}
+	}
+}
+
 // alive reports whether a row below r.rows is alive at r.offset and has not expired.
 func (r *Reader) alive(row uint32) bool {
 	died := r.diedAt(row)

@@ -1,0 +1,48 @@
+package record
+
+// FormatSelection is the format of KindSelection.
+const FormatSelection = 7
+
+// Selection lists what a delete by filter matches among the items that have not changed after an
+// offset, so that the delete, which follows in a later record, need not scan its collection. It
+// changes nothing, and the delete has the same effect without it. Layout: kind, delete as a byte
+// string, offset, last, number, ids.
+type Selection struct {
+	Delete []byte // a record of KindDocDelete or KindVectorDeleteMatching
+	Offset uint64
+	Last   string   // IDs is complete up to this id; empty = for the whole collection
+	IDs    []string // in ascending order
+}
+
+// Append appends the encoded record to dst.
+func (s *Selection) Append(dst []byte) []byte {
+	dst = AppendUint(AppendBytes(append(dst, byte(KindSelection)), s.Delete), s.Offset)
+	dst = AppendUint(AppendBytes(dst, []byte(s.Last)), uint64(len(s.IDs)))
+	for _, id := range s.IDs {
+		dst = AppendBytes(dst, []byte(id))
+	}
+	return dst
+}
+
+// DecodeSelection parses a record of KindSelection. Delete is a slice of rec.
+func DecodeSelection(rec []byte) (Selection, error) {
+	r := Reader{b: rec}
+	expectKind(&r, KindSelection)
+	s := Selection{Delete: r.Bytes("selection delete"), Offset: r.Uint("selection offset"), Last: string(r.Bytes("selection last id"))}
+	for n := r.Count("selection ids"); n > 0 && r.err == nil; n-- {
+		s.IDs = append(s.IDs, string(r.Bytes("selection id")))
+	}
+	return s, r.Done("selection")
+}
+
+// DeletesByFilter returns the deletes by filter among rec and the records in it.
+func DeletesByFilter(rec []byte) (deletes [][]byte) {
+	kind := KindOf(rec)
+	if kind == KindDocDelete || kind == KindVectorDeleteMatching {
+		return [][]byte{rec}
+	}
+	for _, part := range kinds[kind].parts(rec) {
+		deletes = append(deletes, DeletesByFilter(part)...)
+	}
+	return deletes
+}

@@ -1,0 +1,85 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"testing"
+
+	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+// fillCollections writes the collection c of documents and that of points, with {"n":0} and so on.
+func fillCollections(t *testing.T, n *Node, documents, points int) {
+	t.Helper()
+	var docs record.StateBatch
+	for i := range documents {
+		docs.Puts = append(docs.Puts, put(fmt.Sprint("doc:c:", i), fmt.Sprintf(`{"n":%d}`, i)))
+	}
+	batch := record.VectorPutBatch{Collection: []byte("c")}
+	for i := range points {
+		batch.Items = append(batch.Items, record.VectorPut{ID: fmt.Append(nil, i), Meta: docs.Puts[i].Value, Vector: record.AppendVector(nil, []float32{1})})
+	}
+	for _, rec := range []record.Record{&docs, &record.VectorCreate{Collection: batch.Collection, Dim: 1, Metric: record.Dot}, &batch} {
+		if _, err := n.write(timeout(t), rec); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func withKey(t *testing.T, key string) context.Context {
+	ctx, _, err := WithIdempotency(timeout(t), nil, key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return ctx
+}
+
+func TestDeletesDoNotScanInApply(t *testing.T) {
+	t.Parallel()
+	n := open(t, func(s *settings) { s.Vectors.NoIndex = true })
+	fillCollections(t, n, 2*cheapScanItems, 2*cheapScanItems)
+	matching := func(i int) *record.DocDelete {
+		return &record.DocDelete{Collection: []byte("c"), Filter: fmt.Appendf(nil, `{"n":%d}`, i)}
+	}
+	for range 2 { // the second round is replayed
+		docs, err := n.Docs.DeleteMatching(withKey(t, "docs"), *matching(1))
+		if err != nil || docs.Count != 1 {
+			t.Fatal(docs, err)
+		}
+		points, err := n.Vectors.DeleteMatching(withKey(t, "points"), record.VectorDeleteMatching(*matching(1)))
+		if err != nil || points.Count != 1 {
+			t.Fatal(points, err)
+		}
+		tx, err := n.Transact(withKey(t, "tx"), []Operation{matching(2), (*record.VectorDeleteMatching)(matching(2))})
+		if err != nil || tx.Batch[0].Count != 1 || tx.Batch[1].Count != 1 {
+			t.Fatal(tx, err)
+		}
+	}
+	n.fsm.View(func(v *fsm.View) {
+		if v.Examined != 0 {
+			t.Errorf("apply has examined %d items", v.Examined)
+		}
+	})
+}
+
+func TestDropSteps(t *testing.T) {
+	t.Parallel()
+	for size, step := range map[int]uint64{record.MaxDocDelete: record.MaxDocDelete, record.MaxDocDelete + 1: record.DeleteStep} {
+		n := open(t, func(s *settings) { s.Events.SegmentBytes = 64 << 20 })
+		fillCollections(t, n, size, 1)
+		before := n.Offset()
+		for _, replayed := range []bool{false, true} {
+			if res, err := n.Docs.Drop(withKey(t, "drop"), "c"); err != nil || res.Count != uint64(size) || res.Replayed != replayed {
+				t.Fatalf("%d documents: %+v, %v", size, res, err)
+			}
+		}
+		if batch, err := n.fsm.Events().Cursor(before).Next(timeout(t), 1); err != nil || batch.Events[0].TxLast != before+step {
+			t.Errorf("%d documents: the first step ends at %d, want %d: %v", size, batch.Last, before+step, err)
+		}
+		if _, err := n.Docs.Drop(withKey(t, "drop"), "other"); !fault.Is(err, fault.IdempotencyMismatch) {
+			t.Errorf("another collection with the same key: %v", err)
+		}
+	}
+}
