@@ -110,19 +110,26 @@ func newClock(clocks Clocks) *clock {
 	return c
 }
 
-// stamp returns the timestamp for an entry of the leader of term, in Unix ms.
-func (c *clock) stamp(term uint64) int64 {
+// stampWaiting returns the timestamp for an entry of the leader of term, in Unix ms, and how far
+// it lags behind the clock. It lags by waited if the clock has reached due, and otherwise not.
+func (c *clock) stampWaiting(term uint64, waited time.Duration, due int64) (ms, lag int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.term != term {
 		c.lead(term)
 	}
 	c.slew()
-	c.floor = c.ms()
-	return c.floor
+	now := c.ms()
+	if now < due {
+		c.floor = now
+	} else {
+		waited += waited / slew // the clock may have run faster
+		c.floor = max(clampTime((c.read-waited.Microseconds())/1000), c.floor)
+	}
+	return c.floor, now - c.floor
 }
 
-// now returns what stamp would return, without changing the clock.
+// now returns the time in Unix ms, without changing the clock.
 func (c *clock) now() int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -262,3 +262,9 @@ func TestClockFollowsTheLeaderBack(t *testing.T) {
 	follower.clock.applied(2, day+90_001)
 	near(t, "new leader", follower.clock.now(), day+90_001, 0)
 }
+
+// stamp returns the timestamp for an entry whose records have not waited.
+func (c *clock) stamp(term uint64) int64 {
+	ms, _ := c.stampWaiting(term, 0, 0)
+	return ms
+}

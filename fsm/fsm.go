@@ -25,9 +25,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/kissvdb/kissvdb/fsm/cache"
 	"github.com/kissvdb/kissvdb/fsm/doc"
@@ -211,8 +213,21 @@ func (f *FSM) Vectors() *vector.Store { return f.view.Vectors }
 // EncodeEntry appends to dst an entry that holds records, stamped with the store's clock.
 // It is called on the leader of term, by one goroutine at a time, and may run
 // concurrently with Apply.
-func (f *FSM) EncodeEntry(dst []byte, term uint64, records [][]byte) []byte {
-	return record.AppendEntry(dst, f.clock.stamp(term), records)
+//
+// No record that the leader has received and not yet written has waited longer than waited. If an
+// item is due, the entry gets the time at which that wait began, so that a renewal does not lose by
+// waiting.
+func (f *FSM) EncodeEntry(dst []byte, term uint64, waited time.Duration, records [][]byte) []byte {
+	due, expires := f.deadline.next()
+	if expires {
+		f.View(func(v *View) { expires = v.Format >= record.FormatLag })
+	}
+	if !expires {
+		due = math.MaxInt64
+	}
+	e := record.Entry{Records: records}
+	e.Time, e.Lag = f.clock.stampWaiting(term, waited, due)
+	return e.Append(dst)
 }
 
 // Now returns the store's current time in Unix ms. On a follower it is an estimate.

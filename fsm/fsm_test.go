@@ -257,7 +257,7 @@ func TestEncodeEntry(t *testing.T) {
 	cfg := inMemory()
 	cfg.Clocks.Wall = func() time.Time { return time.UnixMilli(storeTime) }
 	f := opened(t, cfg)
-	e := f.EncodeEntry([]byte("prefix"), 1, [][]byte{put("a", "1").Append(nil)})
+	e := f.EncodeEntry([]byte("prefix"), 1, 0, [][]byte{put("a", "1").Append(nil)})
 	e, ok := bytes.CutPrefix(e, []byte("prefix"))
 	if !ok {
 		t.Fatal("EncodeEntry does not append")

@@ -16,12 +16,13 @@ const (
 	expireBatch = 1000
 	// expireTimeout limits one proposal.
 	expireTimeout = 5 * time.Second
-	// expireRetry is the pause after a proposal that deleted nothing: the log refused
-	// it, or the leader's clock has not reached the deadline.
+	// expireRetry is the pause after a proposal that has failed or had no effect.
 	expireRetry = 50 * time.Millisecond
 	// expireMaxSleep is how long the loop sleeps at most. The store's clock may advance
 	// faster than the timer, for example while the machine is suspended.
 	expireMaxSleep = 5 * time.Second
+	// lagPollTimeout limits how long expiry waits for the formats of the members.
+	lagPollTimeout = 100 * time.Millisecond
 )
 
 // expirer deletes keys and vectors when they expire. While this node leads, it sleeps
@@ -30,8 +31,11 @@ const (
 type expirer struct {
 	store     *fsm.FSM
 	replica   *replication.Replica
+	formats   *formats
 	log       *slog.Logger
 	replicate func(ctx context.Context, rec []byte) (record.Result, error) // Node.replicate
+
+	polledAt time.Time // when enableLag last asked the members
 }
 
 func (e *expirer) run(ctx context.Context) {
@@ -49,7 +53,7 @@ func (e *expirer) run(ctx context.Context) {
 			return
 		case leading = <-e.replica.Leadership():
 			if _, ok := e.store.NextExpiry(); leading && ok {
-				e.expireOnce(ctx) // advances the store's clock: the whole cluster may have been down
+				e.expireOnce(ctx, 0) // advances the store's clock: the whole cluster may have been down
 			}
 		case <-e.store.ExpiryChanged():
 		case <-timer.C:
@@ -65,24 +69,44 @@ func (e *expirer) expireDue(ctx context.Context) time.Duration {
 		if !ok {
 			return never
 		}
+		e.enableLag(ctx)
 		if wait := deadline - e.store.Now(); wait > 0 {
 			return time.Duration(min(wait, expireMaxSleep.Milliseconds())) * time.Millisecond
 		}
-		if !e.replica.Status().Leads || !e.expireOnce(ctx) {
+		if !e.replica.Status().Leads || !e.expireOnce(ctx, deadline) {
 			return expireRetry
 		}
 	}
 }
 
-// expireOnce reports whether something was deleted.
-func (e *expirer) expireOnce(ctx context.Context) bool {
+// expireOnce reports whether something was deleted, or the entry had a time before deadline, because
+// it contained an older write.
+func (e *expirer) expireOnce(ctx context.Context, deadline int64) (again bool) {
+	res, ok := e.propose(ctx, (&record.StateExpire{Max: expireBatch}).Append(nil))
+	e.store.View(func(v *fsm.View) { again = ok && (res.Count > 0 || v.Time < deadline) })
+	return again
+}
+
+// enableLag puts a record of record.FormatLag into the log once all members understand it. Only then
+// do entries protect the renewals that wait; see fsm.FSM.EncodeEntry.
+func (e *expirer) enableLag(ctx context.Context) {
+	if usedFormat(e.store) >= record.FormatLag || time.Since(e.polledAt) < formatPollInterval {
+		return
+	}
+	e.polledAt = time.Now()
+	poll, cancel := context.WithTimeout(ctx, lagPollTimeout)
+	defer cancel()
+	if e.formats.allSupport(poll, record.FormatLag) {
+		e.propose(ctx, record.Encode(&record.Versioned{Format: record.FormatLag, Record: new(record.StateExpire).Append(nil)}))
+	}
+}
+
+func (e *expirer) propose(ctx context.Context, rec []byte) (_ record.Result, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, expireTimeout)
 	defer cancel()
-	rec := record.StateExpire{Max: expireBatch}
-	res, err := e.replicate(ctx, rec.Append(nil))
+	res, err := e.replicate(ctx, rec)
 	if err != nil {
 		e.log.Debug("cannot delete expired keys", "error", err)
-		return false
 	}
-	return res.Count > 0
+	return res, err == nil
 }

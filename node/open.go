@@ -265,7 +265,7 @@ func (b *builder) assemble(replica *replication.Replica) *Node {
 
 // loops returns the background work of n.
 func (b *builder) loops(n *Node) []func(context.Context) {
-	expirer := &expirer{store: n.fsm, replica: n.replica, log: b.log, replicate: n.replicate}
+	expirer := &expirer{store: n.fsm, replica: n.replica, formats: n.formats, log: b.log, replicate: n.replicate}
 	loops := []func(context.Context){
 		func(ctx context.Context) {
 			n.failure.watch(ctx, n.replica.Fatal(), b.disk, n.Integrity.scheduleRebuild)

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kissvdb/kissvdb/replication/session"
 )
@@ -47,7 +48,7 @@ func (l *ledger) replace(r io.Reader) error {
 	return os.Rename(f.Name(), l.path)
 }
 
-func (l *ledger) EncodeEntry(dst []byte, _ uint64, records [][]byte) []byte {
+func (l *ledger) EncodeEntry(dst []byte, _ uint64, _ time.Duration, records [][]byte) []byte {
 	return session.AppendList(dst, records)
 }
 

@@ -6,6 +6,7 @@ import (
 	"os"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/kissvdb/kissvdb/replication/session"
 )
@@ -16,7 +17,7 @@ type tape struct {
 	entries [][]byte
 }
 
-func (*tape) EncodeEntry(dst []byte, _ uint64, records [][]byte) []byte {
+func (*tape) EncodeEntry(dst []byte, _ uint64, _ time.Duration, records [][]byte) []byte {
 	return session.AppendList(dst, records)
 }
 

@@ -6,6 +6,7 @@ import "slices"
 // their offsets. Only the applying goroutine uses it.
 type Change struct {
 	Time   int64  // the store's time at this entry, Unix ms
+	Lag    int64  // see Entry.Lag
 	Offset uint64 // of the newest event, including earlier entries
 	Epoch  uint64 // the offset that the newest restored backup began with; 0 = none
 	Format uint64 // whose rules apply to the current record; see Versioned
@@ -24,6 +25,16 @@ func (c *Change) Reset(timeMS int64, offset uint64) {
 	}
 	clear(c.Events) // they refer to the memory of the last entry
 	*c = Change{Time: timeMS, Offset: offset, Epoch: c.Epoch, Events: c.Events[:0]}
+}
+
+// Deadline returns the expiry of an item that the entry writes, or 0 if ttl is not set. It is at
+// least 1, so that a ttl of 0 at time 0 does not mean never, and at most MaxTime.
+func (c *Change) Deadline(ttl Optional) uint64 {
+	if !ttl.Set {
+		return 0
+	}
+	at := uint64(max(c.Time+c.Lag, 1))
+	return min(at+min(ttl.Value, MaxTime), MaxTime)
 }
 
 // Emit adds an event with the next offset. The caller sets its fields. The pointer is

@@ -1,24 +1,39 @@
 package record
 
-// EntryVersion is the first byte of every entry.
-const EntryVersion = 1
+// The first byte of an entry.
+const (
+	entryVersion    = 1
+	entryVersionLag = 2
+)
+
+// FormatLag is the format from which an entry may have a Lag.
+const FormatLag = 7
 
 // Entry is an entry of the Raft log: the leader's time and a batch of records, which
 // are applied in order and become visible together.
 //
 // Layout, version 1: version byte, time (ms), number of records, then each record as a
-// byte string.
+// byte string. Version 2 has the lag, which is not 0, after the time.
 type Entry struct {
 	Time    int64 // Unix ms, set by the leader; the store's time once it is applied
+	Lag     int64 // ms from Time to when the entry was written; TTLs count from then
 	Records [][]byte
 }
 
-// AppendEntry appends an encoded entry to dst.
+// AppendEntry appends an encoded entry without a lag to dst.
 func AppendEntry(dst []byte, timeMS int64, records [][]byte) []byte {
-	dst = append(dst, EntryVersion)
-	dst = AppendUint(dst, uint64(timeMS))
-	dst = AppendUint(dst, uint64(len(records)))
-	for _, rec := range records {
+	return (&Entry{Time: timeMS, Records: records}).Append(dst)
+}
+
+// Append appends the encoded entry to dst.
+func (e *Entry) Append(dst []byte) []byte {
+	if e.Lag == 0 {
+		dst = AppendUint(append(dst, entryVersion), uint64(e.Time))
+	} else {
+		dst = AppendUint(AppendUint(append(dst, entryVersionLag), uint64(e.Time)), uint64(e.Lag))
+	}
+	dst = AppendUint(dst, uint64(len(e.Records)))
+	for _, rec := range e.Records {
 		dst = AppendBytes(dst, rec)
 	}
 	return dst
@@ -27,10 +42,16 @@ func AppendEntry(dst []byte, timeMS int64, records [][]byte) []byte {
 // DecodeEntry parses an entry. The records are slices of b.
 func DecodeEntry(b []byte) (Entry, error) {
 	r := Reader{b: b}
-	if v := r.Byte("entry version"); r.err == nil && v != EntryVersion {
+	version := r.Byte("entry version")
+	if r.err == nil && version != entryVersion && version != entryVersionLag {
 		return Entry{}, corrupt("unknown entry version")
 	}
 	e := Entry{Time: r.Time("entry time")}
+	if version == entryVersionLag {
+		if e.Lag = r.Time("entry lag"); r.err == nil && e.Lag == 0 {
+			r.fail("entry lag")
+		}
+	}
 	n := r.Count("entry records")
 	if n > 0 {
 		e.Records = make([][]byte, 0, n)

@@ -57,11 +57,11 @@ func decodeEntry(b []byte) (any, []byte, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	return e, record.AppendEntry(nil, e.Time, e.Records), nil
+	return e, e.Append(nil), nil
 }
 
 func entrySample(name string, e record.Entry) sample {
-	return sample{name: name, value: e, bytes: record.AppendEntry(nil, e.Time, e.Records), decode: decodeEntry}
+	return sample{name: name, value: e, bytes: e.Append(nil), decode: decodeEntry}
 }
 
 const sampleTime = 1767225600000
@@ -137,6 +137,7 @@ func goldenSamples() map[string][]sample {
 	ttlResults, ttlEvents := vectorTTLOutcomes()
 	return map[string][]sample{
 		"entry-v1.golden":         entrySamples(),
+		"entry-v2.golden":         {entrySample("lag", record.Entry{Time: sampleTime, Lag: 300, Records: [][]byte{{5}}})},
 		"record-v1.golden":        recordSamples(),
 		"result-v1.golden":        resultSamples(),
 		"event-v1.golden":         eventSamples(),

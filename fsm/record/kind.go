@@ -55,7 +55,7 @@ const (
 //	5: the filter of KindDocDelete and KindVectorDeleteMatching may have $text
 //	6: KindVersioned, StatePut.KeepTTL, StatePut.IfExists
 //	7: KindSQLExpect, KindSQLBegin, KindSQLStep, KindSQLAdvance, KindQueued, KindSelection,
-//	   DocDelete.Step
+//	   DocDelete.Step, Entry.Lag
 const Format = 7
 
 // FormatCaptureRowChanges is the format of KindCaptureRowChanges.

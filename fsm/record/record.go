@@ -43,16 +43,6 @@ const overhead = 48
 // settings can only lower it.
 const MaxBatch = 65536
 
-// Deadline returns the expiry of an item written at now, or 0 if ttl is not set. It is at
-// least 1, so that a ttl of 0 at time 0 does not mean never, and at most MaxTime.
-func Deadline(now int64, ttl Optional) uint64 {
-	if !ttl.Set {
-		return 0
-	}
-	at := uint64(max(now, 1))
-	return min(at+min(ttl.Value, MaxTime), MaxTime)
-}
-
 // Checksum requests that every node compute the hash of its state after this entry.
 // Layout: kind.
 type Checksum struct{}

@@ -22,7 +22,7 @@ func (s *Store) Put(c *record.Change, p *record.StatePut) record.Result {
 	if p.IfExists && (old == nil || old.Expired(c.Time)) {
 		return record.Result{Kind: record.KindStatePut, Offset: c.Offset, Fault: fault.New(fault.RevisionMismatch, "the key does not exist")}
 	}
-	item.ExpiresAt = record.Deadline(c.Time, p.TTL)
+	item.ExpiresAt = c.Deadline(p.TTL)
 	switch {
 	case old == nil:
 		item.Revision = s.tombstones.take(key)

@@ -134,7 +134,7 @@ func (s *Store) put(c *record.Change, col *collection, r *record.VectorPut) reco
 	}
 	e := c.Emit(kind)
 	e.Collection, e.ID, e.Meta, e.Vector = col.key, r.ID, r.Meta, r.Vector
-	e.ExpiresAt, e.Old = record.Deadline(c.Time, r.TTL), d.old(row, exists && !expired)
+	e.ExpiresAt, e.Old = c.Deadline(r.TTL), d.old(row, exists && !expired)
 	s.save(col, r.ID)
 	d.put(c.Offset, r.ID, r.Meta, r.Vector, e.ExpiresAt)
 	if !exists {

@@ -249,7 +249,7 @@ func (r *restore) Apply(index, term uint64, entry []byte) ([][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !r.to.Time.IsZero() && e.Time > r.to.Time.UnixMilli() {
+	if !r.to.Time.IsZero() && e.Time+e.Lag > r.to.Time.UnixMilli() {
 		return nil, errReached
 	}
 	if index == r.cutIndex {

@@ -22,8 +22,9 @@ import (
 // called from one goroutine.
 type StateMachine interface {
 	// EncodeEntry appends to dst an entry with these records and the store's time. It is
-	// called on the leader of term, from one goroutine, but concurrently with Apply.
-	EncodeEntry(dst []byte, term uint64, records [][]byte) []byte
+	// called on the leader of term, from one goroutine, but concurrently with Apply. The
+	// oldest record, also of those that are still queued, reached the leader waited ago.
+	EncodeEntry(dst []byte, term uint64, waited time.Duration, records [][]byte) []byte
 	// Apply applies a committed entry and returns one encoded result per
 	// record. An error is fatal: the node stops.
 	Apply(index, term uint64, entry []byte) ([][]byte, error)

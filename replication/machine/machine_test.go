@@ -23,7 +23,7 @@ type tape struct {
 	err     error
 }
 
-func (t *tape) EncodeEntry(dst []byte, _ uint64, records [][]byte) []byte {
+func (t *tape) EncodeEntry(dst []byte, _ uint64, _ time.Duration, records [][]byte) []byte {
 	return session.AppendList(dst, records)
 }
 

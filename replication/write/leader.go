@@ -106,13 +106,16 @@ func (w *Writer) frees(p *proposal) bool {
 
 // write appends an entry with all these records to the log.
 func (w *Writer) write(term uint64, batches []session.Batch, all []*proposal) outcome {
-	records := w.scratch[:0]
+	records, oldest := w.scratch[:0], all[0].arrived
 	for _, p := range all {
 		records = append(records, p.records...)
+		if p.arrived.Before(oldest) {
+			oldest = p.arrived
+		}
 	}
 	// The buffer is not reused, because raft keeps it.
 	entry := session.AppendBatches(make([]byte, 0, entryCapacity(batches, all)), batches)
-	entry = w.cfg.Encode(entry, term, records)
+	entry = w.cfg.Encode(entry, term, time.Since(oldest), records)
 	clear(records)
 	w.scratch = records
 	log := w.tracer.start("log", trace.SpanKindInternal, all)

@@ -3,6 +3,7 @@ package write
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/replication/consensus"
@@ -33,6 +34,7 @@ const (
 type proposal struct {
 	records [][]byte
 	bytes   int
+	arrived time.Time // in the queue
 	ticket  session.Ticket
 	forwardOptions
 	state   atomic.Int32
@@ -102,6 +104,7 @@ func (q *queue) put(p *proposal) error {
 	if len(q.items) >= maxWaitingProposals || (len(q.items) > 0 && q.bytes+p.bytes > maxWaitingBytes) {
 		return fault.New(fault.Overloaded, "too many writes are waiting on this node")
 	}
+	p.arrived = time.Now()
 	q.items = append(q.items, p)
 	q.bytes += p.bytes
 	if len(q.items) >= q.wakeAt {

@@ -32,12 +32,14 @@ type Config struct {
 	Port       *peer.Port
 	Timeout    time.Duration // of a forwarded batch
 
-	Encode   func(dst []byte, term uint64, records [][]byte) []byte // see machine.StateMachine.EncodeEntry
-	Admit    func(frees bool) error                                 // refuses records on a leader whose disk is nearly full
-	Frees    func(record []byte) bool                               // reports whether a record frees space
-	Throttle func()                                                 // may delay an entry
-	Removed  func() error                                           // is not nil while this node is not a member
-	Reroute  task.Signal                                            // must be notified when the leader or Removed changes
+	// Encode is machine.StateMachine.EncodeEntry.
+	Encode func(dst []byte, term uint64, waited time.Duration, records [][]byte) []byte
+
+	Admit    func(frees bool) error   // refuses records on a leader whose disk is nearly full
+	Frees    func(record []byte) bool // reports whether a record frees space
+	Throttle func()                   // may delay an entry
+	Removed  func() error             // is not nil while this node is not a member
+	Reroute  task.Signal              // must be notified when the leader or Removed changes
 
 	Tasks  *task.Group
 	Logger *slog.Logger

@@ -1,0 +1,93 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/replication/failpoint"
+)
+
+// waitingContext reports when a write begins to wait, which is after it was queued.
+type waitingContext struct {
+	context.Context //nolint:containedctx // it is one
+	waits           func()
+}
+
+func (c waitingContext) Done() <-chan struct{} {
+	c.waits()
+	return c.Context.Done()
+}
+
+// TestRenewalThatWaitsCounts stops apply while a renewal waits in the queue and its key falls due.
+func TestRenewalThatWaitsCounts(t *testing.T) {
+	t.Parallel()
+	const ttl = 10
+	var (
+		elapsed atomic.Int64 // of the store's clock, which moves only when the test says so
+		stall   atomic.Bool
+		writes  sync.WaitGroup
+	)
+	start, stalled, resume := time.Now(), make(chan struct{}), make(chan struct{})
+	n := open(t, func(s *settings) {
+		s.Steady = func() time.Duration { return time.Duration(elapsed.Load()) }
+		s.Wall = func() time.Time { return start.Add(time.Duration(elapsed.Load())) }
+		s.Failpoint = func(p failpoint.Point) error {
+			if p.Name == failpoint.BeforeApply && stall.CompareAndSwap(true, false) {
+				close(stalled)
+				<-resume
+			}
+			return nil
+		}
+	})
+	lease := func(key string, ifRevision uint64) record.StatePut {
+		return record.StatePut{Key: []byte(key), Value: []byte("1"), TTL: record.Some(ttl), IfRevision: record.Some(ifRevision)}
+	}
+	queue := func(p record.StatePut) {
+		queued := make(chan struct{})
+		ctx := waitingContext{timeout(t), sync.OnceFunc(func() { close(queued) })}
+		writes.Go(func() {
+			if _, err := n.State.Put(ctx, p); err != nil {
+				t.Errorf("%s: %v", p.Key, err)
+			}
+		})
+		<-queued
+	}
+	queue(lease("renewed", 0))
+	queue(lease("abandoned", 0))
+	writes.Wait()
+	waitFor(t, func() error {
+		if usedFormat(n.fsm) < record.FormatLag {
+			return errors.New("entries cannot lag yet")
+		}
+		return nil
+	})
+
+	stall.Store(true)
+	queue(put("slow", "1"))
+	<-stalled
+	queue(lease("renewed", 1))
+	const wait = 2 * ttl * time.Millisecond
+	<-time.After(wait) // the queue measures real time
+	elapsed.Add(int64(wait))
+	queue(lease("late", 0))
+	close(resume)
+	writes.Wait()
+
+	waitFor(t, func() error {
+		if _, _, err := n.State.Get(t.Context(), "abandoned", Read{}); !fault.Is(err, fault.NotFound) {
+			return errors.New("the key that was not renewed has not expired")
+		}
+		return nil
+	})
+	for _, key := range []string{"renewed", "late"} {
+		if item, _, err := n.State.Get(t.Context(), key, Read{}); err != nil || int64(item.ExpiresAt) != n.fsm.Now()+ttl {
+			t.Errorf("%s: %+v, %v; want it to expire at %d", key, item, err, n.fsm.Now()+ttl)
+		}
+	}
+}
