@@ -59,7 +59,7 @@ var floorPlan = map[string][]string{
 	"replication/task":       {},
 	"replication/write":      {"replication/consensus", "replication/machine", "replication/peer", "replication/session", "replication/task", "internal/fault"},
 
-	"fsm":             {"fsm/cache", "internal/durable", "internal/rawzstd", "fsm/sqlite", "fsm/sqltx", "fsm/state", "fsm/doc", "fsm/vector", "fsm/vector/memory", "fsm/event", "fsm/idempotency", "fsm/record", "internal/fault"},
+	"fsm":             {"fsm/cache", "internal/durable", "internal/rawzstd", "fsm/sqlite", "fsm/sqltx", "fsm/state", "fsm/doc", "fsm/vector", "fsm/vector/memory", "fsm/event", "fsm/filter", "fsm/idempotency", "fsm/record", "internal/fault"},
 	"fsm/sqltx":       {"fsm/sqlite", "fsm/record", "internal/fault"},
 	"fsm/sqlite":      {"internal/durable", "fsm/record", "internal/fault"},
 	"fsm/state":       {"fsm/filter", "fsm/record", "internal/fault"},

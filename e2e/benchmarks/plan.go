@@ -73,6 +73,8 @@ func plan(bin, vectors string, s size) []table {
 			bench("e2e", "^BenchmarkPut$/clients=(64|256)$", s.runs, times(s.keys*3/10)),
 		}},
 		{"sql", false, []command{cluster("^BenchmarkSQL$", s.runs, s.keys)}},
+		{"transaction", false, []command{cluster("^BenchmarkSQLTransaction$", s.runs, s.keys)}},
+		{"beside", false, []command{cluster("^BenchmarkBeside$", s.runs, s.keys)}},
 		{"documents", false, []command{
 			bench("fsm/doc", "^BenchmarkFind$/^(unique|common|range_wide)$", s.runs, "200x"),
 			bench("fsm/doc", "^BenchmarkSort$/^(different_numbers|of_one_in_500)$", s.runs, "200x"),

@@ -1,0 +1,188 @@
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/kissvdb/kissvdb/api/client/clienttest"
+)
+
+// slowRequests sends requests to the leader of a cluster, and measures puts beside them.
+type slowRequests struct {
+	b       *testing.B
+	nodes   []*Process
+	leader  *Process
+	filling time.Duration // how long the slowest fill took
+	puts    atomic.Uint64 // by longestPut
+	foreign atomic.Uint64 // the offset of its last put, without the events of its puts
+}
+
+// BenchmarkBeside reports the longest wait of a put while a slow request runs.
+func BenchmarkBeside(b *testing.B) {
+	c := startForBenchmark(b, 3)
+	s := &slowRequests{b: b, nodes: c.nodes, leader: c.Leader()}
+	run := func(name string, prepare, load func()) {
+		b.Run(name, func(b *testing.B) {
+			s.b = b
+			prepare()
+			start := time.Now()
+			b.ReportMetric(s.longestPut(load).Seconds()*1000, "max-ms")
+			b.ReportMetric(float64(time.Since(start)), "ns/op")
+		})
+	}
+	exec := func(sql string) func() { return func() { s.post("/v1/sql/exec", map[string]any{"sql": sql}, nil) } }
+	exec("CREATE TABLE t (id INTEGER PRIMARY KEY, value TEXT)")()
+	exec(fmt.Sprintf("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < %d) "+
+		"INSERT INTO t SELECT i, hex(randomblob(128)) FROM n", *keys/2))()
+
+	run("nothing", func() {}, func() { time.Sleep(*duration) })
+	run("runaway", func() {}, s.runaway)
+	run("update", func() {}, exec("UPDATE t SET value = hex(randomblob(128))"))
+	run("index", exec("DROP INDEX IF EXISTS by_value"), exec("CREATE INDEX by_value ON t (value)"))
+	run("transaction", func() {}, func() {
+		id := s.begin()
+		s.post("/v1/sql/exec", map[string]any{"transaction": id, "sql": "UPDATE t SET value = '' WHERE id = 1"}, nil)
+		time.Sleep(*duration)
+		s.post("/v1/sql/commit", map[string]any{"transaction": id}, nil)
+	})
+
+	fill := func() { s.fill("doc:people:", time.Time{}) }
+	run("delete-one", fill, func() { s.delete(http.MethodPost, "/delete", map[string]any{"filter": map[string]any{"n": 7}}, 1) })
+	run("delete-many", fill, func() {
+		s.delete(http.MethodPost, "/delete", map[string]any{"filter": map[string]any{"digit": 7}}, *keys/10)
+	})
+	run("drop", fill, func() { s.delete(http.MethodDelete, "", nil, *keys) })
+
+	var expired uint64 // the value of s.foreign after the expiry
+	run("expiry", func() {
+		due := time.Now().Add(time.Second + 3*max(s.filling, time.Duration(*keys)*10*time.Microsecond)/2)
+		expired = s.put(s.leader) + 2*uint64(*keys)
+		s.fill("lease:", due)
+		if time.Now().After(due) {
+			s.b.Fatal("keys have expired before all were written: the machine is too busy")
+		}
+		time.Sleep(time.Until(due) - 100*time.Millisecond)
+	}, func() {
+		clienttest.WaitFor(s.b, "the expiry", func() error {
+			if s.foreign.Load() < expired {
+				return errNotYet
+			}
+			return nil
+		})
+	})
+}
+
+// longestPut returns the longest wait of a client that puts to all nodes by turns during load.
+func (s *slowRequests) longestPut(load func()) (longest time.Duration) {
+	var (
+		done   atomic.Bool
+		client sync.WaitGroup
+	)
+	for _, p := range s.nodes {
+		s.put(p) // it has caught up, and is connected
+	}
+	client.Go(func() {
+		for last := false; !last && !s.b.Failed(); {
+			last = done.Load() // followers may still be busy
+			for _, p := range s.nodes {
+				start := time.Now()
+				s.put(p)
+				longest = max(longest, time.Since(start))
+			}
+		}
+	})
+	defer client.Wait() // also if load fails
+	defer done.Store(true)
+	load()
+	done.Store(true)
+	client.Wait()
+	return longest
+}
+
+// put writes a key, and returns the new value of s.foreign.
+func (s *slowRequests) put(p *Process) uint64 {
+	_, offset, err := p.Set(s.b.Context(), "probe", "1")
+	if err != nil {
+		s.b.Error(err)
+	}
+	s.foreign.Store(offset - s.puts.Add(1))
+	return s.foreign.Load()
+}
+
+func (s *slowRequests) post(path string, body, out any) {
+	s.b.Helper()
+	if _, err := s.leader.Do(s.b.Context(), http.MethodPost, path, body, out); err != nil {
+		s.b.Fatal(err)
+	}
+}
+
+func (s *slowRequests) begin() (id string) {
+	var begun struct{ Transaction string }
+	s.post("/v1/sql/begin", map[string]any{"timeout_ms": 60_000}, &begun)
+	return begun.Transaction
+}
+
+// runaway runs a statement that only the limit of steps ends.
+func (s *slowRequests) runaway() {
+	_, err := s.leader.exec(s.b, "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) INSERT INTO t (value) SELECT max(i) FROM n")
+	if f := (*Failure)(nil); !errors.As(err, &f) || f.Code != "sqlite_error" {
+		s.b.Fatalf("the statement was not interrupted: %v", err)
+	}
+}
+
+// fill writes -keys values of 200 bytes, which expire at due unless that is zero.
+func (s *slowRequests) fill(prefix string, due time.Time) {
+	const batch = 250
+	start, text := time.Now(), randomText(170)
+	for first := 0; first < *keys; first += batch {
+		var puts []map[string]any
+		for i := first; i < min(first+batch, *keys); i++ {
+			put := map[string]any{"key": fmt.Sprintf("%s%08d", prefix, i), "value": map[string]any{"n": i, "digit": i % 10, "text": text}}
+			if !due.IsZero() {
+				put["ttl_ms"] = max(time.Until(due).Milliseconds(), 1)
+			}
+			puts = append(puts, put)
+		}
+		s.post("/v1/state/batch_put", map[string]any{"operations": puts}, nil)
+	}
+	s.filling = max(s.filling, time.Since(start))
+}
+
+func (s *slowRequests) delete(method, path string, body any, want int) {
+	var res struct{ Deleted int }
+	if _, err := s.leader.Do(s.b.Context(), method, "/v1/doc/people"+path, body, &res); err != nil || res.Deleted != want {
+		s.b.Fatalf("%d documents deleted, want %d: %v", res.Deleted, want, err)
+	}
+}
+
+// BenchmarkSQLTransaction compares a transaction of one client with a put. They run by turns.
+func BenchmarkSQLTransaction(b *testing.B) {
+	s := &slowRequests{b: b, leader: startForBenchmark(b, 3).Leader()}
+	s.post("/v1/sql/exec", map[string]any{"sql": "CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER)"}, nil)
+	s.post("/v1/sql/exec", map[string]any{"sql": "INSERT INTO t VALUES (1, 0)"}, nil)
+	var puts, transactions []time.Duration
+	for end := time.Now().Add(*duration); time.Now().Before(end); {
+		start := time.Now()
+		s.put(s.leader)
+		between := time.Now()
+		id := s.begin()
+		s.post("/v1/sql/query", map[string]any{"transaction": id, "sql": "SELECT n FROM t WHERE id = 1"}, nil)
+		s.post("/v1/sql/exec", map[string]any{"transaction": id, "sql": "UPDATE t SET n = ? WHERE id = 1", "params": []int{len(puts) + 1}}, nil)
+		s.post("/v1/sql/commit", map[string]any{"transaction": id}, nil)
+		puts, transactions = append(puts, between.Sub(start)), append(transactions, time.Since(between))
+	}
+	median := func(all []time.Duration) float64 {
+		slices.Sort(all)
+		return all[len(all)/2].Seconds() * 1000
+	}
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(median(puts), "put-ms")
+	b.ReportMetric(median(transactions), "transaction-ms")
+	b.ReportMetric(median(transactions)/median(puts), "puts/transaction")
+}
