@@ -42,6 +42,23 @@ export function real(number: number): unknown;
 /** @typedef {{id: string, score: number, meta: any}} Hit `meta` is null without `include_meta` */
 /** @typedef {any[] | Record<string, any>} Params for `?` or `:name`; a Uint8Array is a blob; see also `real` */
 /** @typedef {{rows_affected: number, last_insert_id: number, rows?: Record<string, any>[]}} Result */
+/** @typedef {{expect_rows?: number}} Expectation the error is `rows_mismatch` unless that many rows are changed */
+/** @typedef {{sql: string, params?: Params, expect_rows?: number}} Statement */
+/**
+ * @typedef {object} TransactionOptions
+ * @property {'immediate' | 'deferred' | 'read'} [mode] when the transaction takes the write lock: at once, which is the
+ *   default, at its first write, or never
+ * @property {number} [timeout_ms] how long it may be idle; 5,000 by default, at most 60,000
+ */
+/**
+ * @typedef {object} RowChange an element of `data.changes` in an `sql_executed` event
+ * @property {string} table
+ * @property {'insert' | 'update' | 'delete'} op
+ * @property {number | null} rowid null for a table WITHOUT ROWID
+ * @property {RowKey} [key] missing in events that earlier versions have written
+ * @property {RowKey} [old_key] if an update has changed the key
+ */
+/** @typedef {Record<string, number | string | {blob: string} | null>} RowKey the primary key, or `rowid`; valid Params */
 /**
  * @typedef {{vector: Vector, text?: string, k: number, filter?: Filter, include_meta?: boolean, exact?: boolean,
  *   ef?: number, min_score?: number, group_by?: string, group_limit?: number}} Search as described in docs/VECTORS.md
@@ -64,7 +81,7 @@ export function real(number: number): unknown;
  * @typedef {object} Event a change, or a `gap`, `snapshot`, `caught_up` or `progress` marker
  * @property {string} type
  * @property {number} offset its position in the stream
- * @property {any} data as described in docs/STREAM.md
+ * @property {any} data as described in docs/STREAM.md; see also RowChange
  * @property {number} [ts_ms]
  * @property {[number, number]} [tx] the first and last offset of its transaction
  */
@@ -103,15 +120,17 @@ export function real(number: number): unknown;
  */
 export class KissVDBError extends Error {
     /**
-     * @param {{error: Code, message: string, retryable?: boolean, operation?: number, request_id?: string}} body
+     * @param {{error: Code, message: string, retryable?: boolean, operation?: number, request_id?: string,
+     *   sqlite_code?: string}} body
      * @param {{status?: number, cause?: unknown, date?: number}} [details]
      */
-    constructor({ error, message, retryable, operation, request_id }: {
+    constructor({ error, message, retryable, operation, request_id, sqlite_code }: {
         error: Code;
         message: string;
         retryable?: boolean;
         operation?: number;
         request_id?: string;
+        sqlite_code?: string;
     }, details?: {
         status?: number | undefined;
         cause?: unknown;
@@ -127,6 +146,8 @@ export class KissVDBError extends Error {
     operation: number | undefined;
     /** The id of the request in the node's log. */
     request_id: string | undefined;
+    /** SQLite's extended result code, such as `SQLITE_CONSTRAINT_UNIQUE`. */
+    sqlite_code: string | undefined;
 }
 /** A client of a cluster. It need not be closed. */
 export class KissVDB {
@@ -186,19 +207,30 @@ export class KissVDB {
      *  @type {(sql: string, params?: Params) => AsyncGenerator<Record<string, any>, void>} */
     rows(sql: string, params?: Params | undefined): AsyncGenerator<Record<string, any>, void>;
     /** Runs an SQL statement that writes.
-     *  @type {(sql: string, params?: Params) => Promise<Result>} */
-    exec(sql: string, params?: Params | undefined): Promise<Result>;
+     *  @type {(sql: string, params?: Params, options?: Expectation) => Promise<Result>} */
+    exec(sql: string, params?: Params | undefined, options?: Expectation | undefined): Promise<Result>;
     /** Runs SQL statements in one transaction.
-     *  @type {(statements: {sql: string, params?: Params}[]) => Promise<Result[]>} */
-    execAll(statements: {
-        sql: string;
-        params?: Params | undefined;
-    }[]): Promise<Result[]>;
+     *  @type {(statements: Statement[]) => Promise<Result[]>} */
+    execAll(statements: Statement[]): Promise<Result[]>;
     /** Runs a text with any number of SQL statements, such as a dump, in one transaction.
      *  @type {(sql: string, params?: Record<string, any>) => Promise<Result & {results: Result[]}>} */
     script(sql: string, params?: Record<string, any> | undefined): Promise<Result & {
         results: Result[];
     }>;
+    /**
+     * Calls `work` once in an SQL transaction, and returns its result. It commits if `work` returns, and rolls back if
+     * `work` throws:
+     *
+     *     await db.transaction(async tx => {
+     *       const [{ stock }] = await tx.query('SELECT stock FROM items WHERE id = ?', [id]);
+     *       await tx.exec('UPDATE items SET stock = ? WHERE id = ?', [stock - 1, id]);
+     *     });
+     * @type {<T>(work: (tx: Transaction) => T | Promise<T>, options?: TransactionOptions) => Promise<T>}
+     */
+    transaction<T_5>(work: (tx: Transaction) => T_5 | Promise<T_5>, options?: TransactionOptions | undefined): Promise<T_5>;
+    /** Begins an SQL transaction. The caller must commit it or roll it back.
+     *  @type {(options?: TransactionOptions) => Promise<Transaction>} */
+    begin(options?: TransactionOptions | undefined): Promise<Transaction>;
     /**
      * Applies operations on keys, documents, vectors and SQL atomically, and returns the result of each:
      *
@@ -253,6 +285,46 @@ export class KissVDB {
     /** Like `call`, for routes that respond with JSON lines. An error after the first line is not retried.
      *  @type {(method: string, path: string, call?: Call) => AsyncGenerator<any, void>} */
     lines(method: string, path: string, call?: Call | undefined): AsyncGenerator<any, void>;
+    #private;
+}
+/**
+ * An open SQL transaction, from `KissVDB.transaction` or `begin`. Its statements are those of `KissVDB`, and run in the
+ * order of the calls. After a failure of its node, it continues on another.
+ *
+ * A refused statement has no effect, and usually leaves the transaction open. Once that has ended, the error is
+ * `transaction_ended`. Only `commit` can fail with `unknown_outcome`.
+ */
+export class Transaction {
+    /**
+     * @param {KissVDB} db
+     * @param {string} id
+     */
+    constructor(db: KissVDB, id: string);
+    /** The `transaction` of the HTTP API. */
+    id: string;
+    /** @type {<T extends Record<string, any> = Record<string, any>>(sql: string, params?: Params) => Promise<T[]>} */
+    query<T extends Record<string, any> = Record<string, any>>(sql: string, params?: Params | undefined): Promise<T[]>;
+    /** Yields up to 64 MiB of rows. The loop may run other statements, which do not affect them.
+     *  @type {(sql: string, params?: Params) => AsyncGenerator<Record<string, any>, void>} */
+    rows(sql: string, params?: Params | undefined): AsyncGenerator<Record<string, any>, void>;
+    /** @type {(sql: string, params?: Params, options?: Expectation) => Promise<Result>} */
+    exec(sql: string, params?: Params | undefined, options?: Expectation | undefined): Promise<Result>;
+    /** @type {(statements: Statement[]) => Promise<Result[]>} */
+    execAll(statements: Statement[]): Promise<Result[]>;
+    /** @type {(sql: string, params?: Record<string, any>) => Promise<Result & {results: Result[]}>} */
+    script(sql: string, params?: Record<string, any> | undefined): Promise<Result & {
+        results: Result[];
+    }>;
+    /** Calls `work` within a savepoint, and returns its result. If it throws, only its own changes are rolled back.
+     *  Savepoints may nest, but must not run concurrently.
+     *  @type {<T>(work: (tx: Transaction) => T | Promise<T>) => Promise<T>} */
+    savepoint<T_1>(work: (tx: Transaction) => T_1 | Promise<T_1>): Promise<T_1>;
+    /** Makes the changes visible. If it is refused, the transaction is rolled back.
+     *  @returns {Promise<void>} */
+    commit(): Promise<void>;
+    /** Discards the changes, even if the client's signal has aborted. It does nothing if the transaction has ended.
+     *  @returns {Promise<void>} */
+    rollback(): Promise<void>;
     #private;
 }
 /**
@@ -498,6 +570,53 @@ export type Result = {
     rows?: Record<string, any>[];
 };
 /**
+ * the error is `rows_mismatch` unless that many rows are changed
+ */
+export type Expectation = {
+    expect_rows?: number;
+};
+export type Statement = {
+    sql: string;
+    params?: Params;
+    expect_rows?: number;
+};
+export type TransactionOptions = {
+    /**
+     * when the transaction takes the write lock: at once, which is the
+     * default, at its first write, or never
+     */
+    mode?: "immediate" | "deferred" | "read" | undefined;
+    /**
+     * how long it may be idle; 5,000 by default, at most 60,000
+     */
+    timeout_ms?: number | undefined;
+};
+/**
+ * an element of `data.changes` in an `sql_executed` event
+ */
+export type RowChange = {
+    table: string;
+    op: 'insert' | 'update' | 'delete';
+    /**
+     * null for a table WITHOUT ROWID
+     */
+    rowid: number | null;
+    /**
+     * missing in events that earlier versions have written
+     */
+    key?: RowKey | undefined;
+    /**
+     * if an update has changed the key
+     */
+    old_key?: RowKey | undefined;
+};
+/**
+ * the primary key, or `rowid`; valid Params
+ */
+export type RowKey = Record<string, number | string | {
+    blob: string;
+} | null>;
+/**
  * as described in docs/VECTORS.md
  */
 export type Search = {
@@ -555,7 +674,7 @@ export type Event = {
      */
     offset: number;
     /**
-     * as described in docs/STREAM.md
+     * as described in docs/STREAM.md; see also RowChange
      */
     data: any;
     ts_ms?: number | undefined;

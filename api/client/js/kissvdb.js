@@ -32,6 +32,8 @@ const MIN_CONTACT_ATTEMPTS = 3;
 const DISK_FULL_ATTEMPTS = 4;
 /** The largest page of keys that nodes return. */
 const MAX_PAGE = 1_000;
+/** How long a rollback is retried. If it fails, the timeout of the transaction has the same effect. */
+const ROLLBACK_RETRY = 5_000;
 
 /** Valid option names, for the objects whose members the nodes do not check. */
 const OPTIONS = {
@@ -44,7 +46,9 @@ const OPTIONS = {
     'group_by', 'group_limit'],
   view: ['types', 'key_prefix', 'prefix', 'collection', 'filter', 'filters', 'tables'],
   /** Members of a transaction's operation, in addition to `item` and `point`. */
-  operation: ['op', 'collection', 'doc', 'patch', 'filter', 'filters', 'sql', 'params', 'rows', 'big_integers'],
+  operation: ['op', 'collection', 'doc', 'patch', 'filter', 'filters', 'sql', 'params', 'expect_rows', 'rows',
+    'big_integers'],
+  statement: ['sql', 'params', 'expect_rows'],
 };
 
 /**
@@ -92,6 +96,26 @@ const OPTIONS = {
 /** @typedef {{id: string, score: number, meta: any}} Hit `meta` is null without `include_meta` */
 /** @typedef {any[] | Record<string, any>} Params for `?` or `:name`; a Uint8Array is a blob; see also `real` */
 /** @typedef {{rows_affected: number, last_insert_id: number, rows?: Record<string, any>[]}} Result */
+/** @typedef {{expect_rows?: number}} Expectation the error is `rows_mismatch` unless that many rows are changed */
+/** @typedef {{sql: string, params?: Params, expect_rows?: number}} Statement */
+
+/**
+ * @typedef {object} TransactionOptions
+ * @property {'immediate' | 'deferred' | 'read'} [mode] when the transaction takes the write lock: at once, which is the
+ *   default, at its first write, or never
+ * @property {number} [timeout_ms] how long it may be idle; 5,000 by default, at most 60,000
+ */
+
+/**
+ * @typedef {object} RowChange an element of `data.changes` in an `sql_executed` event
+ * @property {string} table
+ * @property {'insert' | 'update' | 'delete'} op
+ * @property {number | null} rowid null for a table WITHOUT ROWID
+ * @property {RowKey} [key] missing in events that earlier versions have written
+ * @property {RowKey} [old_key] if an update has changed the key
+ */
+
+/** @typedef {Record<string, number | string | {blob: string} | null>} RowKey the primary key, or `rowid`; valid Params */
 
 /**
  * @typedef {{vector: Vector, text?: string, k: number, filter?: Filter, include_meta?: boolean, exact?: boolean,
@@ -118,7 +142,7 @@ const OPTIONS = {
  * @typedef {object} Event a change, or a `gap`, `snapshot`, `caught_up` or `progress` marker
  * @property {string} type
  * @property {number} offset its position in the stream
- * @property {any} data as described in docs/STREAM.md
+ * @property {any} data as described in docs/STREAM.md; see also RowChange
  * @property {number} [ts_ms]
  * @property {[number, number]} [tx] the first and last offset of its transaction
  */
@@ -161,10 +185,11 @@ const OPTIONS = {
  */
 export class KissVDBError extends Error {
   /**
-   * @param {{error: Code, message: string, retryable?: boolean, operation?: number, request_id?: string}} body
+   * @param {{error: Code, message: string, retryable?: boolean, operation?: number, request_id?: string,
+   *   sqlite_code?: string}} body
    * @param {{status?: number, cause?: unknown, date?: number}} [details]
    */
-  constructor({ error, message, retryable = false, operation, request_id }, details = {}) {
+  constructor({ error, message, retryable = false, operation, request_id, sqlite_code }, details = {}) {
     super(message, { cause: details.cause });
     this.name = 'KissVDBError';
     this.code = error;
@@ -177,6 +202,8 @@ export class KissVDBError extends Error {
     this.operation = operation;
     /** The id of the request in the node's log. */
     this.request_id = request_id;
+    /** SQLite's extended result code, such as `SQLITE_CONSTRAINT_UNIQUE`. */
+    this.sqlite_code = sqlite_code;
   }
 }
 
@@ -278,39 +305,54 @@ export class KissVDB {
 
   /** Runs a read-only SQL statement and returns its rows. Blobs are Uint8Arrays; integers beyond 2^53 are strings.
    *  @type {<T extends Record<string, any> = Record<string, any>>(sql: string, params?: Params) => Promise<T[]>} */
-  async query(sql, params = []) {
-    return decodeRows(await this.call('POST', '/v1/sql/query', { body: { sql, params, ...EXACT }, reads: true })).rows;
-  }
+  async query(sql, params = []) { return new SQL(this).query(sql, params); }
 
   /** Like `query`, but streams the rows. Their number is not limited, and all come from one snapshot.
    *  @type {(sql: string, params?: Params) => AsyncGenerator<Record<string, any>, void>} */
-  async *rows(sql, params = []) {
-    /** @type {string[] | undefined} */ let columns;
-    for await (const row of this.lines('POST', '/v1/sql/query', { body: { sql, params, ...EXACT }, reads: true })) {
-      if (row.error) throw new KissVDBError(row);
-      if (columns) yield* decodeRows({ columns, rows: [row] }).rows;
-      else columns = row.columns;
-    }
-  }
+  async *rows(sql, params = []) { yield* new SQL(this).rows(sql, params); }
 
   /** Runs an SQL statement that writes.
-   *  @type {(sql: string, params?: Params) => Promise<Result>} */
-  async exec(sql, params = []) {
-    return decodeRows(await this.call('POST', '/v1/sql/exec', { body: { sql, params, ...EXACT } }));
-  }
+   *  @type {(sql: string, params?: Params, options?: Expectation) => Promise<Result>} */
+  async exec(sql, params = [], options = {}) { return new SQL(this).exec(sql, params, options); }
 
   /** Runs SQL statements in one transaction.
-   *  @type {(statements: {sql: string, params?: Params}[]) => Promise<Result[]>} */
-  async execAll(statements) {
-    statements.forEach(statement => checkOptions(statement, ['sql', 'params']));
-    return (await this.call('POST', '/v1/sql/exec', { body: { statements, ...EXACT } })).results.map(decodeRows);
-  }
+   *  @type {(statements: Statement[]) => Promise<Result[]>} */
+  async execAll(statements) { return new SQL(this).execAll(statements); }
 
   /** Runs a text with any number of SQL statements, such as a dump, in one transaction.
    *  @type {(sql: string, params?: Record<string, any>) => Promise<Result & {results: Result[]}>} */
-  async script(sql, params = {}) {
-    const result = await this.call('POST', '/v1/sql/exec', { body: { sql, params, script: true, ...EXACT } });
-    return { ...result, results: result.results.map(decodeRows) };
+  async script(sql, params = {}) { return new SQL(this).script(sql, params); }
+
+  /**
+   * Calls `work` once in an SQL transaction, and returns its result. It commits if `work` returns, and rolls back if
+   * `work` throws:
+   *
+   *     await db.transaction(async tx => {
+   *       const [{ stock }] = await tx.query('SELECT stock FROM items WHERE id = ?', [id]);
+   *       await tx.exec('UPDATE items SET stock = ? WHERE id = ?', [stock - 1, id]);
+   *     });
+   * @type {<T>(work: (tx: Transaction) => T | Promise<T>, options?: TransactionOptions) => Promise<T>}
+   */
+  async transaction(work, options = {}) {
+    const tx = await this.begin(options);
+    try {
+      const result = await work(tx);
+      await tx.commit();
+      return result;
+    } finally {
+      await tx.rollback().catch(() => {}); // the first error matters
+    }
+  }
+
+  /** Begins an SQL transaction. The caller must commit it or roll it back.
+   *  @type {(options?: TransactionOptions) => Promise<Transaction>} */
+  async begin(options = {}) {
+    if (this.#options.idempotency_key) throw invalid('idempotency_key is for a single write, not for a transaction');
+    const body = checkOptions(options, ['mode', 'timeout_ms']);
+    const { transaction } = await this.call('POST', '/v1/sql/begin', { body }).catch(error => {
+      throw error?.code === 'unknown_outcome' ? error.cause : error; // a begin writes nothing
+    });
+    return new Transaction(this, transaction);
   }
 
   /**
@@ -327,6 +369,7 @@ export class KissVDB {
     const names = [...OPTIONS.operation, ...OPTIONS.item, ...OPTIONS.point];
     const exact = operations.map(operation => checkOptions(operation, names).op === 'sql.exec' && !operation.rows);
     const body = { operations: operations.map((operation, i) => (exact[i] ? { ...EXACT, ...operation } : operation)) };
+    if (expectsRows(operations)) Object.assign(body, { rows: 'objects' });
     const { results } = await this.call('POST', '/v1/tx', { body });
     // Nodes of version 0.2 return objects here, and no `columns`.
     return results.map((/** @type {any} */ result, /** @type {number} */ i) => (
@@ -570,6 +613,184 @@ export class KissVDB {
   }
 }
 
+/** Sends SQL statements, alone or as part of a transaction. */
+class SQL {
+  /**
+   * @param {KissVDB} db
+   * @param {string} [transaction]
+   */
+  constructor(db, transaction) {
+    this.db = db;
+    this.members = { ...EXACT, transaction };
+  }
+
+  /** @param {object} body */
+  #write(body) { return this.db.call('POST', '/v1/sql/exec', { body: { ...body, ...this.members } }); }
+
+  /** @type {(sql: string, params: Params) => Promise<any[]>} */
+  async query(sql, params) {
+    const body = { sql, params, ...this.members };
+    return decodeRows(await this.db.call('POST', '/v1/sql/query', { body, reads: true })).rows;
+  }
+
+  /** @type {(sql: string, params: Params) => AsyncGenerator<Record<string, any>, void>} */
+  async *rows(sql, params) {
+    const body = { sql, params, ...this.members };
+    /** @type {string[] | undefined} */ let columns;
+    for await (const row of this.db.lines('POST', '/v1/sql/query', { body, reads: true })) {
+      if (row.error) throw new KissVDBError(row);
+      if (columns) yield* decodeRows({ columns, rows: [row] }).rows;
+      else columns = row.columns;
+    }
+  }
+
+  /** @type {(sql: string, params: Params, options: Expectation) => Promise<Result>} */
+  async exec(sql, params, options) {
+    return decodeRows(await this.#write({ sql, params, expect_rows: checkOptions(options, ['expect_rows'])?.expect_rows }));
+  }
+
+  /** @type {(statements: Statement[]) => Promise<Result[]>} */
+  async execAll(statements) {
+    statements.forEach(statement => checkOptions(statement, OPTIONS.statement));
+    const { results } = await this.#write({ statements, ...(expectsRows(statements) && { expect_rows: null }) });
+    return results.map(decodeRows);
+  }
+
+  /** @type {(sql: string, params: Record<string, any>) => Promise<Result & {results: Result[]}>} */
+  async script(sql, params) {
+    const result = await this.#write({ sql, params, script: true });
+    return { ...result, results: result.results.map(decodeRows) };
+  }
+}
+
+/**
+ * Returns whether an element of a request has `expect_rows`. Nodes of version 0.2 would ignore it there, so the request
+ * must get a member of its own that has no effect, but that they refuse.
+ * @param {Record<string, any>[]} elements
+ */
+const expectsRows = elements => elements.some(element => element.expect_rows !== undefined);
+
+/**
+ * An open SQL transaction, from `KissVDB.transaction` or `begin`. Its statements are those of `KissVDB`, and run in the
+ * order of the calls. After a failure of its node, it continues on another.
+ *
+ * A refused statement has no effect, and usually leaves the transaction open. Once that has ended, the error is
+ * `transaction_ended`. Only `commit` can fail with `unknown_outcome`.
+ */
+export class Transaction {
+  /** @type {SQL} */ #sql;
+  /** @type {Promise<unknown>} Resolves when all calls so far have completed. */
+  #idle = Promise.resolve();
+  #ended = false;
+  #savepoints = 0;
+
+  /**
+   * @param {KissVDB} db
+   * @param {string} id
+   */
+  constructor(db, id) {
+    this.#sql = new SQL(db, id);
+    /** The `transaction` of the HTTP API. */
+    this.id = id;
+  }
+
+  /** @type {<T extends Record<string, any> = Record<string, any>>(sql: string, params?: Params) => Promise<T[]>} */
+  query(sql, params = []) { return this.#inTurn(() => this.#sql.query(sql, params)); }
+
+  /** Yields up to 64 MiB of rows. The loop may run other statements, which do not affect them.
+   *  @type {(sql: string, params?: Params) => AsyncGenerator<Record<string, any>, void>} */
+  async *rows(sql, params = []) {
+    yield* await this.#inTurn(async () => {
+      const rows = [];
+      for await (const row of this.#sql.rows(sql, params)) rows.push(row);
+      return rows;
+    });
+  }
+
+  /** @type {(sql: string, params?: Params, options?: Expectation) => Promise<Result>} */
+  exec(sql, params = [], options = {}) { return this.#write(() => this.#sql.exec(sql, params, options)); }
+
+  /** @type {(statements: Statement[]) => Promise<Result[]>} */
+  execAll(statements) { return this.#write(() => this.#sql.execAll(statements)); }
+
+  /** @type {(sql: string, params?: Record<string, any>) => Promise<Result & {results: Result[]}>} */
+  script(sql, params = {}) { return this.#write(() => this.#sql.script(sql, params)); }
+
+  /** Calls `work` within a savepoint, and returns its result. If it throws, only its own changes are rolled back.
+   *  Savepoints may nest, but must not run concurrently.
+   *  @type {<T>(work: (tx: Transaction) => T | Promise<T>) => Promise<T>} */
+  async savepoint(work) {
+    const name = `kissvdb_${++this.#savepoints}`;
+    await this.exec(`SAVEPOINT ${name}`);
+    try {
+      const result = await work(this);
+      await this.exec(`RELEASE ${name}`);
+      return result;
+    } catch (error) {
+      // If the changes cannot be undone, they must not be committed.
+      await this.exec(`ROLLBACK TO ${name}`).then(() => this.exec(`RELEASE ${name}`))
+        .catch(() => this.rollback()).catch(() => {});
+      throw error;
+    }
+  }
+
+  /** Makes the changes visible. If it is refused, the transaction is rolled back.
+   *  @returns {Promise<void>} */
+  commit() {
+    return this.#inTurn(async () => {
+      try {
+        await this.#sql.db.call('POST', '/v1/sql/commit', { body: { transaction: this.id } });
+        this.#ended = true;
+      } finally {
+        await this.#abandon().catch(() => {}); // a commit that has not arrived must not arrive later
+      }
+    });
+  }
+
+  /** Discards the changes, even if the client's signal has aborted. It does nothing if the transaction has ended.
+   *  @returns {Promise<void>} */
+  rollback() { return this.#enqueue(() => this.#abandon()); }
+
+  async #abandon() {
+    if (this.#ended) return;
+    this.#ended = true;
+    const db = this.#sql.db.with({ signal: undefined, retry_ms: ROLLBACK_RETRY });
+    await db.call('POST', '/v1/sql/rollback', { body: { transaction: this.id } }).catch(error => {
+      if (error.code !== 'transaction_ended') throw error.code === 'unknown_outcome' ? error.cause : error;
+    });
+  }
+
+  /** Sends statements that write. If it is not known what they have done, the transaction must not commit.
+   *  @type {<T>(send: () => Promise<T>) => Promise<T>} */
+  #write(send) {
+    return this.#inTurn(() => send().catch(async error => {
+      const answered = error instanceof KissVDBError;
+      if (answered && error.code !== 'unknown_outcome' && error.code !== 'idempotency_expired') throw error;
+      await this.#abandon().catch(() => {});
+      if (!answered) throw error;
+      const message = `the transaction is rolled back, because a statement got no result: ${error.message}`;
+      throw new KissVDBError({ error: 'transaction_ended', message }, { cause: error });
+    }));
+  }
+
+  /** Like `#enqueue`, but fails if the transaction has ended by then.
+   *  @type {<T>(send: () => Promise<T>) => Promise<T>} */
+  #inTurn(send) {
+    return this.#enqueue(() => {
+      if (this.#ended) throw new KissVDBError({ error: 'transaction_ended', message: 'the transaction has ended' });
+      return send();
+    });
+  }
+
+  /** Calls `send` after all earlier calls have completed.
+   *  @type {<T>(send: () => Promise<T>) => Promise<T>} */
+  async #enqueue(send) {
+    const result = this.#idle.then(send);
+    this.#idle = result.catch(() => {});
+    return result;
+  }
+}
+
 /**
  * A collection of JSON documents.
  * @template [T=any]
@@ -736,7 +957,8 @@ export class Vectors {
 }
 
 // JavaScript ignores extra arguments, so `drop(filter)` would delete everything.
-refuseOptions(KissVDB, { get: 1, list: 1, query: 2, rows: 2, exec: 2, execAll: 1, script: 2, commit: 1 });
+refuseOptions(KissVDB, { get: 1, list: 1, query: 2, rows: 2, execAll: 1, script: 2, commit: 1 });
+refuseOptions(Transaction, { query: 2, rows: 2, execAll: 1, script: 2 });
 refuseOptions(Documents, { get: 1, count: 1, deleteMatching: 1, drop: 0 });
 refuseOptions(Vectors, { add: 1, upsert: 1, update: 1, upsertBatch: 1, deleteMatching: 1, list: 0, search: 1, drop: 0 });
 
@@ -922,7 +1144,7 @@ function checkOptions(options, names = []) {
 /** Returns the members of a request. It throws if JSON would silently alter a filter or a condition.
  *  @type {<T>(members: T) => T} */
 function checkValues(members) {
-  for (const name of ['filter', 'filters', 'if_revision', 'ttl_ms', 'min_score']) {
+  for (const name of ['filter', 'filters', 'if_revision', 'ttl_ms', 'min_score', 'expect_rows', 'timeout_ms']) {
     const value = /** @type {any} */ (members)?.[name];
     if (value !== undefined) JSON.stringify({ [name]: value }, lossless);
   }

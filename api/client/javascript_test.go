@@ -1,0 +1,41 @@
+package client_test
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+	"time"
+)
+
+// TestJavaScript runs js/test.js, and injects the faults that it asks for.
+func TestJavaScript(t *testing.T) {
+	t.Parallel()
+	if _, err := exec.LookPath("node"); err != nil && os.Getenv("CI") == "" {
+		t.Skip("node is not installed")
+	}
+	nodes := startGateways(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "node", append([]string{"js/test.js", casesKey}, nodes.urls()...)...)
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
+	done, err := cmd.StdinPipe()
+	must(t, err)
+	faults, err := cmd.StdoutPipe()
+	must(t, err)
+	must(t, cmd.Start())
+	for lines := bufio.NewScanner(faults); lines.Scan(); {
+		fault, node, _ := strings.Cut(lines.Text(), " ")
+		nodes.fault(t, fault, node)
+		_, err := fmt.Fprintln(done)
+		must(t, err)
+	}
+	if err := cmd.Wait(); err != nil {
+		t.Errorf("%v\n%s", err, &stderr)
+	}
+}

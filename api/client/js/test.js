@@ -1,0 +1,169 @@
+// Tests what ../testdata/cases.json cannot express. TestJavaScript runs it: node test.js KEY URL...
+import { deepEqual, equal, rejects } from 'node:assert/strict';
+import { once } from 'node:events';
+import { KissVDB } from './kissvdb.js';
+
+const [key, ...endpoints] = process.argv.slice(2);
+const db = new KissVDB(endpoints, { key });
+const ended = { code: 'transaction_ended' }, invalid = { code: 'invalid_argument' }, failure = new Error('the work fails');
+
+/** Has TestJavaScript inject a fault of the cases, such as `kill leader`. */
+async function fault(name) {
+  console.log(name);
+  await once(process.stdin, 'data');
+}
+
+const insert = (into, n) => into.exec('INSERT INTO t(n) VALUES (?)', [n]);
+const stored = async (from = db) => (await from.query('SELECT n FROM t ORDER BY id')).map(({ n }) => n);
+
+/** Passes the next request that matches `path` through `send`, which gets the function that sends it. */
+function intercept(path, send) {
+  const { fetch } = globalThis;
+  globalThis.fetch = (url, init) => {
+    if (!url.match(path)) return fetch(url, init);
+    globalThis.fetch = fetch;
+    return send(() => fetch(url, init), JSON.parse(init.body));
+  };
+}
+
+/** Loses the response to a request that has taken effect. */
+const lose = send => send().then(() => Promise.reject(new Error('the response is lost')));
+
+const tests = {
+  async 'a callback commits, with one event'() {
+    const since = db.offset;
+    const result = await db.transaction(async tx => {
+      equal((await insert(tx, 1)).rows_affected, 1);
+      await tx.execAll([{ sql: 'INSERT INTO t(n) VALUES (?)', params: [Uint8Array.of(2)] }]);
+      await tx.script("INSERT INTO named VALUES (x'01'); UPDATE named SET name = 'b'; DELETE FROM named");
+      deepEqual(await stored(), []);
+      return stored(tx);
+    }, { timeout_ms: 60_000 });
+    deepEqual(result, [1, Uint8Array.of(2)]);
+    deepEqual(await stored(), result);
+    for await (const { data } of db.stream({ since })) {
+      deepEqual(data.changes.map(({ key, old_key }) => [key, old_key]), [
+        [{ id: 1 }, undefined], [{ id: 2 }, undefined], [{ name: { blob: 'AQ==' } }, undefined],
+        [{ name: 'b' }, { name: { blob: 'AQ==' } }], [{ name: 'b' }, undefined]]);
+      break;
+    }
+  },
+
+  async 'a callback that throws or is aborted rolls back'() {
+    const controller = new AbortController();
+    for (const stop of [() => { throw failure; }, () => controller.abort(failure)]) {
+      let transaction;
+      await rejects(db.with({ signal: controller.signal }).transaction(async tx => {
+        transaction = tx.id;
+        await insert(tx, 1);
+        stop();
+      }, { timeout_ms: 60_000 }), failure);
+      await rejects(db.call('POST', '/v1/sql/commit', { body: { transaction } }), ended);
+    }
+    deepEqual(await stored(), []);
+  },
+
+  async 'calls run in order, and none after the end'() {
+    const tx = await db.begin(), numbers = [...Array(10).keys()];
+    await Promise.all([...numbers.map(n => insert(tx, n)), tx.commit()]);
+    await tx.rollback();
+    await rejects(insert(tx, 10), ended);
+    await rejects(tx.commit(), ended);
+    deepEqual(await stored(), numbers);
+  },
+
+  async 'a loop over rows can write'() {
+    await db.transaction(async tx => {
+      await Promise.all([insert(tx, 1), insert(tx, 2)]);
+      for await (const { n } of tx.rows('SELECT n FROM t ORDER BY n')) await insert(tx, 10 * n);
+    });
+    deepEqual(await stored(), [1, 2, 10, 20]);
+  },
+
+  async 'refusals and savepoints leave it open'() {
+    await db.transaction(async tx => {
+      await insert(tx, 1);
+      await rejects(insert(tx, 1), { code: 'sqlite_error', sqlite_code: 'SQLITE_CONSTRAINT_UNIQUE' });
+      await rejects(tx.exec('DELETE FROM t', [], { expect_rows: 0 }), { code: 'rows_mismatch' });
+      await tx.savepoint(async () => {
+        await insert(tx, 2);
+        await rejects(tx.savepoint(() => insert(tx, 3).then(() => Promise.reject(failure))), failure);
+      });
+    });
+    deepEqual(await stored(), [1, 2]);
+  },
+
+  async 'modes and timeouts'() {
+    const read = await db.begin({ mode: 'read' }), deferred = await db.begin({ mode: 'deferred' });
+    deepEqual(await stored(deferred), []);
+    const idle = await db.begin({ timeout_ms: 1 });
+    await insert(db, 1); // waits for the lock of idle
+    await rejects(idle.commit(), ended);
+    deepEqual(await stored(read), []);
+    await rejects(insert(read, 2), { sqlite_code: 'SQLITE_READONLY' });
+    await rejects(insert(deferred, 2), { sqlite_code: 'SQLITE_BUSY_SNAPSHOT' });
+    await Promise.all([read.commit(), deferred.rollback()]);
+    await rejects(db.begin({ timeout: 1 }), invalid);
+    await rejects(db.with({ idempotency_key: 'k' }).begin(), invalid);
+  },
+
+  async 'expect_rows is never dropped'() {
+    const sql = 'INSERT INTO t(n) VALUES (NULL)';
+    /** Each call, and the members of its body that nodes of version 0.2 accept. */
+    const calls = [
+      [expect_rows => db.exec(sql, [], { expect_rows }), ['sql', 'params', 'rows', 'big_integers']],
+      [expect_rows => db.execAll([{ sql, expect_rows }]), ['statements', 'rows', 'big_integers']],
+      [expect_rows => db.commit([{ op: 'sql.exec', sql, expect_rows }]), ['operations']],
+    ];
+    for (const [call, known] of calls) {
+      await rejects(call(0), { code: 'rows_mismatch' });
+      await rejects(call(NaN), invalid);
+      for (const rows of [1, undefined]) {
+        let members;
+        intercept(/\/v1\/(sql|tx)/, (send, body) => { members = Object.keys(body); return send(); });
+        await call(rows);
+        equal(members.every(name => known.includes(name)), rows === undefined);
+      }
+    }
+    await rejects(db.exec(sql, [], { expectRows: 0 }), invalid);
+    equal((await stored()).length, 6);
+  },
+
+  async 'a statement without a result is never committed'() {
+    const tx = await db.with({ retry_ms: 0 }).begin({ timeout_ms: 60_000 });
+    intercept('/v1/sql/exec', lose);
+    await rejects(insert(tx, 1), ended);
+    await rejects(tx.commit(), ended);
+    await rejects(db.call('POST', '/v1/sql/commit', { body: { transaction: tx.id } }), ended);
+    deepEqual(await stored(), []);
+  },
+
+  async 'a commit without a result says so'() {
+    intercept('/v1/sql/commit', lose);
+    await rejects(db.with({ retry_ms: 0 }).transaction(tx => insert(tx, 1)), { code: 'unknown_outcome' });
+    deepEqual(await stored(), [1]);
+  },
+
+  async 'each step happens once, although responses and nodes are lost'() {
+    await fault('lose');
+    await db.transaction(async tx => {
+      await fault('lose');
+      await insert(tx, null);
+      await fault('kill leader');
+      await insert(tx, 2);
+      await fault('restart');
+      await fault('kill answered');
+      deepEqual(await stored(tx), [null, 2]);
+      await fault('lose');
+    }, { timeout_ms: 60_000 });
+    deepEqual(await stored(), [null, 2]);
+  },
+};
+
+await db.script('CREATE TABLE t(id INTEGER PRIMARY KEY, n UNIQUE); CREATE TABLE named(name PRIMARY KEY) WITHOUT ROWID');
+for (const [name, test] of Object.entries(tests)) {
+  console.error(name);
+  await db.exec('DELETE FROM t');
+  await test();
+}
+process.exit();
