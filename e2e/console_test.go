@@ -47,6 +47,7 @@ func TestConsole(t *testing.T) {
 
 	p.conflict()
 	p.sql()
+	p.transactions()
 	p.vectors()
 
 	p.open("live")
@@ -128,6 +129,53 @@ func (p console) sql() {
 	p.fill(".sql textarea", `SELECT * FROM "<i>none</i>"`)
 	p.click("Run")
 	p.wait(".result .error", "<i>none</i>")
+}
+
+// transactions runs SQL transactions in several steps, and ends them in every way.
+func (p console) transactions() {
+	p.t.Helper()
+	run := func(sql, selector, text string) {
+		p.t.Helper()
+		p.fill(".sql textarea", sql)
+		p.click("Run")
+		p.wait(selector, text)
+	}
+	// The write waits for the lock, for less time than the transaction may be idle.
+	stored := func(want string) {
+		p.t.Helper()
+		var res struct{ Rows []struct{ All string } }
+		body := map[string]any{"sql": "UPDATE tx SET x = x WHERE x = 0 RETURNING (SELECT group_concat(x) FROM tx) AS \"all\""}
+		if _, err := p.other.Client.Do(requestContext(p.t), "POST", "/v1/sql/exec", body, &res); err != nil || res.Rows[0].All != want {
+			p.t.Fatalf("the table has %v, want %s: %v", res, want, err)
+		}
+	}
+	run("BEGIN; CREATE TABLE tx(x UNIQUE); INSERT INTO tx VALUES (0); COMMIT;", ".sql summary", "tx")
+	run("-- a comment; COMMIT\nbegin", ".transaction.open", "A transaction is open")
+	run("INSERT INTO tx VALUES (1); SAVEPOINT a; INSERT INTO tx VALUES ('; COMMIT;')", ".sql .facts", "Rows changed: 2")
+	run("INSERT INTO tx VALUES (1)", ".result .error", "UNIQUE")
+	run("SELECT x FROM tx", ".table td", "; COMMIT;")
+	run("ROLLBACK TO a; CREATE TRIGGER g AFTER DELETE ON tx BEGIN SELECT 1; END; RELEASE a", ".sql .facts", "Rows changed: 0")
+	p.click("Commit")
+	p.wait(".transaction", "The transaction is committed")
+	stored("0,1")
+
+	run("BEGIN IMMEDIATE; INSERT INTO tx VALUES (2); ROLLBACK", ".transaction", "The transaction is rolled back")
+	run("COMMIT", ".result .error", "No transaction is open")
+	run("BEGIN; INSERT INTO tx VALUES (3); INSERT OR ROLLBACK INTO tx VALUES (1)", ".transaction.lost", "nothing of it was written")
+	run("INSERT INTO tx VALUES (4)", ".result .error", "Nothing was run")
+	p.click("Close")
+
+	run("BEGIN; INSERT INTO tx VALUES (5)", ".sql .facts", "Rows changed: 1")
+	p.open("keys")
+	stored("0,1")
+	p.open("sql")
+	run("BEGIN; INSERT INTO tx VALUES (6)", ".sql .facts", "Rows changed: 1")
+	p.do(p.session, "Page.reload", nil, nil)
+	stored("0,1")
+	p.wait("dialog input", "")
+	p.write(consoleKey)
+	p.press("Enter")
+	p.wait(".sql summary", "tx")
 }
 
 func (p console) vectors() {

@@ -100,6 +100,17 @@ class Session extends EventTarget {
     return response.text();
   }
 
+  /**
+   * Returns a function that sends a POST with the current key, even while the page is closing. Its outcome is ignored.
+   * @param {string} path
+   * @param {any} body
+   */
+  beacon(path, body) {
+    const headers = { 'Content-Type': 'application/json', ...(this.#key && { Authorization: `Bearer ${this.#key}` }) };
+    const init = { method: 'POST', headers, body: JSON.stringify(body), keepalive: true };
+    return () => { fetch(new URL(`..${path}`, import.meta.url), init).catch(() => {}); };
+  }
+
   /** Returns the last request as a curl command. */
   command() {
     if (!this.last) return '';

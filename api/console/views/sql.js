@@ -3,6 +3,7 @@ import { h, show } from '../dom.js';
 import { fill } from '../list.js';
 import { session } from '../session.js';
 import { t } from '../i18n.js';
+import { Transaction } from '../transaction.js';
 
 /** @typedef {{columns: string[], rows: any[], more?: boolean, changed?: number}} Result each row is an array */
 
@@ -25,9 +26,10 @@ export function sql(page) {
   const result = h('div', { class: 'result' }), facts = h('output', { class: 'facts' });
   let showing = new AbortController();
   page.signal.addEventListener('abort', () => showing.abort());
+  const transaction = new Transaction(page.signal, () => refreshSchema());
 
   /** Runs a statement and shows its result.
-   *  @param {(statement: string, signal: AbortSignal) => Promise<Result>} [how] */
+   *  @param {(statement: string, transaction?: string) => Promise<Result>} [how] */
   async function run(how = execute) {
     const statement = text.value.trim();
     if (!statement) return;
@@ -37,14 +39,18 @@ export function sql(page) {
     facts.textContent = t('Running …');
     addHistory(statement);
     try {
-      const outcome = await how(statement, signal);
+      const outcome = await (how === execute ? transaction.run(statement, how) : transaction.within(id => how(statement, id)));
       if (signal.aborted) return;
       const ms = Math.round(performance.now() - start);
+      if (!outcome) { // only BEGIN and the like
+        facts.textContent = t('Done · {ms} ms', { ms });
+        return show(result);
+      }
       facts.textContent = outcome.changed === undefined
         ? t(outcome.more ? 'The first {count} rows · {ms} ms' : 'Rows: {count} · {ms} ms', { count: outcome.rows.length, ms })
         : t('Rows changed: {count} · {ms} ms', { count: outcome.changed, ms });
       show(result, outcome.columns.length > 0 && table(outcome, signal));
-      if (outcome.changed !== undefined) readSchema();
+      if (outcome.changed !== undefined) refreshSchema();
     } catch (/** @type {any} */ error) {
       if (signal.aborted) return;
       facts.textContent = '';
@@ -52,6 +58,9 @@ export function sql(page) {
     }
   }
 
+  const refreshSchema = () => readSchema().catch(error => show(schema, h('p', { class: 'error' }, error.message)));
+
+  /** Shows the committed tables. */
   async function readSchema() {
     const { rows } = await session.background.call('POST', '/v1/sql/query', { body: { sql: SCHEMA, rows: 'arrays' }, reads: true });
     /** @type {Map<string, any[][]>} */ const tables = new Map();
@@ -78,10 +87,10 @@ export function sql(page) {
   show(page.tools);
   show(page.root, h('div', { class: 'sql' },
     h('aside', {}, h('h2', {}, t('Tables')), schema, h('details', { open: true }, h('summary', {}, t('History')), history)),
-    h('section', {}, text, h('footer', {}, facts, h('button', { onclick: () => run(explain) }, t('Explain')),
+    h('section', {}, transaction.element, text, h('footer', {}, facts, h('button', { onclick: () => run(explain) }, t('Explain')),
       h('button', { class: 'primary', title: 'Ctrl+Enter', onclick: () => run() }, t('Run'))), result)));
   addHistory();
-  readSchema().catch(error => show(schema, h('p', { class: 'error' }, error.message)));
+  refreshSchema();
   text.focus();
 }
 
@@ -91,26 +100,29 @@ const READS = /^(\s|--.*\n|\/\*[^]*?\*\/)*(SELECT|WITH|VALUES|EXPLAIN|PRAGMA)\b/
 /**
  * Runs a statement as a query, or if it writes, as a script.
  * @param {string} statement
+ * @param {string} [transaction]
  * @returns {Promise<Result>}
  */
-async function execute(statement) {
+async function execute(statement, transaction) {
   try {
-    if (READS.test(statement)) return await query(statement);
+    if (READS.test(statement)) return await query(statement, transaction);
   } catch (/** @type {any} */ error) {
     if (error.code !== 'invalid_argument' && !/;\s*\S/.test(statement)) throw error;
   }
-  const { results = [], rows_affected } = await session.db.call('POST', '/v1/sql/exec', { body: { sql: statement, script: true, rows: 'arrays' } });
+  const body = { sql: statement, script: true, rows: 'arrays', transaction };
+  const { results = [], rows_affected } = await session.db.call('POST', '/v1/sql/exec', { body });
   const result = results.filter((/** @type {any} */ result) => result.columns).at(-1);
   return { columns: [], rows: [], ...result, changed: rows_affected };
 }
 
 /**
  * @param {string} statement
+ * @param {string} [transaction]
  * @returns {Promise<Result>}
  */
-async function query(statement) {
+async function query(statement, transaction) {
   /** @type {Result} */ const result = { columns: [], rows: [] };
-  for await (const line of session.db.lines('POST', '/v1/sql/query', { body: { sql: statement, rows: 'arrays' }, reads: true })) {
+  for await (const line of session.db.lines('POST', '/v1/sql/query', { body: { sql: statement, rows: 'arrays', transaction }, reads: true })) {
     if (line.error) throw new Error(line.message);
     if (!Array.isArray(line)) result.columns = line.columns;
     else if (result.rows.push(line) === MAX_ROWS) return { ...result, more: true };
@@ -119,9 +131,9 @@ async function query(statement) {
 }
 
 /** Returns the query plan of a statement, as an indented list.
- *  @type {(statement: string) => Promise<Result>} */
-async function explain(statement) {
-  const { rows } = await query(`EXPLAIN QUERY PLAN ${statement}`), depth = new Map([[0, 0]]);
+ *  @type {(statement: string, transaction?: string) => Promise<Result>} */
+async function explain(statement, transaction) {
+  const { rows } = await query(`EXPLAIN QUERY PLAN ${statement}`, transaction), depth = new Map([[0, 0]]);
   return { columns: [t('Plan')], rows: rows.map(([id, parent, , detail]) => {
     const level = depth.get(parent) ?? 0;
     depth.set(id, level + 1);
