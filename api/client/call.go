@@ -60,7 +60,7 @@ func (c *Client) do(ctx context.Context, r *request, into any) error {
 func (c *Client) send(ctx context.Context, r *request) (*response, error) {
 	k := &call{Client: c, request: r, key: c.key}
 	if r.kind == write && k.key == "" {
-		k.key = newKey(time.Duration(c.core.skew.Load()))
+		k.key = c.core.newKey()
 	}
 	var res *response
 	err := k.retry(ctx, func(e *endpoint) (err error) {
@@ -75,23 +75,28 @@ func (c *Client) send(ctx context.Context, r *request) (*response, error) {
 func (c *Client) openBody(ctx context.Context, r *request, extra http.Header) (*http.Response, error) {
 	k := &call{Client: c, request: r}
 	var opened *http.Response
-	err := k.retry(ctx, func(e *endpoint) error {
-		header := k.header()
-		maps.Copy(header, extra)
-		res, err := k.core.roundTrip(ctx, e, k.withConsistency(), header)
-		if err != nil {
-			return err
-		}
-		head, err := checkStreamed(res)
-		if err != nil {
-			res.Body.Close()
-			return err
-		}
-		k.session.observe(head.header.Get("Kiss-Cluster"), head.offset)
-		opened = res
-		return nil
+	err := k.retry(ctx, func(e *endpoint) (err error) {
+		opened, err = k.openAt(ctx, e, extra)
+		return err
 	})
 	return opened, err
+}
+
+// openAt is one attempt of openBody.
+func (k *call) openAt(ctx context.Context, e *endpoint, extra http.Header) (*http.Response, error) {
+	header := k.header()
+	maps.Copy(header, extra)
+	res, err := k.core.roundTrip(ctx, e, k.withConsistency(), header)
+	if err != nil {
+		return nil, err
+	}
+	head, err := checkStreamed(res)
+	if err != nil {
+		res.Body.Close()
+		return nil, err
+	}
+	k.session.observe(head.header.Get("Kiss-Cluster"), head.offset)
+	return res, nil
 }
 
 // retry calls attempt, failing over from node to node, until it succeeds or the error is

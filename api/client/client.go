@@ -18,9 +18,9 @@
 //
 // [Client.Get], [Client.Put], [Client.Update], [Client.Delete] and [Client.List] operate
 // on keys, and [Client.Write] writes a batch of them. [Client.Documents] and
-// [Client.Vectors] return collections. [Client.Query] and [Client.Exec] run SQL. A [Tx]
-// combines operations of all kinds. A value can be anything that encoding/json supports,
-// and is returned as it was written.
+// [Client.Vectors] return collections. [Client.Query] and [Client.Exec] run SQL, and
+// [Client.Transact] runs SQL transactions. A [Tx] combines operations of all kinds. A
+// value can be anything that encoding/json supports, and is returned as it was written.
 //
 // # Consistency
 //
@@ -110,10 +110,12 @@ type Client struct {
 	session *session
 	only    *endpoint // the only endpoint to use; nil = any
 	key     string    // idempotency key of writes; empty = generate one for each
+	tx      *SQLTx    // the transaction that SQL belongs to; nil = none
 
 	linearizable bool
 	local        bool
 	minOffset    uint64
+	arrays       bool // SQL rows are arrays
 	tentative    bool // the caller has a fallback, so ErrOverloaded is final
 }
 

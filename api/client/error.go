@@ -26,6 +26,8 @@ const (
 	ErrRequestTimeout       Code = "request_timeout"        // the request took too long to arrive
 	ErrRevisionMismatch     Code = "revision_mismatch"      // IfRevision or IfAbsent did not hold
 	ErrAlreadyExists        Code = "already_exists"         // the name or id is in use
+	ErrRowsMismatch         Code = "rows_mismatch"          // ExpectRows did not hold
+	ErrTransactionEnded     Code = "transaction_ended"      // the SQL transaction is no longer open
 	ErrPayloadTooLarge      Code = "payload_too_large"      // a value or the whole request is too large
 	ErrUnsupportedMediaType Code = "unsupported_media_type" // the body is not JSON
 	ErrUnprocessable        Code = "unprocessable"          // the JSON has the wrong structure
@@ -53,6 +55,10 @@ type Error struct {
 	Message string
 	Status  int // HTTP status code
 
+	// SQLiteCode is the name of SQLite's extended result code, such as
+	// SQLITE_CONSTRAINT_UNIQUE, if SQLite refused a statement.
+	SQLiteCode string
+
 	Offset    uint64 // the offset that the error reflects, if it depends on the data
 	Operation int    // index of the refused operation of a batch or transaction; -1 = none
 	Node      string // id of the node that responded; empty = a proxy
@@ -72,17 +78,18 @@ func (e *Error) Unwrap() error { return e.Code }
 // responseError converts an unsuccessful response to an error.
 func responseError(res *response) *Error {
 	var body struct {
-		Error     Code
-		Message   string
-		Leader    string
-		Operation *int
+		Error      Code
+		Message    string
+		Leader     string
+		Operation  *int
+		SQLiteCode string `json:"sqlite_code"`
 	}
 	e := &Error{
 		Status: res.status, Offset: res.offset, Operation: -1,
 		Node: res.header.Get("Kiss-Node"), RequestID: res.header.Get("X-Request-Id"),
 	}
 	if json.Unmarshal(res.body, &body) == nil && body.Error != "" {
-		e.Code, e.Message, e.Leader = body.Error, body.Message, body.Leader
+		e.Code, e.Message, e.Leader, e.SQLiteCode = body.Error, body.Message, body.Leader, body.SQLiteCode
 		if body.Operation != nil {
 			e.Operation = *body.Operation
 		}

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -70,6 +71,27 @@ type RowChange struct {
 	Table string
 	Op    string // insert, update or delete
 	RowID *int64 // nil for a table without rowids
+
+	Key    RowKey `json:",omitempty"`        // empty if a node of an older release wrote the event
+	OldKey RowKey `json:"old_key,omitempty"` // empty unless an update changed the key
+}
+
+// A RowKey is the primary key of a row as a JSON object, such as {"id":7}. The key of a
+// table that declares none is {"rowid":7}.
+type RowKey string
+
+// Decode unmarshals the key into a struct or map, by column name.
+func (k RowKey) Decode(into any) error { return json.Unmarshal([]byte(k), into) }
+
+// MarshalJSON implements json.Marshaler.
+func (k RowKey) MarshalJSON() ([]byte, error) { return []byte(cmp.Or(k, "null")), nil }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (k *RowKey) UnmarshalJSON(text []byte) error {
+	if string(text) != "null" {
+		*k = RowKey(text)
+	}
+	return nil
 }
 
 // Decode unmarshals the event's Value, as json.Unmarshal does.

@@ -24,3 +24,6 @@ func newKey(skew time.Duration) string {
 	}
 	return string(text)
 }
+
+// newKey returns an idempotency key that follows the nodes' clock.
+func (c *core) newKey() string { return newKey(time.Duration(c.skew.Load())) }

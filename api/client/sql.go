@@ -7,13 +7,17 @@ import (
 	"encoding"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
 	"net/http"
 	"reflect"
+	"slices"
 	"strings"
 )
 
 // A Statement is an SQL statement with the values of its ? parameters, or with a single
-// [Named].
+// [Named]. An [ExpectRows] may follow them.
 //
 // A value is nil, a bool, an integer, a float, a string or a []byte; a type that marshals
 // as one of these, such as time.Time or a UUID; or a struct that implements
@@ -32,8 +36,19 @@ func (s Statement) MarshalJSON() ([]byte, error) { return encode(s.wire()) }
 //	c.Query(ctx, "SELECT * FROM users WHERE id = :id", client.Named{"id": 7})
 type Named map[string]any
 
+// ExpectRows is the number of rows that a statement must change. Otherwise the error is
+// [ErrRowsMismatch], and nothing of the call is written. It follows the parameters:
+//
+//	c.Exec(ctx, "UPDATE seats SET guest = ? WHERE id = 7 AND guest IS NULL", name, client.ExpectRows(1))
+type ExpectRows int64
+
 func (s Statement) wire() statementWire {
 	w := statementWire{SQL: s.SQL}
+	if last := len(s.Params) - 1; last >= 0 {
+		if rows, ok := s.Params[last].(ExpectRows); ok {
+			w.ExpectRows, s.Params = &rows, s.Params[:last]
+		}
+	}
 	if len(s.Params) == 1 {
 		if named, ok := s.Params[0].(Named); ok {
 			w.Params = named.wire()
@@ -65,6 +80,8 @@ type param struct{ value any }
 func (p param) MarshalJSON() ([]byte, error) {
 	v := reflect.Indirect(reflect.ValueOf(p.value))
 	switch value := p.value.(type) {
+	case ExpectRows:
+		return nil, errors.New("ExpectRows must follow the parameters")
 	case []byte:
 		return Blob(value).MarshalJSON()
 	case json.Marshaler, encoding.TextMarshaler:
@@ -78,6 +95,9 @@ func (p param) MarshalJSON() ([]byte, error) {
 			return param{plain}.MarshalJSON()
 		}
 	}
+	if v.CanFloat() && math.IsInf(v.Float(), 0) {
+		return fmt.Appendf(nil, "%ge999", math.Copysign(9, v.Float())), nil
+	}
 	text, err := encode(p.value)
 	if v.CanFloat() && !bytes.ContainsAny(text, ".e") {
 		text = append(text, ".0"...)
@@ -86,8 +106,57 @@ func (p param) MarshalJSON() ([]byte, error) {
 }
 
 type statementWire struct {
-	SQL    string `json:"sql"`
-	Params any    `json:"params,omitempty"`
+	SQL        string      `json:"sql"`
+	Params     any         `json:"params,omitempty"`
+	ExpectRows *ExpectRows `json:"expect_rows,omitempty"`
+}
+
+// sqlBody is the body of a request to /v1/sql/query or /v1/sql/exec.
+type sqlBody struct {
+	*statementWire
+	Statements  []Statement `json:"statements,omitzero"`
+	Script      bool        `json:"script,omitempty"`
+	Rows        string      `json:"rows,omitempty"`
+	Infinity    string      `json:"infinity,omitempty"`
+	Transaction string      `json:"transaction,omitempty"`
+}
+
+func statementBody(sql string, params []any) sqlBody {
+	w := Statement{sql, params}.wire()
+	return sqlBody{statementWire: &w}
+}
+
+// sqlRequest returns the request for a body, in c's transaction and format of rows.
+func (c *Client) sqlRequest(k kind, body sqlBody) (r *request, err error) {
+	r = &request{kind: k, method: http.MethodPost, path: "/v1/sql/query"}
+	if k == write {
+		r.path = "/v1/sql/exec"
+	}
+	if slices.ContainsFunc(body.Statements, func(s Statement) bool { return s.wire().ExpectRows != nil }) {
+		// A node that does not know expect_rows ignores it within a statement. It refuses
+		// this member, which is as new.
+		body.Infinity = "null"
+	}
+	if c.arrays {
+		body.Rows = "arrays"
+	}
+	if c.tx != nil {
+		if err := c.tx.check(); err != nil {
+			return nil, err
+		}
+		body.Transaction = c.tx.id
+	}
+	r.body, err = encode(body)
+	return r, err
+}
+
+// Arrays returns a client for which each of [Rows.Rows] is an array instead of an object.
+// Arrays keep columns that have the same name, and tell blobs from text. It does not
+// affect [Tx.Exec].
+func (c *Client) Arrays() *Client {
+	s := *c
+	s.arrays = true
+	return &s
 }
 
 // Blob is the type into which to decode a BLOB column.
@@ -122,7 +191,8 @@ func (b *Blob) UnmarshalJSON(text []byte) error {
 // Rows is the result of a query.
 type Rows struct {
 	Columns []string          `json:"columns"`
-	Rows    []json.RawMessage `json:"rows"` // one object for each row, by column name
+	Rows    []json.RawMessage `json:"rows"`            // one object for each row, by column name; see Client.Arrays
+	Types   []string          `json:"types,omitempty"` // with Client.Arrays, the declared types; empty for an expression
 }
 
 // Decode unmarshals all rows into a slice of structs or maps:
@@ -140,12 +210,12 @@ func (r *Rows) Decode(into any) error {
 // Query runs a read-only statement and returns all its rows. See [Statement] for the
 // types of params, and [Client.QueryRows] for large results.
 func (c *Client) Query(ctx context.Context, sql string, params ...any) (*Rows, error) {
-	body, err := encode(Statement{sql, params})
+	r, err := c.sqlRequest(read, statementBody(sql, params))
 	if err != nil {
 		return nil, err
 	}
 	rows := &Rows{}
-	if err := c.do(ctx, &request{method: http.MethodPost, path: "/v1/sql/query", body: body}, rows); err != nil {
+	if err := c.do(ctx, r, rows); err != nil {
 		return nil, err
 	}
 	return rows, nil
@@ -163,7 +233,7 @@ type Result struct {
 // See [Statement] for the types of params.
 func (c *Client) Exec(ctx context.Context, sql string, params ...any) (*Result, error) {
 	result := &Result{}
-	if err := c.exec(ctx, Statement{sql, params}, result); err != nil {
+	if err := c.exec(ctx, statementBody(sql, params), result); err != nil {
 		return nil, err
 	}
 	return result, nil
@@ -172,7 +242,7 @@ func (c *Client) Exec(ctx context.Context, sql string, params ...any) (*Result, 
 // ExecAll runs statements in one transaction. If one fails, none takes effect.
 func (c *Client) ExecAll(ctx context.Context, statements ...Statement) ([]Result, error) {
 	var out struct{ Results []Result }
-	err := c.exec(ctx, map[string]any{"statements": statements}, &out)
+	err := c.exec(ctx, sqlBody{Statements: append([]Statement{}, statements...)}, &out)
 	return out.Results, err
 }
 
@@ -187,10 +257,7 @@ type ScriptResult struct {
 // Script runs a text with any number of statements, such as a dump, in one transaction.
 // If one fails, none takes effect. params, which may be nil, applies to all statements.
 func (c *Client) Script(ctx context.Context, text string, params Named) (*ScriptResult, error) {
-	body := struct {
-		statementWire
-		Script bool `json:"script"`
-	}{statementWire{SQL: text}, true}
+	body := sqlBody{statementWire: &statementWire{SQL: text}, Script: true}
 	if params != nil {
 		body.Params = params.wire()
 	}
@@ -201,10 +268,13 @@ func (c *Client) Script(ctx context.Context, text string, params Named) (*Script
 	return result, nil
 }
 
-func (c *Client) exec(ctx context.Context, body, into any) error {
-	raw, err := encode(body)
+func (c *Client) exec(ctx context.Context, body sqlBody, into any) error {
+	r, err := c.sqlRequest(write, body)
 	if err != nil {
 		return err
 	}
-	return c.do(ctx, &request{kind: write, method: http.MethodPost, path: "/v1/sql/exec", body: raw}, into)
+	if c.tx != nil {
+		return c.tx.write(ctx, r, into)
+	}
+	return c.do(ctx, r, into)
 }

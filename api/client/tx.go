@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"slices"
 )
 
 // A Tx is a transaction of operations on keys, documents, vectors and SQL. Either all
@@ -156,7 +157,13 @@ func (tx *Tx) Exec(sql string, params ...any) *Result {
 
 // Commit applies the operations of tx atomically and fills in their results.
 func (c *Client) Commit(ctx context.Context, tx *Tx) error {
-	body, err := encode(map[string]any{"operations": tx.operations})
+	members := map[string]any{"operations": tx.operations}
+	if slices.ContainsFunc(tx.operations, func(op any) bool { x, _ := op.(txExec); return x.ExpectRows != nil }) {
+		// A node that does not know expect_rows ignores it within an operation. It refuses
+		// this member, which is as new.
+		members["rows"] = "objects"
+	}
+	body, err := encode(members)
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,218 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	defaultSQLTimeout = 5 * time.Second // that of the nodes
+	// rollbackTimeout limits a rollback. If that fails, the transaction ends by its timeout.
+	rollbackTimeout = 5 * time.Second
+)
+
+// An SQLMode determines when a transaction takes the write lock. All are serializable.
+type SQLMode string
+
+// Modes of SQL transactions.
+const (
+	// Immediate waits for the write lock when it begins.
+	Immediate SQLMode = "immediate"
+	// Deferred takes the lock with its first write. That fails with SQLITE_BUSY_SNAPSHOT if
+	// the database has changed since the transaction read it.
+	Deferred SQLMode = "deferred"
+	// ReadOnly reads one snapshot and blocks nobody.
+	ReadOnly SQLMode = "read"
+)
+
+// SQLTxOptions holds the settings of an SQL transaction. All are optional.
+type SQLTxOptions struct {
+	Mode SQLMode // empty = Immediate
+
+	// Timeout is how long after its last statement the cluster rolls the transaction back,
+	// at most one minute. Zero means five seconds.
+	Timeout time.Duration
+
+	// KeepAlive sends statements in the background until Commit or Rollback, so that
+	// Timeout only ends the transaction of a program that has died or is cut off. No
+	// transaction lasts longer than five minutes.
+	KeepAlive bool
+}
+
+// An SQLTx is an open SQL transaction. It continues on another node if one fails, and each
+// statement and the commit take effect once. Its methods that run SQL are those of
+// [Client]; Exec also takes SAVEPOINT, RELEASE and ROLLBACK TO.
+//
+// A statement that is refused leaves the transaction open, as in SQLite. One whose outcome
+// is unknown, for example because its context ended, rolls it back. Once the transaction
+// has ended, the error is [ErrTransactionEnded].
+type SQLTx struct {
+	c         *Client
+	id        string
+	commitKey string
+	ended     atomic.Bool // this client has ended it, or has given it up
+
+	stopKeepAlive context.CancelFunc
+	keepingAlive  sync.WaitGroup
+}
+
+// Begin begins an SQL transaction. The caller must call Commit or Rollback. ctx only
+// limits the wait for the write lock.
+func (c *Client) Begin(ctx context.Context, options SQLTxOptions) (*SQLTx, error) {
+	if c.key != "" {
+		return nil, &Error{Code: ErrInvalidArgument, Message: "WithKey is for a single write, not for an SQL transaction", Operation: -1}
+	}
+	timeout := cmp.Or(options.Timeout, defaultSQLTimeout)
+	body, err := encode(map[string]any{"mode": cmp.Or(options.Mode, Immediate), "timeout_ms": timeout.Milliseconds()})
+	if err != nil {
+		return nil, err
+	}
+	var begun struct{ Transaction string }
+	if err := c.do(ctx, &request{kind: write, method: http.MethodPost, path: "/v1/sql/begin", body: body}, &begun); err != nil {
+		return nil, err
+	}
+	// Queries of a transaction pass through the log, so they too are sent to the leader.
+	tx := &SQLTx{c: c.Linearizable(), id: begun.Transaction}
+	tx.c.tx = tx
+	ctx, tx.stopKeepAlive = context.WithCancel(context.WithoutCancel(ctx))
+	if options.KeepAlive {
+		tx.keepingAlive.Go(func() { tx.keepAlive(ctx, options.Mode, timeout/4) })
+	}
+	return tx, nil
+}
+
+// Transact calls do in an SQL transaction. It commits if do returns nil, and rolls back
+// if do returns an error or panics:
+//
+//	err := c.Transact(ctx, client.SQLTxOptions{}, func(tx *client.SQLTx) error {
+//		rows, err := tx.Query(ctx, "SELECT balance FROM accounts WHERE id = ?", id)
+//		...
+//		_, err = tx.Exec(ctx, "UPDATE accounts SET balance = ? WHERE id = ?", balance, id)
+//		return err
+//	})
+func (c *Client) Transact(ctx context.Context, options SQLTxOptions, do func(*SQLTx) error) error {
+	tx, err := c.Begin(ctx, options)
+	if err != nil {
+		return err
+	}
+	defer tx.abandon(ctx)
+	if err := do(tx); err != nil {
+		return err
+	}
+	return tx.Commit(ctx)
+}
+
+// keepAlive restarts the timeout at each interval, until ctx is done or the transaction has
+// ended.
+func (tx *SQLTx) keepAlive(ctx context.Context, mode SQLMode, interval time.Duration) {
+	k, sql := read, "SELECT 1"
+	if mode == Deferred { // a query would fix its snapshot; this statement is refused, and has no effect
+		k, sql = write, `RELEASE "keep alive"`
+	}
+	r, err := tx.c.sqlRequest(k, statementBody(sql, nil))
+	for r != nil && !errors.Is(err, ErrTransactionEnded) && sleep(ctx, interval) {
+		err = tx.c.do(ctx, r, nil)
+	}
+}
+
+// Query is [Client.Query] within the transaction.
+func (tx *SQLTx) Query(ctx context.Context, sql string, params ...any) (*Rows, error) {
+	return tx.c.Query(ctx, sql, params...)
+}
+
+// QueryRows is [Client.QueryRows] within the transaction. The result is limited to 64 MiB.
+func (tx *SQLTx) QueryRows(ctx context.Context, sql string, params ...any) iter.Seq2[Row, error] {
+	return tx.c.QueryRows(ctx, sql, params...)
+}
+
+// QueryCursor is [Client.QueryCursor] within the transaction. The result is limited to 64 MiB.
+func (tx *SQLTx) QueryCursor(ctx context.Context, sql string, params ...any) (*Cursor, error) {
+	return tx.c.QueryCursor(ctx, sql, params...)
+}
+
+// Exec is [Client.Exec] within the transaction.
+func (tx *SQLTx) Exec(ctx context.Context, sql string, params ...any) (*Result, error) {
+	return tx.c.Exec(ctx, sql, params...)
+}
+
+// ExecAll is [Client.ExecAll] within the transaction.
+func (tx *SQLTx) ExecAll(ctx context.Context, statements ...Statement) ([]Result, error) {
+	return tx.c.ExecAll(ctx, statements...)
+}
+
+// Script is [Client.Script] within the transaction.
+func (tx *SQLTx) Script(ctx context.Context, text string, params Named) (*ScriptResult, error) {
+	return tx.c.Script(ctx, text, params)
+}
+
+// check returns an error if this client has ended the transaction.
+func (tx *SQLTx) check() error {
+	if tx.ended.Load() {
+		return &Error{Code: ErrTransactionEnded, Message: "the transaction is committed or rolled back", Operation: -1}
+	}
+	return nil
+}
+
+// write sends statements. The caller must know all that a commit would write, so an
+// unknown outcome ends the transaction. The key is fixed because ErrIdempotencyExpired may
+// mean that they have run, and that their result is lost.
+func (tx *SQLTx) write(ctx context.Context, r *request, into any) error {
+	err := tx.c.WithKey(tx.c.core.newKey()).do(ctx, r, into)
+	if errors.Is(err, ErrUnknownOutcome) || errors.Is(err, ErrIdempotencyExpired) {
+		tx.abandon(ctx)
+		return fmt.Errorf("%w: %w", ErrTransactionEnded, err)
+	}
+	return err
+}
+
+// Commit makes the changes visible. If it is refused, for example by a deferred foreign
+// key, the transaction is rolled back. After [ErrUnknownOutcome], call Commit again to
+// learn the outcome.
+func (tx *SQLTx) Commit(ctx context.Context) error {
+	if err := tx.check(); err != nil {
+		return err
+	}
+	if tx.commitKey == "" {
+		tx.commitKey = tx.c.core.newKey()
+	}
+	err := tx.end(ctx, tx.c.WithKey(tx.commitKey), "/v1/sql/commit")
+	if err == nil {
+		tx.ended.Store(true)
+	}
+	return err
+}
+
+// Rollback discards the changes. It does nothing if the transaction has ended, and works
+// even if ctx is done, so it can be deferred. After an error, the cluster rolls the
+// transaction back at its timeout.
+func (tx *SQLTx) Rollback(ctx context.Context) error {
+	if tx.ended.Swap(true) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rollbackTimeout)
+	defer cancel()
+	if err := tx.end(ctx, tx.c, "/v1/sql/rollback"); !errors.Is(err, ErrTransactionEnded) {
+		return err
+	}
+	return nil
+}
+
+// abandon is Rollback for callers that have another error to report.
+func (tx *SQLTx) abandon(ctx context.Context) { _ = tx.Rollback(ctx) }
+
+func (tx *SQLTx) end(ctx context.Context, c *Client, path string) error {
+	tx.stopKeepAlive()
+	tx.keepingAlive.Wait()
+	body, err := encode(sqlBody{Transaction: tx.id})
+	if err != nil {
+		return err
+	}
+	return c.do(ctx, &request{kind: write, method: http.MethodPost, path: path, body: body}, nil)
+}
