@@ -31,6 +31,7 @@ var floorPlan = map[string][]string{
 	"api/httpd":             {"internal/fault"},
 	"api/access":            {"fsm/state", "fsm/doc", "fsm/record", "internal/fault"},
 	"api/client":            {},
+	"api/client/sqldriver":  {"api/client"},
 	"api/client/clienttest": {"api", "api/client", "node", "fsm/event", "internal/ports"},
 	"docs/examples/counter": {"api/client"},
 
@@ -101,6 +102,7 @@ var testImports = map[string][]string{
 	"cmd/kissvdb/transfer": {"api/client/clienttest", "node"},
 	"api":                  {"fsm/sqlite"},
 	"api/client":           {"api/client/clienttest", "api", "api/access", "node", "internal/fault", "internal/ports"},
+	"api/client/sqldriver": {"api/client/clienttest", "node", "fsm/sqlite"},
 	"node":                 {"node/nodetest", "internal/ports"},
 	"node/backup":          {"node", "node/nodetest", "node/offline"},
 	"node/offline":         {"node/nodetest"},

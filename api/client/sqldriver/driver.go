@@ -1,0 +1,166 @@
+// Package sqldriver is the database/sql driver for KissVDB.
+//
+//	import _ "github.com/kissvdb/kissvdb/api/client/sqldriver"
+//
+//	db, err := sql.Open("kissvdb", "http://a:9917,http://b:9917?api_key=secret")
+//
+// Programs that were written for a driver of SQLite work with it. Statements and
+// transactions continue on another node if one fails, and take effect once.
+//
+// The data source name is a list of URLs of nodes, followed by options:
+//
+//	api_key      the API key, or a token
+//	tls_ca       a PEM file with the authorities to trust for https
+//	consistency  linearizable (default), or local: a pool reads at least its own writes
+//	tx_mode      immediate (default) or deferred: when a sql.Tx takes the write lock
+//
+// For other settings, pass a client to [NewConnector].
+//
+// # Values
+//
+// A time.Time is stored as text, such as "2006-01-02 15:04:05.999999999-07:00", and a bool
+// as 0 or 1. Columns that are declared as DATE, DATETIME or TIMESTAMP return a time.Time,
+// and BOOLEAN ones a bool. Strings must be UTF-8. RETURNING shows infinity as NULL.
+//
+// # Foreign keys
+//
+// Foreign keys are enforced. On a connection with PRAGMA foreign_keys=OFF, and for DROP
+// TABLE, their actions do not run, and all rows are checked at the commit instead. So a
+// migration that rebuilds a table keeps the rows that refer to it.
+package sqldriver
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"database/sql"
+	"database/sql/driver"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"strings"
+
+	"github.com/kissvdb/kissvdb/api/client"
+)
+
+//nolint:gochecknoinits // database/sql finds drivers by name
+func init() { sql.Register("kissvdb", Driver{}) }
+
+// Driver is the driver that is registered as "kissvdb".
+type Driver struct{}
+
+// Open implements driver.Driver. The connection has a client of its own.
+func (Driver) Open(name string) (driver.Conn, error) {
+	c, err := openConnector(name)
+	if err != nil {
+		return nil, err
+	}
+	return &conn{connector: c, ownsConnector: true}, nil
+}
+
+// OpenConnector implements driver.DriverContext.
+func (Driver) OpenConnector(name string) (driver.Connector, error) {
+	c, err := openConnector(name)
+	if err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// NewConnector returns a connector for sql.OpenDB. Its reads have the consistency of c. The
+// caller closes c after the database.
+func NewConnector(c *client.Client) driver.Connector {
+	return &connector{client: c.Arrays(), txMode: client.Immediate}
+}
+
+// A connector is what the connections of a pool share. They have one session, so each
+// reads the writes of all.
+type connector struct {
+	client     *client.Client
+	ownsClient bool
+	txMode     client.SQLMode
+}
+
+func openConnector(name string) (*connector, error) {
+	source, err := parseSource(name)
+	if err != nil {
+		return nil, err
+	}
+	c, err := client.Open(source.config)
+	if err != nil {
+		return nil, err
+	}
+	if !source.local {
+		c = c.Linearizable()
+	}
+	return &connector{client: c.Arrays(), ownsClient: true, txMode: source.txMode}, nil
+}
+
+// Connect implements driver.Connector. It sends no request.
+func (c *connector) Connect(context.Context) (driver.Conn, error) { return &conn{connector: c}, nil }
+
+// Driver implements driver.Connector.
+func (*connector) Driver() driver.Driver { return Driver{} }
+
+// Close is called by sql.DB.Close.
+func (c *connector) Close() error {
+	if c.ownsClient {
+		c.client.Close()
+	}
+	return nil
+}
+
+// source is a parsed data source name.
+type source struct {
+	config client.Config
+	local  bool
+	txMode client.SQLMode
+}
+
+// parseSource parses a data source name. Its errors do not show the API key.
+func parseSource(name string) (source, error) {
+	endpoints, options, _ := strings.Cut(name, "?")
+	s := source{config: client.Config{Endpoints: strings.Split(endpoints, ",")}, txMode: client.Immediate}
+	if strings.ContainsAny(endpoints, "@&=") {
+		return s, errors.New("kissvdb: the options follow the last URL, as in http://a:9917,http://b:9917?api_key=KEY")
+	}
+	for option := range strings.FieldsFuncSeq(options, func(r rune) bool { return r == '&' }) {
+		key, escaped, _ := strings.Cut(option, "=")
+		value, err := url.PathUnescape(escaped) // unlike in a form, + is no space
+		if err != nil || strings.Contains(escaped, ",http") {
+			return s, fmt.Errorf("kissvdb: option %s: write %%25 for %% and %%2C for a comma; the options follow the last URL", key)
+		}
+		if err := s.set(key, value); err != nil {
+			return s, fmt.Errorf("kissvdb: option %s: %w", key, err)
+		}
+	}
+	return s, nil
+}
+
+func (s *source) set(key, value string) error {
+	switch key {
+	case "api_key":
+		s.config.APIKey = value
+	case "tls_ca":
+		pem, err := os.ReadFile(value)
+		if err != nil {
+			return err
+		}
+		s.config.TLS = &tls.Config{RootCAs: x509.NewCertPool()}
+		if !s.config.TLS.RootCAs.AppendCertsFromPEM(pem) {
+			return errors.New("the file has no certificate")
+		}
+	case "consistency":
+		if s.local = value == "local"; !s.local && value != "linearizable" {
+			return errors.New("it must be linearizable or local")
+		}
+	case "tx_mode":
+		if s.txMode = client.SQLMode(value); s.txMode != client.Immediate && s.txMode != client.Deferred {
+			return errors.New("it must be immediate or deferred")
+		}
+	default:
+		return errors.New("the options are api_key, tls_ca, consistency and tx_mode")
+	}
+	return nil
+}
