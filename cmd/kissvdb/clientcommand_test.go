@@ -162,6 +162,30 @@ func TestSQL(t *testing.T) {
 	(&call{args: []string{"sql", "SELECT 1"}, code: exitError, stderr: "kissvdb: "}).check(t, closed)
 }
 
+func TestSQLScriptsWithSavepoints(t *testing.T) {
+	_, port := serveOnFreePort(t, "--logs", "error", "--sqlite-enabled")
+	const list = "SELECT group_concat(a) FROM t;"
+	for _, c := range []call{
+		{stdin: "CREATE TABLE t (a UNIQUE)", stdout: "0 rows changed\n"},
+		{stdin: "BEGIN; INSERT INTO t VALUES (1); ROLLBACK;", stdout: "0 rows changed\n"},
+		{stdin: "begin immediate; INSERT INTO t VALUES (1); SAVEPOINT s; INSERT INTO t VALUES (2), (3); ROLLBACK TO S; commit", stdout: "1 rows changed\n"},
+		{stdin: "SAVEPOINT s; INSERT INTO t VALUES (:a); RELEASE s;" + list, args: []string{"--params", `{"a":4}`}, stdout: "1,4\n"},
+		{stdin: "BEGIN; DELETE FROM t; SELECT count(*) n FROM t; ROLLBACK; SELECT count(*) n FROM t", args: []string{"-o", "json"}, stdout: `[[{"n":0}],[{"n":2}]]` + "\n"},
+		{stdin: ".mode table\nBEGIN;\nSAVEPOINT s;\nDELETE FROM t;\nROLLBACK TO s;\nINSERT INTO t VALUES (5);\nCOMMIT;", stdout: "1 rows changed\n"},
+		// None of these writes.
+		{stdin: "DELETE FROM t WHERE a = 1; SAVEPOINT s; INSERT INTO t VALUES (4); RELEASE s", code: exitError, stderr: "kissvdb: sqlite_error: "},
+		{stdin: "DELETE FROM t; ROLLBACK TO s", code: exitError, stderr: "kissvdb: sqlite_error: no such savepoint: s"},
+		{stdin: "DELETE FROM t; ROLLBACK", code: exitUsage, stderr: "kissvdb: ROLLBACK: there is no BEGIN before"},
+		{stdin: "BEGIN; DELETE FROM t; SAVEPOINT s", code: exitUsage, stderr: "kissvdb: BEGIN: has no COMMIT"},
+		{stdin: "BEGIN; DELETE FROM t", code: exitError, stderr: "kissvdb: sqlite_error: BEGIN without COMMIT"},
+		{stdin: "BEGIN", code: exitUsage, stderr: "kissvdb: <statement>: a transaction ends with the command"},
+		{stdin: list, stdout: "1,4,5\n"},
+	} {
+		c.args = append([]string{"sql"}, c.args...)
+		c.check(t, port)
+	}
+}
+
 // TestWatch follows the stream across a restart of the node.
 func TestWatch(t *testing.T) {
 	dir := t.TempDir()

@@ -51,9 +51,33 @@ func TestShell(t *testing.T) {
 	enter("", "sql> ")
 	enter("CREATE TABLE t (a, b);\r", "0 rows changed")
 	enter("", "sql> ")
-	enter("BEGIN; INSERT INTO t VALUES (1, 'one');\r", "...> ")
-	enter("COMMIT;\r", "1 rows changed")
-	enter("", "sql> ")
+	// run types a line, and waits for its output and the next prompt.
+	run := func(line, want, prompt string) {
+		t.Helper()
+		enter(line+"\r", "\n")
+		enter("", want)
+		enter("", prompt)
+	}
+	count := func(want string) {
+		t.Helper()
+		(&call{args: []string{"sql", "SELECT count(*) FROM t"}, stdout: want + "\n"}).check(t, port)
+	}
+	run("BEGIN; INSERT INTO t VALUES (1, 'one');", "1 rows changed", "sql*> ")
+	run("SAVEPOINT s; DELETE FROM t; ROLLBACK TO s;", "1 rows changed", "sql*> ")
+	run("BEGIN;", "open already", "sql*> ")
+	run("SELECT * FROM u;", "no such table: u", "sql*> ")
+	run("SELECT b FROM t;", "one", "sql*> ")
+	count("0")
+	run("COMMIT;", "", "sql> ")
+	count("1")
+	run("COMMIT;", "no BEGIN before", "sql> ")
+	run("CREATE TABLE p (id INTEGER PRIMARY KEY); CREATE TABLE c (p REFERENCES p ON DELETE CASCADE);", "0 rows", "sql> ")
+	run("INSERT INTO p VALUES (1); INSERT INTO c VALUES (1);", "2 rows", "sql> ")
+	run("PRAGMA foreign_keys=OFF;", "", "sql> ")
+	run("BEGIN; DELETE FROM p; SELECT count(*) + 70 FROM c;", "71", "sql*> ")
+	run("INSERT OR ROLLBACK INTO p VALUES (2), (2);", "UNIQUE", "sql*> ")
+	run("DELETE FROM t;", "Type ROLLBACK", "sql*> ")
+	run("ROLLBACK; PRAGMA foreign_keys=ON;", "", "sql> ")
 	enter("SELECT 1 +\x03", "sql> ")
 	enter("INSERT INTO t VALUES (2, printf('%.*c', 200, 'x')) RETURNING a;\r", "\n2\r\n")
 	enter("", "sql> ")
@@ -79,8 +103,10 @@ func TestShell(t *testing.T) {
 	enter("", "sql> ")
 	enter("\x1b[A", "SELECT a FROM t;") // the history
 	enter("\x03", "sql> ")
-	enter(".quit\r", "")
+	run("BEGIN; DELETE FROM t;", "2 rows changed", "sql*> ")
+	enter(".quit\r", "is rolled back")
 	if err := cmd.Wait(); err != nil {
 		t.Error(err)
 	}
+	count("2")
 }

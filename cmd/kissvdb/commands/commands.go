@@ -5,6 +5,7 @@
 //	documents.go            doc
 //	vectors.go, search.go   vector
 //	sql.go                  sql, for statements and scripts
+//	sqltx.go                sql, for transactions and savepoints
 //	shell.go, prompt.go     sql, as an interactive shell
 //	watch.go, tx.go         the stream, and transactions
 //	members.go              cluster
@@ -32,6 +33,9 @@ type Session struct {
 	Prompt func() Prompt
 	// Interruptible returns a context that is canceled by Ctrl-C, but not by ctx.
 	Interruptible func(ctx context.Context) (context.Context, context.CancelFunc)
+
+	tx      *client.SQLTx // the open SQL transaction; nil = none
+	keysOff bool          // PRAGMA foreign_keys=OFF was typed outside a transaction
 }
 
 // An ArgumentError reports an invalid argument or flag.

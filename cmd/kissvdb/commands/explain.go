@@ -24,6 +24,9 @@ var hints = map[client.Code]string{
 // Explain returns the message of err, with a hint on what to do next.
 func Explain(err error) string {
 	text := err.Error()
+	if errors.Is(err, client.ErrTransactionEnded) {
+		return text + "; nothing of the transaction is written"
+	}
 	var refused *client.Error
 	if errors.As(err, &refused) {
 		if hint := hints[refused.Code]; hint != "" {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/peterh/liner"
 
+	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 )
@@ -35,8 +36,9 @@ const shellHelp = `.tables              list tables and views
 .read FILE           run the statements in a file, as one transaction
 .quit                end, like Ctrl-D
 
-Anything else is SQL and ends with a semicolon. What is between BEGIN and COMMIT runs
-as one transaction once it is complete.`
+Anything else is SQL and ends with a semicolon. After BEGIN, the prompt is sql*> until
+COMMIT or ROLLBACK. From its first write, a transaction holds up all other SQL writes,
+for at most five minutes.`
 
 // completionTimeout limits the query for tab completion.
 const completionTimeout = 2 * time.Second
@@ -47,12 +49,22 @@ var errQuit = errors.New("quit")
 func (s *Session) shell(ctx context.Context) (err error) {
 	lines := s.Prompt()
 	defer func() { err = errors.Join(err, lines.Close()) }()
+	defer func() {
+		if s.tx != nil {
+			fmt.Fprintln(s.Stderr, "The open transaction is rolled back.")
+			err = errors.Join(err, s.tx.Rollback(ctx))
+		}
+	}()
 	lines.SetWordCompleter(func(line string, pos int) (before string, words []string, after string) {
 		return s.completeSQL(ctx, line, pos)
 	})
 	fmt.Fprintln(s.Out.Out, "SQL ends with a semicolon. .help lists commands, and Ctrl-D ends.")
 	for interrupted := false; interrupted || ctx.Err() == nil; { // Ctrl-C cancels ctx too
-		text, err := readStatement(lines.Prompt)
+		prompt := "sql> "
+		if s.tx != nil {
+			prompt = "sql*> "
+		}
+		text, err := readStatement(prompt, lines.Prompt, sqlite.Complete)
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
@@ -64,7 +76,7 @@ func (s *Session) shell(ctx context.Context) (err error) {
 		}
 		addHistory(lines, text)
 		running, end := s.Interruptible(ctx)
-		err = s.runLine(running, text)
+		err = s.runTyped(running, text)
 		interrupted = interrupted || running.Err() != nil
 		end()
 		if errors.Is(err, errQuit) {
@@ -72,6 +84,9 @@ func (s *Session) shell(ctx context.Context) (err error) {
 		}
 		if err != nil {
 			fmt.Fprintln(s.Stderr, results.Printable(Explain(err)))
+		}
+		if s.tx != nil && errors.Is(err, client.ErrTransactionEnded) {
+			fmt.Fprintln(s.Stderr, "Type ROLLBACK; to go on.")
 		}
 	}
 	return nil
@@ -93,7 +108,7 @@ func (s *Session) runLines(ctx context.Context, script string) error {
 		return line, nil
 	}
 	for len(lines) > 0 {
-		text, err := readStatement(next)
+		text, err := readStatement("", next, isComplete)
 		if err != nil {
 			return &ArgumentError{"<statement>", "ends inside a text, a comment or a transaction; that part was not run"}
 		}
@@ -115,8 +130,8 @@ func (s *Session) runLine(ctx context.Context, text string) error {
 }
 
 // readStatement reads lines until they form a shell command or complete statements.
-func readStatement(next func(prompt string) (string, error)) (string, error) {
-	text, prompt := "", "sql> "
+func readStatement(prompt string, next func(prompt string) (string, error), complete func(string) bool) (string, error) {
+	text := ""
 	for {
 		line, err := next(prompt)
 		if err != nil {
@@ -127,7 +142,7 @@ func readStatement(next func(prompt string) (string, error)) (string, error) {
 		case strings.TrimSpace(text) == "":
 			text = ""
 			continue
-		case strings.HasPrefix(strings.TrimSpace(text), "."), isComplete(text):
+		case strings.HasPrefix(strings.TrimSpace(text), "."), complete(text):
 			return text, nil
 		}
 		text, prompt = text+"\n", "...> "
@@ -174,7 +189,7 @@ func isComplete(text string) bool {
 		return true
 	}
 	begins := hasVerb(string(statements[0].SQL), "BEGIN")
-	return !begins || hasVerb(string(statements[len(statements)-1].SQL), "COMMIT", "END", "ROLLBACK")
+	return !begins || endsTransaction.Match(statements[len(statements)-1].SQL)
 }
 
 var firstWord = regexp.MustCompile(`^\w*`)
@@ -223,7 +238,7 @@ const userTablesOnly = " AND tbl_name NOT LIKE 'sqlite\\_%' ESCAPE '\\' AND tbl_
 // schema prints the CREATE statements of a table, or of all tables if table is empty.
 func (s *Session) schema(ctx context.Context, table string) error {
 	const query = "SELECT sql FROM sqlite_schema WHERE sql IS NOT NULL AND (?1 = '' OR lower(tbl_name) = lower(?1))" + userTablesOnly + " ORDER BY tbl_name, type DESC, name"
-	for row, err := range s.QueryRows(ctx, query, table) {
+	for row, err := range s.sql().QueryRows(ctx, query, table) {
 		if err != nil {
 			return err
 		}

@@ -5,12 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
+	"iter"
+	"regexp"
 	"slices"
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
-	"github.com/kissvdb/kissvdb/fsm/sqlite"
 )
 
 // SQL runs SQL.
@@ -68,15 +68,19 @@ func (s *Session) params(argument string) ([]any, error) {
 
 // runSQL runs a statement or a script, and prints the results.
 func (s *Session) runSQL(ctx context.Context, text string, params []any) error {
-	statements, err := sqlite.Split(text)
+	statements, err := splitScript(text)
 	switch {
+	case len(statements) == 1 && isControl(statements[0]):
+		return &ArgumentError{"<statement>", "a transaction ends with the command: give all its statements at once, or use the shell"}
+	case slices.ContainsFunc(statements, needsSavepoints):
+		return s.runNested(ctx, statements, params)
 	case err != nil || len(statements) > 1: // let the node report a syntax error
 		return s.execSQL(ctx, text, params, true)
 	case len(statements) == 0:
 		return nil
 	}
-	text = string(statements[0].SQL)
-	if hasVerb(text, "INSERT", "REPLACE", "UPDATE", "DELETE", "CREATE", "DROP", "ALTER") {
+	text = statements[0]
+	if hasVerb(text, "INSERT", "REPLACE", "UPDATE", "DELETE", "CREATE", "DROP", "ALTER") || writingPragma.MatchString(text) {
 		return s.execSQL(ctx, text, params, false)
 	}
 	err = s.querySQL(ctx, text, params)
@@ -86,10 +90,28 @@ func (s *Session) runSQL(ctx context.Context, text string, params []any) error {
 	return err
 }
 
+// writingPragma matches a PRAGMA that a query refuses.
+var writingPragma = regexp.MustCompile(`(?i)^PRAGMA\s+(\w*foreign_keys|user_version|application_id)\s*[=(]`)
+
+// An sqlRunner is a client or its transaction.
+type sqlRunner interface {
+	QueryRows(ctx context.Context, sql string, params ...any) iter.Seq2[client.Row, error]
+	Exec(ctx context.Context, sql string, params ...any) (*client.Result, error)
+	Script(ctx context.Context, text string, params client.Named) (*client.ScriptResult, error)
+}
+
+// sql returns the open transaction, or else the client.
+func (s *Session) sql() sqlRunner {
+	if s.tx != nil {
+		return s.tx
+	}
+	return s.Arrays()
+}
+
 // querySQL runs a read-only statement.
 func (s *Session) querySQL(ctx context.Context, text string, params []any) error {
 	var rows *results.Rows
-	for row, err := range s.QueryRows(ctx, text, params...) {
+	for row, err := range s.sql().QueryRows(ctx, text, params...) {
 		if err != nil {
 			return err
 		}
@@ -106,55 +128,63 @@ func (s *Session) querySQL(ctx context.Context, text string, params []any) error
 	return rows.Close()
 }
 
-// sqlResult is the API's result for one statement.
-type sqlResult struct {
-	RowsAffected int64               `json:"rows_affected"`
-	LastInsertID int64               `json:"last_insert_id"`
-	Columns      []string            `json:"columns,omitempty"`
-	Rows         [][]json.RawMessage `json:"rows,omitempty"`
-}
-
-// execSQL runs a statement that writes, or a script.
+// execSQL runs a statement that writes, or a script, and prints the results.
 func (s *Session) execSQL(ctx context.Context, text string, params []any, script bool) error {
-	body := map[string]any{"sql": text, "rows": "arrays", "script": script}
-	if len(params) == 1 {
-		if named, ok := params[0].(client.Named); ok {
-			body["params"] = map[string]any(named)
+	if s.keysOff && s.tx == nil {
+		text, script = foreignKeysOff+";\n"+text, true
+	}
+	if script {
+		result, err := s.script(ctx, text, params)
+		if err != nil {
+			return err
 		}
+		return s.printResults(result)
 	}
-	if body["params"] == nil && params != nil {
-		body["params"] = params
-	}
-	var response struct {
-		sqlResult
-		Statements int         `json:"statements"`
-		Results    []sqlResult `json:"results"`
-	}
-	if err := s.Call(ctx, http.MethodPost, "/v1/sql/exec?strict=1", body, &response); err != nil {
+	r, err := s.sql().Exec(ctx, text, params...)
+	if err != nil {
 		return err
 	}
-	found := response.Results
-	if !script {
-		found = []sqlResult{response.sqlResult}
+	return s.printResults(&client.ScriptResult{RowsAffected: r.RowsAffected, LastInsertID: r.LastInsertID, Results: []client.Result{*r}})
+}
+
+// script runs a script in one request.
+func (s *Session) script(ctx context.Context, text string, params []any) (*client.ScriptResult, error) {
+	var named client.Named
+	if len(params) == 1 {
+		named, _ = params[0].(client.Named)
 	}
-	found = slices.DeleteFunc(found, func(result sqlResult) bool { return result.Columns == nil })
+	if params != nil && named == nil {
+		return nil, &ArgumentError{"--params", `must be an object such as {"id":1} for several statements`}
+	}
+	return s.sql().Script(ctx, text, named)
+}
+
+// printResults prints the rows of all statements that have columns, or else the totals.
+func (s *Session) printResults(all *client.ScriptResult) error {
+	found := slices.DeleteFunc(all.Results, func(result client.Result) bool { return result.Columns == nil })
 	if len(found) == 0 {
-		return s.Out.Note(response.sqlResult, "%d rows changed", response.RowsAffected)
+		return s.Out.Note(struct {
+			RowsAffected int64 `json:"rows_affected"`
+			LastInsertID int64 `json:"last_insert_id"`
+		}{all.RowsAffected, all.LastInsertID}, "%d rows changed", all.RowsAffected)
 	}
-	if len(found) > 1 && s.Out.Format == results.JSON { // one value: an array for each result
-		tables := make([][]sqlRow, len(found))
-		for i, result := range found {
-			tables[i] = []sqlRow{}
-			for _, values := range result.Rows {
-				tables[i] = append(tables[i], sqlRow{result.Columns, values})
+	tables := make([][]sqlRow, len(found))
+	for i, result := range found {
+		tables[i] = make([]sqlRow, len(result.Rows.Rows))
+		for j, array := range result.Rows.Rows {
+			tables[i][j].columns = result.Columns
+			if err := json.Unmarshal(array, &tables[i][j].values); err != nil {
+				return err
 			}
 		}
+	}
+	if len(tables) > 1 && s.Out.Format == results.JSON { // one value: an array for each result
 		return s.Out.Note(tables, "")
 	}
-	for _, result := range found {
-		rows := s.Out.Rows(result.Columns...)
-		for _, values := range result.Rows {
-			if err := addRow(rows, result.Columns, values); err != nil {
+	for i, table := range tables {
+		rows := s.Out.Rows(found[i].Columns...)
+		for _, row := range table {
+			if err := addRow(rows, row.columns, row.values); err != nil {
 				return err
 			}
 		}

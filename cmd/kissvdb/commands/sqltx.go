@@ -1,0 +1,202 @@
+package commands
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
+)
+
+const foreignKeysOff = "PRAGMA foreign_keys=OFF"
+
+var (
+	beginsTransaction = regexp.MustCompile(`(?i)^BEGIN(?:\s+(DEFERRED|IMMEDIATE|EXCLUSIVE))?(?:\s+TRANSACTION)?$`)
+	endsTransaction   = regexp.MustCompile(`(?i)^(COMMIT|END|ROLLBACK)(\s+TRANSACTION)?$`)
+	setsForeignKeys   = regexp.MustCompile(`(?i)^PRAGMA\s+foreign_keys\s*=\s*(?:(OFF|NO|FALSE|0)|ON|YES|TRUE|1)$`)
+
+	errNested  = &ArgumentError{"BEGIN", "a transaction is open already; SAVEPOINT nests one"}
+	errUnended = &ArgumentError{"BEGIN", "has no COMMIT or ROLLBACK; nothing was run"}
+)
+
+func errNoBegin(statement string) error {
+	return &ArgumentError{strings.ToUpper(firstWord.FindString(statement)), "there is no BEGIN before"}
+}
+
+// isControl reports whether a statement begins or ends a transaction or a savepoint.
+func isControl(statement string) bool {
+	return hasVerb(statement, "BEGIN", "COMMIT", "END") || needsSavepoints(statement)
+}
+
+// needsSavepoints reports whether a script with this statement cannot be one request.
+func needsSavepoints(statement string) bool {
+	return hasVerb(statement, "ROLLBACK", "SAVEPOINT", "RELEASE")
+}
+
+// firstStep returns the first statement if it controls a transaction, or else all that
+// precede the next such one, as a script.
+func firstStep(statements []string) (step string, rest []string) {
+	n := slices.IndexFunc(statements, isControl)
+	if n < 0 {
+		n = len(statements)
+	}
+	n = max(n, 1)
+	return strings.Join(statements[:n], ";\n"), statements[n:]
+}
+
+// runTyped runs what was typed into the shell. There, a transaction stays open from one
+// line to the next.
+func (s *Session) runTyped(ctx context.Context, text string) error {
+	statements, err := splitScript(text)
+	if err != nil || strings.HasPrefix(strings.TrimSpace(text), ".") {
+		return s.runLine(ctx, text)
+	}
+	for len(statements) > 0 && err == nil {
+		var step string
+		step, statements = firstStep(statements)
+		if isControl(step) {
+			err = s.control(ctx, step)
+		} else if keys := setsForeignKeys.FindStringSubmatch(step); keys != nil && s.tx == nil {
+			s.keysOff = keys[1] != ""
+		} else {
+			err = s.runSQL(ctx, step, nil)
+		}
+	}
+	return err
+}
+
+// control runs a typed statement for which isControl is true.
+func (s *Session) control(ctx context.Context, statement string) error {
+	begin := beginsTransaction.FindStringSubmatch(statement)
+	switch tx := s.tx; {
+	case begin != nil && tx != nil:
+		return errNested
+	case begin != nil && strings.EqualFold(cmp.Or(begin[1], "DEFERRED"), "DEFERRED"):
+		return s.begin(ctx, client.Deferred)
+	case begin != nil:
+		return s.begin(ctx, client.Immediate)
+	case hasVerb(statement, "BEGIN"):
+		return &ArgumentError{"BEGIN", "takes only DEFERRED, IMMEDIATE or EXCLUSIVE; is a semicolon missing?"}
+	case tx == nil:
+		return errNoBegin(statement)
+	case !endsTransaction.MatchString(statement): // a savepoint, or a syntax error
+		_, err := tx.Exec(ctx, statement)
+		return err
+	case hasVerb(statement, "ROLLBACK"):
+		s.tx = nil
+		return tx.Rollback(ctx)
+	default:
+		s.tx = nil
+		return errors.Join(tx.Commit(ctx), tx.Rollback(ctx))
+	}
+}
+
+// begin opens a transaction that lasts however slowly its statements come.
+func (s *Session) begin(ctx context.Context, mode client.SQLMode) error {
+	tx, err := s.Arrays().Begin(ctx, client.SQLTxOptions{Mode: mode, KeepAlive: true})
+	if err != nil {
+		return err
+	}
+	if s.keysOff {
+		if _, err := tx.Exec(ctx, foreignKeysOff); err != nil {
+			return errors.Join(err, tx.Rollback(ctx))
+		}
+	}
+	s.tx = tx
+	return nil
+}
+
+// runNested runs a script that has savepoints or ROLLBACK. Like any script, it is one
+// transaction, so its own transactions become savepoints.
+func (s *Session) runNested(ctx context.Context, statements []string, params []any) (err error) {
+	if statements, err = nest(statements); err != nil {
+		return err
+	}
+	if s.tx != nil { // .read within a transaction
+		statements = slices.Concat([]string{"SAVEPOINT script"}, statements, []string{"RELEASE script"})
+		total, err := s.runSteps(ctx, statements, params)
+		if err != nil {
+			_, _ = s.runSteps(ctx, []string{"ROLLBACK TO script", "RELEASE script"}, nil) // fails only if the transaction has ended
+			return err
+		}
+		return s.printResults(total)
+	}
+	if err := s.begin(ctx, client.Immediate); err != nil {
+		return err
+	}
+	total, err := s.runSteps(ctx, statements, params)
+	if err != nil {
+		return errors.Join(err, s.control(ctx, "ROLLBACK"))
+	}
+	if err := s.control(ctx, "COMMIT"); err != nil {
+		return err
+	}
+	return s.printResults(total)
+}
+
+// nest replaces BEGIN, COMMIT and ROLLBACK with a savepoint.
+func nest(statements []string) (nested []string, err error) {
+	open := false
+	for _, statement := range statements {
+		begins, ends := beginsTransaction.MatchString(statement), endsTransaction.MatchString(statement)
+		switch {
+		case begins && open:
+			return nil, errNested
+		case ends && !open:
+			return nil, errNoBegin(statement)
+		case begins:
+			nested, open = append(nested, `SAVEPOINT "begin"`), true
+		case ends && hasVerb(statement, "ROLLBACK"):
+			nested, open = append(nested, `ROLLBACK TO "begin"`, `RELEASE "begin"`), false
+		case ends:
+			nested, open = append(nested, `RELEASE "begin"`), false
+		default:
+			nested = append(nested, statement)
+		}
+	}
+	if open {
+		return nil, errUnended
+	}
+	return nested, nil
+}
+
+// runSteps runs statements and savepoints in the open transaction. The totals leave out
+// what was rolled back.
+func (s *Session) runSteps(ctx context.Context, statements []string, params []any) (*client.ScriptResult, error) {
+	total, saved := &client.ScriptResult{}, map[string]client.ScriptResult{}
+	for len(statements) > 0 {
+		var step string
+		step, statements = firstStep(statements)
+		if !isControl(step) {
+			r, err := s.script(ctx, step, params)
+			if err != nil {
+				return nil, err
+			}
+			total.RowsAffected, total.LastInsertID = total.RowsAffected+r.RowsAffected, r.LastInsertID
+			total.Results = append(total.Results, r.Results...)
+			continue
+		}
+		if _, err := s.tx.Exec(ctx, step); err != nil {
+			return nil, err
+		}
+		if _, name := sqlite.ParseSavepoint([]byte(step)); hasVerb(step, "SAVEPOINT") {
+			saved[name] = *total
+		} else if hasVerb(step, "ROLLBACK") {
+			total.RowsAffected, total.LastInsertID = saved[name].RowsAffected, saved[name].LastInsertID
+		}
+	}
+	return total, nil
+}
+
+// splitScript returns the statements of a text.
+func splitScript(text string) (statements []string, err error) {
+	all, err := sqlite.Split(text)
+	for _, statement := range all {
+		statements = append(statements, string(statement.SQL))
+	}
+	return statements, err
+}
