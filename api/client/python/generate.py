@@ -12,7 +12,7 @@ CHANGES = [
     (r"await ", ""),
     (r"__a(enter|exit)__", r"__\1__"),
     (r"asynccontextmanager", "contextmanager"),
-    (r"Async(Iterator|Client|Documents|Vectors|Caller)", r"\1"),
+    (r"Async(Iterator|Client|Documents|Vectors|SQLTransaction|Caller)", r"\1"),
     (r"AsyncNet", "BlockingNet"),
 ]
 

@@ -1,17 +1,19 @@
 """Tests beyond ../testdata/cases.json: `KISSVDB_URL=http://... python3 -m unittest`."""
 
 import asyncio
+import http.client
 import io
 import os
 import pickle
 import socket
 import threading
 import unittest
-from contextlib import suppress
+from contextlib import closing, suppress
 from datetime import datetime, timedelta, timezone
+from urllib.parse import urlsplit
 
 import kissvdb
-from kissvdb import AsyncClient, Client, InvalidRequest, NotFound, Point, Unavailable
+from kissvdb import AsyncClient, Client, Conflict, InvalidRequest, NotFound, Point, Unavailable
 
 URL = os.environ["KISSVDB_URL"]
 
@@ -24,6 +26,25 @@ def serve(listener, response):
             connection.recv(65536)
             connection.sendall(response)
             connection.close()
+
+
+def lose_responses(listener, lost):
+    """Forward requests to a node, and drop the first response to each write."""
+    with suppress(OSError):  # the listener is closed
+        while True:
+            with listener.accept()[0] as connection, connection.makefile("rb") as request:
+                method, at, _ = request.readline().decode().split()
+                headers = http.client.parse_headers(request)
+                body = request.read(int(headers["Content-Length"]))
+                with closing(http.client.HTTPConnection(urlsplit(URL).netloc)) as node:
+                    node.request(method, at, body, dict(headers))
+                    response = node.getresponse()
+                    body = response.read()
+                if (at, headers["Idempotency-Key"]) not in lost:
+                    lost.append((at, headers["Idempotency-Key"]))
+                    continue
+                head = f"HTTP/1.1 {response.status}\r\nKiss-Node: {response.headers['Kiss-Node']}"
+                connection.sendall(head.encode() + b"\r\n\r\n" + body)
 
 
 class ClientTest(unittest.TestCase):
@@ -117,6 +138,77 @@ class ClientTest(unittest.TestCase):
         for row in self.db.query_rows(many, [50000]):
             break  # abandons the remaining rows
         self.assertEqual(self.db.execute_script("DELETE FROM things; DROP TABLE things"), len(data))
+
+    def table(self, name):
+        """Create a table of numbers, and return a function that lists them."""
+        self.db.execute(f"CREATE TABLE {name} (n INTEGER UNIQUE)")
+        self.addCleanup(self.db.execute, f"DROP TABLE {name}")
+        return lambda db=self.db: [row["n"] for row in db.query(f"SELECT n FROM {name} ORDER BY n")]
+
+    def test_sql_transaction(self):
+        numbers = self.table("open")
+        with self.db.sql_transaction(timeout=60) as tx:
+            self.assertEqual(tx.execute("INSERT INTO open VALUES (?)", [1]).last_insert_id, 1)
+            with self.assertRaises(InvalidRequest) as refused, tx.savepoint():
+                with tx.savepoint():
+                    tx.execute("INSERT INTO open VALUES (2)")
+                tx.execute("INSERT INTO open VALUES (1)")
+            self.assertEqual(refused.exception.sqlite_code, "SQLITE_CONSTRAINT_UNIQUE")
+            self.assertEqual(tx.execute_script("INSERT INTO open VALUES (3); SELECT 1"), 1)
+            self.assertEqual((numbers(tx), numbers()), ([1, 3], []))
+        self.assertEqual(numbers(), [1, 3])
+        with self.assertRaises(Conflict) as ended:
+            numbers(tx)
+        self.assertEqual(ended.exception.code, "transaction_ended")
+
+        with self.assertRaises(ZeroDivisionError), self.db.sql_transaction(timeout=60) as tx:
+            tx.execute("DELETE FROM open")
+            raise ZeroDivisionError
+        self.db.using(timeout=30).execute("INSERT INTO open VALUES (4)")  # the lock is free
+        self.assertEqual(numbers(), [1, 3, 4])
+
+        with self.assertRaises(Conflict) as outdated:
+            with self.db.sql_transaction("deferred", timeout=60) as tx:
+                numbers(tx)
+                self.db.execute("DELETE FROM open")
+                tx.execute("INSERT INTO open VALUES (5)")
+        self.assertEqual(outdated.exception.sqlite_code, "SQLITE_BUSY_SNAPSHOT")
+        self.assertRaises(InvalidRequest, self.db.sql_transaction("exclusive").__enter__)
+        self.assertRaises(InvalidRequest, self.db.using(key="k").sql_transaction().__enter__)
+
+    def test_sql_transaction_runs_once(self):
+        numbers, lost = self.table("once"), []
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+            threading.Thread(target=lose_responses, args=(listener, lost), daemon=True).start()
+            db = self.db.using(node=f"http://127.0.0.1:{listener.getsockname()[1]}")
+            with db.sql_transaction(timeout=60) as tx:
+                tx.execute("INSERT INTO once SELECT count(*) FROM once")
+        self.assertEqual([at.split("/")[-1] for at, _ in lost], ["begin", "exec", "commit"])
+        self.assertEqual(numbers(self.db.using(consistency="linearizable")), [0])
+
+    def test_expect_rows(self):
+        numbers = self.table("expected")
+        self.db.execute("INSERT INTO expected VALUES (1), (2)", expect_rows=2)
+        self.assertRaises(Conflict, self.db.execute, "DELETE FROM expected", expect_rows=0)
+        with self.assertRaises(Conflict) as refused, self.db.transaction() as tx:
+            tx.execute("DELETE FROM expected", expect_rows=1)
+        self.assertEqual(refused.exception.code, "rows_mismatch")
+        with self.db.sql_transaction(timeout=60) as tx:
+            self.assertRaises(Conflict, tx.execute, "DELETE FROM expected", expect_rows=1)
+        self.assertEqual(numbers(), [1, 2])
+
+    def test_cancelled_statement_is_not_committed(self):
+        numbers = self.table("cancelled")
+
+        async def main():
+            async with AsyncClient(URL) as db, db.sql_transaction(timeout=60) as tx:
+                await tx.execute("INSERT INTO cancelled VALUES (1)")
+                call = asyncio.ensure_future(tx.execute("INSERT INTO cancelled VALUES (2)"))
+                await asyncio.sleep(0)  # lets it start
+                call.cancel()
+
+        self.assertRaises(Conflict, asyncio.run, main())
+        self.assertEqual(numbers(), [])
 
     def test_vectors(self):
         vectors = self.db.vectors("test")

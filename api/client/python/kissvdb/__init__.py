@@ -11,6 +11,7 @@
 
 from .aio.client import AsyncClient
 from .aio.documents import AsyncDocuments
+from .aio.sql import AsyncSQLTransaction
 from .aio.vectors import AsyncVectors
 from .errors import (
     AccessDenied,
@@ -37,6 +38,7 @@ from .models import (
 )
 from .sync.client import Client
 from .sync.documents import Documents
+from .sync.sql import SQLTransaction
 from .sync.vectors import Vectors
 from .transaction import Outcome, Transaction
 
@@ -44,6 +46,7 @@ __all__ = [
     "AccessDenied",
     "AsyncClient",
     "AsyncDocuments",
+    "AsyncSQLTransaction",
     "AsyncVectors",
     "Client",
     "Cluster",
@@ -63,6 +66,7 @@ __all__ = [
     "Put",
     "Result",
     "Rows",
+    "SQLTransaction",
     "Transaction",
     "Unavailable",
     "UnknownOutcome",

@@ -341,7 +341,7 @@ def response_error(status: int, headers: Mapping[str, str], body: bytes) -> Erro
     """Convert an unsuccessful response to an error."""
     try:
         data = json.loads(body)
-        error = new_error(data["error"], data["message"])
+        error = new_error(data["error"], data["message"], data.get("sqlite_code"))
         error.operation, error.leader = data.get("operation"), data.get("leader") or ""
     except (ValueError, KeyError, TypeError):
         code = PROXY_CODES.get(status, NOT_A_NODE)

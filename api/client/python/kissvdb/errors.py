@@ -12,6 +12,7 @@ class Error(Exception):
         super().__init__(code, message)
         self.code = code  #: one of the codes in docs/HTTP.md
         self.message = message
+        self.sqlite_code = ""  #: of a refused statement, such as SQLITE_CONSTRAINT_UNIQUE
         self.status = 0  #: HTTP status; 0 = no response
         #: index of the refused operation of a transaction or batch
         self.operation: Optional[int] = None
@@ -37,7 +38,10 @@ class NotFound(Error):
 
 
 class Conflict(Error):
-    """The key is not at the expected revision, or the name or id is in use."""
+    """The data is not as expected, the name or id is in use, or the SQL transaction is over.
+
+    The transaction has ended, or what it has read is outdated; it can be run again.
+    """
 
 
 class Unavailable(Error):
@@ -65,6 +69,9 @@ _CLASSES: Dict[str, Type[Error]] = {
     "not_found": NotFound,
     "revision_mismatch": Conflict,
     "already_exists": Conflict,
+    "rows_mismatch": Conflict,
+    "transaction_ended": Conflict,
+    "SQLITE_BUSY_SNAPSHOT": Conflict,
     "request_timeout": Unavailable,
     "no_leader": Unavailable,
     "stale_read": Unavailable,
@@ -76,6 +83,8 @@ _CLASSES: Dict[str, Type[Error]] = {
 }
 
 
-def new_error(code: str, message: str) -> Error:
+def new_error(code: str, message: str, sqlite_code: Optional[str] = None) -> Error:
     """Return an error of the class for its code."""
-    return _CLASSES.get(code, Error)(code, message)
+    error = _CLASSES.get(sqlite_code or "", _CLASSES.get(code, Error))(code, message)
+    error.sqlite_code = sqlite_code or ""
+    return error

@@ -258,15 +258,18 @@ def point(p: Point) -> Dict[str, Any]:
     return omit_none(id=p.id, vector_b64=vector, meta=p.meta, ttl_ms=milliseconds(p.ttl))
 
 
-def statement(sql: str, params: Params) -> Dict[str, Any]:
+def statement(sql: str, params: Params, expect_rows: Optional[int] = None) -> Dict[str, Any]:
     if isinstance(params, (str, bytes)):
         raise TypeError("params is a sequence or a mapping, such as [value]")
+    values: Params
     if isinstance(params, Mapping):
-        return {"sql": sql, "params": {name: _param(value) for name, value in params.items()}}
-    return {"sql": sql, "params": [_param(value) for value in params]}
+        values = {name: param(value) for name, value in params.items()}
+    else:
+        values = [param(value) for value in params]
+    return omit_none(sql=sql, params=values, expect_rows=expect_rows)
 
 
-def _param(value: Any) -> Any:
+def param(value: Any) -> Any:
     if isinstance(value, (bytes, bytearray, memoryview)):
         return {"blob": b64encode(value).decode()}
     if isinstance(value, datetime):
@@ -278,9 +281,12 @@ def _param(value: Any) -> Any:
     return str(value) if isinstance(value, UUID) else value
 
 
+def read_values(values: Sequence[Any]) -> List[Any]:
+    return [b64decode(v["blob"]) if isinstance(v, dict) else v for v in values]
+
+
 def read_row(columns: Sequence[str], values: Sequence[Any]) -> Dict[str, Any]:
-    values = [b64decode(v["blob"]) if isinstance(v, dict) else v for v in values]
-    return dict(zip(columns, values))
+    return dict(zip(columns, read_values(values)))
 
 
 def read_item(data: Dict[str, Any], value: Any = None) -> Item:

@@ -117,9 +117,12 @@ class Transaction:
         """Remove up to 10,000 vectors whose metadata matches. The outcome is their number."""
         return self._add("vector.delete_matching", _deleted, collection=collection, filter=filter)
 
-    def execute(self, sql: str, params: Params = ()) -> Outcome[Result]:
-        """Run an SQL statement that writes."""
-        return self._add("sql.exec", read_result, **statement(sql, params), rows="arrays")
+    def execute(
+        self, sql: str, params: Params = (), *, expect_rows: Optional[int] = None
+    ) -> Outcome[Result]:
+        """Run an SQL statement that writes, as `Client.execute` does."""
+        members = statement(sql, params, expect_rows)
+        return self._add("sql.exec", read_result, **members, rows="arrays")
 
 
 def _deleted(result: Dict[str, Any]) -> Any:

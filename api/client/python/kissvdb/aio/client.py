@@ -50,11 +50,13 @@ from ..models import (
 )
 from ..nodes import Endpoint
 from ..request import Kind, Request, path, read_request, write_request
+from ..sql import Statements
 from ..stream import Offset, selection, stream, view
 from ..transaction import Transaction
 from ..transport import AsyncNet
 from ..update import update
 from .documents import AsyncDocuments
+from .sql import AsyncSQLTransaction
 from .vectors import AsyncVectors
 
 
@@ -277,13 +279,18 @@ class AsyncClient(AsyncCaller):
             if columns is None:
                 columns = line["columns"]
             elif isinstance(line, dict):
-                raise new_error(line["error"], line["message"])
+                raise new_error(line["error"], line["message"], line.get("sqlite_code"))
             else:
                 yield read_row(columns, line)
 
-    async def execute(self, sql: str, params: Params = ()) -> Result:
-        """Run a statement that writes."""
-        body = encode({**statement(sql, params), "rows": "arrays"})
+    async def execute(
+        self, sql: str, params: Params = (), *, expect_rows: Optional[int] = None
+    ) -> Result:
+        """Run a statement that writes.
+
+        With `expect_rows`, it raises Conflict and has no effect unless it changes that many rows.
+        """
+        body = encode({**statement(sql, params, expect_rows), "rows": "arrays"})
         return read_result(await self._do(write_request("POST", "/v1/sql/exec", body)))
 
     async def execute_script(self, text: str, params: Mapping[str, Any] = {}) -> int:
@@ -296,6 +303,25 @@ class AsyncClient(AsyncCaller):
         return int(response["rows_affected"])
 
     # Transactions
+
+    @asynccontextmanager
+    async def sql_transaction(
+        self, mode: str = "immediate", *, timeout: Optional[TTL] = None
+    ) -> AsyncIterator[AsyncSQLTransaction]:
+        """Begin an SQL transaction. The block commits it, or rolls it back by an exception.
+
+        `mode` is "immediate", which waits to be the only SQL writer; "deferred", whose first write
+        raises Conflict if what it has read is outdated; or "read". The transaction survives the
+        loss of a node, but ends after `timeout` seconds without a statement: 5 by default, at most
+        60. Then its statements and its commit raise Conflict.
+        """
+        statements = await self._run(Statements(self._core, self._options).begin(mode, timeout))
+        try:
+            yield AsyncSQLTransaction(self._core, self._options, statements)
+            await self._run(statements.commit())
+        except BaseException:
+            await self._run(statements.rollback())
+            raise
 
     @asynccontextmanager
     async def transaction(self) -> AsyncIterator[Transaction]:
@@ -311,8 +337,10 @@ class AsyncClient(AsyncCaller):
         """
         tx = Transaction()
         yield tx
-        body = encode({"operations": tx.operations})
-        response = await self._do(write_request("POST", "/v1/tx", body))
+        body: Dict[str, Any] = {"operations": tx.operations}
+        if any("expect_rows" in operation for operation in tx.operations):
+            body["rows"] = "arrays"  # a node that would ignore the condition refuses this member
+        response = await self._do(write_request("POST", "/v1/tx", encode(body)))
         tx.committed(response["results"])
 
     # Changes

@@ -51,11 +51,13 @@ from ..models import (
 )
 from ..nodes import Endpoint
 from ..request import Kind, Request, path, read_request, write_request
+from ..sql import Statements
 from ..stream import Offset, selection, stream, view
 from ..transaction import Transaction
 from ..transport import BlockingNet
 from ..update import update
 from .documents import Documents
+from .sql import SQLTransaction
 from .vectors import Vectors
 
 
@@ -278,13 +280,18 @@ class Client(Caller):
             if columns is None:
                 columns = line["columns"]
             elif isinstance(line, dict):
-                raise new_error(line["error"], line["message"])
+                raise new_error(line["error"], line["message"], line.get("sqlite_code"))
             else:
                 yield read_row(columns, line)
 
-    def execute(self, sql: str, params: Params = ()) -> Result:
-        """Run a statement that writes."""
-        body = encode({**statement(sql, params), "rows": "arrays"})
+    def execute(
+        self, sql: str, params: Params = (), *, expect_rows: Optional[int] = None
+    ) -> Result:
+        """Run a statement that writes.
+
+        With `expect_rows`, it raises Conflict and has no effect unless it changes that many rows.
+        """
+        body = encode({**statement(sql, params, expect_rows), "rows": "arrays"})
         return read_result(self._do(write_request("POST", "/v1/sql/exec", body)))
 
     def execute_script(self, text: str, params: Mapping[str, Any] = {}) -> int:
@@ -297,6 +304,25 @@ class Client(Caller):
         return int(response["rows_affected"])
 
     # Transactions
+
+    @contextmanager
+    def sql_transaction(
+        self, mode: str = "immediate", *, timeout: Optional[TTL] = None
+    ) -> Iterator[SQLTransaction]:
+        """Begin an SQL transaction. The block commits it, or rolls it back by an exception.
+
+        `mode` is "immediate", which waits to be the only SQL writer; "deferred", whose first write
+        raises Conflict if what it has read is outdated; or "read". The transaction survives the
+        loss of a node, but ends after `timeout` seconds without a statement: 5 by default, at most
+        60. Then its statements and its commit raise Conflict.
+        """
+        statements = self._run(Statements(self._core, self._options).begin(mode, timeout))
+        try:
+            yield SQLTransaction(self._core, self._options, statements)
+            self._run(statements.commit())
+        except BaseException:
+            self._run(statements.rollback())
+            raise
 
     @contextmanager
     def transaction(self) -> Iterator[Transaction]:
@@ -312,8 +338,10 @@ class Client(Caller):
         """
         tx = Transaction()
         yield tx
-        body = encode({"operations": tx.operations})
-        response = self._do(write_request("POST", "/v1/tx", body))
+        body: Dict[str, Any] = {"operations": tx.operations}
+        if any("expect_rows" in operation for operation in tx.operations):
+            body["rows"] = "arrays"  # a node that would ignore the condition refuses this member
+        response = self._do(write_request("POST", "/v1/tx", encode(body)))
         tx.committed(response["results"])
 
     # Changes

@@ -1,0 +1,193 @@
+"""Connections."""
+
+from __future__ import annotations
+
+import sqlite3
+import ssl
+import threading
+import weakref
+from contextlib import contextmanager
+from typing import Any, Callable, Iterable, Iterator, Optional, Sequence, Union
+
+from .. import errors
+from ..models import TTL
+from ..sql import Statements
+from ..sync.client import Client
+from .cursor import Cursor, RowFactory
+from .session import LEGACY_TRANSACTION_CONTROL, Session
+from .values import translate
+
+
+class Connection:
+    """A connection to a cluster, with the methods of sqlite3.Connection."""
+
+    Warning = sqlite3.Warning
+    Error = sqlite3.Error
+    InterfaceError = sqlite3.InterfaceError
+    DatabaseError = sqlite3.DatabaseError
+    DataError = sqlite3.DataError
+    OperationalError = sqlite3.OperationalError
+    IntegrityError = sqlite3.IntegrityError
+    InternalError = sqlite3.InternalError
+    ProgrammingError = sqlite3.ProgrammingError
+    NotSupportedError = sqlite3.NotSupportedError
+
+    def __init__(
+        self,
+        endpoints: Union[str, Sequence[str], Client],
+        api_key: Union[str, Callable[[], str]] = "",
+        *,
+        tls: Optional[ssl.SSLContext] = None,
+        timeout: Optional[float] = None,
+        transaction_timeout: Optional[TTL] = None,
+        consistency: str = "linearizable",
+        detect_types: int = 0,
+        isolation_level: Optional[str] = "",
+        autocommit: int = LEGACY_TRANSACTION_CONTROL,
+        check_same_thread: bool = True,
+        cached_statements: int = 0,
+    ) -> None:
+        """Create a connection. It does not contact a node until the first statement.
+
+        `endpoints`, `api_key`, `tls` and `timeout` are those of `Client`. Instead of the first
+        three, several connections may share a client. `transaction_timeout` is the `timeout` of
+        `Client.sql_transaction`. `consistency` is that of `Client.using`; by default a query sees
+        the commits of all connections. The rest are those of sqlite3; the last two have no effect.
+        """
+        if not isinstance(api_key, str) and not callable(api_key):
+            raise TypeError("the second argument is the API key; pass the others by name")
+        if timeout is not None and timeout <= 0:
+            raise ValueError("timeout limits a whole statement, so it must be positive")
+        shared = isinstance(endpoints, Client)
+        client = endpoints if isinstance(endpoints, Client) else Client(endpoints, api_key, tls=tls)
+        client = client.using(timeout=timeout, consistency=consistency)
+        self.row_factory: Optional[RowFactory] = None
+        self._detect_types = detect_types
+        statements = Statements(client._core, client._options, infinity="numbers")
+        self._session = Session(statements, transaction_timeout)
+        self._lock = threading.RLock()
+        self._closed = False
+        self._release = None if shared else weakref.finalize(self, client.close)
+        self.isolation_level, self.autocommit = isolation_level, autocommit
+
+    def _check(self) -> None:
+        if self._closed:
+            raise sqlite3.ProgrammingError("Cannot operate on a closed database.")
+
+    @contextmanager
+    def _use(self) -> Iterator[Session]:
+        """Yield the session to one thread at a time, and translate its errors."""
+        with self._lock:
+            self._check()
+            try:
+                yield self._session
+            except errors.Error as error:
+                raise translate(error) from error
+
+    @property
+    def isolation_level(self) -> Optional[str]:
+        """The mode of implicit transactions; None = there are none."""
+        return self._session.isolation_level
+
+    @isolation_level.setter
+    def isolation_level(self, level: Optional[str]) -> None:
+        if level is None:
+            self.commit()
+        elif level.upper() not in ("", "DEFERRED", "IMMEDIATE", "EXCLUSIVE"):
+            raise ValueError(
+                "isolation_level string must be '', 'DEFERRED', 'IMMEDIATE', or 'EXCLUSIVE'"
+            )
+        self._session.isolation_level = level and level.upper()
+
+    @property
+    def autocommit(self) -> int:
+        """False = every statement is part of a transaction; True = none is, without BEGIN.
+
+        With LEGACY_TRANSACTION_CONTROL, INSERT, UPDATE, DELETE and REPLACE begin a transaction.
+        """
+        return self._session.autocommit
+
+    @autocommit.setter
+    def autocommit(self, value: int) -> None:
+        if value not in (True, False, LEGACY_TRANSACTION_CONTROL):
+            raise ValueError("autocommit must be True, False, or LEGACY_TRANSACTION_CONTROL")
+        with self._use() as session:
+            if value is True:
+                session.commit()
+            session.autocommit = value
+
+    @property
+    def text_factory(self) -> type:
+        """The type of text values, which is always str."""
+        return str
+
+    @text_factory.setter
+    def text_factory(self, factory: type) -> None:
+        if factory is not str:
+            raise sqlite3.NotSupportedError("text_factory must be str")
+
+    @property
+    def in_transaction(self) -> bool:
+        """Whether a transaction awaits its commit or rollback."""
+        return self._session.transaction is not None
+
+    @property
+    def total_changes(self) -> int:
+        """The number of rows that statements have changed, not counting triggers."""
+        return self._session.total_changes
+
+    def commit(self) -> None:
+        """Commit the transaction, if there is one. After an error, call `rollback`."""
+        with self._use() as session:
+            if session.autocommit is not True:
+                session.commit()
+
+    def rollback(self) -> None:
+        """Roll back the transaction, if there is one."""
+        with self._use() as session:
+            if session.autocommit is not True:
+                session.rollback()
+
+    def close(self) -> None:
+        """Roll back, and close the connection."""
+        with self._lock:
+            self._closed = True
+            self._session.rollback()
+            if self._release:
+                self._release()
+
+    def __enter__(self) -> Connection:
+        self._check()
+        return self
+
+    def __exit__(self, kind: Optional[type], *error: object) -> None:
+        """Commit, or roll back after an exception. The connection stays open."""
+        try:
+            if kind is None:
+                self.commit()
+        finally:
+            self.rollback()
+
+    def cursor(self, factory: Callable[[Connection], Cursor] = Cursor) -> Cursor:
+        self._check()
+        cursor = factory(self)
+        cursor.row_factory = self.row_factory or cursor.row_factory
+        return cursor
+
+    def execute(self, sql: str, parameters: Any = ()) -> Cursor:
+        """Call `Cursor.execute` on a new cursor."""
+        return self.cursor().execute(sql, parameters)
+
+    def executemany(self, sql: str, parameters: Iterable[Any]) -> Cursor:
+        """Call `Cursor.executemany` on a new cursor."""
+        return self.cursor().executemany(sql, parameters)
+
+    def executescript(self, script: str) -> Cursor:
+        """Call `Cursor.executescript` on a new cursor."""
+        return self.cursor().executescript(script)
+
+    def create_function(self, *args: Any, **options: Any) -> None:
+        """Raise NotSupportedError."""
+        raise sqlite3.NotSupportedError("statements run on the nodes, which cannot call Python")
+
+    create_aggregate = create_collation = create_window_function = create_function

@@ -1,0 +1,199 @@
+"""Cursors and rows."""
+
+from __future__ import annotations
+
+import sqlite3
+from contextlib import contextmanager
+from itertools import islice
+from typing import (
+    TYPE_CHECKING,
+    Any,
+    Callable,
+    Iterable,
+    Iterator,
+    List,
+    Optional,
+    Sequence,
+    Tuple,
+    Union,
+)
+
+from ..models import encode, read_values
+from .parse import parse, split
+from .session import LEGACY_TRANSACTION_CONTROL, Body, Session
+from .values import bind, column_name, convert, converter
+
+if TYPE_CHECKING:
+    from .connection import Connection
+
+BATCH_STATEMENTS = 1024  # the limit of a request
+BATCH_BYTES = 1 << 20  # after which a batch is sent
+
+Column = Tuple[str, None, None, None, None, None, None]
+RowFactory = Callable[[Any, Tuple[Any, ...]], Any]
+
+
+class Row(Sequence[Any]):
+    """A `row_factory` whose rows are indexed by position or by name, like sqlite3.Row."""
+
+    def __init__(self, cursor: Cursor, values: Tuple[Any, ...]) -> None:
+        self._description, self._values = cursor.description or (), values
+
+    def keys(self) -> List[str]:
+        """Return the names of the columns."""
+        return [column[0] for column in self._description]
+
+    def __getitem__(self, key: Union[int, slice, str]) -> Any:
+        if not isinstance(key, str):
+            return self._values[key]
+        for column, value in zip(self._description, self._values):
+            if column[0].lower() == key.lower():
+                return value
+        raise IndexError("No item with that key")
+
+    def __len__(self) -> int:
+        return len(self._values)
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, Row) and vars(self) == vars(other)
+
+    def __hash__(self) -> int:
+        return hash((self._description, self._values))
+
+
+class _Batch:
+    """Collects writes and sends them in few requests, the last at the end of the block."""
+
+    def __init__(self, session: Session) -> None:
+        self.changes = 0
+        self._session = session
+        self._bodies: List[Body] = []
+        self._bytes = 0
+
+    def __enter__(self) -> _Batch:
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        self.flush()
+
+    def add(self, body: Body) -> None:
+        self._bytes += len(encode(body))
+        self._bodies.append(body)
+        if len(self._bodies) == BATCH_STATEMENTS or self._bytes >= BATCH_BYTES:
+            self.flush()
+
+    def flush(self) -> None:
+        bodies, self._bodies, self._bytes = self._bodies, [], 0
+        if bodies:
+            self.changes += self._session.execute_batch(bodies)
+
+
+class Cursor:
+    """Runs statements, and holds all rows of the last one."""
+
+    def __init__(self, connection: Connection) -> None:
+        self.connection = connection
+        self.row_factory: Optional[RowFactory] = None
+        self.arraysize = 1  #: the default of `fetchmany`
+        self.description: Optional[Tuple[Column, ...]] = None
+        self.rowcount = -1  #: rows changed by an INSERT, UPDATE, DELETE or REPLACE
+        self.lastrowid: Optional[int] = None
+        self._rows: Iterator[Tuple[Any, ...]] = iter(())
+        self._closed = False
+
+    def _check(self) -> None:
+        if self._closed:
+            raise sqlite3.ProgrammingError("Cannot operate on a closed cursor.")
+        self.connection._check()
+
+    @contextmanager
+    def _start(self) -> Iterator[Session]:
+        """Discard the last result, and yield the session."""
+        self._check()
+        self.description, self.rowcount, self._rows = None, -1, iter(())
+        with self.connection._use() as session:
+            yield session
+
+    def execute(self, sql: str, parameters: Any = ()) -> Cursor:
+        """Run a statement, with a sequence of parameters for ? or a mapping for :name."""
+        with self._start() as session:
+            statement = parse(sql)
+            result = session.execute(statement, bind(statement, parameters))
+            if statement.verb:
+                self.lastrowid = session.last_rowid
+        if statement.is_dml:
+            self.rowcount = result["rows_affected"]
+        if result.get("columns"):
+            self._set_rows(result)
+        return self
+
+    def _set_rows(self, result: Body) -> None:
+        detect, columns = self.connection._detect_types, result["columns"]
+        names = [column_name(column, detect) for column in columns]
+        self.description = tuple((name, None, None, None, None, None, None) for name in names)
+        rows: Iterable[Iterable[Any]] = map(read_values, result.get("rows", ()))
+        if detect:
+            converters = [converter(*column, detect) for column in zip(columns, result["types"])]
+            rows = (map(convert, row, converters) for row in rows)
+        self._rows = (tuple(row) for row in rows)
+
+    def executemany(self, sql: str, parameters: Iterable[Any]) -> Cursor:
+        """Run a statement that writes once for each element of `parameters`."""
+        with self._start() as session:
+            statement = parse(sql)
+            if not statement.is_dml and statement.verb != "WITH":
+                raise sqlite3.ProgrammingError("executemany() can only execute DML statements.")
+            session.begin_implicitly(statement)
+            with _Batch(session) as batch:
+                for values in parameters:
+                    batch.add(bind(statement, values))
+        self.rowcount = batch.changes if statement.is_dml else -1
+        return self
+
+    def executescript(self, script: str) -> Cursor:
+        """Commit, and run statements up to the first that fails. No transaction is implied."""
+        with self._start() as session, _Batch(session) as batch:
+            if session.autocommit == LEGACY_TRANSACTION_CONTROL:
+                session.commit()
+            for statement in split(script):
+                body = {"sql": statement.sql}
+                if statement.is_dml:
+                    if not session.autocommit:
+                        session.begin_implicitly(statement)
+                    batch.add(body)
+                else:
+                    batch.flush()
+                    session.execute(statement, body)
+        return self
+
+    def __iter__(self) -> Cursor:
+        return self
+
+    def __next__(self) -> Any:
+        self._check()
+        row, factory = next(self._rows), self.row_factory
+        if factory is sqlite3.Row:  # which takes only the cursors of its module
+            factory = Row
+        return factory(self, row) if factory else row
+
+    def fetchone(self) -> Any:
+        """Return the next row, or None."""
+        return next(self, None)
+
+    def fetchmany(self, size: Optional[int] = None) -> List[Any]:
+        """Return up to `size` rows."""
+        size = self.arraysize if size is None else size
+        return list(islice(self, size if size >= 0 else None))
+
+    def fetchall(self) -> List[Any]:
+        """Return the remaining rows."""
+        return list(self)
+
+    def close(self) -> None:
+        self._closed, self._rows = True, iter(())
+
+    def setinputsizes(self, sizes: Any) -> None:
+        """Do nothing."""
+
+    def setoutputsize(self, size: Any, column: Any = None) -> None:
+        """Do nothing."""

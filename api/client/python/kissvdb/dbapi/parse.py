@@ -1,0 +1,108 @@
+"""What a driver must know of SQL: where statements end, how they begin, and their parameters."""
+
+from __future__ import annotations
+
+import re
+import sqlite3
+from dataclasses import dataclass
+from functools import lru_cache
+from typing import Iterator, List, Optional, Set, Tuple
+
+_TOKEN = re.compile(
+    r"""
+      [ \t\r\n\f\ufeff]+ | --[^\n]* | /\*.*?(?:\*/|\Z)
+    | ( (?:'[^']*')+ | (?:"[^"]*")+ | (?:`[^`]*`)+ | \[[^\]]*\]
+      | \?[0-9]* | [:@]?[\w$\x80-\U0010ffff]+ | . )
+    """,
+    re.VERBOSE | re.DOTALL,
+)
+
+HEAD_TOKENS = 8  # enough for pragmas and for statements about transactions
+MAX_CACHED_LENGTH = 1 << 14
+MAX_PARAMETERS = 32766
+
+
+@dataclass(frozen=True)
+class Statement:
+    """A statement, which need not be valid."""
+
+    sql: str
+    head: Tuple[str, ...]  #: its first tokens, in upper case
+    parameters: Tuple[Optional[str], ...]  #: their names by position; None for ?
+
+    @property
+    def verb(self) -> str:
+        return self.head[0] if self.head else ""
+
+    @property
+    def is_dml(self) -> bool:
+        return self.verb in ("INSERT", "UPDATE", "DELETE", "REPLACE")
+
+    def pragma(self) -> Tuple[str, str]:
+        """Return the name of a pragma and the first token of its value, if it has one."""
+        rest = self.head[3:] if self.head[2:3] == (".",) else self.head[1:]
+        name, _, value, *_ = (*rest, "", "", "")
+        return unquote(name), unquote(value)
+
+
+def unquote(token: str) -> str:
+    return token[1:-1] if token.startswith(("'", '"', "`", "[")) else token
+
+
+def split(script: str) -> Iterator[Statement]:
+    """Yield the statements of a script, except empty ones."""
+    if "\0" in script:
+        raise sqlite3.ProgrammingError("the query contains a null character")
+    tokens: List[str] = []
+    start = end = 0
+    for match in _TOKEN.finditer(script):
+        token = match[1]
+        if token == ";" and not _in_trigger(tokens):
+            if tokens:
+                yield _statement(script[start:end], tokens)
+            tokens = []
+        elif token:
+            start, end = start if tokens else match.start(), match.end()
+            tokens.append(token)
+    if tokens:
+        yield _statement(script[start:end], tokens)
+
+
+def _in_trigger(tokens: List[str]) -> bool:
+    """Report whether the tokens begin a trigger, whose body ends with "; END"."""
+    begins = re.match(r"CREATE (TEMP |TEMPORARY )?TRIGGER\b", " ".join(tokens[:3]), re.IGNORECASE)
+    return bool(begins) and " ".join(tokens[-2:]).upper() != "; END"
+
+
+def _statement(sql: str, tokens: List[str]) -> Statement:
+    names: List[Optional[str]] = []
+    seen: Set[str] = set()
+    for token in tokens:
+        if token == "?":
+            names.append(None)
+        elif token[0] == "?":
+            position = int(token[1:])
+            if not 1 <= position <= MAX_PARAMETERS:
+                message = f"variable number must be between ?1 and ?{MAX_PARAMETERS}"
+                raise sqlite3.OperationalError(message)
+            names += [None] * (position - len(names))
+            names[position - 1] = names[position - 1] or token
+        elif token[0] in ":@$" and len(token) > 1 and token not in seen:
+            seen.add(token)
+            names.append(token)
+    return Statement(sql, tuple(token.upper() for token in tokens[:HEAD_TOKENS]), tuple(names))
+
+
+def parse(sql: str) -> Statement:
+    """Return the only statement of a text."""
+    if not isinstance(sql, str):
+        raise TypeError(f"the statement must be str, not {type(sql).__name__}")
+    return _parse(sql) if len(sql) <= MAX_CACHED_LENGTH else _parse.__wrapped__(sql)
+
+
+@lru_cache(maxsize=256)
+def _parse(sql: str) -> Statement:
+    statements = list(split(sql))
+    if len(statements) > 1:
+        raise sqlite3.ProgrammingError("You can only execute one statement at a time.")
+    return statements[0] if statements else Statement("", (), ())

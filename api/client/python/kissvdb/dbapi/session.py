@@ -1,0 +1,221 @@
+"""The state that SQLite keeps in a connection, and nodes do not: its transaction and pragmas."""
+
+from __future__ import annotations
+
+import re
+import sqlite3
+from contextlib import contextmanager, suppress
+from typing import Any, Dict, Iterator, List, Optional
+
+from ..errors import Conflict, Error, InvalidRequest, Unavailable, new_error
+from ..models import TTL
+from ..sql import Statements, TransactionStatements
+from ..transport import run
+from .parse import Statement, unquote
+
+Body = Dict[str, Any]  # of a request or a response
+
+LEGACY_TRANSACTION_CONTROL = -1
+
+_CONTROL = re.compile(
+    r"(BEGIN( DEFERRED| IMMEDIATE| EXCLUSIVE)?|COMMIT|END|ROLLBACK)( TRANSACTION( (?!TO$)\w+)?)?"
+)
+
+# Pragmas that are part of the data.
+_STORED = {"USER_VERSION", "APPLICATION_ID"}
+
+# Pragmas that tune a connection or a file. Each node has its own settings, so they do nothing.
+_TUNING = set(
+    """AUTO_VACUUM BUSY_TIMEOUT CACHE_SIZE JOURNAL_MODE JOURNAL_SIZE_LIMIT LOCKING_MODE MMAP_SIZE
+    PAGE_SIZE READ_UNCOMMITTED SYNCHRONOUS TEMP_STORE WAL_AUTOCHECKPOINT""".split()
+)
+
+
+class Session:
+    """Runs statements as a connection of SQLite would. It raises the errors of the client."""
+
+    def __init__(self, statements: Statements, transaction_timeout: Optional[TTL]) -> None:
+        self.isolation_level: Optional[str] = ""
+        self.autocommit = LEGACY_TRANSACTION_CONTROL
+        self.transaction: Optional[TransactionStatements] = None
+        self.last_rowid = 0
+        self.total_changes = 0
+        self._statements, self._timeout = statements, transaction_timeout
+        self._savepoints: List[str] = []  # only if the first of them has begun the transaction
+        self._foreign_keys: Optional[bool] = None  # None = the program has not chosen
+        self._defer_foreign_keys = False
+        self._pragmas: Dict[str, bool] = {}  # as they were sent in this transaction
+
+    # Transactions
+
+    def begin(self, mode: str) -> None:
+        if self.transaction:
+            raise sqlite3.OperationalError("cannot start a transaction within a transaction")
+        mode = "immediate" if mode in ("IMMEDIATE", "EXCLUSIVE") else "deferred"
+        try:
+            self.transaction = run(self._statements.begin(mode, self._timeout))
+        except Unavailable as error:
+            if error.code not in ("timeout", "overloaded"):
+                raise
+            raise new_error(error.code, "database is locked", "SQLITE_BUSY") from error
+        self._pragmas = {"foreign_keys": True, "defer_foreign_keys": False}
+
+    def begin_implicitly(self, statement: Statement) -> None:
+        """Begin a transaction if sqlite3 would run the statement in one."""
+        legacy = self.autocommit == LEGACY_TRANSACTION_CONTROL
+        wanted = statement.is_dml and self.isolation_level is not None
+        if not self.transaction and (wanted if legacy else not self.autocommit):
+            self.begin("IMMEDIATE" if statement.is_dml else self.isolation_level or "")
+
+    def commit(self) -> None:
+        """Commit. If that fails, the transaction remains, so that no later part of it commits."""
+        if self.transaction:
+            run(self.transaction.commit())
+            self._ended()
+
+    def rollback(self) -> None:
+        if self.transaction:
+            transaction = self.transaction
+            self._ended()
+            run(transaction.rollback())
+
+    def _ended(self) -> None:
+        self.transaction, self._savepoints, self._defer_foreign_keys = None, [], False
+
+    def _control(self, words: str) -> None:
+        verb, _, mode = words.partition(" ")
+        if verb == "BEGIN":
+            self.begin(mode)
+        elif not self.transaction:
+            verb = "rollback" if verb == "ROLLBACK" else "commit"
+            raise sqlite3.OperationalError(f"cannot {verb} - no transaction is active")
+        elif verb == "ROLLBACK":
+            self.rollback()
+        else:
+            self.commit()
+
+    def _savepoint(self, statement: Statement, body: Body) -> None:
+        name, names = unquote(statement.head[-1]), self._savepoints
+        outermost = not self.transaction and statement.verb == "SAVEPOINT"
+        if outermost:
+            self.begin("DEFERRED")
+        if not self.transaction:
+            raise sqlite3.OperationalError(f"no such savepoint: {name.lower()}")
+        try:
+            run(self.transaction.execute(body))
+        except BaseException:
+            if outermost:
+                self.rollback()
+            raise
+        if statement.verb == "SAVEPOINT":
+            names += [name] if outermost or names else []
+        elif name in names:
+            depth = len(names) - 1 - names[::-1].index(name)
+            del names[depth + (statement.verb == "ROLLBACK") :]
+            if not names:
+                self.commit()
+
+    # Statements
+
+    def execute(self, statement: Statement, body: Body) -> Body:
+        """Run any statement, and return its result."""
+        verb = statement.verb
+        control = _CONTROL.fullmatch(" ".join(statement.head))
+        if control:
+            self._control(control[1])
+        elif verb == "PRAGMA":
+            return self._pragma(statement, body)
+        elif verb:
+            self.begin_implicitly(statement)
+            if verb in ("SAVEPOINT", "RELEASE", "ROLLBACK"):
+                self._savepoint(statement, body)
+            elif verb in ("SELECT", "VALUES", "EXPLAIN", "WITH"):
+                return self._read(statement, body)
+            else:
+                return self._write_one(statement, body)
+        return {}
+
+    def execute_batch(self, bodies: List[Body]) -> int:
+        """Run writes in one request, and return the number of rows changed.
+
+        If one is refused, those before it take effect, as if they had been sent one by one.
+        """
+        try:
+            results = self._write({"statements": bodies})["results"]
+        except InvalidRequest as error:
+            if error.operation:
+                with suppress(Conflict):  # the refusal has ended the transaction
+                    self.execute_batch(bodies[: error.operation])
+            raise
+        changes: int = sum(result["rows_affected"] for result in results)
+        self.total_changes += changes
+        self.last_rowid = results[-1]["last_insert_id"] or self.last_rowid
+        return changes
+
+    def _read(self, statement: Statement, body: Body) -> Body:
+        try:
+            return run((self.transaction or self._statements).query(body))
+        except Error as error:
+            if statement.verb != "WITH" or error.sqlite_code != "SQLITE_READONLY":
+                raise
+        return self._write_one(statement, body)
+
+    def _write_one(self, statement: Statement, body: Body) -> Body:
+        result = self._write(body, drops=statement.head[:2] == ("DROP", "TABLE"))
+        self.total_changes += result["rows_affected"]
+        inserted = statement.verb in ("INSERT", "REPLACE") and result["rows_affected"]
+        if inserted or result["last_insert_id"]:
+            self.last_rowid = result["last_insert_id"]
+        return result
+
+    def _write(self, body: Body, drops: bool = False) -> Body:
+        """Send a write under the pragmas of the connection.
+
+        Programs for sqlite3 expect foreign keys to be off by default, and rebuild a table by
+        dropping it. That must not cascade to the rows that refer to it.
+        """
+        enforce = not drops if self._foreign_keys is None else self._foreign_keys
+        if enforce and not self.transaction:
+            return dict(run(self._statements.execute(body)))
+        pragmas = {"foreign_keys": enforce, "defer_foreign_keys": self._defer_foreign_keys}
+        with self._atomically() as transaction:
+            for name, on in pragmas.items():
+                if self._pragmas[name] != on:
+                    run(transaction.execute({"sql": f"PRAGMA {name}={on:d}"}))
+                    self._pragmas[name] = on
+            return dict(run(transaction.execute(body)))
+
+    @contextmanager
+    def _atomically(self) -> Iterator[TransactionStatements]:
+        """Yield the open transaction, or one that lasts for the block."""
+        if self.transaction:
+            yield self.transaction
+            return
+        self.begin("IMMEDIATE")
+        try:
+            assert self.transaction
+            yield self.transaction
+            self.commit()
+        finally:
+            self.rollback()
+
+    def _pragma(self, statement: Statement, body: Body) -> Body:
+        name, value = statement.pragma()
+        on = re.match(r"[1-9]|(ON|YES|TRUE)$", value) is not None
+        if name in ("FOREIGN_KEYS", "DEFER_FOREIGN_KEYS") and not value:
+            enforced = self._foreign_keys is not False
+            on = enforced if name == "FOREIGN_KEYS" else self._defer_foreign_keys
+            return {"columns": [name.lower()], "types": [None], "rows": [[int(on)]]}
+        if name == "FOREIGN_KEYS":
+            if not self.transaction:  # within one, SQLite ignores it
+                self._foreign_keys = on
+        elif name == "DEFER_FOREIGN_KEYS":
+            self._defer_foreign_keys = on
+        elif name == "JOURNAL_MODE":
+            return run(self._statements.query({"sql": "PRAGMA journal_mode"}))
+        elif name in _STORED and value:
+            self.begin_implicitly(statement)
+            self._write(body)
+        elif not (name in _TUNING and value or name in ("OPTIMIZE", "WAL_CHECKPOINT")):
+            return self._read(statement, body)
+        return {}

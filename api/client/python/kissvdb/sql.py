@@ -1,0 +1,103 @@
+"""SQL requests, within a transaction or outside."""
+
+from __future__ import annotations
+
+import json
+from contextlib import suppress
+from dataclasses import replace
+from typing import Any, Dict, Mapping, Optional
+
+from .call import Call, Options, new_key
+from .core import Core
+from .errors import Error, InvalidRequest, Unavailable, UnknownOutcome, new_error
+from .models import TTL, encode, milliseconds, omit_none
+from .request import read_request, write_request
+
+ROLLBACK_TIMEOUT = 5.0  # after which the transaction is left to its own timeout
+STREAM_ATTEMPTS = 3  # of a query that nodes break off, for example to shut down
+
+
+class Statements:
+    """Sends statements, each as a transaction of its own."""
+
+    def __init__(self, core: Core, options: Options, **members: str) -> None:
+        self._core, self._options = core, options
+        self._members = {"rows": "arrays", **members}  # of each statement
+
+    async def query(self, body: Mapping[str, Any]) -> Dict[str, Any]:
+        """Return the columns and all rows. A response that is cut off is requested again."""
+        request = read_request("/v1/sql/query", encode({**body, **self._members}))
+        request = replace(request, headers={"Accept": "application/x-ndjson"})
+        for _ in range(STREAM_ATTEMPTS):
+            lines = await Call(self._core, self._options, request).read()
+            head, *rows = json.loads(b"[%s]" % lines.rstrip().replace(b"\n", b","))
+            if not rows or isinstance(rows[-1], list):
+                return {**head, "rows": rows}
+            error = new_error(rows[-1]["error"], rows[-1]["message"], rows[-1].get("sqlite_code"))
+            if error.code != "overloaded":
+                break
+        raise error
+
+    async def execute(self, body: Mapping[str, Any]) -> Any:
+        """Return the decoded response to a write."""
+        return await self._write("exec", {**body, **self._members}, self._options)
+
+    async def begin(self, mode: str, timeout: Optional[TTL]) -> TransactionStatements:
+        if self._options.key:
+            raise InvalidRequest("invalid_argument", "a key is for one write, not a transaction")
+        body = omit_none(mode=mode, timeout_ms=milliseconds(timeout))
+        try:
+            response = await self._write("begin", body, self._options)
+        except UnknownOutcome as error:  # a transaction whose id is lost writes nothing
+            raise Unavailable("timeout", "the transaction could not begin in time") from error
+        # Its queries pass through the log, so the leader answers them soonest.
+        options = replace(self._options, consistency="linearizable")
+        members = {**self._members, "transaction": response["transaction"]}
+        return TransactionStatements(self._core, options, **members)
+
+    async def _write(self, route: str, body: Mapping[str, Any], options: Options) -> Any:
+        request = write_request("POST", "/v1/sql/" + route, encode(body))
+        return json.loads(await Call(self._core, options, request).read())
+
+
+class TransactionStatements(Statements):
+    """Sends the statements of an open transaction."""
+
+    def __init__(self, core: Core, options: Options, **members: str) -> None:
+        super().__init__(core, options, **members)
+        self._id = members["transaction"]
+        self._commit_key = ""
+        self._unanswered = 0  # writes that may or may not have run
+
+    async def execute(self, body: Mapping[str, Any]) -> Any:
+        self._unanswered += 1
+        try:
+            response = await super().execute(body)
+        except (Error, TypeError, ValueError) as error:  # refused, or not sent
+            self._unanswered -= not isinstance(error, UnknownOutcome)
+            raise
+        self._unanswered -= 1
+        return response
+
+    async def undo(self, savepoint: str) -> None:
+        """Roll back to a savepoint and release it. If that fails, nothing can be committed."""
+        self._unanswered += 1
+        with suppress(Error):
+            await self.execute({"sql": f"ROLLBACK TO {savepoint}"})
+            await self.execute({"sql": f"RELEASE {savepoint}"})
+            self._unanswered -= 1
+
+    async def commit(self) -> None:
+        """Commit, unless the effect of a statement is unknown. A repeat has the same outcome."""
+        if self._unanswered:
+            await self.rollback()
+            raise new_error("transaction_ended", "rolled back after a statement that did not end")
+        self._commit_key = self._commit_key or new_key(self._core.skew)
+        options = replace(self._options, key=self._commit_key)
+        await self._write("commit", {"transaction": self._id}, options)
+
+    async def rollback(self) -> None:
+        """Roll back. It does not fail, because a transaction that is abandoned times out."""
+        options = replace(self._options, timeout=min(self._options.timeout, ROLLBACK_TIMEOUT))
+        with suppress(Error):
+            await self._write("rollback", {"transaction": self._id}, options)

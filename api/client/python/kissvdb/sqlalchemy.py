@@ -1,0 +1,159 @@
+"""The SQLAlchemy dialect: SQLite's, over `kissvdb.dbapi`.
+
+    create_engine("kissvdb://:API_KEY@a:9917?host=b:9917&host=c:9917&tls=true")
+"""
+
+from __future__ import annotations
+
+import re
+import ssl
+import weakref
+from types import ModuleType
+from typing import Any, Callable, Dict, List, Optional, Tuple
+
+from sqlalchemy import exc, util
+from sqlalchemy.dialects.sqlite.base import SQLiteCompiler, SQLiteDialect, SQLiteExecutionContext
+
+from . import dbapi
+from .sync.client import Client
+
+DEFAULT_PORT = 9917
+RESERVED_TABLE = "_kissvdb"
+
+_USAGE = "the URL must be like kissvdb://:API_KEY@a:9917?host=b:9917&host=c:9917"
+
+# The parameters of a URL that are arguments of connect.
+_ARGUMENTS: Dict[str, Callable[[str], Any]] = {
+    "timeout": float,
+    "transaction_timeout": float,
+    "consistency": str,
+    "check_same_thread": util.asbool,
+}
+
+# The values of Connection.autocommit.
+_LEVELS = {
+    "READ COMMITTED": dbapi.LEGACY_TRANSACTION_CONTROL,
+    "READ UNCOMMITTED": dbapi.LEGACY_TRANSACTION_CONTROL,
+    "SERIALIZABLE": False,
+    "AUTOCOMMIT": True,
+}
+
+
+class Compiler(SQLiteCompiler):
+    """Marks the statements that announce a write."""
+
+    locks = False
+
+    def for_update_clause(self, select: Any, **options: Any) -> str:
+        self.locks = True
+        return ""
+
+    def visit_savepoint(self, savepoint: Any, **options: Any) -> Any:
+        self.locks = True  # outside a transaction, its release would commit
+        return super().visit_savepoint(savepoint, **options)
+
+
+class ExecutionContext(SQLiteExecutionContext):
+    """Begins the transaction before a statement that announces a write."""
+
+    def pre_exec(self) -> None:
+        connection = self.cursor.connection
+        implicit = connection.autocommit is not True and connection.isolation_level is not None
+        if getattr(self.compiled, "locks", False) and implicit and not connection.in_transaction:
+            connection.execute("BEGIN IMMEDIATE")
+
+
+class Dialect(SQLiteDialect):
+    """The dialect of kissvdb:// URLs.
+
+    Its name remains "sqlite", by which Alembic, type variants and sqlite_* options select it.
+    """
+
+    driver = "kissvdb"
+    supports_statement_cache = True
+    description_encoding = None
+    statement_compiler = Compiler
+    execution_ctx_cls = ExecutionContext
+
+    def __init__(self, **options: Any) -> None:
+        super().__init__(**options)
+        self._clients: Dict[Tuple[Any, ...], Client] = {}
+
+    @classmethod
+    def import_dbapi(cls) -> ModuleType:
+        return dbapi
+
+    dbapi = import_dbapi  # its name before SQLAlchemy 2
+
+    def create_connect_args(self, url: Any) -> Tuple[List[Any], Dict[str, Any]]:
+        query = dict(url.query)
+        hosts = [_authority(url.host, url.port)] if url.host else []
+        hosts += [_parse_host(host) for host in util.to_list(query.pop("host", []))]
+        if not hosts or url.database or url.username and not url.password:
+            raise exc.ArgumentError(_USAGE)
+        ca = query.pop("ca", None)
+        scheme = "https" if util.asbool(query.pop("tls", bool(ca))) else "http"
+        unknown = sorted(query.keys() - _ARGUMENTS.keys())
+        if unknown:
+            known = ", ".join(["host", "tls", "ca", *_ARGUMENTS])
+            raise exc.ArgumentError(f"the URL has the parameter {unknown[0]}; known are {known}")
+        options = {name: _ARGUMENTS[name](value) for name, value in query.items()}
+        options["api_key"] = url.password or ""
+        options["tls"] = ssl.create_default_context(cafile=ca) if ca else None
+        return [[f"{scheme}://{host}" for host in hosts]], options
+
+    def connect(self, endpoints: List[str], api_key: Any, tls: Any, **options: Any) -> Any:
+        """Return a connection. Those of an engine share a client, which knows all nodes."""
+        key = (*endpoints, api_key, tls)
+        if key not in self._clients:
+            client = self._clients.setdefault(key, Client(endpoints, api_key, tls=tls))
+            weakref.finalize(self, client.close)
+        return dbapi.connect(self._clients[key], **options)
+
+    def _get_server_version_info(self, connection: Any) -> Tuple[int, ...]:
+        version = connection.exec_driver_sql("SELECT sqlite_version()").scalar()
+        return tuple(map(int, version.split(".")))
+
+    def do_ping(self, connection: Any) -> bool:
+        return True  # a connection is bound to no socket and no node
+
+    def is_disconnect(self, error: Exception, connection: Any, cursor: Any) -> bool:
+        return isinstance(error, dbapi.ProgrammingError) and "closed database" in str(error)
+
+    def do_commit(self, connection: Any) -> None:
+        try:
+            connection.commit()
+        finally:
+            connection.rollback()  # SQLAlchemy takes a failed commit for the end
+
+    def get_isolation_level_values(self, connection: Any) -> List[str]:
+        return list(_LEVELS)
+
+    def get_isolation_level(self, connection: Any) -> str:
+        return next(name for name, value in _LEVELS.items() if value == connection.autocommit)
+
+    def set_isolation_level(self, connection: Any, level: str) -> None:
+        level = level.replace("_", " ")
+        if level not in _LEVELS:
+            raise exc.ArgumentError(f"isolation_level is {level!r}; known are {', '.join(_LEVELS)}")
+        connection = getattr(connection, "dbapi_connection", connection)
+        connection.autocommit = _LEVELS[level]
+        connection.isolation_level = "IMMEDIATE"
+
+    def get_schema_names(self, connection: Any, **options: Any) -> List[str]:
+        return ["main"]
+
+    def get_table_names(self, connection: Any, *args: Any, **options: Any) -> List[str]:
+        names = super().get_table_names(connection, *args, **options)
+        return [name for name in names if name != RESERVED_TABLE]
+
+
+def _parse_host(text: str) -> str:
+    match = re.fullmatch(r"(?:\[([0-9a-fA-F:.]+)\]|([\w.-]+))(?::(\d+))?", text)
+    if not match:
+        raise exc.ArgumentError(_USAGE)
+    return _authority(match[1] or match[2], int(match[3] or 0))
+
+
+def _authority(host: str, port: Optional[int]) -> str:
+    return f"{f'[{host}]' if ':' in host else host}:{port or DEFAULT_PORT}"

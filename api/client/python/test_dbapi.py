@@ -1,0 +1,268 @@
+"""Tests of kissvdb.dbapi, most of which compare it with the module sqlite3."""
+
+import os
+import sqlite3
+import sys
+import threading
+import unittest
+from datetime import date, datetime
+
+from kissvdb import Client, dbapi
+
+URL = os.environ["KISSVDB_URL"]
+
+SCHEMA = """
+    CREATE TABLE parent (id INTEGER PRIMARY KEY, v UNIQUE CHECK (v IS NOT 'bad'));
+    CREATE TABLE child (parent INTEGER NOT NULL REFERENCES parent ON DELETE CASCADE);
+    CREATE TABLE dates (day DATE, at TIMESTAMP);
+"""
+DROP = "DROP TABLE child; DROP TABLE IF EXISTS parent; DROP TABLE dates"
+INSERT, ALL = "INSERT INTO parent (v) VALUES (?)", "SELECT * FROM parent"
+
+
+def observe(connection, step):
+    """Run a step, and return all that a program can tell afterwards.
+
+    A step is a statement, a statement with its parameters, or a function of a cursor.
+    """
+    cursor = connection.cursor()
+    try:
+        if callable(step):
+            step(cursor)
+        else:
+            cursor.execute(*([step] if isinstance(step, str) else step))
+        rows = repr(cursor.fetchall())  # in which 1.0 is not 1
+    except sqlite3.ProgrammingError:
+        return "misuse", connection.in_transaction  # the message depends on Python's version
+    except Exception as error:
+        return type(error), str(error), connection.in_transaction
+    return rows, cursor.description, cursor.rowcount, cursor.lastrowid, connection.in_transaction
+
+
+def commit(cursor):
+    cursor.connection.commit()
+
+
+def rollback(cursor):
+    cursor.connection.rollback()
+
+
+def many(sql, parameters):
+    return lambda cursor: cursor.executemany(sql, parameters)
+
+
+def script(text):
+    return lambda cursor: cursor.executescript(text)
+
+
+class DBAPITest(unittest.TestCase):
+    def setUp(self):
+        self.db = self.connect()
+        self.db.executescript(SCHEMA)
+        self.addCleanup(self.db.executescript, DROP)
+
+    def connect(self, **options):
+        connection = dbapi.connect([URL], **{"transaction_timeout": 60, **options})
+        self.addCleanup(connection.close)
+        return connection
+
+    def compare(self, *steps, **options):
+        if sys.version_info < (3, 11):
+            self.skipTest("the driver follows sqlite3 of Python 3.11")
+        ours, twin = self.connect(**options), sqlite3.connect(":memory:", **options)
+        self.addCleanup(twin.close)
+        twin.executescript(SCHEMA)
+        for step in (*steps, rollback, ALL, "SELECT * FROM child"):
+            self.assertEqual(observe(ours, step), observe(twin, step), step)
+
+    def test_values(self):
+        values = [None, True, -(2**63), 2**63 - 1, 2**63, 2.0, -0.0, 1e300, 0.1, 5e-324]
+        values += [float("inf"), float("-inf"), float("nan"), "", "ñ\n\0'", "1", [], object()]
+        values += [b"", b"\0\xff", bytearray(b"a"), memoryview(b"b"), date(2024, 2, 29)]
+        self.compare(
+            *[("SELECT ?1, typeof(?1)", [value]) for value in values],
+            *[(INSERT, [value]) for value in values[:16]],
+            commit,
+        )
+
+    def test_converters(self):
+        self.compare(
+            ("INSERT INTO dates VALUES (?, ?)", [date(2024, 2, 29), datetime(2024, 2, 29, 1, 2)]),
+            "INSERT INTO dates VALUES (NULL, NULL)",
+            'SELECT *, max(day) AS "last [date]" FROM dates GROUP BY day',
+            detect_types=dbapi.PARSE_DECLTYPES | dbapi.PARSE_COLNAMES,
+        )
+
+    def test_parameters(self):
+        self.compare(
+            ("SELECT -- :e\n:a, @b, $c, :a, ':d'", {"a": 1, "b": 2, "c": 3, "other": object()}),
+            ("SELECT ?2, ?, ?1 /* ? */, 1 AS [?], 2 AS a$b", (1, 2, 3)),
+            ("SELECT :a", {}),
+            ("SELECT ?", {"a": 1}),
+            ("SELECT ?", ()),
+            ("SELECT ?", "ab"),
+            ("SELECT ?", 1),
+        )
+
+    def test_statements(self):
+        self.compare(
+            "",
+            " -- nothing",
+            "SELECT 1 AS a, 2 AS a;  -- end",
+            "SELECT 1; SELECT 2",
+            "SELEC 1",
+            "SELECT 'open",
+            "SELECT * FROM nothing",
+            ALL,
+            "/* first */ insert into parent values (7, 'a'), (8, 'b')",
+            "UPDATE parent SET v = v || v",
+            "INSERT INTO parent VALUES (7, 'c')",
+            "INSERT INTO parent VALUES (9, 'aa')",
+            "INSERT INTO parent VALUES (9, 'bad')",
+            "INSERT INTO parent VALUES ('x', 'x')",
+            "INSERT INTO child VALUES (NULL)",
+            "INSERT OR IGNORE INTO parent VALUES (7, 'c')",
+            "REPLACE INTO parent VALUES (0, 'zero') RETURNING id, v",
+            "DELETE FROM parent WHERE id = 99 RETURNING id",
+            commit,
+            "WITH n AS (SELECT 20) INSERT INTO parent SELECT *, 'with' FROM n",
+            "WITH n AS (SELECT 20) SELECT * FROM n",
+            "PRAGMA main.table_info(child)",
+            "PRAGMA user_version = 7",
+            "PRAGMA user_version",
+            "PRAGMA synchronous = OFF",
+        )
+
+    def test_transactions(self):
+        self.compare(
+            *[(INSERT, [1]), "BEGIN", "CREATE TABLE undone (a)", rollback, "SELECT * FROM undone"],
+            *["COMMIT", "ROLLBACK", "RELEASE a", commit],
+            *["BEGIN IMMEDIATE TRANSACTION", (INSERT, [2]), "END;"],
+            *["begin", ALL, "SAVEPOINT a", (INSERT, [3]), "RELEASE a", "ROLLBACK TRANSACTION"],
+            *["SAVEPOINT a", (INSERT, [4]), "SAVEPOINT b", 'SAVEPOINT "A"', (INSERT, [5])],
+            *["RELEASE a", "ROLLBACK TO b", "RELEASE c", "ROLLBACK TO SAVEPOINT b", "RELEASE A"],
+            *[(INSERT, [6]), lambda c: setattr(c.connection, "isolation_level", None)],
+            *[(INSERT, [7]), rollback, "BEGIN", (INSERT, [8])],
+        )
+
+    def test_executemany(self):
+        self.compare(
+            many(INSERT, []),
+            many(INSERT, [[n] for n in range(2100)]),
+            many("UPDATE parent SET v = -v WHERE v > :n", [{"n": 2000}, {"n": 1990}]),
+            many(INSERT, [["a"], ["b"], ["a"], ["c"]]),
+            many(INSERT, [["d"], [], ["e"]]),
+            many(ALL, [[]]),
+            commit,
+        )
+
+    def test_executemany_sends_few_requests_of_limited_size(self):
+        with Client(URL) as client:
+            db = dbapi.connect(client, isolation_level=None)
+            for count, width in ((1025, 1), (3, 600000)):
+                db.execute(ALL + " LIMIT 0")
+                before = client.offset
+                db.executemany(INSERT, ([f"{n:{width}}"] for n in range(count)))
+                self.assertEqual(client.offset - before, 2)  # each request is one event
+
+    def test_executescript(self):
+        self.compare(
+            (INSERT, [1]),
+            script(
+                """CREATE TRIGGER t AFTER INSERT ON parent BEGIN
+                       INSERT INTO child SELECT CASE WHEN 1 THEN new.id END; SELECT ';';
+                   END;; INSERT INTO parent (v) VALUES ('a;b'); SELECT 1"""
+            ),
+            script("INSERT INTO parent VALUES (5, 5); INSERT INTO parent VALUES (5, 6); BEGIN"),
+            script("BEGIN; DELETE FROM child; ROLLBACK; BEGIN; DELETE FROM child"),
+        )
+
+    def test_foreign_keys(self):
+        self.compare(
+            *["PRAGMA foreign_keys = ON", "INSERT INTO child VALUES (1)"],
+            *["PRAGMA foreign_keys = OFF", "PRAGMA foreign_keys", "PRAGMA defer_foreign_keys = 1"],
+            *["INSERT INTO child VALUES (1)", (INSERT, [1]), commit, "PRAGMA defer_foreign_keys"],
+            *["PRAGMA foreign_keys = OFF", "PRAGMA foreign_keys", "DELETE FROM parent"],
+            *["SELECT * FROM child", (INSERT, [2]), commit],
+            *["PRAGMA foreign_keys = ON", "DELETE FROM parent", "SELECT * FROM child"],
+        )
+
+    def test_rebuilding_a_table_does_not_cascade(self):
+        self.compare(
+            *[(INSERT, [1]), "INSERT INTO child VALUES (1)", "DROP TABLE nothing"],
+            "CREATE TABLE new (id INTEGER PRIMARY KEY, v)",
+            *["INSERT INTO new SELECT * FROM parent", "DROP TABLE parent"],
+            *["ALTER TABLE new RENAME TO parent", commit],
+        )
+        self.assertRaises(dbapi.IntegrityError, self.db.execute, "DROP TABLE parent")
+        self.assertEqual(self.db.execute("SELECT * FROM child").fetchall(), [(1,)])
+        self.assertRaises(dbapi.IntegrityError, self.db.execute, "INSERT INTO child VALUES (9)")
+        self.db.rollback()
+
+    def test_large_results(self):
+        numbers = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 12000) SELECT "
+        overflow = numbers + "abs(-9223372036854763808 - i) FROM n"  # in the last row
+        self.compare(numbers + "i FROM n", overflow, "BEGIN", numbers + "i FROM n", overflow)
+
+    def test_cursors_and_rows(self):
+        self.db.row_factory = sqlite3.Row
+        cursor = self.db.execute("SELECT column1 AS n FROM (VALUES (1), (2), (3), (4), (5))")
+        row = cursor.fetchone()
+        self.assertEqual((row["N"], row[0], dict(row), tuple(row)), (1, 1, {"n": 1}, (1,)))
+        rest = cursor.fetchmany(), cursor.fetchmany(2), list(cursor), cursor.fetchall()
+        self.assertEqual([len(rows) for rows in rest], [1, 2, 1, 0])
+        cursor.close()
+        self.assertRaises(dbapi.ProgrammingError, cursor.fetchone)
+        other = self.connect()
+        other.execute(INSERT, [1])
+        other.close()
+        self.assertRaises(dbapi.ProgrammingError, other.commit)
+        with self.assertRaises(dbapi.IntegrityError) as refused, self.db:
+            self.db.executemany(INSERT, [[1], [1]])
+        self.assertEqual(refused.exception.sqlite_errorname, "SQLITE_CONSTRAINT_UNIQUE")
+        self.assertEqual(self.db.execute(ALL).fetchall(), [])
+        version = self.db.execute("SELECT sqlite_version()").fetchone()[0]
+        self.assertGreaterEqual(tuple(map(int, version.split("."))), dbapi.sqlite_version_info)
+
+    def test_no_part_of_an_ended_transaction_commits(self):
+        self.db.execute(INSERT, [1])
+        twice = "INSERT OR ROLLBACK INTO parent (v) VALUES (?)"
+        self.assertRaises(dbapi.IntegrityError, self.db.executemany, twice, [[2], [2]])
+        self.assertRaises(dbapi.OperationalError, self.db.execute, INSERT, [3])
+        self.assertRaises(dbapi.OperationalError, self.db.commit)
+        self.db.rollback()
+        self.assertEqual(self.db.execute(ALL).fetchall(), [])
+
+    def test_arguments_of_sqlite3_that_mean_something_else(self):
+        self.assertRaises(ValueError, dbapi.connect, "app.db")
+        self.assertRaises(TypeError, dbapi.connect, URL, 5.0)
+        self.assertRaises(ValueError, dbapi.connect, URL, timeout=0)
+        self.assertRaises(dbapi.NotSupportedError, setattr, self.db, "text_factory", bytes)
+
+    def test_locked(self):
+        self.db.execute(INSERT, [1])
+        with self.assertRaisesRegex(dbapi.OperationalError, "database is locked"):
+            # Its begin may yet get the lock, and then holds it until it times out.
+            self.connect(timeout=0.3, transaction_timeout=0.1).execute(INSERT, [2])
+        self.db.rollback()
+
+    def test_connections_see_each_others_commits(self):
+        def count(connection):
+            for _ in range(10):
+                with connection:
+                    (n,) = connection.execute("SELECT count(*) FROM parent").fetchone()
+                    connection.execute(INSERT, [n])
+
+        with Client(URL) as client:
+            options = {"autocommit": False, "isolation_level": "IMMEDIATE"}
+            pool = [dbapi.connect(client, transaction_timeout=60, **options) for _ in range(4)]
+            threads = [threading.Thread(target=count, args=[connection]) for connection in pool]
+            for thread in threads:
+                thread.start()
+            for thread in threads:
+                thread.join()
+        self.assertEqual(self.db.execute("SELECT count(*) FROM parent").fetchone(), (40,))
+
+
+if __name__ == "__main__":
+    unittest.main()
