@@ -42,6 +42,7 @@ type Class struct {
 func Classify(sql string) (Class, error) {
 	l := lexer{text: sql}
 	var c Class
+	var ended bool // by a semicolon
 	switch word := firstWord(sql); word {
 	case "SELECT", "VALUES", "":
 		return Class{Verb: VerbRead, ReadsCounters: ReadsCounters(sql)}, nil
@@ -53,7 +54,7 @@ func Classify(sql string) (Class, error) {
 		if _, end := l.statement(); end == tokenUnterminated {
 			return c, refuse("incomplete input")
 		}
-		c = classifyPragma(sql)
+		c, ended = classifyPragma(sql), true
 	case "BEGIN":
 		l.accept(word)
 		c = Class{Verb: VerbBegin, Mode: l.mode()}
@@ -73,7 +74,6 @@ func Classify(sql string) (Class, error) {
 	default:
 		return Class{Verb: VerbWrite, ReadsCounters: countsRows(sql) && ReadsCounters(sql)}, nil
 	}
-	ended := c.Verb < VerbBegin // l.statement has consumed the semicolon of a pragma
 	for l.accept(";") {
 		ended = true
 	}
