@@ -13,7 +13,7 @@ func (h *handlers) routes() []*route {
 	putParams := params("ttl_ms", "keep_ttl", "if_revision")
 	streamParams := params("since", "types", "key_prefix", "prefix", "collection", "progress", "lastEventId", "access_token",
 		"snapshot", "filter", "filters", "tables")
-	return []*route{
+	data := []*route{
 		get("/v1/state", h.keys.list, perItem, params("prefix", "key_prefix", "limit", "after")),
 		get("/v1/state/{key}", h.keys.get, reads("state/{key}")),
 		put("/v1/state/{key}", h.keys.put, writes("state/{key}"), revisioned, putParams, takes(shapeOf[putBody]())),
@@ -62,7 +62,13 @@ func (h *handlers) routes() []*route {
 
 		get("/v1/stream", h.stream.serve, perItem, streamParams, untraced),
 		get("/v1/events", h.stream.serve, perItem, streamParams, untraced),
+	}
+	return append(data, h.adminRoutes()...)
+}
 
+// adminRoutes returns the part of the table for administration and pages.
+func (h *handlers) adminRoutes() []*route {
+	return []*route{
 		get("/v1/cluster", h.cluster.get, reads("cluster")),
 		post("/v1/cluster/members", h.cluster.addMember, writes("*"), takes(shapeOf[memberBody]())),
 		del("/v1/cluster/members/{id}", h.cluster.removeMember, writes("*")),
