@@ -211,8 +211,8 @@ func appendChange(dst []byte, row *record.SQLChange) []byte {
 	return append(appendMember(append(dst, ','), "table", row.Table), '}')
 }
 
-// appendKey appends a primary key. Its values have the form of a statement's parameters, in
-// which there is no infinity: it becomes null.
+// appendKey appends a primary key. Its values have the form of a statement's parameters, except
+// that infinity becomes null: many JSON parsers refuse 9e999.
 func appendKey(dst []byte, key record.SQLKey) []byte {
 	separator := byte('{')
 	for column, v := range key.Columns() {
