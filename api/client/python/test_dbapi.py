@@ -159,7 +159,7 @@ class DBAPITest(unittest.TestCase):
     def test_executemany_sends_few_requests_of_limited_size(self):
         with Client(URL) as client:
             db = dbapi.connect(client, isolation_level=None)
-            for count, width in ((1025, 1), (3, 600000)):
+            for count, width in ((1025, 1), (3, 200000)):
                 db.execute(ALL + " LIMIT 0")
                 before = client.offset
                 db.executemany(INSERT, ([f"{n:{width}}"] for n in range(count)))

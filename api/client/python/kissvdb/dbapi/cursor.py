@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from .connection import Connection
 
 BATCH_STATEMENTS = 1024  # the limit of a request
-BATCH_BYTES = 1 << 20  # after which a batch is sent
+BATCH_BYTES = 1 << 19  # unless it has a single statement
 
 Column = Tuple[str, None, None, None, None, None, None]
 RowFactory = Callable[[Any, Tuple[Any, ...]], Any]
@@ -77,10 +77,11 @@ class _Batch:
         self.flush()
 
     def add(self, body: Body) -> None:
-        self._bytes += len(encode(body))
-        self._bodies.append(body)
-        if len(self._bodies) == BATCH_STATEMENTS or self._bytes >= BATCH_BYTES:
+        size = len(encode(body))
+        if len(self._bodies) == BATCH_STATEMENTS or self._bytes + size > BATCH_BYTES:
             self.flush()
+        self._bodies.append(body)
+        self._bytes += size
 
     def flush(self) -> None:
         bodies, self._bodies, self._bytes = self._bodies, [], 0
