@@ -1,6 +1,7 @@
 package sqldriver
 
 import (
+	"cmp"
 	"context"
 	"database/sql/driver"
 	"errors"
@@ -80,7 +81,8 @@ func (c *conn) Close() (err error) {
 	return err
 }
 
-// ExecContext implements driver.ExecerContext. It returns the result of the last statement.
+// ExecContext implements driver.ExecerContext. As in SQLite, the result is that of the last
+// INSERT, UPDATE or DELETE of the connection.
 func (c *conn) ExecContext(ctx context.Context, text string, args []driver.NamedValue) (driver.Result, error) {
 	last, err := c.run(ctx, text, args)
 	if err == nil {
@@ -89,7 +91,7 @@ func (c *conn) ExecContext(ctx context.Context, text string, args []driver.Named
 	if err != nil {
 		return nil, convertError(err)
 	}
-	return result{c.lastInsertID, last.affected}, nil
+	return result{c.lastInsertID, c.changes}, nil
 }
 
 // QueryContext implements driver.QueryerContext. It returns the rows of the last statement.
@@ -168,7 +170,9 @@ func (c *conn) query(ctx context.Context, s *statement) (*rows, error) {
 
 // exec runs statements that write. If one fails, none takes effect.
 func (c *conn) exec(ctx context.Context, batch []statement) (*rows, error) {
-	request, err := c.sendKeySettings(ctx)
+	keys := c.keys
+	keys.off = keys.off || len(batch) == 1 && batch[0].dropsTable()
+	request, err := c.sendKeySettings(ctx, keys)
 	if err != nil {
 		return nil, err
 	}
@@ -176,9 +180,7 @@ func (c *conn) exec(ctx context.Context, batch []statement) (*rows, error) {
 	for i := range batch {
 		s := &batch[i]
 		c.carryRowID(s)
-		// Programs rebuild tables without turning foreign keys off, because that is SQLite's
-		// default. DROP TABLE would delete the rows that refer to the table.
-		guard := !c.keys.off && s.word(0) == "DROP" && s.word(1) == "TABLE"
+		guard := !keys.off && s.dropsTable()
 		if guard {
 			request = append(request, keysOff)
 		}
@@ -200,24 +202,28 @@ func (c *conn) exec(ctx context.Context, batch []statement) (*rows, error) {
 		c.count(&batch[i], last)
 	}
 	r := newRows(last.Columns, last.Types)
-	r.arrays, r.affected = last.Rows.Rows, last.RowsAffected
+	r.arrays = last.Rows.Rows
 	return r, nil
 }
 
+// dropsTable reports whether s must run with foreign keys off. Programs rebuild tables without
+// turning them off, because that is SQLite's default, and DROP TABLE would delete the rows
+// that refer to the table.
+func (s *statement) dropsTable() bool { return s.word(0) == "DROP" && s.word(1) == "TABLE" }
+
 // sendKeySettings sends the settings to the open transaction. Without one, it returns them
 // as the first statements of the request.
-func (c *conn) sendKeySettings(ctx context.Context) ([]client.Statement, error) {
+func (c *conn) sendKeySettings(ctx context.Context, keys keySettings) ([]client.Statement, error) {
 	if c.tx == nil {
-		pragmas := c.keys.since(keySettings{})
 		c.keys.deferred = false // it lasts until a commit
-		return pragmas, nil
+		return keys.since(keySettings{}), nil
 	}
-	// They get their own request, so that a refused statement does not take them along.
-	if pragmas := c.keys.since(c.tx.keys); pragmas != nil {
+	// They get their own request, because a refused one that has changed them ends the transaction.
+	if pragmas := keys.since(c.tx.keys); pragmas != nil {
 		if _, err := c.tx.ExecAll(ctx, pragmas...); err != nil {
 			return nil, err
 		}
-		c.tx.keys = c.keys
+		c.tx.keys = keys
 	}
 	return nil, nil
 }
@@ -225,13 +231,8 @@ func (c *conn) sendKeySettings(ctx context.Context) ([]client.Statement, error) 
 // count updates the values of last_insert_rowid() and changes().
 func (c *conn) count(s *statement, r *client.Result) {
 	switch s.verb() {
-	case "INSERT", "REPLACE":
-		if r.LastInsertID != 0 || r.RowsAffected > 0 {
-			c.lastInsertID = r.LastInsertID
-		}
-		c.changes = r.RowsAffected
-	case "UPDATE", "DELETE":
-		c.changes = r.RowsAffected
+	case "INSERT", "REPLACE", "UPDATE", "DELETE":
+		c.lastInsertID, c.changes = cmp.Or(r.LastInsertID, c.lastInsertID), r.RowsAffected
 	}
 }
 

@@ -175,14 +175,14 @@ func TestStatements(t *testing.T) {
 	c.want("[8 2]", "SELECT last_insert_rowid(), changes()")
 	want(8, 1, "WITH gone(id) AS (VALUES (7)), b AS (SELECT 1) DELETE FROM t WHERE id IN gone RETURNING id")
 	want(9, 1, "INSERT INTO t (a) VALUES (last_insert_rowid())")
-	want(0, 1, "INSERT INTO t VALUES (0, 0)")
-	c.want("[0 0 8 y 9 8]", "WITH a AS (SELECT * FROM t) SELECT * FROM a")
+	want(9, 1, "BEGIN; INSERT INTO t VALUES (8, 0) ON CONFLICT DO UPDATE SET a = 'z'; COMMIT")
+	c.want("[8 z 9 8]", "WITH a AS (SELECT * FROM t) SELECT * FROM a")
 	c.want("[7]", "SELECT id FROM log")
 	c.want("[3]", "PRAGMA user_version")
 	c.want("[wal]", "PRAGMA journal_mode=WAL")
 	want(1501, 1, strings.Repeat("INSERT INTO log VALUES (1);", 1500))
 	c.fails("integer overflow", "SELECT abs(v) FROM (SELECT 1 v UNION ALL SELECT -9223372036854775808); DELETE FROM t")
-	c.want("[3]", "SELECT count(*) FROM t")
+	c.want("[2]", "SELECT count(*) FROM t")
 }
 
 func TestErrors(t *testing.T) {
@@ -269,9 +269,11 @@ func TestForeignKeys(t *testing.T) {
 	c.want("[1 2]", "SELECT p FROM c")
 
 	c.exec("BEGIN; CREATE TABLE q (id INTEGER PRIMARY KEY); INSERT INTO q SELECT id FROM p")
+	c.fails("no such table", "DROP TABLE missing")
 	c.exec("DROP TABLE p")
 	c.exec("ALTER TABLE q RENAME TO p; DELETE FROM p WHERE id = 2; COMMIT")
 	c.fails("FOREIGN KEY", "DROP TABLE p")
+	c.exec("CREATE TABLE q (id INTEGER PRIMARY KEY); INSERT INTO q SELECT id FROM p; DROP TABLE p; ALTER TABLE q RENAME TO p")
 	c.want("[1]", "SELECT p FROM c")
 
 	c.exec("PRAGMA defer_foreign_keys = ON; BEGIN; INSERT INTO c VALUES (3)")

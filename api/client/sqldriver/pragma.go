@@ -25,6 +25,9 @@ func (k keySettings) since(sent keySettings) (pragmas []client.Statement) {
 	if k.off && !sent.off {
 		pragmas = append(pragmas, keysOff)
 	}
+	if !k.off && sent.off {
+		pragmas = append(pragmas, keysOn)
+	}
 	if k.deferred && !sent.deferred {
 		pragmas = append(pragmas, keysDeferred)
 	}

@@ -15,7 +15,6 @@ type rows struct {
 	columns   []string
 	declared  []string
 	scanTypes []reflect.Type
-	affected  int64
 
 	cursor *client.Cursor    // of a query
 	arrays []json.RawMessage // otherwise, the rows that are left
