@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -19,6 +20,8 @@ type Client struct {
 	URL  string
 	Key  string // of the API; empty = none
 	HTTP *http.Client
+
+	Header http.Header // added to the requests of Do
 }
 
 // NewClient returns a client of the node at url, with connections of its own.
@@ -36,6 +39,8 @@ type Failure struct {
 	Message string `json:"message"`
 	Leader  string `json:"leader"`
 	Offset  uint64 `json:"-"` // Kiss-Offset, 0 when there was none
+
+	SQLiteCode string `json:"sqlite_code"`
 }
 
 func (f *Failure) Error() string { return fmt.Sprintf("%d %s: %s", f.Status, f.Code, f.Message) }
@@ -77,6 +82,7 @@ func (c *Client) Do(ctx context.Context, method, path string, body, out any) (ui
 	if err != nil {
 		return 0, err
 	}
+	maps.Copy(req.Header, c.Header)
 	if body != nil {
 		req.Header.Set("Content-Type", "application/json")
 	}

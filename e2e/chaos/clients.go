@@ -27,11 +27,11 @@ const (
 	docName = "doc:" + people + ":"
 )
 
-// tables returns the statements that create the table of the clients, and two that a trigger
-// rewrites at every twentieth row. With 400 bulk rows, it updates, indexes and sorts over 64 KiB,
-// for which SQLite needs temporary files.
+// tables returns the statements that create the ledger, the table that clients insert into, and two
+// that a trigger rewrites at every twentieth row. With 400 bulk rows, it updates, indexes and sorts
+// over 64 KiB, for which SQLite needs temporary files.
 func tables(bulkRows int) (all []client.Statement) {
-	for _, sql := range []string{
+	for _, sql := range append([]string{
 		"CREATE TABLE audit (t TEXT, r INTEGER DEFAULT (random()), at TEXT DEFAULT (datetime('now','subsec')))",
 		"CREATE TABLE bulk AS SELECT value AS id, printf('%0300d', value) AS x FROM generate_series(1, " + strconv.Itoa(bulkRows) + ")",
 		"CREATE INDEX by_x ON bulk (x)",
@@ -41,7 +41,7 @@ func tables(bulkRows int) (all []client.Statement) {
 			DELETE FROM sorted;
 			INSERT INTO sorted SELECT x, row_number() OVER (ORDER BY x, id) FROM bulk UNION SELECT x || x, 0 FROM bulk ORDER BY 1;
 		END`,
-	} {
+	}, ledgerTables...) {
 		all = append(all, client.Statement{SQL: sql})
 	}
 	return all

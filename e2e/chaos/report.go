@@ -28,7 +28,7 @@ func (r *report) count(ops []check.Op) {
 	r.Outcomes = map[check.Outcome]int{}
 	var last time.Duration
 	for _, op := range ops {
-		if op.Read != nil {
+		if op.Read != nil || op.Transaction != nil && len(op.Transaction.Postings) == 0 {
 			r.Reads++
 			continue
 		}

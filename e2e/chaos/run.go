@@ -89,7 +89,7 @@ func (r *run) execute(p plan) (*report, error) {
 	for i, d := range apis {
 		w := &worker{
 			id: i + 1, api: d, history: r.history, random: rand.New(rand.NewPCG(p.Seed, uint64(i+1))),
-			workload: p.Workload,
+			ledger: httpClient{nodes: r.cluster.nodes, next: i}, workload: p.Workload,
 		}
 		working.Go(func() { r.fail(w.run(ctx)) })
 	}

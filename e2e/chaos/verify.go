@@ -30,6 +30,9 @@ func (r *run) compare() (string, error) {
 		return stream, err
 	}
 	r.report.Terms = view.Term
+	if err := readAccounts(ctx, r.cluster.nodes[0].Client, r.history, 0); err != nil {
+		return stream, err
+	}
 	ops, _, err := r.joined(stream)
 	return stream, errors.Join(err, r.compareRows(ctx, ops), r.measureLogs())
 }
@@ -107,6 +110,7 @@ func (r *run) checkHistory(stream string) {
 	r.report.Events = len(events)
 	if len(events) > 0 {
 		r.report.Results = append(r.report.Results, check.Check(r.history.Began, ops, events)...)
+		r.report.Results = append(r.report.Results, check.Serializable(ops, events))
 	}
 	for _, v := range r.report.Results {
 		if v.Violated > 0 {

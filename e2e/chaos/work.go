@@ -39,6 +39,7 @@ type workload struct {
 type worker struct {
 	id       int
 	api      clientAPI
+	ledger   httpClient // for the requests on the ledger
 	history  *check.History
 	random   *rand.Rand
 	workload workload
@@ -55,21 +56,32 @@ func (w *worker) run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		once, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 		var err error
-		switch pick := w.random.IntN(80); {
+		switch pick := w.random.IntN(86); {
 		case pick == 0:
 			err = w.clear(once)
 		case pick < 40:
 			err = w.write(once)
-		default:
+		case pick < 80:
 			err = w.read(once)
+		case pick < 83:
+			err = w.transact(once)
+		case pick < 85:
+			err = w.singleTransfer(once)
+		default:
+			err = w.singleQuery(once)
 		}
 		cancel()
-		time.Sleep(time.Duration(w.random.ExpFloat64() * float64(w.workload.Think)))
+		time.Sleep(w.think())
 		if err != nil {
 			return fmt.Errorf("client %d: %w", w.id, err)
 		}
 	}
 	return nil
+}
+
+// think returns a random pause.
+func (w *worker) think() time.Duration {
+	return time.Duration(w.random.ExpFloat64() * float64(w.workload.Think))
 }
 
 // value returns a value that nobody else writes.

@@ -60,6 +60,8 @@ type Op struct {
 	Writes    []Write // more than one is a transaction
 	Read      *Read
 	Clear     *Clear
+
+	Transaction *Transaction // its Writes take effect with it
 }
 
 // History records the operations of all clients. It is safe for concurrent use.

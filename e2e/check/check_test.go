@@ -62,7 +62,7 @@ func history() []Op {
 
 func violations(ops []Op, stream []Event) []string {
 	var names []string
-	for _, v := range Check(time.UnixMilli(1000), ops, stream) {
+	for _, v := range append(Check(time.UnixMilli(1000), ops, stream), Serializable(ops, stream)) {
 		if v.Violated > 0 {
 			names = append(names, v.String())
 		}

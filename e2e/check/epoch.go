@@ -46,6 +46,9 @@ func Join(ops []Op, epochs []Epoch) ([]Op, []Event) {
 		op := &ops[i]
 		at, undone := renumber(op.Offset)
 		op.Offset = at
+		if op.Transaction != nil {
+			op.Transaction = op.Transaction.renumbered(renumber)
+		}
 		switch {
 		case op.Read != nil:
 			read := *op.Read
@@ -61,4 +64,15 @@ func Join(ops []Op, epochs []Epoch) ([]Op, []Event) {
 		}
 	}
 	return slices.DeleteFunc(ops, func(op Op) bool { return op.Read != nil && op.Outcome == Never }), joined
+}
+
+// renumbered returns a copy with the offsets of the joined stream. If a restore may have rolled its
+// snapshot back, that has no Last.
+func (t Transaction) renumbered(renumber func(uint64) (at uint64, undone bool)) *Transaction {
+	t.First, _ = renumber(t.First)
+	last, undone := renumber(t.Last)
+	if t.Last = last; undone {
+		t.Last = 0
+	}
+	return &t
 }

@@ -26,7 +26,12 @@ func realTimeOrder(ops []Op, stream []Event) *Result {
 			}
 		}
 		offset := op.Offset
-		if op.Clear != nil && op.Outcome == Unknown {
+		if t := op.Transaction; t != nil && t.First != 0 {
+			if v.Checked++; t.First < before.Offset {
+				v.violated("%v is older than %v", op, &before)
+			}
+		}
+		if len(op.Writes) == 0 && op.Outcome == Unknown {
 			continue
 		}
 		if op.Outcome == Unknown {
@@ -154,6 +159,9 @@ func (op *Op) String() string {
 	}
 	if op.Clear != nil {
 		what = fmt.Sprintf("delete of %+v", *op.Clear)
+	}
+	if t := op.Transaction; t != nil {
+		what += fmt.Sprintf(" and postings %v on a snapshot from %d to %d", t.Postings, t.First, t.Last)
 	}
 	return fmt.Sprintf("client %d, %s to %s, offset %d, %s: %s", op.Client, op.Call.Round(time.Millisecond), op.End.Round(time.Millisecond),
 		op.Offset, op.Outcome, what)

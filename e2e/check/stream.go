@@ -24,6 +24,10 @@ type Event struct {
 		ID           string          `json:"id"`
 		Meta         json.RawMessage `json:"meta"`
 		RowsAffected int             `json:"rows_affected"`
+		Changes      []struct {
+			Table string `json:"table"`
+			RowID int64  `json:"rowid"`
+		} `json:"changes"`
 	} `json:"data"`
 }
 
@@ -44,8 +48,7 @@ func Parse(text string) ([]Event, error) {
 	return events, nil
 }
 
-// SQLRows is the name under which a Store counts the rows that SQL has
-// written.
+// SQLRows is the name under which a Store counts the rows that SQL has written outside the ledger.
 const SQLRows = "sql:rows"
 
 // VectorName returns the name of a vector in a Store. The name of a key is the key itself, and
@@ -82,6 +85,9 @@ func (s Store) Apply(e *Event) string {
 		delete(s, name)
 		return name
 	case "sql_executed":
+		if len(e.postings()) > 0 {
+			return ""
+		}
 		rows, _ := strconv.Atoi(s[SQLRows].Value) // absent = 0
 		s[SQLRows] = Item{Value: strconv.Itoa(rows + e.Data.RowsAffected)}
 		return SQLRows

@@ -208,6 +208,22 @@ var mutations = []mutation{
 		by:     chaos("kill,pause"), says: twice,
 	},
 	{
+		name:   "lost-update",
+		breaks: "an SQL transaction cannot write if what it has read is outdated",
+		file:   "fsm/sqltx/table.go",
+		old:    "	case t.outdated:\n		return sqlite.ErrOutdated\n",
+		new:    "	case t.outdated && tb.holder == nil:\n		t.outdated = false\n		tb.lock(t, index)\n",
+		by:     chaos("kill,pause"), says: "did not read the state before its commit",
+	},
+	{
+		name:   "dirty-read",
+		breaks: "an SQL transaction does not see the uncommitted changes of another",
+		file:   "fsm/sqltx/access.go",
+		old:    "	return Access{Timeout:",
+		new:    "	if t.mode == record.SQLReadOnly && tb.holder != nil {\n		return Access{Timeout: time.Second, Lane: tb.holder.lane}, true\n	}\n	return Access{Timeout:",
+		by:     chaos("kill,pause"), says: "read no committed state",
+	},
+	{
 		name:   "old-matches",
 		breaks: "a delete by a filter sees what the entry has written before it",
 		file:   "fsm/state/document.go",

@@ -1,0 +1,145 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/kissvdb/kissvdb/e2e"
+	"github.com/kissvdb/kissvdb/e2e/check"
+)
+
+// attemptTimeout is how long a request on the ledger waits before it is repeated on the next node.
+const attemptTimeout = 3 * time.Second
+
+// ledgerTables create the ledger of package check. A posting with a base overwrites the balance,
+// like a client that computes it from what it has read.
+var ledgerTables = []string{
+	fmt.Sprintf("CREATE TABLE accounts AS SELECT value AS id, 0 AS balance, '' AS list FROM generate_series(0, %d)", len(check.Accounts{})-1),
+	"CREATE TABLE postings (id INTEGER PRIMARY KEY, account INTEGER, amount INTEGER, base INTEGER)",
+	fmt.Sprintf(`CREATE TRIGGER posts AFTER INSERT ON postings BEGIN
+		UPDATE accounts SET balance = coalesce(new.base, balance) + new.amount, list = substr(list || ' ' || new.id, -%d) WHERE id = new.account;
+	END`, check.ListBytes),
+}
+
+const selectAccounts = "SELECT balance, list FROM accounts ORDER BY id"
+
+// object is a JSON object.
+type object = map[string]any
+
+// accountRows is the result of selectAccounts.
+type accountRows struct{ Rows check.Accounts }
+
+// transfer generates the two postings of a transfer.
+func (w *worker) transfer() []check.Posting {
+	accounts, amount := w.random.Perm(len(check.Accounts{})), 1+w.random.IntN(100)
+	w.writes += 2
+	id := int64(w.id)*1e9 + int64(w.writes)
+	return []check.Posting{{ID: id - 1, Account: accounts[0], Amount: -amount}, {ID: id, Account: accounts[1], Amount: amount}}
+}
+
+// post returns the statement of a posting. base may be nil.
+func post(p check.Posting, base *int) object {
+	return object{"sql": "INSERT INTO postings VALUES (?, ?, ?, ?)", "params": []any{p.ID, p.Account, p.Amount, base}}
+}
+
+// slowStatements returns statements without a lasting effect that are too slow to run within apply.
+// Most are so only by their kind, which costs no time.
+func (w *worker) slowStatements() []object {
+	if w.random.IntN(16) == 0 {
+		return []object{{"sql": "UPDATE accounts SET id = -1 WHERE (SELECT sum(value) FROM generate_series(1, 60000)) = 0"}}
+	}
+	return []object{{"sql": "CREATE TABLE scratch (x)"}, {"sql": "DROP TABLE scratch"}}
+}
+
+// singleTransfer makes a transfer in one request, which may be slow, and may also write a key.
+func (w *worker) singleTransfer(ctx context.Context) error {
+	postings := w.transfer()
+	op := check.Op{Client: w.id, Call: w.history.Now(), Transaction: &check.Transaction{Postings: postings}}
+	from, to := postings[0], postings[1]
+	statements := []object{{
+		"sql":    "INSERT INTO postings (id, account, amount) VALUES (?, ?, ?), (?, ?, ?)",
+		"params": []any{from.ID, from.Account, from.Amount, to.ID, to.Account, to.Amount},
+	}}
+	if w.random.IntN(2) == 0 {
+		statements = slices.Insert(statements, w.random.IntN(2), w.slowStatements()...)
+	}
+	path, body := "/v1/sql/exec", object{"statements": statements}
+	if w.random.IntN(2) == 0 {
+		for _, s := range statements {
+			s["op"] = "sql.exec"
+		}
+		op.Writes = []check.Write{w.change(0)}
+		path, body = "/v1/tx", object{"operations": append(statements, operation(op.Writes[0]))}
+	}
+	var err error
+	op.Offset, op.Outcome, err = w.send(ctx, path, body, nil)
+	w.history.Add(op)
+	if op.Outcome == check.Refused && !refusedAs(err, "revision_mismatch") {
+		return fmt.Errorf("%v: %w", &op, err)
+	}
+	return nil
+}
+
+// readAccounts reads the ledger outside a transaction.
+func readAccounts(ctx context.Context, c *e2e.Client, history *check.History, id int) error {
+	op := check.Op{Client: id, Call: history.Now(), Outcome: check.Never}
+	var out accountRows
+	offset, err := c.Do(ctx, http.MethodPost, "/v1/sql/query?consistency=linearizable&wait_ms=3000", object{"sql": selectAccounts}, &out)
+	if err == nil {
+		op.Transaction = &check.Transaction{Queries: []check.Query{{Saw: out.Rows}}, First: offset, Last: offset}
+		history.Add(op)
+	}
+	return err
+}
+
+// singleQuery is readAccounts on the next node.
+func (w *worker) singleQuery(ctx context.Context) error {
+	if err := readAccounts(ctx, w.ledger.node(), w.history, w.id); err != nil && !transient(err) {
+		return fmt.Errorf("read the accounts: %w", err)
+	}
+	return nil
+}
+
+// send sends a request to one node after the other, with the same idempotency key, until one
+// decides it or ctx ends. The error is nil if it is check.Done.
+func (w *worker) send(ctx context.Context, path string, body object, out any) (offset uint64, outcome check.Outcome, err error) {
+	w.writes++
+	header := http.Header{"Idempotency-Key": {fmt.Sprintf("%d-%d", w.id, w.writes)}}
+	if _, reads := out.(*accountRows); reads {
+		header = nil
+	}
+	for outcome, err = check.Never, ctx.Err(); ctx.Err() == nil; time.Sleep(retryPause) {
+		c := *w.ledger.node()
+		c.Header = header
+		attempt, cancel := context.WithTimeout(ctx, attemptTimeout)
+		offset, err = c.Do(attempt, http.MethodPost, path, body, out)
+		cancel()
+		var failure *e2e.Failure
+		switch {
+		case err == nil:
+			return offset, check.Done, nil
+		case !transient(err):
+			return offset, check.Refused, err
+		case !errors.As(err, &failure) || failure.Status == http.StatusGatewayTimeout:
+			outcome = check.Unknown // also if the connection was refused: net/http repeats requests with a key
+		}
+	}
+	return 0, outcome, err
+}
+
+// transient reports whether err may be the result of a fault.
+func transient(err error) bool {
+	var failure *e2e.Failure
+	return !errors.As(err, &failure) ||
+		slices.Contains([]int{http.StatusServiceUnavailable, http.StatusGatewayTimeout, http.StatusInsufficientStorage}, failure.Status)
+}
+
+// refusedAs reports whether err is a response with this error code or sqlite_code.
+func refusedAs(err error, code string) bool {
+	var failure *e2e.Failure
+	return errors.As(err, &failure) && (failure.Code == code || failure.SQLiteCode == code)
+}

@@ -1,0 +1,164 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kissvdb/kissvdb/e2e/check"
+)
+
+// sqlTransaction is an open transaction on the ledger. Each of its requests goes to the next node.
+type sqlTransaction struct {
+	check.Transaction
+	w      *worker
+	ctx    context.Context // of all its requests
+	id     string
+	mode   string
+	locked bool // it has the write lock
+}
+
+// transact runs a random transaction. It commits, rolls back or is abandoned.
+func (w *worker) transact(ctx context.Context) error {
+	t := &sqlTransaction{w: w, ctx: ctx, mode: choose(w.random, "immediate", "deferred", "deferred", "read")}
+	op := check.Op{Client: w.id, Call: w.history.Now(), Outcome: check.Never, Transaction: &t.Transaction}
+	end, timeoutMS := choose(w.random, "commit", "commit", "commit", "commit", "commit", "commit", "rollback", ""), 2000
+	if end == "" || w.random.IntN(10) == 0 {
+		timeoutMS = 20 + w.random.IntN(300)
+	}
+	err := t.begin(timeoutMS)
+	for n := 1 + w.random.IntN(2); n > 0 && err == nil; n-- {
+		err = t.work()
+	}
+	switch {
+	case err == nil && end == "commit":
+		var offset uint64
+		var outcome check.Outcome
+		offset, outcome, err = t.send("commit", object{}, nil)
+		if len(t.Postings) > 0 && outcome != check.Refused {
+			op.Offset, op.Outcome = offset, outcome
+		}
+	case err == nil && end == "rollback", t.outdated(err):
+		_, _, err = t.send("rollback", object{}, nil)
+	}
+	w.history.Add(op)
+	if err != nil && !transient(err) && !refusedAs(err, "transaction_ended") {
+		return fmt.Errorf("%v, %s: %w", &op, t.mode, err)
+	}
+	return nil
+}
+
+func (t *sqlTransaction) begin(timeoutMS int) error {
+	var out struct{ Transaction string }
+	offset, _, err := t.w.send(t.ctx, "/v1/sql/begin", object{"mode": t.mode, "timeout_ms": timeoutMS}, &out)
+	t.id, t.First, t.locked = out.Transaction, offset, t.mode == "immediate"
+	return err
+}
+
+// outdated reports whether err is an allowed SQLITE_BUSY_SNAPSHOT. A query may get it too, from a
+// node that has restarted or installed a snapshot.
+func (t *sqlTransaction) outdated(err error) bool {
+	return !t.locked && refusedAs(err, "SQLITE_BUSY_SNAPSHOT")
+}
+
+// work runs a few random statements.
+func (t *sqlTransaction) work() error {
+	if t.mode == "read" {
+		return inOrder(t.query, t.query)
+	}
+	switch t.w.random.IntN(10) {
+	case 0:
+		return t.savepoint("RELEASE")
+	case 1, 2:
+		return t.savepoint("ROLLBACK TO")
+	case 3:
+		return inOrder(t.fail, t.transfer)
+	case 4:
+		return inOrder(t.transfer, func() error { return t.exec(t.w.slowStatements()...) })
+	case 5:
+		return inOrder(t.transfer, t.query)
+	}
+	return t.readAndTransfer()
+}
+
+// savepoint makes a transfer within a savepoint that ends with verb.
+func (t *sqlTransaction) savepoint(verb string) error {
+	before := slices.Clip(t.Postings)
+	control := func(sql string) func() error {
+		return func() error {
+			_, _, err := t.send("exec", object{"sql": sql}, nil)
+			return err
+		}
+	}
+	if err := inOrder(control("SAVEPOINT s"), t.transfer, control(verb+" s")); err != nil {
+		return err
+	}
+	if verb == "ROLLBACK TO" {
+		t.Postings = before
+	}
+	return t.query()
+}
+
+// fail sends a request that is refused after it has written.
+func (t *sqlTransaction) fail() error {
+	postings := t.w.transfer()
+	last := post(postings[1], nil)
+	last["expect_rows"] = 2
+	if err := t.exec(post(postings[0], nil), last); !refusedAs(err, "rows_mismatch") {
+		return err // if that is nil, the checker finds the postings
+	}
+	return nil
+}
+
+// transfer makes a transfer without reading.
+func (t *sqlTransaction) transfer() error { return t.post(nil) }
+
+// readAndTransfer makes a transfer that overwrites the balances that it has read.
+func (t *sqlTransaction) readAndTransfer() error {
+	if err := t.query(); err != nil {
+		return err
+	}
+	return t.post(&t.Queries[len(t.Queries)-1].Saw)
+}
+
+// post sends the postings of a transfer in two requests. read may be nil.
+func (t *sqlTransaction) post(read *check.Accounts) error {
+	for _, p := range t.w.transfer() {
+		var base *int
+		if read != nil {
+			base = &read[p.Account].Balance
+		}
+		if err := t.exec(post(p, base)); err != nil {
+			return err
+		}
+		t.Postings = append(t.Postings, p)
+	}
+	return nil
+}
+
+func (t *sqlTransaction) exec(statements ...object) error {
+	_, _, err := t.send("exec", object{"statements": statements}, nil)
+	t.locked = t.locked || err == nil
+	return err
+}
+
+func (t *sqlTransaction) query() error {
+	var out accountRows
+	_, _, err := t.send("query", object{"sql": selectAccounts}, &out)
+	if err == nil {
+		t.Queries = append(t.Queries, check.Query{Own: t.Postings, Saw: out.Rows})
+	}
+	return err
+}
+
+// send is worker.send for a route of the transaction, after a pause.
+func (t *sqlTransaction) send(route string, body object, out any) (uint64, check.Outcome, error) {
+	time.Sleep(t.w.think() / 4)
+	body["transaction"] = t.id
+	offset, outcome, err := t.w.send(t.ctx, "/v1/sql/"+route, body, out)
+	if err == nil && len(t.Queries) > 0 && t.Last == 0 {
+		t.Last = offset // the first query has fixed the snapshot
+	}
+	return offset, outcome, err
+}

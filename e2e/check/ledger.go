@@ -1,0 +1,154 @@
+package check
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+)
+
+// The ledger is the SQL data that clients use in transactions.
+const (
+	// Postings is the table that gets a row for each Posting.
+	Postings = "postings"
+	// ListBytes is how much of the end of its list an Account keeps.
+	ListBytes = 60
+)
+
+// Posting adds an amount to the balance of an account, and appends its id to the account's list.
+type Posting struct {
+	ID      int64 // its rowid, unique within a history
+	Account int
+	Amount  int
+}
+
+// Account is a row of the ledger.
+type Account struct {
+	Balance int
+	List    string // ids of its postings, each after a space
+}
+
+// Accounts is a state of the ledger. The zero value is the initial one.
+type Accounts [4]Account
+
+// with returns the state after postings.
+func (all Accounts) with(postings []Posting) Accounts {
+	for _, p := range postings {
+		a := &all[p.Account]
+		list := a.List + " " + strconv.FormatInt(p.ID, 10)
+		a.Balance, a.List = a.Balance+p.Amount, list[max(0, len(list)-ListBytes):]
+	}
+	return all
+}
+
+// Transaction is an SQL transaction on the ledger, or a single request. Its Op is Done if it has
+// committed postings, and Never if it has none or has not tried to commit them.
+type Transaction struct {
+	Postings []Posting // without those that a failure or a savepoint has undone
+	Queries  []Query
+	// Its snapshot is that of an offset from First to Last. 0 = no response has named one.
+	First, Last uint64
+}
+
+// Query is a read of all accounts.
+type Query struct {
+	Own []Posting // the postings of its transaction at that time
+	Saw Accounts
+}
+
+// version is the state of the ledger from an offset on.
+type version struct {
+	offset   uint64
+	accounts Accounts
+}
+
+// Serializable checks that the transactions on the ledger are equivalent to running them one at a
+// time, in the order of their commits in the stream. Those without a commit must have read a single
+// version.
+func Serializable(ops []Op, stream []Event) *Result {
+	v := &Result{Name: "SQL transactions are serializable in the order of their commits"}
+	versions, commits := replayLedger(v, ops, stream)
+	at := written(stream)
+	for i := range ops {
+		op := &ops[i]
+		t := op.Transaction
+		if t == nil {
+			continue
+		}
+		v.Checked++
+		n, committed := commits[op]
+		switch {
+		case committed && (op.Outcome == Refused || op.Outcome == Never):
+			v.violated("%v happened at %d", op, versions[n].offset)
+		case op.Outcome == Done && (!committed || versions[n].offset != op.Offset):
+			v.violated("%v is lost", op)
+		case slices.ContainsFunc(op.Writes, func(w Write) bool { return len(at[nameValue{w.Name, w.Value}]) > 0 != committed }):
+			v.violated("%v happened in part", op)
+		case committed:
+			if why := t.diff(versions[n-1]); why != "" {
+				v.violated("%v did not read the state before its commit: %s", op, why)
+			}
+		case t.Last != 0:
+			first, last := versionAt(versions, t.First), versionAt(versions, t.Last)
+			if last < first || !slices.ContainsFunc(versions[first:last+1], func(s version) bool { return t.diff(s) == "" }) {
+				v.violated("%v read no committed state: %s", op, t.diff(versions[first]))
+			}
+		}
+	}
+	return v
+}
+
+// replayLedger returns all versions of the ledger, and the index of the one that each op has made.
+// It checks that every event with postings is the only commit of one whole transaction.
+func replayLedger(v *Result, ops []Op, stream []Event) (versions []version, commits map[*Op]int) {
+	byFirstID := map[int64]*Op{}
+	for i := range ops {
+		if t := ops[i].Transaction; t != nil && len(t.Postings) > 0 {
+			byFirstID[t.Postings[0].ID] = &ops[i]
+		}
+	}
+	versions, commits = []version{{}}, map[*Op]int{}
+	for i := range stream {
+		e := &stream[i]
+		ids := e.postings()
+		if len(ids) == 0 {
+			continue
+		}
+		switch op := byFirstID[ids[0]]; {
+		case op == nil || !slices.EqualFunc(ids, op.Transaction.Postings, func(id int64, p Posting) bool { return id == p.ID }):
+			v.violated("offset %d: no transaction has exactly the postings %v", e.Offset, ids)
+		case commits[op] != 0:
+			v.violated("%v happened again at %d", op, e.Offset)
+		default:
+			commits[op] = len(versions)
+			versions = append(versions, version{max(e.Offset, e.Tx[1]), versions[len(versions)-1].accounts.with(op.Transaction.Postings)})
+		}
+	}
+	return versions, commits
+}
+
+// postings returns the ids of the postings that e lists.
+func (e *Event) postings() (ids []int64) {
+	for _, c := range e.Data.Changes {
+		if c.Table == Postings {
+			ids = append(ids, c.RowID)
+		}
+	}
+	return ids
+}
+
+// versionAt returns the index of the version that is current at an offset.
+func versionAt(versions []version, offset uint64) int {
+	next, _ := slices.BinarySearchFunc(versions, offset+1, func(s version, at uint64) int { return cmp.Compare(s.offset, at) })
+	return next - 1
+}
+
+// diff describes a query that has not seen s plus its own postings, or returns "" if there is none.
+func (t *Transaction) diff(s version) string {
+	for i, q := range t.Queries {
+		if want := s.accounts.with(q.Own); q.Saw != want {
+			return fmt.Sprintf("query %d saw %v, and offset %d gives %v", i, q.Saw, s.offset, want)
+		}
+	}
+	return ""
+}
