@@ -76,7 +76,7 @@ func (c *Client) openBody(ctx context.Context, r *request, extra http.Header) (*
 	k := &call{Client: c, request: r}
 	var opened *http.Response
 	err := k.retry(ctx, func(e *endpoint) (err error) {
-		opened, err = k.openAt(ctx, e, extra)
+		opened, err = k.openAt(ctx, e, extra) //nolint:bodyclose // by the caller
 		return err
 	})
 	return opened, err

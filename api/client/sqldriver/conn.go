@@ -137,7 +137,7 @@ func (c *conn) run(ctx context.Context, text string, args []driver.NamedValue) (
 
 // drain closes r, and returns the error of any of its rows.
 func drain(r *rows) error {
-	defer r.Close()
+	defer r.Close() //nolint:errcheck // it never fails
 	for {
 		if _, err := r.next(); errors.Is(err, io.EOF) {
 			return nil

@@ -62,7 +62,7 @@ func scanType(declared string) reflect.Type {
 		return reflect.TypeFor[sql.NullString]()
 	case has("BLOB"):
 		return reflect.TypeFor[sql.RawBytes]()
-	case has("REAL"), has("FLOA"), has("DOUB"), has("NUMERIC"), has("DECIMAL"):
+	case has("REAL"), has("FLOAT"), has("DOUBLE"), has("NUMERIC"), has("DECIMAL"):
 		return reflect.TypeFor[sql.NullFloat64]()
 	}
 	return reflect.TypeFor[any]()
