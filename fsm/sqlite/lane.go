@@ -152,9 +152,11 @@ func (l *Lane) Query(ctx context.Context, q *Query) (record.SQLResult, error) {
 	var err error
 	select {
 	case s := <-l.session:
-		var failure error
-		if res, err, failure = s.query(ctx, l.readers, q); failure != nil {
-			l.fail(failure)
+		if err = l.queries.Err(); err == nil { // see finish
+			var failure error
+			if res, err, failure = s.query(ctx, l.readers, q); failure != nil {
+				l.fail(failure)
+			}
 		}
 		l.session <- s
 	case <-ctx.Done():
@@ -235,6 +237,14 @@ func (l *Lane) keep(o Outcome) {
 		l.bytes -= len(l.outcomes[l.evicted].Result)
 		l.outcomes[l.evicted].Result = nil
 	}
+}
+
+// finish ends the queries of a started lane, and waits until nothing runs that close could
+// interrupt: neither a step, nor the repetition of the steps after a query has lost the connection.
+func (l *Lane) finish() {
+	l.noMore()
+	_ = l.Wait(context.Background()) // see failure
+	l.session <- <-l.session
 }
 
 // close interrupts what is running, and returns the session; nil if the lane was not started.

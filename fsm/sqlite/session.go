@@ -95,13 +95,13 @@ func (s *session) query(ctx context.Context, pool *readers, q *Query) (res recor
 	}
 	c := s.w.c
 	c.setCounters(s.counters)
-	c.authorizer.querying = true
+	c.authorizer.querying, c.scratch.checkSpace = true, s.w.location.checkSpace
 	r := Reader{readers: pool, c: c, borrowed: true}
 	res, err = r.queryAt(ctx, q)
 	if r.c == nil { // the engine has panicked
 		return res, err, s.w.reconnect()
 	}
-	c.authorizer.querying = false
+	c.authorizer.querying, c.scratch.checkSpace = false, nil
 	c.host.unseed()
 	if c.db.GetAutocommit() { // after an I/O error, which need not happen on other nodes
 		return res, err, errors.Join(errors.New("a query has ended the transaction"), err)

@@ -1,7 +1,6 @@
 package sqlite
 
 import (
-	"context"
 	"encoding/binary"
 	"errors"
 	"slices"
@@ -59,8 +58,7 @@ func (s *Store) joinLane() (*session, []Outcome, error) {
 	l := s.lane
 	s.entry.steps = quickSteps + 1 // after an interrupt, a later record would repeat all steps
 	if l.done != nil {
-		l.noMore()
-		_ = l.Wait(context.Background()) // closeLane reports a failure
+		l.finish()
 	}
 	session, err := s.closeLane()
 	return session, l.outcomes, err

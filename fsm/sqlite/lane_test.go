@@ -1,0 +1,86 @@
+package sqlite
+
+import (
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+// testLane returns a store whose lane has run statements.
+func testLane(t *testing.T, checkSpace func(int64, bool) error, statements ...string) (*Store, *Lane) {
+	t.Helper()
+	s, err := Open(Config{Path: filepath.Join(t.TempDir(), "test.db"), Open: true, CheckSpace: checkSpace})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := s.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	l := s.OpenLane(nil, false)
+	if err := s.StartLane(); err != nil {
+		t.Fatal(err)
+	}
+	for _, sql := range statements {
+		l.Add(execStep(sql))
+	}
+	if err := l.Wait(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	return s, l
+}
+
+func execStep(sql string) Step {
+	x := record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(sql)}}}
+	return Step{Op: record.StepExec, Exec: record.Encode(&x), Format: record.FormatVersioned}
+}
+
+// wantCommitted commits the lane, and checks the number of rows in the table t.
+func wantCommitted(t *testing.T, s *Store, rows int64) {
+	t.Helper()
+	if f, err := s.CommitLane(&record.Change{Format: record.FormatVersioned}, 1); f != nil || err != nil {
+		t.Fatalf("commit: %v, %v", f, err)
+	}
+	if row, err := s.w.c.queryRow("SELECT count(*) FROM t"); err != nil || row[0] != rows {
+		t.Errorf("the table has %v rows, want %d; %v", row, rows, err)
+	}
+}
+
+// TestCommitAwaitsRepetition: after a query has run out of memory, the steps are repeated on a new
+// connection. A commit that arrives meanwhile does not cut that short.
+func TestCommitAwaitsRepetition(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s, l := testLane(t, nil, "CREATE TABLE t(x)", "INSERT INTO t SELECT value FROM generate_series(1, 10000)")
+		l.Add(Step{Op: record.StepCheck})
+		synctest.Wait()
+		session := <-l.session // as Query does
+		go func() {
+			synctest.Wait()
+			if err := session.w.reconnect(); err != nil {
+				l.fail(err)
+			}
+			l.session <- session
+		}()
+		wantCommitted(t, s, 10000)
+	})
+}
+
+// TestLaneQueryChecksSpace: a query in a lane is refused before it fills the disk, which would stop
+// the node. The writes of the transaction are not.
+func TestLaneQueryChecksSpace(t *testing.T) {
+	t.Parallel()
+	full := fault.New(fault.InsufficientStorage, "the disk is nearly full")
+	s, l := testLane(t, func(int64, bool) error { return full }, "CREATE TABLE t(x)")
+	const spills = "SELECT DISTINCT printf('%05000d', value) FROM generate_series(1, 1000)"
+	q := &Query{SQLStatement: record.SQLStatement{SQL: []byte("SELECT count(*) FROM (" + spills + ")")}}
+	if _, err := l.Query(t.Context(), q); !fault.Is(err, fault.InsufficientStorage) {
+		t.Errorf("the query: %v", err)
+	}
+	l.Add(execStep("INSERT INTO t " + spills))
+	wantCommitted(t, s, 1000)
+}
