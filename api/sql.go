@@ -178,8 +178,7 @@ func (h *sqlHandlers) txExec(in txInput) (operation, error) {
 
 func errResults(n int) error { return fault.New(fault.Internal, "a statement has %d results", n) }
 
-// result returns the result of a statement that writes. The declared types of its columns
-// are not replicated, so it looks them up if the format shows them.
+// result returns the result of a statement that writes.
 func (h *sqlHandlers) result(ctx context.Context, statement record.SQLStatement, res *record.SQLResult, format rowFormat) *execResult {
 	result := &execResult{RowsAffected: res.RowsAffected, LastInsertID: format.appendInt(nil, res.LastInsertID)}
 	if len(res.Columns) == 0 {
@@ -187,7 +186,7 @@ func (h *sqlHandlers) result(ctx context.Context, statement record.SQLStatement,
 	}
 	result.Rows = &sqlRows{res, format}
 	if format.Arrays {
-		result.columnInfo = newColumnInfo(res.Columns, h.db.Types(ctx, statement.SQL))
+		result.columnInfo = newColumnInfo(res.Columns, h.db.Types(ctx, statement.SQL, res))
 	}
 	return result
 }

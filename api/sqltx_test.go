@@ -72,6 +72,8 @@ func TestSQLTransaction(t *testing.T) {
 	tx.exec("INSERT INTO t VALUES (1)").has(t, 400, `"sqlite_code":"SQLITE_CONSTRAINT_UNIQUE"`)
 	tx.must("SAVEPOINT Outer", "INSERT INTO t VALUES (2)", `SAVEPOINT "record"`, "CREATE TABLE gone(x)", "INSERT INTO gone VALUES (1)",
 		"ROLLBACK TO SAVEPOINT record;", "INSERT INTO t VALUES (last_insert_rowid() + 2)", "RELEASE outer")
+	tx.must("CREATE TABLE dated(d DATETIME)")
+	f.post("/v1/sql/exec", `{"transaction":"`+tx.id+`","sql":"INSERT INTO dated VALUES (1) RETURNING d","rows":"arrays"}`).has(t, 200, `"types":["DATETIME"]`)
 	tx.exec("ROLLBACK TO outer").has(t, 400, "no such savepoint: outer")
 	tx.exec("COMMIT").has(t, 400, "/v1/sql/")
 	tx.query("INSERT INTO t VALUES (9)").has(t, 400, "SQLITE_READONLY")

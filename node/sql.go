@@ -155,9 +155,14 @@ func SQLScript(text []byte) (record.SQLExec, error) {
 	return record.SQLExec{Script: true, Statements: statements}, err
 }
 
-// Types returns the declared types of the columns that a statement returns, where there
-// are any.
-func (s *SQL) Types(ctx context.Context, sql []byte) []string { return s.store().Types(ctx, sql) }
+// Types returns the declared types of the columns in the result of a statement that writes, where
+// there are any. They are not replicated, so it may have to compile the statement.
+func (s *SQL) Types(ctx context.Context, sql []byte, res *record.SQLResult) []string {
+	if res.Types != nil {
+		return res.Types
+	}
+	return s.store().Types(ctx, sql)
+}
 
 // NamedSQLParams returns the parameters of a statement by position, given their values
 // by name.

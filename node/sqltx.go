@@ -88,6 +88,9 @@ func (t *SQLTransaction) Exec(ctx context.Context, x record.SQLExec) (record.Res
 	if res.Offset = step.Offset; res.Fault != nil {
 		return res, res.Fault.At(step.Offset)
 	}
+	for i := range res.SQL {
+		res.SQL[i].Types = o.Types[i]
+	}
 	return res, toFault(err)
 }
 

@@ -282,7 +282,7 @@ func (s *stream) write(ctx context.Context, statements ...*statement) ([]*result
 	for i, st := range statements {
 		res := &result{changes: changes{done[i].RowsAffected, &done[i].LastInsertID}, wantRows: st.wantRows, room: s.room}
 		if len(done[i].Columns) > 0 {
-			res.Head(done[i].Columns, s.db.DB.Types(ctx, st.SQL))
+			res.Head(done[i].Columns, s.db.DB.Types(ctx, st.SQL, &done[i]))
 		}
 		for _, row := range done[i].Rows {
 			res.Row(row)

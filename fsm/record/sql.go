@@ -216,7 +216,7 @@ type SQLResult struct {
 	RowsAffected uint64
 	LastInsertID int64
 	Columns      []string
-	Types        []string // declared types; only set for queries, and not encoded
+	Types        []string // declared types; not encoded, and so not set for all writes
 	Rows         [][]SQLValue
 }
 

@@ -58,8 +58,9 @@ type Lane struct {
 
 // Outcome is the result of a step.
 type Outcome struct {
-	Result []byte // an encoded record.Result; nil = it is no longer kept
-	Ended  bool   // the transaction is rolled back
+	Result []byte     // an encoded record.Result; nil = it is no longer kept
+	Types  [][]string // declared types of the columns of each statement, which Result omits
+	Ended  bool       // the transaction is rolled back
 
 	changes   *record.SQLChanges // only for the steps of a slow request
 	unchecked bool               // foreign keys were off, so the commit must check all tables
@@ -235,7 +236,7 @@ func (l *Lane) keep(o Outcome) {
 	l.outcomes, l.bytes = append(l.outcomes, o), l.bytes+len(o.Result)
 	for ; l.bytes > maxLaneResults && l.evicted < len(l.outcomes)-1 && l.outcomes[l.evicted].changes == nil; l.evicted++ {
 		l.bytes -= len(l.outcomes[l.evicted].Result)
-		l.outcomes[l.evicted].Result = nil
+		l.outcomes[l.evicted].Result, l.outcomes[l.evicted].Types = nil, nil
 	}
 }
 

@@ -45,6 +45,9 @@ func (s *session) run(step *Step) (o Outcome, err error) {
 		res.SQL, err = []record.SQLResult{{LastInsertID: s.counters.lastInsertID}}, s.savepoint(step)
 	}
 	o.Result, o.Ended = res.Append(nil), s.ended
+	for i := range res.SQL {
+		o.Types = append(o.Types, res.SQL[i].Types)
+	}
 	o.unchecked = s.w.keys.wereOff && step.Op != record.StepCheck
 	return o, err
 }

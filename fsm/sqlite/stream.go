@@ -157,23 +157,6 @@ func (s *Store) Types(ctx context.Context, sql []byte) []string {
 		return nil
 	}
 	defer r.Close()
-	types, err := r.c.types(string(sql))
-	var panicked *enginePanic
-	if errors.As(err, &panicked) {
-		r.drop()
-	}
+	_, types, _ := r.Columns(string(sql))
 	return types
-}
-
-func (c *conn) types(sql string) (types []string, err error) {
-	defer recoverEngine(&err)
-	c.authorizer.validating = true
-	defer func() { c.authorizer.validating = false }()
-	stmt, err := c.compile(sql)
-	if err != nil {
-		return nil, err
-	}
-	defer closeStatement(stmt)
-	_, types = (&statement{Stmt: stmt}).columns()
-	return types, nil
 }

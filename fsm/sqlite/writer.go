@@ -323,6 +323,9 @@ func (w *writer) runStatement(x *record.SQLStatement, index int, left *budget) (
 	if err == nil && w.captures {
 		err = w.log.finish(s)
 	}
+	if w.detached && len(res.Columns) > 0 {
+		_, res.Types = s.columns()
+	}
 	if s.counts {
 		res.RowsAffected = uint64(w.c.db.Changes())
 	}
