@@ -1,7 +1,7 @@
 package drivers
 
 import (
-	"log"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,13 +15,13 @@ import (
 func TestMain(m *testing.M) {
 	dir, err := os.MkdirTemp("", "kissvdb-drivers-")
 	if err != nil {
-		log.Fatal(err)
+		panic(err)
 	}
 	defer os.RemoveAll(dir)
 	if os.Getenv("KISSVDB_PROGRAM") == "" {
 		program := filepath.Join(dir, "kissvdb")
 		if out, err := exec.Command("go", "-C", "../..", "build", "-ldflags=-w", "-o", program, "./cmd/kissvdb").CombinedOutput(); err != nil {
-			log.Panicf("build: %v\n%s", err, out)
+			panic(fmt.Sprintf("build: %v\n%s", err, out))
 		}
 		os.Setenv("KISSVDB_PROGRAM", program)
 	}
