@@ -26,11 +26,15 @@ const formatPollInterval = 5 * time.Second
 // slowPoll is the duration of a poll that suggests that a request timed out.
 const slowPoll = 900 * time.Millisecond
 
+var errStarting = fault.New(fault.NoLeader, "this node has just started, and has not caught up with a leader yet")
+
 // formats negotiates the record format with the other members.
 type formats struct {
 	store   *fsm.FSM
 	members *Members
 	legacy  legacyCheck
+
+	recovered <-chan struct{} // closed when this node has applied what was committed at its start
 
 	slowAt atomic.Pointer[time.Time] // when the last poll timed out with a member outdated; nil = it did not
 }
@@ -60,6 +64,15 @@ func (f *formats) choose(ctx context.Context, rec []byte) (uint64, error) {
 		return 0, nil
 	}
 	if f.allSupport(ctx, record.FormatVersioned) {
+		return record.FormatVersioned, nil
+	}
+	// After a start, only the log tells the format of a member that is down.
+	select {
+	case <-f.recovered:
+	case <-ctx.Done():
+		return 0, errStarting
+	}
+	if usedFormat(f.store) >= record.FormatVersioned {
 		return record.FormatVersioned, nil
 	}
 	switch differs, err := f.legacy.differs(ctx, rec); {

@@ -229,7 +229,7 @@ func (b *builder) assemble(replica *replication.Replica) *Node {
 	n.State, n.Docs, n.Vectors, n.SQL = &State{n}, &Docs{n}, &Vectors{n}, &SQL{n}
 	members := &Members{self: cfg.ID, replica: replica, log: log, infos: map[string]info{}}
 	n.Members = members
-	n.formats = &formats{store: store, members: members, legacy: legacyCheck{n.Docs, n.Vectors}}
+	n.formats = &formats{store: store, members: members, legacy: legacyCheck{n.Docs, n.Vectors}, recovered: replica.Recovered()}
 	n.sqlQueue = &sqlQueue{store: store, replica: replica, members: members, log: log, replicate: n.replicate}
 	n.Reserves = &Reserves{
 		disk: b.disk, members: members, log: log,
