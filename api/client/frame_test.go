@@ -46,7 +46,8 @@ func TestCodes(t *testing.T) {
 	known := map[Code]bool{}
 	for _, code := range []Code{ErrInvalidArgument, ErrDimMismatch, ErrSQLite, ErrUnauthorized, ErrForbidden, ErrNotFound, ErrNotEnabled, ErrMethodNotAllowed,
 		ErrRequestTimeout, ErrRevisionMismatch, ErrAlreadyExists, ErrPayloadTooLarge, ErrUnsupportedMediaType, ErrUnprocessable,
-		ErrIdempotencyMismatch, ErrIdempotencyExpired, ErrInternal, ErrNoLeader, ErrStaleRead, ErrOverloaded, ErrTimeout, ErrInsufficientStorage} {
+		ErrIdempotencyMismatch, ErrIdempotencyExpired, ErrInternal, ErrNoLeader, ErrStaleRead, ErrOverloaded, ErrTimeout, ErrInsufficientStorage,
+		ErrTransactionEnded, ErrRowsMismatch} {
 		known[code] = true
 	}
 	for _, code := range fault.Codes() {

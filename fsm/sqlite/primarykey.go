@@ -25,7 +25,7 @@ type keyColumn struct {
 	rank     int // in the key
 }
 
-// primaryKey returns the key of a table, or nil if the table is virtual. It may run SQL.
+// primaryKey returns the key of a table, or nil if it is virtual or an invalid view. It may run SQL.
 func (l *changeLog) primaryKey(table string) (*primaryKey, error) {
 	if key := l.primaryKeys[table]; key != nil {
 		return key, nil
@@ -42,6 +42,9 @@ func (l *changeLog) primaryKey(table string) (*primaryKey, error) {
 		key.hidesRowID = key.hidesRowID || foldName(column.name) == "_rowid_"
 		return nil
 	})
+	if errors.Is(columnsErr, sqlite3.ERROR) { // a view whose table is gone
+		return nil, nil
+	}
 	indexErr := l.c.queryEach("PRAGMA main.index_list("+quoted+")", func(row *sqlite3.Stmt) error {
 		if row.ColumnText(3) == "pk" {
 			key.index = row.ColumnText(1)
