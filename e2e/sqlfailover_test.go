@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/http/httptrace"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
@@ -113,5 +115,45 @@ func TestSQLTransactionOnJoinedNode(t *testing.T) {
 	tx.want(joined, "commit", "", "200")
 	if got, want := joined.query(t, "SELECT * FROM t", 0), first.query(t, "SELECT * FROM t", 0); got != want {
 		t.Errorf("the joined node has %s, the first one %s", got, want)
+	}
+}
+
+// TestFormatAfterStart: a node that takes a write before it has replayed its log, while a member is
+// down, still uses the format of the cluster.
+func TestFormatAfterStart(t *testing.T) {
+	t.Parallel()
+	c := StartProcesses(t, 3, "--sqlite-enabled")
+	first := c.nodes[0]
+	first.sqlCall(t, "exec", `{"sql":"CREATE TABLE t(a)"}`)
+	for _, p := range c.nodes {
+		p.Kill()
+	}
+	first.Start()
+	clienttest.WaitFor(t, "the node to listen", func() error {
+		_, err := first.Do(requestContext(t), http.MethodGet, "/v1/health", nil, nil)
+		return err
+	})
+	sent, answered := make(chan struct{}), make(chan error, 1)
+	wrote := sync.OnceFunc(func() { close(sent) })
+	go func() {
+		defer wrote()
+		ctx := httptrace.WithClientTrace(requestContext(t), &httptrace.ClientTrace{WroteRequest: func(httptrace.WroteRequestInfo) { wrote() }})
+		_, err := first.Do(ctx, http.MethodPost, "/v1/sql/exec", map[string]any{"sql": "INSERT INTO t VALUES (1)"}, nil)
+		answered <- err
+	}()
+	<-sent
+	c.nodes[1].Start()
+	if err := <-answered; err != nil { // an election has interfered
+		first.sqlCall(t, "exec", `{"sql":"INSERT INTO t VALUES (1)"}`)
+	}
+	c.nodes[2].Start()
+	c.WaitReady()
+	stream, err := first.Stream(requestContext(t), 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stream.Close()
+	if e, err := stream.Next(); err != nil || !strings.Contains(string(e.Data), `"key":{"rowid":1}`) {
+		t.Errorf("the event is %s, %v", e.Data, err)
 	}
 }
