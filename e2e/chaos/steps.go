@@ -124,8 +124,8 @@ func (s *simulator) faults() []fault {
 		{name: "stall", benign: true, inject: s.stallStep},
 		{name: "compact", benign: true, inject: s.compactDuringStall},
 		{name: "depose", benign: true, inject: s.deposeLeader},
-		{name: "supersede", benign: true, inject: s.supersedeLeader},
-		{name: "orphan", benign: true, inject: s.orphanEntry},
+		{name: "supersede", inject: s.supersedeLeader},
+		{name: "orphan", inject: s.orphanEntry},
 		{name: "outage", exclusive: true, inject: s.longOutage},
 		{name: "founder", exclusive: true, inject: s.replaceFounder},
 	}
