@@ -110,8 +110,12 @@ func newClock(clocks Clocks) *clock {
 	return c
 }
 
+// maxLag limits how long a renewal may wait and still count, because the later writes in its entry
+// get the same time.
+const maxLag = 5 * time.Second
+
 // stampWaiting returns the timestamp for an entry of the leader of term, in Unix ms, and how far
-// it lags behind the clock. It lags by waited if the clock has reached due, and otherwise not.
+// it lags behind the clock. It lags by waited, up to maxLag, if the clock has reached due.
 func (c *clock) stampWaiting(term uint64, waited time.Duration, due int64) (ms, lag int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -123,6 +127,7 @@ func (c *clock) stampWaiting(term uint64, waited time.Duration, due int64) (ms, 
 	if now < due {
 		c.floor = now
 	} else {
+		waited = min(waited, maxLag)
 		waited += waited / slew // the clock may have run faster
 		c.floor = max(clampTime((c.read-waited.Microseconds())/1000), c.floor)
 	}

@@ -268,3 +268,13 @@ func (c *clock) stamp(term uint64) int64 {
 	ms, _ := c.stampWaiting(term, 0, 0)
 	return ms
 }
+
+// TestLagIsLimited: after an outage, an entry has both writes that have waited long and recent ones.
+func TestLagIsLimited(t *testing.T) {
+	c := newClock(Clocks{})
+	c.stampWaiting(1, 0, 0)
+	c.floor -= time.Hour.Milliseconds() // the time of the last entry
+	if _, lag := c.stampWaiting(1, time.Minute, 0); lag < maxLag.Milliseconds() || lag > 2*maxLag.Milliseconds() {
+		t.Errorf("the entry lags by %d ms", lag)
+	}
+}
