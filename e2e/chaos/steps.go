@@ -123,7 +123,7 @@ func (s *simulator) faults() []fault {
 		{name: "slow-step", benign: true, inject: s.slowStep},
 		{name: "stall", benign: true, inject: s.stallStep},
 		{name: "compact", benign: true, inject: s.compactDuringStall},
-		{name: "depose", benign: true, inject: s.deposeLeader},
+		{name: "depose", inject: s.deposeLeader},
 		{name: "supersede", inject: s.supersedeLeader},
 		{name: "orphan", inject: s.orphanEntry},
 		{name: "outage", exclusive: true, inject: s.longOutage},
