@@ -78,7 +78,7 @@ func (p *DocPatch) size() int { return overhead + len(p.Key) + len(p.Patch) }
 const MaxDocDelete = 10_000
 
 // DeleteStep replaces MaxDocDelete for a DocDelete with Step.
-const DeleteStep = 2000
+const DeleteStep = 1000
 
 // FormatDeleteStep is the format of DocDelete.Step.
 const FormatDeleteStep = 7
