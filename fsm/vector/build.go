@@ -10,6 +10,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/vector/hnsw"
+	"github.com/kissvdb/kissvdb/fsm/vector/sq8"
 )
 
 // A collection has one growing graph, or several once the first has reached maxGraph nodes.
@@ -124,12 +125,16 @@ func (d *data) savedEnough(p *plan, g *hnsw.Graph) bool {
 func buildGraph(ctx context.Context, r *Reader, p *plan, workers int) (*hnsw.Graph, error) {
 	threads := newWorkers(workers)
 	defer threads.stop()
-	return hnsw.Build(ctx, hnsw.Params{Dim: r.dim, Clip: r.clipsCodes()}, p.prev, p.rows, r, hnsw.Workers{Count: workers, Run: threads.run, Throttle: threads.throttle, KeepQuantizer: p.keepQuantizer})
+	return hnsw.Build(ctx, hnsw.Params{Dim: r.dim, Metric: r.codeMetric()}, p.prev, p.rows, r, hnsw.Workers{Count: workers, Run: threads.run, Throttle: threads.throttle, KeepQuantizer: p.keepQuantizer})
 }
 
-// clipsCodes reports whether the quantizer may clip extreme values. With cosine, all rows are
-// normalized, so none consists only of such values.
-func (r *Reader) clipsCodes() bool { return r.metric == record.Cosine }
+// codeMetric returns the metric of the collection's codes.
+func (r *Reader) codeMetric() sq8.Metric {
+	if r.metric == record.Cosine {
+		return sq8.Cosine
+	}
+	return sq8.Dot
+}
 
 // with returns a copy of the index in which g is the result of plan p.
 func (x index) with(p *plan, g *hnsw.Graph) index {

@@ -135,7 +135,7 @@ func (b *harness) buildAtOnce(name string, last bool) {
 			time.Sleep(idleAfter)
 			continue
 		}
-		g, err := hnsw.Build(b.t.Context(), hnsw.Params{Dim: r.dim, Clip: true}, p.prev, p.rows, r, hnsw.Workers{Count: 2})
+		g, err := hnsw.Build(b.t.Context(), hnsw.Params{Dim: r.dim, Metric: r.codeMetric()}, p.prev, p.rows, r, hnsw.Workers{Count: 2})
 		if err != nil {
 			b.t.Fatal(err)
 		}

@@ -218,7 +218,7 @@ func (d *data) train(r *Reader) (*sq8.Quantizer, error) {
 			rows, scales = append(rows, vector), append(scales, scale)
 		}
 	}
-	quantizer := sq8.Train(r.dim, r.clipsCodes(), rows, scales)
+	quantizer := sq8.Train(r.dim, r.codeMetric(), rows, scales)
 	d.change(func(old index) index {
 		if old.quantizer == nil {
 			old.quantizer = quantizer

@@ -194,7 +194,7 @@ func (s *search) poolFloatsOf(rows []uint32) {
 func (s *search) poolCodes(c *chunk, codes *codes, at, end uint32) {
 	query := s.prepare(codes.quantizer)
 	products, scores := s.products[:end-at], s.scores[:end-at]
-	kernel.DotCodeRows(query.Codes, codes.bytes[int(at)*len(query.Codes):], products)
+	query.CompareRows(codes.bytes[int(at)*codes.quantizer.Stride():], products)
 	for i, product := range products {
 		scores[i] = query.Score(product)
 	}
@@ -216,7 +216,7 @@ func (s *search) poolCodesOf(c *chunk, codes *codes, rows []uint32) {
 	for i, row := range rows {
 		s.positions[i] = row - c.first
 	}
-	kernel.DotCodes(query.Codes, codes.bytes, s.positions[:len(rows)], products)
+	query.Compare(codes.bytes, s.positions[:len(rows)], products)
 	for i, product := range products {
 		scores[i] = query.Score(product)
 	}

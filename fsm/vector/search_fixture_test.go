@@ -95,7 +95,7 @@ func (f *fixture) index(tb testing.TB, r *Reader) {
 				rows = append(rows, row)
 			}
 		}
-		p := hnsw.Params{Dim: r.dim, Clip: r.clipsCodes(), EfConstruction: cmp.Or(f.efConstruction, 80)}
+		p := hnsw.Params{Dim: r.dim, Metric: r.codeMetric(), EfConstruction: cmp.Or(f.efConstruction, 80)}
 		g, err := hnsw.Build(context.Background(), p, nil, rows, r, hnsw.Workers{Count: 2})
 		if err != nil {
 			tb.Fatal(err)
@@ -115,7 +115,7 @@ func (f *fixture) index(tb testing.TB, r *Reader) {
 				rows, scale = append(rows, r.inMemory(row)), append(scale, s)
 			}
 		}
-		x.quantizer = sq8.Train(r.dim, r.clipsCodes(), rows, scale)
+		x.quantizer = sq8.Train(r.dim, r.codeMetric(), rows, scale)
 	}
 	for _, c := range r.chunks {
 		if c.full(r.rows) && !c.full(x.covered) {

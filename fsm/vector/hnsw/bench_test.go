@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm/vector/kernel"
+	"github.com/kissvdb/kissvdb/fsm/vector/sq8"
 )
 
 var benchSets = []string{"glove100", "synth384", "synth768"}
@@ -25,7 +26,7 @@ var efs = map[string][]int{
 const topK = 10
 
 func buildBench(b testing.TB, s *dataSet, workers int) *Graph {
-	p := Params{Dim: s.base.dim, Clip: true, Seed: 1}
+	p := Params{Dim: s.base.dim, Metric: sq8.Cosine, Seed: 1}
 	g, err := Build(context.Background(), p, nil, rowNumbers(0, s.base.Len()), s.base, Workers{Count: workers})
 	if err != nil {
 		b.Fatal(err)

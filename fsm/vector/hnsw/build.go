@@ -4,14 +4,16 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+
+	"github.com/kissvdb/kissvdb/fsm/vector/sq8"
 )
 
 // Params are the parameters of a graph. An extended graph keeps those of the old one.
 type Params struct {
-	Dim            int  // of the vectors
-	Clip           bool // all vectors have the same norm or 0: values far out of range may be clipped, and there are no outliers
-	M              int  // links of a node per layer, twice as many in the lowest layer; 0 = 16
-	EfConstruction int  // candidates for the links of a node; 0 = 200
+	Dim            int // of the vectors
+	Metric         sq8.Metric
+	M              int // links of a node per layer, twice as many in the lowest layer; 0 = 16
+	EfConstruction int // candidates for the links of a node; 0 = 200
 	Seed           uint64
 }
 

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/fsm/vector/sq8"
 )
 
 // workerConfigs returns different ways to run a build.
@@ -104,7 +106,7 @@ func TestExtendOutOfRange(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			for row := 400; row < 800; row++ { // all of them on one side
 				w.base.at(row)[0] = 20
-				if w.unit {
+				if w.metric == sq8.Cosine {
 					w.base.scales[row] = 1 / length(w.base.at(row))
 				}
 			}
@@ -198,7 +200,7 @@ func TestParams(t *testing.T) {
 		m, ef int
 		floor float64
 	}{{0, 0, .98}, {1, 1, 0}, {1, 20, .95}, {1 << 20, 500, .98}} {
-		p := Params{Dim: 8, Clip: true, M: c.m, EfConstruction: c.ef}
+		p := Params{Dim: 8, Metric: sq8.Cosine, M: c.m, EfConstruction: c.ef}
 		g := mustBuild(t, p, nil, rowNumbers(0, 200), w.base, Workers{})
 		checkRows(t, g, rowNumbers(0, 200))
 		if g.Dim() != 8 || g.Len() != 200 || g.Bytes() < 200*int64(g.Quantizer().Stride()) {
@@ -209,7 +211,7 @@ func TestParams(t *testing.T) {
 		}
 	}
 	// An extended graph keeps its parameters.
-	g := mustBuild(t, Params{Dim: 8, Clip: true, M: 5}, nil, rowNumbers(0, 100), w.base, Workers{})
+	g := mustBuild(t, Params{Dim: 8, Metric: sq8.Cosine, M: 5}, nil, rowNumbers(0, 100), w.base, Workers{})
 	g = mustBuild(t, Params{}, g, rowNumbers(100, 100), w.base, Workers{})
 	if g.params.M != 5 || g.Dim() != 8 {
 		t.Errorf("parameters became %+v", g.params)

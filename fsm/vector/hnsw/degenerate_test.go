@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/fsm/vector/sq8"
 )
 
 // filledCorpus returns a corpus of count rows that fill generates.
@@ -62,8 +64,8 @@ func TestDegenerate(t *testing.T) {
 		"huge":        filledCorpus(size(300), 5, func(_ int, v []float32) { gaussian(random, v, 1e15) }),
 		"subnormal":   filledCorpus(size(300), 5, func(row int, v []float32) { v[0] = math.SmallestNonzeroFloat32 * float32(row) }),
 	} {
-		for _, clip := range []bool{false, true} {
-			t.Run(fmt.Sprintf("%s clip=%t", name, clip), func(t *testing.T) { testDegenerate(t, w, clip) })
+		for _, metric := range []sq8.Metric{sq8.Dot, sq8.Cosine, sq8.Euclidean} {
+			t.Run(fmt.Sprintf("%s metric=%d", name, metric), func(t *testing.T) { testDegenerate(t, w, metric) })
 		}
 	}
 }
@@ -74,8 +76,8 @@ func fillFloats(v []float32, x float32) {
 	}
 }
 
-func testDegenerate(t *testing.T, w *corpus, clip bool) {
-	p := Params{Dim: w.base.dim, Clip: clip, M: 8, EfConstruction: 60, Seed: 3}
+func testDegenerate(t *testing.T, w *corpus, metric sq8.Metric) {
+	p := Params{Dim: w.base.dim, Metric: metric, M: 8, EfConstruction: 60, Seed: 3}
 	all := rowNumbers(0, w.base.Len())
 	once := mustBuild(t, p, nil, all, w.base, Workers{Count: 2})
 	part := mustBuild(t, p, nil, all[:len(all)/3], w.base, Workers{Count: 2})
@@ -101,7 +103,7 @@ func testDegenerate(t *testing.T, w *corpus, clip bool) {
 func TestSortedRows(t *testing.T) {
 	t.Parallel()
 	w := sortedByCluster(size(4000))
-	w.unit = true
+	w.metric = sq8.Cosine
 	if recall := w.recall(w.build(t), 64, topK); recall < .95 {
 		t.Errorf("recall %.4f", recall)
 	}
@@ -111,7 +113,7 @@ func TestSortedRows(t *testing.T) {
 func TestDuplicates(t *testing.T) {
 	t.Parallel()
 	w := filledCorpus(3000, 8, func(row int, v []float32) { v[row%3] = 1 })
-	p := Params{Dim: 8, Clip: true, Seed: 3}
+	p := Params{Dim: 8, Metric: sq8.Cosine, Seed: 3}
 	g := mustBuild(t, p, nil, rowNumbers(0, 1500), w.base, Workers{})
 	g = mustBuild(t, p, g, rowNumbers(1500, 1500), w.base, Workers{Count: 2})
 	query := w.base.at(1)
@@ -144,7 +146,7 @@ func TestOutliers(t *testing.T) {
 		count, far = 1100, far[:1]
 	}
 	w := cosineCorpus(13, count, 8)
-	w.unit = false
+	w.metric = sq8.Dot
 	for row := range count {
 		for j := range w.base.dim {
 			w.base.at(row)[j] *= w.base.Scale(uint32(row))

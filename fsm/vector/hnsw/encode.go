@@ -102,7 +102,7 @@ func (b *builder) train() *sq8.Quantizer {
 	width := padded(p.Dim)
 	if count == 0 {
 		zeros := make([]float32, width)
-		return sq8.Train(p.Dim, p.Clip, []*float32{&zeros[0]}, []float32{1})
+		return sq8.Train(p.Dim, p.Metric, []*float32{&zeros[0]}, []float32{1})
 	}
 	limit := max(minSample, min(sampleRows, sampleBytes/4/width))
 	random, w := b.random(), b.states[0]
@@ -118,7 +118,7 @@ func (b *builder) train() *sq8.Quantizer {
 		copy(sample[i*width:], unsafe.Slice(first, width))
 		vectors, scales = append(vectors, &sample[i*width]), append(scales, scale)
 	}
-	return sq8.Train(p.Dim, p.Clip, vectors, scales)
+	return sq8.Train(p.Dim, p.Metric, vectors, scales)
 }
 
 // dropOutliers removes new nodes whose rows have become outliers, and moves the last nodes

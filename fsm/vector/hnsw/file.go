@@ -7,6 +7,7 @@ import (
 	"io"
 	"math/bits"
 	"runtime"
+	"slices"
 	"unsafe"
 
 	"github.com/cespare/xxhash/v2"
@@ -36,9 +37,11 @@ const (
 	headerSize = len(magic) + 5*4 + 8 + 5*4 + 4*maxLayers
 	hashSize   = 8
 
-	flagClip       = 1
 	flagDuplicates = 2
 )
+
+// metricFlags are the flags of each metric.
+var metricFlags = []uint32{sq8.Dot: 0, sq8.Cosine: 1, sq8.Euclidean: 4}
 
 var errCorrupt = errors.New("hnsw: the file of a graph is damaged")
 
@@ -69,10 +72,7 @@ func (g *Graph) header() *header {
 }
 
 func (h *header) encode() []byte {
-	flags := uint32(0)
-	if h.params.Clip {
-		flags |= flagClip
-	}
+	flags := metricFlags[h.params.Metric]
 	if h.duplicates {
 		flags |= flagDuplicates
 	}
@@ -106,12 +106,13 @@ func decodeHeader(b []byte) (*header, error) {
 	}
 	flags := next()
 	h := &header{duplicates: flags&flagDuplicates != 0}
-	h.params = Params{Clip: flags&flagClip != 0, Dim: int(next()), M: int(next()), EfConstruction: int(next())}
+	metric := slices.Index(metricFlags, flags&^flagDuplicates)
+	h.params = Params{Metric: sq8.Metric(metric), Dim: int(next()), M: int(next()), EfConstruction: int(next())}
 	h.params.Seed = binary.LittleEndian.Uint64(b)
 	b = b[8:]
 	h.nodes, h.outliers, h.trained, h.entry = next(), next(), next(), next()
 	layers := next()
-	if flags > flagClip|flagDuplicates || layers > maxLayers {
+	if metric < 0 || layers > maxLayers {
 		return nil, corrupt("%d layers, flags %x", layers, flags)
 	}
 	for i := range uint32(maxLayers) {
@@ -148,8 +149,8 @@ func (h *header) check() error {
 
 // size returns the size of the file.
 func (h *header) size() int64 {
-	stride := (h.params.Dim + 31) / 32 * 32
-	sections := []int64{int64(headerSize), int64(sq8.BinarySize(h.params.Dim)), int64(h.nodes) * int64(stride), 4 * int64(h.nodes), 4 * int64(h.outliers)}
+	stride := sq8.Stride(h.params.Dim, h.params.Metric)
+	sections := []int64{int64(headerSize), int64(sq8.BinarySize(h.params.Dim, h.params.Metric)), int64(h.nodes) * int64(stride), 4 * int64(h.nodes), 4 * int64(h.outliers)}
 	if h.duplicates {
 		sections = append(sections, 4*int64(h.nodes))
 	}
@@ -210,11 +211,11 @@ func Decode(r io.Reader, size int64, rows uint32) (*Graph, error) {
 		return nil, corrupt("%d bytes where %d are due", size, h.size())
 	}
 	g := &Graph{params: h.params, trained: h.trained, entry: h.entry}
-	ranges := s.bytes(sq8.BinarySize(h.params.Dim))
+	ranges := s.bytes(sq8.BinarySize(h.params.Dim, h.params.Metric))
 	if s.err != nil {
 		return nil, s.err
 	}
-	if g.quantizer, err = sq8.Decode(h.params.Dim, h.params.Clip, ranges); err != nil {
+	if g.quantizer, err = sq8.Decode(h.params.Dim, h.params.Metric, ranges); err != nil {
 		return nil, corrupt("%v", err)
 	}
 	nodes := int(h.nodes)

@@ -31,11 +31,11 @@ func tiny(t testing.TB) map[string]*Graph {
 		copy(w.base.at(row), w.base.at(row%2))
 		w.base.scales[row] = w.base.scales[row%2]
 	}
-	p := Params{Dim: 3, Clip: true, M: 4, EfConstruction: 20, Seed: 1}
+	p := Params{Dim: 3, Metric: sq8.Cosine, M: 4, EfConstruction: 20, Seed: 1}
 	duplicates := mustBuild(t, p, nil, rowNumbers(0, tinyRows), w.base, Workers{})
 
 	w = dotCorpus(21, tinyRows, 3)
-	p.Clip = false
+	p.Metric = sq8.Dot
 	far := *mustBuild(t, p, nil, rowNumbers(0, 40), w.base, Workers{})
 	far.outliers = []uint32{43, 44, 45}
 	some := far.Renumber(func(row uint32) (uint32, bool) { return row, row%5 != 3 })
@@ -133,7 +133,7 @@ func TestGolden(t *testing.T) {
 				want = append(want, row)
 			}
 		}
-		if p := read.params; !slices.Equal(rows, want) || p.Dim != 3 || p.M != 4 || p.EfConstruction != 20 || p.Seed != 1 || p.Clip != (name == "twins") {
+		if p := read.params; !slices.Equal(rows, want) || p.Dim != 3 || p.M != 4 || p.EfConstruction != 20 || p.Seed != 1 || (p.Metric == sq8.Cosine) != (name == "twins") {
 			t.Errorf("%s: rows %v, %+v", name, rows, p)
 		}
 		if outliers := read.Outliers(); name == "outliers" && !slices.Equal(outliers, []uint32{44, 45}) {
@@ -217,7 +217,7 @@ func sections(data []byte) (starts, sizes []int) {
 	}
 	u32 := func(at int) int { return int(binary.LittleEndian.Uint32(data[at:])) }
 	flags, dim, m, nodes, outliers, layers := u32(12), u32(16), u32(20), u32(36), u32(40), u32(52)
-	sizes = []int{headerSize, sq8.BinarySize(dim), nodes * ((dim + 31) / 32 * 32), 4 * nodes, 4 * outliers}
+	sizes = []int{headerSize, sq8.BinarySize(dim, sq8.Dot), nodes * ((dim + 31) / 32 * 32), 4 * nodes, 4 * outliers}
 	if flags&flagDuplicates != 0 {
 		sizes = append(sizes, 4*nodes)
 	}

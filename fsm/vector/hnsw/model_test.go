@@ -8,13 +8,15 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/fsm/vector/sq8"
 )
 
 // corpus is a table of clustered points, with queries from the same distribution.
 type corpus struct {
 	base, queries *table
 	cluster       []int // of each row
-	unit          bool  // the scales normalize the rows
+	metric        sq8.Metric
 }
 
 const clusters = 20
@@ -22,7 +24,7 @@ const clusters = 20
 // cosineCorpus returns rows of different norms, with scales that normalize them.
 func cosineCorpus(seed uint64, count, dim int) *corpus {
 	w := newCorpus(seed, count, dim)
-	w.unit = true
+	w.metric = sq8.Cosine
 	w.base.scales = make([]float32, count)
 	for row := range count {
 		w.base.scales[row] = 1 / length(w.base.at(row))
@@ -81,7 +83,7 @@ func length(vector []float32) float32 {
 }
 
 func (w *corpus) params() Params {
-	return Params{Dim: w.base.dim, Clip: w.unit, EfConstruction: 100, Seed: 7}
+	return Params{Dim: w.base.dim, Metric: w.metric, EfConstruction: 100, Seed: 7}
 }
 
 // build builds a graph over all rows.

@@ -1,7 +1,5 @@
 package hnsw
 
-import "github.com/kissvdb/kissvdb/fsm/vector/kernel"
-
 // Scan appends the best keep of the given nodes to dst, best first. It is fastest if
 // nodes are in ascending order.
 func (g *Graph) Scan(vector []float32, nodes []uint32, keep int, dst []Candidate) []Candidate {
@@ -40,9 +38,9 @@ func (g *Graph) ScanAll(vector []float32, admit func(row uint32) bool, keep int,
 		}
 		products := sc.products[:len(nodes)]
 		if len(nodes) == end-start {
-			kernel.DotCodeRows(sc.query.Codes, g.codes[start*len(sc.query.Codes):], products)
+			sc.query.CompareRows(g.codes[start*g.quantizer.Stride():], products)
 		} else {
-			kernel.DotCodes(sc.query.Codes, g.codes, nodes, products)
+			sc.query.Compare(g.codes, nodes, products)
 		}
 		sc.admitted.offer(nodes, products)
 	}

@@ -14,11 +14,9 @@ func (g *Graph) scores(vector []float32) []float32 {
 	g.quantizer.Query(&query, vector)
 	scores := make([]float32, g.Len())
 	for node := range scores {
-		product := int32(0)
-		for j, code := range g.code(uint32(node)) {
-			product += int32(query.Codes[j]) * int32(code)
-		}
-		scores[node] = query.Score(product)
+		var product [1]int32
+		query.CompareRows(g.code(uint32(node)), product[:])
+		scores[node] = query.Score(product[0])
 	}
 	return scores
 }

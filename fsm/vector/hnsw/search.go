@@ -8,12 +8,12 @@ import (
 // Candidate is a row that may be near.
 type Candidate struct {
 	Row   uint32
-	Score float32 // approximate product of the query with row x scale
+	Score float32 // approximate: the product of the query with row x scale, or their negative distance
 }
 
 // Search describes a graph search.
 type Search struct {
-	Vector []float32 // the query: any norm except 0, padded with zeros
+	Vector []float32 // the query: padded with zeros; for products, its norm must not be 0
 	Ef     int       // number of candidates to find; more are slower and more exact
 
 	// Admit reports whether a row may be a result; nil = all.

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/fsm/vector/sq8"
 )
 
 // eachCorpus runs a test on normalized rows and on rows of different norms.
@@ -96,7 +98,7 @@ func (w *corpus) filterFloor(share float64) float64 {
 	switch {
 	case share < .1:
 		return 0
-	case share < .5 && !w.unit:
+	case share < .5 && w.metric == sq8.Dot:
 		return .8
 	}
 	return .95

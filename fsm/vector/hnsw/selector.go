@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/kissvdb/kissvdb/fsm/vector/kernel"
 	"github.com/kissvdb/kissvdb/fsm/vector/sq8"
 )
 
@@ -130,6 +129,6 @@ func (s *selector) multiply(node uint32) []int32 {
 	s.products = slices.Grow(s.products[:0], len(s.nodes))[:len(s.nodes)]
 	g := s.b.graph
 	g.quantizer.QueryCode(&s.query, g.code(node), s.vector)
-	kernel.DotCodes(s.query.Codes, g.codes, s.nodes, s.products)
+	s.query.Compare(g.codes, s.nodes, s.products)
 	return s.products
 }

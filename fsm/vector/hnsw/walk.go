@@ -1,10 +1,6 @@
 package hnsw
 
-import (
-	"math"
-
-	"github.com/kissvdb/kissvdb/fsm/vector/kernel"
-)
+import "math"
 
 // score returns the products of the query with the nodes at positions, up to batch of
 // them. They are valid until the next call.
@@ -16,7 +12,7 @@ func (g *Graph) score(s *scratch, l *layer, positions []uint32) []int32 {
 			nodes[i] = l.nodes[position]
 		}
 	}
-	kernel.DotCodes(s.query.Codes, g.codes, nodes, products)
+	s.query.Compare(g.codes, nodes, products)
 	return products
 }
 

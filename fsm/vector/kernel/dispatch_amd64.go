@@ -81,3 +81,15 @@ func (l level) dotExact(query []float32, rows []*float32, out []float64) {
 		rows, out = rows[n:], out[n:]
 	}
 }
+
+func (l level) squaredDistances(query []float32, rows []*float32, out []float64) {
+	if l == levelGo {
+		squaredDistancesGo(query, rows, out)
+		return
+	}
+	for len(rows) > 0 {
+		n := min(len(rows), chunk)
+		squaredDistancesAVX2(query, rows[:n], out[:n])
+		rows, out = rows[n:], out[n:]
+	}
+}

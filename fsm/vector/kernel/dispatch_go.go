@@ -23,3 +23,7 @@ func (level) dotFloatRows(query []float32, rows []float32, out []float32) {
 func (level) dotExact(query []float32, rows []*float32, out []float64) {
 	dotExactGo(query, rows, out)
 }
+
+func (level) squaredDistances(query []float32, rows []*float32, out []float64) {
+	squaredDistancesGo(query, rows, out)
+}

@@ -46,17 +46,8 @@ func FuzzDotExact(f *testing.F) {
 	addFloats(f)
 	f.Fuzz(func(t *testing.T, data []byte, lanes, n, shift uint8) {
 		c := fuzzFloats(data, lanes, n, shift)
-		want := make([]float64, len(c.rows))
-		dotExactGo(c.query, c.rows, want)
-		for l := levelAVX2; l <= active; l++ {
-			out := newCanary(len(c.rows), float64(-7))
-			l.dotExact(c.query, c.rows, out.values)
-			out.check(t)
-			for i := range want {
-				if !sameBits(out.values[i], want[i]) {
-					t.Fatalf("%v: row %d of stride %d: got %v, want %v", l, i, len(c.query), out.values[i], want[i])
-				}
-			}
+		for l := levelGo + 1; l <= active; l++ {
+			c.checkExact(t, l)
 		}
 	})
 }

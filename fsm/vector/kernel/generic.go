@@ -40,6 +40,12 @@ func dotExactGo(query []float32, rows []*float32, out []float64) {
 	}
 }
 
+func squaredDistancesGo(query []float32, rows []*float32, out []float64) {
+	for i, row := range rows {
+		out[i] = squaredDistanceGo(query, unsafe.Slice(row, len(query)))
+	}
+}
+
 // The loops below consume their slices from the front, eight values at a time, so that the
 // compiler eliminates the bounds checks.
 
@@ -86,4 +92,26 @@ func dotExactRowGo(query, row []float32) float64 {
 		query, row = query[8:], row[8:]
 	}
 	return ((s0 + s4) + (s2 + s6)) + ((s1 + s5) + (s3 + s7))
+}
+
+// squaredDistanceGo defines the result of SquaredDistances, bit for bit.
+func squaredDistanceGo(query, row []float32) float64 {
+	var s0, s1, s2, s3, s4, s5, s6, s7 float64
+	for len(query) >= 8 && len(row) >= 8 {
+		s0 += squaredDifference(query[0], row[0])
+		s1 += squaredDifference(query[1], row[1])
+		s2 += squaredDifference(query[2], row[2])
+		s3 += squaredDifference(query[3], row[3])
+		s4 += squaredDifference(query[4], row[4])
+		s5 += squaredDifference(query[5], row[5])
+		s6 += squaredDifference(query[6], row[6])
+		s7 += squaredDifference(query[7], row[7])
+		query, row = query[8:], row[8:]
+	}
+	return ((s0 + s4) + (s2 + s6)) + ((s1 + s5) + (s3 + s7))
+}
+
+func squaredDifference(a, b float32) float64 {
+	d := float64(a) - float64(b)
+	return float64(d * d) // the conversion forbids fusing it with an addition
 }

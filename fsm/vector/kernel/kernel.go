@@ -1,5 +1,5 @@
-// Package kernel implements the inner loops of vector search: dot products of one query with
-// many rows.
+// Package kernel implements the inner loops of vector search: dot products and distances of one
+// query with many rows.
 //
 // A call takes a batch of rows, so that the query is loaded once for several rows and their
 // cache misses overlap. All functions are safe for concurrent use; none allocates or retains
@@ -68,6 +68,15 @@ func DotExact(query []float32, rows []*float32, out []float64) {
 	checkStride(len(query), FloatLane)
 	checkLen(out, len(rows))
 	active.dotExact(query, rows, out[:len(rows)])
+}
+
+// SquaredDistances is DotExact for the squares of the differences between query and row. Each
+// difference and each square is rounded to float64, without fused multiply-add. Nothing cancels,
+// and for finite values nothing overflows or underflows.
+func SquaredDistances(query []float32, rows []*float32, out []float64) {
+	checkStride(len(query), FloatLane)
+	checkLen(out, len(rows))
+	active.squaredDistances(query, rows, out[:len(rows)])
 }
 
 func checkStride(stride, lane int) {

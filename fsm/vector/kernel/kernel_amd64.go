@@ -28,3 +28,8 @@ func dotFloatRowsAVX2(query []float32, rows []float32, out []float32)
 //
 //go:noescape
 func dotExactAVX2(query []float32, rows []*float32, out []float64)
+
+// squaredDistancesAVX2 needs AVX2.
+//
+//go:noescape
+func squaredDistancesAVX2(query []float32, rows []*float32, out []float64)

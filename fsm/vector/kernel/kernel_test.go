@@ -166,14 +166,7 @@ func (c *floatCase) check(t *testing.T, l level) {
 		checkFloat(t, c.query, row, floats.values[i])
 	}
 
-	want := make([]float64, len(c.rows))
-	dotExactGo(c.query, c.rows, want)
-	exact := newCanary(len(c.rows), float64(-7))
-	l.dotExact(c.query, c.rows, exact.values)
-	exact.check(t)
-	if !slices.EqualFunc(exact.values, want, sameBits) {
-		t.Fatalf("stride %d, %d rows, exact: got %v, want %v", len(c.query), len(c.rows), exact.values, want)
-	}
+	c.checkExact(t, l)
 
 	n := 0
 	if len(c.query) > 0 {
@@ -184,6 +177,41 @@ func (c *floatCase) check(t *testing.T, l level) {
 	floats.check(t)
 	for i := range n {
 		checkFloat(t, c.query, &c.values[i*len(c.query)], floats.values[i])
+	}
+}
+
+// checkExact checks the kernels whose results are defined bit for bit.
+func (c *floatCase) checkExact(t *testing.T, l level) {
+	t.Helper()
+	for name, kernel := range map[string]func(level, []float32, []*float32, []float64){
+		"products": level.dotExact, "distances": level.squaredDistances,
+	} {
+		want := make([]float64, len(c.rows))
+		kernel(levelGo, c.query, c.rows, want)
+		got := newCanary(len(c.rows), float64(-7))
+		kernel(l, c.query, c.rows, got.values)
+		got.check(t)
+		if !slices.EqualFunc(got.values, want, sameBits) {
+			t.Fatalf("%v, stride %d, %s: got %v, want %v", l, len(c.query), name, got.values, want)
+		}
+	}
+}
+
+func TestSquaredDistances(t *testing.T) {
+	const most, least = math.MaxFloat32, math.SmallestNonzeroFloat32
+	for _, c := range []struct {
+		query, row [16]float32
+		want       float64
+	}{
+		{[16]float32{1, 15: 2}, [16]float32{4, 15: -2}, 25},
+		{[16]float32{1 << 23, 1e30}, [16]float32{1<<23 + 1, 1e30}, 1},
+		{[16]float32{most}, [16]float32{-most}, 4 * most * most},
+		{[16]float32{least}, [16]float32{}, least * least},
+	} {
+		var got [1]float64
+		if SquaredDistances(c.query[:], []*float32{&c.row[0]}, got[:]); got[0] != c.want {
+			t.Errorf("%v and %v: got %v, want %v", c.query, c.row, got[0], c.want)
+		}
 	}
 }
 

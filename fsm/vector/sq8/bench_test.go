@@ -8,7 +8,7 @@ import (
 func BenchmarkEncode(b *testing.B) {
 	const dim = 384
 	rows := normalRows(1000, dim, 1)
-	q := Train(dim, true, rows.pointers(), rows.ones())
+	q := Train(dim, Cosine, rows.pointers(), rows.ones())
 	code := make([]byte, q.Stride())
 	i := 0
 	for b.Loop() {
@@ -20,7 +20,7 @@ func BenchmarkEncode(b *testing.B) {
 func BenchmarkQuery(b *testing.B) {
 	const dim = 384
 	rows := normalRows(1000, dim, 1)
-	q := Train(dim, true, rows.pointers(), rows.ones())
+	q := Train(dim, Cosine, rows.pointers(), rows.ones())
 	var query Query
 	i := 0
 	for b.Loop() {
@@ -33,7 +33,7 @@ func BenchmarkTrain(b *testing.B) {
 	const dim = 384
 	rows := normalRows(8192, dim, 1)
 	for b.Loop() {
-		Train(dim, true, rows.pointers(), rows.ones())
+		Train(dim, Cosine, rows.pointers(), rows.ones())
 	}
 }
 

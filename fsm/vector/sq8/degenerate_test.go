@@ -35,14 +35,15 @@ func TestDegenerate(t *testing.T) {
 		"very large":    newSample(50, 8, normal(1e30)),
 		"both":          newSample(50, 8, func(_, j int) float32 { return float32(random.NormFloat64() * math.Pow(10, float64(8*j-24))) }),
 	} {
-		for _, clip := range []bool{false, true} {
-			t.Run(fmt.Sprintf("%s clip=%t", name, clip), func(t *testing.T) { testDegenerate(t, s, clip) })
+		for _, metric := range []Metric{Dot, Cosine} {
+			t.Run(fmt.Sprintf("%s metric=%d", name, metric), func(t *testing.T) { testDegenerate(t, s, metric) })
 		}
+		t.Run(name+" euclidean", func(t *testing.T) { checkDistances(t, s.train(Euclidean), s) })
 	}
 }
 
-func testDegenerate(t *testing.T, s *sample, clip bool) {
-	q := s.train(clip)
+func testDegenerate(t *testing.T, s *sample, metric Metric) {
+	q := s.train(metric)
 	for j := range s.dim {
 		if lo, step := q.lo[j], q.step[j]; !finite(lo) || !(step > 0) || !finite(1/step) || !finite(lo+maxCode*step) {
 			t.Fatalf("range %d starts at %g in steps of %g", j, lo, step)
@@ -93,7 +94,7 @@ func TestConstantDimension(t *testing.T) {
 		}
 		return float32(random.NormFloat64())
 	})
-	q := s.train(true)
+	q := s.train(Cosine)
 	for _, x := range []float32{.2, .5, .8, 1.2} {
 		row := []float32{0, 0, x, 0, 0, 0, 0, 0}
 		code, back := make([]byte, q.Stride()), make([]float32, 8)
@@ -105,7 +106,7 @@ func TestConstantDimension(t *testing.T) {
 	}
 }
 
-// TestFits checks which rows are outliers, and that there are none with clip.
+// TestFits checks which rows are outliers, and that there are none with Cosine.
 func TestFits(t *testing.T) {
 	s := gaussian(4096, 16)
 	for _, row := range []int{5, 77, 4000} { // fewer than one in a thousand
@@ -113,7 +114,7 @@ func TestFits(t *testing.T) {
 			s.rows[row][j] = 1e12
 		}
 	}
-	q := s.train(false)
+	q := s.train(Dot)
 	_, fits := s.encode(q)
 	outliers := 0
 	for row, ok := range fits {
@@ -138,7 +139,7 @@ func TestFits(t *testing.T) {
 			t.Errorf("a row x %g does not fit", scale)
 		}
 	}
-	clipped := s.train(true)
+	clipped := s.train(Cosine)
 	if _, fits := s.encode(clipped); !allTrue(fits) {
 		t.Error("an outlier though values are clipped")
 	}

@@ -6,10 +6,14 @@ import (
 	"math"
 )
 
-// AppendBinary appends the ranges: dim values lo, then dim values step, each a
-// float32, little endian.
+// AppendBinary appends dim values lo and dim values step or, for Euclidean, the dim values of
+// the centre and the radius. Each is a float32, little endian.
 func (q *Quantizer) AppendBinary(dst []byte) []byte {
-	for _, values := range [][]float32{q.lo, q.step} {
+	parts := [][]float32{q.lo, q.step}
+	if q.metric == Euclidean {
+		parts = [][]float32{q.centre, {q.radius}}
+	}
+	for _, values := range parts {
 		for _, x := range values {
 			dst = binary.LittleEndian.AppendUint32(dst, math.Float32bits(x))
 		}
@@ -17,25 +21,37 @@ func (q *Quantizer) AppendBinary(dst []byte) []byte {
 	return dst
 }
 
-// BinarySize returns how many bytes AppendBinary appends for a dimension.
-func BinarySize(dim int) int { return 8 * dim }
+// BinarySize returns how many bytes AppendBinary appends.
+func BinarySize(dim int, metric Metric) int {
+	if metric == Euclidean {
+		return 4*dim + 4
+	}
+	return 8 * dim
+}
 
 var errRange = errors.New("sq8: a range is not valid")
 
 // Decode parses data, which must be exactly the output of AppendBinary.
-func Decode(dim int, clip bool, data []byte) (*Quantizer, error) {
-	if dim < 1 || len(data) != BinarySize(dim) {
+func Decode(dim int, metric Metric, data []byte) (*Quantizer, error) {
+	if dim < 1 || len(data) != BinarySize(dim, metric) {
 		return nil, errors.New("sq8: the ranges have another size")
 	}
-	lo, step := make([]float32, dim), make([]float32, dim)
-	for j := range dim {
-		lo[j] = math.Float32frombits(binary.LittleEndian.Uint32(data[4*j:]))
-		step[j] = math.Float32frombits(binary.LittleEndian.Uint32(data[4*(dim+j):]))
-		if !(step[j] > 0) || !finite(lo[j]) || !finite(1/step[j]) || !finite(lo[j]+maxCode*step[j]) {
+	values := make([]float32, len(data)/4)
+	for i := range values {
+		if values[i] = math.Float32frombits(binary.LittleEndian.Uint32(data[4*i:])); !finite(values[i]) {
 			return nil, errRange
 		}
 	}
-	return newQuantizer(dim, clip, lo, step), nil
+	if metric == Euclidean {
+		return newEuclidean(values[:dim], values[dim]), nil
+	}
+	lo, step := values[:dim], values[dim:]
+	for j := range dim {
+		if step[j] <= 0 || !finite(1/step[j]) || !finite(lo[j]+maxCode*step[j]) {
+			return nil, errRange
+		}
+	}
+	return newQuantizer(dim, metric, lo, step), nil
 }
 
 func finite(x float32) bool { return x-x == 0 }

@@ -10,14 +10,14 @@ import (
 
 func TestDecode(t *testing.T) {
 	for _, dim := range []int{1, 7, 32, 50} {
-		for _, clip := range []bool{false, true} {
+		for _, metric := range []Metric{Dot, Cosine, Euclidean} {
 			s := gaussian(200, dim)
-			q := s.train(clip)
+			q := s.train(metric)
 			data := q.AppendBinary([]byte("x"))
-			if len(data) != 1+BinarySize(dim) || data[0] != 'x' {
+			if len(data) != 1+BinarySize(dim, metric) || data[0] != 'x' {
 				t.Fatalf("%d bytes", len(data))
 			}
-			read, err := Decode(dim, clip, data[1:])
+			read, err := Decode(dim, metric, data[1:])
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -41,7 +41,7 @@ func TestDecode(t *testing.T) {
 
 func TestForged(t *testing.T) {
 	const dim = 5
-	good := gaussian(50, dim).train(true).AppendBinary(nil)
+	good := gaussian(50, dim).train(Cosine).AppendBinary(nil)
 	for name, c := range map[string]struct {
 		dim  int
 		data []byte
@@ -61,7 +61,7 @@ func TestForged(t *testing.T) {
 		"step subnormal":  {dim, forged(good, dim, 1e-44)},
 		"too wide":        {dim, forged(good, dim, 3e38)},
 	} {
-		if q, err := Decode(c.dim, true, c.data); err == nil || q != nil {
+		if q, err := Decode(c.dim, Cosine, c.data); err == nil || q != nil {
 			t.Errorf("%s: no error", name)
 		}
 	}
@@ -76,12 +76,16 @@ func forged(data []byte, at int, x float64) []byte {
 
 // FuzzDecode checks that any quantizer that decodes is usable.
 func FuzzDecode(f *testing.F) {
-	f.Add(gaussian(50, 3).train(true).AppendBinary(nil), float32(1))
-	f.Add(forged(gaussian(50, 1).train(true).AppendBinary(nil), 1, 1e-38), float32(-2))
-	f.Add(forged(gaussian(50, 1).train(true).AppendBinary(nil), 0, 3e38), float32(1e38))
+	f.Add(gaussian(50, 3).train(Cosine).AppendBinary(nil), float32(1))
+	f.Add(forged(gaussian(50, 1).train(Cosine).AppendBinary(nil), 1, 1e-38), float32(-2))
+	f.Add(forged(gaussian(50, 1).train(Cosine).AppendBinary(nil), 0, 3e38), float32(1e38))
+	f.Add(gaussian(50, 2).train(Euclidean).AppendBinary(nil), float32(-3e38))
 	f.Fuzz(func(t *testing.T, data []byte, x float32) {
-		dim := len(data) / 8
-		q, err := Decode(dim, dim%2 == 0, data)
+		dim, metric := len(data)/8, Metric(len(data)/8%2)
+		if len(data)%8 == 4 {
+			dim, metric = len(data)/4-1, Euclidean
+		}
+		q, err := Decode(dim, metric, data)
 		if err != nil {
 			return
 		}

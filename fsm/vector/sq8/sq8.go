@@ -7,6 +7,8 @@
 //
 // The first sum is the same for all rows. For the second one the weights q[j]*step[j] are
 // rounded to 7-bit integers, so that kernel.DotCodes can compute it.
+//
+// Euclidean distances use the same kernel with other codes; see euclidean.go.
 package sq8
 
 import (
@@ -14,6 +16,20 @@ import (
 	"unsafe"
 
 	"github.com/kissvdb/kissvdb/fsm/vector/kernel"
+)
+
+// Metric is how vectors are compared.
+type Metric uint8
+
+const (
+	// Dot is the inner product. Rows that are far out of range are outliers.
+	Dot Metric = iota
+	// Cosine is the inner product of rows that have the same norm or 0. Values out of range are
+	// clipped, however far out they are.
+	Cosine
+	// Euclidean is the negative distance. Every finite row has a code. The scales of rows must
+	// be 1.
+	Euclidean
 )
 
 const maxCode = 255
@@ -24,9 +40,14 @@ const middle = float64(maxCode) / 2
 // Quantizer maps vectors to codes, and queries to weights for the codes. It is immutable.
 type Quantizer struct {
 	dim    int
-	stride int  // bytes from one row of codes to the next
-	clip   bool // values out of range are clipped, however far out they are
+	stride int // bytes from one row of codes to the next
+	metric Metric
 
+	// For Euclidean.
+	centre []float32
+	radius float32 // rows that are farther from the centre are out of range
+
+	// For the other metrics.
 	lo      []float32 // value of code 0, per dimension
 	step    []float32 // from one code to the next, above zero
 	inverse []float32 // 1/step
@@ -34,9 +55,9 @@ type Quantizer struct {
 	factor  float32   // power of two that brings the largest values near 1
 }
 
-func newQuantizer(dim int, clip bool, lo, step []float32) *Quantizer {
+func newQuantizer(dim int, metric Metric, lo, step []float32) *Quantizer {
 	q := &Quantizer{
-		dim: dim, stride: roundUp(dim, kernel.CodeLane), clip: clip,
+		dim: dim, stride: Stride(dim, metric), metric: metric,
 		lo: lo, step: step,
 		inverse: make([]float32, dim),
 		middle:  make([]float32, roundUp(dim, kernel.FloatLane)),
@@ -54,21 +75,34 @@ func newQuantizer(dim int, clip bool, lo, step []float32) *Quantizer {
 
 func roundUp(n, unit int) int { return (n + unit - 1) / unit * unit }
 
+// Stride returns the bytes from one row of codes to the next.
+func Stride(dim int, metric Metric) int {
+	if metric == Euclidean {
+		dim += trailerBytes
+	}
+	return roundUp(dim, kernel.CodeLane)
+}
+
+// Metric returns the metric of the scores.
+func (q *Quantizer) Metric() Metric { return q.metric }
+
 // Dim returns the dimension of the vectors.
 func (q *Quantizer) Dim() int { return q.dim }
 
 // Stride returns the bytes from one row of codes to the next.
 func (q *Quantizer) Stride() int { return q.stride }
 
-// slack is how many steps out of range a value may be without making its row an outlier, if
-// the quantizer does not clip.
+// slack is how many steps out of range a value may be without making its row an outlier.
 const slack = 24
 
-// Encode writes the code of row x scale to dst, padded with zeros to Stride bytes. fits is
-// false if the row is an outlier: it is so far out of range that its code does not represent
-// it. A quantizer that clips has no outliers.
+// Encode writes the code of row x scale to dst, Stride bytes. fits is false if the row is an
+// outlier: it is so far out of range that its code does not represent it. Only Dot has outliers.
 func (q *Quantizer) Encode(dst []byte, row *float32, scale float32) (fits bool) {
 	values := unsafe.Slice(row, q.dim)
+	if q.metric == Euclidean {
+		q.encodeEuclidean(dst, values)
+		return true
+	}
 	lo, inverse, codes := q.lo[:len(values)], q.inverse[:len(values)], dst[:len(values)]
 	fits = true
 	for j, x := range values {
@@ -81,21 +115,32 @@ func (q *Quantizer) Encode(dst []byte, row *float32, scale float32) (fits bool) 
 		codes[j] = byte(code)
 	}
 	clear(dst[q.dim:q.stride])
-	return fits || q.clip
+	return fits || q.metric == Cosine
 }
 
 // Decode writes the values that a code represents to dst, and zeros the rest of dst.
 func (q *Quantizer) Decode(dst []float32, code []byte) {
+	clear(dst[q.dim:])
+	if q.metric == Euclidean {
+		q.decodeEuclidean(dst, code)
+		return
+	}
 	for j := range q.lo {
 		dst[j] = q.lo[j] + q.step[j]*float32(code[j])
 	}
-	clear(dst[q.dim:])
 }
 
-// OutOfRange returns how many values of row x scale are out of range.
+// OutOfRange returns how many values of row x scale are out of range. For Euclidean, these are
+// all or none.
 func (q *Quantizer) OutOfRange(row *float32, scale float32) int {
-	count := 0
-	for j, x := range unsafe.Slice(row, q.dim) {
+	values, count := unsafe.Slice(row, q.dim), 0
+	if q.metric == Euclidean {
+		if math.Sqrt(squaredDistance(values, q.centre)) > float64(q.radius) {
+			return q.dim
+		}
+		return 0
+	}
+	for j, x := range values {
 		if code := (x*scale-q.lo[j])*q.inverse[j] + 0.5; code < 0 || code > maxCode+1 {
 			count++
 		}

@@ -52,12 +52,12 @@ func (s *sample) unit() *sample {
 	return s
 }
 
-func (s *sample) train(clip bool) *Quantizer {
+func (s *sample) train(metric Metric) *Quantizer {
 	var rows []*float32
 	for _, row := range s.rows {
 		rows = append(rows, &row[0])
 	}
-	return Train(s.dim, clip, rows, s.scales)
+	return Train(s.dim, metric, rows, s.scales)
 }
 
 // encode returns the codes of all rows, and which of them fit.
@@ -81,12 +81,10 @@ func dot(x, y []float32) float64 {
 func scores(q *Quantizer, codes []byte, query []float32) []float32 {
 	var k Query
 	q.Query(&k, query)
-	scores := make([]float32, len(codes)/q.Stride())
-	for i := range scores {
-		product := int32(0)
-		for j, code := range codes[i*q.Stride() : (i+1)*q.Stride()] {
-			product += int32(k.Codes[j]) * int32(code)
-		}
+	products := make([]int32, len(codes)/q.Stride())
+	k.CompareRows(codes, products)
+	scores := make([]float32, len(products))
+	for i, product := range products {
 		scores[i] = k.Score(product)
 	}
 	return scores
@@ -96,12 +94,12 @@ func scores(q *Quantizer, codes []byte, query []float32) []float32 {
 // gets the nearest code, and that exactly Stride bytes are written.
 func TestEncode(t *testing.T) {
 	for _, dim := range []int{1, 3, 31, 32, 33, 100} {
-		for _, clip := range []bool{false, true} {
+		for _, metric := range []Metric{Dot, Cosine} {
 			s := gaussian(2000, dim)
 			for i := range s.scales {
 				s.scales[i] = .25
 			}
-			q := s.train(clip)
+			q := s.train(metric)
 			if q.Dim() != dim || q.Stride()%kernel.CodeLane != 0 || q.Stride() < dim {
 				t.Fatalf("dimension %d, stride %d", q.Dim(), q.Stride())
 			}
@@ -184,8 +182,8 @@ func TestOrder(t *testing.T) {
 		"dot 100":    gaussian(3000, 100),
 		"one narrow": newSample(3000, 16, narrow()),
 	} {
-		for _, clip := range []bool{false, true} {
-			t.Run(fmt.Sprintf("%s clip=%t", name, clip), func(t *testing.T) { testOrder(t, s, clip) })
+		for _, metric := range []Metric{Dot, Cosine} {
+			t.Run(fmt.Sprintf("%s metric=%d", name, metric), func(t *testing.T) { testOrder(t, s, metric) })
 		}
 	}
 }
@@ -196,8 +194,8 @@ func narrow() func(row, j int) float32 {
 	return func(_, j int) float32 { return float32(random.NormFloat64() * math.Pow(.5, float64(j))) }
 }
 
-func testOrder(t *testing.T, s *sample, clip bool) {
-	q := s.train(clip)
+func testOrder(t *testing.T, s *sample, metric Metric) {
+	q := s.train(metric)
 	codes, _ := s.encode(q)
 	hits, off, spread := 0, 0.0, 0.0
 	const k = 10
@@ -240,16 +238,16 @@ func TestQuery(t *testing.T) {
 	wide, thin := gaussian(100, 70), gaussian(100, 3)
 	var k Query
 	for _, s := range []*sample{wide, thin, wide} {
-		q := s.train(true)
+		q := s.train(Cosine)
 		for _, query := range s.rows[:5] {
 			q.Query(&k, query)
 			var fresh Query
 			q.Query(&fresh, query)
-			if !slices.Equal(k.Codes, fresh.Codes) || k.Score(1234) != fresh.Score(1234) || len(k.Codes) != q.Stride() {
+			if !slices.Equal(k.weights, fresh.weights) || k.Score(1234) != fresh.Score(1234) || len(k.weights) != q.Stride() {
 				t.Error("a query depends on the one before")
 			}
 			largest := 0
-			for j, c := range k.Codes {
+			for j, c := range k.weights {
 				largest = max(largest, int(c), -int(c))
 				if j >= s.dim && c != 0 {
 					t.Error("the padding of a query is not zero")
@@ -260,11 +258,11 @@ func TestQuery(t *testing.T) {
 			}
 		}
 		q.Query(&k, make([]float32, roundUp(s.dim, kernel.FloatLane)))
-		if k.Score(0) != 0 || slices.ContainsFunc(k.Codes, func(c int8) bool { return c != 0 }) {
-			t.Errorf("zero has score %g, codes %v", k.Score(0), k.Codes)
+		if k.Score(0) != 0 || slices.ContainsFunc(k.weights, func(c int8) bool { return c != 0 }) {
+			t.Errorf("zero has score %g, codes %v", k.Score(0), k.weights)
 		}
 	}
-	q := thin.train(true)
+	q := thin.train(Cosine)
 	query := thin.rows[0]
 	if allocs := testing.AllocsPerRun(10, func() { q.Query(&k, query) }); allocs > 0 {
 		t.Errorf("%v allocations for a query", allocs)
@@ -284,7 +282,7 @@ func TestQueryCode(t *testing.T) {
 			}
 			rows, scales = append(rows, &row[0]), append(scales, 1)
 		}
-		q := Train(dim, true, rows, scales)
+		q := Train(dim, Cosine, rows, scales)
 		code := make([]byte, q.Stride())
 		q.Encode(code, rows[0], 1)
 		vector, decoded := make([]float32, roundUp(dim, kernel.FloatLane)), make([]float32, roundUp(dim, kernel.FloatLane))
@@ -298,7 +296,7 @@ func TestQueryCode(t *testing.T) {
 		var want, got Query
 		q.Query(&want, vector)
 		q.QueryCode(&got, code, decoded)
-		if !slices.Equal(vector, decoded) || !slices.Equal(want.Codes, got.Codes) || want.base != got.base || want.unit != got.unit {
+		if !slices.Equal(vector, decoded) || !slices.Equal(want.weights, got.weights) || want.base != got.base || want.unit != got.unit {
 			t.Errorf("dimension %d: %+v, want %+v", dim, got, want)
 		}
 	}

@@ -13,18 +13,20 @@ const tail = 0.001
 // Train returns a quantizer for vectors like the sample, rows x scale, which must have at
 // least one row and only finite values.
 //
-// The range of a dimension spans its 0.1 % to 99.9 % quantiles. With clip, which suits vectors
-// of equal norm, values outside it are clipped. Without, large rows matter most, so the ranges
-// are widened until they cover all but one in a thousand rows of the sample; the rest are
-// outliers.
+// For products, the range of a dimension spans its 0.1 % to 99.9 % quantiles. With Dot, large
+// rows matter most, so the ranges are widened until they cover all but one in a thousand rows
+// of the sample; the rest are outliers.
 //
 // A dimension that hardly varies gets an eighth of the mean range, or all of it if it is
 // constant: that costs nothing, and later rows may vary.
-func Train(dim int, clip bool, rows []*float32, scale []float32) *Quantizer {
+func Train(dim int, metric Metric, rows []*float32, scale []float32) *Quantizer {
+	if metric == Euclidean {
+		return trainEuclidean(dim, rows)
+	}
 	t := trainer{dim: dim, rows: rows, scale: scale, lo: make([]float64, dim), hi: make([]float64, dim)}
 	t.quantiles()
 	t.widenNarrow()
-	if !clip {
+	if metric == Dot {
 		t.widenForRows()
 	}
 	lo, step := make([]float32, dim), make([]float32, dim)
@@ -32,7 +34,7 @@ func Train(dim int, clip bool, rows []*float32, scale []float32) *Quantizer {
 		lo[j] = float32(t.lo[j])
 		step[j] = float32((t.hi[j] - t.lo[j]) / maxCode)
 	}
-	return newQuantizer(dim, clip, lo, step)
+	return newQuantizer(dim, metric, lo, step)
 }
 
 type trainer struct {

@@ -63,3 +63,19 @@ func (p *exact) end(out operand.Mem) {
 		p.emit(x86.VMOVUPD(pairs[i], out.Offset(8*i)))
 	}
 }
+
+// distances is exact for the squares of differences, which it rounds before adding them.
+type distances struct{ exact }
+
+func (p *distances) needs() string { return "AVX2" }
+
+func (p *distances) add(_ int, query operand.Mem, rows []operand.Mem) {
+	from := p.widen(query)
+	for i, row := range rows {
+		for half, values := range p.widen(row) {
+			p.emit(x86.VSUBPD(values, from[half], values))
+			p.emit(x86.VMULPD(values, values, values))
+			p.emit(x86.VADDPD(values, p.sums[i][half], p.sums[i][half]))
+		}
+	}
+}

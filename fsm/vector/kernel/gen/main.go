@@ -54,5 +54,6 @@ func program() (*ir.File, error) {
 	kernel(a, "dotFloatsAVX2", &byPointer{assembler: a, results: "float32"}, &floats{assembler: a})
 	kernel(a, "dotFloatRowsAVX2", &consecutive{assembler: a, values: "float32"}, &floats{assembler: a})
 	kernel(a, "dotExactAVX2", &byPointer{assembler: a, results: "float64"}, &exact{assembler: a})
+	kernel(a, "squaredDistancesAVX2", &byPointer{assembler: a, results: "float64"}, &distances{exact{assembler: a}})
 	return a.file, a.err
 }

@@ -1,0 +1,62 @@
+package sq8
+
+import (
+	"bytes"
+	"math"
+	"slices"
+	"testing"
+)
+
+// checkDistances compares the scores of rows, and of their codes, with their distances from all
+// rows. An error must be in proportion to the distances of the two rows from the centre.
+func checkDistances(t *testing.T, q *Quantizer, s *sample) {
+	t.Helper()
+	const resolution = 1e-38 // of steps
+	codes, fits := s.encode(q)
+	if slices.Contains(fits, false) {
+		t.Error("a row is an outlier")
+	}
+	distance := func(a, b []float32) float64 { return math.Sqrt(squaredDistance(a[:s.dim], b)) }
+	var k Query
+	var product [1]int32
+	decoded := make([]float32, len(s.rows[0]))
+	for i, query := range s.rows[:min(len(s.rows), 10)] {
+		code := codes[i*q.Stride():]
+		if q.Decode(decoded, code); distance(decoded, query) > .01*distance(query, q.centre)+resolution {
+			t.Errorf("%v became %v", query, decoded)
+		}
+		q.QueryCode(&k, code, decoded)
+		for row, score := range scores(q, codes, query) {
+			k.Compare(codes, []uint32{uint32(row)}, product[:])
+			want := -distance(query, s.rows[row])
+			bound := .03*(distance(query, q.centre)+distance(s.rows[row], q.centre)) + resolution
+			for _, got := range []float32{score, k.Score(product[0])} {
+				if !(math.Abs(float64(got)-want) <= bound) && (got != float32(math.Inf(-1)) || want-bound > -math.MaxFloat32) {
+					t.Fatalf("rows %d and %d: score %g, want %g within %g", i, row, got, want, bound)
+				}
+			}
+		}
+	}
+}
+
+// TestEuclideanLaterRows encodes rows that are unlike those of the training.
+func TestEuclideanLaterRows(t *testing.T) {
+	s := gaussian(300, 24)
+	q := s.train(Euclidean)
+	values := []float32{0, 1e-44, -1e18, math.MaxFloat32, -math.MaxFloat32}
+	later := newSample(len(values), s.dim, func(row, _ int) float32 { return values[row] })
+	checkDistances(t, q, later)
+	checkDistances(t, later.train(Euclidean), later)
+	if near, far := q.OutOfRange(&s.rows[0][0], 1), q.OutOfRange(&later.rows[2][0], 1); near != 0 || far != s.dim {
+		t.Errorf("%d values of a near row are out of range, %d of a far one", near, far)
+	}
+}
+
+func TestEuclideanNearDuplicates(t *testing.T) {
+	s := gaussian(300, 24)
+	q := s.train(Euclidean)
+	twins := newSample(2, s.dim, func(row, j int) float32 { return s.rows[0][j] * (1 + 1e-6*float32(row)) })
+	if codes, _ := twins.encode(q); !bytes.Equal(codes[:q.Stride()], codes[q.Stride():]) {
+		t.Errorf("different codes: %v", codes)
+	}
+}
