@@ -886,7 +886,7 @@ paths:
       tags: [vector]
       operationId: updatePoint
       summary: Change a point
-      description: 'Fields that are missing or null stay unchanged, except that `"meta": null` clears the metadata.'
+      description: 'Fields that are missing or null stay unchanged, except that `"meta": null` clears the metadata. The expiry is kept.'
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
@@ -3399,6 +3399,7 @@ components:
         vector: {nullable: true, allOf: [{$ref: '#/components/schemas/Vector'}]}
         vector_b64: {$ref: '#/components/schemas/VectorB64'}
         meta: {$ref: '#/components/schemas/Meta'}
+        meta_patch: {nullable: true, description: 'Replaces `meta`: a JSON merge patch (RFC 7396) for the metadata. The result has at most MAX_JSON_BYTES.'}
     PointID:
       type: object
       required: [id]
@@ -3470,6 +3471,7 @@ components:
             The score is then the sum of 1 / (60 + rank) over the rankings.
         min_score: {type: number, nullable: true, description: 'Leave out hits with a lower score. With `text`, this is about the ranking by vector.'}
         include_meta: {type: boolean, nullable: true, default: false}
+        include_vector: {type: boolean, nullable: true, default: false}
         exact: {type: boolean, nullable: true, default: false, description: Compare with every point.}
         ef: {type: integer, minimum: 1, maximum: 65536, nullable: true, description: The number of candidates to examine. More candidates find more of the nearest points and take longer.}
         group_by: {type: string, minLength: 1, nullable: true, description: Dotted path into the metadata. Points with the same value are a group.}
@@ -3482,6 +3484,7 @@ components:
             filters: {type: object, nullable: true}
             filter: {type: object, nullable: true}
             include_meta: {type: boolean, nullable: true}
+            include_vector: {type: boolean, nullable: true}
     Hits:
       type: object
       required: [hits]
@@ -3497,10 +3500,12 @@ components:
               id: {type: string}
               score: {type: number}
               meta: {$ref: '#/components/schemas/Meta'}
+              vector: {type: array, items: {type: number}, description: 'As it was written; only with `include_vector`.'}
     SearchBatch:
       type: object
       required: [searches]
       properties:
+        include_vector: {type: boolean, nullable: true, description: 'If true, sets it in every search. The vectors of all hits may have 16,777,216 values.'}
         searches:
           type: array
           minItems: 1
@@ -3611,6 +3616,13 @@ components:
                   vector_b64: {$ref: '#/components/schemas/VectorB64'}
                   meta: {$ref: '#/components/schemas/Meta'}
                   ttl_ms: {type: integer, minimum: 0, nullable: true}
+              - allOf:
+                  - $ref: '#/components/schemas/PointUpdate'
+                  - type: object
+                    required: [op, collection]
+                    properties:
+                      op: {type: string, enum: [vector.update]}
+                      collection: {$ref: '#/components/schemas/CollectionName'}
               - type: object
                 required: [op, collection, id]
                 properties:

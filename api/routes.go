@@ -38,13 +38,13 @@ func (h *handlers) routes() []*route {
 		get(vectors+"/list", h.points.list, readsVectors),
 		post(vectors+"/add", h.points.add, writesVectors, implies(ifNoneMatch), takes(pointShape())),
 		post(vectors+"/upsert", h.points.upsert, writesVectors, takes(pointShape())),
-		post(vectors+"/update", h.points.update, writesVectors, implies(ifMatch), takes(newShape("id", "vector", "vector_b64", "meta"))),
+		post(vectors+"/update", h.points.update, writesVectors, implies(ifMatch), takes(updateShape())),
 		post(vectors+"/delete", h.points.delete, writesVectors, implies(ifMatch), takes(shapeOf[idBody]().deleting())),
 		post(vectors+"/upsert_batch", h.points.upsertBatch, writesVectors, takes(newShape("items").with("items", pointShape()))),
 		post(vectors+"/delete_batch", h.points.deleteBatch, writesVectors, takes(newShape("ids").deleting())),
 		post(vectors+"/delete_matching", h.points.deleteMatching, writesVectors, takes(shapeOf[filterMembers]()), alwaysStrict),
 		post(vectors+"/search", h.searches.search, readsVectors, takes(searchShape())),
-		post(vectors+"/search_batch", h.searches.searchBatch, readsVectors, takes(newShape("searches").with("searches", searchShape()))),
+		post(vectors+"/search_batch", h.searches.searchBatch, readsVectors, takes(newShape("searches", "include_vector").with("searches", searchShape()))),
 
 		post("/v1/sql/query", h.sql.query, reads("sql"), withSQL, takes(shapeOf[queryBody]())),
 		post("/v1/sql/exec", h.sql.exec, writes("sql"), withSQL, takes(shapeOf[execBody]().with("statements", shapeOf[writeBody]()))),
@@ -111,6 +111,7 @@ func (h *handlers) operations() operationTable {
 		"doc.delete_matching": {h.docs.txDeleteMatching, nil},
 
 		"vector.upsert":          {h.points.txUpsert, pointShape("collection")},
+		"vector.update":          {h.points.txUpdate, updateShape("collection")},
 		"vector.delete":          {h.points.txDelete, newShape("collection", "id").deleting()},
 		"vector.delete_matching": {h.points.txDeleteMatching, nil},
 

@@ -18,6 +18,9 @@ import (
 const (
 	maxEf      = 1 << 16 // limit of ef
 	maxGroupBy = 1 << 10 // size limit of the path in group_by
+	// maxBatchValues limits the values in the vectors that a batch of searches returns. Those that
+	// are read from disk stay in memory until the response is sent.
+	maxBatchValues = 1 << 24
 )
 
 // searchHandlers serves the searches for vectors.
@@ -63,11 +66,9 @@ func (h *searchHandlers) searchBatch(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
-	queries := make([]*vector.Query, len(searches))
-	for i := range searches {
-		if queries[i], err = searches[i].query(h.limits); err != nil {
-			return fault.InOperation(err, i)
-		}
+	queries, err := batchQueries(searches, lookup(body, "include_vector"), h.limits)
+	if err != nil {
+		return err
 	}
 	h.ops.Add(float64(len(queries)))
 	found, offset, err := h.store.SearchBatch(r.deadline(), r.collection, queries, r.level)
@@ -81,6 +82,29 @@ func (h *searchHandlers) searchBatch(w *response, r *request) error {
 	return w.replyChunked(offset, &resultList[*searchResult]{results})
 }
 
+// batchQueries checks the searches of a batch. includeVector is that member of the batch, or nil.
+func batchQueries(searches []search, includeVector jsontext.Value, l *limits) ([]*vector.Query, error) {
+	queries, values := make([]*vector.Query, len(searches)), 0
+	for i := range searches {
+		if includeVector != nil {
+			if err := searches[i].decodeMember([]byte("include_vector"), includeVector, nil); err != nil {
+				return nil, err
+			}
+		}
+		q, err := searches[i].query(l)
+		if err != nil {
+			return nil, fault.InOperation(err, i)
+		}
+		if queries[i] = q; q.WithVectors {
+			values += q.K * len(q.Vector)
+		}
+	}
+	if values > maxBatchValues {
+		return nil, fault.New(fault.InvalidArgument, "with include_vector, the hits of a batch may have %d values, these would have %d: send fewer searches", maxBatchValues, values)
+	}
+	return queries, nil
+}
+
 // search is a search in a request.
 type search struct {
 	refusal
@@ -91,11 +115,12 @@ type search struct {
 	k, ef, groupLimit  optionalUint
 	minScore           *float64
 	includeMeta, exact optionalBool
+	includeVector      optionalBool
 }
 
 func searchShape() *shape {
-	return newShape("vector", "vector_b64", "k", "filters", "filter", "text", "min_score", "include_meta", "exact", "ef",
-		"group_by", "group_limit", "options").with("options", newShape("filter", "filters", "include_meta"))
+	return newShape("vector", "vector_b64", "k", "filters", "filter", "text", "min_score", "include_meta", "include_vector",
+		"exact", "ef", "group_by", "group_limit", "options").with("options", newShape("filter", "filters", "include_meta", "include_vector"))
 }
 
 func decodeSearch(object jsontext.Value, what string, vectors *vectors) (s search, err error) {
@@ -132,9 +157,9 @@ func (s *search) decodeMember(name []byte, v jsontext.Value, vectors *vectors) (
 	case "min_score":
 		s.minScore, err = decodeMinScore(v)
 	case "include_meta":
-		var include optionalBool
-		err = include.UnmarshalJSON(v)
-		s.includeMeta = s.includeMeta || include
+		err = decodeInclude(&s.includeMeta, v)
+	case "include_vector":
+		err = decodeInclude(&s.includeVector, v)
 	case "exact":
 		err = s.exact.UnmarshalJSON(v)
 	case "ef":
@@ -157,13 +182,21 @@ func (s *search) decodeOptions(options jsontext.Value) error {
 	}
 	for name, v := range members(options) {
 		switch string(name) {
-		case "filter", "filters", "include_meta":
+		case "filter", "filters", "include_meta", "include_vector":
 			if err := s.decodeMember(name, v, nil); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+// decodeInclude decodes a flag that has several places in a request, and is set by any of them.
+func decodeInclude(include *optionalBool, v jsontext.Value) error {
+	var here optionalBool
+	err := here.UnmarshalJSON(v)
+	*include = *include || here
+	return err
 }
 
 func decodeMinScore(v jsontext.Value) (*float64, error) {
@@ -196,13 +229,14 @@ func (s *search) query(l *limits) (*vector.Query, error) {
 		return nil, err
 	}
 	q := &vector.Query{
-		Vector:     record.DecodeVector(nil, s.vector.values),
-		K:          int(s.k.Value),
-		Exact:      bool(s.exact),
-		Ef:         int(s.ef.Value),
-		MinScore:   s.minScore,
-		GroupBy:    string(s.groupBy),
-		GroupLimit: 1,
+		Vector:      record.DecodeVector(nil, s.vector.values),
+		K:           int(s.k.Value),
+		Exact:       bool(s.exact),
+		Ef:          int(s.ef.Value),
+		MinScore:    s.minScore,
+		GroupBy:     string(s.groupBy),
+		GroupLimit:  1,
+		WithVectors: bool(s.includeVector),
 	}
 	if s.groupLimit.Set {
 		q.GroupLimit = int(min(s.groupLimit.Value, math.MaxInt32))
@@ -221,15 +255,16 @@ type searchResult struct {
 }
 
 type hit struct {
-	ID    string  `json:"id"`
-	Score score   `json:"score"`
-	Meta  rawJSON `json:"meta"`
+	ID     string     `json:"id"`
+	Score  score      `json:"score"`
+	Meta   rawJSON    `json:"meta"`
+	Vector floatArray `json:"vector,omitzero"`
 }
 
 func (s *search) result(hits []vector.Hit) *searchResult {
 	result := &searchResult{make([]hit, len(hits))}
 	for i, h := range hits {
-		result.Hits[i] = hit{ID: h.ID, Score: score(h.Score)}
+		result.Hits[i] = hit{ID: h.ID, Score: score(h.Score), Vector: h.Vector}
 		if s.includeMeta {
 			result.Hits[i].Meta = rawJSON(h.Meta)
 		}

@@ -85,3 +85,32 @@ func TestScores(t *testing.T) {
 		}
 	}
 }
+
+func TestSearchIncludesVectors(t *testing.T) {
+	f := newVectorFixture(t, nil)
+	f.post("/v1/vector/docs/upsert_batch", `{"items":[{"id":"a","vector":[3e38,-0.0,1e-45],"meta":"uno"},{"id":"b","vector":[0,0.1,0]}]}`)
+	const (
+		plain = `{"hits":[{"id":"b","score":1,"meta":null}]}`
+		full  = `{"hits":[{"id":"b","score":1,"meta":null,"vector":[0,0.1,0]}]}`
+	)
+	for members, want := range map[string]string{
+		`"include_vector":true`:                                    full,
+		`"include_vector":false`:                                   plain,
+		`"include_vector":null`:                                    plain,
+		`"include_vector":true,"group_by":"x"`:                     full,
+		`"options":{"include_vector":true},"include_vector":false`: full,
+		`"include_vector":true,"include_meta":true,"text":"uno"`:   `{"hits":[{"id":"a","score":0.032522473,"meta":"uno","vector":[3e+38,-0,1e-45]}]}`,
+	} {
+		f.post("/v1/vector/docs/search?strict=1", `{"vector":[0,1,0],"k":1,`+members+`}`).want(t, 200, want)
+	}
+	f.post("/v1/vector/docs/search", `{"vector":[0,1,0],"k":1,"include_vector":1}`).want(t, 422, "unprocessable")
+
+	const batch, searches = "/v1/vector/docs/search_batch?strict=1", `"searches":[{"vector":[0,1,0],"k":1},{"vector":[0,1,0],"k":1,"include_vector":true}]}`
+	f.post(batch, `{"include_vector":false,`+searches).want(t, 200, `{"results":[`+plain+`,`+full+`]}`)
+	f.post(batch, `{"include_vector":true,`+searches).want(t, 200, `{"results":[`+full+`,`+full+`]}`)
+	f.post(batch, `{"include_vector":"yes",`+searches).want(t, 422, "unprocessable")
+	wide := `{"k":256,"vector":[0` + strings.Repeat(",0", 4095) + `]}`
+	if a := f.post(batch, `{"include_vector":true,"searches":[`+wide+strings.Repeat(","+wide, 16)+`]}`); a.status != 400 || !strings.Contains(a.body, "send fewer searches") {
+		t.Errorf("%d %s", a.status, a.body)
+	}
+}

@@ -288,6 +288,7 @@ func TestEveryTxKindHasAnOperation(t *testing.T) {
 		"doc.delete":             `"collection":"c","id":"a"`,
 		"doc.delete_matching":    `"collection":"c","filter":{"a":1}`,
 		"vector.upsert":          `"collection":"c","id":"a","vector":[1]`,
+		"vector.update":          `"collection":"c","id":"a","meta":1`,
 		"vector.delete":          `"collection":"c","id":"a"`,
 		"vector.delete_matching": `"collection":"c","filter":{"a":1}`,
 		"sql.exec":               `"sql":"DELETE FROM t"`,
@@ -325,6 +326,8 @@ func decodes(rec []byte) (err error) {
 		_, err = record.DecodeStateCheck(rec)
 	case record.KindVectorPut:
 		_, err = record.DecodeVectorPut(rec)
+	case record.KindVectorPatch:
+		_, err = record.DecodeVectorPatch(rec)
 	case record.KindVectorDelete:
 		_, err = record.DecodeVectorDelete(rec)
 	case record.KindSQLExec:

@@ -70,12 +70,25 @@ type point struct {
 	vector  vectorMember
 	meta    []byte // compact; empty = null
 	hasMeta bool   // meta is set, perhaps to null
+	patch   []byte // compact merge patch for meta; empty = none
 	ttl     optionalUint
 }
 
 // pointShape returns the shape of a point, after some other members.
 func pointShape(others ...string) *shape {
 	return newShape(append(others, "id", "vector", "vector_b64", "meta", "ttl_ms")...)
+}
+
+// updateShape returns the shape of an update, after some other members.
+func updateShape(others ...string) *shape {
+	return newShape(append(others, "id", "vector", "vector_b64", "meta", "meta_patch")...)
+}
+
+// update returns the record of an update. It contains this node's size limit, so that all
+// nodes decide alike.
+func (p *point) update(collection []byte, l *limits) record.VectorPatch {
+	u := record.VectorUpdate{Collection: collection, ID: p.id, Vector: p.vector.values, Meta: p.meta, SetMeta: p.hasMeta}
+	return record.VectorPatch{VectorUpdate: u, Patch: p.patch, MaxBytes: uint64(l.json.max)}
 }
 
 func (p *point) record() record.VectorPut {
@@ -99,6 +112,12 @@ func decodePoint(object jsontext.Value, what string, vectors *vectors, l *limits
 			if !isNull(v) {
 				p.meta, err = decodeStored(v, "meta", l)
 			}
+		case "meta_patch":
+			if isJSONPatch(v) {
+				err = errJSONPatch
+			} else if !isNull(v) {
+				p.patch, err = decodeStored(v, "meta_patch", l)
+			}
 		case "ttl_ms":
 			err = p.ttl.UnmarshalJSON(v)
 		}
@@ -117,10 +136,23 @@ func decodePoint(object jsontext.Value, what string, vectors *vectors, l *limits
 	return p, err
 }
 
+// decodeUpdate is decodePoint for the changes to a point.
+func decodeUpdate(object jsontext.Value, what string, vectors *vectors, l *limits) (point, error) {
+	p, err := decodePoint(object, what, vectors, l)
+	if err == nil && p.hasMeta && p.patch != nil {
+		err = p.postpone(fault.New(fault.InvalidArgument, "meta and meta_patch exclude each other"))
+	}
+	return p, err
+}
+
 // decodeFullPoint is decodePoint for a point that must have a vector.
 func decodeFullPoint(object jsontext.Value, what string, vectors *vectors, l *limits) (point, error) {
 	p, err := decodePoint(object, what, vectors, l)
-	if err == nil && !p.vector.present {
+	switch {
+	case err != nil:
+	case p.patch != nil: // to ignore it would erase the metadata
+		err = p.postpone(fault.New(fault.InvalidArgument, "meta_patch has no effect here: it belongs to an update"))
+	case !p.vector.present:
 		err = errMissing("vector")
 	}
 	return p, err

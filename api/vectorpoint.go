@@ -100,12 +100,16 @@ func (h *pointHandlers) put(w *response, r *request, add bool) error {
 }
 
 func (h *pointHandlers) update(w *response, r *request) error {
-	p, err := readPoint(r, h.limits, decodePoint)
+	p, err := readPoint(r, h.limits, decodeUpdate)
 	if err != nil {
 		return err
 	}
-	res, err := h.store.Update(r.deadline(), record.VectorUpdate{
-		Collection: []byte(r.collection), ID: p.id, Vector: p.vector.values, Meta: p.meta, SetMeta: p.hasMeta})
+	var res record.Result
+	if u := p.update([]byte(r.collection), h.limits); u.Patch != nil {
+		res, err = h.store.Patch(r.deadline(), u)
+	} else { // older members understand it, too
+		res, err = h.store.Update(r.deadline(), u.VectorUpdate)
+	}
 	if err != nil {
 		return err
 	}
@@ -240,14 +244,31 @@ func (h *pointHandlers) txUpsert(in txInput) (operation, error) {
 	if put.Collection, err = in.collection(h.limits); err != nil {
 		return operation{}, err
 	}
+	return h.writeOperation(&put, put.Collection), p.err()
+}
+
+func (h *pointHandlers) txUpdate(in txInput) (operation, error) {
+	p, err := decodeUpdate(in.object, "an operation", in.vectors, h.limits)
+	if err != nil {
+		return operation{}, err
+	}
+	collection, err := in.collection(h.limits)
+	if err != nil {
+		return operation{}, err
+	}
+	return h.writeOperation(new(p.update(collection, h.limits)), collection), p.err()
+}
+
+// writeOperation returns the operation of a record that writes a point.
+func (h *pointHandlers) writeOperation(rec node.Operation, collection []byte) operation {
 	return operation{
-		record:   &put,
-		resource: access.Vectors(string(put.Collection)),
+		record:   rec,
+		resource: access.Vectors(string(collection)),
 		result: func(context.Context, *record.Result) (any, error) {
 			h.ops.Inc()
 			return okResult{true}, nil
 		},
-	}, p.err()
+	}
 }
 
 func (h *pointHandlers) txDelete(in txInput) (operation, error) {

@@ -25,9 +25,8 @@ func (f *FSM) applyRequest(index uint64, rec []byte) (record.Result, error) {
 
 // applyVersioned stages a record by the rules of the format that it is wrapped in.
 func (f *FSM) applyVersioned(index uint64, rec []byte) (record.Result, error) {
-	f.view.State.BeginRecord()
 	c := &f.change
-	c.Format = 0
+	c.BeginRecord()
 	switch record.KindOf(rec) {
 	case record.KindCaptureRowChanges:
 		c.Format, rec = record.FormatCaptureRowChanges, rec[1:]
@@ -98,6 +97,8 @@ func (f *FSM) dispatch(index uint64, rec []byte) (record.Result, error) {
 		return stage(vectors, c, rec, record.DecodeVectorPut, (*vector.Store).Put)
 	case record.KindVectorUpdate:
 		return tryStage(vectors, c, rec, record.DecodeVectorUpdate, (*vector.Store).Update)
+	case record.KindVectorPatch:
+		return tryStage(vectors, c, rec, record.DecodeVectorPatch, (*vector.Store).Patch)
 	case record.KindVectorDelete:
 		return stage(vectors, c, rec, record.DecodeVectorDelete, (*vector.Store).Delete)
 	case record.KindVectorPutBatch, record.KindVectorPutTTLs:

@@ -35,6 +35,7 @@ func kindSamples() [][]byte {
 		&record.VectorDelete{Collection: name, ID: one},
 		&record.VectorPutBatch{Collection: name, Items: []record.VectorPut{point}},
 		&record.VectorUpdate{Collection: name, ID: one, Meta: one, SetMeta: true},
+		&record.VectorPatch{VectorUpdate: record.VectorUpdate{Collection: name, ID: one}, Patch: []byte(`{"a":1}`), MaxBytes: 100},
 		&record.VectorDeleteBatch{Collection: name, IDs: [][]byte{one}},
 		&record.VectorPutBatch{Collection: name, Items: []record.VectorPut{point, expiring}},
 		&record.StatePut{Key: key, Value: one, TTL: record.Some(0)},

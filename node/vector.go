@@ -33,6 +33,11 @@ func (v *Vectors) Update(ctx context.Context, u record.VectorUpdate) (record.Res
 	return v.n.write(ctx, &u)
 }
 
+// Patch is Update with a merge patch for the metadata.
+func (v *Vectors) Patch(ctx context.Context, p record.VectorPatch) (record.Result, error) {
+	return v.n.write(ctx, &p)
+}
+
 // Delete removes a point, which must exist.
 func (v *Vectors) Delete(ctx context.Context, d record.VectorDelete) (record.Result, error) {
 	return v.n.write(ctx, &d)

@@ -1,6 +1,10 @@
 package record
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
 
 // Change collects the events of an entry while its records are applied, and assigns
 // their offsets. Only the applying goroutine uses it.
@@ -13,6 +17,9 @@ type Change struct {
 	Events []Event
 
 	Examined uint64 // how many items the records have compared with a filter
+
+	// Bytes that patches have written in the entry, and in its current record.
+	entryPatched, recordPatched int
 }
 
 // maxEventsKept limits the memory that is kept for the events of the next entry.
@@ -25,6 +32,27 @@ func (c *Change) Reset(timeMS int64, offset uint64) {
 	}
 	clear(c.Events) // they refer to the memory of the last entry
 	*c = Change{Time: timeMS, Offset: offset, Epoch: c.Epoch, Events: c.Events[:0]}
+}
+
+// BeginRecord is called before each record of an entry, but not within a transaction.
+func (c *Change) BeginRecord() { c.Format, c.recordPatched = 0, 0 }
+
+// maxPatched limits the bytes that the patches of an entry write, because a small patch can
+// write a large item. It must be the same on every node.
+const maxPatched = 64 << 20
+
+// ChargePatch accounts for a patch that writes n bytes, or returns an error if they exceed a
+// limit. items names what it changes, in the plural.
+func (c *Change) ChargePatch(n int, items string) *fault.Error {
+	switch {
+	case c.recordPatched+n > maxPatched:
+		return fault.New(fault.PayloadTooLarge, "the patches of a request would write more than %d MiB of %s", maxPatched>>20, items)
+	case c.entryPatched+n > maxPatched:
+		return fault.New(fault.Overloaded, "other patches write too many large %s at the moment", items)
+	}
+	c.entryPatched += n
+	c.recordPatched += n
+	return nil
 }
 
 // Deadline returns the expiry of an item that the entry writes, or 0 if ttl is not set. It is at

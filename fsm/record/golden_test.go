@@ -145,6 +145,7 @@ func goldenSamples() map[string][]sample {
 		"vector-result-v1.golden": vectorResultSamples(),
 		"vector-event-v1.golden":  vectorEventSamples(),
 		"vector-ttl-v1.golden":    slices.Concat(vectorTTLSamples(), ttlResults, ttlEvents),
+		"vector-v2.golden":        vectorFormat7Samples(),
 		"sql-v1.golden":           sqlSamples(),
 		"sql-script-v1.golden":    scriptSamples(),
 		"sql-changes-v1.golden":   changesSamples(),

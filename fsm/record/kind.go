@@ -41,6 +41,7 @@ const (
 	KindSQLAdvance           Kind = 28
 	KindQueued               Kind = 29
 	KindSelection            Kind = 30
+	KindVectorPatch          Kind = 31
 )
 
 // Format is the newest record format that this program understands. A format consists
@@ -55,7 +56,7 @@ const (
 //	5: the filter of KindDocDelete and KindVectorDeleteMatching may have $text
 //	6: KindVersioned, StatePut.KeepTTL, StatePut.IfExists
 //	7: KindSQLExpect, KindSQLBegin, KindSQLStep, KindSQLAdvance, KindQueued, KindSelection,
-//	   DocDelete.Step, Entry.Lag
+//	   KindVectorPatch, DocDelete.Step, Entry.Lag
 const Format = 7
 
 // FormatCaptureRowChanges is the format of KindCaptureRowChanges.
@@ -98,6 +99,7 @@ var kinds = [math.MaxUint8 + 1]kindInfo{
 	KindVectorVacuum: {name: "VectorVacuum", format: since(0), result: headerOnly, frees: always},
 	KindVectorPut:    {name: "VectorPut", format: formatOfVectorPut, result: headerOnly, inTx: true},
 	KindVectorUpdate: {name: "VectorUpdate", format: since(0), result: headerOnly},
+	KindVectorPatch:  {name: "VectorPatch", format: since(7), result: headerOnly, inTx: true},
 	KindVectorDelete: {name: "VectorDelete", format: since(0), result: headerOnly, inTx: true, frees: always},
 
 	KindVectorPutBatch:       {name: "VectorPutBatch", format: since(0), result: withBatch, item: KindVectorPut},

@@ -45,12 +45,10 @@ const MaxDim = 65536
 // does not decode, so Validate checks all of that before it is proposed; Append checks
 // nothing.
 
-// Flag bits of VectorPut and VectorUpdate.
+// Flag bits of VectorPut.
 const (
 	flagAdd      = 1 << 0
 	flagPointTTL = 1 << 1
-	flagVector   = 1 << 0
-	flagMeta     = 1 << 1
 )
 
 // VectorCreate creates a collection. Layout: kind, collection, dim, metric byte.
@@ -186,67 +184,6 @@ func (r *Reader) point() VectorPut {
 	v.Vector = r.vector("vector put vector")
 	v.Meta = r.meta("vector put meta")
 	return v
-}
-
-// VectorUpdate changes a point that exists.
-// Layout: kind, flags, collection, id, [vector], [meta].
-type VectorUpdate struct {
-	Collection []byte
-	ID         []byte
-	Vector     []byte // empty = unchanged
-	Meta       []byte // compact JSON; empty with SetMeta = null
-	SetMeta    bool
-}
-
-// Append appends the encoded record to dst.
-func (v *VectorUpdate) Append(dst []byte) []byte {
-	var flags byte
-	if len(v.Vector) > 0 {
-		flags |= flagVector
-	}
-	if v.SetMeta {
-		flags |= flagMeta
-	}
-	dst = append(dst, byte(KindVectorUpdate), flags)
-	dst = AppendBytes(dst, v.Collection)
-	dst = AppendBytes(dst, v.ID)
-	if len(v.Vector) > 0 {
-		dst = AppendBytes(dst, v.Vector)
-	}
-	if v.SetMeta {
-		dst = appendMeta(dst, v.Meta)
-	}
-	return dst
-}
-
-// DecodeVectorUpdate parses a record of KindVectorUpdate. Its byte slices are
-// slices of rec.
-func DecodeVectorUpdate(rec []byte) (VectorUpdate, error) {
-	r := Reader{b: rec}
-	expectKind(&r, KindVectorUpdate)
-	flags := r.flags(flagVector|flagMeta, "vector update flags")
-	v := VectorUpdate{SetMeta: flags&flagMeta != 0}
-	v.Collection = r.collection("vector update collection")
-	v.ID = r.Bytes("vector update id")
-	if flags&flagVector != 0 {
-		v.Vector = r.vector("vector update vector")
-	}
-	if v.SetMeta {
-		v.Meta = r.meta("vector update meta")
-	}
-	return v, r.Done("vector update")
-}
-
-func (v *VectorUpdate) validate() error {
-	err := cmp.Or(checkCollection(v.Collection), checkID(v.ID))
-	if err == nil && len(v.Vector) > 0 {
-		err = checkVector(v.Vector)
-	}
-	return err
-}
-
-func (v *VectorUpdate) size() int {
-	return overhead + len(v.Collection) + len(v.ID) + len(v.Vector) + len(v.Meta)
 }
 
 // VectorDelete removes a point. Layout: kind, collection, id.

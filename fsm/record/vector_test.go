@@ -184,3 +184,14 @@ func vectorTTLOutcomes() (results, events []sample) {
 		sampleOf("vector expired", expired, record.DecodeEvent),
 	}
 }
+
+func vectorFormat7Samples() []sample {
+	point := record.VectorUpdate{Collection: []byte("docs"), ID: []byte("1")}
+	both := point
+	both.Vector, both.Meta, both.SetMeta = floats(1, -2), []byte(`{"x":1}`), true
+	return []sample{
+		sampleOf("vector patch", record.VectorPatch{VectorUpdate: point, Patch: []byte(`{"x":null}`), MaxBytes: 65536}, record.DecodeVectorPatch),
+		sampleOf("vector patch that replaces", record.VectorPatch{VectorUpdate: both, MaxBytes: 1}, record.DecodeVectorPatch),
+		sampleOf("vector patched", record.Result{Kind: record.KindVectorPatch, Offset: 300}, record.DecodeResult),
+	}
+}

@@ -129,7 +129,6 @@ func (s *Store) Commit(observe func(old, item *Item)) {
 	}
 	s.size.Deleted = int64(s.tombstones.bytes)
 	s.staged.reset()
-	s.patched = patched{}
 }
 
 // Savepoint returns a function that undoes all later changes, until the next Commit.

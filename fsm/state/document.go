@@ -11,32 +11,6 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// maxPatched limits the size of the documents that the patches of an entry write, because
-// a small patch can write a large document. It must be the same on every node.
-const maxPatched = 64 << 20
-
-// patched is the size of the documents that patches have written.
-type patched struct {
-	entry  int
-	record int // of the current record, which may be a transaction
-}
-
-// BeginRecord is called before each record of an entry, but not within a transaction.
-func (s *Store) BeginRecord() { s.patched.record = 0 }
-
-// charge accounts for n more bytes, or returns an error if they exceed a limit.
-func (p *patched) charge(n int) *fault.Error {
-	switch {
-	case p.record+n > maxPatched:
-		return fault.New(fault.PayloadTooLarge, "the patches of a request would write more than %d MiB of documents", maxPatched>>20)
-	case p.entry+n > maxPatched:
-		return fault.New(fault.Overloaded, "other patches write too many large documents at the moment")
-	}
-	p.entry += n
-	p.record += n
-	return nil
-}
-
 // Patch stages the change of a document. It keeps the expiry.
 func (s *Store) Patch(c *record.Change, p *record.DocPatch) record.Result {
 	refuse := func(f *fault.Error) record.Result {
@@ -53,7 +27,7 @@ func (s *Store) Patch(c *record.Change, p *record.DocPatch) record.Result {
 	if size := uint64(len(value)); size > p.MaxBytes {
 		return refuse(fault.New(fault.PayloadTooLarge, "the patched document would have %d bytes of compact JSON, at most %d are allowed (MAX_JSON_BYTES)", size, p.MaxBytes))
 	}
-	if f := s.patched.charge(len(value)); f != nil {
+	if f := c.ChargePatch(len(value), "documents"); f != nil {
 		return refuse(f)
 	}
 	item := newItem(p.Key, value)

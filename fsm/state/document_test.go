@@ -133,11 +133,12 @@ func TestPatchesOfLargeDocuments(t *testing.T) {
 	}{{100, fault.Overloaded}, {1, fault.PayloadTooLarge}} {
 		var done int
 		var refused *fault.Error
+		var change record.Change
 		for i := range 100 {
 			if i < c.records {
-				store.BeginRecord()
+				change.BeginRecord()
 			}
-			change := record.Change{}
+			change.Undo(0) // releases the documents
 			if res := store.Patch(&change, &patch); res.Fault != nil {
 				refused = res.Fault
 			} else {

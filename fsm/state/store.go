@@ -40,7 +40,6 @@ type Store struct {
 	staged     staging
 	expiry     expiryIndex // including staged changes
 	tombstones tombstones  // including staged changes
-	patched    patched     // by the current entry
 	interval   uint32      // between two snapshots; counts up from 1
 }
 

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
@@ -147,35 +148,50 @@ func (s *Store) put(c *record.Change, col *collection, r *record.VectorPut) reco
 // Update stages changes to an existing point and keeps its expiry. An empty update has no
 // effect and no event.
 func (s *Store) Update(c *record.Change, r *record.VectorUpdate) (record.Result, error) {
+	return s.update(c, &record.VectorPatch{VectorUpdate: *r}, record.KindVectorUpdate)
+}
+
+// Patch is Update with a merge patch for the metadata.
+func (s *Store) Patch(c *record.Change, r *record.VectorPatch) (record.Result, error) {
+	return s.update(c, r, record.KindVectorPatch)
+}
+
+// update stages a record of either kind.
+func (s *Store) update(c *record.Change, r *record.VectorPatch, kind record.Kind) (record.Result, error) {
 	s.begin()
-	refuse := func(f *fault.Error) (record.Result, error) {
-		return record.Result{Kind: record.KindVectorUpdate, Offset: c.Offset, Fault: f}, nil
+	result := func(refusal *fault.Error) (record.Result, error) {
+		return record.Result{Kind: kind, Offset: c.Offset, Fault: refusal}, nil
 	}
 	col, exists := s.latest(r.Collection)
 	if !exists {
-		return refuse(notFound())
+		return result(notFound())
 	}
 	d := col.data.Load()
 	row, exists := d.latest(r.ID)
 	if !exists || d.expired(row, uint64(c.Time)) {
-		return refuse(idNotFound())
+		return result(idNotFound())
 	}
-	vector, meta := r.Vector, r.Meta
+	vector := r.Vector
 	if len(vector) != 0 {
 		if f := col.checkDim(vector); f != nil {
-			return refuse(f)
+			return result(f)
 		}
-	} else if !r.SetMeta {
-		return record.Result{Kind: record.KindVectorUpdate, Offset: c.Offset}, nil
-	} else {
+	} else if !r.SetMeta && len(r.Patch) == 0 {
+		return result(nil)
+	}
+	meta, f := updatedMeta(d.point(row).meta, r)
+	if f == nil && kind == record.KindVectorPatch {
+		f = c.ChargePatch(len(meta)+4*col.dim, "vectors")
+	}
+	if f != nil {
+		return result(f)
+	}
+	if len(vector) == 0 {
 		old, err := d.values(row)
 		if err != nil {
 			return record.Result{}, fmt.Errorf("update a vector: %w", err)
 		}
 		vector = record.AppendVector(nil, old)
-	}
-	if !r.SetMeta {
-		meta = []byte(d.point(row).meta)
 	}
 	e := c.Emit(record.VectorUpdated)
 	e.Collection, e.ID, e.Meta, e.Vector = r.Collection, r.ID, meta, vector
@@ -183,7 +199,22 @@ func (s *Store) Update(c *record.Change, r *record.VectorUpdate) (record.Result,
 	s.save(col, r.ID)
 	d.put(c.Offset, r.ID, meta, vector, e.ExpiresAt)
 	s.countWrite(c, col)
-	return record.Result{Kind: record.KindVectorUpdate, Offset: c.Offset}, nil
+	return result(nil)
+}
+
+// updatedMeta returns what r makes of the metadata of a point.
+func updatedMeta(meta string, r *record.VectorPatch) ([]byte, *fault.Error) {
+	if r.SetMeta {
+		meta = string(r.Meta)
+	}
+	if len(r.Patch) == 0 {
+		return []byte(meta), nil
+	}
+	merged := filter.Merge(nil, meta, string(r.Patch))
+	if size := uint64(len(merged)); size > r.MaxBytes {
+		return nil, fault.New(fault.PayloadTooLarge, "the patched meta would have %d bytes of compact JSON, at most %d are allowed (MAX_JSON_BYTES)", size, r.MaxBytes)
+	}
+	return merged, nil
 }
 
 // Delete stages the deletion of a point.

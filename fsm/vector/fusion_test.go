@@ -51,7 +51,7 @@ func TestFused(t *testing.T) {
 		} {
 			q.Vector, q.K, q.Exact = f.vector(rng, i), 1+rng.IntN(fusedRows), true
 			q.Text = parseFilter(t, []string{`{"$text":"Mañana"}`, `{"$text":"manana nino"}`, `{"$text":"nada"}`}[i%3])
-			if got, want := nearest(t, r, &q), plainFused(r, &q); !slices.Equal(got, want) {
+			if got, want := nearest(t, r, &q), plainFused(r, &q); !sameHits(got, want) {
 				t.Fatalf("%+v:\n%v, want\n%v", q, head(got), head(want))
 			}
 		}

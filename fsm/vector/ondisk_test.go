@@ -83,13 +83,15 @@ func TestViewsOfOldRows(t *testing.T) {
 
 // compareView compares a search and some points of a view with the oracle.
 func compareView(r *Reader, want oracle, rnd *rand.Rand) error {
-	q := &Query{Vector: randomVector(rnd, modelDim), K: 10, Exact: true}
+	q := &Query{Vector: randomVector(rnd, modelDim), K: 10, Exact: true, WithVectors: true}
 	got, err := r.Search(context.Background(), q)
 	if err != nil {
 		return err
 	}
 	hits := want.search(q, r.metric)
-	if !slices.EqualFunc(got, hits, func(g, w Hit) bool { return g.ID == w.ID && near(g.Score, w.Score) }) {
+	if !slices.EqualFunc(got, hits, func(g, w Hit) bool {
+		return g.ID == w.ID && near(g.Score, w.Score) && slices.Equal(g.Vector, want[w.ID].Vector)
+	}) {
 		return fmt.Errorf("%v, want %v", got, hits)
 	}
 	for p := range r.Points(nil) {

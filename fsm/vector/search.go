@@ -47,6 +47,11 @@ func (r *Reader) Search(ctx context.Context, q *Query) ([]Hit, error) {
 	for i, f := range found {
 		p := r.point(f.row)
 		hits[i] = Hit{ID: p.id, Score: f.score, Meta: p.meta}
+		if q.WithVectors {
+			if hits[i].Vector, err = r.values(f.row); err != nil {
+				return nil, err
+			}
+		}
 	}
 	return hits, nil
 }

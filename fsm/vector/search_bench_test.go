@@ -130,7 +130,7 @@ func (set *benchSet) measure(b *testing.B, query func(i int) Query) {
 			want := nearest(b, set.reader, &q)
 			wanted += len(want)
 			for _, h := range hits {
-				if slices.Contains(want, h) {
+				if slices.ContainsFunc(want, func(w Hit) bool { return w.ID == h.ID }) {
 					found++
 				}
 			}

@@ -36,6 +36,10 @@ func nearest(tb testing.TB, r *Reader, q *Query) []Hit {
 	return hits
 }
 
+func sameHits(a, b []Hit) bool {
+	return slices.EqualFunc(a, b, func(x, y Hit) bool { return x.ID == y.ID && x.Score == y.Score && x.Meta == y.Meta })
+}
+
 // queries returns query vectors: typical ones, a stored row, and ones with extreme norms.
 func queries(r *Reader, vector func(*rand.Rand, int) []float32) [][]float32 {
 	rng := rand.New(rand.NewPCG(99, uint64(r.dim)))
@@ -84,7 +88,7 @@ func testExact(t *testing.T, r *Reader, vector func(*rand.Rand, int) []float32) 
 					continue
 				}
 				q := &Query{Vector: v, K: ks[(i+j)%len(ks)], Filter: parseFilter(t, text), Exact: true, GroupBy: group, GroupLimit: 1 + j%3}
-				if got, want := nearest(t, r, q), answer(order, q); !slices.Equal(got, want) {
+				if got, want := nearest(t, r, q), answer(order, q); !sameHits(got, want) {
 					t.Fatalf("query %d, k %d, filter %s, group %q:\n got %v\nwant %v", i, q.K, text, group, head(got), head(want))
 				}
 			}
@@ -253,7 +257,7 @@ func TestGroups(t *testing.T) {
 			if len(got) != len(want) {
 				t.Fatalf("%s: %d hits, want %d", path, len(got), len(want))
 			}
-			if got[0] != want[0] {
+			if !sameHits(got[:1], want[:1]) {
 				t.Errorf("%s: best is %v, want %v", path, got[0], want[0])
 			}
 		}
@@ -327,7 +331,7 @@ func TestSearchDuringDeletes(t *testing.T) {
 					q.Filter = parseFilter(t, filters[4])
 				}
 				got, want := nearest(t, r, q), plainSearch(r, q)
-				if q.Exact && !slices.Equal(got, want) || len(got) != len(want) {
+				if q.Exact && !sameHits(got, want) || len(got) != len(want) {
 					t.Errorf("got %v, want %v", got, want)
 				}
 			}

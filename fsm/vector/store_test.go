@@ -374,3 +374,19 @@ func TestFrameSize(t *testing.T) {
 		}
 	}
 }
+
+func TestPatchesOfLargeMetadataAreLimited(t *testing.T) {
+	t.Parallel()
+	b := newHarness(t, Config{})
+	b.create("c", 1, record.Dot)
+	b.put("c", Point{ID: "a", Vector: []float32{1}, Meta: `{"a":1}`})
+	patch := &record.VectorPatch{VectorUpdate: record.VectorUpdate{Collection: []byte("c"), ID: []byte("a")}, Patch: []byte(`{"b":1}`), MaxBytes: 13}
+	b.entry(func(c *record.Change) {
+		c.ChargePatch(64<<20-20, "documents")
+		for _, fits := range []bool{true, false} {
+			if res, err := b.s.Patch(c, patch); err != nil || (res.Fault == nil) != fits {
+				t.Errorf("%v, %v, want success: %t", res.Fault, err, fits)
+			}
+		}
+	})
+}

@@ -88,11 +88,14 @@ type Query struct {
 
 	GroupBy    string // path in the metadata; empty = no groups
 	GroupLimit int    // maximum number of hits with the same value of GroupBy
+
+	WithVectors bool // return the vectors of the hits
 }
 
 // Hit is a result of a search.
 type Hit struct {
-	ID    string
-	Score float64 // has 24 significant bits: a float32, if it is in range
-	Meta  string  // compact JSON; empty = null
+	ID     string
+	Score  float64   // has 24 significant bits: a float32, if it is in range
+	Meta   string    // compact JSON; empty = null
+	Vector []float32 // nil without Query.WithVectors; it must not be modified
 }
