@@ -57,8 +57,8 @@ func (d *Document) Decode(into any) error { return json.Unmarshal(d.Doc, into) }
 //
 // All conditions must hold. The comparison operators are $eq, $ne, $gt, $gte, $lt, $lte,
 // $in, $nin, $exists, $contains and $elemMatch; $and, $or and $not combine filters. A dot
-// in a name selects a nested field. client.Filter{"$text": "word other"} matches if all
-// the words occur anywhere in the item, ignoring case and accents.
+// in a name selects a nested field, and $id is the id. client.Filter{"$text": "word other"}
+// matches if all the words occur anywhere in the item, ignoring case and accents.
 type Filter map[string]any
 
 // Get returns a document. If it does not exist, the error is [ErrNotFound].
@@ -199,12 +199,8 @@ func Limit(n int) FindOption {
 
 // Count returns the number of documents that match filter. A nil filter matches all.
 func (d Documents) Count(ctx context.Context, filter Filter) (int, error) {
-	route, err := path("doc", d.name, "find")
-	if err != nil {
-		return 0, err
-	}
 	var page struct{ Count int }
-	err = d.findPage(ctx, route, filter, map[string]any{"count": true, "limit": 1}, &page)
+	err := d.findPage(ctx, filter, map[string]any{"count": true, "limit": 1}, &page)
 	return page.Count, err
 }
 
@@ -213,7 +209,7 @@ func (d Documents) Count(ctx context.Context, filter Filter) (int, error) {
 // whose position changes during the iteration may be yielded twice or skipped.
 func (d Documents) Find(ctx context.Context, filter Filter, options ...FindOption) iter.Seq2[Document, error] {
 	return func(yield func(Document, error) bool) {
-		route, err := path("doc", d.name, "find")
+		var err error
 		query := map[string]any{"limit": d.client.core.cfg.PageSize}
 		for _, option := range options {
 			option(query)
@@ -235,7 +231,7 @@ func (d Documents) Find(ctx context.Context, filter Filter, options ...FindOptio
 				Documents []documentWire
 				Next      string
 			}
-			if err = d.findPage(ctx, route, filter, query, &page); err != nil {
+			if err = d.findPage(ctx, filter, query, &page); err != nil {
 				break
 			}
 			for _, doc := range page.Documents {
@@ -253,13 +249,9 @@ func (d Documents) Find(ctx context.Context, filter Filter, options ...FindOptio
 	}
 }
 
-func (d Documents) findPage(ctx context.Context, route string, filter Filter, query map[string]any, page any) error {
+func (d Documents) findPage(ctx context.Context, filter Filter, query map[string]any, page any) error {
 	if filter != nil {
 		query["filter"] = filter
 	}
-	body, err := encode(query)
-	if err != nil {
-		return err
-	}
-	return d.client.do(ctx, &request{method: http.MethodPost, path: route, body: body}, page)
+	return d.client.search(ctx, query, page, "doc", d.name, "find")
 }

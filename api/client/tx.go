@@ -122,12 +122,24 @@ type txVector struct {
 	ID         string  `json:"id"`
 	Vector     *string `json:"vector_b64,omitempty"`
 	Meta       any     `json:"meta,omitempty"`
+	MetaPatch  *raw    `json:"meta_patch,omitempty"`
 	TTL        *int64  `json:"ttl_ms,omitempty"`
 }
 
 // UpsertVector writes a vector.
 func (tx *Tx) UpsertVector(collection string, p Point) {
 	tx.add(txVector{Op: "vector.upsert", Collection: collection, ID: p.ID, Vector: encodeVector(p.Vector), Meta: p.Meta, TTL: p.ttl()}, nil)
+}
+
+// UpdateVector changes the vector or the metadata of a point, as [Vectors.Update] does.
+func (tx *Tx) UpdateVector(collection string, p Point) {
+	tx.add(txVector{Op: "vector.update", Collection: collection, ID: p.ID, Vector: encodeVector(p.Vector), Meta: p.Meta}, nil)
+}
+
+// PatchVectorMeta applies a JSON merge patch to the metadata of a point, as
+// [Vectors.PatchMeta] does.
+func (tx *Tx) PatchVectorMeta(collection, id string, patch any) {
+	tx.add(txVector{Op: "vector.update", Collection: collection, ID: id, MetaPatch: &raw{patch}}, nil)
 }
 
 // DeleteVector removes a vector.

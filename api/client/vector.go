@@ -12,6 +12,7 @@ import (
 	"math"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 )
 
@@ -20,8 +21,9 @@ type Metric string
 
 // The metrics.
 const (
-	Cosine Metric = "cosine" // similarity from -1 to 1
-	Dot    Metric = "dot"    // inner product
+	Cosine    Metric = "cosine"    // similarity from -1 to 1
+	Dot       Metric = "dot"       // inner product
+	Euclidean Metric = "euclidean" // the negative distance
 )
 
 // Vectors is a collection of vectors, searched by similarity.
@@ -198,6 +200,12 @@ func (v Vectors) Update(ctx context.Context, p Point) error {
 	return v.write(ctx, http.MethodPost, "update", p, nil)
 }
 
+// PatchMeta applies a JSON merge patch to the metadata of an existing point: nil removes a
+// field, and nested objects are merged.
+func (v Vectors) PatchMeta(ctx context.Context, id string, patch any) error {
+	return v.write(ctx, http.MethodPost, "update", map[string]any{"id": id, "meta_patch": patch}, nil)
+}
+
 // Delete removes a vector. If it does not exist, the error is [ErrNotFound].
 func (v Vectors) Delete(ctx context.Context, id string) error {
 	return v.write(ctx, http.MethodPost, "delete", map[string]string{"id": id}, nil)
@@ -319,44 +327,60 @@ type Search struct {
 	GroupLimit int    // 0 = 1
 
 	MinScore *float64 // omit hits with a lower score, unless Text matches them; nil = no minimum
+
+	WithVector bool               // return the vectors of hits
+	Language   string             // of Text, as in a [TextSearch]
+	In         map[string]float64 // the metadata fields in which Text is searched, with their weights; nil = all
 }
 
 // MarshalJSON implements json.Marshaler.
 func (s Search) MarshalJSON() ([]byte, error) {
 	return encode(struct {
-		Vector     *string  `json:"vector_b64,omitempty"`
-		K          int      `json:"k"`
-		Filter     Filter   `json:"filters,omitempty"`
-		WithMeta   bool     `json:"include_meta,omitempty"`
-		Exact      bool     `json:"exact,omitempty"`
-		Ef         int      `json:"ef,omitempty"`
-		GroupBy    string   `json:"group_by,omitempty"`
-		GroupLimit int      `json:"group_limit,omitempty"`
-		MinScore   *float64 `json:"min_score,omitempty"`
-		Text       string   `json:"text,omitempty"`
-	}{encodeVector(s.Vector), s.K, s.Filter, s.WithMeta, s.Exact, s.Ef, s.GroupBy, s.GroupLimit, s.MinScore, s.Text})
+		Vector     *string            `json:"vector_b64,omitempty"`
+		K          int                `json:"k"`
+		Filter     Filter             `json:"filters,omitempty"`
+		WithMeta   bool               `json:"include_meta,omitempty"`
+		Exact      bool               `json:"exact,omitempty"`
+		Ef         int                `json:"ef,omitempty"`
+		GroupBy    string             `json:"group_by,omitempty"`
+		GroupLimit int                `json:"group_limit,omitempty"`
+		MinScore   *float64           `json:"min_score,omitempty"`
+		Text       string             `json:"text,omitempty"`
+		WithVector bool               `json:"include_vector,omitempty"`
+		Language   string             `json:"language,omitempty"`
+		In         map[string]float64 `json:"in,omitzero"`
+	}{
+		encodeVector(s.Vector), s.K, s.Filter, s.WithMeta, s.Exact, s.Ef, s.GroupBy, s.GroupLimit, s.MinScore, s.Text,
+		s.WithVector, s.Language, s.In,
+	})
 }
 
 // A Hit is one result of a search.
 type Hit struct {
-	ID    string          `json:"id"`
-	Score float64         `json:"score"`
-	Meta  json.RawMessage `json:"meta"` // null unless WithMeta
+	ID     string          `json:"id"`
+	Score  float64         `json:"score"`
+	Meta   json.RawMessage `json:"meta"`            // null unless WithMeta
+	Vector []float32       `json:"vector,omitzero"` // nil unless WithVector
 }
 
 // Search returns up to s.K nearest vectors, best first. It returns fewer only if fewer
 // match.
 func (v Vectors) Search(ctx context.Context, s Search) ([]Hit, error) {
 	var out struct{ Hits []Hit }
-	err := v.search(ctx, "search", s, &out)
+	err := v.client.search(ctx, s, &out, "vector", v.name, "search")
 	return out.Hits, err
 }
 
 // SearchBatch runs several searches on the same snapshot and returns the hits of each. By
 // default, nodes accept up to 256 searches per request.
 func (v Vectors) SearchBatch(ctx context.Context, searches []Search) ([][]Hit, error) {
+	body := map[string]any{"searches": searches}
+	if slices.ContainsFunc(searches, func(s Search) bool { return s.WithVector || s.Language != "" || s.In != nil }) {
+		// Nodes of version 0.2 ignore these options within a batch, but refuse this member.
+		body["include_vector"] = false
+	}
 	var out struct{ Results []struct{ Hits []Hit } }
-	if err := v.search(ctx, "search_batch", map[string]any{"searches": searches}, &out); err != nil {
+	if err := v.client.search(ctx, body, &out, "vector", v.name, "search_batch"); err != nil {
 		return nil, err
 	}
 	found := make([][]Hit, len(out.Results))
@@ -364,16 +388,4 @@ func (v Vectors) SearchBatch(ctx context.Context, searches []Search) ([][]Hit, e
 		found[i] = out.Results[i].Hits
 	}
 	return found, nil
-}
-
-func (v Vectors) search(ctx context.Context, verb string, body, into any) error {
-	route, err := path("vector", v.name, verb)
-	if err != nil {
-		return err
-	}
-	encoded, err := encode(body)
-	if err != nil {
-		return err
-	}
-	return v.client.do(ctx, &request{method: http.MethodPost, path: route, body: encoded}, into)
 }

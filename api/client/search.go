@@ -1,0 +1,132 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"net/http"
+	"strconv"
+	"strings"
+)
+
+// A TextSearch is a ranked search of documents. All fields are optional.
+type TextSearch struct {
+	// Text is the query as people type it. Any word may match; "a phrase" must occur, -word
+	// must not, and wor* is a prefix. Without a word, all documents match, in id order.
+	Text      string             `json:"text"`
+	Language  string             `json:"language,omitzero"`  // such as "english", for stemming and stop words
+	In        map[string]float64 `json:"in,omitzero"`        // the fields to search, with their weights; nil = all
+	Filter    Filter             `json:"filter,omitzero"`    // nil = all
+	Fields    []string           `json:"fields,omitzero"`    // the fields to return; nil = all
+	Limit     int                `json:"limit,omitzero"`     // maximum number of hits; 0 = 20
+	Offset    int                `json:"offset,omitzero"`    // hits to skip, at most 10,000
+	Facets    []string           `json:"facets,omitzero"`    // fields whose values are counted over all matches
+	Highlight bool               `json:"highlight,omitzero"` // report where the words occur
+}
+
+// A SearchResult is one page of the matches of a [TextSearch].
+type SearchResult struct {
+	Hits   []DocumentHit           // best first
+	Count  int                     // number of all matches
+	Facets map[string][]FacetValue // by field: up to 100 values, most frequent first
+}
+
+// A FacetValue is a value of a field, and the number of matches that have it.
+type FacetValue struct {
+	Value json.RawMessage `json:"value"`
+	Count int             `json:"count"`
+}
+
+// A DocumentHit is a document that matches a [TextSearch].
+type DocumentHit struct {
+	Document
+	Score float64 `json:"score"`
+
+	// Highlights holds the half-open ranges of the matching words, by field. They count
+	// runes, not bytes: use [DocumentHit.Fragments] to get their text.
+	Highlights map[string][][2]int `json:"highlights,omitzero"`
+}
+
+// Search returns the documents that are most relevant to a text.
+func (d Documents) Search(ctx context.Context, s TextSearch) (SearchResult, error) {
+	var out struct {
+		SearchResult
+		Hits []struct {
+			DocumentHit
+			ExpiresAt *int64 `json:"expires_at_ms"`
+		}
+	}
+	if err := d.client.search(ctx, s, &out, "doc", d.name, "search"); err != nil {
+		return SearchResult{}, err
+	}
+	result := out.SearchResult
+	for _, hit := range out.Hits {
+		hit.Expires = unixMilli(hit.ExpiresAt)
+		result.Hits = append(result.Hits, hit.DocumentHit)
+	}
+	return result, nil
+}
+
+// search sends a read request that has a body.
+func (c *Client) search(ctx context.Context, body, into any, segments ...string) error {
+	route, err := path(segments...)
+	if err != nil {
+		return err
+	}
+	encoded, err := encode(body)
+	if err != nil {
+		return err
+	}
+	return c.do(ctx, &request{method: http.MethodPost, path: route, body: encoded}, into)
+}
+
+// A Fragment is a part of a string. It is plain text: escape it before use in HTML.
+type Fragment struct {
+	Text  string `json:"text"`
+	Match bool   `json:"match"` // it is highlighted
+}
+
+// Fragments splits the string in a field at the boundaries of its highlights. field has
+// the form of the keys of Highlights. The result is nil if Doc has no such string.
+func (h *DocumentHit) Fragments(field string) (fragments []Fragment) {
+	var doc any
+	decoder := json.NewDecoder(bytes.NewReader(h.Doc))
+	decoder.UseNumber() // a number may exceed float64
+	if decoder.Decode(&doc) != nil {
+		return nil
+	}
+	text, _ := stringAt(doc, field)
+	runes, at := []rune(text), 0
+	advance := func(to int, match bool) {
+		if to = min(to, len(runes)); to > at {
+			fragments = append(fragments, Fragment{string(runes[at:to]), match})
+			at = to
+		}
+	}
+	for _, highlight := range h.Highlights[field] {
+		advance(highlight[0], false)
+		advance(highlight[1], true)
+	}
+	advance(len(runes), false)
+	return fragments
+}
+
+// stringAt returns the string at a path of member names and array indexes. As in filters,
+// a name that is the entire rest of the path takes precedence.
+func stringAt(value any, path string) (string, bool) {
+	name, rest, _ := strings.Cut(path, ".")
+	switch value := value.(type) {
+	case string:
+		return value, path == ""
+	case []any:
+		if i, err := strconv.ParseUint(name, 10, 31); err == nil && int(i) < len(value) {
+			return stringAt(value[i], rest)
+		}
+	case map[string]any:
+		if text, ok := value[path].(string); ok {
+			return text, true
+		}
+		return stringAt(value[name], rest)
+	}
+	return "", false
+}
