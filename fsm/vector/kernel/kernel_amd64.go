@@ -4,32 +4,32 @@
 
 package kernel
 
-// dotCodesAVX2 needs AVX2.
+// dotCodesSIMD needs AVX2.
 //
 //go:noescape
-func dotCodesAVX2(query []int8, codes []byte, last int, ids []uint32, out []int32) bool
+func dotCodesSIMD(query []int8, codes []byte, last int, ids []uint32, out []int32) bool
 
-// dotCodeRowsAVX2 needs AVX2.
+// dotCodeRowsSIMD needs AVX2.
 //
 //go:noescape
-func dotCodeRowsAVX2(query []int8, rows []byte, out []int32)
+func dotCodeRowsSIMD(query []int8, rows []byte, out []int32)
 
-// dotFloatsAVX2 needs AVX2 and FMA.
+// dotFloatsSIMD needs AVX2 and FMA.
 //
 //go:noescape
-func dotFloatsAVX2(query []float32, rows []*float32, out []float32)
+func dotFloatsSIMD(query []float32, rows []*float32, out []float32)
 
-// dotFloatRowsAVX2 needs AVX2 and FMA.
+// dotFloatRowsSIMD needs AVX2 and FMA.
 //
 //go:noescape
-func dotFloatRowsAVX2(query []float32, rows []float32, out []float32)
+func dotFloatRowsSIMD(query []float32, rows []float32, out []float32)
 
-// dotExactAVX2 needs AVX2 and FMA.
+// dotExactSIMD needs AVX2 and FMA.
 //
 //go:noescape
-func dotExactAVX2(query []float32, rows []*float32, out []float64)
+func dotExactSIMD(query []float32, rows []*float32, out []float64)
 
-// squaredDistancesAVX2 needs AVX2.
+// squaredDistancesSIMD needs AVX2.
 //
 //go:noescape
-func squaredDistancesAVX2(query []float32, rows []*float32, out []float64)
+func squaredDistancesSIMD(query []float32, rows []*float32, out []float64)

@@ -4,9 +4,9 @@
 
 #include "textflag.h"
 
-// func dotCodesAVX2(query []int8, codes []byte, last int, ids []uint32, out []int32) bool
+// func dotCodesSIMD(query []int8, codes []byte, last int, ids []uint32, out []int32) bool
 // Requires: AVX, AVX2, CMOV, MMX+
-TEXT ·dotCodesAVX2(SB), NOSPLIT, $0-105
+TEXT ·dotCodesSIMD(SB), NOSPLIT, $0-105
 	MOVQ     query_base+0(FP), AX
 	MOVQ     query_len+8(FP), CX
 	SUBQ     $0x40, CX
@@ -221,9 +221,9 @@ outside:
 	MOVB $0x00, ret+104(FP)
 	RET
 
-// func dotCodeRowsAVX2(query []int8, rows []byte, out []int32)
+// func dotCodeRowsSIMD(query []int8, rows []byte, out []int32)
 // Requires: AVX, AVX2, CMOV, MMX+
-TEXT ·dotCodeRowsAVX2(SB), NOSPLIT, $0-72
+TEXT ·dotCodeRowsSIMD(SB), NOSPLIT, $0-72
 	MOVQ     query_base+0(FP), AX
 	MOVQ     query_len+8(FP), CX
 	SUBQ     $0x40, CX
@@ -401,9 +401,9 @@ done:
 	VZEROUPPER
 	RET
 
-// func dotFloatsAVX2(query []float32, rows []*float32, out []float32)
+// func dotFloatsSIMD(query []float32, rows []*float32, out []float32)
 // Requires: AVX, AVX2, CMOV, FMA3, MMX+
-TEXT ·dotFloatsAVX2(SB), NOSPLIT, $0-72
+TEXT ·dotFloatsSIMD(SB), NOSPLIT, $0-72
 	MOVQ   query_base+0(FP), AX
 	MOVQ   query_len+8(FP), CX
 	IMUL3Q $0x04, CX, CX
@@ -540,9 +540,9 @@ done:
 	VZEROUPPER
 	RET
 
-// func dotFloatRowsAVX2(query []float32, rows []float32, out []float32)
+// func dotFloatRowsSIMD(query []float32, rows []float32, out []float32)
 // Requires: AVX, AVX2, CMOV, FMA3, MMX+
-TEXT ·dotFloatRowsAVX2(SB), NOSPLIT, $0-72
+TEXT ·dotFloatRowsSIMD(SB), NOSPLIT, $0-72
 	MOVQ   query_base+0(FP), AX
 	MOVQ   query_len+8(FP), CX
 	IMUL3Q $0x04, CX, CX
@@ -687,9 +687,9 @@ done:
 	VZEROUPPER
 	RET
 
-// func dotExactAVX2(query []float32, rows []*float32, out []float64)
+// func dotExactSIMD(query []float32, rows []*float32, out []float64)
 // Requires: AVX, AVX2, CMOV, FMA3, MMX+
-TEXT ·dotExactAVX2(SB), NOSPLIT, $0-72
+TEXT ·dotExactSIMD(SB), NOSPLIT, $0-72
 	MOVQ   query_base+0(FP), AX
 	MOVQ   query_len+8(FP), CX
 	IMUL3Q $0x04, CX, CX
@@ -881,9 +881,9 @@ done:
 	VZEROUPPER
 	RET
 
-// func squaredDistancesAVX2(query []float32, rows []*float32, out []float64)
+// func squaredDistancesSIMD(query []float32, rows []*float32, out []float64)
 // Requires: AVX, AVX2, CMOV, MMX+
-TEXT ·squaredDistancesAVX2(SB), NOSPLIT, $0-72
+TEXT ·squaredDistancesSIMD(SB), NOSPLIT, $0-72
 	MOVQ   query_base+0(FP), AX
 	MOVQ   query_len+8(FP), CX
 	IMUL3Q $0x04, CX, CX

@@ -104,14 +104,15 @@ func (c *codeCase) check(t *testing.T, l level) {
 
 func TestDotCodesExtremes(t *testing.T) {
 	eachLevel(t, func(t *testing.T, l level) {
-		for _, q := range []int8{MaxQueryCode, -MaxQueryCode} {
+		for _, extreme := range []struct {
+			query int8
+			code  byte
+		}{{MaxQueryCode, 255}, {-MaxQueryCode, 255}, {MaxQueryCode, 0}, {-MaxQueryCode, 0}} {
 			for _, stride := range []int{32, 64, 96, 4096, 65536} {
-				c := newCodeCase(rand.New(rand.NewPCG(1, 2)), stride, 5)
-				for i := range c.codes {
-					c.codes[i] = 255
-				}
-				for i := range c.query {
-					c.query[i] = q
+				c := &codeCase{
+					query: slices.Repeat([]int8{extreme.query}, stride),
+					codes: slices.Repeat([]byte{extreme.code}, 3*stride),
+					ids:   []uint32{0, 1, 2, 1, 0},
 				}
 				c.check(t, l)
 			}

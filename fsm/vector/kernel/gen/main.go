@@ -49,11 +49,11 @@ func program() (*ir.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	kernel(a, "dotCodesAVX2", &byNumber{assembler: a}, &codes{assembler: a})
-	kernel(a, "dotCodeRowsAVX2", &consecutive{assembler: a, values: "byte"}, &codes{assembler: a})
-	kernel(a, "dotFloatsAVX2", &byPointer{assembler: a, results: "float32"}, &floats{assembler: a})
-	kernel(a, "dotFloatRowsAVX2", &consecutive{assembler: a, values: "float32"}, &floats{assembler: a})
-	kernel(a, "dotExactAVX2", &byPointer{assembler: a, results: "float64"}, &exact{assembler: a})
-	kernel(a, "squaredDistancesAVX2", &byPointer{assembler: a, results: "float64"}, &distances{exact{assembler: a}})
+	kernel(a, "dotCodesSIMD", &byNumber{assembler: a}, &codes{assembler: a})
+	kernel(a, "dotCodeRowsSIMD", &consecutive{assembler: a, values: "byte"}, &codes{assembler: a})
+	kernel(a, "dotFloatsSIMD", &byPointer{assembler: a, results: "float32"}, &floats{assembler: a})
+	kernel(a, "dotFloatRowsSIMD", &consecutive{assembler: a, values: "float32"}, &floats{assembler: a})
+	kernel(a, "dotExactSIMD", &byPointer{assembler: a, results: "float64"}, &exact{assembler: a})
+	kernel(a, "squaredDistancesSIMD", &byPointer{assembler: a, results: "float64"}, &distances{exact{assembler: a}})
 	return a.file, a.err
 }

@@ -1,4 +1,4 @@
-//go:build !purego
+//go:build (amd64 || arm64) && !purego
 
 package kernel
 
@@ -10,8 +10,8 @@ import (
 // TestRowOutOfRange checks that the assembly detects an invalid row at any position, and
 // accepts valid ones.
 func TestRowOutOfRange(t *testing.T) {
-	if active < levelAVX2 {
-		t.Skip("no AVX2")
+	if active < levelSIMD {
+		t.Skip("no SIMD")
 	}
 	const stride, rows = 64, 5
 	query, codes := make([]int8, stride), make([]byte, rows*stride)
@@ -21,14 +21,14 @@ func TestRowOutOfRange(t *testing.T) {
 		for i := range ids {
 			ids[i] = uint32(i) % rows
 		}
-		if !dotCodesAVX2(query, codes, last, ids, out) {
+		if !dotCodesSIMD(query, codes, last, ids, out) {
 			t.Errorf("%d rows: one is outside, want none", n)
 		}
 		for i := range ids {
 			good := ids[i]
 			for _, bad := range []uint32{rows, rows + 1, math.MaxUint32} {
 				ids[i] = bad
-				if dotCodesAVX2(query, codes, last, ids, out) {
+				if dotCodesSIMD(query, codes, last, ids, out) {
 					t.Errorf("%d rows: row %d is not found to be outside", n, bad)
 				}
 			}
@@ -39,12 +39,12 @@ func TestRowOutOfRange(t *testing.T) {
 
 // TestNoRows calls the assembly with empty batches, which its callers never do.
 func TestNoRows(t *testing.T) {
-	if active < levelAVX2 {
-		t.Skip("no AVX2")
+	if active < levelSIMD {
+		t.Skip("no SIMD")
 	}
-	dotCodesAVX2(make([]int8, 64), nil, -64, nil, nil)
-	dotCodeRowsAVX2(make([]int8, 64), nil, nil)
-	dotFloatsAVX2(make([]float32, 16), nil, nil)
-	dotFloatRowsAVX2(make([]float32, 16), nil, nil)
-	dotExactAVX2(make([]float32, 16), nil, nil)
+	dotCodesSIMD(make([]int8, 64), nil, -64, nil, nil)
+	dotCodeRowsSIMD(make([]int8, 64), nil, nil)
+	dotFloatsSIMD(make([]float32, 16), nil, nil)
+	dotFloatRowsSIMD(make([]float32, 16), nil, nil)
+	dotExactSIMD(make([]float32, 16), nil, nil)
 }

@@ -1,23 +1,6 @@
-//go:build !purego
+//go:build (amd64 || arm64) && !purego
 
 package kernel
-
-//go:generate go run ./gen
-
-import "golang.org/x/sys/cpu"
-
-// active is the best level of this machine. AVX-512 (VPDPBUSD for codes, 16 lanes for floats)
-// is not worth its code: it measured 1.2 to 1.8 times as fast for codes and 1.2 times for
-// floats on rows in a core's caches, but no faster on rows in the last-level cache or in
-// memory, where those of a search are.
-var active = detect()
-
-func detect() level {
-	if cpu.X86.HasAVX2 && cpu.X86.HasFMA {
-		return levelAVX2
-	}
-	return levelGo
-}
 
 func (l level) dotCodes(query []int8, codes []byte, ids []uint32, out []int32) {
 	if l == levelGo {
@@ -27,7 +10,7 @@ func (l level) dotCodes(query []int8, codes []byte, ids []uint32, out []int32) {
 	last := len(codes) - len(query) // offset of the last valid row
 	for len(ids) > 0 {
 		n := min(len(ids), chunk)
-		if !dotCodesAVX2(query, codes, last, ids[:n], out[:n]) {
+		if !dotCodesSIMD(query, codes, last, ids[:n], out[:n]) {
 			dotCodesGo(query, codes, ids, out) // panics at the row that is out of range
 		}
 		ids, out = ids[n:], out[n:]
@@ -41,7 +24,7 @@ func (l level) dotCodeRows(query []int8, codes []byte, out []int32) {
 	}
 	for len(out) > 0 {
 		n := min(len(out), chunk)
-		dotCodeRowsAVX2(query, codes, out[:n])
+		dotCodeRowsSIMD(query, codes, out[:n])
 		codes, out = codes[n*len(query):], out[n:]
 	}
 }
@@ -53,7 +36,7 @@ func (l level) dotFloats(query []float32, rows []*float32, out []float32) {
 	}
 	for len(rows) > 0 {
 		n := min(len(rows), chunk)
-		dotFloatsAVX2(query, rows[:n], out[:n])
+		dotFloatsSIMD(query, rows[:n], out[:n])
 		rows, out = rows[n:], out[n:]
 	}
 }
@@ -65,7 +48,7 @@ func (l level) dotFloatRows(query []float32, rows []float32, out []float32) {
 	}
 	for len(out) > 0 {
 		n := min(len(out), chunk)
-		dotFloatRowsAVX2(query, rows, out[:n])
+		dotFloatRowsSIMD(query, rows, out[:n])
 		rows, out = rows[n*len(query):], out[n:]
 	}
 }
@@ -77,7 +60,7 @@ func (l level) dotExact(query []float32, rows []*float32, out []float64) {
 	}
 	for len(rows) > 0 {
 		n := min(len(rows), chunk)
-		dotExactAVX2(query, rows[:n], out[:n])
+		dotExactSIMD(query, rows[:n], out[:n])
 		rows, out = rows[n:], out[n:]
 	}
 }
@@ -89,7 +72,7 @@ func (l level) squaredDistances(query []float32, rows []*float32, out []float64)
 	}
 	for len(rows) > 0 {
 		n := min(len(rows), chunk)
-		squaredDistancesAVX2(query, rows[:n], out[:n])
+		squaredDistancesSIMD(query, rows[:n], out[:n])
 		rows, out = rows[n:], out[n:]
 	}
 }
