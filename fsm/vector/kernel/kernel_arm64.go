@@ -2,7 +2,11 @@
 
 package kernel
 
-import "golang.org/x/sys/cpu"
+import (
+	"unsafe"
+
+	"golang.org/x/sys/cpu"
+)
 
 // Every arm64 processor has NEON. SDOT is an extension, which Graviton 2, Ampere Altra, Apple's
 // M1 and their successors have.
@@ -46,3 +50,12 @@ func dotExactSIMD(query []float32, rows []*float32, out []float64)
 
 //go:noescape
 func squaredDistancesSIMD(query []float32, rows []*float32, out []float64)
+
+//go:noescape
+func prefetchSIMD(base unsafe.Pointer, stride int, ids []uint32)
+
+//go:noescape
+func largestProductSIMD(values, factors []float32) uint32
+
+//go:noescape
+func roundProductsSIMD(values, factors []float32, scale float32, out []int8) int32

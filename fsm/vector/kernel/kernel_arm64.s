@@ -1,7 +1,7 @@
 //go:build !purego
 
-// Each kernel is the macro KERNEL, with a source of rows and an arithmetic. Its loops are those
-// of gen/kernel.go: four rows at a time, while the next four are prefetched.
+// Each kernel for rows is the macro KERNEL, with a source of rows and an arithmetic. It multiplies
+// four rows at a time, while it prefetches the next four.
 
 #include "textflag.h"
 
@@ -33,12 +33,16 @@
 #define ZERO(d)             ENCODE(0x6f00e400, d, 0, 0) // MOVI Vd.2D, #0
 #define NEG_4S(d, n)        ENCODE(0x6ea0b800, d, n, 0)
 #define ADDV_4S(d, n)       ENCODE(0x4eb1b800, d, n, 0)
+#define UMAXV_4S(d, n)      ENCODE(0x6eb0a800, d, n, 0)
 #define SDOT_4S(d, n, m)    ENCODE(0x4e809400, d, n, m)
 #define SMULL_8H(d, n, m)   ENCODE(0x0e20c000, d, n, m)
 #define SMLAL_8H(d, n, m)   ENCODE(0x0e208000, d, n, m)
 #define SMLAL2_8H(d, n, m)  ENCODE(0x4e208000, d, n, m)
 #define SADALP_4S(d, n)     ENCODE(0x4e606800, d, n, 0)
 #define FMLA_4S(d, n, m)    ENCODE(0x4e20cc00, d, n, m)
+#define FMUL_4S(d, n, m)    ENCODE(0x6e20dc00, d, n, m)
+#define FABS_4S(d, n)       ENCODE(0x4ea0f800, d, n, 0)
+#define FCVTZS_4S(d, n)     ENCODE(0x4ea1b800, d, n, 0)
 #define FADD_4S(d, n, m)    ENCODE(0x4e20d400, d, n, m)
 #define FADDP_4S(d, n, m)   ENCODE(0x6e20d400, d, n, m)
 #define FCVTL_2D(d, n)      ENCODE(0x0e617800, d, n, 0)
@@ -292,4 +296,82 @@ TEXT ·dotExactSIMD(SB), NOSPLIT, $0-72
 TEXT ·squaredDistancesSIMD(SB), NOSPLIT, $0-72
 	ARGUMENTS
 	EXACT(STEP_SQUARES)
+	RET
+
+TEXT ·prefetchSIMD(SB), NOSPLIT, $0-40
+	MOVD base+0(FP), ROWS
+	MOVD stride+8(FP), STRIDE
+	MOVD ids_base+16(FP), IDS
+	MOVD ids_len+24(FP), COUNT
+	CBZ  COUNT, done
+
+row:
+	MOVWU.P 4(IDS), TEMP
+	CONSECUTIVE(TEMP, R11)
+	MOVD    ZR, OFFSET
+
+line:
+	PREFETCH(11)
+	ADD  $64, OFFSET
+	CMP  STRIDE, OFFSET
+	BLT  line
+	SUBS $1, COUNT
+	BGT  row
+
+done:
+	RET
+
+// EACH_PRODUCTS runs body for each eight products, in V16 and V17, of COUNT values at QUERY and R11.
+#define EACH_PRODUCTS(body) \
+	LSL $2, COUNT, STRIDE \
+	EACH_STEP(step, done, LOAD_QUERY(); STEP_ROW(MULTIPLY, R11, 16); body)
+
+#define MULTIPLY(d) FMUL_4S(d, 16, 20); FMUL_4S(d+1, 17, 21)
+
+#define KEEP_LARGEST \
+	FABS_4S(16, 16)              \
+	FABS_4S(17, 17)              \
+	VUMAX V17.S4, V16.S4, V16.S4 \
+	VUMAX V16.S4, V0.S4, V0.S4
+
+TEXT ·largestProductSIMD(SB), NOSPLIT, $0-52
+	MOVD values_base+0(FP), QUERY
+	MOVD values_len+8(FP), COUNT
+	MOVD factors_base+24(FP), R11
+	ZERO(0)
+	EACH_PRODUCTS(KEEP_LARGEST)
+	UMAXV_4S(0, 0)
+	VMOV V0.S[0], TEMP
+	MOVW TEMP, ret+48(FP)
+	RET
+
+// V1 holds the scale, V2 128.5 and V3 128.
+#define ROUND(x) FMUL_4S(x, x, 1); FADD_4S(x, x, 2); FCVTZS_4S(x, x)
+
+#define APPEND_ROUNDED \
+	ROUND(16)                         \
+	ROUND(17)                         \
+	VSUB    V3.S4, V16.S4, V16.S4     \
+	VSUB    V3.S4, V17.S4, V17.S4     \
+	VUZP1   V17.H8, V16.H8, V16.H8    \
+	SADALP_4S(0, 16)                  \
+	VUZP1   V16.B16, V16.B16, V16.B16 \
+	FMOVD.P F16, 8(TO)
+
+TEXT ·roundProductsSIMD(SB), NOSPLIT, $0-84
+	MOVD  values_base+0(FP), QUERY
+	MOVD  values_len+8(FP), COUNT
+	MOVD  factors_base+24(FP), R11
+	MOVD  out_base+56(FP), TO
+	FMOVS scale+48(FP), F1
+	VDUP  V1.S[0], V1.S4
+	FMOVS $128.5, F2
+	VDUP  V2.S[0], V2.S4
+	MOVD  $128, TEMP
+	VDUP  TEMP, V3.S4
+	ZERO(0)
+	EACH_PRODUCTS(APPEND_ROUNDED)
+	ADDV_4S(0, 0)
+	VMOV  V0.S[0], TEMP
+	MOVW  TEMP, ret+80(FP)
 	RET
