@@ -8,6 +8,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/doc"
 	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/state"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node"
 )
@@ -68,26 +69,32 @@ func decodeFind(v jsontext.Value, l *limits) (*find, error) {
 	if err := decodeObject(v, "the body", &body); err != nil {
 		return nil, err
 	}
-	limit := uint64(defaultFindLimit)
-	if body.Limit.Set {
-		limit = body.Limit.Value
-	}
-	limit = min(limit, uint64(l.findDocs))
-	if limit == 0 {
-		return nil, fault.New(fault.InvalidArgument, "limit must be at least 1")
+	limit, err := pageSize(body.Limit, l)
+	if err != nil {
+		return nil, err
 	}
 	if body.Sort == (sortMember{}) { // after is an id
 		if err := l.key.checkLength("after", len(body.After)); err != nil {
 			return nil, err
 		}
 	}
-	q := doc.Query{Sort: body.Sort.byFields, After: string(body.After), Limit: int(limit)}
-	var err error
+	q := doc.Query{Sort: body.Sort.byFields, After: string(body.After), Limit: limit}
 	q.Filter, err = where.parse("filter", l)
 	if err == nil && body.Sort.byScore {
 		q.Sort, err = filter.SortByScore(q.Filter)
 	}
 	return &find{query: q, fields: body.Fields.fields, count: bool(body.Count)}, err
+}
+
+// pageSize returns how many documents a request with a limit gets.
+func pageSize(limit optionalUint, l *limits) (int, error) {
+	if !limit.Set {
+		limit.Value = defaultFindLimit
+	}
+	if limit.Value == 0 {
+		return 0, fault.New(fault.InvalidArgument, "limit must be at least 1")
+	}
+	return int(min(limit.Value, uint64(l.findDocs))), nil
 }
 
 type docPage struct {
@@ -103,12 +110,16 @@ type foundDoc struct {
 	ExpiresAt uint64     `json:"expires_at_ms,omitzero"`
 }
 
+func newFoundDoc(item *state.Item, fields *filter.Fields) foundDoc {
+	_, id, _ := record.SplitDocumentKey(item.Key())
+	return foundDoc{id, projection{item.Value(), fields}, item.Revision, item.ExpiresAt}
+}
+
 // page returns the result of f.
 func (f *find) page(found *node.Found) *docPage {
 	page := &docPage{Documents: make([]foundDoc, len(found.Items))}
 	for i, item := range found.Items {
-		_, id, _ := record.SplitDocumentKey(item.Key())
-		page.Documents[i] = foundDoc{id, projection{item.Value(), f.fields}, item.Revision, item.ExpiresAt}
+		page.Documents[i] = newFoundDoc(item, f.fields)
 	}
 	if f.count {
 		page.Count = &found.Count

@@ -29,8 +29,8 @@ const (
 var (
 	// skipDuplicateCheck is for texts that have passed the first pass.
 	skipDuplicateCheck = jsontext.AllowDuplicateNames(true)
-	// encodeOptions leave stored values as they were sent.
-	encodeOptions = json.JoinOptions(jsontext.PreserveRawStrings(true), jsontext.AllowInvalidUTF8(true), skipDuplicateCheck)
+	// encodeOptions leave stored values as they were sent, and sort the keys of maps.
+	encodeOptions = json.JoinOptions(jsontext.PreserveRawStrings(true), jsontext.AllowInvalidUTF8(true), skipDuplicateCheck, json.Deterministic(true))
 )
 
 // decoder is a pooled jsontext.Decoder for text in memory.

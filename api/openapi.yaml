@@ -568,7 +568,7 @@ paths:
 
         `filter` is an object of dotted paths and expected values, or operators: `$eq $ne $gt $gte $lt $lte $in $nin $exists $contains
         $elemMatch $text`. `$and`, `$or` and `$not` combine filters. `{}` matches every object. Without a filter, documents that are not
-        objects are returned as well.
+        objects are returned as well. `$id` is the path of the id.
 
         `{"$text": "word other"}` matches documents in whose strings all of these words occur, whatever their accents and case.
         `"word oth*"` stands for all words that begin with `oth`.
@@ -594,6 +594,48 @@ paths:
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Documents'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '408': {$ref: '#/components/responses/BodyTimeout'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '415': {$ref: '#/components/responses/UnsupportedMediaType'}
+        '422': {$ref: '#/components/responses/Unprocessable'}
+        '500': {$ref: '#/components/responses/Internal'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+
+  /v1/doc/{collection}/search:
+    parameters:
+      - $ref: '#/components/parameters/CollectionPath'
+    post:
+      tags: [doc]
+      operationId: searchDocs
+      summary: Search documents by relevance to a text
+      description: |
+        Ranks the documents by BM25, best first, and by id for equal scores. All nodes give the same answer at one offset. The other methods on
+        this path access the document with the id `search`.
+      parameters:
+        - $ref: '#/components/parameters/MinOffsetHeader'
+        - $ref: '#/components/parameters/MinOffset'
+        - $ref: '#/components/parameters/WaitMs'
+        - $ref: '#/components/parameters/Consistency'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/DocSearch'}
+      responses:
+        '200':
+          description: The best matches.
+          headers:
+            Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
+            Kiss-Node: {$ref: '#/components/headers/KissNode'}
+            Kiss-Cluster: {$ref: '#/components/headers/KissCluster'}
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Kiss-Ignored: {$ref: '#/components/headers/KissIgnored'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/DocHits'}
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -3261,7 +3303,7 @@ components:
         limit: {type: integer, minimum: 1, default: 20, nullable: true, description: Values over MAX_DOC_FIND count as MAX_DOC_FIND.}
         sort:
           description: |
-            The fields to sort by, such as `["city", "-age"]`; a minus reverses the order. Documents without the field are last, and equal ones
+            The fields to sort by, such as `["city", "-age"]`; a minus reverses the order. `$id` is the id. Documents without the field are last, and equal ones
             are ordered by id. Values are ordered null, false, true, numbers, strings; arrays and objects follow. `-$score`, which must be
             alone, returns first what matches the `$text` of the filter best.
           nullable: true
@@ -3277,6 +3319,68 @@ components:
           items: {type: string}
           description: Return only these fields of the documents, such as `home.city`.
         count: {type: boolean, nullable: true, description: Also return how many documents match.}
+    Language:
+      type: string
+      nullable: true
+      description: Also match other forms of the words, and omit the stop words of this language.
+      enum: [arabic, danish, dutch, english, finnish, french, german, hungarian, irish, italian, norwegian, portuguese, romanian, russian, spanish, swedish, tamil, turkish, null]
+    FieldWeights:
+      type: object
+      nullable: true
+      minProperties: 1
+      maxProperties: 64
+      additionalProperties: {type: number, format: double, minimum: 0, exclusiveMinimum: true}
+      description: 'The fields to search, with their weights, such as `{"title": 3, "body": 1}`. By default all strings.'
+    DocSearch:
+      type: object
+      properties:
+        text:
+          type: string
+          nullable: true
+          description: |
+            Any word may match, and rare words count more. `"a phrase"` must occur, `-word` must not, and `wor*` is a beginning. A word that
+            occurs nowhere finds those one typo away, from five letters on; two from nine. Without a word, all documents match, by id.
+        language: {$ref: '#/components/schemas/Language'}
+        in: {$ref: '#/components/schemas/FieldWeights'}
+        filter: {type: object, description: Only documents that match. It does not change their scores., nullable: true}
+        filters: {type: object, description: The same as filter., nullable: true}
+        fields: {type: array, nullable: true, minItems: 1, maxItems: 64, items: {type: string}, description: Return only these fields of the documents.}
+        limit: {type: integer, minimum: 1, default: 20, nullable: true, description: Values over MAX_DOC_FIND count as MAX_DOC_FIND.}
+        offset: {type: integer, minimum: 0, maximum: 10000, default: 0, nullable: true, description: How many hits to skip.}
+        facets: {type: array, nullable: true, maxItems: 64, items: {type: string}, description: Count the values of these fields among all matches.}
+        highlight: {type: boolean, nullable: true, description: Also return where the words occur in each hit.}
+    DocHits:
+      type: object
+      required: [hits, count]
+      properties:
+        hits:
+          type: array
+          items:
+            type: object
+            required: [id, score, doc, revision]
+            properties:
+              id: {type: string}
+              score: {type: number, format: double}
+              doc: {description: The document., nullable: true}
+              revision: {type: integer, format: int64}
+              expires_at_ms: {type: integer, format: int64}
+              highlights:
+                type: object
+                description: |
+                  For the path of each string with a match, such as `title` or `tags.0`, its ranges `[from, to]` in code points; `to` is exclusive.
+                additionalProperties: {type: array, items: {type: array, minItems: 2, maxItems: 2, items: {type: integer}}}
+        count: {type: integer, description: How many documents match.}
+        facets:
+          type: object
+          description: For each field, its 100 most frequent values. The elements of an array count instead of the array.
+          additionalProperties:
+            type: array
+            items:
+              type: object
+              required: [value, count]
+              properties:
+                value: {description: Any JSON value., nullable: true}
+                count: {type: integer}
     DeleteMatching:
       type: object
       minProperties: 1
@@ -3467,8 +3571,10 @@ components:
           type: string
           nullable: true
           description: |
-            Also search the metadata for these words, as `$text` does, and combine both rankings. Points that are high in both come first.
-            The score is then the sum of 1 / (60 + rank) over the rankings.
+            Also search the metadata for this text, as a search of documents does, and combine both rankings. Points that are high in both come
+            first. The score is then the sum of 1 / (60 + rank) over the rankings. A text without a word has no effect.
+        language: {$ref: '#/components/schemas/Language'}
+        in: {$ref: '#/components/schemas/FieldWeights'}
         min_score: {type: number, nullable: true, description: 'Leave out hits with a lower score. With `text`, this is about the ranking by vector.'}
         include_meta: {type: boolean, nullable: true, default: false}
         include_vector: {type: boolean, nullable: true, default: false}

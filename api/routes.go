@@ -3,7 +3,7 @@ package api
 // routes returns the routing table; route.go explains its options. Path parameters are
 // never empty, and a trailing slash starts another segment.
 //
-// POST /v1/state/batch_put is the batch, and POST .../find and .../delete work on a whole
+// POST /v1/state/batch_put is the batch, and POST .../find, .../search and .../delete work on a whole
 // collection. With other methods, these paths mean the key or the document of that name.
 func (h *handlers) routes() []*route {
 	const documents, vectors = "/v1/doc/{collection}", "/v1/vector/{collection}"
@@ -27,6 +27,7 @@ func (h *handlers) routes() []*route {
 		patch(documents+"/{id}", h.docs.patch, writesDocs, revisioned, params("if_revision")),
 		del(documents+"/{id}", h.docs.delete, writesDocs, revisioned, params("if_revision")),
 		post(documents+"/find", h.docs.find, readsDocs, takes(shapeOf[findBody]())),
+		post(documents+"/search", h.docs.search, readsDocs, takes(shapeOf[docSearchBody]())),
 		post(documents+"/delete", h.docs.deleteMatching, writesDocs, takes(shapeOf[filterMembers]()), alwaysStrict),
 
 		get("/v1/vector", h.collections.list, perItem),

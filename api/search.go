@@ -8,7 +8,6 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/vector"
 	"github.com/kissvdb/kissvdb/internal/fault"
@@ -110,7 +109,7 @@ type search struct {
 	refusal
 	vector             vectorMember
 	filter             compactFilter
-	text               jsontext.Value // nil = none
+	text               textMembers
 	groupBy            optionalText
 	k, ef, groupLimit  optionalUint
 	minScore           *float64
@@ -119,7 +118,7 @@ type search struct {
 }
 
 func searchShape() *shape {
-	return newShape("vector", "vector_b64", "k", "filters", "filter", "text", "min_score", "include_meta", "include_vector",
+	return newShape("vector", "vector_b64", "k", "filters", "filter", "text", "language", "in", "min_score", "include_meta", "include_vector",
 		"exact", "ef", "group_by", "group_limit", "options").with("options", newShape("filter", "filters", "include_meta", "include_vector"))
 }
 
@@ -153,7 +152,13 @@ func (s *search) decodeMember(name []byte, v jsontext.Value, vectors *vectors) (
 	case "filter", "filters":
 		err = s.filter.UnmarshalJSON(v)
 	case "text":
-		s.text = v
+		if s.text.Text.UnmarshalJSON(v) != nil {
+			err = fault.New(fault.InvalidArgument, "a text to search for must be a string")
+		}
+	case "language":
+		err = s.text.Language.UnmarshalJSON(v)
+	case "in":
+		err = s.text.In.UnmarshalJSON(v)
 	case "min_score":
 		s.minScore, err = decodeMinScore(v)
 	case "include_meta":
@@ -241,8 +246,8 @@ func (s *search) query(l *limits) (*vector.Query, error) {
 	if s.groupLimit.Set {
 		q.GroupLimit = int(min(s.groupLimit.Value, math.MaxInt32))
 	}
-	if s.text != nil {
-		if q.Text, err = filter.ParseText(s.text); err != nil {
+	if s.text.Text != nil || s.text.Language != nil || s.text.In != nil {
+		if q.Text, err = s.text.parse(); err != nil {
 			return nil, err
 		}
 	}

@@ -26,7 +26,7 @@ var floorPlan = map[string][]string{
 	"cmd/kissvdb/results":   {},
 	"cmd/kissvdb/transfer":  {"api/client", "fsm/sqlite"},
 
-	"api":                   {"api/access", "api/hrana", "api/httpd", "node", "node/archive", "node/backup", "fsm", "fsm/state", "fsm/doc", "fsm/vector", "fsm/filter", "fsm/event", "fsm/record", "internal/fault"},
+	"api":                   {"api/access", "api/hrana", "api/httpd", "node", "node/archive", "node/backup", "fsm", "fsm/state", "fsm/doc", "fsm/vector", "fsm/filter", "fsm/search", "fsm/event", "fsm/record", "internal/fault"},
 	"api/hrana":             {"node", "fsm/record", "fsm/sqlite", "internal/fault"},
 	"api/httpd":             {"internal/fault"},
 	"api/access":            {"fsm/state", "fsm/doc", "fsm/record", "internal/fault"},
@@ -64,14 +64,16 @@ var floorPlan = map[string][]string{
 	"fsm/sqltx":       {"fsm/sqlite", "fsm/record", "internal/fault"},
 	"fsm/sqlite":      {"internal/durable", "fsm/record", "internal/fault"},
 	"fsm/state":       {"fsm/filter", "fsm/record", "internal/fault"},
-	"fsm/doc":         {"fsm/cache", "fsm/state", "fsm/filter", "fsm/record", "internal/fault"},
+	"fsm/doc":         {"fsm/cache", "fsm/state", "fsm/filter", "fsm/search", "fsm/record", "internal/fault"},
 	"fsm/idempotency": {"fsm/record", "internal/fault"},
 	"fsm/event":       {"internal/durable", "fsm/filter", "fsm/record", "internal/fault"},
 	"fsm/cache":       {},
-	"fsm/filter":      {"fsm/cache", "internal/fault"},
+	"fsm/filter":      {"fsm/cache", "fsm/text", "internal/fault"},
+	"fsm/search":      {"fsm/cache", "fsm/filter", "fsm/text", "internal/fault"},
+	"fsm/text":        {"fsm/cache"},
 	"fsm/record":      {"internal/fault"},
 
-	"fsm/vector":            {"fsm/cache", "internal/durable", "fsm/filter", "fsm/vector/hnsw", "fsm/vector/sq8", "fsm/vector/kernel", "fsm/vector/memory", "fsm/record", "internal/fault"},
+	"fsm/vector":            {"fsm/cache", "internal/durable", "fsm/filter", "fsm/search", "fsm/vector/hnsw", "fsm/vector/sq8", "fsm/vector/kernel", "fsm/vector/memory", "fsm/record", "internal/fault"},
 	"fsm/vector/hnsw":       {"fsm/vector/sq8", "fsm/vector/kernel", "fsm/vector/memory"},
 	"fsm/vector/sq8":        {"fsm/vector/kernel"},
 	"fsm/vector/kernel":     {},
@@ -99,6 +101,8 @@ var floorPlan = map[string][]string{
 
 // testImports lists what the tests of a package may import in addition.
 var testImports = map[string][]string{
+	"fsm/search":           {"e2e/corpus"},
+	"fsm/doc":              {"e2e/corpus"},
 	"cmd/kissvdb":          {"internal/ports"},
 	"cmd/kissvdb/transfer": {"api/client/clienttest", "node"},
 	"api":                  {"fsm/sqlite"},

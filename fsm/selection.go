@@ -127,7 +127,7 @@ func (m *matches) scan(ctx context.Context, items iter.Seq2[string, string]) err
 		if m.examined++; m.examined%256 == 0 && ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if !m.covers(id) || !m.filter.MatchString(value) {
+		if !m.covers(id) || !m.filter.Match(id, value) {
 			continue
 		}
 		m.IDs = append(m.IDs, id)
@@ -179,7 +179,7 @@ func (m *matches) observe(e *record.Event) {
 		m.changed[string(id)] = false
 	default:
 		m.examined++
-		m.changed[string(id)] = m.covers(string(id)) && m.filter.MatchString(string(value))
+		m.changed[string(id)] = m.covers(string(id)) && m.filter.Match(string(id), string(value))
 	}
 }
 

@@ -41,10 +41,10 @@ func (d *Docs) DeleteMatching(ctx context.Context, m record.DocDelete) (record.R
 }
 
 // checkDelete returns an error if apply could not read the filter, which would stop
-// all nodes. It sets m.Text.
+// all nodes. It sets m.Text and m.ID.
 func checkDelete(m *record.DocDelete) error {
 	f, err := filter.ParseOptional(m.Filter)
-	m.Text = f.HasText()
+	m.Text, m.ID = f.HasText(), f.HasID()
 	return err
 }
 
@@ -122,19 +122,11 @@ type Found struct {
 // Find returns the first documents of a collection that match, and their number if count
 // is set. It searches all documents, and does not block writes.
 func (d *Docs) Find(ctx context.Context, collection string, q *doc.Query, count bool, r Read) (Found, error) {
-	if err := d.n.Await(ctx, r); err != nil {
+	reader, offset, err := d.reader(ctx, collection, r)
+	if err != nil {
 		return Found{}, err
 	}
-	var (
-		reader *doc.Reader
-		offset uint64
-	)
-	d.n.fsm.View(func(v *fsm.View) {
-		offset = v.Offset
-		reader = v.Docs.Reader(collection, offset, v.Time)
-	})
 	found := Found{Offset: offset}
-	var err error
 	if found.Items, found.More, err = reader.Find(ctx, q); err == nil && count {
 		found.Count, err = reader.Count(ctx, q.Filter)
 	}
@@ -142,6 +134,29 @@ func (d *Docs) Find(ctx context.Context, collection string, q *doc.Query, count 
 		return Found{}, scanFault(err).At(offset)
 	}
 	return found, nil
+}
+
+// Search ranks the documents of a collection, and returns the offset at which it read them. It
+// does not block writes.
+func (d *Docs) Search(ctx context.Context, collection string, q *doc.Search, r Read) (*doc.Results, uint64, error) {
+	reader, offset, err := d.reader(ctx, collection, r)
+	if err != nil {
+		return nil, 0, err
+	}
+	results, err := reader.Search(ctx, q)
+	if err != nil {
+		return nil, offset, scanFault(err).At(offset)
+	}
+	return results, offset, nil
+}
+
+// reader returns the documents of a collection, once the node may read them, and their offset.
+func (d *Docs) reader(ctx context.Context, collection string, r Read) (reader *doc.Reader, offset uint64, err error) {
+	if err := d.n.Await(ctx, r); err != nil {
+		return nil, 0, err
+	}
+	d.n.fsm.View(func(v *fsm.View) { reader, offset = v.Docs.Reader(collection, v.Offset, v.Time), v.Offset })
+	return reader, offset, nil
 }
 
 // Stats returns the number of documents on this node and the approximate size of their

@@ -52,7 +52,7 @@ func (l *legacyCheck) deleteDiffers(ctx context.Context, rec []byte, earlier [][
 		return false, err
 	}
 	legacy, invalid := filter.ParseStored(d.Filter, true)
-	differs := func(value string) bool { return current.MatchString(value) != legacy.MatchString(value) }
+	differs := func(value string) bool { return current.Match("", value) != legacy.Match("", value) } // a record with $id is never legacy
 	if invalid != nil || slices.ContainsFunc(earlier, func(op []byte) bool { return mayWrite(op, differs) }) {
 		return true, nil //nolint:nilerr // a filter that apply cannot parse would stop all nodes
 	}

@@ -74,6 +74,14 @@ func (c *Cache) Stats() Stats {
 	return c.stats
 }
 
+// MaxStep returns how much a step of a build may add, if it cannot keep to StepBytes. c may be nil.
+func (c *Cache) MaxStep() int64 {
+	if c == nil {
+		return math.MaxInt64
+	}
+	return max(StepBytes, c.Stats().Limit/8) // see makeRoom
+}
+
 // SetLimit sets the limit in bytes, and evicts entries until it is met. After such an
 // eviction, higher limits are ignored for minIdle, so that a limit that fluctuates does
 // not cause constant rebuilds.

@@ -14,8 +14,9 @@
 //
 //	doc.go      the index: all collections
 //	segment.go  rows, and the segments they are in
-//	find.go     a search, page by page; package filter has the filters
-//	order.go    the order of a search, and the position at which a page begins
+//	find.go     a find, page by page; package filter has the filters
+//	search.go   a ranked search; package search has the ranking
+//	order.go    the order of a find, and the position at which a page begins
 //	keys.go     the read-only docidx: keys of the older server
 package doc
 
@@ -56,10 +57,12 @@ func (x *Index) Len() int { return x.live }
 // That function may be called without the lock.
 func (x *Index) Size() func() int64 {
 	var (
-		segments []*segment
-		rows     int64
+		segments    []*segment
+		collections []*collection
+		rows        int64
 	)
 	x.collections.Scan(func(_ string, c *collection) bool {
+		collections = append(collections, c)
 		for _, s := range c.segments {
 			segments = append(segments, s)
 			rows += int64(cap(s.rows))
@@ -70,6 +73,9 @@ func (x *Index) Size() func() int64 {
 		n := rows * int64(unsafe.Sizeof(row{}))
 		for _, s := range segments {
 			n += int64(unsafe.Sizeof(*s)) + s.index.Bytes() + s.orders.Bytes()
+		}
+		for _, c := range collections {
+			n += c.vocabulary.Bytes()
 		}
 		return n
 	}

@@ -3,11 +3,13 @@ package doc
 import (
 	"cmp"
 	"context"
+	"math/bits"
 	"slices"
 	"sort"
 
 	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/search"
 	"github.com/kissvdb/kissvdb/fsm/state"
 )
 
@@ -19,6 +21,8 @@ type Reader struct {
 	live     int // the number of documents; -1 = some may have expired
 	offset   uint64
 	now      int64
+
+	vocabulary *search.Vocabulary
 }
 
 // Name returns the name of the collection.
@@ -51,7 +55,8 @@ func (c *collection) reader(name string, offset uint64, now int64) *Reader {
 	if c.expiring > 0 {
 		live = -1
 	}
-	return &Reader{name: name, segments: c.segments, last: c.segments[len(c.segments)-1].rows, live: live, offset: offset, now: now}
+	return &Reader{name: name, segments: c.segments, last: c.segments[len(c.segments)-1].rows, live: live,
+		offset: offset, now: now, vocabulary: &c.vocabulary}
 }
 
 // rows returns the visible rows of a segment.
@@ -60,6 +65,26 @@ func (r *Reader) rows(i int) []row {
 		return r.last
 	}
 	return r.segments[i].rows
+}
+
+// source returns the documents of a segment.
+func (r *Reader) source(i int) filter.Source {
+	rows, idStart := r.rows(i), len(record.DocumentPrefix)+len(r.name)
+	return func(row uint32) (id, doc string) { return rows[row].item.Key()[idStart:], rows[row].item.Value() }
+}
+
+// liveRows returns the rows of a segment that exist for the reader.
+func (r *Reader) liveRows(i int) filter.Bitmap {
+	rows := r.rows(i)
+	live := filter.FullBitmap(uint32(len(rows)))
+	for w := range live {
+		for mortal := live[w] & r.segments[i].mortal[w].Load(); mortal != 0; mortal &= mortal - 1 {
+			if row := w*64 + bits.TrailingZeros64(mortal); !rows[row].alive(r.offset, r.now) {
+				live.Unset(uint32(row))
+			}
+		}
+	}
+	return live
 }
 
 // Query selects documents.
@@ -111,7 +136,7 @@ func (r *Reader) each(ctx context.Context, f *filter.Filter, do func(s *segment,
 			return err
 		}
 		rows := r.rows(i)
-		matches = s.index.Rows(matches, f, uint32(len(rows)), func(row uint32) string { return rows[row].item.Value() })
+		matches = s.index.Rows(matches, f, uint32(len(rows)), r.source(i))
 		do(s, rows, matches)
 	}
 	return nil
@@ -165,7 +190,7 @@ type entry struct {
 
 // position returns the position of an item. It is valid until the next call.
 func (p *page) position(item *state.Item) position {
-	p.values = p.by.AppendPlace(p.values[:0], item.Value())
+	p.values = p.by.AppendPlace(p.values[:0], idOf(item), item.Value())
 	return position{values: p.values, key: item.Key()}
 }
 

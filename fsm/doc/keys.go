@@ -118,8 +118,7 @@ func (r *Reader) terms(ctx context.Context, prefix, after string, limit int) ([]
 			return nil, err
 		}
 		rows := r.rows(i)
-		doc := func(row uint32) string { return rows[row].item.Value() }
-		s.index.Terms(prefix, after, uint32(len(rows)), doc, func(term string, row uint32) bool {
+		s.index.Terms(prefix, after, uint32(len(rows)), r.source(i), func(term string, row uint32) bool {
 			if term == after || len(term) > longest || !rows[row].alive(r.offset, r.now) {
 				return true
 			}

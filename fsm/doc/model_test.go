@@ -122,7 +122,8 @@ type probe struct {
 
 func (w *world) probe(all []document) probe {
 	filters := []string{"", `{}`, `{"a":"x"}`, `{"n":{"$gte":10,"$lt":30}}`, `{"n":7}`, `{"a":{"$ne":"x"}}`, `{"a.b":{"$exists":true}}`,
-		`{"list":{"$contains":"y"},"n":{"$in":[1,2,3,4]}}`, `{"$or":[{"u":"17"},{"n":null}]}`, `[]`, `{"a":{"$gt":"b"}}`, `{"$text":"Ý"}`, `{"$text":"x y","n":{"$lt":40}}`}
+		`{"list":{"$contains":"y"},"n":{"$in":[1,2,3,4]}}`, `{"$or":[{"u":"17"},{"n":null}]}`, `[]`, `{"a":{"$gt":"b"}}`, `{"$text":"Ý"}`,
+		`{"$id":{"$gte":"0100","$lt":"x:01"}}`, `{"$or":[{"$id":"0017"},{"$id":{"$text":"é"}}]}`, `{"$text":"x y","n":{"$lt":40}}`}
 	l := probe{text: filters[w.rng.IntN(len(filters))], query: doc.Query{Limit: 1 + w.rng.IntN(60)}}
 	if l.text != "" {
 		f, err := filter.Parse([]byte(l.text))
@@ -138,7 +139,7 @@ func (w *world) probe(all []document) probe {
 	l.reader = w.index.Reader(collection, w.change.Offset, w.change.Time)
 	var matching []document
 	for _, d := range all {
-		if d.collection == collection && l.query.Filter.MatchString(d.value) {
+		if d.collection == collection && l.query.Filter.Match(d.id, d.value) {
 			matching = append(matching, d)
 		}
 	}
@@ -155,7 +156,7 @@ func (w *world) probe(all []document) probe {
 // sort gives a query one of some orders. It returns the documents after its start in
 // that order.
 func (w *world) sort(q *doc.Query, all []document) []document {
-	fields := [][]string{nil, nil, {"n"}, {"-n"}, {"-a", "n"}, {"a.b", "-u"}}[w.rng.IntN(6)]
+	fields := [][]string{nil, nil, {"n"}, {"-n"}, {"-a", "n"}, {"a.b", "-u"}, {"-$id"}, {"a", "-$id"}}[w.rng.IntN(8)]
 	if fields == nil {
 		return slices.DeleteFunc(all, func(d document) bool { return d.id <= q.After })
 	}
@@ -167,7 +168,7 @@ func (w *world) sort(q *doc.Query, all []document) []document {
 		w.t.Fatal(err)
 	}
 	slices.SortStableFunc(all, func(a, b document) int {
-		return q.Sort.Compare(q.Sort.AppendPlace(nil, a.value), q.Sort.AppendPlace(nil, b.value))
+		return q.Sort.Compare(q.Sort.AppendPlace(nil, a.id, a.value), q.Sort.AppendPlace(nil, b.id, b.value))
 	})
 	q.After = ""
 	if len(all) == 0 || w.rng.IntN(2) == 0 {

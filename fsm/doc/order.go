@@ -8,7 +8,6 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/fsm/filter"
-	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/state"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
@@ -30,11 +29,11 @@ func (a *position) less(by *filter.Sort, b *position) bool {
 // search the sort fields followed by the id. So the next page begins at the same position
 // even if the document was changed or deleted.
 func (q *Query) Next(item *state.Item) string {
-	_, id, _ := record.SplitDocumentKey(item.Key())
+	id := idOf(item)
 	if q.Sort == nil {
 		return id
 	}
-	return string(q.Sort.AppendKey(nil, item.Value())) + id
+	return string(q.Sort.AppendKey(nil, id, item.Value())) + id
 }
 
 // after returns the position after which the page begins; nil = at the start. prefix is
@@ -51,7 +50,7 @@ func (q *Query) after(prefix string) (*position, error) {
 		return nil, fault.New(fault.InvalidArgument, "after must be the next of the page before, with the same sort")
 	}
 	end := d.InputOffset()
-	return &position{values: q.Sort.PlaceOf(q.After[:end]), key: prefix + q.After[end:]}, nil
+	return &position{values: q.Sort.PlaceOf(q.After[end:], q.After[:end]), key: prefix + q.After[end:]}, nil
 }
 
 // order is the row numbers of a segment in sort order.
@@ -88,7 +87,7 @@ func (s *segment) sort(by *filter.Sort) []uint16 {
 	)
 	for i := range s.rows {
 		start := len(values)
-		values = by.AppendPlace(values, s.rows[i].item.Value())
+		values = by.AppendPlace(values, idOf(s.rows[i].item), s.rows[i].item.Value())
 		rows[i], places[i] = uint16(i), position{values: values[start:len(values):len(values)], key: s.rows[i].item.Key()}
 	}
 	sort.Slice(rows, func(i, j int) bool { return places[rows[i]].less(by, &places[rows[j]]) })

@@ -3,10 +3,13 @@ package doc
 import (
 	"slices"
 	"sort"
+	"strings"
 	"sync/atomic"
 
 	"github.com/kissvdb/kissvdb/fsm/cache"
 	"github.com/kissvdb/kissvdb/fsm/filter"
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/search"
 	"github.com/kissvdb/kissvdb/fsm/state"
 )
 
@@ -35,6 +38,9 @@ func (r *row) alive(offset uint64, now int64) bool {
 type segment struct {
 	first uint64 // number of its first row
 	rows  []row  // readers keep a slice of it
+	// mortal has a bit for each row that is dead or has an expiry. The others are alive for all
+	// readers that see them.
+	mortal [segmentRows / 64]atomic.Uint64
 
 	// Used by the writer only.
 	dead      int
@@ -46,15 +52,21 @@ type segment struct {
 	orders cache.Map[order] // by filter.Sort.String; only of a full segment
 }
 
+func (s *segment) setMortal(item *state.Item) {
+	i := item.Row - s.first
+	s.mortal[i/64].Or(1 << (i % 64))
+}
+
 // collection is the rows of a collection.
 type collection struct {
 	// segments is in the order of the rows. All but the last are full. Readers keep the
 	// slice, whose elements never change.
-	segments []*segment
-	next     uint64 // number of the next segment's first row
-	live     int
-	expiring int // live documents with an expiry
-	cache    *cache.Cache
+	segments   []*segment
+	next       uint64 // number of the next segment's first row
+	live       int
+	expiring   int // live documents with an expiry
+	cache      *cache.Cache
+	vocabulary search.Vocabulary
 }
 
 // count adds by to the counters that include item.
@@ -80,6 +92,9 @@ func (c *collection) add(item *state.Item) {
 	s := c.segments[last]
 	item.Row = s.first + uint64(len(s.rows))
 	s.rows = append(s.rows, row{item: item})
+	if item.ExpiresAt != 0 {
+		s.setMortal(item)
+	}
 	s.bytes += size(item)
 	c.count(item, 1)
 }
@@ -91,6 +106,7 @@ func (c *collection) remove(offset uint64, item *state.Item) {
 	// Readers of the rows before they were moved see an offset at which this one is
 	// alive, so they need not be updated.
 	atomic.StoreUint64(&s.rows[item.Row-s.first].deletedAt, offset)
+	s.setMortal(item)
 	s.dead++
 	s.deadBytes += size(item)
 	c.count(item, -1)
@@ -114,3 +130,9 @@ func (c *collection) rebuildSegment(i int) {
 
 // size returns the size of an item.
 func size(item *state.Item) int { return len(item.Key()) + len(item.Value()) }
+
+// idOf returns the id of a document. The name of its collection has no colon.
+func idOf(item *state.Item) string {
+	_, id, _ := strings.Cut(item.Key()[len(record.DocumentPrefix):], ":")
+	return id
+}

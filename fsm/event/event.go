@@ -22,6 +22,7 @@ package event
 import (
 	"errors"
 	"sync/atomic"
+	"unsafe"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
@@ -67,15 +68,27 @@ func (e *Event) SSE() []byte {
 }
 
 // written returns the JSON that filters match if e writes a key or a vector.
-func (e *Event) written() (json []byte, ok bool) {
+func (e *Event) written() (json string, ok bool) {
 	switch e.Type {
 	case record.StateUpdated:
-		return e.Value, true
+		return asString(e.Value), true
 	case record.VectorAdded, record.VectorUpserted, record.VectorUpdated:
-		return e.Meta, true
+		return asString(e.Meta), true
 	}
-	return nil, false
+	return "", false
 }
+
+// itemID returns the id of the document or the point that e is about.
+func (e *Event) itemID() string {
+	if len(e.Key) == 0 {
+		return asString(e.ID)
+	}
+	_, id, _ := record.SplitDocumentKey(asString(e.Key))
+	return id
+}
+
+// asString returns a string that shares the bytes of an event, which never change.
+func asString(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
 // deletes reports whether e deletes a key or a vector.
 func (e *Event) deletes() bool {

@@ -206,11 +206,11 @@ func (f *Filter) inCollection(e *Event) bool {
 func (f *Filter) selectContent(e *Event) *Event {
 	item, written := e.written()
 	switch {
-	case written && f.content.Match(item):
+	case written && f.content.Match(e.itemID(), item):
 		return e
 	case !written && !e.deletes():
 		return e // about the collection as a whole
-	case e.Old.Known && !(e.Old.Found && f.content.MatchString(e.Old.JSON)):
+	case e.Old.Known && !(e.Old.Found && f.content.Match(e.itemID(), e.Old.JSON)):
 		return nil // the client does not have the item
 	case written:
 		return e.unmatched()

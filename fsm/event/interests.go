@@ -125,12 +125,12 @@ func (c *collectionInterest) each(e *Event, visit func([]*group)) {
 			continue
 		}
 		if written {
-			if value, ok := filter.Lookup(item, path); ok {
+			if value, ok := filter.KeyOf(e.itemID(), item, path); ok {
 				visit(values[value])
 			}
 		}
 		if e.Old.Found {
-			if value, ok := filter.Lookup(e.Old.JSON, path); ok {
+			if value, ok := filter.KeyOf(e.itemID(), e.Old.JSON, path); ok {
 				visit(values[value])
 			}
 		}

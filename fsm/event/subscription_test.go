@@ -46,12 +46,13 @@ func (d *documents) events() []record.Event {
 	return events
 }
 
-var contents = []string{`{"a":1}`, `{"a":{"$in":[0,2]},"b":{"$lt":50}}`, `{"b":{"$gte":50}}`, `{"a":{"$ne":1}}`, `{}`}
+var contents = []string{`{"a":1}`, `{"a":{"$in":[0,2]},"b":{"$lt":50}}`, `{"b":{"$gte":50}}`, `{"a":{"$ne":1}}`, `{}`,
+	`{"$id":{"$in":["1","17"]},"a":{"$ne":1}}`}
 
 // matching returns the documents that a filter selects.
 func matching(f *Filter, items map[string]string) map[string]string {
 	found := maps.Clone(items)
-	maps.DeleteFunc(found, func(_, value string) bool { return !f.Content().MatchString(value) })
+	maps.DeleteFunc(found, func(key, value string) bool { return !f.Content().Match(key[len("doc:c:"):], value) })
 	return found
 }
 

@@ -6,6 +6,13 @@ import "math/bits"
 // length are not in it.
 type Bitmap []uint64
 
+// FullBitmap returns the set of all rows below n.
+func FullBitmap(n uint32) Bitmap {
+	b := Bitmap{}.sized(n)
+	b.fill(0, n)
+	return b
+}
+
 // Count returns how many rows are set.
 func (b Bitmap) Count() int {
 	n := 0
@@ -59,11 +66,11 @@ func (b Bitmap) All(yield func(row uint32) bool) {
 	}
 }
 
-// set sets a row below b's length.
-func (b Bitmap) set(row uint32) { b[row/64] |= 1 << (row % 64) }
+// Set sets a row below b's length.
+func (b Bitmap) Set(row uint32) { b[row/64] |= 1 << (row % 64) }
 
-// unset removes a row below b's length.
-func (b Bitmap) unset(row uint32) { b[row/64] &^= 1 << (row % 64) }
+// Unset removes a row below b's length.
+func (b Bitmap) Unset(row uint32) { b[row/64] &^= 1 << (row % 64) }
 
 // trim removes the rows from n on from a bitmap sized for n.
 func (b Bitmap) trim(n uint32) {

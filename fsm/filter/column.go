@@ -16,8 +16,6 @@ const (
 	facetObject  facet = iota // which documents are objects
 	facetValue                // the value at a path
 	facetElement              // the elements of the array at a path
-	facetWord                 // the words at a path
-	facetTerm                 // the terms of the document; see Index.Terms
 )
 
 // columnKey names a column.
@@ -35,86 +33,41 @@ type column struct {
 	ids      map[string]uint32 // canonical value -> its index in postings
 	postings []posting         // one per distinct value
 	bytes    int64             // of postings and ids
-
-	// Of facetWord and facetTerm: the rows are in blocks, and in postings those after
-	// the last one, from 0 on.
-	blocks     []*block
-	blockBytes int64
 }
 
 // size returns about how many bytes the column refers to.
-func (c *column) size() int64 { return c.bytes + c.blockBytes + int64(cap(c.present))*8 }
+func (c *column) size() int64 { return c.bytes + int64(cap(c.present))*8 }
+
+// stepRows is the most rows that a step adds, during which queries wait.
+const stepRows = 4096
 
 // grow is a step of cache.Entry.Build that adds rows below n.
-func (c *column) grow(key columnKey, n uint32, doc func(row uint32) string) (bytes int64, done bool) {
+func (c *column) grow(key columnKey, n uint32, source Source) (bytes int64, done bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	before, row := c.size(), c.rows.Load()
-	for end := min(n, row+blockRows); row < end && c.size()-before < cache.StepBytes; row = c.rows.Add(1) {
-		c.addRow(key, row, doc(row))
+	for end := min(n, row+stepRows); row < end && c.size()-before < cache.StepBytes; row = c.rows.Add(1) {
+		id, doc := source(row)
+		c.addRow(key, row, id, doc)
 	}
 	return c.size() - before, row >= n
 }
 
 // addRow adds the next row. It is idempotent, so it may be repeated after a panic.
-func (c *column) addRow(key columnKey, row uint32, doc string) {
+func (c *column) addRow(key columnKey, row uint32, id, doc string) {
 	switch key.facet {
 	case facetObject:
 		if s := (scanner{text: doc}); s.peek() == '{' {
 			c.setPresent(row)
 		}
 	case facetValue:
-		if value := find(doc, key.path); value != "" {
+		if value := valueAt(id, doc, key.path); value != "" {
 			c.setPresent(row)
 			c.add(row, canonical(value))
 		}
 	case facetElement:
 		for element := range elements(find(doc, key.path)) {
 			c.add(row, canonical(element))
-		}
-	case facetWord:
-		for word := range words(valueAt(doc, key.path)) {
-			c.add(row%blockRows, word)
-		}
-		c.packIfLast(row)
-	case facetTerm:
-		for term := range terms(doc) {
-			c.add(row%blockRows, term)
-		}
-		c.packIfLast(row)
-	}
-}
-
-// packIfLast turns the postings into a block after its last row.
-func (c *column) packIfLast(row uint32) {
-	if row%blockRows != blockRows-1 {
-		return
-	}
-	b := newBlock(c.postings)
-	c.blocks, c.blockBytes = append(c.blocks, b), c.blockBytes+b.bytes()
-	c.ids, c.postings, c.bytes = nil, nil, 0
-}
-
-// addWord sets the rows below n that have a word of an opWord in dst, which is sized for n.
-func (c *column) addWord(dst Bitmap, word string, n uint32, scratch *Bitmap) {
-	first := uint32(0)
-	for _, b := range c.blocks {
-		if first >= n {
-			return
-		}
-		b.addTo(dst[first/64:], word, n-first)
-		first += blockRows
-	}
-	if first >= n {
-		return
-	}
-	if id, ok := c.ids[word]; ok {
-		c.postings[id].addTo(dst[first/64:], n-first, scratch)
-	} else if !strings.HasSuffix(word, `"`) {
-		for i := range c.postings {
-			if p := &c.postings[i]; strings.HasPrefix(p.value, word) {
-				p.addTo(dst[first/64:], n-first, scratch)
-			}
 		}
 	}
 }
@@ -123,7 +76,7 @@ func (c *column) setPresent(row uint32) {
 	for uint64(len(c.present))*64 <= uint64(row) {
 		c.present = append(c.present, 0)
 	}
-	c.present.set(row)
+	c.present.Set(row)
 }
 
 // postingBytes is the approximate size of a distinct value without its text: its posting

@@ -30,7 +30,7 @@ func (p *parser) combination(sc scope, name, value string, depth int) (node, err
 	case "$and", "$or":
 		return p.list(sc, name, value, depth+1)
 	case "$text":
-		return p.text(wholeDocument, value)
+		return p.text(WholeDocument, value)
 	case "$eq", "$ne", "$gt", "$gte", "$lt", "$lte", "$in", "$nin", "$exists", "$contains", "$elemMatch":
 		return node{}, invalid("operator %s must be below the name of a field", name)
 	}

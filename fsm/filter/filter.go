@@ -42,6 +42,7 @@
 // A name is a path: field names joined by dots. If an object has a field whose name is
 // the entire rest of the path, dots included, that field is used; otherwise the path
 // descends by its first name. Paths do not descend into arrays, and cannot begin with $.
+// The exception is $id, the id of the document as a string, which an element does not have.
 //
 // The files:
 //
@@ -49,14 +50,14 @@
 //	empty.go, key.go                         properties of a filter
 //	scan.go, path.go, text.go                reading JSON without decoding it
 //	value.go, number.go, order.go            canonical forms, exact numbers, comparison
-//	words.go, split.go, characters.go        $text: scoring and word splitting
-//	legacywords.go                           word splitting up to record format 5
-//	index.go, query.go, column.go, terms.go  the inverted index
-//	posting.go, block.go, bitmap.go          its sets of rows
+//	words.go                                 $text
+//	index.go, query.go, column.go            the inverted index of values
+//	posting.go, bitmap.go                    its sets of rows
+//	wordindex.go, terms.go, facets.go        its words, terms and counts of values
 //	sort.go, fields.go, merge.go             Sort, Fields and Merge
 package filter
 
-import "unsafe"
+import "slices"
 
 // Filter is a parsed filter. It is immutable: any number of goroutines may use
 // it. A nil Filter matches every document, the zero Filter none.
@@ -104,21 +105,20 @@ type node struct {
 	path string // of conditions on a value
 	slot int    // index of path in Filter.paths
 
-	values  []string            // canonical: one for opEqual, opContains and opWord, any number for opIn and opText
+	values  []string            // canonical: one for opEqual and opContains, any number for opIn; or words
 	set     map[string]struct{} // the values of opIn
 	operand operand             // of the operators that compare
 	element *Filter             // of opElement
-	legacy  bool                // opText uses legacyWords
+	legacy  bool                // opText uses text.SplitLegacy
 }
 
-// Match reports whether doc, which is valid JSON or empty for null, matches.
-func (f *Filter) Match(doc []byte) bool {
-	// Nothing that is read from the text outlives the call.
-	return f.MatchString(unsafe.String(unsafe.SliceData(doc), len(doc)))
+// HasID reports whether $id occurs in the filter.
+func (f *Filter) HasID() bool {
+	return f != nil && slices.ContainsFunc(f.paths, func(q pathQuery) bool { return q.path == IDPath })
 }
 
-// MatchString is Match for a document in a string.
-func (f *Filter) MatchString(doc string) bool {
+// Match reports whether the document with an id matches. It is valid JSON, or empty for null.
+func (f *Filter) Match(id, doc string) bool {
 	switch {
 	case f == nil:
 		return true
@@ -140,8 +140,8 @@ func (f *Filter) MatchString(doc string) bool {
 		w.object(&s, f.paths, 0)
 	}
 	for i := range f.paths {
-		if f.paths[i].path == wholeDocument {
-			w.values[i] = doc
+		if path := f.paths[i].path; isOperator(path) {
+			w.values[i] = valueAt(id, doc, path)
 		}
 	}
 	return f.root.match(w.values, object)
@@ -189,7 +189,7 @@ func (nd *node) holds(value string) bool {
 		return false
 	case opElement:
 		for element := range elements(value) {
-			if nd.element.MatchString(element) {
+			if nd.element.Match("", element) {
 				return true
 			}
 		}

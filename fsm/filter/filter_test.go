@@ -123,10 +123,10 @@ func TestMatch(t *testing.T) {
 	for _, c := range matchCases {
 		f := mustParse(t, c.filter)
 		docs, queries := append(c.yes[:len(c.yes):len(c.yes)], c.no...), len(c.yes)
-		rows := NewIndex().Rows(nil, f, uint32(len(docs)), func(row uint32) string { return docs[row] })
+		rows := NewIndex().Rows(nil, f, uint32(len(docs)), func(row uint32) (_, _ string) { return "", docs[row] })
 		for i, doc := range docs {
 			want := i < queries
-			if got := f.Match([]byte(doc)); got != want {
+			if got := f.Match("", doc); got != want {
 				t.Errorf("%s on %s: Match is %v", c.filter, doc, got)
 			}
 			if got := rows.Contains(uint32(i)); got != want {
@@ -142,12 +142,12 @@ func TestMatch(t *testing.T) {
 func TestNilAndZero(t *testing.T) {
 	t.Parallel()
 	var none *Filter
-	docs := func(uint32) string { return "" }
-	if !none.Match(nil) || NewIndex().Rows(nil, none, 70, docs).Count() != 70 {
+	docs := func(uint32) (_, _ string) { return "", "" }
+	if !none.Match("", "") || NewIndex().Rows(nil, none, 70, docs).Count() != 70 {
 		t.Error("a nil filter does not match everything")
 	}
 	zero := &Filter{}
-	if zero.Match([]byte("{}")) || NewIndex().Rows(nil, zero, 70, docs).Count() != 0 {
+	if zero.Match("", "{}") || NewIndex().Rows(nil, zero, 70, docs).Count() != 0 {
 		t.Error("the zero filter matches something")
 	}
 }
@@ -158,19 +158,19 @@ func TestDeep(t *testing.T) {
 	const depth = 128
 	path := "a" + strings.Repeat(".a", depth-1)
 	doc := strings.Repeat(`{"b":[],"a":`, depth) + "1" + strings.Repeat("}", depth)
-	if !mustParse(t, fmt.Sprintf(`{%q:1}`, path)).MatchString(doc) {
+	if !mustParse(t, fmt.Sprintf(`{%q:1}`, path)).Match("", doc) {
 		t.Error("the path does not lead there")
 	}
-	if mustParse(t, fmt.Sprintf(`{%q:1}`, path+strings.Repeat(".a", 9000))).MatchString(doc) {
+	if mustParse(t, fmt.Sprintf(`{%q:1}`, path+strings.Repeat(".a", 9000))).Match("", doc) {
 		t.Error("a path leads beyond the document")
 	}
-	if !mustParse(t, `{"x":`+doc+`}`).MatchString(`{"x":` + doc + `}`) {
+	if !mustParse(t, `{"x":`+doc+`}`).Match("", `{"x":`+doc+`}`) {
 		t.Error("a deep value is not equal to itself")
 	}
 }
 
 func TestMatchAllocates(t *testing.T) {
-	doc := []byte(`{"id":17,"lang":"en","tags":["a","b"],"score":0.75,"author":{"name":"kim","age":40}}`)
+	doc := `{"id":17,"lang":"en","tags":["a","b"],"score":0.75,"author":{"name":"kim","age":40}}`
 	for _, raw := range []string{
 		`{}`,
 		`{"lang":"en"}`,
@@ -181,10 +181,10 @@ func TestMatchAllocates(t *testing.T) {
 		`{"$or":[{"lang":"de"},{"missing":{"$exists":false}}]}`,
 	} {
 		f := mustParse(t, raw)
-		if !f.Match(doc) {
+		if !f.Match("", doc) {
 			t.Errorf("%s does not match", raw)
 		}
-		if n := testing.AllocsPerRun(100, func() { f.Match(doc) }); n != 0 {
+		if n := testing.AllocsPerRun(100, func() { f.Match("", doc) }); n != 0 {
 			t.Errorf("%s: %v allocations", raw, n)
 		}
 	}

@@ -43,8 +43,8 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		docs := []string{string(doc), string(other), string(doc)}
-		rows := NewIndex().Rows(nil, parsed, 3, func(row uint32) string { return docs[row] })
-		got := []bool{parsed.Match(doc), parsed.Match(other), parsed.MatchString(docs[2])}
+		rows := NewIndex().Rows(nil, parsed, 3, func(row uint32) (_, _ string) { return "", docs[row] })
+		got := []bool{parsed.Match("", string(doc)), parsed.Match("", string(other)), parsed.Match("", docs[2])}
 		if !checked(raw) {
 			return
 		}

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/kissvdb/kissvdb/fsm/cache"
+	"github.com/kissvdb/kissvdb/fsm/text"
 )
 
 // Index evaluates filters over rows whose documents are immutable. It is safe for
@@ -18,46 +19,49 @@ import (
 type Index struct {
 	Cache   *cache.Cache // nil = no limit
 	columns cache.Map[column]
+	words   text.Index // by path, and the terms under termsName
 }
+
+// Source returns the id and the document of a row, which is valid JSON or empty for null. It
+// must not use the index.
+type Source func(row uint32) (id, doc string)
 
 // queryPool reuses queries because of their bitmaps.
 var queryPool = sync.Pool{New: func() any { return new(query) }}
 
 // Rows returns the rows below n whose documents match f, in dst's memory if it
 // fits. A row's document, once the row was below an n, must never change.
-//
-// doc returns a row's document: valid JSON, or empty for null. It is called
-// for the rows that a column does not cover, and must not use the index.
-func (x *Index) Rows(dst Bitmap, f *Filter, n uint32, doc func(row uint32) string) Bitmap {
+// source is called for the rows that a column does not cover.
+func (x *Index) Rows(dst Bitmap, f *Filter, n uint32, source Source) Bitmap {
 	dst = dst.sized(n)
 	if f == nil {
 		dst.fill(0, n)
 		return dst
 	}
 	q := queryPool.Get().(*query)
-	q.index, q.rows, q.doc, q.exact = x, n, doc, n
+	q.index, q.rows, q.source, q.exact = x, n, source, n
 	q.add(dst, &f.root)
 	for row := q.exact; row < n; row++ {
-		if dst.Contains(row) && !f.MatchString(doc(row)) {
-			dst.unset(row)
+		if dst.Contains(row) && !f.Match(source(row)) {
+			dst.Unset(row)
 		}
 	}
-	q.index, q.doc = nil, nil
+	q.index, q.source = nil, nil
 	queryPool.Put(q)
 	return dst
 }
 
 // Bytes returns about how much memory the index takes.
-func (x *Index) Bytes() int64 { return x.columns.Bytes() }
+func (x *Index) Bytes() int64 { return x.columns.Bytes() + x.words.Bytes() }
 
 // column returns a column, locked for reading. It covers the rows below n if the cache
 // has room for them.
-func (x *Index) column(key columnKey, n uint32, doc func(row uint32) string) *column {
+func (x *Index) column(key columnKey, n uint32, source Source) *column {
 	var c *column
 	if e := x.columns.Get(x.Cache, string(rune(key.facet))+key.path); e == nil {
 		c = &column{}
 	} else if c = &e.Value; c.rows.Load() < n {
-		e.Build(func() (int64, bool) { return c.grow(key, n, doc) })
+		e.Build(func() (int64, bool) { return c.grow(key, n, source) })
 	}
 	c.mu.RLock()
 	return c

@@ -30,9 +30,9 @@ func samples(n int) []string {
 // NewIndex returns an index without a memory limit.
 func NewIndex() *Index { return &Index{} }
 
-// from returns a doc function.
-func from(docs []string) func(uint32) string {
-	return func(row uint32) string { return docs[row] }
+// from returns a Source without ids.
+func from(docs []string) Source {
+	return func(row uint32) (_, _ string) { return "", docs[row] }
 }
 
 // TestIndexReadsOnce counts the documents a column asks for: each row once and
@@ -42,12 +42,12 @@ func TestIndexReadsOnce(t *testing.T) {
 	docs := samples(1000)
 	x := NewIndex()
 	next := uint32(0)
-	doc := func(row uint32) string {
+	doc := func(row uint32) (_, _ string) {
 		if row != next {
 			t.Fatalf("asks for row %d, not %d", row, next)
 		}
 		next++
-		return docs[row]
+		return "", docs[row]
 	}
 	f, other := mustParse(t, `{"group":"g07"}`), mustParse(t, `{"group":{"$ne":"g07"}}`)
 	for _, n := range []uint32{0, 10, 500, 20, 1000, 999} {
@@ -82,8 +82,8 @@ func TestIndexManyRows(t *testing.T) {
 		f := mustParse(t, filter)
 		want := Bitmap(nil).sized(rows)
 		for row := range rows {
-			if f.MatchString(docs[row]) {
-				want.set(row)
+			if f.Match("", docs[row]) {
+				want.Set(row)
 			}
 		}
 		var got Bitmap
@@ -145,7 +145,7 @@ func TestIndexWithinLimit(t *testing.T) {
 			f := mustParse(t, filter)
 			got := x.Rows(nil, f, rows, from(docs))
 			for row := range uint32(rows) {
-				if got.Contains(row) != f.MatchString(docs[row]) {
+				if got.Contains(row) != f.Match("", docs[row]) {
 					t.Fatalf("%s: row %d is wrong", filter, row)
 				}
 			}
@@ -158,7 +158,7 @@ func TestIndexWithinLimit(t *testing.T) {
 	x.Rows(nil, mustParse(t, `{"group":"g07"}`), rows, from(docs))
 	x.Cache.SetLimit(x.Bytes())
 	read := 0
-	x.Rows(nil, mustParse(t, `{"group":"g07","flag":false}`), rows, func(row uint32) string { read++; return docs[row] })
+	x.Rows(nil, mustParse(t, `{"group":"g07","flag":false}`), rows, func(row uint32) (_, _ string) { read++; return "", docs[row] })
 	if read != rows/100 {
 		t.Errorf("read %d rows for a group of %d", read, rows/100)
 	}
@@ -172,16 +172,16 @@ func TestIndexPanic(t *testing.T) {
 	f := mustParse(t, `{"tags":{"$contains":"t3"}}`)
 	func() {
 		defer func() { _ = recover() }()
-		x.Rows(nil, f, 100, func(row uint32) string {
+		x.Rows(nil, f, 100, func(row uint32) (_, _ string) {
 			if row == 50 {
 				panic("no document")
 			}
-			return docs[row]
+			return "", docs[row]
 		})
 	}()
 	want := 0
 	for _, doc := range docs {
-		if f.MatchString(doc) {
+		if f.Match("", doc) {
 			want++
 		}
 	}
@@ -208,7 +208,7 @@ func TestIndexBytes(t *testing.T) {
 	for _, filter := range []string{`{"id":1}`, `{"group":1}`, `{"flag":1}`, `{"author.name":1}`, `{"tags":{"$contains":1}}`, `{"$text":"n1"}`} {
 		f := mustParse(t, filter)
 		before, counted := heap(), x.Bytes()
-		x.Rows(nil, f, rows, func(row uint32) string { return sample(row) + padding })
+		x.Rows(nil, f, rows, func(row uint32) (_, _ string) { return "", sample(row) + padding })
 		took, reported := heap()-before, x.Bytes()-counted
 		t.Logf("%s: heap %d, reported %d", filter, took, reported)
 		if reported < took*4/5-20_000 || reported > took*3/2+bitmapRowBytes*rows {
@@ -219,13 +219,13 @@ func TestIndexBytes(t *testing.T) {
 }
 
 func BenchmarkMatch(b *testing.B) {
-	doc := []byte(sample(77777))
+	doc := sample(77777)
 	for _, filter := range []string{`{"id":1}`, `{"lang":"en"}`, `{"group":"g77","flag":false,"lang":"en"}`, `{"score":{"$gt":0.5}}`, `{"author.name":"n777"}`, `{"tags":{"$contains":"t0"}}`, `{"author":{"name":"n777"}}`} {
 		f := mustParse(b, filter)
 		b.Run(filter, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				f.Match(doc)
+				f.Match("", doc)
 			}
 		})
 	}

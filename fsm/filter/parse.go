@@ -1,6 +1,7 @@
 package filter
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -49,6 +50,7 @@ type parser struct {
 	paths      []pathQuery // a slot per path
 	conditions int
 	legacy     bool // see ParseStored
+	element    bool // the filter is about an element of an array
 }
 
 // filter reads an object whose names are paths, $and, $or and $not.
@@ -64,7 +66,7 @@ func (p *parser) filter(object string, depth int) (node, error) {
 			nd    node
 			err   error
 		)
-		if isOperator(name) {
+		if isOperator(name) && (name != IDPath || p.element) {
 			nd, err = p.combination(scope{}, name, value, depth)
 		} else {
 			nd, err = p.field(name, value, depth)
@@ -178,6 +180,9 @@ func (p *parser) condition(op op, path string) (node, error) {
 	if err := p.count(); err != nil {
 		return node{}, err
 	}
+	if path == IDPath && (op == opContains || op == opElement) {
+		return node{}, invalid("%s is a string, not an array", IDPath)
+	}
 	slot := 0
 	for slot < len(p.paths) && p.paths[slot].path != path {
 		slot++
@@ -203,13 +208,22 @@ func (p *parser) count() error {
 func (p *parser) equal(path, value string) (node, error) {
 	nd, err := p.condition(opEqual, path)
 	nd.values = []string{canonical(value)}
-	return nd, err
+	return nd, cmp.Or(err, checkOperand(path, value))
+}
+
+// checkOperand refuses to compare the id with a value that no id can be. With $ne, such a
+// mistake would match everything.
+func checkOperand(path, value string) error {
+	if path == IDPath && kindOf(value) != kindString {
+		return invalid("%s is a string and cannot be compared with %s", IDPath, clip(value))
+	}
+	return nil
 }
 
 func (p *parser) order(op op, path, value string) (node, error) {
 	nd, err := p.condition(op, path)
 	nd.operand = newOperand(value)
-	return nd, err
+	return nd, cmp.Or(err, checkOperand(path, value))
 }
 
 func (p *parser) exists(path, value string) (node, error) {
@@ -232,7 +246,7 @@ func (p *parser) elementMatch(path, value string, depth int) (node, error) {
 	if err != nil {
 		return node{}, err
 	}
-	inner := parser{conditions: p.conditions, legacy: p.legacy}
+	inner := parser{conditions: p.conditions, legacy: p.legacy, element: true}
 	nd.element = &Filter{}
 	if nd.element.whole, _ = isOperatorObject(value); nd.element.whole {
 		nd.element.root, err = inner.operators("", value, depth)
@@ -278,7 +292,7 @@ func (p *parser) in(path, name, value string) (node, error) {
 	}
 	nd.set = make(map[string]struct{})
 	for element := range elements(value) {
-		if err := p.count(); err != nil {
+		if err := cmp.Or(p.count(), checkOperand(path, element)); err != nil {
 			return node{}, err
 		}
 		form := canonical(element)

@@ -76,19 +76,19 @@ func TestParseRefuses(t *testing.T) {
 // TestParseLimits has filters that are as large as they may be.
 func TestParseLimits(t *testing.T) {
 	t.Parallel()
-	if mustParse(t, nested(32)).MatchString(`{"a":1}`) {
+	if mustParse(t, nested(32)).Match("", `{"a":1}`) {
 		t.Error("31 complements are one")
 	}
 	in := mustParse(t, `{"a":{"$in":[`+list(1023, number)+`]}}`)
-	if !in.MatchString(`{"a":1022}`) || in.MatchString(`{"a":1023}`) {
+	if !in.Match("", `{"a":1022}`) || in.Match("", `{"a":1023}`) {
 		t.Error("$in of 1023 values")
 	}
 	fields := list(64, func(i int) string { return fmt.Sprintf(`"f%d":%d`, i, i) })
-	if f := mustParse(t, `{`+fields+`}`); !f.MatchString(`{`+fields+`,"g":0}`) || f.MatchString(`{`+fields[:len(fields)-2]+`0}`) {
+	if f := mustParse(t, `{`+fields+`}`); !f.Match("", `{`+fields+`,"g":0}`) || f.Match("", `{`+fields[:len(fields)-2]+`0}`) {
 		t.Error("64 fields")
 	}
 	or := mustParse(t, `{"$or":[`+list(1024, func(i int) string { return `{"a":` + number(i) + `}` })+`]}`)
-	if !or.MatchString(`{"a":1023}`) || or.MatchString(`{"a":1024}`) {
+	if !or.Match("", `{"a":1023}`) || or.Match("", `{"a":1024}`) {
 		t.Error("$or of 1024 conditions")
 	}
 }
@@ -102,7 +102,7 @@ func TestParseKeepsNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	clear(raw)
-	if !f.MatchString(`{"a":"x","b":"y","c":"zz"}`) {
+	if !f.Match("", `{"a":"x","b":"y","c":"zz"}`) {
 		t.Error("the filter changed")
 	}
 }

@@ -1,5 +1,24 @@
 package filter
 
+// The paths that name no field.
+const (
+	// WholeDocument is the path of the document itself.
+	WholeDocument = "$"
+	// IDPath is the path of the document's id.
+	IDPath = "$id"
+)
+
+// valueAt returns the value at a path of the document with an id; empty if there is none.
+func valueAt(id, doc, path string) string {
+	switch path {
+	case WholeDocument:
+		return doc
+	case IDPath:
+		return string(appendQuoted(make([]byte, 0, len(id)+2), id))
+	}
+	return find(doc, path)
+}
+
 // pathQuery requests the value at a path, relative to some object.
 type pathQuery struct {
 	path string // the remaining part
@@ -88,10 +107,7 @@ func find(doc, path string) string {
 // Lookup returns the canonical form of the value at a dotted path of doc,
 // which is valid JSON or empty for null; ok is false if there is none. Equal
 // values, and only those, have the same canonical form. It is JSON itself.
-func Lookup[T ~string | ~[]byte](doc T, path string) (form string, ok bool) {
-	value := find(string(doc), path)
-	if value == "" {
-		return "", false
-	}
-	return canonical(value), true
+func Lookup(doc, path string) (form string, ok bool) {
+	value := find(doc, path)
+	return canonical(value), value != ""
 }

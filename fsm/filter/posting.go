@@ -37,7 +37,7 @@ const (
 func (p *posting) add(row uint32) (bytes int64) {
 	last := p.last
 	if row == last {
-		return 0 // an array has this element twice, or a text this word
+		return 0 // an array has this element twice
 	}
 	p.last = row
 	if p.more == nil {
@@ -83,7 +83,7 @@ func (p *posting) addTo(dst Bitmap, n uint32, scratch *Bitmap) {
 	if p.first >= n {
 		return
 	}
-	dst.set(p.first)
+	dst.Set(p.first)
 	switch {
 	case p.more == nil:
 	case p.more.many != nil:
@@ -93,7 +93,7 @@ func (p *posting) addTo(dst Bitmap, n uint32, scratch *Bitmap) {
 			if row >= n {
 				return
 			}
-			dst.set(row)
+			dst.Set(row)
 		}
 	}
 }
@@ -111,7 +111,7 @@ func (r *rows) addMany(dst Bitmap, n uint32, scratch *Bitmap) {
 		if row >= n {
 			return false
 		}
-		dst.set(row)
+		dst.Set(row)
 		return true
 	})
 }

@@ -1,13 +1,19 @@
 package filter
 
+import (
+	"strings"
+
+	"github.com/kissvdb/kissvdb/fsm/text"
+)
+
 // query is one evaluation of a filter on an index, with its scratch memory.
 //
 // Where a column does not cover a row, its condition is assumed to have the value that
 // favors a match. So from exact on, the answer is a superset of the matching rows.
 type query struct {
-	index *Index
-	rows  uint32 // the answer has rows below it
-	doc   func(row uint32) string
+	index  *Index
+	rows   uint32 // the answer has rows below it
+	source Source
 
 	exact   uint32 // all columns so far cover the rows below it
 	negated bool   // the current node is below an odd number of opNot
@@ -37,6 +43,8 @@ func (q *query) add(dst Bitmap, nd *node) {
 		q.narrow(all, nd)
 		dst.Or(all)
 		q.free = append(q.free, all)
+	case opWord:
+		q.addWord(dst, nd)
 	default:
 		q.addCondition(dst, nd)
 	}
@@ -74,15 +82,37 @@ func (q *query) newBitmap() Bitmap {
 	return b.sized(q.rows)
 }
 
-// addCondition adds the rows whose value a condition holds for.
-func (q *query) addCondition(dst Bitmap, nd *node) {
-	c := q.index.column(columnOf(nd), q.rows, q.doc)
-	defer c.mu.RUnlock()
-	if covered := c.rows.Load(); covered < q.rows {
+// assume favors a match for the rows that an index does not cover.
+func (q *query) assume(dst Bitmap, covered uint32) {
+	if covered < q.rows {
 		if q.exact = min(q.exact, covered); !q.negated {
 			dst.fill(covered, q.rows)
 		}
 	}
+}
+
+// addWord adds the rows that have the word of an opWord.
+func (q *query) addWord(dst Bitmap, nd *node) {
+	word, isPrefix := strings.CutSuffix(nd.values[0], prefixMark)
+	blocks := q.index.Words(nd.path, q.rows, q.source)
+	for _, b := range blocks {
+		if b.First >= q.rows {
+			break
+		}
+		var rows text.Set
+		from, to := b.Word(word, isPrefix)
+		b.AddTo(&rows, from, to)
+		dst[b.First/text.WindowRows*uint32(len(rows)):].Or(rows[:])
+	}
+	dst.trim(q.rows)
+	q.assume(dst, blocks.End())
+}
+
+// addCondition adds the rows whose value a condition holds for.
+func (q *query) addCondition(dst Bitmap, nd *node) {
+	c := q.index.column(columnOf(nd), q.rows, q.source)
+	defer c.mu.RUnlock()
+	q.assume(dst, c.rows.Load())
 	switch nd.op {
 	case opObject, opExists:
 		dst.Or(c.present)
@@ -93,11 +123,9 @@ func (q *query) addCondition(dst Bitmap, nd *node) {
 				c.postings[id].addTo(dst, q.rows, &q.scratch)
 			}
 		}
-	case opWord:
-		c.addWord(dst, nd.values[0], q.rows, &q.scratch)
 	case opElement:
 		for i := range c.postings {
-			if p := &c.postings[i]; nd.element.MatchString(p.value) {
+			if p := &c.postings[i]; nd.element.Match("", p.value) {
 				p.addTo(dst, q.rows, &q.scratch)
 			}
 		}
@@ -122,8 +150,6 @@ func columnOf(nd *node) columnKey {
 		return columnKey{facet: facetObject}
 	case opContains, opElement:
 		return columnKey{facet: facetElement, path: nd.path}
-	case opWord:
-		return columnKey{facet: facetWord, path: nd.path}
 	}
 	return columnKey{facet: facetValue, path: nd.path}
 }

@@ -182,14 +182,14 @@ func TestTwins(t *testing.T) {
 			}
 			filter := m.filter(3)
 			f, naive := mustParse(t, filter), decode(t, filter)
-			rows = index.Rows(rows, f, n, func(row uint32) string { return docs[row] })
+			rows = index.Rows(rows, f, n, func(row uint32) (_, _ string) { return "", docs[row] })
 			if len(rows) != int(n+63)/64 || rows.Count() != Bitmap.count(rows, n) {
 				t.Fatalf("%d rows in %d words", n, len(rows))
 			}
 			for i := range n {
 				want := naiveFilter(naive, decoded[i])
-				if f.MatchString(docs[i]) != want || rows.Contains(i) != want {
-					t.Fatalf("%s on %s: naive says %v, Match %v, Rows %v", filter, docs[i], want, f.MatchString(docs[i]), rows.Contains(i))
+				if f.Match("", docs[i]) != want || rows.Contains(i) != want {
+					t.Fatalf("%s on %s: naive says %v, Match %v, Rows %v", filter, docs[i], want, f.Match("", docs[i]), rows.Contains(i))
 				}
 				compared++
 				if want {

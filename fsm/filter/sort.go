@@ -14,7 +14,7 @@ type Sort struct {
 	fields []sortField
 	name   string
 	paths  *Fields
-	text   *Filter // sort by its Score, and nothing else
+	text   *Filter // sort by its relevance, and nothing else
 }
 
 type sortField struct {
@@ -38,8 +38,8 @@ func ParseSort(paths []string) (*Sort, error) {
 		if plain[i], descending = strings.CutPrefix(path, "-"); plain[i] == "" {
 			return nil, invalid("sort names an empty field")
 		}
-		if isOperator(plain[i]) {
-			return nil, invalid("sort cannot contain %s; only %s is possible, alone", quote(path), ByScore)
+		if isOperator(plain[i]) && plain[i] != IDPath {
+			return nil, invalid("sort cannot contain %s; only %s is possible, or %s alone", quote(path), IDPath, ByScore)
 		}
 		s.fields = append(s.fields, sortField{path: plain[i], descending: descending})
 	}
@@ -73,19 +73,19 @@ func (s *Sort) String() string {
 	return s.name
 }
 
-// AppendKey appends a JSON object that encodes the Place of a document.
-func (s *Sort) AppendKey(dst []byte, doc string) []byte {
+// AppendKey appends a JSON object that, with the id, encodes the Place of a document.
+func (s *Sort) AppendKey(dst []byte, id, doc string) []byte {
 	if !s.IsByScore() {
 		return s.paths.Append(dst, doc)
 	}
 	dst = append(dst, `{"`+scoreField+`":`...)
-	return append(strconv.AppendFloat(dst, s.text.Score(doc), 'g', -1, 64), '}')
+	return append(strconv.AppendFloat(dst, s.text.relevance(id, doc), 'g', -1, 64), '}')
 }
 
 // PlaceOf decodes the output of AppendKey.
-func (s *Sort) PlaceOf(key string) Place {
+func (s *Sort) PlaceOf(id, key string) Place {
 	if !s.IsByScore() {
-		return s.AppendPlace(nil, key)
+		return s.AppendPlace(nil, id, key)
 	}
 	score, _ := strconv.ParseFloat(find(key, scoreField), 64)
 	return Place{placeOfScore(score)}
@@ -120,15 +120,15 @@ const (
 )
 
 // AppendPlace appends the place of a document to dst. A nil Sort has no places.
-func (s *Sort) AppendPlace(dst Place, doc string) Place {
+func (s *Sort) AppendPlace(dst Place, id, doc string) Place {
 	switch {
 	case s == nil:
 		return dst
 	case s.text != nil:
-		return append(dst, placeOfScore(s.text.Score(doc)))
+		return append(dst, placeOfScore(s.text.relevance(id, doc)))
 	}
 	for i := range s.fields {
-		dst = append(dst, newPlaceValue(find(doc, s.fields[i].path)))
+		dst = append(dst, newPlaceValue(valueAt(id, doc, s.fields[i].path)))
 	}
 	return dst
 }

@@ -62,11 +62,11 @@ func TestSortTwin(t *testing.T) {
 		}
 		x, y := m.compact(t), m.compact(t)
 		want := naiveSort(decode(t, x), decode(t, y), fields)
-		if got := s.Compare(s.AppendPlace(nil, x), s.AppendPlace(nil, y)); cmp.Compare(got, 0) != cmp.Compare(want, 0) {
+		if got := s.Compare(s.AppendPlace(nil, "", x), s.AppendPlace(nil, "", y)); cmp.Compare(got, 0) != cmp.Compare(want, 0) {
 			t.Fatalf("by %q %s stands at %d to %s, want %d", fields, x, got, y, want)
 		}
-		part := string(s.AppendKey(nil, x))
-		if s.Compare(s.AppendPlace(nil, x), s.PlaceOf(part)) != 0 {
+		part := string(s.AppendKey(nil, "", x))
+		if s.Compare(s.AppendPlace(nil, "", x), s.PlaceOf("", part)) != 0 {
 			t.Fatalf("by %q %s stands elsewhere than its part %s", fields, x, part)
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"iter"
 	"strings"
 	"unsafe"
+
+	"github.com/kissvdb/kissvdb/fsm/text"
 )
 
 // Strings yields the fields of a document that are strings, with their text.
@@ -30,11 +32,11 @@ const MaxTermLen = 512
 func terms(doc string) iter.Seq[string] {
 	return func(yield func(term string) bool) {
 		var term []byte
-		for name, text := range Strings(doc) {
-			if len(name)+1+len(text) > MaxTermLen {
+		for name, value := range Strings(doc) {
+			if len(name)+1+len(value) > MaxTermLen {
 				continue
 			}
-			term = append(append(append(term[:0], name...), ':'), text...)
+			term = append(append(append(term[:0], name...), ':'), value...)
 			if !yield(unsafe.String(&term[0], len(term))) {
 				return
 			}
@@ -42,40 +44,37 @@ func terms(doc string) iter.Seq[string] {
 	}
 }
 
+// termsName is the name of the index of terms, which is no path.
+const termsName = "$terms"
+
 // Terms calls visit for the terms of the rows below n that start with prefix and are not
 // lower than from. A term is "name:text" of a top-level field that is a string. They come in
 // no particular order, perhaps more than once, and are only valid during the call. visit
-// returns false if it needs neither this term nor any higher one. See Rows for doc.
-func (x *Index) Terms(prefix, from string, n uint32, doc func(row uint32) string, visit func(term string, row uint32) bool) {
+// returns false if it needs neither this term nor any higher one.
+func (x *Index) Terms(prefix, from string, n uint32, source Source, visit func(term string, row uint32) bool) {
 	from = max(from, prefix)
-	wanted := func(term string) bool { return term >= from && strings.HasPrefix(term, prefix) }
-	c := x.column(columnKey{facet: facetTerm}, n, doc)
-	defer c.mu.RUnlock()
-	first := uint32(0)
-	visitAll := func(term string, rows iter.Seq[uint32]) bool {
-		for row := range rows {
-			if first+row < n && !visit(term, first+row) {
-				return false
+	termsOf := func(row uint32) iter.Seq[string] {
+		_, doc := source(row)
+		return terms(doc)
+	}
+	blocks := x.words.Blocks(x.Cache, termsName, n, func(b *text.Builder, row uint32) {
+		for term := range termsOf(row) {
+			b.AddTerm(term)
+		}
+	})
+	for _, b := range blocks {
+	block:
+		for i := b.Search(from); i < b.Terms() && strings.HasPrefix(b.Term(i), prefix); i++ {
+			for row := range b.Rows(i) {
+				if row < n && !visit(b.Term(i), row) {
+					break block
+				}
 			}
 		}
-		return true
 	}
-	for _, b := range c.blocks {
-		for i := b.search(from); i < len(b.ends) && wanted(b.word(i)); i++ {
-			if !visitAll(b.word(i), b.rowsOf(i)) {
-				break
-			}
-		}
-		first += blockRows
-	}
-	for i := range c.postings {
-		if p := &c.postings[i]; wanted(p.value) {
-			visitAll(p.value, p.all)
-		}
-	}
-	for row := c.rows.Load(); row < n; row++ {
-		for term := range terms(doc(row)) {
-			if wanted(term) {
+	for row := blocks.End(); row < n; row++ {
+		for term := range termsOf(row) {
+			if term >= from && strings.HasPrefix(term, prefix) {
 				visit(term, row)
 			}
 		}

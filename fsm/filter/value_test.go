@@ -27,9 +27,6 @@ func TestLookup(t *testing.T) {
 		if form, ok := Lookup(c.doc, c.path); form != c.form || ok != c.ok {
 			t.Errorf("Lookup(%s, %q) = %s, %v", c.doc, c.path, form, ok)
 		}
-		if form, ok := Lookup([]byte(c.doc), c.path); form != c.form || ok != c.ok {
-			t.Errorf("Lookup(bytes %s, %q) = %s, %v", c.doc, c.path, form, ok)
-		}
 	}
 }
 
@@ -113,7 +110,7 @@ func TestBitmap(t *testing.T) {
 	rows := func(n uint32, set ...uint32) Bitmap {
 		b := Bitmap(nil).sized(n)
 		for _, row := range set {
-			b.set(row)
+			b.Set(row)
 		}
 		return b
 	}

@@ -1,35 +1,58 @@
 package filter
 
 import (
+	"iter"
 	"math"
 	"slices"
 	"strings"
-	"unicode/utf8"
+	"sync"
+
+	"github.com/kissvdb/kissvdb/fsm/text"
 )
-
-// wholeDocument is the path of the document itself. No field can be named so.
-const wholeDocument = "$"
-
-// valueAt returns the value at a path of a document, or the document; empty if there is
-// none.
-func valueAt(doc, path string) string {
-	if path == wholeDocument {
-		return doc
-	}
-	return find(doc, path)
-}
 
 // maxWords is how many different words a $text may have. In scripts without spaces, where
 // each character adds a word, it may have more: they count as conditions.
 const maxWords = 64
 
-// ParseText returns the filter {"$text": text}, given a JSON string.
-func ParseText(text []byte) (*Filter, error) {
-	return Parse(slices.Concat([]byte(`{"$text":`), text, []byte("}")))
+// prefixMark follows a word that stands for all words that begin with it.
+const prefixMark = "*"
+
+// splitters reuses the buffers of text.Splitter.
+var splitters = sync.Pool{New: func() any { return new(text.Splitter) }}
+
+// words calls visit for the words in all strings of a value, or for those that a search for them
+// needs. Each is valid during the call.
+func (nd *node) words(value string, query bool, visit func(word string)) {
+	splitter := splitters.Get().(*text.Splitter)
+	defer splitters.Put(splitter)
+	for s := range texts(value) {
+		if nd.legacy {
+			text.SplitLegacy(s, visit)
+			continue
+		}
+		splitter.Split(s, func(t *text.Token) {
+			if !query || t.InQuery() {
+				visit(t.Word)
+			}
+		})
+	}
 }
 
-// text reads the words that must be in the value at path. One without its last quote
-// stands for all words that begin with it: the last word, if a star follows.
+// texts yields the strings in a value, except the names of members.
+func texts(value string) iter.Seq[string] {
+	return func(yield func(text string) bool) {
+		for s := (scanner{text: value}); s.peek() != 0; {
+			if s.peek() != '"' {
+				s.at++
+			} else if text := s.value(); s.peek() != ':' && !yield(textOf(text)) {
+				return
+			}
+		}
+	}
+}
+
+// text reads the words that must be in the value at path. The last one is a prefix if a star
+// follows it.
 func (p *parser) text(path, value string) (node, error) {
 	if kindOf(value) != kindString {
 		return node{}, invalid("a text to search for must be a string")
@@ -38,19 +61,14 @@ func (p *parser) text(path, value string) (node, error) {
 	if err != nil {
 		return node{}, err
 	}
-	split := queryWords
-	if nd.legacy = p.legacy; nd.legacy {
-		split = legacyWords
-	}
+	nd.legacy = p.legacy
 	var all []string
-	for word := range split(value) {
-		all = append(all, strings.Clone(word))
-	}
+	nd.words(value, true, func(word string) { all = append(all, strings.Clone(word)) })
 	if len(all) == 0 {
 		return node{}, invalid("a text to search for must have a word: letters or digits")
 	}
-	if last := &all[len(all)-1]; strings.HasSuffix(textOf(value), "*") {
-		*last = strings.TrimSuffix(*last, `"`)
+	if strings.HasSuffix(textOf(value), prefixMark) {
+		all[len(all)-1] += prefixMark
 	}
 	slices.Sort(all)
 	nd.values = slices.Compact(all)
@@ -67,7 +85,7 @@ func (p *parser) text(path, value string) (node, error) {
 func (p *parser) countWords(all []string) error {
 	spaced := 0
 	for _, word := range all {
-		if first, _ := utf8.DecodeRuneInString(word[1:]); p.legacy || characters().lookup(first).role != unspaced {
+		if p.legacy || !text.IsUnspaced(word) {
 			spaced++
 		}
 	}
@@ -95,25 +113,19 @@ func (nd *node) hasText() bool {
 func (nd *node) score(value string) float64 {
 	var (
 		counts = append(make([]float64, 0, maxWords), make([]float64, len(nd.values))...)
-		prefix = slices.IndexFunc(nd.values, func(word string) bool { return !strings.HasSuffix(word, `"`) })
+		prefix = slices.IndexFunc(nd.values, func(word string) bool { return strings.HasSuffix(word, prefixMark) })
 		length float64
 		score  float64
 	)
-	count := func(word string) bool {
+	nd.words(value, false, func(word string) {
 		length++
 		if i, found := slices.BinarySearch(nd.values, word); found {
 			counts[i]++
 		}
-		if prefix >= 0 && strings.HasPrefix(word, nd.values[prefix]) {
+		if prefix >= 0 && strings.HasPrefix(word, strings.TrimSuffix(nd.values[prefix], prefixMark)) {
 			counts[prefix]++
 		}
-		return true
-	}
-	if nd.legacy {
-		legacyWords(value)(count)
-	} else {
-		words(value)(count)
-	}
+	})
 	for _, n := range counts {
 		if n == 0 {
 			return 0
@@ -123,17 +135,17 @@ func (nd *node) score(value string) float64 {
 	return score
 }
 
-// Score returns the relevance of a document to the texts in the filter, except those
+// relevance returns the relevance of a document to the texts in the filter, except those
 // below $not and $elemMatch.
-func (f *Filter) Score(doc string) float64 {
+func (f *Filter) relevance(id, doc string) float64 {
 	score := 0.0
 	for _, nd := range f.texts {
-		score += nd.score(valueAt(doc, nd.path))
+		score += nd.score(valueAt(id, doc, nd.path))
 	}
 	return score
 }
 
-// appendTexts appends the conditions that Score uses.
+// appendTexts appends the conditions that relevance uses.
 func (nd *node) appendTexts(all []*node) []*node {
 	switch nd.op {
 	case opText:

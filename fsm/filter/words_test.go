@@ -3,14 +3,10 @@ package filter
 import (
 	"encoding/json"
 	"fmt"
-	"hash/fnv"
 	"math/rand/v2"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
@@ -57,10 +53,10 @@ func TestWords(t *testing.T) {
 		for _, query := range append(c.yes[:len(c.yes):len(c.yes)], c.not...) {
 			text, _ := json.Marshal(query)
 			f, want := mustParse(t, `{"$text":`+string(text)+`}`), !slices.Contains(c.not, query)
-			if got := f.Match(doc); got != want {
+			if got := f.Match("", string(doc)); got != want {
 				t.Errorf("%q in %q: %v", query, c.text, got)
 			}
-			if got := NewIndex().Rows(nil, f, 1, func(uint32) string { return string(doc) }).Contains(0); got != want {
+			if got := NewIndex().Rows(nil, f, 1, func(uint32) (_, _ string) { return "", string(doc) }).Contains(0); got != want {
 				t.Errorf("%q in %q: the index says %v", query, c.text, got)
 			}
 		}
@@ -76,35 +72,6 @@ func unspacedText(n int) string {
 	return string(text)
 }
 
-// TestWordsNeverChange covers all characters. Deletes by a filter are decided by words, on
-// nodes of different releases: if a sum is another one after an update of Go, the code has
-// to be corrected, not the sum.
-func TestWordsNeverChange(t *testing.T) {
-	t.Parallel()
-	if testing.Short() {
-		t.Skip("splits a million texts")
-	}
-	current, legacy := fnv.New64a(), fnv.New64a()
-	for r := ' '; r <= unicode.MaxRune; r++ {
-		if r == '"' || r == '\\' || !utf8.ValidRune(r) {
-			continue
-		}
-		value := `"a` + string(r) + `b"`
-		for word := range legacyWords(value) {
-			legacy.Write([]byte(word))
-		}
-		if unicode.Is(assigned(), r) && !unicode.Is(unicode.Co, r) {
-			value = strings.ReplaceAll(`"a_b _1_ _и_ か_ _\u200c_"`, "_", string(r))
-		}
-		for word := range words(value) {
-			current.Write([]byte(word))
-		}
-	}
-	if got := fmt.Sprintf("%x %x", legacy.Sum64(), current.Sum64()); got != "c4b8ef003dafc892 4c2aa702d5d5494" {
-		t.Errorf("the sums are %s", got)
-	}
-}
-
 // TestTextFindsItself tries random mixtures of all roles of characters.
 func TestTextFindsItself(t *testing.T) {
 	t.Parallel()
@@ -116,7 +83,7 @@ func TestTextFindsItself(t *testing.T) {
 			text[i] = alphabet[rng.IntN(len(alphabet))]
 		}
 		value := `"` + string(text) + `"`
-		if f, err := ParseText([]byte(value)); err == nil && !f.MatchString(value) {
+		if f, err := Parse([]byte(`{"$text":` + value + `}`)); err == nil && !f.Match("", value) {
 			t.Fatalf("%+q does not find itself", value)
 		}
 	}
@@ -155,57 +122,11 @@ func TestScore(t *testing.T) {
 	many := strings.Repeat("and other words ", 50)
 	docs := []string{`["Go","RAFT"]`, `"Raft in Go"`, `"go go go raft raft ` + many + `"`, `"go go go go raft ` + many + `"`, `"raft go ` + many + `"`, `"raft"`, `null`}
 	for i, doc := range docs {
-		if s.Compare(s.AppendPlace(nil, doc), s.PlaceOf(string(s.AppendKey(nil, doc)))) != 0 {
-			t.Errorf("%s has another place than %s", doc, s.AppendKey(nil, doc))
+		if s.Compare(s.AppendPlace(nil, "", doc), s.PlaceOf("", string(s.AppendKey(nil, "", doc)))) != 0 {
+			t.Errorf("%s has another place than %s", doc, s.AppendKey(nil, "", doc))
 		}
-		if i > 0 && i < len(docs)-1 && s.Compare(s.AppendPlace(nil, docs[i-1]), s.AppendPlace(nil, doc)) >= 0 {
+		if i > 0 && i < len(docs)-1 && s.Compare(s.AppendPlace(nil, "", docs[i-1]), s.AppendPlace(nil, "", doc)) >= 0 {
 			t.Errorf("%s is not behind %s", doc, docs[i-1])
 		}
 	}
-}
-
-// textSamples returns documents of 100 words, w0 to wffff, as frequent as those of a
-// language.
-func textSamples(n int) []string {
-	zipf := rand.NewZipf(rand.New(rand.NewPCG(1, 1)), 1.1, 3, 1<<16-1)
-	docs := make([]string, n)
-	for i := range docs {
-		text := []byte(`{"title":"A document","text":"`)
-		for range 100 {
-			text = fmt.Appendf(text, "w%x ", zipf.Uint64())
-		}
-		docs[i] = string(append(text, `"}`...))
-	}
-	return docs
-}
-
-func BenchmarkText(b *testing.B) {
-	docs := textSamples(20_000)
-	bytes := 0
-	for _, doc := range docs {
-		bytes += len(doc)
-	}
-	b.Run("build", func(b *testing.B) {
-		f := mustParse(b, `{"$text":"wff"}`)
-		for b.Loop() {
-			x := make([]*Index, 0, 5)
-			size := int64(0)
-			for from := 0; from < len(docs); from += 4096 { // as in package doc
-				part := docs[from:min(from+4096, len(docs))]
-				index := NewIndex()
-				index.Rows(nil, f, uint32(len(part)), func(row uint32) string { return part[row] })
-				size += index.Bytes()
-				x = append(x, index)
-			}
-			b.ReportMetric(float64(size)/float64(bytes), "bytes/byte")
-			runtime.KeepAlive(x)
-		}
-		b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/float64(len(docs)), "ns/doc")
-	})
-	f := mustParse(b, `{"$text":"w1 w5"}`)
-	b.Run("score", func(b *testing.B) {
-		for i := 0; b.Loop(); i++ {
-			f.Score(docs[i%len(docs)])
-		}
-	})
 }

@@ -80,7 +80,7 @@ const MaxDocDelete = 10_000
 // DeleteStep replaces MaxDocDelete for a DocDelete with Step.
 const DeleteStep = 1000
 
-// FormatDeleteStep is the format of DocDelete.Step.
+// FormatDeleteStep is the format of DocDelete.Step and DocDelete.ID.
 const FormatDeleteStep = 7
 
 // DocDelete deletes the documents of a collection that match a filter: those with the
@@ -91,6 +91,7 @@ type DocDelete struct {
 	Filter     []byte // compact JSON; empty = all documents
 	All        bool   // refuse if there are more than MaxDocDelete
 	Text       bool   // the filter has $text
+	ID         bool   // the filter has $id
 	Step       bool   // delete at most DeleteStep
 }
 
@@ -107,6 +108,7 @@ const (
 	flagDeleteAll  = 1
 	flagDeleteText = 2
 	flagDeleteStep = 4
+	flagDeleteID   = 8
 )
 
 // Append appends the encoded record to dst.
@@ -122,6 +124,9 @@ func (d *DocDelete) append(dst []byte, kind Kind) []byte {
 	}
 	if d.Step {
 		flags |= flagDeleteStep
+	}
+	if d.ID {
+		flags |= flagDeleteID
 	}
 	dst = append(dst, byte(kind), flags)
 	return AppendBytes(AppendBytes(dst, d.Collection), d.Filter)
@@ -145,8 +150,8 @@ func DecodeDeleteByFilter(rec []byte) (DocDelete, error) {
 func decodeDelete(rec []byte, kind Kind) (DocDelete, error) {
 	r := Reader{b: rec}
 	expectKind(&r, kind)
-	flags := r.flags(flagDeleteAll|flagDeleteText|flagDeleteStep, "delete flags")
-	d := DocDelete{All: flags&flagDeleteAll != 0, Text: flags&flagDeleteText != 0, Step: flags&flagDeleteStep != 0}
+	flags := r.flags(flagDeleteAll|flagDeleteText|flagDeleteStep|flagDeleteID, "delete flags")
+	d := DocDelete{All: flags&flagDeleteAll != 0, Text: flags&flagDeleteText != 0, Step: flags&flagDeleteStep != 0, ID: flags&flagDeleteID != 0}
 	d.Collection, d.Filter = r.collection("delete collection"), r.Bytes("delete filter")
 	return d, r.Done("delete")
 }
@@ -156,7 +161,7 @@ func decodeDelete(rec []byte, kind Kind) (DocDelete, error) {
 func formatOfDelete(first uint64) func(rec []byte) uint64 {
 	return func(rec []byte) uint64 {
 		switch {
-		case hasFlag(rec, flagDeleteStep):
+		case hasFlag(rec, flagDeleteStep), hasFlag(rec, flagDeleteID):
 			return FormatDeleteStep
 		case hasFlag(rec, flagDeleteText):
 			return 5

@@ -26,16 +26,15 @@ func docResultSamples() []sample {
 	}
 }
 
-// TestFormatOfText: members that do not know $text must not get such a filter.
-func TestFormatOfText(t *testing.T) {
-	for _, text := range []bool{false, true} {
-		d := record.DocDelete{Collection: []byte("notes"), Filter: []byte(`{"$text":"a"}`), Text: text}
+// TestFormatOfFilter: members that do not know $text or $id must not get such a filter.
+func TestFormatOfFilter(t *testing.T) {
+	for want, d := range map[[3]uint64]record.DocDelete{{2, 4, 2}: {}, {5, 5, 5}: {Text: true}, {7, 7, 7}: {Text: true, ID: true}} {
+		d.Collection, d.Filter = []byte("notes"), []byte(`{"$text":"a"}`)
 		v := record.VectorDeleteMatching(d)
 		tx := record.Tx{Operations: [][]byte{record.Encode(&d)}}
 		got := [3]uint64{record.FormatOf(record.Encode(&d)), record.FormatOf(record.Encode(&v)), record.FormatOf(record.Encode(&tx))}
-		want := map[bool][3]uint64{false: {2, 4, 2}, true: {5, 5, 5}}[text]
-		if got != want {
-			t.Errorf("with $text %v: formats %v, want %v", text, got, want)
+		if decoded, err := record.DecodeDocDelete(record.Encode(&d)); got != want || err != nil || decoded.ID != d.ID {
+			t.Errorf("%+v: formats %v, want %v: %v", d, got, want, err)
 		}
 	}
 }

@@ -87,7 +87,7 @@ func (s *Store) matching(c *record.Change, prefix string, f *filter.Filter, limi
 	var found []*Item
 	matches := func(item *Item) bool {
 		c.Examined++
-		return item.Key() != prefix && !item.Expired(c.Time) && f.MatchString(item.Value())
+		return item.Key() != prefix && !item.Expired(c.Time) && f.Match(item.Key()[len(prefix):], item.Value())
 	}
 	for item := range s.All(prefix) {
 		if _, changed := s.staged.get(item.Key()); !changed && matches(item) {

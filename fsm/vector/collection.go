@@ -64,7 +64,7 @@ type data struct {
 	bytes      int64  // of the file, published
 	records    uint64 // in the file, published
 	index      atomic.Pointer[index]
-	filters    *filter.Index
+	metadata   *metadataIndex
 	graphs     []graphFile // files of the graphs in index; guarded by maintenance.job
 	saved      int         // nodes in the first of them; guarded by maintenance.job
 	reloadSlab slab        // for vectors that are loaded into memory again; used by the maintainer
@@ -83,7 +83,7 @@ func newData(dim int, metric record.Metric, f *file, c *cache.Cache) *data {
 	d := &data{
 		table: newTable(dim, metric, f),
 		ids:   map[string]uint32{}, changed: map[string]change{},
-		filters: &filter.Index{Cache: c},
+		metadata: &metadataIndex{Index: filter.Index{Cache: c}},
 	}
 	d.publish()
 	d.index.Store(&index{})
@@ -156,7 +156,7 @@ func (c *collection) reader(offset uint64, now int64) *Reader {
 	d := c.data.Load()
 	r := &Reader{
 		table: d.published, stats: c.stats, collection: c, name: c.name, offset: offset,
-		bytes: d.bytes, records: d.records, index: d.index.Load(), filters: d.filters,
+		bytes: d.bytes, records: d.records, index: d.index.Load(), metadata: d.metadata,
 	}
 	if c.earliest != 0 && c.earliest <= uint64(max(now, 0)) {
 		r.now = uint64(now)

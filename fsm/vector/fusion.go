@@ -1,6 +1,12 @@
 package vector
 
-import "context"
+import (
+	"context"
+	"slices"
+
+	"github.com/kissvdb/kissvdb/fsm/filter"
+	textsearch "github.com/kissvdb/kissvdb/fsm/search"
+)
 
 const (
 	// fusedRows is the minimum number of rows that each ranking contributes.
@@ -14,16 +20,21 @@ const (
 // those with the highest sum of 1 / (rankOffset + rank). They are valid until the next call. k
 // must not exceed s.count.
 func (s *search) fused(ctx context.Context, k int) ([]scored, error) {
-	depth := max(fusedRows, 2*k)
+	depth := min(max(fusedRows, 2*k), s.count)
 	scores := make(map[uint32]float64)
-	for _, ranking := range []func(context.Context, int) ([]scored, error){s.nearest, s.relevant} {
-		found, err := ranking(ctx, min(depth, s.count))
-		if err != nil {
-			return nil, err
-		}
-		for i, f := range found {
-			scores[f.row] += 1 / float64(rankOffset+i+1)
-		}
+	nearest, err := s.nearest(ctx, depth)
+	if err != nil {
+		return nil, err
+	}
+	relevant, err := s.relevant(ctx, depth)
+	if err != nil {
+		return nil, err
+	}
+	for i, f := range nearest {
+		scores[f.row] += 1 / float64(rankOffset+i+1)
+	}
+	for i, hit := range relevant {
+		scores[hit.Row] += 1 / float64(rankOffset+i+1)
 	}
 	s.ranking.reset(s.reader, k)
 	for row, score := range scores {
@@ -32,23 +43,25 @@ func (s *search) fused(ctx context.Context, k int) ([]scored, error) {
 	return s.ranking.sorted(), nil
 }
 
-// relevant returns up to k rows whose metadata is most relevant to the text of the query. They
-// are valid until the next call.
-func (s *search) relevant(ctx context.Context, k int) ([]scored, error) {
+// relevant returns up to k rows whose metadata is most relevant to the text of the query.
+func (s *search) relevant(ctx context.Context, k int) ([]textsearch.Hit, error) {
 	r := s.reader
-	rows := r.filters.Rows(nil, s.query.Text, r.rows, r.meta)
+	live := filter.FullBitmap(r.rows)
+	if s.anyDead() {
+		for row := range r.rows {
+			if !r.alive(row) {
+				live.Unset(row)
+			}
+		}
+	}
+	matches := slices.Clone(live)
 	if s.matches != nil {
-		rows.And(s.matches)
+		matches.And(s.matches)
 	}
-	s.ranking.reset(r, k)
-	checked := 0
-	for row := range rows.All {
-		if checked++; checked%batch == 0 && ctx.Err() != nil {
-			return nil, ctx.Err()
-		}
-		if r.alive(row) {
-			s.ranking.add(row, s.query.Text.Score(r.meta(row)))
-		}
+	rows := []textsearch.Segment{{Index: &r.metadata.Index, Source: r.meta, Rows: r.rows, Live: live, Matches: matches}}
+	run, err := textsearch.Run(ctx, s.query.Text, rows, &r.metadata.vocabulary)
+	if err != nil {
+		return nil, err
 	}
-	return s.ranking.sorted(), ctx.Err()
+	return run.Best(ctx, k)
 }

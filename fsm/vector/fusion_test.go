@@ -7,14 +7,16 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	textsearch "github.com/kissvdb/kissvdb/fsm/search"
 )
 
-// plainFused is the reference implementation of a hybrid search.
-func plainFused(r *Reader, q *Query) []Hit {
+// plainFused is the reference implementation of a hybrid search. relevant has the metadata that
+// matches the text, best first.
+func plainFused(r *Reader, q *Query, relevant []string) []Hit {
 	near := answer(plainOrder(r, q.Vector), &Query{K: int(r.rows), Filter: q.Filter})
-	about := slices.DeleteFunc(slices.Clone(near), func(h Hit) bool { return !q.Text.MatchString(h.Meta) })
+	about := slices.DeleteFunc(slices.Clone(near), func(h Hit) bool { return !slices.Contains(relevant, h.Meta) })
 	slices.SortFunc(about, func(a, b Hit) int {
-		return cmp.Or(cmp.Compare(q.Text.Score(b.Meta), q.Text.Score(a.Meta)), cmp.Compare(a.ID, b.ID))
+		return cmp.Or(cmp.Compare(slices.Index(relevant, a.Meta), slices.Index(relevant, b.Meta)), cmp.Compare(a.ID, b.ID))
 	})
 	if q.MinScore != nil {
 		near = slices.DeleteFunc(near, func(h Hit) bool { return h.Score < *q.MinScore })
@@ -42,6 +44,15 @@ func TestFused(t *testing.T) {
 	r := f.reader(t, 3)
 	rng := rand.New(rand.NewPCG(4, 5))
 	least := 0.1
+	questions := []struct {
+		text     string
+		relevant []string
+	}{
+		{"¿Qué hay mañana?", []string{texts[1], texts[2], texts[0]}},
+		{"niños", []string{texts[3], texts[0]}},
+		{"mañana -niño", []string{texts[1], texts[2]}},
+		{"nada", nil},
+	}
 	for i := range 50 {
 		for _, q := range []Query{
 			{},
@@ -50,8 +61,9 @@ func TestFused(t *testing.T) {
 			{MinScore: &least},
 		} {
 			q.Vector, q.K, q.Exact = f.vector(rng, i), 1+rng.IntN(fusedRows), true
-			q.Text = parseFilter(t, []string{`{"$text":"Mañana"}`, `{"$text":"manana nino"}`, `{"$text":"nada"}`}[i%3])
-			if got, want := nearest(t, r, &q), plainFused(r, &q); !sameHits(got, want) {
+			c := questions[i%len(questions)]
+			q.Text, _ = textsearch.Parse(c.text, "spanish", nil)
+			if got, want := nearest(t, r, &q), plainFused(r, &q, c.relevant); !sameHits(got, want) {
 				t.Fatalf("%+v:\n%v, want\n%v", q, head(got), head(want))
 			}
 		}

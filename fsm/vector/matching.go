@@ -80,7 +80,7 @@ func (d *data) matching(f *filter.Filter, limit int, now uint64) []uint32 {
 	last := "" // highest id among the best limit matches; empty until there are enough
 	for row := range d.rows {
 		p := d.point(row)
-		if d.diedAt(row) != 0 || d.expired(row, now) || last != "" && p.id > last || !f.MatchString(p.meta) {
+		if d.diedAt(row) != 0 || d.expired(row, now) || last != "" && p.id > last || !f.Match(p.id, p.meta) {
 			continue
 		}
 		if found = append(found, row); len(found) == 2*limit {

@@ -252,7 +252,7 @@ func near(a, b float64) bool { return math.Abs(a-b) <= 1e-6*max(1, math.Abs(a), 
 func (w oracle) search(q *Query, metric record.Metric) []Hit {
 	var hits []Hit
 	for _, p := range w {
-		if q.Filter != nil && !q.Filter.Match([]byte(p.Meta)) {
+		if q.Filter != nil && !q.Filter.Match(p.ID, p.Meta) {
 			continue
 		}
 		score := product(q.Vector, p.Vector)

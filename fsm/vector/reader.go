@@ -4,6 +4,7 @@ import (
 	"iter"
 
 	"github.com/kissvdb/kissvdb/fsm/filter"
+	textsearch "github.com/kissvdb/kissvdb/fsm/search"
 	"github.com/kissvdb/kissvdb/fsm/vector/hnsw"
 	"github.com/kissvdb/kissvdb/fsm/vector/sq8"
 )
@@ -21,7 +22,13 @@ type Reader struct {
 	bytes      int64  // of the file
 	records    uint64 // in the file
 	index      *index
-	filters    *filter.Index // over the metadata of the rows
+	metadata   *metadataIndex
+}
+
+// metadataIndex is what searches derive from the metadata of the rows.
+type metadataIndex struct {
+	filter.Index
+	vocabulary textsearch.Vocabulary
 }
 
 // index is the set of graphs of a collection. It is immutable.
@@ -44,7 +51,7 @@ type codes struct {
 // Point.Load before using their vectors.
 func (r *Reader) Points(f *filter.Filter) iter.Seq[Point] {
 	return func(yield func(Point) bool) {
-		for row := range r.filters.Rows(nil, f, r.rows, r.meta).All {
+		for row := range r.metadata.Rows(nil, f, r.rows, r.meta).All {
 			if !r.alive(row) {
 				continue
 			}

@@ -56,8 +56,11 @@ func (r *Reader) Search(ctx context.Context, q *Query) ([]Hit, error) {
 	return hits, nil
 }
 
-// meta returns the metadata of a row.
-func (r *Reader) meta(row uint32) string { return r.point(row).meta }
+// meta is the filter.Source of the rows.
+func (r *Reader) meta(row uint32) (id, meta string) {
+	p := r.point(row)
+	return p.id, p.meta
+}
 
 // check returns an error if a query is invalid for the collection.
 func (r *Reader) check(q *Query) error {
@@ -166,7 +169,7 @@ func (s *search) begin(r *Reader, q *Query) {
 func (s *search) run(ctx context.Context) ([]scored, error) {
 	if s.query.Filter != nil {
 		r := s.reader
-		s.bitmap = r.filters.Rows(s.bitmap, s.query.Filter, r.rows, r.meta)
+		s.bitmap = r.metadata.Rows(s.bitmap, s.query.Filter, r.rows, r.meta)
 		s.matches, s.count = s.bitmap, s.bitmap.Count()
 		if s.count == 0 {
 			return nil, ctx.Err()
@@ -182,7 +185,7 @@ func (s *search) run(ctx context.Context) ([]scored, error) {
 // best returns the best k rows, or all if there are fewer, best first. They are valid
 // until the next call. k must not exceed s.count.
 func (s *search) best(ctx context.Context, k int) ([]scored, error) {
-	if s.query.Text != nil {
+	if s.query.Text != nil && s.query.Text.Ranks() {
 		return s.fused(ctx, k)
 	}
 	return s.nearest(ctx, k)

@@ -49,7 +49,7 @@ func (f *fixture) reader(tb testing.TB, seed uint64) *Reader {
 		id := fmt.Sprintf("%d-%d", names[i], i)
 		t.add(newPoint([]byte(id), []byte(meta(rng, i))), record.AppendVector(nil, f.vector(rng, i)), 0, extent{})
 	}
-	r := &Reader{table: t, name: "test", offset: readAt, filters: &filter.Index{}, index: &index{}}
+	r := &Reader{table: t, name: "test", offset: readAt, metadata: &metadataIndex{}, index: &index{}}
 	for row := range r.rows {
 		switch {
 		case rng.Float64() < f.dead:
@@ -158,7 +158,7 @@ func answer(order []Hit, q *Query) []Hit {
 		if len(hits) == q.K {
 			break
 		}
-		if !q.Filter.MatchString(h.Meta) {
+		if !q.Filter.Match(h.ID, h.Meta) {
 			continue
 		}
 		if q.GroupBy != "" {

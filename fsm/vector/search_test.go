@@ -210,7 +210,7 @@ func checkHits(t *testing.T, r *Reader, q *Query, hits []Hit) {
 		if want := plainScore(r.metric, q.Vector, valuesOf(r, row)); h.Score != want {
 			t.Fatalf("%s has score %v, want %v", h.ID, h.Score, want)
 		}
-		if h.Meta != r.point(row).meta || !q.Filter.MatchString(h.Meta) {
+		if h.Meta != r.point(row).meta || !q.Filter.Match(h.ID, h.Meta) {
 			t.Fatalf("%s has meta %s", h.ID, h.Meta)
 		}
 		if i > 0 && (hits[i-1].Score < h.Score || hits[i-1].Score == h.Score && hits[i-1].ID >= h.ID) {

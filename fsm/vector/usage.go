@@ -7,7 +7,7 @@ const idBytes = 40
 
 // memory estimates the memory of the collection without its graphs.
 func (r *Reader) memory() int64 {
-	size := r.text + idBytes*int64(r.live) + r.filters.Bytes()
+	size := r.text + idBytes*int64(r.live) + r.metadata.Bytes() + r.metadata.vocabulary.Bytes()
 	for _, c := range r.chunks {
 		rows := int64(len(c.points))
 		if c.vectors.Load() != nil {

@@ -30,6 +30,7 @@ package vector
 import (
 	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	textsearch "github.com/kissvdb/kissvdb/fsm/search"
 )
 
 // Info describes a collection on this node.
@@ -80,9 +81,9 @@ type Query struct {
 	Exact  bool           // compare with every point instead of using graphs
 	Ef     int            // number of candidates in a graph; 0 = depends on K
 
-	// Text, if not nil, also ranks points by the relevance of their metadata to the $text in
-	// it. Hits are then the best of both rankings, and their scores are fused ones.
-	Text *filter.Filter
+	// Text, if it is not nil and Ranks, also ranks points by the relevance of their metadata. Hits
+	// are then the best of both rankings, and their scores are fused ones.
+	Text *textsearch.Query
 
 	MinScore *float64 // leave out points whose score for Vector is lower; nil = none
 

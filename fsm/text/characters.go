@@ -1,4 +1,4 @@
-package filter
+package text
 
 import (
 	"strings"
@@ -115,6 +115,12 @@ func classify(r rune) character {
 func isDiacritic(r rune) bool {
 	return unicode.IsMark(r) && r != '\u3099' && r != '\u309a' &&
 		unicode.In(r, unicode.Inherited, unicode.Cyrillic, unicode.Hebrew, unicode.Arabic, unicode.Syriac)
+}
+
+// IsUnspaced reports whether a word is of a script without spaces.
+func IsUnspaced(word string) bool {
+	first, _ := utf8.DecodeRuneInString(word)
+	return characters().lookup(first).role == unspaced
 }
 
 func isArabic(r rune) bool { return unicode.Is(unicode.Arabic, r) }

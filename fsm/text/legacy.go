@@ -1,35 +1,22 @@
-package filter
+package text
 
 import (
-	"iter"
 	"sync"
 	"unicode"
-	"unsafe"
 
 	"golang.org/x/text/unicode/norm"
 )
 
-// legacyWords is words as record format 5 defines it. It decides the deletes of that format
-// and must not change, mistakes included.
-func legacyWords(value string) iter.Seq[string] {
-	return func(yield func(word string) bool) {
-		p := legacySplitter{yield: yield, word: append(make([]byte, 0, 64), '"')}
-		for text := range texts(value) {
-			p.split(text)
-			if p.stopped {
-				return
-			}
+// SplitLegacy calls visit for the words of a text as record format 5 defines them. Each is valid
+// during the call. It decides the deletes of that format and must not change, mistakes included.
+func SplitLegacy(text string, visit func(word string)) {
+	word := make([]byte, 0, 64)
+	end := func() {
+		if len(word) > 0 {
+			visit(view(word))
 		}
+		word = word[:0]
 	}
-}
-
-type legacySplitter struct {
-	yield   func(word string) bool
-	word    []byte // a quote and the current word so far
-	stopped bool
-}
-
-func (p *legacySplitter) split(text string) {
 	previous := legacySeparator // if it is of a script without spaces
 	table := legacyTable()
 	for _, r := range norm.NFKC.String(text) {
@@ -42,32 +29,23 @@ func (p *legacySplitter) split(text string) {
 		case r == legacyAccent:
 			continue
 		case r == legacySeparator:
-			p.end()
+			end()
 		case isLegacyUnspaced(r):
-			p.end()
+			end()
 			if previous != legacySeparator {
-				p.word = appendFolded(appendFolded(p.word, previous), r)
-				p.end()
+				word = appendFolded(appendFolded(word, previous), r)
+				end()
 			}
-			p.word = appendFolded(p.word, r)
-			p.end()
+			word = appendFolded(word, r)
+			end()
 			previous = r
 			continue
 		default:
-			p.word = appendFolded(p.word, r)
+			word = appendFolded(word, r)
 		}
 		previous = legacySeparator
 	}
-	p.end()
-}
-
-// end yields the current word, if there is one.
-func (p *legacySplitter) end() {
-	if len(p.word) > 1 && !p.stopped {
-		p.word = append(p.word, '"')
-		p.stopped = !p.yield(unsafe.String(&p.word[0], len(p.word)))
-	}
-	p.word = p.word[:1]
+	end()
 }
 
 func isLegacyUnspaced(r rune) bool {

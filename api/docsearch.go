@@ -1,0 +1,146 @@
+package api
+
+import (
+	"strconv"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/kissvdb/kissvdb/fsm/doc"
+	"github.com/kissvdb/kissvdb/fsm/filter"
+	textsearch "github.com/kissvdb/kissvdb/fsm/search"
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+// maxSearchOffset is the most hits that a search skips.
+const maxSearchOffset = 10_000
+
+// textMembers are the members that describe a text to search for, among documents or vectors.
+type textMembers struct {
+	Text     optionalText  `json:"text"`
+	Language optionalText  `json:"language"`
+	In       weightsMember `json:"in"`
+}
+
+func (m *textMembers) parse() (*textsearch.Query, error) {
+	return textsearch.Parse(string(m.Text), string(m.Language), m.In)
+}
+
+// weightsMember is paths with their weights; nil = missing or null.
+type weightsMember map[string]float64
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (m *weightsMember) UnmarshalJSON(v []byte) error {
+	if isNull(v) {
+		return nil
+	}
+	const want = `an object of fields and weights, such as {"title":3,"body":1}`
+	if v[0] != '{' {
+		return mustBe(want, v)
+	}
+	*m = weightsMember{}
+	for path, weight := range members(v) {
+		if weight.Kind() != '0' {
+			return mustBe(want, v)
+		}
+		(*m)[string(path)], _ = strconv.ParseFloat(string(weight), 64) // out of range is infinite, and refused later
+	}
+	return nil
+}
+
+// facetsMember is paths; nil = missing or null.
+type facetsMember []string
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (m *facetsMember) UnmarshalJSON(v []byte) (err error) {
+	if isNull(v) {
+		return nil
+	}
+	if *m, err = decodeStrings(v); err != nil {
+		return err
+	}
+	return textsearch.CheckFacets(*m)
+}
+
+type docSearchBody struct {
+	textMembers
+	filterMembers
+	Fields    fieldsMember `json:"fields"`
+	Limit     optionalUint `json:"limit"`
+	Offset    optionalUint `json:"offset"`
+	Facets    facetsMember `json:"facets"`
+	Highlight optionalBool `json:"highlight"`
+}
+
+func (h *docHandlers) search(w *response, r *request) error {
+	body, err := r.readJSON()
+	if err != nil {
+		return err
+	}
+	q, fields, err := decodeDocSearch(body, h.limits)
+	if err != nil {
+		return err
+	}
+	results, offset, err := h.store.Search(r.deadline(), r.collection, q, r.level)
+	if err != nil {
+		return err
+	}
+	return w.replyChunked(offset, newDocHits(results, fields, q.Facets != nil))
+}
+
+func decodeDocSearch(v jsontext.Value, l *limits) (q *doc.Search, fields *filter.Fields, err error) {
+	var where compactFilter
+	body := docSearchBody{filterMembers: where.members()}
+	if err := decodeObject(v, "the body", &body); err != nil {
+		return nil, nil, err
+	}
+	if body.Offset.Value > maxSearchOffset {
+		return nil, nil, fault.New(fault.InvalidArgument, "offset is %d, and may be at most %d; narrow the search by a filter", body.Offset.Value, maxSearchOffset)
+	}
+	q = &doc.Search{Offset: int(body.Offset.Value), Facets: body.Facets, Highlight: bool(body.Highlight)}
+	if q.Limit, err = pageSize(body.Limit, l); err != nil {
+		return nil, nil, err
+	}
+	if q.Text, err = body.textMembers.parse(); err != nil {
+		return nil, nil, err
+	}
+	q.Filter, err = where.parse("filter", l)
+	return q, body.Fields.fields, err
+}
+
+type docHits struct {
+	Hits   []docHit                `json:"hits"`
+	Count  int                     `json:"count"`
+	Facets map[string][]facetValue `json:"facets,omitzero"`
+}
+
+type docHit struct {
+	ID         string                        `json:"id"`
+	Score      float64                       `json:"score"`
+	Doc        projection                    `json:"doc"`
+	Revision   uint64                        `json:"revision"`
+	ExpiresAt  uint64                        `json:"expires_at_ms,omitzero"`
+	Highlights map[string][]textsearch.Range `json:"highlights,omitzero"`
+}
+
+type facetValue struct {
+	Value rawJSON `json:"value"`
+	Count int     `json:"count"`
+}
+
+func newDocHits(results *doc.Results, fields *filter.Fields, withFacets bool) *docHits {
+	out := &docHits{Hits: make([]docHit, len(results.Hits)), Count: results.Count}
+	for i, hit := range results.Hits {
+		found := newFoundDoc(hit.Item, fields)
+		out.Hits[i] = docHit{found.ID, hit.Score, found.Doc, found.Revision, found.ExpiresAt, hit.Highlights}
+	}
+	if withFacets {
+		out.Facets = map[string][]facetValue{}
+	}
+	for path, values := range results.Facets {
+		out.Facets[path] = make([]facetValue, len(values))
+		for i, v := range values {
+			out.Facets[path][i] = facetValue{rawJSON(v.Value), v.Count}
+		}
+	}
+	return out
+}

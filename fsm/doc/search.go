@@ -1,0 +1,89 @@
+package doc
+
+import (
+	"context"
+
+	"github.com/kissvdb/kissvdb/fsm/filter"
+	"github.com/kissvdb/kissvdb/fsm/search"
+	"github.com/kissvdb/kissvdb/fsm/state"
+)
+
+// Search asks for documents by their relevance to a text.
+type Search struct {
+	Text      *search.Query
+	Filter    *filter.Filter // nil = all
+	Offset    int            // hits to skip
+	Limit     int            // at least 1
+	Facets    []string       // paths whose values are counted
+	Highlight bool
+}
+
+// Results is the answer to a Search.
+type Results struct {
+	Hits   []Hit
+	Count  int // of all matches
+	Facets map[string][]search.FacetValue
+}
+
+// Hit is a document that a Search has found.
+type Hit struct {
+	Item       *state.Item
+	Score      float64
+	Highlights map[string][]search.Range // nil unless they were requested
+}
+
+// Search returns the matches with the highest scores, and by id for equal scores. The error is
+// that of ctx.
+func (r *Reader) Search(ctx context.Context, q *Search) (*Results, error) {
+	segments := make([]search.Segment, len(r.segments))
+	for i, s := range r.segments {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		n, source, live := uint32(len(r.rows(i))), r.source(i), r.liveRows(i)
+		segments[i] = search.Segment{Index: &s.index, Source: source, Rows: n, Live: live, Matches: s.index.Rows(nil, q.Filter, n, source)}
+		segments[i].Matches.And(live)
+	}
+	run, err := search.Run(ctx, q.Text, segments, r.vocabulary)
+	if err != nil {
+		return nil, err
+	}
+	results := &Results{Facets: map[string][]search.FacetValue{}}
+	for i := range segments {
+		results.Count += segments[i].Matches.Count()
+	}
+	if results.Hits, err = r.first(ctx, q, run, segments); err != nil {
+		return nil, err
+	}
+	results.Hits = results.Hits[min(q.Offset, len(results.Hits)):]
+	for i := 0; q.Highlight && i < len(results.Hits) && ctx.Err() == nil; i++ {
+		hit := &results.Hits[i]
+		hit.Highlights = run.Highlights(idOf(hit.Item), hit.Item.Value())
+	}
+	for _, path := range q.Facets {
+		if results.Facets[path], err = run.Facet(ctx, path); err != nil {
+			return nil, err
+		}
+	}
+	return results, ctx.Err()
+}
+
+// first returns the hits up to the end of the requested page.
+func (r *Reader) first(ctx context.Context, q *Search, run *search.Search, segments []search.Segment) (hits []Hit, err error) {
+	if q.Text.Ranks() {
+		best, err := run.Best(ctx, q.Offset+q.Limit)
+		for _, h := range best {
+			hits = append(hits, Hit{Item: r.rows(h.Segment)[h.Row].item, Score: h.Score})
+		}
+		return hits, err
+	}
+	p := page{limit: q.Offset + q.Limit}
+	for i := 0; i < len(segments) && ctx.Err() == nil; i++ {
+		r.collect(&p, r.segments[i], r.rows(i), segments[i].Matches)
+	}
+	p.trim()
+	for _, entry := range p.entries {
+		hits = append(hits, Hit{Item: entry.item})
+	}
+	return hits, ctx.Err()
+}

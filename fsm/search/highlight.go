@@ -1,0 +1,80 @@
+package search
+
+import (
+	"cmp"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/kissvdb/kissvdb/fsm/filter"
+	"github.com/kissvdb/kissvdb/fsm/text"
+)
+
+// Range is a part of a string: from its first code point to before another.
+type Range [2]int
+
+// Highlights returns where the words and phrases of the query occur in a document: for the path of
+// each such string, ranges that ascend and do not overlap. See filter.NamedTexts for the paths.
+func (s *Search) Highlights(id, doc string) map[string][]Range {
+	var (
+		all      = map[string][]Range{}
+		splitter = text.Splitter{Offsets: true}
+		matchers []phraseMatcher
+		ranges   []Range // in bytes
+	)
+	for _, p := range s.query.phrases {
+		if !p.excluded {
+			matchers = append(matchers, phraseMatcher{sequence: p.sequence})
+		}
+	}
+	visit := func(t *text.Token) {
+		for i := range s.clauses {
+			if c := &s.clauses[i]; c.loose && (c.share(t.Word) > 0 || c.variants[t.Term] > 0) {
+				ranges = append(ranges, Range{t.From, t.To})
+				break
+			}
+		}
+		for i := range matchers {
+			if from, found := matchers[i].step(t); found {
+				ranges = append(ranges, Range{from, t.To})
+			}
+		}
+	}
+	for _, f := range s.query.fields {
+		filter.NamedTexts(id, doc, f.path, func(path []byte, value string) {
+			for i := range matchers {
+				matchers[i].reset()
+			}
+			ranges = nil
+			if splitter.Split(value, visit); ranges != nil {
+				all[string(path)] = inCodePoints(merged(ranges), value)
+			}
+		})
+	}
+	return all
+}
+
+// merged sorts ranges, and joins those that overlap or touch.
+func merged(ranges []Range) []Range {
+	slices.SortFunc(ranges, func(x, y Range) int { return cmp.Compare(x[0], y[0]) })
+	joined := ranges[:1]
+	for _, r := range ranges[1:] {
+		if last := &joined[len(joined)-1]; r[0] <= last[1] {
+			last[1] = max(last[1], r[1])
+		} else {
+			joined = append(joined, r)
+		}
+	}
+	return joined
+}
+
+// inCodePoints converts ascending ranges of the bytes of a string in place.
+func inCodePoints(ranges []Range, value string) []Range {
+	at, count := 0, 0
+	for i := range ranges {
+		for j, offset := range ranges[i] {
+			at, count = offset, count+utf8.RuneCountInString(value[at:offset])
+			ranges[i][j] = count
+		}
+	}
+	return ranges
+}

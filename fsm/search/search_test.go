@@ -1,0 +1,241 @@
+package search
+
+import (
+	"encoding/json"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/kissvdb/kissvdb/fsm/cache"
+	"github.com/kissvdb/kissvdb/fsm/filter"
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+// row is a version of a document.
+type row struct {
+	id, doc string
+	dead    bool
+}
+
+// collection is rows in segments, with their indexes.
+type collection struct {
+	rows        []row
+	segmentRows int
+	cache       *cache.Cache
+	indexes     []*filter.Index
+	vocabulary  Vocabulary
+}
+
+// newCollection returns a collection of documents whose ids are their numbers.
+func newCollection(docs ...string) *collection {
+	c := &collection{segmentRows: 4096}
+	for i, doc := range docs {
+		c.rows = append(c.rows, row{id: strconv.Itoa(i), doc: doc})
+	}
+	return c
+}
+
+func quoted(texts ...string) (docs []string) {
+	for _, s := range texts {
+		doc, _ := json.Marshal(s)
+		docs = append(docs, string(doc))
+	}
+	return docs
+}
+
+// answer is the result of a search.
+type answer struct {
+	ids    []string
+	scores []float64
+	count  int
+	search *Search
+}
+
+func (c *collection) search(t testing.TB, q *Query, f *filter.Filter, k int) (a answer) {
+	t.Helper()
+	var segments []Segment
+	for rows := range slices.Chunk(c.rows, c.segmentRows) {
+		if len(c.indexes) == len(segments) {
+			c.indexes = append(c.indexes, &filter.Index{Cache: c.cache})
+		}
+		s := Segment{Index: c.indexes[len(segments)], Rows: uint32(len(rows)), Live: filter.FullBitmap(uint32(len(rows)))}
+		s.Source = func(i uint32) (id, doc string) { return rows[i].id, rows[i].doc }
+		for i := range rows {
+			if rows[i].dead {
+				s.Live.Unset(uint32(i))
+			}
+		}
+		s.Matches = s.Index.Rows(nil, f, s.Rows, s.Source)
+		s.Matches.And(s.Live)
+		segments = append(segments, s)
+	}
+	var err error
+	if a.search, err = Run(t.Context(), q, segments, &c.vocabulary); err != nil {
+		t.Fatal(err)
+	}
+	hits, err := a.search.Best(t.Context(), k)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, h := range hits {
+		id, _ := segments[h.Segment].Source(h.Row)
+		a.ids, a.scores = append(a.ids, id), append(a.scores, h.Score)
+	}
+	for _, s := range segments {
+		a.count += s.Matches.Count()
+	}
+	return a
+}
+
+func mustParse(t testing.TB, input, language string, weights map[string]float64) *Query {
+	t.Helper()
+	q, err := Parse(input, language, weights)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return q
+}
+
+// TestQueries has, for some texts, queries and the numbers of their hits in order.
+func TestQueries(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		language string
+		texts    []string
+		queries  map[string]string
+	}{
+		{"", []string{"error E4711 in the pump", "an error in the valve", "what does the manual mean", "well-known e-mail error"}, map[string]string{
+			"error E4711": "0 1 3", "error -pump": "1 3", "error -e-mail": "0 1", "error -mail-e": "0 1 3", "error - pump": "0 1 3",
+			"error --pump": "0 1 3", "well-known": "3", `"error in"`: "1", `“error in” pump`: "1", `error -"in the"`: "3", `"in error"`: "",
+			`"error in`: "0 1 3", `27" valve 24" pump`: "0 1", `"the v*"`: "1", `error -p*`: "1 3", "m*": "2 3", "m *": "", "E4712": "",
+			"erorr": "0 1 3", "pumps": "0", "pimp": "", `"erorr"`: "", "error -valvo": "0 1 3", `"pump" valve`: "0",
+		}},
+		{"", []string{"replication", "replicatoin", "duplication", "implications"}, map[string]string{
+			"replication": "0", "replicaton": "0 1", "reppllication": "0", "duplicatoin": "2 1", "dupliation": "2",
+		}},
+		{"", []string{"cart wheel", "car wheel", "carton wheel"}, map[string]string{"car*": "1 0 2", "car": "1"}},
+		{"english", []string{"the dog runs", "the dogs running", "to be or not to be", "a dying sky", "skies die"}, map[string]string{
+			"running": "1 0", "dog": "0 1", "what is the dog": "0 1", "to be": "2", "the -dog": "", `"dog"`: "0", `"the dogs"`: "1",
+			"dies": "4 3", "runs -dogs": "", `runs -"dogs"`: "0", "runnign": "1",
+		}},
+		{"spanish", []string{"la información", "las informaciones", "un té", "te hablábamos"}, map[string]string{
+			"información": "0 1", "informacion": "0 1", "informaciones": "1 0", "hablar": "3", "el té": "2 3", "te hablan": "3",
+		}},
+		{"french", []string{"les chevaux", "elles sont mangées", "la première"}, map[string]string{"cheval": "0", "mangee": "1", "premiers": "2"}},
+		{"german", []string{"die Häuser", "große Straßen"}, map[string]string{"das Haus": "0", "strasse": "1"}},
+		{"russian", []string{"новые книги"}, map[string]string{"книгами": "0"}},
+		{"turkish", []string{"kitapları", "gözlerimiz"}, map[string]string{"kitap": "0", "göz": "1"}},
+		{"", []string{"東京都の天気", "京都の東京", "CO₂ levels¹ rise"}, map[string]string{
+			"東京都": "1 0", `"東京都"`: "0", "天気 -東京都": "", "京都 -東京都": "1", `"co2 levels"`: "2", `"co 2 levels"`: "2", `"co levels"`: "",
+		}},
+	} {
+		docs := newCollection(quoted(c.texts...)...)
+		for input, want := range c.queries {
+			a := docs.search(t, mustParse(t, input, c.language, nil), nil, 10)
+			if got := strings.Join(a.ids, " "); got != want || a.count != len(a.ids) {
+				t.Errorf("%s finds %q of %d, want %q", input, got, a.count, want)
+			}
+		}
+	}
+}
+
+func TestFields(t *testing.T) {
+	t.Parallel()
+	c := newCollection(`{"title":"go","body":"raft log"}`, `{"title":"raft","body":"go log"}`, `{"tags":["raft","log"]}`)
+	for _, test := range []struct {
+		input   string
+		weights map[string]float64
+		want    string
+	}{
+		{"raft", map[string]float64{"title": 3, "body": 1}, "1 0"},
+		{"raft", map[string]float64{"title": 1, "body": 1e300}, "0 1"},
+		{"raft", map[string]float64{"tags": 1e-300}, "2"},
+		{"1", map[string]float64{"$id": 1}, "1"},
+		{"log -go", map[string]float64{"body": 1}, "0"},
+		{`"raft log"`, nil, "0"}, // not across strings
+		{"title", nil, ""},
+	} {
+		if got := strings.Join(c.search(t, mustParse(t, test.input, "", test.weights), nil, 10).ids, " "); got != test.want {
+			t.Errorf("%s in %v finds %q, want %q", test.input, test.weights, got, test.want)
+		}
+	}
+}
+
+// TestGoldenScores pins the bits of scores, which must be equal on all processors.
+func TestGoldenScores(t *testing.T) {
+	t.Parallel()
+	c := newCollection(`{"t":"dogs run","b":"a dog and a cat"}`, `{"t":"cats","b":"running dogs, barking dogs"}`, `{"b":"catalog"}`)
+	a := c.search(t, mustParse(t, "dog cat* barkign", "english", map[string]float64{"t": 2.7, "b": 0.3}), nil, 10)
+	if got := fmt.Sprint(a.ids, a.scores); got != "[0 1 2] [0.7324322653585114 0.553494966836297 0.050649840384721756]" {
+		t.Errorf("the hits are %s", got)
+	}
+	for x := 1.0; x < 1e12; x *= 1.37 {
+		if math.Abs(log(x)-math.Log(x)) > 1e-14 {
+			t.Errorf("log(%v) = %v", x, log(x))
+		}
+	}
+}
+
+func TestHighlights(t *testing.T) {
+	t.Parallel()
+	const doc = `{"title":"😀 Mañana \"runs\"","a":{"list":[7,"to run in the rain",{"x":"東京都"}]},"run":"in","none":"the sun"}`
+	for input, want := range map[string]string{
+		"manana running": "map[a.list.1:[[3 6]] title:[[2 8] [10 14]]]",
+		`"in the" rai*`:  "map[a.list.1:[[7 13] [14 18]]]",
+		"東京都 manama":     "map[a.list.2.x:[[0 3]] title:[[2 8]]]",
+		"-moon":          "map[]",
+	} {
+		a := newCollection(doc).search(t, mustParse(t, input, "english", nil), nil, 1)
+		if got := fmt.Sprint(a.search.Highlights("0", doc)); got != want {
+			t.Errorf("%s highlights %s, want %s", input, got, want)
+		}
+	}
+}
+
+func TestRefusals(t *testing.T) {
+	t.Parallel()
+	var many strings.Builder
+	for i := range maxWords + 1 {
+		fmt.Fprint(&many, i, " ")
+	}
+	for _, c := range []struct {
+		input, language string
+		weights         map[string]float64
+	}{
+		{many.String(), "", nil}, {"a", "en", nil}, {"a", "", map[string]float64{}}, {"a", "", map[string]float64{"": 1}},
+		{"a", "", map[string]float64{"$": 1}}, {"a", "", map[string]float64{"a": 0}}, {"a", "", map[string]float64{"a": math.Inf(1)}},
+	} {
+		if _, err := Parse(c.input, c.language, c.weights); !fault.Is(err, fault.InvalidArgument) {
+			t.Errorf("%.20s in %q and %v: %v", c.input, c.language, c.weights, err)
+		}
+	}
+	mustParse(t, `"`+strings.Repeat("㍿", maxTextBytes/3-1)+`"`, "", nil) // four words each
+	mustParse(t, strings.Repeat("again ", 100_000), "", nil)
+}
+
+// FuzzSearch checks that any short text is a query in any language, that a search without a cache
+// has the same result, and that the highlights of a hit are within it.
+func FuzzSearch(f *testing.F) {
+	f.Add(`"ا* ا* ا* ا*" -x* runing`, "ا\u200cا ا\u200cا ا\u200cا running", uint8(3))
+	f.Add(`-"a b" “東京” 3" CO₂*`, "東京 co2", uint8(0))
+	f.Fuzz(func(t *testing.T, input, content string, language uint8) {
+		if len(input) > maxTextBytes || !utf8.ValidString(input) || !utf8.ValidString(content) {
+			return
+		}
+		q, docs := mustParse(t, input, languages[int(language)%len(languages)].name, nil), quoted(content, input)
+		a, uncached := newCollection(docs...).search(t, q, nil, 2), newCollection(docs...)
+		uncached.cache = cache.New()
+		uncached.cache.SetLimit(0)
+		if b := uncached.search(t, q, nil, 2); a.count != b.count || !slices.Equal(a.scores, b.scores) {
+			t.Fatalf("%+q in %+q: %+v with a cache, %+v without", input, content, a, b)
+		}
+		ranges := a.search.Highlights("0", docs[0])[""]
+		if slices.Contains(a.ids, "0") && (len(ranges) == 0 || ranges[len(ranges)-1][1] > utf8.RuneCountInString(content)) {
+			t.Fatalf("%+q in %+q has the highlights %v", input, content, ranges)
+		}
+	})
+}

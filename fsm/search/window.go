@@ -1,0 +1,189 @@
+package search
+
+import (
+	"context"
+
+	"github.com/kissvdb/kissvdb/fsm/filter"
+	"github.com/kissvdb/kissvdb/fsm/text"
+)
+
+// window is up to text.WindowRows rows of a segment. A search works on one at a time.
+type window struct {
+	segment int
+	first   uint32        // its first row in the segment
+	blocks  []text.Blocks // of each field
+	live    text.Set
+	matches filter.Bitmap // its part of Segment.Matches
+	scored  text.Set      // the rows with a clause that counts
+}
+
+// run is adjacent terms of a block that stand for a clause.
+type run struct {
+	block    *text.Block
+	from, to int32
+	field    int32
+	share    float32
+}
+
+// load divides the segments into windows, and finds or builds their blocks. Where the cache has
+// no room, it builds blocks with only the terms that the query may need.
+func (s *Search) load(ctx context.Context) error {
+	s.statistics.fields = make([]fieldStatistics, len(s.query.fields))
+	s.windows = make([]window, 0, len(s.segments))
+	relevant := s.relevant()
+	for i := range s.segments {
+		segment := &s.segments[i]
+		windows := s.addWindows(i)
+		for f, field := range s.query.fields {
+			blocks := segment.Index.Words(field.path, segment.Rows, segment.Source)
+			for row := uint32(0); row < segment.Rows; {
+				if err := ctx.Err(); err != nil {
+					return err
+				}
+				var b *text.Block
+				if len(blocks) > 0 {
+					b, blocks = blocks[0], blocks[1:]
+				} else {
+					b = text.BuildPartial(row, segment.Rows, segment.Source.Words(field.path), relevant)
+				}
+				w := &windows[row/text.WindowRows]
+				w.blocks[f], row = append(w.blocks[f], b), b.End
+				s.statistics.fields[f].add(b.Total(&w.live))
+			}
+		}
+	}
+	return nil
+}
+
+// addWindows adds the windows of a segment, and returns them.
+func (s *Search) addWindows(i int) []window {
+	segment, before := &s.segments[i], len(s.windows)
+	s.statistics.rows += segment.Live.Count()
+	for first := uint32(0); first < segment.Rows; first += text.WindowRows {
+		w := window{segment: i, first: first, blocks: make([]text.Blocks, len(s.query.fields))}
+		n := copy(w.live[:], segment.Live[first/64:])
+		w.matches = segment.Matches[first/64:][:n]
+		s.windows = append(s.windows, w)
+	}
+	return s.windows[before:]
+}
+
+// lookUp finds the postings of a clause, and counts its rows.
+func (s *Search) lookUp(c *clause) {
+	c.runs, c.ends, c.rows = make([]run, 0, len(s.windows)), make([]int, len(s.windows)), 0
+	for i := range s.windows {
+		w := &s.windows[i]
+		for field, blocks := range w.blocks {
+			for _, b := range blocks {
+				c.addRuns(b, field)
+			}
+		}
+		c.ends[i] = len(c.runs)
+		if len(c.runsOf(i)) == 0 {
+			continue
+		}
+		var rows text.Set
+		c.addRows(&rows, i)
+		bitmap(&rows).And(w.live[:])
+		c.rows += bitmap(&rows).Count()
+		if c.count > 0 {
+			bitmap(&w.scored).Or(rows[:])
+		}
+	}
+}
+
+func bitmap(s *text.Set) filter.Bitmap { return s[:] }
+
+// addRuns adds the terms of a block that stand for the clause.
+func (c *clause) addRuns(b *text.Block, field int) {
+	add := func(from, to int, share float64) {
+		if from < to {
+			c.runs = append(c.runs, run{b, int32(from), int32(to), int32(field), float32(share)})
+		}
+	}
+	from, to := b.Word(c.folded(), false)
+	add(from, to, exactShare)
+	if c.prefix {
+		_, end := b.Word(c.folded(), true)
+		add(to, end, prefixShare)
+	}
+	for term, share := range c.variants {
+		if i := b.Search(term); i < b.Terms() && b.Term(i) == term {
+			add(i, i+1, share)
+		}
+	}
+}
+
+// runsOf returns the runs in a window.
+func (c *clause) runsOf(window int) []run {
+	if window == 0 {
+		return c.runs[:c.ends[0]]
+	}
+	return c.runs[c.ends[window-1]:c.ends[window]]
+}
+
+// addRows adds the rows of a window that have the clause to dst, live or not.
+func (c *clause) addRows(dst *text.Set, window int) {
+	for _, r := range c.runsOf(window) {
+		r.block.AddTo(dst, int(r.from), int(r.to))
+	}
+}
+
+// match removes the rows that do not match from a window.
+func (s *Search) match(ctx context.Context, window int) error {
+	w := &s.windows[window]
+	if s.query.ranks {
+		w.matches.And(w.scored[:])
+	}
+	for i := range s.query.phrases {
+		p := &s.query.phrases[i]
+		var found text.Set
+		copy(found[:], w.matches)
+		for _, word := range p.words {
+			var rows text.Set
+			s.clauses[word].addRows(&rows, window)
+			bitmap(&found).And(rows[:])
+		}
+		if len(p.sequence) > 1 {
+			if err := s.verify(ctx, w, p, bitmap(&found)); err != nil {
+				return err
+			}
+		}
+		if p.excluded {
+			w.matches.AndNot(found[:])
+		} else {
+			w.matches.And(found[:])
+		}
+	}
+	return ctx.Err()
+}
+
+// verify removes the rows of a window in which a phrase does not occur from rows.
+func (s *Search) verify(ctx context.Context, w *window, p *phrase, rows filter.Bitmap) error {
+	var (
+		splitter text.Splitter
+		matcher  = phraseMatcher{sequence: p.sequence}
+		found    bool
+	)
+	step := func(t *text.Token) {
+		if !found {
+			_, found = matcher.step(t)
+		}
+	}
+	for row := range rows.All {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		found = false
+		for f := 0; f < len(s.query.fields) && !found; f++ {
+			for value := range s.segments[w.segment].Source.Texts(w.first+row, s.query.fields[f].path) {
+				matcher.reset()
+				splitter.Split(value, step)
+			}
+		}
+		if !found {
+			rows.Unset(row)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,186 @@
+package text
+
+import (
+	"cmp"
+	"hash/maphash"
+	"slices"
+	"strings"
+	"sync"
+)
+
+const (
+	// maxBuilderBytes ends a block early. A window of 100 words in each row stays below it.
+	maxBuilderBytes = 8 << 20
+	// termBytes and occurrenceBytes are the memory of a builder for each, with spare capacity.
+	termBytes       = 48
+	occurrenceBytes = 10
+)
+
+// Builder collects the terms of the rows of a block.
+type Builder struct {
+	splitter Splitter
+	keep     func(term string) bool
+	row      uint32 // the current one, within its window
+	lengths  []uint32
+
+	// slots is a hash table of terms, with linear probing. Unlike a map it allocates nothing for
+	// a term, and nearly all the time of a build is spent in it.
+	slots       []slot
+	seed        maphash.Seed
+	text        []byte // of all terms
+	terms       []builderTerm
+	occurrences []occurrence
+}
+
+type slot struct {
+	hash uint32
+	term uint32 // its index + 1; 0 = the slot is free
+}
+
+type builderTerm struct {
+	from, to uint32 // in Builder.text
+	postings uint32 // their number
+	last     uint32 // index of its last occurrence
+	row      uint32 // of that
+}
+
+// occurrence is a posting of a term.
+type occurrence struct {
+	term    uint32
+	posting Posting
+}
+
+var builders = sync.Pool{New: func() any { return &Builder{seed: maphash.MakeSeed()} }}
+
+// BuildPartial returns a block with only those terms that keep accepts. It has the rows from first
+// to end, or fewer. add adds the content of a row.
+func BuildPartial(first, end uint32, add func(b *Builder, row uint32), keep func(term string) bool) *Block {
+	return build(first, end, maxBuilderBytes, add, keep)
+}
+
+// build returns a block of the rows from first on. It ends at end, at the end of the window, or
+// when the builder has maxBytes. keep may be nil.
+func build(first, end uint32, maxBytes int, add func(b *Builder, row uint32), keep func(term string) bool) *Block {
+	b := builders.Get().(*Builder)
+	b.keep, b.lengths = keep, b.lengths[:0]
+	b.text, b.terms, b.occurrences = b.text[:0], b.terms[:0], b.occurrences[:0]
+	b.slots = append(b.slots[:0], make([]slot, 64)...)
+	for row := first; row < min(end, windowEnd(first)) && b.size() < maxBytes; row++ {
+		b.row, b.lengths = row%WindowRows, append(b.lengths, 0)
+		add(b, row)
+	}
+	block := b.pack(first)
+	b.keep = nil
+	builders.Put(b)
+	return block
+}
+
+// windowEnd returns the first row after the window of a row.
+func windowEnd(row uint32) uint32 { return row - row%WindowRows + WindowRows }
+
+func (b *Builder) size() int {
+	return len(b.text) + termBytes*len(b.terms) + occurrenceBytes*len(b.occurrences)
+}
+
+// AddText adds the tokens of a text to the current row.
+func (b *Builder) AddText(text string) {
+	b.lengths[len(b.lengths)-1] += uint32(b.splitter.Split(text, func(t *Token) { b.AddTerm(t.Term) }))
+}
+
+// AddTerm adds a term to the current row.
+func (b *Builder) AddTerm(term string) {
+	hash := uint32(maphash.String(b.seed, term))
+	s := b.find(hash, term)
+	if s.term == 0 {
+		if b.keep != nil && !b.keep(term) {
+			return
+		}
+		b.text = append(b.text, term...)
+		b.terms = append(b.terms, builderTerm{from: uint32(len(b.text) - len(term)), to: uint32(len(b.text))})
+		*s = slot{hash, uint32(len(b.terms))}
+	}
+	t := &b.terms[s.term-1]
+	if t.postings > 0 && t.row == b.row && b.occurrences[t.last].posting.Frequency() < maxFrequency {
+		b.occurrences[t.last].posting++
+		return
+	}
+	t.postings, t.last, t.row = t.postings+1, uint32(len(b.occurrences)), b.row
+	b.occurrences = append(b.occurrences, occurrence{s.term - 1, Posting(b.row * maxFrequency)})
+	if 2*len(b.terms) > len(b.slots) {
+		b.rehash()
+	}
+}
+
+// find returns the slot of a term, or the free one where it belongs.
+func (b *Builder) find(hash uint32, term string) *slot {
+	for i, mask := hash, uint32(len(b.slots)-1); ; i++ {
+		if s := &b.slots[i&mask]; s.term == 0 || s.hash == hash && b.term(s.term-1) == term {
+			return s
+		}
+	}
+}
+
+func (b *Builder) term(i uint32) string { return view(b.text[b.terms[i].from:b.terms[i].to]) }
+
+func (b *Builder) rehash() {
+	b.slots = append(b.slots[:0], make([]slot, 4*len(b.slots))...)
+	for i := range uint32(len(b.terms)) {
+		hash := uint32(maphash.String(b.seed, b.term(i)))
+		*b.find(hash, b.term(i)) = slot{hash, i + 1}
+	}
+}
+
+// pack returns the block.
+func (b *Builder) pack(first uint32) *Block {
+	block := &Block{
+		First: first, End: first + uint32(len(b.lengths)), Partial: b.keep != nil, cost: b.size(), lengths: slices.Clone(b.lengths),
+		starts: make([]start, 1, len(b.terms)+1), samples: make([]uint64, 0, len(b.terms)/sampleTerms+1),
+		postings: make([]Posting, len(b.occurrences)), sets: map[int]*Set{},
+	}
+	for _, length := range b.lengths {
+		block.length, block.nonEmpty = block.length+uint64(length), block.nonEmpty+uint64(min(length, 1))
+	}
+	var text strings.Builder
+	text.Grow(len(b.text))
+	next := make([]uint32, len(b.terms)) // where the next posting of each term goes
+	for i, t := range b.sorted() {
+		if i%sampleTerms == 0 {
+			block.samples = append(block.samples, t.key)
+		}
+		text.WriteString(b.term(t.term))
+		next[t.term] = block.starts[i].postings
+		block.starts = append(block.starts, start{uint32(text.Len()), next[t.term] + b.terms[t.term].postings})
+	}
+	block.text = text.String()
+	for _, o := range b.occurrences {
+		block.postings[next[o.term]] = o.posting
+		next[o.term]++
+	}
+	for i := range block.Terms() {
+		if postings := block.Postings(i); len(postings) >= denseRows {
+			block.sets[i] = new(Set)
+			block.sets[i].add(postings)
+		}
+	}
+	return block
+}
+
+type sortedTerm struct {
+	key  uint64
+	term uint32
+}
+
+// sorted returns the terms in byte order.
+func (b *Builder) sorted() []sortedTerm {
+	all := make([]sortedTerm, len(b.terms))
+	for i := range all {
+		all[i] = sortedTerm{abbreviate(b.term(uint32(i))), uint32(i)}
+	}
+	slices.SortFunc(all, func(x, y sortedTerm) int {
+		if x.key != y.key {
+			return cmp.Compare(x.key, y.key)
+		}
+		return strings.Compare(b.term(x.term), b.term(y.term))
+	})
+	return all
+}

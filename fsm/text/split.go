@@ -1,0 +1,194 @@
+package text
+
+import (
+	"unicode"
+	"unicode/utf8"
+	"unsafe"
+)
+
+// Splitter splits texts into tokens. It holds buffers, and its zero value is ready for use.
+//
+// A word is a run of letters, marks and digits, folded as classify defines. A compound, such as
+// CO₂, yields its parts as well as the whole. In scripts without spaces, each cluster is a word,
+// and so is each pair of adjacent clusters. So any part of a sentence has only words that the
+// sentence has.
+type Splitter struct {
+	Offsets bool // set Token.From and Token.To
+
+	visit    func(*Token)
+	token    Token
+	position int
+	term     []byte
+
+	// The state within a chunk.
+	chunk    normalized
+	word     []byte // the current word so far, or the last two clusters
+	part     int    // where its last part or cluster begins
+	unspaced bool   // it consists of clusters
+	first    int    // its position
+	from     int    // its start in chunk.text
+	partFrom int    // the start of its last part
+	to       int    // its end
+}
+
+// Split calls visit for the tokens of a text, each of which is valid during the call. It returns
+// the length of the text in positions.
+func (s *Splitter) Split(text string, visit func(*Token)) (length int) {
+	s.visit, s.position = visit, 0
+	for i := 0; i < len(text); i++ {
+		from, classes := i, byte(0)
+		for ; i < len(text) && byteClasses[text[i]] != 0; i++ {
+			classes |= byteClasses[text[i]]
+		}
+		switch {
+		case classes&nonASCII != 0:
+			s.splitChunk(text[from:i], from)
+		case classes != 0:
+			s.emitASCII(text[from:i], from, classes&upperCase != 0)
+		}
+	}
+	s.visit, s.token = nil, Token{}
+	return s.position
+}
+
+// The classes of bytes. A chunk is a run of bytes that have one; the others are ASCII separators.
+const (
+	lowerCase = 1 << iota // or a digit
+	upperCase
+	nonASCII
+)
+
+var byteClasses = func() (classes [256]byte) {
+	for c := range classes {
+		switch {
+		case c >= 'a' && c <= 'z', c >= '0' && c <= '9':
+			classes[c] = lowerCase
+		case c >= 'A' && c <= 'Z':
+			classes[c] = upperCase
+		case c >= utf8.RuneSelf:
+			classes[c] = nonASCII
+		}
+	}
+	return classes
+}()
+
+// emitASCII is splitChunk for ASCII letters and digits.
+func (s *Splitter) emitASCII(word string, offset int, hasUpper bool) {
+	if hasUpper {
+		s.term = append(s.term[:0], word...)
+		for i := range s.term {
+			s.term[i] |= 'a' - 'A' // digits have this bit
+		}
+		word = view(s.term)
+	}
+	t := &s.token
+	t.Word, t.Term, t.Kind = word, word, Whole
+	t.Position, t.Next, t.From, t.To = s.position, s.position+1, offset, offset+len(word)
+	s.position++
+	s.visit(t)
+}
+
+// splitChunk emits the tokens of the chunk at an offset of the text.
+func (s *Splitter) splitChunk(chunk string, offset int) {
+	table := characters()
+	s.chunk.set(chunk, offset, s.Offsets)
+	for i, r := range s.chunk.text {
+		switch c := table.lookup(r); {
+		case c.role == letter || c.role == digit:
+			if s.unspaced {
+				s.endWord()
+			}
+			s.extend(i, r)
+			s.word = appendFolded(s.word, c.folded)
+		case c.role == unspaced:
+			s.endCluster()
+			fallthrough
+		case c.role == mark && len(s.word) > 0:
+			s.extend(i, r)
+			s.word = utf8.AppendRune(s.word, c.folded)
+		case c.role == diacritic:
+			s.to = i + utf8.RuneLen(r)
+		case c.role == mark || c.role == ignorable:
+		case c.role == partBreak:
+			if !s.unspaced {
+				s.endPart(Part)
+			}
+		case r == zeroWidthSpace && s.unspaced: // a query need not have it
+		default:
+			s.endWord()
+		}
+	}
+	s.endWord()
+}
+
+// extend notes that the character r at index i of the chunk is about to be added to the word.
+func (s *Splitter) extend(i int, r rune) {
+	if len(s.word) == 0 {
+		s.first, s.from = s.position, i
+	}
+	if len(s.word) == s.part {
+		s.partFrom = i
+	}
+	s.to = i + utf8.RuneLen(r)
+}
+
+// endPart ends a part of a compound, or a cluster.
+func (s *Splitter) endPart(kind Kind) {
+	if s.part < len(s.word) {
+		s.position++
+		s.emit(s.word[s.part:], kind, s.position-1, s.partFrom)
+	}
+	s.part = len(s.word)
+}
+
+// endCluster is called before each cluster. It keeps the previous one for the next pair.
+func (s *Splitter) endCluster() {
+	if !s.unspaced {
+		s.endWord()
+		s.unspaced = true
+		return
+	}
+	if s.part > 0 {
+		s.emit(s.word, Pair, s.position, s.from)
+	}
+	s.word, s.part, s.from = append(s.word[:0], s.word[s.part:]...), 0, s.partFrom
+	s.endPart(Cluster)
+}
+
+func (s *Splitter) endWord() {
+	switch {
+	case len(s.word) == 0:
+	case s.part == 0:
+		s.position++
+		s.emit(s.word, Whole, s.first, s.from)
+	case s.unspaced:
+		s.endPart(Cluster)
+		s.emit(s.word, Pair, s.position, s.from)
+	default:
+		s.endPart(Part)
+		s.emit(s.word, Whole, s.first, s.from)
+	}
+	s.word, s.part, s.unspaced = s.word[:0], 0, false
+}
+
+// emit emits a word that begins at a position and at an index of the chunk, and ends here.
+func (s *Splitter) emit(word []byte, kind Kind, position, from int) {
+	t := &s.token
+	*t = Token{Word: view(word), Term: view(word), Kind: kind, Position: position, Next: s.position}
+	if !s.unspaced {
+		s.term = append(append(s.term[:0], word...), spellingMark...)
+		for _, r := range s.chunk.text[from:s.to] {
+			s.term = utf8.AppendRune(s.term, unicode.ToLower(r))
+		}
+		if view(s.term[len(word)+len(spellingMark):]) != t.Word {
+			t.Term = view(s.term)
+		}
+	}
+	if s.Offsets {
+		t.From, t.To = s.chunk.origins[from].from, s.chunk.origins[s.to-1].to
+	}
+	s.visit(t)
+}
+
+// view returns a string that shares the memory of b.
+func view(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
