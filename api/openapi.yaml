@@ -1232,8 +1232,8 @@ paths:
       description: |
         Returns `k` hits, or all matching points if there are fewer. Only groups can leave some out.
 
-        The score is the cosine similarity, from -1 to 1, or the inner product. A zero vector scores 0. With `exact`, the vector is
-        compared with every point, and hits and scores are the same on every node.
+        The score is the cosine similarity, from -1 to 1, the inner product, or the negative Euclidean distance. With the first two, a zero
+        vector scores 0. With `exact`, the vector is compared with every point, and hits and scores are the same on every node.
 
         `filters` is an object of dotted paths into the metadata and expected values, or operators: `$eq $ne $gt $gte $lt $lte $in $nin
         $exists $contains $elemMatch $text`. `$and`, `$or` and `$not` combine filters. `{"$text": "word other"}` matches metadata in whose
@@ -3285,7 +3285,7 @@ components:
       pattern: '^[A-Za-z0-9_-][A-Za-z0-9_.-]*$'
       description: At most MAX_COLLECTION_LEN bytes.
     Dim: {type: integer, minimum: 1}
-    Metric: {type: string, enum: [cosine, dot]}
+    Metric: {type: string, enum: [cosine, dot, euclidean]}
     Document:
       type: object
       required: [id, revision, doc]

@@ -2,6 +2,8 @@ package api
 
 import (
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -112,5 +114,26 @@ func TestSearchIncludesVectors(t *testing.T) {
 	wide := `{"k":256,"vector":[0` + strings.Repeat(",0", 4095) + `]}`
 	if a := f.post(batch, `{"include_vector":true,"searches":[`+wide+strings.Repeat(","+wide, 16)+`]}`); a.status != 400 || !strings.Contains(a.body, "send fewer searches") {
 		t.Errorf("%d %s", a.status, a.body)
+	}
+}
+
+func TestSearchByDistance(t *testing.T) {
+	f := newFixture(t, nil)
+	f.post("/v1/vector/c", `{"dim":2,"metric":"euclidean"}`).want(t, 200, `{"collection":"c","dim":2,"metric":"euclidean"}`)
+	f.post("/v1/vector/c/upsert_batch", `{"items":[{"id":"a","vector":[-3e38,0]},{"id":"b","vector":[3,4],"meta":{"g":1}},
+		{"id":"c","vector":[0,0],"meta":{"g":1}},{"id":"d","vector":[1e7,1e7],"meta":{"g":"far"}}]}`)
+	for body, want := range map[string]string{
+		`"vector":[0,0],"k":2`:                 `c 0 b -5`,
+		`"vector":[3,4],"k":9,"min_score":-5`:  `b 0 c -5`,
+		`"vector":[0,0],"k":2,"group_by":"g"`:  `c 0 d -14142136`,
+		`"vector":[10000001,1e7],"k":1`:        `d -1`,
+		`"vector":[0,0],"k":2,"text":"far"`:    `d 0.032266457 c 0.016393442`,
+		`"vector":[3e38,0],"k":9,"exact":true`: `b -3e+38 c -3e+38 d -3e+38 a -6.0000000109955115e+38`,
+	} {
+		hits := regexp.MustCompile(`(\w) (\S+) ?`).ReplaceAllString(want, `{"id":"$1","score":$2,"meta":null},`)
+		f.post("/v1/vector/c/search", "{"+body+"}").want(t, 200, `{"hits":[`+strings.TrimSuffix(hits, ",")+`]}`)
+	}
+	if ids := regexp.MustCompile(`"id":"(.)"`).FindAllString(f.get("/v1/vector/c/list").body, -1); !slices.IsSorted(ids) || len(ids) != 4 {
+		t.Errorf("the list has %v", ids)
 	}
 }

@@ -35,7 +35,7 @@ func (h *collectionHandlers) create(w *response, r *request) error {
 	case body.Metric == nil:
 		return errMissing("metric")
 	case !ok:
-		return unprocessable("metric must be cosine or dot, not %q", clip(body.Metric))
+		return unprocessable("metric must be cosine, dot or euclidean, not %q", clip(body.Metric))
 	case dim == 0 || dim > uint64(h.limits.vectorDim):
 		return fault.New(fault.InvalidArgument, "invalid dim: %d, it must be from 1 to %d", dim, h.limits.vectorDim)
 	}

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"io"
-	"math"
 	"net/http"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/fsm/record"
-	"github.com/kissvdb/kissvdb/fsm/vector"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node"
 )
@@ -49,21 +47,15 @@ func (h *pointHandlers) get(w *response, r *request) error {
 // are those at the offset of the response. A point that is changed meanwhile may be sent in
 // its new state, and one that is deleted may be missing.
 func (h *pointHandlers) list(w *response, r *request) error {
-	info, _, err := h.store.Describe(r.deadline(), r.collection, r.level)
-	if err != nil {
-		return err
-	}
-	// For a zero vector all scores are equal, and then the order is that of the ids.
-	all := &vector.Query{Vector: make([]float32, info.Dim), K: math.MaxInt, Exact: true}
-	hits, offset, err := h.store.Search(r.deadline(), r.collection, all, r.level)
+	ids, offset, err := h.store.IDs(r.deadline(), r.collection, r.level)
 	if err != nil {
 		return err
 	}
 	w.setOffset(offset)
 	err = h.policy.download(w, r, ndjsonType, func(body io.Writer) error {
 		out := bufio.NewWriterSize(body, chunkSize)
-		for _, hit := range hits {
-			p, _, err := h.store.Get(r.Context(), r.collection, hit.ID, node.Read{})
+		for _, id := range ids {
+			p, _, err := h.store.Get(r.Context(), r.collection, id, node.Read{})
 			if err == nil {
 				_, err = out.Write(append(appendJSON(out.AvailableBuffer(), newPointResult(&p)), '\n'))
 			}

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -118,6 +119,22 @@ func (v *Vectors) Describe(ctx context.Context, collection string, r Read) (vect
 		return vector.Info{}, offset, collectionNotFound(offset)
 	}
 	return reader.Info(), offset, nil
+}
+
+// IDs returns the ids of all points in byte order, at the returned offset.
+func (v *Vectors) IDs(ctx context.Context, collection string, r Read) (ids []string, offset uint64, err error) {
+	reader, offset, err := v.reader(ctx, collection, r)
+	if err != nil {
+		return nil, 0, err
+	}
+	if reader == nil {
+		return nil, offset, collectionNotFound(offset)
+	}
+	for id := range reader.Metadata() {
+		ids = append(ids, id)
+	}
+	slices.Sort(ids)
+	return ids, offset, nil
 }
 
 // reader returns a collection at the returned offset; nil if it does not exist. Reading

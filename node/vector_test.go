@@ -93,7 +93,7 @@ func TestVectors(t *testing.T) {
 		t.Errorf("get: %+v at %d, %v", point, offset, err)
 	}
 	hits, offset, err := n.Vectors.Search(ctx, "docs", &vector.Query{Vector: []float32{1, 1}, K: 9}, Read{})
-	if want := `[{b 2 } {a 1 {"x":1}} {c -1 }]`; err != nil || offset != 5 || fmt.Sprint(hits) != want {
+	if want := `[{b 2  []} {a 1 {"x":1} []} {c -1  []}]`; err != nil || offset != 5 || fmt.Sprint(hits) != want {
 		t.Errorf("search: %v at %d, %v, want %s", hits, offset, err, want)
 	}
 	res, err = n.Vectors.Delete(ctx, record.VectorDelete{Collection: docs, ID: []byte("b")})
@@ -222,7 +222,7 @@ func TestVectorLimits(t *testing.T) {
 		{create(record.VectorCreate{Collection: []byte("x"), Dim: 0, Metric: record.Dot}), fault.InvalidArgument},
 		{create(record.VectorCreate{Collection: []byte("x"), Dim: record.MaxDim + 1, Metric: record.Dot}), fault.InvalidArgument},
 		{create(record.VectorCreate{Collection: []byte("x"), Dim: 1}), fault.InvalidArgument},
-		{create(record.VectorCreate{Collection: []byte("x"), Dim: 1, Metric: 3}), fault.InvalidArgument},
+		{create(record.VectorCreate{Collection: []byte("x"), Dim: 1, Metric: 4}), fault.InvalidArgument},
 		{put(pointOf("", "a", 1, 2)), fault.InvalidArgument},
 		{put(pointOf("docs", "", 1, 2)), fault.InvalidArgument},
 		{put(pointOf("docs", "\xff", 1, 2)), fault.InvalidArgument},

@@ -62,7 +62,7 @@ type importCommand struct {
 	Quotes    string `placeholder:"MODE" help:"What double quotes mean in a table: csv (they enclose cells) or none (they are ordinary characters)."`
 	Plain     bool   `help:"Keep an apostrophe before a formula, which otherwise is a mark of export."`
 	Encoding  string `placeholder:"NAME" help:"Encoding of the text, such as windows-1252."`
-	Metric    string `placeholder:"METRIC" help:"How a new collection compares vectors: cosine, which is the default, or dot."`
+	Metric    string `placeholder:"METRIC" help:"How a new collection compares vectors: cosine, which is the default, dot or euclidean."`
 	Resume    bool   `help:"Continue an import of this file that was interrupted."`
 }
 

@@ -56,7 +56,7 @@ const (
 //	5: the filter of KindDocDelete and KindVectorDeleteMatching may have $text
 //	6: KindVersioned, StatePut.KeepTTL, StatePut.IfExists
 //	7: KindSQLExpect, KindSQLBegin, KindSQLStep, KindSQLAdvance, KindQueued, KindSelection,
-//	   KindVectorPatch, DocDelete.Step, Entry.Lag
+//	   KindVectorPatch, DocDelete.Step, Entry.Lag, the metric Euclidean
 const Format = 7
 
 // FormatCaptureRowChanges is the format of KindCaptureRowChanges.
@@ -94,7 +94,7 @@ var kinds = [math.MaxUint8 + 1]kindInfo{
 	KindDocPatch:  {name: "DocPatch", format: since(2), result: withRevision | withValue, inTx: true},
 	KindDocDelete: {name: "DocDelete", format: formatOfDelete(2), result: withCount | withMore, inTx: true, frees: always, versioned: always},
 
-	KindVectorCreate: {name: "VectorCreate", format: since(0), result: headerOnly},
+	KindVectorCreate: {name: "VectorCreate", format: formatOfVectorCreate, result: headerOnly},
 	KindVectorDrop:   {name: "VectorDrop", format: since(0), result: headerOnly, frees: always},
 	KindVectorVacuum: {name: "VectorVacuum", format: since(0), result: headerOnly, frees: always},
 	KindVectorPut:    {name: "VectorPut", format: formatOfVectorPut, result: headerOnly, inTx: true},

@@ -11,8 +11,9 @@ type Metric uint8
 
 // The metrics.
 const (
-	Cosine Metric = 1
-	Dot    Metric = 2
+	Cosine    Metric = 1
+	Dot       Metric = 2
+	Euclidean Metric = 3
 )
 
 // String returns the name of the metric in the API.
@@ -22,13 +23,15 @@ func (m Metric) String() string {
 		return "cosine"
 	case Dot:
 		return "dot"
+	case Euclidean:
+		return "euclidean"
 	}
 	return ""
 }
 
 // ParseMetric returns the metric with this name.
 func ParseMetric(name string) (Metric, bool) {
-	for _, m := range []Metric{Cosine, Dot} {
+	for _, m := range []Metric{Cosine, Dot, Euclidean} {
 		if m.String() == name {
 			return m, true
 		}
@@ -90,6 +93,13 @@ func (v *VectorCreate) validate() error {
 }
 
 func (v *VectorCreate) size() int { return overhead + len(v.Collection) }
+
+func formatOfVectorCreate(rec []byte) uint64 {
+	if Metric(rec[len(rec)-1]) == Euclidean {
+		return 7
+	}
+	return 0
+}
 
 // VectorDrop removes a collection with all its points. Layout: kind, collection.
 type VectorDrop struct{ Collection []byte }

@@ -97,7 +97,7 @@ func TestDecodeVectorRefuses(t *testing.T) {
 		sampleOf("create without dimensions", record.VectorCreate{Collection: docs, Metric: record.Dot}, record.DecodeVectorCreate),
 		sampleOf("create of too many dimensions", record.VectorCreate{Collection: docs, Dim: record.MaxDim + 1, Metric: record.Dot}, record.DecodeVectorCreate),
 		sampleOf("create without a metric", record.VectorCreate{Collection: docs, Dim: 1}, record.DecodeVectorCreate),
-		sampleOf("create of an unknown metric", record.VectorCreate{Collection: docs, Dim: 1, Metric: 3}, record.DecodeVectorCreate),
+		sampleOf("create of an unknown metric", record.VectorCreate{Collection: docs, Dim: 1, Metric: 4}, record.DecodeVectorCreate),
 		sampleOf("drop without a name", record.VectorDrop{}, record.DecodeVectorDrop),
 		sampleOf("put without a collection", record.VectorPut{ID: id, Vector: one}, record.DecodeVectorPut),
 		sampleOf("put without a vector", record.VectorPut{Collection: docs, ID: id}, record.DecodeVectorPut),
@@ -190,8 +190,18 @@ func vectorFormat7Samples() []sample {
 	both := point
 	both.Vector, both.Meta, both.SetMeta = floats(1, -2), []byte(`{"x":1}`), true
 	return []sample{
+		sampleOf("vector create for distances", record.VectorCreate{Collection: point.Collection, Dim: 3, Metric: record.Euclidean}, record.DecodeVectorCreate),
 		sampleOf("vector patch", record.VectorPatch{VectorUpdate: point, Patch: []byte(`{"x":null}`), MaxBytes: 65536}, record.DecodeVectorPatch),
 		sampleOf("vector patch that replaces", record.VectorPatch{VectorUpdate: both, MaxBytes: 1}, record.DecodeVectorPatch),
 		sampleOf("vector patched", record.Result{Kind: record.KindVectorPatch, Offset: 300}, record.DecodeResult),
+	}
+}
+
+func TestFormatOfMetrics(t *testing.T) {
+	for metric, want := range map[record.Metric]uint64{record.Cosine: 0, record.Dot: 0, record.Euclidean: 7} {
+		create := record.Encode(&record.VectorCreate{Collection: []byte("c"), Dim: 3, Metric: metric})
+		if got := record.FormatOf(record.Encode(&record.Idempotent{Key: []byte("k"), Record: create})); got != want {
+			t.Errorf("%v has format %d, want %d", metric, got, want)
+		}
 	}
 }

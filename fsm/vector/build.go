@@ -130,8 +130,11 @@ func buildGraph(ctx context.Context, r *Reader, p *plan, workers int) (*hnsw.Gra
 
 // codeMetric returns the metric of the collection's codes.
 func (r *Reader) codeMetric() sq8.Metric {
-	if r.metric == record.Cosine {
+	switch r.metric {
+	case record.Cosine:
 		return sq8.Cosine
+	case record.Euclidean:
+		return sq8.Euclidean
 	}
 	return sq8.Dot
 }

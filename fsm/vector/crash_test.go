@@ -195,7 +195,7 @@ func TestRestoreCorruptAttachment(t *testing.T) {
 func TestNonFiniteFrame(t *testing.T) {
 	t.Parallel()
 	for _, bad := range []float32{float32(math.NaN()), float32(math.Inf(1)), float32(math.Inf(-1))} {
-		for _, metric := range []record.Metric{record.Cosine, record.Dot} {
+		for _, metric := range metrics {
 			d := newData(3, metric, newMemoryFile(header{}), nil)
 			f := frame{kind: framePut, id: []byte("a"), vector: record.AppendVector(nil, []float32{1, bad, 0})}
 			if err := d.applyFrame(&f, extent{}); !errors.Is(err, ErrCorrupt) {

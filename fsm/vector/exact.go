@@ -12,8 +12,11 @@ import (
 // such a score of a row, s the exact one, and e a bound of |f-s| for all rows. At least
 // k rows have f >= t, the k-th best f, and so s >= t-e. A row with f < t-2e has s <
 // t-e, so k rows are better. The remaining rows, few more than k, are compared in
-// float64.
+// float64. Distances have no such first pass.
 func (s *search) scanExact(ctx context.Context, k int) error {
+	if s.reader.metric == record.Euclidean {
+		return s.rankAll(ctx)
+	}
 	s.pool.reset(k, 2*s.tolerance())
 	var err error
 	if s.matches == nil {

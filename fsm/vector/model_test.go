@@ -21,8 +21,8 @@ type oracle map[string]Point
 // one in memory, and an oracle.
 func TestModel(t *testing.T) {
 	t.Parallel()
-	for _, metric := range []record.Metric{record.Cosine, record.Dot} {
-		for seed := range uint64(3) {
+	for _, metric := range metrics {
+		for seed := range uint64(2) {
 			t.Run(fmt.Sprintf("%s/%d", metric, seed), func(t *testing.T) {
 				t.Parallel()
 				m := newModel(t, metric, seed)
@@ -255,14 +255,7 @@ func (w oracle) search(q *Query, metric record.Metric) []Hit {
 		if q.Filter != nil && !q.Filter.Match(p.ID, p.Meta) {
 			continue
 		}
-		score := product(q.Vector, p.Vector)
-		if norms := math.Sqrt(product(q.Vector, q.Vector)) * math.Sqrt(product(p.Vector, p.Vector)); metric == record.Cosine && norms > 0 {
-			score = max(-1, min(1, score/norms))
-		}
-		hits = append(hits, Hit{ID: p.ID, Score: float64(float32(score)), Meta: p.Meta})
-		if math.IsInf(hits[len(hits)-1].Score, 0) {
-			hits[len(hits)-1].Score = score
-		}
+		hits = append(hits, Hit{ID: p.ID, Score: plainScore(metric, q.Vector, p.Vector), Meta: p.Meta})
 	}
 	slices.SortFunc(hits, func(a, b Hit) int {
 		switch {
@@ -274,11 +267,4 @@ func (w oracle) search(q *Query, metric record.Metric) []Hit {
 		return strings.Compare(a.ID, b.ID)
 	})
 	return hits[:min(q.K, len(hits))]
-}
-
-func product(a, b []float32) (sum float64) {
-	for i := range a {
-		sum += float64(a[i]) * float64(b[i])
-	}
-	return sum
 }

@@ -68,6 +68,8 @@ func (s *search) chooseMethod(k int) method {
 	switch {
 	case s.count <= max(exactRows, 2*k):
 		return exactFloat64
+	case s.reader.metric == record.Euclidean && s.reader.index.quantizer == nil:
+		return exactFloat64
 	case s.query.Exact, s.reader.dim <= coarseDim:
 		return filteredFloat32
 	case s.matches == nil && s.floatCost(float64(s.count)) <= s.walkCost(float64(s.ef(k))):

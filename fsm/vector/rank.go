@@ -11,26 +11,35 @@ import (
 
 // rank computes the final scores of up to batch rows into s.exact, and ranks the live ones.
 func (s *search) rank(rows []uint32) {
-	s.load(rows, func(from, to int) { kernel.DotExact(s.vector, s.rows[from:to], s.exact[from:to]) })
-	if s.err != nil {
+	if s.scoreExactly(rows); s.err != nil {
 		return
 	}
-	r := s.reader
 	for i, row := range rows {
-		s.exact[i] = s.score(row, s.exact[i])
-		if r.alive(row) {
+		if s.exact[i] >= s.ranking.limit && s.reader.alive(row) {
 			s.ranking.add(row, s.exact[i])
 		}
 	}
 }
 
-// score returns the final score of a row, given its product with the query.
-func (s *search) score(row uint32, product float64) float64 {
-	if s.reader.metric == record.Cosine {
-		number, at := chunkOf(row)
-		product = similarity(product, s.norm, s.reader.chunks[number].norm[at])
+// scoreExactly computes the final scores of up to batch rows into s.exact. After an error, it
+// sets s.err.
+func (s *search) scoreExactly(rows []uint32) {
+	r, compare := s.reader, kernel.DotExact
+	if r.metric == record.Euclidean {
+		compare = kernel.SquaredDistances
 	}
-	return round24(product)
+	s.load(rows, func(from, to int) { compare(s.vector, s.rows[from:to], s.exact[from:to]) })
+	for i, row := range rows {
+		score := s.exact[i]
+		switch r.metric {
+		case record.Cosine:
+			number, at := chunkOf(row)
+			score = similarity(score, s.norm, r.chunks[number].norm[at])
+		case record.Euclidean:
+			score = -math.Sqrt(score)
+		}
+		s.exact[i] = round24(score)
+	}
 }
 
 // rankAll ranks all matching rows.
@@ -38,7 +47,7 @@ func (s *search) rankAll(ctx context.Context) error {
 	return s.eachBatch(ctx, 0, s.rank)
 }
 
-// rankZeroQuery ranks all matching rows for a zero query, for which every score is 0.
+// rankZeroQuery ranks all matching rows for a zero query, for which every product is 0.
 func (s *search) rankZeroQuery(ctx context.Context) error {
 	return s.eachBatch(ctx, 0, func(rows []uint32) {
 		for _, row := range rows {

@@ -41,8 +41,8 @@ type chunk struct {
 	first   uint32                  // number of its first row
 	vectors atomic.Pointer[float32] // as written, each padded with zeros to the stride; nil = evicted
 	extents []extent                // of the rows in the file; nil = the vectors are never evicted
-	scale   []float32               // factor of float32 products: 1/norm for cosine, 1 for dot; 0 = zero vector with cosine, NaN = float64Only
-	norm    []float64               // Euclidean, from kernel.DotExact; nil for dot
+	scale   []float32               // factor of float32 products: 1/norm for cosine, otherwise 1; 0 = its products are 0, NaN = float64Only
+	norm    []float64               // Euclidean, from kernel.DotExact; only for cosine
 	died    []atomic.Uint64         // offset at which a row died; 0 = it is alive
 	points  []point
 	expires atomic.Pointer[[]uint64] // when each row expires, in Unix ms; 0 = never; nil = no row does
@@ -222,6 +222,8 @@ func (t *table) setNorm(c *chunk, at uint32, values []float32) float64 {
 		c.norm[at] = norm
 	}
 	switch {
+	case norm == 0 && t.metric == record.Euclidean:
+		c.scale[at] = 1
 	case norm == 0:
 		c.scale[at] = 0
 		return norm

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"unsafe"
 
+	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/vector/kernel"
 	"github.com/kissvdb/kissvdb/fsm/vector/sq8"
 )
@@ -160,7 +161,7 @@ func (s *search) load(rows []uint32, compare func(from, to int)) {
 // poolFloats compares rows of a chunk in float32.
 func (s *search) poolFloats(c *chunk, at, end uint32) {
 	first := c.vectors.Load()
-	if first == nil {
+	if first == nil || s.reader.metric == record.Euclidean {
 		rows := s.positions[:0]
 		for ; at < end; at++ {
 			rows = append(rows, c.first+at)
@@ -177,10 +178,17 @@ func (s *search) poolFloats(c *chunk, at, end uint32) {
 	s.poolScores(c.first+at, scores)
 }
 
-// poolFloatsOf compares rows in float32.
+// poolFloatsOf compares rows in float32, or by their exact distances.
 func (s *search) poolFloatsOf(rows []uint32) {
 	scores := s.scores[:len(rows)]
-	s.load(rows, func(from, to int) { kernel.DotFloats(s.unit, s.rows[from:to], scores[from:to]) })
+	if s.reader.metric == record.Euclidean {
+		s.scoreExactly(rows)
+		for i := range rows {
+			scores[i] = float32(s.exact[i])
+		}
+	} else {
+		s.load(rows, func(from, to int) { kernel.DotFloats(s.unit, s.rows[from:to], scores[from:to]) })
+	}
 	if s.err != nil {
 		return
 	}

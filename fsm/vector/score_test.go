@@ -9,6 +9,8 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/kissvdb/kissvdb/fsm/record"
+
 	"github.com/kissvdb/kissvdb/fsm/vector/hnsw"
 )
 
@@ -77,6 +79,7 @@ func TestScoresPortable(t *testing.T) {
 		return v
 	}
 	d, rng := xxhash.New(), rand.New(rand.NewPCG(6, 6))
+	golden := map[record.Metric]uint64{record.Cosine: 0xe6232976281e3a6f, record.Dot: 0xcb361ea24cd4398b, record.Euclidean: 0xe62a87b618bda180}
 	for _, metric := range metrics {
 		f := fixture{metric: metric, dim: dim, rows: 1000, vector: vector}
 		r := f.reader(t, 1)
@@ -85,9 +88,9 @@ func TestScoresPortable(t *testing.T) {
 				fmt.Fprintf(d, "%s %x\n", h.ID, math.Float64bits(h.Score))
 			}
 		}
-	}
-	if got, want := d.Sum64(), uint64(0xcb361ea24cd4398b); got != want {
-		t.Errorf("the hash of all hits is %#x, want %#x", got, want)
+		if got, want := d.Sum64(), golden[metric]; got != want {
+			t.Errorf("the hash of all hits up to %v is %#x, want %#x", metric, got, want)
+		}
 	}
 }
 

@@ -94,7 +94,7 @@ type search struct {
 
 	vector []float32 // the query, padded to the stride
 	norm   float64   // its norm
-	unit   []float32 // the normalized query, padded, for float32 products
+	unit   []float32 // the padded query for approximate scores; normalized, except for Euclidean
 	factor float64   // factor that turns scores of unit into those of vector
 
 	quantizer *sq8.Quantizer // of codes
@@ -155,8 +155,8 @@ func (s *search) begin(r *Reader, q *Query) {
 	if r.metric == record.Dot {
 		s.factor = s.norm
 	}
-	inverse := 0.0
-	if s.norm > 0 {
+	inverse := 1.0
+	if s.norm > 0 && r.metric != record.Euclidean {
 		inverse = 1 / s.norm // a float64 has the necessary range
 	}
 	s.unit = s.unit[:0]
@@ -196,7 +196,7 @@ func (s *search) nearest(ctx context.Context, k int) ([]scored, error) {
 	s.ranking.reset(s.reader, k)
 	var err error
 	switch chosen := s.chooseMethod(k); {
-	case s.norm == 0:
+	case s.norm == 0 && s.reader.metric != record.Euclidean:
 		err = s.rankZeroQuery(ctx)
 	case chosen == exactFloat64:
 		err = s.rankAll(ctx)

@@ -177,6 +177,9 @@ func answer(order []Hit, q *Query) []Hit {
 
 func plainScore(metric record.Metric, a, b []float32) float64 {
 	score := plainDot(a, b)
+	if metric == record.Euclidean {
+		score = -math.Sqrt(plainSum(a, b, func(x, y float64) float64 { return (x - y) * (x - y) }))
+	}
 	if metric == record.Cosine {
 		lengths := math.Sqrt(plainDot(a, a)) * math.Sqrt(plainDot(b, b))
 		if lengths == 0 {
@@ -192,9 +195,13 @@ func plainScore(metric record.Metric, a, b []float32) float64 {
 }
 
 func plainDot(a, b []float32) float64 {
+	return plainSum(a, b, func(x, y float64) float64 { return x * y })
+}
+
+func plainSum(a, b []float32, term func(x, y float64) float64) float64 {
 	var s [8]float64
 	for j := range a {
-		s[j%8] += float64(a[j]) * float64(b[j])
+		s[j%8] += float64(term(float64(a[j]), float64(b[j]))) // the conversion prevents fusing
 	}
 	return ((s[0] + s[4]) + (s[2] + s[6])) + ((s[1] + s[5]) + (s[3] + s[7]))
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-var metrics = []record.Metric{record.Cosine, record.Dot}
+var metrics = []record.Metric{record.Cosine, record.Dot, record.Euclidean}
 
 var filters = []string{
 	"",
@@ -130,6 +130,34 @@ func TestApproximate(t *testing.T) {
 				checkRecall(t, testApproximate(t, f.reader(t, 5), f.vector), c.recall)
 			})
 		}
+	}
+}
+
+// TestEuclideanRecall searches rows that are hard for codes: far from the origin, and in clusters
+// of every tightness. Some rows are in a graph, some have codes, and some have neither.
+func TestEuclideanRecall(t *testing.T) {
+	t.Parallel()
+	const dim = 48
+	for _, apart := range []float32{0, 15, 100, 10_000} {
+		t.Run(fmt.Sprint(apart), func(t *testing.T) {
+			t.Parallel()
+			vector := func(rng *rand.Rand, row int) []float32 {
+				v := draw(rng, dim)
+				for j, x := range draw(rand.New(rand.NewPCG(uint64(row%3), 1)), dim) {
+					v[j] += 1e5 + apart*x
+				}
+				return v
+			}
+			f := fixture{metric: record.Euclidean, dim: dim, rows: 4000, vector: vector, graphs: []int{2000}, codes: true, efConstruction: 40}
+			r, rng, found := f.reader(t, 1), rand.New(rand.NewPCG(2, 2)), 0
+			for i := range 30 {
+				q := &Query{Vector: vector(rng, i), K: 10, Filter: parseFilter(t, `{}`)} // without one, a collection this small is scanned
+				got := nearest(t, r, q)
+				q.Exact = true
+				found += common(got, nearest(t, r, q))
+			}
+			checkRecall(t, map[string]float64{"{}": float64(found) / 300}, 0.97)
+		})
 	}
 }
 

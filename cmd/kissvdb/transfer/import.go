@@ -24,7 +24,7 @@ type Import struct {
 	Columns   string // names of the columns of a table without a header, such as id,name
 	IDColumn  string // a name, or in a table a number from 1
 	Types     string // such as price=number,zip=text
-	Metric    string // of a new collection of vectors: cosine, which is the default, or dot
+	Metric    string // of a new collection of vectors: cosine, which is the default, dot or euclidean
 	NewIDs    bool   // generate an id for each row
 	Plain     bool   // an apostrophe before a formula is text, not a mark
 

@@ -20,6 +20,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/kissvdb/kissvdb/api/client"
@@ -82,8 +83,8 @@ func findFormat(named, path string, m model) (format, error) {
 // chooseModel returns the model for a location such as doc/books. notes receives notes
 // and warnings.
 func chooseModel(where, metric string, notes io.Writer) (model, error) {
-	if metric != "" && metric != string(client.Cosine) && metric != string(client.Dot) {
-		return nil, &OptionError{"--metric", "is cosine or dot"}
+	if !slices.Contains([]client.Metric{"", client.Cosine, client.Dot, client.Euclidean}, client.Metric(metric)) {
+		return nil, &OptionError{"--metric", "is cosine, dot or euclidean"}
 	}
 	kind, name, named := strings.Cut(where, "/")
 	switch {

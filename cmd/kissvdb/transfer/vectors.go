@@ -49,13 +49,13 @@ func (v *vectors) prepare(ctx context.Context, c *client.Client, batch []row) er
 		return err
 	}
 	for _, r := range batch {
-		if v.metric == "" && string(r.take(metricMember)) == `"dot"` {
-			v.metric = client.Dot
+		if exported := r.take(metricMember); v.metric == "" && exported.Kind() == '"' {
+			v.metric = client.Metric(unquote(exported)) // the node refuses one that it does not know
 		}
 	}
 	if v.metric == "" {
 		v.metric = client.Cosine
-		fmt.Fprintf(v.notes, "There is no collection %s yet: it is created for cosine similarity. --metric dot creates one for inner products.\n", v.name)
+		fmt.Fprintf(v.notes, "There is no collection %s yet: it is created for cosine similarity. --metric chooses dot or euclidean instead.\n", v.name)
 	}
 	for _, r := range batch {
 		if r.err != nil {

@@ -22,7 +22,7 @@ func TestVectors(t *testing.T) {
 	t.Parallel()
 	c := start(t)
 	const dim = 5
-	if err := c.Vectors("from").Create(t.Context(), dim, client.Dot); err != nil {
+	if err := c.Vectors("from").Create(t.Context(), dim, client.Euclidean); err != nil {
 		t.Fatal(err)
 	}
 	r := rand.New(rand.NewPCG(1, 2))
@@ -58,7 +58,7 @@ func TestVectors(t *testing.T) {
 			if done, err := im.Run(t.Context()); err != nil || done != (Result{Written: len(texts)}) {
 				t.Fatalf("%+v, %v", done, err)
 			}
-			if into, err := c.Vectors(string(format)).Describe(t.Context()); err != nil || into.Metric != client.Dot {
+			if into, err := c.Vectors(string(format)).Describe(t.Context()); err != nil || into.Metric != client.Euclidean {
 				t.Errorf("the collection is %+v, %v", into, err)
 			}
 			for want, err := range c.Vectors("from").List(t.Context()) {

@@ -88,6 +88,18 @@ func (q *Quantizer) largestOffset(values []float32) float64 {
 	return math.Float64frombits(largest)
 }
 
+// errorFactor is how many times a distance must exceed the quantization error of a query for
+// the codes to order the rows at about that distance.
+const errorFactor = 4
+
+// Resolves reports whether the codes of a Euclidean quantizer can order the rows within a
+// distance of vector.
+func (q *Quantizer) Resolves(vector []float32, distance float64) bool {
+	// Each value is rounded to a unit, with a variance of 1/12.
+	err := q.largestOffset(vector) / kernel.MaxQueryCode * math.Sqrt(float64(q.dim)/12)
+	return min(distance, float64(q.radius)/radiusFactor) > errorFactor*err
+}
+
 func (q *Quantizer) encodeEuclidean(dst []byte, values []float32) {
 	exact := float32(q.largestOffset(values) / maxOffset)
 	step := math.Float32frombits((math.Float32bits(exact)>>stepDropped + 1) << stepDropped) // rounded up
