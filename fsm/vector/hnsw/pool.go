@@ -3,7 +3,6 @@ package hnsw
 import (
 	"math"
 	"math/bits"
-	"slices"
 )
 
 // pool holds the best positions, best first, and which of them were expanded. It is
@@ -49,20 +48,32 @@ func (p *pool) offer(positions []uint32, products []int32) {
 	}
 }
 
+// maxShortPool is the size up to which rewriting all entries without a branch is faster than
+// finding the place of a new one and moving the rest.
+const maxShortPool = 64
+
 // insert adds an entry with a product above minProduct. If the pool is full, it removes
 // the worst one.
 func (p *pool) insert(product int32, position uint32) {
-	e := entry(product, position)
-	at := before(p.entries, e)
 	if !p.full() {
-		p.entries = slices.Grow(p.entries, 1)[:len(p.entries)+1]
+		p.entries = append(p.entries, math.MaxUint64)
 	}
-	copy(p.entries[at+1:], p.entries[at:])
-	p.entries[at] = e
+	e, entries := entry(product, position), p.entries
+	if len(entries) <= maxShortPool {
+		previous := uint64(0)
+		for i, old := range entries {
+			entries[i], previous = min(max(previous, e), old), old
+		}
+		p.next = 0
+	} else {
+		at := before(entries, e)
+		copy(entries[at+1:], entries[at:])
+		entries[at] = e
+		p.next = min(p.next, at)
+	}
 	if p.full() {
-		p.minProduct = max(p.minProduct, productOf(p.entries[len(p.entries)-1]))
+		p.minProduct = max(p.minProduct, productOf(entries[len(entries)-1]))
 	}
-	p.next = min(p.next, at)
 }
 
 // before returns how many entries sort before e. It has no unpredictable branches.

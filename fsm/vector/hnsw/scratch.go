@@ -3,6 +3,7 @@ package hnsw
 import (
 	"slices"
 
+	"github.com/kissvdb/kissvdb/fsm/vector/kernel"
 	"github.com/kissvdb/kissvdb/fsm/vector/sq8"
 )
 
@@ -15,6 +16,8 @@ const (
 	// their lists and of their neighbours' codes overlap. This scores a few more nodes
 	// than one at a time, and finds slightly more.
 	beam = 4
+	// upperBeam is beam above the lowest layer, where the codes are more often in the cache.
+	upperBeam = 2
 
 	// entryPoints is how many nodes a search of the lowest layer starts from.
 	entryPoints = 8
@@ -31,9 +34,8 @@ type scratch struct {
 	admitted    pool // results of a filtered search
 	entryPoints [entryPoints]uint32
 
-	marks   []uint8 // epoch in which a position was last visited
-	epoch   uint8
-	touched uint32 // see next
+	marks []uint8 // epoch in which a position was last visited
+	epoch uint8
 
 	positions [batch]uint32 // links that were not visited before
 	nodes     [batch]uint32 // their nodes, if the numbers differ
@@ -72,21 +74,36 @@ func (s *scratch) addUnvisited(list []uint32, n int) int {
 	return n
 }
 
+// offer adds positions to the pool. It first prefetches the lists of those that are good enough,
+// because most of them are expanded soon. It overwrites its arguments.
+func (s *scratch) offer(l *layer, positions []uint32, products []int32) {
+	n, least := 0, s.pool.minProduct
+	products = products[:len(positions)]
+	for i, position := range positions {
+		product := products[i]
+		positions[n], products[n] = position, product
+		if product > least { // compiles without a branch
+			n++
+		}
+	}
+	kernel.Prefetch(l.lists, l.width, positions[:n])
+	s.pool.offer(positions[:n], products)
+}
+
 // next expands the best entries of the pool and returns their neighbours that were not
 // visited. ok is false if no entry with a product of at least least is left.
 func (s *scratch) next(l *layer, least int32) (positions []uint32, ok bool) {
 	var from [beam]uint32
-	count := 0
-	for count < beam {
+	count, limit := 0, beam
+	if l.nodes != nil {
+		limit = upperBeam
+	}
+	for ; count < limit; count++ {
 		e, ok := s.pool.expand()
 		if !ok || productOf(e) < least {
 			break
 		}
 		from[count] = positionOf(e)
-		count++
-		// The result is not needed yet: this starts all cache misses at once.
-		list := l.list(positionOf(e))
-		s.touched ^= list[0] ^ list[len(list)/2]
 	}
 	n := 0
 	for _, position := range from[:count] {

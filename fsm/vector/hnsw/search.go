@@ -5,6 +5,10 @@ import (
 	"math"
 )
 
+// DefaultEf is the ef at which a search for 10 rows has a recall of 0.96 on GloVe word vectors,
+// which are harder than most embeddings.
+const DefaultEf = 128
+
 // Candidate is a row that may be near.
 type Candidate struct {
 	Row   uint32
@@ -91,7 +95,7 @@ func (g *Graph) filteredWalk(sc *scratch, s *Search, from []uint32) (done bool) 
 		}
 		// Candidates that are worse than all results would never be expanded.
 		sc.pool.minProduct = max(sc.pool.minProduct, sc.admitted.minProduct)
-		sc.pool.offer(positions, products)
+		sc.offer(l, positions, products)
 		positions, ok = sc.next(l, sc.admitted.minProduct)
 	}
 	return true

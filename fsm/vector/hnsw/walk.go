@@ -66,7 +66,7 @@ func (g *Graph) walk(s *scratch, l *layer, from []uint32, ef int) {
 	s.pool.reset(ef)
 	positions, ok := s.positions[:s.addUnvisited(from, 0)], true
 	for ok {
-		s.pool.offer(positions, g.score(s, l, positions))
+		s.offer(l, positions, g.score(s, l, positions))
 		positions, ok = s.next(l, math.MinInt32)
 	}
 }

@@ -27,3 +27,13 @@ func (level) dotExact(query []float32, rows []*float32, out []float64) {
 func (level) squaredDistances(query []float32, rows []*float32, out []float64) {
 	squaredDistancesGo(query, rows, out)
 }
+
+func (level) prefetch(*byte, int, []uint32) {}
+
+func (level) largestProduct(values, factors []float32) uint32 {
+	return largestProductGo(values, factors)
+}
+
+func (level) roundProducts(values, factors []float32, scale float32, out []int8) int32 {
+	return roundProductsGo(values, factors, scale, out)
+}

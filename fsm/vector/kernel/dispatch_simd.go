@@ -76,3 +76,19 @@ func (l level) squaredDistances(query []float32, rows []*float32, out []float64)
 		rows, out = rows[n:], out[n:]
 	}
 }
+
+func (level) prefetch(base *byte, stride int, ids []uint32) { prefetchSIMD(base, stride, ids) }
+
+func (l level) largestProduct(values, factors []float32) uint32 {
+	if l == levelGo {
+		return largestProductGo(values, factors)
+	}
+	return largestProductSIMD(values, factors)
+}
+
+func (l level) roundProducts(values, factors []float32, scale float32, out []int8) int32 {
+	if l == levelGo {
+		return roundProductsGo(values, factors, scale, out)
+	}
+	return roundProductsSIMD(values, factors, scale, out)
+}

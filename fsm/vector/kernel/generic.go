@@ -1,6 +1,9 @@
 package kernel
 
-import "unsafe"
+import (
+	"math"
+	"unsafe"
+)
 
 // The functions in this file are the portable implementation, and the reference for the tests
 // of the assembly.
@@ -44,6 +47,26 @@ func squaredDistancesGo(query []float32, rows []*float32, out []float64) {
 	for i, row := range rows {
 		out[i] = squaredDistanceGo(query, unsafe.Slice(row, len(query)))
 	}
+}
+
+// largestProductGo returns the bits of the largest magnitude. Those of a NaN are larger than all.
+func largestProductGo(values, factors []float32) (largest uint32) {
+	factors = factors[:len(values)]
+	for j, x := range values {
+		largest = max(largest, math.Float32bits(x*factors[j])&^(1<<31))
+	}
+	return largest
+}
+
+func roundProductsGo(values, factors []float32, scale float32, out []int8) (sum int32) {
+	const shift = 128 // makes a value positive, so that truncation rounds it
+	factors, out = factors[:len(values)], out[:len(values)]
+	for j, x := range values {
+		code := int32(float32(x*factors[j]*scale)+(shift+0.5)) - shift
+		out[j] = int8(code)
+		sum += code
+	}
+	return sum
 }
 
 // The loops below consume their slices from the front, eight values at a time, so that the

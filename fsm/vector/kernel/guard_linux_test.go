@@ -71,6 +71,8 @@ func checkGuarded(t *testing.T, l level, random *rand.Rand, lanes, n int, atEnd 
 	floats.choose(n, func(i int) int { return n - i })
 	floats.rows = guardedOf(t, floats.rows, atEnd)
 	floats.check(t, l)
+	checkQuantize(t, l, floats.query, floats.values[n*len(floats.query):], codes.query[len(codes.query)-len(floats.query):])
+	l.prefetch(&codes.codes[0], len(codes.query), codes.ids)
 	singles := guardedOf(t, make([]float32, n), atEnd)
 	l.dotFloats(floats.query, floats.rows, singles)
 	l.dotFloatRows(floats.query, floats.values, singles)

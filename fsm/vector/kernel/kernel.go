@@ -9,6 +9,11 @@
 // Inconsistent lengths and rows that are out of range cause a panic.
 package kernel
 
+import (
+	"math"
+	"unsafe"
+)
+
 // Strides are multiples of these.
 const (
 	FloatLane = 8  // float32s
@@ -77,6 +82,34 @@ func SquaredDistances(query []float32, rows []*float32, out []float64) {
 	checkStride(len(query), FloatLane)
 	checkLen(out, len(rows))
 	active.squaredDistances(query, rows, out[:len(rows)])
+}
+
+// Prefetch starts to load the rows of table that ids give, each of stride values, into the cache.
+// It is only a hint, so the rows may be out of range.
+func Prefetch(table []uint32, stride int, ids []uint32) {
+	active.prefetch((*byte)(unsafe.Pointer(unsafe.SliceData(table))), 4*stride, ids)
+}
+
+// tinyProduct is the largest product that Quantize takes for zero.
+const tinyProduct = 1e-30
+
+// Quantize rounds the products values[j]*factors[j] to multiples out[j] of unit, the largest to
+// ±MaxQueryCode, and returns the sum of out. If the products are tiny or one is not finite, all
+// results are zero. len(values) is a stride; factors and out must be at least as long.
+func Quantize(values, factors []float32, out []int8) (unit float64, sum int32) {
+	checkStride(len(values), FloatLane)
+	checkLen(factors, len(values))
+	checkLen(out, len(values))
+	return active.quantize(values, factors, out[:len(values)])
+}
+
+func (l level) quantize(values, factors []float32, out []int8) (unit float64, sum int32) {
+	largest := math.Float32frombits(l.largestProduct(values, factors))
+	if !(largest > tinyProduct && largest <= math.MaxFloat32) {
+		clear(out)
+		return 0, 0
+	}
+	return float64(largest) / MaxQueryCode, l.roundProducts(values, factors, MaxQueryCode/largest, out)
 }
 
 func checkStride(stride, lane int) {

@@ -4,10 +4,15 @@
 
 package kernel
 
-// dotCodesSIMD needs AVX2.
+// dotCodesAVX2 needs AVX2.
 //
 //go:noescape
-func dotCodesSIMD(query []int8, codes []byte, last int, ids []uint32, out []int32) bool
+func dotCodesAVX2(query []int8, codes []byte, last int, ahead int, ids []uint32, out []int32) bool
+
+// dotCodesVNNI needs AVX-512 VNNI.
+//
+//go:noescape
+func dotCodesVNNI(query []int8, codes []byte, last int, ahead int, ids []uint32, out []int32) bool
 
 // dotCodeRowsSIMD needs AVX2.
 //
@@ -33,3 +38,18 @@ func dotExactSIMD(query []float32, rows []*float32, out []float64)
 //
 //go:noescape
 func squaredDistancesSIMD(query []float32, rows []*float32, out []float64)
+
+// prefetchSIMD needs SSE.
+//
+//go:noescape
+func prefetchSIMD(base *byte, stride int, ids []uint32)
+
+// largestProductSIMD needs AVX2.
+//
+//go:noescape
+func largestProductSIMD(values []float32, factors []float32) uint32
+
+// roundProductsSIMD needs AVX2.
+//
+//go:noescape
+func roundProductsSIMD(values []float32, factors []float32, scale float32, out []int8) int32

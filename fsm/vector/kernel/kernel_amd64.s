@@ -4,50 +4,46 @@
 
 #include "textflag.h"
 
-// func dotCodesSIMD(query []int8, codes []byte, last int, ids []uint32, out []int32) bool
+// func dotCodesAVX2(query []int8, codes []byte, last int, ahead int, ids []uint32, out []int32) bool
 // Requires: AVX, AVX2, CMOV, MMX+
-TEXT ·dotCodesSIMD(SB), NOSPLIT, $0-105
+TEXT ·dotCodesAVX2(SB), NOSPLIT, $0-113
 	MOVQ     query_base+0(FP), AX
 	MOVQ     query_len+8(FP), CX
 	SUBQ     $0x40, CX
 	VPCMPEQW Y0, Y0, Y0
 	VPSRLW   $0x0f, Y0, Y0
 	XORQ     DX, DX
-	MOVQ     out_len+88(FP), BX
+	MOVQ     out_len+96(FP), BX
 	SUBQ     $0x04, BX
 	JL       few
-	MOVQ     ids_base+56(FP), SI
-	MOVL     (SI)(DX*4), R10
-	IMULQ    query_len+8(FP), R10
-	CMPQ     R10, last+48(FP)
-	JG       outside
-	ADDQ     codes_base+24(FP), R10
-	MOVL     4(SI)(DX*4), R11
-	IMULQ    query_len+8(FP), R11
-	CMPQ     R11, last+48(FP)
-	JG       outside
-	ADDQ     codes_base+24(FP), R11
-	MOVL     8(SI)(DX*4), R12
-	IMULQ    query_len+8(FP), R12
-	CMPQ     R12, last+48(FP)
-	JG       outside
-	ADDQ     codes_base+24(FP), R12
-	MOVL     12(SI)(DX*4), R13
-	IMULQ    query_len+8(FP), R13
-	CMPQ     R13, last+48(FP)
-	JG       outside
-	ADDQ     codes_base+24(FP), R13
 
 group:
-	MOVQ    R10, SI
-	MOVQ    R11, DI
-	MOVQ    R12, R8
-	MOVQ    R13, R9
+	MOVQ    ids_base+64(FP), R9
+	MOVL    (R9)(DX*4), SI
+	IMULQ   query_len+8(FP), SI
+	CMPQ    SI, last+48(FP)
+	JG      outside
+	ADDQ    codes_base+24(FP), SI
+	MOVL    4(R9)(DX*4), DI
+	IMULQ   query_len+8(FP), DI
+	CMPQ    DI, last+48(FP)
+	JG      outside
+	ADDQ    codes_base+24(FP), DI
+	MOVL    8(R9)(DX*4), R8
+	IMULQ   query_len+8(FP), R8
+	CMPQ    R8, last+48(FP)
+	JG      outside
+	ADDQ    codes_base+24(FP), R8
+	MOVL    12(R9)(DX*4), R9
+	IMULQ   query_len+8(FP), R9
+	CMPQ    R9, last+48(FP)
+	JG      outside
+	ADDQ    codes_base+24(FP), R9
 	MOVQ    DX, R13
-	ADDQ    $0x04, R13
+	ADDQ    ahead+56(FP), R13
 	CMPQ    R13, BX
 	CMOVQGT BX, R13
-	MOVQ    ids_base+56(FP), R14
+	MOVQ    ids_base+64(FP), R14
 	MOVL    (R14)(R13*4), R10
 	IMULQ   query_len+8(FP), R10
 	CMPQ    R10, last+48(FP)
@@ -145,7 +141,7 @@ group_half:
 	VPADDD     Y6, Y4, Y4
 
 group_end:
-	MOVQ         out_base+80(FP), SI
+	MOVQ         out_base+88(FP), SI
 	VPHADDD      Y2, Y1, Y1
 	VPHADDD      Y4, Y3, Y2
 	VPHADDD      Y2, Y1, Y1
@@ -164,7 +160,7 @@ few:
 	JZ   done
 
 row:
-	MOVQ  ids_base+56(FP), SI
+	MOVQ  ids_base+64(FP), SI
 	MOVL  (SI)(DX*4), SI
 	IMULQ query_len+8(FP), SI
 	CMPQ  SI, last+48(FP)
@@ -200,7 +196,7 @@ row_half:
 	VPADDD     Y3, Y1, Y1
 
 row_end:
-	MOVQ         out_base+80(FP), SI
+	MOVQ         out_base+88(FP), SI
 	VPHADDD      Y1, Y1, Y2
 	VPHADDD      Y1, Y1, Y1
 	VPHADDD      Y1, Y2, Y2
@@ -213,12 +209,198 @@ row_end:
 
 done:
 	VZEROUPPER
-	MOVB $0x01, ret+104(FP)
+	MOVB $0x01, ret+112(FP)
 	RET
 
 outside:
 	VZEROUPPER
-	MOVB $0x00, ret+104(FP)
+	MOVB $0x00, ret+112(FP)
+	RET
+
+// func dotCodesVNNI(query []int8, codes []byte, last int, ahead int, ids []uint32, out []int32) bool
+// Requires: AVX, AVX2, AVX512F, CMOV, MMX+
+TEXT ·dotCodesVNNI(SB), NOSPLIT, $0-113
+	MOVQ query_base+0(FP), AX
+	MOVQ query_len+8(FP), CX
+	SUBQ $0x40, CX
+	XORQ DX, DX
+	MOVQ out_len+96(FP), BX
+	SUBQ $0x04, BX
+	JL   few
+
+group:
+	MOVQ    ids_base+64(FP), R9
+	MOVL    (R9)(DX*4), SI
+	IMULQ   query_len+8(FP), SI
+	CMPQ    SI, last+48(FP)
+	JG      outside
+	ADDQ    codes_base+24(FP), SI
+	MOVL    4(R9)(DX*4), DI
+	IMULQ   query_len+8(FP), DI
+	CMPQ    DI, last+48(FP)
+	JG      outside
+	ADDQ    codes_base+24(FP), DI
+	MOVL    8(R9)(DX*4), R8
+	IMULQ   query_len+8(FP), R8
+	CMPQ    R8, last+48(FP)
+	JG      outside
+	ADDQ    codes_base+24(FP), R8
+	MOVL    12(R9)(DX*4), R9
+	IMULQ   query_len+8(FP), R9
+	CMPQ    R9, last+48(FP)
+	JG      outside
+	ADDQ    codes_base+24(FP), R9
+	MOVQ    DX, R13
+	ADDQ    ahead+56(FP), R13
+	CMPQ    R13, BX
+	CMOVQGT BX, R13
+	MOVQ    ids_base+64(FP), R14
+	MOVL    (R14)(R13*4), R10
+	IMULQ   query_len+8(FP), R10
+	CMPQ    R10, last+48(FP)
+	JG      outside
+	ADDQ    codes_base+24(FP), R10
+	MOVL    4(R14)(R13*4), R11
+	IMULQ   query_len+8(FP), R11
+	CMPQ    R11, last+48(FP)
+	JG      outside
+	ADDQ    codes_base+24(FP), R11
+	MOVL    8(R14)(R13*4), R12
+	IMULQ   query_len+8(FP), R12
+	CMPQ    R12, last+48(FP)
+	JG      outside
+	ADDQ    codes_base+24(FP), R12
+	MOVL    12(R14)(R13*4), R13
+	IMULQ   query_len+8(FP), R13
+	CMPQ    R13, last+48(FP)
+	JG      outside
+	ADDQ    codes_base+24(FP), R13
+	VPXORD  Z0, Z0, Z0
+	VPXORD  Z1, Z1, Z1
+	VPXORD  Z2, Z2, Z2
+	VPXORD  Z3, Z3, Z3
+	XORQ    R14, R14
+	CMPQ    R14, CX
+	JG      group_half
+
+group_line:
+	PREFETCHT0 (R10)(R14*1)
+	PREFETCHT0 (R11)(R14*1)
+	PREFETCHT0 (R12)(R14*1)
+	PREFETCHT0 (R13)(R14*1)
+	VMOVDQU64  (AX)(R14*1), Z4
+	VMOVDQU64  (SI)(R14*1), Z5
+	VPDPBUSD   Z4, Z5, Z0
+	VMOVDQU64  (DI)(R14*1), Z5
+	VPDPBUSD   Z4, Z5, Z1
+	VMOVDQU64  (R8)(R14*1), Z5
+	VPDPBUSD   Z4, Z5, Z2
+	VMOVDQU64  (R9)(R14*1), Z5
+	VPDPBUSD   Z4, Z5, Z3
+	ADDQ       $0x40, R14
+	CMPQ       R14, CX
+	JLE        group_line
+
+group_half:
+	TESTQ      $0x00000020, CX
+	JZ         group_end
+	PREFETCHT0 (R10)(R14*1)
+	PREFETCHT0 (R11)(R14*1)
+	PREFETCHT0 (R12)(R14*1)
+	PREFETCHT0 (R13)(R14*1)
+	VPXORD     Z6, Z6, Z6
+	VMOVDQU    (AX)(R14*1), Y6
+	VPXORD     Z7, Z7, Z7
+	VMOVDQU    (SI)(R14*1), Y7
+	VPDPBUSD   Z6, Z7, Z0
+	VPXORD     Z8, Z8, Z8
+	VMOVDQU    (DI)(R14*1), Y8
+	VPDPBUSD   Z6, Z8, Z1
+	VPXORD     Z9, Z9, Z9
+	VMOVDQU    (R8)(R14*1), Y9
+	VPDPBUSD   Z6, Z9, Z2
+	VPXORD     Z10, Z10, Z10
+	VMOVDQU    (R9)(R14*1), Y10
+	VPDPBUSD   Z6, Z10, Z3
+
+group_end:
+	MOVQ          out_base+88(FP), SI
+	VEXTRACTI64X4 $0x01, Z0, Y4
+	VPADDD        Y0, Y4, Y4
+	VEXTRACTI64X4 $0x01, Z1, Y5
+	VPADDD        Y1, Y5, Y5
+	VEXTRACTI64X4 $0x01, Z2, Y11
+	VPADDD        Y2, Y11, Y11
+	VEXTRACTI64X4 $0x01, Z3, Y12
+	VPADDD        Y3, Y12, Y12
+	VPHADDD       Y5, Y4, Y4
+	VPHADDD       Y12, Y11, Y5
+	VPHADDD       Y5, Y4, Y4
+	VEXTRACTI128  $0x01, Y4, X5
+	VPADDD        X5, X4, X5
+	VMOVDQU       X5, (SI)(DX*4)
+	CMPQ          DX, BX
+	JE            done
+	ADDQ          $0x04, DX
+	CMPQ          DX, BX
+	CMOVQGT       BX, DX
+	JMP           group
+
+few:
+	ADDQ $0x04, BX
+	JZ   done
+
+row:
+	MOVQ   ids_base+64(FP), SI
+	MOVL   (SI)(DX*4), SI
+	IMULQ  query_len+8(FP), SI
+	CMPQ   SI, last+48(FP)
+	JG     outside
+	ADDQ   codes_base+24(FP), SI
+	VPXORD Z0, Z0, Z0
+	XORQ   DI, DI
+	CMPQ   DI, CX
+	JG     row_half
+
+row_line:
+	VMOVDQU64 (AX)(DI*1), Z1
+	VMOVDQU64 (SI)(DI*1), Z2
+	VPDPBUSD  Z1, Z2, Z0
+	ADDQ      $0x40, DI
+	CMPQ      DI, CX
+	JLE       row_line
+
+row_half:
+	TESTQ    $0x00000020, CX
+	JZ       row_end
+	VPXORD   Z3, Z3, Z3
+	VMOVDQU  (AX)(DI*1), Y3
+	VPXORD   Z4, Z4, Z4
+	VMOVDQU  (SI)(DI*1), Y4
+	VPDPBUSD Z3, Z4, Z0
+
+row_end:
+	MOVQ          out_base+88(FP), SI
+	VEXTRACTI64X4 $0x01, Z0, Y1
+	VPADDD        Y0, Y1, Y1
+	VPHADDD       Y1, Y1, Y2
+	VPHADDD       Y1, Y1, Y1
+	VPHADDD       Y1, Y2, Y2
+	VEXTRACTI128  $0x01, Y2, X1
+	VPADDD        X1, X2, X1
+	VMOVD         X1, (SI)(DX*4)
+	INCQ          DX
+	CMPQ          DX, BX
+	JL            row
+
+done:
+	VZEROUPPER
+	MOVB $0x01, ret+112(FP)
+	RET
+
+outside:
+	VZEROUPPER
+	MOVB $0x00, ret+112(FP)
 	RET
 
 // func dotCodeRowsSIMD(query []int8, rows []byte, out []int32)
@@ -233,19 +415,15 @@ TEXT ·dotCodeRowsSIMD(SB), NOSPLIT, $0-72
 	MOVQ     out_len+56(FP), BX
 	SUBQ     $0x04, BX
 	JL       few
-	MOVQ     query_len+8(FP), SI
-	MOVQ     DX, R10
-	IMULQ    SI, R10
-	ADDQ     rows_base+24(FP), R10
-	LEAQ     (R10)(SI*1), R11
-	LEAQ     (R11)(SI*1), R12
-	LEAQ     (R12)(SI*1), R13
 
 group:
-	MOVQ    R10, SI
-	MOVQ    R11, DI
-	MOVQ    R12, R8
-	MOVQ    R13, R9
+	MOVQ    query_len+8(FP), R9
+	MOVQ    DX, SI
+	IMULQ   R9, SI
+	ADDQ    rows_base+24(FP), SI
+	LEAQ    (SI)(R9*1), DI
+	LEAQ    (DI)(R9*1), R8
+	LEAQ    (R8)(R9*1), R9
 	MOVQ    DX, R10
 	ADDQ    $0x04, R10
 	CMPQ    R10, BX
@@ -412,17 +590,13 @@ TEXT ·dotFloatsSIMD(SB), NOSPLIT, $0-72
 	MOVQ   out_len+56(FP), BX
 	SUBQ   $0x04, BX
 	JL     few
-	MOVQ   rows_base+24(FP), SI
-	MOVQ   (SI)(DX*8), R10
-	MOVQ   8(SI)(DX*8), R11
-	MOVQ   16(SI)(DX*8), R12
-	MOVQ   24(SI)(DX*8), R13
 
 group:
-	MOVQ    R10, SI
-	MOVQ    R11, DI
-	MOVQ    R12, R8
-	MOVQ    R13, R9
+	MOVQ    rows_base+24(FP), R9
+	MOVQ    (R9)(DX*8), SI
+	MOVQ    8(R9)(DX*8), DI
+	MOVQ    16(R9)(DX*8), R8
+	MOVQ    24(R9)(DX*8), R9
 	MOVQ    DX, R13
 	ADDQ    $0x04, R13
 	CMPQ    R13, BX
@@ -551,20 +725,16 @@ TEXT ·dotFloatRowsSIMD(SB), NOSPLIT, $0-72
 	MOVQ   out_len+56(FP), BX
 	SUBQ   $0x04, BX
 	JL     few
-	MOVQ   query_len+8(FP), SI
-	SHLQ   $0x02, SI
-	MOVQ   DX, R10
-	IMULQ  SI, R10
-	ADDQ   rows_base+24(FP), R10
-	LEAQ   (R10)(SI*1), R11
-	LEAQ   (R11)(SI*1), R12
-	LEAQ   (R12)(SI*1), R13
 
 group:
-	MOVQ    R10, SI
-	MOVQ    R11, DI
-	MOVQ    R12, R8
-	MOVQ    R13, R9
+	MOVQ    query_len+8(FP), R9
+	SHLQ    $0x02, R9
+	MOVQ    DX, SI
+	IMULQ   R9, SI
+	ADDQ    rows_base+24(FP), SI
+	LEAQ    (SI)(R9*1), DI
+	LEAQ    (DI)(R9*1), R8
+	LEAQ    (R8)(R9*1), R9
 	MOVQ    DX, R10
 	ADDQ    $0x04, R10
 	CMPQ    R10, BX
@@ -698,17 +868,13 @@ TEXT ·dotExactSIMD(SB), NOSPLIT, $0-72
 	MOVQ   out_len+56(FP), BX
 	SUBQ   $0x04, BX
 	JL     few
-	MOVQ   rows_base+24(FP), SI
-	MOVQ   (SI)(DX*8), R10
-	MOVQ   8(SI)(DX*8), R11
-	MOVQ   16(SI)(DX*8), R12
-	MOVQ   24(SI)(DX*8), R13
 
 group:
-	MOVQ    R10, SI
-	MOVQ    R11, DI
-	MOVQ    R12, R8
-	MOVQ    R13, R9
+	MOVQ    rows_base+24(FP), R9
+	MOVQ    (R9)(DX*8), SI
+	MOVQ    8(R9)(DX*8), DI
+	MOVQ    16(R9)(DX*8), R8
+	MOVQ    24(R9)(DX*8), R9
 	MOVQ    DX, R13
 	ADDQ    $0x04, R13
 	CMPQ    R13, BX
@@ -892,17 +1058,13 @@ TEXT ·squaredDistancesSIMD(SB), NOSPLIT, $0-72
 	MOVQ   out_len+56(FP), BX
 	SUBQ   $0x04, BX
 	JL     few
-	MOVQ   rows_base+24(FP), SI
-	MOVQ   (SI)(DX*8), R10
-	MOVQ   8(SI)(DX*8), R11
-	MOVQ   16(SI)(DX*8), R12
-	MOVQ   24(SI)(DX*8), R13
 
 group:
-	MOVQ    R10, SI
-	MOVQ    R11, DI
-	MOVQ    R12, R8
-	MOVQ    R13, R9
+	MOVQ    rows_base+24(FP), R9
+	MOVQ    (R9)(DX*8), SI
+	MOVQ    8(R9)(DX*8), DI
+	MOVQ    16(R9)(DX*8), R8
+	MOVQ    24(R9)(DX*8), R9
 	MOVQ    DX, R13
 	ADDQ    $0x04, R13
 	CMPQ    R13, BX
@@ -1132,5 +1294,113 @@ row_end:
 	JL           row
 
 done:
+	VZEROUPPER
+	RET
+
+// func prefetchSIMD(base *byte, stride int, ids []uint32)
+// Requires: MMX+
+TEXT ·prefetchSIMD(SB), NOSPLIT, $0-40
+	MOVQ base+0(FP), AX
+	MOVQ stride+8(FP), CX
+	MOVQ ids_base+16(FP), DX
+	XORQ BX, BX
+	JMP  row_test
+
+row:
+	MOVL  (DX)(BX*4), SI
+	IMULQ CX, SI
+	ADDQ  AX, SI
+	XORQ  DI, DI
+	JMP   line_test
+
+line:
+	PREFETCHT0 (SI)(DI*1)
+	ADDQ       $0x40, DI
+
+line_test:
+	CMPQ DI, stride+8(FP)
+	JL   line
+	ADDQ $0x01, BX
+
+row_test:
+	CMPQ BX, ids_len+24(FP)
+	JL   row
+	RET
+
+// func largestProductSIMD(values []float32, factors []float32) uint32
+// Requires: AVX, AVX2
+TEXT ·largestProductSIMD(SB), NOSPLIT, $0-52
+	MOVL         $0x7fffffff, AX
+	VMOVD        AX, X0
+	VPBROADCASTD X0, Y0
+	VPXOR        Y1, Y1, Y1
+	MOVQ         values_base+0(FP), AX
+	MOVQ         factors_base+24(FP), CX
+	XORQ         DX, DX
+	JMP          lane_test
+
+lane:
+	VMOVUPS (AX)(DX*4), Y2
+	VMULPS  (CX)(DX*4), Y2, Y2
+	VPAND   Y0, Y2, Y2
+	VPMAXUD Y2, Y1, Y1
+	ADDQ    $0x08, DX
+
+lane_test:
+	CMPQ         DX, values_len+8(FP)
+	JL           lane
+	VEXTRACTI128 $0x01, Y1, X0
+	VPMAXUD      X0, X1, X1
+	VPSRLDQ      $0x08, X1, X0
+	VPMAXUD      X0, X1, X1
+	VPSRLDQ      $0x04, X1, X0
+	VPMAXUD      X0, X1, X1
+	VMOVD        X1, AX
+	MOVL         AX, ret+48(FP)
+	VZEROUPPER
+	RET
+
+// func roundProductsSIMD(values []float32, factors []float32, scale float32, out []int8) int32
+// Requires: AVX, AVX2
+TEXT ·roundProductsSIMD(SB), NOSPLIT, $0-84
+	MOVL         $0x43008000, AX
+	VMOVD        AX, X0
+	VPBROADCASTD X0, Y0
+	MOVL         $0x00000080, AX
+	VMOVD        AX, X1
+	VPBROADCASTD X1, Y1
+	MOVQ         out_base+56(FP), AX
+	VBROADCASTSS scale+48(FP), Y2
+	VPXOR        Y3, Y3, Y3
+	MOVQ         values_base+0(FP), CX
+	MOVQ         factors_base+24(FP), DX
+	XORQ         BX, BX
+	JMP          lane_test
+
+lane:
+	VMOVUPS      (CX)(BX*4), Y4
+	VMULPS       (DX)(BX*4), Y4, Y4
+	VMULPS       Y2, Y4, Y4
+	VADDPS       Y0, Y4, Y4
+	VCVTTPS2DQ   Y4, Y4
+	VPSUBD       Y1, Y4, Y4
+	VPADDD       Y4, Y3, Y3
+	VEXTRACTI128 $0x01, Y4, X5
+	VPACKSSDW    X5, X4, X5
+	VPACKSSWB    X5, X5, X5
+	VMOVQ        X5, (AX)(BX*1)
+	ADDQ         $0x08, BX
+
+lane_test:
+	CMPQ         BX, values_len+8(FP)
+	JL           lane
+	VEXTRACTI128 $0x01, Y3, X0
+	VPADDD       X0, X3, X3
+	VPSRLDQ      $0x08, X3, X0
+	VPADDD       X0, X3, X3
+	VPSRLDQ      $0x04, X3, X0
+	VPADDD       X0, X3, X3
+	VMOVD        X3, AX
+	MOVL         AX, ret+80(FP)
 	VZEROUPPER
 	RET

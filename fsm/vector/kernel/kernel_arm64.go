@@ -2,11 +2,7 @@
 
 package kernel
 
-import (
-	"unsafe"
-
-	"golang.org/x/sys/cpu"
-)
+import "golang.org/x/sys/cpu"
 
 // Every arm64 processor has NEON. SDOT is an extension, which Graviton 2, Ampere Altra, Apple's
 // M1 and their successors have.
@@ -52,7 +48,7 @@ func dotExactSIMD(query []float32, rows []*float32, out []float64)
 func squaredDistancesSIMD(query []float32, rows []*float32, out []float64)
 
 //go:noescape
-func prefetchSIMD(base unsafe.Pointer, stride int, ids []uint32)
+func prefetchSIMD(base *byte, stride int, ids []uint32)
 
 //go:noescape
 func largestProductSIMD(values, factors []float32) uint32

@@ -120,6 +120,43 @@ func TestDotCodesExtremes(t *testing.T) {
 	})
 }
 
+func TestQuantize(t *testing.T) {
+	eachLevel(t, func(t *testing.T, l level) {
+		random := rand.New(rand.NewPCG(9, 10))
+		for lanes := 1; lanes < 50; lanes++ {
+			c := newFloatCase(random, lanes*FloatLane, 0)
+			checkQuantize(t, l, c.query, c.values, make([]int8, len(c.query)))
+		}
+		ones := slices.Repeat([]float32{1}, 2*FloatLane)
+		for _, x := range []float64{0, 1e-31, math.Inf(-1), math.NaN()} {
+			values, out := make([]float32, len(ones)), slices.Repeat([]int8{7}, len(ones))
+			values[11] = float32(x)
+			if unit, sum := l.quantize(values, ones, out); unit != 0 || sum != 0 || slices.Max(out) != 0 || slices.Min(out) != 0 {
+				t.Errorf("%g: unit %g, sum %d of %v", x, unit, sum, out)
+			}
+		}
+	})
+}
+
+// checkQuantize checks that the results are near the products, and those of the Go version.
+func checkQuantize(t *testing.T, l level, values, factors []float32, out []int8) {
+	t.Helper()
+	unit, sum := l.quantize(values, factors, out)
+	want := make([]int8, len(out))
+	if wantUnit, _ := levelGo.quantize(values, factors, want); unit != wantUnit || !slices.Equal(out, want) {
+		t.Fatalf("got %v x %g, want %v x %g", out, unit, want, wantUnit)
+	}
+	for j, code := range out {
+		sum -= int32(code)
+		if product := float64(values[j] * factors[j]); math.Abs(product-unit*float64(code)) > .501*unit {
+			t.Fatalf("%g became %d x %g", product, code, unit)
+		}
+	}
+	if largest := max(slices.Max(out), -slices.Min(out)); sum != 0 || largest != MaxQueryCode {
+		t.Fatalf("the sum of %v is off by %d, the largest is %d", out, sum, largest)
+	}
+}
+
 func TestDotFloats(t *testing.T) {
 	eachLevel(t, func(t *testing.T, l level) {
 		random := rand.New(rand.NewPCG(1, 2))
@@ -267,6 +304,8 @@ func TestCallerErrors(t *testing.T) {
 		"odd stride of floats":           func() { DotFloats(floatQuery[:9], []*float32{row}, floats) },
 		"odd stride of rows of floats":   func() { DotFloatRows(floatQuery[:9], values, floats) },
 		"odd stride, exact":              func() { DotExact(floatQuery[:9], []*float32{row}, make([]float64, 1)) },
+		"few factors":                    func() { Quantize(floatQuery, values[:15], query) },
+		"short out of Quantize":          func() { Quantize(floatQuery, values, query[:15]) },
 		"short out of codes":             func() { DotCodes(query, codes, make([]uint32, 9), ints) },
 		"short out of floats":            func() { DotFloats(floatQuery, make([]*float32, 9), floats) },
 		"short out, exact":               func() { DotExact(floatQuery, []*float32{row, row}, make([]float64, 1)) },
@@ -300,6 +339,9 @@ func TestEmptyArguments(*testing.T) {
 	DotCodeRows(make([]int8, 32), nil, nil)
 	DotFloats(make([]float32, 8), nil, nil)
 	DotFloatRows(nil, nil, nil)
+	Quantize(nil, nil, nil)
+	Prefetch(nil, 32, nil)
+	Prefetch(nil, 32, []uint32{0, math.MaxUint32})
 	DotExact(make([]float32, 8), nil, make([]float64, 3))
 }
 

@@ -4,12 +4,13 @@ package kernel
 
 //go:generate go run ./gen
 
-import "golang.org/x/sys/cpu"
+import (
+	"unsafe"
 
-// active is the best level of this machine. AVX-512 (VPDPBUSD for codes, 16 lanes for floats)
-// is not worth its code: it measured 1.2 to 1.8 times as fast for codes and 1.2 times for
-// floats on rows in a core's caches, but no faster on rows in the last-level cache or in
-// memory, where those of a search are.
+	"golang.org/x/sys/cpu"
+)
+
+// active is the best level of this machine.
 var active = detect()
 
 func detect() level {
@@ -17,4 +18,21 @@ func detect() level {
 		return levelSIMD
 	}
 	return levelGo
+}
+
+// vnni reports whether dotCodesSIMD uses AVX-512. The other kernels read consecutive or long
+// rows, and are limited by memory with AVX2 already.
+var vnni = cpu.X86.HasAVX512F && cpu.X86.HasAVX512VL && cpu.X86.HasAVX512VNNI
+
+// prefetchBytes is how far dotCodesSIMD prefetches: about as much as a core can request from
+// memory at a time.
+const prefetchBytes = 8 << 10
+
+func dotCodesSIMD(query []int8, codes []byte, last int, ids []uint32, out []int32) bool {
+	ahead := max(4, prefetchBytes/max(1, len(query)))
+	prefetchSIMD(unsafe.SliceData(codes), len(query), ids[:min(ahead, len(ids))])
+	if vnni {
+		return dotCodesVNNI(query, codes, last, ahead, ids, out)
+	}
+	return dotCodesAVX2(query, codes, last, ahead, ids, out)
 }

@@ -130,7 +130,7 @@ func (q *Quantizer) queryEuclidean(dst *Query, vector []float32) {
 	unit := max(q.largestOffset(vector), math.SmallestNonzeroFloat32) / kernel.MaxQueryCode
 	inverse, weights := 1/unit, dst.reset(q)
 	for j, c := range q.centre {
-		weights[j] = int8(int32((float64(vector[j])-float64(c))*inverse+(rounding+0.5)) - rounding)
+		weights[j] = int8(int32((float64(vector[j])-float64(c))*inverse+(zeroCode+0.5)) - zeroCode)
 	}
 	dst.setEuclidean(unit)
 }

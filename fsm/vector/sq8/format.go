@@ -9,7 +9,7 @@ import (
 // AppendBinary appends dim values lo and dim values step or, for Euclidean, the dim values of
 // the centre and the radius. Each is a float32, little endian.
 func (q *Quantizer) AppendBinary(dst []byte) []byte {
-	parts := [][]float32{q.lo, q.step}
+	parts := [][]float32{q.lo, q.step[:len(q.lo)]}
 	if q.metric == Euclidean {
 		parts = [][]float32{q.centre, {q.radius}}
 	}

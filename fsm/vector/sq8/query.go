@@ -33,7 +33,11 @@ func (q *Quantizer) Query(dst *Query, vector []float32) {
 		q.queryEuclidean(dst, vector)
 		return
 	}
-	q.query(dst, vector, q.largestWeight(vector))
+	dst.reset(q)
+	unit, sum := kernel.Quantize(vector[:len(q.step)], q.step, dst.weights)
+	// The product is that with the midpoints of all ranges, plus that with the offsets of the
+	// codes from the midpoint.
+	dst.unit, dst.base = unit, float64(q.product(vector))-middle*unit*float64(sum)
 }
 
 // QueryCode is Query for the vector that a code represents. Products are scaled by a factor that
@@ -47,37 +51,10 @@ func (q *Quantizer) QueryCode(dst *Query, code []byte, vector []float32) {
 	clear(vector[q.dim:])
 	values := vector[:q.dim]
 	lo, step, code := q.lo[:len(values)], q.step[:len(values)], code[:len(values)]
-	largest := uint32(0)
 	for j := range values {
-		x := (lo[j] + step[j]*float32(code[j])) * q.factor
-		values[j] = x
-		largest = max(largest, math.Float32bits(x*step[j])&^(1<<31))
+		values[j] = (lo[j] + step[j]*float32(code[j])) * q.factor
 	}
-	q.query(dst, vector, math.Float32frombits(largest))
-}
-
-// query is Query, given the largest weight.
-func (q *Quantizer) query(dst *Query, vector []float32, largest float32) {
-	codes := dst.reset(q)
-	dst.base = float64(q.product(vector))
-	dst.unit = 0
-	if !(largest > smallest) { // also NaN
-		clear(codes)
-		return
-	}
-	inverse := kernel.MaxQueryCode / largest
-	values := vector[:q.dim]
-	step, codes := q.step[:len(values)], codes[:len(values)]
-	sum := int32(0)
-	for j, x := range values {
-		code := int32(x*step[j]*inverse+(rounding+0.5)) - rounding
-		codes[j] = int8(code)
-		sum += code
-	}
-	// The product is that with the midpoints of all ranges, plus that with the offsets of the
-	// codes from the midpoint.
-	dst.unit = float64(largest) / kernel.MaxQueryCode
-	dst.base -= middle * dst.unit * float64(sum)
+	q.Query(dst, vector)
 }
 
 // Compare compares the query with the rows of codes given by ids. A higher result means a higher
@@ -109,9 +86,6 @@ func (k *Query) Score(product int32) float32 {
 	return float32(k.base + k.unit*float64(product))
 }
 
-// rounding makes a value positive, so that truncation rounds it.
-const rounding = 128
-
 // product returns the product of vector with the middles of the ranges.
 func (q *Quantizer) product(vector []float32) float32 {
 	var rows [1]*float32
@@ -119,15 +93,4 @@ func (q *Quantizer) product(vector []float32) float32 {
 	rows[0] = &q.middle[0]
 	kernel.DotFloats(vector[:len(q.middle)], rows[:], out[:])
 	return out[0]
-}
-
-// largestWeight returns the largest magnitude that a code is multiplied with.
-func (q *Quantizer) largestWeight(vector []float32) float32 {
-	values := vector[:q.dim]
-	step := q.step[:len(values)]
-	largest := uint32(0)
-	for j, x := range values {
-		largest = max(largest, math.Float32bits(x*step[j])&^(1<<31))
-	}
-	return math.Float32frombits(largest)
 }

@@ -49,7 +49,7 @@ type Quantizer struct {
 
 	// For the other metrics.
 	lo      []float32 // value of code 0, per dimension
-	step    []float32 // from one code to the next, above zero
+	step    []float32 // from one code to the next, above zero; padded with zeros
 	inverse []float32 // 1/step
 	middle  []float32 // value in the middle of the range; padded with zeros
 	factor  float32   // power of two that brings the largest values near 1
@@ -58,10 +58,11 @@ type Quantizer struct {
 func newQuantizer(dim int, metric Metric, lo, step []float32) *Quantizer {
 	q := &Quantizer{
 		dim: dim, stride: Stride(dim, metric), metric: metric,
-		lo: lo, step: step,
+		lo: lo, step: make([]float32, roundUp(dim, kernel.FloatLane)),
 		inverse: make([]float32, dim),
 		middle:  make([]float32, roundUp(dim, kernel.FloatLane)),
 	}
+	copy(q.step, step)
 	largest := 0.0
 	for j := range lo {
 		largest = max(largest, math.Abs(float64(lo[j])), math.Abs(float64(lo[j])+maxCode*float64(step[j])))

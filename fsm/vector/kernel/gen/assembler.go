@@ -93,3 +93,16 @@ func (a *assembler) clear(registers ...reg.Register) {
 		a.emit(x86.VPXOR(r, r, r))
 	}
 }
+
+// each generates a loop whose counter goes from 0 to below the argument end.
+func (a *assembler) each(name string, end gotypes.Component, step uint64, body func(counter reg.Register)) {
+	counter := a.GP64()
+	a.emit(x86.XORQ(counter, counter))
+	a.emit(x86.JMP(operand.LabelRef(name + "_test")))
+	a.label(name)
+	body(counter)
+	a.emit(x86.ADDQ(operand.Imm(step), counter))
+	a.label(name + "_test")
+	a.emit(x86.CMPQ(counter, a.address(end)))
+	a.emit(x86.JL(operand.LabelRef(name)))
+}

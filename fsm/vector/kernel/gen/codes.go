@@ -1,6 +1,7 @@
 package main
 
 import (
+	"github.com/mmcloughlin/avo/ir"
 	"github.com/mmcloughlin/avo/operand"
 	"github.com/mmcloughlin/avo/reg"
 	"github.com/mmcloughlin/avo/x86"
@@ -57,4 +58,56 @@ func (p *codes) end(out operand.Mem) {
 	} else {
 		p.emit(x86.VMOVDQU(upper, out))
 	}
+}
+
+// wideCodes is codes with one instruction for a line of a row.
+type wideCodes struct {
+	codes
+	wide []reg.VecVirtual // sums of each row
+}
+
+func (p *wideCodes) needs() string { return "AVX-512 VNNI" }
+func (p *wideCodes) prepare()      {}
+
+func (p *wideCodes) begin(rows int) {
+	p.wide = nil
+	for range rows {
+		sums := p.ZMM()
+		p.emit(x86.VPXORD(sums, sums, sums))
+		p.wide = append(p.wide, sums)
+	}
+}
+
+func (p *wideCodes) addLine(query operand.Mem, rows []operand.Mem) {
+	p.multiply(query, rows, func(from operand.Mem, to reg.VecVirtual) { p.emit(x86.VMOVDQU64(from, to)) })
+}
+
+// add relies on a load of 32 bytes to clear the rest of the register.
+func (p *wideCodes) add(_ int, query operand.Mem, rows []operand.Mem) {
+	p.multiply(query, rows, func(from operand.Mem, to reg.VecVirtual) {
+		p.emit(x86.VPXORD(to, to, to)) // for the register allocator
+		p.emit(x86.VMOVDQU(from, to.AsY()))
+	})
+}
+
+func (p *wideCodes) multiply(query operand.Mem, rows []operand.Mem, load func(operand.Mem, reg.VecVirtual)) {
+	factors := p.ZMM()
+	load(query, factors)
+	for i, row := range rows {
+		values := p.ZMM()
+		load(row, values)
+		operands := []operand.Op{factors, values, p.wide[i]} // package x86 lacks the instruction
+		p.emit(&ir.Instruction{Opcode: "VPDPBUSD", Operands: operands, Inputs: operands, Outputs: operands[2:]}, nil)
+	}
+}
+
+func (p *wideCodes) end(out operand.Mem) {
+	p.sums = nil
+	for _, wide := range p.wide {
+		sums := p.YMM()
+		p.emit(x86.VEXTRACTI64X4(operand.Imm(1), wide, sums))
+		p.emit(x86.VPADDD(wide.AsY(), sums, sums))
+		p.sums = append(p.sums, sums)
+	}
+	p.codes.end(out)
 }

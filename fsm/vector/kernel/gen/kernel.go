@@ -16,6 +16,8 @@ type source interface {
 	signature() string
 	// pointers loads the addresses of len(rows) rows, starting with row first.
 	pointers(first reg.GPVirtual, rows []reg.GPVirtual)
+	// ahead returns the distance, in rows, of the group that is prefetched.
+	ahead() operand.Op
 	// finish ends the function.
 	finish()
 }
@@ -36,9 +38,14 @@ type product interface {
 	end(out operand.Mem)
 }
 
+// lineProduct is a product that has a faster way to add the products of a whole line.
+type lineProduct interface {
+	addLine(query operand.Mem, rows []operand.Mem)
+}
+
 // kernel generates a function. It processes the rows in groups. If their number is not a
 // multiple of the group size, the last group overlaps the previous one, which costs no more
-// than processing the rest one by one. While a group is multiplied, the next one is
+// than processing the rest one by one. While a group is multiplied, a later one is
 // prefetched.
 func kernel(a *assembler, name string, s source, p product) {
 	a.function(name, s.signature(), name+" needs "+p.needs()+".")
@@ -78,30 +85,26 @@ type loop struct {
 // groups multiplies four rows or more.
 func (k *loop) groups() {
 	rows, next := k.registers(group), k.registers(group)
-	k.pointers(k.position, next)
-
 	k.label("group")
-	for i := range rows {
-		k.emit(x86.MOVQ(next[i], rows[i]))
-	}
+	k.pointers(k.position, rows)
 	following := k.GP64()
-	k.advance(following)
+	k.advance(following, k.ahead())
 	k.pointers(following, next)
 	k.begin(group)
 	k.lines("group", rows, next)
 	k.store()
 	k.emit(x86.CMPQ(k.position, k.last))
 	k.emit(x86.JE(operand.LabelRef("done")))
-	k.advance(k.position)
+	k.advance(k.position, operand.Imm(group))
 	k.emit(x86.JMP(operand.LabelRef("group")))
 }
 
-// advance sets to to the number of the first row of the next group.
-func (k *loop) advance(to reg.GPVirtual) {
+// advance sets to to the number of the first row of a later group.
+func (k *loop) advance(to reg.GPVirtual, by operand.Op) {
 	if to != k.position {
 		k.emit(x86.MOVQ(k.position, to))
 	}
-	k.emit(x86.ADDQ(operand.Imm(group), to))
+	k.emit(x86.ADDQ(by, to))
 	k.emit(x86.CMPQ(to, k.last))
 	k.emit(x86.CMOVQGT(k.last, to))
 }
@@ -130,8 +133,12 @@ func (k *loop) lines(name string, rows, next []reg.GPVirtual) {
 	k.emit(x86.JG(operand.LabelRef(name + "_half")))
 	k.label(name + "_line")
 	k.fetch(offset, next)
-	k.half(0, offset, rows)
-	k.half(1, offset, rows)
+	if p, ok := k.product.(lineProduct); ok {
+		p.addLine(k.at(0, offset, rows))
+	} else {
+		k.half(0, offset, rows)
+		k.half(1, offset, rows)
+	}
 	k.emit(x86.ADDQ(operand.Imm(line), offset))
 	k.emit(x86.CMPQ(offset, k.end))
 	k.emit(x86.JLE(operand.LabelRef(name + "_line")))
@@ -151,11 +158,16 @@ func (k *loop) fetch(offset reg.GPVirtual, next []reg.GPVirtual) {
 
 // half multiplies the first or the second half of the line at offset.
 func (k *loop) half(part int, offset reg.GPVirtual, rows []reg.GPVirtual) {
-	at := make([]operand.Mem, len(rows))
-	for i, row := range rows {
-		at[i] = indexed(row, offset, 1).Offset(part * line / 2)
+	query, values := k.at(part, offset, rows)
+	k.add(part, query, values)
+}
+
+// at returns the memory of a half of the line at offset.
+func (k *loop) at(part int, offset reg.GPVirtual, rows []reg.GPVirtual) (query operand.Mem, values []operand.Mem) {
+	for _, row := range rows {
+		values = append(values, indexed(row, offset, 1).Offset(part*line/2))
 	}
-	k.add(part, indexed(k.query, offset, 1).Offset(part*line/2), at)
+	return indexed(k.query, offset, 1).Offset(part * line / 2), values
 }
 
 // store reduces and stores the sums of the rows at position.

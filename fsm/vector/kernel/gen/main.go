@@ -43,17 +43,21 @@ func write(path string, p printer.Printer, file *ir.File) error {
 	return os.WriteFile(path, text, 0o644)
 }
 
-// program returns all kernels, each a source of rows combined with an arithmetic.
+// program returns all kernels. Most are a source of rows combined with an arithmetic.
 func program() (*ir.File, error) {
 	a, err := newAssembler("!purego")
 	if err != nil {
 		return nil, err
 	}
-	kernel(a, "dotCodesSIMD", &byNumber{assembler: a}, &codes{assembler: a})
+	kernel(a, "dotCodesAVX2", &byNumber{assembler: a}, &codes{assembler: a})
+	kernel(a, "dotCodesVNNI", &byNumber{assembler: a}, &wideCodes{codes: codes{assembler: a}})
 	kernel(a, "dotCodeRowsSIMD", &consecutive{assembler: a, values: "byte"}, &codes{assembler: a})
 	kernel(a, "dotFloatsSIMD", &byPointer{assembler: a, results: "float32"}, &floats{assembler: a})
 	kernel(a, "dotFloatRowsSIMD", &consecutive{assembler: a, values: "float32"}, &floats{assembler: a})
 	kernel(a, "dotExactSIMD", &byPointer{assembler: a, results: "float64"}, &exact{assembler: a})
 	kernel(a, "squaredDistancesSIMD", &byPointer{assembler: a, results: "float64"}, &distances{exact{assembler: a}})
+	prefetch(a)
+	largestProduct(a)
+	roundProducts(a)
 	return a.file, a.err
 }

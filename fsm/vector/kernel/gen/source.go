@@ -13,7 +13,7 @@ import (
 type byNumber struct{ *assembler }
 
 func (s *byNumber) signature() string {
-	return "func(query []int8, codes []byte, last int, ids []uint32, out []int32) bool"
+	return "func(query []int8, codes []byte, last, ahead int, ids []uint32, out []int32) bool"
 }
 
 func (s *byNumber) pointers(first reg.GPVirtual, rows []reg.GPVirtual) {
@@ -30,6 +30,8 @@ func (s *byNumber) pointers(first reg.GPVirtual, rows []reg.GPVirtual) {
 		s.emit(x86.ADDQ(codes, row))
 	}
 }
+
+func (s *byNumber) ahead() operand.Op { return s.address(s.param("ahead")) }
 
 func (s *byNumber) finish() {
 	ok := s.address(s.fn.Signature.Results().At(0))
@@ -61,7 +63,8 @@ func (s *byPointer) pointers(first reg.GPVirtual, rows []reg.GPVirtual) {
 	}
 }
 
-func (s *byPointer) finish() { s.emit(x86.RET()) }
+func (s *byPointer) ahead() operand.Op { return operand.Imm(group) }
+func (s *byPointer) finish()           { s.emit(x86.RET()) }
 
 // consecutive finds rows that are contiguous in memory.
 type consecutive struct {
@@ -90,4 +93,5 @@ func (s *consecutive) pointers(first reg.GPVirtual, rows []reg.GPVirtual) {
 	}
 }
 
-func (s *consecutive) finish() { s.emit(x86.RET()) }
+func (s *consecutive) ahead() operand.Op { return operand.Imm(group) }
+func (s *consecutive) finish()           { s.emit(x86.RET()) }
