@@ -33,8 +33,6 @@ const (
 	// coarseDim is the dimension up to which one-byte codes distinguish too few rows.
 	coarseDim = 4
 
-	// defaultEf is the minimum ef of a graph search.
-	defaultEf = 96
 	// extraCandidates is how many more than k candidates a graph search must find.
 	extraCandidates = 6
 
@@ -83,7 +81,7 @@ func (s *search) ef(k int) int {
 	if s.query.Ef > 0 {
 		return max(k, min(s.query.Ef, int(s.reader.rows)))
 	}
-	return max(defaultEf, 2*k)
+	return max(hnsw.DefaultEf, 2*k)
 }
 
 // share returns the approximate share of rows that match and are alive.

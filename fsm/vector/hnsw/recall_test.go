@@ -28,7 +28,7 @@ func TestRecallOfDataSets(t *testing.T) {
 		if _, err := os.Stat(filepath.Join(dir, "glove100.base.vf32")); err != nil {
 			t.Fatalf("%s must be the absolute path of the data sets: %v", dataDir, err)
 		}
-		checkRecall(t, openDataSet(t, "glove100"), map[int]float64{64: .90, 104: .95, 320: .989})
+		checkRecall(t, openDataSet(t, "glove100"), map[int]float64{64: .90, 104: .95, DefaultEf: .96, 320: .989})
 	})
 	t.Run("synth384", func(t *testing.T) {
 		checkRecall(t, openDataSet(t, "synth384"), map[int]float64{12: .94, 16: .96, 32: .99})
