@@ -76,7 +76,7 @@ func (h *docHandlers) search(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
-	q, fields, err := decodeDocSearch(body, h.limits)
+	q, fields, err := decodeDocSearch(body, r.names.ignored, h.limits)
 	if err != nil {
 		return err
 	}
@@ -87,11 +87,15 @@ func (h *docHandlers) search(w *response, r *request) error {
 	return w.replyChunked(offset, newDocHits(results, fields, q.Facets != nil))
 }
 
-func decodeDocSearch(v jsontext.Value, l *limits) (q *doc.Search, fields *filter.Fields, err error) {
+// decodeDocSearch decodes a search. ignored has the unknown names of its request.
+func decodeDocSearch(v jsontext.Value, ignored []string, l *limits) (q *doc.Search, fields *filter.Fields, err error) {
 	var where compactFilter
 	body := docSearchBody{filterMembers: where.members()}
 	if err := decodeObject(v, "the body", &body); err != nil {
 		return nil, nil, err
+	}
+	if body.Text == nil && len(ignored) > 0 { // probably q or query, and all documents would match
+		return nil, nil, fault.New(fault.InvalidArgument, `%q is unknown; the words to search for belong in the member "text"`, ignored[0])
 	}
 	if body.Offset.Value > maxSearchOffset {
 		return nil, nil, fault.New(fault.InvalidArgument, "offset is %d, and may be at most %d; narrow the search by a filter", body.Offset.Value, maxSearchOffset)

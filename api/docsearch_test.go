@@ -47,7 +47,7 @@ func TestDocSearch(t *testing.T) {
 	}
 	f.do("POST", "/v1/doc/nobody/search", `{"text":"a","facets":["b"]}`, nil).want(t, 200, `{"hits":[],"count":0,"facets":{"b":[]}}`)
 	for body, cause := range map[string]string{
-		`{"text":7}`: "text", `{"language":"en"}`: "english", `{"in":["title"]}`: "weights", `{"in":{"title":"3"}}`: "weights",
+		`{"text":7}`: "text", `{"q":"shoes"}`: "text", `{"language":"en"}`: "english", `{"in":["title"]}`: "weights", `{"in":{"title":"3"}}`: "weights",
 		`{"in":{"title":-1}}`: "above 0", `{"in":{"title":1e999}}`: "weight", `{"in":{}}`: "1 to 64", `{"offset":10001}`: "10000",
 		`{"limit":0}`: "limit", `{"facets":[1]}`: "string", `{"facets":["$score"]}`: "path", `{"filter":{"$id":7}}`: "string",
 	} {

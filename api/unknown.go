@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	textsearch "github.com/kissvdb/kissvdb/fsm/search"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -206,7 +207,7 @@ func errUnknown(what, name string, known []string) error {
 // resembles reports whether name is probably a misspelling or an abbreviation of known.
 func resembles(name, known string) bool {
 	name = strings.ToLower(clip(name))
-	return abbreviates(name, known) || editDistance(name, known) <= len(known)/4
+	return abbreviates(name, known) || textsearch.Distance(name, known) <= len(known)/4
 }
 
 func abbreviates(name, known string) bool { return len(name) >= 3 && strings.HasPrefix(known, name) }
@@ -219,31 +220,9 @@ func nearest(name string, names []string) string {
 		if abbreviates(name, candidate) {
 			return candidate
 		}
-		if n := editDistance(clip(name), candidate); least < 0 || n < least {
+		if n := textsearch.Distance(clip(name), candidate); least < 0 || n < least {
 			best, least = candidate, n
 		}
 	}
 	return best
-}
-
-// editDistance returns how many bytes must be inserted, removed or replaced to turn a
-// into b.
-func editDistance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			replaced := diagonal
-			if a[i] != b[j] {
-				replaced++
-			}
-			diagonal = row[j+1]
-			row[j+1] = min(replaced, row[j]+1, diagonal+1)
-		}
-	}
-	return row[len(b)]
 }

@@ -106,7 +106,21 @@ func TestDocumentsThroughFailover(t *testing.T) {
 		for w := range writers {
 			checkFound(t, m, offset, fmt.Sprint(w), written[w])
 		}
+		if got, want := m.searchWriters(offset), leader.searchWriters(offset); got != want || !strings.Contains(got, "highlights") {
+			t.Errorf("%s finds\n%s, but %s finds\n%s", m.ID, got, leader.ID, want)
+		}
 	}
+}
+
+// searchWriters returns the answer to a ranked search, at the offset or later.
+func (m *Member) searchWriters(offset uint64) string {
+	m.cluster.t.Helper()
+	var answer json.RawMessage
+	query := map[string]any{"text": "0 2", "facets": []string{"n", "writer"}, "highlight": true}
+	if _, err := m.Client.Do(requestContext(m.cluster.t), http.MethodPost, "/v1/doc/c/search?"+atLeast(offset), query, &answer); err != nil {
+		m.cluster.t.Fatal(err)
+	}
+	return string(answer)
 }
 
 // checkFound compares what a node finds of a writer with what was written, by

@@ -97,7 +97,7 @@ func (c *clause) variantShare(v *candidate, by relation) float64 {
 		return stemShare
 	case by == byTypo && c.maxTypos > 0 && c.letters.near(v.letters, c.maxTypos):
 		word, _ := text.SplitTerm(v.term)
-		if typos := distance(c.folded(), word); typos > 0 && typos <= c.maxTypos {
+		if typos := Distance(c.folded(), word); typos > 0 && typos <= c.maxTypos {
 			return typoShare / float64(typos)
 		}
 	}

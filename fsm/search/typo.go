@@ -42,9 +42,9 @@ func (l letters) near(o letters, typos int) bool {
 	return bits.OnesCount32(l.set^o.set) <= 2*typos && int(max(l.count-o.count, o.count-l.count)) <= typos
 }
 
-// distance returns the optimal string alignment distance of two words: how many letters must be
+// Distance returns the optimal string alignment distance of two words: how many letters must be
 // inserted, deleted, replaced, or swapped with their neighbours.
-func distance(a, b string) int {
+func Distance(a, b string) int {
 	x, y := []rune(a), []rune(b)
 	width := len(y) + 1
 	rows := append(make([]int, 0, 96), make([]int, 3*width)...)
