@@ -86,6 +86,7 @@ func plan(bin, vectors string, s size) []table {
 			bench("fsm/vector/hnsw", "^BenchmarkBuild$/"+dataSet+"/workers=1$", 1, "1x"),
 			bench("fsm/vector/hnsw", "^BenchmarkSearch$/"+dataSet, s.runs, "1x"),
 		}},
+		{"embeddings", false, []command{bench("fsm/vector/hnsw", "^BenchmarkSearch$/^synth", s.runs, "3x")}},
 		{"vectors", true, []command{cluster("^BenchmarkVectors$", s.runs, s.keys)}},
 		{"streams", false, []command{cluster("^BenchmarkStreams$", s.runs, s.keys)}},
 		{"memory", false, []command{cluster("^BenchmarkMemory$", 1, s.keys)}},

@@ -6,8 +6,10 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
+	"github.com/kissvdb/kissvdb/fsm/vector/kernel"
 	"github.com/kissvdb/kissvdb/fsm/vector/memory"
 )
 
@@ -56,12 +58,44 @@ type dataSet struct {
 	truth         [][]uint32
 }
 
+// newDataSet finds the topK true neighbours of the queries by their products.
+func newDataSet(base, queries *table) *dataSet {
+	const block = 128 // rows that stay in the cache for all queries
+	best, scores := make([][]Candidate, queries.Len()), make([]float32, block)
+	for first := 0; first < base.Len(); first += block {
+		scores = scores[:min(block, base.Len()-first)]
+		for i := range best {
+			kernel.DotFloatRows(queries.at(i), base.values[first*base.stride:], scores)
+			for j, score := range scores {
+				at := len(best[i])
+				for at > 0 && score > best[i][at-1].Score {
+					at--
+				}
+				if at < topK {
+					best[i] = slices.Insert(best[i][:min(len(best[i]), topK-1)], at, Candidate{uint32(first + j), score})
+				}
+			}
+		}
+	}
+	s := &dataSet{base: base, queries: queries, truth: make([][]uint32, len(best))}
+	for i := range best {
+		for _, c := range best[i] {
+			s.truth[i] = append(s.truth[i], c.Row)
+		}
+	}
+	return s
+}
+
 // dataDir names the directory of the data sets: files NAME.base.vf32, NAME.query.vf32 (u32
 // "VF32", version, count, dim; then float32) and NAME.truth.vgt (u32 "VGT1", version, queries,
 // k; then u32 row numbers), all little endian.
 const dataDir = "KISSVDB_VECTOR_DATA"
 
+// openDataSet generates a synthetic set, or reads another one from dataDir.
 func openDataSet(t testing.TB, name string) *dataSet {
+	if generate := synthetic[name]; generate != nil {
+		return generate()
+	}
 	dir := os.Getenv(dataDir)
 	if dir == "" {
 		t.Skip(dataDir + " is not set")

@@ -1,20 +1,16 @@
 package hnsw
 
 import (
-	"cmp"
 	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
-
-	"github.com/kissvdb/kissvdb/fsm/vector/kernel"
 )
 
 // TestRecallOfDataSets checks the recall of graphs with the default parameters against
-// floors, by ef. The generated set always runs. If dataDir is set, glove100 must be there,
-// and synth384 runs if it is.
+// floors, by ef. The larger sets only run if dataDir is set, and glove100 must be there.
 func TestRecallOfDataSets(t *testing.T) {
 	t.Parallel()
 	t.Run("generated", func(t *testing.T) {
@@ -30,8 +26,8 @@ func TestRecallOfDataSets(t *testing.T) {
 		}
 		checkRecall(t, openDataSet(t, "glove100"), map[int]float64{64: .90, 104: .95, DefaultEf: .96, 320: .989})
 	})
-	t.Run("synth384", func(t *testing.T) {
-		checkRecall(t, openDataSet(t, "synth384"), map[int]float64{12: .94, 16: .96, 32: .99})
+	t.Run("synth768", func(t *testing.T) {
+		checkRecall(t, openDataSet(t, "synth768"), map[int]float64{12: .96, 16: .98, 20: .99})
 	})
 }
 
@@ -56,27 +52,11 @@ func generateDataSet(rows, queries, dim int) *dataSet {
 		for i := range count {
 			v := t.at(i)[:dim]
 			gaussian(random, v, 1)
-			norm := length(v)
-			for j := range v {
-				v[j] /= norm
-			}
+			multiply(v, 1/length(v))
 		}
 		return t
 	}
-	s := &dataSet{base: unitVectors(rows), queries: unitVectors(queries)}
-	scores := make([]float32, rows)
-	byScore := func(a, b uint32) int { return cmp.Compare(scores[b], scores[a]) }
-	for i := range queries {
-		kernel.DotFloatRows(s.queries.at(i), s.base.values, scores)
-		var best []uint32
-		for row := range uint32(rows) {
-			if at, _ := slices.BinarySearchFunc(best, row, byScore); at < topK {
-				best = slices.Insert(best[:min(len(best), topK-1)], at, row)
-			}
-		}
-		s.truth = append(s.truth, best)
-	}
-	return s
+	return newDataSet(unitVectors(rows), unitVectors(queries))
 }
 
 // recallOf returns the share of the true best topK that searches find, over all queries.
