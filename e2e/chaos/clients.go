@@ -144,6 +144,8 @@ func single(w check.Write) (method, path string, body any) {
 	switch {
 	case model == "vector" && w.Value == "":
 		return http.MethodPost, "/v1/vector/" + points + "/delete", o
+	case model == "vector" && w.Patch:
+		return http.MethodPost, "/v1/vector/" + points + "/update", o
 	case model == "vector":
 		return http.MethodPost, "/v1/vector/" + points + "/upsert", o
 	case model == "sql":
@@ -187,7 +189,10 @@ func operation(w check.Write) map[string]any {
 	case "sql":
 		o["op"], o["sql"], o["params"] = "sql.exec", insert, []string{w.Value}
 	}
-	if w.Patch {
+	if w.Patch && model == "vector" {
+		o["op"], o["meta_patch"] = "vector.update", o["meta"]
+		delete(o, "meta")
+	} else if w.Patch {
 		o["op"], o["patch"] = "doc.patch", o["doc"]
 		delete(o, "doc")
 	}
@@ -314,6 +319,8 @@ func (d goClient) write(ctx context.Context, writes []check.Write) (offset uint6
 		if err = d.Vectors(points).Delete(ctx, id); errors.Is(err, client.ErrNotFound) {
 			return d.Offset(), false, nil
 		}
+	case model == "vector" && w.Patch:
+		err = d.Vectors(points).PatchMeta(ctx, id, value)
 	case model == "vector":
 		err = d.Vectors(points).Upsert(ctx, client.Point{ID: id, Vector: vector(w.Value), Meta: value, TTL: w.TTL})
 	case model == "sql":
@@ -356,6 +363,10 @@ func (d goClient) commit(ctx context.Context, writes []check.Write) error {
 			}
 			tx.PutDocument(people, id, value, options...)
 		case "vector":
+			if w.Patch {
+				tx.PatchVectorMeta(points, id, value)
+				continue
+			}
 			tx.UpsertVector(points, client.Point{ID: id, Vector: vector(w.Value), Meta: value})
 		case "sql":
 			tx.Exec(insert, w.Value)

@@ -111,7 +111,7 @@ func (w *worker) change(model int) check.Write {
 	case 2:
 		return check.Write{Name: fmt.Sprintf("%s%d", docName, w.random.IntN(documents)), Value: w.grouped(), Patch: w.random.IntN(3) == 0}
 	case 3:
-		return check.Write{Name: check.VectorName(points, fmt.Sprintf("p%d", w.random.IntN(vectors))), Value: w.grouped()}
+		return check.Write{Name: check.VectorName(points, fmt.Sprintf("p%d", w.random.IntN(vectors))), Value: w.grouped(), Patch: w.random.IntN(4) == 0}
 	}
 	return check.Write{Name: check.SQLRows, Value: w.value()}
 }
