@@ -33,7 +33,7 @@ type Hit struct {
 }
 
 // Search returns the matches with the highest scores, and by id for equal scores. The error is
-// that of ctx.
+// that of search.Run.
 func (r *Reader) Search(ctx context.Context, q *Search) (*Results, error) {
 	segments := make([]search.Segment, len(r.segments))
 	for i, s := range r.segments {

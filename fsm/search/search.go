@@ -51,7 +51,7 @@ type Search struct {
 }
 
 // Run removes the rows that do not match q from the Matches of the segments. v is the vocabulary
-// of their collection. The error is that of ctx.
+// of their collection. The error is that of ctx, or fault.Overloaded for lack of memory.
 func Run(ctx context.Context, q *Query, segments []Segment, v *Vocabulary) (*Search, error) {
 	s := &Search{query: q, vocabulary: v, segments: segments, clauses: newClauses(q)}
 	if len(s.clauses) == 0 || len(segments) == 0 {

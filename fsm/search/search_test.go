@@ -217,6 +217,22 @@ func TestRefusals(t *testing.T) {
 	mustParse(t, strings.Repeat("again ", 100_000), "", nil)
 }
 
+// TestUncachedLimit searches for all words where the cache has no room.
+func TestUncachedLimit(t *testing.T) {
+	t.Parallel()
+	segment := Segment{Index: &filter.Index{Cache: cache.New()}, Rows: 200, Live: filter.FullBitmap(200), Matches: filter.FullBitmap(200)}
+	segment.Index.Cache.SetLimit(0)
+	segment.Source = func(row uint32) (id, doc string) {
+		return "", fmt.Sprintf(`"a%d%s"`, row, strings.Repeat("0", 64<<10))
+	}
+	if _, err := Run(t.Context(), mustParse(t, "a*", "", nil), []Segment{segment}, new(Vocabulary)); !fault.Is(err, fault.Overloaded) {
+		t.Errorf("a search for everything: %v", err)
+	}
+	if _, err := Run(t.Context(), mustParse(t, "a17*", "", nil), []Segment{segment}, new(Vocabulary)); err != nil || segment.Matches.Count() != 11 {
+		t.Errorf("%d matches: %v", segment.Matches.Count(), err)
+	}
+}
+
 // FuzzSearch checks that any short text is a query in any language, that a search without a cache
 // has the same result, and that the highlights of a hit are within it.
 func FuzzSearch(f *testing.F) {

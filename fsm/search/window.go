@@ -5,6 +5,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/text"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // window is up to text.WindowRows rows of a segment. A search works on one at a time.
@@ -25,30 +26,42 @@ type run struct {
 	share    float32
 }
 
+// maxUncachedBytes limits the blocks that a search builds for itself. A question needs about 10
+// bytes for each row, but beginnings such as a* can select most of the index.
+func maxUncachedBytes(rows uint32) int64 { return 8<<20 + 64*int64(rows) }
+
 // load divides the segments into windows, and finds or builds their blocks. Where the cache has
 // no room, it builds blocks with only the terms that the query may need.
 func (s *Search) load(ctx context.Context) error {
 	s.statistics.fields = make([]fieldStatistics, len(s.query.fields))
 	s.windows = make([]window, 0, len(s.segments))
-	relevant := s.relevant()
+	var (
+		relevant      = s.relevant()
+		uncachedRows  uint32
+		uncachedBytes int64
+	)
 	for i := range s.segments {
 		segment := &s.segments[i]
 		windows := s.addWindows(i)
 		for f, field := range s.query.fields {
 			blocks := segment.Index.Words(field.path, segment.Rows, segment.Source)
-			for row := uint32(0); row < segment.Rows; {
-				if err := ctx.Err(); err != nil {
-					return err
-				}
+			for row := uint32(0); row < segment.Rows && ctx.Err() == nil; {
 				var b *text.Block
 				if len(blocks) > 0 {
 					b, blocks = blocks[0], blocks[1:]
 				} else {
 					b = text.BuildPartial(row, segment.Rows, segment.Source.Words(field.path), relevant)
+					uncachedRows, uncachedBytes = uncachedRows+b.End-b.First, uncachedBytes+b.Bytes()
+				}
+				if uncachedBytes > maxUncachedBytes(uncachedRows) {
+					return fault.New(fault.Overloaded, "the index of words is not in memory, and the text matches too many words to search without it")
 				}
 				w := &windows[row/text.WindowRows]
 				w.blocks[f], row = append(w.blocks[f], b), b.End
 				s.statistics.fields[f].add(b.Total(&w.live))
+			}
+			if err := ctx.Err(); err != nil {
+				return err
 			}
 		}
 	}

@@ -150,7 +150,8 @@ func (b *Block) Rows(i int) iter.Seq[uint32] {
 	}
 }
 
-func (b *Block) bytes() int64 {
+// Bytes returns about how much memory the block takes.
+func (b *Block) Bytes() int64 {
 	const setBytes = len(Set{})*8 + 32
 	return int64(int(unsafe.Sizeof(*b)) + len(b.text) + 8*cap(b.starts) + 8*cap(b.samples) + 2*cap(b.postings) +
 		setBytes*len(b.sets) + 4*cap(b.lengths))

@@ -65,10 +65,10 @@ func (bs Blocks) grown(n uint32, maxBytes int, add func(b *Builder, row uint32))
 		if cost >= maxBytes || end%WindowRows != 0 && last.End-last.First > mergeFactor*(end-last.End) {
 			break
 		}
-		bs, bytes = bs[:len(bs)-1], bytes-last.bytes()
+		bs, bytes = bs[:len(bs)-1], bytes-last.Bytes()
 	}
 	b := build(bs.End(), end, maxBytes, add, nil)
-	return append(slices.Clip(bs), b), bytes + b.bytes()
+	return append(slices.Clip(bs), b), bytes + b.Bytes()
 }
 
 // Bytes returns about how much memory the indexes take.
