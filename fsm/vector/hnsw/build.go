@@ -71,6 +71,7 @@ func Build(ctx context.Context, p Params, prev *Graph, rows []uint32, v Vectors,
 		}
 	}
 	b.graph.index()
+	b.graph.findHub()
 	return b.graph, nil
 }
 

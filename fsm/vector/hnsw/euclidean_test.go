@@ -44,10 +44,30 @@ func TestEuclidean(t *testing.T) {
 				t.Fatal(err)
 			}
 			recall := euclideanRecall(g, w.base, count, 24)
-			if t.Logf("recall %.3f", recall); recall < .95 {
+			if t.Logf("recall %.3f", recall); recall < .98 {
 				t.Errorf("recall %.3f", recall)
 			}
 		})
+	}
+}
+
+// TestEuclideanHubs uses rows without clusters, among which the short ones are near to all others.
+func TestEuclideanHubs(t *testing.T) {
+	t.Parallel()
+	const count, dim = 2000, 96
+	var random *rand.Rand
+	for name, deviation := range map[string]func(row int) float64{
+		"log-normal norms": func(int) float64 { return math.Exp(random.NormFloat64()) },
+		"some zeros":       func(row int) float64 { return float64(min(1, (row+1)%400)) },
+	} {
+		random = rand.New(rand.NewPCG(41, 1))
+		w := filledCorpus(count+50, dim, func(row int, v []float32) { gaussian(random, v, deviation(row)) })
+		w.metric = sq8.Euclidean
+		g := mustBuild(t, w.params(), nil, rowNumbers(0, count), w.base, Workers{})
+		recall := euclideanRecall(g, w.base, count, 96)
+		if t.Logf("%s: recall %.3f", name, recall); recall < .95 {
+			t.Errorf("%s: recall %.3f", name, recall)
+		}
 	}
 }
 

@@ -242,6 +242,7 @@ func Decode(r io.Reader, size int64, rows uint32) (*Graph, error) {
 		return nil, err
 	}
 	g.index()
+	g.findHub()
 	return g, nil
 }
 

@@ -51,6 +51,7 @@ type Graph struct {
 	region *memory.Region // holds the codes, with space for larger graphs; nil = the codes are on the heap
 	layers []*layer       // from the lowest, which has all nodes, to the highest
 	entry  uint32         // position in the highest layer where each search starts
+	hub    uint32         // a further entry point of the lowest layer, or None; see findHub
 
 	// duplicates contains lists of nodes with equal codes: the next node for each, or
 	// None. Only the first one of a list has links; a search that finds it has found

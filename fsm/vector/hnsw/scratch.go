@@ -30,9 +30,9 @@ const (
 type scratch struct {
 	query sq8.Query
 
-	pool        pool // candidates
-	admitted    pool // results of a filtered search
-	entryPoints [entryPoints]uint32
+	pool        pool                    // candidates
+	admitted    pool                    // results of a filtered search
+	entryPoints [entryPoints + 1]uint32 // with the hub
 
 	marks []uint8 // epoch in which a position was last visited
 	epoch uint8

@@ -1,6 +1,10 @@
 package hnsw
 
-import "math"
+import (
+	"math"
+
+	"github.com/kissvdb/kissvdb/fsm/vector/sq8"
+)
 
 // score returns the products of the query with the nodes at positions, up to batch of
 // them. They are valid until the next call.
@@ -56,7 +60,7 @@ func (g *Graph) entryPoints(s *scratch) []uint32 {
 	for _, e := range s.pool.entries {
 		nodes = append(nodes, l.nodes[positionOf(e)])
 	}
-	return nodes
+	return append(nodes, g.hub) // None ends the list
 }
 
 // walk fills the pool with the best ef positions of a layer that it finds from the
@@ -68,5 +72,20 @@ func (g *Graph) walk(s *scratch, l *layer, from []uint32, ef int) {
 	for ok {
 		s.offer(l, positions, g.score(s, l, positions))
 		positions, ok = s.next(l, math.MinInt32)
+	}
+}
+
+// findHub sets hub to the linked node that is nearest to the centre of a Euclidean graph, or to
+// None. It is near to every query, although few nodes link to it; see sq8.Quantizer.QueryCode.
+func (g *Graph) findHub() {
+	g.hub = None
+	if g.params.Metric != sq8.Euclidean {
+		return
+	}
+	least := math.Inf(1)
+	for node, linked := range g.linked() {
+		if offset := g.quantizer.Offset(g.code(uint32(node))); linked && offset < least {
+			g.hub, least = uint32(node), offset
+		}
 	}
 }

@@ -29,7 +29,7 @@ const (
 
 const (
 	centreRows   = 512 // that determine the centre
-	centreRounds = 12
+	centreRounds = 24
 	// Rows are out of range if they are radiusFactor times as far from the centre as the 99th
 	// percentile of the sample.
 	radiusFactor = 2
@@ -119,6 +119,12 @@ func trailer(codes []byte, end int) (step, square float64) {
 	return float64(math.Float32frombits(uint32(t))), float64(t >> 32)
 }
 
+// Offset returns the distance between a code of a Euclidean quantizer and the centre.
+func (q *Quantizer) Offset(code []byte) float64 {
+	step, square := trailer(code, q.stride)
+	return step * math.Sqrt(square)
+}
+
 func (q *Quantizer) decodeEuclidean(dst []float32, code []byte) {
 	step, _ := trailer(code, q.stride)
 	for j, c := range q.centre {
@@ -140,8 +146,9 @@ func (q *Quantizer) queryCodeEuclidean(dst *Query, code []byte) {
 	for j, c := range code[:len(weights)] {
 		weights[j] = int8(((int32(c)-zeroCode)*maxOffset + 128) >> 8) // at most MaxQueryCode
 	}
-	step, _ := trailer(code, q.stride)
+	step, square := trailer(code, q.stride)
 	dst.setEuclidean(step * 256 / maxOffset)
+	dst.squaredOffset = step * step * max(square, 1)
 }
 
 // setEuclidean completes a query whose weights are set.
@@ -151,13 +158,21 @@ func (k *Query) setEuclidean(unit float64) {
 		sum += int32(w)
 		square += int32(w) * int32(w)
 	}
-	k.unit, k.base, k.zero = unit, unit*unit*float64(square), zeroCode*sum
+	k.unit, k.base, k.zero, k.squaredOffset = unit, unit*unit*float64(square), zeroCode*sum, 0
 }
+
+// maxRatio limits the ratio of two offsets in a score of QueryCode: the smaller one counts as at
+// least 1/maxRatio of the larger.
+const maxRatio = 4
 
 // nearness turns the product with the code that ends at end into the negated bits of the
 // float32 distance, which are in the order of the scores.
 func (k *Query) nearness(product int32, codes []byte, end int) int32 {
 	step, square := trailer(codes, end)
 	squared := k.base + step*(step*square-2*k.unit*float64(product-k.zero))
+	if k.squaredOffset > 0 {
+		a, b := k.squaredOffset, step*step*square
+		squared /= math.Sqrt(math.Sqrt(max(a*b, a*a/(maxRatio*maxRatio), b*b/(maxRatio*maxRatio))))
+	}
 	return -int32(math.Float32bits(float32(math.Sqrt(math.Abs(squared))))) // rounding can make it negative
 }

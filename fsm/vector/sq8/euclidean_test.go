@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// checkDistances compares the scores of rows, and of their codes, with their distances from all
-// rows. An error must be in proportion to the distances of the two rows from the centre.
+// checkDistances compares the scores of rows with their distances from all rows. An error must be
+// in proportion to the distances of the two rows from the centre.
 func checkDistances(t *testing.T, q *Quantizer, s *sample) {
 	t.Helper()
 	const resolution = 1e-38 // of steps
@@ -17,23 +17,18 @@ func checkDistances(t *testing.T, q *Quantizer, s *sample) {
 		t.Error("a row is an outlier")
 	}
 	distance := func(a, b []float32) float64 { return math.Sqrt(squaredDistance(a[:s.dim], b)) }
-	var k Query
-	var product [1]int32
 	decoded := make([]float32, len(s.rows[0]))
 	for i, query := range s.rows[:min(len(s.rows), 10)] {
 		code := codes[i*q.Stride():]
 		if q.Decode(decoded, code); distance(decoded, query) > .01*distance(query, q.centre)+resolution {
 			t.Errorf("%v became %v", query, decoded)
 		}
-		q.QueryCode(&k, code, decoded)
 		for row, score := range scores(q, codes, query) {
-			k.Compare(codes, []uint32{uint32(row)}, product[:])
 			want := -distance(query, s.rows[row])
 			bound := .03*(distance(query, q.centre)+distance(s.rows[row], q.centre)) + resolution
-			for _, got := range []float32{score, k.Score(product[0])} {
-				if !(math.Abs(float64(got)-want) <= bound) && (got != float32(math.Inf(-1)) || want-bound > -math.MaxFloat32) {
-					t.Fatalf("rows %d and %d: score %g, want %g within %g", i, row, got, want, bound)
-				}
+			overflows := score == float32(math.Inf(-1)) && want-bound < -math.MaxFloat32
+			if !(math.Abs(float64(score)-want) <= bound) && !overflows {
+				t.Fatalf("rows %d and %d: score %g, want %g within %g", i, row, score, want, bound)
 			}
 		}
 	}
@@ -58,5 +53,29 @@ func TestEuclideanNearDuplicates(t *testing.T) {
 	twins := newSample(2, s.dim, func(row, j int) float32 { return s.rows[0][j] * (1 + 1e-6*float32(row)) })
 	if codes, _ := twins.encode(q); !bytes.Equal(codes[:q.Stride()], codes[q.Stride():]) {
 		t.Errorf("different codes: %v", codes)
+	}
+}
+
+func TestEuclideanQueryCode(t *testing.T) {
+	s := gaussian(40, 24)
+	for row, values := range s.rows {
+		for j := range values {
+			values[j] *= float32(row * row)
+		}
+	}
+	q := s.train(Euclidean)
+	codes, _ := s.encode(q)
+	var k Query
+	products := make([]int32, len(s.rows))
+	for i, row := range s.rows {
+		q.QueryCode(&k, codes[i*q.Stride():], nil)
+		k.CompareRows(codes, products)
+		for other := range i {
+			a, b := q.Offset(codes[i*q.Stride():]), q.Offset(codes[other*q.Stride():])
+			want := -math.Sqrt(squaredDistance(row, s.rows[other])) / math.Pow(max(a, b)*max(min(a, b), max(a, b)/maxRatio), .25)
+			if got := float64(k.Score(products[other])); !(math.Abs(got/want-1) < .03) {
+				t.Fatalf("rows %d and %d: score %g, want %g", i, other, got, want)
+			}
+		}
 	}
 }

@@ -13,8 +13,10 @@ type Query struct {
 	weights    []int8 // Stride values, at most kernel.MaxQueryCode in magnitude
 	base, unit float64
 
-	euclidean bool
-	zero      int32 // for Euclidean: the product of the weights with the code of the centre
+	// For Euclidean.
+	euclidean     bool
+	zero          int32   // product of the weights with the code of the centre
+	squaredOffset float64 // of the code given to QueryCode; 0 = it is a vector
 }
 
 // reset sizes the weights for q and returns those of its dimensions. The rest are zero.
@@ -40,9 +42,12 @@ func (q *Quantizer) Query(dst *Query, vector []float32) {
 	dst.unit, dst.base = unit, float64(q.product(vector))-middle*unit*float64(sum)
 }
 
-// QueryCode is Query for the vector that a code represents. Products are scaled by a factor that
-// is the same for all codes, so that those of tiny vectors remain comparable. vector is scratch
-// space.
+// QueryCode is Query for the vector that a code represents, with scores that suit the choice of
+// links in a graph. They are symmetric. vector is scratch space.
+//
+// Products are scaled by a factor that is the same for all codes, so that those of tiny vectors
+// remain comparable. Distances are divided by the fourth root of the product of both offsets from
+// the centre. Otherwise, the rows near the centre would take all links from those far from it.
 func (q *Quantizer) QueryCode(dst *Query, code []byte, vector []float32) {
 	if q.metric == Euclidean {
 		q.queryCodeEuclidean(dst, code)
