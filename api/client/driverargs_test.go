@@ -36,13 +36,21 @@ type args struct {
 	Fields []string
 	Limit  *int
 
-	Dim      int
-	Metric   client.Metric
-	Vector   []float32
-	Meta     any
-	Items    []args
-	K        int
-	WithMeta bool `json:"include_meta"`
+	Text, Language string
+	In             map[string]float64
+	Offset         int
+	Facets         []string
+	Highlight      bool
+
+	Dim        int
+	Metric     client.Metric
+	Vector     []float32
+	Meta       any
+	Items      []args
+	K          int
+	WithMeta   bool `json:"include_meta"`
+	WithVector bool `json:"include_vector"`
+	MetaPatch  any  `json:"meta_patch"`
 
 	SQL        string
 	Params     any
@@ -141,6 +149,13 @@ func (a *args) add(decode func(into any) error) (any, error) {
 }
 
 func (a *args) point() client.Point { return client.Point{ID: a.ID, Vector: a.Vector, Meta: a.Meta} }
+
+func (a *args) search() client.Search {
+	return client.Search{
+		Vector: a.Vector, K: a.K, Filter: a.Filter, WithMeta: a.WithMeta, WithVector: a.WithVector,
+		Text: a.Text, Language: a.Language, In: a.In,
+	}
+}
 
 func (a *args) params() []any {
 	switch params := a.Params.(type) {

@@ -109,6 +109,12 @@ func (c *goDriver) commit(a *args) (any, error) {
 			result = tx.PutDocument(o.Collection, o.ID, o.Doc, o.put()...)
 		case "doc.delete_matching":
 			result = tx.DeleteDocuments(o.Collection, o.Filter)
+		case "vector.update":
+			if o.MetaPatch != nil {
+				tx.PatchVectorMeta(o.Collection, o.ID, o.MetaPatch)
+			} else {
+				tx.UpdateVector(o.Collection, o.point())
+			}
 		case "sql.exec":
 			result = tx.Exec(o.SQL, o.params()...)
 		default:
@@ -165,6 +171,11 @@ func (c *goDriver) documents(name string, a *args) (any, error) {
 			options = append(options, client.Limit(*a.Limit))
 		}
 		return collect(docs.Find(c.ctx, a.Filter, options...), document)
+	case "doc.search":
+		return searchResult(docs.Search(c.ctx, client.TextSearch{
+			Text: a.Text, Language: a.Language, In: a.In, Filter: a.Filter, Fields: a.Fields,
+			Limit: *cmp.Or(a.Limit, new(0)), Offset: a.Offset, Facets: a.Facets, Highlight: a.Highlight,
+		}))
 	case "doc.count":
 		return docs.Count(c.ctx, a.Filter)
 	case "doc.delete_matching":
@@ -173,6 +184,21 @@ func (c *goDriver) documents(name string, a *args) (any, error) {
 		return docs.Drop(c.ctx)
 	}
 	return nil, errUnknownCall
+}
+
+func searchResult(found client.SearchResult, err error) (any, error) {
+	hits := []any{}
+	for _, hit := range found.Hits {
+		fragments := map[string]any{}
+		for field := range hit.Highlights {
+			fragments[field] = hit.Fragments(field)
+		}
+		hits = append(hits, map[string]any{
+			"id": hit.ID, "doc": hit.Doc, "revision": hit.Revision, "expires_at_ms": unixMilli(hit.Expires),
+			"score": hit.Score, "highlights": hit.Highlights, "fragments": fragments,
+		})
+	}
+	return map[string]any{"hits": hits, "count": found.Count, "facets": found.Facets}, err
 }
 
 func point(p client.Point, err error) (any, error) {
@@ -194,6 +220,9 @@ func (c *goDriver) vectors(name string, a *args) (any, error) {
 	case "vector.upsert":
 		return nil, vectors.Upsert(c.ctx, a.point())
 	case "vector.update":
+		if a.MetaPatch != nil {
+			return nil, vectors.PatchMeta(c.ctx, a.ID, a.MetaPatch)
+		}
 		return nil, vectors.Update(c.ctx, a.point())
 	case "vector.delete":
 		return nil, vectors.Delete(c.ctx, a.ID)
@@ -204,7 +233,9 @@ func (c *goDriver) vectors(name string, a *args) (any, error) {
 	case "vector.list":
 		return collect(vectors.List(c.ctx), point)
 	case "vector.search":
-		return vectors.Search(c.ctx, client.Search{Vector: a.Vector, K: a.K, Filter: a.Filter, WithMeta: a.WithMeta})
+		return vectors.Search(c.ctx, a.search())
+	case "vector.search_batch":
+		return vectors.SearchBatch(c.ctx, []client.Search{a.search()})
 	case "vector.upsert_batch":
 		var points []client.Point
 		for _, i := range a.Items {

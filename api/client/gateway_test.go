@@ -116,7 +116,7 @@ func (f *gateway) open(t *testing.T) {
 		ErrorLog:       silent,
 	}
 	f.server = &http.Server{ErrorLog: silent, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if f.refuseKeepTTL(w, r) {
+		if f.refuseAsOld(w, r) {
 			return
 		}
 		proxy.ServeHTTP(w, r)
@@ -129,9 +129,9 @@ func (f *gateway) open(t *testing.T) {
 	go func(s *http.Server) { _ = s.Serve(l) }(f.server)
 }
 
-// refuseKeepTTL refuses a request with keep_ttl as a cluster with a node of version 0.2
-// does, and reports whether it did.
-func (f *gateway) refuseKeepTTL(w http.ResponseWriter, r *http.Request) bool {
+// refuseAsOld refuses a request with keep_ttl, or with include_vector at the top level, as
+// a cluster with a node of version 0.2 does, and reports whether it did.
+func (f *gateway) refuseAsOld(w http.ResponseWriter, r *http.Request) bool {
 	f.mu.Lock()
 	version := f.version
 	f.mu.Unlock()
@@ -140,7 +140,9 @@ func (f *gateway) refuseKeepTTL(w http.ResponseWriter, r *http.Request) bool {
 	}
 	body, _ := io.ReadAll(r.Body)
 	r.Body = io.NopCloser(bytes.NewReader(body))
-	if !strings.Contains(r.URL.RawQuery+string(body), "keep_ttl") {
+	var members map[string]json.RawMessage
+	_ = json.Unmarshal(body, &members) // a body need not be an object
+	if !strings.Contains(r.URL.RawQuery+string(body), "keep_ttl") && members["include_vector"] == nil {
 		return false
 	}
 	w.Header().Set("Kiss-Node", f.member.ID)

@@ -89,14 +89,7 @@ type Fragment struct {
 // Fragments splits the string in a field at the boundaries of its highlights. field has
 // the form of the keys of Highlights. The result is nil if Doc has no such string.
 func (h *DocumentHit) Fragments(field string) (fragments []Fragment) {
-	var doc any
-	decoder := json.NewDecoder(bytes.NewReader(h.Doc))
-	decoder.UseNumber() // a number may exceed float64
-	if decoder.Decode(&doc) != nil {
-		return nil
-	}
-	text, _ := stringAt(doc, field)
-	runes, at := []rune(text), 0
+	runes, at := []rune(h.text(field)), 0
 	advance := func(to int, match bool) {
 		if to = min(to, len(runes)); to > at {
 			fragments = append(fragments, Fragment{string(runes[at:to]), match})
@@ -111,22 +104,36 @@ func (h *DocumentHit) Fragments(field string) (fragments []Fragment) {
 	return fragments
 }
 
-// stringAt returns the string at a path of member names and array indexes. As in filters,
-// a name that is the entire rest of the path takes precedence.
-func stringAt(value any, path string) (string, bool) {
-	name, rest, _ := strings.Cut(path, ".")
-	switch value := value.(type) {
-	case string:
-		return value, path == ""
-	case []any:
-		if i, err := strconv.ParseUint(name, 10, 31); err == nil && int(i) < len(value) {
-			return stringAt(value[i], rest)
-		}
-	case map[string]any:
-		if text, ok := value[path].(string); ok {
-			return text, true
-		}
-		return stringAt(value[name], rest)
+// text returns the string that a key of Highlights names, or "".
+func (h *DocumentHit) text(field string) string {
+	if field == "$id" {
+		return h.ID
 	}
-	return "", false
+	var doc any
+	decoder := json.NewDecoder(bytes.NewReader(h.Doc))
+	decoder.UseNumber()      // a number may exceed float64
+	_ = decoder.Decode(&doc) // an invalid document has no strings
+	if text, ok := doc.(string); ok && field == "" {
+		return text
+	}
+	return stringAt(doc, "."+field)
+}
+
+// stringAt returns the string at a path that has a dot before each member name or array
+// index, or "". Names may contain dots too.
+func stringAt(value any, path string) (text string) {
+	if path == "" {
+		text, _ = value.(string)
+	}
+	for end := len(path); end > 0 && text == ""; end = strings.LastIndexByte(path[:end], '.') {
+		switch value := value.(type) {
+		case map[string]any:
+			text = stringAt(value[path[1:end]], path[end:])
+		case []any:
+			if i, err := strconv.Atoi(path[1:end]); err == nil && i >= 0 && i < len(value) {
+				text = stringAt(value[i], path[end:])
+			}
+		}
+	}
+	return text
 }

@@ -1,6 +1,6 @@
 // Runs the calls of ../testdata/cases.json with this client. See ../testdata/README.md.
 import { createInterface } from 'node:readline';
-import { KissVDB, real } from './kissvdb.js';
+import { KissVDB, fragments, real } from './kissvdb.js';
 
 let db, loop, credential;
 
@@ -67,6 +67,13 @@ const calls = {
   'doc.patch': ({ collection, id, patch, ...options }) => db.documents(collection).patch(id, patch, options),
   'doc.delete': ({ collection, id, ...options }) => db.documents(collection).delete(id, options),
   'doc.find': ({ collection, filter, ...options }) => all(db.documents(collection).find(filter, options)),
+  async 'doc.search'({ collection, ...search }) {
+    const result = await db.documents(collection).search(search);
+    for (const hit of result.hits) {
+      hit.fragments = Object.fromEntries(Object.keys(hit.highlights ?? {}).map(field => [field, fragments(hit, field)]));
+    }
+    return result;
+  },
   'doc.count': ({ collection, filter }) => db.documents(collection).count(filter),
   'doc.delete_matching': ({ collection, filter, idempotency_key, ...options }) =>
     db.with({ idempotency_key }).documents(collection).deleteMatching(filter, options),
@@ -84,6 +91,7 @@ const calls = {
     db.with({ idempotency_key }).vectors(collection).deleteMatching(filter),
   'vector.list': ({ collection }) => all(db.vectors(collection).list()),
   'vector.search': ({ collection, ...search }) => db.vectors(collection).search(search),
+  'vector.search_batch': ({ collection, ...search }) => db.vectors(collection).searchBatch([search]),
   'vector.upsert_batch': async ({ collection, items }) =>
     outcomes(await db.vectors(collection).upsertBatch(items)).map(({ error }) => error),
 

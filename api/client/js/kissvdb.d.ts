@@ -1,3 +1,12 @@
+/**
+ * Splits the string in a field of a hit at the boundaries of its highlights. `field` has the form of the keys of
+ * `highlights`. The result is empty if the document has no such string. The fragments are plain text, not HTML.
+ * @type {(hit: DocumentHit, field: string) => {text: string, match: boolean}[]}
+ */
+export function fragments({ id, doc, highlights }: DocumentHit<any>, field: string): {
+    text: string;
+    match: boolean;
+}[];
 /** Returns an SQL parameter that is a REAL even if it is a whole number: `? / 2` is 2 for 5, and 2.5 for `real(5)`.
  *  @type {(number: number) => unknown} */
 export function real(number: number): unknown;
@@ -39,7 +48,10 @@ export function real(number: number): unknown;
 /** @typedef {Record<string, any>} Filter such as `{city: 'Lima', age: {$gte: 18}}`; `undefined` in it is an error */
 /** @typedef {number[] | Float32Array} Vector */
 /** @typedef {{id: string, vector?: Vector, meta?: any, ttl_ms?: number}} Point */
-/** @typedef {{id: string, score: number, meta: any}} Hit `meta` is null without `include_meta` */
+/**
+ * @typedef {{id: string, score: number, meta: any, vector?: number[]}} Hit `meta` is null without `include_meta`;
+ *   `vector` needs `include_vector`
+ */
 /** @typedef {any[] | Record<string, any>} Params for `?` or `:name`; a Uint8Array is a blob; see also `real` */
 /** @typedef {{rows_affected: number, last_insert_id: number, rows?: Record<string, any>[]}} Result */
 /** @typedef {{expect_rows?: number}} Expectation the error is `rows_mismatch` unless that many rows are changed */
@@ -61,7 +73,30 @@ export function real(number: number): unknown;
 /** @typedef {Record<string, number | string | {blob: string} | null>} RowKey the primary key, or `rowid`; valid Params */
 /**
  * @typedef {{vector: Vector, text?: string, k: number, filter?: Filter, include_meta?: boolean, exact?: boolean,
- *   ef?: number, min_score?: number, group_by?: string, group_limit?: number}} Search as described in docs/VECTORS.md
+ *   ef?: number, min_score?: number, group_by?: string, group_limit?: number, include_vector?: boolean,
+ *   language?: string, in?: Record<string, number>}} Search as described in docs/VECTORS.md
+ */
+/**
+ * @typedef {object} TextSearch a ranked search of documents
+ * @property {string} [text] as people type it: any word may match, `"a phrase"` must occur, `-word` must not, and `wor*`
+ *   is a prefix; without a word, all documents match
+ * @property {string} [language] such as `english`, for stemming and stop words
+ * @property {Record<string, number>} [in] the fields to search, with their weights; by default all
+ * @property {Filter} [filter]
+ * @property {string[]} [fields] the fields to return
+ * @property {number} [limit] the maximum number of hits; 20 by default
+ * @property {number} [offset] the number of hits to skip, at most 10,000
+ * @property {string[]} [facets] fields whose values are counted over all matches
+ * @property {boolean} [highlight] report where the words occur
+ */
+/**
+ * @template [T=any]
+ * @typedef {Document<T> & {score: number, highlights?: Record<string, [number, number][]>}} DocumentHit `highlights`
+ *   count code points, which `slice` does not: use `fragments`
+ */
+/**
+ * @template [T=any]
+ * @typedef {{hits: DocumentHit<T>[], count: number, facets?: Record<string, {value: any, count: number}[]>}} SearchResult
  */
 /**
  * @typedef {object} Selection selects the events of a stream; by default all
@@ -364,6 +399,9 @@ export class Documents<T = any> {
         fields?: string[] | undefined;
         limit?: number | undefined;
     } | undefined): AsyncGenerator<Document<T>, void>;
+    /** Returns the documents that are most relevant to a text, best first, and the number of all matches.
+     *  @type {(search: TextSearch) => Promise<SearchResult<T>>} */
+    search(search: TextSearch): Promise<SearchResult<T>>;
     /** Returns the number of documents that match.
      *  @type {(filter?: Filter) => Promise<number>} */
     count(filter?: Filter | undefined): Promise<number>;
@@ -384,8 +422,8 @@ export class Vectors {
     db: KissVDB;
     name: string;
     /** Creates the collection. If it exists, the error is `already_exists`.
-     *  @type {(dim: number, metric?: 'cosine' | 'dot') => Promise<void>} */
-    create(dim: number, metric?: "cosine" | "dot" | undefined): Promise<void>;
+     *  @type {(dim: number, metric?: 'cosine' | 'dot' | 'euclidean') => Promise<void>} */
+    create(dim: number, metric?: "cosine" | "dot" | "euclidean" | undefined): Promise<void>;
     /** Returns the collection's settings and statistics.
      *  @returns {Promise<{dim: number, metric: string, count: number, deleted: number, unindexed: number, memory: number}>} */
     describe(): Promise<{
@@ -405,9 +443,11 @@ export class Vectors {
     /** Inserts a vector, or replaces the one with the same id.
      *  @type {(point: Point) => Promise<void>} */
     upsert(point: Point): Promise<void>;
-    /** Changes the vector or the metadata of an existing point.
-     *  @type {(point: Point) => Promise<void>} */
-    update(point: Point): Promise<void>;
+    /** Changes the vector or the metadata of an existing point. `meta_patch` is a JSON merge patch of the metadata.
+     *  @type {(point: Point & {meta_patch?: any}) => Promise<void>} */
+    update(point: Point & {
+        meta_patch?: any;
+    }): Promise<void>;
     /** Removes a vector. If it does not exist, the error is `not_found`.
      *  @type {(id: string) => Promise<void>} */
     delete(id: string): Promise<void>;
@@ -553,12 +593,14 @@ export type Point = {
     ttl_ms?: number;
 };
 /**
- * `meta` is null without `include_meta`
+ * `meta` is null without `include_meta`;
+ *   `vector` needs `include_vector`
  */
 export type Hit = {
     id: string;
     score: number;
     meta: any;
+    vector?: number[];
 };
 /**
  * for `?` or `:name`; a Uint8Array is a blob; see also `real`
@@ -630,6 +672,64 @@ export type Search = {
     min_score?: number;
     group_by?: string;
     group_limit?: number;
+    include_vector?: boolean;
+    language?: string;
+    in?: Record<string, number>;
+};
+/**
+ * a ranked search of documents
+ */
+export type TextSearch = {
+    /**
+     * as people type it: any word may match, `"a phrase"` must occur, `-word` must not, and `wor*`
+     * is a prefix; without a word, all documents match
+     */
+    text?: string | undefined;
+    /**
+     * such as `english`, for stemming and stop words
+     */
+    language?: string | undefined;
+    /**
+     * the fields to search, with their weights; by default all
+     */
+    in?: Record<string, number> | undefined;
+    filter?: Filter | undefined;
+    /**
+     * the fields to return
+     */
+    fields?: string[] | undefined;
+    /**
+     * the maximum number of hits; 20 by default
+     */
+    limit?: number | undefined;
+    /**
+     * the number of hits to skip, at most 10,000
+     */
+    offset?: number | undefined;
+    /**
+     * fields whose values are counted over all matches
+     */
+    facets?: string[] | undefined;
+    /**
+     * report where the words occur
+     */
+    highlight?: boolean | undefined;
+};
+/**
+ * `highlights`
+ *   count code points, which `slice` does not: use `fragments`
+ */
+export type DocumentHit<T = any> = Document<T> & {
+    score: number;
+    highlights?: Record<string, [number, number][]>;
+};
+export type SearchResult<T = any> = {
+    hits: DocumentHit<T>[];
+    count: number;
+    facets?: Record<string, {
+        value: any;
+        count: number;
+    }[]>;
 };
 /**
  * selects the events of a stream; by default all

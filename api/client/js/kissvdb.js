@@ -43,11 +43,12 @@ const OPTIONS = {
   item: ['key', 'value', 'ttl_ms', 'keep_ttl', 'if_revision', 'revision', 'expires_at_ms'],
   point: ['id', 'vector', 'vector_b64', 'meta', 'ttl_ms', 'expires_at_ms'],
   search: ['vector', 'vector_b64', 'text', 'k', 'filter', 'filters', 'include_meta', 'exact', 'ef', 'min_score',
-    'group_by', 'group_limit'],
+    'group_by', 'group_limit', 'include_vector', 'language', 'in'],
   view: ['types', 'key_prefix', 'prefix', 'collection', 'filter', 'filters', 'tables'],
   /** Members of a transaction's operation, in addition to `item` and `point`. */
   operation: ['op', 'collection', 'doc', 'patch', 'filter', 'filters', 'sql', 'params', 'expect_rows', 'rows',
     'big_integers'],
+  vectorUpdate: ['op', 'collection', 'id', 'vector', 'vector_b64', 'meta', 'meta_patch'],
   statement: ['sql', 'params', 'expect_rows'],
 };
 
@@ -93,7 +94,10 @@ const OPTIONS = {
 /** @typedef {Record<string, any>} Filter such as `{city: 'Lima', age: {$gte: 18}}`; `undefined` in it is an error */
 /** @typedef {number[] | Float32Array} Vector */
 /** @typedef {{id: string, vector?: Vector, meta?: any, ttl_ms?: number}} Point */
-/** @typedef {{id: string, score: number, meta: any}} Hit `meta` is null without `include_meta` */
+/**
+ * @typedef {{id: string, score: number, meta: any, vector?: number[]}} Hit `meta` is null without `include_meta`;
+ *   `vector` needs `include_vector`
+ */
 /** @typedef {any[] | Record<string, any>} Params for `?` or `:name`; a Uint8Array is a blob; see also `real` */
 /** @typedef {{rows_affected: number, last_insert_id: number, rows?: Record<string, any>[]}} Result */
 /** @typedef {{expect_rows?: number}} Expectation the error is `rows_mismatch` unless that many rows are changed */
@@ -119,7 +123,33 @@ const OPTIONS = {
 
 /**
  * @typedef {{vector: Vector, text?: string, k: number, filter?: Filter, include_meta?: boolean, exact?: boolean,
- *   ef?: number, min_score?: number, group_by?: string, group_limit?: number}} Search as described in docs/VECTORS.md
+ *   ef?: number, min_score?: number, group_by?: string, group_limit?: number, include_vector?: boolean,
+ *   language?: string, in?: Record<string, number>}} Search as described in docs/VECTORS.md
+ */
+
+/**
+ * @typedef {object} TextSearch a ranked search of documents
+ * @property {string} [text] as people type it: any word may match, `"a phrase"` must occur, `-word` must not, and `wor*`
+ *   is a prefix; without a word, all documents match
+ * @property {string} [language] such as `english`, for stemming and stop words
+ * @property {Record<string, number>} [in] the fields to search, with their weights; by default all
+ * @property {Filter} [filter]
+ * @property {string[]} [fields] the fields to return
+ * @property {number} [limit] the maximum number of hits; 20 by default
+ * @property {number} [offset] the number of hits to skip, at most 10,000
+ * @property {string[]} [facets] fields whose values are counted over all matches
+ * @property {boolean} [highlight] report where the words occur
+ */
+
+/**
+ * @template [T=any]
+ * @typedef {Document<T> & {score: number, highlights?: Record<string, [number, number][]>}} DocumentHit `highlights`
+ *   count code points, which `slice` does not: use `fragments`
+ */
+
+/**
+ * @template [T=any]
+ * @typedef {{hits: DocumentHit<T>[], count: number, facets?: Record<string, {value: any, count: number}[]>}} SearchResult
  */
 
 /**
@@ -367,7 +397,8 @@ export class KissVDB {
    */
   async commit(operations) {
     const names = [...OPTIONS.operation, ...OPTIONS.item, ...OPTIONS.point];
-    const exact = operations.map(operation => checkOptions(operation, names).op === 'sql.exec' && !operation.rows);
+    operations.forEach(operation => checkOptions(operation, operation.op === 'vector.update' ? OPTIONS.vectorUpdate : names));
+    const exact = operations.map(operation => operation.op === 'sql.exec' && !operation.rows);
     const body = { operations: operations.map((operation, i) => (exact[i] ? { ...EXACT, ...operation } : operation)) };
     if (expectsRows(operations)) Object.assign(body, { rows: 'objects' });
     const { results } = await this.call('POST', '/v1/tx', { body });
@@ -858,6 +889,12 @@ export class Documents {
     }
   }
 
+  /** Returns the documents that are most relevant to a text, best first, and the number of all matches.
+   *  @type {(search: TextSearch) => Promise<SearchResult<T>>} */
+  async search(search) {
+    return this.db.call('POST', path`/v1/doc/${this.name}/search`, { body: checkValues(search), reads: true });
+  }
+
   /** Returns the number of documents that match.
    *  @type {(filter?: Filter) => Promise<number>} */
   async count(filter = {}) {
@@ -872,6 +909,30 @@ export class Documents {
   /** Deletes all documents, and returns their number.
    *  @returns {Promise<number>} */
   async drop() { return (await this.db.call('DELETE', path`/v1/doc/${this.name}`)).deleted; }
+}
+
+/**
+ * Splits the string in a field of a hit at the boundaries of its highlights. `field` has the form of the keys of
+ * `highlights`. The result is empty if the document has no such string. The fragments are plain text, not HTML.
+ * @type {(hit: DocumentHit, field: string) => {text: string, match: boolean}[]}
+ */
+export function fragments({ id, doc, highlights }, field) {
+  const characters = [...field === '$id' ? id : typeof doc === 'string' && !field ? doc : stringAt(doc, `.${field}`)];
+  const ranges = Object.entries(highlights ?? {}).find(([name]) => name === field)?.[1] ?? [];
+  const bounds = [0, ...ranges.flat()];
+  return bounds.map((from, i) => ({ text: characters.slice(from, bounds[i + 1]).join(''), match: i % 2 === 1 }))
+    .filter(({ text }) => text);
+}
+
+/** Returns the string at a path that has a dot before each name or array index, or ''. Names may contain dots too.
+ *  @type {(value: any, path: string) => string} */
+function stringAt(value, path) {
+  if (!path || typeof value !== 'object' || !value) return !path && typeof value === 'string' ? value : '';
+  let text = '';
+  for (let end = path.length; end > 0 && !text; end = path.lastIndexOf('.', end - 1)) {
+    text = stringAt(value[path.slice(1, end)], path.slice(end));
+  }
+  return text;
 }
 
 /** A collection of vectors, searched by similarity. */
@@ -891,7 +952,7 @@ export class Vectors {
   }
 
   /** Creates the collection. If it exists, the error is `already_exists`.
-   *  @type {(dim: number, metric?: 'cosine' | 'dot') => Promise<void>} */
+   *  @type {(dim: number, metric?: 'cosine' | 'dot' | 'euclidean') => Promise<void>} */
   create(dim, metric = 'cosine') {
     return this.db.call('POST', path`/v1/vector/${this.name}`, { body: { dim, metric } });
   }
@@ -912,8 +973,8 @@ export class Vectors {
    *  @type {(point: Point) => Promise<void>} */
   upsert(point) { return this.#post('upsert', point); }
 
-  /** Changes the vector or the metadata of an existing point.
-   *  @type {(point: Point) => Promise<void>} */
+  /** Changes the vector or the metadata of an existing point. `meta_patch` is a JSON merge patch of the metadata.
+   *  @type {(point: Point & {meta_patch?: any}) => Promise<void>} */
   update(point) { return this.#post('update', point); }
 
   /** Removes a vector. If it does not exist, the error is `not_found`.
@@ -951,7 +1012,9 @@ export class Vectors {
    *  @type {(searches: Search[]) => Promise<Hit[][]>} */
   async searchBatch(searches) {
     searches.forEach(search => checkOptions(search, OPTIONS.search));
-    const { results } = await this.#post('search_batch', { searches }, true);
+    // Nodes of version 0.2 ignore these options within a batch, but refuse `include_vector` beside it.
+    const guarded = searches.some(search => search.include_vector || search.language || search.in);
+    const { results } = await this.#post('search_batch', { searches, ...(guarded && { include_vector: false }) }, true);
     return results.map((/** @type {{hits: Hit[]}} */ result) => result.hits);
   }
 }
@@ -959,7 +1022,7 @@ export class Vectors {
 // JavaScript ignores extra arguments, so `drop(filter)` would delete everything.
 refuseOptions(KissVDB, { get: 1, list: 1, query: 2, rows: 2, execAll: 1, script: 2, commit: 1 });
 refuseOptions(Transaction, { query: 2, rows: 2, execAll: 1, script: 2 });
-refuseOptions(Documents, { get: 1, count: 1, deleteMatching: 1, drop: 0 });
+refuseOptions(Documents, { get: 1, search: 1, count: 1, deleteMatching: 1, drop: 0 });
 refuseOptions(Vectors, { add: 1, upsert: 1, update: 1, upsertBatch: 1, deleteMatching: 1, list: 0, search: 1, drop: 0 });
 
 /** Wraps methods, given with their arity, so that they fail if an extra argument holds options.
@@ -1144,7 +1207,7 @@ function checkOptions(options, names = []) {
 /** Returns the members of a request. It throws if JSON would silently alter a filter or a condition.
  *  @type {<T>(members: T) => T} */
 function checkValues(members) {
-  for (const name of ['filter', 'filters', 'if_revision', 'ttl_ms', 'min_score', 'expect_rows', 'timeout_ms']) {
+  for (const name of ['filter', 'filters', 'if_revision', 'ttl_ms', 'min_score', 'expect_rows', 'timeout_ms', 'in']) {
     const value = /** @type {any} */ (members)?.[name];
     if (value !== undefined) JSON.stringify({ [name]: value }, lossless);
   }

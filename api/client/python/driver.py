@@ -29,6 +29,8 @@ NATIVES = {  # what {"$native": name} stands for
     "large": "x" * (16 << 20),
 }
 
+RENAMED = {"include_meta": "with_meta", "include_vector": "with_vector", "in": "in_"}
+
 
 def native(members):
     return NATIVES[members["$native"]] if "$native" in members else members
@@ -67,14 +69,15 @@ def commit(db, operations):
                 outcomes.append(tx.check(o["key"], o["if_revision"]))
             elif op == "sql.exec":
                 outcomes.append(tx.execute(**o))
-            elif op == "doc.delete_matching":
-                outcomes.append(tx.delete_documents(**o))
             else:
-                outcomes.append(
-                    {"state.put": tx.put, "state.delete": tx.delete, "doc.put": tx.put_document}[
-                        op
-                    ](**o)
-                )
+                methods = {
+                    "state.put": tx.put,
+                    "state.delete": tx.delete,
+                    "doc.put": tx.put_document,
+                    "doc.delete_matching": tx.delete_documents,
+                    "vector.update": tx.update_vector,
+                }
+                outcomes.append(methods[op](**o))
 
     async def commit():
         async with db.transaction() as tx:
@@ -87,6 +90,10 @@ def commit(db, operations):
         with db.transaction() as tx:
             add(tx)
     return [outcome.value if outcome else {} for outcome in outcomes]
+
+
+def fragments(hit: kissvdb.DocumentHit) -> dict:
+    return {name: [part._asdict() for part in hit.fragments(name)] for name in hit.highlights}
 
 
 def plain(result):
@@ -104,6 +111,11 @@ def plain(result):
         keys = {key: event.value for key, event in result.items.items()}
         changes = len(result.changes)
         return {"offset": result.offset, "keys": keys, "size": len(keys), "changes": changes}
+    if isinstance(result, kissvdb.SearchResult):
+        hits = [{**plain(hit), "fragments": fragments(hit)} for hit in result.hits]
+        return {**asdict(result), "hits": hits}
+    if isinstance(result, list):
+        return [plain(element) for element in result]
     if isinstance(result, (kissvdb.Item, kissvdb.Document)):
         expires = result.expires and round(result.expires.timestamp() * 1000)
         return {**asdict(result), "expires_at_ms": expires}
@@ -121,8 +133,7 @@ class Driver:
         """Make a call and return its result."""
         if "ttl_ms" in a:
             a["ttl"] = a.pop("ttl_ms") / 1000
-        if "include_meta" in a:
-            a["with_meta"] = a.pop("include_meta")
+        a = {RENAMED.get(name, name): value for name, value in a.items()}
         family, _, verb = name.rpartition(".")
         if family:
             db = self.db.using(key=a.pop("idempotency_key", None))
@@ -143,6 +154,8 @@ class Driver:
             return list(each(getattr(things, verb)(**a)))
         if verb == "add" and "by" in a:
             return wait(things.update(change=adder(a.pop("by")), **a))
+        if verb == "search_batch":
+            return wait(things.search_many([a.pop("vector")], **a))
         if verb == "upsert_batch":
             refusals = wait(things.upsert_many([kissvdb.Point(**item) for item in a["items"]]))
             return [refusal and refusal.code for refusal in refusals]
@@ -197,9 +210,7 @@ driver = Driver()
 for line in sys.stdin:
     call = json.loads(line, object_hook=native)
     try:
-        result = driver.call(call["call"], call["args"])
-        result = [plain(r) for r in result] if isinstance(result, list) else plain(result)
-        response = {"result": result}
+        response = {"result": plain(driver.call(call["call"], call["args"]))}
     except kissvdb.Error as error:
         response = {"error": error.code, "message": str(error), "operation": error.operation}
     except (TypeError, ValueError) as error:

@@ -36,6 +36,7 @@ from .models import (
     Rows,
     View,
 )
+from .search import DocumentHit, FacetValue, Fragment, SearchResult
 from .sync.client import Client
 from .sync.documents import Documents
 from .sync.sql import SQLTransaction
@@ -53,9 +54,12 @@ __all__ = [
     "Collection",
     "Conflict",
     "Document",
+    "DocumentHit",
     "Documents",
     "Error",
     "Event",
+    "FacetValue",
+    "Fragment",
     "Hit",
     "InvalidRequest",
     "Item",
@@ -67,6 +71,7 @@ __all__ = [
     "Result",
     "Rows",
     "SQLTransaction",
+    "SearchResult",
     "Transaction",
     "Unavailable",
     "UnknownOutcome",

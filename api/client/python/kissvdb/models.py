@@ -79,6 +79,7 @@ class Hit:
     id: str
     score: float
     meta: Any  #: None unless the search is `with_meta`
+    vector: Optional[List[float]] = None  #: None unless the search is `with_vector`
 
 
 @dataclass(frozen=True)
@@ -258,6 +259,15 @@ def point(p: Point) -> Dict[str, Any]:
     return omit_none(id=p.id, vector_b64=vector, meta=p.meta, ttl_ms=milliseconds(p.ttl))
 
 
+def point_update(
+    id: str, vector: Optional[Iterable[float]], meta: Any, meta_patch: Any
+) -> Dict[str, Any]:
+    members = omit_none(id=id, meta_patch=meta_patch)
+    if vector is not None:
+        members["vector_b64"] = encode_vector(vector)
+    return members if meta is ... else {**members, "meta": meta}
+
+
 def statement(sql: str, params: Params, expect_rows: Optional[int] = None) -> Dict[str, Any]:
     if isinstance(params, (str, bytes)):
         raise TypeError("params is a sequence or a mapping, such as [value]")
@@ -311,7 +321,7 @@ def read_point(data: Dict[str, Any]) -> Point:
 
 
 def read_hits(data: Dict[str, Any]) -> List[Hit]:
-    return [Hit(hit["id"], hit["score"], hit["meta"]) for hit in data["hits"]]
+    return [Hit(hit["id"], hit["score"], hit["meta"], hit.get("vector")) for hit in data["hits"]]
 
 
 def read_collection(data: Dict[str, Any]) -> Collection:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any, Callable, Dict, Generic, List, Optional, TypeVar
+from typing import Any, Callable, Dict, Generic, Iterable, List, Optional, TypeVar
 
 from .models import (
     TTL,
@@ -14,6 +14,7 @@ from .models import (
     Result,
     omit_none,
     point,
+    point_update,
     put_options,
     read_document,
     read_item,
@@ -108,6 +109,19 @@ class Transaction:
     def upsert_vector(self, collection: str, p: Point) -> None:
         """Write a vector."""
         self._add("vector.upsert", lambda r: None, collection=collection, **point(p))
+
+    def update_vector(
+        self,
+        collection: str,
+        id: str,
+        vector: Optional[Iterable[float]] = None,
+        meta: Any = ...,
+        *,
+        meta_patch: Any = None,
+    ) -> None:
+        """Change a vector, its metadata or both, as `Vectors.update` does."""
+        members = point_update(id, vector, meta, meta_patch)
+        self._add("vector.update", lambda r: None, collection=collection, **members)
 
     def delete_vector(self, collection: str, id: str) -> None:
         """Remove a vector, which must exist."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any, AsyncIterator, Dict, Iterable, List, Optional
+from typing import Any, AsyncIterator, Dict, Iterable, List, Mapping, Optional
 
 from ..call import Options
 from ..caller import AsyncCaller
@@ -19,6 +19,7 @@ from ..models import (
     encode_vector,
     omit_none,
     point,
+    point_update,
     read_collection,
     read_error,
     read_hits,
@@ -38,7 +39,10 @@ class AsyncVectors(AsyncCaller):
         return await self._do(write_request("POST", path("vector", self._name, verb), encode(body)))
 
     async def create(self, dim: int, metric: str = "cosine") -> None:
-        """Create the collection, or raise Conflict if it exists. The metric is cosine or dot."""
+        """Create the collection, or raise Conflict if it exists.
+
+        The metric is cosine, dot or euclidean, whose score is the negative distance.
+        """
         body = encode({"dim": dim, "metric": metric})
         await self._do(write_request("POST", path("vector", self._name), body))
 
@@ -75,14 +79,19 @@ class AsyncVectors(AsyncCaller):
         return _errors(await self._write("upsert_batch", items=[point(p) for p in points]))
 
     async def update(
-        self, id: str, vector: Optional[Iterable[float]] = None, meta: Any = ...
+        self,
+        id: str,
+        vector: Optional[Iterable[float]] = None,
+        meta: Any = ...,
+        *,
+        meta_patch: Any = None,
     ) -> None:
         """Change a vector, its metadata or both, or raise NotFound.
 
-        An omitted argument is left unchanged. `meta=None` removes the metadata.
+        An omitted argument is left unchanged. `meta=None` removes the metadata. `meta_patch` is a
+        JSON merge patch of it.
         """
-        change = {} if vector is None else {"vector_b64": encode_vector(vector)}
-        await self._write("update", id=id, **change, **({} if meta is ... else {"meta": meta}))
+        await self._write("update", **point_update(id, vector, meta, meta_patch))
 
     async def delete(self, id: str) -> None:
         """Remove a vector, or raise NotFound."""
@@ -116,8 +125,11 @@ class AsyncVectors(AsyncCaller):
         k: int = 10,
         *,
         text: Optional[str] = None,
+        language: Optional[str] = None,
+        in_: Optional[Mapping[str, float]] = None,
         filter: Optional[Filter] = None,
         with_meta: bool = False,
+        with_vector: bool = False,
         min_score: Optional[float] = None,
         exact: bool = False,
         ef: Optional[int] = None,
@@ -126,19 +138,23 @@ class AsyncVectors(AsyncCaller):
     ) -> List[Hit]:
         """Return up to `k` nearest vectors, best first; fewer only if fewer match.
 
-        `text` also searches the metadata for words. docs/VECTORS.md explains the options.
+        `text` also searches the metadata for words, with `language` and `in_` as in
+        `Documents.search`. docs/VECTORS.md explains the options.
         """
         query = omit_none(
             vector_b64=encode_vector(vector),
             k=k,
             text=text,
+            language=language,
             filter=filter,
             include_meta=with_meta,
+            include_vector=with_vector or None,
             min_score=min_score,
             exact=exact,
             ef=ef,
             group_by=group_by,
             group_limit=group_limit,
+            **{"in": in_},
         )
         return read_hits(
             await self._do(read_request(path("vector", self._name, "search"), encode(query)))
@@ -151,6 +167,7 @@ class AsyncVectors(AsyncCaller):
         *,
         filter: Optional[Filter] = None,
         with_meta: bool = False,
+        with_vector: bool = False,
         min_score: Optional[float] = None,
         exact: bool = False,
     ) -> List[List[Hit]]:
@@ -158,11 +175,9 @@ class AsyncVectors(AsyncCaller):
         same = omit_none(
             k=k, filter=filter, include_meta=with_meta, min_score=min_score, exact=exact
         )
-        searches = encode(
-            {"searches": [{"vector_b64": encode_vector(vector), **same} for vector in vectors]}
-        )
-        at = path("vector", self._name, "search_batch")
-        response = await self._do(read_request(at, searches))
+        searches = [{"vector_b64": encode_vector(vector), **same} for vector in vectors]
+        body = encode(omit_none(searches=searches, include_vector=with_vector or None))
+        response = await self._do(read_request(path("vector", self._name, "search_batch"), body))
         return [read_hits(result) for result in response["results"]]
 
 

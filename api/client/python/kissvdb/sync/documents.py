@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 import sys
-from typing import Any, Iterator, Callable, Dict, Optional, Sequence, Union
+from typing import Any, Iterator, Callable, Dict, Mapping, Optional, Sequence, Union
 
 from ..call import Options
 from ..caller import Caller
@@ -13,6 +13,7 @@ from ..delete import delete_matching
 from ..errors import InvalidRequest
 from ..models import TTL, Document, Filter, encode, omit_none, put_options, read_document
 from ..request import Request, path, read_request, write_request
+from ..search import SearchResult, read_search_result
 from ..update import update
 
 
@@ -109,6 +110,39 @@ class Documents(Caller):
                 return
             query["after"] = page["next"]
             left -= len(page["documents"])
+
+    def search(
+        self,
+        text: str = "",
+        *,
+        language: Optional[str] = None,
+        in_: Optional[Mapping[str, float]] = None,
+        filter: Optional[Filter] = None,
+        fields: Optional[Sequence[str]] = None,
+        limit: Optional[int] = None,
+        offset: Optional[int] = None,
+        facets: Optional[Sequence[str]] = None,
+        highlight: bool = False,
+    ) -> SearchResult:
+        """Return the documents that are most relevant to a text, 20 unless `limit` is given.
+
+        Any word may match; "a phrase" must occur, -word must not, and wor* is a prefix. `language`,
+        such as "english", enables stemming and stop words. `in_` maps the fields to search to their
+        weights. The values of the fields in `facets` are counted over all matches.
+        """
+        query = omit_none(
+            text=text,
+            language=language,
+            filter=filter,
+            fields=fields,
+            limit=limit,
+            offset=offset,
+            facets=facets,
+            highlight=highlight,
+            **{"in": in_},
+        )
+        at = path("doc", self._name, "search")
+        return read_search_result(self._do(read_request(at, encode(query))))
 
     def count(self, filter: Optional[Filter] = None) -> int:
         """Return the number of documents that match a filter."""

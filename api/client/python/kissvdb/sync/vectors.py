@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from typing import Any, Iterator, Dict, Iterable, List, Optional
+from typing import Any, Iterator, Dict, Iterable, List, Mapping, Optional
 
 from ..call import Options
 from ..caller import Caller
@@ -20,6 +20,7 @@ from ..models import (
     encode_vector,
     omit_none,
     point,
+    point_update,
     read_collection,
     read_error,
     read_hits,
@@ -39,7 +40,10 @@ class Vectors(Caller):
         return self._do(write_request("POST", path("vector", self._name, verb), encode(body)))
 
     def create(self, dim: int, metric: str = "cosine") -> None:
-        """Create the collection, or raise Conflict if it exists. The metric is cosine or dot."""
+        """Create the collection, or raise Conflict if it exists.
+
+        The metric is cosine, dot or euclidean, whose score is the negative distance.
+        """
         body = encode({"dim": dim, "metric": metric})
         self._do(write_request("POST", path("vector", self._name), body))
 
@@ -76,14 +80,19 @@ class Vectors(Caller):
         return _errors(self._write("upsert_batch", items=[point(p) for p in points]))
 
     def update(
-        self, id: str, vector: Optional[Iterable[float]] = None, meta: Any = ...
+        self,
+        id: str,
+        vector: Optional[Iterable[float]] = None,
+        meta: Any = ...,
+        *,
+        meta_patch: Any = None,
     ) -> None:
         """Change a vector, its metadata or both, or raise NotFound.
 
-        An omitted argument is left unchanged. `meta=None` removes the metadata.
+        An omitted argument is left unchanged. `meta=None` removes the metadata. `meta_patch` is a
+        JSON merge patch of it.
         """
-        change = {} if vector is None else {"vector_b64": encode_vector(vector)}
-        self._write("update", id=id, **change, **({} if meta is ... else {"meta": meta}))
+        self._write("update", **point_update(id, vector, meta, meta_patch))
 
     def delete(self, id: str) -> None:
         """Remove a vector, or raise NotFound."""
@@ -117,8 +126,11 @@ class Vectors(Caller):
         k: int = 10,
         *,
         text: Optional[str] = None,
+        language: Optional[str] = None,
+        in_: Optional[Mapping[str, float]] = None,
         filter: Optional[Filter] = None,
         with_meta: bool = False,
+        with_vector: bool = False,
         min_score: Optional[float] = None,
         exact: bool = False,
         ef: Optional[int] = None,
@@ -127,19 +139,23 @@ class Vectors(Caller):
     ) -> List[Hit]:
         """Return up to `k` nearest vectors, best first; fewer only if fewer match.
 
-        `text` also searches the metadata for words. docs/VECTORS.md explains the options.
+        `text` also searches the metadata for words, with `language` and `in_` as in
+        `Documents.search`. docs/VECTORS.md explains the options.
         """
         query = omit_none(
             vector_b64=encode_vector(vector),
             k=k,
             text=text,
+            language=language,
             filter=filter,
             include_meta=with_meta,
+            include_vector=with_vector or None,
             min_score=min_score,
             exact=exact,
             ef=ef,
             group_by=group_by,
             group_limit=group_limit,
+            **{"in": in_},
         )
         return read_hits(
             self._do(read_request(path("vector", self._name, "search"), encode(query)))
@@ -152,6 +168,7 @@ class Vectors(Caller):
         *,
         filter: Optional[Filter] = None,
         with_meta: bool = False,
+        with_vector: bool = False,
         min_score: Optional[float] = None,
         exact: bool = False,
     ) -> List[List[Hit]]:
@@ -159,11 +176,9 @@ class Vectors(Caller):
         same = omit_none(
             k=k, filter=filter, include_meta=with_meta, min_score=min_score, exact=exact
         )
-        searches = encode(
-            {"searches": [{"vector_b64": encode_vector(vector), **same} for vector in vectors]}
-        )
-        at = path("vector", self._name, "search_batch")
-        response = self._do(read_request(at, searches))
+        searches = [{"vector_b64": encode_vector(vector), **same} for vector in vectors]
+        body = encode(omit_none(searches=searches, include_vector=with_vector or None))
+        response = self._do(read_request(path("vector", self._name, "search_batch"), body))
         return [read_hits(result) for result in response["results"]]
 
 

@@ -1,0 +1,82 @@
+"""The results of a ranked search of documents."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Any, Dict, List, NamedTuple, Tuple
+
+from .models import Document, read_document
+
+
+class Fragment(NamedTuple):
+    """A part of a string. It is plain text: escape it before use in HTML."""
+
+    text: str
+    match: bool  #: it is highlighted
+
+
+@dataclass(frozen=True)
+class FacetValue:
+    """A value of a field, and the number of matches that have it."""
+
+    value: Any
+    count: int
+
+
+@dataclass(frozen=True)
+class DocumentHit(Document):
+    """A document that matches a search."""
+
+    score: float = 0
+    #: with `highlight`: the slice bounds of the matching words, by field
+    highlights: Dict[str, List[Tuple[int, int]]] = field(default_factory=dict)
+
+    def fragments(self, field: str) -> List[Fragment]:
+        """Split the string in a field at the boundaries of its highlights.
+
+        `field` has the form of the keys of `highlights`. The result is empty if `doc` has no such
+        string.
+        """
+        doc = {"": self.doc} if isinstance(self.doc, str) else self.doc
+        text = self.id if field == "$id" else _string_at(doc, field.split("."))
+        bounds = [0, *(at for pair in self.highlights.get(field, ()) for at in pair), len(text)]
+        parts = (text[start:end] for start, end in zip(bounds, bounds[1:]))
+        return [Fragment(part, i % 2 == 1) for i, part in enumerate(parts) if part]
+
+
+@dataclass(frozen=True)
+class SearchResult:
+    """One page of the matches of a search."""
+
+    hits: List[DocumentHit]  #: best first
+    count: int  #: of all matches
+    facets: Dict[str, List[FacetValue]]  #: by field: up to 100 values, most frequent first
+
+
+def _string_at(value: Any, path: List[str]) -> str:
+    """Return the string at a path of names and list indexes, or an empty one."""
+    if not path:
+        return value if isinstance(value, str) else ""
+    if isinstance(value, list) and path[0].isdecimal() and int(path[0]) < len(value):
+        return _string_at(value[int(path[0])], path[1:])
+    if not isinstance(value, dict):
+        return ""
+    ends = range(len(path), 0, -1)  # a name may contain dots
+    texts = (_string_at(value.get(".".join(path[:end])), path[end:]) for end in ends)
+    return next(filter(None, texts), "")
+
+
+def _read_hit(data: Dict[str, Any]) -> DocumentHit:
+    highlights = {
+        name: [(start, end) for start, end in ranges]
+        for name, ranges in data.get("highlights", {}).items()
+    }
+    return DocumentHit(**vars(read_document(data)), score=data["score"], highlights=highlights)
+
+
+def read_search_result(data: Dict[str, Any]) -> SearchResult:
+    facets = {
+        name: [FacetValue(v["value"], v["count"]) for v in values]
+        for name, values in data.get("facets", {}).items()
+    }
+    return SearchResult([_read_hit(hit) for hit in data["hits"]], data["count"], facets)
