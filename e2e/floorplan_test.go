@@ -18,7 +18,7 @@ import (
 // non-test files may import. Imports run one way; above all, replication and
 // fsm never import each other.
 var floorPlan = map[string][]string{
-	"cmd/kissvdb":           {"api", "api/access", "api/client", "node", "node/archive", "node/backup", "node/offline", "fsm/event", "fsm/sqlite", "fsm/vector", "internal/fault", "cmd/kissvdb/tuning", "cmd/kissvdb/authority", "cmd/kissvdb/bench", "cmd/kissvdb/commands", "cmd/kissvdb/results", "cmd/kissvdb/transfer"},
+	"cmd/kissvdb":           {"api", "api/access", "api/client", "node", "node/archive", "node/backup", "node/offline", "fsm/event", "fsm/search", "fsm/sqlite", "fsm/vector", "internal/fault", "cmd/kissvdb/tuning", "cmd/kissvdb/authority", "cmd/kissvdb/bench", "cmd/kissvdb/commands", "cmd/kissvdb/results", "cmd/kissvdb/transfer"},
 	"cmd/kissvdb/authority": {},
 	"cmd/kissvdb/tuning":    {"node/host", "fsm/vector/memory"},
 	"cmd/kissvdb/bench":     {},

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -53,12 +54,13 @@ type commandLine struct {
 
 // docCommands are the commands for documents.
 type docCommands struct {
-	Get   clientCommand[commands.GetDocument]     `cmd:"" help:"Print a document."`
-	Put   clientCommand[commands.PutDocument]     `cmd:"" help:"Write a document."`
-	Patch clientCommand[commands.PatchDocument]   `cmd:"" help:"Change some fields of a document."`
-	Del   clientCommand[commands.DeleteDocuments] `cmd:"" help:"Delete documents."`
-	Find  clientCommand[commands.FindDocuments]   `cmd:"" help:"Find documents by their fields."`
-	List  clientCommand[commands.ListCollections] `cmd:"" help:"List the collections of documents."`
+	Get    clientCommand[commands.GetDocument]     `cmd:"" help:"Print a document."`
+	Put    clientCommand[commands.PutDocument]     `cmd:"" help:"Write a document."`
+	Patch  clientCommand[commands.PatchDocument]   `cmd:"" help:"Change some fields of a document."`
+	Del    clientCommand[commands.DeleteDocuments] `cmd:"" help:"Delete documents."`
+	Find   clientCommand[commands.FindDocuments]   `cmd:"" help:"Find documents by their fields."`
+	Search clientCommand[commands.SearchDocuments] `cmd:"" help:"Search documents by their words, best first."`
+	List   clientCommand[commands.ListCollections] `cmd:"" help:"List the collections of documents."`
 }
 
 // vectorCommands are the commands for vectors.
@@ -66,6 +68,7 @@ type vectorCommands struct {
 	Create clientCommand[commands.CreateVectors] `cmd:"" help:"Create a collection of vectors."`
 	Put    clientCommand[commands.PutVector]     `cmd:"" help:"Write a vector."`
 	Get    clientCommand[commands.GetVector]     `cmd:"" help:"Print a vector."`
+	Patch  clientCommand[commands.PatchVector]   `cmd:"" help:"Change some fields of the metadata of a vector."`
 	Del    clientCommand[commands.DeleteVectors] `cmd:"" help:"Delete vectors, or a collection of them."`
 	Search clientCommand[commands.SearchVectors] `cmd:"" help:"Find the most similar vectors."`
 	List   clientCommand[commands.ListVectors]   `cmd:"" help:"List the collections of vectors."`
@@ -94,7 +97,7 @@ func parse(args []string, env environment, stdout io.Writer) (verb run, err erro
 	if err != nil {
 		return nil, err
 	}
-	chosen, err := parser.Parse(args)
+	chosen, err := parser.Parse(separateQuestion(parser.Model.Node, args))
 	if helpPrinted {
 		return nil, nil
 	}
@@ -105,6 +108,35 @@ func parse(args []string, env environment, stdout io.Writer) (verb run, err erro
 		return nil, toUsageError(err)
 	}
 	return chosen.Selected().Target.Addr().Interface().(run), nil
+}
+
+// searchFlag matches the flags of doc search, whose short ones are -h and -o.
+var searchFlag = regexp.MustCompile(`^(--.+|-h|-o(table|json|jsonl)?)$`)
+
+// separateQuestion moves the arguments of doc search behind its flags and a "--". The parser
+// would take a -word for short flags, and refuse words that follow a flag.
+func separateQuestion(root *kong.Node, args []string) []string {
+	if len(args) < 2 || args[0] != "doc" || args[1] != "search" {
+		return args
+	}
+	command := findCommand(findCommand(root, args[0]), args[1])
+	flags, words := slices.Clone(args[:2]), []string{"--"}
+	for i := 2; i < len(args); i++ {
+		switch arg := args[i]; {
+		case arg == "--":
+			return slices.Concat(flags, words, args[i+1:])
+		case !searchFlag.MatchString(arg):
+			words = append(words, arg)
+		case findFlag(command, arg) == nil:
+			flags = append(flags, arg)
+		case i+1 == len(args):
+			return append(flags, arg) // the parser reports the missing value
+		default:
+			i++
+			flags = append(flags, arg, args[i])
+		}
+	}
+	return slices.Concat(flags, words)
 }
 
 // grammarFor returns the part of commandLine that args select, or all of it if they do not begin

@@ -1,12 +1,15 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"strings"
 
 	"github.com/alecthomas/kong"
+
+	"github.com/kissvdb/kissvdb/fsm/search"
 )
 
 // completionCommand prints a script for a shell.
@@ -87,12 +90,7 @@ func completions(command *kong.Node, before []string, last string) (all []string
 			needsValue = nil
 			continue
 		}
-		for _, child := range command.Children {
-			if child.Name == word {
-				command = child
-				break
-			}
-		}
+		command = cmp.Or(findCommand(command, word), command)
 		needsValue = findFlag(command, word)
 	}
 	if needsValue != nil {
@@ -118,6 +116,16 @@ func completions(command *kong.Node, before []string, last string) (all []string
 	return all
 }
 
+// findCommand returns the subcommand with a name, or nil.
+func findCommand(parent *kong.Node, name string) *kong.Node {
+	for _, child := range parent.Children {
+		if child.Name == name {
+			return child
+		}
+	}
+	return nil
+}
+
 // findFlag returns the flag that a word names, if its value is the next word.
 func findFlag(command *kong.Node, word string) *kong.Flag {
 	for _, flag := range command.Flags {
@@ -132,6 +140,9 @@ func findFlag(command *kong.Node, word string) *kong.Flag {
 func choices(flag *kong.Flag) []string {
 	if flag.Enum != "" {
 		return flag.EnumSlice()
+	}
+	if flag.Name == "language" {
+		return search.Languages()
 	}
 	if strings.Contains(flag.PlaceHolder, "|") {
 		return strings.Split(flag.PlaceHolder, "|")

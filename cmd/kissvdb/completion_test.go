@@ -10,17 +10,19 @@ import (
 
 func TestCompletions(t *testing.T) {
 	for line, want := range map[string]string{
-		"do":                 "doc",
-		"doc f":              "find",
-		"doc ":               "get put patch del find list",
-		"get -o ":            "table json jsonl",
-		"get -o json --lo":   "--local",
-		"--raft":             "--raft-log-max-bytes",
-		"completion ":        "bash zsh fish",
-		"bench --op sql":     "sql-insert sql-select",
-		"get --endpoints do": "",
-		"tx ":                "",
-		"__":                 "",
+		"do":                         "doc",
+		"doc f":                      "find",
+		"doc ":                       "get put patch del find search list",
+		"doc search x --language sp": "spanish",
+		"vector create x --metric e": "euclidean",
+		"get -o ":                    "table json jsonl",
+		"get -o json --lo":           "--local",
+		"--raft":                     "--raft-log-max-bytes",
+		"completion ":                "bash zsh fish",
+		"bench --op sql":             "sql-insert sql-select",
+		"get --endpoints do":         "",
+		"tx ":                        "",
+		"__":                         "",
 	} {
 		stdout, stderr, code := runOnce(append([]string{"__complete"}, strings.Split(line, " ")...)...)
 		if got := strings.Join(strings.Fields(stdout), " "); got != want || stderr != "" || code != exitOK {

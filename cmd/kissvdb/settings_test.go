@@ -338,7 +338,7 @@ func TestVariablesOfPlainTexts(t *testing.T) {
 func TestHelp(t *testing.T) {
 	t.Setenv("COLUMNS", "100")
 	for _, verb := range []string{"", "serve", "dev", "health", "status", "verify", "export", "import", "vacuum", "token", "certs", "bench", "version",
-		"get", "put", "del", "list", "doc find", "vector search", "sql", "watch", "tx", "cluster add"} {
+		"get", "put", "del", "list", "doc find", "doc search", "vector search", "sql", "watch", "tx", "cluster add"} {
 		args, name := append(strings.Fields(verb), "--help"), "help_"+strings.ReplaceAll(verb, " ", "_")+".txt"
 		if verb == "" {
 			name = "help.txt"

@@ -3,7 +3,8 @@
 //
 //	state.go                get, put, del, list
 //	documents.go            doc
-//	vectors.go, search.go   vector
+//	vectors.go              vector
+//	search.go, snippet.go   doc search, vector search
 //	sql.go                  sql, for statements and scripts
 //	sqltx.go                sql, for transactions and savepoints
 //	shell.go, prompt.go     sql, as an interactive shell

@@ -12,6 +12,7 @@ var hints = map[client.Code]string{
 	client.ErrForbidden:           "kissvdb token creates a token with access to it",
 	client.ErrNotFound:            "kissvdb list, doc list, vector list and status show what there is",
 	client.ErrNotEnabled:          "start the nodes with SQLITE_ENABLED=1",
+	client.ErrMethodNotAllowed:    "the node may be older than this program",
 	client.ErrNoLeader:            "kissvdb status shows which nodes are missing, and --local reads without them",
 	client.ErrStaleRead:           "try again, or read with --local",
 	client.ErrOverloaded:          "try again later",

@@ -3,10 +3,148 @@ package commands
 import (
 	"context"
 	"encoding/json"
+	"fmt"
+	"math"
+	"regexp"
 	"strconv"
+	"strings"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
+
+// Ranking holds the flags that configure a search for text.
+type Ranking struct {
+	Language string   `placeholder:"LANGUAGE" help:"Find other forms of the words, and ignore stop words: english, spanish and others."`
+	In       []string `placeholder:"FIELD[=WEIGHT]" help:"Fields to search, such as title=3,body. Without it, all."`
+}
+
+// weighted matches a field with a weight, also as other search engines write it: title^3, title:3.
+var weighted = regexp.MustCompile(`^(.*)(=.*|[:^][\d.]+)$`)
+
+// weights parses --in.
+func (r *Ranking) weights() (map[string]float64, error) {
+	if r.In == nil {
+		return nil, nil
+	}
+	weights := map[string]float64{}
+	for _, given := range r.In {
+		field, weight := given, 1.0
+		if match := weighted.FindStringSubmatch(given); match != nil {
+			field = match[1]
+			weight, _ = strconv.ParseFloat(match[2][1:], 64) // 0 or infinite after an error
+		}
+		if valid := weight > 0 && !math.IsInf(weight, 0); !valid {
+			return nil, &ArgumentError{"--in", fmt.Sprintf("the weight in %q is not a number above zero", given)}
+		}
+		weights[field] = weight
+	}
+	return weights, nil
+}
+
+// SearchDocuments prints the documents that are most relevant to a text.
+type SearchDocuments struct {
+	Collection string   `arg:"" help:"Name of the collection."`
+	Text       []string `arg:"" optional:"" help:"A question or some words. With -, the standard input. Without it, all documents match."`
+	Ranking
+	Filter string   `placeholder:"JSON" help:"Only search documents that match."`
+	Fields []string `placeholder:"FIELD" help:"Fields to print."`
+	Facets []string `placeholder:"FIELD" help:"Fields whose values are counted over all matches."`
+	Limit  int64    `min:"1" max:"1000000" default:"20" help:"How many documents to print."`
+	Offset int64    `min:"0" max:"10000" default:"0" help:"How many of the best to skip."`
+	Reading
+}
+
+// Help returns the long text of --help.
+func (*SearchDocuments) Help() string {
+	return `Any word may match. "A phrase" must occur, -word must not, and wor* finds words that begin so. ` +
+		"Protect double quotes and * from the shell. Examples:\n\n" +
+		"  kissvdb doc search notes how do I renew a passport --language english\n" +
+		`  kissvdb doc search shop '"desk lamp" brig*' -halogen --in name=3,about --facets brand`
+}
+
+// Run searches.
+func (c *SearchDocuments) Run(ctx context.Context, s *Session) error {
+	text, err := s.read("<text>", strings.Join(c.Text, " "))
+	if err != nil {
+		return err
+	}
+	search := client.TextSearch{
+		Text: string(text), Language: c.Language, Fields: c.Fields, Facets: c.Facets,
+		Limit: int(c.Limit), Offset: int(c.Offset), Highlight: true,
+	}
+	if search.In, err = c.weights(); err != nil {
+		return err
+	}
+	if search.Filter, err = s.filter("--filter", c.Filter); err != nil {
+		return err
+	}
+	found, err := s.Documents(c.Collection).Search(ctx, search)
+	if err != nil {
+		return err
+	}
+	// The node cuts a page at MAX_DOC_FIND.
+	if n := len(found.Hits); n < min(search.Limit, found.Count-search.Offset) {
+		fmt.Fprintf(s.Stderr, "warning: the node returns at most %d hits (MAX_DOC_FIND); --offset %d continues\n", n, search.Offset+n)
+	}
+	return c.print(s.Out, &found)
+}
+
+// hitJSON is the JSON output for a hit, in the form of the API.
+type hitJSON struct {
+	client.DocumentHit
+	ExpiresAt *int64 `json:"expires_at_ms,omitempty"`
+}
+
+// searchJSON is the JSON output of a search, in the form of the API.
+type searchJSON struct {
+	Hits   []hitJSON                      `json:"hits,omitzero"`
+	Count  int                            `json:"count"`
+	Facets map[string][]client.FacetValue `json:"facets,omitempty"`
+}
+
+func (c *SearchDocuments) print(out *results.Printer, found *client.SearchResult) error {
+	hits := make([]hitJSON, len(found.Hits))
+	for i, hit := range found.Hits {
+		hits[i] = hitJSON{hit, millis(hit.Expires)}
+	}
+	if out.Format == results.JSON {
+		return out.Line(searchJSON{hits, found.Count, found.Facets})
+	}
+	rows := out.Rows("ID", "SCORE", "FIELD", "TEXT")
+	for _, hit := range hits {
+		field, text := snippet(&hit.DocumentHit)
+		if err := rows.Add(hit, hit.ID, strconv.FormatFloat(hit.Score, 'f', 3, 64), field, text); err != nil {
+			return err
+		}
+	}
+	err := rows.Close()
+	if err == nil && out.Tabular() {
+		err = out.Text(fmt.Sprintf("%d of %d matches", len(hits), found.Count))
+	}
+	switch {
+	case err != nil || c.Facets == nil:
+		return err
+	case out.Format == results.JSONLines:
+		return out.Line(searchJSON{Count: found.Count, Facets: found.Facets})
+	}
+	return c.printFacets(out, found.Facets)
+}
+
+func (c *SearchDocuments) printFacets(out *results.Printer, facets map[string][]client.FacetValue) error {
+	if err := out.Text(""); err != nil {
+		return err
+	}
+	rows := out.Rows("FACET", "COUNT", "VALUE")
+	for _, field := range c.Facets {
+		for _, v := range facets[field] {
+			if err := rows.Add(nil, field, strconv.Itoa(v.Count), string(v.Value)); err != nil {
+				return err
+			}
+		}
+	}
+	return rows.Close()
+}
 
 // formatMeta formats the metadata of a vector for a table.
 func formatMeta(meta json.RawMessage) string {
@@ -18,14 +156,16 @@ func formatMeta(meta json.RawMessage) string {
 
 // SearchVectors prints the nearest neighbors of a vector.
 type SearchVectors struct {
-	Collection string   `arg:"" help:"Name of the collection."`
-	Vector     string   `arg:"" optional:"" help:"The numbers to compare with, as a JSON array. With -, the standard input."`
-	Like       string   `placeholder:"ID" help:"Compare with this vector of the collection instead."`
-	K          int64    `name:"k" short:"k" min:"1" max:"1048576" default:"10" help:"How many to print."`
-	Filter     string   `placeholder:"JSON" help:"Only search vectors whose metadata matches."`
-	Text       string   `placeholder:"WORDS" help:"Also search the metadata for these words, and combine both rankings."`
-	MinScore   *float64 `placeholder:"SCORE" help:"Leave out what is less similar."`
-	Exact      bool     `help:"Compare all vectors, which is slower, instead of using the index."`
+	Collection string `arg:"" help:"Name of the collection."`
+	Vector     string `arg:"" optional:"" help:"The numbers to compare with, as a JSON array. With -, the standard input."`
+	Like       string `placeholder:"ID" help:"Compare with this vector of the collection instead."`
+	K          int64  `name:"k" short:"k" min:"1" max:"1048576" default:"10" help:"How many to print."`
+	Filter     string `placeholder:"JSON" help:"Only search vectors whose metadata matches."`
+	Text       string `placeholder:"WORDS" help:"Also search the metadata for these words, and combine both rankings."`
+	Ranking
+	MinScore      *float64 `placeholder:"SCORE" help:"Leave out what is less similar."`
+	Exact         bool     `help:"Compare all vectors, which is slower, instead of using the index."`
+	IncludeVector bool     `help:"Also print the numbers of each vector."`
 	Reading
 }
 
@@ -37,10 +177,14 @@ func (*SearchVectors) Help() string {
 // Run searches.
 func (c *SearchVectors) Run(ctx context.Context, s *Session) error {
 	vectors := s.Vectors(c.Collection)
-	search := client.Search{Text: c.Text, K: int(c.K), WithMeta: true, Exact: c.Exact, MinScore: c.MinScore}
+	search := client.Search{
+		Text: c.Text, Language: c.Language, K: int(c.K), WithMeta: true, WithVector: c.IncludeVector, Exact: c.Exact, MinScore: c.MinScore,
+	}
 	switch {
 	case (c.Vector == "") == (c.Like == ""):
 		return &ArgumentError{"<vector>, --like", "give one of them"}
+	case c.Text == "" && (c.Language != "" || c.In != nil):
+		return &ArgumentError{"--language, --in", "need --text"}
 	case c.Like != "":
 		like, err := vectors.Get(ctx, c.Like)
 		if err != nil {
@@ -53,6 +197,9 @@ func (c *SearchVectors) Run(ctx context.Context, s *Session) error {
 		}
 	}
 	var err error
+	if search.In, err = c.weights(); err != nil {
+		return err
+	}
 	if search.Filter, err = s.filter("--filter", c.Filter); err != nil {
 		return err
 	}
@@ -60,9 +207,15 @@ func (c *SearchVectors) Run(ctx context.Context, s *Session) error {
 	if err != nil {
 		return err
 	}
-	rows := s.Out.Rows("ID", "SCORE", "META")
+	columns := []string{"ID", "SCORE", "META"}
+	if c.IncludeVector {
+		columns = append(columns, "VECTOR")
+	}
+	rows := s.Out.Rows(columns...)
 	for _, hit := range hits {
-		if err := rows.Add(hit, hit.ID, strconv.FormatFloat(hit.Score, 'f', 6, 64), formatMeta(hit.Meta)); err != nil {
+		vector, _ := json.Marshal(hit.Vector) // it was JSON
+		cells := []string{hit.ID, strconv.FormatFloat(hit.Score, 'f', 6, 64), formatMeta(hit.Meta), string(vector)}
+		if err := rows.Add(hit, cells[:len(columns)]...); err != nil {
 			return err
 		}
 	}

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -13,7 +14,7 @@ import (
 type CreateVectors struct {
 	Collection string `arg:"" help:"Name of the collection."`
 	Dim        int64  `required:"" min:"1" max:"65536" placeholder:"N" help:"How many numbers each vector has."`
-	Metric     string `enum:"cosine,dot" default:"cosine" help:"How vectors are compared: cosine or dot."`
+	Metric     string `enum:"cosine,dot,euclidean" default:"cosine" help:"How vectors are compared: cosine, dot or euclidean."`
 }
 
 // Help returns the long text of --help.
@@ -102,6 +103,32 @@ func (c *PutVector) Run(ctx context.Context, s *Session) error {
 		}
 	}
 	if err := s.Vectors(c.Collection).Upsert(ctx, point); err != nil {
+		return err
+	}
+	return s.Out.Note(map[string]bool{"ok": true}, "%s/%s: written", c.Collection, c.ID)
+}
+
+// PatchVector changes some fields of the metadata of a vector.
+type PatchVector struct {
+	Vector
+	Patch string `arg:"" help:"The fields to change, in JSON; null removes a field. With -, the standard input."`
+}
+
+// Help returns the long text of --help.
+func (*PatchVector) Help() string {
+	return "Example:\n\n  kissvdb vector patch books 17 '{\"year\":1963,\"draft\":null}'"
+}
+
+// Run patches the metadata.
+func (c *PatchVector) Run(ctx context.Context, s *Session) error {
+	patch, err := s.json("<patch>", c.Patch)
+	if err != nil {
+		return err
+	}
+	if !bytes.HasPrefix(bytes.TrimSpace(patch), []byte("{")) { // the node would ignore null
+		return &ArgumentError{"<patch>", "is not a JSON object"}
+	}
+	if err := s.Vectors(c.Collection).PatchMeta(ctx, c.ID, patch); err != nil {
 		return err
 	}
 	return s.Out.Note(map[string]bool{"ok": true}, "%s/%s: written", c.Collection, c.ID)

@@ -72,15 +72,15 @@ func (p *Printer) Line(object any, cells ...string) error {
 		cells[i] = Printable(cells[i])
 	}
 	line := strings.Join(cells, "\t")
-	if p.tabular() {
+	if p.Tabular() {
 		line = strings.TrimRight(truncate(strings.Join(cells, gap), p.Width), " ")
 	}
 	_, err := fmt.Fprintln(p.Out, line)
 	return err
 }
 
-// tabular reports whether rows are aligned under a header.
-func (p *Printer) tabular() bool { return p.Format == Table || p.Format == "" && p.Width > 0 }
+// Tabular reports whether rows are aligned under a header.
+func (p *Printer) Tabular() bool { return p.Format == Table || p.Format == "" && p.Width > 0 }
 
 func (p *Printer) object(object any) error {
 	text, err := encode(object)

@@ -38,7 +38,7 @@ func (r *Rows) Add(object any, cells ...string) error {
 		cells[i] = Printable(cells[i])
 	}
 	switch {
-	case !r.printer.tabular():
+	case !r.printer.Tabular():
 		return r.line(strings.Join(cells, "\t"))
 	case r.widths != nil:
 		return r.line(r.align(cells))
@@ -61,7 +61,7 @@ func (r *Rows) Close() error {
 			return err
 		}
 	}
-	if r.printer.tabular() && r.widths == nil {
+	if r.printer.Tabular() && r.widths == nil {
 		if err := r.flushSample(); err != nil {
 			return err
 		}

@@ -1,0 +1,76 @@
+package commands
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/kissvdb/kissvdb/api/client"
+)
+
+// The dimensions of a snippet, in runes.
+const (
+	snippetLead   = 16  // before its first match
+	snippetWindow = 50  // whose matches are compared: about what a narrow terminal shows
+	snippetLength = 200 // in all
+)
+
+// snippet returns the passage of a hit that matches best, as one line with the matches in
+// brackets, and the field that contains it. Without a match, it returns the document.
+func snippet(hit *client.DocumentHit) (field, text string) {
+	var best []client.Fragment
+	var start, most int
+	for _, name := range slices.Sorted(maps.Keys(hit.Highlights)) {
+		fragments := hit.Fragments(name)
+		for i := range fragments {
+			if weight := weigh(fragments[i:]); weight > most {
+				field, best, start, most = name, fragments, i, weight
+			}
+		}
+	}
+	if best == nil {
+		return "", string(hit.Doc)
+	}
+	lead, rest := []rune(oneLine(best[:start])), []rune(oneLine(best[start:]))
+	if len(lead) > snippetLead {
+		lead = lead[len(lead)-snippetLead:]
+		lead = append([]rune("…"), lead[slices.Index(lead, ' ')+1:]...)
+	}
+	if line := slices.Concat(lead, rest); len(line) > snippetLength {
+		return field, strings.TrimSpace(string(line[:snippetLength])) + "…"
+	}
+	return field, strings.TrimSpace(string(lead) + string(rest))
+}
+
+// weigh returns the total length of the distinct matches in the window that starts with the
+// first fragment, or 0 if that is no match. Long words tend to be the rare ones.
+func weigh(fragments []client.Fragment) (weight int) {
+	if !fragments[0].Match {
+		return 0
+	}
+	seen, at := map[string]bool{}, 0
+	for i := 0; i < len(fragments) && at < snippetWindow; i++ {
+		length := utf8.RuneCountInString(fragments[i].Text)
+		if word := strings.ToLower(fragments[i].Text); fragments[i].Match && !seen[word] {
+			seen[word] = true
+			weight += length
+		}
+		at += length
+	}
+	return weight
+}
+
+// oneLine joins fragments, with brackets around matches and one space for each run of
+// white space.
+func oneLine(fragments []client.Fragment) string {
+	var b strings.Builder
+	for _, f := range fragments {
+		if f.Match {
+			f.Text = "[" + f.Text + "]"
+		}
+		b.WriteString(f.Text)
+	}
+	// The last word keeps a space at the end from being dropped.
+	return strings.TrimSuffix(strings.Join(strings.Fields(b.String()+"."), " "), ".")
+}

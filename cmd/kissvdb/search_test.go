@@ -1,0 +1,68 @@
+package main
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+)
+
+func TestSearchDocuments(t *testing.T) {
+	_, port := serveOnFreePort(t, "--logs", "error", "--max-doc-find", "3")
+	for id, doc := range map[string]string{
+		"desk": `{"name":"Desk","about":"It is old. ` + strings.Repeat("𝄞 Made of oak, ", 5) + `with\n room for an old lamp.","tags":["wood"]}`,
+		"lamp": `{"name":"Desk lamp","about":"Gets hot","tags":["wood","light"]}`,
+		"sign": `{"name\u001b[2J":"\u001b]0;neon\u0007 neon\u202e\u009b","tags":["\u009b2J"]}`,
+		"tale": `{"about":"Tale` + strings.Repeat(" on", 100) + `"}`,
+	} {
+		(&call{args: []string{"doc", "put", "shop", id, doc}, stdout: "shop/" + id + ": revision 1\n"}).check(t, port)
+	}
+	const desk, lamp = "desk\tS\tabout\t…for an old [lamp].\n", "lamp\tS\tname\tDesk [lamp]\n"
+	score := regexp.MustCompile(`\d+\.\d+`)
+	for _, c := range []call{
+		{args: []string{"which", "lamps?", "--language", "english"}, stdout: lamp + desk},
+		{args: []string{"old, lamp", "--in", "about"}, stdout: "desk\tS\tabout\t…room for an [old] [lamp].\n"},
+		{args: []string{"lamp", "--in", "name=0.1,about^50"}, stdout: desk + lamp},
+		{args: []string{"-hot", "lamp"}, stdout: desk},
+		{args: []string{"-old lamp"}, stdout: lamp},
+		{args: []string{"lamp", "--local", "-oak", "-otable"}, stdout: "ID    SCORE  FIELD  TEXT\nlamp  S  name   Desk [lamp]\n1 of 1 matches\n"},
+		{args: []string{"--", "-hot", "lamp"}, stdout: desk},
+		{args: []string{`"desk`, `lamp"`}, stdout: "lamp\tS\tname\t[Desk lamp]\n"},
+		{args: []string{"tale"}, stdout: "tale\tS\tabout\t[Tale]" + strings.Repeat(" on", 64) + " o…\n"},
+		{args: []string{"lamp", "--offset", "1", "--fields", "name"}, stdout: "desk\tS\t\t{\"name\":\"Desk\"}\n"},
+		{args: []string{"lamp", "--filter", `{"$id":"desk"}`}, stdout: desk},
+		{args: []string{"lamp", "--limit", "1", "--facets", "tags"}, stdout: lamp + "\ntags\t2\t\"wood\"\ntags\t1\t\"light\"\n"},
+		{args: []string{"neon", "--facets", "tags"}, stdout: "sign\tS\t" + `name\u001b[2J` + "\t" + `\u001b]0;[neon]\u0007 [neon]\u202e\u009b` + "\n\ntags\t1\t" + `"\u009b2J"` + "\n"},
+		{args: []string{"hot", "--fields", "about", "-o", "json"},
+			stdout: `{"hits":[{"id":"lamp","revision":1,"doc":{"about":"Gets hot"},"score":S,"highlights":{"about":[[5,8]]}}],"count":1}` + "\n"},
+		{args: []string{"sofa", "-o", "json"}, stdout: `{"hits":[],"count":0}` + "\n"},
+		{args: []string{"hot", "--offset", "1", "--facets", "name", "-o", "jsonl"}, stdout: `{"count":1,"facets":{"name":[{"value":"Desk lamp","count":1}]}}` + "\n"},
+		{args: []string{"--fields", "none"}, stdout: "desk\tS\t\t{}\nlamp\tS\t\t{}\nsign\tS\t\t{}\n", stderr: "warning: the node returns at most 3 hits"},
+		{args: []string{"lamp", "--in", "name=high"}, code: exitUsage, stderr: `kissvdb: --in: the weight in "name=high" is not`},
+		{args: []string{"lamp", "--limit"}, code: exitUsage, stderr: "kissvdb: --limit: "},
+		{args: []string{"lamp", "--langauge", "english"}, code: exitUsage, stderr: "kissvdb: unknown flag --langauge"},
+		{args: []string{"lamp", "--language", "klingon"}, code: exitError, stderr: "kissvdb: invalid_argument: "},
+	} {
+		stdout, stderr, code := runOnce(append([]string{"doc", "search", "shop", "--port", port}, c.args...)...)
+		if score.ReplaceAllString(stdout, "S") != c.stdout || code != c.code || !strings.HasPrefix(stderr, c.stderr) || c.stderr == "" && stderr != "" {
+			t.Errorf("%q: exit %d\n%s%s\nwant %d\n%s%s", c.args, code, stdout, stderr, c.code, c.stdout, c.stderr)
+		}
+	}
+}
+
+func TestSearchVectors(t *testing.T) {
+	_, port := serveOnFreePort(t, "--logs", "error")
+	for _, c := range []call{
+		{args: []string{"create", "map", "--dim", "2", "--metric", "euclidean"}, stdout: "map: created\n"},
+		{args: []string{"put", "map", "near", "[3,4]", "--meta", `{"note":"river","old":1}`}, stdout: "map/near: written\n"},
+		{args: []string{"put", "map", "far", "[6,8]", "--meta", `{"name":"river"}`}, stdout: "map/far: written\n"},
+		{args: []string{"patch", "map", "near", `{"old":null}`}, stdout: "map/near: written\n"},
+		{args: []string{"patch", "map", "near", "null"}, code: exitUsage, stderr: "kissvdb: <patch>: is not a JSON object"},
+		{args: []string{"patch", "map", "none", `{}`}, code: exitNotFound, stderr: "kissvdb: not_found: "},
+		{args: []string{"search", "map", "[0,0]", "-k1", "--include-vector"}, stdout: "near\t-5.000000\t{\"note\":\"river\"}\t[3,4]\n"},
+		{args: []string{"search", "map", "[0,0]", "-k1", "--text", "rivering", "--language", "english", "--in", "name"}, stdout: "far\t0.032522\t{\"name\":\"river\"}\n"},
+		{args: []string{"search", "map", "[0,0]", "--in", "name"}, code: exitUsage, stderr: "kissvdb: --language, --in: need --text"},
+	} {
+		c.args = append([]string{"vector"}, c.args...)
+		c.check(t, port)
+	}
+}
