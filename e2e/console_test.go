@@ -46,6 +46,7 @@ func TestConsole(t *testing.T) {
 	p.wait(".rows .value", "12345678901234567890")
 
 	p.conflict()
+	p.search()
 	p.sql()
 	p.transactions()
 	p.vectors()
@@ -184,9 +185,11 @@ func (p console) vectors() {
 	p.click("New collection")
 	p.fill("dialog input", "colors")
 	p.fill("dialog [type=number]", "2")
+	p.eval("document.querySelector('dialog select').value = 'euclidean'")
 	p.click("Create")
+	p.wait(".figures", "Euclidean distance")
 	p.wait(".vectors .rows", "No vectors")
-	items := []map[string]any{{"id": hostile, "vector": []int{1, 0}}, {"id": "blue", "vector": []int{0, 1}}, {"id": "pink", "vector": []int{2, 1}}}
+	items := []map[string]any{{"id": hostile, "vector": []int{1, 0}}, {"id": "blue", "vector": []int{0, 1}, "meta": map[string]any{"of": "the sky"}}, {"id": "pink", "vector": []int{2, 1}}}
 	if _, err := p.other.Client.Do(requestContext(p.t), "POST", "/v1/vector/colors/upsert_batch", map[string]any{"items": items}, nil); err != nil {
 		p.t.Fatal(err)
 	}
@@ -198,6 +201,10 @@ func (p console) vectors() {
 	p.click("Search")
 	p.wait(".hits li:nth-child(2) .name", hostile)
 	p.wait(".hits .facts", "3 of the 3 best")
+	p.eval("document.querySelector('.detail [name=by]').value = 'words'")
+	p.fill(".detail [name=what]", "color of the sky")
+	p.click("Search")
+	p.wait(".hits li:only-child .name", "blue")
 }
 
 // useToken makes a token, and continues with it.

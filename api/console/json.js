@@ -14,6 +14,10 @@ export function parse(text) {
   return JSON.parse(text, rawJSON && exact);
 }
 
+/** Converts a losslessly parsed number to an ordinary one.
+ *  @type {(exact: any) => number} */
+export const toNumber = exact => Number(JSON.stringify(exact));
+
 /** @type {(value: any) => string} */
 export const pretty = value => JSON.stringify(value, null, 2) ?? '';
 

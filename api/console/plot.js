@@ -1,4 +1,5 @@
 import { h } from './dom.js';
+import { toNumber } from './json.js';
 
 const SVG = 'http://www.w3.org/2000/svg';
 
@@ -8,9 +9,10 @@ const SVG = 'http://www.w3.org/2000/svg';
  * Plots vectors along their first two principal components, so that similar ones are close together.
  * @param {Point[]} points
  * @param {number[]} target the query vector
+ * @param {string} metric only for `euclidean` does the length of a vector matter
  */
-export function plot(points, target) {
-  const rows = [...points.map(({ vector }) => vector), target].map(unit);
+export function plot(points, target, metric) {
+  const rows = [...points.map(({ vector }) => vector), target].map(vector => vector.map(toNumber)).map(row => (metric === 'euclidean' ? row : unit(row)));
   const mean = rows[0].map((_, i) => rows.reduce((sum, row) => sum + row[i], 0) / rows.length);
   const centered = rows.map(row => row.map((value, i) => value - mean[i]));
   const first = principalComponent(centered, []), second = principalComponent(centered, [first]);
@@ -35,8 +37,8 @@ const dot = (a, b) => a.reduce((sum, value, i) => sum + value * b[i], 0);
 
 /** @type {(vector: number[]) => number[]} */
 function unit(vector) {
-  const plain = vector.map(value => Number(JSON.stringify(value))), length = Math.sqrt(dot(plain, plain)) || 1;
-  return plain.map(value => value / length);
+  const length = Math.sqrt(dot(vector, vector)) || 1;
+  return vector.map(value => value / length);
 }
 
 /** Returns the principal component of rows that is orthogonal to others, by power iteration.

@@ -3,10 +3,9 @@ import { ask, report } from '../dialog.js';
 import { h, show } from '../dom.js';
 import { filterForm } from '../filter.js';
 import { brief, parse } from '../json.js';
+import { searchBox, snippets } from '../search.js';
 import { session } from '../session.js';
 import { number, t } from '../i18n.js';
-
-/** @typedef {import('../../client.js').Document} Document */
 
 /** @param {import('../console.js').Page} page */
 export async function documents(page) {
@@ -35,11 +34,16 @@ export async function documents(page) {
   let filter = parse(page.params.get('filter') ?? '{}');
   const sort = h('input', { class: 'short', value: page.params.get('sort') ?? '', placeholder: t('Sort: -age, name'), 'aria-label': t('Sort by fields'),
     autocomplete: 'off', spellcheck: 'false', onchange: () => { page.set({ sort: sort.value }); refresh(); } });
+  const box = searchBox(page, name, () => refresh());
   const { view, refresh, start } = browse(page, {
     param: 'id',
-    items: () => session.db.documents(name).find(Object.keys(filter).length ? filter : undefined, {
-      sort: sort.value.trim() ? sort.value.split(',').map(field => field.trim()) : undefined }),
-    row: (/** @type {Document} */ { id, doc }) => ({ name: id, value: brief(doc) }),
+    items: () => {
+      const hits = box.search(filter);
+      sort.disabled = !!hits; // they are ordered by relevance
+      return hits ?? session.db.documents(name).find(Object.keys(filter).length ? filter : undefined, {
+        sort: sort.value.trim() ? sort.value.split(',').map(field => field.trim()) : undefined });
+    },
+    row: (/** @type {any} */ hit) => ({ name: hit.id, value: snippets(hit) ?? brief(hit.doc) }),
     entry: id => ({
       name: id,
       key: `doc:${name}:${id}`,
@@ -52,10 +56,10 @@ export async function documents(page) {
   const drop = () => ask({ title: t('Delete all documents of {name}?', { name }), action: t('Delete'), danger: true, typed: name,
     run: () => collection.drop() }).then(answer => { if (answer) page.go({}); }, report);
   show(page.tools, choice, sort, h('button', { class: 'danger quiet', onclick: drop }, t('Delete collection')), add);
-  show(page.root, filterForm(filter, changed => {
+  show(page.root, box.form, filterForm(filter, changed => {
     filter = changed;
     page.set({ filter: Object.keys(filter).length ? JSON.stringify(filter) : null });
     refresh();
-  }), view);
+  }), box.facets, view);
   start();
 }

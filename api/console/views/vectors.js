@@ -1,12 +1,15 @@
 import { ask, report } from '../dialog.js';
 import { h, show } from '../dom.js';
-import { brief, parse, pretty } from '../json.js';
+import { brief, parse, pretty, toNumber } from '../json.js';
 import { arrowNavigation, fill } from '../list.js';
 import { plot } from '../plot.js';
 import { session } from '../session.js';
 import { number, t } from '../i18n.js';
 
 /** @typedef {{id: string, vector: number[], meta: any}} Point */
+
+/** @type {Record<string, string>} */
+const METRICS = { cosine: t('cosine'), dot: t('inner product'), euclidean: t('Euclidean distance') };
 
 /** @param {import('../console.js').Page} page */
 export async function vectors(page) {
@@ -18,7 +21,7 @@ export async function vectors(page) {
     const answer = await ask({ title: t('New collection'), action: t('Create'), body: [
       h('label', {}, t('Name'), h('input', { name: 'name', required: true, autocomplete: 'off' })),
       h('label', {}, t('Dimensions'), h('input', { name: 'dim', type: 'number', min: 1, required: true })),
-      h('label', {}, t('Similarity'), h('select', { name: 'metric' }, h('option', { value: 'cosine' }, t('cosine')), h('option', { value: 'dot' }, t('inner product'))))],
+      h('label', {}, t('Similarity'), h('select', { name: 'metric' }, ...Object.entries(METRICS).map(([value, text]) => h('option', { value }, text))))],
     run: ({ name, dim, metric }) => session.db.vectors(name).create(Number(dim), /** @type {any} */ (metric)) });
     if (answer) page.go({ collection: answer.name });
   };
@@ -32,9 +35,9 @@ export async function vectors(page) {
   show(page.tools, choice, h('button', { class: 'danger quiet', onclick: drop }, t('Delete collection')), add);
 
   /** @type {[string, any][]} */ const facts = [[t('Vectors'), about.live_count], [t('Dimensions'), about.dim],
-    [t('Not indexed yet'), about.unindexed], [t('Similarity'), about.metric === 'dot' ? t('inner product') : t('cosine')]];
+    [t('Not indexed yet'), about.unindexed], [t('Similarity'), METRICS[about.metric]]];
   const list = arrowNavigation(h('ul', { class: 'rows' })), results = h('div', { class: 'hits' });
-  const { form, like } = searchForm(name, results);
+  const { form, like } = searchForm(name, about.metric, results);
   fill(list, session.db.vectors(name).list(), (/** @type {Point} */ { id, meta }) => h('li', {},
     h('button', { title: t('Show similar ones'), onclick: () => like(id) }, h('bdi', { class: 'name' }, id), h('bdi', { class: 'value' }, meta === null ? '' : brief(meta)))),
   { signal: page.signal, empty: t('No vectors') });
@@ -46,9 +49,10 @@ export async function vectors(page) {
 /**
  * Creates the form for searches in a collection.
  * @param {string} name
+ * @param {string} metric
  * @param {HTMLElement} results
  */
-function searchForm(name, results) {
+function searchForm(name, metric, results) {
   const text = (/** @type {string} */ name, /** @type {string} */ label, /** @type {any} */ more = {}) => (
     h('input', { name, placeholder: label, 'aria-label': label, autocomplete: 'off', spellcheck: 'false', ...more }));
   const problem = h('p', { class: 'error', role: 'alert' });
@@ -67,15 +71,17 @@ function searchForm(name, results) {
     show(results);
     try {
       const search = await query(name, by, what);
-      const chosen = filter ? parse(filter) : undefined;
-      const options = { ...search, k: Number(k), include_meta: true, filter: search.filter && chosen ? { $and: [search.filter, chosen] } : search.filter ?? chosen };
+      const options = { ...search, k: Number(k), include_meta: true, filter: filter ? parse(filter) : undefined };
       // The exact search runs first, so that "Copy as curl" shows the ordinary one.
       const exact = by === 'words' ? undefined : await collection.search({ ...options, exact: true });
-      const hits = await collection.search(options);
+      const hits = await collection.search({ ...options, include_vector: true });
       const found = exact?.filter(({ id }) => hits.some(hit => hit.id === id)).length;
-      const points = await Promise.all(hits.slice(0, 50).map(({ id }) => session.background.vectors(name).get(id)));
+      const scores = hits.map(({ score }) => toNumber(score));
+      // Negative distances have no lower bound, so the meter ends a little beyond the last hit.
+      const [min, max] = !exact ? [0, scores[0]] : metric === 'euclidean' ? [1.25 * scores[hits.length - 1] || -1, 0] : [0, 1];
       show(results, exact && h('p', { class: 'facts' }, t('The index found {found} of the {all} best', { found: found ?? 0, all: exact.length })),
-        hits.length > 2 && plot(/** @type {Point[]} */ (points.filter(Boolean)), search.vector), h('ol', {}, ...hits.map(found => hit(found, exact ? 1 : toNumber(hits[0].score)))), !hits.length && h('p', { class: 'empty' }, t('Nothing found')));
+        hits.length > 2 && plot(/** @type {Point[]} */ (hits.slice(0, 50)), search.vector, metric),
+        h('ol', {}, ...hits.map(found => hit(found, min, max))), !hits.length && h('p', { class: 'empty' }, t('Nothing found')));
     } catch (/** @type {any} */ error) {
       problem.textContent = error.message;
     }
@@ -87,18 +93,14 @@ function searchForm(name, results) {
     what.value = id;
     run();
   };
-  /** @type {(hit: import('../../client.js').Hit, best: number) => HTMLElement} */
-  const hit = ({ id, score, meta }, best) => {
+  /** @type {(hit: import('../../client.js').Hit, min: number, max: number) => HTMLElement} */
+  const hit = ({ id, score, meta }, min, max) => {
     const value = toNumber(score);
-    return h('li', {}, h('details', {}, h('summary', {}, h('bdi', { class: 'name' }, id), h('meter', { min: 0, max: Math.max(best, value), value: Math.max(0, value) }), h('small', {}, value.toFixed(4))),
+    return h('li', {}, h('details', {}, h('summary', {}, h('bdi', { class: 'name' }, id), h('meter', { min, max: Math.max(max, value), value }), h('small', {}, value.toFixed(4))),
       h('pre', {}, pretty(meta)), h('button', { onclick: () => like(id) }, t('Show similar ones'))));
   };
   return { form, like };
 }
-
-/** Converts a losslessly parsed number to an ordinary one.
- *  @type {(exact: any) => number} */
-const toNumber = exact => Number(JSON.stringify(exact));
 
 /**
  * Builds the search for the user's input.
@@ -113,6 +115,6 @@ async function query(name, by, what) {
     if (!point) throw new Error(t('There is no vector with the id {id}', { id: what }));
     return { vector: point.vector };
   }
-  // A search needs a vector, and all vectors are equally similar to the zero vector.
-  return { vector: Array((await session.db.vectors(name).describe()).dim).fill(0), text: what, filter: { $text: what } };
+  // A search needs a vector. No score of the zero vector reaches min_score, so only the words rank.
+  return { vector: Array((await session.db.vectors(name).describe()).dim).fill(0), text: what, min_score: 1 };
 }
