@@ -24,7 +24,7 @@ func TestRecallOfDataSets(t *testing.T) {
 		if _, err := os.Stat(filepath.Join(dir, "glove100.base.vf32")); err != nil {
 			t.Fatalf("%s must be the absolute path of the data sets: %v", dataDir, err)
 		}
-		checkRecall(t, openDataSet(t, "glove100"), map[int]float64{64: .90, 104: .95, DefaultEf: .96, 320: .989})
+		checkRecall(t, openDataSet(t, "glove100"), map[int]float64{64: .90, 104: .95, DefaultEf: .965, 320: .989})
 	})
 	t.Run("synth768", func(t *testing.T) {
 		checkRecall(t, openDataSet(t, "synth768"), map[int]float64{12: .96, 16: .98, 20: .99})

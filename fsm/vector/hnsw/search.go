@@ -5,9 +5,9 @@ import (
 	"math"
 )
 
-// DefaultEf is the ef at which a search for 10 rows has a recall of 0.96 on GloVe word vectors,
+// DefaultEf is the ef at which a search for 10 rows has a recall above 0.96 on GloVe word vectors,
 // which are harder than most embeddings.
-const DefaultEf = 128
+const DefaultEf = 144
 
 // Candidate is a row that may be near.
 type Candidate struct {
