@@ -227,3 +227,33 @@ func TestSQLTransactionBelongsToItsBearer(t *testing.T) {
 	as(writer, "rollback", fmt.Sprintf(`{"transaction":%q}`, tx.id)).has(t, 409, "transaction_ended")
 	as(reader, "query", tx.body("SELECT 1")).has(t, 200, "rows")
 }
+
+func TestMisplacedSQLTransactionIsRefused(t *testing.T) {
+	f := newSQLTxFixture(t, nil)
+	tx := f.begin(`{"mode":"deferred"}`)
+	const insert = `"sql":"INSERT INTO t VALUES (random())"`
+	for _, tt := range []struct{ path, body string }{
+		{"/v1/sql/exec", `{"transaction_id":"ID",` + insert + `}`},
+		{"/v1/sql/exec", `{` + insert + `,"txId":"ID"}`},
+		{"/v1/sql/exec", `{"trasnaction":"ID",` + insert + `}`},
+		{"/v1/sql/exec", `{"statements":[{"transaction":"ID",` + insert + `}]}`},
+		{"/v1/sql/exec?transaction=ID", `{` + insert + `}`},
+		{"/v1/sql/query", `{"tx":"ID","sql":"SELECT 1"}`},
+		{"/v1/tx", `{"transaction":"ID","operations":[{"op":"sql.exec",` + insert + `}]}`},
+		{"/v1/tx", `{"operations":[{"op":"sql.exec","transaction":"ID",` + insert + `}]}`},
+		{"/v1/state/batch_put", `{"transaction":"ID","operations":[{"key":"k","value":1}]}`},
+	} {
+		post := func(id string) answer {
+			return f.post(strings.ReplaceAll(tt.path, "ID", id), strings.ReplaceAll(tt.body, "ID", id))
+		}
+		head := f.node.Offset()
+		post(tx.id).has(t, 400, "the id of an SQL transaction belongs")
+		if f.node.Offset() != head {
+			t.Errorf("%s %s has written", tt.path, tt.body)
+		}
+		for _, own := range []string{"order-17", "7" + tx.id[1:], tx.id + "0"} {
+			post(own).has(t, 200, "")
+		}
+	}
+	f.post("/v1/sql/exec", `{"span_id":"`+tx.id+`",`+insert+`}`).has(t, 200, "")
+}

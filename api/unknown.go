@@ -12,6 +12,7 @@ import (
 
 	textsearch "github.com/kissvdb/kissvdb/fsm/search"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/node"
 )
 
 // commonParams are accepted by every route.
@@ -55,7 +56,7 @@ func (c *nameChecker) checkQuery(r *http.Request, q query) error {
 		if !c.strict {
 			c.ignore(name)
 		}
-		if err := c.checkCondition("parameter", name, c.route.body); err != nil {
+		if err := c.checkCondition("parameter", name, q.values.Get(name), c.route.body); err != nil {
 			return err
 		}
 		if c.strict {
@@ -87,7 +88,7 @@ func (c *nameChecker) checkUnusedBody(body []byte) error {
 	}
 	form, _ := url.ParseQuery(string(body)) // it may be any text
 	for _, name := range (query{form}).names() {
-		if err := c.checkCondition("member", name, empty); err != nil {
+		if err := c.checkCondition("member", name, form.Get(name), empty); err != nil {
 			return err
 		}
 	}
@@ -134,13 +135,16 @@ func (c *nameChecker) checkMember(d *decoder, s *shape) error {
 	if inner := s.inner[string(name)]; inner != nil {
 		return c.checkInner(d, inner)
 	}
-	if !slices.Contains(s.members, string(name)) {
-		if err := c.unknownMember(string(name), d.PeekKind() == 'n', s); err != nil {
-			return err
-		}
+	if slices.Contains(s.members, string(name)) {
+		_, err = d.ReadValue()
+		return err
 	}
-	_, err = d.ReadValue()
-	return err
+	unknown := string(name) // the next read invalidates name
+	value, err := d.ReadValue()
+	if err != nil {
+		return err
+	}
+	return c.unknownMember(unknown, value, s)
 }
 
 // checkInner is checkValue for an object or an array of objects.
@@ -163,8 +167,12 @@ func (c *nameChecker) checkInner(d *decoder, s *shape) error {
 // unknownMember ignores or refuses a member that s does not have. Programs write back the
 // items that they have read, with all their members, so in an inner object a strict request
 // refuses only misspellings.
-func (c *nameChecker) unknownMember(name string, isNull bool, s *shape) error {
-	if err := c.checkCondition("member", name, s); err != nil && !isNull {
+func (c *nameChecker) unknownMember(name string, value jsontext.Value, s *shape) error {
+	var text string
+	if value.Kind() == '"' {
+		text = string(unquote(value))
+	}
+	if err := c.checkCondition("member", name, text, s); err != nil && value.Kind() != 'n' {
 		return err
 	}
 	if c.strict && (s == c.route.body || slices.ContainsFunc(s.members, func(known string) bool { return resembles(name, known) })) {
@@ -175,10 +183,13 @@ func (c *nameChecker) unknownMember(name string, isNull bool, s *shape) error {
 }
 
 // checkCondition refuses an unknown name that is meant to limit a write, which would otherwise
-// happen unconditionally.
-func (c *nameChecker) checkCondition(what, name string, s *shape) error {
+// happen unconditionally, or outside its SQL transaction. text is its value, if that is a string.
+func (c *nameChecker) checkCondition(what, name, text string, s *shape) error {
 	deletes := s.deletes || c.route.method == http.MethodDelete
 	switch {
+	case (c.route.writes() || c.route.grant.kind == "sql") && namesTransaction(name, text):
+		return fault.New(fault.InvalidArgument, `%s %q has no effect here: the id of an SQL transaction belongs in the member "transaction", `+
+			"at the top level of the body of /v1/sql/exec, query, commit or rollback", what, clip(name))
 	case !c.route.writes():
 	case name == "if_revision" && slices.Contains(c.route.params, name):
 		return fault.New(fault.InvalidArgument, "if_revision belongs in the query of this route, not in its body")
@@ -190,6 +201,17 @@ func (c *nameChecker) checkCondition(what, name string, s *shape) error {
 		return errUnknown(what, name, []string{"if_revision"})
 	}
 	return nil
+}
+
+// namesTransaction reports whether an unknown name and its value appear to refer to an SQL
+// transaction. The name alone does not suffice: programs send ids of their own under such names.
+func namesTransaction(name, value string) bool {
+	if !node.IsSQLTransactionID(value) {
+		return false
+	}
+	name = strings.ToLower(name)
+	stem := strings.TrimRight(strings.TrimSuffix(name, "id"), "_-")
+	return strings.Contains(name, "transaction") || resembles(stem, "transaction") || slices.Contains([]string{"tx", "txn", "trx"}, stem)
 }
 
 // ignore adds a name to Kiss-Ignored.

@@ -47,6 +47,16 @@ func (s *SQL) Transaction(id string, owner []byte) *SQLTransaction {
 	return t
 }
 
+// IsSQLTransactionID reports whether id has the form of those that Begin returns: 16 hexadecimal
+// digits, with the top bit set.
+func IsSQLTransactionID(id string) bool {
+	if len(id) != 16 {
+		return false
+	}
+	n, err := strconv.ParseUint(id, 16, 64)
+	return err == nil && n>>63 == 1
+}
+
 func (t *SQLTransaction) step(ctx context.Context, op record.SQLStepOp, data []byte) (record.Result, error) {
 	return t.s.n.write(ctx, &record.SQLStep{Transaction: t.id, Owner: t.owner, Op: op, Data: data})
 }
