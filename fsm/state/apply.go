@@ -1,6 +1,8 @@
 package state
 
 import (
+	"github.com/tidwall/btree"
+
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
@@ -112,6 +114,13 @@ func (s *Store) Batch(c *record.Change, b *record.StateBatch) record.Result {
 // Commit makes the staged changes visible. The caller excludes readers. It calls observe,
 // unless nil, for each change with the old and the new item; either may be nil.
 func (s *Store) Commit(observe func(old, item *Item)) {
+	s.items = s.unstaged()
+	for _, old := range s.pruned.removed {
+		s.size.Items -= old.size()
+		if observe != nil {
+			observe(old, nil)
+		}
+	}
 	for i := range s.staged.changes {
 		c := &s.staged.changes[i]
 		var old *Item
@@ -129,16 +138,17 @@ func (s *Store) Commit(observe func(old, item *Item)) {
 	}
 	s.size.Deleted = int64(s.tombstones.bytes)
 	s.staged.reset()
+	s.pruned = pruning{}
 }
 
 // Savepoint returns a function that undoes all later changes, until the next Commit.
 // The caller undoes the events.
 func (s *Store) Savepoint() (undo func()) {
 	changes := len(s.staged.changes)
-	expiry, tombstones := s.expiry.copy(), s.tombstones.copy()
+	pruned, expiry, tombstones := s.pruned.copy(), s.expiry.copy(), s.tombstones.copy()
 	return func() {
 		s.staged.undo(changes)
-		s.expiry, s.tombstones = expiry, tombstones
+		s.pruned, s.expiry, s.tombstones = pruned, expiry, tombstones
 	}
 }
 
@@ -148,12 +158,39 @@ func (s *Store) latest(key string) *Item {
 	if item, ok := s.staged.get(key); ok {
 		return item
 	}
-	item, _ := s.items.Get(key)
+	item, _ := s.unstaged().Get(key)
 	return item
+}
+
+// unstaged returns the items that the staged changes apply to.
+func (s *Store) unstaged() *btree.Map[string, *Item] {
+	if s.pruned.items != nil {
+		return s.pruned.items
+	}
+	return s.items
 }
 
 func (s *Store) remove(item *Item) {
 	s.staged.add(item.Key(), nil)
+	s.retire(item)
+}
+
+// prune is remove for one of many items; see pruning.
+func (s *Store) prune(item *Item) {
+	if _, ok := s.staged.get(item.Key()); ok {
+		s.remove(item)
+		return
+	}
+	if s.pruned.items == nil {
+		s.pruned.items = s.Copy().items
+	}
+	s.pruned.items.Delete(item.Key())
+	s.pruned.removed = append(s.pruned.removed, item)
+	s.retire(item)
+}
+
+// retire replaces the deadline of a removed item by a tombstone.
+func (s *Store) retire(item *Item) {
 	s.expiry.replace(item, nil)
 	s.tombstones.add(item.Key(), item.Revision)
 }

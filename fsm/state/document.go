@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 
@@ -44,7 +45,9 @@ func (s *Store) DeleteMatching(c *record.Change, d *record.DocDelete) (record.Re
 	if err != nil {
 		return record.Result{}, fmt.Errorf("filter of a delete: %w", err)
 	}
-	return s.deleteFirst(c, d, s.matching(c, record.DocumentKey(string(d.Collection), ""), f, d.Limit()+1)), nil
+	found := s.matching(c, record.DocumentKey(string(d.Collection), ""), f, d.Limit()+1)
+	res, _ := s.deleteFirst(c, d, slices.Values(found), len(found), true)
+	return res, nil
 }
 
 // DeleteSelected is DeleteMatching for a filter whose matches are known. ids has the lowest ones in
@@ -52,33 +55,42 @@ func (s *Store) DeleteMatching(c *record.Change, d *record.DocDelete) (record.Re
 // result, ok is false and nothing is staged.
 func (s *Store) DeleteSelected(c *record.Change, d *record.DocDelete, ids []string, complete bool) (_ record.Result, ok bool) {
 	prefix := record.DocumentKey(string(d.Collection), "")
-	found := make([]*Item, 0, min(len(ids), d.Limit()+1))
-	for i := 0; i < len(ids) && len(found) <= d.Limit(); i++ {
-		if item := s.latest(prefix + ids[i]); item != nil && !item.Expired(c.Time) {
-			found = append(found, item)
+	found := func(yield func(*Item) bool) {
+		for _, id := range ids {
+			if item := s.latest(prefix + id); item != nil && !item.Expired(c.Time) && !yield(item) {
+				return
+			}
 		}
 	}
-	if !complete && len(found) <= d.Limit() {
-		return record.Result{}, false
-	}
-	return s.deleteFirst(c, d, found), true
+	return s.deleteFirst(c, d, found, len(ids), complete)
 }
 
-// deleteFirst stages the removal of as many of the first matches as a record may delete.
-func (s *Store) deleteFirst(c *record.Change, d *record.DocDelete, found []*Item) record.Result {
-	more := len(found) > d.Limit()
-	if more && d.All {
-		return record.Result{Kind: record.KindDocDelete, Offset: c.Offset,
+// deleteFirst stages the removal of as many of the first matches as a record may delete; there are
+// at most n. It removes each one at once, while the processor has cached its part of the tree, and
+// undoes that in the rare cases in which their number forbids it.
+func (s *Store) deleteFirst(c *record.Change, d *record.DocDelete, found iter.Seq[*Item], n int, complete bool) (_ record.Result, ok bool) {
+	undo, events := s.Savepoint(), len(c.Events)
+	res := record.Result{Kind: record.KindDocDelete}
+	n = min(n, d.Limit())
+	c.Grow(n)
+	s.pruned.removed = slices.Grow(s.pruned.removed, n)
+	for item := range found {
+		if res.More = res.Count == uint64(d.Limit()); res.More {
+			break
+		}
+		s.prune(item)
+		emitDeleted(c, []byte(item.Key()), item, record.Explicit)
+		res.Count++
+	}
+	ok = complete || res.More
+	if !ok || res.More && d.All {
+		undo()
+		c.Undo(events)
+		res = record.Result{Kind: record.KindDocDelete,
 			Fault: fault.New(fault.InvalidArgument, "more than %d documents match, which is the most that a transaction deletes", d.Limit())}
 	}
-	found = found[:min(len(found), d.Limit())]
-	c.Grow(len(found))
-	s.staged.grow(len(found))
-	for _, item := range found {
-		s.remove(item)
-		emitDeleted(c, []byte(item.Key()), item, record.Explicit)
-	}
-	return record.Result{Kind: record.KindDocDelete, Offset: c.Offset, Count: uint64(len(found)), More: more}
+	res.Offset = c.Offset
+	return res, ok
 }
 
 // matching returns the first items that match, in the order of their keys, including
@@ -89,7 +101,7 @@ func (s *Store) matching(c *record.Change, prefix string, f *filter.Filter, limi
 		c.Examined++
 		return item.Key() != prefix && !item.Expired(c.Time) && f.Match(item.Key()[len(prefix):], item.Value())
 	}
-	for item := range s.All(prefix) {
+	for item := range withPrefix(s.unstaged(), prefix) {
 		if _, changed := s.staged.get(item.Key()); !changed && matches(item) {
 			found = append(found, item)
 			if len(found) == limit {

@@ -1,9 +1,6 @@
 package state
 
-import (
-	"maps"
-	"slices"
-)
+import "github.com/tidwall/btree"
 
 // maxStagingKept limits the memory that is kept for staged changes, because clearing
 // the map costs its size.
@@ -20,6 +17,22 @@ type change struct {
 	key      string
 	item     *Item // nil = removed
 	previous int   // index of the previous change of the key; -1 = there is none
+}
+
+// pruning holds what the deletes by filter of an entry remove. They delete from a copy of the tree,
+// which Commit puts in its place. So each item is searched for once, not again in Commit, and needs
+// no place in staging. Staged changes are newer than the copy.
+type pruning struct {
+	items   *btree.Map[string, *Item] // nil = nothing was removed
+	removed []*Item
+}
+
+// copy returns a copy, in O(1).
+func (p pruning) copy() pruning {
+	if p.items != nil {
+		p.items = p.items.Copy()
+	}
+	return p
 }
 
 func newStaging() staging { return staging{newest: map[string]int{}} }
@@ -44,16 +57,6 @@ func (t *staging) add(key string, item *Item) {
 	}
 	t.newest[key] = len(t.changes)
 	t.changes = append(t.changes, change{key: key, item: item, previous: before})
-}
-
-// grow makes room for n more changes.
-func (t *staging) grow(n int) {
-	if n <= max(len(t.changes), maxStagingKept) {
-		return
-	}
-	newest := make(map[string]int, len(t.newest)+n)
-	maps.Copy(newest, t.newest)
-	t.changes, t.newest = slices.Grow(t.changes, n), newest
 }
 
 // undo drops all changes after the first n.

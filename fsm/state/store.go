@@ -38,6 +38,7 @@ type Store struct {
 
 	// Used by the writer only.
 	staged     staging
+	pruned     pruning
 	expiry     expiryIndex // including staged changes
 	tombstones tombstones  // including staged changes
 	interval   uint32      // between two snapshots; counts up from 1
@@ -115,9 +116,11 @@ func (s *Store) List(prefix, after string, limit int, now int64, within []Span) 
 
 // All returns the items whose key starts with prefix in byte order, including expired
 // ones.
-func (s *Store) All(prefix string) iter.Seq[*Item] {
+func (s *Store) All(prefix string) iter.Seq[*Item] { return withPrefix(s.items, prefix) }
+
+func withPrefix(items *btree.Map[string, *Item], prefix string) iter.Seq[*Item] {
 	return func(yield func(*Item) bool) {
-		s.items.Ascend(prefix, func(key string, item *Item) bool {
+		items.Ascend(prefix, func(key string, item *Item) bool {
 			return strings.HasPrefix(key, prefix) && yield(item)
 		})
 	}

@@ -49,7 +49,7 @@ func (r *tombstones) add(key string, revision uint64) {
 	key = strings.Clone(key) // do not keep the item's memory alive, which includes the value
 	r.tail++
 	r.byKey.Set(key, tombstone{revision: revision, position: r.tail})
-	r.order.Set(r.tail, key)
+	r.order.Load(r.tail, key)
 	r.bytes += len(key) + tombstoneOverhead
 	for r.bytes > maxTombstoneBytes {
 		r.evictOldest()
