@@ -1,10 +1,12 @@
 package event
 
 import (
+	"encoding/binary"
 	"errors"
 	"io"
 	"os"
 
+	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
@@ -47,12 +49,14 @@ func (a *activeSegment) switchTo(file *os.File, writer *segmentWriter) error {
 }
 
 // add appends the frames of events. They reach the file in whole blocks.
-func (a *activeSegment) add(events []Event, frames [][]byte) error {
+func (a *activeSegment) add(events []record.Event, frames []byte) error {
+	a.size += int64(len(frames))
 	for i := range events {
-		a.size += int64(len(frames[i]))
-		if err := a.writer.add(frames[i], &events[i].Event); err != nil {
+		size := frameHeader + binary.LittleEndian.Uint32(frames)
+		if err := a.writer.add(frames[:size], &events[i]); err != nil {
 			return err
 		}
+		frames = frames[size:]
 	}
 	return a.err
 }

@@ -26,26 +26,32 @@ func (l *Log) Append(events []record.Event) error {
 	// The events in the ring share the written bytes: one allocation for all events of
 	// a call.
 	buf := make([]byte, 0, size)
-	batch := make([]Event, len(events))
-	frames := make([][]byte, len(events))
-	chain := l.chain
+	skipped := l.ring.overflow(events)
+	batch := make([]Event, len(events)-skipped)
+	chain, base := l.chain, l.chain
 	for i := range events {
 		start := len(buf)
 		buf = appendFrame(buf, &events[i])
 		frame := buf[start:]
+		chain = record.Chain(chain, frame[frameHeader:])
+		if i < skipped {
+			base = chain
+			continue
+		}
 		decoded, err := decodeFrame(frame, events[i].Offset)
 		if err != nil {
 			return fmt.Errorf("event: append: %w", err)
 		}
 		decoded.Old = events[i].Old
-		chain = record.Chain(chain, frame[frameHeader:])
-		batch[i].Event, batch[i].chain = decoded, chain
-		frames[i] = frame
+		batch[i-skipped].Event, batch[i-skipped].chain = decoded, chain
 	}
 	if l.cfg.Dir != "" {
-		if err := l.write(batch, frames, len(buf)); err != nil {
+		if err := l.write(events, buf); err != nil {
 			return fmt.Errorf("event: append: %w", err)
 		}
+	}
+	if skipped > 0 {
+		l.pending, l.skipped, l.skippedChain = nil, l.head+uint64(skipped), base
 	}
 	l.head += uint64(len(events))
 	l.chain = chain
@@ -61,14 +67,14 @@ const maxFixed = 96
 // earlyDivisor divides SegmentBytes for the active segment after Shrink.
 const earlyDivisor = 8
 
-// write adds the frames of events, of size bytes, to the active segment. If that would exceed
+// write adds the frames of events to the active segment. If that would exceed
 // its size limit, it starts a new one.
-func (l *Log) write(events []Event, frames [][]byte, size int) error {
+func (l *Log) write(events []record.Event, frames []byte) error {
 	limit := l.cfg.SegmentBytes
 	if l.rotateEarly.Load() {
 		limit /= earlyDivisor
 	}
-	if l.active.size > headerSize && l.active.size+int64(size) > limit {
+	if l.active.size > headerSize && l.active.size+int64(len(frames)) > limit {
 		if err := l.rotate(); err != nil {
 			return err
 		}
@@ -114,8 +120,12 @@ func (l *Log) rotate() error {
 
 // Publish makes all appended events visible and wakes the cursors.
 func (l *Log) Publish() {
-	if len(l.pending) == 0 {
+	if len(l.pending) == 0 && l.skipped == 0 {
 		return
+	}
+	if l.skipped != 0 {
+		l.ring.skip(l.skipped, l.skippedChain)
+		l.skipped = 0
 	}
 	if l.cfg.Dir != "" {
 		l.ring.limit = l.ringLimit.Load()

@@ -47,9 +47,11 @@ type Log struct {
 	head    uint64 // newest appended offset
 	chain   uint64
 	pending []*Event // appended, not yet visible
-	ring    *ring
-	active  activeSegment
-	rotated bool // since the last Publish
+	// skipped is the last appended event before pending, if the ring has no room for it; else 0.
+	skipped, skippedChain uint64
+	ring                  *ring
+	active                activeSegment
+	rotated               bool // since the last Publish
 
 	cancel context.CancelFunc
 	wg     sync.WaitGroup

@@ -1,6 +1,10 @@
 package event
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+)
 
 // ring holds the newest events. One goroutine adds events; others read without a lock.
 // Each event contains its offset, so a reader notices if a slot was overwritten.
@@ -46,6 +50,24 @@ func (r *ring) add(e *Event) {
 	}
 	r.bytes += e.cost()
 	r.slot(e.Offset).Store(e)
+}
+
+// overflow returns how many of the next events would be evicted by the rest of them.
+func (r *ring) overflow(events []record.Event) int {
+	n := len(events) - len(r.slots)
+	if n <= 0 {
+		return 0
+	}
+	last := &events[n-1]
+	return min(n+int(max(last.TxLast, last.Offset)-last.Offset), len(events))
+}
+
+// skip empties the ring for the events after offset, where the hash chain is chain.
+func (r *ring) skip(offset, chain uint64) {
+	for r.low <= r.high {
+		r.evict()
+	}
+	r.low, r.high, r.base = offset+1, offset, chain
 }
 
 func (r *ring) evict() {
