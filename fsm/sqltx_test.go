@@ -219,6 +219,55 @@ func TestQuotaIgnoresVirtualTables(t *testing.T) {
 	}
 }
 
+// TestWorkOnWholeTablesIsSlow: the steps of these statements say little about their duration.
+func TestWorkOnWholeTablesIsSlow(t *testing.T) {
+	t.Parallel()
+	l := newSQLLog(t)
+	for _, sql := range []string{"CREATE INDEX i ON t(a)", "; /* u */ create unique index u ON t(a)", "DELETE FROM t", "DROP TABLE t"} {
+		c := l.do(sqlExec(sql))
+		if c.done() != nil {
+			t.Errorf("%s ran within apply", sql)
+		}
+		if l.apply(l.advance()); c.done() == nil || c.result.Fault != nil {
+			t.Errorf("%s: %+v", sql, c.result)
+		}
+	}
+}
+
+// TestDeleteByFilterWithSlowSQL: such a transaction is staged twice. Only the second time counts,
+// and it deletes what matches then, without a scan.
+func TestDeleteByFilterWithSlowSQL(t *testing.T) {
+	t.Parallel()
+	l := newSQLLog(t)
+	l.apply(put("doc:c:1", `{"n":1}`), put("doc:c:2", `{"n":1}`), put("doc:c:3", `{"n":2}`), put("doc:c:4", `{"n":2}`))
+	del := items{}.deleteMatching(`{"n":1}`, true)
+	s, _, err := l.f.Select(t.Context(), del)
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.apply(&s)
+	before := listing(l.f)
+	c := l.do(&record.Tx{Operations: [][]byte{del, record.Encode(sqlExec(insertAfter(1, slowCount)))}})
+	if c.done() != nil || listing(l.f) != before {
+		t.Fatalf("before its SQL has run, the transaction has %+v, and leaves %s", c.result, listing(l.f))
+	}
+	l.apply(put("doc:c:2", `{"n":2}`), put("doc:c:3", `{"n":1}`))
+	l.apply(l.advance())
+	if c.done() == nil || c.result.Fault != nil || c.result.Batch[0].Count != 2 || l.list(l.f, 0) != "1" {
+		t.Fatalf("the transaction has %+v", c.result)
+	}
+	l.f.View(func(v *fsm.View) {
+		var left []string
+		for item := range v.State.All("") {
+			left = append(left, item.Key())
+		}
+		if !slices.Equal(left, []string{"doc:c:2", "doc:c:4"}) || v.Docs.Len() != 2 || v.Examined != 2 {
+			t.Errorf("%q are left, %d indexed; %d were examined", left, v.Docs.Len(), v.Examined)
+		}
+	})
+	l.replay(opened(t, inMemory()), 0)
+}
+
 // sqlClient has one request at a time, and knows what its transaction must see.
 type sqlClient struct {
 	call  *sqlCall

@@ -68,6 +68,9 @@ func hidesWork(s *record.SQLStatement) bool {
 	switch firstWord(sql) {
 	case "DROP", "ALTER":
 		return true
+	case "CREATE": // a step of the sorter takes up to ten times as long as others
+		l := lexer{text: sql}
+		return l.accept("CREATE", "INDEX") || l.accept("CREATE", "UNIQUE", "INDEX")
 	case "DELETE":
 		_, truncates := truncatedTable(sql)
 		return truncates
