@@ -3,10 +3,17 @@ package sqlite
 import (
 	"context"
 	"errors"
+	"io"
 	"log/slog"
+	"math"
+	"os"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/ncruces/go-sqlite3"
+
+	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
 const (
@@ -15,6 +22,13 @@ const (
 	// restartPages is the size of the WAL at which the writer itself runs a checkpoint, so
 	// that the WAL restarts. Otherwise it would grow as long as there are writes.
 	restartPages = 16000
+	// largePages is the size from which the commit of a lane is left to a paced checkpoint in the
+	// background, because one by the writer would delay apply for too long.
+	largePages = 1000
+	// overduePages is how much more the WAL may grow while the writer waits for such checkpoints.
+	overduePages = 4 * restartPages
+	// paceBytes is how much a paced checkpoint sends to the disk at once.
+	paceBytes = 1 << 20
 )
 
 // checkpointer copies pages from the WAL to the database file, on its own goroutine and
@@ -25,7 +39,12 @@ type checkpointer struct {
 	wg       sync.WaitGroup
 	cancel   context.CancelFunc
 	wake     chan struct{} // capacity 1
-	lastWake int           // pages in the WAL at the last wake; used by the writer
+	large    atomic.Int64  // number of large commits that no checkpoint has covered
+
+	// Sizes of the WAL in pages, used by the writer.
+	pages    int // after the last commit
+	lastWake int
+	due      int // when it had first exceeded restartPages; 0 = it has not
 
 	mu sync.Mutex // held during a checkpoint
 	c  *conn
@@ -38,19 +57,30 @@ func newCheckpointer(loc location, log *slog.Logger) *checkpointer {
 	return k
 }
 
-// committed is called after each commit with the number of pages in the WAL.
-func (k *checkpointer) committed(pages int) {
-	if pages < k.lastWake {
-		k.lastWake = 0 // the WAL has restarted
+// committed is called after each commit with the number of pages in the WAL. large is set if a lane
+// has written largePages. It reports whether the writer must run a checkpoint itself.
+func (k *checkpointer) committed(pages int, large bool) (checkpoint bool) {
+	if pages < k.pages {
+		k.pages, k.lastWake, k.due = 0, 0, 0 // the WAL has restarted
 	}
-	if pages-k.lastWake < checkpointPages {
-		return // each checkpoint needs two fsyncs, which delay the Raft log
+	if k.due == 0 && pages > restartPages {
+		k.due = pages
 	}
-	k.lastWake = pages
-	select {
-	case k.wake <- struct{}{}:
-	default:
+	overdue := k.due != 0 && k.pages-k.due > overduePages
+	large = large && !overdue
+	if k.pages = pages; large {
+		k.large.Add(1)
 	}
+	checkpoint = overdue || k.due != 0 && k.large.Load() == 0
+	// Each checkpoint needs two fsyncs, which delay the Raft log.
+	if !checkpoint && (large || pages-k.lastWake >= checkpointPages) {
+		k.lastWake = pages
+		select {
+		case k.wake <- struct{}{}:
+		default:
+		}
+	}
+	return checkpoint
 }
 
 func (k *checkpointer) run(ctx context.Context) {
@@ -71,6 +101,8 @@ func (k *checkpointer) checkpoint() error {
 	defer k.location.replacing.RUnlock()
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	large := k.large.Load()
+	defer k.large.Add(-large)
 	if k.c == nil {
 		c, err := open(k.location, readerMemory)
 		if err != nil {
@@ -82,8 +114,48 @@ func (k *checkpointer) checkpoint() error {
 			return err
 		}
 	}
+	if large > 0 && k.location.path != "" {
+		defer k.pace()()
+	}
 	_, _, err := k.c.db.WALCheckpoint("main", sqlite3.CHECKPOINT_PASSIVE)
 	return err
+}
+
+// pace makes the next checkpoint leave little to its fsyncs, which would block those of the Raft
+// log. It writes the WAL back now, and the database while it is written, until stop is called.
+// Errors are left to the checkpoint.
+func (k *checkpointer) pace() (stop func()) {
+	if wal, err := os.Open(k.location.path + "-wal"); err == nil {
+		size, _ := wal.Seek(0, io.SeekEnd)
+		for at := int64(0); at < size; at += paceBytes {
+			writeBack(wal, at+paceBytes)
+		}
+		_ = wal.Close()
+	}
+	db, err := os.Open(k.location.path)
+	if err != nil {
+		return func() {}
+	}
+	written := 0
+	k.c.host.beforeWrite = func(bytes int) {
+		if written += bytes; written >= paceBytes {
+			written = 0
+			writeBack(db, math.MaxInt64)
+		}
+	}
+	return func() {
+		k.c.host.beforeWrite = nil
+		_ = db.Close()
+	}
+}
+
+// writeBack writes the first size bytes of f to the disk, and then leaves the disk to others for as
+// long as that took.
+func writeBack(f *os.File, size int64) {
+	began := time.Now()
+	_ = durable.WriteBack(f, size)
+	_ = durable.WriteBack(f, size) // waits for the first
+	time.Sleep(time.Since(began))
 }
 
 // pause closes the connection until the next checkpoint.

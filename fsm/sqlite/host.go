@@ -30,6 +30,8 @@ type host struct {
 	// written is called for every page that is written to the WAL. Spurious calls are
 	// possible.
 	written func(page uint32)
+	// beforeWrite is called with the size of every write to a file.
+	beforeWrite func(bytes int)
 }
 
 // Offsets in the engine's memory. Those of sqlite3_vfs and sqlite3_io_methods are part
@@ -156,6 +158,9 @@ func (h *host) hookFiles(db int32) (ok bool) {
 	table[at] = func(file, data, n int32, offset int64) int32 {
 		if n == frameHeader && h.written != nil {
 			h.written(binary.BigEndian.Uint32(h.env.Memory.Buf[uint32(data):]))
+		}
+		if h.beforeWrite != nil {
+			h.beforeWrite(int(n))
 		}
 		return h.saveError(write(file, data, n, offset))
 	}

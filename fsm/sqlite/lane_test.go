@@ -1,6 +1,8 @@
 package sqlite
 
 import (
+	"errors"
+	"os"
 	"path/filepath"
 	"testing"
 	"testing/synctest"
@@ -83,4 +85,37 @@ func TestLaneQueryChecksSpace(t *testing.T) {
 	}
 	l.Add(execStep("INSERT INTO t " + spills))
 	wantCommitted(t, s, 1000)
+}
+
+// TestLanesRestartWAL: the WAL is bounded even if all writes belong to transactions, small or large.
+func TestLanesRestartWAL(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ step, from, to int }{
+		{largePages - 1, restartPages, restartPages + largePages},
+		{largePages, restartPages + overduePages, restartPages + overduePages + 3*largePages},
+		{2 * overduePages, 4 * overduePages, 6 * overduePages},
+	} {
+		k, pages := &checkpointer{}, tt.step // it never gets to a checkpoint
+		for ; pages <= tt.to && !k.committed(pages, tt.step >= largePages); pages += tt.step {
+		}
+		if pages <= tt.from || pages > tt.to {
+			t.Errorf("with commits of %d pages, the writer runs a checkpoint at %d", tt.step, pages)
+		}
+	}
+}
+
+// TestLargeCommitIsCheckpointed: the checkpointer copies a large commit to the database.
+func TestLargeCommitIsCheckpointed(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := testLane(t, nil, "CREATE TABLE t(x)", "INSERT INTO t SELECT zeroblob(1000000) FROM generate_series(1, 5)")
+		wantCommitted(t, s, 5)
+		if err := errors.Join(s.Flush(), s.Commit(1), s.Next()); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		if info, err := os.Stat(s.location.path); err != nil || info.Size() < 5_000_000 || s.checkpointer.large.Load() != 0 {
+			t.Errorf("%+v, %v; %d commits are left", info, err, s.checkpointer.large.Load())
+		}
+	})
 }

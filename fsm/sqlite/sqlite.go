@@ -152,10 +152,10 @@ func (s *Store) open() error {
 	return nil
 }
 
-// afterCommit is called after each commit with the number of pages in the WAL.
-func (s *Store) afterCommit(pages int) {
+// afterCommit is checkpointer.committed, and also informs the readers.
+func (s *Store) afterCommit(pages int, large bool) (checkpoint bool) {
 	s.readers.walPages.Store(int64(pages))
-	s.checkpointer.committed(pages)
+	return s.checkpointer.committed(pages, large)
 }
 
 // Start clears the database before the first entry, if no snapshot was restored.

@@ -33,7 +33,7 @@ const (
 // results. After too many repeated steps, the entry's other records are refused.
 type writer struct {
 	location    location
-	committed   func(pages int)
+	committed   func(pages int, large bool) (checkpoint bool)
 	c           *conn
 	space       int64 // address space of c
 	log         *changeLog
@@ -57,7 +57,7 @@ type writer struct {
 	ctx      context.Context
 	detached bool
 	aborted  bool
-	large    bool // the transaction of the current entry is that of a lane
+	large    bool // the current entry commits a lane; after commit, also that it had largePages
 }
 
 // operation is a record with everything that its result depends on.
@@ -86,8 +86,8 @@ const (
 )
 
 // openWriter opens the database at loc and begins the first transaction. committed is called
-// after each commit with the number of pages in the WAL.
-func openWriter(loc location, committed func(pages int)) (*writer, error) {
+// after each commit; see checkpointer.committed.
+func openWriter(loc location, committed func(pages int, large bool) bool) (*writer, error) {
 	space, err := writerSpaceWithin(addressLimit())
 	if err != nil {
 		return nil, err
@@ -343,6 +343,7 @@ func (w *writer) commit() error {
 	for pages := w.uncommitted.Iterator(); pages.HasNext(); {
 		w.chunks[pages.Next()/chunkPages] = true
 	}
+	w.large = w.large && w.uncommitted.GetCardinality() >= largePages
 	w.written.Or(&w.uncommitted)
 	w.uncommitted.Clear()
 	return nil
@@ -353,9 +354,8 @@ func (w *writer) next() error {
 	if err := w.reloadSchema(); err != nil {
 		return err
 	}
-	w.committed(w.pages)
-	large := w.large
-	if w.large = false; w.pages > restartPages && !large { // a large one is left to the checkpointer
+	checkpoint := w.committed(w.pages, w.large)
+	if w.large = false; checkpoint {
 		if _, _, err := w.c.db.WALCheckpoint("main", sqlite3.CHECKPOINT_PASSIVE); err != nil && !errors.Is(err, sqlite3.BUSY) {
 			return err
 		}
