@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"bytes"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/getkin/kin-openapi/openapi3"
 
+	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
@@ -68,8 +70,39 @@ func TestRelease(t *testing.T) {
 			}
 		}
 	})
+	t.Run("expected rows", func(t *testing.T) { expectRows(t, before) })
 	t.Run("update under its client", func(t *testing.T) { update(t, before, now, before) })
 	t.Run("update under this client", func(t *testing.T) { update(t, before, now, now) })
+}
+
+// expectRows checks that a node of a version does not ignore this client's ExpectRows, even if it
+// does not know them.
+func expectRows(t *testing.T, v tree) {
+	cluster := newProcesses(t, 1, "--sqlite-enabled")
+	cluster.nodes[0].args[0] = v.program()
+	cluster.start()
+	c, err := client.Open(client.Config{Endpoints: []string{cluster.nodes[0].URL}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	ctx := requestContext(t)
+	if _, err := c.Exec(ctx, "CREATE TABLE t(a)"); err != nil {
+		t.Fatal(err)
+	}
+	const insert, two = "INSERT INTO t VALUES (1)", client.ExpectRows(2)
+	var tx client.Tx
+	tx.Exec(insert, two)
+	_, one := c.Exec(ctx, insert, two)
+	_, several := c.ExecAll(ctx, client.Statement{SQL: insert, Params: []any{two}})
+	for i, err := range []error{one, several, c.Commit(ctx, &tx)} {
+		if !errors.Is(err, client.ErrInvalidArgument) && !errors.Is(err, client.ErrRowsMismatch) {
+			t.Errorf("request %d: %v", i, err)
+		}
+	}
+	if rows, err := c.Query(ctx, "SELECT a FROM t"); err != nil || len(rows.Rows) > 0 {
+		t.Errorf("the table has %v; %v", rows, err)
+	}
 }
 
 // update replaces the nodes of a cluster one by one, while e2e/compose of a version writes and
