@@ -21,7 +21,7 @@ func (l *Log) Append(events []record.Event) error {
 		if events[i].Offset != l.head+1+uint64(i) {
 			return fmt.Errorf("event: append of offset %d behind %d", events[i].Offset, l.head+uint64(i))
 		}
-		size += frameHeader + maxFixed + payload(&events[i])
+		size += frameHeader + fixedSize + payload(&events[i])
 	}
 	// The events in the ring share the written bytes: one allocation for all events of
 	// a call.
@@ -61,8 +61,8 @@ func (l *Log) Append(events []record.Event) error {
 	return nil
 }
 
-// maxFixed is the maximum size of an encoded event without its payload.
-const maxFixed = 96
+// fixedSize is the size of an encoded event without its payload, which few events exceed.
+const fixedSize = 48
 
 // earlyDivisor divides SegmentBytes for the active segment after Shrink.
 const earlyDivisor = 8

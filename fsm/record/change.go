@@ -22,8 +22,9 @@ type Change struct {
 	entryPatched, recordPatched int
 }
 
-// maxEventsKept limits the memory that is kept for the events of the next entry.
-const maxEventsKept = 4096
+// maxEventsKept limits the memory that is kept for the events of the next entry. It suffices
+// for a delete by filter, of which a large collection takes many.
+const maxEventsKept = MaxDocDelete * 5 / 4
 
 // Reset starts the next entry after the event with this offset.
 func (c *Change) Reset(timeMS int64, offset uint64) {

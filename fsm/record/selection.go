@@ -1,5 +1,7 @@
 package record
 
+import "slices"
+
 // FormatSelection is the format of KindSelection.
 const FormatSelection = 7
 
@@ -29,7 +31,8 @@ func DecodeSelection(rec []byte) (Selection, error) {
 	r := Reader{b: rec}
 	expectKind(&r, KindSelection)
 	s := Selection{Delete: r.Bytes("selection delete"), Offset: r.Uint("selection offset"), Last: string(r.Bytes("selection last id"))}
-	for n := r.Count("selection ids"); n > 0 && r.err == nil; n-- {
+	n := r.Count("selection ids")
+	for s.IDs = slices.Grow(s.IDs, n); n > 0 && r.err == nil; n-- {
 		s.IDs = append(s.IDs, string(r.Bytes("selection id")))
 	}
 	return s, r.Done("selection")
