@@ -55,6 +55,9 @@ func startChromium(t *testing.T) *chromium {
 	}
 	cmd := exec.Command(program, "--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--no-first-run", "--log-level=3",
 		"--disable-background-networking", "--disable-component-update", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1",
+		// The browser's own window and its user interface take half of the CPU time.
+		"--no-startup-window", "--disable-extensions",
+		"--disable-features=InitialWebUI,WebUIReloadButton,WebUIOmniboxPopup,WebUIOmniboxAimPopup,PreloadTopChromeWebUI,SpareRendererForSitePerProcess",
 		"--ignore-certificate-errors", "--remote-debugging-pipe", "--user-data-dir="+t.TempDir())
 	cmd.ExtraFiles = []*os.File{theirs, theirsToo} // 3 and 4, where it looks for them
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
