@@ -16,10 +16,11 @@ import (
 // make room for more data.
 func TestReadsLeaveMemoryToWrites(t *testing.T) {
 	t.Parallel()
-	const items, fields, values = 50, 6, 2000 // each distinct value takes 100 bytes of an index
+	const items, fields, values = 50, 6, 1000 // each distinct value takes 100 bytes of an index
+	const memory = 48 << 20
 	c := newProcesses(t, 3)
 	for _, p := range c.nodes {
-		p.args = append([]string{"env", "GOMEMLIMIT=96MiB"}, p.args...)
+		p.args = append([]string{"env", fmt.Sprint("GOMEMLIMIT=", memory)}, p.args...)
 	}
 	c.start()
 	leader, followers := c.Roles()
@@ -65,7 +66,7 @@ func TestReadsLeaveMemoryToWrites(t *testing.T) {
 
 	const indexes = `kissvdb_cache_bytes{cache="indexes"}`
 	full := metricValue(t, follower, indexes)
-	if refused := metricValue(t, follower, "kissvdb_index_cache_refusals_total"); full == 0 || full > 0.65*(96<<20) || refused == 0 {
+	if refused := metricValue(t, follower, "kissvdb_index_cache_refusals_total"); full == 0 || full > 0.65*memory || refused == 0 {
 		t.Fatalf("the indexes take %.0f bytes, and %.0f were refused", full, refused)
 	}
 	for i := 0; metricValue(t, follower, indexes) > full*3/4; i++ {
