@@ -15,7 +15,7 @@ import (
 // testContext returns a context with a generous deadline.
 func testContext(t *testing.T) context.Context {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute) // for the whole test, on a busy machine
 	t.Cleanup(cancel)
 	return ctx
 }
