@@ -1,11 +1,13 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"os"
+	"path/filepath"
 	"sync"
 	"syscall"
 	"time"
@@ -132,6 +134,17 @@ func (p *member) healthy(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// waitClockSaved waits until the node has saved a time with which it can restart on a wrong clock.
+func (p *member) waitClockSaved() error {
+	return eventually(recoveryTimeout, p.config.ID+" to save its clock", func(context.Context) error {
+		saved, err := os.ReadFile(filepath.Join(p.config.Dir, "CLOCK"))
+		if err == nil && !bytes.Contains(saved, []byte(`"Sure":true`)) {
+			err = fmt.Errorf("it has saved %s", saved)
+		}
+		return err
+	})
 }
 
 // request repeats a request until it succeeds.

@@ -169,7 +169,7 @@ func (r *run) clients() ([]clientAPI, error) {
 
 // injectFaults injects rounds of overlapping faults until the time is over or a check fails.
 func (r *run) injectFaults(stop func()) {
-	time.Sleep(1500 * time.Millisecond) // until the nodes have saved their clocks
+	r.fail(each(r.cluster.nodes, (*member).waitClockSaved))
 	end := time.Now().Add(r.Duration)
 	for time.Now().Before(end) && !r.failed() {
 		round := r.nextRound()
