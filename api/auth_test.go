@@ -14,6 +14,7 @@ import (
 // TestEveryRouteNeedsTheKey walks the routing table: every route that is not
 // public must answer 401 without the key, and with a wrong one.
 func TestEveryRouteNeedsTheKey(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.APIKey = "secret" })
 	open := map[string]bool{"/": true, "/v1/health": true, "/livez": true, "/readyz": true, "/docs": true, "/docs/*": true, "/console/*": true,
 		"/openapi.yaml": true, "/docs/openapi.yaml": true, "/client.js": true, "/v2": true, "/v3": true}
@@ -41,6 +42,7 @@ func TestEveryRouteNeedsTheKey(t *testing.T) {
 }
 
 func TestKeyGrantsAccess(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.APIKey = "s3cr et" })
 	for _, given := range []string{"Bearer s3cr et", "bearer s3cr et", "BEARER  s3cr et "} {
 		if a := f.do("PUT", "/v1/state/k", `{"value":1}`, headers{"Authorization": given}); a.status != 200 {
@@ -60,6 +62,7 @@ func TestKeyGrantsAccess(t *testing.T) {
 // TestPublicPathsAreWholeSegments requests protected routes by paths that
 // resemble public ones.
 func TestPublicPathsAreWholeSegments(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.APIKey = "secret" })
 	for _, path := range []string{
 		"/v1/state/x.openapi.yaml", "/v1/state/openapi.yaml", "/v1/state/docs", "/v1/healthz", "/v1/health2", "/docsx", "/livezz", "/v1/state",

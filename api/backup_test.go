@@ -16,6 +16,7 @@ import (
 
 // TestLongBackup: a backup may take longer than a request.
 func TestLongBackup(t *testing.T) {
+	t.Parallel()
 	n := openNodeWith(t, node.Config{Dir: t.TempDir()})
 	f := newFixtureOn(t, n, func(cfg *Config) { cfg.RequestTimeout = time.Millisecond })
 	for method, read := range map[string]func(io.Reader) (*archive.Backup, error){"GET": archive.Read, "POST": archive.ReadChanges} {
@@ -44,6 +45,7 @@ func TestLongBackup(t *testing.T) {
 
 // TestSavedBackups asks for a full backup, and sees it in the list.
 func TestSavedBackups(t *testing.T) {
+	t.Parallel()
 	refused := newFixture(t, nil).get("/v1/backups")
 	if refused.status != http.StatusNotFound {
 		t.Errorf("without a continuous backup: %d %s", refused.status, refused.body)

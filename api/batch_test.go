@@ -13,6 +13,7 @@ func (f *fixture) batch(body string) answer {
 }
 
 func TestBatch(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	a := f.batch(`{"operations":[{"key":"a","value":{ "x" : 1 }},{"key":"a","value":2},{"key":"b","value":1,"if_revision":7},{"key":"docidx:x","value":1},{"key":"","value":1},{"value":null,"key":"\u0063"}]}`)
 	a.body = regexp.MustCompile(`"message":"if_revision[^"]*"`).ReplaceAllString(a.body, `"message":"if_revision"`)
@@ -34,6 +35,7 @@ func TestBatch(t *testing.T) {
 }
 
 func TestBatchAtomic(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	f.batch(`{"atomic":true,"operations":[{"key":"a","value":1},{"key":"b","value":2,"if_revision":0}]}`).
 		want(t, 200, `{"results":[{"status":"ok","key":"a","revision":1,"expires_at_ms":null},{"status":"ok","key":"b","revision":1,"expires_at_ms":null}]}`)
@@ -60,6 +62,7 @@ func TestBatchAtomic(t *testing.T) {
 }
 
 func TestBatchShapes(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.MaxStateBatch = 3 })
 	for _, c := range []struct {
 		body   string

@@ -13,6 +13,7 @@ import (
 )
 
 func TestContentTypes(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	for _, good := range []string{"application/json", "application/json; charset=utf-8", "Application/JSON;charset=UTF-8", "application/merge-patch+json", "application/json;odd=1"} {
 		if a := f.do("PUT", "/v1/state/k", `{"value":1}`, headers{"Content-Type": good}); a.status != 200 {
@@ -29,6 +30,7 @@ func TestContentTypes(t *testing.T) {
 
 // TestBodyLimitWithoutLength sends a body without a Content-Length.
 func TestBodyLimitWithoutLength(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.MaxBodyBytes = 5000 })
 	send := func(n int) answer {
 		body := `{"value":1}` + strings.Repeat(" ", n-len(`{"value":1}`))
@@ -60,6 +62,7 @@ func TestBodyLimitWithoutLength(t *testing.T) {
 // TestOversizedBodyGetsResponse checks that a client which writes its whole body
 // before it reads receives the reason why it was refused.
 func TestOversizedBodyGetsResponse(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	const size = 8 << 20
 	c, err := net.Dial("tcp", f.addr)
@@ -88,6 +91,7 @@ func (zeros) Read(b []byte) (int, error) { clear(b); return len(b), nil }
 // TestBodyThatDoesNotArrive checks every kind of route: also one that reads no
 // body must not be held by a client that promised one.
 func TestBodyThatDoesNotArrive(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.RequestTimeout = 100 * time.Millisecond })
 	for _, c := range []struct {
 		line   string
@@ -109,6 +113,7 @@ func TestBodyThatDoesNotArrive(t *testing.T) {
 // TestBodyDeadlineEndsWithTheBody checks that a connection outlives the
 // deadline of a body that has arrived.
 func TestBodyDeadlineEndsWithTheBody(t *testing.T) {
+	t.Parallel()
 	// A busy machine may miss a short timeout, whereas the defect shows with any.
 	for timeout := 50 * time.Millisecond; ; timeout *= 4 {
 		f := newFixture(t, func(c *Config) { c.RequestTimeout = timeout })
@@ -145,6 +150,7 @@ func putTwice(addr string, pause time.Duration) error {
 }
 
 func TestBodyCutShort(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	c, err := net.Dial("tcp", f.addr)
 	if err != nil {
@@ -167,6 +173,7 @@ func TestBodyCutShort(t *testing.T) {
 // TestLargeBodiesShareQuota: however many large bodies arrive at once, their
 // memory is limited, and each is eventually accepted.
 func TestLargeBodiesShareQuota(t *testing.T) {
+	t.Parallel()
 	const size = 2 << 20
 	body := func(key string) string {
 		pad := strings.Repeat(" ", size)
@@ -213,6 +220,7 @@ func TestLargeBodiesShareQuota(t *testing.T) {
 
 // TestBodyQuotaTimeout: a request that waits too long for memory is refused.
 func TestBodyQuotaTimeout(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, func(cfg *Config) {
 		cfg.MaxBodyBytes, cfg.BodyMemory, cfg.RequestTimeout = 4<<20, 3<<20, 200*time.Millisecond
 	})

@@ -7,6 +7,7 @@ import (
 )
 
 func TestClusterView(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	f.put("/v1/state/a", `{"value":1}`)
 	a := f.get("/v1/cluster")
@@ -16,6 +17,7 @@ func TestClusterView(t *testing.T) {
 }
 
 func TestClusterBadInput(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	long := strings.Repeat("x", 129)
 	for _, c := range []struct {
@@ -48,6 +50,7 @@ func TestClusterBadInput(t *testing.T) {
 }
 
 func TestChecksums(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	f.get("/v1/cluster/checksum").want(t, 200, `[]`)
 	f.put("/v1/state/a", `{"value":1}`)

@@ -52,6 +52,7 @@ func plainText(t *testing.T, a answer) string {
 
 // TestCompressedResponses: short and long responses, written at once or in chunks.
 func TestCompressedResponses(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	long := strings.Repeat("palabra ", 2000)
 	for i := range 12 {
@@ -79,6 +80,7 @@ func TestCompressedResponses(t *testing.T) {
 
 // TestCompressedBodies: limits apply to the decompressed size.
 func TestCompressedBodies(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, func(cfg *Config) { cfg.MaxBodyBytes = 2 << 20 })
 	for _, coding := range []string{"gzip", "zstd"} {
 		send := func(body string) answer {

@@ -7,6 +7,7 @@ import (
 
 // TestConditionalWrites sends each precondition to an item at revision 2, and to an absent one.
 func TestConditionalWrites(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	for i, tt := range []struct {
 		query         string
@@ -57,6 +58,7 @@ func TestConditionalWrites(t *testing.T) {
 }
 
 func TestConditionalReplays(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	f.put("/v1/doc/c/1", `1`)
 	for _, tt := range []struct {
@@ -73,6 +75,7 @@ func TestConditionalReplays(t *testing.T) {
 }
 
 func TestETag(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	large := `{"value":"` + strings.Repeat("x", 2*minCompressed) + `"}`
 	for _, path := range []string{"/v1/state/k", "/v1/doc/c/1"} {
@@ -108,6 +111,7 @@ func TestETag(t *testing.T) {
 
 // TestPreconditionWithoutRevisions sends a precondition to every other write.
 func TestPreconditionWithoutRevisions(t *testing.T) {
+	t.Parallel()
 	f := newVectorFixture(t, nil)
 	fill := strings.NewReplacer("{collection}", "docs", "{id}", "n1")
 	for _, rt := range f.server.router.routes {
@@ -124,6 +128,7 @@ func TestPreconditionWithoutRevisions(t *testing.T) {
 }
 
 func TestKeepTTL(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	_, expiry, _ := strings.Cut(f.put("/v1/doc/c/1?ttl_ms=600000", `{}`).body, `"expires_at_ms":`)
 	if expiry == "" {

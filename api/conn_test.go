@@ -53,6 +53,7 @@ func (c *client) get(path string) (int, string) {
 // TestStreamsUseAllConns: the node still reports its health, and other requests get an
 // error that names the cause.
 func TestStreamsUseAllConns(t *testing.T) {
+	t.Parallel()
 	const maxConns = 8
 	f := newFixture(t, func(cfg *Config) { cfg.MaxConns, cfg.SpareConns = maxConns, 4 })
 	put := httptest.NewRequest("PUT", "/v1/state/a", strings.NewReader(`{"value":1}`))
@@ -87,6 +88,7 @@ func TestStreamsUseAllConns(t *testing.T) {
 
 // TestErrorsBeforeTheHandler sends what net/http refuses by itself.
 func TestErrorsBeforeTheHandler(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	for _, c := range []struct{ name, request, status, code string }{
 		{"broken percent-encoding", "GET /v1/state/%zz HTTP/1.1\r\nHost: x\r\n\r\n", "400 Bad Request", "invalid_argument"},
@@ -117,6 +119,7 @@ func TestErrorsBeforeTheHandler(t *testing.T) {
 
 // TestInvalidUTF8InThePath reaches the handlers: its percent-encoding is valid.
 func TestInvalidUTF8InThePath(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	for _, key := range []string{"%FF", "a%C3", "%ED%A0%80", "%C0%AF", "x%2F%FF"} {
 		f.get("/v1/state/"+key).want(t, 400, "invalid_argument")

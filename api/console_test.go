@@ -10,6 +10,7 @@ import (
 
 // TestConsole fetches the page and everything it loads, without a key.
 func TestConsole(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.APIKey = "secret" })
 	a := f.do("GET", "/", "", headers{"Accept": "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8"})
 	if a.status != 200 || a.header.Get("Content-Type") != "text/html; charset=utf-8" || !strings.Contains(a.body, "<html data-keyed ") {
@@ -53,6 +54,7 @@ func imports(from, content string) (paths []string) {
 
 // TestRootWithAcceptJSON: a client that accepts only JSON gets a JSON error.
 func TestRootWithAcceptJSON(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	f.do("GET", "/", "", headers{"Accept": "application/json"}).want(t, 404, "not_found")
 	for _, accept := range []string{"*/*", "text/html, application/json"} {

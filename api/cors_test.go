@@ -7,6 +7,7 @@ import (
 )
 
 func TestCORS(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name     string
 		origins  []string

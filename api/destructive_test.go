@@ -16,6 +16,7 @@ func newItemFixture(t *testing.T) *fixture {
 
 // TestMistakesChangeNothing sends requests that would destroy more than was meant.
 func TestMistakesChangeNothing(t *testing.T) {
+	t.Parallel()
 	f := newItemFixture(t)
 	head := f.node.Offset()
 	tx := func(operation string) string { return `{"operations":[` + operation + `]}` }
@@ -74,6 +75,7 @@ func TestMistakesChangeNothing(t *testing.T) {
 
 // TestLookalikesSucceed sends valid requests that resemble those mistakes.
 func TestLookalikesSucceed(t *testing.T) {
+	t.Parallel()
 	f := newItemFixture(t)
 	for _, filter := range []string{`{"n":{}}`, `{"$or":[{"n":{}}]}`, `{"n":{"$in":[{}]}}`, `{"n":{"$eq":{"$or":[{}]}}}`, `{"n":{"$elemMatch":{}}}`, `{"$not":{}}`} {
 		f.post("/v1/doc/docs/delete", `{"filter":`+filter+`}`).want(t, 200, `{"deleted":0}`)
@@ -100,6 +102,7 @@ func TestLookalikesSucceed(t *testing.T) {
 }
 
 func TestSearchOptions(t *testing.T) {
+	t.Parallel()
 	f := newItemFixture(t)
 	f.post("/v1/vector/docs/add", `{"id":"b","vector":[1,0,0],"meta":{"n":2}}`)
 	const hits = `{"hits":[{"id":"b","score":1,"meta":{"n":2}}]}`

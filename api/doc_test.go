@@ -8,6 +8,7 @@ import (
 )
 
 func TestDocRoundTrip(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	f.put("/v1/doc/c/1", ` { "b" : 1.50, "a" : [ "x y" , null ] } `).want(t, 200, `{"id":"1","revision":1,"doc":{"b":1.50,"a":["x y",null]}}`)
 	f.get("/v1/doc/c/1").want(t, 200, `{"id":"1","revision":1,"doc":{"b":1.50,"a":["x y",null]}}`)
@@ -33,6 +34,7 @@ func TestDocRoundTrip(t *testing.T) {
 }
 
 func TestDocConditions(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	f.put("/v1/doc/c/1?if_revision=1", `1`).want(t, 409, "revision_mismatch")
 	f.put("/v1/doc/c/1?if_revision=0", `1`).want(t, 200, `{"id":"1","revision":1,"doc":1}`)
@@ -52,6 +54,7 @@ func TestDocConditions(t *testing.T) {
 }
 
 func TestDocRefusals(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	long := strings.Repeat("x", 129)
 	for _, c := range []struct {
@@ -144,6 +147,7 @@ func (a answer) ids(t testing.TB) string {
 }
 
 func TestDocFind(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	for id, body := range map[string]string{
 		"1": `{"name":"ann","age":30,"tags":["a","b"],"home":{"city":"Quito"}}`,
@@ -206,6 +210,7 @@ func TestDocFind(t *testing.T) {
 
 // TestDocFindMissesNone pages through matches that are far apart.
 func TestDocFindMissesNone(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	const documents = 500
 	for from := 0; from < documents; from += 250 {
@@ -242,6 +247,7 @@ func TestDocFindMissesNone(t *testing.T) {
 
 // TestDocIndexKeys reads the index as keys, among the others.
 func TestDocIndexKeys(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	f.put("/v1/state/aaa", `{"value":1}`)
 	f.put("/v1/state/zzz", `{"value":1}`)
@@ -285,6 +291,7 @@ func TestDocIndexKeys(t *testing.T) {
 // TestDocWritersShareAValue has many clients write documents with one field in
 // common, concurrently.
 func TestDocWritersShareAValue(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	const clients, each = 8, 12
 	var wg sync.WaitGroup
@@ -309,6 +316,7 @@ func TestDocWritersShareAValue(t *testing.T) {
 
 // TestDocExpires sees a document leave the index by itself, with its event.
 func TestDocExpires(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	f.put("/v1/doc/c/1?ttl_ms=50", `{"a":"x"}`)
 	eventually(t, func() bool { return f.node.Offset() == 2 })

@@ -10,6 +10,7 @@ import (
 
 // TestDocsNeedNoOtherHost fetches the page and everything it loads.
 func TestDocsNeedNoOtherHost(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	page := f.get("/docs")
 	if page.status != 200 || !strings.HasPrefix(page.header.Get("Content-Type"), "text/html") || !strings.Contains(page.body, `"../openapi.yaml"`) {
@@ -50,6 +51,7 @@ func TestDocsNeedNoOtherHost(t *testing.T) {
 
 // TestClientModule: a page that is open may import the client without a key.
 func TestClientModule(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.APIKey = "secret" })
 	a := f.do("GET", "/client.js", "", headers{"Origin": "http://elsewhere"})
 	if a.status != 200 || a.header.Get("Content-Type") != "text/javascript; charset=utf-8" || !strings.Contains(a.body, "export class KissVDB") {
@@ -80,6 +82,7 @@ func cacheable(t *testing.T, f *fixture, path string, a answer) {
 
 // TestNothingIsCached: a proxy that cached a response would serve stale data.
 func TestNothingIsCached(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	for _, path := range []string{"/v1/state", "/v1/state/none", "/v1/cluster", "/v1/health", "/v1/nope", "/livez", "/readyz"} {
 		if got := f.get(path).header.Get("Cache-Control"); got != "no-store" {

@@ -13,6 +13,7 @@ import (
 )
 
 func TestDocPatch(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	f.put("/v1/doc/c/1?ttl_ms=600000", `{"b":1.50,"a":{"x":1e2,"y":"\u00e9"},"c":[1]}`)
 	expires := f.get("/v1/state/doc:c:1").body
@@ -53,6 +54,7 @@ func (f *fixture) putMany(collection string, n int) {
 }
 
 func TestDeleteDocuments(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	f.get("/v1/doc").want(t, 200, `{"collections":[]}`)
 	const many = 2*record.MaxDocDelete + 2000
@@ -88,6 +90,7 @@ func TestDeleteDocuments(t *testing.T) {
 
 // TestDropTakesNoFilter: a client that sends one does not mean to delete everything.
 func TestDropTakesNoFilter(t *testing.T) {
+	t.Parallel()
 	f := newVectorFixture(t, nil)
 	f.put("/v1/doc/docs/1", `{"n":1}`)
 	for path, done := range map[string]string{"/v1/doc/docs": `{"deleted":1}`, "/v1/vector/docs": `{"deleted":true}`} {
@@ -100,6 +103,7 @@ func TestDropTakesNoFilter(t *testing.T) {
 
 // TestText finds documents by their words, page by page, and deletes one.
 func TestText(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	for id, body := range map[string]string{
 		"1": `{"title":"Pasado mañana, con más palabras","tags":["café"]}`,
@@ -140,6 +144,7 @@ func TestText(t *testing.T) {
 }
 
 func TestFindOptions(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	for id, body := range map[string]string{
 		"1": `{"name":"ann","age":30,"home":{"city":"Quito","zip":1}}`,
@@ -169,6 +174,7 @@ func TestFindOptions(t *testing.T) {
 // TestPagesDuringWrites reads sorted pages while others write. Each unchanged document
 // appears once, and in order.
 func TestPagesDuringWrites(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	const documents = 6000 // more than a segment has
 	f.putMany("c", documents)

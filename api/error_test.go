@@ -35,6 +35,7 @@ func TestEveryCodeHasAStatus(t *testing.T) {
 }
 
 func TestErrorBodies(t *testing.T) {
+	t.Parallel()
 	s := newFixture(t, nil).server
 	for _, c := range []struct {
 		err     error
@@ -68,6 +69,7 @@ func TestErrorBodies(t *testing.T) {
 }
 
 func TestPanicIsInternal(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	var logged strings.Builder
 	f.server.router.log = newTestLogger(&logged)
@@ -98,6 +100,7 @@ func TestPanicIsInternal(t *testing.T) {
 }
 
 func TestUnknownRoutes(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	for _, path := range []string{"/nope", "/v1", "/v1/", "/v1/state/", "/v1/state/a/b", "/v1/state/a/", "/v1/health/", "/V1/health", "/v1//health",
 		"//v1/health", "/v1/state//", "/v1/./health", "/v1/state/../health", "/v1/he%61lth", "/docs/nope", "/docs/../v1/health", "/openapi.yaml/",
@@ -113,6 +116,7 @@ func TestUnknownRoutes(t *testing.T) {
 }
 
 func TestWrongMethods(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	for _, c := range []struct{ method, path, allow string }{
 		{"POST", "/v1/state", "GET, HEAD, OPTIONS"},
@@ -147,6 +151,7 @@ func TestWrongMethods(t *testing.T) {
 }
 
 func TestRequestIDs(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	if got := f.do("GET", "/v1/health", "", headers{"X-Request-Id": "abc-1:2.3_X"}).header.Get("X-Request-Id"); got != "abc-1:2.3_X" {
 		t.Errorf("X-Request-Id is %q", got)

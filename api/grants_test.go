@@ -62,6 +62,7 @@ var shownOnly = []string{"state/shown:*", "doc/shown", "vector/shown"}
 
 // TestEveryRouteDeclaresItsResource: see grants.go for how.
 func TestEveryRouteDeclaresItsResource(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	for _, rt := range f.server.router.routes {
 		if !isPublic(strings.TrimSuffix(rt.pattern, "*")) && !rt.grant.perItem && rt.grant.kind == "" {
@@ -73,6 +74,7 @@ func TestEveryRouteDeclaresItsResource(t *testing.T) {
 // TestTokenSeesNothingElse walks all routes of the description with a token that may read
 // and write other things.
 func TestTokenSeesNothingElse(t *testing.T) {
+	t.Parallel()
 	f := newKeyedFixture(t)
 	given := headers{"Authorization": token(t, nil, shownOnly, time.Hour), "Idempotency-Key": "k"}
 	fill := strings.NewReplacer("{key}", "hidden:1", "{collection}", "hidden", "{id}", "1", "{file}", "swagger-ui.css")
@@ -177,6 +179,7 @@ func TestTokenGrants(t *testing.T) {
 
 // TestTokenInBatches: what is allowed of a batch is written, and of a transaction nothing.
 func TestTokenInBatches(t *testing.T) {
+	t.Parallel()
 	f := newKeyedFixture(t)
 	given := headers{"Authorization": token(t, nil, shownOnly, time.Hour)}
 	operations := `"operations":[{"key":"shown:2","value":2},{"key":"hidden:1","value":2,"if_revision":99}]`
@@ -198,6 +201,7 @@ func TestTokenInBatches(t *testing.T) {
 
 // TestTokenAndReplays: an answer is replayed only to the same bearer.
 func TestTokenAndReplays(t *testing.T) {
+	t.Parallel()
 	f := newKeyedFixture(t)
 	put := func(authorization string) answer {
 		return f.do("PUT", "/v1/state/shown:1", `{"value":7}`, headers{"Authorization": authorization, "Idempotency-Key": "once"})
@@ -216,6 +220,7 @@ func TestTokenAndReplays(t *testing.T) {
 
 // TestTokenOnLists compares pages of a token with the readable part of the whole list.
 func TestTokenOnLists(t *testing.T) {
+	t.Parallel()
 	f := newKeyedFixture(t)
 	for i := range 40 {
 		f.do("PUT", "/v1/state/"+strconv.Itoa(i), `{"value":1}`, headers{"X-API-Key": signingKey})
@@ -253,6 +258,7 @@ func TestTokenOnLists(t *testing.T) {
 
 // TestTokenOnStreams reads streams until their tokens expire.
 func TestTokenOnStreams(t *testing.T) {
+	t.Parallel()
 	f := newKeyedFixture(t)
 	for _, test := range []struct {
 		patterns []string
@@ -285,6 +291,7 @@ func TestTokenOnStreams(t *testing.T) {
 }
 
 func TestTokenInTheQuery(t *testing.T) {
+	t.Parallel()
 	f := newKeyedFixture(t)
 	text := strings.TrimPrefix(token(t, []string{"*"}, nil, time.Hour), "Bearer ")
 	for _, path := range []string{"/v1/state", "/v1/state/stream", "/v1/cluster", "/v1/stream/", "/v1/doc/v1/stream"} {
@@ -302,6 +309,7 @@ func TestTokenInTheQuery(t *testing.T) {
 }
 
 func TestPreviousAndTokenKeys(t *testing.T) {
+	t.Parallel()
 	const old, other = "the key before, which is as long as the other", "another key, which also has thirty-two bytes"
 	status := func(change func(*Config), credential string) int {
 		f := newFixture(t, change)

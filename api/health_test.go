@@ -10,6 +10,7 @@ import (
 )
 
 func TestHealth(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	a := f.get("/v1/health")
 	a.want(t, 200, "ok")

@@ -7,6 +7,7 @@ import (
 )
 
 func TestHranaRoutes(t *testing.T) {
+	t.Parallel()
 	f := newKeyedFixture(t)
 	key := "Bearer " + signingKey
 	reader := token(t, []string{"sql"}, nil, time.Hour)

@@ -69,6 +69,7 @@ var writeRequests = []write{
 // others: it is answered with the same status, body and offset, and creates no
 // event.
 func TestEveryWriteIsReplayed(t *testing.T) {
+	t.Parallel()
 	f := newFixtureOn(t, openSQLNode(t), func(c *Config) { c.APIKey = "secret" })
 	first := make([]answer, len(writeRequests))
 	covered := map[string]bool{}
@@ -146,6 +147,7 @@ func describesKey(t *testing.T, route string, op *openapi3.Operation, covered bo
 }
 
 func TestIdempotencyKeyRefusals(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	with := func(key string) headers { return headers{"Idempotency-Key": key} }
 	const ok = `{"key":"a","revision":1,"expires_at_ms":null}`
@@ -185,6 +187,7 @@ func TestIdempotencyKeyRefusals(t *testing.T) {
 
 // TestRetryWhileInFlight sends one write many times at once.
 func TestRetryWhileInFlight(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	const rounds, copies = 20, 8
 	for round := range rounds {
@@ -216,6 +219,7 @@ func TestRetryWhileInFlight(t *testing.T) {
 // each possible byte of the request, and of the answer. Each is sent again,
 // whole, until it is answered: it has run once.
 func TestRetryAfterDisconnect(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	request := func(n int) string {
 		return fmt.Sprintf("POST /v1/state/batch_put HTTP/1.1\r\nHost: x\r\nConnection: close\r\nX-Request-Id: r\r\n"+

@@ -8,6 +8,7 @@ import (
 
 // TestBodyEncodings: a byte order mark is ignored, and UTF-16 is named in the error.
 func TestBodyEncodings(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	const spanish = `{"value":"mañana en «París», el café está más allá"}`
 	wide := func(text string, big bool) string {

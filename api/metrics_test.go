@@ -11,6 +11,7 @@ import (
 )
 
 func TestMetrics(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, func(cfg *Config) {
 		cfg.Certificates = map[string]func() time.Time{"peers": func() time.Time { return time.Unix(1800000000, 0) }}
 	})

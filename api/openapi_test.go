@@ -15,6 +15,7 @@ func newTestLogger(w io.Writer) *slog.Logger { return slog.New(slog.NewTextHandl
 // TestDescriptionIsComplete compares openapi.yaml with the routing table, in
 // both directions.
 func TestDescriptionIsComplete(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	if err := f.spec.Validate(context.Background()); err != nil {
 		t.Fatal(err)

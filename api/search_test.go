@@ -10,6 +10,7 @@ import (
 
 // TestSearch asks small collections everything that can be asked.
 func TestSearch(t *testing.T) {
+	t.Parallel()
 	f := newVectorFixture(t, nil)
 	f.post("/v1/vector/dot", `{"dim":2,"metric":"dot"}`)
 	f.post("/v1/vector/empty", `{"dim":2,"metric":"dot"}`)
@@ -65,6 +66,7 @@ func TestSearch(t *testing.T) {
 
 // TestSearchLongResponse has hits that are written in several chunks.
 func TestSearchLongResponse(t *testing.T) {
+	t.Parallel()
 	f := newVectorFixture(t, nil)
 	meta := strings.Repeat("m", 60_000)
 	for i := range 12 {

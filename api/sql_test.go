@@ -35,6 +35,7 @@ func newSQLFixture(t testing.TB) *fixture {
 
 // TestSQLWalk exercises both routes, and then checks the events.
 func TestSQLWalk(t *testing.T) {
+	t.Parallel()
 	f := newSQLFixture(t)
 	for i, step := range []struct{ path, body, want, offset string }{
 		{execPath, `{"sql":"INSERT INTO t(v) VALUES ('a'), ('b'), ('c')"}`, `{"rows_affected":3,"last_insert_id":3}`, "2"},
@@ -82,6 +83,7 @@ func TestSQLWalk(t *testing.T) {
 
 // TestSQLValues sends every kind of parameter and reads it back.
 func TestSQLValues(t *testing.T) {
+	t.Parallel()
 	f := newSQLFixture(t)
 	for _, c := range []struct{ param, kind, value string }{
 		{`null`, "null", `null`},
@@ -119,6 +121,7 @@ func TestSQLValues(t *testing.T) {
 
 // TestSQLRefused checks that refused statements have no effect.
 func TestSQLRefused(t *testing.T) {
+	t.Parallel()
 	f := newSQLFixture(t)
 	for _, c := range []struct {
 		path, body string
@@ -186,6 +189,7 @@ func TestSQLRefused(t *testing.T) {
 
 // TestSQLClientsAreIsolated: no client is affected by that of another: a transaction, a setting, or a query that never ends.
 func TestSQLClientsAreIsolated(t *testing.T) {
+	t.Parallel()
 	f := newSQLFixture(t)
 	ctx, leave := context.WithCancel(t.Context())
 	var wg sync.WaitGroup

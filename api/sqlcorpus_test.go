@@ -12,6 +12,7 @@ import (
 
 // TestMigrationTools sends what is in testdata/sql, as its README says.
 func TestMigrationTools(t *testing.T) {
+	t.Parallel()
 	files, err := filepath.Glob("testdata/sql/*.sql")
 	if err != nil || len(files) == 0 {
 		t.Fatal(files, err)

@@ -9,6 +9,7 @@ import (
 
 // TestRowFormats: the details of rows that tools need.
 func TestRowFormats(t *testing.T) {
+	t.Parallel()
 	f := newSQLFixture(t)
 	for _, tc := range []struct{ path, body, want string }{
 		{queryPath, `{"sql":"SELECT 1 AS a, x'0102' AS a, 'AQI=' AS b, 9007199254740993 AS c, 9007199254740992 AS d, id FROM (SELECT 1), t LEFT JOIN (SELECT 2)","rows":"arrays"}`,
@@ -43,6 +44,7 @@ func TestRowFormats(t *testing.T) {
 
 // TestScript runs one in both forms.
 func TestScript(t *testing.T) {
+	t.Parallel()
 	f := newSQLFixture(t)
 	const text = "-- a script\nBEGIN;\nINSERT INTO t VALUES (1, 'a;b');\nSELECT v FROM t;\nCOMMIT;\n"
 	want := `{"statements":4,"rows_affected":1,"last_insert_id":1,"results":[{"rows_affected":0,"last_insert_id":0},{"rows_affected":1,"last_insert_id":1},` +
@@ -86,6 +88,7 @@ func (f *fixture) lines(t *testing.T, body string) *http.Response {
 // TestRowsAsLines: more rows than an answer may have, and errors before and after the
 // first.
 func TestRowsAsLines(t *testing.T) {
+	t.Parallel()
 	f := newSQLFixture(t)
 	all := func(body string) (*http.Response, string) {
 		res := f.lines(t, body)
@@ -117,6 +120,7 @@ func TestRowsAsLines(t *testing.T) {
 // TestSlowReaderOfRows: a client that disconnects frees its query; one that reads slowly
 // sees a consistent snapshot, while others write.
 func TestSlowReaderOfRows(t *testing.T) {
+	t.Parallel()
 	f := newSQLFixture(t)
 	f.post(execPath, `{"sql":"INSERT INTO t SELECT value, hex(zeroblob(500)) FROM generate_series(1, 20000)"}`).want(t, 200, `{"rows_affected":20000,"last_insert_id":20000}`)
 	res := f.lines(t, `{"sql":"SELECT * FROM t ORDER BY id"}`)

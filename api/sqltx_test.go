@@ -215,6 +215,7 @@ func TestSlowSQLInTransaction(t *testing.T) {
 }
 
 func TestSQLTransactionBelongsToItsBearer(t *testing.T) {
+	t.Parallel()
 	f := newKeyedFixture(t)
 	sql := []string{"sql"}
 	as := func(bearer, path, body string) answer {

@@ -10,6 +10,7 @@ import (
 )
 
 func TestStateRoundTrip(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	f.put("/v1/state/a", `{"value": {"z": 1.0, "a": [1e2, "x"]}}`).want(t, 200, `{"key":"a","revision":1,"expires_at_ms":null}`)
 	a := f.get("/v1/state/a")
@@ -35,6 +36,7 @@ func TestStateRoundTrip(t *testing.T) {
 }
 
 func TestStateConditions(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	f.put("/v1/state/k", `{"value":1,"if_revision":0}`).want(t, 200, `{"key":"k","revision":1,"expires_at_ms":null}`)
 	lost := f.put("/v1/state/k", `{"value":1,"if_revision":0}`)
@@ -52,6 +54,7 @@ func TestStateConditions(t *testing.T) {
 }
 
 func TestStateTTL(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	a := f.put("/v1/state/t", `{"value":1,"ttl_ms":600000}`)
 	if a.status != 200 || !regexp.MustCompile(`"expires_at_ms":\d{13}}$`).MatchString(a.body) {
@@ -66,6 +69,7 @@ func TestStateTTL(t *testing.T) {
 
 // TestStateKeys sends keys in every spelling the path allows.
 func TestStateKeys(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	for _, c := range []struct{ path, key string }{
 		{"plain", "plain"},
@@ -98,6 +102,7 @@ func TestStateKeys(t *testing.T) {
 }
 
 func TestStateLimits(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.MaxKeyLen, c.MaxJSONBytes, c.MaxBodyBytes = 6, 10, 200 })
 	t.Run("key", func(t *testing.T) {
 		f.t = t
@@ -141,6 +146,7 @@ func TestStateLimits(t *testing.T) {
 }
 
 func TestStateList(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	for _, key := range []string{"b", "a%2Fz", "a", "%C3%B1", "a0"} {
 		f.put("/v1/state/"+key, `{"value":1}`)
@@ -177,6 +183,7 @@ func TestStateList(t *testing.T) {
 
 // TestStateLongList requests a list that is written in several chunks.
 func TestStateLongList(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	value := strings.Repeat("v", 60000)
 	const n = 12
@@ -193,6 +200,7 @@ func TestStateLongList(t *testing.T) {
 }
 
 func TestStateShapes(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	deep := func(n int) string { return strings.Repeat("[", n) + strings.Repeat("]", n) }
 	for _, c := range []struct {
@@ -252,6 +260,7 @@ func TestStateShapes(t *testing.T) {
 }
 
 func TestStateIndexIsReadOnly(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	f.put("/v1/state/docidx:c:f:v", `{"value":1}`).want(t, 400, "invalid_argument")
 	f.do("DELETE", "/v1/state/docidx:c", "", nil).want(t, 400, "invalid_argument")
@@ -260,6 +269,7 @@ func TestStateIndexIsReadOnly(t *testing.T) {
 }
 
 func TestReadLevels(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	f.put("/v1/state/k", `{"value":1}`)
 	const item = `{"key":"k","value":1,"revision":1,"expires_at_ms":null}`
@@ -285,6 +295,7 @@ func TestReadLevels(t *testing.T) {
 }
 
 func TestHeadIsGetWithoutBody(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	f.put("/v1/state/k", `{"value":1}`)
 	get, head := f.get("/v1/state/k"), f.do("HEAD", "/v1/state/k", "", nil)
@@ -303,6 +314,7 @@ func TestHeadIsGetWithoutBody(t *testing.T) {
 
 // TestWriteHeaders checks what a write may specify besides its body.
 func TestWriteHeaders(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	write := func(path string, with headers) []answer {
 		return []answer{

@@ -95,6 +95,7 @@ func (l *eventReader) wantAbort() {
 
 // TestStreamBytes checks the framing to the byte.
 func TestStreamBytes(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	f.put("/v1/state/job:1", `{"value": {"x": 1}}`)
 	f.put("/v1/state/a%22b", `{"value":"ñ","ttl_ms":600000}`)
@@ -122,6 +123,7 @@ func TestStreamBytes(t *testing.T) {
 // TestStreamNow writes while the header of a stream is on its way: the stream
 // begins at the offset that the header names.
 func TestStreamNow(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	f.put("/v1/state/before", `{"value":1}`)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -151,6 +153,7 @@ func (s *headerHook) Write(b []byte) (int, error) {
 }
 
 func TestStreamStart(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	for range 3 {
 		f.put("/v1/state/k", `{"value":1}`)
@@ -185,6 +188,7 @@ func TestStreamStart(t *testing.T) {
 }
 
 func TestStreamBadInput(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	for _, query := range []string{"since=x", "since=", "since=-1", "since=1.5", "since=NOW", "types=", "types=,", "types=%20", "progress=2", "progress=",
 		"min_offset=x", "wait_ms=x", "consistency=x", "key_prefix=%FF", "since=%zz", "since=1&since=2",
@@ -200,6 +204,7 @@ func TestStreamBadInput(t *testing.T) {
 }
 
 func TestStreamFilters(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	f.put("/v1/state/a:1", `{"value":1}`)      // 1
 	f.put("/v1/state/b:1", `{"value":1}`)      // 2
@@ -239,6 +244,7 @@ func TestStreamFilters(t *testing.T) {
 
 // TestStreamGap reads a log that holds fewer events than there were.
 func TestStreamGap(t *testing.T) {
+	t.Parallel()
 	f := newFixtureOn(t, openNode(t, 4), nil)
 	for range 10 {
 		f.put("/v1/state/k", `{"value":1}`)
@@ -259,6 +265,7 @@ func TestStreamGap(t *testing.T) {
 
 // TestStreamForeignID starts after an offset that this store never had.
 func TestStreamForeignID(t *testing.T) {
+	t.Parallel()
 	f := newFixtureOn(t, openNode(t, 4), nil)
 	empty := f.listen("/v1/stream?since=5000", nil)
 	if got, want := empty.frame(), "event: gap\nid: 0\ndata: {\"from_offset\":1,\"to_offset\":0,\"dropped\":0,\"reason\":\"history_gone\"}\n\n"; got != want {
@@ -275,6 +282,7 @@ func TestStreamForeignID(t *testing.T) {
 }
 
 func TestStreamKeepalive(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.Keepalive = 50 * time.Millisecond })
 	f.put("/v1/state/k", `{"value":1}`)
 	l := f.listen("/v1/stream", nil)
@@ -292,6 +300,7 @@ func TestStreamKeepalive(t *testing.T) {
 }
 
 func TestStreamProgress(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.Keepalive = 50 * time.Millisecond })
 	empty := f.listen("/v1/stream?progress=1", nil)
 	cluster := f.node.ClusterID()
@@ -319,6 +328,7 @@ func TestStreamProgress(t *testing.T) {
 // TestStreamResumes cuts a stream again and again while events are written,
 // and resumes from the last id: every offset must come exactly once.
 func TestStreamResumes(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	const n = 300
 	written := make(chan struct{})
@@ -345,6 +355,7 @@ func TestStreamResumes(t *testing.T) {
 }
 
 func TestStreamEndsOnDrain(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.Keepalive = 20 * time.Millisecond })
 	idle := f.listen("/v1/stream", nil)
 	foreign := f.listen("/v1/stream?since=99", nil)
@@ -360,6 +371,7 @@ func TestStreamEndsOnDrain(t *testing.T) {
 // TestStreamWaits: a stream that cannot begin yet answers 200, is kept alive, and
 // is aborted when it has waited for as long as a request may take.
 func TestStreamWaits(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.Keepalive, c.RequestTimeout = 20*time.Millisecond, 500*time.Millisecond })
 	f.putDirectly("k", "1")
 	late := f.listen("/v1/stream?min_offset=2&since=1", nil)
@@ -379,6 +391,7 @@ func TestStreamWaits(t *testing.T) {
 // TestStreamOfStuckClient has a client that never reads: it must cost the
 // writers nothing, and neither a drain nor the write deadline may wait for it.
 func TestStreamOfStuckClient(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name    string
 		timeout time.Duration
@@ -409,6 +422,7 @@ func TestStreamOfStuckClient(t *testing.T) {
 
 // TestStreamOutlivesTheRequestTimeout keeps one open well beyond it.
 func TestStreamOutlivesTheRequestTimeout(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.RequestTimeout, c.Keepalive = 50*time.Millisecond, 30*time.Millisecond })
 	l := f.listen("/v1/stream", nil)
 	for start := time.Now(); time.Since(start) < 400*time.Millisecond; {

@@ -28,6 +28,7 @@ func (l *eventReader) wantFrames(frames ...string) {
 
 // TestStreamSnapshot checks the bytes of a snapshot and of what follows it.
 func TestStreamSnapshot(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	f.put("/v1/state/a", `{"value":1}`)
 	f.put("/v1/state/gone", `{"value":1}`)
@@ -52,6 +53,7 @@ func TestStreamSnapshot(t *testing.T) {
 
 // TestStreamSnapshotInsteadOfGap resumes after events that are gone, or that never were.
 func TestStreamSnapshotInsteadOfGap(t *testing.T) {
+	t.Parallel()
 	f := newFixtureOn(t, openNode(t, 4), nil)
 	for range 10 {
 		f.put("/v1/state/k", `{"value":1}`)
@@ -66,6 +68,7 @@ func TestStreamSnapshotInsteadOfGap(t *testing.T) {
 
 // TestStreamFilter follows the documents that match, and the vectors.
 func TestStreamFilter(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	f.post("/v1/vector/c", `{"dim":1,"metric":"dot"}`)                            // 1
 	f.put("/v1/doc/c/open", `{"state":"open"}`)                                   // 2
@@ -102,6 +105,7 @@ func TestStreamFilter(t *testing.T) {
 
 // TestTokenOnSnapshots has a token see only its own part of a snapshot.
 func TestTokenOnSnapshots(t *testing.T) {
+	t.Parallel()
 	f := newKeyedFixture(t)
 	for _, test := range []struct {
 		patterns []string
@@ -122,6 +126,7 @@ func TestTokenOnSnapshots(t *testing.T) {
 
 // TestStreamOfTables follows changes of SQL tables.
 func TestStreamOfTables(t *testing.T) {
+	t.Parallel()
 	f := newFixtureOn(t, openNodeWith(t, node.Config{Events: event.Config{BufferSize: 100}, SQL: sqlite.Config{Open: true}}), nil)
 	exec := func(sql string) { f.post("/v1/sql/exec", `{"sql":"`+sql+`"}`) }
 	exec("CREATE TABLE a(x)") // 1
@@ -152,6 +157,7 @@ func TestStreamOfTables(t *testing.T) {
 
 // TestStreamOfText follows the documents with some words.
 func TestStreamOfText(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	f.put("/v1/doc/c/1", `{"title":"Mañana es otro día"}`)
 	f.put("/v1/doc/c/2", `{"title":"hoy"}`)

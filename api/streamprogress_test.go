@@ -24,6 +24,7 @@ func (f *fixture) putAll(value string, keys ...string) {
 }
 
 func TestProgressEndsTransactions(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.APIKey, c.Keepalive = signingKey, time.Hour })
 	all := headers{"X-API-Key": signingKey}
 	live := f.listen("/v1/stream?snapshot=1&key_prefix=a", all)
@@ -53,6 +54,7 @@ func TestProgressEndsTransactions(t *testing.T) {
 // TestProgressEndsTransactionsOnDisk replays transactions that exceed the blocks of the
 // files and the batches of a cursor.
 func TestProgressEndsTransactionsOnDisk(t *testing.T) {
+	t.Parallel()
 	n := openNodeWith(t, node.Config{Dir: t.TempDir(), Events: event.Config{Ring: 7, SegmentBytes: 1 << 20, Retention: 8}})
 	f := newFixtureOn(t, n, func(c *Config) { c.Keepalive = time.Hour })
 	want := []string{"hello"}
@@ -64,6 +66,7 @@ func TestProgressEndsTransactionsOnDisk(t *testing.T) {
 }
 
 func TestStreamOfTablesAndItems(t *testing.T) {
+	t.Parallel()
 	f := newKeyedFixture(t)
 	all := headers{"X-API-Key": signingKey}
 	streams := []*eventReader{
@@ -84,6 +87,7 @@ func TestStreamOfTablesAndItems(t *testing.T) {
 }
 
 func TestStreamOfForbiddenSelection(t *testing.T) {
+	t.Parallel()
 	f := newKeyedFixture(t)
 	with := headers{"Authorization": token(t, []string{"doc/d", "vector/v"}, nil, time.Hour)}
 	for _, query := range []string{"collection=hidden", "collection=hidden&snapshot=1", "tables=hidden", "collection=d&tables=hidden"} {

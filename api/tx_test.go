@@ -24,6 +24,7 @@ func newTxFixture(t *testing.T) *fixture {
 
 // TestTx: each operation answers what its route does, and the next ones see it.
 func TestTx(t *testing.T) {
+	t.Parallel()
 	f := newTxFixture(t)
 	a := f.tx(`{"op":"state.put","key":"b","value":{ "x" : 1 },"vector":[1,2]},
 		{"value":2,"if_revision":1,"key":"b","op":"state.put"},
@@ -54,6 +55,7 @@ func TestTx(t *testing.T) {
 
 // TestTxOrderOfMembers: a member is found after one that had white space in it.
 func TestTxOrderOfMembers(t *testing.T) {
+	t.Parallel()
 	f := newTxFixture(t)
 	f.tx(`{"meta":{ "n" : [ 1, 2 ] , "s" : "}" },"vector":[1,2],"id":"p","op":"vector.upsert","collection":"docs"}`).want(t, 200, `{"results":[{"ok":true}]}`)
 	f.get("/v1/vector/docs/get?id=p").want(t, 200, `{"id":"p","vector":[1,2],"meta":{"n":[1,2],"s":"}"}}`)
@@ -62,6 +64,7 @@ func TestTxOrderOfMembers(t *testing.T) {
 // TestTxRefusals: the first operation that fails answers as its route would,
 // with its index, whichever layer refuses it; and the others have no effect.
 func TestTxRefusals(t *testing.T) {
+	t.Parallel()
 	f := newTxFixture(t)
 	const fine = `{"op":"state.put","key":"x","value":1,"vector":[3]},{"op":"vector.upsert","collection":"docs","id":"x","vector":[1,2]},`
 	for _, c := range []struct {
@@ -140,6 +143,7 @@ func TestTxRefusals(t *testing.T) {
 // TestTxSQL: statements take part, see what was done before them, also to the
 // tables, and are rolled back with the rest.
 func TestTxSQL(t *testing.T) {
+	t.Parallel()
 	f := newSQLFixture(t)
 	a := f.tx(`{"op":"state.put","key":"a","value":1},{"op":"sql.exec","sql":"CREATE TABLE u(x UNIQUE)"},
 		{"op":"sql.exec","sql":"INSERT INTO u VALUES (?), (?) RETURNING x","params":[1,"b"]},{"op":"doc.put","collection":"c","id":"d","doc":1}`)
@@ -180,6 +184,7 @@ func TestTxSQL(t *testing.T) {
 }
 
 func TestTxShapes(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	check := `{"op":"state.check","key":"a","if_revision":0}`
 	for _, c := range []struct {
@@ -211,6 +216,7 @@ func TestTxShapes(t *testing.T) {
 // TestTxStream: the events name their transaction, and a client that was cut
 // off inside one resumes with the rest.
 func TestTxStream(t *testing.T) {
+	t.Parallel()
 	f := newTxFixture(t)
 	f.tx(`{"op":"state.put","key":"b","value":1},{"op":"vector.upsert","collection":"docs","id":"p","vector":[1,2]},{"op":"state.delete","key":"b"}`)
 	f.put("/v1/state/c", `{"value":1}`)
@@ -279,6 +285,7 @@ func FuzzTxBody(f *testing.F) {
 // TestEveryTxKindHasAnOperation fails when a kind of record is allowed in transactions, but
 // no operation produces it, or when an operation does not name its resource.
 func TestEveryTxKindHasAnOperation(t *testing.T) {
+	t.Parallel()
 	samples := map[string]string{
 		"state.put":              `"key":"a","value":1`,
 		"state.delete":           `"key":"a"`,

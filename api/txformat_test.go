@@ -7,6 +7,7 @@ import (
 
 // TestTxOrderLines: a statement sees the counters of the one before it.
 func TestTxOrderLines(t *testing.T) {
+	t.Parallel()
 	f := newSQLFixture(t)
 	f.tx(`{"op":"sql.exec","sql":"CREATE TABLE orders(id INTEGER PRIMARY KEY)"},{"op":"sql.exec","sql":"CREATE TABLE lines(parent, n)"}`)
 	const line = `{"op":"sql.exec","sql":"INSERT INTO lines VALUES (last_insert_rowid(), changes()) RETURNING *"}`
@@ -17,6 +18,7 @@ func TestTxOrderLines(t *testing.T) {
 
 // TestTxRowFormats: the options of an operation override those of the transaction.
 func TestTxRowFormats(t *testing.T) {
+	t.Parallel()
 	f := newSQLFixture(t)
 	f.tx(`{"op":"sql.exec","sql":"CREATE TABLE big(id INTEGER PRIMARY KEY, data BLOB)"}`)
 	const insert = `"sql":"REPLACE INTO big VALUES (9007199254740993, x'010203') RETURNING id, data"`
@@ -32,6 +34,7 @@ func TestTxRowFormats(t *testing.T) {
 }
 
 func TestTxKeepTTL(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	for _, put := range []string{`"op":"state.put","key":"doc:c:1","value":1`, `"op":"doc.put","collection":"c","id":"1","doc":1`} {
 		f.tx(`{` + put + `,"ttl_ms":600000}`)
@@ -45,6 +48,7 @@ func TestTxKeepTTL(t *testing.T) {
 
 // TestAtomicWritesAreTransactions: a view must be able to apply their events together.
 func TestAtomicWritesAreTransactions(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	const puts = `"operations":[{"key":"doc:c:1","value":{"n":1}},{"key":"doc:c:2","value":{"n":1}}]}`
 	f.post("/v1/state/batch_put", `{"atomic":false,`+puts)
@@ -59,6 +63,7 @@ func TestAtomicWritesAreTransactions(t *testing.T) {
 }
 
 func TestStreamOfRenamedTable(t *testing.T) {
+	t.Parallel()
 	f := newSQLFixture(t)
 	f.post("/v1/sql/exec", `{"sql":"CREATE TABLE fresh(x)"}`)
 	f.post("/v1/sql/exec", `{"sql":"ALTER TABLE fresh RENAME TO Price"}`)

@@ -12,6 +12,7 @@ import (
 // TestUnknownNames: undeclared names are reported, and refused in a
 // strict request.
 func TestUnknownNames(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	f.post("/v1/vector/docs", `{"dim":1,"metric":"dot"}`)
 	for _, tt := range []struct{ method, path, body, ignored, nearest string }{
@@ -52,6 +53,7 @@ func TestUnknownNames(t *testing.T) {
 
 // TestBothSpellings: names that differ between routes work on all of them.
 func TestBothSpellings(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	for i := range 3 {
 		f.put(fmt.Sprintf("/v1/doc/d/%d", i), fmt.Sprintf(`{"n":%d}`, i))
@@ -87,6 +89,7 @@ func TestBothSpellings(t *testing.T) {
 
 // TestRoutesMatchDescription compares the routing table with openapi.yaml.
 func TestRoutesMatchDescription(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	for _, rt := range f.server.router.routes {
 		if rt.method == "HEAD" {

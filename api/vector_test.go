@@ -30,6 +30,7 @@ func (a answer) wantOffset(t testing.TB, offset string) {
 
 // TestVectorWalk exercises all routes, and then checks the events.
 func TestVectorWalk(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, nil)
 	for i, step := range []struct {
 		method, path, body string
@@ -114,6 +115,7 @@ func (f *fixture) isRecord(frame string) {
 
 // TestVectorLimits is at the limits, where all is allowed.
 func TestVectorLimits(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, func(c *Config) {
 		c.MaxVectorDim, c.MaxK, c.MaxIDLen, c.MaxJSONBytes, c.MaxCollectionLen, c.MaxVectorBatch = 3, 5, 6, 11, 7, 3
 	})
@@ -134,6 +136,7 @@ func TestVectorLimits(t *testing.T) {
 }
 
 func TestVectorBase64(t *testing.T) {
+	t.Parallel()
 	f := newVectorFixture(t, nil)
 	f.post("/v1/vector/one", `{"dim":1,"metric":"dot"}`)
 	for i, c := range []struct{ path, body string }{
@@ -155,6 +158,7 @@ func TestVectorBase64(t *testing.T) {
 
 // TestVectorReadLevels waits for offsets on every read.
 func TestVectorReadLevels(t *testing.T) {
+	t.Parallel()
 	f := newVectorFixture(t, nil)
 	f.post("/v1/vector/docs/add", `{"id":"a","vector":[1,0,0]}`)
 	read := func(route, query string, with headers) answer {
@@ -189,6 +193,7 @@ func TestVectorReadLevels(t *testing.T) {
 }
 
 func TestVectorMetrics(t *testing.T) {
+	t.Parallel()
 	f := newVectorFixture(t, nil)
 	for _, c := range []struct{ path, body string }{
 		{"add", `{"id":"a","vector":[1,0,0]}`},

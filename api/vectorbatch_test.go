@@ -6,6 +6,7 @@ import (
 )
 
 func TestVectorBatches(t *testing.T) {
+	t.Parallel()
 	f := newVectorFixture(t, func(c *Config) { c.MaxIDLen, c.MaxJSONBytes, c.MaxVectorBatch, c.MaxVectorDim = 6, 10, 12, 4 })
 	a := f.post("/v1/vector/docs/upsert_batch", `{"items":[
 		{"id":"a","vector":[1,0,0],"meta":{"x":1}},
@@ -58,6 +59,7 @@ func TestVectorBatches(t *testing.T) {
 }
 
 func TestVectorBatchShapes(t *testing.T) {
+	t.Parallel()
 	f := newVectorFixture(t, func(c *Config) { c.MaxVectorBatch = 3 })
 	for _, c := range []struct {
 		body   string

@@ -8,6 +8,7 @@ import (
 )
 
 func TestVectorExpiry(t *testing.T) {
+	t.Parallel()
 	f := newVectorFixture(t, nil)
 	f.post("/v1/vector/docs/upsert", `{"id":"a","vector":[1,0,0],"ttl_ms":3600000}`).want(t, 200, done)
 	a := f.get("/v1/vector/docs/get?id=a")
@@ -38,6 +39,7 @@ func TestVectorExpiry(t *testing.T) {
 }
 
 func TestVectorDeleteMatching(t *testing.T) {
+	t.Parallel()
 	f := newVectorFixture(t, nil)
 	f.post("/v1/vector/docs/upsert_batch", `{"items":[{"id":"a","vector":[1,0,0],"meta":{"n":1}},{"id":"b","vector":[1,0,0],"meta":{"n":2}},
 		{"id":"c","vector":[1,0,0],"meta":{"n":3}},{"id":"d","vector":[1,0,0]}]}`)
@@ -65,6 +67,7 @@ func TestVectorDeleteMatching(t *testing.T) {
 }
 
 func TestSearchByText(t *testing.T) {
+	t.Parallel()
 	f := newVectorFixture(t, nil)
 	f.post("/v1/vector/docs/upsert_batch", `{"items":[{"id":"a","vector":[1,0,0],"meta":{"t":"uno"}},{"id":"b","vector":[1,1,0],"meta":{"t":"Mañana"}},{"id":"c","vector":[-1,0,0]}]}`)
 	const path = "/v1/vector/docs/search"
@@ -84,6 +87,7 @@ func TestSearchByText(t *testing.T) {
 }
 
 func TestSearchBatch(t *testing.T) {
+	t.Parallel()
 	f := newVectorFixture(t, func(c *Config) { c.MaxVectorBatch = 4 })
 	f.post("/v1/vector/docs/upsert_batch", `{"items":[{"id":"a","vector":[1,0,0],"meta":{"n":1}},{"id":"b","vector":[1,1,0]},{"id":"c","vector":[-1,0,0]}]}`)
 	const path = "/v1/vector/docs/search_batch"

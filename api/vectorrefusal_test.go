@@ -7,6 +7,7 @@ import (
 
 // TestVectorRefusals tries what has no effect: every status and its message.
 func TestVectorRefusals(t *testing.T) {
+	t.Parallel()
 	f := newVectorFixture(t, func(c *Config) {
 		c.MaxVectorDim, c.MaxK, c.MaxIDLen, c.MaxJSONBytes, c.MaxCollectionLen, c.MaxVectorBatch = 8, 5, 6, 10, 7, 3
 	})
@@ -154,6 +155,7 @@ func TestVectorRefusals(t *testing.T) {
 
 // TestVectorRefusedReads tries reads that fail, and checks their offsets.
 func TestVectorRefusedReads(t *testing.T) {
+	t.Parallel()
 	f := newVectorFixture(t, func(c *Config) { c.MaxIDLen = 6 })
 	for _, c := range []struct {
 		path       string

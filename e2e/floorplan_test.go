@@ -87,19 +87,21 @@ var floorPlan = map[string][]string{
 
 	"e2e/mutation": {},
 
-	"internal/ports": {},
-	"e2e/check":      {},
-	"e2e/corpus":     {},
-	"e2e/disk":       {},
-	"e2e/simnet":     {},
-	"e2e/chaos":      {"api/access", "e2e", "e2e/simnet", "replication/failpoint", "replication/peer", "internal/ports", "e2e/check", "e2e/disk", "cmd/kissvdb/authority", "api", "api/client", "node", "node/archive", "node/offline", "replication/replay", "fsm", "fsm/event"},
+	"internal/ports":   {},
+	"internal/testenv": {"fsm/vector/memory"},
+	"e2e/check":        {},
+	"e2e/corpus":       {},
+	"e2e/disk":         {},
+	"e2e/simnet":       {},
+	"e2e/chaos":        {"api/access", "e2e", "e2e/simnet", "replication/failpoint", "replication/peer", "internal/ports", "internal/testenv", "e2e/check", "e2e/disk", "cmd/kissvdb/authority", "api", "api/client", "node", "node/archive", "node/offline", "replication/replay", "fsm", "fsm/event"},
 
 	"e2e/benchmarks": {},
 	"e2e/compose":    {"api/client"},
 	"e2e/large":      {"api/client", "fsm/vector/kernel"},
 }
 
-// testImports lists what the tests of a package may import in addition.
+// testImports lists what the tests of a package may import in addition. All may import
+// internal/testenv.
 var testImports = map[string][]string{
 	"fsm/search":           {"e2e/corpus"},
 	"fsm/doc":              {"e2e/corpus"},
@@ -130,7 +132,7 @@ func layerOf(pkg string) layer {
 	switch {
 	case pkg == "e2e" || strings.HasPrefix(pkg, "e2e/"):
 		return endToEnd
-	case pkg == "internal/ports" || strings.HasSuffix(pkg, "test"):
+	case pkg == "internal/ports" || pkg == "internal/testenv" || strings.HasSuffix(pkg, "test"):
 		return testSupport
 	}
 	return product
@@ -170,7 +172,7 @@ func TestFloorPlan(t *testing.T) {
 				t.Errorf("%s must not import %s", name, dep)
 			}
 		}
-		allowed = slices.Concat(allowed, testImports[name], []string{name})
+		allowed = slices.Concat(allowed, testImports[name], []string{name, "internal/testenv"})
 		for _, dep := range inModule(slices.Concat(pkg.TestImports, pkg.XTestImports)) {
 			if !slices.Contains(allowed, dep) {
 				t.Errorf("the tests of %s must not import %s", name, dep)

@@ -3,23 +3,16 @@ package e2e
 import (
 	"flag"
 	"os"
-	"runtime"
-	"strconv"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// testsPerCore is the default of -parallel per core. Most tests wait for timeouts and
-// elections rather than compute.
-const testsPerCore = 4
-
 func TestMain(m *testing.M) {
-	flag.Parse()
-	if !testing.Short() { // the short tests are those of the race detector, which keeps the cores busy
-		if err := flag.Set("test.parallel", strconv.Itoa(testsPerCore*runtime.GOMAXPROCS(0))); err != nil {
-			panic(err)
-		}
-		flag.Parse() // the command line overrides that
-	}
 	defer os.RemoveAll(buildDir())
-	m.Run()
+	testsPerCore := 4
+	if flag.Parse(); testing.Short() { // the tests of the race detector, which keeps the cores busy
+		testsPerCore = 1
+	}
+	testenv.Main(m, testsPerCore)
 }

@@ -2,7 +2,6 @@ package replication
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"io"
 	"log/slog"
@@ -16,16 +15,12 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/kissvdb/kissvdb/internal/ports"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
-// The tests of this package run whole replicas over TCP and files. They mostly wait, so more
-// run at a time than there are cores.
-func TestMain(m *testing.M) {
-	_ = flag.Set("test.parallel", "6")
-	m.Run()
-}
+func TestMain(m *testing.M) { testenv.Main(m, 4) }
 
 // testNode is one replica of a test cluster, over real TCP and real files.
 type testNode struct {

@@ -13,6 +13,7 @@ import (
 // TestBackupAndRestore backs up a running node and starts a second node from the backup, and a
 // third from the data that the first left.
 func TestBackupAndRestore(t *testing.T) {
+	t.Parallel()
 	temp := t.TempDir()
 	old, file := filepath.Join(temp, "old"), filepath.Join(temp, "monday.backup")
 	serve := func(dir string) (*running, string) {
@@ -119,6 +120,7 @@ func TestBackupAndRestore(t *testing.T) {
 
 // TestEncryptedBackup: every backup command works the same with a key file.
 func TestEncryptedBackup(t *testing.T) {
+	t.Parallel()
 	temp := t.TempDir()
 	_, port := serveOnFreePort(t, "--data-dir", filepath.Join(temp, "data"), "--cluster-addr", loopback(freePorts(t, 1)), "--logs", "error")
 	key, file, folder := filepath.Join(temp, "key"), filepath.Join(temp, "file"), filepath.Join(temp, "folder")+"/"
@@ -152,6 +154,7 @@ func TestEncryptedBackup(t *testing.T) {
 
 // TestBackupThroughPipe: as between two machines, by ssh.
 func TestBackupThroughPipe(t *testing.T) {
+	t.Parallel()
 	_, port := serveOnFreePort(t, "--logs", "error")
 	(&call{args: []string{"put", "k", "v"}, stdout: "k: revision 1\n"}).check(t, port)
 	backup, stderr, code := runOnce("backup", "-", "--port", port)

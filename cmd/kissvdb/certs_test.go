@@ -126,6 +126,7 @@ func TestCertsRefusals(t *testing.T) {
 // TestSecuredNodes runs three nodes with generated certificates on both the peer port and the
 // API, and queries them with the other commands.
 func TestSecuredNodes(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	makeCerts(t, "--dir", dir, "n1=127.0.0.1", "n2=127.0.0.1", "n3=127.0.0.1")
 	plan := (&devCommand{Nodes: 3, Port: freePorts(t, 3)}).plan()

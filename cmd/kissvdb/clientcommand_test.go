@@ -31,6 +31,7 @@ func (c *call) check(t *testing.T, port string) {
 }
 
 func TestKeys(t *testing.T) {
+	t.Parallel()
 	_, port := serveOnFreePort(t, "--logs", "error")
 	for _, c := range []call{
 		{args: []string{"put", "hello", "world"}, stdout: "hello: revision 1\n"},
@@ -81,6 +82,7 @@ func TestKeys(t *testing.T) {
 }
 
 func TestDocuments(t *testing.T) {
+	t.Parallel()
 	_, port := serveOnFreePort(t, "--logs", "error")
 	for _, c := range []call{
 		{args: []string{"doc", "put", "people", "ann", `{"name":"Ann","age":30}`}, stdout: "people/ann: revision 1\n"},
@@ -110,6 +112,7 @@ func TestDocuments(t *testing.T) {
 }
 
 func TestVectors(t *testing.T) {
+	t.Parallel()
 	_, port := serveOnFreePort(t, "--logs", "error")
 	for _, c := range []call{
 		{args: []string{"vector", "create", "faces", "--dim", "2"}, stdout: "faces: created\n"},
@@ -132,6 +135,7 @@ func TestVectors(t *testing.T) {
 }
 
 func TestSQL(t *testing.T) {
+	t.Parallel()
 	_, port := serveOnFreePort(t, "--logs", "error", "--sqlite-enabled")
 	for _, c := range []call{
 		{args: []string{"sql", "CREATE TABLE books (id INTEGER PRIMARY KEY, title TEXT)"}, stdout: "0 rows changed\n"},
@@ -163,6 +167,7 @@ func TestSQL(t *testing.T) {
 }
 
 func TestSQLScriptsWithSavepoints(t *testing.T) {
+	t.Parallel()
 	_, port := serveOnFreePort(t, "--logs", "error", "--sqlite-enabled")
 	const list = "SELECT group_concat(a) FROM t;"
 	for _, c := range []call{
@@ -188,6 +193,7 @@ func TestSQLScriptsWithSavepoints(t *testing.T) {
 
 // TestWatch follows the stream across a restart of the node.
 func TestWatch(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	node, port := serveOnFreePort(t, "--logs", "error", "--data-dir", dir)
 	put := func(key string) {
@@ -238,6 +244,7 @@ func TestWatch(t *testing.T) {
 }
 
 func TestConfig(t *testing.T) {
+	t.Parallel()
 	var stdout, stderr bytes.Buffer
 	p := Program{Args: []string{"config", "--port", "80", "--unsafe-bind"}, Stdout: &stdout, Stderr: &stderr, Environ: []string{
 		"PORT=1", "API_KEY=hidden", "DATA_DIR=x", "LOGS=error", "CLUSTER_PEERS=n1=127.0.0.1:7001,n2=127.0.0.1:7002", "REQUEST_TIMEOUT_SECS=1"}}

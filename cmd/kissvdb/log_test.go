@@ -33,7 +33,8 @@ func jsonLog(t *testing.T, text string) (lines []logLine) {
 	return lines
 }
 
-// TestJSONLog checks the log of a node from start to shutdown.
+// TestJSONLog checks the log of a node from start to shutdown. It is not parallel, because
+// package log writes to the node that started last.
 func TestJSONLog(t *testing.T) {
 	node, port := serveOnFreePort(t, "--node-id", "db1", "--log-format", "json", "--data-dir", t.TempDir(), "--cluster-addr", loopback(freePorts(t, 1)))
 	if err := log.Output(1, "of a library"); err != nil {
@@ -62,6 +63,7 @@ func TestJSONLog(t *testing.T) {
 // TestJSONLogOfRefusedSettings: a node with invalid settings logs a single line, which is JSON
 // too.
 func TestJSONLogOfRefusedSettings(t *testing.T) {
+	t.Parallel()
 	for _, arguments := range [][]string{{"--port", "x"}, {"serve", "--none"}, {}} {
 		r := start(t, []string{"LOG_FORMAT=json", "NODE_ID=db1", "PORT=0"}, arguments...)
 		<-r.done

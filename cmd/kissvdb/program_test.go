@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/internal/ports"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // asProgram makes the test binary behave as kissvdb, so that dev can start it
@@ -25,7 +26,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv(asProgram) != "" {
 		main()
 	}
-	os.Exit(m.Run())
+	testenv.Main(m, 3)
 }
 
 // running is a program under test in this process.

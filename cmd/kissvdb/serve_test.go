@@ -23,6 +23,7 @@ import (
 // TestServe runs a node in memory, queries it with the other commands, and stops it while a
 // stream is open.
 func TestServe(t *testing.T) {
+	t.Parallel()
 	node, port := serveOnFreePort(t)
 	url := "http://127.0.0.1:" + port
 	if status, answer := request(t, "PUT", url+"/v1/state/a", `{"value":1}`); status != 200 {
@@ -69,6 +70,7 @@ func TestServe(t *testing.T) {
 // TestDrain: a stopping node fails its readiness check immediately, and keeps serving during
 // the drain period.
 func TestDrain(t *testing.T) {
+	t.Parallel()
 	node, port := serveOnFreePort(t, "--drain-secs", "2")
 	url := "http://127.0.0.1:" + port
 	node.cancel()
@@ -86,6 +88,7 @@ func TestDrain(t *testing.T) {
 
 // TestRestart stops a node with data and starts it again.
 func TestRestart(t *testing.T) {
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "n1")
 	for round := range 2 {
 		node, port := serveOnFreePort(t, "--data-dir", dir, "--cluster-addr", loopback(freePorts(t, 1)), "--logs", "error")
@@ -126,6 +129,7 @@ func TestPortTaken(t *testing.T) {
 }
 
 func TestAPIKey(t *testing.T) {
+	t.Parallel()
 	node, port := serveOnFreePort(t, "--api-key", "the-key")
 	if status, answer := request(t, "GET", "http://127.0.0.1:"+port+"/v1/state/a", ""); status != 401 {
 		t.Errorf("without the key: %d %s", status, answer)
@@ -144,6 +148,7 @@ func TestAPIKey(t *testing.T) {
 // TestHTTPS serves with a certificate that lists no address: the commands recognize it through
 // the same settings.
 func TestHTTPS(t *testing.T) {
+	t.Parallel()
 	cert, key := selfSigned(t)
 	other, _ := selfSigned(t)
 	_, port := serveOnFreePort(t, "--tls-cert", cert, "--tls-key", key)

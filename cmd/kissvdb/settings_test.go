@@ -100,6 +100,7 @@ func TestNumbersOutOfRange(t *testing.T) {
 }
 
 func TestRefusals(t *testing.T) {
+	t.Parallel()
 	cluster := []string{"DATA_DIR=data", "CLUSTER_PEERS=n1=127.0.0.1:9918,n2=127.0.0.1:9928"}
 	long := strings.Repeat("x", 100)
 	tests := []struct {

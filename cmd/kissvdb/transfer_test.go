@@ -8,6 +8,7 @@ import (
 )
 
 func TestExportAndImport(t *testing.T) {
+	t.Parallel()
 	_, port := serveOnFreePort(t, "--logs", "error")
 	dir := t.TempDir()
 	file, copied := filepath.Join(dir, "books.csv"), filepath.Join(dir, "copy.jsonl")

@@ -11,6 +11,7 @@ import (
 
 // TestVacuum vacuums one collection while the node runs, and another while it is stopped.
 func TestVacuum(t *testing.T) {
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "n1")
 	serve := []string{"--data-dir", dir, "--cluster-addr", loopback(freePorts(t, 1)), "--logs", "error"}
 	some := regexp.MustCompile(`^[a-z]+: [1-9]\d* bytes reclaimed\n$`)
@@ -65,6 +66,7 @@ func TestVacuum(t *testing.T) {
 // TestVacuumOfALog: data without a snapshot has no space to reclaim, and vacuum never creates
 // a data directory.
 func TestVacuumOfALog(t *testing.T) {
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "n1")
 	node, port := serveOnFreePort(t, "--data-dir", dir, "--cluster-addr", loopback(freePorts(t, 1)), "--logs", "error", "--snapshot-interval-secs", "0")
 	writeVectors(t, "http://127.0.0.1:"+port, "docs")

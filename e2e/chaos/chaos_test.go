@@ -5,12 +5,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // TestMain lets the program of the tests be the nodes, too.
 func TestMain(m *testing.M) {
 	runChild()
-	os.Exit(m.Run())
+	testenv.Main(m, 1)
 }
 
 // TestChaos is a short run with another seed each time. The seed of one that
@@ -20,7 +22,7 @@ func TestChaos(t *testing.T) {
 		t.Skip("kills processes for a while")
 	}
 	seed := uint64(time.Now().UnixNano())
-	dir, err := os.MkdirTemp("", "kissvdb-chaos-")
+	dir, err := os.MkdirTemp(testenv.MemoryDir(), "kissvdb-chaos-")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,6 +30,7 @@ func TestChaos(t *testing.T) {
 	p := processPlan(t.Output())
 	p.Seed, p.Dir, p.Faults = seed, dir, processFaults(t.Output())
 	p.Duration, p.Progress = 10*time.Second, 30*time.Second // the machine may be busy
+	p.Workload.Think = 10 * time.Millisecond                // or the clients take all the CPU time that other tests leave
 	report, err := new(run).execute(p)
 	if err != nil {
 		t.Error(err)

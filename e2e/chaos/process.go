@@ -13,6 +13,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/e2e/disk"
 	"github.com/kissvdb/kissvdb/internal/ports"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // nodeEnv makes this program run a node; its value is a nodeConfig.
@@ -84,6 +85,7 @@ func runProcess(text string, in io.Reader, log io.Writer) error {
 	if err := json.Unmarshal([]byte(text), &c); err != nil {
 		return err
 	}
+	testenv.ThrottleSysmon()
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
 	links := newLinks(c.Peers, processes{}.dial)

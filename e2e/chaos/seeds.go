@@ -10,11 +10,12 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
-	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // seedEnv makes this program simulate one seed; its value is a seedJob.
@@ -127,7 +128,7 @@ func spawnSeed(job seedJob, schedule io.Writer) (r *report, cpu time.Duration, e
 	if err != nil {
 		return nil, 0, err
 	}
-	if job.Dir, err = os.MkdirTemp(memoryDir(), fmt.Sprintf("kissvdb-seed-%d-", job.Seed)); err != nil {
+	if job.Dir, err = os.MkdirTemp(testenv.MemoryDir(), fmt.Sprintf("kissvdb-seed-%d-", job.Seed)); err != nil {
 		return nil, 0, err
 	}
 	text, err := json.Marshal(job)
@@ -145,15 +146,4 @@ func spawnSeed(job seedJob, schedule io.Writer) (r *report, cpu time.Duration, e
 		return nil, 0, fmt.Errorf("%w, files in %s", err, job.Dir)
 	}
 	return r, cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), json.Unmarshal(stdout.Bytes(), &r)
-}
-
-// memoryDir returns the directory for the nodes' files: TMPDIR if it is set, or else a file system
-// in memory, where a sync costs nothing, if there is one with enough space.
-func memoryDir() string {
-	const shm = "/dev/shm"
-	var fs syscall.Statfs_t
-	if os.Getenv("TMPDIR") == "" && syscall.Statfs(shm, &fs) == nil && fs.Bavail*uint64(fs.Bsize) > 2<<30 {
-		return shm
-	}
-	return filepath.Clean(os.TempDir())
 }

@@ -101,7 +101,10 @@ func contents(t *testing.T, from Target) (all [][]byte) {
 }
 
 // TestRepository: every backup is restored unchanged, and stores only its new data.
-func TestRepository(t *testing.T) { inEach(t, testRepository) }
+func TestRepository(t *testing.T) {
+	t.Parallel()
+	inEach(t, testRepository)
+}
 
 func testRepository(t *testing.T, to Target) {
 	// Fixed seeds: random data may yield consecutive chunks without a content-defined
@@ -154,7 +157,10 @@ func testRepository(t *testing.T, to Target) {
 
 // TestDamagedRepository: corruption is detected, and reported with the backups that it
 // affects.
-func TestDamagedRepository(t *testing.T) { inEach(t, testDamagedRepository) }
+func TestDamagedRepository(t *testing.T) {
+	t.Parallel()
+	inEach(t, testDamagedRepository)
+}
 
 func testDamagedRepository(t *testing.T, to Target) {
 	add(t, to, backup(1, noise(100)))
@@ -200,6 +206,7 @@ func testDamagedRepository(t *testing.T, to Target) {
 
 // TestDamagedBase corrupts a chunk that is the base of a delta.
 func TestDamagedBase(t *testing.T) {
+	t.Parallel()
 	to := Target{Name: t.TempDir()}
 	base := noise(100000)
 	changed := bytes.Clone(base)

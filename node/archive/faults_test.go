@@ -71,6 +71,7 @@ func (s crashingStore) remove(ctx context.Context, name string) error {
 // TestCrashAtEveryStep crashes at each step of a backup and of a prune: all other backups stay
 // intact, and the next attempt succeeds.
 func TestCrashAtEveryStep(t *testing.T) {
+	t.Parallel()
 	base := noiseOf(1, 3*minChunk)
 	sizes, _ := cutAll(t, base)
 	base = base[:sizes[0]+sizes[1]]
@@ -147,6 +148,7 @@ func equal(a, b [][]byte) bool {
 // TestBadService stores backups through a proxy that injects a fault into every third request.
 // The stored backups are complete.
 func TestBadService(t *testing.T) {
+	t.Parallel()
 	var all sync.WaitGroup // not t.Parallel, which limits the number of tests that wait at once
 	defer all.Wait()
 	for name, fault := range map[string]serviceFault{

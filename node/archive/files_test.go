@@ -61,6 +61,7 @@ func (n nodeFiles) save(t *testing.T, to Target, offset uint64) (read int) {
 // TestFilesAreReadOnce: only the appended part of a file in the last backup is read, yet every
 // backup is complete. A file that has changed, or is no longer stored, is read again.
 func TestFilesAreReadOnce(t *testing.T) {
+	t.Parallel()
 	to := Target{Name: t.TempDir() + "/"}
 	n := nodeFiles{{"", noise(100)}, {"growing", noise(3 * maxChunk)}, {"empty", nil}, {"same", noise(maxChunk + 1)}, {"old", noise(10)}}
 	var want [][]byte

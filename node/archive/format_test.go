@@ -11,6 +11,7 @@ import (
 // TestStoredBackups reads backups of each format that was ever written, and adds one to them.
 // These files never change.
 func TestStoredBackups(t *testing.T) {
+	t.Parallel()
 	first, second := bytes.Repeat([]byte("of the first file "), 70000), bytes.Repeat([]byte("of the second file "), 1000)
 	changed := bytes.Clone(first)
 	copy(changed[500000:], "something else")

@@ -45,6 +45,7 @@ func publicOf(t *testing.T, secret string) string {
 // TestKeys: encrypted backups can be read only with their key, and every other attempt fails
 // with the reason.
 func TestKeys(t *testing.T) {
+	t.Parallel()
 	secret, other := newKey(t), newKey(t)
 	public := publicOf(t, secret)
 	content := bytes.Repeat([]byte("well known "), 1000)
@@ -119,6 +120,7 @@ func read(t *testing.T, path string) string {
 // TestEncryptedNames: writers with the same key share chunks. Without the key, a name does not
 // reveal whether known content is stored.
 func TestEncryptedNames(t *testing.T) {
+	t.Parallel()
 	content := noise(1000)
 	secret := newKey(t)
 	to := Target{Name: t.TempDir(), KeyFile: secret}

@@ -7,6 +7,7 @@ import (
 )
 
 func TestLineage(t *testing.T) {
+	t.Parallel()
 	const first = "0123456789abcdef0123456789abcdef" // its log ends at offset 50
 	child := DescendantID(first, 50)
 	for name, c := range map[string]struct {

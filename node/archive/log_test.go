@@ -32,7 +32,10 @@ func (s *replacing) list(ctx context.Context, prefix string, fn func(name string
 
 // TestLog: replay after a backup reads as few runs as possible, and runs are pruned with the
 // last backup that needs them.
-func TestLog(t *testing.T) { inEach(t, testLog) }
+func TestLog(t *testing.T) {
+	t.Parallel()
+	inEach(t, testLog)
+}
 
 func testLog(t *testing.T, to Target) {
 	backedUp := backup(1, noise(100))

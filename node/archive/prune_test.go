@@ -21,6 +21,7 @@ func putEntry(t *testing.T, r *Repository, cluster string, offset uint64, create
 }
 
 func TestRetention(t *testing.T) {
+	t.Parallel()
 	const day, other = 24 * time.Hour, "fedcba9876543210"
 	now := time.Date(2026, 6, 30, 12, 0, 0, 0, time.UTC)
 	month := Retention{Newest: 1, Since: now.Add(-30 * day), Daily: now.Add(-2 * day)}
@@ -74,6 +75,7 @@ func TestRetention(t *testing.T) {
 // TestReplacedBackupKeepsItsTime: a second backup at the same offset makes no restore point
 // unreachable.
 func TestReplacedBackupKeepsItsTime(t *testing.T) {
+	t.Parallel()
 	to := Target{Name: t.TempDir()}
 	for _, ms := range []int64{1000, 2000} {
 		b := backup(1, noise(10))

@@ -24,6 +24,8 @@ import (
 	"github.com/johannesboyne/gofakes3"
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 	"github.com/minio/minio-go/v7"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // TestMain replaces the credentials of this machine, and each default address of the credential
@@ -43,7 +45,7 @@ func TestMain(m *testing.M) {
 	os.Setenv("AWS_CONFIG_FILE", os.DevNull)
 	os.Setenv("AWS_SHARED_CREDENTIALS_FILE", os.DevNull)
 	minio.DefaultRetryUnit = time.Millisecond
-	os.Exit(m.Run())
+	testenv.Main(m, 2)
 }
 
 // proxiedTarget returns a target in an S3 service whose requests pass through front.
@@ -84,6 +86,7 @@ func roundTrip(t *testing.T, to Target) {
 }
 
 func TestUploadsHaveAChecksum(t *testing.T) {
+	t.Parallel()
 	roundTrip(t, proxiedTarget(t, func(w http.ResponseWriter, r *http.Request, service http.Handler) {
 		body, _ := io.ReadAll(r.Body)
 		sum := md5.Sum(body)
@@ -143,6 +146,7 @@ func TestEndpointWithPath(t *testing.T) {
 }
 
 func TestFolderMarkers(t *testing.T) {
+	t.Parallel()
 	to := proxiedTarget(t, func(w http.ResponseWriter, r *http.Request, service http.Handler) {
 		if !r.URL.Query().Has("list-type") {
 			service.ServeHTTP(w, r)
@@ -167,7 +171,6 @@ func TestFolderMarkers(t *testing.T) {
 
 // TestSlowTransfers moves an object at a rate at which it takes three times the stall limit.
 func TestSlowTransfers(t *testing.T) {
-	t.Parallel()
 	const limit, steps, step = time.Second, 60, 32 << 10
 	trickle := func(to io.Writer, from io.Reader) {
 		tick := time.NewTicker(3 * limit / steps)
@@ -255,6 +258,7 @@ func TestLostLock(t *testing.T) {
 
 // TestLockAfterAPause: a process that was frozen for longer than its lease removes nothing more.
 func TestLockAfterAPause(t *testing.T) {
+	t.Parallel()
 	b := bucketOf(t, proxiedTarget(t, unchanged))
 	unlock, err := b.lock(t.Context(), lockRemove)
 	if err = errors.Join(err, b.put(t.Context(), "chunk", noise(10))); err != nil {
@@ -271,7 +275,6 @@ func TestLockAfterAPause(t *testing.T) {
 }
 
 func TestLockOutlastsItsFirstLease(t *testing.T) {
-	t.Parallel()
 	writes := make(chan struct{}, 100)
 	to := proxiedTarget(t, func(w http.ResponseWriter, r *http.Request, service http.Handler) {
 		service.ServeHTTP(w, r)

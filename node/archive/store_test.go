@@ -32,6 +32,7 @@ func TestListOfChangingFolder(t *testing.T) {
 
 // TestFolderOnAVolume: the target is a symbolic link to the root of a file system.
 func TestFolderOnAVolume(t *testing.T) {
+	t.Parallel()
 	volume, to := t.TempDir(), Target{Name: filepath.Join(t.TempDir(), "backups")}
 	if err := errors.Join(os.Symlink(volume, to.Name), directory(volume).put(t.Context(), "lost+found/#12", nil)); err != nil {
 		t.Fatal(err)

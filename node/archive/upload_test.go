@@ -22,6 +22,7 @@ func (h *earlyTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestUploadEndsWithItsAttempt(t *testing.T) {
+	t.Parallel()
 	for _, failure := range []error{nil, io.ErrUnexpectedEOF} {
 		hasty := &earlyTransport{err: failure}
 		request := httptest.NewRequestWithContext(t.Context(), http.MethodPut, "/chunk", strings.NewReader("data"))

@@ -53,7 +53,10 @@ func (f flaky) get(ctx context.Context, name string, buf []byte) ([]byte, error)
 }
 
 // TestVerifyAndRepair: only Repair removes objects, and only those that are damaged.
-func TestVerifyAndRepair(t *testing.T) { inEach(t, testVerifyAndRepair) }
+func TestVerifyAndRepair(t *testing.T) {
+	t.Parallel()
+	inEach(t, testVerifyAndRepair)
+}
 
 func testVerifyAndRepair(t *testing.T, to Target) {
 	first, second := noise(100), noise(100)
@@ -95,6 +98,7 @@ func testVerifyAndRepair(t *testing.T, to Target) {
 // TestDamagedChunkIsStoredAgain: a backup that would reuse a corrupt chunk in any way still
 // succeeds and can be restored.
 func TestDamagedChunkIsStoredAgain(t *testing.T) {
+	t.Parallel()
 	base := noise(100000)
 	similar := bytes.Clone(base)
 	copy(similar[5000:], "something else")
