@@ -25,6 +25,8 @@ type Config struct {
 	To       archive.Target // a repository; an empty name disables the continuous backup
 	Interval time.Duration  // between full backups
 	KeepDays int            // how long they are kept; 0 = forever
+
+	writeInterval time.Duration // for tests; 0 = the constant
 }
 
 // Service takes the backups of one node. Its methods are safe for concurrent use.

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -89,7 +90,7 @@ func (c *continuous) run(ctx context.Context) {
 			return
 		}
 	}
-	for ok := true; ok; ok = host.Sleep(ctx, writeInterval) {
+	for ok := true; ok; ok = host.Sleep(ctx, cmp.Or(c.cfg.writeInterval, writeInterval)) {
 		if !c.src.Status().Leads || c.src.Contested() {
 			if w != nil {
 				w.close()

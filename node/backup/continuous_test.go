@@ -43,7 +43,7 @@ func TestContinuousBackup(t *testing.T) {
 	}
 	keep := func(interval time.Duration) func(*nodetest.Settings) {
 		return func(cfg *nodetest.Settings) {
-			cfg.Dir, cfg.Backup = dir, backup.Config{To: archive.Target{Name: target + "/"}, Interval: interval, KeepDays: 30}
+			cfg.Dir, cfg.Backup = dir, backup.Config{To: archive.Target{Name: target + "/"}, Interval: interval, KeepDays: 30}.Eager()
 		}
 	}
 	n := nodetest.Open(t, keep(time.Hour))
@@ -105,7 +105,7 @@ func TestBackupOutlivesLog(t *testing.T) {
 	}
 	n := nodetest.Open(t, func(cfg *nodetest.Settings) {
 		cfg.LogBytes = 2 << 20
-		cfg.Backup = backup.Config{To: archive.Target{Name: target + "/"}, Interval: time.Hour}
+		cfg.Backup = backup.Config{To: archive.Target{Name: target + "/"}, Interval: time.Hour}.Eager()
 	})
 	w := nodetest.Fill(t, n)
 	large := strings.Repeat("x", 100<<10)
@@ -139,7 +139,7 @@ func TestBackupTargetIsReplaced(t *testing.T) {
 	t.Parallel()
 	target, aside := filepath.Join(t.TempDir(), "backups"), t.TempDir()
 	n := nodetest.Open(t, func(cfg *nodetest.Settings) {
-		cfg.Backup = backup.Config{To: archive.Target{Name: target + "/"}, Interval: time.Hour}
+		cfg.Backup = backup.Config{To: archive.Target{Name: target + "/"}, Interval: time.Hour}.Eager()
 	})
 	verifyAfter := func(err error) {
 		t.Helper()
@@ -174,7 +174,7 @@ func TestFullBackupFails(t *testing.T) {
 	if err := os.Symlink("nowhere", dangling); err != nil {
 		t.Fatal(err)
 	}
-	n := nodetest.Open(t, func(cfg *nodetest.Settings) { cfg.Backup = backup.Config{To: target, Interval: time.Second} })
+	n := nodetest.Open(t, func(cfg *nodetest.Settings) { cfg.Backup = backup.Config{To: target, Interval: time.Second}.Eager() })
 	nodetest.Fill(t, n)
 	warns := func(want bool) {
 		t.Helper()

@@ -1,6 +1,15 @@
 package backup
 
-import "context"
+import (
+	"context"
+	"time"
+)
+
+// Eager returns c for a backup that writes the log four times per second.
+func (c Config) Eager() Config {
+	c.writeInterval = time.Second / 4
+	return c
+}
 
 // Log returns the log that s reads.
 func (s *Service) Log() Log { return s.src.Log }
