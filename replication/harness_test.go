@@ -72,6 +72,7 @@ func (c *testCluster) start(id string, tune func(*Config)) *testNode {
 	n.tape = &tape{}
 	cfg := testConfig(id, n.addr, n.dir, n.tape, slog.New(slog.NewTextHandler(c.t.Output(), nil)).With("node", id))
 	cfg.Cluster.Peers, cfg.Timeouts.Heartbeat = c.peers, 300*time.Millisecond
+	cfg.Retention.LogBytes = 16 << 20 // segments are preallocated, and their size follows from this
 	if c.tune != nil {
 		c.tune(&cfg)
 	}
