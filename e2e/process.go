@@ -76,7 +76,7 @@ func startKeyed(t testing.TB, key string, flags ...string) *Processes {
 	c := newProcesses(t, 3, flags...)
 	for _, p := range c.nodes {
 		p.Key = key
-		p.environ = []string{"RUSTKISS_API_KEY=" + key}
+		p.environ = append(p.environ, "RUSTKISS_API_KEY="+key)
 	}
 	c.start()
 	return c
@@ -106,6 +106,9 @@ func newProcesses(t testing.TB, n int, flags ...string) *Processes {
 		p := &Process{ID: id, URL: "http://" + listen, Dir: filepath.Join(dir, id), Client: NewClient("http://" + listen), t: t, log: newTail(t)}
 		p.args = slices.Concat([]string{bin, "serve", "--node-id", id, "--port", port,
 			"--data-dir", p.Dir, "--peers", strings.Join(peers, ",")}, flags)
+		if _, test := t.(*testing.T); test {
+			p.environ = []string{"RAFT_LOG_MAX_BYTES=67108864"} // by default, each node preallocates 64 MiB
+		}
 		c.nodes = append(c.nodes, p)
 	}
 	return c

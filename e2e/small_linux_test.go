@@ -47,6 +47,7 @@ func (c *Processes) onSmallMachines() {
 				c.t.Error(err)
 			}
 		})
+		p.environ = nil // the limit of the log follows from the disk
 		p.args = append([]string{"sh", "-c", `ulimit -n 1024 && GOMEMLIMIT=512MiB exec "$@"`, "sh"}, p.args...)
 	}
 }

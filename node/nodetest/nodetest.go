@@ -28,7 +28,8 @@ func Open(t testing.TB, change func(*Settings)) *node.Node {
 	t.Helper()
 	cfg := Settings{Config: node.Config{
 		ID: "n1", URL: "http://n1", Version: "test", Dir: t.TempDir(), PeerAddress: ports.Addresses(t, 1)[0],
-		Events: event.Config{SegmentBytes: 1 << 20, Retention: 4, Ring: 64, BufferSize: 64},
+		LogBytes: 64 << 20, // by default, each node preallocates 64 MiB
+		Events:   event.Config{SegmentBytes: 1 << 20, Retention: 4, Ring: 64, BufferSize: 64},
 	}}
 	if change != nil {
 		change(&cfg)

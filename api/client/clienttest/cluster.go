@@ -109,6 +109,7 @@ func (c *Cluster) add(p node.Peer, listen string, set func(*node.Config)) *Membe
 		ID: p.ID, URL: m.URL, Version: "test",
 		Dir:         filepath.Join(c.dir, p.ID),
 		PeerAddress: p.Address,
+		LogBytes:    64 << 20, // by default, each node preallocates 64 MiB
 		Events:      event.Config{SegmentBytes: 64 << 10, Retention: 64, Ring: 256, BufferSize: 1024},
 		Logger:      c.options.Logger,
 	}
