@@ -39,7 +39,7 @@ func TestSearchDocuments(t *testing.T) {
 		{args: []string{"--fields", "none"}, stdout: "desk\tS\t\t{}\nlamp\tS\t\t{}\nsign\tS\t\t{}\n", stderr: "warning: the node returns at most 3 hits"},
 		{args: []string{"lamp", "--in", "name=high"}, code: exitUsage, stderr: `kissvdb: --in: the weight in "name=high" is not`},
 		{args: []string{"lamp", "--limit"}, code: exitUsage, stderr: "kissvdb: --limit: "},
-		{args: []string{"lamp", "--langauge", "english"}, code: exitUsage, stderr: "kissvdb: unknown flag --langauge"},
+		{args: []string{"lamp", "--lingo", "english"}, code: exitUsage, stderr: "kissvdb: unknown flag --lingo"},
 		{args: []string{"lamp", "--language", "klingon"}, code: exitError, stderr: "kissvdb: invalid_argument: "},
 	} {
 		stdout, stderr, code := runOnce(append([]string{"doc", "search", "shop", "--port", port}, c.args...)...)
