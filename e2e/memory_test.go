@@ -76,7 +76,7 @@ func TestReadsLeaveMemoryToWrites(t *testing.T) {
 }
 
 // metricValue returns the value of a series in the metrics of a node.
-func metricValue(t *testing.T, p *Process, series string) float64 {
+func metricValue(t testing.TB, p *Process, series string) float64 {
 	t.Helper()
 	res, err := http.Get(p.URL + "/v1/metrics")
 	if err != nil {

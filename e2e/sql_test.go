@@ -20,9 +20,9 @@ import (
 // statement is one of the corpus, with the reason why it must be refused.
 type statement struct{ sql, refused string }
 
-// corpus reads testdata/corpus.sql: statements, and comments that may say that
+// sqlCorpus reads testdata/corpus.sql: statements, and comments that may say that
 // the next one must be refused.
-func corpus(t testing.TB) []statement {
+func sqlCorpus(t testing.TB) []statement {
 	t.Helper()
 	text, err := os.ReadFile("testdata/corpus.sql")
 	if err != nil {
@@ -86,7 +86,7 @@ func TestSQLCorpus(t *testing.T) {
 		h.Wall = func() time.Time { return time.Now().Add(skew) }
 	}
 	c := Start(t, 3, o)
-	all := corpus(t)
+	all := sqlCorpus(t)
 	if len(all) < 200 {
 		t.Errorf("the corpus has only %d statements", len(all))
 	}

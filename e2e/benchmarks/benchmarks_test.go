@@ -52,7 +52,7 @@ func TestPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	text := string(content)
-	for _, table := range append(plan("", "", fullSize), table{name: "machine"}) {
+	for _, table := range append(plan("", "", "", fullSize), table{name: "machine"}) {
 		if text, err = replaceTable(text, table.name, "replaced\n"); err != nil {
 			t.Fatal(err)
 		}

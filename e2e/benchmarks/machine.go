@@ -13,6 +13,7 @@ type machine struct {
 	Processor, Memory, System, Disk string
 	Cores                           int
 	Go, Etcd, Hnswlib               string // versions
+	Xapian, SQLite                  string
 	Commit, Date                    string
 	Load                            string // average of the minute before the run
 	Duration                        time.Duration
@@ -28,6 +29,8 @@ func describeMachine() (*machine, error) {
 		&m.Load:      `cut -d ' ' -f 1 /proc/loadavg`,
 		&m.Etcd:      `go list -C e2e/peers -m -f '{{.Version}}' go.etcd.io/etcd/server/v3 | tr -d v`,
 		&m.Hnswlib:   `dpkg-query --show --showformat '${source:Upstream-Version}' libhnswlib-dev`,
+		&m.Xapian:    `dpkg-query --show --showformat '${source:Upstream-Version}' libxapian-dev`,
+		&m.SQLite:    `dpkg-query --show --showformat '${source:Upstream-Version}' libsqlite3-dev`,
 		&m.Commit:    `git rev-parse --short HEAD; git diff --quiet HEAD -- ':!*.md' || echo with changes`,
 	} {
 		out, err := exec.Command("bash", "-eo", "pipefail", "-c", script).CombinedOutput()

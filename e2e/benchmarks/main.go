@@ -1,11 +1,11 @@
 // Command benchmarks measures every figure of docs/BENCHMARKS.md and prints the page's
 // tables. Run it in the repository's root, on Linux, while nothing else runs:
 //
-//	go run ./e2e/benchmarks -vectors DIR [-write] [TABLE...]
+//	go run ./e2e/benchmarks -vectors DIR -cranfield DIR [-write] [TABLE...]
 //
 // Every figure comes from a Go benchmark, or from a program that prints the same format.
-// The raw results go to standard error, where benchstat can read them. The comparison with
-// hnswlib needs Debian's g++ and libhnswlib-dev.
+// The raw results go to standard error, where benchstat can read them. The comparisons need
+// Debian's g++, libhnswlib-dev, libxapian-dev and libsqlite3-dev.
 //
 //	plan.go     the programs, and the commands behind each table
 //	results.go  parsing of results; medians
@@ -35,13 +35,14 @@ const page = "docs/BENCHMARKS.md"
 
 func main() {
 	vectors := flag.String("vectors", "", "directory with the data set glove100; see "+page)
+	cranfield := flag.String("cranfield", "", "directory with the Cranfield collection; see "+page)
 	write := flag.Bool("write", false, "replace the tables in "+page)
-	build := flag.Bool("build", false, "only compile, so that a later run finds everything in Go's cache")
+	build := flag.Bool("build", false, "only compile and build the peers' text indexes, so that a later run finds them cached")
 	quick := flag.Bool("quick", false, "one short run with little data, to test this command")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	r := &run{vectors: *vectors, tables: flag.Args(), write: *write, buildOnly: *build, size: fullSize}
+	r := &run{vectors: *vectors, cranfield: *cranfield, tables: flag.Args(), write: *write, buildOnly: *build, size: fullSize}
 	if *quick {
 		r.size = quickSize
 	}
@@ -54,6 +55,7 @@ func main() {
 // run is one invocation of the command.
 type run struct {
 	vectors   string
+	cranfield string
 	tables    []string // empty = all
 	size      size
 	write     bool
@@ -82,7 +84,7 @@ func (r *run) do(ctx context.Context) error {
 		}
 	}
 	if r.buildOnly {
-		return nil
+		return fillCaches(ctx, tables)
 	}
 	start := time.Now()
 	var errs []error
@@ -104,11 +106,12 @@ func (r *run) selectTables(bin string) ([]table, error) {
 	if r.write && r.size != fullSize {
 		return nil, errors.New("the figures of -quick do not belong in the page")
 	}
-	vectors, err := filepath.Abs(r.vectors)
-	if err != nil {
+	vectors, err1 := filepath.Abs(r.vectors)
+	cranfield, err2 := filepath.Abs(r.cranfield)
+	if err := errors.Join(err1, err2); err != nil {
 		return nil, err
 	}
-	all := plan(bin, vectors, r.size)
+	all := plan(bin, vectors, cranfield, r.size)
 	var selected []table
 	for _, name := range r.tables {
 		i := slices.IndexFunc(all, func(t table) bool { return t.name == name })
@@ -120,12 +123,27 @@ func (r *run) selectTables(bin string) ([]table, error) {
 	if selected == nil {
 		selected = all
 	}
-	if !r.buildOnly && slices.ContainsFunc(selected, func(t table) bool { return t.needsVectors }) {
-		if _, err := os.Stat(filepath.Join(vectors, dataSet+".base.vf32")); err != nil {
-			return nil, fmt.Errorf("-vectors: %w", err)
+	for _, t := range selected {
+		if _, err := os.Stat(t.needs); err != nil && t.needs != "" && !r.buildOnly {
+			return nil, fmt.Errorf("the table %s needs a data set, see -help: %w", t.name, err)
 		}
 	}
 	return selected, nil
+}
+
+// fillCaches runs the commands of tables whose work later runs reuse.
+func fillCaches(ctx context.Context, tables []table) error {
+	for _, t := range tables {
+		for _, c := range t.commands {
+			if !c.fillsCache {
+				continue
+			}
+			if _, err := c.output(ctx); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // measure runs the commands of a table and publishes it.
@@ -168,6 +186,8 @@ type command struct {
 	dir  string // relative to the repository's root
 	env  []string
 	args []string
+
+	fillsCache bool // -build runs it too
 }
 
 // output runs the command and returns its standard output, which it also copies to

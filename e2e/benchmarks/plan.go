@@ -26,9 +26,9 @@ var (
 
 // table is a table of the page, by its name in tables.tmpl, and the commands that measure it.
 type table struct {
-	name         string
-	needsVectors bool
-	commands     []command
+	name     string
+	needs    string // a file of a data set, or empty
+	commands []command
 }
 
 // builds returns the commands that compile all programs into the directory bin.
@@ -37,12 +37,13 @@ func builds(bin string) []command {
 		{args: []string{"go", "build", "-o", bin, "./cmd/kissvdb"}},
 		{dir: "e2e/peers", args: []string{"go", "build", "-o", bin, "."}},
 		{args: []string{"g++", "-O3", "-march=native", "-std=c++17", "-o", filepath.Join(bin, "hnswlib"), "e2e/hnswlib/bench.cc"}},
+		{args: []string{"g++", "-O2", "-std=c++17", "-o", filepath.Join(bin, "textpeers"), "e2e/textpeers/bench.cc", "-lxapian", "-lsqlite3"}},
 	}
 	return append(all, command{args: []string{"go", "test", "-c", "-vet=off", "-o", bin, "./e2e", "./fsm/doc", "./fsm/state", "./fsm/vector/hnsw"}})
 }
 
 // plan returns all tables but that of the machine.
-func plan(bin, vectors string, s size) []table {
+func plan(bin, vectors, cranfield string, s size) []table {
 	kissvdb := filepath.Join(bin, "kissvdb")
 	option := func(name string, value any) string { return fmt.Sprintf("-%s=%v", name, value) }
 	times := func(n int) string { return fmt.Sprint(n, "x") }
@@ -66,32 +67,40 @@ func plan(bin, vectors string, s size) []table {
 		args: append([]string{filepath.Join(bin, "hnswlib"), filepath.Join(vectors, dataSet), fmt.Sprint(s.runs)},
 			strings.Fields("64 72 80 88 96 104 112 128 192 224 256 272 288 304 320 352 384 448")...),
 	}
+	text := func(pattern string, runs int) command {
+		return bench("e2e", pattern, runs, "1x", option("keys", s.keys), option("textpeers", filepath.Join(bin, "textpeers")), option("cranfield", cranfield))
+	}
+	textCache := text("^BenchmarkTextCache$", 1)
+	textCache.fillsCache = true
+	vectorFile := filepath.Join(vectors, dataSet+".base.vf32")
 	return []table{
-		{"keys", false, []command{peers("load", s.runs)}},
-		{"cost", false, []command{
+		{"keys", "", []command{peers("load", s.runs)}},
+		{"cost", "", []command{
 			bench("e2e", "^BenchmarkPut$/clients=1$", s.runs, times(s.keys/50)),
 			bench("e2e", "^BenchmarkPut$/clients=(64|256)$", s.runs, times(s.keys*3/10)),
 		}},
-		{"sql", false, []command{cluster("^BenchmarkSQL$", s.runs, s.keys)}},
-		{"transaction", false, []command{cluster("^BenchmarkSQLTransaction$", s.runs, s.keys)}},
-		{"beside", false, []command{cluster("^BenchmarkBeside$", s.runs, s.keys)}},
-		{"documents", false, []command{
+		{"sql", "", []command{cluster("^BenchmarkSQL$", s.runs, s.keys)}},
+		{"transaction", "", []command{cluster("^BenchmarkSQLTransaction$", s.runs, s.keys)}},
+		{"beside", "", []command{cluster("^BenchmarkBeside$", s.runs, s.keys)}},
+		{"documents", "", []command{
 			bench("fsm/doc", "^BenchmarkFind$/^(unique|common|range_wide)$", s.runs, "200x"),
 			bench("fsm/doc", "^BenchmarkSort$/^(different_numbers|of_one_in_500)$", s.runs, "200x"),
 			bench("fsm/doc", "^BenchmarkFirst(Find|Sort)$", s.runs, "2x"),
 			bench("fsm/state", "^BenchmarkDeleteMatching$", s.runs, "5x"),
 		}},
-		{"hnswlib", true, []command{
+		{"text", "", []command{textCache, text("^BenchmarkText$", s.runs)}},
+		{"ranking", filepath.Join(cranfield, "docs.jsonl"), []command{text("^BenchmarkRanking$", 1)}},
+		{"hnswlib", vectorFile, []command{
 			hnswlib,
 			bench("fsm/vector/hnsw", "^BenchmarkBuild$/"+dataSet+"/workers=1$", 1, "1x"),
 			bench("fsm/vector/hnsw", "^BenchmarkSearch$/"+dataSet, s.runs, "1x"),
 		}},
-		{"embeddings", false, []command{bench("fsm/vector/hnsw", "^BenchmarkSearch$/^synth", s.runs, "3x")}},
-		{"vectors", true, []command{cluster("^BenchmarkVectors$", s.runs, s.keys)}},
-		{"streams", false, []command{cluster("^BenchmarkStreams$", s.runs, s.keys)}},
-		{"memory", false, []command{cluster("^BenchmarkMemory$", 1, s.keys)}},
-		{"disk", false, []command{cluster("^BenchmarkDiskWrites$/^(keys|rows)$", 1, s.keys)}},
-		{"failover", false, []command{peers("failover", s.failovers)}},
-		{"recovery", false, []command{cluster("^BenchmarkRecovery$", s.runs, 5*s.keys)}},
+		{"embeddings", "", []command{bench("fsm/vector/hnsw", "^BenchmarkSearch$/^synth", s.runs, "3x")}},
+		{"vectors", vectorFile, []command{cluster("^BenchmarkVectors$", s.runs, s.keys)}},
+		{"streams", "", []command{cluster("^BenchmarkStreams$", s.runs, s.keys)}},
+		{"memory", "", []command{cluster("^BenchmarkMemory$", 1, s.keys)}},
+		{"disk", "", []command{cluster("^BenchmarkDiskWrites$/^(keys|rows)$", 1, s.keys)}},
+		{"failover", "", []command{peers("failover", s.failovers)}},
+		{"recovery", "", []command{cluster("^BenchmarkRecovery$", s.runs, 5*s.keys)}},
 	}
 }
