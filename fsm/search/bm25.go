@@ -57,7 +57,7 @@ func score(limit float64, share float32, frequency int64) int64 {
 // log returns the natural logarithm of x >= 1. Unlike math.Log, it rounds alike on all processors.
 func log(x float64) float64 {
 	mantissa, exponent := math.Frexp(x)
-	mantissa, exponent = float64(2*mantissa), exponent-1 //nolint:unconvert // rounds the product
+	mantissa, exponent = float64(2*mantissa), exponent-1
 	z := (mantissa - 1) / (mantissa + 1)
 	sum := 0.0
 	for n := 35.0; n > 0; n -= 2 { // the series of atanh z, for z below 1/3

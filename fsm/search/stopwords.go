@@ -2,6 +2,8 @@ package search
 
 // The stop words of each language: articles, pronouns, question words, auxiliary verbs, and the
 // most frequent prepositions and conjunctions. A query omits them; the index does not.
+//
+//nolint:misspell // not English
 const (
 	arabicStopWords = " في من إلى الى على عن مع و أو او ثم بل لكن أن ان إن لا لم لن ما ماذا متى أين اين كيف لماذا هل هو هي هم أنا انا نحن" +
 		" أنت هذا هذه ذلك تلك الذي التي الذين كان كانت يكون قد كل بعض عند بين حتى إذا اذا "
