@@ -154,6 +154,8 @@ func TestTokenGrants(t *testing.T) {
 		{"POST", "/v1/tx", `{"operations":[{"op":"doc.delete_matching","collection":"c","filter":{"a":1}}]}`, "", "doc/c"},
 		{"POST", "/v1/tx", `{"operations":[{"op":"state.delete","key":"b"}]}`, "", "state/b"},
 		{"POST", "/v1/tx", `{"operations":[{"op":"vector.upsert","collection":"shown","id":"9","vector":[1]}]}`, "", "vector/shown"},
+		{"POST", "/v1/tx", `{"operations":[{"op":"vector.update","collection":"shown","id":"9","meta_patch":{}}]}`, "", "vector/shown"},
+		{"POST", "/v1/doc/shown/search", `{"text":"a","facets":["a"]}`, "doc/shown", ""},
 		{"POST", "/v1/tx", `{"operations":[{"op":"vector.delete_matching","collection":"shown","filters":{"a":1}}]}`, "", "vector/shown"},
 		{"POST", "/v1/tx", `{"operations":[{"op":"vector.delete","collection":"shown","id":"9"}]}`, "", "vector/shown"},
 		{"POST", "/v1/tx", `{"operations":[{"op":"sql.exec","sql":"DELETE FROM hidden"}]}`, "", "sql"},

@@ -349,11 +349,11 @@ func TestReaderIsolation(t *testing.T) {
 	b.delete("c", "a")
 	b.put("c", Point{ID: "b", Vector: []float32{20}}, Point{ID: "d", Vector: []float32{30}})
 	hits, err := r.Search(context.Background(), &Query{Vector: []float32{1}, K: 10, Exact: true})
-	if err != nil || fmt.Sprint(hits) != "[{b 2 } {a 1 }]" {
+	if err != nil || !sameHits(hits, []Hit{{ID: "b", Score: 2}, {ID: "a", Score: 1}}) {
 		t.Errorf("got %v, %v", hits, err)
 	}
 	hits, err = b.reader("c").Search(context.Background(), &Query{Vector: []float32{1}, K: 10})
-	if err != nil || fmt.Sprint(hits) != "[{d 30 } {b 20 }]" {
+	if err != nil || !sameHits(hits, []Hit{{ID: "d", Score: 30}, {ID: "b", Score: 20}}) {
 		t.Errorf("got %v, %v", hits, err)
 	}
 }
