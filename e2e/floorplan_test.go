@@ -64,7 +64,7 @@ var floorPlan = map[string][]string{
 	"fsm/sqltx":       {"fsm/sqlite", "fsm/record", "internal/fault"},
 	"fsm/sqlite":      {"internal/durable", "fsm/record", "internal/fault"},
 	"fsm/state":       {"fsm/filter", "fsm/record", "internal/fault"},
-	"fsm/doc":         {"fsm/cache", "fsm/state", "fsm/filter", "fsm/search", "fsm/record", "internal/fault"},
+	"fsm/doc":         {"fsm/cache", "fsm/state", "fsm/filter", "fsm/search", "fsm/text", "fsm/record", "internal/fault"},
 	"fsm/idempotency": {"fsm/record", "internal/fault"},
 	"fsm/event":       {"internal/durable", "fsm/filter", "fsm/record", "internal/fault"},
 	"fsm/cache":       {},

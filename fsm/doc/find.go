@@ -73,10 +73,10 @@ func (r *Reader) source(i int) filter.Source {
 	return func(row uint32) (id, doc string) { return rows[row].item.Key()[idStart:], rows[row].item.Value() }
 }
 
-// liveRows returns the rows of a segment that exist for the reader.
-func (r *Reader) liveRows(i int) filter.Bitmap {
+// liveRows returns the rows of a segment that exist for the reader, in the memory of dst.
+func (r *Reader) liveRows(dst filter.Bitmap, i int) filter.Bitmap {
 	rows := r.rows(i)
-	live := filter.FullBitmap(uint32(len(rows)))
+	live := filter.FullBitmap(dst, uint32(len(rows)))
 	for w := range live {
 		for mortal := live[w] & r.segments[i].mortal[w].Load(); mortal != 0; mortal &= mortal - 1 {
 			if row := w*64 + bits.TrailingZeros64(mortal); !rows[row].alive(r.offset, r.now) {

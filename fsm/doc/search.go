@@ -2,10 +2,13 @@ package doc
 
 import (
 	"context"
+	"slices"
+	"sync"
 
 	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/search"
 	"github.com/kissvdb/kissvdb/fsm/state"
+	"github.com/kissvdb/kissvdb/fsm/text"
 )
 
 // Search asks for documents by their relevance to a text.
@@ -32,17 +35,24 @@ type Hit struct {
 	Highlights map[string][]search.Range // nil unless they were requested
 }
 
+// bitmapPool reuses the two bitmaps of each segment.
+var bitmapPool = sync.Pool{New: func() any { return new([][2]text.Set) }}
+
 // Search returns the matches with the highest scores, and by id for equal scores. The error is
 // that of search.Run.
 func (r *Reader) Search(ctx context.Context, q *Search) (*Results, error) {
 	segments := make([]search.Segment, len(r.segments))
+	buffers := bitmapPool.Get().(*[][2]text.Set)
+	defer bitmapPool.Put(buffers)
+	*buffers = slices.Grow((*buffers)[:0], len(segments))[:len(segments)]
 	for i, s := range r.segments {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		n, source, live := uint32(len(r.rows(i))), r.source(i), r.liveRows(i)
-		segments[i] = search.Segment{Index: &s.index, Source: source, Rows: n, Live: live, Matches: s.index.Rows(nil, q.Filter, n, source)}
-		segments[i].Matches.And(live)
+		n, source, buffer := uint32(len(r.rows(i))), r.source(i), &(*buffers)[i]
+		live, matches := r.liveRows(buffer[0][:], i), s.index.Rows(buffer[1][:], q.Filter, n, source)
+		matches.And(live)
+		segments[i] = search.Segment{Index: &s.index, Source: source, Rows: n, Live: live, Matches: matches}
 	}
 	run, err := search.Run(ctx, q.Text, segments, r.vocabulary)
 	if err != nil {

@@ -6,9 +6,9 @@ import "math/bits"
 // length are not in it.
 type Bitmap []uint64
 
-// FullBitmap returns the set of all rows below n.
-func FullBitmap(n uint32) Bitmap {
-	b := Bitmap{}.sized(n)
+// FullBitmap returns the set of all rows below n, in dst's memory if it fits.
+func FullBitmap(dst Bitmap, n uint32) Bitmap {
+	b := dst.sized(n)
 	b.fill(0, n)
 	return b
 }

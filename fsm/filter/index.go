@@ -33,11 +33,10 @@ var queryPool = sync.Pool{New: func() any { return new(query) }}
 // fits. A row's document, once the row was below an n, must never change.
 // source is called for the rows that a column does not cover.
 func (x *Index) Rows(dst Bitmap, f *Filter, n uint32, source Source) Bitmap {
-	dst = dst.sized(n)
 	if f == nil {
-		dst.fill(0, n)
-		return dst
+		return FullBitmap(dst, n)
 	}
+	dst = dst.sized(n)
 	q := queryPool.Get().(*query)
 	q.index, q.rows, q.source, q.exact = x, n, source, n
 	q.add(dst, &f.root)

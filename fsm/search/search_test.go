@@ -62,7 +62,7 @@ func (c *collection) search(t testing.TB, q *Query, f *filter.Filter, k int) (a 
 		if len(c.indexes) == len(segments) {
 			c.indexes = append(c.indexes, &filter.Index{Cache: c.cache})
 		}
-		s := Segment{Index: c.indexes[len(segments)], Rows: uint32(len(rows)), Live: filter.FullBitmap(uint32(len(rows)))}
+		s := Segment{Index: c.indexes[len(segments)], Rows: uint32(len(rows)), Live: filter.FullBitmap(nil, uint32(len(rows)))}
 		s.Source = func(i uint32) (id, doc string) { return rows[i].id, rows[i].doc }
 		for i := range rows {
 			if rows[i].dead {
@@ -220,7 +220,7 @@ func TestRefusals(t *testing.T) {
 // TestUncachedLimit searches for all words where the cache has no room.
 func TestUncachedLimit(t *testing.T) {
 	t.Parallel()
-	segment := Segment{Index: &filter.Index{Cache: cache.New()}, Rows: 200, Live: filter.FullBitmap(200), Matches: filter.FullBitmap(200)}
+	segment := Segment{Index: &filter.Index{Cache: cache.New()}, Rows: 200, Live: filter.FullBitmap(nil, 200), Matches: filter.FullBitmap(nil, 200)}
 	segment.Index.Cache.SetLimit(0)
 	segment.Source = func(row uint32) (id, doc string) {
 		return "", fmt.Sprintf(`"a%d%s"`, row, strings.Repeat("0", 64<<10))

@@ -10,12 +10,10 @@ import (
 
 // window is up to text.WindowRows rows of a segment. A search works on one at a time.
 type window struct {
-	segment int
-	first   uint32        // its first row in the segment
-	blocks  []text.Blocks // of each field
-	live    text.Set
-	matches filter.Bitmap // its part of Segment.Matches
-	scored  text.Set      // the rows with a clause that counts
+	segment       int
+	first         uint32        // its first row in the segment
+	blocks        []text.Blocks // of each field
+	live, matches filter.Bitmap // its parts of Segment.Live and Segment.Matches
 }
 
 // run is adjacent terms of a block that stand for a clause.
@@ -58,7 +56,7 @@ func (s *Search) load(ctx context.Context) error {
 				}
 				w := &windows[row/text.WindowRows]
 				w.blocks[f], row = append(w.blocks[f], b), b.End
-				s.statistics.fields[f].add(b.Total(&w.live))
+				s.statistics.fields[f].add(b.Total(w.live))
 			}
 			if err := ctx.Err(); err != nil {
 				return err
@@ -74,8 +72,8 @@ func (s *Search) addWindows(i int) []window {
 	s.statistics.rows += segment.Live.Count()
 	for first := uint32(0); first < segment.Rows; first += text.WindowRows {
 		w := window{segment: i, first: first, blocks: make([]text.Blocks, len(s.query.fields))}
-		n := copy(w.live[:], segment.Live[first/64:])
-		w.matches = segment.Matches[first/64:][:n]
+		from, to := first/64, (min(first+text.WindowRows, segment.Rows)+63)/64
+		w.live, w.matches = segment.Live[from:to], segment.Matches[from:to]
 		s.windows = append(s.windows, w)
 	}
 	return s.windows[before:]
@@ -97,11 +95,8 @@ func (s *Search) lookUp(c *clause) {
 		}
 		var rows text.Set
 		c.addRows(&rows, i)
-		bitmap(&rows).And(w.live[:])
+		bitmap(&rows).And(w.live)
 		c.rows += bitmap(&rows).Count()
-		if c.count > 0 {
-			bitmap(&w.scored).Or(rows[:])
-		}
 	}
 }
 
@@ -146,7 +141,13 @@ func (c *clause) addRows(dst *text.Set, window int) {
 func (s *Search) match(ctx context.Context, window int) error {
 	w := &s.windows[window]
 	if s.query.ranks {
-		w.matches.And(w.scored[:])
+		var scored text.Set
+		for i := range s.clauses {
+			if c := &s.clauses[i]; c.count > 0 {
+				c.addRows(&scored, window)
+			}
+		}
+		w.matches.And(scored[:])
 	}
 	for i := range s.query.phrases {
 		p := &s.query.phrases[i]

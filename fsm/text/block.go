@@ -1,6 +1,7 @@
 package text
 
 import (
+	"encoding/binary"
 	"iter"
 	"math/bits"
 	"slices"
@@ -72,12 +73,17 @@ func (b *Block) Postings(i int) []Posting {
 // Length returns the length of the text of a row in the window.
 func (b *Block) Length(row uint32) uint32 { return b.lengths[row-b.First%WindowRows] }
 
-// Total returns the sum of the lengths of some rows, and how many of them have a word.
-func (b *Block) Total(rows *Set) (length, nonEmpty uint64) {
+// Total returns the sum of the lengths of some rows, and how many of them have a word. rows is the
+// beginning of a Set.
+func (b *Block) Total(rows []uint64) (length, nonEmpty uint64) {
 	length, nonEmpty = b.length, b.nonEmpty
 	first := b.First % WindowRows
-	for i, word := range rows {
-		for absent := ^word; absent != 0; absent &= absent - 1 {
+	for i := int(first / 64); i*64 < int(first)+len(b.lengths); i++ {
+		absent := ^uint64(0)
+		if i < len(rows) {
+			absent = ^rows[i]
+		}
+		for ; absent != 0; absent &= absent - 1 {
 			at := uint32(i*64+bits.TrailingZeros64(absent)) - first
 			if at < uint32(len(b.lengths)) && b.lengths[at] > 0 {
 				length, nonEmpty = length-uint64(b.lengths[at]), nonEmpty-1
@@ -100,11 +106,10 @@ func (b *Block) Search(term string) int {
 }
 
 // abbreviate returns the first eight bytes of a term as a number that sorts like them.
-func abbreviate(term string) (key uint64) {
-	for i := range min(8, len(term)) {
-		key |= uint64(term[i]) << (56 - 8*i)
-	}
-	return key
+func abbreviate(term string) uint64 {
+	var first [8]byte
+	copy(first[:], term)
+	return binary.BigEndian.Uint64(first[:])
 }
 
 // Word returns the range of the terms of a word, or of all words that begin with it.

@@ -1,8 +1,8 @@
 package text
 
 import (
-	"cmp"
 	"hash/maphash"
+	"math/bits"
 	"slices"
 	"strings"
 	"sync"
@@ -14,6 +14,8 @@ const (
 	// termBytes and occurrenceBytes are the memory of a builder for each, with spare capacity.
 	termBytes       = 48
 	occurrenceBytes = 10
+	// slotsPerRow is the initial size of the hash table for each row, a power of two.
+	slotsPerRow = 64
 )
 
 // Builder collects the terms of the rows of a block.
@@ -30,6 +32,9 @@ type Builder struct {
 	text        []byte // of all terms
 	terms       []builderTerm
 	occurrences []occurrence
+
+	// Buffers of pack.
+	order, spare []sortedTerm
 }
 
 type slot struct {
@@ -64,8 +69,9 @@ func build(first, end uint32, maxBytes int, add func(b *Builder, row uint32), ke
 	b := builders.Get().(*Builder)
 	b.keep, b.lengths = keep, b.lengths[:0]
 	b.text, b.terms, b.occurrences = b.text[:0], b.terms[:0], b.occurrences[:0]
-	b.slots = append(b.slots[:0], make([]slot, 64)...)
-	for row := first; row < min(end, windowEnd(first)) && b.size() < maxBytes; row++ {
+	end = min(end, windowEnd(first))
+	b.resize(min(slotsPerRow<<bits.Len32(end-first-1), 1<<(bits.Len(uint(maxBytes/termBytes))-1)))
+	for row := first; row < end && b.size() < maxBytes; row++ {
 		b.row, b.lengths = row%WindowRows, append(b.lengths, 0)
 		add(b, row)
 	}
@@ -107,7 +113,7 @@ func (b *Builder) AddTerm(term string) {
 	t.postings, t.last, t.row = t.postings+1, uint32(len(b.occurrences)), b.row
 	b.occurrences = append(b.occurrences, occurrence{s.term - 1, Posting(b.row * maxFrequency)})
 	if 2*len(b.terms) > len(b.slots) {
-		b.rehash()
+		b.resize(2 * len(b.slots))
 	}
 }
 
@@ -122,8 +128,9 @@ func (b *Builder) find(hash uint32, term string) *slot {
 
 func (b *Builder) term(i uint32) string { return view(b.text[b.terms[i].from:b.terms[i].to]) }
 
-func (b *Builder) rehash() {
-	b.slots = append(b.slots[:0], make([]slot, 4*len(b.slots))...)
+// resize gives the hash table n slots, a power of two.
+func (b *Builder) resize(n int) {
+	b.slots = append(b.slots[:0], make([]slot, n)...)
 	for i := range uint32(len(b.terms)) {
 		hash := uint32(maphash.String(b.seed, b.term(i)))
 		*b.find(hash, b.term(i)) = slot{hash, i + 1}
@@ -142,19 +149,20 @@ func (b *Builder) pack(first uint32) *Block {
 	}
 	var text strings.Builder
 	text.Grow(len(b.text))
-	next := make([]uint32, len(b.terms)) // where the next posting of each term goes
-	for i, t := range b.sorted() {
+	for i, sorted := range b.sorted() {
 		if i%sampleTerms == 0 {
-			block.samples = append(block.samples, t.key)
+			block.samples = append(block.samples, sorted.key)
 		}
-		text.WriteString(b.term(t.term))
-		next[t.term] = block.starts[i].postings
-		block.starts = append(block.starts, start{uint32(text.Len()), next[t.term] + b.terms[t.term].postings})
+		text.WriteString(b.term(sorted.term))
+		t := &b.terms[sorted.term]
+		t.last = block.starts[i].postings // from here on, where its next posting goes
+		block.starts = append(block.starts, start{uint32(text.Len()), t.last + t.postings})
 	}
 	block.text = text.String()
 	for _, o := range b.occurrences {
-		block.postings[next[o.term]] = o.posting
-		next[o.term]++
+		t := &b.terms[o.term]
+		block.postings[t.last] = o.posting
+		t.last++
 	}
 	for i := range block.Terms() {
 		if postings := block.Postings(i); len(postings) >= denseRows {
@@ -170,17 +178,36 @@ type sortedTerm struct {
 	term uint32
 }
 
-// sorted returns the terms in byte order.
+// sorted returns the terms in byte order. It sorts their abbreviations by radix, and compares
+// terms only where those are equal.
 func (b *Builder) sorted() []sortedTerm {
-	all := make([]sortedTerm, len(b.terms))
-	for i := range all {
-		all[i] = sortedTerm{abbreviate(b.term(uint32(i))), uint32(i)}
+	b.order = b.order[:0]
+	for i := range uint32(len(b.terms)) {
+		b.order = append(b.order, sortedTerm{abbreviate(b.term(i)), i})
 	}
-	slices.SortFunc(all, func(x, y sortedTerm) int {
-		if x.key != y.key {
-			return cmp.Compare(x.key, y.key)
+	b.spare = append(b.spare[:0], b.order...)
+	for shift := 0; shift < 64; shift += 8 {
+		var next [256]uint32
+		for _, t := range b.order {
+			next[byte(t.key>>shift)]++
 		}
-		return strings.Compare(b.term(x.term), b.term(y.term))
-	})
-	return all
+		sum := uint32(0)
+		for digit, count := range next {
+			next[digit], sum = sum, sum+count
+		}
+		for _, t := range b.order {
+			b.spare[next[byte(t.key>>shift)]] = t
+			next[byte(t.key>>shift)]++
+		}
+		b.order, b.spare = b.spare, b.order
+	}
+	for from, to := 0, 0; from < len(b.order); from = to {
+		for to++; to < len(b.order) && b.order[to].key == b.order[from].key; {
+			to++
+		}
+		if to-from > 1 {
+			slices.SortFunc(b.order[from:to], func(x, y sortedTerm) int { return strings.Compare(b.term(x.term), b.term(y.term)) })
+		}
+	}
+	return b.order
 }

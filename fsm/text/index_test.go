@@ -2,6 +2,7 @@ package text
 
 import (
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -39,6 +40,7 @@ func TestSmallBlocks(t *testing.T) {
 	c := cache.New()
 	c.SetLimit(limit)
 	var x Index
+	defer runtime.KeepAlive(&x) // or its entry leaves the cache
 	blocks := x.Blocks(c, "", rows, func(b *Builder, row uint32) {
 		b.AddText(fmt.Sprint("sameprefix", row, strings.Repeat(" often", int(row%40))))
 	})

@@ -46,7 +46,7 @@ func (s *search) fused(ctx context.Context, k int) ([]scored, error) {
 // relevant returns up to k rows whose metadata is most relevant to the text of the query.
 func (s *search) relevant(ctx context.Context, k int) ([]textsearch.Hit, error) {
 	r := s.reader
-	live := filter.FullBitmap(r.rows)
+	live := filter.FullBitmap(nil, r.rows)
 	if s.anyDead() {
 		for row := range r.rows {
 			if !r.alive(row) {
