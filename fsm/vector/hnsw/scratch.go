@@ -19,8 +19,10 @@ const (
 	// upperBeam is beam above the lowest layer, where the codes are more often in the cache.
 	upperBeam = 2
 
-	// entryPoints is how many nodes a search of the lowest layer starts from.
-	entryPoints = 8
+	// entryPoints is how many nodes a search of the lowest layer starts from at most. A narrow
+	// search has fewer, because finding them would take a third of its time.
+	entryPoints     = 8
+	efPerEntryPoint = 6
 
 	// batch is how many nodes are scored at a time at most.
 	batch = beam * maxWidth

@@ -40,7 +40,7 @@ func (g *Graph) Search(s *Search, dst []Candidate) (found []Candidate, done bool
 	sc := g.scratch.Get().(*scratch)
 	defer g.release(sc)
 	g.quantizer.Query(&sc.query, s.Vector)
-	from := g.entryPoints(sc)
+	from := g.entryPoints(sc, s.Ef)
 	if s.Admit == nil && s.Budget == 0 && g.noTombstones && g.duplicates == nil {
 		g.walk(sc, g.layers[0], from, s.Ef)
 		return g.candidates(sc, &sc.pool, dst), true

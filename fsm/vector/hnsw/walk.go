@@ -50,12 +50,12 @@ func (g *Graph) greedy(s *scratch, l *layer, position uint32) uint32 {
 
 // entryPoints returns the nodes from which a search of the lowest layer starts: the
 // best ones of the layer above. A single one could be on the wrong side of a gap.
-func (g *Graph) entryPoints(s *scratch) []uint32 {
+func (g *Graph) entryPoints(s *scratch, ef int) []uint32 {
 	if len(g.layers) == 1 {
 		return append(s.entryPoints[:0], g.entry)
 	}
 	l := g.layers[1]
-	g.walk(s, l, []uint32{g.descend(s, 1)}, entryPoints)
+	g.walk(s, l, []uint32{g.descend(s, 1)}, min(entryPoints, 1+ef/efPerEntryPoint))
 	nodes := s.entryPoints[:0]
 	for _, e := range s.pool.entries {
 		nodes = append(nodes, l.nodes[positionOf(e)])
