@@ -48,6 +48,14 @@ func startCluster(t *testing.T, n int, tune func(*Config)) *testCluster {
 	for _, p := range c.peers {
 		c.start(p.ID, nil)
 	}
+	if n == 1 {
+		return c
+	}
+	for id, node := range c.nodes { // one that stops earlier has to join like a new node
+		eventually(t, id+" is a founder", func() bool {
+			return node.Self.Confirmed() && !node.identity.State().Fresh && node.Status().Cluster != ""
+		})
+	}
 	return c
 }
 

@@ -160,9 +160,6 @@ func TestVoterDemotesItself(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)
 	propose(t, c.leader(), "1")
-	for id, n := range c.nodes { // until then, only their list of peers identifies the cluster
-		eventually(t, id+" knows its cluster", func() bool { return n.Status().Cluster != "" })
-	}
 	replica := func(cfg *Config) {
 		for _, p := range cfg.Cluster.Peers {
 			if p.ID != cfg.ID {
