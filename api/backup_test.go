@@ -16,7 +16,6 @@ import (
 
 // TestLongBackup: a backup may take longer than a request.
 func TestLongBackup(t *testing.T) {
-	t.Parallel()
 	n := openNodeWith(t, node.Config{Dir: t.TempDir()})
 	f := newFixtureOn(t, n, func(cfg *Config) { cfg.RequestTimeout = time.Millisecond })
 	for method, read := range map[string]func(io.Reader) (*archive.Backup, error){"GET": archive.Read, "POST": archive.ReadChanges} {

@@ -91,7 +91,6 @@ func (zeros) Read(b []byte) (int, error) { clear(b); return len(b), nil }
 // TestBodyThatDoesNotArrive checks every kind of route: also one that reads no
 // body must not be held by a client that promised one.
 func TestBodyThatDoesNotArrive(t *testing.T) {
-	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.RequestTimeout = 100 * time.Millisecond })
 	for _, c := range []struct {
 		line   string
@@ -220,7 +219,6 @@ func TestLargeBodiesShareQuota(t *testing.T) {
 
 // TestBodyQuotaTimeout: a request that waits too long for memory is refused.
 func TestBodyQuotaTimeout(t *testing.T) {
-	t.Parallel()
 	f := newFixture(t, func(cfg *Config) {
 		cfg.MaxBodyBytes, cfg.BodyMemory, cfg.RequestTimeout = 4<<20, 3<<20, 200*time.Millisecond
 	})

@@ -316,7 +316,6 @@ func TestDocWritersShareAValue(t *testing.T) {
 
 // TestDocExpires sees a document leave the index by itself, with its event.
 func TestDocExpires(t *testing.T) {
-	t.Parallel()
 	f := newFixture(t, nil)
 	f.put("/v1/doc/c/1?ttl_ms=50", `{"a":"x"}`)
 	eventually(t, func() bool { return f.node.Offset() == 2 })

@@ -282,7 +282,6 @@ func TestStreamForeignID(t *testing.T) {
 }
 
 func TestStreamKeepalive(t *testing.T) {
-	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.Keepalive = 50 * time.Millisecond })
 	f.put("/v1/state/k", `{"value":1}`)
 	l := f.listen("/v1/stream", nil)
@@ -300,7 +299,6 @@ func TestStreamKeepalive(t *testing.T) {
 }
 
 func TestStreamProgress(t *testing.T) {
-	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.Keepalive = 50 * time.Millisecond })
 	empty := f.listen("/v1/stream?progress=1", nil)
 	cluster := f.node.ClusterID()
@@ -371,7 +369,6 @@ func TestStreamEndsOnDrain(t *testing.T) {
 // TestStreamWaits: a stream that cannot begin yet answers 200, is kept alive, and
 // is aborted when it has waited for as long as a request may take.
 func TestStreamWaits(t *testing.T) {
-	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.Keepalive, c.RequestTimeout = 20*time.Millisecond, 500*time.Millisecond })
 	f.putDirectly("k", "1")
 	late := f.listen("/v1/stream?min_offset=2&since=1", nil)
@@ -391,7 +388,6 @@ func TestStreamWaits(t *testing.T) {
 // TestStreamOfStuckClient has a client that never reads: it must cost the
 // writers nothing, and neither a drain nor the write deadline may wait for it.
 func TestStreamOfStuckClient(t *testing.T) {
-	t.Parallel()
 	for _, c := range []struct {
 		name    string
 		timeout time.Duration
@@ -422,7 +418,6 @@ func TestStreamOfStuckClient(t *testing.T) {
 
 // TestStreamOutlivesTheRequestTimeout keeps one open well beyond it.
 func TestStreamOutlivesTheRequestTimeout(t *testing.T) {
-	t.Parallel()
 	f := newFixture(t, func(c *Config) { c.RequestTimeout, c.Keepalive = 50*time.Millisecond, 30*time.Millisecond })
 	l := f.listen("/v1/stream", nil)
 	for start := time.Now(); time.Since(start) < 400*time.Millisecond; {
