@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -119,9 +120,11 @@ func TestCheckBusyLog(t *testing.T) {
 			first += 3
 		}
 	}
-	for since := checks.Load(); checks.Load() < since+2; {
-		must(t, s.Log.StoreLog(&raft.Log{Index: last + 1, Term: last + 1, Data: []byte("easy to find")}))
-		last++
+	for since := checks.Load(); checks.Load() < since+2 && len(done) == 0; runtime.Gosched() {
+		if last < 1000 { // where a sync is free, the log would outgrow the checks
+			last++
+			must(t, s.Log.StoreLog(&raft.Log{Index: last, Term: last, Data: []byte("easy to find")}))
+		}
 	}
 	close(stop)
 	must(t, <-done)
