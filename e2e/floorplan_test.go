@@ -93,7 +93,7 @@ var floorPlan = map[string][]string{
 	"e2e/corpus":       {},
 	"e2e/disk":         {},
 	"e2e/simnet":       {},
-	"e2e/chaos":        {"api/access", "e2e", "e2e/simnet", "replication/failpoint", "replication/peer", "internal/ports", "internal/testenv", "e2e/check", "e2e/disk", "cmd/kissvdb/authority", "api", "api/client", "node", "node/archive", "node/offline", "replication/replay", "fsm", "fsm/event"},
+	"e2e/chaos":        {"api/access", "e2e", "e2e/simnet", "replication/failpoint", "replication/identity", "replication/peer", "internal/ports", "internal/testenv", "e2e/check", "e2e/disk", "cmd/kissvdb/authority", "api", "api/client", "node", "node/archive", "node/offline", "replication/replay", "fsm", "fsm/event"},
 
 	"e2e/benchmarks": {},
 	"e2e/compose":    {"api/client"},

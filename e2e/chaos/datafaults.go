@@ -18,11 +18,10 @@ import (
 )
 
 // oldCopy starts a node on an older copy of its directory.
-func oldCopy(_ *cluster, p *member, r *rand.Rand) error {
+func oldCopy(c *cluster, p *member, r *rand.Rand) error {
 	old := p.config.Dir + ".old"
 	defer os.RemoveAll(old)
-	err := restartAfter(p, r, p.kill, func() error { return os.CopyFS(old, os.DirFS(p.config.Dir)) })
-	if err != nil {
+	if err := takeCopy(c, p, r, old); err != nil {
 		return err
 	}
 	linger(r)
@@ -83,7 +82,7 @@ func corruptFile(dir string, corrupt func([]byte, *rand.Rand) []byte, r *rand.Ra
 func amnesia(c *cluster, p *member, r *rand.Rand) error {
 	old := p.config.Dir + ".old"
 	defer os.RemoveAll(old)
-	if err := restartAfter(p, r, p.kill, func() error { return os.CopyFS(old, os.DirFS(p.config.Dir)) }); err != nil {
+	if err := takeCopy(c, p, r, old); err != nil {
 		return err
 	}
 	return loseWrites(c, p, r, p.kill, choose(r, p.wipe, func() error { return replaceDir(p.config.Dir, old) }))

@@ -11,7 +11,7 @@
 //	run.go, verify.go, report.go      a run, the checks at its end, and its result
 //	work.go, clients.go               the clients; readers.go and viewer.go follow the stream
 //	ledger.go, transaction.go         their transfers between accounts, and SQL transactions
-//	faults.go, datafaults.go          faults; also members.go and restore.go
+//	faults.go, datafaults.go          faults; also copy.go, members.go and restore.go
 //	cluster.go, member.go, node.go    the nodes; links.go is the network between them
 //	process.go, disks.go              nodes as processes, on disks that can lose data
 //	seeds.go, simulation.go           simulated runs, one process for each seed
