@@ -56,7 +56,7 @@ const (
 //	5: the filter of KindDocDelete and KindVectorDeleteMatching may have $text
 //	6: KindVersioned, StatePut.KeepTTL, StatePut.IfExists
 //	7: KindSQLExpect, KindSQLBegin, KindSQLStep, KindSQLAdvance, KindQueued, KindSelection,
-//	   KindVectorPatch, DocDelete.Step, Entry.Lag, the metric Euclidean
+//	   KindVectorPatch, DocDelete.Step, DocDelete.ID, Entry.Lag, the metric Euclidean
 const Format = 7
 
 // FormatCaptureRowChanges is the format of KindCaptureRowChanges.
