@@ -137,11 +137,11 @@ func TestFoundersAgreeOnTheList(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
 	c.start("n3", nil)
-	for _, id := range []string{"n1", "n2"} {
-		c.start(id, func(cfg *Config) { cfg.Cluster.Peers = c.peers[:2] })
-	}
-	expectWaits(t, c.nodes["n3"], "has another list")
+	shortList := func(cfg *Config) { cfg.Cluster.Peers = c.peers[:2] }
+	c.start("n1", shortList)
+	expectWaits(t, c.nodes["n3"], "n1 has another list")
 	// n1 and n2 need nobody else; n3 then joins them.
+	c.start("n2", shortList)
 	eventually(t, "n3 to be a voter", func() bool { return c.nodes["n3"].Status().Settled })
 	propose(t, c.nodes["n3"], "1")
 	c.sameTapes(1)
