@@ -1426,6 +1426,10 @@ paths:
         With a `Last-Event-ID` it resumes; where a `gap` would come, another `snapshot` does. Keys are shown as `state_updated`, vectors as
         `vector_upserted`.
 
+        With `limit`, the view has only the first documents of a collection, and each `state_updated` has their `position`. Changes come in
+        groups without ids: deletions, updates by ascending position, and then `progress` with the offset at which the view equals a find.
+        Every resume begins with a snapshot.
+
         A `Last-Event-ID` that is not a number is ignored. REQUEST_TIMEOUT_SECS does not end a stream.
 
         With a token, the stream has only what the token may read; a `collection` or `tables` that it may not read is a 403. When the token
@@ -1481,6 +1485,14 @@ paths:
           in: query
           description: 1 = begin with what there is. Not together with `since`.
           schema: {type: string, enum: ["0", "1"], default: "0"}
+        - name: limit
+          in: query
+          description: With `snapshot=1` and `collection`, the number of documents in the view, at most MAX_DOC_FIND. Not together with `types`, `key_prefix` or `tables`.
+          schema: {type: integer, minimum: 1}
+        - name: sort
+          in: query
+          description: With `limit`, the order as in a find, but not by `$score`. Paths separated by commas, or a JSON array. By default, by id.
+          schema: {type: string}
         - name: progress
           in: query
           description: 1 = also send `hello`, `caught_up` and `progress`.
@@ -1539,6 +1551,12 @@ paths:
         - name: prefix
           in: query
           description: The same as key_prefix.
+          schema: {type: string}
+        - name: limit
+          in: query
+          schema: {type: integer, minimum: 1}
+        - name: sort
+          in: query
           schema: {type: string}
         - name: filter
           in: query
@@ -3871,6 +3889,7 @@ components:
                 key: {type: string}
                 revision: {type: integer, minimum: 1}
                 value: {nullable: true}
+                position: {type: integer, minimum: 0, description: 'In a view with `limit`, the index of the document after its group.'}
             - type: object
               required: [key, reason]
               x-closed: true

@@ -12,7 +12,7 @@ func (h *handlers) routes() []*route {
 	withSQL := requires(h.sql.db.CheckEnabled)
 	putParams := params("ttl_ms", "keep_ttl", "if_revision")
 	streamParams := params("since", "types", "key_prefix", "prefix", "collection", "progress", "lastEventId", "access_token",
-		"snapshot", "filter", "filters", "tables")
+		"snapshot", "filter", "filters", "tables", "sort", "limit")
 	data := []*route{
 		get("/v1/state", h.keys.list, perItem, params("prefix", "key_prefix", "limit", "after")),
 		get("/v1/state/{key}", h.keys.get, reads("state/{key}")),

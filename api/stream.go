@@ -47,8 +47,9 @@ type stream struct {
 
 	bearer   bearer
 	filter   event.Filter
-	live     bool // it begins with a snapshot, and sends another one instead of a gap
-	progress bool // the client requests hello, caught_up and progress
+	live     bool          // it begins with a snapshot, and sends another one instead of a gap
+	progress bool          // the client requests hello, caught_up and progress
+	window   *streamWindow // nil = a live view has all that the filter selects
 
 	events     *event.Subscription // nil = a snapshot is due
 	tx         txBoundary
@@ -98,14 +99,14 @@ func (s *stream) open(ctx context.Context, from streamStart, level node.Read) er
 	if err := s.out.flush(hello); err != nil {
 		return err
 	}
-	if err := s.await(wait, level, from.snapshot); err != nil || from.snapshot {
+	if err := s.await(wait, level, from.snapshot || s.window != nil); err != nil || from.snapshot {
 		return err
 	}
 	if from.oldest {
 		from.after = s.log.Oldest() - 1
 	}
 	after, known, err := s.locate(wait, from.after)
-	if err != nil || !known && s.live {
+	if err != nil || !known && s.live || s.window != nil {
 		return err
 	}
 	if !known {
@@ -187,11 +188,19 @@ func (s *stream) finishTransaction(ctx context.Context, after uint64) (uint64, e
 	return rest.Last, s.send(rest)
 }
 
+// snapshot returns what the filter selects now, of what the bearer may read.
+func (s *stream) snapshot() *node.LiveSnapshot {
+	return s.source.LiveSnapshot(&s.filter, node.LiveReader{Keys: s.bearer.token.Keys(), Sees: s.bearer.mayReadEvent})
+}
+
 // sendSnapshot sends everything that the filter selects now, and subscribes to the events
 // after it. Only the end of the snapshot has an id: a client that loses the connection
 // before it starts again.
 func (s *stream) sendSnapshot(ctx context.Context) error {
-	snapshot := s.source.LiveSnapshot(&s.filter, node.LiveReader{Keys: s.bearer.token.Keys(), Sees: s.bearer.mayReadEvent})
+	if s.window != nil {
+		return s.sendWindow(ctx)
+	}
+	snapshot := s.snapshot()
 	pooled := frameBuffers.Get().(*[frameBuffer]byte)
 	defer frameBuffers.Put(pooled)
 	buf := appendEvent(pooled[:0], "snapshot", offsetData{snapshot.Offset}, "id:")
@@ -233,7 +242,12 @@ func (s *stream) deliver(ctx context.Context) error {
 		if err := s.missingKey(); err != nil {
 			return err // the cluster has started to require a key
 		}
-		if err := s.send(batch); err != nil {
+		if s.window != nil {
+			err = s.advanceWindow(ctx, batch)
+		} else {
+			err = s.send(batch)
+		}
+		if err != nil {
 			return err
 		}
 		if err := s.reportCaughtUp(); err != nil {

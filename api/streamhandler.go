@@ -39,6 +39,9 @@ func (h *streamHandler) serve(w *response, r *request) (err error) {
 	if s.live, err = r.query.flag("snapshot"); err != nil {
 		return err
 	}
+	if err := s.parseWindow(r, h.limits); err != nil {
+		return err
+	}
 	from, err := parseStart(r.Request, r.query, s.live)
 	if err != nil {
 		return err

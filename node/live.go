@@ -20,7 +20,7 @@ const pageItems = 4096
 type LiveSnapshot struct {
 	Offset uint64
 
-	onError func(error) error // reports damaged data
+	n       *Node
 	filter  *event.Filter
 	reader  LiveReader
 	now     int64
@@ -38,7 +38,7 @@ type LiveReader struct {
 // LiveSnapshot returns the store as the filter selects it for a reader. Reading it does
 // not block writes.
 func (n *Node) LiveSnapshot(f *event.Filter, reader LiveReader) *LiveSnapshot {
-	s := &LiveSnapshot{onError: n.Integrity.reportDamage, filter: f, reader: reader}
+	s := &LiveSnapshot{n: n, filter: f, reader: reader}
 	n.fsm.View(func(v *fsm.View) {
 		s.Offset, s.now = v.Offset, v.Time
 		collection := f.Collection()
@@ -136,7 +136,7 @@ func (s *LiveSnapshot) eachPoint(r *vector.Reader, emit func(record.Event) bool)
 	}
 	for p := range r.Points(s.filter.Content()) {
 		if err := p.Load(); err != nil {
-			return false, s.onError(err)
+			return false, s.n.Integrity.reportDamage(err)
 		}
 		e := record.Event{Type: written, Collection: name, ID: []byte(p.ID), Meta: []byte(p.Meta), Vector: record.AppendVector(nil, p.Vector), ExpiresAt: p.ExpiresAt}
 		if !emit(e) {

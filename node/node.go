@@ -11,7 +11,7 @@
 //	state.go, doc.go, docindex.go  keys and documents
 //	vector.go, sql.go, tx.go       vectors, SQL, and transactions over all models
 //	sqltx.go                       SQL transactions over several requests
-//	event.go, live.go              the event log, and snapshots for streams
+//	event.go, live.go, window.go   the event log; snapshots and the first documents for streams
 //	checksum.go, log.go            checksums of the store; statistics of the Raft log
 //
 // All else is done by parts that own their state and do not refer to Node:

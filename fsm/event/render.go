@@ -47,6 +47,14 @@ func (e *Event) AppendItem(dst []byte) []byte {
 	return e.appendData(append(append(dst, "event: "...), e.Type.String()...))
 }
 
+// AppendItemAt is AppendItem with the item's position in a view as the last member of data.
+func (e *Event) AppendItemAt(dst []byte, position int) []byte {
+	const end = "}}\n\n"
+	dst = e.AppendItem(dst)
+	dst = append(dst[:len(dst)-len(end)], `,"position":`...)
+	return append(strconv.AppendInt(dst, int64(position), 10), end...)
+}
+
 func (e *Event) appendData(dst []byte) []byte {
 	dst = append(dst, "\ndata: "...)
 	dst = e.appendJSON(dst)

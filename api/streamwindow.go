@@ -1,0 +1,129 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/fsm/event"
+	"github.com/kissvdb/kissvdb/fsm/filter"
+	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/node"
+)
+
+// streamWindow limits a live view to its first documents in an order.
+type streamWindow struct {
+	sort  *filter.Sort // nil = by id
+	limit int
+	rows  *node.Window // since the last snapshot
+}
+
+// parseWindow sets s.window if the request asks for one.
+func (s *stream) parseWindow(r *request, l *limits) error {
+	order, sorted := r.query.get("sort")
+	limit, err := r.query.optionalUint("limit")
+	if _, limited := r.query.get("limit"); !sorted && (!limited || !s.live) {
+		if limited {
+			r.names.ignore("limit") // plain streams have always accepted it
+		}
+		return nil
+	}
+	switch {
+	case err != nil:
+		return err
+	case !s.live || s.filter.Collection() == "":
+		return fault.New(fault.InvalidArgument, "sort and limit select the first documents of a live view: they need snapshot=1 and collection")
+	case !limit.Set:
+		return fault.New(fault.InvalidArgument, "sort needs limit, the number of documents in the view")
+	case limit.Value == 0 || limit.Value > uint64(l.findDocs):
+		return fault.New(fault.InvalidArgument, "limit must be from 1 to %d (MAX_DOC_FIND), not %d", l.findDocs, limit.Value)
+	}
+	for _, name := range []string{"types", "key_prefix", "prefix", "tables"} {
+		if _, given := r.query.get(name); given {
+			return fault.New(fault.InvalidArgument, "a view with limit takes no %s: select its documents with filter", name)
+		}
+	}
+	s.window = &streamWindow{limit: int(limit.Value)}
+	if sorted {
+		if s.window.sort, err = parseSortParam(order); err != nil {
+			return err
+		}
+	}
+	if err := s.bearer.checkRead(access.Documents(s.filter.Collection())); err != nil {
+		return err
+	}
+	if s.snapshot().HasOnlyVectors(r.Context()) {
+		return fault.New(fault.InvalidArgument, "sort and limit are for documents, and %s has only vectors", s.filter.Collection())
+	}
+	return nil
+}
+
+// parseSortParam parses paths that are separated by commas, or a JSON array as in a find.
+func parseSortParam(text string) (*filter.Sort, error) {
+	paths := strings.Split(text, ",")
+	for i := range paths {
+		paths[i] = strings.TrimSpace(paths[i])
+	}
+	if strings.HasPrefix(paths[0], "[") || strings.HasPrefix(paths[0], `"`) {
+		v, err := parseJSON([]byte(text))
+		if err == nil {
+			paths, err = decodeStrings(v)
+		}
+		if err != nil {
+			return nil, fault.New(fault.InvalidArgument, "sort must be paths separated by commas, or a JSON array of them, not %s", clip(text))
+		}
+	}
+	for _, path := range paths {
+		if strings.TrimPrefix(path, "-") == filter.ByScore[1:] {
+			return nil, fault.New(fault.InvalidArgument, "a live view cannot sort by $score")
+		}
+	}
+	return filter.ParseSort(paths)
+}
+
+// sendWindow is sendSnapshot for a view with a window.
+func (s *stream) sendWindow(ctx context.Context) error {
+	rows, all, err := s.snapshot().Window(ctx, s.window.sort, s.window.limit)
+	if err != nil {
+		return err
+	}
+	s.window.rows, s.catchingUp = rows, false
+	s.events = s.log.Subscribe(all.Offset, s.filter)
+	return s.sendGroup(appendEvent(nil, "snapshot", offsetData{all.Offset}, "id:"), all,
+		appendEvent(nil, "caught_up", caughtUpData{all.Offset}, idField(all.Offset)))
+}
+
+// advanceWindow is send for a view with a window.
+func (s *stream) advanceWindow(ctx context.Context, batch event.Batch) error {
+	group, err := s.window.rows.Advance(context.WithoutCancel(ctx), batch) // ctx ends for each heartbeat
+	if offset := s.window.rows.Offset(); offset > batch.Last {
+		behind := s.events // a find has overtaken it
+		s.events = s.log.Subscribe(offset, s.filter)
+		behind.Close()
+	}
+	if err != nil || group == nil {
+		return err
+	}
+	return s.sendGroup(nil, group, appendProgress(nil, group.Offset))
+}
+
+// sendGroup sends the events of a group between two others.
+func (s *stream) sendGroup(first []byte, g *node.Group, last []byte) error {
+	pooled := frameBuffers.Get().(*[frameBuffer]byte)
+	defer frameBuffers.Put(pooled)
+	buf := append(pooled[:0], first...)
+	for _, e := range g.Deleted {
+		buf = e.AppendItem(buf)
+	}
+	for _, e := range g.Updated {
+		if len(buf) >= frameBuffer/2 {
+			if err := errors.Join(s.missingKey(), s.out.write(buf)); err != nil {
+				return err
+			}
+			buf = buf[:0]
+		}
+		buf = e.AppendItemAt(buf, e.Position)
+	}
+	return s.out.flush(append(buf, last...))
+}
