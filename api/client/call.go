@@ -47,7 +47,26 @@ func (c *Client) do(ctx context.Context, r *request, into any) error {
 	if err != nil || into == nil {
 		return err
 	}
-	if err = json.Unmarshal(res.body, into); err == nil {
+	return res.decode(r, into)
+}
+
+// post is like do for a POST request with a body, at the path of segments.
+func (c *Client) post(ctx context.Context, k kind, body, into any, segments ...string) error {
+	route, err := path(segments...)
+	if err != nil {
+		return err
+	}
+	encoded, err := encode(body)
+	if err != nil {
+		return err
+	}
+	return c.do(ctx, &request{kind: k, method: http.MethodPost, path: route, body: encoded}, into)
+}
+
+// decode unmarshals the body of the response to r.
+func (res *response) decode(r *request, into any) error {
+	err := json.Unmarshal(res.body, into)
+	if err == nil {
 		return nil
 	}
 	err = fmt.Errorf("client: the answer of %s to %s %s: %w", res.node, r.method, r.path, err)
@@ -280,7 +299,7 @@ func (k *call) nextAfterResponse(e *endpoint, refused *Error) nextStep {
 		if !k.tentative || k.unknown {
 			return tryAgain
 		}
-	case ErrRequestTimeout:
+	case ErrRequestTimeout, ErrRateLimited:
 		return tryAgain
 	case ErrInsufficientStorage:
 		if k.attempts < diskFullAttempts {
@@ -326,9 +345,9 @@ func (k *call) markDown(e *endpoint, err error) {
 }
 
 // backoff returns the delay before the next attempt. The first failure of a healthy node
-// is retried at once.
+// is retried at once, unless the token has exceeded its rate.
 func (k *call) backoff(err error, healthy bool) time.Duration {
-	if k.attempts == 1 && healthy {
+	if k.attempts == 1 && healthy && !errors.Is(err, ErrRateLimited) {
 		return 0
 	}
 	wait := min(minBackoff<<min(k.attempts-1, 10), maxBackoff)
@@ -370,7 +389,7 @@ func (k *call) definitive(err error) bool {
 	}
 	switch refused.Code {
 	case ErrNoLeader, ErrStaleRead, ErrOverloaded, ErrRequestTimeout, ErrInsufficientStorage, ErrTimeout, ErrInternal,
-		ErrIdempotencyExpired, ErrUnauthorized, ErrForbidden, errNotNode:
+		ErrIdempotencyExpired, ErrUnauthorized, ErrForbidden, ErrRateLimited, errNotNode:
 		return false
 	}
 	return true

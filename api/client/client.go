@@ -16,11 +16,14 @@
 //
 // # Operations
 //
-// [Client.Get], [Client.Put], [Client.Update], [Client.Delete] and [Client.List] operate
-// on keys, and [Client.Write] writes a batch of them. [Client.Documents] and
-// [Client.Vectors] return collections. [Client.Query] and [Client.Exec] run SQL, and
-// [Client.Transact] runs SQL transactions. A [Tx] combines operations of all kinds. A
-// value can be anything that encoding/json supports, and is returned as it was written.
+// [Client.Get], [Client.Put], [Client.Update], [Client.Add], [Client.Touch],
+// [Client.Delete] and [Client.List] operate on keys, and [Client.Write] writes a batch of
+// them. [Client.Documents] and [Client.Vectors] return collections. [Client.Query] and
+// [Client.Exec] run SQL, and [Client.Transact] runs SQL transactions. A [Tx] combines
+// operations of all kinds. A value can be anything that encoding/json supports, and is
+// returned as it was written.
+//
+// [Client.Lock] and [Client.Queue] coordinate programs, also those in other languages.
 //
 // # Consistency
 //
@@ -125,6 +128,7 @@ type core struct {
 	http  *http.Client
 	log   *slog.Logger
 	nodes *nodes
+	heads headWatches
 	skew  atomic.Int64 // how far the nodes' clock is ahead of the local one
 
 	reached atomic.Bool // an endpoint has responded
@@ -160,6 +164,7 @@ func Open(cfg Config) (*Client, error) {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	c := &core{cfg: cfg, http: cfg.HTTP, log: cfg.Logger, nodes: newNodes(urls), discoveryDue: make(chan struct{}, 1)}
+	c.heads.open = map[headKey]*headWatch{}
 	if c.http == nil {
 		c.http = &http.Client{Transport: newTransport(cfg.TLS)}
 	}
@@ -200,10 +205,11 @@ func parseEndpoint(text string) (string, error) {
 }
 
 // Close stops node discovery and closes idle connections. It does not interrupt calls and
-// streams in progress, which end with their contexts.
+// streams in progress, which end with their contexts, nor does it release locks.
 func (c *Client) Close() {
 	c.core.cancel()
 	c.core.loops.Wait()
+	c.core.heads.close()
 	if c.core.cfg.HTTP == nil {
 		c.core.http.CloseIdleConnections()
 	}

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"iter"
 	"math"
 	"net/http"
@@ -25,7 +26,7 @@ func (c *Client) Documents(name string) Documents { return Documents{c, name} }
 type Document struct {
 	ID       string          `json:"id"`
 	Revision uint64          `json:"revision"`
-	Doc      json.RawMessage `json:"doc"` // as it was written
+	Doc      json.RawMessage `json:"doc"` // as it was written; nil if the token may write but not read it
 	Expires  time.Time       `json:"-"`   // zero = never
 }
 
@@ -49,7 +50,15 @@ func (c *Client) document(ctx context.Context, r *request) (Document, error) {
 }
 
 // Decode unmarshals the document, as json.Unmarshal does.
-func (d *Document) Decode(into any) error { return json.Unmarshal(d.Doc, into) }
+func (d *Document) Decode(into any) error {
+	if d.Doc == nil && d.Revision != 0 {
+		return fmt.Errorf("client: the response omits the document %s, which the token may not be allowed to read", d.ID)
+	}
+	return json.Unmarshal(d.Doc, into)
+}
+
+// documentKey returns the key under which a document is stored.
+func documentKey(collection, id string) string { return "doc:" + collection + ":" + id }
 
 // A Filter selects documents by their fields, or vectors by their metadata:
 //
@@ -72,15 +81,34 @@ func (d Documents) Get(ctx context.Context, id string) (Document, error) {
 
 // Put creates or replaces a document. doc can be any value that json.Marshal accepts.
 func (d Documents) Put(ctx context.Context, id string, doc any, options ...PutOption) (Document, error) {
-	route, err := path("doc", d.name, id)
+	r, err := docRequest(http.MethodPut, doc, options, d.name, id)
 	if err != nil {
 		return Document{}, err
+	}
+	return d.client.document(ctx, r)
+}
+
+// Insert creates a document under a new id, a UUIDv7. Later inserts get greater ids. Of
+// the options, only [TTL] applies.
+func (d Documents) Insert(ctx context.Context, doc any, options ...PutOption) (Document, error) {
+	r, err := docRequest(http.MethodPost, doc, options, d.name)
+	if err != nil {
+		return Document{}, err
+	}
+	return d.client.document(ctx, r)
+}
+
+// docRequest returns the request that writes doc at the path of segments below /v1/doc.
+func docRequest(method string, doc any, options []PutOption, segments ...string) (*request, error) {
+	route, err := path(append([]string{"doc"}, segments...)...)
+	if err != nil {
+		return nil, err
 	}
 	body, err := encode(doc)
 	if err != nil {
-		return Document{}, err
+		return nil, err
 	}
-	r := &request{kind: write, method: http.MethodPut, path: route, query: url.Values{}, body: body}
+	r := &request{kind: write, method: method, path: route, query: url.Values{}, body: body}
 	p := newPut("", nil, options)
 	if p.TTL != nil {
 		r.query.Set("ttl_ms", strconv.FormatInt(*p.TTL, 10))
@@ -91,7 +119,14 @@ func (d Documents) Put(ctx context.Context, id string, doc any, options ...PutOp
 	if p.IfRevision != nil {
 		r.query.Set("if_revision", strconv.FormatUint(*p.IfRevision, 10))
 	}
-	return d.client.document(ctx, r)
+	return r, nil
+}
+
+// Touch makes a document expire after ttl, as [Client.Touch] does for a key. The returned
+// document has no Doc.
+func (d Documents) Touch(ctx context.Context, id string, ttl time.Duration, conditions ...Revision) (Document, error) {
+	item, err := d.client.Touch(ctx, documentKey(d.name, id), ttl, conditions...)
+	return Document{ID: id, Revision: item.Revision, Expires: item.Expires}, err
 }
 
 // Delete removes a document and reports whether it existed.
@@ -218,7 +253,7 @@ func (d Documents) Find(ctx context.Context, filter Filter, options ...FindOptio
 		if !limited {
 			left = math.MaxInt
 		} else if left < 0 {
-			err = &Error{Code: ErrInvalidArgument, Message: "Limit is negative", Operation: -1}
+			err = newError(ErrInvalidArgument, "Limit is negative")
 		}
 		for err == nil {
 			if left == 0 {
@@ -253,5 +288,5 @@ func (d Documents) findPage(ctx context.Context, filter Filter, query map[string
 	if filter != nil {
 		query["filter"] = filter
 	}
-	return d.client.search(ctx, query, page, "doc", d.name, "find")
+	return d.client.post(ctx, read, query, page, "doc", d.name, "find")
 }

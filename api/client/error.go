@@ -27,18 +27,28 @@ const (
 	ErrRevisionMismatch     Code = "revision_mismatch"      // IfRevision or IfAbsent did not hold
 	ErrAlreadyExists        Code = "already_exists"         // the name or id is in use
 	ErrRowsMismatch         Code = "rows_mismatch"          // ExpectRows did not hold
+	ErrOutOfRange           Code = "out_of_range"           // a sum would pass Min, Max or 64 bits
+	ErrWrongType            Code = "wrong_type"             // the value to add to is not a number of the right type
 	ErrTransactionEnded     Code = "transaction_ended"      // the SQL transaction is no longer open
 	ErrPayloadTooLarge      Code = "payload_too_large"      // a value or the whole request is too large
 	ErrUnsupportedMediaType Code = "unsupported_media_type" // the body is not JSON
 	ErrUnprocessable        Code = "unprocessable"          // the JSON has the wrong structure
 	ErrIdempotencyMismatch  Code = "idempotency_mismatch"   // the WithKey key was used for a different write
 	ErrIdempotencyExpired   Code = "idempotency_expired"    // the WithKey key may have been forgotten
+	ErrRateLimited          Code = "rate_limited"           // the token has exceeded its rate; nothing was written
 	ErrInternal             Code = "internal"               // a server error; see the node's log
 	ErrNoLeader             Code = "no_leader"              // no leader is reachable; nothing was written
 	ErrStaleRead            Code = "stale_read"             // no node has applied the required offset yet
 	ErrOverloaded           Code = "overloaded"             // too many requests are waiting; nothing was written
 	ErrTimeout              Code = "timeout"                // the node timed out; the outcome is unknown
 	ErrInsufficientStorage  Code = "insufficient_storage"   // the disks are full; nothing was written
+)
+
+// Error codes of locks and queues.
+const (
+	ErrLocked    Code = "locked"     // TryLock found the lock held
+	ErrLockLost  Code = "lock_lost"  // the lock has expired, or may have
+	ErrClaimLost Code = "claim_lost" // the job has been claimed again, deleted or settled
 )
 
 // ErrUnknownOutcome is wrapped in the error of a write that got no response and may have
@@ -74,6 +84,11 @@ func (e *Error) Error() string { return fmt.Sprintf("%s: %s", e.Code, e.Message)
 
 // Unwrap returns the code.
 func (e *Error) Unwrap() error { return e.Code }
+
+// newError returns an error that the client has detected itself.
+func newError(code Code, format string, args ...any) *Error {
+	return &Error{Code: code, Message: fmt.Sprintf(format, args...), Operation: -1}
+}
 
 // responseError converts an unsuccessful response to an error.
 func responseError(res *response) *Error {

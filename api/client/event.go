@@ -13,6 +13,7 @@ import (
 const (
 	StateUpdated      = "state_updated"
 	StateDeleted      = "state_deleted"
+	StateTouched      = "state_touched" // only the expiry has changed; omitted if Events.Snapshot is set
 	CollectionCreated = "vector_collection_created"
 	CollectionDeleted = "vector_collection_deleted"
 	VectorAdded       = "vector_added"
@@ -51,7 +52,8 @@ type Event struct {
 	Value    json.RawMessage
 	Revision uint64
 	Expires  time.Time // zero = never
-	Reason   string    // of StateDeleted: "explicit", "ttl", or "unmatched" if the item no longer matches Events.Filter
+	Reason   string    // of StateDeleted: "explicit", "ttl", or "unmatched" if the item is no longer selected
+	Position int       // of StateUpdated with Events.Sort or Limit: the index of the document after the next Progress
 
 	Collection string // of documents and vectors
 	ID         string
@@ -115,6 +117,7 @@ type eventWire struct {
 		Revision   uint64          `json:"revision"`
 		ExpiresAt  *int64          `json:"expires_at_ms"`
 		Reason     string          `json:"reason"`
+		Position   int             `json:"position"`
 		Collection string          `json:"collection"`
 		ID         string          `json:"id"`
 		Meta       json.RawMessage `json:"meta"`
@@ -133,7 +136,7 @@ func decodeEvent(f *frame) (Event, error) {
 	e := Event{
 		Type: f.event, Offset: w.Offset, Time: time.UnixMilli(w.TsMs), Raw: f.data,
 		Key: w.Data.Key, Value: w.Data.Value, Revision: w.Data.Revision, Expires: unixMilli(w.Data.ExpiresAt), Reason: w.Data.Reason,
-		Collection: w.Data.Collection, ID: w.Data.ID, Meta: w.Data.Meta,
+		Collection: w.Data.Collection, ID: w.Data.ID, Position: w.Data.Position, Meta: w.Data.Meta,
 		Rows: w.Data.Changes, MoreRows: w.Data.More, Tables: w.Data.Tables,
 	}
 	if len(w.Tx) == 2 {

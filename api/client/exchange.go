@@ -54,7 +54,7 @@ func path(names ...string) (string, error) {
 	b.WriteString("/v1")
 	for _, name := range names {
 		if name == "" {
-			return "", &Error{Code: ErrInvalidArgument, Message: "a key, an id or a collection is empty", Operation: -1}
+			return "", newError(ErrInvalidArgument, "a key, an id or a collection is empty")
 		}
 		escaped := url.PathEscape(name)
 		if strings.Trim(escaped, ".") == "" { // dot segments have a special meaning

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"net/http"
 	"strconv"
 	"strings"
 )
@@ -56,7 +55,7 @@ func (d Documents) Search(ctx context.Context, s TextSearch) (SearchResult, erro
 			ExpiresAt *int64 `json:"expires_at_ms"`
 		}
 	}
-	if err := d.client.search(ctx, s, &out, "doc", d.name, "search"); err != nil {
+	if err := d.client.post(ctx, read, s, &out, "doc", d.name, "search"); err != nil {
 		return SearchResult{}, err
 	}
 	result := out.SearchResult
@@ -65,19 +64,6 @@ func (d Documents) Search(ctx context.Context, s TextSearch) (SearchResult, erro
 		result.Hits = append(result.Hits, hit.DocumentHit)
 	}
 	return result, nil
-}
-
-// search sends a read request that has a body.
-func (c *Client) search(ctx context.Context, body, into any, segments ...string) error {
-	route, err := path(segments...)
-	if err != nil {
-		return err
-	}
-	encoded, err := encode(body)
-	if err != nil {
-		return err
-	}
-	return c.do(ctx, &request{method: http.MethodPost, path: route, body: encoded}, into)
 }
 
 // A Fragment is a part of a string. It is plain text: escape it before use in HTML.

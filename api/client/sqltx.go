@@ -67,7 +67,7 @@ type SQLTx struct {
 // limits the wait for the write lock.
 func (c *Client) Begin(ctx context.Context, options SQLTxOptions) (*SQLTx, error) {
 	if c.key != "" {
-		return nil, &Error{Code: ErrInvalidArgument, Message: "WithKey is for a single write, not for an SQL transaction", Operation: -1}
+		return nil, newError(ErrInvalidArgument, "WithKey is for a single write, not for an SQL transaction")
 	}
 	timeout := cmp.Or(options.Timeout, defaultSQLTimeout)
 	body, err := encode(map[string]any{"mode": cmp.Or(options.Mode, Immediate), "timeout_ms": timeout.Milliseconds()})
@@ -155,7 +155,7 @@ func (tx *SQLTx) Script(ctx context.Context, text string, params Named) (*Script
 // check returns an error if this client has ended the transaction.
 func (tx *SQLTx) check() error {
 	if tx.ended.Load() {
-		return &Error{Code: ErrTransactionEnded, Message: "the transaction is committed or rolled back", Operation: -1}
+		return newError(ErrTransactionEnded, "the transaction is committed or rolled back")
 	}
 	return nil
 }

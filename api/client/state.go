@@ -69,10 +69,9 @@ type ttl time.Duration
 // expiry.
 func TTL(d time.Duration) PutOption { return ttl(d) }
 
-func (d ttl) put(p *put) {
-	ms := max(time.Duration(d).Milliseconds(), 0)
-	p.TTL = &ms
-}
+func (d ttl) put(p *put) { p.TTL = ttlMillis(time.Duration(d)) }
+
+func ttlMillis(d time.Duration) *int64 { return new(max(d.Milliseconds(), 0)) }
 
 // keepTTL is a PutOption.
 type keepTTL struct{}
@@ -137,6 +136,14 @@ func (c *Client) Put(ctx context.Context, key string, value any, options ...PutO
 	}
 	item.Value = encoded
 	return item, nil
+}
+
+// Touch makes a key expire after ttl, without changing its value or revision. The returned
+// item has no Value. If the key does not exist, the error is [ErrNotFound].
+func (c *Client) Touch(ctx context.Context, key string, ttl time.Duration, conditions ...Revision) (Item, error) {
+	var item Item
+	err := c.post(ctx, write, txState{TTL: ttlMillis(ttl), IfRevision: condition(conditions)}, &item, "state", key, "touch")
+	return item, err
 }
 
 // Delete removes a key and reports whether it existed.

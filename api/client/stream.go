@@ -37,7 +37,16 @@ type Events struct {
 	// is sent in place of a Gap, and when the token's grants change. If After is set, the
 	// stream resumes there without a snapshot, which requires the same grants as before.
 	Snapshot bool
+
+	// Sort and Limit select the first Limit documents of Collection, in the order of
+	// [SortBy]. They require Snapshot. Changes then come in groups, each closed by a Progress
+	// event, and each reconnect starts with a snapshot. [Client.View] keeps the order.
+	Sort  []string
+	Limit int
 }
+
+// ordered reports whether the selection is the first documents in an order.
+func (e *Events) ordered() bool { return len(e.Sort) > 0 || e.Limit != 0 }
 
 // Stream iterates over the changes of the store in order, until ctx is done or the loop
 // exits:
@@ -86,6 +95,9 @@ func (s *stream) run(ctx context.Context) error {
 	for {
 		e, healthy := k.pick(false)
 		k.attempts++
+		if s.want.Snapshot && s.want.ordered() {
+			s.position = 0 // it cannot be resumed
+		}
 		start, from := time.Now(), s.position
 		err := s.follow(ctx, e)
 		if errors.Is(err, errStopped) || errors.Is(err, errFrame) {
@@ -143,6 +155,12 @@ func (s *stream) request() (*request, error) {
 	if s.want.Tables != nil {
 		query.Set("tables", strings.Join(s.want.Tables, ","))
 	}
+	if len(s.want.Sort) > 0 {
+		query.Set("sort", strings.Join(s.want.Sort, ","))
+	}
+	if s.want.Limit != 0 {
+		query.Set("limit", strconv.Itoa(s.want.Limit))
+	}
 	return &request{method: http.MethodGet, path: "/v1/stream", query: query}, nil
 }
 
@@ -195,7 +213,7 @@ func (s *stream) follow(ctx context.Context, e *endpoint) (err error) {
 // end of a transaction. If the last event of that is not selected, nodes of version 0.2
 // report the position only after 15 s, but at once on a new connection.
 func (s *stream) idleTimeout() time.Duration {
-	if s.want.Snapshot && s.position != 0 && s.position < s.txEnd {
+	if s.want.Snapshot && s.position != 0 && s.position < s.txEnd && !s.want.ordered() {
 		return requestCheckInterval
 	}
 	return streamIdleTimeout
@@ -244,7 +262,8 @@ func (s *stream) deliver(f *frame) error {
 	case Gap:
 		e, err = decodeGap(f)
 	default:
-		if !f.hasID && (!s.want.Snapshot || s.position != 0) {
+		grouped := s.want.ordered() && (f.event == StateUpdated || f.event == StateDeleted)
+		if !f.hasID && !grouped && (!s.want.Snapshot || s.position != 0) {
 			return nil // a control frame of a newer server
 		}
 		if f.hasID && s.position < Oldest && f.id <= s.position {
@@ -263,7 +282,7 @@ func (s *stream) deliver(f *frame) error {
 	}
 	s.txEnd = max(s.txEnd, e.Tx[1])
 	s.session.observe(s.cluster, e.Offset)
-	if e.Type == Progress && !s.want.Progress && !e.endsSnapshot {
+	if e.Type == Progress && !s.want.Progress && !e.endsSnapshot && !s.want.ordered() {
 		return nil
 	}
 	if !s.yield(e, nil) {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"slices"
+	"time"
 )
 
 // A Tx is a transaction of operations on keys, documents, vectors and SQL. Either all
@@ -23,11 +24,12 @@ import (
 type Tx struct {
 	operations []any
 	results    []any // where to decode each operation's result; nil = discard
+	pushed     int64 // time in the id of the last job, in Unix microseconds
 }
 
 // txState is an operation on a key or a document.
 type txState struct {
-	Op         string  `json:"op"`
+	Op         string  `json:"op,omitempty"`
 	Key        string  `json:"key,omitempty"`
 	Collection string  `json:"collection,omitempty"`
 	ID         string  `json:"id,omitempty"`
@@ -63,6 +65,13 @@ func (tx *Tx) Put(key string, value any, options ...PutOption) *Item {
 	return item
 }
 
+// Touch changes the expiry of a key, as [Client.Touch] does.
+func (tx *Tx) Touch(key string, ttl time.Duration, conditions ...Revision) *Item {
+	item := &Item{}
+	tx.add(txState{Op: "state.touch", Key: key, TTL: ttlMillis(ttl), IfRevision: condition(conditions)}, item)
+	return item
+}
+
 // Delete removes a key.
 func (tx *Tx) Delete(key string, conditions ...Revision) *Deleted {
 	deleted := &Deleted{}
@@ -84,8 +93,17 @@ func condition(of []Revision) *uint64 {
 
 // PutDocument writes a document.
 func (tx *Tx) PutDocument(collection, id string, doc any, options ...PutOption) *Document {
+	return tx.writeDocument("doc.put", collection, id, doc, options)
+}
+
+// InsertDocument writes a document under a new id, as [Documents.Insert] does.
+func (tx *Tx) InsertDocument(collection string, doc any, options ...PutOption) *Document {
+	return tx.writeDocument("doc.insert", collection, "", doc, options)
+}
+
+func (tx *Tx) writeDocument(op, collection, id string, doc any, options []PutOption) *Document {
 	p, written := newPut("", nil, options), &Document{}
-	tx.add(txState{Op: "doc.put", Collection: collection, ID: id, Doc: &raw{doc}, TTL: p.TTL, KeepTTL: p.KeepTTL, IfRevision: p.IfRevision}, written)
+	tx.add(txState{Op: op, Collection: collection, ID: id, Doc: &raw{doc}, TTL: p.TTL, KeepTTL: p.KeepTTL, IfRevision: p.IfRevision}, written)
 	return written
 }
 
@@ -191,6 +209,11 @@ func (c *Client) Commit(ctx context.Context, tx *Tx) error {
 			var w documentWire
 			err := json.Unmarshal(result, &w)
 			*into = w.document()
+			return err
+		case *UpdatedDocuments:
+			var w updatedWire
+			err := json.Unmarshal(result, &w)
+			into.Documents = w.documents()
 			return err
 		default:
 			return json.Unmarshal(result, into)

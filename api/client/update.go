@@ -28,7 +28,7 @@ func (c *Client) Update(ctx context.Context, key string, change func(old Item) (
 func (d Documents) Update(ctx context.Context, id string, change func(old Document) (any, error), options ...PutOption) (Document, error) {
 	read := func() (Item, error) {
 		// Nodes of version 0.2 report the expiry of a document only for its key.
-		item, err := d.client.Get(ctx, "doc:"+d.name+":"+id)
+		item, err := d.client.Get(ctx, documentKey(d.name, id))
 		if !errors.Is(err, ErrInvalidArgument) { // longer than MAX_KEY_LEN
 			return item, err
 		}

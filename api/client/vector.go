@@ -367,7 +367,7 @@ type Hit struct {
 // match.
 func (v Vectors) Search(ctx context.Context, s Search) ([]Hit, error) {
 	var out struct{ Hits []Hit }
-	err := v.client.search(ctx, s, &out, "vector", v.name, "search")
+	err := v.client.post(ctx, read, s, &out, "vector", v.name, "search")
 	return out.Hits, err
 }
 
@@ -380,7 +380,7 @@ func (v Vectors) SearchBatch(ctx context.Context, searches []Search) ([][]Hit, e
 		body["include_vector"] = false
 	}
 	var out struct{ Results []struct{ Hits []Hit } }
-	if err := v.client.search(ctx, body, &out, "vector", v.name, "search_batch"); err != nil {
+	if err := v.client.post(ctx, read, body, &out, "vector", v.name, "search_batch"); err != nil {
 		return nil, err
 	}
 	found := make([][]Hit, len(out.Results))

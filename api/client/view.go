@@ -3,15 +3,17 @@ package client
 import (
 	"context"
 	"iter"
+	"slices"
 )
 
 // A View is the state of the selected items at one offset.
 type View struct {
-	Offset  uint64
-	Keys    map[string]Event    // keys and documents, by key
-	Vectors map[[2]string]Event // by collection and id
-	Change  Event               // the latest change; of type Snapshot after a reload
-	Changes []Event             // all changes since the previous iteration; nil after a reload
+	Offset    uint64
+	Keys      map[string]Event    // keys and documents, by key
+	Vectors   map[[2]string]Event // by collection and id
+	Documents []Event             // with Events.Sort or Limit: the documents, in order
+	Change    Event               // the latest change; of type Snapshot after a reload
+	Changes   []Event             // all changes since the previous iteration; nil after a reload
 }
 
 // View yields the current state of the selected items, and yields it again after each
@@ -27,12 +29,12 @@ type View struct {
 //
 // A transaction is applied as one change. The view fails over to another node and always
 // equals the store at its offset: if events were missed or the token's grants have
-// changed, it is reloaded. The maps are valid only until the next iteration. View ends
-// with an error, as [Client.Stream] does.
+// changed, it is reloaded. The maps and Documents are valid only until the next iteration.
+// View ends with an error, as [Client.Stream] does.
 func (c *Client) View(ctx context.Context, want Events) iter.Seq2[*View, error] {
 	want.Snapshot, want.After, want.Progress = true, 0, true
 	return func(yield func(*View, error) bool) {
-		v := viewBuilder{yield: yield}
+		v := viewBuilder{ordered: want.ordered(), yield: yield}
 		for e, err := range c.Stream(ctx, want) {
 			if err != nil {
 				yield(nil, err)
@@ -49,8 +51,9 @@ func (c *Client) View(ctx context.Context, want Events) iter.Seq2[*View, error] 
 // the consumer has left the loop.
 type viewBuilder struct {
 	view    *View
+	ordered bool    // the view has the first documents in an order
 	loading bool    // a snapshot is being read into view
-	pending []Event // events of a transaction that is not yet complete
+	pending []Event // events of a transaction or group that is not yet complete
 	yield   func(*View, error) bool
 }
 
@@ -63,7 +66,15 @@ func (v *viewBuilder) add(e Event) bool {
 	case v.loading:
 		v.view.apply(e)
 		v.loading = e.Type != Progress
+		if v.loading && v.ordered {
+			v.view.Documents = append(v.view.Documents, e)
+		}
 		return v.loading || v.yield(v.view, nil)
+	case v.ordered && e.Type == Progress:
+		return v.commitGroup(e.Offset)
+	case v.ordered:
+		v.pending = append(v.pending, e)
+		return true
 	case e.Type == Progress:
 		return v.commit(e.Offset)
 	case !v.commit(e.Offset - 1): // the last event of a transaction may not be selected
@@ -84,10 +95,35 @@ func (v *viewBuilder) commit(offset uint64) bool {
 	if offset < end {
 		return true
 	}
+	return v.publish(end)
+}
+
+// commitGroup applies the pending events of an ordered view, which are complete at offset.
+// Updates come in ascending order of their positions.
+func (v *viewBuilder) commitGroup(offset uint64) bool {
+	if len(v.pending) == 0 {
+		return true
+	}
+	changed := make(map[string]bool, len(v.pending))
+	for _, e := range v.pending {
+		changed[e.Key] = true
+	}
+	docs := slices.DeleteFunc(v.view.Documents, func(e Event) bool { return changed[e.Key] })
+	for _, e := range v.pending {
+		if e.Type == StateUpdated {
+			docs = slices.Insert(docs, min(max(e.Position, 0), len(docs)), e)
+		}
+	}
+	v.view.Documents = docs
+	return v.publish(offset)
+}
+
+// publish applies the pending events and yields the view at offset.
+func (v *viewBuilder) publish(offset uint64) bool {
 	for _, e := range v.pending {
 		v.view.apply(e)
 	}
-	v.view.Offset, v.view.Change, v.view.Changes, v.pending = end, last, v.pending, nil
+	v.view.Offset, v.view.Change, v.view.Changes, v.pending = offset, v.pending[len(v.pending)-1], v.pending, nil
 	return v.yield(v.view, nil)
 }
 

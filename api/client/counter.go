@@ -1,0 +1,73 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+)
+
+// A Counter is a key whose value is an integer.
+type Counter struct {
+	Key      string
+	Value    int64
+	Revision uint64
+	Expires  time.Time // zero = never
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (c *Counter) UnmarshalJSON(b []byte) error {
+	var item Item
+	if err := item.UnmarshalJSON(b); err != nil {
+		return err
+	}
+	*c = Counter{Key: item.Key, Revision: item.Revision, Expires: item.Expires}
+	if item.Value == nil { // the token may not read it
+		return nil
+	}
+	return json.Unmarshal(item.Value, &c.Value)
+}
+
+// An AddOption configures [Client.Add]: [Min], [Max] or [InitialTTL].
+type AddOption func(*addition)
+
+// addition is the JSON form of an addition. Op and Key are set in a transaction.
+type addition struct {
+	Op  string `json:"op,omitempty"`
+	Key string `json:"key,omitempty"`
+	By  int64  `json:"by"`
+	Min *int64 `json:"min,omitempty"`
+	Max *int64 `json:"max,omitempty"`
+	TTL *int64 `json:"ttl_ms,omitempty"`
+}
+
+// Min makes an addition fail with [ErrOutOfRange] if the sum is less than n.
+func Min(n int64) AddOption { return func(a *addition) { a.Min = &n } }
+
+// Max makes an addition fail with [ErrOutOfRange] if the sum is greater than n.
+func Max(n int64) AddOption { return func(a *addition) { a.Max = &n } }
+
+// InitialTTL makes a counter expire d after the addition that creates it.
+func InitialTTL(d time.Duration) AddOption { return func(a *addition) { a.TTL = ttlMillis(d) } }
+
+func (a addition) with(options []AddOption) addition {
+	for _, option := range options {
+		option(&a)
+	}
+	return a
+}
+
+// Add atomically adds by to the integer under key, and returns the sum. An absent key
+// counts as 0; an existing one keeps its expiry. If the value is not a 64-bit integer,
+// the error is [ErrWrongType].
+func (c *Client) Add(ctx context.Context, key string, by int64, options ...AddOption) (Counter, error) {
+	var counter Counter
+	err := c.post(ctx, write, addition{By: by}.with(options), &counter, "state", key, "add")
+	return counter, err
+}
+
+// Add adds to an integer, as [Client.Add] does.
+func (tx *Tx) Add(key string, by int64, options ...AddOption) *Counter {
+	counter := &Counter{}
+	tx.add(addition{Op: "state.add", Key: key, By: by}.with(options), counter)
+	return counter
+}

@@ -1,0 +1,70 @@
+package client
+
+import (
+	"context"
+	"time"
+)
+
+// An Update changes the first documents that match a filter. Fields are named by paths
+// such as "address.city".
+type Update struct {
+	Filter Filter   `json:"filter"`          // must not be empty
+	Sort   []string `json:"sort,omitempty"`  // as for [SortBy], without $score; nil = by id
+	Limit  int      `json:"limit,omitempty"` // at most 1000; 0 = 1
+
+	Set   map[string]any `json:"set,omitempty"`   // new values of fields
+	Unset []string       `json:"unset,omitempty"` // fields to remove
+	Add   map[string]any `json:"add,omitempty"`   // numbers to add to fields
+
+	// Upsert creates the document if it does not exist. Filter must be {"$id": id}.
+	Upsert bool `json:"upsert,omitempty"`
+}
+
+// StoreTime stands for the store's time plus offset, in Unix milliseconds. It may occur in
+// the Filter and in the values of Set of an [Update].
+func StoreTime(offset time.Duration) any { return map[string]int64{"$now": offset.Milliseconds()} }
+
+// Literal stands for value in the Set of an [Update], even if value contains something
+// that looks like a [StoreTime]. Use it for data that comes from users.
+func Literal(value any) any { return map[string]any{"$literal": value} }
+
+// UpdatedDocuments is the result of [Tx.UpdateDocuments].
+type UpdatedDocuments struct {
+	Documents []Document // as they are after the update
+}
+
+// updatedWire is the JSON form of UpdatedDocuments.
+type updatedWire struct{ Documents []documentWire }
+
+func (w *updatedWire) documents() []Document {
+	docs := make([]Document, len(w.Documents))
+	for i := range docs {
+		docs[i] = w.Documents[i].document()
+	}
+	return docs
+}
+
+// UpdateMatching selects and changes documents in one atomic step, and returns them as
+// they are afterwards. It is not an error if none matches.
+func (d Documents) UpdateMatching(ctx context.Context, u Update) ([]Document, error) {
+	var w updatedWire
+	if err := d.client.post(ctx, write, u, &w, "doc", d.name, "update"); err != nil {
+		return nil, err
+	}
+	return w.documents(), nil
+}
+
+// txUpdate is an update by filter.
+type txUpdate struct {
+	Op         string `json:"op"`
+	Collection string `json:"collection"`
+	Update
+}
+
+// UpdateDocuments changes the first documents that match a filter, as
+// [Documents.UpdateMatching] does.
+func (tx *Tx) UpdateDocuments(collection string, u Update) *UpdatedDocuments {
+	updated := &UpdatedDocuments{}
+	tx.add(txUpdate{"doc.update", collection, u}, updated)
+	return updated
+}
