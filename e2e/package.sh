@@ -32,6 +32,11 @@ git -C "$work/clone" reset --quiet --hard
 bash "$work/clone/.ci/release" "$work/release" linux/amd64
 wait $system
 
+if command -v npm >/dev/null; then
+  npm install --offline --silent --prefix "$work/app" "$work"/release/*.tgz
+  (cd "$work/app" && node --input-type=module -e 'import { KissVDB } from "kissvdb"') || fail "the npm package does not load"
+fi
+
 mv "$work"/release/*.deb "$work/system/kissvdb.deb"
 cat >"$work/system/operator" <<'END'
 set -euo pipefail
