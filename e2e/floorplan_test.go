@@ -21,7 +21,7 @@ var floorPlan = map[string][]string{
 	"cmd/kissvdb":           {"api", "api/access", "api/client", "node", "node/archive", "node/backup", "node/offline", "fsm/event", "fsm/search", "fsm/sqlite", "fsm/vector", "internal/fault", "cmd/kissvdb/tuning", "cmd/kissvdb/authority", "cmd/kissvdb/bench", "cmd/kissvdb/commands", "cmd/kissvdb/results", "cmd/kissvdb/transfer"},
 	"cmd/kissvdb/authority": {},
 	"cmd/kissvdb/tuning":    {"node/host", "fsm/vector/memory"},
-	"cmd/kissvdb/bench":     {},
+	"cmd/kissvdb/bench":     {"cmd/kissvdb/results"},
 	"cmd/kissvdb/commands":  {"api/client", "cmd/kissvdb/results", "fsm/sqlite"},
 	"cmd/kissvdb/results":   {},
 	"cmd/kissvdb/transfer":  {"api/client", "fsm/sqlite"},

@@ -48,16 +48,15 @@ func (c *benchCommand) Run(ctx context.Context, p *Program) error {
 	switch {
 	case c.Duration <= 0:
 		return &usageError{"--duration", "must be above zero"}
-	case c.WarmUp < 0:
-		return &usageError{"--warm-up", "must not be negative"}
-	case c.Settle < 0:
-		return &usageError{"--settle", "must not be negative"}
 	case !(c.Selectivity > 0 && c.Selectivity <= 1):
 		return &usageError{"--selectivity", "must be above 0 and at most 1"}
 	}
 	endpoints, err := parseEndpoints(c.Endpoints, nil)
 	if err != nil {
 		return fmt.Errorf("--endpoints: %w", err) // exit code 1, as in version 0.1
+	}
+	if len(endpoints) == 1 {
+		endpoints[0] = devFallback(endpoints[0])
 	}
 	report, err := bench.Run(ctx, bench.Config{
 		Endpoints:   endpoints,

@@ -25,22 +25,12 @@ const callTimeout = 10 * time.Second
 // retryTimeout is how long a command retries while the cluster is unavailable.
 const retryTimeout = 10 * time.Second
 
-// newClient returns a client of a single node, given the settings with which the node
-// was started. It does not repeat requests. It must be closed.
-func newClient(t *Target) (*client.Client, error) {
-	opened, err := t.open([]string{t.url()}, -1)
-	if err != nil {
-		return nil, err
-	}
-	return opened.At(t.url()), nil
-}
-
 // urls returns the nodes that the user has named, or the one on this machine.
 func (c *Cluster) urls() []string {
 	if len(c.Endpoints) > 0 {
 		return c.Endpoints
 	}
-	return []string{c.url()}
+	return []string{devFallback(c.url())}
 }
 
 // newClient returns a client of the nodes that the user has named. Without any, it only
@@ -49,11 +39,16 @@ func (c *Cluster) newClient(retryFor time.Duration) (*client.Client, error) {
 	if len(c.Endpoints) > 0 {
 		return c.open(c.Endpoints, max(retryFor, retryTimeout))
 	}
-	opened, err := c.open(c.urls(), retryFor)
+	return c.openAt(c.urls()[0], retryFor)
+}
+
+// openAt returns a client that asks only one node. It must be closed.
+func (t *Target) openAt(url string, retryFor time.Duration) (*client.Client, error) {
+	opened, err := t.open([]string{url}, retryFor)
 	if err != nil {
 		return nil, err
 	}
-	return opened.At(c.url()), nil
+	return opened.At(url), nil
 }
 
 // open returns a client of a cluster. It must be closed.

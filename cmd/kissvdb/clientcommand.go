@@ -22,7 +22,7 @@ import (
 // clientCommand is a command of package commands, with the flags that all of them have.
 type clientCommand[Command any] struct {
 	Command Command        `embed:""`
-	Output  results.Format `short:"o" placeholder:"table|json|jsonl" help:"How to print the result; jsonl is a JSON object in each line. Without it, a terminal gets a table, and a pipe its rows with tabs between the cells."`
+	Output  results.Format `short:"o" help:"How to print the result; jsonl is a JSON object in each line. Without it, a terminal gets a table, and a pipe its rows with tabs between the cells."`
 	Cluster
 }
 
@@ -33,12 +33,13 @@ func (c *clientCommand[Command]) Help() string {
 
 // Run implements run.
 func (c *clientCommand[Command]) Run(ctx context.Context, p *Program) error {
-	cluster, err := c.open(c.urls(), retryTimeout)
+	urls := c.urls()
+	cluster, err := c.open(urls, retryTimeout)
 	if err != nil {
 		return err
 	}
 	defer cluster.Close()
-	if err := c.reach(ctx, cluster); err != nil {
+	if err := reach(ctx, cluster, urls); err != nil {
 		return err
 	}
 	session := &commands.Session{
@@ -61,10 +62,9 @@ func (c *clientCommand[Command]) Run(ctx context.Context, p *Program) error {
 
 // reach returns an error at once if no node answers, because the client would retry
 // for some time.
-func (c *Cluster) reach(ctx context.Context, cluster *client.Client) error {
+func reach(ctx context.Context, cluster *client.Client, urls []string) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	urls := c.urls()
 	probes := make(chan error, len(urls))
 	for _, node := range urls {
 		go func() {
@@ -93,7 +93,7 @@ type unreachableError struct {
 
 // Error implements error.
 func (e *unreachableError) Error() string {
-	return fmt.Sprintf("no node answers at %s: %v; kissvdb dev starts a cluster, and --endpoints (KISSVDB_ENDPOINTS) names another one",
+	return fmt.Sprintf("no node answers at %s: %v; --endpoints (KISSVDB_ENDPOINTS) names other nodes, and kissvdb dev starts a cluster",
 		strings.Join(e.urls, ", "), e.cause.Err)
 }
 

@@ -61,7 +61,9 @@ func TestKeys(t *testing.T) {
 		{args: []string{"list", "--limit", "1", "-o", "jsonl"}, stdout: `{"key":"file","value":"\u001b[31m\u202eb\n","revision":2,"expires_at_ms":null}` + "\n"},
 		{args: []string{"list", "h", "-o", "table"}, stdout: "KEY    REVISION  EXPIRES  VALUE\nhello  1         -        \"world\"\n"},
 		{args: []string{"list", "x", "-o", "json"}, stdout: "[]\n"},
-		{args: []string{"list", "x", "-o", "xml"}, code: exitUsage, stderr: `kissvdb: --output: "xml" is none of table, json, jsonl`},
+		{args: []string{"list", "x", "-o", "xml"}, code: exitUsage, stderr: `kissvdb: --output: "xml" is none of table, csv, json, jsonl`},
+		{args: []string{"list", "h", "-o", "csv"}, stdout: "KEY,REVISION,EXPIRES,VALUE\nhello,1,,\"\"\"world\"\"\"\n"},
+		{args: []string{"put", "week", "1", "--ttl", "7d"}, stdout: "week: revision 1\n"},
 		{args: []string{"del", "n"}, stdout: "n: deleted\n"},
 		{args: []string{"del", "n"}, code: exitNotFound, stderr: "kissvdb: not_found: there was nothing to delete"},
 		{args: []string{"get", "n"}, code: exitNotFound, stderr: "kissvdb: not_found: key not found; kissvdb list"},
@@ -81,6 +83,31 @@ func TestKeys(t *testing.T) {
 	}
 }
 
+func TestDeletePrefix(t *testing.T) {
+	t.Parallel()
+	_, port := serveOnFreePort(t, "--logs", "error")
+	var puts []string
+	for i := range 250 { // more than a page and a batch
+		puts = append(puts, fmt.Sprintf(`{"op":"state.put","key":"day:%d","value":1}`, i))
+	}
+	for _, c := range []call{
+		{args: []string{"tx", "-"}, stdin: "[" + strings.Join(puts, ",") + "]", stdout: "250 operations done\n"},
+		{args: []string{"tx", "-"}, stdin: `[{"op":"state.put","key":"e","value":1}]`, stdout: "1 operation done\n"},
+		{args: []string{"doc", "put", "c", "1", `{"a":"b"}`}, stdout: "c/1: revision 1\n"},
+		{args: []string{"del", "e", "--prefix"}, code: exitUsage, stderr: "kissvdb: --prefix: "},
+		{args: []string{"del", "e", "--prefix", "d"}, code: exitUsage, stderr: "kissvdb: <key>, --prefix: give one of them"},
+		{args: []string{"del", "--prefix", ""}, code: exitUsage, stderr: "kissvdb: --prefix: is empty"},
+		{args: []string{"del", "--prefix", "doc:"}, code: exitUsage, stderr: "kissvdb: --prefix: does not delete documents"},
+		{args: []string{"del", "--prefix", "d", "--if-revision", "1"}, code: exitUsage, stderr: "kissvdb: --if-revision: is for a single key"},
+		{args: []string{"del", "--prefix", "day:*"}, code: exitNotFound, stderr: `kissvdb: not_found: no key begins with "day:*"`},
+		{args: []string{"del", "--prefix=day:249"}, stdout: "1 key deleted\n"},
+		{args: []string{"del", "--prefix", "d"}, stdout: "249 keys deleted\n"},
+		{args: []string{"list"}, stdout: "doc:c:1\t1\t-\t{\"a\":\"b\"}\ne\t1\t-\t1\n"},
+	} {
+		c.check(t, port)
+	}
+}
+
 func TestDocuments(t *testing.T) {
 	t.Parallel()
 	_, port := serveOnFreePort(t, "--logs", "error")
@@ -93,7 +120,15 @@ func TestDocuments(t *testing.T) {
 		{args: []string{"doc", "get", "people", "eve"}, code: exitNotFound, stderr: "kissvdb: not_found: document not found"},
 		{args: []string{"doc", "find", "people", "--sort=-name"}, stdout: "bob\t1\t{\"name\":\"Bob\",\"age\":20}\nann\t2\t{\"name\":\"Ann\",\"city\":\"Oslo\"}\n"},
 		{args: []string{"doc", "find", "people", `{"age":{"$gt":18}}`, "--fields", "name", "-o", "json"}, stdout: "[\n" + `{"id":"bob","revision":1,"doc":{"name":"Bob"}}` + "\n]\n"},
+		{args: []string{"doc", "find", "people", "--sort", "-name", "--fields", "name,age", "-o", "csv"}, stdout: "ID,REVISION,name,age\nbob,1,Bob,20\nann,2,Ann,\n"},
+		{args: []string{"doc", "find", "people", "--limit", "1", "--fields", "name"}, stdout: "ann\t2\t{\"name\":\"Ann\"}\n"},
 		{args: []string{"doc", "find", "people", "--count"}, stdout: "2\n"},
+		{args: []string{"doc", "find", "people", `{"age":1}`}},
+		{args: []string{"doc", "del", "people", "--filter", `{"age":1}`}, stdout: "0 documents deleted\n"},
+		{args: []string{"doc", "find", "peple", "--count"}, stdout: "0\n"},
+		{args: []string{"doc", "find", "peple", "-o", "json"}, stdout: "[]\n", code: exitNotFound, stderr: "kissvdb: not_found: there is no collection peple"},
+		{args: []string{"doc", "search", "peple", "ann"}, code: exitNotFound, stderr: "kissvdb: not_found: there is no collection peple"},
+		{args: []string{"doc", "del", "peple", "--all"}, stdout: "0 documents deleted\n", code: exitNotFound, stderr: "kissvdb: not_found: there is no collection peple"},
 		{args: []string{"doc", "find", "people", "[1]"}, code: exitUsage, stderr: `kissvdb: <filter>: is not a filter such as`},
 		{args: []string{"list"}, stdout: "doc:people:ann\t2\t-\t{\"name\":\"Ann\",\"city\":\"Oslo\"}\ndoc:people:bob\t1\t-\t{\"name\":\"Bob\",\"age\":20}\n"},
 		{args: []string{"list", "docidx:people:name:B"}, stdout: "docidx:people:name:Bob\t1\t-\t{\"ids\":[\"bob\"]}\n"},
@@ -103,7 +138,7 @@ func TestDocuments(t *testing.T) {
 		{args: []string{"doc", "del", "people", "--filter", `{"$or":[{"age":9},{}]}`}, code: exitError, stderr: "kissvdb: invalid_argument: filter has an empty object"},
 		{args: []string{"doc", "patch", "people", "bob", `[{"op":"remove","path":"/age"}]`}, code: exitError, stderr: "kissvdb: invalid_argument: this is a JSON Patch"},
 		{args: []string{"doc", "put", "people", "bob", "1", "--ttl=1h", "--keep-ttl"}, code: exitUsage, stderr: "kissvdb: --ttl, --keep-ttl: give one of them"},
-		{args: []string{"doc", "del", "people", "--filter", `{"name":"Bob"}`}, stdout: "1 documents deleted\n"},
+		{args: []string{"doc", "del", "people", "--filter", `{"name":"Bob"}`}, stdout: "1 document deleted\n"},
 		{args: []string{"doc", "del", "people", "ann", "--if-revision=1"}, code: exitConflict, stderr: "kissvdb: "},
 		{args: []string{"doc", "del", "people", "--all", "-o", "json"}, stdout: `{"deleted":1}` + "\n"},
 	} {
@@ -143,6 +178,8 @@ func TestSQL(t *testing.T) {
 		{args: []string{"sql", "SELECT * FROM books"}, stdout: "1\tFicciones\n2\tNULL\n"},
 		{args: []string{"sql", "SELECT id, title FROM books WHERE id = :id;", "--params", `{"id":1}`, "-o", "table"}, stdout: "id  title\n1   Ficciones\n"},
 		{args: []string{"sql", "SELECT 1 x, 9007199254740993 x, x'00' b", "-o", "jsonl"}, stdout: `{"x":1,"x:1":9007199254740993,"b":{"blob":"AA=="}}` + "\n"},
+		{args: []string{"sql", "SELECT -1.5 a, NULL b, '=1+1' c, 'x,' || char(10) || '\"' d", "-o", "csv"}, stdout: "a,b,c,d\n-1.5,,'=1+1,\"x,\n\"\"\"\n"},
+		{args: []string{"sql", "SELECT NULL a", "-o", "csv"}, stdout: "a\n\"\"\n"},
 		{args: []string{"sql", "SELECT 1 WHERE 0", "-o", "json"}, stdout: "[]\n"},
 		{args: []string{"sql"}, stdin: "BEGIN; DELETE FROM books WHERE id=2 RETURNING id; SELECT count(*) FROM books; COMMIT;", stdout: "2\n1\n"},
 		{args: []string{"sql"}, stdin: "INSERT INTO books VALUES (7, 'a'); INSERT INTO books VALUES (7, 'a');", code: exitError, stderr: "kissvdb: sqlite_error: statement 2, "},
@@ -162,6 +199,9 @@ func TestSQL(t *testing.T) {
 	if stdout, _, code := runOnce("status", "--port", port, "-o", "jsonl"); code != exitOK || !strings.HasPrefix(stdout, `{"id":"n1",`) {
 		t.Errorf("status: exit %d, %s", code, stdout)
 	}
+	if stdout, _, code := runOnce("status", "--port", port, "-o", "csv"); code != exitOK || !strings.HasPrefix(stdout, "NODE,ROLE,") || strings.Count(stdout, "\n") != 2 {
+		t.Errorf("status: exit %d, %s", code, stdout)
+	}
 	_, closed := serveOnFreePort(t, "--logs", "error")
 	(&call{args: []string{"sql", "SELECT 1"}, code: exitError, stderr: "kissvdb: "}).check(t, closed)
 }
@@ -173,10 +213,10 @@ func TestSQLScriptsWithSavepoints(t *testing.T) {
 	for _, c := range []call{
 		{stdin: "CREATE TABLE t (a UNIQUE)", stdout: "0 rows changed\n"},
 		{stdin: "BEGIN; INSERT INTO t VALUES (1); ROLLBACK;", stdout: "0 rows changed\n"},
-		{stdin: "begin immediate; INSERT INTO t VALUES (1); SAVEPOINT s; INSERT INTO t VALUES (2), (3); ROLLBACK TO S; commit", stdout: "1 rows changed\n"},
+		{stdin: "begin immediate; INSERT INTO t VALUES (1); SAVEPOINT s; INSERT INTO t VALUES (2), (3); ROLLBACK TO S; commit", stdout: "1 row changed\n"},
 		{stdin: "SAVEPOINT s; INSERT INTO t VALUES (:a); RELEASE s;" + list, args: []string{"--params", `{"a":4}`}, stdout: "1,4\n"},
 		{stdin: "BEGIN; DELETE FROM t; SELECT count(*) n FROM t; ROLLBACK; SELECT count(*) n FROM t", args: []string{"-o", "json"}, stdout: `[[{"n":0}],[{"n":2}]]` + "\n"},
-		{stdin: ".mode table\nBEGIN;\nSAVEPOINT s;\nDELETE FROM t;\nROLLBACK TO s;\nINSERT INTO t VALUES (5);\nCOMMIT;", stdout: "1 rows changed\n"},
+		{stdin: ".mode table\nBEGIN;\nSAVEPOINT s;\nDELETE FROM t;\nROLLBACK TO s;\nINSERT INTO t VALUES (5);\nCOMMIT;", stdout: "1 row changed\n"},
 		// None of these writes.
 		{stdin: "DELETE FROM t WHERE a = 1; SAVEPOINT s; INSERT INTO t VALUES (4); RELEASE s", code: exitError, stderr: "kissvdb: sqlite_error: "},
 		{stdin: "DELETE FROM t; ROLLBACK TO s", code: exitError, stderr: "kissvdb: sqlite_error: no such savepoint: s"},
@@ -229,6 +269,7 @@ func TestWatch(t *testing.T) {
 	eventually(t, "a change after the restart", func() bool { return fmt.Sprint(keys()) == "[a:1 a:2 a:3]" })
 	for _, c := range []call{
 		{args: []string{"watch", "b:", "--snapshot", "--limit", "1", "-o", "jsonl"}, stdout: `{"type":"snapshot","offset":4}` + "\n"},
+		{args: []string{"watch", "b:", "--snapshot", "--limit", "1", "-o", "csv"}, stdout: "OFFSET,TIME,TYPE,SUBJECT,DETAIL\n4,,snapshot,,what there is\n"},
 		{args: []string{"watch", "--snapshot", "--since", "now"}, code: exitUsage, stderr: "kissvdb: --snapshot, --since: give one of them"},
 		{args: []string{"watch", "--since", "yesterday"}, code: exitUsage, stderr: "kissvdb: --since: is neither an offset nor now or oldest"},
 		{args: []string{"watch", "--types", "updates"}, code: exitError, stderr: "kissvdb: invalid_argument: "},

@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -50,6 +48,7 @@ type commandLine struct {
 	Certs      certsCommand      `cmd:"" help:"Create or renew the certificates of the nodes."`
 	Bench      benchCommand      `cmd:"" help:"Measure the speed of a running cluster."`
 	Version    versionCommand    `cmd:"" help:"Print the version."`
+	Help       helpCommand       `cmd:"" help:"Explain a command."`
 }
 
 // docCommands are the commands for documents.
@@ -97,7 +96,10 @@ func parse(args []string, env environment, stdout io.Writer) (verb run, err erro
 	if err != nil {
 		return nil, err
 	}
-	chosen, err := parser.Parse(separateQuestion(parser.Model.Node, args))
+	if args, err = normalize(parser.Model.Node, args); err != nil {
+		return nil, err
+	}
+	chosen, err := parser.Parse(args)
 	if helpPrinted {
 		return nil, nil
 	}
@@ -108,35 +110,6 @@ func parse(args []string, env environment, stdout io.Writer) (verb run, err erro
 		return nil, toUsageError(err)
 	}
 	return chosen.Selected().Target.Addr().Interface().(run), nil
-}
-
-// searchFlag matches the flags of doc search, whose short ones are -h and -o.
-var searchFlag = regexp.MustCompile(`^(--.+|-h|-o(table|json|jsonl)?)$`)
-
-// separateQuestion moves the arguments of doc search behind its flags and a "--". The parser
-// would take a -word for short flags, and refuse words that follow a flag.
-func separateQuestion(root *kong.Node, args []string) []string {
-	if len(args) < 2 || args[0] != "doc" || args[1] != "search" {
-		return args
-	}
-	command := findCommand(findCommand(root, args[0]), args[1])
-	flags, words := slices.Clone(args[:2]), []string{"--"}
-	for i := 2; i < len(args); i++ {
-		switch arg := args[i]; {
-		case arg == "--":
-			return slices.Concat(flags, words, args[i+1:])
-		case !searchFlag.MatchString(arg):
-			words = append(words, arg)
-		case findFlag(command, arg) == nil:
-			flags = append(flags, arg)
-		case i+1 == len(args):
-			return append(flags, arg) // the parser reports the missing value
-		default:
-			i++
-			flags = append(flags, arg, args[i])
-		}
-	}
-	return slices.Concat(flags, words)
 }
 
 // grammarFor returns the part of commandLine that args select, or all of it if they do not begin
@@ -164,36 +137,13 @@ func newParser(grammar any, env environment, stdout io.Writer, exit func(int)) (
 		kong.ValueFormatter(withVariables),
 		kong.Help(printHelp),
 		kong.Resolvers(env),
+		kong.PostBuild(describeFlags),
 	)
 	parser, err := kong.New(grammar, options...)
 	if err != nil {
 		return nil, err
 	}
 	return parser, disableKongEnv(parser)
-}
-
-// withVariables returns the help of a flag with its environment variables.
-func withVariables(value *kong.Value) string {
-	if value.Flag == nil || len(value.Flag.Envs) == 0 {
-		return value.Help
-	}
-	return value.Help + " ($" + strings.Join(value.Flag.Envs, ", then $") + ")"
-}
-
-// printHelp prints the help of a command. For the program, it prints the commands and
-// the settings of serve, which is the default command.
-func printHelp(options kong.HelpOptions, ctx *kong.Context) error {
-	if err := kong.DefaultHelpPrinter(options, ctx); err != nil || ctx.Selected() != nil {
-		return err
-	}
-	serve, err := kong.Trace(ctx.Kong, []string{"serve"})
-	if err != nil {
-		return err
-	}
-	if _, err := fmt.Fprintln(ctx.Stdout); err != nil {
-		return err
-	}
-	return kong.DefaultHelpPrinter(options, serve)
 }
 
 // checkBindFlags refuses a combination of --bind and --unsafe-bind. A flag overrides

@@ -5,10 +5,15 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
+	"time"
+	"unicode"
 
 	"github.com/alecthomas/kong"
 
+	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/commands"
 	"github.com/kissvdb/kissvdb/fsm/search"
 )
 
@@ -63,8 +68,11 @@ type completeCommand struct {
 	Words []string `arg:"" optional:"" passthrough:""`
 }
 
+// completionTimeout limits the requests for the names of collections.
+const completionTimeout = 2 * time.Second
+
 // Run implements run.
-func (c *completeCommand) Run(_ context.Context, p *Program) error {
+func (c *completeCommand) Run(ctx context.Context, p *Program) error {
 	if len(c.Words) == 0 {
 		return nil
 	}
@@ -72,8 +80,14 @@ func (c *completeCommand) Run(_ context.Context, p *Program) error {
 	if err != nil {
 		return err
 	}
-	before, last := c.Words[:len(c.Words)-1], c.Words[len(c.Words)-1]
-	for _, completion := range completions(parser.Model.Node, before, last) {
+	line, last := scanLine(parser.Model.Node, c.Words[:len(c.Words)-1]), c.Words[len(c.Words)-1]
+	all := line.completions(last)
+	if models, qualified := line.models(last); models != nil {
+		ctx, cancel := context.WithTimeout(ctx, completionTimeout)
+		defer cancel()
+		all = append(all, line.collections(ctx, newEnvironment(p.Environ), models, qualified)...)
+	}
+	for _, completion := range all {
 		if strings.HasPrefix(completion, last) {
 			fmt.Fprintln(p.Stdout, completion)
 		}
@@ -81,59 +95,142 @@ func (c *completeCommand) Run(_ context.Context, p *Program) error {
 	return nil
 }
 
-// completions returns what can follow some words: flags if it begins with a minus, the
-// choices of a flag, or commands.
-func completions(command *kong.Node, before []string, last string) (all []string) {
-	var needsValue *kong.Flag // needs the next word
-	for _, word := range before {
-		if needsValue != nil {
-			needsValue = nil
-			continue
+// A partialLine is a command line up to the word that is completed.
+type partialLine struct {
+	command    *kong.Node
+	arguments  int        // how many positional ones it has
+	needsValue *kong.Flag // the flag whose value is the next word; nil = none
+	connection []string   // the flags that select a cluster
+}
+
+// splitWord matches where bash splits a word for completion, as in --endpoints=db1:9917.
+var splitWord = regexp.MustCompile("\x00([:=]+)(?:\x00|$)")
+
+func scanLine(root *kong.Node, words []string) *partialLine {
+	line := &partialLine{command: root}
+	joined := strings.TrimSuffix(splitWord.ReplaceAllString(strings.Join(words, "\x00"), "$1"), "=")
+	for _, word := range strings.FieldsFunc(joined, func(r rune) bool { return r == 0 }) {
+		flag, value := line.needsValue, word
+		line.needsValue = nil
+		switch child := findCommand(line.command, word); {
+		case flag != nil:
+		case strings.HasPrefix(word, "--") && strings.Contains(word, "="):
+			word, value, _ = strings.Cut(word, "=")
+			flag = findFlag(line.command, word)
+		case strings.HasPrefix(word, "-"):
+			line.needsValue = findFlag(line.command, word)
+		case child == nil:
+			line.arguments++
+		case word != "help": // which any command can follow
+			line.command = child
 		}
-		command = cmp.Or(findCommand(command, word), command)
-		needsValue = findFlag(command, word)
+		if flag != nil && flag.Group != nil && (flag.Group.Key == connectionGroup || flag.Group.Key == localGroup) {
+			line.connection = append(line.connection, "--"+flag.Name+"="+value)
+		}
 	}
-	if needsValue != nil {
-		return choices(needsValue)
+	return line
+}
+
+// completions returns what can follow the line: flags if last begins with a minus, the
+// choices of a flag, or commands.
+func (l *partialLine) completions(last string) (all []string) {
+	if l.needsValue != nil {
+		return choices(l.needsValue)
 	}
 	if strings.HasPrefix(last, "-") {
-		if command.DefaultCmd != nil {
-			command = command.DefaultCmd
-		}
-		for _, flag := range command.Flags {
+		for _, flag := range cmp.Or(l.command.DefaultCmd, l.command).Flags {
 			all = append(all, "--"+flag.Name)
 		}
 		return all
 	}
-	for _, child := range command.Children {
+	for _, child := range l.command.Children {
 		if !child.Hidden {
 			all = append(all, child.Name)
 		}
 	}
-	for _, argument := range command.Positional {
+	for _, argument := range l.command.Positional {
 		all = append(all, argument.EnumSlice()...)
 	}
 	return all
 }
 
-// findCommand returns the subcommand with a name, or nil.
-func findCommand(parent *kong.Node, name string) *kong.Node {
-	for _, child := range parent.Children {
-		if child.Name == name {
-			return child
-		}
+// models returns the data models whose collections can follow the line, and whether their
+// names begin with the model, as in doc/books.
+func (l *partialLine) models(last string) (models []string, qualified bool) {
+	next := ""
+	if l.needsValue != nil {
+		next = l.needsValue.Name
+	} else if l.arguments < len(l.command.Positional) && !strings.HasPrefix(last, "-") {
+		next = l.command.Positional[l.arguments].Name
 	}
-	return nil
+	switch group, verb, _ := strings.Cut(l.command.Path(), " "); {
+	case group == "export" && next == "from", group == "import" && next == "into":
+		return []string{"doc", "vector", "sql"}, true
+	case group == "watch" && next == "tables":
+		return []string{"sql"}, false
+	case next != "collection" || verb == "create":
+	case group == "doc", group == "vector":
+		return []string{group}, false
+	case group == "vacuum":
+		return []string{"vector"}, false
+	case group == "watch":
+		return []string{"doc", "vector"}, false
+	}
+	return nil, false
 }
 
-// findFlag returns the flag that a word names, if its value is the next word.
-func findFlag(command *kong.Node, word string) *kong.Flag {
-	for _, flag := range command.Flags {
-		if !flag.IsBool() && (word == "--"+flag.Name || flag.Short != 0 && word == "-"+string(flag.Short)) {
-			return flag
+// collections asks the cluster that the line names for its collections. It leaves out what it
+// cannot get, and names that a shell would interpret.
+func (l *partialLine) collections(ctx context.Context, env environment, models []string, qualified bool) (all []string) {
+	var cluster Cluster
+	parser, err := newParser(&cluster, env, io.Discard, func(int) {})
+	if err == nil {
+		_, err = parser.Parse(l.connection)
+	}
+	if err != nil {
+		return nil
+	}
+	node, err := cluster.newClient(-1)
+	if err != nil {
+		return nil
+	}
+	defer node.Close()
+	for _, model := range models {
+		for _, name := range collectionNames(ctx, node.Local(), model) {
+			if strings.ContainsFunc(name, func(r rune) bool { return !isNameByte(r) && !unicode.IsLetter(r) }) {
+				continue
+			}
+			if qualified {
+				name = model + "/" + name
+			}
+			all = append(all, name)
 		}
 	}
-	return nil
+	return all
+}
+
+// collectionNames returns the collections or tables of a model; none after an error.
+func collectionNames(ctx context.Context, node *client.Client, model string) (names []string) {
+	switch model {
+	case "doc":
+		all, _ := node.DocumentCollections(ctx)
+		for _, c := range all {
+			names = append(names, c.Name)
+		}
+	case "vector":
+		all, _ := node.Collections(ctx)
+		for _, c := range all {
+			names = append(names, c.Name)
+		}
+	case "sql":
+		for row, err := range node.QueryRows(ctx, commands.ListTables) {
+			var name, kind string
+			if err == nil && row.Scan(&name, &kind) == nil {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
 }
 
 // choices returns the possible values of a flag, if they are few.

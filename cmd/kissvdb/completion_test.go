@@ -9,22 +9,40 @@ import (
 )
 
 func TestCompletions(t *testing.T) {
-	for line, want := range map[string]string{
-		"do":                         "doc",
-		"doc f":                      "find",
-		"doc ":                       "get put patch del find search list",
-		"doc search x --language sp": "spanish",
-		"vector create x --metric e": "euclidean",
-		"get -o ":                    "table json jsonl",
-		"get -o json --lo":           "--local",
-		"--raft":                     "--raft-log-max-bytes",
-		"completion ":                "bash zsh fish",
-		"bench --op sql":             "sql-insert sql-select",
-		"get --endpoints do":         "",
-		"tx ":                        "",
-		"__":                         "",
+	t.Parallel()
+	_, port := serveOnFreePort(t, "--logs", "error", "--sqlite-enabled")
+	for _, args := range [][]string{
+		{"doc", "put", "people", "1", "{}"}, {"vector", "create", "faces", "--dim", "2"}, {"sql", "CREATE TABLE t (a); CREATE TABLE `$(x)` (a)"},
 	} {
-		stdout, stderr, code := runOnce(append([]string{"__complete"}, strings.Split(line, " ")...)...)
+		if _, stderr, code := runOnce(append(args, "--port", port)...); code != exitOK {
+			t.Fatal(stderr)
+		}
+	}
+	for line, want := range map[string]string{
+		"doc find --port PORT ":                               "people",
+		"doc find --port PORT people ":                        "",
+		"doc get --local --endpoints=127.0.0.1:PORT p":        "people",
+		"vector get --endpoints = http : //127.0.0.1 : PORT ": "faces", // as bash splits it
+		"vector create --port PORT ":                          "",
+		"watch --port PORT --collection ":                     "people faces",
+		"export --port PORT ":                                 "doc/people vector/faces sql/t",
+		"get --output = c":                                    "csv",
+		"help doc f":                                          "find",
+		"do":                                                  "doc",
+		"doc f":                                               "find",
+		"doc ":                                                "get put patch del find search list",
+		"doc search x --language sp":                          "spanish",
+		"vector create x --metric e":                          "euclidean",
+		"get -o ":                                             "table csv json jsonl",
+		"get -o json --lo":                                    "--local",
+		"--raft":                                              "--raft-log-max-bytes",
+		"completion ":                                         "bash zsh fish",
+		"bench --op sql":                                      "sql-insert sql-select",
+		"get --endpoints do":                                  "",
+		"tx ":                                                 "",
+		"__":                                                  "",
+	} {
+		stdout, stderr, code := runOnce(append([]string{"__complete"}, strings.Split(strings.Replace(line, "PORT", port, 1), " ")...)...)
 		if got := strings.Join(strings.Fields(stdout), " "); got != want || stderr != "" || code != exitOK {
 			t.Errorf("%q: exit %d, %q, %q; want %q", line, code, got, stderr, want)
 		}
@@ -52,7 +70,7 @@ func TestCompletion(t *testing.T) {
 		}
 		cmd := exec.Command(shell, "-c", script)
 		cmd.Env = append(os.Environ(), asProgram+"=1", "PATH="+dir+":"+os.Getenv("PATH"))
-		if out, err := cmd.CombinedOutput(); err != nil || len(strings.Fields(string(out))) != 3 || !strings.Contains(string(out), "jsonl") {
+		if out, err := cmd.CombinedOutput(); err != nil || len(strings.Fields(string(out))) != 4 || !strings.Contains(string(out), "jsonl") {
 			t.Errorf("%s: %v, %q", shell, err, out)
 		}
 	}

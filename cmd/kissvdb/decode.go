@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"reflect"
 	"strings"
+	"time"
 
 	"github.com/alecthomas/kong"
 
@@ -118,6 +119,7 @@ func decoders() []kong.Option {
 	return []kong.Option{
 		decoder[int64](parseWhole).option(),
 		decoder[bool](parseSwitch).option(),
+		decoder[time.Duration](parseDuration).option(),
 		decoder[Path](parsePath).option(),
 		decoder[BackupTarget](parseBackupTarget).option(),
 		decoder[Secret](parseSecret).option(),

@@ -108,14 +108,32 @@ func (c *devCommand) Run(ctx context.Context, p *Program) (err error) {
 	if err := c.waitReady(ctx, cluster, nodes); err != nil || ctx.Err() != nil {
 		return err
 	}
-	if err := c.printInstructions(ctx, p, cluster, nodes); err != nil {
+	view, err := cluster.At(nodes[0].url()).Cluster(ctx)
+	if err != nil {
 		return err
 	}
 	prefix, err := c.assignments(settings)
 	if err != nil {
 		return err
 	}
-	watch(ctx, p, nodes, func(node *devNode) string { return prefix + family.commandLine(c.arguments(node, nodes)) })
+	return c.attend(ctx, p, view, nodes, func(node *devNode) string { return prefix + family.commandLine(c.arguments(node, nodes)) })
+}
+
+// attend announces a cluster that is ready to the user and to commands, and watches it until ctx ends.
+func (c *devCommand) attend(ctx context.Context, p *Program, view *client.Cluster, nodes []*devNode, restart func(*devNode) string) error {
+	record := devRecord{Cluster: view.ID}
+	for _, node := range nodes[1:] {
+		record.Others = append(record.Others, node.url())
+	}
+	if withdraw, err := record.publish(c.Port); err != nil {
+		fmt.Fprintf(p.Stderr, "warning: commands need --endpoints while n1 is down: %v\n", err)
+	} else {
+		defer withdraw()
+	}
+	if err := c.printInstructions(p, view, nodes); err != nil {
+		return err
+	}
+	watch(ctx, p, nodes, restart)
 	return nil
 }
 
@@ -256,12 +274,8 @@ func (c *devCommand) waitReady(ctx context.Context, cluster *client.Client, node
 }
 
 // printInstructions prints the addresses of the nodes and examples.
-func (c *devCommand) printInstructions(ctx context.Context, p *Program, cluster *client.Client, nodes []*devNode) error {
+func (c *devCommand) printInstructions(p *Program, view *client.Cluster, nodes []*devNode) error {
 	first, second, third := nodes[0], nodes[1%len(nodes)], nodes[2%len(nodes)]
-	view, err := cluster.At(first.url()).Cluster(ctx)
-	if err != nil {
-		return err
-	}
 	var head uint64
 	for _, member := range view.Members {
 		head = max(head, member.AppliedOffset)
@@ -279,7 +293,7 @@ func (c *devCommand) printInstructions(ctx context.Context, p *Program, cluster 
 	fmt.Fprintf(&text, "Write on %s:\n  curl%s -X PUT %s/v1/state/hello -H 'Content-Type: application/json' -d '{\"value\":\"world\"}'\n", first.id, key, first.url())
 	fmt.Fprintf(&text, "Read your write on %s:\n  curl%s -H 'Kiss-Min-Offset: %d' %s/v1/state/hello\n", second.id, key, head+1, second.url())
 	fmt.Fprintf(&text, "\nCtrl-C stops them all.\n\n")
-	_, err = fmt.Fprint(p.Stdout, text.String())
+	_, err := fmt.Fprint(p.Stdout, text.String())
 	return err
 }
 

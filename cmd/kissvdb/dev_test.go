@@ -3,6 +3,8 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -35,7 +37,7 @@ func TestDev(t *testing.T) {
 		t.Errorf("verify: exit %d, %q, %q", code, stdout, stderr)
 	}
 
-	pid, err := strconv.Atoi(nodes[2][3])
+	pid, err := strconv.Atoi(nodes[0][3])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,9 +45,15 @@ func TestDev(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "news of the dead node", func() bool {
-		return strings.Contains(dev.stdout.String(), fmt.Sprintf("n3 (pid %d) ended: signal: killed. Start it again", pid))
+		return strings.Contains(dev.stdout.String(), fmt.Sprintf("n1 (pid %d) ended: signal: killed. Start it again", pid))
 	})
-	restartFromShell(t, dev.stdout.String(), nodes[2][2])
+	for _, args := range [][]string{{"put", "k", "1"}, {"status"}, {"export", "state"}} {
+		eventually(t, args[0]+" without n1", func() bool {
+			_, _, code := runOnce(append(args, "--port", nodes[0][2], "--api-key", "the-key")...)
+			return code == exitOK
+		})
+	}
+	restartFromShell(t, dev.stdout.String(), nodes[0][2])
 	if code := dev.stop(t); code != exitOK {
 		t.Errorf("exit %d", code)
 	}
@@ -56,7 +64,38 @@ func TestDev(t *testing.T) {
 	}
 }
 
-// restartFromShell pastes the command that dev has printed for n3 into a shell that has
+// TestDevFallback checks that only a node of the recorded cluster replaces the first one, and
+// only while dev runs.
+func TestDevFallback(t *testing.T) {
+	node := func(cluster string) string {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Kiss-Cluster", cluster) }))
+		t.Cleanup(server.Close)
+		return server.URL
+	}
+	port, stranger, member := freePorts(t, 1), node("theirs"), node("ours")
+	first, path := "http://"+loopback(port), devRecordPath(fmt.Sprint(port))
+	var text []byte
+	for want, others := range map[string][]string{first: {stranger}, member: {stranger, member}} {
+		withdraw, err := (&devRecord{Cluster: "ours", Others: others}).publish(port)
+		if err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, want, func() bool { return devFallback(first) == want })
+		if want == member {
+			text, _ = os.ReadFile(path) // checked below
+		}
+		withdraw()
+	}
+	if err := os.WriteFile(path, text, 0o600); err != nil || text == nil {
+		t.Fatalf("%q, %v", text, err)
+	}
+	defer os.Remove(path)
+	if got := devFallback(first); got != first {
+		t.Errorf("the record of a dev that was killed leads to %s", got)
+	}
+}
+
+// restartFromShell pastes the command that dev has printed for n1 into a shell that has
 // none of its settings.
 func restartFromShell(t *testing.T, printed, port string) {
 	t.Helper()
@@ -125,6 +164,7 @@ func TestDevDies(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = dev.Wait() // killed
+	defer os.Remove(devRecordPath(fmt.Sprint(port)))
 	for i := range int64(2) {
 		eventually(t, "end of the children", func() bool { return !portOpen(fmt.Sprint(port + i*devPortStep)) })
 	}

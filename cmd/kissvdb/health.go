@@ -18,7 +18,7 @@ func (*healthCommand) Help() string {
 
 // Run implements run. It fails if the node does not respond or a check has failed.
 func (c *healthCommand) Run(ctx context.Context, p *Program) error {
-	node, err := newClient(&c.Target)
+	node, err := c.openAt(c.url(), -1)
 	if err != nil {
 		return err
 	}

@@ -24,7 +24,7 @@ func TestSearchDocuments(t *testing.T) {
 		{args: []string{"lamp", "--in", "name=0.1,about^50"}, stdout: desk + lamp},
 		{args: []string{"-hot", "lamp"}, stdout: desk},
 		{args: []string{"-old lamp"}, stdout: lamp},
-		{args: []string{"lamp", "--local", "-oak", "-otable"}, stdout: "ID    SCORE  FIELD  TEXT\nlamp  S  name   Desk [lamp]\n1 of 1 matches\n"},
+		{args: []string{"lamp", "--local", "-oak", "-otable"}, stdout: "ID    SCORE  FIELD  TEXT\nlamp  S  name   Desk [lamp]\n1 of 1 match\n"},
 		{args: []string{"--", "-hot", "lamp"}, stdout: desk},
 		{args: []string{`"desk`, `lamp"`}, stdout: "lamp\tS\tname\t[Desk lamp]\n"},
 		{args: []string{"tale"}, stdout: "tale\tS\tabout\t[Tale]" + strings.Repeat(" on", 64) + " o…\n"},

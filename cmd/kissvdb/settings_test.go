@@ -111,8 +111,8 @@ func TestRefusals(t *testing.T) {
 	}{
 		{"unknown flag", nil, []string{"--no-such-flag"}, "unknown flag --no-such-flag"},
 		{"unknown flag of a verb", nil, []string{"health", "--data-dir", "x"}, "unknown flag --data-dir"},
-		{"unknown verb", nil, []string{"fly"}, "unexpected argument fly"},
-		{"unknown verb with flags", nil, []string{"fly", "--port", "1"}, "unexpected argument fly"},
+		{"unknown verb", nil, []string{"fly"}, `unknown command "fly"`},
+		{"unknown verb with flags", nil, []string{"fly", "--port", "1"}, `unknown command "fly"`},
 		{"value that looks like a flag", nil, []string{"--data-dir", "--port"}, "--data-dir: needs a value"},
 		{"switch", []string{"SQLITE_ENABLED=yes"}, nil, `SQLITE_ENABLED: "yes" is none of`},
 		{"switch flag", nil, []string{"--unsafe-bind=maybe"}, `--unsafe-bind: "maybe" is none of`},
@@ -377,6 +377,10 @@ func TestVersion(t *testing.T) {
 	python, err := os.ReadFile("../../api/client/python/pyproject.toml")
 	if err != nil || !strings.Contains(string(python), "\nversion = \""+version+"\"\n") {
 		t.Errorf("the Python client has another version: %v", err)
+	}
+	javascript, err := os.ReadFile("../../api/client/js/package.json")
+	if err != nil || !strings.Contains(string(javascript), `"version": "`+version+`"`) {
+		t.Errorf("the JavaScript client has another version: %v", err)
 	}
 }
 

@@ -62,8 +62,8 @@ func TestShell(t *testing.T) {
 		t.Helper()
 		(&call{args: []string{"sql", "SELECT count(*) FROM t"}, stdout: want + "\n"}).check(t, port)
 	}
-	run("BEGIN; INSERT INTO t VALUES (1, 'one');", "1 rows changed", "sql*> ")
-	run("SAVEPOINT s; DELETE FROM t; ROLLBACK TO s;", "1 rows changed", "sql*> ")
+	run("BEGIN; INSERT INTO t VALUES (1, 'one');", "1 row changed", "sql*> ")
+	run("SAVEPOINT s; DELETE FROM t; ROLLBACK TO s;", "1 row changed", "sql*> ")
 	run("BEGIN;", "open already", "sql*> ")
 	run("SELECT * FROM u;", "no such table: u", "sql*> ")
 	run("SELECT b FROM t;", "one", "sql*> ")
@@ -90,6 +90,9 @@ func TestShell(t *testing.T) {
 	enter("WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i+1 FROM n) SELECT count(*) FROM n;\r", "\n")
 	enter("\x03", "sql> ")
 	enter("SELECT * FROM u;\r", "no such table: u")
+	if strings.Contains(screen.String(), "canceled") {
+		t.Error("Ctrl-C prints an error")
+	}
 	enter("", "sql> ")
 	enter(".mode json\r", "sql> ")
 	enter("SELECT a FROM t;\r", "[\r\n{\"a\":1},\r\n{\"a\":2}\r\n]\r\n")
@@ -104,7 +107,7 @@ func TestShell(t *testing.T) {
 	enter("\x1b[A", "SELECT a FROM t;") // the history
 	enter("\x03", "sql> ")
 	run("BEGIN; DELETE FROM t;", "2 rows changed", "sql*> ")
-	enter(".quit\r", "is rolled back")
+	enter("exit\r", "is rolled back")
 	if err := cmd.Wait(); err != nil {
 		t.Error(err)
 	}

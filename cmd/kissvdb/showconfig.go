@@ -17,7 +17,7 @@ import (
 // configCommand prints the settings that a node would have.
 type configCommand struct {
 	Settings
-	Output results.Format `short:"o" placeholder:"table|json|jsonl" help:"How to print them."`
+	Output results.Format `short:"o" help:"How to print them."`
 
 	parsed *kong.Context
 }
@@ -46,7 +46,8 @@ func (c *configCommand) Run(_ context.Context, p *Program) error {
 	for _, warning := range c.warnings() {
 		fmt.Fprintf(p.Stderr, "warning: %s\n", warning)
 	}
-	rows := p.printer(c.Output).Rows("SETTING", "VALUE", "SOURCE")
+	out := p.printer(c.Output)
+	rows := out.Rows("SETTING", "VALUE", "SOURCE")
 	for _, flag := range c.parsed.Selected().Flags {
 		if flag.Group == nil {
 			continue // of this command
@@ -55,7 +56,7 @@ func (c *configCommand) Run(_ context.Context, p *Program) error {
 		if len(flag.Envs) > 0 {
 			s.Variable = flag.Envs[0]
 		}
-		if err := rows.Add(s, cmp.Or(s.Variable, s.Flag), cmp.Or(s.Value, "-"), s.Source); err != nil {
+		if err := rows.Add(s, cmp.Or(s.Variable, s.Flag), cmp.Or(s.Value, out.Absent("-")), s.Source); err != nil {
 			return err
 		}
 	}

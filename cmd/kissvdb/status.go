@@ -1,12 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
-	"text/tabwriter"
+	"strings"
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
@@ -15,7 +15,7 @@ import (
 // statusCommand prints the local node's view of the cluster.
 type statusCommand struct {
 	Cluster
-	Output results.Format `short:"o" default:"table" placeholder:"table|json|jsonl" help:"How to print them: json is the answer of GET /v1/cluster, and jsonl has a node in each line."`
+	Output results.Format `short:"o" default:"table" help:"How to print them: json is the answer of GET /v1/cluster, and jsonl has a node in each line."`
 	JSON   bool           `name:"json" help:"The same as -o json."`
 }
 
@@ -36,14 +36,14 @@ func (c *statusCommand) Run(ctx context.Context, p *Program) error {
 	if c.JSON {
 		c.Output = results.JSON
 	}
-	if c.Output != results.Table {
+	if c.Output == results.JSON || c.Output == results.JSONLines {
 		return c.printJSON(ctx, p.printer(c.Output), node)
 	}
 	view, err := node.Cluster(ctx)
 	if err != nil {
 		return err
 	}
-	return printCluster(p.Stdout, view)
+	return printCluster(&results.Printer{Out: p.Stdout, Format: c.Output}, view)
 }
 
 // printJSON prints the answer of a node as it is.
@@ -67,37 +67,29 @@ func (c *statusCommand) printJSON(ctx context.Context, out *results.Printer, nod
 	return nil
 }
 
-func printCluster(w io.Writer, v *client.Cluster) error {
-	leader := "none"
-	if v.Leader != "" {
-		leader = v.Leader
+// printCluster prints the members, and around a table also the leader and the warnings.
+func printCluster(out *results.Printer, v *client.Cluster) error {
+	if out.Tabular() {
+		fmt.Fprintf(out.Out, "cluster %s, leader %s, term %d, as seen by %s\n\n", v.ID, cmp.Or(v.Leader, "none"), v.Term, v.Node)
 	}
-	fmt.Fprintf(w, "cluster %s, leader %s, term %d, as seen by %s\n\n", v.ID, leader, v.Term, v.Node)
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "NODE\tROLE\tVOTER\tREACHABLE\tOFFSET\tLAG\tURL\tPEER ADDRESS\tVERSION")
+	rows := out.Rows("NODE", "ROLE", "VOTER", "REACHABLE", "OFFSET", "LAG", "URL", "PEER ADDRESS", "VERSION")
+	var warnings []string
 	for _, m := range v.Members {
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", m.ID, m.Role, yes(m.Voter), yes(m.Reachable),
-			ifReachable(&m, m.AppliedOffset), ifReachable(&m, m.Lag), m.URL, m.Address, m.Version)
-	}
-	if err := table.Flush(); err != nil {
-		return err
-	}
-	for _, m := range v.Members {
+		offset, lag := out.Absent("-"), out.Absent("-")
+		if m.Reachable {
+			offset, lag = fmt.Sprint(m.AppliedOffset), fmt.Sprint(m.Lag)
+		}
+		if err := rows.Add(nil, m.ID, m.Role, yes(m.Voter), yes(m.Reachable), offset, lag, m.URL, m.Address, m.Version); err != nil {
+			return err
+		}
 		for _, warning := range m.Warnings() {
-			if _, err := fmt.Fprintf(w, "warning of %s: %s: %s\n", m.ID, warning.Check, warning.Message); err != nil {
-				return err
-			}
+			warnings = append(warnings, fmt.Sprintf("warning of %s: %s: %s", m.ID, warning.Check, warning.Message))
 		}
 	}
-	return nil
-}
-
-// ifReachable returns a figure, or nothing if the member did not respond.
-func ifReachable(m *client.Member, figure uint64) string {
-	if !m.Reachable {
-		return "-"
+	if err := rows.Close(); err != nil || warnings == nil || !out.Tabular() {
+		return err
 	}
-	return fmt.Sprint(figure)
+	return out.Text(strings.Join(warnings, "\n"))
 }
 
 func yes(is bool) string {

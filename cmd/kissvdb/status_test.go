@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
 func TestStatusShowsWarnings(t *testing.T) {
@@ -18,7 +19,7 @@ func TestStatusShowsWarnings(t *testing.T) {
 		t.Error("two members are the same") // members must stay comparable
 	}
 	var out strings.Builder
-	if err := printCluster(&out, &view); err != nil || !strings.HasSuffix(out.String(), "\nwarning of n2: clock: an hour ahead\n") {
+	if err := printCluster(&results.Printer{Out: &out, Format: results.Table}, &view); err != nil || !strings.HasSuffix(out.String(), "\nwarning of n2: clock: an hour ahead\n") {
 		t.Errorf("%v\n%s", err, out.String())
 	}
 }

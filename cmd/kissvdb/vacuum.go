@@ -26,7 +26,11 @@ func (*vacuumCommand) Help() string {
 // Run implements run. It prints by how much the file of this node has shrunk. It has no
 // time limit of its own, because the node has REQUEST_TIMEOUT_SECS.
 func (c *vacuumCommand) Run(ctx context.Context, p *Program) error {
-	node, err := newClient(&c.Target)
+	url := c.url()
+	if c.DataDir == "" {
+		url = devFallback(url)
+	}
+	node, err := c.openAt(url, -1)
 	if err != nil {
 		return err
 	}

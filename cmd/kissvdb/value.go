@@ -9,9 +9,11 @@ import (
 	"net/netip"
 	"net/url"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/alecthomas/kong"
 
@@ -265,12 +267,30 @@ func parseEndpoints(text string, tag *kong.Tag) (Endpoints, error) {
 	return Endpoints(urls), err
 }
 
-func parseFormat(text string, _ *kong.Tag) (results.Format, error) {
-	switch format := results.Format(text); format {
-	case results.Table, results.JSON, results.JSONLines:
-		return format, nil
+func parseFormat(text string, _ *kong.Tag) (results.Format, error) { return results.ParseFormat(text) }
+
+// longUnit matches a number of days or weeks in a duration.
+var longUnit = regexp.MustCompile(`[\d.]+[dw]`)
+
+// parseDuration is like time.ParseDuration, with the units d (24 hours) and w (7 days).
+func parseDuration(text string, _ *kong.Tag) (time.Duration, error) {
+	d, err := time.ParseDuration(longUnit.ReplaceAllStringFunc(text, func(part string) string {
+		days, err := strconv.ParseFloat(part[:len(part)-1], 64)
+		if err != nil {
+			return part
+		}
+		if strings.HasSuffix(part, "w") {
+			days *= 7
+		}
+		return strconv.FormatFloat(24*days, 'f', -1, 64) + "h"
+	}))
+	if d < 0 {
+		return 0, errors.New("must not be negative")
 	}
-	return "", fmt.Errorf("%s is none of table, json, jsonl", quoteValue(text))
+	if err != nil {
+		return 0, fmt.Errorf("%s is not a duration such as 500ms, 90s, 15m, 1h30m, 7d or 2w", quoteValue(text))
+	}
+	return d, nil
 }
 
 func parseOrigins(text string, _ *kong.Tag) (Origins, error) {

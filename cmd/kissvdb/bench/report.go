@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"io"
 	"time"
+
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
 // opLoad is the operation of the report about loading the vectors.
@@ -20,7 +22,7 @@ func (r *Report) Print(w io.Writer) error {
 	what := "requests"
 	if r.Op == OpStream {
 		what = "events"
-		fmt.Fprintf(w, "%d streams, %.0f writes/s\n", r.Streams, float64(r.Writes)/seconds)
+		fmt.Fprintf(w, "%s, %.0f writes/s\n", results.Count(r.Streams, "stream"), float64(r.Writes)/seconds)
 	}
 	fmt.Fprintf(w, "%s: %.0f %s/s in %s, p50 %s, p90 %s, p99 %s, max %s, %d failed", r.Op, float64(r.Done)/seconds, what,
 		r.Elapsed.Round(time.Millisecond), short(r.P50), short(r.P90), short(r.P99), short(r.Max), r.Failed)
@@ -60,9 +62,9 @@ func (s *SearchReport) write(w io.Writer) error {
 			return err
 		}
 	}
-	_, err := fmt.Fprintf(w, "%d vectors, %d in no graph after %s", s.Count, s.Unindexed, short(s.Settled))
+	_, err := fmt.Fprintf(w, "%s, %d in no graph after %s", results.Count(s.Count, "vector"), s.Unindexed, short(s.Settled))
 	if s.Queries > 0 {
-		_, err = fmt.Fprintf(w, ", recall@%d %.4f of %d queries", s.K, s.Recall, s.Queries)
+		_, err = fmt.Fprintf(w, ", recall@%d %.4f of %s", s.K, s.Recall, results.Count(s.Queries, "query"))
 	}
 	if err == nil {
 		_, err = fmt.Fprintln(w)

@@ -61,7 +61,7 @@ type Condition struct {
 
 // Expiry holds the flags that set a TTL.
 type Expiry struct {
-	TTL *time.Duration `name:"ttl" placeholder:"DURATION" help:"Delete it after this time, such as 90s or 12h."`
+	TTL *time.Duration `name:"ttl" placeholder:"DURATION" help:"Delete it after this time, such as 90s, 12h or 7d."`
 }
 
 // Creation holds the flags of writes that may create a key or a document.
@@ -124,9 +124,9 @@ func millis(t time.Time) *int64 {
 }
 
 // formatTime formats t for a table.
-func formatTime(t time.Time) string {
+func (s *Session) formatTime(t time.Time) string {
 	if t.IsZero() {
-		return "-"
+		return s.Out.Absent("-")
 	}
 	return t.UTC().Format(time.RFC3339)
 }

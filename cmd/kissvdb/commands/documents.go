@@ -1,10 +1,16 @@
 package commands
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
+	"errors"
+	"iter"
 	"strconv"
+	"strings"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
 // Document holds the arguments that identify a document.
@@ -124,16 +130,32 @@ func (c *DeleteDocuments) Run(ctx context.Context, s *Session) error {
 	if c.IfRevision != nil {
 		return &ArgumentError{"--if-revision", "is for a single document"}
 	}
-	if c.All {
-		deleted, err := docs.Drop(ctx)
-		return s.printDeletedCount(deleted, err, "documents")
-	}
 	filter, err := s.filter("--filter", c.Filter)
 	if err != nil {
 		return err
 	}
-	deleted, err := docs.DeleteMatching(ctx, filter)
-	return s.printDeletedCount(deleted, err, "documents")
+	var deleted int
+	if c.All {
+		deleted, err = docs.Drop(ctx)
+	} else {
+		deleted, err = docs.DeleteMatching(ctx, filter)
+	}
+	if err := s.printDeletedCount(deleted, err, "document"); err != nil || deleted > 0 {
+		return err
+	}
+	return s.checkCollection(ctx, c.Collection)
+}
+
+// checkCollection returns ErrNotFound if a collection has no documents. It explains an empty
+// result, which the API also returns for a mistyped name.
+func (s *Session) checkCollection(ctx context.Context, name string) error {
+	for _, err := range s.Documents(name).Find(ctx, nil, client.Limit(1)) {
+		if errors.Is(err, client.ErrForbidden) {
+			return nil // a token may write what it cannot read
+		}
+		return err
+	}
+	return notFound("there is no collection " + name)
 }
 
 // chooseOne returns an error unless exactly one of id, filter and all is given.
@@ -151,11 +173,11 @@ func chooseOne(id, filter string, all bool) error {
 }
 
 // printDeletedCount prints the number of items deleted, or returns err.
-func (s *Session) printDeletedCount(deleted int, err error, what string) error {
+func (s *Session) printDeletedCount(deleted int, err error, noun string) error {
 	if err != nil {
 		return err
 	}
-	return s.Out.Note(deletion{deleted}, "%d %s deleted", deleted, what)
+	return s.Out.Note(deletion{deleted}, "%s deleted", results.Count(deleted, noun))
 }
 
 // FindDocuments prints documents that match a filter.
@@ -163,7 +185,7 @@ type FindDocuments struct {
 	Collection string   `arg:"" help:"Name of the collection."`
 	Filter     string   `arg:"" optional:"" help:"What the fields must be, in JSON. Without it, all documents match."`
 	Sort       []string `placeholder:"FIELD" help:"Fields to sort by. A minus before a field reverses its order."`
-	Fields     []string `placeholder:"FIELD" help:"Fields to print."`
+	Fields     []string `placeholder:"FIELD" help:"Fields to print. In CSV, each is a column."`
 	Limit      int64    `min:"0" max:"1000000000" default:"0" help:"How many documents to print; 0 = all."`
 	Count      bool     `help:"Only print how many match."`
 	Reading
@@ -171,7 +193,7 @@ type FindDocuments struct {
 
 // Help returns the long text of --help.
 func (*FindDocuments) Help() string {
-	return "Examples:\n\n  kissvdb doc find people '{\"city\":\"Oslo\",\"age\":{\"$gte\":18}}' --sort=-age\n  kissvdb doc find people '{\"$text\":\"ann\"}' --count"
+	return "Examples:\n\n  kissvdb doc find people '{\"city\":\"Oslo\",\"age\":{\"$gte\":18}}' --sort -age\n  kissvdb doc find people '{\"$text\":\"ann\"}' --count"
 }
 
 // Run finds the documents.
@@ -195,21 +217,52 @@ func (c *FindDocuments) Run(ctx context.Context, s *Session) error {
 	if c.Fields != nil {
 		options = append(options, client.Fields(c.Fields...))
 	}
-	rows := s.Out.Rows("ID", "REVISION", "DOCUMENT")
-	left := c.Limit
-	for doc, err := range docs.Find(ctx, filter, options...) {
+	if c.Limit > 0 {
+		options = append(options, client.Limit(int(c.Limit)))
+	}
+	found, err := c.print(s.Out, docs.Find(ctx, filter, options...))
+	if err != nil || found {
+		return err
+	}
+	return s.checkCollection(ctx, c.Collection)
+}
+
+// print prints documents, and reports whether there were any.
+func (c *FindDocuments) print(out *results.Printer, docs iter.Seq2[client.Document, error]) (found bool, err error) {
+	columns, byField := []string{"ID", "REVISION", "DOCUMENT"}, out.Format == results.CSV && c.Fields != nil
+	if byField {
+		columns = append(columns[:2], c.Fields...)
+	}
+	rows := out.Rows(columns...)
+	for doc, err := range docs {
 		if err != nil {
-			return err
+			return found, err
 		}
-		if err := rows.Add(documentJSON(doc), doc.ID, strconv.FormatUint(doc.Revision, 10), string(doc.Doc)); err != nil {
-			return err
+		found = true
+		cells := []string{doc.ID, strconv.FormatUint(doc.Revision, 10), string(doc.Doc)}
+		if byField {
+			cells = cells[:2]
+			for _, path := range c.Fields {
+				cells = append(cells, cell(field(doc.Doc, path)))
+			}
 		}
-		left--
-		if left == 0 {
-			break
+		if err := rows.Add(documentJSON(doc), cells...); err != nil {
+			return found, err
 		}
 	}
-	return rows.Close()
+	return found, rows.Close()
+}
+
+// field returns the value at a dotted path, or the array that the path leads into.
+func field(value json.RawMessage, path string) json.RawMessage {
+	for name := range strings.SplitSeq(path, ".") {
+		var object map[string]json.RawMessage
+		if json.Unmarshal(value, &object) != nil && bytes.HasPrefix(value, []byte("[")) {
+			break
+		}
+		value = object[name]
+	}
+	return value
 }
 
 // ListCollections prints the collections of documents.

@@ -85,9 +85,12 @@ func (c *SearchDocuments) Run(ctx context.Context, s *Session) error {
 	}
 	// The node cuts a page at MAX_DOC_FIND.
 	if n := len(found.Hits); n < min(search.Limit, found.Count-search.Offset) {
-		fmt.Fprintf(s.Stderr, "warning: the node returns at most %d hits (MAX_DOC_FIND); --offset %d continues\n", n, search.Offset+n)
+		fmt.Fprintf(s.Stderr, "warning: the node returns at most %s (MAX_DOC_FIND); --offset %d continues\n", results.Count(n, "hit"), search.Offset+n)
 	}
-	return c.print(s.Out, &found)
+	if err := c.print(s.Out, &found); err != nil || found.Count > 0 {
+		return err
+	}
+	return s.checkCollection(ctx, c.Collection)
 }
 
 // hitJSON is the JSON output for a hit, in the form of the API.
@@ -120,7 +123,7 @@ func (c *SearchDocuments) print(out *results.Printer, found *client.SearchResult
 	}
 	err := rows.Close()
 	if err == nil && out.Tabular() {
-		err = out.Text(fmt.Sprintf("%d of %d matches", len(hits), found.Count))
+		err = out.Text(fmt.Sprintf("%d of %s", len(hits), results.Count(found.Count, "match")))
 	}
 	switch {
 	case err != nil || c.Facets == nil:

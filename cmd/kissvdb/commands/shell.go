@@ -31,10 +31,10 @@ type Prompt interface {
 
 const shellHelp = `.tables              list tables and views
 .schema [TABLE]      print how tables were created
-.mode table|json|jsonl
+.mode ` + results.Formats + `
                      choose how results are printed
 .read FILE           run the statements in a file, as one transaction
-.quit                end, like Ctrl-D
+.quit                end, like exit or Ctrl-D
 
 Anything else is SQL and ends with a semicolon. After BEGIN, the prompt is sql*> until
 COMMIT or ROLLBACK. From its first write, a transaction holds up all other SQL writes,
@@ -58,7 +58,7 @@ func (s *Session) shell(ctx context.Context) (err error) {
 	lines.SetWordCompleter(func(line string, pos int) (before string, words []string, after string) {
 		return s.completeSQL(ctx, line, pos)
 	})
-	fmt.Fprintln(s.Out.Out, "SQL ends with a semicolon. .help lists commands, and Ctrl-D ends.")
+	fmt.Fprintln(s.Out.Out, "SQL ends with a semicolon. .help lists commands, and exit ends.")
 	for interrupted := false; interrupted || ctx.Err() == nil; { // Ctrl-C cancels ctx too
 		prompt := "sql> "
 		if s.tx != nil {
@@ -77,12 +77,17 @@ func (s *Session) shell(ctx context.Context) (err error) {
 		addHistory(lines, text)
 		running, end := s.Interruptible(ctx)
 		err = s.runTyped(running, text)
-		interrupted = interrupted || running.Err() != nil
+		canceled := running.Err() != nil
+		interrupted = interrupted || canceled
 		end()
-		if errors.Is(err, errQuit) {
+		switch {
+		case errors.Is(err, errQuit):
 			return nil
-		}
-		if err != nil {
+		case canceled && errors.Is(err, client.ErrUnknownOutcome):
+			fmt.Fprintln(s.Stderr, "\nThe statement may still take effect.")
+		case canceled && errors.Is(err, context.Canceled):
+			fmt.Fprintln(s.Stderr) // the terminal has echoed ^C
+		case err != nil:
 			fmt.Fprintln(s.Stderr, results.Printable(Explain(err)))
 		}
 		if s.tx != nil && errors.Is(err, client.ErrTransactionEnded) {
@@ -129,6 +134,9 @@ func (s *Session) runLine(ctx context.Context, text string) error {
 	return s.runSQL(ctx, text, nil)
 }
 
+// bareCommand matches shell commands as other SQL shells spell them.
+var bareCommand = regexp.MustCompile(`(?i)^[ \t]*(exit|quit|help|\\q)[; \t\r]*$`)
+
 // readStatement reads lines until they form a shell command or complete statements.
 func readStatement(prompt string, next func(prompt string) (string, error), complete func(string) bool) (string, error) {
 	text := ""
@@ -142,6 +150,8 @@ func readStatement(prompt string, next func(prompt string) (string, error), comp
 		case strings.TrimSpace(text) == "":
 			text = ""
 			continue
+		case bareCommand.MatchString(text):
+			return "." + strings.ToLower(strings.Trim(text, "\\; \t\r")), nil
 		case strings.HasPrefix(strings.TrimSpace(text), "."), complete(text):
 			return text, nil
 		}
@@ -206,19 +216,19 @@ func (s *Session) dotCommand(ctx context.Context, command string) error {
 	switch name {
 	case ".help":
 		return s.Out.Text(shellHelp)
-	case ".quit", ".exit":
+	case ".quit", ".exit", ".q":
 		return errQuit
 	case ".tables":
-		return s.querySQL(ctx, "SELECT name, type FROM sqlite_schema WHERE type IN ('table', 'view')"+userTablesOnly+" ORDER BY name", nil)
+		return s.querySQL(ctx, ListTables, nil)
 	case ".schema":
 		return s.schema(ctx, argument)
 	case ".mode":
-		switch format := results.Format(argument); format {
-		case results.Table, results.JSON, results.JSONLines:
-			s.Out.Format = format
-			return nil
+		format, err := results.ParseFormat(argument)
+		if err != nil {
+			return &ArgumentError{name, err.Error()}
 		}
-		return &ArgumentError{name, "is table, json or jsonl"}
+		s.Out.Format = format
+		return nil
 	case ".read":
 		if argument == "" {
 			return &ArgumentError{name, "needs the name of a file"}
@@ -234,6 +244,9 @@ func (s *Session) dotCommand(ctx context.Context, command string) error {
 
 // userTablesOnly is a condition that excludes the internal tables of SQLite and KissVDB.
 const userTablesOnly = " AND tbl_name NOT LIKE 'sqlite\\_%' ESCAPE '\\' AND tbl_name <> '_kissvdb'"
+
+// ListTables is a query for the names and types of the user's tables and views.
+const ListTables = "SELECT name, type FROM sqlite_schema WHERE type IN ('table', 'view')" + userTablesOnly + " ORDER BY name"
 
 // schema prints the CREATE statements of a table, or of all tables if table is empty.
 func (s *Session) schema(ctx context.Context, table string) error {

@@ -118,7 +118,7 @@ func (s *Session) querySQL(ctx context.Context, text string, params []any) error
 		if rows == nil {
 			rows = s.Out.Rows(row.Columns...)
 		}
-		if err := addRow(rows, row.Columns, row.Values); err != nil {
+		if err := s.addRow(rows, row.Columns, row.Values); err != nil {
 			return err
 		}
 	}
@@ -166,7 +166,7 @@ func (s *Session) printResults(all *client.ScriptResult) error {
 		return s.Out.Note(struct {
 			RowsAffected int64 `json:"rows_affected"`
 			LastInsertID int64 `json:"last_insert_id"`
-		}{all.RowsAffected, all.LastInsertID}, "%d rows changed", all.RowsAffected)
+		}{all.RowsAffected, all.LastInsertID}, "%s changed", results.Count(all.RowsAffected, "row"))
 	}
 	tables := make([][]sqlRow, len(found))
 	for i, result := range found {
@@ -184,7 +184,7 @@ func (s *Session) printResults(all *client.ScriptResult) error {
 	for i, table := range tables {
 		rows := s.Out.Rows(found[i].Columns...)
 		for _, row := range table {
-			if err := addRow(rows, row.columns, row.values); err != nil {
+			if err := s.addRow(rows, row.columns, row.values); err != nil {
 				return err
 			}
 		}
@@ -195,24 +195,23 @@ func (s *Session) printResults(all *client.ScriptResult) error {
 	return nil
 }
 
-func addRow(rows *results.Rows, columns []string, values []json.RawMessage) error {
+func (s *Session) addRow(rows *results.Rows, columns []string, values []json.RawMessage) error {
 	cells := make([]string, len(values))
 	for i, value := range values {
-		cells[i] = cell(value)
+		if cells[i] = cell(value); string(value) == "null" {
+			cells[i] = s.Out.Absent("NULL")
+		}
 	}
 	return rows.Add(sqlRow{columns, values}, cells...)
 }
 
-// cell formats an SQL value for a table: strings without quotes, null as NULL.
+// cell formats a JSON value for a table: a string without its quotes, and null as nothing.
 func cell(value json.RawMessage) string {
-	var text *string
+	var text string
 	if json.Unmarshal(value, &text) != nil {
 		return string(value)
 	}
-	if text == nil {
-		return "NULL"
-	}
-	return *text
+	return text
 }
 
 // sqlRow marshals a row as a JSON object. Repeated column names get a numeric suffix.

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
 // Get prints the value of a key.
@@ -93,19 +94,87 @@ func (s *Session) printWritten(object any, name string, revision uint64) error {
 	return s.Out.Note(object, "%s: revision %d", name, revision)
 }
 
-// Del deletes a key.
+// Del deletes a key, or all keys with a prefix.
 type Del struct {
-	Key string `arg:"" help:"The key."`
+	Key    string  `arg:"" optional:"" help:"The key."`
+	Prefix *string `placeholder:"TEXT" help:"Delete all keys that begin with this instead, except documents."`
 	Condition
 }
 
 // Help returns the long text of --help.
-func (*Del) Help() string { return "Example:\n\n  kissvdb del job:1" }
+func (*Del) Help() string {
+	return "A prefix has no wildcards, and kissvdb list shows what it matches. Its keys are deleted in batches, not atomically. Examples:\n\n  kissvdb del job:1\n  kissvdb del --prefix job:"
+}
 
-// Run deletes the key. If there is none, the error is ErrNotFound.
+// Run deletes the keys. If there is none, the error is ErrNotFound.
 func (c *Del) Run(ctx context.Context, s *Session) error {
-	deleted, err := s.Delete(ctx, c.Key, c.deleteOptions()...)
-	return s.printDeleted(deleted, err, c.Key)
+	switch {
+	case (c.Key == "") == (c.Prefix == nil):
+		return &ArgumentError{"<key>, --prefix", "give one of them"}
+	case c.Prefix == nil:
+		deleted, err := s.Delete(ctx, c.Key, c.deleteOptions()...)
+		return s.printDeleted(deleted, err, c.Key)
+	case *c.Prefix == "":
+		return &ArgumentError{"--prefix", "is empty, which would delete all keys"}
+	case c.IfRevision != nil:
+		return &ArgumentError{"--if-revision", "is for a single key"}
+	case isDocumentKey(*c.Prefix):
+		return &ArgumentError{"--prefix", "does not delete documents; kissvdb doc del does"}
+	}
+	deleted, err := s.deletePrefix(ctx, *c.Prefix)
+	switch {
+	case err != nil && deleted > 0:
+		return fmt.Errorf("%s deleted, but then: %w", results.Count(deleted, "key"), err)
+	case err == nil && deleted == 0:
+		return notFound(fmt.Sprintf("no key begins with %q", *c.Prefix))
+	}
+	return s.printDeletedCount(deleted, err, "key")
+}
+
+// deleteBatch is the number of keys that one transaction deletes.
+const deleteBatch = 200
+
+// deletePrefix deletes the keys with a prefix that are not documents, and returns their number.
+func (s *Session) deletePrefix(ctx context.Context, prefix string) (deleted int, err error) {
+	var tx client.Tx
+	var batch []*client.Deleted
+	commit := func() error {
+		if len(batch) == 0 {
+			return nil
+		}
+		if err := s.Commit(ctx, &tx); err != nil {
+			return err
+		}
+		for _, result := range batch {
+			if result.Deleted {
+				deleted++
+			}
+		}
+		tx, batch = client.Tx{}, nil
+		return nil
+	}
+	for item, err := range s.List(ctx, prefix) {
+		if err == nil && !isDocumentKey(item.Key) {
+			if batch = append(batch, tx.Delete(item.Key)); len(batch) == deleteBatch {
+				err = commit()
+			}
+		}
+		if err != nil {
+			return deleted, err
+		}
+	}
+	err = commit()
+	return deleted, err
+}
+
+// isDocumentKey reports whether a key belongs to the documents or their index.
+func isDocumentKey(key string) bool {
+	return strings.HasPrefix(key, "doc:") || strings.HasPrefix(key, indexPrefix)
+}
+
+// notFound returns the error that a node has for a missing item.
+func notFound(message string) error {
+	return &client.Error{Code: client.ErrNotFound, Message: message, Operation: -1}
 }
 
 // printDeleted prints the result of deleting one item, or returns err.
@@ -114,7 +183,7 @@ func (s *Session) printDeleted(deleted bool, err error, name string) error {
 		return err
 	}
 	if !deleted {
-		return &client.Error{Code: client.ErrNotFound, Message: "there was nothing to delete", Operation: -1}
+		return notFound("there was nothing to delete")
 	}
 	return s.Out.Note(deletion{1}, "%s: deleted", name)
 }
@@ -145,7 +214,7 @@ func (c *List) Run(ctx context.Context, s *Session) error {
 		if strings.HasPrefix(i.Key, indexPrefix) && !strings.HasPrefix(c.Prefix, indexPrefix) {
 			continue // derived from the documents
 		}
-		if err := rows.Add(itemJSON(i), i.Key, strconv.FormatUint(i.Revision, 10), formatTime(i.Expires), string(i.Value)); err != nil {
+		if err := rows.Add(itemJSON(i), i.Key, strconv.FormatUint(i.Revision, 10), s.formatTime(i.Expires), string(i.Value)); err != nil {
 			return err
 		}
 		left--

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
 // Tx runs a transaction.
@@ -39,7 +41,7 @@ func (c *Tx) Run(ctx context.Context, s *Session) error {
 	if err := s.Call(ctx, http.MethodPost, "/v1/tx?strict=1", body, &response); err != nil {
 		return err
 	}
-	return s.Out.Note(response, "%d operations done", len(response.Results))
+	return s.Out.Note(response, "%s done", results.Count(len(response.Results), "operation"))
 }
 
 // file reads the named file, or standard input if name is "-".

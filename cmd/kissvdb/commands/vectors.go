@@ -57,7 +57,7 @@ func (*ListVectors) Run(ctx context.Context, s *Session) error {
 	for _, c := range all {
 		object := collection{c.Name, c.Dim, c.Metric, c.Count, c.Deleted, c.Unindexed, c.Memory, millis(c.Created), millis(c.Updated)}
 		if err := rows.Add(object, c.Name, strconv.FormatUint(c.Count, 10), strconv.Itoa(c.Dim), string(c.Metric),
-			strconv.FormatUint(c.Unindexed, 10), fmt.Sprintf("%d MiB", c.Memory>>20), formatTime(c.Updated)); err != nil {
+			strconv.FormatUint(c.Unindexed, 10), fmt.Sprintf("%d MiB", c.Memory>>20), s.formatTime(c.Updated)); err != nil {
 			return err
 		}
 	}
@@ -195,5 +195,5 @@ func (c *DeleteVectors) Run(ctx context.Context, s *Session) error {
 		return err
 	}
 	deleted, err := vectors.DeleteMatching(ctx, filter)
-	return s.printDeletedCount(deleted, err, "vectors")
+	return s.printDeletedCount(deleted, err, "vector")
 }

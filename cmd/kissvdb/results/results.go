@@ -1,8 +1,9 @@
-// Package results prints the results of commands as text, tables or JSON.
+// Package results prints the results of commands as text, tables, CSV or JSON.
 //
 //	results.go  formats and single values
 //	rows.go     tables
-//	text.go     escaping and truncation for terminals
+//	csv.go      records for spreadsheets
+//	text.go     plurals; escaping and truncation for terminals
 package results
 
 import (
@@ -10,6 +11,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 )
 
@@ -20,9 +22,22 @@ type Format string
 // rows without a header to a pipe or file.
 const (
 	Table     Format = "table"
+	CSV       Format = "csv"   // rows under a header; other results are text
 	JSON      Format = "json"  // one JSON value
 	JSONLines Format = "jsonl" // one JSON object per line
 )
+
+// Formats lists the names of the formats.
+const Formats = "table|csv|json|jsonl"
+
+// ParseFormat returns the format with a name.
+func ParseFormat(name string) (Format, error) {
+	names := strings.Split(Formats, "|")
+	if !slices.Contains(names, name) {
+		return "", fmt.Errorf("%.40q is none of %s", name, strings.Join(names, ", "))
+	}
+	return Format(name), nil
+}
 
 // A Printer prints results. It escapes all text, so that data cannot control a terminal.
 type Printer struct {
@@ -68,6 +83,10 @@ func (p *Printer) Line(object any, cells ...string) error {
 	if p.structured() {
 		return p.object(object)
 	}
+	if p.Format == CSV {
+		_, err := fmt.Fprintln(p.Out, p.record(cells))
+		return err
+	}
 	for i := range cells {
 		cells[i] = Printable(cells[i])
 	}
@@ -77,6 +96,14 @@ func (p *Printer) Line(object any, cells ...string) error {
 	}
 	_, err := fmt.Fprintln(p.Out, line)
 	return err
+}
+
+// Absent returns the cell for a missing value: placeholder, or nothing in CSV.
+func (p *Printer) Absent(placeholder string) string {
+	if p.Format == CSV {
+		return ""
+	}
+	return placeholder
 }
 
 // Tabular reports whether rows are aligned under a header.

@@ -80,3 +80,10 @@ func FuzzPrintable(f *testing.F) {
 		}
 	})
 }
+
+func TestCount(t *testing.T) {
+	got := []string{Count(0, "row"), Count(1, "row"), Count(2, "key"), Count(2, "entry"), Count(2, "match"), Count(2, "index")}
+	if want := "0 rows, 1 row, 2 keys, 2 entries, 2 matches, 2 indexes"; strings.Join(got, ", ") != want {
+		t.Errorf("got %q", got)
+	}
+}

@@ -25,7 +25,11 @@ type Rows struct {
 
 // Rows starts a table with the given columns.
 func (p *Printer) Rows(columns ...string) *Rows {
-	return &Rows{printer: p, out: bufio.NewWriterSize(p.Out, 64<<10), header: columns}
+	r := &Rows{printer: p, out: bufio.NewWriterSize(p.Out, 64<<10), header: columns}
+	if p.Format == CSV && len(columns) > 0 {
+		_ = r.line(p.record(columns)) // bufio.Writer errors are sticky
+	}
+	return r
 }
 
 // Add prints a row of cells or, if the output is JSON, object.
@@ -33,6 +37,9 @@ func (r *Rows) Add(object any, cells ...string) error {
 	r.count++
 	if r.printer.structured() {
 		return r.object(object)
+	}
+	if r.printer.Format == CSV {
+		return r.line(r.printer.record(cells))
 	}
 	for i := range cells {
 		cells[i] = Printable(cells[i])

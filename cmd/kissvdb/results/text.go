@@ -10,6 +10,21 @@ import (
 	"github.com/mattn/go-runewidth"
 )
 
+// Count returns a number with an English noun, which is given in the singular: "1 entry",
+// "2 entries".
+func Count[N ~int | ~int64 | ~uint64](n N, noun string) string {
+	switch last := len(noun) - 1; {
+	case n == 1:
+	case noun[last] == 'y' && !strings.Contains("aeiou", noun[last-1:last]):
+		noun = noun[:last] + "ies"
+	case noun[last] == 's' || noun[last] == 'x' || strings.HasSuffix(noun, "ch"):
+		noun += "es"
+	default:
+		noun += "s"
+	}
+	return fmt.Sprintf("%d %s", n, noun)
+}
+
 // Printable escapes the characters that a terminal would interpret instead of displaying,
 // such as control characters and bidirectional overrides. It uses JSON escapes, so JSON
 // text keeps its value.

@@ -1,0 +1,136 @@
+package main
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/alecthomas/kong"
+
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
+	"github.com/kissvdb/kissvdb/fsm/search"
+)
+
+// normalize rewrites the arguments that the parser would misread, and refuses an unknown command.
+func normalize(root *kong.Node, args []string) ([]string, error) {
+	command, depth := root, 0
+	for ; depth < len(args) && expectsCommand(command, args[depth]); depth++ {
+		child := findCommand(command, args[depth])
+		switch {
+		case child != nil:
+			command = child
+		case args[depth] == "help": // as in "doc help find"
+			return normalize(root, slices.Concat(args[:depth], args[depth+1:], []string{"--help"}))
+		default:
+			return nil, unknownCommand(command, args[depth])
+		}
+	}
+	path, rest := args[:depth], attachValues(command, args[depth:])
+	if command.FullPath() == "kissvdb doc search" {
+		rest = separateQuestion(command, rest)
+	}
+	return slices.Concat(path, rest), nil
+}
+
+// expectsCommand reports whether word can only be meant as a subcommand of parent.
+func expectsCommand(parent *kong.Node, word string) bool {
+	if parent.DefaultCmd != nil && len(parent.DefaultCmd.Positional) > 0 {
+		return findCommand(parent, word) != nil
+	}
+	return len(parent.Children) > 0 && !strings.HasPrefix(word, "-")
+}
+
+// synonyms maps the verbs of other programs to commands.
+var synonyms = map[string]string{"set": "put", "delete": "del", "rm": "del", "drop": "del", "ls": "list", "keys": "list"}
+
+// unknownCommand returns the error for a word that is no subcommand of parent. It suggests the
+// nearest commands below parent.
+func unknownCommand(parent *kong.Node, word string) error {
+	var nearest []string
+	least := 2 * (1 + min(len(word)/5, 1)) // a typo counts twice, and one is allowed in short words
+	for _, command := range slices.Concat(parent.Children, parent.Leaves(true)) {
+		distance := 2 * search.Distance(strings.ToLower(word), command.Name)
+		if synonyms[word] == command.Name || len(word) > 2 && strings.HasPrefix(command.Name, word) || len(command.Name) > 2 && strings.HasPrefix(word, command.Name) {
+			distance = 0
+		}
+		if command.Parent != parent {
+			distance++
+		}
+		if distance < least {
+			least, nearest = distance, nil
+		}
+		if name := fmt.Sprintf("%q", command.Path()); distance == least && !command.Hidden && !slices.Contains(nearest, name) {
+			nearest = append(nearest, name)
+		}
+	}
+	reason := "unknown command " + quoteValue(word)
+	if nearest == nil {
+		return &usageError{reason: reason + "; see " + parent.FullPath() + " --help"}
+	}
+	return &usageError{reason: reason + "; did you mean " + strings.Join(nearest, " or ") + "?"}
+}
+
+// attachValues rewrites "--sort -age" as "--sort=-age", which the parser would take for short flags.
+// A value that is a flag of the command stays apart, so that the missing value is reported.
+func attachValues(command *kong.Node, args []string) (attached []string) {
+	for i := 0; i < len(args); i++ {
+		arg := args[i]
+		if arg == "--" {
+			return append(attached, args[i:]...)
+		}
+		if flag := findFlag(command, arg); flag != nil && i+1 < len(args) {
+			if value := args[i+1]; strings.HasPrefix(value, "-") && !strings.HasPrefix(value, "--") && value != "-h" && findFlag(command, value) == nil {
+				arg = "--" + flag.Name + "=" + value
+				i++
+			}
+		}
+		attached = append(attached, arg)
+	}
+	return attached
+}
+
+// searchFlag matches the flags of doc search, whose short ones are -h and -o.
+var searchFlag = regexp.MustCompile(`^(--.+|-h|-o(` + results.Formats + `)?)$`)
+
+// separateQuestion moves the arguments of doc search behind its flags and a "--". The parser
+// would take a -word for short flags, and refuse words that follow a flag.
+func separateQuestion(command *kong.Node, args []string) []string {
+	flags, words := []string{}, []string{"--"}
+	for i := 0; i < len(args); i++ {
+		switch arg := args[i]; {
+		case arg == "--":
+			return slices.Concat(flags, words, args[i+1:])
+		case !searchFlag.MatchString(arg):
+			words = append(words, arg)
+		case findFlag(command, arg) == nil:
+			flags = append(flags, arg)
+		case i+1 == len(args):
+			return append(flags, arg) // the parser reports the missing value
+		default:
+			i++
+			flags = append(flags, arg, args[i])
+		}
+	}
+	return slices.Concat(flags, words)
+}
+
+// findCommand returns the subcommand with a name, or nil.
+func findCommand(parent *kong.Node, name string) *kong.Node {
+	for _, child := range parent.Children {
+		if child.Name == name {
+			return child
+		}
+	}
+	return nil
+}
+
+// findFlag returns the flag that a word names, if its value is the next word.
+func findFlag(command *kong.Node, word string) *kong.Flag {
+	for _, flag := range command.Flags {
+		if !flag.IsBool() && (word == "--"+flag.Name || flag.Short != 0 && word == "-"+string(flag.Short)) {
+			return flag
+		}
+	}
+	return nil
+}
