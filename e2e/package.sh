@@ -33,7 +33,7 @@ bash "$work/clone/.ci/release" "$work/release" linux/amd64
 wait $system
 
 if command -v npm >/dev/null; then
-  npm install --offline --silent --prefix "$work/app" "$work"/release/*.tgz
+  npm install --offline --silent --prefix "$work/app" "$work"/release/*-js.tgz
   (cd "$work/app" && node --input-type=module -e 'import { KissVDB } from "kissvdb"') || fail "the npm package does not load"
 fi
 
