@@ -22,6 +22,9 @@ type restoreCommand struct {
 	Source BackupTarget `arg:"" help:"A backup, a folder or bucket of backups, or the data folder of a node that is not running; - is the standard input."`
 	Moment
 	Output results.Format `short:"o" default:"table" placeholder:"table|json|jsonl" help:"How to print the result."`
+
+	IfEmpty  bool `help:"Do nothing if --data-dir has data."`
+	IfExists bool `help:"Do nothing if the folder or bucket has no backup yet."`
 }
 
 // Moment holds the flags that select a restore point.
@@ -48,7 +51,13 @@ func (c *restoreCommand) Run(ctx context.Context, p *Program) error {
 		Dir: string(c.DataDir), Events: c.eventConfig(),
 		Logger: newLogger(p.Stderr, LogLevel(slog.LevelWarn), logText),
 	}, c.source(c.Source, p), to)
-	if err != nil {
+	skipped := map[string]bool{"skipped": true}
+	switch {
+	case c.IfEmpty && errors.Is(err, offline.ErrNotEmpty):
+		return p.printer(c.Output).Note(skipped, "%s has data: nothing is restored", c.DataDir)
+	case c.IfExists && errors.Is(err, archive.ErrEmpty):
+		return p.printer(c.Output).Note(skipped, "%s has no backups: nothing is restored", c.Source)
+	case err != nil:
 		return p.askForCluster(err)
 	}
 	return p.printer(c.Output).Note(restored, "%s: restored up to %s\nStart this node with its usual settings, then the others with empty data folders.",

@@ -79,6 +79,20 @@ func TestTargetOfTwoClusters(t *testing.T) {
 	expect(exitUsage, "--to", "restore", target, "--data-dir", made, "--to", "0001-01-01T00:00:00Z")
 	expect(exitOK, `"complete":true`, "restore", target, "--data-dir", made, "-o", "jsonl")
 
+	before = tree(t, made)
+	expect(exitError, "is not empty", "restore", target, "--data-dir", made)
+	expect(exitOK, "has data", "restore", "absent", "--data-dir", made, "--if-empty")
+	if after := tree(t, made); after != before {
+		t.Errorf("--if-empty has changed\n%s\nto\n%s", before, after)
+	}
+	if err := os.WriteFile(filepath.Join(made, "RESTORING"), nil, 0o600); err != nil { // it was interrupted
+		t.Fatal(err)
+	}
+	expect(exitOK, "restored up to offset 2", "restore", target, "--data-dir", made, "--if-empty")
+	first := []string{"restore", t.TempDir(), "--data-dir", filepath.Join(temp, "first"), "--if-empty"}
+	expect(exitError, "no backups", first...)
+	expect(exitOK, "no backups", append(first, "--if-exists")...)
+
 	// A container may have no directory for temporary files.
 	t.Setenv("TMPDIR", filepath.Join(temp, "absent"))
 	expect(exitOK, "state  2 keys", "inspect", target)

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -56,7 +57,7 @@ func ShareDataDir(path string) (*DataDir, error) {
 
 func checkRestored(path string) error {
 	if _, err := os.Stat(filepath.Join(path, restoringFile)); err == nil {
-		return fmt.Errorf("a restore to %s has not finished: empty the directory and restore again", path)
+		return fmt.Errorf("a restore to %s has not finished: restore again", path)
 	}
 	return nil
 }
@@ -88,22 +89,40 @@ func (d *DataDir) Close() error {
 	return errors.Join(unix.Flock(int(d.lock.Fd()), unix.LOCK_UN), d.lock.Close())
 }
 
-// CreateDataDir locks the destination of a restore, which must be empty, and marks it as
-// incomplete until FinishRestore.
+// ErrNotEmpty is wrapped by the error of CreateDataDir for a directory that has data.
+var ErrNotEmpty = errors.New("is not empty")
+
+// CreateDataDir locks the destination of a restore, and marks it as incomplete until
+// FinishRestore. It must be empty, or hold an interrupted restore, which is removed.
 func CreateDataDir(path string) (*DataDir, error) {
+	if checkRestored(path) != nil {
+		d, err := lockDataDir(path)
+		if err != nil {
+			return nil, err
+		}
+		if checkRestored(path) == nil { // it has finished meanwhile
+			err = fmt.Errorf("%s %w", path, ErrNotEmpty)
+		} else {
+			err = d.clear(restoringFile, lockFile)
+		}
+		if err != nil {
+			return nil, errors.Join(err, d.Close())
+		}
+		return d, nil
+	}
 	entries, err := os.ReadDir(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
 	for _, entry := range entries {
 		if entry.Name() != "lost+found" {
-			return nil, fmt.Errorf("%s is not empty: restore to a new directory", path)
+			return nil, fmt.Errorf("%s %w: restore to a new directory", path, ErrNotEmpty)
 		}
 	}
 	if err := durable.MkdirAll(path, 0o755); err != nil {
 		return nil, err
 	}
-	mark := []byte("A restore to this directory has not finished. Empty it and restore again.\n")
+	mark := []byte("A restore to this directory has not finished. Restore again.\n")
 	if err := os.WriteFile(filepath.Join(path, restoringFile), mark, 0o644); err != nil {
 		return nil, err
 	}
@@ -119,11 +138,20 @@ func (d *DataDir) FinishRestore() error {
 	return errors.Join(os.Remove(filepath.Join(d.path, restoringFile)), durable.SyncDir(d.path))
 }
 
-// AbortRestore removes what a restore has written so far.
+// AbortRestore removes what a restore has written so far. The mark goes last, so that a crash
+// leaves nothing that looks like data.
 func (d *DataDir) AbortRestore() error {
+	if err := d.clear(restoringFile); err != nil {
+		return err
+	}
+	return d.clear()
+}
+
+// clear empties the directory, except for the named files.
+func (d *DataDir) clear(keep ...string) error {
 	entries, err := os.ReadDir(d.path)
 	for _, entry := range entries {
-		if entry.Name() != "lost+found" {
+		if entry.Name() != "lost+found" && !slices.Contains(keep, entry.Name()) {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(d.path, entry.Name())))
 		}
 	}

@@ -73,12 +73,9 @@ func (r *restore) endAtGap() error {
 // choose returns the newest backup that is not past the restore point, and the next one if
 // its cluster existed at that point.
 func (r *restore) choose(repository *archive.Repository) (e, next *archive.Entry, err error) {
-	list, err := repository.Lineage(r.ctx, r.to.Cluster)
+	list, err := r.lineage(repository)
 	if err != nil {
 		return nil, nil, err
-	}
-	if len(list) == 0 {
-		return nil, nil, fmt.Errorf("%s has no such backup: see kissvdb backup list", r.source.Name)
 	}
 	for i, e := range slices.Backward(list) {
 		if r.to.before(e.Offset, e.TimeMS) {
@@ -91,4 +88,16 @@ func (r *restore) choose(repository *archive.Repository) (e, next *archive.Entry
 		return &e, next, nil
 	}
 	return nil, nil, &tooEarlyError{r.source.Name, list[0].Offset, list[0].TimeMS}
+}
+
+// lineage returns the backups of the chosen cluster and its ancestors; there is at least one.
+func (r *restore) lineage(repository *archive.Repository) ([]archive.Entry, error) {
+	list, err := repository.Lineage(r.ctx, r.to.Cluster)
+	switch {
+	case err != nil || len(list) > 0:
+		return list, err
+	case r.to.Cluster == "":
+		return nil, fmt.Errorf("%s has %w", r.source.Name, archive.ErrEmpty)
+	}
+	return nil, fmt.Errorf("%s has no such backup: see kissvdb backup list", r.source.Name)
 }

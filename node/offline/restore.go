@@ -87,6 +87,9 @@ type restore struct {
 	entries  int    // log entries after it
 }
 
+// ErrNotEmpty is wrapped by the error of Restore if its directory has data.
+var ErrNotEmpty = host.ErrNotEmpty
+
 var (
 	errReached  = errors.New("the moment is reached")
 	errCutEntry = errors.New("the moment is within an entry")
