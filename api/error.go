@@ -23,6 +23,8 @@ var statuses = [...]int{
 	fault.AlreadyExists:        http.StatusConflict,
 	fault.TransactionEnded:     http.StatusConflict,
 	fault.RowsMismatch:         http.StatusConflict,
+	fault.OutOfRange:           http.StatusConflict,
+	fault.WrongType:            http.StatusConflict,
 	fault.PayloadTooLarge:      http.StatusRequestEntityTooLarge,
 	fault.UnsupportedMediaType: http.StatusUnsupportedMediaType,
 	fault.Unprocessable:        http.StatusUnprocessableEntity,

@@ -3,10 +3,7 @@ package api
 import (
 	"bytes"
 	"context"
-	"errors"
 
-	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kissvdb/kissvdb/api/access"
@@ -55,23 +52,36 @@ func (f compactFilter) parse(name string, l *limits) (*filter.Filter, error) {
 	if err := l.json.checkSize(name, f); err != nil {
 		return nil, err
 	}
-	return filter.Parse(f)
+	parsed, err := filter.Parse(f)
+	if parsed.HasNow() {
+		return nil, errNow
+	}
+	return parsed, err
 }
 
-// checkSelective returns an error unless f is a filter that may be used to delete: one that
-// does not match everything by mistake.
+var errNow = fault.New(fault.InvalidArgument, "$now works only in an update: compare with a number of milliseconds here")
+
+// checkSelective returns an error unless f is a filter that may be used to delete.
 func (f compactFilter) checkSelective(l *limits) error {
-	switch {
-	case f == nil:
+	if f == nil {
 		return errMissing("filter")
-	case string(f) == "{}":
-		return fault.New(fault.InvalidArgument, "filter is empty; to delete everything, delete the collection")
 	}
 	parsed, err := f.parse("filter", l)
-	if err == nil && parsed.HasEmpty() {
-		err = fault.New(fault.InvalidArgument, "filter has an empty object in $and, $or or $not, which matches everything; to delete everything, delete the collection")
+	if err != nil {
+		return err
 	}
-	return err
+	return refuseEmpty(f, parsed, "to delete everything, delete the collection")
+}
+
+// refuseEmpty returns an error if the filter of a write matches everything by mistake.
+func refuseEmpty(f compactFilter, parsed *filter.Filter, advice string) error {
+	switch {
+	case string(f) == "{}":
+		return fault.New(fault.InvalidArgument, "filter is empty; %s", advice)
+	case parsed.HasEmpty():
+		return fault.New(fault.InvalidArgument, "filter has an empty object in $and, $or or $not, which matches everything; %s", advice)
+	}
+	return nil
 }
 
 // readMatching reads a request to delete the documents or points that match a filter.
@@ -91,16 +101,11 @@ func decodeTxMatching(in txInput, l *limits) (record.DocDelete, error) {
 		return record.DocDelete{}, err
 	}
 	var where compactFilter
-	err = json.Unmarshal(in.object, &struct {
-		Op         jsontext.Value `json:"op"`
-		Collection jsontext.Value `json:"collection"`
+	if err := in.decodeStrict(&struct {
+		txCollection
 		filterMembers
-	}{filterMembers: where.members()}, json.RejectUnknownMembers(true))
-	if semantic, ok := errors.AsType[*json.SemanticError](err); ok && errors.Is(err, json.ErrUnknownName) {
-		err = errUnknown("member", semantic.JSONPointer.LastToken(), []string{"op", "collection", "filter"})
-	}
-	if err != nil {
-		return record.DocDelete{}, translateError(err)
+	}{filterMembers: where.members()}); err != nil {
+		return record.DocDelete{}, err
 	}
 	return record.DocDelete{Collection: collection, Filter: where, All: true}, where.checkSelective(l)
 }

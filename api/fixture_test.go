@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"io"
@@ -180,6 +181,25 @@ func (f *fixture) put(path, body string) answer { f.t.Helper(); return f.do("PUT
 func (f *fixture) post(path, body string) answer {
 	f.t.Helper()
 	return f.do("POST", path, body, nil)
+}
+
+// history returns a stream up to its caught_up.
+func (f *fixture) history(query string, with headers) string {
+	f.t.Helper()
+	req, _ := http.NewRequestWithContext(f.t.Context(), "GET", "http://"+f.addr+"/v1/stream?progress=1&"+query, nil)
+	for name, value := range with {
+		req.Header.Set(name, value)
+	}
+	res, err := http.DefaultClient.Do(req)
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	defer res.Body.Close()
+	var text strings.Builder
+	for lines := bufio.NewScanner(res.Body); lines.Scan() && lines.Text() != "event: caught_up"; {
+		text.WriteString(lines.Text() + "\n")
+	}
+	return text.String()
 }
 
 // putDirectly writes a key without a request, which a short RequestTimeout could fail.

@@ -23,6 +23,11 @@ type write struct {
 
 var writeRequests = []write{
 	{"putState", "PUT", "/v1/state/a", `{"value":1,"ttl_ms":3600000}`, 200},
+	{"addState", "POST", "/v1/state/counter/add", `{"by":2}`, 200},
+	{"touchState", "POST", "/v1/state/counter/touch", `{"ttl_ms":3600000}`, 200},
+	{"insertDoc", "POST", "/v1/doc/inserted", `{"n":1}`, 200},
+	{"transact", "POST", "/v1/tx", `{"operations":[{"op":"doc.insert","collection":"inserted","doc":{"n":1}}]}`, 200},
+	{"updateDocs", "POST", "/v1/doc/inserted/update", `{"filter":{"n":1},"limit":2,"set":{"at":{"$now":0}}}`, 200},
 	{"putState", "PUT", "/v1/state/a", `{"value":2,"if_revision":7}`, 409},
 	{"deleteState", "DELETE", "/v1/state/a", "", 200},
 	{"deleteState", "DELETE", "/v1/state/a", "", 200},

@@ -13,6 +13,7 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
+	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -21,8 +22,7 @@ import (
 // that take a jsontext.Value assume that it is valid and has no surrounding white space.
 
 const (
-	// maxDepth is how deep the arrays and objects of a stored value may be nested.
-	maxDepth  = 128
+	maxDepth  = filter.MaxNesting
 	jsonSpace = " \t\r\n"
 )
 

@@ -93,6 +93,22 @@ func (o *optionalUint) UnmarshalJSON(v []byte) error {
 	return nil
 }
 
+// signedInt is an integer. null leaves it unchanged.
+type signedInt int64
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (i *signedInt) UnmarshalJSON(v []byte) error {
+	if isNull(v) {
+		return nil
+	}
+	n, err := strconv.ParseInt(string(v), 10, 64)
+	if err != nil {
+		return mustBe("a whole number from -2^63 to 2^63-1", v)
+	}
+	*i = signedInt(n)
+	return nil
+}
+
 // optionalBool is a boolean. null leaves it unchanged.
 type optionalBool bool
 
@@ -126,6 +142,31 @@ func decodeStored(v jsontext.Value, name string, l *limits) (stored storedValue,
 		return nil, nameError(err, name)
 	}
 	return stored, l.json.checkSize(name, stored)
+}
+
+// objectMember is an object in compact JSON; nil = missing or null.
+type objectMember []byte
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (o *objectMember) UnmarshalJSON(v []byte) error {
+	switch v[0] {
+	case 'n':
+		return nil
+	case '{':
+		return (*storedValue)(o).UnmarshalJSON(v)
+	}
+	return mustBe("an object", v)
+}
+
+// stringsMember is a string or an array of strings; nil = missing or null.
+type stringsMember []string
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (s *stringsMember) UnmarshalJSON(v []byte) (err error) {
+	if !isNull(v) {
+		*s, err = decodeStrings(v)
+	}
+	return err
 }
 
 // decodeStrings decodes a string or an array of strings.

@@ -102,13 +102,7 @@ paths:
 
   /v1/state/{key}:
     parameters:
-      - name: key
-        in: path
-        required: true
-        description: |
-          Percent-encoded UTF-8, in which a slash is `%2F`; at most MAX_KEY_LEN bytes when decoded. Browsers and many clients cannot send
-          the keys `.` and `..`, because they take them for steps in the path. Use `/v1/state/batch_put` or `/v1/tx` for those.
-        schema: {type: string}
+      - $ref: '#/components/parameters/KeyPath'
     get:
       tags: [state]
       operationId: getState
@@ -242,6 +236,104 @@ paths:
         '504': {$ref: '#/components/responses/Unknown'}
         '507': {$ref: '#/components/responses/InsufficientStorage'}
 
+  /v1/state/{key}/add:
+    parameters:
+      - $ref: '#/components/parameters/KeyPath'
+    post:
+      tags: [state]
+      operationId: addState
+      summary: Add to a counter
+      description: |
+        An absent key counts as 0. A sum past `min`, `max` or 64 bits is refused with `out_of_range`, and a value that is not an integer with
+        `wrong_type`. Unknown parameters and members are always refused.
+      parameters:
+        - $ref: '#/components/parameters/MinOffsetHeader'
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/Add'}
+      responses:
+        '200':
+          description: The item with the sum.
+          headers:
+            ETag: {$ref: '#/components/headers/ETag'}
+            Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
+            Idempotency-Replayed: {$ref: '#/components/headers/IdempotencyReplayed'}
+            Kiss-Node: {$ref: '#/components/headers/KissNode'}
+            Kiss-Cluster: {$ref: '#/components/headers/KissCluster'}
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Kiss-Ignored: {$ref: '#/components/headers/KissIgnored'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Item'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '408': {$ref: '#/components/responses/BodyTimeout'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '415': {$ref: '#/components/responses/UnsupportedMediaType'}
+        '422': {$ref: '#/components/responses/Unprocessable'}
+        '500': {$ref: '#/components/responses/Internal'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        '504': {$ref: '#/components/responses/Unknown'}
+        '507': {$ref: '#/components/responses/InsufficientStorage'}
+
+  /v1/state/{key}/touch:
+    parameters:
+      - $ref: '#/components/parameters/KeyPath'
+    post:
+      tags: [state]
+      operationId: touchState
+      summary: Set the expiry of an item
+      description: |
+        The value and the revision stay. The event is `state_touched`. Unknown parameters and members are always refused.
+      parameters:
+        - name: if_revision
+          in: query
+          description: The same as the field in the body.
+          schema: {$ref: '#/components/schemas/Uint64'}
+        - $ref: '#/components/parameters/IfMatch'
+        - $ref: '#/components/parameters/IfNoneMatch'
+        - $ref: '#/components/parameters/MinOffsetHeader'
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/Touch'}
+      responses:
+        '200':
+          description: The revision and the expiry.
+          headers:
+            ETag: {$ref: '#/components/headers/ETag'}
+            Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
+            Idempotency-Replayed: {$ref: '#/components/headers/IdempotencyReplayed'}
+            Kiss-Node: {$ref: '#/components/headers/KissNode'}
+            Kiss-Cluster: {$ref: '#/components/headers/KissCluster'}
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Kiss-Ignored: {$ref: '#/components/headers/KissIgnored'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/PutResult'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '408': {$ref: '#/components/responses/BodyTimeout'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '412': {$ref: '#/components/responses/PreconditionFailed'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '415': {$ref: '#/components/responses/UnsupportedMediaType'}
+        '422': {$ref: '#/components/responses/Unprocessable'}
+        '500': {$ref: '#/components/responses/Internal'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        '504': {$ref: '#/components/responses/Unknown'}
+        '507': {$ref: '#/components/responses/InsufficientStorage'}
+
   /v1/state/batch_put:
     post:
       tags: [state]
@@ -323,6 +415,51 @@ paths:
   /v1/doc/{collection}:
     parameters:
       - $ref: '#/components/parameters/CollectionPath'
+    post:
+      tags: [doc]
+      operationId: insertDoc
+      summary: Write a document under a generated id
+      description: |
+        The id is a UUID of version 7. Ids ascend in the order of the writes. A repeat with the same `Idempotency-Key` gets the same id.
+      parameters:
+        - name: ttl_ms
+          in: query
+          description: The document expires after so many milliseconds.
+          schema: {$ref: '#/components/schemas/Uint64'}
+        - $ref: '#/components/parameters/MinOffsetHeader'
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {nullable: true, description: Any JSON.}
+      responses:
+        '200':
+          description: The document with its id.
+          headers:
+            ETag: {$ref: '#/components/headers/ETag'}
+            Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
+            Idempotency-Replayed: {$ref: '#/components/headers/IdempotencyReplayed'}
+            Kiss-Node: {$ref: '#/components/headers/KissNode'}
+            Kiss-Cluster: {$ref: '#/components/headers/KissCluster'}
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Kiss-Ignored: {$ref: '#/components/headers/KissIgnored'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Document'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '408': {$ref: '#/components/responses/BodyTimeout'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '415': {$ref: '#/components/responses/UnsupportedMediaType'}
+        '422': {$ref: '#/components/responses/Unprocessable'}
+        '500': {$ref: '#/components/responses/Internal'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        '504': {$ref: '#/components/responses/Unknown'}
+        '507': {$ref: '#/components/responses/InsufficientStorage'}
     delete:
       tags: [doc]
       operationId: dropDocs
@@ -645,6 +782,51 @@ paths:
         '422': {$ref: '#/components/responses/Unprocessable'}
         '500': {$ref: '#/components/responses/Internal'}
         '503': {$ref: '#/components/responses/Unavailable'}
+
+  /v1/doc/{collection}/update:
+    parameters:
+      - $ref: '#/components/parameters/CollectionPath'
+    post:
+      tags: [doc]
+      operationId: updateDocs
+      summary: Change the first documents that match a filter
+      description: |
+        Selects and changes the documents in one step: all of them, or none. They keep their expiry. Unknown parameters and members are always
+        refused. The other methods on this path access the document with the id `update`.
+      parameters:
+        - $ref: '#/components/parameters/MinOffsetHeader'
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/DocUpdate'}
+      responses:
+        '200':
+          description: The documents as they are afterwards; none if nothing matches.
+          headers:
+            Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
+            Idempotency-Replayed: {$ref: '#/components/headers/IdempotencyReplayed'}
+            Kiss-Node: {$ref: '#/components/headers/KissNode'}
+            Kiss-Cluster: {$ref: '#/components/headers/KissCluster'}
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Kiss-Ignored: {$ref: '#/components/headers/KissIgnored'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Documents'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '408': {$ref: '#/components/responses/BodyTimeout'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '415': {$ref: '#/components/responses/UnsupportedMediaType'}
+        '422': {$ref: '#/components/responses/Unprocessable'}
+        '500': {$ref: '#/components/responses/Internal'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        '504': {$ref: '#/components/responses/Unknown'}
+        '507': {$ref: '#/components/responses/InsufficientStorage'}
 
   /v1/doc/{collection}/delete:
     parameters:
@@ -2563,6 +2745,14 @@ components:
       description: The API key, but no token, for use behind a proxy that needs the Authorization header itself.
 
   parameters:
+    KeyPath:
+      name: key
+      in: path
+      required: true
+      description: |
+        Percent-encoded UTF-8, in which a slash is `%2F`; at most MAX_KEY_LEN bytes when decoded. Browsers and many clients cannot send
+        the keys `.` and `..`, because they take them for steps in the path. Use `/v1/state/batch_put` or `/v1/tx` for those.
+      schema: {type: string}
     CollectionPath:
       name: collection
       in: path
@@ -2810,7 +3000,7 @@ components:
         application/json:
           schema: {$ref: '#/components/schemas/Error'}
     Conflict:
-      description: '`revision_mismatch`, `already_exists`, `rows_mismatch` or `transaction_ended`.'
+      description: '`revision_mismatch`, `already_exists`, `out_of_range`, `wrong_type`, `rows_mismatch` or `transaction_ended`.'
       headers:
         Idempotency-Replayed: {$ref: '#/components/headers/IdempotencyReplayed'}
         Kiss-Offset: {$ref: '#/components/headers/KissOffsetIfKnown'}
@@ -2941,6 +3131,8 @@ components:
         - insufficient_storage
         - transaction_ended
         - rows_mismatch
+        - out_of_range
+        - wrong_type
     Error:
       type: object
       required: [error, message]
@@ -3242,6 +3434,19 @@ components:
         ttl_ms: {type: integer, minimum: 0, nullable: true, description: Delete it after this many milliseconds.}
         keep_ttl: {type: boolean, nullable: true, description: 'Keep the expiry, if there is one. Not together with `ttl_ms`.'}
         if_revision: {type: integer, minimum: 0, nullable: true, description: Write only if this is the current revision. 0 = only if there is none.}
+    Add:
+      type: object
+      properties:
+        by: {type: integer, format: int64, default: 1, nullable: true}
+        min: {type: integer, format: int64, nullable: true, description: The lowest sum that is accepted.}
+        max: {type: integer, format: int64, nullable: true, description: The highest sum that is accepted.}
+        ttl_ms: {type: integer, minimum: 0, nullable: true, description: Only if the key is created; otherwise its expiry stays.}
+    Touch:
+      type: object
+      required: [ttl_ms]
+      properties:
+        ttl_ms: {type: integer, minimum: 0}
+        if_revision: {type: integer, minimum: 0, nullable: true}
     PutResult:
       type: object
       required: [key, revision, expires_at_ms]
@@ -3306,12 +3511,12 @@ components:
     Metric: {type: string, enum: [cosine, dot, euclidean]}
     Document:
       type: object
-      required: [id, revision, doc]
+      required: [id, revision]
       x-closed: true
       properties:
         id: {type: string}
         revision: {type: integer, minimum: 1}
-        doc: {nullable: true, description: 'Any JSON, as it was sent.'}
+        doc: {nullable: true, description: 'Any JSON, as it was sent. Missing only after a write whose result the token may not read.'}
         expires_at_ms: {type: integer, minimum: 1, description: Unix ms; only if the document expires.}
     Find:
       type: object
@@ -3399,6 +3604,20 @@ components:
               properties:
                 value: {description: Any JSON value., nullable: true}
                 count: {type: integer}
+    DocUpdate:
+      type: object
+      description: |
+        `filter` is required, and one of `set`, `unset` and `add`. In `filter` and `set`, `{"$now": MS}` is the store's time in Unix ms
+        plus MS. In `set`, `{"$literal": VALUE}` is VALUE, whatever it contains.
+      properties:
+        filter: {type: object, minProperties: 1, description: An empty object in `$and` or `$or` is refused.}
+        filters: {type: object, minProperties: 1, description: The same as filter.}
+        sort: {type: array, items: {type: string}, nullable: true, description: 'As in a find, but without `$score`.'}
+        limit: {type: integer, minimum: 1, maximum: 1000, default: 1, nullable: true}
+        set: {type: object, nullable: true, description: Values by dotted path.}
+        unset: {type: array, items: {type: string}, nullable: true, description: Dotted paths to remove.}
+        add: {type: object, additionalProperties: {type: number}, nullable: true, description: Numbers by dotted path. An absent field counts as 0.}
+        upsert: {type: boolean, nullable: true, description: 'Create the document if it does not exist. The filter must be `{"$id": ID}`.'}
     DeleteMatching:
       type: object
       minProperties: 1
@@ -3697,6 +3916,34 @@ components:
                   op: {type: string, enum: [state.check]}
                   key: {type: string, minLength: 1}
                   if_revision: {type: integer, minimum: 0}
+              - allOf:
+                  - $ref: '#/components/schemas/Add'
+                  - type: object
+                    required: [op, key]
+                    properties:
+                      op: {type: string, enum: [state.add]}
+                      key: {type: string, minLength: 1}
+              - allOf:
+                  - $ref: '#/components/schemas/Touch'
+                  - type: object
+                    required: [op, key]
+                    properties:
+                      op: {type: string, enum: [state.touch]}
+                      key: {type: string, minLength: 1}
+              - allOf:
+                  - $ref: '#/components/schemas/DocUpdate'
+                  - type: object
+                    required: [op, collection]
+                    properties:
+                      op: {type: string, enum: [doc.update]}
+                      collection: {$ref: '#/components/schemas/CollectionName'}
+              - type: object
+                required: [op, collection, doc]
+                properties:
+                  op: {type: string, enum: [doc.insert]}
+                  collection: {$ref: '#/components/schemas/CollectionName'}
+                  doc: {nullable: true}
+                  ttl_ms: {type: integer, minimum: 0, nullable: true}
               - type: object
                 required: [op, collection, id, doc]
                 properties:
@@ -3778,7 +4025,9 @@ components:
           items:
             oneOf:
               - $ref: '#/components/schemas/PutResult'
+              - $ref: '#/components/schemas/Item'
               - $ref: '#/components/schemas/Document'
+              - $ref: '#/components/schemas/Documents'
               - $ref: '#/components/schemas/Deleted'
               - $ref: '#/components/schemas/MatchingDeleted'
               - $ref: '#/components/schemas/Done'
@@ -3876,7 +4125,7 @@ components:
         ts_ms: {type: integer, minimum: 0}
         type:
           type: string
-          enum: [state_updated, state_deleted, vector_collection_created, vector_collection_deleted, vector_added, vector_upserted, vector_updated, vector_deleted, sql_executed]
+          enum: [state_updated, state_deleted, state_touched, vector_collection_created, vector_collection_deleted, vector_added, vector_upserted, vector_updated, vector_deleted, sql_executed]
         data:
           oneOf:
             - type: object
@@ -3890,6 +4139,14 @@ components:
                 revision: {type: integer, minimum: 1}
                 value: {nullable: true}
                 position: {type: integer, minimum: 0, description: 'In a view with `limit`, the index of the document after its group.'}
+            - type: object
+              required: [expires_at_ms, key]
+              x-closed: true
+              properties:
+                collection: {type: string}
+                expires_at_ms: {type: integer, minimum: 1}
+                id: {type: string}
+                key: {type: string}
             - type: object
               required: [key, reason]
               x-closed: true

@@ -89,7 +89,7 @@ func takes(body *shape) routeOption {
 }
 
 // alwaysStrict makes every request strict, for a route on which a misspelled name would
-// delete more than was meant.
+// change more than was meant.
 func alwaysStrict(rt *route) { rt.strict = true }
 
 // drops declares that a route deletes a whole collection, and so refuses everything that

@@ -3,8 +3,8 @@ package api
 // routes returns the routing table; route.go explains its options. Path parameters are
 // never empty, and a trailing slash starts another segment.
 //
-// POST /v1/state/batch_put is the batch, and POST .../find, .../search and .../delete work on a whole
-// collection. With other methods, these paths mean the key or the document of that name.
+// POST /v1/state/batch_put is the batch, and POST .../find, .../search, .../update and .../delete work
+// on a whole collection. With other methods, these paths mean the key or the document of that name.
 func (h *handlers) routes() []*route {
 	const documents, vectors = "/v1/doc/{collection}", "/v1/vector/{collection}"
 	readsDocs, writesDocs := reads("doc/{collection}"), writes("doc/{collection}")
@@ -18,9 +18,12 @@ func (h *handlers) routes() []*route {
 		get("/v1/state/{key}", h.keys.get, reads("state/{key}")),
 		put("/v1/state/{key}", h.keys.put, writes("state/{key}"), revisioned, putParams, takes(shapeOf[putBody]())),
 		del("/v1/state/{key}", h.keys.delete, writes("state/{key}"), revisioned, params("if_revision")),
+		post("/v1/state/{key}/add", h.keys.add, writes("state/{key}"), takes(shapeOf[addBody]()), alwaysStrict),
+		post("/v1/state/{key}/touch", h.keys.touch, writes("state/{key}"), revisioned, params("if_revision"), takes(shapeOf[touchBody]()), alwaysStrict),
 		post("/v1/state/batch_put", h.keys.putBatch, perItem, takes(shapeOf[batchBody]().with("operations", shapeOf[keyPutBody]()))),
 
 		get("/v1/doc", h.docs.listCollections, perItem),
+		post(documents, h.docs.insert, writesDocs, implies(ifNoneMatch), params("ttl_ms")),
 		del(documents, h.docs.drop, writesDocs, implies(ifMatch), drops("DELETE "+documents+"/{id}", "POST "+documents+"/delete")),
 		get(documents+"/{id}", h.docs.get, readsDocs),
 		put(documents+"/{id}", h.docs.put, writesDocs, revisioned, putParams),
@@ -28,6 +31,7 @@ func (h *handlers) routes() []*route {
 		del(documents+"/{id}", h.docs.delete, writesDocs, revisioned, params("if_revision")),
 		post(documents+"/find", h.docs.find, readsDocs, takes(shapeOf[findBody]())),
 		post(documents+"/search", h.docs.search, readsDocs, takes(shapeOf[docSearchBody]())),
+		post(documents+"/update", h.docs.update, writesDocs, takes(shapeOf[docUpdateBody]()), alwaysStrict),
 		post(documents+"/delete", h.docs.deleteMatching, writesDocs, takes(shapeOf[filterMembers]()), alwaysStrict),
 
 		get("/v1/vector", h.collections.list, perItem),
@@ -105,8 +109,12 @@ func (h *handlers) operations() operationTable {
 		"state.put":    {h.keys.txPut, shapeOf[keyPutBody]()},
 		"state.delete": {h.keys.txDelete, shapeOf[keyBody]().deleting()},
 		"state.check":  {h.keys.txCheck, shapeOf[keyBody]()},
+		"state.add":    {h.keys.txAdd, nil},
+		"state.touch":  {h.keys.txTouch, nil},
 
 		"doc.put":             {h.docs.txPut, shapeOf[docPutBody]()},
+		"doc.insert":          {h.docs.txInsert, shapeOf[docInsertBody]()},
+		"doc.update":          {h.docs.txUpdate, nil},
 		"doc.patch":           {h.docs.txPatch, shapeOf[docPatchBody]()},
 		"doc.delete":          {h.docs.txDelete, shapeOf[docDeleteBody]().deleting()},
 		"doc.delete_matching": {h.docs.txDeleteMatching, nil},

@@ -16,9 +16,11 @@ type shape struct {
 func newShape(members ...string) *shape { return &shape{members: members} }
 
 // shapeOf returns the shape of the objects that are decoded into the struct T.
-func shapeOf[T any]() *shape {
+func shapeOf[T any]() *shape { return shapeOfType(reflect.TypeFor[T]()) }
+
+func shapeOfType(t reflect.Type) *shape {
 	s := new(shape)
-	for _, field := range reflect.VisibleFields(reflect.TypeFor[T]()) {
+	for _, field := range reflect.VisibleFields(t) {
 		if tag, ok := field.Tag.Lookup("json"); ok {
 			name, _, _ := strings.Cut(tag, ",")
 			s.members = append(s.members, name)

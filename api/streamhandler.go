@@ -33,10 +33,10 @@ func (h *streamHandler) serve(w *response, r *request) (err error) {
 		source: h.source, log: h.source.Events(), gaps: h.gaps, missingKey: h.missingKey, bearer: r.bearer,
 		out: eventWriter{w: w, policy: h.policy, keepalive: h.keepalive},
 	}
-	if s.filter, err = parseStreamFilter(r, h.limits); err != nil {
+	if s.live, err = r.query.flag("snapshot"); err != nil {
 		return err
 	}
-	if s.live, err = r.query.flag("snapshot"); err != nil {
+	if s.filter, err = parseStreamFilter(r, s.live, h.limits); err != nil {
 		return err
 	}
 	if err := s.parseWindow(r, h.limits); err != nil {
@@ -109,7 +109,7 @@ func (h *streamHandler) run(w *response, r *request, s *stream, from streamStart
 }
 
 // parseStreamFilter returns the filter of a stream.
-func parseStreamFilter(r *request, l *limits) (event.Filter, error) {
+func parseStreamFilter(r *request, live bool, l *limits) (event.Filter, error) {
 	q := r.query
 	prefix, _, err := q.alias("key_prefix", "prefix")
 	if err != nil {
@@ -122,7 +122,7 @@ func parseStreamFilter(r *request, l *limits) (event.Filter, error) {
 	if err := l.collection.checkLength("collection", len(collection)); err != nil {
 		return event.Filter{}, err
 	}
-	p := event.Params{Types: q.values["types"], KeyPrefix: q.values["key_prefix"], Collection: q.values["collection"], Tables: q.values["tables"]}
+	p := event.Params{Types: q.values["types"], KeyPrefix: q.values["key_prefix"], Collection: q.values["collection"], Tables: q.values["tables"], Live: live}
 	if p.KeyPrefix == nil {
 		p.KeyPrefix = q.values["prefix"]
 	}
@@ -132,6 +132,9 @@ func parseStreamFilter(r *request, l *limits) (event.Filter, error) {
 	filter, err := event.ParseFilter(p)
 	if err != nil {
 		return event.Filter{}, err
+	}
+	if filter.Content().HasNow() {
+		return event.Filter{}, errNow
 	}
 	if err := r.bearer.checkSelection(collection, p.Tables != nil); err != nil {
 		return event.Filter{}, err

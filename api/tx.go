@@ -3,7 +3,10 @@ package api
 import (
 	"cmp"
 	"context"
+	"errors"
+	"reflect"
 
+	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/api/access"
@@ -40,6 +43,21 @@ type txInput struct {
 
 // decode decodes the operation into the struct that out points to.
 func (in txInput) decode(out any) error { return decodeObject(in.object, "an operation", out) }
+
+// txCollection holds the members that every operation on a collection has.
+type txCollection struct {
+	Op         jsontext.Value `json:"op"`
+	Collection jsontext.Value `json:"collection"`
+}
+
+// decodeStrict is decode that refuses unknown members. The struct must have op, too.
+func (in txInput) decodeStrict(out any) error {
+	err := json.Unmarshal(in.object, out, json.RejectUnknownMembers(true))
+	if semantic, ok := errors.AsType[*json.SemanticError](err); ok && errors.Is(err, json.ErrUnknownName) {
+		return errUnknown("member", semantic.JSONPointer.LastToken(), shapeOfType(reflect.TypeOf(out).Elem()).members)
+	}
+	return translateError(err)
+}
 
 // collection returns the checked member collection.
 func (in txInput) collection(l *limits) ([]byte, error) {

@@ -133,7 +133,7 @@ func sameInner(t *testing.T, rt *route, outer *shape, described *openapi3.Schema
 		}
 		for _, operation := range object.OneOf {
 			op := property(operation.Value, "op").Enum[0].(string)
-			if !strings.HasSuffix(op, "delete_matching") {
+			if inner.byOp[op] != nil { // the others refuse unknown members themselves
 				same(t, rt, op, inner.byOp[op].members, properties(operation.Value))
 			}
 		}

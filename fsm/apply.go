@@ -59,6 +59,7 @@ func (f *FSM) apply(n int, index, term uint64, entry []byte) ([][]byte, error) {
 	f.change.Reset(max(f.view.Time, e.Time), f.view.Offset)
 	f.change.Lag = max(e.Time+e.Lag-f.change.Time, 0)
 	f.idempotency.Expire(f.change.Time)
+	f.view.State.DropIdleIndexes(f.change.Time)
 	results := newResults(len(e.Records))
 	wantChecksum := false
 	f.requestOffsets = f.requestOffsets[:0]

@@ -52,6 +52,8 @@ func (f *FSM) applyRecord(index uint64, rec []byte) (record.Result, error) {
 	switch record.KindOf(rec) {
 	case record.KindTx:
 		return f.applyTx(index, rec)
+	case record.KindGuarded:
+		return f.applyGuarded(index, rec)
 	case record.KindIdempotent:
 		i, err := record.DecodeIdempotent(rec)
 		if err != nil {
@@ -81,6 +83,14 @@ func (f *FSM) dispatch(index uint64, rec []byte) (record.Result, error) {
 		return stage(keys, c, rec, record.DecodeStateBatch, (*state.Store).Batch)
 	case record.KindStateExpire:
 		return stage(f, c, rec, record.DecodeStateExpire, (*FSM).expire)
+	case record.KindStateAdd:
+		return stage(keys, c, rec, record.DecodeStateAdd, (*state.Store).Add)
+	case record.KindStateTouch:
+		return stage(keys, c, rec, record.DecodeStateTouch, (*state.Store).Touch)
+	case record.KindDocInsert:
+		return stage(keys, c, rec, record.DecodeDocInsert, (*state.Store).Insert)
+	case record.KindDocUpdate:
+		return tryStage(keys, c, rec, record.DecodeDocUpdate, (*state.Store).Update)
 	case record.KindDocPatch:
 		return stage(keys, c, rec, record.DecodeDocPatch, (*state.Store).Patch)
 	case record.KindDocDelete, record.KindVectorDeleteMatching:

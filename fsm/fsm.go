@@ -9,6 +9,7 @@
 //
 //	fsm.go                         the stores, and reading them
 //	apply.go, dispatch.go, tx.go   applying an entry, a record, a transaction
+//	guard.go                       the rules that restrict a record
 //	sql.go                         the connection to the scheduler of SQL writers
 //	selection.go                   the matches of deletes by filter, found outside apply
 //	clock.go, deadline.go          the store's time, and the next expiry

@@ -175,6 +175,7 @@ func (m *matches) observe(e *record.Event) {
 	case record.VectorCollectionCreated, record.VectorCollectionDeleted:
 		m.IDs, m.Last = nil, ""
 		clear(m.changed)
+	case record.StateTouched:
 	case record.StateDeleted, record.VectorDeleted:
 		m.changed[string(id)] = false
 	default:

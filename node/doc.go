@@ -31,6 +31,26 @@ func (d *Docs) Patch(ctx context.Context, p record.DocPatch) (record.Result, err
 	return d.n.write(ctx, &p)
 }
 
+// Insert writes a document under a generated id, which is the Value of the result.
+func (d *Docs) Insert(ctx context.Context, i record.DocInsert) (record.Result, error) {
+	i.Nonce = nonce(ctx)
+	return d.n.write(ctx, &i)
+}
+
+// Update changes the first documents that match a filter. The result has them.
+func (d *Docs) Update(ctx context.Context, u record.DocUpdate) (record.Result, error) {
+	if err := checkUpdate(&u); err != nil {
+		return record.Result{}, err
+	}
+	return d.n.write(ctx, &u)
+}
+
+// checkUpdate returns an error if apply could not read an update, which would stop all nodes.
+func checkUpdate(u *record.DocUpdate) error {
+	_, err := filter.ParseUpdate(u, 0)
+	return err
+}
+
 // DeleteMatching deletes the documents of a collection that match a filter. The result
 // has their number, and whether there are more.
 func (d *Docs) DeleteMatching(ctx context.Context, m record.DocDelete) (record.Result, error) {

@@ -2,6 +2,9 @@ package node
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"math/rand/v2"
 	"strconv"
 
 	"github.com/kissvdb/kissvdb/fsm"
@@ -50,6 +53,17 @@ func (i *Idempotency) wrap(rec []byte) []byte {
 		key = strconv.AppendInt(append(key, 0), int64(i.part), 10) // no client can send a zero byte
 	}
 	return record.Encode(&record.Idempotent{Principal: i.principal, Key: key, Record: rec})
+}
+
+// nonce returns a random number for a record. It is the same for each attempt of a write with an
+// idempotency key, because their records must be equal.
+func nonce(ctx context.Context) uint32 {
+	i, _ := ctx.Value(idempotencyKey{}).(*Idempotency)
+	if i == nil {
+		return rand.Uint32()
+	}
+	sum := sha256.Sum256(append(record.AppendBytes(nil, i.principal), i.key...))
+	return binary.BigEndian.Uint32(sum[:])
 }
 
 // Idempotency returns statistics about the stored results.

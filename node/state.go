@@ -74,3 +74,13 @@ func (s *State) Delete(ctx context.Context, d record.StateDelete) (record.Result
 func (s *State) Batch(ctx context.Context, b record.StateBatch) (record.Result, error) {
 	return s.n.write(ctx, &b)
 }
+
+// Add adds to a counter. The result has its value.
+func (s *State) Add(ctx context.Context, a record.StateAdd) (record.Result, error) {
+	return s.n.write(ctx, &a)
+}
+
+// Touch sets the expiry of a key.
+func (s *State) Touch(ctx context.Context, t record.StateTouch) (record.Result, error) {
+	return s.n.write(ctx, &t)
+}

@@ -24,6 +24,9 @@ func (n *Node) Transact(ctx context.Context, operations []Operation) (record.Res
 		return record.Result{}, err
 	}
 	for i, op := range operations {
+		if insert, ok := op.(*record.DocInsert); ok {
+			insert.Nonce = nonce(ctx)
+		}
 		tx.Operations[i] = record.Encode(op)
 		if !record.InTx(record.KindOf(tx.Operations[i])) { // apply could not decode it
 			return record.Result{}, fault.InOperation(fault.New(fault.Internal, "%T is no operation of a transaction", op), i)
@@ -48,6 +51,8 @@ func (n *Node) checkOperation(ctx context.Context, op Operation) error {
 	switch op := op.(type) {
 	case *record.SQLExec:
 		return n.SQL.check(ctx, op, false)
+	case *record.DocUpdate:
+		return cmp.Or(record.Validate(op), checkUpdate(op))
 	case *record.DocDelete:
 		return cmp.Or(record.Validate(op), checkDelete(op))
 	case *record.VectorDeleteMatching:

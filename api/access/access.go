@@ -67,7 +67,7 @@ func Named(kind, name string) Resource {
 // Event returns the resource that a change belongs to.
 func Event(e *record.Event) Resource {
 	switch e.Type {
-	case record.StateUpdated, record.StateDeleted:
+	case record.StateUpdated, record.StateDeleted, record.StateTouched:
 		return Key(string(e.Key))
 	case record.VectorCollectionCreated, record.VectorCollectionDeleted,
 		record.VectorAdded, record.VectorUpserted, record.VectorUpdated, record.VectorDeleted:

@@ -34,6 +34,7 @@ type Params struct {
 	KeyPrefix  []string
 	Collection []string
 	Tables     []string // comma-separated names
+	Live       bool     // for a live view, which omits StateTouched
 	Content    []byte   // a checked JSON object: a filter on documents and metadata; needs Collection
 }
 
@@ -45,6 +46,12 @@ func ParseFilter(p Params) (Filter, error) {
 		if err := f.setTypes(p.Types); err != nil {
 			return Filter{}, err
 		}
+	}
+	if p.Live {
+		if !f.byType {
+			_ = f.setTypes(record.EventTypes()) // they are known
+		}
+		f.types[0] &^= 1 << record.StateTouched
 	}
 	if len(p.KeyPrefix) > 0 {
 		prefix, err := single("key_prefix", p.KeyPrefix)
@@ -208,7 +215,7 @@ func (f *Filter) selectContent(e *Event) *Event {
 	switch {
 	case written && f.content.Match(e.itemID(), item):
 		return e
-	case !written && !e.deletes():
+	case !written && !e.deletes() && e.Type != record.StateTouched:
 		return e // about the collection as a whole
 	case e.Old.Known && !(e.Old.Found && f.content.Match(e.itemID(), e.Old.JSON)):
 		return nil // the client does not have the item

@@ -77,7 +77,7 @@ func (e *Event) appendJSON(dst []byte) []byte {
 	dst = append(dst, e.Type.String()...)
 	dst = append(dst, `","data":{`...)
 	switch e.Type {
-	case record.StateUpdated:
+	case record.StateUpdated, record.StateTouched:
 		dst = e.appendUpdated(dst)
 	case record.StateDeleted:
 		dst = e.appendDeleted(dst)
@@ -120,6 +120,9 @@ func (e *Event) appendUpdated(dst []byte) []byte {
 		dst = append(dst, ',')
 	}
 	dst = appendMember(dst, "key", e.Key)
+	if e.Type == record.StateTouched {
+		return dst
+	}
 	dst = append(dst, `,"revision":`...)
 	dst = strconv.AppendUint(dst, e.Revision, 10)
 	dst = append(dst, `,"value":`...)

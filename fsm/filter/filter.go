@@ -1,6 +1,6 @@
 // Package filter implements the filter language for documents and vectors, and an
 // inverted index for it. It also sorts documents (Sort), projects them (Fields) and
-// applies merge patches (Merge). Records contain filters and patches, so their meaning
+// changes them (Merge, Update). Records contain filters and changes, so their meaning
 // must not change; an operator that is added or corrected needs a new record.Format.
 //
 // A filter is a JSON object. Each of its members is a condition, and all of
@@ -55,6 +55,7 @@
 //	posting.go, bitmap.go                    its sets of rows
 //	wordindex.go, terms.go, facets.go        its words, terms and counts of values
 //	sort.go, fields.go, merge.go             Sort, Fields and Merge
+//	update.go, now.go, span.go               Update, its $now, and its range of an ordered index
 package filter
 
 import "slices"
@@ -62,10 +63,11 @@ import "slices"
 // Filter is a parsed filter. It is immutable: any number of goroutines may use
 // it. A nil Filter matches every document, the zero Filter none.
 type Filter struct {
-	root  node
-	paths []pathQuery // a value per path that root names
-	texts []*node     // $text conditions, without those below $not and $elemMatch
-	whole bool        // the conditions are about the document itself, as that of an array's element
+	root   node
+	paths  []pathQuery // a value per path that root names
+	texts  []*node     // $text conditions, without those below $not and $elemMatch
+	hasNow bool
+	whole  bool // the conditions are about the document itself, as that of an array's element
 }
 
 // op is the operator of a node. Complements are an opNot around another node.
@@ -105,7 +107,7 @@ type node struct {
 	path string // of conditions on a value
 	slot int    // index of path in Filter.paths
 
-	values  []string            // canonical: one for opEqual and opContains, any number for opIn; or words
+	values  []string            // canonical: one for opEqual, opContains and comparisons, any number for opIn; or words
 	set     map[string]struct{} // the values of opIn
 	operand operand             // of the operators that compare
 	element *Filter             // of opElement

@@ -7,12 +7,8 @@ func (f *Filter) Key() (path string, values []string, ok bool) {
 	if f == nil {
 		return "", nil, false
 	}
-	conditions := []node{f.root}
-	if f.root.op == opAnd {
-		conditions = f.root.children
-	}
-	for i := range conditions {
-		if nd := &conditions[i]; nd.op == opEqual || nd.op == opIn && len(nd.values) > 0 {
+	for nd := range f.root.conjuncts {
+		if nd.op == opEqual || nd.op == opIn && len(nd.values) > 0 {
 			return nd.path, nd.values, true
 		}
 	}

@@ -41,7 +41,7 @@ func parse(raw []byte, legacy bool) (*Filter, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &Filter{root: root, paths: p.paths}
+	f := &Filter{root: root, paths: p.paths, hasNow: p.hasNow}
 	f.texts = f.root.appendTexts(nil)
 	return f, nil
 }
@@ -49,6 +49,7 @@ func parse(raw []byte, legacy bool) (*Filter, error) {
 type parser struct {
 	paths      []pathQuery // a slot per path
 	conditions int
+	hasNow     bool
 	legacy     bool // see ParseStored
 	element    bool // the filter is about an element of an array
 }
@@ -222,7 +223,8 @@ func checkOperand(path, value string) error {
 
 func (p *parser) order(op op, path, value string) (node, error) {
 	nd, err := p.condition(op, path)
-	nd.operand = newOperand(value)
+	nd.operand, nd.values = newOperand(value), []string{canonical(value)}
+	p.hasNow = p.hasNow || find(value, nowOperator) != ""
 	return nd, cmp.Or(err, checkOperand(path, value))
 }
 
@@ -253,7 +255,7 @@ func (p *parser) elementMatch(path, value string, depth int) (node, error) {
 	} else {
 		nd.element.root, err = inner.filter(value, depth)
 	}
-	nd.element.paths, p.conditions = inner.paths, inner.conditions
+	nd.element.paths, p.conditions, p.hasNow = inner.paths, inner.conditions, p.hasNow || inner.hasNow
 	return nd, err
 }
 

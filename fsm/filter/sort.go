@@ -133,6 +133,11 @@ func (s *Sort) AppendPlace(dst Place, id, doc string) Place {
 	return dst
 }
 
+// Place returns the place of a document in memory of its own.
+func (s *Sort) Place(id, doc string) Place {
+	return s.AppendPlace(make(Place, 0, len(s.fields)), id, doc)
+}
+
 func newPlaceValue(value string) placeValue {
 	switch kindOf(value) {
 	case kindNull:
@@ -153,9 +158,9 @@ func newPlaceValue(value string) placeValue {
 }
 
 // Compare returns a negative number if a sorts before b, 0 if they tie, and else a
-// positive one.
+// positive one. If one has fewer values, only so many are compared.
 func (s *Sort) Compare(a, b Place) int {
-	for i := range a {
+	for i := range min(len(a), len(b)) {
 		order := a[i].compare(&b[i])
 		if order == 0 {
 			continue

@@ -14,6 +14,7 @@ type Change struct {
 	Offset uint64 // of the newest event, including earlier entries
 	Epoch  uint64 // the offset that the newest restored backup began with; 0 = none
 	Format uint64 // whose rules apply to the current record; see Versioned
+	Guard  Guard  // of the current record; nil = it is not restricted
 	Events []Event
 
 	Examined uint64 // how many items the records have compared with a filter

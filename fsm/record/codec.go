@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/cespare/xxhash/v2"
 )
@@ -20,6 +21,24 @@ func AppendUint(dst []byte, v uint64) []byte { return binary.AppendUvarint(dst, 
 func AppendBytes[T ~string | ~[]byte](dst []byte, b T) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(b)))
 	return append(dst, b...)
+}
+
+// appendStrings appends the number of strings, and then each as a byte string.
+func appendStrings(dst []byte, list []string) []byte {
+	dst = AppendUint(dst, uint64(len(list)))
+	for _, s := range list {
+		dst = AppendBytes(dst, s)
+	}
+	return dst
+}
+
+// sizeOfStrings returns an upper bound of what appendStrings appends.
+func sizeOfStrings(list []string) int {
+	size := binary.MaxVarintLen32 * (1 + len(list))
+	for _, s := range list {
+		size += len(s)
+	}
+	return size
 }
 
 // Reader decodes fields from the start of a buffer. Other packages use it for their own
@@ -63,6 +82,16 @@ func (r *Reader) Uint(what string) uint64 {
 	}
 	r.b = r.b[n:]
 	return v
+}
+
+// strings reads what appendStrings wrote.
+func (r *Reader) strings(what string) []string {
+	var list []string
+	n := r.Count(what)
+	for list = slices.Grow(list, n); n > 0 && r.err == nil; n-- {
+		list = append(list, string(r.Bytes(what)))
+	}
+	return list
 }
 
 // Bytes reads a byte string. It is a slice of the input.
@@ -138,6 +167,22 @@ type Optional struct {
 
 // Some returns an Optional that is set.
 func Some(v uint64) Optional { return Optional{Set: true, Value: v} }
+
+// flag returns bit if o is set.
+func (o Optional) flag(bit byte) byte {
+	if o.Set {
+		return bit
+	}
+	return 0
+}
+
+// append appends the value if it is set.
+func (o Optional) append(dst []byte) []byte {
+	if o.Set {
+		return AppendUint(dst, o.Value)
+	}
+	return dst
+}
 
 // Chain returns the next value of a hash chain: the hash of the value before it, in little
 // endian, and data.

@@ -40,18 +40,8 @@ type DocPatch struct {
 
 // Append appends the encoded record to dst.
 func (p *DocPatch) Append(dst []byte) []byte {
-	var flags byte
-	if p.IfRevision.Set {
-		flags |= flagIfRevision
-	}
-	dst = append(dst, byte(KindDocPatch), flags)
-	dst = AppendBytes(dst, p.Key)
-	dst = AppendBytes(dst, p.Patch)
-	dst = AppendUint(dst, p.MaxBytes)
-	if p.IfRevision.Set {
-		dst = AppendUint(dst, p.IfRevision.Value)
-	}
-	return dst
+	dst = AppendBytes(append(dst, byte(KindDocPatch), p.IfRevision.flag(flagIfRevision)), p.Key)
+	return p.IfRevision.append(AppendUint(AppendBytes(dst, p.Patch), p.MaxBytes))
 }
 
 // DecodeDocPatch parses a record of KindDocPatch. Key and Patch are slices of rec.

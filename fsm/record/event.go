@@ -19,6 +19,7 @@ const (
 	VectorUpdated           EventType = 7
 	VectorDeleted           EventType = 8
 	SQLExecuted             EventType = 9
+	StateTouched            EventType = 10
 )
 
 var eventNames = map[EventType]string{
@@ -31,6 +32,7 @@ var eventNames = map[EventType]string{
 	VectorUpdated:           "vector_updated",
 	VectorDeleted:           "vector_deleted",
 	SQLExecuted:             "sql_executed",
+	StateTouched:            "state_touched",
 }
 
 // String returns the name of the type in the API, such as "state_updated".
@@ -79,6 +81,7 @@ func (r Reason) String() string {
 // outside a transaction), key, then per type:
 // StateUpdated: value, revision, expires at (0 = never);
 // StateDeleted: reason byte;
+// StateTouched: expires at;
 // VectorCollectionCreated: collection, dim, metric byte;
 // VectorCollectionDeleted: collection;
 // VectorAdded, VectorUpserted, VectorUpdated: collection, id, meta, vector, and expires
@@ -141,6 +144,8 @@ func (e *Event) Append(dst []byte) []byte {
 		dst = AppendUint(dst, e.ExpiresAt)
 	case StateDeleted:
 		dst = append(dst, byte(e.Reason))
+	case StateTouched:
+		dst = AppendUint(dst, e.ExpiresAt)
 	case VectorCollectionCreated:
 		dst = AppendBytes(dst, e.Collection)
 		dst = AppendUint(dst, e.Dim)
@@ -184,7 +189,7 @@ func DecodeEvent(b []byte) (Event, error) {
 	e.TxLast = r.Uint("event tx")
 	key := r.Bytes("event key")
 	switch e.Type {
-	case StateUpdated, StateDeleted:
+	case StateUpdated, StateDeleted, StateTouched:
 		e.Key = key
 		e.decodeState(&r)
 	case VectorCollectionCreated, VectorCollectionDeleted, VectorAdded, VectorUpserted, VectorUpdated, VectorDeleted:
@@ -212,15 +217,17 @@ func DecodeEvent(b []byte) (Event, error) {
 
 // decodeState reads the fields after the key of a state event.
 func (e *Event) decodeState(r *Reader) {
-	if e.Type == StateUpdated {
+	switch e.Type {
+	case StateUpdated:
 		e.Value = r.Bytes("event value")
 		e.Revision = r.Uint("event revision")
 		e.ExpiresAt = r.Uint("event expiry")
-		return
-	}
-	e.Reason = Reason(r.Byte("event reason"))
-	if e.Reason != Explicit && e.Reason != TTL {
-		r.fail("event reason")
+	case StateTouched:
+		e.ExpiresAt = r.Uint("event expiry")
+	default:
+		if e.Reason = Reason(r.Byte("event reason")); e.Reason != Explicit && e.Reason != TTL {
+			r.fail("event reason")
+		}
 	}
 }
 

@@ -158,6 +158,7 @@ func goldenSamples() map[string][]sample {
 		"selection-v1.golden":     selectionSamples(),
 		"capture-v1.golden":       captureSamples(),
 		"doc-record-v1.golden":    docSamples(),
+		"update-v1.golden":        updateSamples(),
 		"doc-result-v1.golden":    docResultSamples(),
 	}
 }

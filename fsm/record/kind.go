@@ -42,6 +42,11 @@ const (
 	KindQueued               Kind = 29
 	KindSelection            Kind = 30
 	KindVectorPatch          Kind = 31
+	KindStateAdd             Kind = 32
+	KindStateTouch           Kind = 33
+	KindDocInsert            Kind = 34
+	KindDocUpdate            Kind = 35
+	KindGuarded              Kind = 36
 )
 
 // Format is the newest record format that this program understands. A format consists
@@ -56,7 +61,8 @@ const (
 //	5: the filter of KindDocDelete and KindVectorDeleteMatching may have $text
 //	6: KindVersioned, StatePut.KeepTTL, StatePut.IfExists
 //	7: KindSQLExpect, KindSQLBegin, KindSQLStep, KindSQLAdvance, KindQueued, KindSelection,
-//	   KindVectorPatch, DocDelete.Step, DocDelete.ID, Entry.Lag, the metric Euclidean
+//	   KindVectorPatch, KindStateAdd, KindStateTouch, KindDocInsert, KindDocUpdate, KindGuarded,
+//	   DocDelete.Step, DocDelete.ID, Entry.Lag, the metric Euclidean
 const Format = 7
 
 // FormatCaptureRowChanges is the format of KindCaptureRowChanges.
@@ -90,7 +96,11 @@ var kinds = [math.MaxUint8 + 1]kindInfo{
 	KindStateCheck:  {name: "StateCheck", format: since(0), result: headerOnly, inTx: true, frees: always},
 	KindStateExpire: {name: "StateExpire", format: since(0), result: withCount, frees: always},
 	KindStateBatch:  {name: "StateBatch", format: formatOfBatch, result: withBatch, item: KindStatePut, versioned: isAtomicBatch},
+	KindStateAdd:    {name: "StateAdd", format: since(7), result: withRevision | withValue, inTx: true},
+	KindStateTouch:  {name: "StateTouch", format: since(7), result: withRevision, inTx: true, frees: always},
 
+	KindDocInsert: {name: "DocInsert", format: since(7), result: withRevision | withValue, inTx: true},
+	KindDocUpdate: {name: "DocUpdate", format: since(7), result: withDocuments, inTx: true, versioned: always},
 	KindDocPatch:  {name: "DocPatch", format: since(2), result: withRevision | withValue, inTx: true},
 	KindDocDelete: {name: "DocDelete", format: formatOfDelete(2), result: withCount | withMore, inTx: true, frees: always, versioned: always},
 
@@ -122,6 +132,7 @@ var kinds = [math.MaxUint8 + 1]kindInfo{
 	KindIdempotent:        {name: "Idempotent", format: since(0), result: headerOnly, split: splitIdempotent},
 	KindCaptureRowChanges: {name: "CaptureRowChanges", format: since(FormatCaptureRowChanges), result: borrowed, split: splitCaptureRowChanges},
 	KindVersioned:         {name: "Versioned", format: formatOfVersioned, result: borrowed, split: splitVersioned},
+	KindGuarded:           {name: "Guarded", format: since(7), result: borrowed, split: splitGuarded},
 	KindQueued:            {name: "Queued", format: since(FormatQueued), result: headerOnly, split: splitQueued},
 }
 

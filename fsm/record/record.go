@@ -11,11 +11,13 @@
 //
 //	kind.go                             the table of record kinds, and the formats
 //	record.go, validate.go              what all records share; checks before the log
-//	state.go, document.go               records of keys and documents
+//	state.go, stateupdate.go            records of keys
+//	document.go, docupdate.go           records of documents
 //	selection.go                        what a delete by filter matches
 //	vector.go, vectorbatch.go, float.go records of vectors
 //	sql.go, sqlchanges.go               records of SQL, and the rows that they changed
 //	tx.go, idempotent.go, versioned.go  records that contain others
+//	guard.go                            records that are subject to rules
 //	entry.go, result.go, event.go       entries, results and events
 //	change.go                           the events of the entry being applied
 //	codec.go                            varints, byte strings and the Reader

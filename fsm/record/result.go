@@ -20,7 +20,7 @@ type Result struct {
 
 	Revision  uint64
 	ExpiresAt uint64 // Unix ms; 0 = never
-	Value     []byte // of a patched document
+	Value     []byte // of a patched document or a counter; the id of an inserted document
 	Count     uint64
 	More      bool // more items match
 	Index     uint64
@@ -28,7 +28,8 @@ type Result struct {
 	SQLTotal  SQLTotal    // of a script
 	SQL       []SQLResult // one per statement; of a script only the first ones
 
-	Transaction uint64 // the id of an SQL transaction
+	Transaction uint64     // the id of an SQL transaction
+	Documents   []Document // that an update has written
 }
 
 // resultFields is the set of fields that a result encodes after its header. A new one goes
@@ -48,6 +49,7 @@ const (
 	withSQLTotal                             // SQLTotal
 	withSQL                                  // SQL
 	withTransaction                          // Transaction
+	withDocuments                            // Documents
 )
 
 const (
@@ -134,6 +136,9 @@ func (res *Result) append(dst []byte) []byte {
 	if fields&withTransaction != 0 {
 		dst = AppendUint(dst, res.Transaction)
 	}
+	if fields&withDocuments != 0 {
+		dst = appendDocuments(dst, res.Documents)
+	}
 	return dst
 }
 
@@ -201,6 +206,9 @@ func (res *Result) decodeFields(r *Reader, k *kindInfo) {
 	}
 	if k.result&withTransaction != 0 {
 		res.Transaction = r.Uint("result transaction")
+	}
+	if k.result&withDocuments != 0 {
+		res.Documents = r.documents()
 	}
 }
 

@@ -1,7 +1,5 @@
 package record
 
-import "slices"
-
 // FormatSelection is the format of KindSelection.
 const FormatSelection = 7
 
@@ -19,11 +17,7 @@ type Selection struct {
 // Append appends the encoded record to dst.
 func (s *Selection) Append(dst []byte) []byte {
 	dst = AppendUint(AppendBytes(append(dst, byte(KindSelection)), s.Delete), s.Offset)
-	dst = AppendUint(AppendBytes(dst, []byte(s.Last)), uint64(len(s.IDs)))
-	for _, id := range s.IDs {
-		dst = AppendBytes(dst, []byte(id))
-	}
-	return dst
+	return appendStrings(AppendBytes(dst, s.Last), s.IDs)
 }
 
 // DecodeSelection parses a record of KindSelection. Delete is a slice of rec.
@@ -31,10 +25,7 @@ func DecodeSelection(rec []byte) (Selection, error) {
 	r := Reader{b: rec}
 	expectKind(&r, KindSelection)
 	s := Selection{Delete: r.Bytes("selection delete"), Offset: r.Uint("selection offset"), Last: string(r.Bytes("selection last id"))}
-	n := r.Count("selection ids")
-	for s.IDs = slices.Grow(s.IDs, n); n > 0 && r.err == nil; n-- {
-		s.IDs = append(s.IDs, string(r.Bytes("selection id")))
-	}
+	s.IDs = r.strings("selection ids")
 	return s, r.Done("selection")
 }
 

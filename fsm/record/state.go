@@ -27,29 +27,15 @@ type StatePut struct {
 
 // Append appends the encoded record to dst.
 func (p *StatePut) Append(dst []byte) []byte {
-	var flags byte
+	flags := p.TTL.flag(flagTTL) | p.IfRevision.flag(flagIfRevision)
 	if p.KeepTTL {
 		flags |= flagKeepTTL
 	}
 	if p.IfExists {
 		flags |= flagIfExists
 	}
-	if p.TTL.Set {
-		flags |= flagTTL
-	}
-	if p.IfRevision.Set {
-		flags |= flagIfRevision
-	}
-	dst = append(dst, byte(KindStatePut), flags)
-	dst = AppendBytes(dst, p.Key)
-	dst = AppendBytes(dst, p.Value)
-	if p.TTL.Set {
-		dst = AppendUint(dst, p.TTL.Value)
-	}
-	if p.IfRevision.Set {
-		dst = AppendUint(dst, p.IfRevision.Value)
-	}
-	return dst
+	dst = AppendBytes(AppendBytes(append(dst, byte(KindStatePut), flags), p.Key), p.Value)
+	return p.IfRevision.append(p.TTL.append(dst))
 }
 
 // DecodeStatePut parses a record of KindStatePut. Key and Value are slices of rec.
@@ -94,16 +80,8 @@ type StateDelete struct {
 
 // Append appends the encoded record to dst.
 func (d *StateDelete) Append(dst []byte) []byte {
-	var flags byte
-	if d.IfRevision.Set {
-		flags |= flagIfRevision
-	}
-	dst = append(dst, byte(KindStateDelete), flags)
-	dst = AppendBytes(dst, d.Key)
-	if d.IfRevision.Set {
-		dst = AppendUint(dst, d.IfRevision.Value)
-	}
-	return dst
+	dst = append(dst, byte(KindStateDelete), d.IfRevision.flag(flagIfRevision))
+	return d.IfRevision.append(AppendBytes(dst, d.Key))
 }
 
 // DecodeStateDelete parses a record of KindStateDelete. Key is a slice of rec.

@@ -44,6 +44,10 @@ func parseRequest(rec []byte) (*request, error) {
 		r.idempotent, r.operation = &i, i.Record
 	}
 	switch record.KindOf(r.operation) {
+	case record.KindGuarded: // rules do not restrict SQL
+		g, err := record.DecodeGuarded(r.operation)
+		r.operation, r.writes, r.execs = g.Record, true, true
+		return r, err
 	case record.KindSQLBegin:
 		b, err := record.DecodeSQLBegin(r.operation)
 		r.writes = b.Mode == record.SQLImmediate

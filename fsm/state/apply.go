@@ -1,6 +1,9 @@
 package state
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/tidwall/btree"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -18,11 +21,8 @@ func (s *Store) Put(c *record.Change, p *record.StatePut) record.Result {
 	item := newItem(p.Key, p.Value)
 	key := item.Key()
 	old := s.latest(key)
-	if f := checkRevision(p.IfRevision, old, c.Time); f != nil {
+	if f := checkPut(c, p, old, item); f != nil {
 		return record.Result{Kind: record.KindStatePut, Offset: c.Offset, Fault: f}
-	}
-	if p.IfExists && (old == nil || old.Expired(c.Time)) {
-		return record.Result{Kind: record.KindStatePut, Offset: c.Offset, Fault: fault.New(fault.RevisionMismatch, "the key does not exist")}
 	}
 	item.ExpiresAt = c.Deadline(p.TTL)
 	switch {
@@ -43,10 +43,50 @@ func (s *Store) Put(c *record.Change, p *record.StatePut) record.Result {
 	return record.Result{Kind: record.KindStatePut, Offset: c.Offset, Revision: item.Revision, ExpiresAt: item.ExpiresAt}
 }
 
-// replace stages an item of key and value in the place of old, which may be nil.
-func (s *Store) replace(c *record.Change, old, item *Item, key, value []byte) {
+// checkPut returns the refusal of a put that replaces old, which may be nil, by item.
+func checkPut(c *record.Change, p *record.StatePut, old, item *Item) *fault.Error {
+	exists := old != nil && !old.Expired(c.Time)
+	var denied *fault.Error
+	switch {
+	case c.Guard == nil:
+	case exists:
+		denied = authorize(c, item.Key(), record.Update, old.Value(), item.Value())
+	default:
+		denied = authorize(c, item.Key(), record.Create, item.Value())
+	}
+	if denied != nil && (denied.Code == fault.NotFound || p.IfRevision != record.Some(0)) {
+		return denied // but a put that only creates is told that the key is taken
+	}
+	if p.IfExists && !exists {
+		return cmp.Or(checkRevision(p.IfRevision, old, c.Time), fault.New(fault.RevisionMismatch, "the key does not exist"))
+	}
+	return cmp.Or(checkRevision(p.IfRevision, old, c.Time), denied)
+}
+
+// authorize is record.Authorize for a key. Only documents have rules.
+func authorize(c *record.Change, key string, verb record.Verbs, versions ...string) *fault.Error {
+	if c.Guard == nil {
+		return nil
+	}
+	collection, id, _ := record.SplitDocumentKey(key)
+	return record.Authorize(c.Guard, record.Ref{Model: record.Documents, Collection: collection, ID: id}, verb, slices.Clone(versions)...)
+}
+
+// refusal returns a function that makes the result of a refused record.
+func refusal(c *record.Change, kind record.Kind) func(*fault.Error) record.Result {
+	return func(f *fault.Error) record.Result { return record.Result{Kind: kind, Offset: c.Offset, Fault: f} }
+}
+
+// stage stages an item in the place of old, which may be nil.
+func (s *Store) stage(old, item *Item) {
 	s.staged.add(item.Key(), item)
 	s.expiry.replace(old, item)
+	s.indexes.replace(old, item)
+}
+
+// replace stages an item of key and value in the place of old, which may be nil.
+func (s *Store) replace(c *record.Change, old, item *Item, key, value []byte) {
+	s.stage(old, item)
 	e := c.Emit(record.StateUpdated)
 	e.Key, e.Value, e.Revision, e.ExpiresAt = key, value, item.Revision, item.ExpiresAt
 	e.Old.Known = true
@@ -59,10 +99,14 @@ func (s *Store) replace(c *record.Change, old, item *Item, key, value []byte) {
 // event.
 func (s *Store) Delete(c *record.Change, d *record.StateDelete) record.Result {
 	old := s.latest(string(d.Key))
-	if f := checkRevision(d.IfRevision, old, c.Time); f != nil {
+	live := old != nil && !old.Expired(c.Time)
+	var denied *fault.Error
+	if live {
+		denied = authorize(c, old.Key(), record.Delete, old.Value())
+	}
+	if f := cmp.Or(denied, checkRevision(d.IfRevision, old, c.Time)); f != nil {
 		return record.Result{Kind: record.KindStateDelete, Offset: c.Offset, Fault: f}
 	}
-	live := old != nil && !old.Expired(c.Time)
 	switch {
 	case live:
 		s.remove(old)
@@ -76,7 +120,11 @@ func (s *Store) Delete(c *record.Change, d *record.StateDelete) record.Result {
 
 // Check refuses unless a key has a certain revision. It changes nothing.
 func (s *Store) Check(c *record.Change, k *record.StateCheck) record.Result {
-	f := checkRevision(record.Some(k.Revision), s.latest(string(k.Key)), c.Time)
+	item := s.latest(string(k.Key))
+	if item != nil && authorize(c, item.Key(), record.Read, item.Value()) != nil {
+		item = nil
+	}
+	f := checkRevision(record.Some(k.Revision), item, c.Time)
 	return record.Result{Kind: record.KindStateCheck, Offset: c.Offset, Fault: f}
 }
 
@@ -114,6 +162,7 @@ func (s *Store) Batch(c *record.Change, b *record.StateBatch) record.Result {
 // Commit makes the staged changes visible. The caller excludes readers. It calls observe,
 // unless nil, for each change with the old and the new item; either may be nil.
 func (s *Store) Commit(observe func(old, item *Item)) {
+	s.indexes.commit()
 	s.items = s.unstaged()
 	for _, old := range s.pruned.removed {
 		s.size.Items -= old.size()
@@ -144,10 +193,11 @@ func (s *Store) Commit(observe func(old, item *Item)) {
 // Savepoint returns a function that undoes all later changes, until the next Commit.
 // The caller undoes the events.
 func (s *Store) Savepoint() (undo func()) {
-	changes := len(s.staged.changes)
+	changes, replaced := len(s.staged.changes), len(s.indexes.journal)
 	pruned, expiry, tombstones := s.pruned.copy(), s.expiry.copy(), s.tombstones.copy()
 	return func() {
 		s.staged.undo(changes)
+		s.indexes.undo(replaced)
 		s.pruned, s.expiry, s.tombstones = pruned, expiry, tombstones
 	}
 }
@@ -160,6 +210,14 @@ func (s *Store) latest(key string) *Item {
 	}
 	item, _ := s.unstaged().Get(key)
 	return item
+}
+
+// live is latest without expired items.
+func (s *Store) live(c *record.Change, key string) *Item {
+	if item := s.latest(key); item != nil && !item.Expired(c.Time) {
+		return item
+	}
+	return nil
 }
 
 // unstaged returns the items that the staged changes apply to.
@@ -189,9 +247,10 @@ func (s *Store) prune(item *Item) {
 	s.retire(item)
 }
 
-// retire replaces the deadline of a removed item by a tombstone.
+// retire takes a removed item out of the indexes, and leaves a tombstone.
 func (s *Store) retire(item *Item) {
 	s.expiry.replace(item, nil)
+	s.indexes.replace(item, nil)
 	s.tombstones.add(item.Key(), item.Revision)
 }
 

@@ -14,27 +14,30 @@ import (
 
 // Patch stages the change of a document. It keeps the expiry.
 func (s *Store) Patch(c *record.Change, p *record.DocPatch) record.Result {
-	refuse := func(f *fault.Error) record.Result {
-		return record.Result{Kind: record.KindDocPatch, Offset: c.Offset, Fault: f}
-	}
-	old := s.latest(string(p.Key))
-	if old == nil || old.Expired(c.Time) {
+	refuse := refusal(c, record.KindDocPatch)
+	old := s.live(c, string(p.Key))
+	if old == nil {
 		return refuse(fault.New(fault.NotFound, "document not found"))
 	}
-	if f := checkRevision(p.IfRevision, old, c.Time); f != nil {
-		return refuse(f)
-	}
 	value := filter.Merge(nil, old.Value(), string(p.Patch))
-	if size := uint64(len(value)); size > p.MaxBytes {
-		return refuse(fault.New(fault.PayloadTooLarge, "the patched document would have %d bytes of compact JSON, at most %d are allowed (MAX_JSON_BYTES)", size, p.MaxBytes))
-	}
-	if f := c.ChargePatch(len(value), "documents"); f != nil {
+	item := newItem(p.Key, value)
+	if f := cmp.Or(authorize(c, old.Key(), record.Update, old.Value(), item.Value()), checkRevision(p.IfRevision, old, c.Time)); f != nil {
 		return refuse(f)
 	}
-	item := newItem(p.Key, value)
+	if f := chargeDocument(c, value, p.MaxBytes); f != nil {
+		return refuse(f)
+	}
 	item.Revision, item.ExpiresAt = max(old.Revision, c.Epoch)+1, old.ExpiresAt
 	s.replace(c, old, item, p.Key, value)
 	return record.Result{Kind: record.KindDocPatch, Offset: c.Offset, Revision: item.Revision, ExpiresAt: item.ExpiresAt, Value: value}
+}
+
+// chargeDocument accounts for a changed document, unless it exceeds a limit.
+func chargeDocument(c *record.Change, value []byte, maxBytes uint64) *fault.Error {
+	if size := uint64(len(value)); size > maxBytes {
+		return fault.New(fault.PayloadTooLarge, "the patched document would have %d bytes of compact JSON, at most %d are allowed (MAX_JSON_BYTES)", size, maxBytes)
+	}
+	return c.ChargePatch(len(value), "documents")
 }
 
 // DeleteMatching stages the removal of the documents of a collection that match a
@@ -57,7 +60,7 @@ func (s *Store) DeleteSelected(c *record.Change, d *record.DocDelete, ids []stri
 	prefix := record.DocumentKey(string(d.Collection), "")
 	found := func(yield func(*Item) bool) {
 		for _, id := range ids {
-			if item := s.latest(prefix + id); item != nil && !item.Expired(c.Time) && !yield(item) {
+			if item := s.live(c, prefix+id); item != nil && !yield(item) {
 				return
 			}
 		}
@@ -93,28 +96,42 @@ func (s *Store) deleteFirst(c *record.Change, d *record.DocDelete, found iter.Se
 	return res, ok
 }
 
-// matching returns the first items that match, in the order of their keys, including
-// changes by earlier records of the entry.
-func (s *Store) matching(c *record.Change, prefix string, f *filter.Filter, limit int) []*Item {
-	var found []*Item
-	matches := func(item *Item) bool {
+// matching returns the first documents that match, in the order of their keys.
+func (s *Store) matching(c *record.Change, prefix string, f *filter.Filter, limit int) (found []*Item) {
+	for item := range s.documents(prefix) {
 		c.Examined++
-		return item.Key() != prefix && !item.Expired(c.Time) && f.Match(item.Key()[len(prefix):], item.Value())
+		if item.Expired(c.Time) || !f.Match(item.Key()[len(prefix):], item.Value()) {
+			continue
+		}
+		if found = append(found, item); len(found) == limit {
+			break
+		}
 	}
-	for item := range withPrefix(s.unstaged(), prefix) {
-		if _, changed := s.staged.get(item.Key()); !changed && matches(item) {
-			found = append(found, item)
-			if len(found) == limit {
-				break
+	return found
+}
+
+// documents returns the documents whose keys have a prefix in the order of their keys, including
+// changes by earlier records of the entry, and expired ones.
+func (s *Store) documents(prefix string) iter.Seq[*Item] {
+	return func(yield func(*Item) bool) {
+		var staged []*Item
+		for i := range s.staged.changes {
+			c := &s.staged.changes[i]
+			if c.item != nil && strings.HasPrefix(c.key, prefix) && c.key != prefix && s.staged.newest[c.key] == i {
+				staged = append(staged, c.item)
 			}
 		}
-	}
-	for i := range s.staged.changes {
-		change := &s.staged.changes[i]
-		if change.item != nil && s.staged.newest[change.key] == i && strings.HasPrefix(change.key, prefix) && matches(change.item) {
-			found = append(found, change.item)
+		slices.SortFunc(staged, func(a, b *Item) int { return cmp.Compare(a.Key(), b.Key()) })
+		for item := range withPrefix(s.unstaged(), prefix) {
+			for ; len(staged) > 0 && staged[0].Key() < item.Key(); staged = staged[1:] {
+				if !yield(staged[0]) {
+					return
+				}
+			}
+			if _, changed := s.staged.get(item.Key()); !changed && item.Key() != prefix && !yield(item) {
+				return
+			}
 		}
+		slices.Values(staged)(yield)
 	}
-	slices.SortFunc(found, func(a, b *Item) int { return cmp.Compare(a.Key(), b.Key()) })
-	return found[:min(len(found), limit)]
 }

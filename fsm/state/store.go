@@ -11,6 +11,8 @@
 //	span.go        ranges of keys
 //	apply.go       the effect of each record
 //	document.go    records that apply only to documents
+//	update.go      records that compute what they write: add, touch, insert, update
+//	index.go       ordered indexes, for updates
 //	staging.go     the changes of the entry that is being applied, and their undo
 //	expiry.go      the keys by the time at which they expire
 //	tombstones.go  the last revisions of deleted keys, which must not be reused
@@ -39,6 +41,7 @@ type Store struct {
 	// Used by the writer only.
 	staged     staging
 	pruned     pruning
+	indexes    indexes     // including staged changes
 	expiry     expiryIndex // including staged changes
 	tombstones tombstones  // including staged changes
 	interval   uint32      // between two snapshots; counts up from 1
@@ -60,6 +63,7 @@ func New() *Store {
 	return &Store{
 		items:      &btree.Map[string, *Item]{},
 		staged:     newStaging(),
+		indexes:    indexes{byCollection: map[string][]*index{}},
 		expiry:     newExpiryIndex(),
 		tombstones: newTombstones(),
 		interval:   1,
@@ -134,3 +138,6 @@ func (s *Store) NextExpiry() (deadlineMS int64, ok bool) {
 	}
 	return int64(item.ExpiresAt), true
 }
+
+// DropIdleIndexes frees the indexes that no update has used lately. Only the writer may call it.
+func (s *Store) DropIdleIndexes(now int64) { s.indexes.sweep(now) }

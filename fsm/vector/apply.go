@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -120,6 +121,10 @@ func (s *Store) put(c *record.Change, col *collection, r *record.VectorPut) reco
 	}
 	row, exists := d.latest(r.ID)
 	expired := exists && d.expired(row, uint64(c.Time))
+	denied := authorizePut(c, col, d.old(row, exists && !expired), r.ID, r.Meta)
+	if denied != nil && (denied.Code == fault.NotFound || !r.Add || !exists || expired) {
+		return refuse(denied) // but an add is told that the id is taken
+	}
 	kind := record.VectorUpserted
 	if r.Add {
 		if exists && !expired {
@@ -171,6 +176,10 @@ func (s *Store) update(c *record.Change, r *record.VectorPatch, kind record.Kind
 	if !exists || d.expired(row, uint64(c.Time)) {
 		return result(idNotFound())
 	}
+	old := d.point(row).meta
+	if f := authorize(c, col, r.ID, record.Update, old); f != nil {
+		return result(f)
+	}
 	vector := r.Vector
 	if len(vector) != 0 {
 		if f := col.checkDim(vector); f != nil {
@@ -179,7 +188,10 @@ func (s *Store) update(c *record.Change, r *record.VectorPatch, kind record.Kind
 	} else if !r.SetMeta && len(r.Patch) == 0 {
 		return result(nil)
 	}
-	meta, f := updatedMeta(d.point(row).meta, r)
+	meta, f := updatedMeta(old, r)
+	if f == nil {
+		f = authorizePut(c, col, d.old(row, true), r.ID, meta)
+	}
 	if f == nil && kind == record.KindVectorPatch {
 		f = c.ChargePatch(len(meta)+4*col.dim, "vectors")
 	}
@@ -187,11 +199,11 @@ func (s *Store) update(c *record.Change, r *record.VectorPatch, kind record.Kind
 		return result(f)
 	}
 	if len(vector) == 0 {
-		old, err := d.values(row)
+		values, err := d.values(row)
 		if err != nil {
 			return record.Result{}, fmt.Errorf("update a vector: %w", err)
 		}
-		vector = record.AppendVector(nil, old)
+		vector = record.AppendVector(nil, values)
 	}
 	e := c.Emit(record.VectorUpdated)
 	e.Collection, e.ID, e.Meta, e.Vector = r.Collection, r.ID, meta, vector
@@ -232,6 +244,9 @@ func (s *Store) remove(c *record.Change, col *collection, id []byte) record.Resu
 	row, exists := d.latest(id)
 	if !exists || d.expired(row, uint64(c.Time)) {
 		return record.Result{Kind: record.KindVectorDelete, Offset: c.Offset, Fault: idNotFound()}
+	}
+	if f := authorize(c, col, id, record.Delete, d.point(row).meta); f != nil {
+		return record.Result{Kind: record.KindVectorDelete, Offset: c.Offset, Fault: f}
 	}
 	s.removeRow(c, col, row, id, 0)
 	return record.Result{Kind: record.KindVectorDelete, Offset: c.Offset, Deleted: true}
@@ -311,6 +326,25 @@ func (s *Store) touch(c *record.Change, col *collection) {
 	if n := len(s.touched); n == 0 || s.touched[n-1] != col {
 		s.touched = append(s.touched, col)
 	}
+}
+
+// authorize is record.Authorize for a point.
+func authorize(c *record.Change, col *collection, id []byte, verb record.Verbs, versions ...string) *fault.Error {
+	if c.Guard == nil {
+		return nil
+	}
+	return record.Authorize(c.Guard, record.Ref{Model: record.Vectors, Collection: col.name, ID: string(id)}, verb, slices.Clone(versions)...)
+}
+
+// authorizePut is authorize for a write of metadata in the place of old.
+func authorizePut(c *record.Change, col *collection, old record.Old, id, meta []byte) *fault.Error {
+	switch {
+	case c.Guard == nil:
+		return nil
+	case old.Found:
+		return authorize(c, col, id, record.Update, old.JSON, string(meta))
+	}
+	return authorize(c, col, id, record.Create, string(meta))
 }
 
 // checkDim returns an error if a vector does not have the dimension of the collection.

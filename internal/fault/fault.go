@@ -38,6 +38,8 @@ const (
 	Forbidden                        // the token does not allow it
 	TransactionEnded                 // the SQL transaction is not open
 	RowsMismatch                     // a statement changed another number of rows than expected
+	OutOfRange                       // a sum would exceed a limit
+	WrongType                        // the stored value has another type than the operation needs
 	numCodes
 )
 
@@ -66,6 +68,8 @@ var names = [numCodes]string{
 	Forbidden:            "forbidden",
 	TransactionEnded:     "transaction_ended",
 	RowsMismatch:         "rows_mismatch",
+	OutOfRange:           "out_of_range",
+	WrongType:            "wrong_type",
 }
 
 // Codes returns every code, in order.

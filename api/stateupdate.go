@@ -1,0 +1,112 @@
+package api
+
+import (
+	"cmp"
+	"math"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+)
+
+type addBody struct {
+	By  signedInt    `json:"by"`
+	Min signedInt    `json:"min"`
+	Max signedInt    `json:"max"`
+	TTL optionalUint `json:"ttl_ms"`
+}
+
+func defaultAdd() addBody { return addBody{By: 1, Min: math.MinInt64, Max: math.MaxInt64} }
+
+func (b *addBody) record(key []byte) record.StateAdd {
+	return record.StateAdd{Key: key, By: int64(b.By), Min: int64(b.Min), Max: int64(b.Max), TTL: b.TTL.Optional}
+}
+
+func addResult(key string, res *record.Result) *keyItem {
+	return &keyItem{key, rawJSON(res.Value), versionOf(res)}
+}
+
+func (h *keyHandlers) add(w *response, r *request) error {
+	body := defaultAdd()
+	// Without a body, a page of any origin could send this request, unchecked by CORS.
+	if r.ContentLength != 0 || r.Header["Origin"] != nil {
+		if err := r.decodeJSON(&body); err != nil {
+			return err
+		}
+	}
+	res, err := h.store.Add(r.deadline(), body.record([]byte(r.key)))
+	if err != nil {
+		return err
+	}
+	h.writer.puts.Inc()
+	w.setETag(res.Revision)
+	return w.reply(res.Offset, addResult(r.key, &res))
+}
+
+func (h *keyHandlers) txAdd(in txInput) (operation, error) {
+	body := struct {
+		txKey
+		addBody
+	}{addBody: defaultAdd()}
+	err := in.decodeStrict(&body)
+	return h.writer.putOperation(new(body.record(body.Key)), body.Key, func(res *record.Result) any {
+		return addResult(string(body.Key), res)
+	}), cmp.Or(err, body.check(h.limits))
+}
+
+type touchBody struct {
+	TTL        optionalUint `json:"ttl_ms"`
+	IfRevision optionalUint `json:"if_revision"`
+}
+
+func (b *touchBody) record(key []byte) (record.StateTouch, error) {
+	if !b.TTL.Set {
+		return record.StateTouch{}, errMissing("ttl_ms")
+	}
+	return record.StateTouch{Key: key, TTL: b.TTL.Value, IfRevision: b.IfRevision.Optional}, nil
+}
+
+func (h *keyHandlers) touch(w *response, r *request) error {
+	var body touchBody
+	if err := r.decodeJSON(&body); err != nil {
+		return err
+	}
+	touch, err := body.record([]byte(r.key))
+	if err != nil {
+		return err
+	}
+	if _, err := mergePrecondition(r, h.store, r.key, &touch.IfRevision); err != nil { // a touch never creates
+		return err
+	}
+	res, err := h.store.Touch(r.deadline(), touch)
+	if err != nil {
+		return err
+	}
+	h.writer.puts.Inc()
+	w.setETag(res.Revision)
+	return w.reply(res.Offset, &putResult{r.key, versionOf(&res)})
+}
+
+func (h *keyHandlers) txTouch(in txInput) (operation, error) {
+	var body struct {
+		txKey
+		touchBody
+	}
+	if err := cmp.Or(in.decodeStrict(&body), body.check(h.limits)); err != nil {
+		return operation{}, err
+	}
+	touch, err := body.record(body.Key)
+	return h.writer.putOperation(&touch, touch.Key, func(res *record.Result) any {
+		return &putResult{string(touch.Key), versionOf(res)}
+	}), err
+}
+
+// txKey holds the members that every operation on a key has.
+type txKey struct {
+	Op  jsontext.Value `json:"op"`
+	Key text           `json:"key"`
+}
+
+func (k *txKey) check(l *limits) error {
+	return cmp.Or(require("key", k.Key), l.checkWritableKey(string(k.Key)))
+}

@@ -1,0 +1,59 @@
+package filter
+
+import "strconv"
+
+const (
+	nowOperator     = "$now"
+	literalOperator = "$literal"
+
+	// maxNowOffset keeps the sum with the store's time within 64 bits.
+	maxNowOffset = 1 << 53
+)
+
+// resolver replaces {"$now": MS} in compact JSON by a time plus MS.
+type resolver struct {
+	now      int64
+	literals bool // replace {"$literal": V} by V, in which nothing is resolved
+	err      error
+}
+
+// resolve returns value with its replacements.
+func (r *resolver) resolve(value string) string {
+	return string(r.append(make([]byte, 0, len(value)+16), &scanner{text: value}))
+}
+
+// append consumes the next value of s.
+func (r *resolver) append(dst []byte, s *scanner) []byte {
+	open := s.peek()
+	if open != '{' && open != '[' {
+		return append(dst, s.value()...)
+	}
+	dst = append(dst, open)
+	empty := len(dst)
+	for s.next() {
+		start, name := s.at, ""
+		if open == '{' {
+			name = s.name()
+		}
+		if name != nowOperator && (name != literalOperator || !r.literals) {
+			dst = r.append(append(appendComma(dst, empty), s.text[start:s.at]...), s)
+			continue
+		}
+		operand := s.value()
+		if len(dst) > empty || s.next() {
+			r.err, s.at = invalid("%s must be the only member of its object", name), len(s.text)
+		}
+		if name == literalOperator {
+			return append(dst[:empty-1], operand...)
+		}
+		ms, err := strconv.ParseInt(operand, 10, 64)
+		if err != nil || ms > maxNowOffset || ms < -maxNowOffset {
+			r.err = invalid(`%s takes whole milliseconds from now, such as {"%[1]s":0}, not %s`, nowOperator, clip(operand))
+		}
+		return strconv.AppendInt(dst[:empty-1], r.now+ms, 10)
+	}
+	return append(dst, open+2) // } or ]
+}
+
+// HasNow reports whether the filter compares with $now, which only an update resolves.
+func (f *Filter) HasNow() bool { return f != nil && f.hasNow }

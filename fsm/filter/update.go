@@ -1,0 +1,212 @@
+package filter
+
+import (
+	"cmp"
+	"math/big"
+	"slices"
+	"strings"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+// Limits of an update.
+const (
+	maxEdits = 1024
+	// MaxNesting is how deep the arrays and objects of a stored value may be nested.
+	MaxNesting = 128
+	// maxDigits limits the digits of the numbers that are added, and their exponents.
+	maxDigits = 64
+)
+
+// Update is a parsed record.DocUpdate.
+type Update struct {
+	Filter *Filter
+	Sort   *Sort // nil = by id
+
+	edits []edit
+}
+
+// edit changes the value at a path.
+type edit struct {
+	path  string
+	rest  string // of path, below the current object
+	value string // empty = remove the member
+	add   bool   // value is a number to add
+}
+
+// ParseUpdate parses an update, with now for $now. Whether it fails does not depend on now. The
+// error is a *fault.Error with code InvalidArgument.
+func ParseUpdate(r *record.DocUpdate, now int64) (u *Update, err error) {
+	u = &Update{}
+	times := resolver{now: now}
+	if u.Filter, err = Parse([]byte(times.resolve(string(r.Filter)))); times.err != nil || err != nil {
+		return nil, cmp.Or(times.err, err)
+	}
+	if _, exact := u.ID(); r.Upsert && (!exact || u.Filter.root.op != opEqual) {
+		return nil, invalid(`upsert needs a filter that is only an id, such as {"%s":"a"}`, IDPath)
+	}
+	if len(r.Sort) > 0 {
+		if slices.ContainsFunc(r.Sort, func(path string) bool { return strings.TrimPrefix(path, "-") == scoreField }) {
+			return nil, invalid("an update cannot be sorted by %s", scoreField)
+		}
+		if u.Sort, err = ParseSort(r.Sort); err != nil {
+			return nil, err
+		}
+	}
+	times.literals = true
+	for s := (scanner{text: string(r.Set)}); s.next(); {
+		u.edits = append(u.edits, edit{path: s.name(), value: times.resolve(s.value())})
+	}
+	for _, path := range r.Unset {
+		u.edits = append(u.edits, edit{path: path})
+	}
+	for s := (scanner{text: string(r.Add)}); s.next(); {
+		u.edits = append(u.edits, edit{path: s.name(), value: s.value(), add: true})
+	}
+	return u, cmp.Or(times.err, u.checkEdits())
+}
+
+// checkEdits refuses invalid paths and those that overlap, and sets their rest.
+func (u *Update) checkEdits() error {
+	switch n := len(u.edits); {
+	case n == 0:
+		return invalid("the update changes nothing: it needs set, unset or add")
+	case n > maxEdits:
+		return invalid("the update changes %d fields, at most %d are allowed", n, maxEdits)
+	}
+	paths := make([]string, len(u.edits))
+	for i := range u.edits {
+		e := &u.edits[i]
+		e.rest, paths[i] = e.path, e.path+"."
+		switch {
+		case isOperator(e.path) || strings.Contains("."+paths[i], ".."):
+			return invalid("%s is not the path of a field", quote(e.path))
+		case strings.Count(paths[i], ".")+nesting(e.value) > MaxNesting:
+			return invalid("%s would be nested more than %d deep", quote(e.path), MaxNesting)
+		case e.add && parseRat(e.value) == nil:
+			return invalid("add at %s takes a number of at most %d digits, not %s", quote(e.path), maxDigits, clip(e.value))
+		}
+	}
+	slices.Sort(paths)
+	for i, path := range paths[1:] {
+		if strings.HasPrefix(path, paths[i]) {
+			return invalid("the update changes %s twice", quote(path[:len(path)-1]))
+		}
+	}
+	return nil
+}
+
+// nesting returns how deep the arrays and objects of a value are nested.
+func nesting(value string) (deepest int) {
+	for at, depth := 0, 0; at < len(value); at++ {
+		switch value[at] {
+		case '"':
+			at = stringEnd(value, at) - 1
+		case '{', '[':
+			depth++
+			deepest = max(deepest, depth)
+		case '}', ']':
+			depth--
+		}
+	}
+	return deepest
+}
+
+// ID returns the id of the only document that the filter can match, if it names one.
+func (u *Update) ID() (id string, ok bool) {
+	for nd := range u.Filter.root.conjuncts {
+		if nd.op == opEqual && nd.path == IDPath {
+			return textOf(nd.values[0]), true
+		}
+	}
+	return "", false
+}
+
+// Apply returns a compact document with the changes. Members keep their position and their bytes.
+// Objects on the way to a path are created.
+func (u *Update) Apply(doc string) ([]byte, *fault.Error) {
+	return appendEdited(make([]byte, 0, len(doc)+32), doc, u.edits)
+}
+
+func appendEdited(dst []byte, object string, edits []edit) ([]byte, *fault.Error) {
+	if kindOf(object) != kindObject {
+		i := slices.IndexFunc(edits, func(e edit) bool { return e.value != "" })
+		switch {
+		case i < 0:
+			return append(dst, object...), nil // there is nothing to remove
+		case object != "":
+			return nil, fault.New(fault.WrongType, "%s cannot be changed: the value that would contain it is not an object", quote(edits[i].path))
+		}
+	}
+	members, indexes := membersOf(object)
+	nested := map[int][]edit{} // by the index of a member
+	for _, e := range edits {
+		name, rest := e.rest, ""
+		if _, whole := indexes[name]; !whole {
+			name, rest, _ = strings.Cut(name, ".")
+		}
+		i, exists := indexes[name]
+		if !exists {
+			i, indexes[name] = len(members), len(members)
+			members = append(members, patchMember{name: string(appendQuoted(nil, name)) + ":"})
+		}
+		var refused *fault.Error
+		if e.rest = rest; rest != "" {
+			nested[i] = append(nested[i], e)
+		} else if members[i].value, refused = e.apply(members[i].value); refused != nil {
+			return nil, refused
+		}
+	}
+	dst = append(dst, '{')
+	empty := len(dst)
+	for i, m := range members {
+		before := len(dst)
+		dst = append(appendComma(dst, empty), m.name...)
+		start := len(dst)
+		var refused *fault.Error
+		if nested[i] == nil {
+			dst = append(dst, m.value...)
+		} else if dst, refused = appendEdited(dst, m.value, nested[i]); refused != nil {
+			return nil, refused
+		}
+		if len(dst) == start {
+			dst = dst[:before]
+		}
+	}
+	return append(dst, '}'), nil
+}
+
+// apply returns what becomes of a value; empty = there is none. Sums are exact.
+func (e *edit) apply(old string) (string, *fault.Error) {
+	if !e.add {
+		return e.value, nil
+	}
+	if old != "" && kindOf(old) != kindNumber {
+		return "", fault.New(fault.WrongType, "cannot add to %s: it is not a number", quote(e.path))
+	}
+	if sum := parseRat(cmp.Or(old, "0")); sum != nil {
+		sum.Add(sum, parseRat(e.value))
+		if new(big.Int).Quo(sum.Num(), sum.Denom()).IsInt64() {
+			decimals, _ := sum.FloatPrec()
+			return sum.FloatString(decimals), nil
+		}
+	}
+	return "", fault.New(fault.OutOfRange, "the sum at %s would exceed 64 bits, or %d digits", quote(e.path), maxDigits)
+}
+
+// parseRat returns the value of a number; nil if it is none, or exceeds maxDigits.
+func parseRat(value string) *big.Rat {
+	if kindOf(value) != kindNumber {
+		return nil
+	}
+	d := parseDecimal(value)
+	switch {
+	case d.digits == "":
+		return new(big.Rat)
+	case len(value) > 4*maxDigits || len(d.digits) > maxDigits || d.hugePoint != nil || max(d.point, -d.point) > maxDigits:
+		return nil
+	}
+	n, _ := new(big.Rat).SetString(value)
+	return n
+}

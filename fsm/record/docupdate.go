@@ -1,0 +1,132 @@
+package record
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+// DocInsert writes a document under an id that apply generates. Layout: kind, flags, collection,
+// value, nonce, [ttl].
+type DocInsert struct {
+	Collection []byte
+	Value      []byte // compact JSON
+	Nonce      uint32 // the part of the id that cannot be predicted
+	TTL        Optional
+}
+
+// ID returns the id of the document, given the time and the offset of its event. It is a UUID of
+// version 7 whose counter (RFC 9562, section 6.2) is the lowest 42 bits of the offset, so ids
+// ascend in the order of the log.
+func (d *DocInsert) ID(timeMS int64, offset uint64) string {
+	var b [16]byte
+	binary.BigEndian.PutUint64(b[:], uint64(timeMS)<<16|7<<12|offset>>30&(1<<12-1))
+	binary.BigEndian.PutUint64(b[8:], 2<<62|offset&(1<<30-1)<<32|uint64(d.Nonce))
+	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
+}
+
+// Append appends the encoded record to dst.
+func (d *DocInsert) Append(dst []byte) []byte {
+	dst = AppendBytes(append(dst, byte(KindDocInsert), d.TTL.flag(flagTTL)), d.Collection)
+	return d.TTL.append(AppendUint(AppendBytes(dst, d.Value), uint64(d.Nonce)))
+}
+
+// DecodeDocInsert parses a record of KindDocInsert. Collection and Value are slices of rec.
+func DecodeDocInsert(rec []byte) (DocInsert, error) {
+	r := Reader{b: rec}
+	expectKind(&r, KindDocInsert)
+	flags := r.flags(flagTTL, "insert flags")
+	d := DocInsert{Collection: r.collection("insert collection"), Value: r.Bytes("insert value")}
+	nonce := r.Uint("insert nonce")
+	if d.Nonce = uint32(nonce); uint64(d.Nonce) != nonce {
+		r.fail("insert nonce")
+	}
+	d.TTL = r.optional(flags, flagTTL, "insert ttl")
+	return d, r.Done("insert")
+}
+
+func (d *DocInsert) validate() error {
+	if len(d.Value) == 0 {
+		return fault.New(fault.InvalidArgument, "doc is empty")
+	}
+	return checkCollection(d.Collection)
+}
+
+func (d *DocInsert) size() int { return overhead + len(d.Collection) + len(d.Value) }
+
+// MaxDocUpdate is the maximum number of documents that a DocUpdate changes.
+const MaxDocUpdate = 1000
+
+// DocUpdate changes the first documents that match a filter. filter.ParseUpdate defines the
+// meaning of its parts. Layout: kind, upsert, collection, filter, sort, set, unset, add, limit,
+// max bytes; sort and unset are a number and that many byte strings.
+type DocUpdate struct {
+	Collection []byte
+	Filter     []byte   // compact JSON
+	Sort       []string // empty = by id
+	Set, Add   []byte   // compact JSON objects; empty = none
+	Unset      []string
+	Limit      int
+	Upsert     bool   // create the document whose id is the filter, if it does not exist
+	MaxBytes   uint64 // of each changed document
+}
+
+// Append appends the encoded record to dst.
+func (u *DocUpdate) Append(dst []byte) []byte {
+	dst = AppendBytes(appendBool(append(dst, byte(KindDocUpdate)), u.Upsert), u.Collection)
+	dst = appendStrings(AppendBytes(dst, u.Filter), u.Sort)
+	dst = AppendBytes(appendStrings(AppendBytes(dst, u.Set), u.Unset), u.Add)
+	return AppendUint(AppendUint(dst, uint64(u.Limit)), u.MaxBytes)
+}
+
+// DecodeDocUpdate parses a record of KindDocUpdate. Its byte slices are slices of rec.
+func DecodeDocUpdate(rec []byte) (DocUpdate, error) {
+	r := Reader{b: rec}
+	expectKind(&r, KindDocUpdate)
+	u := DocUpdate{Upsert: r.flags(1, "update flags") != 0, Collection: r.collection("update collection")}
+	u.Filter, u.Sort = r.Bytes("update filter"), r.strings("update sort")
+	u.Set, u.Unset, u.Add = r.Bytes("update set"), r.strings("update unset"), r.Bytes("update add")
+	limit := r.Uint("update limit")
+	if limit == 0 || limit > MaxDocUpdate {
+		r.fail("update limit")
+	}
+	u.Limit, u.MaxBytes = int(limit), r.Uint("update max bytes")
+	return u, r.Done("update")
+}
+
+func (u *DocUpdate) validate() error {
+	if u.Limit < 1 || u.Limit > MaxDocUpdate {
+		return fault.New(fault.InvalidArgument, "limit must be from 1 to %d; repeat the update to change more documents", MaxDocUpdate)
+	}
+	return checkCollection(u.Collection)
+}
+
+func (u *DocUpdate) size() int {
+	return overhead + len(u.Collection) + len(u.Filter) + len(u.Set) + len(u.Add) + sizeOfStrings(u.Sort) + sizeOfStrings(u.Unset)
+}
+
+// Document is a document that a DocUpdate has written. Layout: id, value, revision, expires at.
+type Document struct {
+	ID        string
+	Value     []byte
+	Revision  uint64
+	ExpiresAt uint64
+}
+
+func appendDocuments(dst []byte, documents []Document) []byte {
+	dst = AppendUint(dst, uint64(len(documents)))
+	for _, d := range documents {
+		dst = AppendUint(AppendUint(AppendBytes(AppendBytes(dst, d.ID), d.Value), d.Revision), d.ExpiresAt)
+	}
+	return dst
+}
+
+func (r *Reader) documents() (documents []Document) {
+	for n := r.atMost(MaxDocUpdate, "result documents"); n > 0 && r.err == nil; n-- {
+		documents = append(documents, Document{
+			string(r.Bytes("result id")), r.Bytes("result document"), r.Uint("result revision"), r.Uint("result expiry"),
+		})
+	}
+	return documents
+}
