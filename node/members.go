@@ -148,6 +148,10 @@ func (ms *Members) TransferLeadership(ctx context.Context, id string) error {
 // forwards writes to the new leader. Call it before Node.Close, so that no request fails.
 func (ms *Members) StepDown(ctx context.Context) error { return ms.replica.StepDown(ctx) }
 
+// Resign gives up the vote of this node if Config.Permanent lists only others. The node continues
+// to serve. Call it before Node.Close, so that the majority does not depend on a node that is gone.
+func (ms *Members) Resign(ctx context.Context) error { return ms.replica.Resign(ctx) }
+
 // handOver makes another voter the leader: of those that are reachable and have neither
 // a low disk nor damaged files, the one with the highest offset. If there is none, this
 // node continues to lead.

@@ -169,7 +169,7 @@ func (b *builder) logConfig(configured *replication.JoinSetting) replication.Con
 			Dial: h.Dial, Listen: h.Listen,
 		},
 		Cluster: replication.Cluster{
-			Peers: c.Peers, Join: c.Join, NonVoter: c.NonVoter, Configured: configured,
+			Peers: c.Peers, Join: c.Join, NonVoter: c.NonVoter, Permanent: c.Permanent, Configured: configured,
 			Info:        b.info,
 			AdmitMember: func(info []byte) error { return checkJoiningFormat(b.store, info) },
 			Clock:       func() replication.Reading { return replication.Reading(b.store.Reading()) },

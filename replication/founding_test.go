@@ -132,6 +132,24 @@ func TestFounderThatWasFirst(t *testing.T) {
 	c.sameTapes(1)
 }
 
+// TestFounderJoinsBeforeItKnowsTheCluster: it has only the founding configuration when it is
+// started with Join in place of the list.
+func TestFounderJoinsBeforeItKnowsTheCluster(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3, nil)
+	for id := range c.nodes {
+		n := c.start(id, nil)
+		must(t, n.raft.Roster.Bootstrap(c.peers))
+		must(t, n.identity.SetFresh(false))
+		c.stop(id)
+	}
+	c.start("n1", nil)
+	propose(t, c.start("n2", nil), "1")
+	n3 := c.start("n3", func(cfg *Config) { cfg.Cluster.Peers, cfg.Cluster.Join = nil, []string{c.peers[0].Address} })
+	eventually(t, "n3 votes", func() bool { s := n3.Status(); return s.Settled && s.Cluster != "" })
+	c.sameTapes(1)
+}
+
 // TestFoundersAgreeOnTheList: nodes with different lists would found different clusters.
 func TestFoundersAgreeOnTheList(t *testing.T) {
 	t.Parallel()

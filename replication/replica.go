@@ -116,6 +116,7 @@ func Open(cfg Config) (_ *Replica, err error) {
 	r.tasks.Go(r.writer.Run)
 	r.tasks.Go(r.joiner.Run)
 	r.tasks.Go(r.Gossip.Run)
+	r.tasks.Go(r.Members.RemoveStopped)
 	return r, nil
 }
 
@@ -253,6 +254,10 @@ func (r *Replica) Leadership() <-chan bool { return r.raft.Leadership.Changes() 
 // StepDown transfers the leadership if this node leads. A process should call it before it stops
 // serving, so that no write is refused.
 func (r *Replica) StepDown(ctx context.Context) error { return r.handover.StepDown(ctx) }
+
+// Resign gives up the vote of a node that is a member only while it runs. A process should call it
+// before it stops. See membership.Joiner.Resign.
+func (r *Replica) Resign(ctx context.Context) error { return r.joiner.Resign(ctx) }
 
 // Fatal delivers the error after which this node must stop serving and exit.
 func (r *Replica) Fatal() <-chan error { return r.fatal }

@@ -236,6 +236,9 @@ func (a *Admin) remove(ctx context.Context, id string) error {
 	if !ok {
 		return fault.New(fault.NotFound, "there is no member %q", id)
 	}
+	if a.cfg.elastic() && a.runs(ctx, a.cfg.Roster.Member(gone)) {
+		return fault.New(fault.InvalidArgument, "%s runs, and would join again because of CLUSTER_ELASTIC: stop it", id)
+	}
 	if err := a.releaseVoter(ctx, id); err != nil {
 		return err
 	}

@@ -87,6 +87,12 @@ func (j *Joiner) foundCluster() (holder string, err error) {
 	return "", j.cfg.Roster.Bootstrap(list)
 }
 
+// gaveUpFounding reports whether a founder is configured to join before it has learned the cluster's
+// id. Without the id and the list it cannot exchange raft's messages, so it joins like an empty node.
+func (j *Joiner) gaveUpFounding() bool {
+	return len(j.cfg.Join) > 0 && !j.cfg.Identity.Cluster().Known() && len(j.cfg.Roster.Servers()) > 1
+}
+
 // foundedByOthers reports whether the other founders bootstrapped before this node
 // could. It may vote at once, because it has never voted.
 func (j *Joiner) foundedByOthers() bool {

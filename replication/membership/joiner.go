@@ -24,23 +24,33 @@ type Joiner struct {
 	admin  *Admin
 
 	keepsVote atomic.Bool // its settings ask for no other vote than when it last was a full member
+	resigned  atomic.Bool // see Resign
+	wake      task.Signal // of staySettled
 	blockedBy reason
 }
 
 // NewJoiner returns a Joiner, which does nothing until Run.
 func NewJoiner(cfg *Config, gossip *Gossip, admin *Admin) *Joiner {
-	j := &Joiner{cfg: cfg, gossip: gossip, admin: admin}
+	j := &Joiner{cfg: cfg, gossip: gossip, admin: admin, wake: task.NewSignal()}
 	vote := cfg.Identity.State().Vote
 	j.keepsVote.Store(vote != "" && vote == cfg.voteSetting())
 	return j
 }
 
-// longestRetryPause limits the backoff of Run.
+// longestRetryPause limits the backoff of settle.
 const longestRetryPause = time.Second
 
-// Run returns when this node is settled, or Config.Tasks ends.
+// Run returns when Config.Tasks ends or, unless the cluster is elastic, when this node is settled.
 func (j *Joiner) Run() {
-	fresh := j.cfg.Roster.Empty() || j.cfg.Identity.State().Fresh
+	j.settle()
+	if j.cfg.elastic() {
+		j.staySettled()
+	}
+}
+
+// settle returns when this node is settled, or Config.Tasks ends.
+func (j *Joiner) settle() {
+	fresh := j.cfg.Roster.Empty() || j.cfg.Identity.State().Fresh || j.gaveUpFounding()
 	logged := ""
 	for tries := 0; j.cfg.Tasks.Err() == nil; tries++ {
 		done, err := j.step(&fresh)
@@ -69,6 +79,8 @@ func (j *Joiner) Settled() bool {
 		return false
 	}
 	switch {
+	case j.cfg.elastic():
+		return (s.Suffrage == raft.Voter) == j.wantsVote()
 	case j.keepsVote.Load():
 		return true
 	case j.cfg.NonVoter:
@@ -76,6 +88,8 @@ func (j *Joiner) Settled() bool {
 	}
 	return s.Suffrage == raft.Voter || len(j.cfg.Join) == 0
 }
+
+func (j *Joiner) wantsVote() bool { return !j.cfg.NonVoter && !j.resigned.Load() }
 
 // BlockedBy returns why the last step has failed; empty once the node is settled.
 func (j *Joiner) BlockedBy() string { return j.blockedBy.get() }
@@ -104,6 +118,11 @@ func (j *Joiner) step(fresh *bool) (done bool, err error) {
 		if consensus.NotWritten(err) {
 			err = fmt.Errorf("%s has the data of a cluster that nobody leads: start its other members. If most of them have lost their data, stop all nodes, and continue from the data folder of %s (kissvdb restore)", holder, holder)
 		}
+		return false, err
+	case j.cfg.elastic() && j.cfg.Self.Removed() != nil:
+		// Most voters of its last configuration may be gone, and could not confirm its start. So it
+		// joins like an old copy, which is confirmed by the voters of the leader's log.
+		*fresh, err = j.join(!j.cfg.Self.Confirmed())
 		return false, err
 	case *fresh && !empty && j.foundedByOthers():
 		*fresh = false
@@ -190,12 +209,12 @@ func (j *Joiner) markLost() error {
 func (j *Joiner) join(fresh bool) (stillFresh bool, err error) {
 	req := joinRequest{
 		Member:  peer.Member{ID: j.cfg.ID, Address: j.cfg.Address},
-		Voter:   !j.cfg.NonVoter,
+		Voter:   j.wantsVote(),
 		Fresh:   fresh,
 		Applied: j.cfg.Applied.Index(),
 		Start:   j.cfg.Identity.Start(),
 		Info:    j.cfg.Info(),
-		Again:   j.cfg.Identity.JoinSettingChanged(j.cfg.joinSetting()),
+		Again:   j.cfg.elastic() || j.cfg.Identity.JoinSettingChanged(j.cfg.joinSetting()),
 	}
 	if fresh {
 		j.cfg.Self.rejoining.Store(true)

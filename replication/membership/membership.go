@@ -4,6 +4,7 @@
 //	gossip.go  Gossip: hellos between nodes; clock.go, rivals.go, version01.go: what they carry
 //	admin.go   Admin: changes that an operator requests; admission.go: those that a node requests
 //	joiner.go  Joiner: the steps of this node towards membership; founding.go: of a new cluster
+//	elastic.go what Admin and Joiner do in a cluster whose members are the nodes that run
 //
 // Each of these types uses only those before it. A node becomes a voter like this:
 //
@@ -19,7 +20,7 @@
 //     an older copy, which may lack votes and entries, and it joins like an empty node.
 //   - A full member keeps the vote that an operator has given or taken, until it is started
 //     with another setting, or joins again.
-//   - A removed node stays out (package identity).
+//   - A removed node stays out (package identity), unless the cluster is elastic.
 package membership
 
 import (
@@ -44,6 +45,9 @@ type Settings struct {
 	Peers    []peer.Member // founding members, including this node; empty = a single node
 	Join     []string      // peer addresses of a running cluster to join
 	NonVoter bool          // join as a read replica
+	// Permanent makes the cluster elastic, unless it is empty. It has the ids of the members that
+	// remain while they are down.
+	Permanent []string
 	// Configured is what the operator has set for Join and NonVoter, if this start overrides them.
 	Configured *JoinSetting
 
@@ -74,10 +78,10 @@ func (s Settings) configured() JoinSetting {
 func (s Settings) joinSetting() string { return strings.Join(s.configured().Join, ",") }
 
 // voteSetting returns the configured NonVoter in the form in which it is stored; empty for
-// a node that does not join.
+// a node that does not join, or that asks for its role at every start.
 func (s Settings) voteSetting() string {
 	switch c := s.configured(); {
-	case len(c.Join) == 0:
+	case len(c.Join) == 0 || s.elastic():
 		return ""
 	case c.NonVoter:
 		return "non-voter"

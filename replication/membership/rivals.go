@@ -81,7 +81,8 @@ func (g *Gossip) configuredNonMembers() []peer.Member {
 			outsiders = append(outsiders, p)
 		}
 	}
-	if len(g.cfg.Roster.Servers()) == 1 { // a larger cluster has joined already
+	// A larger cluster has joined already. An empty node has no other way to learn of its removal.
+	if n := len(g.cfg.Roster.Servers()); n == 1 || n == 0 && g.cfg.elastic() {
 		for _, a := range g.cfg.Join {
 			if a != g.cfg.Address {
 				outsiders = append(outsiders, peer.Member{Address: a})

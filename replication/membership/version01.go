@@ -23,6 +23,9 @@ func (g *Gossip) foundsWith(list string) bool { return list == "" || list == g.f
 // inferRemoval marks this node as removed if so many voters do not count it as a member that
 // the others are no majority. Nodes of 0.1 do not send removals.
 func (g *Gossip) inferRemoval(votersWithoutUs int) error {
+	if g.cfg.elastic() {
+		return nil // the replies may be older than its return
+	}
 	voters := g.cfg.Roster.Voters()
 	others, needed := len(voters), election.Majority(len(voters))
 	if g.cfg.Roster.IsVoter(g.cfg.ID) {
