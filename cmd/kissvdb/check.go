@@ -61,13 +61,12 @@ func (s *Settings) checkKeys() error {
 }
 
 func (s *Settings) checkData() error {
-	clustered := len(s.Peers) > 0 || len(s.Join) > 0
 	switch {
 	case s.NodeID == "":
 		return &usageError{"--node-id", "is empty"}
 	case s.BackupTo != "" && s.DataDir == "":
 		return &usageError{"BACKUP_TO (--backup-to)", "needs DATA_DIR: of data in memory only, take single backups with kissvdb backup"}
-	case clustered && s.DataDir == "":
+	case s.clustered() && s.DataDir == "":
 		return &usageError{"DATA_DIR (--data-dir)", "must be set for a cluster; memory only is for one node alone"}
 	}
 	if s.BackupTo != "" {
@@ -80,10 +79,12 @@ func (s *Settings) checkData() error {
 
 // checkPeers finds this node's entry in Peers and takes the peer address from it.
 func (s *Settings) checkPeers() error {
-	if len(s.Peers) == 0 {
+	switch {
+	case len(s.Peers) == 0 && s.Elastic:
+		return &usageError{"CLUSTER_ELASTIC (--elastic)", "needs CLUSTER_PEERS (--peers): the nodes that are always members"}
+	case len(s.Peers) == 0, s.transient() && len(s.Join) == 0:
 		return nil
-	}
-	if len(s.Join) > 0 {
+	case len(s.Join) > 0:
 		return &usageError{clusterJoin, "can not be used with CLUSTER_PEERS (--peers): a node founds a cluster or joins one"}
 	}
 	for _, peer := range s.Peers {
@@ -100,9 +101,16 @@ func (s *Settings) checkPeers() error {
 	return &usageError{clusterPeers, fmt.Sprintf("does not name this node, %s (NODE_ID)", s.NodeID)}
 }
 
+// transient reports whether this node is a member only while it runs. It joins the nodes of Peers.
+func (s *Settings) transient() bool {
+	return s.Elastic && !slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.ID == s.NodeID })
+}
+
+func (s *Settings) clustered() bool { return len(s.Peers) > 0 || len(s.Join) > 0 }
+
 func (s *Settings) checkJoin() error {
-	if len(s.Join) == 0 && s.NonVoter {
-		return &usageError{"CLUSTER_NON_VOTER (--non-voter)", "needs CLUSTER_JOIN (--join)"}
+	if len(s.Join) == 0 && s.NonVoter && !s.transient() {
+		return &usageError{"CLUSTER_NON_VOTER (--non-voter)", "needs CLUSTER_JOIN (--join), or CLUSTER_ELASTIC on a node that CLUSTER_PEERS does not list"}
 	}
 	return nil
 }
@@ -141,7 +149,7 @@ func (s *Settings) checkPeerSafety() error {
 	}
 	switch {
 	case given == 3 && s.InsecurePeers:
-		return &usageError{"--insecure-peers", "can not be used with " + peerTLS + ": peers are secured or they are not"}
+		return &usageError{"CLUSTER_INSECURE_PEERS (--insecure-peers)", "can not be used with " + peerTLS + ": peers are secured or they are not"}
 	case given == 3, given == 0 && s.InsecurePeers:
 		return nil
 	case given > 0:
@@ -173,7 +181,7 @@ type peerAddress struct {
 func (s *Settings) peerAddresses() []peerAddress {
 	all := []peerAddress{{clusterAddr, s.ClusterAddr}}
 	if s.ClusterBind != "" {
-		all = append(all, peerAddress{clusterAddr, s.ClusterBind})
+		all = append(all, peerAddress{"CLUSTER_BIND (--cluster-bind)", s.ClusterBind})
 	}
 	return append(all, s.otherNodes()...)
 }
@@ -202,7 +210,7 @@ func (s *Settings) checkReachable(ctx context.Context) error {
 			continue
 		}
 		setting := clusterAddr
-		if len(s.Peers) > 0 {
+		if len(s.Peers) > 0 && !s.transient() {
 			setting = clusterPeers + ", entry " + string(s.NodeID)
 		}
 		name, err := os.Hostname()

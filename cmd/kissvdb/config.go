@@ -36,7 +36,14 @@ func (c *serveCommand) nodeConfig(log *slog.Logger, builders int, files fileShar
 		Logger:           log,
 	}
 	for _, peer := range c.Peers {
-		cfg.Peers = append(cfg.Peers, node.Peer{ID: string(peer.ID), Address: string(peer.Address)})
+		if c.transient() {
+			cfg.Join = append(cfg.Join, string(peer.Address))
+		} else {
+			cfg.Peers = append(cfg.Peers, node.Peer{ID: string(peer.ID), Address: string(peer.Address)})
+		}
+		if c.Elastic {
+			cfg.Permanent = append(cfg.Permanent, string(peer.ID))
+		}
 	}
 	for _, address := range c.Join {
 		cfg.Join = append(cfg.Join, string(address))

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -25,6 +26,10 @@ const (
 	stopTimeout     = 4500 * time.Millisecond
 	resolveTimeout  = 3 * time.Second
 )
+
+// resignTimeout is how long a transient node may try to give up its vote before it stops. The
+// leader may first have to remove members that have just failed, which takes up to 15 s.
+const resignTimeout = 20 * time.Second
 
 // serveCommand runs a node.
 type serveCommand struct {
@@ -61,6 +66,9 @@ func (c *serveCommand) Run(ctx context.Context, p *Program) error {
 	ctx, end := p.notifyContext(ctx, signalHandler(log, manager, pair, peerPair), syscall.SIGHUP, syscall.SIGPIPE)
 	defer end()
 	go manager.watch(ctx)
+	if !c.awaitOwnNames(ctx, log, net.Listen) {
+		return nil
+	}
 	files := shareFiles(fileLimit())
 	cfg := c.nodeConfig(base, builders, files)
 	if peerPair != nil {
@@ -145,8 +153,10 @@ func (c *serveCommand) serve(ctx context.Context, cfg node.Config, apiCfg api.Co
 		log.Info("stopping", "drain", drain)
 		manager.stopping(drain)
 		server.Leave()
+		drained := time.After(drain)
+		resign(n, log)
 		select {
-		case <-time.After(drain):
+		case <-drained:
 		case err = <-n.Fatal():
 		case err = <-served:
 		}
@@ -194,6 +204,15 @@ func secured(listener net.Listener, pair *keyPair) net.Listener {
 	})
 }
 
+// resign gives up the vote of a transient node.
+func resign(n *node.Node, log *slog.Logger) {
+	ctx, cancel := context.WithTimeout(context.Background(), resignTimeout)
+	defer cancel()
+	if err := n.Members.Resign(ctx); err != nil {
+		log.Warn("stopping as a voter: the others may need this node for a majority", "error", err)
+	}
+}
+
 // stop hands over leadership while requests are still accepted, ends the streams, waits
 // for running requests, and closes the node.
 func stop(server *api.Server, n *node.Node, handover time.Duration) error {
@@ -213,6 +232,32 @@ func stop(server *api.Server, n *node.Node, handover time.Duration) error {
 	case <-ctx.Done():
 	}
 	return errors.New("the node did not close in time; its data is in the same state as after a crash")
+}
+
+// awaitOwnNames waits until the host names on which a member of a cluster listens resolve to this
+// machine: the name of a container is often published after its start. It returns false if ctx ends.
+func (c *serveCommand) awaitOwnNames(ctx context.Context, log *slog.Logger, listen func(network, address string) (net.Listener, error)) bool {
+	peerHost, _ := cmp.Or(c.ClusterBind, c.ClusterAddr).split()
+	for _, host := range []string{string(c.Bind), peerHost} {
+		for tries := 0; c.clustered() && net.ParseIP(host) == nil; tries++ {
+			listener, err := listen("tcp", net.JoinHostPort(host, "0"))
+			if err == nil {
+				listener.Close()
+			}
+			if _, unresolved := errors.AsType[*net.DNSError](err); !unresolved && !errors.Is(err, syscall.EADDRNOTAVAIL) {
+				break
+			}
+			if tries%40 == 0 {
+				log.Warn("waiting until this node's name resolves to this machine; check BIND_ADDR and the peer address", "name", host, "error", err)
+			}
+			select {
+			case <-ctx.Done():
+				return false
+			case <-time.After(250 * time.Millisecond):
+			}
+		}
+	}
+	return true
 }
 
 // listen opens the port of the API. A host that cannot be resolved is a usage error; a

@@ -32,12 +32,13 @@ type Settings struct {
 
 	NodeID         NodeID   `env:"NODE_ID" default:"n1" group:"Cluster:" help:"Name of this node. It must never change."`
 	ClusterAddr    HostPort `env:"CLUSTER_ADDR" default:"127.0.0.1:9918" group:"Cluster:" help:"Peer address, at which the other nodes reach this one. With CLUSTER_PEERS, the default is this node's entry there."`
-	ClusterBind    HostPort `placeholder:"HOST:PORT" group:"Cluster:" help:"Address to listen on for other nodes, if it differs from the peer address."`
+	ClusterBind    HostPort `env:"CLUSTER_BIND" placeholder:"HOST:PORT" group:"Cluster:" help:"Address to listen on for other nodes, if it differs from the peer address."`
 	Peers          Peers    `env:"CLUSTER_PEERS" placeholder:"ID=HOST:PORT,..." group:"Cluster:" help:"The nodes that form the cluster, including this one. Use the same list on each."`
 	Join           Members  `env:"CLUSTER_JOIN" placeholder:"HOST:PORT,..." group:"Cluster:" help:"Peer addresses of a running cluster that this node should join."`
 	NonVoter       bool     `env:"CLUSTER_NON_VOTER" group:"Cluster:" help:"Join as a read replica without a vote. The variable accepts 1, true or on."`
+	Elastic        bool     `env:"CLUSTER_ELASTIC" group:"Cluster:" help:"Nodes that CLUSTER_PEERS does not list are members while they run: they join when they start, and are removed when they stop. Use the same on each."`
 	ChecksumSecs   int64    `name:"checksum-interval-secs" env:"CHECKSUM_INTERVAL_SECS" default:"600" max:"31536000" group:"Cluster:" help:"How often the nodes compare their data and verify their files. A node with damaged data copies it from the others."`
-	InsecurePeers  bool     `group:"Cluster:" help:"Allow nodes on other machines without certificates. Their traffic is neither encrypted nor authenticated: use this only in a trusted network."`
+	InsecurePeers  bool     `env:"CLUSTER_INSECURE_PEERS" group:"Cluster:" help:"Allow nodes on other machines without certificates. Their traffic is neither encrypted nor authenticated: use this only in a trusted network."`
 	ClusterTLSCert Path     `env:"CLUSTER_TLS_CERT" placeholder:"FILE" group:"Cluster:" help:"Certificate of this node for the other nodes, in PEM format. See kissvdb certs."`
 	ClusterTLSKey  Path     `env:"CLUSTER_TLS_KEY" placeholder:"FILE" group:"Cluster:" help:"Private key of that certificate, in PEM format."`
 	ClusterTLSCA   Path     `name:"cluster-tls-ca" env:"CLUSTER_TLS_CA" placeholder:"FILE" group:"Cluster:" help:"Certificate authorities that sign the certificates of all nodes, in PEM format."`

@@ -170,11 +170,14 @@ func TestRefusals(t *testing.T) {
 		{"peers and join", cluster, []string{"--join", "127.0.0.1:1"}, "CLUSTER_JOIN (--join): can not be used with"},
 		{"join nothing", []string{"DATA_DIR=x"}, []string{"--join", "a:1,,b:1"}, `--join: "a:1,,b:1" has an empty entry`},
 		{"non-voter of nothing", []string{"CLUSTER_NON_VOTER=1"}, nil, "CLUSTER_NON_VOTER (--non-voter): needs CLUSTER_JOIN"},
+		{"elastic without peers", []string{"CLUSTER_ELASTIC=1"}, nil, "CLUSTER_ELASTIC (--elastic): needs CLUSTER_PEERS"},
+		{"elastic and join", cluster, []string{"--elastic", "--node-id", "n3", "--join", "127.0.0.1:1"}, "CLUSTER_JOIN (--join): can not be used with"},
+		{"elastic founder without a vote", cluster, []string{"--elastic", "--non-voter"}, "CLUSTER_NON_VOTER (--non-voter): needs CLUSTER_JOIN"},
 		{"another peer address", cluster, []string{"--cluster-addr", "127.0.0.1:5"}, "CLUSTER_ADDR (--cluster-addr): is 127.0.0.1:5, but CLUSTER_PEERS says"},
 		{"one port for both", cluster, []string{"--port", "9918"}, "CLUSTER_ADDR (--cluster-addr): has the port of the API, 9918"},
 		{"open peers", nil, []string{"--cluster-addr", "10.0.0.1:9918"}, "CLUSTER_ADDR (--cluster-addr): 10.0.0.1:9918 is not a loopback address"},
 		{"open peers by name", nil, []string{"--cluster-addr", "db1:9918"}, "CLUSTER_ADDR (--cluster-addr): db1:9918 is not a loopback"},
-		{"open peers by bind", nil, []string{"--cluster-bind", "0.0.0.0:9918"}, "CLUSTER_ADDR (--cluster-addr): 0.0.0.0:9918 is not a loopback"},
+		{"open peers by bind", nil, []string{"--cluster-bind", "0.0.0.0:9918"}, "CLUSTER_BIND (--cluster-bind): 0.0.0.0:9918 is not a loopback"},
 		{"open peers elsewhere", []string{"DATA_DIR=x", "CLUSTER_PEERS=n1=127.0.0.1:9918,n2=10.0.0.2:9918"}, nil, "CLUSTER_PEERS (--peers): 10.0.0.2:9918 is not a loopback address"},
 		{"open peers elsewhere by name", []string{"DATA_DIR=x", "CLUSTER_PEERS=n1=localhost:9918,n2=localhost.example:9918"}, nil, "CLUSTER_PEERS (--peers): localhost.example:9918 is not a loopback"},
 		{"open cluster to join", []string{"DATA_DIR=x", "CLUSTER_JOIN=127.0.0.1:9928,db1:9918"}, nil, "CLUSTER_JOIN (--join): db1:9918 is not a loopback address"},
@@ -182,7 +185,7 @@ func TestRefusals(t *testing.T) {
 		{"found from nowhere", []string{"DATA_DIR=x", "CLUSTER_PEERS=n1=127.0.0.1:9918,n2=198.51.100.2:9918"}, []string{"--insecure-peers"}, "CLUSTER_PEERS (--peers), entry n1: is 127.0.0.1:9918, where 198.51.100.2:9918 can not"},
 		{"secured peers without files", []string{"CLUSTER_TLS_CERT=a", "CLUSTER_TLS_KEY=b", "CLUSTER_TLS_CA=c"}, nil, "CLUSTER_TLS_CERT, CLUSTER_TLS_KEY, CLUSTER_TLS_CA: open a: no such file"},
 		{"secured peers in part", nil, []string{"--cluster-tls-ca", "c", "--insecure-peers"}, "CLUSTER_TLS_CERT, CLUSTER_TLS_KEY, CLUSTER_TLS_CA: come together"},
-		{"secured and insecure", []string{"CLUSTER_TLS_CERT=a", "CLUSTER_TLS_KEY=b", "CLUSTER_TLS_CA=c"}, []string{"--insecure-peers"}, "--insecure-peers: can not be used with CLUSTER_TLS_CERT"},
+		{"secured and insecure", []string{"CLUSTER_TLS_CERT=a", "CLUSTER_TLS_KEY=b", "CLUSTER_TLS_CA=c"}, []string{"--insecure-peers"}, "CLUSTER_INSECURE_PEERS (--insecure-peers): can not be used with CLUSTER_TLS_CERT"},
 		{"certificate of a path", nil, []string{"certs", "../n1"}, `[<node> ...]: "../n1" may hold only`},
 		{"certificate of nobody", nil, []string{"certs", "=db1"}, `[<node> ...]: "=db1" is not ID or ID=HOST`},
 		{"certificate with an address and port", nil, []string{"certs", "n1=db1:9918"}, `[<node> ...]: "db1:9918" is no IP address`},
@@ -261,7 +264,10 @@ func TestValues(t *testing.T) {
 	if !slices.Equal(s.AdvertiseURL, []string{"https://node.example:8443", "http://n2:9917"}) {
 		t.Errorf("advertised %s", s.AdvertiseURL)
 	}
-	s = settingsOf(t, nil, "--data-dir", "x", "--join", "db1:1,db2:1", "--non-voter", "--cluster-addr", "db3:1", "--cluster-bind", "0.0.0.0:1", "--insecure-peers")
+	s = settingsOf(t, []string{"CLUSTER_BIND=0.0.0.0:1", "CLUSTER_INSECURE_PEERS=1"}, "--data-dir", "x", "--join", "db1:1,db2:1", "--non-voter", "--cluster-addr", "db3:1")
+	if s.ClusterBind != "0.0.0.0:1" {
+		t.Errorf("the peer port listens on %q", s.ClusterBind)
+	}
 	if want := (Members{"db1:1", "db2:1"}); !reflect.DeepEqual(s.Join, want) || !s.NonVoter {
 		t.Errorf("join %v, want %v", s.Join, want)
 	}
