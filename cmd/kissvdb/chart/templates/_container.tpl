@@ -1,0 +1,75 @@
+{{/*
+What the container of a node shares with the one that restores. The context has the additional key
+component. Nothing here depends on the number of pods, so that scaling restarts none.
+*/}}
+{{- define "kissvdb.container" -}}
+{{- $name := include "kissvdb.name" . -}}
+{{- $domain := include "kissvdb.domain" . -}}
+{{- $peers := list -}}
+{{- range until (int .Values.founders) -}}
+  {{- $peers = append $peers (printf "%s-%d=%s-%d.%s:9918" $name . $name . $domain) -}}
+{{- end -}}
+{{- $env := dict
+  "DATA_DIR" "/data/kissvdb"
+  "BIND_ADDR" "0.0.0.0"
+  "ADVERTISE_URL" (printf "%s://$(NODE_ID).%s:9917" (include "kissvdb.scheme" .) $domain)
+  "DRAIN_SECS" .Values.drainSeconds
+  "CLUSTER_ADDR" (printf "$(NODE_ID).%s:9918" $domain)
+  "CLUSTER_BIND" "0.0.0.0:9918"
+  "CLUSTER_PEERS" (join "," $peers)
+  "CLUSTER_ELASTIC" "1"
+  "CLUSTER_TLS_CERT" "/secrets/peer-tls/tls.crt"
+  "CLUSTER_TLS_KEY" "/secrets/peer-tls/tls.key"
+  "CLUSTER_TLS_CA" "/secrets/peer-tls/ca.crt"
+-}}
+{{- if eq .component "read-replica" }}{{ $_ := set $env "CLUSTER_NON_VOTER" "1" }}{{ end -}}
+{{- with .Values.backup.to }}{{ $_ := set $env "BACKUP_TO" . }}{{ end -}}
+{{- if .Values.secrets.backupKey }}{{ $_ := set $env "BACKUP_KEY_FILE" "/secrets/backup-key/backup-key" }}{{ end -}}
+{{- if .Values.secrets.apiTLS -}}
+  {{- $_ := merge $env (dict "TLS_CERT" "/secrets/api-tls/tls.crt" "TLS_KEY" "/secrets/api-tls/tls.key") -}}
+{{- end -}}
+image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+env:
+  - name: NODE_ID
+    valueFrom:
+      fieldRef: {fieldPath: metadata.name}
+  - name: RUSTKISS_API_KEY
+    valueFrom:
+      secretKeyRef: {name: {{ include "kissvdb.apiKeySecret" . | quote }}, key: api-key}
+  {{- range $variable, $value := mergeOverwrite $env .Values.env }}
+  - name: {{ $variable | quote }}
+    value: {{ include "kissvdb.string" $value }}
+  {{- end }}
+{{- with .Values.envSecrets }}
+envFrom:
+  {{- range . }}
+  - secretRef: {name: {{ quote . }}}
+  {{- end }}
+{{- end }}
+resources: {{- toYaml .Values.resources | nindent 2 }}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+terminationMessagePolicy: FallbackToLogsOnError
+volumeMounts:
+  - {name: data, mountPath: /data}
+  {{- if .Values.backup.claim }}
+  - {name: backup, mountPath: /backup}
+  {{- end }}
+  {{- range $volume, $_ := include "kissvdb.secretVolumes" . | fromYaml }}
+  - {name: {{ $volume }}, mountPath: /secrets/{{ $volume }}, readOnly: true}
+  {{- end }}
+{{- end }}
+
+{{/* The Secrets that a pod mounts, by the name of their volume. */}}
+{{- define "kissvdb.secretVolumes" -}}
+peer-tls: {{ include "kissvdb.peerTLSSecret" . | quote }}
+{{- with .Values.secrets.apiTLS }}
+api-tls: {{ quote . }}
+{{- end }}
+{{- with .Values.secrets.backupKey }}
+backup-key: {{ quote . }}
+{{- end }}
+{{- end }}

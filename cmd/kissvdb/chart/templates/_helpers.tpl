@@ -1,0 +1,47 @@
+{{/* The name of the release's objects. That of a StatefulSet, with -read, may have 52 characters. */}}
+{{- define "kissvdb.name" -}}
+{{- $name := ternary .Release.Name (print .Release.Name "-kissvdb") (contains "kissvdb" .Release.Name) -}}
+{{- if gt (len $name) 47 }}{{ fail (printf "the name %s has more than 47 characters: shorten that of the release" $name) }}{{ end -}}
+{{- $name -}}
+{{- end }}
+
+{{/* The domain in which the headless Service publishes the pods. */}}
+{{- define "kissvdb.domain" -}}
+{{ include "kissvdb.name" . }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{- define "kissvdb.selector" -}}
+app.kubernetes.io/name: kissvdb
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{- define "kissvdb.labels" -}}
+{{ include "kissvdb.selector" . }}
+app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+{{- end }}
+
+{{/* The StatefulSets, as a map from their component to their name. */}}
+{{- define "kissvdb.sets" -}}
+voter: {{ include "kissvdb.name" . }}
+{{- if .Values.readReplicas }}
+read-replica: {{ include "kissvdb.name" . }}-read
+{{- end }}
+{{- end }}
+
+{{- define "kissvdb.apiKeySecret" -}}
+{{ .Values.secrets.apiKey | default (print (include "kissvdb.name" .) "-api-key") }}
+{{- end }}
+
+{{- define "kissvdb.peerTLSSecret" -}}
+{{ .Values.secrets.peerTLS | default (print (include "kissvdb.name" .) "-peer-tls") }}
+{{- end }}
+
+{{- define "kissvdb.scheme" -}}
+{{ if .Values.secrets.apiTLS }}https{{ else }}http{{ end }}
+{{- end }}
+
+{{/* A value as a quoted string. quote alone would print large numbers with an exponent. */}}
+{{- define "kissvdb.string" -}}
+{{ ternary . (toJson .) (kindIs "string" .) | quote }}
+{{- end }}

@@ -1,0 +1,116 @@
+{{- range $component, $name := include "kissvdb.sets" . | fromYaml }}
+{{- $voter := eq $component "voter" }}
+{{- $selector := printf "%s\napp.kubernetes.io/component: %s" (include "kissvdb.selector" $) $component }}
+{{- $container := include "kissvdb.container" (dict "Values" $.Values "Release" $.Release "Chart" $.Chart "component" $component) }}
+{{- $scheme := include "kissvdb.scheme" $ | upper }}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+  labels: {{- include "kissvdb.labels" $ | nindent 4 }}
+  annotations:
+    kissvdb/founders: {{ int $.Values.founders | quote }}
+spec:
+  replicas: {{ ternary $.Values.replicaCount $.Values.readReplicas $voter | int }}
+  serviceName: {{ include "kissvdb.name" $ }}-nodes
+  podManagementPolicy: Parallel # no pod is ready before a majority runs
+  minReadySeconds: {{ int $.Values.minReadySeconds }}
+  selector:
+    matchLabels: {{- $selector | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- $selector | nindent 8 }}
+      {{- with $.Values.podAnnotations }}
+      annotations: {{- toYaml . | nindent 8 }}
+      {{- end }}
+    spec:
+      {{- if and $voter $.Values.restore.from }}
+      initContainers:
+        - name: restore
+          args:
+            - restore
+            - {{ quote $.Values.restore.from }}
+            - --if-empty
+            - --if-node={{ $name }}-0 # the others copy its data
+            {{- range $flag, $value := pick $.Values.restore "to" "cluster" }}
+            {{- if $value }}
+            - --{{ $flag }}
+            - {{ include "kissvdb.string" $value }}
+            {{- end }}
+            {{- end }}
+          {{- $container | nindent 10 }}
+      {{- end }}
+      containers:
+        - name: kissvdb
+          args: [serve]
+          {{- $container | nindent 10 }}
+          ports:
+            - {name: api, containerPort: 9917}
+            - {name: peers, containerPort: 9918}
+          startupProbe: # an hour for loading the data
+            httpGet: {path: /livez, port: api, scheme: {{ $scheme }}}
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 1800
+          livenessProbe:
+            httpGet: {path: /livez, port: api, scheme: {{ $scheme }}}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {path: /readyz, port: api, scheme: {{ $scheme }}}
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 3
+      terminationGracePeriodSeconds: {{ add 30 $.Values.drainSeconds }} # 20 to give up the vote, 5 to stop
+      automountServiceAccountToken: false
+      enableServiceLinks: false # their variables could be taken for settings
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      volumes:
+        {{- range $volume, $secret := include "kissvdb.secretVolumes" $ | fromYaml }}
+        - name: {{ $volume }}
+          secret: {secretName: {{ quote $secret }}, defaultMode: 288} # 0440
+        {{- end }}
+        {{- with $.Values.backup.claim }}
+        - name: backup
+          persistentVolumeClaim: {claimName: {{ quote . }}}
+        {{- end }}
+      {{- with $.Values.spread }}
+      topologySpreadConstraints:
+        {{- range $key, $otherwise := . }}
+        - topologyKey: {{ quote $key }}
+          maxSkew: 1
+          whenUnsatisfiable: {{ $otherwise }}
+          labelSelector:
+            matchLabels: {{- $selector | nindent 14 }}
+        {{- end }}
+      {{- end }}
+      {{- with $.Values.image.pullSecrets }}
+      imagePullSecrets:
+        {{- range . }}
+        - name: {{ quote . }}
+        {{- end }}
+      {{- end }}
+      {{- range $field, $value := pick $.Values "nodeSelector" "tolerations" "priorityClassName" "serviceAccountName" }}
+      {{- if $value }}
+      {{ $field }}: {{ toJson $value }}
+      {{- end }}
+      {{- end }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: {{ quote $.Values.storage.size }}}
+        {{- with $.Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+{{- end }}

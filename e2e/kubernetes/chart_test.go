@@ -1,0 +1,148 @@
+package kubernetes
+
+import (
+	"os"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	monitoring "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1"
+	"helm.sh/helm/v3/pkg/chart/loader"
+	apps "k8s.io/api/apps/v1"
+	core "k8s.io/api/core/v1"
+	policy "k8s.io/api/policy/v1"
+	"k8s.io/apimachinery/pkg/labels"
+)
+
+// everything enables each optional part of the chart.
+const everything = `
+image: {repository: registry.example/kissvdb, pullSecrets: [registry]}
+replicaCount: 5
+readReplicas: 2
+storage: {size: 1Ti, className: fast}
+env: {MAX_BODY_BYTES: 33554432, DRAIN_SECS: 0, SQLITE_ENABLED: false, TOKEN_AUDIENCE: 'a: "b" #c'}
+envSecrets: [bucket]
+secrets: {apiKey: key, peerTLS: peers, apiTLS: https, backupKey: age, metricsToken: metrics}
+backup: {to: s3://backups/shop, claim: backups}
+restore: {from: /backup/old, to: 123456789, cluster: 9e6495f9}
+service: {type: LoadBalancer, annotations: {a: b}}
+monitoring: {serviceMonitor: true, alerts: true, labels: {release: prometheus}}
+spread: {kubernetes.io/hostname: DoNotSchedule}
+nodeSelector: {disk: nvme}
+tolerations: [{key: database, operator: Exists}]
+priorityClassName: high
+podAnnotations: {a: b}
+serviceAccountName: backups
+`
+
+func expect[T any](t *testing.T, what string, got, want T) {
+	t.Helper()
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("%s: got %v, want %v", what, got, want)
+	}
+}
+
+func readFile(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	must(t, err)
+	return string(text)
+}
+
+func TestDefaults(t *testing.T) {
+	r := release{}.upgrade(t)
+	expect(t, "objects", r.String(),
+		"PodDisruptionBudget/kissvdb Secret/kissvdb-api-key Secret/kissvdb-peer-tls Service/kissvdb Service/kissvdb-nodes StatefulSet/kissvdb")
+	set := find[*apps.StatefulSet](t, r, "kissvdb")
+	expect(t, "replicas", *set.Spec.Replicas, 3)
+	expect(t, "pod management", set.Spec.PodManagementPolicy, apps.ParallelPodManagement)
+}
+
+func TestVersionIsThatOfTheProgram(t *testing.T) {
+	chart, err := loader.Load(chartDir)
+	must(t, err)
+	for _, version := range []string{chart.Metadata.Version, chart.Metadata.AppVersion} {
+		if !strings.Contains(readFile(t, chartDir+"/../version.go"), `const version = "`+version+`"`) {
+			t.Errorf("Chart.yaml has version %s, version.go another", version)
+		}
+	}
+}
+
+func TestEverything(t *testing.T) {
+	r := release{}.upgrade(t, everything)
+	expect(t, "objects", r.String(), "PodDisruptionBudget/kissvdb PrometheusRule/kissvdb Service/kissvdb Service/kissvdb-nodes "+
+		"Service/kissvdb-read ServiceMonitor/kissvdb StatefulSet/kissvdb StatefulSet/kissvdb-read")
+	pod := find[*apps.StatefulSet](t, r, "kissvdb").Spec.Template.Spec
+	expect(t, "restore", strings.Join(pod.InitContainers[0].Args, " "),
+		"restore /backup/old --if-empty --if-node=kissvdb-0 --cluster 9e6495f9 --to 123456789")
+	expect(t, "scheme of probes", pod.Containers[0].ReadinessProbe.HTTPGet.Scheme, core.URISchemeHTTPS)
+
+	env, settings := map[string]string{}, readFile(t, "../../docs/SETTINGS.md")
+	for _, v := range pod.Containers[0].Env {
+		if _, twice := env[v.Name]; twice || !strings.Contains(settings, "`"+v.Name+"`") {
+			t.Errorf("%s is set twice, or is no setting", v.Name)
+		}
+		env[v.Name] = v.Value
+		inVolume := func(m core.VolumeMount) bool { return strings.HasPrefix(v.Value, m.MountPath+"/") }
+		if strings.HasPrefix(v.Value, "/") && !slices.ContainsFunc(pod.Containers[0].VolumeMounts, inVolume) {
+			t.Errorf("%s is in no volume", v.Value)
+		}
+	}
+	for name, want := range map[string]string{"MAX_BODY_BYTES": "33554432", "DRAIN_SECS": "0", "SQLITE_ENABLED": "false", "TOKEN_AUDIENCE": `a: "b" #c`} {
+		expect(t, name, env[name], want)
+	}
+	expect(t, "alerts", len(find[*monitoring.PrometheusRule](t, r, "kissvdb").Spec.Groups[0].Rules),
+		strings.Count(readFile(t, "../../docs/observability/alerts.yml"), "- alert:"))
+}
+
+func TestSelectors(t *testing.T) {
+	r := release{}.upgrade(t, everything)
+	selected := func(selector labels.Set) (sets string) {
+		for _, name := range []string{"kissvdb", "kissvdb-read"} {
+			if selector.AsSelector().Matches(labels.Set(find[*apps.StatefulSet](t, r, name).Spec.Template.Labels)) {
+				sets += " " + name
+			}
+		}
+		return strings.TrimSpace(sets)
+	}
+	for _, set := range all[*apps.StatefulSet](r) {
+		expect(t, "StatefulSet", selected(set.Spec.Selector.MatchLabels), set.Name)
+		expect(t, "Service", selected(find[*core.Service](t, r, set.Name).Spec.Selector), set.Name)
+		expect(t, "spreading", selected(set.Spec.Template.Spec.TopologySpreadConstraints[0].LabelSelector.MatchLabels), set.Name)
+	}
+	expect(t, "disruption budget", selected(find[*policy.PodDisruptionBudget](t, r, "kissvdb").Spec.Selector.MatchLabels), "kissvdb")
+	monitored := labels.SelectorFromSet(find[*monitoring.ServiceMonitor](t, r, "kissvdb").Spec.Selector.MatchLabels)
+	for _, service := range all[*core.Service](r) {
+		expect(t, "monitoring of "+service.Name, monitored.Matches(labels.Set(service.Labels)), service.Spec.ClusterIP == core.ClusterIPNone)
+	}
+}
+
+// TestScalingRestartsNothing: the pods keep their template and their Secrets.
+func TestScalingRestartsNothing(t *testing.T) {
+	before := release{}.upgrade(t)
+	after := before.upgrade(t, "{replicaCount: 5, readReplicas: 1}")
+	expect(t, "template", find[*apps.StatefulSet](t, after, "kissvdb").Spec.Template, find[*apps.StatefulSet](t, before, "kissvdb").Spec.Template)
+	for _, secret := range all[*core.Secret](before) {
+		expect(t, secret.Name, find[*core.Secret](t, after, secret.Name).Data, secret.Data)
+	}
+}
+
+func TestRefusedValues(t *testing.T) {
+	installed := release{}.upgrade(t)
+	for values, want := range map[string]string{
+		"replicas: 5":                     "replicas",
+		"replicaCount: 10":                "replicaCount",
+		"replicaCount: 2":                 "the 3 founders must all run",
+		"founders: 1":                     "set founders=3",
+		"{founders: 1, replicaCount: 1}":  "cannot be lowered from 3 to 1",
+		"secrets: {apikey: key}":          "apikey",
+		"backup: {to: /backup}":           "needs backup.claim",
+		"backup: {to: /data, claim: big}": "/backup/to",
+		"restore: {to: 5}":                "need restore.from",
+	} {
+		if _, err := installed.render(values); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", values, err, want)
+		}
+	}
+}

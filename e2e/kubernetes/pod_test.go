@@ -1,0 +1,146 @@
+package kubernetes
+
+import (
+	"fmt"
+	"net/http"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	apps "k8s.io/api/apps/v1"
+	core "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+)
+
+// This file does for a pod what the kubelet does.
+
+// pod is one start of a pod. Its container keeps the name until it is removed.
+type pod struct {
+	name, container string
+	set             *apps.StatefulSet // that it was created from
+	address         netip.Addr
+}
+
+func (p *pod) spec() *core.PodSpec { return &p.set.Spec.Template.Spec }
+
+// start runs the init containers of a pod and starts its container, at an address that no pod has
+// had. Only then is its name published.
+func (c *cluster) start(set *apps.StatefulSet, name string) {
+	c.t.Helper()
+	c.lastAddress = c.lastAddress.Next()
+	p := &pod{name: name, container: c.network + "-" + name, set: set, address: c.lastAddress}
+	for _, container := range p.spec().InitContainers {
+		c.docker(slices.Concat([]string{"run", "--rm"}, c.runArguments(p, container))...)
+	}
+	c.pods[name] = p
+	c.docker(slices.Concat([]string{"run", "--detach", "--name", p.container}, c.runArguments(p, p.spec().Containers[0]))...)
+	c.eventually(name+" serves", func() bool { return p.probe(p.spec().Containers[0].StartupProbe) })
+
+	service := find[*core.Service](c.t, c.release, set.Spec.ServiceName)
+	if service.Spec.ClusterIP != core.ClusterIPNone || !service.Spec.PublishNotReadyAddresses ||
+		!labels.SelectorFromSet(service.Spec.Selector).Matches(labels.Set(set.Spec.Template.Labels)) {
+		c.t.Fatalf("%s does not publish %s", service.Name, name)
+	}
+	c.publish(p.host(), p.address)
+}
+
+func (p *pod) host() string {
+	return fmt.Sprintf("%s.%s.%s.svc.cluster.local", p.name, p.set.Spec.ServiceName, namespace)
+}
+
+// runArguments returns those of docker run for a container of p.
+func (c *cluster) runArguments(p *pod, container core.Container) []string {
+	security := p.spec().SecurityContext
+	args := []string{
+		"--network", c.network, "--ip", p.address.String(), "--hostname", p.name, "--no-healthcheck",
+		"--volume", c.hostsFile() + ":/etc/hosts:ro",
+		"--user", fmt.Sprintf("%d:%d", *security.RunAsUser, *security.RunAsGroup),
+		"--read-only=" + strconv.FormatBool(*container.SecurityContext.ReadOnlyRootFilesystem),
+		"--cap-drop", string(container.SecurityContext.Capabilities.Drop[0]),
+		"--memory", strconv.FormatInt(container.Resources.Limits.Memory().Value(), 10),
+	}
+	for _, mount := range container.VolumeMounts {
+		args = append(args, "--mount", fmt.Sprintf("type=bind,source=%s,target=%s,readonly=%t", c.volume(p, mount.Name), mount.MountPath, mount.ReadOnly))
+	}
+	var earlier []string // $(NAME) and its value
+	for _, v := range container.Env {
+		value := strings.NewReplacer(earlier...).Replace(v.Value)
+		switch from := v.ValueFrom; {
+		case from == nil:
+		case from.SecretKeyRef != nil:
+			value = string(find[*core.Secret](c.t, c.release, from.SecretKeyRef.Name).Data[from.SecretKeyRef.Key])
+		case from.FieldRef.FieldPath == "metadata.name":
+			value = p.name
+		}
+		earlier = append(earlier, "$("+v.Name+")", value)
+		args = append(args, "--env", v.Name+"="+value)
+	}
+	return slices.Concat(args, []string{container.Image}, container.Args)
+}
+
+// volume returns the directory of a volume of p. Like its files, it belongs to root and the fsGroup.
+func (c *cluster) volume(p *pod, name string) string {
+	group := int(*p.spec().SecurityContext.FSGroup)
+	directory := func(path ...string) string {
+		dir := filepath.Join(c.dir, filepath.Join(path...))
+		must(c.t, os.MkdirAll(dir, 0o700))
+		must(c.t, os.Chown(dir, 0, group))
+		must(c.t, os.Chmod(dir, 0o770|os.ModeSetgid))
+		return dir
+	}
+	if name == p.set.Spec.VolumeClaimTemplates[0].Name {
+		return directory("pods", p.name)
+	}
+	volume := p.spec().Volumes[slices.IndexFunc(p.spec().Volumes, func(v core.Volume) bool { return v.Name == name })]
+	if volume.PersistentVolumeClaim != nil {
+		return directory("claims", volume.PersistentVolumeClaim.ClaimName)
+	}
+	dir := directory("secrets", p.name, name)
+	for key, content := range find[*core.Secret](c.t, c.release, volume.Secret.SecretName).Data {
+		must(c.t, os.WriteFile(filepath.Join(dir, key), content, os.FileMode(*volume.Secret.DefaultMode)))
+	}
+	return dir
+}
+
+func (p *pod) ready() bool { return p.probe(p.spec().Containers[0].ReadinessProbe) }
+
+func (p *pod) probe(probe *core.Probe) bool {
+	ports := p.spec().Containers[0].Ports
+	port := ports[slices.IndexFunc(ports, func(port core.ContainerPort) bool { return port.Name == probe.HTTPGet.Port.StrVal })]
+	client := http.Client{Timeout: time.Duration(probe.TimeoutSeconds) * time.Second}
+	response, err := client.Get(fmt.Sprintf("%s://%s:%d%s", probe.HTTPGet.Scheme, p.address, port.ContainerPort, probe.HTTPGet.Path))
+	if err != nil {
+		return false
+	}
+	defer response.Body.Close()
+	return response.StatusCode == http.StatusOK
+}
+
+// terminate stops pods at the same time. Each must exit cleanly within its grace period.
+func (c *cluster) terminate(pods ...*pod) {
+	c.t.Helper()
+	if len(pods) == 0 {
+		return
+	}
+	args := []string{"stop", "-t", strconv.FormatInt(*pods[0].spec().TerminationGracePeriodSeconds, 10)}
+	for _, p := range pods {
+		args = append(args, p.container)
+	}
+	c.docker(args...)
+	for _, p := range pods {
+		if code := c.docker("wait", p.container); code != "0" {
+			c.t.Fatalf("%s has exited with code %s", p.name, code)
+		}
+		c.remove(p)
+	}
+}
+
+// remove kills a pod if it still runs. Its name keeps the old address, as in a DNS cache.
+func (c *cluster) remove(p *pod) {
+	c.docker("rm", "--force", p.container)
+	delete(c.pods, p.name)
+}
