@@ -23,8 +23,9 @@ type restoreCommand struct {
 	Moment
 	Output results.Format `short:"o" default:"table" placeholder:"table|json|jsonl" help:"How to print the result."`
 
-	IfEmpty  bool `help:"Do nothing if --data-dir has data."`
-	IfExists bool `help:"Do nothing if the folder or bucket has no backup yet."`
+	IfEmpty  bool   `help:"Do nothing if --data-dir has data."`
+	IfExists bool   `help:"Do nothing if the folder or bucket has no backup yet."`
+	IfNode   NodeID `placeholder:"ID" help:"Do nothing unless NODE_ID is this, so that all nodes can run the same command."`
 }
 
 // Moment holds the flags that select a restore point.
@@ -47,11 +48,17 @@ func (c *restoreCommand) Run(ctx context.Context, p *Program) error {
 	if err != nil {
 		return err
 	}
+	skipped := map[string]bool{"skipped": true}
+	switch node := newEnvironment(p.Environ)["NODE_ID"]; {
+	case c.IfNode != "" && node == "":
+		return &usageError{"--if-node", "needs NODE_ID"}
+	case c.IfNode != "" && node != string(c.IfNode):
+		return p.printer(c.Output).Note(skipped, "this node is not %s: nothing is restored", c.IfNode)
+	}
 	restored, err := offline.Restore(ctx, offline.Config{
 		Dir: string(c.DataDir), Events: c.eventConfig(),
 		Logger: newLogger(p.Stderr, LogLevel(slog.LevelWarn), logText),
 	}, c.source(c.Source, p), to)
-	skipped := map[string]bool{"skipped": true}
 	switch {
 	case c.IfEmpty && errors.Is(err, offline.ErrNotEmpty):
 		return p.printer(c.Output).Note(skipped, "%s has data: nothing is restored", c.DataDir)

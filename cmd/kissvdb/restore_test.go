@@ -91,6 +91,13 @@ func TestTargetOfTwoClusters(t *testing.T) {
 	expect(exitOK, "restored up to offset 2", "restore", target, "--data-dir", made, "--if-empty")
 	first := []string{"restore", t.TempDir(), "--data-dir", filepath.Join(temp, "first"), "--if-empty"}
 	expect(exitError, "no backups", first...)
+	expect(exitUsage, "needs NODE_ID", append(first, "--if-node", "n1")...)
+	for node, want := range map[string]int{"n1": exitError, "n2": exitOK} {
+		p := Program{Args: append(first, "--if-node", "n1"), Environ: []string{"NODE_ID=" + node}, Stdout: t.Output(), Stderr: t.Output()}
+		if code := p.Run(t.Context()); code != want {
+			t.Errorf("--if-node n1 on %s: exit code %d", node, code)
+		}
+	}
 	expect(exitOK, "no backups", append(first, "--if-exists")...)
 
 	// A container may have no directory for temporary files.
