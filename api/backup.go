@@ -53,6 +53,7 @@ func (h *backupHandlers) send(w *response, r *request, write func(io.Writer, arc
 		return err
 	}
 	defer b.Close()
+	audit(w, r, nil, "backup", "download")
 	w.setOffset(b.Offset)
 	w.Header().Set("Content-Disposition", fmt.Sprintf(`attachment; filename="kissvdb-%d.backup"`, b.Offset))
 	if err := h.policy.download(w, r, binaryType, func(body io.Writer) error { return write(body, b.Info, b) }); err != nil {
@@ -72,9 +73,10 @@ func (h *backupHandlers) list(w *response, r *request) error {
 }
 
 // start starts a full backup to the destination of the continuous one.
-func (h *backupHandlers) start(w *response, _ *request) error {
+func (h *backupHandlers) start(w *response, r *request) error {
 	if err := h.service.Start(); err != nil {
 		return err
 	}
+	audit(w, r, nil, "backup", "continuous")
 	return w.reply(h.offset(), map[string]bool{"running": true})
 }

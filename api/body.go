@@ -63,14 +63,18 @@ func (b *bodyReader) expect(r *http.Request) error {
 	return nil
 }
 
-// refuseTooLarge discards more of the body, so that the client can receive the error.
-func (b *bodyReader) refuseTooLarge(r *http.Request) error {
-	if r.Header.Get("Expect") == "" {
+// discard reads the rest of a refused body, so that the client can receive the error.
+func (b *bodyReader) discard(r *http.Request) {
+	if r.ContentLength != 0 && r.Header.Get("Expect") == "" {
 		b.w.setReadDeadline(time.Now().Add(lingerTime))
 		if _, err := io.CopyN(io.Discard, r.Body, lingerBytes); err != nil && !errors.Is(err, io.EOF) {
 			b.w.log.Debug("discard body", "error", err)
 		}
 	}
+}
+
+func (b *bodyReader) refuseTooLarge(r *http.Request) error {
+	b.discard(r)
 	return fault.New(fault.PayloadTooLarge, "body too large: at most %d bytes are allowed (MAX_BODY_BYTES)", b.limits.maxBytes)
 }
 
@@ -90,6 +94,7 @@ func (b *bodyReader) read(r *http.Request) ([]byte, error) {
 		return nil, b.end(err)
 	}
 	defer src.Close()
+	defer func() { b.w.meter.charge(len(b.buf) - int(max(r.ContentLength, 0))) }() // what its admission has not counted
 	size := int(r.ContentLength)
 	if src != r.Body {
 		size = -1 // the length is that of the compressed body

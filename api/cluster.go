@@ -54,14 +54,18 @@ func (h *clusterHandlers) addMember(w *response, r *request) error {
 	if !record.CollectionName(id) { // node names follow the same rules
 		return fault.New(fault.InvalidArgument, "id %q is no name: only A-Z a-z 0-9 _ . - are allowed, and no leading dot", id)
 	}
-	if err := h.members.Add(r.deadline(), id, address, bool(body.Voter)); err != nil {
+	err := h.members.Add(r.deadline(), id, address, bool(body.Voter))
+	audit(w, r, err, "add_member", id, "address", address, "voter", bool(body.Voter))
+	if err != nil {
 		return err
 	}
 	return w.sendJSON(http.StatusOK, okResult{true})
 }
 
 func (h *clusterHandlers) removeMember(w *response, r *request) error {
-	if err := h.members.Remove(r.deadline(), r.id); err != nil {
+	err := h.members.Remove(r.deadline(), r.id)
+	audit(w, r, err, "remove_member", r.id)
+	if err != nil {
 		return err
 	}
 	return w.sendJSON(http.StatusOK, deleteResult{true})

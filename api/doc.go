@@ -130,6 +130,7 @@ func (h *docHandlers) drop(w *response, r *request) error {
 		return err
 	}
 	res, err := h.store.Drop(r.deadline(), r.collection)
+	audit(w, r, err, "drop_collection", "doc/"+r.collection)
 	if err != nil {
 		return err
 	}

@@ -30,6 +30,7 @@ var statuses = [...]int{
 	fault.Unprocessable:        http.StatusUnprocessableEntity,
 	fault.IdempotencyMismatch:  http.StatusUnprocessableEntity,
 	fault.IdempotencyExpired:   http.StatusUnprocessableEntity,
+	fault.RateLimited:          http.StatusTooManyRequests,
 	fault.NoLeader:             http.StatusServiceUnavailable,
 	fault.StaleRead:            http.StatusServiceUnavailable,
 	fault.Overloaded:           http.StatusServiceUnavailable,

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/api/hrana"
+	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -37,6 +38,7 @@ func (h *sqlHandlers) serveHrana(w *response, r *request, serve func(hrana.Clien
 		return err
 	}
 	client := hrana.Client{DB: h.db, Principal: r.bearer.principal, ReadOnly: r.bearer.checkWrite(access.SQL), Log: w.log}
+	client.Executed = func(tx string, statements []record.SQLStatement, err error) { auditSQL(w, r, err, tx, statements) }
 	res, err := serve(client, r.deadline(), body)
 	if err != nil {
 		return err

@@ -25,6 +25,7 @@ type metrics struct {
 	sseClients    prometheus.Gauge
 	gaps          prometheus.Counter
 	replays       prometheus.Counter
+	rateLimited   prometheus.Counter
 	sqlQueries    prometheus.Counter
 	sqlStatements prometheus.Counter
 	searchSeconds prometheus.Histogram
@@ -42,6 +43,7 @@ func newMetrics(n *node.Node, version string, certificates map[string]func() tim
 			Name: "sse_clients", Help: "Event streams open on this node."}),
 		gaps:          newCounter("kissvdb_stream_gaps_total", "Gaps told to stream clients: their events are no longer retained here."),
 		replays:       newCounter("kissvdb_idempotency_replays_total", "Writes sent again with their Idempotency-Key, and answered through this node as they were before."),
+		rateLimited:   newCounter("kissvdb_rate_limited_total", "Requests refused because they exceeded the rate of their token."),
 		sqlQueries:    newCounter("kissvdb_sql_queries_total", "SQL queries asked for on this node."),
 		sqlStatements: newCounter("kissvdb_sql_statements_total", "SQL statements that wrote through this node."),
 		searchSeconds: prometheus.NewHistogram(prometheus.HistogramOpts{
@@ -57,7 +59,7 @@ func newMetrics(n *node.Node, version string, certificates map[string]func() tim
 	}
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(
-		m.statePuts, m.stateDeletes, m.vectorOps, m.sseClients, m.gaps, m.replays,
+		m.statePuts, m.stateDeletes, m.vectorOps, m.sseClients, m.gaps, m.replays, m.rateLimited,
 		m.sqlQueries, m.sqlStatements, m.requests, m.seconds, m.searchSeconds,
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),

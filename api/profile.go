@@ -69,6 +69,9 @@ func (h *profileHandler) get(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
+	if name != "" {
+		audit(w, r, nil, "profile", name)
+	}
 	err = h.policy.download(w, r, contentType, func(body io.Writer) error {
 		_, err := profile.WriteTo(body)
 		return err

@@ -35,6 +35,7 @@ type response struct {
 	requestID string
 	log       *slog.Logger
 	annotator annotator // nil = none
+	meter     meter
 
 	status    int  // 0 = the header is not written yet
 	streaming bool // the duration depends on the client, and so is not recorded
@@ -67,6 +68,7 @@ func (w *response) WriteHeader(status int) {
 // Write implements http.ResponseWriter.
 func (w *response) Write(b []byte) (int, error) {
 	w.start(http.StatusOK)
+	w.meter.charge(len(b))
 	if w.compressor != nil {
 		return w.compressor.Write(b)
 	}

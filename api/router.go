@@ -14,6 +14,7 @@ import (
 	"github.com/go-chi/chi/v5"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/api/httpd"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node"
@@ -27,12 +28,15 @@ type router struct {
 
 	headers   *commonHeaders
 	auth      authenticator
+	limiter   *access.Limiter
 	limits    *limits
 	bodies    *bodyLimits
 	leaderURL func() string
 
 	log      *slog.Logger
-	tracer   trace.Tracer // nil = none
+	refusals refusalLog
+	slow     time.Duration // see Config.SlowRequest
+	tracer   trace.Tracer  // nil = none
 	metrics  *metrics
 	unrouted *routeMetrics // of requests that were not admitted, or have no route
 
@@ -51,10 +55,12 @@ func newRouter(cfg *Config, n *node.Node, m *metrics) *router {
 		mux:       chi.NewRouter(),
 		headers:   newCommonHeaders(n.ID(), n.ClusterID, cfg.CORSOrigins),
 		auth:      newAuthenticator(cfg, n.Health.MissingKey),
+		limiter:   access.NewLimiter(),
 		limits:    newLimits(cfg),
 		bodies:    newBodyLimits(cfg),
 		leaderURL: n.Members.LeaderURL,
 		log:       cfg.Logger,
+		slow:      cfg.SlowRequest,
 		tracer:    cfg.Tracer,
 		metrics:   m,
 		unrouted:  m.forRoute("", ""),
@@ -115,6 +121,10 @@ func (rr *router) admit(w *response, r *request) (err error) {
 		return err
 	}
 	if r.bearer, err = rr.auth.identify(r.Request); err != nil {
+		rr.refusals.note(w, r, err)
+		return err
+	}
+	if err := rr.checkRate(w, r); err != nil {
 		return err
 	}
 	if !isCleanPath(r.URL.EscapedPath()) {
@@ -244,7 +254,11 @@ func (rr *router) finish(x *exchange, metrics *routeMetrics, start time.Time) {
 	if r.route == nil {
 		metrics = rr.unrouted
 	} else if !w.streaming {
-		metrics.seconds().Observe(time.Since(start).Seconds())
+		took := time.Since(start)
+		metrics.seconds().Observe(took.Seconds())
+		if rr.slow > 0 && took > rr.slow {
+			logSlow(w, r, took)
+		}
 	}
 	metrics.count(w.status)
 	if r.replayed() {

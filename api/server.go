@@ -12,6 +12,7 @@
 //	response.go, download.go, compress.go    a response, long responses, compression
 //	header.go, cors.go, error.go             common headers, and the format of errors
 //	auth.go, grants.go                       authentication and authorization
+//	rate.go, audit.go                        rates of tokens; the logs of audited and slow requests
 //	limits.go, conditional.go                size limits, and conditional requests
 //	json.go, member.go                       JSON, and the types of members in request bodies
 //	shape.go, unknown.go                     known and unknown parameters and members
@@ -51,6 +52,7 @@ type Config struct {
 	TokenAudience  string        // must be in the claim aud, if a token has it; empty = aud is ignored
 	CORSOrigins    []string      // empty or containing "*" = all origins
 	RequestTimeout time.Duration // for receiving a body and for responding; not for streams
+	SlowRequest    time.Duration // requests that take longer are logged; 0 = none
 
 	MaxBodyBytes     int // size of a request body
 	MaxJSONBytes     int // size of a stored value in compact JSON

@@ -117,6 +117,7 @@ func (h *sqlHandlers) exec(w *response, r *request) error {
 		run = tx.Exec
 	}
 	res, err := run(r.deadline(), x.SQLExec)
+	auditSQL(w, r, err, string(x.Transaction), x.Statements)
 	if err != nil {
 		return err
 	}

@@ -68,6 +68,7 @@ func (h *streamHandler) run(w *response, r *request, s *stream, from streamStart
 	w.setReadDeadline(time.Time{})
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
+	s.out.ctx, s.out.meter, w.meter = ctx, w.meter, meter{}
 	stop := func() {
 		cancel()
 		w.interrupt()

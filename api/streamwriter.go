@@ -18,13 +18,23 @@ type eventWriter struct {
 	w         *response
 	policy    streamPolicy
 	keepalive time.Duration
+	meter     meter           // paces the stream
+	ctx       context.Context // of the stream
 
 	flushed  time.Time // when something was last sent
 	extended time.Time // when the write deadline was last extended
 }
 
-// write writes b with a deadline, so that a stream ends if its client has disappeared.
+// write writes b, which ends with an event, as soon as the token's rate allows it.
 func (ew *eventWriter) write(b []byte) error {
+	if err := ew.pace(len(b)); err != nil {
+		return err
+	}
+	return ew.writeNow(b)
+}
+
+// writeNow writes b with a deadline, so that a stream ends if its client has disappeared.
+func (ew *eventWriter) writeNow(b []byte) error {
 	if now := time.Now(); now.Sub(ew.extended) > deadlineRefresh {
 		ew.extended = now
 		ew.w.setWriteDeadline(now.Add(deadlineRefresh + ew.policy.writeTimeout))
@@ -56,7 +66,10 @@ func (ew *eventWriter) keepAlive() error {
 	if ew.untilKeepalive() > 0 {
 		return nil
 	}
-	return ew.flush([]byte(": keepalive\n\n"))
+	if err := ew.writeNow([]byte(": keepalive\n\n")); err != nil {
+		return err
+	}
+	return ew.flush(nil)
 }
 
 // sleep waits for d and keeps the connection alive.
@@ -72,7 +85,7 @@ func (ew *eventWriter) sleep(ctx context.Context, d time.Duration) error {
 // expire notifies the client that its token has expired. The response then ends normally,
 // so that the connection can be reused.
 func (ew *eventWriter) expire() {
-	if ew.flush(appendEvent(nil, "expired", struct{}{})) != nil {
+	if ew.writeNow(appendEvent(nil, "expired", struct{}{})) != nil || ew.flush(nil) != nil {
 		panic(http.ErrAbortHandler)
 	}
 	ew.w.setWriteDeadline(time.Time{})

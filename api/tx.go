@@ -152,6 +152,11 @@ func (h *txHandler) transact(w *response, r *request) error {
 		return cmp.Or(h.node.CheckOperations(r.deadline(), records), refused)
 	}
 	res, err := h.node.Transact(r.deadline(), records)
+	for _, rec := range records {
+		if x, ok := rec.(*record.SQLExec); ok {
+			auditSQL(w, r, err, "", x.Statements)
+		}
+	}
 	if err != nil {
 		return err
 	}

@@ -52,6 +52,7 @@ func (h *collectionHandlers) drop(w *response, r *request) error {
 		return err
 	}
 	res, err := h.store.Drop(r.deadline(), record.VectorDrop{Collection: []byte(r.collection)})
+	audit(w, r, err, "drop_collection", "vector/"+r.collection)
 	if err != nil {
 		return err
 	}

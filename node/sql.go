@@ -155,6 +155,16 @@ func SQLScript(text []byte) (record.SQLExec, error) {
 	return record.SQLExec{Script: true, Statements: statements}, err
 }
 
+// DroppedTables returns the tables that the DROP TABLE statements among some name.
+func DroppedTables(statements []record.SQLStatement) (tables []string) {
+	for i := range statements {
+		if name, ok := sqlite.DroppedTable(&statements[i]); ok {
+			tables = append(tables, name)
+		}
+	}
+	return tables
+}
+
 // Types returns the declared types of the columns in the result of a statement that writes, where
 // there are any. They are not replicated, so it may have to compile the statement.
 func (s *SQL) Types(ctx context.Context, sql []byte, res *record.SQLResult) []string {

@@ -33,10 +33,13 @@ func Sign(key string, claims Claims) (string, error) {
 // Token is a valid token. A nil Token is the API key: it may do everything.
 type Token struct {
 	Expires   time.Time
+	Subject   string
+	Rate      Rate
 	Principal []byte // identifies the bearer: equal for tokens with the same subject and lists
 
 	read, write []pattern
 	keys        []state.Span // that may be read
+	account     accountID
 }
 
 // MayRead reports whether the bearer may read a resource.
@@ -48,7 +51,7 @@ func (t *Token) MayRead(r Resource) bool {
 func (t *Token) MayWrite(r Resource) bool { return t == nil || matchesAny(t.write, r) }
 
 func newToken(claims *Claims) *Token {
-	t := &Token{Expires: claims.ExpiresAt.Time}
+	t := &Token{Expires: claims.ExpiresAt.Time, Subject: claims.Subject, Rate: claims.Rate}
 	bearer := []any{"token", claims.Subject}
 	for _, list := range []struct {
 		patterns []string
@@ -141,5 +144,7 @@ func (v *Verifier) parse(text string) (*Token, error) {
 	if err != nil {
 		return nil, err
 	}
-	return newToken(claims), nil
+	t := newToken(claims)
+	t.account = newAccountID(claims.Subject, parsed.Signature)
+	return t, nil
 }

@@ -114,6 +114,9 @@ func (d *database) exec(ctx context.Context, tx string, statements ...record.SQL
 		results = res.SQL
 		return res.Offset, err
 	})
+	if d.Executed != nil {
+		d.Executed(tx, statements, err)
+	}
 	if err == nil && len(results) != len(statements) {
 		return nil, fault.New(fault.Internal, "%d statements have %d results", len(statements), len(results))
 	}

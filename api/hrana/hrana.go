@@ -20,6 +20,7 @@ import (
 
 	"github.com/go-json-experiment/json"
 
+	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node"
@@ -31,6 +32,9 @@ type Client struct {
 	Principal []byte       // owns its transactions
 	ReadOnly  error        // refuses its writes; nil = it may write
 	Log       *slog.Logger // for internal errors
+
+	// Executed is called with statements that write, their transaction, and how they have ended; nil = nothing is.
+	Executed func(tx string, statements []record.SQLStatement, err error)
 }
 
 // Response is the response to a request that was well-formed. Its statements may have failed.

@@ -102,6 +102,7 @@ func (c *serveCommand) apiConfig(log *slog.Logger, pair, peerPair *keyPair, file
 		TokenAudience:    c.TokenAudience,
 		CORSOrigins:      c.CORSAllowedOrigins,
 		RequestTimeout:   c.requestTimeout(),
+		SlowRequest:      time.Duration(c.SlowRequestMS) * time.Millisecond,
 		MaxBodyBytes:     int(c.MaxBodyBytes),
 		MaxJSONBytes:     int(c.MaxJSONBytes),
 		MaxKeyLen:        int(c.MaxKeyLen),

@@ -48,8 +48,9 @@ type Settings struct {
 	BackupKeepDays     int64        `env:"BACKUP_KEEP_DAYS" default:"30" min:"0" max:"36500" group:"Backup:" help:"How many days of the continuous backup to keep; 0 keeps everything."`
 	Backups
 
-	Logs      LogLevel  `env:"LOGS" default:"info" group:"Logs:" help:"Lowest level to log: info, warning, error or critical."`
-	LogFormat LogFormat `env:"LOG_FORMAT" default:"text" group:"Logs:" help:"Format of the log: text or json."`
+	Logs          LogLevel  `env:"LOGS" default:"info" group:"Logs:" help:"Lowest level to log: info, warning, error or critical."`
+	LogFormat     LogFormat `env:"LOG_FORMAT" default:"text" group:"Logs:" help:"Format of the log: text or json."`
+	SlowRequestMS int64     `name:"slow-request-ms" env:"SLOW_REQUEST_MS" default:"1000" min:"0" max:"86400000" group:"Logs:" help:"Log requests that take longer than this many milliseconds; 0 logs none."`
 
 	OTLPEndpoint CollectorURL `name:"otlp-endpoint" env:"OTEL_EXPORTER_OTLP_TRACES_ENDPOINT,OTEL_EXPORTER_OTLP_ENDPOINT" placeholder:"URL" group:"Traces:" help:"OpenTelemetry collector that receives traces of requests, such as http://localhost:4318. The protocol is OTLP over HTTP. The path /v1/traces is added, except to OTEL_EXPORTER_OTLP_TRACES_ENDPOINT."`
 	OTLPHeaders  Headers      `name:"otlp-headers" env:"OTEL_EXPORTER_OTLP_TRACES_HEADERS,OTEL_EXPORTER_OTLP_HEADERS" placeholder:"NAME=VALUE,..." group:"Traces:" help:"Headers for the collector, such as its key."`

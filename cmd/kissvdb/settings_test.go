@@ -133,6 +133,7 @@ func TestRefusals(t *testing.T) {
 		{"token that has expired", []string{"API_KEY=secret"}, []string{"token", "--read", "*", "--expires", "0s"}, "--expires: must be at least a second"},
 		{"token with a star within", nil, []string{"token", "--read", "state/user:*:name"}, `--read: "state/user:*:name" has a * that is not at its end`},
 		{"token for a document", nil, []string{"token", "--read", "doc/tasks/1"}, `--read: "doc/tasks/1" names nothing`},
+		{"token with a rate of 0", nil, []string{"token", "--read", "*", "--rate-requests", "0"}, "--rate-requests"},
 		{"half a key pair", []string{"TLS_CERT=a.pem"}, nil, "TLS_CERT, TLS_KEY: a certificate and its key"},
 		{"other half", nil, []string{"--tls-key", "a.pem"}, "TLS_CERT, TLS_KEY: a certificate and its key"},
 		{"missing key pair", nil, []string{"--tls-key", "a.pem", "--tls-cert", "b.pem"}, "TLS_CERT, TLS_KEY: open b.pem"},

@@ -19,6 +19,9 @@ type tokenCommand struct {
 	Write   []Pattern     `placeholder:"RESOURCE" help:"What its bearer may read and write."`
 	Subject string        `placeholder:"NAME" help:"Who the bearer is. Tokens of different bearers never share an Idempotency-Key."`
 
+	RateRequests int64 `placeholder:"N" max:"1000000000" help:"How many requests a second each node accepts from the bearer. If unset, there is no limit."`
+	RateBytes    int64 `placeholder:"N" max:"1000000000000" help:"How many bytes of requests and responses a second each node allows the bearer. If unset, there is no limit."`
+
 	APIKey   Secret `env:"RUSTKISS_API_KEY,API_KEY" placeholder:"KEY" help:"Key of the API. It signs if there is no token key."`
 	TokenKey Secret `env:"TOKEN_KEY" placeholder:"KEY" help:"Key that signs tokens, if the nodes have one."`
 
@@ -59,6 +62,7 @@ func (c *tokenCommand) Run(_ context.Context, p *Program) error {
 	}
 	claims := access.Claims{Read: texts(c.Read), Write: texts(c.Write)}
 	claims.Subject, claims.ExpiresAt = c.Subject, jwt.NewNumericDate(time.Now().Add(c.Expires))
+	claims.Rate = access.Rate{Requests: float64(c.RateRequests), Bytes: float64(c.RateBytes)}
 	if c.Audience != "" {
 		claims.Audience = jwt.ClaimStrings{c.Audience}
 	}

@@ -21,13 +21,21 @@ func lastDrops(statements []record.SQLStatement) map[string]int {
 	}
 	drops := map[string]int{}
 	for i := range statements {
-		l := lexer{text: string(statements[i].SQL)}
-		if statements[i].Action == record.SQLRun && l.accept("DROP", "TABLE") {
-			l.accept("IF", "EXISTS")
-			drops[foldName(l.tableName())] = i
+		if name, ok := DroppedTable(&statements[i]); ok {
+			drops[foldName(name)] = i
 		}
 	}
 	return drops
+}
+
+// DroppedTable returns the table that a statement names, if it is DROP TABLE.
+func DroppedTable(s *record.SQLStatement) (name string, ok bool) {
+	l := lexer{text: string(s.SQL)}
+	if s.Action != record.SQLRun || !l.accept("DROP", "TABLE") {
+		return "", false
+	}
+	l.accept("IF", "EXISTS")
+	return l.tableName(), true
 }
 
 // renamedTo returns the new name in an ALTER TABLE ... RENAME TO.

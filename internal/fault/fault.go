@@ -40,6 +40,7 @@ const (
 	RowsMismatch                     // a statement changed another number of rows than expected
 	OutOfRange                       // a sum would exceed a limit
 	WrongType                        // the stored value has another type than the operation needs
+	RateLimited                      // nothing was written: the rate of the token is exceeded
 	numCodes
 )
 
@@ -70,6 +71,7 @@ var names = [numCodes]string{
 	RowsMismatch:         "rows_mismatch",
 	OutOfRange:           "out_of_range",
 	WrongType:            "wrong_type",
+	RateLimited:          "rate_limited",
 }
 
 // Codes returns every code, in order.
@@ -93,7 +95,7 @@ func (c Code) String() string {
 // outcome is unknown, so it should only be repeated with the same Idempotency-Key.
 func (c Code) Retryable() bool {
 	switch c {
-	case NoLeader, StaleRead, Overloaded, Timeout, InsufficientStorage, RequestTimeout:
+	case NoLeader, StaleRead, Overloaded, Timeout, InsufficientStorage, RequestTimeout, RateLimited:
 		return true
 	}
 	return false

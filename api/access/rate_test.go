@@ -1,0 +1,78 @@
+package access
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/golang-jwt/jwt/v5"
+)
+
+func limitedToken(t *testing.T, claims jwt.MapClaims) (*Token, error) {
+	t.Helper()
+	key := strings.Repeat("k", MinKey)
+	claims["exp"] = time.Now().Add(time.Hour).Unix()
+	text, err := jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString([]byte(key))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return NewVerifier(key).Verify(text)
+}
+
+func TestRateClaim(t *testing.T) {
+	t.Parallel()
+	type members = map[string]any
+	for _, bad := range []any{5, members{"requests": 0}, members{"bytes": -1}, members{"request": 5}, members{"Bytes": 5}, members{"requests": "5"}} {
+		if _, err := limitedToken(t, jwt.MapClaims{"rate": bad}); err == nil || !strings.Contains(err.Error(), "rate must be") {
+			t.Errorf("rate %v: %v", bad, err)
+		}
+	}
+	account := func(sub, jti string) accountID {
+		token, err := limitedToken(t, jwt.MapClaims{"sub": sub, "jti": jti, "rate": members{"requests": 0.5}})
+		if err != nil || token.Rate != (Rate{Requests: 0.5}) {
+			t.Fatal(token, err)
+		}
+		return token.account
+	}
+	if account("ann", "1") != account("ann", "2") || account("ann", "1") == account("bob", "1") || account("", "1") == account("", "2") {
+		t.Error("tokens must share a rate exactly if they have the same subject")
+	}
+}
+
+func TestLimiter(t *testing.T) {
+	t.Parallel()
+	var now float64
+	l := NewLimiter()
+	l.now = func() float64 { return now }
+	want := func(got time.Duration, ms int64) {
+		t.Helper()
+		if got.Milliseconds() != ms || (got == 0) != (ms == 0) {
+			t.Errorf("at %v: wait %v, want %d ms", now, got, ms)
+		}
+	}
+	ann := &Token{Rate: Rate{Requests: 4, Bytes: 1024}, account: newAccountID("ann", nil)}
+	for range 4 {
+		want(l.Admit(ann, 0), 0)
+	}
+	want(l.Admit(ann, 0), 250)
+	now = 0.25 // the refusal was not counted
+	want(l.Admit(ann, 3071), 0)
+	l.Charge(ann, 1024)
+	want(l.Admit(ann, 0), 3000)
+	want(l.AdmitStream(ann, 2047), 0)
+	want(l.AdmitStream(ann, 1), 1000)
+	now = 3.25
+	want(l.Admit(ann, 0), 0)
+
+	rare := &Token{Rate: Rate{Requests: 1.0 / 4096}, account: newAccountID("rare", nil)}
+	want(l.Admit(rare, 1<<30), 0)
+	for i := range 3000 {
+		now++
+		l.Admit(&Token{Rate: ann.Rate, account: newAccountID(fmt.Sprint(i), nil)}, 0)
+	}
+	want(l.Admit(rare, 0), 1096000)
+	if len(l.accounts) > 1024 {
+		t.Errorf("%d accounts are kept", len(l.accounts))
+	}
+}

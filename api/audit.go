@@ -1,0 +1,100 @@
+package api
+
+import (
+	"log/slog"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/node"
+)
+
+// At most refusalBurst refused credentials are logged in each refusalPeriod.
+const (
+	refusalBurst  = 3
+	refusalPeriod = 3 * time.Second
+)
+
+// audit logs an action that has ended with err, unless it has certainly had no effect. The
+// level is Warn, so that the log of a production node has it.
+func audit(w *response, r *request, err error, action, target string, attrs ...any) {
+	outcome := "done"
+	switch code := fault.CodeOf(err); {
+	case r.replayed() || r.Method == http.MethodHead:
+		return
+	case err == nil:
+	case code == fault.Timeout || code == fault.Internal:
+		outcome = "unknown"
+	default:
+		return
+	}
+	requestLog(w, r).Warn("audit", append([]any{"audit", true, "action", action, "target", clip(target), "outcome", outcome}, attrs...)...)
+}
+
+// auditSQL is audit for the tables that statements drop. transaction is the id of the SQL
+// transaction on whose commit that depends; empty = none.
+func auditSQL(w *response, r *request, err error, transaction string, statements []record.SQLStatement) {
+	var attrs []any
+	if transaction != "" {
+		attrs = []any{"transaction", clip(transaction)}
+	}
+	for _, table := range node.DroppedTables(statements) {
+		audit(w, r, err, "drop_table", table, attrs...)
+	}
+}
+
+// requestLog returns a logger whose lines identify a request and its bearer.
+func requestLog(w *response, r *request) *slog.Logger {
+	credential, subject := "none", ""
+	switch {
+	case r.bearer.token != nil:
+		credential, subject = "token", r.bearer.token.Subject
+	case r.bearer.principal != nil:
+		credential = "api_key"
+	}
+	return w.log.With("request_id", w.requestID, "remote", r.RemoteAddr, "credential", credential, "sub", clip(subject))
+}
+
+// refusalLog audits refused keys and tokens, but so few that they cannot flood the log.
+type refusalLog struct {
+	mu      sync.Mutex
+	since   time.Time // the start of the period
+	logged  int       // in the period
+	omitted int       // since the last line
+}
+
+// note audits a request that authentication has failed with err, if it had a credential.
+func (l *refusalLog) note(w *response, r *request, err error) {
+	if !fault.Is(err, fault.Unauthorized) || r.Header["Authorization"] == nil && r.Header["X-Api-Key"] == nil && queryToken(r.Request) == "" {
+		return
+	}
+	if omitted, ok := l.admit(time.Now()); ok {
+		requestLog(w, r).Warn("audit", "audit", true, "action", "refuse_key", "reason", err.Error(), "omitted", omitted)
+	}
+}
+
+func (l *refusalLog) admit(now time.Time) (omitted int, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if now.Sub(l.since) >= refusalPeriod {
+		l.since, l.logged = now, 0
+	}
+	if l.logged == refusalBurst {
+		l.omitted++
+		return 0, false
+	}
+	l.logged++
+	omitted, l.omitted = l.omitted, 0
+	return omitted, true
+}
+
+// logSlow logs a slow request by its route, because paths and queries contain keys and values.
+func logSlow(w *response, r *request, took time.Duration) {
+	attrs := []any{"method", r.Method, "route", r.route.pattern, "status", w.status, "duration_ms", took.Milliseconds()}
+	if r.collection != "" {
+		attrs = append(attrs, "collection", clip(r.collection))
+	}
+	requestLog(w, r).Warn("slow request", attrs...)
+}

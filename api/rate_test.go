@@ -1,0 +1,53 @@
+package api
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kissvdb/kissvdb/api/access"
+)
+
+// TestRates uses rates so low that no bucket refills during the test.
+func TestRates(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, func(c *Config) { c.APIKey, c.Keepalive = signingKey, 5*time.Millisecond })
+	key := headers{"X-API-Key": signingKey}
+	large := `{"value":"` + strings.Repeat("x", 60000) + `"}`
+	for subject, c := range map[string]struct {
+		rate         access.Rate
+		method, body string
+	}{
+		"requests": {access.Rate{Requests: 0.001}, "PUT", `{"value":1}`},
+		"upload":   {access.Rate{Bytes: 100}, "PUT", large},
+		"download": {access.Rate{Bytes: 100}, "GET", ""},
+	} {
+		f.do("PUT", "/v1/state/"+subject, large, key)
+		bearer := tokenOf(t, subject, c.rate)
+		if a := f.do(c.method, "/v1/state/"+subject, c.body, bearer); a.status != 200 {
+			t.Errorf("%s: %d %s", subject, a.status, a.body)
+		}
+		a := f.do("PUT", "/v1/state/refused", strings.Repeat(" ", 900000)+large, bearer)
+		a.want(t, 429, "rate_limited")
+		a.contains(t, `"retryable":true`)
+		if wait := a.header.Get("Retry-After"); len(wait) < 3 {
+			t.Errorf("%s: Retry-After is %q", subject, wait)
+		}
+	}
+	f.do("GET", "/v1/state/refused", "", key).want(t, 404, "not_found")
+	f.do("GET", "/v1/metrics", "", key).contains(t, "kissvdb_rate_limited_total 3\n")
+
+	// A stream is slowed down, stays alive, and leaves the requests of its bearer alone.
+	bearer := tokenOf(t, "stream", access.Rate{Bytes: 100})
+	l := f.listen("/v1/stream?since=now", bearer)
+	f.do("PUT", "/v1/state/first", large, key)
+	for !strings.Contains(l.frame(), "first") {
+	}
+	f.do("PUT", "/v1/state/second", large, key)
+	for range 10 {
+		if frame := l.frame(); frame != ": keepalive\n\n" {
+			t.Fatalf("beyond its rate, the stream sends %.100s", frame)
+		}
+	}
+	f.do("GET", "/v1/state/refused", "", bearer).want(t, 404, "not_found")
+}
