@@ -1,8 +1,12 @@
 // Runs the calls of ../testdata/cases.json with this client. See ../testdata/README.md.
+import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { KissVDB, fragments, real } from './kissvdb.js';
 
 let db, loop, credential;
+
+/** Locks and pending acquisitions by name, and jobs by id and attempt. */
+const locks = {}, waiting = {}, jobs = {};
 
 /** What `{"$native": name}` stands for. */
 const natives = {
@@ -43,6 +47,12 @@ const follow = events => {
 /** The results of a batch, with the code of an error. */
 const outcomes = results => results.map(({ error, ...result }) => (error ? { error: error.error } : result));
 
+const keep = async acquired => {
+  const lock = await acquired;
+  locks[lock.name] = lock;
+  return { token: lock.token };
+};
+
 const calls = {
   open({ endpoints, key, token = key, ...options }) {
     follow();
@@ -58,12 +68,22 @@ const calls = {
   delete: ({ key, ...options }) => db.delete(key, options),
   list: ({ prefix, ...options }) => all(db.list(prefix, options)),
   write: async ({ operations, atomic }) => outcomes(await db.write(operations, { atomic })),
-  commit: ({ operations }) => db.commit(operations),
+  async commit({ operations }) {
+    const results = await db.commit(operations.map(({ queue, payload, delay_ms, ...operation }) => (
+      queue ? db.queue(queue).pushOperation(payload, { delay_ms }) : operation
+    )));
+    return results.map((result, i) => (operations[i].queue ? result.documents[0] : result));
+  },
+  'state.add': ({ key, by, ...options }) => db.add(key, by, options),
+  'state.touch': ({ key, ttl_ms, ...options }) => db.touch(key, ttl_ms, options),
   offset: () => db.offset,
 
   'doc.get': ({ collection, id }) => found(db.documents(collection).get(id)),
   'doc.put': ({ collection, id, doc, ...options }) => db.documents(collection).put(id, doc, options),
   'doc.add': ({ collection, id, by, ...options }) => db.documents(collection).update(id, add(by), options),
+  'doc.insert': ({ collection, doc, idempotency_key, ...options }) =>
+    db.with({ idempotency_key }).documents(collection).insert(doc, options),
+  'doc.update': ({ collection, filter, ...update }) => db.documents(collection).updateMatching(filter, update),
   'doc.patch': ({ collection, id, patch, ...options }) => db.documents(collection).patch(id, patch, options),
   'doc.delete': ({ collection, id, ...options }) => db.documents(collection).delete(id, options),
   'doc.find': ({ collection, filter, ...options }) => all(db.documents(collection).find(filter, options)),
@@ -95,6 +115,23 @@ const calls = {
   'vector.upsert_batch': async ({ collection, items }) =>
     outcomes(await db.vectors(collection).upsertBatch(items)).map(({ error }) => error),
 
+  lock: ({ name, ttl_ms, try: trying, timeout_ms }) =>
+    keep(db.lock(name, ttl_ms, { wait_ms: trying ? 0 : undefined, signal: timeout(timeout_ms) })),
+  'lock.start'({ name, ttl_ms }) { waiting[name] = db.lock(name, ttl_ms); },
+  'lock.wait': ({ name }) => keep(waiting[name]),
+  async 'lock.lost'({ name }) { if (!locks[name].signal.aborted) await once(locks[name].signal, 'abort'); },
+  unlock: ({ name }) => locks[name].release(),
+
+  'queue.push': async ({ queue, payload, idempotency_key, ...options }) =>
+    ({ id: await db.with({ idempotency_key }).queue(queue).push(payload, options) }),
+  async 'queue.claim'({ queue, claim_ms, max_attempts, try: trying }) {
+    const job = await db.queue(queue, { max_attempts }).claim(claim_ms, { wait_ms: trying ? 0 : undefined });
+    return job ? jobs[`${job.id}/${job.attempts}`] = job : { id: null };
+  },
+  'queue.ack': ({ id, attempts }) => jobs[`${id}/${attempts}`].ack(),
+  'queue.retry': ({ id, attempts, delay_ms }) => jobs[`${id}/${attempts}`].retry(delay_ms),
+  'queue.extend': ({ id, attempts, claim_ms }) => jobs[`${id}/${attempts}`].extend(claim_ms),
+
   query: ({ sql, params }) => db.query(sql, params),
   exec: ({ sql, params }) => db.exec(sql, params),
   exec_all: ({ statements }) => db.execAll(statements),
@@ -106,9 +143,14 @@ const calls = {
     const { value } = await loop.next();
     if (!value.keys) return { ...value.data, ...value };
     const keys = Object.fromEntries([...value.keys].map(([key, item]) => [key, item.value]));
-    return { offset: value.offset, size: value.keys.size, keys, changes: value.changes.length };
+    const ids = [...value.keys.values()].map(item => item.id);
+    return { offset: value.offset, size: value.keys.size, keys, ids, changes: value.changes.length };
   },
 };
+
+const plain = (_, value) => (
+  value instanceof Uint8Array ? Buffer.from(value).toString('hex') : typeof value === 'bigint' ? Number(value) : value
+);
 
 for await (const line of createInterface({ input: process.stdin })) {
   const { call, args } = JSON.parse(line);
@@ -119,6 +161,6 @@ for await (const line of createInterface({ input: process.stdin })) {
     if (!error.code) console.error(error);
     answer = { error: typeof error.code === 'string' ? error.code : error.name, message: error.message, operation: error.operation };
   }
-  console.log(JSON.stringify(answer, (_, value) => (value instanceof Uint8Array ? Buffer.from(value).toString('hex') : value)));
+  console.log(JSON.stringify(answer, plain));
 }
 process.exit(); // a stream may still be open

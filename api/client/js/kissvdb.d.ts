@@ -1,3 +1,13 @@
+/** Stands for the store's time in Unix ms, plus an offset, in `updateMatching`.
+ *  @type {(offset_ms?: number) => {$now: number}} */
+export function storeTime(offset_ms?: number | undefined): {
+    $now: number;
+};
+/** Protects a value in the `set` of `updateMatching`, so that a `$now` in it stays as it is.
+ *  @type {(value: any) => {$literal: any}} */
+export function literal(value: any): {
+    $literal: any;
+};
 /**
  * Splits the string in a field of a hit at the boundaries of its highlights. `field` has the form of the keys of
  * `highlights`. The result is empty if the document has no such string. The fragments are plain text, not HTML.
@@ -26,7 +36,8 @@ export function real(number: number): unknown;
  *   after a restart
  * @property {number} [offset] starts a separate session, whose reads reflect its own writes and at least this offset
  * @property {boolean} [learn] discover the other nodes and fail over to them; true by default
- * @property {(text: string) => any} [parse] parses JSON; by default `JSON.parse`, which rounds integers beyond 2^53
+ * @property {(text: string) => any} [parse] parses JSON; by default an integer beyond 2^53 is a BigInt if it is the
+ *   value of a key, and is rounded within other values
  */
 /**
  * @template [T=any]
@@ -34,7 +45,8 @@ export function real(number: number): unknown;
  */
 /**
  * @template [T=any]
- * @typedef {{id: string, doc: T, revision: number, expires_at_ms?: number}} Document
+ * @typedef {{id: string, doc: T, revision: number, expires_at_ms?: number}} Document the result of a write has no `doc`
+ *   if the token may not read it
  */
 /** @typedef {{key: string, revision: number, expires_at_ms: number | null}} Written */
 /** @typedef {{status: string, error?: {error: Code, message: string}}} Outcome of one write in a batch */
@@ -46,6 +58,22 @@ export function real(number: number): unknown;
  * @typedef {(old: T | undefined) => T | Promise<T>} Change computes the new value from the current one
  */
 /** @typedef {Record<string, any>} Filter such as `{city: 'Lima', age: {$gte: 18}}`; `undefined` in it is an error */
+/** @typedef {number | bigint} Integer a BigInt beyond 2^53 */
+/**
+ * @typedef {object} Update the changes of `updateMatching`; paths have dots
+ * @property {Record<string, any>} [set] values by path; wrap data of others in `literal`
+ * @property {string[]} [unset] paths to remove
+ * @property {Record<string, Integer>} [add] increments by path
+ * @property {string[]} [sort] the order in which documents are chosen; by id by default
+ * @property {number} [limit] how many are changed; 1 by default, at most 1,000
+ * @property {boolean} [upsert] with the filter `{$id: id}`: create the document if it is absent
+ */
+/** @typedef {{op: string} & Record<string, any>} Operation an element of `KissVDB.commit` */
+/**
+ * @typedef {object} Wait
+ * @property {number} [wait_ms] how long to wait; unlimited by default
+ * @property {AbortSignal} [signal] ends the wait, in place of the client's signal
+ */
 /** @typedef {number[] | Float32Array} Vector */
 /** @typedef {{id: string, vector?: Vector, meta?: any, ttl_ms?: number}} Point */
 /**
@@ -106,6 +134,7 @@ export function real(number: number): unknown;
  * @property {Filter} [filter] with `collection`: only matching documents, or vectors with matching metadata
  * @property {string[]} [tables] only SQL statements that changed one of these tables
  */
+/** @typedef {{sort?: string[], limit?: number}} Order selects the first documents of a collection in an order */
 /**
  * @typedef {object} Start
  * @property {number | 'now' | 'oldest'} [since] the offset after which the stream starts; 0 by default
@@ -123,7 +152,7 @@ export function real(number: number): unknown;
 /**
  * @typedef {object} View the state of the selected items at one offset
  * @property {number} offset
- * @property {Map<string, any>} keys keys and documents with `value` and `revision`, by key
+ * @property {Map<string, any>} keys keys and documents with `value` and `revision`, by key; in the Order, if any
  * @property {Map<string, any>} vectors with `vector` and `meta`, by `collection/id`
  * @property {Event} change the latest change; of type `caught_up` after a reload
  * @property {Event[]} changes all changes since the previous iteration; empty after a reload
@@ -135,6 +164,7 @@ export function real(number: number): unknown;
  * @property {boolean} [reads] the request is read-only although its method is not GET
  * @property {string} [accept]
  * @property {(text: string) => any} [parse] parses the response, unless the client has its own `parse`
+ * @property {(offset: number) => void} [onOffset] receives the offset of the successful response
  * @property {boolean} [tentative] the caller has a fallback, so `overloaded` is final
  * @property {number} [round] numbers the requests of one write from 0, so that each has its own idempotency key
  */
@@ -143,8 +173,8 @@ export function real(number: number): unknown;
  *   | 'not_enabled' | 'method_not_allowed' | 'request_timeout' | 'revision_mismatch' | 'already_exists'
  *   | 'payload_too_large' | 'unsupported_media_type' | 'unprocessable' | 'idempotency_mismatch' | 'idempotency_expired'
  *   | 'internal' | 'no_leader' | 'stale_read' | 'overloaded' | 'timeout' | 'insufficient_storage'
- *   | 'transaction_ended' | 'rows_mismatch'
- *   | 'unreachable' | 'unknown_outcome'} Code as described in docs/HTTP.md
+ *   | 'transaction_ended' | 'rows_mismatch' | 'out_of_range' | 'wrong_type' | 'rate_limited'
+ *   | 'unreachable' | 'unknown_outcome' | 'locked' | 'lock_lost' | 'claim_lost'} Code as described in docs/HTTP.md
  */
 /**
  * The error of a failed call. `code` is the node's error code, such as `not_found`, or one of these:
@@ -152,12 +182,13 @@ export function real(number: number): unknown;
  * - `unreachable`: no node responded.
  * - `unknown_outcome`: a write got no response and may have taken effect. If it had an `idempotency_key`, repeat it
  *   with the same key to learn the outcome. After any other error, a write has not taken effect.
+ * - `locked`, `lock_lost`, `claim_lost`: see `KissVDB.lock`, Lock and Job.
  */
 export class KissVDBError extends Error {
     /**
      * @param {{error: Code, message: string, retryable?: boolean, operation?: number, request_id?: string,
      *   sqlite_code?: string}} body
-     * @param {{status?: number, cause?: unknown, date?: number}} [details]
+     * @param {{status?: number, cause?: unknown, date?: number, retry_after_ms?: number}} [details]
      */
     constructor({ error, message, retryable, operation, request_id, sqlite_code }: {
         error: Code;
@@ -170,6 +201,7 @@ export class KissVDBError extends Error {
         status?: number | undefined;
         cause?: unknown;
         date?: number | undefined;
+        retry_after_ms?: number | undefined;
     } | undefined);
     code: Code;
     /** The HTTP status; undefined if there was no response. */
@@ -177,6 +209,8 @@ export class KissVDBError extends Error {
     /** The time of the response by the node's clock, in ms, truncated to seconds. */
     date: number | undefined;
     retryable: boolean;
+    /** With `rate_limited`: how long to wait before the next request. */
+    retry_after_ms: number | undefined;
     /** The index of the refused operation of a batch or transaction. */
     operation: number | undefined;
     /** The id of the request in the node's log. */
@@ -208,6 +242,20 @@ export class KissVDB {
     /** Stores a value, which can be anything that JSON can represent.
      *  @type {(key: string, value: any, options?: PutOptions) => Promise<Written>} */
     put(key: string, value: any, options?: PutOptions | undefined): Promise<Written>;
+    /**
+     * Atomically adds to a 64-bit integer, and returns the sum. An absent key counts as 0. The error is `out_of_range` if
+     * the sum would pass `min` or `max`, and `wrong_type` if the value is no integer. `ttl_ms` applies only if the key is
+     * created.
+     * @type {(key: string, by?: Integer, options?: {min?: Integer, max?: Integer, ttl_ms?: number}) => Promise<Item<Integer>>}
+     */
+    add(key: string, by?: Integer | undefined, options?: {
+        min?: Integer | undefined;
+        max?: Integer | undefined;
+        ttl_ms?: number | undefined;
+    } | undefined): Promise<Item<Integer>>;
+    /** Lets a key expire `ttl_ms` from now; its value and revision stay. If it does not exist, the error is `not_found`.
+     *  @type {(key: string, ttl_ms: number, options?: Condition) => Promise<Written>} */
+    touch(key: string, ttl_ms: number, options?: Condition | undefined): Promise<Written>;
     /** Removes a key, and returns whether it existed.
      *  @type {(key: string, options?: Condition) => Promise<boolean>} */
     delete(key: string, options?: Condition | undefined): Promise<boolean>;
@@ -235,9 +283,30 @@ export class KissVDB {
     /** Returns a collection of vectors.
      *  @param {string} name */
     vectors(name: string): Vectors;
+    /**
+     * Waits for a lock and acquires it. Waiters get it in the order of their arrival; after `wait_ms` the error is
+     * `locked`. The client renews the lock until its release. If the holder dies or is cut off, it passes on after `ttl_ms`.
+     *
+     *     const lock = await db.lock('report', 10_000);
+     *     try {
+     *       await work(lock.token, lock.signal);
+     *     } finally {
+     *       await lock.release();
+     *     }
+     * @type {(name: string, ttl_ms: number, options?: Wait) => Promise<Lock>}
+     */
+    lock(name: string, ttl_ms: number, options?: Wait | undefined): Promise<Lock>;
+    /**
+     * Returns a queue of jobs, which are the documents of the collection `name`. A job that has been claimed
+     * `max_attempts` times without an `ack` becomes a dead letter: it stays in the collection, with the field `failed_at`.
+     * @type {<T = any>(name: string, options?: {max_attempts?: number}) => Queue<T>}
+     */
+    queue<T_4 = any>(name: string, options?: {
+        max_attempts?: number | undefined;
+    } | undefined): Queue<T_4>;
     /** Runs a read-only SQL statement and returns its rows. Blobs are Uint8Arrays; integers beyond 2^53 are strings.
      *  @type {<T extends Record<string, any> = Record<string, any>>(sql: string, params?: Params) => Promise<T[]>} */
-    query<T_4 extends Record<string, any> = Record<string, any>>(sql: string, params?: Params | undefined): Promise<T_4[]>;
+    query<T_5 extends Record<string, any> = Record<string, any>>(sql: string, params?: Params | undefined): Promise<T_5[]>;
     /** Like `query`, but streams the rows. Their number is not limited, and all come from one snapshot.
      *  @type {(sql: string, params?: Params) => AsyncGenerator<Record<string, any>, void>} */
     rows(sql: string, params?: Params | undefined): AsyncGenerator<Record<string, any>, void>;
@@ -262,7 +331,7 @@ export class KissVDB {
      *     });
      * @type {<T>(work: (tx: Transaction) => T | Promise<T>, options?: TransactionOptions) => Promise<T>}
      */
-    transaction<T_5>(work: (tx: Transaction) => T_5 | Promise<T_5>, options?: TransactionOptions | undefined): Promise<T_5>;
+    transaction<T_6>(work: (tx: Transaction) => T_6 | Promise<T_6>, options?: TransactionOptions | undefined): Promise<T_6>;
     /** Begins an SQL transaction. The caller must commit it or roll it back.
      *  @type {(options?: TransactionOptions) => Promise<Transaction>} */
     begin(options?: TransactionOptions | undefined): Promise<Transaction>;
@@ -274,11 +343,9 @@ export class KissVDB {
      *       { op: 'doc.put', collection: 'orders', id: '17', doc: order },
      *       { op: 'sql.exec', sql: 'INSERT INTO audit VALUES (?)', params: ['17'] },
      *     ]);
-     * @type {(operations: ({op: string} & Record<string, any>)[]) => Promise<any[]>}
+     * @type {(operations: Operation[]) => Promise<any[]>}
      */
-    commit(operations: ({
-        op: string;
-    } & Record<string, any>)[]): Promise<any[]>;
+    commit(operations: Operation[]): Promise<any[]>;
     /** Returns the members and the leader, as seen by the node that responds. */
     cluster(): Promise<any>;
     /**
@@ -307,10 +374,10 @@ export class KissVDB {
      *
      * A transaction is applied as one change. The view fails over to another node and always equals the store at its
      * offset: if events were missed or the token's grants have changed, it is reloaded. The maps are valid only until the
-     * next iteration.
-     * @type {(selection?: Selection) => AsyncGenerator<View, void>}
+     * next iteration. With `sort` and `limit`, `keys` has the first documents of a collection, in that order.
+     * @type {(selection?: Selection & Order) => AsyncGenerator<View, void>}
      */
-    view(selection?: Selection | undefined): AsyncGenerator<View, void>;
+    view(selection?: (Selection & Order) | undefined): AsyncGenerator<View, void>;
     /** Returns a full backup, in the format that `kissvdb restore` reads.
      *  @returns {Promise<ReadableStream<Uint8Array>>} */
     backup(): Promise<ReadableStream<Uint8Array>>;
@@ -380,6 +447,14 @@ export class Documents<T = any> {
     /** Creates or replaces a document.
      *  @type {(id: string, doc: T, options?: PutOptions) => Promise<Document<T>>} */
     put(id: string, doc: T, options?: PutOptions | undefined): Promise<Document<T>>;
+    /** Creates a document under a new id. Later documents get higher ids.
+     *  @type {(doc: T, options?: {ttl_ms?: number}) => Promise<Document<T>>} */
+    insert(doc: T, options?: {
+        ttl_ms?: number | undefined;
+    } | undefined): Promise<Document<T>>;
+    /** Lets a document expire `ttl_ms` from now, as `KissVDB.touch` does for a key.
+     *  @type {(id: string, ttl_ms: number, options?: Condition) => Promise<Written>} */
+    touch(id: string, ttl_ms: number, options?: Condition | undefined): Promise<Written>;
     /** Applies a JSON merge patch: null removes a field, and nested objects are merged.
      *  @type {(id: string, patch: any, options?: Condition) => Promise<Document<T>>} */
     patch(id: string, patch: any, options?: Condition | undefined): Promise<Document<T>>;
@@ -405,6 +480,10 @@ export class Documents<T = any> {
     /** Returns the number of documents that match.
      *  @type {(filter?: Filter) => Promise<number>} */
     count(filter?: Filter | undefined): Promise<number>;
+    /** Atomically changes the first documents that match, and returns them as they become, with BigInts for integers
+     *  beyond 2^53. The filter and `set` may contain `storeTime()`.
+     *  @type {(filter: Filter, update: Update) => Promise<Document<T>[]>} */
+    updateMatching(filter: Filter, update: Update): Promise<Document<T>[]>;
     /** Deletes the documents that match, 10,000 per request, and returns their number. The filter must not be empty.
      *  @param {Filter} filter */
     deleteMatching(filter: Filter): Promise<number>;
@@ -486,6 +565,97 @@ export class Vectors {
     searchBatch(searches: Search[]): Promise<Hit[][]>;
     #private;
 }
+/** A lock that is held, from `KissVDB.lock`. Before that, it is a waiter's place in line. */
+export class Lock {
+    /** Use `KissVDB.lock`.
+     *  @type {(db: KissVDB, name: string, ttl_ms: number, deadline: number, signal?: AbortSignal) => Promise<Lock>} */
+    static acquire(db: KissVDB, name: string, ttl_ms: number, deadline: number, signal: AbortSignal | undefined): Promise<Lock>;
+    /**
+     * @param {KissVDB} db
+     * @param {{name: string, ttl_ms: number, document: Document, token: number, sent: number}} created
+     */
+    constructor(db: KissVDB, { name, ttl_ms, document, token, sent }: {
+        name: string;
+        ttl_ms: number;
+        document: Document;
+        token: number;
+        sent: number;
+    });
+    name: string;
+    /** The fencing token: every later holder has a higher one. */
+    token: number;
+    /** Aborts with the error `lock_lost` when another may hold the lock, and after its release. */
+    get signal(): AbortSignal;
+    /** Returns an operation for `KissVDB.commit`, which fails the transaction unless the lock is still held.
+     *  @returns {Operation} */
+    checkOperation(): Operation;
+    /** Passes the lock on. The error is `lock_lost` if it was lost before. If no node responds, it is left to expire.
+     *  @returns {Promise<void>} */
+    release(): Promise<void>;
+    #private;
+}
+/**
+ * A queue, from `KissVDB.queue`. Jobs are claimed in the order in which they are due.
+ * @template [T=any]
+ */
+export class Queue<T = any> {
+    /**
+     * @param {KissVDB} db
+     * @param {Options} options those of db
+     * @param {string} name
+     * @param {number} max_attempts
+     */
+    constructor(db: KissVDB, options: Options, name: string, max_attempts: number);
+    name: string;
+    /** Adds a job that is due after `delay_ms`, and returns its id. If the client has an idempotency key, that is the id.
+     *  @type {(payload: T, options?: {delay_ms?: number}) => Promise<string>} */
+    push(payload: T, options?: {
+        delay_ms?: number | undefined;
+    } | undefined): Promise<string>;
+    /** Returns an operation for `KissVDB.commit` that does what `push` does. `filter.$id` is the id of the job.
+     *  @type {(payload: T, options?: {delay_ms?: number}) => Operation} */
+    pushOperation(payload: T, options?: {
+        delay_ms?: number | undefined;
+    } | undefined): Operation;
+    /**
+     * Waits for a job, and hides it from other workers for `timeout_ms`. Unless it is settled by then, it is due again.
+     * The result is undefined if no job is due within `wait_ms`.
+     * @type {(timeout_ms: number, options?: Wait) => Promise<Job<T> | undefined>}
+     */
+    claim(timeout_ms: number, options?: Wait | undefined): Promise<Job<T> | undefined>;
+    #private;
+}
+/**
+ * A claimed job, which `ack` or `retry` settles. The error of its methods is `claim_lost` if it is settled already, or if
+ * another worker has claimed it since. They run in the order of the calls, even if the client's signal has aborted.
+ * @template [T=any]
+ */
+export class Job<T = any> {
+    /**
+     * @param {Documents} jobs
+     * @param {Document} document
+     * @param {boolean} last no attempt follows this one
+     */
+    constructor(jobs: Documents, document: Document, last: boolean);
+    id: string;
+    /** @type {T} */
+    payload: T;
+    /** @type {number} Including this one. */
+    attempts: number;
+    /** Removes the job, because it is done.
+     *  @returns {Promise<void>} */
+    ack(): Promise<void>;
+    /** Returns an operation for `KissVDB.commit` that does what `ack` does. It fails the transaction if the claim is lost.
+     *  @returns {Operation} */
+    ackOperation(): Operation;
+    /** Makes the job due again after `delay_ms`, or a dead letter after its last attempt.
+     *  @type {(delay_ms?: number) => Promise<void>} */
+    retry(delay_ms?: number | undefined): Promise<void>;
+    /** Keeps the claim for `timeout_ms` from now.
+     *  @type {(timeout_ms: number) => Promise<void>} */
+    extend(timeout_ms: number): Promise<void>;
+    #private;
+}
 export type Options = {
     /**
      * the API key or a token; a function is called for
@@ -529,7 +699,8 @@ export type Options = {
      */
     learn?: boolean | undefined;
     /**
-     * parses JSON; by default `JSON.parse`, which rounds integers beyond 2^53
+     * parses JSON; by default an integer beyond 2^53 is a BigInt if it is the
+     * value of a key, and is rounded within other values
      */
     parse?: ((text: string) => any) | undefined;
 };
@@ -539,6 +710,10 @@ export type Item<T = any> = {
     revision: number;
     expires_at_ms: number | null;
 };
+/**
+ * the result of a write has no `doc`
+ *   if the token may not read it
+ */
 export type Document<T = any> = {
     id: string;
     doc: T;
@@ -585,6 +760,55 @@ export type Change<T> = (old: T | undefined) => T | Promise<T>;
  * such as `{city: 'Lima', age: {$gte: 18}}`; `undefined` in it is an error
  */
 export type Filter = Record<string, any>;
+/**
+ * a BigInt beyond 2^53
+ */
+export type Integer = number | bigint;
+/**
+ * the changes of `updateMatching`; paths have dots
+ */
+export type Update = {
+    /**
+     * values by path; wrap data of others in `literal`
+     */
+    set?: Record<string, any> | undefined;
+    /**
+     * paths to remove
+     */
+    unset?: string[] | undefined;
+    /**
+     * increments by path
+     */
+    add?: Record<string, Integer> | undefined;
+    /**
+     * the order in which documents are chosen; by id by default
+     */
+    sort?: string[] | undefined;
+    /**
+     * how many are changed; 1 by default, at most 1,000
+     */
+    limit?: number | undefined;
+    /**
+     * with the filter `{$id: id}`: create the document if it is absent
+     */
+    upsert?: boolean | undefined;
+};
+/**
+ * an element of `KissVDB.commit`
+ */
+export type Operation = {
+    op: string;
+} & Record<string, any>;
+export type Wait = {
+    /**
+     * how long to wait; unlimited by default
+     */
+    wait_ms?: number | undefined;
+    /**
+     * ends the wait, in place of the client's signal
+     */
+    signal?: AbortSignal | undefined;
+};
 export type Vector = number[] | Float32Array;
 export type Point = {
     id: string;
@@ -750,6 +974,13 @@ export type Selection = {
      */
     tables?: string[] | undefined;
 };
+/**
+ * selects the first documents of a collection in an order
+ */
+export type Order = {
+    sort?: string[];
+    limit?: number;
+};
 export type Start = {
     /**
      * the offset after which the stream starts; 0 by default
@@ -789,7 +1020,7 @@ export type Event = {
 export type View = {
     offset: number;
     /**
-     * keys and documents with `value` and `revision`, by key
+     * keys and documents with `value` and `revision`, by key; in the Order, if any
      */
     keys: Map<string, any>;
     /**
@@ -818,6 +1049,10 @@ export type Call = {
      */
     parse?: ((text: string) => any) | undefined;
     /**
+     * receives the offset of the successful response
+     */
+    onOffset?: ((offset: number) => void) | undefined;
+    /**
      * the caller has a fallback, so `overloaded` is final
      */
     tentative?: boolean | undefined;
@@ -829,7 +1064,7 @@ export type Call = {
 /**
  * as described in docs/HTTP.md
  */
-export type Code = 'invalid_argument' | 'dim_mismatch' | 'sqlite_error' | 'unauthorized' | 'forbidden' | 'not_found' | 'not_enabled' | 'method_not_allowed' | 'request_timeout' | 'revision_mismatch' | 'already_exists' | 'payload_too_large' | 'unsupported_media_type' | 'unprocessable' | 'idempotency_mismatch' | 'idempotency_expired' | 'internal' | 'no_leader' | 'stale_read' | 'overloaded' | 'timeout' | 'insufficient_storage' | 'transaction_ended' | 'rows_mismatch' | 'unreachable' | 'unknown_outcome';
+export type Code = 'invalid_argument' | 'dim_mismatch' | 'sqlite_error' | 'unauthorized' | 'forbidden' | 'not_found' | 'not_enabled' | 'method_not_allowed' | 'request_timeout' | 'revision_mismatch' | 'already_exists' | 'payload_too_large' | 'unsupported_media_type' | 'unprocessable' | 'idempotency_mismatch' | 'idempotency_expired' | 'internal' | 'no_leader' | 'stale_read' | 'overloaded' | 'timeout' | 'insufficient_storage' | 'transaction_ended' | 'rows_mismatch' | 'out_of_range' | 'wrong_type' | 'rate_limited' | 'unreachable' | 'unknown_outcome' | 'locked' | 'lock_lost' | 'claim_lost';
 export type Node = {
     url: string;
     /**

@@ -34,21 +34,41 @@ const DISK_FULL_ATTEMPTS = 4;
 const MAX_PAGE = 1_000;
 /** How long a rollback is retried. If it fails, the timeout of the transaction has the same effect. */
 const ROLLBACK_RETRY = 5_000;
+/** The longest delay that `setTimeout` accepts. */
+const MAX_TIMER = 2 ** 31 - 1;
+/** The longest pause between two attempts, unless a node asks for a longer one. */
+const MAX_BACKOFF = 1_000;
+/** The collection of the holders and waiters of locks. docs/RECIPES.md describes the layouts of locks and queues. */
+const LOCKS = 'locks';
+const MIN_LOCK_TTL = 100;
+/** The share of a TTL that is certain, since the store's clock may run 10 % fast. */
+const TRUSTED_TTL = 0.9;
+/** The first pause after a claim that has found nothing, although the view of the queue has a job that is due. */
+const MIN_RECHECK = 20;
 
 /** Valid option names, for the objects whose members the nodes do not check. */
 const OPTIONS = {
   client: ['key', 'retry_ms', 'wait_for_nodes', 'page_size', 'signal', 'consistency', 'idempotency_key', 'offset', 'learn',
     'parse'],
   put: ['ttl_ms', 'keep_ttl', 'if_revision'],
+  add: ['min', 'max', 'ttl_ms'],
+  wait: ['wait_ms', 'signal'],
   item: ['key', 'value', 'ttl_ms', 'keep_ttl', 'if_revision', 'revision', 'expires_at_ms'],
   point: ['id', 'vector', 'vector_b64', 'meta', 'ttl_ms', 'expires_at_ms'],
   search: ['vector', 'vector_b64', 'text', 'k', 'filter', 'filters', 'include_meta', 'exact', 'ef', 'min_score',
     'group_by', 'group_limit', 'include_vector', 'language', 'in'],
-  view: ['types', 'key_prefix', 'prefix', 'collection', 'filter', 'filters', 'tables'],
+  view: ['types', 'key_prefix', 'prefix', 'collection', 'filter', 'filters', 'tables', 'sort', 'limit'],
   /** Members of a transaction's operation, in addition to `item` and `point`. */
   operation: ['op', 'collection', 'doc', 'patch', 'filter', 'filters', 'sql', 'params', 'expect_rows', 'rows',
     'big_integers'],
-  vectorUpdate: ['op', 'collection', 'id', 'vector', 'vector_b64', 'meta', 'meta_patch'],
+  /** @type {Record<string, string[]>} All members of the operations that have others. */
+  operations: {
+    'vector.update': ['op', 'collection', 'id', 'vector', 'vector_b64', 'meta', 'meta_patch'],
+    'state.add': ['op', 'key', 'by', 'min', 'max', 'ttl_ms'],
+    'state.touch': ['op', 'key', 'ttl_ms', 'if_revision'],
+    'doc.insert': ['op', 'collection', 'doc', 'ttl_ms'],
+    'doc.update': ['op', 'collection', 'filter', 'sort', 'limit', 'set', 'unset', 'add', 'upsert'],
+  },
   statement: ['sql', 'params', 'expect_rows'],
 };
 
@@ -68,7 +88,8 @@ const OPTIONS = {
  *   after a restart
  * @property {number} [offset] starts a separate session, whose reads reflect its own writes and at least this offset
  * @property {boolean} [learn] discover the other nodes and fail over to them; true by default
- * @property {(text: string) => any} [parse] parses JSON; by default `JSON.parse`, which rounds integers beyond 2^53
+ * @property {(text: string) => any} [parse] parses JSON; by default an integer beyond 2^53 is a BigInt if it is the
+ *   value of a key, and is rounded within other values
  */
 
 /**
@@ -78,7 +99,8 @@ const OPTIONS = {
 
 /**
  * @template [T=any]
- * @typedef {{id: string, doc: T, revision: number, expires_at_ms?: number}} Document
+ * @typedef {{id: string, doc: T, revision: number, expires_at_ms?: number}} Document the result of a write has no `doc`
+ *   if the token may not read it
  */
 
 /** @typedef {{key: string, revision: number, expires_at_ms: number | null}} Written */
@@ -92,6 +114,26 @@ const OPTIONS = {
  */
 
 /** @typedef {Record<string, any>} Filter such as `{city: 'Lima', age: {$gte: 18}}`; `undefined` in it is an error */
+/** @typedef {number | bigint} Integer a BigInt beyond 2^53 */
+
+/**
+ * @typedef {object} Update the changes of `updateMatching`; paths have dots
+ * @property {Record<string, any>} [set] values by path; wrap data of others in `literal`
+ * @property {string[]} [unset] paths to remove
+ * @property {Record<string, Integer>} [add] increments by path
+ * @property {string[]} [sort] the order in which documents are chosen; by id by default
+ * @property {number} [limit] how many are changed; 1 by default, at most 1,000
+ * @property {boolean} [upsert] with the filter `{$id: id}`: create the document if it is absent
+ */
+
+/** @typedef {{op: string} & Record<string, any>} Operation an element of `KissVDB.commit` */
+
+/**
+ * @typedef {object} Wait
+ * @property {number} [wait_ms] how long to wait; unlimited by default
+ * @property {AbortSignal} [signal] ends the wait, in place of the client's signal
+ */
+
 /** @typedef {number[] | Float32Array} Vector */
 /** @typedef {{id: string, vector?: Vector, meta?: any, ttl_ms?: number}} Point */
 /**
@@ -161,6 +203,8 @@ const OPTIONS = {
  * @property {string[]} [tables] only SQL statements that changed one of these tables
  */
 
+/** @typedef {{sort?: string[], limit?: number}} Order selects the first documents of a collection in an order */
+
 /**
  * @typedef {object} Start
  * @property {number | 'now' | 'oldest'} [since] the offset after which the stream starts; 0 by default
@@ -180,7 +224,7 @@ const OPTIONS = {
 /**
  * @typedef {object} View the state of the selected items at one offset
  * @property {number} offset
- * @property {Map<string, any>} keys keys and documents with `value` and `revision`, by key
+ * @property {Map<string, any>} keys keys and documents with `value` and `revision`, by key; in the Order, if any
  * @property {Map<string, any>} vectors with `vector` and `meta`, by `collection/id`
  * @property {Event} change the latest change; of type `caught_up` after a reload
  * @property {Event[]} changes all changes since the previous iteration; empty after a reload
@@ -193,6 +237,7 @@ const OPTIONS = {
  * @property {boolean} [reads] the request is read-only although its method is not GET
  * @property {string} [accept]
  * @property {(text: string) => any} [parse] parses the response, unless the client has its own `parse`
+ * @property {(offset: number) => void} [onOffset] receives the offset of the successful response
  * @property {boolean} [tentative] the caller has a fallback, so `overloaded` is final
  * @property {number} [round] numbers the requests of one write from 0, so that each has its own idempotency key
  */
@@ -202,8 +247,8 @@ const OPTIONS = {
  *   | 'not_enabled' | 'method_not_allowed' | 'request_timeout' | 'revision_mismatch' | 'already_exists'
  *   | 'payload_too_large' | 'unsupported_media_type' | 'unprocessable' | 'idempotency_mismatch' | 'idempotency_expired'
  *   | 'internal' | 'no_leader' | 'stale_read' | 'overloaded' | 'timeout' | 'insufficient_storage'
- *   | 'transaction_ended' | 'rows_mismatch'
- *   | 'unreachable' | 'unknown_outcome'} Code as described in docs/HTTP.md
+ *   | 'transaction_ended' | 'rows_mismatch' | 'out_of_range' | 'wrong_type' | 'rate_limited'
+ *   | 'unreachable' | 'unknown_outcome' | 'locked' | 'lock_lost' | 'claim_lost'} Code as described in docs/HTTP.md
  */
 
 /**
@@ -212,12 +257,13 @@ const OPTIONS = {
  * - `unreachable`: no node responded.
  * - `unknown_outcome`: a write got no response and may have taken effect. If it had an `idempotency_key`, repeat it
  *   with the same key to learn the outcome. After any other error, a write has not taken effect.
+ * - `locked`, `lock_lost`, `claim_lost`: see `KissVDB.lock`, Lock and Job.
  */
 export class KissVDBError extends Error {
   /**
    * @param {{error: Code, message: string, retryable?: boolean, operation?: number, request_id?: string,
    *   sqlite_code?: string}} body
-   * @param {{status?: number, cause?: unknown, date?: number}} [details]
+   * @param {{status?: number, cause?: unknown, date?: number, retry_after_ms?: number}} [details]
    */
   constructor({ error, message, retryable = false, operation, request_id, sqlite_code }, details = {}) {
     super(message, { cause: details.cause });
@@ -228,6 +274,8 @@ export class KissVDBError extends Error {
     /** The time of the response by the node's clock, in ms, truncated to seconds. */
     this.date = details.date;
     this.retryable = retryable;
+    /** With `rate_limited`: how long to wait before the next request. */
+    this.retry_after_ms = details.retry_after_ms;
     /** The index of the refused operation of a batch or transaction. */
     this.operation = operation;
     /** The id of the request in the node's log. */
@@ -271,7 +319,7 @@ export class KissVDB {
   /** The highest offset that this client has seen. Pass it as the `offset` option to continue the session elsewhere. */
   get offset() { return this.#session.offset; }
 
-  get #parse() { return this.#options.parse ?? JSON.parse; }
+  get #parse() { return this.#options.parse ?? parseCounters; }
 
   get page_size() { return this.#options.page_size; }
 
@@ -283,6 +331,24 @@ export class KissVDB {
    *  @type {(key: string, value: any, options?: PutOptions) => Promise<Written>} */
   async put(key, value, options = {}) {
     return this.call('PUT', path`/v1/state/${key}`, { body: { ...checkOptions(options, OPTIONS.put), value } });
+  }
+
+  /**
+   * Atomically adds to a 64-bit integer, and returns the sum. An absent key counts as 0. The error is `out_of_range` if
+   * the sum would pass `min` or `max`, and `wrong_type` if the value is no integer. `ttl_ms` applies only if the key is
+   * created.
+   * @type {(key: string, by?: Integer, options?: {min?: Integer, max?: Integer, ttl_ms?: number}) => Promise<Item<Integer>>}
+   */
+  async add(key, by = 1, options = {}) {
+    const body = checkValues({ ...checkOptions(options, OPTIONS.add), by });
+    return this.call('POST', path`/v1/state/${key}/add`, { body, parse: parseIntegers });
+  }
+
+  /** Lets a key expire `ttl_ms` from now; its value and revision stay. If it does not exist, the error is `not_found`.
+   *  @type {(key: string, ttl_ms: number, options?: Condition) => Promise<Written>} */
+  async touch(key, ttl_ms, options = {}) {
+    const body = checkValues({ ...checkOptions(options, ['if_revision']), ttl_ms });
+    return this.call('POST', path`/v1/state/${key}/touch`, { body });
   }
 
   /** Removes a key, and returns whether it existed.
@@ -332,6 +398,37 @@ export class KissVDB {
   /** Returns a collection of vectors.
    *  @param {string} name */
   vectors(name) { return new Vectors(this, name); }
+
+  /**
+   * Waits for a lock and acquires it. Waiters get it in the order of their arrival; after `wait_ms` the error is
+   * `locked`. The client renews the lock until its release. If the holder dies or is cut off, it passes on after `ttl_ms`.
+   *
+   *     const lock = await db.lock('report', 10_000);
+   *     try {
+   *       await work(lock.token, lock.signal);
+   *     } finally {
+   *       await lock.release();
+   *     }
+   * @type {(name: string, ttl_ms: number, options?: Wait) => Promise<Lock>}
+   */
+  async lock(name, ttl_ms, options = {}) {
+    const { signal, deadline } = waitOptions(options, this.#options);
+    if (typeof name !== 'string' || !name) throw invalid('the name of a lock is a non-empty string');
+    checkDuration('ttl_ms', ttl_ms, MIN_LOCK_TTL);
+    const db = this.with({ signal: undefined, consistency: undefined, parse: undefined });
+    return Lock.acquire(db, name, ttl_ms, deadline, signal);
+  }
+
+  /**
+   * Returns a queue of jobs, which are the documents of the collection `name`. A job that has been claimed
+   * `max_attempts` times without an `ack` becomes a dead letter: it stays in the collection, with the field `failed_at`.
+   * @type {<T = any>(name: string, options?: {max_attempts?: number}) => Queue<T>}
+   */
+  queue(name, options = {}) {
+    const { max_attempts = Infinity } = checkOptions(options, ['max_attempts']);
+    if (!(max_attempts >= 1)) throw invalid('max_attempts is at least 1');
+    return new Queue(this, this.#options, name, max_attempts);
+  }
 
   /** Runs a read-only SQL statement and returns its rows. Blobs are Uint8Arrays; integers beyond 2^53 are strings.
    *  @type {<T extends Record<string, any> = Record<string, any>>(sql: string, params?: Params) => Promise<T[]>} */
@@ -393,15 +490,16 @@ export class KissVDB {
    *       { op: 'doc.put', collection: 'orders', id: '17', doc: order },
    *       { op: 'sql.exec', sql: 'INSERT INTO audit VALUES (?)', params: ['17'] },
    *     ]);
-   * @type {(operations: ({op: string} & Record<string, any>)[]) => Promise<any[]>}
+   * @type {(operations: Operation[]) => Promise<any[]>}
    */
   async commit(operations) {
     const names = [...OPTIONS.operation, ...OPTIONS.item, ...OPTIONS.point];
-    operations.forEach(operation => checkOptions(operation, operation.op === 'vector.update' ? OPTIONS.vectorUpdate : names));
+    operations.forEach(operation => checkOptions(operation, OPTIONS.operations[operation.op] ?? names));
     const exact = operations.map(operation => operation.op === 'sql.exec' && !operation.rows);
     const body = { operations: operations.map((operation, i) => (exact[i] ? { ...EXACT, ...operation } : operation)) };
     if (expectsRows(operations)) Object.assign(body, { rows: 'objects' });
-    const { results } = await this.call('POST', '/v1/tx', { body });
+    const counts = operations.some(({ op }) => op === 'state.add' || op === 'doc.update');
+    const { results } = await this.call('POST', '/v1/tx', { body, parse: counts ? parseIntegers : undefined });
     // Nodes of version 0.2 return objects here, and no `columns`.
     return results.map((/** @type {any} */ result, /** @type {number} */ i) => (
       exact[i] && result.columns ? decodeRows(result) : result
@@ -462,7 +560,7 @@ export class KissVDB {
             at = undefined;
           } else if (id || position) {
             at = offset;
-          } else if (!loading || !change) {
+          } else if (!snapshot || !change) {
             continue; // hello, or a control frame of a newer server
           }
           txEnd = payload.tx?.[1] ?? txEnd;
@@ -488,14 +586,15 @@ export class KissVDB {
    *
    * A transaction is applied as one change. The view fails over to another node and always equals the store at its
    * offset: if events were missed or the token's grants have changed, it is reloaded. The maps are valid only until the
-   * next iteration.
-   * @type {(selection?: Selection) => AsyncGenerator<View, void>}
+   * next iteration. With `sort` and `limit`, `keys` has the first documents of a collection, in that order.
+   * @type {(selection?: Selection & Order) => AsyncGenerator<View, void>}
    */
   async *view(selection = {}) {
     /** @type {View | undefined} */ let view;
-    /** @type {Event[]} The events of a transaction that is not yet complete. */
+    /** @type {Event[]} The events of a transaction or group that is not yet complete. */
     let pending = [];
     let loading = false;
+    const ordered = selection.sort !== undefined || selection.limit !== undefined;
     for await (const event of this.stream({ ...checkOptions(selection, OPTIONS.view), snapshot: true, progress: true })) {
       const position = event.type === 'caught_up' || event.type === 'progress';
       if (event.type === 'snapshot' || !view) {
@@ -505,6 +604,9 @@ export class KissVDB {
         apply(view, event);
         loading = !position;
         if (position) yield Object.assign(view, { change: event });
+      } else if (ordered) {
+        if (!position) pending.push(event);
+        else if (pending.length) yield commitGroup(view, pending.splice(0), event.offset);
       } else {
         if (!position) {
           yield* commit(view, pending, event.offset - 1); // the last event of a transaction may not be selected
@@ -522,8 +624,11 @@ export class KissVDB {
   /** Sends a request to any route that responds with JSON, and returns the parsed response.
    *  @type {(method: string, path: string, call?: Call) => Promise<any>} */
   call(method, path, call = {}) {
-    const parse = this.#options.parse ?? call.parse ?? JSON.parse;
-    return this.#send(method, path, call, async response => parse(await response.text()));
+    const parse = this.#options.parse ?? call.parse ?? parseCounters;
+    return this.#send(method, path, call, async response => {
+      call.onOffset?.(Number(response.headers.get('Kiss-Offset')));
+      return parse(await response.text());
+    });
   }
 
   /** Like `call`, for routes that respond with JSON lines. An error after the first line is not retried.
@@ -601,7 +706,8 @@ export class KissVDB {
     this.#session.offset = Math.max(this.#session.offset, Number(headers.get('Kiss-Offset')));
     const date = Date.parse(headers.get('Date') ?? '') || Date.now();
     this.#nodes.skew = date - Date.now();
-    if (!response.ok) throw new KissVDBError(await response.json(), { status, date });
+    const retry_after_ms = status === 429 ? 1_000 * Number(headers.get('Retry-After')) : undefined;
+    if (!response.ok) throw new KissVDBError(await response.json(), { status, date, retry_after_ms });
     if (this.#options.learn !== false && this.#nodes.refreshDue()) {
       const background = this.with({ retry_ms: 0, signal: undefined });
       background.cluster().then(view => this.#nodes.update(view), () => {}); // a token may not allow it
@@ -629,7 +735,8 @@ export class KissVDB {
       unknown ||= writes && !NOT_CONNECTED.includes(reason) && ['unreachable', 'timeout', 'internal'].includes(error.code);
       const failedOver = ['unreachable', 'no_leader', 'stale_read'].includes(error.code)
         && await this.#nodes.failOver(node);
-      const backoff = failedOver && attempts === 1 ? 0 : Math.min(10 * 2 ** attempts, 1_000) * (0.5 + Math.random());
+      const usual = failedOver && attempts === 1 ? 0 : Math.min(10 * 2 ** attempts, MAX_BACKOFF) * (0.5 + Math.random());
+      const backoff = error.retry_after_ms ? error.retry_after_ms * (1 + Math.random() / 4) : usual;
       const full = error.code === 'insufficient_storage' && attempts === DISK_FULL_ATTEMPTS;
       const neverReached = !wait_for_nodes && this.#nodes.unreachable(failed.add(node))
         && (attempts >= MIN_CONTACT_ATTEMPTS || reason === 'UND_ERR_CONNECT_TIMEOUT');
@@ -846,6 +953,16 @@ export class Documents {
     return this.db.call('PUT', path`/v1/doc/${this.name}/${id}`, { query: options, body: doc });
   }
 
+  /** Creates a document under a new id. Later documents get higher ids.
+   *  @type {(doc: T, options?: {ttl_ms?: number}) => Promise<Document<T>>} */
+  async insert(doc, options = {}) {
+    return this.db.call('POST', path`/v1/doc/${this.name}`, { query: checkOptions(options, ['ttl_ms']), body: doc });
+  }
+
+  /** Lets a document expire `ttl_ms` from now, as `KissVDB.touch` does for a key.
+   *  @type {(id: string, ttl_ms: number, options?: Condition) => Promise<Written>} */
+  touch(id, ttl_ms, options = {}) { return this.db.touch(`doc:${this.name}:${id}`, ttl_ms, options); }
+
   /** Applies a JSON merge patch: null removes a field, and nested objects are merged.
    *  @type {(id: string, patch: any, options?: Condition) => Promise<Document<T>>} */
   patch(id, patch, options = {}) {
@@ -902,6 +1019,14 @@ export class Documents {
     return (await this.db.call('POST', path`/v1/doc/${this.name}/find`, { body, reads: true })).count;
   }
 
+  /** Atomically changes the first documents that match, and returns them as they become, with BigInts for integers
+   *  beyond 2^53. The filter and `set` may contain `storeTime()`.
+   *  @type {(filter: Filter, update: Update) => Promise<Document<T>[]>} */
+  async updateMatching(filter, update) {
+    const body = checkValues({ ...update, filter });
+    return (await this.db.call('POST', path`/v1/doc/${this.name}/update`, { body, parse: parseIntegers })).documents;
+  }
+
   /** Deletes the documents that match, 10,000 per request, and returns their number. The filter must not be empty.
    *  @param {Filter} filter */
   deleteMatching(filter) { return deleteMatching(this.db, path`/v1/doc/${this.name}/delete`, filter); }
@@ -910,6 +1035,14 @@ export class Documents {
    *  @returns {Promise<number>} */
   async drop() { return (await this.db.call('DELETE', path`/v1/doc/${this.name}`)).deleted; }
 }
+
+/** Stands for the store's time in Unix ms, plus an offset, in `updateMatching`.
+ *  @type {(offset_ms?: number) => {$now: number}} */
+export function storeTime(offset_ms = 0) { return { $now: offset_ms }; }
+
+/** Protects a value in the `set` of `updateMatching`, so that a `$now` in it stays as it is.
+ *  @type {(value: any) => {$literal: any}} */
+export function literal(value) { return { $literal: value }; }
 
 /**
  * Splits the string in a field of a hit at the boundaries of its highlights. `field` has the form of the keys of
@@ -1019,10 +1152,381 @@ export class Vectors {
   }
 }
 
+/** A lock that is held, from `KissVDB.lock`. Before that, it is a waiter's place in line. */
+export class Lock {
+  /** @type {KissVDB} */ #db;
+  /** @type {Document} */ #document;
+  /** @type {number} */ #ttl;
+  /** @type {number} When the last successful write was sent, by `performance.now`. */
+  #renewed;
+  /** @type {KissVDBError | undefined} Why a renewal was refused, if that of a new lock would be too. */
+  #refusal;
+  /** @type {Promise<void> | undefined} */ #released;
+  #ended = new AbortController();
+
+  /**
+   * @param {KissVDB} db
+   * @param {{name: string, ttl_ms: number, document: Document, token: number, sent: number}} created
+   */
+  constructor(db, { name, ttl_ms, document, token, sent }) {
+    [this.#db, this.#document, this.#ttl, this.#renewed] = [db, document, ttl_ms, sent];
+    this.name = name;
+    /** The fencing token: every later holder has a higher one. */
+    this.token = token;
+    this.#renew().catch(() => {}); // it ends by an abort
+    this.#expire().catch(() => {});
+  }
+
+  /** Use `KissVDB.lock`.
+   *  @type {(db: KissVDB, name: string, ttl_ms: number, deadline: number, signal?: AbortSignal) => Promise<Lock>} */
+  static async acquire(db, name, ttl_ms, deadline, signal) {
+    const join = async () => {
+      let token = 0;
+      const sent = performance.now(), body = { name, owner: globalThis.location?.host ?? 'node' };
+      const call = { query: { ttl_ms }, body, onOffset: (/** @type {number} */ offset) => { token = offset; } };
+      return new Lock(db, { name, ttl_ms, document: await db.call('POST', `/v1/doc/${LOCKS}`, call), token, sent });
+    };
+    do {
+      const lock = await shielded(join, lock => lock.release(), signal);
+      let held = false;
+      try {
+        if (!lock.#document.doc) throw new KissVDBError({ error: 'forbidden', message: `the token may not read doc/${LOCKS}` });
+        held = await lock.#waitFirst(deadline, signal);
+        if (held) return lock;
+        if (lock.#refusal) throw lock.#refusal;
+      } finally {
+        if (!held) await lock.release().catch(() => {});
+      }
+    } while (performance.now() < deadline);
+    throw new KissVDBError({ error: 'locked', message: `the lock ${JSON.stringify(name)} was not free in time` });
+  }
+
+  /** Aborts with the error `lock_lost` when another may hold the lock, and after its release. */
+  get signal() {
+    if (this.#remaining <= 0) this.#end('was not renewed in time'); // timers may be late
+    return this.#ended.signal;
+  }
+
+  /** Returns an operation for `KissVDB.commit`, which fails the transaction unless the lock is still held.
+   *  @returns {Operation} */
+  checkOperation() { return { op: 'state.check', key: this.#key, if_revision: this.#document.revision }; }
+
+  /** Passes the lock on. The error is `lock_lost` if it was lost before. If no node responds, it is left to expire.
+   *  @returns {Promise<void>} */
+  release() { return this.#released ??= this.#release(); }
+
+  async #release() {
+    const { reason } = this.signal;
+    this.#end('is released');
+    const locks = this.#db.with({ retry_ms: Math.min(this.#ttl, ROLLBACK_RETRY) }).documents(LOCKS);
+    const deleted = await locks.delete(this.#document.id).catch(() => true);
+    if (reason || !deleted) throw reason ?? this.#lost('was removed');
+  }
+
+  get #key() { return `doc:${LOCKS}:${this.#document.id}`; }
+
+  /** How long the document is certain to exist. */
+  get #remaining() { return this.#renewed + TRUSTED_TTL * this.#ttl - performance.now(); }
+
+  /** @param {string} how */
+  #lost(how) {
+    return new KissVDBError({ error: 'lock_lost', message: `the lock ${JSON.stringify(this.name)} ${how}` }, { cause: this.#refusal });
+  }
+
+  /** @param {string} how */
+  #end(how) { this.#ended.abort(this.#lost(how)); }
+
+  async #expire() {
+    while (!this.signal.aborted) await sleep(this.#remaining, this.signal);
+  }
+
+  async #renew() {
+    for (let sent = this.#renewed; !this.signal.aborted;) {
+      await sleep(sent + this.#ttl / 3 - performance.now(), this.signal);
+      sent = performance.now();
+      try {
+        await this.#db.with({ signal: this.signal, retry_ms: this.#remaining }).touch(this.#key, this.#ttl);
+        this.#renewed = sent;
+      } catch (/** @type {any} */ error) {
+        if (error.code === 'not_found') this.#end('was removed');
+        if (['unauthorized', 'forbidden', 'invalid_argument'].includes(error.code)) this.#refusal = error;
+      }
+    }
+  }
+
+  /** Waits until no document of the lock is older. False = this one is lost, or the deadline has passed.
+   *  @type {(deadline: number, signal?: AbortSignal) => Promise<boolean>} */
+  async #waitFirst(deadline, signal) {
+    const filter = { name: this.name };
+    const { value: oldest } = await this.#db.with({ signal }).documents(LOCKS).find(filter, { limit: 1 }).next();
+    if (oldest?.id === this.#document.id) return !this.signal.aborted;
+    const wait = until(deadline, signal, this.signal);
+    try {
+      wait.signal.throwIfAborted();
+      for await (const { keys } of this.#db.with({ signal: wait.signal }).view({ collection: LOCKS, filter })) {
+        if (!keys.has(this.#key)) break;
+        if ([...keys.keys()].every(key => key >= this.#key)) return !this.signal.aborted;
+      }
+    } catch (error) {
+      if (!wait.signal.aborted || signal?.aborted) throw error;
+    } finally {
+      wait.abort();
+    }
+    return false;
+  }
+}
+
+/**
+ * A queue, from `KissVDB.queue`. Jobs are claimed in the order in which they are due.
+ * @template [T=any]
+ */
+export class Queue {
+  /** @type {KissVDB} */ #db;
+  /** @type {Options} */ #options;
+  /** @type {number} */ #maxAttempts;
+  /** @type {Waiters} */ #waiters;
+
+  /**
+   * @param {KissVDB} db
+   * @param {Options} options those of db
+   * @param {string} name
+   * @param {number} max_attempts
+   */
+  constructor(db, options, name, max_attempts) {
+    [this.#db, this.#options, this.#maxAttempts, this.#waiters] = [db, options, max_attempts, new Waiters(db, name)];
+    this.name = name;
+  }
+
+  /** Adds a job that is due after `delay_ms`, and returns its id. If the client has an idempotency key, that is the id.
+   *  @type {(payload: T, options?: {delay_ms?: number}) => Promise<string>} */
+  async push(payload, options = {}) {
+    const { filter, update } = newJob(this.#options.idempotency_key ?? newJobID(), payload, options);
+    await this.#db.documents(this.name).updateMatching(filter, update);
+    return filter.$id;
+  }
+
+  /** Returns an operation for `KissVDB.commit` that does what `push` does. `filter.$id` is the id of the job.
+   *  @type {(payload: T, options?: {delay_ms?: number}) => Operation} */
+  pushOperation(payload, options = {}) {
+    const { filter, update } = newJob(newJobID(), payload, options);
+    return { op: 'doc.update', collection: this.name, filter, ...update };
+  }
+
+  /**
+   * Waits for a job, and hides it from other workers for `timeout_ms`. Unless it is settled by then, it is due again.
+   * The result is undefined if no job is due within `wait_ms`.
+   * @type {(timeout_ms: number, options?: Wait) => Promise<Job<T> | undefined>}
+   */
+  async claim(timeout_ms, options = {}) {
+    const { signal, deadline } = waitOptions(options, this.#options);
+    checkDuration('timeout_ms', timeout_ms, 1);
+    const jobs = this.#db.with({ signal: undefined }).documents(this.name);
+    const giveBack = async (/** @type {Document | undefined} */ job) => (
+      job && jobs.updateMatching(claimed(job), { set: { due: storeTime() }, add: { attempts: -1 } })
+    );
+    const claim = async () => {
+      const job = await shielded(() => this.#claimDue(jobs, timeout_ms), giveBack, signal);
+      return job && new Job(jobs, job, job.doc.attempts >= this.#maxAttempts);
+    };
+    return await claim() ?? this.#waiters.wait(claim, deadline, signal);
+  }
+
+  /** Claims the first job that is due and has attempts left.
+   *  @type {(jobs: Documents, timeout_ms: number) => Promise<Document | undefined>} */
+  async #claimDue(jobs, timeout_ms) {
+    const claim = { sort: ['due'], set: { due: storeTime(timeout_ms) }, add: { attempts: 1 } };
+    for (;;) {
+      const [job] = await jobs.updateMatching({ due: { $lte: storeTime() } }, claim);
+      if (!job || job.doc.attempts <= this.#maxAttempts) return job;
+      await jobs.updateMatching(claimed(job), { ...DEAD_LETTER, add: { attempts: -1 } });
+    }
+  }
+}
+
+/**
+ * A claimed job, which `ack` or `retry` settles. The error of its methods is `claim_lost` if it is settled already, or if
+ * another worker has claimed it since. They run in the order of the calls, even if the client's signal has aborted.
+ * @template [T=any]
+ */
+export class Job {
+  /** @type {Documents} */ #jobs;
+  /** @type {Document} */ #document;
+  /** @type {boolean} */ #last;
+  /** @type {Promise<unknown>} Resolves when all calls so far have completed. */
+  #idle = Promise.resolve();
+  #settled = false;
+
+  /**
+   * @param {Documents} jobs
+   * @param {Document} document
+   * @param {boolean} last no attempt follows this one
+   */
+  constructor(jobs, document, last) {
+    [this.#jobs, this.#document, this.#last] = [jobs, document, last];
+    this.id = document.id;
+    /** @type {T} */
+    this.payload = document.doc.payload;
+    /** @type {number} Including this one. */
+    this.attempts = document.doc.attempts;
+  }
+
+  /** Removes the job, because it is done.
+   *  @returns {Promise<void>} */
+  ack() {
+    return this.#inTurn(true, () => this.#jobs.delete(this.id, { if_revision: this.#document.revision }).catch(error => {
+      if (error.code !== 'revision_mismatch') throw error;
+    }));
+  }
+
+  /** Returns an operation for `KissVDB.commit` that does what `ack` does. It fails the transaction if the claim is lost.
+   *  @returns {Operation} */
+  ackOperation() { return { op: 'doc.delete', collection: this.#jobs.name, id: this.id, if_revision: this.#document.revision }; }
+
+  /** Makes the job due again after `delay_ms`, or a dead letter after its last attempt.
+   *  @type {(delay_ms?: number) => Promise<void>} */
+  async retry(delay_ms = 0) {
+    checkDuration('delay_ms', delay_ms, 0);
+    return this.#inTurn(true, () => this.#update(this.#last ? DEAD_LETTER : { set: { due: storeTime(delay_ms) } }));
+  }
+
+  /** Keeps the claim for `timeout_ms` from now.
+   *  @type {(timeout_ms: number) => Promise<void>} */
+  async extend(timeout_ms) {
+    checkDuration('timeout_ms', timeout_ms, 1);
+    return this.#inTurn(false, () => this.#update({ set: { due: storeTime(timeout_ms) } }));
+  }
+
+  /** @param {Update} update */
+  async #update(update) {
+    const [document] = await this.#jobs.updateMatching(claimed(this.#document), update);
+    return document && (this.#document = document);
+  }
+
+  /** Calls `write`, whose result is truthy if the claim was valid, after all earlier calls have completed.
+   *  @type {(settles: boolean, write: () => Promise<unknown>) => Promise<void>} */
+  #inTurn(settles, write) {
+    const result = this.#idle.then(async () => {
+      if (this.#settled || !await write()) {
+        const reason = this.#settled ? 'is settled already' : 'was claimed again or removed';
+        throw new KissVDBError({ error: 'claim_lost', message: `job ${this.id} of ${this.#jobs.name} ${reason}` });
+      }
+      this.#settled = settles;
+    });
+    this.#idle = result.catch(() => {});
+    return result;
+  }
+}
+
+/** The update that turns a job into a dead letter. */
+const DEAD_LETTER = { unset: ['due'], set: { failed_at: storeTime() } };
+
+/** Returns the filter that matches a job while this claim on it lasts.
+ *  @param {Document} job */
+const claimed = ({ id, doc }) => ({ $id: id, attempts: doc.attempts, due: { $exists: true } });
+
+/** Returns the arguments of the update that creates a job.
+ *  @type {(id: string, payload: any, options: {delay_ms?: number}) => {filter: {$id: string}, update: Update}} */
+function newJob(id, payload, options) {
+  const { delay_ms = 0 } = checkOptions(options, ['delay_ms']);
+  checkDuration('delay_ms', delay_ms, 0);
+  const text = stringify(payload); // as lenient as for a document
+  if (text === undefined) throw invalid('a job needs a payload');
+  const set = { payload: literal(new Literal(text)), due: storeTime(delay_ms), attempts: 0 };
+  return { filter: { $id: id }, update: { set, upsert: true } };
+}
+
+/** The time in the last id of a job, in ms and 4096ths of one. */
+const lastJob = { ms: 0, fraction: 0 };
+
+/** Returns an id that is higher than the last, so that jobs of one millisecond keep their order. */
+function newJobID() {
+  const ms = Math.max(Date.now(), lastJob.ms + Number(lastJob.fraction === 0xfff));
+  Object.assign(lastJob, { ms, fraction: ms === lastJob.ms ? lastJob.fraction + 1 : 0 });
+  return uuid(ms, lastJob.fraction);
+}
+
+/**
+ * The callers that wait for a job of one queue. They share a view of the job that is due next, which is open while
+ * anybody waits. Only the first waiter is woken; when it leaves, the next has the turn.
+ */
+class Waiters {
+  /** @type {{alarm?: AbortController}[]} */ #waiters = [];
+  /** @type {AbortController | undefined} Ends the view. The view aborts it with its error. */
+  #watch;
+  /** When the first waiter should claim, by `performance.now`. */
+  #due = Infinity;
+  #recheck = MIN_RECHECK;
+
+  /**
+   * @param {KissVDB} db
+   * @param {string} collection
+   */
+  constructor(db, collection) {
+    this.db = db;
+    this.collection = collection;
+  }
+
+  /** Calls `claim` whenever it is this waiter's turn, until it returns a job or the deadline passes.
+   *  @type {<T>(claim: () => Promise<T | undefined>, deadline: number, signal?: AbortSignal) => Promise<T | undefined>} */
+  async wait(claim, deadline, signal) {
+    /** @type {{alarm?: AbortController}} */ const waiter = {};
+    this.#waiters.push(waiter);
+    try {
+      for (let now; (now = performance.now()) < deadline;) {
+        this.#watch ??= this.#open();
+        [signal, this.#watch.signal].forEach(signal => signal?.throwIfAborted());
+        const due = this.#waiters[0] === waiter ? this.#due : Infinity;
+        if (now < due) {
+          waiter.alarm = until(Math.min(due, deadline), signal, this.#watch.signal);
+          await aborted(waiter.alarm.signal);
+          continue;
+        }
+        // If the claim succeeds, or another has been faster, the view changes. If it does not, the store's clock is
+        // slower than ours.
+        [this.#due, this.#recheck] = [now + this.#recheck, Math.min(2 * this.#recheck, MAX_BACKOFF)];
+        const job = await claim();
+        if (job) return job;
+      }
+    } finally {
+      this.#waiters.splice(this.#waiters.indexOf(waiter), 1);
+      this.#waiters[0]?.alarm?.abort();
+      if (!this.#waiters.length) {
+        this.#watch?.abort();
+        [this.#watch, this.#due] = [undefined, Infinity];
+      }
+    }
+  }
+
+  #open() {
+    const watch = new AbortController();
+    this.#follow(watch.signal).catch(error => watch.abort(error));
+    return watch;
+  }
+
+  /** @param {AbortSignal} signal */
+  async #follow(signal) {
+    // A linearizable snapshot has the time of the claim that has just failed.
+    const db = this.db.with({ signal, consistency: 'linearizable', parse: undefined });
+    const next = { collection: this.collection, filter: { due: { $gte: 0 } }, sort: ['due'], limit: 1 };
+    let ahead = -Infinity, loading = true; // the store's clock is at least this far ahead of `performance.now`
+    for await (const { type, data, ts_ms } of db.stream({ ...next, snapshot: true })) {
+      if (signal.aborted) return;
+      if (type === 'snapshot' || type === 'caught_up') loading = type === 'snapshot';
+      if (type === 'caught_up') continue;
+      // The snapshot after a reconnect has the time of the last write, however old.
+      if (ts_ms) ahead = Math.max(ts_ms - performance.now(), loading ? ahead : -Infinity);
+      // In a group, the deletion of the previous job precedes the update of the next.
+      this.#due = type === 'state_updated' ? data.value.due - ahead : Infinity;
+      this.#recheck = MIN_RECHECK;
+      this.#waiters[0].alarm?.abort();
+    }
+  }
+}
+
 // JavaScript ignores extra arguments, so `drop(filter)` would delete everything.
 refuseOptions(KissVDB, { get: 1, list: 1, query: 2, rows: 2, execAll: 1, script: 2, commit: 1 });
 refuseOptions(Transaction, { query: 2, rows: 2, execAll: 1, script: 2 });
-refuseOptions(Documents, { get: 1, search: 1, count: 1, deleteMatching: 1, drop: 0 });
+refuseOptions(Documents, { get: 1, search: 1, count: 1, updateMatching: 2, deleteMatching: 1, drop: 0 });
 refuseOptions(Vectors, { add: 1, upsert: 1, update: 1, upsertBatch: 1, deleteMatching: 1, list: 0, search: 1, drop: 0 });
 
 /** Wraps methods, given with their arity, so that they fail if an extra argument holds options.
@@ -1197,6 +1701,9 @@ const invalid = message => new KissVDBError({ error: 'invalid_argument', message
 /** Returns options after `checkValues`. It throws for an option that is not in names.
  *  @type {<T>(options: T, names?: string[]) => T} */
 function checkOptions(options, names = []) {
+  if (names.length && options && typeof options !== 'object') {
+    throw invalid(`options must be an object, not a ${typeof options}; known are ${names.join(', ')}`);
+  }
   for (const [name, value] of Object.entries(typeof options === 'object' && options ? options : {})) {
     if (value === undefined || names.includes(name)) continue;
     throw invalid(`unknown option ${name}; ${names.length ? `known are ${names.join(', ')}` : 'this method has none'}`);
@@ -1207,12 +1714,33 @@ function checkOptions(options, names = []) {
 /** Returns the members of a request. It throws if JSON would silently alter a filter or a condition.
  *  @type {<T>(members: T) => T} */
 function checkValues(members) {
-  for (const name of ['filter', 'filters', 'if_revision', 'ttl_ms', 'min_score', 'expect_rows', 'timeout_ms', 'in']) {
+  for (const name of ['filter', 'filters', 'if_revision', 'ttl_ms', 'min_score', 'expect_rows', 'timeout_ms', 'in',
+    'set', 'add', 'by', 'min', 'max']) {
     const value = /** @type {any} */ (members)?.[name];
     if (value !== undefined) JSON.stringify({ [name]: value }, lossless);
   }
+  const { by, min, max, add } = /** @type {any} */ (members) ?? {};
+  for (const [name, value] of Object.entries({ by, min, max }).concat(Object.entries(add ?? {}))) {
+    if (typeof value !== 'number' || Math.abs(value) <= Number.MAX_SAFE_INTEGER) continue;
+    throw invalid(`${name} is ${value}, which is not exact; beyond 2^53 use a BigInt`);
+  }
   if (/** @type {any} */ (members)?.options) checkValues(/** @type {any} */ (members).options); // of a search
   return members;
+}
+
+/** Throws unless a value is a whole number of ms.
+ *  @type {(name: string, ms: number, least: number) => void} */
+function checkDuration(name, ms, least) {
+  if (!Number.isSafeInteger(ms) || ms < least) throw invalid(`${name} must be a whole number, at least ${least}`);
+}
+
+/** Returns the signal of a call that waits, and its deadline by `performance.now`.
+ *  @type {(options: Wait, client: Options) => {signal?: AbortSignal, deadline: number}} */
+function waitOptions(options, client) {
+  if (client.idempotency_key) throw invalid('idempotency_key is for a single write, not for a lock or a claim');
+  const { wait_ms = Infinity, signal = client.signal } = checkOptions(options, OPTIONS.wait);
+  if (typeof wait_ms !== 'number' || !(wait_ms >= 0)) throw invalid('wait_ms must be a number that is not negative');
+  return { signal, deadline: performance.now() + wait_ms };
 }
 
 /**
@@ -1279,11 +1807,12 @@ function stringify(body, exact = false) {
  * Parses JSON without rounding. An integer that a number would round becomes a BigInt, and a fraction beyond the
  * precision or range of a number becomes a Literal. `exact` reports whether there was either.
  * @param {string} text
+ * @param {boolean} [unsafe] make BigInts of all integers beyond 2^53, also of those that a number prints as they are
  */
-function parseExactly(text) {
+function parseExactly(text, unsafe = false) {
   const integer = /^-?\d+$/;
   const rounded = (/** @type {string} */ token) => (integer.test(token)
-    ? !Number.isSafeInteger(Number(token)) && `${Number(token)}` !== token
+    ? !Number.isSafeInteger(Number(token)) && (unsafe || `${Number(token)}` !== token)
     : !Number.isFinite(Number(token)) || /[1-9]\d{16,}[1-9]/.test(token.replace('.', '')));
   const marked = text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|(-?\d[\d.eE+-]*)/g, (token, number) => (
     number && rounded(number) ? `"${MARK}${number}"` : token
@@ -1294,6 +1823,22 @@ function parseExactly(text) {
     return integer.test(token) ? BigInt(token) : new Literal(token);
   });
   return { value, exact: marked !== text };
+}
+
+/** Parses JSON in which every integer beyond 2^53 becomes a BigInt.
+ *  @type {(text: string) => any} */
+const parseIntegers = text => (/\d{16}/.test(text) ? parseExactly(text, true).value : JSON.parse(text));
+
+/** Parses an item, a page of items or an event. A value that is an integer keeps its digits, if necessary as a BigInt.
+ *  @type {(text: string) => any} */
+function parseCounters(text) {
+  const parsed = JSON.parse(text), items = (/** @type {any} */ all) => [all?.data ?? all].flat();
+  if (!/"value":-?\d{16}/.test(text)) return parsed;
+  const rounded = items(parsed);
+  items(parseExactly(text).value).forEach((item, i) => {
+    if (typeof item?.value === 'bigint' && 'revision' in item) rounded[i].value = item.value;
+  });
+  return parsed;
 }
 
 /** Turns a `not_found` error into undefined.
@@ -1374,6 +1919,17 @@ function* commit(view, pending, offset) {
   yield Object.assign(view, { offset: end, change, changes });
 }
 
+/** Applies a group of changes to an ordered view. Its updates ascend by their final position.
+ *  @type {(view: View, changes: Event[], offset: number) => View} */
+function commitGroup(view, changes, offset) {
+  changes.forEach(({ data }) => view.keys.delete(data.key));
+  const ordered = [...view.keys.values()];
+  for (const { type, data } of changes) if (type === 'state_updated') ordered.splice(data.position, 0, data);
+  view.keys.clear();
+  ordered.forEach(data => view.keys.set(data.key, data));
+  return Object.assign(view, { offset, change: changes.at(-1), changes });
+}
+
 /** Applies a change to a view.
  *  @type {(view: View, event: Event) => void} */
 function apply({ keys, vectors }, { type, data }) {
@@ -1430,29 +1986,56 @@ async function* eventsOf(lines) {
 }
 
 /**
- * Returns an idempotency key, a UUIDv7. The nodes compare its timestamp with that of the keys they have evicted. It
+ * Returns a UUIDv7. The nodes compare the timestamp of an idempotency key with that of the keys they have evicted. It
  * need only be unique, not unpredictable, so Math.random suffices.
  * @param {number} time in ms
+ * @param {number} [fraction] 12 bits that order the UUIDs of one ms
  */
-function uuid(time) {
-  const hex = time.toString(16).padStart(12, '0');
+function uuid(time, fraction = Math.floor(Math.random() * 0x1000)) {
+  const hex = time.toString(16).padStart(12, '0'), order = fraction.toString(16).padStart(3, '0');
   const digit = () => Math.floor(Math.random() * 16).toString(16);
   const random = (/** @type {number} */ length) => Array.from({ length }, digit).join('');
-  return `${hex.slice(0, 8)}-${hex.slice(8)}-7${random(3)}-8${random(3)}-${random(12)}`;
+  return `${hex.slice(0, 8)}-${hex.slice(8)}-7${order}-8${random(3)}-${random(12)}`;
 }
+
+/** Returns a controller that aborts by itself with one of the signals, or at a deadline by `performance.now`. It holds a
+ *  timer until it is aborted.
+ *  @type {(deadline: number, ...signals: (AbortSignal | undefined)[]) => AbortController} */
+function until(deadline, ...signals) {
+  const controller = new AbortController();
+  /** @type {ReturnType<typeof setTimeout> | undefined} */ let timer;
+  const check = () => {
+    const left = deadline - performance.now(), cause = signals.find(signal => signal?.aborted);
+    if (cause || !(left > 0)) controller.abort(cause?.reason);
+    else timer = setTimeout(check, Math.min(Math.ceil(left), MAX_TIMER));
+  };
+  signals.forEach(signal => signal?.addEventListener('abort', check));
+  controller.signal.addEventListener('abort', () => {
+    clearTimeout(timer);
+    signals.forEach(signal => signal?.removeEventListener('abort', check));
+  });
+  check();
+  return controller;
+}
+
+/** Resolves when a signal has aborted.
+ *  @type {(signal: AbortSignal) => Promise<unknown>} */
+const aborted = async signal => signal.aborted || new Promise(resolve => signal.addEventListener('abort', resolve));
 
 /** Waits for ms, or rejects when the signal aborts.
  *  @type {(ms: number, signal?: AbortSignal) => Promise<void>} */
-function sleep(ms, signal) {
-  return new Promise((resolve, reject) => {
-    const stop = () => {
-      clearTimeout(timer);
-      reject(signal?.reason);
-    };
-    const timer = setTimeout(() => {
-      signal?.removeEventListener('abort', stop);
-      resolve();
-    }, ms);
-    signal?.addEventListener('abort', stop);
-  });
+async function sleep(ms, signal) {
+  await aborted(until(performance.now() + ms, signal).signal);
+  signal?.throwIfAborted();
+}
+
+/** Returns the result of `work`. If the signal aborts first, it rejects, and the work is finished and then undone.
+ *  @type {<T>(work: () => Promise<T>, undo: (result: T) => Promise<unknown>, signal?: AbortSignal) => Promise<T>} */
+async function shielded(work, undo, signal) {
+  signal?.throwIfAborted();
+  const result = work(), wait = until(Infinity, signal);
+  await Promise.race([result, aborted(wait.signal)]).finally(() => wait.abort());
+  if (signal?.aborted) result.then(undo).catch(() => {});
+  signal?.throwIfAborted();
+  return result;
 }

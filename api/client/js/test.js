@@ -1,7 +1,7 @@
 // Tests what ../testdata/cases.json cannot express. TestJavaScript runs it: node test.js KEY URL...
 import { deepEqual, equal, rejects } from 'node:assert/strict';
 import { once } from 'node:events';
-import { KissVDB } from './kissvdb.js';
+import { KissVDB, storeTime } from './kissvdb.js';
 
 const [key, ...endpoints] = process.argv.slice(2);
 const db = new KissVDB(endpoints, { key });
@@ -29,7 +29,72 @@ function intercept(path, send) {
 /** Loses the response to a request that has taken effect. */
 const lose = send => send().then(() => Promise.reject(new Error('the response is lost')));
 
+/** Waits until a collection has that many documents. */
+async function reaches(collection, size) {
+  for await (const { keys } of db.view({ collection })) if (keys.size === size) return;
+}
+
+const HOUR = 3_600_000;
+
 const tests = {
+  async 'counters keep their digits'() {
+    const large = 2n ** 60n + 1n, since = db.offset;
+    equal((await db.add('count')).value, 1);
+    equal((await db.add('count', large - 1n)).value, large);
+    equal((await db.get('count')).value, large);
+    equal((await db.list('count').next()).value.value, large);
+    for await (const { data } of db.stream({ since, key_prefix: 'count' })) if (data.value === large) break;
+    const [counter, { documents }] = await db.commit([
+      { op: 'state.add', key: 'count', by: 1 },
+      { op: 'doc.update', collection: 'counts', filter: { $id: 'a' }, add: { n: large }, upsert: true }]);
+    deepEqual([counter.value, documents[0].doc.n], [large + 1n, large]);
+    await rejects(db.add('count', 1, { max: large + 1n }), { code: 'out_of_range' });
+    for (const by of [2 ** 53, NaN]) await rejects(db.add('count', by), invalid);
+    await rejects(db.add('count', 1, { max: NaN }), invalid);
+    await rejects(db.documents('counts').updateMatching({ $id: 'a' }, { add: { n: 2 ** 60 } }), invalid);
+    await rejects(db.documents('counts').updateMatching({ $id: 'a' }, { set: { n: storeTime(NaN) } }), invalid);
+  },
+
+  async 'a waiter for a lock can be aborted'() {
+    const held = await db.lock('abort', HOUR), controller = new AbortController();
+    const waiter = rejects(db.lock('abort', HOUR, { signal: controller.signal }), failure);
+    await reaches('locks', 2);
+    controller.abort(failure);
+    await waiter;
+
+    const early = new AbortController(); // while its document is created
+    intercept('/v1/doc/locks', send => send().finally(() => early.abort(failure)));
+    await rejects(db.with({ signal: early.signal }).lock('abort', HOUR), failure);
+    await db.commit([held.checkOperation()]);
+    await held.release();
+    await rejects(db.commit([held.checkOperation()]), { code: 'revision_mismatch' });
+    await reaches('locks', 0);
+  },
+
+  async 'waiting workers get each job once'() {
+    const queue = db.queue('shared'), numbers = [...Array(6).keys()];
+    const workers = numbers.map(async () => {
+      const job = await queue.claim(HOUR);
+      await Promise.all([job.extend(HOUR), job.ack()]);
+      return job.payload.$now;
+    });
+    await db.commit(numbers.map(n => queue.pushOperation({ $now: n }, { delay_ms: 10 * n })));
+    deepEqual((await Promise.all(workers)).sort(), numbers);
+    equal(await queue.claim(HOUR, { wait_ms: 1 }), undefined);
+  },
+
+  async 'an aborted claim gives its job back'() {
+    const queue = db.queue('aborted'), controller = new AbortController();
+    await rejects(queue.push(null, HOUR), invalid);
+    await queue.push(null);
+    intercept('/update', send => send().finally(() => controller.abort(failure)));
+    await rejects(queue.claim(HOUR, { signal: controller.signal }), failure);
+    const job = await queue.claim(HOUR);
+    equal(job.attempts, 1);
+    await db.commit([job.ackOperation()]);
+    await rejects(job.ack(), { code: 'claim_lost' });
+  },
+
   async 'a callback commits, with one event'() {
     const since = db.offset;
     const result = await db.transaction(async tx => {

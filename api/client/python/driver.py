@@ -4,6 +4,7 @@ import asyncio
 import json
 import sys
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict
 from datetime import datetime, timezone
 from decimal import Decimal
@@ -36,6 +37,15 @@ def native(members):
     return NATIVES[members["$native"]] if "$native" in members else members
 
 
+def keywords(members):
+    """Convert the names and units of the cases to those of the client."""
+    durations = {"ttl_ms": "ttl", "delay_ms": "delay", "claim_ms": "timeout"}
+    return {
+        durations.get(name) or RENAMED.get(name, name): value / 1000 if name in durations else value
+        for name, value in members.items()
+    }
+
+
 def adder(by):
     return lambda old: {**old, "n": old["n"] + by} if isinstance(old, dict) else old + by
 
@@ -64,7 +74,7 @@ def commit(db, operations):
 
     def add(tx):
         for o in operations:
-            op, o = o["op"], {name: value for name, value in o.items() if name != "op"}
+            op, o = o.pop("op"), keywords(o)
             if op == "state.check":
                 outcomes.append(tx.check(o["key"], o["if_revision"]))
             elif op == "sql.exec":
@@ -73,7 +83,12 @@ def commit(db, operations):
                 methods = {
                     "state.put": tx.put,
                     "state.delete": tx.delete,
+                    "state.add": tx.add,
+                    "state.touch": tx.touch,
                     "doc.put": tx.put_document,
+                    "doc.insert": tx.insert_document,
+                    "doc.update": tx.update_documents,
+                    "queue.push": tx.push,
                     "doc.delete_matching": tx.delete_documents,
                     "vector.update": tx.update_vector,
                 }
@@ -89,7 +104,13 @@ def commit(db, operations):
     else:
         with db.transaction() as tx:
             add(tx)
-    return [outcome.value if outcome else {} for outcome in outcomes]
+    return [outcome_value(outcome) for outcome in outcomes]
+
+
+def outcome_value(outcome):
+    if not isinstance(outcome, kissvdb.Outcome):
+        return {"id": outcome} if outcome else {}
+    return {"documents": plain(outcome.value)} if isinstance(outcome.value, list) else outcome.value
 
 
 def fragments(hit: kissvdb.DocumentHit) -> dict:
@@ -101,7 +122,7 @@ def plain(result):
     if isinstance(result, kissvdb.Error):
         return {"error": result.code}
     if isinstance(result, kissvdb.Event):
-        names = ("key", "value", "revision", "reason")
+        names = ("key", "value", "revision", "reason", "expires_at_ms")
         return {
             "type": result.type,
             "offset": result.offset,
@@ -109,8 +130,9 @@ def plain(result):
         }
     if isinstance(result, kissvdb.View):
         keys = {key: event.value for key, event in result.items.items()}
-        changes = len(result.changes)
-        return {"offset": result.offset, "keys": keys, "size": len(keys), "changes": changes}
+        ids = [event.id for event in result.items.values()]
+        counts = {"size": len(keys), "changes": len(result.changes)}
+        return {"offset": result.offset, "keys": keys, "ids": ids, **counts}
     if isinstance(result, kissvdb.SearchResult):
         hits = [{**plain(hit), "fragments": fragments(hit)} for hit in result.hits]
         return {**asdict(result), "hits": hits}
@@ -128,20 +150,21 @@ def plain(result):
 class Driver:
     def __init__(self):
         self.db = self.follow = self.token = None
+        self.locks, self.waiting, self.jobs = {}, {}, {}
 
     def call(self, name, a):
         """Make a call and return its result."""
-        if "ttl_ms" in a:
-            a["ttl"] = a.pop("ttl_ms") / 1000
-        a = {RENAMED.get(name, name): value for name, value in a.items()}
+        a = keywords(a)
         family, _, verb = name.rpartition(".")
-        if family:
+        if family == "state":
+            return wait(getattr(self.db, verb)(**a))
+        if family in ("doc", "vector"):
             db = self.db.using(key=a.pop("idempotency_key", None))
             things = getattr(db, {"doc": "documents", "vector": "vectors"}[family])(
                 a.pop("collection")
             )
             return self.collection(things, verb, a)
-        special = getattr(self, "do_" + name, None)
+        special = getattr(self, "do_" + name.replace(".", "_"), None)
         if special:
             return special(**a)
         if name in ("stream", "view"):
@@ -154,6 +177,8 @@ class Driver:
             return list(each(getattr(things, verb)(**a)))
         if verb == "add" and "by" in a:
             return wait(things.update(change=adder(a.pop("by")), **a))
+        if verb == "update" and "filter" in a:
+            return wait(things.update_matching(**a))
         if verb == "search_batch":
             return wait(things.search_many([a.pop("vector")], **a))
         if verb == "upsert_batch":
@@ -198,6 +223,51 @@ class Driver:
 
     def do_script(self, sql):
         return {"rows_affected": wait(self.db.execute_script(sql))}
+
+    def acquire(self, name, ttl, timeout=None):
+        lock = self.db.lock(name, ttl, timeout=timeout)
+        return wait(lock.__aenter__() if loop else lock.__enter__())
+
+    def keep(self, lock):
+        self.locks[lock.name] = lock
+        return {"token": lock.token}
+
+    def do_lock(self, name, ttl, timeout_ms=None, **options):
+        timeout = 0 if options.get("try") else timeout_ms and timeout_ms / 1000
+        return self.keep(self.acquire(name, ttl, timeout))
+
+    def do_lock_start(self, name, ttl):
+        self.waiting[name] = ThreadPoolExecutor().submit(self.acquire, name, ttl)
+
+    def do_lock_wait(self, name):
+        return self.keep(self.waiting[name].result())
+
+    def do_lock_lost(self, name):
+        wait(self.locks[name].wait_lost())
+
+    def do_unlock(self, name):
+        lock = self.locks[name]
+        wait((lock.__aexit__ if loop else lock.__exit__)(None, None, None))
+
+    def do_queue_push(self, queue, idempotency_key=None, **a):
+        return {"id": wait(self.db.using(key=idempotency_key).queue(queue).push(**a))}
+
+    def do_queue_claim(self, queue, timeout, max_attempts=None, **options):
+        jobs = self.db.queue(queue, max_attempts=max_attempts)
+        job = wait((jobs.try_claim if options.get("try") else jobs.claim)(timeout))
+        if job is None:
+            return {"id": None}
+        self.jobs[job.id, job.attempts] = job
+        return {"id": job.id, "payload": job.payload, "attempts": job.attempts}
+
+    def do_queue_ack(self, id, attempts):
+        wait(self.jobs[id, attempts].ack())
+
+    def do_queue_retry(self, id, attempts, **a):
+        wait(self.jobs[id, attempts].retry(**a))
+
+    def do_queue_extend(self, id, attempts, timeout):
+        wait(self.jobs[id, attempts].extend(timeout))
 
     def do_offset(self):
         return self.db.offset

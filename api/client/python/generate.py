@@ -12,7 +12,9 @@ CHANGES = [
     (r"await ", ""),
     (r"__a(enter|exit)__", r"__\1__"),
     (r"asynccontextmanager", "contextmanager"),
-    (r"Async(Iterator|Client|Documents|Vectors|SQLTransaction|Caller)", r"\1"),
+    (r"Async(Iterator|Client|Documents|Vectors|SQLTransaction|Lock|Queue|Job|Caller)", r"\1"),
+    (r"asyncio\.Lock", "threading.Lock"),
+    (r"import asyncio", "import threading"),
     (r"AsyncNet", "BlockingNet"),
 ]
 

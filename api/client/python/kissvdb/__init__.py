@@ -11,6 +11,8 @@
 
 from .aio.client import AsyncClient
 from .aio.documents import AsyncDocuments
+from .aio.lock import AsyncLock
+from .aio.queue import AsyncJob, AsyncQueue
 from .aio.sql import AsyncSQLTransaction
 from .aio.vectors import AsyncVectors
 from .errors import (
@@ -35,10 +37,14 @@ from .models import (
     Result,
     Rows,
     View,
+    literal,
+    store_time,
 )
 from .search import DocumentHit, FacetValue, Fragment, SearchResult
 from .sync.client import Client
 from .sync.documents import Documents
+from .sync.lock import Lock
+from .sync.queue import Job, Queue
 from .sync.sql import SQLTransaction
 from .sync.vectors import Vectors
 from .transaction import Outcome, Transaction
@@ -47,6 +53,9 @@ __all__ = [
     "AccessDenied",
     "AsyncClient",
     "AsyncDocuments",
+    "AsyncJob",
+    "AsyncLock",
+    "AsyncQueue",
     "AsyncSQLTransaction",
     "AsyncVectors",
     "Client",
@@ -63,11 +72,14 @@ __all__ = [
     "Hit",
     "InvalidRequest",
     "Item",
+    "Job",
+    "Lock",
     "Member",
     "NotFound",
     "Outcome",
     "Point",
     "Put",
+    "Queue",
     "Result",
     "Rows",
     "SQLTransaction",
@@ -77,4 +89,6 @@ __all__ = [
     "UnknownOutcome",
     "Vectors",
     "View",
+    "literal",
+    "store_time",
 ]

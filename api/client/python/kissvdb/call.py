@@ -23,6 +23,7 @@ from typing import (
     TypeVar,
     Union,
 )
+from uuid import UUID
 
 from .core import (
     CHECK_INTERVAL,
@@ -35,6 +36,7 @@ from .core import (
 )
 from .errors import Error, UnknownOutcome, new_error
 from .http import Response
+from .models import TTL, seconds
 from .nodes import Endpoint
 from .request import Kind, Request
 
@@ -64,6 +66,7 @@ INCONCLUSIVE = {
     "no_leader",
     "stale_read",
     "overloaded",
+    "rate_limited",
     "request_timeout",
     "insufficient_storage",
     "timeout",
@@ -110,6 +113,11 @@ class Options:
         seen = 0 if self.consistency == "local" else self.session.offset
         return max(self.min_offset, seen)
 
+    def refuse_key(self, what: str) -> None:
+        """Raise an error if there is an idempotency key, because `what` takes several writes."""
+        if self.key:
+            raise new_error("invalid_argument", f"a key is for one write, not {what}")
+
 
 class Call:
     """A request and the state of its retries."""
@@ -117,11 +125,13 @@ class Call:
     def __init__(self, core: Core, options: Options, request: Request) -> None:
         self.core, self.options, self.request = core, options, request
         self.attempts = 0
+        self.offset = 0  #: of the last response
         self.deadline = time.monotonic() + options.timeout
         self._key = options.key or new_key(core.skew)
         self._rekeyed = False
         self._unknown = False  # an attempt may have taken effect
         self._unresponsive: List[Endpoint] = []  # those that failed before any node was reached
+        self._limited: Optional[Endpoint] = None  # has refused the last attempt for its rate
         self._headers: Mapping[str, str] = {}  # of the last response
         self._watchdog: Optional[Watchdog] = None  # of the last attempt
 
@@ -176,8 +186,8 @@ class Call:
         """Record the offset and the node of a response, and raise its error, if any."""
         self._headers, node = response.headers, response.headers.get("kiss-node", "")
         if node:
-            offset = int(response.headers.get("kiss-offset", 0))
-            self.options.session.observe(response.headers.get("kiss-cluster", ""), offset)
+            self.offset = int(response.headers.get("kiss-offset", 0))
+            self.options.session.observe(response.headers.get("kiss-cluster", ""), self.offset)
         if response.status != 200 or not node:
             self.core.skew = clock_skew(response.headers) or self.core.skew
             raise response_error(response.status, response.headers, await response.read())
@@ -206,6 +216,9 @@ class Call:
         self.attempts += 1
         if self.options.only:
             return self.options.only, False
+        if self._limited:
+            e, self._limited = self._limited, None
+            return e, False
         self.core.discover()
         untried = self._untried()
         return (untried[0], False) if untried else self.core.nodes.pick(leader)
@@ -266,6 +279,9 @@ class Call:
             return True
         if error.code == "overloaded":
             return self._unknown or not self.request.tentative
+        if error.code == "rate_limited":
+            self._limited = e
+            return True
         if error.code == "request_timeout":
             return True
         if error.code == "insufficient_storage":
@@ -311,13 +327,18 @@ class Call:
         The first failure of a healthy node is retried at once.
         """
         headers, self._headers = self._headers, {}
-        if self.attempts == 1 and healthy:
+        if self.attempts == 1 and healthy and not self._limited:
             return 0
         after = headers.get("retry-after", "")
         if after.isdecimal() and int(after) > 0:
             return int(after) * random.uniform(1, 1.25)
         delay = min(MIN_BACKOFF * 2.0 ** min(self.attempts - 1, 10), MAX_BACKOFF)
         return delay * random.uniform(0.5, 1.5)
+
+
+def deadline_after(timeout: Optional[TTL]) -> float:
+    """Return when a timeout ends, by the monotonic clock. None = never."""
+    return FOREVER if timeout is None else time.monotonic() + seconds(timeout)
 
 
 def _untrusted(error: Exception) -> bool:
@@ -331,10 +352,13 @@ def new_key(skew: float) -> str:
     The nodes compare its timestamp with that of the keys they have evicted, so it must follow their
     clock, which is `skew` seconds ahead of the local one.
     """
-    value = int((time.time() + skew) * 1000) << 80 | int.from_bytes(os.urandom(10), "big")
-    value = value & ~(0xF << 76 | 0x3 << 62) | 0x7 << 76 | 0x2 << 62
-    text = f"{value:032x}"
-    return "-".join((text[:8], text[8:12], text[12:16], text[16:20], text[20:]))
+    return uuid7(int((time.time() + skew) * 1000))
+
+
+def uuid7(ms: int, fraction: int = 0) -> str:
+    """Return a random UUID that sorts by a time: Unix milliseconds, and 4096ths of one."""
+    value = ms << 80 | 0x7 << 76 | fraction << 64 | 0x2 << 62
+    return str(UUID(int=value | int.from_bytes(os.urandom(8), "big") >> 2))
 
 
 def response_error(status: int, headers: Mapping[str, str], body: bytes) -> Error:

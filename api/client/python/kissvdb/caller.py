@@ -2,16 +2,30 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
-from typing import Any, AsyncGenerator, AsyncIterator, Coroutine, Iterator, TypeVar
+from contextlib import suppress
+from typing import (
+    Any,
+    AsyncGenerator,
+    AsyncIterator,
+    Awaitable,
+    Callable,
+    Coroutine,
+    Iterator,
+    TypeVar,
+)
 
 from .call import Call, Options
 from .core import Core
+from .errors import Error
 from .http import split
 from .request import Request
 from .transport import iterate, run
 
 T = TypeVar("T")
+
+UNDO_TIMEOUT = 5.0  # how long a cancellation waits for a write that it must undo
 
 
 class AsyncCaller:
@@ -26,6 +40,22 @@ class AsyncCaller:
 
     async def _run(self, work: Coroutine[Any, Any, T]) -> T:
         return await work
+
+    async def _shielded(
+        self, work: Callable[[], Awaitable[T]], undo: Callable[[T], Awaitable[object]]
+    ) -> T:
+        """Return the result of `work`. If the caller is cancelled, finish the work and undo it."""
+        task = asyncio.ensure_future(work())
+
+        async def finish() -> None:
+            await undo(await task)
+
+        try:
+            return await asyncio.shield(task)
+        except asyncio.CancelledError:
+            with suppress(Error, asyncio.TimeoutError):
+                await asyncio.wait_for(finish(), UNDO_TIMEOUT)
+            raise
 
     def _each(self, items: AsyncGenerator[T, None]) -> AsyncIterator[T]:
         return items
@@ -51,6 +81,9 @@ class Caller:
 
     def _run(self, work: Coroutine[Any, Any, T]) -> T:
         return run(work)
+
+    def _shielded(self, work: Callable[[], T], undo: Callable[[T], object]) -> T:
+        return work()  # a thread cannot be cancelled
 
     def _each(self, items: AsyncGenerator[T, None]) -> Iterator[T]:
         return iterate(items)

@@ -4,17 +4,19 @@ from __future__ import annotations
 
 import json
 import ssl
+import threading
 import time
 from contextlib import suppress
 from dataclasses import dataclass
 from email.utils import parsedate_to_datetime
 from typing import Callable, Dict, List, Mapping, Optional, Set, Tuple, Union
 from urllib.parse import urlencode
+from weakref import WeakSet
 
 from .http import Address, Connection, Response, UnexpectedEOF
 from .nodes import Endpoint, Nodes
 from .request import Kind, Request
-from .transport import Net
+from .transport import Net, Signal
 
 CONNECT_TIMEOUT = 5.0
 IDLE_CONNECTIONS = 64  # per node
@@ -96,6 +98,8 @@ class Core:
         self._tls = tls
         self._idle: Dict[Address, List[Connection]] = {}
         self._busy: Set[Connection] = set()
+        self._signals: WeakSet[Signal] = WeakSet()
+        self._signals_lock = threading.Lock()
         self._discovery_at = 0.0  # when the next round is due
         self._discovery_until = 0.0  # when the lease of the running round ends; 0 = none is running
         self._discovery_backoff = DISCOVERY_MIN_BACKOFF
@@ -108,6 +112,16 @@ class Core:
         for idle in list(self._idle.values()):  # a copy: discovery may run in its thread
             while idle:
                 idle.pop().transport.close()
+        with self._signals_lock:
+            for signal in self._signals:
+                signal.set()
+
+    def signal(self) -> Signal:
+        """Return a signal that is also set when the client is closed."""
+        signal = self.net.signal()
+        with self._signals_lock:
+            self._signals.add(signal)
+        return signal
 
     def credential(self) -> str:
         """Return the API key or token for the next request."""

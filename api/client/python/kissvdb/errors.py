@@ -40,7 +40,8 @@ class NotFound(Error):
 class Conflict(Error):
     """The data is not as expected, the name or id is in use, or the SQL transaction is over.
 
-    The transaction has ended, or what it has read is outdated; it can be run again.
+    The transaction has ended, or what it has read is outdated; it can be run again. The client's
+    own codes are `locked`, `lock_lost` and `claim_lost`.
     """
 
 
@@ -70,12 +71,15 @@ _CLASSES: Dict[str, Type[Error]] = {
     "revision_mismatch": Conflict,
     "already_exists": Conflict,
     "rows_mismatch": Conflict,
+    "out_of_range": Conflict,
+    "wrong_type": Conflict,
     "transaction_ended": Conflict,
     "SQLITE_BUSY_SNAPSHOT": Conflict,
     "request_timeout": Unavailable,
     "no_leader": Unavailable,
     "stale_read": Unavailable,
     "overloaded": Unavailable,
+    "rate_limited": Unavailable,
     "timeout": Unavailable,
     "insufficient_storage": Unavailable,
     "unreachable": Unavailable,

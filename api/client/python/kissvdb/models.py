@@ -27,7 +27,10 @@ that SQLite's date functions read, a Decimal or UUID as its text.
 """
 
 TTL = Union[float, timedelta]
-"""A time to live: seconds, or a timedelta."""
+"""A time to live, or another duration: seconds, or a timedelta."""
+
+Sort = Union[str, Sequence[str]]
+"""A field or a sequence of fields. A leading minus sorts in descending order."""
 
 
 @dataclass(frozen=True)
@@ -56,7 +59,7 @@ class Document:
     """A document with its id."""
 
     id: str
-    doc: Any
+    doc: Any  #: None in the result of a write if the token may not read the document
     revision: int
     expires: Optional[datetime] = None  #: None = never
 
@@ -180,10 +183,20 @@ class View:
     """The state of the selected items at one offset."""
 
     offset: int
-    items: Dict[str, Event]  #: keys and documents, by key
+    items: Dict[str, Event]  #: keys and documents, by key; in order with `sort` or `limit`
     vectors: Dict[Tuple[str, str], Event]  #: by collection and id
     change: Event  #: the latest change; of type snapshot after a reload
     changes: List[Event] = field(default_factory=list)  #: all since the previous iteration
+
+
+def store_time(offset: TTL = 0) -> Dict[str, int]:
+    """Stand for the store's time in Unix milliseconds, plus an offset, in `update_matching`."""
+    return {"$now": round(seconds(offset) * 1000)}
+
+
+def literal(value: Any) -> Dict[str, Any]:
+    """Protect a value in the `set` of `update_matching`, so that a "$now" in it stays as it is."""
+    return {"$literal": value}
 
 
 def encode(value: Any) -> bytes:
@@ -222,11 +235,12 @@ def omit_none(**members: Any) -> Dict[str, Any]:
     return {name: value for name, value in members.items() if value is not None}
 
 
+def seconds(duration: TTL) -> float:
+    return duration.total_seconds() if isinstance(duration, timedelta) else duration
+
+
 def milliseconds(ttl: Optional[TTL]) -> Optional[int]:
-    if ttl is None:
-        return None
-    seconds = ttl.total_seconds() if isinstance(ttl, timedelta) else ttl
-    return max(round(seconds * 1000), 0)
+    return None if ttl is None else max(round(seconds(ttl) * 1000), 0)
 
 
 def from_unix_ms(ms: Optional[int]) -> Optional[datetime]:
@@ -246,7 +260,9 @@ def encode_vector(vector: Iterable[float]) -> str:
     return b64encode(values.tobytes()).decode()
 
 
-def put_options(ttl: Optional[TTL], if_revision: Optional[int], keep_ttl: bool) -> Dict[str, Any]:
+def put_options(
+    ttl: Optional[TTL], if_revision: Optional[int] = None, keep_ttl: bool = False
+) -> Dict[str, Any]:
     return omit_none(ttl_ms=milliseconds(ttl), if_revision=if_revision, keep_ttl=keep_ttl or None)
 
 
@@ -312,7 +328,11 @@ def read_error(result: Dict[str, Any]) -> Optional[Error]:
 
 def read_document(data: Dict[str, Any]) -> Document:
     expires = from_unix_ms(data.get("expires_at_ms"))
-    return Document(data["id"], data["doc"], data["revision"], expires)
+    return Document(data["id"], data.get("doc"), data["revision"], expires)
+
+
+def read_documents(data: Dict[str, Any]) -> List[Document]:
+    return [read_document(document) for document in data["documents"]]
 
 
 def read_point(data: Dict[str, Any]) -> Point:

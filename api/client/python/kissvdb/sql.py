@@ -9,7 +9,7 @@ from typing import Any, Dict, Mapping, Optional
 
 from .call import Call, Options, new_key
 from .core import Core
-from .errors import Error, InvalidRequest, Unavailable, UnknownOutcome, new_error
+from .errors import Error, Unavailable, UnknownOutcome, new_error
 from .models import TTL, encode, milliseconds, omit_none
 from .request import read_request, write_request
 
@@ -43,8 +43,7 @@ class Statements:
         return await self._write("exec", {**body, **self._members}, self._options)
 
     async def begin(self, mode: str, timeout: Optional[TTL]) -> TransactionStatements:
-        if self._options.key:
-            raise InvalidRequest("invalid_argument", "a key is for one write, not a transaction")
+        self._options.refuse_key("a transaction")
         body = omit_none(mode=mode, timeout_ms=milliseconds(timeout))
         try:
             response = await self._write("begin", body, self._options)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import threading
 import time
 from base64 import urlsafe_b64decode
 from dataclasses import replace
@@ -11,8 +12,8 @@ from typing import Any, AsyncGenerator, Dict, List, Optional, Sequence, Tuple, U
 from .call import FOREVER, MAX_BACKOFF, Call, Options
 from .core import CHECK_INTERVAL, LONG_CHECK_INTERVAL, Core, DeadlineExceeded, Watchdog
 from .errors import AccessDenied, Error
-from .http import split
-from .models import Event, Filter, View, encode, from_unix_ms, omit_none
+from .http import Connection, split
+from .models import Event, Filter, Sort, View, encode, from_unix_ms, omit_none
 from .request import Request
 
 IDLE_TIMEOUT = 25.0  # nodes send a keepalive every 15 s
@@ -25,12 +26,36 @@ class Reopen(Exception):
     """Ends a connection without marking its node as failed."""
 
 
+class Stop:
+    """Ends a stream, also from another thread."""
+
+    def __init__(self) -> None:
+        self.requested = False
+        self._connection: Optional[Connection] = None
+        self._lock = threading.Lock()
+
+    def request(self) -> None:
+        with self._lock:
+            self.requested = True
+            if self._connection:
+                self._connection.transport.interrupt()
+
+    def attach(self, connection: Optional[Connection]) -> None:
+        """Set the connection that the stream reads."""
+        with self._lock:
+            self._connection = connection
+        if self.requested:
+            self.request()
+
+
 def selection(
     types: Optional[Sequence[str]] = None,
     key_prefix: Optional[str] = None,
     collection: Optional[str] = None,
     filter: Optional[Filter] = None,
     tables: Optional[Sequence[str]] = None,
+    sort: Optional[Sort] = None,
+    limit: Optional[int] = None,
 ) -> Dict[str, str]:
     """Return the parameters that select events."""
     return omit_none(
@@ -39,6 +64,8 @@ def selection(
         collection=collection,
         filter=None if filter is None else encode(filter).decode(),
         tables=comma_list(tables),
+        sort=comma_list(sort),
+        limit=None if limit is None else str(limit),
     )
 
 
@@ -53,12 +80,13 @@ async def stream(
     after: Offset,
     snapshot: bool = False,
     progress: bool = False,
+    stop: Optional[Stop] = None,
 ) -> AsyncGenerator[Event, None]:
     """Yield events, failing over from node to node, until the client is closed."""
-    cursor = Cursor(after, snapshot)
+    cursor, stop = Cursor(after, snapshot), stop or Stop()
     request = Request("GET", "/v1/stream")
     call = Call(core, replace(options, timeout=FOREVER), request)
-    while True:
+    while not stop.requested:
         e, healthy = call.pick(leader=False)
         opened_at, start = time.monotonic(), cursor.at
         probed = None if options.only else e
@@ -69,9 +97,10 @@ async def stream(
             attempt = replace(request, query=query, credential=credential)
             response = await core.open(e, attempt, {}, watchdog)
             try:
+                stop.attach(response.connection)
                 await call.check(e, response)
                 cluster = response.headers.get("kiss-cluster", "")
-                cursor.opened(int(response.headers.get("kiss-offset", 0)), cluster, credential)
+                cursor.opened(call.offset, cluster, credential)
                 async for kind, id, data in frames(split(response.parts())):
                     if kind == "expired" and callable(core.api_key):
                         raise Reopen
@@ -87,12 +116,13 @@ async def stream(
                         yield event
                     watchdog.deadline = time.monotonic() + CHECK_INTERVAL if waits else FOREVER
             finally:
+                stop.attach(None)
                 core.release(response.connection)
             raise ConnectionError("the stream has ended")
         except (Reopen, DeadlineExceeded):
             continue
         except (Error, OSError) as error:
-            if core.closed:
+            if core.closed or stop.requested:
                 return
             if cursor.at != start or time.monotonic() - opened_at > MAX_BACKOFF:
                 call.attempts = 1  # the connection worked: reset the backoff
@@ -144,7 +174,7 @@ class Cursor:
         if kind == "gap":
             self.at = offset = data["to_offset"]
             return Event(kind, offset, data)
-        if id is None and not (self.snapshot and self.at == 0):
+        if id is None and not (self.snapshot and "type" in data):
             return None  # a control frame of a newer server
         if id is not None:
             if isinstance(self.at, int) and id <= self.at:
@@ -183,12 +213,15 @@ async def frames(lines: AsyncGenerator[bytes, None]) -> AsyncGenerator[Frame, No
             kind, id, data = "", None, b""
 
 
-async def view(core: Core, options: Options, wanted: Dict[str, str]) -> AsyncGenerator[View, None]:
+async def view(
+    core: Core, options: Options, wanted: Dict[str, str], stop: Optional[Stop] = None
+) -> AsyncGenerator[View, None]:
     """Yield the state of the selected items, and again after each change."""
-    events = stream(core, options, wanted, 0, snapshot=True, progress=True)
+    events = stream(core, options, wanted, 0, snapshot=True, progress=True, stop=stop)
+    ordered = "sort" in wanted or "limit" in wanted
     state: Optional[View] = None
     loading = False
-    pending: List[Event] = []  # events of a transaction that is not yet complete
+    pending: List[Event] = []  # events of a transaction or group that is not yet complete
     try:
         async for event in events:
             if event.type == "snapshot":
@@ -199,6 +232,13 @@ async def view(core: Core, options: Options, wanted: Dict[str, str]) -> AsyncGen
                 apply(state, event)
                 loading = event.type != "progress"
                 if not loading:
+                    yield state
+                continue
+            if ordered:
+                if event.type != "progress":
+                    pending.append(event)
+                elif pending:
+                    commit_group(state, pending, event.offset)
                     yield state
                 continue
             if event.type != "progress":
@@ -225,6 +265,20 @@ def commit(state: View, pending: List[Event], offset: int) -> bool:
     state.offset, state.change, state.changes = end, last, pending.copy()
     pending.clear()
     return True
+
+
+def commit_group(state: View, group: List[Event], offset: int) -> None:
+    """Apply a group of changes to an ordered view. Its updates ascend by their final position."""
+    for event in group:
+        state.items.pop(event.key, None)
+    ordered = list(state.items.values())
+    for event in group:
+        if event.type == "state_updated":
+            ordered.insert(event.data["position"], event)
+    state.items.clear()
+    state.items.update((event.key, event) for event in ordered)
+    state.offset, state.change, state.changes = offset, group[-1], group.copy()
+    group.clear()
 
 
 def apply(state: View, event: Event) -> None:

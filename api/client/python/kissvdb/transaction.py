@@ -2,8 +2,21 @@
 
 from __future__ import annotations
 
-from typing import Any, Callable, Dict, Generic, Iterable, List, Optional, TypeVar
+from typing import (
+    Any,
+    Callable,
+    Dict,
+    Generic,
+    Iterable,
+    List,
+    Mapping,
+    Optional,
+    Sequence,
+    TypeVar,
+)
 
+from .jobs import Claim, new_job, new_job_id
+from .lease import Holder
 from .models import (
     TTL,
     Document,
@@ -12,11 +25,14 @@ from .models import (
     Params,
     Point,
     Result,
+    Sort,
+    milliseconds,
     omit_none,
     point,
     point_update,
     put_options,
     read_document,
+    read_documents,
     read_item,
     read_result,
     statement,
@@ -64,6 +80,23 @@ class Transaction:
             "state.put", lambda r: read_item(r, value), key=key, value=value, **options
         )
 
+    def add(
+        self,
+        key: str,
+        by: int = 1,
+        *,
+        min: Optional[int] = None,
+        max: Optional[int] = None,
+        ttl: Optional[TTL] = None,
+    ) -> Outcome[Item]:
+        """Add to a counter, as `Client.add` does."""
+        options = omit_none(min=min, max=max, ttl_ms=milliseconds(ttl))
+        return self._add("state.add", read_item, key=key, by=by, **options)
+
+    def touch(self, key: str, ttl: TTL, *, if_revision: Optional[int] = None) -> Outcome[Item]:
+        """Set the expiry of a key, as `Client.touch` does."""
+        return self._add("state.touch", read_item, key=key, **put_options(ttl, if_revision))
+
     def delete(self, key: str, *, if_revision: Optional[int] = None) -> Outcome[bool]:
         """Remove a key. The outcome is whether it existed."""
         return self._add("state.delete", _deleted, key=key, **omit_none(if_revision=if_revision))
@@ -86,6 +119,30 @@ class Transaction:
         options = put_options(ttl, if_revision, keep_ttl)
         return self._add("doc.put", read_document, collection=collection, id=id, doc=doc, **options)
 
+    def insert_document(
+        self, collection: str, doc: Any, *, ttl: Optional[TTL] = None
+    ) -> Outcome[Document]:
+        """Create a document under a new id."""
+        options = put_options(ttl)
+        return self._add("doc.insert", read_document, collection=collection, doc=doc, **options)
+
+    def update_documents(
+        self,
+        collection: str,
+        filter: Filter,
+        *,
+        set: Optional[Mapping[str, Any]] = None,
+        unset: Optional[Sequence[str]] = None,
+        add: Optional[Mapping[str, Any]] = None,
+        sort: Optional[Sort] = None,
+        limit: int = 1,
+        upsert: bool = False,
+    ) -> Outcome[List[Document]]:
+        """Change the first documents that match, as `Documents.update_matching` does."""
+        changes = omit_none(set=set, unset=unset, add=add, sort=sort, upsert=upsert or None)
+        members = {"collection": collection, "filter": filter, "limit": limit, **changes}
+        return self._add("doc.update", read_documents, **members)
+
     def patch_document(
         self, collection: str, id: str, patch: Any, *, if_revision: Optional[int] = None
     ) -> Outcome[Document]:
@@ -105,6 +162,21 @@ class Transaction:
     def delete_documents(self, collection: str, filter: Filter) -> Outcome[int]:
         """Remove up to 10,000 documents that match a filter. The outcome is their number."""
         return self._add("doc.delete_matching", _deleted, collection=collection, filter=filter)
+
+    def push(self, queue: str, payload: Any, *, delay: TTL = 0) -> str:
+        """Add a job to a queue, as `Queue.push` does, and return its id."""
+        id = new_job_id()
+        self.update_documents(queue, **new_job(id, payload, delay))
+        return id
+
+    def ack(self, job: Claim) -> None:
+        """Acknowledge a job. The transaction fails if the claim on it is lost."""
+        members = {"collection": job.queue, "id": job.id, "if_revision": job.revision}
+        self._add("doc.delete", lambda r: setattr(job, "settled", True), **members)
+
+    def check_lock(self, lock: Holder) -> None:
+        """Fail the transaction unless the lock is still held."""
+        self.check(lock.lease.key, lock.lease.revision)
 
     def upsert_vector(self, collection: str, p: Point) -> None:
         """Write a vector."""

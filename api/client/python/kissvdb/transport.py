@@ -53,6 +53,19 @@ class Transport(Protocol):
         ...
 
 
+class Signal(Protocol):
+    """Wakes threads or tasks. It stays set until it is cleared."""
+
+    def set(self) -> None:
+        ...
+
+    def clear(self) -> None:
+        ...
+
+    async def wait(self, seconds: float) -> None:
+        """Wait until the signal is set, for at most that long."""
+
+
 class Net(Protocol):
     """Connections, timers and background jobs: blocking, or on an asyncio event loop."""
 
@@ -62,6 +75,9 @@ class Net(Protocol):
         ...
 
     async def sleep(self, seconds: float) -> None:
+        ...
+
+    def signal(self) -> Signal:
         ...
 
     def spawn(self, job: Coroutine[Any, Any, None]) -> None:
@@ -133,6 +149,20 @@ class BlockingTransport:
         self._sock.close()
 
 
+class BlockingSignal:
+    def __init__(self) -> None:
+        self._event = threading.Event()
+
+    def set(self) -> None:
+        self._event.set()
+
+    def clear(self) -> None:
+        self._event.clear()
+
+    async def wait(self, seconds: float) -> None:
+        self._event.wait(min(max(seconds, 0), threading.TIMEOUT_MAX))
+
+
 class BlockingNet:
     async def connect(
         self, host: str, port: int, tls: Optional[ssl.SSLContext], timeout: float
@@ -147,6 +177,9 @@ class BlockingNet:
 
     async def sleep(self, seconds: float) -> None:
         time.sleep(seconds)
+
+    def signal(self) -> Signal:
+        return BlockingSignal()
 
     def spawn(self, job: Coroutine[Any, Any, None]) -> None:
         threading.Thread(target=run, args=(job,), name="kissvdb", daemon=True).start()
@@ -196,6 +229,32 @@ class AsyncTransport:
             self._writer.transport.abort()  # close would keep sending an abandoned request
 
 
+class AsyncSignal:
+    # Not asyncio.wait_for, which before Python 3.12 can swallow the cancellation of its caller.
+
+    def __init__(self) -> None:
+        self._set = False
+        self._waiters: Set[asyncio.Future[None]] = set()
+
+    def set(self) -> None:
+        self._set = True
+        for waiter in self._waiters:
+            waiter.cancel()
+
+    def clear(self) -> None:
+        self._set = False
+
+    async def wait(self, seconds: float) -> None:
+        if self._set:
+            return
+        waiter = asyncio.get_running_loop().create_future()
+        self._waiters.add(waiter)
+        try:
+            await asyncio.wait([waiter], timeout=min(seconds, threading.TIMEOUT_MAX))
+        finally:
+            self._waiters.discard(waiter)
+
+
 class AsyncNet:
     def __init__(self) -> None:
         self._jobs: Set[asyncio.Task[None]] = set()
@@ -212,6 +271,9 @@ class AsyncNet:
 
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)
+
+    def signal(self) -> Signal:
+        return AsyncSignal()
 
     def spawn(self, job: Coroutine[Any, Any, None]) -> None:
         task = asyncio.get_running_loop().create_task(job)

@@ -35,8 +35,10 @@ from ..models import (
     Put,
     Result,
     Rows,
+    Sort,
     View,
     encode,
+    milliseconds,
     omit_none,
     put_operation,
     put_options,
@@ -57,6 +59,8 @@ from ..transaction import Transaction
 from ..transport import BlockingNet
 from ..update import update
 from .documents import Documents
+from .lock import Lock
+from .queue import Queue
 from .sql import SQLTransaction
 from .vectors import Vectors
 
@@ -217,6 +221,31 @@ class Client(Caller):
         work = update(self._core, self._options, [at], change, default, ttl, write)
         return read_item(*self._run(work))
 
+    def add(
+        self,
+        key: str,
+        by: int = 1,
+        *,
+        min: Optional[int] = None,
+        max: Optional[int] = None,
+        ttl: Optional[TTL] = None,
+    ) -> Item:
+        """Atomically add to a 64-bit integer, and return the sum. An absent key counts as 0.
+
+        It raises Conflict if the sum would pass `min` or `max`, or if the value is no integer.
+        `ttl` applies only if the key is created.
+        """
+        body = encode({"by": by, **omit_none(min=min, max=max, ttl_ms=milliseconds(ttl))})
+        return read_item(self._do(write_request("POST", path("state", key, "add"), body)))
+
+    def touch(self, key: str, ttl: TTL, *, if_revision: Optional[int] = None) -> Item:
+        """Let a key expire `ttl` seconds from now, or raise NotFound.
+
+        Its value and revision stay. The result has no value.
+        """
+        body = encode(put_options(ttl, if_revision))
+        return read_item(self._do(write_request("POST", path("state", key, "touch"), body)))
+
     def delete(self, key: str, *, if_revision: Optional[int] = None) -> bool:
         """Remove a key, and return whether it existed."""
         at = path("state", key)
@@ -255,6 +284,25 @@ class Client(Caller):
         """Return the collections of vectors, sorted by name."""
         response = self._do(read_request("/v1/vector"))
         return [read_collection(c) for c in response["collections"]]
+
+    # Locks and queues
+
+    def lock(self, name: str, ttl: TTL, *, timeout: Optional[TTL] = None) -> Lock:
+        """Return a lock, which a `with` block acquires and releases.
+
+        Waiters get it in the order of their arrival. After `timeout` seconds of waiting, the block
+        raises Conflict; with 0 it does not wait. The client renews the lock in the background. If
+        the holder dies or is cut off, it passes on after `ttl` seconds.
+        """
+        return Lock(self._core, self._options, name, ttl, timeout)
+
+    def queue(self, name: str, *, max_attempts: Optional[int] = None) -> Queue:
+        """Return a queue of jobs, which are the documents of the collection `name`.
+
+        A job that has been claimed `max_attempts` times without an `ack` becomes a dead letter: it
+        stays in the collection, with the field `failed_at`.
+        """
+        return Queue(self._core, self._options, name, max_attempts)
 
     # SQL
 
@@ -378,16 +426,19 @@ class Client(Caller):
         key_prefix: Optional[str] = None,
         collection: Optional[str] = None,
         filter: Optional[Filter] = None,
+        sort: Optional[Sort] = None,
+        limit: Optional[int] = None,
     ) -> Iterator[View]:
         """Yield the current state of the selected items, and again after each change.
 
         A transaction is applied as one change. The view fails over to another node and always
         equals the store at its offset: if events were missed or the token's grants have changed, it
         is reloaded. The next iteration modifies the yielded object in place.
+
+        With `sort` and `limit`, the view has the first documents of a collection, in that order.
         """
-        return self._each(
-            view(self._core, self._options, selection(types, key_prefix, collection, filter))
-        )
+        wanted = selection(types, key_prefix, collection, filter, sort=sort, limit=limit)
+        return self._each(view(self._core, self._options, wanted))
 
     # The cluster
 

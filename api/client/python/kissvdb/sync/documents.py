@@ -4,14 +4,26 @@
 from __future__ import annotations
 
 import sys
-from typing import Any, Iterator, Callable, Dict, Mapping, Optional, Sequence, Union
+from typing import Any, Iterator, Callable, Dict, List, Mapping, Optional, Sequence
 
 from ..call import Options
 from ..caller import Caller
 from ..core import Core
 from ..delete import delete_matching
 from ..errors import InvalidRequest
-from ..models import TTL, Document, Filter, encode, omit_none, put_options, read_document
+from ..models import (
+    TTL,
+    Document,
+    Filter,
+    Item,
+    Sort,
+    encode,
+    omit_none,
+    put_options,
+    read_document,
+    read_documents,
+    read_item,
+)
 from ..request import Request, path, read_request, write_request
 from ..search import SearchResult, read_search_result
 from ..update import update
@@ -43,6 +55,17 @@ class Documents(Caller):
         """
         at, options = path("doc", self._name, id), put_options(ttl, if_revision, keep_ttl)
         return read_document(self._do(write_request("PUT", at, encode(doc), **options)))
+
+    def insert(self, doc: Any, *, ttl: Optional[TTL] = None) -> Document:
+        """Create a document under a new id. Later documents get higher ids."""
+        request = write_request("POST", path("doc", self._name), encode(doc), **put_options(ttl))
+        return read_document(self._do(request))
+
+    def touch(self, id: str, ttl: TTL, *, if_revision: Optional[int] = None) -> Item:
+        """Let a document expire `ttl` seconds from now. See `Client.touch`."""
+        at = path("state", f"doc:{self._name}:{id}", "touch")
+        request = write_request("POST", at, encode(put_options(ttl, if_revision)))
+        return read_item(self._do(request))
 
     def update(
         self,
@@ -86,7 +109,7 @@ class Documents(Caller):
         self,
         filter: Optional[Filter] = None,
         *,
-        sort: Union[str, Sequence[str], None] = None,
+        sort: Optional[Sort] = None,
         fields: Optional[Sequence[str]] = None,
         limit: Optional[int] = None,
     ) -> Iterator[Document]:
@@ -149,6 +172,28 @@ class Documents(Caller):
         query = encode(omit_none(filter=filter, count=True, limit=1))
         response = self._do(read_request(path("doc", self._name, "find"), query))
         return int(response["count"])
+
+    def update_matching(
+        self,
+        filter: Filter,
+        *,
+        set: Optional[Mapping[str, Any]] = None,
+        unset: Optional[Sequence[str]] = None,
+        add: Optional[Mapping[str, Any]] = None,
+        sort: Optional[Sort] = None,
+        limit: int = 1,
+        upsert: bool = False,
+    ) -> List[Document]:
+        """Atomically change the first `limit` documents that match, and return them as they become.
+
+        `set` and `add` map dotted paths to values, `unset` lists paths. The filter and `set` may
+        contain `store_time()`; wrap data of others in `literal()`. With `upsert`, the filter
+        {"$id": id} creates the document if it is absent.
+        """
+        changes = omit_none(set=set, unset=unset, add=add, sort=sort, upsert=upsert or None)
+        body = encode({"filter": filter, "limit": limit, **changes})
+        at = path("doc", self._name, "update")
+        return read_documents(self._do(write_request("POST", at, body)))
 
     def delete_matching(self, filter: Filter) -> int:
         """Delete the documents that match a filter, and return their number.

@@ -1,0 +1,84 @@
+"""Locks."""
+
+from __future__ import annotations
+
+import time
+from typing import Optional
+
+from ..call import Options, deadline_after
+from ..caller import AsyncCaller
+from ..core import Core
+from ..errors import Conflict, InvalidRequest
+from ..lease import MIN_TTL, Lease
+from ..models import TTL, seconds
+
+
+class AsyncLock(AsyncCaller):
+    """One acquisition of a lock, for one `with` block. See `Client.lock`.
+
+    If the lock was lost during the block, its end raises Conflict with the code `lock_lost`.
+    """
+
+    def __init__(
+        self, core: Core, options: Options, name: str, ttl: TTL, timeout: Optional[TTL]
+    ) -> None:
+        super().__init__(core, options)
+        options.refuse_key("a lock")
+        if not isinstance(name, str) or not name:
+            raise InvalidRequest("invalid_argument", "the name of a lock is a non-empty string")
+        if not seconds(ttl) >= MIN_TTL:
+            raise InvalidRequest("invalid_argument", f"the ttl of a lock is at least {MIN_TTL} s")
+        self.name = name
+        self._ttl, self._timeout = seconds(ttl), timeout
+        self._entered = False
+        self._lease: Optional[Lease] = None
+
+    @property
+    def lease(self) -> Lease:
+        """The document that stands for this holder."""
+        if self._lease is None:
+            raise RuntimeError("the lock is not acquired: use it in a with statement")
+        return self._lease
+
+    @property
+    def token(self) -> int:
+        """The fencing token: every later holder has a higher one."""
+        return self.lease.token
+
+    @property
+    def lost(self) -> bool:
+        """Whether another may hold the lock by now."""
+        return not self.lease.remaining()
+
+    async def wait_lost(self, timeout: Optional[TTL] = None) -> bool:
+        """Wait until the lock is lost or released. Return False if `timeout` passes before."""
+        return await self._run(self.lease.wait_ended(deadline_after(timeout)))
+
+    async def __aenter__(self) -> AsyncLock:
+        if self._entered:
+            raise RuntimeError("each with statement needs its own call of lock()")
+        self._entered, deadline = True, deadline_after(self._timeout)
+        while not await self._acquire(deadline):
+            if time.monotonic() >= deadline:
+                raise Conflict("locked", f"the lock {self.name!r} was not free in time")
+        return self
+
+    async def _acquire(self, deadline: float) -> bool:
+        """Queue for the lock once. False = the place was lost, or the deadline has passed."""
+        lease = Lease(self._core, self._options, self.name, self._ttl)
+        await self._shielded(
+            lambda: self._run(lease.create()), lambda _: self._run(lease.release())
+        )
+        try:
+            if await self._run(lease.wait_first(deadline)):
+                self._lease = lease
+            elif lease.refusal:
+                raise lease.refusal
+        finally:
+            if self._lease is None:
+                await self._run(lease.release())
+        return self._lease is not None
+
+    async def __aexit__(self, kind: object, error: object, traceback: object) -> None:
+        if not await self._run(self.lease.release()) and error is None:
+            raise Conflict("lock_lost", f"the lock {self.name!r} was lost") from self.lease.refusal

@@ -1,0 +1,118 @@
+"""The documents of queues, and waiting for them. docs/RECIPES.md describes the layout."""
+
+from __future__ import annotations
+
+import threading
+import time
+from contextlib import contextmanager
+from typing import Any, Dict, Iterator, List, Optional, Protocol
+
+from .call import FOREVER, MAX_BACKOFF, Options, uuid7
+from .core import Core
+from .models import TTL, View, literal, store_time
+from .stream import selection
+from .transport import Signal
+from .watch import Watch
+
+MIN_RECHECK = 0.02  # after a claim that has found nothing although the view has a job that is due
+
+
+class Claim(Protocol):
+    """A job of either client."""
+
+    queue: str
+    id: str
+    revision: int
+    settled: bool
+
+
+class JobIDs:
+    """Makes ids that ascend, so that jobs of one millisecond keep their order."""
+
+    def __init__(self) -> None:
+        self._last = 0  # in 4096ths of a millisecond
+        self._lock = threading.Lock()
+
+    def __call__(self) -> str:
+        with self._lock:
+            self._last = max(self._last + 1, time.time_ns() * 4096 // 1_000_000)
+            return uuid7(*divmod(self._last, 4096))
+
+
+new_job_id = JobIDs()
+
+
+def new_job(id: str, payload: Any, delay: TTL) -> Dict[str, Any]:
+    """Return the arguments of the update that creates a job."""
+    job = {"payload": literal(payload), "due": store_time(delay), "attempts": 0}
+    return {"filter": {"$id": id}, "set": job, "upsert": True}
+
+
+class Waiters:
+    """The callers that wait for a job of one queue. It is thread-safe.
+
+    They share a view of the job that is due next, which is open while anybody waits. Only the first
+    waiter is woken; when it leaves, the next has the turn.
+    """
+
+    def __init__(self, core: Core, options: Options, queue: str) -> None:
+        self._core, self._options = core, options
+        self._wanted = selection(collection=queue, filter={"due": {"$gte": 0}}, sort="due", limit=1)
+        self._wanted["consistency"] = "linearizable"  # for the time of the claim that just failed
+        self._lock = threading.Lock()
+        self._signals: List[Signal] = []
+        self._watch: Optional[Watch] = None
+        self._due = FOREVER  # when the first waiter should claim, by the monotonic clock
+        self._recheck = MIN_RECHECK
+        self._ahead = -FOREVER  # the store's clock is at least this far ahead of the monotonic one
+
+    @contextmanager
+    def join(self) -> Iterator[Signal]:
+        """Add a waiter for the duration of a block."""
+        signal = self._core.signal()
+        with self._lock:
+            if self._watch is None:
+                self._due, self._ahead = FOREVER, -FOREVER
+                self._watch = Watch(self._core, self._options, self._wanted, self._changed)
+            self._signals.append(signal)
+        try:
+            yield signal
+        finally:
+            with self._lock:
+                self._signals.remove(signal)
+                if self._signals:
+                    self._signals[0].set()
+                else:
+                    self._watch.stop()
+                    self._watch = None
+
+    async def wait(self, signal: Signal, deadline: float) -> bool:
+        """Wait until it is this waiter's turn to claim. False = the deadline has passed."""
+        while True:
+            with self._lock:
+                assert self._watch is not None
+                signal.clear()
+                self._watch.check()
+                now, due = time.monotonic(), self._due if self._signals[0] is signal else FOREVER
+                if now >= deadline:
+                    return False
+                if now >= due:
+                    # If the claim succeeds, or another has been faster, the view changes. If it
+                    # does not, the store's clock is slower than ours.
+                    self._due = now + self._recheck
+                    self._recheck = min(2 * self._recheck, MAX_BACKOFF)
+                    return True
+            await signal.wait(min(due, deadline) - now)
+
+    def _changed(self, watch: Watch, state: Optional[View]) -> None:
+        with self._lock:
+            if watch is not self._watch:
+                return
+            job = next(iter(state.items.values()), None) if state else None
+            self._due, self._recheck = FOREVER, MIN_RECHECK
+            if state and job and job.time:
+                # The snapshot after a reconnect has the time of the last write, however old.
+                ahead = job.time.timestamp() - time.monotonic()
+                self._ahead = ahead if state.changes else max(ahead, self._ahead)
+                self._due = job.value["due"] / 1000 - self._ahead
+            self._signals[0].set()

@@ -1,0 +1,144 @@
+"""The documents that locks consist of. docs/RECIPES.md describes the layout."""
+
+from __future__ import annotations
+
+import json
+import os
+import socket
+import time
+from dataclasses import replace
+from typing import Any, Optional, Protocol
+
+from .call import Call, Options, log
+from .core import Core
+from .errors import AccessDenied, Error, InvalidRequest, NotFound
+from .models import View, encode, milliseconds
+from .request import Request, path, read_request, write_request
+from .stream import selection
+from .watch import Watch
+
+LOCKS = "locks"  # the collection
+MIN_TTL = 0.1
+RENEWALS = 3  # per TTL
+TRUSTED = 0.9  # the share of the TTL that is certain, since the store's clock may run 10 % fast
+
+
+class Lease:
+    """The document of a holder or waiter, which is renewed in the background until its release."""
+
+    def __init__(self, core: Core, options: Options, name: str, ttl: float) -> None:
+        self._core, self._options, self._name, self._ttl = core, options, name, ttl
+        self.id, self.revision, self.token = "", 0, 0
+        self.refusal: Optional[Error] = None  #: why the lease fails, if a new one would too
+        self._renewed = 0.0  # when the last successful write was sent
+        self._over = False
+        self._ended = core.signal()  # set with _over
+        self._wake = core.signal()  # set with _over, and when the waiter's view changes
+
+    @property
+    def key(self) -> str:
+        return f"doc:{LOCKS}:{self.id}"
+
+    def remaining(self) -> float:
+        """Return how long the document is certain to exist. Once it is 0, it stays so."""
+        left = self._renewed + TRUSTED * self._ttl - time.monotonic()
+        if left <= 0 or self._core.closed:
+            self._end()
+        return 0 if self._over else left
+
+    def _end(self) -> None:
+        self._over = True
+        self._ended.set()
+        self._wake.set()
+
+    async def _send(self, request: Request, timeout: float) -> Any:
+        options = replace(self._options, timeout=timeout)
+        return json.loads(await Call(self._core, options, request).read())
+
+    async def create(self) -> None:
+        """Join the waiters of the lock."""
+        body = encode({"name": self._name, "owner": f"{socket.gethostname()}:{os.getpid()}"})
+        request = write_request("POST", path("doc", LOCKS), body, ttl_ms=milliseconds(self._ttl))
+        call, self._renewed = Call(self._core, self._options, request), time.monotonic()
+        created = json.loads(await call.read())
+        self.id, self.revision, self.token = created["id"], created["revision"], call.offset
+        self._options = replace(self._options, consistency="session")  # reads must find it
+        if "doc" in created:
+            self._core.net.spawn(self._renew())
+        else:
+            self.refusal = AccessDenied("forbidden", f"the token may not read doc/{LOCKS}")
+            self._end()
+
+    async def _renew(self) -> None:
+        body = encode({"ttl_ms": milliseconds(self._ttl)})
+        request, sent = write_request("POST", path("state", self.key, "touch"), body), self._renewed
+        while not await self.wait_ended(sent + self._ttl / RENEWALS):
+            sent = time.monotonic()
+            try:
+                await self._send(request, self.remaining())
+                self._renewed = sent
+            except NotFound:
+                self._end()
+            except Error as error:
+                log.info("lock %r was not renewed: %s", self._name, error)
+                lasting = isinstance(error, (AccessDenied, InvalidRequest))
+                self.refusal = error if lasting else None
+
+    async def wait_ended(self, deadline: float) -> bool:
+        """Wait until the lease is lost or released, and report whether that was by the deadline."""
+        while self.remaining():
+            if time.monotonic() >= deadline:
+                return False
+            await self._ended.wait(min(self.remaining(), deadline - time.monotonic()))
+        return True
+
+    async def wait_first(self, deadline: float) -> bool:
+        """Wait until this is the oldest lease of the lock. False = it has ended, or time is up."""
+        mine = {"name": self._name}
+        request = read_request(path("doc", LOCKS, "find"), encode({"filter": mine, "limit": 1}))
+        found = (await self._send(request, self._options.timeout))["documents"]
+        first = bool(found) and found[0]["id"] == self.id
+        if first or time.monotonic() >= deadline:
+            return first and self.remaining() > 0
+
+        def changed(_: Watch, state: Optional[View]) -> None:
+            nonlocal first
+            if state and self.key not in state.items:
+                self._end()
+            first = bool(state and min(state.items, default="") == self.key)
+            self._wake.set()
+
+        wanted = selection(collection=LOCKS, filter=mine)
+        watch = Watch(self._core, self._options, wanted, changed)
+        try:
+            while True:
+                self._wake.clear()
+                watch.check()
+                if first or not self.remaining() or time.monotonic() >= deadline:
+                    return first and self.remaining() > 0
+                await self._wake.wait(deadline - time.monotonic())
+        finally:
+            watch.stop()
+
+    async def release(self) -> bool:
+        """Delete the document, and report whether the lease has lasted until now.
+
+        It does not fail, because a document that is left behind expires.
+        """
+        lasted = self.remaining() > 0
+        self._end()
+        request = write_request("DELETE", path("doc", LOCKS, self.id))
+        try:
+            response = await self._send(request, min(self._ttl, self._options.timeout))
+        except Error as error:
+            log.warning("lock %r is left to expire: %s", self._name, error)
+            return lasted
+        return lasted and bool(response["deleted"])
+
+
+class Holder(Protocol):
+    """A lock of either client."""
+
+    @property
+    def lease(self) -> Lease:
+        ...
