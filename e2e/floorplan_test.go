@@ -18,13 +18,13 @@ import (
 // non-test files may import. Imports run one way; above all, replication and
 // fsm never import each other.
 var floorPlan = map[string][]string{
-	"cmd/kissvdb":           {"api", "api/access", "api/client", "node", "node/archive", "node/backup", "node/offline", "fsm/event", "fsm/search", "fsm/sqlite", "fsm/vector", "internal/fault", "cmd/kissvdb/tuning", "cmd/kissvdb/authority", "cmd/kissvdb/bench", "cmd/kissvdb/commands", "cmd/kissvdb/results", "cmd/kissvdb/transfer"},
+	"cmd/kissvdb":           {"api", "api/access", "api/client", "node", "node/archive", "node/backup", "node/offline", "fsm/event", "fsm/record", "fsm/search", "fsm/sqlite", "fsm/vector", "internal/fault", "cmd/kissvdb/tuning", "cmd/kissvdb/authority", "cmd/kissvdb/bench", "cmd/kissvdb/commands", "cmd/kissvdb/results", "cmd/kissvdb/transfer"},
 	"cmd/kissvdb/authority": {},
 	"cmd/kissvdb/tuning":    {"node/host", "fsm/vector/memory"},
 	"cmd/kissvdb/bench":     {"cmd/kissvdb/results"},
 	"cmd/kissvdb/commands":  {"api/client", "cmd/kissvdb/results", "fsm/sqlite"},
 	"cmd/kissvdb/results":   {},
-	"cmd/kissvdb/transfer":  {"api/client", "fsm/sqlite"},
+	"cmd/kissvdb/transfer":  {"api/client", "fsm/sqlite", "node/offline"},
 
 	"api":                   {"api/access", "api/hrana", "api/httpd", "node", "node/archive", "node/backup", "fsm", "fsm/state", "fsm/doc", "fsm/vector", "fsm/filter", "fsm/search", "fsm/event", "fsm/record", "internal/fault"},
 	"api/hrana":             {"node", "fsm/record", "fsm/sqlite", "internal/fault"},
@@ -106,12 +106,12 @@ var testImports = map[string][]string{
 	"fsm/search":           {"e2e/corpus"},
 	"fsm/doc":              {"e2e/corpus"},
 	"cmd/kissvdb":          {"internal/ports"},
-	"cmd/kissvdb/transfer": {"api/client/clienttest", "node"},
+	"cmd/kissvdb/transfer": {"api/client/clienttest", "node", "node/archive"},
 	"api":                  {"fsm/sqlite"},
 	"api/client":           {"api/client/clienttest", "api", "api/access", "node", "internal/fault", "internal/ports"},
 	"api/client/sqldriver": {"api/client/clienttest", "node", "fsm/sqlite"},
 	"node":                 {"node/nodetest", "internal/ports"},
-	"node/backup":          {"node", "node/nodetest", "node/offline"},
+	"node/backup":          {"node", "node/nodetest", "node/offline", "fsm/event", "fsm/record"},
 	"node/offline":         {"node/nodetest"},
 	"api/hrana":            {"node/nodetest"},
 	"replication":          {"replication/replay", "internal/ports"},

@@ -15,7 +15,6 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
-	"github.com/kissvdb/kissvdb/internal/ports"
 )
 
 var backupOffset = regexp.MustCompile(`(?m)^kissvdb_backup_offset (.+)$`)
@@ -163,45 +162,4 @@ func TestBackupFolderIsNotShared(t *testing.T) {
 	}
 	c.start()
 	waitReadyz(t, c.Followers()[0].Client, true, "is not shared")
-}
-
-// TestUndoMistake runs the commands of the manual, in a shell that has the cluster's settings:
-// what was dropped comes back whole, and what was written since stays.
-func TestUndoMistake(t *testing.T) {
-	t.Parallel()
-	if _, err := exec.LookPath("jq"); err != nil {
-		t.Skip("the manual uses jq")
-	}
-	backups := filepath.Join(t.TempDir(), "backups")
-	c := StartProcesses(t, 1, "--backup-to", backups, "--sqlite-enabled")
-	n, walk := c.nodes[0], newWalkthrough(t)
-	walk.use(c)
-	walk.environ = append(walk.environ, "BACKUP_TO="+backups, "DATA_DIR="+n.Dir)
-	offset := func() uint64 {
-		offset, err := n.Do(requestContext(t), "GET", "/v1/state?limit=1", nil, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return offset
-	}
-	const schema = `CREATE TABLE orders (id INTEGER PRIMARY KEY, item TEXT UNIQUE); CREATE INDEX by_item ON orders (item DESC);
-		CREATE TABLE customers (id INTEGER PRIMARY KEY, name TEXT);`
-	walk.try(`kissvdb doc put books 1 '{"v":"old"}'; kissvdb doc put -- books '-a b' '{"v":9007199254740993}'
-		kissvdb sql "`+schema+` INSERT INTO orders VALUES (7, 'pen'); INSERT INTO customers VALUES (1, 'old'), (2, 'old')"`, "")
-	moment := offset()
-	walk.try(`kissvdb doc del books --all; kissvdb sql 'DROP TABLE orders; DELETE FROM customers'
-		kissvdb doc put books 1 '{"v":"new"}'; kissvdb sql "INSERT INTO customers VALUES (1, 'new')"`, "")
-	c.waitBackedUp(offset())
-
-	_, section, _ := strings.Cut(readPage(t, "docs/BACKUP.md"), "## Undo a mistake")
-	section, _, _ = strings.Cut(section, "\n## ")
-	side := ports.Addresses(t, 2)
-	recipe := strings.NewReplacer("/mnt/backups", backups, "2026-12-18T10:29:59Z", fmt.Sprint(moment), "9950", portOf(side[0]), "127.0.0.1:9951", side[1], "sleep 1", "sleep 0.1").
-		Replace(strings.Join(regexp.MustCompile(`(?m)^    .*$`).FindAllString(section, -1), "\n"))
-	// The second node must not keep the shell's output open. The last command rejects the row that exists.
-	walk.try(strings.Replace(recipe, " &\n", " >&2 &\n", 1)+" || [ $? = 1 ]", "")
-	walk.try(`kissvdb export doc/books; kissvdb sql 'SELECT * FROM orders INDEXED BY by_item; SELECT * FROM customers'
-		kissvdb sql "INSERT OR IGNORE INTO orders VALUES (7, 'ink'), (8, 'pen')"
-		kissvdb backup list "$BACKUP_TO" -o jsonl | jq -r .cluster | sort -u | wc -l`,
-		`{"_id":"-a b","v":9007199254740993} {"_id":"1","v":"new"} 7 pen 1 new 2 old 0 rows changed 1`)
 }

@@ -81,7 +81,7 @@ func TestManual(t *testing.T) {
 			t.Parallel()
 			walk := newWalkthrough(t)
 			if !strings.Contains(text, "\n```ini\n") {
-				walk.use(StartProcesses(t, 3, "--sqlite-enabled"))
+				walk.startCluster(text)
 				if text != readme {
 					walk.follow(readme)
 				}
@@ -104,6 +104,9 @@ type walkthrough struct {
 	addresses *strings.Replacer // from those of the page to those of the nodes
 	nodes     *Processes        // started by the page
 	variables map[string]string // of the node that was started last
+
+	backups      string // replaces backupFolder
+	waitBackedUp func() // until it has all writes; nil = there is no continuous backup
 }
 
 func newWalkthrough(t *testing.T) *walkthrough {
@@ -146,6 +149,10 @@ func (w *walkthrough) follow(page string) {
 		case "sh":
 			if strings.Contains(code, "go get ") {
 				code = w.offline(code)
+			}
+			if w.waitBackedUp != nil && strings.Contains(code, backupFolder) {
+				w.waitBackedUp()
+				code = strings.ReplaceAll(code, backupFolder, w.backups)
 			}
 			w.try(code, want)
 		case "ini":
@@ -198,6 +205,27 @@ func (w *walkthrough) save(name, content string) string {
 		w.t.Fatal(err)
 	}
 	return path
+}
+
+// backupFolder is the manual's BACKUP_TO.
+const backupFolder = "/mnt/backups"
+
+// startCluster starts the cluster of a page, with a continuous backup if the page reads one.
+func (w *walkthrough) startCluster(page string) {
+	if !strings.Contains(page, "\nkissvdb backup log "+backupFolder) {
+		w.use(StartProcesses(w.t, 3, "--sqlite-enabled"))
+		return
+	}
+	w.backups = filepath.Join(w.dir, "continuous")
+	c := StartProcesses(w.t, 3, "--sqlite-enabled", "--backup-to", w.backups)
+	w.use(c)
+	w.waitBackedUp = func() {
+		offset, err := c.Leader().Do(requestContext(w.t), "GET", "/v1/state?limit=1&consistency=linearizable", nil, nil)
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		c.waitBackedUp(offset)
+	}
 }
 
 // use directs the examples to a running cluster.

@@ -27,6 +27,7 @@ import (
 type backupCommand struct {
 	Create createBackup `cmd:"" default:"withargs" help:"Save all data of the running cluster. This is the default."`
 	List   listBackups  `cmd:"" help:"List the backups in a folder."`
+	Log    listChanges  `cmd:"" help:"List the changes in a continuous backup, to find the moment before a mistake."`
 	Verify verifyBackup `cmd:"" help:"Read backups in full and compare their checksums."`
 	Prune  pruneBackups `cmd:"" help:"Remove old backups from a folder."`
 	Keygen createKey    `cmd:"" help:"Make a key file, with which backups are encrypted."`

@@ -23,7 +23,7 @@ type inspectCommand struct {
 	Source BackupTarget `arg:"" help:"A backup, a folder or bucket of backups, or the data folder of a node that is not running; - is the standard input."`
 	Moment
 	Output results.Format `short:"o" default:"table" placeholder:"table|json|jsonl" help:"How to print it."`
-	Temp   Path           `placeholder:"DIR" help:"Folder for a temporary copy of the data. The default is that of the system, or else DATA_DIR or the working folder."`
+	Scratch
 }
 
 // Help returns the long text of --help.
@@ -37,28 +37,39 @@ func (c *inspectCommand) Run(ctx context.Context, p *Program) error {
 	if err != nil {
 		return err
 	}
-	temp, err := c.createTemp(newEnvironment(p.Environ))
+	return c.withTemp(p, c.Source, func(cfg offline.Config) error {
+		contents, err := offline.Inspect(ctx, cfg, c.source(c.Source, p), to)
+		if err != nil {
+			return err
+		}
+		return p.printer(c.Output).Note(contents, "%s", describe(contents))
+	})
+}
+
+// Scratch holds the flag of commands that need a temporary copy of a backup's data.
+type Scratch struct {
+	Temp Path `placeholder:"DIR" help:"Folder for a temporary copy of the data. The default is that of the system, or else DATA_DIR or the working folder."`
+}
+
+// withTemp calls read with a temporary directory, which it removes afterwards.
+func (s *Scratch) withTemp(p *Program, source BackupTarget, read func(offline.Config) error) error {
+	temp, err := s.createTemp(newEnvironment(p.Environ), source)
 	if err != nil {
 		return err
 	}
-	contents, err := offline.Inspect(ctx, offline.Config{
-		Dir: temp, Logger: newLogger(p.Stderr, LogLevel(slog.LevelWarn), logText),
-	}, c.source(c.Source, p), to)
-	if err = errors.Join(err, os.RemoveAll(temp)); err != nil {
-		return p.askForCluster(err)
-	}
-	return p.printer(c.Output).Note(contents, "%s", describe(contents))
+	err = read(offline.Config{Dir: temp, Logger: newLogger(p.Stderr, LogLevel(slog.LevelWarn), logText)})
+	return p.askForCluster(errors.Join(err, os.RemoveAll(temp)))
 }
 
 // createTemp creates the directory for the copy of the data. A container may have no /tmp, so it
 // tries other places, but none within the source.
-func (c *inspectCommand) createTemp(env environment) (string, error) {
-	const pattern = "kissvdb-inspect-"
-	if c.Temp != "" {
-		return os.MkdirTemp(string(c.Temp), pattern)
+func (s *Scratch) createTemp(env environment, source BackupTarget) (string, error) {
+	const pattern = "kissvdb-backup-"
+	if s.Temp != "" {
+		return os.MkdirTemp(string(s.Temp), pattern)
 	}
 	for _, parent := range []string{os.TempDir(), "/var/tmp", env["DATA_DIR"], ".", "/dev/shm"} {
-		if parent == "" || isWithin(parent, string(c.Source)) {
+		if parent == "" || isWithin(parent, string(source)) {
 			continue
 		}
 		if temp, err := os.MkdirTemp(parent, pattern); err == nil {

@@ -15,7 +15,7 @@ import (
 )
 
 // restoreCommand creates the data of a new cluster from a backup, or from what is left of
-// an old one.
+// an old one. With --into, it copies parts of the backup into a running cluster instead.
 type restoreCommand struct {
 	Storage
 	Backups
@@ -26,6 +26,7 @@ type restoreCommand struct {
 	IfEmpty  bool   `help:"Do nothing if --data-dir has data."`
 	IfExists bool   `help:"Do nothing if the folder or bucket has no backup yet."`
 	IfNode   NodeID `placeholder:"ID" help:"Do nothing unless NODE_ID is this, so that all nodes can run the same command."`
+	PartialRestore
 }
 
 // Moment holds the flags that select a restore point.
@@ -36,17 +37,24 @@ type Moment struct {
 
 // Help returns the long text of --help.
 func (*restoreCommand) Help() string {
-	return "--data-dir must be empty. The result is a new cluster with one member: start it with its usual settings, then start the other nodes with empty folders. They copy the data. Example:\n\n  kissvdb restore monday.backup --data-dir new-data\n  kissvdb restore data/n3 --data-dir new-data --to 2026-12-18T10:00:00Z"
+	return "--data-dir must be empty. The result is a new cluster with one member: start it with its usual settings, then start the other nodes with empty folders. They copy the data.\n\n" +
+		"--only and --into copy parts of the backup into a running cluster instead, and delete nothing there. If that is interrupted, run it again. kissvdb backup log shows the moments. Examples:\n\n" +
+		"  kissvdb restore monday.backup --data-dir new-data\n  kissvdb restore data/n3 --data-dir new-data --to 2026-12-18T10:00:00Z\n" +
+		"  kissvdb restore /mnt/backups --to 884212 --only doc/books,sql/orders --into localhost:9917"
 }
 
 // Run implements run.
 func (c *restoreCommand) Run(ctx context.Context, p *Program) error {
-	if c.DataDir == "" {
-		return &usageError{"--data-dir (DATA_DIR)", "is required: the empty folder to restore to"}
-	}
 	to, err := c.Moment.parse()
-	if err != nil {
+	switch {
+	case err != nil:
 		return err
+	case c.Into != nil:
+		return c.copyParts(ctx, p, to)
+	case c.Only != nil || c.Overwrite || c.DryRun:
+		return &usageError{"--into", "is required with --only, --overwrite and --dry-run: the URL of the cluster to copy to"}
+	case c.DataDir == "":
+		return &usageError{"--data-dir (DATA_DIR)", "is required: the empty folder to restore to"}
 	}
 	skipped := map[string]bool{"skipped": true}
 	switch node := newEnvironment(p.Environ)["NODE_ID"]; {
@@ -71,20 +79,26 @@ func (c *restoreCommand) Run(ctx context.Context, p *Program) error {
 		c.DataDir, describeMoment(restored.Offset, restored.Time))
 }
 
-func (m *Moment) parse() (to offline.RestorePoint, err error) {
+func (m *Moment) parse() (offline.RestorePoint, error) {
+	to, err := parseMoment("--to", m.To)
 	to.Cluster = m.Cluster
-	if m.To == "" {
+	return to, err
+}
+
+// parseMoment parses the value of a flag: an offset, a time, or nothing.
+func parseMoment(flag, text string) (to offline.RestorePoint, err error) {
+	if text == "" {
 		return to, nil
 	}
-	if to.Offset, err = strconv.ParseUint(m.To, 10, 64); err == nil && to.Offset > 0 {
+	if to.Offset, err = strconv.ParseUint(text, 10, 64); err == nil && to.Offset > 0 {
 		return to, nil
 	}
 	to.Offset = 0
-	if to.Time, err = time.Parse(time.RFC3339Nano, m.To); err != nil || to.Time.Unix() < 0 {
-		return to, &usageError{"--to", fmt.Sprintf("is an offset or a time such as 2026-12-18T10:00:00Z, not %q", m.To)}
+	if to.Time, err = time.Parse(time.RFC3339Nano, text); err != nil || to.Time.Unix() < 0 {
+		return to, &usageError{flag, fmt.Sprintf("is an offset or a time such as 2026-12-18T10:00:00Z, not %q", text)}
 	}
 	if now := time.Now(); to.Time.After(now) {
-		return to, &usageError{"--to", fmt.Sprintf("%s is in the future: it is %s now. Check the time zone, or leave out --to for the latest state", m.To, formatSecond(now))}
+		return to, &usageError{flag, fmt.Sprintf("%s is in the future: it is %s now. Check the time zone, or leave out %s", text, formatSecond(now), flag)}
 	}
 	return to, nil
 }

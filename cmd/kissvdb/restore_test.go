@@ -72,6 +72,20 @@ func TestTargetOfTwoClusters(t *testing.T) {
 		t.Errorf("reading has changed\n%s\nto\n%s", before, after)
 	}
 
+	expect(exitUsage, "--cluster", "backup", "log", target)
+	expect(exitOK, "Z\t--to 1\tstate_updated\tb\t1\n", "backup", "log", target, "b", "--cluster", production)
+
+	node, port := serveOnFreePort(t, "--api-key", "secret", "--logs", "error")
+	into := []string{"restore", target, "--cluster", production, "--into", "127.0.0.1:" + port, "--only"}
+	expect(exitError, "unauthorized", append(into, "state/*")...)
+	expect(exitUsage, "is not state/KEY", append(into, "books")...)
+	expect(exitUsage, "excludes --data-dir", append(into, "state/*", "--data-dir", made)...)
+	expect(exitUsage, "--into", "restore", target, "--data-dir", made, "--dry-run")
+	expect(exitNotFound, "no doc/books", append(into, "state/a,doc/books", "--api-key", "secret")...)
+	expect(exitOK, "state/*: 1 restored\n", append(into, "state/*", "--api-key", "secret", "--to", "1")...)
+	expect(exitOK, `{"name":"state/*","restored":1,"kept":1,`, append(into, "state/*", "--api-key", "secret", "-o", "json")...)
+	node.stop(t)
+
 	expect(exitUsage, "--cluster", "backup", "prune", target, "--keep", "0")
 	expect(exitError, "0 clusters", "backup", "prune", target, "--cluster", "x")
 	expect(exitOK, "removed", "backup", "prune", target, "--cluster", stray, "--keep", "0", "--keep-days", "0")

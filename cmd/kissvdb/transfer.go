@@ -64,6 +64,8 @@ type importCommand struct {
 	Encoding  string `placeholder:"NAME" help:"Encoding of the text, such as windows-1252."`
 	Metric    string `placeholder:"METRIC" help:"How a new collection compares vectors: cosine, which is the default, dot or euclidean."`
 	Resume    bool   `help:"Continue an import of this file that was interrupted."`
+
+	SkipExisting bool `help:"Keep what exists: skip rows whose id, or whose primary or unique key in SQL, is in use."`
 }
 
 // Help returns the long text of --help.
@@ -82,20 +84,19 @@ func (c *importCommand) Run(ctx context.Context, p *Program) error {
 		Client: node, Into: c.Into, File: string(c.File), Stdin: p.Stdin,
 		Format: c.Format, Encoding: c.Encoding, Delimiter: c.Delimiter, Decimal: c.Decimal, IDColumn: c.IDColumn, Types: c.Types, Metric: c.Metric,
 		Quotes: c.Quotes, Columns: c.Columns, NewIDs: c.NewIDs, Plain: c.Plain,
-		Resume: c.Resume, Report: p.Stderr, Bar: terminal(p.Stderr),
+		SkipExisting: c.SkipExisting, Resume: c.Resume, Report: p.Stderr, Bar: terminal(p.Stderr),
 	}).Run(ctx)
 	if err != nil && done.Written == 0 {
 		return optionError(err)
 	}
-	summary := fmt.Sprintf("%s: %d %s written", c.Into, done.Written, unit(c.Into))
-	if done.Replaced > 0 {
-		summary += fmt.Sprintf(", %d replaced by a later row with the same id", done.Replaced)
+	what := unit(c.Into)
+	if c.SkipExisting {
+		what = "rows"
 	}
-	if done.Expired > 0 {
-		summary += fmt.Sprintf(", %d had expired", done.Expired)
-	}
+	summary := fmt.Sprintf("%s: %d %s written", c.Into, done.Written, what)
+	summary += andCount(done.Skipped, "skipped") + andCount(done.Replaced, "replaced by a later row with the same id") + andCount(done.Expired, "had expired")
 	if err == nil && done.Rejected > 0 {
-		err = fmt.Errorf("rejected %d of %d %s", done.Rejected, done.Rejected+done.Written+done.Replaced+done.Expired, unit(c.Into))
+		err = fmt.Errorf("rejected %d of %d %s", done.Rejected, done.Rejected+done.Written+done.Replaced+done.Expired+done.Skipped, what)
 	}
 	_, printErr := fmt.Fprintln(p.Stdout, summary)
 	return errors.Join(err, printErr)

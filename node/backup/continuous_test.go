@@ -83,6 +83,9 @@ func TestContinuousBackup(t *testing.T) {
 	nodetest.Fill(t, n)
 	awaitBackup(t, n)
 	end := n.Offset()
+	if after := changes(t, target, offline.Selection{Since: offline.RestorePoint{Offset: list[1].Offset}}); uint64(len(after)) != end-list[1].Offset {
+		t.Errorf("%d changes are listed between offsets %d and %d", len(after), list[1].Offset, end)
+	}
 	for _, to := range []uint64{0, end, list[0].Offset, list[0].Offset + 1, list[1].Offset + rand.Uint64N(end-list[1].Offset)} {
 		m, r := nodetest.Restore(t, target, offline.RestorePoint{Offset: to})
 		if to == 0 {
@@ -231,6 +234,9 @@ func TestEveryOffsetIsRestored(t *testing.T) {
 				if c, err := inspect(t, target, offline.RestorePoint{Offset: first + uint64(i)}); err != nil || c.Keys != 3*generation+i || !c.Complete {
 					t.Fatalf("late %v, generation %d, write %d: %+v, %v", late, generation, i, c, err)
 				}
+			}
+			if all := changes(t, target.Name, offline.Selection{}); len(all) != 3*generation+3 {
+				t.Errorf("late %v, generation %d: %d changes are listed", late, generation, len(all))
 			}
 			dir = t.TempDir()
 			if r, err := offline.Restore(t.Context(), offline.Config{Dir: dir}, target, offline.RestorePoint{}); err != nil || r.Offset != first+3 {

@@ -33,23 +33,19 @@ type Contents struct {
 type VectorCount struct {
 	Collection string `json:"collection"`
 	Dim        int    `json:"dim"`
+	Metric     string `json:"metric"`
 	Count      uint64 `json:"count"`
 }
 
 // Inspect reads all of source, as Restore would, and verifies all checksums. It does not
 // change source, and needs space for a copy in cfg.Dir, a temporary directory.
-func Inspect(ctx context.Context, cfg Config, source archive.Target, to RestorePoint) (*Contents, error) {
-	cfg.Events = event.Config{SegmentBytes: 64 << 20, Retention: 1 << 16} // keeps all events
-	r := &restore{ctx: ctx, cfg: cfg, sql: sqlite.Config{Open: true}, source: source, to: to}
-	c := &Contents{Documents: map[string]int{}, Vectors: []VectorCount{}, Tables: map[string]int{}}
-	err := r.run(func(uint64) error {
-		c.Snapshot, c.Entries, c.Complete = r.snapshot, r.entries, !r.incomplete
-		return c.read(ctx, r.FSM)
+func Inspect(ctx context.Context, cfg Config, source archive.Target, to RestorePoint) (c *Contents, err error) {
+	cfg.Events = event.Config{SegmentBytes: segmentBytes, Retention: 1 << 16} // keeps all events
+	err = read(ctx, cfg, source, to, func(d *Data) error {
+		c = &d.Contents
+		return nil
 	})
-	if err != nil {
-		return nil, err
-	}
-	return c, nil
+	return c, err
 }
 
 func (c *Contents) read(ctx context.Context, store *fsm.FSM) error {
@@ -59,7 +55,7 @@ func (c *Contents) read(ctx context.Context, store *fsm.FSM) error {
 		c.Offset, c.Time = v.Offset, time.UnixMilli(v.Time)
 		for _, reader := range v.Vectors.Readers(v.Offset, v.Time) {
 			info := reader.Info()
-			c.Vectors = append(c.Vectors, VectorCount{info.Name, info.Dim, info.Live})
+			c.Vectors = append(c.Vectors, VectorCount{info.Name, info.Dim, info.Metric.String(), info.Live})
 		}
 		for item := range v.State.All("") {
 			if item.Expired(v.Time) || strings.HasPrefix(item.Key(), "docidx:") {

@@ -1,5 +1,5 @@
 // Package offline implements the tools that work on backups and on the data directory of a
-// node that is not running: Restore, Inspect and Vacuum. A running node uses none of it.
+// node that is not running: Restore, Inspect, Read, Log and Vacuum. A running node uses none of it.
 package offline
 
 import (
@@ -11,7 +11,7 @@ import (
 // Config holds the settings of a tool.
 type Config struct {
 	Dir              string       // the data directory that the tool writes to
-	Events           event.Config // as for the node; Inspect ignores it
+	Events           event.Config // as for the node; only for Restore and Vacuum
 	IncrementalBytes int64        // see fsm.Config
 	Logger           *slog.Logger // nil = nothing is logged
 }
@@ -21,3 +21,6 @@ func (c *Config) setDefaults() {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
 }
+
+// segmentBytes is the size of the segments of a temporary event log.
+const segmentBytes = 64 << 20

@@ -24,24 +24,7 @@ func (r *restore) replayRepository(p *replay.Replay) error {
 	if err != nil {
 		return err
 	}
-	r.chosen = true
-	if !e.Empty() {
-		r.Preallocate(e.Size())
-		if err := p.Backup(repository.Open(r.ctx, e)); err != nil {
-			return err
-		}
-	}
-	if r.reached() {
-		return nil
-	}
-	base := p.Index()
-	err = repository.ReadLog(r.ctx, e.Cluster, base, func(run *archive.Run) error {
-		err := p.Log(&logpart.Part{First: run.First, Last: run.Last, Data: run.Entries})
-		if err == nil && r.reached() {
-			return errReached // what follows may be missing or damaged
-		}
-		return err
-	})
+	base, err := r.replayFrom(p, repository, e)
 	gap := errors.Is(err, archive.ErrGap)
 	if err != nil && !gap {
 		return err
@@ -58,9 +41,31 @@ func (r *restore) replayRepository(p *replay.Replay) error {
 	return r.endAtGap()
 }
 
+// replayFrom replays a backup, and the log after it up to the restore point or the first gap. It
+// returns the index of the backup.
+func (r *restore) replayFrom(p *replay.Replay, repository *archive.Repository, e *archive.Entry) (base uint64, err error) {
+	r.chosen = true
+	if !e.Empty() {
+		r.Preallocate(e.Size())
+		if err := p.Backup(repository.Open(r.ctx, e)); err != nil {
+			return 0, err
+		}
+	}
+	if base = p.Index(); r.reached() {
+		return base, errReached
+	}
+	return base, repository.ReadLog(r.ctx, e.Cluster, base, func(run *archive.Run) error {
+		err := p.Log(&logpart.Part{First: run.First, Last: run.Last, Data: run.Entries})
+		if err == nil && r.reached() {
+			return errReached // what follows may be missing or damaged
+		}
+		return err
+	})
+}
+
 // endAtGap is called where a part of the log is missing. It fails if a restore point was given.
 func (r *restore) endAtGap() error {
-	if r.to.Offset == 0 && r.to.Time.IsZero() {
+	if !r.to.given() {
 		r.incomplete = true
 		r.cfg.Logger.Warn("a part of the log is missing in the backup: later changes are not restored", "after_offset", r.Offset())
 		return nil

@@ -29,6 +29,9 @@ type RestorePoint struct {
 	Cluster string    // a prefix of the cluster's id, if a repository has backups of several
 }
 
+// given reports whether the restore point is another than the latest state.
+func (p RestorePoint) given() bool { return p.Offset != 0 || !p.Time.IsZero() }
+
 // before reports whether the restore point precedes a state of the store.
 func (p RestorePoint) before(offset uint64, timeMS int64) bool {
 	return p.Offset != 0 && p.Offset < offset || !p.Time.IsZero() && p.Time.UnixMilli() < timeMS
@@ -152,8 +155,8 @@ func (r *restore) run(finish func(index uint64) error) (err error) {
 	return dir.FinishRestore()
 }
 
-// try restores once, beginning with an empty directory.
-func (r *restore) try(fromNode bool, finish func(index uint64) error) (err error) {
+// openStore opens an empty store in cfg.Dir.
+func (r *restore) openStore() (err error) {
 	for _, name := range append(host.StoreDirs(), "source") {
 		if err := os.RemoveAll(filepath.Join(r.cfg.Dir, name)); err != nil {
 			return err
@@ -164,6 +167,14 @@ func (r *restore) try(fromNode bool, finish func(index uint64) error) (err error
 	r.FSM, err = fsm.Open(fsm.Config{Dir: r.cfg.Dir, Events: r.cfg.Events, Vectors: vectors, IncrementalBytes: r.cfg.IncrementalBytes, SQL: r.sql, Logger: r.cfg.Logger})
 	if err != nil {
 		return fmt.Errorf("open store: %w", err)
+	}
+	return nil
+}
+
+// try restores once, beginning with an empty directory.
+func (r *restore) try(fromNode bool, finish func(index uint64) error) (err error) {
+	if err := r.openStore(); err != nil {
+		return err
 	}
 	defer func() { err = errors.Join(err, r.FSM.Close()) }()
 	index, err := r.replay(fromNode)

@@ -16,6 +16,7 @@ import (
 // A schemaObject is a table, index, view or trigger.
 type schemaObject struct {
 	kind, name, sql string
+	owner           string       // the table or view that it is, or belongs to
 	table           *schemaTable // nil = it has no rows to copy
 }
 
@@ -38,35 +39,45 @@ const (
 	sequenceTable = "sqlite_sequence"
 )
 
-// readSchema returns the schema in dependency order. If only is not empty, it returns
-// just that table with its indexes and triggers.
-func readSchema(ctx context.Context, db database, only string) ([]schemaObject, error) {
-	where := "m.name <> '" + internalTable + "'"
-	if only != "" {
-		where += " AND m.tbl_name COLLATE NOCASE IN (" + literal(quote(only)) + ", '" + sequenceTable + "')"
-	}
-	var objects []schemaObject
-	for r, err := range db.query(ctx, "SELECT type, m.name, coalesce(sql, ''), coalesce((SELECT l.type FROM pragma_table_list l WHERE l.schema = 'main' AND l.name = m.name), '')"+
-		" FROM sqlite_schema m WHERE "+where+" ORDER BY m.rowid") {
+// listSchema returns the objects that match a condition on sqlite_schema, in the order of their
+// creation and without their tables.
+func listSchema(ctx context.Context, db database, where string) (objects []schemaObject, err error) {
+	for r, err := range db.query(ctx, "SELECT type, name, sql, tbl_name FROM sqlite_schema WHERE sql NOT NULL AND name <> '"+internalTable+"'"+
+		" AND (type <> 'table' OR name NOT IN (SELECT name FROM pragma_table_list WHERE schema = 'main' AND type = 'shadow')) AND "+where+" ORDER BY rowid") {
 		if err != nil {
 			return nil, err
 		}
 		if _, raw := rawText(r[2]); raw {
 			return nil, fmt.Errorf("the definition of %s is not UTF-8", clip(r[1]))
 		}
-		obj := schemaObject{kind: unquote(r[0]), name: unquote(r[1]), sql: unquote(r[2])}
-		if own := strings.HasPrefix(obj.name, "sqlite_"); obj.sql == "" || own && obj.name != sequenceTable || unquote(r[3]) == "shadow" {
-			continue // created implicitly by SQLite
+		obj := schemaObject{kind: unquote(r[0]), name: unquote(r[1]), sql: unquote(r[2]), owner: unquote(r[3])}
+		if !strings.HasPrefix(obj.name, "sqlite_") || obj.name == sequenceTable { // SQLite creates the others
+			objects = append(objects, obj)
 		}
-		if obj.kind == "table" {
-			obj.table = &schemaTable{name: obj.name}
+	}
+	return objects, nil
+}
+
+// readSchema returns the schema in dependency order. With only, it returns just those tables
+// with their indexes and triggers.
+func readSchema(ctx context.Context, db database, only ...string) ([]schemaObject, error) {
+	where := "true"
+	if len(only) > 0 {
+		where = "tbl_name COLLATE NOCASE IN ('" + sequenceTable + "'"
+		for _, name := range only {
+			where += "," + literal(quote(name))
 		}
-		objects = append(objects, obj)
+		where += ")"
+	}
+	objects, err := listSchema(ctx, db, where)
+	if err != nil {
+		return nil, err
 	}
 	for i := range objects {
-		if objects[i].table == nil {
+		if objects[i].kind != "table" {
 			continue
 		}
+		objects[i].table = &schemaTable{name: objects[i].name}
 		if err := objects[i].table.describe(ctx, db, objects[i].sql); err != nil {
 			return nil, err
 		}
@@ -83,19 +94,13 @@ func (t *schemaTable) describe(ctx context.Context, db database, sql string) err
 			return fmt.Errorf("the full-text table %s keeps no content, so its rows cannot be read", t.name)
 		}
 	}
-	for r, err := range db.query(ctx, "SELECT name FROM pragma_table_xinfo("+name+") WHERE hidden = 0 ORDER BY cid") {
-		if err != nil {
-			return err
-		}
-		t.columns = append(t.columns, unquote(r[0]))
+	columns, err := queryTexts(ctx, db, "SELECT name FROM pragma_table_xinfo("+name+") WHERE hidden = 0 ORDER BY cid")
+	if err != nil {
+		return err
 	}
-	for r, err := range db.query(ctx, `SELECT "table" FROM pragma_foreign_key_list(`+name+")") {
-		if err != nil {
-			return err
-		}
-		t.parents = append(t.parents, unquote(r[0]))
-	}
-	return nil
+	t.columns = append(t.columns, columns...)
+	t.parents, err = queryTexts(ctx, db, `SELECT "table" FROM pragma_foreign_key_list(`+name+")")
+	return err
 }
 
 func isFullText(sql string) bool {
@@ -135,24 +140,23 @@ func sortSchema(objects []schemaObject) []schemaObject {
 	return sorted
 }
 
-// dump returns the statements that recreate the database or, if only is not empty, that
-// table.
-func (c cluster) dump(ctx context.Context, only string) iter.Seq2[dumpStatement, error] {
-	objects, err := readSchema(ctx, c, only)
+// dump returns the statements that recreate the database or only these tables.
+func (c cluster) dump(ctx context.Context, only ...string) iter.Seq2[dumpStatement, error] {
+	objects, err := readSchema(ctx, c, only...)
 	if err != nil {
 		return func(yield func(dumpStatement, error) bool) { yield(dumpStatement{}, err) }
 	}
 	all := dumpSchema(objects, func(tables []*schemaTable) iter.Seq2[dumpStatement, error] {
 		return inserts(func(yield func(tableRow, error) bool) {
 			for r, err := range c.rows(ctx, tables) {
-				other := err == nil && only != "" && r.table.name == sequenceTable && foldName(unquote(r.values[0])) != foldName(only)
+				other := err == nil && only != nil && r.table.name == sequenceTable && !hasName(only, unquote(r.values[0]))
 				if !other && !yield(r, err) {
 					return
 				}
 			}
 		})
 	})
-	if only != "" {
+	if only != nil {
 		return all
 	}
 	return concat(all, dumpVersions(ctx, c))
@@ -172,8 +176,7 @@ func dumpSchema(objects []schemaObject, data func([]*schemaTable) iter.Seq2[dump
 		case obj.name == sequenceTable:
 			tables = append(tables, obj.table)
 		case hasExternalContent(obj.sql):
-			name := sqlite3.QuoteIdentifier(obj.name)
-			before, rebuilds = append(before, dumpStatement{sql: obj.sql}), append(rebuilds, dumpStatement{sql: "INSERT INTO " + name + "(" + name + ") VALUES ('rebuild')"})
+			before, rebuilds = append(before, dumpStatement{sql: obj.sql}), append(rebuilds, dumpStatement{sql: rebuild(obj.name)})
 		default:
 			before, tables = append(before, dumpStatement{sql: obj.sql}), append(tables, obj.table)
 		}
@@ -243,6 +246,12 @@ func concat(parts ...iter.Seq2[dumpStatement, error]) iter.Seq2[dumpStatement, e
 // hasExternalContent reports whether a full-text table indexes another table's rows.
 func hasExternalContent(sql string) bool {
 	return virtualTable.MatchString(sql) && contentOption.MatchString(sql)
+}
+
+// rebuild returns the statement that indexes the content of a full-text table again.
+func rebuild(table string) string {
+	name := sqlite3.QuoteIdentifier(table)
+	return "INSERT INTO " + name + "(" + name + ") VALUES ('rebuild')"
 }
 
 // insert returns an INSERT statement without its VALUES clause.

@@ -105,12 +105,12 @@ func (ex *Export) choose(ctx context.Context, notes io.Writer) (model, format, e
 // dump writes a dump of table, or of the whole SQL database if table is nil. It calls
 // count for each row of the table, or for each statement of the database.
 func (ex *Export) dump(ctx context.Context, format format, table *sqlTable, count func()) error {
-	only := ""
+	var only []string
 	if table != nil {
-		only = table.name
+		only = []string{table.name}
 	}
 	stmts := func(yield func(dumpStatement, error) bool) {
-		for c, err := range (cluster{ex.Client}).dump(ctx, only) {
+		for c, err := range (cluster{ex.Client}).dump(ctx, only...) {
 			if table == nil || c.values != nil && !strings.HasPrefix(c.sql, "INSERT INTO "+sqlite3.QuoteIdentifier(sequenceTable)) {
 				count()
 			}

@@ -15,7 +15,7 @@ import (
 // split into transactions anywhere without violating a foreign key.
 func (f *sqliteFile) dump(ctx context.Context, inParts bool) iter.Seq2[dumpStatement, error] {
 	return func(yield func(dumpStatement, error) bool) {
-		objects, err := readSchema(ctx, f, "")
+		objects, err := readSchema(ctx, f)
 		if err == nil {
 			err = fixQuotes(ctx, objects)
 		}
@@ -104,40 +104,67 @@ func (f *sqliteFile) fullTextSettings(ctx context.Context, obj schemaObject) (se
 	return settings
 }
 
-// insertsInParts returns the INSERTs for tables, which are in dependency order. Rows that
-// may reference later ones go to a holding table without constraints. Once all tables of
-// a cycle are held, one transaction moves their rows.
-func (f *sqliteFile) insertsInParts(ctx context.Context, tables []*schemaTable) iter.Seq2[dumpStatement, error] {
+// A tableGroup is one table whose rows can be inserted in their order, or tables whose rows may
+// reference later ones. Those are held: their rows go to holding tables without constraints,
+// from which one transaction moves them.
+type tableGroup struct {
+	tables []*schemaTable
+	held   bool
+}
+
+// groups splits tables, which are in dependency order, into groups that reference only
+// themselves and earlier ones.
+func (f *sqliteFile) groups(ctx context.Context, tables []*schemaTable) (groups []tableGroup) {
 	incomplete, unread := map[string]bool{}, map[string]bool{}
 	for _, t := range tables {
 		incomplete[foldName(t.name)], unread[foldName(t.name)] = true, true
 	}
-	var parts []iter.Seq2[dumpStatement, error]
 	var held []*schemaTable
-	var move []string
-	for i, t := range tables {
-		rows := f.rows(ctx, []*schemaTable{t})
+	for _, t := range tables {
 		delete(unread, foldName(t.name))
 		if !t.refersTo(incomplete) && !f.refersForward(ctx, t) {
 			delete(incomplete, foldName(t.name))
-			parts = append(parts, inserts(rows))
+			groups = append(groups, tableGroup{tables: []*schemaTable{t}})
 		} else {
-			holding := &schemaTable{name: fmt.Sprintf("_import_%d_%s", i, t.name), columns: t.columns}
-			name, columns := sqlite3.QuoteIdentifier(holding.name), strings.Join(quoteNames(t.columns), ",")
-			parts = append(parts, sequence([]dumpStatement{{sql: "CREATE TABLE " + name + " (" + columns + ")"}}), insertsInto(holding, rows))
-			held, move = append(held, t), append(move, t.insert()+" SELECT * FROM "+name, "DROP TABLE "+name)
+			held = append(held, t)
 		}
 		if held != nil && !slices.ContainsFunc(held, func(t *schemaTable) bool { return t.refersTo(unread) }) {
-			// The keys are checked at the end of the request. Deferring them instead would
-			// scan a child table for each row of its parent.
-			parts = append(parts, sequence([]dumpStatement{{sql: "PRAGMA foreign_keys=OFF", then: move}}))
 			for _, t := range held {
 				delete(incomplete, foldName(t.name))
 			}
-			held, move = nil, nil
+			groups, held = append(groups, tableGroup{held, true}), nil
 		}
 	}
+	return groups
+}
+
+// checkKeysLast makes a request check the foreign keys at its end. Deferring them instead would
+// scan a child table for each row of its parent.
+const checkKeysLast = "PRAGMA foreign_keys=OFF"
+
+// insertsInParts returns the INSERTs for tables, which are in dependency order.
+func (f *sqliteFile) insertsInParts(ctx context.Context, tables []*schemaTable) iter.Seq2[dumpStatement, error] {
+	var parts []iter.Seq2[dumpStatement, error]
+	for _, group := range f.groups(ctx, tables) {
+		if !group.held {
+			parts = append(parts, inserts(f.rows(ctx, group.tables)))
+			continue
+		}
+		var move []string
+		for _, t := range group.tables {
+			holding := &schemaTable{name: fmt.Sprintf("_import_%d_%s", slices.Index(tables, t), t.name), columns: t.columns}
+			name := sqlite3.QuoteIdentifier(holding.name)
+			parts = append(parts, sequence([]dumpStatement{{sql: holding.create()}}), insertsInto(holding, f.rows(ctx, []*schemaTable{t})))
+			move = append(move, t.insert()+" SELECT * FROM "+name, "DROP TABLE "+name)
+		}
+		parts = append(parts, sequence([]dumpStatement{{sql: checkKeysLast, then: move}}))
+	}
 	return concat(parts...)
+}
+
+// create returns the statement that creates t without types and constraints.
+func (t *schemaTable) create() string {
+	return "CREATE TABLE " + sqlite3.QuoteIdentifier(t.name) + " (" + strings.Join(quoteNames(t.columns), ",") + ")"
 }
 
 // insertsInto returns INSERTs that put rows into t instead of their own table.

@@ -72,7 +72,7 @@ func newIDLines() idLines { return idLines{maphash.MakeSeed(), map[uint64]int{}}
 
 // add returns the line of the row that r replaces, if there is one.
 func (s idLines) add(r *row) (line int, replaces bool) {
-	if r.id == "" || r.err != nil {
+	if r.id == "" || r.line == 0 || r.err != nil {
 		return 0, false
 	}
 	hash := maphash.String(s.seed, r.id)

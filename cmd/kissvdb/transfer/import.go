@@ -28,6 +28,8 @@ type Import struct {
 	NewIDs    bool   // generate an id for each row
 	Plain     bool   // an apostrophe before a formula is text, not a mark
 
+	SkipExisting bool // a row whose id or key exists is not written
+
 	Resume bool      // continue an interrupted import of the same file
 	Report io.Writer // receives notes, warnings and a line for each rejected row
 	Bar    io.Writer // a terminal that shows the progress; nil = none
@@ -39,6 +41,15 @@ type Result struct {
 	Replaced int // by a later row with the same id
 	Rejected int
 	Expired  int // rows whose expiry is in the past
+	Skipped  int // rows that exist already
+}
+
+func (r *Result) add(other Result) {
+	r.Written += other.Written
+	r.Replaced += other.Replaced
+	r.Rejected += other.Rejected
+	r.Expired += other.Expired
+	r.Skipped += other.Skipped
 }
 
 // An importer is the state of one run of an Import.
@@ -49,6 +60,7 @@ type importer struct {
 	checkpoint *checkpoint
 	unit       string // what a row's position counts: line, row or statement
 	notes      io.Writer
+	bar        *bar
 	progress   func()
 }
 
@@ -56,7 +68,7 @@ type importer struct {
 func (im *Import) Run(ctx context.Context) (Result, error) {
 	bar := newBar(im.Bar, 0)
 	defer bar.clear()
-	run := &importer{Import: im, unit: "line", notes: bar.above(im.Report)}
+	run := &importer{Import: im, unit: "line", notes: bar.above(im.Report), bar: bar}
 	var err error
 	if run.model, err = chooseModel(im.Into, im.Metric, run.notes); err != nil {
 		return Result{}, err
@@ -76,7 +88,7 @@ func (im *Import) Run(ctx context.Context) (Result, error) {
 		return Result{}, err
 	}
 	bar.size = run.src.size
-	run.progress = func() { bar.show(run.src.read, run.checkpoint.Written) }
+	run.progress = func() { bar.show(run.src.read, run.checkpoint.Written+run.checkpoint.Skipped) }
 	if err := run.load(ctx, format); err != nil {
 		return run.checkpoint.Result, err
 	}

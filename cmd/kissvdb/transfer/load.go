@@ -40,6 +40,9 @@ func (im *importer) loadSQLite(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if im.SkipExisting {
+		return im.mergeFile(ctx, f)
+	}
 	if err := im.sendDump(ctx, f); !errors.Is(err, errDumpTooLarge) {
 		return err
 	}
@@ -61,6 +64,11 @@ func (im *importer) loadScript(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
+	case im.SkipExisting && s == nil:
+		return &OptionError{"--skip-existing", "needs a dump: a script that creates its tables, and runs without an error in an empty database"}
+	case im.SkipExisting:
+		im.reportRejected(s)
+		return im.mergeFile(ctx, s.file)
 	case s == nil && !small:
 		return im.copy(ctx, writesOnly{newScriptReader(im.src)})
 	case s == nil:
@@ -85,12 +93,25 @@ func (im *importer) loadScript(ctx context.Context) error {
 		}
 	}
 	if im.checkpoint.Rows == 0 {
-		im.checkpoint.Rejected = len(s.rejected)
-		for _, r := range s.rejected {
-			fmt.Fprintf(im.notes, "line %d: %v\n", r.line, r.err)
-		}
+		im.reportRejected(s)
 	}
 	return im.sendParts(ctx, s.file)
+}
+
+func (im *importer) reportRejected(s *staged) {
+	im.checkpoint.Rejected = len(s.rejected)
+	for _, r := range s.rejected {
+		fmt.Fprintf(im.notes, "line %d: %v\n", r.line, r.err)
+	}
+}
+
+// mergeFile adds what the cluster lacks of a file.
+func (im *importer) mergeFile(ctx context.Context, f *sqliteFile) error {
+	m, err := planMerge(ctx, &copier{Client: im.Client, notes: im.notes, bar: im.bar}, f, nil)
+	if err != nil {
+		return err
+	}
+	return m.run(ctx, func(_ string, done Result) { im.checkpoint.add(done) })
 }
 
 // sendDump imports a file in one request, or returns errDumpTooLarge.
@@ -116,25 +137,20 @@ func (im *importer) sendDump(ctx context.Context, f *sqliteFile) error {
 
 // sendParts imports a file in as many transactions as needed.
 func (im *importer) sendParts(ctx context.Context, f *sqliteFile) error {
-	next, stop := iter.Pull2(f.dump(ctx, true))
-	defer stop()
 	im.unit = "statement"
-	return im.copy(ctx, &dumpReader{pull: next})
+	return im.copyAll(ctx, statementRows(f.dump(ctx, true)))
 }
 
-// A dumpReader yields the statements of a dump as it is generated.
-type dumpReader struct {
-	pull func() (dumpStatement, error, bool)
-	n    int
-}
-
-func (c *dumpReader) next() (row, error) {
-	stmt, err, ok := c.pull()
-	if !ok {
-		return row{}, io.EOF
+// statementRows numbers statements as rows.
+func statementRows(stmts iter.Seq2[dumpStatement, error]) iter.Seq2[row, error] {
+	return func(yield func(row, error) bool) {
+		n := 0
+		for stmt, err := range stmts {
+			if n++; !yield(row{line: n, stmt: &stmt}, err) {
+				return
+			}
+		}
 	}
-	c.n++
-	return row{line: c.n, stmt: &stmt}, err
 }
 
 // noOperation replaces a skipped statement, so that errors keep the script's numbering.
@@ -192,7 +208,7 @@ func (im *importer) stage(ctx context.Context) (*staged, error) {
 		return nil, nil
 	}
 	var existing *regexp.Regexp
-	if !im.checkpoint.resumed {
+	if !im.checkpoint.resumed && !im.SkipExisting {
 		var err error
 		if existing, err = namesPattern(ctx, cluster{im.Client}); err != nil {
 			return nil, err
@@ -212,7 +228,7 @@ func (im *importer) stage(ctx context.Context) (*staged, error) {
 	if s.file, err = im.openSQLite(path, "rw"); err != nil {
 		return nil, err
 	}
-	if objects, err := readSchema(ctx, s.file, ""); err != nil || len(objects) == 0 {
+	if objects, err := readSchema(ctx, s.file); err != nil || len(objects) == 0 {
 		return nil, ctx.Err()
 	}
 	return s, nil
@@ -269,15 +285,12 @@ func (im *importer) runLocally(ctx context.Context, path string, existing *regex
 // namesPattern returns a pattern for the names in the schema of a database; nil if it is
 // empty.
 func namesPattern(ctx context.Context, db database) (*regexp.Regexp, error) {
-	var names []string
-	for r, err := range db.query(ctx, "SELECT name FROM sqlite_schema WHERE name NOT GLOB 'sqlite_*' AND name <> '"+internalTable+"'") {
-		if err != nil {
-			return nil, err
-		}
-		names = append(names, regexp.QuoteMeta(unquote(r[0])))
-	}
+	names, err := queryTexts(ctx, db, "SELECT name FROM sqlite_schema WHERE name NOT GLOB 'sqlite_*' AND name <> '"+internalTable+"'")
 	if names == nil {
-		return nil, nil
+		return nil, err
+	}
+	for i, name := range names {
+		names[i] = regexp.QuoteMeta(name)
 	}
 	return regexp.Compile(`(?i)\W(` + strings.Join(names, "|") + `)(\W|$)`)
 }

@@ -90,7 +90,7 @@ func (keys) write(b *batch, r row) error {
 	case expired:
 		return errExpired
 	}
-	b.Put(r.id, r.members[i].value, options...)
+	b.Put(r.id, r.members[i].value, b.options(options)...)
 	return nil
 }
 
@@ -137,6 +137,7 @@ func (d *documents) write(b *batch, r row) error {
 	if expired {
 		return errExpired
 	}
+	options = b.options(options)
 	whole := r.find(wholeMember)
 	switch {
 	case whole < 0:

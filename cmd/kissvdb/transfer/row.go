@@ -12,7 +12,7 @@ import (
 
 // A row is one record of a file or of the store: a JSON object.
 type row struct {
-	line    int    // where it starts in the file
+	line    int    // where it starts in the file; 0 = it is from a backup
 	id      string // of an imported row; "" = none
 	members []member
 	columns []string       // of the table that the row comes from; nil = not from a table
@@ -32,6 +32,11 @@ func newMember(name string, value jsontext.Value) member { return member{name, q
 
 // A rowReader yields rows. At the end, next returns io.EOF.
 type rowReader interface{ next() (row, error) }
+
+// rowFunc is a rowReader.
+type rowFunc func() (row, error)
+
+func (f rowFunc) next() (row, error) { return f() }
 
 // size estimates the bytes that the row adds to a request.
 func (r *row) size() int {

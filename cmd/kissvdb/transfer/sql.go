@@ -30,6 +30,17 @@ type database interface {
 	query(ctx context.Context, sql string) iter.Seq2[[]jsontext.Value, error]
 }
 
+// queryTexts returns the first column of a query, which is text.
+func queryTexts(ctx context.Context, db database, sql string) (values []string, err error) {
+	for r, err := range db.query(ctx, sql) {
+		if err != nil {
+			return nil, err
+		}
+		values = append(values, unquote(r[0]))
+	}
+	return values, nil
+}
+
 // cluster is the database of a cluster.
 type cluster struct{ client *client.Client }
 
@@ -51,6 +62,7 @@ func (c cluster) query(ctx context.Context, sql string) iter.Seq2[[]jsontext.Val
 type dumpStatement struct {
 	sql    string // with values: the INSERT without its VALUES clause
 	values []jsontext.Value
+	suffix string   // follows the VALUES clause
 	then   []string // further statements of the same transaction
 }
 
@@ -63,7 +75,7 @@ func (c *dumpStatement) text() string {
 	for i, value := range c.values {
 		literals[i] = literal(value)
 	}
-	return c.sql + " VALUES(" + strings.Join(literals, ",") + ")"
+	return c.sql + " VALUES(" + strings.Join(literals, ",") + ")" + c.suffix
 }
 
 // statement returns the statement with its values as parameters, which are not subject to
@@ -85,7 +97,7 @@ func (c *dumpStatement) statement() client.Statement {
 		}
 		s.Params = append(s.Params, value)
 	}
-	s.SQL += " VALUES(" + strings.Join(marks, ",") + ")"
+	s.SQL += " VALUES(" + strings.Join(marks, ",") + ")" + c.suffix
 	return s
 }
 

@@ -75,6 +75,11 @@ func foldName(name string) string {
 	}, name)
 }
 
+// hasName reports whether names has an SQL name.
+func hasName(names []string, name string) bool {
+	return slices.ContainsFunc(names, func(other string) bool { return foldName(other) == foldName(name) })
+}
+
 // column returns the declaration of a column. t may be nil.
 func (t *sqlTable) column(name string) sqlColumn {
 	if t == nil {
@@ -171,6 +176,9 @@ func (t *sqlTable) write(b *batch, r row) error {
 	insert := dumpStatement{sql: into.insert(), values: values}
 	if values == nil {
 		insert.sql = "INSERT INTO " + sqlite3.QuoteIdentifier(t.name) + " DEFAULT VALUES"
+	}
+	if b.keep {
+		insert.suffix = onConflictKeep
 	}
 	b.statements = append(b.statements, insert.statement())
 	return nil

@@ -1,7 +1,9 @@
 // Package transfer exports the data of a cluster to files, and imports files as other
-// programs write them. It uses only the public API.
+// programs write them, or parts of a backup. It reaches the cluster only by the public API.
 //
 //	import.go, export.go               the two directions
+//	restore.go, copier.go              copying parts of a backup into a cluster
+//	merge.go, mergetable.go            copying tables into a database that may have them
 //	source.go, unpack.go               input files: encodings, compression, signatures
 //	row.go, id.go                      rows and their ids
 //	csv.go, header.go, table.go        reading tables: records, column names, rows

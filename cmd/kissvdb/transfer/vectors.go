@@ -22,6 +22,7 @@ import (
 type vectors struct {
 	name   string
 	metric client.Metric // for a new collection; "" = cosine
+	dim    int           // likewise; 0 = that of the first vector
 	notes  io.Writer
 	exists bool
 }
@@ -57,22 +58,26 @@ func (v *vectors) prepare(ctx context.Context, c *client.Client, batch []row) er
 		v.metric = client.Cosine
 		fmt.Fprintf(v.notes, "There is no collection %s yet: it is created for cosine similarity. --metric chooses dot or euclidean instead.\n", v.name)
 	}
-	for _, r := range batch {
-		if r.err != nil {
-			continue
-		}
-		if point, err := v.point(r); err == nil {
-			err = c.Vectors(v.name).Create(ctx, len(point.Vector), v.metric)
-			v.exists = err == nil
-			return err
+	for i := 0; v.dim == 0 && i < len(batch); i++ {
+		if point, err := v.point(batch[i]); err == nil && batch[i].err == nil {
+			v.dim = len(point.Vector)
 		}
 	}
-	return nil // every row will be rejected
+	if v.dim == 0 {
+		return nil // every row will be rejected
+	}
+	err = c.Vectors(v.name).Create(ctx, v.dim, v.metric)
+	v.exists = err == nil
+	return err
 }
 
 func (v *vectors) write(b *batch, r row) error {
 	point, err := v.point(r)
-	if err == nil {
+	switch {
+	case err != nil:
+	case b.keep: // transactions can only upsert
+		b.alone = func(ctx context.Context, c *client.Client) error { return c.Vectors(v.name).Add(ctx, point) }
+	default:
 		b.UpsertVector(v.name, point)
 	}
 	return err

@@ -5,7 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"slices"
+	"strconv"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/kissvdb/kissvdb/api/client"
 )
@@ -17,23 +21,57 @@ const (
 	batchBytes = 1 << 20
 )
 
+// Concurrency is how many requests are sent at once where each row needs its own.
+const Concurrency = 32
+
 // A batch is the writes of several rows, applied atomically: either transaction
 // operations or SQL statements.
 type batch struct {
 	client.Tx
 	statements []client.Statement
+
+	keep bool // existing data must not be replaced
+	// alone is set instead of an operation if each row needs a request of its own.
+	alone func(context.Context, *client.Client) error
+	// frame returns the statements that enclose those of the rows; nil = none.
+	frame func(context.Context) (before, after []client.Statement, err error)
+
+	results []client.Result // of statements, after the commit
 }
 
-func (b *batch) commit(ctx context.Context, c *client.Client) error {
-	if b.statements == nil {
+// options adds the batch's condition to the options of a put.
+func (b *batch) options(options []client.PutOption) []client.PutOption {
+	if b.keep {
+		return append(options, client.IfAbsent())
+	}
+	return options
+}
+
+func (b *batch) commit(ctx context.Context, c *client.Client) (err error) {
+	var before, after []client.Statement
+	switch {
+	case b.alone != nil:
+		return b.alone(ctx, c)
+	case b.frame != nil:
+		if before, after, err = b.frame(ctx); err != nil || len(before)+len(b.statements)+len(after) == 0 {
+			return err
+		}
+	case b.statements == nil:
 		return c.Commit(ctx, &b.Tx)
 	}
 	// Rows may reference later rows of the batch.
-	first := client.Statement{SQL: "PRAGMA defer_foreign_keys=ON"}
-	_, err := c.ExecAll(ctx, append([]client.Statement{first}, b.statements...)...)
+	before = slices.Insert(before, 0, client.Statement{SQL: "PRAGMA defer_foreign_keys=ON"})
+	all := slices.Concat(before, b.statements, after)
+	results, err := c.ExecAll(ctx, all...)
 	var refused *client.Error
-	if errors.As(err, &refused) && refused.Operation >= 0 {
-		refused.Operation--
+	switch {
+	case err == nil:
+		b.results = results[len(before):][:len(b.statements)]
+	case !errors.As(err, &refused) || refused.Operation < 0:
+	case refused.Operation < len(before) || refused.Operation >= len(all)-len(after):
+		return fmt.Errorf("%s: %s", clip(all[refused.Operation].SQL), refused.Message) // no row is at fault
+	default:
+		refused.Operation -= len(before)
 	}
 	return err
 }
@@ -74,6 +112,19 @@ func (im *importer) copy(ctx context.Context, in rowReader) error {
 	}
 }
 
+// copyAll is copy for a sequence.
+func (im *importer) copyAll(ctx context.Context, rows iter.Seq2[row, error]) error {
+	next, stop := iter.Pull2(rows)
+	defer stop()
+	return im.copy(ctx, rowFunc(func() (row, error) {
+		r, err, ok := next()
+		if !ok {
+			return r, io.EOF
+		}
+		return r, err
+	}))
+}
+
 // needsOwnBatch reports whether the row must be a transaction of its own.
 func (r *row) needsOwnBatch() bool { return r.stmt != nil && r.stmt.then != nil }
 
@@ -100,7 +151,7 @@ func (w *writer) flush(ctx context.Context) error {
 // others are sent again without it.
 func (w *writer) write(ctx context.Context, rows []row) error {
 	for {
-		b := &batch{}
+		b := &batch{keep: w.SkipExisting}
 		rows = slices.DeleteFunc(rows, func(r row) bool {
 			if r.err == nil {
 				r.err = w.model.write(b, r)
@@ -112,6 +163,9 @@ func (w *writer) write(ctx context.Context, rows []row) error {
 		})
 		if len(rows) == 0 {
 			return nil
+		}
+		if b.alone != nil {
+			return w.writeEach(ctx, rows)
 		}
 		// A resumed import repeats the interrupted transaction. The same idempotency key, or
 		// the same generated ids, make it take effect once.
@@ -129,19 +183,23 @@ func (w *writer) write(ctx context.Context, rows []row) error {
 		var refused *client.Error
 		switch {
 		case err == nil:
-			w.count(rows)
+			for i := range rows {
+				w.count(&rows[i], b.keep && b.results != nil && b.results[i].RowsAffected == 0)
+			}
 			return nil
+		case b.keep && exists(err):
+			return w.writeEach(ctx, rows)
 		case !errors.As(err, &refused) || !isRowError(refused.Code):
-			return fmt.Errorf("%s %d: %w", w.unit, rows[0].line, err)
+			return fmt.Errorf("%s: %w", w.where(&rows[0]), err)
 		case len(rows) == 1 && rows[0].required():
-			return fmt.Errorf("%s %d: %s", w.unit, rows[0].line, refused.Message)
+			return fmt.Errorf("%s: %s", w.where(&rows[0]), refused.Message)
 		case refused.Operation >= 0 && refused.Operation < len(rows) && rows[refused.Operation].required():
-			return fmt.Errorf("%s %d: %s", w.unit, rows[refused.Operation].line, refused.Message)
+			return fmt.Errorf("%s: %s", w.where(&rows[refused.Operation]), refused.Message)
 		case refused.Operation >= 0 && refused.Operation < len(rows):
 			rows[refused.Operation].err = errors.New(refused.Message)
 		case len(rows) == 1:
 			rows[0].err = errors.New(refused.Message)
-		default: // the request is too large
+		default: // the request is too large, or violates a deferred foreign key
 			half := len(rows) / 2
 			if err := w.write(ctx, rows[:half:half]); err != nil {
 				return err
@@ -151,22 +209,72 @@ func (w *writer) write(ctx context.Context, rows []row) error {
 	}
 }
 
+// writeEach writes the rows that do not exist, each in a request of its own.
+func (w *writer) writeEach(ctx context.Context, rows []row) error {
+	outcomes, seen := make([]error, len(rows)), map[string]bool{}
+	var requests errgroup.Group
+	requests.SetLimit(Concurrency)
+	for i, r := range rows {
+		b := &batch{keep: true}
+		if outcomes[i] = w.model.write(b, r); seen[r.id] {
+			outcomes[i] = client.ErrAlreadyExists
+		}
+		if outcomes[i] != nil {
+			continue
+		}
+		seen[r.id] = true
+		requests.Go(func() error {
+			outcomes[i] = b.commit(ctx, w.Client)
+			return nil
+		})
+	}
+	_ = requests.Wait() // the errors are in outcomes
+	for i, err := range outcomes {
+		var refused *client.Error
+		switch {
+		case err == nil || exists(err):
+			w.count(&rows[i], err != nil)
+		case errors.Is(err, errExpired):
+			w.reject(&rows[i], err)
+		case errors.As(err, &refused) && isRowError(refused.Code):
+			w.reject(&rows[i], errors.New(refused.Message))
+		default:
+			return fmt.Errorf("%s: %w", w.where(&rows[i]), err)
+		}
+	}
+	return nil
+}
+
+// exists reports whether a write was refused because its item exists.
+func exists(err error) bool {
+	return errors.Is(err, client.ErrRevisionMismatch) || errors.Is(err, client.ErrAlreadyExists)
+}
+
+// where names a row in a message.
+func (im *importer) where(r *row) string {
+	if r.line == 0 {
+		return im.unit + " " + strconv.Quote(r.id)
+	}
+	return im.unit + " " + strconv.Itoa(r.line)
+}
+
 // maxDuplicates limits the warnings about repeated ids.
 const maxDuplicates = 100
 
-// count adds written rows to the result.
-func (w *writer) count(rows []row) {
-	for i := range rows {
-		r := &rows[i]
-		line, replaces := w.ids.add(r)
-		if !replaces {
-			w.checkpoint.Written++
-			continue
-		}
-		w.checkpoint.Replaced++
-		if w.checkpoint.Replaced <= maxDuplicates {
-			fmt.Fprintf(w.notes, "warning: %s %d has the same id as %[1]s %[3]d, and replaces it: %s\n", w.unit, r.line, line, clip(r.id))
-		}
+// count adds a row that was written or skipped to the result.
+func (w *writer) count(r *row, skipped bool) {
+	if skipped {
+		w.checkpoint.Skipped++
+		return
+	}
+	line, replaces := w.ids.add(r)
+	if !replaces {
+		w.checkpoint.Written++
+		return
+	}
+	w.checkpoint.Replaced++
+	if w.checkpoint.Replaced <= maxDuplicates {
+		fmt.Fprintf(w.notes, "warning: %s %d has the same id as %[1]s %[3]d, and replaces it: %s\n", w.unit, r.line, line, clip(r.id))
 	}
 }
 
@@ -176,7 +284,7 @@ func (w *writer) reject(r *row, err error) {
 		return
 	}
 	w.checkpoint.Rejected++
-	fmt.Fprintf(w.notes, "%s %d: %v\n", w.unit, r.line, err)
+	fmt.Fprintf(w.notes, "%s: %v\n", w.where(r), err)
 }
 
 // isRowError reports whether an error code concerns a row's data, so that the other rows

@@ -1,0 +1,146 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer"
+	"github.com/kissvdb/kissvdb/node/offline"
+)
+
+// PartialRestore holds the flags of a restore into a running cluster.
+type PartialRestore struct {
+	Only      []string  `placeholder:"PART" group:"Into a running cluster:" help:"What to copy: doc/NAME, vector/NAME, sql/TABLE or state/KEY. A * at the end matches any text."`
+	Into      Endpoints `placeholder:"URL,..." group:"Into a running cluster:" help:"Nodes of the cluster to copy to; one is enough."`
+	Overwrite bool      `group:"Into a running cluster:" help:"Replace documents, vectors, rows and keys that exist there. Otherwise they are kept."`
+	DryRun    bool      `group:"Into a running cluster:" help:"Only count what would be copied."`
+	APIKey    Secret    `env:"RUSTKISS_API_KEY,API_KEY" placeholder:"KEY" group:"Into a running cluster:" help:"Its API key, or a token."`
+	TLSCA     Path      `name:"tls-ca" env:"TLS_CA" placeholder:"FILE" group:"Into a running cluster:" help:"Authorities to trust instead of the system's, in PEM format. Implies HTTPS."`
+	TLSCert   Path      `env:"TLS_CERT" placeholder:"FILE" group:"Into a running cluster:" help:"A certificate to accept for any host, such as that of the node on this machine."`
+	Scratch
+}
+
+// restoredParts is the JSON output of a restore into a running cluster.
+type restoredParts struct {
+	Offset   uint64         `json:"offset"`
+	Time     time.Time      `json:"time"`
+	Complete bool           `json:"complete"`
+	DryRun   bool           `json:"dry_run"`
+	Parts    []restoredPart `json:"parts"`
+}
+
+// restoredPart counts the items of a collection, a table or a range of keys.
+type restoredPart struct {
+	Name     string `json:"name"`
+	Restored int    `json:"restored"`
+	Kept     int    `json:"kept"` // as the cluster has them
+	Expired  int    `json:"expired"`
+	Rejected int    `json:"rejected"`
+}
+
+// copyParts copies parts of the backup into a running cluster.
+func (c *restoreCommand) copyParts(ctx context.Context, p *Program, to offline.RestorePoint) error {
+	only, err := c.patterns(newEnvironment(p.Environ))
+	if err != nil {
+		return err
+	}
+	into, err := c.connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer into.Close()
+	out := p.printer(c.Output)
+	lines := c.Output != results.JSON && c.Output != results.JSONLines
+	all, rejected := restoredParts{DryRun: c.DryRun}, 0
+	var printErr error
+	restore := &transfer.Restore{Client: into, Only: only, Overwrite: c.Overwrite, DryRun: c.DryRun, Report: p.Stderr, Bar: terminal(p.Stderr)}
+	restore.Done = func(name string, done transfer.Result) {
+		if lines {
+			printErr = errors.Join(printErr, out.Text(name+": "+c.summarize(done)))
+		}
+		if c.Overwrite { // a dry run has counted what exists
+			done.Written, done.Skipped = done.Written+done.Skipped, 0
+		}
+		all.Parts, rejected = append(all.Parts, restoredPart{name, done.Written, done.Skipped, done.Expired, done.Rejected}), rejected+done.Rejected
+	}
+	if restore.Bar != nil {
+		fmt.Fprintf(p.Stderr, "Reading %s...\n", c.Source)
+	}
+	err = c.withTemp(p, c.Source, func(cfg offline.Config) error {
+		return offline.Read(ctx, cfg, c.source(c.Source, p), to, func(from *offline.Data) error {
+			all.Offset, all.Time, all.Complete = from.Offset, from.Time, from.Complete
+			return restore.Run(ctx, from)
+		})
+	})
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return errors.New("interrupted: the same command continues the restore")
+	case err != nil:
+		return err
+	case c.DryRun:
+		err = out.Note(all, "Nothing was written. The backup was read up to %s.", describeMoment(all.Offset, all.Time))
+	default:
+		err = out.Note(all, "Restored from %s.", describeMoment(all.Offset, all.Time))
+	}
+	if rejected > 0 {
+		err = errors.Join(err, fmt.Errorf("the cluster has rejected %d of the items", rejected))
+	}
+	return errors.Join(printErr, err)
+}
+
+// patterns checks the flags, and returns those of --only.
+func (c *restoreCommand) patterns(env environment) (only []transfer.Pattern, err error) {
+	switch {
+	case len(c.Only) == 0:
+		return nil, &usageError{"--only", "is required with --into: what to copy, such as doc/books,sql/orders"}
+	case c.IfEmpty || c.IfExists || c.IfNode != "" || c.DataDir != "" && env["DATA_DIR"] == "":
+		return nil, &usageError{"--into", "excludes --data-dir, --if-empty, --if-exists and --if-node"}
+	}
+	for _, text := range c.Only {
+		pattern, err := transfer.ParsePattern(text)
+		if err != nil {
+			return nil, optionError(err)
+		}
+		only = append(only, pattern)
+	}
+	return only, nil
+}
+
+// connect returns a client that the cluster accepts, before much time is spent on the backup.
+func (r *PartialRestore) connect(ctx context.Context) (*client.Client, error) {
+	cluster := &Cluster{Endpoints: r.Into, Target: Target{Endpoint: Endpoint{APIKey: r.APIKey, TLSCert: r.TLSCert}, TLSCA: r.TLSCA}}
+	into, err := cluster.newClient(transferRetryTimeout)
+	if err != nil {
+		return nil, err
+	}
+	if err = into.Call(ctx, http.MethodGet, "/v1/state?limit=1", nil, nil); err != nil {
+		into.Close()
+		return nil, fmt.Errorf("--into: %w", err)
+	}
+	return into, nil
+}
+
+// summarize describes what was done with a part.
+func (r *PartialRestore) summarize(done transfer.Result) string {
+	restored, existing := "restored", "kept"
+	if r.DryRun {
+		restored, existing = "to restore", "to keep"
+	}
+	if r.Overwrite {
+		existing = "to overwrite"
+	}
+	return fmt.Sprint(done.Written, " ", restored, andCount(done.Skipped, existing), andCount(done.Expired, "expired"), andCount(done.Rejected, "rejected"))
+}
+
+// andCount returns a further item of a summary, or nothing if n is 0.
+func andCount(n int, what string) string {
+	if n == 0 {
+		return ""
+	}
+	return fmt.Sprintf(", %d %s", n, what)
+}

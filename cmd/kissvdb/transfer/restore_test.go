@@ -1,0 +1,212 @@
+package transfer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/node/archive"
+	"github.com/kissvdb/kissvdb/node/offline"
+)
+
+// withBackup takes a backup of c, and calls test with a function that restores parts of it into c.
+// That returns the counts of each part, then the report and any error.
+func withBackup(t *testing.T, c *client.Client, test func(restore func(ctx context.Context, r Restore, only string) string)) {
+	t.Helper()
+	f, err := os.Create(filepath.Join(t.TempDir(), "backup"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Backup(t.Context(), f); errors.Join(err, f.Close()) != nil {
+		t.Fatal(err)
+	}
+	err = offline.Read(t.Context(), offline.Config{Dir: t.TempDir()}, archive.Target{Name: f.Name()}, offline.RestorePoint{}, func(from *offline.Data) error {
+		test(func(ctx context.Context, r Restore, only string) string {
+			var counts, report strings.Builder
+			for text := range strings.FieldsSeq(only) {
+				p, err := ParsePattern(text)
+				if err != nil {
+					t.Fatal(err)
+				}
+				r.Only = append(r.Only, p)
+			}
+			r.Client, r.Report = c, &report
+			r.Done = func(name string, done Result) { fmt.Fprintf(&counts, "%s %d+%d ", name, done.Written, done.Skipped) }
+			if err := r.Run(ctx, from); err != nil {
+				report.WriteString(err.Error())
+			}
+			return strings.TrimSpace(counts.String() + report.String())
+		})
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func expectText(t *testing.T, got, want string) {
+	t.Helper()
+	if prefix, open := strings.CutSuffix(want, "..."); got != want && !(open && strings.HasPrefix(got, prefix)) {
+		t.Fatalf("got  %s\nwant %s", got, want)
+	}
+}
+
+// TestRestoreDatabase drops a database with everything that is hard to copy, and restores it twice.
+func TestRestoreDatabase(t *testing.T) {
+	t.Parallel()
+	c := startSQL(t)
+	mustRun(t, c, library+`CREATE VIRTUAL TABLE boxes USING rtree (id, x0, x1); INSERT INTO boxes VALUES (5, 1, 2);
+		CREATE TABLE hen (id INTEGER PRIMARY KEY, egg REFERENCES egg); CREATE TABLE egg (id TEXT PRIMARY KEY, hen REFERENCES hen);
+		INSERT INTO hen VALUES (1, NULL); INSERT INTO egg (rowid, id, hen) VALUES (8, 'e', 1); UPDATE hen SET egg = 'e';
+		CREATE TABLE odd (rowid TEXT); INSERT INTO odd (oid, rowid) VALUES (4, CAST(X'e9' AS TEXT))`)
+	state := func() string {
+		return contents(t, cluster{c}) + selectText(t, c, "SELECT egg.rowid, odd.oid, hex(odd.rowid), hen.*, egg.*, boxes.* FROM hen, egg, odd, boxes")
+	}
+	want := state()
+	withBackup(t, c, func(restore func(context.Context, Restore, string) string) {
+		dropAll(t, c)
+		mustRun(t, c, "PRAGMA user_version = 12")
+		expectText(t, restore(t.Context(), Restore{}, "sql/loans"), "sql/loans references sql/books, which the cluster does not have...")
+		expectText(t, restore(t.Context(), Restore{}, "sql/BOOKS sql/lons"), "not_found: the backup has no sql/lons at offset 1...")
+		const all = "sql/books 5+0 sql/loans 2+0 sql/pairs 2+0 sql/empty 0+0 sql/log 6+0 sql/words 1+0 sql/boxes 1+0 sql/egg 1+0 sql/hen 1+0 sql/odd 1+0 sql/titles 0+0 sql/cheap 0+0"
+		expectText(t, restore(t.Context(), Restore{DryRun: true}, "sql"), all)
+		expectText(t, selectText(t, c, "SELECT name FROM sqlite_schema WHERE name NOT GLOB '*_*'"), "")
+		expectText(t, restore(t.Context(), Restore{}, "sql"), all)
+		expectText(t, state(), want)
+		for _, r := range []Restore{{DryRun: true}, {}} {
+			expectText(t, restore(t.Context(), r, "sql/*"), "sql/books 0+5 sql/loans 0+2 sql/pairs 0+2 sql/empty 0+0 sql/log 0+6 sql/words 0+1 sql/boxes 0+1 sql/egg 0+1 sql/hen 0+1 sql/odd 0+1...")
+		}
+		expectText(t, restore(t.Context(), Restore{Overwrite: true}, "sql/*"), all)
+		expectText(t, state(), want)
+	})
+}
+
+// TestRestoreRows restores into tables that are in use.
+func TestRestoreRows(t *testing.T) {
+	t.Parallel()
+	c := startSQL(t)
+	mustRun(t, c, `CREATE TABLE users (name TEXT PRIMARY KEY, mail UNIQUE ON CONFLICT REPLACE); CREATE TABLE posts (user REFERENCES users ON DELETE CASCADE);
+		CREATE VIRTUAL TABLE mails USING fts5 (mail, content=users); CREATE TABLE log (what); CREATE TABLE many (id INTEGER PRIMARY KEY, v);
+		CREATE TRIGGER logged AFTER INSERT ON users BEGIN INSERT INTO log VALUES (new.name); END; CREATE INDEX by_v ON many (v);
+		INSERT INTO users VALUES ('ana', 'a'), ('leo', 'l'), ('eva', 'e'); INSERT INTO posts VALUES ('ana'), ('leo');
+		INSERT INTO many WITH s(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM s WHERE x < 600) SELECT x, 'old' FROM s`)
+	withBackup(t, c, func(restore func(context.Context, Restore, string) string) {
+		mustRun(t, c, "DELETE FROM users; DELETE FROM log; INSERT INTO users VALUES ('new', 'e'), ('leo', 'changed'); DROP TABLE many")
+		expectText(t, restore(t.Context(), Restore{}, "sql/posts"), `sql/posts 1+0 sql/posts "1": FOREIGN KEY...`)
+		expectText(t, restore(t.Context(), Restore{}, "sql/users"), "sql/users 1+2")
+		expectText(t, selectText(t, c, "SELECT name, mail FROM users ORDER BY name"), `["ana" "a"]["leo" "changed"]["new" "e"]`)
+		expectText(t, selectText(t, c, "SELECT mail FROM mails WHERE mails MATCH 'a'"), `["a"]`)
+		expectText(t, restore(t.Context(), Restore{Overwrite: true}, "sql/users"), `sql/users 2+0 sql/users "'eva'": ...`)
+		mustRun(t, c, "INSERT INTO users VALUES ('last', 'z')")
+		expectText(t, selectText(t, c, "SELECT group_concat(name || ':' || mail ORDER BY name), (SELECT group_concat(what) FROM log), (SELECT count(*) FROM posts) FROM users"),
+			`["ana:a,last:z,leo:l,new:e" "new,leo,last" 1]`)
+
+		ctx, cancel := context.WithCancel(t.Context())
+		if got := restore(ctx, Restore{Bar: cancelOnProgress{cancel}}, "sql/many"); !strings.Contains(got, "canceled") {
+			t.Fatalf("not interrupted: %s", got)
+		}
+		mustRun(t, c, "INSERT INTO many (v) VALUES ('new')")
+		expectText(t, restore(t.Context(), Restore{}, "sql/many"), "sql/many 344+256")
+		expectText(t, selectText(t, c, "SELECT v, count(*) FROM many INDEXED BY by_v GROUP BY v"), `["new" 1]["old" 600]`)
+
+		mustRun(t, c, "ALTER TABLE many RENAME TO more; CREATE TABLE many (id INTEGER PRIMARY KEY); DROP TABLE log; CREATE TABLE log (what PRIMARY KEY)")
+		expectText(t, restore(t.Context(), Restore{}, "sql/many"), "already_exists: sql/many lacks the column v...")
+		expectText(t, restore(t.Context(), Restore{}, "sql/log"), "already_exists: sql/log has another primary key...")
+		mustRun(t, c, "DROP TABLE many")
+		expectText(t, restore(t.Context(), Restore{}, "sql/many"), "sql/many 600+0 warning: sql/many does not get its index by_v...")
+	})
+}
+
+func TestRestoreItems(t *testing.T) {
+	t.Parallel()
+	c, ctx := start(t), t.Context() // without SQL
+	later := time.Now().Add(time.Hour).UnixMilli()
+	for into, lines := range map[string]string{
+		"state":    `{"key":"job:1","value":null} {"key":"job:2","value":2,"expires_at_ms":LATER} {"key":"job","value":3}`,
+		"doc/d":    `{"_id":"a","_doc":{"_id":9007199254740993,"<":1.0}} {"_id":"b","_expires_at_ms":LATER}`,
+		"vector/v": `{"id":"a","vector":[0.1,-3e-9],"meta":{"vector":1},"_expires_at_ms":LATER} {"id":"b","vector":[1,2]}`,
+	} {
+		importText(t, c, into, "a.jsonl", strings.NewReplacer("} {", "}\n{", "LATER", fmt.Sprint(later)).Replace(lines), Import{Metric: "dot"})
+	}
+	if err := c.Vectors("none").Create(ctx, 3, client.Euclidean); err != nil {
+		t.Fatal(err)
+	}
+	// state returns all data. An expiry is restored as a TTL, so only its presence is compared.
+	state := func() string {
+		var text strings.Builder
+		for _, from := range []string{"state", "vector/v"} {
+			if _, err := (&Export{Client: c, From: from, File: "-", Stdout: &text}).Run(ctx); err != nil {
+				t.Fatal(err)
+			}
+		}
+		none, err := c.Vectors("none").Describe(ctx)
+		return fmt.Sprint(regexp.MustCompile(`_ms":\d+`).ReplaceAllString(text.String(), ""), none.Dim, none.Metric, err)
+	}
+	want := state()
+	withBackup(t, c, func(restore func(context.Context, Restore, string) string) {
+		var tx client.Tx
+		tx.Delete("job:1")
+		tx.Put("job:2", "new")
+		tx.DeleteDocument("d", "b")
+		tx.PutDocument("d", "a", map[string]string{"is": "new"})
+		if err := errors.Join(c.Commit(ctx, &tx), c.Vectors("v").Drop(ctx), c.Vectors("none").Drop(ctx)); err != nil {
+			t.Fatal(err)
+		}
+		const only = "state/job:* doc/d doc/* vector/*"
+		for _, r := range []Restore{{DryRun: true}, {}} {
+			expectText(t, restore(ctx, r, only), "doc/d 1+1 vector/none 0+0 vector/v 2+0 state/job:* 1+1")
+		}
+		tx = client.Tx{}
+		tx.UpsertVector("v", client.Point{ID: "b", Vector: []float32{3, 4}, Meta: "new"})
+		if err := c.Commit(ctx, &tx); err != nil {
+			t.Fatal(err)
+		}
+		expectText(t, restore(ctx, Restore{}, "vector/v state/job state"), "vector/v 0+2 state/job 0+1 state/* 0+3")
+		if kept := strings.Count(state(), `"new"`); kept != 3 {
+			t.Fatalf("%d of 3 later writes are kept:\n%s", kept, state())
+		}
+		expectText(t, restore(ctx, Restore{Overwrite: true}, only), "doc/d 2+0 vector/none 0+0 vector/v 2+0 state/job:* 2+0")
+		expectText(t, state(), want)
+
+		expectText(t, restore(ctx, Restore{}, "state/jo"), "not_found...")
+		if err := errors.Join(c.Vectors("v").Drop(ctx), c.Vectors("v").Create(ctx, 5, client.Dot)); err != nil {
+			t.Fatal(err)
+		}
+		expectText(t, restore(ctx, Restore{}, only), "already_exists: vector/v has 5 dimensions...")
+	})
+}
+
+func TestSkipExisting(t *testing.T) {
+	t.Parallel()
+	c := startSQL(t)
+	const table = "CREATE TABLE t (id INTEGER PRIMARY KEY, v NOT NULL);"
+	mustRun(t, c, table)
+	for _, test := range []struct{ into, file, header, row string }{
+		{"state", "a.csv", "key,value\n", "%d,%s\n"},
+		{"doc/d", "a.csv", "id,v\n", "%d,%s\n"},
+		{"vector/v", "a.csv", "id,v,vector\n", "%d,%s,[1]\n"},
+		{"sql/t", "a.csv", "id,v\n", "%d,%s\n"},
+		{"sql", "a.sql", strings.Replace(table, " t ", " u ", 1), "INSERT OR IGNORE INTO u VALUES (%d, '%s');"},
+	} {
+		importText(t, c, test.into, test.file, test.header+fmt.Sprintf(test.row, 1, "kept"), Import{})
+		rows := fmt.Sprintf(strings.Repeat(test.row, 3), 1, "skipped", 2, "added", 2, "skipped")
+		done, report := importText(t, c, test.into, test.file, test.header+rows, Import{SkipExisting: true})
+		var text strings.Builder
+		if _, err := (&Export{Client: c, From: test.into, File: "-", Stdout: &text}).Run(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if got := text.String(); done.Written != 1 || done.Skipped == 0 || report != "" || !strings.Contains(got, "kept") || !strings.Contains(got, "added") || strings.Contains(got, "skipped") {
+			t.Errorf("%s: %+v, %s\n%s", test.into, done, report, got)
+		}
+	}
+	if done, _ := importText(t, c, "sql/t", "a.jsonl", `{"id":3}`, Import{SkipExisting: true}); done != (Result{Rejected: 1}) {
+		t.Errorf("a row that violates NOT NULL: %+v", done)
+	}
+}

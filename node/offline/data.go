@@ -1,0 +1,85 @@
+package offline
+
+import (
+	"context"
+	"iter"
+	"path/filepath"
+	"strings"
+
+	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/fsm/event"
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/node/archive"
+)
+
+// Data is the state of a store at a restore point.
+type Data struct {
+	Contents
+	SQLFile string // the SQLite database; read only
+
+	view fsm.View
+}
+
+// An Item is a key with its value, or a vector with its metadata.
+type Item struct {
+	ID        string
+	JSON      string // empty = a vector without metadata
+	Vector    []float32
+	ExpiresAt uint64 // Unix ms; 0 = never
+}
+
+// Read restores source to cfg.Dir, a temporary directory, and calls fn with its data, which
+// is valid until fn returns.
+func Read(ctx context.Context, cfg Config, source archive.Target, to RestorePoint, fn func(*Data) error) error {
+	cfg.Events = event.Config{SegmentBytes: segmentBytes}
+	return read(ctx, cfg, source, to, fn)
+}
+
+func read(ctx context.Context, cfg Config, source archive.Target, to RestorePoint, fn func(*Data) error) error {
+	d := &Data{SQLFile: filepath.Join(cfg.Dir, "sqlite", "sql.db")}
+	r := &restore{ctx: ctx, cfg: cfg, sql: sqlite.Config{Open: true, Path: d.SQLFile}, source: source, to: to}
+	return r.run(func(uint64) error {
+		d.Contents = Contents{
+			Snapshot: r.snapshot, Entries: r.entries, Complete: !r.incomplete,
+			Documents: map[string]int{}, Vectors: []VectorCount{}, Tables: map[string]int{},
+		}
+		r.View(func(v *fsm.View) { d.view = *v }) // nothing is applied any more
+		if err := d.read(ctx, r.FSM); err != nil {
+			return err
+		}
+		return fn(d)
+	})
+}
+
+// Items returns the keys that begin with prefix, in byte order. Those of documents are among them
+// only if prefix begins with doc:.
+func (d *Data) Items(prefix string) iter.Seq[Item] {
+	return func(yield func(Item) bool) {
+		for item := range d.view.State.All(prefix) {
+			_, _, document := record.SplitDocumentKey(item.Key())
+			if item.Expired(d.view.Time) || strings.HasPrefix(item.Key(), "docidx:") || document && !strings.HasPrefix(prefix, "doc:") {
+				continue
+			}
+			if !yield(Item{ID: item.Key(), JSON: item.Value(), ExpiresAt: item.ExpiresAt}) {
+				return
+			}
+		}
+	}
+}
+
+// Points returns the vectors of a collection.
+func (d *Data) Points(collection string) iter.Seq2[Item, error] {
+	return func(yield func(Item, error) bool) {
+		reader, ok := d.view.Vectors.Reader(collection, d.view.Offset, d.view.Time)
+		if !ok {
+			return
+		}
+		for p := range reader.Points(nil) {
+			err := p.Load()
+			if !yield(Item{ID: p.ID, JSON: p.Meta, Vector: p.Vector, ExpiresAt: p.ExpiresAt}, err) {
+				return
+			}
+		}
+	}
+}

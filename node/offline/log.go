@@ -1,0 +1,255 @@
+package offline
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kissvdb/kissvdb/fsm/event"
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/node/archive"
+	"github.com/kissvdb/kissvdb/replication/replay"
+)
+
+// A Change is an event in a continuous backup.
+type Change struct {
+	*event.Event
+	// Before is the last restore point that has nothing of the request that caused the event.
+	Before uint64
+	// Dropped names what the request has dropped, such as sql/orders. It is set in the first event
+	// of each drop.
+	Dropped []string
+}
+
+// A Selection chooses changes.
+type Selection struct {
+	Since, To RestorePoint // after Since, up to and with To; To has the cluster
+	Filter    event.Filter
+}
+
+// Log replays the continuous backup in source, and calls yield for each selected change until it
+// returns false. It needs space for a copy of the data in cfg.Dir, a temporary directory.
+func Log(ctx context.Context, cfg Config, source archive.Target, s Selection, yield func(*Change) bool) error {
+	cfg.setDefaults()
+	cfg.Events = event.Config{SegmentBytes: segmentBytes, Retention: 4, Ring: 1 << 16}
+	r := &restore{ctx: ctx, cfg: cfg, sql: sqlite.Config{Open: true}, source: source, to: RestorePoint{Cluster: s.To.Cluster}}
+	repository, err := archive.Open(ctx, source)
+	if err != nil {
+		return err
+	}
+	defer repository.Close()
+	list, err := r.lineage(repository)
+	if err != nil {
+		return err
+	}
+	for len(list) > 1 && s.Since.given() && !s.Since.before(list[1].Offset, list[1].TimeMS) {
+		list = list[1:]
+	}
+	var last *lister
+	for _, e := range list {
+		continues := last != nil && last.cluster == e.Cluster
+		if continues && e.Index <= last.index || !e.Continuous && !hasLog(ctx, repository, &e) {
+			continue
+		}
+		if continues && e.Offset > last.offset {
+			cfg.Logger.Warn("a part of the log is missing in the backup", "from_offset", last.offset+1, "to_offset", e.Offset)
+		}
+		last = &lister{restore: r, Selection: s, yield: yield, cluster: e.Cluster, drops: map[string]docDrop{}}
+		switch err = last.list(repository, &e); {
+		case errors.Is(err, errReached):
+			return nil
+		case err != nil && !errors.Is(err, archive.ErrGap):
+			return err
+		}
+	}
+	if last == nil {
+		return fmt.Errorf("%s has no log of changes: only a cluster with BACKUP_TO writes one", source.Name)
+	}
+	if err != nil {
+		cfg.Logger.Warn("a part of the log is missing in the backup: later changes are not listed", "after_offset", last.offset)
+	}
+	return nil
+}
+
+// hasLog reports whether the log continues after a backup.
+func hasLog(ctx context.Context, repository *archive.Repository, e *archive.Entry) bool {
+	err := repository.ReadLog(ctx, e.Cluster, e.Index, func(*archive.Run) error { return errReached })
+	return err != nil && !errors.Is(err, archive.ErrGap)
+}
+
+// A lister is a state machine that reports the changes after one backup.
+type lister struct {
+	*restore
+	Selection
+	yield func(*Change) bool
+
+	cluster       string
+	index, offset uint64 // at which the log has ended
+
+	tables []string           // see readTables; nil = not read yet
+	drops  map[string]docDrop // unfinished ones, by collection
+}
+
+// list replays a backup and its log. It returns errReached if no more changes are wanted.
+func (l *lister) list(repository *archive.Repository, e *archive.Entry) error {
+	if err := l.openStore(); err != nil {
+		return err
+	}
+	p := replay.New(l)
+	_, err := l.replayFrom(p, repository, e)
+	l.index, l.offset = p.Index(), l.Offset()
+	return errors.Join(err, l.Close())
+}
+
+// Apply implements replication.StateMachine.
+func (l *lister) Apply(index, term uint64, entry []byte) ([][]byte, error) {
+	start := l.Offset()
+	if l.tables == nil && start > 0 {
+		if _, err := l.readTables(); err != nil {
+			return nil, err
+		}
+	}
+	results, err := l.restore.Apply(index, term, entry)
+	if err != nil {
+		return nil, err
+	}
+	changes, err := l.changes(start)
+	if err == nil {
+		err = errors.Join(l.markCollections(changes, entry, results), l.markTables(changes))
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range changes {
+		if l.To.before(c.Offset, c.Time) {
+			return nil, errReached
+		}
+		if l.Since.given() && !l.Since.before(c.Offset, c.Time) {
+			continue
+		}
+		if c.Event = l.Filter.Select(c.Event); c.Event != nil && !l.yield(&c) {
+			return nil, errReached
+		}
+	}
+	return results, nil
+}
+
+// changes returns those of the last entry, which began after the offset start.
+func (l *lister) changes(start uint64) (changes []Change, err error) {
+	requests := l.RequestOffsets()
+	for cursor := l.Events().Cursor(start); cursor.Position() < l.Offset(); {
+		batch, err := cursor.Next(l.ctx, 0)
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range batch.Events {
+			for len(requests) > 0 && requests[0] < e.Offset {
+				start, requests = requests[0], requests[1:]
+			}
+			changes = append(changes, Change{Event: e, Before: start})
+		}
+	}
+	return changes, nil
+}
+
+// docDrop is the drop of a collection of documents, which takes several records if it is large.
+type docDrop struct {
+	before uint64 // see Change
+	timeMS int64  // of its latest record
+}
+
+// dropTimeoutMS is the pause after which a drop counts as abandoned.
+const dropTimeoutMS = 60_000
+
+// markCollections marks the drops of collections among the changes of an entry.
+func (l *lister) markCollections(changes []Change, entry []byte, results [][]byte) error {
+	e, err := record.DecodeEntry(entry)
+	if err != nil {
+		return err
+	}
+	for i := range changes {
+		if c := &changes[i]; c.Type == record.VectorCollectionDeleted {
+			c.Dropped = []string{"vector/" + string(c.Collection)}
+		}
+	}
+	requests := append(slices.Clone(l.RequestOffsets()), l.Offset())
+	for i, rec := range e.Records {
+		name, ok := droppedCollection(rec)
+		if !ok || requests[i] == requests[i+1] {
+			continue
+		}
+		deletes := changes[requests[i]+1-changes[0].Offset : requests[i+1]+1-changes[0].Offset]
+		drop, continues := l.drops[name]
+		if !continues || e.Time-drop.timeMS > dropTimeoutMS {
+			drop.before, deletes[0].Dropped = requests[i], []string{"doc/" + name}
+		}
+		for j := range deletes {
+			deletes[j].Before = drop.before
+		}
+		delete(l.drops, name)
+		if res, err := record.DecodeResult(results[i]); err == nil && res.More {
+			l.drops[name] = docDrop{drop.before, e.Time}
+		}
+	}
+	return nil
+}
+
+// droppedCollection returns the collection whose documents a record deletes without a filter.
+func droppedCollection(rec []byte) (name string, ok bool) {
+	// The errors are those of apply, which has succeeded.
+	switch record.KindOf(rec) {
+	case record.KindVersioned:
+		v, _ := record.DecodeVersioned(rec)
+		return droppedCollection(v.Record)
+	case record.KindIdempotent:
+		i, _ := record.DecodeIdempotent(rec)
+		return droppedCollection(i.Record)
+	case record.KindDocDelete:
+		d, _ := record.DecodeDocDelete(rec)
+		return string(d.Collection), len(d.Filter) == 0
+	}
+	return "", false
+}
+
+// markTables marks the drops of tables among the changes of an entry. Events do not tell a drop
+// from other changes of a table, so it compares the schema.
+func (l *lister) markTables(changes []Change) error {
+	if !slices.ContainsFunc(changes, func(c Change) bool { return c.Type == record.SQLExecuted }) {
+		return nil
+	}
+	gone, err := l.readTables()
+	for _, name := range gone {
+		// If several requests have changed the table, the drop is the first that lists no row of it.
+		at := -1
+		for i, c := range changes {
+			if c.Type != record.SQLExecuted || c.Changes != nil && !slices.Contains(c.Changes.Tables, name) {
+				continue
+			}
+			at = i
+			if c.Changes == nil || !slices.ContainsFunc(c.Changes.Rows, func(row record.SQLChange) bool { return row.Table == name }) {
+				break
+			}
+		}
+		if at >= 0 { // not a shadow table
+			changes[at].Dropped = append(changes[at].Dropped, "sql/"+name)
+		}
+	}
+	return err
+}
+
+// readTables sets l.tables, and returns the names of the tables that are gone. Each is identified
+// by its place in the schema too, to notice one that was replaced by another.
+func (l *lister) readTables() (gone []string, err error) {
+	tables, err := column(l.ctx, l.FSM, "SELECT rowid || ' ' || name AS id FROM sqlite_schema WHERE type = 'table' ORDER BY id")
+	for _, id := range l.tables {
+		if _, found := slices.BinarySearch(tables, id); !found {
+			_, name, _ := strings.Cut(id, " ")
+			gone = append(gone, name)
+		}
+	}
+	l.tables = append([]string{}, tables...)
+	return gone, err
+}
