@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -49,6 +50,7 @@ func TestCases(t *testing.T) {
 	must(t, err)
 	var cases []struct {
 		Name  string
+		Only  []string // the drivers that run it; nil = all
 		Steps []step
 	}
 	decoder := json.NewDecoder(bytes.NewReader(text))
@@ -60,6 +62,9 @@ func TestCases(t *testing.T) {
 			s := &suite{t: t, nodes: startGateways(t)}
 			s.start(d)
 			for _, c := range cases {
+				if c.Only != nil && !slices.Contains(c.Only, d.name) {
+					continue
+				}
 				s.saved = map[string]any{}
 				if !t.Run(c.Name, func(t *testing.T) { s.run(t, c.Steps) }) && s.broken {
 					return
@@ -240,9 +245,14 @@ func (s *suite) arguments(step *step) (args map[string]any, err error) {
 	if step.Call == "open" {
 		args["endpoints"], args["key"] = s.nodes.endpoints(s.t, args["endpoints"]), casesKey
 	}
-	if read, ok := args["token"].(string); ok {
+	if token, ok := args["token"]; ok {
 		s.tokens++
-		claims := access.Claims{Read: strings.Fields(read)}
+		var claims access.Claims
+		if read, ok := token.(string); ok {
+			claims.Read = strings.Fields(read)
+		} else if text, err := json.Marshal(token); err != nil || json.Unmarshal(text, &claims) != nil {
+			return nil, fmt.Errorf("%v are no claims", token)
+		}
 		claims.ExpiresAt = jwt.NewNumericDate(time.Now().Add(time.Hour + time.Duration(s.tokens)*time.Minute))
 		args["token"], err = access.Sign(casesKey, claims)
 	}

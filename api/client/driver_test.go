@@ -20,11 +20,15 @@ type goDriver struct {
 	next   func() (any, error, bool) // of the stream or view
 	stop   func()
 	token  atomic.Value
+
+	held    map[string]*client.Lock // by name
+	waiting chan acquired           // of lock.start
+	jobs    map[string]*client.Job  // by id and attempts
 }
 
 // drive reads calls from in and writes their results to out, until in ends.
 func drive(ctx context.Context, in io.Reader, out io.Writer) error {
-	c := &goDriver{ctx: ctx, stop: func() {}}
+	c := &goDriver{ctx: ctx, stop: func() {}, held: map[string]*client.Lock{}, jobs: map[string]*client.Job{}}
 	defer c.close()
 	lines, replies := bufio.NewReader(in), json.NewEncoder(out)
 	for {
@@ -76,7 +80,7 @@ func (c *goDriver) close() {
 }
 
 func (c *goDriver) call(name string, a *args) (any, error) {
-	for _, family := range []func(string, *args) (any, error){c.keys, c.documents, c.vectors, c.sql, c.follow} {
+	for _, family := range []func(string, *args) (any, error){c.keys, c.documents, c.vectors, c.sql, c.follow, c.locks, c.queues} {
 		if result, err := family(name, a); !errors.Is(err, errUnknownCall) {
 			return result, err
 		}

@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"cmp"
 	"database/sql"
 	"fmt"
 	"math"
@@ -26,6 +27,7 @@ type args struct {
 	IdempotencyKey      string  `json:"idempotency_key"`
 	Linearizable        bool
 	By                  float64
+	Min, Max            *int64
 	Prefix              string
 	Operations          []args
 	Atomic              bool
@@ -35,6 +37,18 @@ type args struct {
 	Sort   []string
 	Fields []string
 	Limit  *int
+
+	Set, Add map[string]any
+	Unset    []string
+	Upsert   bool
+
+	Name, Queue string
+	Try         bool
+	Payload     any
+	Delay       int64 `json:"delay_ms"`
+	Claim       int64 `json:"claim_ms"`
+	Attempts    int
+	MaxAttempts int `json:"max_attempts"`
 
 	Text, Language string
 	In             map[string]float64
@@ -122,6 +136,23 @@ func (a *args) put() (options []client.PutOption) {
 	return options
 }
 
+func (a *args) addOptions() (options []client.AddOption) {
+	if a.Min != nil {
+		options = append(options, client.Min(*a.Min))
+	}
+	if a.Max != nil {
+		options = append(options, client.Max(*a.Max))
+	}
+	if a.TTL != nil {
+		options = append(options, client.InitialTTL(millis(*a.TTL)))
+	}
+	return options
+}
+
+func (a *args) update() client.Update {
+	return client.Update{Filter: a.Filter, Sort: a.Sort, Limit: *cmp.Or(a.Limit, new(0)), Set: a.Set, Unset: a.Unset, Add: a.Add, Upsert: a.Upsert}
+}
+
 func (a *args) conditions() (revisions []client.Revision) {
 	if a.IfRevision != nil {
 		revisions = append(revisions, client.IfRevision(*a.IfRevision))
@@ -136,8 +167,8 @@ func (a *args) delete() (options []client.DeleteOption) {
 	return options
 }
 
-// add returns old with By added to it, or to its member n.
-func (a *args) add(decode func(into any) error) (any, error) {
+// increase returns old with By added to it, or to its member n.
+func (a *args) increase(decode func(into any) error) (any, error) {
 	var old any
 	err := decode(&old)
 	if object, ok := old.(map[string]any); ok {

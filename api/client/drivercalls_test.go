@@ -14,6 +14,10 @@ func item(i client.Item, err error) (any, error) {
 	return map[string]any{"key": i.Key, "value": i.Value, "revision": i.Revision, "expires_at_ms": unixMilli(i.Expires)}, err
 }
 
+func counter(c client.Counter, err error) (any, error) {
+	return map[string]any{"key": c.Key, "value": c.Value, "revision": c.Revision, "expires_at_ms": unixMilli(c.Expires)}, err
+}
+
 func unixMilli(t time.Time) any {
 	if t.IsZero() {
 		return nil
@@ -46,7 +50,11 @@ func (c *goDriver) keys(name string, a *args) (any, error) {
 	case "put":
 		return item(c.client.WithKey(a.IdempotencyKey).Put(ctx, a.Key, a.Value, a.put()...))
 	case "add":
-		return item(c.client.Update(c.ctx, a.Key, func(old client.Item) (any, error) { return a.add(old.Decode) }, a.put()...))
+		return item(c.client.Update(c.ctx, a.Key, func(old client.Item) (any, error) { return a.increase(old.Decode) }, a.put()...))
+	case "state.add":
+		return counter(c.client.Add(ctx, a.Key, int64(a.By), a.addOptions()...))
+	case "state.touch":
+		return item(c.client.Touch(ctx, a.Key, millis(*a.TTL), a.conditions()...))
 	case "delete":
 		return c.client.Delete(c.ctx, a.Key, a.delete()...)
 	case "list":
@@ -107,6 +115,16 @@ func (c *goDriver) commit(a *args) (any, error) {
 			result = tx.Delete(o.Key, o.conditions()...)
 		case "doc.put":
 			result = tx.PutDocument(o.Collection, o.ID, o.Doc, o.put()...)
+		case "state.add":
+			result = tx.Add(o.Key, int64(o.By), o.addOptions()...)
+		case "state.touch":
+			result = tx.Touch(o.Key, millis(*o.TTL), o.conditions()...)
+		case "doc.insert":
+			result = tx.InsertDocument(o.Collection, o.Doc, o.put()...)
+		case "doc.update":
+			result = tx.UpdateDocuments(o.Collection, o.update())
+		case "queue.push":
+			result = map[string]any{"id": tx.Push(o.Queue, o.Payload, millis(o.Delay))}
 		case "doc.delete_matching":
 			result = tx.DeleteDocuments(o.Collection, o.Filter)
 		case "vector.update":
@@ -129,6 +147,10 @@ func (c *goDriver) commit(a *args) (any, error) {
 			results[i], _ = item(*written, nil)
 		case *client.Document:
 			results[i], _ = document(*written, nil)
+		case *client.Counter:
+			results[i], _ = counter(*written, nil)
+		case *client.UpdatedDocuments:
+			results[i] = map[string]any{"documents": written.Documents}
 		case *client.Result:
 			var rows []struct {
 				N int64
@@ -154,7 +176,11 @@ func (c *goDriver) documents(name string, a *args) (any, error) {
 	case "doc.put":
 		return document(docs.Put(c.ctx, a.ID, a.Doc, a.put()...))
 	case "doc.add":
-		return document(docs.Update(c.ctx, a.ID, func(old client.Document) (any, error) { return a.add(old.Decode) }, a.put()...))
+		return document(docs.Update(c.ctx, a.ID, func(old client.Document) (any, error) { return a.increase(old.Decode) }, a.put()...))
+	case "doc.insert":
+		return document(docs.Insert(c.ctx, a.Doc, a.put()...))
+	case "doc.update":
+		return docs.UpdateMatching(c.ctx, a.update())
 	case "doc.patch":
 		return document(docs.Patch(c.ctx, a.ID, a.Patch, a.conditions()...))
 	case "doc.delete":

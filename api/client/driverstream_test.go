@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"cmp"
 	"io"
 	"iter"
 
@@ -9,11 +10,11 @@ import (
 
 // follow runs the calls for streams and views.
 func (c *goDriver) follow(name string, a *args) (any, error) {
-	want := client.Events{After: a.After, Types: a.Types, KeyPrefix: a.KeyPrefix, Collection: a.Collection, Filter: a.Filter}
+	want := client.Events{After: a.After, Types: a.Types, KeyPrefix: a.KeyPrefix, Collection: a.Collection, Filter: a.Filter, Sort: a.Sort, Limit: *cmp.Or(a.Limit, new(0))}
 	switch name {
 	case "stream":
 		c.pull(describeAll(c.client.Stream(c.ctx, want), func(e client.Event) any {
-			return map[string]any{"type": e.Type, "offset": e.Offset, "key": e.Key, "value": e.Value, "revision": e.Revision, "reason": e.Reason}
+			return map[string]any{"type": e.Type, "offset": e.Offset, "key": e.Key, "value": e.Value, "revision": e.Revision, "reason": e.Reason, "expires_at_ms": unixMilli(e.Expires)}
 		}))
 		return nil, nil
 	case "view":
@@ -22,7 +23,11 @@ func (c *goDriver) follow(name string, a *args) (any, error) {
 			for key, e := range v.Keys {
 				keys[key] = e.Value
 			}
-			return map[string]any{"offset": v.Offset, "size": len(keys), "keys": keys, "changes": len(v.Changes)}
+			ids := []string{}
+			for _, e := range v.Documents {
+				ids = append(ids, e.ID)
+			}
+			return map[string]any{"offset": v.Offset, "ids": ids, "size": len(keys), "keys": keys, "changes": len(v.Changes)}
 		}))
 		return nil, nil
 	case "next":

@@ -131,7 +131,7 @@ func (w *headWatch) run(ctx context.Context, c *Client, want Events) {
 }
 
 // writeGrace is how long a write of a lock or queue may go on after its caller has given up.
-const writeGrace = 3 * time.Second
+const writeGrace = 5 * time.Second
 
 // withGrace returns a context that ends writeGrace after ctx. It is for writes that take
 // something which others would have to wait for if the response were never read.

@@ -133,7 +133,8 @@ func (j *Job) lost() error {
 // If handle returns nil, the job is acknowledged. Otherwise it is retried after a second,
 // doubled for each further attempt up to five minutes. While handle runs, the claim is
 // extended, so timeout only determines how long the job of a dead worker is delayed. The
-// context of handle is canceled with ctx, or with the cause [ErrClaimLost].
+// context of handle is canceled with ctx, or with the cause [ErrClaimLost]. If handle
+// then returns the error of ctx, the job is due again at once, and the attempt does not count.
 //
 // Work acknowledges a job and claims the next in one request, which halves the requests
 // of a loop over [Queue.Claim] and [Job.Ack].
@@ -183,7 +184,7 @@ func (q *Queue) advance(ctx context.Context, job *Job, result error, timeout tim
 	defer cancel()
 	var err error
 	switch {
-	case result != nil && ctx.Err() != nil: // interrupted, not failed
+	case ctx.Err() != nil && errors.Is(result, ctx.Err()): // interrupted, not failed
 		err = job.revoke(graced, dueAfter(0))
 	case result != nil:
 		q.client.core.log.Warn("a job failed", "queue", q.name, "id", job.ID, "attempts", job.Attempts, "error", result)

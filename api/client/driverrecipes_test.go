@@ -1,0 +1,82 @@
+package client_test
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/kissvdb/kissvdb/api/client"
+)
+
+func millis(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond }
+
+// acquired is the result of waiting for a lock.
+type acquired struct {
+	lock *client.Lock
+	err  error
+}
+
+// locks runs the calls for locks.
+func (c *goDriver) locks(name string, a *args) (any, error) {
+	keep := func(lock *client.Lock, err error) (any, error) {
+		if err != nil {
+			return nil, err
+		}
+		c.held[a.Name] = lock
+		return map[string]any{"token": lock.Token()}, nil
+	}
+	switch name {
+	case "lock":
+		ctx, cancel := context.WithTimeout(c.ctx, cmp.Or(millis(a.Timeout), time.Hour))
+		defer cancel()
+		if a.Try {
+			return keep(c.client.TryLock(ctx, a.Name, millis(*a.TTL)))
+		}
+		return keep(c.client.Lock(ctx, a.Name, millis(*a.TTL)))
+	case "lock.start":
+		c.waiting = make(chan acquired, 1)
+		go func(db *client.Client, result chan<- acquired) {
+			lock, err := db.Lock(c.ctx, a.Name, millis(*a.TTL))
+			result <- acquired{lock, err}
+		}(c.client, c.waiting)
+		return nil, nil
+	case "lock.wait":
+		result := <-c.waiting
+		return keep(result.lock, result.err)
+	case "lock.lost":
+		<-c.held[a.Name].Context().Done()
+		return nil, nil
+	case "unlock":
+		return nil, c.held[a.Name].Unlock(c.ctx)
+	}
+	return nil, errUnknownCall
+}
+
+// queues runs the calls for queues.
+func (c *goDriver) queues(name string, a *args) (any, error) {
+	queue, job := c.client.Queue(a.Queue, client.MaxAttempts(a.MaxAttempts)), c.jobs[fmt.Sprint(a.ID, "/", a.Attempts)]
+	switch name {
+	case "queue.push":
+		id, err := queue.Push(c.ctx, a.Payload, millis(a.Delay))
+		return map[string]any{"id": id}, err
+	case "queue.claim":
+		claim := queue.Claim
+		if a.Try {
+			claim = queue.TryClaim
+		}
+		job, err := claim(c.ctx, millis(a.Claim))
+		if job == nil {
+			return map[string]any{"id": nil}, err
+		}
+		c.jobs[fmt.Sprint(job.ID, "/", job.Attempts)] = job
+		return map[string]any{"id": job.ID, "payload": job.Payload, "attempts": job.Attempts}, err
+	case "queue.ack":
+		return nil, job.Ack(c.ctx)
+	case "queue.retry":
+		return nil, job.Retry(c.ctx, millis(a.Delay))
+	case "queue.extend":
+		return nil, job.Extend(c.ctx, millis(a.Claim))
+	}
+	return nil, errUnknownCall
+}
