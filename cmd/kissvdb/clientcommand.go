@@ -44,7 +44,7 @@ func (c *clientCommand[Command]) Run(ctx context.Context, p *Program) error {
 	}
 	session := &commands.Session{
 		Client: cluster.Linearizable(), Stdin: p.Stdin, Stderr: p.Stderr,
-		Out: p.printer(c.Output),
+		Out: p.printer(c.Output), Spawn: p.spawn,
 	}
 	if reads, ok := any(&c.Command).(interface{ IsLocal() bool }); ok && reads.IsLocal() {
 		session.Client = cluster.Local()

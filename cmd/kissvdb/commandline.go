@@ -23,6 +23,8 @@ type commandLine struct {
 
 	Get    clientCommand[commands.Get]   `cmd:"" help:"Print the value of a key."`
 	Put    clientCommand[commands.Put]   `cmd:"" help:"Write a key."`
+	Add    clientCommand[commands.Add]   `cmd:"" help:"Add to a counter."`
+	Touch  clientCommand[commands.Touch] `cmd:"" help:"Change when a key expires."`
 	Del    clientCommand[commands.Del]   `cmd:"" help:"Delete a key."`
 	List   clientCommand[commands.List]  `cmd:"" help:"List keys."`
 	Doc    docCommands                   `cmd:"" help:"Read and write documents."`
@@ -30,6 +32,8 @@ type commandLine struct {
 	SQL    clientCommand[commands.SQL]   `cmd:"" help:"Run SQL, or a shell for it."`
 	Watch  clientCommand[commands.Watch] `cmd:"" help:"Print changes as they happen."`
 	Tx     clientCommand[commands.Tx]    `cmd:"" help:"Run a transaction."`
+	Lock   clientCommand[commands.Lock]  `cmd:"" help:"Run a program while holding a lock."`
+	Queue  queueCommands                 `cmd:"" help:"Add jobs to a queue, and work on them."`
 
 	Health     healthCommand     `cmd:"" help:"Check the node on this machine."`
 	Status     statusCommand     `cmd:"" help:"Show all nodes of the cluster."`
@@ -55,7 +59,9 @@ type commandLine struct {
 type docCommands struct {
 	Get    clientCommand[commands.GetDocument]     `cmd:"" help:"Print a document."`
 	Put    clientCommand[commands.PutDocument]     `cmd:"" help:"Write a document."`
+	Insert clientCommand[commands.InsertDocument]  `cmd:"" help:"Write a document under a new id."`
 	Patch  clientCommand[commands.PatchDocument]   `cmd:"" help:"Change some fields of a document."`
+	Update clientCommand[commands.UpdateDocuments] `cmd:"" help:"Change the first documents that match a filter."`
 	Del    clientCommand[commands.DeleteDocuments] `cmd:"" help:"Delete documents."`
 	Find   clientCommand[commands.FindDocuments]   `cmd:"" help:"Find documents by their fields."`
 	Search clientCommand[commands.SearchDocuments] `cmd:"" help:"Search documents by their words, best first."`
@@ -71,6 +77,12 @@ type vectorCommands struct {
 	Del    clientCommand[commands.DeleteVectors] `cmd:"" help:"Delete vectors, or a collection of them."`
 	Search clientCommand[commands.SearchVectors] `cmd:"" help:"Find the most similar vectors."`
 	List   clientCommand[commands.ListVectors]   `cmd:"" help:"List the collections of vectors."`
+}
+
+// queueCommands are the commands for queues.
+type queueCommands struct {
+	Push clientCommand[commands.PushJob]   `cmd:"" help:"Add a job."`
+	Work clientCommand[commands.WorkQueue] `cmd:"" help:"Run a program for each job."`
 }
 
 // clusterCommands are the commands for members.

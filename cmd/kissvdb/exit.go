@@ -47,9 +47,9 @@ func refusalCode(code client.Code) int {
 	switch code {
 	case client.ErrNotFound:
 		return exitNotFound
-	case client.ErrRevisionMismatch, client.ErrAlreadyExists:
+	case client.ErrRevisionMismatch, client.ErrAlreadyExists, client.ErrOutOfRange, client.ErrWrongType, client.ErrLocked, client.ErrLockLost:
 		return exitConflict
-	case client.ErrNoLeader, client.ErrStaleRead, client.ErrOverloaded, client.ErrRequestTimeout, client.ErrTimeout:
+	case client.ErrNoLeader, client.ErrStaleRead, client.ErrOverloaded, client.ErrRateLimited, client.ErrRequestTimeout, client.ErrTimeout:
 		return exitUnavailable
 	}
 	return exitError

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"io"
 	"os"
 	"strings"
@@ -34,6 +35,9 @@ func (p *Program) Run(ctx context.Context) int {
 	}
 	if err == nil {
 		return exitOK
+	}
+	if failed, ok := errors.AsType[*commands.ExitError](err); ok {
+		return failed.Status // the subprocess has reported why
 	}
 	p.report(ctx, strings.Join(strings.FieldsFunc(commands.Explain(err), isControl), "; "))
 	code := exitCode(verb, err)

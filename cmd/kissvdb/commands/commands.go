@@ -2,7 +2,10 @@
 // Each command is a struct whose tags declare its arguments to kong.
 //
 //	state.go                get, put, del, list
+//	counter.go              add, touch
 //	documents.go            doc
+//	docupdate.go            doc insert, doc update
+//	lock.go, queue.go       lock and queue, which run other programs
 //	vectors.go              vector
 //	search.go, snippet.go   doc search, vector search
 //	sql.go                  sql, for statements and scripts
@@ -34,6 +37,9 @@ type Session struct {
 	Prompt func() Prompt
 	// Interruptible returns a context that is canceled by Ctrl-C, but not by ctx.
 	Interruptible func(ctx context.Context) (context.Context, context.CancelFunc)
+	// Spawn runs a subprocess, and terminates it when ctx is done. If it fails, the error is
+	// an [*ExitError].
+	Spawn func(ctx context.Context, sub Subprocess) error
 
 	tx      *client.SQLTx // the open SQL transaction; nil = none
 	keysOff bool          // PRAGMA foreign_keys=OFF was typed outside a transaction

@@ -20,6 +20,8 @@ type Watch struct {
 	Filter     string   `placeholder:"JSON" help:"With --collection: only documents that match, and vectors by their metadata."`
 	Tables     []string `placeholder:"TABLE" help:"Only changes of these SQL tables."`
 	Snapshot   bool     `help:"Begin with what there is."`
+	First      int64    `min:"0" max:"1000000000" default:"0" placeholder:"N" help:"With --collection: follow only the first N documents, beginning with what there is."`
+	Sort       []string `placeholder:"FIELD" help:"With --first: fields to sort by. A minus before a field reverses its order."`
 	Limit      int64    `min:"0" max:"1000000000" default:"0" help:"End after so many events; 0 = never."`
 }
 
@@ -33,7 +35,10 @@ const recentEvents = 10
 
 // Run follows the stream until ctx is done or the limit is reached.
 func (c *Watch) Run(ctx context.Context, s *Session) error {
-	want := client.Events{KeyPrefix: c.Prefix, Types: c.Types, Collection: c.Collection, Tables: c.Tables, Snapshot: c.Snapshot}
+	want := client.Events{
+		KeyPrefix: c.Prefix, Types: c.Types, Collection: c.Collection, Tables: c.Tables,
+		Snapshot: c.Snapshot || c.First > 0, Sort: c.Sort, Limit: int(c.First),
+	}
 	var err error
 	if want.Filter, err = s.filter("--filter", c.Filter); err != nil {
 		return err
@@ -46,7 +51,7 @@ func (c *Watch) Run(ctx context.Context, s *Session) error {
 			return err
 		}
 	}
-	left, first := c.Limit, true
+	left, first, last := c.Limit, true, ""
 	for event, err := range s.Stream(ctx, want) {
 		if ctx.Err() != nil {
 			return nil // interrupted by the user
@@ -54,6 +59,10 @@ func (c *Watch) Run(ctx context.Context, s *Session) error {
 		if err != nil {
 			return err
 		}
+		if c.First > 0 && event.Type == client.Progress && last == client.Progress {
+			continue // it closes no group
+		}
+		last = event.Type
 		first = first && event.Type == client.Gap && c.Since == ""
 		if first {
 			continue // without --since, a leading gap is of no interest
@@ -74,7 +83,11 @@ func (c *Watch) start(ctx context.Context, s *Session) (uint64, error) {
 	switch {
 	case c.Snapshot && c.Since != "":
 		return 0, &ArgumentError{"--snapshot, --since", "give one of them"}
-	case c.Snapshot:
+	case c.First > 0 && c.Since != "":
+		return 0, &ArgumentError{"--first, --since", "give one of them"}
+	case c.First == 0 && c.Sort != nil:
+		return 0, &ArgumentError{"--sort", "needs --first"}
+	case c.Snapshot || c.First > 0:
 		return 0, nil
 	case c.Since == "now":
 		return client.Now, nil

@@ -1,0 +1,94 @@
+package commands
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os/exec"
+	"time"
+
+	"github.com/kissvdb/kissvdb/api/client"
+)
+
+// A Subprocess is a program that a command runs for the user.
+type Subprocess struct {
+	Args    []string
+	Environ []string // in addition to that of this process
+	Stdin   io.Reader
+
+	// ForwardSignals passes the signals that would end this process on to the subprocess.
+	ForwardSignals bool
+}
+
+// An ExitError reports the exit status of a subprocess, as a shell would.
+type ExitError struct{ Status int }
+
+// Error implements error.
+func (e *ExitError) Error() string { return fmt.Sprintf("exit status %d", e.Status) }
+
+// checkProgram refuses a program that cannot be run, before anything is taken for it.
+func checkProgram(args []string) error {
+	if _, err := exec.LookPath(args[0]); err != nil {
+		return &ArgumentError{"<command>", fmt.Sprintf("cannot run %q: %v", args[0], errors.Unwrap(err))}
+	}
+	return nil
+}
+
+// Lock runs a program while it holds a lock.
+type Lock struct {
+	Name    string         `arg:"" help:"Name of the lock."`
+	Command []string       `arg:"" help:"The program and its arguments, after --."`
+	TTL     time.Duration  `name:"ttl" default:"15s" placeholder:"DURATION" help:"How long the lock outlives this process if it dies; at least 1s."`
+	Wait    *time.Duration `placeholder:"DURATION" help:"Give up after this time, with exit code 4; 0s = if the lock is held. Without it, there is no limit."`
+}
+
+// Help returns the long text of --help.
+func (*Lock) Help() string {
+	return "Waits for the lock, runs the program with the fencing token in KISSVDB_FENCING_TOKEN, and exits with its status. " +
+		"If the lock is lost, the program is terminated and the exit code is 4. Examples:\n\n" +
+		"  kissvdb lock migration -- ./migrate up\n  kissvdb lock nightly --wait 0s -- sh -c 'make report'"
+}
+
+// Run acquires the lock, runs the program and releases the lock.
+func (c *Lock) Run(ctx context.Context, s *Session) error {
+	if c.TTL < time.Second {
+		return &ArgumentError{"--ttl", "must be at least 1s"}
+	}
+	if err := checkProgram(c.Command); err != nil {
+		return err
+	}
+	lock, err := c.acquire(ctx, s)
+	if err != nil {
+		return err
+	}
+	if err = ctx.Err(); err == nil {
+		err = s.Spawn(lock.Context(), Subprocess{
+			Args: c.Command, Environ: []string{fmt.Sprint("KISSVDB_FENCING_TOKEN=", lock.Token())}, Stdin: s.Stdin, ForwardSignals: true,
+		})
+	}
+	unlocked := lock.Unlock(context.WithoutCancel(ctx))
+	if errors.Is(unlocked, client.ErrLockLost) {
+		return unlocked
+	}
+	if unlocked != nil {
+		fmt.Fprintf(s.Stderr, "kissvdb: the lock was not released, and expires within %v: %v\n", c.TTL, unlocked)
+	}
+	return err
+}
+
+func (c *Lock) acquire(ctx context.Context, s *Session) (*client.Lock, error) {
+	switch {
+	case c.Wait == nil:
+		return s.Lock(ctx, c.Name, c.TTL)
+	case *c.Wait == 0:
+		return s.TryLock(ctx, c.Name, c.TTL)
+	}
+	limited, cancel := context.WithTimeout(ctx, *c.Wait)
+	defer cancel()
+	lock, err := s.Lock(limited, c.Name, c.TTL)
+	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+		return s.TryLock(ctx, c.Name, c.TTL) // tells a held lock from a slow or unavailable cluster
+	}
+	return lock, err
+}
