@@ -115,7 +115,7 @@ var testImports = map[string][]string{
 	"node/offline":         {"node/nodetest"},
 	"api/hrana":            {"node/nodetest"},
 	"replication":          {"replication/replay", "internal/ports"},
-	"e2e":                  {"replication/failpoint", "api/client", "cmd/kissvdb/authority", "cmd/kissvdb/bench", "e2e/corpus", "node/offline", "fsm/record", "internal/fault"},
+	"e2e":                  {"replication/failpoint", "api/access", "api/client", "cmd/kissvdb/authority", "cmd/kissvdb/bench", "e2e/corpus", "node/offline", "fsm/record", "internal/fault"},
 }
 
 // layer orders the packages by purpose. Whatever floorPlan says, non-test files

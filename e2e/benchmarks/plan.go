@@ -79,6 +79,9 @@ func plan(bin, vectors, cranfield string, s size) []table {
 			bench("e2e", "^BenchmarkPut$/clients=1$", s.runs, times(s.keys/50)),
 			bench("e2e", "^BenchmarkPut$/clients=(64|256)$", s.runs, times(s.keys*3/10)),
 		}},
+		{"contention", "", []command{cluster("^BenchmarkContention$", s.runs, s.keys)}},
+		{"locks", "", []command{peers("lock", s.runs)}},
+		{"leases", "", []command{cluster("^BenchmarkLeases$", 1, s.keys)}},
 		{"sql", "", []command{cluster("^BenchmarkSQL$", s.runs, s.keys)}},
 		{"transaction", "", []command{cluster("^BenchmarkSQLTransaction$", s.runs, s.keys)}},
 		{"beside", "", []command{cluster("^BenchmarkBeside$", s.runs, s.keys)}},
@@ -88,6 +91,7 @@ func plan(bin, vectors, cranfield string, s size) []table {
 			bench("fsm/doc", "^BenchmarkFirst(Find|Sort)$", s.runs, "2x"),
 			bench("fsm/state", "^BenchmarkDeleteMatching$", s.runs, "5x"),
 		}},
+		{"rules", "", []command{cluster("^BenchmarkRules$", s.runs, s.keys/5)}},
 		{"text", "", []command{textCache, text("^BenchmarkText$", s.runs)}},
 		{"ranking", filepath.Join(cranfield, "docs.jsonl"), []command{text("^BenchmarkRanking$", 1)}},
 		{"hnswlib", vectorFile, []command{

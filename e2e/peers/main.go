@@ -2,6 +2,7 @@
 // machine, with default settings, and alternates between them:
 //
 //	peers -kissvdb PROGRAM load       throughput and latency of puts and gets
+//	peers -kissvdb PROGRAM lock       hand-overs of a lock
 //	peers -kissvdb PROGRAM failover   how long writes stall when the leader is lost
 //
 // It prints a line in the format of Go's benchmarks for each run; e2e/benchmarks turns
@@ -45,9 +46,9 @@ func main() {
 }
 
 func run(ctx context.Context, mode string) error {
-	measure := map[string]func(ctx context.Context, kissvdb, etcd *cluster) error{"load": measureLoads, "failover": measureFailovers}[mode]
+	measure := map[string]func(ctx context.Context, kissvdb, etcd *cluster) error{"load": measureLoads, "lock": measureLocks, "failover": measureFailovers}[mode]
 	if measure == nil {
-		return errors.New("usage: peers [flags] load|failover")
+		return errors.New("usage: peers [flags] load|lock|failover")
 	}
 	dir, err := os.MkdirTemp("", "kissvdb-peers-")
 	if err != nil {
