@@ -54,6 +54,8 @@ type clientAPI interface {
 	write(ctx context.Context, writes []check.Write) (offset uint64, found bool, err error)
 	// clear deletes documents and sets their number.
 	clear(ctx context.Context, c *check.Clear) (offset uint64, err error)
+	// add adds to a counter and sets the sum.
+	add(ctx context.Context, a *check.Add) (offset uint64, err error)
 	// read reads what r asks for, and sets the results in r.
 	read(ctx context.Context, r *check.Read) (offset uint64, err error)
 	// outcome returns the outcome of a failed write. It returns err if the store must

@@ -123,6 +123,6 @@ func checkMode(flags *flag.FlagSet, simulated bool) (err error) {
 func processPlan(out io.Writer) plan {
 	return plan{
 		Progress: 10 * time.Second, Nodes: 3, Clients: 6, Overlap: 2, Out: out,
-		Platform: processes{}, Tuning: processTuning, Workload: workload{LargeValue: 30 << 10, BulkRows: 400},
+		Platform: processes{}, Tuning: processTuning, Workload: workload{LargeValue: 30 << 10, BulkRows: 400, Coordinated: true},
 	}
 }

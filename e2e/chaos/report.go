@@ -24,7 +24,8 @@ type report struct {
 	Results  []*check.Result
 }
 
-func (r *report) count(ops []check.Op) {
+// count counts operations. Gap ignores those that began after the clients were told to stop.
+func (r *report) count(ops []check.Op, stopped time.Duration) {
 	r.Outcomes = map[check.Outcome]int{}
 	var last time.Duration
 	for _, op := range ops {
@@ -33,7 +34,7 @@ func (r *report) count(ops []check.Op) {
 			continue
 		}
 		r.Outcomes[op.Outcome]++
-		if op.Outcome == check.Done {
+		if op.Outcome == check.Done && op.Call < stopped {
 			if last > 0 {
 				r.Gap = max(r.Gap, op.End-last)
 			}

@@ -39,6 +39,7 @@ type run struct {
 	history *check.History
 	random  *rand.Rand // of the faults
 	report  report
+	stopped time.Duration // when the clients were told to stop
 
 	mu   sync.Mutex
 	errs []error
@@ -93,8 +94,15 @@ func (r *run) execute(p plan) (*report, error) {
 		}
 		working.Go(func() { r.fail(w.run(ctx)) })
 	}
-	for group := range 2 {
-		working.Go(func() { r.fail(r.view(ctx, len(apis)+1+group, group)) })
+	id := len(apis) // the last one in use
+	nextID := func() int { id++; return id }
+	for group, first := range []int{0, 0, 2} {
+		id := nextID()
+		working.Go(func() { r.fail(r.view(ctx, id, group, first)) })
+	}
+	for _, role := range r.Workload.roles() {
+		id := nextID()
+		working.Go(func() { r.fail(r.coordinate(ctx, id, role)) })
 	}
 	readers, err := r.readers()
 	if err != nil {
@@ -108,6 +116,9 @@ func (r *run) execute(p plan) (*report, error) {
 	r.injectFaults(stop)
 	stop()
 	working.Wait()
+	if !r.failed() {
+		r.fail(r.drainQueue(nextID()))
+	}
 	var stream string
 	if r.cluster.exited() == nil {
 		stream, err = r.compare()
@@ -197,6 +208,7 @@ func (r *run) injectFaults(stop func()) {
 		}
 	}
 	stop()
+	r.stopped = r.history.Now()
 	if !r.failed() {
 		r.fail(r.cluster.waitReady())
 	}

@@ -45,7 +45,7 @@ func simulationPlan(seed uint64, names []string, violated func(error)) (plan, er
 			Traced:           r.IntN(10) == 0,
 			Uncompressed:     true,
 		},
-		Workload: workload{LargeValue: 2 << 10, BulkRows: 4},
+		Workload: workload{LargeValue: 2 << 10, BulkRows: 4, Coordinated: seed%2 == 1}, // renewals keep a cluster from being idle
 	}
 	p.Workload.Think = time.Duration(p.Clients) * choose(r, 25*ms, 50*ms, 100*ms)
 	all := slices.Concat(faults, s.faults())

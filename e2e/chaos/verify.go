@@ -98,7 +98,7 @@ func (r *run) compareRows(ctx context.Context, ops []check.Op) error {
 
 // checkHistory compares what the clients saw with the stream.
 func (r *run) checkHistory(stream string) {
-	r.report.count(r.history.Ops())
+	r.report.count(r.history.Ops(), r.stopped)
 	if r.report.Gap > longestFault+r.Progress+r.cluster.slowestRestore {
 		r.fail(fmt.Errorf("no write was acknowledged for %s", r.report.Gap))
 	}
@@ -111,6 +111,7 @@ func (r *run) checkHistory(stream string) {
 	if len(events) > 0 {
 		r.report.Results = append(r.report.Results, check.Check(r.history.Began, ops, events)...)
 		r.report.Results = append(r.report.Results, check.Serializable(ops, events))
+		r.report.Results = append(r.report.Results, check.Coordination(ops, events)...)
 	}
 	for _, v := range r.report.Results {
 		if v.Violated > 0 {

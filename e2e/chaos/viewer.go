@@ -13,7 +13,12 @@ const viewChanges = 1000
 
 // view keeps a group of documents in view until ctx ends. It notes every state of the view as
 // a read at its offset, so that the checkers compare the two, and notice a part of a transaction.
-func (r *run) view(ctx context.Context, id, group int) error {
+// Unless first is 0, the view has only so many documents, in the order of their values.
+func (r *run) view(ctx context.Context, id, group, first int) error {
+	want := client.Events{Collection: people, Filter: client.Filter{"g": group}}
+	if first > 0 {
+		want.Sort, want.Limit = []string{"v"}, first
+	}
 	c, err := r.client(apiKey)
 	if err != nil {
 		return err
@@ -22,14 +27,17 @@ func (r *run) view(ctx context.Context, id, group int) error {
 	for ctx.Err() == nil {
 		changes := 0
 		called := r.history.Now()
-		for v, err := range c.View(ctx, client.Events{Collection: people, Filter: client.Filter{"g": group}}) {
+		for v, err := range c.View(ctx, want) {
 			if ctx.Err() != nil {
 				return nil
 			}
 			if err != nil {
 				return fmt.Errorf("view of group %d: %w", group, err)
 			}
-			read := &check.Read{Prefix: docName, Contains: fmt.Sprintf(`"g":%d}`, group), Saw: check.Store{}}
+			read := &check.Read{Prefix: docName, Contains: fmt.Sprintf(`"g":%d}`, group), Saw: check.Store{}, First: first}
+			for _, e := range v.Documents {
+				read.Order = append(read.Order, e.Key)
+			}
 			for key, e := range v.Keys {
 				read.Saw[key] = check.Item{Value: string(e.Value), Revision: e.Revision}
 			}

@@ -30,9 +30,10 @@ const (
 
 // workload says how hard the clients work.
 type workload struct {
-	Think      time.Duration // mean pause of a client between two requests
-	LargeValue int           // size of the values that fill the log
-	BulkRows   int           // see tables
+	Think       time.Duration // mean pause of a client between two requests
+	LargeValue  int           // size of the values that fill the log
+	BulkRows    int           // see tables
+	Coordinated bool          // there are also clients of the lock and the queue
 }
 
 // worker is a client that sends one request after the other and records the responses.
@@ -56,7 +57,7 @@ func (w *worker) run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		once, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 		var err error
-		switch pick := w.random.IntN(86); {
+		switch pick := w.random.IntN(92); {
 		case pick == 0:
 			err = w.clear(once)
 		case pick < 40:
@@ -67,6 +68,8 @@ func (w *worker) run(ctx context.Context) error {
 			err = w.transact(once)
 		case pick < 85:
 			err = w.singleTransfer(once)
+		case pick < 91:
+			err = w.add(once)
 		default:
 			err = w.singleQuery(once)
 		}

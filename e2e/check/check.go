@@ -41,6 +41,9 @@ type Read struct {
 	Latest   bool   // linearizable
 	AtLeast  uint64 // the offset it must reflect
 	Saw      Store
+
+	First int      // only so many items, by ascending value; 0 = all
+	Order []string // their names, as shown
 }
 
 // Clear is a bulk delete of all items whose name begins with Prefix and whose value contains
@@ -60,6 +63,7 @@ type Op struct {
 	Writes    []Write // more than one is a transaction
 	Read      *Read
 	Clear     *Clear
+	Add       *Add
 
 	Transaction *Transaction // its Writes take effect with it
 }

@@ -18,7 +18,7 @@ func Join(ops []Op, epochs []Epoch) ([]Op, []Event) {
 		starts[i] = uint64(len(joined))
 		shift := func(offset uint64) uint64 { return starts[i] + offset - epoch.Begin }
 		for _, e := range epoch.Events {
-			e.Offset = shift(e.Offset)
+			e.Offset, e.epoch = shift(e.Offset), epoch.Begin
 			if e.Tx != [2]uint64{} {
 				e.Tx = [2]uint64{shift(e.Tx[0]), shift(e.Tx[1])}
 			}

@@ -115,6 +115,13 @@ func (r *Read) diff(store Store) string {
 			}
 		}
 	}
+	if r.First > 0 {
+		names := slices.SortedFunc(maps.Keys(want), func(a, b string) int { return strings.Compare(want[a].Value, want[b].Value) })
+		if names = names[:min(len(names), r.First)]; !slices.Equal(names, r.Order) {
+			return fmt.Sprintf("the first items are %v, and were shown in the order %v", names, r.Order)
+		}
+		maps.DeleteFunc(want, func(name string, _ Item) bool { return !slices.Contains(names, name) })
+	}
 	for name, item := range want {
 		saw, exists := r.Saw[name]
 		if !exists && item.Expires != 0 {
@@ -159,6 +166,9 @@ func (op *Op) String() string {
 	}
 	if op.Clear != nil {
 		what = fmt.Sprintf("delete of %+v", *op.Clear)
+	}
+	if op.Add != nil {
+		what = fmt.Sprintf("addition %+v", *op.Add)
 	}
 	if t := op.Transaction; t != nil {
 		what += fmt.Sprintf(" and postings %v on a snapshot from %d to %d", t.Postings, t.First, t.Last)

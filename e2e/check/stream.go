@@ -29,6 +29,8 @@ type Event struct {
 			RowID int64  `json:"rowid"`
 		} `json:"changes"`
 	} `json:"data"`
+
+	epoch uint64 // the Begin of its Epoch
 }
 
 // Parse decodes a stream of server-sent events.
@@ -67,7 +69,7 @@ type Item struct {
 // Store is a model of the cluster's state, built by replaying the stream.
 type Store map[string]Item
 
-// Apply applies an event and returns the name of the item that it changed.
+// Apply applies an event and returns the name of the item that it wrote or deleted.
 func (s Store) Apply(e *Event) string {
 	switch e.Type {
 	case "state_updated":
@@ -76,6 +78,11 @@ func (s Store) Apply(e *Event) string {
 	case "state_deleted":
 		delete(s, e.Data.Key)
 		return e.Data.Key
+	case "state_touched":
+		if item, exists := s[e.Data.Key]; exists {
+			item.Expires = e.Data.ExpiresAt
+			s[e.Data.Key] = item
+		}
 	case "vector_added", "vector_upserted", "vector_updated":
 		name := VectorName(e.Data.Collection, e.Data.ID)
 		s[name] = Item{Value: string(bytes.TrimSpace(e.Data.Meta)), Expires: e.Data.ExpiresAt}

@@ -1,0 +1,155 @@
+package check
+
+import (
+	"encoding/json"
+	"strconv"
+	"strings"
+)
+
+// The names that counters, the lock and the queue use.
+const (
+	// CounterPrefix begins the keys that only additions change.
+	CounterPrefix = "count"
+	// Fenced is the key to which holders of the lock write a Fence, on condition that they hold it.
+	Fenced = "fenced"
+	// Queue is the collection of jobs. A Receipt is written to the key Pushed in the transaction that
+	// pushes a job, and to Acked in one that acknowledges it.
+	Queue, Pushed, Acked = "jobs", "pushed", "acked"
+
+	jobPrefix, lockPrefix = "doc:" + Queue + ":", "doc:locks:"
+)
+
+// computed reports whether the store or a client library chooses the values of an item, so
+// that no Write has them.
+func computed(name string) bool {
+	return strings.HasPrefix(name, CounterPrefix) || strings.HasPrefix(name, jobPrefix) || strings.HasPrefix(name, lockPrefix)
+}
+
+// Add is an addition to a counter. Amounts are unique within a history.
+type Add struct {
+	Name string
+	By   int64
+	Sum  int64 // from the response
+}
+
+// Fence is the value of a write under the lock.
+type Fence struct {
+	Token  uint64 `json:"token"`
+	Holder string `json:"holder"` // unique for each time that the lock was granted
+	Write  int    `json:"write"`  // makes the value unique
+}
+
+// Receipt is the value of a write that accompanies a job.
+type Receipt struct {
+	Payload string `json:"payload"` // unique for each job
+	Write   string `json:"write"`   // makes the value unique
+}
+
+// Coordination checks the counters, the lock and the queue. It relies on Check, which ties
+// each Fence and Receipt in the stream to the response that its client got.
+func Coordination(ops []Op, stream []Event) []*Result {
+	return []*Result{counted(ops, stream), fenced(stream), settled(stream)}
+}
+
+// counted checks that each counter is the sum of its acknowledged additions, and of some of
+// those whose outcome is unknown.
+func counted(ops []Op, stream []Event) *Result {
+	v := &Result{Name: "a counter is the sum of its answered additions"}
+	type step struct {
+		offset uint64
+		sum    int64
+	}
+	steps, sums := map[Add][]step{}, map[string]int64{} // by name and amount; by name
+	for i := range stream {
+		if e := &stream[i]; strings.HasPrefix(e.Data.Key, CounterPrefix) {
+			sum, _ := strconv.ParseInt(string(e.Data.Value), 10, 64) // otherwise nobody has added the difference
+			add := Add{Name: e.Data.Key, By: sum - sums[e.Data.Key]}
+			steps[add], sums[add.Name] = append(steps[add], step{e.Offset, sum}), sum
+		}
+	}
+	for i := range ops {
+		op := &ops[i]
+		if op.Add == nil {
+			continue
+		}
+		v.Checked++
+		add := Add{Name: op.Add.Name, By: op.Add.By}
+		found := steps[add]
+		delete(steps, add)
+		switch {
+		case op.Outcome == Refused:
+			v.violated("%v has no condition", op)
+		case len(found) > 1, len(found) == 1 && op.Outcome == Never, len(found) == 0 && op.Outcome == Done:
+			v.violated("%v is counted %d times", op, len(found))
+		case op.Outcome == Done && found[0] != step{op.Offset, op.Add.Sum}:
+			v.violated("%v has made %d at offset %d", op, found[0].sum, found[0].offset)
+		}
+	}
+	for add, found := range steps {
+		v.violated("offset %d: nobody added %d to %s", found[0].offset, add.By, add.Name)
+	}
+	return v
+}
+
+// fenced checks that the writes of two holders never interleave: their tokens rise, and each
+// belongs to one holder.
+//
+// A restore may undo a release, so that several holders from before it are valid again. Their
+// order is not checked, but all of them must precede the holders that have queued since.
+func fenced(stream []Event) *Result {
+	v := &Result{Name: "the fencing tokens of accepted writes never fall"}
+	var highest uint64
+	holders := map[uint64]string{}
+	for i := range stream {
+		var f Fence
+		e := &stream[i]
+		if e.Data.Key != Fenced || json.Unmarshal(e.Data.Value, &f) != nil {
+			continue
+		}
+		v.Checked++
+		if max(f.Token, e.epoch) < highest {
+			v.violated("offset %d: token %d is accepted after %d", e.Offset, f.Token, highest)
+		}
+		if other, known := holders[f.Token]; known && other != f.Holder {
+			v.violated("offset %d: %s and %s have the token %d", e.Offset, other, f.Holder, f.Token)
+		}
+		highest, holders[f.Token] = max(highest, f.Token), f.Holder
+	}
+	return v
+}
+
+// settled checks that each job that was pushed has been acknowledged once, or is still in the
+// queue.
+func settled(stream []Event) *Result {
+	v := &Result{Name: "every job is acknowledged once"}
+	store, places := Store{}, map[string]int{} // how often each payload is acknowledged or queued
+	var pushed []string
+	payload := func(value string) string {
+		var r Receipt // a job has this member, too
+		_ = json.Unmarshal([]byte(value), &r)
+		return r.Payload
+	}
+	for i := range stream {
+		switch name := store.Apply(&stream[i]); name {
+		case Pushed:
+			pushed = append(pushed, payload(store[name].Value))
+		case Acked:
+			places[payload(store[name].Value)]++
+		}
+	}
+	for name, item := range store {
+		if strings.HasPrefix(name, jobPrefix) {
+			places[payload(item.Value)]++
+		}
+	}
+	for _, job := range pushed {
+		if v.Checked++; places[job] != 1 {
+			v.violated("job %s is acknowledged or queued %d times", job, places[job])
+		}
+		delete(places, job)
+	}
+	for job := range places {
+		v.violated("nobody pushed job %s", job)
+	}
+	return v
+}
