@@ -1,6 +1,8 @@
 package api
 
 import (
+	"context"
+	"fmt"
 	"io/fs"
 	"net/url"
 	"regexp"
@@ -40,6 +42,23 @@ func TestConsole(t *testing.T) {
 	}
 	f.get("/console/none.js").want(t, 404, "not_found")
 	f.get("/console/tsconfig.json").want(t, 404, "not_found")
+}
+
+// TestConsoleMembers: the page may connect to the members, and to nothing else.
+func TestConsoleMembers(t *testing.T) {
+	t.Parallel()
+	c := console{urls: func(context.Context) map[string][]string {
+		return map[string][]string{
+			"n2": {"https://db2.example/kiss", "http://[::1]:9927"},
+			"n1": {"http://127.0.0.1:9917"},
+			"n3": {"http://*", "http://db3; script-src *", "http://db3@other.example"},
+		}
+	}}
+	members, origins := c.members(t.Context())
+	const want = "[{n1 [http://127.0.0.1:9917]} {n2 [https://db2.example/kiss]}] [http://127.0.0.1:9917 https://db2.example]"
+	if got := fmt.Sprint(members, origins); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
 }
 
 // imports returns what a file loads.

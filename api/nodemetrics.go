@@ -44,6 +44,7 @@ func (c nodeCollector) collectStores(out samples) {
 	out.gauge("kissvdb_idempotency_keys", float64(keys.Rows), "Idempotency-Keys that are remembered.")
 	out.gauge("kissvdb_idempotency_bytes", float64(keys.Bytes), "Memory that the remembered keys and their answers take, about.")
 	out.gauge("kissvdb_keys", float64(c.node.State.Len()), "Keys on this node, including those of documents.")
+	out.gauge("kissvdb_key_bytes", float64(c.node.State.Bytes()), "Size of the keys and documents on this node with their values, about.")
 	documents, indexBytes := c.node.Docs.Stats()
 	out.gauge("kissvdb_documents", float64(documents), "Documents on this node.")
 	out.gauge("kissvdb_document_index_bytes", float64(indexBytes), "Memory that the index of the documents takes beside them, about.")

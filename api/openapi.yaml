@@ -2636,7 +2636,7 @@ paths:
       responses:
         '304': {description: The client already has it.}
         '200':
-          description: The page. It loads nothing from other hosts.
+          description: The page. It connects only to the members of the cluster, and names their URLs.
           content:
             text/html:
               schema: {type: string}
@@ -4132,6 +4132,8 @@ components:
               lag: {type: integer, minimum: 0, description: Offsets behind the leader.}
               version: {type: string}
               disk_free: {type: integer, minimum: 0, description: Bytes left on the disk of its data folder.}
+              memory: {type: integer, minimum: 0, description: "Bytes of memory in use, without garbage and cached indexes."}
+              memory_limit: {type: integer, minimum: 0, description: Bytes of memory that it may use; missing if no limit is known.}
               checksum: {$ref: '#/components/schemas/Checksum'}
               urls:
                 type: array

@@ -172,7 +172,7 @@ func newHandlers(draining context.Context, cfg *Config, n *node.Node, m *metrics
 		health:   &healthHandlers{health: n.Health, leaving: leaving},
 		metrics:  m.handler,
 		profiles: &profileHandler{policy: policy},
-		console:  &console{keyed: cfg.requiresKey()},
+		console:  &console{keyed: cfg.requiresKey(), urls: n.Members.URLs},
 		docsPage: newDocsPage(),
 	}
 	h.tx = &txHandler{node: n, operations: h.operations(), maxDim: cfg.MaxVectorDim}

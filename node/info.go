@@ -24,6 +24,9 @@ type info struct {
 	DiskFree  uint64 `json:"disk_free,omitempty"`  // bytes; 0 also if unknown
 	MemoryLow string `json:"memory_low,omitempty"` // describes the shortage, to follow the member's id
 
+	Memory      uint64 `json:"memory,omitempty"`       // bytes in use
+	MemoryLimit uint64 `json:"memory_limit,omitempty"` // bytes; 0 = none is known
+
 	Checksums []fsm.Checksum   `json:"checksums,omitempty"`
 	Warnings  []Warning        `json:"warnings,omitempty"`
 	URLs      []string         `json:"urls,omitempty"`

@@ -39,7 +39,9 @@ type Member struct {
 	AppliedOffset uint64 `json:"applied_offset"`
 	Lag           uint64 `json:"lag"` // the leader's applied offset minus this member's
 	Version       string `json:"version"`
-	DiskFree      uint64 `json:"disk_free,omitzero"` // bytes; 0 also if unknown
+	DiskFree      uint64 `json:"disk_free,omitzero"`    // bytes; 0 also if unknown
+	Memory        uint64 `json:"memory,omitzero"`       // bytes in use, without garbage and cached indexes
+	MemoryLimit   uint64 `json:"memory_limit,omitzero"` // bytes; 0 = none is known
 
 	Checksum *fsm.Checksum `json:"checksum,omitempty"` // the newest; nil if there is none yet
 	Warnings []Warning     `json:"warnings,omitempty"`
@@ -110,7 +112,8 @@ func (ms *Members) Cluster(ctx context.Context) (Cluster, error) {
 		i := decodeInfo(m.Info)
 		c.Members = append(c.Members, Member{
 			ID: m.ID, URL: i.URL, Address: m.Address, Voter: m.Voter, Role: m.Role,
-			Reachable: m.Reachable, AppliedOffset: i.Offset, Version: i.Version, DiskFree: i.DiskFree, Checksum: i.newestChecksum(), Warnings: i.Warnings, URLs: i.URLs,
+			Reachable: m.Reachable, AppliedOffset: i.Offset, Version: i.Version, DiskFree: i.DiskFree, Memory: i.Memory, MemoryLimit: i.MemoryLimit,
+			Checksum: i.newestChecksum(), Warnings: i.Warnings, URLs: i.URLs,
 		})
 		if m.ID == status.Leader.ID {
 			head = i.Offset
@@ -122,6 +125,22 @@ func (ms *Members) Cluster(ctx context.Context) (Cluster, error) {
 		}
 	}
 	return c, nil
+}
+
+// URLs returns the addresses for clients that each member last reported, by member id. It
+// includes members that cannot be reached at present.
+func (ms *Members) URLs(ctx context.Context) map[string][]string {
+	ctx, cancel := context.WithTimeout(ctx, clusterTimeout)
+	defer cancel()
+	urls := map[string][]string{}
+	for _, m := range ms.poll(ctx) {
+		if i, _ := ms.lastInfo(m.ID); len(i.URLs) > 0 {
+			urls[m.ID] = i.URLs
+		} else if i.URL != "" {
+			urls[m.ID] = []string{i.URL}
+		}
+	}
+	return urls
 }
 
 // Add adds a member that listens at address, or will soon.

@@ -213,6 +213,7 @@ func (b *builder) info() []byte {
 		Format: record.Format, Offset: b.store.Offset(), Checksums: b.store.Checksums(), SQLBusy: b.store.SQLTransactions().Stats().Busy,
 		DiskLow: b.disk.Low(), DiskFull: b.disk.RefusesDeletes(), DiskFree: b.disk.Free(), MemoryLow: b.memory.Shortage(),
 	}
+	i.Memory, i.MemoryLimit = b.memory.Usage()
 	if b.hooks.FirstFormat {
 		i.Format = 0
 	}

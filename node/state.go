@@ -60,6 +60,12 @@ func (s *State) Len() (keys int) {
 	return keys
 }
 
+// Bytes returns the approximate size of all keys and their values.
+func (s *State) Bytes() (bytes int64) {
+	s.n.fsm.View(func(v *fsm.View) { bytes = v.State.Size().Items })
+	return bytes
+}
+
 // Put writes a key. The result has the new revision and expiry.
 func (s *State) Put(ctx context.Context, p record.StatePut) (record.Result, error) {
 	return s.n.write(ctx, &p)
