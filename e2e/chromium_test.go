@@ -3,6 +3,7 @@ package e2e
 import (
 	"bufio"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -93,7 +94,7 @@ func (b *chromium) receive(from *os.File) {
 		b.mu.Lock()
 		if answer := b.waiting[m.ID]; answer != nil {
 			answer <- m
-		} else if tab := b.tabs[m.Session]; tab != nil {
+		} else if tab := b.tabs[m.Session]; tab != nil && m.Method != "" {
 			tab.notice(m)
 		}
 		b.mu.Unlock()
@@ -143,6 +144,7 @@ type tab struct {
 	*chromium
 	session string
 	console []string // guarded by mu
+	loads   int      // how often a page has finished loading; guarded by mu
 }
 
 // open opens a page in a window of its own, and returns when it has loaded.
@@ -166,10 +168,50 @@ func (b *chromium) open(url string) *tab {
 		}
 		return nil
 	})
+	if page.interrupted() {
+		page.reload()
+	}
 	return page
 }
 
-// notice keeps what an event adds to the console. Errors begin with "error: ".
+// reload reloads the page, and returns when it has loaded.
+func (p *tab) reload() {
+	p.t.Helper()
+	loads := func() int {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		return p.loads
+	}
+	for range 10 {
+		before := loads()
+		p.do(p.session, "Page.reload", nil, nil)
+		clienttest.WaitFor(p.t, "the page to reload", func() error {
+			if loads() == before {
+				return errors.New("it is loading")
+			}
+			return nil
+		})
+		if !p.interrupted() {
+			return
+		}
+	}
+	p.t.Fatal("the network interfaces of this machine keep changing")
+}
+
+// interrupted reports whether the browser has cancelled requests because a network
+// interface has changed, as when a container starts. If so, it clears the console.
+func (p *tab) interrupted() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	changed := strings.Contains(strings.Join(p.console, "\n"), "ERR_NETWORK_CHANGED")
+	if changed {
+		p.console = nil
+	}
+	return changed
+}
+
+// notice keeps what an event adds to the console, and accepts dialogs. Errors begin with
+// "error: ".
 func (p *tab) notice(m devtools) {
 	var event struct {
 		Type  string // of a call of the console
@@ -192,6 +234,14 @@ func (p *tab) notice(m devtools) {
 		line = "error: " + string(m.Params)
 	case "Log.entryAdded":
 		line = event.Entry.Level + ": " + event.Entry.Text + " " + event.Entry.URL
+	case "Page.loadEventFired":
+		p.loads++
+		return
+	case "Page.javascriptDialogOpening": // such as the question before a page is unloaded
+		p.last++
+		// An error shows as a page that hangs.
+		_, _ = fmt.Fprintf(p.to, `{"id":%d,"sessionId":%q,"method":"Page.handleJavaScriptDialog","params":{"accept":true}}`+"\x00", p.last, p.session)
+		return
 	default:
 		return
 	}

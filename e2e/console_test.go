@@ -5,10 +5,11 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
-	"strconv"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
 
@@ -18,8 +19,8 @@ const consoleKey = "the-API-key-of-the-cluster-of-the-console"
 // right to left.
 const hostile = `<img src=x onerror=document.title='run'> שלום`
 
-// TestConsole uses the views of the console as an operator does, while the leader is
-// killed. What users have stored remains text.
+// TestConsole uses the views of the console as an operator does, while the leader and
+// then the node of the page are killed. What users have stored remains text.
 func TestConsole(t *testing.T) {
 	t.Parallel()
 	c := startKeyed(t, consoleKey, "--sqlite-enabled", "--backup-to", filepath.Join(t.TempDir(), "backups"))
@@ -35,6 +36,7 @@ func TestConsole(t *testing.T) {
 	p.wait(".role", "leader")
 
 	p.open("keys")
+	p.wait(".first-step", "No keys yet")
 	p.click("New key")
 	p.fill("dialog input", hostile)
 	p.click("Continue")
@@ -43,10 +45,15 @@ func TestConsole(t *testing.T) {
 	p.click("Save")
 	p.wait(".editor .facts", "Revision 1")
 	p.wait(".rows .name", hostile)
-	p.wait(".rows .value", "12345678901234567890")
+	p.wait(".rows .value .numeral", "12345678901234567890")
+	p.eval("navigator.clipboard.writeText = async text => { window.copied = text; }")
+	p.click("Copy as curl")
+	p.expect("/^curl -X PUT .*\"big\":12345678901234567890/.test(copied) || copied", "true")
 
 	p.conflict()
+	p.table()
 	p.search()
+	p.folders()
 	p.sql()
 	p.transactions()
 	p.vectors()
@@ -70,21 +77,24 @@ func TestConsole(t *testing.T) {
 	leader.Start()
 	c.WaitReady()
 	p.open("cluster")
-	clienttest.WaitFor(t, "the console to see all nodes", func() error {
-		if down := p.eval("document.querySelectorAll('.card.down').length"); down != "0" {
-			return fmt.Errorf("%s are down", down)
-		}
-		return nil
-	})
+	p.expect("document.querySelectorAll('.card.down').length", "0")
+	p.wait(".size dl > :first-child dd", "KiB")
 	p.useToken()
-	p.check(node.URL)
 
-	p.unlock(consoleKey)
+	// The token may not list the members, and the page fails over nevertheless.
 	node.Kill()
-	p.wait(".banner:not([hidden]) a", leader.ID)
+	p.put("after", "2")
+	p.wait(".editor .facts", "Revision 2")
+	p.fill(".editor textarea", "3")
+	p.click("Save")
+	p.wait(".editor .facts", "Revision 3")
+	p.unlock(consoleKey)
+	p.wait(".banner:not([hidden])", "The page continues on")
+	p.wait(".summary", "2 of 3 nodes")
 	node.Start()
 	c.WaitReady()
 	p.wait(".banner[hidden]", "")
+	p.check(c.nodes)
 }
 
 // console is the page at /.
@@ -106,16 +116,29 @@ func (p console) conflict() {
 	p.click("Save")
 	p.wait(".editor .facts", "Revision 1")
 	p.fill(".editor textarea", `{"city": "Cusco"}`)
-	if _, _, err := p.other.Client.Put(requestContext(p.t), "doc:people:"+hostile, Put{Value: json.RawMessage(`{"city":"Quito"}`)}); err != nil {
-		p.t.Fatal(err)
-	}
-	p.wait(".news", "Somebody else has changed this")
+	// The edit outlasts the view and the page, and the key is not asked for again.
+	p.open("cluster")
+	p.expect("dispatchEvent(new Event('beforeunload', {cancelable: true}))", "false")
+	p.put("doc:people:"+hostile, `{"city":"Quito"}`)
+	p.reload()
+	p.wait(".unsaved a", "doc/people/"+hostile)
+	p.eval("document.querySelector('.unsaved a').click()")
+	p.wait(".news:not([hidden])", "Somebody else has changed this")
 	p.click("Compare")
 	p.wait(".compare .differs", "Cusco")
 	p.wait(".compare .differs", "Quito")
 	p.click("Keep mine")
 	p.wait(".editor .facts", "Revision 3")
-	p.wait(".rows .value", "Cusco")
+	p.wait(".rows td", "Cusco")
+	p.wait(".unsaved[hidden]", "")
+
+	p.fill(".editor textarea", `{"city": "Tacna"}`)
+	p.put("doc:people:"+hostile, `{"city":"Loja"}`)
+	p.wait(".news:not([hidden])", "Somebody else has changed this")
+	p.click("Discard")
+	p.wait("dialog", "Discard your changes")
+	p.click("Discard")
+	p.wait(".editor .string", "Loja")
 }
 
 func (p console) sql() {
@@ -130,6 +153,24 @@ func (p console) sql() {
 	p.fill(".sql textarea", `SELECT * FROM "<i>none</i>"`)
 	p.click("Run")
 	p.wait(".result .error", "<i>none</i>")
+
+	// The editor gets back a text that has not run and a query, but no statement that writes.
+	reopen := func(want string) {
+		p.t.Helper()
+		p.open("access")
+		p.open("sql")
+		p.expect("document.querySelector('.sql textarea').value", want)
+	}
+	p.fill(".sql textarea", "SELECT 'one'")
+	p.wait(".source .keyword", "SELECT")
+	reopen("SELECT 'one'")
+	p.click("Run")
+	p.wait(".sql .facts", "Rows: 1")
+	reopen("SELECT 'one'")
+	p.fill(".sql textarea", "DROP TABLE IF EXISTS gone")
+	p.click("Run")
+	p.wait(".sql .facts", "Rows changed: 0")
+	reopen("")
 }
 
 // transactions runs SQL transactions in several steps, and ends them in every way.
@@ -167,15 +208,14 @@ func (p console) transactions() {
 	p.click("Close")
 
 	run("BEGIN; INSERT INTO tx VALUES (5)", ".sql .facts", "Rows changed: 1")
-	p.open("keys")
+	p.eval("location.hash = '#/keys'")
+	p.wait("dialog", "The open transaction will be rolled back")
+	p.click("Leave")
 	stored("0,1")
 	p.open("sql")
 	run("BEGIN; INSERT INTO tx VALUES (6)", ".sql .facts", "Rows changed: 1")
-	p.do(p.session, "Page.reload", nil, nil)
+	p.reload()
 	stored("0,1")
-	p.wait("dialog input", "")
-	p.write(consoleKey)
-	p.press("Enter")
 	p.wait(".sql summary", "tx")
 }
 
@@ -187,39 +227,87 @@ func (p console) vectors() {
 	p.fill("dialog [type=number]", "2")
 	p.eval("document.querySelector('dialog select').value = 'euclidean'")
 	p.click("Create")
-	p.wait(".figures", "Euclidean distance")
-	p.wait(".vectors .rows", "No vectors")
-	items := []map[string]any{{"id": hostile, "vector": []int{1, 0}}, {"id": "blue", "vector": []int{0, 1}, "meta": map[string]any{"of": "the sky"}}, {"id": "pink", "vector": []int{2, 1}}}
-	if _, err := p.other.Client.Do(requestContext(p.t), "POST", "/v1/vector/colors/upsert_batch", map[string]any{"items": items}, nil); err != nil {
-		p.t.Fatal(err)
-	}
+	p.wait(".count", "Euclidean distance")
+	p.wait(".first-step", "No vectors yet")
+	p.click("New vector")
+	p.fill("dialog input", "pink")
+	p.click("Continue")
+	p.wait(".editor .facts", "Does not exist yet")
+	p.fill(".editor textarea", `{"vector": [9, 9]}`)
+	p.click("Save")
+	p.wait(".rows .name", "pink")
+	p.fill(".editor textarea", `{"vector": [2, 1], "meta": {"code": 12345678901234567890}}`)
+	p.click("Save")
+	p.wait(".rows td", "12345678901234567890")
+	p.post("/v1/vector/colors/upsert_batch", map[string]any{"items": []map[string]any{
+		{"id": hostile, "vector": []int{1, 0}}, {"id": "blue", "vector": []int{0, 1}, "meta": map[string]any{"of": "the sky"}},
+	}})
 	p.open("backup")
 	p.click("Back up now")
 	p.wait(".panel tbody td", ":") // its time
 	p.open("vectors")
-	p.fill(".detail [name=what]", "pink")
+	p.fill("[name=what]", "pink")
 	p.click("Search")
-	p.wait(".hits li:nth-child(2) .name", hostile)
+	p.wait(".hits tr:nth-child(2) .name", hostile)
+	p.wait(".hits tr:nth-child(3) td", "the sky")
 	p.wait(".hits .facts", "3 of the 3 best")
-	p.eval("document.querySelector('.detail [name=by]').value = 'words'")
-	p.fill(".detail [name=what]", "color of the sky")
+	p.eval("document.querySelector('[name=by]').value = 'words'")
+	p.fill("[name=what]", "color of the sky")
 	p.click("Search")
-	p.wait(".hits li:only-child .name", "blue")
+	p.expect(names, "blue")
+	p.click("blue")
+	p.click("Delete")
+	p.wait("dialog", "Delete blue?")
+	p.click("Delete")
+	p.wait(".rows", "Nothing found")
 }
 
-// useToken makes a token, and continues with it.
+// useToken makes a token, and continues with it in the editor of the key "after".
 func (p console) useToken() {
 	p.t.Helper()
 	p.open("access")
 	p.fill("[name=write]", "state/aft*")
-	p.click("Make a token")
-	p.wait(".panel .command code", "eyJ")
-	p.unlock(p.eval("document.querySelector('.panel .command code').textContent"))
-	p.open("keys")
-	p.wait(".rows .name", "after")
-	if names := p.eval("[...document.querySelectorAll('.rows .name')].map(name => name.textContent).join()"); names != "after" {
-		p.t.Errorf("the token shows %s", names)
+	for _, pattern := range []string{"docs/people", "doc/a b", "state/doc:people:*", "sql*", "doc/*s", "vector/"} {
+		if access.CheckPattern(pattern) == nil {
+			p.t.Errorf("the command line accepts %s", pattern)
+		}
+		p.fill("[name=read]", pattern)
+		p.click("Make a token")
+		p.wait(".panel .error", pattern+" ")
 	}
+	p.fill("[name=read]", "doc/people")
+	p.fill("[name=rules]", `doc/shop read,update {"tags": "wood"}`)
+	p.click("Make a token")
+	p.wait(".token code", "eyJ")
+	p.unlock(p.eval("document.querySelector('.token code').textContent"))
+
+	const buttons = "[...document.querySelectorAll('.tools button, .editor footer button')].map(button => button.textContent).join()"
+	p.open("documents?collection=people")
+	p.click(hostile)
+	p.wait(".editor .facts", "read-only")
+	p.expect(buttons, "Export")
+	p.open("keys")
+	p.expect(names, "after")
+	p.click("after")
+	p.wait(".editor .facts", "Revision 1")
+	p.expect(buttons, "New key,Delete,Save")
+}
+
+// put writes a key as somebody else.
+func (p console) put(key, value string) {
+	p.t.Helper()
+	if _, _, err := p.other.Client.Put(requestContext(p.t), key, Put{Value: json.RawMessage(value)}); err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+// post sends a request as somebody else, and waits until the page's reads reflect it.
+func (p console) post(path string, body any) {
+	p.t.Helper()
+	if _, err := p.other.Client.Do(requestContext(p.t), "POST", path, body, nil); err != nil {
+		p.t.Fatal(err)
+	}
+	p.eval(`import('./console/session.js').then(({session}) => session.background.with({consistency: 'linearizable', retry_ms: 60000}).get('none'))`)
 }
 
 // unlock changes the key of the page.
@@ -228,43 +316,42 @@ func (p console) unlock(key string) {
 	p.click("Key or token")
 	p.fill("dialog input", key)
 	p.click("Open")
-	clienttest.WaitFor(p.t, "the key to be accepted", func() error {
-		if dialog := p.eval("document.querySelector('dialog')?.innerText ?? ''"); dialog != "" {
-			return fmt.Errorf("the page shows %s", dialog)
+	p.expect("document.querySelector('dialog')?.innerText ?? ''", "")
+}
+
+// open opens a view, which may have parameters, and returns when it has replaced the last.
+func (p console) open(view string) {
+	p.t.Helper()
+	p.eval("document.querySelector('main').replaceChildren(); location.hash = '#/" + view + "'")
+	name, _, _ := strings.Cut(view, "?")
+	p.wait("main .view."+name, "")
+}
+
+// names is an expression for the names in the table of a view.
+const names = "[...document.querySelectorAll('.rows .name')].map(name => name.textContent).join()"
+
+// expect waits until an expression has a value.
+func (p console) expect(expression, want string) {
+	p.t.Helper()
+	clienttest.WaitFor(p.t, expression+" to be "+want, func() error {
+		if got := p.eval(expression); got != want {
+			return fmt.Errorf("it is %s; the page shows %s; %s", got, p.eval("document.body.innerText"), p.lines())
 		}
 		return nil
 	})
-}
-
-// open opens a view.
-func (p console) open(view string) {
-	p.t.Helper()
-	p.eval("location.hash = '#/" + view + "'")
-	p.wait("main .view."+view, "")
 }
 
 // wait waits until an element that the selector finds contains the text.
 func (p console) wait(selector, text string) {
 	p.t.Helper()
-	clienttest.WaitFor(p.t, selector+" to contain "+text, func() error {
-		if p.eval(fmt.Sprintf("[...document.querySelectorAll(%q)].some(found => found.textContent.includes(%s))", selector, strconv.Quote(text))) == "true" {
-			return nil
-		}
-		return fmt.Errorf("the page shows %s; %s", p.eval("document.body.innerText"), p.lines())
-	})
+	p.expect(fmt.Sprintf("[...document.querySelectorAll(%q)].some(found => found.textContent.includes(%q))", selector, text), "true")
 }
 
 // click clicks the button with this text, in the dialog if one is open.
 func (p console) click(text string) {
 	p.t.Helper()
-	button := fmt.Sprintf("[...(document.querySelector('dialog') ?? document).querySelectorAll('button')].find(button => button.textContent === %q && !button.disabled)", text)
-	clienttest.WaitFor(p.t, "the button "+text, func() error {
-		if p.eval("!!"+button) != "true" {
-			return fmt.Errorf("the page shows %s", p.eval("document.body.innerText"))
-		}
-		return nil
-	})
-	p.eval(button + ".click()")
+	const buttons = "[...(document.querySelector('dialog') ?? document).querySelectorAll('button:enabled:not([hidden])')]"
+	p.expect(fmt.Sprintf("%s.some(button => button.textContent === %q && !button.click())", buttons, text), "true")
 }
 
 // fill replaces the text of a field.
@@ -275,17 +362,19 @@ func (p console) fill(selector, text string) {
 	p.write(text)
 }
 
-// check checks that the page has only talked to its node, and that nothing has failed but
+// check checks that the page has only talked to the nodes, and that nothing has failed but
 // what had to.
-func (p console) check(node string) {
+func (p console) check(nodes []*Process) {
 	p.t.Helper()
 	if title := p.eval("document.title"); !strings.HasSuffix(title, "KissVDB") {
 		p.t.Errorf("a script has changed the title to %q", title)
 	}
-	if others := p.eval("performance.getEntriesByType('resource').map(entry => entry.name).filter(name => !name.startsWith('" + node + "/')).join()"); others != "" {
-		p.t.Errorf("the page has loaded %s", others)
+	for url := range strings.FieldsSeq(p.eval("performance.getEntriesByType('resource').map(entry => entry.name).join(' ')")) {
+		if !slices.ContainsFunc(nodes, func(node *Process) bool { return strings.HasPrefix(url, node.URL+"/") }) {
+			p.t.Errorf("the page has loaded %s", url)
+		}
 	}
-	expected := regexp.MustCompile(`^error: Failed to load resource: the server responded with a status of (400|403|404|409)`)
+	expected := regexp.MustCompile(`^error: Failed to load resource: (the server responded with a status of (400|403|404|409|503|504)|net::ERR_)`)
 	for _, line := range p.lines() {
 		if !expected.MatchString(line) {
 			p.t.Errorf("the console of the browser shows %s", line)

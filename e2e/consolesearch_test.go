@@ -19,33 +19,31 @@ func (p console) search() {
 		doc := map[string]any{"name": fmt.Sprint("A tall lamp for the desk, size ", i), "tags": []string{"wood", "glass"}[i%2]}
 		puts = append(puts, put(fmt.Sprintf("%03d", i), doc))
 	}
-	if _, err := p.other.Client.Do(requestContext(p.t), "POST", "/v1/state/batch_put", map[string]any{"operations": puts}, nil); err != nil {
-		p.t.Fatal(err)
-	}
-	p.eval("location.hash = '#/documents?collection=shop'")
+	p.post("/v1/state/batch_put", map[string]any{"operations": puts})
+	p.open("documents?collection=shop")
+	p.wait(".count", "Documents: 121")
 	p.wait(".rows .name", "000")
 
 	p.fill(".search [name=text]", `"lamps"`)
-	p.wait(".facets", "Matches: 0")
+	p.wait(".count", "Matches: 0")
 	p.fill(".search [name=text]", "which lamps")
 	p.eval("{ const select = document.querySelector('.search select'); select.value = 'english'; select.dispatchEvent(new Event('change')); }")
-	p.wait(".facets", "Matches: 121")
-	p.wait(".rows li:nth-child(100) mark", "lamp")
-	// Rows grow when they are first rendered, which moves the end of the list.
-	p.eval("(function scroll() { const end = document.querySelector('.rows .end'); end?.scrollIntoView(); if (end) requestAnimationFrame(scroll); })()")
-	p.wait(".rows li:nth-child(121) .name", "odd")
+	p.wait(".count", "Matches: 121")
+	p.wait(".rows tr:nth-child(100) mark", "lamp")
+	p.eval("document.querySelector('.rows .end')?.scrollIntoView()")
+	p.wait(".rows tr:nth-child(121) .name", "odd")
 
 	p.click(hostile + "1")
-	p.wait(".rows li:only-child .name", "odd")
-	if got := p.eval("document.querySelector('.snippets > span > bdi').innerHTML"); got != "𝄞 &lt;b&gt;<mark>lamp</mark>&lt;/b&gt;" {
+	p.wait(".rows tr:only-child .name", "odd")
+	if got := p.eval("document.querySelector('.snippet').innerHTML"); got != "𝄞 &lt;b&gt;<mark>lamp</mark>&lt;/b&gt;" {
 		p.t.Errorf("the snippet is %s", got)
 	}
 	p.fill(".search [name=text]", "desk")
 	p.wait(".rows", "No documents match")
 	p.click(hostile + "0")
-	p.wait(".facets", "Matches: 120")
+	p.wait(".count", "Matches: 120")
 	p.click("wood60")
-	p.wait(".facets", "Matches: 60")
+	p.wait(".count", "Matches: 60")
 
 	spec, err := openapi3.NewLoader().LoadFromFile("../api/openapi.yaml")
 	if err != nil {

@@ -1,41 +1,50 @@
+import { ask, notify } from './dialog.js';
 import { h, show } from './dom.js';
-import { edit } from './editor.js';
-import { brief } from './json.js';
-import { arrowNavigation, fill } from './list.js';
+import { Editor } from './editor.js';
+import { Table } from './table.js';
 import { t } from './i18n.js';
 
-/** @typedef {import('./console.js').Page} Page */
-/** @typedef {import('./editor.js').Entry} Entry */
+/** @typedef {import('./dom.js').Child} Child */
+/** @typedef {import('./table.js').Row} Row */
+
+/** How many items one request deletes. */
+const BATCH_SIZE = 100;
 
 /**
- * Shows a list next to an editor for the selected item. On narrow screens, the editor covers the list.
+ * Shows a table, and beside it an editor for the item that is open. On narrow screens, the editor covers the table.
  *
  * @template T
- * @param {Page} page
+ * @param {import('./console.js').Page} page
  * @param {object} options
- * @param {string} options.param the URL parameter that holds the selected item
- * @param {() => AsyncIterable<T> | Iterable<T>} options.items
- * @param {(item: T) => {name: string, value: any, note?: string}} options.row
- * @param {(name: string) => Omit<Entry, 'changed' | 'close'>} options.entry
- * @param {string} [options.empty]
+ * @param {string} options.param the URL parameter that holds the open item
+ * @param {Pick<import('./table.js').Options, 'heading' | 'columns' | 'sort'>} options.table
+ * @param {Child} options.caption shown above the table
+ * @param {(signal: AbortSignal) => AsyncIterable<T> | Iterable<T>} options.items
+ * @param {(item: T) => Row} options.row
+ * @param {() => Child} options.empty
+ * @param {(name: string) => import('./editor.js').Entry} options.entry
+ * @param {(name: string, now: import('./editor.js').Stored) => T | false} options.edited returns the item after an edit,
+ *   or false if the table must be reloaded
+ * @param {false | ((names: string[]) => Promise<any>)} options.remove false = the user may delete nothing
+ * @param {Child} [options.actions] for the selected items
  */
-export function browse(page, { param, items, row, entry, empty }) {
-  const list = arrowNavigation(h('ul', { class: 'rows' }));
-  const container = h('section', { class: 'detail' });
+export function browse(page, { param, table: columns, caption, items, row, empty, entry, edited, remove, actions }) {
+  const count = h('output'), detail = h('section', { class: 'detail' });
+  const selection = h('div', { class: 'selection' }, count, actions,
+    remove && h('button', { class: 'danger quiet', onclick: () => removeSelected(remove) }, t('Delete selected')));
+  /** @type {Table} */ const table = new Table({ ...columns, open, selected: () => {
+    selection.hidden = !table.selection.length;
+    count.textContent = t('Selected: {count}', { count: table.selection.length });
+  } });
+  table.element.classList.toggle('selectable', !!(remove || actions));
   let listing = new AbortController(), editing = new AbortController();
   page.signal.addEventListener('abort', () => { listing.abort(); editing.abort(); });
 
   function refresh() {
+    if (page.signal.aborted) return;
     listing.abort();
     listing = new AbortController();
-    const { signal } = listing;
-    fill(list, items(), item => {
-      const { name, value, note } = row(item);
-      const button = h('button', { 'aria-current': name === page.params.get(param) ? 'true' : undefined, onclick: () => open(name) },
-        h('bdi', { class: 'name' }, name), note && h('small', {}, note), h('bdi', { class: 'value' }, value));
-      button.dataset.name = name;
-      return h('li', {}, button);
-    }, { signal, empty });
+    table.load(items(listing.signal), row, { signal: listing.signal, empty });
   }
 
   /** @param {string | null} name null = nothing */
@@ -44,18 +53,55 @@ export function browse(page, { param, items, row, entry, empty }) {
     editing.abort();
     editing = new AbortController();
     view.classList.toggle('open', name !== null);
-    for (const button of list.querySelectorAll('button')) {
-      if (button.dataset.name === name) button.setAttribute('aria-current', 'true');
-      else button.removeAttribute('aria-current');
-    }
-    if (name === null) return show(container, h('p', { class: 'empty' }, t('Select something to see it here')));
-    edit(container, { ...entry(name), close: () => open(null), changed: now => {
-      const value = list.querySelector('[aria-current] .value');
-      if (now && value) value.textContent = brief(now.value);
-      else refresh();
-    } }, editing.signal);
+    table.mark(name);
+    show(detail, name !== null && new Editor(entry(name), { signal: editing.signal, close: () => open(null), changed: now => {
+      const item = now && edited(name, now);
+      if (!item || !table.replace(row(item))) refresh();
+    } }).element);
   }
 
-  const view = h('div', { class: 'browse' }, list, container);
-  return { view, refresh, open, start: () => { refresh(); open(page.params.get(param)); } };
+  /** @param {(names: string[]) => Promise<any>} remove */
+  async function removeSelected(remove) {
+    const names = table.selection, shown = names.slice(0, 5);
+    let deleted = 0;
+    await ask({ title: t('Delete the selection?'), action: t('Delete'), danger: true,
+      body: [h('ul', { class: 'names' }, ...shown.map(name => h('li', {}, h('bdi', {}, name)))),
+        names.length > shown.length && h('p', {}, t('{count} more', { count: names.length - shown.length }))],
+      run: async (_, signal) => {
+        for (; deleted < names.length && !signal.aborted; deleted = Math.min(deleted + BATCH_SIZE, names.length)) {
+          await remove(names.slice(deleted, deleted + BATCH_SIZE));
+        }
+      } });
+    if (!deleted) return;
+    notify(t('Deleted: {count}', { count: deleted }));
+    refresh();
+  }
+
+  const view = h('div', { class: 'browse' }, h('header', {}, caption, selection), table.element, detail);
+  return { view, table, refresh, open, start: () => { refresh(); open(page.params.get(param)); } };
+}
+
+/**
+ * Creates the menu that opens another collection.
+ * @param {import('./console.js').Page} page
+ * @param {string[]} names
+ * @param {string} current
+ */
+export function collectionMenu(page, names, current) {
+  const menu = h('select', { class: 'collection', 'aria-label': t('Collection'), onchange: () => page.go({ collection: menu.value }) },
+    ...[...new Set([...names, current])].map(name => h('option', { selected: name === current }, name)));
+  return menu;
+}
+
+/**
+ * Creates the button that deletes a collection.
+ * @param {import('./console.js').Page} page
+ * @param {{name: string, drop: () => Promise<any>}} collection
+ */
+export function dropButton(page, collection) {
+  const { name } = collection, onclick = async () => {
+    const title = t('Delete the collection {name}?', { name });
+    if (await ask({ title, action: t('Delete'), danger: true, typed: name, run: () => collection.drop() })) page.go({});
+  };
+  return h('button', { class: 'danger quiet', onclick }, t('Delete collection'));
 }

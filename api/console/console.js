@@ -1,6 +1,7 @@
 import { ask, copy, report } from './dialog.js';
 import { h, icon, show } from './dom.js';
-import { session } from './session.js';
+import { confirmDiscard, drafts } from './drafts.js';
+import { HOME, MEMBERS, session } from './session.js';
 import { status } from './status.js';
 import { language, number, t } from './i18n.js';
 import { access } from './views/access.js';
@@ -20,18 +21,21 @@ import { vectors } from './views/vectors.js';
  * @property {AbortSignal} signal aborts when another view is opened
  * @property {(values: Record<string, string | null>) => void} set changes parameters; null or '' removes one
  * @property {(values: Record<string, string>) => void} go reopens the view with these parameters
+ * @property {(loss: () => string | undefined) => void} guard makes leaving the view ask first, whenever `loss` describes
+ *   something that it would end
  */
 
-/** @type {{id: import('./dom.js').Icon, title: string, open: (page: Page) => any}[]} */
+/** A view is offered if the user may read a resource that begins with `reads`.
+ *  @type {{id: import('./dom.js').Icon, title: string, open: (page: Page) => any, reads: string}[]} */
 const VIEWS = [
-  { id: 'cluster', title: t('Cluster'), open: cluster },
-  { id: 'live', title: t('Live'), open: live },
-  { id: 'keys', title: t('Keys'), open: keys },
-  { id: 'documents', title: t('Documents'), open: documents },
-  { id: 'vectors', title: t('Vectors'), open: vectors },
-  { id: 'sql', title: t('SQL'), open: sql },
-  { id: 'backup', title: t('Backup'), open: backup },
-  { id: 'access', title: t('Access'), open: access },
+  { id: 'cluster', title: t('Cluster'), open: cluster, reads: 'cluster' },
+  { id: 'live', title: t('Live'), open: live, reads: '' },
+  { id: 'keys', title: t('Keys'), open: keys, reads: 'state/' },
+  { id: 'documents', title: t('Documents'), open: documents, reads: 'doc/' },
+  { id: 'vectors', title: t('Vectors'), open: vectors, reads: 'vector/' },
+  { id: 'sql', title: t('SQL'), open: sql, reads: 'sql' },
+  { id: 'backup', title: t('Backup'), open: backup, reads: '*' },
+  { id: 'access', title: t('Access'), open: access, reads: '' },
 ];
 
 const main = h('main', { tabindex: -1 }), banner = h('div', { class: 'banner', role: 'alert', hidden: true });
@@ -39,11 +43,23 @@ const summary = h('p', { class: 'summary', role: 'status' }), request = h('foote
 const links = VIEWS.map(({ id, title }, i) => (
   h('a', { href: `#/${id}`, title: `${title} (${i + 1})`, 'aria-keyshortcuts': `${i + 1}` }, icon(id), h('span', {}, title))
 ));
+const unsaved = h('nav', { class: 'unsaved', 'aria-label': t('Not saved') }), keyed = 'keyed' in document.documentElement.dataset;
 let closing = new AbortController(), prompting = false;
+/** The URL of the open view, and what leaving it would end.
+ *  @type {{hash: string, loss?: () => string | undefined}} */ let current = { hash: '' };
+
+/** Opens the view that the URL names, unless the user chooses to stay. */
+async function navigate() {
+  const { hash, loss } = current, text = loss?.();
+  if (!text || await ask({ title: t('Leave this view?'), body: [h('p', {}, text)], action: t('Leave'), danger: true })) return open();
+  history.replaceState(null, '', hash);
+}
 
 /** Opens the view that the URL names. */
 async function open() {
-  const [id, search] = location.hash.slice(2).split('?'), view = VIEWS.find(view => view.id === id) ?? VIEWS[0];
+  const offered = VIEWS.filter(view => session.grants.mayAny('read', view.reads));
+  links.forEach((link, i) => { link.hidden = !offered.includes(VIEWS[i]); });
+  const [id, search] = location.hash.slice(2).split('?'), view = VIEWS.find(view => view.id === id) ?? offered.find(view => view.reads) ?? VIEWS[0];
   const params = new URLSearchParams(search), root = h('div', { class: `view ${view.id}` }), tools = h('div', { class: 'tools' });
   closing.abort();
   closing = new AbortController();
@@ -55,22 +71,22 @@ async function open() {
     link.scrollIntoView({ block: 'nearest', inline: 'center' });
   }
   document.title = `${view.title} · KissVDB`;
-  session.last = undefined;
-  showRequest();
+  session.clear();
+  current = { hash: url() };
   show(main, h('header', {}, h('h1', {}, view.title), tools), root);
   const set = (/** @type {Record<string, string | null>} */ values) => {
     for (const [name, value] of Object.entries(values)) {
       if (value) params.set(name, value);
       else params.delete(name);
     }
-    if (!signal.aborted) history.replaceState(null, '', url());
+    if (!signal.aborted) history.replaceState(null, '', current.hash = url());
   };
   const go = (/** @type {Record<string, string>} */ values) => {
     history.pushState(null, '', `#/${view.id}?${new URLSearchParams(values)}`);
     open();
   };
   try {
-    await view.open({ root, tools, params, signal, set, go });
+    await view.open({ root, tools, params, signal, set, go, guard: loss => { current.loss = loss; } });
   } catch (/** @type {any} */ error) {
     if (!signal.aborted) show(root, h('p', { class: 'error', role: 'alert' }, error.message));
   }
@@ -81,11 +97,11 @@ async function unlock() {
   if (prompting) return;
   prompting = true;
   const answer = await ask({ title: t('Key or token'), action: t('Open'), body: [
-    h('p', {}, t('It stays in the memory of this page, and is gone when you close it.')),
+    h('p', {}, t('This tab keeps it until you close the tab.')),
     h('input', { name: 'key', type: 'password', required: true, 'aria-label': t('Key or token'), autocomplete: 'off' })],
   run: async ({ key }) => {
+    await session.verify(key.trim());
     session.key = key.trim();
-    await session.background.call('GET', '/v1/state', { query: { limit: 1 } }); // allowed for every valid key and token
   } });
   prompting = false;
   if (answer) start();
@@ -96,18 +112,39 @@ function start() {
   open();
 }
 
-/** Shows the cluster's status, and links to other nodes if this one is unreachable. */
+/** Removes the key and everything else that the tab has stored. The browser asks first if there are drafts. */
+function forget() {
+  sessionStorage.clear();
+  location.reload();
+}
+
+/** Shows the cluster's status, and tells if the page has moved to another node. */
 function showStatus() {
-  const { view, error } = status, leader = view?.leader;
-  const others = view?.members.filter(({ id, url }) => id !== view.node && /^https?:/.test(url)) ?? [];
-  const unreachable = error?.code === 'unreachable', down = view?.members.filter(member => !member.reachable) ?? [];
-  const warning = unreachable ? t('This node does not answer. Continue on') : !error && view && !leader ? t('No node leads. Nothing can be written.') : '';
+  const { view, error } = status, leader = view?.leader, unreachable = error?.code === 'unreachable';
+  const down = view?.members.filter(member => !member.reachable) ?? [], moved = session.url !== HOME && down.length > 0 && view?.node;
+  const link = (/** @type {string} */ name, /** @type {string} */ url) => h('a', { href: `${url}/${location.hash}`, target: '_blank' }, t('Open {name}', { name }));
+  const failure = unreachable ? t('This page reaches no node. It keeps trying.') : !error && view && !leader && t('No node leads. Nothing can be written.');
   if (error?.code === 'unauthorized') unlock();
-  banner.hidden = !warning;
-  show(banner, warning, ...(unreachable ? others.map(({ id, url }) => h('a', { href: `${url}/${location.hash}` }, id)) : []));
-  summary.className = `summary ${warning ? 'bad' : down.length ? 'warn' : view ? 'good' : ''}`;
-  show(summary, view ? h('span', {}, `${view.node} · ${t('{up} of {all} nodes', { up: view.members.length - down.length, all: view.members.length })}`) : '…',
-    view && h('small', {}, leader ? t('{name} leads', { name: leader }) : t('Nobody leads')));
+  banner.hidden = !failure && !moved;
+  banner.classList.toggle('bad', !!failure);
+  if (failure) show(banner, failure, ...(unreachable ? MEMBERS.map(({ id, urls }) => link(id, urls[0])) : []));
+  else if (moved) show(banner, t('The node of this page stopped answering. The page continues on {name}.', { name: moved }), link(moved, session.url));
+  summary.className = `summary ${failure ? 'bad' : down.length ? 'warn' : error ? '' : 'good'}`;
+  if (unreachable || !view) return show(summary, unreachable ? t('Not connected') : error ? '…' : t('Connected'), !error && h('small', {}, new URL(session.url).host));
+  show(summary, h('span', {}, `${view.node} · ${t('{up} of {all} nodes', { up: view.members.length - down.length, all: view.members.length })}`),
+    h('small', {}, leader ? t('{name} leads', { name: leader }) : t('Nobody leads')));
+}
+
+/** Links to the drafts. */
+function showDrafts() {
+  const discard = async (/** @type {string} */ name) => {
+    if (!await confirmDiscard(name)) return;
+    drafts.set(name);
+    navigate(); // the open view may show it
+  };
+  unsaved.hidden = !drafts.all.size;
+  show(unsaved, h('small', {}, t('Not saved')), ...[...drafts.all].map(([name, { href }]) => h('div', {},
+    h('a', { href, title: name }, h('bdi', {}, name)), h('button', { class: 'plain', 'aria-label': t('Discard'), onclick: () => discard(name) }, icon('close')))));
 }
 
 /** Shows the last request, with a button that copies it as a curl command. */
@@ -140,28 +177,35 @@ theme(localStorage.getItem('theme') ?? '');
 document.documentElement.lang = language;
 const settings = h('details', { class: 'settings' }, h('summary', {}, t('Settings')),
   choice(t('Reads'), [['', t('see own writes')], ['linearizable', t('linearizable')], ['local', t('local')]], '',
-    value => { session.consistency = /** @type {any} */ (value || undefined); open(); }),
+    value => { session.consistency = /** @type {any} */ (value || undefined); navigate(); }),
   choice(t('Colors'), [['', t('as the system')], ['light', t('light')], ['dark', t('dark')]], localStorage.getItem('theme') ?? '', theme),
   choice(t('Language'), [['en', 'English'], ['es', 'Español']], language, value => { localStorage.setItem('language', value); location.reload(); }),
-  h('button', { onclick: unlock }, t('Key or token')), h('a', { href: 'docs' }, t('API pages')));
+  h('button', { onclick: unlock }, t('Key or token')), keyed && h('button', { onclick: forget }, t('Forget the key')),
+  h('a', { href: 'docs', target: '_blank' }, t('API pages')));
 
 document.body.prepend(h('nav', { id: 'menu', 'aria-label': t('Views') },
-  h('a', { class: 'brand', href: '#/cluster' }, h('img', { src: 'console/icon.svg', alt: '', width: 28, height: 28 }), 'KissVDB'),
-  h('div', { class: 'links' }, ...links), summary, settings), h('div', { id: 'content' }, banner, main, request));
+  h('a', { class: 'brand', href: '#/' }, h('img', { src: 'console/icon.svg', alt: '', width: 28, height: 28 }), 'KissVDB'),
+  h('div', { class: 'links' }, ...links), unsaved, summary, settings), h('div', { id: 'content' }, banner, main, request));
 
 session.addEventListener('request', showRequest);
 session.addEventListener('denied', unlock);
 status.addEventListener('change', showStatus);
-addEventListener('hashchange', open);
+drafts.addEventListener('change', showDrafts);
+addEventListener('hashchange', () => { session.release(); navigate(); });
+for (const type of ['click', 'input', 'change']) {
+  addEventListener(type, ({ target }) => { if (!request.contains(/** @type {Node} */ (target))) session.release(); }, { capture: true });
+}
+addEventListener('beforeunload', event => { if (drafts.all.size || current.loss?.()) event.preventDefault(); });
 addEventListener('keydown', event => {
   const typing = /** @type {HTMLElement} */ (event.target).closest('input, textarea, select, dialog');
   if (typing || event.ctrlKey || event.metaKey || event.altKey) return;
   if (event.key === '/') {
     event.preventDefault();
     main.querySelector('input')?.focus();
-  } else {
-    links[Number(event.key) - 1]?.click();
+  } else if (links[Number(event.key) - 1]?.hidden === false) {
+    links[Number(event.key) - 1].click();
   }
 });
-if ('keyed' in document.documentElement.dataset) unlock();
+showDrafts();
+if (keyed && !session.key) unlock();
 else start();

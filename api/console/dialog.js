@@ -14,12 +14,14 @@ import { t } from './i18n.js';
  * @param {string} [question.typed] text that the user must type to confirm
  * @param {string} [question.wide]
  * @param {string} [question.other] the label of a second button, which sets `other` in the result
- * @param {(answer: Record<string, string>) => Promise<any>} [question.run] performs the action; on error, the dialog stays open
+ * @param {(answer: Record<string, string>, signal: AbortSignal) => Promise<any>} [question.run] performs the action; on error,
+ *   the dialog stays open. The signal aborts when the dialog is closed
  * @returns {Promise<Record<string, string> | undefined>}
  */
 export function ask({ title, body = [], action, danger, typed, wide, other, run }) {
   return new Promise(resolve => {
     /** @type {Record<string, string> | undefined} */ let answer;
+    const closed = new AbortController();
     const confirm = h('button', { class: danger ? 'danger' : 'primary', disabled: !!typed }, action);
     const problem = h('p', { class: 'error', role: 'alert', hidden: true });
     const check = typed && h('label', {}, t('Type {name} to confirm', { name: typed }), h('input', {
@@ -34,7 +36,7 @@ export function ask({ title, body = [], action, danger, typed, wide, other, run 
       if (event.submitter === second) values.other = 'yes';
       confirm.disabled = true;
       try {
-        await run?.(values);
+        await run?.(values, closed.signal);
         answer = values;
         dialog.close();
       } catch (/** @type {any} */ error) {
@@ -46,6 +48,7 @@ export function ask({ title, body = [], action, danger, typed, wide, other, run 
     const form = h('form', { onsubmit: submit }, h('h2', {}, title), ...body, check, problem,
       h('footer', {}, cancel, second, confirm));
     const dialog = h('dialog', { class: wide ? 'wide' : '', 'aria-label': title, onclose: () => {
+      closed.abort();
       dialog.remove();
       resolve(answer);
     } }, form);
@@ -93,3 +96,31 @@ export async function copy(text) {
   }
   notify(t('Copied'));
 }
+
+/**
+ * Shows a text with a button that copies it.
+ * @param {string} code
+ */
+export const copyable = code => h('div', { class: 'command' }, h('code', {}, code),
+  h('button', { type: 'button', onclick: () => copy(code).catch(report) }, t('Copy')));
+
+/**
+ * Saves data as a file.
+ * @param {string} name
+ * @param {Blob} data
+ */
+export function download(name, data) {
+  const url = URL.createObjectURL(data);
+  h('a', { href: url, download: name }).click();
+  setTimeout(() => URL.revokeObjectURL(url), 60_000);
+}
+
+/**
+ * Creates the content of a view without data, which offers the first step.
+ * @param {import('./dom.js').Icon} symbol
+ * @param {string} title
+ * @param {string} text
+ * @param {...Child} steps buttons and commands
+ */
+export const firstStep = (symbol, title, text, ...steps) => (
+  h('div', { class: 'first-step' }, icon(symbol), h('h2', {}, title), h('p', {}, text), h('div', {}, ...steps)));

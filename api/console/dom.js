@@ -29,6 +29,20 @@ export function h(tag, props = {}, ...children) {
  */
 export function show(element, ...children) { element.replaceChildren(...present(children)); }
 
+/**
+ * Creates a text field for names and code, whose label is its placeholder.
+ * @param {string} label
+ * @param {Record<string, any>} [props]
+ */
+export const input = (label, props) => h('input', { placeholder: label, 'aria-label': label, autocomplete: 'off', spellcheck: 'false', ...props });
+
+/**
+ * Creates a text field for names and code, below its label.
+ * @param {string} label
+ * @param {Record<string, any>} props
+ */
+export const field = (label, props) => h('label', {}, label, h('input', { autocomplete: 'off', spellcheck: 'false', ...props }));
+
 /** @type {(children: Child[]) => (Node | string)[]} */
 const present = children => children.flatMap(child => (
   child === false || child === null || child === undefined ? [] : [typeof child === 'number' ? `${child}` : child]
@@ -46,7 +60,7 @@ const ICONS = {
   access: 'M6 11h12v10H6zM8 11V7a4 4 0 0 1 8 0v4M12 15v2',
   copy: 'M9 9h11v11H9zM15 9V4H4v11h5',
   close: 'M6 6l12 12M18 6 6 18',
-  back: 'M15 5l-7 7 7 7',
+  folder: 'M3 6h6l2 2h10v11H3z',
 };
 
 /** @typedef {keyof typeof ICONS} Icon */

@@ -1,142 +1,216 @@
+import { codeEditor } from './code.js';
 import { diff } from './diff.js';
 import { ask, notify, report } from './dialog.js';
 import { h, icon, show } from './dom.js';
+import { confirmDiscard, drafts } from './drafts.js';
+import { keyResource } from './grants.js';
 import { parse, pretty } from './json.js';
 import { session } from './session.js';
 import { duration, t } from './i18n.js';
 
-/** @typedef {{value: any, revision: number, expires_at_ms?: number | null}} Stored */
+/** @typedef {import('../client.js').KissVDB} KissVDB */
+/** @typedef {{value: any, revision: any, expires_at_ms?: number | null}} Stored a revision is compared only for equality */
 
 /**
- * @typedef {object} Entry a key or a document
+ * @typedef {object} Entry a key, a document or a vector
  * @property {string} name
- * @property {string} key its key in the store, by which the stream reports changes
- * @property {() => Promise<Stored | undefined>} read
- * @property {(value: any, options: {if_revision: number, ttl_ms?: number, keep_ttl?: boolean}) => Promise<any>} write
- * @property {(options: {if_revision: number}) => Promise<boolean>} remove
- * @property {(now?: Stored) => void} changed is called with the new stored value
- * @property {() => void} close
+ * @property {string} path unique among all entries
+ * @property {string} resource for which the user needs access
+ * @property {boolean} [derived] it cannot be written
+ * @property {any} [template] the value from which a new one starts
+ * @property {(db: KissVDB) => Promise<Stored | undefined>} read
+ * @property {(value: any, options: {if_revision: any, ttl_ms?: number, keep_ttl?: boolean}) => Promise<Stored | undefined>} write
+ * @property {(options: {if_revision: any}) => Promise<any>} remove
+ * @property {import('../client.js').Selection} selection a stream that includes its changes
+ * @property {(data: any) => boolean} concerns tells whether an event of that stream may have changed it
  */
 
 /**
- * Shows an editor for a value, and follows concurrent changes. It never overwrites such a change without asking.
- * @param {HTMLElement} container
- * @param {Entry} entry
- * @param {AbortSignal} signal
+ * Returns the entry of a key.
+ * @param {string} key
+ * @returns {Entry}
  */
-export async function edit(container, entry, signal) {
-  const { name } = entry;
-  /** The version being edited; undefined = it does not exist.
-   *  @type {Stored | undefined} */ let stored;
-  let saving = false, seconds = '';
-  const text = h('textarea', { 'aria-label': t('Value in JSON'), spellcheck: 'false', oninput: () => check() });
-  const problem = h('p', { class: 'error', role: 'alert' }), facts = h('p', { class: 'facts' });
-  const ttl = h('input', { type: 'number', min: 0, step: 'any', placeholder: t('never'), 'aria-label': t('Expires after seconds') });
-  const conflict = h('div', { class: 'news', role: 'status', hidden: true });
-  const save = h('button', { class: 'primary' }, t('Save')), remove = h('button', { class: 'danger quiet', type: 'button', onclick: drop }, t('Delete'));
-  const edited = () => text.value !== (stored ? pretty(stored.value) : '');
+export const keyEntry = key => ({
+  name: key,
+  path: `state/${key}`.replace(/^state\/doc:([^:]+):/, 'doc/$1/'),
+  resource: keyResource(key),
+  derived: key.startsWith('docidx:'),
+  read: db => db.get(key),
+  write: async (value, options) => ({ ...await session.db.put(key, value, options), value }),
+  remove: options => session.db.delete(key, options),
+  selection: { key_prefix: key },
+  concerns: data => data.key === key,
+});
 
-  function check() {
-    problem.textContent = '';
-    try {
-      parse(text.value || 'null');
-    } catch (/** @type {any} */ error) {
-      problem.textContent = error.message;
+/** An editor for a value. It follows concurrent changes, never overwrites one without asking, and keeps edits as a draft. */
+export class Editor {
+  #entry;
+  #owner;
+  #href = location.hash;
+  /** The stored version; undefined = it does not exist.
+   *  @type {Stored | undefined} */ #stored;
+  /** The revision on which the text is based; 0 = none.
+   *  @type {any} */ #base = 0;
+  /** The contents of the fields without edits. */
+  #clean = { text: '', ttl: '' };
+  /** @type {Promise<void> | undefined} */ #saving;
+  #code = codeEditor('json', { 'aria-label': t('Value in JSON'), placeholder: t('Value in JSON'), readonly: true, oninput: () => this.#update() });
+  #ttl = h('input', { type: 'number', min: 0, step: 'any', placeholder: t('never'), 'aria-label': t('Expires after seconds'), oninput: () => this.#update() });
+  #facts = h('p', { class: 'facts' });
+  #problem = h('p', { class: 'error', role: 'alert' });
+  #conflict = h('div', { class: 'news', role: 'status', hidden: true }, t('Somebody else has changed this.'), ' ',
+    h('button', { type: 'button', onclick: () => this.#resolve().catch(report) }, t('Compare')));
+  #expiry = h('label', {}, t('Expires after'), this.#ttl, 's');
+  #discard = h('button', { type: 'button', onclick: () => this.#revert().catch(report) }, t('Discard'));
+  #delete = h('button', { class: 'danger quiet', type: 'button', onclick: () => this.#remove() }, t('Delete'));
+  #save = h('button', { class: 'primary', title: 'Ctrl+S' }, t('Save'));
+  #footer = h('footer');
+
+  /**
+   * @param {Entry} entry
+   * @param {{signal: AbortSignal, changed: (now?: Stored) => void, close: () => void}} owner
+   */
+  constructor(entry, owner) {
+    this.#entry = entry;
+    this.#owner = owner;
+    const onsubmit = (/** @type {Event} */ event) => {
+      event.preventDefault();
+      if (this.#saving || this.#save.disabled || !this.#save.isConnected) return;
+      this.#saving = this.#write().finally(() => { this.#saving = undefined; });
+    };
+    const onkeydown = (/** @type {KeyboardEvent} */ event) => {
+      if (!(event.ctrlKey || event.metaKey) || event.key !== 's') return;
+      event.preventDefault();
+      this.element.requestSubmit();
+    };
+    this.element = h('form', { class: 'editor', onsubmit, onkeydown },
+      h('header', {}, h('div', {}, h('h2', {}, h('bdi', {}, entry.name)), this.#facts),
+        h('button', { class: 'plain', type: 'button', 'aria-label': t('Close'), onclick: owner.close }, icon('close'))),
+      this.#conflict, this.#code.element, this.#problem, this.#footer);
+    this.#follow().catch(error => { if (!owner.signal.aborted) this.#problem.textContent = error.message; });
+  }
+
+  get #edited() { return this.#code.text !== this.#clean.text || this.#ttl.value !== this.#clean.ttl; }
+
+  /** Loads the value and its draft, and then shows concurrent changes. */
+  async #follow() {
+    const entry = this.#entry, { signal } = this.#owner, before = session.db.offset, stored = await entry.read(session.db);
+    if (signal.aborted) return;
+    const draft = drafts.all.get(entry.path);
+    this.#accept(stored);
+    if (draft) {
+      [this.#code.text, this.#ttl.value, this.#base] = [draft.text, draft.ttl ?? this.#clean.ttl, draft.revision];
+      this.#observe(stored);
     }
-    save.disabled = !!problem.textContent || !text.value.trim();
+    if (!stored) this.#code.field.focus();
+    const db = session.background.with({ signal, retry_ms: 60_000 });
+    let seen = before || db.offset;
+    for await (const { type, offset, data } of db.stream({ ...entry.selection, since: seen })) {
+      if (offset <= seen || (type !== 'gap' && !entry.concerns(data))) continue;
+      await this.#saving;
+      seen = db.offset;
+      const base = this.#base, now = await entry.read(db);
+      if (base === this.#base) this.#observe(now); // otherwise a save has overtaken the read
+    }
   }
 
-  /** @param {Stored | undefined} now */
-  function accept(now) {
-    stored = now;
-    text.value = now ? pretty(now.value) : '';
-    ttl.value = seconds = now?.expires_at_ms ? `${Math.max(0, Math.round((now.expires_at_ms - Date.now()) / 1000))}` : '';
-    state();
+  /** Shows the stored version, unless it would replace edits.
+   *  @param {Stored | undefined} now */
+  #observe(now) {
+    if ((now?.revision ?? 0) === this.#base) { // only its expiry may have changed
+      if ((now?.expires_at_ms ?? 0) !== (this.#stored?.expires_at_ms ?? 0)) this.#owner.changed(now);
+      this.#rebase(now);
+    } else if (!this.#edited) {
+      this.#accept(now);
+      this.#owner.changed(now);
+      this.#facts.animate({ opacity: [0.2, 1] }, 600);
+    } else {
+      this.#conflict.hidden = false;
+      this.#update();
+    }
   }
 
-  function state() {
-    const expiry = stored?.expires_at_ms;
-    show(facts, stored ? t('Revision {revision}', { revision: stored.revision }) : t('Does not exist yet'),
-      expiry && ` · ${t('expires in {time}', { time: duration(Math.max(0, expiry - Date.now())) })}`);
-    remove.hidden = !stored;
-    conflict.hidden = true;
-    check();
+  /** Replaces the fields with a version.
+   *  @param {Stored | undefined} now */
+  #accept(now) {
+    this.#code.text = pretty(now ? now.value : this.#entry.template);
+    this.#ttl.value = this.#clean.ttl;
+    this.#rebase(now);
   }
 
-  /** @param {Event} event */
-  async function submit(event) {
-    event.preventDefault();
-    if (save.disabled) return;
-    save.disabled = saving = true;
+  /** Makes a version the one that the edits change.
+   *  @param {Stored | undefined} now */
+  #rebase(now) {
+    const ttl = now?.expires_at_ms ? `${Math.max(0, Math.round((now.expires_at_ms - Date.now()) / 1000))}` : '';
+    if (this.#ttl.value === this.#clean.ttl) this.#ttl.value = ttl;
+    [this.#stored, this.#base] = [now, now?.revision ?? 0];
+    this.#clean = { text: pretty(now ? now.value : this.#entry.template), ttl };
+    this.#conflict.hidden = true;
+    this.#update();
+  }
+
+  /** Stores the draft, and shows the state and the possible actions. */
+  #update() {
+    const { path, resource, derived } = this.#entry, stored = this.#stored, edited = this.#edited, { text } = this.#code;
+    const may = (/** @type {import('./grants.js').Action} */ action) => !derived && session.grants.may(action, resource);
+    const writable = may(stored ? 'update' : 'create'), ttl = this.#ttl.value === this.#clean.ttl ? undefined : this.#ttl.value;
+    drafts.set(path, edited ? { text, ttl, revision: this.#base, href: this.#href } : undefined);
+    this.#facts.textContent = [!stored && t('Does not exist yet'), typeof stored?.revision === 'number' && t('Revision {revision}', { revision: stored.revision }),
+      stored?.expires_at_ms && t('expires in {time}', { time: duration(Math.max(0, stored.expires_at_ms - Date.now())) }),
+      !writable && t('read-only'), edited && t('not saved')].filter(Boolean).join(' · ');
+    this.#problem.textContent = '';
     try {
-      const kept = ttl.value === seconds && stored?.expires_at_ms;
-      const expiry = kept ? { keep_ttl: true } : ttl.value ? { ttl_ms: Math.round(Number(ttl.value) * 1000) } : {};
-      const options = { if_revision: stored?.revision ?? 0, ...expiry };
-      await entry.write(parse(text.value), options);
-      accept(await entry.read());
+      parse(text || 'null');
+    } catch (/** @type {any} */ error) {
+      this.#problem.textContent = error.message;
+    }
+    this.#code.field.readOnly = !writable;
+    this.#save.disabled = !!this.#problem.textContent || !text.trim();
+    const controls = [writable && this.#expiry, edited ? this.#discard : !!stored && may('delete') && this.#delete, writable && this.#save].filter(Boolean);
+    if (controls.some((control, i) => control !== this.#footer.children[i]) || controls.length !== this.#footer.childElementCount) {
+      show(this.#footer, ...controls);
+    }
+  }
+
+  async #write() {
+    const { text } = this.#code, ttl = this.#ttl.value, kept = ttl === this.#clean.ttl && this.#stored?.expires_at_ms;
+    const expiry = kept ? { keep_ttl: true } : ttl ? { ttl_ms: Math.round(Number(ttl) * 1000) } : {};
+    try {
+      const now = await this.#entry.write(parse(text), { if_revision: this.#base, ...expiry });
+      this.#clean.ttl = ttl;
+      if (this.#code.text === text && this.#ttl.value === ttl) this.#accept(now);
+      else this.#rebase(now); // edited meanwhile
       notify(t('Saved'));
-      entry.changed(stored);
+      this.#owner.changed(now);
     } catch (/** @type {any} */ error) {
-      if (error.code === 'revision_mismatch') await resolveConflict().catch(report);
-      else problem.textContent = error.message;
+      if (this.#owner.signal.aborted) report(error);
+      else if (error.code === 'revision_mismatch') this.#resolve().catch(report);
+      else this.#problem.textContent = error.message;
     }
-    save.disabled = saving = false;
   }
 
   /** Lets the user choose between the edited version and the stored one. */
-  async function resolveConflict() {
-    const theirs = await entry.read();
-    const body = diff({ title: t('Yours'), text: text.value }, { title: t('Stored'), text: theirs ? pretty(theirs.value) : t('(deleted)') });
-    const answer = await ask({ title: t('Somebody else has changed {name}', { name }), body: [body], wide: 'wide',
+  async #resolve() {
+    const theirs = await this.#entry.read(session.background);
+    const body = diff({ title: t('Yours'), text: this.#code.text }, { title: t('Stored'), text: theirs ? pretty(theirs.value) : t('(deleted)') });
+    const answer = await ask({ title: t('Somebody else has changed {name}', { name: this.#entry.name }), body: [body], wide: 'wide',
       action: t('Keep mine'), other: t('Take the stored one') });
     if (!answer) return;
-    if (answer.other) {
-      accept(theirs);
-    } else {
-      stored = theirs;
-      state();
-      form.requestSubmit();
-    }
+    if (answer.other) return this.#accept(theirs);
+    this.#rebase(theirs);
+    this.element.requestSubmit();
   }
 
-  async function drop() {
-    const answer = await ask({ title: t('Delete {name}?', { name }), action: t('Delete'), danger: true,
-      run: () => entry.remove({ if_revision: stored?.revision ?? 0 }) });
-    if (!answer) return;
+  async #revert() {
+    if (await confirmDiscard(this.#entry.name)) this.#accept(await this.#entry.read(session.db));
+  }
+
+  async #remove() {
+    const entry = this.#entry, options = { if_revision: this.#base };
+    if (!await ask({ title: t('Delete {name}?', { name: entry.name }), action: t('Delete'), danger: true, run: () => entry.remove(options) })) return;
     notify(t('Deleted'));
-    entry.changed();
-    entry.close();
-  }
-
-  /** Shows concurrent changes, unless they would replace unsaved edits. */
-  async function follow() {
-    const db = session.background.with({ signal, retry_ms: 60_000 });
-    for await (const { type, data } of db.stream({ since: session.db.offset, key_prefix: entry.key, types: ['state_updated', 'state_deleted'] })) {
-      if (data.key !== entry.key || data.revision <= (stored?.revision ?? 0) || saving) continue;
-      if (!edited()) {
-        accept(type === 'state_updated' ? data : undefined);
-        entry.changed(stored);
-        facts.animate({ opacity: [0.2, 1] }, 600);
-      } else {
-        show(conflict, t('Somebody else has changed this.'), ' ', h('button', { type: 'button', onclick: () => resolveConflict().catch(report) }, t('Compare')));
-        conflict.hidden = false;
-      }
-    }
-  }
-
-  const form = h('form', { class: 'editor', onsubmit: submit, onkeydown: (/** @type {KeyboardEvent} */ event) => {
-    if ((event.ctrlKey || event.metaKey) && event.key === 's') submit(event);
-  } },
-  h('header', {}, h('button', { class: 'plain back', type: 'button', 'aria-label': t('Back'), onclick: entry.close }, icon('back')),
-    h('h2', {}, h('bdi', {}, name)), facts),
-  conflict, text, problem,
-  h('footer', {}, h('label', {}, t('Expires after'), ttl, 's'), remove, save));
-  show(container, form);
-  try {
-    accept(await entry.read());
-    if (!stored) text.focus();
-    await follow();
-  } catch (/** @type {any} */ error) {
-    if (!signal.aborted) problem.textContent = error.message;
+    this.#owner.close();
+    drafts.set(entry.path);
+    this.#owner.changed();
   }
 }

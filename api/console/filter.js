@@ -1,4 +1,4 @@
-import { h, show } from './dom.js';
+import { h, input, show } from './dom.js';
 import { parse } from './json.js';
 import { t } from './i18n.js';
 
@@ -65,9 +65,9 @@ export function filterForm(filter, changed) {
   };
   const add = () => {
     const row = h('div', {},
-      h('input', { placeholder: t('Field'), 'aria-label': t('Field'), autocomplete: 'off', spellcheck: 'false', onchange: build }),
+      input(t('Field'), { onchange: build }),
       h('select', { 'aria-label': t('Comparison'), onchange: build }, ...OPERATORS.map(([value, text]) => h('option', { value }, text))),
-      h('input', { placeholder: t('Value'), 'aria-label': t('Value'), autocomplete: 'off', spellcheck: 'false', onchange: build }),
+      input(t('Value'), { onchange: build }),
       h('button', { type: 'button', class: 'plain', 'aria-label': t('Remove the condition'), onclick: () => { row.remove(); build(); } }, '×'));
     rows.append(row);
     row.querySelector('input')?.focus();

@@ -1,56 +1,44 @@
 import { h, show } from './dom.js';
-import { t } from './i18n.js';
 
 /** The number of items appended at a time. */
 const PAGE_SIZE = 100;
 
 /**
- * Fills a list lazily as the user scrolls, so that it can have any length.
+ * Fills the body of a table lazily as the user scrolls, so that it can have any length.
  *
  * @template T
- * @param {HTMLElement} list
+ * @param {HTMLElement} body
  * @param {AsyncIterable<T> | Iterable<T>} items
  * @param {(item: T) => HTMLElement} row
- * @param {{signal: AbortSignal, empty?: string}} options
+ * @param {{signal: AbortSignal, empty: () => void}} options `empty` is called if there are no items
  */
-export function fill(list, items, row, { signal, empty = t('Nothing here yet') }) {
+export function fill(body, items, row, { signal, empty }) {
   const source = (/** @type {any} */ (items)[Symbol.asyncIterator] ?? /** @type {any} */ (items)[Symbol.iterator]).call(items);
-  const end = h('li', { class: 'end', 'aria-hidden': 'true' }, '…');
-  let adding = false, finished = false, count = 0;
+  const note = h('td', { colspan: 100 }, '…'), end = h('tr', { class: 'end' }, note);
   const add = async () => {
-    if (adding || signal.aborted) return;
-    adding = true;
-    const rows = [];
+    observer.disconnect();
     try {
-      while (rows.length < PAGE_SIZE) {
+      for (let count = 0; count < PAGE_SIZE; count++) {
         const { done, value } = await source.next();
         if (signal.aborted) return;
         if (done) {
-          finished = true;
           end.remove();
-          if (!count && !rows.length) show(list, h('li', { class: 'empty' }, empty));
-          break;
+          if (!body.firstChild) empty();
+          return;
         }
-        rows.push(row(value));
+        end.before(row(value));
       }
+      observer.observe(end); // fires at once if the end is still near
     } catch (/** @type {any} */ error) {
-      if (signal.aborted) return;
-      finished = true;
-      show(end, h('span', { class: 'error', role: 'alert' }, error.message));
+      show(note, h('span', { class: 'error', role: 'alert' }, error.message));
     }
-    count += rows.length;
-    if (end.isConnected) end.before(...rows);
-    else list.append(...rows);
-    adding = false;
-    observer.unobserve(end); // fires again if the end is still near
-    if (!finished) observer.observe(end);
   };
   const observer = new IntersectionObserver(entries => { if (entries.some(entry => entry.isIntersecting)) add(); }, { rootMargin: '800px' });
   signal.addEventListener('abort', () => {
     observer.disconnect();
     source.return?.();
   });
-  show(list, end);
+  show(body, end);
   add();
 }
 

@@ -19,13 +19,13 @@ export function plot(points, target, metric) {
   const positions = centered.map(row => [dot(row, first), dot(row, second)]);
   const size = Math.max(1e-9, ...positions.flat().map(Math.abs));
   const svg = document.createElementNS(SVG, 'svg');
-  svg.setAttribute('viewBox', '-110 -60 220 120');
+  svg.setAttribute('viewBox', '-115 -100 230 200');
   svg.setAttribute('aria-hidden', 'true');
   positions.forEach(([x, y], i) => {
     const dot = document.createElementNS(SVG, 'circle'), name = document.createElementNS(SVG, 'text');
-    const [cx, cy] = [100 * x / size, 50 * y / size];
+    const [cx, cy] = [90 * x / size, 90 * y / size];
     for (const [key, value] of Object.entries({ cx, cy, r: points[i] ? 2 : 3.5, class: points[i] ? '' : 'target' })) dot.setAttribute(key, `${value}`);
-    for (const [key, value] of Object.entries({ x: cx + 4, y: cy + 2 })) name.setAttribute(key, `${value}`);
+    for (const [key, value] of Object.entries({ x: cx, y: cy - 4, 'text-anchor': 'middle' })) name.setAttribute(key, `${value}`);
     name.textContent = points[i] && points.length <= 20 ? points[i].id.slice(0, 20) : '';
     svg.append(dot, name);
   });

@@ -6,7 +6,7 @@
  */
 
 /** Matches a comment, a quoted text or name, a word, or any other character but space. */
-const TOKEN = /--.*|\/\*[^]*?(?:\*\/|$)|'[^']*'?|"[^"]*"?|`[^`]*`?|\[[^\]]*\]?|[\w$\u0080-\uffff]+|\S/g;
+export const TOKEN = /--.*|\/\*[^]*?(?:\*\/|$)|'[^']*'?|"[^"]*"?|`[^`]*`?|\[[^\]]*\]?|[\w$\u0080-\uffff]+|\S/g;
 
 /** Yields the statements of a text: their tokens in upper case, and their range.
  *  @type {(text: string) => Generator<{tokens: string[], start: number, end: number}, void>} */

@@ -1,6 +1,6 @@
 import { fragments } from '../client.js';
-import { h, show } from './dom.js';
-import { brief, parse } from './json.js';
+import { h, input, show } from './dom.js';
+import { brief, isObject, parse } from './json.js';
 import { session } from './session.js';
 import { language, number, t } from './i18n.js';
 
@@ -25,9 +25,10 @@ const LEAD = 40, WINDOW = 120, LENGTH = 400;
  * Creates the search box of a collection of documents, and its facets. Their state is in the URL.
  * @param {import('./console.js').Page} page
  * @param {string} collection
+ * @param {HTMLElement} count shows the number of matches
  * @param {() => void} changed
  */
-export function searchBox(page, collection, changed) {
+export function searchBox(page, collection, count, changed) {
   /** @type {Choice[]} */ let chosen = parse(page.params.get('chosen') ?? '[]');
   /** @type {Promise<string[]> | undefined} */ let suggested;
   let timer = 0, latest = 0;
@@ -36,19 +37,19 @@ export function searchBox(page, collection, changed) {
     page.set({ text: text.value, language: select.value, facets: fields.value, chosen: chosen.length ? JSON.stringify(chosen) : null });
     if (!page.signal.aborted) changed();
   };
-  const input = (/** @type {string} */ name, /** @type {string} */ label, /** @type {Record<string, any>} */ more) => (
-    h('input', { name, value: page.params.get(name) ?? '', placeholder: label, 'aria-label': label, autocomplete: 'off', spellcheck: 'false', ...more }));
-  const text = input('text', t('Search: words, "a phrase", -without'), { type: 'search', oninput: () => {
+  const text = input(t('Search: words, "a phrase", -without'), { name: 'text', value: page.params.get('text') ?? '', type: 'search', oninput: () => {
     clearTimeout(timer);
     timer = setTimeout(update, DEBOUNCE);
   } });
-  const fields = input('facets', t('Facets: brand, tags'), { onchange: update });
+  const fields = input(t('Facets: brand, tags'), { name: 'facets', value: page.params.get('facets') ?? '', onchange: update });
   const names = new Intl.DisplayNames(language, { type: 'language' });
   const options = Object.entries(LANGUAGES).map(([value, code]) => h('option', { value }, names.of(code)));
   const select = h('select', { name: 'language', 'aria-label': t('Language'), onchange: update },
     h('option', { value: '' }, t('Exact words')), ...options.sort((a, b) => a.text.localeCompare(b.text, language)));
   select.value = page.params.get('language') ?? '';
   const facets = h('div', { class: 'facets', tabindex: -1 });
+
+  const active = () => !!(text.value.trim() || fields.value.trim() || chosen.length);
 
   /** @param {Choice} choice */
   function toggle(choice) {
@@ -64,7 +65,7 @@ export function searchBox(page, collection, changed) {
    */
   function search(filter) {
     const id = ++latest;
-    if (text.value.trim() || fields.value.trim() || chosen.length) return hits(filter, () => id === latest);
+    if (active()) return hits(filter, () => id === latest);
     show(facets);
     return undefined;
   }
@@ -78,12 +79,15 @@ export function searchBox(page, collection, changed) {
     try {
       const named = fields.value.split(',').map(field => field.trim()).filter(Boolean);
       const counted = new Set([...named.length ? named : await (suggested ??= suggestFacets(collection)), ...chosen.map(([field]) => field)]);
-      for (let offset = 0, count = 1; offset < count;) {
+      for (let offset = 0, total = 1; offset < total;) {
         const found = await documents.search({ ...query, limit: PAGE_SIZE, offset, highlight: true, facets: !offset && counted.size ? [...counted] : undefined });
-        if (!offset && current()) show(facets, ...facetList(found.facets ?? {}, chosen, toggle), h('p', { class: 'facts', role: 'status' }, t('Matches: {count}', { count: found.count })));
+        if (!offset && current()) {
+          show(facets, ...facetList(found.facets ?? {}, chosen, toggle));
+          show(count, t('Matches: {count}', { count: found.count }));
+        }
         yield* found.hits.filter(({ id }) => !seen.has(id) && seen.add(id)); // a write may shift the pages
         offset += found.hits.length;
-        count = found.hits.length && found.count;
+        total = found.hits.length && found.count;
       }
     } catch (error) {
       if (!seen.size && current()) show(facets, ...facetList({}, chosen, toggle));
@@ -92,7 +96,7 @@ export function searchBox(page, collection, changed) {
   }
 
   const form = h('form', { class: 'filter search', role: 'search', onsubmit: (/** @type {Event} */ event) => event.preventDefault() }, text, select, fields);
-  return { form, facets, search };
+  return { form, facets, active, search };
 }
 
 /** @type {(a: Choice, b: Choice) => boolean} */
@@ -106,7 +110,7 @@ async function suggestFacets(collection) {
   /** @type {Map<string, string[]>} */ const values = new Map();
   try {
     for await (const { doc } of session.background.documents(collection).find(undefined, { limit: PAGE_SIZE })) {
-      for (const [field, value] of Object.entries(typeof doc === 'object' && !Array.isArray(doc) ? doc ?? {} : {})) {
+      for (const [field, value] of Object.entries(isObject(doc) ? doc : {})) {
         const scalars = [value].flat().filter(element => typeof element !== 'object' && element !== '');
         values.set(field, [...values.get(field) ?? [], ...scalars.map(element => JSON.stringify(element))]);
       }
@@ -141,16 +145,14 @@ function facetList(facets, chosen, toggle) {
 }
 
 /**
- * Returns the passages of the two fields of a hit that match best, in the document's order, or undefined if it has no highlights.
+ * Returns the passage in a top-level field of a hit that matches best, or undefined if the field has no highlights.
  * @param {DocumentHit} hit
+ * @param {string} field
  */
-export function snippets(hit) {
-  const passages = Object.keys(hit.highlights ?? {}).map(field => ({ field, ...passage(fragments(hit, field)) }));
-  if (!passages.length) return undefined;
-  const names = Object.keys(hit.doc), position = (/** @type {{field: string}} */ { field }) => names.indexOf(field.split('.')[0]);
-  const best = passages.sort((a, b) => b.weight - a.weight).slice(0, 2).sort((a, b) => position(a) - position(b));
-  return h('span', { class: 'snippets' }, ...best.map(({ field, parts }) => (
-    h('span', {}, field && h('small', {}, h('bdi', {}, field)), h('bdi', {}, ...parts.map(({ text, match }) => (match ? h('mark', {}, text) : text)))))));
+export function snippet(hit, field) {
+  const paths = Object.keys(hit.highlights ?? {}).filter(path => path === field || path.startsWith(`${field}.`));
+  const [best] = paths.map(path => passage(fragments(hit, path))).sort((a, b) => b.weight - a.weight);
+  return best && h('bdi', { class: 'snippet' }, ...best.parts.map(({ text, match }) => (match ? h('mark', {}, text) : text)));
 }
 
 /**

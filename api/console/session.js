@@ -1,53 +1,82 @@
-import { KissVDB, KissVDBError } from '../client.js';
+import { KissVDB } from '../client.js';
+import { Grants } from './grants.js';
 import { parse } from './json.js';
 
 /** @typedef {import('../client.js').Options} Options */
 /** @typedef {import('../client.js').Call} Call */
 /** @typedef {{method: string, path: string, call: Call, ms?: number, error?: string}} Request */
 
-/** A client that records its last request, so that the user can copy it as a command. */
-class Client extends KissVDB {
-  /** @type {(method: string, path: string, call?: Call) => Promise<any>} */
-  async call(method, path, call = {}) {
-    const done = session.record({ method, path, call });
-    try {
-      const result = await super.call(method, path, call);
-      done();
-      return result;
-    } catch (/** @type {any} */ error) {
-      done(error.code);
-      throw error;
-    }
-  }
+const { dataset } = document.documentElement;
 
-  /** @type {(method: string, path: string, call?: Call) => AsyncGenerator<any, void>} */
-  async *lines(method, path, call = {}) {
-    const done = session.record({ method, path, call });
+/** The URL of the node that has served the page, without a trailing slash. */
+export const HOME = new URL('..', import.meta.url).href.slice(0, -1);
+
+/** The members that the node has named in the page. Its security policy allows connections to no others.
+ *  @type {{id: string, urls: string[]}[]} */
+export const MEMBERS = JSON.parse(dataset.members ?? '[]');
+
+/**
+ * Makes a client, and those derived from it, discover MEMBERS instead of asking a node, which a token may not allow.
+ * @type {(db: KissVDB) => KissVDB}
+ */
+function confine(db) {
+  const derive = db.with.bind(db);
+  return Object.assign(db, {
+    with: (/** @type {Options} */ options) => confine(derive(options)),
+    cluster: async () => ({ cluster: dataset.cluster, members: MEMBERS }),
+  });
+}
+
+/**
+ * Makes a client report its requests.
+ * @param {KissVDB} db
+ * @param {(request: Request) => (error?: string) => void} record
+ * @returns {KissVDB}
+ */
+function observe(db, record) {
+  const send = db.call.bind(db), sendLines = db.lines.bind(db);
+  db.call = async (method, path, call = {}) => {
+    const done = record({ method, path, call });
+    const result = await send(method, path, call).catch(error => { done(error.code); throw error; });
+    done();
+    return result;
+  };
+  db.lines = async function* (method, path, call = {}) {
+    /** @type {Request} */ const request = { method, path, call: { ...call, accept: 'application/x-ndjson' } };
+    const done = record(request);
     try {
-      for await (const line of super.lines(method, path, call)) {
-        if (session.last?.ms === undefined) done();
+      for await (const line of sendLines(method, path, call)) {
+        if (request.ms === undefined) done();
         yield line;
       }
     } catch (/** @type {any} */ error) {
       done(error.code);
       throw error;
     }
-  }
+  };
+  return db;
 }
 
 /**
- * The page's connection to the store. The key is kept only in memory.
+ * The page's connection to the store. The key is kept in sessionStorage: for this tab and origin, until the tab closes.
  *
  * Dispatches `request` when the last request changes, and `denied` when the key is missing or wrong.
  */
 class Session extends EventTarget {
-  #key = '';
+  /** All clients derive from this one, so they fail over together. */
+  #root = confine(new KissVDB(undefined, { parse, retry_ms: 3_000 }));
+  #key = sessionStorage.getItem('key') ?? '';
   /** @type {Options['consistency']} */ #consistency;
+  /** Whether `last` is a write that no read may replace. */
+  #held = false;
   /** @type {Request | undefined} */ last;
+  /** The URL of the node in use. */
+  url = HOME;
   /** For the user's actions. */
-  db = new Client();
-  /** For the page's own requests. It does not retry. */
-  background = new KissVDB();
+  db = this.#root;
+  /** For the page's own requests. */
+  background = this.#root;
+  grants = new Grants('');
 
   constructor() {
     super();
@@ -55,16 +84,23 @@ class Session extends EventTarget {
   }
 
   #connect() {
-    // The browser's security policy allows no other node.
-    const options = { key: this.#key, parse, offset: this.db.offset, learn: false };
-    this.db = new Client(undefined, { ...options, consistency: this.#consistency, retry_ms: 8_000 });
-    this.background = new KissVDB(undefined, { ...options, retry_ms: 0 });
+    const key = this.#key;
+    this.db = observe(this.#root.with({ key, consistency: this.#consistency, retry_ms: 8_000 }), request => this.record(request));
+    this.background = this.#root.with({ key });
+    this.grants = new Grants('keyed' in dataset ? key : '');
   }
 
   get key() { return this.#key; }
   set key(key) {
     this.#key = key;
+    sessionStorage.setItem('key', key);
     this.#connect();
+  }
+
+  /** Throws unless the nodes accept a key or token.
+   *  @param {string} key */
+  async verify(key) {
+    await this.#root.with({ key }).call('GET', '/v1/state', { query: { limit: 1 } }); // allowed for every valid one
   }
 
   /** The consistency of reads; undefined = they reflect what this page has seen. */
@@ -75,13 +111,16 @@ class Session extends EventTarget {
   }
 
   /**
-   * Records a request as the last one, and returns a function to call when it completes.
+   * Records a request as the last one, and returns a function to call when it completes. A write remains the last request
+   * until `release`, so that the reads which refresh the view do not replace it.
    * @param {Request} request
    */
   record(request) {
-    const start = performance.now();
-    this.last = request;
-    this.dispatchEvent(new Event('request'));
+    const start = performance.now(), reads = request.call.reads ?? request.method === 'GET';
+    if (!reads || !this.#held) {
+      [this.last, this.#held] = [request, !reads];
+      this.dispatchEvent(new Event('request'));
+    }
     return (/** @type {string | undefined} */ error = undefined) => {
       Object.assign(request, { ms: performance.now() - start, error });
       if (error === 'unauthorized') this.dispatchEvent(new Event('denied'));
@@ -89,15 +128,20 @@ class Session extends EventTarget {
     };
   }
 
-  /**
-   * Fetches a route that responds with plain text.
-   * @param {string} path
-   */
-  async text(path) {
-    const headers = this.#key ? { Authorization: `Bearer ${this.#key}` } : undefined;
-    const response = await fetch(new URL(`..${path}`, import.meta.url), { headers });
-    if (!response.ok) throw new KissVDBError(await response.json(), { status: response.status });
-    return response.text();
+  /** Lets the next read replace the last request. */
+  release() { this.#held = false; }
+
+  /** Forgets the last request, unless it is a write that has not been released. */
+  clear() {
+    if (!this.#held) this.last = undefined;
+    this.dispatchEvent(new Event('request'));
+  }
+
+  /** Fetches the metrics of the node in use. The result returns the sum of a metric's samples, if it has any. */
+  async metrics() {
+    /** @type {string} */ const text = await this.background.with({ parse: text => text }).call('GET', '/v1/metrics');
+    return (/** @type {string} */ name) => text.split('\n').filter(line => line.split(/[ {]/, 1)[0] === name)
+      .reduce((/** @type {number | undefined} */ sum, line) => (sum ?? 0) + Number(line.split(' ').at(-1)), undefined);
   }
 
   /**
@@ -107,8 +151,8 @@ class Session extends EventTarget {
    */
   beacon(path, body) {
     const headers = { 'Content-Type': 'application/json', ...(this.#key && { Authorization: `Bearer ${this.#key}` }) };
-    const init = { method: 'POST', headers, body: JSON.stringify(body), keepalive: true };
-    return () => { fetch(new URL(`..${path}`, import.meta.url), init).catch(() => {}); };
+    const init = { method: 'POST', headers, body: JSON.stringify(body), keepalive: true }, db = this.background;
+    return () => { fetch(this.url + path, init).catch(() => db.call('POST', path, { body })).catch(() => {}); };
   }
 
   /** Returns the last request as a curl command. */
@@ -119,14 +163,15 @@ class Session extends EventTarget {
     for (const [name, value] of Object.entries({ ...(reads && { consistency: this.#consistency }), ...query })) {
       if (value !== undefined) search.set(name, typeof value === 'object' && !Array.isArray(value) ? JSON.stringify(value) : `${value}`);
     }
-    const url = new URL(`..${path}`, import.meta.url).href + `?${search}`.replace(/\?$/, '');
+    const url = this.url + path + `?${search}`.replace(/\?$/, '');
     return ['curl', method !== 'GET' && (method !== 'POST' || body === undefined) && `-X ${method}`, quote(url),
       this.#key && '-H "Authorization: Bearer $RUSTKISS_API_KEY"', accept && `-H ${quote(`Accept: ${accept}`)}`,
       body !== undefined && `--json ${quote(JSON.stringify(body))}`].filter(Boolean).join(' ');
   }
 }
 
-/** @type {(text: string) => string} */
-const quote = text => `'${text.replaceAll("'", "'\\''")}'`;
+/** Quotes a word for the shell.
+ *  @type {(text: string) => string} */
+export const quote = text => `'${text.replaceAll("'", "'\\''")}'`;
 
 export const session = new Session();

@@ -17,6 +17,8 @@ const MAX_SAMPLES = 60;
  * @property {number} lag
  * @property {string} version
  * @property {number} [disk_free]
+ * @property {number} [memory]
+ * @property {number} [memory_limit]
  * @property {{index: number, offset: number, hash: string}} [checksum]
  * @property {{check: string, message: string}[]} [warnings]
  */
@@ -26,7 +28,7 @@ const MAX_SAMPLES = 60;
 
 /** Polls the cluster while the page is visible, until the key is refused. Dispatches `change`. */
 class Status extends EventTarget {
-  /** The latest view; it is kept while the node is unreachable.
+  /** The latest view. While no node answers, all its members are unreachable.
    *  @type {View | undefined} */ view;
   /** The error of the latest poll, if it failed.
    *  @type {any} */ error;
@@ -39,6 +41,10 @@ class Status extends EventTarget {
   constructor() {
     super();
     document.addEventListener('visibilitychange', () => { if (!document.hidden) this.poll(); });
+    // The client does not tell which node it uses, but the browser reports the URL of each poll.
+    new PerformanceObserver(list => {
+      for (const { name } of list.getEntries()) session.url = /^([^?]*)\/v1\/(cluster|health)\?/.exec(name)?.[1] ?? session.url;
+    }).observe({ type: 'resource' });
   }
 
   /** Polls now, and schedules the next poll. */
@@ -46,19 +52,28 @@ class Status extends EventTarget {
     const poll = ++this.#polls, start = performance.now();
     clearTimeout(this.#timer);
     /** @type {any} */ let error;
-    const view = await session.background.cluster().catch(reason => { error = reason; });
+    const allowed = session.grants.may('read', 'cluster');
+    const answer = await session.background.call('GET', allowed ? '/v1/cluster' : '/v1/health').catch(reason => { error = reason; });
     if (poll !== this.#polls) return; // superseded by a later poll
     this.error = error;
-    if (view) {
-      this.view = view;
-      const { members, leader, term } = /** @type {View} */ (view), at = Date.now();
-      const offset = Math.max(...members.map(member => member.applied_offset)), lag = Math.max(...members.map(member => member.lag));
-      this.samples.push({ at, offset, lag, ms: performance.now() - start });
-      if (this.leaders.at(-1)?.leader !== leader) this.leaders.push({ at, leader, term });
-      this.samples.splice(0, this.samples.length - MAX_SAMPLES);
+    if (!allowed) {
+      this.view = undefined;
+    } else if (answer) {
+      this.#add(answer, performance.now() - start);
+    } else if (this.view && error.code === 'unreachable') {
+      this.view = { ...this.view, leader: null, members: this.view.members.map(member => ({ ...member, reachable: false })) };
     }
     this.dispatchEvent(new Event('change'));
     if (!document.hidden && !['unauthorized', 'forbidden'].includes(error?.code)) this.#timer = setTimeout(() => this.poll(), POLL_INTERVAL);
+  }
+
+  /** @type {(view: View, ms: number) => void} */
+  #add(view, ms) {
+    const { members, leader, term } = this.view = view, at = Date.now();
+    const offset = Math.max(...members.map(member => member.applied_offset)), lag = Math.max(...members.map(member => member.lag));
+    this.samples.push({ at, offset, lag, ms });
+    this.samples.splice(0, this.samples.length - MAX_SAMPLES);
+    if (this.leaders.at(-1)?.leader !== leader) this.leaders.push({ at, leader, term });
   }
 }
 

@@ -36,6 +36,8 @@ export class Transaction {
     addEventListener('pagehide', () => this.#abandon(), { signal });
   }
 
+  get isOpen() { return !!this.#open; }
+
   /**
    * Runs the statements of a text up to the first error, and returns the last result, with the sum of the changed rows.
    * @param {string} text

@@ -1,67 +1,93 @@
-import { KissVDB } from '../../client.js';
-import { copy } from '../dialog.js';
-import { h, show } from '../dom.js';
-import { session } from '../session.js';
+import { copyable } from '../dialog.js';
+import { field, h, show } from '../dom.js';
+import { checkPattern, Grants } from '../grants.js';
+import { isObject, parse } from '../json.js';
+import { quote, session } from '../session.js';
 import { t } from '../i18n.js';
-import { command } from './backup.js';
 
 /** The minimum length of a signing key, in bytes. */
 const MIN_KEY_BYTES = 32;
 
+/** The fields of the form, without the key. They outlast the view.
+ *  @type {Record<string, string>} */
+let values = { read: '', write: '', rules: '', sub: '', hours: '12' };
+
+/** @type {(text: string, separator: string) => string[]} */
+const split = (text, separator) => text.split(separator).map(part => part.trim()).filter(Boolean);
+
 /** @param {import('../console.js').Page} page */
 export function access(page) {
-  const field = (/** @type {string} */ name, /** @type {string} */ label, /** @type {any} */ more) => (
-    h('label', {}, label, h('input', { name, autocomplete: 'off', spellcheck: 'false', ...more })));
-  const problem = h('p', { class: 'error', role: 'alert' }), token = h('div'), same = h('div');
-  const make = h('button', { class: 'primary' }, t('Make a token'));
-  const form = h('form', { class: 'panel', oninput: describe, onsubmit: async (/** @type {Event} */ event) => {
+  const kept = (/** @type {string} */ name, /** @type {string} */ label, /** @type {any} */ more) => field(label, { name, value: values[name], ...more });
+  const problem = h('p', { class: 'error', role: 'alert' }), token = h('div', { class: 'token' }), same = h('div');
+  const key = h('input', { type: 'password', autocomplete: 'off', placeholder: t('the API key') });
+  const oninput = () => {
+    values = /** @type {Record<string, string>} */ (Object.fromEntries(new FormData(form)));
+    show(same, h('p', {}, t('The same on the command line:')), copyable(command()));
+  };
+  const onsubmit = async (/** @type {Event} */ event) => {
     event.preventDefault();
     problem.textContent = '';
     show(token);
     try {
-      const text = await sign(formValues().key || session.key, claims());
-      const test = new KissVDB(undefined, { key: text, retry_ms: 0, learn: false });
-      await test.call('GET', '/v1/state', { query: { limit: 1 } }).catch(error => {
-        throw error.code === 'unauthorized' ? new Error(t('The nodes do not accept it. If they have a TOKEN_KEY, enter that one.')) : error;
+      const text = await sign(claims(), key.value || session.key);
+      await session.verify(text).catch(error => {
+        throw error.code === 'unauthorized' ? new Error(t('The nodes refuse it: {reason}. If they have a TOKEN_KEY, enter that one.', { reason: error.message })) : error;
       });
-      show(token, h('p', {}, t('It is shown only now:')), h('div', { class: 'command' }, h('code', {}, text), h('button', { type: 'button', onclick: () => copy(text) }, t('Copy'))));
+      show(token, h('p', {}, t('It is shown only now:')), copyable(text));
     } catch (/** @type {any} */ error) {
       problem.textContent = error.message;
     }
-  } }, h('h2', {}, t('New token')), h('p', {}, t('A token gives access to a part of the data until it expires. It cannot be revoked.')),
-  field('read', t('May read'), { placeholder: 'doc/tasks, sql' }), field('write', t('May read and write'), { placeholder: 'state/board:*, vector/*' }),
-  h('div', { class: 'columns' }, field('sub', t('Bearer'), { placeholder: 'ana' }), field('hours', t('Valid for hours'), { type: 'number', min: 1, value: 12, required: true }),
-    field('key', t('TOKEN_KEY, if set'), { type: 'password', placeholder: t('the API key') })),
-  problem, h('footer', {}, make), token);
-  const formValues = () => /** @type {Record<string, string>} */ (Object.fromEntries(new FormData(form)));
-  const patterns = (/** @type {string} */ text) => text.split(',').map(part => part.trim()).filter(Boolean);
-  const claims = () => {
-    const { read, write, sub, hours } = formValues();
-    if (!patterns(read).length && !patterns(write).length) throw new Error(t('Name at least one resource'));
-    return { exp: Math.floor(Date.now() / 1000) + 3600 * Number(hours), sub: sub || undefined, read: patterns(read), write: patterns(write) };
   };
-
-  function describe() {
-    const { read, write, sub, hours } = formValues();
-    const flag = (/** @type {string} */ name, /** @type {string} */ value) => value && `--${name} '${value.replaceAll("'", "'\\''")}'`;
-    show(same, command(t('The same on the command line:'), ['kissvdb token', `--expires ${hours}h`, flag('read', patterns(read).join(',')),
-      flag('write', patterns(write).join(',')), flag('subject', sub)].filter(Boolean).join(' ')));
-  }
+  const form = h('form', { class: 'panel', oninput, onsubmit },
+    h('h2', {}, t('New token')), h('p', {}, t('A token gives access to a part of the data until it expires. It cannot be revoked.')),
+    kept('read', t('May read'), { placeholder: 'doc/tasks, sql' }), kept('write', t('May read and write'), { placeholder: 'state/board:*, vector/*' }),
+    h('label', {}, t('Rules for single documents or vectors, one per line'), h('textarea', {
+      name: 'rules', class: 'code', rows: 2, spellcheck: 'false', value: values.rules, placeholder: 'doc/messages read,create {"owner":"ana"}' })),
+    h('div', { class: 'columns' }, kept('sub', t('Bearer'), { placeholder: 'ana' }), kept('hours', t('Valid for hours'), { type: 'number', min: 1, required: true }),
+      h('label', {}, t('TOKEN_KEY, if set'), key)),
+    problem, h('footer', {}, h('button', { class: 'primary' }, t('Make a token'))), token);
 
   show(page.root, form, h('section', { class: 'panel' }, same, h('h2', {}, t('Resources')), h('dl', { class: 'resources' }, ...[
     ['state/KEY', t('a key')], ['doc/COLLECTION', t('documents')], ['vector/COLLECTION', t('vectors')], ['sql', t('all tables')],
     ['cluster, metrics', t('members and leadership; metrics')], ['*', t('everything')]].flatMap(([name, text]) => [h('dt', {}, h('code', {}, name)), h('dd', {}, text)])),
   h('p', {}, t('A * at the end stands for any text.'))));
-  describe();
+  oninput();
+}
+
+/** Returns the claims that the form describes. It throws if a part of them would grant nothing. */
+function claims() {
+  const [read, write] = [values.read, values.write].map(text => split(text, ',').map(checkPattern)), rules = split(values.rules, '\n').map(rule);
+  if (!read.length && !write.length && !rules.length) throw new Error(t('Name at least one resource'));
+  return { exp: Math.floor(Date.now() / 1000) + 3600 * Number(values.hours), sub: values.sub || undefined, read, write, rules: rules.length ? rules : undefined };
+}
+
+/** Parses a rule in the syntax of `kissvdb token --rule`.
+ *  @type {(line: string) => import('../grants.js').Rule} */
+function rule(line) {
+  const [, resource, actions, filter] = /^((?:doc|vector)\/\S+)\s+((?:read|create|update|delete)(?:,(?:read|create|update|delete))*)\s+(.+)$/.exec(line) ?? [];
+  let where;
+  try {
+    where = parse(filter);
+  } catch { // reported below
+  }
+  if (!isObject(where)) throw new Error(t('{line} is not a rule. Write a collection, some of read,create,update,delete, and a filter in JSON.', { line }));
+  return { resource: checkPattern(resource), allow: actions.split(','), where };
+}
+
+/** Returns the command that makes the same token. */
+function command() {
+  const { read, write, rules, sub, hours } = values;
+  const flags = [['read', split(read, ',').join(',')], ['write', split(write, ',').join(',')], ...split(rules, '\n').map(line => ['rule', line]), ['subject', sub]];
+  return [`kissvdb token --expires ${hours}h`, ...flags.filter(([, value]) => value).map(([name, value]) => `--${name} ${quote(value)}`)].join(' ');
 }
 
 /**
  * Signs a JSON Web Token with HS256.
- * @param {string} key
  * @param {any} claims
+ * @param {string} key
  */
-async function sign(key, claims) {
-  if (/^[^.]+\.[^.]+\.[^.]+$/.test(key) || !key) throw new Error(t('Only the API key can sign. This page has none.'));
+async function sign(claims, key) {
+  if (!key || new Grants(key).claims) throw new Error(t('Only the API key can sign. This page has none.'));
   if (new TextEncoder().encode(key).length < MIN_KEY_BYTES) throw new Error(t('The key is shorter than {count} bytes, so it could be guessed from a token', { count: MIN_KEY_BYTES }));
   if (!crypto.subtle) throw new Error(t('Browsers sign only on pages with HTTPS. Use the command line.'));
   const encode = (/** @type {Uint8Array} */ bytes) => (

@@ -1,4 +1,4 @@
-import { copy, notify, report } from '../dialog.js';
+import { copyable, download, notify, report } from '../dialog.js';
 import { h, show } from '../dom.js';
 import { session } from '../session.js';
 import { bytes, duration, dateTime, number, t } from '../i18n.js';
@@ -12,7 +12,7 @@ const POLL_INTERVAL = 5_000;
 export async function backup(page) {
   const age = h('dl', { class: 'figures' }), hint = h('div'), saved = h('div');
   const start = h('button', { onclick: () => add(start, saved, page.signal) }, t('Back up now'));
-  const save = h('button', { class: 'primary', onclick: () => download(save, page.signal) }, t('Download a backup'));
+  const save = h('button', { class: 'primary', onclick: () => saveBackup(save, page.signal) }, t('Download a backup'));
   show(page.root,
     h('section', { class: 'panel' }, h('h2', {}, t('Continuous backup')), age, hint, saved),
     h('section', { class: 'panel' }, h('h2', {}, t('One file')),
@@ -21,11 +21,7 @@ export async function backup(page) {
       command(t('Keep many backups in a folder or bucket:'), 'kissvdb backup backups/'), command(t('List them:'), 'kissvdb backup list backups/'),
       command(t('Restore one in an empty folder:'), 'kissvdb restore backups/ --data-dir DIR')));
   const poll = async () => {
-    const metrics = await session.text('/v1/metrics');
-    const metric = (/** @type {string} */ name) => {
-      const line = metrics.split('\n').find(line => line.startsWith(`${name} `));
-      return line ? Number(line.split(' ')[1]) : undefined;
-    };
+    const metric = await session.metrics();
     const offset = metric('kissvdb_backup_offset'), seconds = metric('kissvdb_backup_age_seconds') ?? 0, head = metric('kissvdb_applied_offset') ?? 0;
     if (offset === undefined) {
       return show(hint, command(t('There is none. To have every change saved within seconds, start all nodes with:'), 'BACKUP_TO=s3://my-bucket/kissvdb'));
@@ -39,7 +35,7 @@ export async function backup(page) {
   session.record({ method: 'GET', path: '/v1/backup', call: {} });
   await poll().catch(error => show(hint, h('p', { class: 'error' }, error.message)));
   if (age.childElementCount) {
-    hint.append(start);
+    if (session.grants.may('write', '*')) hint.append(start);
     await list(saved).catch(report);
   }
 }
@@ -82,16 +78,14 @@ async function list(saved) {
  * @param {string} text
  * @param {string} code
  */
-export function command(text, code) {
-  return h('div', {}, h('p', {}, text), h('div', { class: 'command' }, h('code', {}, code), h('button', { type: 'button', onclick: () => copy(code) }, t('Copy'))));
-}
+const command = (text, code) => h('div', {}, h('p', {}, text), copyable(code));
 
 /**
  * Downloads a backup. Where the browser can write files directly, it is streamed instead of buffered.
  * @param {HTMLButtonElement} button
  * @param {AbortSignal} signal
  */
-async function download(button, signal) {
+async function saveBackup(button, signal) {
   const name = `kissvdb-${new Date().toISOString().slice(0, 16).replace(/[:T]/g, '-')}.backup`, label = button.textContent ?? '';
   try {
     const file = await /** @type {any} */ (window).showSaveFilePicker?.({ suggestedName: name });
@@ -105,9 +99,7 @@ async function download(button, signal) {
     if (file) {
       await counted.pipeTo(await file.createWritable(), { signal });
     } else {
-      const url = URL.createObjectURL(await new Response(counted).blob());
-      h('a', { href: url, download: name }).click();
-      setTimeout(() => URL.revokeObjectURL(url), 60_000);
+      download(name, await new Response(counted).blob());
     }
     notify(t('Saved: {size}', { size: bytes(size) }));
   } catch (error) {

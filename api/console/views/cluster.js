@@ -1,11 +1,23 @@
 import { chart } from '../chart.js';
-import { ask, copy, notify, report } from '../dialog.js';
+import { ask, copyable, notify, report } from '../dialog.js';
 import { h, show } from '../dom.js';
 import { session } from '../session.js';
 import { status } from '../status.js';
 import { bytes, number, t, time } from '../i18n.js';
 
 /** @typedef {import('../status.js').Member} Member */
+
+/** How often the size of the data is polled, in ms. */
+const SIZE_INTERVAL = 10_000;
+
+/** The parts of the data, and last the logs, with the metrics of their sizes.
+ *  @type {[label: string, where: string, ...metrics: string[]][]} */
+const PARTS = [
+  [t('Keys and documents'), t('in memory and on disk'), 'kissvdb_key_bytes'],
+  [t('Vectors'), t('on disk, the index also in memory'), 'kissvdb_vector_file_bytes', 'kissvdb_vector_index_bytes'],
+  [t('SQL'), t('on disk'), 'kissvdb_sql_file_bytes'],
+  [t('Logs'), t('on disk, in addition to the data'), 'kissvdb_stream_segment_bytes', 'kissvdb_raft_log_bytes'],
+];
 
 /** @param {import('../console.js').Page} page */
 export function cluster(page) {
@@ -14,8 +26,9 @@ export function cluster(page) {
   const latency = chart(t('Time to answer'), value => `${number(Math.round(value))} ms`);
   const cards = h('div', { class: 'cards' }), leaders = h('ol', { class: 'leaders' });
   /** @type {Map<string, ReturnType<typeof card>>} */ const shown = new Map();
-  show(page.tools, h('button', { onclick: verify }, t('Compare data')), h('button', { class: 'primary', onclick: add }, t('Add a node')));
-  show(page.root, cards, h('div', { class: 'charts' }, writes.element, lag.element, latency.element),
+  show(page.tools, session.grants.may('write', 'cluster') && h('button', { onclick: verify }, t('Compare data')),
+    session.grants.may('write', '*') && h('button', { class: 'primary', onclick: add }, t('Add a node')));
+  show(page.root, cards, session.grants.may('read', 'metrics') && dataSize(page.signal), h('div', { class: 'charts' }, writes.element, lag.element, latency.element),
     h('section', {}, h('h2', {}, t('Leaders')), leaders));
 
   const update = () => {
@@ -50,6 +63,31 @@ export function cluster(page) {
 }
 
 /**
+ * Creates the panel with the size of the data, which every node holds.
+ * @param {AbortSignal} signal
+ */
+function dataSize(signal) {
+  const total = h('strong'), bar = h('div', { class: 'parts', 'aria-hidden': 'true' }), legend = h('dl');
+  const update = async () => {
+    const metric = await session.metrics();
+    const sizes = PARTS.map(([, , ...names]) => names.reduce((sum, name) => sum + (metric(name) ?? 0), 0));
+    const data = sizes.slice(0, -1);
+    total.textContent = bytes(data.reduce((a, b) => a + b));
+    show(bar, ...data.map(size => {
+      const part = h('span', { hidden: !size });
+      part.style.flexGrow = `${size}`;
+      return part;
+    }));
+    show(legend, ...PARTS.map(([label, where], i) => h('div', {}, h('dt', {}, label), h('dd', {}, bytes(sizes[i])), h('dd', { class: 'facts' }, where))));
+  };
+  const poll = () => update().catch(() => { total.textContent = '–'; });
+  const timer = setInterval(() => document.hidden || poll(), SIZE_INTERVAL);
+  signal.addEventListener('abort', () => clearInterval(timer));
+  poll();
+  return h('section', { class: 'card size' }, h('header', {}, h('h2', {}, t('Data on each node')), total), bar, legend);
+}
+
+/**
  * Creates the card of a node. It is updated in place, so that its buttons keep the focus.
  * @param {string} id
  */
@@ -59,20 +97,23 @@ function card(id) {
   const lead = h('button', { onclick: () => transferLeadership(id) }, t('Make leader'));
   const remove = h('button', { class: 'danger quiet', onclick: () => removeMember(id) }, t('Remove'));
   const element = h('article', { class: 'card', 'aria-label': id }, h('header', {}, h('h2', {}, id), role), link, facts, warnings,
-    h('footer', {}, lead, remove));
+    h('footer', {}, session.grants.may('write', 'cluster') && lead, session.grants.may('write', '*') && remove));
   /** @param {Member} member */
   const update = member => {
-    const { reachable, url, applied_offset, version, disk_free } = member;
+    const { reachable, url, applied_offset, version, disk_free, memory, memory_limit } = member;
     const leads = member.role === 'leader';
     element.classList.toggle('down', !reachable);
     role.textContent = !reachable ? t('not reachable') : leads ? t('leader') : member.voter ? t('follower') : t('read replica');
     role.className = `role ${!reachable ? 'bad' : leads ? 'leader' : ''}`;
     link.textContent = url.replace(/^https?:\/\//, '');
     if (/^https?:/.test(url)) link.href = `${url}/${location.hash}`;
-    /** @type {[string, string][]} */
-    const rows = [[t('Offset'), reachable ? number(applied_offset) : '–'], [t('Behind'), reachable ? number(member.lag) : '–'],
-      [t('Free disk'), disk_free ? bytes(disk_free) : '–'], [t('Version'), version || '–']];
-    show(facts, ...rows.map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', {}, value))));
+    /** @type {[string, string | number | undefined][]} */
+    const rows = [[t('Free disk'), disk_free && bytes(disk_free)], [t('Version'), version], [t('Offset'), number(applied_offset)], [t('Behind'), number(member.lag)]];
+    const used = reachable && memory ? bytes(memory) : '–', limit = reachable && memory_limit;
+    show(facts, h('div', { class: 'memory' }, h('dt', {}, t('Memory')),
+      h('dd', {}, used, limit ? h('small', {}, ` ${t('of {limit}', { limit: bytes(limit) })}`) : ''),
+      h('dd', {}, h('meter', { max: limit || 1, high: 0.7 * (limit || 1), value: limit ? memory ?? 0 : 0, 'aria-label': t('Memory') }))),
+    ...rows.map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', {}, (reachable && value) || '–'))));
     show(warnings, ...(member.warnings ?? []).map(({ check, message }) => h('li', {}, h('strong', {}, check), ' ', message)));
     lead.hidden = leads || !member.voter;
     lead.disabled = !reachable;
@@ -101,7 +142,7 @@ async function add() {
   const command = `kissvdb --node-id n4 --cluster-addr HOST:9918 --join ${peers} --data-dir ./data`;
   const answer = await ask({ title: t('Add a node'), action: t('Add'), body: [
     h('p', {}, t('A new node joins by itself. Start it with an empty folder, and otherwise like the other nodes:')),
-    h('div', { class: 'command' }, h('code', {}, command), h('button', { type: 'button', onclick: () => copy(command) }, t('Copy'))),
+    copyable(command),
     h('p', {}, t('A node that was removed must be added here before it is started:')),
     h('label', {}, t('Name'), h('input', { name: 'id', required: true, autocomplete: 'off' })),
     h('label', {}, t('Address for the other nodes'), h('input', { name: 'address', required: true, placeholder: 'db4:9918', autocomplete: 'off' })),

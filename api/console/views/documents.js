@@ -1,65 +1,134 @@
-import { browse } from '../browse.js';
-import { ask, report } from '../dialog.js';
-import { h, show } from '../dom.js';
+import { browse, collectionMenu, dropButton } from '../browse.js';
+import { ask, firstStep, report } from '../dialog.js';
+import { field, h, input, show } from '../dom.js';
+import { keyEntry } from '../editor.js';
 import { filterForm } from '../filter.js';
-import { brief, parse } from '../json.js';
-import { searchBox, snippets } from '../search.js';
+import { COLLECTION } from '../grants.js';
+import { parse } from '../json.js';
+import { searchBox, snippet } from '../search.js';
 import { session } from '../session.js';
-import { number, t } from '../i18n.js';
+import { fieldsOf } from '../table.js';
+import { exportDocuments, importDocuments, newID } from '../transfer.js';
+import { t } from '../i18n.js';
 
-/** @param {import('../console.js').Page} page */
+/** @typedef {import('../console.js').Page} Page */
+/** @typedef {import('../transfer.js').Document} Document */
+
+const PAGE_SIZE = 100;
+
+/** @param {Page} page */
 export async function documents(page) {
-  const { collections } = await session.db.call('GET', '/v1/doc');
-  const name = page.params.get('collection') ?? collections[0]?.collection;
-  if (name !== undefined && !collections.some((/** @type {any} */ { collection }) => collection === name)) {
-    collections.push({ collection: name });
-  }
-  const choice = h('select', { 'aria-label': t('Collection'), onchange: () => page.go({ collection: choice.value }) },
-    ...collections.map((/** @type {any} */ { collection, count }) => (
-      h('option', { value: collection, selected: collection === name }, count === undefined ? collection : `${collection} (${number(count)})`)
-    )));
+  /** @type {{collections: {collection: string}[]}} */ const { collections } = await session.db.call('GET', '/v1/doc');
+  const names = collections.map(({ collection }) => collection), name = page.params.get('collection') ?? names[0];
+  if (page.signal.aborted) return;
+  if (name === undefined) return show(page.root, introduction(page));
+  page.set({ collection: name });
+
+  const count = h('p', { class: 'facts count', role: 'status' }), { grants } = session;
+  const sort = input(t('Sort: -age, name'), { name: 'sort', value: page.params.get('sort') ?? '', onchange: () => order(sort.value) });
+  const box = searchBox(page, name, count, () => refresh());
+  let filter = parse(page.params.get('filter') ?? '{}');
+  const filtered = () => Object.keys(filter).length > 0;
+  const matches = () => box.search(filter) ?? find(name, filtered() ? filter : undefined, sort.value, count);
+  const order = (/** @type {string} */ fields) => {
+    page.set({ sort: sort.value = fields });
+    refresh();
+  };
+  const exporter = (/** @type {string} */ label, /** @type {() => AsyncIterable<Document>} */ source) => h('button', { onclick: async (/** @type {any} */ { target }) => {
+    target.disabled = true;
+    await exportDocuments(name, source()).catch(report);
+    target.disabled = false;
+  } }, label);
+  const selected = /** @returns {AsyncIterable<Document>} */ () => among(matches(), new Set(table.selection));
+  const { view, table, refresh, start } = browse(page, {
+    param: 'id',
+    table: { heading: t('Id'), sort: field => order(sort.value === field ? `-${field}` : sort.value === `-${field}` ? '' : field) },
+    caption: count,
+    items: /** @returns {AsyncIterable<Document>} */ () => {
+      sort.disabled = box.active(); // hits are ordered by relevance
+      table.showOrder(box.active() ? undefined : sort.value.split(',')[0].trim());
+      show(count);
+      return matches();
+    },
+    row: (/** @type {any} */ hit) => ({ name: hit.id, fields: fieldsOf(hit.doc).map(([field, content]) => [field, snippet(hit, field) ?? content]) }),
+    empty: () => (filtered() || box.active() ? h('p', { class: 'empty' }, t('No documents match')) : introduction(page, name)),
+    entry: id => documentEntry(name, id),
+    edited: (id, { value }) => ({ id, doc: value }),
+    remove: grants.may('delete', `doc/${name}`) && (ids => session.db.commit(ids.map(id => ({ op: 'doc.delete', collection: name, id })))),
+    actions: exporter(t('Export selected'), selected),
+  });
+  const conditions = filterForm(filter, changed => {
+    filter = changed;
+    page.set({ filter: filtered() ? JSON.stringify(filter) : null });
+    refresh();
+  });
+  conditions.append(sort);
+  show(page.tools, collectionMenu(page, names, name), grants.may('write', `doc/${name}`) && dropButton(page, session.db.documents(name)),
+    exporter(t('Export'), matches), ...creators(page, name));
+  show(page.root, box.form, conditions, box.facets, view);
+  start();
+}
+
+/** @type {(page: Page, collection?: string) => HTMLElement} */
+const introduction = (page, collection) => firstStep('documents', t('No documents yet'),
+  t('A document is JSON with an id. The first one creates its collection, and there is no schema.'), ...creators(page, collection));
+
+/**
+ * Returns the buttons that add documents, if the user may.
+ * @param {Page} page
+ * @param {string} [collection] the one to suggest
+ */
+function creators(page, collection = '') {
   const create = async () => {
     const answer = await ask({ title: t('New document'), action: t('Continue'), body: [
-      h('label', {}, t('Collection'), h('input', { name: 'collection', required: true, pattern: '[A-Za-z0-9_\\-][A-Za-z0-9_.\\-]*', value: name ?? '', autocomplete: 'off' })),
-      h('label', {}, t('Id'), h('input', { name: 'id', required: true, autocomplete: 'off', spellcheck: 'false' }))] });
-    if (answer) page.go({ collection: answer.collection, id: answer.id });
+      field(t('Collection'), { name: 'collection', required: true, pattern: COLLECTION, value: collection, autofocus: !collection }),
+      field(t('Id'), { name: 'id', placeholder: t('a new one that sorts by time'), autofocus: !!collection })] });
+    if (answer) page.go({ collection: answer.collection, id: answer.id || newID() });
   };
-  const add = h('button', { class: 'primary', onclick: create }, t('New document'));
-  if (name === undefined) {
-    show(page.tools, add);
-    return show(page.root, h('p', { class: 'empty' }, t('No documents')));
-  }
+  const load = async () => {
+    const target = await importDocuments(collection);
+    if (target) page.go({ collection: target });
+  };
+  return !session.grants.mayAny('create', 'doc/') ? []
+    : [h('button', { onclick: load }, t('Import')), h('button', { class: 'primary', onclick: create }, t('New document'))];
+}
 
-  const collection = session.db.documents(name);
-  let filter = parse(page.params.get('filter') ?? '{}');
-  const sort = h('input', { class: 'short', value: page.params.get('sort') ?? '', placeholder: t('Sort: -age, name'), 'aria-label': t('Sort by fields'),
-    autocomplete: 'off', spellcheck: 'false', onchange: () => { page.set({ sort: sort.value }); refresh(); } });
-  const box = searchBox(page, name, () => refresh());
-  const { view, refresh, start } = browse(page, {
-    param: 'id',
-    items: () => {
-      const hits = box.search(filter);
-      sort.disabled = !!hits; // they are ordered by relevance
-      return hits ?? session.db.documents(name).find(Object.keys(filter).length ? filter : undefined, {
-        sort: sort.value.trim() ? sort.value.split(',').map(field => field.trim()) : undefined });
-    },
-    row: (/** @type {any} */ hit) => ({ name: hit.id, value: snippets(hit) ?? brief(hit.doc) }),
-    entry: id => ({
-      name: id,
-      key: `doc:${name}:${id}`,
-      read: () => session.db.get(`doc:${name}:${id}`),
-      write: (doc, options) => session.db.documents(name).put(id, doc, options),
-      remove: options => session.db.documents(name).delete(id, options),
-    }),
-    empty: t('No documents match'),
-  });
-  const drop = () => ask({ title: t('Delete all documents of {name}?', { name }), action: t('Delete'), danger: true, typed: name,
-    run: () => collection.drop() }).then(answer => { if (answer) page.go({}); }, report);
-  show(page.tools, choice, sort, h('button', { class: 'danger quiet', onclick: drop }, t('Delete collection')), add);
-  show(page.root, box.form, filterForm(filter, changed => {
-    filter = changed;
-    page.set({ filter: Object.keys(filter).length ? JSON.stringify(filter) : null });
-    refresh();
-  }), box.facets, view);
-  start();
+/** @type {(collection: string, id: string) => import('../editor.js').Entry} */
+const documentEntry = (collection, id) => ({
+  ...keyEntry(`doc:${collection}:${id}`),
+  name: id,
+  write: async (value, options) => ({ ...await session.db.documents(collection).put(id, value, options), value }),
+  remove: options => session.db.documents(collection).delete(id, options),
+});
+
+/**
+ * Yields the documents that match, and shows their number. Without a filter, they include those that are not objects.
+ * @param {string} collection
+ * @param {any} filter
+ * @param {string} order fields, separated by commas
+ * @param {HTMLElement} count
+ * @returns {AsyncGenerator<Document, void>}
+ */
+async function* find(collection, filter, order, count) {
+  const sort = order.trim() ? order.split(',').map(field => field.trim()) : undefined;
+  const label = h('span');
+  show(count, label); // a later find detaches it
+  let after;
+  do {
+    /** @type {{documents: Document[], next?: string, count: number}} */
+    const found = await session.db.call('POST', `/v1/doc/${encodeURIComponent(collection)}/find`,
+      { body: { filter, sort, limit: PAGE_SIZE, after, count: !after || undefined }, reads: true });
+    if (!after) label.textContent = t(filter ? 'Matches: {count}' : 'Documents: {count}', { count: found.count });
+    yield* found.documents;
+    after = found.next;
+  } while (after);
+}
+
+/** Yields the documents with these ids.
+ *  @type {(documents: AsyncIterable<Document>, ids: Set<string>) => AsyncGenerator<Document, void>} */
+async function* among(documents, ids) {
+  for await (const document of documents) {
+    if (ids.delete(document.id)) yield document;
+    if (!ids.size) return;
+  }
 }

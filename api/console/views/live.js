@@ -1,6 +1,8 @@
-import { h, show } from '../dom.js';
+import { highlight, inline } from '../code.js';
+import { copyable, firstStep } from '../dialog.js';
+import { h, input, show } from '../dom.js';
 import { arrowNavigation } from '../list.js';
-import { brief, parse, pretty } from '../json.js';
+import { parse, pretty } from '../json.js';
 import { session } from '../session.js';
 import { number, t, time } from '../i18n.js';
 
@@ -11,21 +13,19 @@ const MAX_EVENTS = 300;
 /** How long changes are collected before they are shown, in ms. */
 const DRAW_INTERVAL = 100;
 
-const TYPES = ['state_updated', 'state_deleted', 'vector_collection_created', 'vector_collection_deleted', 'vector_added', 'vector_upserted',
-  'vector_updated', 'vector_deleted', 'sql_executed'];
+const TYPES = ['state_updated', 'state_touched', 'state_deleted', 'vector_collection_created', 'vector_collection_deleted', 'vector_added',
+  'vector_upserted', 'vector_updated', 'vector_deleted', 'sql_executed'];
 
 /** @param {import('../console.js').Page} page */
 export function live(page) {
-  const field = (/** @type {string} */ name, /** @type {string} */ label) => (
-    h('input', { name, value: page.params.get(name) ?? '', placeholder: label, 'aria-label': label, autocomplete: 'off', spellcheck: 'false' })
-  );
+  const field = (/** @type {string} */ name, /** @type {string} */ label) => input(label, { name, value: page.params.get(name) ?? '' });
   const form = h('form', { class: 'filter', onchange: restart, onsubmit: (/** @type {SubmitEvent} */ event) => event.preventDefault() },
     h('select', { name: 'since', 'aria-label': t('Start') }, h('option', { value: 'last' }, t('Last 100 changes')),
       h('option', { value: 'now' }, t('From now on')), h('option', { value: 'oldest' }, t('From the oldest'))),
-    h('select', { name: 'types', 'aria-label': t('Type') }, h('option', { value: '' }, t('All types')), ...TYPES.map(type => h('option', {}, type))),
+    h('select', { name: 'types', 'aria-label': t('Type') }, h('option', { value: '' }, t('All types')), ...TYPES.map(type => h('option', { selected: type === page.params.get('types') }, type))),
     field('key_prefix', t('Key begins with')), field('collection', t('Collection')), field('filter', t('Filter, such as {example}', { example: '{"city":"Lima"}' })),
     field('tables', t('SQL tables')));
-  const list = arrowNavigation(h('ul', { class: 'rows events' })), count = h('output', { class: 'facts' });
+  const list = arrowNavigation(h('ul', { class: 'events' })), count = h('output', { class: 'facts' });
   const problem = h('p', { class: 'error', role: 'alert' });
   const pause = h('button', { 'aria-pressed': 'false', onclick: () => {
     paused = !paused;
@@ -34,7 +34,8 @@ export function live(page) {
     draw();
   } }, t('Pause'));
   show(page.tools, count, pause, h('button', { onclick: () => { show(list); total = 0; } }, t('Clear')));
-  show(page.root, form, problem, list);
+  show(page.root, form, problem, list, firstStep('live', t('Waiting for changes'), t('Every write on any node appears here at once.'),
+    copyable(`kissvdb put hello '"world"'`)));
 
   /** @type {Event[]} */ let waiting = [];
   let paused = false, total = 0, recent = 0, drawing = 0, reading = new AbortController();
@@ -95,15 +96,15 @@ function row(event) {
   const gap = type === 'gap';
   const name = gap ? t('{count} changes are no longer kept', { count: data.dropped }) : data.key ?? [data.collection, data.id].filter(Boolean).join('/') ?? '';
   const kind = gap ? 'gap' : type.endsWith('deleted') ? 'deleted' : type.split('_')[0];
-  const content = data.value ?? data.meta ?? (type === 'sql_executed' ? data.tables : data.reason);
+  const content = data.value ?? data.meta ?? (type === 'sql_executed' ? data.tables : type === 'state_touched' ? { expires_at_ms: data.expires_at_ms } : data.reason);
   const toggle = () => {
     const open = item.querySelector('pre');
     if (open) open.remove();
-    else item.append(h('pre', {}, pretty(event)));
+    else item.append(h('pre', {}, highlight(pretty(event))));
     button.setAttribute('aria-expanded', `${!open}`);
   };
   const button = h('button', { 'aria-expanded': 'false', onclick: toggle }, h('time', {}, ts_ms ? time(ts_ms) : ''), h('small', {}, number(offset)),
-    h('span', { class: `type ${kind}` }, type), h('bdi', { class: 'name' }, name), h('bdi', { class: 'value' }, content === undefined ? '' : brief(content)));
+    h('span', { class: `type ${kind}` }, type), h('bdi', { class: 'name' }, name), h('bdi', { class: 'value' }, content !== undefined && inline(content)));
   const item = h('li', { class: gap ? 'gap' : '' }, button);
   return item;
 }

@@ -1,6 +1,9 @@
-import { copy, report } from '../dialog.js';
+import { codeEditor, highlight } from '../code.js';
+import { copy, firstStep, report } from '../dialog.js';
 import { h, show } from '../dom.js';
+import { drafts } from '../drafts.js';
 import { fill } from '../list.js';
+import { steps } from '../script.js';
 import { session } from '../session.js';
 import { t } from '../i18n.js';
 import { Transaction } from '../transaction.js';
@@ -14,30 +17,78 @@ const SCHEMA = `WITH found AS MATERIALIZED (SELECT name, type FROM sqlite_schema
   WHERE type IN ('table', 'view') AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' AND name NOT LIKE '\\_kissvdb%' ESCAPE '\\')
 SELECT found.name, found.type, info.name, info.type, info.pk FROM found JOIN pragma_table_info(found.name) info ORDER BY found.name, info.cid`;
 
-/** @param {import('../console.js').Page} page */
-export function sql(page) {
-  const schema = h('nav', { 'aria-label': t('Tables') }), history = h('ul', { class: 'history' });
-  const text = h('textarea', { 'aria-label': t('SQL statement'), spellcheck: 'false', placeholder: 'SELECT …', value: sessionStorage.getItem('sql') ?? '',
+const EXAMPLE = `CREATE TABLE books (id INTEGER PRIMARY KEY, title TEXT NOT NULL, year INTEGER);
+INSERT INTO books (title, year) VALUES ('Rayuela', 1963), ('Ficciones', 1944);
+SELECT * FROM books ORDER BY year;`;
+
+/** The number of statements in the history. */
+const MAX_HISTORY = 30;
+
+/**
+ * Creates the editor and its history. The editor starts with text that has not been run, or else with the last statement
+ * if that was a query. A statement that may write returns only when the user picks it from the history.
+ * @param {() => void} run
+ */
+function statementEditor(run) {
+  const history = h('ul', { class: 'history' });
+  /** @type {string[]} */ let past = JSON.parse(sessionStorage.getItem('history') ?? '[]');
+  const code = codeEditor('sql', { 'aria-label': t('SQL statement'), placeholder: 'SELECT …',
+    oninput: () => drafts.set('SQL', code.text.trim() ? { text: code.text, href: '#/sql' } : undefined),
     onkeydown: (/** @type {KeyboardEvent} */ event) => {
       if (event.key !== 'Enter' || !(event.ctrlKey || event.metaKey)) return;
       event.preventDefault();
       run();
     } });
+  const showHistory = () => show(history, ...past.map(old => h('li', {}, h('button', { title: old, onclick: () => replace(old) }, highlight(old.slice(0, 100), 'sql')))));
+
+  /** Moves the text to the history. */
+  function archive() {
+    past = [...new Set([code.text.trim(), ...past])].slice(0, MAX_HISTORY);
+    showHistory();
+    drafts.set('SQL');
+    sessionStorage.removeItem('query');
+    store('history', JSON.stringify(past));
+  }
+
+  /** @param {string} text */
+  function replace(text) {
+    if (drafts.all.has('SQL')) archive();
+    code.text = text;
+    code.field.focus();
+  }
+
+  code.text = drafts.all.get('SQL')?.text ?? sessionStorage.getItem('query') ?? '';
+  showHistory();
+  return { code, history, archive, replace };
+}
+
+/** @type {(name: string, text: string) => void} */
+function store(name, text) {
+  try {
+    sessionStorage.setItem(name, text);
+  } catch { // a script may exceed the quota, and must run nevertheless
+  }
+}
+
+/** @param {import('../console.js').Page} page */
+export function sql(page) {
+  const schema = h('nav', { 'aria-label': t('Tables') }), { code, history, archive, replace } = statementEditor(() => run());
   const result = h('div', { class: 'result' }), facts = h('output', { class: 'facts' });
   let showing = new AbortController();
   page.signal.addEventListener('abort', () => showing.abort());
   const transaction = new Transaction(page.signal, () => refreshSchema());
+  page.guard(() => (transaction.isOpen ? t('The open transaction will be rolled back.') : undefined));
 
   /** Runs a statement and shows its result.
    *  @param {(statement: string, transaction?: string) => Promise<Result>} [how] */
   async function run(how = execute) {
-    const statement = text.value.trim();
+    const statement = code.text.trim();
     if (!statement) return;
     showing.abort();
     showing = new AbortController();
     const { signal } = showing, start = performance.now();
     facts.textContent = t('Running …');
-    addHistory(statement);
+    if (how === execute) archive();
     try {
       const outcome = await (how === execute ? transaction.run(statement, how) : transaction.within(id => how(statement, id)));
       if (signal.aborted) return;
@@ -51,6 +102,7 @@ export function sql(page) {
         : t('Rows changed: {count} · {ms} ms', { count: outcome.changed, ms });
       show(result, outcome.columns.length > 0 && table(outcome, signal));
       if (outcome.changed !== undefined) refreshSchema();
+      else if (how === execute && READS.test(statement) && steps(statement).length === 1) store('query', statement);
     } catch (/** @type {any} */ error) {
       if (signal.aborted) return;
       facts.textContent = '';
@@ -69,29 +121,19 @@ export function sql(page) {
     show(schema, ...[...tables].map(([name, columns]) => h('details', { 'data-name': name, open: open.has(name) },
       h('summary', {}, h('bdi', {}, name), columns[0][1] === 'view' && h('small', {}, t('view'))),
       h('ul', {}, ...columns.map(([, , column, type, pk]) => h('li', {}, h('bdi', {}, column), h('small', {}, pk ? `${type} ${t('key')}` : type)))),
-      h('button', { onclick: () => { text.value = `SELECT * FROM "${name.replaceAll('"', '""')}"`; run(); } }, t('Show rows')))),
-    !tables.size && h('p', { class: 'empty' }, t('No tables')));
+      h('button', { onclick: () => { replace(`SELECT * FROM "${name.replaceAll('"', '""')}"`); run(); } }, t('Show rows')))),
+    !tables.size && h('p', { class: 'facts' }, t('None yet')));
+    if (tables.size || result.firstChild || facts.textContent) return;
+    show(result, firstStep('sql', t('No tables yet'), t('All nodes hold the same SQLite database.'),
+      session.grants.may('write', 'sql') && h('button', { onclick: () => replace(EXAMPLE) }, t('Start with an example'))));
   }
 
-  /** @param {string} [statement] */
-  function addHistory(statement) {
-    /** @type {string[]} */ let past = JSON.parse(sessionStorage.getItem('history') ?? '[]');
-    if (statement) {
-      past = [statement, ...past.filter(other => other !== statement)].slice(0, 30);
-      sessionStorage.setItem('history', JSON.stringify(past));
-      sessionStorage.setItem('sql', statement);
-    }
-    show(history, ...past.map(old => h('li', {}, h('button', { title: old, onclick: () => { text.value = old; text.focus(); } }, old))));
-  }
-
-  show(page.tools);
   show(page.root, h('div', { class: 'sql' },
     h('aside', {}, h('h2', {}, t('Tables')), schema, h('details', { open: true }, h('summary', {}, t('History')), history)),
-    h('section', {}, transaction.element, text, h('footer', {}, facts, h('button', { onclick: () => run(explain) }, t('Explain')),
+    h('section', {}, transaction.element, code.element, h('footer', {}, facts, h('button', { onclick: () => run(explain) }, t('Explain')),
       h('button', { class: 'primary', title: 'Ctrl+Enter', onclick: () => run() }, t('Run'))), result)));
-  addHistory();
   refreshSchema();
-  text.focus();
+  code.field.focus();
 }
 
 /** Matches statements that may be read-only, after any leading comments. */
@@ -146,14 +188,14 @@ async function explain(statement, transaction) {
  * @param {AbortSignal} signal
  */
 function table({ columns, rows }, signal) {
-  const body = h('tbody');
-  const cell = (/** @type {any} */ value) => h('td', { class: value === null ? 'null' : typeof value === 'string' ? '' : 'number', dir: 'auto' },
+  const body = h('tbody'), none = h('p', { class: 'empty', hidden: true }, t('No rows'));
+  const cell = (/** @type {any} */ value) => h('td', { class: value === null ? 'null' : typeof value === 'string' ? '' : 'number numeral', dir: 'auto' },
     value === null ? 'NULL' : typeof value === 'string' ? value : value.blob !== undefined ? `x'…' ${value.blob}` : JSON.stringify(value));
-  fill(body, rows, row => h('tr', {}, ...row.map(cell)), { signal, empty: t('No rows') });
+  fill(body, rows, row => h('tr', {}, ...row.map(cell)), { signal, empty: () => { none.hidden = false; } });
   // As in an export, an apostrophe keeps a spreadsheet from running text as a formula.
   const quoteFormula = (/** @type {string} */ text) => text.replace(/^(?='*[=+\-@\t\r])/, "'");
   const csv = () => [columns, ...rows].map(row => row.map((/** @type {any} */ value) => (
     value === null ? '' : `"${(typeof value === 'string' ? quoteFormula(value) : JSON.stringify(value)).replaceAll('"', '""')}"`)).join(',')).join('\r\n');
-  return h('div', {}, h('div', { class: 'table', tabindex: 0 }, h('table', {}, h('thead', {}, h('tr', {}, ...columns.map(name => h('th', { dir: 'auto' }, name)))), body)),
+  return h('div', {}, h('div', { class: 'table', tabindex: 0 }, h('table', {}, h('thead', {}, h('tr', {}, ...columns.map(name => h('th', { dir: 'auto' }, name)))), body), none),
     h('button', { onclick: () => copy(csv()).catch(report) }, t('Copy as CSV')));
 }

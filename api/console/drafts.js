@@ -1,0 +1,40 @@
+import { ask } from './dialog.js';
+import { t } from './i18n.js';
+
+/**
+ * @typedef {object} Draft
+ * @property {string} text
+ * @property {string} href the view that shows it
+ * @property {string} [ttl] the field for the expiry, if it was changed
+ * @property {number | string} [revision] of the stored value on which the text is based
+ */
+
+/**
+ * Unsaved edits, by the name of what they change. They are kept in sessionStorage, so they outlast a reload.
+ *
+ * Dispatches `change` when one is added or removed.
+ */
+class Drafts extends EventTarget {
+  /** @type {Map<string, Draft>} */ all = new Map(JSON.parse(sessionStorage.getItem('drafts') ?? '[]'));
+
+  /**
+   * @param {string} name
+   * @param {Draft} [draft] undefined removes it
+   */
+  set(name, draft) {
+    const { size } = this.all;
+    if (draft) this.all.set(name, draft);
+    else if (!this.all.delete(name)) return;
+    try {
+      sessionStorage.setItem('drafts', JSON.stringify([...this.all]));
+    } catch { // over the quota: they stay in memory, and the page warns before it is unloaded
+      sessionStorage.removeItem('drafts');
+    }
+    if (size !== this.all.size) this.dispatchEvent(new Event('change'));
+  }
+}
+
+export const drafts = new Drafts();
+
+/** @param {string} name */
+export const confirmDiscard = name => ask({ title: t('Discard your changes to {name}?', { name }), action: t('Discard'), danger: true });
