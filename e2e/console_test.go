@@ -281,6 +281,9 @@ func (p console) useToken() {
 	p.wait(".token code", "eyJ")
 	p.unlock(p.eval("document.querySelector('.token code').textContent"))
 
+	p.expect("import('./console/session.js').then(({session}) => JSON.stringify(session.grants.claims.rules))",
+		`[{"resource":"doc/shop","allow":["read","update"],"where":{"tags":"wood"}}]`)
+
 	const buttons = "[...document.querySelectorAll('.tools button, .editor footer button')].map(button => button.textContent).join()"
 	p.open("documents?collection=people")
 	p.click(hostile)

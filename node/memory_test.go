@@ -47,6 +47,9 @@ func TestLowMemory(t *testing.T) {
 	if err := write(); !fault.Is(err, fault.InsufficientStorage) {
 		t.Errorf("a little less is no room: %v", err)
 	}
+	if view, err := n.Members.Cluster(ctx); err != nil || view.Members[0].Memory != 66<<20 || view.Members[0].MemoryLimit != 100<<20 {
+		t.Errorf("the cluster is %+v: %v", view, err)
+	}
 	live.Store(60 << 20)
 	waitFor(t, write)
 }

@@ -112,7 +112,7 @@ function card(id) {
     const used = reachable && memory ? bytes(memory) : '–', limit = reachable && memory_limit;
     show(facts, h('div', { class: 'memory' }, h('dt', {}, t('Memory')),
       h('dd', {}, used, limit ? h('small', {}, ` ${t('of {limit}', { limit: bytes(limit) })}`) : ''),
-      h('dd', {}, h('meter', { max: limit || 1, high: 0.7 * (limit || 1), value: limit ? memory ?? 0 : 0, 'aria-label': t('Memory') }))),
+      h('dd', {}, h('meter', { max: limit || 1, high: 0.6 * (limit || 1), value: limit ? memory ?? 0 : 0, 'aria-label': t('Memory') }))),
     ...rows.map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', {}, (reachable && value) || '–'))));
     show(warnings, ...(member.warnings ?? []).map(({ check, message }) => h('li', {}, h('strong', {}, check), ' ', message)));
     lead.hidden = leads || !member.voter;
