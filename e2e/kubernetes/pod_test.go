@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"crypto/tls"
 	"fmt"
 	"net/http"
 	"net/netip"
@@ -111,7 +112,10 @@ func (p *pod) ready() bool { return p.probe(p.spec().Containers[0].ReadinessProb
 func (p *pod) probe(probe *core.Probe) bool {
 	ports := p.spec().Containers[0].Ports
 	port := ports[slices.IndexFunc(ports, func(port core.ContainerPort) bool { return port.Name == probe.HTTPGet.Port.StrVal })]
-	client := http.Client{Timeout: time.Duration(probe.TimeoutSeconds) * time.Second}
+	client := http.Client{
+		Timeout:   time.Duration(probe.TimeoutSeconds) * time.Second,
+		Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}, // like the kubelet's
+	}
 	response, err := client.Get(fmt.Sprintf("%s://%s:%d%s", probe.HTTPGet.Scheme, p.address, port.ContainerPort, probe.HTTPGet.Path))
 	if err != nil {
 		return false

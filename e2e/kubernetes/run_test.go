@@ -40,6 +40,7 @@ func TestLifeOfARelease(t *testing.T) {
 
 	const count = "SELECT count(*) FROM visits"
 	rows := c.kissvdb("sql", count)
+	c.upgrade(values, "{replicaCount: 3, env: {MAX_K: 500}}") // the others would try in vain to give up their votes
 	c.upgrade(values, "replicaCount: 0")
 	must(t, os.RemoveAll(filepath.Join(c.dir, "pods")))
 	c.release = nil

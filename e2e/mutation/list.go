@@ -95,6 +95,14 @@ var mutations = []mutation{
 		by:     test("replication", "TestRemovedStaysOut"), says: "n4 to know that it is out|is a member again",
 	},
 	{
+		name:   "stop-as-voter",
+		breaks: "scaling an elastic cluster down keeps its majority",
+		file:   "replication/membership/elastic.go",
+		old:    "	if !j.cfg.transient(j.cfg.ID) {\n",
+		new:    "	if !j.cfg.transient(j.cfg.ID) || true {\n",
+		by:     test("replication", "TestElasticScaling"), says: `propose "1" on n1`,
+	},
+	{
 		name:   "torn-log",
 		breaks: "a node does not vote with a log whose end is missing",
 		file:   "replication/storage/damage.go",
