@@ -153,10 +153,8 @@ func (c *serveCommand) serve(ctx context.Context, cfg node.Config, apiCfg api.Co
 		log.Info("stopping", "drain", drain)
 		manager.stopping(drain)
 		server.Leave()
-		drained := time.After(drain)
-		resign(n, log)
 		select {
-		case <-drained:
+		case <-leave(n, drain, log):
 		case err = <-n.Fatal():
 		case err = <-served:
 		}
@@ -204,13 +202,20 @@ func secured(listener net.Listener, pair *keyPair) net.Listener {
 	})
 }
 
-// resign gives up the vote of a transient node.
-func resign(n *node.Node, log *slog.Logger) {
-	ctx, cancel := context.WithTimeout(context.Background(), resignTimeout)
-	defer cancel()
-	if err := n.Members.Resign(ctx); err != nil {
-		log.Warn("stopping as a voter: the others may need this node for a majority", "error", err)
-	}
+// leave gives up the vote of a transient node. The channel is closed after that, and not before
+// drain has passed.
+func leave(n *node.Node, drain time.Duration, log *slog.Logger) <-chan struct{} {
+	left, drained := make(chan struct{}), time.After(drain)
+	go func() {
+		defer close(left)
+		ctx, cancel := context.WithTimeout(context.Background(), resignTimeout)
+		defer cancel()
+		if err := n.Members.Resign(ctx); err != nil {
+			log.Warn("stopping as a voter: the others may need this node for a majority", "error", err)
+		}
+		<-drained
+	}()
+	return left
 }
 
 // stop hands over leadership while requests are still accepted, ends the streams, waits
