@@ -98,6 +98,9 @@ func (l *Lock) enqueue(ctx context.Context) error {
 	if err := res.decode(r, &doc); err != nil {
 		return err
 	}
+	if doc.Doc == nil {
+		return newError(ErrForbidden, "the token may not read the lock %q in the collection %s", l.name, lockCollection)
+	}
 	l.id, l.revision, l.token = doc.ID, doc.Revision, res.offset
 	l.ctx, l.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
 	l.renewal = make(chan struct{})
