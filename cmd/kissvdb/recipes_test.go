@@ -66,6 +66,8 @@ func TestLock(t *testing.T) {
 	for _, c := range []call{
 		{args: []string{"lock", "l", "--ttl=1h", "--", "sh", "-c", `read -r line; echo $KISSVDB_FENCING_TOKEN $line; exit 7`}, stdin: "in\n", stdout: "1 in\n", code: 7},
 		{args: []string{"lock", "l", "--ttl=1h", "--wait=0s", "--", "sh", "-c", `kill -9 $$`}, code: 137},
+		{args: []string{"lock", "l", "--ttl", "1h", "printf", "%s", "-h", "--", "--wait"}, stdout: "-h----wait"},
+		{args: []string{"lock", "l", "--"}, code: exitUsage, stderr: "kissvdb: "},
 		{args: []string{"lock", "l"}, code: exitUsage, stderr: `kissvdb: expected "<command> ..."`},
 		{args: []string{"lock", "l", "--ttl=1ms", "--", "true"}, code: exitUsage, stderr: "kissvdb: --ttl: must be at least 1s"},
 	} {

@@ -36,6 +36,9 @@ func (p *Program) spawn(ctx context.Context, sub commands.Subprocess) error {
 	if sub.ForwardSignals && p.Notify != nil {
 		p.Notify(signals, slices.DeleteFunc(forwarded, signal.Ignored)...)
 	}
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
 	if err := cmd.Start(); err != nil {
 		return err
 	}

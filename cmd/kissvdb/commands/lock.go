@@ -27,20 +27,33 @@ type ExitError struct{ Status int }
 // Error implements error.
 func (e *ExitError) Error() string { return fmt.Sprintf("exit status %d", e.Status) }
 
-// checkProgram refuses a program that cannot be run, before anything is taken for it.
-func checkProgram(args []string) error {
-	if _, err := exec.LookPath(args[0]); err != nil {
-		return &ArgumentError{"<command>", fmt.Sprintf("cannot run %q: %v", args[0], errors.Unwrap(err))}
+// Invocation holds the last argument of commands that run a program. Flags after the name of
+// the program are its own.
+type Invocation struct {
+	Command []string `arg:"" passthrough:"partial" help:"The program and its arguments, after --."`
+}
+
+// check drops a leading "--", and refuses a program that cannot be run before anything is
+// taken for it.
+func (i *Invocation) check() error {
+	if i.Command[0] == "--" {
+		i.Command = i.Command[1:]
+	}
+	if len(i.Command) == 0 {
+		return &ArgumentError{"<command>", "is missing"}
+	}
+	if _, err := exec.LookPath(i.Command[0]); err != nil {
+		return &ArgumentError{"<command>", fmt.Sprintf("cannot run %q: %v", i.Command[0], errors.Unwrap(err))}
 	}
 	return nil
 }
 
 // Lock runs a program while it holds a lock.
 type Lock struct {
-	Name    string         `arg:"" help:"Name of the lock."`
-	Command []string       `arg:"" help:"The program and its arguments, after --."`
-	TTL     time.Duration  `name:"ttl" default:"15s" placeholder:"DURATION" help:"How long the lock outlives this process if it dies; at least 1s."`
-	Wait    *time.Duration `placeholder:"DURATION" help:"Give up after this time, with exit code 4; 0s = if the lock is held. Without it, there is no limit."`
+	Name string `arg:"" help:"Name of the lock."`
+	Invocation
+	TTL  time.Duration  `name:"ttl" default:"15s" placeholder:"DURATION" help:"How long the lock outlives this process if it dies; at least 1s."`
+	Wait *time.Duration `placeholder:"DURATION" help:"Give up after this time, with exit code 4; 0s = if the lock is held. Without it, there is no limit."`
 }
 
 // Help returns the long text of --help.
@@ -55,11 +68,13 @@ func (c *Lock) Run(ctx context.Context, s *Session) error {
 	if c.TTL < time.Second {
 		return &ArgumentError{"--ttl", "must be at least 1s"}
 	}
-	if err := checkProgram(c.Command); err != nil {
+	if err := c.check(); err != nil {
 		return err
 	}
 	lock, err := c.acquire(ctx, s)
-	if err != nil {
+	if errors.Is(err, context.Canceled) {
+		return errors.New("interrupted while waiting for the lock")
+	} else if err != nil {
 		return err
 	}
 	if err = ctx.Err(); err == nil {

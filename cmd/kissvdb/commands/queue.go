@@ -39,8 +39,8 @@ func (c *PushJob) Run(ctx context.Context, s *Session) error {
 
 // WorkQueue runs a program for each job of a queue.
 type WorkQueue struct {
-	Queue       string        `arg:"" help:"Name of the queue."`
-	Command     []string      `arg:"" help:"The program and its arguments, after --."`
+	Queue string `arg:"" help:"Name of the queue."`
+	Invocation
 	Timeout     time.Duration `default:"30s" placeholder:"DURATION" help:"How long until a job is due again if this process dies; at least 1s."`
 	MaxAttempts int64         `min:"0" max:"1000000000" default:"0" help:"After how many attempts a job becomes a dead letter; 0 = never."`
 	Limit       int64         `min:"0" max:"1000000000" default:"0" help:"End after so many runs of the program; 0 = never."`
@@ -59,7 +59,7 @@ func (c *WorkQueue) Run(ctx context.Context, s *Session) error {
 	if c.Timeout < time.Second {
 		return &ArgumentError{"--timeout", "must be at least 1s"}
 	}
-	if err := checkProgram(c.Command); err != nil {
+	if err := c.check(); err != nil {
 		return err
 	}
 	ctx, stop := context.WithCancel(ctx)

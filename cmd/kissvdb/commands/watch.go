@@ -85,6 +85,8 @@ func (c *Watch) start(ctx context.Context, s *Session) (uint64, error) {
 		return 0, &ArgumentError{"--snapshot, --since", "give one of them"}
 	case c.First > 0 && c.Since != "":
 		return 0, &ArgumentError{"--first, --since", "give one of them"}
+	case c.First > 0 && c.Collection == "":
+		return 0, &ArgumentError{"--first", "needs --collection"}
 	case c.First == 0 && c.Sort != nil:
 		return 0, &ArgumentError{"--sort", "needs --first"}
 	case c.Snapshot || c.First > 0:
