@@ -29,13 +29,13 @@ type batch struct {
 
 // record checks the puts, and returns the record of the valid ones. An atomic batch is
 // refused with the first error.
-func (b *batch) record(l *limits, sender bearer) (record.StateBatch, error) {
+func (b *batch) record(l *limits, r *request) (record.StateBatch, error) {
 	rec := record.StateBatch{Atomic: b.atomic, Puts: make([]record.StatePut, 0, len(b.puts))}
 	for i := range b.puts {
 		put := &b.puts[i]
 		err := checkPut(put, l)
 		if err == nil {
-			err = sender.checkWrite(access.Key(string(put.Key)))
+			err = r.checkItemWrite(access.Key(string(put.Key)))
 		}
 		if !errors.As(err, &b.refused[i]) {
 			rec.Puts = append(rec.Puts, *put)

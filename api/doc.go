@@ -25,11 +25,15 @@ type docHandlers struct {
 type docResult struct {
 	ID        string  `json:"id"`
 	Revision  uint64  `json:"revision"`
-	Doc       rawJSON `json:"doc"`
+	Doc       rawJSON `json:"doc,omitzero"`
 	ExpiresAt uint64  `json:"expires_at_ms,omitzero"`
 }
 
-func writtenDoc(id string, doc []byte, res *record.Result) *docResult {
+// writtenDoc returns the result of a write, without the document if the bearer may not read it.
+func (b bearer) writtenDoc(collection, id string, doc []byte, res *record.Result) *docResult {
+	if !b.mayReadDoc(collection, id, doc) {
+		doc = nil
+	}
 	return &docResult{ID: id, Revision: res.Revision, Doc: rawJSON(doc), ExpiresAt: res.ExpiresAt}
 }
 
@@ -54,7 +58,7 @@ func (h *docHandlers) put(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
-	return w.reply(res.Offset, writtenDoc(r.id, doc, &res))
+	return w.reply(res.Offset, r.bearer.writtenDoc(r.collection, r.id, doc, &res))
 }
 
 func (h *docHandlers) delete(w *response, r *request) error {
@@ -88,7 +92,7 @@ func (h *docHandlers) patch(w *response, r *request) error {
 	}
 	h.writer.puts.Inc()
 	w.setETag(res.Revision)
-	return w.reply(res.Offset, writtenDoc(r.id, res.Value, &res))
+	return w.reply(res.Offset, r.bearer.writtenDoc(r.collection, r.id, res.Value, &res))
 }
 
 func (h *docHandlers) find(w *response, r *request) error {
@@ -138,7 +142,7 @@ func (h *docHandlers) drop(w *response, r *request) error {
 }
 
 func (h *docHandlers) deleteMatching(w *response, r *request) error {
-	matching, err := readMatching(r, h.limits)
+	matching, err := readMatching(r, access.Documents, h.limits)
 	if err != nil {
 		return err
 	}
@@ -165,7 +169,9 @@ func (h *docHandlers) txPut(in txInput) (operation, error) {
 	}
 	doc, err := decodeStored(body.Doc, "doc", h.limits)
 	put := body.record(body.key(), doc)
-	return h.writer.putOperation(&put, put.Key, func(res *record.Result) any { return writtenDoc(string(body.ID), doc, res) }), err
+	return h.writer.putOperation(&put, put.Key, func(res *record.Result) any {
+		return in.bearer.writtenDoc(string(body.Collection), string(body.ID), doc, res)
+	}), err
 }
 
 type docPatchBody struct {
@@ -200,7 +206,9 @@ func (h *docHandlers) txPatch(in txInput) (operation, error) {
 	}
 	patch, err := newPatch(body.key(), v, h.limits)
 	patch.IfRevision = body.IfRevision.Optional
-	return h.writer.putOperation(&patch, patch.Key, func(res *record.Result) any { return writtenDoc(string(body.ID), res.Value, res) }), err
+	return h.writer.putOperation(&patch, patch.Key, func(res *record.Result) any {
+		return in.bearer.writtenDoc(string(body.Collection), string(body.ID), res.Value, res)
+	}), err
 }
 
 type docDeleteBody struct {
@@ -217,7 +225,7 @@ func (h *docHandlers) txDelete(in txInput) (operation, error) {
 }
 
 func (h *docHandlers) txDeleteMatching(in txInput) (operation, error) {
-	matching, err := decodeTxMatching(in, h.limits)
+	matching, err := decodeTxMatching(in, access.Documents, h.limits)
 	return matchingOperation(&matching, access.Documents(string(matching.Collection)), h.writer.deletes), err
 }
 

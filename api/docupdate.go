@@ -29,7 +29,7 @@ func (h *docHandlers) insert(w *response, r *request) error {
 	}
 	h.writer.puts.Inc()
 	w.setETag(res.Revision)
-	return w.reply(res.Offset, writtenDoc(string(res.Value), insert.Value, &res))
+	return w.reply(res.Offset, r.bearer.writtenDoc(r.collection, string(res.Value), insert.Value, &res))
 }
 
 type docInsertBody struct {
@@ -55,7 +55,7 @@ func (h *docHandlers) txInsert(in txInput) (operation, error) {
 		resource: access.Documents(string(body.Collection)),
 		result: func(_ context.Context, res *record.Result) (any, error) {
 			h.writer.puts.Inc()
-			return writtenDoc(string(res.Value), doc, res), nil
+			return in.bearer.writtenDoc(string(body.Collection), string(res.Value), doc, res), nil
 		},
 	}, err
 }
@@ -72,7 +72,7 @@ type docUpdateBody struct {
 
 // record checks the update, and returns its record. It contains this node's size limit, so that
 // all nodes decide alike.
-func (b *docUpdateBody) record(collection []byte, where compactFilter, l *limits) (record.DocUpdate, error) {
+func (b *docUpdateBody) record(collection []byte, where compactFilter, sender bearer, l *limits) (record.DocUpdate, error) {
 	u := record.DocUpdate{
 		Collection: collection, Filter: where, Sort: b.Sort, Set: b.Set, Unset: b.Unset, Add: b.Add,
 		Limit: 1, Upsert: bool(b.Upsert), MaxBytes: uint64(l.json.max),
@@ -88,9 +88,11 @@ func (b *docUpdateBody) record(collection []byte, where compactFilter, l *limits
 		return u, err
 	}
 	if id, ok := parsed.ID(); ok && u.Upsert {
-		return u, l.checkID(id)
+		return u, l.checkID(id) // not narrowed: apply checks the rules
 	}
-	return u, refuseEmpty(where, parsed.Filter, `to update any document, use {"$id":{"$exists":true}}`)
+	err = cmp.Or(refuseEmpty(where, parsed.Filter, `to update any document, use {"$id":{"$exists":true}}`),
+		sender.narrow(access.Documents(string(collection)), record.Update, &u.Filter))
+	return u, err
 }
 
 func (h *docHandlers) update(w *response, r *request) error {
@@ -99,7 +101,7 @@ func (h *docHandlers) update(w *response, r *request) error {
 	if err := r.decodeJSON(&body); err != nil {
 		return err
 	}
-	update, err := body.record([]byte(r.collection), where, h.limits)
+	update, err := body.record([]byte(r.collection), where, r.bearer, h.limits)
 	if err != nil {
 		return err
 	}
@@ -107,7 +109,7 @@ func (h *docHandlers) update(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
-	return w.replyChunked(res.Offset, h.updated(&res))
+	return w.replyChunked(res.Offset, h.updated(r.bearer, r.collection, &res))
 }
 
 func (h *docHandlers) txUpdate(in txInput) (operation, error) {
@@ -123,18 +125,21 @@ func (h *docHandlers) txUpdate(in txInput) (operation, error) {
 	if err := in.decodeStrict(&body); err != nil {
 		return operation{}, err
 	}
-	update, err := body.record(collection, where, h.limits)
+	update, err := body.record(collection, where, in.bearer, h.limits)
 	return operation{record: &update, resource: access.Documents(string(collection)), result: func(_ context.Context, res *record.Result) (any, error) {
-		return h.updated(res), nil
+		return h.updated(in.bearer, string(collection), res), nil
 	}}, err
 }
 
-// updated counts the documents that an update has written, and returns its result.
-func (h *docHandlers) updated(res *record.Result) *docPage {
+// updated counts the documents that an update has written, and returns those that the bearer may
+// read.
+func (h *docHandlers) updated(b bearer, collection string, res *record.Result) *docPage {
 	h.writer.puts.Add(float64(len(res.Documents)))
 	page := &docPage{}
 	for _, d := range res.Documents {
-		page.Documents = append(page.Documents, foundDoc{d.ID, projection{doc: string(d.Value)}, d.Revision, d.ExpiresAt})
+		if b.mayReadDoc(collection, d.ID, d.Value) {
+			page.Documents = append(page.Documents, foundDoc{d.ID, projection{doc: string(d.Value)}, d.Revision, d.ExpiresAt})
+		}
 	}
 	return page
 }

@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -85,17 +86,19 @@ func refuseEmpty(f compactFilter, parsed *filter.Filter, advice string) error {
 }
 
 // readMatching reads a request to delete the documents or points that match a filter.
-func readMatching(r *request, l *limits) (record.DocDelete, error) {
+func readMatching(r *request, resource func(string) access.Resource, l *limits) (record.DocDelete, error) {
 	var where compactFilter
 	if err := r.decodeJSON(new(where.members())); err != nil {
 		return record.DocDelete{}, err
 	}
-	return record.DocDelete{Collection: []byte(r.collection), Filter: where}, where.checkSelective(l)
+	d := record.DocDelete{Collection: []byte(r.collection), Filter: where}
+	err := cmp.Or(where.checkSelective(l), r.bearer.narrow(resource(r.collection), record.Delete, &d.Filter))
+	return d, err
 }
 
 // decodeTxMatching is readMatching for an operation of a transaction. It refuses unknown
 // members, because a misspelled one could select more than was meant.
-func decodeTxMatching(in txInput, l *limits) (record.DocDelete, error) {
+func decodeTxMatching(in txInput, resource func(string) access.Resource, l *limits) (record.DocDelete, error) {
 	collection, err := in.collection(l)
 	if err != nil {
 		return record.DocDelete{}, err
@@ -107,7 +110,9 @@ func decodeTxMatching(in txInput, l *limits) (record.DocDelete, error) {
 	}{filterMembers: where.members()}); err != nil {
 		return record.DocDelete{}, err
 	}
-	return record.DocDelete{Collection: collection, Filter: where, All: true}, where.checkSelective(l)
+	d := record.DocDelete{Collection: collection, Filter: where, All: true}
+	err = cmp.Or(where.checkSelective(l), in.bearer.narrow(resource(string(collection)), record.Delete, &d.Filter))
+	return d, err
 }
 
 // matchingOperation returns the operation of a transaction for a delete by a filter.

@@ -2,12 +2,12 @@ package api
 
 import (
 	"context"
-	"net/http"
 	"strings"
 
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/node"
 )
 
 // grant is what a token needs for a route. Every route declares the resource that it reads
@@ -17,10 +17,14 @@ import (
 //
 // A route over many resources declares perItem instead, and its handler checks each of them
 // with the methods of bearer. A route that declares nothing refuses every token.
+//
+// Rules limit reads through request.level, which a handler must pass on, and allow writes only on
+// the routes that declare writesItems.
 type grant struct {
 	kind    string // of the resource; empty = none is declared
 	param   string // of the path, with the name of the resource; empty = it has no name
 	write   bool
+	ruled   bool // rules may allow the write
 	perItem bool
 }
 
@@ -36,7 +40,13 @@ type bearer struct {
 }
 
 // checkGrant returns an error if the bearer may not use a route.
-func (b bearer) checkGrant(r *http.Request, g grant) error {
+func (r *request) checkGrant(g grant) error {
+	b := r.bearer
+	if b.token.Scope() != nil && r.route.writes() {
+		var ctx context.Context
+		ctx, r.guard = node.WithGuard(r.Context())
+		r.Request = r.WithContext(ctx)
+	}
 	switch {
 	case b.token == nil || g.perItem:
 		return nil
@@ -46,14 +56,48 @@ func (b bearer) checkGrant(r *http.Request, g grant) error {
 	name := ""
 	if g.param != "" {
 		var err error
-		if name, err = pathParam(r, g.param); err != nil {
+		if name, err = pathParam(r.Request, g.param); err != nil {
 			return err
 		}
 	}
-	if g.write {
-		return b.checkWrite(access.Named(g.kind, name))
+	switch resource := access.Named(g.kind, name); {
+	case g.ruled:
+		return r.checkItemWrite(resource)
+	case g.write:
+		return b.checkWrite(resource)
+	default:
+		return b.checkRead(resource)
 	}
-	return b.checkRead(access.Named(g.kind, name))
+}
+
+// checkItemWrite is checkWrite for a write to some items of a resource. If the bearer has rules for
+// it, they become part of the request's record, and apply decides.
+func (r *request) checkItemWrite(resource access.Resource) error {
+	err := r.bearer.checkWrite(resource)
+	if err == nil {
+		return nil
+	}
+	if rules := r.bearer.token.Rules(resource); rules != nil {
+		r.guard.Add(rules)
+		return nil
+	}
+	return err
+}
+
+// narrow limits the filter of a delete or an update to the items that the bearer's rules allow.
+func (b bearer) narrow(collection access.Resource, verb record.Verbs, where *[]byte) error {
+	narrowed, ok := b.token.Narrow(collection, verb, *where)
+	if !ok {
+		return errForbidden(map[record.Verbs]string{record.Update: "update", record.Delete: "delete from"}[verb], collection)
+	}
+	*where = narrowed
+	return nil
+}
+
+// mayReadDoc reports whether the answer to a write may contain the document that it has written.
+func (b bearer) mayReadDoc(collection, id string, doc []byte) bool {
+	where := b.token.Scope().Of(record.Documents, collection)
+	return where == nil || where.Match(id, string(doc))
 }
 
 func (b bearer) mayRead(resource access.Resource) bool { return b.token.MayRead(resource) }

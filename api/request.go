@@ -24,10 +24,12 @@ type request struct {
 	key, collection, id string // parameters of the path
 	query               query
 	queryErr            error     // only routes that serve data refuse an invalid query
-	level               node.Read // how recent the data of a read must be
+	level               node.Read // how recent the data of a read must be, and its scope
 
 	conditional bool              // a header has set the precondition
 	idempotency *node.Idempotency // nil = there is no Idempotency-Key
+
+	guard *node.Guard // of a write whose bearer has rules
 
 	names   nameChecker
 	body    bodyReader
@@ -69,7 +71,7 @@ func (r *request) deadline() context.Context {
 
 // readDeadline is deadline for a short read. It saves the timer if the read cannot wait.
 func (r *request) readDeadline() context.Context {
-	if r.level == (node.Read{}) {
+	if r.level == (node.Read{Scope: r.level.Scope}) {
 		return r.Context()
 	}
 	return r.deadline()
@@ -124,6 +126,7 @@ func (r *request) decodeArguments(l *limits) (err error) {
 		return r.queryErr
 	}
 	r.level, err = parseLevel(r.Header, r.query, r.timeout)
+	r.level.Scope = r.bearer.token.Scope()
 	return err
 }
 

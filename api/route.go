@@ -75,6 +75,14 @@ func writes(resource string) routeOption {
 	return func(rt *route) { rt.grant = newGrant(resource, true) }
 }
 
+// writesItems is writes for a route that changes only documents or vectors, which rules may allow.
+func writesItems(resource string) routeOption {
+	return func(rt *route) {
+		rt.grant = newGrant(resource, true)
+		rt.grant.ruled = true
+	}
+}
+
 // perItem declares that the handler authorizes each resource itself.
 func perItem(rt *route) { rt.grant = grant{perItem: true} }
 

@@ -158,7 +158,7 @@ func (rr *router) dispatch(rt *route) handler {
 		return rt.handler(w, r)
 	})
 	return func(w *response, r *request) error {
-		if err := r.bearer.checkGrant(r.Request, rt.grant); err != nil {
+		if err := r.checkGrant(rt.grant); err != nil {
 			return err
 		}
 		if err := r.decodeQuery(); err != nil {

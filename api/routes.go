@@ -7,8 +7,9 @@ package api
 // on a whole collection. With other methods, these paths mean the key or the document of that name.
 func (h *handlers) routes() []*route {
 	const documents, vectors = "/v1/doc/{collection}", "/v1/vector/{collection}"
-	readsDocs, writesDocs := reads("doc/{collection}"), writes("doc/{collection}")
-	readsVectors, writesVectors := reads("vector/{collection}"), writes("vector/{collection}")
+	readsDocs, writesDocs := reads("doc/{collection}"), writesItems("doc/{collection}")
+	readsVectors, writesVectors := reads("vector/{collection}"), writesItems("vector/{collection}")
+	managesVectors := writes("vector/{collection}")
 	withSQL := requires(h.sql.db.CheckEnabled)
 	putParams := params("ttl_ms", "keep_ttl", "if_revision")
 	streamParams := params("since", "types", "key_prefix", "prefix", "collection", "progress", "lastEventId", "access_token",
@@ -16,15 +17,15 @@ func (h *handlers) routes() []*route {
 	data := []*route{
 		get("/v1/state", h.keys.list, perItem, params("prefix", "key_prefix", "limit", "after")),
 		get("/v1/state/{key}", h.keys.get, reads("state/{key}")),
-		put("/v1/state/{key}", h.keys.put, writes("state/{key}"), revisioned, putParams, takes(shapeOf[putBody]())),
-		del("/v1/state/{key}", h.keys.delete, writes("state/{key}"), revisioned, params("if_revision")),
+		put("/v1/state/{key}", h.keys.put, writesItems("state/{key}"), revisioned, putParams, takes(shapeOf[putBody]())),
+		del("/v1/state/{key}", h.keys.delete, writesItems("state/{key}"), revisioned, params("if_revision")),
 		post("/v1/state/{key}/add", h.keys.add, writes("state/{key}"), takes(shapeOf[addBody]()), alwaysStrict),
-		post("/v1/state/{key}/touch", h.keys.touch, writes("state/{key}"), revisioned, params("if_revision"), takes(shapeOf[touchBody]()), alwaysStrict),
+		post("/v1/state/{key}/touch", h.keys.touch, writesItems("state/{key}"), revisioned, params("if_revision"), takes(shapeOf[touchBody]()), alwaysStrict),
 		post("/v1/state/batch_put", h.keys.putBatch, perItem, takes(shapeOf[batchBody]().with("operations", shapeOf[keyPutBody]()))),
 
 		get("/v1/doc", h.docs.listCollections, perItem),
 		post(documents, h.docs.insert, writesDocs, implies(ifNoneMatch), params("ttl_ms")),
-		del(documents, h.docs.drop, writesDocs, implies(ifMatch), drops("DELETE "+documents+"/{id}", "POST "+documents+"/delete")),
+		del(documents, h.docs.drop, writes("doc/{collection}"), implies(ifMatch), drops("DELETE "+documents+"/{id}", "POST "+documents+"/delete")),
 		get(documents+"/{id}", h.docs.get, readsDocs),
 		put(documents+"/{id}", h.docs.put, writesDocs, revisioned, putParams),
 		patch(documents+"/{id}", h.docs.patch, writesDocs, revisioned, params("if_revision")),
@@ -36,9 +37,9 @@ func (h *handlers) routes() []*route {
 
 		get("/v1/vector", h.collections.list, perItem),
 		get(vectors, h.collections.get, readsVectors),
-		post(vectors, h.collections.create, writesVectors, implies(ifNoneMatch), takes(shapeOf[createBody]())),
-		del(vectors, h.collections.drop, writesVectors, implies(ifMatch), drops("POST "+vectors+"/delete", "POST "+vectors+"/delete_matching")),
-		post(vectors+"/vacuum", h.collections.vacuum, writesVectors),
+		post(vectors, h.collections.create, managesVectors, implies(ifNoneMatch), takes(shapeOf[createBody]())),
+		del(vectors, h.collections.drop, managesVectors, implies(ifMatch), drops("POST "+vectors+"/delete", "POST "+vectors+"/delete_matching")),
+		post(vectors+"/vacuum", h.collections.vacuum, managesVectors),
 		get(vectors+"/get", h.points.get, readsVectors, params("id")),
 		get(vectors+"/list", h.points.list, readsVectors),
 		post(vectors+"/add", h.points.add, writesVectors, implies(ifNoneMatch), takes(pointShape())),

@@ -98,7 +98,7 @@ func (h *keyHandlers) putBatch(w *response, r *request) error {
 	if text, ok := r.query.get("atomic"); ok && !b.atomic && text != "false" && text != "0" {
 		return fault.New(fault.InvalidArgument, "atomic belongs in the body of a batch, not in its query")
 	}
-	rec, err := b.record(h.limits, r.bearer)
+	rec, err := b.record(h.limits, r)
 	if err != nil {
 		return err
 	}

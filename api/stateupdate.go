@@ -6,6 +6,7 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
@@ -51,7 +52,7 @@ func (h *keyHandlers) txAdd(in txInput) (operation, error) {
 	err := in.decodeStrict(&body)
 	return h.writer.putOperation(new(body.record(body.Key)), body.Key, func(res *record.Result) any {
 		return addResult(string(body.Key), res)
-	}), cmp.Or(err, body.check(h.limits))
+	}), cmp.Or(err, body.check(h.limits), in.bearer.checkWrite(access.Key(string(body.Key)))) // rules allow no add
 }
 
 type touchBody struct {

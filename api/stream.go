@@ -183,8 +183,11 @@ func (s *stream) finishTransaction(ctx context.Context, after uint64) (uint64, e
 	if first := rest.Events[0].TxFirst; first == 0 || first > after {
 		return after, nil
 	}
-	s.tx.last = rest.Last
 	rest.Events = s.filter.SelectAll(rest.Events)
+	if _, undecided := rest.Undecided(); undecided {
+		return after, nil // the subscription begins with a gap
+	}
+	s.tx.last = rest.Last
 	return rest.Last, s.send(rest)
 }
 

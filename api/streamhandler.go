@@ -123,7 +123,7 @@ func parseStreamFilter(r *request, live bool, l *limits) (event.Filter, error) {
 	if err := l.collection.checkLength("collection", len(collection)); err != nil {
 		return event.Filter{}, err
 	}
-	p := event.Params{Types: q.values["types"], KeyPrefix: q.values["key_prefix"], Collection: q.values["collection"], Tables: q.values["tables"], Live: live}
+	p := event.Params{Types: q.values["types"], KeyPrefix: q.values["key_prefix"], Collection: q.values["collection"], Tables: q.values["tables"], Live: live, Scope: r.level.Scope}
 	if p.KeyPrefix == nil {
 		p.KeyPrefix = q.values["prefix"]
 	}

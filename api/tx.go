@@ -26,17 +26,19 @@ type operation struct {
 	result func(context.Context, *record.Result) (any, error)
 }
 
-func (op *operation) authorize(sender bearer) error {
+func (op *operation) authorize(r *request) error {
 	resource := cmp.Or(op.resource, access.Everything)
+	err := r.checkItemWrite(resource) // adds the rules, which limit a read, too
 	if op.readOnly {
-		return sender.checkRead(resource)
+		return r.bearer.checkRead(resource)
 	}
-	return sender.checkWrite(resource)
+	return err
 }
 
 // txInput is an operation before it is decoded.
 type txInput struct {
 	object  jsontext.Value
+	bearer  bearer
 	vectors *vectors  // of the body
 	rows    rowFormat // of the transaction
 }
@@ -104,7 +106,7 @@ type txBody struct {
 
 // decodeTx decodes the body of a transaction. An error is about the first invalid operation,
 // and is returned with the operations before it.
-func (t operationTable) decodeTx(v jsontext.Value, vectors *vectors) ([]operation, error) {
+func (t operationTable) decodeTx(v jsontext.Value, sender bearer, vectors *vectors) ([]operation, error) {
 	var body txBody
 	if err := decodeObject(v, "the body", &body); err != nil {
 		return nil, err
@@ -118,7 +120,7 @@ func (t operationTable) decodeTx(v jsontext.Value, vectors *vectors) ([]operatio
 		if !ok {
 			return operation{}, unprocessable("there is no operation %q", clip(name))
 		}
-		return op.decode(txInput{object: v, vectors: vectors, rows: body.rowFormat})
+		return op.decode(txInput{object: v, bearer: sender, vectors: vectors, rows: body.rowFormat})
 	})
 }
 
@@ -139,10 +141,10 @@ func (h *txHandler) transact(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
-	operations, refused := h.operations.decodeTx(body, &r.vectors)
+	operations, refused := h.operations.decodeTx(body, r.bearer, &r.vectors)
 	records := make([]node.Operation, 0, len(operations))
 	for i, op := range operations {
-		if err := op.authorize(r.bearer); err != nil {
+		if err := op.authorize(r); err != nil {
 			refused = fault.InOperation(err, i)
 			break
 		}

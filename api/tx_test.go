@@ -247,7 +247,7 @@ func FuzzTxBody(f *testing.F) {
 	}
 	table := newOperationTable(f)
 	decodeRecords := func(v *vectors, body []byte) (any, error) {
-		operations, err := table.decodeTx(body, v)
+		operations, err := table.decodeTx(body, bearer{}, v)
 		var records [][]byte
 		for _, op := range operations {
 			records = append(records, op.record.Append(nil))

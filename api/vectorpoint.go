@@ -55,7 +55,7 @@ func (h *pointHandlers) list(w *response, r *request) error {
 	err = h.policy.download(w, r, ndjsonType, func(body io.Writer) error {
 		out := bufio.NewWriterSize(body, chunkSize)
 		for _, id := range ids {
-			p, _, err := h.store.Get(r.Context(), r.collection, id, node.Read{})
+			p, _, err := h.store.Get(r.Context(), r.collection, id, node.Read{Scope: r.level.Scope})
 			if err == nil {
 				_, err = out.Write(append(appendJSON(out.AvailableBuffer(), newPointResult(&p)), '\n'))
 			}
@@ -133,7 +133,7 @@ func (h *pointHandlers) delete(w *response, r *request) error {
 }
 
 func (h *pointHandlers) deleteMatching(w *response, r *request) error {
-	matching, err := readMatching(r, h.limits)
+	matching, err := readMatching(r, access.Vectors, h.limits)
 	if err != nil {
 		return err
 	}
@@ -283,6 +283,6 @@ func (h *pointHandlers) txDelete(in txInput) (operation, error) {
 }
 
 func (h *pointHandlers) txDeleteMatching(in txInput) (operation, error) {
-	matching, err := decodeTxMatching(in, h.limits)
+	matching, err := decodeTxMatching(in, access.Vectors, h.limits)
 	return matchingOperation((*record.VectorDeleteMatching)(&matching), access.Vectors(string(matching.Collection)), h.ops), err
 }

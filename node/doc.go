@@ -120,7 +120,7 @@ func (d *Docs) List(ctx context.Context, r Read) ([]DocCollection, uint64, error
 	d.n.fsm.View(func(v *fsm.View) { offset, readers = v.Offset, v.Docs.Readers(v.Offset, v.Time) })
 	var all []DocCollection
 	for _, reader := range readers {
-		count, err := reader.Count(ctx, nil)
+		count, err := reader.Within(r.Scope).Count(ctx, nil)
 		if err != nil {
 			return nil, offset, scanFault(err).At(offset)
 		}
@@ -176,7 +176,7 @@ func (d *Docs) reader(ctx context.Context, collection string, r Read) (reader *d
 		return nil, 0, err
 	}
 	d.n.fsm.View(func(v *fsm.View) { reader, offset = v.Docs.Reader(collection, v.Offset, v.Time), v.Offset })
-	return reader, offset, nil
+	return reader.Within(r.Scope), offset, nil
 }
 
 // Stats returns the number of documents on this node and the approximate size of their

@@ -2,11 +2,13 @@ package node
 
 import (
 	"context"
+	"slices"
 	"sort"
 	"strings"
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/doc"
+	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/state"
 )
 
@@ -18,7 +20,7 @@ import (
 const initialCollections = 32
 
 // indexKey returns the item of an index key, or nil.
-func (s *State) indexKey(ctx context.Context, key string) (*state.Item, uint64, error) {
+func (s *State) indexKey(ctx context.Context, key string, scope *filter.Scope) (*state.Item, uint64, error) {
 	collection, _, _ := strings.Cut(strings.TrimPrefix(key, doc.KeyPrefix), ":")
 	var (
 		reader *doc.Reader
@@ -28,7 +30,7 @@ func (s *State) indexKey(ctx context.Context, key string) (*state.Item, uint64, 
 		offset = v.Offset
 		reader = v.Docs.Reader(collection, offset, v.Time)
 	})
-	item, err := reader.Key(ctx, key)
+	item, err := reader.Within(scope).Key(ctx, key)
 	if err != nil {
 		return nil, offset, scanFault(err).At(offset)
 	}
@@ -37,24 +39,41 @@ func (s *State) indexKey(ctx context.Context, key string) (*state.Item, uint64, 
 
 // list returns the first items whose key starts with prefix and is greater than after,
 // including index keys. It searches only the spans in within.
-func (s *State) list(ctx context.Context, prefix, after string, limit int, within []state.Span) ([]*state.Item, uint64, error) {
+func (s *State) list(ctx context.Context, prefix, after string, limit int, within []state.Span, scope *filter.Scope) ([]*state.Item, uint64, error) {
 	for collections := initialCollections; ; collections *= 8 {
 		var (
 			items  []*state.Item
 			keys   *doc.Keys
 			offset uint64
+			now    int64
+			stored *state.Store
 		)
 		s.n.fsm.View(func(v *fsm.View) {
-			offset = v.Offset
-			items = v.State.List(prefix, after, limit, v.Time, within)
+			if offset, now = v.Offset, v.Time; scope == nil {
+				items = v.State.List(prefix, after, limit, now, within)
+			} else {
+				stored = v.State.Copy() // it may take long to find enough
+			}
 			if len(items) < limit || limit > 0 && items[limit-1].Key() > doc.KeyPrefix {
 				keys = v.Docs.Keys(prefix, after, collections, offset, v.Time, within)
 			}
 		})
+		for from := after; stored != nil && len(items) < limit; {
+			if err := ctx.Err(); err != nil {
+				return nil, offset, scanFault(err).At(offset)
+			}
+			page := stored.List(prefix, from, pageItems, now, within)
+			if len(page) == 0 {
+				break
+			}
+			from = page[len(page)-1].Key()
+			page = slices.DeleteFunc(page, func(item *state.Item) bool { return !scope.HasKey(item.Key(), item.Value()) })
+			items = append(items, page[:min(len(page), limit-len(items))]...)
+		}
 		if keys == nil {
 			return items, offset, nil
 		}
-		derived, complete, err := keys.List(ctx, limit)
+		derived, complete, err := keys.Within(scope).List(ctx, limit)
 		if err != nil {
 			return nil, offset, scanFault(err).At(offset)
 		}

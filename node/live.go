@@ -46,9 +46,9 @@ func (n *Node) LiveSnapshot(f *event.Filter, reader LiveReader) *LiveSnapshot {
 			s.items, s.vectors = v.State.Copy(), v.Vectors.Readers(v.Offset, v.Time)
 			return
 		}
-		s.docs = v.Docs.Reader(collection, v.Offset, v.Time)
+		s.docs = v.Docs.Reader(collection, v.Offset, v.Time).Within(f.Scope())
 		if r, ok := v.Vectors.Reader(collection, v.Offset, v.Time); ok {
-			s.vectors = []*vector.Reader{r}
+			s.vectors = []*vector.Reader{r.Within(f.Scope())}
 		}
 	})
 	return s

@@ -6,7 +6,8 @@
 //
 //	node.go, config.go, hooks.go   the type and its settings
 //	open.go, loop.go               builds the parts, connects them and runs their loops
-//	propose.go, idempotency.go     the write path
+//	propose.go                     the write path
+//	idempotency.go, guard.go       the idempotency key and the rules of a write
 //	read.go                        consistency levels of reads
 //	state.go, doc.go, docindex.go  keys and documents
 //	vector.go, sql.go, tx.go       vectors, SQL, and transactions over all models

@@ -17,9 +17,10 @@ func (n *Node) write(ctx context.Context, rec record.Record) (record.Result, err
 	return n.propose(ctx, record.Encode(rec))
 }
 
-// propose adds a client's encoded record to the log, with the idempotency key in ctx,
-// if any. Client writes of all models use it.
+// propose adds a client's encoded record to the log, with the rules and the idempotency key in
+// ctx, if any. Client writes of all models use it.
 func (n *Node) propose(ctx context.Context, rec []byte) (record.Result, error) {
+	rec = guarded(ctx, rec)
 	if err := n.formats.require(ctx, record.FormatOf(rec)); err != nil {
 		return record.Result{}, err
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -19,6 +20,8 @@ type Read struct {
 	Linearizable bool          // reflect every write that any node has confirmed before this call
 	MinOffset    uint64        // reflect at least this offset
 	Wait         time.Duration // time limit for MinOffset and after a start; 0 = DefaultWait
+
+	Scope *filter.Scope // the documents and vectors that exist for the reader
 }
 
 // Await waits until this node may answer a read with the conditions of r. The caller

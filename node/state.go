@@ -29,7 +29,7 @@ func (s *State) Get(ctx context.Context, key string, r Read) (*state.Item, uint6
 	)
 	if strings.HasPrefix(key, doc.KeyPrefix) {
 		var err error
-		if item, offset, err = s.indexKey(ctx, key); err != nil {
+		if item, offset, err = s.indexKey(ctx, key, r.Scope); err != nil {
 			return nil, offset, err
 		}
 	} else {
@@ -37,6 +37,9 @@ func (s *State) Get(ctx context.Context, key string, r Read) (*state.Item, uint6
 			item, _ = v.State.Get(key, v.Time)
 			offset = v.Offset
 		})
+		if item != nil && !r.Scope.HasKey(key, item.Value()) {
+			item = nil
+		}
 	}
 	if item == nil {
 		return nil, offset, fault.New(fault.NotFound, "key not found").At(offset)
@@ -51,7 +54,7 @@ func (s *State) List(ctx context.Context, prefix, after string, limit int, withi
 	if err := s.n.Await(ctx, r); err != nil {
 		return nil, 0, err
 	}
-	return s.list(ctx, prefix, after, min(limit, MaxListLimit), within)
+	return s.list(ctx, prefix, after, min(limit, MaxListLimit), within, r.Scope)
 }
 
 // Len returns the number of keys, including those of documents.

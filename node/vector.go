@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/vector"
 	"github.com/kissvdb/kissvdb/internal/fault"
@@ -88,12 +89,14 @@ func (v *Vectors) List(ctx context.Context, r Read) ([]vector.Info, uint64, erro
 	if err := v.n.Await(ctx, r); err != nil {
 		return nil, 0, err
 	}
-	infos, offset := v.Infos()
+	infos, offset := v.infos(r.Scope)
 	return infos, offset, nil
 }
 
 // Infos describes all collections on this node as they are, without waiting.
-func (v *Vectors) Infos() ([]vector.Info, uint64) {
+func (v *Vectors) Infos() ([]vector.Info, uint64) { return v.infos(nil) }
+
+func (v *Vectors) infos(scope *filter.Scope) ([]vector.Info, uint64) {
 	var (
 		readers []*vector.Reader
 		offset  uint64
@@ -104,7 +107,7 @@ func (v *Vectors) Infos() ([]vector.Info, uint64) {
 	})
 	infos := make([]vector.Info, len(readers))
 	for i, reader := range readers {
-		infos[i] = reader.Info()
+		infos[i] = reader.Within(scope).Info()
 	}
 	return infos, offset
 }
@@ -147,7 +150,7 @@ func (v *Vectors) reader(ctx context.Context, collection string, r Read) (reader
 		offset = view.Offset
 		reader, _ = view.Vectors.Reader(collection, offset, view.Time)
 	})
-	return reader, offset, nil
+	return reader.Within(r.Scope), offset, nil
 }
 
 // Get returns a point and the offset at which it was read. The point must not be
@@ -168,7 +171,7 @@ func (v *Vectors) Get(ctx context.Context, collection, id string, r Read) (vecto
 	switch {
 	case !known:
 		return vector.Point{}, offset, fault.New(fault.NotFound, "collection or id not found").At(offset)
-	case !found:
+	case !found || !r.Scope.Of(record.Vectors, collection).Match(id, point.Meta):
 		return vector.Point{}, offset, fault.New(fault.NotFound, "vector id not found").At(offset)
 	}
 	if err := point.Load(); err != nil {

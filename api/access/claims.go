@@ -22,6 +22,7 @@ const (
 type Claims struct {
 	Read  []string `json:"read,omitempty"`
 	Write []string `json:"write,omitempty"` // includes reading
+	Rules []Rule   `json:"rules,omitempty"`
 	Rate  Rate     `json:"rate,omitzero"`
 	jwt.RegisteredClaims
 }
@@ -67,6 +68,7 @@ func (p *payload) validate(audience string) (*Claims, error) {
 		{"aud", "a string or a list of strings", &c.Audience},
 		{"read", "a list of strings", &c.Read},
 		{"write", "a list of strings", &c.Write},
+		{"rules", "a list of objects with resource, allow and where, and no other members", &c.Rules},
 		{"rate", "an object with positive numbers for requests, bytes or both", &c.Rate},
 	} {
 		if raw, ok := p.raw[claim.name]; ok && json.Unmarshal(raw, claim.into) != nil {

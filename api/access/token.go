@@ -11,6 +11,8 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
+	"github.com/kissvdb/kissvdb/fsm/filter"
+	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/state"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
@@ -35,22 +37,30 @@ type Token struct {
 	Expires   time.Time
 	Subject   string
 	Rate      Rate
-	Principal []byte // identifies the bearer: equal for tokens with the same subject and lists
+	Principal []byte // identifies the bearer: equal for tokens with the same subject, lists and rules
 
 	read, write []pattern
+	rules       rules
+	scope       *filter.Scope
 	keys        []state.Span // that may be read
 	account     accountID
 }
 
-// MayRead reports whether the bearer may read a resource.
+// MayRead reports whether the bearer may read a resource, or the items of it that Scope has.
 func (t *Token) MayRead(r Resource) bool {
-	return t == nil || matchesAny(t.read, r) || matchesAny(t.write, r)
+	if t == nil || t.readsAll(r) {
+		return true
+	}
+	_, some := t.rules.readable(r)
+	return some
 }
 
-// MayWrite reports whether the bearer may change a resource.
+func (t *Token) readsAll(r Resource) bool { return matchesAny(t.read, r) || matchesAny(t.write, r) }
+
+// MayWrite reports whether the bearer may change a resource as a whole.
 func (t *Token) MayWrite(r Resource) bool { return t == nil || matchesAny(t.write, r) }
 
-func newToken(claims *Claims) *Token {
+func newToken(claims *Claims) (_ *Token, err error) {
 	t := &Token{Expires: claims.ExpiresAt.Time, Subject: claims.Subject, Rate: claims.Rate}
 	bearer := []any{"token", claims.Subject}
 	for _, list := range []struct {
@@ -63,11 +73,23 @@ func newToken(claims *Claims) *Token {
 		}
 		bearer = append(bearer, sorted)
 	}
-	t.keys = keySpans(slices.Concat(t.read, t.write))
+	if t.rules, err = parseRules(claims.Rules); err != nil {
+		return nil, err
+	}
+	readable := slices.Concat(t.read, t.write)
+	for _, r := range t.rules {
+		if bearer = append(bearer, r.String()); r.allow&record.Read != 0 {
+			readable = append(readable, r.pattern)
+		}
+	}
+	t.keys = keySpans(readable)
 	text, _ := json.Marshal(bearer) // strings can always be encoded
 	sum := sha256.Sum256(text)
 	t.Principal = sum[:16]
-	return t
+	if len(t.rules) > 0 {
+		t.scope = t.newScope()
+	}
+	return t, nil
 }
 
 // Verifier checks tokens. It caches those that it has parsed. It is safe for
@@ -144,7 +166,10 @@ func (v *Verifier) parse(text string) (*Token, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := newToken(claims)
+	t, err := newToken(claims)
+	if err != nil {
+		return nil, err
+	}
 	t.account = newAccountID(claims.Subject, parsed.Signature)
 	return t, nil
 }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/kissvdb/kissvdb/api/access"
+
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
@@ -139,5 +141,6 @@ func decoders() []kong.Option {
 		kong.TypeMapper(reflect.TypeFor[CollectorURL](), kong.MapperFunc(decodeCollectorURL)),
 		decoder[Headers](parseHeaders).option(),
 		decoder[Pattern](parsePattern).option(),
+		decoder[access.Rule](parseRule).option(),
 	}
 }

@@ -17,6 +17,7 @@ type tokenCommand struct {
 	Expires time.Duration `default:"12h" help:"How long the token is valid."`
 	Read    []Pattern     `placeholder:"RESOURCE" help:"What its bearer may read."`
 	Write   []Pattern     `placeholder:"RESOURCE" help:"What its bearer may read and write."`
+	Rule    []access.Rule `sep:"none" placeholder:"RULE" help:"What its bearer may do with the items of a collection that match a filter."`
 	Subject string        `placeholder:"NAME" help:"Who the bearer is. Tokens of different bearers never share an Idempotency-Key."`
 
 	RateRequests int64 `placeholder:"N" max:"1000000000" help:"How many requests a second each node accepts from the bearer. If unset, there is no limit."`
@@ -35,13 +36,18 @@ func parsePattern(text string, _ *kong.Tag) (Pattern, error) {
 	return Pattern(text), access.CheckPattern(text)
 }
 
+func parseRule(text string, _ *kong.Tag) (access.Rule, error) { return access.ParseRule(text) }
+
 // Help returns the long text of --help.
 func (*tokenCommand) Help() string {
 	return `Prints a token that gives access to a part of the data. Sign it with the same key as the nodes have.
 
 RESOURCE is state/KEY, doc/COLLECTION, vector/COLLECTION, sql, cluster or metrics. A * at its end stands for any text, and alone for everything. Write names as in a URL: a comma is %2C.
 
-  kissvdb token --read doc/tasks --write 'state/board:*,vector/*'`
+RULE is doc/COLLECTION or vector/COLLECTION, some of read, create, update and delete, and a filter.
+
+  kissvdb token --read doc/tasks --write 'state/board:*,vector/*'
+  kissvdb token --rule 'doc/messages read,create {"owner":"ann"}'`
 }
 
 // Run implements run.
@@ -51,8 +57,8 @@ func (c *tokenCommand) Run(_ context.Context, p *Program) error {
 		setting = "RUSTKISS_API_KEY (--api-key)"
 	}
 	switch {
-	case len(c.Read)+len(c.Write) == 0:
-		return &usageError{"--read, --write", "name at least one resource"}
+	case len(c.Read)+len(c.Write)+len(c.Rule) == 0:
+		return &usageError{"--read, --write, --rule", "name at least one resource"}
 	case c.Expires < time.Second:
 		return &usageError{"--expires", "must be at least a second"}
 	case key == "":
@@ -60,7 +66,7 @@ func (c *tokenCommand) Run(_ context.Context, p *Program) error {
 	case len(key) < access.MinKey:
 		return &usageError{setting, shortKey(key)}
 	}
-	claims := access.Claims{Read: texts(c.Read), Write: texts(c.Write)}
+	claims := access.Claims{Read: texts(c.Read), Write: texts(c.Write), Rules: c.Rule}
 	claims.Subject, claims.ExpiresAt = c.Subject, jwt.NewNumericDate(time.Now().Add(c.Expires))
 	claims.Rate = access.Rate{Requests: float64(c.RateRequests), Bytes: float64(c.RateBytes)}
 	if c.Audience != "" {

@@ -18,9 +18,10 @@ type Reader struct {
 	name     string     // with a colon
 	segments []*segment // of the last one, only the rows in last are visible
 	last     []row
-	live     int // the number of documents; -1 = some may have expired
+	live     int // the number of documents; -1 = they must be counted
 	offset   uint64
 	now      int64
+	where    *filter.Filter // of the documents that exist for the reader
 
 	vocabulary *search.Vocabulary
 }
@@ -59,6 +60,14 @@ func (c *collection) reader(name string, offset uint64, now int64) *Reader {
 		offset: offset, now: now, vocabulary: &c.vocabulary}
 }
 
+// Within limits r to the documents in a scope, and returns it.
+func (r *Reader) Within(scope *filter.Scope) *Reader {
+	if r.where = scope.Of(record.Documents, r.Name()); r.where != nil {
+		r.live = -1
+	}
+	return r
+}
+
 // rows returns the visible rows of a segment.
 func (r *Reader) rows(i int) []row {
 	if i == len(r.segments)-1 {
@@ -76,7 +85,7 @@ func (r *Reader) source(i int) filter.Source {
 // liveRows returns the rows of a segment that exist for the reader, in the memory of dst.
 func (r *Reader) liveRows(dst filter.Bitmap, i int) filter.Bitmap {
 	rows := r.rows(i)
-	live := filter.FullBitmap(dst, uint32(len(rows)))
+	live := r.segments[i].index.Rows(dst, r.where, uint32(len(rows)), r.source(i))
 	for w := range live {
 		for mortal := live[w] & r.segments[i].mortal[w].Load(); mortal != 0; mortal &= mortal - 1 {
 			if row := w*64 + bits.TrailingZeros64(mortal); !rows[row].alive(r.offset, r.now) {
@@ -136,7 +145,11 @@ func (r *Reader) each(ctx context.Context, f *filter.Filter, do func(s *segment,
 			return err
 		}
 		rows := r.rows(i)
-		matches = s.index.Rows(matches, f, uint32(len(rows)), r.source(i))
+		n, source := uint32(len(rows)), r.source(i)
+		matches = s.index.Rows(matches, cmp.Or(f, r.where), n, source)
+		if f != nil {
+			s.index.Restrict(matches, r.where, n, source)
+		}
 		do(s, rows, matches)
 	}
 	return nil

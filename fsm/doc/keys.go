@@ -68,6 +68,14 @@ func (x *Index) Keys(prefix, after string, maxCollections int, offset uint64, no
 	return k
 }
 
+// Within limits k to the documents in a scope, and returns it.
+func (k *Keys) Within(scope *filter.Scope) *Keys {
+	for _, r := range k.readers {
+		r.Within(scope)
+	}
+	return k
+}
+
 // overlap reports whether one of two prefixes is a prefix of the other.
 func overlap(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
 
@@ -117,9 +125,9 @@ func (r *Reader) terms(ctx context.Context, prefix, after string, limit int) ([]
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		rows := r.rows(i)
-		s.index.Terms(prefix, after, uint32(len(rows)), r.source(i), func(term string, row uint32) bool {
-			if term == after || len(term) > longest || !rows[row].alive(r.offset, r.now) {
+		rows, source := r.rows(i), r.source(i)
+		s.index.Terms(prefix, after, uint32(len(rows)), source, func(term string, row uint32) bool {
+			if term == after || len(term) > longest || !rows[row].alive(r.offset, r.now) || !r.where.Match(source(row)) {
 				return true
 			}
 			return page.add(term, rows[row].item.Key()[idStart:])

@@ -39,8 +39,8 @@ type group struct {
 
 // hit is an event that a group selects.
 type hit struct {
-	offset    uint64
-	unmatched bool // it is shown as a deletion
+	offset   uint64
+	replaced bool // Filter.Select returns another event for it
 }
 
 func newDispatcher(current func() *view) *dispatcher {
@@ -155,7 +155,7 @@ func (g *group) compare(e *Event) (woken int64) {
 		g.from = g.hits[maxHits/2-1].offset
 		g.hits = slices.Clone(g.hits[maxHits/2:])
 	}
-	g.hits = append(g.hits, hit{offset: e.Offset, unmatched: selected != e})
+	g.hits = append(g.hits, hit{offset: e.Offset, replaced: selected != e})
 	return g.wake()
 }
 

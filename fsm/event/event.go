@@ -20,6 +20,7 @@
 package event
 
 import (
+	"cmp"
 	"errors"
 	"sync/atomic"
 	"unsafe"
@@ -38,9 +39,10 @@ var ErrCorrupt = errors.New("event: corrupt")
 type Event struct {
 	record.Event
 
-	chain    uint64 // hash chain up to and with this event; only of events in the ring
-	frame    atomic.Pointer[[]byte]
-	deletion atomic.Pointer[Event] // see unmatched
+	chain     uint64 // hash chain up to and with this event; only of events in the ring
+	frame     atomic.Pointer[[]byte]
+	deletion  atomic.Pointer[Event] // see unmatched
+	undecided bool                  // see placeholder
 }
 
 // changeSize is the approximate memory use of a change of a row.
@@ -78,21 +80,29 @@ func (e *Event) written() (json string, ok bool) {
 	return "", false
 }
 
-// itemID returns the id of the document or the point that e is about.
-func (e *Event) itemID() string {
-	if len(e.Key) == 0 {
-		return asString(e.ID)
+// ref returns the document, the point or the vector collection that e is about, if it is one.
+func (e *Event) ref() (_ record.Ref, ok bool) {
+	if len(e.Key) > 0 {
+		return record.RefOfKey(asString(e.Key))
 	}
-	_, id, _ := record.SplitDocumentKey(asString(e.Key))
-	return id
+	return record.Ref{Model: record.Vectors, Collection: asString(e.Collection), ID: asString(e.ID)}, len(e.Collection) > 0
 }
 
 // asString returns a string that shares the bytes of an event, which never change.
 func asString(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
-// deletes reports whether e deletes a key or a vector.
-func (e *Event) deletes() bool {
-	return e.Type == record.StateDeleted || e.Type == record.VectorDeleted
+// placeholder returns what stands for e if it is unknown whether a reader could see the item
+// before. It has the type of what would be shown, and nothing of the item. It is nil if e has
+// certainly created the item.
+func (e *Event) placeholder() *Event {
+	if e.Type == record.VectorAdded || e.Type == record.StateUpdated && e.Revision == 1 {
+		return nil
+	}
+	shown := e
+	if _, written := e.written(); written {
+		shown = e.unmatched()
+	}
+	return &Event{Event: record.Event{Type: shown.Type, Offset: e.Offset, TxFirst: e.TxFirst, TxLast: e.TxLast}, undecided: true}
 }
 
 // unmatched returns the deletion that a stream shows instead of e when its filter no
@@ -125,7 +135,18 @@ type Batch struct {
 	Last uint64
 }
 
-// Gap reports that this node no longer has the events from From to To.
+// Undecided returns the offset of the first event that a Filter could not decide, or of the start
+// of its transaction. A Subscription replaces such events by a gap.
+func (b *Batch) Undecided() (offset uint64, ok bool) {
+	for _, e := range b.Events {
+		if e.undecided {
+			return cmp.Or(e.TxFirst, e.Offset), true
+		}
+	}
+	return 0, false
+}
+
+// Gap reports that this node cannot provide the events from From to To.
 type Gap struct {
 	From, To uint64
 	Restored bool // From precedes the restore of a backup, which may have undone later events

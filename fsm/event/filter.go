@@ -24,6 +24,7 @@ type Filter struct {
 	collection []byte         // nil = all
 	document   []byte         // "doc:{collection}:"
 	content    *filter.Filter // of the documents and vectors in collection; nil = all
+	scope      *filter.Scope  // of the reader
 	tables     []string       // of SQL, in lower case; nil = not selected by table
 }
 
@@ -33,15 +34,16 @@ type Params struct {
 	Types      []string // comma-separated names; at least one must be known
 	KeyPrefix  []string
 	Collection []string
-	Tables     []string // comma-separated names
-	Live       bool     // for a live view, which omits StateTouched
-	Content    []byte   // a checked JSON object: a filter on documents and metadata; needs Collection
+	Tables     []string      // comma-separated names
+	Live       bool          // for a live view, which omits StateTouched
+	Scope      *filter.Scope // events of other items are not selected
+	Content    []byte        // a checked JSON object: a filter on documents and metadata; needs Collection
 }
 
 // ParseFilter returns the filter for the parameters of a stream. Unknown types are
 // allowed, because they may exist in newer versions. The error is a *fault.Error.
 func ParseFilter(p Params) (Filter, error) {
-	var f Filter
+	f := Filter{scope: p.Scope}
 	if len(p.Types) > 0 {
 		if err := f.setTypes(p.Types); err != nil {
 			return Filter{}, err
@@ -112,7 +114,7 @@ func (f *Filter) setTypes(lists []string) error {
 
 // setID sets id from the other fields and the text of the content filter.
 func (f *Filter) setID(content []byte) {
-	if !f.byType && !f.byKey && f.collection == nil && f.tables == nil {
+	if !f.byType && !f.byKey && f.collection == nil && f.tables == nil && f.scope == nil {
 		return
 	}
 	var id []byte
@@ -122,6 +124,9 @@ func (f *Filter) setID(content []byte) {
 	id = append(append(id, f.collection...), ' ')
 	if f.byKey {
 		id = strconv.AppendQuote(id, string(f.prefix))
+	}
+	if f.scope != nil {
+		id = strconv.AppendQuote(append(id, " scope "...), f.scope.ID)
 	}
 	id = append(append(id, ' '), content...)
 	f.id = string(fmt.Appendf(id, " %q", f.tables))
@@ -147,14 +152,30 @@ func (f *Filter) KeyPrefix() (prefix string, ok bool) { return string(f.prefix),
 // Content returns the filter on documents and metadata; nil = all match.
 func (f *Filter) Content() *filter.Filter { return f.content }
 
+// Scope returns the scope of the reader.
+func (f *Filter) Scope() *filter.Scope { return f.scope }
+
+// key is filter.Filter.Key for the items that a filter with a collection selects.
+func (f *Filter) key() (path string, values []string, ok bool) {
+	documents, vectors := f.scope.Of(record.Documents, f.Collection()), f.scope.Of(record.Vectors, f.Collection())
+	switch path, values, ok = f.content.Key(); {
+	case !ok && vectors.IsZero():
+		return documents.Key()
+	case !ok && documents.IsZero():
+		return vectors.Key()
+	}
+	return path, values, ok
+}
+
 // Select returns what a stream shows of an event: the event itself, the deletion of an
 // item that no longer matches, or nil. If it is unknown whether an item matched before,
-// the deletion is shown.
+// the deletion is shown. If it is unknown whether it was in the reader's scope, the result is
+// a placeholder; see Batch.Undecided.
 func (f *Filter) Select(e *Event) *Event {
 	if !f.inScope(e) {
 		return nil
 	}
-	if f.content != nil {
+	if f.content != nil || f.scope != nil {
 		e = f.selectContent(e)
 	}
 	if e == nil || !f.HasType(e.Type) {
@@ -211,14 +232,23 @@ func (f *Filter) inCollection(e *Event) bool {
 
 // selectContent is Select for an event of the right collection.
 func (f *Filter) selectContent(e *Event) *Event {
-	item, written := e.written()
-	switch {
-	case written && f.content.Match(e.itemID(), item):
+	ref, ok := e.ref()
+	if !ok {
 		return e
-	case !written && !e.deletes() && e.Type != record.StateTouched:
-		return e // about the collection as a whole
-	case e.Old.Known && !(e.Old.Found && f.content.Match(e.itemID(), e.Old.JSON)):
+	}
+	visible := f.scope.Of(ref.Model, ref.Collection)
+	matches := func(item string) bool { return visible.Match(ref.ID, item) && f.content.Match(ref.ID, item) }
+	switch item, written := e.written(); {
+	case visible.IsZero():
+		return nil
+	case written && matches(item):
+		return e
+	case e.Type == record.VectorCollectionCreated || e.Type == record.VectorCollectionDeleted:
+		return e
+	case e.Old.Known && !(e.Old.Found && matches(e.Old.JSON)):
 		return nil // the client does not have the item
+	case !e.Old.Known && visible != nil && !(written && visible.Match(ref.ID, item)):
+		return e.placeholder()
 	case written:
 		return e.unmatched()
 	}

@@ -51,7 +51,7 @@ func (x *interests) change(g *group, edit func([]*group) []*group) {
 			c = &collectionInterest{fields: map[string]map[string][]*group{}}
 			x.collections[string(f.collection)] = c
 		}
-		c.change(f.content, edit)
+		c.change(f, edit)
 		if len(c.all) == 0 && len(c.fields) == 0 {
 			delete(x.collections, string(f.collection))
 		}
@@ -62,8 +62,8 @@ func (x *interests) change(g *group, edit func([]*group) []*group) {
 	}
 }
 
-func (c *collectionInterest) change(content *filter.Filter, edit func([]*group) []*group) {
-	path, values, ok := content.Key()
+func (c *collectionInterest) change(f *Filter, edit func([]*group) []*group) {
+	path, values, ok := f.key()
 	if !ok {
 		c.all = edit(c.all)
 		return
@@ -117,6 +117,7 @@ func (x *interests) each(e *Event, visit func([]*group)) {
 func (c *collectionInterest) each(e *Event, visit func([]*group)) {
 	visit(c.all)
 	item, written := e.written()
+	ref, _ := e.ref()
 	for path, values := range c.fields {
 		if !e.Old.Known { // a client may have the item
 			for _, groups := range values {
@@ -125,12 +126,12 @@ func (c *collectionInterest) each(e *Event, visit func([]*group)) {
 			continue
 		}
 		if written {
-			if value, ok := filter.KeyOf(e.itemID(), item, path); ok {
+			if value, ok := filter.KeyOf(ref.ID, item, path); ok {
 				visit(values[value])
 			}
 		}
 		if e.Old.Found {
-			if value, ok := filter.KeyOf(e.itemID(), e.Old.JSON, path); ok {
+			if value, ok := filter.KeyOf(ref.ID, e.Old.JSON, path); ok {
 				visit(values[value])
 			}
 		}

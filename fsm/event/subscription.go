@@ -1,6 +1,9 @@
 package event
 
-import "context"
+import (
+	"context"
+	"slices"
+)
 
 // Subscription reads the events that a filter selects. An event that it does not select
 // costs it nothing. It must not be used concurrently, and must be closed.
@@ -43,6 +46,24 @@ func (s *Subscription) Next(ctx context.Context, limit int) (Batch, error) {
 	if s.group == nil {
 		return s.cursor.Next(ctx, limit)
 	}
+	next := s.cursor.pos + 1
+	b, err := s.nextSelected(ctx, limit)
+	from, undecided := b.Undecided()
+	if !undecided {
+		return b, err
+	}
+	b.Events = slices.DeleteFunc(b.Events, func(e *Event) bool { return e.Offset >= from })
+	if b.Last = from - 1; len(b.Events) == 0 {
+		// One gap up to the head, because most events until those in memory would cause another.
+		b = Batch{Last: s.cursor.shared.view().head}
+		b.Gap = &Gap{From: max(from, next), To: b.Last}
+	}
+	s.cursor.pos = b.Last
+	return b, err
+}
+
+// nextSelected is Next for a subscription with a filter.
+func (s *Subscription) nextSelected(ctx context.Context, limit int) (Batch, error) {
 	if limit <= 0 {
 		limit = defaultBatch
 	}
@@ -88,8 +109,8 @@ func (s *Subscription) collect(hits []hit, upTo uint64, limit int) (b Batch, ok 
 			return Batch{}, false
 		}
 		bytes += payload(&e.Event)
-		if h.unmatched {
-			e = e.unmatched()
+		if h.replaced {
+			e = s.filter.Select(e)
 		}
 		b.Events = append(b.Events, e)
 	}

@@ -47,6 +47,7 @@
 // The files:
 //
 //	filter.go, parse.go, combine.go          filters: matching and parsing
+//	scope.go                                 the filters that limit a reader
 //	empty.go, key.go                         properties of a filter
 //	scan.go, path.go, text.go                reading JSON without decoding it
 //	value.go, number.go, order.go            canonical forms, exact numbers, comparison

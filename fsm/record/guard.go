@@ -1,6 +1,10 @@
 package record
 
-import "github.com/kissvdb/kissvdb/internal/fault"
+import (
+	"strings"
+
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
 
 // Model is the kind of a collection. The numbers must not change.
 type Model uint8
@@ -61,7 +65,7 @@ func DecodeGuarded(rec []byte) (Guarded, error) {
 	for n := r.Count("rules"); n > 0 && r.err == nil; n-- {
 		g.Rules = append(g.Rules, Rule{
 			Model: Model(r.flags(byte(Vectors), "rule model")), Allow: Verbs(r.flags(byte(Read|Write), "rule verbs")),
-			Collection: string(r.collection("rule collection")), Where: r.Bytes("rule filter"),
+			Collection: string(r.Bytes("rule collection")), Where: r.Bytes("rule filter"),
 		})
 	}
 	return g, r.Done("guarded record")
@@ -78,6 +82,14 @@ type Ref struct {
 	Collection, ID string
 }
 
+// RefOfKey returns what a key with DocumentPrefix belongs to. Unlike SplitDocumentKey it accepts
+// any names, so that no such key evades the rules of its collection.
+func RefOfKey(key string) (_ Ref, ok bool) {
+	rest, ok := strings.CutPrefix(key, DocumentPrefix)
+	collection, id, _ := strings.Cut(rest, ":")
+	return Ref{Documents, collection, id}, ok
+}
+
 // Guard evaluates the rules of a Guarded.
 type Guard interface {
 	// Allows reports whether the item's collection has no rules, or one that allows verb and
@@ -89,14 +101,13 @@ type Guard interface {
 // verb is Create, and then after it, if that is known. An item that may not be read is reported as
 // not found.
 func Authorize(guard Guard, item Ref, verb Verbs, versions ...string) *fault.Error {
-	noun := map[Model]string{Documents: "document", Vectors: "id"}[item.Model]
 	switch {
 	case guard.Allows(item, verb, versions...):
 		return nil
-	case verb != Create && !guard.Allows(item, Read, versions[0]):
-		return fault.New(fault.NotFound, "%s not found", noun)
 	case verb == Create:
 		return fault.New(fault.Forbidden, "no rule allows you to create an item with this content")
+	case !guard.Allows(item, Read, versions[0]):
+		return fault.New(fault.NotFound, "%s not found", [...]string{Documents: "document", Vectors: "id"}[item.Model])
 	case verb == Delete:
 		return fault.New(fault.Forbidden, "no rule allows you to delete this item")
 	}

@@ -68,8 +68,10 @@ func authorize(c *record.Change, key string, verb record.Verbs, versions ...stri
 	if c.Guard == nil {
 		return nil
 	}
-	collection, id, _ := record.SplitDocumentKey(key)
-	return record.Authorize(c.Guard, record.Ref{Model: record.Documents, Collection: collection, ID: id}, verb, slices.Clone(versions)...)
+	if ref, ok := record.RefOfKey(key); ok {
+		return record.Authorize(c.Guard, ref, verb, slices.Clone(versions)...) // a copy, so that they stay on the stack without a guard
+	}
+	return nil
 }
 
 // refusal returns a function that makes the result of a refused record.

@@ -18,9 +18,6 @@ func (s *Store) Add(c *record.Change, a *record.StateAdd) record.Result {
 	put := record.StatePut{Key: a.Key, TTL: a.TTL}
 	value := "0"
 	if old := s.live(c, string(a.Key)); old != nil {
-		if f := authorize(c, old.Key(), record.Update, old.Value()); f != nil {
-			return refuse(f)
-		}
 		value, put.TTL, put.KeepTTL = old.Value(), record.Optional{}, true
 	}
 	n, err := strconv.ParseInt(value, 10, 64)

@@ -168,8 +168,18 @@ func (c *collection) reader(offset uint64, now int64) *Reader {
 	return r
 }
 
-// Info describes the collection. Its cost is linear in the number of unindexed rows.
+// Info describes the collection. Its cost is linear in the number of unindexed rows. Within a
+// scope it counts the points in it, and omits everything that depends on the others.
 func (r *Reader) Info() Info {
+	if r.where != nil {
+		created := r.collection.createdMS
+		info := Info{Name: r.name, Dim: r.dim, Metric: r.metric, CreatedMS: created, UpdatedMS: created, Offset: r.collection.incarnation}
+		for range r.Metadata() {
+			info.Live++
+		}
+		info.Records, info.Upserts = info.Live, info.Live
+		return info
+	}
 	info := Info{
 		Name: r.name, Dim: r.dim, Metric: r.metric,
 		CreatedMS: r.collection.createdMS, UpdatedMS: r.updatedMS,

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/kissvdb/kissvdb/fsm/filter"
 	textsearch "github.com/kissvdb/kissvdb/fsm/search"
 )
 
@@ -46,7 +45,7 @@ func (s *search) fused(ctx context.Context, k int) ([]scored, error) {
 // relevant returns up to k rows whose metadata is most relevant to the text of the query.
 func (s *search) relevant(ctx context.Context, k int) ([]textsearch.Hit, error) {
 	r := s.reader
-	live := filter.FullBitmap(nil, r.rows)
+	live := r.matching(nil, nil)
 	if s.anyDead() {
 		for row := range r.rows {
 			if !r.alive(row) {

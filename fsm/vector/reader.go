@@ -1,9 +1,11 @@
 package vector
 
 import (
+	"cmp"
 	"iter"
 
 	"github.com/kissvdb/kissvdb/fsm/filter"
+	"github.com/kissvdb/kissvdb/fsm/record"
 	textsearch "github.com/kissvdb/kissvdb/fsm/search"
 	"github.com/kissvdb/kissvdb/fsm/vector/hnsw"
 	"github.com/kissvdb/kissvdb/fsm/vector/sq8"
@@ -23,6 +25,7 @@ type Reader struct {
 	records    uint64 // in the file
 	index      *index
 	metadata   *metadataIndex
+	where      *filter.Filter // of the points that exist for the reader
 }
 
 // metadataIndex is what searches derive from the metadata of the rows.
@@ -47,11 +50,29 @@ type codes struct {
 	outliers  []uint32 // rows that their codes do not represent
 }
 
+// Within limits r to the points in a scope, and returns it. r may be nil.
+func (r *Reader) Within(scope *filter.Scope) *Reader {
+	if r != nil {
+		r.where = scope.Of(record.Vectors, r.name)
+	}
+	return r
+}
+
+// matching returns the rows in the reader's scope that match f, dead ones included, in the memory
+// of dst.
+func (r *Reader) matching(dst filter.Bitmap, f *filter.Filter) filter.Bitmap {
+	dst = r.metadata.Rows(dst, cmp.Or(f, r.where), r.rows, r.meta)
+	if f != nil {
+		r.metadata.Restrict(dst, r.where, r.rows, r.meta)
+	}
+	return dst
+}
+
 // Points returns the points whose metadata matches f, in the order of their last writes. Call
 // Point.Load before using their vectors.
 func (r *Reader) Points(f *filter.Filter) iter.Seq[Point] {
 	return func(yield func(Point) bool) {
-		for row := range r.metadata.Rows(nil, f, r.rows, r.meta).All {
+		for row := range r.matching(nil, f).All {
 			if !r.alive(row) {
 				continue
 			}
@@ -65,7 +86,7 @@ func (r *Reader) Points(f *filter.Filter) iter.Seq[Point] {
 // Metadata returns the ids and the metadata of all points, in the order of their last writes.
 func (r *Reader) Metadata() iter.Seq2[string, string] {
 	return func(yield func(id, meta string) bool) {
-		for row := range r.rows {
+		for row := range r.matching(nil, nil).All {
 			if p := r.point(row); r.alive(row) && !yield(p.id, p.meta) {
 				return
 			}

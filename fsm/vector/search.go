@@ -167,9 +167,8 @@ func (s *search) begin(r *Reader, q *Query) {
 
 // run returns the rows of the hits, best first. They are valid until release.
 func (s *search) run(ctx context.Context) ([]scored, error) {
-	if s.query.Filter != nil {
-		r := s.reader
-		s.bitmap = r.metadata.Rows(s.bitmap, s.query.Filter, r.rows, r.meta)
+	if s.query.Filter != nil || s.reader.where != nil {
+		s.bitmap = s.reader.matching(s.bitmap, s.query.Filter)
 		s.matches, s.count = s.bitmap, s.bitmap.Count()
 		if s.count == 0 {
 			return nil, ctx.Err()

@@ -1,0 +1,220 @@
+package access
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/kissvdb/kissvdb/fsm/filter"
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+// Rule is an element of the claim rules. It allows operations on the documents or vectors that
+// match a filter.
+type Rule struct {
+	Resource string         `json:"resource"`
+	Allow    []string       `json:"allow"`
+	Where    jsontext.Value `json:"where,omitempty"` // nil = all items
+}
+
+// UnmarshalJSON refuses unknown members, because a misspelled where would allow all items.
+func (r *Rule) UnmarshalJSON(b []byte) error {
+	type members Rule
+	return json.Unmarshal(b, (*members)(r), json.RejectUnknownMembers(true))
+}
+
+// ParseRule parses a rule in the form RESOURCE VERB,... [FILTER].
+func ParseRule(text string) (Rule, error) {
+	words := strings.Fields(text)
+	if len(words) < 2 {
+		return Rule{}, fmt.Errorf(`%q is not a rule such as 'doc/messages read,create {"owner":"ann"}'`, text)
+	}
+	r := Rule{Resource: words[0], Allow: strings.Split(words[1], ",")}
+	if len(words) > 2 {
+		_, where, _ := strings.Cut(strings.TrimSpace(text)[len(words[0]):], words[1])
+		r.Where = jsontext.Value(where)
+	}
+	_, err := r.parse()
+	return r, err
+}
+
+var verbs = map[string]record.Verbs{"read": record.Read, "create": record.Create, "update": record.Update, "delete": record.Delete}
+
+// rule is a valid Rule.
+type rule struct {
+	pattern pattern
+	allow   record.Verbs
+	where   []byte // compact; nil = all items
+
+	readable *filter.Filter // by all rules that cover pattern
+}
+
+func (r *Rule) parse() (parsed rule, err error) {
+	if !strings.HasPrefix(r.Resource, kindDoc) && !strings.HasPrefix(r.Resource, kindVector) || CheckPattern(r.Resource) != nil {
+		return rule{}, fmt.Errorf("resource must be doc/COLLECTION or vector/COLLECTION, not %q", r.Resource)
+	}
+	parsed.pattern = parsePattern(r.Resource)
+	for _, name := range r.Allow {
+		parsed.allow |= verbs[name]
+	}
+	if len(r.Allow) == 0 || slices.ContainsFunc(r.Allow, func(name string) bool { return verbs[name] == 0 }) {
+		return rule{}, fmt.Errorf("allow must list some of read, create, update and delete, not %q", r.Allow)
+	}
+	if r.Where == nil {
+		return parsed, nil
+	}
+	where := r.Where.Clone()
+	if !where.IsValid() || where.Kind() != '{' || where.Compact() != nil {
+		return rule{}, errors.New(`where must be a filter in JSON, such as {"owner":"ann"}`)
+	}
+	f, err := parseWhere(where)
+	if f.HasNow() {
+		err = errors.New("where: $now works only in an update")
+	}
+	if string(where) != "{}" {
+		parsed.where = where
+	}
+	return parsed, err
+}
+
+func parseWhere(where []byte) (*filter.Filter, error) {
+	f, err := filter.ParseOptional(where)
+	if refused, ok := errors.AsType[*fault.Error](err); ok {
+		return nil, fmt.Errorf("where: %s", refused.Message)
+	}
+	return f, err
+}
+
+// rules are those of a token, sorted, so that their order in the claim does not matter.
+type rules []rule
+
+func parseRules(claim []Rule) (rs rules, err error) {
+	rs = make(rules, len(claim))
+	for i := range claim {
+		if rs[i], err = claim[i].parse(); err != nil {
+			return nil, errInvalid("rules[%d]: %v", i, err)
+		}
+	}
+	slices.SortFunc(rs, func(a, b rule) int { return cmp.Compare(a.String(), b.String()) })
+	for i := range rs {
+		where, ok := rs.union(record.Read, func(p pattern) bool { return p.covers(rs[i].pattern) })
+		if rs[i].readable = new(filter.Filter); !ok {
+			continue
+		}
+		if rs[i].readable, err = parseWhere(where); err != nil {
+			return nil, errInvalid("rules: together, %v", err)
+		}
+	}
+	return rs, nil
+}
+
+func (r *rule) String() string {
+	return fmt.Sprintf("%q %t %d %s", r.pattern.text, r.pattern.open, r.allow, r.where)
+}
+
+// union returns the filter of the items on which the selected rules allow a verb; nil = all. ok is
+// false if none allows it.
+func (rs rules) union(verb record.Verbs, selects func(pattern) bool) (where []byte, ok bool) {
+	var filters [][]byte
+	for _, r := range rs {
+		if r.allow&verb == 0 || !selects(r.pattern) {
+			continue
+		}
+		if r.where == nil {
+			return nil, true
+		}
+		filters = append(filters, r.where)
+	}
+	switch len(filters) {
+	case 0:
+		return nil, false
+	case 1:
+		return filters[0], true
+	}
+	return fmt.Appendf(nil, `{"$or":[%s]}`, bytes.Join(filters, []byte(","))), true
+}
+
+// readable returns the filter of the items of a collection that may be read; nil = all. ok is false
+// if none may.
+func (rs rules) readable(collection Resource) (where *filter.Filter, ok bool) {
+	var narrowest *rule
+	for i := range rs {
+		if r := &rs[i]; r.pattern.matches(collection) && (narrowest == nil || narrowest.pattern.covers(r.pattern)) {
+			narrowest = r
+		}
+	}
+	if narrowest == nil || narrowest.readable.IsZero() {
+		return nil, false
+	}
+	return narrowest.readable, true
+}
+
+// covers reports whether p matches everything that other matches.
+func (p pattern) covers(other pattern) bool {
+	return p == other || p.open && strings.HasPrefix(other.text, p.text)
+}
+
+// Scope returns the items that the bearer may read; nil if the token has no rules, and MayRead
+// alone decides.
+func (t *Token) Scope() *filter.Scope {
+	if t == nil {
+		return nil
+	}
+	return t.scope
+}
+
+// newScope returns the Scope of a token with rules.
+func (t *Token) newScope() *filter.Scope {
+	nothing := new(filter.Filter)
+	return &filter.Scope{ID: string(t.Principal), Filter: func(model record.Model, name string) *filter.Filter {
+		collection := Documents(name)
+		if model == record.Vectors {
+			collection = Vectors(name)
+		}
+		if t.readsAll(collection) {
+			return nil
+		}
+		if where, ok := t.rules.readable(collection); ok {
+			return where
+		}
+		return nothing
+	}}
+}
+
+// Rules returns the rules that decide writes to the items of a collection which the bearer may not
+// write as a whole; nil = there are none.
+func (t *Token) Rules(collection Resource) (list []record.Rule) {
+	base := record.Rule{Model: record.Documents, Collection: collection.name, Allow: record.Read}
+	if collection.kind == kindVector {
+		base.Model = record.Vectors
+	}
+	for _, r := range t.rules {
+		if r.pattern.matches(collection) {
+			list = append(list, record.Rule{Model: base.Model, Collection: base.Collection, Allow: r.allow, Where: r.where})
+		}
+	}
+	if list != nil && t.readsAll(collection) {
+		list = append(list, base)
+	}
+	return list
+}
+
+// Narrow returns a filter that matches the items of where to which the bearer may apply a verb. ok
+// is false if there is no rule for it.
+func (t *Token) Narrow(collection Resource, verb record.Verbs, where []byte) (narrowed []byte, ok bool) {
+	if t.MayWrite(collection) {
+		return where, true
+	}
+	allowed, ok := t.rules.union(verb, func(p pattern) bool { return p.matches(collection) })
+	if allowed == nil {
+		return where, ok
+	}
+	return fmt.Appendf(nil, `{"$and":[%s,%s]}`, allowed, where), true
+}
