@@ -24,7 +24,7 @@ var floorPlan = map[string][]string{
 	"cmd/kissvdb/bench":     {"cmd/kissvdb/results"},
 	"cmd/kissvdb/commands":  {"api/client", "cmd/kissvdb/results", "fsm/sqlite"},
 	"cmd/kissvdb/results":   {},
-	"cmd/kissvdb/transfer":  {"api/client", "fsm/sqlite", "node/offline"},
+	"cmd/kissvdb/transfer":  {"api/client", "cmd/kissvdb/results", "fsm/sqlite", "node/offline"},
 
 	"api":                   {"api/access", "api/hrana", "api/httpd", "node", "node/archive", "node/backup", "fsm", "fsm/state", "fsm/doc", "fsm/vector", "fsm/filter", "fsm/search", "fsm/event", "fsm/record", "internal/fault"},
 	"api/hrana":             {"node", "fsm/record", "fsm/sqlite", "internal/fault"},

@@ -178,7 +178,7 @@ func megabytes(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }
 type listBackups struct {
 	Backups
 	From   BackupTarget   `arg:"" name:"target" help:"Folder or bucket of backups."`
-	Output results.Format `short:"o" default:"table" placeholder:"table|json|jsonl" help:"How to print them."`
+	Output results.Format `short:"o" default:"table" help:"How to print them."`
 }
 
 // Help returns the long text of --help.
@@ -197,9 +197,10 @@ func (c *listBackups) Run(ctx context.Context, p *Program) error {
 	if err != nil {
 		return err
 	}
-	rows := p.printer(c.Output).Rows("TIME", "OFFSET", "SIZE", "CLUSTER", "LOG UNTIL")
+	out := p.printer(c.Output)
+	rows := out.Rows("TIME", "OFFSET", "SIZE", "CLUSTER", "LOG UNTIL")
 	for _, b := range list {
-		if err := rows.Add(b, b.Time, strconv.FormatUint(b.Offset, 10), megabytes(b.Bytes), b.Cluster, cmp.Or(b.LogUntil, "-")); err != nil {
+		if err := rows.Add(b, b.Time, strconv.FormatUint(b.Offset, 10), megabytes(b.Bytes), b.Cluster, cmp.Or(b.LogUntil, out.Absent("-"))); err != nil {
 			return err
 		}
 	}
@@ -287,7 +288,7 @@ func (c *pruneBackups) Run(ctx context.Context, p *Program) error {
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(p.Stdout, "%s: %d backups removed, %s freed\n", c.From, removed, megabytes(freed))
+	_, err = fmt.Fprintf(p.Stdout, "%s: %s removed, %s freed\n", c.From, results.Count(removed, "backup"), megabytes(freed))
 	return err
 }
 

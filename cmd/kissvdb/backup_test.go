@@ -68,12 +68,15 @@ func TestBackupAndRestore(t *testing.T) {
 		t.Errorf("of a running node: exit %d, %q", code, stderr)
 	}
 	node.stop(t)
-	for source, want := range map[string]string{file: "state  1 keys", folder: "state  2 keys", old: "state  2 keys"} {
+	for source, want := range map[string]string{file: "state  1 key", folder: "state  2 keys", old: "state  2 keys"} {
 		if stdout, stderr, code := runOnce("inspect", source, "--temp", t.TempDir()); code != exitOK || !strings.Contains(stdout, want) {
 			t.Errorf("inspect %s: exit %d, %q, %q", source, code, stdout, stderr)
 		}
 	}
 
+	if stdout, stderr, _ := runOnce("inspect", file, "--temp", t.TempDir(), "-o", "csv"); stdout != "PART,COUNT\nstate,1\n" {
+		t.Errorf("inspect as CSV: %q, %q", stdout, stderr)
+	}
 	stdout, stderr, code = runOnce("inspect", folder, "--temp", t.TempDir(), "-o", "json")
 	var contents struct{ Offset, Snapshot, Keys, Segments int }
 	if err := json.Unmarshal([]byte(stdout), &contents); err != nil || code != exitOK || contents.Offset != 2 || contents.Snapshot != 2 || contents.Keys != 2 || contents.Segments != 1 {

@@ -23,7 +23,7 @@ type listChanges struct {
 	Source BackupTarget `arg:"" help:"Folder or bucket of a continuous backup."`
 	Prefix string       `arg:"" optional:"" help:"Only keys that begin with this."`
 
-	Since string `placeholder:"MOMENT" help:"Begin after this offset or time (RFC 3339), or so long ago, such as 2h. Without it, the whole backup is read."`
+	Since string `placeholder:"MOMENT" help:"Begin after this offset or time (RFC 3339), or so long ago, such as 2h or 7d. Without it, the whole backup is read."`
 	Moment
 	Drops      bool     `help:"Only drops of collections and tables."`
 	Types      []string `placeholder:"TYPE" help:"Only events of these types, such as state_deleted."`
@@ -49,6 +49,9 @@ func (c *listChanges) Run(ctx context.Context, p *Program) error {
 		return err
 	}
 	out, left := p.printer(c.Output), c.Limit
+	if err := out.LineHeader("OFFSET", "TIME", "BEFORE", "TYPE", "SUBJECT", "DETAIL"); err != nil {
+		return err
+	}
 	return c.withTemp(p, c.Source, func(cfg offline.Config) error {
 		var printErr error
 		err := offline.Log(ctx, cfg, c.target(c.Source), selection, func(change *offline.Change) bool {
@@ -67,7 +70,7 @@ func (c *listChanges) selection() (s offline.Selection, err error) {
 	if s.To, err = c.Moment.parse(); err != nil {
 		return s, err
 	}
-	if ago, err := time.ParseDuration(c.Since); err == nil && ago > 0 {
+	if ago, err := parseDuration(c.Since, nil); err == nil && ago > 0 {
 		s.Since.Time = time.Now().Add(-ago)
 	} else if c.Since != "0" && c.Since != "oldest" {
 		if s.Since, err = parseMoment("--since", c.Since); err != nil {
@@ -104,9 +107,11 @@ func printChange(out *results.Printer, c *offline.Change) error {
 		object = fmt.Appendf(object, `"dropped":%s,`, dropped)
 		subject, detail = "DROPPED "+strings.Join(c.Dropped, ","), ""
 	}
-	before := "-" // there was no data
-	if c.Before > 0 {
-		before = "--to " + strconv.FormatUint(c.Before, 10)
+	before := strconv.FormatUint(c.Before, 10)
+	if c.Before == 0 {
+		before = out.Absent("-") // there was no data
+	} else if out.Format != results.CSV {
+		before = "--to " + before
 	}
 	when := time.UnixMilli(c.Time).UTC().Format("2006-01-02T15:04:05.000Z")
 	return out.Line(json.RawMessage(append(object, data...)), strconv.FormatUint(c.Offset, 10), when, before, c.Type.String(), subject, detail)

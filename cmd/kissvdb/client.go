@@ -17,6 +17,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/authority"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer"
 )
 
 // callTimeout is how long a command waits for a node.
@@ -59,7 +60,7 @@ func (t *Target) open(urls []string, retryFor time.Duration) (*client.Client, er
 		if err != nil {
 			return nil, err
 		}
-		cfg.HTTP = &http.Client{Transport: &http.Transport{DialTLSContext: dial, IdleConnTimeout: callTimeout}}
+		cfg.HTTP = &http.Client{Transport: &http.Transport{DialTLSContext: dial, IdleConnTimeout: callTimeout, MaxIdleConnsPerHost: transfer.Concurrency}}
 	}
 	return client.Open(cfg)
 }

@@ -22,7 +22,7 @@ type inspectCommand struct {
 	Backups
 	Source BackupTarget `arg:"" help:"A backup, a folder or bucket of backups, or the data folder of a node that is not running; - is the standard input."`
 	Moment
-	Output results.Format `short:"o" default:"table" placeholder:"table|json|jsonl" help:"How to print it."`
+	Output results.Format `short:"o" default:"table" help:"How to print it."`
 	Scratch
 }
 
@@ -42,7 +42,17 @@ func (c *inspectCommand) Run(ctx context.Context, p *Program) error {
 		if err != nil {
 			return err
 		}
-		return p.printer(c.Output).Note(contents, "%s", describe(contents))
+		out := p.printer(c.Output)
+		if out.Format != results.CSV {
+			return out.Note(contents, "%s", describe(contents))
+		}
+		rows := out.Rows("PART", "COUNT")
+		for _, part := range partsOf(contents) {
+			if err := rows.Add(nil, part.name, fmt.Sprint(part.count)); err != nil {
+				return err
+			}
+		}
+		return rows.Close()
 	})
 }
 
@@ -94,22 +104,36 @@ func isWithin(path, dir string) bool {
 	return false
 }
 
+// A contentPart is the keys, a collection or a table of a backup.
+type contentPart struct {
+	name         string
+	count        int64
+	noun, detail string
+}
+
+func partsOf(c *offline.Contents) []contentPart {
+	parts := []contentPart{{"state", int64(c.Keys), "key", ""}}
+	for _, name := range slices.Sorted(maps.Keys(c.Documents)) {
+		parts = append(parts, contentPart{"doc/" + name, int64(c.Documents[name]), "document", ""})
+	}
+	for _, v := range c.Vectors {
+		parts = append(parts, contentPart{"vector/" + v.Collection, int64(v.Count), "vector", " of " + results.Count(v.Dim, "dimension")})
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.Tables)) {
+		parts = append(parts, contentPart{"sql/" + name, int64(c.Tables[name]), "row", ""})
+	}
+	return parts
+}
+
 // describe returns the contents as text.
 func describe(c *offline.Contents) string {
 	var text strings.Builder
 	fmt.Fprintln(&text, describeMoment(c.Offset, c.Time))
-	fmt.Fprintf(&text, "snapshot at offset %d, log with %d entries after it\n", c.Snapshot, c.Entries)
-	fmt.Fprintf(&text, "stream history from offset %d, in %d segments\n\n", c.Oldest, c.Segments)
+	fmt.Fprintf(&text, "snapshot at offset %d, log with %s after it\n", c.Snapshot, results.Count(c.Entries, "entry"))
+	fmt.Fprintf(&text, "stream history from offset %d, in %s\n", c.Oldest, results.Count(c.Segments, "segment"))
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(table, "state\t%d keys", c.Keys)
-	for _, name := range slices.Sorted(maps.Keys(c.Documents)) {
-		fmt.Fprintf(table, "\ndoc/%s\t%d documents", name, c.Documents[name])
-	}
-	for _, v := range c.Vectors {
-		fmt.Fprintf(table, "\nvector/%s\t%d vectors of %d dimensions", v.Collection, v.Count, v.Dim)
-	}
-	for _, name := range slices.Sorted(maps.Keys(c.Tables)) {
-		fmt.Fprintf(table, "\nsql/%s\t%d rows", name, c.Tables[name])
+	for _, part := range partsOf(c) {
+		fmt.Fprintf(table, "\n%s\t%s%s", part.name, results.Count(part.count, part.noun), part.detail)
 	}
 	_ = table.Flush() // writing to text cannot fail
 	return text.String()

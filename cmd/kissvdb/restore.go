@@ -21,7 +21,7 @@ type restoreCommand struct {
 	Backups
 	Source BackupTarget `arg:"" help:"A backup, a folder or bucket of backups, or the data folder of a node that is not running; - is the standard input."`
 	Moment
-	Output results.Format `short:"o" default:"table" placeholder:"table|json|jsonl" help:"How to print the result."`
+	Output results.Format `short:"o" default:"table" help:"How to print the result."`
 
 	IfEmpty  bool   `help:"Do nothing if --data-dir has data."`
 	IfExists bool   `help:"Do nothing if the folder or bucket has no backup yet."`

@@ -44,6 +44,9 @@ func TestServe(t *testing.T) {
 	if stdout, stderr, code := runOnce("verify", "--port", port); code != exitOK || !strings.Contains(stdout, "n1  equal") {
 		t.Errorf("verify: exit %d, %q, %q", code, stdout, stderr)
 	}
+	if stdout, stderr, _ := runOnce("verify", "--port", port, "-o", "csv"); stdout != "NODE,DATA\nn1,equal\n" {
+		t.Errorf("verify as CSV: %q, %q", stdout, stderr)
+	}
 
 	stream, err := http.Get(url + "/v1/stream?since=0")
 	if err != nil {

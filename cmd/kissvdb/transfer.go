@@ -7,6 +7,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/transfer"
 )
 
@@ -42,7 +43,7 @@ func (c *exportCommand) Run(ctx context.Context, p *Program) error {
 	if err != nil || c.Output == "-" {
 		return optionError(err)
 	}
-	_, err = fmt.Fprintf(p.Stdout, "%s: %d %s\n", c.Output, rows, unit(c.From))
+	_, err = fmt.Fprintf(p.Stdout, "%s: %s\n", c.Output, results.Count(rows, unit(c.From)))
 	return err
 }
 
@@ -91,12 +92,12 @@ func (c *importCommand) Run(ctx context.Context, p *Program) error {
 	}
 	what := unit(c.Into)
 	if c.SkipExisting {
-		what = "rows"
+		what = "row"
 	}
-	summary := fmt.Sprintf("%s: %d %s written", c.Into, done.Written, what)
+	summary := fmt.Sprintf("%s: %s written", c.Into, results.Count(done.Written, what))
 	summary += andCount(done.Skipped, "skipped") + andCount(done.Replaced, "replaced by a later row with the same id") + andCount(done.Expired, "had expired")
 	if err == nil && done.Rejected > 0 {
-		err = fmt.Errorf("rejected %d of %d %s", done.Rejected, done.Rejected+done.Written+done.Replaced+done.Expired+done.Skipped, what)
+		err = fmt.Errorf("rejected %d of %s", done.Rejected, results.Count(done.Rejected+done.Written+done.Replaced+done.Expired+done.Skipped, what))
 	}
 	_, printErr := fmt.Fprintln(p.Stdout, summary)
 	return errors.Join(err, printErr)
@@ -105,9 +106,9 @@ func (c *importCommand) Run(ctx context.Context, p *Program) error {
 // unit returns what is counted in a part of the store.
 func unit(where string) string {
 	if where == "sql" {
-		return "statements"
+		return "statement"
 	}
-	return "rows"
+	return "row"
 }
 
 // terminal returns w if it is a terminal, else nil.

@@ -2,12 +2,14 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"text/tabwriter"
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
 const (
@@ -19,6 +21,7 @@ const (
 // compares the hashes.
 type verifyCommand struct {
 	Cluster
+	Output results.Format `short:"o" help:"How to print the nodes."`
 }
 
 // Help returns the long text of --help.
@@ -44,8 +47,12 @@ func (c *verifyCommand) Run(ctx context.Context, p *Program) error {
 		return err
 	}
 	want := mostCommon(members)
-	fmt.Fprintf(p.Stdout, "offset %d, hash %s\n\n", want.Offset, want.Hash)
-	table := tabwriter.NewWriter(p.Stdout, 0, 0, 2, ' ', 0)
+	table := tabwriter.NewWriter(p.Stdout, 0, 0, 2, ' ', 0) // aligns the default format, which has no header
+	out := &results.Printer{Out: table, Format: c.Output}
+	if c.Output == "" || out.Tabular() {
+		fmt.Fprintf(p.Stdout, "offset %d, hash %s\n\n", want.Offset, want.Hash)
+	}
+	rows := out.Rows("NODE", "DATA")
 	var failed []string
 	for _, m := range members {
 		status := "equal"
@@ -60,9 +67,11 @@ func (c *verifyCommand) Run(ctx context.Context, p *Program) error {
 		if status != "equal" {
 			failed = append(failed, m.ID)
 		}
-		fmt.Fprintf(table, "%s\t%s\n", m.ID, status)
+		if err := rows.Add(map[string]string{"id": m.ID, "data": status}, m.ID, status); err != nil {
+			return err
+		}
 	}
-	if err := table.Flush(); err != nil {
+	if err := errors.Join(rows.Close(), table.Flush()); err != nil {
 		return err
 	}
 	if len(failed) > 0 {

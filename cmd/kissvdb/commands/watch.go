@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
-	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
 // Watch prints changes as they happen.
@@ -46,10 +45,8 @@ func (c *Watch) Run(ctx context.Context, s *Session) error {
 	if want.After, err = c.start(ctx, s); err != nil {
 		return err
 	}
-	if s.Out.Format == results.CSV {
-		if err := s.Out.Line(nil, "OFFSET", "TIME", "TYPE", "SUBJECT", "DETAIL"); err != nil {
-			return err
-		}
+	if err := s.Out.LineHeader("OFFSET", "TIME", "TYPE", "SUBJECT", "DETAIL"); err != nil {
+		return err
 	}
 	left, first, last := c.Limit, true, ""
 	for event, err := range s.Stream(ctx, want) {

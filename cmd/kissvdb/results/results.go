@@ -98,6 +98,14 @@ func (p *Printer) Line(object any, cells ...string) error {
 	return err
 }
 
+// LineHeader names the columns of the lines that follow. Only CSV prints them.
+func (p *Printer) LineHeader(columns ...string) error {
+	if p.Format != CSV {
+		return nil
+	}
+	return p.Line(nil, columns...)
+}
+
 // Absent returns the cell for a missing value: placeholder, or nothing in CSV.
 func (p *Printer) Absent(placeholder string) string {
 	if p.Format == CSV {

@@ -15,6 +15,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
 // An Export writes data from a cluster to a file.
@@ -60,6 +61,9 @@ func (ex *Export) Run(ctx context.Context) (written int, err error) {
 				return
 			}
 		}
+		if collection, ok := model.(*documents); ok && written == 0 {
+			yield(row{}, errMissing("collection", collection.name))
+		}
 	}
 	switch {
 	case format == formatNPY:
@@ -72,9 +76,14 @@ func (ex *Export) Run(ctx context.Context) (written int, err error) {
 		err = replaceFile(ex.File, func(f *os.File) error { return encode(f, format, data, table) })
 	}
 	if err == nil && table.marked > 0 {
-		fmt.Fprintf(notes, "Marked %d cells with a ' so that spreadsheets do not run them as formulas. Import removes the marks, and --plain leaves them out.\n", table.marked)
+		fmt.Fprintf(notes, "Marked %s with a ' so that spreadsheets do not run them as formulas. Import removes the marks, and --plain leaves them out.\n", results.Count(table.marked, "cell"))
 	}
 	return written, err
+}
+
+// errMissing returns the error for a table or collection that does not exist.
+func errMissing(kind, name string) error {
+	return &client.Error{Code: client.ErrNotFound, Message: "there is no " + kind + " " + name, Operation: -1}
 }
 
 // choose validates the options and returns the model and the format.
@@ -96,7 +105,7 @@ func (ex *Export) choose(ctx context.Context, notes io.Writer) (model, format, e
 	}
 	if err == nil && isTable {
 		if err = table.describe(ctx, ex.Client); err == nil && len(table.columns) == 0 {
-			err = fmt.Errorf("there is no table %s", table.name)
+			err = errMissing("table", table.name)
 		}
 	}
 	return model, format, err

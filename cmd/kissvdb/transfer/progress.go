@@ -5,6 +5,8 @@ import (
 	"io"
 	"strings"
 	"time"
+
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
 // A bar is a one-line progress display on a terminal.
@@ -31,7 +33,7 @@ func (b *bar) show(read int64, rows int) {
 	}
 	b.last = time.Now()
 	speed := float64(rows) / time.Since(b.start).Seconds()
-	line := fmt.Sprintf("%d rows, %.0f per second", rows, speed)
+	line := fmt.Sprintf("%s, %.0f per second", results.Count(rows, "row"), speed)
 	if rows == 0 {
 		line = "examining the file"
 	}

@@ -8,6 +8,8 @@ import (
 	"io"
 	"slices"
 	"strings"
+
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
 // Values of --quotes.
@@ -213,7 +215,7 @@ func (t *table) next() (row, error) {
 	for i, c := range rec.cells {
 		if i >= len(t.names) {
 			if c.text() != "" {
-				r.err = fmt.Errorf("has %d cells, the header has %d", len(rec.cells), len(t.names))
+				r.err = fmt.Errorf("has %s, the header has %d", results.Count(len(rec.cells), "cell"), len(t.names))
 			}
 			continue
 		}
