@@ -9,6 +9,9 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/fsm/event"
+	"github.com/kissvdb/kissvdb/node"
 )
 
 // TestWindow checks the bytes of a view of the first two documents.
@@ -66,6 +69,39 @@ func TestWindow(t *testing.T) {
 	}
 	if got := f.listen("/v1/stream?limit=1", nil).header.Get("Kiss-Ignored"); got != "limit" {
 		t.Errorf("a plain stream ignores %q", got)
+	}
+}
+
+// TestWindowFindsRarely passes events to a window when the store is ahead. Only a find moves the
+// window beyond them.
+func TestWindowFindsRarely(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, nil)
+	f.put("/v1/doc/c/b", `{}`)
+	selection, err := event.ParseFilter(event.Params{Collection: []string{"c"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	w, _, err := f.node.LiveSnapshot(&selection, node.LiveReader{Sees: bearer{}.mayReadEvent}).Window(t.Context(), nil, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.put("/v1/doc/c/c", `{}`)             // 2 is beyond the window
+	f.put("/v1/doc/c/a", `{}`)             // 3 enters it
+	f.do("DELETE", "/v1/doc/c/a", "", nil) // 4 leaves it
+	f.do("DELETE", "/v1/doc/c/b", "", nil) // 5 is covered by the same find
+	cursor := f.node.Events().Cursor(1)
+	for _, want := range []struct {
+		offset  uint64
+		changed bool
+	}{{2, false}, {3, true}, {5, true}, {5, false}} {
+		batch, err := cursor.Next(t.Context(), 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if group, err := w.Advance(t.Context(), batch); err != nil || w.Offset() != want.offset || (group != nil) != want.changed {
+			t.Errorf("after event %d the window is at %d with %+v, %v", batch.Last, w.Offset(), group, err)
+		}
 	}
 }
 
