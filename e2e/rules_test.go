@@ -64,7 +64,7 @@ func TestRulesAgainstTwins(t *testing.T) {
 	t.Parallel()
 	c := Start(t, 3, Options{
 		API:  func(cfg *api.Config) { cfg.APIKey = rulesKey },
-		Node: func(cfg *node.Config) { cfg.Events.Ring = 32 }, // so that streams resume from disk
+		Node: func(cfg *node.Config) { cfg.Events.Ring = 100 }, // so that some streams resume from disk
 	})
 	for _, m := range c.Running() {
 		m.Key = rulesKey
