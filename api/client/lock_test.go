@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,6 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/golang-jwt/jwt/v5"
+
+	"github.com/kissvdb/kissvdb/api"
+	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 )
@@ -38,13 +43,33 @@ func mustBe(t *testing.T, err, want error) {
 	}
 }
 
+// signToken returns a token of casesKey with claims in JSON, valid for an hour.
+func signToken(t *testing.T, text string) string {
+	t.Helper()
+	var claims access.Claims
+	must(t, json.Unmarshal([]byte(text), &claims))
+	claims.ExpiresAt = jwt.NewNumericDate(time.Now().Add(time.Hour))
+	token, err := access.Sign(casesKey, claims)
+	must(t, err)
+	return token
+}
+
 func TestLock(t *testing.T) {
 	t.Parallel()
-	cluster := clienttest.Start(t, 1)
-	c, other := cluster.Client(), cluster.Client()
+	cluster := clienttest.Start(t, 1, clienttest.Options{API: func(cfg *api.Config) { cfg.APIKey = casesKey }})
+	open := func(credential string) *client.Client {
+		c, err := client.Open(client.Config{Endpoints: cluster.URLs(), APIKey: credential})
+		must(t, err)
+		t.Cleanup(c.Close)
+		return c
+	}
+	c, other := open(casesKey), open(signToken(t, `{"rules":[{"resource":"doc/locks","allow":["read","create","update","delete"],"where":{"name":{"$in":["shared","order"]}}}]}`))
 	t.Run("excludes", func(t *testing.T) { testLockExcludes(t, c, other) })
 	t.Run("order", func(t *testing.T) { testLockOrder(t, c, other) })
 	t.Run("renewal", func(t *testing.T) { testLockRenewal(t, c) })
+
+	_, err := open(signToken(t, `{"rules":[{"resource":"doc/locks","allow":["create"]}]}`)).Lock(testContext(t), "unreadable", time.Hour)
+	mustBe(t, err, client.ErrForbidden)
 
 	// A holder that cannot reach the cluster gives the lock up by itself.
 	lock, err := c.Lock(testContext(t), "cut off", 500*time.Millisecond)
