@@ -72,6 +72,32 @@ func TestWindow(t *testing.T) {
 	}
 }
 
+// TestWindowUnderRules gives no place to documents that the bearer may not read.
+func TestWindowUnderRules(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, func(c *Config) { c.APIKey = signingKey })
+	put := func(id, owner string) {
+		f.do("PUT", "/v1/doc/c/"+id, `{"owner":"`+owner+`"}`, headers{"X-API-Key": signingKey})
+	}
+	put("a", "bob")
+	put("c", "ann")
+	put("d", "bob")
+	put("e", "ann")
+	view := &windowCopy{events: f.listen("/v1/stream?snapshot=1&collection=c&limit=1", ruled(t, nil, `doc/c read {"owner":"ann"}`))}
+	want := func(row string) {
+		t.Helper()
+		if view.next(); !slices.Equal(view.rows, []string{row}) {
+			t.Fatalf("the view has %v, want %s", view.rows, row)
+		}
+	}
+	want("c@1")
+	put("b", "bob")
+	put("c", "bob")
+	want("e@1")
+	put("a", "ann")
+	want("a@2")
+}
+
 // TestWindowFindsRarely passes events to a window when the store is ahead. Only a find moves the
 // window beyond them.
 func TestWindowFindsRarely(t *testing.T) {
