@@ -192,7 +192,7 @@ session.addEventListener('denied', unlock);
 status.addEventListener('change', showStatus);
 drafts.addEventListener('change', showDrafts);
 addEventListener('hashchange', () => { session.release(); navigate(); });
-for (const type of ['click', 'input', 'change']) {
+for (const type of ['click', 'input']) {
   addEventListener(type, ({ target }) => { if (!request.contains(/** @type {Node} */ (target))) session.release(); }, { capture: true });
 }
 addEventListener('beforeunload', event => { if (drafts.all.size || current.loss?.()) event.preventDefault(); });
