@@ -219,6 +219,7 @@ func (w *walkthrough) startCluster(page string) {
 	w.backups = filepath.Join(w.dir, "continuous")
 	c := StartProcesses(w.t, 3, "--sqlite-enabled", "--backup-to", w.backups)
 	w.use(c)
+	w.environ = append(w.environ, "TMPDIR="+w.dir) // try may kill a command before it has cleaned up
 	w.waitBackedUp = func() {
 		offset, err := c.Leader().Do(requestContext(w.t), "GET", "/v1/state?limit=1&consistency=linearizable", nil, nil)
 		if err != nil {

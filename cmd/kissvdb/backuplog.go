@@ -7,8 +7,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
@@ -48,6 +50,9 @@ func (c *listChanges) Run(ctx context.Context, p *Program) error {
 	if err != nil {
 		return err
 	}
+	// If a reader such as head closes the output, the temporary copy must still be removed.
+	ctx, stop := p.notifyContext(ctx, func(os.Signal) bool { return false }, syscall.SIGPIPE)
+	defer stop()
 	out, left := p.printer(c.Output), c.Limit
 	if err := out.LineHeader("OFFSET", "TIME", "BEFORE", "TYPE", "SUBJECT", "DETAIL"); err != nil {
 		return err
@@ -62,6 +67,9 @@ func (c *listChanges) Run(ctx context.Context, p *Program) error {
 			left--
 			return printErr == nil && left != 0
 		})
+		if errors.Is(printErr, syscall.EPIPE) {
+			return err
+		}
 		return errors.Join(err, printErr)
 	})
 }

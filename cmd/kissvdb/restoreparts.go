@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
+	"syscall"
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
@@ -54,6 +56,9 @@ func (c *restoreCommand) copyParts(ctx context.Context, p *Program, to offline.R
 		return err
 	}
 	defer into.Close()
+	// A closed output must not end the copy.
+	ctx, stop := p.notifyContext(ctx, func(os.Signal) bool { return false }, syscall.SIGPIPE)
+	defer stop()
 	out := p.printer(c.Output)
 	lines := c.Output != results.JSON && c.Output != results.JSONLines
 	all, rejected := restoredParts{DryRun: c.DryRun}, 0

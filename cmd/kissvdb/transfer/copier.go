@@ -7,9 +7,6 @@ import (
 	"errors"
 	"io"
 	"iter"
-	"sync/atomic"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/kissvdb/kissvdb/api/client"
 )
@@ -26,12 +23,11 @@ type copier struct {
 
 // A rowSet is the rows of a collection, a table or a range of keys.
 type rowSet struct {
-	name  string // such as doc/books
-	model model
-	size  int // number of rows
-	rows  iter.Seq2[row, error]
-	// find returns client.ErrNotFound if the cluster lacks a row; nil = it lacks all.
-	find func(context.Context, row) error
+	name   string // such as doc/books
+	model  model
+	size   int // number of rows
+	rows   iter.Seq2[row, error]
+	absent bool // the cluster does not have the collection or table
 }
 
 func (c *copier) copy(ctx context.Context, set *rowSet) (Result, error) {
@@ -49,35 +45,27 @@ func (c *copier) copy(ctx context.Context, set *rowSet) (Result, error) {
 	return im.checkpoint.Result, err
 }
 
-// count looks up each row in the cluster.
+// count compares the rows with those of the cluster.
 func (c *copier) count(ctx context.Context, set *rowSet) (done Result, err error) {
-	var found atomic.Int64
-	requests, ctx := errgroup.WithContext(ctx)
-	requests.SetLimit(Concurrency)
-	for r, err := range set.rows {
-		if err != nil || ctx.Err() != nil {
-			return Result{}, cmp.Or(requests.Wait(), err, ctx.Err())
+	var existing idSet
+	if !set.absent {
+		if existing, err = readIDs(ctx, c.Client, set.model); err != nil {
+			return done, err
 		}
-		if errors.Is(set.model.write(&batch{}, r), errExpired) {
-			done.Expired++
-			continue
-		}
-		done.Written++
-		c.bar.show(int64(done.Written), done.Written)
-		if set.find == nil {
-			continue
-		}
-		requests.Go(func() error {
-			err := set.find(ctx, r)
-			if errors.Is(err, client.ErrNotFound) {
-				return nil
-			}
-			found.Add(1)
-			return err
-		})
 	}
-	err = requests.Wait()
-	done.Skipped = int(found.Load())
-	done.Written -= done.Skipped
-	return done, err
+	for r, err := range set.rows {
+		switch {
+		case err != nil || ctx.Err() != nil:
+			return done, cmp.Or(err, ctx.Err())
+		case errors.Is(set.model.write(&batch{}, r), errExpired):
+			done.Expired++
+		case existing.has(r.id):
+			done.Skipped++
+		default:
+			done.Written++
+		}
+		rows := done.Written + done.Skipped + done.Expired
+		c.bar.show(int64(rows), rows)
+	}
+	return done, nil
 }

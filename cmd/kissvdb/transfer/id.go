@@ -1,12 +1,16 @@
 package transfer
 
 import (
+	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"hash/maphash"
 	"slices"
 
 	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/kissvdb/kissvdb/api/client"
 )
 
 var errNoID = errors.New("has no id: --id-column names the column that has it")
@@ -79,4 +83,26 @@ func (s idLines) add(r *row) (line int, replaces bool) {
 	line, replaces = s.lines[hash]
 	s.lines[hash] = r.line
 	return line, replaces
+}
+
+// An idSet holds the hashes of ids.
+type idSet map[[16]byte]bool
+
+func hashID(id string) [16]byte {
+	sum := sha256.Sum256([]byte(id))
+	return [16]byte(sum[:])
+}
+
+func (s idSet) has(id string) bool { return len(s) > 0 && s[hashID(id)] }
+
+// readIDs returns the ids that the cluster has of a model.
+func readIDs(ctx context.Context, c *client.Client, m model) (idSet, error) {
+	ids := idSet{}
+	for r, err := range m.read(ctx, c) {
+		if err != nil {
+			return nil, err
+		}
+		ids[hashID(unquote(r.members[0].value))] = true
+	}
+	return ids, nil
 }

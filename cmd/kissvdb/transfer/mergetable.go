@@ -3,6 +3,7 @@ package transfer
 import (
 	"context"
 	"fmt"
+	"iter"
 	"slices"
 	"strconv"
 	"strings"
@@ -94,14 +95,9 @@ func (s *tableShape) sourceColumns() []string {
 	return names
 }
 
-// has returns the condition that the table has a row with the values that the source row r has in
-// these columns.
-func (s *tableShape) has(columns ...string) string {
-	equal := make([]string, len(columns))
-	for i, column := range columns {
-		equal[i] = fmt.Sprintf("t.%s IS r.column%d", sqlite3.QuoteIdentifier(column), slices.Index(s.columns, column)+1)
-	}
-	return "EXISTS (SELECT 1 FROM " + sqlite3.QuoteIdentifier(s.name) + " t WHERE " + strings.Join(equal, " AND ") + ")"
+// hasFirst returns the condition that the table has a row with the first value of the source row r.
+func (s *tableShape) hasFirst() string {
+	return "EXISTS (SELECT 1 FROM " + sqlite3.QuoteIdentifier(s.name) + " t WHERE t." + sqlite3.QuoteIdentifier(s.columns[0]) + " = r.column1)"
 }
 
 // insert returns the text before and after a query, which together insert the rows of the query.
@@ -115,9 +111,9 @@ func (t *mergeTable) insert() (before, after string) {
 	if t.rowid != "" && t.key[0] != t.rowid {
 		// A newer row may have taken the rowid. Then this one gets another, after the others have
 		// theirs. Only a row with NULL in its key is identified by its rowid.
-		moves := t.has(t.rowid)
+		moves := t.hasFirst()
 		for _, column := range t.key {
-			moves += fmt.Sprintf(" AND column%d NOT NULL", slices.Index(t.columns, column)+1)
+			moves += fmt.Sprintf(" AND r.column%d NOT NULL", slices.Index(t.columns, column)+1)
 		}
 		values[0], updates, rest = "iif("+moves+", NULL, column1)", updates[1:], "true ORDER BY 1 NULLS LAST"
 	}
@@ -125,7 +121,7 @@ func (t *mergeTable) insert() (before, after string) {
 	case t.virtual && t.merge.overwrite:
 		verb = "INSERT OR REPLACE"
 	case t.virtual:
-		rest = "NOT " + t.has(t.key...)
+		rest = "NOT " + t.hasFirst()
 	case t.merge.overwrite:
 		rest += " ON CONFLICT (" + strings.Join(quoteNames(t.key), ",") + ") DO UPDATE SET " + strings.Join(updates, ",")
 	default:
@@ -142,11 +138,11 @@ func (t *mergeTable) write(b *batch, r row) error {
 
 // rowSet returns the rows of the table in the file.
 func (t *mergeTable) rowSet(ctx context.Context) *rowSet {
-	set, file, table := &rowSet{name: "sql/" + t.name, model: t}, t.merge.file, sqlite3.QuoteIdentifier(t.name)
+	set, file, table := &rowSet{name: "sql/" + t.name, model: t, absent: !t.exists}, t.merge.file, sqlite3.QuoteIdentifier(t.name)
 	if count, err := queryTexts(ctx, file, "SELECT CAST(count(*) AS TEXT) FROM "+table); err == nil {
 		set.size, _ = strconv.Atoi(count[0]) // only for the progress
 	}
-	query := "SELECT " + strings.Join(quoteNames(t.columns), ",") + " FROM " + table + " NOT INDEXED"
+	query := "SELECT " + t.id() + "," + strings.Join(quoteNames(t.columns), ",") + " FROM " + table + " NOT INDEXED"
 	if key := sqlite3.QuoteIdentifier(t.key[0]); len(t.key) == 1 && !t.virtual &&
 		!file.exists(ctx, "SELECT 1 FROM pragma_foreign_key_list("+literal(quote(t.name))+`) WHERE "table" = `+literal(quote(t.name))+" COLLATE NOCASE") {
 		// The highest key comes first, so that rows that clients insert meanwhile get higher ones.
@@ -156,28 +152,34 @@ func (t *mergeTable) rowSet(ctx context.Context) *rowSet {
 	before, after := t.insert()
 	set.rows = func(yield func(row, error) bool) {
 		for values, err := range file.query(ctx, query) {
-			var key []string
-			for _, column := range t.key {
-				if err == nil {
-					key = append(key, clip(literal(values[slices.Index(t.columns, column)])))
-				}
+			if err != nil {
+				yield(row{}, err)
+				return
 			}
-			if !yield(row{id: strings.Join(key, ","), stmt: &dumpStatement{sql: before, values: values, suffix: after}}, err) {
+			if !yield(row{id: unquote(values[0]), stmt: &dumpStatement{sql: before, values: values[1:], suffix: after}}, nil) {
 				return
 			}
 		}
 	}
-	if t.exists {
-		set.find = t.find
-	}
 	return set
 }
 
-func (t *mergeTable) find(ctx context.Context, r row) error {
-	query := (&dumpStatement{sql: "SELECT 1 FROM (", values: r.stmt.values, suffix: ") r WHERE " + t.has(t.key...)}).statement()
-	found, err := t.merge.Query(ctx, query.SQL, query.Params...)
-	if err == nil && len(found.Rows) == 0 {
-		return client.ErrNotFound
+// id returns an expression for the key of a row as text.
+func (s *tableShape) id() string {
+	return "quote(" + strings.Join(quoteNames(s.key), ") || ',' || quote(") + ")"
+}
+
+// read returns only the ids.
+func (t *mergeTable) read(ctx context.Context, c *client.Client) iter.Seq2[row, error] {
+	return func(yield func(row, error) bool) {
+		for id, err := range (cluster{c}).query(ctx, "SELECT "+t.id()+" FROM "+sqlite3.QuoteIdentifier(t.name)) {
+			var r row
+			if err == nil {
+				r.members = []member{{value: id[0]}}
+			}
+			if !yield(r, err) {
+				return
+			}
+		}
 	}
-	return err
 }

@@ -25,7 +25,7 @@ type model interface {
 	prepare(ctx context.Context, c *client.Client, batch []row) error
 	// write adds the write of a row to a transaction. An error rejects the row.
 	write(b *batch, r row) error
-	// read returns all rows.
+	// read returns all rows. If they have ids, these are their first members.
 	read(ctx context.Context, c *client.Client) iter.Seq2[row, error]
 }
 
@@ -68,7 +68,9 @@ func appendExpiry(members []member, name string, at time.Time) []member {
 var errExpired = errors.New("expired")
 
 // keys is the model of the key-value store.
-type keys struct{}
+type keys struct {
+	prefix string // of those that read returns
+}
 
 func (keys) ids() []string        { return []string{"key"} }
 func (keys) stripsID(string) bool { return true }
@@ -94,9 +96,9 @@ func (keys) write(b *batch, r row) error {
 	return nil
 }
 
-func (keys) read(ctx context.Context, c *client.Client) iter.Seq2[row, error] {
+func (k keys) read(ctx context.Context, c *client.Client) iter.Seq2[row, error] {
 	return func(yield func(row, error) bool) {
-		for item, err := range c.List(ctx, "") {
+		for item, err := range c.List(ctx, k.prefix) {
 			if strings.HasPrefix(item.Key, indexPrefix) {
 				continue // derived from the documents
 			}

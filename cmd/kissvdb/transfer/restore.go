@@ -138,7 +138,7 @@ func (r *Restore) selectNames(ctx context.Context, from *offline.Data, file *sql
 // planSets returns the rows of the selected documents, vectors and keys.
 func planSets(ctx context.Context, c *copier, from *offline.Data, names map[string][]string) (sets []*rowSet, err error) {
 	for _, name := range names["doc"] {
-		sets = append(sets, documentSet(c, from, name))
+		sets = append(sets, documentSet(from, name))
 	}
 	for _, v := range from.Vectors {
 		if slices.Contains(names["vector"], v.Collection) {
@@ -151,10 +151,7 @@ func planSets(ctx context.Context, c *copier, from *offline.Data, names map[stri
 	}
 	for _, name := range names["state"] {
 		p, _ := ParsePattern(name) // it was one
-		set := &rowSet{name: name, model: keys{}, rows: keyRows(from, p), find: func(ctx context.Context, r row) error {
-			_, err := c.Get(ctx, r.id)
-			return err
-		}}
+		set := &rowSet{name: name, model: keys{p.name}, rows: keyRows(from, p)}
 		for range set.rows {
 			set.size++
 		}
@@ -186,7 +183,7 @@ func keyRows(from *offline.Data, p Pattern) iter.Seq2[row, error] {
 	}
 }
 
-func documentSet(c *copier, from *offline.Data, name string) *rowSet {
+func documentSet(from *offline.Data, name string) *rowSet {
 	prefix := documentPrefix + name + ":"
 	return &rowSet{
 		name: "doc/" + name, model: &documents{name: name}, size: from.Documents[name],
@@ -196,10 +193,6 @@ func documentSet(c *copier, from *offline.Data, name string) *rowSet {
 					return
 				}
 			}
-		},
-		find: func(ctx context.Context, r row) error {
-			_, err := c.Documents(name).Get(ctx, r.id)
-			return err
 		},
 	}
 }
@@ -218,17 +211,13 @@ func vectorSet(ctx context.Context, c *copier, from *offline.Data, v offline.Vec
 	}
 	switch has, err := c.Vectors(v.Collection).Describe(ctx); {
 	case errors.Is(err, client.ErrNotFound):
-		return set, nil
+		set.absent = true
 	case err != nil:
 		return nil, err
 	case has.Dim != v.Dim:
 		return nil, conflict("%s has %d dimensions in the cluster, but %d in the backup", set.name, has.Dim, v.Dim)
 	case string(has.Metric) != v.Metric:
 		fmt.Fprintf(c.notes, "warning: %s keeps its metric %s; that of the backup is %s\n", set.name, has.Metric, v.Metric)
-	}
-	set.find = func(ctx context.Context, r row) error {
-		_, err := c.Vectors(v.Collection).Get(ctx, r.id)
-		return err
 	}
 	return set, nil
 }

@@ -135,6 +135,11 @@ func TestRestoreItems(t *testing.T) {
 	} {
 		importText(t, c, into, "a.jsonl", strings.NewReplacer("} {", "}\n{", "LATER", fmt.Sprint(later)).Replace(lines), Import{Metric: "dot"})
 	}
+	many := "id\n"
+	for i := range batchRows + 10 {
+		many += fmt.Sprintln(999 - i)
+	}
+	importText(t, c, "doc/many", "a.csv", many, Import{})
 	if err := c.Vectors("none").Create(ctx, 3, client.Euclidean); err != nil {
 		t.Fatal(err)
 	}
@@ -159,7 +164,7 @@ func TestRestoreItems(t *testing.T) {
 		if err := errors.Join(c.Commit(ctx, &tx), c.Vectors("v").Drop(ctx), c.Vectors("none").Drop(ctx)); err != nil {
 			t.Fatal(err)
 		}
-		const only = "state/job:* doc/d doc/* vector/*"
+		const only = "state/job:* doc/d doc/d* vector/*"
 		for _, r := range []Restore{{DryRun: true}, {}} {
 			expectText(t, restore(ctx, r, only), "doc/d 1+1 vector/none 0+0 vector/v 2+0 state/job:* 1+1")
 		}
@@ -175,6 +180,10 @@ func TestRestoreItems(t *testing.T) {
 		expectText(t, restore(ctx, Restore{Overwrite: true}, only), "doc/d 2+0 vector/none 0+0 vector/v 2+0 state/job:* 2+0")
 		expectText(t, state(), want)
 
+		if _, err := c.Documents("many").Delete(ctx, "999"); err != nil { // it comes after a batch of others
+			t.Fatal(err)
+		}
+		expectText(t, restore(ctx, Restore{}, "doc/many"), fmt.Sprint("doc/many 1+", batchRows+9))
 		expectText(t, restore(ctx, Restore{}, "state/jo"), "not_found...")
 		if err := errors.Join(c.Vectors("v").Drop(ctx), c.Vectors("v").Create(ctx, 5, client.Dot)); err != nil {
 			t.Fatal(err)

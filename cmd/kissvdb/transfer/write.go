@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 
 // Limits of a batch. batchRows is the nodes' maximum. batchBytes is far below their
@@ -62,11 +63,11 @@ func (b *batch) commit(ctx context.Context, c *client.Client) (err error) {
 	// Rows may reference later rows of the batch.
 	before = slices.Insert(before, 0, client.Statement{SQL: "PRAGMA defer_foreign_keys=ON"})
 	all := slices.Concat(before, b.statements, after)
-	results, err := c.ExecAll(ctx, all...)
+	done, err := c.ExecAll(ctx, all...)
 	var refused *client.Error
 	switch {
 	case err == nil:
-		b.results = results[len(before):][:len(b.statements)]
+		b.results = done[len(before):][:len(b.statements)]
 	case !errors.As(err, &refused) || refused.Operation < 0:
 	case refused.Operation < len(before) || refused.Operation >= len(all)-len(after):
 		return fmt.Errorf("%s: %s", clip(all[refused.Operation].SQL), refused.Message) // no row is at fault
@@ -79,7 +80,8 @@ func (b *batch) commit(ctx context.Context, c *client.Client) (err error) {
 // A writer writes rows in batches.
 type writer struct {
 	*importer
-	ids idLines
+	ids      idLines
+	existing idSet // see dropExisting; nil = not read
 
 	rows     []row // not yet written
 	bytes    int
@@ -135,9 +137,12 @@ func (w *writer) flush(ctx context.Context) error {
 	if err := w.model.prepare(ctx, w.Client, w.rows); err != nil {
 		return err
 	}
+	if err := w.dropExisting(ctx); err != nil {
+		return err
+	}
 	if err := w.write(ctx, w.rows); err != nil {
 		if w.checkpoint.path != "" && (w.checkpoint.Rows > 0 || errors.Is(err, client.ErrUnknownOutcome)) {
-			err = fmt.Errorf("%w; %d rows are done, and --resume continues after them", err, w.checkpoint.Rows)
+			err = fmt.Errorf("%w; %s done, and --resume continues after them", err, results.Count(w.checkpoint.Rows, "row"))
 		}
 		return err
 	}
@@ -145,6 +150,18 @@ func (w *writer) flush(ctx context.Context) error {
 	w.checkpoint.Rows += rows
 	w.progress()
 	return w.checkpoint.save()
+}
+
+// dropExisting removes the pending rows that are known to exist. An existing row costs a request
+// of its own, so once there were many, it lists what the cluster has.
+func (w *writer) dropExisting(ctx context.Context) (err error) {
+	if w.existing == nil && w.checkpoint.Skipped >= batchRows && w.model.ids() != nil && len(w.rows) > 0 {
+		w.existing, err = readIDs(ctx, w.Client, w.model)
+	}
+	pending := len(w.rows)
+	w.rows = slices.DeleteFunc(w.rows, func(r row) bool { return r.err == nil && w.existing.has(r.id) })
+	w.checkpoint.Skipped += pending - len(w.rows)
+	return err
 }
 
 // write writes rows in a transaction. If one is refused, the whole transaction is, so the
@@ -212,7 +229,7 @@ func (w *writer) write(ctx context.Context, rows []row) error {
 // writeEach writes the rows that do not exist, each in a request of its own.
 func (w *writer) writeEach(ctx context.Context, rows []row) error {
 	outcomes, seen := make([]error, len(rows)), map[string]bool{}
-	var requests errgroup.Group
+	requests, ctx := errgroup.WithContext(ctx)
 	requests.SetLimit(Concurrency)
 	for i, r := range rows {
 		b := &batch{keep: true}
@@ -224,22 +241,27 @@ func (w *writer) writeEach(ctx context.Context, rows []row) error {
 		}
 		seen[r.id] = true
 		requests.Go(func() error {
-			outcomes[i] = b.commit(ctx, w.Client)
+			err := b.commit(ctx, w.Client)
+			var refused *client.Error
+			switch {
+			case err == nil || exists(err):
+				outcomes[i] = err
+			case errors.As(err, &refused) && isRowError(refused.Code):
+				outcomes[i] = errors.New(refused.Message)
+			default:
+				return fmt.Errorf("%s: %w", w.where(&r), err)
+			}
 			return nil
 		})
 	}
-	_ = requests.Wait() // the errors are in outcomes
+	if err := requests.Wait(); err != nil {
+		return err
+	}
 	for i, err := range outcomes {
-		var refused *client.Error
-		switch {
-		case err == nil || exists(err):
+		if err == nil || exists(err) {
 			w.count(&rows[i], err != nil)
-		case errors.Is(err, errExpired):
+		} else {
 			w.reject(&rows[i], err)
-		case errors.As(err, &refused) && isRowError(refused.Code):
-			w.reject(&rows[i], errors.New(refused.Message))
-		default:
-			return fmt.Errorf("%s: %w", w.where(&rows[i]), err)
 		}
 	}
 	return nil
