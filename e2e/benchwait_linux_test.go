@@ -53,6 +53,10 @@ func BenchmarkBeside(b *testing.B) {
 	})
 
 	fill := func() { s.fill("doc:people:", time.Time{}) }
+	run("first-update", fill, func() {
+		s.post("/v1/doc/people/update", map[string]any{"filter": map[string]any{"n": 7}, "unset": "digit",
+			"sort": fmt.Sprint("f", s.puts.Load())}, nil) // so that each run needs another index
+	})
 	run("delete-one", fill, func() { s.delete(http.MethodPost, "/delete", map[string]any{"filter": map[string]any{"n": 7}}, 1) })
 	run("delete-many", fill, func() {
 		s.delete(http.MethodPost, "/delete", map[string]any{"filter": map[string]any{"digit": 7}}, *keys/10)

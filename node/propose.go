@@ -29,6 +29,9 @@ func (n *Node) propose(ctx context.Context, rec []byte) (record.Result, error) {
 		return record.Result{}, err
 	}
 	if format >= record.FormatSelection {
+		if err := n.prepareIndexes(ctx, rec); err != nil {
+			return record.Result{}, err
+		}
 		if err := n.preselect(ctx, rec); err != nil {
 			return record.Result{}, err
 		}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
@@ -19,7 +21,7 @@ const (
 // so that apply need not scan. An error means that nothing was written.
 func (n *Node) preselect(ctx context.Context, rec []byte) error {
 	start, examined := time.Now(), 0
-	for _, del := range record.DeletesByFilter(rec) {
+	for _, del := range record.OfKinds(rec, record.KindDocDelete, record.KindVectorDeleteMatching) {
 		if d, err := record.DecodeDocDelete(del); err == nil && len(d.Filter) == 0 {
 			continue // it examines only what it deletes
 		}
@@ -30,12 +32,65 @@ func (n *Node) preselect(ctx context.Context, rec []byte) error {
 		if examined += items; examined <= cheapScanItems && time.Since(start) <= cheapScanTime {
 			continue
 		}
-		switch _, err := n.replicate(ctx, s.Append(nil)); {
-		case fault.Is(err, fault.Timeout):
-			return fault.New(fault.NoLeader, "no leader took the write in time")
-		case err != nil && !fault.Is(err, fault.PayloadTooLarge):
+		if err := n.hint(ctx, s.Append(nil)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// prepareIndexes has all nodes build the indexes that the updates by filter in rec need, and waits
+// until this one has, so that apply need not. An error means that nothing was written.
+func (n *Node) prepareIndexes(ctx context.Context, rec []byte) error {
+	for _, encoded := range record.OfKinds(rec, record.KindDocUpdate) {
+		u, err := record.DecodeDocUpdate(encoded)
+		if err != nil {
+			return toFault(err)
+		}
+		built, needed := n.indexFor(&u)
+		if needed && built == nil {
+			u.Limit = 0
+			if err := n.hint(ctx, u.Append(nil)); err != nil {
+				return err
+			}
+			built, _ = n.indexFor(&u)
+		}
+		if built == nil {
+			continue
+		}
+		select {
+		case <-built:
+		case <-ctx.Done():
+			return scanFault(ctx.Err())
+		}
+	}
+	return nil
+}
+
+// indexFor reports whether an update needs an index that is too large to be built in apply. built
+// is as in state.Store.IndexBuilt.
+func (n *Node) indexFor(u *record.DocUpdate) (built <-chan struct{}, needed bool) {
+	parsed, err := filter.ParseUpdate(u, 0)
+	if err != nil {
+		return nil, false
+	}
+	collection, order := string(u.Collection), parsed.Span().Order
+	n.fsm.View(func(v *fsm.View) {
+		if needed = order != nil && v.Docs.LenOf(collection) > cheapScanItems; needed {
+			built = v.State.IndexBuilt(collection, order)
+		}
+	})
+	return built, needed
+}
+
+// hint proposes a record that only saves apply work.
+func (n *Node) hint(ctx context.Context, rec []byte) error {
+	switch _, err := n.replicate(ctx, rec); {
+	case fault.Is(err, fault.Timeout):
+		return fault.New(fault.NoLeader, "no leader took the write in time")
+	case fault.Is(err, fault.PayloadTooLarge):
+		return nil
+	default:
+		return err
+	}
 }

@@ -64,6 +64,29 @@ func TestDeletesDoNotScanInApply(t *testing.T) {
 	})
 }
 
+func TestIndexIsBuiltBeforeAnUpdate(t *testing.T) {
+	t.Parallel()
+	n := open(t, func(s *settings) { s.Vectors.NoIndex = true })
+	fillCollections(t, n, 2*cheapScanItems, 1)
+	u := record.DocUpdate{Collection: []byte("c"), Filter: []byte(`{"n":{"$gte":7}}`), Sort: []string{"n"}, Unset: []string{"n"}, Limit: 1, MaxBytes: 100}
+	offset := n.Offset()
+	if err := n.prepareIndexes(timeout(t), record.Encode(&record.Tx{Operations: [][]byte{record.Encode(&u)}})); err != nil || n.Offset() != offset {
+		t.Fatal(err, n.Offset()-offset)
+	}
+	built, _ := n.indexFor(&u)
+	select {
+	case <-built:
+	default:
+		t.Error("the index is left to apply")
+	}
+	u.Sort = []string{"n", "other"}
+	for range 2 { // the second is replayed
+		if res, err := n.Docs.Update(withKey(t, "update"), u); err != nil || len(res.Documents) != 1 || res.Documents[0].ID != "7" {
+			t.Fatal(res, err)
+		}
+	}
+}
+
 func TestDropSteps(t *testing.T) {
 	t.Parallel()
 	for size, step := range map[int]uint64{record.MaxDocDelete: record.MaxDocDelete, record.MaxDocDelete + 1: record.DeleteStep} {

@@ -235,8 +235,8 @@ var mutations = []mutation{
 		name:   "old-matches",
 		breaks: "a delete by a filter sees what the entry has written before it",
 		file:   "fsm/state/document.go",
-		old:    "; !changed && matches(item)",
-		new:    "; (changed || !changed) && matches(item)",
+		old:    "; !changed && item.Key() != prefix",
+		new:    "; (changed || !changed) && item.Key() != prefix",
 		by:     test("fsm/state", "TestStoreAgainstTwin"), says: "twin",
 	},
 	{

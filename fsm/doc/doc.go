@@ -53,6 +53,14 @@ func New(s *state.Store, c *cache.Cache) *Index {
 // yet.
 func (x *Index) Len() int { return x.live }
 
+// LenOf is Len for one collection.
+func (x *Index) LenOf(collection string) int {
+	if c, ok := x.collections.Get(collection + ":"); ok {
+		return c.live
+	}
+	return 0
+}
+
 // Size returns a function that computes the approximate size of the index in bytes.
 // That function may be called without the lock.
 func (x *Index) Size() func() int64 {

@@ -10,12 +10,16 @@ import (
 // sort. The index is ordered by the fields that the filter requires to equal a value, and then by
 // the sort, whose first field the filter may bound.
 type Span struct {
-	Order    *Sort // of the index; nil = by id
+	Order    *Sort // of the index
 	From, To Place // inclusive; they may have fewer values than Order has fields
 }
 
-// SpanOf returns the span of a filter and a sort, which may be nil.
-func SpanOf(f *Filter, by *Sort) Span {
+// Span returns the span of an update. It has no Order if no index would help.
+func (u *Update) Span() Span {
+	if _, ok := u.ID(); ok {
+		return Span{}
+	}
+	f, by := u.Filter, u.Sort
 	var equal []*node
 	for nd := range f.root.conjuncts {
 		if nd.op == opEqual && len(equal) < maxSort {

@@ -67,7 +67,7 @@ type DocUpdate struct {
 	Sort       []string // empty = by id
 	Set, Add   []byte   // compact JSON objects; empty = none
 	Unset      []string
-	Limit      int
+	Limit      int    // 0 changes nothing, but makes nodes build the index for the update
 	Upsert     bool   // create the document whose id is the filter, if it does not exist
 	MaxBytes   uint64 // of each changed document
 }
@@ -88,7 +88,7 @@ func DecodeDocUpdate(rec []byte) (DocUpdate, error) {
 	u.Filter, u.Sort = r.Bytes("update filter"), r.strings("update sort")
 	u.Set, u.Unset, u.Add = r.Bytes("update set"), r.strings("update unset"), r.Bytes("update add")
 	limit := r.Uint("update limit")
-	if limit == 0 || limit > MaxDocUpdate {
+	if limit > MaxDocUpdate {
 		r.fail("update limit")
 	}
 	u.Limit, u.MaxBytes = int(limit), r.Uint("update max bytes")

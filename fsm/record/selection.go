@@ -1,5 +1,7 @@
 package record
 
+import "slices"
+
 // FormatSelection is the format of KindSelection.
 const FormatSelection = 7
 
@@ -29,14 +31,14 @@ func DecodeSelection(rec []byte) (Selection, error) {
 	return s, r.Done("selection")
 }
 
-// DeletesByFilter returns the deletes by filter among rec and the records in it.
-func DeletesByFilter(rec []byte) (deletes [][]byte) {
+// OfKinds returns the records of some kinds among rec and the records in it.
+func OfKinds(rec []byte, wanted ...Kind) (found [][]byte) {
 	kind := KindOf(rec)
-	if kind == KindDocDelete || kind == KindVectorDeleteMatching {
+	if slices.Contains(wanted, kind) {
 		return [][]byte{rec}
 	}
 	for _, part := range kinds[kind].parts(rec) {
-		deletes = append(deletes, DeletesByFilter(part)...)
+		found = append(found, OfKinds(part, wanted...)...)
 	}
-	return deletes
+	return found
 }

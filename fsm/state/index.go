@@ -1,8 +1,10 @@
 package state
 
 import (
+	"cmp"
 	"iter"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/tidwall/btree"
@@ -19,75 +21,74 @@ const (
 )
 
 // indexes are ordered indexes of documents, in which updates find their first matches without a
-// scan. They include the staged changes. They are a cache of the writer: the first update that
-// needs one builds it, and results do not depend on which ones exist.
+// scan. They include the staged changes. They are a cache of the writer: results do not depend on
+// which ones exist.
 type indexes struct {
-	byCollection map[string][]*index // the most recently used last
-	journal      []replacement       // of the current entry
+	mu           sync.Mutex // held by the writer to change byCollection, and by others to read it
+	byCollection map[string][]*index
+	journal      []replacement // of the current entry
 	sweptAt      int64
 }
 
 // replacement is a change of a key. Either item may be nil.
 type replacement struct{ old, item *Item }
 
-type index struct {
-	order   *filter.Sort
-	entries *btree.BTreeG[indexEntry]
-	idStart int // in the keys of the collection
-	usedAt  int64
+func (r replacement) collection() string {
+	collection, _, _ := record.SplitDocumentKey(cmp.Or(r.item, r.old).Key())
+	return collection
 }
 
-type indexEntry struct {
-	place filter.Place
-	item  *Item // nil sorts before all items of the place
-}
-
-// get returns the index of a collection in an order. If there is none, it is built from documents.
-func (x *indexes) get(collection string, order *filter.Sort, now int64, documents iter.Seq[*Item]) *index {
-	list := x.byCollection[collection]
-	var found *index
-	if i := slices.IndexFunc(list, func(in *index) bool { return in.order.String() == order.String() }); i >= 0 {
-		found = list[i]
-		list = slices.Delete(list, i, i+1)
-	} else {
-		found = newIndex(collection, order, documents)
-		list = slices.Delete(list, 0, max(len(list)+1-maxIndexes, 0))
+// find returns the index of a collection in an order, or nil.
+func (x *indexes) find(collection string, order *filter.Sort) *index {
+	for _, in := range x.byCollection[collection] {
+		if in.order.String() == order.String() {
+			return in
+		}
 	}
-	found.usedAt = now
-	x.byCollection[collection] = append(list, found)
-	return found
+	return nil
+}
+
+// use returns the index of a collection in an order. If there is none, it starts to build one from
+// the committed items of s.
+func (x *indexes) use(s *Store, collection string, order *filter.Sort, now int64) *index {
+	in := x.find(collection, order)
+	if in == nil {
+		in = buildIndex(s.Copy(), collection, order)
+		in.backlog = slices.DeleteFunc(slices.Clone(x.journal), func(r replacement) bool { return r.collection() != collection })
+		list := slices.SortedFunc(slices.Values(x.byCollection[collection]), func(a, b *index) int { return cmp.Compare(b.usedAt, a.usedAt) })
+		x.mu.Lock()
+		x.byCollection[collection] = append(list[:min(len(list), maxIndexes-1)], in)
+		x.mu.Unlock()
+	}
+	in.usedAt = now
+	return in
 }
 
 // replace updates the indexes for a staged change.
 func (x *indexes) replace(old, item *Item) {
 	x.journal = append(x.journal, replacement{old, item})
-	x.update(old, item)
+	x.update(replacement{old, item})
 }
 
 // undo reverts all changes of the entry after the first n.
 func (x *indexes) undo(n int) {
 	for _, r := range slices.Backward(x.journal[n:]) {
-		x.update(r.item, r.old)
+		x.update(replacement{r.item, r.old})
 	}
 	clear(x.journal[n:])
 	x.journal = x.journal[:n]
 }
 
-func (x *indexes) update(old, item *Item) {
+func (x *indexes) update(r replacement) {
 	if len(x.byCollection) == 0 {
 		return
 	}
-	changed := item
-	if changed == nil {
-		changed = old
-	}
-	collection, _, _ := record.SplitDocumentKey(changed.Key())
-	for _, in := range x.byCollection[collection] {
-		if old != nil {
-			in.entries.Delete(in.entry(old))
-		}
-		if item != nil {
-			in.entries.Set(in.entry(item))
+	for _, in := range x.byCollection[r.collection()] {
+		in.backlog = append(in.backlog, r)
+		select {
+		case <-in.built:
+			in.catchUp()
+		default:
 		}
 	}
 }
@@ -107,6 +108,8 @@ func (x *indexes) sweep(now int64) {
 		return
 	}
 	x.sweptAt = now
+	x.mu.Lock()
+	defer x.mu.Unlock()
 	for collection, list := range x.byCollection {
 		x.byCollection[collection] = slices.DeleteFunc(list, func(in *index) bool { return now-in.usedAt > indexIdle })
 		if len(x.byCollection[collection]) == 0 {
@@ -115,17 +118,42 @@ func (x *indexes) sweep(now int64) {
 	}
 }
 
-func newIndex(collection string, order *filter.Sort, documents iter.Seq[*Item]) *index {
-	in := &index{order: order, idStart: len(record.DocumentKey(collection, ""))}
+// index has the documents of a collection in an order.
+type index struct {
+	order   *filter.Sort
+	idStart int // in the keys of the collection
+
+	built   chan struct{} // closed when entries passes from the goroutine that builds it to the writer
+	entries *btree.BTreeG[indexEntry]
+
+	backlog []replacement // that entries lacks
+	usedAt  int64
+}
+
+type indexEntry struct {
+	place filter.Place
+	item  *Item // nil sorts before all items of the place
+}
+
+// buildIndex builds an index of the items of a copy in the background. The goroutine uses nothing
+// else, so nobody needs to wait for it.
+func buildIndex(frozen *Store, collection string, order *filter.Sort) *index {
+	prefix := record.DocumentKey(collection, "")
+	in := &index{order: order, idStart: len(prefix), built: make(chan struct{})}
 	in.entries = btree.NewBTreeGOptions(func(a, b indexEntry) bool {
 		if byPlace := order.Compare(a.place, b.place); byPlace != 0 {
 			return byPlace < 0
 		}
 		return b.item != nil && (a.item == nil || a.item.Key() < b.item.Key())
 	}, btree.Options{NoLocks: true})
-	for item := range documents {
-		in.entries.Load(in.entry(item))
-	}
+	go func() {
+		defer close(in.built)
+		for item := range frozen.All(prefix) {
+			if item.Key() != prefix {
+				in.entries.Load(in.entry(item))
+			}
+		}
+	}()
 	return in
 }
 
@@ -133,9 +161,25 @@ func (in *index) entry(item *Item) indexEntry {
 	return indexEntry{in.order.Place(item.Key()[in.idStart:], item.Value()), item}
 }
 
+// catchUp waits until the index is built, and applies the backlog.
+func (in *index) catchUp() {
+	<-in.built
+	for _, r := range in.backlog {
+		if r.old != nil {
+			in.entries.Delete(in.entry(r.old))
+		}
+		if r.item != nil {
+			in.entries.Set(in.entry(r.item))
+		}
+	}
+	clear(in.backlog)
+	in.backlog = in.backlog[:0]
+}
+
 // span returns the items from one place to another, both included.
 func (in *index) span(from, to filter.Place) iter.Seq[*Item] {
 	return func(yield func(*Item) bool) {
+		in.catchUp()
 		in.entries.Ascend(indexEntry{place: from}, func(e indexEntry) bool {
 			return in.order.Compare(e.place, to) <= 0 && yield(e.item)
 		})

@@ -26,6 +26,8 @@ import (
 	"sync"
 
 	"github.com/tidwall/btree"
+
+	"github.com/kissvdb/kissvdb/fsm/filter"
 )
 
 // Store is the state, and the staged changes of the current entry.
@@ -141,3 +143,14 @@ func (s *Store) NextExpiry() (deadlineMS int64, ok bool) {
 
 // DropIdleIndexes frees the indexes that no update has used lately. Only the writer may call it.
 func (s *Store) DropIdleIndexes(now int64) { s.indexes.sweep(now) }
+
+// IndexBuilt returns a channel that is closed once an index for updates is built; nil = it has not
+// been started. It is safe for concurrent use.
+func (s *Store) IndexBuilt(collection string, order *filter.Sort) <-chan struct{} {
+	s.indexes.mu.Lock()
+	defer s.indexes.mu.Unlock()
+	if in := s.indexes.find(collection, order); in != nil {
+		return in.built
+	}
+	return nil
+}

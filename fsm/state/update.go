@@ -77,7 +77,11 @@ func (s *Store) Update(c *record.Change, r *record.DocUpdate) (record.Result, er
 	}
 	prefix := record.DocumentKey(string(r.Collection), "")
 	var puts []record.StatePut
-	for old := range s.candidates(c, r, u) {
+	candidates := s.candidates(c, r, u)
+	if r.Limit == 0 {
+		return record.Result{Kind: record.KindDocUpdate, Offset: c.Offset}, nil
+	}
+	for old := range candidates {
 		c.Examined++
 		if old.Expired(c.Time) || !u.Filter.Match(old.Key()[len(prefix):], old.Value()) {
 			continue
@@ -104,7 +108,8 @@ func (s *Store) Update(c *record.Change, r *record.DocUpdate) (record.Result, er
 }
 
 // candidates returns a superset of the documents that an update matches, in its order. For an
-// upsert that creates its document, that is an empty one without a revision.
+// upsert that creates its document, that is an empty one without a revision. It starts to build the
+// index that it needs, and the sequence waits for that.
 func (s *Store) candidates(c *record.Change, r *record.DocUpdate, u *filter.Update) iter.Seq[*Item] {
 	collection := string(r.Collection)
 	if id, ok := u.ID(); ok {
@@ -115,12 +120,11 @@ func (s *Store) candidates(c *record.Change, r *record.DocUpdate, u *filter.Upda
 		}
 		return func(yield func(*Item) bool) { _ = item != nil && id != "" && yield(item) }
 	}
-	documents := s.documents(record.DocumentKey(collection, ""))
-	span := filter.SpanOf(u.Filter, u.Sort)
+	span := u.Span()
 	if span.Order == nil {
-		return documents
+		return s.documents(record.DocumentKey(collection, ""))
 	}
-	return s.indexes.get(collection, span.Order, c.Time, documents).span(span.From, span.To)
+	return s.indexes.use(s, collection, span.Order, c.Time).span(span.From, span.To)
 }
 
 // updated returns what an update makes of a document, unless that is refused.

@@ -84,7 +84,7 @@ func TestUpdateEqualsScan(t *testing.T) {
 		if rng.IntN(5) == 0 {
 			if rng.IntN(2) == 0 { // an index that is built between a change and its undo
 				clear(s.indexes.byCollection)
-				_, _ = s.Update(c, &record.DocUpdate{Collection: []byte("c"), Filter: []byte(`{"b":{"$gt":9}}`), Sort: []string{"b"}, Unset: []string{"x"}, Limit: 1})
+				_, _ = s.Update(c, &record.DocUpdate{Collection: []byte("c"), Filter: []byte(`{"b":{"$gt":9}}`), Sort: []string{"b"}, Unset: []string{"x"}, Limit: rng.IntN(2)})
 			}
 			undo()
 			c.Undo(events)
