@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -50,7 +49,6 @@ func TestCases(t *testing.T) {
 	must(t, err)
 	var cases []struct {
 		Name  string
-		Only  []string // the drivers that run it; nil = all
 		Steps []step
 	}
 	decoder := json.NewDecoder(bytes.NewReader(text))
@@ -59,12 +57,9 @@ func TestCases(t *testing.T) {
 	for _, d := range drivers {
 		t.Run(d.name, func(t *testing.T) {
 			t.Parallel()
-			s := &suite{t: t, nodes: startGateways(t)}
+			s := &suite{t: t, nodes: startGateways(t, 3)}
 			s.start(d)
 			for _, c := range cases {
-				if c.Only != nil && !slices.Contains(c.Only, d.name) {
-					continue
-				}
 				s.saved = map[string]any{}
 				if !t.Run(c.Name, func(t *testing.T) { s.run(t, c.Steps) }) && s.broken {
 					return
@@ -337,9 +332,9 @@ func match(want, got any, tolerance float64) error {
 	return nil
 }
 
-// startGateways starts a cluster that clients reach through gateways.
-func startGateways(t *testing.T) *gateways {
-	f := newGateways(t, 3)
+// startGateways starts a cluster of n nodes that clients reach through gateways.
+func startGateways(t *testing.T, n int) *gateways {
+	f := newGateways(t, n)
 	f.cluster = clienttest.Start(t, len(f.all), clienttest.Options{Node: f.configure, API: func(cfg *api.Config) { cfg.APIKey = casesKey }})
 	for i, m := range f.cluster.Members() {
 		f.all[i].member = m

@@ -18,7 +18,7 @@ func TestJavaScript(t *testing.T) {
 	if _, err := exec.LookPath("node"); err != nil && os.Getenv("CI") == "" {
 		t.Skip("node is not installed")
 	}
-	nodes := startGateways(t)
+	nodes := startGateways(t, 3)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "node", append([]string{"js/test.js", casesKey}, nodes.urls()...)...)
