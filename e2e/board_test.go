@@ -3,12 +3,11 @@ package e2e
 import (
 	"errors"
 	"fmt"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -19,8 +18,8 @@ import (
 
 const boardKey = "the-API-key-of-the-cluster-of-the-board"
 
-// TestBoard uses docs/examples/board as two people do while every node ends once:
-// Ana has opened the file, Ben a copy on a web server.
+// TestBoard uses docs/examples/board as a team does while every node ends once. Ana has two
+// windows, of which one shows the file itself, and Ben has one.
 func TestBoard(t *testing.T) {
 	t.Parallel()
 	t.Run("nodes are killed", func(t *testing.T) {
@@ -37,112 +36,199 @@ func TestBoard(t *testing.T) {
 }
 
 func testBoard(t *testing.T, c *Processes, urls []string, end func(*Process)) {
-	ana, ben := openBoards(t, urls)
-	useBoard(t, ana, ben)
+	browser := startChromium(t)
+	file, login := serveBoard(t, urls)
+	ana := signIn(board{browser.open(login)}, "Ana Núñez", "Workshop")
+	copied := board{browser.open("file://" + file + ana.eval("location.hash"))}.ready()
+	ben := signIn(board{browser.open(login)}, "Ben", "Workshop")
+	useBoard(t, ana, copied)
+	shareBoard(t, ana, ben, urls[0])
 	for _, node := range c.nodes {
 		end(node)
-		ben.move("Paint", "ArrowRight")
-		waitBoards(t, "todo: Call Núñez <i>mañana</i>; doing: Paint; done: ", ana, ben)
+		copied.move("Paint", "ArrowRight")
+		waitBoards(t, "todo: Call Núñez <i>mañana</i>; doing: Paint; done: ", ana, copied, ben)
 		<-node.done
 		ana.move("Paint", "ArrowLeft")
-		waitBoards(t, "todo: Paint, Call Núñez <i>mañana</i>; doing: ; done: ", ana, ben)
+		waitBoards(t, anasTasks, ana, copied, ben)
 		node.Start()
 		c.WaitReady()
 	}
-	// The browser itself reports the conflict, nodes that are not ready, and requests that
+
+	ben.follow("nav a")
+	other := signIn(ben, "Ben", "Office")
+	other.add("File")
+	waitBoards(t, "todo: File; doing: ; done: ", other)
+	ana.add("Sand")
+	waitBoards(t, "todo: Paint, Call Núñez <i>mañana</i>, Sand; doing: ; done: ", ana)
+
+	// The browser itself reports refusals, nodes that are not ready, and requests that
 	// break off. It calls a 502 of nginx a breach of CORS, because that has no headers for it.
-	expected := regexp.MustCompile(`^error: (Failed to load resource: (the server responded with a status of (409|50\d)|net::ERR_)|.* blocked by CORS policy: )`)
-	for _, line := range append(ana.lines(), ben.lines()...) {
+	expected := regexp.MustCompile(`^error: (Failed to load resource: (the server responded with a status of (403|409|50\d)|net::ERR_)|.* blocked by CORS policy: )`)
+	for _, line := range slices.Concat(ana.lines(), copied.lines(), ben.lines()) {
 		if !expected.MatchString(line) {
 			t.Errorf("a console shows %s", line)
 		}
 	}
 }
 
-// useBoard leaves two tasks to do.
-func useBoard(t *testing.T, ana, ben board) {
+const anasTasks = "todo: Paint, Call Núñez <i>mañana</i>; doing: ; done: "
+
+// useBoard works in two windows of one user, and leaves anasTasks.
+func useBoard(t *testing.T, ana, copied board) {
 	t.Helper()
 	ana.add("Paint")
+	waitBoards(t, "todo: Paint; doing: ; done: ", ana)
 	ana.add("Call Núñez <i>mañana</i>") // a text, not HTML
-	const both = "todo: Paint, Call Núñez <i>mañana</i>; doing: ; done: "
-	waitBoards(t, both, ana, ben)
-	ben.move("Paint", "ArrowRight")
-	waitBoards(t, "todo: Call Núñez <i>mañana</i>; doing: Paint; done: ", ana, ben)
+	waitBoards(t, anasTasks, ana, copied)
+	copied.move("Paint", "ArrowRight")
+	waitBoards(t, "todo: Call Núñez <i>mañana</i>; doing: Paint; done: ", ana, copied)
 
-	// Ben's network is slow, so Ana is first. He gets a notice, and moves the task again.
-	ben.eval(`window.send = fetch;
+	// The network of one window is slow, so the other is first. It shows a notice, and Ana moves
+	// the task again.
+	copied.eval(`window.send = fetch;
 		fetch = (url, init) => init.method === 'PATCH' ? new Promise(go => window.go = go).then(() => send(url, init)) : send(url, init); ''`)
-	ben.move("Paint", "ArrowRight")
+	copied.move("Paint", "ArrowRight")
 	ana.move("Paint", "ArrowLeft")
-	waitBoards(t, both, ana, ben)
-	ben.eval("fetch = send; go(); ''")
+	waitBoards(t, anasTasks, ana, copied)
+	copied.eval("fetch = send; go(); ''")
 	clienttest.WaitFor(t, "the conflict to be shown", func() error {
-		if notice := ben.eval("document.querySelector('output').value"); !strings.Contains(notice, "Somebody has just changed this task") {
+		if notice := copied.eval("document.querySelector('output').value"); !strings.Contains(notice, "Somebody has just changed this task") {
 			return errors.New(notice)
 		}
 		return nil
 	})
-	waitBoards(t, both, ana, ben)
-	ben.move("Paint", "ArrowRight")
-	waitBoards(t, "todo: Call Núñez <i>mañana</i>; doing: Paint; done: ", ana, ben)
+	waitBoards(t, anasTasks, ana, copied)
+	copied.move("Paint", "ArrowRight")
+	waitBoards(t, "todo: Call Núñez <i>mañana</i>; doing: Paint; done: ", ana, copied)
 	ana.move("Paint", "ArrowLeft")
 
-	ben.search("manana nu")
-	waitBoards(t, "todo: Call Núñez <i>mañana</i>; doing: ; done: ", ben)
+	copied.search("manana nu")
+	waitBoards(t, "todo: Call Núñez <i>mañana</i>; doing: ; done: ", copied)
 	ana.add("Nuts: mañana")
-	waitBoards(t, "todo: Call Núñez <i>mañana</i>, Nuts: mañana; doing: ; done: ", ben)
+	waitBoards(t, "todo: Call Núñez <i>mañana</i>, Nuts: mañana; doing: ; done: ", copied)
 	ana.eval("confirm = () => true; ''")
 	ana.move("Nuts", "Delete")
-	waitBoards(t, "todo: Call Núñez <i>mañana</i>; doing: ; done: ", ben)
-	ben.search(" ")
-	waitBoards(t, both, ana, ben)
+	waitBoards(t, "todo: Call Núñez <i>mañana</i>; doing: ; done: ", copied)
+	copied.search(" ")
+	waitBoards(t, anasTasks, ana, copied)
+}
+
+// shareBoard shows that Ben sees Ana's tasks, but changes only his own. It leaves anasTasks.
+func shareBoard(t *testing.T, ana, ben board, node string) {
+	t.Helper()
+	ben.add("Sweep")
+	ben.move("Paint", "ArrowRight") // does nothing
+	ben.move("Sweep", "ArrowRight")
+	waitBoards(t, "todo: Paint, Call Núñez <i>mañana</i>; doing: Sweep; done: ", ana, ben)
+	const owners = `[...document.querySelectorAll('article')].map(card => card.querySelector('small').textContent + ' ' + card.draggable).join()`
+	if got, want := ben.eval(owners), "Ana Núñez false,Ana Núñez false,You true"; got != want {
+		t.Errorf("Ben's board has the owners %q, want %q", got, want)
+	}
+
+	// Ben goes around the page, with his own token.
+	for _, forged := range []string{
+		"patch(hers, { state: 'done' })",
+		"patch(hers, { owner: 'Ben' })",
+		"delete(hers)",
+		"patch(his, { owner: 'Ana Núñez' })",
+		"patch(his, { team: 'Office' })",
+		"insert({ title: 'Quit', team: 'Workshop', owner: 'Ana Núñez' })",
+		"drop()",
+	} {
+		got := ben.eval(`import('` + node + `/client.js').then(({ KissVDB }) => {
+			const [hers, , his] = [...document.querySelectorAll('article')].map(card => card.task);
+			return new KissVDB(undefined, { key: location.hash.slice(1), learn: false }).documents('tasks').` + forged + `;
+		}).then(() => 'accepted', error => error.status + ' ' + error.code)`)
+		if got != "403 forbidden" {
+			t.Errorf("%s: %s", forged, got)
+		}
+	}
+	ben.eval("confirm = () => true; ''")
+	ben.move("Sweep", "Delete")
+	waitBoards(t, anasTasks, ana, ben)
 }
 
 // board is the page in a window.
 type board struct{ *tab }
 
-// openBoards opens the page twice, with a token for nothing but the tasks.
-func openBoards(t *testing.T, nodes []string) (ana, ben board) {
+// serveBoard copies the example for these nodes and starts its login. It returns the path
+// of the page and the URL of the login.
+func serveBoard(t *testing.T, nodes []string) (file, url string) {
 	t.Helper()
-	browser := startChromium(t)
-	page, err := os.ReadFile("../docs/examples/board/index.html")
-	if err != nil {
+	if _, err := exec.LookPath("node"); err != nil && os.Getenv("CI") == "" {
+		t.Skip("node is not installed")
+	}
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, os.DirFS("../docs/examples/board")); err != nil {
 		t.Fatal(err)
 	}
-	list := regexp.MustCompile(`const nodes = \[.*\];`)
-	if !list.Match(page) {
+	page, list := readPage(t, "docs/examples/board/index.html"), regexp.MustCompile(`const nodes = \[.*\];`)
+	if !list.MatchString(page) {
 		t.Fatal("the page has no list of nodes")
 	}
-	file := filepath.Join(t.TempDir(), "index.html")
-	if err := os.WriteFile(file, list.ReplaceAllLiteral(page, fmt.Appendf(nil, "const nodes = ['%s'];", strings.Join(nodes, "', '"))), 0o600); err != nil {
+	file = filepath.Join(dir, "index.html")
+	page = list.ReplaceAllLiteralString(page, "const nodes = ['"+strings.Join(nodes, "', '")+"'];")
+	if err := os.WriteFile(file, []byte(page), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	elsewhere := httptest.NewServer(http.FileServer(http.Dir(filepath.Dir(file))))
-	t.Cleanup(elsewhere.Close)
 
-	command := exec.Command(filepath.Join(buildDir(), "kissvdb"), "token", "--write", "doc/tasks")
-	command.Env = []string{"RUSTKISS_API_KEY=" + boardKey}
-	token, err := command.Output()
+	login := exec.CommandContext(t.Context(), "node", filepath.Join(dir, "login.mjs"))
+	login.Env, login.Stderr = []string{"RUSTKISS_API_KEY=" + boardKey, "PORT=0"}, t.Output()
+	output, err := login.StdoutPipe()
+	if err == nil {
+		err = login.Start()
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	fragment := "#" + strings.TrimSpace(string(token))
-	open := func(url string) board {
-		b := board{browser.open(url + fragment)}
-		clienttest.WaitFor(t, "the board to be ready", func() error {
-			if b.eval("document.querySelector('main').inert") != "false" {
-				return errNotYet
-			}
-			return nil
-		})
-		return b
+	t.Cleanup(func() { _ = login.Wait() }) // the context kills it
+	if _, err := fmt.Fscanln(output, &url); err != nil {
+		t.Fatalf("the login has not started: %v", err)
 	}
-	return open("file://" + file), open(elsewhere.URL + "/")
+	return file, url
+}
+
+// signIn fills in the form of the login.
+func signIn(b board, user, team string) board {
+	b.t.Helper()
+	b.waitFor("the login", "document.querySelector('dialog')?.open")
+	b.eval("document.querySelector('[name=user]').select(); ''")
+	b.write(user)
+	b.eval("document.querySelector('[name=team]').select(); ''")
+	b.write(team)
+	b.follow("dialog button")
+	return b.ready()
+}
+
+// follow clicks an element that leads to another page.
+func (b board) follow(selector string) {
+	b.t.Helper()
+	b.load(func() { b.eval("document.querySelector('" + selector + "').click()") })
+	if b.interrupted() {
+		b.reload()
+	}
+}
+
+func (b board) ready() board {
+	b.t.Helper()
+	b.waitFor("the board to be ready", "document.querySelector('main')?.inert === false")
+	return b
+}
+
+// waitFor waits until an expression is true.
+func (b board) waitFor(what, expression string) {
+	b.t.Helper()
+	clienttest.WaitFor(b.t, what, func() error {
+		if b.eval(expression) != "true" {
+			return fmt.Errorf("the console shows %q", b.lines())
+		}
+		return nil
+	})
 }
 
 func (b board) add(title string) {
 	b.t.Helper()
-	b.eval("document.querySelector('form input').focus(); ''")
+	b.eval("document.querySelector('main input').focus(); ''")
 	b.write(title)
 	b.press("Enter")
 }
@@ -150,14 +236,8 @@ func (b board) add(title string) {
 // move waits for a task, selects it and presses a key.
 func (b board) move(title, key string) {
 	b.t.Helper()
-	clienttest.WaitFor(b.t, title+" to be on the board", func() error {
-		found := b.eval(`[...document.querySelectorAll('article')].some(card =>
-			card.textContent.includes(` + strconv.Quote(title) + `) && (card.focus(), true))`)
-		if found != "true" {
-			return errNotYet
-		}
-		return nil
-	})
+	b.waitFor(title+" to be on the board", `[...document.querySelectorAll('article')].some(card =>
+		card.textContent.includes(`+strconv.Quote(title)+`) && (card.focus(), true))`)
 	b.press(key)
 }
 

@@ -174,23 +174,29 @@ func (b *chromium) open(url string) *tab {
 	return page
 }
 
-// reload reloads the page, and returns when it has loaded.
-func (p *tab) reload() {
+// load calls a function that leaves the page, and waits until the next has loaded.
+func (p *tab) load(leave func()) {
 	p.t.Helper()
 	loads := func() int {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		return p.loads
 	}
+	before := loads()
+	leave()
+	clienttest.WaitFor(p.t, "the page to load", func() error {
+		if loads() == before {
+			return errors.New("it is loading")
+		}
+		return nil
+	})
+}
+
+// reload reloads the page, and returns when it has loaded.
+func (p *tab) reload() {
+	p.t.Helper()
 	for range 10 {
-		before := loads()
-		p.do(p.session, "Page.reload", nil, nil)
-		clienttest.WaitFor(p.t, "the page to reload", func() error {
-			if loads() == before {
-				return errors.New("it is loading")
-			}
-			return nil
-		})
+		p.load(func() { p.do(p.session, "Page.reload", nil, nil) })
 		if !p.interrupted() {
 			return
 		}
