@@ -276,13 +276,13 @@ func (p console) useToken() {
 		p.wait(".panel .error", pattern+" ")
 	}
 	p.fill("[name=read]", "doc/people")
-	p.fill("[name=rules]", `doc/shop read,update {"tags": "wood"}`)
+	p.fill("[name=rules]", `doc/shop read,update {"tags": "wood"}`+"\nvector/colors read")
 	p.click("Make a token")
 	p.wait(".token code", "eyJ")
 	p.unlock(p.eval("document.querySelector('.token code').textContent"))
 
 	p.expect("import('./console/session.js').then(({session}) => JSON.stringify(session.grants.claims.rules))",
-		`[{"resource":"doc/shop","allow":["read","update"],"where":{"tags":"wood"}}]`)
+		`[{"resource":"doc/shop","allow":["read","update"],"where":{"tags":"wood"}},{"resource":"vector/colors","allow":["read"]}]`)
 
 	const buttons = "[...document.querySelectorAll('.tools button, .editor footer button')].map(button => button.textContent).join()"
 	p.open("documents?collection=people")

@@ -64,13 +64,13 @@ function claims() {
 /** Parses a rule in the syntax of `kissvdb token --rule`.
  *  @type {(line: string) => import('../grants.js').Rule} */
 function rule(line) {
-  const [, resource, actions, filter] = /^((?:doc|vector)\/\S+)\s+((?:read|create|update|delete)(?:,(?:read|create|update|delete))*)\s+(.+)$/.exec(line) ?? [];
+  const [, resource, actions, filter] = /^((?:doc|vector)\/\S+)\s+((?:read|create|update|delete)(?:,(?:read|create|update|delete))*)(?:\s+(.+))?$/.exec(line) ?? [];
   let where;
   try {
-    where = parse(filter);
+    where = filter && parse(filter);
   } catch { // reported below
   }
-  if (!isObject(where)) throw new Error(t('{line} is not a rule. Write a collection, some of read,create,update,delete, and a filter in JSON.', { line }));
+  if (!resource || (filter && !isObject(where))) throw new Error(t('{line} is not a rule. Write a collection, some of read,create,update,delete, and a filter in JSON.', { line }));
   return { resource: checkPattern(resource), allow: actions.split(','), where };
 }
 
