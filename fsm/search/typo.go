@@ -37,15 +37,83 @@ func (l letters) maxTypos() int {
 	return 0
 }
 
-// near reports whether two words may be within some typos. Each adds and removes a letter at most.
+// near reports whether two words may be within some typos. Each adds and removes a letter at most,
+// and one that changes the length does only one of the two.
 func (l letters) near(o letters, typos int) bool {
-	return bits.OnesCount32(l.set^o.set) <= 2*typos && int(max(l.count-o.count, o.count-l.count)) <= typos
+	longer := int(l.count - o.count)
+	return bits.OnesCount32(l.set&^o.set)+max(-longer, 0) <= typos && bits.OnesCount32(o.set&^l.set)+max(longer, 0) <= typos
+}
+
+// typoIndex finds the words that may be within two typos of another, by the pigeonhole principle:
+// each typo changes at most one of a word's first, fourth and last bigram. So one typo leaves the
+// first or the last as it is, and two leave one of the three.
+type typoIndex map[bigramKey][]typoEntry
+
+// bigramKey is a bigram at one of the three places in the words of a length.
+type bigramKey struct {
+	first, second rune
+	place, length int16
+}
+
+// The places of bigrams.
+const (
+	firstBigram  = 0
+	fourthBigram = 3
+	lastBigram   = -1
+)
+
+type typoEntry struct {
+	term int32  // its number
+	set  uint32 // as in letters
+}
+
+func (x typoIndex) add(number int, term string) {
+	word, _ := text.SplitTerm(term)
+	r, entry := []rune(word), typoEntry{int32(number), lettersOf(word).set}
+	add := func(place int16, at int) {
+		key := bigramKey{r[at], r[at+1], place, int16(len(r))}
+		x[key] = append(x[key], entry)
+	}
+	if len(r) >= oneTypoLetters-1 {
+		add(firstBigram, 0)
+		add(lastBigram, len(r)-2)
+	}
+	if len(r) >= twoTyposLetters-2 {
+		add(fourthBigram, fourthBigram)
+	}
+}
+
+// near calls visit for the terms that may be within the typos that a word allows, which must be at
+// least one. It visits some twice.
+func (x typoIndex) near(word string, visit func(number int, l letters)) {
+	r, own := []rune(word), lettersOf(word)
+	typos := own.maxTypos()
+	for length := len(r) - typos; length <= len(r)+typos; length++ {
+		probe := func(place int16, at int) {
+			for _, e := range x[bigramKey{r[at], r[at+1], place, int16(length)}] {
+				if l := (letters{e.set, int32(length)}); own.near(l, typos) {
+					visit(int(e.term), l)
+				}
+			}
+		}
+		probe(firstBigram, 0)
+		probe(lastBigram, len(r)-2)
+		for at := fourthBigram - 1; typos > 1 && at <= fourthBigram+1; at++ { // a typo before it may have moved it
+			probe(fourthBigram, at)
+		}
+	}
 }
 
 // Distance returns the optimal string alignment distance of two words: how many letters must be
 // inserted, deleted, replaced, or swapped with their neighbours.
 func Distance(a, b string) int {
 	x, y := []rune(a), []rune(b)
+	for len(x) > 0 && len(y) > 0 && x[0] == y[0] {
+		x, y = x[1:], y[1:]
+	}
+	for len(x) > 0 && len(y) > 0 && x[len(x)-1] == y[len(y)-1] {
+		x, y = x[:len(x)-1], y[:len(y)-1]
+	}
 	width := len(y) + 1
 	rows := append(make([]int, 0, 96), make([]int, 3*width)...)
 	older, old, row := rows[:width], rows[width:2*width], rows[2*width:]

@@ -30,7 +30,7 @@ type contents struct {
 	tag     *byte // text.Block.Tag of the blocks that it includes
 	known   map[string]struct{}
 	terms   []string
-	letters []letters // of each term
+	typos   typoIndex
 	stemmed map[*language]stemIndex
 	bytes   int64
 }
@@ -43,7 +43,7 @@ type stemIndex struct {
 
 // The approximate memory for a term besides its text, in a lexicon and in a stemIndex.
 const (
-	termBytes = 64
+	termBytes = 112
 	stemBytes = 96
 )
 
@@ -103,10 +103,8 @@ func (x *expansion) search(ctx context.Context, l *lexicon, blocks []*text.Block
 				c.consider(&candidate{term: term, stems: stems{stem, stem}}, x.by)
 			}
 		}
-		for j := 0; x.by == byTypo && j < len(l.letters); j++ {
-			if c.letters.near(l.letters[j], c.maxTypos) {
-				c.consider(&candidate{term: l.terms[j], letters: l.letters[j]}, x.by)
-			}
+		if x.by == byTypo {
+			l.typos.near(c.folded(), func(j int, of letters) { c.consider(&candidate{term: l.terms[j], letters: of}, x.by) })
 		}
 	}
 	for j := index.terms; x.by == byStem && j < len(l.terms) && ctx.Err() == nil; j++ {
@@ -145,7 +143,7 @@ func (x *lexicon) grow(blocks []*text.Block, l *language, canceled bool) (bytes 
 		current += b.Terms()
 	}
 	if x.tag == nil || len(x.terms) > 2*current+stemsPerStep {
-		x.contents = contents{tag: new(byte), known: map[string]struct{}{}, stemmed: map[*language]stemIndex{}}
+		x.contents = contents{tag: new(byte), known: map[string]struct{}{}, typos: typoIndex{}, stemmed: map[*language]stemIndex{}}
 	}
 	if b := x.missing(blocks); b != nil {
 		x.add(b)
@@ -161,7 +159,8 @@ func (x *contents) add(b *text.Block) {
 			continue
 		}
 		term := strings.Clone(b.Term(i))
-		x.known[term], x.terms, x.letters = struct{}{}, append(x.terms, term), append(x.letters, lettersOf(term))
+		x.typos.add(len(x.terms), term)
+		x.known[term], x.terms = struct{}{}, append(x.terms, term)
 		x.bytes += termBytes + int64(len(term))
 	}
 	b.Tag.Store(x.tag)

@@ -76,19 +76,28 @@ func (b *Block) Length(row uint32) uint32 { return b.lengths[row-b.First%WindowR
 // Total returns the sum of the lengths of some rows, and how many of them have a word. rows is the
 // beginning of a Set.
 func (b *Block) Total(rows []uint64) (length, nonEmpty uint64) {
-	length, nonEmpty = b.length, b.nonEmpty
+	var present int
+	for _, word := range rows {
+		present += bits.OnesCount64(word)
+	}
+	flip := uint64(0) // visit the rows that are absent, if they are fewer
+	if present > len(b.lengths)/2 {
+		flip = ^flip
+	}
 	first := b.First % WindowRows
 	for i := int(first / 64); i*64 < int(first)+len(b.lengths); i++ {
-		absent := ^uint64(0)
+		word := flip
 		if i < len(rows) {
-			absent = ^rows[i]
+			word ^= rows[i]
 		}
-		for ; absent != 0; absent &= absent - 1 {
-			at := uint32(i*64+bits.TrailingZeros64(absent)) - first
-			if at < uint32(len(b.lengths)) && b.lengths[at] > 0 {
-				length, nonEmpty = length-uint64(b.lengths[at]), nonEmpty-1
+		for ; word != 0; word &= word - 1 {
+			if at := uint32(i*64+bits.TrailingZeros64(word)) - first; at < uint32(len(b.lengths)) && b.lengths[at] > 0 {
+				length, nonEmpty = length+uint64(b.lengths[at]), nonEmpty+1
 			}
 		}
+	}
+	if flip != 0 {
+		return b.length - length, b.nonEmpty - nonEmpty
 	}
 	return length, nonEmpty
 }
