@@ -127,7 +127,7 @@ func TestRefusals(t *testing.T) {
 		{"space in the key", []string{"API_KEY=very secret"}, nil, "API_KEY: holds a character"},
 		{"short token key", []string{"TOKEN_KEY=secret"}, nil, "TOKEN_KEY (--token-key): has 6 bytes; a key that signs tokens needs 32"},
 		{"only the previous key", []string{"RUSTKISS_API_KEY_PREVIOUS=secret"}, nil, "RUSTKISS_API_KEY_PREVIOUS (--api-key-previous): needs RUSTKISS_API_KEY"},
-		{"token for nothing", []string{"API_KEY=secret"}, []string{"token"}, "--read, --write: name at least one resource"},
+		{"token for nothing", []string{"API_KEY=secret"}, []string{"token"}, "--read, --write, --rule: name at least one resource"},
 		{"token of a short key", []string{"API_KEY=secret"}, []string{"token", "--read", "*"}, "RUSTKISS_API_KEY (--api-key): has 6 bytes"},
 		{"token without a key", nil, []string{"token", "--read", "*"}, "RUSTKISS_API_KEY (--api-key): is not set"},
 		{"token that has expired", []string{"API_KEY=secret"}, []string{"token", "--read", "*", "--expires", "0s"}, "--expires: must be at least a second"},

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/csv"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"io"
 	"iter"
@@ -14,18 +15,15 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-func newRand(t *testing.T) *rand.Rand {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	return rand.New(rand.NewPCG(seed, 0))
-}
+var seed = flag.Uint64("seed", 1, "of the round trips")
+
+func newRand() *rand.Rand { return rand.New(rand.NewPCG(*seed, 0)) }
 
 func pick[T any](r *rand.Rand, from []T) T { return from[r.IntN(len(from))] }
 
@@ -88,7 +86,7 @@ func sorted(t *testing.T, rows iter.Seq2[row, error]) (all []string) {
 // spreadsheet formula.
 func TestTablesRoundTrip(t *testing.T) {
 	t.Parallel()
-	r := newRand(t)
+	r := newRand()
 	for range 1500 {
 		var data []row
 		for id, members := range randomObjects(r, []string{"a", "b", "price", "=name", "'-name", "a,b", "7", "a\nb"}) {
@@ -151,7 +149,7 @@ func copyThrough(t *testing.T, from *client.Client, what string, to *client.Clie
 // them into another cluster, and compares.
 func TestModelsRoundTrip(t *testing.T) {
 	t.Parallel()
-	from, to, r := start(t), start(t), newRand(t)
+	from, to, r := start(t), start(t), newRand()
 	check := func(what string, formats []format, erase func() error) {
 		m, _ := chooseModel(what, "", io.Discard)
 		want := sorted(t, m.read(t.Context(), from))
@@ -209,7 +207,7 @@ func TestModelsRoundTrip(t *testing.T) {
 // imported into an identical table and into a new one.
 func TestSQLRoundTrip(t *testing.T) {
 	t.Parallel()
-	from, to, r := startSQL(t), startSQL(t), newRand(t)
+	from, to, r := startSQL(t), startSQL(t), newRand()
 	others := []string{"NULL", "NULL", "NULL", "7", "-7", "7.0", "1.234", "-0.1", "1e300", "9e999", "-9e999", "9223372036854775807", "X''", "X'00ff'"}
 	for range 12 {
 		var columns, selected []string
