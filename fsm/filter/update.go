@@ -56,7 +56,13 @@ func ParseUpdate(r *record.DocUpdate, now int64) (u *Update, err error) {
 	}
 	times.literals = true
 	for s := (scanner{text: string(r.Set)}); s.next(); {
-		u.edits = append(u.edits, edit{path: s.name(), value: times.resolve(s.value())})
+		path, value := s.name(), s.value()
+		if inner := (scanner{text: value}); kindOf(value) == kindObject && inner.next() {
+			if name := inner.name(); isOperator(name) && name != nowOperator && name != literalOperator {
+				return nil, invalid(`unknown operator %s in set at %s; to store this object, wrap it in {"%s":...}`, quoteOperator(name), quote(path), literalOperator)
+			}
+		}
+		u.edits = append(u.edits, edit{path: path, value: times.resolve(value)})
 	}
 	for _, path := range r.Unset {
 		u.edits = append(u.edits, edit{path: path})

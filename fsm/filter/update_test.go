@@ -30,6 +30,7 @@ var updateCases = []struct{ doc, set, unset, add, want string }{
 	{`{}`, `{"a..b":1}`, "", "", `invalid_argument: "a..b" is not the path`},
 	{`{}`, `{"$id":"x"}`, "", "", `invalid_argument: "$id" is not the path`},
 	{`{}`, "", "", `{"a":"1"}`, "invalid_argument: add at"},
+	{`{}`, `{"a":{"$inc":1}}`, "", "", "invalid_argument: unknown operator $inc"},
 	{`{}`, `{"a":{"$now":"1"}}`, "", "", "invalid_argument: $now takes"},
 	{`{}`, `{"a":{"$now":1,"b":2}}`, "", "", "invalid_argument: $now must be the only"},
 	{`{}`, `{"` + strings.Repeat("a.", 127) + `a":[]}`, "", "", `invalid_argument: "a.a.`},
