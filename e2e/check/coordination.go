@@ -12,9 +12,12 @@ const (
 	CounterPrefix = "count"
 	// Fenced is the key to which holders of the lock write a Fence, on condition that they hold it.
 	Fenced = "fenced"
-	// Queue is the collection of jobs. A Receipt is written to the key Pushed in the transaction that
-	// pushes a job, and to Acked in one that acknowledges it.
-	Queue, Pushed, Acked = "jobs", "pushed", "acked"
+	// Queue is the collection of jobs.
+	Queue = "jobs"
+	// Pushed is the key to which the transaction that pushes a job writes a Receipt.
+	Pushed = "pushed"
+	// Acked is the same for the transaction that acknowledges it.
+	Acked = "acked"
 
 	jobPrefix, lockPrefix = "doc:" + Queue + ":", "doc:locks:"
 )

@@ -240,6 +240,22 @@ var mutations = []mutation{
 		by:     test("fsm/state", "TestStoreAgainstTwin"), says: "twin",
 	},
 	{
+		name:   "stale-index",
+		breaks: "an update by a filter selects what a scan would",
+		file:   "fsm/state/apply.go",
+		old:    "		s.indexes.undo(replaced)\n",
+		new:    "		_ = replaced\n",
+		by:     test("fsm/state", "TestUpdateEqualsScan"), says: "want",
+	},
+	{
+		name:   "foreign-deletions",
+		breaks: "a stream that resumes from disk discloses no id that the rules of its token hide",
+		file:   "fsm/event/filter.go",
+		old:    "case !e.Old.Known && visible != nil &&",
+		new:    "case false && visible != nil &&",
+		by:     test("e2e", "TestRulesAgainstTwins"), says: "receives",
+	},
+	{
 		name:   "expired-vectors",
 		breaks: "searches leave out vectors that have expired but were not deleted yet",
 		file:   "fsm/vector/reader.go",

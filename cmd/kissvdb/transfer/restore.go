@@ -116,11 +116,8 @@ func (r *Restore) selectNames(ctx context.Context, from *offline.Data, file *sql
 	selected := map[string][]string{}
 	for _, p := range r.Only {
 		names := slices.DeleteFunc(slices.Clone(all[p.kind]), func(name string) bool { return !p.matches(name) })
-		if p.kind == "state" {
-			for range keyRows(from, p) {
-				names = []string{p.String()}
-				break
-			}
+		if p.kind == "state" && countKeys(from, p) > 0 {
+			names = []string{p.String()}
 		}
 		if len(names) == 0 {
 			return nil, &client.Error{Code: client.ErrNotFound, Operation: -1, Message: fmt.Sprintf(
@@ -151,11 +148,7 @@ func planSets(ctx context.Context, c *copier, from *offline.Data, names map[stri
 	}
 	for _, name := range names["state"] {
 		p, _ := ParsePattern(name) // it was one
-		set := &rowSet{name: name, model: keys{p.name}, rows: keyRows(from, p)}
-		for range set.rows {
-			set.size++
-		}
-		sets = append(sets, set)
+		sets = append(sets, &rowSet{name: name, model: keys{p.name}, rows: keyRows(from, p), size: countKeys(from, p)})
 	}
 	return sets, nil
 }
@@ -181,6 +174,14 @@ func keyRows(from *offline.Data, p Pattern) iter.Seq2[row, error] {
 			}
 		}
 	}
+}
+
+func countKeys(from *offline.Data, p Pattern) (n int) {
+	keyRows(from, p)(func(row, error) bool {
+		n++
+		return true
+	})
+	return n
 }
 
 func documentSet(from *offline.Data, name string) *rowSet {
