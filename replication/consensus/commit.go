@@ -102,7 +102,8 @@ func (s *commits) deliver() {
 }
 
 // announce notifies members that entries which they have stored are committed, unless a further
-// entry does so in time.
+// entry does so in time. After a pause in the writes it waits only briefly, because probably none
+// follows and streams on followers would lag; the wait doubles while entries keep coming.
 func (s *commits) announce() {
 	for {
 		select {
@@ -110,9 +111,9 @@ func (s *commits) announce() {
 			return
 		case <-s.transport.followers.stored:
 		}
-		for pending := true; pending; {
+		for wait, pending := s.interval/10, true; pending; wait = min(2*wait, s.interval) {
 			committed := s.core.CommitIndex()
-			if !task.Sleep(s.tasks, s.interval) {
+			if !task.Sleep(s.tasks, wait) {
 				return
 			}
 			pending = s.notify(committed)

@@ -25,7 +25,7 @@ type Timeouts struct {
 	Enqueue        time.Duration // how long raft's queue may be full; default 5 s
 	Probe          time.Duration // of one round of calls to peers; default 1 s
 	Heartbeat      time.Duration // the election timeout: how long a leader may be silent; default 2 s
-	CommitInterval time.Duration // until followers are notified of a commit that no entry follows; default 10 ms
+	CommitInterval time.Duration // the longest wait before followers are notified of a commit that no entry follows; default 10 ms
 	CommitRepeat   time.Duration // until raft itself repeats the commit index; default 150 ms
 }
 
