@@ -75,6 +75,9 @@ func (s *Store) deleteFirst(c *record.Change, d *record.DocDelete, found iter.Se
 	undo, events := s.Savepoint(), len(c.Events)
 	res := record.Result{Kind: record.KindDocDelete}
 	n = min(n, d.Limit())
+	if n >= record.DeleteStep { // updating them would hold up apply, and building them again does not
+		s.indexes.drop(string(d.Collection))
+	}
 	c.Grow(n)
 	s.pruned.removed = slices.Grow(s.pruned.removed, n)
 	for item := range found {

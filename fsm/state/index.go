@@ -102,6 +102,13 @@ func (x *indexes) commit() {
 	x.journal = x.journal[:0]
 }
 
+// drop drops the indexes of a collection.
+func (x *indexes) drop(collection string) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	delete(x.byCollection, collection)
+}
+
 // sweep drops the indexes that are idle.
 func (x *indexes) sweep(now int64) {
 	if now-x.sweptAt < indexIdle/10 {
