@@ -51,11 +51,8 @@ func (m *weightsMember) UnmarshalJSON(v []byte) error {
 type facetsMember []string
 
 // UnmarshalJSON implements json.Unmarshaler.
-func (m *facetsMember) UnmarshalJSON(v []byte) (err error) {
-	if isNull(v) {
-		return nil
-	}
-	if *m, err = decodeStrings(v); err != nil {
+func (m *facetsMember) UnmarshalJSON(v []byte) error {
+	if err := (*stringsMember)(m).UnmarshalJSON(v); err != nil || *m == nil {
 		return err
 	}
 	return textsearch.CheckFacets(*m)
