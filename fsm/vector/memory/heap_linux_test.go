@@ -1,12 +1,16 @@
 package memory
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
 )
 
 func TestHeapAsksForHugePages(t *testing.T) {
@@ -35,27 +39,24 @@ func TestHeapAsksForHugePages(t *testing.T) {
 // does not know to be zero.
 func TestPrepareTakesNoMemory(t *testing.T) {
 	debug.FreeOSMemory()
-	before := resident(t)
 	for range 2 {
-		Prepare(2 * prepareStep)
-	}
-	if grown := resident(t) - before; grown > prepareStep/2 {
-		t.Errorf("the process has grown by %d MiB", grown>>20)
+		for _, s := range Prepare(2 * prepareStep) {
+			if n := resident(t, s); n > prepareStep/2 {
+				t.Errorf("%d of %d MiB are in memory", n>>20, s.size>>20)
+			}
+		}
 	}
 }
 
-// resident returns the bytes of this process that are in memory.
-func resident(t *testing.T) int {
+// resident returns the bytes of a span that are in memory. The size of the process would include
+// the shadow memory of the race detector.
+func resident(t *testing.T, s span) int {
 	t.Helper()
-	var size, pages int
-	statm, err := os.ReadFile("/proc/self/statm")
-	if err == nil {
-		_, err = fmt.Sscan(string(statm), &size, &pages)
+	pages := make([]byte, int(s.size)/os.Getpagesize())
+	if _, _, errno := unix.Syscall(unix.SYS_MINCORE, s.start, s.size, uintptr(unsafe.Pointer(&pages[0]))); errno != 0 {
+		t.Fatal(errno)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	return pages * os.Getpagesize()
+	return bytes.Count(pages, []byte{1}) * os.Getpagesize()
 }
 
 // flagsAt returns the flags of the mapping at an address.
