@@ -243,8 +243,8 @@ var mutations = []mutation{
 		name:   "stale-index",
 		breaks: "an update by a filter selects what a scan would",
 		file:   "fsm/state/apply.go",
-		old:    "		s.indexes.undo(replaced)\n",
-		new:    "		_ = replaced\n",
+		old:    "			s.indexes.replace(replacement{r.item, r.old})\n",
+		new:    "",
 		by:     test("fsm/state", "TestUpdateEqualsScan"), says: "want",
 	},
 	{

@@ -82,8 +82,14 @@ func refusal(c *record.Change, kind record.Kind) func(*fault.Error) record.Resul
 // stage stages an item in the place of old, which may be nil.
 func (s *Store) stage(old, item *Item) {
 	s.staged.add(item.Key(), item)
-	s.expiry.replace(old, item)
-	s.indexes.replace(old, item)
+	s.reindex(replacement{old, item})
+}
+
+// reindex brings a staged change into the journal and the indexes.
+func (s *Store) reindex(r replacement) {
+	s.journal = append(s.journal, r)
+	s.expiry.replace(r.old, r.item)
+	s.indexes.replace(r)
 }
 
 // replace stages an item of key and value in the place of old, which may be nil.
@@ -164,7 +170,8 @@ func (s *Store) Batch(c *record.Change, b *record.StateBatch) record.Result {
 // Commit makes the staged changes visible. The caller excludes readers. It calls observe,
 // unless nil, for each change with the old and the new item; either may be nil.
 func (s *Store) Commit(observe func(old, item *Item)) {
-	s.indexes.commit()
+	s.journal.reset()
+	s.tombstones.commit()
 	s.items = s.unstaged()
 	for _, old := range s.pruned.removed {
 		s.size.Items -= old.size()
@@ -195,12 +202,16 @@ func (s *Store) Commit(observe func(old, item *Item)) {
 // Savepoint returns a function that undoes all later changes, until the next Commit.
 // The caller undoes the events.
 func (s *Store) Savepoint() (undo func()) {
-	changes, replaced := len(s.staged.changes), len(s.indexes.journal)
-	pruned, expiry, tombstones := s.pruned.copy(), s.expiry.copy(), s.tombstones.copy()
+	changes, replaced := len(s.staged.changes), len(s.journal)
+	pruned, undoTombstones := s.pruned.copy(), s.tombstones.savepoint()
 	return func() {
 		s.staged.undo(changes)
-		s.indexes.undo(replaced)
-		s.pruned, s.expiry, s.tombstones = pruned, expiry, tombstones
+		for _, r := range slices.Backward(s.journal[replaced:]) {
+			s.expiry.replace(r.item, r.old)
+			s.indexes.replace(replacement{r.item, r.old})
+		}
+		s.journal, s.pruned = slices.Delete(s.journal, replaced, len(s.journal)), pruned
+		undoTombstones()
 	}
 }
 
@@ -251,8 +262,7 @@ func (s *Store) prune(item *Item) {
 
 // retire takes a removed item out of the indexes, and leaves a tombstone.
 func (s *Store) retire(item *Item) {
-	s.expiry.replace(item, nil)
-	s.indexes.replace(item, nil)
+	s.reindex(replacement{item, nil})
 	s.tombstones.add(item.Key(), item.Revision)
 }
 

@@ -21,9 +21,6 @@ func expiresBefore(a, b *Item) bool {
 	return a.Key() < b.Key()
 }
 
-// copy returns a copy, in O(1).
-func (x expiryIndex) copy() expiryIndex { return expiryIndex{x.byDeadline.Copy()} }
-
 // replace removes old and adds item. Either may be nil or have no deadline.
 func (x expiryIndex) replace(old, item *Item) {
 	if old != nil && old.ExpiresAt != 0 {

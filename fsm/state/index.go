@@ -26,16 +26,7 @@ const (
 type indexes struct {
 	mu           sync.Mutex // held by the writer to change byCollection, and by others to read it
 	byCollection map[string][]*index
-	journal      []replacement // of the current entry
 	sweptAt      int64
-}
-
-// replacement is a change of a key. Either item may be nil.
-type replacement struct{ old, item *Item }
-
-func (r replacement) collection() string {
-	collection, _, _ := record.SplitDocumentKey(cmp.Or(r.item, r.old).Key())
-	return collection
 }
 
 // find returns the index of a collection in an order, or nil.
@@ -54,7 +45,7 @@ func (x *indexes) use(s *Store, collection string, order *filter.Sort, now int64
 	in := x.find(collection, order)
 	if in == nil {
 		in = buildIndex(s.Copy(), collection, order)
-		in.backlog = slices.DeleteFunc(slices.Clone(x.journal), func(r replacement) bool { return r.collection() != collection })
+		in.backlog = slices.DeleteFunc(slices.Clone(s.journal), func(r replacement) bool { return r.collection() != collection })
 		list := slices.SortedFunc(slices.Values(x.byCollection[collection]), func(a, b *index) int { return cmp.Compare(b.usedAt, a.usedAt) })
 		x.mu.Lock()
 		x.byCollection[collection] = append(list[:min(len(list), maxIndexes-1)], in)
@@ -65,21 +56,7 @@ func (x *indexes) use(s *Store, collection string, order *filter.Sort, now int64
 }
 
 // replace updates the indexes for a staged change.
-func (x *indexes) replace(old, item *Item) {
-	x.journal = append(x.journal, replacement{old, item})
-	x.update(replacement{old, item})
-}
-
-// undo reverts all changes of the entry after the first n.
-func (x *indexes) undo(n int) {
-	for _, r := range slices.Backward(x.journal[n:]) {
-		x.update(replacement{r.item, r.old})
-	}
-	clear(x.journal[n:])
-	x.journal = x.journal[:n]
-}
-
-func (x *indexes) update(r replacement) {
+func (x *indexes) replace(r replacement) {
 	if len(x.byCollection) == 0 {
 		return
 	}
@@ -91,15 +68,6 @@ func (x *indexes) update(r replacement) {
 		default:
 		}
 	}
-}
-
-// commit ends an entry.
-func (x *indexes) commit() {
-	if cap(x.journal) > maxStagingKept {
-		x.journal = nil
-	}
-	clear(x.journal)
-	x.journal = x.journal[:0]
 }
 
 // drop drops the indexes of a collection.

@@ -1,6 +1,12 @@
 package state
 
-import "github.com/tidwall/btree"
+import (
+	"cmp"
+
+	"github.com/tidwall/btree"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+)
 
 // maxStagingKept limits the memory that is kept for staged changes, because clearing
 // the map costs its size.
@@ -17,6 +23,25 @@ type change struct {
 	key      string
 	item     *Item // nil = removed
 	previous int   // index of the previous change of the key; -1 = there is none
+}
+
+// journal is the changes of an entry, staged or pruned, as the indexes need them.
+type journal []replacement
+
+// replacement is a change of a key. Either item may be nil.
+type replacement struct{ old, item *Item }
+
+func (r replacement) collection() string {
+	collection, _, _ := record.SplitDocumentKey(cmp.Or(r.item, r.old).Key())
+	return collection
+}
+
+func (j *journal) reset() {
+	if cap(*j) > maxStagingKept {
+		*j = nil
+	}
+	clear(*j)
+	*j = (*j)[:0]
 }
 
 // pruning holds what the deletes by filter of an entry remove. They delete from a copy of the tree,

@@ -43,6 +43,7 @@ type Store struct {
 	// Used by the writer only.
 	staged     staging
 	pruned     pruning
+	journal    journal
 	indexes    indexes     // including staged changes
 	expiry     expiryIndex // including staged changes
 	tombstones tombstones  // including staged changes

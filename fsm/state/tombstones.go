@@ -1,6 +1,7 @@
 package state
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/tidwall/btree"
@@ -26,6 +27,14 @@ type tombstones struct {
 	floor uint64
 
 	evicted uint64 // the newest position that was removed to limit the memory
+
+	undoLog []tombstoneChange // since the first savepoint of the entry; nil = there is none
+}
+
+type tombstoneChange struct {
+	key string
+	tombstone
+	removed bool
 }
 
 type tombstone struct {
@@ -40,38 +49,72 @@ func newTombstones() tombstones {
 // copy returns a copy in O(1).
 func (r *tombstones) copy() tombstones {
 	c := *r
-	c.byKey, c.order = r.byKey.Copy(), r.order.Copy()
+	c.byKey, c.order, c.undoLog = r.byKey.Copy(), r.order.Copy(), nil
 	return c
 }
 
 // add adds a key without a tombstone, and removes the oldest ones if necessary.
 func (r *tombstones) add(key string, revision uint64) {
-	key = strings.Clone(key) // do not keep the item's memory alive, which includes the value
 	r.tail++
-	r.byKey.Set(key, tombstone{revision: revision, position: r.tail})
-	r.order.Load(r.tail, key)
-	r.bytes += len(key) + tombstoneOverhead
+	// The clone does not keep the item's memory alive, which includes the value.
+	r.insert(strings.Clone(key), tombstone{revision: revision, position: r.tail})
 	for r.bytes > maxTombstoneBytes {
-		r.evictOldest()
+		_, key, _ := r.order.Min()
+		oldest, _ := r.remove(key)
+		r.evicted, r.floor = oldest.position, max(r.floor, oldest.revision)
 	}
-}
-
-func (r *tombstones) evictOldest() {
-	position, key, _ := r.order.PopMin()
-	r.evicted = position
-	old, _ := r.byKey.Delete(key)
-	r.bytes -= len(key) + tombstoneOverhead
-	r.floor = max(r.floor, old.revision)
 }
 
 // take returns the revision above which a new item of key starts, and removes the
 // tombstone.
 func (r *tombstones) take(key string) uint64 {
-	old, ok := r.byKey.Delete(key)
-	if !ok {
-		return r.floor
+	if old, ok := r.remove(key); ok {
+		return old.revision
 	}
-	r.order.Delete(old.position)
-	r.bytes -= len(key) + tombstoneOverhead
-	return old.revision
+	return r.floor
 }
+
+func (r *tombstones) insert(key string, t tombstone) {
+	r.byKey.Set(key, t)
+	r.order.Load(t.position, key)
+	r.bytes += len(key) + tombstoneOverhead
+	r.log(tombstoneChange{key, t, false})
+}
+
+func (r *tombstones) remove(key string) (tombstone, bool) {
+	t, ok := r.byKey.Delete(key)
+	if ok {
+		key, _ = r.order.Delete(t.position)
+		r.bytes -= len(key) + tombstoneOverhead
+		r.log(tombstoneChange{key, t, true})
+	}
+	return t, ok
+}
+
+func (r *tombstones) log(c tombstoneChange) {
+	if r.undoLog != nil {
+		r.undoLog = append(r.undoLog, c)
+	}
+}
+
+// savepoint returns a function that undoes all later changes, until commit. A copy of the trees
+// would do the same, but then each transaction would copy the nodes that it visits.
+func (r *tombstones) savepoint() (undo func()) {
+	if r.undoLog == nil {
+		r.undoLog = []tombstoneChange{}
+	}
+	before := *r
+	return func() {
+		for _, c := range slices.Backward(r.undoLog[len(before.undoLog):]) {
+			if c.removed {
+				r.insert(c.key, c.tombstone)
+			} else {
+				r.remove(c.key)
+			}
+		}
+		*r = before
+	}
+}
+
+// commit ends an entry.
+func (r *tombstones) commit() { r.undoLog = nil }

@@ -1,0 +1,35 @@
+package state
+
+import (
+	"fmt"
+	"reflect"
+	"strings"
+	"testing"
+)
+
+// TestTombstoneSavepoints undoes nested changes that add, take and evict tombstones.
+func TestTombstoneSavepoints(t *testing.T) {
+	t.Parallel()
+	r, pad := newTombstones(), strings.Repeat("x", maxTombstoneBytes/16)
+	recreate := func(from, to int) {
+		for i := from; i < to; i++ {
+			key := fmt.Sprint(i, pad)
+			r.add(key, r.take(key)+1)
+		}
+	}
+	state := func() []any {
+		return []any{r.byKey.Values(), r.order.Keys(), r.order.Values(), r.tail, r.bytes, r.floor, r.evicted}
+	}
+	recreate(0, 10)
+	outer, undoOuter := state(), r.savepoint()
+	recreate(8, 17)
+	inner, undoInner := state(), r.savepoint()
+	recreate(15, 20)
+	if undoInner(); r.evicted == 0 || !reflect.DeepEqual(state(), inner) {
+		t.Error("the inner savepoint is not restored, or nothing was evicted")
+	}
+	recreate(3, 5)
+	if undoOuter(); !reflect.DeepEqual(state(), outer) {
+		t.Error("the outer savepoint is not restored")
+	}
+}
