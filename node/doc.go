@@ -39,16 +39,7 @@ func (d *Docs) Insert(ctx context.Context, i record.DocInsert) (record.Result, e
 
 // Update changes the first documents that match a filter. The result has them.
 func (d *Docs) Update(ctx context.Context, u record.DocUpdate) (record.Result, error) {
-	if err := checkUpdate(&u); err != nil {
-		return record.Result{}, err
-	}
 	return d.n.write(ctx, &u)
-}
-
-// checkUpdate returns an error if apply could not read an update, which would stop all nodes.
-func checkUpdate(u *record.DocUpdate) error {
-	_, err := filter.ParseUpdate(u, 0)
-	return err
 }
 
 // DeleteMatching deletes the documents of a collection that match a filter. The result

@@ -28,10 +28,10 @@ func (n *Node) propose(ctx context.Context, rec []byte) (record.Result, error) {
 	if err != nil {
 		return record.Result{}, err
 	}
+	if err := n.prepareUpdates(ctx, rec); err != nil {
+		return record.Result{}, err
+	}
 	if format >= record.FormatSelection {
-		if err := n.prepareIndexes(ctx, rec); err != nil {
-			return record.Result{}, err
-		}
 		if err := n.preselect(ctx, rec); err != nil {
 			return record.Result{}, err
 		}

@@ -39,21 +39,30 @@ func (n *Node) preselect(ctx context.Context, rec []byte) error {
 	return nil
 }
 
-// prepareIndexes has all nodes build the indexes that the updates by filter in rec need, and waits
-// until this one has, so that apply need not. An error means that nothing was written.
-func (n *Node) prepareIndexes(ctx context.Context, rec []byte) error {
+// prepareUpdates refuses the updates by filter in rec that apply could not read, which would stop
+// all nodes. For the others, it has all nodes build the indexes that they need, and waits until this
+// one has, so that apply need not. An error means that nothing was written.
+func (n *Node) prepareUpdates(ctx context.Context, rec []byte) error {
 	for _, encoded := range record.OfKinds(rec, record.KindDocUpdate) {
 		u, err := record.DecodeDocUpdate(encoded)
 		if err != nil {
 			return toFault(err)
 		}
-		built, needed := n.indexFor(&u)
+		parsed, err := filter.ParseUpdate(&u, 0)
+		if err != nil {
+			return err
+		}
+		order := parsed.Span().Order
+		if order == nil {
+			continue
+		}
+		built, needed := n.indexFor(string(u.Collection), order)
 		if needed && built == nil {
 			u.Limit = 0
 			if err := n.hint(ctx, u.Append(nil)); err != nil {
 				return err
 			}
-			built, _ = n.indexFor(&u)
+			built, _ = n.indexFor(string(u.Collection), order)
 		}
 		if built == nil {
 			continue
@@ -67,16 +76,11 @@ func (n *Node) prepareIndexes(ctx context.Context, rec []byte) error {
 	return nil
 }
 
-// indexFor reports whether an update needs an index that is too large to be built in apply. built
-// is as in state.Store.IndexBuilt.
-func (n *Node) indexFor(u *record.DocUpdate) (built <-chan struct{}, needed bool) {
-	parsed, err := filter.ParseUpdate(u, 0)
-	if err != nil {
-		return nil, false
-	}
-	collection, order := string(u.Collection), parsed.Span().Order
+// indexFor reports whether the index of a collection is too large to be built in apply. built is as
+// in state.Store.IndexBuilt.
+func (n *Node) indexFor(collection string, order *filter.Sort) (built <-chan struct{}, needed bool) {
 	n.fsm.View(func(v *fsm.View) {
-		if needed = order != nil && v.Docs.LenOf(collection) > cheapScanItems; needed {
+		if needed = v.Docs.LenOf(collection) > cheapScanItems; needed {
 			built = v.State.IndexBuilt(collection, order)
 		}
 	})

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
@@ -70,10 +71,11 @@ func TestIndexIsBuiltBeforeAnUpdate(t *testing.T) {
 	fillCollections(t, n, 2*cheapScanItems, 1)
 	u := record.DocUpdate{Collection: []byte("c"), Filter: []byte(`{"n":{"$gte":7}}`), Sort: []string{"n"}, Unset: []string{"n"}, Limit: 1, MaxBytes: 100}
 	offset := n.Offset()
-	if err := n.prepareIndexes(timeout(t), record.Encode(&record.Tx{Operations: [][]byte{record.Encode(&u)}})); err != nil || n.Offset() != offset {
+	if err := n.prepareUpdates(timeout(t), record.Encode(&record.Tx{Operations: [][]byte{record.Encode(&u)}})); err != nil || n.Offset() != offset {
 		t.Fatal(err, n.Offset()-offset)
 	}
-	built, _ := n.indexFor(&u)
+	parsed, _ := filter.ParseUpdate(&u, 0)
+	built, _ := n.indexFor("c", parsed.Span().Order)
 	select {
 	case <-built:
 	default:
@@ -84,6 +86,17 @@ func TestIndexIsBuiltBeforeAnUpdate(t *testing.T) {
 		if res, err := n.Docs.Update(withKey(t, "update"), u); err != nil || len(res.Documents) != 1 || res.Documents[0].ID != "7" {
 			t.Fatal(res, err)
 		}
+	}
+}
+
+func TestUnreadableUpdateIsRefused(t *testing.T) {
+	t.Parallel()
+	n := open(t, nil)
+	u := record.DocUpdate{Collection: []byte("c"), Filter: []byte(`{"n":{"$unknown":7}}`), Unset: []string{"n"}, Limit: 1, MaxBytes: 100}
+	_, alone := n.Docs.Update(timeout(t), u)
+	_, inTx := n.Transact(withKey(t, "tx"), []Operation{&u})
+	if !fault.Is(alone, fault.InvalidArgument) || !fault.Is(inTx, fault.InvalidArgument) {
+		t.Error(alone, inTx)
 	}
 }
 

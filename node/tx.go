@@ -51,8 +51,6 @@ func (n *Node) checkOperation(ctx context.Context, op Operation) error {
 	switch op := op.(type) {
 	case *record.SQLExec:
 		return n.SQL.check(ctx, op, false)
-	case *record.DocUpdate:
-		return cmp.Or(record.Validate(op), checkUpdate(op))
 	case *record.DocDelete:
 		return cmp.Or(record.Validate(op), checkDelete(op))
 	case *record.VectorDeleteMatching:

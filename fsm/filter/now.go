@@ -19,6 +19,9 @@ type resolver struct {
 
 // resolve returns value with its replacements.
 func (r *resolver) resolve(value string) string {
+	if kind := kindOf(value); kind != kindObject && kind != kindArray {
+		return value
+	}
 	return string(r.append(make([]byte, 0, len(value)+16), &scanner{text: value}))
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math/big"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -38,7 +39,7 @@ type edit struct {
 // ParseUpdate parses an update, with now for $now. Whether it fails does not depend on now. The
 // error is a *fault.Error with code InvalidArgument.
 func ParseUpdate(r *record.DocUpdate, now int64) (u *Update, err error) {
-	u = &Update{}
+	u = &Update{edits: make([]edit, 0, 4)}
 	times := resolver{now: now}
 	if u.Filter, err = Parse([]byte(times.resolve(string(r.Filter)))); times.err != nil || err != nil {
 		return nil, cmp.Or(times.err, err)
@@ -90,7 +91,7 @@ func (u *Update) checkEdits() error {
 			return invalid("%s is not the path of a field", quote(e.path))
 		case strings.Count(paths[i], ".")+nesting(e.value) > MaxNesting:
 			return invalid("%s would be nested more than %d deep", quote(e.path), MaxNesting)
-		case e.add && parseRat(e.value) == nil:
+		case e.add && !isAddend(e.value):
 			return invalid("add at %s takes a number of at most %d digits, not %s", quote(e.path), maxDigits, clip(e.value))
 		}
 	}
@@ -191,28 +192,37 @@ func (e *edit) apply(old string) (string, *fault.Error) {
 	if old != "" && kindOf(old) != kindNumber {
 		return "", fault.New(fault.WrongType, "cannot add to %s: it is not a number", quote(e.path))
 	}
-	if sum := parseRat(cmp.Or(old, "0")); sum != nil {
-		sum.Add(sum, parseRat(e.value))
-		if new(big.Int).Quo(sum.Num(), sum.Denom()).IsInt64() {
-			decimals, _ := sum.FloatPrec()
-			return sum.FloatString(decimals), nil
+	if old = cmp.Or(old, "0"); isAddend(old) {
+		if sum, ok := add(old, e.value); ok {
+			return sum, nil
 		}
 	}
 	return "", fault.New(fault.OutOfRange, "the sum at %s would exceed 64 bits, or %d digits", quote(e.path), maxDigits)
 }
 
-// parseRat returns the value of a number; nil if it is none, or exceeds maxDigits.
-func parseRat(value string) *big.Rat {
+// isAddend reports whether a value is a number within maxDigits.
+func isAddend(value string) bool {
 	if kindOf(value) != kindNumber {
-		return nil
+		return false
 	}
 	d := parseDecimal(value)
-	switch {
-	case d.digits == "":
-		return new(big.Rat)
-	case len(value) > 4*maxDigits || len(d.digits) > maxDigits || d.hugePoint != nil || max(d.point, -d.point) > maxDigits:
-		return nil
+	return d.digits == "" || len(value) <= 4*maxDigits && len(d.digits) <= maxDigits && d.hugePoint == nil && max(d.point, -d.point) <= maxDigits
+}
+
+// add returns the sum of two addends, unless its integer part exceeds 64 bits.
+func add(a, b string) (string, bool) {
+	x, errX := strconv.ParseInt(a, 10, 63)
+	y, errY := strconv.ParseInt(b, 10, 63)
+	if errX == nil && errY == nil {
+		return strconv.FormatInt(x+y, 10), true
 	}
-	n, _ := new(big.Rat).SetString(value)
-	return n
+	sum := new(big.Rat)
+	for _, addend := range []string{a, b} {
+		if parseDecimal(addend).digits != "" { // a zero may have any exponent
+			n, _ := new(big.Rat).SetString(addend)
+			sum.Add(sum, n)
+		}
+	}
+	decimals, _ := sum.FloatPrec()
+	return sum.FloatString(decimals), new(big.Int).Quo(sum.Num(), sum.Denom()).IsInt64()
 }
