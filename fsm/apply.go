@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
@@ -94,7 +95,7 @@ func (f *FSM) apply(n int, index, term uint64, entry []byte) ([][]byte, error) {
 			return nil, err
 		}
 	}
-	return results.split(), nil
+	return results.encoded, nil
 }
 
 // flush writes what the entry has staged.
@@ -170,27 +171,17 @@ func (f *FSM) notify() {
 	f.deadline.set(next, ok)
 }
 
-// results collects encoded results in a single allocation, if it is large enough.
+// results collects encoded results. Small ones share a single allocation.
 type results struct {
-	buf  []byte
-	ends []int
+	encoded [][]byte
+	free    []byte // the unused capacity behind the last one
 }
 
 func newResults(n int) *results {
-	return &results{buf: make([]byte, 0, n*resultBytes), ends: make([]int, 0, n)}
+	return &results{encoded: make([][]byte, 0, n), free: make([]byte, 0, n*resultBytes)}
 }
 
 func (r *results) add(res *record.Result) {
-	r.buf = res.Append(r.buf)
-	r.ends = append(r.ends, len(r.buf))
-}
-
-func (r *results) split() [][]byte {
-	split := make([][]byte, len(r.ends))
-	start := 0
-	for i, end := range r.ends {
-		split[i] = r.buf[start:end:end]
-		start = end
-	}
-	return split
+	b := res.Append(r.free)
+	r.encoded, r.free = append(r.encoded, slices.Clip(b)), b[len(b):]
 }
