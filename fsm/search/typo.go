@@ -14,14 +14,15 @@ const (
 
 // letters summarizes a word, so that most words are ruled out without computing a distance.
 type letters struct {
-	set   uint32 // a bit for each letter, modulo 32
+	bag   uint64 // for each letter modulo 32, a bit if it occurs and another if it recurs
 	count int32
 }
 
 func lettersOf(term string) (l letters) {
 	word, _ := text.SplitTerm(term)
 	for _, r := range word {
-		l.set |= 1 << (r % 32)
+		first := uint64(1) << (r % 32)
+		l.bag |= first | (l.bag&first)<<32
 		l.count++
 	}
 	return l
@@ -41,7 +42,7 @@ func (l letters) maxTypos() int {
 // and one that changes the length does only one of the two.
 func (l letters) near(o letters, typos int) bool {
 	longer := int(l.count - o.count)
-	return bits.OnesCount32(l.set&^o.set)+max(-longer, 0) <= typos && bits.OnesCount32(o.set&^l.set)+max(longer, 0) <= typos
+	return bits.OnesCount64(l.bag&^o.bag)+max(-longer, 0) <= typos && bits.OnesCount64(o.bag&^l.bag)+max(longer, 0) <= typos
 }
 
 // typoIndex finds the words that may be within two typos of another, by the pigeonhole principle:
@@ -63,13 +64,13 @@ const (
 )
 
 type typoEntry struct {
-	term int32  // its number
-	set  uint32 // as in letters
+	term int    // its number
+	bag  uint64 // as in letters
 }
 
 func (x typoIndex) add(number int, term string) {
 	word, _ := text.SplitTerm(term)
-	r, entry := []rune(word), typoEntry{int32(number), lettersOf(word).set}
+	r, entry := []rune(word), typoEntry{number, lettersOf(word).bag}
 	add := func(place int16, at int) {
 		key := bigramKey{r[at], r[at+1], place, int16(len(r))}
 		x[key] = append(x[key], entry)
@@ -91,8 +92,8 @@ func (x typoIndex) near(word string, visit func(number int, l letters)) {
 	for length := len(r) - typos; length <= len(r)+typos; length++ {
 		probe := func(place int16, at int) {
 			for _, e := range x[bigramKey{r[at], r[at+1], place, int16(length)}] {
-				if l := (letters{e.set, int32(length)}); own.near(l, typos) {
-					visit(int(e.term), l)
+				if l := (letters{e.bag, int32(length)}); own.near(l, typos) {
+					visit(e.term, l)
 				}
 			}
 		}

@@ -43,7 +43,7 @@ type stemIndex struct {
 
 // The approximate memory for a term besides its text, in a lexicon and in a stemIndex.
 const (
-	termBytes = 112
+	termBytes = 136
 	stemBytes = 96
 )
 
