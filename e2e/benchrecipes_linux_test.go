@@ -32,9 +32,9 @@ func benchClient(b *testing.B, nodes *Processes, key string) *client.Client {
 	return c
 }
 
-// benchRate runs workers for -duration after a warm-up, and reports how often per second they
-// call done. A worker returns the error of its context.
-func benchRate(b *testing.B, workers int, work func(ctx context.Context, done func()) error) {
+// benchRate runs workers for -duration after a warm-up, and reports as a metric how often per
+// second they call done. A worker returns the error of its context.
+func benchRate(b *testing.B, metric string, workers int, work func(ctx context.Context, done func()) error) {
 	ctx, cancel := context.WithCancel(b.Context())
 	var count atomic.Int64
 	var running sync.WaitGroup
@@ -49,7 +49,7 @@ func benchRate(b *testing.B, workers int, work func(ctx context.Context, done fu
 	first, start := count.Load(), time.Now()
 	time.Sleep(*duration)
 	b.ReportMetric(0, "ns/op")
-	b.ReportMetric(float64(count.Load()-first)/time.Since(start).Seconds(), "done/s")
+	b.ReportMetric(float64(count.Load()-first)/time.Since(start).Seconds(), metric)
 	cancel()
 	running.Wait()
 }
@@ -57,7 +57,7 @@ func benchRate(b *testing.B, workers int, work func(ctx context.Context, done fu
 // benchCalls is benchRate for workers that repeat a call, as a sub-benchmark.
 func benchCalls[T any](b *testing.B, name string, workers int, call func(context.Context) (T, error)) {
 	b.Run(name, func(b *testing.B) {
-		benchRate(b, workers, func(ctx context.Context, done func()) error {
+		benchRate(b, "done/s", workers, func(ctx context.Context, done func()) error {
 			for ; ctx.Err() == nil; done() {
 				if _, err := call(b.Context()); err != nil {
 					return err
@@ -92,8 +92,12 @@ func BenchmarkContention(b *testing.B) {
 	})
 	benchCalls(b, "add", 64, func(ctx context.Context) (client.Counter, error) { return c.Add(ctx, "counter", 1) })
 	b.Run("wake", func(b *testing.B) { benchWake(b, c) })
-	b.Run("short", func(b *testing.B) { benchQueue(b, c, "short", max(*keys/100, 500), value) })
-	b.Run("long", func(b *testing.B) { benchQueue(b, c, "long", max(*keys, 500), value) })
+	short, long := max(*keys/100, 500), max(*keys, 500)
+	b.Run("alone", func(b *testing.B) { benchQueue(b, c, "short", short, value) })
+	b.Run("both", func(b *testing.B) { // by turns, on nodes that hold the same data
+		benchQueue(b, c, "long", long, value)
+		benchQueue(b, c, "short", short, value)
+	})
 }
 
 // benchQueue measures 32 workers while a producer keeps a number of jobs waiting.
@@ -107,7 +111,7 @@ func benchQueue(b *testing.B, c *client.Client, name string, waiting int, payloa
 		b.Fatal(err)
 	}
 	var handled atomic.Int64
-	benchRate(b, 32, func(ctx context.Context, done func()) error {
+	benchRate(b, name+"/s", 32, func(ctx context.Context, done func()) error {
 		return c.Queue(name).Work(ctx, time.Minute, func(context.Context, *client.Job) error {
 			if done(); handled.Add(1)%refill == 0 {
 				if err := push(refill); err != nil {
