@@ -90,6 +90,7 @@ func checkFloats(t testing.TB, text []byte) {
 }
 
 func TestFloatsAgreeWithStrconv(t *testing.T) {
+	t.Parallel()
 	rng := rand.New(rand.NewPCG(1, 2))
 	for _, text := range randomNumbers(rng, 100_000) {
 		checkFloats(t, padded(text))

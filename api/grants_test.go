@@ -264,6 +264,7 @@ func TestTokenOnLists(t *testing.T) {
 
 // TestTokenOnStreams reads streams until their tokens expire.
 func TestTokenOnStreams(t *testing.T) {
+	t.Parallel()
 	f := newKeyedFixture(t)
 	for _, test := range []struct {
 		patterns []string

@@ -45,6 +45,7 @@ func TestOverwritesDoNotFillTheDisk(t *testing.T) {
 	if testing.Short() {
 		t.Skip("writes 200 MB, which takes a minute with the race detector")
 	}
+	t.Parallel()
 	const (
 		room    = 96 << 20 // in addition to the reserve
 		clients = 16

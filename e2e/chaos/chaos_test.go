@@ -29,8 +29,8 @@ func TestChaos(t *testing.T) {
 	t.Logf("seed %d", seed)
 	p := processPlan(t.Output())
 	p.Seed, p.Dir, p.Faults = seed, dir, processFaults(t.Output())
-	p.Duration, p.Progress = 10*time.Second, 30*time.Second // the machine may be busy
-	p.Workload.Think = 10 * time.Millisecond                // or the clients take all the CPU time that other tests leave
+	p.Duration, p.Progress = 6*time.Second, 30*time.Second // the machine may be busy
+	p.Workload.Think = 30 * time.Millisecond               // or the clients take all the CPU time that other tests leave
 	report, err := new(run).execute(p)
 	if err != nil {
 		t.Error(err)

@@ -171,6 +171,9 @@ func TestFolderMarkers(t *testing.T) {
 
 // TestSlowTransfers moves an object at a rate at which it takes three times the stall limit.
 func TestSlowTransfers(t *testing.T) {
+	if !testing.Short() { // with the race detector, the large buffers of other tests stall it
+		t.Parallel()
+	}
 	const limit, steps, step = time.Second, 60, 32 << 10
 	trickle := func(to io.Writer, from io.Reader) {
 		tick := time.NewTicker(3 * limit / steps)
