@@ -205,8 +205,14 @@ func (c *Cluster) WaitReady() {
 	}
 }
 
-// serving returns an error while the node is starting and refuses reads.
+// serving returns an error while the node refuses reads or cannot vote. A founder that is stopped
+// before it can vote returns as a node that has lost its data.
 func (m *Member) serving() error {
+	for _, check := range m.Node.Health.Ready(context.Background()) {
+		if check.Name == "leader" && check.Err != nil {
+			return check.Err
+		}
+	}
 	_, _, err := m.Node.State.List(context.Background(), "", "", 1, nil, node.Read{})
 	return err
 }
