@@ -103,7 +103,7 @@ func (f *inference) choose(c *column, name string, isID bool) (conversion, error
 		return conversion{columnType: typeText, verbatim: true}, nil
 	case isID && c.json.numbers == c.json.cells:
 		return conversion{columnType: typeJSON}, nil
-	case declared.columnType == typeNumber && (c.mostlyNumbers(decimalPoint) || c.mostlyNumbers(decimalComma)):
+	case declared.takesAsNumbers(c):
 		in, err := f.notation(c, name)
 		if c.addresses > 0 {
 			f.warnSeparated(c, name, in)

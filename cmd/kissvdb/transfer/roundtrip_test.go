@@ -203,6 +203,20 @@ func TestModelsRoundTrip(t *testing.T) {
 	}
 }
 
+// TestTextInNumericColumns: a text that only an import into such a column would take for a number
+// stays text.
+func TestTextInNumericColumns(t *testing.T) {
+	t.Parallel()
+	from, to := startSQL(t), startSQL(t)
+	const create, query = "CREATE TABLE t (a INTEGER, b REAL);", "SELECT * FROM t"
+	mustRun(t, from, create+"INSERT INTO t VALUES ('192.168.100.200', '007,5'), (NULL, '1,5')")
+	mustRun(t, to, create)
+	file := copyThrough(t, from, "sql/t", to, "sql/t", formatCSV)
+	if got, want := selectText(t, to, query), selectText(t, from, query); got != want {
+		t.Errorf("%s, want %s\n%s", got, want, file)
+	}
+}
+
 // TestSQLRoundTrip does the same for tables with every kind of declaration. The rows are
 // imported into an identical table and into a new one.
 func TestSQLRoundTrip(t *testing.T) {

@@ -60,9 +60,15 @@ func declareColumn(declared string) sqlColumn {
 // text column may also hold blobs, and NULL where an empty cell would mean its default.
 func (c sqlColumn) encodes(j *jsonSummary) bool {
 	if c.columnType != typeText {
-		return j.encoded()
+		return j.encoded() || j.strings == j.cells && j.strings > 0 && c.takesAsNumbers(j.decoded)
 	}
 	return j.strings+j.nulls+j.blobs == j.cells && (j.encoded() || j.blobs > 0 || c.hasDefault && j.nulls > 0)
+}
+
+// takesAsNumbers reports whether the declared type makes numbers of some cells, even if they look
+// like codes or addresses.
+func (c sqlColumn) takesAsNumbers(cells *column) bool {
+	return c.columnType == typeNumber && (cells.mostlyNumbers(decimalPoint) || cells.mostlyNumbers(decimalComma))
 }
 
 // foldName folds the case of ASCII letters, as SQLite does to compare names.

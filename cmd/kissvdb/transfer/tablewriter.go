@@ -100,7 +100,7 @@ func (t *tableWriter) writeHeader() {
 	cells := make([]string, len(t.names))
 	for i, name := range t.names {
 		c := &t.columns[i]
-		c.asJSON = c.asJSON || c.json.encoded() || !c.isText() && (i > 0 || !t.hasID)
+		c.asJSON = c.asJSON || c.json.encoded() || !c.isText() && (i > 0 || !t.hasID) || t.sql.column(name).takesAsNumbers(&c.column)
 		cells[i] = t.mark(name)
 	}
 	t.write(cells, t.merging && t.delimiter == "\t") // a quoted name shows that quotes are syntax
