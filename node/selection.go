@@ -7,6 +7,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/state"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -15,6 +16,9 @@ const (
 	// costs less than another entry.
 	cheapScanItems = 2000
 	cheapScanTime  = time.Millisecond
+
+	// maxIndexedPercent is the share of the memory that may be in use once an index is built.
+	maxIndexedPercent = 90
 )
 
 // preselect scans the collections of the deletes by filter in rec, and proposes what they match,
@@ -56,8 +60,11 @@ func (n *Node) prepareUpdates(ctx context.Context, rec []byte) error {
 		if order == nil {
 			continue
 		}
-		built, needed := n.indexFor(string(u.Collection), order)
-		if needed && built == nil {
+		built, documents := n.indexFor(string(u.Collection), order)
+		if built == nil && documents > cheapScanItems {
+			if err := n.checkIndexFits(documents); err != nil {
+				return err
+			}
 			u.Limit = 0
 			if err := n.hint(ctx, u.Append(nil)); err != nil {
 				return err
@@ -76,15 +83,21 @@ func (n *Node) prepareUpdates(ctx context.Context, rec []byte) error {
 	return nil
 }
 
-// indexFor reports whether the index of a collection is too large to be built in apply. built is as
-// in state.Store.IndexBuilt.
-func (n *Node) indexFor(collection string, order *filter.Sort) (built <-chan struct{}, needed bool) {
-	n.fsm.View(func(v *fsm.View) {
-		if needed = v.Docs.LenOf(collection) > cheapScanItems; needed {
-			built = v.State.IndexBuilt(collection, order)
-		}
-	})
-	return built, needed
+// indexFor returns the channel of state.Store.IndexBuilt, and the size of the collection.
+func (n *Node) indexFor(collection string, order *filter.Sort) (built <-chan struct{}, documents int) {
+	n.fsm.View(func(v *fsm.View) { built, documents = v.State.IndexBuilt(collection, order), v.Docs.LenOf(collection) })
+	return built, documents
+}
+
+// checkIndexFits refuses an index that would exhaust the memory of all nodes at once. It may take
+// a part of their reserve.
+func (n *Node) checkIndexFits(documents int) error {
+	r, size := n.Reserves.Resources(), uint64(documents)*state.IndexEntryBytes
+	if r.MemoryLimit == 0 || r.MemoryLive+size <= r.MemoryLimit/100*maxIndexedPercent {
+		return nil
+	}
+	return fault.New(fault.InsufficientStorage, "the update needs an index of %d KiB, and %d of %d MiB of memory are in use: delete data, or raise GOMEMLIMIT or the limit of the container",
+		size>>10, r.MemoryLive>>20, r.MemoryLimit>>20)
 }
 
 // hint proposes a record that only saves apply work.

@@ -3,6 +3,8 @@ package node
 import (
 	"context"
 	"fmt"
+	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/kissvdb/kissvdb/fsm"
@@ -85,6 +87,48 @@ func TestIndexIsBuiltBeforeAnUpdate(t *testing.T) {
 	for range 2 { // the second is replayed
 		if res, err := n.Docs.Update(withKey(t, "update"), u); err != nil || len(res.Documents) != 1 || res.Documents[0].ID != "7" {
 			t.Fatal(res, err)
+		}
+	}
+}
+
+// TestClaimOnLowMemory: a worker can drain a queue that has filled the memory, unless the index for
+// its claims would exhaust that.
+func TestClaimOnLowMemory(t *testing.T) {
+	t.Parallel()
+	const limit = 100 << 20
+	var live atomic.Uint64
+	n := open(t, func(s *settings) {
+		s.Vectors.NoIndex, s.Memory = true, func() (uint64, uint64) { return live.Load(), limit }
+	})
+	fillCollections(t, n, 2*cheapScanItems, 1)
+	use := func(bytes uint64) {
+		live.Store(bytes)
+		waitFor(t, func() error {
+			_, err := n.State.Put(timeout(t), put("k", "1"))
+			if measured := n.Reserves.Resources().MemoryLive; measured != bytes || !fault.Is(err, fault.InsufficientStorage) {
+				return fmt.Errorf("with %d bytes in use, a put answers %v", measured, err)
+			}
+			return nil
+		})
+	}
+	claim := record.DocUpdate{
+		Collection: []byte("c"), Filter: []byte(`{"n":{"$lte":{"$now":0}}}`), Sort: []string{"n"},
+		Set: []byte(`{"n":{"$now":60000}}`), Add: []byte(`{"attempts":1}`), Limit: 1, MaxBytes: 100,
+	}
+	use(limit / 100 * maxIndexedPercent)
+	if _, err := n.Docs.Update(timeout(t), claim); !fault.Is(err, fault.InsufficientStorage) || !strings.Contains(err.Error(), "index") {
+		t.Errorf("without room for the index: %v", err)
+	}
+	use(limit / 4 * 3)
+	if res, err := n.Docs.Update(withKey(t, "claim"), claim); err != nil || len(res.Documents) != 1 {
+		t.Errorf("a claim: %+v, %v", res, err)
+	}
+	many, large, upsert := claim, claim, claim
+	many.Limit, large.Set = 2, []byte(`{"text":"`+strings.Repeat("x", 64)+`"}`)
+	upsert.Filter, upsert.Upsert = []byte(`{"$id":"new"}`), true
+	for _, u := range []record.DocUpdate{many, large, upsert} {
+		if _, err := n.Docs.Update(timeout(t), u); !fault.Is(err, fault.InsufficientStorage) {
+			t.Errorf("%+v: %v", u, err)
 		}
 	}
 }

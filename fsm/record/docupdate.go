@@ -95,6 +95,14 @@ func DecodeDocUpdate(rec []byte) (DocUpdate, error) {
 	return u, r.Done("update")
 }
 
+// isSmallUpdate reports whether an update adds at most a few bytes to one document. The claim of a
+// job is one, without which no worker could drain a queue that has filled the store.
+func isSmallUpdate(rec []byte) bool {
+	const maxBytes = 64
+	u, err := DecodeDocUpdate(rec)
+	return err == nil && !u.Upsert && u.Limit <= 1 && len(u.Set)+len(u.Add) <= maxBytes
+}
+
 func (u *DocUpdate) validate() error {
 	if u.Limit < 1 || u.Limit > MaxDocUpdate {
 		return fault.New(fault.InvalidArgument, "limit must be from 1 to %d; repeat the update to change more documents", MaxDocUpdate)

@@ -100,7 +100,7 @@ var kinds = [math.MaxUint8 + 1]kindInfo{
 	KindStateTouch:  {name: "StateTouch", format: since(7), result: withRevision, inTx: true, frees: always},
 
 	KindDocInsert: {name: "DocInsert", format: since(7), result: withRevision | withValue, inTx: true},
-	KindDocUpdate: {name: "DocUpdate", format: since(7), result: withDocuments, inTx: true, versioned: always},
+	KindDocUpdate: {name: "DocUpdate", format: since(7), result: withDocuments, inTx: true, frees: isSmallUpdate, versioned: always},
 	KindDocPatch:  {name: "DocPatch", format: since(2), result: withRevision | withValue, inTx: true},
 	KindDocDelete: {name: "DocDelete", format: formatOfDelete(2), result: withCount | withMore, inTx: true, frees: always, versioned: always},
 
@@ -185,8 +185,8 @@ func FormatOf(rec []byte) uint64 {
 }
 
 // FreesSpace reports whether a record, with all records in it, does not make the store
-// larger: it deletes, drops, vacuums or only reads. Such records are accepted even if
-// space is low. It is only used before the log, never in apply.
+// much larger: it deletes, drops, vacuums, renews, claims or only reads. Such records are accepted
+// even if space is low. It is only used before the log, never in apply.
 func FreesSpace(rec []byte) bool {
 	k := &kinds[KindOf(rec)]
 	if parts := k.parts(rec); parts != nil {

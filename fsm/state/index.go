@@ -14,6 +14,8 @@ import (
 )
 
 const (
+	// IndexEntryBytes is about how much memory an index takes for each document.
+	IndexEntryBytes = 140
 	// maxIndexes is how many indexes a collection has at most. The least recently used is dropped.
 	maxIndexes = 8
 	// indexIdle is how long an unused index is kept, in ms of the store's time.
