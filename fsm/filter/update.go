@@ -218,10 +218,14 @@ func add(a, b string) (string, bool) {
 	}
 	sum := new(big.Rat)
 	for _, addend := range []string{a, b} {
-		if parseDecimal(addend).digits != "" { // a zero may have any exponent
-			n, _ := new(big.Rat).SetString(addend)
-			sum.Add(sum, n)
+		if parseDecimal(addend).digits == "" { // a zero may have any exponent
+			continue
 		}
+		n, ok := new(big.Rat).SetString(addend)
+		if !ok {
+			return "", false
+		}
+		sum.Add(sum, n)
 	}
 	decimals, _ := sum.FloatPrec()
 	return sum.FloatString(decimals), new(big.Int).Quo(sum.Num(), sum.Denom()).IsInt64()
