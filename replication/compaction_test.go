@@ -169,6 +169,7 @@ func TestMemberOutageIsLogged(t *testing.T) {
 	t.Parallel()
 	gone, back := &logCounter{text: "does not accept entries"}, &logCounter{text: "has caught up again"}
 	c := startCluster(t, 3, func(cfg *Config) {
+		longTimeout(cfg) // another leader would not know of the outage
 		cfg.Logger = slog.New(slog.NewTextHandler(io.MultiWriter(gone, back), nil))
 	})
 	leader, away := c.leader(), c.follower()
