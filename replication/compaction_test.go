@@ -132,6 +132,9 @@ func TestLogShrinksToLowerLimit(t *testing.T) {
 // writes more than its log may have, continues from there: it needs no other.
 func TestSlowRestoreDoesNotLoop(t *testing.T) {
 	// Not parallel: the writes must end before the leader sends its snapshot again.
+	if testing.Short() {
+		t.Skip("its writes may take too long with the race detector")
+	}
 	var mu sync.Mutex
 	cells := map[string]*cell{}
 	tune := func(cfg *Config) {

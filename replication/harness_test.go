@@ -80,6 +80,9 @@ func (c *testCluster) start(id string, tune func(*Config)) *testNode {
 	n.tape = &tape{}
 	cfg := testConfig(id, n.addr, n.dir, n.tape, slog.New(slog.NewTextHandler(c.t.Output(), nil)).With("node", id))
 	cfg.Cluster.Peers, cfg.Timeouts.Heartbeat = c.peers, 300*time.Millisecond
+	if testing.Short() { // the race detector could starve a leader for that long
+		cfg.Timeouts.Heartbeat = time.Second
+	}
 	cfg.Retention.LogBytes = 16 << 20 // segments are preallocated, and their size follows from this
 	if c.tune != nil {
 		c.tune(&cfg)

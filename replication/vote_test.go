@@ -43,7 +43,7 @@ func TestNewVoterIsElected(t *testing.T) {
 // leader.
 func TestVoteOutlivesRestart(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 2, nil)
+	c := startCluster(t, 2, longTimeout) // the voter must not take over
 	propose(t, c.leader(), "1")
 	voter := c.follower()
 	c.stop(voter.id)
