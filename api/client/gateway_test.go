@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 	"github.com/kissvdb/kissvdb/internal/ports"
@@ -28,14 +29,15 @@ type gateways struct {
 	all     []*gateway
 
 	mu         sync.Mutex
-	answered   *gateway // served the last request, not counting streams and discovery
-	streaming  *gateway // served the last stream
-	lose       bool     // drop the next response to a write
-	discovered bool     // the client has fetched the membership
-	version    string   // "old" or "updating": what the nodes pretend to be
-	cut        bool     // cut the next stream after an event of a transaction
-	more       int      // how many more deletes by filter report that items are left
-	expire     func()   // ends the last stream as if its token had expired
+	answered   *gateway  // served the last request, not counting streams and discovery
+	streaming  *gateway  // served the last stream
+	lose       bool      // drop the next response to a write
+	discovered bool      // the client has fetched the membership
+	opened     time.Time // when the current client was
+	version    string    // "old" or "updating": what the nodes pretend to be
+	cut        bool      // cut the next stream after an event of a transaction
+	more       int       // how many more deletes by filter report that items are left
+	expire     func()    // ends the last stream as if its token had expired
 }
 
 // A gateway is the reverse proxy of one node. It is down while the node is.
@@ -78,6 +80,15 @@ func (f *gateways) urls() []string {
 func (f *gateways) endpoints(t *testing.T, which any) []string {
 	switch which {
 	case "one":
+		clienttest.WaitFor(t, "the first node to know all members", func() error {
+			view, err := f.all[0].member.Node.Members.Cluster(t.Context())
+			for i := 0; err == nil && i < len(view.Members); i++ {
+				if m := view.Members[i]; !m.Reachable {
+					err = fmt.Errorf("%s is not reachable", m.ID)
+				}
+			}
+			return err
+		})
 		return f.urls()[:1]
 	case "closed":
 		addresses := ports.Addresses(t, 2)
@@ -97,7 +108,7 @@ func (f *gateways) endpoints(t *testing.T, which any) []string {
 func (f *gateways) reset() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.discovered = false
+	f.discovered, f.opened = false, time.Now()
 }
 
 // open starts serving.
@@ -119,11 +130,12 @@ func (f *gateway) open(t *testing.T) {
 		if f.refuseAsOld(w, r) {
 			return
 		}
+		arrived := time.Now()
 		proxy.ServeHTTP(w, r)
 		if r.URL.Path == "/v1/cluster" {
 			f.mu.Lock()
 			defer f.mu.Unlock()
-			f.discovered = true
+			f.discovered = f.discovered || arrived.After(f.opened) // not by the previous client
 		}
 	})}
 	go func(s *http.Server) { _ = s.Serve(l) }(f.server)
