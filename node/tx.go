@@ -36,7 +36,7 @@ func (n *Node) Transact(ctx context.Context, operations []Operation) (record.Res
 }
 
 // CheckOperations returns the error of the first operation that Transact would refuse
-// whatever the data is.
+// whatever the data is. It does not parse updates by filter: prepareUpdates does, once.
 func (n *Node) CheckOperations(ctx context.Context, operations []Operation) error {
 	for i, op := range operations {
 		if err := n.checkOperation(ctx, op); err != nil {
