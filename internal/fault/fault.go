@@ -4,6 +4,7 @@
 package fault
 
 import (
+	"context"
 	"errors"
 	"fmt"
 )
@@ -41,6 +42,7 @@ const (
 	OutOfRange                       // a sum would exceed a limit
 	WrongType                        // the stored value has another type than the operation needs
 	RateLimited                      // nothing was written: the rate of the token is exceeded
+	DocumentsMismatch                // an update would change another number of documents than expected
 	numCodes
 )
 
@@ -72,6 +74,7 @@ var names = [numCodes]string{
 	OutOfRange:           "out_of_range",
 	WrongType:            "wrong_type",
 	RateLimited:          "rate_limited",
+	DocumentsMismatch:    "documents_mismatch",
 }
 
 // Codes returns every code, in order.
@@ -159,4 +162,18 @@ func CodeOf(err error) Code {
 func Is(err error, code Code) bool {
 	var e *Error
 	return errors.As(err, &e) && e.Code == code
+}
+
+// From converts any error but nil to an *Error. The end of a context is a Timeout.
+func From(err error) error {
+	var f *Error
+	switch {
+	case err == nil:
+		return nil
+	case errors.As(err, &f):
+		return f
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
+		return New(Timeout, "the request ended before its outcome was known")
+	}
+	return New(Internal, "%v", err)
 }

@@ -66,7 +66,8 @@ func ThrottleSysmon() {
 func MemoryDir() string {
 	const shm, noexec = "/dev/shm", 8 // ST_NOEXEC
 	var fs syscall.Statfs_t
-	if os.Getenv("TMPDIR") == "" && syscall.Statfs(shm, &fs) == nil && fs.Flags&noexec == 0 && fs.Bavail*uint64(fs.Bsize) >= minMemoryDir {
+	if os.Getenv("TMPDIR") == "" && syscall.Statfs(shm, &fs) == nil &&
+		fs.Flags&noexec == 0 && fs.Bavail*uint64(fs.Bsize) >= minMemoryDir {
 		return shm
 	}
 	return os.TempDir()

@@ -1,4 +1,4 @@
-// Package task runs the goroutines of a replica.
+// Package task runs background goroutines, wakes them, and lets them sleep.
 package task
 
 import (
@@ -39,6 +39,35 @@ func NewSignal() Signal { return make(Signal, 1) }
 func (s Signal) Notify() {
 	select {
 	case s <- struct{}{}:
+	default:
+	}
+}
+
+// Serve calls do after each notification, with a pause after each call, until ctx ends.
+func (s Signal) Serve(ctx context.Context, pause time.Duration, do func(context.Context)) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s:
+		}
+		do(ctx)
+		if !Sleep(ctx, pause) {
+			return
+		}
+	}
+}
+
+// ErrorSlot passes the first of several errors to the goroutine that receives from it.
+type ErrorSlot chan error
+
+// NewErrorSlot returns an empty ErrorSlot.
+func NewErrorSlot() ErrorSlot { return make(ErrorSlot, 1) }
+
+// Report never blocks: it drops err if an earlier error is pending.
+func (s ErrorSlot) Report(err error) {
+	select {
+	case s <- err:
 	default:
 	}
 }
