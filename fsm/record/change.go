@@ -37,7 +37,7 @@ func (c *Change) Reset(timeMS int64, offset uint64) {
 }
 
 // BeginRecord is called before each record of an entry, but not within a transaction.
-func (c *Change) BeginRecord() { c.Format, c.recordPatched = 0, 0 }
+func (c *Change) BeginRecord(format uint64) { c.Format, c.recordPatched = format, 0 }
 
 // maxPatched limits the bytes that the patches of an entry write, because a small patch can
 // write a large item. It must be the same on every node.
@@ -48,7 +48,8 @@ const maxPatched = 64 << 20
 func (c *Change) ChargePatch(n int, items string) *fault.Error {
 	switch {
 	case c.recordPatched+n > maxPatched:
-		return fault.New(fault.PayloadTooLarge, "the patches of a request would write more than %d MiB of %s", maxPatched>>20, items)
+		return fault.New(fault.PayloadTooLarge, "the patches of a request would write more than %d MiB of %s",
+			maxPatched>>20, items)
 	case c.entryPatched+n > maxPatched:
 		return fault.New(fault.Overloaded, "other patches write too many large %s at the moment", items)
 	}

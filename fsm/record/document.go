@@ -141,7 +141,12 @@ func decodeDelete(rec []byte, kind Kind) (DocDelete, error) {
 	r := Reader{b: rec}
 	expectKind(&r, kind)
 	flags := r.flags(flagDeleteAll|flagDeleteText|flagDeleteStep|flagDeleteID, "delete flags")
-	d := DocDelete{All: flags&flagDeleteAll != 0, Text: flags&flagDeleteText != 0, Step: flags&flagDeleteStep != 0, ID: flags&flagDeleteID != 0}
+	d := DocDelete{
+		All:  flags&flagDeleteAll != 0,
+		Text: flags&flagDeleteText != 0,
+		Step: flags&flagDeleteStep != 0,
+		ID:   flags&flagDeleteID != 0,
+	}
 	d.Collection, d.Filter = r.collection("delete collection"), r.Bytes("delete filter")
 	return d, r.Done("delete")
 }

@@ -59,32 +59,51 @@ func (d *DocInsert) size() int { return overhead + len(d.Collection) + len(d.Val
 const MaxDocUpdate = 1000
 
 // DocUpdate changes the first documents that match a filter. filter.ParseUpdate defines the
-// meaning of its parts. Layout: kind, upsert, collection, filter, sort, set, unset, add, limit,
-// max bytes; sort and unset are a number and that many byte strings.
+// meaning of its parts. Layout: kind, flags, collection, filter, sort, set, unset, add, limit,
+// max bytes, [expect]; sort and unset are a number and that many byte strings.
 type DocUpdate struct {
 	Collection []byte
 	Filter     []byte   // compact JSON
 	Sort       []string // empty = by id
 	Set, Add   []byte   // compact JSON objects; empty = none
 	Unset      []string
-	Limit      int    // 0 changes nothing, but makes nodes build the index for the update
-	Upsert     bool   // create the document whose id is the filter, if it does not exist
-	MaxBytes   uint64 // of each changed document
+	Limit      int      // 0 changes nothing; only nodes of record format 7 write that
+	Upsert     bool     // create the document whose id is the filter, if it does not exist
+	MaxBytes   uint64   // of each changed document
+	Expect     Optional // refuse unless so many documents are changed
+}
+
+// Flags of DocUpdate.
+const (
+	flagUpdateUpsert = 1
+	flagUpdateExpect = 2
+)
+
+func formatOfUpdate(rec []byte) uint64 {
+	if hasFlag(rec, flagUpdateExpect) {
+		return 8
+	}
+	return 7
 }
 
 // Append appends the encoded record to dst.
 func (u *DocUpdate) Append(dst []byte) []byte {
-	dst = AppendBytes(appendBool(append(dst, byte(KindDocUpdate)), u.Upsert), u.Collection)
+	flags := u.Expect.flag(flagUpdateExpect)
+	if u.Upsert {
+		flags |= flagUpdateUpsert
+	}
+	dst = AppendBytes(append(dst, byte(KindDocUpdate), flags), u.Collection)
 	dst = appendStrings(AppendBytes(dst, u.Filter), u.Sort)
 	dst = AppendBytes(appendStrings(AppendBytes(dst, u.Set), u.Unset), u.Add)
-	return AppendUint(AppendUint(dst, uint64(u.Limit)), u.MaxBytes)
+	return u.Expect.append(AppendUint(AppendUint(dst, uint64(u.Limit)), u.MaxBytes))
 }
 
 // DecodeDocUpdate parses a record of KindDocUpdate. Its byte slices are slices of rec.
 func DecodeDocUpdate(rec []byte) (DocUpdate, error) {
 	r := Reader{b: rec}
 	expectKind(&r, KindDocUpdate)
-	u := DocUpdate{Upsert: r.flags(1, "update flags") != 0, Collection: r.collection("update collection")}
+	flags := r.flags(flagUpdateUpsert|flagUpdateExpect, "update flags")
+	u := DocUpdate{Upsert: flags&flagUpdateUpsert != 0, Collection: r.collection("update collection")}
 	u.Filter, u.Sort = r.Bytes("update filter"), r.strings("update sort")
 	u.Set, u.Unset, u.Add = r.Bytes("update set"), r.strings("update unset"), r.Bytes("update add")
 	limit := r.Uint("update limit")
@@ -92,6 +111,7 @@ func DecodeDocUpdate(rec []byte) (DocUpdate, error) {
 		r.fail("update limit")
 	}
 	u.Limit, u.MaxBytes = int(limit), r.Uint("update max bytes")
+	u.Expect = r.optional(flags, flagUpdateExpect, "update expectation")
 	return u, r.Done("update")
 }
 
@@ -105,13 +125,16 @@ func isSmallUpdate(rec []byte) bool {
 
 func (u *DocUpdate) validate() error {
 	if u.Limit < 1 || u.Limit > MaxDocUpdate {
-		return fault.New(fault.InvalidArgument, "limit must be from 1 to %d; repeat the update to change more documents", MaxDocUpdate)
+		return fault.New(fault.InvalidArgument,
+			"limit must be from 1 to %d; to change more documents, send several updates "+
+				`whose filter excludes those that were changed, for example by {"$id":{"$gt":LAST}}`, MaxDocUpdate)
 	}
 	return checkCollection(u.Collection)
 }
 
 func (u *DocUpdate) size() int {
-	return overhead + len(u.Collection) + len(u.Filter) + len(u.Set) + len(u.Add) + sizeOfStrings(u.Sort) + sizeOfStrings(u.Unset)
+	return overhead + len(u.Collection) + len(u.Filter) + len(u.Set) + len(u.Add) +
+		sizeOfStrings(u.Sort) + sizeOfStrings(u.Unset)
 }
 
 // Document is a document that a DocUpdate has written. Layout: id, value, revision, expires at.
@@ -133,7 +156,8 @@ func appendDocuments(dst []byte, documents []Document) []byte {
 func (r *Reader) documents() (documents []Document) {
 	for n := r.atMost(MaxDocUpdate, "result documents"); n > 0 && r.err == nil; n-- {
 		documents = append(documents, Document{
-			string(r.Bytes("result id")), r.Bytes("result document"), r.Uint("result revision"), r.Uint("result expiry"),
+			string(r.Bytes("result id")), r.Bytes("result document"),
+			r.Uint("result revision"), r.Uint("result expiry"),
 		})
 	}
 	return documents

@@ -279,3 +279,12 @@ func CollectionName[T ~string | ~[]byte](s T) bool {
 	}
 	return true
 }
+
+// StoredBytes returns the size of the key or the point that e has written, and 0 for other events.
+func (e *Event) StoredBytes() int {
+	switch e.Type {
+	case StateUpdated, VectorAdded, VectorUpserted, VectorUpdated:
+		return len(e.Key) + len(e.Value) + len(e.ID) + len(e.Meta) + len(e.Vector)
+	}
+	return 0
+}

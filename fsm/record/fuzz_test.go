@@ -46,6 +46,7 @@ func FuzzRecord(f *testing.F) {
 		record.FormatOf(b)
 		record.FreesSpace(b)
 		record.NeedsVersion(b)
+		_, _ = record.Unwrap(b)
 		if s, ok := byKind[record.KindOf(b)]; ok {
 			return s.decode(b)
 		}

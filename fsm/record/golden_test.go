@@ -136,8 +136,11 @@ func eventSamples() []sample {
 func goldenSamples() map[string][]sample {
 	ttlResults, ttlEvents := vectorTTLOutcomes()
 	return map[string][]sample{
-		"entry-v1.golden":         entrySamples(),
-		"entry-v2.golden":         {entrySample("lag", record.Entry{Time: sampleTime, Lag: 300, Records: [][]byte{{5}}})},
+		"entry-v1.golden": entrySamples(),
+		"entry-v2.golden": {entrySample("lag", record.Entry{Time: sampleTime, Lag: 300, Records: [][]byte{{5}}})},
+		"checksum-v1.golden": {
+			sampleOf("stored columns", record.Checksum{Version: record.ChecksumStoredColumns}, record.DecodeChecksum),
+		},
 		"record-v1.golden":        recordSamples(),
 		"result-v1.golden":        resultSamples(),
 		"event-v1.golden":         eventSamples(),
@@ -146,6 +149,7 @@ func goldenSamples() map[string][]sample {
 		"vector-event-v1.golden":  vectorEventSamples(),
 		"vector-ttl-v1.golden":    slices.Concat(vectorTTLSamples(), ttlResults, ttlEvents),
 		"vector-v2.golden":        vectorFormat7Samples(),
+		"sql-commit-v1.golden":    settledCommitSamples(),
 		"sql-v1.golden":           sqlSamples(),
 		"sql-script-v1.golden":    scriptSamples(),
 		"sql-changes-v1.golden":   changesSamples(),
@@ -156,6 +160,8 @@ func goldenSamples() map[string][]sample {
 		"versioned-v1.golden":     versionedSamples(),
 		"sql-tx-v1.golden":        sqlTxSamples(),
 		"selection-v1.golden":     selectionSamples(),
+		"plan-v1.golden":          planSamples(),
+		"bounds-v1.golden":        boundsSamples(),
 		"capture-v1.golden":       captureSamples(),
 		"doc-record-v1.golden":    docSamples(),
 		"update-v1.golden":        updateSamples(),
@@ -231,7 +237,7 @@ func TestEveryKindIsGolden(t *testing.T) {
 // TestFormatOfEveryKind checks that no kind claims a format whose programs do not have it.
 func TestFormatOfEveryKind(t *testing.T) {
 	// The highest kind of each released format. All others belong to the next one.
-	released := []record.Kind{0: 17, 1: 18, 2: 20, 3: 21, 4: 23, 5: 23, 6: 24}
+	released := []record.Kind{0: 17, 1: 18, 2: 20, 3: 21, 4: 23, 5: 23, 6: 24, 7: 36}
 	oldest := map[record.Kind]uint64{}
 	for _, s := range allRecordSamples() {
 		kind, format := record.KindOf(s.bytes), record.FormatOf(s.bytes)

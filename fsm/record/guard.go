@@ -36,6 +36,9 @@ type Rule struct {
 	Where      []byte // compact JSON; empty = all items
 }
 
+// FormatGuarded is the format of KindGuarded.
+const FormatGuarded = 7
+
 // Guarded is a record that may change the items of some collections only as their rules allow.
 // Collections without a rule are not restricted. A delete or update by filter must have the rules
 // in its filter. Layout: kind, record as a byte string, number, then for each rule: model, verbs,
@@ -95,6 +98,11 @@ type Guard interface {
 	// Allows reports whether the item's collection has no rules, or one that allows verb and
 	// matches all the versions, which are documents or metadata.
 	Allows(item Ref, verb Verbs, versions ...string) bool
+	// AmbiguousPath returns a path of the collection's rules that has two readings in a new version.
+	AmbiguousPath(item Ref, version string) (path string, ok bool)
+	// Conceals reports whether the existence of an item is a secret: it may not be read, and creating
+	// an item would not reveal it.
+	Conceals(item Ref, version string) bool
 }
 
 // Authorize returns an error unless guard allows a write. versions has the item before it, unless
@@ -103,7 +111,7 @@ type Guard interface {
 func Authorize(guard Guard, item Ref, verb Verbs, versions ...string) *fault.Error {
 	switch {
 	case guard.Allows(item, verb, versions...):
-		return nil
+		return checkAmbiguity(guard, item, verb, versions)
 	case verb == Create:
 		return fault.New(fault.Forbidden, "no rule allows you to create an item with this content")
 	case !guard.Allows(item, Read, versions[0]):
@@ -112,4 +120,16 @@ func Authorize(guard Guard, item Ref, verb Verbs, versions ...string) *fault.Err
 		return fault.New(fault.Forbidden, "no rule allows you to delete this item")
 	}
 	return fault.New(fault.Forbidden, "no rule allows you to update this item both as it is and as it would become")
+}
+
+// checkAmbiguity refuses a new version in which programs may read another value than the rules did.
+func checkAmbiguity(guard Guard, item Ref, verb Verbs, versions []string) *fault.Error {
+	if verb != Create && len(versions) == 1 {
+		return nil
+	}
+	if path, ok := guard.AmbiguousPath(item, versions[len(versions)-1]); ok {
+		return fault.New(fault.Forbidden,
+			"a member with a dot in its name makes the path %q of a rule ambiguous: rename it", path)
+	}
+	return nil
 }

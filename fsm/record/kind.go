@@ -47,6 +47,8 @@ const (
 	KindDocInsert            Kind = 34
 	KindDocUpdate            Kind = 35
 	KindGuarded              Kind = 36
+	KindBounds               Kind = 37
+	KindDocIndex             Kind = 38
 )
 
 // Format is the newest record format that this program understands. A format consists
@@ -63,7 +65,8 @@ const (
 //	7: KindSQLExpect, KindSQLBegin, KindSQLStep, KindSQLAdvance, KindQueued, KindSelection,
 //	   KindVectorPatch, KindStateAdd, KindStateTouch, KindDocInsert, KindDocUpdate, KindGuarded,
 //	   DocDelete.Step, DocDelete.ID, Entry.Lag, the metric Euclidean
-const Format = 7
+//	8: KindBounds, KindDocIndex, Versioned.Plan, DocUpdate.Expect, Checksum.Version
+const Format = 8
 
 // FormatCaptureRowChanges is the format of KindCaptureRowChanges.
 const FormatCaptureRowChanges = 3
@@ -100,7 +103,8 @@ var kinds = [math.MaxUint8 + 1]kindInfo{
 	KindStateTouch:  {name: "StateTouch", format: since(7), result: withRevision, inTx: true, frees: always},
 
 	KindDocInsert: {name: "DocInsert", format: since(7), result: withRevision | withValue, inTx: true},
-	KindDocUpdate: {name: "DocUpdate", format: since(7), result: withDocuments, inTx: true, frees: isSmallUpdate, versioned: always},
+	KindDocUpdate: {name: "DocUpdate", format: formatOfUpdate, result: withDocuments, inTx: true, frees: isSmallUpdate, versioned: always},
+	KindDocIndex:  {name: "DocIndex", format: since(FormatPlans), result: headerOnly, frees: always},
 	KindDocPatch:  {name: "DocPatch", format: since(2), result: withRevision | withValue, inTx: true},
 	KindDocDelete: {name: "DocDelete", format: formatOfDelete(2), result: withCount | withMore, inTx: true, frees: always, versioned: always},
 
@@ -125,14 +129,15 @@ var kinds = [math.MaxUint8 + 1]kindInfo{
 	KindSQLStep:    {name: "SQLStep", format: since(7), result: withCount | withIndex, sql: true, frees: stepFrees, versioned: always},
 	KindSQLAdvance: {name: "SQLAdvance", format: since(7), result: headerOnly, frees: always},
 
-	KindChecksum:  {name: "Checksum", format: since(0), result: withIndex, frees: always},
-	KindSelection: {name: "Selection", format: since(FormatSelection), result: headerOnly, frees: always},
+	KindChecksum:  {name: "Checksum", format: formatOfChecksum, result: withIndex, frees: always},
+	KindBounds:    {name: "Bounds", format: since(FormatBounds), result: withMore, frees: always},
+	KindSelection: {name: "Selection", format: since(7), result: headerOnly, frees: always},
 
 	KindTx:                {name: "Tx", format: since(0), result: withOperations, split: splitTx},
 	KindIdempotent:        {name: "Idempotent", format: since(0), result: headerOnly, split: splitIdempotent},
 	KindCaptureRowChanges: {name: "CaptureRowChanges", format: since(FormatCaptureRowChanges), result: borrowed, split: splitCaptureRowChanges},
 	KindVersioned:         {name: "Versioned", format: formatOfVersioned, result: borrowed, split: splitVersioned},
-	KindGuarded:           {name: "Guarded", format: since(7), result: borrowed, split: splitGuarded},
+	KindGuarded:           {name: "Guarded", format: since(FormatGuarded), result: borrowed, split: splitGuarded},
 	KindQueued:            {name: "Queued", format: since(FormatQueued), result: headerOnly, split: splitQueued},
 }
 

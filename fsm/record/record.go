@@ -13,11 +13,13 @@
 //	record.go, validate.go              what all records share; checks before the log
 //	state.go, stateupdate.go            records of keys
 //	document.go, docupdate.go           records of documents
-//	selection.go                        what a delete by filter matches
+//	plan.go, selection.go               what updates and deletes by filter match; their indexes
 //	vector.go, vectorbatch.go, float.go records of vectors
 //	sql.go, sqlchanges.go               records of SQL, and the rows that they changed
-//	tx.go, idempotent.go, versioned.go  records that contain others
-//	guard.go                            records that are subject to rules
+//	tx.go, sqltx.go                     transactions over all models, and of SQL
+//	request.go                          the header around an operation
+//	idempotent.go, versioned.go         its parts: idempotency keys, the rules of a format,
+//	guard.go                            and the rules of a token
 //	entry.go, result.go, event.go       entries, results and events
 //	change.go                           the events of the entry being applied
 //	codec.go                            varints, byte strings and the Reader
@@ -44,17 +46,3 @@ const overhead = 48
 // MaxBatch is the maximum number of operations in a batch. It is part of the format;
 // settings can only lower it.
 const MaxBatch = 65536
-
-// Checksum requests that every node compute the hash of its state after this entry.
-// Layout: kind.
-type Checksum struct{}
-
-// Append appends the encoded record to dst.
-func (Checksum) Append(dst []byte) []byte { return append(dst, byte(KindChecksum)) }
-
-// DecodeChecksum parses a record of KindChecksum.
-func DecodeChecksum(rec []byte) (Checksum, error) {
-	r := Reader{b: rec}
-	expectKind(&r, KindChecksum)
-	return Checksum{}, r.Done("checksum")
-}

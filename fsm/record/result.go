@@ -1,6 +1,10 @@
 package record
 
-import "github.com/kissvdb/kissvdb/internal/fault"
+import (
+	"math"
+
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
 
 // Result is the outcome of applying one record, the same on every node. The table of kinds
 // defines which fields a kind uses. A refusal has only the header and Fault, which names
@@ -242,7 +246,7 @@ func decodeFault(r *Reader, flags byte, offset uint64) *fault.Error {
 	f.Message = string(r.Bytes("fault message"))
 	if flags&flagOperation != 0 {
 		op := r.Uint("fault operation")
-		if op > MaxBatch {
+		if op > math.MaxInt32 {
 			r.fail("fault operation")
 		}
 		f.Operation, f.HasOperation = int(op), true

@@ -1,14 +1,8 @@
 package record
 
-import "slices"
-
-// FormatSelection is the format of KindSelection.
-const FormatSelection = 7
-
-// Selection lists what a delete by filter matches among the items that have not changed after an
-// offset, so that the delete, which follows in a later record, need not scan its collection. It
-// changes nothing, and the delete has the same effect without it. Layout: kind, delete as a byte
-// string, offset, last, number, ids.
+// Selection is what nodes of record format 7 propose before a delete by filter, so that it need not
+// scan. It has no effect, and apply ignores it. Layout: kind, delete as a byte string, offset, last,
+// number, ids.
 type Selection struct {
 	Delete []byte // a record of KindDocDelete or KindVectorDeleteMatching
 	Offset uint64
@@ -26,19 +20,11 @@ func (s *Selection) Append(dst []byte) []byte {
 func DecodeSelection(rec []byte) (Selection, error) {
 	r := Reader{b: rec}
 	expectKind(&r, KindSelection)
-	s := Selection{Delete: r.Bytes("selection delete"), Offset: r.Uint("selection offset"), Last: string(r.Bytes("selection last id"))}
+	s := Selection{
+		Delete: r.Bytes("selection delete"),
+		Offset: r.Uint("selection offset"),
+		Last:   string(r.Bytes("selection last id")),
+	}
 	s.IDs = r.strings("selection ids")
 	return s, r.Done("selection")
-}
-
-// OfKinds returns the records of some kinds among rec and the records in it.
-func OfKinds(rec []byte, wanted ...Kind) (found [][]byte) {
-	kind := KindOf(rec)
-	if slices.Contains(wanted, kind) {
-		return [][]byte{rec}
-	}
-	for _, part := range kinds[kind].parts(rec) {
-		found = append(found, OfKinds(part, wanted...)...)
-	}
-	return found
 }

@@ -67,7 +67,7 @@ type SQLExec struct {
 	Script     bool
 }
 
-// MaxScript is the maximum number of statements in a script.
+// MaxScript is the maximum number of statements in a script. It is checked before the log.
 const MaxScript = 1 << 20
 
 // Kind returns KindSQLExec or KindSQLScript, which is also the kind of the result.
@@ -139,7 +139,7 @@ func DecodeSQLExec(rec []byte) (SQLExec, error) {
 	limit := MaxBatch
 	if x.Script {
 		expectKind(&r, KindSQLScript)
-		limit = MaxScript
+		limit = math.MaxInt
 	} else {
 		expectKind(&r, KindSQLExec)
 	}
@@ -236,7 +236,9 @@ func (t *SQLTotal) append(dst []byte) []byte {
 
 func (r *Reader) sqlTotal() SQLTotal {
 	return SQLTotal{
-		Statements: r.Uint("result sql statements"), RowsAffected: r.Uint("result rows affected"), LastInsertID: r.int("result insert id"),
+		Statements:   r.Uint("result sql statements"),
+		RowsAffected: r.Uint("result rows affected"),
+		LastInsertID: r.int("result insert id"),
 	}
 }
 

@@ -96,7 +96,8 @@ func (s *SQLChanges) AddRow(row SQLChange) {
 	keyBytes := s.keyBytes + len(row.Key) + len(row.OldKey)
 	s.More = s.More || len(s.Rows) == MaxSQLChanges || keyBytes > MaxSQLKeyBytes
 	if !s.More {
-		s.Rows, s.keyBytes = append(s.Rows, row), keyBytes
+		s.Rows = append(s.Rows, row)
+		s.keyBytes = keyBytes
 	}
 }
 
@@ -192,7 +193,8 @@ func (r *Reader) SQLChanges() *SQLChanges {
 		}
 		if r.err == nil {
 			row.Table = s.Tables[table]
-			s.Rows, s.keyBytes = append(s.Rows, row), s.keyBytes+len(row.Key)+len(row.OldKey)
+			s.Rows = append(s.Rows, row)
+			s.keyBytes += len(row.Key) + len(row.OldKey)
 		}
 	}
 	return s

@@ -33,7 +33,11 @@ func (b *SQLBegin) size() int       { return overhead + len(b.Owner) }
 func DecodeSQLBegin(rec []byte) (SQLBegin, error) {
 	r := Reader{b: rec}
 	expectKind(&r, KindSQLBegin)
-	b := SQLBegin{Owner: r.Bytes("transaction owner"), Mode: SQLMode(r.Byte("transaction mode")), TimeoutMS: r.Time("transaction timeout")}
+	b := SQLBegin{
+		Owner:     r.Bytes("transaction owner"),
+		Mode:      SQLMode(r.Byte("transaction mode")),
+		TimeoutMS: r.Time("transaction timeout"),
+	}
 	if b.Mode > SQLReadOnly {
 		r.fail("transaction mode")
 	}
@@ -78,7 +82,12 @@ func (s *SQLStep) size() int       { return overhead + len(s.Owner) + len(s.Data
 func DecodeSQLStep(rec []byte) (SQLStep, error) {
 	r := Reader{b: rec}
 	expectKind(&r, KindSQLStep)
-	s := SQLStep{Transaction: r.Uint("transaction"), Owner: r.Bytes("transaction owner"), Op: SQLStepOp(r.Byte("step")), Data: r.Bytes("step data")}
+	s := SQLStep{
+		Transaction: r.Uint("transaction"),
+		Owner:       r.Bytes("transaction owner"),
+		Op:          SQLStepOp(r.Byte("step")),
+		Data:        r.Bytes("step data"),
+	}
 	if s.Op > StepRollback {
 		r.fail("step")
 	}
@@ -92,9 +101,9 @@ func stepFrees(rec []byte) bool {
 }
 
 // SQLAdvance moves the queue of SQL writers on. It is not a request of a client. Layout: kind,
-// ticket, number of ends, then the transaction and the activity of each.
+// waiter, number of ends, then the transaction and the activity of each.
 type SQLAdvance struct {
-	Withdraw uint64 // the ticket of a request whose client has gone; 0 = none
+	Withdraw uint64 // the waiter of a request whose client has gone; 0 = none
 	Ends     []SQLEnd
 }
 
@@ -120,7 +129,7 @@ func (a *SQLAdvance) size() int       { return overhead * (1 + len(a.Ends)) }
 func DecodeSQLAdvance(rec []byte) (SQLAdvance, error) {
 	r := Reader{b: rec}
 	expectKind(&r, KindSQLAdvance)
-	a := SQLAdvance{Withdraw: r.Uint("ticket")}
+	a := SQLAdvance{Withdraw: r.Uint("waiter")}
 	for n := r.operations("ends"); n > 0 && r.err == nil; n-- {
 		a.Ends = append(a.Ends, SQLEnd{Transaction: r.Uint("transaction"), Activity: r.Uint("activity")})
 	}
@@ -128,19 +137,28 @@ func DecodeSQLAdvance(rec []byte) (SQLAdvance, error) {
 }
 
 // Queued is a request with SQL that may wait for the write lock, or run in the background. If it
-// does, its result has KindQueued, and the final one is delivered later under its ticket.
-// Otherwise it returns the result of the request. Layout: kind, ticket, wait, record as a byte
-// string.
+// does, its result has KindQueued, and the final one is delivered later to its waiter.
+// Otherwise it returns the result of the request. Layout: kind, waiter, wait, record as a byte
+// string, and done if it is set.
 type Queued struct {
-	Ticket uint64 // chosen at random by the node that was asked
+	Waiter uint64 // chosen at random by the node that was asked; not 0
 	WaitMS int64  // how long it may wait for the lock
 	Record []byte // of KindVersioned
+	// Done is for a commit: how many steps of its transaction the node had run.
+	Done Optional
 }
+
+// FormatSettledCommit is the format from which a Queued may have Done.
+const FormatSettledCommit = 8
 
 // Append appends the encoded record to dst.
 func (q *Queued) Append(dst []byte) []byte {
-	dst = AppendUint(AppendUint(append(dst, byte(KindQueued)), q.Ticket), uint64(q.WaitMS))
-	return AppendBytes(dst, q.Record)
+	dst = AppendUint(AppendUint(append(dst, byte(KindQueued)), q.Waiter), uint64(q.WaitMS))
+	dst = AppendBytes(dst, q.Record)
+	if q.Done.Set {
+		dst = AppendUint(dst, q.Done.Value)
+	}
+	return dst
 }
 
 func (q *Queued) validate() error { return nil }
@@ -150,9 +168,14 @@ func (q *Queued) size() int       { return overhead + len(q.Record) }
 func DecodeQueued(rec []byte) (Queued, error) {
 	r := Reader{b: rec}
 	expectKind(&r, KindQueued)
-	q := Queued{Ticket: r.Uint("ticket"), WaitMS: r.Time("wait"), Record: r.Bytes("queued record")}
+	q := Queued{Waiter: r.Uint("waiter"), WaitMS: r.Time("wait"), Record: r.Bytes("queued record")}
+	if q.Waiter == 0 {
+		r.fail("waiter")
+	}
 	if KindOf(q.Record) != KindVersioned {
 		r.fail("kind of a queued record")
+	} else if r.Len() > 0 && formatOfVersioned(q.Record) >= FormatSettledCommit {
+		q.Done = Some(r.Uint("steps done"))
 	}
 	return q, r.Done("queued record")
 }

@@ -10,7 +10,7 @@ func sqlTxSamples() []sample {
 		{SQL: []byte("DELETE FROM a")}, {SQL: []byte("DELETE FROM b"), ExpectRows: record.Some(300)}, {SQL: []byte("DELETE FROM c"), ExpectRows: record.Some(0)},
 	}}
 	step := record.SQLStep{Transaction: 1<<63 + 5, Owner: []byte("ann"), Op: record.StepRelease, Data: []byte("s1")}
-	queued := record.Queued{Ticket: 77, WaitMS: 29000, Record: record.Encode(&record.Versioned{Format: 7, Record: record.Encode(&step)})}
+	queued := record.Queued{Waiter: 77, WaitMS: 29000, Record: record.Encode(&record.Versioned{Format: 7, Record: record.Encode(&step)})}
 	unique := &fault.Error{Code: fault.SQLite, Message: "UNIQUE constraint failed: t.a", SQLiteCode: "SQLITE_CONSTRAINT_UNIQUE", Operation: 1, HasOperation: true}
 	return []sample{
 		sampleOf("expect rows", expecting, record.DecodeSQLExec),
@@ -24,4 +24,10 @@ func sqlTxSamples() []sample {
 		sampleOf("pending", record.Result{Kind: record.KindQueued, Offset: 9}, record.DecodeResult),
 		sampleOf("refused with a code", record.Result{Kind: record.KindSQLExec, Offset: 9, Fault: unique.At(9)}, record.DecodeResult),
 	}
+}
+
+func settledCommitSamples() []sample {
+	commit := record.Encode(&record.SQLStep{Transaction: 1<<63 + 5, Op: record.StepCommit})
+	request := record.Encode(&record.Versioned{Format: record.FormatSettledCommit, Record: commit})
+	return []sample{sampleOf("commit", record.Queued{Waiter: 77, Record: request, Done: record.Some(3)}, record.DecodeQueued)}
 }

@@ -30,7 +30,8 @@ func checkText(what string, text []byte, limit int) error {
 
 func checkCollection(name []byte) error {
 	if len(name) > MaxCollectionLen || !CollectionName(name) {
-		return fault.New(fault.InvalidArgument, "a collection's name is 1 to %d of the characters A-Z a-z 0-9 _ . - without a leading dot", MaxCollectionLen)
+		return fault.New(fault.InvalidArgument, "a collection's name is 1 to %d of the characters A-Z a-z 0-9 _ . - "+
+			"without a leading dot", MaxCollectionLen)
 	}
 	return nil
 }

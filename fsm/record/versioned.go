@@ -12,13 +12,18 @@ const (
 	FormatSQLCodes     = 7 // a refusal of SQL has SQLite's result code
 	FormatSQLKeys      = 7 // SQL events have the primary keys of changed rows
 	FormatNoOverload   = 7 // an idempotency key stores no refusal with fault.Overloaded
+
+	FormatPlans         = 8 // apply limits the work of updates and deletes by filter; see Plan
+	FormatUnsetInArrays = 8 // an update cannot unset a path through an array
+	FormatShrinking     = 8 // an update that does not enlarge a document is not subject to MaxBytes
+	FormatStrictRules   = 8 // rules refuse ambiguous paths, and conceal items from writes
 )
 
 // FormatQueued is the format of KindQueued.
 const FormatQueued = 7
 
 // FormatVersioned is the newest format with such a rule, which nodes write into a Versioned.
-const FormatVersioned = 7
+const FormatVersioned = 8
 
 // firstVersioned is the format that introduced KindVersioned.
 const firstVersioned = 6
@@ -26,21 +31,23 @@ const firstVersioned = 6
 // Versioned applies a record by the rules of a format. This corrects the effect of a kind of
 // record, while entries that were written without it keep theirs. It wraps a whole request
 // with its idempotency key, so that the request is the same with and without it. Layout:
-// kind, format, record as a byte string.
+// kind, format, record as a byte string, and from FormatPlans on a plan, if there is one.
 type Versioned struct {
 	Format uint64
 	Record []byte
+	Plan   []byte // an encoded Plan; empty = none
 }
 
 // Append appends the encoded record to dst.
 func (v *Versioned) Append(dst []byte) []byte {
-	return AppendBytes(AppendUint(append(dst, byte(KindVersioned)), v.Format), v.Record)
+	dst = AppendBytes(AppendUint(append(dst, byte(KindVersioned)), v.Format), v.Record)
+	return append(dst, v.Plan...)
 }
 
 func (v *Versioned) validate() error { return nil }
-func (v *Versioned) size() int       { return overhead + len(v.Record) }
+func (v *Versioned) size() int       { return overhead + len(v.Record) + len(v.Plan) }
 
-// DecodeVersioned parses a record of KindVersioned. Record is a slice of rec.
+// DecodeVersioned parses a record of KindVersioned. Record and Plan are slices of rec.
 func DecodeVersioned(rec []byte) (Versioned, error) {
 	r := Reader{b: rec}
 	expectKind(&r, KindVersioned)
@@ -52,6 +59,9 @@ func DecodeVersioned(rec []byte) (Versioned, error) {
 		r.fail("record format")
 	case kind == 0 || kind == KindVersioned || kind == KindCaptureRowChanges || kind == KindQueued:
 		r.fail("kind of a versioned record")
+	}
+	if v.Format >= FormatPlans && r.Len() > 0 && !r.Failed() {
+		v.Plan, r.b = r.b, nil
 	}
 	return v, r.Done("versioned record")
 }

@@ -1,0 +1,103 @@
+package record
+
+// Header is what surrounds the operation of a request. Each part that is set is encoded as a record
+// around the following ones: Queued, Versioned, Idempotent, Guarded.
+type Header struct {
+	Waiter uint64 // see Queued; 0 = the request cannot wait for the SQL database
+	WaitMS int64
+	Done   Optional
+
+	Format uint64 // see Versioned; 0 = the rules of the first release
+	Plan   []byte
+
+	Principal []byte // see Idempotent
+	Key       []byte // nil = none
+
+	Rules []Rule // see Guarded; nil = it is not restricted
+}
+
+// Request is a record of an entry, and its parts.
+type Request struct {
+	Header
+	Encoded   []byte // with the whole header
+	Body      []byte // without Queued, which differs between attempts
+	Keyed     []byte // what an idempotency key names: the operation with its rules
+	Operation []byte
+}
+
+// Wrap returns the request that consists of a header and an encoded operation.
+func Wrap(h Header, operation []byte) Request {
+	r := Request{Header: h, Operation: operation}
+	rec := operation
+	if h.Rules != nil {
+		guarded := Guarded{Record: rec, Rules: h.Rules}
+		rec = guarded.Append(nil)
+	}
+	r.Keyed = rec
+	if h.Key != nil {
+		rec = Encode(&Idempotent{Principal: h.Principal, Key: h.Key, Record: rec})
+	}
+	switch {
+	case h.Format >= firstVersioned:
+		rec = Encode(&Versioned{Format: h.Format, Record: rec, Plan: h.Plan})
+	case h.Format == FormatCaptureRowChanges:
+		rec = CaptureRowChanges(rec)
+	}
+	r.Body = rec
+	if h.Waiter != 0 {
+		rec = Encode(&Queued{Waiter: h.Waiter, WaitMS: h.WaitMS, Record: rec, Done: h.Done})
+	}
+	r.Encoded = rec
+	return r
+}
+
+// Unwrap is the inverse of Wrap. It does not parse the operation. The byte slices of the result are
+// slices of rec.
+func Unwrap(rec []byte) (Request, error) {
+	r := Request{Encoded: rec}
+	if KindOf(rec) == KindQueued {
+		q, err := DecodeQueued(rec)
+		if err != nil {
+			return Request{}, err
+		}
+		r.Waiter, r.WaitMS, r.Done = q.Waiter, q.WaitMS, q.Done
+		rec = q.Record
+	}
+	r.Body = rec
+	switch KindOf(rec) {
+	case KindVersioned:
+		v, err := DecodeVersioned(rec)
+		if err != nil {
+			return Request{}, err
+		}
+		r.Format, r.Plan = v.Format, v.Plan
+		rec = v.Record
+	case KindCaptureRowChanges:
+		r.Format = FormatCaptureRowChanges
+		rec = rec[1:]
+	}
+	if KindOf(rec) == KindIdempotent {
+		i, err := DecodeIdempotent(rec)
+		if err != nil {
+			return Request{}, err
+		}
+		r.Principal, r.Key = i.Principal, i.Key
+		rec = i.Record
+	}
+	r.Keyed = rec
+	if KindOf(rec) == KindGuarded {
+		g, err := DecodeGuarded(rec)
+		if err != nil {
+			return Request{}, err
+		}
+		r.Rules = g.Rules
+		rec = g.Record
+	}
+	r.Operation = rec
+	return r, nil
+}
+
+// Idempotent returns the request's idempotency key with what it names.
+func (r *Request) Idempotent() *Idempotent {
+	return &Idempotent{Principal: r.Principal, Key: r.Key, Record: r.Keyed}
+}
