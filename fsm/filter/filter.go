@@ -48,7 +48,9 @@
 //
 //	filter.go, parse.go, combine.go          filters: matching and parsing
 //	scope.go                                 the filters that limit a reader
-//	empty.go, key.go                         properties of a filter
+//	empty.go, key.go, ambiguity.go           properties of a filter
+//	keyindex.go                              finds the filters that an item may match
+//	work.go                                  the work of a match, and its limit
 //	scan.go, path.go, text.go                reading JSON without decoding it
 //	value.go, number.go, order.go            canonical forms, exact numbers, comparison
 //	words.go                                 $text
@@ -56,10 +58,14 @@
 //	posting.go, bitmap.go                    its sets of rows
 //	wordindex.go, terms.go, facets.go        its words, terms and counts of values
 //	sort.go, fields.go, merge.go             Sort, Fields and Merge
-//	update.go, now.go, span.go               Update, its $now, and its range of an ordered index
+//	update.go, now.go                        Update and its $now
+//	span.go, orderkey.go                     its range of an ordered index, and the keys of that
 package filter
 
-import "slices"
+import (
+	"math"
+	"slices"
+)
 
 // Filter is a parsed filter. It is immutable: any number of goroutines may use
 // it. A nil Filter matches every document, the zero Filter none.
@@ -69,6 +75,8 @@ type Filter struct {
 	texts  []*node     // $text conditions, without those below $not and $elemMatch
 	hasNow bool
 	whole  bool // the conditions are about the document itself, as that of an array's element
+
+	fixedWork, workPerByte int64 // see Work
 }
 
 // op is the operator of a node. Complements are an opNot around another node.
@@ -120,61 +128,65 @@ func (f *Filter) HasID() bool {
 	return f != nil && slices.ContainsFunc(f.paths, func(q pathQuery) bool { return q.path == IDPath })
 }
 
-// Match reports whether the document with an id matches. It is valid JSON, or empty for null.
-func (f *Filter) Match(id, doc string) bool {
-	switch {
-	case f == nil:
-		return true
-	case f.whole:
-		return f.root.match([]string{doc}, false)
+// ID returns the id of the only item that the filter can match, if it names one.
+func (f *Filter) ID() (id string, ok bool) {
+	if f == nil {
+		return "", false
 	}
-	const few = 4 // paths, whose values fit on the stack
-	var (
-		values [few]string
-		levels [few]int
-		w      = walk{values: values[:], levels: levels[:], open: len(f.paths)}
-	)
-	if len(f.paths) > few {
-		w.values, w.levels = make([]string, len(f.paths)), make([]int, len(f.paths))
-	}
-	s := scanner{text: doc}
-	object := s.peek() == '{'
-	if object && len(f.paths) > 0 {
-		w.object(&s, f.paths, 0)
-	}
-	for i := range f.paths {
-		if path := f.paths[i].path; isOperator(path) {
-			w.values[i] = valueAt(id, doc, path)
+	for nd := range f.root.conjuncts {
+		if nd.op == opEqual && nd.path == IDPath {
+			return textOf(nd.values[0]), true
 		}
 	}
-	return f.root.match(w.values, object)
+	return "", false
+}
+
+// Match reports whether the document with an id matches. It is valid JSON, or empty for null.
+func (f *Filter) Match(id, doc string) bool { return f.match(id, doc, &meter{limit: math.MaxInt64}) }
+
+func (f *Filter) match(id, doc string, m *meter) bool {
+	switch {
+	case f == nil:
+		return m.spend(workPerItem)
+	case !m.spend(workPerItem + walkWork(len(f.paths))*int64(len(doc))):
+		return false
+	case f.whole:
+		return f.root.match([]string{doc}, false, m)
+	}
+	var buffer [fewPaths]string
+	values := append(buffer[:0], make([]string, len(f.paths))...)
+	object := findAll(values, f.paths, id, doc)
+	return f.root.match(values, object, m)
 }
 
 // match evaluates a node on a document: the value of each slot, empty where
 // there is none, and whether the document is an object.
-func (nd *node) match(values []string, object bool) bool {
+func (nd *node) match(values []string, object bool, m *meter) bool {
+	m.spend(workPerNode)
 	switch nd.op {
 	case opNothing:
 		return false
 	case opObject:
 		return object
 	case opNot:
-		return !nd.children[0].match(values, object)
+		return !nd.children[0].match(values, object, m)
 	case opAnd, opOr:
 		for i := range nd.children {
-			if nd.children[i].match(values, object) == (nd.op == opOr) {
+			if nd.children[i].match(values, object, m) == (nd.op == opOr) {
 				return nd.op == opOr
 			}
 		}
 		return nd.op == opAnd
 	}
-	value := values[nd.slot]
-	return value != "" && nd.holds(value)
+	return nd.holds(values[nd.slot], m)
 }
 
-// holds evaluates a condition on a value that exists. It alone defines the operators: the
-// index calls it, too.
-func (nd *node) holds(value string) bool {
+// holds evaluates a condition on a value; empty = there is none. It alone defines the operators:
+// the index calls it, too.
+func (nd *node) holds(value string, m *meter) bool {
+	if !m.spend(nd.work(value)) || value == "" {
+		return false
+	}
 	switch nd.op {
 	case opExists:
 		return true
@@ -192,8 +204,8 @@ func (nd *node) holds(value string) bool {
 		return false
 	case opElement:
 		for element := range elements(value) {
-			if nd.element.Match("", element) {
-				return true
+			if matches := nd.element.match("", element, m); matches || m.work > m.limit {
+				return matches
 			}
 		}
 		return false
@@ -201,7 +213,7 @@ func (nd *node) holds(value string) bool {
 		return nd.score(value) > 0
 	case opRange:
 		for i := range nd.children {
-			if !nd.children[i].holds(value) {
+			if !nd.children[i].holds(value, m) {
 				return false
 			}
 		}

@@ -2,6 +2,7 @@ package filter
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"github.com/kissvdb/kissvdb/fsm/cache"
 	"github.com/kissvdb/kissvdb/fsm/text"
@@ -19,7 +20,8 @@ import (
 type Index struct {
 	Cache   *cache.Cache // nil = no limit
 	columns cache.Map[column]
-	words   text.Index // by path, and the terms under termsName
+	words   text.Index             // by path, and the terms under termsName
+	largest atomic.Pointer[extent] // nil = no row was measured
 }
 
 // Source returns the id and the document of a row, which is valid JSON or empty for null. It
@@ -48,6 +50,47 @@ func (x *Index) Rows(dst Bitmap, f *Filter, n uint32, source Source) Bitmap {
 	q.index, q.source = nil, nil
 	queryPool.Put(q)
 	return dst
+}
+
+// extent is the size of the largest document among the first rows.
+type extent struct {
+	rows  uint32
+	bytes int
+}
+
+// CheckWork returns the error of Filter.Check for any of the rows below n that a reader sees. So a
+// request is refused whether or not its filter has columns.
+func (x *Index) CheckWork(f *Filter, n uint32, source Source, sees func(row uint32) bool) error {
+	if f == nil || f.Work(x.largestBelow(n, source)) <= MaxWork {
+		return nil
+	}
+	for row := range n {
+		id, doc := source(row)
+		if f.Work(len(doc)) <= MaxWork || !sees(row) {
+			continue
+		}
+		if _, err := f.Check(id, doc); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// largestBelow returns at least the size of the largest document among the rows below n.
+func (x *Index) largestBelow(n uint32, source Source) int {
+	var e extent
+	if known := x.largest.Load(); known != nil {
+		e = *known
+	}
+	if e.rows >= n {
+		return e.bytes
+	}
+	for ; e.rows < n; e.rows++ {
+		_, doc := source(e.rows)
+		e.bytes = max(e.bytes, len(doc))
+	}
+	x.largest.Store(new(e))
+	return e.bytes
 }
 
 // Bytes returns about how much memory the index takes.

@@ -14,9 +14,3 @@ func (f *Filter) Key() (path string, values []string, ok bool) {
 	}
 	return "", nil, false
 }
-
-// KeyOf returns the canonical value that the document with an id has at the path of a Key.
-func KeyOf(id, doc, path string) (form string, ok bool) {
-	value := valueAt(id, doc, path)
-	return canonical(value), value != ""
-}

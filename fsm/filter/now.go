@@ -14,6 +14,7 @@ const (
 type resolver struct {
 	now      int64
 	literals bool // replace {"$literal": V} by V, in which nothing is resolved
+	resolved int  // how many $now it has replaced
 	err      error
 }
 
@@ -51,8 +52,10 @@ func (r *resolver) append(dst []byte, s *scanner) []byte {
 		}
 		ms, err := strconv.ParseInt(operand, 10, 64)
 		if err != nil || ms > maxNowOffset || ms < -maxNowOffset {
-			r.err = invalid(`%s takes whole milliseconds from now, such as {"%[1]s":0}, not %s`, nowOperator, clip(operand))
+			r.err = invalid(`%s takes whole milliseconds from now, such as {"%[1]s":0}, not %s`,
+				nowOperator, clip(operand))
 		}
+		r.resolved++
 		return strconv.AppendInt(dst[:empty-1], r.now+ms, 10)
 	}
 	return append(dst, open+2) // } or ]

@@ -1,7 +1,7 @@
 package filter
 
 import (
-	"math/big"
+	"cmp"
 	"strconv"
 	"strings"
 )
@@ -10,9 +10,9 @@ import (
 // and no number is too large.
 type decimal struct {
 	negative  bool
-	digits    string   // from the first to the last that is not 0, perhaps with the dot between; empty for zero
-	point     int64    // if hugePoint is nil
-	hugePoint *big.Int // the point of a number with an exponent of more than maxExponentDigits digits
+	digits    string // from the first to the last that is not 0, perhaps with the dot between; empty for zero
+	point     int64  // if hugePoint is empty
+	hugePoint string // in decimal, the point of a number with an exponent of more than maxExponentDigits digits
 }
 
 // maxExponentDigits is the length of an exponent up to which the point safely fits an
@@ -73,15 +73,28 @@ func (d decimal) shift(exponent string) decimal {
 		d.point += n
 		return d
 	}
-	n, ok := new(big.Int).SetString(digits, 10)
-	if !ok {
-		return d // unreachable: the text is valid JSON
-	}
 	if negative {
-		n.Neg(n)
+		digits = "-" + digits
 	}
-	d.hugePoint = n.Add(n, big.NewInt(d.point))
+	d.hugePoint = addSmall(digits, d.point)
 	return d
+}
+
+// addSmall returns the sum of an integer in decimal and one of a smaller magnitude. It takes linear
+// time, whereas math/big takes seconds to parse a million digits.
+func addSmall(huge string, n int64) string {
+	magnitude, negative := strings.CutPrefix(huge, "-")
+	sign := ""
+	if negative {
+		sign, n = "-", -n
+	}
+	digits := []byte("0" + magnitude)
+	for i := len(digits) - 1; i >= 0 && n != 0; i-- {
+		n += int64(digits[i] - '0')
+		digit := (n%10 + 10) % 10
+		digits[i], n = '0'+byte(digit), (n-digit)/10
+	}
+	return sign + strings.TrimLeft(string(digits), "0")
 }
 
 // compare returns a negative number if d < e, 0 if they are equal, and else a positive
@@ -108,8 +121,8 @@ func (d decimal) sign() int {
 
 // compareAbs compares absolute values. Both or neither must be zero.
 func (d decimal) compareAbs(e decimal) int {
-	if d.hugePoint != nil || e.hugePoint != nil {
-		if order := d.bigPoint().Cmp(e.bigPoint()); order != 0 {
+	if d.hugePoint != "" || e.hugePoint != "" {
+		if order := compareIntegers(d.pointText(), e.pointText()); order != 0 {
 			return order
 		}
 	} else if d.point != e.point {
@@ -121,11 +134,26 @@ func (d decimal) compareAbs(e decimal) int {
 	return compareDigits(d.digits, e.digits)
 }
 
-func (d decimal) bigPoint() *big.Int {
-	if d.hugePoint != nil {
+// pointText returns the point in decimal.
+func (d decimal) pointText() string {
+	if d.hugePoint != "" {
 		return d.hugePoint
 	}
-	return big.NewInt(d.point)
+	return strconv.FormatInt(d.point, 10)
+}
+
+// compareIntegers compares integers in decimal that have no leading zeros.
+func compareIntegers(a, b string) int {
+	byMagnitude := cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b))
+	switch negativeA, negativeB := a[0] == '-', b[0] == '-'; {
+	case negativeA && negativeB:
+		return -byMagnitude
+	case negativeA:
+		return -1
+	case negativeB:
+		return 1
+	}
+	return byMagnitude
 }
 
 // compareDigits compares 0.a with 0.b, where neither ends in 0.
@@ -196,25 +224,24 @@ func appendNumber(dst []byte, d decimal) []byte {
 	digits := strings.Replace(d.digits, ".", "", 1)
 	count := int64(len(digits))
 	switch {
-	case d.hugePoint == nil && d.point >= count && d.point <= maxPlainDigits:
+	case d.hugePoint == "" && d.point >= count && d.point <= maxPlainDigits:
 		dst = append(dst, digits...)
 		return appendZeros(dst, d.point-count)
-	case d.hugePoint == nil && d.point > 0 && d.point < count && count <= maxPlainDigits:
+	case d.hugePoint == "" && d.point > 0 && d.point < count && count <= maxPlainDigits:
 		dst = append(dst, digits[:d.point]...)
 		dst = append(dst, '.')
 		return append(dst, digits[d.point:]...)
-	case d.hugePoint == nil && d.point <= 0 && count-d.point <= maxPlainDigits:
+	case d.hugePoint == "" && d.point <= 0 && count-d.point <= maxPlainDigits:
 		dst = append(dst, "0."...)
 		dst = appendZeros(dst, -d.point)
 		return append(dst, digits...)
 	}
 	dst = append(dst, digits...)
 	dst = append(dst, 'e')
-	if d.hugePoint == nil {
+	if d.hugePoint == "" {
 		return strconv.AppendInt(dst, d.point-count, 10)
 	}
-	exponent := new(big.Int).Sub(d.hugePoint, big.NewInt(count))
-	return exponent.Append(dst, 10)
+	return append(dst, addSmall(d.hugePoint, -count)...)
 }
 
 func appendZeros(dst []byte, n int64) []byte {

@@ -34,7 +34,9 @@ func Parse(raw []byte) (*Filter, error) { return parse(raw, false) }
 func parse(raw []byte, legacy bool) (*Filter, error) {
 	s := scanner{text: string(raw)}
 	if s.peek() != '{' {
-		return &Filter{}, nil
+		f := &Filter{}
+		f.boundWork()
+		return f, nil
 	}
 	p := parser{legacy: legacy}
 	root, err := p.filter(s.value(), 1)
@@ -43,6 +45,7 @@ func parse(raw []byte, legacy bool) (*Filter, error) {
 	}
 	f := &Filter{root: root, paths: p.paths, hasNow: p.hasNow}
 	f.texts = f.root.appendTexts(nil)
+	f.boundWork()
 	return f, nil
 }
 
@@ -114,7 +117,8 @@ func hasOperators(path, value string) (bool, error) {
 		}
 	}
 	if operator != "" && plain {
-		return false, invalid("filter mixes operator %s and name %s at %s", quoteOperator(operator), quote(other), quote(path))
+		return false, invalid("filter mixes operator %s and name %s at %s",
+			quoteOperator(operator), quote(other), quote(path))
 	}
 	return operator != "", nil
 }

@@ -25,6 +25,29 @@ type pathQuery struct {
 	slot int    // where the value goes
 }
 
+// fewPaths is the number of paths whose values fit on the stack.
+const fewPaths = 4
+
+// findAll is valueAt for many paths, in one pass. It sets values by slot, and reports whether the
+// document is an object.
+func findAll(values []string, queries []pathQuery, id, doc string) (object bool) {
+	var buffer [fewPaths]int
+	w := walk{values: values, levels: append(buffer[:0], make([]int, len(queries))...)}
+	for i := range queries {
+		if path := queries[i].path; isOperator(path) {
+			values[i] = valueAt(id, doc, path) // at level 0, so no member replaces it
+		} else {
+			w.open++
+		}
+	}
+	s := scanner{text: doc}
+	object = s.peek() == '{'
+	if object && w.open > 0 {
+		w.object(&s, queries, 0)
+	}
+	return object
+}
+
 // walk finds the values of any number of paths in one pass over a document.
 type walk struct {
 	values []string // by slot; empty = not found

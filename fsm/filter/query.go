@@ -1,6 +1,7 @@
 package filter
 
 import (
+	"math"
 	"strings"
 
 	"github.com/kissvdb/kissvdb/fsm/text"
@@ -85,7 +86,8 @@ func (q *query) newBitmap() Bitmap {
 // assume favors a match for the rows that an index does not cover.
 func (q *query) assume(dst Bitmap, covered uint32) {
 	if covered < q.rows {
-		if q.exact = min(q.exact, covered); !q.negated {
+		q.exact = min(q.exact, covered)
+		if !q.negated {
 			dst.fill(covered, q.rows)
 		}
 	}
@@ -134,7 +136,7 @@ func (q *query) addCondition(dst Bitmap, nd *node) {
 			p := &c.postings[i]
 			holds, sure := nd.decideByRank(p.rank)
 			if !sure {
-				holds = nd.holds(p.value)
+				holds = nd.holds(p.value, &meter{limit: math.MaxInt64})
 			}
 			if holds {
 				p.addTo(dst, q.rows, &q.scratch)

@@ -11,10 +11,11 @@ import (
 // last in both directions. Otherwise null is the lowest value, followed by false, true,
 // numbers, strings, and then arrays and objects, which are not compared.
 type Sort struct {
-	fields []sortField
-	name   string
-	paths  *Fields
-	text   *Filter // sort by its relevance, and nothing else
+	fields  []sortField
+	queries []pathQuery // of the fields
+	name    string
+	paths   *Fields
+	text    *Filter // sort by its relevance, and nothing else
 }
 
 type sortField struct {
@@ -31,7 +32,7 @@ func ParseSort(paths []string) (*Sort, error) {
 	if len(paths) == 0 || len(paths) > maxSort {
 		return nil, invalid("sort must name 1 to %d fields, not %d", maxSort, len(paths))
 	}
-	s := &Sort{name: strings.Join(paths, "\x00")}
+	s := &Sort{}
 	plain := make([]string, len(paths))
 	for i, path := range paths {
 		var descending bool
@@ -39,13 +40,29 @@ func ParseSort(paths []string) (*Sort, error) {
 			return nil, invalid("sort names an empty field")
 		}
 		if isOperator(plain[i]) && plain[i] != IDPath {
-			return nil, invalid("sort cannot contain %s; only %s is possible, or %s alone", quote(path), IDPath, ByScore)
+			return nil, invalid("sort cannot contain %s; only %s is possible, or %s alone",
+				quote(path), IDPath, ByScore)
 		}
-		s.fields = append(s.fields, sortField{path: plain[i], descending: descending})
+		s.add(sortField{path: plain[i], descending: descending})
 	}
 	var err error
 	s.paths, err = ParseFields(plain)
 	return s, err
+}
+
+// add appends a field to the order.
+func (s *Sort) add(field sortField) {
+	s.queries = append(s.queries, pathQuery{path: field.path, slot: len(s.fields)})
+	s.fields = append(s.fields, field)
+	s.name += strconv.Quote(field.String())
+}
+
+// String returns the path after a plus, or after a minus if the field is descending.
+func (f sortField) String() string {
+	if f.descending {
+		return "-" + f.path
+	}
+	return "+" + f.path
 }
 
 // ByScore is the name of the order that SortByScore returns.
@@ -65,7 +82,7 @@ func SortByScore(f *Filter) (*Sort, error) {
 // too, and not on String alone.
 func (s *Sort) IsByScore() bool { return s != nil && s.text != nil }
 
-// String returns the same text for the same order. It is empty for nil.
+// String returns the same text for the same order, and only for that. It is empty for nil.
 func (s *Sort) String() string {
 	if s == nil {
 		return ""

@@ -25,6 +25,8 @@ type Update struct {
 	Filter *Filter
 	Sort   *Sort // nil = by id
 
+	FiltersByTime bool // the filter has $now
+
 	edits []edit
 }
 
@@ -34,17 +36,21 @@ type edit struct {
 	rest  string // of path, below the current object
 	value string // empty = remove the member
 	add   bool   // value is a number to add
+	timed bool   // value has a $now
+	// strict refuses a removal whose path passes through an array, where it cannot remove anything.
+	strict bool
 }
 
-// ParseUpdate parses an update, with now for $now. Whether it fails does not depend on now. The
-// error is a *fault.Error with code InvalidArgument.
-func ParseUpdate(r *record.DocUpdate, now int64) (u *Update, err error) {
+// ParseUpdate parses an update by the rules of a record format, with now for $now. Whether it fails
+// depends on neither. The error is a *fault.Error with code InvalidArgument.
+func ParseUpdate(r *record.DocUpdate, format uint64, now int64) (u *Update, err error) {
 	u = &Update{edits: make([]edit, 0, 4)}
 	times := resolver{now: now}
 	if u.Filter, err = Parse([]byte(times.resolve(string(r.Filter)))); times.err != nil || err != nil {
 		return nil, cmp.Or(times.err, err)
 	}
-	if _, exact := u.ID(); r.Upsert && (!exact || u.Filter.root.op != opEqual) {
+	u.FiltersByTime = times.resolved > 0
+	if _, exact := u.Filter.ID(); r.Upsert && (!exact || u.Filter.root.op != opEqual) {
 		return nil, invalid(`upsert needs a filter that is only an id, such as {"%s":"a"}`, IDPath)
 	}
 	if len(r.Sort) > 0 {
@@ -60,13 +66,16 @@ func ParseUpdate(r *record.DocUpdate, now int64) (u *Update, err error) {
 		path, value := s.name(), s.value()
 		if inner := (scanner{text: value}); kindOf(value) == kindObject && inner.next() {
 			if name := inner.name(); isOperator(name) && name != nowOperator && name != literalOperator {
-				return nil, invalid(`unknown operator %s in set at %s; to store this object, wrap it in {"%s":...}`, quoteOperator(name), quote(path), literalOperator)
+				return nil, invalid(`unknown operator %s in set at %s; to store this object, wrap it in {"%s":...}`,
+					quoteOperator(name), quote(path), literalOperator)
 			}
 		}
-		u.edits = append(u.edits, edit{path: path, value: times.resolve(value)})
+		before := times.resolved
+		value = times.resolve(value)
+		u.edits = append(u.edits, edit{path: path, value: value, timed: times.resolved > before})
 	}
 	for _, path := range r.Unset {
-		u.edits = append(u.edits, edit{path: path})
+		u.edits = append(u.edits, edit{path: path, strict: format >= record.FormatUnsetInArrays})
 	}
 	for s := (scanner{text: string(r.Add)}); s.next(); {
 		u.edits = append(u.edits, edit{path: s.name(), value: s.value(), add: true})
@@ -92,7 +101,8 @@ func (u *Update) checkEdits() error {
 		case strings.Count(paths[i], ".")+nesting(e.value) > MaxNesting:
 			return invalid("%s would be nested more than %d deep", quote(e.path), MaxNesting)
 		case e.add && !isAddend(e.value):
-			return invalid("add at %s takes a number of at most %d digits, not %s", quote(e.path), maxDigits, clip(e.value))
+			return invalid("add at %s takes a number of at most %d digits, not %s",
+				quote(e.path), maxDigits, clip(e.value))
 		}
 	}
 	slices.Sort(paths)
@@ -120,14 +130,23 @@ func nesting(value string) (deepest int) {
 	return deepest
 }
 
-// ID returns the id of the only document that the filter can match, if it names one.
-func (u *Update) ID() (id string, ok bool) {
-	for nd := range u.Filter.root.conjuncts {
-		if nd.op == opEqual && nd.path == IDPath {
-			return textOf(nd.values[0]), true
+// SetsTimeIn reports whether the update sets a value with $now where a filter or a sort may look.
+func (u *Update) SetsTimeIn(f *Filter, by *Sort) bool {
+	var read []pathQuery
+	if f != nil {
+		read = f.paths
+	}
+	if by != nil {
+		read = slices.Concat(read, by.queries)
+	}
+	for _, e := range u.edits {
+		member, _, _ := strings.Cut(e.path, ".")
+		inMember := func(q pathQuery) bool { return strings.HasPrefix(q.path+".", member+".") }
+		if e.timed && slices.ContainsFunc(read, inMember) {
+			return true
 		}
 	}
-	return "", false
+	return false
 }
 
 // Apply returns a compact document with the changes. Members keep their position and their bytes.
@@ -138,12 +157,14 @@ func (u *Update) Apply(doc string) ([]byte, *fault.Error) {
 
 func appendEdited(dst []byte, object string, edits []edit) ([]byte, *fault.Error) {
 	if kindOf(object) != kindObject {
-		i := slices.IndexFunc(edits, func(e edit) bool { return e.value != "" })
+		array := kindOf(object) == kindArray
+		i := slices.IndexFunc(edits, func(e edit) bool { return e.value != "" || e.strict && array })
 		switch {
 		case i < 0:
 			return append(dst, object...), nil // there is nothing to remove
 		case object != "":
-			return nil, fault.New(fault.WrongType, "%s cannot be changed: the value that would contain it is not an object", quote(edits[i].path))
+			return nil, fault.New(fault.WrongType,
+				"%s cannot be changed: the value that would contain it is not an object", quote(edits[i].path))
 		}
 	}
 	members, indexes := membersOf(object)
@@ -159,7 +180,8 @@ func appendEdited(dst []byte, object string, edits []edit) ([]byte, *fault.Error
 			members = append(members, patchMember{name: string(appendQuoted(nil, name)) + ":"})
 		}
 		var refused *fault.Error
-		if e.rest = rest; rest != "" {
+		e.rest = rest
+		if rest != "" {
 			nested[i] = append(nested[i], e)
 		} else if members[i].value, refused = e.apply(members[i].value); refused != nil {
 			return nil, refused
@@ -206,7 +228,11 @@ func isAddend(value string) bool {
 		return false
 	}
 	d := parseDecimal(value)
-	return d.digits == "" || len(value) <= 4*maxDigits && len(d.digits) <= maxDigits && d.hugePoint == nil && max(d.point, -d.point) <= maxDigits
+	if d.digits == "" {
+		return true
+	}
+	return len(value) <= 4*maxDigits && len(d.digits) <= maxDigits &&
+		d.hugePoint == "" && max(d.point, -d.point) <= maxDigits
 }
 
 // add returns the sum of two addends, unless its integer part exceeds 64 bits.

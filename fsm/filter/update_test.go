@@ -25,6 +25,8 @@ var updateCases = []struct{ doc, set, unset, add, want string }{
 	{`{"n":"1"}`, "", "", `{"n":1}`, "wrong_type"},
 	{`{"n":null}`, "", "", `{"n":1}`, "wrong_type"},
 	{`{"tags":["a"]}`, `{"tags.0":"b"}`, "", "", "wrong_type"},
+	{`{"cards":[{"cvv":1}]}`, "", "cards.0.cvv", "", "wrong_type"},
+	{`{"a":{"cards":[{"cvv":1}]}}`, "", "a.cards.cvv", "", "wrong_type"},
 	{`7`, `{"a":1}`, "", "", "wrong_type"},
 	{`{}`, "{}", "", "", "invalid_argument: the update changes nothing"},
 	{`{}`, `{"a":1}`, "", `{"a":1}`, `invalid_argument: the update changes "a" twice`},
@@ -39,7 +41,7 @@ var updateCases = []struct{ doc, set, unset, add, want string }{
 }
 
 func applyUpdate(doc, set, unset, add string) (string, error) {
-	u, err := ParseUpdate(&record.DocUpdate{Filter: []byte(`{"a":1}`), Set: []byte(set), Unset: strings.Fields(unset), Add: []byte(add)}, 1000)
+	u, err := ParseUpdate(&record.DocUpdate{Filter: []byte(`{"a":1}`), Set: []byte(set), Unset: strings.Fields(unset), Add: []byte(add)}, record.Format, 1000)
 	if err != nil {
 		return "", err
 	}
@@ -56,6 +58,16 @@ func TestUpdate(t *testing.T) {
 		if err == nil && got != c.want || err != nil && !strings.HasPrefix(err.Error(), c.want) {
 			t.Errorf("%+v: %s %v", c, got, err)
 		}
+	}
+}
+
+func TestUnsetInArrayOfOlderFormat(t *testing.T) {
+	u, err := ParseUpdate(&record.DocUpdate{Filter: []byte(`{"a":1}`), Unset: []string{"a.b"}}, record.FormatUnsetInArrays-1, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, refused := u.Apply(`{"a":[{"b":1}]}`); string(got) != `{"a":[{"b":1}]}` {
+		t.Errorf("%s, %v", got, refused)
 	}
 }
 

@@ -94,7 +94,8 @@ func (p *parser) countWords(all []string) error {
 	}
 	p.conditions += max(0, len(all)-maxWords)
 	if p.conditions > maxConditions {
-		return invalid("a text to search for is too long: a filter may have about %d characters of scripts without spaces", maxConditions)
+		return invalid("a text to search for is too long: "+
+			"a filter may have about %d characters of scripts without spaces", maxConditions)
 	}
 	return nil
 }

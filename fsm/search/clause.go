@@ -32,7 +32,8 @@ func newClauses(q *Query) []clause {
 	clauses := make([]clause, len(q.words))
 	for i, w := range q.words {
 		c := &clauses[i]
-		if c.word = w; w.prefix || w.literal || !hasVariants(w.term) {
+		c.word = w
+		if w.prefix || w.literal || !hasVariants(w.term) {
 			continue
 		}
 		c.stems, c.letters = q.language.stems(w.term), lettersOf(w.term)
@@ -129,7 +130,8 @@ func (s *Search) relevant() func(term string) bool {
 			v = candidate{term, s.query.language.stems(term), lettersOf(term)}
 		}
 		for i := range s.clauses {
-			if c := &s.clauses[i]; c.share(term) > 0 || c.variantShare(&v, byStem) > 0 || c.variantShare(&v, byTypo) > 0 {
+			c := &s.clauses[i]
+			if c.share(term) > 0 || c.variantShare(&v, byStem) > 0 || c.variantShare(&v, byTypo) > 0 {
 				return true
 			}
 		}

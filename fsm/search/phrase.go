@@ -47,7 +47,8 @@ func (m *phraseMatcher) step(t *text.Token) (from int, found bool) {
 			from, found = o.from, true
 		default:
 			o.length, o.next = o.length+1, t.Next
-			if !m.forks || !slices.ContainsFunc(m.open, func(p partialMatch) bool { return p.length == o.length && p.next == o.next }) {
+			same := func(p partialMatch) bool { return p.length == o.length && p.next == o.next }
+			if !m.forks || !slices.ContainsFunc(m.open, same) {
 				m.open = append(m.open, o)
 			}
 		}

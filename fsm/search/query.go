@@ -68,8 +68,10 @@ func Parse(input, languageName string, weights map[string]float64) (*Query, erro
 		return nil, err
 	}
 	for rest := input; rest != ""; {
-		if rest = p.parse(rest); len(input) > maxTextBytes && len(p.query.words)+p.phraseWords > maxWords {
-			return nil, invalid("text is too long: beyond %d bytes it may have %d different words", maxTextBytes, maxWords)
+		rest = p.parse(rest)
+		if len(input) > maxTextBytes && len(p.query.words)+p.phraseWords > maxWords {
+			return nil, invalid("text is too long: beyond %d bytes it may have %d different words",
+				maxTextBytes, maxWords)
 		}
 	}
 	if !p.query.ranks { // "to be or not to be"
@@ -171,7 +173,8 @@ func (p *parser) patterns(input string, literal bool, keep func(*text.Token) boo
 			}
 		})
 		stem, starred := strings.CutSuffix(part, "*")
-		if last, _ := utf8.DecodeLastRuneInString(stem); starred && len(all) > before && unicode.In(last, unicode.L, unicode.M, unicode.N) {
+		last, _ := utf8.DecodeLastRuneInString(stem)
+		if starred && len(all) > before && unicode.In(last, unicode.L, unicode.M, unicode.N) {
 			all[len(all)-1].prefix = true
 		}
 	}
@@ -197,7 +200,9 @@ func (p *parser) addLoose(w pattern) {
 // literal only if it has several words, such as -e-mail.
 func (p *parser) addPhrase(input string, quoted, excluded bool) {
 	ph := phrase{excluded: excluded}
-	ph.sequence = p.patterns(input, true, func(t *text.Token) bool { return t.Kind == text.Whole || t.Kind == text.Cluster })
+	ph.sequence = p.patterns(input, true, func(t *text.Token) bool {
+		return t.Kind == text.Whole || t.Kind == text.Cluster
+	})
 	count := 1
 	if excluded {
 		count = 0

@@ -158,7 +158,8 @@ func (r *ranker) add(h scoredRow) {
 	if h.score < r.last.score {
 		return
 	}
-	if h.id, _ = r.search.segments[h.segment].Source(h.row); r.last.id != "" && compareRows(h, r.last) > 0 {
+	h.id, _ = r.search.segments[h.segment].Source(h.row)
+	if r.last.id != "" && compareRows(h, r.last) > 0 {
 		return
 	}
 	if r.best = append(r.best, h); len(r.best) > r.k+r.k/2 {

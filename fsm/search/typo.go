@@ -42,7 +42,8 @@ func (l letters) maxTypos() int {
 // and one that changes the length does only one of the two.
 func (l letters) near(o letters, typos int) bool {
 	longer := int(l.count - o.count)
-	return bits.OnesCount64(l.bag&^o.bag)+max(-longer, 0) <= typos && bits.OnesCount64(o.bag&^l.bag)+max(longer, 0) <= typos
+	return bits.OnesCount64(l.bag&^o.bag)+max(-longer, 0) <= typos &&
+		bits.OnesCount64(o.bag&^l.bag)+max(longer, 0) <= typos
 }
 
 // typoIndex finds the words that may be within two typos of another, by the pigeonhole principle:

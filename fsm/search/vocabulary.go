@@ -104,7 +104,9 @@ func (x *expansion) search(ctx context.Context, l *lexicon, blocks []*text.Block
 			}
 		}
 		if x.by == byTypo {
-			l.typos.near(c.folded(), func(j int, of letters) { c.consider(&candidate{term: l.terms[j], letters: of}, x.by) })
+			l.typos.near(c.folded(), func(j int, of letters) {
+				c.consider(&candidate{term: l.terms[j], letters: of}, x.by)
+			})
 		}
 	}
 	for j := index.terms; x.by == byStem && j < len(l.terms) && ctx.Err() == nil; j++ {
@@ -143,7 +145,12 @@ func (x *lexicon) grow(blocks []*text.Block, l *language, canceled bool) (bytes 
 		current += b.Terms()
 	}
 	if x.tag == nil || len(x.terms) > 2*current+stemsPerStep {
-		x.contents = contents{tag: new(byte), known: map[string]struct{}{}, typos: typoIndex{}, stemmed: map[*language]stemIndex{}}
+		x.contents = contents{
+			tag:     new(byte),
+			known:   map[string]struct{}{},
+			typos:   typoIndex{},
+			stemmed: map[*language]stemIndex{},
+		}
 	}
 	if b := x.missing(blocks); b != nil {
 		x.add(b)

@@ -52,7 +52,8 @@ func (s *Search) load(ctx context.Context) error {
 					uncachedRows, uncachedBytes = uncachedRows+b.End-b.First, uncachedBytes+b.Bytes()
 				}
 				if uncachedBytes > maxUncachedBytes(uncachedRows) {
-					return fault.New(fault.Overloaded, "the index of words is not in memory, and the text matches too many words to search without it")
+					return fault.New(fault.Overloaded,
+						"the index of words is not in memory, and the text matches too many words to search without it")
 				}
 				w := &windows[row/text.WindowRows]
 				w.blocks[f], row = append(w.blocks[f], b), b.End

@@ -72,7 +72,8 @@ func build(first, end uint32, maxBytes int, add func(b *Builder, row uint32), ke
 	end = min(end, windowEnd(first))
 	b.resize(min(slotsPerRow<<bits.Len32(end-first-1), 1<<(bits.Len(uint(maxBytes/termBytes))-1)))
 	for row := first; row < end && b.size() < maxBytes; row++ {
-		b.row, b.lengths = row%WindowRows, append(b.lengths, 0)
+		b.row = row % WindowRows
+		b.lengths = append(b.lengths, 0)
 		add(b, row)
 	}
 	block := b.pack(first)
@@ -140,7 +141,8 @@ func (b *Builder) resize(n int) {
 // pack returns the block.
 func (b *Builder) pack(first uint32) *Block {
 	block := &Block{
-		First: first, End: first + uint32(len(b.lengths)), Partial: b.keep != nil, cost: b.size(), lengths: slices.Clone(b.lengths),
+		First: first, End: first + uint32(len(b.lengths)), Partial: b.keep != nil,
+		cost: b.size(), lengths: slices.Clone(b.lengths),
 		starts: make([]start, 1, len(b.terms)+1), samples: make([]uint64, 0, len(b.terms)/sampleTerms+1),
 		postings: make([]Posting, len(b.occurrences)), sets: map[int]*Set{},
 	}
@@ -206,7 +208,9 @@ func (b *Builder) sorted() []sortedTerm {
 			to++
 		}
 		if to-from > 1 {
-			slices.SortFunc(b.order[from:to], func(x, y sortedTerm) int { return strings.Compare(b.term(x.term), b.term(y.term)) })
+			slices.SortFunc(b.order[from:to], func(x, y sortedTerm) int {
+				return strings.Compare(b.term(x.term), b.term(y.term))
+			})
 		}
 	}
 	return b.order

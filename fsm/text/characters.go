@@ -77,7 +77,8 @@ var unspacedScripts = []*unicode.RangeTable{
 	unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Bopomofo, unicode.Yi,
 	unicode.Thai, unicode.Lao, unicode.Khmer, unicode.Myanmar,
 	unicode.Tai_Le, unicode.Tai_Tham, unicode.Tai_Viet, unicode.New_Tai_Lue, unicode.Javanese, unicode.Balinese,
-	{R16: []unicode.Range16{{Lo: 0x3005, Hi: 0x30ff, Stride: 1}, {Lo: 0xff66, Hi: 0xff9f, Stride: 1}}}, // 〆, ー: of no script
+	// 〆, ー: of no script
+	{R16: []unicode.Range16{{Lo: 0x3005, Hi: 0x30ff, Stride: 1}, {Lo: 0xff66, Hi: 0xff9f, Stride: 1}}},
 }
 
 func classify(r rune) character {
@@ -144,7 +145,8 @@ func foldKana(r rune) rune {
 
 // foldLetter returns a letter in lower case and without diacritics.
 func foldLetter(r rune) rune {
-	r = unicode.ToLower(unicode.ToUpper(withoutDiacritics(r))) // which also joins the forms of sigma, and i without a dot
+	// The round trip through upper case also joins the forms of sigma, and i without a dot.
+	r = unicode.ToLower(unicode.ToUpper(withoutDiacritics(r)))
 	switch r {
 	case 'ی', 'ى': // Persian yeh, and the Arabic letter that looks like it
 		return 'ي'

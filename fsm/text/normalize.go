@@ -40,7 +40,8 @@ func (n *normalized) set(text string, offset int, withOrigins bool) {
 		case role.isSmall() != previous.isSmall():
 			n.buffer = utf8.AppendRune(n.buffer, zeroWidthNonJoiner)
 		}
-		if n.buffer = utf8.AppendRune(n.buffer, r); withOrigins {
+		n.buffer = utf8.AppendRune(n.buffer, r)
+		if withOrigins {
 			n.origins = padded(n.origins, len(n.buffer), origin)
 		}
 		if role != mark && role != diacritic {

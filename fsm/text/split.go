@@ -151,7 +151,8 @@ func (s *Splitter) endCluster() {
 	if s.part > 0 {
 		s.emit(s.word, Pair, s.position, s.from)
 	}
-	s.word, s.part, s.from = append(s.word[:0], s.word[s.part:]...), 0, s.partFrom
+	s.word = append(s.word[:0], s.word[s.part:]...)
+	s.part, s.from = 0, s.partFrom
 	s.endPart(Cluster)
 }
 
