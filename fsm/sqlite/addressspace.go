@@ -19,7 +19,8 @@ const (
 const raiseAddressLimit = "raise the limit of the address space (ulimit -v, LimitAS)"
 
 // errWriterSpace is a local failure: it must not become the result of a statement.
-var errWriterSpace = fmt.Errorf("a statement needs more memory than this process can address: %s to %d GiB", raiseAddressLimit, fullAddressSpace>>30)
+var errWriterSpace = fmt.Errorf("a statement needs more memory than this process can address: %s to %d GiB",
+	raiseAddressLimit, fullAddressSpace>>30)
 
 // addressLimit returns RLIMIT_AS, or math.MaxInt64 if there is no limit.
 func addressLimit() int64 {
@@ -34,7 +35,8 @@ func addressLimit() int64 {
 func writerSpaceWithin(limit int64) (int64, error) {
 	switch {
 	case limit < minAddressSpace:
-		return 0, fmt.Errorf("SQL cannot run in %d MiB: %s to at least %d GiB", limit>>20, raiseAddressLimit, minAddressSpace>>30)
+		return 0, fmt.Errorf("SQL cannot run in %d MiB: %s to at least %d GiB",
+			limit>>20, raiseAddressLimit, minAddressSpace>>30)
 	case limit < fullAddressSpace:
 		return limit / 4, nil
 	}

@@ -23,33 +23,12 @@ type entry struct {
 	saved   savedResults // during a replay, their results from the earlier run
 }
 
-// Exec stages an encoded record.SQLExec of the entry at index, and its event, under the rules of
-// c.Format. An error is fatal. A refusal is a result and has no effect.
-func (s *Store) Exec(c *record.Change, index uint64, rec []byte) (record.Result, error) {
-	x, err := record.DecodeSQLExec(rec)
-	if err != nil {
-		return record.Result{}, err
-	}
-	return s.stage(c, index, rec, func(seed uint64) (record.Result, *record.SQLChanges, error) {
-		switch {
-		case s.completing:
-			return s.nextOutcome()
-		case len(s.entry.results) > maxResultBytes:
-			return record.Result{Kind: x.Kind(), Fault: refuse("other statements return too much at the moment")}, nil, nil
-		}
-		all, f, err := s.w.exec(operation{
-			x: &x, format: c.Format, now: c.Time, seed: seed, shared: s.shared, quota: s.quota, counters: s.counters,
-		})
-		if s.shared != nil && c.Format >= record.FormatSQLCounters {
-			s.counters = all.counters
-		}
-		return all.result(&x, f), all.changes, err
-	})
-}
+// runFunc runs a record with a seed for its random numbers.
+type runFunc func(seed uint64) (record.Result, *record.SQLChanges, error)
 
 // stage gets the result of a record from run, or during a replay from the replay log, and stages
-// it with its event. rec identifies the record.
-func (s *Store) stage(c *record.Change, index uint64, rec []byte, run func(seed uint64) (record.Result, *record.SQLChanges, error)) (record.Result, error) {
+// it with its event. rec identifies the record. q may be nil.
+func (s *Store) stage(c *record.Change, index uint64, rec []byte, q *quota, run runFunc) (record.Result, error) {
 	if err := s.beginEntry(index); err != nil {
 		return record.Result{}, s.fatal(err)
 	}
@@ -58,7 +37,7 @@ func (s *Store) stage(c *record.Change, index uint64, rec []byte, run func(seed 
 	e.records++
 	capture := c.Format >= record.FormatCaptureRowChanges
 	if index <= s.replayUntil {
-		run = func(uint64) (record.Result, *record.SQLChanges, error) { return e.saved.next(capture, s.quota) }
+		run = func(uint64) (record.Result, *record.SQLChanges, error) { return e.saved.next(capture, q) }
 	}
 	res, changes, err := run(Seed(index, e.records))
 	if err != nil {
@@ -71,8 +50,8 @@ func (s *Store) stage(c *record.Change, index uint64, rec []byte, run func(seed 
 		res.Fault.SQLiteCode = ""
 	}
 	res.Offset = c.Offset
-	if s.quota != nil {
-		e.results = record.AppendUint(e.results, uint64(min(s.quota.used, quickSteps+1)))
+	if q != nil {
+		e.results = record.AppendUint(e.results, uint64(min(q.used, quickSteps+1)))
 	}
 	e.results = record.AppendBytes(e.results, res.Append(nil))
 	if res.Fault == nil && capture {
@@ -124,36 +103,10 @@ func Seed(index, record uint64) uint64 {
 	return xxhash.Sum64(b[:])
 }
 
-// Savepoint sets the point that Undo returns to; savepoints do not nest. Until Undo or Keep,
-// all records share the limits of a single record, so that a transaction delays later entries
-// no longer than one record can. They also share the counters of the connection.
-func (s *Store) Savepoint() error {
-	s.shared = newBudget()
-	if !s.hasWriter() {
-		return nil
-	}
-	return s.fatal(s.w.savepoint())
-}
-
-// Keep releases the savepoint and keeps the changes.
-func (s *Store) Keep() { s.shared, s.counters = nil, counters{} }
-
-// Undo reverts the changes since the last Savepoint.
-func (s *Store) Undo() error {
-	s.shared, s.counters = nil, counters{}
-	if !s.hasWriter() {
-		return nil
-	}
-	return s.fatal(s.w.undo())
-}
-
-// hasWriter reports whether there is a database whose writer is not that of a lane.
-func (s *Store) hasWriter() bool { return s.w != nil && s.lane == nil && !s.completing }
-
 // Flush writes the results of the current entry to the replay log. It is the last step before
 // Commit.
 func (s *Store) Flush() error {
-	if s.lane != nil && s.lane.failure() != nil {
+	if s.lane != nil && s.lane.fileFailed.Load() {
 		_, err := s.closeLane()
 		return err
 	}
@@ -229,7 +182,8 @@ func (s *Store) fatal(err error) error {
 	if s.w != nil {
 		var full bool
 		if full, err = s.w.c.explain(err); full {
-			err = fmt.Errorf("the disk has no room for the SQL database: make some in %s, then start the node again: %w", filepath.Dir(s.location.path), err)
+			err = fmt.Errorf("the disk has no room for the SQL database: "+
+				"make some in %s, then start the node again: %w", filepath.Dir(s.location.path), err)
 		}
 	}
 	return fmt.Errorf("sqlite: %w", err)

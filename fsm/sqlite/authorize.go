@@ -8,22 +8,25 @@ import (
 
 	"github.com/ncruces/go-sqlite3"
 
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // replayTable holds the replay log. Clients cannot access it.
-const replayTable = "_kissvdb"
+const replayTable = syntax.StoreTable
 
 // authorizer decides what client statements may do, and records which tables they affect.
 // SQLite calls it while it compiles a statement.
 type authorizer struct {
 	writer     bool         // the connection may write
 	client     bool         // the statement is a client's, not an internal one
+	inRecord   bool         // it is compiled while a record runs
 	querying   bool         // it is a query on the connection that writes
 	validating bool         // it is compiled only to validate it for the writer
 	script     bool         // it is part of a script, which may do more
 	scriptOnly bool         // it does something that is only allowed in scripts
 	schema     bool         // it changes the schema or the planner's statistics
+	reads      []string     // tables that it reads
 	writes     []string     // tables whose rows it may change
 	alters     []string     // tables that it creates with rows, alters or drops
 	created    string       // the table that it creates, until it is added to alters
@@ -34,7 +37,7 @@ type authorizer struct {
 
 func (a *authorizer) begin() {
 	a.client, a.scriptOnly, a.schema, a.reason = true, false, false, nil
-	a.writes, a.alters, a.created, a.creates, a.drops = nil, nil, "", "", false
+	a.reads, a.writes, a.alters, a.created, a.creates, a.drops = nil, nil, nil, "", "", false
 }
 
 func (a *authorizer) end() { a.client = false }
@@ -52,10 +55,12 @@ func (a *authorizer) recordTables(action sqlite3.AuthorizerActionCode, name3rd, 
 		a.creates = name3rd
 	case sqlite3.AUTH_SELECT: // CREATE TABLE ... AS SELECT
 		if a.created != "" {
-			a.alters, a.created = append(a.alters, a.created), ""
+			a.alters = append(a.alters, a.created)
+			a.created = ""
 		}
 	case sqlite3.AUTH_DROP_TABLE, sqlite3.AUTH_DROP_VTABLE:
-		a.alters, a.drops = append(a.alters, name3rd), true
+		a.alters = append(a.alters, name3rd)
+		a.drops = true
 	case sqlite3.AUTH_ALTER_TABLE:
 		a.alters = append(a.alters, name4th)
 	}
@@ -65,7 +70,6 @@ func (a *authorizer) recordTables(action sqlite3.AuthorizerActionCode, name3rd, 
 var (
 	errAttach        = refuse("ATTACH and DETACH are not allowed: there is one database, the same on every node")
 	errVacuum        = refuse("VACUUM is not allowed: each node looks after its own file")
-	errTxControl     = refuse("transactions are not controlled by statements: use /v1/sql/begin, or send the statements in one request, as \"statements\"")
 	errTemp          = refuse("temporary objects are not allowed: no connection belongs to one client")
 	errReservedTable = refuse("the table " + replayTable + " belongs to the store")
 	errNotAllowed    = refuse("the statement is not allowed")
@@ -87,20 +91,28 @@ func (a *authorizer) explain(err error) error {
 
 // authorize implements SQLite's callback. The meaning of the names depends on the
 // action.
-func (a *authorizer) authorize(action sqlite3.AuthorizerActionCode, name3rd, name4th, schema, inner string) sqlite3.AuthorizerReturnCode {
+func (a *authorizer) authorize(
+	action sqlite3.AuthorizerActionCode, name3rd, name4th, schema, inner string,
+) sqlite3.AuthorizerReturnCode {
 	if a.querying && a.client {
 		return a.authorizeRead(action, name3rd, name4th, schema, inner)
+	}
+	if a.client && action == sqlite3.AUTH_READ && !slices.Contains(a.reads, name3rd) {
+		a.reads = append(a.reads, name3rd)
 	}
 	if a.writer && action == sqlite3.AUTH_READ && name4th == "rootpage" && strings.EqualFold(name3rd, "sqlite_master") {
 		return sqlite3.AUTH_IGNORE // rootpage depends on this node's file: statements that write see NULL
 	}
 	if !a.client {
+		if a.inRecord && readsMachine(action, name3rd) {
+			return sqlite3.AUTH_DENY
+		}
 		return sqlite3.AUTH_OK
 	}
 	switch {
-	case action == sqlite3.AUTH_ANALYZE && isReplayTable(name3rd):
+	case action == sqlite3.AUTH_ANALYZE && syntax.IsStoreTable(name3rd):
 		return sqlite3.AUTH_IGNORE // ANALYZE of all tables skips this one
-	case isReplayTable(name3rd) || isReplayTable(name4th):
+	case syntax.IsStoreTable(name3rd) || syntax.IsStoreTable(name4th):
 		return a.deny(errReservedTable)
 	}
 	a.recordTables(action, name3rd, name4th)
@@ -112,8 +124,10 @@ func (a *authorizer) authorize(action sqlite3.AuthorizerActionCode, name3rd, nam
 	case sqlite3.AUTH_SELECT, sqlite3.AUTH_FUNCTION, sqlite3.AUTH_RECURSIVE, sqlite3.AUTH_REINDEX:
 	case sqlite3.AUTH_INSERT, sqlite3.AUTH_UPDATE, sqlite3.AUTH_DELETE:
 		a.schema = a.schema || strings.HasPrefix(strings.ToLower(name3rd), "sqlite_stat")
-	case sqlite3.AUTH_CREATE_TABLE, sqlite3.AUTH_CREATE_INDEX, sqlite3.AUTH_CREATE_TRIGGER, sqlite3.AUTH_CREATE_VIEW, sqlite3.AUTH_CREATE_VTABLE,
-		sqlite3.AUTH_DROP_TABLE, sqlite3.AUTH_DROP_INDEX, sqlite3.AUTH_DROP_TRIGGER, sqlite3.AUTH_DROP_VIEW, sqlite3.AUTH_DROP_VTABLE,
+	case sqlite3.AUTH_CREATE_TABLE, sqlite3.AUTH_CREATE_INDEX, sqlite3.AUTH_CREATE_TRIGGER,
+		sqlite3.AUTH_CREATE_VIEW, sqlite3.AUTH_CREATE_VTABLE,
+		sqlite3.AUTH_DROP_TABLE, sqlite3.AUTH_DROP_INDEX, sqlite3.AUTH_DROP_TRIGGER,
+		sqlite3.AUTH_DROP_VIEW, sqlite3.AUTH_DROP_VTABLE,
 		sqlite3.AUTH_ALTER_TABLE, sqlite3.AUTH_ANALYZE:
 		if schema == "temp" {
 			return a.deny(errTemp) // a temporary object without the keyword TEMP
@@ -130,27 +144,53 @@ func (a *authorizer) authorize(action sqlite3.AuthorizerActionCode, name3rd, nam
 	return sqlite3.AUTH_OK
 }
 
+// readsMachine reports whether an action uses something that differs between nodes. It is for the
+// statements that virtual tables compile, in which a client can name any table as their content.
+func readsMachine(action sqlite3.AuthorizerActionCode, name string) bool {
+	switch action {
+	case sqlite3.AUTH_READ, sqlite3.AUTH_INSERT, sqlite3.AUTH_UPDATE, sqlite3.AUTH_DELETE:
+		return syntax.IsStoreTable(name)
+	case sqlite3.AUTH_PRAGMA:
+		name = strings.ToLower(name)
+		return !describesTables(name) && !allowedInScript(name, "") && !usedInternally(name)
+	}
+	return false
+}
+
+// usedInternally reports whether the engine or the store runs a pragma as part of a record.
+func usedInternally(pragma string) bool {
+	return pragma == "data_version" || pragma == "page_size" || pragma == "quick_check" || pragma == "table_list"
+}
+
+func describesTables(pragma string) bool {
+	switch pragma {
+	case "table_info", "table_xinfo", "index_info", "index_xinfo", "index_list",
+		"foreign_key_list", "foreign_key_check":
+		return true
+	}
+	return false
+}
+
 // forbidden returns the error for an action that clients may never use.
 func forbidden(action sqlite3.AuthorizerActionCode) *fault.Error {
 	switch action {
 	case sqlite3.AUTH_ATTACH, sqlite3.AUTH_DETACH:
 		return errAttach
 	case sqlite3.AUTH_TRANSACTION, sqlite3.AUTH_SAVEPOINT:
-		return errTxControl
-	case sqlite3.AUTH_CREATE_TEMP_TABLE, sqlite3.AUTH_CREATE_TEMP_INDEX, sqlite3.AUTH_CREATE_TEMP_TRIGGER, sqlite3.AUTH_CREATE_TEMP_VIEW,
-		sqlite3.AUTH_DROP_TEMP_TABLE, sqlite3.AUTH_DROP_TEMP_INDEX, sqlite3.AUTH_DROP_TEMP_TRIGGER, sqlite3.AUTH_DROP_TEMP_VIEW:
+		return syntax.ErrTxControl
+	case sqlite3.AUTH_CREATE_TEMP_TABLE, sqlite3.AUTH_CREATE_TEMP_INDEX,
+		sqlite3.AUTH_CREATE_TEMP_TRIGGER, sqlite3.AUTH_CREATE_TEMP_VIEW,
+		sqlite3.AUTH_DROP_TEMP_TABLE, sqlite3.AUTH_DROP_TEMP_INDEX,
+		sqlite3.AUTH_DROP_TEMP_TRIGGER, sqlite3.AUTH_DROP_TEMP_VIEW:
 		return errTemp
 	}
 	return errNotAllowed
 }
 
-func isReplayTable(name string) bool { return strings.EqualFold(name, replayTable) }
-
 // pragma allows pragmas that describe client tables. The others change settings or depend on
 // the machine.
 func (a *authorizer) pragma(name, value string) sqlite3.AuthorizerReturnCode {
-	switch strings.ToLower(name) {
-	case "table_info", "table_xinfo", "index_info", "index_xinfo", "index_list", "foreign_key_list", "foreign_key_check":
+	if describesTables(strings.ToLower(name)) {
 		return sqlite3.AUTH_OK
 	}
 	if a.script && allowedInScript(strings.ToLower(name), value) {
@@ -163,9 +203,11 @@ func (a *authorizer) pragma(name, value string) sqlite3.AuthorizerReturnCode {
 // allowedInScript reports whether scripts may use a pragma: it applies to the whole database,
 // and its result is the same on every node.
 func allowedInScript(name, value string) bool {
-	return name == "user_version" || name == "application_id" || value == "" && (name == "foreign_keys" || name == "defer_foreign_keys")
+	return name == "user_version" || name == "application_id" ||
+		value == "" && (name == "foreign_keys" || name == "defer_foreign_keys")
 }
 
 func errPragma(name string) *fault.Error {
-	return refuse("PRAGMA %s: only a PRAGMA that describes the data is allowed, and only in /v1/sql/query", strings.ToLower(name))
+	return refuse("PRAGMA %s: only a PRAGMA that describes the data is allowed, and only in /v1/sql/query",
+		strings.ToLower(name))
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 // changeLog captures the rows that a record changes, through SQLite's preupdate hook.
@@ -30,8 +31,6 @@ type changeLog struct {
 	mayWrite  []string           // the tables that it may change
 	alters    []string           // the tables that it changes without listing rows
 	reported  int                // number of rows that the hook has reported
-	lastTable string             // table of the last reported row
-	ignored   bool               // the rows of lastTable are ignored
 	truncated *record.SQLChanges // the first rows of the table that it truncates; nil for other statements
 	first     int                // index of its first row in all
 	before    int64              // total changes before it
@@ -41,6 +40,7 @@ type changeLog struct {
 	withoutRowID map[string]bool        // by name
 	virtual      map[string]bool        // by foldName; nil = not loaded
 	shadow       map[string]bool        // by name
+	loaded       map[string]bool        // by name; see loadSettings
 	primaryKeys  map[string]*primaryKey // by name
 }
 
@@ -64,7 +64,7 @@ func (l *changeLog) end() {
 
 // invalidate drops the cached properties of tables after a possible schema change.
 func (l *changeLog) invalidate() {
-	l.withoutRowID, l.virtual, l.shadow, l.primaryKeys = nil, nil, nil, nil
+	l.withoutRowID, l.virtual, l.shadow, l.loaded, l.primaryKeys = nil, nil, nil, nil, nil
 }
 
 // forgetStatements drops the cached statements when they may come to write other tables: SQLite
@@ -84,17 +84,10 @@ func (l *changeLog) changes() *record.SQLChanges {
 
 // row is the preupdate hook. It must run no SQL, which would count as steps of the statement.
 func (l *changeLog) row(u sqlite3.PreUpdateData) {
-	if u.Table != l.lastTable {
-		l.lastTable = u.Table
-		// Other tables are shadow tables or SQLite's own.
-		l.ignored = !slices.Contains(l.mayWrite, u.Table)
-		if !l.ignored {
-			l.all.AddTable(u.Table)
-		}
+	if !slices.Contains(l.mayWrite, u.Table) {
+		return // a shadow table, or one of SQLite's own
 	}
-	if l.ignored {
-		return
-	}
+	l.all.AddTable(u.Table)
 	if l.reported++; l.all.More {
 		return
 	}
@@ -113,7 +106,8 @@ func (l *changeLog) row(u sqlite3.PreUpdateData) {
 		l.all.AddRow(deleted)
 	case u.OldRowID == u.NewRowID:
 		updated := inserted
-		if updated.Op = record.SQLUpdate; deleted.Key != inserted.Key {
+		updated.Op = record.SQLUpdate
+		if deleted.Key != inserted.Key {
 			updated.OldKey = deleted.Key
 		}
 		l.all.AddRow(updated)
@@ -126,7 +120,7 @@ func (l *changeLog) row(u sqlite3.PreUpdateData) {
 // prepare compiles a statement whose changes are captured. The caller must call start before
 // running it, and finish afterwards.
 func (l *changeLog) prepare(sql []byte) (*statement, error) {
-	l.reported, l.lastTable, l.truncated, l.err = 0, "", nil, nil
+	l.reported, l.truncated, l.err = 0, nil, nil
 	l.first, l.before = len(l.all.Rows), l.c.db.TotalChanges()
 	s, err := l.prepareTruncate(string(sql))
 	if s == nil && err == nil {
@@ -157,13 +151,13 @@ func (l *changeLog) start(s *statement, index int) error {
 // prepareTruncate compiles an unconditional DELETE so that SQLite can truncate the table. It
 // returns nil for other statements.
 func (l *changeLog) prepareTruncate(sql string) (*statement, error) {
-	table, ok := truncatedTable(sql)
+	table, ok := syntax.TruncatedTable(sql)
 	if !ok {
 		return nil, nil
 	}
 	err := l.readFirst(table)
 	switch {
-	case errors.Is(err, sqlite3.ERROR): // there is no such table, or it is a view
+	case errors.Is(err, sqlite3.ERROR), errors.Is(err, sqlite3.AUTH): // it is no table of a client
 		return nil, nil
 	case err != nil || l.truncated == nil:
 		return nil, err
@@ -179,7 +173,7 @@ func (l *changeLog) prepareTruncate(sql string) (*statement, error) {
 
 // readFirst sets truncated to the first rows of a table, whose name may be quoted.
 func (l *changeLog) readFirst(table string) error {
-	name := unquoted(table)
+	name := syntax.Unquoted(table)
 	if l.keyed {
 		if quote := table[:1]; quote == `"` || quote == "`" {
 			name = strings.ReplaceAll(name, quote+quote, quote)
@@ -208,19 +202,6 @@ func (l *changeLog) readFirst(table string) error {
 	})
 	l.truncated = read
 	return err
-}
-
-// truncatedTable returns the table of an unconditional DELETE, as it is written in sql.
-func truncatedTable(sql string) (table string, ok bool) {
-	l := lexer{text: sql}
-	_, verb := l.next()
-	_, from := l.next()
-	kind, table := l.next()
-	end, _ := l.next()
-	for end == tokenSemicolon {
-		end, _ = l.next()
-	}
-	return table, strings.EqualFold(verb, "DELETE") && strings.EqualFold(from, "FROM") && (kind == tokenWord || kind == tokenName) && end == tokenEnd
 }
 
 // finish completes the changes of a statement that has run.
@@ -269,7 +250,8 @@ func (l *changeLog) finish(s *statement) error {
 func (l *changeLog) isVirtual(name string) (bool, error) {
 	if l.virtual == nil {
 		found := map[string]bool{}
-		err := l.c.queryEach("SELECT lower(name) FROM sqlite_schema WHERE type='table' AND sql LIKE 'CREATE VIRTUAL%'", func(row *sqlite3.Stmt) error {
+		const virtualTables = "SELECT lower(name) FROM sqlite_schema WHERE type='table' AND sql LIKE 'CREATE VIRTUAL%'"
+		err := l.c.queryEach(virtualTables, func(row *sqlite3.Stmt) error {
 			found[row.ColumnText(0)] = true
 			return nil
 		})
@@ -279,22 +261,18 @@ func (l *changeLog) isVirtual(name string) (bool, error) {
 		l.virtual = found
 	}
 	if l.exact {
-		return l.virtual[foldName(name)], nil
+		return l.virtual[syntax.FoldName(name)], nil
 	}
 	return l.virtual[strings.ToLower(name)], nil
 }
 
-// isWithoutRowID reports whether a table was declared WITHOUT ROWID.
+// isWithoutRowID is conn.isWithoutRowID with a cache.
 func (l *changeLog) isWithoutRowID(name string) (bool, error) {
 	withoutRowID, known := l.withoutRowID[name]
 	if known {
 		return withoutRowID, nil
 	}
-	// index_info returns rows only for an index or a WITHOUT ROWID table.
-	err := l.c.queryEach("PRAGMA index_info("+sqlite3.QuoteIdentifier(name)+")", func(*sqlite3.Stmt) error {
-		withoutRowID = true
-		return nil
-	})
+	withoutRowID, err := l.c.isWithoutRowID(name)
 	if err != nil {
 		return false, err
 	}

@@ -68,7 +68,8 @@ func (k *checkpointer) committed(pages int, large bool) (checkpoint bool) {
 	}
 	overdue := k.due != 0 && k.pages-k.due > overduePages
 	large = large && !overdue
-	if k.pages = pages; large {
+	k.pages = pages
+	if large {
 		k.large.Add(1)
 	}
 	checkpoint = overdue || k.due != 0 && k.large.Load() == 0
@@ -105,12 +106,15 @@ func (k *checkpointer) checkpoint() error {
 	defer k.large.Add(-large)
 	if k.c == nil {
 		c, err := open(k.location, readerMemory)
+		if errors.Is(err, errLargeSchema) {
+			c, err = open(k.location, writerSpace)
+		}
 		if err != nil {
 			return err
 		}
 		k.c = c
-		// A connection opens the WAL on its first read.
-		if err := c.exec("SELECT count(*) FROM sqlite_schema"); err != nil {
+		// A connection opens the WAL on its first read. This one does not load the schema.
+		if err := c.exec("PRAGMA schema_version"); err != nil {
 			return err
 		}
 	}

@@ -53,7 +53,8 @@ func openChunkedCopy(dir string, checkSpace func(bytes int64, frees bool) error)
 	}
 	for _, e := range entries {
 		var chunk, serial int
-		if n, _ := fmt.Sscanf(e.Name(), "%06d-%d", &chunk, &serial); n != 2 || strings.HasSuffix(e.Name(), durable.Tmp) || chunk > 1<<20 {
+		n, _ := fmt.Sscanf(e.Name(), "%06d-%d", &chunk, &serial)
+		if n != 2 || strings.HasSuffix(e.Name(), durable.Tmp) || chunk > 1<<20 {
 			continue
 		}
 		c.files = append(c.files, make([]string, max(0, chunk+1-len(c.files)))...)

@@ -62,7 +62,11 @@ func refuse(format string, args ...any) *fault.Error { return refuseAs(sqlite3.E
 
 // refuseAs is refuse with a specific result code.
 func refuseAs[C sqlite3.ErrorCode | sqlite3.ExtendedErrorCode](code C, format string, args ...any) *fault.Error {
-	return &fault.Error{Code: fault.SQLite, Message: fmt.Sprintf(format, args...), SQLiteCode: codeName(sqlite3.ExtendedErrorCode(code))}
+	return &fault.Error{
+		Code:       fault.SQLite,
+		Message:    fmt.Sprintf(format, args...),
+		SQLiteCode: codeName(sqlite3.ExtendedErrorCode(code)),
+	}
 }
 
 // ExceedsLimit reports whether a statement was refused for its time, memory or size. That ends

@@ -5,13 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"strings"
 
 	"github.com/ncruces/go-sqlite3"
 	"github.com/ncruces/go-sqlite3/ext/fts5"
 	"github.com/ncruces/go-sqlite3/ext/rtree"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/sqlmath"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 const (
@@ -26,6 +27,8 @@ const (
 // conn is a connection to the database. The rest of the package uses the engine only
 // through it. It is used by one goroutine at a time.
 type conn struct {
+	abandoned bool // the engine is gone, and only abandon and close may be called
+
 	db      *sqlite3.Conn
 	host    host
 	scratch *scratch
@@ -34,19 +37,21 @@ type conn struct {
 	own        map[string]*sqlite3.Stmt // internal statements, by text
 	cached     map[string]*statement    // client statements, by text
 	changes    int64                    // total changes of the connection when the current record began
+	suspect    bool                     // SQLite has logged a malformed page; see refusal
 }
 
 // statement is a compiled client statement.
 type statement struct {
 	*sqlite3.Stmt
-	counts  bool     // it sets SQLite's count of changed rows
-	schema  bool     // it changes the schema or the planner's statistics
-	writes  []string // tables whose rows it may change, also through triggers and foreign keys
-	alters  []string // tables that it creates with rows, alters or drops
-	creates string   // the table that it creates
-	drops   bool     // it drops alters[0]
-	params  int
-	bound   int // bytes of bound parameters
+	counts    bool     // it sets SQLite's count of changed rows
+	schema    bool     // it changes the schema or the planner's statistics
+	readsFrom []string // tables that it reads, also through views and triggers
+	writes    []string // tables whose rows it may change, also through triggers and foreign keys
+	alters    []string // tables that it creates with rows, alters or drops
+	creates   string   // the table that it creates
+	drops     bool     // it drops alters[0]
+	params    int
+	bound     int // bytes of bound parameters
 }
 
 // open connects to the database at loc. memory is the engine's limit in bytes.
@@ -58,11 +63,17 @@ func open(loc location, memory int64) (*conn, error) {
 		return nil, err
 	}
 	c := &conn{db: db, scratch: scratch, own: map[string]*sqlite3.Stmt{}, cached: map[string]*statement{}}
-	if err := c.configure(); err != nil {
+	switch err := recovering(c.configure); {
+	case isEnginePanic(err):
+		return nil, errors.Join(errLargeSchema, c.abandon())
+	case err != nil:
 		return nil, errors.Join(err, c.close())
 	}
 	return c, nil
 }
+
+// errLargeSchema is returned by a connection that cannot load the schema.
+var errLargeSchema = refuseAs(sqlite3.NOMEM, "the schema takes too much memory: drop large views or triggers")
 
 // fileURI returns the URI of the database at path.
 func fileURI(path string, query url.Values) string {
@@ -80,8 +91,19 @@ func (c *conn) configure() error {
 		c.db.Limit(limit, value)
 	}
 	total := func() int64 { return c.db.TotalChanges() - c.changes }
-	err := errors.Join(c.host.install(c.db), c.host.functions(c.db, total), registerMath(c.db), fts5.Register(c.db), rtree.Register(c.db))
+	err := errors.Join(
+		c.host.install(c.db), c.host.functions(c.db, total),
+		sqlmath.Register(c.db), fts5.Register(c.db), rtree.Register(c.db),
+	)
 	if err != nil {
+		return err
+	}
+	// Registering a module loads the schema, but SQLite recognizes the shadow tables in it only if it
+	// has their modules by then.
+	if err := c.db.Exec("PRAGMA writable_schema=RESET"); err != nil {
+		return err
+	}
+	if err := c.host.verify(c.db); err != nil {
 		return err
 	}
 	c.host.meterFunctions()
@@ -89,11 +111,14 @@ func (c *conn) configure() error {
 	if _, err := c.db.Config(sqlite3.DBCONFIG_DEFENSIVE, true); err != nil {
 		return err
 	}
-	return c.db.SetAuthorizer(c.authorizer.authorize)
+	return errors.Join(c.db.ConfigLog(c.noteLog), c.db.SetAuthorizer(c.authorizer.authorize))
 }
 
 // close closes the connection. An open transaction is rolled back.
 func (c *conn) close() error {
+	if c.abandoned {
+		return nil
+	}
 	defer c.scratch.close()
 	c.clearCache()
 	for _, s := range c.own {
@@ -106,6 +131,10 @@ func (c *conn) close() error {
 // abandon closes the files of a connection without calling the engine, which may have
 // failed. An open transaction is lost, as after a crash.
 func (c *conn) abandon() error {
+	if c.abandoned {
+		return nil
+	}
+	c.abandoned = true
 	defer c.scratch.close()
 	return c.host.env.Close()
 }
@@ -150,6 +179,12 @@ func (c *conn) queryEach(sql string, fn func(row *sqlite3.Stmt) error) error {
 		err = fn(s)
 	}
 	return errors.Join(err, s.Err(), s.Close())
+}
+
+// bounded calls fn, whose internal statements are interrupted when left is used up.
+func (c *conn) bounded(left *budget, fn func() error) error {
+	defer c.db.SetInterrupt(c.db.SetInterrupt(left))
+	return fn()
 }
 
 func (c *conn) bind(sql string, args []any) (*sqlite3.Stmt, error) {
@@ -205,14 +240,14 @@ func (c *conn) newStatement(sql string) (*statement, error) {
 	}
 	a := &c.authorizer
 	return &statement{
-		Stmt: stmt, params: stmt.BindCount(), counts: countsRows(sql), schema: a.schema,
-		writes: a.writes, alters: a.alters, creates: a.creates, drops: a.drops,
+		Stmt: stmt, params: stmt.BindCount(), counts: syntax.CountsRows(sql), schema: a.schema,
+		readsFrom: a.reads, writes: a.writes, alters: a.alters, creates: a.creates, drops: a.drops,
 	}, nil
 }
 
 // compile compiles a client's text. It must be a single statement that clients may run.
 func (c *conn) compile(sql string) (*sqlite3.Stmt, error) {
-	if firstWord(sql) == "VACUUM" {
+	if syntax.FirstWord(sql) == "VACUUM" {
 		return nil, errVacuum // SQLite does not call the authorizer until it runs
 	}
 	c.authorizer.begin()
@@ -310,7 +345,7 @@ func (c *conn) results(s *statement, left *budget) (res record.SQLResult, err er
 		limit = min(limit, quickSteps-left.quota.used)
 	}
 	c.host.meter.start(limit)
-	defer c.host.meter.stop()
+	defer c.host.stopMeter()
 	c.host.resetSteps()
 	n := s.ColumnCount()
 	if n == 0 {
@@ -357,38 +392,4 @@ func (s *statement) row(raw []any) ([]record.SQLValue, int, error) {
 		size += 8
 	}
 	return row, size, nil
-}
-
-// countsRows reports whether a statement sets SQLite's count of changed rows. Schema changes
-// leave the count of an earlier statement.
-func countsRows(sql string) bool {
-	switch word := firstWord(sql); word {
-	case "INSERT", "REPLACE", "UPDATE", "DELETE", "WITH":
-		return true
-	default:
-		return false
-	}
-}
-
-// firstWord returns the first word of a statement in upper case.
-func firstWord(sql string) string {
-	for {
-		sql = strings.TrimLeft(sql, " \t\r\n\f;\ufeff")
-		var found bool
-		switch {
-		case strings.HasPrefix(sql, "--"):
-			_, sql, found = strings.Cut(sql, "\n")
-		case strings.HasPrefix(sql, "/*"):
-			_, sql, found = strings.Cut(sql[2:], "*/")
-		default:
-			end := strings.IndexFunc(sql, func(r rune) bool { return (r|0x20) < 'a' || (r|0x20) > 'z' })
-			if end < 0 {
-				end = len(sql)
-			}
-			return strings.ToUpper(sql[:end])
-		}
-		if !found {
-			return ""
-		}
-	}
 }

@@ -1,25 +1,49 @@
 package sqlite
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
+
+// maxHashedColumns is how many columns one query of a digest reads. With its row id, a table can
+// have more than a query may return.
+const maxHashedColumns = 1000
 
 // Digest passes the schema and a hash of each table to emit. The output is the same for
 // databases with the same content, whatever their page layout. The replay log is not included.
-func (z *Frozen) Digest(ctx context.Context, emit func([]byte) error) error {
+// Only Release may follow.
+func (z *Frozen) Digest(ctx context.Context, version record.ChecksumVersion, emit func([]byte) error) error {
 	if z.view == nil {
 		return nil
 	}
-	z.view.c.db.SetInterrupt(ctx)
-	defer z.view.c.db.SetInterrupt(context.Background())
+	scans := z.storedColumns
+	if version < record.ChecksumStoredColumns {
+		scans = z.allColumns
+	}
+	err := recovering(func() error {
+		c := z.view.c
+		c.db.SetInterrupt(ctx)
+		// Quotes make names longer, and the driver passes no long name to the authorizer.
+		c.db.Limit(sqlite3.LIMIT_SQL_LENGTH, math.MaxInt32)
+		return cmp.Or(c.db.SetAuthorizer(nil), z.digest(scans, emit))
+	})
+	z.view.drop() // its connection must not run the queries of clients
+	return cmp.Or(ctx.Err(), err)
+}
+
+// digest is Digest. scans returns the queries that read a table.
+func (z *Frozen) digest(scans func(table string) ([]string, error), emit func([]byte) error) error {
 	tables, schema, err := z.tables()
 	if err == nil && len(schema) > 0 {
 		err = emit(schema)
@@ -27,32 +51,45 @@ func (z *Frozen) Digest(ctx context.Context, emit func([]byte) error) error {
 	if err == nil {
 		err = z.headerFields(emit)
 	}
-	for i := 0; i < len(tables) && err == nil; i++ {
-		var sum uint64
-		if sum, err = z.hashTable(tables[i]); err == nil {
-			err = emit(record.AppendUint(record.AppendBytes(nil, tables[i]), sum))
+	if err != nil {
+		return err
+	}
+	for _, table := range tables {
+		queries, err := scans(table)
+		if err != nil {
+			return err
+		}
+		sum, err := z.hashRows(queries)
+		if err != nil {
+			return err
+		}
+		if err := emit(record.AppendUint(record.AppendBytes(nil, table), sum)); err != nil {
+			return err
 		}
 	}
-	if ctx.Err() != nil {
-		return ctx.Err()
-	}
-	return err
+	return nil
 }
 
 // headerFields emits user_version and application_id, if they are set.
 func (z *Frozen) headerFields(emit func([]byte) error) error {
-	return z.view.c.queryEach("SELECT user_version, application_id FROM pragma_user_version, pragma_application_id", func(row *sqlite3.Stmt) error {
-		version, application := row.ColumnInt64(0), row.ColumnInt64(1)
-		if version == 0 && application == 0 {
+	var version, application int64
+	read := func(pragma string, to *int64) error {
+		return z.view.c.queryEach("PRAGMA main."+pragma, func(row *sqlite3.Stmt) error {
+			*to = row.ColumnInt64(0)
 			return nil
-		}
-		return emit(record.AppendUint(record.AppendUint([]byte("numbers"), uint64(version)), uint64(application)))
-	})
+		})
+	}
+	err := errors.Join(read("user_version", &version), read("application_id", &application))
+	if err != nil || version == 0 && application == 0 {
+		return err
+	}
+	return emit(record.AppendUint(record.AppendUint([]byte("numbers"), uint64(version)), uint64(application)))
 }
 
 // tables returns the names of the tables that are not virtual, and the encoded schema.
 func (z *Frozen) tables() (names []string, schema []byte, err error) {
-	const all = "SELECT type, name, tbl_name, coalesce(sql, ''), rootpage > 0 FROM sqlite_schema WHERE tbl_name <> '" + replayTable + "' ORDER BY rowid"
+	const all = "SELECT type, name, tbl_name, coalesce(sql, ''), rootpage > 0 FROM sqlite_schema " +
+		"WHERE tbl_name <> '" + replayTable + "' ORDER BY rowid"
 	err = z.view.c.queryEach(all, func(row *sqlite3.Stmt) error {
 		for i := range 4 {
 			schema = record.AppendBytes(schema, row.ColumnText(i))
@@ -65,19 +102,14 @@ func (z *Frozen) tables() (names []string, schema []byte, err error) {
 	return names, schema, err
 }
 
-// hashTable returns the hash of all rows of a table, in order.
-func (z *Frozen) hashTable(table string) (uint64, error) {
-	sql, err := z.selectAll(table)
-	if err != nil {
-		return 0, err
-	}
+// hashRows returns the hash of all rows of the queries, in order.
+func (z *Frozen) hashRows(queries []string) (uint64, error) {
 	var values []any
 	var buf []byte
 	d := xxhash.New()
-	err = z.view.c.queryEach(sql, func(row *sqlite3.Stmt) error {
-		if values == nil {
-			values = make([]any, row.ColumnCount())
-		}
+	hashRow := func(row *sqlite3.Stmt) error {
+		n := row.ColumnCount()
+		values = slices.Grow(values[:0], n)[:n]
 		if err := row.ColumnsRaw(values...); err != nil {
 			return err
 		}
@@ -87,8 +119,13 @@ func (z *Frozen) hashTable(table string) (uint64, error) {
 		}
 		_, _ = d.Write(buf)
 		return nil
-	})
-	return d.Sum64(), err
+	}
+	for _, sql := range queries {
+		if err := z.view.c.queryEach(sql, hashRow); err != nil {
+			return 0, err
+		}
+	}
+	return d.Sum64(), nil
 }
 
 func appendValue(dst []byte, value any) []byte {
@@ -103,22 +140,61 @@ func appendValue(dst []byte, value any) []byte {
 	return dst
 }
 
-// selectAll returns a query for all rows of a table with their row ids. Those are
-// included because they determine the order in which statements find the rows. A table
-// WITHOUT ROWID has its own order.
-func (z *Frozen) selectAll(table string) (string, error) {
+// rowIDName returns a name of the row id that none of the columns hides. Row ids are hashed because
+// they determine the order in which statements find the rows.
+func rowIDName(columns map[string]bool) (name string, ok bool) {
+	for _, name := range []string{"rowid", "_rowid_", "oid"} {
+		if !columns[name] {
+			return name, true
+		}
+	}
+	return "", false
+}
+
+// storedColumns returns queries for what a table stores, in the order in which it stores it. They
+// evaluate no expression of the schema, which could fail.
+func (z *Frozen) storedColumns(table string) (queries []string, err error) {
+	const virtual = 2 // in the column "hidden"
+	quoted := sqlite3.QuoteIdentifier(table)
+	var stored []string
+	names := map[string]bool{}
+	err = z.view.c.queryEach("PRAGMA main.table_xinfo("+quoted+")", func(row *sqlite3.Stmt) error {
+		names[syntax.FoldName(row.ColumnText(1))] = true
+		if row.ColumnInt(6) != virtual {
+			stored = append(stored, sqlite3.QuoteIdentifier(row.ColumnText(1)))
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	key, err := z.view.c.primaryKey(table)
+	if err != nil {
+		return nil, err
+	}
+	if rowID, ok := rowIDName(names); ok && !key.withoutRowID {
+		stored = slices.Insert(stored, 0, rowID)
+	}
+	for columns := range slices.Chunk(stored, maxHashedColumns) {
+		queries = append(queries, "SELECT "+strings.Join(columns, ",")+key.from(table))
+	}
+	return queries, nil
+}
+
+// allColumns returns the query of record.ChecksumAllColumns for a table.
+func (z *Frozen) allColumns(table string) ([]string, error) {
 	name, all := sqlite3.Quote(table), "* FROM "+sqlite3.QuoteIdentifier(table)
 	columns := map[string]bool{}
 	hasRowID := true
-	err := z.view.c.queryEach("SELECT name, (SELECT wr FROM pragma_table_list("+name+") WHERE schema = 'main') FROM pragma_table_xinfo("+name+")", func(row *sqlite3.Stmt) error {
+	withoutRowID := "(SELECT wr FROM pragma_table_list(" + name + ") WHERE schema = 'main')"
+	query := "SELECT name, " + withoutRowID + " FROM pragma_table_xinfo(" + name + ")"
+	err := z.view.c.queryEach(query, func(row *sqlite3.Stmt) error {
 		columns[strings.ToLower(row.ColumnText(0))] = true
 		hasRowID = !row.ColumnBool(1)
 		return nil
 	})
-	for _, number := range []string{"rowid", "_rowid_", "oid"} {
-		if hasRowID && !columns[number] {
-			return "SELECT " + number + ", " + all + " ORDER BY " + number, err
-		}
+	if rowID, ok := rowIDName(columns); ok && hasRowID {
+		return []string{"SELECT " + rowID + ", " + all + " ORDER BY " + rowID}, err
 	}
-	return "SELECT " + all, err
+	return []string{"SELECT " + all}, err
 }

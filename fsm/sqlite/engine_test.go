@@ -1,6 +1,7 @@
 package sqlite
 
 import (
+	"errors"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -29,7 +30,7 @@ func engineFunctions(t *testing.T) map[string]string {
 	}
 	t.Cleanup(func() { _ = db.Close() })
 	var h host
-	if err := h.install(db); err != nil {
+	if err := errors.Join(h.install(db), h.verify(db)); err != nil {
 		t.Fatal(err)
 	}
 	if err := fts5.Register(db); err != nil {
@@ -52,7 +53,7 @@ func engineFunctions(t *testing.T) map[string]string {
 func TestEngineNames(t *testing.T) {
 	t.Parallel()
 	types := engineFunctions(t)
-	for _, file := range []string{"meter.go", "work.go"} {
+	for _, file := range []string{"meter.go", "work.go", "search.go"} {
 		source, err := parser.ParseFile(token.NewFileSet(), file, nil, 0)
 		if err != nil {
 			t.Fatal(err)

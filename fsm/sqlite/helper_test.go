@@ -21,6 +21,7 @@ const startTime = 1_700_000_000_123
 // replica is a store that is driven as the state machine drives it.
 type replica struct {
 	*sqlite.Store
+	sqlite.Runner
 	t      testing.TB
 	path   string
 	change record.Change
@@ -47,7 +48,7 @@ func (r *replica) open() {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	r.Store = s
+	r.Store, r.Runner = s, s.Runner()
 }
 
 func (r *replica) close() {
@@ -180,7 +181,7 @@ func (r *replica) digest() string {
 		r.t.Fatal(err)
 	}
 	d := xxhash.New()
-	err = z.Digest(r.t.Context(), func(b []byte) error {
+	err = z.Digest(r.t.Context(), record.ChecksumStoredColumns, func(b []byte) error {
 		_, err := d.Write(b)
 		return err
 	})

@@ -24,7 +24,7 @@ type host struct {
 	seed      uint64 // state of the random number generator
 	zoneCalls int    // number of local time conversions
 
-	ioErr error // the first write error of the file system
+	ioErr error // the first error of a file; see hookFiles
 
 	meter meter // counts the work of functions
 	// written is called for every page that is written to the WAL. Spurious calls are
@@ -34,22 +34,26 @@ type host struct {
 	beforeWrite func(bytes int)
 }
 
-// Offsets in the engine's memory. Those of sqlite3_vfs and sqlite3_io_methods are part
-// of SQLite's interface; those of the time zone and the seed belong to this build.
+// Offsets in the engine's memory. That in sqlite3_vfs is part of SQLite's interface; the others
+// belong to this build.
 const (
 	fcntlFilePointer = 7
 	fcntlVFSPointer  = 27
 
 	vfsCurrentTime = 72
-	methodWrite    = 12
-	methodShmMap   = 52
-	methodUnfetch  = 72
 
 	zoneReplaced = 161672 // sqlite3Config.bLocaltimeFault
 	zoneFunction = 161676 // sqlite3Config.xAltLocaltime
 	randomSeed   = 161688 // sqlite3Config.iPrngSeed; 0 = from the machine
 
-	lastChanges = 104 // sqlite3.nChange
+	dbFlags       = 32  // sqlite3.flags
+	lastChanges   = 104 // sqlite3.nChange
+	dbInterrupted = 312 // sqlite3.u1.isInterrupted
+	dbDeferred    = 536 // sqlite3.nDeferredCons
+	dbPostponed   = 544 // sqlite3.nDeferredImmCons
+
+	flagForeignKeys = 0x4000  // SQLITE_ForeignKeys
+	flagDoomed      = 1 << 33 // SQLITE_CorruptRdOnly
 
 	// julianMS is the Unix epoch in SQLite's time: milliseconds since -4713-11-24.
 	julianMS = 210866760000000
@@ -59,17 +63,18 @@ const (
 
 var errEngine = errors.New("sqlite: this build of the engine asks the machine for its time")
 
-// install makes db use h, and checks that it does.
+// install makes db use h.
 func (h *host) install(db *sqlite3.Conn) error {
 	noMemory := func() (int64, int64, int64, int64) { return 0, 0, 0, 0 }
 	//nolint:staticcheck // its replacement needs generic methods
-	err := sqlite3.ExtensionInit(db, func(env *sqlite3.ExtEnv) *host {
+	return sqlite3.ExtensionInit(db, func(env *sqlite3.ExtEnv) *host {
 		h.env = env
 		return h
 	}, noMemory)
-	if err != nil {
-		return err
-	}
+}
+
+// verify returns errEngine unless install has taken effect. It loads the schema.
+func (h *host) verify(db *sqlite3.Conn) error {
 	h.now = 1
 	probe, _, err := db.Prepare("SELECT unixepoch('now','subsec')*1000, unixepoch(0,'unixepoch','localtime')")
 	if err != nil {
@@ -89,6 +94,34 @@ func (h *host) install(db *sqlite3.Conn) error {
 
 // setChanges sets the result of changes(), for which SQLite has no API.
 func (h *host) setChanges(n int64) { h.put64(h.db+lastChanges, uint64(n)) }
+
+// clearInterrupt ends the effect of sqlite3_interrupt. SQLite does that only when no statement is
+// active, and an R*Tree keeps one active.
+func (h *host) clearInterrupt() { h.put32(uint32(h.db)+dbInterrupted, 0) }
+
+// isDoomed reports whether SQLite refuses to commit the transaction, as it does after any statement
+// has failed with CORRUPT.
+func (h *host) isDoomed() bool { return h.get64(h.db+dbFlags)&flagDoomed != 0 }
+
+// violations returns SQLite's counts of violated foreign keys: of deferred ones, and of those that
+// the pragma defer_foreign_keys has postponed.
+func (h *host) violations() (deferred, postponed int64) {
+	return int64(h.get64(h.db + dbDeferred)), int64(h.get64(h.db + dbPostponed))
+}
+
+func (h *host) clearViolations() {
+	h.put64(h.db+dbDeferred, 0)
+	h.put64(h.db+dbPostponed, 0)
+}
+
+// suspendForeignKeys turns foreign keys off for the statements that are compiled until resume is
+// called. Unlike SQLite's API, it does not invalidate the others.
+func (h *host) suspendForeignKeys() (resume func()) {
+	at := uint32(h.db) + dbFlags
+	enforced := h.get32(at) & flagForeignKeys
+	h.put32(at, h.get32(at)&^flagForeignKeys)
+	return func() { h.put32(at, h.get32(at)|enforced) }
+}
 
 // engineRandom returns a random number from the engine.
 func (h *host) engineRandom(seed uint64) uint32 {
@@ -114,65 +147,10 @@ func (h *host) Xsqlite3_extension_init(db, _, _ int32) int32 {
 	})
 	h.put32(zoneReplaced, 1)
 	h.db = db
-	if !h.hookFiles(db) {
+	if !h.hookFiles(vfs) {
 		return resultError
 	}
 	return 0
-}
-
-// hookFiles replaces three methods of the VFS.
-//
-// xUnfetch becomes a no-op: no file is mapped, but the driver's method fails on files with
-// page checksums when a connection moves pages that another one has written.
-//
-// xWrite and xShmMap save the error of the file system, which SQLite discards. xWrite also
-// reports the written pages, which it takes from the frame headers of the WAL.
-func (h *host) hookFiles(db int32) (ok bool) {
-	file := h.pointer(db, fcntlFilePointer)
-	if file == 0 || h.get32(file) == 0 {
-		return true // an in-memory database has no methods
-	}
-	table := *h.env.X__indirect_function_table()
-	methods := h.get32(file)
-	if h.get32(methods) >= 3 { // older versions have no such method
-		unfetch, grow := h.get32(methods+methodUnfetch), h.get32(methods+methodShmMap)
-		if _, ok = table[unfetch].(func(int32, int64, int32) int32); !ok {
-			return false
-		}
-		table[unfetch] = func(int32, int64, int32) int32 { return 0 }
-		if grow != 0 {
-			call, ok := table[grow].(func(int32, int32, int32, int32, int32) int32)
-			if !ok {
-				return false
-			}
-			table[grow] = func(file, region, size, extend, out int32) int32 {
-				return h.saveError(call(file, region, size, extend, out))
-			}
-		}
-	}
-	at := h.get32(methods + methodWrite)
-	write, ok := table[at].(func(int32, int32, int32, int64) int32)
-	if !ok {
-		return false
-	}
-	table[at] = func(file, data, n int32, offset int64) int32 {
-		if n == frameHeader && h.written != nil {
-			h.written(binary.BigEndian.Uint32(h.env.Memory.Buf[uint32(data):]))
-		}
-		if h.beforeWrite != nil {
-			h.beforeWrite(int(n))
-		}
-		return h.saveError(write(file, data, n, offset))
-	}
-	return true
-}
-
-// saveError saves the error of the file system if a method of the VFS has failed.
-func (h *host) saveError(rc int32) int32 {
-	if rc != 0 && h.ioErr == nil {
-		h.ioErr = h.env.SysError
-	}
-	return rc
 }
 
 // pointer returns the result of a file control of the main database.
@@ -223,13 +201,21 @@ func (h *host) fill(b []byte) {
 
 // putTime writes t as a C struct tm.
 func (h *host) putTime(out int32, t time.Time) {
-	for i, v := range [...]int{t.Second(), t.Minute(), t.Hour(), t.Day(), int(t.Month()) - 1, t.Year() - 1900, int(t.Weekday()), t.YearDay() - 1, 0} {
+	fields := [...]int{
+		t.Second(), t.Minute(), t.Hour(),
+		t.Day(), int(t.Month()) - 1, t.Year() - 1900,
+		int(t.Weekday()), t.YearDay() - 1, 0,
+	}
+	for i, v := range fields {
 		h.put32(uint32(out)+uint32(4*i), uint32(v))
 	}
 }
 
 func (h *host) get32(at uint32) uint32    { return binary.LittleEndian.Uint32(h.env.Memory.Buf[at:]) }
 func (h *host) put32(at uint32, v uint32) { binary.LittleEndian.PutUint32(h.env.Memory.Buf[at:], v) }
+func (h *host) get64(at int32) uint64 {
+	return binary.LittleEndian.Uint64(h.env.Memory.Buf[uint32(at):])
+}
 func (h *host) put64(at int32, v uint64) {
 	binary.LittleEndian.PutUint64(h.env.Memory.Buf[uint32(at):], v)
 }

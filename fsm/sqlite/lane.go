@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -38,6 +39,8 @@ type Step struct {
 // Their results depend only on the committed database and the steps, so they are the same on every
 // node, whenever it runs them. Its exported methods are safe for concurrent use.
 type Lane struct {
+	slowRequest bool // its steps are the records of one request, not those of a client's transaction
+
 	readers *readers
 	ctx     context.Context // ends with the lane
 	cancel  context.CancelFunc
@@ -45,6 +48,10 @@ type Lane struct {
 	noMore  context.CancelFunc
 	session chan *session // holds the session while neither a step nor a query uses it
 	done    chan struct{} // closed when the goroutine has ended; nil = it was not started
+
+	// fileFailed is set after a failure of a file, which stops the node at once. Other failures stop
+	// it at the entry that ends the transaction, which is the same in each replay of the log.
+	fileFailed atomic.Bool
 
 	mu       sync.Mutex // guards the fields below
 	steps    []Step
@@ -63,11 +70,15 @@ type Outcome struct {
 	Ended  bool       // the transaction is rolled back
 
 	changes   *record.SQLChanges // only for the steps of a slow request
+	needed    bool               // apply will read Result, which is that of a slow request
 	unchecked bool               // foreign keys were off, so the commit must check all tables
 }
 
 func newLane(readers *readers, steps []Step) *Lane {
-	l := &Lane{readers: readers, steps: slices.Clone(steps), session: make(chan *session, 1), changed: make(chan struct{})}
+	l := &Lane{
+		readers: readers, steps: slices.Clone(steps),
+		session: make(chan *session, 1), changed: make(chan struct{}),
+	}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.queries, l.noMore = context.WithCancel(l.ctx)
 	return l
@@ -119,6 +130,7 @@ func (l *Lane) Outcome(ctx context.Context, step uint64) (o Outcome, err error) 
 
 // Progress describes a lane.
 type Progress struct {
+	Done      int           // number of steps that have run
 	Busy      bool          // there are steps to run
 	Unchecked bool          // the commit needs a record.StepCheck of all tables
 	Took      time.Duration // of all steps so far
@@ -131,7 +143,11 @@ func (l *Lane) Progress() Progress {
 	defer l.mu.Unlock()
 	n := len(l.outcomes)
 	return Progress{
-		Busy: n < len(l.steps) && l.err == nil, Unchecked: n > 0 && l.outcomes[n-1].unchecked, Took: l.took, Changed: l.changed,
+		Done:      n,
+		Busy:      n < len(l.steps) && l.err == nil,
+		Unchecked: n > 0 && l.outcomes[n-1].unchecked,
+		Took:      l.took,
+		Changed:   l.changed,
 	}
 }
 
@@ -154,10 +170,7 @@ func (l *Lane) Query(ctx context.Context, q *Query) (record.SQLResult, error) {
 	select {
 	case s := <-l.session:
 		if err = l.queries.Err(); err == nil { // see finish
-			var failure error
-			if res, err, failure = s.query(ctx, l.readers, q); failure != nil {
-				l.fail(failure)
-			}
+			res, err = s.query(ctx, l.readers, q, l.fail)
 		}
 		l.session <- s
 	case <-ctx.Done():
@@ -190,9 +203,15 @@ func (l *Lane) start(s *session) {
 	l.done = make(chan struct{})
 	go func() {
 		defer close(l.done)
-		for n := 0; l.run(n) == nil; n++ {
-		}
+		l.fail(recovering(l.runAll))
 	}()
+}
+
+func (l *Lane) runAll() (err error) {
+	for n := 0; err == nil; n++ {
+		err = l.run(n)
+	}
+	return err
 }
 
 // run waits for the step at index n, and runs it.
@@ -220,21 +239,22 @@ func (l *Lane) run(n int) error {
 	}
 	if err != nil {
 		l.fail(err)
-		return err
+		l.fileFailed.Store(s.w.c.host.ioErr != nil)
 	}
 	l.update(func() {
+		l.took += time.Since(began)
 		if l.err == nil { // else it may have been interrupted
-			l.took += time.Since(began)
 			l.keep(o)
 		}
 	})
-	return nil
+	return err
 }
 
 // keep stores an outcome, and drops the oldest results. It is called with mu held.
 func (l *Lane) keep(o Outcome) {
-	l.outcomes, l.bytes = append(l.outcomes, o), l.bytes+len(o.Result)
-	for ; l.bytes > maxLaneResults && l.evicted < len(l.outcomes)-1 && l.outcomes[l.evicted].changes == nil; l.evicted++ {
+	l.outcomes = append(l.outcomes, o)
+	l.bytes += len(o.Result)
+	for ; l.bytes > maxLaneResults && l.evicted < len(l.outcomes)-1 && !o.needed; l.evicted++ {
 		l.bytes -= len(l.outcomes[l.evicted].Result)
 		l.outcomes[l.evicted].Result, l.outcomes[l.evicted].Types = nil, nil
 	}

@@ -119,3 +119,57 @@ func TestLargeCommitIsCheckpointed(t *testing.T) {
 		}
 	})
 }
+
+// TestFailedLane: a panic of a step does not end the process. It is the error of the entry that
+// ends the transaction, and a restore that ends before that entry can discard the lane.
+func TestFailedLane(t *testing.T) {
+	t.Parallel()
+	for _, discard := range []bool{false, true} {
+		s, l := testLane(t, nil, "CREATE TABLE t(x)")
+		l.Add(Step{Op: record.StepRollbackTo, Depth: 9})
+		if err := l.Wait(t.Context()); err == nil {
+			t.Fatal("there is no such savepoint")
+		}
+		if err := s.Flush(); err != nil {
+			t.Errorf("an earlier entry fails: %v", err)
+		}
+		if !discard {
+			if err := s.RollbackLane(); err == nil {
+				t.Error("the failure is not reported")
+			}
+			continue
+		}
+		if err := s.DiscardLane(); err != nil {
+			t.Fatal(err)
+		}
+		runner := s.Runner()
+		res, err := runner.Exec(&record.Change{}, 1, execStep("CREATE TABLE t(x)").Exec)
+		if err != nil || res.Fault != nil {
+			t.Errorf("the next write: %v, %v", res.Fault, err)
+		}
+	}
+}
+
+// TestRollbackAfterLostConnection: a step that a rollback interrupts may give up its connection and fail
+// to get another. Nobody sees that error, since the lane is closed.
+func TestRollbackAfterLostConnection(t *testing.T) {
+	t.Parallel()
+	s, l := testLane(t, nil, "CREATE TABLE t(x)")
+	if err := l.Wait(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	session := <-l.session
+	err := session.w.c.abandon()
+	l.session <- session
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := s.RollbackLane(); err != nil {
+		t.Fatal(err)
+	}
+	runner := s.Runner()
+	res, err := runner.Exec(&record.Change{}, 1, execStep("CREATE TABLE t(x)").Exec)
+	if err != nil || res.Fault != nil {
+		t.Errorf("the next write: %v, %v", res.Fault, err)
+	}
+}

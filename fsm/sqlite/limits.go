@@ -2,9 +2,6 @@ package sqlite
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"strings"
 	"time"
 
 	"github.com/ncruces/go-sqlite3"
@@ -31,6 +28,9 @@ const (
 	// maxRows and maxRowBytes limit what the statements of a record return.
 	maxRows     = 10_000
 	maxRowBytes = 4 << 20
+	// maxNameBytes limits the names of the columns that a record returns, and of the tables in an
+	// event. It is below the size of a record of the event log.
+	maxNameBytes = 60 << 20
 	// maxGrowth is how many bytes the tables may grow by in one entry. The documented limit is
 	// half of it.
 	maxGrowth = 1 << 30
@@ -50,6 +50,7 @@ type budget struct {
 	steps       int
 	rows        int
 	bytes       int
+	names       int          // bytes of the names of columns
 	perValue    int          // bytes that each value of a row counts in addition
 	checkGrowth func() error // for writes: returns an error if the tables have grown too much
 	growthErr   error        // the error of checkGrowth
@@ -65,7 +66,10 @@ type budget struct {
 }
 
 func newBudget() *budget {
-	return &budget{Context: context.Background(), checks: maxSteps/progressSteps + 1, steps: maxSteps, rows: maxRows, bytes: maxRowBytes}
+	return &budget{
+		Context: context.Background(),
+		checks:  maxSteps/progressSteps + 1, steps: maxSteps, rows: maxRows, bytes: maxRowBytes, names: maxNameBytes,
+	}
 }
 
 // Err implements context.Context.
@@ -73,7 +77,7 @@ func (b *budget) Err() error {
 	if b.checks--; b.checks < 0 {
 		return context.DeadlineExceeded
 	}
-	if b.quota != nil && b.host.inOutermostStatement() && !b.quota.progress() {
+	if b.quota != nil && b.host.inOutermostStatement() && !b.quota.progress(b.host.progressCost()) {
 		return context.DeadlineExceeded
 	}
 	if b.checkGrowth != nil {
@@ -114,8 +118,25 @@ func (b *budget) addRow(bytes int) error {
 	return nil
 }
 
+// addNames deducts the names of columns.
+func (b *budget) addNames(bytes int) error {
+	if b.names -= bytes; b.names < 0 {
+		return errNames
+	}
+	return nil
+}
+
+// formatFullIndex is the format from which errFull is not reported as errGrowth.
+const formatFullIndex = 8
+
 var (
-	errSteps      = refuseAs(sqlite3.INTERRUPT, "the statement takes too long: more than %d million steps", maxSteps/1_000_000)
+	errFull = refuseAs(sqlite3.FULL,
+		"a table is out of row numbers, or a full-text index has 2000 segments: "+
+			"see its options automerge and crisismerge")
+	errNames = refuseAs(sqlite3.TOOBIG, "the names of the tables or columns have more than %d MiB",
+		maxNameBytes>>20)
+	errSteps = refuseAs(sqlite3.INTERRUPT, "the statement takes too long: more than %d million steps",
+		maxSteps/1_000_000)
 	errGrowth     = refuseAs(sqlite3.FULL, "the tables grow by more than 512 MiB at once, or one is out of row numbers")
 	errForeignKey = refuseAs(sqlite3.CONSTRAINT_FOREIGNKEY, "FOREIGN KEY constraint failed")
 )
@@ -126,61 +147,4 @@ func errMemory() *fault.Error {
 
 func errOverloaded() *fault.Error {
 	return fault.New(fault.Overloaded, "other statements take too long at the moment")
-}
-
-// refusal converts an error that the statement caused, and that is therefore the same on every
-// node. It returns nil for a local failure.
-func (c *conn) refusal(err error) *fault.Error {
-	var f *fault.Error
-	if errors.As(err, &f) {
-		return f
-	}
-	var extended sqlite3.ExtendedErrorCode
-	if !errors.As(err, &extended) {
-		return nil
-	}
-	switch extended.Code() {
-	case sqlite3.INTERRUPT:
-		return errSteps
-	case sqlite3.FULL: // also if a table has no row ids left
-		if c.host.ioErr == nil {
-			return errGrowth
-		}
-		return nil
-	case sqlite3.NOLFS:
-		return c.scratch.refusal()
-	case sqlite3.CORRUPT: // also if a client has written malformed data to a virtual table
-		if extended == sqlite3.ExtendedErrorCode(sqlite3.CORRUPT) {
-			return nil
-		}
-	case sqlite3.IOERR, sqlite3.NOTADB, sqlite3.CANTOPEN, sqlite3.PERM, sqlite3.BUSY, sqlite3.PROTOCOL, sqlite3.READONLY:
-		return nil
-	}
-	return refuseAs(extended, "%s", message(err, extended))
-}
-
-// message returns SQLite's message without the driver's prefix.
-func message(err error, code sqlite3.ExtendedErrorCode) string {
-	text, general := code.Error(), code.Error()
-	var e *sqlite3.Error
-	if errors.As(err, &e) {
-		text = e.Error()
-	}
-	if specific, ok := strings.CutPrefix(text, general+": "); ok {
-		return specific
-	}
-	return strings.TrimPrefix(text, "sqlite3: ")
-}
-
-// enginePanic is a recovered panic of the engine: a statement ran out of memory or hit a bug.
-// The connection cannot be used afterwards.
-type enginePanic struct{ reason any }
-
-func (p *enginePanic) Error() string { return fmt.Sprintf("sqlite: the engine gave up: %v", p.reason) }
-
-// recoverEngine, when deferred, converts a panic to an enginePanic.
-func recoverEngine(err *error) {
-	if reason := recover(); reason != nil {
-		*err = &enginePanic{reason}
-	}
 }

@@ -89,7 +89,8 @@ func (loc *location) quarantine() error {
 		return loc.remove()
 	}
 	for _, suffix := range []string{"-wal", "-shm", ""} {
-		if err := os.Rename(loc.path+suffix, loc.path+quarantineSuffix+suffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		err := os.Rename(loc.path+suffix, loc.path+quarantineSuffix+suffix)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}

@@ -12,13 +12,18 @@ const resultInterrupt = 9
 // meterFunctions makes h.meter count the work of all SQL functions and of the methods of
 // virtual tables that receive long values. It wraps them in the engine's function table.
 func (h *host) meterFunctions() {
-	h.meter.stop()
+	h.stopMeter()
 	table := *h.env.X__indirect_function_table()
 	for i, entry := range table {
-		if name := functionName(entry); name != "" {
-			if wrapper := h.metered(name, entry); wrapper != nil {
-				table[i] = wrapper
-			}
+		name := functionName(entry)
+		if name == "" {
+			continue
+		}
+		if wrapper := h.metered(name, table[i]); wrapper != nil {
+			table[i] = wrapper
+		}
+		if wrapper := h.searching(name, table[i]); wrapper != nil {
+			table[i] = wrapper
 		}
 	}
 }
@@ -81,9 +86,14 @@ func (h *host) metered(name string, entry any) any {
 
 func (h *host) meteredFunction(name string, call func(int32, int32, int32)) any {
 	match := name == "_likeFunc" || name == "_re_sql_func"
+	connects := name == "_lengthFunc" // an R*Tree calls it when a connection first uses it
 	pairs := pairsPerStep(name)
 	moves := name == "_groupConcatInverse"
 	return func(ctx, n, args int32) {
+		if connects && h.meter.counts.virtual && !h.inOutermostStatement() {
+			call(ctx, n, args)
+			return
+		}
 		first, second, total := h.lengthsOf(n, args)
 		steps := total / bytesPerStep
 		switch {
@@ -106,7 +116,7 @@ func (h *host) meteredFunction(name string, call func(int32, int32, int32)) any 
 // spend counts steps. If they exceed the limit, it interrupts the statement and returns false.
 func (h *host) spend(steps int) bool {
 	h.meter.steps += steps
-	if h.meter.steps <= h.meter.limit {
+	if h.meter.steps+h.meter.searched <= h.meter.limit {
 		return true
 	}
 	h.env.Xsqlite3_interrupt(h.db)
@@ -117,7 +127,8 @@ func (h *host) spend(steps int) bool {
 // arguments completely.
 func isFunction(name string) bool {
 	switch name {
-	case "_btreeParseCellPtr", "_btreeParseCellPtrIndex", "_btreeParseCellPtrNoPayload", "_pcache1Unpin", "_go_log", "_sqlErrorCallback",
+	case "_btreeParseCellPtr", "_btreeParseCellPtrIndex", "_btreeParseCellPtrNoPayload",
+		"_pcache1Unpin", "_go_log", "_sqlErrorCallback",
 		"_fts5ApiPhraseNextColumn", "_fts5SegIterNext", "_fts5SegIterNext_None", "_fts5SegIterNext_Reverse",
 		"_typeofFunc", "_subtypeFunc", "_bytelengthFunc", "_countStep", "_countInverse":
 		return false

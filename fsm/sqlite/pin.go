@@ -70,7 +70,7 @@ func (p *Pin) Query(ctx context.Context, q *Query) (record.SQLResult, error) {
 	select {
 	case r := <-p.reader:
 		defer func() { p.reader <- r }()
-		if r.c == nil {
+		if r.c == nil || r.c.host.ioErr != nil {
 			return record.SQLResult{}, ErrOutdated
 		}
 		return r.queryAt(ctx, q)

@@ -9,6 +9,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 // primaryKey describes how the rows of a table are identified. It depends only on the schema.
@@ -33,25 +34,38 @@ func (l *changeLog) primaryKey(table string) (*primaryKey, error) {
 	if virtual, err := l.isVirtual(table); virtual || err != nil {
 		return nil, err
 	}
+	key, err := l.c.primaryKey(table)
+	if errors.Is(err, sqlite3.ERROR) { // a view whose table is gone
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	if l.primaryKeys == nil {
+		l.primaryKeys = map[string]*primaryKey{}
+	}
+	l.primaryKeys[table] = key
+	return key, nil
+}
+
+// primaryKey reads the key of a table from the schema.
+func (c *conn) primaryKey(table string) (*primaryKey, error) {
 	key, quoted := &primaryKey{}, sqlite3.QuoteIdentifier(table)
-	columnsErr := l.c.queryEach("PRAGMA main.table_xinfo("+quoted+")", func(row *sqlite3.Stmt) error {
+	columnsErr := c.queryEach("PRAGMA main.table_xinfo("+quoted+")", func(row *sqlite3.Stmt) error {
 		column := keyColumn{position: row.ColumnInt(0), name: row.ColumnText(1), rank: row.ColumnInt(5)}
 		if column.rank > 0 {
 			key.columns = append(key.columns, column)
 		}
-		key.hidesRowID = key.hidesRowID || foldName(column.name) == "_rowid_"
+		key.hidesRowID = key.hidesRowID || syntax.FoldName(column.name) == "_rowid_"
 		return nil
 	})
-	if errors.Is(columnsErr, sqlite3.ERROR) { // a view whose table is gone
-		return nil, nil
-	}
-	indexErr := l.c.queryEach("PRAGMA main.index_list("+quoted+")", func(row *sqlite3.Stmt) error {
+	indexErr := c.queryEach("PRAGMA main.index_list("+quoted+")", func(row *sqlite3.Stmt) error {
 		if row.ColumnText(3) == "pk" {
 			key.index = row.ColumnText(1)
 		}
 		return nil
 	})
-	withoutRowID, err := l.isWithoutRowID(table)
+	withoutRowID, err := c.isWithoutRowID(table)
 	if err := cmp.Or(columnsErr, indexErr, err); err != nil {
 		return nil, err
 	}
@@ -60,11 +74,17 @@ func (l *changeLog) primaryKey(table string) (*primaryKey, error) {
 	if key.columns == nil {
 		key.columns = []keyColumn{{name: "rowid"}}
 	}
-	if l.primaryKeys == nil {
-		l.primaryKeys = map[string]*primaryKey{}
-	}
-	l.primaryKeys[table] = key
 	return key, nil
+}
+
+// isWithoutRowID reports whether a table was declared WITHOUT ROWID.
+func (c *conn) isWithoutRowID(table string) (withoutRowID bool, err error) {
+	// index_info returns rows only for an index or a WITHOUT ROWID table.
+	err = c.queryEach("PRAGMA index_info("+sqlite3.QuoteIdentifier(table)+")", func(*sqlite3.Stmt) error {
+		withoutRowID = true
+		return nil
+	})
+	return withoutRowID, err
 }
 
 // identify completes a row that the hook reports. value returns a column by its position.
@@ -90,7 +110,8 @@ func (k *primaryKey) set(row *record.SQLChange, value func(i int) (sqlite3.Value
 		}
 		encoded = record.AppendSQLKey(encoded, column.name, v)
 	}
-	if row.Key = record.SQLKey(encoded); k.withoutRowID {
+	row.Key = record.SQLKey(encoded)
+	if k.withoutRowID {
 		row.RowID = record.Optional{}
 	}
 	return nil
@@ -125,7 +146,8 @@ func (l *changeLog) readFirstKeys(table string) error {
 	read := &record.SQLChanges{}
 	err = l.c.queryEach(key.scan(table), func(row *sqlite3.Stmt) error {
 		deleted := record.SQLChange{Op: record.SQLDelete, RowID: record.Some(uint64(row.ColumnInt64(0)))}
-		if err := key.set(&deleted, func(i int) (sqlite3.Value, error) { return row.ColumnValue(1 + i), nil }); err != nil {
+		column := func(i int) (sqlite3.Value, error) { return row.ColumnValue(1 + i), nil }
+		if err := key.set(&deleted, column); err != nil {
 			return err
 		}
 		if read.AddRow(deleted); read.More {
@@ -147,9 +169,17 @@ func (k *primaryKey) scan(table string) string {
 	for i := 0; i < len(k.columns) && k.index != ""; i++ {
 		columns.WriteString(", " + sqlite3.QuoteIdentifier(k.columns[i].name))
 	}
-	from := columns.String() + " FROM main." + sqlite3.QuoteIdentifier(table)
 	if k.withoutRowID {
-		return "SELECT 0" + from + " INDEXED BY " + sqlite3.QuoteIdentifier(k.index)
+		return "SELECT 0" + columns.String() + k.from(table)
 	}
-	return "SELECT _rowid_" + from + " NOT INDEXED ORDER BY _rowid_"
+	return "SELECT _rowid_" + columns.String() + k.from(table) + " ORDER BY _rowid_"
+}
+
+// from returns the FROM clause that reads the table itself, and none of its other indexes.
+func (k *primaryKey) from(table string) string {
+	from := " FROM main." + sqlite3.QuoteIdentifier(table)
+	if k.withoutRowID {
+		return from + " INDEXED BY " + sqlite3.QuoteIdentifier(k.index)
+	}
+	return from + " NOT INDEXED"
 }

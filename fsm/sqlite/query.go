@@ -8,6 +8,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 // queryTime is the time limit of a query. The number of steps is limited, too, but the
@@ -41,7 +42,8 @@ func (r *Reader) queryAt(ctx context.Context, q *Query) (record.SQLResult, error
 func (r *Reader) Query(ctx context.Context, q *Query) (res record.SQLResult, err error) {
 	left, tooLarge := newBudget(), errResultTooLarge
 	if q.Large {
-		left.rows, left.bytes, left.perValue, tooLarge = maxLargeBytes, maxLargeBytes, largeValueBytes, errTransactionResultTooLarge
+		left.rows, left.bytes, left.perValue = maxLargeBytes, maxLargeBytes, largeValueBytes
+		tooLarge = errTransactionResultTooLarge
 	}
 	now := time.Now()
 	left.Context, left.deadline = ctx, now.Add(queryTime)
@@ -61,14 +63,17 @@ func (r *Reader) Query(ctx context.Context, q *Query) (res record.SQLResult, err
 }
 
 // errResultTooLarge is for queries only; writes cannot stream their rows.
-var errResultTooLarge = refuseAs(sqlite3.TOOBIG, "the query returns more than %d rows or %d MiB: ask for fewer with LIMIT, or for lines without a limit by \"Accept: application/x-ndjson\"", maxRows, maxRowBytes>>20)
+var errResultTooLarge = refuseAs(sqlite3.TOOBIG, "the query returns more than %d rows or %d MiB: "+
+	"ask for fewer with LIMIT, or for lines without a limit by \"Accept: application/x-ndjson\"",
+	maxRows, maxRowBytes>>20)
 
-var errTransactionResultTooLarge = refuseAs(sqlite3.TOOBIG, "the query returns more than %d MiB within a transaction: ask for fewer rows with LIMIT, or outside the transaction", maxLargeBytes>>20)
+var errTransactionResultTooLarge = refuseAs(sqlite3.TOOBIG, "the query returns more than %d MiB within a transaction: "+
+	"ask for fewer rows with LIMIT, or outside the transaction", maxLargeBytes>>20)
 
 // reads reports whether a statement returns rows and changes nothing. EXPLAIN does not run the
 // explained statement.
 func (s *statement) reads() bool {
-	switch firstWord(s.SQL()) {
+	switch syntax.FirstWord(s.SQL()) {
 	case "EXPLAIN", "PRAGMA": // the authorizer has refused those that write
 		return true
 	case "SELECT", "WITH", "VALUES":
@@ -79,14 +84,16 @@ func (s *statement) reads() bool {
 
 // authorizeRead is the authorizer of queries. It leaves the detection of writes to
 // statement.reads, because virtual tables and EXPLAIN compile writes without running them.
-func (a *authorizer) authorizeRead(action sqlite3.AuthorizerActionCode, name3rd, name4th, schema, inner string) sqlite3.AuthorizerReturnCode {
+func (a *authorizer) authorizeRead(
+	action sqlite3.AuthorizerActionCode, name3rd, name4th, schema, inner string,
+) sqlite3.AuthorizerReturnCode {
 	if !a.client || a.validating {
 		return a.authorize(action, name3rd, name4th, schema, inner)
 	}
 	switch {
 	case action == sqlite3.AUTH_ANALYZE:
 		return sqlite3.AUTH_OK // refused as a write by statement.reads
-	case isReplayTable(name3rd) || isReplayTable(name4th):
+	case syntax.IsStoreTable(name3rd) || syntax.IsStoreTable(name4th):
 		return a.deny(errReservedTable)
 	}
 	switch action {
@@ -104,8 +111,9 @@ func (a *authorizer) readPragma(name, value string) sqlite3.AuthorizerReturnCode
 	case "table_info", "table_xinfo", "table_list", "index_info", "index_xinfo", "index_list",
 		"foreign_key_list", "foreign_key_check", "integrity_check", "quick_check":
 		return sqlite3.AUTH_OK
-	case "application_id", "auto_vacuum", "collation_list", "compile_options", "data_version", "defer_foreign_keys", "encoding",
-		"foreign_keys", "freelist_count", "function_list", "journal_mode", "legacy_alter_table", "module_list", "page_count", "page_size",
+	case "application_id", "auto_vacuum", "collation_list", "compile_options", "data_version", "defer_foreign_keys",
+		"encoding", "foreign_keys", "freelist_count", "function_list", "journal_mode", "legacy_alter_table",
+		"module_list", "page_count", "page_size",
 		"pragma_list", "read_uncommitted", "recursive_triggers", "schema_version", "user_version":
 		if value == "" {
 			return sqlite3.AUTH_OK

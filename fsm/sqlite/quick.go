@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -35,15 +36,17 @@ func (q *quota) spend(steps int) error {
 	if q == nil {
 		return nil
 	}
-	if q.used, q.running = q.used+max(steps, q.running), 0; q.exceeded() {
+	q.used += max(steps, q.running)
+	q.running = 0
+	if q.exceeded() {
 		return errSlow
 	}
 	return nil
 }
 
-// progress counts progressSteps of the current statement, and reports whether it may go on.
-func (q *quota) progress() bool {
-	q.running += progressSteps
+// progress counts steps of the current statement, and reports whether it may go on.
+func (q *quota) progress(steps int) bool {
+	q.running += steps
 	return q.used+q.running <= quickSteps
 }
 
@@ -65,14 +68,13 @@ func (q *quota) start(s *record.SQLStatement) error {
 // hidesWork reports whether a statement can process a whole table in a few steps.
 func hidesWork(s *record.SQLStatement) bool {
 	sql := string(s.SQL)
-	switch firstWord(sql) {
+	switch syntax.FirstWord(sql) {
 	case "DROP", "ALTER":
 		return true
 	case "CREATE": // a step of the sorter takes up to ten times as long as others
-		l := lexer{text: sql}
-		return l.accept("CREATE", "INDEX") || l.accept("CREATE", "UNIQUE", "INDEX")
+		return syntax.CreatesIndex(sql)
 	case "DELETE":
-		_, truncates := truncatedTable(sql)
+		_, truncates := syntax.TruncatedTable(sql)
 		return truncates
 	case "INSERT": // commands of FTS5
 		for _, command := range []string{"'rebuild'", "'optimize'", "'merge'", "'integrity-check'", "'delete-all'"} {
@@ -84,14 +86,13 @@ func hidesWork(s *record.SQLStatement) bool {
 	return s.Action == record.SQLForeignKeysOff // all tables are checked at the end
 }
 
-// Quickly calls apply, during which Exec has a quota of steps. It reports whether that was
+// Quickly calls apply with a Runner that has a quota of steps. It reports whether that was
 // exceeded; the record was then refused.
-func (s *Store) Quickly(apply func()) (exceeded bool) {
-	s.quota = &quota{}
-	apply()
-	exceeded, s.entry.steps = s.quota.exceeded(), s.entry.steps+s.quota.used
-	s.quota = nil
-	return exceeded
+func (s *Store) Quickly(apply func(Runner)) (exceeded bool) {
+	q := &quota{}
+	apply(Runner{s: s, quota: q})
+	s.entry.steps += q.used
+	return q.exceeded()
 }
 
 // EntryIsFull reports whether the current entry has run as much SQL as it may.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ncruces/go-sqlite3"
 
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/durable"
 )
 
@@ -43,7 +44,13 @@ type readers struct {
 
 func newReaders(loc location, limit int) *readers {
 	limit = readersWithin(addressLimit(), limit)
-	return &readers{location: loc, running: make(chan struct{}, limit), cores: make(chan struct{}, slowCores()), streams: make(chan struct{}, maxStreams), idleLimit: maxIdleReaders * maxIdleMemory}
+	return &readers{
+		location:  loc,
+		running:   make(chan struct{}, limit),
+		cores:     make(chan struct{}, slowCores()),
+		streams:   make(chan struct{}, maxStreams),
+		idleLimit: maxIdleReaders * maxIdleMemory,
+	}
 }
 
 // Reader is a connection that sees the database as it was at one moment. It is used by
@@ -81,15 +88,31 @@ func (s *Store) Running() int { return len(s.readers.running) }
 func (s *Store) view() (*Reader, error) {
 	return durable.Await(func() (*Reader, error) {
 		r := &Reader{readers: s.readers, internal: true}
-		if err := r.connect(); err != nil {
-			return nil, err
+		err := r.connect()
+		if err == nil {
+			err = r.Begin(0)
 		}
-		if err := r.Begin(0); err != nil {
+		if errors.Is(err, errLargeSchema) || err == nil && len(r.c.host.env.Buf) > readerMemory/2 {
+			err = r.enlarge()
+		}
+		if err != nil {
 			r.Close()
 			return nil, err
 		}
 		return r, nil
 	})
+}
+
+// enlarge begins again on a connection that can hold any schema.
+func (r *Reader) enlarge() error {
+	if r.c != nil {
+		r.drop()
+	}
+	var err error
+	if r.c, err = openLargeReader(r.readers.location); err != nil {
+		return explainOpen(err)
+	}
+	return r.Begin(0)
 }
 
 // probeFiles is how many more files the process must be able to open to rule out its limit of
@@ -124,7 +147,7 @@ func (r *Reader) connect() (err error) {
 	}
 	q.mu.Unlock()
 	if r.c == nil {
-		r.c, err = openReader(q.location)
+		r.c, err = openReader(q.location, readerMemory)
 	}
 	return explainOpen(err)
 }
@@ -143,6 +166,15 @@ func (r *Reader) Begin(now int64) error {
 			return err
 		}
 	}
+	err := recovering(func() error { return r.begin(now) })
+	if isEnginePanic(err) {
+		r.drop()
+		return errLargeSchema
+	}
+	return err
+}
+
+func (r *Reader) begin(now int64) error {
 	hold, err := r.c.bind(sqlPinSnapshot, nil)
 	if err != nil {
 		return err
@@ -174,15 +206,14 @@ func (r *Reader) Close() {
 }
 
 func (r *Reader) release() {
-	if r.hold != nil {
-		if err := r.hold.Reset(); err != nil {
-			r.drop()
-			return
-		}
+	if r.c.host.ioErr != nil || r.hold != nil && r.hold.Reset() != nil {
+		r.drop()
+		return
 	}
 	q := r.readers
 	q.mu.Lock()
-	keep := !q.closed && q.generation == r.generation && len(q.idle) < min(maxIdleReaders, cap(q.running)) && len(r.c.host.env.Buf) <= maxIdleMemory
+	keep := !q.closed && q.generation == r.generation &&
+		len(q.idle) < min(maxIdleReaders, cap(q.running)) && len(r.c.host.env.Buf) <= maxIdleMemory
 	if keep {
 		q.idle = append(q.idle, r.c)
 	}
@@ -267,9 +298,18 @@ func (q *readers) close() {
 	q.invalidate()
 }
 
-// openReader opens a read-only connection.
-func openReader(loc location) (*conn, error) {
-	c, err := open(loc, readerMemory)
+// openLargeReader opens a read-only connection with the memory of the writer.
+func openLargeReader(loc location) (*conn, error) {
+	memory, err := writerSpaceWithin(addressLimit())
+	if err != nil {
+		return nil, err
+	}
+	return openReader(loc, memory)
+}
+
+// openReader opens a read-only connection with a limit of its memory.
+func openReader(loc location, memory int64) (*conn, error) {
+	c, err := open(loc, memory)
 	if err != nil {
 		return nil, err
 	}
@@ -287,4 +327,21 @@ func openReader(loc location) (*conn, error) {
 		return nil, errors.Join(err, c.close())
 	}
 	return c, nil
+}
+
+// Columns compiles a statement, and returns the names and declared types of its result columns.
+// Errors are those of Query.
+func (r *Reader) Columns(sql string) (names, types []string, err error) {
+	defer func() { err = r.explain(newBudget(), err) }()
+	defer recoverEngine(&err)
+	c := r.c
+	c.authorizer.validating = syntax.FirstWord(sql) != "PRAGMA"
+	defer func() { c.authorizer.validating = false }()
+	stmt, err := c.compile(sql)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer closeStatement(stmt)
+	names, types = (&statement{Stmt: stmt}).columns()
+	return names, types, nil
 }

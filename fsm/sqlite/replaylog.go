@@ -65,7 +65,8 @@ func prepareDatabase(c *conn) error {
 		return err
 	}
 	for _, sql := range []string{
-		"PRAGMA journal_mode=WAL", "PRAGMA synchronous=NORMAL", "PRAGMA wal_autocheckpoint=0", "PRAGMA cache_size=-65536", sqlReplayTable,
+		"PRAGMA journal_mode=WAL", "PRAGMA synchronous=NORMAL", "PRAGMA wal_autocheckpoint=0",
+		"PRAGMA cache_size=-65536", sqlReplayTable,
 	} {
 		if err := c.db.Exec(sql); err != nil {
 			return fmt.Errorf("%s: %w", sql, err)
@@ -130,13 +131,17 @@ func (w *writer) saveResults(at position, results []byte, pruned uint64) error {
 	// The results of many records may exceed the limit for client values.
 	w.c.db.Limit(sqlite3.LIMIT_LENGTH, len(results)+maxLength)
 	defer w.c.db.Limit(sqlite3.LIMIT_LENGTH, maxLength)
-	if err := w.c.exec("INSERT INTO "+replayTable+" VALUES (?, ?, ?)", at.entry, at.chain, nonNil(results)); err != nil {
+	// The tables of clients may have foreign keys that name the replay log.
+	defer w.c.host.suspendForeignKeys()()
+	err := w.c.exec("INSERT INTO "+replayTable+" VALUES (?, ?, ?)", at.entry, at.chain, nonNil(results))
+	if err != nil {
 		return err
 	}
 	if pruned == 0 {
 		return nil
 	}
-	return w.c.exec("DELETE FROM "+replayTable+" WHERE entry < ? AND entry IN (SELECT entry FROM "+replayTable+" ORDER BY entry LIMIT ?)",
+	return w.c.exec("DELETE FROM "+replayTable+" WHERE entry < ? "+
+		"AND entry IN (SELECT entry FROM "+replayTable+" ORDER BY entry LIMIT ?)",
 		pruned, uint64(maxPruned))
 }
 

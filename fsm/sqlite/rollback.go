@@ -1,13 +1,13 @@
 package sqlite
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 
-	"github.com/ncruces/go-sqlite3"
-
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -21,40 +21,67 @@ type statementError struct {
 func (f *statementError) Error() string { return fmt.Sprintf("statement %d: %v", f.statement, f.err) }
 func (f *statementError) Unwrap() error { return f.err }
 
-// refuse rolls back a record after the error of a statement, and returns the record's fault.
-// An error is a local failure.
-func (w *writer) refuse(cause error) (*fault.Error, error) {
-	var panicked *enginePanic
-	if errors.As(cause, &panicked) {
-		if w.space < writerSpace && panicked.outOfMemory() { // other nodes may have enough
-			return nil, errors.Join(errWriterSpace, w.reconnect())
-		}
-		return errMemory(), w.reconnect()
-	}
-	w.forgetSchema()
-	f := w.c.refusal(cause)
-	if f == nil && errors.Is(cause, sqlite3.CORRUPT) && w.isIntact() {
-		f = refuseAs(sqlite3.CORRUPT_VTAB, "the data of a virtual table is malformed")
+// refuse rolls back a record after an error, and returns the record's fault. An error is a local
+// failure.
+func (w *writer) refuse(cause error, format uint64) (*fault.Error, error) {
+	f, lost := w.c.classify(cause)
+	if lost != nil {
+		return w.refusePanic(lost)
 	}
 	if f == nil {
 		return nil, cause
 	}
-	clone := *f // the caller may change it
-	f = &clone
-	var failed *statementError
-	if errors.As(cause, &failed) && len(failed.of.Statements) > 1 {
-		if failed.of.Script {
-			f.Message = refuseStatement(failed.statement, failed.of.Statements[failed.statement].SQL, "%s", f.Message).Message
-		}
-		f.Operation, f.HasOperation = failed.statement, true
+	if f == errFull && format < formatFullIndex {
+		f = errGrowth
 	}
+	w.forgetSchema()
+	return locate(*f, cause), w.rollbackRecord()
+}
+
+// refusePanic is refuse after a panic of the engine.
+func (w *writer) refusePanic(p *enginePanic) (*fault.Error, error) {
+	if w.c.host.ioErr != nil {
+		return nil, p
+	}
+	if w.space < writerSpace && p.outOfMemory() { // other nodes may have enough
+		return nil, errors.Join(errWriterSpace, w.reconnect())
+	}
+	return errMemory(), w.reconnect()
+}
+
+// locate adds to f which of several statements has caused it.
+func locate(f fault.Error, cause error) *fault.Error {
+	var failed *statementError
+	if !errors.As(cause, &failed) || len(failed.of.Statements) == 1 {
+		return &f
+	}
+	if failed.of.Script {
+		sql := failed.of.Statements[failed.statement].SQL
+		f.Message = syntax.RefuseStatement(failed.statement, sql, "%s", f.Message).Message
+	}
+	f.Operation, f.HasOperation = failed.statement, true
+	return &f
+}
+
+// rollbackRecord returns to the state before the current record.
+func (w *writer) rollbackRecord() error {
 	if w.c.db.GetAutocommit() {
 		if w.detached {
 			w.done, w.aborted = nil, true
 		}
-		return f, w.redo()
+		return w.redo()
 	}
-	return f, errors.Join(w.c.exec(sqlUndo), w.c.exec(sqlKeep))
+	return w.rollBack(sqlUndo, sqlKeep)
+}
+
+// rollBack returns to a savepoint that was set after w.done, and releases it. If that fails, or the
+// transaction could not commit afterwards, it reaches the same state on a new connection.
+func (w *writer) rollBack(rollback, release string) error {
+	err := recovering(func() error { return cmp.Or(w.c.exec(rollback), w.c.exec(release), w.prepareCommit()) })
+	if err == nil || w.c.host.ioErr != nil {
+		return err
+	}
+	return w.reconnect()
 }
 
 // forgetSchema drops what was cached for a schema that may be rolled back.
@@ -63,13 +90,6 @@ func (w *writer) forgetSchema() {
 	if w.schema {
 		w.log.forgetStatements()
 	}
-}
-
-// isIntact reports whether the database is intact although SQLite reported corruption:
-// malformed data that a client wrote to a virtual table causes the same error.
-func (w *writer) isIntact() bool {
-	row, err := w.c.queryRow("PRAGMA quick_check(1)")
-	return err == nil && len(row) == 1 && row[0] == "ok"
 }
 
 // reconnect replaces a connection after the engine has failed, and repeats the entry so
@@ -81,7 +101,7 @@ func (w *writer) reconnect() error {
 	if err := w.connect(); err != nil {
 		return err
 	}
-	return w.repeat()
+	return w.repeat(true)
 }
 
 // redo begins the entry's transaction again and repeats the entry so far.
@@ -89,10 +109,12 @@ func (w *writer) redo() error {
 	if err := w.begin(); err != nil {
 		return err
 	}
-	return w.repeat()
+	return w.repeat(false)
 }
 
-func (w *writer) repeat() error {
+// repeat runs the operations of the entry again; fresh is as for tryExec. On a new connection they
+// have the results of the first run, for the reasons for which they have those on every node.
+func (w *writer) repeat(fresh bool) error {
 	done := w.done
 	w.done, w.marked = nil, false
 	mark := w.mark
@@ -108,7 +130,7 @@ func (w *writer) repeat() error {
 			if err := w.control(op.control); err != nil {
 				return err
 			}
-		} else if _, f, err := w.tryExec(op, true); err != nil {
+		} else if _, f, err := w.tryExec(op, fresh); err != nil {
 			return err
 		} else if f != nil {
 			return fmt.Errorf("sqlite: a record does not repeat: %w", f)
@@ -140,17 +162,19 @@ func (w *writer) unmark() error {
 func (w *writer) undo() error {
 	w.forgetSchema()
 	w.done = w.done[:w.mark]
-	if !w.marked {
-		return w.unmark()
+	marked := w.marked
+	w.mark, w.marked = -1, false
+	if !marked {
+		return nil
 	}
-	return errors.Join(w.c.exec(sqlToMark), w.unmark())
+	return w.rollBack(sqlToMark, sqlUnmark)
 }
 
 // control runs a statement about a savepoint of a client.
 func (w *writer) control(sql string) error {
 	w.forgetSchema()
 	w.done = append(w.done, operation{control: sql})
-	return w.c.db.Exec(sql)
+	return recovering(func() error { return w.c.db.Exec(sql) })
 }
 
 // detach prepares the writer for a lane that ends with ctx. It is called between entries.
@@ -163,10 +187,13 @@ func (w *writer) attach(keep bool) error {
 		return w.resetForeignKeys()
 	}
 	w.done = nil
+	if w.c.abandoned { // by an interrupted step, whose error nobody has seen
+		return w.reconnect()
+	}
 	w.log.invalidate()
 	if !w.c.db.GetAutocommit() {
-		if err := w.c.exec("ROLLBACK"); err != nil {
-			return err
+		if err := recovering(func() error { return w.c.exec("ROLLBACK") }); err != nil {
+			return w.reconnect()
 		}
 	}
 	return errors.Join(w.resetForeignKeys(), w.reloadSchema(), w.begin())

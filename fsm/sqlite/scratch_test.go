@@ -97,7 +97,7 @@ func TestQueryChecksSpace(t *testing.T) {
 	if _, err := os.Stat(left); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the file of an earlier run: %v", err)
 	}
-	r := &replica{Store: s, t: t}
+	r := &replica{Store: s, Runner: s.Runner(), t: t}
 	const sorted = "SELECT count(*) FROM (SELECT printf('%%0100d', value) AS x FROM generate_series(1, %d) ORDER BY x LIMIT -1 OFFSET 1)"
 	if _, err := r.query(t.Context(), fmt.Sprintf(sorted, 100000)); !fault.Is(err, fault.InsufficientStorage) {
 		t.Errorf("a large query: %v", err)

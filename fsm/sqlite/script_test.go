@@ -7,21 +7,21 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
-	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 // script encodes a script as a node does.
 func script(t testing.TB, text string) []byte {
 	t.Helper()
-	statements, err := sqlite.Split(text)
+	statements, err := syntax.Split(text)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if statements, err = sqlite.Undump(statements); err != nil {
+	if statements, err = syntax.Undump(statements); err != nil {
 		t.Fatal(err)
 	}
 	x := record.SQLExec{Script: true, Statements: statements}
-	if err := sqlite.Plan(&x, false); err != nil {
+	if err := syntax.Plan(&x, false); err != nil {
 		t.Fatal(err)
 	}
 	return x.Append(nil)
@@ -50,7 +50,7 @@ func TestSplit(t *testing.T) {
 		{"CREATE TABLE trigger_log(trigger); SELECT trigger FROM t; END;", []string{"CREATE TABLE trigger_log(trigger)", "SELECT trigger FROM t", "END"}},
 		{"BEGIN; COMMIT", []string{"BEGIN", "COMMIT"}},
 	} {
-		statements, err := sqlite.Split(tc.script)
+		statements, err := syntax.Split(tc.script)
 		var got []string
 		for _, s := range statements {
 			got = append(got, string(s.SQL))
@@ -59,7 +59,7 @@ func TestSplit(t *testing.T) {
 			t.Errorf("%s\ngot  %q, %v\nwant %q", tc.script, got, err, tc.want)
 		}
 	}
-	if _, err := sqlite.Split("SELECT 1; INSERT INTO t VALUES ('it''s"); err == nil || !strings.Contains(err.Error(), "statement 2, INSERT INTO t") {
+	if _, err := syntax.Split("SELECT 1; INSERT INTO t VALUES ('it''s"); err == nil || !strings.Contains(err.Error(), "statement 2, INSERT INTO t") {
 		t.Errorf("a script that is cut off: %v", err)
 	}
 }
@@ -185,11 +185,11 @@ func TestPlanRefuses(t *testing.T) {
 		"BEGIN; SELECT 1; ROLLBACK":         "statement 3, ROLLBACK: a request is one transaction",
 		"SAVEPOINT a; SELECT 1; RELEASE a;": "statement 1, SAVEPOINT a: a request is one transaction",
 	} {
-		statements, err := sqlite.Split(text)
+		statements, err := syntax.Split(text)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := sqlite.Plan(&record.SQLExec{Statements: statements}, false); err == nil || !strings.Contains(err.Error(), want) {
+		if err := syntax.Plan(&record.SQLExec{Statements: statements}, false); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", text, err, want)
 		}
 	}
@@ -226,11 +226,11 @@ func TestDump(t *testing.T) {
 		"CREATE VIRTUAL TABLE x USING rtree(id, a, b)":       "a table by rtree is not taken from a dump",
 		"CREATE VIRTUAL TABLE x USING fts5(a, content='''')": "the table keeps no content",
 	} {
-		statements, err := sqlite.Split("INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)VALUES('table','x','x',0,'" + create + "')")
+		statements, err := syntax.Split("INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)VALUES('table','x','x',0,'" + create + "')")
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := sqlite.Undump(statements); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := syntax.Undump(statements); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", create, err, want)
 		}
 	}

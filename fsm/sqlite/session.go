@@ -2,7 +2,6 @@ package sqlite
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -37,19 +36,35 @@ func (s *session) run(step *Step) (o Outcome, err error) {
 	case step.Op == record.StepExec:
 		res, o.changes, err = s.exec(step)
 	case step.Op == record.StepCheck:
-		if err = s.w.checkForeignKeys(); err != nil {
-			res.Fault, err = s.w.c.refusalOr(err)
-			s.ended = true
-		}
+		res.Fault, err = s.endAfter(recovering(func() error { return s.w.checkForeignKeys(step.Format) }))
 	default:
-		res.SQL, err = []record.SQLResult{{LastInsertID: s.counters.lastInsertID}}, s.savepoint(step)
+		res.SQL = []record.SQLResult{{LastInsertID: s.counters.lastInsertID}}
+		res.Fault, err = s.endAfter(s.savepoint(step))
 	}
 	o.Result, o.Ended = res.Append(nil), s.ended
 	for i := range res.SQL {
 		o.Types = append(o.Types, res.SQL[i].Types)
 	}
+	o.needed = s.shared != nil
 	o.unchecked = s.w.keys.wereOff && step.Op != record.StepCheck
 	return o, err
+}
+
+// endAfter ends the transaction after an error of an internal statement, if there is one, and
+// returns it as a refusal or as a local failure.
+func (s *session) endAfter(err error) (*fault.Error, error) {
+	if err == nil {
+		return nil, nil
+	}
+	s.ended = true
+	switch f, lost := s.w.c.classify(err); {
+	case lost != nil:
+		s.w.done = nil // there is nothing to repeat
+		return s.w.refusePanic(lost)
+	case f != nil:
+		return f, nil
+	}
+	return nil, err
 }
 
 func (s *session) exec(step *Step) (record.Result, *record.SQLChanges, error) {
@@ -59,7 +74,8 @@ func (s *session) exec(step *Step) (record.Result, *record.SQLChanges, error) {
 	}
 	keys := s.w.keys
 	all, f, err := s.w.exec(operation{
-		x: &x, format: step.Format, now: step.Time, seed: step.Seed, counters: s.counters, shared: s.shared, open: s.shared == nil,
+		x: &x, format: step.Format, now: step.Time, seed: step.Seed,
+		counters: s.counters, shared: s.shared, open: s.shared == nil,
 	})
 	res := all.result(&x, f)
 	if f != nil || err != nil {
@@ -74,6 +90,9 @@ func (s *session) exec(step *Step) (record.Result, *record.SQLChanges, error) {
 	s.effect.total.Statements += all.total.Statements
 	s.effect.total.RowsAffected += all.total.RowsAffected
 	s.effect.changes.Add(all.changes)
+	if lengthOfAll(s.effect.changes.Tables) > maxNameBytes {
+		res.Fault, s.ended = errNames, true
+	}
 	return res, nil, nil
 }
 
@@ -90,32 +109,26 @@ func (s *session) savepoint(step *Step) error {
 	return s.w.control(fmt.Sprintf("%s client%d", verb, step.Depth))
 }
 
-// query runs a read-only statement. err is that of Reader.Query; after a failure, the session
-// cannot go on.
-func (s *session) query(ctx context.Context, pool *readers, q *Query) (res record.SQLResult, err, failure error) {
+// query runs a read-only statement. Its errors are those of Reader.Query. If the session cannot go on
+// afterwards, it calls fail.
+func (s *session) query(ctx context.Context, pool *readers, q *Query, fail func(error)) (record.SQLResult, error) {
 	if s.ended {
-		return res, errAborted, nil
+		return record.SQLResult{}, errAborted
 	}
 	c := s.w.c
 	c.setCounters(s.counters)
 	c.authorizer.querying, c.scratch.checkSpace = true, s.w.location.checkSpace
 	r := Reader{readers: pool, c: c, borrowed: true}
-	res, err = r.queryAt(ctx, q)
-	if r.c == nil { // the engine has panicked
-		return res, err, s.w.reconnect()
-	}
+	res, err := r.queryAt(ctx, q)
 	c.authorizer.querying, c.scratch.checkSpace = false, nil
+	// Only this node runs the query, so it must leave no trace. An error, such as a full disk,
+	// may have ended the transaction.
+	if r.c == nil || c.host.ioErr != nil || c.host.isDoomed() || c.db.GetAutocommit() {
+		if err := s.w.reconnect(); err != nil {
+			fail(err)
+		}
+		return res, err
+	}
 	c.host.unseed()
-	if c.db.GetAutocommit() { // after an I/O error, which need not happen on other nodes
-		return res, err, errors.Join(errors.New("a query has ended the transaction"), err)
-	}
-	return res, err, nil
-}
-
-// refusalOr returns the refusal that err stands for, or err if it is a local failure.
-func (c *conn) refusalOr(err error) (*fault.Error, error) {
-	if f := c.refusal(err); f != nil {
-		return f, nil
-	}
-	return nil, err
+	return res, err
 }

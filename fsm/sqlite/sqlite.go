@@ -8,16 +8,18 @@
 // file.
 //
 //	sqlite.go, apply.go, writer.go               the store, and the connection that writes
+//	runner.go                                    the records of one request
+//	statement.go, fulltext.go                    one statement of a record
+//	failure.go, filehooks.go                     which errors are refusals, and which stop the node
 //	rollback.go                                  undoing records, and repeating the others
-//	quick.go                                     which requests are too slow for apply
+//	quick.go, search.go                          which requests are too slow for apply
 //	transaction.go, lane.go, session.go          transactions that span entries, beside apply
 //	pin.go                                       earlier versions, for transactions that only read
 //	conn.go, addressspace.go                     a connection to the engine, and its memory
 //	replaylog.go                                 which entries the file contains, and their results
-//	plan.go, script.go, undump.go, validate.go   before the log: requests, scripts, dumps, validation
-//	lex.go, params.go                            tokens and named parameters
-//	scriptexec.go                                results and foreign keys of a script
-//	host.go, math.go, scratch.go                 deterministic time, randomness, math and temporary files
+//	validate.go                                  checks before the log
+//	scriptexec.go, foreignkeys.go                results of a script; foreign keys
+//	host.go, scratch.go                          deterministic time, randomness and temporary files
 //	limits.go, work.go, meter.go                 deterministic accounting of a statement's work
 //	changelog.go, tables.go, counters.go         the rows and tables that a record changes
 //	primarykey.go                                the keys of those rows
@@ -26,6 +28,8 @@
 //	frozen.go, restore.go, digest.go             snapshots and checksums
 //	image.go, chunkedcopy.go, patches.go         incremental copies of the file for snapshots
 //	location.go, checkpoint.go                   the database file, and checkpoints of its WAL
+//
+// Package syntax reads the text of statements, and sqlmath has the mathematical functions.
 package sqlite
 
 import (
@@ -34,6 +38,7 @@ import (
 	"log/slog"
 	"math"
 	"sync/atomic"
+	"time"
 
 	"github.com/ncruces/go-sqlite3"
 )
@@ -64,7 +69,7 @@ type Config struct {
 
 // Store is the SQL database of a node.
 //
-// Exec, Savepoint, Keep, Undo, Flush, Commit, Start, Freeze and NewRestore must be
+// Runner, Flush, Commit, Start, Freeze and NewRestore must be
 // called by the writer, the goroutine that applies entries. Commit, Start and
 // Restore.Commit must be called with readers excluded by a lock.
 type Store struct {
@@ -84,14 +89,9 @@ type Store struct {
 	logEnd      uint64        // see SetLogEnd
 	saved       atomic.Uint64 // entry of the latest snapshot; the replay log needs no older ones
 	entry       entry         // the current one
-	shared      *budget       // shared by all records since the savepoint; nil = no savepoint
-	counters    counters      // after the last record since the savepoint
-	quota       *quota        // see Quickly
 
-	lane        *Lane     // has the writer; nil = none
-	slowRequest bool      // see OpenLane
-	completing  bool      // see CompleteLane
-	outcomes    []Outcome // that Exec returns meanwhile
+	lane     *Lane         // has the writer; nil = none
+	laneTime time.Duration // of the lane that was closed last
 	// committed is true from Commit to Next, while the writer has no transaction.
 	committed bool
 
@@ -126,7 +126,8 @@ func Open(cfg Config) (*Store, error) {
 		err = s.open()
 	}
 	if err != nil && exists && IsCorruption(err) {
-		s.log.Warn("the SQL database cannot be used: it is set aside and will be restored", "path", cfg.Path, "error", err)
+		s.log.Warn("the SQL database cannot be used: it is set aside and will be restored",
+			"path", cfg.Path, "error", err)
 		if err = s.location.quarantine(); err == nil {
 			err = s.open()
 		}
@@ -233,5 +234,6 @@ func (s *Store) CheckCorruption(err error) (corrupted bool) {
 
 // IsCorruption reports whether err means that the database file is corrupt.
 func IsCorruption(err error) bool {
-	return errors.Is(err, sqlite3.NOTADB) || errors.Is(err, sqlite3.IOERR_DATA) || errors.Is(err, sqlite3.CORRUPT) || errors.Is(err, errDiverged)
+	return errors.Is(err, sqlite3.NOTADB) || errors.Is(err, sqlite3.IOERR_DATA) ||
+		errors.Is(err, sqlite3.CORRUPT) || errors.Is(err, errDiverged)
 }

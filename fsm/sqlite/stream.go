@@ -23,7 +23,8 @@ const (
 
 // errWALPinned ends a stream that would fill the disk.
 var errWALPinned = fault.New(fault.Overloaded,
-	"%d GiB were written while the rows were read, which the database has to keep that long: read them in parts, or faster", maxPinnedPages*pageSize>>30)
+	"%d GiB were written while the rows were read, which the database has to keep that long: "+
+		"read them in parts, or faster", maxPinnedPages*pageSize>>30)
 
 // Sink receives the rows of a stream. An error from Flush ends the stream.
 type Sink interface {
@@ -57,7 +58,7 @@ func (r *Reader) stream(left *budget, s *statement, out Sink) error {
 	out.Head(columns, types)
 	c.db.SetInterrupt(left)
 	defer c.db.SetInterrupt(context.Background())
-	defer c.host.meter.stop()
+	defer c.host.stopMeter()
 	raw := make([]any, len(columns))
 	startPages := r.readers.walPages.Load()
 	for {
@@ -85,13 +86,16 @@ func (r *Reader) stream(left *budget, s *statement, out Sink) error {
 	}
 }
 
-var errWrites = &fault.Error{Code: fault.InvalidArgument, Message: "the statement writes: queries only read, /v1/sql/exec writes", SQLiteCode: ErrReadOnly.SQLiteCode}
+var errWrites = &fault.Error{
+	Code:       fault.InvalidArgument,
+	Message:    "the statement writes: queries only read, /v1/sql/exec writes",
+	SQLiteCode: ErrReadOnly.SQLiteCode,
+}
 
 // run compiles a read-only statement and calls fn to run it.
 func (r *Reader) run(left *budget, x *record.SQLStatement, fn func(*statement) error) (err error) {
 	defer recoverEngine(&err)
 	c := r.c
-	c.host.ioErr = nil
 	var s *statement
 	if r.borrowed { // writes are compiled differently, and must not find it in the cache
 		s, err = c.newStatement(string(x.SQL))
@@ -120,20 +124,20 @@ func (r *Reader) explain(left *budget, err error) error {
 	if err == nil {
 		return nil
 	}
-	var panicked *enginePanic
-	if errors.As(err, &panicked) {
-		r.drop()
-		return errMemory()
-	}
 	if errors.Is(err, sqlite3.INTERRUPT) && left.timedOut {
 		return refuseAs(sqlite3.INTERRUPT, "the statement takes too long")
 	}
-	if f := r.c.refusal(err); f != nil {
+	switch f, lost := r.c.classify(err); {
+	case lost != nil:
+		r.drop()
+		return errMemory()
+	case f != nil:
 		return f
 	}
 	full, err := r.c.explain(err)
 	if full {
-		return fault.New(fault.InsufficientStorage, "this node's disk has no room for what the query sorts or sets aside")
+		return fault.New(fault.InsufficientStorage,
+			"this node's disk has no room for what the query sorts or sets aside")
 	}
 	return err
 }

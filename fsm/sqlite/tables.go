@@ -8,11 +8,12 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 // From record.FormatSQLTables on, an event names a renamed table by both names, and omits
 // internal tables: SQLite's own, the shadow tables of virtual tables, and temporary ones. A
-// table is temporary if the record that creates it also drops it; see plan.table.
+// table is temporary if the record that creates it also drops it; see syntax.Plan.
 
 // lastDrops returns the index of the last DROP TABLE of each table, by folded name.
 func lastDrops(statements []record.SQLStatement) map[string]int {
@@ -21,39 +22,16 @@ func lastDrops(statements []record.SQLStatement) map[string]int {
 	}
 	drops := map[string]int{}
 	for i := range statements {
-		if name, ok := DroppedTable(&statements[i]); ok {
-			drops[foldName(name)] = i
+		if name, ok := syntax.DroppedTable(&statements[i]); ok {
+			drops[syntax.FoldName(name)] = i
 		}
 	}
 	return drops
 }
 
-// DroppedTable returns the table that a statement names, if it is DROP TABLE.
-func DroppedTable(s *record.SQLStatement) (name string, ok bool) {
-	l := lexer{text: string(s.SQL)}
-	if s.Action != record.SQLRun || !l.accept("DROP", "TABLE") {
-		return "", false
-	}
-	l.accept("IF", "EXISTS")
-	return l.tableName(), true
-}
-
-// renamedTo returns the new name in an ALTER TABLE ... RENAME TO.
-func renamedTo(sql string) (name string, ok bool) {
-	l := lexer{text: sql}
-	if !l.accept("ALTER", "TABLE") {
-		return "", false
-	}
-	l.tableName()
-	if !l.accept("RENAME", "TO") {
-		return "", false
-	}
-	return l.tableName(), true
-}
-
 // dropInternal removes the internal tables from those that the statement at index may change.
 func (l *changeLog) dropInternal(s *statement, index int) error {
-	if name := foldName(s.creates); s.creates != "" && l.drops[name] > index {
+	if name := syntax.FoldName(s.creates); s.creates != "" && l.drops[name] > index {
 		_, _, _, _, _, err := l.c.db.TableColumnMetadata("main", s.creates, "")
 		switch {
 		case errors.Is(err, sqlite3.ERROR): // it does not exist yet
@@ -66,13 +44,13 @@ func (l *changeLog) dropInternal(s *statement, index int) error {
 	if l.mayWrite, err = l.withoutInternal(s.writes); err != nil || len(s.alters) == 0 {
 		return err
 	}
-	if name, ok := renamedTo(s.SQL()); ok {
+	if name, ok := syntax.RenamedTo(s.SQL()); ok {
 		l.alters = append(slices.Clone(s.alters), name)
 	} else if l.alters, err = l.withoutInternal(s.alters); err != nil || !s.drops {
 		return err
 	}
 	// The name is free for another table.
-	l.temporary = slices.DeleteFunc(l.temporary, func(name string) bool { return name == foldName(s.alters[0]) })
+	l.temporary = slices.DeleteFunc(l.temporary, func(name string) bool { return name == syntax.FoldName(s.alters[0]) })
 	return nil
 }
 
@@ -82,7 +60,7 @@ func (l *changeLog) withoutInternal(tables []string) (kept []string, err error) 
 		if err != nil {
 			return nil, err
 		}
-		if !shadow && !strings.HasPrefix(name, "sqlite_") && !slices.Contains(l.temporary, foldName(name)) {
+		if !shadow && !strings.HasPrefix(name, "sqlite_") && !slices.Contains(l.temporary, syntax.FoldName(name)) {
 			kept = append(kept, name)
 		}
 	}
@@ -115,14 +93,4 @@ func (l *changeLog) isShadow(name string) (shadow bool, err error) {
 	}
 	l.shadow[name] = shadow
 	return shadow, nil
-}
-
-// foldName returns the form in which SQLite compares names: it ignores the case of ASCII only.
-func foldName(name string) string {
-	return strings.Map(func(r rune) rune {
-		if 'A' <= r && r <= 'Z' {
-			return r + 'a' - 'A'
-		}
-		return r
-	}, name)
 }

@@ -19,7 +19,8 @@ import (
 
 // Refusals of statements in transactions that do not hold the write lock.
 var (
-	ErrOutdated = refuseAs(sqlite3.BUSY_SNAPSHOT, "the database has changed since the transaction read it: roll back, and begin again")
+	ErrOutdated = refuseAs(sqlite3.BUSY_SNAPSHOT,
+		"the database has changed since the transaction read it: roll back, and begin again")
 	ErrReadOnly = refuseAs(sqlite3.READONLY, "the transaction was begun with the mode \"read\"")
 )
 
@@ -27,9 +28,10 @@ var (
 func ErrNoSavepoint(name string) *fault.Error { return refuse("no such savepoint: %s", name) }
 
 // OpenLane returns the lane for a transaction of a client, or for the records of a slow request.
-// It starts after the current entry. Exec must not be called until the lane is closed or joined.
+// It starts after the current entry. No Runner may run SQL until the lane is closed or joined.
 func (s *Store) OpenLane(steps []Step, slowRequest bool) *Lane {
-	s.lane, s.slowRequest = newLane(s.readers, steps), slowRequest
+	s.lane = newLane(s.readers, steps)
+	s.lane.slowRequest = slowRequest
 	return s.lane
 }
 
@@ -44,7 +46,7 @@ func (s *Store) StartLane() error {
 		}
 	}
 	session := &session{w: s.w}
-	if s.slowRequest {
+	if s.lane.slowRequest {
 		session.shared = newBudget()
 	}
 	s.w.detach(s.lane.ctx)
@@ -67,10 +69,12 @@ func (s *Store) joinLane() (*session, []Outcome, error) {
 // closeLane closes the lane, if there is one. It returns the session, if the lane was started.
 func (s *Store) closeLane() (*session, error) {
 	l := s.lane
-	if s.lane = nil; l == nil {
+	s.lane = nil
+	if l == nil {
 		return nil, nil
 	}
 	session := l.close()
+	s.laneTime = l.Progress().Took
 	if err := l.failure(); !errors.Is(err, ErrLaneClosed) {
 		return nil, s.fatal(err)
 	}
@@ -89,13 +93,14 @@ func (s *Store) CommitLane(c *record.Change, index uint64) (*fault.Error, error)
 		return nil, s.RollbackLane()
 	}
 	if steps[len(steps)-1].Op != record.StepCheck {
-		s.lane.Add(Step{Op: record.StepCheck})
+		s.lane.Add(Step{Op: record.StepCheck, Format: c.Format})
 	}
 	session, outcomes, err := s.joinLane()
 	if err != nil {
 		return nil, err
 	}
-	res, err := s.stage(c, index, binary.LittleEndian.AppendUint64(nil, chain), func(uint64) (record.Result, *record.SQLChanges, error) {
+	id := binary.LittleEndian.AppendUint64(nil, chain)
+	res, err := s.stage(c, index, id, nil, func(uint64) (record.Result, *record.SQLChanges, error) {
 		check, err := record.DecodeResult(outcomes[len(outcomes)-1].Result)
 		res := record.Result{Kind: record.KindSQLScript, Fault: check.Fault, SQLTotal: session.effect.total}
 		return res, &session.effect.changes, errors.Join(err, s.w.attach(check.Fault == nil))
@@ -103,34 +108,38 @@ func (s *Store) CommitLane(c *record.Change, index uint64) (*fault.Error, error)
 	return res.Fault, err
 }
 
-// CompleteLane calls apply, during which Exec returns the results of the steps of a slow request in
+// CompleteLane calls apply with a Runner that returns the results of the steps of a slow request in
 // order. Unless apply returns true, their changes are rolled back.
-func (s *Store) CompleteLane(apply func() (keep bool)) error {
+func (s *Store) CompleteLane(apply func(Runner) (keep bool)) error {
 	session, outcomes, err := s.joinLane()
 	if err != nil {
 		return err
 	}
-	s.completing, s.outcomes = true, outcomes
-	keep := apply()
-	s.completing, s.outcomes = false, nil
+	keep := apply(Runner{s: s, joined: true, outcomes: outcomes})
 	if session == nil {
 		return nil
 	}
 	return s.fatal(s.w.attach(keep))
 }
 
-// nextOutcome returns the next result of the slow request that is being completed.
-func (s *Store) nextOutcome() (record.Result, *record.SQLChanges, error) {
-	o := s.outcomes[0]
-	s.outcomes = s.outcomes[1:]
-	res, err := record.DecodeResult(o.Result)
-	return res, o.changes, err
-}
-
 // RollbackLane closes the lane, if there is one, without waiting for its steps.
 func (s *Store) RollbackLane() error {
 	if session, err := s.closeLane(); session == nil {
 		return err
+	}
+	return s.fatal(s.w.attach(false))
+}
+
+// DiscardLane is RollbackLane, but also succeeds if the lane has failed.
+func (s *Store) DiscardLane() error {
+	l := s.lane
+	s.lane = nil
+	if l == nil || l.close() == nil {
+		return nil
+	}
+	s.w.done = nil
+	if err := s.w.reconnect(); err != nil {
+		return s.fatal(err)
 	}
 	return s.fatal(s.w.attach(false))
 }

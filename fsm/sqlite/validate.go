@@ -1,6 +1,7 @@
 package sqlite
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -26,6 +28,9 @@ func (s *Store) Validate(ctx context.Context, x *record.SQLExec, reads bool) err
 			continue
 		}
 		err := v.validate(ctx, statement)
+		if errors.Is(err, errLargeSchema) {
+			return nil // only the writer can tell, and the statement may make the schema smaller
+		}
 		var f *fault.Error
 		if len(x.Statements) == 1 || !errors.As(err, &f) {
 			if err != nil {
@@ -34,7 +39,7 @@ func (s *Store) Validate(ctx context.Context, x *record.SQLExec, reads bool) err
 			continue
 		}
 		if x.Script {
-			return refuseStatement(i, statement.SQL, "%s", f.Message)
+			return syntax.RefuseStatement(i, statement.SQL, "%s", f.Message)
 		}
 		return fault.InOperation(f, i)
 	}
@@ -49,9 +54,18 @@ type validation struct {
 	reads  bool
 }
 
+// open gets a reader. If begin is set, it starts its transaction, which loads the schema.
+func (v *validation) open(ctx context.Context, begin bool) (err error) {
+	if v.r, err = v.s.Reader(ctx); err != nil || !begin {
+		return err
+	}
+	return v.r.Begin(0)
+}
+
 func (v *validation) close() {
 	if v.r != nil {
 		v.r.Close()
+		v.r = nil
 	}
 }
 
@@ -60,29 +74,21 @@ func (v *validation) validate(ctx context.Context, x *record.SQLStatement) error
 		return checkParams(params, len(x.Params))
 	}
 	if v.r == nil {
-		var err error
-		if v.r, err = v.s.Reader(ctx); err != nil {
+		if err := v.open(ctx, v.script); err != nil { // a script locks the file once
 			return err
-		}
-		if v.script { // locks the file once instead of for each statement
-			if err := v.r.Begin(0); err != nil {
-				return err
-			}
 		}
 	}
 	c := v.r.c
 	c.authorizer.script = v.script
 	params, err := c.validate(string(x.SQL), v.reads)
 	c.authorizer.script = false
-	var panicked *enginePanic
-	if errors.As(err, &panicked) {
-		v.r.drop()
-		v.r.Close()
-		v.r = nil
-		return errMemory()
-	}
 	if err != nil {
-		f := c.refusal(err)
+		f, lost := c.classify(err)
+		if lost != nil {
+			v.r.drop()
+			v.close()
+			return cmp.Or(v.open(ctx, true), error(errMemory()))
+		}
 		if f == nil {
 			return err
 		}
@@ -102,7 +108,7 @@ func (v *validation) validate(ctx context.Context, x *record.SQLStatement) error
 // parameters.
 func (c *conn) validate(sql string, reads bool) (params int, err error) {
 	defer recoverEngine(&err)
-	word := firstWord(sql)
+	word := syntax.FirstWord(sql)
 	switch word {
 	case "SELECT", "VALUES", "EXPLAIN":
 		if !reads {
@@ -125,7 +131,9 @@ func (c *conn) validate(sql string, reads bool) (params int, err error) {
 
 // isSyntax reports whether an error of SQLite depends only on the text.
 func isSyntax(message string) bool {
-	return strings.HasSuffix(message, "syntax error") || strings.HasPrefix(message, "unrecognized token") || message == "incomplete input"
+	return strings.HasSuffix(message, "syntax error") ||
+		strings.HasPrefix(message, "unrecognized token") ||
+		message == "incomplete input"
 }
 
 // validated caches the number of parameters of valid statements, because clients repeat

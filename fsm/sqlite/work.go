@@ -3,6 +3,7 @@ package sqlite
 import (
 	"encoding/binary"
 	"math"
+	"reflect"
 )
 
 // A single step of SQLite's virtual machine can call a function that processes megabytes, so
@@ -45,13 +46,20 @@ func pairsPerStep(function string) int {
 type meter struct {
 	steps int
 	limit int // the limit, after which the statement is interrupted
+
+	counts    searches // until the meter is stopped
+	searched  int      // their cost in steps
+	commanded bool     // FTS5 has run a command, which may have changed a setting
 }
 
 // start resets the meter for a statement that may take limit steps.
-func (m *meter) start(limit int) { m.steps, m.limit = 0, limit }
+func (m *meter) start(limit int) { *m = meter{limit: limit, counts: m.counts} }
 
-// stop removes the limit, for internal statements.
-func (m *meter) stop() { m.limit = math.MaxInt }
+// stopMeter removes the limit, and any interrupt that it has caused, for internal statements.
+func (h *host) stopMeter() {
+	h.meter.limit, h.meter.counts = math.MaxInt, searches{}
+	h.clearInterrupt()
+}
 
 // Offsets in sqlite3_value, and its flags.
 const (
@@ -125,7 +133,25 @@ const (
 	dbExecuting  = 208 // sqlite3.nVdbeExec
 	programNext  = 8
 	programSteps = 180
+
+	programRegisters = 88 // Vdbe.aMem; those of a trigger while it runs
+	registerCount    = 20 // Vdbe.nMem
+	registerSize     = 40 // of sqlite3_value
 )
+
+// program returns the address of the compiled statement, which the driver does not export.
+func (s *statement) program() uint32 {
+	return uint32(reflect.ValueOf(s.Stmt).Elem().FieldByName("handle").Uint())
+}
+
+// longestRegister returns the size of the longest value in the registers of a running statement.
+func (h *host) longestRegister(program uint32) (longest int) {
+	registers := h.get32(program + programRegisters)
+	for i := range h.get32(program + registerCount) {
+		longest = max(longest, h.lengthOf(registers+i*registerSize))
+	}
+	return longest
+}
 
 // Offsets along the pointers from the connection to the first page of the database, which is
 // in memory during a transaction, and within that page.
@@ -140,14 +166,21 @@ const (
 	freeCount = 36
 )
 
+// follow follows the pointers at some offsets, from the connection on. It returns 0 if one is null.
+func (h *host) follow(offsets ...uint32) uint32 {
+	at := uint32(h.db)
+	for i := 0; i < len(offsets) && at != 0; i++ {
+		at = h.get32(at + offsets[i])
+	}
+	return at
+}
+
 // usedPages returns how many pages of the database are in use. It must be called within
 // a transaction.
 func (h *host) usedPages() int64 {
-	at := uint32(h.db)
-	for _, offset := range [...]uint32{dbDatabases, databaseTree, treeShared, sharedPage1, pageData} {
-		if at = h.get32(at + offset); at == 0 {
-			return 0 // there is no transaction
-		}
+	at := h.follow(dbDatabases, databaseTree, treeShared, sharedPage1, pageData)
+	if at == 0 {
+		return 0 // there is no transaction
 	}
 	page := h.env.Memory.Buf[at:]
 	all, free := binary.BigEndian.Uint32(page[pageCount:]), binary.BigEndian.Uint32(page[freeCount:])

@@ -48,6 +48,25 @@ func TestWork(t *testing.T) {
 	}
 }
 
+// TestIndexCommandsAreLimited: each may take any time, so a request cannot repeat them without end.
+func TestIndexCommandsAreLimited(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t, "")
+	r.must(sql("CREATE VIRTUAL TABLE f USING fts5(a)"), sql("INSERT INTO f VALUES ('a')"))
+	repeat := func(command string, times int) []byte {
+		return sql("INSERT INTO f(f, rank) SELECT ?, 1 FROM generate_series(1, ?)", command, times)
+	}
+	for _, command := range []string{"optimize", "REBUILD", "integrity-check", "merge", "optimize\x00x"} {
+		r.must(repeat(command, 150))
+		if f := r.apply(repeat(command, 250))[0].Fault; f == nil || !strings.Contains(f.Message, "takes too long") {
+			t.Errorf("%q: %v", command, f)
+		}
+	}
+	r.must(repeat("flush", 250), repeat("automerge", 250))
+	r.format = 7
+	r.must(repeat("optimize", 250))
+}
+
 // TestOrdinaryWork checks that typical uses of long values stay within the budget.
 func TestOrdinaryWork(t *testing.T) {
 	t.Parallel()

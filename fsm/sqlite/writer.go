@@ -1,6 +1,7 @@
 package sqlite
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -75,14 +76,16 @@ type operation struct {
 }
 
 const (
-	sqlBegin  = "BEGIN IMMEDIATE"
-	sqlCommit = "COMMIT"
-	sqlRecord = "SAVEPOINT record"
-	sqlKeep   = "RELEASE record"
-	sqlUndo   = "ROLLBACK TO record"
-	sqlMark   = "SAVEPOINT mark"
-	sqlUnmark = "RELEASE mark"
-	sqlToMark = "ROLLBACK TO mark"
+	sqlBegin   = "BEGIN IMMEDIATE"
+	sqlCommit  = "COMMIT"
+	sqlRecord  = "SAVEPOINT record"
+	sqlFlush   = "SAVEPOINT flush"
+	sqlFlushed = "RELEASE flush"
+	sqlKeep    = "RELEASE record"
+	sqlUndo    = "ROLLBACK TO record"
+	sqlMark    = "SAVEPOINT mark"
+	sqlUnmark  = "RELEASE mark"
+	sqlToMark  = "ROLLBACK TO mark"
 )
 
 // openWriter opens the database at loc and begins the first transaction. committed is called
@@ -92,7 +95,10 @@ func openWriter(loc location, committed func(pages int, large bool) bool) (*writ
 	if err != nil {
 		return nil, err
 	}
-	w := &writer{location: loc, space: space, committed: committed, ctx: context.Background(), chunks: map[uint32]bool{}}
+	w := &writer{
+		location: loc, space: space, committed: committed,
+		ctx: context.Background(), chunks: map[uint32]bool{},
+	}
 	return w, w.connect()
 }
 
@@ -168,15 +174,6 @@ func (w *writer) exec(op operation) (execResult, *fault.Error, error) {
 // tryExec runs a record. Unless fresh is set, it retries on a new connection after a panic of
 // the engine.
 func (w *writer) tryExec(op operation, fresh bool) (execResult, *fault.Error, error) {
-	if w.mark >= 0 && !w.marked {
-		if err := w.c.exec(sqlMark); err != nil {
-			return execResult{}, nil, err
-		}
-		w.marked = true
-	}
-	if err := w.c.exec(sqlRecord); err != nil {
-		return execResult{}, nil, err
-	}
 	left := op.shared
 	if left == nil {
 		left = newBudget()
@@ -187,9 +184,8 @@ func (w *writer) tryExec(op operation, fresh bool) (execResult, *fault.Error, er
 	if op.quota != nil {
 		quotaBefore = *op.quota
 	}
-	results, err := w.run(op, left)
-	var panicked *enginePanic
-	if errors.As(err, &panicked) && !fresh {
+	results, err := w.runAtomically(op, left)
+	if isEnginePanic(err) && !fresh {
 		// This happens only on some nodes, so it must not count against any limit.
 		if *left = before; op.quota != nil {
 			*op.quota = quotaBefore
@@ -203,18 +199,35 @@ func (w *writer) tryExec(op operation, fresh bool) (execResult, *fault.Error, er
 		return w.tryExec(op, true)
 	}
 	if err != nil {
-		f, err := w.refuse(err)
+		f, err := w.refuse(err, op.format)
 		return execResult{}, f, err
 	}
 	op.shared, op.quota = nil, nil // a repetition gets a budget of its own
 	op.cost = before.steps - left.steps
 	w.done = append(w.done, op)
-	return results, nil, w.c.exec(sqlKeep)
+	return results, nil, nil
+}
+
+// runAtomically runs a record within a savepoint, which is left open after an error.
+func (w *writer) runAtomically(op operation, left *budget) (all execResult, err error) {
+	defer recoverEngine(&err)
+	if w.mark >= 0 && !w.marked {
+		if err := w.c.exec(sqlMark); err != nil {
+			return all, err
+		}
+		w.marked = true
+	}
+	if err := w.c.exec(sqlRecord); err != nil {
+		return all, err
+	}
+	if all, err = w.run(op, left); err != nil {
+		return all, err
+	}
+	return all, w.c.exec(sqlKeep)
 }
 
 // run runs the statements of a record.
-func (w *writer) run(op operation, left *budget) (all execResult, err error) {
-	defer recoverEngine(&err)
+func (w *writer) run(op operation, left *budget) (execResult, error) {
 	c := w.c
 	c.host.now = op.now
 	c.host.reseed(op.seed)
@@ -222,35 +235,70 @@ func (w *writer) run(op operation, left *budget) (all execResult, err error) {
 	c.setCounters(op.counters)
 	w.setCapture(op)
 	defer w.log.end()
-	c.authorizer.script = op.x.Script
-	defer func() { c.authorizer.script = false }()
-	all = newExecResult(op.x)
+	c.authorizer.inRecord, c.authorizer.script = true, op.x.Script
+	defer func() { c.authorizer.inRecord, c.authorizer.script = false, false }()
+	all := newExecResult(op.x)
 	for i := range op.x.Statements {
-		res, err := w.statement(&op.x.Statements[i], i, left)
+		res, err := w.statement(&op, i, left)
+		if err == nil {
+			err = left.addNames(all.add(res))
+		}
 		if err != nil {
 			return all, w.endRecord(op, &statementError{statement: i, of: op.x, err: err})
 		}
-		all.add(res)
 	}
 	all.counters = c.counters()
 	if w.captures {
 		all.changes = w.log.changes()
 	}
-	return all, w.endRecord(op, nil)
+	return all, w.endRecord(op, w.settle(op, all.changes))
 }
 
-// endRecord checks and resets the foreign keys after a record whose statements returned err.
+// settle checks for one record what could otherwise fail with its entry, when the record can no
+// longer be refused.
+func (w *writer) settle(op operation, changes *record.SQLChanges) error {
+	if changes != nil && lengthOfAll(changes.Tables) > maxNameBytes {
+		return errNames
+	}
+	if err := w.prepareCommit(); err != nil || op.open {
+		return err
+	}
+	if err := w.checkForeignKeys(op.format); err != nil {
+		return err
+	}
+	if op.format >= formatExactForeignKeys {
+		w.c.host.clearViolations()
+	}
+	return nil
+}
+
+// prepareCommit does the work of a commit that can fail on an intact machine. A savepoint makes
+// virtual tables write what they have buffered.
+func (w *writer) prepareCommit() error {
+	return w.c.bounded(w.newBudget(), func() error {
+		if err := w.c.exec(sqlFlush); err != nil {
+			return err
+		}
+		if w.c.host.isDoomed() {
+			return errVirtualTable
+		}
+		return w.c.exec(sqlFlushed)
+	})
+}
+
+// newBudget returns a budget for internal statements, which also ends with a lane.
+func (w *writer) newBudget() *budget {
+	left := newBudget()
+	left.Context = w.ctx
+	return left
+}
+
+// endRecord resets the foreign keys after a record that has returned err.
 func (w *writer) endRecord(op operation, err error) error {
 	if op.open {
 		return err
 	}
-	if err == nil {
-		err = w.checkForeignKeys()
-	}
-	if resetErr := w.resetForeignKeys(); resetErr != nil {
-		return resetErr
-	}
-	return err
+	return cmp.Or(w.resetForeignKeys(), err)
 }
 
 // setCapture turns the capture of row changes on or off for a record. Statements compile
@@ -267,76 +315,11 @@ func (w *writer) setCapture(op operation) {
 	}
 }
 
-// statement runs the statement at index of a record.
-func (w *writer) statement(x *record.SQLStatement, index int, left *budget) (record.SQLResult, error) {
-	if err := left.quota.start(x); err != nil {
-		return record.SQLResult{}, err
-	}
-	res := record.SQLResult{LastInsertID: w.c.db.LastInsertRowID()}
-	var err error
-	if x.Action == record.SQLRun {
-		res, err = w.runStatement(x, index, left)
-	} else {
-		err = w.perform(x.Action)
-	}
-	if err == nil && x.ExpectRows.Set && res.RowsAffected != x.ExpectRows.Value {
-		err = fault.New(fault.RowsMismatch, "the statement changes %d rows, but expect_rows is %d", res.RowsAffected, x.ExpectRows.Value)
-	}
-	return res, err
-}
-
-func (w *writer) runStatement(x *record.SQLStatement, index int, left *budget) (record.SQLResult, error) {
-	prepare := w.c.prepare
-	if w.captures {
-		prepare = w.log.prepare
-	}
-	s, err := prepare(x.SQL)
-	if err != nil {
-		return record.SQLResult{}, err
-	}
-	defer w.c.release(s)
-	if s.schema {
-		w.schema = true
-		defer w.c.clearCache() // they were compiled for the old schema
-	}
-	if err = s.bindAll(x.Params); err == nil {
-		err = w.log.start(s, index)
-	}
-	if err != nil {
-		return record.SQLResult{}, err
-	}
-	res, err := w.c.results(s, left)
-	if left.quota != nil {
-		if slow := left.quota.spend(s.Status(sqlite3.STMTSTATUS_VM_STEP, false) + w.c.host.meter.steps); slow != nil {
-			return res, slow
-		}
-	}
-	if left.growthErr != nil {
-		return res, left.growthErr
-	}
-	if err == nil {
-		err = w.checkGrowth()
-	}
-	if err == nil {
-		err = left.spend(w.c.host.steps() + w.c.host.meter.steps)
-	}
-	if err == nil && w.captures {
-		err = w.log.finish(s)
-	}
-	if w.detached && len(res.Columns) > 0 {
-		_, res.Types = s.columns()
-	}
-	if s.counts {
-		res.RowsAffected = uint64(w.c.db.Changes())
-	}
-	res.LastInsertID = w.c.db.LastInsertRowID()
-	return res, err
-}
-
 // commit makes the changes of the entry visible. next must follow.
 func (w *writer) commit() error {
 	clear(w.done)
 	w.done, w.mark, w.marked, w.repeated = w.done[:0], -1, false, 0
+	w.c.host.clearViolations() // each record has checked its own
 	if err := w.c.exec(sqlCommit); err != nil {
 		return err
 	}
@@ -355,8 +338,10 @@ func (w *writer) next() error {
 		return err
 	}
 	checkpoint := w.committed(w.pages, w.large)
-	if w.large = false; checkpoint {
-		if _, _, err := w.c.db.WALCheckpoint("main", sqlite3.CHECKPOINT_PASSIVE); err != nil && !errors.Is(err, sqlite3.BUSY) {
+	w.large = false
+	if checkpoint {
+		_, _, err := w.c.db.WALCheckpoint("main", sqlite3.CHECKPOINT_PASSIVE)
+		if err != nil && !errors.Is(err, sqlite3.BUSY) {
 			return err
 		}
 	}
@@ -372,6 +357,7 @@ func (w *writer) reloadSchema() error {
 	}
 	w.schema = false
 	w.c.clearCache()
+	w.log.invalidate()
 	return w.c.exec("PRAGMA writable_schema=RESET")
 }
 

@@ -62,6 +62,23 @@ func TestRetainedMemory(t *testing.T) {
 	}
 }
 
+// TestRepetitionWithRetainedMemory: a record rolls back the entry, and an earlier one no longer fits.
+func TestRepetitionWithRetainedMemory(t *testing.T) {
+	t.Parallel()
+	w, exec := testWriter(t)
+	exec("CREATE TABLE t(x NOT NULL)")
+	commit(t, w)
+	exec("INSERT INTO t SELECT length(max(a, b)) FROM (SELECT hex(zeroblob(900000)) AS a, hex(zeroblob(900001)) AS b)")
+	w.c.host.env.Xsqlite3_hard_heap_limit64(1 << 20) // as if the rest were in use
+	rollback := record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte("INSERT OR ROLLBACK INTO t VALUES (NULL)")}}}
+	if _, refusal, err := w.exec(operation{x: &rollback}); refusal == nil || err != nil {
+		t.Fatal(refusal, err)
+	}
+	if row, err := w.c.queryRow("SELECT sum(x) FROM t"); err != nil || row[0] != int64(1800002) {
+		t.Errorf("the table has %v, %v", row, err)
+	}
+}
+
 // TestGrowthWithFreePages checks that growth is measured exactly, and does not depend on the
 // number or position of free pages.
 func TestGrowthWithFreePages(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 //	transaction: id, owner, mode, timeout, began, active, activity, readAt, outdated, lockedAt,
 //	             number of savepoints, their names
 //	steps:       of each: op, depth, format, time, record
-//	request:     deadline, number of tickets, the tickets, record
+//	request:     deadline, number of waiters, the waiters, record
 const (
 	blockTransaction = 64
 	blockSteps       = 65
@@ -52,7 +52,7 @@ func (s *Scheduler) Freeze() *Frozen {
 }
 
 func (r *request) frozen() *request {
-	return &request{rec: r.rec, tickets: slices.Clone(r.tickets), deadline: r.deadline}
+	return &request{Request: r.Request, waiters: slices.Clone(r.waiters), deadline: r.deadline}
 }
 
 // Encode passes the blocks to emit, which must not retain them. There are none if nothing is open.
@@ -77,7 +77,8 @@ func (t *transaction) encode(emit func(block []byte) error) error {
 		outdated = 1
 	}
 	for _, n := range []uint64{
-		uint64(t.mode), uint64(t.timeoutMS), uint64(t.began), uint64(t.active), t.activity, t.readAt, outdated, t.lockedAt, uint64(len(t.savepoints)),
+		uint64(t.mode), uint64(t.timeoutMS), uint64(t.began), uint64(t.active), t.activity,
+		t.readAt, outdated, t.lockedAt, uint64(len(t.savepoints)),
 	} {
 		b = record.AppendUint(b, n)
 	}
@@ -99,11 +100,11 @@ func (t *transaction) encode(emit func(block []byte) error) error {
 }
 
 func (r *request) append(dst []byte) []byte {
-	dst = record.AppendUint(record.AppendUint(dst, uint64(r.deadline)), uint64(len(r.tickets)))
-	for _, ticket := range r.tickets {
-		dst = record.AppendUint(dst, ticket)
+	dst = record.AppendUint(record.AppendUint(dst, uint64(r.deadline)), uint64(len(r.waiters)))
+	for _, waiter := range r.waiters {
+		dst = record.AppendUint(dst, waiter)
 	}
-	return record.AppendBytes(dst, r.rec)
+	return record.AppendBytes(dst, r.Body)
 }
 
 // Restore reads the blocks of a snapshot. The zero Restore has nothing open.
@@ -169,7 +170,11 @@ func (x *Restore) addTransaction(r *record.Reader) error {
 func (t *transaction) readSteps(r *record.Reader) error {
 	for r.Len() > 0 && !r.Failed() {
 		t.addStep(sqlite.Step{
-			Op: record.SQLStepOp(r.Byte("step")), Depth: r.Uint("depth"), Format: r.Uint("format"), Time: r.Time("time"), Exec: r.Bytes("statements"),
+			Op:     record.SQLStepOp(r.Byte("step")),
+			Depth:  r.Uint("depth"),
+			Format: r.Uint("format"),
+			Time:   r.Time("time"),
+			Exec:   r.Bytes("statements"),
 		})
 	}
 	return r.Done("steps of an SQL transaction")
@@ -177,9 +182,9 @@ func (t *transaction) readSteps(r *record.Reader) error {
 
 func readRequest(r *record.Reader) (*request, error) {
 	deadline := int64(r.Uint("deadline"))
-	var tickets []uint64
-	for n := r.Count("tickets"); n > 0 && !r.Failed(); n-- {
-		tickets = append(tickets, r.Uint("ticket"))
+	var waiters []uint64
+	for n := r.Count("waiters"); n > 0 && !r.Failed(); n-- {
+		waiters = append(waiters, r.Uint("waiter"))
 	}
 	rec := r.Bytes("request")
 	if err := r.Done("SQL request"); err != nil {
@@ -189,13 +194,13 @@ func readRequest(r *record.Reader) (*request, error) {
 	if err != nil {
 		return nil, err
 	}
-	req.tickets, req.deadline = tickets, deadline
+	req.waiters, req.deadline = waiters, deadline
 	return req, nil
 }
 
 // Install replaces the state. The database must have been restored, which closes the old lane.
 func (s *Scheduler) Install(x *Restore) error {
-	tb, tickets := s.Table, map[uint64]bool{}
+	tb, waiters := s.Table, map[uint64]bool{}
 	s.Close()
 	requests := slices.Clone(x.queue.waiting)
 	tb.mu.Lock()
@@ -212,11 +217,11 @@ func (s *Scheduler) Install(x *Restore) error {
 	}
 	tb.mu.Unlock()
 	for _, r := range requests {
-		for _, ticket := range r.tickets {
-			tickets[ticket] = true
+		for _, waiter := range r.waiters {
+			waiters[waiter] = true
 		}
 	}
-	s.Tickets.keepOnly(tickets)
+	s.Waiters.keepOnly(waiters)
 	s.Publish()
 	return s.db.StartLane()
 }

@@ -11,69 +11,60 @@ import (
 const (
 	maxWaiting      = 8192
 	maxWaitingBytes = 64 << 20
-	maxTickets      = 16 // of one request
+	maxWaiters      = 16 // of one request
 )
 
 // request is a request with SQL.
 type request struct {
-	rec      []byte   // a record.Versioned
-	tickets  []uint64 // of the nodes that wait for its result, oldest first
+	record.Request
+	waiters  []uint64 // the nodes that wait for its result, oldest first
 	deadline int64    // until when it may wait for the lock, in the store's time
 
-	// Parts of rec.
-	format      uint64
-	idempotent  *record.Idempotent // nil = it has no key
-	operation   []byte             // without the wrappers
-	writes      bool               // it needs the lock, unless its transaction has it
-	execs       bool               // it runs SQL outside a transaction
-	transaction uint64             // of a step
-	owner       []byte             // of a step
+	writes      bool   // it needs the lock, unless its transaction has it
+	execs       bool   // it runs SQL outside a transaction
+	transaction uint64 // of a step
+	owner       []byte // of a step
 }
 
-func parseRequest(rec []byte) (*request, error) {
-	v, err := record.DecodeVersioned(rec)
-	if err != nil {
-		return nil, err
-	}
-	r := &request{rec: rec, format: v.Format, operation: v.Record}
-	if record.KindOf(r.operation) == record.KindIdempotent {
-		i, err := record.DecodeIdempotent(r.operation)
-		if err != nil {
-			return nil, err
-		}
-		r.idempotent, r.operation = &i, i.Record
-	}
-	switch record.KindOf(r.operation) {
-	case record.KindGuarded: // rules do not restrict SQL
-		g, err := record.DecodeGuarded(r.operation)
-		r.operation, r.writes, r.execs = g.Record, true, true
-		return r, err
+func newRequest(parts record.Request) (*request, error) {
+	r := &request{Request: parts}
+	switch record.KindOf(r.Operation) {
 	case record.KindSQLBegin:
-		b, err := record.DecodeSQLBegin(r.operation)
+		b, err := record.DecodeSQLBegin(r.Operation)
 		r.writes = b.Mode == record.SQLImmediate
 		return r, err
 	case record.KindSQLStep:
-		step, err := record.DecodeSQLStep(r.operation)
-		r.writes, r.transaction, r.owner = step.Op == record.StepExec && step.Transaction != 0, step.Transaction, step.Owner
+		step, err := record.DecodeSQLStep(r.Operation)
+		r.transaction, r.owner = step.Transaction, step.Owner
+		r.writes = step.Op == record.StepExec && step.Transaction != 0
 		return r, err
 	}
 	r.writes, r.execs = true, true
 	return r, nil
 }
 
+// parseRequest parses the Body of a request.
+func parseRequest(body []byte) (*request, error) {
+	parts, err := record.Unwrap(body)
+	if err != nil {
+		return nil, err
+	}
+	return newRequest(parts)
+}
+
 // clone returns a copy that does not refer to the entry of r.
 func (r *request) clone() *request {
-	c, _ := parseRequest(bytes.Clone(r.rec)) // it was parsed before
-	c.tickets, c.deadline = slices.Clone(r.tickets), r.deadline
+	c, _ := parseRequest(bytes.Clone(r.Body)) // it was parsed before
+	c.waiters, c.deadline = slices.Clone(r.waiters), r.deadline
 	return c
 }
 
 // statements returns the SQL records of a request that execs.
 func (r *request) statements() ([][]byte, error) {
-	if record.KindOf(r.operation) != record.KindTx {
-		return [][]byte{r.operation}, nil
+	if record.KindOf(r.Operation) != record.KindTx {
+		return [][]byte{r.Operation}, nil
 	}
-	tx, err := record.DecodeTx(r.operation)
+	tx, err := record.DecodeTx(r.Operation)
 	return slices.DeleteFunc(tx.Operations, func(op []byte) bool { return !record.HasSQL(op) }), err
 }
 
@@ -85,10 +76,11 @@ type queue struct {
 
 // push appends r, unless the queue is full.
 func (q *queue) push(r *request) bool {
-	if len(q.waiting) == maxWaiting || q.bytes+len(r.rec) > maxWaitingBytes {
+	if len(q.waiting) == maxWaiting || q.bytes+len(r.Body) > maxWaitingBytes {
 		return false
 	}
-	q.waiting, q.bytes = append(q.waiting, r), q.bytes+len(r.rec)
+	q.waiting = append(q.waiting, r)
+	q.bytes += len(r.Body)
 	return true
 }
 
@@ -101,7 +93,7 @@ func (q *queue) find(match func(*request) bool) *request {
 }
 
 func (q *queue) remove(r *request) {
-	q.bytes -= len(r.rec)
+	q.bytes -= len(r.Body)
 	if i := slices.Index(q.waiting, r); i > 0 {
 		q.waiting = slices.Delete(q.waiting, i, i+1)
 	} else {
@@ -109,13 +101,13 @@ func (q *queue) remove(r *request) {
 	}
 }
 
-// withdraw removes a ticket, and its request if it has no other.
-func (q *queue) withdraw(ticket uint64) {
-	r := q.find(func(r *request) bool { return slices.Contains(r.tickets, ticket) })
+// withdraw removes a waiter, and its request if it has no other.
+func (q *queue) withdraw(waiter uint64) {
+	r := q.find(func(r *request) bool { return slices.Contains(r.waiters, waiter) })
 	if r == nil {
 		return
 	}
-	if r.tickets = slices.DeleteFunc(r.tickets, func(t uint64) bool { return t == ticket }); len(r.tickets) == 0 {
+	if r.waiters = slices.DeleteFunc(r.waiters, func(t uint64) bool { return t == waiter }); len(r.waiters) == 0 {
 		q.remove(r)
 	}
 }
@@ -126,7 +118,8 @@ func (q *queue) expire(now int64) (expired []*request) {
 		if r.deadline > now {
 			return false
 		}
-		expired, q.bytes = append(expired, r), q.bytes-len(r.rec)
+		expired = append(expired, r)
+		q.bytes -= len(r.Body)
 		return true
 	})
 	return expired

@@ -1,12 +1,13 @@
 // Package sqltx decides who writes to the SQL database. It holds the open transactions, the write
 // lock, and the queue of requests that wait for it. All of that is replicated state, so a
-// transaction continues on any node. See docs/decisions/0018-replicated-sqlite.md.
+// transaction continues on any node. See docs/decisions/0020-transactions.md.
 //
 //	scheduler.go    requests: running them at once, later, or in the background
 //	queue.go        the requests that wait
 //	table.go        the transactions and their steps
-//	access.go       what a node needs to answer its clients, and to end idle transactions
-//	tickets.go      results that arrive after the entry of their request
+//	handle.go       the results and queries of a transaction, for the node that was asked
+//	agenda.go       what the leader has to propose
+//	waiters.go      results that arrive after the entry of their request
 //	frozen.go       snapshots
 package sqltx
 
@@ -21,24 +22,36 @@ import (
 
 var (
 	// ErrLocked refuses a request with SQL that is not record.Queued, and so cannot wait.
-	ErrLocked      = fault.New(fault.Overloaded, "another request is writing to the SQL database")
+	ErrLocked    = fault.New(fault.Overloaded, "another request is writing to the SQL database")
+	errUnsettled = fault.New(fault.Overloaded,
+		"the commit has arrived while a statement of the transaction was running")
 	errQueueFull   = fault.New(fault.Overloaded, "too many requests wait to write to the SQL database")
-	errWaitTimeout = fault.New(fault.Overloaded, "other transactions have held the SQL database for longer than REQUEST_TIMEOUT_SECS")
+	errWaitTimeout = fault.New(fault.Overloaded,
+		"other transactions have held the SQL database for longer than REQUEST_TIMEOUT_SECS")
 )
+
+// IsUnsettled reports whether a commit was refused because its node had not run all steps, for which
+// apply would have had to wait. The transaction is still open.
+func IsUnsettled(res *record.Result) bool {
+	return res.Fault != nil && res.Kind == record.KindQueued && res.Fault.Message == errUnsettled.Message
+}
 
 // Machine is the state machine around a Scheduler.
 type Machine interface {
-	// Run stages a request, which is a record.Versioned. An error is fatal.
-	Run(index uint64, request []byte) (record.Result, error)
+	// Run stages a request, whose SQL goes to sql. An error is fatal.
+	Run(index uint64, r *record.Request, sql sqlite.Runner) (record.Result, error)
 	// Answered reports whether Run would only return the stored result of an idempotency key.
 	Answered(*record.Idempotent) bool
+	// View calls f with the index of the last visible entry. No other becomes visible until f returns.
+	// It is safe for concurrent use.
+	View(f func(index uint64))
 }
 
-// Scheduler runs the requests that contain SQL. Its methods must be called by the applying
-// goroutine, and their errors are fatal.
+// Scheduler runs the requests that contain SQL. Its methods, except Handle, must be called by
+// the applying goroutine, and their errors are fatal.
 type Scheduler struct {
 	Table   *Table
-	Tickets *Tickets
+	Waiters *Waiters
 
 	machine Machine
 	db      *sqlite.Store
@@ -47,24 +60,24 @@ type Scheduler struct {
 
 // New returns a Scheduler without transactions.
 func New(machine Machine, db *sqlite.Store) *Scheduler {
-	return &Scheduler{Table: newTable(db), Tickets: newTickets(), machine: machine, db: db}
+	return &Scheduler{Table: newTable(db), Waiters: newWaiters(), machine: machine, db: db}
 }
 
 // Locked reports whether SQL outside a transaction must wait.
 func (s *Scheduler) Locked() bool { return s.Table.holder != nil || s.db.EntryIsFull() }
 
-// Submit stages a record.Queued. Unless the request is complete, the result has record.KindQueued.
-func (s *Scheduler) Submit(c *record.Change, index uint64, rec []byte) (record.Result, error) {
-	q, err := record.DecodeQueued(rec)
+// Submit stages a request that has a waiter. Unless it is complete, the result has record.KindQueued.
+func (s *Scheduler) Submit(c *record.Change, index uint64, parts record.Request) (record.Result, error) {
+	r, err := newRequest(parts)
 	if err != nil {
 		return record.Result{}, err
 	}
-	r, err := parseRequest(q.Record)
-	if err != nil {
-		return record.Result{}, err
-	}
-	r.tickets, r.deadline = []uint64{q.Ticket}, c.Time+q.WaitMS
+	r.waiters, r.deadline = []uint64{r.Waiter}, c.Time+r.WaitMS
 	pending := record.Result{Kind: record.KindQueued, Offset: c.Offset}
+	if s.unsettled(r) {
+		pending.Fault = errUnsettled
+		return pending, nil
+	}
 	if (len(s.queue.waiting) == 0 && !s.Locked()) || !s.needsLock(c, index, r) {
 		res, complete, err := s.run(c, index, r)
 		if !complete {
@@ -73,40 +86,48 @@ func (s *Scheduler) Submit(c *record.Change, index uint64, rec []byte) (record.R
 		return res, err
 	}
 	if first := s.original(r); first != nil {
-		if len(first.tickets) == maxTickets {
-			first.tickets = first.tickets[1:]
+		if len(first.waiters) == maxWaiters {
+			first.waiters = first.waiters[1:]
 		}
-		first.tickets, first.deadline = append(first.tickets, q.Ticket), max(first.deadline, r.deadline)
+		first.waiters = append(first.waiters, r.Waiter)
+		first.deadline = max(first.deadline, r.deadline)
 	} else if !s.queue.push(r.clone()) {
 		pending.Fault = errQueueFull
 	}
 	return pending, nil
 }
 
+// unsettled reports whether a request commits steps that its node has not run.
+func (s *Scheduler) unsettled(r *request) bool {
+	t := s.Table.find(r.transaction, r.owner)
+	return r.Done.Set && t != nil && t == s.Table.holder && r.Done.Value < uint64(len(t.steps))
+}
+
 // needsLock reports whether a request has to wait while another one holds the lock.
 func (s *Scheduler) needsLock(c *record.Change, index uint64, r *request) bool {
 	return r.writes && (r.transaction == 0 || s.Table.wouldLock(c, index, r.transaction, r.owner)) &&
-		(r.idempotent == nil || !s.machine.Answered(r.idempotent))
+		(r.Key == nil || !s.machine.Answered(r.Idempotent()))
 }
 
 // original returns the incomplete request that r repeats with the same idempotency key, or nil.
 func (s *Scheduler) original(r *request) *request {
-	if r.idempotent == nil {
+	if r.Key == nil {
 		return nil
 	}
-	if t := s.Table.holder; t != nil && t.request != nil && bytes.Equal(t.request.rec, r.rec) {
+	if t := s.Table.holder; t != nil && t.request != nil && bytes.Equal(t.request.Body, r.Body) {
 		return t.request
 	}
-	return s.queue.find(func(other *request) bool { return bytes.Equal(other.rec, r.rec) })
+	return s.queue.find(func(other *request) bool { return bytes.Equal(other.Body, r.Body) })
 }
 
 // run stages a request. One that is too slow takes the lock instead, and runs in the background.
 func (s *Scheduler) run(c *record.Change, index uint64, r *request) (res record.Result, complete bool, err error) {
 	if !r.execs {
-		res, err = s.machine.Run(index, r.rec)
+		res, err = s.machine.Run(index, &r.Request, s.db.Runner())
 		return res, true, err
 	}
-	if !s.db.Quickly(func() { res, err = s.machine.Run(index, r.rec) }) || err != nil {
+	exceeded := s.db.Quickly(func(sql sqlite.Runner) { res, err = s.machine.Run(index, &r.Request, sql) })
+	if !exceeded || err != nil {
 		return res, true, err
 	}
 	return res, false, s.Table.beginSlow(c, index, r.clone())
@@ -135,12 +156,12 @@ func (s *Scheduler) complete(index uint64, t *transaction) error {
 	}
 	var res record.Result
 	var err error
-	failed := s.db.CompleteLane(func() bool {
-		res, err = s.machine.Run(index, t.request.rec)
+	failed := s.db.CompleteLane(func(sql sqlite.Runner) bool {
+		res, err = s.machine.Run(index, &t.request.Request, sql)
 		return err == nil && res.Fault == nil && !res.Replayed
 	})
 	s.Table.remove(t)
-	s.Tickets.stage(t.request.tickets, res)
+	s.Waiters.stage(t.request.waiters, res)
 	return errors.Join(err, failed)
 }
 
@@ -152,7 +173,7 @@ func (s *Scheduler) Resume(c *record.Change, index uint64, more func() bool) err
 		return nil
 	}
 	for _, r := range s.queue.expire(c.Time) {
-		s.Tickets.stage(r.tickets, record.Result{Kind: record.KindQueued, Offset: c.Offset, Fault: errWaitTimeout})
+		s.Waiters.stage(r.waiters, record.Result{Kind: record.KindQueued, Offset: c.Offset, Fault: errWaitTimeout})
 	}
 	for r := s.next(); r != nil && more(); r = s.next() {
 		s.queue.remove(r)
@@ -161,7 +182,7 @@ func (s *Scheduler) Resume(c *record.Change, index uint64, more func() bool) err
 			return err
 		}
 		if complete {
-			s.Tickets.stage(r.tickets, res)
+			s.Waiters.stage(r.waiters, res)
 		}
 	}
 	return nil
@@ -184,7 +205,7 @@ func (s *Scheduler) Flush(c *record.Change, index uint64) { s.Table.noteWrites(c
 // Publish is called when the entry is visible.
 func (s *Scheduler) Publish() {
 	s.Table.publish(&s.queue)
-	s.Tickets.publish()
+	s.Waiters.publish()
 }
 
 // Close releases the versions of the database that transactions read.
@@ -196,6 +217,6 @@ func (s *Scheduler) Close() {
 
 // Reset rolls back all transactions and drops all waiting requests, between entries.
 func (s *Scheduler) Reset() error {
-	err := s.db.RollbackLane()
+	err := s.db.DiscardLane()
 	return errors.Join(err, s.Install(&Restore{}))
 }

@@ -23,11 +23,15 @@ const (
 
 var (
 	// ErrEnded refuses a transaction that is not open, or is that of another owner.
-	ErrEnded     = fault.New(fault.TransactionEnded, "the transaction is not open: it is committed, rolled back, or has timed out")
-	errTooMany   = fault.New(fault.Overloaded, "%d SQL transactions are open already", maxOpen)
-	errTooEarly  = fault.New(fault.Overloaded, "the commit has arrived together with the first write")
-	errTooLarge  = fault.New(fault.PayloadTooLarge, "the transaction is rolled back: it has more than %d requests that write, or more than %d MiB of statements and parameters", maxSteps, maxBytes>>20)
-	errSavepoint = fault.New(fault.InvalidArgument, "at most %d savepoints may be nested, with names of at most %d bytes", maxSavepoints, maxNameBytes)
+	ErrEnded = fault.New(fault.TransactionEnded,
+		"the transaction is not open: it is committed, rolled back, or has timed out")
+	errTooMany  = fault.New(fault.Overloaded, "%d SQL transactions are open already", maxOpen)
+	errTooEarly = fault.New(fault.Overloaded, "the commit has arrived together with the first write")
+	errTooLarge = fault.New(fault.PayloadTooLarge,
+		"the transaction is rolled back: it has more than %d requests that write, "+
+			"or more than %d MiB of statements and parameters", maxSteps, maxBytes>>20)
+	errSavepoint = fault.New(fault.InvalidArgument,
+		"at most %d savepoints may be nested, with names of at most %d bytes", maxSavepoints, maxNameBytes)
 )
 
 // transaction is a transaction of a client, or a slow request.
@@ -64,11 +68,12 @@ type Table struct {
 
 	// mu guards changes of the following fields and of the transactions. Only the applying goroutine
 	// makes them, so it may read without mu.
-	mu       sync.Mutex
-	open     map[uint64]*transaction // of clients
-	holder   *transaction            // has the lock; nil = none
-	deadline int64                   // the earliest one in the queue; 0 = it is empty
-	waiting  int                     // its length
+	mu           sync.Mutex
+	open         map[uint64]*transaction // of clients
+	holder       *transaction            // has the lock; nil = none
+	deadline     int64                   // the earliest one in the queue; 0 = it is empty
+	waiting      int                     // its length
+	waitingBytes int
 }
 
 func newTable(db *sqlite.Store) *Table {
@@ -97,10 +102,15 @@ func (tb *Table) Begin(c *record.Change, index uint64, rec []byte) (record.Resul
 		res.Fault = ErrLocked
 		return res, nil
 	}
-	t := &transaction{id: tb.newID(c, index), owner: bytes.Clone(b.Owner), mode: b.Mode, timeoutMS: b.TimeoutMS, began: c.Time, active: c.Time}
+	t := &transaction{
+		id: tb.newID(c, index), owner: bytes.Clone(b.Owner), mode: b.Mode, timeoutMS: b.TimeoutMS,
+		began: c.Time, active: c.Time,
+	}
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
-	switch tb.open[t.id], res.Transaction = t, t.id; b.Mode {
+	tb.open[t.id] = t
+	res.Transaction = t.id
+	switch b.Mode {
 	case record.SQLImmediate:
 		tb.lock(t, index)
 	case record.SQLReadOnly:
@@ -114,7 +124,7 @@ func (tb *Table) beginSlow(c *record.Change, index uint64, r *request) error {
 	statements, err := r.statements()
 	t := &transaction{id: tb.newID(c, index), request: r}
 	for _, rec := range statements {
-		t.addStep(sqlite.Step{Exec: rec, Format: r.format, Time: c.Time})
+		t.addStep(sqlite.Step{Exec: rec, Format: r.Format, Time: c.Time})
 	}
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
@@ -130,7 +140,8 @@ func (tb *Table) lock(t *transaction, index uint64) {
 
 func (t *transaction) addStep(step sqlite.Step) {
 	step.Seed = sqlite.Seed(t.id, uint64(len(t.steps)))
-	t.steps, t.bytes = append(t.steps, step), t.bytes+len(step.Exec)
+	t.steps = append(t.steps, step)
+	t.bytes += len(step.Exec)
 	if t.lane != nil {
 		t.lane.Add(step)
 	}
@@ -184,7 +195,9 @@ func (tb *Table) Step(c *record.Change, index uint64, rec []byte) (res record.Re
 }
 
 // proceed stages a step that does not end its transaction.
-func (tb *Table) proceed(c *record.Change, index uint64, t *transaction, step *record.SQLStep) (number uint64, refused *fault.Error) {
+func (tb *Table) proceed(
+	c *record.Change, index uint64, t *transaction, step *record.SQLStep,
+) (number uint64, refused *fault.Error) {
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
 	t.active, t.activity = c.Time, t.activity+1
@@ -243,7 +256,8 @@ func (t *transaction) savepoint(op record.SQLStepOp, name string) (depth uint64,
 	}
 	for i, have := range slices.Backward(t.savepoints) {
 		if have == name {
-			if t.savepoints = t.savepoints[:i+1]; op == record.StepRelease {
+			t.savepoints = t.savepoints[:i+1]
+			if op == record.StepRelease {
 				t.savepoints = t.savepoints[:i]
 			}
 			return uint64(i), nil
@@ -274,7 +288,8 @@ func (tb *Table) rollback(t *transaction) (err error) {
 func (tb *Table) remove(t *transaction) {
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
-	if delete(tb.open, t.id); t == tb.holder {
+	delete(tb.open, t.id)
+	if t == tb.holder {
 		tb.holder = nil
 	}
 	t.pin.Release()
@@ -283,7 +298,8 @@ func (tb *Table) remove(t *transaction) {
 // noteWrites marks the readers as outdated if the entry has changed the database so far. They keep
 // its committed version.
 func (tb *Table) noteWrites(c *record.Change, index uint64) {
-	if len(tb.open) == 0 || !slices.ContainsFunc(c.Events, func(e record.Event) bool { return e.Type == record.SQLExecuted }) {
+	isSQL := func(e record.Event) bool { return e.Type == record.SQLExecuted }
+	if len(tb.open) == 0 || !slices.ContainsFunc(c.Events, isSQL) {
 		return
 	}
 	pin := sync.OnceValue(tb.db.Pin)
@@ -307,12 +323,13 @@ func (tb *Table) noteWrites(c *record.Change, index uint64) {
 // publish ends an entry.
 func (tb *Table) publish(q *queue) {
 	deadline := q.earliestDeadline()
-	news := tb.news || deadline != tb.deadline || len(q.waiting) != tb.waiting || deadline != 0 && tb.holder == nil
-	if tb.begun, tb.news = 0, false; !news {
+	news := tb.news || deadline != tb.deadline || q.bytes != tb.waitingBytes || deadline != 0 && tb.holder == nil
+	tb.begun, tb.news = 0, false
+	if !news {
 		return
 	}
 	tb.mu.Lock()
-	tb.deadline, tb.waiting = deadline, len(q.waiting)
+	tb.deadline, tb.waiting, tb.waitingBytes = deadline, len(q.waiting), q.bytes
 	tb.mu.Unlock()
 	select {
 	case tb.changed <- struct{}{}:

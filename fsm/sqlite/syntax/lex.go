@@ -1,4 +1,4 @@
-package sqlite
+package syntax
 
 import "strings"
 
@@ -147,7 +147,7 @@ func (l *lexer) accept(tokens ...string) bool {
 		for kind == tokenSemicolon && l.at == 0 { // empty statements before the first one
 			kind, token = ahead.next()
 		}
-		if foldName(token) != foldName(want) {
+		if FoldName(token) != FoldName(want) {
 			return false
 		}
 	}
@@ -161,8 +161,13 @@ func (l *lexer) tableName() string {
 	if l.accept(".") {
 		_, name = l.next()
 	}
+	return unescaped(name)
+}
+
+// unescaped returns a name without its quotes, and with single quotes where they were doubled.
+func unescaped(name string) string {
 	if len(name) > 1 && strings.ContainsRune("\"`'", rune(name[0])) {
-		return strings.ReplaceAll(unquoted(name), name[:1]+name[:1], name[:1])
+		return strings.ReplaceAll(Unquoted(name), name[:1]+name[:1], name[:1])
 	}
-	return unquoted(name)
+	return Unquoted(name)
 }

@@ -1,4 +1,4 @@
-package sqlite
+package syntax
 
 import (
 	"fmt"
@@ -7,6 +7,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
+
+var errLongScript = refuse("the script has more than %d statements", record.MaxScript)
 
 // Split splits a script into its statements, without semicolons and surrounding space.
 // A trigger contains semicolons; it ends with "; END".
@@ -20,9 +22,9 @@ func Split(script string) ([]record.SQLStatement, error) {
 		}
 		switch {
 		case kind == tokenUnterminated:
-			return nil, refuseStatement(len(all)-1, []byte(s), "the script ends inside a quoted text")
+			return nil, RefuseStatement(len(all)-1, []byte(s), "the script ends inside a quoted text")
 		case len(all) > record.MaxScript:
-			return nil, refuse("the script has more than %d statements", record.MaxScript)
+			return nil, errLongScript
 		case kind == tokenEnd:
 			return all, nil
 		}
@@ -94,9 +96,9 @@ func isCreate(text string) bool {
 // maxExcerpt is how many bytes of a statement an error shows.
 const maxExcerpt = 60
 
-// refuseStatement returns the error for statement i of several, with its number and an
+// RefuseStatement returns the error for statement i of several, with its number and an
 // excerpt.
-func refuseStatement(i int, sql []byte, format string, args ...any) *fault.Error {
+func RefuseStatement(i int, sql []byte, format string, args ...any) *fault.Error {
 	f := refuse("statement %d, %s: %s", i+1, excerpt(sql), fmt.Sprintf(format, args...))
 	f.Operation, f.HasOperation = i, true
 	return f

@@ -1,4 +1,4 @@
-package sqlite
+package syntax
 
 import (
 	"slices"
@@ -20,43 +20,18 @@ func Plan(x *record.SQLExec, open bool) error {
 			if !p.multi {
 				return reason
 			}
-			return refuseStatement(i, s.SQL, "%s", reason.Message)
+			return RefuseStatement(i, s.SQL, "%s", reason.Message)
 		}
 	}
 	if p.inTx {
 		return refuse("BEGIN without COMMIT: the end is missing")
 	}
 	for name := range p.temporary {
-		return refuse("the temporary table %s has to be dropped in the same request: no connection belongs to one client", name)
+		return refuse("the temporary table %s has to be dropped in the same request: "+
+			"no connection belongs to one client", name)
 	}
 	x.Script = x.Script || p.script
 	return nil
-}
-
-// ParseSavepoint parses SAVEPOINT, RELEASE and ROLLBACK TO. The name is in lower case. For all
-// other statements, it returns record.StepExec.
-func ParseSavepoint(sql []byte) (op record.SQLStepOp, name string) {
-	l := lexer{text: string(sql[:min(len(sql), maxCachedLen)])}
-	switch {
-	case l.accept("SAVEPOINT"):
-		op = record.StepSavepoint
-	case l.accept("RELEASE"):
-		op = record.StepRelease
-	case l.accept("ROLLBACK", "TO"), l.accept("ROLLBACK", "TRANSACTION", "TO"):
-		op = record.StepRollbackTo
-	default:
-		return record.StepExec, ""
-	}
-	if op != record.StepSavepoint {
-		l.accept("SAVEPOINT")
-	}
-	kind, name := l.next()
-	for l.accept(";") {
-	}
-	if end, _ := l.next(); end != tokenEnd || kind != tokenWord && kind != tokenName && kind != tokenText {
-		return record.StepExec, ""
-	}
-	return op, foldName(unquoted(name))
 }
 
 // plan is the state of Plan between two statements.
@@ -69,19 +44,29 @@ type plan struct {
 	temporary map[string]bool // tables that must be dropped by the end
 }
 
+// ErrTxControl refuses a single statement that begins or ends a transaction or a savepoint.
+var ErrTxControl = refuse(`transactions are not controlled by statements: use /v1/sql/begin, ` +
+	`or send the statements in one request, as "statements"`)
+
+// maxHead is how many bytes of a statement are searched for its first words.
+const maxHead = 16 << 10
+
 var (
-	errLonePragma      = refuse("the PRAGMA holds for one request: send it with the statements that it is for, as \"statements\" or as a script")
-	errPartialRollback = refuse("a request is one transaction, and takes effect as a whole or not at all: only BEGIN and COMMIT may stand around its statements. A savepoint needs /v1/sql/begin, and a request of its own")
-	errNestedBegin     = refuse("there is a BEGIN before, without its COMMIT")
-	errNoBegin         = refuse("there is no BEGIN before")
+	errLonePragma = refuse("the PRAGMA holds for one request: " +
+		"send it with the statements that it is for, as \"statements\" or as a script")
+	errPartialRollback = refuse("a request is one transaction, and takes effect as a whole or not at all: " +
+		"only BEGIN and COMMIT may stand around its statements. " +
+		"A savepoint needs /v1/sql/begin, and a request of its own")
+	errNestedBegin = refuse("there is a BEGIN before, without its COMMIT")
+	errNoBegin     = refuse("there is no BEGIN before")
 )
 
 // add sets the action of the next statement, or returns why it is refused.
 func (p *plan) add(s *record.SQLStatement) *fault.Error {
-	switch firstWord(string(s.SQL[:min(len(s.SQL), maxCachedLen)])) {
+	switch FirstWord(string(s.SQL[:min(len(s.SQL), maxHead)])) {
 	case "BEGIN":
 		if !p.multi {
-			return errTxControl
+			return ErrTxControl
 		}
 		if p.inTx {
 			return errNestedBegin
@@ -90,7 +75,7 @@ func (p *plan) add(s *record.SQLStatement) *fault.Error {
 		return p.set(s, record.SQLSkip)
 	case "COMMIT", "END":
 		if !p.multi {
-			return errTxControl
+			return ErrTxControl
 		}
 		if !p.inTx {
 			return errNoBegin
@@ -99,7 +84,7 @@ func (p *plan) add(s *record.SQLStatement) *fault.Error {
 		return p.set(s, record.SQLSkip)
 	case "ROLLBACK", "SAVEPOINT", "RELEASE":
 		if !p.multi {
-			return errTxControl
+			return ErrTxControl
 		}
 		return errPartialRollback
 	case "PRAGMA":
@@ -177,7 +162,8 @@ func (p *plan) pragma(s *record.SQLStatement) *fault.Error {
 // contain such pragmas, but each node has its own settings.
 func isTuningPragma(name string) bool {
 	switch name {
-	case "journal_mode", "synchronous", "cache_size", "temp_store", "locking_mode", "mmap_size", "busy_timeout", "journal_size_limit",
+	case "journal_mode", "synchronous", "cache_size", "temp_store", "locking_mode", "mmap_size",
+		"busy_timeout", "journal_size_limit",
 		"wal_autocheckpoint", "page_size", "auto_vacuum":
 		return true
 	}
@@ -200,11 +186,11 @@ func parsePragma(sql string) (name, value string) {
 			value += number
 		}
 	}
-	return strings.ToLower(unquoted(name)), strings.ToLower(unquoted(value))
+	return strings.ToLower(Unquoted(name)), strings.ToLower(Unquoted(value))
 }
 
-// unquoted returns a name or string without its quotes, if there are any.
-func unquoted(name string) string {
+// Unquoted returns a name or string without its quotes, if there are any.
+func Unquoted(name string) string {
 	if len(name) > 1 && strings.ContainsRune("\"`['", rune(name[0])) {
 		return name[1 : len(name)-1]
 	}

@@ -1,4 +1,4 @@
-package sqlite
+package sqlmath
 
 import (
 	"encoding/binary"

@@ -1,4 +1,4 @@
-package sqlite
+package syntax
 
 import (
 	"strings"
@@ -32,8 +32,11 @@ func Undump(statements []record.SQLStatement) ([]record.SQLStatement, error) {
 			continue
 		}
 		if err := u.replace(s); err != nil {
-			return nil, refuseStatement(i, s.SQL, "%s", err.Error())
+			return nil, RefuseStatement(i, s.SQL, "%s", err.Error())
 		}
+	}
+	if len(statements)+len(u.rebuild) > record.MaxScript {
+		return nil, errLongScript
 	}
 	return append(statements, u.rebuild...), nil
 }
@@ -45,9 +48,9 @@ func (u *undump) replace(s *record.SQLStatement) error {
 	case verb == "PRAGMA" && strings.EqualFold(name, "writable_schema"):
 		s.Action = record.SQLSkip
 	case verb != "CREATE" && verb != "INSERT":
-	case isReplayTable(name):
+	case IsStoreTable(name):
 		s.Action = record.SQLSkip
-	case verb == "INSERT" && strings.EqualFold(name, "sqlite_schema"), verb == "INSERT" && strings.EqualFold(name, "sqlite_master"):
+	case verb == "INSERT" && (strings.EqualFold(name, "sqlite_schema") || strings.EqualFold(name, "sqlite_master")):
 		return u.create(s, &l)
 	default:
 		for _, t := range u.tables {
@@ -77,7 +80,7 @@ func (l *lexer) target() (verb, name string) {
 			continue
 		}
 		if kind == tokenWord || kind == tokenName || kind == tokenText {
-			return verb, unquoted(word)
+			return verb, Unquoted(word)
 		}
 		return verb, ""
 	}
@@ -98,7 +101,7 @@ func (u *undump) create(s *record.SQLStatement, l *lexer) error {
 	var create string
 	for kind, word := l.next(); kind != tokenEnd; kind, word = l.next() {
 		if kind == tokenText {
-			create = strings.ReplaceAll(unquoted(word), "''", "'")
+			create = strings.ReplaceAll(Unquoted(word), "''", "'")
 		}
 	}
 	args := lexer{text: create}
@@ -106,22 +109,25 @@ func (u *undump) create(s *record.SQLStatement, l *lexer) error {
 	for i := range words {
 		_, words[i] = args.next()
 	}
-	if !strings.EqualFold(strings.Join(words[:3], " "), "CREATE VIRTUAL TABLE") || !strings.EqualFold(words[4], "USING") {
+	opening := strings.Join(words[:3], " ")
+	if !strings.EqualFold(opening, "CREATE VIRTUAL TABLE") || !strings.EqualFold(words[4], "USING") {
 		return refuse("the schema is not written by hand: create the table")
 	}
 	if _, module := args.next(); !strings.EqualFold(module, "fts5") {
 		return refuse("a table by %s is not taken from a dump: create it, and insert its rows", module)
 	}
-	t := &virtualTable{name: unquoted(words[3])}
+	t := &virtualTable{name: Unquoted(words[3])}
 	columns, content, external := fullTextColumns(&args)
 	switch {
 	case !external:
 		t.insert = "INSERT INTO " + words[3] + "(rowid, " + strings.Join(columns, ", ") + ")"
 	case content == "":
-		return refuse("the table keeps no content, so a dump has nothing to make its index of: create it, and insert its rows")
+		return refuse("the table keeps no content, so a dump has nothing to make its index of: " +
+			"create it, and insert its rows")
 	default:
 		name := sqlite3.QuoteIdentifier(t.name)
-		u.rebuild = append(u.rebuild, record.SQLStatement{SQL: []byte("INSERT INTO " + name + "(" + name + ") VALUES ('rebuild')")})
+		rebuild := "INSERT INTO " + name + "(" + name + ") VALUES ('rebuild')"
+		u.rebuild = append(u.rebuild, record.SQLStatement{SQL: []byte(rebuild)})
 	}
 	u.tables = append(u.tables, t)
 	s.SQL = []byte(create)
@@ -136,8 +142,9 @@ func fullTextColumns(l *lexer) (columns []string, content string, external bool)
 		_, name := l.next()
 		kind, word := l.next()
 		if word == "=" {
-			if _, word = l.next(); strings.EqualFold(name, "content") {
-				content, external = unquoted(word), true
+			_, word = l.next()
+			if strings.EqualFold(name, "content") {
+				content, external = Unquoted(word), true
 			}
 		} else {
 			columns = append(columns, name)

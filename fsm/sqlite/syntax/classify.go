@@ -1,4 +1,4 @@
-package sqlite
+package syntax
 
 import (
 	"strconv"
@@ -43,7 +43,7 @@ func Classify(sql string) (Class, error) {
 	l := lexer{text: sql}
 	var c Class
 	var ended bool // by a semicolon
-	switch word := firstWord(sql); word {
+	switch word := FirstWord(sql); word {
 	case "SELECT", "VALUES", "":
 		return Class{Verb: VerbRead, ReadsCounters: ReadsCounters(sql)}, nil
 	case "EXPLAIN":
@@ -55,24 +55,14 @@ func Classify(sql string) (Class, error) {
 			return c, refuse("incomplete input")
 		}
 		c, ended = classifyPragma(sql), true
-	case "BEGIN":
-		l.accept(word)
-		c = Class{Verb: VerbBegin, Mode: l.mode()}
-	case "COMMIT", "END":
-		l.accept(word)
-		l.accept("TRANSACTION")
-		c.Verb = VerbCommit
-	case "ROLLBACK", "SAVEPOINT", "RELEASE":
-		if op, name := ParseSavepoint([]byte(sql)); op != record.StepExec {
-			verbs := map[record.SQLStepOp]Verb{record.StepSavepoint: VerbSavepoint, record.StepRelease: VerbRelease, record.StepRollbackTo: VerbRollbackTo}
-			return Class{Verb: verbs[op], Name: name}, nil
+	case "BEGIN", "COMMIT", "END", "ROLLBACK", "SAVEPOINT", "RELEASE":
+		var ok bool
+		if c, ok = l.control(word); !ok {
+			_, token := l.next()
+			return c, errNear(token)
 		}
-		if l.accept("ROLLBACK") {
-			l.accept("TRANSACTION")
-		}
-		c.Verb = VerbRollback
 	default:
-		return Class{Verb: VerbWrite, ReadsCounters: countsRows(sql) && ReadsCounters(sql)}, nil
+		return Class{Verb: VerbWrite, ReadsCounters: CountsRows(sql) && ReadsCounters(sql)}, nil
 	}
 	for l.accept(";") {
 		ended = true
@@ -83,8 +73,84 @@ func Classify(sql string) (Class, error) {
 	case ended:
 		return c, refuse("there is more behind the end of the statement")
 	default:
-		return c, refuse("near %q: syntax error", excerpt([]byte(token)))
+		return c, errNear(token)
 	}
+}
+
+func errNear(token string) error {
+	if token == "" {
+		return refuse("incomplete input")
+	}
+	return refuse("near %q: syntax error", excerpt([]byte(token)))
+}
+
+// control reads a statement that begins or ends a transaction or a savepoint, and whose first word is
+// verb. ok is false if the name of a savepoint is missing.
+func (l *lexer) control(verb string) (c Class, ok bool) {
+	l.accept(verb)
+	switch verb {
+	case "BEGIN":
+		return Class{Verb: VerbBegin, Mode: l.mode()}, true
+	case "COMMIT", "END":
+		l.transaction()
+		return Class{Verb: VerbCommit}, true
+	case "SAVEPOINT":
+		c.Verb = VerbSavepoint
+	case "RELEASE":
+		c.Verb = VerbRelease
+		l.accept("SAVEPOINT")
+	default:
+		l.transaction()
+		if !l.accept("TO") {
+			return Class{Verb: VerbRollback}, true
+		}
+		c.Verb = VerbRollbackTo
+		l.accept("SAVEPOINT")
+	}
+	c.Name, ok = l.name()
+	return c, ok
+}
+
+// transaction reads an optional TRANSACTION, and its name, which SQLite ignores.
+func (l *lexer) transaction() {
+	if !l.accept("TRANSACTION") {
+		return
+	}
+	if ahead := *l; !ahead.accept("TO") {
+		l.name()
+	}
+}
+
+// name reads a name, if one follows, and returns it folded.
+func (l *lexer) name() (name string, ok bool) {
+	ahead := *l
+	kind, token := ahead.next()
+	if kind != tokenWord && kind != tokenName && kind != tokenText {
+		return "", false
+	}
+	*l = ahead
+	return FoldName(unescaped(token)), true
+}
+
+// ParseSavepoint parses SAVEPOINT, RELEASE and ROLLBACK TO. The name is in lower case. For all
+// other statements, it returns record.StepExec.
+func ParseSavepoint(sql []byte) (op record.SQLStepOp, name string) {
+	head := string(sql[:min(len(sql), maxHead)])
+	if word := FirstWord(head); word != "SAVEPOINT" && word != "RELEASE" && word != "ROLLBACK" {
+		return record.StepExec, "" // Classify would read all of a write
+	}
+	c, err := Classify(head)
+	switch {
+	case err != nil:
+		return record.StepExec, ""
+	case c.Verb == VerbSavepoint:
+		return record.StepSavepoint, c.Name
+	case c.Verb == VerbRelease:
+		return record.StepRelease, c.Name
+	case c.Verb == VerbRollbackTo:
+		return record.StepRollbackTo, c.Name
+	}
+	return record.StepExec, ""
 }
 
 // verbAfterWith finds the statement that follows the common table expressions.
@@ -95,7 +161,8 @@ func (l *lexer) verbAfterWith() Verb {
 		case "(":
 			depth++
 		case ")":
-			if depth--; depth == 0 && (l.accept("INSERT") || l.accept("REPLACE") || l.accept("UPDATE") || l.accept("DELETE")) {
+			depth--
+			if depth == 0 && (l.accept("INSERT") || l.accept("REPLACE") || l.accept("UPDATE") || l.accept("DELETE")) {
 				return VerbWrite
 			}
 		}
@@ -112,7 +179,7 @@ func (l *lexer) mode() record.SQLMode {
 	if l.accept("READONLY") || l.accept("TRANSACTION", "READONLY") {
 		mode = record.SQLReadOnly
 	}
-	l.accept("TRANSACTION")
+	l.transaction()
 	return mode
 }
 
@@ -144,31 +211,16 @@ func ParamNames(sql string) (names []string) {
 		case name == "?":
 			names = append(names, "")
 		case name[0] != '?':
-			names, seen[name] = append(names, name), true
+			names = append(names, name)
+			seen[name] = true
 		default:
 			if n, err := strconv.Atoi(name[1:]); err == nil && n >= 1 && n <= maxParams { // SQLite refuses the others
-				if names = append(names, make([]string, max(n-len(names), 0))...); names[n-1] == "" {
+				names = append(names, make([]string, max(n-len(names), 0))...)
+				if names[n-1] == "" {
 					names[n-1] = name
 				}
 			}
 		}
 	}
 	return names
-}
-
-// Columns compiles a statement, and returns the names and declared types of its result columns.
-// Errors are those of Query.
-func (r *Reader) Columns(sql string) (names, types []string, err error) {
-	defer func() { err = r.explain(newBudget(), err) }()
-	defer recoverEngine(&err)
-	c := r.c
-	c.authorizer.validating = firstWord(sql) != "PRAGMA"
-	defer func() { c.authorizer.validating = false }()
-	stmt, err := c.compile(sql)
-	if err != nil {
-		return nil, nil, err
-	}
-	defer closeStatement(stmt)
-	names, types = (&statement{Stmt: stmt}).columns()
-	return names, types, nil
 }

@@ -1,4 +1,13 @@
-package sqlite
+// Package sqlmath has the mathematical functions of SQL, with the same results on every machine.
+//
+// SQLite takes exp, log, sin and similar functions from Go, and their last digit
+// depends on the machine: some processors round a product before an addition, and some
+// do not. But statements must store the same values everywhere. So these functions are
+// computed here with operations that round the same way on all machines, to twice the
+// precision of a float64, and then rounded once. (An explicit conversion to float64
+// prevents the compiler from fusing a multiplication and an addition.) Some start with
+// Go's result; its last digits do not affect the final one.
+package sqlmath
 
 import (
 	"errors"
@@ -7,14 +16,6 @@ import (
 
 	"github.com/ncruces/go-sqlite3"
 )
-
-// SQLite takes exp, log, sin and similar functions from Go, and their last digit
-// depends on the machine: some processors round a product before an addition, and some
-// do not. But statements must store the same values everywhere. So these functions are
-// computed here with operations that round the same way on all machines, to twice the
-// precision of a float64, and then rounded once. (An explicit conversion to float64
-// prevents the compiler from fusing a multiplication and an addition.) Some start with
-// Go's result; its last digits do not affect the final one.
 
 // double is a double-double number: the unevaluated sum of hi and its rounding error lo.
 type double struct{ hi, lo float64 }
@@ -274,8 +275,8 @@ func logarithm(base, x float64) float64 {
 	return double{hi: x}.logTo(double{hi: base}.log())
 }
 
-// registerMath replaces SQLite's math functions. A result of NaN becomes NULL.
-func registerMath(db *sqlite3.Conn) error {
+// Register replaces SQLite's math functions. A result of NaN becomes NULL.
+func Register(db *sqlite3.Conn) error {
 	const flags = sqlite3.DETERMINISTIC | sqlite3.INNOCUOUS
 	var errs []error
 	for name, fn := range mathFunctions() {
@@ -285,7 +286,8 @@ func registerMath(db *sqlite3.Conn) error {
 			}
 		}))
 	}
-	for name, fn := range map[string]func(a, b float64) float64{"pow": pow, "power": pow, "atan2": atan2, "log": logarithm} {
+	ofTwo := map[string]func(a, b float64) float64{"pow": pow, "power": pow, "atan2": atan2, "log": logarithm}
+	for name, fn := range ofTwo {
 		errs = append(errs, db.CreateFunction(name, 2, flags, func(ctx sqlite3.Context, arg ...sqlite3.Value) {
 			a, ok1 := number(arg[0])
 			b, ok2 := number(arg[1])

@@ -1,4 +1,4 @@
-package sqlite
+package syntax
 
 import (
 	"strconv"
@@ -33,14 +33,16 @@ func NamedParams(sql string, values map[string]record.SQLValue) ([]record.SQLVal
 		value, ok := values[name[1:]]
 		if !ok {
 			if value, ok = values[name]; !ok {
-				return nil, fault.New(fault.InvalidArgument, "params has no %q, which the statement needs for %s", name[1:], name)
+				return nil, fault.New(fault.InvalidArgument, "params has no %q, which the statement needs for %s",
+					name[1:], name)
 			}
 		}
 		at := len(params) + 1
 		if strings.HasPrefix(name, "?") {
 			n, err := strconv.Atoi(name[1:])
 			if err != nil || n < 1 || n > maxParams {
-				return nil, fault.New(fault.InvalidArgument, "%s: a parameter's number is from 1 to %d", name, maxParams)
+				return nil, fault.New(fault.InvalidArgument, "%s: a parameter's number is from 1 to %d",
+					name, maxParams)
 			}
 			at = n
 		}

@@ -1,0 +1,102 @@
+package sqlite
+
+import (
+	"cmp"
+	"encoding/binary"
+
+	"github.com/ncruces/go-sqlite3"
+)
+
+// Offsets in sqlite3_vfs and sqlite3_io_methods, which are part of SQLite's interface.
+const (
+	vfsOpen = 24
+
+	methodRead     = 8
+	methodWrite    = 12
+	methodTruncate = 16
+	methodSync     = 20
+	methodFileSize = 24
+	methodShmMap   = 52
+	methodUnfetch  = 72
+)
+
+// hookFiles wraps the methods by which the engine opens, reads and writes files, so that ioErr has
+// their first error. It reports whether they have the expected types. All files of a connection
+// share these methods.
+//
+// xWrite also reports the written pages, which it takes from the frame headers of the WAL.
+//
+// xUnfetch becomes a no-op: no file is mapped, but the driver's method fails on files with
+// page checksums when a connection moves pages that another one has written.
+func (h *host) hookFiles(vfs uint32) bool {
+	file := h.pointer(h.db, fcntlFilePointer)
+	if file == 0 || h.get32(file) == 0 {
+		return true // SQLite's own in-memory database has no methods
+	}
+	type (
+		openFunc     = func(vfs, name, file, flags, out int32) int32
+		transferFunc = func(file, data, n int32, offset int64) int32
+		truncateFunc = func(file int32, size int64) int32
+		plainFunc    = func(file, arg int32) int32
+		unfetchFunc  = func(file int32, offset int64, page int32) int32
+		shmMapFunc   = func(file, region, size, extend, out int32) int32
+	)
+	plain := func(call plainFunc) plainFunc {
+		return func(file, arg int32) int32 { return h.saveError(call(file, arg)) }
+	}
+	methods := h.get32(file)
+	ok := wrap(h, vfs+vfsOpen, func(call openFunc) openFunc {
+		return func(vfs, name, file, flags, out int32) int32 { return h.saveError(call(vfs, name, file, flags, out)) }
+	}) && wrap(h, methods+methodRead, func(call transferFunc) transferFunc {
+		return func(file, data, n int32, offset int64) int32 { return h.saveError(call(file, data, n, offset)) }
+	}) && wrap(h, methods+methodWrite, func(call transferFunc) transferFunc {
+		return func(file, data, n int32, offset int64) int32 {
+			h.noteWrite(data, n)
+			return h.saveError(call(file, data, n, offset))
+		}
+	}) && wrap(h, methods+methodTruncate, func(call truncateFunc) truncateFunc {
+		return func(file int32, size int64) int32 { return h.saveError(call(file, size)) }
+	}) && wrap(h, methods+methodSync, plain) && wrap(h, methods+methodFileSize, plain)
+	if !ok || h.get32(methods) < 3 { // older versions lack the following methods
+		return ok
+	}
+	return wrap(h, methods+methodUnfetch, func(unfetchFunc) unfetchFunc {
+		return func(int32, int64, int32) int32 { return 0 }
+	}) && wrap(h, methods+methodShmMap, func(call shmMapFunc) shmMapFunc {
+		return func(file, region, size, extend, out int32) int32 {
+			return h.saveError(call(file, region, size, extend, out))
+		}
+	})
+}
+
+// wrap replaces the function that the pointer at an address refers to, unless it is null. It
+// reports whether that has the type F.
+func wrap[F any](h *host, pointer uint32, wrapper func(F) F) bool {
+	table, index := *h.env.X__indirect_function_table(), h.get32(pointer)
+	call, ok := table[index].(F)
+	if ok {
+		table[index] = wrapper(call)
+	}
+	return ok || index == 0
+}
+
+// noteWrite is called before n bytes at data are written to a file.
+func (h *host) noteWrite(data, n int32) {
+	if n == frameHeader && h.written != nil {
+		h.written(binary.BigEndian.Uint32(h.env.Memory.Buf[uint32(data):]))
+	}
+	if h.beforeWrite != nil {
+		h.beforeWrite(int(n))
+	}
+}
+
+// saveError takes the result code of a file method, and returns it.
+func (h *host) saveError(rc int32) int32 {
+	switch code := sqlite3.ExtendedErrorCode(rc); code {
+	case 0, sqlite3.IOERR_SHORT_READ, sqlite3.BUSY.ExtendedCode(): // SQLite handles these
+	case sqlite3.NOLFS.ExtendedCode(): // a limit; see scratch.reserve
+	default:
+		h.ioErr = cmp.Or(h.ioErr, h.env.SysError, error(code))
+	}
+	return rc
+}

@@ -1,0 +1,42 @@
+package syntax
+
+import (
+	"encoding/json"
+	"os"
+	"testing"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+)
+
+// TestTransactionControl runs the cases that the drivers and the console pass too.
+func TestTransactionControl(t *testing.T) {
+	type controlCase struct{ SQL, Verb, Mode, Name string }
+	var cases []controlCase
+	text, err := os.ReadFile("../../../api/client/testdata/transaction_control.json")
+	if err == nil {
+		err = json.Unmarshal(text, &cases)
+	}
+	if err != nil || len(cases) == 0 {
+		t.Fatal(len(cases), err)
+	}
+	verbs := map[Verb]string{
+		VerbBegin: "begin", VerbCommit: "commit", VerbRollback: "rollback",
+		VerbSavepoint: "savepoint", VerbRelease: "release", VerbRollbackTo: "rollback_to",
+	}
+	modes := map[record.SQLMode]string{record.SQLDeferred: "deferred", record.SQLImmediate: "immediate"}
+	for _, want := range cases {
+		c, err := Classify(want.SQL)
+		got := controlCase{SQL: want.SQL, Verb: verbs[c.Verb], Name: c.Name}
+		switch {
+		case err != nil:
+			got.Verb, got.Name = "invalid", ""
+		case got.Verb == "":
+			got.Verb = "other"
+		case c.Verb == VerbBegin:
+			got.Mode = modes[c.Mode]
+		}
+		if got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -1,0 +1,115 @@
+package syntax
+
+import (
+	"strings"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+)
+
+// CountsRows reports whether a statement sets SQLite's count of changed rows. Schema changes
+// leave the count of an earlier statement.
+func CountsRows(sql string) bool {
+	switch FirstWord(sql) {
+	case "INSERT", "REPLACE", "UPDATE", "DELETE", "WITH":
+		return true
+	default:
+		return false
+	}
+}
+
+// FirstWord returns the first word of a statement in upper case.
+func FirstWord(sql string) string {
+	for {
+		sql = strings.TrimLeft(sql, " \t\r\n\f;\ufeff")
+		var found bool
+		switch {
+		case strings.HasPrefix(sql, "--"):
+			_, sql, found = strings.Cut(sql, "\n")
+		case strings.HasPrefix(sql, "/*"):
+			_, sql, found = strings.Cut(sql[2:], "*/")
+		default:
+			end := strings.IndexFunc(sql, func(r rune) bool { return (r|0x20) < 'a' || (r|0x20) > 'z' })
+			if end < 0 {
+				end = len(sql)
+			}
+			return strings.ToUpper(sql[:end])
+		}
+		if !found {
+			return ""
+		}
+	}
+}
+
+// ReadsCounters reports whether a statement calls last_insert_rowid(), changes() or
+// total_changes().
+func ReadsCounters(sql string) bool {
+	l := lexer{text: sql}
+	for kind, word := l.next(); kind != tokenEnd; kind, word = l.next() {
+		switch strings.ToLower(word) {
+		case "last_insert_rowid", "changes", "total_changes":
+			if l.accept("(", ")") {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// TruncatedTable returns the table of an unconditional DELETE, as it is written in sql.
+func TruncatedTable(sql string) (table string, ok bool) {
+	l := lexer{text: sql}
+	_, verb := l.next()
+	_, from := l.next()
+	kind, table := l.next()
+	end, _ := l.next()
+	for end == tokenSemicolon {
+		end, _ = l.next()
+	}
+	return table, strings.EqualFold(verb, "DELETE") && strings.EqualFold(from, "FROM") &&
+		(kind == tokenWord || kind == tokenName) && end == tokenEnd
+}
+
+// DroppedTable returns the table that a statement names, if it is DROP TABLE.
+func DroppedTable(s *record.SQLStatement) (name string, ok bool) {
+	l := lexer{text: string(s.SQL)}
+	if s.Action != record.SQLRun || !l.accept("DROP", "TABLE") {
+		return "", false
+	}
+	l.accept("IF", "EXISTS")
+	return l.tableName(), true
+}
+
+// RenamedTo returns the new name in an ALTER TABLE ... RENAME TO.
+func RenamedTo(sql string) (name string, ok bool) {
+	l := lexer{text: sql}
+	if !l.accept("ALTER", "TABLE") {
+		return "", false
+	}
+	l.tableName()
+	if !l.accept("RENAME", "TO") {
+		return "", false
+	}
+	return l.tableName(), true
+}
+
+// FoldName returns the form in which SQLite compares names: it ignores the case of ASCII only.
+func FoldName(name string) string {
+	return strings.Map(func(r rune) rune {
+		if 'A' <= r && r <= 'Z' {
+			return r + 'a' - 'A'
+		}
+		return r
+	}, name)
+}
+
+// CreatesIndex reports whether a statement is CREATE INDEX.
+func CreatesIndex(sql string) bool {
+	l := lexer{text: sql}
+	return l.accept("CREATE", "INDEX") || l.accept("CREATE", "UNIQUE", "INDEX")
+}
+
+// StoreTable is the name of the table that the store keeps for itself.
+const StoreTable = "_kissvdb"
+
+// IsStoreTable reports whether a name is that of StoreTable.
+func IsStoreTable(name string) bool { return strings.EqualFold(name, StoreTable) }

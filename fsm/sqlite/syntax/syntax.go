@@ -1,0 +1,23 @@
+// Package syntax reads SQL text without a database: it splits scripts, recognizes statements, and
+// prepares a request for the log. Apply uses it too, so its results for released record formats must
+// not change.
+//
+//	lex.go        tokens
+//	script.go     the statements of a script
+//	classify.go   what a statement asks of a connection
+//	inspect.go    the tables and functions that a statement names
+//	params.go     named parameters
+//	plan.go       transaction control and pragmas within one request
+//	undump.go     dumps of the sqlite3 program
+package syntax
+
+import (
+	"fmt"
+
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+// refuse returns the error of a refused statement.
+func refuse(format string, args ...any) *fault.Error {
+	return &fault.Error{Code: fault.SQLite, Message: fmt.Sprintf(format, args...), SQLiteCode: "SQLITE_ERROR"}
+}

@@ -1,0 +1,237 @@
+package sqlite
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
+)
+
+// twinSchema is what the statements of twinStatements expect, until they change it.
+var twinSchema = []string{
+	"CREATE TABLE a(id INTEGER PRIMARY KEY, x UNIQUE, y)",
+	"CREATE TABLE b(x PRIMARY KEY, y REFERENCES a ON DELETE CASCADE DEFERRABLE INITIALLY DEFERRED) WITHOUT ROWID",
+	`CREATE TABLE ""(x, y)`,
+	"CREATE VIRTUAL TABLE f USING fts5(x, y)",
+	"CREATE VIRTUAL TABLE r USING rtree(id, x, y)",
+}
+
+// In twinStatements, $T and $U are tables, and $N is a number. Statements that write are repeated.
+var twinStatements = strings.Split(strings.Repeat(`INSERT INTO $T(x, y) VALUES($N, $N)
+INSERT INTO $T(x, y) VALUES(?, 9) RETURNING *
+INSERT INTO $T(x, y) SELECT value * $N, value * $N FROM generate_series(1, 300)
+REPLACE INTO $T(x, y) SELECT x, y FROM $U WHERE x > ? LIMIT 50
+INSERT OR ROLLBACK INTO $T(x, y) VALUES($N, random())
+INSERT INTO a(y) SELECT hex(zeroblob(value * 900)) FROM generate_series(1, $N)
+UPDATE $T SET y = (SELECT count(*) FROM $U) WHERE x = ?
+UPDATE OR FAIL $T SET x = x + 1 WHERE y <> 'a'
+DELETE FROM $T WHERE x % 7 = $N
+`, 2)+`DELETE FROM $T
+UPDATE $T SET y = y || (SELECT max(y) FROM a) WHERE x IN (SELECT value FROM generate_series(1, 500))
+SELECT count(*), max(length(y)) FROM $T JOIN (SELECT x FROM $U LIMIT 20) USING (x)
+SELECT count(*), last_insert_rowid(), changes(), total_changes() FROM sqlite_schema
+SELECT rowid FROM f WHERE f MATCH '$N*' LIMIT 3
+SELECT length(hex(zeroblob(900000)))
+EXPLAIN INSERT INTO $T(x) VALUES(1)
+EXPLAIN QUERY PLAN SELECT * FROM $T WHERE x = 1
+INSERT INTO f(f) VALUES('rebuild')
+INSERT INTO f(f) VALUES('optimize')
+INSERT INTO f(f, rank) VALUES('pgsz', 6$N)
+INSERT INTO f(f, rank) VALUES('secure-delete', $N % 2)
+INSERT INTO f(f, rowid, x) VALUES('delete', $N, 'never')
+DROP TABLE $T
+CREATE TABLE $T(x PRIMARY KEY, y) WITHOUT ROWID
+CREATE TABLE $T(y, x PRIMARY KEY ON CONFLICT ROLLBACK REFERENCES $U ON UPDATE SET NULL)
+CREATE TABLE $T(x REFERENCES _kissvdb DEFERRABLE INITIALLY DEFERRED, y)
+CREATE TABLE $T(x REFERENCES f_data ON DELETE CASCADE, y REFERENCES r_node(data))
+CREATE TABLE $T AS SELECT x, y FROM $U
+CREATE VIRTUAL TABLE $T USING fts5(x, y, content=$U)
+CREATE VIRTUAL TABLE $T USING fts5(x, y, content='', contentless_delete=1)
+CREATE VIRTUAL TABLE $T USING rtree(id, x, y)
+CREATE TRIGGER t$N AFTER INSERT ON $T BEGIN INSERT INTO $U(x, y) VALUES(new.x, 9); END
+CREATE TRIGGER t$N AFTER DELETE ON $T BEGIN DELETE FROM $U; END
+DROP TRIGGER t$N
+CREATE INDEX i$N ON $T(y, x)
+ALTER TABLE $T RENAME TO $U
+ALTER TABLE $T ADD COLUMN c$N AS (json(x))
+ALTER TABLE $T ADD COLUMN c$N DEFAULT 1 CHECK (c$N > 0)
+ANALYZE
+PRAGMA foreign_keys=OFF
+PRAGMA foreign_keys=ON
+PRAGMA defer_foreign_keys=ON`, "\n")
+
+func randomRecord(rng *rand.Rand) *record.SQLExec {
+	tables := []string{"a", "b", `""`, "f", "r", "A", "c", `"d_data"`, "d"}
+	x := &record.SQLExec{Script: true}
+	for range 1 + rng.IntN(3)*rng.IntN(2) {
+		sql := strings.NewReplacer(
+			"$T", tables[rng.IntN(len(tables))], "$U", tables[rng.IntN(len(tables))], "$N", fmt.Sprint(1+rng.IntN(4)),
+		).Replace(twinStatements[rng.IntN(len(twinStatements))])
+		s := record.SQLStatement{SQL: []byte(sql)}
+		if strings.Contains(sql, "?") {
+			s.Params = []record.SQLValue{{Type: record.SQLInteger, Int: rng.Int64N(50)}}
+		}
+		x.Statements = append(x.Statements, s)
+	}
+	if syntax.Plan(x, true) != nil {
+		return randomRecord(rng)
+	}
+	return x
+}
+
+// twin is a store with what it has answered in the current entry.
+type twin struct {
+	*Store
+	runner   Runner
+	t        *testing.T
+	forgets  bool // it has no caches
+	change   record.Change
+	answered strings.Builder
+}
+
+func openTwin(t *testing.T, path string, forgets bool) *twin {
+	s, err := Open(Config{Path: path, Open: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = s.Close() })
+	return &twin{Store: s, t: t, forgets: forgets}
+}
+
+func (w *twin) must(err error) {
+	w.t.Helper()
+	if err != nil {
+		w.t.Fatalf("%v, after\n%s", err, &w.answered)
+	}
+}
+
+// exec stages a record, and notes its result and the steps that decide whether it is slow.
+func (w *twin) exec(index uint64, x *record.SQLExec, quick bool) {
+	if w.forgets {
+		w.w.c.clearCache()
+		w.w.log.invalidate()
+	}
+	for _, s := range x.Statements {
+		fmt.Fprintf(&w.answered, "%s; ", s.SQL)
+	}
+	if quick {
+		w.runner.quota = &quota{}
+		defer func() { w.runner.quota = nil }()
+	}
+	res, err := w.runner.Exec(&w.change, index, record.Encode(x))
+	w.must(err)
+	if quick {
+		fmt.Fprint(&w.answered, min(w.runner.quota.used, quickSteps+1))
+	}
+	fmt.Fprintf(&w.answered, " %v %x\n", res.Fault, record.Chain(0, res.Append(nil)))
+	_, err = record.DecodeResult(res.Append(nil))
+	w.must(err)
+}
+
+func (w *twin) begin(index uint64) {
+	w.runner = w.Runner()
+	w.change.Reset(int64(index), w.change.Offset)
+	w.change.Format = record.FormatVersioned
+	if w.forgets {
+		w.must(w.w.reconnect())
+	}
+}
+
+// end commits an entry, and notes its events.
+func (w *twin) end(index uint64) {
+	w.must(w.Flush())
+	w.must(w.Commit(index))
+	w.must(w.Next())
+	for _, e := range w.change.Events {
+		_, err := record.DecodeEvent(e.Append(nil))
+		w.must(err)
+		fmt.Fprintf(&w.answered, "event %x\n", record.Chain(0, e.Append(nil)))
+	}
+}
+
+// apply applies a random entry, and returns its results and events, and at times a digest.
+func (w *twin) apply(index uint64, rng *rand.Rand) string {
+	w.answered.Reset()
+	w.begin(index)
+	for i := 0; index == 1 && i < len(twinSchema); i++ {
+		w.exec(index, &record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(twinSchema[i])}}}, false)
+	}
+	for range 1 + rng.IntN(6) {
+		undone := rng.IntN(8) == 0
+		if undone {
+			w.must(w.runner.Savepoint())
+		}
+		w.exec(index, randomRecord(rng), rng.IntN(2) == 0)
+		if undone {
+			w.answered.WriteString("undo\n")
+			w.must(w.runner.Undo())
+		}
+	}
+	w.end(index)
+	if index%10 == 0 {
+		w.digest()
+	}
+	return w.answered.String()
+}
+
+func (w *twin) digest() {
+	z, err := w.Freeze(false)
+	w.must(err)
+	w.must(z.Digest(w.t.Context(), record.ChecksumStoredColumns, func(b []byte) error {
+		fmt.Fprintf(&w.answered, "%.12q %x\n", b, record.Chain(0, b))
+		return nil
+	}))
+	w.must(z.Release())
+}
+
+// FuzzTwinWithoutCaches applies random entries to a store, and to one that gets a new connection for
+// each entry and forgets its statements and tables before each record. That one is in memory, where
+// the replay log is pruned, so its pages have other numbers. No entry may fail or tell them apart.
+func FuzzTwinWithoutCaches(f *testing.F) {
+	for _, seed := range []uint64{0, 3, 62, 168} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, seed uint64) {
+		steady, forgetful := openTwin(t, filepath.Join(t.TempDir(), "test.db"), false), openTwin(t, "", true)
+		for index := uint64(1); index <= 60; index++ {
+			want := steady.apply(index, rand.New(rand.NewPCG(seed, index)))
+			if got := forgetful.apply(index, rand.New(rand.NewPCG(seed, index))); got != want {
+				t.Fatalf("entry %d with caches:\n%s\nwithout:\n%s", index, want, got)
+			}
+		}
+	})
+}
+
+// TestTwinAfterRestart: a new connection treats these records like one that has run those before.
+func TestTwinAfterRestart(t *testing.T) {
+	t.Parallel()
+	const fails = "; SELECT abs(-9223372036854775808)"
+	for _, history := range [][]string{
+		{"DELETE FROM f_data"},
+		{"INSERT INTO f(f, rank) VALUES('pgsz', 64)", "INSERT INTO f(f) VALUES('rebuild')"},
+		{"INSERT INTO f(f, rank) VALUES('secure-delete', 1)" + fails, "DELETE FROM f WHERE rowid = 1"},
+		{"INSERT INTO f(f, rank) VALUES('rank', 'bm25(9)')" + fails, "SELECT rank FROM f('a')"},
+		{"INSERT INTO f(f, rank) VALUES('insttoken', 1)" + fails, "SELECT rowid FROM f('a*')"},
+		{"EXPLAIN INSERT INTO f VALUES('a')"},
+	} {
+		steady, forgetful := openTwin(t, filepath.Join(t.TempDir(), "test.db"), false), openTwin(t, "", true)
+		history = append([]string{"CREATE VIRTUAL TABLE f USING fts5(x); INSERT INTO f VALUES('a'), ('b'), ('c')"}, history...)
+		for _, w := range []*twin{steady, forgetful} {
+			for i, script := range history {
+				statements, err := syntax.Split(script)
+				w.must(err)
+				w.begin(uint64(i + 1))
+				w.exec(uint64(i+1), &record.SQLExec{Script: true, Statements: statements}, false)
+				w.end(uint64(i + 1))
+			}
+			w.digest()
+		}
+		if want, got := steady.answered.String(), forgetful.answered.String(); got != want {
+			t.Errorf("%q with caches:\n%s\nwithout:\n%s", history[1:], want, got)
+		}
+	}
+}
