@@ -50,6 +50,7 @@ func (l *Log) Append(events []record.Event) error {
 			return fmt.Errorf("event: append: %w", err)
 		}
 	}
+	l.readers.olds.add(events)
 	if skipped > 0 {
 		l.pending, l.skipped, l.skippedChain = nil, l.head+uint64(skipped), base
 	}
@@ -135,6 +136,8 @@ func (l *Log) Publish() {
 	}
 	if l.cfg.Dir != "" {
 		l.ringSize.Store(l.ring.bytes)
+	} else {
+		l.trimBuffer()
 	}
 	clear(l.pending)
 	l.pending = l.pending[:0]

@@ -62,7 +62,8 @@ func (c *catalog) publish(head, chain uint64, r *ring) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.view.Store(&view{head: head, chain: chain, low: r.low, segs: c.segs, ring: r})
-	c.trash, c.expired = append(c.trash, c.expired...), nil
+	c.trash = append(c.trash, c.expired...)
+	c.expired = nil
 }
 
 // publishSegments makes only the changes of the segments visible.

@@ -12,6 +12,9 @@ import (
 const (
 	defaultBatch = 512
 	batchBytes   = 256 << 10 // approximate size limit of a batch, which may be exceeded to complete a transaction
+	// splitBytes is the size at which a batch from a file may end inside a transaction, because each
+	// reader of a file has a copy of its own.
+	splitBytes = 2 * batchBytes
 
 	// maxReplays is how many cursors may read files at once. This limits open files,
 	// memory and load when many clients reconnect.
@@ -22,25 +25,34 @@ const (
 type readers struct {
 	view       func() *view // returns the newest one
 	dir        *directory
-	changed    *signal       // wakes cursors
-	dispatcher *dispatcher   // wakes subscriptions with a filter
+	changed    *signal     // wakes cursors
+	dispatcher *dispatcher // wakes subscriptions with a filter
+	olds       *oldLog
+	closed     <-chan struct{}
 	replays    chan struct{} // a semaphore of maxReplays
 	epoch      atomic.Uint64 // see Log.SetEpoch
 
 	fromRing, fromFiles atomic.Uint64 // numbers of delivered events
 }
 
-func newReaders(current func() *view, dir *directory) *readers {
-	return &readers{
-		view: current, dir: dir, changed: newSignal(), dispatcher: newDispatcher(current),
+func newReaders(current func() *view, dir *directory, olds *oldLog, closed <-chan struct{}) *readers {
+	r := &readers{
+		view: current, dir: dir, changed: newSignal(), olds: olds, closed: closed,
 		replays: make(chan struct{}, maxReplays),
 	}
+	r.dispatcher = newDispatcher(r)
+	olds.horizon = func() uint64 {
+		head := current().head // first, because a subscription that joins later starts from it
+		return r.dispatcher.horizon(head, func(in *inbox) bool { return in.needsOld })
+	}
+	return r
 }
 
 // notify is called after the view was replaced. It never blocks.
 func (r *readers) notify() {
 	r.changed.raise()
 	r.dispatcher.raise()
+	r.olds.published()
 }
 
 // Cursor reads the log forward from its own position. Between calls it holds no queue
@@ -49,11 +61,27 @@ type Cursor struct {
 	shared *readers
 	pos    uint64        // the last offset that was delivered or skipped by a gap
 	files  segmentReader // where files were last read
+	splits bool          // its batches may be Partial
+	urgent bool          // it is the dispatcher's: it waits for no other reader, and is not counted
 }
 
 // Cursor returns a cursor whose first event is the one after offset after. If after is
 // above Head, the cursor waits until the log has passed it.
 func (l *Log) Cursor(after uint64) *Cursor { return &Cursor{shared: l.readers, pos: after} }
+
+// TransactionEnd returns the last offset of the transaction that has both the event at offset and the
+// next one; 0 = the log has none. Its errors are those of Cursor.Next.
+func (l *Log) TransactionEnd(ctx context.Context, offset uint64) (uint64, error) {
+	if offset == 0 || offset >= l.Head() {
+		return 0, nil
+	}
+	c := Cursor{shared: l.readers, pos: offset, splits: true}
+	b, err := c.Next(ctx, 1)
+	if err != nil || b.Gap != nil || spanOf(b.Events[0]).first > offset {
+		return 0, err
+	}
+	return b.Events[0].TxLast, nil
+}
 
 // Position returns the offset after which Next continues.
 func (c *Cursor) Position() uint64 { return c.pos }
@@ -98,8 +126,7 @@ func (c *Cursor) read(ctx context.Context, v *view, limit int) (Batch, error) {
 		return Batch{Gap: gap, Last: c.pos}, nil
 	}
 	if events := readRing(v, c.pos+1, limit); len(events) > 0 {
-		c.shared.fromRing.Add(uint64(len(events)))
-		return c.deliver(events), nil
+		return c.deliver(events, &c.shared.fromRing), nil
 	}
 	if len(v.segs) == 0 {
 		// Memory mode: the event was overwritten after v was created. The next view
@@ -110,13 +137,22 @@ func (c *Cursor) read(ctx context.Context, v *view, limit int) (Batch, error) {
 	if err != nil || len(events) == 0 {
 		return Batch{}, err
 	}
-	c.shared.fromFiles.Add(uint64(len(events)))
-	return c.deliver(events), nil
+	return c.deliver(events, &c.shared.fromFiles), nil
 }
 
-func (c *Cursor) deliver(events []*Event) Batch {
-	c.pos = events[len(events)-1].Offset
-	return Batch{Events: events, Last: c.pos}
+func (c *Cursor) deliver(events []*Event, count *atomic.Uint64) Batch {
+	if !c.urgent {
+		count.Add(uint64(len(events)))
+	}
+	last := events[len(events)-1]
+	c.pos = last.Offset
+	return Batch{Events: events, Last: c.pos, Partial: !last.atTxBoundary()}
+}
+
+// behindRing reports whether the next event exists and has left the ring.
+func (c *Cursor) behindRing() bool {
+	v := c.shared.view()
+	return c.pos < v.head && v.ring.get(c.pos+1) == nil
 }
 
 // readRing returns events from the ring, starting at from: up to limit, or more to
@@ -151,11 +187,13 @@ func wholeTransactions(events []*Event) []*Event {
 // it returns no events and no error, the files have changed, and the caller must try
 // again.
 func (c *Cursor) readFiles(ctx context.Context, v *view, limit int) ([]*Event, error) {
-	select {
-	case c.shared.replays <- struct{}{}:
-		defer func() { <-c.shared.replays }()
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	if !c.urgent {
+		select {
+		case c.shared.replays <- struct{}{}:
+			defer func() { <-c.shared.replays }()
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
 	}
 	from := c.pos + 1
 	seg, last := v.find(from)
@@ -167,6 +205,9 @@ func (c *Cursor) readFiles(ctx context.Context, v *view, limit int) ([]*Event, e
 	}
 	c.files.seg = seg
 	events, err := c.readSegment(seg, from, last, limit)
+	if err == nil && c.splits {
+		return events, nil
+	}
 	if err == nil {
 		return wholeTransactions(events), nil // the end of the last one may be only in the ring
 	}
@@ -194,5 +235,5 @@ func (c *Cursor) readSegment(seg *segment, from, last uint64, limit int) ([]*Eve
 		return nil, err
 	}
 	defer f.Close()
-	return c.files.events(f, c.shared.dir.dec, from, last, limit, batchBytes)
+	return c.files.events(f, c.shared.dir.dec, from, last, limit, c.splits)
 }

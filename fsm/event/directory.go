@@ -93,7 +93,8 @@ func (d *directory) verify(f io.ReaderAt, size int64, want manifestSegment, fn f
 		return nil, err
 	}
 	if seg.first != want.first || seg.last != want.last {
-		return nil, corruptf("segment of offsets %d to %d where %d to %d belong", seg.first, seg.last, want.first, want.last)
+		return nil, corruptf("segment of offsets %d to %d where %d to %d belong",
+			seg.first, seg.last, want.first, want.last)
 	}
 	chain, err := scan(f, d.dec, seg, seg.last, fn)
 	if err != nil {

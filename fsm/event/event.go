@@ -11,8 +11,11 @@
 //	catalog.go, sealer.go               views and retention; sealing in the background
 //	cursor.go, signal.go                reading, and waiting for more
 //	filter.go, subscription.go          selecting events, and following a selection
-//	dispatcher.go, interests.go         waking only the subscriptions that select an event
+//	pacer.go                            when filters may run
+//	dispatcher.go, interests.go         waking only the subscriptions that may select an event
+//	olds.go, spill.go                   the values that events replaced, for subscriptions that lag
 //	ring.go, render.go                  the newest events in memory, and their stream format
+//	buffer.go                           the history in memory mode
 //	segment.go, sealed.go, reader.go    the file format, and reading it
 //	directory.go, recover.go, raw.go    segment files: creation, recovery, the old format
 //	check.go                            verifying files
@@ -85,7 +88,8 @@ func (e *Event) ref() (_ record.Ref, ok bool) {
 	if len(e.Key) > 0 {
 		return record.RefOfKey(asString(e.Key))
 	}
-	return record.Ref{Model: record.Vectors, Collection: asString(e.Collection), ID: asString(e.ID)}, len(e.Collection) > 0
+	ref := record.Ref{Model: record.Vectors, Collection: asString(e.Collection), ID: asString(e.ID)}
+	return ref, len(e.Collection) > 0
 }
 
 // asString returns a string that shares the bytes of an event, which never change.
@@ -102,7 +106,10 @@ func (e *Event) placeholder() *Event {
 	if _, written := e.written(); written {
 		shown = e.unmatched()
 	}
-	return &Event{Event: record.Event{Type: shown.Type, Offset: e.Offset, TxFirst: e.TxFirst, TxLast: e.TxLast}, undecided: true}
+	return &Event{
+		Event:     record.Event{Type: shown.Type, Offset: e.Offset, TxFirst: e.TxFirst, TxLast: e.TxLast},
+		undecided: true,
+	}
 }
 
 // unmatched returns the deletion that a stream shows instead of e when its filter no
@@ -126,18 +133,19 @@ func (e *Event) unmatched() *Event {
 // transaction.
 func (e *Event) atTxBoundary() bool { return e.Offset >= e.TxLast }
 
-// Batch is the result of Cursor.Next: either a gap, or consecutive events that do not
-// end inside a transaction.
+// Batch is the result of Cursor.Next: either a gap, or consecutive events.
 type Batch struct {
 	Gap    *Gap
 	Events []*Event
 	// Last is the new position of the cursor, even if a filter removes its event.
 	Last uint64
+	// Partial is set if Last is inside a transaction. Only a Subscription returns such batches.
+	Partial bool
 }
 
-// Undecided returns the offset of the first event that a Filter could not decide, or of the start
+// undecided returns the offset of the first event that a Filter could not decide, or of the start
 // of its transaction. A Subscription replaces such events by a gap.
-func (b *Batch) Undecided() (offset uint64, ok bool) {
+func (b *Batch) undecided() (offset uint64, ok bool) {
 	for _, e := range b.Events {
 		if e.undecided {
 			return cmp.Or(e.TxFirst, e.Offset), true

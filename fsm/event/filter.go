@@ -2,9 +2,8 @@ package event
 
 import (
 	"bytes"
-	"fmt"
+	"context"
 	"slices"
-	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -16,7 +15,6 @@ import (
 // Filter selects events of a stream. The zero Filter selects all of them. It is
 // immutable.
 type Filter struct {
-	id         string // the same for filters that select the same; empty = all events
 	byType     bool
 	types      [4]uint64 // a bit per record.EventType
 	byKey      bool
@@ -68,13 +66,15 @@ func ParseFilter(p Params) (Filter, error) {
 			return Filter{}, err
 		}
 		if !record.CollectionName(name) {
-			return Filter{}, fault.New(fault.InvalidArgument, "collection must be made of A-Z a-z 0-9 _ . - and not start with a dot")
+			return Filter{}, fault.New(fault.InvalidArgument,
+				"collection must be made of A-Z a-z 0-9 _ . - and not start with a dot")
 		}
 		f.collection, f.document = []byte(name), []byte("doc:"+name+":")
 	}
 	if len(p.Content) > 0 {
 		if f.collection == nil {
-			return Filter{}, fault.New(fault.InvalidArgument, "filter is about the documents or vectors of a collection: add collection")
+			return Filter{}, fault.New(fault.InvalidArgument,
+				"filter is about the documents or vectors of a collection: add collection")
 		}
 		var err error
 		if f.content, err = filter.Parse(p.Content); err != nil {
@@ -91,7 +91,6 @@ func ParseFilter(p Params) (Filter, error) {
 	if len(p.Tables) > 0 && f.tables == nil {
 		return Filter{}, fault.New(fault.InvalidArgument, "tables must name at least one table")
 	}
-	f.setID(p.Content)
 	return f, nil
 }
 
@@ -107,30 +106,19 @@ func (f *Filter) setTypes(lists []string) error {
 		}
 	}
 	if !found {
-		return fault.New(fault.InvalidArgument, "types must name at least one of %s", strings.Join(record.EventTypes(), ", "))
+		return fault.New(fault.InvalidArgument, "types must name at least one of %s",
+			strings.Join(record.EventTypes(), ", "))
 	}
 	return nil
 }
 
-// setID sets id from the other fields and the text of the content filter.
-func (f *Filter) setID(content []byte) {
-	if !f.byType && !f.byKey && f.collection == nil && f.tables == nil && f.scope == nil {
-		return
-	}
-	var id []byte
-	for _, word := range f.types {
-		id = append(strconv.AppendUint(id, word, 16), ' ')
-	}
-	id = append(append(id, f.collection...), ' ')
-	if f.byKey {
-		id = strconv.AppendQuote(id, string(f.prefix))
-	}
-	if f.scope != nil {
-		id = strconv.AppendQuote(append(id, " scope "...), f.scope.ID)
-	}
-	id = append(append(id, ' '), content...)
-	f.id = string(fmt.Appendf(id, " %q", f.tables))
+// selectsAll reports whether the filter shows every event as it is.
+func (f *Filter) selectsAll() bool {
+	return !f.byType && !f.byKey && f.collection == nil && f.tables == nil && f.scope == nil
 }
+
+// comparesItems reports whether the filter depends on the content of documents and vectors.
+func (f *Filter) comparesItems() bool { return f.content != nil || f.scope != nil }
 
 func single(name string, values []string) (string, error) {
 	if len(values) > 1 {
@@ -158,7 +146,8 @@ func (f *Filter) Scope() *filter.Scope { return f.scope }
 // key is filter.Filter.Key for the items that a filter with a collection selects.
 func (f *Filter) key() (path string, values []string, ok bool) {
 	documents, vectors := f.scope.Of(record.Documents, f.Collection()), f.scope.Of(record.Vectors, f.Collection())
-	switch path, values, ok = f.content.Key(); {
+	path, values, ok = f.content.Key()
+	switch {
 	case !ok && vectors.IsZero():
 		return documents.Key()
 	case !ok && documents.IsZero():
@@ -170,29 +159,32 @@ func (f *Filter) key() (path string, values []string, ok bool) {
 // Select returns what a stream shows of an event: the event itself, the deletion of an
 // item that no longer matches, or nil. If it is unknown whether an item matched before,
 // the deletion is shown. If it is unknown whether it was in the reader's scope, the result is
-// a placeholder; see Batch.Undecided.
+// a placeholder; see Batch.undecided.
 func (f *Filter) Select(e *Event) *Event {
-	if !f.inScope(e) {
-		return nil
-	}
-	if f.content != nil || f.scope != nil {
-		e = f.selectContent(e)
-	}
-	if e == nil || !f.HasType(e.Type) {
-		return nil
-	}
-	return e
+	shown, _ := f.SelectPaced(context.Background(), e, Unpaced{}) // which never fails
+	return shown
 }
 
-// SelectAll replaces events, in place, by what a stream shows of them.
-func (f *Filter) SelectAll(events []*Event) []*Event {
-	selected := events[:0]
-	for _, e := range events {
-		if e := f.Select(e); e != nil {
-			selected = append(selected, e)
-		}
+// SelectPaced is Select as soon as pacer allows it. The error is that of pacer.
+func (f *Filter) SelectPaced(ctx context.Context, e *Event, pacer Pacer) (*Event, error) {
+	return f.selectPaced(ctx, e, func(e *Event) record.Old { return e.Old }, pacer)
+}
+
+// selectPaced is SelectPaced with another source of what e has replaced.
+func (f *Filter) selectPaced(
+	ctx context.Context, e *Event, oldOf func(*Event) record.Old, pacer Pacer,
+) (*Event, error) {
+	if !f.inScope(e) {
+		return nil, nil
 	}
-	return selected
+	m := matcher{ctx: ctx, pacer: pacer}
+	if f.comparesItems() {
+		e = f.selectContent(e, oldOf, &m)
+	}
+	if m.err != nil || e == nil || !f.HasType(e.Type) {
+		return nil, m.err
+	}
+	return e, nil
 }
 
 // inScope reports whether e is about the filter's tables, or about items that have both its
@@ -209,7 +201,9 @@ func (f *Filter) inScope(e *Event) bool {
 // inTables reports whether an SQL event has changed one of the filter's tables. An event
 // without captured changes matches all tables.
 func (f *Filter) inTables(e *Event) bool {
-	return e.Changes == nil || slices.ContainsFunc(e.Changes.Tables, func(name string) bool { return slices.Contains(f.tables, strings.ToLower(name)) })
+	return e.Changes == nil || slices.ContainsFunc(e.Changes.Tables, func(name string) bool {
+		return slices.Contains(f.tables, strings.ToLower(name))
+	})
 }
 
 // HasItems reports whether the filter can select keys or vectors.
@@ -231,23 +225,26 @@ func (f *Filter) inCollection(e *Event) bool {
 }
 
 // selectContent is Select for an event of the right collection.
-func (f *Filter) selectContent(e *Event) *Event {
+func (f *Filter) selectContent(e *Event, oldOf func(*Event) record.Old, m *matcher) *Event {
 	ref, ok := e.ref()
 	if !ok {
 		return e
 	}
 	visible := f.scope.Of(ref.Model, ref.Collection)
-	matches := func(item string) bool { return visible.Match(ref.ID, item) && f.content.Match(ref.ID, item) }
-	switch item, written := e.written(); {
+	matches := func(item string) bool { return m.match(visible, ref.ID, item) && m.match(f.content, ref.ID, item) }
+	item, written := e.written()
+	switch {
 	case visible.IsZero():
 		return nil
 	case written && matches(item):
 		return e
 	case e.Type == record.VectorCollectionCreated || e.Type == record.VectorCollectionDeleted:
 		return e
-	case e.Old.Known && !(e.Old.Found && matches(e.Old.JSON)):
+	}
+	switch old := oldOf(e); {
+	case old.Known && !(old.Found && matches(old.JSON)):
 		return nil // the client does not have the item
-	case !e.Old.Known && visible != nil && !(written && visible.Match(ref.ID, item)):
+	case !old.Known && visible != nil && !(written && m.match(visible, ref.ID, item)):
 		return e.placeholder()
 	case written:
 		return e.unmatched()

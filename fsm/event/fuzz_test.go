@@ -123,7 +123,7 @@ func FuzzSealedSegment(f *testing.F) {
 		for _, from := range []uint64{seg.first, seg.first + (seg.last-seg.first)/2, seg.last} {
 			var r segmentReader
 			r.seek(seg, from)
-			if events, err := r.events(file, l.dir.dec, from, seg.last, 10, 1000); err == nil && len(events) > 0 && events[0].Offset != from {
+			if events, err := r.events(file, l.dir.dec, from, seg.last, 10, true); err == nil && len(events) > 0 && events[0].Offset != from {
 				t.Fatalf("offset %d where %d belongs", events[0].Offset, from)
 			}
 		}

@@ -9,12 +9,11 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // generator generates events that are a function of their offset and a seed. As in a
@@ -185,21 +184,11 @@ func wantHistory(t testing.TB, l *Log, m generator, oldest, head uint64) {
 	}
 }
 
-// await polls until ok, and fails after ten seconds.
-func await(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(10 * time.Second); !ok(); runtime.Gosched() {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out: %s", what)
-		}
-	}
-}
-
 // awaitSealed waits until every full segment is sealed and nothing else
 // is left in the directory.
 func awaitSealed(t testing.TB, l *Log) {
 	t.Helper()
-	await(t, "segments are sealed", func() bool {
+	testenv.Eventually(t, "segments are sealed", func() bool {
 		segs := l.catalog.current().segs
 		for _, seg := range segs[:len(segs)-1] {
 			if !seg.sealed {

@@ -1,97 +1,140 @@
 package event
 
 import (
-	"slices"
-
 	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// interests is an index of the groups that may select an event. The cost of a lookup
-// depends on how many different fields and prefix lengths the filters use, not on their
-// number.
-type interests struct {
-	others      []*group                       // neither prefix nor collection nor tables
-	tables      []*group                       // some tables of SQL
-	prefixes    map[int]map[string][]*group    // by length and text, without a collection
-	collections map[string]*collectionInterest // by name
+// topic is a class of events that is recognized without running a filter, and the subscriptions that
+// may select them.
+type topic struct {
+	subscribers map[*inbox]struct{}
+	touched     span // its events in the current round of the dispatcher
 }
 
-// collectionInterest is the interests in the items of a collection.
+// edit adds a subscription to a topic or removes it. A topic without subscribers is nil.
+type edit func(*topic) *topic
+
+// interests is an index of the topics. A lookup costs one pass over the items of an event, whatever
+// the filters are and however many.
+type interests struct {
+	all         *topic // every event
+	tables      *topic // SQL
+	types       map[record.EventType]*topic
+	prefixes    map[int]map[string]*topic // by length and text
+	collections map[string]*collectionInterest
+}
+
+// collectionInterest is the topics of a collection.
 type collectionInterest struct {
-	all    []*group
-	fields map[string]map[string][]*group // by path and canonical value, for filters that need such a value
+	all     *topic                  // every item
+	unknown *topic                  // the items whose old version is unknown, for those who subscribe by value
+	values  filter.KeyIndex[*topic] // the items that have a value at a path, before or after the event
 }
 
 func newInterests() interests {
-	return interests{prefixes: map[int]map[string][]*group{}, collections: map[string]*collectionInterest{}}
+	return interests{
+		types:       map[record.EventType]*topic{},
+		prefixes:    map[int]map[string]*topic{},
+		collections: map[string]*collectionInterest{},
+	}
 }
 
-// add adds a group. remove undoes it.
-func (x *interests) add(g *group) {
-	x.change(g, func(list []*group) []*group { return append(list, g) })
-}
-
-func (x *interests) remove(g *group) {
-	x.change(g, func(list []*group) []*group {
-		return slices.DeleteFunc(list, func(other *group) bool { return other == g })
+// add subscribes to the topics that have all events which a filter may select.
+func (x *interests) add(f *Filter, in *inbox) {
+	x.change(f, func(t *topic) *topic {
+		if t == nil {
+			t = &topic{subscribers: map[*inbox]struct{}{}}
+		}
+		t.subscribers[in] = struct{}{}
+		return t
 	})
 }
 
-// change replaces each list that a group belongs to. Empty lists are dropped.
-func (x *interests) change(g *group, edit func([]*group) []*group) {
-	f := &g.filter
+// remove undoes add.
+func (x *interests) remove(f *Filter, in *inbox) {
+	x.change(f, func(t *topic) *topic {
+		if t != nil {
+			delete(t.subscribers, in)
+		}
+		if t == nil || len(t.subscribers) == 0 {
+			return nil
+		}
+		return t
+	})
+}
+
+// change edits the topics of a filter.
+func (x *interests) change(f *Filter, edit edit) {
 	if f.tables != nil {
 		x.tables = edit(x.tables)
 	}
 	switch {
 	case f.collection != nil:
-		c := x.collections[string(f.collection)]
-		if c == nil {
-			c = &collectionInterest{fields: map[string]map[string][]*group{}}
-			x.collections[string(f.collection)] = c
-		}
-		c.change(f, edit)
-		if len(c.all) == 0 && len(c.fields) == 0 {
-			delete(x.collections, string(f.collection))
-		}
+		x.changeCollection(f, edit)
 	case f.byKey:
-		changeList(x.prefixes, len(f.prefix), string(f.prefix), edit)
-	case f.tables == nil:
-		x.others = edit(x.others)
+		x.changePrefix(string(f.prefix), edit)
+	case f.tables != nil:
+	case f.byType && !f.comparesItems(): // otherwise an update may be shown as a deletion
+		for _, name := range record.EventTypes() {
+			if t, _ := record.ParseEventType(name); f.HasType(t) {
+				changeEntry(x.types, t, edit)
+			}
+		}
+	default:
+		x.all = edit(x.all)
 	}
 }
 
-func (c *collectionInterest) change(f *Filter, edit func([]*group) []*group) {
-	path, values, ok := f.key()
-	if !ok {
+func (x *interests) changePrefix(prefix string, edit edit) {
+	n := len(prefix)
+	if x.prefixes[n] == nil {
+		x.prefixes[n] = map[string]*topic{}
+	}
+	changeEntry(x.prefixes[n], prefix, edit)
+	if len(x.prefixes[n]) == 0 {
+		delete(x.prefixes, n)
+	}
+}
+
+func changeEntry[K comparable](topics map[K]*topic, key K, edit edit) {
+	if topics[key] = edit(topics[key]); topics[key] == nil {
+		delete(topics, key)
+	}
+}
+
+func (x *interests) changeCollection(f *Filter, edit edit) {
+	c := x.collections[f.Collection()]
+	if c == nil {
+		c = &collectionInterest{}
+		x.collections[f.Collection()] = c
+	}
+	if path, values, ok := f.key(); ok && filter.FitsKeyIndex(path, values) {
+		c.unknown = edit(c.unknown)
+		for _, value := range values {
+			c.changeValue(path, value, edit)
+		}
+	} else {
 		c.all = edit(c.all)
-		return
 	}
-	for _, value := range values {
-		changeList(c.fields, path, value, edit)
-	}
-}
-
-// changeList replaces a list in a map of maps.
-func changeList[K comparable](lists map[K]map[string][]*group, key K, text string, edit func([]*group) []*group) {
-	if lists[key] == nil {
-		lists[key] = map[string][]*group{}
-	}
-	list := edit(lists[key][text])
-	if len(list) > 0 {
-		lists[key][text] = list
-		return
-	}
-	delete(lists[key], text)
-	if len(lists[key]) == 0 {
-		delete(lists, key)
+	if c.all == nil && c.unknown == nil {
+		delete(x.collections, f.Collection())
 	}
 }
 
-// each calls visit for the groups that may select e. Some are visited more than once.
-func (x *interests) each(e *Event, visit func([]*group)) {
-	visit(x.others)
+func (c *collectionInterest) changeValue(path, value string, edit edit) {
+	before, existed := c.values.Get(path, value)
+	if after := edit(before); after != nil {
+		c.values.Set(path, value, after)
+	} else if existed {
+		c.values.Delete(path, value)
+	}
+}
+
+// each visits the topics of e. Some are nil, and some are visited more than once.
+func (x *interests) each(e *Event, olds *oldReader, visit func(*topic)) {
+	visit(x.all)
+	visit(x.types[e.Type])
 	if e.Type == record.SQLExecuted {
 		visit(x.tables)
 		return
@@ -101,39 +144,24 @@ func (x *interests) each(e *Event, visit func([]*group)) {
 			visit(prefixes[string(e.Key[:n])])
 		}
 	}
-	if len(x.collections) == 0 {
+	ref, isItem := e.ref()
+	c := x.collections[ref.Collection]
+	if !isItem || c == nil {
 		return
 	}
-	name := e.Collection
-	if len(e.Key) > 0 {
-		collection, _, _ := record.SplitDocumentKey(string(e.Key))
-		name = []byte(collection)
-	}
-	if c := x.collections[string(name)]; c != nil {
-		c.each(e, visit)
-	}
-}
-
-func (c *collectionInterest) each(e *Event, visit func([]*group)) {
 	visit(c.all)
-	item, written := e.written()
-	ref, _ := e.ref()
-	for path, values := range c.fields {
-		if !e.Old.Known { // a client may have the item
-			for _, groups := range values {
-				visit(groups)
-			}
-			continue
-		}
-		if written {
-			if value, ok := filter.KeyOf(ref.ID, item, path); ok {
-				visit(values[value])
-			}
-		}
-		if e.Old.Found {
-			if value, ok := filter.KeyOf(ref.ID, e.Old.JSON, path); ok {
-				visit(values[value])
-			}
-		}
+	if c.unknown == nil {
+		return
+	}
+	old := olds.of(e)
+	if !old.Known { // a client may have the item
+		visit(c.unknown)
+		return
+	}
+	if item, written := e.written(); written {
+		c.values.Each(ref.ID, item, visit)
+	}
+	if old.Found {
+		c.values.Each(ref.ID, old.JSON, visit)
 	}
 }

@@ -51,7 +51,8 @@ type Log struct {
 	skipped, skippedChain uint64
 	ring                  *ring
 	active                activeSegment
-	rotated               bool // since the last Publish
+	rotated               bool   // since the last Publish
+	readByAll             uint64 // memory mode: every subscription has read the events up to this one
 
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
@@ -69,25 +70,29 @@ func Open(cfg Config) (*Log, error) {
 		return nil, err
 	}
 	c := newCatalog(cfg.Logger)
-	l := &Log{cfg: cfg, dir: dir, catalog: c, sealer: newSealer(c, cfg.Logger), readers: newReaders(c.current, dir)}
+	l := &Log{cfg: cfg, dir: dir, catalog: c, sealer: newSealer(c, cfg.Logger)}
 	l.ringLimit.Store(ringBytes)
 	var segs []*segment
+	var spill *spillFile
 	if cfg.Dir == "" {
-		l.ring = newRing(cfg.BufferSize, 0, 0, 0)
+		l.ring = newBuffer(cfg.BufferSize, 0, 0)
 	} else {
 		if segs, err = l.openFiles(); err != nil {
 			dir.close()
 			return nil, errors.Join(fmt.Errorf("open event log: %w", err), l.active.close())
 		}
 		l.ring = newRing(cfg.Ring, ringBytes, l.head, l.chain)
+		spill = &spillFile{dir: cfg.Dir, capacity: max(cfg.SegmentBytes*int64(cfg.Retention), minSpillBytes)}
 	}
 	c.replace(segs, l.head, l.chain, l.ring)
 
 	ctx, cancel := context.WithCancel(context.Background())
 	l.cancel = cancel
+	l.readers = newReaders(c.current, dir, newOldLog(spill, cfg.Logger), ctx.Done())
 	l.wg.Go(func() { l.readers.changed.run(ctx) })
 	l.wg.Go(func() { l.readers.dispatcher.run(ctx) })
 	if cfg.Dir != "" {
+		l.wg.Go(func() { l.readers.olds.run(ctx) })
 		l.wg.Go(func() { l.sealer.run(ctx) })
 		l.sealer.wake()
 	}
@@ -116,8 +121,9 @@ func (l *Log) openFiles() (segs []*segment, err error) {
 // SetCacheLimit limits the memory of events that are also in files, from the next Publish on.
 func (l *Log) SetCacheLimit(bytes int64) { l.ringLimit.Store(min(max(bytes, 1), ringBytes)) }
 
-// CacheBytes returns the approximate memory of those events, including their rendered form.
-func (l *Log) CacheBytes() int64 { return l.ringSize.Load() }
+// CacheBytes returns the approximate memory of those events, including their rendered form and
+// the old values that subscriptions may need.
+func (l *Log) CacheBytes() int64 { return l.ringSize.Load() + l.readers.olds.memory() }
 
 // Close ends all cursors with ErrClosed. It must not run concurrently with methods of
 // the applying goroutine.
@@ -175,7 +181,11 @@ func (l *Log) Saved() uint64 { return l.saved.Load() }
 // segment. That one will be rotated early, so that the next call can remove more. Space
 // that a snapshot shares is only freed with the snapshot.
 func (l *Log) Shrink(bytes int64) (dropped int) {
-	if l.cfg.Dir == "" || !l.cfg.Expendable {
+	if l.cfg.Dir == "" {
+		return 0
+	}
+	l.readers.olds.shrink(l.cfg.SegmentBytes)
+	if !l.cfg.Expendable {
 		return 0
 	}
 	l.rotateEarly.Store(true)

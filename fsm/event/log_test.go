@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 func TestAppendIsInvisibleUntilPublish(t *testing.T) {
@@ -110,7 +111,7 @@ func TestCloseWakesCursors(t *testing.T) {
 				errs <- err
 			}()
 		}
-		await(t, "cursors wait", func() bool { return l.readers.changed.waiting.Load() >= int64(cap(errs)) })
+		testenv.Eventually(t, "cursors wait", func() bool { return l.readers.changed.waiting.Load() >= int64(cap(errs)) })
 		if err := l.Close(); err != nil {
 			t.Fatal(err)
 		}

@@ -27,7 +27,8 @@ func rawPath(dir string, number uint64) string {
 func (d *directory) convertRaw(number uint64) (clean bool, err error) {
 	path := rawPath(d.path, number)
 	var first, chain, last uint64
-	damage := readRaw(path, func(offset, before uint64) { first, chain = offset, before }, func(_ []byte, e *record.Event) error {
+	begin := func(offset, before uint64) { first, chain = offset, before }
+	damage := readRaw(path, begin, func(_ []byte, e *record.Event) error {
 		if e.Offset >= e.TxLast {
 			last = e.Offset
 		}

@@ -85,9 +85,11 @@ func (r *segmentReader) fillBlock(f io.ReaderAt, dec *zstd.Decoder) error {
 	return nil
 }
 
-// events returns the events from..last: up to maxEvents or about maxBytes, or more to
-// complete a transaction. The segment must contain last.
-func (r *segmentReader) events(f io.ReaderAt, dec *zstd.Decoder, from, last uint64, maxEvents, maxBytes int) ([]*Event, error) {
+// events returns the events from..last: up to limit or about batchBytes, or more to complete a
+// transaction; with split, only up to about splitBytes. The segment must contain last.
+func (r *segmentReader) events(
+	f io.ReaderAt, dec *zstd.Decoder, from, last uint64, limit int, split bool,
+) ([]*Event, error) {
 	var out []*Event
 	bytes := 0
 	for r.next <= last {
@@ -108,7 +110,8 @@ func (r *segmentReader) events(f io.ReaderAt, dec *zstd.Decoder, from, last uint
 		}
 		out = append(out, &Event{Event: e})
 		bytes += len(frame)
-		if (len(out) >= maxEvents || bytes >= maxBytes) && out[len(out)-1].atTxBoundary() {
+		full := len(out) >= limit || bytes >= batchBytes
+		if full && out[len(out)-1].atTxBoundary() || split && bytes+len(out)*eventOverhead >= splitBytes {
 			break
 		}
 	}
@@ -127,7 +130,9 @@ type scanned struct {
 // returns the hash chain after the last one. If the file ends before last, it returns
 // io.EOF and the chain at that point. After any other error, the chain is that of the
 // valid records.
-func scan(f io.ReaderAt, dec *zstd.Decoder, seg *segment, last uint64, fn func(*scanned) error) (chain uint64, err error) {
+func scan(
+	f io.ReaderAt, dec *zstd.Decoder, seg *segment, last uint64, fn func(*scanned) error,
+) (chain uint64, err error) {
 	r := segmentReader{reuse: true}
 	r.seek(seg, seg.first)
 	s := scanned{chain: seg.chain}

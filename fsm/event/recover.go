@@ -76,7 +76,8 @@ func (d *directory) assemble(numbers []uint64) (segs []*segment, err error) {
 			continue
 		}
 		for _, newer := range slices.Backward(numbers[i+1:]) {
-			d.log.Error("removing an event segment that follows a damaged one", "file", filepath.Base(rawPath(d.path, newer)))
+			d.log.Error("removing an event segment that follows a damaged one",
+				"file", filepath.Base(rawPath(d.path, newer)))
 			if err := removeSegment(d.path, newer); err != nil {
 				return nil, err
 			}
@@ -95,7 +96,8 @@ func (d *directory) appendSegment(segs []*segment, seg *segment) ([]*segment, er
 		}
 		if last.first < seg.first {
 			// A gap, or a different history: earlier segments cannot be used.
-			d.log.Warn("event segment does not continue the one before it", "file", filepath.Base(seg.path), "offset", seg.first)
+			d.log.Warn("event segment does not continue the one before it",
+				"file", filepath.Base(seg.path), "offset", seg.first)
 			for _, old := range segs[:n+1] {
 				if err := os.Remove(old.path); err != nil {
 					return nil, err
@@ -116,7 +118,8 @@ func (d *directory) appendSegment(segs []*segment, seg *segment) ([]*segment, er
 // segment. clean is false if invalid data follows the last valid record.
 func (d *directory) load(number uint64) (seg *segment, clean bool, err error) {
 	path := segmentPath(d.path, number)
-	if seg, clean, err = d.loadFile(path); err != nil && !errors.Is(err, ErrCorrupt) && !errors.Is(err, fs.ErrNotExist) {
+	seg, clean, err = d.loadFile(path)
+	if err != nil && !errors.Is(err, ErrCorrupt) && !errors.Is(err, fs.ErrNotExist) {
 		return nil, false, err
 	}
 	if err != nil {

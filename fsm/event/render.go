@@ -228,7 +228,8 @@ func appendKey(dst []byte, key record.SQLKey) []byte {
 	separator := byte('{')
 	for column, v := range key.Columns() {
 		dst, _ = jsontext.AppendQuote(append(dst, separator), column)
-		dst, separator = append(dst, ':'), ','
+		dst = append(dst, ':')
+		separator = ','
 		switch {
 		case v.Type == record.SQLInteger:
 			dst = strconv.AppendInt(dst, v.Int, 10)

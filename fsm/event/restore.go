@@ -15,7 +15,7 @@ import (
 
 const (
 	stageName    = "restore"   // directory of an incomplete restore
-	restoredName = "restored-" // prefix of a complete restore that must be installed; the first new segment number follows
+	restoredName = "restored-" // prefix of a complete restore to be installed; the first new segment number follows
 )
 
 // Staged is a history that was read from a snapshot and verified, but not installed
@@ -166,12 +166,12 @@ func (s *Staged) readMemory(r io.Reader, m *manifest) error {
 		return err
 	}
 	segs := make([]*segment, len(m.segs))
-	s.ring = newRing(s.log.cfg.BufferSize, 0, s.head, s.chain)
+	s.ring = newBuffer(s.log.cfg.BufferSize, s.head, s.chain)
 	for i := range segs {
 		file := bytes.NewReader(data[i].Bytes())
 		segs[i], err = s.log.dir.verify(file, file.Size(), m.segs[i], func(r *scanned) error {
 			if i == 0 && r.event.Offset == m.segs[0].first {
-				s.ring = newRing(s.log.cfg.BufferSize, 0, r.event.Offset-1, 0)
+				s.ring = newBuffer(s.log.cfg.BufferSize, r.event.Offset-1, 0)
 			}
 			e, err := decodeFrame(bytes.Clone(r.frame), r.event.Offset)
 			s.ring.add(&Event{Event: e, chain: r.chain})
@@ -181,6 +181,7 @@ func (s *Staged) readMemory(r io.Reader, m *manifest) error {
 			return err
 		}
 	}
+	s.ring.trim(s.log.cfg.BufferSize, func(*Event) bool { return false })
 	if len(segs) > 0 && s.ring.low == segs[0].first {
 		s.ring.base = segs[0].chain
 	}

@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // TestFreezeOutlivesTheLog persists long after Freeze, when retention,
@@ -20,7 +22,7 @@ func TestFreezeOutlivesTheLog(t *testing.T) {
 	release()
 	l.cfg.Retention = 2
 	fill(t, l, m, head+200, 7)
-	await(t, "the frozen segments are retired", func() bool {
+	testenv.Eventually(t, "the frozen segments are retired", func() bool {
 		l.catalog.mu.Lock()
 		defer l.catalog.mu.Unlock()
 		return len(l.catalog.trash) >= len(f.segs)
@@ -194,7 +196,7 @@ func TestCrashWhileRestoring(t *testing.T) {
 		segs := l.catalog.current().segs
 		return len(files(t, cfg.Dir)) == len(segs)+1 && l.catalog.oldestUnsealed(nil) == nil
 	}
-	await(t, "the old segments are sealed", awaitStaged)
+	testenv.Eventually(t, "the old segments are sealed", awaitStaged)
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}

@@ -70,6 +70,13 @@ func (r *ring) skip(offset, chain uint64) {
 	r.low, r.high, r.base = offset+1, offset, chain
 }
 
+// trim evicts transactions until size events are left, or keep returns true for the first event of one.
+func (r *ring) trim(size int, keep func(oldest *Event) bool) {
+	for r.high+1-r.low > uint64(max(size, 1)) && !keep(r.get(r.low)) {
+		r.evict()
+	}
+}
+
 func (r *ring) evict() {
 	for group := true; group && r.low <= r.high; r.low++ {
 		e := r.slot(r.low).Swap(nil)

@@ -8,10 +8,10 @@ func TestCacheLimit(t *testing.T) {
 	var m generator
 	l := open(t, testConfig(t.TempDir()))
 	fill(t, l, m, 100, 1)
-	limit := l.CacheBytes() / 2
+	limit := l.ringSize.Load() / 2
 	l.SetCacheLimit(limit)
 	fill(t, l, m, 110, 1)
-	if got := l.CacheBytes(); got == 0 || got > limit {
+	if got := l.ringSize.Load(); got == 0 || got > limit {
 		t.Errorf("the ring takes %d bytes, with a limit of %d", got, limit)
 	}
 	wantHistory(t, l, m, 1, 110)

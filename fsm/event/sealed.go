@@ -15,7 +15,8 @@ import (
 // verifies how the file ends.
 //
 //	index:   per block: first offset u64, position u64, length u32, raw length u32, xxhash64 of its bytes u64
-//	trailer: last offset u64, chain after it u64, number of blocks u32, magic u32, crc32c u32 of header, index and trailer
+//	trailer: last offset u64, chain after it u64, number of blocks u32, magic u32,
+//	         crc32c u32 of header, index and trailer
 const (
 	segmentMagic = 0x5a56454b // "KEVZ"
 	indexEntry   = 32

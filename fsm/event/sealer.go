@@ -30,12 +30,7 @@ func newSealer(c *catalog, log *slog.Logger) *sealer {
 }
 
 // wake makes the sealer look for work. It never blocks.
-func (s *sealer) wake() {
-	select {
-	case s.work <- struct{}{}:
-	default:
-	}
-}
+func (s *sealer) wake() { wake(s.work) }
 
 // pause gives the caller exclusive access to the segment files until it calls resume.
 func (s *sealer) pause() (resume func()) {

@@ -23,9 +23,9 @@ const (
 	headerSize    = 28
 	frameHeader   = 8
 
-	// maxRecord is the limit for a length field. The Raft log refuses larger entries,
-	// so no event is larger.
-	maxRecord = 64 << 20
+	// maxRecord is the limit for a length field. No event is larger: the Raft log and
+	// the limit for patches allow 64 MiB, beside its key.
+	maxRecord = 65 << 20
 )
 
 var (

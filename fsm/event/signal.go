@@ -11,6 +11,8 @@ const (
 	// wakeCost is the approximate CPU time of a stream that is woken: a read, a write
 	// to its socket, two context switches.
 	wakeCost = 20 * time.Microsecond
+	// silentWakeCost is that of a stream whose filter then selects nothing.
+	silentWakeCost = 2 * time.Microsecond
 	// minPause is the shortest pause that is worth a timer.
 	minPause = time.Millisecond
 	// maxPause limits the latency that many streams add for each other.
@@ -45,12 +47,8 @@ func (s *signal) wait() <-chan struct{} {
 
 // raise is called after the view was replaced. It never blocks.
 func (s *signal) raise() {
-	if s.waiting.Load() == 0 {
-		return
-	}
-	select {
-	case s.raised <- struct{}{}:
-	default:
+	if s.waiting.Load() > 0 {
+		wake(s.raised)
 	}
 }
 
@@ -64,13 +62,13 @@ func (s *signal) run(ctx context.Context) {
 			return
 		case <-s.raised:
 		}
-		pause(ctx, timer, s.wake())
+		pause(ctx, timer, time.Duration(s.wake())*wakeCost)
 	}
 }
 
 // pause sleeps for about as long as the woken streams need.
-func pause(ctx context.Context, timer *time.Timer, woken int64) {
-	d := min(time.Duration(woken)*wakeCost, maxPause)
+func pause(ctx context.Context, timer *time.Timer, cost time.Duration) {
+	d := min(cost, maxPause)
 	if d < minPause {
 		return
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -86,7 +85,8 @@ func TestSubscriptionsAreViews(t *testing.T) {
 			if i%8 != 0 {
 				continue
 			}
-			f, err := ParseFilter(Params{Collection: []string{"c"}, Content: []byte(contents[rng.IntN(len(contents))])})
+			content := contents[rng.IntN(len(contents))]
+			f, err := ParseFilter(Params{Collection: []string{"c"}, Content: []byte(content)})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -96,16 +96,16 @@ func TestSubscriptionsAreViews(t *testing.T) {
 			}
 			v := &clientView{items: matching(&f, d.history[after])}
 			reading.Go(func() {
-				s := l.Subscribe(after, f)
+				s := l.Subscribe(after, f, Unpaced{})
 				defer s.Close()
 				if err := v.follow(t.Context(), s, pace); err != nil {
 					t.Error(err)
 				}
 				if want := matching(&f, d.items); !maps.Equal(v.items, want) {
-					t.Errorf("seed %d, filter %s after %d: %v, want %v", seed, f.id, after, v.items, want)
+					t.Errorf("seed %d, filter %s after %d: %v, want %v", seed, content, after, v.items, want)
 				}
 				if ring == 4096 && v.useless > 0 {
-					t.Errorf("seed %d, filter %s after %d: %d events that are not about the view", seed, f.id, after, v.useless)
+					t.Errorf("seed %d, filter %s after %d: %d events that are not about the view", seed, content, after, v.useless)
 				}
 			})
 		}
@@ -134,7 +134,7 @@ func (v *clientView) follow(ctx context.Context, s *Subscription, pace int) erro
 			switch {
 			case e.Offset <= before:
 				return fmt.Errorf("offset %d after %d", e.Offset, before)
-			case i == len(b.Events)-1 && b.Last < e.TxLast:
+			case i == len(b.Events)-1 && b.Last < e.TxLast && !b.Partial:
 				return fmt.Errorf("a batch ends at %d, inside the transaction up to %d", b.Last, e.TxLast)
 			}
 			before = e.Offset
@@ -158,20 +158,23 @@ func (v *clientView) follow(ctx context.Context, s *Subscription, pace int) erro
 func TestInterests(t *testing.T) {
 	t.Parallel()
 	l := open(t, Config{Ring: 16, BufferSize: 16})
-	d := newDispatcher(l.catalog.current)
-	var groups []*group
+	x, filters := newInterests(), map[*inbox]*Filter{}
 	for _, p := range []Params{
 		{Types: []string{"state_updated"}},
 		{KeyPrefix: []string{""}}, {KeyPrefix: []string{"doc:"}}, {KeyPrefix: []string{"doc:c:1"}}, {KeyPrefix: []string{"x"}},
 		{Collection: []string{"c"}}, {Collection: []string{"d"}},
 		{Collection: []string{"c"}, Content: []byte(`{"a":1}`)}, {Collection: []string{"c"}, Content: []byte(`{"a":{"$in":[1,2]}}`)},
 		{Collection: []string{"c"}, Content: []byte(`{"a":{"$gt":0}}`)}, {Collection: []string{"c"}, Content: []byte(`{"a":{"$in":[]}}`)},
+		{Collection: []string{"c"}, Content: []byte(`{"a.b.c":"x"}`)}, {Collection: []string{"c"}, Content: []byte(`{"a.b":{"c":"x"}}`)},
+		{Collection: []string{"c"}, Content: []byte(`{"$id":{"$in":["1","1"]}}`)}, {Tables: []string{"t"}},
 	} {
 		f, err := ParseFilter(p)
 		if err != nil {
 			t.Fatal(err)
 		}
-		groups = append(groups, d.join(f))
+		in := &inbox{}
+		filters[in] = &f
+		x.add(&f, in)
 	}
 	old := func(json string) record.Old { return record.Old{Known: true, Found: json != "", JSON: json} }
 	for _, e := range []record.Event{
@@ -180,23 +183,30 @@ func TestInterests(t *testing.T) {
 		{Type: record.StateUpdated, Key: []byte("doc:c:1"), Value: []byte(`{}`), Old: old(`{"a":1.0}`)},
 		{Type: record.StateUpdated, Key: []byte("doc:c:1"), Value: []byte(`{}`)},
 		{Type: record.StateDeleted, Key: []byte("doc:c:2"), Old: old(`{"a":2}`)},
+		{Type: record.StateUpdated, Key: []byte("doc:c:3"), Value: []byte(`{"z":[{}],"a":{"b":{"c":"\u0078"}}}`), Old: old("")},
+		{Type: record.StateUpdated, Key: []byte("doc:c:3"), Value: []byte(`{"a":{"b":1,"b.c":"x"}}`), Old: old("")},
+		{Type: record.StateDeleted, Key: []byte("doc:c:3"), Old: old(`{"a":{},"a.b.c":"x"}`)},
 		{Type: record.StateDeleted, Key: []byte("x")},
 		{Type: record.VectorUpserted, Collection: []byte("c"), Meta: []byte(`{"a":1}`), Old: old("")},
 		{Type: record.VectorCollectionDeleted, Collection: []byte("c")},
 		{Type: record.SQLExecuted},
 	} {
-		var found []*group
-		d.interests.each(&Event{Event: e}, func(groups []*group) { found = append(found, groups...) })
-		for _, g := range groups {
-			if g.filter.Select(&Event{Event: e}) != nil && !slices.Contains(found, g) {
-				t.Errorf("%s %s %s does not reach filter %s", e.Type, e.Key, e.Value, g.filter.id)
+		found := map[*inbox]struct{}{}
+		x.each(&Event{Event: e}, &oldReader{log: l.readers.olds}, func(t *topic) {
+			if t != nil {
+				maps.Copy(found, t.subscribers)
+			}
+		})
+		for in, f := range filters {
+			if _, reached := found[in]; !reached && f.Select(&Event{Event: e}) != nil {
+				t.Errorf("%s %s %s does not reach filter %+v", e.Type, e.Key, e.Value, f)
 			}
 		}
 	}
-	for _, g := range groups {
-		d.leave(g)
+	for in, f := range filters {
+		x.remove(f, in)
 	}
-	if x := &d.interests; len(x.others)+len(x.prefixes)+len(x.collections)+len(d.groups) > 0 {
+	if x.all != nil || x.tables != nil || len(x.types)+len(x.prefixes)+len(x.collections) > 0 {
 		t.Errorf("left behind: %+v", x)
 	}
 }

@@ -100,7 +100,8 @@ func (l *Log) chainAt(v *view, offset uint64) (chain uint64, ok bool) {
 // replace publishes a history that ends at offset. The head may move forward, which cursors
 // see as a gap.
 func (l *Log) replace(segs []*segment, offset, chain uint64) {
-	l.head, l.chain = offset, chain
+	l.head, l.chain, l.readByAll = offset, chain, 0
+	l.readers.olds.clear()
 	l.catalog.replace(segs, offset, chain, l.ring)
 	l.readers.notify()
 }

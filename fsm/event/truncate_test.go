@@ -2,6 +2,8 @@ package event
 
 import (
 	"testing"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // TestTruncate cuts logs at every kind of place and lets them be written
@@ -127,7 +129,7 @@ func TestTruncateWakesCursors(t *testing.T) {
 			}
 			got <- b
 		}()
-		await(t, "the cursor waits", func() bool { return l.readers.changed.waiting.Load() > 0 })
+		testenv.Eventually(t, "the cursor waits", func() bool { return l.readers.changed.waiting.Load() > 0 })
 		if err := l.Truncate(70, 5); err != nil {
 			t.Fatal(err)
 		}

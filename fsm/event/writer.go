@@ -41,7 +41,8 @@ func newSegmentWriter(w io.Writer, enc *zstd.Encoder, first, chain uint64) (*seg
 	if _, err := w.Write(appendHeader(nil, segmentMagic, first, chain)); err != nil {
 		return nil, err
 	}
-	return continueSegment(w, enc, segment{first: first, chain: chain, last: first - 1, end: chain, size: headerSize}), nil
+	empty := segment{first: first, chain: chain, last: first - 1, end: chain, size: headerSize}
+	return continueSegment(w, enc, empty), nil
 }
 
 // continueSegment returns a writer for a segment whose file ends where w writes.
@@ -81,7 +82,8 @@ func (s *segmentWriter) flush() error {
 		return err
 	}
 	s.seg.blocks = append(s.seg.blocks, block{
-		first: s.seg.last + 1, pos: s.seg.size, size: uint32(len(s.out)), raw: uint32(len(s.buf)), sum: xxhash.Sum64(s.out),
+		first: s.seg.last + 1, pos: s.seg.size,
+		size: uint32(len(s.out)), raw: uint32(len(s.buf)), sum: xxhash.Sum64(s.out),
 	})
 	s.seg.size += int64(len(s.out))
 	s.seg.last, s.seg.end = s.last, s.chain

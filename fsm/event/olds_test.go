@@ -1,0 +1,199 @@
+package event
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kissvdb/kissvdb/fsm/filter"
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/testenv"
+)
+
+// ruledFilter returns the filter of a stream of collection c whose reader has a rule.
+func ruledFilter(t *testing.T, rule string) Filter {
+	t.Helper()
+	where, err := filter.Parse([]byte(rule))
+	if err != nil {
+		t.Fatal(err)
+	}
+	scope := &filter.Scope{Filter: func(model record.Model, _ string) *filter.Filter {
+		if model == record.Vectors {
+			return new(filter.Filter)
+		}
+		return where
+	}}
+	f, err := ParseFilter(Params{Collection: []string{"c"}, Scope: scope})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return f
+}
+
+// deleteDocuments publishes a transaction that deletes n documents of about a size. It returns the offsets
+// of every 1,000th, which is Ann's.
+func deleteDocuments(t *testing.T, l *Log, n, size int) (anns []uint64) {
+	t.Helper()
+	first, text := l.Head()+1, strings.Repeat("x", size)
+	ann, bob := `{"text":"`+text+`","owner":"ann"}`, `{"text":"`+text+`","owner":"bob"}`
+	events := make([]record.Event, n)
+	for i := range events {
+		e := &events[i]
+		e.Type, e.Reason, e.Key = record.StateDeleted, record.Explicit, fmt.Append(nil, "doc:c:", i)
+		e.Offset, e.TxFirst, e.TxLast = first+uint64(i), first, first+uint64(n)-1
+		e.Old = record.Old{Known: true, Found: true, JSON: bob}
+		if i%1000 == 0 {
+			e.Old.JSON, anns = ann, append(anns, e.Offset)
+		}
+	}
+	if err := l.Append(events); err != nil {
+		t.Fatal(err)
+	}
+	l.Publish()
+	return anns
+}
+
+// readUpTo returns the offsets of the events that a subscription has up to head, and its gaps.
+func readUpTo(t *testing.T, s *Subscription, head uint64) (offsets []uint64, gaps int) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for pos, _ := s.Position(); pos < head; pos, _ = s.Position() {
+		b, err := s.Next(ctx, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if b.Gap != nil {
+			gaps++
+		}
+		for _, e := range b.Events {
+			offsets = append(offsets, e.Offset)
+		}
+	}
+	return offsets, gaps
+}
+
+// spilled reports whether old values are in a file.
+func spilled(l *Log) bool {
+	olds := l.readers.olds
+	olds.settling.Lock()
+	defer olds.settling.Unlock()
+	return olds.file.file != nil
+}
+
+// TestRulesOutlastTheRing: subscriptions that have not read a transaction yet, which is larger than the
+// ring, get exactly their events, from old values that are not in memory.
+func TestRulesOutlastTheRing(t *testing.T) {
+	t.Parallel()
+	l := open(t, Config{Dir: t.TempDir(), SegmentBytes: 1 << 20, Retention: 8, Ring: 64})
+	var subscriptions []*Subscription
+	for _, rule := range []string{`{"owner":"ann"}`, `{"owner":{"$ne":"bob"}}`} {
+		s := l.Subscribe(0, ruledFilter(t, rule), Unpaced{})
+		defer s.Close()
+		subscriptions = append(subscriptions, s)
+	}
+	want := append(deleteDocuments(t, l, 10000, 500), deleteDocuments(t, l, 20, 300<<10)...)
+	testenv.Eventually(t, "the spill", func() bool { return l.readers.olds.memory() <= maxOldsInMemory })
+	for _, s := range subscriptions {
+		if got, gaps := readUpTo(t, s, l.Head()); gaps > 0 || !slices.Equal(got, want) {
+			t.Errorf("%d gaps and %v, want %v", gaps, got, want)
+		}
+	}
+	l.readers.olds.settle()
+	if spilled(l) || l.readers.olds.memory() > 0 {
+		t.Error("old values are kept although everybody has read them")
+	}
+}
+
+// TestSpillIsBounded: a subscription that does not read gets a gap, and none of the events of others.
+func TestSpillIsBounded(t *testing.T) {
+	t.Parallel()
+	l := open(t, Config{Dir: t.TempDir(), SegmentBytes: 1 << 20, Retention: 8, Ring: 4})
+	s := l.Subscribe(0, ruledFilter(t, `{"owner":"ann"}`), Unpaced{})
+	defer s.Close()
+	deleteDocuments(t, l, 40, 1<<20)
+	l.readers.olds.settle()
+	late := l.Subscribe(l.Head(), ruledFilter(t, `{"owner":"ann"}`), Unpaced{})
+	defer late.Close()
+	want := deleteDocuments(t, l, 10, 1<<20)
+	l.readers.olds.settle()
+	if info, err := l.readers.olds.file.file.Stat(); err != nil || info.Size() > minSpillBytes {
+		t.Errorf("the file is %+v: %v", info, err)
+	}
+	if got, gaps := readUpTo(t, s, l.Head()); gaps != 1 || len(got) > 0 {
+		t.Errorf("%d gaps and %v", gaps, got)
+	}
+	if got, gaps := readUpTo(t, late, l.Head()); gaps > 0 || !slices.Equal(got, want) {
+		t.Errorf("%d gaps and %v, want %v", gaps, got, want)
+	}
+}
+
+// stingyPacer allows so many steps, and then fails as if the context had ended.
+type stingyPacer struct {
+	Unpaced
+	steps int
+}
+
+func (p *stingyPacer) Work(context.Context, time.Duration) error {
+	if p.steps == 0 {
+		return context.DeadlineExceeded
+	}
+	p.steps--
+	return nil
+}
+
+// TestFiltersRunWhenPaced: a filter runs only as far as its own pacer allows, which costs it no event and
+// delays no other subscription.
+func TestFiltersRunWhenPaced(t *testing.T) {
+	t.Parallel()
+	l := open(t, Config{BufferSize: 4096})
+	f, pacer := ruledFilter(t, `{"owner":{"$ne":"bob"}}`), &stingyPacer{}
+	slow, other := l.Subscribe(0, f, pacer), l.Subscribe(0, f, Unpaced{})
+	defer slow.Close()
+	defer other.Close()
+	want := deleteDocuments(t, l, 2500, 1)
+	if got, _ := readUpTo(t, other, l.Head()); !slices.Equal(got, want) {
+		t.Errorf("%v, want %v", got, want)
+	}
+	if b, err := slow.Next(t.Context(), 0); err == nil {
+		t.Fatalf("without a turn, the subscription returns %+v", b)
+	}
+	for i, offset := range want {
+		pacer.steps = 1000
+		b, err := slow.Next(t.Context(), 0)
+		if err != nil || len(b.Events) != 1 || b.Events[0].Offset != offset || b.Partial != (i < 2) {
+			t.Errorf("batch %d is %+v: %v", i, b, err)
+		}
+	}
+}
+
+// TestBufferWaitsForSubscriptions: in memory mode, events beyond the size of the buffer are kept until the
+// subscriptions have read them, but not for long.
+func TestBufferWaitsForSubscriptions(t *testing.T) {
+	t.Parallel()
+	l := open(t, Config{BufferSize: 100})
+	ruled, all := l.Subscribe(0, ruledFilter(t, `{"owner":"ann"}`), Unpaced{}), l.Subscribe(0, Filter{}, Unpaced{})
+	defer ruled.Close()
+	defer all.Close()
+	want := append(deleteDocuments(t, l, 10000, 1), deleteDocuments(t, l, 10000, 1)...)
+	if got, gaps := readUpTo(t, ruled, l.Head()); gaps > 0 || !slices.Equal(got, want) {
+		t.Errorf("%d gaps and %v, want %v", gaps, got, want)
+	}
+	if got, gaps := readUpTo(t, all, l.Head()); gaps > 0 || len(got) != 20000 {
+		t.Errorf("%d gaps and %d events", gaps, len(got))
+	}
+	deleteDocuments(t, l, 200, 1)
+	if l.Oldest() != 20001 {
+		t.Errorf("after all have read, the oldest event is %d", l.Oldest())
+	}
+	late := record.Event{Type: record.SQLExecuted, Offset: l.Head() + 1, Time: maxUnreadMS + 1}
+	if err := l.Append([]record.Event{late}); err != nil {
+		t.Fatal(err)
+	}
+	if l.Publish(); l.Oldest() != late.Offset {
+		t.Errorf("although nobody reads, the oldest event is %d", l.Oldest())
+	}
+}
