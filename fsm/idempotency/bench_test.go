@@ -17,7 +17,7 @@ func BenchmarkDo(b *testing.B) {
 	rec := record.StatePut{Key: make([]byte, 20), Value: make([]byte, 256)}
 	named := record.Idempotent{Key: []byte(uuid7(storeTime, 0)), Record: rec.Append(nil)}
 	n, made := uint64(0), [8]byte{}
-	put := func([]byte) (record.Result, error) {
+	put := func() (record.Result, error) {
 		return record.Result{Kind: record.KindStatePut, Offset: n, Revision: n % 1000, ExpiresAt: storeTime}, nil
 	}
 	do := func() {

@@ -6,14 +6,22 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
-// The blocks of a frozen table. The first byte of each is its kind. There are any
-// number of blocks with rows, oldest first, and then one end block:
+// The blocks of a frozen table. The first byte of each is its kind. There are any number of blocks
+// with shared rows. If the table has bounds, one block with those follows, and any number with
+// accounts. The last one is an end block:
 //
-//	rows: as in queue.go; repeated to the end of the block
-//	end:  number of rows, time of the newest evicted row
+//	rows:     as in queue.go, oldest first; repeated to the end of the block
+//	bounds:   keys, answers
+//	accounts: a tag and what it names; repeated to the end of the block
+//	end:      number of rows, time of the newest evicted shared row
 const (
-	BlockRows = 16
-	BlockEnd  = 17
+	BlockRows     = 16
+	BlockEnd      = 17
+	blockBounds   = 18
+	blockAccounts = 19
+
+	tagAccount = 1 // principal, time of its newest evicted row
+	tagRow     = 2 // a row of the last account, which may be in an earlier block
 
 	// blockBytes is the size at which a block of rows is complete. It affects the hash
 	// of the state, so it must not change.
@@ -22,41 +30,91 @@ const (
 
 // Frozen is a table after one entry. It does not change.
 type Frozen struct {
-	rows        queue
-	number      int
-	evictedUpTo int64
+	bounds   bounds
+	shared   account
+	accounts []account // by principal
+	rows     int
 }
 
 // Freeze returns the current table without copying the rows.
 func (t *Table) Freeze() *Frozen {
-	return &Frozen{rows: t.rows.copy(), number: len(t.index), evictedUpTo: t.evictedUpTo}
+	z := &Frozen{bounds: t.bounds, shared: t.shared.copy(), rows: t.index.len}
+	z.accounts = make([]account, 0, t.accounts.Len())
+	t.accounts.Scan(func(_ string, a *account) bool {
+		z.accounts = append(z.accounts, a.copy())
+		return true
+	})
+	return z
+}
+
+func (a *account) copy() account {
+	c := *a
+	c.keys, c.answers = a.keys.copy(), a.answers.copy()
+	return c
 }
 
 // Encode passes the table to emit in blocks. They are the same for equal tables. emit
 // must not keep them.
 func (z *Frozen) Encode(emit func(block []byte) error) error {
-	rows := z.rows.copy() // because pop empties it
-	block := []byte{BlockRows}
-	for left := z.number; left > 0; left-- {
-		r, _ := rows.pop()
-		block = r.append(block)
-		if len(block) < blockBytes && left > 1 {
-			continue
-		}
-		if err := emit(block); err != nil {
-			return err
-		}
-		block = block[:1]
+	w := blockWriter{emit: emit}
+	w.begin(BlockRows)
+	w.rows(&z.shared.keys, nil)
+	if z.bounds.set() {
+		w.begin(blockBounds)
+		w.block = record.AppendUint(w.block, uint64(z.bounds.keys))
+		w.block = record.AppendUint(w.block, uint64(z.bounds.answers))
 	}
-	block = record.AppendUint([]byte{BlockEnd}, uint64(z.number))
-	return emit(record.AppendUint(block, uint64(z.evictedUpTo)))
+	w.begin(blockAccounts)
+	for i := range z.accounts {
+		a := &z.accounts[i]
+		w.block = record.AppendBytes(append(w.block, tagAccount), a.principal)
+		w.block = record.AppendUint(w.block, uint64(a.evictedUpTo))
+		w.rows(&a.keys, []byte{tagRow})
+		w.rows(&a.answers, []byte{tagRow})
+	}
+	w.begin(BlockEnd)
+	w.block = record.AppendUint(w.block, uint64(z.rows))
+	w.block = record.AppendUint(w.block, uint64(z.shared.evictedUpTo))
+	w.flush()
+	return w.err
+}
+
+// blockWriter emits the blocks that are not empty. After an error it emits nothing.
+type blockWriter struct {
+	emit  func(block []byte) error
+	block []byte
+	err   error
+}
+
+// begin ends the block and starts one of a kind.
+func (w *blockWriter) begin(kind byte) {
+	w.flush()
+	w.block = append(w.block[:0], kind)
+}
+
+// rows writes the rows of q, each after tag.
+func (w *blockWriter) rows(q *queue, tag []byte) {
+	for rest := q.copy(); !rest.empty() && w.err == nil; {
+		r := rest.pop()
+		w.block = r.append(append(w.block, tag...))
+		if len(w.block) >= blockBytes {
+			w.begin(w.block[0])
+		}
+	}
+}
+
+func (w *blockWriter) flush() {
+	if w.err == nil && len(w.block) > 1 {
+		w.err = w.emit(w.block)
+	}
 }
 
 // Builder restores a Table from the blocks of Encode.
 type Builder struct {
-	table  *Table
-	last   int64 // the time of the newest row
-	closed bool
+	table   *Table
+	account *account               // that the next row of an account belongs to; nil = none
+	newest  [answerQueue + 1]int64 // the time of the last row in each queue
+	closed  bool
 }
 
 // NewBuilder returns a Builder without any blocks.
@@ -78,27 +136,68 @@ func (b *Builder) Add(block []byte) error {
 	r := record.NewReader(block)
 	switch r.Byte("idempotency block kind") {
 	case BlockRows:
-		return b.addRows(r)
+		return b.addShared(r)
+	case blockBounds:
+		return b.addBounds(r)
+	case blockAccounts:
+		return b.addAccounts(r)
 	case BlockEnd:
 		return b.end(r)
 	}
 	return corrupt("unknown block kind")
 }
 
-func (b *Builder) addRows(r *record.Reader) error {
-	t := b.table
+func (b *Builder) addShared(r *record.Reader) error {
 	for r.Len() > 0 {
-		row, ok := readRow(r)
-		if !ok {
-			return corrupt("a row")
+		if err := b.addRow(b.table.shared, r); err != nil {
+			return err
 		}
-		if _, duplicate := t.index[row.key]; duplicate || row.time < b.last {
-			return corrupt("rows out of order")
-		}
-		b.last = row.time
-		t.insert(&row)
 	}
 	return r.Done("idempotency rows")
+}
+
+func (b *Builder) addBounds(r *record.Reader) error {
+	b.table.SetBounds(&record.Bounds{Keys: r.Uint("bound of keys"), Answers: r.Uint("bound of answers")})
+	return r.Done("idempotency bounds")
+}
+
+func (b *Builder) addAccounts(r *record.Reader) (err error) {
+	for r.Len() > 0 && err == nil {
+		switch tag := r.Byte("idempotency tag"); {
+		case tag == tagAccount && b.table.bounds.set():
+			err = b.addAccount(r)
+		case tag == tagRow && b.account != nil:
+			err = b.addRow(b.account, r)
+		default:
+			err = corrupt("a tag out of place")
+		}
+	}
+	return err
+}
+
+func (b *Builder) addAccount(r *record.Reader) error {
+	principal, evictedUpTo := r.Bytes("principal"), r.Time("idempotency forgotten")
+	if r.Failed() || b.account != nil && string(principal) <= b.account.principal {
+		return corrupt("an account")
+	}
+	b.account = b.table.payer(nil, principal)
+	b.account.evictedUpTo = evictedUpTo
+	clear(b.newest[:])
+	return nil
+}
+
+func (b *Builder) addRow(a *account, r *record.Reader) error {
+	row, ok := readRow(r)
+	if !ok {
+		return corrupt("a row")
+	}
+	name := a.queueFor(&row)
+	if _, duplicate := b.table.index.get(row.key); duplicate || row.time < b.newest[name] {
+		return corrupt("rows out of order")
+	}
+	b.newest[name] = row.time
+	b.table.store(a, &row)
+	return nil
 }
 
 func (b *Builder) end(r *record.Reader) error {
@@ -106,10 +205,10 @@ func (b *Builder) end(r *record.Reader) error {
 	if err := r.Done("idempotency end"); err != nil {
 		return err
 	}
-	if rows != uint64(len(b.table.index)) {
+	if rows != uint64(b.table.index.len) {
 		return corrupt("wrong number of rows")
 	}
-	b.table.evictedUpTo = evictedUpTo
+	b.table.shared.evictedUpTo = evictedUpTo
 	b.closed = true
 	return nil
 }

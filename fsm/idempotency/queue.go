@@ -2,6 +2,7 @@ package idempotency
 
 import (
 	"encoding/binary"
+	"math"
 	"slices"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -12,8 +13,8 @@ import (
 type row struct {
 	key     keyHash
 	sum     uint64 // of the record's bytes
-	time    int64  // the store's time when it was applied
-	outcome []byte // the encoded result
+	time    int64  // the store's time when it was stored
+	outcome []byte // the encoded result; empty = it was given up
 }
 
 // headerBytes is the size of a row's key hash and sum.
@@ -40,62 +41,75 @@ func readRow(r *record.Reader) (row, bool) {
 	return read, !r.Failed()
 }
 
-// chunkBytes is the size of a queue's allocations.
-const chunkBytes = 256 << 10
+// rowOverhead is the memory for a row's entry in the index.
+const rowOverhead = 48
+
+// maxChunkBytes is the size limit of a chunk with several rows; see place.at.
+const maxChunkBytes = 64 << 10
 
 // queue is a list of rows, oldest first, stored one after the other in chunks without
 // pointers, so that the garbage collector need not scan a million rows. Written bytes
 // never change.
 type queue struct {
-	chunks [][]byte
-	number uint32 // of the first chunk; it may overflow
-	start  int    // of the oldest row in the first chunk
+	chunks  [][]byte
+	number  uint32 // of the first chunk; it may overflow
+	start   int    // of the oldest row in the first chunk
+	dropped int    // chunks since the list was allocated
+	bytes   int    // by rowOverhead and the size of the rows
 }
 
-// position is the position of a row.
-type position struct{ chunk, at uint32 }
-
-// push adds a row and returns its position and size.
-func (q *queue) push(r *row) (position, int) {
+// push adds a row and returns its position. If that takes a new chunk, it has at least chunkBytes.
+func (q *queue) push(r *row, chunkBytes int) (chunk uint32, at uint16) {
 	last := len(q.chunks) - 1
 	const maxFixed = headerBytes + 32 // of a row without its outcome
 	if need := len(r.outcome) + maxFixed; last < 0 || cap(q.chunks[last])-len(q.chunks[last]) < need {
-		q.chunks = append(q.chunks, make([]byte, 0, max(chunkBytes, need)))
+		q.chunks = append(q.chunks, make([]byte, 0, max(min(chunkBytes, maxChunkBytes), need)))
 		last++
 	}
-	at := len(q.chunks[last])
+	start := len(q.chunks[last])
 	q.chunks[last] = r.append(q.chunks[last])
-	return position{chunk: q.number + uint32(last), at: uint32(at)}, len(q.chunks[last]) - at
+	q.bytes += len(q.chunks[last]) - start + rowOverhead
+	return q.number + uint32(last), uint16(start)
 }
 
 // at returns the row at a position.
-func (q *queue) at(p position) row {
-	r, _ := readRow(record.NewReader(q.chunks[p.chunk-q.number][p.at:]))
+func (q *queue) at(chunk uint32, at uint16) row {
+	r, _ := readRow(record.NewReader(q.chunks[chunk-q.number][at:]))
 	return r
 }
 
-// first returns the oldest row. The queue must not be empty.
-func (q *queue) first() row {
-	r, _ := q.peek()
-	return r
-}
+func (q *queue) empty() bool { return q.bytes == 0 }
 
-func (q *queue) peek() (r row, size int) {
-	for q.start == len(q.chunks[0]) {
-		q.chunks[0] = nil
-		q.chunks, q.number, q.start = q.chunks[1:], q.number+1, 0
+// oldest returns the time of the oldest row; math.MaxInt64 = there is none.
+func (q *queue) oldest() int64 {
+	if q.empty() {
+		return math.MaxInt64
 	}
+	return q.at(q.number, uint16(q.start)).time
+}
+
+// pop removes the oldest row and returns it. The queue must not be empty.
+func (q *queue) pop() row {
 	rest := record.NewReader(q.chunks[0][q.start:])
 	before := rest.Len()
-	r, _ = readRow(rest)
-	return r, before - rest.Len()
+	r, _ := readRow(rest)
+	size := before - rest.Len()
+	q.start += size
+	q.bytes -= size + rowOverhead
+	if rest.Len() == 0 {
+		q.dropChunk()
+	}
+	return r
 }
 
-// pop removes the oldest row and returns it with its size. The queue must not be empty.
-func (q *queue) pop() (row, int) {
-	r, size := q.peek()
-	q.start += size
-	return r, size
+// dropChunk releases the first chunk.
+func (q *queue) dropChunk() {
+	q.chunks[0] = nil
+	q.chunks, q.number, q.start = q.chunks[1:], q.number+1, 0
+	q.dropped++
+	if q.dropped > len(q.chunks) { // the list has shrunk, but still has its memory
+		q.chunks, q.dropped = slices.Clone(q.chunks), 0
+	}
 }
 
 // copy returns a copy that is not affected by later changes. It copies only a few bytes

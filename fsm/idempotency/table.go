@@ -4,6 +4,13 @@
 // Only the applying goroutine uses a Table. Which results it keeps, and for how long, is
 // a pure function of the records and the store's time. It has no readers, so nothing is
 // staged; a copy for a snapshot shares the rows, which are immutable.
+//
+//	table.go    applying a record with a key
+//	key.go      the time in a key
+//	account.go  the rows of each principal, and who has the most
+//	evict.go    which rows are given up, and when
+//	queue.go    rows in the order of their time; index.go finds them by key
+//	frozen.go   the table at one entry, for snapshots and checksums
 package idempotency
 
 import (
@@ -11,9 +18,18 @@ import (
 	"time"
 
 	"github.com/cespare/xxhash/v2"
+	"github.com/tidwall/btree"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+const (
+	// MaxBytes is the size at which the table is full, whatever its bounds are.
+	MaxBytes = 128 << 20
+	// MinLife is how long a key is kept under the lowest bounds. The clients retry for a minute, and
+	// the last attempt may take half a minute to reach the log.
+	MinLife = 90 * time.Second
 )
 
 // limits determine which results are kept. They affect results, so they are the same on
@@ -21,6 +37,7 @@ import (
 type limits struct {
 	window  int64 // ms; keys with an older time are refused
 	slack   int64 // additional ms for which a row is kept, for clients whose clock is ahead
+	retry   int64 // ms for which no bound removes a key
 	bytes   int   // of all rows, by rowOverhead and their size
 	outcome int   // of a single result
 }
@@ -29,26 +46,28 @@ func defaultLimits() limits {
 	return limits{
 		window:  (24 * time.Hour).Milliseconds(),
 		slack:   time.Hour.Milliseconds(),
-		bytes:   128 << 20,
+		retry:   MinLife.Milliseconds(),
+		bytes:   MaxBytes,
 		outcome: 1 << 20,
 	}
 }
 
-// rowOverhead is the memory for a row's entry in the index.
-const rowOverhead = 48
+// bounds are the sizes from record.Bounds. They are 0 before the first such record.
+type bounds struct{ keys, answers int }
 
-// maxExpired is how many rows an entry removes at most because of their age, so that
-// the first write after a long pause is not slow.
-const maxExpired = 1024
+func (b bounds) set() bool { return b.keys != 0 }
 
 // Table holds the results of records with an idempotency key.
 type Table struct {
 	limits limits
-	rows   queue
-	index  map[keyHash]position
-	bytes  int // by rowOverhead and the size of the rows
-	// evictedUpTo is the time of the newest removed row; 0 = there is none.
-	evictedUpTo int64
+	bounds bounds
+	index  index
+	ledger ledger
+
+	accounts btree.Map[string, *account] // by principal; none is empty
+	// shared has the rows from before the first record.Bounds. Its evictedUpTo holds for all
+	// principals, and includes that of the accounts that have become empty.
+	shared *account
 
 	encoded []byte // the newest result, until it is stored
 }
@@ -56,39 +75,51 @@ type Table struct {
 // New returns an empty Table.
 func New() *Table { return newTable(defaultLimits()) }
 
-func newTable(l limits) *Table { return &Table{limits: l, index: map[keyHash]position{}} }
+func newTable(l limits) *Table {
+	return &Table{limits: l, ledger: newLedger(), shared: &account{shared: true}}
+}
 
-// Stats describes the size of a Table.
+// Stats describes a Table.
 type Stats struct {
-	Rows  int
-	Bytes int // approximate memory
+	Rows   int
+	Bytes  int   // approximate memory
+	Expiry int64 // when the next row is too old, in the store's time; 0 = there are no rows
 }
 
 // Stats returns the size of the table.
-func (t *Table) Stats() Stats { return Stats{Rows: len(t.index), Bytes: t.bytes} }
+func (t *Table) Stats() Stats {
+	s := Stats{Rows: t.index.len, Bytes: t.ledger.bytes}
+	if a, ok := t.ledger.byAge.Min(); ok {
+		s.Expiry = t.expiry(a)
+	}
+	return s
+}
+
+// Bounds returns the bounds that are in effect; 0 before the first SetBounds.
+func (t *Table) Bounds() (keys, answers uint64) {
+	return uint64(t.bounds.keys), uint64(t.bounds.answers)
+}
 
 // Do applies a record with an idempotency key. For a new key, it calls apply and stores
 // the result, even a refusal, unless that is due to overload. For a known key, it returns
 // the stored result. It refuses a different record with a known key, and a key that may
 // have been evicted. Errors are fatal.
-func (t *Table) Do(c *record.Change, rec *record.Idempotent, apply func(rec []byte) (record.Result, error)) (record.Result, error) {
+func (t *Table) Do(
+	c *record.Change, rec *record.Idempotent, apply func() (record.Result, error),
+) (record.Result, error) {
 	key, sum := hashKey(rec), xxhash.Sum64(rec.Record)
-	if at, known := t.index[key]; known {
-		first := t.rows.at(at)
-		if first.sum != sum {
-			return refused(c, fault.New(fault.IdempotencyMismatch, "the Idempotency-Key was used for another request")), nil
-		}
-		res, err := record.DecodeResult(first.outcome)
-		res.Replayed = true
-		return res, err
+	own, _ := t.accounts.Get(string(rec.Principal))
+	if p, known := t.index.get(key); known {
+		return replay(c, t.row(own, p), sum)
 	}
 	if created, ok := keyTime(rec.Key); ok {
-		if since := max(c.Time-t.limits.window, t.evictedUpTo); created <= since {
+		if since := max(c.Time-t.limits.window, t.evictedUpTo(own)); created <= since {
 			return refused(c, fault.New(fault.IdempotencyExpired,
-				"the Idempotency-Key was made at %s, and requests are forgotten up to %s: it may have been carried out", formatTime(created), formatTime(since))), nil
+				"the Idempotency-Key was made at %s, and requests are forgotten up to %s: it may have been carried out",
+				formatTime(created), formatTime(since))), nil
 		}
 	}
-	res, err := apply(rec.Record)
+	res, err := apply()
 	if err != nil {
 		return record.Result{}, err
 	}
@@ -98,13 +129,58 @@ func (t *Table) Do(c *record.Change, rec *record.Idempotent, apply func(rec []by
 		(c.Format >= record.FormatNoOverload || record.FormatOf(rec.Record) >= record.FormatRetryOverloaded) {
 		return res, nil
 	}
-	t.insert(&row{key: key, sum: sum, time: c.Time, outcome: t.outcome(&res)})
+	t.store(t.payer(own, rec.Principal), &row{key: key, sum: sum, time: c.Time, outcome: t.outcome(&res)})
+	t.makeRoom(c.Time)
 	return res, nil
+}
+
+// row returns a row of the principal with the account own, which may be nil.
+func (t *Table) row(own *account, p place) row {
+	if p.queue == sharedQueue {
+		own = t.shared
+	}
+	return own.queue(p.queue).at(p.chunk, p.at)
+}
+
+// replay returns the result of a record with this sum, whose key has the row first.
+func replay(c *record.Change, first row, sum uint64) (res record.Result, err error) {
+	switch {
+	case first.sum != sum:
+		return refused(c, fault.New(fault.IdempotencyMismatch, "the Idempotency-Key was used for another request")), nil
+	case len(first.outcome) == 0:
+		res = refused(c, fault.New(fault.IdempotencyExpired,
+			"the request was answered before, and is not repeated; its large answer has made room for newer ones"))
+	default:
+		res, err = record.DecodeResult(first.outcome)
+	}
+	res.Replayed = true
+	return res, err
+}
+
+// evictedUpTo returns the time up to which rows may be missing of the principal with the account
+// own, which may be nil.
+func (t *Table) evictedUpTo(own *account) int64 {
+	if own == nil {
+		return t.shared.evictedUpTo
+	}
+	return max(own.evictedUpTo, t.shared.evictedUpTo)
+}
+
+// payer returns the account for a new row of a principal. own is its account so far, or nil.
+func (t *Table) payer(own *account, principal []byte) *account {
+	switch {
+	case !t.bounds.set():
+		return t.shared
+	case own == nil:
+		own = &account{principal: string(principal)}
+		t.accounts.Set(own.principal, own)
+	}
+	return own
 }
 
 // Knows reports whether Do would answer rec from the table.
 func (t *Table) Knows(rec *record.Idempotent) bool {
-	_, known := t.index[hashKey(rec)]
+	_, known := t.index.get(hashKey(rec))
 	return known
 }
 
@@ -126,31 +202,10 @@ func (t *Table) outcome(res *record.Result) []byte {
 	return short.Append(nil)
 }
 
-// insert stores a row and removes the oldest ones if there is not enough space.
-func (t *Table) insert(r *row) {
-	at, size := t.rows.push(r)
-	t.index[r.key] = at
-	t.bytes += size + rowOverhead
-	for t.bytes > t.limits.bytes {
-		t.evictOldest()
-	}
-}
-
-// Expire removes rows that are too old at the store's time now. It is called once per
-// entry.
-func (t *Table) Expire(now int64) {
-	oldest := now - t.limits.window - t.limits.slack
-	for n := 0; n < maxExpired && len(t.index) > 0 && t.rows.first().time < oldest; n++ {
-		t.evictOldest()
-	}
-}
-
-// evictOldest removes the oldest row. There must be one.
-func (t *Table) evictOldest() {
-	r, size := t.rows.pop()
-	delete(t.index, r.key)
-	t.bytes -= size + rowOverhead
-	t.evictedUpTo = r.time
+// store adds a row to an account.
+func (t *Table) store(a *account, r *row) {
+	t.index.add(r.key, a.push(r))
+	t.ledger.update(a)
 }
 
 // keyHash is a cryptographic hash of a principal and its key, so that nobody can find a

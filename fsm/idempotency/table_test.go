@@ -99,10 +99,8 @@ func checkAgainstTwin(t *testing.T, rng *rand.Rand) {
 		c.Reset(now, offset)
 		first := randomResult(rng, offset)
 		ran := false
-		got, err := table.Do(&c, rec, func(inner []byte) (record.Result, error) {
-			if ran = true; !bytes.Equal(inner, rec.Record) {
-				t.Fatalf("ran %x, want %x", inner, rec.Record)
-			}
+		got, err := table.Do(&c, rec, func() (record.Result, error) {
+			ran = true
 			return first, nil
 		})
 		if err != nil {
@@ -221,7 +219,7 @@ func fill(t testing.TB, table *Table, n int) {
 	for i := range n {
 		c.Reset(storeTime+int64(i/1000), uint64(i))
 		rec := record.Idempotent{Key: []byte(uuid7(storeTime+int64(i), i)), Record: []byte{1}}
-		if _, err := table.Do(&c, &rec, func([]byte) (record.Result, error) {
+		if _, err := table.Do(&c, &rec, func() (record.Result, error) {
 			return record.Result{Kind: record.KindStatePut, Offset: uint64(i), Revision: 3}, nil
 		}); err != nil {
 			t.Fatal(err)
@@ -252,15 +250,15 @@ func TestFrozenIsImmutable(t *testing.T) {
 	for i := range 60_000 {
 		c.Reset(storeTime+1000, 0)
 		rec := record.Idempotent{Key: fmt.Appendf(nil, "later%d", i), Record: []byte{1}}
-		if _, err := table.Do(&c, &rec, func([]byte) (record.Result, error) { return record.Result{Kind: record.KindStatePut}, nil }); err != nil {
+		if _, err := table.Do(&c, &rec, func() (record.Result, error) { return record.Result{Kind: record.KindStatePut}, nil }); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	if s := table.Stats(); s.Bytes > l.bytes || len(table.rows.chunks) > 2+l.bytes/chunkBytes {
-		t.Fatalf("%+v in %d chunks", s, len(table.rows.chunks))
+	if s := table.Stats(); s.Bytes > l.bytes || len(table.shared.keys.chunks) > 2+l.bytes/maxChunkBytes {
+		t.Fatalf("%+v in %d chunks", s, len(table.shared.keys.chunks))
 	}
 }
 
@@ -344,7 +342,7 @@ func TestOverloadIsNotStored(t *testing.T) {
 	exec := record.SQLExec{}
 	for _, rec := range [][]byte{patch.Append(nil), exec.Append(nil)} {
 		for range 2 {
-			if _, err := table.Do(&c, &record.Idempotent{Key: rec, Record: rec}, func([]byte) (record.Result, error) {
+			if _, err := table.Do(&c, &record.Idempotent{Key: rec, Record: rec}, func() (record.Result, error) {
 				runs++
 				return record.Result{Kind: record.KindOf(rec), Fault: fault.New(fault.Overloaded, "not now")}, nil
 			}); err != nil {
