@@ -1,6 +1,7 @@
 package vector
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -33,7 +34,8 @@ func (s *Store) Create(c *record.Change, r *record.VectorCreate) (record.Result,
 		return record.Result{Kind: record.KindVectorCreate, Offset: c.Offset, Fault: f}, nil
 	}
 	if !record.CollectionName(name) || len(name) > maxNameLen {
-		return refuse(fault.New(fault.InvalidArgument, "a collection's name has at most %d of the characters A-Z a-z 0-9 _ . - and no leading dot", maxNameLen))
+		return refuse(fault.New(fault.InvalidArgument,
+			"a collection's name has at most %d of the characters A-Z a-z 0-9 _ . - and no leading dot", maxNameLen))
 	}
 	if _, exists := s.latest(r.Collection); exists {
 		return refuse(fault.New(fault.AlreadyExists, "collection already exists"))
@@ -122,6 +124,9 @@ func (s *Store) put(c *record.Change, col *collection, r *record.VectorPut) reco
 	row, exists := d.latest(r.ID)
 	expired := exists && d.expired(row, uint64(c.Time))
 	denied := authorizePut(c, col, d.old(row, exists && !expired), r.ID, r.Meta)
+	if denied != nil && exists && !expired && concealed(c, col, r.ID, d.point(row).meta) {
+		return refuse(cmp.Or(authorizePut(c, col, record.Old{}, r.ID, r.Meta), denied))
+	}
 	if denied != nil && (denied.Code == fault.NotFound || !r.Add || !exists || expired) {
 		return refuse(denied) // but an add is told that the id is taken
 	}
@@ -133,7 +138,8 @@ func (s *Store) put(c *record.Change, col *collection, r *record.VectorPut) reco
 		kind = record.VectorAdded
 	}
 	if !exists && col.stagedStats.live >= maxLive {
-		return refuse(fault.New(fault.InsufficientStorage, "collection %s is full: it has %d points", col.name, maxLive))
+		return refuse(fault.New(fault.InsufficientStorage, "collection %s is full: it has %d points",
+			col.name, maxLive))
 	}
 	if expired {
 		emitDeleted(c, col, d, row, r.ID, record.TTL)
@@ -224,7 +230,8 @@ func updatedMeta(meta string, r *record.VectorPatch) ([]byte, *fault.Error) {
 	}
 	merged := filter.Merge(nil, meta, string(r.Patch))
 	if size := uint64(len(merged)); size > r.MaxBytes {
-		return nil, fault.New(fault.PayloadTooLarge, "the patched meta would have %d bytes of compact JSON, at most %d are allowed (MAX_JSON_BYTES)", size, r.MaxBytes)
+		return nil, fault.New(fault.PayloadTooLarge, "the patched meta would have %d bytes of compact JSON, "+
+			"at most %d are allowed (MAX_JSON_BYTES)", size, r.MaxBytes)
 	}
 	return merged, nil
 }
@@ -333,7 +340,8 @@ func authorize(c *record.Change, col *collection, id []byte, verb record.Verbs, 
 	if c.Guard == nil {
 		return nil
 	}
-	return record.Authorize(c.Guard, record.Ref{Model: record.Vectors, Collection: col.name, ID: string(id)}, verb, slices.Clone(versions)...)
+	ref := record.Ref{Model: record.Vectors, Collection: col.name, ID: string(id)}
+	return record.Authorize(c.Guard, ref, verb, slices.Clone(versions)...)
 }
 
 // authorizePut is authorize for a write of metadata in the place of old.
@@ -341,10 +349,15 @@ func authorizePut(c *record.Change, col *collection, old record.Old, id, meta []
 	switch {
 	case c.Guard == nil:
 		return nil
-	case old.Found:
-		return authorize(c, col, id, record.Update, old.JSON, string(meta))
+	case !old.Found:
+		return authorize(c, col, id, record.Create, string(meta))
 	}
-	return authorize(c, col, id, record.Create, string(meta))
+	return authorize(c, col, id, record.Update, old.JSON, string(meta))
+}
+
+// concealed reports whether a write that the rules deny must be answered as if the point did not exist.
+func concealed(c *record.Change, col *collection, id []byte, meta string) bool {
+	return c.Guard.Conceals(record.Ref{Model: record.Vectors, Collection: col.name, ID: string(id)}, meta)
 }
 
 // checkDim returns an error if a vector does not have the dimension of the collection.

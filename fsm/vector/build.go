@@ -102,7 +102,8 @@ func (k *maintainer) buildNext(c *collection) (again bool, err error) {
 		return true, fmt.Errorf("build: %w", err)
 	}
 	d.change(func(old index) index { return old.with(p, g) })
-	k.s.log.Info("graph built", "collection", c.name, "nodes", g.Len(), "added", len(p.rows), "seconds", time.Since(start).Seconds())
+	k.s.log.Info("graph built",
+		"collection", c.name, "nodes", g.Len(), "added", len(p.rows), "seconds", time.Since(start).Seconds())
 	k.wake() // to remove codes that are no longer needed
 	if d.savedEnough(p, g) {
 		return true, nil
@@ -125,7 +126,10 @@ func (d *data) savedEnough(p *plan, g *hnsw.Graph) bool {
 func buildGraph(ctx context.Context, r *Reader, p *plan, workers int) (*hnsw.Graph, error) {
 	threads := newWorkers(workers)
 	defer threads.stop()
-	return hnsw.Build(ctx, hnsw.Params{Dim: r.dim, Metric: r.codeMetric()}, p.prev, p.rows, r, hnsw.Workers{Count: workers, Run: threads.run, Throttle: threads.throttle, KeepQuantizer: p.keepQuantizer})
+	params := hnsw.Params{Dim: r.dim, Metric: r.codeMetric()}
+	return hnsw.Build(ctx, params, p.prev, p.rows, r, hnsw.Workers{
+		Count: workers, Run: threads.run, Throttle: threads.throttle, KeepQuantizer: p.keepQuantizer,
+	})
 }
 
 // codeMetric returns the metric of the collection's codes.

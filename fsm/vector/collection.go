@@ -31,7 +31,9 @@ type collection struct {
 	maintenance maintenance
 }
 
-func (s *Store) newCollection(name string, dim int, metric record.Metric, incarnation uint64, createdMS int64) *collection {
+func (s *Store) newCollection(
+	name string, dim int, metric record.Metric, incarnation uint64, createdMS int64,
+) *collection {
 	dir := s.dirOf(name)
 	c := &collection{
 		name: name, key: []byte(name), dim: dim, metric: metric,
@@ -112,7 +114,9 @@ func (d *data) old(row uint32, exists bool) record.Old {
 
 // put stages a point and marks its old row as dead.
 func (d *data) put(offset uint64, id, meta, vector []byte, expiresAt uint64) {
-	from := d.file.append(&frame{kind: framePut, offset: offset, id: id, meta: meta, vector: vector, expiresAt: expiresAt})
+	from := d.file.append(&frame{
+		kind: framePut, offset: offset, id: id, meta: meta, vector: vector, expiresAt: expiresAt,
+	})
 	old, existed := d.latest(id)
 	p := newPoint(id, meta)
 	row, _ := d.add(p, vector, expiresAt, from) // the values of a record are finite
@@ -173,7 +177,10 @@ func (c *collection) reader(offset uint64, now int64) *Reader {
 func (r *Reader) Info() Info {
 	if r.where != nil {
 		created := r.collection.createdMS
-		info := Info{Name: r.name, Dim: r.dim, Metric: r.metric, CreatedMS: created, UpdatedMS: created, Offset: r.collection.incarnation}
+		info := Info{
+			Name: r.name, Dim: r.dim, Metric: r.metric,
+			CreatedMS: created, UpdatedMS: created, Offset: r.collection.incarnation,
+		}
 		for range r.Metadata() {
 			info.Live++
 		}
@@ -225,6 +232,7 @@ func (r *Reader) countWithoutGraph(info *Info) {
 	}
 	if info.Unindexed > 0 && info.Unindexed < uint64(threshold) {
 		info.Scanned, info.Unindexed = info.Scanned+info.Unindexed, 0
-		info.ScannedReason = fmt.Sprintf("an index is %s for %d vectors or more: scanning fewer is as fast", verb, threshold)
+		info.ScannedReason = fmt.Sprintf("an index is %s for %d vectors or more: scanning fewer is as fast",
+			verb, threshold)
 	}
 }

@@ -84,6 +84,7 @@ func (s *Store) NextExpiry() (ms int64, ok bool) {
 // Expire stages the deletion of up to limit expired points, and returns their number. The
 // writer calls it.
 func (s *Store) Expire(c *record.Change, limit uint64) (deleted uint64) {
+	s.loadExpired(c.Time)
 	if next, ok := s.NextExpiry(); !ok || next > c.Time {
 		return 0
 	}

@@ -58,12 +58,23 @@ func (m *model) deleteMatching() {
 	}
 	slices.Sort(want)
 	m.wantDeleted(want, func(s *Store, c *record.Change) uint64 {
-		res, err := s.DeleteMatching(c, &record.VectorDeleteMatching{Collection: []byte("c"), Filter: fmt.Appendf(nil, `{"n":%d}`, n)})
-		if err != nil || res.Fault != nil || res.More {
-			m.t.Fatalf("%+v, %v", res, err)
+		res := s.DeleteMatching(c, &record.DocDelete{Collection: []byte("c")}, stagedWith(s, c, fmt.Sprintf(`{"n":%d}`, n)))
+		if res.Fault != nil || res.More {
+			m.t.Fatalf("%+v", res)
 		}
 		return res.Count
 	})
+}
+
+// stagedWith returns the sorted ids of the points in c that have some metadata.
+func stagedWith(s *Store, c *record.Change, want string) (ids []string) {
+	for id, meta := range s.Staged("c", c.Time).All {
+		if meta == want {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
 }
 
 // wantDeleted compares the events of a delete.
@@ -135,43 +146,18 @@ func TestDeleteManyPoints(t *testing.T) {
 		}
 	})
 	b.entry(func(c *record.Change) {
-		d := record.VectorDeleteMatching{Collection: []byte("c"), Filter: []byte(`{"a":1}`), All: true}
-		if res, err := b.s.DeleteMatching(c, &d); err != nil || !fault.Is(res.Fault, fault.InvalidArgument) || len(c.Events) != 0 {
-			t.Errorf("%+v, %v", res, err)
+		d := record.DocDelete{Collection: []byte("c"), All: true}
+		if res := b.s.DeleteMatching(c, &d, stagedWith(b.s, c, `{"a":1}`)); !fault.Is(res.Fault, fault.InvalidArgument) || len(c.Events) != 0 {
+			t.Errorf("%+v", res)
 		}
 		d.All = false
 		for _, want := range []record.Result{{Count: record.MaxDocDelete, More: true}, {Count: record.MaxDocDelete, More: true}, {Count: 7}, {}} {
-			if res, err := b.s.DeleteMatching(c, &d); err != nil || res.Count != want.Count || res.More != want.More || res.Fault != nil {
-				t.Errorf("%+v, %v, want %+v", res, err, want)
+			if res := b.s.DeleteMatching(c, &d, stagedWith(b.s, c, `{"a":1}`)); res.Count != want.Count || res.More != want.More || res.Fault != nil {
+				t.Errorf("%+v, want %+v", res, want)
 			}
 		}
 		if !slices.IsSortedFunc(c.Events, func(a, b record.Event) int { return cmp.Compare(string(a.ID), string(b.ID)) }) {
 			t.Error("the points are not deleted in the order of their ids")
 		}
-		d.Filter = []byte(`{"a":{"$later":1}}`)
-		if _, err := b.s.DeleteMatching(c, &d); err == nil {
-			t.Error("a filter of a newer version is applied")
-		}
 	})
-}
-
-// BenchmarkDeleteMatching scans 100,000 points with 200 bytes of metadata and deletes none.
-func BenchmarkDeleteMatching(b *testing.B) {
-	w := newHarness(b, Config{MinGraphRows: 1 << 30})
-	w.create("c", 1, record.Dot)
-	one := record.AppendVector(nil, []float32{1})
-	w.entry(func(c *record.Change) {
-		for i := range 100_000 {
-			meta := fmt.Appendf(nil, `{"name":"%0150d","city":"Oslo","n":%d}`, i, i)
-			w.s.Put(c, &record.VectorPut{Collection: []byte("c"), ID: fmt.Append(nil, i), Vector: one, Meta: meta})
-		}
-	})
-	d := record.VectorDeleteMatching{Collection: []byte("c"), Filter: []byte(`{"n":-1}`)}
-	for b.Loop() {
-		w.entry(func(c *record.Change) {
-			if res, err := w.s.DeleteMatching(c, &d); err != nil || res.Count != 0 {
-				b.Fatalf("%+v, %v", res, err)
-			}
-		})
-	}
 }

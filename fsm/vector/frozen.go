@@ -207,8 +207,11 @@ func (r *Reader) encodeFrames(emit func(block []byte) error) error {
 			continue
 		}
 		p := r.point(row)
-		f := frame{kind: framePut, offset: r.offset, id: []byte(p.id), meta: []byte(p.meta), expiresAt: r.expiresAt(row)}
-		f.vector = record.AppendVector(nil, unsafe.Slice(r.inMemory(row), r.dim)) // a store without files has all rows in memory
+		f := frame{
+			kind: framePut, offset: r.offset, id: []byte(p.id), meta: []byte(p.meta), expiresAt: r.expiresAt(row),
+		}
+		// A store without files has all rows in memory.
+		f.vector = record.AppendVector(nil, unsafe.Slice(r.inMemory(row), r.dim))
 		encoded, _ = f.append(encoded[:0])
 		block = record.AppendBytes(block, encoded[frameHead:])
 		if len(block) < blockBytes {

@@ -58,6 +58,9 @@ func (r *Reader) Within(scope *filter.Scope) *Reader {
 	return r
 }
 
+// Len returns the number of points, including expired ones and those outside the scope.
+func (r *Reader) Len() int { return int(r.live) }
+
 // matching returns the rows in the reader's scope that match f, dead ones included, in the memory
 // of dst.
 func (r *Reader) matching(dst filter.Bitmap, f *filter.Filter) filter.Bitmap {

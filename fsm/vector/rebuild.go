@@ -69,7 +69,8 @@ func (k *maintainer) mustDropGraphs(r *Reader) bool {
 // dropGraphs removes the graphs of a collection. It is called with maintenance.job held, and
 // after a vacuum, because dead rows that are in no graph would get codes too.
 func (k *maintainer) dropGraphs(c *collection) error {
-	k.s.log.Warn("no memory to rebuild the index beside the old one: searches are slow until it is rebuilt; raise GOMEMLIMIT or the limit of the container",
+	k.s.log.Warn("no memory to rebuild the index beside the old one: searches are slow until it is rebuilt; "+
+		"raise GOMEMLIMIT or the limit of the container",
 		"collection", c.name)
 	d := c.data.Load()
 	d.change(func(old index) index { return index{quantizer: old.quantizer} })

@@ -41,10 +41,16 @@ type restored struct {
 	data    *data  // nil = not read yet
 	local   bool   // from the store's own files
 	tempDir string // its directory until Commit
+
+	deferred bool   // its points are only in its file
+	earliest uint64 // if so, none expires before this; 0 = none expires
 }
 
-// NewRestore starts a restore.
-func (s *Store) NewRestore() *Restore { return &Restore{s: s, resident: s.resident.Load()} }
+// NewRestore starts a restore. It keeps no more vectors in memory than at a start, because the size
+// of the other data is not known yet.
+func (s *Store) NewRestore() *Restore {
+	return &Restore{s: s, resident: min(s.resident.Load(), s.cfg.Resident)}
+}
 
 // Done reports whether the last block was added.
 func (x *Restore) Done() bool { return x.closed }
@@ -78,8 +84,14 @@ func (x *Restore) addCollection(r *record.Reader, block []byte) error {
 	name := string(r.Bytes("collection name"))
 	dim, metric := r.Uint("dimension"), record.Metric(r.Byte("metric"))
 	incarnation, createdMS := r.Uint("incarnation"), r.Time("created at")
-	f := stats{live: r.Uint("points"), upserts: r.Uint("points written"), newest: r.Uint("offset"), updatedMS: r.Time("updated at")}
-	if r.Failed() || !record.CollectionName(name) || len(name) > maxNameLen || dim == 0 || dim > record.MaxDim || metric.String() == "" {
+	f := stats{
+		live:      r.Uint("points"),
+		upserts:   r.Uint("points written"),
+		newest:    r.Uint("offset"),
+		updatedMS: r.Time("updated at"),
+	}
+	if r.Failed() || !record.CollectionName(name) || len(name) > maxNameLen ||
+		dim == 0 || dim > record.MaxDim || metric.String() == "" {
 		return corrupt("a collection of a snapshot")
 	}
 	if n := len(x.collections); n > 0 && name <= x.collections[n-1].c.name {
@@ -286,8 +298,24 @@ func (x *Restore) loadLocal(rc *restored) error {
 	return nil
 }
 
-// read reads vectors.bin from r and compares it with the snapshot.
+// read reads the points of vectors.bin from r.
 func (rc *restored) read(r io.Reader) error {
+	d := rc.data
+	err := rc.scan(r, func(f *frame, from extent) error {
+		if err := d.applyFrame(f, from); err != nil {
+			return err
+		}
+		return d.evictFull()
+	})
+	if err != nil {
+		return err
+	}
+	d.file.chain, d.file.records, d.file.size = rc.chain, rc.records, rc.size
+	return rc.finish()
+}
+
+// scan passes the frames of vectors.bin in r to visit, and compares the file with the snapshot.
+func (rc *restored) scan(r io.Reader, visit func(*frame, extent) error) error {
 	h, err := readHeader(r)
 	if err != nil {
 		return err
@@ -295,25 +323,17 @@ func (rc *restored) read(r io.Reader) error {
 	if h != rc.header {
 		return fmt.Errorf("%s is another file", fileName)
 	}
-	d := rc.data
-	chain, records, err := readFrames(r, rc.size-headerBytes, func(payload []byte, from extent) error {
-		f, err := decodeFrame(payload, rc.c.dim)
-		if err == nil {
-			err = d.applyFrame(&f, from)
+	var f frame
+	chain, records, err := readFrames(r, rc.size-headerBytes, func(payload []byte, from extent) (err error) {
+		if f, err = decodeFrame(payload, rc.c.dim); err != nil {
+			return err
 		}
-		if err == nil {
-			err = d.evictFull()
-		}
-		return err
+		return visit(&f, from)
 	})
-	if err != nil {
-		return err
-	}
-	if chain != rc.chain || records != rc.records {
+	if err == nil && (chain != rc.chain || records != rc.records) {
 		return corrupt("%s is not what the snapshot was made of", fileName)
 	}
-	d.file.chain, d.file.records, d.file.size = chain, records, rc.size
-	return rc.finish()
+	return err
 }
 
 // Read reads all attached files in order.
@@ -322,16 +342,25 @@ func (x *Restore) Read(r io.Reader) error {
 		if !rc.attached {
 			continue
 		}
-		if rc.data == nil {
-			if err := x.readAttached(rc, r); err != nil {
-				return fmt.Errorf("collection %s: %w", rc.c.name, err)
-			}
-			continue
+		var err error
+		switch {
+		case rc.data != nil:
+			err = skip(r, append([]int64{rc.size}, rc.graphs...)...)
+		case x.s.cfg.Deferred:
+			err = x.readDeferred(rc, r)
+		default:
+			err = x.readAttached(rc, r)
 		}
-		size := rc.size
-		for _, graph := range rc.graphs {
-			size += graph
+		if err != nil {
+			return fmt.Errorf("collection %s: %w", rc.c.name, err)
 		}
+	}
+	return nil
+}
+
+// skip passes over attached files of these sizes.
+func skip(r io.Reader, sizes ...int64) error {
+	for _, size := range sizes {
 		if _, err := io.CopyN(io.Discard, r, size); err != nil {
 			return truncatedError(err)
 		}
@@ -339,15 +368,15 @@ func (x *Restore) Read(r io.Reader) error {
 	return nil
 }
 
-// readFile reads the file of a collection, and links or copies it to the directory of the restore.
-func (x *Restore) readFile(rc *restored, r io.Reader) error {
+// readFile passes the file of a collection to read, and links or copies it to the directory of the restore.
+func (x *Restore) readFile(rc *restored, r io.Reader, read func(io.Reader) error) error {
 	if rc.c.directory != nil {
 		if err := x.makeTempDir(rc); err != nil {
 			return err
 		}
 		if durable.Link(r, filepath.Join(rc.tempDir, fileName), rc.size) {
 			x.setFile(rc, x.s.openFile(rc.c.directory, fileName, rc.header, rc.size))
-			return rc.read(io.LimitReader(r, rc.size))
+			return read(io.LimitReader(r, rc.size))
 		}
 	}
 	if err := x.open(rc); err != nil {
@@ -362,13 +391,13 @@ func (x *Restore) readFile(rc *restored, r io.Reader) error {
 		f.buf = nil // r contains the header, too
 		r = io.TeeReader(r, durable.Steady(opened))
 	}
-	return rc.read(io.LimitReader(r, rc.size))
+	return read(io.LimitReader(r, rc.size))
 }
 
 // readAttached reads the file and the graphs of a collection, and puts them into the directory of
 // the restore.
 func (x *Restore) readAttached(rc *restored, r io.Reader) error {
-	if err := x.readFile(rc, r); err != nil {
+	if err := x.readFile(rc, r, rc.read); err != nil {
 		return err
 	}
 	var graphs []*hnsw.Graph

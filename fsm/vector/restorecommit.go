@@ -28,7 +28,12 @@ func (x *Restore) Commit() error {
 		}
 	}
 	collections := make(map[string]*collection, len(x.collections))
+	s.deferred = map[string]*restored{}
 	for _, rc := range x.collections {
+		if rc.deferred {
+			s.deferred[rc.c.name] = rc
+			continue
+		}
 		rc.c.data.Store(rc.data)
 		collections[rc.c.name] = rc.c
 	}

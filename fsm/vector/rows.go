@@ -41,7 +41,7 @@ type chunk struct {
 	first   uint32                  // number of its first row
 	vectors atomic.Pointer[float32] // as written, each padded with zeros to the stride; nil = evicted
 	extents []extent                // of the rows in the file; nil = the vectors are never evicted
-	scale   []float32               // factor of float32 products: 1/norm for cosine, otherwise 1; 0 = its products are 0, NaN = float64Only
+	scale   []float32               // of float32 products: 1/norm for cosine, else 1; 0 = all are 0, NaN = float64Only
 	norm    []float64               // Euclidean, from kernel.DotExact; only for cosine
 	died    []atomic.Uint64         // offset at which a row died; 0 = it is alive
 	points  []point
@@ -129,6 +129,7 @@ type table struct {
 
 	rows        uint32   // number of rows
 	text        int64    // length of all ids and metadata
+	deadText    int64    // the part of it in dead rows
 	chunks      []*chunk // enough for them
 	expiring    bool     // a row has a deadline
 	float64Only []uint32 // rows whose norm is out of range for float32 products
@@ -248,10 +249,17 @@ func norm(values []float32) float64 {
 	return math.Sqrt(square[0])
 }
 
-// markDead marks a row as dead from offset on.
+// markDead marks a row as dead from offset on. Offset 0 revives it.
 func (t *table) markDead(row uint32, offset uint64) {
 	number, at := chunkOf(row)
-	t.chunks[number].died[at].Store(offset)
+	c := t.chunks[number]
+	text := int64(len(c.points[at].id) + len(c.points[at].meta))
+	if c.died[at].Swap(offset) != 0 {
+		t.deadText -= text
+	}
+	if offset != 0 {
+		t.deadText += text
+	}
 }
 
 // inMemory returns a pointer to the stride values of a row, or nil if it is evicted.

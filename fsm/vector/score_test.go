@@ -10,7 +10,6 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
-
 	"github.com/kissvdb/kissvdb/fsm/vector/hnsw"
 )
 

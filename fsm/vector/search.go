@@ -66,8 +66,9 @@ func (r *Reader) meta(row uint32) (id, meta string) {
 func (r *Reader) check(q *Query) error {
 	switch {
 	case len(q.Vector) != r.dim:
-		return fault.New(fault.DimMismatch, "vector has %d values, collection %s needs %d", len(q.Vector), r.name, r.dim)
-	case slices.ContainsFunc(q.Vector, func(f float32) bool { return f-f != 0 }):
+		return fault.New(fault.DimMismatch, "vector has %d values, collection %s needs %d",
+			len(q.Vector), r.name, r.dim)
+	case slices.ContainsFunc(q.Vector, notFinite):
 		return fault.New(fault.InvalidArgument, "vector has a value that is not a finite number")
 	case q.K < 1:
 		return fault.New(fault.InvalidArgument, "k is %d, it must be at least 1", q.K)
@@ -76,7 +77,8 @@ func (r *Reader) check(q *Query) error {
 	case q.GroupBy != "" && q.GroupLimit < 1:
 		return fault.New(fault.InvalidArgument, "group_limit is %d, it must be at least 1", q.GroupLimit)
 	}
-	return nil
+	sees := func(row uint32) bool { return r.alive(row) && r.where.Match(r.meta(row)) }
+	return r.metadata.CheckWork(q.Filter, r.rows, r.meta, sees)
 }
 
 // batch is how many rows are compared before the search checks its context.
@@ -215,3 +217,6 @@ func (s *search) nearest(ctx context.Context, k int) ([]scored, error) {
 	}
 	return found, nil
 }
+
+// notFinite reports whether f is infinite or NaN: any other value minus itself is 0.
+func notFinite(f float32) bool { return f-f != 0 }

@@ -22,6 +22,9 @@ func (s *Store) latest(name []byte) (*collection, bool) {
 			return c, c != nil
 		}
 	}
+	if len(s.deferred) > 0 {
+		s.load(string(name))
+	}
 	c, ok := s.collections[string(name)]
 	return c, ok
 }
@@ -34,7 +37,7 @@ func (s *Store) Flush() error {
 			return err
 		}
 	}
-	return nil
+	return s.loadErr
 }
 
 // Commit makes the staged changes visible. The caller excludes readers.

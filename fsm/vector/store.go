@@ -28,6 +28,9 @@ type Config struct {
 	// NoIndex is for a store that is never searched: it builds no codes and no graphs, but
 	// keeps the graphs that it restores.
 	NoIndex bool
+	// Deferred is for a store in a Dir, with NoIndex, that only its writer uses and that takes no
+	// snapshot. It loads restored collections when they are needed, without their graphs.
+	Deferred bool
 	// Resident is how many bytes of vectors stay in memory, until SetResident. Others are
 	// read from the files. 0 = 768 MiB.
 	Resident int64
@@ -73,6 +76,9 @@ type Store struct {
 	touched []*collection          // changed by the current entry
 	dropped []*collection          // by the current entry
 
+	deferred map[string]*restored // see Config.Deferred
+	loadErr  error                // of loading one of them
+
 	expiring *btree.BTreeG[*collection] // published ones with deadlines; used by the writer
 	saved    *savepoint                 // nil = there is no savepoint
 }
@@ -116,7 +122,10 @@ func Open(cfg Config) (*Store, error) {
 	if cfg.OpenFiles == 0 {
 		cfg.OpenFiles = defaultOpenFiles
 	}
-	s := &Store{cfg: cfg, log: cfg.Logger, collections: map[string]*collection{}, staged: map[string]*collection{}, expiring: newExpiring()}
+	s := &Store{
+		cfg: cfg, log: cfg.Logger,
+		collections: map[string]*collection{}, staged: map[string]*collection{}, expiring: newExpiring(),
+	}
 	s.files.limit = cfg.OpenFiles
 	s.resident.Store(cfg.Resident)
 	s.headroom.Store(math.MaxInt64)

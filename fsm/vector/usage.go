@@ -5,9 +5,22 @@ import "unsafe"
 // idBytes is the approximate memory of an entry of data.ids.
 const idBytes = 40
 
+// Memory estimates the memory of the collection with its graphs, without the entries of the cache.
+func (r *Reader) Memory() int64 {
+	size := r.rowMemory()
+	for _, g := range r.index.graphs {
+		size += g.Bytes()
+	}
+	return size
+}
+
 // memory estimates the memory of the collection without its graphs.
 func (r *Reader) memory() int64 {
-	size := r.text + idBytes*int64(r.live) + r.metadata.Bytes() + r.metadata.vocabulary.Bytes()
+	return r.rowMemory() + r.metadata.Bytes() + r.metadata.vocabulary.Bytes()
+}
+
+func (r *Reader) rowMemory() int64 {
+	size := r.text + idBytes*int64(r.live)
 	for _, c := range r.chunks {
 		rows := int64(len(c.points))
 		if c.vectors.Load() != nil {

@@ -19,9 +19,12 @@ import (
 const (
 	newFilePrefix = fileName + ".new-"
 	oldFilePrefix = fileName + ".old-" // a replaced file that a snapshot still needs
-	// autoVacuum is the minimum number of dead rows for an automatic vacuum, which
-	// starts when there are more dead than live rows.
-	autoVacuum = 8192
+	// autoVacuum and autoVacuumBytes are the minimum number and size of the dead rows for an
+	// automatic vacuum; one of them suffices.
+	autoVacuum      = 8192
+	autoVacuumBytes = 4 << 20
+	// copyBuffer is how many bytes of copied rows are buffered before they are written.
+	copyBuffer = 4 << 20
 	// catchUpRows is how many new rows may be copied while the writer is excluded.
 	catchUpRows = 256
 )
@@ -66,10 +69,8 @@ func (k *maintainer) vacuumIfDue(c *collection) {
 		c.maintenance.requestVacuum()
 	}
 	number, wanted := c.maintenance.pending()
-	if !wanted {
-		if dead := uint64(r.rows) - r.live; dead < autoVacuum || dead < r.live || c.maintenance.backingOff() {
-			return
-		}
+	if !wanted && (!r.wasteful() || c.maintenance.backingOff()) {
+		return
 	}
 	c.maintenance.job.Lock()
 	reclaimed, err := k.vacuum(c)
@@ -82,6 +83,16 @@ func (k *maintainer) vacuumIfDue(c *collection) {
 	}
 	c.maintenance.vacuumFinished(number, vacuumResult{reclaimed: reclaimed, err: err})
 	k.wake()
+}
+
+// wasteful reports whether the dead rows are worth a vacuum: they outweigh the live ones, in
+// number or in bytes.
+func (r *Reader) wasteful() bool {
+	live, vectorBytes := int64(r.live), 4*int64(r.stride)
+	dead := int64(r.rows) - live
+	liveBytes := live*vectorBytes + r.text - r.deadText
+	deadBytes := dead*vectorBytes + r.deadText
+	return dead >= max(live, autoVacuum) || deadBytes >= max(liveBytes, autoVacuumBytes)
 }
 
 // vacuumRun is a running vacuum.
@@ -171,7 +182,7 @@ func (m *vacuumRun) copyRows(ctx context.Context, r *Reader) error {
 			to = m.copyRow(r, m.copied, unsafe.Slice(first, r.dim))
 		}
 		m.rows = append(m.rows, to)
-		if m.copied%maxChunk != 0 {
+		if m.copied%maxChunk != 0 && len(m.to.file.buf) < copyBuffer {
 			continue
 		}
 		if m.c.maintenance.dropped.Load() {
@@ -193,7 +204,9 @@ func (m *vacuumRun) copyRow(r *Reader, row uint32, values []float32) uint32 {
 	vector := record.AppendVector(nil, values)
 	expiresAt := r.expiresAt(row)
 	// The offset of the row's event is no longer known, and not needed.
-	from := m.to.file.append(&frame{kind: framePut, id: []byte(p.id), meta: []byte(p.meta), vector: vector, expiresAt: expiresAt})
+	from := m.to.file.append(&frame{
+		kind: framePut, id: []byte(p.id), meta: []byte(p.meta), vector: vector, expiresAt: expiresAt,
+	})
 	to, _ := m.to.add(*p, vector, expiresAt, from)
 	m.to.ids[p.id] = to
 	return to

@@ -24,6 +24,7 @@
 //	file.go, manifest.go, directory.go              vectors.bin, manifest.json and their directory
 //	openfiles.go                                    the limit of open files
 //	frozen.go, restore.go, restorecommit.go         snapshots
+//	deferred.go                                     loading restored collections only when they are needed
 //	hnsw, sq8, kernel, memory                       graphs, codes, inner loops, huge pages
 package vector
 

@@ -78,7 +78,8 @@ func (h *header) encode() []byte {
 	}
 	b := append(make([]byte, 0, headerSize), magic...)
 	u32 := binary.LittleEndian.AppendUint32
-	for _, x := range []uint32{version, flags, uint32(h.params.Dim), uint32(h.params.M), uint32(h.params.EfConstruction)} {
+	fields := []uint32{version, flags, uint32(h.params.Dim), uint32(h.params.M), uint32(h.params.EfConstruction)}
+	for _, x := range fields {
 		b = u32(b, x)
 	}
 	b = binary.LittleEndian.AppendUint64(b, h.params.Seed)
@@ -150,7 +151,13 @@ func (h *header) check() error {
 // size returns the size of the file.
 func (h *header) size() int64 {
 	stride := sq8.Stride(h.params.Dim, h.params.Metric)
-	sections := []int64{int64(headerSize), int64(sq8.BinarySize(h.params.Dim, h.params.Metric)), int64(h.nodes) * int64(stride), 4 * int64(h.nodes), 4 * int64(h.outliers)}
+	sections := []int64{
+		int64(headerSize),
+		int64(sq8.BinarySize(h.params.Dim, h.params.Metric)),
+		int64(h.nodes) * int64(stride),
+		4 * int64(h.nodes),
+		4 * int64(h.outliers),
+	}
 	if h.duplicates {
 		sections = append(sections, 4*int64(h.nodes))
 	}

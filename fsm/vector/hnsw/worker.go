@@ -15,7 +15,10 @@ type worker struct {
 
 func newWorker(b *builder) *worker {
 	decoded := make([]float32, padded(b.graph.params.Dim))
-	return &worker{b: b, row: b.v.Rows(), decoded: decoded, scratch: new(scratch), selector: selector{b: b, vector: decoded}}
+	return &worker{
+		b: b, row: b.v.Rows(), decoded: decoded, scratch: new(scratch),
+		selector: selector{b: b, vector: decoded},
+	}
 }
 
 // read returns the vector of row or, if row is None, the decoded code of the node in the old

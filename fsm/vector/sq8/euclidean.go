@@ -39,6 +39,9 @@ const (
 // the distances to the rows, and so of their errors. That is near the mean of an ordinary
 // distribution, and among the short rows if the norms span orders of magnitude.
 func trainEuclidean(dim int, rows []*float32) *Quantizer {
+	if len(rows) == 0 {
+		return newEuclidean(make([]float32, dim), 0)
+	}
 	var sample [][]float32
 	for i := 0; i < len(rows); i += (len(rows) + centreRows - 1) / centreRows {
 		sample = append(sample, unsafe.Slice(rows[i], dim))
@@ -68,7 +71,10 @@ func trainEuclidean(dim int, rows []*float32) *Quantizer {
 }
 
 func newEuclidean(centre []float32, radius float32) *Quantizer {
-	return &Quantizer{dim: len(centre), stride: Stride(len(centre), Euclidean), metric: Euclidean, centre: centre, radius: radius}
+	return &Quantizer{
+		dim: len(centre), stride: Stride(len(centre), Euclidean), metric: Euclidean,
+		centre: centre, radius: radius,
+	}
 }
 
 func squaredDistance(a, b []float32) (sum float64) {

@@ -26,7 +26,7 @@ func Train(dim int, metric Metric, rows []*float32, scale []float32) *Quantizer 
 	t := trainer{dim: dim, rows: rows, scale: scale, lo: make([]float64, dim), hi: make([]float64, dim)}
 	t.quantiles()
 	t.widenNarrow()
-	if metric == Dot {
+	if metric == Dot && len(rows) > 0 {
 		t.widenForRows()
 	}
 	lo, step := make([]float32, dim), make([]float32, dim)

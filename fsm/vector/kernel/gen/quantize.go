@@ -23,7 +23,8 @@ func largestProduct(a *assembler) {
 
 // roundProducts generates the function of that name.
 func roundProducts(a *assembler) {
-	a.function("roundProductsSIMD", "func(values, factors []float32, scale float32, out []int8) int32", "roundProductsSIMD needs AVX2.")
+	a.function("roundProductsSIMD", "func(values, factors []float32, scale float32, out []int8) int32",
+		"roundProductsSIMD needs AVX2.")
 	shift, back := a.broadcast(math.Float32bits(128.5)), a.broadcast(128)
 	out, scale, sums := a.GP64(), a.YMM(), a.YMM()
 	a.load(a.param("out").Base(), out)

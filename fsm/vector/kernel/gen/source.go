@@ -19,7 +19,9 @@ func (s *byNumber) signature() string {
 func (s *byNumber) pointers(first reg.GPVirtual, rows []reg.GPVirtual) {
 	ids := s.GP64()
 	s.load(s.param("ids").Base(), ids)
-	stride, last, codes := s.address(s.param("query").Len()), s.address(s.param("last")), s.address(s.param("codes").Base())
+	stride := s.address(s.param("query").Len())
+	last := s.address(s.param("last"))
+	codes := s.address(s.param("codes").Base())
 	for i, row := range rows {
 		id := indexed(ids, first, 4)
 		id.Disp = 4 * i

@@ -1,0 +1,12 @@
+package sq8
+
+import "testing"
+
+// TestTrainWithoutRows: a collection whose vectors all have extreme values has no sample.
+func TestTrainWithoutRows(t *testing.T) {
+	for _, metric := range []Metric{Dot, Cosine, Euclidean} {
+		if Train(3, metric, nil, nil) == nil {
+			t.Errorf("metric %d has no quantizer", metric)
+		}
+	}
+}
