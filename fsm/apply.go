@@ -18,9 +18,9 @@ const resultBytes = 24
 // returns one encoded result for each record, in order. The records become visible
 // together, with their events and the store's time.
 //
-// An error means that this node cannot continue: the entry cannot be decoded, a newer
-// version wrote it, or the disk fails. The node must stop. All later calls return the
-// same error.
+// An error is an *ApplyError, and means that this node cannot continue: the entry cannot be
+// decoded, a newer version wrote it, the disk fails, or apply has a bug. The node must stop. All
+// later calls return the same error.
 //
 // Readers wait neither for the work nor for the disk. Changes are staged, then the
 // events are written, and only then the staged changes are put in place under the lock.
@@ -36,13 +36,12 @@ func (f *FSM) ApplyFirst(n int, index, term uint64, entry []byte) ([][]byte, err
 	if f.failed != nil {
 		return nil, f.failed
 	}
-	results, err := f.apply(n, index, term, entry)
-	if err != nil {
-		f.view.Vectors.Abort()
-		f.failed = fmt.Errorf("apply entry %d of term %d: %w", index, term, err)
-		return nil, f.failed
+	results, err := f.applyOrFail(n, index, term, entry)
+	if failed := f.spill.Err(); failed != nil { // no fault of the entry
+		f.failed = failed
+		return nil, failed
 	}
-	return results, nil
+	return results, err
 }
 
 // RequestOffsets returns the offset before each request of the last entry. It must be called by the
@@ -60,7 +59,7 @@ func (f *FSM) apply(n int, index, term uint64, entry []byte) ([][]byte, error) {
 	f.change.Reset(max(f.view.Time, e.Time), f.view.Offset)
 	f.change.Lag = max(e.Time+e.Lag-f.change.Time, 0)
 	f.idempotency.Expire(f.change.Time)
-	f.view.State.DropIdleIndexes(f.change.Time)
+	f.view.State.DropIdleIndexes(f.view.Time, f.change.Time)
 	results := newResults(len(e.Records))
 	wantChecksum := false
 	f.requestOffsets = f.requestOffsets[:0]
@@ -82,19 +81,26 @@ func (f *FSM) apply(n int, index, term uint64, entry []byte) ([][]byte, error) {
 	if err := f.sql.Resume(&f.change, index, more); err != nil {
 		return nil, err
 	}
+	if f.failpoint != nil {
+		if err := f.failpoint(entry); err != nil {
+			return nil, err
+		}
+	}
+	f.idempotency.Trim(f.change.Time)
 	if err := f.flush(index); err != nil {
 		return nil, err
 	}
 	if err := f.publish(index); err != nil {
 		return nil, err
 	}
-	f.selections.prune(f.view.Offset, f.sql.Locked()) // a request with slow SQL is staged twice
+	f.queries.Commit(&f.change, f.format)
 	f.clock.applied(term, f.view.Time)
 	if wantChecksum {
 		if err := f.startChecksum(index); err != nil {
 			return nil, err
 		}
 	}
+	f.sql.Publish() // answers the requests that have waited, so nothing may fail after it
 	return results.encoded, nil
 }
 
@@ -114,7 +120,7 @@ func (f *FSM) flush(index uint64) error {
 // index.
 func (f *FSM) startChecksum(index uint64) error {
 	z, err := f.freeze(index, false)
-	if errors.Is(err, sqlite.ErrReplaying) {
+	if errors.Is(err, sqlite.ErrReplaying) || errors.Is(err, errSpilled) {
 		f.checksums.skip(index) // the log is being replayed: the earlier run computed it
 		return nil
 	}
@@ -125,8 +131,12 @@ func (f *FSM) startChecksum(index uint64) error {
 }
 
 // startStores resets the event log and the SQL database before the first entry, if no
-// snapshot was restored. Replaying the log writes their content again.
+// snapshot was restored. Replaying the log writes their content again. It fails if the data was
+// dropped.
 func (f *FSM) startStores() error {
+	if f.view.Dropped != nil {
+		return errDropped
+	}
 	if f.started {
 		return nil
 	}
@@ -149,15 +159,20 @@ func (f *FSM) publish(index uint64) error {
 		f.mu.Unlock()
 		return err
 	}
-	f.view.State.Commit(func(old, item *state.Item) { f.view.Docs.Replace(f.change.Offset, old, item) })
+	f.view.State.Commit(func(old, item *state.Item) {
+		if f.spill == nil {
+			f.view.Docs.Replace(f.change.Offset, old, item)
+		}
+	})
+	f.repacker.Step()
 	f.view.Vectors.Commit()
 	f.view.Index, f.view.Offset, f.view.Time = index, f.change.Offset, f.change.Time
-	f.view.Idempotency, f.view.Format = f.idempotency.Stats(), f.format
+	f.view.Format = f.format
+	f.publishTables()
 	f.view.Examined += f.change.Examined
 	f.events.Publish()
 	f.mu.Unlock()
 	f.notify()
-	f.sql.Publish()
 	return f.view.SQL.Next()
 }
 
@@ -183,5 +198,6 @@ func newResults(n int) *results {
 
 func (r *results) add(res *record.Result) {
 	b := res.Append(r.free)
-	r.encoded, r.free = append(r.encoded, slices.Clip(b)), b[len(b):]
+	r.encoded = append(r.encoded, slices.Clip(b))
+	r.free = b[len(b):]
 }

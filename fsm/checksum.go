@@ -11,6 +11,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -58,15 +59,23 @@ type checksums struct {
 	wake   chan struct{} // capacity 1: something is pending
 	cancel context.CancelFunc
 
-	mu      sync.Mutex // guards what follows
-	done    []Checksum // by index
-	pending []*frozen  // by index
-	current *frozen    // being hashed
-	newest  uint64     // the highest index that was requested
+	requested record.ChecksumVersion // by the current entry; only the applying goroutine uses it
+
+	mu      sync.Mutex     // guards what follows
+	done    []Checksum     // by index
+	pending []*checksumJob // by index
+	current *checksumJob   // being hashed
+	newest  uint64         // the highest index that was requested
 	took    time.Duration
 	failed  error // why the last one could not be computed; cleared when next returns it
 	changed chan struct{}
 	closed  bool
+}
+
+// checksumJob is a state to hash.
+type checksumJob struct {
+	*frozen
+	version record.ChecksumVersion
 }
 
 func newChecksums(log *slog.Logger) *checksums {
@@ -74,6 +83,13 @@ func newChecksums(log *slog.Logger) *checksums {
 	c := &checksums{log: log, wake: make(chan struct{}, 1), cancel: cancel, changed: make(chan struct{})}
 	c.wg.Go(func() { c.run(ctx) })
 	return c
+}
+
+// request stages a record.Checksum. start or skip must follow after its entry.
+func (c *checksums) request(change *record.Change, index uint64, rec []byte) (record.Result, error) {
+	r, err := record.DecodeChecksum(rec)
+	c.requested = max(c.requested, r.Version)
+	return record.Result{Kind: record.KindChecksum, Offset: change.Offset, Index: index}, err
 }
 
 // start queues z to be hashed and then released. It never blocks: if the queue is full,
@@ -85,8 +101,8 @@ func (c *checksums) start(z *frozen) {
 		c.release(c.pending[0])
 		c.pending = slices.Delete(c.pending, 0, 1)
 	}
-	c.pending = append(c.pending, z)
-	c.newest = z.index
+	c.pending = append(c.pending, &checksumJob{frozen: z, version: c.requested})
+	c.newest, c.requested = z.index, 0
 	c.notify()
 	select {
 	case c.wake <- struct{}{}:
@@ -98,11 +114,11 @@ func (c *checksums) start(z *frozen) {
 func (c *checksums) skip(index uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.newest = index
+	c.newest, c.requested = index, 0
 	c.notify()
 }
 
-func (c *checksums) release(z *frozen) {
+func (c *checksums) release(z *checksumJob) {
 	if err := z.release(); err != nil {
 		c.log.Warn("cannot release a frozen state", "error", err)
 	}
@@ -135,7 +151,7 @@ func (c *checksums) run(ctx context.Context) {
 	}
 }
 
-func (c *checksums) take() *frozen {
+func (c *checksums) take() *checksumJob {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.pending) == 0 {
@@ -146,11 +162,12 @@ func (c *checksums) take() *frozen {
 	return c.current
 }
 
-func (c *checksums) finish(z *frozen, hash string, err error, took time.Duration) {
+func (c *checksums) finish(z *checksumJob, hash string, err error, took time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.current, c.took = nil, took
-	if c.failed = err; err == nil {
+	c.failed = err
+	if err == nil {
 		c.add(Checksum{Index: z.index, Offset: z.offset, Hash: hash})
 	}
 	c.notify()
@@ -170,7 +187,22 @@ func (c *checksums) add(sum Checksum) {
 }
 
 func (c *checksums) find(index uint64) (i int, found bool) {
-	return slices.BinarySearchFunc(c.done, index, func(s Checksum, index uint64) int { return cmp.Compare(s.Index, index) })
+	return slices.BinarySearchFunc(c.done, index, func(s Checksum, index uint64) int {
+		return cmp.Compare(s.Index, index)
+	})
+}
+
+// drain waits until no frozen state is left to hash.
+func (c *checksums) drain() {
+	for {
+		c.mu.Lock()
+		changed, busy := c.changed, c.current != nil || len(c.pending) > 0
+		c.mu.Unlock()
+		if !busy {
+			return
+		}
+		<-changed
+	}
 }
 
 // restore adds the checksums of a snapshot.
@@ -241,9 +273,10 @@ func (c *checksums) lookup(index uint64) (Checksum, <-chan struct{}, error) {
 		return Checksum{}, nil, ErrClosed
 	}
 	expected := c.current != nil && c.current.index == index ||
-		slices.ContainsFunc(c.pending, func(z *frozen) bool { return z.index == index })
+		slices.ContainsFunc(c.pending, func(z *checksumJob) bool { return z.index == index })
 	if !expected && index <= c.newest {
-		return Checksum{}, nil, fault.New(fault.NotFound, "the checksum of index %d is not kept, the newest is of %d", index, c.newest)
+		return Checksum{}, nil, fault.New(fault.NotFound, "the checksum of index %d is not kept, the newest is of %d",
+			index, c.newest)
 	}
 	return Checksum{}, c.changed, nil
 }
@@ -263,7 +296,7 @@ func (c *checksums) close() {
 // hash returns the hash of the position, the blocks of the state and the idempotency
 // table as they are in a snapshot, and a digest of each collection and the SQL
 // database. Derived and local data is not included.
-func (z *frozen) hash(ctx context.Context) (string, error) {
+func (z *checksumJob) hash(ctx context.Context) (string, error) {
 	d := xxhash.New()
 	_, _ = d.Write(z.appendPosition(nil))
 	write := func(block []byte) error {
@@ -278,10 +311,13 @@ func (z *frozen) hash(ctx context.Context) (string, error) {
 		err = z.vectors.Digest(ctx, write)
 	}
 	if err == nil {
-		err = z.sql.Digest(ctx, write)
+		err = z.sql.Digest(ctx, z.version, write)
 	}
 	if err == nil {
 		err = z.sqlTx.Encode(write)
+	}
+	if err == nil {
+		err = z.queries.Encode(write)
 	}
 	return fmt.Sprintf("%016x", d.Sum64()), err
 }

@@ -4,74 +4,89 @@ import (
 	"fmt"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/fsm/sqltx"
 	"github.com/kissvdb/kissvdb/fsm/state"
 	"github.com/kissvdb/kissvdb/fsm/vector"
 )
 
-// The functions in this file stage records. An error is fatal; a refusal is a result.
-
-// applyRequest stages one record of the entry at index.
+// applyRequest stages one record of the entry at index, or passes it to the scheduler of SQL.
 func (f *FSM) applyRequest(index uint64, rec []byte) (record.Result, error) {
-	switch kind := record.KindOf(rec); {
-	case kind == record.KindQueued:
+	r, err := record.Unwrap(rec)
+	switch {
+	case err != nil:
+		return record.Result{}, err
+	case r.Waiter != 0:
 		f.format = max(f.format, record.FormatQueued)
-		return f.sql.Submit(&f.change, index, rec)
-	case f.sql.Locked() && record.HasSQL(rec):
+		return f.sql.Submit(&f.change, index, r)
+	case f.sql.Locked() && record.HasSQL(r.Operation):
 		return record.Result{Kind: record.KindQueued, Offset: f.change.Offset, Fault: sqltx.ErrLocked}, nil
 	}
-	return f.applyVersioned(index, rec)
+	s := staging{f: f, index: index, sql: f.view.SQL.Runner()}
+	return s.request(&r)
 }
 
-// applyVersioned stages a record by the rules of the format that it is wrapped in.
-func (f *FSM) applyVersioned(index uint64, rec []byte) (record.Result, error) {
-	c := &f.change
-	c.BeginRecord()
-	switch record.KindOf(rec) {
-	case record.KindCaptureRowChanges:
-		c.Format, rec = record.FormatCaptureRowChanges, rec[1:]
-	case record.KindVersioned:
-		v, err := record.DecodeVersioned(rec)
-		if err != nil {
-			return record.Result{}, err
-		}
-		c.Format, rec = v.Format, v.Record
+// staging stages one request. An error of its methods is fatal; a refusal is a result.
+type staging struct {
+	f     *FSM
+	index uint64 // of the entry
+	sql   sqlite.Runner
+}
+
+// request stages a request by the rules of its format, unless its idempotency key has a result.
+func (s *staging) request(r *record.Request) (res record.Result, err error) {
+	f, c := s.f, &s.f.change
+	c.BeginRecord(r.Format)
+	defer f.meters.measure(r.Body, c, &s.sql)()
+	f.format = max(f.format, r.Format)
+	if err := f.queries.Begin(c, r.Plan); err != nil {
+		return record.Result{}, err
 	}
-	f.format = max(f.format, c.Format)
 	events := len(c.Events)
-	res, err := f.applyRecord(index, rec)
-	if c.Format >= record.FormatAtomicEvents && len(c.Events) > events+1 {
-		c.Join(events) // only atomic records are wrapped
+	if r.Key == nil {
+		res, err = s.guarded(r)
+	} else {
+		res, err = f.idempotency.Do(c, r.Idempotent(), func() (record.Result, error) { return s.guarded(r) })
+	}
+	if r.Format >= record.FormatAtomicEvents && len(c.Events) > events+1 && record.NeedsVersion(r.Operation) {
+		c.Join(events) // those operations are atomic; others have a format only for the sake of their rules
 	}
 	return res, err
 }
 
-// applyRecord stages a record, or the records in it. Only those that it reaches count
-// for the format of the log.
-func (f *FSM) applyRecord(index uint64, rec []byte) (record.Result, error) {
-	switch record.KindOf(rec) {
-	case record.KindTx:
-		return f.applyTx(index, rec)
-	case record.KindGuarded:
-		return f.applyGuarded(index, rec)
-	case record.KindIdempotent:
-		i, err := record.DecodeIdempotent(rec)
-		if err != nil {
-			return record.Result{}, err
-		}
-		return f.idempotency.Do(&f.change, &i, func(rec []byte) (record.Result, error) { return f.applyRecord(index, rec) })
+// guarded stages the operation of a request under its rules, which the stores consult.
+func (s *staging) guarded(r *record.Request) (record.Result, error) {
+	if r.Rules == nil {
+		return s.operation(r.Operation)
+	}
+	g, err := newGuard(r.Rules, r.Format)
+	if err != nil {
+		return record.Result{}, err
+	}
+	s.f.format = max(s.f.format, record.FormatOf(r.Keyed))
+	s.f.change.Guard = g
+	defer func() { s.f.change.Guard = nil }()
+	return s.operation(r.Operation)
+}
+
+// operation stages a record, or the records in it. Only those that it reaches count for the format
+// of the log.
+func (s *staging) operation(rec []byte) (record.Result, error) {
+	if record.KindOf(rec) == record.KindTx {
+		return s.transaction(rec)
 	}
 	format := record.FormatOf(rec)
 	if format > record.Format {
 		return record.Result{}, unknownKind(rec)
 	}
-	f.format = max(f.format, format)
-	return f.dispatch(index, rec)
+	s.f.format = max(s.f.format, format)
+	return s.dispatch(rec)
 }
 
 // dispatch passes a record to its store.
-func (f *FSM) dispatch(index uint64, rec []byte) (record.Result, error) {
-	c, keys, vectors := &f.change, f.view.State, f.view.Vectors
+func (s *staging) dispatch(rec []byte) (record.Result, error) {
+	f, c, index := s.f, &s.f.change, s.index
+	keys, vectors := f.view.State, f.view.Vectors
 	switch record.KindOf(rec) {
 	case record.KindStatePut:
 		return stage(keys, c, rec, record.DecodeStatePut, (*state.Store).Put)
@@ -82,21 +97,22 @@ func (f *FSM) dispatch(index uint64, rec []byte) (record.Result, error) {
 	case record.KindStateBatch:
 		return stage(keys, c, rec, record.DecodeStateBatch, (*state.Store).Batch)
 	case record.KindStateExpire:
-		return stage(f, c, rec, record.DecodeStateExpire, (*FSM).expire)
+		return stage(f, c, rec, record.DecodeStateExpire, expire)
 	case record.KindStateAdd:
 		return stage(keys, c, rec, record.DecodeStateAdd, (*state.Store).Add)
 	case record.KindStateTouch:
 		return stage(keys, c, rec, record.DecodeStateTouch, (*state.Store).Touch)
 	case record.KindDocInsert:
 		return stage(keys, c, rec, record.DecodeDocInsert, (*state.Store).Insert)
-	case record.KindDocUpdate:
-		return tryStage(keys, c, rec, record.DecodeDocUpdate, (*state.Store).Update)
+	case record.KindDocIndex:
+		return stage(keys, c, rec, record.DecodeDocIndex, (*state.Store).ChangeIndex)
 	case record.KindDocPatch:
 		return stage(keys, c, rec, record.DecodeDocPatch, (*state.Store).Patch)
-	case record.KindDocDelete, record.KindVectorDeleteMatching:
-		return f.deleteMatching(rec)
+	case record.KindDocUpdate, record.KindDocDelete, record.KindVectorDeleteMatching:
+		return f.queries.Apply(c, keys, vectors, rec)
 	case record.KindSelection:
-		return f.selections.add(c, rec)
+		_, err := record.DecodeSelection(rec)
+		return record.Result{Kind: record.KindSelection, Offset: c.Offset}, err
 	case record.KindVectorCreate:
 		return tryStage(vectors, c, rec, record.DecodeVectorCreate, (*vector.Store).Create)
 	case record.KindVectorDrop:
@@ -116,16 +132,17 @@ func (f *FSM) dispatch(index uint64, rec []byte) (record.Result, error) {
 	case record.KindVectorDeleteBatch:
 		return stage(vectors, c, rec, record.DecodeVectorDeleteBatch, (*vector.Store).DeleteBatch)
 	case record.KindSQLExec, record.KindSQLScript, record.KindSQLExpect:
-		return f.view.SQL.Exec(c, index, rec)
+		return s.sql.Exec(c, index, rec)
 	case record.KindSQLBegin:
 		return f.sql.Table.Begin(c, index, rec)
 	case record.KindSQLStep:
 		return f.sql.Table.Step(c, index, rec)
 	case record.KindSQLAdvance:
 		return f.sql.Advance(c, index, rec)
+	case record.KindBounds:
+		return stage(f, c, rec, record.DecodeBounds, setBounds)
 	case record.KindChecksum:
-		_, err := record.DecodeChecksum(rec)
-		return record.Result{Kind: record.KindChecksum, Offset: c.Offset, Index: index}, err
+		return f.checksums.request(c, index, rec)
 	}
 	return record.Result{}, unknownKind(rec)
 }
@@ -135,7 +152,7 @@ func unknownKind(rec []byte) error {
 }
 
 // expire stages the removal of expired keys, and then of expired points.
-func (f *FSM) expire(c *record.Change, x *record.StateExpire) record.Result {
+func expire(f *FSM, c *record.Change, x *record.StateExpire) record.Result {
 	res := f.view.State.Expire(c, x)
 	res.Count += f.view.Vectors.Expire(c, x.Max-res.Count)
 	res.Offset = c.Offset
@@ -144,7 +161,10 @@ func (f *FSM) expire(c *record.Change, x *record.StateExpire) record.Result {
 
 // stage decodes a record and applies it to a store. apply is a method expression, because
 // with a method value the decoded record would escape to the heap.
-func stage[S, R any](store S, c *record.Change, rec []byte, decode func([]byte) (R, error), apply func(S, *record.Change, *R) record.Result) (record.Result, error) {
+func stage[S, R any](
+	store S, c *record.Change, rec []byte,
+	decode func([]byte) (R, error), apply func(S, *record.Change, *R) record.Result,
+) (record.Result, error) {
 	r, err := decode(rec)
 	if err != nil {
 		return record.Result{}, err
@@ -153,7 +173,10 @@ func stage[S, R any](store S, c *record.Change, rec []byte, decode func([]byte) 
 }
 
 // tryStage is stage for an apply that can fail.
-func tryStage[S, R any](store S, c *record.Change, rec []byte, decode func([]byte) (R, error), apply func(S, *record.Change, *R) (record.Result, error)) (record.Result, error) {
+func tryStage[S, R any](
+	store S, c *record.Change, rec []byte,
+	decode func([]byte) (R, error), apply func(S, *record.Change, *R) (record.Result, error),
+) (record.Result, error) {
 	r, err := decode(rec)
 	if err != nil {
 		return record.Result{}, err

@@ -8,14 +8,19 @@
 // for concurrent use.
 //
 //	fsm.go                         the stores, and reading them
-//	apply.go, dispatch.go, tx.go   applying an entry, a record, a transaction
+//	apply.go, dispatch.go, tx.go   applying an entry, a request, a transaction
+//	failure.go                     an entry that cannot be applied
 //	guard.go                       the rules that restrict a record
+//	meters.go                      the bytes that a record stores, for the node that proposed it
+//	bounds.go                      the bounds of the tables that are not data
 //	sql.go                         the connection to the scheduler of SQL writers
-//	selection.go                   the matches of deletes by filter, found outside apply
+//	plan.go                        the stores, for searches beside apply
 //	clock.go, deadline.go          the store's time, and the next expiry
 //	watermark.go                   waiting for an offset
 //	checksum.go                    hashes of all data, to compare nodes
 //	snapshot.go, restore.go        writing and reading snapshots
+//	drop.go                        freeing the old data before a snapshot is read
+//	spill.go                       reading a backup in little memory
 //	header.go, blocks.go, runs.go  their versions, their blocks, and incremental ones
 //	unpack.go, epoch.go            snapshots for backups; offsets after a restore
 package fsm
@@ -36,7 +41,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/doc"
 	"github.com/kissvdb/kissvdb/fsm/event"
 	"github.com/kissvdb/kissvdb/fsm/idempotency"
+	"github.com/kissvdb/kissvdb/fsm/plan"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/spill"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/fsm/sqltx"
 	"github.com/kissvdb/kissvdb/fsm/state"
@@ -70,8 +77,14 @@ type Config struct {
 	// MiB.
 	IncrementalBytes int64
 	// SQL configures the SQL database. Open sets its Path if it is empty.
-	SQL    sqlite.Config
-	Logger *slog.Logger
+	SQL sqlite.Config
+	// Spill is for reading a backup in little memory: the keys are in a file in Dir, and vectors are
+	// loaded when they are needed. Only the applying goroutine may then read the stores. View.Docs
+	// stays empty, and there are no snapshots and no checksums.
+	Spill bool
+	// Failpoint lets a test fail an entry whose records are staged. It may be nil.
+	Failpoint func(entry []byte) error
+	Logger    *slog.Logger
 }
 
 // View is the stores after a whole number of entries.
@@ -87,12 +100,18 @@ type View struct {
 	Epoch   uint64        // the offset at which the newest restored backup began; 0 = none
 
 	Idempotency idempotency.Stats
-	Examined    uint64 // how many items apply has compared with a filter since Open
+	Bounds      record.Bounds // that are in effect; Keys is 0 before the first such record
+	Examined    uint64        // how many items apply has compared with a filter since Open
+
+	// Dropped is nil, except from when a Restore has dropped the old data until one succeeds, which
+	// closes it. Meanwhile State, Docs and Vectors are empty, and no answer may rely on them.
+	Dropped chan struct{}
 }
 
 // FSM holds all stores of a node.
 type FSM struct {
 	log       *slog.Logger
+	failpoint func(entry []byte) error
 	events    *event.Log
 	cache     *cache.Cache
 	clock     *clock
@@ -100,7 +119,9 @@ type FSM struct {
 	deadline  *deadline
 	checksums *checksums
 	sql       *sqltx.Scheduler
+	meters    Meters
 	backups   atomic.Int32 // between BeginBackup and its end
+	snapshots sync.Map     // its keys are each *snapshot that is not released
 
 	// mu guards view. The applying goroutine holds it for writing only to put prepared
 	// changes in place. It never waits for a disk meanwhile, except during a restore.
@@ -108,11 +129,13 @@ type FSM struct {
 	view View
 
 	// Used by the applying goroutine only, which may also read view without mu.
+	spill          *spill.File // nil without Config.Spill
 	change         record.Change
 	requestOffsets []uint64 // see RequestOffsets
 	format         uint64   // View.Format after the current entry
 	idempotency    *idempotency.Table
-	selections     selections
+	repacker       *state.Repacker // of view.State
+	queries        plan.Executor
 	runs           *runs // of view.State; guarded by mu
 	started        bool  // the event log is at the position of the state
 	failed         error // permanent, because the stores may be inconsistent
@@ -129,7 +152,7 @@ func Open(cfg Config) (*FSM, error) {
 		cfg.Events.Dir = filepath.Join(cfg.Dir, "events")
 	}
 	indexes := cache.New()
-	cfg.Vectors.Logger, cfg.Vectors.Cache = cfg.Logger, indexes
+	cfg.Vectors.Logger, cfg.Vectors.Cache, cfg.Vectors.Deferred = cfg.Logger, indexes, cfg.Spill
 	if cfg.Dir != "" {
 		cfg.Vectors.Dir = filepath.Join(cfg.Dir, "vectors")
 	}
@@ -153,12 +176,19 @@ func Open(cfg Config) (*FSM, error) {
 		cfg.CheckSpace = func(int64, bool) error { return nil }
 	}
 	runs := &runs{checkSpace: cfg.CheckSpace, minBytes: cmp.Or(cfg.IncrementalBytes, 256<<20), ratio: 1}
-	if cfg.Dir != "" {
+	var file *spill.File
+	if cfg.Spill {
+		file, err = createSpill(filepath.Join(cfg.Dir, "state"))
+	} else if cfg.Dir != "" {
 		runs.dir = filepath.Join(cfg.Dir, "state")
 	}
-	empty := state.New()
+	if err != nil {
+		return nil, errors.Join(err, sql.Close(), vectors.Close(), events.Close())
+	}
+	empty := state.NewSpilled(file)
 	f := &FSM{
 		log:         cfg.Logger,
+		failpoint:   cfg.Failpoint,
 		events:      events,
 		cache:       indexes,
 		clock:       newClock(cfg.Clocks),
@@ -167,19 +197,25 @@ func Open(cfg Config) (*FSM, error) {
 		checksums:   newChecksums(cfg.Logger),
 		view:        View{State: empty, Docs: doc.New(empty, indexes), Vectors: vectors, SQL: sql},
 		idempotency: idempotency.New(),
+		repacker:    state.NewRepacker(empty),
 		runs:        runs,
+		spill:       file,
 	}
-	f.sql = sqltx.New(requests{f}, sql)
+	f.sql = sqltx.New(sqlMachine{f}, sql)
 	return f, nil
 }
 
 // Close ends all waiting calls with ErrClosed and closes the stores. It must not run
-// concurrently with Apply, Snapshot or Restore.
+// concurrently with Apply, Snapshot or Restore. After a panic of Apply it leaves the stores
+// as a crash would.
 func (f *FSM) Close() error {
 	f.offset.close()
+	if f.panicked() {
+		return nil
+	}
 	f.checksums.close()
 	f.sql.Close()
-	return errors.Join(f.view.SQL.Close(), f.view.Vectors.Close(), f.events.Close())
+	return errors.Join(f.view.SQL.Close(), f.view.Vectors.Close(), f.events.Close(), f.spill.Close())
 }
 
 // View calls fn with the stores as they are after a whole entry. They do not change
@@ -204,6 +240,9 @@ func (f *FSM) Events() *event.Log { return f.events }
 
 // Cache returns the cache of the indexes that reads build. It has no limit until one is set.
 func (f *FSM) Cache() *cache.Cache { return f.cache }
+
+// Meters returns what reports the bytes that records store.
+func (f *FSM) Meters() *Meters { return &f.meters }
 
 // SQL returns the SQL store, for its methods that are safe for concurrent use.
 func (f *FSM) SQL() *sqlite.Store { return f.view.SQL }

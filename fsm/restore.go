@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +11,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/doc"
 	"github.com/kissvdb/kissvdb/fsm/event"
 	"github.com/kissvdb/kissvdb/fsm/idempotency"
+	"github.com/kissvdb/kissvdb/fsm/plan"
+	"github.com/kissvdb/kissvdb/fsm/spill"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/fsm/sqltx"
 	"github.com/kissvdb/kissvdb/fsm/state"
@@ -31,18 +34,23 @@ type restored struct {
 	state       *state.Store
 	docs        *doc.Index
 	cache       *cache.Cache
+	spill       *spill.File
 	idempotency *idempotency.Table
 	vectors     *vector.Restore
 	sql         *sqlite.Restore
 	sqlTx       sqltx.Restore
+	queries     plan.Frozen
 	events      func() error // installs the events
 	staged      *event.Staged
 }
 
 // Restore replaces all stores with those of a snapshot. It first reads and checks
-// everything. After an error, the stores are unchanged. It may not read r to the end:
-// after a restart, this node's own files already contain what is attached to the
-// snapshot.
+// everything. It may not read r to the end: after a restart, this node's own files already
+// contain what is attached to the snapshot.
+//
+// Stores that are in use drop their data in memory once the header is accepted. After an error
+// from then on, Apply and Snapshot fail until another Restore succeeds. Other errors leave the
+// stores unchanged.
 func (f *FSM) Restore(r io.Reader) error {
 	if f.failed != nil {
 		return f.failed
@@ -50,9 +58,9 @@ func (f *FSM) Restore(r io.Reader) error {
 	if sized, ok := r.(interface{ Size() int64 }); ok && !f.started {
 		f.Preallocate(sized.Size())
 	}
-	f.cache.Clear() // the old and the new data must fit side by side
-	s := &restored{cache: f.cache, vectors: f.view.Vectors.NewRestore(), sql: f.view.SQL.NewRestore()}
-	if err := f.read(&source{Reader: bufio.NewReaderSize(r, snapshotBuffer), from: r}, s); err != nil {
+	s := &restored{cache: f.cache, spill: f.spill, vectors: f.view.Vectors.NewRestore(), sql: f.view.SQL.NewRestore()}
+	err := f.read(&source{Reader: bufio.NewReaderSize(r, snapshotBuffer), from: r}, s)
+	if err = cmp.Or(f.spill.Err(), err); err != nil { // missing keys look like damage
 		return fmt.Errorf("restore: %w", errors.Join(err, s.discard()))
 	}
 	if err := f.swap(s); err != nil {
@@ -64,7 +72,11 @@ func (f *FSM) Restore(r io.Reader) error {
 
 // Preallocate prepares the memory for a first snapshot of this size, which speeds up
 // Restore.
-func (f *FSM) Preallocate(bytes int64) { memory.Prepare(2 * bytes) } // snapshots compress the keys
+func (f *FSM) Preallocate(bytes int64) {
+	if f.spill == nil {
+		memory.Prepare(2 * bytes) // snapshots compress the keys
+	}
+}
 
 // LogEnds is called before the first Restore, with the last entry that can be replayed after it.
 func (f *FSM) LogEnds(index uint64) { f.view.SQL.SetLogEnd(index) }
@@ -81,9 +93,19 @@ func (s *source) Link(path string, size int64) bool {
 	return s.Buffered() == 0 && durable.Link(s.from, path, size)
 }
 
-// read reads a snapshot without changing the stores.
+// read reads a snapshot. It changes the stores only by dropping their data.
 func (f *FSM) read(r io.Reader, s *restored) error {
-	if err := s.readBlocks(r, f.runs); err != nil {
+	blocks, err := s.readHeader(r)
+	if err != nil {
+		return err
+	}
+	defer blocks.close()
+	if f.started {
+		if f.failed = f.drop(); f.failed != nil {
+			return f.failed
+		}
+	}
+	if err := s.readBlocks(r, blocks, f.runs); err != nil {
 		return err
 	}
 	s.events = func() error { return f.events.Truncate(s.offset, s.chain) }
@@ -150,13 +172,18 @@ func (f *FSM) swap(s *restored) error {
 	}
 	f.view.Offset, f.view.Time = s.offset, s.time
 	f.view.State, f.view.Docs = s.state, s.docs
-	f.idempotency, f.view.Idempotency = s.idempotency, s.idempotency.Stats()
+	f.idempotency, f.repacker = s.idempotency, state.NewRepacker(s.state)
+	f.publishTables()
 	f.format, f.view.Format = s.format, s.format
 	f.runs = restoredRuns(f.runs, s.runs, s.ratio)
 	f.setEpoch(s.epoch)
-	f.started, f.selections = true, selections{}
+	f.started, f.queries = true, s.queries.Restore(s.state, s.offset)
 	f.clock.restored(s.time)
 	f.checksums.restore(s.checksums)
+	if f.view.Dropped != nil {
+		close(f.view.Dropped)
+		f.view.Dropped = nil
+	}
 	f.notify()
 	return nil
 }
@@ -178,14 +205,9 @@ func ReadPosition(r io.Reader) (Position, error) {
 	return Position{Offset: s.offset, Time: s.time}, nil
 }
 
-// readBlocks reads a snapshot up to its events.
-func (s *restored) readBlocks(r io.Reader, files *runs) error {
-	blocks, err := s.readHeader(r)
-	if err != nil {
-		return err
-	}
-	defer blocks.close()
-	b := state.NewBuilder()
+// readBlocks reads a snapshot from after its header up to its events. blocks reads from r.
+func (s *restored) readBlocks(r io.Reader, blocks *blockReader, files *runs) (err error) {
+	b := state.NewSpilledBuilder(s.spill)
 	if len(s.runs) > 0 {
 		if _, err := blocks.next(); !errors.Is(err, io.EOF) {
 			return errors.Join(corrupt("blocks before the runs"), err)
@@ -241,6 +263,8 @@ func (s *restored) readStores(blocks *blockReader, b *state.Builder) error {
 			return table.Add(block)
 		case !s.vectors.Done():
 			return s.vectors.Add(block)
+		case plan.Owns(block):
+			return s.queries.Add(block)
 		case sqltx.Owns(block):
 			return s.sqlTx.Add(block)
 		}
@@ -256,6 +280,10 @@ func (s *restored) readStores(blocks *blockReader, b *state.Builder) error {
 	if s.state, err = b.Store(); err != nil {
 		return err
 	}
-	s.docs = doc.New(s.state, s.cache)
+	indexed := s.state
+	if s.spill != nil {
+		indexed = state.New()
+	}
+	s.docs = doc.New(indexed, s.cache)
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/event"
 	"github.com/kissvdb/kissvdb/fsm/idempotency"
+	"github.com/kissvdb/kissvdb/fsm/plan"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/fsm/sqltx"
@@ -32,11 +33,15 @@ type frozen struct {
 	vectors     *vector.Frozen
 	sql         *sqlite.Frozen
 	sqlTx       *sqltx.Frozen
+	queries     *plan.Frozen
 }
 
 // freeze returns a copy of the stores in O(1), which must be released. It can be written
 // to a snapshot only if files is set.
 func (f *FSM) freeze(index uint64, files bool) (*frozen, error) {
+	if f.spill != nil {
+		return nil, errSpilled
+	}
 	sql, err := f.view.SQL.Freeze(files)
 	if err != nil {
 		return nil, err
@@ -45,8 +50,10 @@ func (f *FSM) freeze(index uint64, files bool) (*frozen, error) {
 	defer f.mu.Unlock()
 	return &frozen{
 		index: index, offset: f.view.Offset, time: f.view.Time,
-		chain: f.events.Chain(), format: f.format, epoch: f.view.Epoch, state: f.view.State.Freeze(), idempotency: f.idempotency.Freeze(),
+		chain: f.events.Chain(), format: f.format, epoch: f.view.Epoch,
+		state: f.view.State.Freeze(), idempotency: f.idempotency.Freeze(),
 		vectors: f.view.Vectors.Freeze(f.view.Offset, files), sql: sql, sqlTx: f.sql.Freeze(),
+		queries: f.queries.Freeze(f.view.State, f.format),
 	}, nil
 }
 
@@ -84,8 +91,11 @@ func (f *FSM) BeginBackup() (end func()) {
 // file that the snapshot shares with the stores. It may run on any goroutine,
 // concurrently with everything else. release must be called after persist, or instead of
 // it. Older programs can restore a whole snapshot. Otherwise it is incremental, and may
-// also share the keys and pages that have not changed.
-func (f *FSM) Snapshot(whole bool) (persist func(w io.Writer, attach func(f *os.File, size int64) error) error, release func(), err error) {
+// also share the keys and pages that have not changed. A Restore waits for a persist that
+// runs, and makes a later one fail.
+func (f *FSM) Snapshot(whole bool) (
+	persist func(w io.Writer, attach func(f *os.File, size int64) error) error, release func(), err error,
+) {
 	if f.failed != nil {
 		return nil, nil, f.failed
 	}
@@ -96,21 +106,33 @@ func (f *FSM) Snapshot(whole bool) (persist func(w io.Writer, attach func(f *os.
 	if err != nil {
 		return nil, nil, err
 	}
-	s := &snapshot{stores: stores, events: f.events.Freeze(), checksums: f.checksums.list(), runs: f.runs, whole: whole || f.runs.dir == ""}
+	s := &snapshot{
+		stores: stores, events: f.events.Freeze(), checksums: f.checksums.list(),
+		runs: f.runs, whole: whole || f.runs.dir == "",
+	}
 	stores.sql.Patch = !s.whole && f.patchesSQL()
+	s.inUse = make(chan struct{}, 1)
+	f.snapshots.Store(s, nil)
 	return s.persist, func() { f.release(s) }, nil
 }
 
+// release frees the content of a snapshot, unless that was done before.
 func (f *FSM) release(s *snapshot) {
+	defer s.lock()()
+	if _, held := f.snapshots.LoadAndDelete(s); !held {
+		return
+	}
 	s.events.Release()
 	if err := s.stores.release(); err != nil {
 		f.log.Warn("cannot release the files of a snapshot", "error", err)
 	}
+	s.stores, s.events = nil, nil
 }
 
 // snapshot is the frozen content of a snapshot.
 type snapshot struct {
-	stores    *frozen
+	inUse     chan struct{} // a lock, which may be held during I/O
+	stores    *frozen       // nil = released
 	events    *event.Frozen
 	checksums []Checksum
 
@@ -119,9 +141,18 @@ type snapshot struct {
 	files []run // of this snapshot; none if it is whole
 }
 
+func (s *snapshot) lock() (unlock func()) {
+	s.inUse <- struct{}{}
+	return func() { <-s.inUse }
+}
+
 // persist writes the stores in blocks and then the events in their own format. Finally
 // it attaches the files of events, vectors and SQL.
 func (s *snapshot) persist(w io.Writer, attach func(f *os.File, size int64) error) error {
+	defer s.lock()()
+	if s.stores == nil {
+		return errors.New("write snapshot: a newer one has replaced its data")
+	}
 	bw := bufio.NewWriterSize(w, snapshotBuffer)
 	write := s.writeBlocks
 	if !s.whole {
@@ -202,6 +233,9 @@ func (s *snapshot) writeOthers(blocks *blockWriter) error {
 		return err
 	}
 	if err := s.stores.sqlTx.Encode(blocks.write); err != nil {
+		return err
+	}
+	if err := s.stores.queries.Encode(blocks.write); err != nil {
 		return err
 	}
 	return blocks.end()

@@ -4,12 +4,16 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"math/rand/v2"
+	"runtime"
 	"testing"
+	"weak"
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/state"
 )
 
 func restore(t testing.TB, f *fsm.FSM, snap []byte) {
@@ -163,7 +167,8 @@ func withoutEvents(t testing.TB, snap []byte) []byte {
 }
 
 // TestDamagedSnapshotIsRefused cuts a snapshot at, and flips a bit of, many
-// places: it is refused each time, and the state stays as it was.
+// places: it is refused each time, and the next one is installed. Meanwhile the
+// events stay, and the other data is known to be dropped.
 func TestDamagedSnapshotIsRefused(t *testing.T) {
 	t.Parallel()
 	from := opened(t, onDisk(t.TempDir()))
@@ -175,6 +180,10 @@ func TestDamagedSnapshotIsRefused(t *testing.T) {
 			applyAll(t, f, 1, sampleEntries(20))
 			before := stream(t, f)
 			text := listing(f)
+			refuse(t, f, snap[:10], "cut in the header")
+			if listing(f) != text || dropped(f) != nil {
+				t.Fatal("a refused header changed something")
+			}
 			rng := rand.New(rand.NewPCG(1, 2))
 			for range 150 {
 				at := rng.IntN(len(snap))
@@ -183,13 +192,67 @@ func TestDamagedSnapshotIsRefused(t *testing.T) {
 				flipped[at] ^= 1 << rng.IntN(8)
 				refuse(t, f, flipped, fmt.Sprintf("bit flipped at %d of %d", at, len(snap)))
 			}
-			if listing(f) != text || !maps.Equal(stream(t, f), before) {
-				t.Fatal("a refused snapshot changed something")
+			installed := dropped(f)
+			if installed == nil || !maps.Equal(stream(t, f), before) {
+				t.Fatal("the data is not dropped, or the events have changed")
 			}
-			apply(t, f, 21, entry(storeTime, put("still", "1")))
+			if _, _, err := f.Snapshot(true); err == nil {
+				t.Fatal("a snapshot of dropped data")
+			}
 			restore(t, f, snap)
+			<-installed
 			sameFSM(t, f, from, 1000)
 		})
+	}
+}
+
+func dropped(f *fsm.FSM) (installed chan struct{}) {
+	f.View(func(v *fsm.View) { installed = v.Dropped })
+	return installed
+}
+
+// TestFailedInstall: nothing is applied to dropped data, and a restart finds the old state.
+func TestFailedInstall(t *testing.T) {
+	t.Parallel()
+	dir, entries := t.TempDir(), sampleEntries(100)
+	f, want, newer := open(t, onDisk(dir)), opened(t, inMemory()), opened(t, diskConfig(t))
+	applyAll(t, f, 1, entries[:50])
+	applyAll(t, want, 1, entries[:50])
+	applyAll(t, newer, 1, entries)
+	old, snap := snapshot(t, f), snapshot(t, newer)
+	refuse(t, f, snap[:len(snap)/2], "half of it")
+	if _, err := f.Apply(51, 1, entries[50]); err == nil {
+		t.Fatal("an entry was applied to dropped data")
+	}
+	closeFSM(t, f)
+	f = opened(t, onDisk(dir))
+	restore(t, f, old)
+	sameFSM(t, f, want, 1000)
+}
+
+// TestInstallFreesOldData: the old data is garbage while a snapshot is read, also if raft has frozen it
+// and cannot write it before the install has ended.
+func TestInstallFreesOldData(t *testing.T) {
+	t.Parallel()
+	f := opened(t, diskConfig(t))
+	apply(t, f, 1, entry(storeTime, put("doc:c:1", "{}")))
+	var old weak.Pointer[state.Item]
+	f.View(func(v *fsm.View) {
+		item, _ := v.State.Get("doc:c:1", v.Time)
+		old = weak.Make(item)
+	})
+	snap := snapshot(t, f)
+	persist, release, err := f.Snapshot(true)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer release()
+	refuse(t, f, snap[:60], "little more than the header")
+	if runtime.GC(); old.Value() != nil {
+		t.Error("the old data is still in memory")
+	}
+	if err := persist(io.Discard, nil); err == nil {
+		t.Error("the dropped data was written")
 	}
 }
 

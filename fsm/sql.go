@@ -2,22 +2,30 @@ package fsm
 
 import (
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/fsm/sqltx"
 )
 
-// requests implements sqltx.Machine.
-type requests struct{ f *FSM }
+// sqlMachine implements sqltx.Machine.
+type sqlMachine struct{ f *FSM }
 
 // Run implements sqltx.Machine.
-func (r requests) Run(index uint64, rec []byte) (record.Result, error) {
-	return r.f.applyVersioned(index, rec)
+func (m sqlMachine) Run(index uint64, r *record.Request, sql sqlite.Runner) (record.Result, error) {
+	s := staging{f: m.f, index: index, sql: sql}
+	return s.request(r)
 }
 
 // Answered implements sqltx.Machine.
-func (r requests) Answered(i *record.Idempotent) bool { return r.f.idempotency.Knows(i) }
+func (m sqlMachine) Answered(i *record.Idempotent) bool { return m.f.idempotency.Knows(i) }
+
+// View implements sqltx.Machine.
+func (m sqlMachine) View(f func(index uint64)) { m.f.View(func(v *View) { f(v.Index) }) }
 
 // SQLTransactions returns the open SQL transactions.
 func (f *FSM) SQLTransactions() *sqltx.Table { return f.sql.Table }
 
-// SQLTickets returns where the results of requests arrive that have waited for the SQL database.
-func (f *FSM) SQLTickets() *sqltx.Tickets { return f.sql.Tickets }
+// SQLTransaction returns this node's view of one of them.
+func (f *FSM) SQLTransaction(id uint64, owner []byte) sqltx.Handle { return f.sql.Handle(id, owner) }
+
+// SQLWaiters returns where the results of requests arrive that have waited for the SQL database.
+func (f *FSM) SQLWaiters() *sqltx.Waiters { return f.sql.Waiters }

@@ -2,6 +2,7 @@ package fsm_test
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"math"
@@ -10,10 +11,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/fsm/sqltx"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -22,7 +25,7 @@ type sqlLog struct {
 	t       *testing.T
 	f       *fsm.FSM
 	now     int64
-	tickets uint64
+	waiters uint64
 	entries [][]byte
 	results [][][]byte
 }
@@ -63,11 +66,11 @@ const (
 )
 
 func (l *sqlLog) call(r record.Record, waitMS int64) *sqlCall {
-	l.tickets++
+	l.waiters++
 	c := &sqlCall{Queued: record.Queued{
-		Ticket: l.tickets, WaitMS: waitMS, Record: record.Encode(&record.Versioned{Format: record.FormatVersioned, Record: record.Encode(r)}),
+		Waiter: l.waiters, WaitMS: waitMS, Record: record.Encode(&record.Versioned{Format: record.FormatVersioned, Record: record.Encode(r)}),
 	}}
-	c.later, _ = l.f.SQLTickets().Expect(c.Ticket)
+	c.later, _ = l.f.SQLWaiters().Expect(c.Waiter)
 	return c
 }
 
@@ -119,12 +122,10 @@ func (l *sqlLog) advance() *record.SQLAdvance {
 func (l *sqlLog) list(f *fsm.FSM, id uint64) string {
 	l.t.Helper()
 	q := &sqlite.Query{SQLStatement: sqlExec("SELECT coalesce(group_concat(a, ' '), '') FROM (SELECT a FROM t ORDER BY rowid)").Statements[0]}
-	a, _ := f.SQLTransactions().Access(id, nil)
-	defer a.Pin.Release()
-	query := a.Pin.Query
-	if a.Lane != nil {
-		query = a.Lane.Query
-	} else if !a.Outdated {
+	query := func(ctx context.Context, q *sqlite.Query) (record.SQLResult, error) {
+		return f.SQLTransaction(id, nil).Query(ctx, 0, q)
+	}
+	if id == 0 {
 		r, err := f.SQL().Reader(l.t.Context())
 		if err != nil || r.Begin(0) != nil {
 			l.t.Fatal("no reader", err)
@@ -180,7 +181,7 @@ func TestWaitingBeginIsRepeated(t *testing.T) {
 	once := &record.Idempotent{Key: []byte("k"), Record: record.Encode(begin)}
 	holder := l.do(begin).done().Transaction
 	gone, first, other, retry := l.do(begin), l.do(once), l.do(begin), l.do(once)
-	l.apply(&record.SQLAdvance{Withdraw: gone.Ticket})
+	l.apply(&record.SQLAdvance{Withdraw: gone.Waiter})
 	l.do(sqlStep(holder, record.StepCommit, ""))
 	for _, again := range []*record.Result{retry.done(), l.do(once).done()} {
 		if first.done() == nil || again == nil || !again.Replayed || again.Transaction != first.result.Transaction {
@@ -234,20 +235,61 @@ func TestWorkOnWholeTablesIsSlow(t *testing.T) {
 	}
 }
 
+// TestSearchesAreSlow: a request that searches much in few steps leaves apply, and one that finds a
+// row by its key does not. Records of an older format stay where they were.
+func TestSearchesAreSlow(t *testing.T) {
+	t.Parallel()
+	l := newSQLLog(t)
+	asScript(l, record.FormatVersioned, `CREATE TABLE long(id INTEGER PRIMARY KEY, body, n);
+		INSERT INTO long SELECT value, zeroblob(100000), value FROM generate_series(1, 20);
+		CREATE TABLE wide AS SELECT zeroblob(3000) FROM generate_series(1, 200);
+		CREATE TABLE many AS SELECT value a FROM generate_series(1, 15000);
+		CREATE VIRTUAL TABLE external USING fts5(a, content=t);
+		CREATE VIRTUAL TABLE f USING fts5(a); CREATE VIRTUAL TABLE r USING rtree(id, x0, x1)`)
+	const often = "INSERT INTO t SELECT (%s) FROM generate_series(1, 60)"
+	for sql, slow := range map[string]bool{
+		fmt.Sprintf(often, "SELECT id FROM long WHERE n + 0 = -value"): true,
+		fmt.Sprintf(often, "SELECT count(*) + value FROM wide"):        true,
+		"INSERT INTO t SELECT rowid FROM f('a*')":                      true,
+		"INSERT INTO t SELECT id FROM r WHERE x0 > 1":                  true,
+		"INSERT INTO t SELECT count(*) FROM pragma_foreign_key_check":  true,
+		"INSERT INTO f(f) VALUES('RE' || 'BUILD')":                     true,
+		"REINDEX": true,
+
+		"UPDATE many SET a = 0 WHERE a < 0":                    true,
+		"INSERT INTO t SELECT a FROM external WHERE rowid = 1": true,
+		`WITH RECURSIVE doubled(s, n) AS (SELECT 'x', 0 UNION ALL SELECT iif(n < 16, s || s, s), n + 1 FROM doubled LIMIT 99)
+			INSERT INTO t SELECT count(*) FROM doubled`: true,
+
+		"INSERT INTO t SELECT max(a || 'x') FROM many": false,
+		"INSERT INTO external VALUES('some words')":    false,
+
+		"UPDATE long SET n = n + 1 WHERE id = 1":           false,
+		"INSERT INTO t SELECT count(*) FROM long":          false,
+		"INSERT INTO f VALUES('some words')":               false,
+		"DELETE FROM f WHERE rowid = 1":                    false,
+		"INSERT INTO f(f, rowid, a) VALUES('delete',9,'')": false,
+		"DELETE FROM r WHERE id = 1":                       false,
+	} {
+		for _, format := range []uint64{releasedFormat, record.FormatVersioned} {
+			before := len(l.entries)
+			l.complete(format, sqlExec(sql))
+			if got := len(l.entries) > before+1; got != (slow && format != releasedFormat) {
+				t.Errorf("%s, format %d: slow is %t", sql, format, got)
+			}
+		}
+	}
+}
+
 // TestDeleteByFilterWithSlowSQL: such a transaction is staged twice. Only the second time counts,
-// and it deletes what matches then, without a scan.
+// and it deletes what matches then.
 func TestDeleteByFilterWithSlowSQL(t *testing.T) {
 	t.Parallel()
 	l := newSQLLog(t)
 	l.apply(put("doc:c:1", `{"n":1}`), put("doc:c:2", `{"n":1}`), put("doc:c:3", `{"n":2}`), put("doc:c:4", `{"n":2}`))
-	del := items{}.deleteMatching(`{"n":1}`, true)
-	s, _, err := l.f.Select(t.Context(), del)
-	if err != nil {
-		t.Fatal(err)
-	}
-	l.apply(&s)
+	tx := record.Tx{Operations: [][]byte{items{}.deleteMatching(`{"n":1}`, true), record.Encode(sqlExec(insertAfter(1, slowCount)))}}
 	before := listing(l.f)
-	c := l.do(&record.Tx{Operations: [][]byte{del, record.Encode(sqlExec(insertAfter(1, slowCount)))}})
+	c := l.do(&tx)
 	if c.done() != nil || listing(l.f) != before {
 		t.Fatalf("before its SQL has run, the transaction has %+v, and leaves %s", c.result, listing(l.f))
 	}
@@ -261,8 +303,8 @@ func TestDeleteByFilterWithSlowSQL(t *testing.T) {
 		for item := range v.State.All("") {
 			left = append(left, item.Key())
 		}
-		if !slices.Equal(left, []string{"doc:c:2", "doc:c:4"}) || v.Docs.Len() != 2 || v.Examined != 2 {
-			t.Errorf("%q are left, %d indexed; %d were examined", left, v.Docs.Len(), v.Examined)
+		if !slices.Equal(left, []string{"doc:c:2", "doc:c:4"}) || v.Docs.Len() != 2 {
+			t.Errorf("%q are left, %d indexed", left, v.Docs.Len())
 		}
 	})
 	l.replay(opened(t, inMemory()), 0)
@@ -336,7 +378,7 @@ func (m *sqlModel) request(c *sqlClient) (record.Record, func(*record.Result)) {
 }
 
 func (m *sqlModel) read(c *sqlClient) {
-	if _, open := m.f.SQLTransactions().Access(c.id, nil); !open {
+	if _, open := m.f.SQLTransaction(c.id, nil).Timeout(); !open {
 		return // it has timed out in the same entry
 	}
 	if c.seen == nil {
@@ -422,4 +464,68 @@ func TestSQLTransactionsModel(t *testing.T) {
 			t.Errorf("seed %d: only %d commits", seed, len(m.committed))
 		}
 	}
+}
+
+// TestCommitDoesNotWaitForAStep: a step that its node has not run would hold apply. The refusal is not
+// stored under the idempotency key of the commit.
+func TestCommitDoesNotWaitForAStep(t *testing.T) {
+	t.Parallel()
+	l := newSQLLog(t)
+	id := l.do(&record.SQLBegin{TimeoutMS: 1000}).done().Transaction
+	l.do(sqlStep(id, record.StepExec, "INSERT INTO t VALUES(1)"))
+	l.do(sqlStep(id, record.StepExec, "INSERT INTO t VALUES(2)"))
+	commit := func(done uint64) *record.Result {
+		c := l.call(&record.Idempotent{Key: []byte("k"), Record: record.Encode(sqlStep(id, record.StepCommit, ""))}, 1000)
+		c.Done = record.Some(done)
+		l.apply(c)
+		return c.done()
+	}
+	foreign := l.call(&record.SQLStep{Transaction: id, Owner: []byte("bob"), Op: record.StepCommit}, 1000)
+	foreign.Done = record.Some(0)
+	l.apply(foreign)
+	if res := foreign.done(); !fault.Is(res.Fault, fault.TransactionEnded) {
+		t.Errorf("of another owner: %+v", res)
+	}
+	if res := commit(1); !sqltx.IsUnsettled(res) || l.list(l.f, 0) != "" {
+		t.Errorf("after one of two steps: %+v", res)
+	}
+	if res := commit(2); res.Fault != nil || l.list(l.f, 0) != "1 2" {
+		t.Errorf("after both: %+v", res)
+	}
+	if res := commit(0); res.Fault != nil || !res.Replayed {
+		t.Errorf("again: %+v", res)
+	}
+}
+
+// TestLaneTimeIsReported: to the record that ends a slow request or a transaction.
+func TestLaneTimeIsReported(t *testing.T) {
+	t.Parallel()
+	l := newSQLLog(t)
+	var reported time.Duration
+	watched := func(r record.Record) *sqlCall {
+		c := l.call(r, 1000)
+		t.Cleanup(l.f.Meters().Watch(c.Record, func(_ int64, took time.Duration) { reported = took }))
+		return c
+	}
+	check := func(took time.Duration, end interface{ Append([]byte) []byte }) {
+		t.Helper()
+		if l.apply(end); reported < took {
+			t.Errorf("%T: %v are reported, and the lane took %v", end, reported, took)
+		}
+	}
+	slow := insertAfter(1, 10*slowCount)
+	l.apply(watched(sqlExec(slow)))
+	progress := func() *sqlite.Progress { return l.f.SQLTransactions().Agenda(l.now, 0).Slow }
+	for p := progress(); p.Busy; p = progress() {
+		<-p.Changed
+	}
+	check(progress().Took, l.advance())
+
+	id := l.do(&record.SQLBegin{TimeoutMS: 1000}).done().Transaction
+	l.do(sqlStep(id, record.StepExec, slow))
+	p, ok := l.f.SQLTransaction(id, nil).Wait(t.Context())
+	if !ok {
+		t.Fatal("the transaction has ended")
+	}
+	check(p.Took, watched(sqlStep(id, record.StepRollback, "")))
 }

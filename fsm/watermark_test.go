@@ -5,6 +5,8 @@ import (
 	"errors"
 	"sync"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // TestWatermarkWakesDueWaiters runs many waits beside a rising offset.
@@ -58,7 +60,7 @@ func TestWatermarkWaitEnds(t *testing.T) {
 	go func() { canceled <- w.wait(ctx, 7) }()
 	closed := make(chan error)
 	go func() { closed <- w.wait(t.Context(), 9) }()
-	waitFor(t, func() bool { return w.waiting() == 2 })
+	testenv.Until(t, func() bool { return w.waiting() == 2 })
 	cancel()
 	if err := <-canceled; !errors.Is(err, context.Canceled) {
 		t.Fatalf("canceled wait: %v", err)

@@ -105,13 +105,14 @@ type Query struct {
 }
 
 // Find returns the first documents that match, in the order of the query, and whether
-// there are more. The error is that of ctx, or fault.InvalidArgument for After.
+// there are more. The error is that of ctx, or fault.InvalidArgument for After or the filter.
 func (r *Reader) Find(ctx context.Context, q *Query) (found []*state.Item, more bool, err error) {
 	p := page{by: q.Sort, limit: q.Limit + 1}
 	if p.after, err = q.after(record.DocumentPrefix + r.name); err != nil {
 		return nil, false, err
 	}
-	if err := r.each(ctx, q.Filter, func(s *segment, rows []row, matches filter.Bitmap) { r.collect(&p, s, rows, matches) }); err != nil {
+	collect := func(s *segment, rows []row, matches filter.Bitmap) { r.collect(&p, s, rows, matches) }
+	if err := r.each(ctx, q.Filter, collect); err != nil {
 		return nil, false, err
 	}
 	p.trim()
@@ -121,7 +122,7 @@ func (r *Reader) Find(ctx context.Context, q *Query) (found []*state.Item, more 
 	return found, len(p.entries) > q.Limit, nil
 }
 
-// Count returns the number of documents that match. The error is that of ctx.
+// Count returns the number of documents that match. The errors are those of Find.
 func (r *Reader) Count(ctx context.Context, f *filter.Filter) (n int, err error) {
 	if f == nil && r.live >= 0 {
 		return r.live, ctx.Err()
@@ -137,11 +138,13 @@ func (r *Reader) Count(ctx context.Context, f *filter.Filter) (n int, err error)
 }
 
 // each calls do for each segment with its visible rows and those that match, dead ones
-// included. The error is that of ctx.
-func (r *Reader) each(ctx context.Context, f *filter.Filter, do func(s *segment, rows []row, matches filter.Bitmap)) error {
+// included. The error is that of check.
+func (r *Reader) each(
+	ctx context.Context, f *filter.Filter, do func(s *segment, rows []row, matches filter.Bitmap),
+) error {
 	var matches filter.Bitmap
 	for i, s := range r.segments {
-		if err := ctx.Err(); err != nil {
+		if err := r.check(ctx, f, i); err != nil {
 			return err
 		}
 		rows := r.rows(i)
@@ -153,6 +156,27 @@ func (r *Reader) each(ctx context.Context, f *filter.Filter, do func(s *segment,
 		do(s, rows, matches)
 	}
 	return nil
+}
+
+// CheckWork returns the error with which Find would refuse a filter for its work, or that of ctx.
+func (r *Reader) CheckWork(ctx context.Context, f *filter.Filter) error {
+	for i := range r.segments {
+		if err := r.check(ctx, f, i); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// check returns the error of ctx, or that of a filter which takes too much work on a document of a
+// segment.
+func (r *Reader) check(ctx context.Context, f *filter.Filter, i int) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	rows, source := r.rows(i), r.source(i)
+	sees := func(row uint32) bool { return rows[row].alive(r.offset, r.now) && r.where.Match(source(row)) }
+	return r.segments[i].index.CheckWork(f, uint32(len(rows)), source, sees)
 }
 
 // maxSortedMatches is the number of matches in a segment up to which they are sorted.

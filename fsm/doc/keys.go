@@ -127,7 +127,10 @@ func (r *Reader) terms(ctx context.Context, prefix, after string, limit int) ([]
 		}
 		rows, source := r.rows(i), r.source(i)
 		s.index.Terms(prefix, after, uint32(len(rows)), source, func(term string, row uint32) bool {
-			if term == after || len(term) > longest || !rows[row].alive(r.offset, r.now) || !r.where.Match(source(row)) {
+			if term == after || len(term) > longest {
+				return true
+			}
+			if !rows[row].alive(r.offset, r.now) || !r.where.Match(source(row)) {
 				return true
 			}
 			return page.add(term, rows[row].item.Key()[idStart:])

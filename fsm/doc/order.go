@@ -88,7 +88,8 @@ func (s *segment) sort(by *filter.Sort) []uint16 {
 	for i := range s.rows {
 		start := len(values)
 		values = by.AppendPlace(values, idOf(s.rows[i].item), s.rows[i].item.Value())
-		rows[i], places[i] = uint16(i), position{values: values[start:len(values):len(values)], key: s.rows[i].item.Key()}
+		rows[i] = uint16(i)
+		places[i] = position{values: values[start:len(values):len(values)], key: s.rows[i].item.Key()}
 	}
 	sort.Slice(rows, func(i, j int) bool { return places[rows[i]].less(by, &places[rows[j]]) })
 	return rows

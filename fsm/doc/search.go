@@ -46,7 +46,7 @@ func (r *Reader) Search(ctx context.Context, q *Search) (*Results, error) {
 	defer bitmapPool.Put(buffers)
 	*buffers = slices.Grow((*buffers)[:0], len(segments))[:len(segments)]
 	for i, s := range r.segments {
-		if err := ctx.Err(); err != nil {
+		if err := r.check(ctx, q.Filter, i); err != nil {
 			return nil, err
 		}
 		n, source, buffer := uint32(len(r.rows(i))), r.source(i), &(*buffers)[i]
@@ -79,7 +79,9 @@ func (r *Reader) Search(ctx context.Context, q *Search) (*Results, error) {
 }
 
 // first returns the hits up to the end of the requested page.
-func (r *Reader) first(ctx context.Context, q *Search, run *search.Search, segments []search.Segment) (hits []Hit, err error) {
+func (r *Reader) first(
+	ctx context.Context, q *Search, run *search.Search, segments []search.Segment,
+) (hits []Hit, err error) {
 	if q.Text.Ranks() {
 		best, err := run.Best(ctx, q.Offset+q.Limit)
 		for _, h := range best {

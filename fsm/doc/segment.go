@@ -16,9 +16,11 @@ import (
 const (
 	// segmentRows is the number of rows in a full segment.
 	segmentRows = 4096
-	// maxDeadBytes is how much memory dead rows of a segment may use, if that is more
-	// than the live rows use.
-	maxDeadBytes = 1 << 20
+	// The dead rows of a segment may take as much memory as the live ones, or else minDeadBytes and
+	// deadBytesPerRow for each of those. A row takes rowOverhead beside its key and value.
+	minDeadBytes    = 4096
+	deadBytesPerRow = 256
+	rowOverhead     = 64
 )
 
 // row is a version of a document.
@@ -110,7 +112,8 @@ func (c *collection) remove(offset uint64, item *state.Item) {
 	s.dead++
 	s.deadBytes += size(item)
 	c.count(item, -1)
-	if s.dead >= segmentRows/2 || s.deadBytes >= max(maxDeadBytes, s.bytes-s.deadBytes) {
+	allowed := max(s.bytes-s.deadBytes, minDeadBytes+deadBytesPerRow*(len(s.rows)-s.dead))
+	if s.dead >= segmentRows/2 || s.deadBytes+rowOverhead*s.dead >= allowed {
 		c.rebuildSegment(i)
 	}
 }

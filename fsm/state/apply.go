@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
@@ -40,7 +38,9 @@ func (s *Store) Put(c *record.Change, p *record.StatePut) record.Result {
 	// No revision is above the offset of its event, so those above the epoch are free.
 	item.Revision = max(item.Revision, c.Epoch) + 1
 	s.replace(c, old, item, p.Key, p.Value)
-	return record.Result{Kind: record.KindStatePut, Offset: c.Offset, Revision: item.Revision, ExpiresAt: item.ExpiresAt}
+	return record.Result{
+		Kind: record.KindStatePut, Offset: c.Offset, Revision: item.Revision, ExpiresAt: item.ExpiresAt,
+	}
 }
 
 // checkPut returns the refusal of a put that replaces old, which may be nil, by item.
@@ -54,11 +54,17 @@ func checkPut(c *record.Change, p *record.StatePut, old, item *Item) *fault.Erro
 	default:
 		denied = authorize(c, item.Key(), record.Create, item.Value())
 	}
+	if denied != nil && exists && concealed(c, old) {
+		return cmp.Or(checkPut(c, p, nil, item), denied)
+	}
 	if denied != nil && (denied.Code == fault.NotFound || p.IfRevision != record.Some(0)) {
 		return denied // but a put that only creates is told that the key is taken
 	}
 	if p.IfExists && !exists {
-		return cmp.Or(checkRevision(p.IfRevision, old, c.Time), fault.New(fault.RevisionMismatch, "the key does not exist"))
+		return cmp.Or(
+			checkRevision(p.IfRevision, old, c.Time),
+			fault.New(fault.RevisionMismatch, "the key does not exist"),
+		)
 	}
 	return cmp.Or(checkRevision(p.IfRevision, old, c.Time), denied)
 }
@@ -69,9 +75,17 @@ func authorize(c *record.Change, key string, verb record.Verbs, versions ...stri
 		return nil
 	}
 	if ref, ok := record.RefOfKey(key); ok {
-		return record.Authorize(c.Guard, ref, verb, slices.Clone(versions)...) // a copy, so that they stay on the stack without a guard
+		// A copy, so that they stay on the stack without a guard.
+		return record.Authorize(c.Guard, ref, verb, slices.Clone(versions)...)
 	}
 	return nil
+}
+
+// concealed reports whether a write that the rules deny must be answered as if the item did not exist.
+// There must be a guard.
+func concealed(c *record.Change, item *Item) bool {
+	ref, _ := record.RefOfKey(item.Key())
+	return c.Guard.Conceals(ref, item.Value())
 }
 
 // refusal returns a function that makes the result of a refused record.
@@ -88,8 +102,13 @@ func (s *Store) stage(old, item *Item) {
 // reindex brings a staged change into the journal and the indexes.
 func (s *Store) reindex(r replacement) {
 	s.journal = append(s.journal, r)
+	s.replaceInIndexes(r)
+}
+
+func (s *Store) replaceInIndexes(r replacement) {
 	s.expiry.replace(r.old, r.item)
 	s.indexes.replace(r)
+	s.implicit.replace(r)
 }
 
 // replace stages an item of key and value in the place of old, which may be nil.
@@ -111,6 +130,9 @@ func (s *Store) Delete(c *record.Change, d *record.StateDelete) record.Result {
 	var denied *fault.Error
 	if live {
 		denied = authorize(c, old.Key(), record.Delete, old.Value())
+	}
+	if denied != nil && concealed(c, old) {
+		old, live, denied = nil, false, nil
 	}
 	if f := cmp.Or(denied, checkRevision(d.IfRevision, old, c.Time)); f != nil {
 		return record.Result{Kind: record.KindStateDelete, Offset: c.Offset, Fault: f}
@@ -207,8 +229,7 @@ func (s *Store) Savepoint() (undo func()) {
 	return func() {
 		s.staged.undo(changes)
 		for _, r := range slices.Backward(s.journal[replaced:]) {
-			s.expiry.replace(r.item, r.old)
-			s.indexes.replace(replacement{r.item, r.old})
+			s.replaceInIndexes(replacement{r.item, r.old})
 		}
 		s.journal, s.pruned = slices.Delete(s.journal, replaced, len(s.journal)), pruned
 		undoTombstones()
@@ -234,8 +255,8 @@ func (s *Store) live(c *record.Change, key string) *Item {
 }
 
 // unstaged returns the items that the staged changes apply to.
-func (s *Store) unstaged() *btree.Map[string, *Item] {
-	if s.pruned.items != nil {
+func (s *Store) unstaged() itemMap {
+	if s.pruned.items.Map != nil {
 		return s.pruned.items
 	}
 	return s.items
@@ -248,11 +269,11 @@ func (s *Store) remove(item *Item) {
 
 // prune is remove for one of many items; see pruning.
 func (s *Store) prune(item *Item) {
-	if _, ok := s.staged.get(item.Key()); ok {
+	if _, ok := s.staged.get(item.Key()); ok || s.file != nil {
 		s.remove(item)
 		return
 	}
-	if s.pruned.items == nil {
+	if s.pruned.items.Map == nil {
 		s.pruned.items = s.Copy().items
 	}
 	s.pruned.items.Delete(item.Key())

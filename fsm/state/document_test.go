@@ -51,11 +51,14 @@ func (m *model) patch() {
 
 func (m *model) deleteMatching() {
 	n := m.rng.IntN(4)
-	d := record.DocDelete{Collection: []byte("c"), Filter: fmt.Appendf(nil, `{"n":%d}`, n), All: m.rng.IntN(2) == 0}
-	res, err := m.store.DeleteMatching(&m.c, &d)
-	if err != nil {
-		m.t.Fatal(err)
+	d := record.DocDelete{Collection: []byte("c"), All: m.rng.IntN(2) == 0}
+	var ids []string
+	for id, doc := range m.store.Documents("c", m.c.Time).All {
+		if strings.HasPrefix(doc, fmt.Sprintf(`{"n":%d,`, n)) {
+			ids = append(ids, id)
+		}
 	}
+	res := m.store.DeleteMatching(&m.c, &d, ids)
 	deleted := 0
 	for _, key := range m.twin.list("doc:c:", "", 100, m.now) {
 		if strings.HasPrefix(m.twin.items[key].value, fmt.Sprintf(`{"n":%d,`, n)) {
@@ -91,14 +94,20 @@ func TestDeleteMany(t *testing.T) {
 	}
 	put("doc:c:") // no documents
 	put("doc:c-:1")
+	all := func() (ids []string) {
+		for id := range store.Documents("c", c.Time).All {
+			ids = append(ids, id)
+		}
+		return ids
+	}
 	d := record.DocDelete{Collection: []byte("c"), All: true}
-	if res, err := store.DeleteMatching(&c, &d); err != nil || !fault.Is(res.Fault, fault.InvalidArgument) || res.Count != 0 {
-		t.Errorf("%+v, %v", res, err)
+	if res := store.DeleteMatching(&c, &d, all()); !fault.Is(res.Fault, fault.InvalidArgument) || res.Count != 0 {
+		t.Errorf("%+v", res)
 	}
 	d.All = false
 	for _, want := range []record.Result{{Count: record.MaxDocDelete, More: true}, {Count: 5}, {}} {
-		if res, err := store.DeleteMatching(&c, &d); err != nil || res.Count != want.Count || res.More != want.More || res.Fault != nil {
-			t.Errorf("%+v, %v, want %+v", res, err, want)
+		if res := store.DeleteMatching(&c, &d, all()); res.Count != want.Count || res.More != want.More || res.Fault != nil {
+			t.Errorf("%+v, want %+v", res, want)
 		}
 	}
 	store.Commit(nil)
@@ -108,10 +117,6 @@ func TestDeleteMany(t *testing.T) {
 	}
 	if !slices.Equal(left, []string{"doc:c-:1", "doc:c:"}) {
 		t.Errorf("%d keys are left, such as %q", len(left), left[:1])
-	}
-	d.Filter = []byte(`{"a":{"$later":1}}`)
-	if _, err := store.DeleteMatching(&c, &d); err == nil {
-		t.Error("a filter of a newer version is applied")
 	}
 }
 
@@ -136,7 +141,7 @@ func TestPatchesOfLargeDocuments(t *testing.T) {
 		var change record.Change
 		for i := range 100 {
 			if i < c.records {
-				change.BeginRecord()
+				change.BeginRecord(0)
 			}
 			change.Undo(0) // releases the documents
 			if res := store.Patch(&change, &patch); res.Fault != nil {
@@ -149,25 +154,5 @@ func TestPatchesOfLargeDocuments(t *testing.T) {
 			t.Errorf("%d patches are done, then %v, want %v", done, refused, c.want)
 		}
 		store.Commit(nil)
-	}
-}
-
-// BenchmarkDeleteMatching looks at 100,000 documents of 200 bytes and deletes none.
-func BenchmarkDeleteMatching(b *testing.B) {
-	var (
-		store = state.New()
-		c     record.Change
-	)
-	for i := range 100_000 {
-		store.Put(&c, &record.StatePut{Key: fmt.Appendf(nil, "doc:people:user-%08d", i), Value: fmt.Appendf(nil,
-			`{"name":"Person %d","email":"person%d@example.com","age":%d,"city":"city%d","tags":["a","b"],"address":{"street":"Street %d","zip":"%05d"},"note":"%050d"}`,
-			i, i, i%90, i%500, i%1000, i, i)})
-	}
-	store.Commit(nil)
-	d := record.DocDelete{Collection: []byte("people"), Filter: []byte(`{"age":{"$gt":90}}`)}
-	for b.Loop() {
-		if res, err := store.DeleteMatching(&c, &d); err != nil || res.Count != 0 {
-			b.Fatal(res, err)
-		}
 	}
 }

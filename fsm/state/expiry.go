@@ -1,17 +1,11 @@
 package state
 
-import (
-	"github.com/tidwall/btree"
-)
+import "github.com/kissvdb/kissvdb/fsm/spill"
 
 // expiryIndex orders the items with a deadline by it, and by key for equal deadlines,
 // so that every node deletes them in the same order.
 type expiryIndex struct {
-	byDeadline *btree.BTreeG[*Item]
-}
-
-func newExpiryIndex() expiryIndex {
-	return expiryIndex{btree.NewBTreeGOptions(expiresBefore, btree.Options{NoLocks: true})}
+	byDeadline spill.Set[*Item]
 }
 
 func expiresBefore(a, b *Item) bool {

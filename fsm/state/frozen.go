@@ -3,21 +3,23 @@ package state
 import (
 	"fmt"
 
-	"github.com/tidwall/btree"
-
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/spill"
 )
 
 // The blocks of a frozen store. The first byte of each is its kind. There are any
-// number of blocks with items, then any number with tombstones, and then one end block:
+// number of blocks with items, then any number with tombstones, one with their limit if a
+// record has lowered it, and then one end block:
 //
 //	items:      key, value, revision, expires at; repeated to the end of the block
 //	tombstones: key, revision; repeated, in the order of the deletions
+//	limit:      bytes
 //	end:        number of items, number of tombstones, floor
 const (
 	blockItems      = 1
 	blockTombstones = 2
 	blockEnd        = 3
+	blockLimit      = 4
 )
 
 // blockBytes is the size at which a block is complete. It affects the hash of the
@@ -26,7 +28,7 @@ const blockBytes = 256 << 10
 
 // Frozen is the state after one entry. It does not change.
 type Frozen struct {
-	items      *btree.Map[string, *Item]
+	items      itemMap
 	tombstones tombstones
 	size       Size
 	interval   uint32
@@ -80,6 +82,10 @@ func (f *Frozen) EncodeRest(emit func(block []byte) error) error {
 		w.buf = record.AppendUint(w.buf, old.revision)
 		return w.next()
 	})
+	if f.tombstones.limit != MaxTombstoneBytes {
+		w.begin(blockLimit)
+		w.buf = record.AppendUint(w.buf, uint64(f.tombstones.limit))
+	}
 	w.begin(blockEnd)
 	w.buf = record.AppendUint(w.buf, uint64(f.items.Len()))
 	w.buf = record.AppendUint(w.buf, uint64(f.tombstones.byKey.Len()))
@@ -125,7 +131,10 @@ type Builder struct {
 }
 
 // NewBuilder returns a Builder without any blocks.
-func NewBuilder() *Builder { return &Builder{store: New()} }
+func NewBuilder() *Builder { return NewSpilledBuilder(nil) }
+
+// NewSpilledBuilder returns a Builder of a store as NewSpilled makes it.
+func NewSpilledBuilder(file *spill.File) *Builder { return &Builder{store: NewSpilled(file)} }
 
 // DecodeItems returns the items of a block; nil for other kinds of blocks. It is separate
 // from Builder.Add so that blocks can be decoded concurrently.
@@ -156,6 +165,9 @@ func (b *Builder) Add(block []byte, items []*Item) error {
 		return b.addItems(items)
 	case blockTombstones:
 		return b.addTombstones(r)
+	case blockLimit:
+		b.store.tombstones.limit = int(min(r.Uint("limit of tombstones"), MaxTombstoneBytes))
+		return r.Done("state limit")
 	case blockEnd:
 		return b.end(r)
 	}

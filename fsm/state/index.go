@@ -1,164 +1,143 @@
 package state
 
 import (
-	"cmp"
-	"iter"
-	"slices"
-	"sync"
-	"time"
-
-	"github.com/tidwall/btree"
+	"sync/atomic"
 
 	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/spill"
 )
 
 const (
-	// IndexEntryBytes is about how much memory an index takes for each document.
-	IndexEntryBytes = 140
-	// maxIndexes is how many indexes a collection has at most. The least recently used is dropped.
-	maxIndexes = 8
-	// indexIdle is how long an unused index is kept, in ms of the store's time.
-	indexIdle = int64(10 * time.Minute / time.Millisecond)
+	// indexEntryBytes is the memory of an entry without its key, in a tree that is half full, as
+	// ascending keys leave it.
+	indexEntryBytes = 50
+	// catchUpStep is how much of its backlog an index applies with each write.
+	catchUpStep = 64
 )
 
-// indexes are ordered indexes of documents, in which updates find their first matches without a
-// scan. They include the staged changes. They are a cache of the writer: results do not depend on
-// which ones exist.
-type indexes struct {
-	mu           sync.Mutex // held by the writer to change byCollection, and by others to read it
-	byCollection map[string][]*index
-	sweptAt      int64
-}
-
-// find returns the index of a collection in an order, or nil.
-func (x *indexes) find(collection string, order *filter.Sort) *index {
-	for _, in := range x.byCollection[collection] {
-		if in.order.String() == order.String() {
-			return in
-		}
-	}
-	return nil
-}
-
-// use returns the index of a collection in an order. If there is none, it starts to build one from
-// the committed items of s.
-func (x *indexes) use(s *Store, collection string, order *filter.Sort, now int64) *index {
-	in := x.find(collection, order)
-	if in == nil {
-		in = buildIndex(s.Copy(), collection, order)
-		in.backlog = slices.DeleteFunc(slices.Clone(s.journal), func(r replacement) bool { return r.collection() != collection })
-		list := slices.SortedFunc(slices.Values(x.byCollection[collection]), func(a, b *index) int { return cmp.Compare(b.usedAt, a.usedAt) })
-		x.mu.Lock()
-		x.byCollection[collection] = append(list[:min(len(list), maxIndexes-1)], in)
-		x.mu.Unlock()
-	}
-	in.usedAt = now
-	return in
-}
-
-// replace updates the indexes for a staged change.
-func (x *indexes) replace(r replacement) {
-	if len(x.byCollection) == 0 {
-		return
-	}
-	for _, in := range x.byCollection[r.collection()] {
-		in.backlog = append(in.backlog, r)
-		select {
-		case <-in.built:
-			in.catchUp()
-		default:
-		}
-	}
-}
-
-// drop drops the indexes of a collection.
-func (x *indexes) drop(collection string) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	delete(x.byCollection, collection)
-}
-
-// sweep drops the indexes that are idle.
-func (x *indexes) sweep(now int64) {
-	if now-x.sweptAt < indexIdle/10 {
-		return
-	}
-	x.sweptAt = now
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	for collection, list := range x.byCollection {
-		x.byCollection[collection] = slices.DeleteFunc(list, func(in *index) bool { return now-in.usedAt > indexIdle })
-		if len(x.byCollection[collection]) == 0 {
-			delete(x.byCollection, collection)
-		}
-	}
-}
-
-// index has the documents of a collection in an order.
+// index has the documents of a collection in an order, including staged changes.
 type index struct {
-	order   *filter.Sort
-	idStart int // in the keys of the collection
+	collection string
+	order      *filter.Sort
+
+	// Set by the writer, read by others.
+	enabled atomic.Bool
+	usedAt  atomic.Int64 // in the store's time
+	bytes   atomic.Int64 // until it is built, as expected
+	dropped atomic.Bool
 
 	built   chan struct{} // closed when entries passes from the goroutine that builds it to the writer
-	entries *btree.BTreeG[indexEntry]
-
+	entries spill.Set[indexEntry]
 	backlog []replacement // that entries lacks
-	usedAt  int64
 }
 
 type indexEntry struct {
-	place filter.Place
-	item  *Item // nil sorts before all items of the place
+	key  string // in the order of the index
+	item *Item  // nil sorts before all items of the key
 }
 
-// buildIndex builds an index of the items of a copy in the background. The goroutine uses nothing
-// else, so nobody needs to wait for it.
-func buildIndex(frozen *Store, collection string, order *filter.Sort) *index {
-	prefix := record.DocumentKey(collection, "")
-	in := &index{order: order, idStart: len(prefix), built: make(chan struct{})}
-	in.entries = btree.NewBTreeGOptions(func(a, b indexEntry) bool {
-		if byPlace := order.Compare(a.place, b.place); byPlace != 0 {
-			return byPlace < 0
-		}
-		return b.item != nil && (a.item == nil || a.item.Key() < b.item.Key())
-	}, btree.Options{NoLocks: true})
+func (e indexEntry) less(other indexEntry) bool {
+	if e.key != other.key {
+		return e.key < other.key
+	}
+	return other.item != nil && (e.item == nil || e.item.Key() < other.item.Key())
+}
+
+// entryBytes returns the memory of an entry whose key has a length.
+func entryBytes(keyLen int) int64 {
+	const sizeClass = 8
+	return indexEntryBytes + int64(keyLen+sizeClass-1)/sizeClass*sizeClass
+}
+
+// buildIndex builds an index of the committed items in the background. The goroutine uses only a copy
+// of them, so nobody needs to wait for it. Only for an index in a file, the writer does.
+func buildIndex(s *Store, collection string, order *filter.Sort, expectedBytes int64) *index {
+	in := &index{collection: collection, order: order, built: make(chan struct{})}
+	in.entries = spill.NewSet(s.file, indexEntry.less, spill.SetCodec[indexEntry]{
+		Append: appendIndexEntry, Decode: s.decodeIndexEntry,
+	})
+	in.bytes.Store(expectedBytes)
+	frozen := s.Copy()
 	go func() {
 		defer close(in.built)
-		for item := range frozen.All(prefix) {
-			if item.Key() != prefix {
-				in.entries.Load(in.entry(item))
+		bytes := int64(len(order.String()))
+		for item := range frozen.documents(record.DocumentKey(collection, "")) {
+			if in.dropped.Load() {
+				return
 			}
+			e := in.entry(item)
+			in.entries.Load(e)
+			bytes += entryBytes(len(e.key))
 		}
+		in.bytes.Store(bytes)
 	}()
+	if s.file != nil {
+		<-in.built
+	}
 	return in
 }
 
-func (in *index) entry(item *Item) indexEntry {
-	return indexEntry{in.order.Place(item.Key()[in.idStart:], item.Value()), item}
+func (in *index) idOf(item *Item) string {
+	return item.Key()[len(record.DocumentPrefix)+len(in.collection)+1:]
 }
 
-// catchUp waits until the index is built, and applies the backlog.
-func (in *index) catchUp() {
-	<-in.built
-	for _, r := range in.backlog {
+func (in *index) entry(item *Item) indexEntry {
+	var buffer [2 * filter.MaxOrderKey]byte
+	return indexEntry{string(in.order.AppendOrderKey(buffer[:0], in.idOf(item), item.Value())), item}
+}
+
+// replace brings a staged change into the index, or into its backlog.
+func (in *index) replace(r replacement) {
+	in.backlog = append(in.backlog, r)
+	if isClosed(in.built) {
+		in.catchUp(min(len(in.backlog), catchUpStep))
+	}
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+// catchUp applies the first n changes of the backlog. The index must be built.
+func (in *index) catchUp(n int) {
+	for _, r := range in.backlog[:n] {
 		if r.old != nil {
-			in.entries.Delete(in.entry(r.old))
+			e := in.entry(r.old)
+			in.entries.Delete(e)
+			in.bytes.Add(-entryBytes(len(e.key)))
 		}
 		if r.item != nil {
-			in.entries.Set(in.entry(r.item))
+			e := in.entry(r.item)
+			in.entries.Set(e)
+			in.bytes.Add(entryBytes(len(e.key)))
 		}
 	}
-	clear(in.backlog)
-	in.backlog = in.backlog[:0]
+	clear(in.backlog[:n])
+	if n == len(in.backlog) && cap(in.backlog) <= catchUpStep {
+		in.backlog = in.backlog[:0]
+	} else {
+		in.backlog = in.backlog[n:]
+	}
 }
 
-// span returns the items from one place to another, both included.
-func (in *index) span(from, to filter.Place) iter.Seq[*Item] {
-	return func(yield func(*Item) bool) {
-		in.catchUp()
-		in.entries.Ascend(indexEntry{place: from}, func(e indexEntry) bool {
-			return in.order.Compare(e.place, to) <= 0 && yield(e.item)
-		})
-	}
+// ascend passes the items of a span to yield, once the index is built. It stops and returns false at
+// a key that was cut, because the order is not known from there on.
+func (in *index) ascend(span *filter.Span, yield func(*Item) bool) (ok bool) {
+	<-in.built
+	in.catchUp(len(in.backlog))
+	ok = true
+	in.entries.Ascend(indexEntry{key: span.From}, func(e indexEntry) bool {
+		if span.Beyond(e.key) {
+			return false
+		}
+		ok = len(e.key) < filter.MaxOrderKey
+		return ok && yield(e.item)
+	})
+	return ok
 }

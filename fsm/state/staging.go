@@ -3,8 +3,6 @@ package state
 import (
 	"cmp"
 
-	"github.com/tidwall/btree"
-
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
@@ -48,13 +46,13 @@ func (j *journal) reset() {
 // which Commit puts in its place. So each item is searched for once, not again in Commit, and needs
 // no place in staging. Staged changes are newer than the copy.
 type pruning struct {
-	items   *btree.Map[string, *Item] // nil = nothing was removed
+	items   itemMap // zero = nothing was removed
 	removed []*Item
 }
 
 // copy returns a copy, in O(1).
 func (p pruning) copy() pruning {
-	if p.items != nil {
+	if p.items.Map != nil {
 		p.items = p.items.Copy()
 	}
 	return p

@@ -12,11 +12,16 @@
 //	apply.go       the effect of each record
 //	document.go    records that apply only to documents
 //	update.go      records that compute what they write: add, touch, insert, update
-//	index.go       ordered indexes, for updates
+//	documents.go   a collection, as updates and deletes by filter search it
+//	indexes.go     which ordered indexes there are, for updates
+//	index.go       one of them
 //	staging.go     the changes of the entry that is being applied, and their undo
 //	expiry.go      the keys by the time at which they expire
 //	tombstones.go  the last revisions of deleted keys, which must not be reused
 //	frozen.go      the state at one entry, for snapshots and checksums
+//	memory.go      the size of the items in memory
+//	repack.go      frees replaced items that the trees keep alive
+//	spill.go       the store in a temporary file, for reading backups
 //	progress.go    which items go into the next run of an incremental snapshot
 package state
 
@@ -25,26 +30,26 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/tidwall/btree"
-
-	"github.com/kissvdb/kissvdb/fsm/filter"
+	"github.com/kissvdb/kissvdb/fsm/spill"
 )
 
 // Store is the state, and the staged changes of the current entry.
 type Store struct {
 	// items is what readers see. It only changes in Commit. It includes expired items
 	// that were not deleted yet, which reads ignore.
-	items *btree.Map[string, *Item]
+	items itemMap
 	// copying is held to copy items, which may happen in several readers at once.
 	copying sync.Mutex
 	// size only changes in Commit.
 	size Size
 
 	// Used by the writer only.
+	file       *spill.File // nil = everything is in memory
 	staged     staging
 	pruned     pruning
 	journal    journal
-	indexes    indexes     // including staged changes
+	indexes    indexes     // that the log has declared
+	implicit   indexes     // of updates before record.FormatPlans; a cache that differs between nodes
 	expiry     expiryIndex // including staged changes
 	tombstones tombstones  // including staged changes
 	interval   uint32      // between two snapshots; counts up from 1
@@ -62,16 +67,7 @@ type Size struct {
 }
 
 // New returns an empty Store.
-func New() *Store {
-	return &Store{
-		items:      &btree.Map[string, *Item]{},
-		staged:     newStaging(),
-		indexes:    indexes{byCollection: map[string][]*index{}},
-		expiry:     newExpiryIndex(),
-		tombstones: newTombstones(),
-		interval:   1,
-	}
-}
+func New() *Store { return NewSpilled(nil) }
 
 // Size returns the size of the store. The caller excludes Commit.
 func (s *Store) Size() Size { return s.size }
@@ -125,7 +121,7 @@ func (s *Store) List(prefix, after string, limit int, now int64, within []Span) 
 // ones.
 func (s *Store) All(prefix string) iter.Seq[*Item] { return withPrefix(s.items, prefix) }
 
-func withPrefix(items *btree.Map[string, *Item], prefix string) iter.Seq[*Item] {
+func withPrefix(items itemMap, prefix string) iter.Seq[*Item] {
 	return func(yield func(*Item) bool) {
 		items.Ascend(prefix, func(key string, item *Item) bool {
 			return strings.HasPrefix(key, prefix) && yield(item)
@@ -140,18 +136,4 @@ func (s *Store) NextExpiry() (deadlineMS int64, ok bool) {
 		return 0, false
 	}
 	return int64(item.ExpiresAt), true
-}
-
-// DropIdleIndexes frees the indexes that no update has used lately. Only the writer may call it.
-func (s *Store) DropIdleIndexes(now int64) { s.indexes.sweep(now) }
-
-// IndexBuilt returns a channel that is closed once an index for updates is built; nil = it has not
-// been started. It is safe for concurrent use.
-func (s *Store) IndexBuilt(collection string, order *filter.Sort) <-chan struct{} {
-	s.indexes.mu.Lock()
-	defer s.indexes.mu.Unlock()
-	if in := s.indexes.find(collection, order); in != nil {
-		return in.built
-	}
-	return nil
 }

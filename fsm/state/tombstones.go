@@ -4,13 +4,15 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tidwall/btree"
+	"github.com/kissvdb/kissvdb/fsm/spill"
 )
 
 const (
-	// maxTombstoneBytes is the memory limit for tombstones. It affects revisions, so it
-	// must be the same on every node.
-	maxTombstoneBytes = 64 << 20
+	// MaxTombstoneBytes is the memory limit for tombstones, unless a record lowers it. It affects
+	// revisions, so it must be the same on every node.
+	MaxTombstoneBytes = 64 << 20
+	// maxEvictedBytes is how much of the tombstones one call of LimitTombstones removes at most.
+	maxEvictedBytes = 1 << 20
 	// tombstoneOverhead is the approximate memory of a tombstone without its key.
 	tombstoneOverhead = 128
 )
@@ -20,10 +22,11 @@ const (
 // limited: the oldest tombstone is removed first, and floor, above which keys without a
 // tombstone start, is raised to its revision.
 type tombstones struct {
-	byKey *btree.Map[string, tombstone]
-	order *btree.Map[uint64, string] // position -> key, oldest first
-	tail  uint64                     // the last used position
-	bytes int                        // by tombstoneOverhead and the size of the keys
+	byKey spill.Map[string, tombstone]
+	order spill.Map[uint64, string] // position -> key, oldest first
+	tail  uint64                    // the last used position
+	bytes int                       // by tombstoneOverhead and the size of the keys
+	limit int                       // of bytes
 	floor uint64
 
 	evicted uint64 // the newest position that was removed to limit the memory
@@ -42,8 +45,24 @@ type tombstone struct {
 	position uint64
 }
 
-func newTombstones() tombstones {
-	return tombstones{byKey: &btree.Map[string, tombstone]{}, order: &btree.Map[uint64, string]{}}
+func newTombstones(file *spill.File) tombstones {
+	return tombstones{
+		byKey: spill.NewMap(file, spill.MapCodec[string, tombstone]{Encode: encodeTombstone, Decode: decodeTombstone}),
+		order: spill.NewMap(file, spill.MapCodec[uint64, string]{Encode: encodeKey, Decode: decodeKey}),
+		limit: MaxTombstoneBytes,
+	}
+}
+
+// TombstoneLimit returns the memory limit for tombstones. Only the writer may call it.
+func (s *Store) TombstoneLimit() uint64 { return uint64(s.tombstones.limit) }
+
+// LimitTombstones moves the memory limit for tombstones towards bytes, and reports whether it must
+// be called again to get there. Only the writer may call it.
+func (s *Store) LimitTombstones(bytes uint64) (more bool) {
+	r, wanted := &s.tombstones, int(min(bytes, MaxTombstoneBytes))
+	r.limit = max(wanted, r.bytes-maxEvictedBytes)
+	r.evict()
+	return r.limit > wanted
 }
 
 // copy returns a copy in O(1).
@@ -58,9 +77,17 @@ func (r *tombstones) add(key string, revision uint64) {
 	r.tail++
 	// The clone does not keep the item's memory alive, which includes the value.
 	r.insert(strings.Clone(key), tombstone{revision: revision, position: r.tail})
-	for r.bytes > maxTombstoneBytes {
+	r.evict()
+}
+
+// evict removes the oldest tombstones until the rest is within the limit.
+func (r *tombstones) evict() {
+	for r.bytes > r.limit {
 		_, key, _ := r.order.Min()
-		oldest, _ := r.remove(key)
+		oldest, ok := r.remove(key)
+		if !ok {
+			return // their file has failed
+		}
 		r.evicted, r.floor = oldest.position, max(r.floor, oldest.revision)
 	}
 }

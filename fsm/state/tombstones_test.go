@@ -10,7 +10,7 @@ import (
 // TestTombstoneSavepoints undoes nested changes that add, take and evict tombstones.
 func TestTombstoneSavepoints(t *testing.T) {
 	t.Parallel()
-	r, pad := newTombstones(), strings.Repeat("x", maxTombstoneBytes/16)
+	r, pad := newTombstones(nil), strings.Repeat("x", MaxTombstoneBytes/16)
 	recreate := func(from, to int) {
 		for i := from; i < to; i++ {
 			key := fmt.Sprint(i, pad)

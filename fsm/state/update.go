@@ -1,9 +1,8 @@
 package state
 
 import (
+	"cmp"
 	"errors"
-	"fmt"
-	"iter"
 	"strconv"
 	"strings"
 
@@ -42,11 +41,15 @@ func (s *Store) Add(c *record.Change, a *record.StateAdd) record.Result {
 func (s *Store) Touch(c *record.Change, t *record.StateTouch) record.Result {
 	refuse := refusal(c, record.KindStateTouch)
 	old := s.live(c, string(t.Key))
-	if old == nil {
+	var denied *fault.Error
+	if old != nil {
+		denied = authorize(c, old.Key(), record.Update, old.Value())
+	}
+	if old == nil || denied != nil && concealed(c, old) {
 		return refuse(fault.New(fault.NotFound, "key not found"))
 	}
-	if f := authorize(c, old.Key(), record.Update, old.Value()); f != nil {
-		return refuse(f)
+	if denied != nil {
+		return refuse(denied)
 	}
 	if f := checkRevision(t.IfRevision, old, c.Time); f != nil {
 		return refuse(f)
@@ -56,7 +59,9 @@ func (s *Store) Touch(c *record.Change, t *record.StateTouch) record.Result {
 	s.stage(old, &item)
 	e := c.Emit(record.StateTouched)
 	e.Key, e.ExpiresAt, e.Old = t.Key, item.ExpiresAt, record.Old{Known: true, Found: true, JSON: old.Value()}
-	return record.Result{Kind: record.KindStateTouch, Offset: c.Offset, Revision: item.Revision, ExpiresAt: item.ExpiresAt}
+	return record.Result{
+		Kind: record.KindStateTouch, Offset: c.Offset, Revision: item.Revision, ExpiresAt: item.ExpiresAt,
+	}
 }
 
 // Insert stages a document under a generated id, which is the Value of the result.
@@ -68,79 +73,70 @@ func (s *Store) Insert(c *record.Change, d *record.DocInsert) record.Result {
 	return res
 }
 
-// Update stages the change of the first documents that match a filter: of all of them, or of none.
-// They keep their expiry. An error is fatal: a newer version wrote the update.
-func (s *Store) Update(c *record.Change, r *record.DocUpdate) (record.Result, error) {
-	u, err := filter.ParseUpdate(r, c.Time)
-	if err != nil {
-		return record.Result{}, fmt.Errorf("update: %w", err)
+// Update stages an update by filter: of all its documents, or of none. ids are those that it matches,
+// in order; for an upsert, the one that it names. They keep their expiry.
+func (s *Store) Update(c *record.Change, r *record.DocUpdate, u *filter.Update, ids []string) record.Result {
+	refuse := refusal(c, record.KindDocUpdate)
+	if r.Expect.Set && uint64(len(ids)) != r.Expect.Value {
+		return refuse(fault.New(fault.DocumentsMismatch,
+			"expect_documents is %d, and with a limit of %d the update would change %d",
+			r.Expect.Value, r.Limit, len(ids)))
 	}
 	prefix := record.DocumentKey(string(r.Collection), "")
-	var puts []record.StatePut
-	candidates := s.candidates(c, r, u)
-	if r.Limit == 0 {
-		return record.Result{Kind: record.KindDocUpdate, Offset: c.Offset}, nil
-	}
-	for old := range candidates {
-		c.Examined++
-		if old.Expired(c.Time) || !u.Filter.Match(old.Key()[len(prefix):], old.Value()) {
-			continue
-		}
-		value, f := updated(c, r, u, old)
+	puts := make([]record.StatePut, len(ids))
+	for i, id := range ids {
+		key := prefix + id
+		value, f := updated(c, r, u, key, s.live(c, key))
 		if f != nil {
-			return refusal(c, record.KindDocUpdate)(f), nil
+			return refuse(f)
 		}
-		if puts = append(puts, record.StatePut{Key: []byte(old.Key()), Value: value, KeepTTL: true}); len(puts) == r.Limit {
-			break
-		}
+		puts[i] = record.StatePut{Key: []byte(key), Value: value, KeepTTL: true}
 	}
 	res := record.Result{Kind: record.KindDocUpdate}
-	for i := range puts {
+	for i, id := range ids {
 		written := s.Put(c, &puts[i])
 		if written.Fault != nil { // only an upsert, which is the only put
-			return refusal(c, record.KindDocUpdate)(written.Fault), nil
+			return refuse(written.Fault)
 		}
-		id := string(puts[i].Key[len(prefix):])
-		res.Documents = append(res.Documents, record.Document{ID: id, Value: puts[i].Value, Revision: written.Revision, ExpiresAt: written.ExpiresAt})
+		res.Documents = append(res.Documents, record.Document{
+			ID: id, Value: puts[i].Value, Revision: written.Revision, ExpiresAt: written.ExpiresAt,
+		})
 	}
 	res.Offset = c.Offset
-	return res, nil
+	return res
 }
 
-// candidates returns a superset of the documents that an update matches, in its order. For an
-// upsert that creates its document, that is an empty one without a revision. It starts to build the
-// index that it needs, and the sequence waits for that.
-func (s *Store) candidates(c *record.Change, r *record.DocUpdate, u *filter.Update) iter.Seq[*Item] {
-	collection := string(r.Collection)
-	if id, ok := u.ID(); ok {
-		key := record.DocumentKey(collection, id)
-		item := s.live(c, key)
-		if item == nil && r.Upsert {
-			item = newItem([]byte(key), []byte("{}"))
+// updated returns what an update makes of the document under a key, unless that is refused. old is nil
+// if an upsert creates it.
+func updated(c *record.Change, r *record.DocUpdate, u *filter.Update, key string, old *Item) ([]byte, *fault.Error) {
+	if old == nil {
+		value, refused := u.Apply("{}")
+		if refused != nil {
+			return nil, refused
 		}
-		return func(yield func(*Item) bool) { _ = item != nil && id != "" && yield(item) }
+		return value, chargeDocument(c, value, r.MaxBytes)
 	}
-	span := u.Span()
-	if span.Order == nil {
-		return s.documents(record.DocumentKey(collection, ""))
-	}
-	return s.indexes.use(s, collection, span.Order, c.Time).span(span.From, span.To)
-}
-
-// updated returns what an update makes of a document, unless that is refused.
-func updated(c *record.Change, r *record.DocUpdate, u *filter.Update, old *Item) ([]byte, *fault.Error) {
 	value, refused := u.Apply(old.Value())
-	if old.Revision != 0 {
-		versions := []string{old.Value()}
-		if refused == nil && c.Guard != nil {
-			versions = append(versions, string(value))
+	versions := []string{old.Value()}
+	if refused == nil && c.Guard != nil {
+		versions = append(versions, string(value))
+	}
+	// The rules come first, because other errors describe the document.
+	if denied := authorize(c, key, record.Update, versions...); denied != nil {
+		if !concealed(c, old) || !r.Upsert {
+			return nil, denied
 		}
-		if f := authorize(c, old.Key(), record.Update, versions...); f != nil {
-			return nil, f // first, because other errors describe the document
+		if value, refused = updated(c, r, u, key, nil); refused == nil {
+			refused = authorize(c, key, record.Create, string(value))
 		}
+		return nil, cmp.Or(refused, denied)
 	}
 	if refused != nil {
 		return nil, refused
 	}
-	return value, chargeDocument(c, value, r.MaxBytes)
+	maxBytes := r.MaxBytes
+	if c.Format >= record.FormatShrinking {
+		maxBytes = max(maxBytes, uint64(len(old.Value())))
+	}
+	return value, chargeDocument(c, value, maxBytes)
 }

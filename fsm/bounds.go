@@ -1,0 +1,19 @@
+package fsm
+
+import "github.com/kissvdb/kissvdb/fsm/record"
+
+// setBounds stages a record.Bounds.
+func setBounds(f *FSM, c *record.Change, b *record.Bounds) record.Result {
+	f.idempotency.SetBounds(b)
+	moreKeys := f.idempotency.Trim(c.Time)
+	moreTombstones := b.Tombstones != 0 && f.view.State.LimitTombstones(b.Tombstones)
+	return record.Result{Kind: record.KindBounds, Offset: c.Offset, More: moreKeys || moreTombstones}
+}
+
+// publishTables updates what the view says about the tables that are not data. It is called with mu
+// held.
+func (f *FSM) publishTables() {
+	f.view.Idempotency = f.idempotency.Stats()
+	f.view.Bounds.Keys, f.view.Bounds.Answers = f.idempotency.Bounds()
+	f.view.Bounds.Tombstones = f.view.State.TombstoneLimit()
+}

@@ -1,0 +1,52 @@
+package fsm
+
+import (
+	"errors"
+	"math"
+	"runtime/debug"
+
+	"github.com/kissvdb/kissvdb/fsm/doc"
+	"github.com/kissvdb/kissvdb/fsm/idempotency"
+	"github.com/kissvdb/kissvdb/fsm/state"
+)
+
+// errDropped is the error of Apply and Snapshot after a Restore that has dropped the data and failed.
+var errDropped = errors.New("the data in memory was dropped for a snapshot that could not be installed")
+
+// minReturnedBytes is the size of dropped data from which its memory is returned to the system at once.
+const minReturnedBytes = 16 << 20
+
+// drop frees the keys, documents, vectors and idempotency keys, so that those of a snapshot need not fit
+// beside them. The position, the events and the SQL database stay. See View.Dropped.
+func (f *FSM) drop() error {
+	f.checksums.drain()
+	for s := range f.snapshots.Range {
+		f.release(s.(*snapshot))
+	}
+	bytes, err := f.emptyStores()
+	f.cache.Clear()
+	f.log.Info("dropped the data in memory to install a snapshot", "bytes", bytes)
+	if bytes >= minReturnedBytes {
+		debug.FreeOSMemory()
+	}
+	return err
+}
+
+// emptyStores replaces the stores in memory by empty ones, and returns about how large they were.
+func (f *FSM) emptyStores() (bytes int64, err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	v := &f.view
+	if v.Dropped != nil {
+		return 0, nil
+	}
+	bytes = v.State.Memory() + int64(v.Idempotency.Bytes)
+	for _, r := range v.Vectors.Readers(v.Offset, v.Time) {
+		bytes += r.Memory()
+	}
+	v.State.DropIdleIndexes(0, math.MaxInt64) // ends their builds, which hold the items
+	v.Dropped, v.State, v.Idempotency = make(chan struct{}), state.New(), idempotency.Stats{}
+	v.Docs = doc.New(v.State, f.cache)
+	f.idempotency, f.repacker = idempotency.New(), state.NewRepacker(v.State)
+	return bytes, v.Vectors.NewRestore().Commit()
+}

@@ -1,0 +1,49 @@
+package fsm
+
+import (
+	"errors"
+	"fmt"
+	"runtime/debug"
+)
+
+// ApplyError is the error of Apply.
+type ApplyError struct {
+	Index uint64 // of the entry
+	// Offset is that of the last event before the entry. This node has given no result of the entry,
+	// nor of any later one.
+	Offset uint64
+	Cause  error
+}
+
+// Error implements error.
+func (e *ApplyError) Error() string {
+	return fmt.Sprintf("%v; the last good offset is %d", e.Cause, e.Offset)
+}
+
+// Unwrap returns the cause.
+func (e *ApplyError) Unwrap() error { return e.Cause }
+
+var errPanic = errors.New("panic")
+
+// applyOrFail is apply. It turns an error or a panic into the permanent failure of f.
+func (f *FSM) applyOrFail(n int, index, term uint64, entry []byte) (results [][]byte, err error) {
+	before := f.view.Offset
+	defer func() {
+		if reason := recover(); reason != nil {
+			f.log.Error("apply has panicked", "index", index, "stack", string(debug.Stack()))
+			err = fmt.Errorf("%w: %v", errPanic, reason)
+		}
+		if err != nil {
+			f.failed = &ApplyError{Index: index, Offset: before, Cause: err}
+			err = f.failed
+		}
+	}()
+	if results, err = f.apply(n, index, term, entry); err != nil {
+		f.view.Vectors.Abort()
+	}
+	return results, err
+}
+
+// panicked reports whether apply was cut short by a panic, which may have left the locks of the
+// stores held.
+func (f *FSM) panicked() bool { return errors.Is(f.failed, errPanic) }

@@ -1,0 +1,244 @@
+package plan
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/kissvdb/kissvdb/fsm/filter"
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/state"
+	"github.com/kissvdb/kissvdb/fsm/vector"
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+// The work that apply spends on searching, in the units of filter.MaxWork. Results depend on it.
+const (
+	unplannedWork = 8_000_000  // for a request without a plan
+	plannedWork   = 24_000_000 // for one with a plan
+	entryWork     = 32_000_000 // for all requests of an entry,
+	leastWork     = 100_000    // of which each has this much, though
+
+	// What a transaction has written earns its later operations more.
+	workPerWrite       = 2000
+	workPerWrittenByte = 4
+
+	// workPerChange is for passing over a change of the journal, or of the entry.
+	workPerChange = 100
+)
+
+const needsPlan = "the items that the filter searches change too fast: try again"
+
+// NeedsPlan reports whether apply has refused a request because it needs a plan, or a newer one.
+func NeedsPlan(err error) bool {
+	f, ok := errors.AsType[*fault.Error](err)
+	return ok && f.Code == fault.Overloaded && f.Message == needsPlan
+}
+
+// Why a search in apply ends without a result.
+var (
+	errBudget = errors.New("the work exceeds the budget")
+	errStale  = errors.New("the plan is outdated")
+)
+
+// budget is the meter of apply.
+type budget struct {
+	limit, spent int64
+	examined     uint64 // items
+}
+
+func (b *budget) match(f *filter.Filter, id, value string) (bool, error) {
+	b.examined++
+	ok, work := f.MatchWithin(id, value, b.limit-b.spent)
+	return ok, b.spend(work)
+}
+
+func (b *budget) spend(work int64) error {
+	if b.spent += work; b.spent > b.limit {
+		b.spent = b.limit // by how much it is exceeded depends on the order of the items
+		return errBudget
+	}
+	return nil
+}
+
+// Executor applies updates and deletes by filter. Only the applying goroutine uses it.
+type Executor struct {
+	journal journal
+	buffer  []byte
+	spent   int64 // by the earlier requests of the entry
+
+	// Of the current request.
+	budget  budget
+	plan    *record.Plan // nil = it has none
+	step    int          // the number of the operation
+	events  int          // of the entry, before the operation
+	changed changes      // the items that may differ from what the plan assumed; nil = unknown
+	crowded bool         // other requests have used up work, or have changed those items
+}
+
+// Begin is called before each request, once c has its format. An error is fatal.
+func (x *Executor) Begin(c *record.Change, encodedPlan []byte) (err error) {
+	x.spent += x.budget.spent
+	x.plan, x.step, x.events, x.changed = nil, 0, len(c.Events), nil
+	if c.Format < record.FormatPlans {
+		x.budget = budget{limit: math.MaxInt64}
+		return nil
+	}
+	allowed := int64(unplannedWork)
+	if len(encodedPlan) > 0 {
+		if x.plan, err = record.DecodePlan(encodedPlan); err != nil {
+			return err
+		}
+		allowed = plannedWork
+	}
+	x.budget = budget{limit: min(allowed, max(entryWork-x.spent, leastWork))}
+	x.crowded = x.budget.limit < allowed
+	if x.plan != nil && x.plan.Offset >= x.journal.from && x.plan.Time <= c.Time {
+		x.collectChanges(c)
+	}
+	return nil
+}
+
+// collectChanges finds the items that other requests have written since the plan was made.
+func (x *Executor) collectChanges(c *record.Change) {
+	if x.budget.limit <= leastWork {
+		return // reading the journal might cost more
+	}
+	changed := changes{}
+	for _, step := range x.plan.Steps {
+		changed[step.Collection] = idSet{}
+	}
+	x.buffer = appendItems(x.buffer[:0], c.Events)
+	read := x.journal.collect(changed, x.plan.Offset) + collectItems(changed, x.buffer)
+	if x.budget.spend(workPerChange*int64(read)) != nil {
+		return
+	}
+	x.changed = changed
+	for _, ids := range changed {
+		x.crowded = x.crowded || len(ids) > 0
+	}
+}
+
+// Next is called after each operation of a transaction that has succeeded.
+func (x *Executor) Next(c *record.Change) {
+	if c.Format < record.FormatPlans {
+		return
+	}
+	events := c.Events[x.events:]
+	for i := range events {
+		x.budget.limit += workPerWrite + workPerWrittenByte*int64(len(events[i].Value)+len(events[i].Meta))
+	}
+	if x.changed != nil && x.step < len(x.plan.Steps)-1 {
+		x.noteUnforeseen(&x.plan.Steps[x.step], events)
+	}
+	x.step, x.events = x.step+1, len(c.Events)
+}
+
+// noteUnforeseen notes the items that an operation has written although its step did not foresee it,
+// and the reverse.
+func (x *Executor) noteUnforeseen(step *record.PlanStep, events []record.Event) {
+	var written []string
+	for i := range events {
+		model, collection, id := itemOf(&events[i])
+		if step.Writes > 0 {
+			written = append(written, string(id))
+		} else if len(id) > 0 {
+			x.changed.add(model, collection, id)
+		}
+	}
+	// A write of an expired item has two events.
+	x.changed[step.Collection].addDifference(slices.Compact(written), step.IDs[:step.Writes])
+}
+
+// Commit is called after the last request of an entry. format is the newest in the log so far.
+func (x *Executor) Commit(c *record.Change, format uint64) {
+	x.spent, x.budget, x.plan, x.changed = 0, budget{}, nil, nil
+	if format < record.FormatPlans { // older members keep no journal, so snapshots may lack it
+		x.journal.from = c.Offset
+		return
+	}
+	x.buffer = appendItems(x.buffer[:0], c.Events)
+	x.journal.add(page{offset: c.Offset, time: c.Time, items: bytes.Clone(x.buffer)})
+	if cap(x.buffer) > journalBytes/8 {
+		x.buffer = nil
+	}
+}
+
+// Apply stages an update or a delete by filter. An error is fatal: a newer version wrote it.
+func (x *Executor) Apply(c *record.Change, keys *state.Store, vectors *vector.Store, op []byte) (record.Result, error) {
+	q, err := decodeQuery(op, c.Format, c.Time)
+	if err != nil {
+		return record.Result{}, fmt.Errorf("%v: %w", record.KindOf(op), err)
+	}
+	s := search{Query: q, meter: &x.budget}
+	if q.Collection.Model == record.Vectors {
+		s.items = vectors.Staged(q.Collection.Collection, c.Time)
+	} else {
+		s.items = keys.Documents(q.Collection.Collection, c.Time)
+	}
+	x.budget.examined = 0
+	found, err := x.find(c, &s)
+	c.Examined += x.budget.examined
+	switch {
+	case err != nil:
+		return record.Result{Kind: record.KindOf(op), Offset: c.Offset, Fault: x.refusal(err)}, nil
+	case q.Update != nil:
+		return keys.Update(c, &q.update, q.Update, found.ids), nil
+	case q.Collection.Model == record.Vectors:
+		return vectors.DeleteMatching(c, &q.delete, found.ids), nil
+	}
+	return keys.DeleteMatching(c, &q.delete, found.ids), nil
+}
+
+// find returns the matches that decide a query.
+func (x *Executor) find(c *record.Change, s *search) (found matches, err error) {
+	switch id, _ := s.Filter.ID(); {
+	case s.need == 0, s.update.Upsert && id == "":
+		return matches{}, nil
+	case s.update.Upsert:
+		return matches{ids: []string{id}}, nil
+	case x.plan != nil:
+		return x.follow(s)
+	}
+	if s.Update != nil {
+		span, indexed := s.Update.Span(), false
+		if span.Order != nil {
+			found, err = s.take(func(yield func(id, doc string) bool) {
+				indexed = s.items.(*state.Documents).Span(&span, c.Format, yield)
+			}, s.need)
+		}
+		if indexed || err != nil {
+			return found, err
+		}
+	}
+	if _, byID := s.Filter.ID(); !byID {
+		if err := x.budget.spend(workPerChange * int64(len(c.Events))); err != nil {
+			return matches{}, err
+		}
+	}
+	return s.scan(s.need, nil)
+}
+
+// follow returns the matches of the current step of the plan, brought up to date.
+func (x *Executor) follow(s *search) (matches, error) {
+	if x.changed == nil || x.step >= len(x.plan.Steps) {
+		return matches{}, errStale
+	}
+	step := &x.plan.Steps[x.step]
+	found, err := s.revise(matches{step.IDs, step.Complete}, x.changed[step.Collection], s.need)
+	if err == nil && !found.suffice(s.need) {
+		err = errStale
+	}
+	return found, err
+}
+
+// refusal returns the refusal for an error of a search.
+func (x *Executor) refusal(err error) *fault.Error {
+	if errors.Is(err, errBudget) && x.plan != nil && !x.crowded {
+		return fault.New(fault.InvalidArgument, "the filters exceed the limit of %d million steps of work "+
+			"on the items that earlier operations of the transaction write: split it", plannedWork/1_000_000)
+	}
+	return fault.New(fault.Overloaded, needsPlan)
+}

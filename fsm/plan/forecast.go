@@ -1,0 +1,130 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/kissvdb/kissvdb/fsm/filter"
+	"github.com/kissvdb/kissvdb/fsm/record"
+)
+
+// maxForecastBytes limits the values that a forecast holds.
+const maxForecastBytes = 16 << 20
+
+// forecast is the stores as the operations of a transaction will leave them, one after another. It
+// need not foresee every write: apply examines the items of the others itself.
+type forecast struct {
+	snapshot *Snapshot
+	overlays map[record.Ref]*overlay
+	bytes    int
+}
+
+func newForecast(s *Snapshot) *forecast {
+	return &forecast{snapshot: s, overlays: map[record.Ref]*overlay{}}
+}
+
+// overlay is a collection with the foreseen writes. Only Get shows them.
+type overlay struct {
+	Items
+	written idSet
+	values  map[string]string // of those that are not deleted
+}
+
+// Get implements Items.
+func (o *overlay) Get(id string) (value string, ok bool) {
+	if !o.written[id] {
+		return o.Items.Get(id)
+	}
+	value, ok = o.values[id]
+	return value, ok
+}
+
+// of returns a collection.
+func (f *forecast) of(collection record.Ref) *overlay {
+	o := f.overlays[collection]
+	if o == nil {
+		o = &overlay{Items: f.snapshot.Items(collection), written: idSet{}, values: map[string]string{}}
+		f.overlays[collection] = o
+	}
+	return o
+}
+
+// put foresees the write of an item, unless the forecast is full.
+func (f *forecast) put(o *overlay, id string, value []byte) (ok bool) {
+	if f.bytes += len(value); f.bytes > maxForecastBytes {
+		return false
+	}
+	o.written[id], o.values[id] = true, string(value)
+	return true
+}
+
+// apply foresees the writes of a step that later steps depend on, and returns its part of the plan.
+func (f *forecast) apply(st *step, later []step) record.PlanStep {
+	if st.query == nil {
+		return f.applyToItem(st.op, later)
+	}
+	q := st.query
+	planned := record.PlanStep{Collection: q.Collection, IDs: st.found.ids, Complete: st.found.complete}
+	readers := queriesOf(later, q.Collection)
+	readsTime := func(r *Query) bool { return q.Update != nil && q.Update.SetsTimeIn(r.Filter, r.sort) }
+	if len(readers) == 0 || slices.ContainsFunc(readers, readsTime) {
+		return planned
+	}
+	o := f.of(q.Collection)
+	for _, id := range planned.IDs[:min(len(planned.IDs), q.writes)] {
+		if q.Update == nil {
+			o.written[id] = true
+			delete(o.values, id)
+		} else {
+			old, _ := o.Get(id)
+			if value, refused := q.Update.Apply(old); refused != nil || !f.put(o, id, value) {
+				break
+			}
+		}
+		planned.Writes++
+	}
+	return planned
+}
+
+// applyToItem is apply for an operation that names its item.
+func (f *forecast) applyToItem(op record.Record, later []step) record.PlanStep {
+	item, value, isPatch := writeOf(op)
+	collection := record.Ref{Model: item.Model, Collection: item.Collection}
+	if item.ID == "" || len(queriesOf(later, collection)) == 0 {
+		return record.PlanStep{}
+	}
+	o, planned := f.of(collection), record.PlanStep{Collection: collection, IDs: []string{item.ID}}
+	if isPatch {
+		old, _ := o.Get(item.ID)
+		value = filter.Merge(nil, old, string(value))
+	}
+	if f.put(o, item.ID, value) {
+		planned.Writes = 1
+	}
+	return planned
+}
+
+// writeOf returns the item of a put or a patch of a document, or of a put of a point, and what is
+// written. For other operations, the id is empty.
+func writeOf(op record.Record) (item record.Ref, value []byte, isPatch bool) {
+	var key []byte
+	switch p := op.(type) {
+	case *record.VectorPut:
+		return record.Ref{Model: record.Vectors, Collection: string(p.Collection), ID: string(p.ID)}, p.Meta, false
+	case *record.StatePut:
+		key, value = p.Key, p.Value
+	case *record.DocPatch:
+		key, value, isPatch = p.Key, p.Patch, true
+	}
+	item.Collection, item.ID, _ = record.SplitDocumentKey(string(key))
+	return item, value, isPatch
+}
+
+// queriesOf returns the queries of steps that search a collection.
+func queriesOf(steps []step, collection record.Ref) (queries []*Query) {
+	for i := range steps {
+		if q := steps[i].query; q != nil && q.Collection == collection {
+			queries = append(queries, q)
+		}
+	}
+	return queries
+}

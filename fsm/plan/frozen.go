@@ -1,0 +1,103 @@
+package plan
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/kissvdb/kissvdb/fsm/filter"
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/state"
+)
+
+// The snapshot blocks; the first byte of each is its kind.
+//
+//	journal: from, then for each page: offset, time, items
+//	index:   time of its last use, and a record.DocIndex that builds or enables it
+const (
+	blockJournal = 80
+	blockIndex   = 81
+)
+
+// Frozen is the replicated state that searches in apply depend on, at one entry.
+type Frozen struct {
+	journal *journal // nil = the log has no record of record.FormatPlans yet
+	indexes []state.Index
+}
+
+// Freeze returns the state of x, and which indexes keys has. format is the newest in the log so far.
+func (x *Executor) Freeze(keys *state.Store, format uint64) *Frozen {
+	if format < record.FormatPlans {
+		return &Frozen{}
+	}
+	return &Frozen{
+		journal: &journal{from: x.journal.from, pages: slices.Clone(x.journal.pages)},
+		indexes: keys.Indexes(""),
+	}
+}
+
+// Encode passes the blocks to emit, which must not retain them.
+func (z *Frozen) Encode(emit func(block []byte) error) error {
+	if z.journal == nil {
+		return nil
+	}
+	block := record.AppendUint([]byte{blockJournal}, z.journal.from)
+	for _, p := range z.journal.pages {
+		block = record.AppendUint(record.AppendUint(block, p.offset), uint64(p.time))
+		block = record.AppendBytes(block, p.items)
+	}
+	if err := emit(block); err != nil {
+		return err
+	}
+	for _, in := range z.indexes {
+		definition := record.DocIndex{Collection: in.Collection, Order: in.Order.Fields()}
+		if in.Enabled {
+			definition.Op = record.EnableIndex
+		}
+		block = record.AppendUint(append(block[:0], blockIndex), uint64(in.UsedAt))
+		if err := emit(record.AppendBytes(block, definition.Append(nil))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Owns reports whether a block of a snapshot is one of a Frozen.
+func Owns(block []byte) bool {
+	return len(block) > 0 && (block[0] == blockJournal || block[0] == blockIndex)
+}
+
+// Add decodes a block that z Owns.
+func (z *Frozen) Add(block []byte) error {
+	r := record.NewReader(block[1:])
+	if block[0] == blockJournal {
+		z.journal = &journal{from: r.Uint("journal offset")}
+		for r.Len() > 0 && !r.Failed() {
+			z.journal.add(page{
+				offset: r.Uint("page offset"), time: r.Time("page time"),
+				items: bytes.Clone(r.Bytes("page")),
+			})
+		}
+		return r.Done("journal")
+	}
+	usedAt := r.Time("index time")
+	definition, err := record.DecodeDocIndex(r.Bytes("index"))
+	if err != nil {
+		return err
+	}
+	z.indexes = append(z.indexes, state.Index{
+		Collection: definition.Collection, Order: filter.OrderOf(definition.Order),
+		Enabled: definition.Op == record.EnableIndex, UsedAt: usedAt,
+	})
+	return r.Done("index")
+}
+
+// Restore returns the Executor of a snapshot at an offset, and starts to build its indexes in keys.
+func (z *Frozen) Restore(keys *state.Store, offset uint64) Executor {
+	for i := range z.indexes {
+		keys.RestoreIndex(&z.indexes[i])
+	}
+	if z.journal == nil {
+		return Executor{journal: journal{from: offset}}
+	}
+	return Executor{journal: *z.journal}
+}

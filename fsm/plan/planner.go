@@ -1,0 +1,222 @@
+package plan
+
+import (
+	"context"
+	"slices"
+
+	"github.com/kissvdb/kissvdb/fsm/event"
+	"github.com/kissvdb/kissvdb/fsm/filter"
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+const (
+	// A plan has more matches than its queries need, because other requests may take some first.
+	// They share planSpare, each has at least minSpare, and both double with each attempt.
+	planSpare = 512
+	minSpare  = 8
+	// maxPlanBytes limits the ids of a plan. A record may be somewhat larger.
+	maxPlanBytes = 30 << 20
+	// maxRevisions is how often a plan is brought up to date before it is proposed, and
+	// fewEvents is the lag at which it is close enough.
+	maxRevisions = 4
+	fewEvents    = 64
+)
+
+// Snapshot is the stores at one offset. Points may also show later changes.
+type Snapshot struct {
+	Offset uint64
+	Items  func(collection record.Ref) Items
+}
+
+// Source is the state machine, as a Planner reads it.
+type Source interface {
+	Snapshot() Snapshot
+	Offset() uint64
+	Now() int64 // the store's time
+	Events() *event.Log
+}
+
+// Planner makes the plans for one request.
+type Planner struct {
+	steps   []step
+	queries []*Query
+	inTx    bool
+
+	plan  record.Plan // the newest; its steps are empty before the first
+	spare int         // matches of each query
+}
+
+// step is an operation of the request.
+type step struct {
+	op    record.Record
+	query *Query // nil = it does not search
+	found matches
+}
+
+// New returns the Planner for a request: one operation, or those of a transaction. It is nil if there is
+// no update or delete by filter. The error is that of a filter which apply could not parse.
+func New(operations []record.Record, inTx bool) (*Planner, error) {
+	if !slices.ContainsFunc(operations, searches) {
+		return nil, nil
+	}
+	p := &Planner{inTx: inTx}
+	for _, op := range operations {
+		p.steps = append(p.steps, step{op: op})
+	}
+	if err := p.parse(0); err != nil || len(p.queries) == 0 {
+		return nil, err
+	}
+	return p, nil
+}
+
+func searches(op record.Record) bool {
+	switch op.(type) {
+	case *record.DocUpdate, *record.DocDelete, *record.VectorDeleteMatching:
+		return true
+	}
+	return false
+}
+
+// parse parses the queries, with now for $now.
+func (p *Planner) parse(now int64) error {
+	p.queries = nil
+	for i := range p.steps {
+		q, err := newQuery(p.steps[i].op, record.Format, now)
+		if err != nil {
+			return p.inOperation(err, i)
+		}
+		if q == nil || q.update.Upsert {
+			continue
+		}
+		p.steps[i].query, p.queries = q, append(p.queries, q)
+		if q.Update != nil && q.Update.FiltersByTime {
+			p.plan.Time = now
+		}
+	}
+	return nil
+}
+
+func (p *Planner) inOperation(err error, index int) error {
+	if !p.inTx {
+		return err
+	}
+	return fault.InOperation(err, index)
+}
+
+// Queries returns the searches of the request.
+func (p *Planner) Queries() []*Query { return p.queries }
+
+// Plan searches the stores without blocking apply. A further call searches only what has changed,
+// as far as it can. The error is that of ctx, or a *fault.Error that refuses the request.
+func (p *Planner) Plan(ctx context.Context, source Source) (*record.Plan, error) {
+	if p.spare == 0 {
+		p.spare = max(planSpare/len(p.queries), minSpare)
+		if err := p.parse(source.Now()); err != nil {
+			return nil, err
+		}
+	} else {
+		p.spare = min(2*p.spare, record.MaxDocDelete)
+	}
+	for range maxRevisions {
+		if err := p.revise(ctx, source); err != nil {
+			return nil, err
+		}
+		if source.Offset() <= p.plan.Offset+fewEvents {
+			break
+		}
+	}
+	plan := p.plan
+	return &plan, nil
+}
+
+// revise replaces the plan by one for the current state. It does what apply would do with the old
+// one, and scans where that would not suffice.
+func (p *Planner) revise(ctx context.Context, source Source) error {
+	now := source.Snapshot()
+	changed, err := p.changesUpTo(ctx, source.Events(), now.Offset)
+	if err != nil {
+		return err
+	}
+	future := newForecast(&now)
+	steps, bytes := make([]record.PlanStep, len(p.steps)), 0
+	for i := range p.steps {
+		st := &p.steps[i]
+		if st.query != nil {
+			if err := p.search(ctx, st, future.of(st.query.Collection), changed); err != nil {
+				return p.inOperation(err, i)
+			}
+		}
+		steps[i] = future.apply(st, p.steps[i+1:])
+		if changed != nil {
+			noteRevision(changed, &p.plan.Steps[i], &steps[i])
+		}
+		for _, id := range steps[i].IDs {
+			bytes += 1 + len(id)
+		}
+		if bytes > maxPlanBytes {
+			return fault.New(fault.PayloadTooLarge,
+				"the ids of the items that the request selects exceed %d MiB: split it", maxPlanBytes>>20)
+		}
+	}
+	p.plan.Offset, p.plan.Steps = now.Offset, steps
+	return nil
+}
+
+// noteRevision notes the items that only one of two versions of a step writes.
+func noteRevision(changed changes, old, revised *record.PlanStep) {
+	if ids := changed[revised.Collection]; ids != nil {
+		ids.addDifference(old.IDs[:old.Writes], revised.IDs[:revised.Writes])
+	}
+}
+
+// search updates the matches of a step.
+func (p *Planner) search(ctx context.Context, st *step, items *overlay, changed changes) (err error) {
+	s := search{Query: st.query, items: items, meter: requestMeter{ctx}}
+	want := s.need + p.spare
+	if changed != nil {
+		st.found, err = s.revise(st.found, changed[s.Collection], want)
+		if err != nil || st.found.suffice(want-p.spare/2) {
+			return err
+		}
+	}
+	if st.found, err = s.scan(want, items.written); err != nil {
+		return err
+	}
+	st.found, err = s.revise(st.found, items.written, want)
+	return err
+}
+
+// changesUpTo returns the items that were changed between the newest plan and an offset; nil if there
+// is no plan, or the events are gone.
+func (p *Planner) changesUpTo(ctx context.Context, log *event.Log, offset uint64) (changes, error) {
+	if p.plan.Steps == nil {
+		return nil, nil
+	}
+	changed := changes{}
+	for _, q := range p.queries {
+		changed[q.Collection] = idSet{}
+	}
+	for cursor := log.Cursor(p.plan.Offset); cursor.Position() < offset; {
+		batch, err := cursor.Next(ctx, 0)
+		if err != nil || batch.Gap != nil {
+			return nil, ctx.Err()
+		}
+		for _, e := range batch.Events {
+			changed.add(itemOf(&e.Event))
+		}
+	}
+	return changed, nil
+}
+
+// requestMeter is the meter of a search beside apply. It limits only the work on each item.
+type requestMeter struct{ ctx context.Context }
+
+func (m requestMeter) match(f *filter.Filter, id, value string) (bool, error) {
+	if err := m.ctx.Err(); err != nil {
+		return false, err
+	}
+	return f.Check(id, value)
+}
+
+func (requestMeter) spend(int64) error { return nil }

@@ -1,0 +1,131 @@
+// Package plan finds what updates and deletes by filter match, so that apply costs what it changes
+// and not what is searched. See docs/decisions/0042-update-by-filter.md.
+//
+// Apply searches only within a small budget of work. A request that exceeds it is refused, and the
+// node that proposed it searches beside apply and sends the matches along as a record.Plan. Apply
+// then examines only the items that have changed since. The result is that of a scan in apply.
+//
+//	query.go     the search of an operation, and the items that it runs on
+//	search.go    finding its first matches, and revising them after changes
+//	planner.go   making a plan, beside apply
+//	forecast.go  the writes of a transaction, as its later operations will see them
+//	executor.go  apply's side: the budget, and following a plan
+//	journal.go   which items have changed lately
+//	frozen.go    snapshots
+package plan
+
+import (
+	"github.com/kissvdb/kissvdb/fsm/filter"
+	"github.com/kissvdb/kissvdb/fsm/record"
+)
+
+// Query is the search of an update or a delete by filter.
+type Query struct {
+	Collection record.Ref // without an id
+	Filter     *filter.Filter
+	Update     *filter.Update // nil = it is a delete
+
+	sort   *filter.Sort // nil = by id
+	writes int          // how many of the matches are written at most
+	need   int          // how many matches decide the result
+
+	update record.DocUpdate
+	delete record.DocDelete
+}
+
+// decodeQuery is newQuery for an encoded update or delete by filter.
+func decodeQuery(op []byte, format uint64, now int64) (*Query, error) {
+	if record.KindOf(op) == record.KindDocUpdate {
+		u, err := record.DecodeDocUpdate(op)
+		if err != nil {
+			return nil, err
+		}
+		return updateQuery(u, format, now)
+	}
+	d, err := record.DecodeDeleteByFilter(op)
+	if err != nil {
+		return nil, err
+	}
+	if record.KindOf(op) == record.KindVectorDeleteMatching {
+		return deleteQuery(record.Vectors, d, format)
+	}
+	return deleteQuery(record.Documents, d, format)
+}
+
+// newQuery returns the query of an operation by the rules of a format, with now for $now; nil if it
+// has none.
+func newQuery(op record.Record, format uint64, now int64) (*Query, error) {
+	switch op := op.(type) {
+	case *record.DocUpdate:
+		return updateQuery(*op, format, now)
+	case *record.DocDelete:
+		return deleteQuery(record.Documents, *op, format)
+	case *record.VectorDeleteMatching:
+		return deleteQuery(record.Vectors, record.DocDelete(*op), format)
+	}
+	return nil, nil
+}
+
+func updateQuery(u record.DocUpdate, format uint64, now int64) (q *Query, err error) {
+	q = &Query{update: u, writes: u.Limit, need: u.Limit}
+	q.Collection = record.Ref{Model: record.Documents, Collection: string(u.Collection)}
+	if q.Update, err = filter.ParseUpdate(&q.update, format, now); err != nil {
+		return nil, err
+	}
+	q.Filter, q.sort = q.Update.Filter, q.Update.Sort
+	return q, nil
+}
+
+func deleteQuery(model record.Model, d record.DocDelete, format uint64) (q *Query, err error) {
+	q = &Query{delete: d, writes: d.Limit(), need: d.Limit() + 1} // the result tells whether there are more
+	q.Collection = record.Ref{Model: model, Collection: string(d.Collection)}
+	if q.Filter, err = filter.ParseStored(d.Filter, format < record.FormatWords); err != nil {
+		return nil, err
+	}
+	return q, nil
+}
+
+// Scans reports whether the query may examine a whole collection if it has no index.
+func (q *Query) Scans() bool {
+	_, byID := q.Filter.ID()
+	takesFirst := q.Filter == nil && q.Collection.Model == record.Documents
+	return !byID && !takesFirst
+}
+
+// Items is the documents or the points of a collection that have not expired. Those of documents are
+// in the order of their ids.
+type Items interface {
+	// Get returns a document, or the metadata of a point.
+	Get(id string) (value string, ok bool)
+	All(yield func(id, value string) bool)
+}
+
+// idSet is a set of ids.
+type idSet map[string]bool
+
+// addDifference adds the ids that are in only one of two lists, each of which has an id at most once.
+func (s idSet) addDifference(a, b []string) {
+	inA := make(idSet, len(a))
+	for _, id := range a {
+		inA[id] = true
+	}
+	for _, id := range b {
+		if !inA[id] {
+			s[id] = true
+		}
+		delete(inA, id)
+	}
+	for id := range inA {
+		s[id] = true
+	}
+}
+
+// changes has the ids of changed items, for the collections that a request searches.
+type changes map[record.Ref]idSet
+
+// add notes an item, if its collection is searched.
+func (c changes) add(model record.Model, collection, id []byte) {
+	if ids := c[record.Ref{Model: model, Collection: string(collection)}]; ids != nil {
+		ids[string(id)] = true
+	}
+}

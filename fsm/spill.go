@@ -1,0 +1,22 @@
+package fsm
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+
+	"github.com/kissvdb/kissvdb/fsm/spill"
+)
+
+var errSpilled = errors.New("fsm: stores with Config.Spill cannot be frozen")
+
+// createSpill creates the file for Config.Spill in a directory.
+func createSpill(dir string) (*spill.File, error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	return spill.Create(filepath.Join(dir, "keys.db"))
+}
+
+// SpillError returns the first error of the file of Config.Spill. Since then, View.State lacks keys.
+func (f *FSM) SpillError() error { return f.spill.Err() }

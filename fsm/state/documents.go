@@ -1,0 +1,97 @@
+package state
+
+import (
+	"cmp"
+	"iter"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/kissvdb/kissvdb/fsm/filter"
+	"github.com/kissvdb/kissvdb/fsm/record"
+)
+
+// Documents is the documents of a collection that have not expired, including staged changes. Only
+// the writer may use it, unless it is of a Copy.
+type Documents struct {
+	store      *Store
+	collection string
+	prefix     string // of the keys
+	now        int64
+}
+
+// Documents returns the documents of a collection at the store's time now.
+func (s *Store) Documents(collection string, now int64) *Documents {
+	return &Documents{store: s, collection: collection, prefix: record.DocumentKey(collection, ""), now: now}
+}
+
+// Get returns a document.
+func (d *Documents) Get(id string) (doc string, ok bool) {
+	item := d.store.latest(d.prefix + id)
+	if id == "" || item == nil || item.Expired(d.now) {
+		return "", false
+	}
+	return item.Value(), true
+}
+
+// All yields the ids and the documents, in the order of the ids.
+func (d *Documents) All(yield func(id, doc string) bool) {
+	d.store.documents(d.prefix)(d.visitor(yield))
+}
+
+// visitor adapts yield to items.
+func (d *Documents) visitor(yield func(id, doc string) bool) func(*Item) bool {
+	return func(item *Item) bool { return item.Expired(d.now) || yield(item.Key()[len(d.prefix):], item.Value()) }
+}
+
+// Span yields the documents of a span in its order, from the index that the rules of a record format
+// allow. It returns false if there is none, or if that cannot tell the order of the next document.
+func (d *Documents) Span(span *filter.Span, format uint64, yield func(id, doc string) bool) (ok bool) {
+	s := d.store
+	if format < record.FormatPlans {
+		return s.implicit.open(s, d.collection, span.Order, 0, d.now).ascend(span, d.visitor(yield))
+	}
+	s.implicit.dropUnusedSince(math.MaxInt64)
+	in := s.indexes.find(d.collection, span.Order)
+	if in == nil || !in.enabled.Load() {
+		return false
+	}
+	in.usedAt.Store(d.now)
+	return in.ascend(span, d.visitor(yield))
+}
+
+// IndexBytes returns how much memory an index in an order would take.
+func (d *Documents) IndexBytes(order *filter.Sort) (bytes int64) {
+	var key []byte
+	for id, doc := range d.All {
+		key = order.AppendOrderKey(key[:0], id, doc)
+		bytes += entryBytes(len(key))
+	}
+	return bytes + int64(len(order.String()))
+}
+
+// documents returns the documents whose keys have a prefix in the order of their keys, including
+// changes by earlier records of the entry, and expired ones.
+func (s *Store) documents(prefix string) iter.Seq[*Item] {
+	return func(yield func(*Item) bool) {
+		var staged []*Item
+		for i := range s.staged.changes {
+			c := &s.staged.changes[i]
+			if c.item != nil && strings.HasPrefix(c.key, prefix) && c.key != prefix && s.staged.newest[c.key] == i {
+				staged = append(staged, c.item)
+			}
+		}
+		slices.SortFunc(staged, func(a, b *Item) int { return cmp.Compare(a.Key(), b.Key()) })
+		for item := range withPrefix(s.unstaged(), prefix) {
+			for ; len(staged) > 0 && staged[0].Key() < item.Key(); staged = staged[1:] {
+				if !yield(staged[0]) {
+					return
+				}
+			}
+			if _, changed := s.staged.get(item.Key()); !changed && item.Key() != prefix && !yield(item) {
+				return
+			}
+		}
+		slices.Values(staged)(yield)
+	}
+}
