@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/replication/session"
 )
 
@@ -77,7 +78,7 @@ func fill(t *testing.T, n *testNode, bytes int) (last string) {
 		last = fmt.Sprintf("%6d%s", i, strings.Repeat("x", size))
 		propose(t, n, last)
 	}
-	eventually(t, "the log is within its limit", func() bool { return n.Disk.LogBytes() <= n.cfg.Retention.LogBytes })
+	testenv.Eventually(t, "the log is within its limit", func() bool { return n.Disk.LogBytes() <= n.cfg.Retention.LogBytes })
 	return last
 }
 
@@ -122,7 +123,7 @@ func TestLogShrinksToLowerLimit(t *testing.T) {
 	if got := n.Disk.LogBytes(); got > before*3/4 {
 		t.Errorf("the log has %d bytes after the start, %d before", got, before)
 	}
-	eventually(t, "the log shrinks", func() bool {
+	testenv.Eventually(t, "the log shrinks", func() bool {
 		propose(t, n, strings.Repeat("z", 100<<10))
 		return n.Disk.LogBytes() <= n.cfg.Retention.LogBytes
 	})
@@ -131,10 +132,6 @@ func TestLogShrinksToLowerLimit(t *testing.T) {
 // TestSlowRestoreDoesNotLoop: a follower that takes a snapshot, while the leader
 // writes more than its log may have, continues from there: it needs no other.
 func TestSlowRestoreDoesNotLoop(t *testing.T) {
-	// Not parallel: the writes must end before the leader sends its snapshot again.
-	if testing.Short() {
-		t.Skip("its writes may take too long with the race detector")
-	}
 	var mu sync.Mutex
 	cells := map[string]*cell{}
 	tune := func(cfg *Config) {
@@ -143,52 +140,56 @@ func TestSlowRestoreDoesNotLoop(t *testing.T) {
 		cells[cfg.ID] = &cell{}
 		cfg.Machine, cfg.Retention.LogBytes = cells[cfg.ID], testLogBytes
 	}
-	c := startCluster(t, 3, tune)
-	leader, away := c.leader(), c.follower()
-	c.stop(away.id)
-	fill(t, leader, 3*testLogBytes)
-	started, resume := make(chan struct{}), make(chan struct{})
-	var once sync.Once
-	c.start(away.id, func(cfg *Config) {
-		cells[cfg.ID].restoring = func() { once.Do(func() { close(started); <-resume }) }
+	simulate(t, 3, tune, func(t *testing.T, c *testCluster) {
+		c.found()
+		leader, away := c.leader(), c.follower()
+		c.stop(away.id)
+		fill(t, leader, 3*testLogBytes)
+		started, resume := make(chan struct{}), make(chan struct{})
+		var once sync.Once
+		c.start(away.id, func(cfg *Config) {
+			cells[cfg.ID].restoring = func() { once.Do(func() { close(started); <-resume }) }
+		})
+		<-started
+		var last string
+		const size = 200 << 10 // few, since the leader sends a small snapshot again after 5 s
+		for i := range 3 * testLogBytes / size {
+			last = fmt.Sprintf("%6d%s", i, strings.Repeat("y", size))
+			propose(t, leader, last)
+		}
+		close(resume)
+		testenv.Eventually(t, "the follower has caught up", func() bool { got, _ := cells[away.id].get(); return got == last })
+		if _, restored := cells[away.id].get(); restored != 1 {
+			t.Errorf("it took %d snapshots", restored)
+		}
+		testenv.Eventually(t, "the leader's log shrinks", func() bool { return leader.Disk.LogBytes() <= testLogBytes })
 	})
-	<-started
-	var last string
-	const size = 200 << 10 // few, since the leader sends a small snapshot again after 5 s
-	for i := range 3 * testLogBytes / size {
-		last = fmt.Sprintf("%6d%s", i, strings.Repeat("y", size))
-		propose(t, leader, last)
-	}
-	close(resume)
-	eventually(t, "the follower has caught up", func() bool { got, _ := cells[away.id].get(); return got == last })
-	if _, restored := cells[away.id].get(); restored != 1 {
-		t.Errorf("it took %d snapshots", restored)
-	}
-	eventually(t, "the leader's log shrinks", func() bool { return leader.Disk.LogBytes() <= testLogBytes })
 }
 
 // TestMemberOutageIsLogged: the leader logs both, once.
 func TestMemberOutageIsLogged(t *testing.T) {
-	t.Parallel()
 	gone, back := &logCounter{text: "does not accept entries"}, &logCounter{text: "has caught up again"}
-	c := startCluster(t, 3, func(cfg *Config) {
+	tune := func(cfg *Config) {
 		longTimeout(cfg) // another leader would not know of the outage
 		cfg.Logger = slog.New(slog.NewTextHandler(io.MultiWriter(gone, back), nil))
+	}
+	simulate(t, 3, tune, func(t *testing.T, c *testCluster) {
+		c.found()
+		leader, away := c.leader(), c.follower()
+		propose(t, leader, "all are there")
+		c.sameTapes(1)
+		testenv.Eventually(t, "nobody is away", func() bool { return gone.count() == back.count() })
+		before := gone.count() // some may have started later than the first leader
+		c.stop(away.id)
+		testenv.Eventually(t, "the leader logs that it is down", func() bool { return gone.count() > before })
+		for i := range 50 {
+			propose(t, leader, fmt.Sprint(i))
+		}
+		c.start(away.id, nil)
+		c.sameTapes(51)
+		testenv.Eventually(t, "the leader logs that it is back", func() bool { return back.count() > before })
+		if gone.count() != before+1 || back.count() != before+1 {
+			t.Errorf("logged %d and %d times more", gone.count()-before, back.count()-before)
+		}
 	})
-	leader, away := c.leader(), c.follower()
-	propose(t, leader, "all are there")
-	c.sameTapes(1)
-	eventually(t, "nobody is away", func() bool { return gone.count() == back.count() })
-	before := gone.count() // some may have started later than the first leader
-	c.stop(away.id)
-	eventually(t, "the leader logs that it is down", func() bool { return gone.count() > before })
-	for i := range 50 {
-		propose(t, leader, fmt.Sprint(i))
-	}
-	c.start(away.id, nil)
-	c.sameTapes(51)
-	eventually(t, "the leader logs that it is back", func() bool { return back.count() > before })
-	if gone.count() != before+1 || back.count() != before+1 {
-		t.Errorf("logged %d and %d times more", gone.count()-before, back.count()-before)
-	}
 }

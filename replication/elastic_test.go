@@ -10,12 +10,10 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-func elastic(cfg *Config) {
-	cfg.Cluster.Permanent = []string{"n1", "n2", "n3"}
-	cfg.Timeouts.Probe = 10 * time.Second // a slow node has not stopped
-}
+func elastic(cfg *Config) { cfg.Cluster.Permanent = []string{"n1", "n2", "n3"} }
 
 // startTransient starts nodes that are no founders, on the directories that they had.
 func (c *testCluster) startTransient(ids ...string) {
@@ -49,7 +47,7 @@ func (c *testCluster) resignAndStop(ids ...string) {
 // expectMembers waits until each running node has exactly these members, all with a vote.
 func (c *testCluster) expectMembers(ids ...string) {
 	c.t.Helper()
-	eventually(c.t, fmt.Sprint("the members ", ids), func() bool {
+	testenv.Eventually(c.t, fmt.Sprint("the members ", ids), func() bool {
 		for _, n := range c.nodes {
 			if n.Replica == nil {
 				continue
@@ -66,56 +64,59 @@ func (c *testCluster) expectMembers(ids ...string) {
 // TestElasticScaling goes from three nodes to five, three and five. The two stop at once, while
 // one of them leads and a founder is down, so that the others are no majority of five.
 func TestElasticScaling(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 3, elastic)
-	c.startTransient("n4", "n5")
-	c.expectMembers("n1", "n2", "n3", "n4", "n5")
-	eventually(t, "n5 leads", func() bool { return c.nodes["n1"].Members.TransferLeadership(t.Context(), "n5") == nil })
-	if err := c.nodes["n1"].Members.Remove(t.Context(), "n5"); !fault.Is(err, fault.InvalidArgument) {
-		t.Errorf("the removal of a node that runs: %v", err)
-	}
+	simulate(t, 3, elastic, func(t *testing.T, c *testCluster) {
+		c.found()
+		c.startTransient("n4", "n5")
+		c.expectMembers("n1", "n2", "n3", "n4", "n5")
+		testenv.Eventually(t, "n5 leads", func() bool { return c.nodes["n1"].Members.TransferLeadership(t.Context(), "n5") == nil })
+		if err := c.nodes["n1"].Members.Remove(t.Context(), "n5"); !fault.Is(err, fault.InvalidArgument) {
+			t.Errorf("the removal of a node that runs: %v", err)
+		}
 
-	c.resignAndStop("n3", "n4", "n5")
-	propose(t, c.nodes["n1"], "1")
-	c.expectMembers("n1", "n2", "n3")
+		c.resignAndStop("n3", "n4", "n5")
+		propose(t, c.nodes["n1"], "1")
+		c.expectMembers("n1", "n2", "n3")
 
-	c.startTransient("n4", "n5")
-	c.expectMembers("n1", "n2", "n3", "n4", "n5")
-	propose(t, c.nodes["n4"], "2")
-	c.sameTapes(2)
+		c.startTransient("n4", "n5")
+		c.expectMembers("n1", "n2", "n3", "n4", "n5")
+		propose(t, c.nodes["n4"], "2")
+		c.sameTapes(2)
+	})
 }
 
 // TestElasticReturnAfterCrash: nodes that could not resign are removed too. One of them returns
 // although most voters of its last configuration do not.
 func TestElasticReturnAfterCrash(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 3, elastic)
-	c.startTransient("n4", "n5", "n6")
-	c.expectMembers("n1", "n2", "n3", "n4", "n5", "n6")
-	c.crash("n4")
-	c.resignAndStop("n5", "n6")
-	c.expectMembers("n1", "n2", "n3")
-	c.stop("n3")
-	c.startTransient("n4")
-	c.expectMembers("n1", "n2", "n3", "n4")
-	propose(t, c.nodes["n4"], "1")
-	c.sameTapes(1)
+	simulate(t, 3, elastic, func(t *testing.T, c *testCluster) {
+		c.found()
+		c.startTransient("n4", "n5", "n6")
+		c.expectMembers("n1", "n2", "n3", "n4", "n5", "n6")
+		c.crash("n4")
+		c.resignAndStop("n5", "n6")
+		c.expectMembers("n1", "n2", "n3")
+		c.stop("n3")
+		c.startTransient("n4")
+		c.expectMembers("n1", "n2", "n3", "n4")
+		propose(t, c.nodes["n4"], "1")
+		c.sameTapes(1)
+	})
 }
 
 // TestElasticSettingsDiffer: a running node undoes its removal and its demotion, whatever the
 // settings of the leader.
 func TestElasticSettingsDiffer(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 3, nil)
-	c.startTransient("n4")
-	c.expectMembers("n1", "n2", "n3", "n4")
-	n4 := c.nodes["n4"]
-	membership := n4.Self.Membership()
-	must(t, c.nodes["n1"].Members.Remove(t.Context(), "n4"))
-	eventually(t, "n4 learns of its removal", func() bool { return membership.Err() != nil })
-	c.expectMembers("n1", "n2", "n3", "n4")
-	must(t, c.nodes["n1"].Members.Add(t.Context(), "n4", n4.addr, false))
-	must(t, n4.ReadIndex(t.Context()))
-	c.expectMembers("n1", "n2", "n3", "n4")
-	propose(t, n4, "1")
+	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
+		c.found()
+		c.startTransient("n4")
+		c.expectMembers("n1", "n2", "n3", "n4")
+		n4 := c.nodes["n4"]
+		membership := n4.Self.Membership()
+		must(t, c.nodes["n1"].Members.Remove(t.Context(), "n4"))
+		testenv.Eventually(t, "n4 learns of its removal", func() bool { return membership.Err() != nil })
+		c.expectMembers("n1", "n2", "n3", "n4")
+		must(t, c.nodes["n1"].Members.Add(t.Context(), "n4", n4.addr, false))
+		must(t, n4.ReadIndex(t.Context()))
+		c.expectMembers("n1", "n2", "n3", "n4")
+		propose(t, n4, "1")
+	})
 }

@@ -3,7 +3,6 @@ package replication
 import (
 	"context"
 	"fmt"
-	"net"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/replication/failover"
 )
 
@@ -40,14 +40,15 @@ func TestCrashedLeadersAreReplaced(t *testing.T) {
 // TestRestartedLeaderIsReplaced: its port answers again before anybody has
 // looked, so the new process is asked.
 func TestRestartedLeaderIsReplaced(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 3, longTimeout)
-	propose(t, c.follower(), "1")
-	leader := c.leader()
-	c.crash(leader.id)
-	c.start(leader.id, nil)
-	propose(t, leader, "2")
-	c.sameTapes(2)
+	simulate(t, 3, longTimeout, func(t *testing.T, c *testCluster) {
+		c.found()
+		propose(t, c.follower(), "1")
+		leader := c.leader()
+		c.crash(leader.id)
+		c.start(leader.id, nil)
+		propose(t, leader, "2")
+		c.sameTapes(2)
+	})
 }
 
 // TestNonVoterNeverLeads: it sees what the voters see, and has the same log.
@@ -60,10 +61,10 @@ func TestNonVoterNeverLeads(t *testing.T) {
 	n0 := c.start("n0", func(cfg *Config) {
 		cfg.Cluster.Peers, cfg.Cluster.Join, cfg.Cluster.NonVoter = nil, []string{c.leader().addr}, true
 	})
-	eventually(t, "n0 follows", func() bool { return n0.Status().Confirmed && len(n0.tape.records(t)) == 1 })
+	testenv.Eventually(t, "n0 follows", func() bool { return n0.Status().Confirmed && len(n0.tape.records(t)) == 1 })
 	lost := c.leader()
 	c.crash(lost.id)
-	eventually(t, "n0 sees that nobody leads", func() bool {
+	testenv.Eventually(t, "n0 sees that nobody leads", func() bool {
 		s, err := n0.monitor.ServeView(t.Context(), "", failover.Query{Leader: lost.id})
 		return err == nil && s.Leaderless
 	})
@@ -86,50 +87,52 @@ func (c *testCluster) elections(since uint64) uint64 {
 // TestBrokenConnectionsMakeNoElection: links that flap, and followers that come and go,
 // are no reason to replace a leader.
 func TestBrokenConnectionsMakeNoElection(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 3, longTimeout)
-	propose(t, c.leader(), "0")
-	leader := c.leader()
-	term := leader.raft.CurrentTerm()
-	const rounds = 20
-	for i := range rounds {
-		for _, n := range c.nodes {
-			for id := range c.nodes {
-				if n == leader || id == leader.id {
-					n.port.Disconnect(id)
+	simulate(t, 3, longTimeout, func(t *testing.T, c *testCluster) {
+		c.found()
+		propose(t, c.leader(), "0")
+		leader := c.leader()
+		term := leader.raft.CurrentTerm()
+		const rounds = 20
+		for i := range rounds {
+			for _, n := range c.nodes {
+				for id := range c.nodes {
+					if n == leader || id == leader.id {
+						n.port.Disconnect(id)
+					}
 				}
 			}
+			propose(t, c.follower(), fmt.Sprint(i+1))
 		}
-		propose(t, c.follower(), fmt.Sprint(i+1))
-	}
-	follower := c.follower()
-	c.crash(follower.id)
-	propose(t, leader, "down")
-	c.start(follower.id, nil)
-	propose(t, follower, "up")
-	c.sameTapes(rounds + 3)
-	if n := c.elections(term); n != 0 {
-		t.Errorf("%d elections", n)
-	}
+		follower := c.follower()
+		c.crash(follower.id)
+		propose(t, leader, "down")
+		c.start(follower.id, nil)
+		propose(t, follower, "up")
+		c.sameTapes(rounds + 3)
+		if n := c.elections(term); n != 0 {
+			t.Errorf("%d elections", n)
+		}
+	})
 }
 
 // TestRemovedMemberMakesNoElection: it has lost its leader, and nobody else has.
 func TestRemovedMemberMakesNoElection(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 4, nil)
-	propose(t, c.follower(), "1")
-	term := c.leader().raft.CurrentTerm()
-	removed := c.follower()
-	if err := c.leader().Members.Remove(t.Context(), removed.id); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the removed node sees nobody who leads", func() bool { return removed.monitor.View().Leaderless })
-	c.stop(removed.id)
-	propose(t, c.follower(), "2")
-	c.sameTapes(2)
-	if n := c.elections(term); n != 0 {
-		t.Errorf("%d elections", n)
-	}
+	simulate(t, 4, nil, func(t *testing.T, c *testCluster) {
+		c.found()
+		propose(t, c.follower(), "1")
+		term := c.leader().raft.CurrentTerm()
+		removed := c.follower()
+		if err := c.leader().Members.Remove(t.Context(), removed.id); err != nil {
+			t.Fatal(err)
+		}
+		testenv.Eventually(t, "the removed node sees nobody who leads", func() bool { return removed.monitor.View().Leaderless })
+		c.stop(removed.id)
+		propose(t, c.follower(), "2")
+		c.sameTapes(2)
+		if n := c.elections(term); n != 0 {
+			t.Errorf("%d elections", n)
+		}
+	})
 }
 
 // TestSilentLeaderIsReplaced: it may still run, but gives the others no sign of life.
@@ -160,7 +163,7 @@ func TestFollowerThatIsCutOffMakesNoElection(t *testing.T) {
 	term := c.leader().raft.CurrentTerm()
 	alone := c.follower()
 	network.cut(alone.addr)
-	eventually(t, "it sees that nobody leads", func() bool { return alone.monitor.View().Leaderless })
+	testenv.Eventually(t, "it sees that nobody leads", func() bool { return alone.monitor.View().Leaderless })
 	propose(t, c.leader(), "2")
 	network.cut("")
 	propose(t, alone, "3")
@@ -173,37 +176,39 @@ func TestFollowerThatIsCutOffMakesNoElection(t *testing.T) {
 // TestLeaderProcessEnded: only a refused connection or an answer proves that a leader has ended. A process
 // that is stopped, or whose queue is full, takes connections and says nothing.
 func TestLeaderProcessEnded(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 3, longTimeout)
-	propose(t, c.leader(), "1")
-	n := c.follower()
-	leader, _ := n.raft.Leadership.Leader()
-	other := leader
-	for id, o := range c.nodes {
-		if id != n.id && id != leader.ID {
-			other = Member{ID: id, Address: o.addr}
+	simulate(t, 3, longTimeout, func(t *testing.T, c *testCluster) {
+		c.found()
+		propose(t, c.leader(), "1")
+		n := c.follower()
+		leader, _ := n.raft.Leadership.Leader()
+		other := leader
+		for id, o := range c.nodes {
+			if id != n.id && id != leader.ID {
+				other = Member{ID: id, Address: o.addr}
+			}
 		}
-	}
-	silent, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer silent.Close()
-	for _, tt := range []struct {
-		name string
-		at   Member
-		gone bool
-	}{
-		{"leads", leader, false},
-		{"answers and does not lead", other, true},
-		{"somebody else's address", Member{ID: leader.ID, Address: other.Address}, true},
-		{"nobody listens", Member{ID: leader.ID, Address: freeAddr(t)}, true},
-		{"silence", Member{ID: leader.ID, Address: silent.Addr().String()}, false},
-	} {
-		if got := failover.ProcessEnded(t.Context(), n.port, tt.at); got != tt.gone {
-			t.Errorf("%s: gone = %v", tt.name, got)
+		silentAddr := freeAddr(t)
+		silent, err := c.network.NewHost().Listen("tcp", silentAddr)
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
+		defer silent.Close()
+		for _, tt := range []struct {
+			name string
+			at   Member
+			gone bool
+		}{
+			{"leads", leader, false},
+			{"answers and does not lead", other, true},
+			{"somebody else's address", Member{ID: leader.ID, Address: other.Address}, true},
+			{"nobody listens", Member{ID: leader.ID, Address: freeAddr(t)}, true},
+			{"silence", Member{ID: leader.ID, Address: silentAddr}, false},
+		} {
+			if got := failover.ProcessEnded(t.Context(), n.port, tt.at); got != tt.gone {
+				t.Errorf("%s: gone = %v", tt.name, got)
+			}
+		}
+	})
 }
 
 // TestOlderLogLosesElection: a node that stands with an older log than others is
@@ -238,7 +243,7 @@ func TestLoserOfAnElectionTakesOver(t *testing.T) {
 	c := startCluster(t, 3, longTimeout)
 	propose(t, c.leader(), "1")
 	var loser *testNode
-	eventually(t, "somebody has lost an election", func() bool {
+	testenv.Eventually(t, "somebody has lost an election", func() bool {
 		old := c.leader()
 		var standing sync.WaitGroup
 		for _, n := range c.nodes {

@@ -9,190 +9,196 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/replication/identity"
 )
 
 // TestWipedNodeComesBack: it has no vote until it has caught up, and then it has one again.
 func TestWipedNodeComesBack(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 3, nil)
-	for i := range 5 {
-		propose(t, c.follower(), fmt.Sprint(i))
-	}
-	victim := c.follower()
-	c.stop(victim.id)
-	if err := os.RemoveAll(victim.dir); err != nil {
-		t.Fatal(err)
-	}
-	c.start(victim.id, nil)
-	eventually(t, "the wiped node votes again", func() bool { s := victim.Status(); return s.Voter && s.Confirmed })
-	if victim.identity.Start().Boot < 2 {
-		t.Fatalf("boot number %d: the cluster saw a higher one", victim.identity.Start().Boot)
-	}
-	propose(t, victim, "after")
-	c.sameTapes(6)
+	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
+		c.found()
+		for i := range 5 {
+			propose(t, c.follower(), fmt.Sprint(i))
+		}
+		victim := c.follower()
+		c.stop(victim.id)
+		if err := os.RemoveAll(victim.dir); err != nil {
+			t.Fatal(err)
+		}
+		c.start(victim.id, nil)
+		testenv.Eventually(t, "the wiped node votes again", func() bool { s := victim.Status(); return s.Voter && s.Confirmed })
+		if victim.identity.Start().Boot < 2 {
+			t.Fatalf("boot number %d: the cluster saw a higher one", victim.identity.Start().Boot)
+		}
+		propose(t, victim, "after")
+		c.sameTapes(6)
+	})
 }
 
 // TestRestartWhileRejoining: a node that starts again before it has caught up still gets
 // its vote back.
 func TestRestartWhileRejoining(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 3, nil)
-	propose(t, c.leader(), "1")
-	victim := c.follower()
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
-	eventually(t, "the start is confirmed", func() bool { return victim.Status().Settled })
-	must(t, victim.identity.Renew(0, 0, 0))
-	must(t, c.leader().Members.Add(ctx, victim.id, victim.addr, false))
-	c.stop(victim.id)
-	c.start(victim.id, nil)
-	eventually(t, "the node votes again", func() bool { s := victim.Status(); return s.Settled && s.Voter })
+	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
+		c.found()
+		propose(t, c.leader(), "1")
+		victim := c.follower()
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+		defer cancel()
+		testenv.Eventually(t, "the start is confirmed", func() bool { return victim.Status().Settled })
+		must(t, victim.identity.Renew(0, 0, 0))
+		must(t, c.leader().Members.Add(ctx, victim.id, victim.addr, false))
+		c.stop(victim.id)
+		c.start(victim.id, nil)
+		testenv.Eventually(t, "the node votes again", func() bool { s := victim.Status(); return s.Settled && s.Voter })
+	})
 }
 
 // TestRenewedNodeIsNoCopy: a voter may have seen later starts of a lost node than
 // the leader has. Its replacement is not mistaken for an old copy of it.
 func TestRenewedNodeIsNoCopy(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 3, nil)
-	propose(t, c.leader(), "1")
-	victim := c.follower()
-	c.stop(victim.id)
-	last := c.leader().identity.State().Peers[victim.id]
-	must(t, os.RemoveAll(victim.dir))
-	c.start(victim.id, nil)
-	eventually(t, "the node votes again", func() bool { s := victim.Status(); return s.Voter && s.Confirmed })
-	for id, n := range c.nodes {
-		if id != victim.id {
-			_, err := n.identity.Observe(victim.id, identity.Start{Boot: last.Boot + 100, Nonce: last.Nonce}, nil)
-			must(t, err)
+	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
+		c.found()
+		propose(t, c.leader(), "1")
+		victim := c.follower()
+		c.stop(victim.id)
+		last := c.leader().identity.State().Peers[victim.id]
+		must(t, os.RemoveAll(victim.dir))
+		c.start(victim.id, nil)
+		testenv.Eventually(t, "the node votes again", func() bool { s := victim.Status(); return s.Voter && s.Confirmed })
+		for id, n := range c.nodes {
+			if id != victim.id {
+				_, err := n.identity.Observe(victim.id, identity.Start{Boot: last.Boot + 100, Nonce: last.Nonce}, nil)
+				must(t, err)
+			}
 		}
-	}
-	victim.Gossip.Round() // or it ends
+		victim.Gossip.Round() // or it ends
+	})
 }
 
 // expectWaits waits until the Status.Waits of a node contains why.
 func expectWaits(t *testing.T, n *testNode, why string) {
 	t.Helper()
-	eventually(t, n.id+" to say: "+why, func() bool { return strings.Contains(n.Status().Waits, why) })
+	testenv.Eventually(t, n.id+" to say: "+why, func() bool { return strings.Contains(n.Status().Waits, why) })
 }
 
 // TestNothingIsFoundedBesideData: two of three machines are replaced while the third
 // is away. They are a majority, and would begin an empty cluster; the third has all data
 // that is left. With the directory of one more the cluster continues.
 func TestNothingIsFoundedBesideData(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 3, nil)
-	propose(t, c.leader(), "1")
-	c.sameTapes(1)
-	survivor := c.leader()
-	var replaced []*testNode
-	for id, n := range c.nodes {
-		c.stop(id)
-		if n != survivor {
-			must(t, os.Rename(n.dir, n.dir+".old"))
-			replaced = append(replaced, n)
+	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
+		c.found()
+		propose(t, c.leader(), "1")
+		c.sameTapes(1)
+		survivor := c.leader()
+		var replaced []*testNode
+		for id, n := range c.nodes {
+			c.stop(id)
+			if n != survivor {
+				must(t, os.Rename(n.dir, n.dir+".old"))
+				replaced = append(replaced, n)
+			}
 		}
-	}
-	for _, n := range replaced {
-		c.start(n.id, nil)
-	}
-	for _, n := range replaced {
-		expectWaits(t, n, survivor.id+" does not answer")
-	}
-	c.start(survivor.id, nil)
-	for _, n := range replaced {
-		expectWaits(t, n, survivor.id+" has the data of a cluster")
-		if n.Status().Cluster != "" {
-			t.Fatal("a second cluster was founded")
+		for _, n := range replaced {
+			c.start(n.id, nil)
 		}
-	}
-	found := replaced[0]
-	c.stop(found.id)
-	must(t, os.RemoveAll(found.dir))
-	must(t, os.Rename(found.dir+".old", found.dir))
-	c.start(found.id, nil)
-	eventually(t, "the other to vote again", func() bool { return replaced[1].Status().Settled })
-	propose(t, replaced[1], "2")
-	c.sameTapes(2)
+		for _, n := range replaced {
+			expectWaits(t, n, survivor.id+" does not answer")
+		}
+		c.start(survivor.id, nil)
+		for _, n := range replaced {
+			expectWaits(t, n, survivor.id+" has the data of a cluster")
+			if n.Status().Cluster != "" {
+				t.Fatal("a second cluster was founded")
+			}
+		}
+		found := replaced[0]
+		c.stop(found.id)
+		must(t, os.RemoveAll(found.dir))
+		must(t, os.Rename(found.dir+".old", found.dir))
+		c.start(found.id, nil)
+		testenv.Eventually(t, "the other to vote again", func() bool { return replaced[1].Status().Settled })
+		propose(t, replaced[1], "2")
+		c.sameTapes(2)
+	})
 }
 
 // TestFounderThatWasFirst: it has bootstrapped when the others start again, and then
 // itself. It still counts as one that has nothing.
 func TestFounderThatWasFirst(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3, nil)
-	first := c.start("n1", nil)
-	must(t, first.raft.Roster.Bootstrap(c.peers))
-	c.stop("n1")
-	for id := range c.nodes {
-		c.start(id, nil)
-	}
-	propose(t, c.follower(), "1")
-	c.sameTapes(1)
+	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
+		first := c.start("n1", nil)
+		must(t, first.raft.Roster.Bootstrap(c.peers))
+		c.stop("n1")
+		for id := range c.nodes {
+			c.start(id, nil)
+		}
+		propose(t, c.follower(), "1")
+		c.sameTapes(1)
+	})
 }
 
 // TestFounderJoinsBeforeItKnowsTheCluster: it has only the founding configuration when it is
 // started with Join in place of the list.
 func TestFounderJoinsBeforeItKnowsTheCluster(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3, nil)
-	for id := range c.nodes {
-		n := c.start(id, nil)
-		must(t, n.raft.Roster.Bootstrap(c.peers))
-		must(t, n.identity.SetFresh(false))
-		c.stop(id)
-	}
-	c.start("n1", nil)
-	propose(t, c.start("n2", nil), "1")
-	n3 := c.start("n3", func(cfg *Config) { cfg.Cluster.Peers, cfg.Cluster.Join = nil, []string{c.peers[0].Address} })
-	eventually(t, "n3 votes", func() bool { s := n3.Status(); return s.Settled && s.Cluster != "" })
-	c.sameTapes(1)
+	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
+		for id := range c.nodes {
+			n := c.start(id, nil)
+			must(t, n.raft.Roster.Bootstrap(c.peers))
+			must(t, n.identity.SetFresh(false))
+			c.stop(id)
+		}
+		c.start("n1", nil)
+		propose(t, c.start("n2", nil), "1")
+		n3 := c.start("n3", func(cfg *Config) { cfg.Cluster.Peers, cfg.Cluster.Join = nil, []string{c.peers[0].Address} })
+		testenv.Eventually(t, "n3 votes", func() bool { s := n3.Status(); return s.Settled && s.Cluster != "" })
+		c.sameTapes(1)
+	})
 }
 
 // TestFoundersAgreeOnTheList: nodes with different lists would found different clusters.
 func TestFoundersAgreeOnTheList(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3, nil)
-	c.start("n3", nil)
-	shortList := func(cfg *Config) { cfg.Cluster.Peers = c.peers[:2] }
-	c.start("n1", shortList)
-	expectWaits(t, c.nodes["n3"], "n1 has another list")
-	// n1 and n2 need nobody else; n3 then joins them.
-	c.start("n2", shortList)
-	eventually(t, "n3 to be a voter", func() bool { return c.nodes["n3"].Status().Settled })
-	propose(t, c.nodes["n3"], "1")
-	c.sameTapes(1)
+	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
+		c.start("n3", nil)
+		shortList := func(cfg *Config) { cfg.Cluster.Peers = c.peers[:2] }
+		c.start("n1", shortList)
+		expectWaits(t, c.nodes["n3"], "n1 has another list")
+		// n1 and n2 need nobody else; n3 then joins them.
+		c.start("n2", shortList)
+		testenv.Eventually(t, "n3 to be a voter", func() bool { return c.nodes["n3"].Status().Settled })
+		propose(t, c.nodes["n3"], "1")
+		c.sameTapes(1)
+	})
 }
 
 // TestOlderCopyIsNotTrusted: a directory that was copied, moved on, and put
 // back must not vote as if nothing had happened.
 func TestOlderCopyIsNotTrusted(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 3, nil)
-	propose(t, c.follower(), "1")
-	victim := c.follower()
-	c.stop(victim.id)
-	older := filepath.Join(t.TempDir(), "older")
-	if err := os.CopyFS(older, os.DirFS(victim.dir)); err != nil {
-		t.Fatal(err)
-	}
-	c.start(victim.id, nil)
-	propose(t, victim, "2")
-	eventually(t, "the start is confirmed", func() bool { return victim.Status().Confirmed })
-	boot := victim.identity.Start().Boot
-	c.stop(victim.id)
-	if err := os.RemoveAll(victim.dir); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.CopyFS(victim.dir, os.DirFS(older)); err != nil {
-		t.Fatal(err)
-	}
-	c.start(victim.id, nil)
-	eventually(t, "the older copy was noticed and admitted anew", func() bool {
-		s := victim.Status()
-		return s.Voter && s.Confirmed && victim.identity.Start().Boot > boot
+	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
+		c.found()
+		propose(t, c.follower(), "1")
+		victim := c.follower()
+		c.stop(victim.id)
+		older := filepath.Join(t.TempDir(), "older")
+		if err := os.CopyFS(older, os.DirFS(victim.dir)); err != nil {
+			t.Fatal(err)
+		}
+		c.start(victim.id, nil)
+		propose(t, victim, "2")
+		testenv.Eventually(t, "the start is confirmed", func() bool { return victim.Status().Confirmed })
+		boot := victim.identity.Start().Boot
+		c.stop(victim.id)
+		if err := os.RemoveAll(victim.dir); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.CopyFS(victim.dir, os.DirFS(older)); err != nil {
+			t.Fatal(err)
+		}
+		c.start(victim.id, nil)
+		testenv.Eventually(t, "the older copy was noticed and admitted anew", func() bool {
+			s := victim.Status()
+			return s.Voter && s.Confirmed && victim.identity.Start().Boot > boot
+		})
+		propose(t, victim, "3")
+		c.sameTapes(3)
 	})
-	propose(t, victim, "3")
-	c.sameTapes(3)
 }

@@ -10,10 +10,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kissvdb/kissvdb/e2e/simnet"
 	"github.com/kissvdb/kissvdb/internal/ports"
 	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/replication/failpoint"
@@ -22,10 +24,11 @@ import (
 
 func TestMain(m *testing.M) { testenv.Main(m, 4) }
 
-// testNode is one replica of a test cluster, over real TCP and real files.
+// testNode is one replica of a test cluster, with real files.
 type testNode struct {
 	id, addr, dir string
 	tape          *tape
+	host          *simnet.Host // in a simulation
 	*Replica
 }
 
@@ -34,6 +37,8 @@ type testCluster struct {
 	peers []Member
 	nodes map[string]*testNode
 	tune  func(*Config)
+
+	network *simnet.Network // nil = TCP
 }
 
 // freeAddr is a loopback address of the test's own.
@@ -45,18 +50,38 @@ func freeAddr(t *testing.T) string {
 func startCluster(t *testing.T, n int, tune func(*Config)) *testCluster {
 	t.Helper()
 	c := newCluster(t, n, tune)
+	c.found()
+	return c
+}
+
+// found starts all nodes, and waits until they have founded a cluster.
+func (c *testCluster) found() {
+	c.t.Helper()
 	for _, p := range c.peers {
 		c.start(p.ID, nil)
 	}
-	if n == 1 {
-		return c
+	if len(c.peers) == 1 {
+		return
 	}
 	for id, node := range c.nodes { // one that stops earlier has to join like a new node
-		eventually(t, id+" is a founder", func() bool {
-			return node.Self.Confirmed() && !node.identity.State().Fresh && node.Status().Cluster != ""
-		})
+		testenv.Eventually(c.t, id+" is a founder", func() bool { s := node.Status(); return s.Settled && s.Cluster != "" })
 	}
-	return c
+}
+
+// simulate runs a test in simulated time, with a cluster whose nodes are not started yet. Its
+// network is in memory.
+func simulate(t *testing.T, n int, tune func(*Config), test func(*testing.T, *testCluster)) {
+	t.Parallel()
+	defer func() { // some futures of raft never return after its shutdown
+		if cause := recover(); cause != nil && !strings.Contains(fmt.Sprint(cause), "main bubble goroutine has exited") {
+			panic(cause)
+		}
+	}()
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, n, tune)
+		c.network = &simnet.Network{}
+		test(t, c)
+	})
 }
 
 // newCluster is startCluster, but starts no node yet.
@@ -84,6 +109,10 @@ func (c *testCluster) start(id string, tune func(*Config)) *testNode {
 		cfg.Timeouts.Heartbeat = time.Second
 	}
 	cfg.Retention.LogBytes = 16 << 20 // segments are preallocated, and their size follows from this
+	if c.network != nil {
+		n.host = c.network.NewHost()
+		cfg.Network.Dial, cfg.Network.Listen = n.host.Dial, n.host.Listen
+	}
 	if c.tune != nil {
 		c.tune(&cfg)
 	}
@@ -141,24 +170,10 @@ func (c *testCluster) close() {
 	}
 }
 
-func eventually(t *testing.T, what string, f func() bool) {
-	t.Helper()
-	looks := time.NewTicker(5 * time.Millisecond)
-	defer looks.Stop()
-	deadline := time.After(time.Minute)
-	for !f() {
-		select {
-		case <-looks.C:
-		case <-deadline:
-			t.Fatalf("not in time: %s", what)
-		}
-	}
-}
-
 func (c *testCluster) leader() *testNode {
 	c.t.Helper()
 	var leader *testNode
-	eventually(c.t, "a leader", func() bool {
+	testenv.Eventually(c.t, "a leader", func() bool {
 		for _, n := range c.nodes {
 			if n.Replica != nil {
 				if _, ok := n.raft.Leadership.Leading(); ok {
@@ -203,7 +218,7 @@ func (c *testCluster) sameTapes(want int) {
 		if n.Replica == nil {
 			continue
 		}
-		eventually(c.t, fmt.Sprintf("%s applies %d records", id, want), func() bool { return len(n.tape.records(c.t)) >= want })
+		testenv.Eventually(c.t, fmt.Sprintf("%s applies %d records", id, want), func() bool { return len(n.tape.records(c.t)) >= want })
 	}
 	var first []string
 	for id, n := range c.nodes {

@@ -6,61 +6,63 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/kissvdb/kissvdb/replication/identity"
-
+	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/replication/failpoint"
+	"github.com/kissvdb/kissvdb/replication/identity"
 )
 
 // TestLateHelloReply: replies that call a node outdated are harmless if it has rejoined since it
 // sent the hellos.
 func TestLateHelloReply(t *testing.T) {
-	t.Parallel()
 	var held atomic.Bool
-	c := startCluster(t, 3, func(cfg *Config) {
+	tune := func(cfg *Config) {
 		longTimeout(cfg)
 		cfg.Cluster.AdmitMember = refuseWhile(&held)
-	})
-	propose(t, c.leader(), "1")
-	c.sameTapes(1)
-	n := c.follower()
-	c.stop(n.id)
-	for _, other := range c.nodes {
-		if other != n {
-			_, err := other.identity.Observe(n.id, identity.Start{Boot: 1000, Nonce: 1}, nil)
-			must(t, err)
-		}
 	}
-	held.Store(true)
-	var reads atomic.Int32 // of the clock, until one blocks; a hello reads it before and after the call
-	replied, resume := make(chan struct{}), make(chan struct{})
-	release := sync.OnceFunc(func() { close(resume) })
-	defer release()
-	c.start(n.id, func(cfg *Config) {
-		cfg.Cluster.Steady = func() time.Duration {
-			if reads.Add(-1) == 0 {
-				close(replied)
-				<-resume
+	simulate(t, 3, tune, func(t *testing.T, c *testCluster) {
+		c.found()
+		propose(t, c.leader(), "1")
+		c.sameTapes(1)
+		n := c.follower()
+		c.stop(n.id)
+		for _, other := range c.nodes {
+			if other != n {
+				_, err := other.identity.Observe(n.id, identity.Start{Boot: 1000, Nonce: 1}, nil)
+				must(t, err)
 			}
-			return 0
+		}
+		held.Store(true)
+		var reads atomic.Int32 // of the clock, until one blocks; a hello reads it before and after the call
+		replied, resume := make(chan struct{}), make(chan struct{})
+		release := sync.OnceFunc(func() { close(resume) })
+		defer release()
+		c.start(n.id, func(cfg *Config) {
+			cfg.Cluster.Steady = func() time.Duration {
+				if reads.Add(-1) == 0 {
+					close(replied)
+					<-resume
+				}
+				return 0
+			}
+		})
+		testenv.Eventually(t, "it finds that it is outdated", func() bool { return n.identity.State().Lost })
+		synctest.Wait() // no other hello is on its way
+
+		reads.Store(4)
+		var round sync.WaitGroup
+		round.Go(n.Gossip.Round)
+		<-replied
+		held.Store(false)
+		testenv.Eventually(t, "it has rejoined", n.Self.Confirmed)
+		release()
+		round.Wait()
+		if !n.Self.Confirmed() {
+			t.Error("a late reply has taken its vote")
 		}
 	})
-	eventually(t, "it finds that it is outdated", func() bool { return n.identity.State().Lost })
-
-	reads.Store(4)
-	var round sync.WaitGroup
-	round.Go(n.Gossip.Round)
-	<-replied
-	held.Store(false)
-	eventually(t, "it has rejoined", n.Self.Confirmed)
-	release()
-	round.Wait()
-	select {
-	case err := <-n.Fatal():
-		t.Error(err)
-	default:
-	}
 }
 
 // TestStopAfterDeadline: a node stores where its log ends even if no time is left to stop.
@@ -91,7 +93,7 @@ func TestCloseWithoutSuccessor(t *testing.T) {
 			return nil
 		}
 	})
-	eventually(t, "the follower is back", func() bool { return follower.Status().Settled })
+	testenv.Eventually(t, "the follower is back", func() bool { return follower.Status().Settled })
 	propose(t, leader, "1")
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
 	defer cancel()

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/replication/machine"
 	"github.com/kissvdb/kissvdb/replication/session"
 	"github.com/kissvdb/kissvdb/replication/storage"
@@ -116,7 +117,7 @@ func withReplica(t *testing.T, full *atomic.Bool) (c *testCluster, leader, repli
 		sm = pausable{cfg.Machine.(*tape), new(sync.Mutex), new(sync.Mutex)}
 		cfg.Cluster.Peers, cfg.Cluster.Join, cfg.Cluster.NonVoter, cfg.Machine, cfg.Disk.Full = nil, []string{leader.addr}, true, sm, full.Load
 	})
-	eventually(t, "n2 is a member", func() bool { return replica.Status().Settled })
+	testenv.Eventually(t, "n2 is a member", func() bool { return replica.Status().Settled })
 	propose(t, leader, "first")
 	c.sameTapes(1)
 	return c, leader, replica, sm
@@ -153,15 +154,15 @@ func TestOlderSnapshot(t *testing.T) {
 	resume := pause(t, sm.applying)
 	dispatched := func() bool { return n.raft.CommitIndex() == leader.raft.LastIndex() }
 	propose(t, leader, "second")
-	eventually(t, "n2 queues the entry", dispatched)
+	testenv.Eventually(t, "n2 queues the entry", dispatched)
 	must(t, leader.Snapshots.Take(t.Context()))
 	propose(t, leader, "acknowledged")
 	must(t, leader.Members.Add(t.Context(), "n3", freeAddr(t), false))
-	eventually(t, "n2 queues the entries", dispatched)
+	testenv.Eventually(t, "n2 queues the entries", dispatched)
 
 	sent, transport := make(chan error, 1), leader.rawTransport(t)
 	go func() { sent <- sendSnapshot(transport, leader, n) }()
-	eventually(t, "n2 answers, or stores the snapshot", func() bool {
+	testenv.Eventually(t, "n2 answers, or stores the snapshot", func() bool {
 		list, _ := n.storage.Snapshots.List()
 		return len(sent) > 0 || len(list) > 0
 	})
@@ -226,7 +227,7 @@ func TestOwnSnapshotEndsAfterInstall(t *testing.T) {
 	resume := pause(t, sm.persisting)
 	taken := make(chan error, 1)
 	go func() { taken <- n.Snapshots.Take(t.Context()) }()
-	eventually(t, "n2 takes a snapshot", n.machine.Backlog.Writing)
+	testenv.Eventually(t, "n2 takes a snapshot", n.machine.Backlog.Writing)
 
 	full.Store(true)
 	propose(t, leader, "second")

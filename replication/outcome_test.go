@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // answers are those that clients got for their records.
@@ -98,13 +99,13 @@ func TestOutcomesAreTrue(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(uint64(time.Now().UnixNano()), 0))
 	for range 12 {
 		for id, n := range c.nodes { // or two of them are no majority
-			eventually(t, id+" votes", func() bool { s := n.Status(); return s.Voter && s.Confirmed })
+			testenv.Eventually(t, id+" votes", func() bool { s := n.Status(); return s.Voter && s.Confirmed })
 		}
 		id := c.peers[rnd.IntN(len(c.peers))].ID
 		switch rnd.IntN(3) {
 		case 0:
 			network.cut(c.nodes[id].addr)
-			eventually(t, "the others lead", func() bool {
+			testenv.Eventually(t, "the others lead", func() bool {
 				for _, n := range c.nodes {
 					if _, ok := n.raft.Leadership.Leading(); ok && n.id != id {
 						return true
@@ -129,7 +130,7 @@ func TestOutcomesAreTrue(t *testing.T) {
 	wg.Wait()
 	propose(t, c.follower(), "last")
 	for id, n := range c.nodes {
-		eventually(t, id+" has it all", func() bool { return slices.Contains(n.tape.records(t), "last") })
+		testenv.Eventually(t, id+" has it all", func() bool { return slices.Contains(n.tape.records(t), "last") })
 		o.check(t, n.tape.records(t))
 	}
 }

@@ -14,7 +14,8 @@ func (r *Replica) openPort() (err error) {
 	cfg := peer.Config{
 		Bind: network.Bind, Address: advertised(network.Address), MaxConns: network.MaxConns,
 		Credentials: network.Credentials, Dial: network.Dial, Listen: network.Listen, Logger: r.cfg.Logger,
-		Self: r.preface, Admit: r.admit, NodeAt: r.nodeAt,
+		Self: r.preface, Admit: r.admit, NodeAt: r.nodeAt, Hidden: r.Self.IsCopy,
+		Met:             func(p peer.Preface) { r.Gossip.Met(p) },
 		ConnectionEnded: func(node string) { r.monitor.ConnectionEnded(node) },
 	}
 	r.port, err = peer.Open(cfg)
@@ -38,6 +39,7 @@ func (r *Replica) serve() {
 		peer.MethodAdmin:            r.membersOnly(peer.ServeJSON(r.Members.ServeAdmin)),
 		peer.MethodInfo:             r.membersOnly(peer.ServeJSON(r.Members.ServeInfo)),
 		peer.MethodLeaderView:       r.membersOnly(peer.ServeJSON(r.monitor.ServeView)),
+		peer.MethodCopy:             r.membersOnly(peer.ServeJSON(r.Gossip.ServeCopy)),
 		peer.MethodHello:            peer.ServeJSON(r.Gossip.ServeHello),
 		peer.MethodJoin:             peer.ServeJSON(r.Members.ServeJoin),
 	} {
@@ -90,6 +92,9 @@ func (r *Replica) admit(p peer.Preface) peer.Status {
 		}
 	}
 	if !r.raft.Started() {
+		return peer.StatusStarting
+	}
+	if r.Gossip.AwaitsAdmission(p) {
 		return peer.StatusStarting
 	}
 	// Only a node that has a leader is sure to have the latest configuration, and only once

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // TestCallerConfirmsItsOwnRead: a leader whom nobody answers gives a read index only to a voter
@@ -16,7 +18,7 @@ func TestCallerConfirmsItsOwnRead(t *testing.T) {
 	t.Parallel()
 	for _, voters := range []int{3, 5} {
 		c := startCluster(t, voters, func(cfg *Config) { cfg.Timeouts.Heartbeat = 10 * time.Second })
-		eventually(t, "all vote", func() bool { return len(c.leader().raft.Roster.Voters()) == voters })
+		testenv.Eventually(t, "all vote", func() bool { return len(c.leader().raft.Roster.Voters()) == voters })
 		leader, asker := c.leader(), c.follower().id
 		term, _ := leader.raft.Leadership.Leading()
 		for _, v := range leader.raft.Roster.OtherVoters() {
@@ -139,7 +141,7 @@ func TestOldAnswersConfirmNothing(t *testing.T) {
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	eventually(t, "n1 leads", func() bool {
+	testenv.Eventually(t, "n1 leads", func() bool {
 		if _, leads := old.raft.Leadership.Leading(); leads {
 			return true
 		}
@@ -151,7 +153,7 @@ func TestOldAnswersConfirmNothing(t *testing.T) {
 	calls.hold()
 	answers.hold()
 	var next *testNode
-	eventually(t, "another leader", func() bool {
+	testenv.Eventually(t, "another leader", func() bool {
 		for _, id := range []string{"n2", "n3"} {
 			if _, leads := c.nodes[id].raft.Leadership.Leading(); leads {
 				next = c.nodes[id]
@@ -172,10 +174,10 @@ func TestOldAnswersConfirmNothing(t *testing.T) {
 			}
 		})
 	}
-	eventually(t, "they have asked", func() bool { return answers.held() > 0 })
+	testenv.Eventually(t, "they have asked", func() bool { return answers.held() > 0 })
 	asked := answers.held()
 	answers.release()
-	eventually(t, "the old answers are taken, since newer ones arrive", func() bool { return answers.held() > asked })
+	testenv.Eventually(t, "the old answers are taken, since newer ones arrive", func() bool { return answers.held() > asked })
 	answers.release()
 	calls.release()
 	reading.Wait()

@@ -16,6 +16,7 @@
 package replication
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -23,6 +24,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/replication/consensus"
 	"github.com/kissvdb/kissvdb/replication/failover"
 	"github.com/kissvdb/kissvdb/replication/identity"
@@ -33,7 +35,6 @@ import (
 	"github.com/kissvdb/kissvdb/replication/session"
 	"github.com/kissvdb/kissvdb/replication/snapshot"
 	"github.com/kissvdb/kissvdb/replication/storage"
-	"github.com/kissvdb/kissvdb/replication/task"
 	"github.com/kissvdb/kissvdb/replication/write"
 )
 
@@ -97,7 +98,7 @@ func Open(cfg Config) (_ *Replica, err error) {
 	if err := r.openStorage(); err != nil {
 		return nil, err
 	}
-	r.Self = membership.NewSelf(r.identity, cfg.Logger, reroute.Notify)
+	r.Self = membership.NewSelf(r.identity, cfg.Network.Address, cfg.Logger, reroute.Notify)
 	if err := r.openMachine(); err != nil {
 		return nil, err
 	}
@@ -109,6 +110,9 @@ func Open(cfg Config) (_ *Replica, err error) {
 	if err := r.raft.Start(); err != nil {
 		return nil, err
 	}
+	if err := r.joiner.Prepare(); err != nil {
+		return nil, err
+	}
 	r.Snapshots.Start()
 	r.tasks.Go(r.monitor.Run)
 	r.tasks.Go(r.index.Recover)
@@ -116,16 +120,19 @@ func Open(cfg Config) (_ *Replica, err error) {
 	r.tasks.Go(r.writer.Run)
 	r.tasks.Go(r.joiner.Run)
 	r.tasks.Go(r.Gossip.Run)
-	r.tasks.Go(r.Members.RemoveStopped)
+	r.tasks.Go(r.Members.Run)
 	return r, nil
 }
 
 func (r *Replica) openStorage() (err error) {
 	cfg := &r.cfg
 	r.storage, err = storage.Open(storage.Config{
-		Self: raft.Server{ID: raft.ServerID(cfg.ID), Address: raft.ServerAddress(cfg.Network.Address), Suffrage: raft.Voter},
-		Dir:  cfg.Dir, LogBytes: cfg.Retention.LogBytes, FreeSpace: cfg.Disk.FreeSpace,
-		Failpoint: cfg.Failpoint, Fatal: r.fail, Logger: cfg.Logger, WalLogger: consensus.NewLogger(cfg.Logger, "raft.wal"),
+		Self: raft.Server{
+			ID: raft.ServerID(cfg.ID), Address: raft.ServerAddress(cfg.Network.Address), Suffrage: raft.Voter,
+		},
+		Dir: cfg.Dir, LogBytes: cfg.Retention.LogBytes, FreeSpace: cfg.Disk.FreeSpace,
+		Failpoint: cfg.Failpoint, Fatal: r.fail,
+		Logger: cfg.Logger, WalLogger: consensus.NewLogger(cfg.Logger, "raft.wal"),
 	})
 	if err != nil {
 		return err
@@ -141,14 +148,22 @@ func (r *Replica) openStorage() (err error) {
 	if err := r.identity.Truncated(r.storage.Log.Last()); err != nil {
 		return err
 	}
-	snapshots, err := r.storage.Snapshots.List()
-	if err == nil && len(snapshots) == 0 && r.storage.Log.Last() == 0 && !r.identity.Cluster().Known() {
-		err = r.identity.SetFresh(true)
-	}
-	if err != nil {
+	if err := r.noteOrigin(); err != nil {
 		return err
 	}
 	return snapshot.CompactAtStart(r.storage, cfg.Retention)
+}
+
+// noteOrigin stores whether the directory is empty or restored, before raft changes it.
+func (r *Replica) noteOrigin() error {
+	snapshots, err := r.storage.Snapshots.List()
+	switch stored := r.identity.State(); {
+	case err != nil || stored.Cluster != "" || stored.Fresh || r.storage.Log.Last() > 0:
+		return err
+	case len(snapshots) == 0:
+		return r.identity.SetFresh(true)
+	}
+	return r.identity.SetRestored(snapshots[0].Term == storage.FoundingTerm)
 }
 
 func (r *Replica) openMachine() error {
@@ -183,9 +198,11 @@ func (r *Replica) restored(index uint64) error {
 func (r *Replica) wire(reroute task.Signal) {
 	cfg, log, applied := &r.cfg, r.cfg.Logger, &r.machine.Applied
 	r.raft = consensus.New(consensus.Config{
-		ID: cfg.ID, Storage: r.storage, Machine: r.machine, Port: r.port, Timeouts: cfg.Timeouts, TrailingLogs: cfg.Retention.TrailingLogs,
-		ClusterID: r.identity.Cluster, Confirmed: r.Self.Confirmed, DiskFull: cfg.Disk.Full, OnLeaderChange: reroute.Notify,
-		Tasks: r.tasks, Logger: log, Failpoint: cfg.Failpoint,
+		ID: cfg.ID, Storage: r.storage, Machine: r.machine, Port: r.port,
+		Timeouts: cfg.Timeouts, TrailingLogs: cfg.Retention.TrailingLogs,
+		ClusterID: r.identity.Cluster, Confirmed: r.Self.Confirmed, DiskFull: cfg.Disk.Full,
+		OnLeaderChange: reroute.Notify,
+		Tasks:          r.tasks, Logger: log, Failpoint: cfg.Failpoint,
 	})
 	roster, leadership := r.raft.Roster, r.raft.Leadership
 
@@ -198,9 +215,10 @@ func (r *Replica) wire(reroute task.Signal) {
 
 	members := &membership.Config{
 		Settings: cfg.Cluster, ID: cfg.ID, Address: r.port.Address(), Timeouts: cfg.Timeouts,
-		Self: r.Self, Identity: r.identity, Raft: r.raft, Roster: roster, Leadership: leadership, Port: r.port, Applied: applied,
+		Self: r.Self, Identity: r.identity,
+		Raft: r.raft, Roster: roster, Leadership: leadership, Port: r.port, Applied: applied,
 		LastStored: r.storage.Log.Last, SnapshotTurn: func() int32 { return r.Snapshots.Turn() },
-		HandOver: r.handover.To, OnConfirmed: r.monitor.Confirmed, Fatal: r.fail, Tasks: r.tasks, Logger: log,
+		HandOver: r.handover.To, OnConfirmed: r.monitor.Confirmed, Tasks: r.tasks, Logger: log,
 	}
 	r.Gossip = membership.NewGossip(members)
 	r.Members = membership.NewAdmin(members, r.Gossip)
@@ -208,7 +226,8 @@ func (r *Replica) wire(reroute task.Signal) {
 
 	r.Snapshots = snapshot.New(snapshot.Config{
 		Retention: cfg.Retention, ID: cfg.ID, Raft: r.raft, Storage: r.storage, Machine: r.machine,
-		Cost: cfg.Machine.SnapshotCost, DiskNearlyFull: cfg.Disk.NearlyFull, Members: r.Members.List, Tasks: r.tasks, Logger: log,
+		Cost: cfg.Machine.SnapshotCost, DiskNearlyFull: cfg.Disk.NearlyFull, Members: r.Members.List,
+		Tasks: r.tasks, Logger: log,
 	})
 	r.Backups = &Backups{raft: r.raft, storage: r.storage, applied: applied, inMemory: cfg.Dir == "", running: r.tasks}
 	r.Disk = r.storage
@@ -216,19 +235,30 @@ func (r *Replica) wire(reroute task.Signal) {
 	r.writer = write.New(write.Config{
 		Session: r.identity.Start().Nonce, Raft: r.raft, Leadership: leadership, Machine: r.machine, Port: r.port,
 		Timeout: cfg.Timeouts.Request, Encode: cfg.Machine.EncodeEntry, Admit: cfg.Disk.Admit, Frees: cfg.Disk.Frees,
-		Throttle: r.Snapshots.Throttle, Removed: r.Self.Removed, Reroute: reroute, Tasks: r.tasks, Logger: log, Tracer: cfg.Tracer,
+		Throttle: r.Snapshots.Throttle, Refusal: r.Refusal, Reroute: reroute,
+		Tasks: r.tasks, Logger: log, Tracer: cfg.Tracer,
 	})
 	r.index = read.NewIndex(read.Config{
 		ID: cfg.ID, Raft: r.raft, Roster: roster, Leadership: leadership, Applied: applied, Port: r.port,
-		Timeout: cfg.Timeouts.Probe, Confirmed: r.Self.Confirmed, Removed: r.Self.Removed, Tasks: r.tasks,
+		Timeout: cfg.Timeouts.Probe, Confirmed: r.Self.Confirmed, Refusal: r.Refusal, Tasks: r.tasks,
 	})
 	index, term := r.storage.Applied.Position()
 	r.survivor = &read.Survivor{
 		Raft: r.raft, Log: r.storage.Log, Applied: applied, AppliedAtStart: session.Position{Index: index, Term: term},
-		Complete:        func() bool { return r.identity.Cluster().Known() && !r.identity.State().Joining },
+		Complete: func() bool {
+			stored := r.identity.State()
+			return stored.Cluster != "" && !stored.Joining && !stored.Restored
+		},
 		ElectionTimeout: cfg.Timeouts.Heartbeat,
 	}
 }
+
+// Refusal returns an error while this node neither reads nor writes.
+func (r *Replica) Refusal() error { return cmp.Or(r.Self.Removed(), r.Withheld()) }
+
+// Withheld returns an error while this node must not act for its cluster, even as its leader. See
+// membership.Joiner.Withheld.
+func (r *Replica) Withheld() error { return r.joiner.Withheld() }
 
 // Propose appends rec to the log, from any node, and returns its result once this node has
 // applied it. See write.Writer.Propose for its errors.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // cutter cuts a node's outgoing connections after a number of bytes.
@@ -191,14 +192,14 @@ func TestWritesOutliveTheirLeaders(t *testing.T) {
 	}
 	more := func() {
 		before := writes.Load()
-		eventually(t, "more writes", func() bool { return writes.Load() > before+50 })
+		testenv.Eventually(t, "more writes", func() bool { return writes.Load() > before+50 })
 	}
 	for round := range 6 {
 		more()
 		old := c.leader()
 		if round%2 == 0 {
 			network.cut(old.addr)
-			eventually(t, "another leader", func() bool {
+			testenv.Eventually(t, "another leader", func() bool {
 				for _, n := range c.nodes {
 					if _, ok := n.raft.Leadership.Leading(); ok && n != old {
 						return true

@@ -3,6 +3,8 @@ package replication
 import (
 	"cmp"
 	"fmt"
+	"slices"
+	"strings"
 )
 
 // Status is the status of this node.
@@ -46,8 +48,11 @@ func (r *Replica) Status() Status {
 }
 
 // Trouble returns what an operator should look at although this node works: a configured peer
-// belongs to another cluster, or the node cannot give up its vote. Empty = nothing.
-func (r *Replica) Trouble() string { return cmp.Or(r.Gossip.Rivals(), r.joiner.DemotionBlockedBy()) }
+// belongs to another cluster, a refused copy runs, or the node cannot give up its vote. Empty = nothing.
+func (r *Replica) Trouble() string {
+	all := []string{r.Gossip.Rivals(), r.Gossip.Copies(), r.joiner.DemotionBlockedBy()}
+	return strings.Join(slices.DeleteFunc(all, func(text string) bool { return text == "" }), "; ")
+}
 
 // Refusals returns which voters refuse connections from this node, or are refused by it,
 // and why.

@@ -9,56 +9,60 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kissvdb/kissvdb/replication/task"
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 // TestPeerThatWasDownIsNotBackedOff: raft doubles its pause, up to ten
 // seconds, with every failed attempt. So hardly any attempt may fail while a
 // peer is down, however long that is.
 func TestPeerThatWasDownIsNotBackedOff(t *testing.T) {
-	t.Parallel()
 	failed := &logCounter{text: "failed to appendEntries"}
-	c := startCluster(t, 3, func(cfg *Config) {
+	tune := func(cfg *Config) {
 		// Repeated warnings are logged as debug.
 		cfg.Logger = slog.New(slog.NewTextHandler(failed, &slog.HandlerOptions{Level: slog.LevelDebug}))
+	}
+	simulate(t, 3, tune, func(t *testing.T, c *testCluster) {
+		c.found()
+		away := c.follower()
+		c.stop(away.id)
+		leader := c.leader()
+		before := failed.count()
+		const writes = 100
+		for i := range writes {
+			propose(t, leader, fmt.Sprint(i))
+		}
+		time.Sleep(2 * time.Second)
+		if n := failed.count() - before; n > 3 {
+			t.Errorf("%d attempts failed while the peer was down", n)
+		}
+		c.start(away.id, nil)
+		c.sameTapes(writes)
 	})
-	away := c.follower()
-	c.stop(away.id)
-	leader := c.leader()
-	before := failed.count()
-	const writes = 100
-	for i := range writes {
-		propose(t, leader, fmt.Sprint(i))
-	}
-	began := time.Now()
-	eventually(t, "two seconds pass", func() bool { return time.Since(began) > 2*time.Second })
-	if n := failed.count() - before; n > 3 {
-		t.Errorf("%d attempts failed while the peer was down", n)
-	}
-	c.start(away.id, nil)
-	c.sameTapes(writes)
 }
 
 // TestFollowerOverSlowLink: where connections take long to make, over a long
 // way or between busy machines, a follower still gets entries after one broke.
 func TestFollowerOverSlowLink(t *testing.T) {
-	t.Parallel()
 	var slow atomic.Bool
-	c := startCluster(t, 3, func(cfg *Config) {
+	tune := func(cfg *Config) {
 		cfg.Timeouts.Heartbeat = 2 * time.Second
+		dial := cfg.Network.Dial
 		cfg.Network.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 			if slow.Load() && !task.Sleep(ctx, 600*time.Millisecond) {
 				return nil, ctx.Err()
 			}
-			return (&net.Dialer{}).DialContext(ctx, network, addr)
+			return dial(ctx, network, addr)
 		}
-	})
-	propose(t, c.leader(), "a")
-	c.stop(c.follower().id) // the other is needed
-	slow.Store(true)
-	leader := c.leader()
-	for id := range c.nodes {
-		leader.port.Disconnect(id)
 	}
-	propose(t, leader, "b")
+	simulate(t, 3, tune, func(t *testing.T, c *testCluster) {
+		c.found()
+		propose(t, c.leader(), "a")
+		c.stop(c.follower().id) // the other is needed
+		slow.Store(true)
+		leader := c.leader()
+		for id := range c.nodes {
+			leader.port.Disconnect(id)
+		}
+		propose(t, leader, "b")
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
@@ -23,7 +24,7 @@ func TestUpdateOfTheMachine(t *testing.T) {
 	}
 	replace("n1")
 	propose(t, c.nodes["n2"], "two old ones")
-	eventually(t, "n1 says why it is alone", func() bool {
+	testenv.Eventually(t, "n1 says why it is alone", func() bool {
 		refusals := strings.Join(c.nodes["n1"].Refusals(), "\n")
 		return strings.Contains(refusals, "n2: "+peer.StatusWrongMachine.String()) && strings.Contains(refusals, "n3: "+peer.StatusWrongMachine.String())
 	})

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // TestNewVoterIsElected: a node was given its vote while another voter was cut
@@ -49,7 +51,7 @@ func TestVoteOutlivesRestart(t *testing.T) {
 	c.stop(voter.id)
 	c.start(voter.id, nil)
 	propose(t, voter, "2")
-	eventually(t, "the voter is confirmed", voter.Self.Confirmed)
+	testenv.Eventually(t, "the voter is confirmed", voter.Self.Confirmed)
 	leader := c.leader()
 	term, _ := leader.raft.Leadership.Leading()
 	ask := raft.RequestVoteRequest{

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/replication/replay"
 )
 
@@ -65,7 +66,7 @@ func TestOthersGetWholeSnapshots(t *testing.T) {
 		t.Fatalf("the leader has no snapshot of its own: %v", err)
 	}
 	c.start(away.id, nil)
-	eventually(t, "the follower has caught up", func() bool { got, _ := machines[away.id].get(); return got == last })
+	testenv.Eventually(t, "the follower has caught up", func() bool { got, _ := machines[away.id].get(); return got == last })
 
 	if err := leader.Snapshots.Take(t.Context()); err != nil {
 		t.Fatal(err)
@@ -82,5 +83,5 @@ func TestOthersGetWholeSnapshots(t *testing.T) {
 
 	c.stop(leader.id)
 	c.start(leader.id, nil)
-	eventually(t, "the leader has started again", func() bool { got, _ := machines[leader.id].get(); return got == last })
+	testenv.Eventually(t, "the leader has started again", func() bool { got, _ := machines[leader.id].get(); return got == last })
 }

@@ -7,17 +7,20 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // TestClientsShareEntries: clients that write all the time soon get into the same entry. If
 // those that were just answered always missed the next one, it would have only the others.
 func TestClientsShareEntries(t *testing.T) {
 	const clients, each = 8, 10
-	c := startCluster(t, 1, func(cfg *Config) {
+	tune := func(cfg *Config) {
 		cfg.Failpoint = beforeAppend(func() { time.Sleep(10 * time.Millisecond) }) // a slow disk
-	})
-	n := c.leader()
-	for deadline := time.Now().Add(20 * time.Second); ; {
+	}
+	simulate(t, 1, tune, func(t *testing.T, c *testCluster) {
+		c.found()
+		n := c.leader()
 		before := n.raft.LastIndex()
 		var wg sync.WaitGroup
 		for i := range clients {
@@ -28,14 +31,10 @@ func TestClientsShareEntries(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		entries := n.raft.LastIndex() - before
-		if entries <= each*3/2 {
-			return
+		if entries := n.raft.LastIndex() - before; entries > each*3/2 {
+			t.Errorf("%d clients wrote %d times each, in %d entries", clients, each, entries)
 		}
-		if time.Now().After(deadline) { // a busy machine may need several attempts
-			t.Fatalf("%d clients wrote %d times each, in %d entries", clients, each, entries)
-		}
-	}
+	})
 }
 
 // TestEntryIsSentWhileTheLeaderWrites: followers store an entry while the leader's disk is still
@@ -63,7 +62,7 @@ func TestEntryIsSentWhileTheLeaderWrites(t *testing.T) {
 		_, err := leader.Propose(t.Context(), []byte("second"))
 		answered <- err
 	}()
-	eventually(t, "a follower has the entry", func() bool {
+	testenv.Eventually(t, "a follower has the entry", func() bool {
 		for _, n := range c.nodes {
 			var l raft.Log
 			if n.storage.Log.GetLog(next, &l) == nil && l.Type == raft.LogCommand {

@@ -21,7 +21,8 @@ func (r *Raft) Campaign(term uint64) {
 
 // Transfer hands the leadership to a voter, after it has caught up.
 func (r *Raft) Transfer(ctx context.Context, to peer.Member) error {
-	return r.core.await(ctx, r.core.LeadershipTransferToServer(raft.ServerID(to.ID), raft.ServerAddress(to.Address)).Error)
+	transfer := r.core.LeadershipTransferToServer(raft.ServerID(to.ID), raft.ServerAddress(to.Address))
+	return r.core.await(ctx, transfer.Error)
 }
 
 // ForceTransfer asks a voter to stand for election. Unlike Transfer it bypasses raft's main loop,

@@ -6,10 +6,10 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/replication/peer"
 	"github.com/kissvdb/kissvdb/replication/session"
 	"github.com/kissvdb/kissvdb/replication/storage"
-	"github.com/kissvdb/kissvdb/replication/task"
 )
 
 // A follower learns that an entry is committed with the next AppendEntries. raft sends one with
@@ -94,7 +94,8 @@ func (s *commits) deliver() {
 		case <-s.log.Stored:
 		}
 		c := s.newest.Load()
-		if c == nil || c.At.Index <= s.core.CommitIndex() || c.At.Index > s.log.Last() || c.Term < s.core.CurrentTerm() {
+		if c == nil || c.At.Index <= s.core.CommitIndex() || c.At.Index > s.log.Last() ||
+			c.Term < s.core.CurrentTerm() {
 			continue
 		}
 		s.transport.call(s.tasks, c.message(), nil)
@@ -140,7 +141,8 @@ func (s *commits) notify(committed uint64) (pending bool) {
 		s.tasks.Go(func() {
 			// Pooled connections may have ended, as after a restart. If all fail, raft repeats it.
 			for range maxPool + 1 {
-				if s.transport.NetworkTransport.AppendEntries(id, member.Address, c.message(), &raft.AppendEntriesResponse{}) == nil {
+				var resp raft.AppendEntriesResponse
+				if s.transport.NetworkTransport.AppendEntries(id, member.Address, c.message(), &resp) == nil {
 					return
 				}
 			}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/kissvdb/kissvdb/replication/task"
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 // followers is what a leader learns about the other members from its messages to them.
@@ -95,7 +95,8 @@ func (f *followers) answered(id raft.ServerID, term, index, committed, newest ui
 	}
 	m.needs = 0
 	if !m.laggingSince.IsZero() {
-		f.log.Info("a member has caught up again", "member", id, "after", time.Since(m.laggingSince).Round(time.Millisecond))
+		f.log.Info("a member has caught up again",
+			"member", id, "after", time.Since(m.laggingSince).Round(time.Millisecond))
 		m.laggingSince = time.Time{}
 	}
 }

@@ -26,7 +26,10 @@ type raftLogger struct {
 
 // NewLogger returns the logger for a raft library.
 func NewLogger(base *slog.Logger, name string) hclog.Logger {
-	return &raftLogger{Logger: hclog.NewNullLogger(), base: base, to: base.With("part", name), name: name, warnings: &peer.LogLimiter{Every: repeatWarningAfter}}
+	return &raftLogger{
+		Logger: hclog.NewNullLogger(), base: base, to: base.With("part", name), name: name,
+		warnings: &peer.LogLimiter{Every: repeatWarningAfter},
+	}
 }
 
 // repeatWarningAfter is when a warning is logged again. raft repeats some twice a second
@@ -52,7 +55,7 @@ var noise = map[string]bool{
 	"failed to decode incoming command":                        true,
 	"failed to accept connection":                              true,
 	"failed to contact":                                        true, // "failed to heartbeat to" said so before
-	"no known peers, aborting election":                        true, // before it is founded; package membership logs why
+	"no known peers, aborting election":                        true, // before founding; package membership logs why
 	"unable to get address for server, using fallback address": true,
 }
 
@@ -105,7 +108,9 @@ func (l *raftLogger) ResetNamed(name string) hclog.Logger {
 
 // With implements hclog.Logger.
 func (l *raftLogger) With(args ...any) hclog.Logger {
-	return &raftLogger{Logger: l.Logger, base: l.base.With(args...), to: l.to.With(args...), name: l.name, warnings: l.warnings}
+	return &raftLogger{
+		Logger: l.Logger, base: l.base.With(args...), to: l.to.With(args...), name: l.name, warnings: l.warnings,
+	}
 }
 
 // StandardLogger implements hclog.Logger.

@@ -11,12 +11,12 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 	"github.com/kissvdb/kissvdb/replication/machine"
 	"github.com/kissvdb/kissvdb/replication/peer"
 	"github.com/kissvdb/kissvdb/replication/session"
 	"github.com/kissvdb/kissvdb/replication/storage"
-	"github.com/kissvdb/kissvdb/replication/task"
 )
 
 // Timeouts are the timers of a replica.
@@ -25,7 +25,7 @@ type Timeouts struct {
 	Enqueue        time.Duration // how long raft's queue may be full; default 5 s
 	Probe          time.Duration // of one round of calls to peers; default 1 s
 	Heartbeat      time.Duration // the election timeout: how long a leader may be silent; default 2 s
-	CommitInterval time.Duration // the longest wait before followers are notified of a commit that no entry follows; default 10 ms
+	CommitInterval time.Duration // until followers are told of a commit that no entry follows, at most; default 10 ms
 	CommitRepeat   time.Duration // until raft itself repeats the commit index; default 150 ms
 }
 
@@ -113,7 +113,8 @@ func (r *Raft) Start() (err error) {
 	c.LocalID = raft.ServerID(r.cfg.ID)
 	c.Logger = NewLogger(r.cfg.Logger, "raft")
 	// Package failover decides when to elect a leader; raft's own timers are a fallback.
-	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = 2*timeouts.Heartbeat, 2*timeouts.Heartbeat, timeouts.Heartbeat
+	c.HeartbeatTimeout, c.ElectionTimeout = 2*timeouts.Heartbeat, 2*timeouts.Heartbeat
+	c.LeaderLeaseTimeout = timeouts.Heartbeat
 	c.CommitTimeout = max(timeouts.CommitRepeat, timeouts.CommitInterval)
 	c.MaxAppendEntries = maxAppendEntries
 	c.BatchApplyCh = true
@@ -125,10 +126,16 @@ func (r *Raft) Start() (err error) {
 	log, snapshots := raftLog{store.Log, r.sendAhead}, wholeSnapshots{store.Snapshots, r.cfg.Tasks, r.ensureWhole}
 	stable := voteGate{store.Stable, r.cfg.Confirmed}
 	if r.core.Raft, err = raft.NewRaft(c, r.cfg.Machine, log, stable, snapshots, r.transport); err != nil {
-		return fmt.Errorf("start raft: %w", errors.Join(err, cmp.Or(r.cfg.Machine.RestoreError(), store.SnapshotDamage())))
+		cause := cmp.Or(r.cfg.Machine.RestoreError(), store.SnapshotDamage())
+		return fmt.Errorf("start raft: %w", errors.Join(err, cause))
 	}
 	r.started.Store(true)
-	for _, loop := range []func(){r.transport.filterIncoming, r.Leadership.watch, r.Leadership.openTerms, r.commits.deliver, r.commits.announce} {
+	loops := []func(){
+		r.transport.filterIncoming,
+		r.Leadership.watch, r.Leadership.openTerms,
+		r.commits.deliver, r.commits.announce,
+	}
+	for _, loop := range loops {
 		r.cfg.Tasks.Go(loop)
 	}
 	return nil

@@ -101,7 +101,9 @@ func (r *Roster) Reached(id, address string) {
 func (r *Roster) Bootstrap(voters []peer.Member) error {
 	var c raft.Configuration
 	for _, m := range voters {
-		c.Servers = append(c.Servers, raft.Server{ID: raft.ServerID(m.ID), Address: raft.ServerAddress(m.Address), Suffrage: raft.Voter})
+		c.Servers = append(c.Servers, raft.Server{
+			ID: raft.ServerID(m.ID), Address: raft.ServerAddress(m.Address), Suffrage: raft.Voter,
+		})
 	}
 	err := r.core.BootstrapCluster(c).Error()
 	if err != nil && !errors.Is(err, raft.ErrCantBootstrap) {
@@ -112,12 +114,14 @@ func (r *Roster) Bootstrap(voters []peer.Member) error {
 
 // AddVoter adds or promotes a member, or changes its address.
 func (r *Roster) AddVoter(ctx context.Context, m peer.Member) error {
-	return r.core.await(ctx, r.core.AddVoter(raft.ServerID(m.ID), raft.ServerAddress(m.Address), 0, r.core.enqueueTimeout).Error)
+	change := r.core.AddVoter(raft.ServerID(m.ID), raft.ServerAddress(m.Address), 0, r.core.enqueueTimeout)
+	return r.core.await(ctx, change.Error)
 }
 
 // AddNonvoter adds a member or changes its address. A voter keeps its vote.
 func (r *Roster) AddNonvoter(ctx context.Context, m peer.Member) error {
-	return r.core.await(ctx, r.core.AddNonvoter(raft.ServerID(m.ID), raft.ServerAddress(m.Address), 0, r.core.enqueueTimeout).Error)
+	change := r.core.AddNonvoter(raft.ServerID(m.ID), raft.ServerAddress(m.Address), 0, r.core.enqueueTimeout)
+	return r.core.await(ctx, change.Error)
 }
 
 // Demote makes a voter a non-voter.

@@ -87,7 +87,9 @@ func (f *followers) takeAhead(id raft.ServerID, args *raft.AppendEntriesRequest)
 
 // exchange gets a member's answer to args, and cuts args down to what was sent. raft sends the
 // other entries next.
-func (t *transport) exchange(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (t *transport) exchange(
+	id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
 	m := t.followers.takeAhead(id, args)
 	if m == nil {
 		truncate(args)

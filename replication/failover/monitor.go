@@ -24,10 +24,10 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/replication/consensus"
 	"github.com/kissvdb/kissvdb/replication/election"
 	"github.com/kissvdb/kissvdb/replication/peer"
-	"github.com/kissvdb/kissvdb/replication/task"
 )
 
 // Config is what a Monitor and a Handover need.
@@ -92,7 +92,10 @@ func (m *Monitor) Run() {
 	voteRequests, stop := m.cfg.Raft.VoteRequests()
 	defer stop()
 	period := min(watchPeriod, m.cfg.Timeouts.Heartbeat/20)
-	watch := election.Watch{Messages: int(m.cfg.Timeouts.Heartbeat / period), Signs: int(min(leaderSilenceTimeout, m.cfg.Timeouts.Heartbeat) / period)}
+	watch := election.Watch{
+		Messages: int(m.cfg.Timeouts.Heartbeat / period),
+		Signs:    int(min(leaderSilenceTimeout, m.cfg.Timeouts.Heartbeat) / period),
+	}
 	tick := time.NewTicker(period)
 	defer tick.Stop()
 

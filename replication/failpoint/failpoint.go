@@ -26,7 +26,7 @@ const (
 	BeforeSync    Name = "before-sync"    // the log segment at Path is about to be synced; an error fails the sync
 	AfterSync     Name = "after-sync"     // the file at Path is synced
 	AfterTruncate Name = "after-truncate" // entries were deleted from the log
-	StableWrite   Name = "stable-write"   // Key is in one of the two files of the stable store; an error fails the write
+	StableWrite   Name = "stable-write"   // Key is in one of the stable store's two files; an error fails the write
 	BeforeLink    Name = "before-link"    // a file of a snapshot is about to get a hard link; an error fails that
 	BeforeCommit  Name = "before-commit"  // a snapshot is complete but not visible yet; an error discards it
 	VoteRequested Name = "vote-requested" // this node asks Peer for its vote in Term

@@ -1,5 +1,6 @@
 // Package identity stores what a node must remember about itself and its peers, besides raft's
-// term and vote: its id and its cluster's, boot numbers, and removed members.
+// term and vote: its id and its cluster's, boot numbers, removed members, and why members
+// have no vote.
 //
 // A node raises its boot number at every start, and its peers remember the highest one. A node
 // with a lower one has lost its data directory or runs on an older copy, which may lack votes
@@ -30,7 +31,7 @@ type Store struct {
 	stable raft.StableStore
 	state  State
 	nonce  uint64 // of this start
-	// public is what handshakes need. It is read without waiting for the disk, so that a
+	// public is what is durable. It is read without waiting for the disk, so that a
 	// node with a slow one does not look dead.
 	public atomic.Pointer[public]
 }
@@ -38,6 +39,7 @@ type Store struct {
 type public struct {
 	cluster peer.ClusterID
 	start   Start
+	state   State
 }
 
 // State is what is stored, as JSON.
@@ -49,16 +51,19 @@ type State struct {
 	Stored  uint64           `json:"stored,omitempty"` // the log has reached this index
 	Peers   map[string]Start `json:"peers,omitempty"`
 
-	Fresh      bool               `json:"fresh,omitempty"`      // the directory began empty, and the node has neither founded nor joined
+	Fresh      bool               `json:"fresh,omitempty"`      // it began empty, and has neither founded nor joined
+	Restored   bool               `json:"restored,omitempty"`   // it began with a restore; the cluster has no write yet
+	CopyOf     string             `json:"copy_of,omitempty"`    // refused as a copy of the member at this address
 	RenewedAt  uint64             `json:"renewed_at,omitempty"` // the leader's commit index at the last Renew
 	RenewedIn  uint64             `json:"renewed_in,omitempty"` // and its term
-	Joining    bool               `json:"joining,omitempty"`    // it has lost its data, and is not a full member again yet
+	Joining    bool               `json:"joining,omitempty"`    // it lost its data, and is not a full member again yet
 	Joined     string             `json:"joined,omitempty"`     // the join setting when it was last a member
 	Vote       string             `json:"vote,omitempty"`       // the setting of its vote that was last put into effect
 	Admitted   uint64             `json:"admitted,omitempty"`   // when it last joined: the leader's commit index
 	Configured uint64             `json:"configured,omitempty"` // index of the last configuration that was committed
 	Members    map[string]string  `json:"members,omitempty"`    // their addresses by id
 	Removed    map[string]Removal `json:"removed,omitempty"`    // former members
+	Rulings    map[string]Ruling  `json:"rulings,omitempty"`    // on the votes of members
 }
 
 // Start is one start of a node: its boot number, and a random nonce, because an older
@@ -81,7 +86,8 @@ func Open(stable raft.StableStore, nodeID string) (*Store, error) {
 			return nil, fmt.Errorf("read identity: %w", err)
 		}
 		if id.state.NodeID != nodeID {
-			return nil, fmt.Errorf("the data directory belongs to node %q, not to %q: set NODE_ID to that name, or use another DATA_DIR", id.state.NodeID, nodeID)
+			return nil, fmt.Errorf("the data directory belongs to node %q, not to %q: "+
+				"set NODE_ID to that name, or use another DATA_DIR", id.state.NodeID, nodeID)
 		}
 		if _, err := id.decodeCluster(); err != nil {
 			return nil, err
@@ -105,7 +111,10 @@ func (id *Store) save() error {
 		return err
 	}
 	cluster, _ := id.decodeCluster() // checked when it was read
-	id.public.Store(&public{cluster: cluster, start: Start{Boot: id.state.Boot, Nonce: id.nonce}})
+	s := id.state
+	s.Peers, s.Members = maps.Clone(s.Peers), maps.Clone(s.Members)
+	s.Removed, s.Rulings = maps.Clone(s.Removed), maps.Clone(s.Rulings)
+	id.public.Store(&public{cluster: cluster, start: Start{Boot: s.Boot, Nonce: id.nonce}, state: s})
 	return nil
 }
 
@@ -123,14 +132,8 @@ func (id *Store) Cluster() peer.ClusterID { return id.public.Load().cluster }
 // Start returns this start of the node. It does not wait for the disk.
 func (id *Store) Start() Start { return id.public.Load().start }
 
-// State returns a copy of the state.
-func (id *Store) State() State {
-	id.mu.Lock()
-	defer id.mu.Unlock()
-	s := id.state
-	s.Peers, s.Members, s.Removed = maps.Clone(s.Peers), maps.Clone(s.Members), maps.Clone(s.Removed)
-	return s
-}
+// State returns the durable state, which must not be changed. It does not wait for the disk.
+func (id *Store) State() *State { return &id.public.Load().state }
 
 // update makes a change durable; change reports whether there is one.
 func (id *Store) update(change func(s *State) bool) error {
@@ -145,10 +148,14 @@ func (id *Store) update(change func(s *State) bool) error {
 // SetCluster makes the cluster's id durable. A different one than before is an error.
 func (id *Store) SetCluster(c peer.ClusterID) error {
 	if now := id.State().Cluster; now != "" && now != c.String() {
-		return fmt.Errorf("the data directory belongs to cluster %s, not to %s: to join that one, start with an empty DATA_DIR", now, c)
+		return fmt.Errorf("the data directory belongs to cluster %s, not to %s: "+
+			"to join that one, start with an empty DATA_DIR", now, c)
 	}
 	return id.update(func(s *State) bool {
 		changed := s.Cluster == ""
+		if changed {
+			delete(s.Removed, s.NodeID) // it may be of another cluster that has refused this node
+		}
 		s.Cluster = c.String()
 		return changed
 	})
@@ -182,6 +189,24 @@ func (id *Store) MarkLost() error {
 	})
 }
 
+// MarkCopy is like MarkLost, for a directory that was refused as a copy of the member at an address.
+func (id *Store) MarkCopy(address string) error {
+	return id.update(func(s *State) bool {
+		changed := s.CopyOf != address
+		s.Lost, s.CopyOf = true, address
+		return changed
+	})
+}
+
+// SetRestored stores whether the node waits for its peers after a restore.
+func (id *Store) SetRestored(restored bool) error {
+	return id.update(func(s *State) bool {
+		changed := s.Restored != restored
+		s.Restored = restored
+		return changed
+	})
+}
+
 // renewalGap is added to the boot number of a node that lost its data. It is far more than
 // a voter can be ahead of the leader.
 const renewalGap = 1 << 16
@@ -191,15 +216,15 @@ const renewalGap = 1 << 16
 // leader's commit index and term after that.
 func (id *Store) Renew(floor, index, term uint64) error {
 	return id.update(func(s *State) bool {
-		s.Lost, s.Fresh, s.Joining = false, false, true
+		s.Lost, s.Fresh, s.CopyOf, s.Joining = false, false, "", true
 		s.RenewedAt, s.RenewedIn = index, term
 		s.Boot = max(s.Boot, floor+renewalGap)
 		return true
 	})
 }
 
-// SetFresh stores whether the node has yet to found or join a cluster. A snapshot can arrive
-// before the reply to a join, so the content of the directory does not show that.
+// SetFresh stores whether the node has yet to found or join a cluster. Entries can arrive
+// before that is stored, so the content of the directory does not show that.
 func (id *Store) SetFresh(fresh bool) error {
 	return id.update(func(s *State) bool {
 		changed := s.Fresh != fresh

@@ -14,6 +14,7 @@ import (
 // committed configuration with the previous one, keeps a tombstone for those that were removed,
 // and sends the tombstones in its hellos. So every leader refuses a removed node that starts
 // with its old settings, and the node itself learns of its removal even if it was down.
+// A tombstone has the index of a configuration that lacks the node, so it never outranks a later admission.
 
 // Removal is the tombstone of a removed member.
 type Removal struct {
@@ -41,6 +42,7 @@ func (id *Store) Configured(index uint64, servers []raft.Server) error {
 			}
 		}
 		s.Configured, s.Members = index, members
+		s.overrule(index, servers)
 		return true
 	})
 }
@@ -62,13 +64,6 @@ func (id *Store) Admitted(index uint64, join, vote string) error {
 		changed := index > s.Admitted || s.Joined != join || s.Vote != vote
 		s.Admitted, s.Joined, s.Vote = max(s.Admitted, index), join, vote
 		return changed
-	})
-}
-
-// MarkRemoved stores that this node was removed, after every configuration that it has seen.
-func (id *Store) MarkRemoved() error {
-	return id.update(func(s *State) bool {
-		return s.remove(s.NodeID, Removal{Index: max(s.Configured, s.Admitted) + 1})
 	})
 }
 

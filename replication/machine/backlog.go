@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kissvdb/kissvdb/replication/task"
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 // Backlog measures what was applied since the last snapshot began.

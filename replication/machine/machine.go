@@ -12,10 +12,10 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 	"github.com/kissvdb/kissvdb/replication/peer"
 	"github.com/kissvdb/kissvdb/replication/session"
-	"github.com/kissvdb/kissvdb/replication/task"
 )
 
 // StateMachine is changed by the entries of the log. Apply, Snapshot and Restore are
@@ -36,9 +36,12 @@ type StateMachine interface {
 	// to what was written to w. They must never change; f may grow. f must be open for
 	// reading, and the caller closes it. release is always called once. Every version of
 	// the state machine can restore a whole snapshot; any other is private to this node.
-	Snapshot(whole bool) (persist func(w io.Writer, attach func(f *os.File, size int64) error) error, release func(), err error)
+	Snapshot(whole bool) (
+		persist func(w io.Writer, attach func(f *os.File, size int64) error) error, release func(), err error,
+	)
 	// Restore replaces the state by what persist wrote and attached. If it fails, the
-	// state is unchanged. It need not read all of r, which may be storage.Files.
+	// state is unchanged, or else Apply and Snapshot fail until a Restore succeeds.
+	// It need not read all of r, which may be storage.Files.
 	Restore(r io.Reader) error
 }
 
@@ -52,7 +55,7 @@ type Config struct {
 
 	OnCluster       func(peer.ClusterID) error                      // the cluster's id was learned
 	OnConfiguration func(index uint64, servers []raft.Server) error // a configuration is committed
-	OnRestore       func(index uint64) error                        // a snapshot has replaced entries, which do not count as applied yet
+	OnRestore       func(index uint64) error                        // a snapshot is restored, before Applied advances
 	OnApplied       func(index, term uint64)                        // a batch of entries is applied
 	Fatal           func(error)                                     // nothing more will be applied
 	Failpoint       failpoint.Hook

@@ -31,7 +31,10 @@ func (m *Machine) Snapshot() (raft.FSMSnapshot, error) {
 		return nil, err
 	}
 	header := snapshotHeader{cluster: m.cluster, at: m.Applied.Position(), sessions: m.Sessions.Freeze()}
-	return &frozen{header: header, whole: whole, persist: persist, release: release, end: m.Backlog.begin(), failpoint: m.cfg.Failpoint}, nil
+	return &frozen{
+		header: header, whole: whole, persist: persist, release: release,
+		end: m.Backlog.begin(), failpoint: m.cfg.Failpoint,
+	}, nil
 }
 
 // Restore implements raft.FSM: at the start, and when a leader installs its snapshot here.
@@ -58,10 +61,11 @@ func (m *Machine) restore(rc io.ReadCloser) error {
 		return fmt.Errorf("the snapshot is of entry %d, and entry %d is applied", h.at.Index, applied)
 	}
 	if m.cfg.FirstIndex > h.at.Index+1 {
-		return fmt.Errorf("%w: the log begins at entry %d, the snapshot is of %d", storage.ErrDamaged, m.cfg.FirstIndex, h.at.Index)
+		return fmt.Errorf("%w: the log begins at entry %d, the snapshot is of %d",
+			storage.ErrDamaged, m.cfg.FirstIndex, h.at.Index)
 	}
 	if m.cluster.Known() && m.cluster != h.cluster {
-		return fmt.Errorf("snapshot of cluster %s, this is %s", h.cluster, m.cluster)
+		return fmt.Errorf("the snapshot belongs to cluster %s, but this node to cluster %s", h.cluster, m.cluster)
 	}
 	if err := m.sm.Restore(storage.Unwrap(rc)); err != nil {
 		return err

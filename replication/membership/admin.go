@@ -10,10 +10,11 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/replication/consensus"
 	"github.com/kissvdb/kissvdb/replication/election"
+	"github.com/kissvdb/kissvdb/replication/identity"
 	"github.com/kissvdb/kissvdb/replication/peer"
-	"github.com/kissvdb/kissvdb/replication/task"
 )
 
 // Admin lists and changes the members. Its methods may be called on any member, concurrently; the
@@ -27,6 +28,27 @@ type Admin struct {
 // NewAdmin returns an Admin. It starts no goroutine.
 func NewAdmin(cfg *Config, gossip *Gossip) *Admin {
 	return &Admin{cfg: cfg, gossip: gossip, changing: make(chan struct{}, 1)}
+}
+
+// Run makes the changes that nobody requests, while this node leads: it returns suspended votes, and
+// removes transient members that have stopped. It returns when Config.Tasks ends.
+func (a *Admin) Run() {
+	var missed map[string]int // probes in a row, by member
+	for task.Sleep(a.cfg.Tasks, a.cfg.Timeouts.Heartbeat) {
+		before := missed
+		missed = map[string]int{}
+		for _, s := range a.cfg.Roster.Servers() {
+			switch m := a.cfg.Roster.Member(s); {
+			case !a.cfg.Leadership.Leads():
+			case a.cfg.transient(m.ID) && !a.runs(a.cfg.Tasks, m):
+				if missed[m.ID] = before[m.ID] + 1; missed[m.ID] >= maxMissedProbes {
+					a.removeStopped(m.ID)
+				}
+			case a.cfg.suspended(s):
+				a.restoreVote(m)
+			}
+		}
+	}
 }
 
 // Status is the status of a member, as seen from this node.
@@ -46,6 +68,7 @@ type info struct {
 	Applied      uint64 `json:"applied"`
 	Info         []byte `json:"info"`
 	SnapshotTurn int32  `json:"snapshot,omitempty"`
+	Complete     bool   `json:"complete,omitempty"` // its start is confirmed, and it does not rejoin
 }
 
 // List asks all members for their status, for at most Timeouts.Probe.
@@ -60,7 +83,8 @@ func (a *Admin) List(ctx context.Context) []Status {
 		*m = Status{Member: a.cfg.Roster.Member(s), Voter: s.Suffrage == raft.Voter, Role: "unknown"}
 		wg.Go(func() {
 			if in, err := a.askInfo(ctx, m.Member); err == nil {
-				m.Reachable, m.Role, m.Applied, m.Info, m.SnapshotTurn = true, in.Role, in.Applied, in.Info, in.SnapshotTurn
+				m.Reachable = true
+				m.Role, m.Applied, m.Info, m.SnapshotTurn = in.Role, in.Applied, in.Info, in.SnapshotTurn
 			}
 		})
 	}
@@ -77,7 +101,11 @@ func (a *Admin) askInfo(ctx context.Context, m peer.Member) (info, error) {
 
 // ServeInfo serves peer.MethodInfo.
 func (a *Admin) ServeInfo(context.Context, string, struct{}) (info, error) {
-	return info{Role: a.cfg.Roster.Role(), Applied: a.cfg.Applied.Index(), Info: a.cfg.Info(), SnapshotTurn: a.cfg.SnapshotTurn()}, nil
+	return info{
+		Role: a.cfg.Roster.Role(), Applied: a.cfg.Applied.Index(),
+		Info: a.cfg.Info(), SnapshotTurn: a.cfg.SnapshotTurn(),
+		Complete: !a.cfg.Self.Joining(),
+	}, nil
 }
 
 // The operations on the membership, run by the leader.
@@ -101,7 +129,8 @@ func (a *Admin) Add(ctx context.Context, id, address string, voter bool) error {
 	}
 	host, port, err := net.SplitHostPort(address)
 	if n, invalid := strconv.ParseUint(port, 10, 16); err != nil || host == "" || invalid != nil || n == 0 {
-		return fault.New(fault.InvalidArgument, "a member's address is host:port, with a port from 1 to 65535, not %q", address)
+		return fault.New(fault.InvalidArgument, "a member's address is host:port, with a port from 1 to 65535, not %q",
+			address)
 	}
 	return a.onLeader(ctx, adminRequest{Op: opAdd, Member: peer.Member{ID: id, Address: address}, Voter: voter})
 }
@@ -215,7 +244,10 @@ func (a *Admin) addUnpromoted(ctx context.Context, m peer.Member, voter bool) (p
 			return false, err
 		}
 	}
-	return voter, a.cfg.Roster.AddNonvoter(ctx, m)
+	if err := a.cfg.Roster.AddNonvoter(ctx, m); err != nil || voter {
+		return voter, err
+	}
+	return false, a.withdraw(m.ID)
 }
 
 // waitCaughtUp waits until a non-voter has applied nearly everything.
@@ -226,7 +258,8 @@ func (a *Admin) waitCaughtUp(ctx context.Context, m peer.Member) error {
 			return nil
 		}
 		if !task.Sleep(ctx, retryPause) {
-			return fault.New(fault.Timeout, "%s is a non-voter now and has not caught up yet: ask again to give it a vote", m.ID)
+			return fault.New(fault.Timeout,
+				"%s is a non-voter now and has not caught up yet: ask again to give it a vote", m.ID)
 		}
 	}
 }
@@ -263,12 +296,15 @@ func (a *Admin) exclusively(ctx context.Context, change func() error) error {
 	}
 }
 
-// demote makes a voter a non-voter.
+// demote makes a voter a non-voter, by the will of an operator.
 func (a *Admin) demote(ctx context.Context, id string) error {
 	if err := a.releaseVoter(ctx, id); err != nil {
 		return err
 	}
-	return a.cfg.Roster.Demote(ctx, id)
+	if err := a.cfg.Roster.Demote(ctx, id); err != nil {
+		return err
+	}
+	return a.rule(id, identity.Ruling{Index: a.cfg.Raft.CommitIndex(), Vote: identity.Withdrawn})
 }
 
 // releaseVoter prepares the cluster to lose a voter. It fails if the remaining voters
@@ -281,14 +317,16 @@ func (a *Admin) releaseVoter(ctx context.Context, id string) error {
 	probing, cancel := context.WithTimeout(ctx, a.cfg.Timeouts.Enqueue/2)
 	defer cancel()
 	left, up := a.countVoters(probing, id)
-	for up < election.Majority(left) && left > 0 && task.Sleep(probing, retryPause) { // a busy one may be slow to answer
+	// A busy voter may be slow to answer.
+	for up < election.Majority(left) && left > 0 && task.Sleep(probing, retryPause) {
 		left, up = a.countVoters(probing, id)
 	}
 	switch {
 	case left == 0:
 		return fault.New(fault.InvalidArgument, "%s is the last voter", id)
 	case up < election.Majority(left):
-		return fault.New(fault.InvalidArgument, "%s is needed: of the other %d voters only %d would be up. Start them, or remove those that are lost, first", id, left, up)
+		return fault.New(fault.InvalidArgument, "%s is needed: of the other %d voters only %d would be up. "+
+			"Start them, or remove those that are lost, first", id, left, up)
 	case id != a.cfg.ID:
 		return nil
 	}

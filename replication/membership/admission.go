@@ -46,18 +46,26 @@ func (a *Admin) ServeJoin(ctx context.Context, from string, req joinRequest) (jo
 	if err := a.cfg.AdmitMember(req.Info); err != nil {
 		return joinReply{}, err
 	}
-	reply := joinReply{Cluster: a.cfg.Identity.Cluster().String(), Boot: a.cfg.Identity.State().Peers[from].Boot}
-	if a.gossip.hasDuplicate(ctx, from, req.Start, req.Member.Address) {
-		return joinReply{}, errDuplicate(from)
+	stored := a.cfg.Identity.State()
+	if stored.Restored && len(a.gossip.holders()) > 0 {
+		return joinReply{}, consensus.ErrNotLeader // an empty node prefers the other cluster
 	}
-	err := a.exclusively(ctx, func() (err error) {
+	twin, err := a.gossip.isTwin(ctx, req.Member, req.Start, req.Fresh)
+	if err != nil {
+		return joinReply{}, err
+	}
+	if twin {
+		return joinReply{}, errTwin(from)
+	}
+	reply := joinReply{Cluster: stored.Cluster, Boot: stored.Peers[from].Boot}
+	err = a.exclusively(ctx, func() (err error) {
 		reply.Done, err = a.joinStep(ctx, req)
+		reply.Index, reply.Term = a.cfg.Raft.CommitIndex(), a.cfg.Raft.CurrentTerm() // before a removal can follow
 		return err
 	})
 	if err != nil {
 		return joinReply{}, consensus.ForPeer(err)
 	}
-	reply.Index, reply.Term = a.cfg.Raft.CommitIndex(), a.cfg.Raft.CurrentTerm()
 	return reply, nil
 }
 
@@ -77,17 +85,18 @@ func (a *Admin) joinStep(ctx context.Context, req joinRequest) (done bool, err e
 	voter, moved := ok && now.Suffrage == raft.Voter, string(now.Address) != m.Address
 	switch {
 	case req.Fresh && voter:
-		a.cfg.Logger.Info("a voter has lost its data, and cannot vote until it has caught up", "member", m.ID)
-		return false, roster.Demote(ctx, m.ID)
+		return false, a.suspend(ctx, m.ID)
 	case !ok || moved && !voter:
 		return false, roster.AddNonvoter(ctx, m)
 	case voter && moved:
 		return false, roster.AddVoter(ctx, m)
 	case voter && !req.Voter:
 		return true, a.demote(ctx, m.ID)
-	case voter, !req.Voter && !req.Fresh:
+	case voter:
 		return true, nil
-	case !a.caughtUp(req.Applied) || req.Fresh:
+	case !req.Voter && !req.Fresh:
+		return true, a.withdraw(m.ID)
+	case !a.caughtUp(req.Applied) || req.Fresh || a.cfg.Identity.State().Restored: // as a leader it would take writes
 		return false, nil
 	}
 	return true, roster.AddVoter(ctx, m)
@@ -107,7 +116,8 @@ func (a *Admin) refuseRemoved(req joinRequest) error {
 	if !out || req.Again || req.Fresh && was.Address != "" && was.Address != req.Member.Address {
 		return nil
 	}
-	return fault.New(fault.Unauthorized, "node %s was removed from this cluster: to take it in again, add it as a member (POST /v1/cluster/members on another node)", req.Member.ID)
+	return fault.New(fault.Unauthorized, "node %s was removed from this cluster: "+
+		"to take it in again, add it as a member (POST /v1/cluster/members on another node)", req.Member.ID)
 }
 
 // freeAddress prepares the configuration for m. Another member with the same address loses it
@@ -122,7 +132,8 @@ func (a *Admin) freeAddress(ctx context.Context, m peer.Member) error {
 			other.Address = a.cfg.Address
 		}
 		if other.Address == m.Address {
-			return fault.New(fault.AlreadyExists, "member %s has the address %s: use another one, or remove that member first", s.ID, m.Address)
+			return fault.New(fault.AlreadyExists,
+				"member %s has the address %s: use another one, or remove that member first", s.ID, m.Address)
 		}
 		other.Address = other.ID + ".moved:0" // it will ask for its new address itself
 		return a.cfg.Roster.AddNonvoter(ctx, other)

@@ -4,10 +4,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
+	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/replication/peer"
-	"github.com/kissvdb/kissvdb/replication/task"
 )
 
 // In an elastic cluster, starting and stopping nodes changes the members:
@@ -27,21 +26,6 @@ func (s Settings) elastic() bool { return len(s.Permanent) > 0 }
 
 func (s Settings) transient(id string) bool { return s.elastic() && !slices.Contains(s.Permanent, id) }
 
-// staySettled settles this node again whenever it has lost its role, until Config.Tasks ends.
-func (j *Joiner) staySettled() {
-	for {
-		select {
-		case <-j.cfg.Tasks.Done():
-			return
-		case <-j.wake:
-		case <-time.After(longestRetryPause):
-		}
-		if !j.Settled() {
-			j.settle()
-		}
-	}
-}
-
 // Resign gives up the vote of a transient node for the rest of this start, so that the majority
 // does not depend on it. The node continues to serve. On other nodes it does nothing.
 func (j *Joiner) Resign(ctx context.Context) error {
@@ -49,32 +33,13 @@ func (j *Joiner) Resign(ctx context.Context) error {
 		return nil
 	}
 	j.resigned.Store(true)
-	j.wake.Notify()
+	j.cfg.Self.unsettled.Notify()
 	for j.cfg.Roster.IsVoter(j.cfg.ID) && j.cfg.Self.Removed() == nil {
 		if !task.Sleep(ctx, retryPause) {
 			return fmt.Errorf("%w: %s", ctx.Err(), j.BlockedBy())
 		}
 	}
 	return nil
-}
-
-// RemoveStopped removes the transient members that do not answer while this node leads. It returns
-// when Config.Tasks ends, or at once if the cluster is not elastic.
-func (a *Admin) RemoveStopped() {
-	var missed map[string]int // probes in a row, by member
-	for a.cfg.elastic() && task.Sleep(a.cfg.Tasks, a.cfg.Timeouts.Heartbeat) {
-		before := missed
-		missed = map[string]int{}
-		for _, s := range a.cfg.Roster.Servers() {
-			m := a.cfg.Roster.Member(s)
-			if !a.cfg.Leadership.Leads() || !a.cfg.transient(m.ID) || a.runs(a.cfg.Tasks, m) {
-				continue
-			}
-			if missed[m.ID] = before[m.ID] + 1; missed[m.ID] >= maxMissedProbes {
-				a.removeStopped(m.ID)
-			}
-		}
-	}
 }
 
 func (a *Admin) removeStopped(id string) {

@@ -1,12 +1,17 @@
 package membership
 
 import (
+	"cmp"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
+	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/replication/consensus"
 	"github.com/kissvdb/kissvdb/replication/election"
 	"github.com/kissvdb/kissvdb/replication/identity"
 	"github.com/kissvdb/kissvdb/replication/peer"
@@ -42,14 +47,14 @@ func (g *Gossip) blank() bool {
 }
 
 // founders remembers which peers with the same list were blank, by the nonce of their
-// start. They count as blank while they run: any data is of the cluster that they
-// founded with this node.
+// start. They count as blank until they restart or join a cluster: any data is of the one
+// that they founded with this node.
 type founders struct{ seen sync.Map } // from a node's id to that nonce
 
-func (f *founders) note(id string, s identity.Start, blank bool) {
+func (f *founders) note(id string, s identity.Start, blank, joined bool) {
 	if blank {
 		f.seen.Store(id, s.Nonce)
-	} else if nonce, _ := f.seen.Load(id); nonce != s.Nonce {
+	} else if nonce, _ := f.seen.Load(id); nonce != s.Nonce || joined {
 		f.seen.Delete(id)
 	}
 }
@@ -59,32 +64,142 @@ func (f *founders) has(id string) bool {
 	return seen
 }
 
-// foundCluster bootstraps the cluster if all founders answer and are blank. If one of
-// them has data, it is returned as holder, and its cluster is to be joined. Otherwise
-// the error says what is missing.
-func (j *Joiner) foundCluster() (holder string, err error) {
-	list := j.cfg.founders()
-	others := slices.DeleteFunc(slices.Clone(list), func(m peer.Member) bool { return m.ID == j.cfg.ID })
+// AwaitsAdmission reports whether this node must refuse the log of a leader. An empty node takes none
+// before that leader has admitted it, and so has taken its vote: its acknowledgments would otherwise
+// commit entries that its member lacks when it starts on its own directory again.
+func (g *Gossip) AwaitsAdmission(leader peer.Preface) bool {
+	return leader.Cluster.Known() && g.undecided() && !g.founders.has(leader.Node)
+}
+
+// found is the step of an empty node. It joins a holder, or bootstraps the cluster if all founders
+// answer and are blank.
+func (j *Joiner) found() error {
+	others := j.cfg.contacts()
 	var missing []string
+	var holder, restored string
 	for i, a := range helloAll(others, j.gossip.sayHello) {
-		p := others[i]
+		id := others[i].ID
 		switch {
 		case a.err != nil:
-			missing = append(missing, fmt.Sprintf("%s does not answer (%v)", p.ID, shortError(a.err)))
-		case j.gossip.founders.has(p.ID):
+			missing = append(missing, fmt.Sprintf("%s does not answer (%v)", id, shortError(a.err)))
+		case j.gossip.founders.has(id):
 		case a.reply.Empty || a.reply.Blank:
-			missing = append(missing, fmt.Sprintf("%s has another list", p.ID))
+			missing = append(missing, id+" has another list")
+		case a.reply.Restored:
+			restored = id
 		default:
-			return p.ID, nil
+			holder = cmp.Or(holder, id)
 		}
 	}
-	if len(missing) > 0 {
-		return "", fmt.Errorf("a cluster is founded when all nodes of CLUSTER_PEERS answer and have the same list, but %s. Start what is missing; only if there has never been a cluster, you can take it out of the list on all nodes instead", strings.Join(missing, ", "))
+	callers := slices.DeleteFunc(j.gossip.holders(), func(s sighting) bool { return s.Node == restored })
+	if holder == "" {
+		holder = names(callers)
+	}
+	switch {
+	case holder != "" || restored != "":
+		j.quietSince = time.Time{}
+		return j.joinHolder(holder, restored)
+	case len(missing) > 0:
+		j.quietSince = time.Time{}
+		return fmt.Errorf("a cluster is founded when all nodes of CLUSTER_PEERS answer "+
+			"and have the same list, but %s. "+
+			"Start what is missing; only if there has never been a cluster, you can take it out of the list on all "+
+			"nodes instead", strings.Join(missing, ", "))
+	case j.listens():
+		return errListening
 	}
 	if err := j.cfg.Identity.SetFresh(false); err != nil {
-		return "", err
+		return err
 	}
-	return "", j.cfg.Roster.Bootstrap(list)
+	return j.cfg.Roster.Bootstrap(j.cfg.founders())
+}
+
+// joinHolder joins the cluster of a holder, or else that of a restored node, and explains why it cannot.
+func (j *Joiner) joinHolder(holder, restored string) error {
+	err := j.rejoin()
+	switch {
+	case !consensus.NotWritten(err):
+		return err
+	case holder == "":
+		return fmt.Errorf("%s was restored, and waits for its peers: its /readyz names them", restored)
+	}
+	return fmt.Errorf("%s has the data of a cluster that nobody leads: "+
+		"start its other members with their data folders. "+
+		"If most of them have lost their data, stop all nodes, "+
+		"and continue from the data folder of %s (kissvdb restore). "+
+		"To begin an empty cluster instead, stop it and remove its data", holder, holder)
+}
+
+// listenTime is how long the nodes of an elastic cluster wait for calls before they begin a new one:
+// most voters of an existing cluster may be nodes that they do not list.
+const listenTime = gossipPeriod + time.Second
+
+var errListening = errors.New("listening for a few seconds, in case the members of an existing cluster call")
+
+// listens is called while nothing else keeps this node from beginning a cluster. It reports whether
+// that has lasted less than listenTime.
+func (j *Joiner) listens() bool {
+	if j.quietSince.IsZero() {
+		j.quietSince = time.Now()
+	}
+	return j.cfg.elastic() && time.Since(j.quietSince) < listenTime
+}
+
+// startAlone ends the messages of a restored node that waits.
+const startAlone = "To start this node alone, leave out CLUSTER_PEERS, CLUSTER_JOIN and CLUSTER_ELASTIC"
+
+// openRestored is the step of a restored node. It leads once a majority of the listed nodes answers,
+// and takes writes once they have joined; neither while there is a rival.
+func (j *Joiner) openRestored() error {
+	others, listed := j.cfg.contacts(), j.cfg.listed()
+	present := 0
+	if slices.Contains(listed, j.cfg.ID) {
+		present++
+	}
+	var missing []string
+	for i, a := range helloAll(others, j.gossip.sayHello) {
+		if a.err == nil {
+			present++
+			continue
+		}
+		who := cmp.Or(others[i].ID, others[i].Address)
+		missing = append(missing, fmt.Sprintf("%s does not answer (%v)", who, shortError(a.err)))
+	}
+	needed := min(election.Majority(len(listed)), len(listed))
+	absent := slices.DeleteFunc(slices.Clone(listed), j.cfg.Roster.IsMember)
+	switch rivals := j.gossip.holders(); {
+	case len(rivals) > 0:
+		j.quietSince = time.Time{}
+		return fmt.Errorf("this node was restored, and waits while the data of another cluster is on %s. To keep that "+
+			"cluster, start this node with an empty DATA_DIR and no restore. "+
+			"To keep the restored data, start those nodes with an empty one. %s",
+			names(rivals), startAlone)
+	case present < needed:
+		j.quietSince = time.Time{}
+		return fmt.Errorf("this node was restored, and waits for %d of the %d nodes of CLUSTER_PEERS, but %s. "+
+			"Start them with an empty DATA_DIR. %s", needed, len(listed), strings.Join(missing, ", "), startAlone)
+	case j.listens():
+		return errListening
+	case !j.cfg.Self.Confirmed():
+		return j.confirmStart()
+	case len(listed)-len(absent) < needed:
+		return fmt.Errorf("this node was restored, and waits for %s to join. %s",
+			strings.Join(absent, " or "), startAlone)
+	}
+	return j.cfg.Identity.SetRestored(false)
+}
+
+// Withheld returns an error while this node must neither read nor write although it may lead: it waits
+// after a restore, or it is a leader whose place another process has taken.
+func (j *Joiner) Withheld() error {
+	switch stored := j.cfg.Identity.State(); {
+	case stored.Restored:
+		return fault.New(fault.NoLeader, "%s", cmp.Or(j.BlockedBy(), "this node was restored, and asks its peers"))
+	case stored.Lost && j.cfg.Leadership.Leads():
+		return fault.New(fault.NoLeader, "node %s has been started elsewhere, or on an older copy of its folder",
+			j.cfg.ID)
+	}
+	return nil
 }
 
 // gaveUpFounding reports whether a founder is configured to join before it has learned the cluster's
@@ -96,11 +211,14 @@ func (j *Joiner) gaveUpFounding() bool {
 // foundedByOthers reports whether the other founders bootstrapped before this node
 // could. It may vote at once, because it has never voted.
 func (j *Joiner) foundedByOthers() bool {
+	if j.cfg.Roster.Empty() || j.cfg.Identity.State().Lost || len(j.gossip.holders()) > 0 {
+		return false
+	}
 	blank := 1
 	for _, p := range j.cfg.Peers {
 		if p.ID != j.cfg.ID && j.gossip.founders.has(p.ID) {
 			blank++
 		}
 	}
-	return blank >= election.Majority(len(j.cfg.Peers)) && len(j.cfg.Peers) > 0 && !j.cfg.Identity.State().Lost
+	return blank >= election.Majority(len(j.cfg.Peers)) && len(j.cfg.Peers) > 0
 }

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/replication/election"
 	"github.com/kissvdb/kissvdb/replication/identity"
 	"github.com/kissvdb/kissvdb/replication/peer"
@@ -24,6 +24,16 @@ type hello struct {
 
 	Founding string                      `json:"founding,omitempty"` // hash of its list of founders
 	Removed  map[string]identity.Removal `json:"removed,omitempty"`  // removed members
+	news
+
+	Probe bool `json:"probe,omitempty"` // it only asks which process answers
+}
+
+// news is the part of a hello and of its reply that release 0.3 lacks.
+type news struct {
+	Cluster string                     `json:"cluster,omitempty"`
+	Joined  bool                       `json:"joined,omitempty"` // it has joined its cluster, and did not found it
+	Rulings map[string]identity.Ruling `json:"rulings,omitempty"`
 }
 
 type helloReply struct {
@@ -40,33 +50,41 @@ type helloReply struct {
 	Blank    bool                        `json:"blank,omitempty"`
 	Founding string                      `json:"founding,omitempty"`
 	Removed  map[string]identity.Removal `json:"removed,omitempty"`
+	news
+
+	Restored bool       `json:"restored,omitempty"` // it waits for its peers after a restore
+	Holders  []sighting `json:"holders,omitempty"`  // the nodes of other clusters that it knows of
+	Recorded string     `json:"recorded,omitempty"` // the address of the caller in its configuration
+	Copy     string     `json:"copy,omitempty"`     // the address of a refused copy of the caller
 }
 
 const (
 	helloTimeout = 300 * time.Millisecond // of a hello that delays something else
 	gossipPeriod = 5 * time.Second        // how often a running node says hello to the voters
+	searchPeriod = time.Second            // and how often while it lacks a leader, or most of its peers
 )
 
-// Gossip exchanges hellos with other nodes: boot numbers, tombstones, addresses and clocks. It
-// ends the process if a later start of this node is known. It is safe for concurrent use.
+// Gossip exchanges hellos with other nodes: boot numbers, tombstones, rulings, addresses and clocks.
+// It is safe for concurrent use.
 type Gossip struct {
-	cfg      *Config
-	founders founders
-	clocks   clocks
-	rivals   reason // see Rivals
-	noQuorum reason // see NoQuorum
+	cfg       *Config
+	founders  founders
+	clocks    clocks
+	sightings sightings
+	twins     twins
+	urgent    task.Signal // the next round should not wait
+	noQuorum  reason      // see NoQuorum
 }
 
 // NewGossip returns a Gossip, which sends nothing by itself until Run.
-func NewGossip(cfg *Config) *Gossip { return &Gossip{cfg: cfg} }
+func NewGossip(cfg *Config) *Gossip { return &Gossip{cfg: cfg, urgent: task.NewSignal()} }
 
 // Run gossips until Config.Tasks ends. The boot number is raised whenever the log has grown, so
 // that an older copy of the data directory is recognized when it is started.
 func (g *Gossip) Run() {
-	tick := time.NewTicker(gossipPeriod)
-	defer tick.Stop()
 	announced := g.cfg.Raft.LastIndex()
 	for {
+		began := time.Now()
 		if last := g.cfg.Raft.LastIndex(); last != announced && g.cfg.Self.Confirmed() {
 			announced = last
 			if err := g.cfg.Identity.NextBoot(g.cfg.LastStored); err != nil {
@@ -74,8 +92,25 @@ func (g *Gossip) Run() {
 			}
 		}
 		g.Round()
-		if !g.watchRivals(tick.C) {
+		if !g.waitForRound(began.Add(gossipPeriod)) {
 			return
+		}
+	}
+}
+
+// waitForRound waits until the next round is due, at the latest until a time. It returns false if
+// the replica stops.
+func (g *Gossip) waitForRound(latest time.Time) bool {
+	for {
+		select {
+		case <-g.cfg.Tasks.Done():
+			return false
+		case <-g.urgent:
+			return true
+		case <-time.After(min(searchPeriod, time.Until(latest))):
+		}
+		if _, led := g.cfg.Leadership.Leader(); !led || g.outnumbered() || !time.Now().Before(latest) {
+			return true
 		}
 	}
 }
@@ -104,31 +139,22 @@ func (g *Gossip) AnnounceStop(ctx context.Context) {
 	}
 }
 
-// Round says hello to the other voters and to configured peers that are not members.
+// Round says hello to the other voters, and to the configured peers that are none.
 func (g *Gossip) Round() {
-	var rivals sync.WaitGroup
-	defer rivals.Wait()
-	rivals.Go(func() { g.probeRivals() })
+	var configured sync.WaitGroup
+	defer configured.Wait()
+	configured.Go(func() { helloAll(g.configuredPeers(g.cfg.Roster.IsVoter), g.sayHello) })
 	others := g.cfg.Roster.OtherVoters()
-	confirmed := g.cfg.Self.Confirmed() // if not, the node may rejoin before the replies arrive
-	answers := helloAll(others, g.helloVoter)
-	g.noQuorum.set(g.explainNoQuorum(others, answers))
-	votersWithoutUs := 0
-	for _, a := range answers {
-		switch {
-		case a.err == nil && a.reply.Behind && confirmed:
-			g.cfg.Fatal(fault.New(fault.Internal, "node %s has been started again elsewhere, or on an older copy of its folder: this process ends", g.cfg.ID))
-		case a.err == nil && !a.reply.Member && !a.reply.Empty:
-			votersWithoutUs++
-		}
-	}
-	if g.cfg.Self.Confirmed() {
-		_ = g.inferRemoval(votersWithoutUs) // reported by the stable store
-	}
+	g.noQuorum.set(g.explainNoQuorum(others, helloAll(others, g.helloVoter)))
 }
 
 // NoQuorum returns why the voters could not elect a leader in the last round; empty if they could.
-func (g *Gossip) NoQuorum() string { return g.noQuorum.get() }
+func (g *Gossip) NoQuorum() string {
+	if g.cfg.Self.IsCopy() {
+		return ""
+	}
+	return g.noQuorum.get()
+}
 
 func (g *Gossip) explainNoQuorum(others []peer.Member, answers []helloResult) string {
 	var missing []string
@@ -155,84 +181,111 @@ func (g *Gossip) explainNoQuorum(others []peer.Member, answers []helloResult) st
 	if voters == 0 || voters-len(missing) >= election.Majority(voters) {
 		return ""
 	}
-	return fmt.Sprintf("%d of %d voters are needed to elect one, but %s. Start them with their latest data folders. If those are lost, "+
-		"stop all nodes, and continue from the data folder with the highest offset: kissvdb restore FOLDER --data-dir NEW-FOLDER",
+	return fmt.Sprintf("%d of %d voters are needed to elect one, but %s. "+
+		"Start them with their latest data folders. If those are lost, stop all nodes, "+
+		"and continue from the data folder with the highest offset: "+
+		"kissvdb restore FOLDER --data-dir NEW-FOLDER",
 		election.Majority(voters), voters, strings.Join(missing, ", "))
 }
 
 // ServeHello serves peer.MethodHello.
-func (g *Gossip) ServeHello(ctx context.Context, from string, h hello) (helloReply, error) {
-	ident, roster := g.cfg.Identity, g.cfg.Roster
-	reply := helloReply{
-		Start: ident.Start(), Empty: roster.Empty(), Holds: ident.Cluster().Known(), Member: roster.IsMember(from),
-		Blank: g.blank(), Founding: g.foundingHash(), Removed: ident.Removals(), Lost: ident.State().Lost,
-	}
-	reply.setTime(g.cfg.Clock())
-	if reply.Duplicate = g.hasDuplicate(ctx, from, h.Start, h.Address); reply.Duplicate {
+func (g *Gossip) ServeHello(ctx context.Context, from string, h hello) (_ helloReply, err error) {
+	reply := g.helloReply(from)
+	if h.Probe {
 		return reply, nil
 	}
-	g.cfg.Self.learnRemovals(h.Removed)
-	g.founders.note(from, h.Start, (h.Empty || h.Blank) && g.foundsWith(h.Founding))
+	caller := peer.Member{ID: from, Address: h.Address}
+	if err := g.greet(caller, h.Cluster); err != nil {
+		return helloReply{}, err
+	}
+	if reply.Duplicate, err = g.isTwin(ctx, caller, h.Start, false); err != nil || reply.Duplicate {
+		return reply, err
+	}
+	g.founders.note(from, h.Start, (h.Empty || h.Blank) && g.foundsWith(h.Founding), h.Joined)
+	if g.undecided() && !h.Blank {
+		return reply, nil
+	}
+	g.cfg.Self.learn(h.Removed, h.Rulings)
 	if h.Empty {
 		return reply, nil // it has promised nothing that it could have forgotten
 	}
-	ok, err := ident.Observe(from, h.Start, h.Seen)
+	ok, err := g.cfg.Identity.Observe(from, h.Start, h.Seen)
 	if err != nil {
 		return helloReply{}, err
 	}
 	reply.Behind = !ok
 	if ok && h.Address != "" {
-		roster.Reached(from, h.Address)
+		g.cfg.Roster.Reached(from, h.Address)
 	}
 	g.cfg.Raft.ResendCommit(from)
 	return reply, nil
 }
 
-// hasDuplicate reports whether another process runs with the same node id: somebody
-// has started a copy of its data directory.
-func (g *Gossip) hasDuplicate(ctx context.Context, id string, s identity.Start, addr string) bool {
-	if last := g.cfg.Identity.State().Peers[id]; last.Boot == 0 || last.Nonce == s.Nonce {
-		return false
-	}
-	known, ok := g.cfg.Roster.Lookup(id)
-	if !ok || g.cfg.Roster.Member(known).Address == addr {
-		return false
-	}
-	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
-	defer cancel()
-	reply, err := peer.CallJSON[helloReply](ctx, g.cfg.Port, g.cfg.Roster.Member(known), peer.MethodHello, g.hello())
-	return err == nil && reply.Start.Nonce != s.Nonce
-}
+// undecided reports whether this node has neither founded nor joined a cluster. It stores nothing
+// of what holders say, because it may end up in another cluster than theirs.
+func (g *Gossip) undecided() bool { return g.cfg.Roster.Empty() && !g.cfg.Identity.Cluster().Known() }
 
-// errDuplicate refuses a node whose id another process uses.
-func errDuplicate(id string) error {
-	return fault.New(fault.AlreadyExists, "another process runs as node %s: give this one a NODE_ID of its own. If it runs on a copy of that node's data, "+
-		"stop one of them, or make a new cluster of the copy (kissvdb restore) with addresses of its own", id)
+func (g *Gossip) news() news {
+	stored := g.cfg.Identity.State()
+	return news{Cluster: stored.Cluster, Joined: stored.Admitted > 0, Rulings: stored.Rulings}
 }
 
 func (g *Gossip) hello() hello {
 	return hello{
 		Start: g.cfg.Identity.Start(), Address: g.cfg.Address, Empty: g.cfg.Roster.Empty(), Blank: g.blank(),
 		Seen: g.cfg.Identity.State().Peers, Founding: g.foundingHash(), Removed: g.cfg.Identity.Removals(),
+		news: g.news(),
 	}
 }
 
+func (g *Gossip) helloReply(caller string) helloReply {
+	ident, stored := g.cfg.Identity, g.cfg.Identity.State()
+	server, member := g.cfg.Roster.Lookup(caller)
+	reply := helloReply{
+		Start: ident.Start(), Empty: g.cfg.Roster.Empty(), Holds: ident.Cluster().Known(), Member: member,
+		Blank: g.blank(), Founding: g.foundingHash(), Removed: ident.Removals(), Lost: stored.Lost, news: g.news(),
+		Restored: stored.Restored, Holders: g.holders(),
+		Recorded: string(server.Address), Copy: g.twins.copies()[caller],
+	}
+	reply.setTime(g.cfg.Clock())
+	return reply
+}
+
+// sayHello says hello to a node, and acts on its reply. A reply that calls this process a twin comes
+// with an error.
 func (g *Gossip) sayHello(m peer.Member) (helloReply, error) {
+	if g.cfg.Self.IsCopy() { // a hello would claim the member's place
+		return helloReply{Duplicate: true}, errCopy(g.cfg.ID, g.cfg.Identity.State().CopyOf)
+	}
 	ctx, cancel := context.WithTimeout(g.cfg.Tasks, g.cfg.Timeouts.Probe)
 	defer cancel()
-	sent := g.cfg.Steady()
-	reply, err := peer.CallJSON[helloReply](ctx, g.cfg.Port, m, peer.MethodHello, g.hello())
+	h, began, sent := g.hello(), time.Now(), g.cfg.Steady()
+	reply, err := peer.CallJSON[helloReply](ctx, g.cfg.Port, m, peer.MethodHello, h)
 	if err != nil {
 		return reply, err
 	}
-	g.cfg.Self.learnRemovals(reply.Removed)
+	g.learnSightings(reply.Holders, began)
+	if err := g.greet(m, reply.Cluster); err != nil {
+		return helloReply{}, err
+	}
+	if !g.undecided() {
+		g.cfg.Self.learn(reply.Removed, reply.Rulings)
+	}
+	if reply.Copy != "" { // a copy cannot call its original
+		g.twins.noteCopy(g.cfg.ID, reply.Copy)
+	}
 	if m.ID != "" { // else it is any node at that address
 		g.clocks.set(m.ID, reply.time(), sent, g.cfg.Steady())
 		g.cfg.Roster.Reached(m.ID, m.Address)
-		g.founders.note(m.ID, reply.Start, (reply.Empty || reply.Blank) && g.foundsWith(reply.Founding))
+		g.founders.note(m.ID, reply.Start, (reply.Empty || reply.Blank) && g.foundsWith(reply.Founding), reply.Joined)
 	}
-	if reply.Duplicate {
-		return reply, errors.Join(errDuplicate(g.cfg.ID), g.cfg.Identity.MarkLost())
+	switch current := h.Start == g.cfg.Identity.Start(); { // if not, this node may have rejoined meanwhile
+	case reply.Duplicate && current:
+		return reply, errors.Join(errTwin(g.cfg.ID), g.yield(reply.Recorded))
+	case reply.Duplicate:
+		return reply, errTwin(g.cfg.ID)
+	case reply.Behind && current:
+		return reply, g.cfg.Self.markLost()
 	}
 	return reply, nil
 }

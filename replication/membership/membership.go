@@ -1,26 +1,16 @@
 // Package membership makes a node a member of its cluster, and keeps it one.
 //
 //	self.go    Self: whether this node may vote, and whether it was removed
-//	gossip.go  Gossip: hellos between nodes; clock.go, rivals.go, version01.go: what they carry
-//	admin.go   Admin: changes that an operator requests; admission.go: those that a node requests
-//	joiner.go  Joiner: the steps of this node towards membership; founding.go: of a new cluster
+//	gossip.go  Gossip: hellos between nodes; clock.go, version01.go: what they carry;
+//	           sightings.go: nodes of other clusters; twins.go: two processes with one id
+//	admin.go   Admin: changes that an operator requests; admission.go: those that a node requests;
+//	           votes.go: why a member has no vote
+//	joiner.go  Joiner: the states of this node, and the step that leads out of each;
+//	           founding.go: the steps that begin a cluster, empty or restored
 //	elastic.go what Admin and Joiner do in a cluster whose members are the nodes that run
 //
-// Each of these types uses only those before it. A node becomes a voter like this:
-//
-//   - An empty directory without peers founds a cluster of one.
-//   - An empty directory with a list of peers founds a cluster only if every node of
-//     the list answers and is empty too, because a missing one may have data. All
-//     founders bootstrap the same configuration, and elect a leader. If one of them
-//     has data, the node joins its cluster instead.
-//   - A node that joins becomes a non-voter, catches up, and is promoted.
-//     If it was a voter before, it is demoted first.
-//   - A node that starts sends its boot number to the voters. It does not vote until a
-//     majority has confirmed that they have seen no higher one. Otherwise its directory is
-//     an older copy, which may lack votes and entries, and it joins like an empty node.
-//   - A full member keeps the vote that an operator has given or taken, until it is started
-//     with another setting, or joins again.
-//   - A removed node stays out (package identity), unless the cluster is elastic.
+// Each of these types uses only those before it. Decision 30 has the table of the states, which
+// Joiner.state and Joiner.step follow row by row.
 package membership
 
 import (
@@ -33,11 +23,11 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/replication/consensus"
 	"github.com/kissvdb/kissvdb/replication/identity"
 	"github.com/kissvdb/kissvdb/replication/machine"
 	"github.com/kissvdb/kissvdb/replication/peer"
-	"github.com/kissvdb/kissvdb/replication/task"
 )
 
 // Settings say which cluster a node belongs to, and what it exchanges with the other members.
@@ -89,6 +79,18 @@ func (s Settings) voteSetting() string {
 	return "voter"
 }
 
+// listed returns the ids of CLUSTER_PEERS.
+func (s Settings) listed() []string {
+	if s.elastic() {
+		return s.Permanent
+	}
+	ids := make([]string, len(s.Peers))
+	for i, p := range s.Peers {
+		ids[i] = p.ID
+	}
+	return ids
+}
+
 // Config is what Gossip, Admin and Joiner need.
 type Config struct {
 	Settings
@@ -107,10 +109,24 @@ type Config struct {
 	SnapshotTurn func() int32                               // returns the Status.SnapshotTurn of this node
 	HandOver     func(ctx context.Context, to string) error // transfers the leadership; empty = to any voter
 	OnConfirmed  func()                                     // this node may now stand for election
-	Fatal        func(error)
 
 	Tasks  *task.Group
 	Logger *slog.Logger
+}
+
+// contacts returns the other nodes that the settings name; those of Join have no id.
+func (c *Config) contacts() (all []peer.Member) {
+	for _, address := range c.Join {
+		if address != c.Address {
+			all = append(all, peer.Member{Address: address})
+		}
+	}
+	for _, p := range c.Peers {
+		if p.ID != c.ID {
+			all = append(all, p)
+		}
+	}
+	return all
 }
 
 // retryPause is the shortest pause between two attempts of a step.

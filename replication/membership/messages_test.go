@@ -8,6 +8,7 @@ import (
 // TestMessages pins the JSON that nodes of different releases exchange.
 func TestMessages(t *testing.T) {
 	const start, removed = `{"boot":1,"nonce":2}`, `{"n3":{"index":3,"address":"c:1"}}`
+	const news = `"cluster":"c","joined":true,"rulings":{"n2":{"index":4,"vote":1}}`
 	for text, message := range map[string]any{
 		`{"start":` + start + `,"address":"a:1","empty":true,"blank":true,"seen":{"n2":` + start + `},"founding":"f","removed":` + removed + `}`: &hello{},
 
@@ -17,8 +18,13 @@ func TestMessages(t *testing.T) {
 		`{"member":{"ID":"n1","Address":"a:1"},"voter":true,"fresh":true,"applied":1,"start":` + start + `,"info":"eA==","again":true}`: &joinRequest{},
 
 		`{"leader":{"ID":"n1","Address":"a:1"},"done":true,"cluster":"c","boot":1,"index":2,"term":3}`: &joinReply{},
-		`{"op":"add","member":{"ID":"n1","Address":"a:1"},"voter":true}`:                               &adminRequest{},
-		`{"role":"leader","applied":1,"info":"eA==","snapshot":2}`:                                     &info{},
+		`{"start":` + start + `,"address":"a:1","empty":false,"seen":null,` + news + `,"probe":true}`:  &hello{},
+
+		`{"start":` + start + `,"empty":false,"holds":false,"member":false,"behind":false,"twin":false,"wall":0,"time":null,` + news +
+			`,"restored":true,"holders":[{"node":"n4","address":"d:1","cluster":"d","age":1}],"recorded":"a:1","copy":"b:1"}`: &helloReply{},
+
+		`{"op":"add","member":{"ID":"n1","Address":"a:1"},"voter":true}`:           &adminRequest{},
+		`{"role":"leader","applied":1,"info":"eA==","snapshot":2,"complete":true}`: &info{},
 	} {
 		if err := json.Unmarshal([]byte(text), message); err != nil {
 			t.Fatal(err)

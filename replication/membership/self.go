@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/replication/identity"
 	"github.com/kissvdb/kissvdb/replication/peer"
 )
@@ -17,14 +18,15 @@ import (
 // reports configurations to it while it starts. It is safe for concurrent use.
 type Self struct {
 	id        string
+	address   string // its peer address
 	identity  *identity.Store
 	log       *slog.Logger
 	onRemoved func()
 
-	confirmed atomic.Bool // a majority has confirmed this start
-	rejoining atomic.Bool // this node has lost its data, and is not a full member again yet
+	confirmed atomic.Bool // a majority has confirmed this start; written by the Joiner
+	unsettled task.Signal // wakes the Joiner
 
-	mu      sync.Mutex // held by update
+	mu      sync.Mutex // held by update and markLost
 	current atomic.Pointer[membership]
 }
 
@@ -39,23 +41,32 @@ func newMembership() *membership {
 	return &membership{ctx: ctx, end: end}
 }
 
-// NewSelf returns the standing that ident has stored. onRemoved is called when the node learns of
-// its removal, and must not block.
-func NewSelf(ident *identity.Store, log *slog.Logger, onRemoved func()) *Self {
-	stored := ident.State()
-	s := &Self{id: stored.NodeID, identity: ident, log: log, onRemoved: onRemoved}
-	s.rejoining.Store(stored.Joining)
+// NewSelf returns the standing that ident has stored, for a node at an address. onRemoved is called
+// when the node learns of its removal, and must not block.
+func NewSelf(ident *identity.Store, address string, log *slog.Logger, onRemoved func()) *Self {
+	s := &Self{
+		id: ident.State().NodeID, address: address, identity: ident, log: log, onRemoved: onRemoved,
+		unsettled: task.NewSignal(),
+	}
 	s.current.Store(newMembership())
 	s.update()
 	return s
 }
 
-// Confirmed reports whether a majority has confirmed this start, so that the node may vote.
-func (s *Self) Confirmed() bool { return s.confirmed.Load() }
+// Confirmed reports whether a majority has confirmed this start, and no peer has contradicted since,
+// so that the node may vote.
+func (s *Self) Confirmed() bool { return s.confirmed.Load() && !s.identity.State().Lost }
 
 // Joining reports whether this start is unconfirmed, or the node is still catching up after it
 // has joined without data.
-func (s *Self) Joining() bool { return !s.Confirmed() || s.rejoining.Load() }
+func (s *Self) Joining() bool { return !s.Confirmed() || s.identity.State().Joining }
+
+// IsCopy reports whether the directory was refused as the copy of a running member, and is not at
+// that member's address.
+func (s *Self) IsCopy() bool {
+	stored := s.identity.State()
+	return stored.CopyOf != "" && s.address != stored.CopyOf && s.address != stored.Members[s.id]
+}
 
 // Membership returns a context that ends when this node is removed from the cluster.
 // Its cause is a *fault.Error that says what to do. After the node was added again,
@@ -78,6 +89,7 @@ func (s *Self) AdoptCluster(c peer.ClusterID) error {
 		return err
 	}
 	if !known {
+		s.update()
 		s.log.Info("this node belongs to a cluster", "cluster", c.String())
 	}
 	return nil
@@ -89,20 +101,31 @@ func (s *Self) Configured(index uint64, servers []raft.Server) error {
 	return s.identity.Configured(index, servers)
 }
 
-// learnRemovals stores the tombstones of a peer.
-func (s *Self) learnRemovals(removed map[string]identity.Removal) {
+// learn stores the tombstones and rulings of a peer. The stable store reports an error.
+func (s *Self) learn(removed map[string]identity.Removal, rulings map[string]identity.Ruling) {
 	if len(removed) > 0 && s.identity.Learn(removed) == nil {
 		s.update()
 	}
+	_ = s.identity.LearnRulings(rulings)
 }
 
-// markRemoved is called when the others no longer count this node as a member.
-func (s *Self) markRemoved() error {
-	if s.Removed() != nil {
+// markLost is called when the directory may lack votes or entries of its member.
+func (s *Self) markLost() error {
+	s.mu.Lock() // several peers may say so at once
+	defer s.mu.Unlock()
+	if s.identity.State().Lost {
 		return nil
 	}
-	defer s.update()
-	return s.identity.MarkRemoved()
+	s.log.Warn("this data directory is an older copy, or another process has taken its place: " +
+		"joining the cluster again")
+	defer s.unsettled.Notify()
+	return s.identity.MarkLost()
+}
+
+// markCopy is called when the member runs at another address.
+func (s *Self) markCopy(address string) error {
+	defer s.unsettled.Notify()
+	return s.identity.MarkCopy(address)
 }
 
 // update is called after every change of the tombstones.
@@ -115,8 +138,11 @@ func (s *Self) update() {
 	switch {
 	case out == (now.ctx.Err() != nil):
 	case out:
-		err := fault.New(fault.NoLeader, "node %s was removed from the cluster, and neither reads nor writes: ask another one. To take it in again, add it there as a member (POST /v1/cluster/members)", s.id)
-		s.log.Info("this node was removed from the cluster; to take it in again, add it as a member, or start it with --join where it had another one or none")
+		err := fault.New(fault.NoLeader,
+			"node %s was removed from the cluster, and neither reads nor writes: ask another one. "+
+				"To take it in again, add it there as a member (POST /v1/cluster/members)", s.id)
+		s.log.Info("this node was removed from the cluster; to take it in again, add it as a member, " +
+			"or start it with a --join value that differs from its last one")
 		now.end(err)
 		s.onRemoved()
 	default:

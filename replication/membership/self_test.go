@@ -20,7 +20,7 @@ func TestRemovalAndReturn(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return NewSelf(ident, slog.New(slog.DiscardHandler), func() { removals++ })
+		return NewSelf(ident, "a:1", slog.New(slog.DiscardHandler), func() { removals++ })
 	}
 	self := start()
 	configure := func(index uint64, servers ...raft.Server) {

@@ -83,7 +83,8 @@ func (p *Port) serveConn(raw net.Conn) {
 			p.logRefusal(raw, refused)
 		} else {
 			p.logHandshakeAdvice(raw, err)
-			p.log.Debug("connection on the peer port ended in its handshake", "from", raw.RemoteAddr().String(), "error", err)
+			p.log.Debug("connection on the peer port ended in its handshake",
+				"from", raw.RemoteAddr().String(), "error", err)
 		}
 		return
 	}
@@ -115,7 +116,8 @@ func (p *Port) acceptHandshake(c *peerConn) (remote Preface, err error) {
 	code, remote, err := readPreface(c)
 	self := p.cfg.Self()
 	if errors.Is(err, errPeerVersion) {
-		return remote, errors.Join(&RefusedError{Status: statusWrongVersion, byUs: true}, replyPreface(c, statusWrongVersion, self))
+		refusal := &RefusedError{Status: statusWrongVersion, byUs: true}
+		return remote, errors.Join(refusal, replyPreface(c, statusWrongVersion, self))
 	}
 	if err != nil {
 		return remote, err
@@ -125,6 +127,12 @@ func (p *Port) acceptHandshake(c *peerConn) (remote Preface, err error) {
 		return remote, errNotPeer
 	}
 	st := checkNames(self, remote)
+	if p.cfg.Hidden() {
+		st = StatusWrongNode
+	}
+	if st != StatusWrongNode {
+		p.met(c, self, remote)
+	}
 	if st == StatusOK && !certifies(c.Conn, remote.Node) {
 		st = statusWrongCertificate
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // echo answers who asked what.
@@ -175,7 +176,7 @@ func TestMaybeSentWhenTheConnectionBreaks(t *testing.T) {
 		if err != nil && !errors.Is(err, ErrMaybeSent) {
 			t.Fatalf("err = %v", err)
 		}
-		eventually(t, "a new connection serves", func() bool {
+		testenv.Eventually(t, "a new connection serves", func() bool {
 			_, err := b.Call(context.Background(), a.Address(), "a", Bulk, 2, nil)
 			return err == nil
 		})
@@ -223,7 +224,7 @@ func TestShortCallsFindASilentPeer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the connection is given up", func() bool {
+	testenv.Eventually(t, "the connection is given up", func() bool {
 		_, _ = b.Call(within(t, 20*time.Millisecond), peer.addr, peer.id, peer.class, 1, nil)
 		return errors.Is(first.failure(), errStalled)
 	})
@@ -285,7 +286,7 @@ func TestSlowHandlersPushBack(t *testing.T) {
 			}
 		})
 	}
-	eventually(t, "the window is full", func() bool { return working.Load() == windowCalls })
+	testenv.Eventually(t, "the window is full", func() bool { return working.Load() == windowCalls })
 	if _, err := b.Call(within(t, 5*time.Second), a.Address(), "a", Control, 1, nil); err != nil {
 		t.Errorf("control call beside it: %v", err)
 	}
@@ -309,7 +310,7 @@ func TestTooManyPendingCalls(t *testing.T) {
 	for range maxPendingCalls {
 		wg.Go(func() { _, _ = c.call(ctx, 1, nil) })
 	}
-	eventually(t, "all wait", func() bool {
+	testenv.Eventually(t, "all wait", func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		return len(c.pending) == maxPendingCalls

@@ -30,6 +30,9 @@ const (
 	// Version 0.1 lacks these.
 	MethodForwardTraced    = 10 // is MethodForward with the ids of spans
 	MethodForwardUndecided = 11 // is MethodForward for a batch that may have been written
+
+	// Version 0.3 lacks this one.
+	MethodCopy = 12 // reports that a refused copy of a member's directory runs
 )
 
 var errMalformed = errors.New("replication: malformed message")
@@ -50,12 +53,35 @@ func ServeJSON[Req, Resp any](h func(context.Context, string, Req) (Resp, error)
 }
 
 // CallJSON calls a method that is served by ServeJSON.
-func CallJSON[Resp any](ctx context.Context, p *Port, to Member, method byte, req any) (resp Resp, err error) {
+func CallJSON[Resp any](ctx context.Context, p *Port, to Member, method byte, req any) (Resp, error) {
+	return callJSON[Resp](req, func(b []byte) ([]byte, error) {
+		return p.Call(ctx, to.Address, to.ID, Control, method, b)
+	})
+}
+
+// CallJSONOnce is like CallJSON over a connection of its own, so it reaches the process that has the
+// address now.
+func CallJSONOnce[Resp any](ctx context.Context, p *Port, to Member, method byte, req any) (Resp, error) {
+	return callJSON[Resp](req, func(b []byte) ([]byte, error) {
+		conn, _, err := p.dialPeer(ctx, kindRPC, to.Address, to.ID)
+		if err != nil {
+			return nil, err
+		}
+		c := newClientConn(conn, p.cfg.stall)
+		defer c.fail(errClosed)
+		if !p.spawn(func() { _ = c.run() }) { // the call gets its error
+			return nil, errClosed
+		}
+		return c.call(ctx, method, b)
+	})
+}
+
+func callJSON[Resp any](req any, call func([]byte) ([]byte, error)) (resp Resp, err error) {
 	b, err := json.Marshal(req)
 	if err != nil {
 		return resp, err
 	}
-	reply, err := p.Call(ctx, to.Address, to.ID, Control, method, b)
+	reply, err := call(b)
 	if err != nil {
 		return resp, err
 	}

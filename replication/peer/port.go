@@ -51,6 +51,11 @@ type Config struct {
 	// Admit decides on both sides whether to accept the other node. It is called
 	// after ids and clusters were compared.
 	Admit func(Preface) Status
+	// Met is called on both sides with the preface of the other node, if the dialer has reached the
+	// node that it wanted, even if the connection is refused. It must not block; nil = not needed.
+	Met func(Preface)
+	// Hidden reports whether to refuse all callers, as if another node had this address; nil = never.
+	Hidden func() bool
 	// ConnectionEnded is called when a connection with a node has ended, except probes.
 	// It must not block.
 	ConnectionEnded func(node string)
@@ -81,6 +86,12 @@ func (c Config) withDefaults() Config {
 			lc := net.ListenConfig{KeepAliveConfig: keepAlive, Control: setUserTimeout}
 			return lc.Listen(context.Background(), network, addr)
 		}
+	}
+	if c.Met == nil {
+		c.Met = func(Preface) {}
+	}
+	if c.Hidden == nil {
+		c.Hidden = func() bool { return false }
 	}
 	c.MaxConns = cmp.Or(c.MaxConns, maxPeerConns)
 	c.maxConnsOfPeer = cmp.Or(c.maxConnsOfPeer, maxConnsOfPeer)
@@ -192,6 +203,11 @@ func (p *Port) Disconnect(id string) {
 	p.closeConns(func(c *connInfo) bool { return c.node == id })
 }
 
+// DisconnectCallers ends the connections that other nodes have opened.
+func (p *Port) DisconnectCallers() {
+	p.closeConns(func(c *connInfo) bool { return c.inbound })
+}
+
 // closeConns closes connections; their users get an error.
 func (p *Port) closeConns(which func(*connInfo) bool) {
 	p.mu.Lock()
@@ -290,7 +306,19 @@ func (p *Port) dialHandshake(ctx context.Context, c *peerConn, kind Kind, want s
 	}
 	self := p.cfg.Self()
 	self.Kind, self.want = kind, want
-	return offerPreface(c, self, func(node string) bool { return certifies(c.Conn, node) }, p.cfg.Admit)
+	remote, err = offerPreface(c, self, func(node string) bool { return certifies(c.Conn, node) }, p.cfg.Admit)
+	if want == "" || want == remote.Node {
+		p.met(c, self, remote)
+	}
+	return remote, err
+}
+
+// met calls Config.Met, unless the other node is unknown, has no certificate for its id, or has ours.
+func (p *Port) met(c *peerConn, self, remote Preface) {
+	if remote.Node != "" && remote.Node != self.Node && len(remote.Node) <= MaxNodeID &&
+		certifies(c.Conn, remote.Node) {
+		p.cfg.Met(remote)
+	}
 }
 
 // Probe checks whether node want is at addr, with a new connection. The preface is also

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // startPeer opens and serves a peer port on loopback until the test ends.
@@ -205,7 +207,7 @@ func TestBadHandshakesAreIsolated(t *testing.T) {
 			}
 		})
 	}
-	eventually(t, "only b's connection is left", func() bool { _, n := a.connCount(); return n == 1 })
+	testenv.Eventually(t, "only b's connection is left", func() bool { _, n := a.connCount(); return n == 1 })
 }
 
 // TestConnectionLimit: connections without a handshake are evicted, the oldest first.
@@ -214,7 +216,7 @@ func TestConnectionLimit(t *testing.T) {
 	var silent []net.Conn
 	for i := range 3 {
 		silent = append(silent, rawDial(t, a.Address()))
-		eventually(t, "another connection", func() bool { _, n := a.connCount(); return n == i+1 })
+		testenv.Eventually(t, "another connection", func() bool { _, n := a.connCount(); return n == i+1 })
 	}
 	for _, id := range []string{"b", "c", "d"} {
 		if _, err := startPeer(t, id, nil, nil).Call(within(t, 5*time.Second), a.Address(), "a", Control, 1, nil); err != nil {
@@ -362,21 +364,6 @@ func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
-	}
-}
-
-// eventually waits for f, which becomes true by itself.
-func eventually(t *testing.T, what string, f func() bool) {
-	t.Helper()
-	looks := time.NewTicker(5 * time.Millisecond)
-	defer looks.Stop()
-	deadline := time.After(time.Minute)
-	for !f() {
-		select {
-		case <-looks.C:
-		case <-deadline:
-			t.Fatalf("not in time: %s", what)
-		}
 	}
 }
 

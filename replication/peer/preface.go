@@ -212,7 +212,9 @@ func (e *RefusedError) Error() string {
 // offerPreface sends a preface and returns the peer's reply, which is also valid with a
 // *RefusedError. certified reports whether the peer has a certificate for its id; without one,
 // the rest of its reply is ignored.
-func offerPreface(rw io.ReadWriter, self Preface, certified func(node string) bool, admit func(Preface) Status) (Preface, error) {
+func offerPreface(
+	rw io.ReadWriter, self Preface, certified func(node string) bool, admit func(Preface) Status,
+) (Preface, error) {
 	b, err := appendPreface(nil, uint8(self.Kind), self)
 	if err != nil {
 		return Preface{}, err

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kissvdb/kissvdb/replication/task"
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 // reachability waits for peers that do not answer.

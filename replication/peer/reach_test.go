@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // TestWaitReachableSeesAReturn waits for a port where nobody listens yet.
@@ -35,13 +37,13 @@ func TestWaitReachableSeesAReturn(t *testing.T) {
 			}
 		})
 	}
-	eventually(t, "all share one prober", func() bool {
+	testenv.Eventually(t, "all share one prober", func() bool {
 		b.reach.mu.Lock()
 		defer b.reach.mu.Unlock()
 		w := b.reach.probers[target{addr: addr, id: "a"}]
 		return w != nil && w.waiters == waiters
 	})
-	eventually(t, "some attempts have failed", func() bool { return dials.Load() >= 3 })
+	testenv.Eventually(t, "some attempts have failed", func() bool { return dials.Load() >= 3 })
 	startPeer(t, "a", func(c *Config) { c.Bind = addr }, nil)
 	wg.Wait()
 	if len(b.reach.probers) != 0 {
@@ -86,7 +88,7 @@ func TestWaitReachableSeesThroughAStoppedProcess(t *testing.T) {
 	}
 	back := make(chan error, 1)
 	go func() { back <- b.WaitReachable(within(t, time.Minute), a.Address(), "a") }()
-	eventually(t, "it is waited for", func() bool {
+	testenv.Eventually(t, "it is waited for", func() bool {
 		b.reach.mu.Lock()
 		defer b.reach.mu.Unlock()
 		return len(b.reach.probers) == 1
@@ -135,7 +137,7 @@ func TestInboundWakesAProber(t *testing.T) {
 	if err := <-back; err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "calls try again at once", func() bool {
+	testenv.Eventually(t, "calls try again at once", func() bool {
 		_, err := b.Call(within(t, time.Second), a.Address(), "a", Control, 1, nil)
 		return err == nil
 	})
@@ -147,7 +149,7 @@ func TestWaitReachableEndsWithItsPort(t *testing.T) {
 	}, nil)
 	result := make(chan error, 1)
 	go func() { result <- b.WaitReachable(context.Background(), "nowhere:1", "a") }()
-	eventually(t, "it waits", func() bool {
+	testenv.Eventually(t, "it waits", func() bool {
 		b.reach.mu.Lock()
 		defer b.reach.mu.Unlock()
 		return len(b.reach.probers) == 1

@@ -41,7 +41,9 @@ func (c Credentials) verify(leaf *x509.Certificate, chain [][]byte, usage x509.E
 			intermediates.AddCert(link)
 		}
 	}
-	_, err := leaf.Verify(x509.VerifyOptions{Roots: c.Authorities, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{usage}})
+	_, err := leaf.Verify(x509.VerifyOptions{
+		Roots: c.Authorities, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{usage},
+	})
 	return err
 }
 
@@ -90,7 +92,8 @@ func handshakeAdvice(err error) string {
 	case errors.As(err, &untrusted):
 		return "the peer's certificate is not accepted; CLUSTER_TLS_CA names the authorities of all nodes"
 	case errors.As(err, &plain):
-		return "the other side does not speak TLS; set CLUSTER_TLS_CERT, CLUSTER_TLS_KEY and CLUSTER_TLS_CA on all nodes"
+		return "the other side does not speak TLS; " +
+			"set CLUSTER_TLS_CERT, CLUSTER_TLS_KEY and CLUSTER_TLS_CA on all nodes"
 	case errors.As(err, &alert) && alert.Op == "remote error":
 		return "the peer does not accept this node's certificate; look at its log, and at CLUSTER_TLS_CA there"
 	}

@@ -15,6 +15,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // testAuthority signs certificates for tests.
@@ -166,7 +168,7 @@ func TestTLSFailuresAreLogged(t *testing.T) {
 		}
 	}
 	for id, want := range map[string]string{"a": "the peer's certificate is not accepted", "b": "the peer does not accept this node's certificate"} {
-		eventually(t, want, func() bool {
+		testenv.Eventually(t, want, func() bool {
 			mu.Lock()
 			defer mu.Unlock()
 			return strings.Count(logs[id].String(), want) == 1

@@ -17,12 +17,12 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/replication/consensus"
 	"github.com/kissvdb/kissvdb/replication/election"
 	"github.com/kissvdb/kissvdb/replication/machine"
 	"github.com/kissvdb/kissvdb/replication/peer"
 	"github.com/kissvdb/kissvdb/replication/session"
-	"github.com/kissvdb/kissvdb/replication/task"
 )
 
 // Config is what an Index needs.
@@ -36,7 +36,7 @@ type Config struct {
 	Timeout    time.Duration // of one round
 
 	Confirmed func() bool  // reports whether this node may vote
-	Removed   func() error // is not nil while this node is not a member
+	Refusal   func() error // is not nil while this node must not read, as after its removal
 
 	Tasks *task.Group
 }
@@ -60,7 +60,7 @@ func NewIndex(cfg Config) *Index {
 // called. After an error, the read must not be answered.
 func (x *Index) Wait(ctx context.Context) error {
 	for {
-		if err := x.cfg.Removed(); err != nil {
+		if err := x.cfg.Refusal(); err != nil {
 			return err
 		}
 		rounds := &x.asFollower

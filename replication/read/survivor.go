@@ -70,7 +70,8 @@ func (s *Survivor) reapplied() bool {
 // records only after its previous entry was applied.
 func (s *Survivor) knownCommitted() (known session.Position) {
 	var l raft.Log
-	if s.AppliedAtStart.Index > 0 && s.Log.GetLog(s.AppliedAtStart.Index, &l) == nil && l.Term == s.AppliedAtStart.Term {
+	if s.AppliedAtStart.Index > 0 &&
+		s.Log.GetLog(s.AppliedAtStart.Index, &l) == nil && l.Term == s.AppliedAtStart.Term {
 		known = s.AppliedAtStart
 	}
 	var records session.Position

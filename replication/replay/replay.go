@@ -26,6 +26,7 @@ type Replay struct {
 	m      *machine.Machine
 	failed error
 	last   uint32 // checksum of the last entry that came from a logpart.Part; 0 = none did
+	known  uint64 // see SourceApplied
 }
 
 // New returns a Replay into sm.
@@ -37,6 +38,10 @@ func New(sm machine.StateMachine) *Replay {
 
 // Index returns the index of the last entry that was applied.
 func (p *Replay) Index() uint64 { return p.m.Applied.Index() }
+
+// SourceApplied reports whether the node that left the log is known to have applied an entry, and
+// so may have acknowledged its writes.
+func (p *Replay) SourceApplied(index uint64) bool { return index <= p.known }
 
 // Cluster returns the id of the cluster whose backup or log was applied.
 func (p *Replay) Cluster() string { return p.m.Cluster().String() }
@@ -59,6 +64,7 @@ func (p *Replay) Log(part *logpart.Part) error {
 	if part.First > p.Index()+1 {
 		return logpart.ErrMalformed
 	}
+	p.known = max(p.known, part.Last)
 	return part.Walk(func(l *raft.Log, sum, previous uint32) error {
 		if l.Index != p.Index()+1 {
 			return nil
@@ -85,6 +91,7 @@ func (p *Replay) Folder(dir, work string, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
+	p.known, _ = s.Applied.Position()
 	return errors.Join(p.storage(s), s.Close())
 }
 
@@ -113,7 +120,9 @@ func (p *Replay) storage(s *storage.Store) error {
 		return err
 	}
 	if first > next || first == 0 && refused != nil {
-		return cmp.Or(refused, fmt.Errorf("%w: the log begins at entry %d, and there is no snapshot of %d. If the folder was copied while its node ran, take a backup instead, or stop the node first", storage.ErrDamaged, first, first-1))
+		return cmp.Or(refused, fmt.Errorf("%w: the log begins at entry %d, and there is no snapshot of %d. "+
+			"If the folder was copied while its node ran, take a backup instead, or stop the node first",
+			storage.ErrDamaged, first, first-1))
 	}
 	for ; first > 0 && next <= s.Log.Last(); next++ {
 		var l raft.Log
@@ -142,15 +151,19 @@ func Found(dir, cluster string, sm machine.StateMachine, index uint64, log *slog
 	if err := s.Stable.SetUint64([]byte("CurrentTerm"), storage.FoundingTerm); err != nil {
 		return err
 	}
-	m := machine.New(sm, machine.Config{Cluster: id, Applied: session.Position{Index: index, Term: storage.FoundingTerm}})
+	m := machine.New(sm, machine.Config{
+		Cluster: id, Applied: session.Position{Index: index, Term: storage.FoundingTerm},
+	})
 	// It has no members: whoever opens it is the first (storage.Config.Self).
-	_, err = writeSnapshot(s.Snapshots, &raft.SnapshotMeta{Version: 1, Index: index, Term: storage.FoundingTerm, ConfigurationIndex: index}, m)
+	meta := &raft.SnapshotMeta{Version: 1, Index: index, Term: storage.FoundingTerm, ConfigurationIndex: index}
+	_, err = writeSnapshot(s.Snapshots, meta, m)
 	return err
 }
 
 func openStorage(dir string, log *slog.Logger) (*storage.Store, error) {
 	return storage.Open(storage.Config{
-		Dir: dir, LogBytes: 1 << 30, Fatal: func(error) {}, Logger: log, WalLogger: consensus.NewLogger(log, "raft.wal"),
+		Dir: dir, LogBytes: 1 << 30, Fatal: func(error) {},
+		Logger: log, WalLogger: consensus.NewLogger(log, "raft.wal"),
 		FreeSpace: func(string) (uint64, error) { return math.MaxUint64, nil },
 	})
 }

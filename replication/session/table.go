@@ -89,7 +89,9 @@ func (s *Table) search(id uint64) (int, bool) {
 }
 
 func (st *State) search(seq uint64) (int, bool) {
-	return slices.BinarySearchFunc(st.done, seq, func(d appliedBatch, seq uint64) int { return cmp.Compare(d.seq, seq) })
+	return slices.BinarySearchFunc(st.done, seq, func(d appliedBatch, seq uint64) int {
+		return cmp.Compare(d.seq, seq)
+	})
 }
 
 // AllNew reports whether an entry with these batches may be applied: none was applied or closed

@@ -12,11 +12,11 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/replication/consensus"
 	"github.com/kissvdb/kissvdb/replication/machine"
 	"github.com/kissvdb/kissvdb/replication/membership"
 	"github.com/kissvdb/kissvdb/replication/storage"
-	"github.com/kissvdb/kissvdb/replication/task"
 )
 
 // Retention limits the log.

@@ -5,10 +5,10 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/replication/consensus"
 	"github.com/kissvdb/kissvdb/replication/machine"
 	"github.com/kissvdb/kissvdb/replication/storage"
-	"github.com/kissvdb/kissvdb/replication/task"
 )
 
 // Snapshots let the log shrink and make starts short, but each writes what has changed in the
@@ -104,5 +104,6 @@ func (m *Manager) takeInTurn(urgent machine.Growth) {
 
 // oversized reports whether the log could shrink after another snapshot.
 func (m *Manager) oversized() bool {
-	return m.cfg.Storage.LogBytes() > 2*storage.SmallLog(m.cfg.LogBytes) && m.wanted.Load() > m.cfg.Machine.Applied.Index()
+	return m.cfg.Storage.LogBytes() > 2*storage.SmallLog(m.cfg.LogBytes) &&
+		m.wanted.Load() > m.cfg.Machine.Applied.Index()
 }

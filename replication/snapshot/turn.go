@@ -3,8 +3,8 @@ package snapshot
 import (
 	"time"
 
+	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/replication/machine"
-	"github.com/kissvdb/kissvdb/replication/task"
 )
 
 // The members write their snapshots one after the other, the leader last, so that a
@@ -35,7 +35,8 @@ func (m *Manager) Turn() int32 {
 func (m *Manager) awaitTurn(limit machine.Growth) {
 	m.turn.Store(turnWaiting)
 	defer m.turn.Store(turnWriting)
-	for began := time.Now(); time.Since(began) < turnTimeout && !m.cfg.Machine.Backlog.Size().Reaches(limit) && !m.hasTurn(); {
+	began := time.Now()
+	for time.Since(began) < turnTimeout && !m.cfg.Machine.Backlog.Size().Reaches(limit) && !m.hasTurn() {
 		if !task.Sleep(m.cfg.Tasks, turnPause) {
 			return
 		}

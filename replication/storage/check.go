@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-var errOutdated = errors.New("replication: the snapshot has to go")
+var errOutdated = errors.New("replication: the snapshot is outdated and about to be removed")
 
 // outdated reports whether a snapshot is to be removed, which a check must not delay.
 func (s *Snapshots) outdated(n snapshotName) bool {

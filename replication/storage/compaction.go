@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
-	"github.com/kissvdb/kissvdb/replication/task"
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 // How much of the log is kept. Entries before a snapshot are still needed by members that are
@@ -75,7 +75,8 @@ func (c *segmentCatalog) finishRotation(dir string, files types.SegmentFiler) er
 	}
 	tail.SealTime, tail.MaxIndex, tail.IndexStart = time.Now(), last, indexStart
 	state.Segments = append(state.Segments, types.SegmentInfo{
-		ID: state.NextSegmentID, BaseIndex: last + 1, MinIndex: last + 1, SizeLimit: c.limit, Codec: tail.Codec, CreateTime: time.Now(),
+		ID: state.NextSegmentID, BaseIndex: last + 1, MinIndex: last + 1,
+		SizeLimit: c.limit, Codec: tail.Codec, CreateTime: time.Now(),
 	})
 	state.NextSegmentID++
 	return c.CommitState(state)

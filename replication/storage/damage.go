@@ -80,7 +80,7 @@ func (s *Store) CheckReplay(stored uint64) error {
 		newest = snapshots[0].Index
 	}
 	if have := max(s.Log.lastAtOpen, newest); have < stored {
-		return fmt.Errorf("%w: the log ends at entry %d and had %d", ErrDamaged, have, stored)
+		return fmt.Errorf("%w: the log ends at entry %d, but had reached entry %d", ErrDamaged, have, stored)
 	}
 	first, err := s.Log.FirstIndex()
 	if err != nil {

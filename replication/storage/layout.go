@@ -45,7 +45,8 @@ func parts(layout []byte) (cuts []int64) {
 		if small > 0 {
 			cuts = append(cuts, small)
 		}
-		cuts, small = append(cuts, size), 0
+		cuts = append(cuts, size)
+		small = 0
 	}
 	return cuts
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/types"
 
+	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/replication/failpoint"
-	"github.com/kissvdb/kissvdb/replication/task"
 )
 
 // monotonicLog is a log without gaps. raft empties it when it installs a snapshot, because the
@@ -144,7 +144,7 @@ func (s *Log) read(index uint64, log *raft.Log) (err error) {
 		return err
 	}
 	if log.Index != index {
-		return fmt.Errorf("%w: entry %d is in its place", ErrDamaged, log.Index)
+		return fmt.Errorf("%w: the log returned entry %d instead of the requested one", ErrDamaged, log.Index)
 	}
 	return verifyChecksum(log)
 }

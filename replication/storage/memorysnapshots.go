@@ -20,7 +20,10 @@ type memorySnapshots struct {
 }
 
 // Create implements raft.SnapshotStore.
-func (s *memorySnapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration, configurationIndex uint64, transport raft.Transport) (raft.SnapshotSink, error) {
+func (s *memorySnapshots) Create(
+	version raft.SnapshotVersion, index, term uint64,
+	configuration raft.Configuration, configurationIndex uint64, transport raft.Transport,
+) (raft.SnapshotSink, error) {
 	if kept := s.kept.Load(); kept != nil {
 		return kept.Create(version, index, term, configuration, configurationIndex, transport)
 	}
@@ -29,7 +32,9 @@ func (s *memorySnapshots) Create(version raft.SnapshotVersion, index, term uint6
 
 // TakeTemporary opens the snapshot that take creates of data in memory. It is in a temporary directory
 // until it is closed. from and files are as in OpenSnapshot.
-func (s *Store) TakeTemporary(take func() error, from func(SnapshotFile) int64) (index uint64, files []SnapshotFile, content io.ReadCloser, err error) {
+func (s *Store) TakeTemporary(
+	take func() error, from func(SnapshotFile) int64,
+) (index uint64, files []SnapshotFile, content io.ReadCloser, err error) {
 	s.memory.taking.Lock()
 	defer s.memory.taking.Unlock()
 	dir, err := os.MkdirTemp("", "kissvdb-backup-")

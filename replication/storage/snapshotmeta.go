@@ -31,7 +31,7 @@ type snapshotMeta struct {
 	Configuration      raft.Configuration   `json:"configuration"`
 	ConfigurationIndex uint64               `json:"configuration_index"`
 	Private            bool                 `json:"private,omitempty"` // not for other nodes
-	Files              []SnapshotFile       `json:"files"`             // in the order of their content: data, then the parts
+	Files              []SnapshotFile       `json:"files"`             // in order of content: data, then the parts
 }
 
 // SnapshotFile is a file of a snapshot.

@@ -43,7 +43,7 @@ func (k *snapshotSink) attach(f *os.File, part SnapshotFile) (SnapshotFile, erro
 		return part, err
 	}
 	if part.Size < 0 || info.Size() < part.Size {
-		return part, fmt.Errorf("%d bytes of a file of %d", part.Size, info.Size())
+		return part, fmt.Errorf("cannot take %d bytes from a file of %d bytes", part.Size, info.Size())
 	}
 	to := filepath.Join(k.dir, part.Name)
 	linked, err := k.link(f.Name(), to, info)
@@ -89,7 +89,8 @@ func (s *Snapshots) link(from, to string) error {
 
 // cannotLink reports whether the file must be copied instead.
 func cannotLink(err error) bool {
-	for _, e := range []error{fs.ErrNotExist, syscall.EXDEV, syscall.EMLINK, syscall.EPERM, syscall.ENOTSUP, syscall.ENOSYS} {
+	causes := []error{fs.ErrNotExist, syscall.EXDEV, syscall.EMLINK, syscall.EPERM, syscall.ENOTSUP, syscall.ENOSYS}
+	for _, e := range causes {
 		if errors.Is(err, e) {
 			return true
 		}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/kissvdb/kissvdb/internal/durable"
 	"github.com/kissvdb/kissvdb/internal/fault"
-
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 

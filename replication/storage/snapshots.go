@@ -209,7 +209,10 @@ func (s *Store) NewestIsPrivate() bool {
 }
 
 // Create implements raft.SnapshotStore.
-func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration, configurationIndex uint64, _ raft.Transport) (raft.SnapshotSink, error) {
+func (s *Snapshots) Create(
+	version raft.SnapshotVersion, index, term uint64,
+	configuration raft.Configuration, configurationIndex uint64, _ raft.Transport,
+) (raft.SnapshotSink, error) {
 	if version != snapshotVersionOfRaft {
 		return nil, fmt.Errorf("snapshot version %d is not supported", version)
 	}
@@ -258,7 +261,9 @@ func (s *Snapshots) checkRoom() error {
 		return fmt.Errorf("free space of %s: %w", s.dir, err)
 	}
 	if free < snapshotReserve {
-		return fault.New(fault.InsufficientStorage, "no room for a snapshot: %d MiB are free in %s, %d are kept", free>>20, s.dir, snapshotReserve>>20)
+		return fault.New(fault.InsufficientStorage,
+			"no room for a snapshot: %d MiB are free in %s, and %d MiB must stay free",
+			free>>20, s.dir, snapshotReserve>>20)
 	}
 	return nil
 }
@@ -285,7 +290,10 @@ func (s *Snapshots) open(id string, from func(SnapshotFile) int64) (snapshotMeta
 	for i, f := range m.Files {
 		m.Files[i].From = min(max(from(f), 0), f.Size)
 	}
-	return m, &snapshotReader{dir: filepath.Join(s.dir, id), files: m.Files, size: m.size(), link: s.link, unpin: func() { s.unpin(id) }}, nil
+	return m, &snapshotReader{
+		dir: filepath.Join(s.dir, id), files: m.Files, size: m.size(),
+		link: s.link, unpin: func() { s.unpin(id) },
+	}, nil
 }
 
 // FoundingTerm is the term of the snapshot with which a restored cluster begins. The first

@@ -44,7 +44,11 @@ type stableCopy struct {
 
 // openStableStore opens or creates the store in a directory. exists reports which.
 func openStableStore(dir string, fatal func(error)) (s *stableStore, exists bool, err error) {
-	s = &stableStore{path: filepath.Join(dir, "stable.db"), copy: smallFile(filepath.Join(dir, "stable.copy")), fatal: fatal}
+	s = &stableStore{
+		path:  filepath.Join(dir, "stable.db"),
+		copy:  smallFile(filepath.Join(dir, "stable.copy")),
+		fatal: fatal,
+	}
 	if exists, err = s.copy.read(&s.copied); err != nil {
 		return nil, exists, err
 	}
@@ -60,7 +64,9 @@ func openStableStore(dir string, fatal func(error)) (s *stableStore, exists bool
 	}
 	// The timeout turns a second process on the same directory into an error
 	// instead of a hang.
-	s.BoltStore, err = raftboltdb.New(raftboltdb.Options{Path: s.path, BoltOptions: &bbolt.Options{Timeout: time.Second}})
+	s.BoltStore, err = raftboltdb.New(raftboltdb.Options{
+		Path: s.path, BoltOptions: &bbolt.Options{Timeout: time.Second},
+	})
 	if err != nil {
 		return nil, exists, err
 	}

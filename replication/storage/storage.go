@@ -35,7 +35,7 @@ type Config struct {
 	Self      raft.Server                      // this node, the only member of a cluster that begins with a backup
 	LogBytes  uint64                           // size limit of the log on disk
 	FreeSpace func(dir string) (uint64, error) // returns the bytes that can still be written to a directory
-	Fatal     func(error)                      // called for every failed write: raft itself would continue after some of them
+	Fatal     func(error)                      // called for every failed write: raft would continue after some of them
 	Logger    *slog.Logger
 	WalLogger hclog.Logger // of raft-wal
 	Failpoint failpoint.Hook
@@ -91,7 +91,7 @@ func (s *Store) open(dir string) error {
 	s.closers = append(s.closers, stable.Close)
 	s.Stable, stable.failpoint = stable, s.cfg.Failpoint
 	if err := rewriteUnsynced(dir); err != nil {
-		return fmt.Errorf("write the end of the log again: %w", err)
+		return fmt.Errorf("rewrite the unsynced end of the log: %w", err)
 	}
 	if err := syncInherited(dir, s.cfg.Failpoint); err != nil {
 		return fmt.Errorf("sync the log: %w", err)
@@ -110,7 +110,7 @@ func (s *Store) open(dir string) error {
 	s.Log.failpoint = s.cfg.Failpoint
 	// Check this before a new identity is written, which the next start would accept.
 	if !known && s.Log.lastAtOpen > 0 {
-		return fmt.Errorf("%w: there is a log, and no term and vote", ErrDamaged)
+		return fmt.Errorf("%w: the log exists, but the stored term and vote are missing", ErrDamaged)
 	}
 	if s.Applied, err = openApplied(dir); err != nil {
 		return err

@@ -143,7 +143,8 @@ func (w *Writer) refused(b *batch, err error) *batch {
 func (w *Writer) send(ctx context.Context, b *batch) (outcome, error) {
 	t := w.session.Ticket(b.seq)
 	if w.cfg.Leadership.Leads() {
-		return w.enqueueBatch(ctx, t, b.records, forwardOptions{parents: joinParents(b.own), undecided: b.retryDespiteFullDisk})
+		options := forwardOptions{parents: joinParents(b.own), undecided: b.retryDespiteFullDisk}
+		return w.enqueueBatch(ctx, t, b.records, options)
 	}
 	leader, ok := w.cfg.Leadership.Remote()
 	if !ok {

@@ -179,7 +179,9 @@ func (w *Writer) serveBatch(ctx context.Context, req []byte, options forwardOpti
 }
 
 // enqueueBatch puts a forwarded batch into this leader's queue, and waits for its outcome.
-func (w *Writer) enqueueBatch(ctx context.Context, t session.Ticket, records [][]byte, options forwardOptions) (outcome, error) {
+func (w *Writer) enqueueBatch(
+	ctx context.Context, t session.Ticket, records [][]byte, options forwardOptions,
+) (outcome, error) {
 	p := newProposal(records, t)
 	p.forwardOptions = options
 	if err := w.queue.put(p); err != nil {

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/replication/consensus"
 	"github.com/kissvdb/kissvdb/replication/session"
-	"github.com/kissvdb/kissvdb/replication/task"
 )
 
 // Limits of the queue.

@@ -106,7 +106,10 @@ func (t tracer) endLog(log spans, all []*proposal, o outcome) {
 		return
 	}
 	for _, span := range log {
-		span.SetAttributes(attribute.Int64("kissvdb.index", int64(o.at.Index)), attribute.Int("kissvdb.writes_in_entry", len(o.results)))
+		span.SetAttributes(
+			attribute.Int64("kissvdb.index", int64(o.at.Index)),
+			attribute.Int("kissvdb.writes_in_entry", len(o.results)),
+		)
 	}
 	began, ok := t.machine.ApplyStart(o.at.Index)
 	if !ok { // the entry has failed, or another one follows already

@@ -81,7 +81,9 @@ func decodeTraced(req []byte) (parents []trace.SpanContext, batch []byte, err er
 		}
 		state, _ := trace.ParseTraceState(string(item[spanIDLen:])) // an invalid one is left out
 		parents = append(parents, trace.NewSpanContext(trace.SpanContextConfig{
-			TraceID: trace.TraceID(item[:16]), SpanID: trace.SpanID(item[16:24]), TraceFlags: trace.TraceFlags(item[24]),
+			TraceID:    trace.TraceID(item[:16]),
+			SpanID:     trace.SpanID(item[16:24]),
+			TraceFlags: trace.TraceFlags(item[24]),
 			TraceState: state, Remote: true,
 		}))
 	}

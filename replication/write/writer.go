@@ -16,11 +16,11 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/replication/consensus"
 	"github.com/kissvdb/kissvdb/replication/machine"
 	"github.com/kissvdb/kissvdb/replication/peer"
 	"github.com/kissvdb/kissvdb/replication/session"
-	"github.com/kissvdb/kissvdb/replication/task"
 )
 
 // Config is what a Writer needs.
@@ -38,8 +38,8 @@ type Config struct {
 	Admit    func(frees bool) error   // refuses records on a leader whose disk is nearly full
 	Frees    func(record []byte) bool // reports whether a record frees space
 	Throttle func()                   // may delay an entry
-	Removed  func() error             // is not nil while this node is not a member
-	Reroute  task.Signal              // must be notified when the leader or Removed changes
+	Refusal  func() error             // is not nil while this node must not write, as after its removal
+	Reroute  task.Signal              // must be notified when the leader changes, or Refusal begins
 
 	Tasks  *task.Group
 	Logger *slog.Logger
@@ -62,7 +62,10 @@ type Writer struct {
 
 // New returns a Writer, which queues writes until Run.
 func New(cfg Config) *Writer {
-	return &Writer{cfg: cfg, queue: newQueue(), session: session.New(cfg.Session), tracer: tracer{cfg.Tracer, cfg.Machine}}
+	return &Writer{
+		cfg: cfg, queue: newQueue(), session: session.New(cfg.Session),
+		tracer: tracer{cfg.Tracer, cfg.Machine},
+	}
 }
 
 // Close refuses the writes that are queued, and all later ones.
@@ -75,9 +78,10 @@ func (w *Writer) Close() { w.queue.close() }
 // must not be changed afterwards.
 func (w *Writer) Propose(ctx context.Context, rec []byte) ([]byte, error) {
 	if len(rec) > MaxRecordBytes {
-		return nil, fault.New(fault.PayloadTooLarge, "a record of %d bytes, at most %d are allowed", len(rec), MaxRecordBytes)
+		return nil, fault.New(fault.PayloadTooLarge, "a record of %d bytes, at most %d are allowed",
+			len(rec), MaxRecordBytes)
 	}
-	if err := w.cfg.Removed(); err != nil {
+	if err := w.cfg.Refusal(); err != nil {
 		return nil, err
 	}
 	p := newProposal([][]byte{rec}, session.Ticket{})
@@ -133,7 +137,7 @@ func (w *Writer) pumpOnce() bool {
 		return true
 	}
 	w.queue.rejectForwarded()
-	if err := w.cfg.Removed(); err != nil {
+	if err := w.cfg.Refusal(); err != nil {
 		w.queue.reject(err)
 		return false
 	}

@@ -1,0 +1,97 @@
+package membership
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/kissvdb/kissvdb/replication/identity"
+	"github.com/kissvdb/kissvdb/replication/peer"
+)
+
+// Raft's configuration does not say why a member has no vote. The leader rules on that when it
+// takes one, and the hellos spread its rulings (package identity).
+
+// suspend takes the vote of a member that has lost data. The ruling comes first, so that no such
+// demotion is ever without one.
+func (a *Admin) suspend(ctx context.Context, id string) error {
+	a.cfg.Logger.Info("a voter has lost its data, and cannot vote until it has caught up", "member", id)
+	if err := a.rule(id, identity.Ruling{Index: a.cfg.Raft.CommitIndex() + 1, Vote: identity.Suspended}); err != nil {
+		return err
+	}
+	return a.cfg.Roster.Demote(ctx, id)
+}
+
+// withdraw rules that a non-voter is one by the will of an operator.
+func (a *Admin) withdraw(id string) error {
+	if a.cfg.Identity.State().Rulings[id].Vote == identity.Withdrawn {
+		return nil
+	}
+	return a.rule(id, identity.Ruling{Index: a.cfg.Raft.CommitIndex(), Vote: identity.Withdrawn})
+}
+
+func (a *Admin) rule(id string, r identity.Ruling) error {
+	if err := a.cfg.Identity.LearnRulings(map[string]identity.Ruling{id: r}); err != nil {
+		return err
+	}
+	a.gossip.urgent.Notify()
+	return nil
+}
+
+// suspended reports whether a member has no vote only because it has lost data.
+func (c *Config) suspended(s raft.Server) bool {
+	return s.Suffrage != raft.Voter && c.Identity.State().Rulings[string(s.ID)].Vote == identity.Suspended
+}
+
+// restoreVote returns its vote to a suspended member that is complete and has caught up. Such a
+// member does not ask by itself if it runs on its own directory again, which has never lost the vote.
+func (a *Admin) restoreVote(m peer.Member) {
+	ctx, cancel := context.WithTimeout(a.cfg.Tasks, a.cfg.Timeouts.Probe)
+	defer cancel()
+	if in, err := a.askInfo(ctx, m); err != nil || !in.Complete || !a.caughtUp(in.Applied) {
+		return
+	}
+	err := a.exclusively(ctx, func() error {
+		s, ok := a.cfg.Roster.Lookup(m.ID)
+		if !ok || !a.cfg.suspended(s) {
+			return nil
+		}
+		a.cfg.Logger.Info("a member has its data again, and regains its vote", "member", m.ID)
+		return a.cfg.Roster.AddVoter(ctx, peer.Member{ID: m.ID, Address: string(s.Address)})
+	})
+	if err != nil {
+		a.cfg.Logger.Warn("cannot restore a member's vote", "member", m.ID, "error", err)
+	}
+}
+
+// MissingVotes describes the nodes that have no vote although no operator has taken it: listed
+// peers, and members that have lost data. It is empty if there are none, or this node cannot know.
+func (a *Admin) MissingVotes() string {
+	if _, led := a.cfg.Leadership.Leader(); !led || a.cfg.Self.Joining() || a.cfg.Self.Removed() != nil {
+		return ""
+	}
+	known, listed := a.cfg.Identity.State(), a.cfg.listed()
+	var missing []string
+	for _, s := range a.cfg.Roster.Servers() {
+		id := string(s.ID)
+		switch {
+		case a.cfg.suspended(s):
+			missing = append(missing, id+" has no vote until it runs and has caught up, because it had lost data")
+		case s.Suffrage != raft.Voter && slices.Contains(listed, id) && known.Rulings[id].Vote != identity.Withdrawn:
+			missing = append(missing, fmt.Sprintf("%s has no vote: run kissvdb cluster add %s %s, with --non-voter "+
+				"if that is intended", id, id, s.Address))
+		}
+	}
+	for _, id := range listed {
+		if _, removed := known.RemovalOf(id); !removed && !a.cfg.Roster.IsMember(id) {
+			missing = append(missing, id+" has no vote because it has not joined: start it with an empty DATA_DIR")
+		}
+	}
+	if len(missing) == 0 {
+		return ""
+	}
+	return "the cluster survives fewer failures than it should: " + strings.Join(missing, "; ")
+}

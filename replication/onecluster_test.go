@@ -1,0 +1,228 @@
+package replication
+
+import (
+	"context"
+	"log/slog"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/testenv"
+	"github.com/kissvdb/kissvdb/replication/peer"
+	"github.com/kissvdb/kissvdb/replication/replay"
+)
+
+// wipe stops nodes, and removes their directories.
+func (c *testCluster) wipe(ids ...string) {
+	c.t.Helper()
+	for _, id := range ids {
+		c.stop(id)
+		must(c.t, os.RemoveAll(c.nodes[id].dir))
+	}
+}
+
+// detach crashes a node and moves its directory away. attach crashes it again, and starts it on that one.
+func (c *testCluster) detach(id string) (attach func()) {
+	dir := c.nodes[id].dir
+	c.crash(id)
+	must(c.t, os.Rename(dir, dir+".detached"))
+	return func() {
+		c.crash(id)
+		must(c.t, os.RemoveAll(dir))
+		must(c.t, os.Rename(dir+".detached", dir))
+		c.start(id, nil)
+	}
+}
+
+// restore stops a node, and makes its directory the beginning of another cluster.
+func (c *testCluster) restore(id string) *testNode {
+	c.t.Helper()
+	c.wipe(id)
+	n := c.nodes[id]
+	must(c.t, replay.Found(n.dir, peer.NewClusterID().String(), &tape{}, 7, slog.New(slog.DiscardHandler)))
+	return n
+}
+
+// expectWithheld checks for a minute that a restored node takes no write, and says why.
+func expectWithheld(t *testing.T, n *testNode, why ...string) {
+	t.Helper()
+	for range 60 {
+		if _, err := n.Propose(t.Context(), []byte("no")); !fault.Is(err, fault.NoLeader) {
+			t.Fatalf("the restored node has taken a write: %v", err)
+		}
+		time.Sleep(time.Second)
+	}
+	for _, text := range append(why, "To start this node alone") {
+		if waits := n.Status().Waits; !strings.Contains(waits, text) {
+			t.Errorf("it does not say %q: %s", text, waits)
+		}
+	}
+}
+
+// TestEmptyFoundersJoinTheirCallers: the four other voters of an elastic cluster have a leader.
+func TestEmptyFoundersJoinTheirCallers(t *testing.T) {
+	simulate(t, 3, elastic, func(t *testing.T, c *testCluster) {
+		c.found()
+		c.startTransient("n4", "n5", "n6", "n7")
+		c.expectMembers("n1", "n2", "n3", "n4", "n5", "n6", "n7")
+		propose(t, c.leader(), "1")
+		c.wipe("n1", "n2", "n3")
+		for _, p := range c.peers {
+			c.start(p.ID, nil)
+		}
+		propose(t, c.nodes["n1"], "2")
+		if c.nodes["n1"].Status().Cluster != c.nodes["n4"].Status().Cluster {
+			t.Fatal("a second cluster was founded")
+		}
+		c.expectMembers("n1", "n2", "n3", "n4", "n5", "n6", "n7")
+		c.sameTapes(2)
+	})
+}
+
+// TestEmptyFoundersWaitForTheirCallers: the two other voters have no leader, and their first calls come
+// late. When they have stopped, the founders begin anew, and remember nothing of them.
+func TestEmptyFoundersWaitForTheirCallers(t *testing.T) {
+	simulate(t, 3, elastic, func(t *testing.T, c *testCluster) {
+		c.found()
+		c.startTransient("n4", "n5")
+		c.expectMembers("n1", "n2", "n3", "n4", "n5")
+		for id := range c.nodes {
+			c.crash(id)
+		}
+		c.wipe("n1", "n2", "n3")
+		for _, p := range c.peers {
+			c.start(p.ID, nil)
+		}
+		time.Sleep(4 * time.Second)
+		c.startTransient("n4", "n5")
+		time.Sleep(time.Minute)
+		for _, p := range c.peers {
+			if c.nodes[p.ID].Status().Cluster != "" {
+				t.Fatal("a second cluster was founded")
+			}
+			expectWaits(t, c.nodes[p.ID], "n4 at "+c.nodes["n4"].addr)
+		}
+		c.wipe("n4", "n5")
+		c.expectMembers("n1", "n2", "n3")
+		propose(t, c.nodes["n1"], "1")
+	})
+}
+
+// TestRestoredWaitsForItsPeers: it starts before the others, which then come back with the old cluster.
+func TestRestoredWaitsForItsPeers(t *testing.T) {
+	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
+		c.found()
+		c.stop("n2")
+		c.stop("n3")
+		n1 := c.restore("n1")
+		c.start("n1", nil)
+		expectWithheld(t, n1, "n2 does not answer", "n3 does not answer")
+		c.start("n3", nil)
+		c.wipe("n2")
+		c.start("n2", nil)
+		expectWithheld(t, n1, "another cluster is on n3")
+		c.stop("n3")
+		testenv.Eventually(t, "n1 takes writes", func() bool { return n1.Withheld() == nil })
+		propose(t, n1, "1")
+		c.expectMembers("n1", "n2")
+		if missing := n1.Members.MissingVotes(); !strings.Contains(missing, "n3 has no vote") {
+			t.Errorf("the warning is %q", missing)
+		}
+	})
+}
+
+// TestRestoredYieldsToCallers: with an empty node it is a majority of the list, and the third is down.
+// Only the unlisted voters show that the old cluster exists.
+func TestRestoredYieldsToCallers(t *testing.T) {
+	simulate(t, 3, elastic, func(t *testing.T, c *testCluster) {
+		c.found()
+		c.startTransient("n4", "n5")
+		c.expectMembers("n1", "n2", "n3", "n4", "n5")
+		old := c.leader().Status().Cluster
+		c.stop("n3")
+		c.wipe("n2")
+		n1 := c.restore("n1")
+		c.start("n1", nil)
+		n2 := c.start("n2", nil)
+		expectWithheld(t, n1, "n4")
+		c.start("n3", nil)
+		testenv.Eventually(t, "n2 joins the old cluster", func() bool { s := n2.Status(); return s.Settled && s.Cluster == old })
+		expectWithheld(t, n1, "n2")
+	})
+}
+
+// TestRestoredAlone: without a list it waits for nobody, and after its first write not for a list either.
+func TestRestoredAlone(t *testing.T) {
+	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
+		n1 := c.restore("n1")
+		c.start("n1", nil)
+		expectWaits(t, n1, "was restored")
+		c.stop("n1")
+		propose(t, c.start("n1", func(cfg *Config) { cfg.Cluster.Peers = nil }), "1")
+		c.stop("n1")
+		propose(t, c.start("n1", nil), "2")
+	})
+}
+
+// TestVoteReturnsWithTheDirectory: a node loses its vote on an empty directory, and then starts on its
+// own, under another leader. A vote that an operator has taken does not return.
+func TestVoteReturnsWithTheDirectory(t *testing.T) {
+	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
+		c.found()
+		n := c.follower()
+		propose(t, n, "1")
+		startEmpty := func() (attach func()) {
+			attach = c.detach(n.id)
+			c.start(n.id, func(cfg *Config) { cfg.Disk.Full = func() bool { return true } }) // so it never catches up
+			testenv.Eventually(t, "it has joined", func() bool { return n.identity.State().Joining })
+			return attach
+		}
+		expectWarning := func(want bool) {
+			t.Helper()
+			for _, other := range c.nodes {
+				testenv.Eventually(t, other.id+" warns, or does not", func() bool {
+					return other == n || strings.Contains(other.Members.MissingVotes(), n.id+" has no vote") == want
+				})
+			}
+		}
+		attach := startEmpty()
+		expectWarning(true)
+		must(t, c.leader().Members.TransferLeadership(t.Context(), ""))
+		attach()
+		time.Sleep(time.Second) // its own log gives it a vote until the leader's arrives
+		c.expectMembers("n1", "n2", "n3")
+		expectWarning(false)
+
+		must(t, c.leader().Members.Add(t.Context(), n.id, n.addr, false))
+		startEmpty()()
+		time.Sleep(time.Minute)
+		if c.leader().raft.Roster.IsVoter(n.id) {
+			t.Error("it has regained a vote that an operator took")
+		}
+		expectWarning(false)
+	})
+}
+
+// TestLateNewsOfRemoval: a removed founder returns by its settings. A voter that has missed that
+// tells it of the removal.
+func TestLateNewsOfRemoval(t *testing.T) {
+	simulate(t, 5, nil, func(t *testing.T, c *testCluster) {
+		c.found()
+		n := c.follower()
+		c.stop(n.id)
+		leader, late := c.leader(), c.follower()
+		must(t, leader.Members.Remove(t.Context(), n.id))
+		must(t, late.ReadIndex(t.Context()))
+		c.stop(late.id)
+		c.start(n.id, func(cfg *Config) { cfg.Cluster.Peers, cfg.Cluster.Join = nil, []string{leader.addr} })
+		testenv.Eventually(t, "it is back", func() bool { return n.Status().Settled && leader.raft.Roster.IsVoter(n.id) })
+		membership := n.Self.Membership()
+		c.start(late.id, func(cfg *Config) { cfg.Disk.Full = func() bool { return true } }) // its log stays behind
+		time.Sleep(time.Minute)
+		if membership.Err() != nil || !n.Status().Settled {
+			t.Errorf("old news has removed it: %v", context.Cause(membership))
+		}
+	})
+}
