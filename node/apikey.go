@@ -11,7 +11,8 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
-	"github.com/kissvdb/kissvdb/node/host"
+	"github.com/kissvdb/kissvdb/internal/task"
+	"github.com/kissvdb/kissvdb/node/cluster"
 )
 
 // A node that was started without the API key would give everybody access to data that
@@ -30,7 +31,8 @@ const (
 )
 
 var errNoKey = fault.New(fault.NoLeader,
-	"this node was started without an API key, but the other members of its cluster require one: set RUSTKISS_API_KEY and start it again")
+	"this node was started without an API key, but the other members of its cluster require one: "+
+		"set RUSTKISS_API_KEY and start it again")
 
 // apiKeyGuard decides whether a node without an API key may serve.
 type apiKeyGuard struct {
@@ -51,25 +53,25 @@ func (g *apiKeyGuard) load(hasKey bool) {
 }
 
 // run checks until ctx ends whether the other members require a key.
-func (g *apiKeyGuard) run(ctx context.Context, ms *Members) {
-	for host.Sleep(ctx, g.poll(ctx, ms)) {
+func (g *apiKeyGuard) run(ctx context.Context, ms *cluster.Members) {
+	for task.Sleep(ctx, g.poll(ctx, ms)) {
 	}
 }
 
 // poll asks the other members whether they require a key, and decides whether
 // this node may serve. It returns the delay until the next poll.
-func (g *apiKeyGuard) poll(ctx context.Context, ms *Members) time.Duration {
-	members := ms.poll(ctx)
+func (g *apiKeyGuard) poll(ctx context.Context, ms *cluster.Members) time.Duration {
+	members := ms.Poll(ctx)
 	if len(members) == 0 {
-		return startPollInterval
+		return cluster.StartPollInterval
 	}
 	keyed, known := 0, 0
 	for _, m := range members {
-		if m.ID == ms.self {
+		if m.ID == ms.Self() {
 			continue
 		}
 		if m.Reachable {
-			g.keyed[m.ID] = decodeInfo(m.Info).Keyed
+			g.keyed[m.ID] = cluster.DecodeInfo(m.Info).Keyed
 		}
 		if requires, ok := g.keyed[m.ID]; ok {
 			known++

@@ -5,18 +5,23 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 // Checksum makes every node hash its state at the same index of the log, and returns
 // the hash of this node. At equal indexes the hashes must be equal.
 func (n *Node) Checksum(ctx context.Context) (fsm.Checksum, error) {
-	res, err := n.replicate(ctx, record.Checksum{}.Append(nil))
+	var request record.Checksum
+	if n.formats.allSupport(ctx, record.FormatChecksumVersion) {
+		request.Version = record.ChecksumStoredColumns
+	}
+	res, err := n.replicate(ctx, request.Append(nil))
 	if err != nil {
 		return fsm.Checksum{}, err
 	}
 	sum, err := n.fsm.WaitChecksum(ctx, res.Index)
 	if err != nil {
-		return fsm.Checksum{}, toFault(err)
+		return fsm.Checksum{}, fault.From(err)
 	}
 	return sum, nil
 }

@@ -71,7 +71,7 @@ func TestOverwritesDoNotFillTheDisk(t *testing.T) {
 					value[i] = 'a' + b%26
 				}
 				value[0], value[size+1] = '"', '"'
-				if _, err := n.State.Put(ctx, record.StatePut{Key: fmt.Append(nil, c, i%8), Value: value}); err != nil {
+				if _, err := n.State.Put(ctx, record.StatePut{Key: fmt.Append(nil, c, i%8), Value: value}, nil); err != nil {
 					t.Errorf("write %d of client %d: %v", i, c, err)
 					return
 				}

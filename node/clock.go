@@ -17,7 +17,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/internal/durable"
-	"github.com/kissvdb/kissvdb/node/host"
+	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/replication"
 )
 
@@ -142,7 +142,7 @@ func (c *clock) run(ctx context.Context, read func() fsm.Reading) {
 	var last savedClock
 	warned := false
 	for running := true; running; {
-		running = host.Sleep(ctx, time.Second)
+		running = task.Sleep(ctx, time.Second)
 		saved := savedClock{Boot: c.boot, Steady: c.steady(), Reading: read()}
 		if saved.Reading.Store == 0 || running && !saved.due(&last) {
 			continue
@@ -168,7 +168,8 @@ func (c *savedClock) due(last *savedClock) bool {
 
 func (c *clock) save(saved savedClock) error {
 	saved.Sum = saved.sum()
-	err := durable.Write(filepath.Join(c.dir, clockFile), func(w io.Writer) error { return json.NewEncoder(w).Encode(saved) })
+	encode := func(w io.Writer) error { return json.NewEncoder(w).Encode(saved) }
+	err := durable.Write(filepath.Join(c.dir, clockFile), encode)
 	if err != nil {
 		return fmt.Errorf("write %s: %w", clockFile, err)
 	}

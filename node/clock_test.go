@@ -27,7 +27,7 @@ func TestSavedClock(t *testing.T) {
 	put := func() time.Duration {
 		t.Helper()
 		ttl := record.StatePut{Key: []byte("k"), Value: []byte("1"), TTL: record.Optional{Set: true, Value: 1}}
-		res, err := n.State.Put(t.Context(), ttl)
+		res, err := n.State.Put(t.Context(), ttl, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

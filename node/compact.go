@@ -4,6 +4,8 @@ import (
 	"context"
 	"log/slog"
 	"time"
+
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 const (
@@ -15,14 +17,13 @@ const (
 type snapshots interface {
 	Take(ctx context.Context) error
 	Trim(ctx context.Context) error
-	MakeRoom(ctx context.Context) error
 }
 
 // compactor takes the snapshots that background work of the vector store calls for.
 type compactor struct {
 	log        *slog.Logger
-	vacuumed   signal // a vacuum has replaced files that older snapshots still hold
-	graphSaved signal
+	vacuumed   task.Signal // a vacuum has replaced files that older snapshots still hold
+	graphSaved task.Signal
 }
 
 func (c *compactor) loops(s snapshots) []func(context.Context) {
@@ -30,7 +31,7 @@ func (c *compactor) loops(s snapshots) []func(context.Context) {
 		if err := s.Trim(ctx); err != nil && ctx.Err() == nil {
 			// For example, a membership change is not applied yet.
 			c.log.Warn("cannot free the space of a vacuumed collection yet", "error", err)
-			c.vacuumed.notify()
+			c.vacuumed.Notify()
 		}
 	}
 	// With new graphs in a snapshot, the next start loads them instead of building them
@@ -41,7 +42,7 @@ func (c *compactor) loops(s snapshots) []func(context.Context) {
 		}
 	}
 	return []func(context.Context){
-		func(ctx context.Context) { c.vacuumed.serve(ctx, trimPause, trim) },
-		func(ctx context.Context) { c.graphSaved.serve(ctx, snapshotPause, take) },
+		func(ctx context.Context) { c.vacuumed.Serve(ctx, trimPause, trim) },
+		func(ctx context.Context) { c.graphSaved.Serve(ctx, snapshotPause, take) },
 	}
 }

@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"log/slog"
+	"slices"
 	"time"
 
 	"go.opentelemetry.io/otel/trace"
@@ -53,6 +54,9 @@ type Config struct {
 	// the node. It is called often, from any goroutine. It may be nil.
 	Checks func() []Check
 
+	// ApplyFailpoint is fsm.Config.Failpoint, for the tests of the whole program.
+	ApplyFailpoint func(entry []byte) error
+
 	MaxPeerConns int // limit of incoming connections on the peer port; 0 = 1024
 
 	RequestTimeout   time.Duration // time limit of a write on its way to the leader; 0 = 30 s
@@ -65,6 +69,17 @@ type Config struct {
 	Backup           ContinuousBackup
 	Logger           *slog.Logger
 	Tracer           trace.Tracer // of writes; nil = they are not traced
+}
+
+// contacts returns the peer addresses of the other nodes that the settings name.
+func (c *Config) contacts() []string {
+	addresses := slices.Clone(c.Join)
+	for _, p := range c.Peers {
+		if p.ID != c.ID {
+			addresses = append(addresses, p.Address)
+		}
+	}
+	return addresses
 }
 
 // validate checks the settings and fills in the defaults.

@@ -14,7 +14,9 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/node"
+	"github.com/kissvdb/kissvdb/node/integrity"
 	"github.com/kissvdb/kissvdb/node/nodetest"
 )
 
@@ -55,7 +57,7 @@ func TestEveryFileDamaged(t *testing.T) {
 				return err
 			}
 			t.Run(name+" "+how, func(t *testing.T) {
-				if err := hasAllModels(t, nodetest.Settings{Config: cfg, Hooks: node.Hooks{ManyKeys: 1}}, w, offset, rounds); err != nil && !node.IsDamage(err) && !errors.Is(err, record.ErrCorrupt) {
+				if err := hasAllModels(t, nodetest.Settings{Config: cfg, Hooks: node.Hooks{ManyKeys: 1}}, w, offset, rounds); err != nil && !integrity.IsDamage(err) && !errors.Is(err, record.ErrCorrupt) {
 					t.Error(err)
 				}
 			})
@@ -89,21 +91,21 @@ func TestCopyOfRunningNode(t *testing.T) {
 }
 
 func execSQL(t *testing.T, n *node.Node, sql string) error {
-	_, err := n.SQL.Exec(t.Context(), record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(sql)}}})
+	_, err := n.SQL.Exec(t.Context(), record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(sql)}}}, nil)
 	return err
 }
 
 // fillAllModels writes keys, a vector and a row in each round, with snapshots between the rounds.
 func fillAllModels(t *testing.T, n *node.Node, rounds int) (w *nodetest.Written) {
 	t.Helper()
-	_, err := n.Vectors.Create(t.Context(), record.VectorCreate{Collection: []byte("v"), Dim: 1, Metric: record.Dot})
+	_, err := n.Vectors.Create(t.Context(), record.VectorCreate{Collection: []byte("v"), Dim: 1, Metric: record.Dot}, nil)
 	err = errors.Join(err, execSQL(t, n, "CREATE TABLE t (x)"))
 	for round := range rounds {
 		if round > 0 {
 			err = errors.Join(err, n.TakeSnapshot(t.Context()))
 		}
 		w = nodetest.Fill(t, n)
-		_, put := n.Vectors.Put(t.Context(), record.VectorPut{Collection: []byte("v"), ID: fmt.Append(nil, round), Vector: make([]byte, 4)})
+		_, put := n.Vectors.Put(t.Context(), record.VectorPut{Collection: []byte("v"), ID: fmt.Append(nil, round), Vector: make([]byte, 4)}, nil)
 		err = errors.Join(err, put, execSQL(t, n, "INSERT INTO t VALUES (7)"))
 	}
 	if err != nil {
@@ -121,7 +123,7 @@ func hasAllModels(t *testing.T, cfg nodetest.Settings, w *nodetest.Written, offs
 	}
 	defer n.Close(context.Background())
 	var ended error
-	nodetest.WaitFor(t, func() error {
+	testenv.WaitFor(t, func() error {
 		select {
 		case ended = <-n.Fatal():
 			return nil

@@ -27,28 +27,28 @@ func (d *Docs) Get(ctx context.Context, collection, id string, r Read) (*state.I
 }
 
 // Patch changes a document by a JSON merge patch. The result has the new document.
-func (d *Docs) Patch(ctx context.Context, p record.DocPatch) (record.Result, error) {
-	return d.n.write(ctx, &p)
+func (d *Docs) Patch(ctx context.Context, p record.DocPatch, w *Write) (record.Result, error) {
+	return d.n.write(ctx, &p, w)
 }
 
 // Insert writes a document under a generated id, which is the Value of the result.
-func (d *Docs) Insert(ctx context.Context, i record.DocInsert) (record.Result, error) {
-	i.Nonce = nonce(ctx)
-	return d.n.write(ctx, &i)
+func (d *Docs) Insert(ctx context.Context, i record.DocInsert, w *Write) (record.Result, error) {
+	i.Nonce = w.nonce()
+	return d.n.write(ctx, &i, w)
 }
 
 // Update changes the first documents that match a filter. The result has them.
-func (d *Docs) Update(ctx context.Context, u record.DocUpdate) (record.Result, error) {
-	return d.n.write(ctx, &u)
+func (d *Docs) Update(ctx context.Context, u record.DocUpdate, w *Write) (record.Result, error) {
+	return d.n.write(ctx, &u, w)
 }
 
 // DeleteMatching deletes the documents of a collection that match a filter. The result
 // has their number, and whether there are more.
-func (d *Docs) DeleteMatching(ctx context.Context, m record.DocDelete) (record.Result, error) {
+func (d *Docs) DeleteMatching(ctx context.Context, m record.DocDelete, w *Write) (record.Result, error) {
 	if err := checkDelete(&m); err != nil {
 		return record.Result{}, err
 	}
-	return d.n.write(ctx, &m)
+	return d.n.write(ctx, &m, w)
 }
 
 // checkDelete returns an error if apply could not read the filter, which would stop
@@ -60,26 +60,24 @@ func checkDelete(m *record.DocDelete) error {
 }
 
 // Drop deletes all documents of a collection, by as many records as it takes. The result
-// is that of the last one, with the number of all. If ctx has an idempotency key, each
+// is that of the last one, with the number of all. If w has an idempotency key, each
 // record has its own, so a request that is repeated resumes where it was interrupted.
-func (d *Docs) Drop(ctx context.Context, collection string) (record.Result, error) {
-	once, _ := ctx.Value(idempotencyKey{}).(*Idempotency)
+func (d *Docs) Drop(ctx context.Context, collection string, w *Write) (record.Result, error) {
 	step := record.DocDelete{Collection: []byte(collection), Step: d.dropsInSteps(ctx, collection)}
-	for deleted := uint64(0); ; {
-		res, err := d.n.write(ctx, &step)
+	var deleted uint64
+	for n := 0; ; n++ {
+		res, err := d.n.write(ctx, &step, w.part(n))
 		if fault.Is(err, fault.IdempotencyMismatch) && d.n.formats.allSupport(ctx, record.FormatDeleteStep) {
 			step.Step = !step.Step // an earlier attempt may have chosen otherwise
-			res, err = d.n.write(ctx, &step)
+			res, err = d.n.write(ctx, &step, w.part(n))
 		}
 		if err != nil && deleted > 0 {
 			return res, fault.New(fault.Timeout, "%d documents were deleted, but then: %v", deleted, err)
 		}
-		if deleted += res.Count; err != nil || !res.More {
+		deleted += res.Count
+		if err != nil || !res.More {
 			res.Count = deleted
 			return res, err
-		}
-		if once != nil {
-			once.part++
 		}
 	}
 }
@@ -108,7 +106,10 @@ func (d *Docs) List(ctx context.Context, r Read) ([]DocCollection, uint64, error
 		readers []*doc.Reader
 		offset  uint64
 	)
-	d.n.fsm.View(func(v *fsm.View) { offset, readers = v.Offset, v.Docs.Readers(v.Offset, v.Time) })
+	err := d.n.view(ctx, func(v *fsm.View) { offset, readers = v.Offset, v.Docs.Readers(v.Offset, v.Time) })
+	if err != nil {
+		return nil, 0, err
+	}
 	var all []DocCollection
 	for _, reader := range readers {
 		count, err := reader.Within(r.Scope).Count(ctx, nil)
@@ -166,7 +167,10 @@ func (d *Docs) reader(ctx context.Context, collection string, r Read) (reader *d
 	if err := d.n.Await(ctx, r); err != nil {
 		return nil, 0, err
 	}
-	d.n.fsm.View(func(v *fsm.View) { reader, offset = v.Docs.Reader(collection, v.Offset, v.Time), v.Offset })
+	err = d.n.view(ctx, func(v *fsm.View) { reader, offset = v.Docs.Reader(collection, v.Offset, v.Time), v.Offset })
+	if err != nil {
+		return nil, 0, err
+	}
 	return reader.Within(r.Scope), offset, nil
 }
 
@@ -186,7 +190,7 @@ func scanFault(err error) *fault.Error {
 		return refused
 	}
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
-		return fault.New(fault.Overloaded, "the documents could not be looked through in time")
+		return fault.New(fault.Overloaded, "the scan of the documents did not finish in time")
 	}
-	return fault.New(fault.Internal, "look through documents: %v", err)
+	return fault.New(fault.Internal, "scan documents: %v", err)
 }

@@ -26,10 +26,13 @@ func (s *State) indexKey(ctx context.Context, key string, scope *filter.Scope) (
 		reader *doc.Reader
 		offset uint64
 	)
-	s.n.fsm.View(func(v *fsm.View) {
+	err := s.n.view(ctx, func(v *fsm.View) {
 		offset = v.Offset
 		reader = v.Docs.Reader(collection, offset, v.Time)
 	})
+	if err != nil {
+		return nil, 0, err
+	}
 	item, err := reader.Within(scope).Key(ctx, key)
 	if err != nil {
 		return nil, offset, scanFault(err).At(offset)
@@ -39,7 +42,9 @@ func (s *State) indexKey(ctx context.Context, key string, scope *filter.Scope) (
 
 // list returns the first items whose key starts with prefix and is greater than after,
 // including index keys. It searches only the spans in within.
-func (s *State) list(ctx context.Context, prefix, after string, limit int, within []state.Span, scope *filter.Scope) ([]*state.Item, uint64, error) {
+func (s *State) list(
+	ctx context.Context, prefix, after string, limit int, within []state.Span, scope *filter.Scope,
+) ([]*state.Item, uint64, error) {
 	for collections := initialCollections; ; collections *= 8 {
 		var (
 			items  []*state.Item
@@ -48,8 +53,9 @@ func (s *State) list(ctx context.Context, prefix, after string, limit int, withi
 			now    int64
 			stored *state.Store
 		)
-		s.n.fsm.View(func(v *fsm.View) {
-			if offset, now = v.Offset, v.Time; scope == nil {
+		err := s.n.view(ctx, func(v *fsm.View) {
+			offset, now = v.Offset, v.Time
+			if scope == nil {
 				items = v.State.List(prefix, after, limit, now, within)
 			} else {
 				stored = v.State.Copy() // it may take long to find enough
@@ -58,6 +64,9 @@ func (s *State) list(ctx context.Context, prefix, after string, limit int, withi
 				keys = v.Docs.Keys(prefix, after, collections, offset, v.Time, within)
 			}
 		})
+		if err != nil {
+			return nil, 0, err
+		}
 		for from := after; stored != nil && len(items) < limit; {
 			if err := ctx.Err(); err != nil {
 				return nil, offset, scanFault(err).At(offset)
@@ -67,7 +76,9 @@ func (s *State) list(ctx context.Context, prefix, after string, limit int, withi
 				break
 			}
 			from = page[len(page)-1].Key()
-			page = slices.DeleteFunc(page, func(item *state.Item) bool { return !scope.HasKey(item.Key(), item.Value()) })
+			page = slices.DeleteFunc(page, func(item *state.Item) bool {
+				return !scope.HasKey(item.Key(), item.Value())
+			})
 			items = append(items, page[:min(len(page), limit-len(items))]...)
 		}
 		if keys == nil {

@@ -33,7 +33,7 @@ type expirer struct {
 	replica   *replication.Replica
 	formats   *formats
 	log       *slog.Logger
-	replicate func(ctx context.Context, rec []byte) (record.Result, error) // Node.replicate
+	replicate replicateFunc
 
 	polledAt time.Time // when enableLag last asked the members
 }
@@ -97,7 +97,8 @@ func (e *expirer) enableLag(ctx context.Context) {
 	poll, cancel := context.WithTimeout(ctx, lagPollTimeout)
 	defer cancel()
 	if e.formats.allSupport(poll, record.FormatLag) {
-		e.propose(ctx, record.Encode(&record.Versioned{Format: record.FormatLag, Record: new(record.StateExpire).Append(nil)}))
+		request := record.Wrap(record.Header{Format: record.FormatLag}, new(record.StateExpire).Append(nil))
+		e.propose(ctx, request.Encoded)
 	}
 }
 

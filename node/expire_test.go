@@ -10,6 +10,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
@@ -52,7 +53,7 @@ func TestRenewalThatWaitsCounts(t *testing.T) {
 		queued := make(chan struct{})
 		ctx := waitingContext{timeout(t), sync.OnceFunc(func() { close(queued) })}
 		writes.Go(func() {
-			if _, err := n.State.Put(ctx, p); err != nil {
+			if _, err := n.State.Put(ctx, p, nil); err != nil {
 				t.Errorf("%s: %v", p.Key, err)
 			}
 		})
@@ -61,7 +62,7 @@ func TestRenewalThatWaitsCounts(t *testing.T) {
 	queue(lease("renewed", 0))
 	queue(lease("abandoned", 0))
 	writes.Wait()
-	waitFor(t, func() error {
+	testenv.WaitFor(t, func() error {
 		if usedFormat(n.fsm) < record.FormatLag {
 			return errors.New("entries cannot lag yet")
 		}
@@ -79,7 +80,7 @@ func TestRenewalThatWaitsCounts(t *testing.T) {
 	close(resume)
 	writes.Wait()
 
-	waitFor(t, func() error {
+	testenv.WaitFor(t, func() error {
 		if _, _, err := n.State.Get(t.Context(), "abandoned", Read{}); !fault.Is(err, fault.NotFound) {
 			return errors.New("the key that was not renewed has not expired")
 		}

@@ -5,17 +5,19 @@ import (
 	"sync/atomic"
 
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/node/host"
+	"github.com/kissvdb/kissvdb/node/integrity"
 )
 
 // failure holds the error after which a node must stop.
 type failure struct {
-	stop  errorSlot // errors outside of Apply that must stop the node
+	stop  task.ErrorSlot // errors outside of Apply that must stop the node
 	cause atomic.Pointer[error]
 	fatal chan error // receives the cause once
 }
 
-func newFailure() *failure { return &failure{stop: newErrorSlot(), fatal: make(chan error, 1)} }
+func newFailure() *failure { return &failure{stop: task.NewErrorSlot(), fatal: make(chan error, 1)} }
 
 // err returns why the node has failed, or nil.
 func (f *failure) err() error {
@@ -27,14 +29,16 @@ func (f *failure) err() error {
 
 // watch waits for a fatal error of the log or one sent to stop, and publishes it. If the log
 // reports damaged data, it first schedules a rebuild.
-func (f *failure) watch(ctx context.Context, log <-chan error, disk *host.Disk, scheduleRebuild func(context.Context, error) error) {
+func (f *failure) watch(
+	ctx context.Context, log <-chan error, disk *host.Disk, scheduleRebuild func(context.Context, error) error,
+) {
 	var err error
 	select {
 	case <-ctx.Done():
 		return
 	case err = <-log:
 		switch {
-		case IsDamage(err):
+		case integrity.IsDamage(err):
 			err = scheduleRebuild(ctx, err)
 		case sqlite.IsCorruption(err):
 			err = damagedDatabase(err)

@@ -8,6 +8,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/node/host"
+	"github.com/kissvdb/kissvdb/node/integrity"
 )
 
 // TestCorruptDatabaseInApplyIsDamage: the node then restarts by itself, which restores the
@@ -18,7 +19,7 @@ func TestCorruptDatabaseInApplyIsDamage(t *testing.T) {
 		f, log := newFailure(), make(chan error, 1)
 		log <- fmt.Errorf("apply entry 1: %w", cause)
 		f.watch(t.Context(), log, &host.Disk{}, nil)
-		if err := f.err(); errors.Is(err, ErrDamaged) != damaged {
+		if err := f.err(); errors.Is(err, integrity.ErrDamaged) != damaged {
 			t.Errorf("%v: the node stops with %v", cause, err)
 		}
 	}

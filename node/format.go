@@ -9,7 +9,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
-	"github.com/kissvdb/kissvdb/node/host"
+	"github.com/kissvdb/kissvdb/internal/task"
+	"github.com/kissvdb/kissvdb/node/cluster"
 	"github.com/kissvdb/kissvdb/replication"
 )
 
@@ -18,6 +19,9 @@ import (
 // record format that it understands, and a write that needs a newer one is refused
 // until all members are updated. Once the log contains a record of a format, nodes that
 // do not understand it cannot join.
+
+// previousFormat is the record format of the last release.
+const previousFormat = 7
 
 // formatPollInterval is how often the members are asked, until all of them support the format
 // of this node.
@@ -31,7 +35,7 @@ var errStarting = fault.New(fault.NoLeader, "this node has just started, and has
 // formats negotiates the record format with the other members.
 type formats struct {
 	store   *fsm.FSM
-	members *Members
+	members *cluster.Members
 	legacy  legacyCheck
 
 	recovered <-chan struct{} // closed when this node has applied what was committed at its start
@@ -54,17 +58,27 @@ func (f *formats) require(ctx context.Context, format uint64) error {
 	if err != nil || len(names) == 0 {
 		return err
 	}
-	return fault.New(fault.Overloaded, "a member does not know yet how to do this: update %s first", strings.Join(names, ", "))
+	return fault.New(fault.Overloaded,
+		"a member does not support this operation yet: update %s first", strings.Join(names, ", "))
 }
 
-// choose returns the format by whose rules rec is applied: the newest one that matters for
-// it and that all members understand. It refuses a record that older rules would get wrong.
-func (f *formats) choose(ctx context.Context, rec []byte) (uint64, error) {
-	if !record.NeedsVersion(rec) {
-		return 0, nil
+// choose returns the format by whose rules a write is applied: the newest one that matters for it and
+// that all members understand. It refuses a write that a member does not understand, or that older
+// rules would get wrong. guarded is set if the write has a token's rules.
+func (f *formats) choose(ctx context.Context, p *proposal, guarded bool) (uint64, error) {
+	oldest := record.FormatOf(p.encoded)
+	if guarded {
+		oldest = max(oldest, record.FormatGuarded)
 	}
-	if f.allSupport(ctx, record.FormatVersioned) {
+	if err := f.require(ctx, oldest); err != nil {
+		return 0, err
+	}
+	needed := record.NeedsVersion(p.encoded)
+	if (needed || guarded) && f.allSupport(ctx, record.FormatVersioned) {
 		return record.FormatVersioned, nil
+	}
+	if !needed {
+		return 0, nil
 	}
 	// After a start, only the log tells the format of a member that is down.
 	select {
@@ -72,15 +86,18 @@ func (f *formats) choose(ctx context.Context, rec []byte) (uint64, error) {
 	case <-ctx.Done():
 		return 0, errStarting
 	}
-	if usedFormat(f.store) >= record.FormatVersioned {
-		return record.FormatVersioned, nil
+	if used := usedFormat(f.store); used >= previousFormat {
+		return used, nil
 	}
-	switch differs, err := f.legacy.differs(ctx, rec); {
+	if f.allSupport(ctx, previousFormat) {
+		return previousFormat, nil
+	}
+	switch differs, err := f.legacy.differs(ctx, p.operations); {
 	case err != nil:
-		return 0, toFault(err)
+		return 0, fault.From(err)
 	case differs:
-		return record.FormatVersioned, f.require(ctx, record.FormatVersioned)
-	case record.HasSQL(rec) && f.allSupport(ctx, record.FormatCaptureRowChanges):
+		return previousFormat, f.require(ctx, previousFormat)
+	case record.HasSQL(p.encoded) && f.allSupport(ctx, record.FormatCaptureRowChanges):
 		return record.FormatCaptureRowChanges, nil
 	}
 	return 0, nil
@@ -102,15 +119,15 @@ func (f *formats) allSupport(ctx context.Context, format uint64) bool {
 // outdated describes the members that are not known to understand format.
 func (f *formats) outdated(ctx context.Context, format uint64) (names []string, err error) {
 	start := time.Now()
-	members := f.members.poll(ctx)
+	members := f.members.Poll(ctx)
 	now := time.Now()
-	for ; len(members) == 0; members = f.members.poll(ctx) { // this node has just started
-		if !host.Sleep(ctx, startPollInterval) {
+	for ; len(members) == 0; members = f.members.Poll(ctx) { // this node has just started
+		if !task.Sleep(ctx, cluster.StartPollInterval) {
 			return nil, fault.New(fault.NoLeader, "this node does not know the members yet")
 		}
 	}
 	for _, m := range members {
-		last, answered := f.members.lastInfo(m.ID)
+		last, answered := f.members.LastInfo(m.ID)
 		switch {
 		case last.Format >= format:
 		case answered:
@@ -128,7 +145,7 @@ func (f *formats) outdated(ctx context.Context, format uint64) (names []string, 
 }
 
 func versionOf(m replication.MemberStatus) string {
-	if v := decodeInfo(m.Info).Version; v != "" {
+	if v := cluster.DecodeInfo(m.Info).Version; v != "" {
 		return v
 	}
 	return "unknown"
@@ -138,7 +155,8 @@ func versionOf(m replication.MemberStatus) string {
 // so that require succeeds even if one is down later.
 func (f *formats) discover(ctx context.Context) {
 	for {
-		if names, err := f.outdated(ctx, record.Format); err != nil || len(names) == 0 || !host.Sleep(ctx, formatPollInterval) {
+		names, err := f.outdated(ctx, record.Format)
+		if err != nil || len(names) == 0 || !task.Sleep(ctx, formatPollInterval) {
 			return
 		}
 	}
@@ -146,9 +164,10 @@ func (f *formats) discover(ctx context.Context) {
 
 // checkJoiningFormat returns an error if a node with this info would not understand the log.
 func checkJoiningFormat(store *fsm.FSM, encodedInfo []byte) error {
-	joining := decodeInfo(encodedInfo)
+	joining := cluster.DecodeInfo(encodedInfo)
 	if used := usedFormat(store); joining.Format < used {
-		return fault.New(fault.Overloaded, "version %s does not understand the records of this cluster: update it first", joining.Version)
+		return fault.New(fault.Overloaded,
+			"version %s does not understand the records of this cluster: update it first", joining.Version)
 	}
 	return nil
 }

@@ -45,7 +45,7 @@ func TestFormat1(t *testing.T) {
 	if err != nil || b.Gap != nil || string(b.Events[0].Key) != "k1" {
 		t.Errorf("the stream begins with %+v, %v", b, err)
 	}
-	if again, err := n.State.Put(ctx, put("k4", "2")); err != nil || again.Revision != 2 || again.Offset != 89 {
+	if again, err := n.State.Put(ctx, put("k4", "2"), nil); err != nil || again.Revision != 2 || again.Offset != 89 {
 		t.Errorf("%+v, %v", again, err)
 	}
 }

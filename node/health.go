@@ -13,6 +13,7 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node/backup"
 	"github.com/kissvdb/kissvdb/node/host"
+	"github.com/kissvdb/kissvdb/node/integrity"
 	"github.com/kissvdb/kissvdb/replication"
 )
 
@@ -24,7 +25,7 @@ type Health struct {
 	disk      *host.Disk
 	memory    *host.Memory
 	failure   *failure
-	rebuilder *rebuilder
+	rebuilder *integrity.Rebuilder
 	apiKey    *apiKeyGuard
 	backups   *backup.Service
 	extra     func() []Check // Config.Checks
@@ -53,18 +54,25 @@ func (h *Health) Ready(ctx context.Context) []Check {
 	status := h.replica.Status()
 	applied := Check{Name: "applied", Detail: fmt.Sprintf("entry %d of %d", status.AppliedIndex, status.CommitIndex)}
 	if err != nil {
-		applied.Err = fmt.Errorf("this node has not applied what is committed: it is at %s (%w)", applied.Detail, err)
+		applied.Err = fmt.Errorf("this node has not applied all committed entries: it is at %s (%w)",
+			applied.Detail, err)
 	}
 	store := h.checkStore()
-	if r := h.rebuilder.plan.Load(); r != nil && store.Err == nil {
+	if r := h.rebuilder.Running(); r != nil && store.Err == nil {
 		store.Err = fmt.Errorf("the data is being replaced with a copy from the other members: %s", r.Reason)
 	}
+	h.store.View(func(v *fsm.View) {
+		if v.Dropped != nil && store.Err == nil {
+			store.Err = errors.New(installing)
+		}
+	})
 	return append([]Check{h.checkLeader(status), applied, store}, h.LocalChecks()...)
 }
 
 // LocalChecks returns the checks of this machine, without asking other members.
 func (h *Health) LocalChecks() []Check {
-	checks := []Check{h.disk.Check(), h.memory.Check(), h.checkLog(), h.checkClock(), h.checkMember()}
+	voters := Check{Name: "voters", Warning: h.replica.Members.MissingVotes()}
+	checks := []Check{h.disk.Check(), h.memory.Check(), h.checkLog(), h.checkClock(), h.checkMember(), voters}
 	if h.apiKey.missing.Load() {
 		checks = append(checks, Check{Name: "api_key", Err: errors.New(errNoKey.Message)})
 	}
@@ -113,9 +121,12 @@ func (h *Health) checkMember() Check {
 	return c
 }
 
-// contested returns an error if this cluster was restored, and the peers in its settings may
-// still serve another one. Both would take writes from the same clients, so this one yields.
+// contested returns an error if the peers in this node's settings may serve another cluster, and this
+// one was restored. Both would take writes from the same clients, so this one yields.
 func contested(store *fsm.FSM, replica *replication.Replica) *fault.Error {
+	if withheld := (*fault.Error)(nil); errors.As(replica.Withheld(), &withheld) {
+		return withheld
+	}
 	rivals := replica.Gossip.Contested()
 	if rivals == "" {
 		return nil
@@ -144,7 +155,8 @@ func (h *Health) checkLog() Check {
 	typical, worst := s.Typical.Round(100*time.Microsecond), s.Worst.Round(100*time.Microsecond)
 	c.Detail = fmt.Sprintf("a write to the log takes %v, at most %v", typical, worst)
 	if s.Typical >= slowSync {
-		c.Warning = fmt.Sprintf("the disk is slow: a write to the log typically takes %v, at most %v, which delays every client; use a faster disk, or share it with fewer programs",
+		c.Warning = fmt.Sprintf("the disk is slow: a write to the log typically takes %v, at most %v, "+
+			"which delays every client; use a faster disk, or share it with fewer programs",
 			typical, worst)
 	}
 	return c

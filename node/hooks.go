@@ -5,7 +5,9 @@ import (
 	"net"
 	"time"
 
+	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/node/host"
+	"github.com/kissvdb/kissvdb/replication"
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
@@ -26,6 +28,8 @@ type Hooks struct {
 	FreeSpace func(dir string) (bytes uint64, err error) // free space for the data directory
 	Memory    func() (live, limit uint64)                // memory in use and its limit; 0 = no limit
 
+	Machine func(*fsm.FSM) replication.StateMachine // wraps the store to which the log is applied
+
 	Dial   func(ctx context.Context, network, address string) (net.Conn, error) // connects to a peer
 	Listen func(network, address string) (net.Listener, error)                  // opens the peer port
 }
@@ -39,5 +43,8 @@ func (h *Hooks) setDefaults() {
 	}
 	if h.Memory == nil {
 		h.Memory = host.HeapMemory
+	}
+	if h.Machine == nil {
+		h.Machine = func(store *fsm.FSM) replication.StateMachine { return store }
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/doc"
 	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
-	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 // While a member does not understand record.Versioned, requests are applied by the legacy rules.
@@ -19,58 +19,58 @@ type legacyCheck struct {
 	vectors *Vectors
 }
 
-// differs reports whether rec would have a wrong result without record.Versioned.
-func (l *legacyCheck) differs(ctx context.Context, rec []byte) (differs bool, err error) {
-	operations := [][]byte{rec}
-	if tx, err := record.DecodeTx(rec); err == nil {
-		operations = tx.Operations
-	}
+// differs reports whether the operations of a request would have a wrong result without record.Versioned.
+func (l *legacyCheck) differs(ctx context.Context, operations []record.Record) (differs bool, err error) {
+	afterSQL := false
 	for i := 0; i < len(operations) && !differs && err == nil; i++ {
-		switch op, earlier := operations[i], operations[:i]; record.KindOf(op) {
-		case record.KindSQLExec:
-			if slices.ContainsFunc(earlier, record.HasSQL) {
-				var x record.SQLExec
-				x, err = record.DecodeSQLExec(op)
-				differs = slices.ContainsFunc(x.Statements, func(s record.SQLStatement) bool { return sqlite.ReadsCounters(string(s.SQL)) })
-			}
-		case record.KindDocDelete, record.KindVectorDeleteMatching:
-			differs, err = l.deleteDiffers(ctx, op, earlier)
+		switch op := operations[i].(type) {
+		case *record.SQLExec:
+			differs = afterSQL && op.Kind() == record.KindSQLExec && slices.ContainsFunc(op.Statements, readsCounters)
+			afterSQL = true
+		case *record.DocDelete:
+			differs, err = deleteDiffers(ctx, op, operations[:i], l.anyDocument)
+		case *record.VectorDeleteMatching:
+			differs, err = deleteDiffers(ctx, (*record.DocDelete)(op), operations[:i], l.anyMeta)
 		}
 	}
 	return differs, err
 }
 
+func readsCounters(s record.SQLStatement) bool { return syntax.ReadsCounters(string(s.SQL)) }
+
+// anyFunc reports whether an item of a collection satisfies match.
+type anyFunc func(ctx context.Context, collection string, match func(value string) bool) (bool, error)
+
 // deleteDiffers reports whether a delete by $text would select other items than a find,
 // among those that are stored and those that the earlier operations of its transaction write.
-func (l *legacyCheck) deleteDiffers(ctx context.Context, rec []byte, earlier [][]byte) (bool, error) {
-	d, err := record.DecodeDeleteByFilter(rec)
-	if err != nil || !d.Text {
-		return false, err
+func deleteDiffers(ctx context.Context, d *record.DocDelete, earlier []record.Record, anyStored anyFunc) (bool, error) {
+	if !d.Text {
+		return false, nil
 	}
 	current, err := filter.Parse(d.Filter)
 	if err != nil {
 		return false, err
 	}
 	legacy, invalid := filter.ParseStored(d.Filter, true)
-	differs := func(value string) bool { return current.Match("", value) != legacy.Match("", value) } // a record with $id is never legacy
-	if invalid != nil || slices.ContainsFunc(earlier, func(op []byte) bool { return mayWrite(op, differs) }) {
+	// A record with $id is never legacy.
+	differs := func(value string) bool { return current.Match("", value) != legacy.Match("", value) }
+	if invalid != nil || slices.ContainsFunc(earlier, func(op record.Record) bool { return mayWrite(op, differs) }) {
 		return true, nil //nolint:nilerr // a filter that apply cannot parse would stop all nodes
 	}
-	if record.KindOf(rec) == record.KindDocDelete {
-		return l.anyDocument(ctx, string(d.Collection), differs)
-	}
-	return l.anyMeta(ctx, string(d.Collection), differs)
+	return anyStored(ctx, string(d.Collection), differs)
 }
 
 // mayWrite reports whether an operation may write a value that satisfies match.
-func mayWrite(op []byte, match func(value string) bool) bool {
-	if p, err := record.DecodeStatePut(op); err == nil {
-		return match(string(p.Value))
+func mayWrite(op record.Record, match func(value string) bool) bool {
+	switch op := op.(type) {
+	case *record.StatePut:
+		return match(string(op.Value))
+	case *record.VectorPut:
+		return match(string(op.Meta))
+	case *record.DocPatch:
+		return true // its result is only known in apply
 	}
-	if p, err := record.DecodeVectorPut(op); err == nil {
-		return match(string(p.Meta))
-	}
-	return record.KindOf(op) == record.KindDocPatch // its result is only known in apply
+	return false
 }
 
 func (l *legacyCheck) anyDocument(ctx context.Context, collection string, match func(value string) bool) (bool, error) {

@@ -20,7 +20,7 @@ func TestLegacyDiffers(t *testing.T) {
 	}
 	batch.Puts = append(batch.Puts, put("doc:c:last", `"ข้าว Hitman™"`))
 	for _, rec := range []record.Record{&batch, &record.VectorCreate{Collection: []byte("c"), Dim: 1, Metric: record.Cosine}, point(`"мой"`)} {
-		if _, err := n.write(ctx, rec); err != nil {
+		if _, err := n.write(ctx, rec, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -50,15 +50,7 @@ func TestLegacyDiffers(t *testing.T) {
 		{[]record.Record{&note, sql("INSERT INTO t VALUES (changes())"), sql("INSERT INTO changes(x) VALUES ('changes()')")}, false},
 		{[]record.Record{sql("DELETE FROM t"), &note, sql("INSERT INTO t VALUES (LAST_INSERT_ROWID ())")}, true},
 	} {
-		rec := c.operations[0]
-		if len(c.operations) > 1 {
-			var tx record.Tx
-			for _, op := range c.operations {
-				tx.Operations = append(tx.Operations, record.Encode(op))
-			}
-			rec = &tx
-		}
-		if got, err := n.formats.legacy.differs(ctx, record.Encode(rec)); got != c.want || err != nil {
+		if got, err := n.formats.legacy.differs(ctx, c.operations); got != c.want || err != nil {
 			t.Errorf("case %d: %v, %v", i, got, err)
 		}
 	}

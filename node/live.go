@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"iter"
 
 	"github.com/kissvdb/kissvdb/fsm"
@@ -33,13 +34,16 @@ type LiveSnapshot struct {
 type LiveReader struct {
 	Keys []state.Span               // the keys it may read, in order and without overlap
 	Sees func(e *record.Event) bool // reports whether it may read the subject of an event
+	// Pacer is told of the work of filters and finds. Whoever receives the events of a snapshot must let
+	// it rest before blocking.
+	Pacer event.Pacer
 }
 
 // LiveSnapshot returns the store as the filter selects it for a reader. Reading it does
 // not block writes.
-func (n *Node) LiveSnapshot(f *event.Filter, reader LiveReader) *LiveSnapshot {
+func (n *Node) LiveSnapshot(ctx context.Context, f *event.Filter, reader LiveReader) (*LiveSnapshot, error) {
 	s := &LiveSnapshot{n: n, filter: f, reader: reader}
-	n.fsm.View(func(v *fsm.View) {
+	err := n.view(ctx, func(v *fsm.View) {
 		s.Offset, s.now = v.Offset, v.Time
 		collection := f.Collection()
 		if collection == "" {
@@ -51,61 +55,98 @@ func (n *Node) LiveSnapshot(f *event.Filter, reader LiveReader) *LiveSnapshot {
 			s.vectors = []*vector.Reader{r.Within(f.Scope())}
 		}
 	})
-	return s
+	return s, err
+}
+
+// CheckWork returns an error if the filter exceeds the limit of work on a document, so that reading the
+// snapshot would fail.
+func (s *LiveSnapshot) CheckWork(ctx context.Context) error {
+	if s.docs == nil {
+		return nil
+	}
+	if err := s.docs.CheckWork(ctx, s.filter.Content()); err != nil {
+		return scanFault(err).At(s.Offset)
+	}
+	return nil
 }
 
 // Events returns an event for each selected item: keys in byte order, then vector
 // collections with their points. An event is valid until the next one. An error is that
-// of ctx, or of damaged data.
+// of ctx, of CheckWork, or of damaged data.
 func (s *LiveSnapshot) Events(ctx context.Context) iter.Seq2[*event.Event, error] {
 	return func(yield func(*event.Event, error) bool) {
-		if err := s.each(ctx, func(e *event.Event) bool { return yield(e, nil) }); err != nil {
+		defer s.reader.Pacer.Rest()
+		if err := s.emitAll(ctx, s.emitter(ctx, yield)); err != nil && !errors.Is(err, errStopped) {
 			yield(nil, err)
 		}
 	}
 }
 
-// each calls yield for each selected item until it returns false.
-func (s *LiveSnapshot) each(ctx context.Context, yield func(*event.Event) bool) error {
+// emitter passes on an item of a snapshot if it is selected. An error ends the snapshot.
+type emitter func(item record.Event) error
+
+// errStopped reports that the receiver of a snapshot wants no more items.
+var errStopped = errors.New("node: the snapshot is not read further")
+
+// emitter returns the emitter that calls yield.
+func (s *LiveSnapshot) emitter(ctx context.Context, yield func(*event.Event, error) bool) emitter {
 	var e event.Event
-	emit := func(item record.Event) bool {
+	return func(item record.Event) error {
 		item.Offset, item.Time, item.Old = s.Offset, s.now, record.Old{Known: true}
 		e.Event = item
-		return s.filter.Select(&e) == nil || !s.reader.Sees(&e.Event) || yield(&e)
+		shown, err := s.filter.SelectPaced(ctx, &e, s.reader.Pacer)
+		if shown != nil && s.reader.Sees(&e.Event) && !yield(&e, nil) {
+			return errStopped
+		}
+		return err
 	}
+}
+
+// emitAll emits the keys, and then the vectors.
+func (s *LiveSnapshot) emitAll(ctx context.Context, emit emitter) error {
 	if !s.filter.HasItems() {
 		return nil
 	}
 	prefix, onlyKeys := s.filter.KeyPrefix()
-	for after, more := "", true; more; {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		var page []*state.Item
-		var err error
-		if page, more, err = s.page(ctx, prefix, after); err != nil {
-			return err
-		}
-		for _, item := range page {
-			after = item.Key()
-			if !emit(record.Event{Type: record.StateUpdated, Key: []byte(after), Value: []byte(item.Value()), Revision: item.Revision, ExpiresAt: item.ExpiresAt}) {
-				return nil
-			}
-		}
+	if err := s.emitKeys(ctx, prefix, emit); err != nil || onlyKeys {
+		return err
 	}
 	for _, r := range s.vectors {
-		if onlyKeys {
-			continue
-		}
-		if more, err := s.eachPoint(r, emit); !more {
+		if err := s.emitPoints(ctx, r, emit); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
+// emitKeys emits the keys with a prefix, or the documents of the collection.
+func (s *LiveSnapshot) emitKeys(ctx context.Context, prefix string, emit emitter) error {
+	for after := ""; ; {
+		page, more, err := s.page(ctx, prefix, after)
+		if err != nil {
+			return err
+		}
+		for _, item := range page {
+			after = item.Key()
+			err := emit(record.Event{
+				Type: record.StateUpdated, Key: []byte(after), Value: []byte(item.Value()),
+				Revision: item.Revision, ExpiresAt: item.ExpiresAt,
+			})
+			if err != nil {
+				return err
+			}
+		}
+		if !more {
+			return nil
+		}
+	}
+}
+
 // page returns the next items after a key, and whether there may be more.
 func (s *LiveSnapshot) page(ctx context.Context, prefix, after string) ([]*state.Item, bool, error) {
+	if err := errors.Join(ctx.Err(), s.reader.Pacer.Work(ctx, event.UnknownWork)); err != nil {
+		return nil, false, err
+	}
 	if s.docs != nil {
 		_, id, _ := record.SplitDocumentKey(after)
 		return s.docs.Find(ctx, &doc.Query{Filter: s.filter.Content(), After: id, Limit: pageItems})
@@ -114,16 +155,18 @@ func (s *LiveSnapshot) page(ctx context.Context, prefix, after string) ([]*state
 	return page, len(page) == pageItems, nil
 }
 
-// eachPoint calls emit for a vector collection and its points until it returns false, or a
-// point cannot be read.
-func (s *LiveSnapshot) eachPoint(r *vector.Reader, emit func(record.Event) bool) (more bool, err error) {
+// emitPoints emits a vector collection and its points.
+func (s *LiveSnapshot) emitPoints(ctx context.Context, r *vector.Reader, emit emitter) error {
 	name := []byte(r.Name())
-	created := record.Event{Type: record.VectorCollectionCreated, Collection: name, Dim: uint64(r.Dim()), Metric: r.Metric()}
-	if !s.reader.Sees(&created) {
-		return true, nil
+	created := record.Event{
+		Type:       record.VectorCollectionCreated,
+		Collection: name, Dim: uint64(r.Dim()), Metric: r.Metric(),
 	}
-	if !emit(created) {
-		return false, nil
+	if !s.reader.Sees(&created) {
+		return nil
+	}
+	if err := emit(created); err != nil {
+		return err
 	}
 	written := record.VectorUpserted
 	for _, t := range []record.EventType{record.VectorUpdated, record.VectorAdded} {
@@ -132,16 +175,22 @@ func (s *LiveSnapshot) eachPoint(r *vector.Reader, emit func(record.Event) bool)
 		}
 	}
 	if !s.filter.HasType(written) {
-		return true, nil
+		return nil
+	}
+	if err := s.reader.Pacer.Work(ctx, event.UnknownWork); err != nil {
+		return err
 	}
 	for p := range r.Points(s.filter.Content()) {
 		if err := p.Load(); err != nil {
-			return false, s.n.Integrity.reportDamage(err)
+			return s.n.Integrity.ReportDamage(err)
 		}
-		e := record.Event{Type: written, Collection: name, ID: []byte(p.ID), Meta: []byte(p.Meta), Vector: record.AppendVector(nil, p.Vector), ExpiresAt: p.ExpiresAt}
-		if !emit(e) {
-			return false, nil
+		err := emit(record.Event{
+			Type: written, Collection: name, ID: []byte(p.ID), Meta: []byte(p.Meta),
+			Vector: record.AppendVector(nil, p.Vector), ExpiresAt: p.ExpiresAt,
+		})
+		if err != nil {
+			return err
 		}
 	}
-	return true, nil
+	return nil
 }

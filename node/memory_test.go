@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -11,39 +12,59 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
-// TestLowMemory: near the limit only writes that free space are accepted, until usage
-// is clearly lower.
+// TestLowMemory: once the store has grown near the limit, only writes that free space are accepted,
+// until usage is clearly lower.
 func TestLowMemory(t *testing.T) {
 	t.Parallel()
 	var live atomic.Uint64
 	n := open(t, func(c *settings) { c.Memory = func() (uint64, uint64) { return live.Load(), 100 << 20 } })
 	ctx := timeout(t)
-	write := func() error { _, err := n.State.Put(ctx, put("k", "1")); return err }
+	write := func() error { _, err := n.State.Put(ctx, put("k", "1"), nil); return err }
 	if err := write(); err != nil {
 		t.Fatal(err)
 	}
-	live.Store(71 << 20)
-	waitFor(t, func() error {
+	setLive := func(bytes uint64) {
+		live.Store(bytes)
+		testenv.WaitFor(t, func() error {
+			if parts := n.Reserves.MemoryParts(); parts["other"]+int64(parts.InUse()) != int64(bytes) {
+				return fmt.Errorf("measured %v", parts)
+			}
+			return nil
+		})
+	}
+	testenv.WaitFor(t, func() error {
+		if n.Reserves.Resources().MemoryLive == 0 {
+			return errors.New("the parts do not count before a garbage collection")
+		}
+		return nil
+	})
+	setLive(95 << 20)
+	if shortage := n.Health.memory.Shortage(); shortage != "" {
+		t.Errorf("although nothing was stored, the node%s", shortage)
+	}
+	setLive(71 << 20)
+	if _, err := n.State.Put(ctx, put("large", strings.Repeat("1", 3<<20)), nil); err != nil {
+		t.Fatal(err)
+	}
+	testenv.WaitFor(t, func() error {
 		if err := write(); !fault.Is(err, fault.InsufficientStorage) || !strings.Contains(err.Error(), "71 of its 100 MiB") {
 			return fmt.Errorf("a write answers %v", err)
 		}
 		return nil
 	})
-	if _, err := n.State.Delete(ctx, record.StateDelete{Key: []byte("k")}); err != nil {
+	if err := write(); !strings.Contains(err.Error(), "the largest parts are other ") {
+		t.Errorf("the refusal does not name the parts: %v", err)
+	}
+	if _, err := n.State.Delete(ctx, record.StateDelete{Key: []byte("k")}, nil); err != nil {
 		t.Errorf("delete: %v", err)
 	}
 	if err := firstError(n.Health.Ready(ctx)); err != nil {
 		t.Errorf("not ready: %v", err)
 	}
-	live.Store(66 << 20)
-	waitFor(t, func() error {
-		if now := n.Reserves.Resources().MemoryLive; now != live.Load() {
-			return fmt.Errorf("measured %d", now)
-		}
-		return nil
-	})
+	setLive(66 << 20)
 	if err := write(); !fault.Is(err, fault.InsufficientStorage) {
 		t.Errorf("a little less is no room: %v", err)
 	}
@@ -51,7 +72,7 @@ func TestLowMemory(t *testing.T) {
 		t.Errorf("the cluster is %+v: %v", view, err)
 	}
 	live.Store(60 << 20)
-	waitFor(t, write)
+	testenv.WaitFor(t, write)
 }
 
 // TestCachesBeforeRefusals: growing data evicts cached indexes, events and idle SQL
@@ -73,7 +94,7 @@ func TestCachesBeforeRefusals(t *testing.T) {
 	opened.Store(n)
 	ctx := timeout(t)
 	write := func(i int) error {
-		_, err := n.State.Put(ctx, put(fmt.Sprint("doc:c:", i), fmt.Sprintf(`{"a":"%d%s"}`, i, strings.Repeat("x", 200_000))))
+		_, err := n.State.Put(ctx, put(fmt.Sprint("doc:c:", i), fmt.Sprintf(`{"a":"%d%s"}`, i, strings.Repeat("x", 200_000))), nil)
 		return err
 	}
 	for i := range 20 {
@@ -99,15 +120,15 @@ func TestCachesBeforeRefusals(t *testing.T) {
 	for _, r := range readers {
 		r.Close()
 	}
-	if c := n.Reserves.Caches(); min(c.Indexes.Bytes, c.EventBytes, c.SQLBytes) <= minSmallCache {
+	if c := n.Reserves.Caches(); min(c.Indexes.Bytes, c.EventBytes, c.SQLBytes) <= 2<<20 {
 		t.Fatalf("the caches are too small for the test: %+v", c)
 	}
 	data.Store(limit / 100 * 69) // with the indexes, more than memoryReserve
-	waitFor(t, func() error {
+	testenv.WaitFor(t, func() error {
 		if err := write(0); err != nil {
 			t.Fatal(err)
 		}
-		if c := n.Reserves.Caches(); c.Indexes.Bytes > 0 || max(c.EventBytes, c.SQLBytes) > minSmallCache {
+		if c := n.Reserves.Caches(); c.Indexes.Bytes > 0 || max(c.EventBytes, c.SQLBytes) > 2<<20 {
 			return fmt.Errorf("%+v", c)
 		}
 		return nil

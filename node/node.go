@@ -5,9 +5,10 @@
 // Node and its models serve requests:
 //
 //	node.go, config.go, hooks.go   the type and its settings
-//	open.go, loop.go               builds the parts, connects them and runs their loops
+//	open.go                        builds the parts, connects them and runs their loops
 //	propose.go                     the write path
-//	idempotency.go, guard.go       the idempotency key and the rules of a write
+//	write.go                       the idempotency key and the rules of a write
+//	plan.go                        searches beside apply, for updates and deletes by filter
 //	read.go                        consistency levels of reads
 //	state.go, doc.go, docindex.go  keys and documents
 //	vector.go, sql.go, tx.go       vectors, SQL, and transactions over all models
@@ -17,20 +18,19 @@
 //
 // All else is done by parts that own their state and do not refer to Node:
 //
-//	members.go, info.go            Members: the view of the cluster; what members report
 //	format.go, legacy.go           record formats during a rolling update
 //	apikey.go                      whether a node without an API key may serve
 //	health.go, warnings.go         Health: liveness, readiness and warnings
 //	failure.go                     the error that stops the node
-//	integrity.go, rebuild.go       Integrity: replaces damaged data with a copy
-//	compare.go, scrub.go           finds damage by checksums and by reading files
-//	reserve.go, caches.go          Reserves: refuses writes before disk or memory is full
-//	cleanup.go, compact.go         frees disk space; snapshots after background work
+//	bounds.go                      keeps tombstones and idempotency keys within the memory
+//	compact.go                     snapshots after background work
 //	clock.go, skew.go              the sources of the store's time, and their skew
+//	indexer.go                     which indexes updates have
 //	expire.go                      deletes expired items
 //	sqlqueue.go                    waits for the SQL write lock; ends idle transactions
 //
-// Package host measures the machine, backup takes backups, and offline restores them.
+// Package cluster observes the other members, integrity repairs damage, reserve refuses writes before
+// disk or memory is full, host measures the machine, backup takes backups, and offline restores them.
 package node
 
 import (
@@ -40,8 +40,13 @@ import (
 	"sync"
 
 	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/fsm/idempotency"
+	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/node/backup"
+	"github.com/kissvdb/kissvdb/node/cluster"
 	"github.com/kissvdb/kissvdb/node/host"
+	"github.com/kissvdb/kissvdb/node/integrity"
+	"github.com/kissvdb/kissvdb/node/reserve"
 	"github.com/kissvdb/kissvdb/replication"
 )
 
@@ -52,10 +57,10 @@ type Node struct {
 	Vectors *Vectors // the model of vector collections
 	SQL     *SQL     // the relational model
 
-	Members   *Members
+	Members   *cluster.Members
 	Health    *Health
-	Integrity *Integrity
-	Reserves  *Reserves
+	Integrity *integrity.Monitor
+	Reserves  *reserve.Reserves
 	Backups   *backup.Service
 
 	cfg      Config
@@ -64,10 +69,12 @@ type Node struct {
 	fsm      *fsm.FSM
 	replica  *replication.Replica
 	formats  *formats
+	bounds   *bounder
 	sqlQueue *sqlQueue
+	indexer  *indexer
 	failure  *failure
 
-	stopLoops func()
+	loops     *task.Group
 	closeOnce sync.Once
 }
 
@@ -85,12 +92,19 @@ func (n *Node) ClusterID() string { return n.replica.Status().Cluster }
 // Offset returns the offset that this node has applied.
 func (n *Node) Offset() uint64 { return n.fsm.Offset() }
 
+// Idempotency returns statistics about the stored results.
+func (n *Node) Idempotency() (stats idempotency.Stats) {
+	n.fsm.View(func(v *fsm.View) { stats = v.Idempotency })
+	return stats
+}
+
 // Close stops the loops of the node, then closes the log and the store. Before that, within
 // the time of ctx, it flushes the continuous backup, and a leader hands over. Afterwards
 // all methods return errors.
 func (n *Node) Close(ctx context.Context) (err error) {
 	n.closeOnce.Do(func() {
-		n.stopLoops()
+		n.loops.Cancel()
+		n.loops.Wait()
 		if n.failure.err() == nil {
 			n.Backups.Flush(ctx)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/state"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/internal/ports"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/node/host"
 )
 
@@ -41,7 +42,7 @@ func open(t testing.TB, change func(*settings)) *Node {
 			t.Error(err)
 		}
 	})
-	waitFor(t, func() error { return firstError(n.Health.Ready(timeout(t))) })
+	testenv.WaitFor(t, func() error { return firstError(n.Health.Ready(timeout(t))) })
 	return n
 }
 
@@ -49,23 +50,6 @@ func timeout(t testing.TB) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	t.Cleanup(cancel)
 	return ctx
-}
-
-func waitFor(t testing.TB, check func() error) {
-	t.Helper()
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	deadline := time.Now().Add(time.Minute)
-	for {
-		err := check()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatal(err)
-		}
-		<-tick.C
-	}
 }
 
 func firstError(checks []Check) error {
@@ -85,7 +69,7 @@ func TestState(t *testing.T) {
 	t.Parallel()
 	n := open(t, nil)
 	ctx := timeout(t)
-	res, err := n.State.Put(ctx, put("a", `{"x":1}`))
+	res, err := n.State.Put(ctx, put("a", `{"x":1}`), nil)
 	if err != nil || res.Revision != 1 || res.Offset != 1 {
 		t.Fatalf("put: %+v, %v", res, err)
 	}
@@ -94,14 +78,14 @@ func TestState(t *testing.T) {
 		t.Fatalf("get: %+v at %d, %v", item, offset, err)
 	}
 	batch := record.StateBatch{Puts: []record.StatePut{put("b", "2"), put("c", "3")}}
-	if res, err = n.State.Batch(ctx, batch); err != nil || len(res.Batch) != 2 || res.Offset != 3 {
+	if res, err = n.State.Batch(ctx, batch, nil); err != nil || len(res.Batch) != 2 || res.Offset != 3 {
 		t.Fatalf("batch: %+v, %v", res, err)
 	}
 	items, offset, err := n.State.List(ctx, "", "a", 10, state.AllKeys, Read{Linearizable: true})
 	if err != nil || len(items) != 2 || items[0].Key() != "b" || offset != 3 {
 		t.Fatalf("list: %v at %d, %v", items, offset, err)
 	}
-	if res, err = n.State.Delete(ctx, record.StateDelete{Key: []byte("a")}); err != nil || !res.Deleted || res.Offset != 4 {
+	if res, err = n.State.Delete(ctx, record.StateDelete{Key: []byte("a")}, nil); err != nil || !res.Deleted || res.Offset != 4 {
 		t.Fatalf("delete: %+v, %v", res, err)
 	}
 	_, offset, err = n.State.Get(ctx, "a", Read{})
@@ -110,7 +94,7 @@ func TestState(t *testing.T) {
 	}
 	lost := put("b", "9")
 	lost.IfRevision = record.Some(7)
-	if _, err = n.State.Put(ctx, lost); !fault.Is(err, fault.RevisionMismatch) || offsetOf(err) != 4 {
+	if _, err = n.State.Put(ctx, lost, nil); !fault.Is(err, fault.RevisionMismatch) || offsetOf(err) != 4 {
 		t.Fatalf("lost compare-and-set: %v", err)
 	}
 	if head, err := n.LeaderHead(ctx); err != nil || head != 4 || n.Events().Head() != 4 {
@@ -143,16 +127,16 @@ func TestRefusedBeforeLog(t *testing.T) {
 		call func() error
 		want fault.Code
 	}{
-		"empty key":     {func() error { _, err := n.State.Put(ctx, put("", "1")); return err }, fault.InvalidArgument},
-		"long key":      {func() error { _, err := n.State.Put(ctx, put(string(long), "1")); return err }, fault.InvalidArgument},
-		"key not UTF-8": {func() error { _, err := n.State.Put(ctx, put("\xff", "1")); return err }, fault.InvalidArgument},
-		"no value":      {func() error { _, err := n.State.Put(ctx, put("k", "")); return err }, fault.InvalidArgument},
-		"huge value":    {func() error { _, err := n.State.Put(ctx, huge); return err }, fault.PayloadTooLarge},
-		"delete no key": {func() error { _, err := n.State.Delete(ctx, record.StateDelete{}); return err }, fault.InvalidArgument},
-		"empty batch":   {func() error { _, err := n.State.Batch(ctx, record.StateBatch{}); return err }, fault.InvalidArgument},
-		"big batch":     {func() error { _, err := n.State.Batch(ctx, record.StateBatch{Puts: many}); return err }, fault.PayloadTooLarge},
+		"empty key":     {func() error { _, err := n.State.Put(ctx, put("", "1"), nil); return err }, fault.InvalidArgument},
+		"long key":      {func() error { _, err := n.State.Put(ctx, put(string(long), "1"), nil); return err }, fault.InvalidArgument},
+		"key not UTF-8": {func() error { _, err := n.State.Put(ctx, put("\xff", "1"), nil); return err }, fault.InvalidArgument},
+		"no value":      {func() error { _, err := n.State.Put(ctx, put("k", ""), nil); return err }, fault.InvalidArgument},
+		"huge value":    {func() error { _, err := n.State.Put(ctx, huge, nil); return err }, fault.PayloadTooLarge},
+		"delete no key": {func() error { _, err := n.State.Delete(ctx, record.StateDelete{}, nil); return err }, fault.InvalidArgument},
+		"empty batch":   {func() error { _, err := n.State.Batch(ctx, record.StateBatch{}, nil); return err }, fault.InvalidArgument},
+		"big batch":     {func() error { _, err := n.State.Batch(ctx, record.StateBatch{Puts: many}, nil); return err }, fault.PayloadTooLarge},
 		"bad key inside": {func() error {
-			_, err := n.State.Batch(ctx, record.StateBatch{Puts: []record.StatePut{put("k", "1"), put("", "1")}})
+			_, err := n.State.Batch(ctx, record.StateBatch{Puts: []record.StatePut{put("k", "1"), put("", "1")}}, nil)
 			var f *fault.Error
 			if errors.As(err, &f) && (!f.HasOperation || f.Operation != 1) {
 				t.Errorf("a bad operation is called number %d", f.Operation)
@@ -173,7 +157,7 @@ func TestReadLevels(t *testing.T) {
 	t.Parallel()
 	n := open(t, nil)
 	ctx := timeout(t)
-	if _, err := n.State.Put(ctx, put("k", "1")); err != nil {
+	if _, err := n.State.Put(ctx, put("k", "1"), nil); err != nil {
 		t.Fatal(err)
 	}
 	start := time.Now()
@@ -189,7 +173,7 @@ func TestReadLevels(t *testing.T) {
 		}
 		got <- err
 	}()
-	if _, err := n.State.Put(ctx, put("k", "2")); err != nil {
+	if _, err := n.State.Put(ctx, put("k", "2"), nil); err != nil {
 		t.Fatal(err)
 	}
 	if err := <-got; err != nil {
@@ -204,7 +188,7 @@ func TestExpire(t *testing.T) {
 	for i, ttl := range []uint64{0, 60, 30, 3_600_000} {
 		p := put(fmt.Sprintf("k%d", i), "1")
 		p.TTL = record.Some(ttl)
-		if _, err := n.State.Put(ctx, p); err != nil {
+		if _, err := n.State.Put(ctx, p, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -229,7 +213,7 @@ func TestExpireMany(t *testing.T) {
 		p.TTL = record.Some(20)
 		b.Puts = append(b.Puts, p)
 	}
-	if _, err := n.State.Batch(ctx, b); err != nil {
+	if _, err := n.State.Batch(ctx, b, nil); err != nil {
 		t.Fatal(err)
 	}
 	if err := n.fsm.WaitOffset(ctx, 2*keys); err != nil {
@@ -253,13 +237,13 @@ func TestLowDisk(t *testing.T) {
 		}
 	})
 	ctx := timeout(t)
-	if _, err := n.State.Put(ctx, put("k", "1")); err != nil {
+	if _, err := n.State.Put(ctx, put("k", "1"), nil); err != nil {
 		t.Fatal(err)
 	}
 	for _, left := range []uint64{host.DiskReserve - 1, 0} {
 		free.Store(left)
-		waitFor(t, func() error {
-			if _, err := n.State.Put(ctx, put("k", "1")); !fault.Is(err, fault.InsufficientStorage) {
+		testenv.WaitFor(t, func() error {
+			if _, err := n.State.Put(ctx, put("k", "1"), nil); !fault.Is(err, fault.InsufficientStorage) {
 				return fmt.Errorf("with %d bytes left a write answers %v", left, err)
 			}
 			return nil
@@ -270,14 +254,14 @@ func TestLowDisk(t *testing.T) {
 		if refused := firstError(n.Health.Ready(ctx)) != nil; refused != (left == 0) {
 			t.Errorf("with %d bytes left: not ready is %v", left, refused)
 		}
-		if _, err := n.State.Delete(ctx, record.StateDelete{Key: []byte("k")}); (err != nil) != (left == 0) {
+		if _, err := n.State.Delete(ctx, record.StateDelete{Key: []byte("k")}, nil); (err != nil) != (left == 0) {
 			t.Errorf("delete with %d bytes left: %v", left, err)
 		}
 		if err := firstError(n.Health.Live()); err != nil {
 			t.Errorf("not alive on a full disk: %v", err)
 		}
 		free.Store(1 << 30)
-		waitFor(t, func() error { _, err := n.State.Put(ctx, put("k", "1")); return err })
+		testenv.WaitFor(t, func() error { _, err := n.State.Put(ctx, put("k", "1"), nil); return err })
 	}
 }
 
@@ -289,7 +273,7 @@ func TestChecksum(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := n.State.Put(ctx, put("k", "1")); err != nil {
+	if _, err := n.State.Put(ctx, put("k", "1"), nil); err != nil {
 		t.Fatal(err)
 	}
 	second, err := n.Checksum(ctx)
@@ -310,7 +294,7 @@ func TestAfterClose(t *testing.T) {
 	}
 	short, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	if _, err := n.State.Put(short, put("k", "1")); !fault.Is(err, fault.NoLeader) {
+	if _, err := n.State.Put(short, put("k", "1"), nil); !fault.Is(err, fault.NoLeader) {
 		t.Errorf("put on a closed node: %v", err)
 	}
 	if _, _, err := n.State.Get(short, "k", Read{Linearizable: true}); !fault.Is(err, fault.NoLeader) {
@@ -328,7 +312,7 @@ func BenchmarkPut(b *testing.B) {
 	b.SetParallelism(64)
 	b.RunParallel(func(pb *testing.PB) {
 		for i := 0; pb.Next(); i++ {
-			if _, err := n.State.Put(context.Background(), put(fmt.Sprint(i), string(value))); err != nil {
+			if _, err := n.State.Put(context.Background(), put(fmt.Sprint(i), string(value)), nil); err != nil {
 				b.Error(err)
 				return
 			}
@@ -338,7 +322,7 @@ func BenchmarkPut(b *testing.B) {
 
 func BenchmarkGet(b *testing.B) {
 	n := open(b, nil)
-	if _, err := n.State.Put(context.Background(), put("k", "1")); err != nil {
+	if _, err := n.State.Put(context.Background(), put("k", "1"), nil); err != nil {
 		b.Fatal(err)
 	}
 	b.ReportAllocs()

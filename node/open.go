@@ -12,8 +12,12 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/node/backup"
+	"github.com/kissvdb/kissvdb/node/cluster"
 	"github.com/kissvdb/kissvdb/node/host"
+	"github.com/kissvdb/kissvdb/node/integrity"
+	"github.com/kissvdb/kissvdb/node/reserve"
 	"github.com/kissvdb/kissvdb/replication"
 )
 
@@ -29,7 +33,7 @@ func OpenWithHooks(cfg Config, hooks Hooks) (*Node, error) {
 	}
 	hooks.setDefaults()
 	n, err := newBuilder(cfg, hooks).open()
-	if errors.Is(err, ErrDamaged) {
+	if errors.Is(err, integrity.ErrDamaged) {
 		return newBuilder(cfg, hooks).open() // a rebuild is scheduled now
 	}
 	return n, err
@@ -44,11 +48,11 @@ type builder struct {
 
 	disk      *host.Disk
 	memory    *host.Memory
-	rebuilder *rebuilder
+	rebuilder *integrity.Rebuilder
 	apiKey    *apiKeyGuard
 	clock     *clock
 	compactor *compactor
-	damaged   errorSlot
+	damaged   task.ErrorSlot
 
 	dir   *host.DataDir // nil = in memory
 	store *fsm.FSM
@@ -62,19 +66,19 @@ func newBuilder(cfg Config, hooks Hooks) *builder {
 
 		disk:      host.NewDisk(cfg.Dir, hooks.FreeSpace),
 		memory:    host.NewMemory(hooks.Memory),
-		rebuilder: &rebuilder{dir: cfg.Dir, log: log},
+		rebuilder: integrity.NewRebuilder(cfg.Dir, log),
 		apiKey:    &apiKeyGuard{dir: cfg.Dir, log: log, keyed: map[string]bool{}},
 		clock:     &clock{dir: cfg.Dir, log: log, wall: hooks.Wall, boot: hooks.Boot, steady: hooks.Steady},
-		compactor: &compactor{log: log, vacuumed: newSignal(), graphSaved: newSignal()},
-		damaged:   newErrorSlot(),
+		compactor: &compactor{log: log, vacuumed: task.NewSignal(), graphSaved: task.NewSignal()},
+		damaged:   task.NewErrorSlot(),
 	}
 }
 
 func (b *builder) open() (*Node, error) {
 	replica, err := b.openData()
 	if err != nil {
-		if b.dir != nil && (IsDamage(err) || errors.Is(err, record.ErrCorrupt)) {
-			err = b.rebuilder.schedule(configuredContacts(&b.cfg), b.cfg.NonVoter, err)
+		if b.dir != nil && (integrity.IsDamage(err) || errors.Is(err, record.ErrCorrupt)) {
+			err = b.rebuilder.Schedule(b.cfg.contacts(), b.cfg.NonVoter, err)
 		}
 		return nil, errors.Join(b.disk.ExplainFull(err), closeStore(b.store, b.dir))
 	}
@@ -84,7 +88,9 @@ func (b *builder) open() (*Node, error) {
 	if b.apiKey.missing.Load() {
 		b.apiKey.poll(context.Background(), n.Members) // otherwise a single node would refuse its first requests
 	}
-	n.stopLoops = startLoops(b.loops(n))
+	for _, loop := range b.loops(n) {
+		n.loops.Go(func() { loop(n.loops) })
+	}
 	return n, nil
 }
 
@@ -116,7 +122,7 @@ func (b *builder) openDir() (configured *replication.JoinSetting, err error) {
 	if err := b.disk.ReleaseSpare(); err != nil {
 		return nil, err
 	}
-	plan, err := b.rebuilder.resume(b.cfg.SQL.Path)
+	plan, err := b.rebuilder.Resume(b.cfg.SQL.Path)
 	if err != nil {
 		return nil, err
 	}
@@ -138,15 +144,17 @@ func (b *builder) storeConfig() fsm.Config {
 		Events:           b.cfg.Events,
 		Vectors:          b.cfg.Vectors,
 		SQL:              b.cfg.SQL,
+		Failpoint:        b.cfg.ApplyFailpoint,
 		Logger:           b.cfg.Logger.With("component", "fsm", "node", b.cfg.ID),
 	}
-	c.Events.Damaged = b.damaged.report
-	c.Vectors.OnVacuum, c.Vectors.OnGraphSaved = b.compactor.vacuumed.notify, b.compactor.graphSaved.notify
+	c.Events.Damaged = b.damaged.Report
+	c.Vectors.OnVacuum, c.Vectors.OnGraphSaved = b.compactor.vacuumed.Notify, b.compactor.graphSaved.Notify
 	c.Vectors.Resident = cmp.Or(c.Vectors.Resident, b.memory.ForVectorsAtStart())
 	if c.Dir != "" {
 		c.CheckSpace, c.Vectors.CheckSpace, c.SQL.CheckSpace = b.disk.CheckSpace, b.disk.CheckSpace, b.disk.CheckSpace
 		if c.Events.Expendable {
-			c.Events.SegmentBytes = min(c.Events.SegmentBytes, int64(b.disk.DefaultShare())/int64(max(c.Events.Retention, 1)))
+			perSegment := int64(b.disk.DefaultShare()) / int64(max(c.Events.Retention, 1))
+			c.Events.SegmentBytes = min(c.Events.SegmentBytes, perSegment)
 		}
 	}
 	return c
@@ -161,7 +169,7 @@ func (b *builder) logConfig(configured *replication.JoinSetting) replication.Con
 	return replication.Config{
 		ID:             c.ID,
 		Dir:            dir,
-		Machine:        b.store,
+		Machine:        h.Machine(b.store),
 		MachineVersion: fsm.Version,
 		LogEnds:        b.store.LogEnds,
 		Network: replication.Network{
@@ -202,52 +210,65 @@ func (b *builder) admit(frees bool) error {
 	if err := contested(n.fsm, n.replica); err != nil {
 		return err
 	}
-	return n.Reserves.refusals.admit(frees)
+	return n.Reserves.Admit(frees)
 }
 
 // info returns this node's encoded info. Replication calls it whenever a member asks, and
 // when this node asks to join, which may be before the log is open.
 func (b *builder) info() []byte {
-	i := info{
+	i := cluster.Info{
 		URL: b.cfg.URL, URLs: b.cfg.URLs, Version: b.cfg.Version, Keyed: b.cfg.Keyed,
-		Format: record.Format, Offset: b.store.Offset(), Checksums: b.store.Checksums(), SQLBusy: b.store.SQLTransactions().Stats().Busy,
-		DiskLow: b.disk.Low(), DiskFull: b.disk.RefusesDeletes(), DiskFree: b.disk.Free(), MemoryLow: b.memory.Shortage(),
+		Format: record.Format, Offset: b.store.Offset(), Checksums: b.store.Checksums(),
+		SQLBusy: b.store.SQLTransactions().Stats().Busy, Indexing: isIndexing(b.store),
+		DiskLow: b.disk.Low(), DiskFull: b.disk.RefusesDeletes(), DiskFree: b.disk.Free(),
+		MemoryLow: b.memory.Shortage(),
 	}
 	i.Memory, i.MemoryLimit = b.memory.Usage()
+	i.TableRoom = b.memory.ForTables()
 	if b.hooks.FirstFormat {
 		i.Format = 0
 	}
 	if n := b.node.Load(); n != nil {
-		i.Damaged, i.Warnings, i.Backup = n.Integrity.hasDamage.Load(), n.Health.warnings(), n.Backups.Progress()
+		i.Damaged, i.Warnings, i.Backup = n.Integrity.HasDamage(), n.Health.warnings(), n.Backups.Progress()
+		i.Memory, i.MemoryParts = n.Reserves.Resources().MemoryLive, n.Reserves.MemoryParts()
 	}
-	return i.encode()
+	return i.Encode()
 }
 
 // assemble creates the node and the parts that need the open log.
 func (b *builder) assemble(replica *replication.Replica) *Node {
 	cfg, store, log := b.cfg, b.store, b.log
-	n := &Node{cfg: cfg, log: log, dir: b.dir, fsm: store, replica: replica, failure: newFailure()}
+	n := &Node{
+		cfg: cfg, log: log, dir: b.dir,
+		fsm: store, replica: replica,
+		failure: newFailure(), loops: task.NewGroup(),
+	}
 	n.State, n.Docs, n.Vectors, n.SQL = &State{n}, &Docs{n}, &Vectors{n}, &SQL{n}
-	members := &Members{self: cfg.ID, replica: replica, log: log, infos: map[string]info{}}
+	members := cluster.NewMembers(cfg.ID, replica, log)
 	n.Members = members
-	n.formats = &formats{store: store, members: members, legacy: legacyCheck{n.Docs, n.Vectors}, recovered: replica.Recovered()}
+	n.formats = &formats{
+		store: store, members: members,
+		legacy: legacyCheck{n.Docs, n.Vectors}, recovered: replica.Recovered(),
+	}
 	n.sqlQueue = &sqlQueue{store: store, replica: replica, members: members, log: log, replicate: n.replicate}
-	n.Reserves = &Reserves{
-		disk: b.disk, members: members, log: log,
-		caches: caches{memory: b.memory, store: store, log: log},
+	n.indexer = &indexer{
+		store: store, members: members, memory: b.memory, log: log, replicate: n.replicate,
+		builds: make(chan *wish, maxQueuedBuilds), wishes: map[uint64]*wish{},
 	}
-	n.Integrity = &Integrity{
-		replica: replica, members: members, nonVoter: cfg.NonVoter,
-		rebuilder: b.rebuilder, damaged: b.damaged, stop: n.failure.stop,
-		comparer: &comparer{
-			store: store, members: members, log: log, version: cfg.Version, interval: cfg.ChecksumInterval,
-			checksum: n.Checksum, onError: func(err error) { n.SQL.stopIfDamaged(err) },
-		},
-		scrubber: &scrubber{
-			store: store, replica: replica, log: log, interval: cfg.ChecksumInterval,
-			checksum: n.Checksum, damaged: b.damaged,
-		},
+	n.bounds = &bounder{
+		store: store, members: members, formats: n.formats, memory: b.memory, log: log, replicate: n.replicate,
+		observed: task.NewSignal(),
 	}
+	n.Reserves = reserve.New(reserve.Config{
+		Store: store, Replica: replica, Members: members, Disk: b.disk, Memory: b.memory, Logger: log,
+		Rebuilder: b.rebuilder, Checksum: n.Checksum, OnMeasured: n.bounds.observe,
+	})
+	n.Integrity = integrity.NewMonitor(integrity.Config{
+		Store: store, Replica: replica, Members: members, Rebuilder: b.rebuilder, Logger: log,
+		Version: cfg.Version, NonVoter: cfg.NonVoter, Interval: cfg.ChecksumInterval,
+		Checksum: n.Checksum, OnChecksumError: func(err error) { n.SQL.stopIfDamaged(err) },
+		Damaged: b.damaged, Stop: n.failure.stop,
+	})
 	n.Backups = backup.New(cfg.Backup, &backup.Source{
 		NodeID: cfg.ID, Version: cfg.Version, Store: store, Log: replica.Backups,
 		Status:         replica.Status,
@@ -255,7 +276,7 @@ func (b *builder) assemble(replica *replication.Replica) *Node {
 		Await:          func(ctx context.Context) error { return n.Await(ctx, Read{}) },
 		CaughtUp:       n.caughtUp,
 		Contested:      func() bool { return contested(store, replica) != nil },
-		LeaderProgress: members.leaderBackup,
+		LeaderProgress: members.LeaderBackup,
 	}, log)
 	n.Health = &Health{
 		store: store, replica: replica, log: log, disk: b.disk, memory: b.memory,
@@ -269,11 +290,14 @@ func (b *builder) loops(n *Node) []func(context.Context) {
 	expirer := &expirer{store: n.fsm, replica: n.replica, formats: n.formats, log: b.log, replicate: n.replicate}
 	loops := []func(context.Context){
 		func(ctx context.Context) {
-			n.failure.watch(ctx, n.replica.Fatal(), b.disk, n.Integrity.scheduleRebuild)
+			n.failure.watch(ctx, n.replica.Fatal(), b.disk, n.Integrity.ScheduleRebuild)
 		},
 		expirer.run,
 		n.sqlQueue.run,
-		n.Reserves.run,
+		n.indexer.run,
+		n.indexer.trim,
+		n.Reserves.Run,
+		n.bounds.run,
 		n.Health.logWarnings,
 		n.formats.discover,
 	}
@@ -283,7 +307,7 @@ func (b *builder) loops(n *Node) []func(context.Context) {
 	if !b.cfg.Keyed {
 		loops = append(loops, func(ctx context.Context) { b.apiKey.run(ctx, n.Members) })
 	}
-	cleaner := &cleaner{disk: b.disk, store: n.fsm, snapshots: n.replica.Snapshots, rebuilder: b.rebuilder, log: b.log, checksum: n.Checksum}
-	loops = append(loops, cleaner.run, n.Backups.Run, func(ctx context.Context) { b.clock.run(ctx, n.fsm.Reading) })
-	return slices.Concat(loops, n.Integrity.loops(), b.compactor.loops(n.replica.Snapshots))
+	runClock := func(ctx context.Context) { b.clock.run(ctx, n.fsm.Reading) }
+	loops = append(loops, n.Reserves.Clean, n.Backups.Run, runClock)
+	return slices.Concat(loops, n.Integrity.Loops(), b.compactor.loops(n.replica.Snapshots))
 }

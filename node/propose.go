@@ -2,58 +2,69 @@ package node
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 
+	"github.com/kissvdb/kissvdb/fsm/plan"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
+// proposal is what a client writes: one operation, or those of a transaction.
+type proposal struct {
+	operations []record.Record
+	inTx       bool
+	encoded    []byte // the record, without a header
+}
+
 // write checks a record and adds it to the log.
-func (n *Node) write(ctx context.Context, rec record.Record) (record.Result, error) {
+func (n *Node) write(ctx context.Context, rec record.Record, w *Write) (record.Result, error) {
 	if err := record.Validate(rec); err != nil {
 		return record.Result{}, err
 	}
-	return n.propose(ctx, record.Encode(rec))
+	return n.propose(ctx, &proposal{operations: []record.Record{rec}, encoded: record.Encode(rec)}, w)
 }
 
-// propose adds a client's encoded record to the log, with the rules and the idempotency key in
-// ctx, if any. Client writes of all models use it.
-func (n *Node) propose(ctx context.Context, rec []byte) (record.Result, error) {
-	rec = guarded(ctx, rec)
-	if err := n.formats.require(ctx, record.FormatOf(rec)); err != nil {
-		return record.Result{}, err
+// propose adds a client's write to the log. The writes of all models use it.
+func (n *Node) propose(ctx context.Context, p *proposal, w *Write) (record.Result, error) {
+	if w == nil {
+		w = &Write{}
 	}
-	format, err := n.formats.choose(ctx, rec)
+	format, err := n.formats.choose(ctx, p, w.rules != nil)
 	if err != nil {
 		return record.Result{}, err
 	}
-	if err := n.prepareUpdates(ctx, rec); err != nil {
-		return record.Result{}, err
+	planner, err := plan.New(p.operations, p.inTx) // a filter that apply could not parse would stop all nodes
+	if err != nil {
+		return record.Result{}, fault.From(err)
 	}
-	if format >= record.FormatSelection {
-		if err := n.preselect(ctx, rec); err != nil {
-			return record.Result{}, err
-		}
+	if w.Idempotent() {
+		n.bounds.begin(ctx)
 	}
-	once, _ := ctx.Value(idempotencyKey{}).(*Idempotency)
-	replicate := n.replicate
-	if format == record.FormatVersioned && record.HasSQL(rec) {
-		replicate = n.sqlQueue.submit
+	send := func(plan []byte) (record.Result, error) {
+		res, err := n.send(ctx, w.header(format, plan), p.encoded, w.Meter)
+		w.Replayed = res.Replayed
+		return res, err
 	}
-	if once != nil {
-		rec = once.wrap(rec)
+	if planner == nil || format < record.FormatPlans {
+		return send(nil)
 	}
-	switch format {
-	case record.FormatVersioned:
-		rec = record.Encode(&record.Versioned{Format: format, Record: rec})
-	case record.FormatCaptureRowChanges:
-		rec = record.CaptureRowChanges(rec)
+	return n.proposePlanned(ctx, planner, w.Meter, send)
+}
+
+// send makes one attempt at a request, and tells m what that costs. m may be nil. If the request has
+// SQL, it may wait in the queue of that.
+func (n *Node) send(ctx context.Context, h record.Header, operation []byte, m Meter) (res record.Result, err error) {
+	if h.Format >= record.FormatQueued && record.HasSQL(operation) {
+		h.Waiter, h.WaitMS = newWaiter(), lockWait(ctx).Milliseconds()
 	}
-	res, err := replicate(ctx, rec)
-	if once != nil {
-		once.replayed = res.Replayed
+	request := record.Wrap(h, operation)
+	forget := watchCost(n.fsm.Meters(), request.Body, m)
+	if request.Waiter != 0 {
+		res, err = n.sqlQueue.submit(ctx, request.Waiter, request.Encoded)
+	} else {
+		res, err = n.replicate(ctx, request.Encoded)
 	}
+	forget(err)
 	return res, err
 }
 
@@ -67,7 +78,7 @@ func (n *Node) propose(ctx context.Context, rec []byte) (record.Result, error) {
 func (n *Node) replicate(ctx context.Context, rec []byte) (record.Result, error) {
 	out, err := n.replica.Propose(ctx, rec)
 	if err != nil {
-		return record.Result{}, toFault(err)
+		return record.Result{}, fault.From(err)
 	}
 	return decodeResult(n.log, out)
 }
@@ -83,18 +94,4 @@ func decodeResult(log *slog.Logger, encoded []byte) (record.Result, error) {
 		return res, res.Fault
 	}
 	return res, nil
-}
-
-// toFault converts any error but nil to a *fault.Error.
-func toFault(err error) error {
-	var f *fault.Error
-	switch {
-	case err == nil:
-		return nil
-	case errors.As(err, &f):
-		return f
-	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
-		return fault.New(fault.Timeout, "the request ended before its outcome was known")
-	}
-	return fault.New(fault.Internal, "%v", err)
 }

@@ -1,10 +1,12 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
 
+	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
@@ -19,18 +21,65 @@ const DefaultWait = 5 * time.Second
 type Read struct {
 	Linearizable bool          // reflect every write that any node has confirmed before this call
 	MinOffset    uint64        // reflect at least this offset
-	Wait         time.Duration // time limit for MinOffset and after a start; 0 = DefaultWait
+	Wait         time.Duration // time limit for MinOffset, after a start and during an install; 0 = DefaultWait
 
 	Scope *filter.Scope // the documents and vectors that exist for the reader
+	Meter Meter         // nil = none; the read begins a scan, which the caller must end
 }
 
 // Await waits until this node may answer a read with the conditions of r. The caller
-// then reads data and offset in the same fsm.View.
+// then reads data and offset in the same view.
 func (n *Node) Await(ctx context.Context, r Read) error {
+	if err := n.awaitLevel(ctx, r); err != nil {
+		return err
+	}
+	if err := n.viewWithin(ctx, r.Wait, func(*fsm.View) {}); err != nil {
+		return err
+	}
+	return beginScan(ctx, r.Meter)
+}
+
+// installing is why a node cannot answer while its data is dropped; see fsm.View.Dropped.
+const installing = "this node is replacing its data with a snapshot from the leader"
+
+// view is fsm.View for all that answers with keys, documents or vectors. While a snapshot is
+// installed, it waits.
+func (n *Node) view(ctx context.Context, fn func(*fsm.View)) error {
+	return n.viewWithin(ctx, DefaultWait, fn)
+}
+
+// viewWithin is view with a time limit; 0 = DefaultWait.
+func (n *Node) viewWithin(ctx context.Context, limit time.Duration, fn func(*fsm.View)) error {
+	var timeout <-chan time.Time
+	for {
+		var dropped <-chan struct{}
+		n.fsm.View(func(v *fsm.View) {
+			if dropped = v.Dropped; dropped == nil {
+				fn(v)
+			}
+		})
+		if dropped == nil {
+			return nil
+		}
+		if timeout == nil {
+			timeout = time.After(cmp.Or(limit, DefaultWait))
+		}
+		select {
+		case <-dropped:
+			continue
+		case <-timeout:
+		case <-ctx.Done():
+		}
+		return fault.New(fault.StaleRead, installing).At(n.fsm.Offset())
+	}
+}
+
+// awaitLevel waits until the data is as recent as r requires.
+func (n *Node) awaitLevel(ctx context.Context, r Read) error {
 	if n.failure.err() != nil {
 		return fault.New(fault.StaleRead, "this node has failed and cannot trust its data")
 	}
-	if err := n.replica.Self.Removed(); err != nil {
+	if err := n.replica.Refusal(); err != nil {
 		return err
 	}
 	if r.Linearizable {
@@ -50,7 +99,8 @@ func (n *Node) Await(ctx context.Context, r Read) error {
 	case <-n.replica.Recovered():
 	case <-ctx.Done():
 		if !n.caughtUp() {
-			return fault.New(fault.StaleRead, "this node has just started, and does not know yet which entries it lacks").At(n.fsm.Offset())
+			return fault.New(fault.StaleRead,
+				"this node has just started, and does not know yet which entries it lacks").At(n.fsm.Offset())
 		}
 	}
 	if err := n.fsm.WaitOffset(ctx, r.MinOffset); err != nil {
@@ -78,7 +128,7 @@ func (n *Node) readFault(err error) error {
 		return fault.New(fault.NoLeader, "no leader confirmed the read in time").At(n.fsm.Offset())
 	}
 	var f *fault.Error
-	if errors.As(toFault(err), &f) && !f.HasOffset {
+	if errors.As(fault.From(err), &f) && !f.HasOffset {
 		return f.At(n.fsm.Offset())
 	}
 	return err

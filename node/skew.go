@@ -47,7 +47,8 @@ func (h *Health) ClockSkew() ClockSkew {
 
 func (h *Health) checkClock() Check {
 	skew := h.ClockSkew()
-	return Check{Name: "clock", Detail: fmt.Sprintf("%.1f s ahead of most voters", skew.Voters.Seconds()), Warning: skew.warning()}
+	detail := fmt.Sprintf("%.1f s ahead of most voters", skew.Voters.Seconds())
+	return Check{Name: "clock", Detail: detail, Warning: skew.warning()}
 }
 
 // warning describes the skew and its remedy; it is empty if the skew is tolerable.
@@ -56,13 +57,18 @@ func (skew ClockSkew) warning() string {
 	switch {
 	case skew.Voters.Abs() <= clockTolerance:
 	case skew.clocks == 2:
-		warnings = append(warnings, fmt.Sprintf("the clock of this machine is %s that of the other voter, and one of them is wrong: run NTP on both", describeSkew(skew.Voters)))
+		warnings = append(warnings, fmt.Sprintf(
+			"the clock of this machine is %s that of the other voter, and one of them is wrong: run NTP on both",
+			describeSkew(skew.Voters)))
 	default:
-		warnings = append(warnings, fmt.Sprintf("the clock of this machine is %s those of most voters: run NTP on it", describeSkew(skew.Voters)))
+		warnings = append(warnings, fmt.Sprintf(
+			"the clock of this machine is %s those of most voters: run NTP on it", describeSkew(skew.Voters)))
 	}
 	// If only this clock is wrong, the store's time is not to blame.
 	if wrong := skew.Store - skew.Voters; skew.Store.Abs() > storeTolerance && wrong.Abs() > storeTolerance {
-		warnings = append(warnings, fmt.Sprintf("the clock of this machine is %s the store's time, which moves only slowly: run NTP on all machines", describeSkew(skew.Store)))
+		warnings = append(warnings, fmt.Sprintf(
+			"the clock of this machine is %s the store's time, which moves only slowly: run NTP on all machines",
+			describeSkew(skew.Store)))
 	}
 	return strings.Join(warnings, "; ")
 }

@@ -8,9 +8,11 @@ import (
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/fsm/sqltx"
 	"github.com/kissvdb/kissvdb/internal/durable"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/node/integrity"
 )
 
 // MaxStatements is the maximum number of statements in a request. It does not apply to
@@ -35,17 +37,17 @@ func (s *SQL) CheckEnabled() error {
 // Exec runs statements that write. If one fails, none takes effect. The result has an
 // SQL result for each statement; for a script, only for the first ones. A script may
 // also read.
-func (s *SQL) Exec(ctx context.Context, x record.SQLExec) (record.Result, error) {
+func (s *SQL) Exec(ctx context.Context, x record.SQLExec, w *Write) (record.Result, error) {
 	if err := s.plan(ctx, &x, false); err != nil {
 		return record.Result{}, err
 	}
-	return s.n.propose(ctx, record.Encode(&x))
+	return s.n.write(ctx, &x, w)
 }
 
-// plan prepares x for the log, and checks it. open is that of sqlite.Plan.
+// plan prepares x for the log, and checks it. open is that of syntax.Plan.
 func (s *SQL) plan(ctx context.Context, x *record.SQLExec, open bool) error {
 	reads := x.Script
-	if err := sqlite.Plan(x, open); err != nil {
+	if err := syntax.Plan(x, open); err != nil {
 		return err
 	}
 	return s.check(ctx, x, reads)
@@ -148,9 +150,9 @@ func (s *SQL) reader(ctx context.Context, r Read) (*sqlite.Reader, uint64, error
 
 // SQLScript splits a script into the statements of a request.
 func SQLScript(text []byte) (record.SQLExec, error) {
-	statements, err := sqlite.Split(string(text))
+	statements, err := syntax.Split(string(text))
 	if err == nil {
-		statements, err = sqlite.Undump(statements)
+		statements, err = syntax.Undump(statements)
 	}
 	return record.SQLExec{Script: true, Statements: statements}, err
 }
@@ -158,7 +160,7 @@ func SQLScript(text []byte) (record.SQLExec, error) {
 // DroppedTables returns the tables that the DROP TABLE statements among some name.
 func DroppedTables(statements []record.SQLStatement) (tables []string) {
 	for i := range statements {
-		if name, ok := sqlite.DroppedTable(&statements[i]); ok {
+		if name, ok := syntax.DroppedTable(&statements[i]); ok {
 			tables = append(tables, name)
 		}
 	}
@@ -177,7 +179,7 @@ func (s *SQL) Types(ctx context.Context, sql []byte, res *record.SQLResult) []st
 // NamedSQLParams returns the parameters of a statement by position, given their values
 // by name.
 func NamedSQLParams(sql []byte, values map[string]record.SQLValue) ([]record.SQLValue, error) {
-	return sqlite.NamedParams(string(sql), values)
+	return syntax.NamedParams(string(sql), values)
 }
 
 // Running returns the number of queries that are running on this node.
@@ -195,12 +197,14 @@ func (s *SQL) store() *sqlite.Store { return s.n.fsm.SQL() }
 // stops, and the next start restores the database from the log.
 func (s *SQL) stopIfDamaged(err error) (damaged bool) {
 	if damaged = s.store().CheckCorruption(err); damaged {
-		s.n.failure.stop.report(damagedDatabase(err))
+		s.n.failure.stop.Report(damagedDatabase(err))
 	}
 	return damaged
 }
 
-func damagedDatabase(err error) error { return fmt.Errorf("%w: the SQL database: %w", ErrDamaged, err) }
+func damagedDatabase(err error) error {
+	return fmt.Errorf("%w: the SQL database: %w", integrity.ErrDamaged, err)
+}
 
 // fault converts an error of the database to a *fault.Error that the caller may
 // change.
@@ -217,7 +221,8 @@ func (s *SQL) fault(ctx context.Context, err error) *fault.Error {
 		return fault.New(fault.Overloaded, "this node cannot open more files; raise the limit (ulimit -n, LimitNOFILE)")
 	}
 	if s.stopIfDamaged(err) {
-		return fault.New(fault.StaleRead, "the SQL database of this node is damaged and will be restored: ask another node")
+		return fault.New(fault.StaleRead,
+			"the SQL database of this node is damaged and will be restored: ask another node")
 	}
 	return fault.New(fault.Internal, "%v", err)
 }

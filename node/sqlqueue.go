@@ -12,7 +12,8 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/internal/fault"
-	"github.com/kissvdb/kissvdb/node/host"
+	"github.com/kissvdb/kissvdb/internal/task"
+	"github.com/kissvdb/kissvdb/node/cluster"
 	"github.com/kissvdb/kissvdb/replication"
 )
 
@@ -35,23 +36,30 @@ const (
 type sqlQueue struct {
 	store     *fsm.FSM
 	replica   *replication.Replica
-	members   *Members
+	members   *cluster.Members
 	log       *slog.Logger
-	replicate func(ctx context.Context, rec []byte) (record.Result, error) // Node.replicate
+	replicate replicateFunc
 }
 
-// submit is Node.replicate for a record.Versioned with SQL. The wait for the lock ends shortly
-// before ctx, so that the caller learns that nothing was written.
-func (q *sqlQueue) submit(ctx context.Context, rec []byte) (record.Result, error) {
-	wait := defaultLockWait
-	if deadline, ok := ctx.Deadline(); ok {
-		wait = max(time.Until(deadline), 0)
-		wait -= min(wait/5, time.Second)
+// lockWait returns how long a request may wait for the write lock. That ends shortly before ctx, so that
+// the caller learns that nothing was written.
+func lockWait(ctx context.Context) time.Duration {
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		return defaultLockWait
 	}
-	ticket := rand.Uint64() | 1
-	result, forget := q.store.SQLTickets().Expect(ticket)
+	left := max(time.Until(deadline), 0)
+	return left - min(left/5, time.Second)
+}
+
+// newWaiter returns a number for record.Header.Waiter.
+func newWaiter() uint64 { return rand.Uint64() | 1 }
+
+// submit is Node.replicate for a request with a waiter. It returns the final result.
+func (q *sqlQueue) submit(ctx context.Context, waiter uint64, request []byte) (record.Result, error) {
+	result, forget := q.store.SQLWaiters().Expect(waiter)
 	defer forget()
-	res, err := q.replicate(ctx, record.Encode(&record.Queued{Ticket: ticket, WaitMS: wait.Milliseconds(), Record: rec}))
+	res, err := q.replicate(ctx, request)
 	if err != nil || res.Kind != record.KindQueued {
 		return res, err
 	}
@@ -62,7 +70,7 @@ func (q *sqlQueue) submit(ctx context.Context, rec []byte) (record.Result, error
 		}
 	case <-ctx.Done():
 		if errors.Is(ctx.Err(), context.Canceled) { // a transaction would hold the lock for nobody
-			q.advance(context.WithoutCancel(ctx), &record.SQLAdvance{Withdraw: ticket})
+			q.advance(context.WithoutCancel(ctx), &record.SQLAdvance{Withdraw: waiter})
 		}
 	}
 	return record.Result{}, fault.New(fault.Timeout, "the request ended before its outcome was known")
@@ -111,26 +119,32 @@ func (q *sqlQueue) lead(ctx context.Context, since int64) (time.Duration, <-chan
 	now := q.store.Now()
 	a := q.store.SQLTransactions().Agenda(now, since)
 	var progressed <-chan struct{}
-	if a.Slow != nil {
-		if p := a.Slow.Progress(); p.Busy {
-			progressed = p.Changed
-		} else {
-			awaitLanes(ctx, q.members, p.Took)
-			a.Due, a.Advance.Ends = true, append(a.Advance.Ends, a.SlowEnd)
-		}
+	switch {
+	case a.Slow == nil:
+	case a.Slow.Busy:
+		progressed = a.Slow.Changed
+	default:
+		awaitLanes(ctx, q.members, a.Slow.Took)
+		a.Due = true
+		a.Advance.Ends = append(a.Advance.Ends, a.SlowEnd)
 	}
 	if !a.Due {
 		return time.Duration(min(a.Next-now, expireMaxSleep.Milliseconds())) * time.Millisecond, progressed
 	}
 	if !q.advance(ctx, &a.Advance) {
-		host.Sleep(ctx, advanceRetry)
+		task.Sleep(ctx, advanceRetry)
 	}
 	return 0, nil
 }
 
 // awaitLanes waits until the members that answer have run the steps that took so long on this node.
+func awaitLanes(ctx context.Context, members *cluster.Members, took time.Duration) {
+	awaitMembers(ctx, members, took, func(i cluster.Info) bool { return i.SQLBusy })
+}
+
+// awaitMembers waits until no member that answers is busy with work that took so long on this node.
 // One that is much slower is not waited for.
-func awaitLanes(ctx context.Context, members *Members, took time.Duration) {
+func awaitMembers(ctx context.Context, members *cluster.Members, took time.Duration, isBusy func(cluster.Info) bool) {
 	if took < sqlite.LongStep {
 		return
 	}
@@ -139,8 +153,10 @@ func awaitLanes(ctx context.Context, members *Members, took time.Duration) {
 	busy := func() bool {
 		ctx, cancel := context.WithTimeout(ctx, lanePollTimeout)
 		defer cancel()
-		return slices.ContainsFunc(members.poll(ctx), func(m replication.MemberStatus) bool { return m.Reachable && decodeInfo(m.Info).SQLBusy })
+		return slices.ContainsFunc(members.Poll(ctx), func(m replication.MemberStatus) bool {
+			return m.Reachable && isBusy(cluster.DecodeInfo(m.Info))
+		})
 	}
-	for busy() && host.Sleep(ctx, max(lanePoll, took/100)) {
+	for busy() && task.Sleep(ctx, max(lanePoll, took/100)) {
 	}
 }

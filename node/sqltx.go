@@ -2,16 +2,16 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strconv"
 	"time"
 
-	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/fsm/sqltx"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 // How long an SQL transaction may be idle.
@@ -22,17 +22,21 @@ const (
 
 // Begin begins a transaction that only owner can use, and returns its id. An immediate one waits
 // for the write lock.
-func (s *SQL) Begin(ctx context.Context, owner []byte, mode record.SQLMode, timeout time.Duration) (id string, offset uint64, err error) {
+func (s *SQL) Begin(
+	ctx context.Context, owner []byte, mode record.SQLMode, timeout time.Duration, w *Write,
+) (id string, offset uint64, err error) {
 	if err := s.CheckEnabled(); err != nil {
 		return "", 0, err
 	}
-	res, err := s.n.write(ctx, &record.SQLBegin{Owner: owner, Mode: mode, TimeoutMS: timeout.Milliseconds()})
+	res, err := s.n.write(ctx, &record.SQLBegin{Owner: owner, Mode: mode, TimeoutMS: timeout.Milliseconds()}, w)
 	return fmt.Sprintf("%016x", res.Transaction), res.Offset, err
 }
 
 // SQLTransaction is a handle of a transaction that may have begun on any node. If that is not open,
 // all methods return fault.TransactionEnded.
 type SQLTransaction struct {
+	Meter Meter // is told the time of queries; nil = nobody
+
 	s     *SQL
 	id    uint64 // 0 = malformed
 	owner []byte
@@ -57,56 +61,35 @@ func IsSQLTransactionID(id string) bool {
 	return err == nil && n>>63 == 1
 }
 
-func (t *SQLTransaction) step(ctx context.Context, op record.SQLStepOp, data []byte) (record.Result, error) {
-	return t.s.n.write(ctx, &record.SQLStep{Transaction: t.id, Owner: t.owner, Op: op, Data: data})
+func (t *SQLTransaction) step(ctx context.Context, op record.SQLStepOp, data []byte, w *Write) (record.Result, error) {
+	return t.s.n.write(ctx, &record.SQLStep{Transaction: t.id, Owner: t.owner, Op: op, Data: data}, w)
 }
 
-// access returns the transaction as this node has applied it, without a pin.
-func (t *SQLTransaction) access() (a sqltx.Access, open bool) {
-	a, open = t.s.n.fsm.SQLTransactions().Access(t.id, t.owner)
-	a.Pin.Release()
-	a.Pin = nil
-	return a, open
-}
+// local returns the transaction as this node has applied it.
+func (t *SQLTransaction) local() sqltx.Handle { return t.s.n.fsm.SQLTransaction(t.id, t.owner) }
 
 // Exec is SQL.Exec within the transaction. It also takes a statement about a savepoint. If the
 // statements are refused, the transaction stays open, unless they exceed a limit or roll it back.
-func (t *SQLTransaction) Exec(ctx context.Context, x record.SQLExec) (record.Result, error) {
+func (t *SQLTransaction) Exec(ctx context.Context, x record.SQLExec, w *Write) (record.Result, error) {
 	op, data, err := t.encode(ctx, &x)
 	if err != nil {
 		return record.Result{}, err
 	}
 	defer t.keepAlive(ctx)()
-	step, err := t.step(ctx, op, data)
+	step, err := t.step(ctx, op, data, w)
 	if err != nil {
 		return step, err
 	}
-	if step.Count == 0 { // a savepoint before the first write
-		return record.Result{Offset: step.Offset, SQL: make([]record.SQLResult, 1)}, nil
-	}
-	o, err := t.outcome(ctx, &step)
-	if err != nil {
-		return step, err
-	}
-	if o.Ended {
+	res, ended, err := t.local().Result(ctx, &step)
+	if ended {
 		t.abort(ctx)
 	}
-	if o.Result == nil {
-		return step, fault.New(fault.IdempotencyExpired, "the statement was carried out, but its answer is no longer kept").At(step.Offset)
-	}
-	res, err := record.DecodeResult(o.Result)
-	if res.Offset = step.Offset; res.Fault != nil {
-		return res, res.Fault.At(step.Offset)
-	}
-	for i := range res.SQL {
-		res.SQL[i].Types = o.Types[i]
-	}
-	return res, toFault(err)
+	return res, err
 }
 
 func (t *SQLTransaction) encode(ctx context.Context, x *record.SQLExec) (record.SQLStepOp, []byte, error) {
 	if len(x.Statements) == 1 && len(x.Statements[0].Params) == 0 {
-		if op, name := sqlite.ParseSavepoint(x.Statements[0].SQL); op != record.StepExec {
+		if op, name := syntax.ParseSavepoint(x.Statements[0].SQL); op != record.StepExec {
 			return op, []byte(name), nil
 		}
 	}
@@ -114,38 +97,21 @@ func (t *SQLTransaction) encode(ctx context.Context, x *record.SQLExec) (record.
 	return record.StepExec, record.Encode(x), err
 }
 
-// outcome waits until this node has run a step.
-func (t *SQLTransaction) outcome(ctx context.Context, step *record.Result) (o sqlite.Outcome, err error) {
-	for err = sqlite.ErrLaneClosed; errors.Is(err, sqlite.ErrLaneClosed); { // a restore opens another lane
-		var applied bool
-		var a sqltx.Access
-		t.s.n.fsm.View(func(v *fsm.View) {
-			applied = v.Index >= step.Index
-			a, _ = t.access()
-		})
-		if a.Lane == nil && applied {
-			return o, sqltx.ErrEnded.At(step.Offset)
-		}
-		if a.Lane == nil || ctx.Err() != nil {
-			break
-		}
-		o, err = a.Lane.Outcome(ctx, step.Count)
-	}
-	if err != nil {
-		return o, fault.New(fault.Timeout, "this node has not run the statement in time")
-	}
-	return o, nil
-}
-
 // Query is SQL.Query within the transaction. large is that of sqlite.Query.
-func (t *SQLTransaction) Query(ctx context.Context, statement record.SQLStatement, large bool) (record.SQLResult, uint64, error) {
-	ctx = withoutIdempotency(ctx)
-	step, err := t.step(ctx, record.StepRead, nil)
+func (t *SQLTransaction) Query(
+	ctx context.Context, statement record.SQLStatement, large bool,
+) (record.SQLResult, uint64, error) {
+	step, err := t.step(ctx, record.StepRead, nil, nil)
 	if err != nil {
 		return record.SQLResult{}, 0, t.s.n.readFault(err)
 	}
 	defer t.keepAlive(ctx)()
-	res, err := t.read(ctx, step.Index, &sqlite.Query{SQLStatement: statement, Large: large, Now: t.s.n.fsm.Now()})
+	if err := beginScan(ctx, t.Meter); err != nil {
+		return record.SQLResult{}, step.Offset, err
+	}
+	defer endScan(t.Meter)
+	query := sqlite.Query{SQLStatement: statement, Large: large, Now: t.s.n.fsm.Now()}
+	res, err := t.local().Query(ctx, step.Index, &query)
 	if err == nil {
 		return res, step.Offset, nil
 	}
@@ -156,53 +122,15 @@ func (t *SQLTransaction) Query(ctx context.Context, statement record.SQLStatemen
 	return record.SQLResult{}, step.Offset, f.At(step.Offset)
 }
 
-var errBehind = fault.New(fault.StaleRead, "this node has not applied the earlier statements of the transaction")
-
-// read runs a query that the entry at index has announced.
-func (t *SQLTransaction) read(ctx context.Context, index uint64, q *sqlite.Query) (res record.SQLResult, err error) {
-	var reader *sqlite.Reader
-	if a, _ := t.access(); a.Lane == nil && !a.Outdated {
-		if reader, err = t.s.store().Reader(ctx); err != nil {
-			return res, err
-		}
-		defer reader.Close()
-	}
-	var a sqltx.Access
-	t.s.n.fsm.View(func(v *fsm.View) {
-		var open bool
-		switch a, open = t.s.n.fsm.SQLTransactions().Access(t.id, t.owner); {
-		case v.Index < index || v.SQL.Replaying():
-			err = errBehind
-		case !open:
-			err = sqltx.ErrEnded
-		case a.Lane == nil && !a.Outdated:
-			err = reader.Begin(q.Now)
-		}
-	})
-	defer a.Pin.Release()
-	switch {
-	case err != nil:
-	case a.Outdated:
-		res, err = a.Pin.Query(ctx, q)
-	case a.Lane == nil:
-		res, err = reader.Query(ctx, q)
-	default:
-		if res, err = a.Lane.Query(ctx, q); errors.Is(err, sqlite.ErrLaneClosed) {
-			err = errBehind // a retry finds out whether it has ended
-		}
-	}
-	return res, err
-}
-
 // keepAlive restarts the timeout of the transaction while a statement waits or runs, and at its end.
 func (t *SQLTransaction) keepAlive(ctx context.Context) (stop func()) {
-	timeout := DefaultSQLTimeout
-	if a, open := t.access(); open {
-		timeout = a.Timeout
+	timeout, open := t.local().Timeout()
+	if !open {
+		timeout = DefaultSQLTimeout
 	}
 	began, stopping, stopped := time.Now(), make(chan struct{}), make(chan struct{})
 	ping := func() bool {
-		_, err := t.step(withoutIdempotency(ctx), record.StepKeepAlive, nil)
+		_, err := t.step(ctx, record.StepKeepAlive, nil, nil)
 		return ctx.Err() == nil && !fault.Is(err, fault.TransactionEnded)
 	}
 	timer := time.AfterFunc(timeout/4, func() {
@@ -216,7 +144,8 @@ func (t *SQLTransaction) keepAlive(ctx context.Context) (stop func()) {
 		}
 	})
 	return func() {
-		if close(stopping); !timer.Stop() {
+		close(stopping)
+		if !timer.Stop() {
 			<-stopped
 		}
 		if time.Since(began) > timeout/16 && ctx.Err() == nil {
@@ -226,36 +155,45 @@ func (t *SQLTransaction) keepAlive(ctx context.Context) (stop func()) {
 }
 
 // abort frees the lock of a transaction that cannot commit. If that fails, its timeout does it.
-func (t *SQLTransaction) abort(ctx context.Context) { _, _ = t.Rollback(withoutIdempotency(ctx)) }
+func (t *SQLTransaction) abort(ctx context.Context) { _, _ = t.Rollback(ctx, nil) }
 
 // Rollback ends the transaction without an effect.
-func (t *SQLTransaction) Rollback(ctx context.Context) (offset uint64, err error) {
-	res, err := t.step(ctx, record.StepRollback, nil)
+func (t *SQLTransaction) Rollback(ctx context.Context, w *Write) (offset uint64, err error) {
+	res, err := t.step(ctx, record.StepRollback, nil, w)
 	return res.Offset, err
 }
 
 // Commit makes the changes visible. If it is refused, for example by a deferred foreign key, the
 // transaction is rolled back.
-func (t *SQLTransaction) Commit(ctx context.Context) (offset uint64, err error) {
-	if a, _ := t.access(); a.Lane != nil {
-		t.settle(withoutIdempotency(ctx), a.Lane)
+func (t *SQLTransaction) Commit(ctx context.Context, w *Write) (offset uint64, err error) {
+	if w == nil {
+		w = &Write{}
 	}
-	res, err := t.step(ctx, record.StepCommit, nil)
-	return res.Offset, err
+	for {
+		w.stepsDone = record.Some(uint64(t.settle(ctx)))
+		res, err := t.step(ctx, record.StepCommit, nil, w)
+		if !sqltx.IsUnsettled(&res) || !task.Sleep(ctx, lanePoll) {
+			return res.Offset, err
+		}
+	}
 }
 
 // settle lets the members finish the work of the transaction, so that they do not have to wait for
-// it when they apply the commit. Its result is the same without that.
-func (t *SQLTransaction) settle(ctx context.Context, lane *sqlite.Lane) {
-	p := lane.Progress()
-	if !p.Busy && !p.Unchecked && p.Took < sqlite.LongStep {
-		return
+// it when they apply the commit. It returns the number of steps that have run.
+func (t *SQLTransaction) settle(ctx context.Context) (done int) {
+	local := t.local()
+	before := local.Progress()
+	if !before.Busy && !before.Unchecked && before.Took < sqlite.LongStep {
+		return before.Done
 	}
 	defer t.keepAlive(ctx)()
-	if lane.Wait(ctx) == nil && lane.Progress().Unchecked {
-		_, _ = t.step(ctx, record.StepCheck, nil)
+	if p, ok := local.Wait(ctx); ok && p.Unchecked {
+		_, _ = t.step(ctx, record.StepCheck, nil, nil)
 	}
-	if lane.Wait(ctx) == nil {
-		awaitLanes(ctx, t.s.n.Members, lane.Progress().Took)
+	p, ok := local.Wait(ctx)
+	if !ok {
+		return before.Done
 	}
+	awaitLanes(ctx, t.s.n.Members, p.Took)
+	return p.Done
 }

@@ -33,10 +33,13 @@ func (s *State) Get(ctx context.Context, key string, r Read) (*state.Item, uint6
 			return nil, offset, err
 		}
 	} else {
-		s.n.fsm.View(func(v *fsm.View) {
+		err := s.n.view(ctx, func(v *fsm.View) {
 			item, _ = v.State.Get(key, v.Time)
 			offset = v.Offset
 		})
+		if err != nil {
+			return nil, 0, err
+		}
 		if item != nil && !r.Scope.HasKey(key, item.Value()) {
 			item = nil
 		}
@@ -50,7 +53,9 @@ func (s *State) Get(ctx context.Context, key string, r Read) (*state.Item, uint6
 // List returns up to limit items whose key starts with prefix and is greater than
 // after, in byte order, and the offset at which they were read. It searches only
 // the spans in within, which must be sorted and disjoint.
-func (s *State) List(ctx context.Context, prefix, after string, limit int, within []state.Span, r Read) ([]*state.Item, uint64, error) {
+func (s *State) List(
+	ctx context.Context, prefix, after string, limit int, within []state.Span, r Read,
+) ([]*state.Item, uint64, error) {
 	if err := s.n.Await(ctx, r); err != nil {
 		return nil, 0, err
 	}
@@ -70,26 +75,26 @@ func (s *State) Bytes() (bytes int64) {
 }
 
 // Put writes a key. The result has the new revision and expiry.
-func (s *State) Put(ctx context.Context, p record.StatePut) (record.Result, error) {
-	return s.n.write(ctx, &p)
+func (s *State) Put(ctx context.Context, p record.StatePut, w *Write) (record.Result, error) {
+	return s.n.write(ctx, &p, w)
 }
 
 // Delete removes a key. The result reports whether it existed.
-func (s *State) Delete(ctx context.Context, d record.StateDelete) (record.Result, error) {
-	return s.n.write(ctx, &d)
+func (s *State) Delete(ctx context.Context, d record.StateDelete, w *Write) (record.Result, error) {
+	return s.n.write(ctx, &d, w)
 }
 
 // Batch writes several keys in one record. The result has one result for each put.
-func (s *State) Batch(ctx context.Context, b record.StateBatch) (record.Result, error) {
-	return s.n.write(ctx, &b)
+func (s *State) Batch(ctx context.Context, b record.StateBatch, w *Write) (record.Result, error) {
+	return s.n.write(ctx, &b, w)
 }
 
 // Add adds to a counter. The result has its value.
-func (s *State) Add(ctx context.Context, a record.StateAdd) (record.Result, error) {
-	return s.n.write(ctx, &a)
+func (s *State) Add(ctx context.Context, a record.StateAdd, w *Write) (record.Result, error) {
+	return s.n.write(ctx, &a, w)
 }
 
 // Touch sets the expiry of a key.
-func (s *State) Touch(ctx context.Context, t record.StateTouch) (record.Result, error) {
-	return s.n.write(ctx, &t)
+func (s *State) Touch(ctx context.Context, t record.StateTouch, w *Write) (record.Result, error) {
+	return s.n.write(ctx, &t, w)
 }

@@ -16,62 +16,64 @@ import (
 type Vectors struct{ n *Node }
 
 // Create creates a collection. It fails if the name is taken.
-func (v *Vectors) Create(ctx context.Context, c record.VectorCreate) (record.Result, error) {
-	return v.n.write(ctx, &c)
+func (v *Vectors) Create(ctx context.Context, c record.VectorCreate, w *Write) (record.Result, error) {
+	return v.n.write(ctx, &c, w)
 }
 
 // Drop removes a collection with all its points.
-func (v *Vectors) Drop(ctx context.Context, d record.VectorDrop) (record.Result, error) {
-	return v.n.write(ctx, &d)
+func (v *Vectors) Drop(ctx context.Context, d record.VectorDrop, w *Write) (record.Result, error) {
+	return v.n.write(ctx, &d, w)
 }
 
 // Put writes a point.
-func (v *Vectors) Put(ctx context.Context, p record.VectorPut) (record.Result, error) {
-	return v.n.write(ctx, &p)
+func (v *Vectors) Put(ctx context.Context, p record.VectorPut, w *Write) (record.Result, error) {
+	return v.n.write(ctx, &p, w)
 }
 
 // Update changes an existing point. An empty update only checks that it exists.
-func (v *Vectors) Update(ctx context.Context, u record.VectorUpdate) (record.Result, error) {
-	return v.n.write(ctx, &u)
+func (v *Vectors) Update(ctx context.Context, u record.VectorUpdate, w *Write) (record.Result, error) {
+	return v.n.write(ctx, &u, w)
 }
 
 // Patch is Update with a merge patch for the metadata.
-func (v *Vectors) Patch(ctx context.Context, p record.VectorPatch) (record.Result, error) {
-	return v.n.write(ctx, &p)
+func (v *Vectors) Patch(ctx context.Context, p record.VectorPatch, w *Write) (record.Result, error) {
+	return v.n.write(ctx, &p, w)
 }
 
 // Delete removes a point, which must exist.
-func (v *Vectors) Delete(ctx context.Context, d record.VectorDelete) (record.Result, error) {
-	return v.n.write(ctx, &d)
+func (v *Vectors) Delete(ctx context.Context, d record.VectorDelete, w *Write) (record.Result, error) {
+	return v.n.write(ctx, &d, w)
 }
 
 // PutBatch writes several points in order, in one record. The result has one result for
 // each.
-func (v *Vectors) PutBatch(ctx context.Context, b record.VectorPutBatch) (record.Result, error) {
-	return v.n.write(ctx, &b)
+func (v *Vectors) PutBatch(ctx context.Context, b record.VectorPutBatch, w *Write) (record.Result, error) {
+	return v.n.write(ctx, &b, w)
 }
 
 // DeleteBatch removes several points in order, in one record. The result has one result
 // for each.
-func (v *Vectors) DeleteBatch(ctx context.Context, b record.VectorDeleteBatch) (record.Result, error) {
-	return v.n.write(ctx, &b)
+func (v *Vectors) DeleteBatch(ctx context.Context, b record.VectorDeleteBatch, w *Write) (record.Result, error) {
+	return v.n.write(ctx, &b, w)
 }
 
 // DeleteMatching deletes the points of a collection whose metadata matches a filter. The
 // result has their number, and whether there are more.
-func (v *Vectors) DeleteMatching(ctx context.Context, m record.VectorDeleteMatching) (record.Result, error) {
+func (v *Vectors) DeleteMatching(ctx context.Context, m record.VectorDeleteMatching, w *Write) (record.Result, error) {
 	if err := checkDelete((*record.DocDelete)(&m)); err != nil {
 		return record.Result{}, err
 	}
-	return v.n.write(ctx, &m)
+	return v.n.write(ctx, &m, w)
 }
 
 // Vacuum makes every node remove the dead rows of a collection. It returns once this
 // node has done so, and by how many bytes its file has shrunk. If ctx ends first, the
 // error is fault.Timeout and the nodes continue.
-func (v *Vectors) Vacuum(ctx context.Context, collection string) (reclaimed int64, res record.Result, err error) {
+func (v *Vectors) Vacuum(
+	ctx context.Context, collection string, w *Write,
+) (reclaimed int64, res record.Result, err error) {
 	vacuum := record.VectorVacuum{Collection: []byte(collection)}
-	if res, err = v.n.write(ctx, &vacuum); err != nil {
+	if res, err = v.n.write(ctx, &vacuum, w); err != nil {
 		return 0, res, err
 	}
 	reclaimed, err = v.n.fsm.Vectors().AwaitVacuum(ctx, collection)
@@ -79,7 +81,7 @@ func (v *Vectors) Vacuum(ctx context.Context, collection string) (reclaimed int6
 	case res.Replayed && fault.Is(err, fault.NotFound): // it was dropped after the first request
 		return 0, res, nil
 	case err != nil:
-		return 0, res, toFault(err)
+		return 0, res, fault.From(err)
 	}
 	return reclaimed, res, nil
 }
@@ -89,27 +91,30 @@ func (v *Vectors) List(ctx context.Context, r Read) ([]vector.Info, uint64, erro
 	if err := v.n.Await(ctx, r); err != nil {
 		return nil, 0, err
 	}
-	infos, offset := v.infos(r.Scope)
-	return infos, offset, nil
-}
-
-// Infos describes all collections on this node as they are, without waiting.
-func (v *Vectors) Infos() ([]vector.Info, uint64) { return v.infos(nil) }
-
-func (v *Vectors) infos(scope *filter.Scope) ([]vector.Info, uint64) {
 	var (
 		readers []*vector.Reader
 		offset  uint64
 	)
-	v.n.fsm.View(func(view *fsm.View) {
+	err := v.n.view(ctx, func(view *fsm.View) {
 		offset = view.Offset
 		readers = view.Vectors.Readers(offset, view.Time)
 	})
+	return infosOf(readers, r.Scope), offset, err
+}
+
+// Infos describes all collections on this node as they are, without waiting.
+func (v *Vectors) Infos() []vector.Info {
+	var readers []*vector.Reader
+	v.n.fsm.View(func(view *fsm.View) { readers = view.Vectors.Readers(view.Offset, view.Time) })
+	return infosOf(readers, nil)
+}
+
+func infosOf(readers []*vector.Reader, scope *filter.Scope) []vector.Info {
 	infos := make([]vector.Info, len(readers))
 	for i, reader := range readers {
 		infos[i] = reader.Within(scope).Info()
 	}
-	return infos, offset
+	return infos
 }
 
 // Describe describes a collection at the returned offset.
@@ -142,14 +147,19 @@ func (v *Vectors) IDs(ctx context.Context, collection string, r Read) (ids []str
 
 // reader returns a collection at the returned offset; nil if it does not exist. Reading
 // does not block writes.
-func (v *Vectors) reader(ctx context.Context, collection string, r Read) (reader *vector.Reader, offset uint64, err error) {
+func (v *Vectors) reader(
+	ctx context.Context, collection string, r Read,
+) (reader *vector.Reader, offset uint64, err error) {
 	if err := v.n.Await(ctx, r); err != nil {
 		return nil, 0, err
 	}
-	v.n.fsm.View(func(view *fsm.View) {
+	err = v.n.view(ctx, func(view *fsm.View) {
 		offset = view.Offset
 		reader, _ = view.Vectors.Reader(collection, offset, view.Time)
 	})
+	if err != nil {
+		return nil, 0, err
+	}
 	return reader.Within(r.Scope), offset, nil
 }
 
@@ -164,10 +174,13 @@ func (v *Vectors) Get(ctx context.Context, collection, id string, r Read) (vecto
 		known, found bool
 		offset       uint64
 	)
-	v.n.fsm.View(func(view *fsm.View) {
+	err := v.n.view(ctx, func(view *fsm.View) {
 		offset = view.Offset
 		point, known, found = view.Vectors.Get(collection, id, view.Time)
 	})
+	if err != nil {
+		return vector.Point{}, 0, err
+	}
 	switch {
 	case !known:
 		return vector.Point{}, offset, fault.New(fault.NotFound, "collection or id not found").At(offset)
@@ -182,7 +195,9 @@ func (v *Vectors) Get(ctx context.Context, collection, id string, r Read) (vecto
 
 // Search returns the points nearest to q.Vector at the returned offset. Searches and
 // writes do not block each other.
-func (v *Vectors) Search(ctx context.Context, collection string, q *vector.Query, r Read) ([]vector.Hit, uint64, error) {
+func (v *Vectors) Search(
+	ctx context.Context, collection string, q *vector.Query, r Read,
+) ([]vector.Hit, uint64, error) {
 	reader, offset, err := v.searchReader(ctx, collection, r)
 	if err != nil {
 		return nil, offset, err
@@ -196,7 +211,9 @@ func (v *Vectors) Search(ctx context.Context, collection string, q *vector.Query
 
 // SearchBatch answers several queries at the same offset. An error has the index of its
 // query.
-func (v *Vectors) SearchBatch(ctx context.Context, collection string, queries []*vector.Query, r Read) ([][]vector.Hit, uint64, error) {
+func (v *Vectors) SearchBatch(
+	ctx context.Context, collection string, queries []*vector.Query, r Read,
+) ([][]vector.Hit, uint64, error) {
 	reader, offset, err := v.searchReader(ctx, collection, r)
 	if err != nil {
 		return nil, offset, err
@@ -229,7 +246,7 @@ func (n *Node) searchFault(err error) *fault.Error {
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		return fault.New(fault.Overloaded, "the search did not finish in time")
 	}
-	return fault.New(fault.Internal, "search: %v", n.Integrity.reportDamage(err))
+	return fault.New(fault.Internal, "search: %v", n.Integrity.ReportDamage(err))
 }
 
 func collectionNotFound(offset uint64) *fault.Error {

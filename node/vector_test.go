@@ -13,6 +13,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/vector"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 func values(v ...float32) []byte { return record.AppendVector(nil, v) }
@@ -22,7 +23,7 @@ func openVectors(t testing.TB) *Node {
 	t.Helper()
 	n := open(t, func(c *settings) { c.Dir, c.PeerAddress, c.PeerBind = "", "", "127.0.0.1:0" })
 	create := record.VectorCreate{Collection: []byte("docs"), Dim: 2, Metric: record.Dot}
-	if res, err := n.Vectors.Create(timeout(t), create); err != nil || res.Offset != 1 {
+	if res, err := n.Vectors.Create(timeout(t), create, nil); err != nil || res.Offset != 1 {
 		t.Fatalf("%+v, %v", res, err)
 	}
 	return n
@@ -38,28 +39,28 @@ func TestDamagedVectors(t *testing.T) {
 	t.Parallel()
 	n := open(t, func(c *settings) { c.Vectors.Resident = 1 })
 	ctx, docs := timeout(t), []byte("docs")
-	if _, err := n.Vectors.Create(ctx, record.VectorCreate{Collection: docs, Dim: 2, Metric: record.Dot}); err != nil {
+	if _, err := n.Vectors.Create(ctx, record.VectorCreate{Collection: docs, Dim: 2, Metric: record.Dot}, nil); err != nil {
 		t.Fatal(err)
 	}
 	batch := record.VectorPutBatch{Collection: docs}
 	for i := range 1100 { // enough for quantization
 		batch.Items = append(batch.Items, record.VectorPut{ID: fmt.Append(nil, i), Vector: values(1, float32(i))})
 	}
-	if _, err := n.Vectors.PutBatch(ctx, batch); err != nil {
+	if _, err := n.Vectors.PutBatch(ctx, batch, nil); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.Truncate(filepath.Join(n.cfg.Dir, "vectors", "docs", "vectors.bin"), 100); err != nil {
 		t.Fatal(err)
 	}
-	waitFor(t, func() error { // until the vectors have left memory
+	testenv.WaitFor(t, func() error { // until the vectors have left memory
 		_, _, err := n.Vectors.Search(ctx, "docs", &vector.Query{Vector: []float32{1, 1}, K: 200}, Read{})
 		if !fault.Is(err, fault.Internal) || !strings.Contains(err.Error(), "vectors.bin") {
 			return fmt.Errorf("a search answers %v", err)
 		}
 		return nil
 	})
-	waitFor(t, func() error {
-		if !n.Integrity.hasDamage.Load() {
+	testenv.WaitFor(t, func() error {
+		if !n.Integrity.HasDamage() {
 			return errors.New("the damage is not known")
 		}
 		return nil
@@ -76,14 +77,14 @@ func TestVectors(t *testing.T) {
 			t.Fatalf("%s: offset %d, want %d: %v", name, res.Offset, offset, err)
 		}
 	}
-	res, err := n.Vectors.Put(ctx, pointOf("docs", "a", 1, 0))
+	res, err := n.Vectors.Put(ctx, pointOf("docs", "a", 1, 0), nil)
 	step("put", 2, res, err)
-	res, err = n.Vectors.Update(ctx, record.VectorUpdate{Collection: docs, ID: []byte("a"), Meta: []byte(`{"x":1}`), SetMeta: true})
+	res, err = n.Vectors.Update(ctx, record.VectorUpdate{Collection: docs, ID: []byte("a"), Meta: []byte(`{"x":1}`), SetMeta: true}, nil)
 	step("update", 3, res, err)
-	res, err = n.Vectors.Update(ctx, record.VectorUpdate{Collection: docs, ID: []byte("a")})
+	res, err = n.Vectors.Update(ctx, record.VectorUpdate{Collection: docs, ID: []byte("a")}, nil)
 	step("update of nothing", 3, res, err)
 	res, err = n.Vectors.PutBatch(ctx, record.VectorPutBatch{Collection: docs, Items: []record.VectorPut{
-		{ID: []byte("b"), Vector: values(0, 2)}, {ID: []byte("c"), Vector: values(1, 2, 3)}, {ID: []byte("c"), Vector: values(0, -1)}}})
+		{ID: []byte("b"), Vector: values(0, 2)}, {ID: []byte("c"), Vector: values(1, 2, 3)}, {ID: []byte("c"), Vector: values(0, -1)}}}, nil)
 	step("batch", 5, res, err)
 	if len(res.Batch) != 3 || res.Batch[0].Fault != nil || res.Batch[1].Fault.Code != fault.DimMismatch || res.Batch[2].Fault != nil {
 		t.Errorf("batch: %+v", res.Batch)
@@ -96,14 +97,14 @@ func TestVectors(t *testing.T) {
 	if want := `[{b 2  []} {a 1 {"x":1} []} {c -1  []}]`; err != nil || offset != 5 || fmt.Sprint(hits) != want {
 		t.Errorf("search: %v at %d, %v, want %s", hits, offset, err, want)
 	}
-	res, err = n.Vectors.Delete(ctx, record.VectorDelete{Collection: docs, ID: []byte("b")})
+	res, err = n.Vectors.Delete(ctx, record.VectorDelete{Collection: docs, ID: []byte("b")}, nil)
 	step("delete", 6, res, err)
-	res, err = n.Vectors.DeleteBatch(ctx, record.VectorDeleteBatch{Collection: docs, IDs: [][]byte{[]byte("b"), []byte("c")}})
+	res, err = n.Vectors.DeleteBatch(ctx, record.VectorDeleteBatch{Collection: docs, IDs: [][]byte{[]byte("b"), []byte("c")}}, nil)
 	step("delete batch", 7, res, err)
 	if len(res.Batch) != 2 || !fault.Is(res.Batch[0].Fault, fault.NotFound) || res.Batch[1].Fault != nil {
 		t.Errorf("delete batch: %+v", res.Batch)
 	}
-	reclaimed, res, err := n.Vectors.Vacuum(ctx, "docs")
+	reclaimed, res, err := n.Vectors.Vacuum(ctx, "docs", nil)
 	step("vacuum", 7, res, err)
 	if reclaimed <= 0 {
 		t.Errorf("%d bytes reclaimed", reclaimed)
@@ -116,7 +117,7 @@ func TestVectors(t *testing.T) {
 	if err != nil || offset != 7 || len(infos) != 1 || infos[0] != info {
 		t.Errorf("list: %+v at %d, %v", infos, offset, err)
 	}
-	res, err = n.Vectors.Drop(ctx, record.VectorDrop{Collection: docs})
+	res, err = n.Vectors.Drop(ctx, record.VectorDrop{Collection: docs}, nil)
 	step("drop", 8, res, err)
 }
 
@@ -130,33 +131,33 @@ func TestVectorsNotFound(t *testing.T) {
 		call    func() error
 		message string
 	}{
-		{"put", func() error { _, err := n.Vectors.Put(ctx, pointOf("none", "a", 1)); return err }, "collection or id not found"},
+		{"put", func() error { _, err := n.Vectors.Put(ctx, pointOf("none", "a", 1), nil); return err }, "collection or id not found"},
 		{"update", func() error {
-			_, err := n.Vectors.Update(ctx, record.VectorUpdate{Collection: none, ID: id})
+			_, err := n.Vectors.Update(ctx, record.VectorUpdate{Collection: none, ID: id}, nil)
 			return err
 		}, "collection or id not found"},
 		{"delete", func() error {
-			_, err := n.Vectors.Delete(ctx, record.VectorDelete{Collection: none, ID: id})
+			_, err := n.Vectors.Delete(ctx, record.VectorDelete{Collection: none, ID: id}, nil)
 			return err
 		}, "collection or id not found"},
 		{"update of no point", func() error {
-			_, err := n.Vectors.Update(ctx, record.VectorUpdate{Collection: []byte("docs"), ID: id})
+			_, err := n.Vectors.Update(ctx, record.VectorUpdate{Collection: []byte("docs"), ID: id}, nil)
 			return err
 		}, "id not found"},
 		{"delete of no point", func() error {
-			_, err := n.Vectors.Delete(ctx, record.VectorDelete{Collection: []byte("docs"), ID: id})
+			_, err := n.Vectors.Delete(ctx, record.VectorDelete{Collection: []byte("docs"), ID: id}, nil)
 			return err
 		}, "id not found"},
 		{"batch", func() error {
-			_, err := n.Vectors.PutBatch(ctx, record.VectorPutBatch{Collection: none, Items: []record.VectorPut{pointOf("", "a", 1)}})
+			_, err := n.Vectors.PutBatch(ctx, record.VectorPutBatch{Collection: none, Items: []record.VectorPut{pointOf("", "a", 1)}}, nil)
 			return err
 		}, "collection or id not found"},
 		{"delete batch", func() error {
-			_, err := n.Vectors.DeleteBatch(ctx, record.VectorDeleteBatch{Collection: none, IDs: [][]byte{id}})
+			_, err := n.Vectors.DeleteBatch(ctx, record.VectorDeleteBatch{Collection: none, IDs: [][]byte{id}}, nil)
 			return err
 		}, "collection or id not found"},
-		{"drop", func() error { _, err := n.Vectors.Drop(ctx, record.VectorDrop{Collection: none}); return err }, "collection not found"},
-		{"vacuum", func() error { _, _, err := n.Vectors.Vacuum(ctx, "none"); return err }, "collection not found"},
+		{"drop", func() error { _, err := n.Vectors.Drop(ctx, record.VectorDrop{Collection: none}, nil); return err }, "collection not found"},
+		{"vacuum", func() error { _, _, err := n.Vectors.Vacuum(ctx, "none", nil); return err }, "collection not found"},
 		{"describe", func() error { _, _, err := n.Vectors.Describe(ctx, "none", Read{}); return err }, "collection not found"},
 		{"get", func() error { _, _, err := n.Vectors.Get(ctx, "none", "a", Read{}); return err }, "collection or id not found"},
 		{"get of no point", func() error { _, _, err := n.Vectors.Get(ctx, "docs", "a", Read{}); return err }, "vector id not found"},
@@ -191,23 +192,23 @@ func TestVectorLimits(t *testing.T) {
 	long, wide := strings.Repeat("x", record.MaxCollectionLen+1), make([]float32, record.MaxDim+1)
 	inf, nan := float32(math.Inf(-1)), float32(math.NaN())
 	create := func(c record.VectorCreate) func() error {
-		return func() error { _, err := n.Vectors.Create(ctx, c); return err }
+		return func() error { _, err := n.Vectors.Create(ctx, c, nil); return err }
 	}
 	put := func(p record.VectorPut) func() error {
-		return func() error { _, err := n.Vectors.Put(ctx, p); return err }
+		return func() error { _, err := n.Vectors.Put(ctx, p, nil); return err }
 	}
 	update := func(u record.VectorUpdate) func() error {
-		return func() error { _, err := n.Vectors.Update(ctx, u); return err }
+		return func() error { _, err := n.Vectors.Update(ctx, u, nil); return err }
 	}
 	batch := func(items ...record.VectorPut) func() error {
 		return func() error {
-			_, err := n.Vectors.PutBatch(ctx, record.VectorPutBatch{Collection: []byte("docs"), Items: items})
+			_, err := n.Vectors.PutBatch(ctx, record.VectorPutBatch{Collection: []byte("docs"), Items: items}, nil)
 			return err
 		}
 	}
 	deletes := func(collection string, ids ...[]byte) func() error {
 		return func() error {
-			_, err := n.Vectors.DeleteBatch(ctx, record.VectorDeleteBatch{Collection: []byte(collection), IDs: ids})
+			_, err := n.Vectors.DeleteBatch(ctx, record.VectorDeleteBatch{Collection: []byte(collection), IDs: ids}, nil)
 			return err
 		}
 	}
@@ -244,12 +245,12 @@ func TestVectorLimits(t *testing.T) {
 		{deletes("docs", []byte("a"), nil), fault.InvalidArgument},
 		{deletes("docs", make([][]byte, record.MaxBatch+1)...), fault.PayloadTooLarge},
 		{func() error {
-			_, err := n.Vectors.Delete(ctx, record.VectorDelete{Collection: []byte("docs")})
+			_, err := n.Vectors.Delete(ctx, record.VectorDelete{Collection: []byte("docs")}, nil)
 			return err
 		}, fault.InvalidArgument},
-		{func() error { _, err := n.Vectors.Delete(ctx, record.VectorDelete{ID: []byte("a")}); return err }, fault.InvalidArgument},
-		{func() error { _, err := n.Vectors.Drop(ctx, record.VectorDrop{}); return err }, fault.InvalidArgument},
-		{func() error { _, _, err := n.Vectors.Vacuum(ctx, "a/b"); return err }, fault.InvalidArgument},
+		{func() error { _, err := n.Vectors.Delete(ctx, record.VectorDelete{ID: []byte("a")}, nil); return err }, fault.InvalidArgument},
+		{func() error { _, err := n.Vectors.Drop(ctx, record.VectorDrop{}, nil); return err }, fault.InvalidArgument},
+		{func() error { _, _, err := n.Vectors.Vacuum(ctx, "a/b", nil); return err }, fault.InvalidArgument},
 		{func() error {
 			_, _, err := n.Vectors.Search(ctx, "docs", &vector.Query{Vector: []float32{nan, 1}, K: 1}, Read{})
 			return err

@@ -4,27 +4,21 @@ import (
 	"context"
 	"time"
 
-	"github.com/kissvdb/kissvdb/node/host"
+	"github.com/kissvdb/kissvdb/internal/task"
+	"github.com/kissvdb/kissvdb/node/cluster"
 )
 
-// Warning is something that an operator should look at although the node still works:
-// the warning of a check, or the error of a check of this machine.
-type Warning struct {
-	Check   string `json:"check"`
-	Message string `json:"message"`
-}
-
 // warnings returns the warnings of LocalChecks, and why there has been no leader for a while.
-func (h *Health) warnings() (found []Warning) {
+func (h *Health) warnings() (found []cluster.Warning) {
 	checks := h.LocalChecks()
 	if h.replica.Leaderless() {
 		checks = append(checks, h.checkLeader(h.replica.Status()))
 	}
 	for _, c := range checks {
 		if c.Err != nil {
-			found = append(found, Warning{c.Name, c.Err.Error()})
+			found = append(found, cluster.Warning{Check: c.Name, Message: c.Err.Error()})
 		} else if c.Warning != "" {
-			found = append(found, Warning{c.Name, c.Warning})
+			found = append(found, cluster.Warning{Check: c.Name, Message: c.Warning})
 		}
 	}
 	return found
@@ -36,7 +30,7 @@ const warningInterval = 5 * time.Second
 // logWarnings logs each warning when it begins and when it ends.
 func (h *Health) logWarnings(ctx context.Context) {
 	logged := map[string]bool{}
-	for ok := true; ok; ok = host.Sleep(ctx, warningInterval) {
+	for ok := true; ok; ok = task.Sleep(ctx, warningInterval) {
 		found := map[string]bool{}
 		for _, w := range h.warnings() {
 			found[w.Check] = true

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kissvdb/kissvdb/node/cluster"
 	"github.com/kissvdb/kissvdb/replication/failpoint"
 )
 
@@ -24,7 +25,7 @@ func TestWarnings(t *testing.T) {
 			return []Check{c}
 		}
 	})
-	seen := func() []Warning {
+	seen := func() []cluster.Warning {
 		t.Helper()
 		if err := firstError(n.Health.Ready(t.Context())); err != nil {
 			t.Error(err)
@@ -39,7 +40,7 @@ func TestWarnings(t *testing.T) {
 		t.Errorf("warnings = %v", got)
 	}
 	wrong.Store(true)
-	if got, want := seen(), []Warning{{"clock", "an hour ahead"}}; !slices.Equal(got, want) {
+	if got, want := seen(), []cluster.Warning{{Check: "clock", Message: "an hour ahead"}}; !slices.Equal(got, want) {
 		t.Errorf("warnings = %v, want %v", got, want)
 	}
 }
@@ -66,7 +67,7 @@ func TestSlowDiskWarning(t *testing.T) {
 	}
 	slow.Store(true)
 	for range 50 {
-		if _, err := n.State.Put(timeout(t), put("k", "1")); err != nil {
+		if _, err := n.State.Put(timeout(t), put("k", "1"), nil); err != nil {
 			t.Fatal(err)
 		}
 		if warning() != "" {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/doc"
@@ -24,10 +25,15 @@ type Window struct {
 	limit  int
 
 	offset uint64
+	txEnd  uint64 // of the transaction of the last event
 	now    int64
 	rows   []*windowRow // in order
 	bound  *windowRow   // rows has every match up to this one; nil = every match
 	shown  []*windowRow // the rows of the last Group
+
+	changed  bool                     // rows may differ from shown
+	reasons  map[string]record.Reason // why rows have left since then, by key
+	findTime time.Duration            // of the last find
 }
 
 // windowRow is a version of a document.
@@ -56,44 +62,77 @@ type PlacedEvent struct {
 // Window returns the first documents of the snapshot, which must select a collection, and
 // the Group that lists them.
 func (s *LiveSnapshot) Window(ctx context.Context, sort *filter.Sort, limit int) (*Window, *Group, error) {
-	w := &Window{n: s.n, filter: s.filter, reader: s.reader, sort: sort, limit: limit}
+	w := &Window{n: s.n, filter: s.filter, reader: s.reader, sort: sort, limit: limit, findTime: event.UnknownWork}
+	defer w.reader.Pacer.Rest()
 	if err := w.find(ctx, s); err != nil {
 		return nil, nil, err
 	}
-	return w, w.group(nil), nil
+	return w, w.group(), nil
 }
 
-// Advance applies the next batch of selected events, and returns what has changed; nil =
-// nothing. The Group may be at a later offset than the batch. Events up to it are then ignored.
+// Advance applies the next batch of selected events, and returns what has changed; nil = nothing, or
+// the batch is partial. The Group may be at a later offset than the batch. Events up to it are then
+// ignored.
 func (w *Window) Advance(ctx context.Context, batch event.Batch) (*Group, error) {
-	changed := false
-	reasons := map[string]record.Reason{}
-	start := w.offset
+	defer w.reader.Pacer.Rest()
 	for _, e := range batch.Events {
-		if e.Offset <= start || e.Type != record.StateUpdated && e.Type != record.StateDeleted || !w.reader.Sees(&e.Event) {
+		isDocument := e.Type == record.StateUpdated || e.Type == record.StateDeleted
+		if e.Offset <= w.offset || !isDocument || !w.reader.Sees(&e.Event) {
 			continue
 		}
-		w.offset, w.now = max(e.Offset, e.TxLast), e.Time
-		if i := slices.IndexFunc(w.rows, func(r *windowRow) bool { return r.key == string(e.Key) }); i >= 0 {
-			reasons[w.rows[i].key], changed = cmp.Or(e.Reason, record.Unmatched), true
-			w.rows = slices.Delete(w.rows, i, i+1)
-		}
-		if e.Type == record.StateUpdated {
-			changed = w.insert(w.newRow(string(e.Key), string(e.Value), e.Revision, e.ExpiresAt)) || changed
-		}
-	}
-	// A row has no later expiry that a touch has set, so a find decides.
-	if w.bound != nil && len(w.rows) < w.limit || slices.ContainsFunc(w.rows, func(r *windowRow) bool { return r.expired(w.now) }) {
-		if err := w.find(ctx, w.n.LiveSnapshot(w.filter, w.reader)); err != nil {
+		if err := w.reader.Pacer.Work(ctx, w.applyWork(e)); err != nil {
 			return nil, err
 		}
-	} else if !changed {
+		w.apply(e)
+	}
+	if batch.Partial {
 		return nil, nil
 	}
-	if g := w.group(reasons); len(g.Deleted)+len(g.Updated) > 0 {
+	w.offset = max(w.offset, w.txEnd)
+	if w.needsFind() {
+		s, err := w.n.LiveSnapshot(ctx, w.filter, w.reader)
+		if err != nil {
+			return nil, err
+		}
+		if err := w.find(ctx, s); err != nil {
+			return nil, err
+		}
+	} else if !w.changed {
+		return nil, nil
+	}
+	if g := w.group(); len(g.Deleted)+len(g.Updated) > 0 {
 		return g, nil
 	}
 	return nil, nil
+}
+
+// applyWork estimates how long apply takes.
+func (w *Window) applyWork(e *event.Event) time.Duration {
+	const perRow = 5 * time.Nanosecond
+	return time.Duration(w.sort.Work(len(e.Value))) + time.Duration(len(w.rows))*perRow
+}
+
+// apply changes the rows by an event of a document.
+func (w *Window) apply(e *event.Event) {
+	w.offset, w.txEnd, w.now = e.Offset, e.TxLast, e.Time
+	if i := slices.IndexFunc(w.rows, func(r *windowRow) bool { return r.key == string(e.Key) }); i >= 0 {
+		if w.reasons == nil {
+			w.reasons = map[string]record.Reason{}
+		}
+		w.reasons[w.rows[i].key] = cmp.Or(e.Reason, record.Unmatched)
+		w.changed = true
+		w.rows = slices.Delete(w.rows, i, i+1)
+	}
+	if e.Type == record.StateUpdated && w.insert(w.newRow(string(e.Key), string(e.Value), e.Revision, e.ExpiresAt)) {
+		w.changed = true
+	}
+}
+
+// needsFind reports whether other documents may move up, or a row may have expired. A row has no later
+// expiry that a touch has set, so a find decides.
+func (w *Window) needsFind() bool {
+	isShort := w.bound != nil && len(w.rows) < w.limit
+	return isShort || slices.ContainsFunc(w.rows, func(r *windowRow) bool { return r.expired(w.now) })
 }
 
 // Offset returns the offset up to which the Window needs no events.
@@ -101,7 +140,10 @@ func (w *Window) Offset() uint64 { return w.offset }
 
 func (w *Window) newRow(key, value string, revision, expiresAt uint64) *windowRow {
 	_, id, _ := record.SplitDocumentKey(key)
-	return &windowRow{key: key, place: w.sort.AppendPlace(nil, id, value), revision: revision, expiresAt: expiresAt, value: value}
+	return &windowRow{
+		key: key, place: w.sort.AppendPlace(nil, id, value),
+		revision: revision, expiresAt: expiresAt, value: value,
+	}
 }
 
 func (w *Window) compare(a, b *windowRow) int {
@@ -121,12 +163,20 @@ func (w *Window) insert(r *windowRow) bool {
 	return true
 }
 
+// minFindTime is the least estimate of a find, which may always turn out slower than the last one.
+const minFindTime = 10 * time.Millisecond
+
 // find replaces the rows by those of a snapshot.
 func (w *Window) find(ctx context.Context, s *LiveSnapshot) error {
+	if err := w.reader.Pacer.Work(ctx, w.findTime); err != nil {
+		return err
+	}
+	start := time.Now()
 	items, more, err := s.docs.Find(ctx, &doc.Query{Filter: w.filter.Content(), Sort: w.sort, Limit: w.limit})
 	if err != nil {
 		return err
 	}
+	w.findTime = max(time.Since(start), minFindTime)
 	w.offset, w.now, w.rows, w.bound = s.Offset, s.now, make([]*windowRow, len(items)), nil
 	for i, item := range items {
 		w.rows[i] = w.newRow(item.Key(), item.Value(), item.Revision, item.ExpiresAt)
@@ -137,9 +187,8 @@ func (w *Window) find(ctx context.Context, s *LiveSnapshot) error {
 	return nil
 }
 
-// group returns the difference between the rows and those shown. reasons has the known
-// causes of deletions, by key.
-func (w *Window) group(reasons map[string]record.Reason) *Group {
+// group returns the difference between the rows and those shown.
+func (w *Window) group() *Group {
 	g := &Group{Offset: w.offset}
 	gone := make(map[string]*windowRow, len(w.shown))
 	for _, r := range w.shown {
@@ -157,13 +206,14 @@ func (w *Window) group(reasons map[string]record.Reason) *Group {
 	for _, r := range w.shown {
 		if gone[r.key] != nil {
 			e := w.event(record.StateDeleted, r)
-			if e.Reason = reasons[r.key]; e.Reason == 0 {
+			if e.Reason = w.reasons[r.key]; e.Reason == 0 {
 				e.Reason = w.reason(r)
 			}
 			g.Deleted = append(g.Deleted, e)
 		}
 	}
 	w.shown = slices.Clone(w.rows)
+	w.changed, w.reasons = false, nil
 	return g
 }
 
@@ -187,7 +237,10 @@ func (w *Window) dropValue(r *windowRow) {
 // of the events.
 func (w *Window) reason(r *windowRow) record.Reason {
 	var exists bool
-	w.n.fsm.View(func(v *fsm.View) { _, exists = v.State.Get(r.key, v.Time) })
+	w.n.fsm.View(func(v *fsm.View) {
+		_, exists = v.State.Get(r.key, v.Time)
+		exists = exists || v.Dropped != nil // no deletion is known
+	})
 	switch {
 	case exists:
 		return record.Unmatched
@@ -203,7 +256,8 @@ func (s *LiveSnapshot) HasOnlyVectors(ctx context.Context) bool {
 	for _, r := range s.vectors {
 		for range r.Points(nil) {
 			documents, err := s.docs.Count(ctx, nil)
-			return err == nil && documents == 0 && s.reader.Sees(&record.Event{Type: record.VectorCollectionCreated, Collection: []byte(r.Name())})
+			created := record.Event{Type: record.VectorCollectionCreated, Collection: []byte(r.Name())}
+			return err == nil && documents == 0 && s.reader.Sees(&created)
 		}
 	}
 	return false

@@ -17,7 +17,9 @@ import (
 
 // Save adds the backup that take returns, which may omit data that is stored already, and closes it.
 // It returns how many bytes were stored for it. It replaces a backup of the same offset.
-func (r *Repository) Save(ctx context.Context, take func(Stored) (*Backup, error)) (info *Info, stored int64, err error) {
+func (r *Repository) Save(
+	ctx context.Context, take func(Stored) (*Backup, error),
+) (info *Info, stored int64, err error) {
 	unlock, err := r.objects.lock(ctx, lockAdd)
 	if err != nil {
 		return nil, 0, err
@@ -198,7 +200,8 @@ func (l *chunkList) cut(ctx context.Context, content io.Reader, each func(chunk 
 
 // add lists a chunk.
 func (l *chunkList) add(sum *string, boundary uint64) {
-	l.sums, l.entry.Borders = append(l.sums, sum), append(l.entry.Borders, boundary)
+	l.sums = append(l.sums, sum)
+	l.entry.Borders = append(l.entry.Borders, boundary)
 }
 
 // store stores a chunk unless an intact copy exists.
@@ -227,7 +230,9 @@ func (a *addition) store(ctx context.Context, sum string, b *buffer, similar []s
 
 // smallest compresses a chunk with the first similar chunk that can be read, or without one if
 // that does not save much.
-func (a *addition) smallest(ctx context.Context, b *buffer, similar []string) (compressed []byte, base string, err error) {
+func (a *addition) smallest(
+	ctx context.Context, b *buffer, similar []string,
+) (compressed []byte, base string, err error) {
 	dictionary := a.buffer()
 	defer a.buffers.Put(dictionary)
 	for _, base = range similar {

@@ -146,7 +146,8 @@ func (r *Repository) decompress(compressed, dictionary, buf []byte) ([]byte, err
 		}
 		return patch(dictionary, delta, buf)
 	}
-	decoder, err := zstd.NewReader(nil, zstd.WithDecoderDictRaw(1, dictionary), zstd.WithDecoderMaxMemory(2*maxChunk), zstd.WithDecoderConcurrency(1))
+	decoder, err := zstd.NewReader(nil,
+		zstd.WithDecoderDictRaw(1, dictionary), zstd.WithDecoderMaxMemory(2*maxChunk), zstd.WithDecoderConcurrency(1))
 	if err != nil {
 		return nil, err
 	}

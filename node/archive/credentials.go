@@ -38,7 +38,8 @@ func (c *credentialChain) RetrieveWithCredContext(cc *credentials.CredContext) (
 	if err != nil {
 		return credentials.Value{}, err
 	}
-	value, err := from.retrieve(&credentials.CredContext{Context: cc.Context, Client: &http.Client{Timeout: stsTimeout}})
+	client := &http.Client{Timeout: stsTimeout}
+	value, err := from.retrieve(&credentials.CredContext{Context: cc.Context, Client: client})
 	if err == nil {
 		c.SetExpiration(cmp.Or(value.Expiration, time.Now().Add(staticRefresh)), credentials.DefaultExpiryWindow)
 	}
@@ -64,14 +65,16 @@ func (s *source) retrieve(cc *credentials.CredContext) (credentials.Value, error
 
 // findSource returns the first source that is configured. It does not connect.
 func findSource() (*source, error) {
-	if keys, _ := (&credentials.EnvAWS{}).RetrieveWithCredContext(nil); keys.AccessKeyID != "" || keys.SecretAccessKey != "" {
+	keys, _ := (&credentials.EnvAWS{}).RetrieveWithCredContext(nil)
+	if keys.AccessKeyID != "" || keys.SecretAccessKey != "" {
 		if keys.SignerType.IsAnonymous() {
 			return nil, errors.New("AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY must both be set")
 		}
 		return environmentSource(), nil
 	}
 	if os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE") != "" {
-		return &source{"AWS_WEB_IDENTITY_TOKEN_FILE", (&credentials.IAM{Endpoint: stsEndpoint()}).RetrieveWithCredContext}, nil
+		role := &credentials.IAM{Endpoint: stsEndpoint()}
+		return &source{"AWS_WEB_IDENTITY_TOKEN_FILE", role.RetrieveWithCredContext}, nil
 	}
 	if from, err := profileSource(cmp.Or(os.Getenv("AWS_PROFILE"), "default"), nil); from != nil || err != nil {
 		return from, err
@@ -86,7 +89,8 @@ func environmentSource() *source {
 // metadataSource returns the role of the container, or else that of the machine.
 func metadataSource() (*source, error) {
 	// These services are local, so their transport has no proxy.
-	role := &credentials.IAM{Client: &http.Client{Timeout: metadataTimeout, Transport: &http.Transport{DisableKeepAlives: true}}}
+	transport := &http.Transport{DisableKeepAlives: true}
+	role := &credentials.IAM{Client: &http.Client{Timeout: metadataTimeout, Transport: transport}}
 	for _, variable := range []string{"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CONTAINER_CREDENTIALS_FULL_URI"} {
 		if os.Getenv(variable) != "" {
 			return &source{variable, role.RetrieveWithCredContext}, nil
@@ -96,7 +100,8 @@ func metadataSource() (*source, error) {
 		return nil, errors.New("no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE")
 	}
 	role.Endpoint = strings.TrimRight(os.Getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT"), "/")
-	return &source{"the role of this machine (neither AWS_ACCESS_KEY_ID nor AWS_PROFILE is set)", role.RetrieveWithCredContext}, nil
+	const name = "the role of this machine (neither AWS_ACCESS_KEY_ID nor AWS_PROFILE is set)"
+	return &source{name, role.RetrieveWithCredContext}, nil
 }
 
 // profileSource returns the source that a profile describes; nil if it is the default profile and
@@ -106,7 +111,8 @@ func profileSource(name string, via []string) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
-	from := &source{fmt.Sprintf("the profile %q", name), (&credentials.FileAWSCredentials{Profile: name}).RetrieveWithCredContext}
+	file := &credentials.FileAWSCredentials{Profile: name}
+	from := &source{fmt.Sprintf("the profile %q", name), file.RetrieveWithCredContext}
 	switch {
 	case keys["role_arn"] != "" && !slices.Contains(via, name): // a profile may be its own source
 		from.get, err = assumeRole(keys, append(via, name))
@@ -116,18 +122,23 @@ func profileSource(name string, via []string) (*source, error) {
 	case len(via) == 0 && (name == "default" || len(keys) > 0): // it has other settings only
 		return nil, nil
 	}
-	return nil, fmt.Errorf("%s has no credentials in AWS_SHARED_CREDENTIALS_FILE or AWS_CONFIG_FILE, by default in ~/.aws", from.name)
+	return nil, fmt.Errorf(
+		"%s has no credentials in AWS_SHARED_CREDENTIALS_FILE or AWS_CONFIG_FILE, by default in ~/.aws", from.name)
 }
 
 // assumeRole returns a function that gets the credentials of the role in a profile.
-func assumeRole(keys map[string]string, via []string) (func(*credentials.CredContext) (credentials.Value, error), error) {
+func assumeRole(
+	keys map[string]string, via []string,
+) (func(*credentials.CredContext) (credentials.Value, error), error) {
 	session := cmp.Or(keys["role_session_name"], "kissvdb")
 	var base *source
 	var err error
 	switch {
 	case keys["web_identity_token_file"] != "":
 		role := &credentials.IAM{Endpoint: stsEndpoint()}
-		role.EKSIdentity.TokenFile, role.EKSIdentity.RoleARN, role.EKSIdentity.RoleSessionName = keys["web_identity_token_file"], keys["role_arn"], session
+		role.EKSIdentity.TokenFile = keys["web_identity_token_file"]
+		role.EKSIdentity.RoleARN = keys["role_arn"]
+		role.EKSIdentity.RoleSessionName = session
 		return role.RetrieveWithCredContext, nil
 	case keys["source_profile"] != "":
 		base, err = profileSource(keys["source_profile"], via)
@@ -136,7 +147,8 @@ func assumeRole(keys map[string]string, via []string) (func(*credentials.CredCon
 	case keys["credential_source"] != "":
 		base, err = metadataSource()
 	default:
-		err = fmt.Errorf("the role %s needs source_profile, credential_source or web_identity_token_file", keys["role_arn"])
+		err = fmt.Errorf("the role %s needs source_profile, credential_source or web_identity_token_file",
+			keys["role_arn"])
 	}
 	return func(cc *credentials.CredContext) (credentials.Value, error) {
 		caller, err := base.retrieve(cc)

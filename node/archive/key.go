@@ -36,7 +36,8 @@ func NewKey() (text, public string, err error) {
 		return "", "", err
 	}
 	public = secret.Recipient().String()
-	return fmt.Sprintf("# created: %s\n# public key: %s\n%s\n", time.Now().UTC().Format(time.RFC3339), public, secret), public, nil
+	created := time.Now().UTC().Format(time.RFC3339)
+	return fmt.Sprintf("# created: %s\n# public key: %s\n%s\n", created, public, secret), public, nil
 }
 
 // key reads the key file of a target. It returns nil if there is none.
@@ -93,7 +94,7 @@ func (k *key) decrypt(r io.Reader) (io.Reader, error) {
 	}
 	plain, err := age.Decrypt(r, k.secret)
 	if other := (*age.NoIdentityMatchError)(nil); errors.As(err, &other) {
-		return nil, fmt.Errorf("it is encrypted with another key than that in %s", k.file)
+		return nil, fmt.Errorf("it is encrypted with a different key than the one in %s", k.file)
 	}
 	return plain, err
 }
@@ -182,9 +183,11 @@ func (k *key) check(name, magic string) error {
 	case isEncrypted && k == nil:
 		return fmt.Errorf("%s is encrypted: --key-file (BACKUP_KEY_FILE) is required", name)
 	case isEncrypted:
-		return fmt.Errorf("%s is encrypted with another key than that in %s", name, k.file)
+		return fmt.Errorf("%s is encrypted with a different key than the one in %s", name, k.file)
 	case magic == repositoryMagic:
-		return fmt.Errorf("%s is not encrypted: leave out --key-file (BACKUP_KEY_FILE), or use another place for encrypted backups", name)
+		return fmt.Errorf(
+			"%s is not encrypted: leave out --key-file (BACKUP_KEY_FILE), or use another place for encrypted backups",
+			name)
 	}
 	return fmt.Errorf("%s was written by a newer version of KissVDB", name)
 }

@@ -89,7 +89,7 @@ func TestKeys(t *testing.T) {
 			{"same key", secret, secret, ""},
 			{"written with the public key", public, secret, ""},
 			{"read with the public key", secret, public, "needs the secret one"},
-			{"another key", secret, other, "another key"},
+			{"another key", secret, other, "a different key"},
 			{"no key", secret, "", "--key-file"},
 			{"no such file", secret, secret + "x", "no such file"},
 			{"not a key", secret, keyFile(t, "hello\n"), "is not a key file"},

@@ -14,7 +14,8 @@ import (
 )
 
 // S3 has no locks. An object locks/add-ID or locks/remove-ID marks an operation in progress,
-// and is renewed while it lasts. Each client first writes its own and then lists the others, so at least one of two detects the conflict.
+// and is renewed while it lasts. Each client first writes its own and then lists the others,
+// so at least one of two detects the conflict.
 const (
 	locksPrefix = "locks/"
 	lockRetry   = 2 * time.Second
@@ -122,7 +123,7 @@ func (b *bucket) acquire(ctx context.Context, own string, mode lockMode) (time.T
 		}
 		select {
 		case <-ctx.Done():
-			return written, fmt.Errorf("another process uses the backups: %w", ctx.Err())
+			return written, fmt.Errorf("another process is using the backups: %w", ctx.Err())
 		case <-time.After(lockRetry):
 		}
 	}
@@ -157,7 +158,8 @@ func (b *bucket) noConflict(ctx context.Context, own string, mode lockMode) (boo
 		switch {
 		case name == own:
 			now = object.LastModified
-		case (mode == lockRemove || strings.HasPrefix(name, locksPrefix+"remove-")) && object.LastModified.After(newest):
+		case (mode == lockRemove || strings.HasPrefix(name, locksPrefix+"remove-")) &&
+			object.LastModified.After(newest):
 			newest = object.LastModified
 		}
 		return true

@@ -98,7 +98,8 @@ func (r *Repository) clusters(ctx context.Context) (clusters []*Cluster, err err
 		c := byID[e.Cluster]
 		if c == nil {
 			c = &Cluster{ID: e.Cluster, From: time.UnixMilli(e.TimeMS)}
-			byID[c.ID], clusters = c, append(clusters, c)
+			byID[c.ID] = c
+			clusters = append(clusters, c)
 		}
 		c.Until, c.Offset, c.Bytes = time.UnixMilli(e.TimeMS), e.Offset, e.Size()
 		c.backups = append(c.backups, e)

@@ -69,7 +69,7 @@ func (r *Repository) AddRun(ctx context.Context, run, last *Run) error {
 }
 
 // ErrGone means that a target was emptied or replaced since the repository was opened.
-var ErrGone = errors.New("what was written there is gone")
+var ErrGone = errors.New("data written to the target is missing")
 
 // CheckRun returns ErrGone unless run still exists or, if run is nil, the repository.
 func (r *Repository) CheckRun(ctx context.Context, run *Run) error {
@@ -97,7 +97,7 @@ func (r *Repository) loadRun(ctx context.Context, run Run) (*Run, error) {
 		err = json.Unmarshal(head, found)
 	}
 	if err == nil && found.name() != run.name() {
-		err = errors.New("it has another content")
+		err = errors.New("its content differs from what was written")
 	}
 	if err != nil {
 		return nil, damaged(run.name(), fmt.Errorf("%w: %w", errDamaged, err))
@@ -139,7 +139,8 @@ func chain(runs []Run, after uint64) (next []Run) {
 		if best.Last == after {
 			break
 		}
-		next, after = append(next, best), best.Last
+		next = append(next, best)
+		after = best.Last
 	}
 	return next
 }

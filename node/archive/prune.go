@@ -101,7 +101,8 @@ func (r *Repository) removeWhere(ctx context.Context, unneeded func(name string)
 	var names []string
 	err = r.objects.list(ctx, "", func(name string, size int64) error {
 		if unneeded(name) {
-			names, freed = append(names, name), freed+size
+			names = append(names, name)
+			freed += size
 		}
 		return nil
 	})

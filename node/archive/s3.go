@@ -93,11 +93,13 @@ func (t Target) bucket() (*bucket, error) {
 		return nil, err
 	}
 	options := &minio.Options{
-		Creds: credentials.New(&credentialChain{}), Secure: secure, Transport: uploadGuard{transport}, Region: os.Getenv("AWS_REGION"),
+		Creds: credentials.New(&credentialChain{}), Region: os.Getenv("AWS_REGION"),
+		Secure: secure, Transport: uploadGuard{transport},
 	}
 	// Some providers show the URL of the bucket as its endpoint.
 	if base := strings.TrimRight(address.Path, "/"); base != "" && base != "/"+name {
-		options.BucketLookup, options.Transport = minio.BucketLookupPath, basePath{options.Transport, base, options.Creds}
+		options.BucketLookup = minio.BucketLookupPath
+		options.Transport = basePath{options.Transport, base, options.Creds}
 	}
 	client, err := minio.New(address.Host, options)
 	if err != nil {
@@ -128,7 +130,8 @@ func (t basePath) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	r.URL.Path = t.path + r.URL.Path
 	r.URL.RawPath = s3utils.EncodePath(r.URL.Path)
-	return t.next.RoundTrip(signer.SignV4(*r, keys.AccessKeyID, keys.SecretAccessKey, keys.SessionToken, path.Base(scope)))
+	signed := signer.SignV4(*r, keys.AccessKeyID, keys.SecretAccessKey, keys.SessionToken, path.Base(scope))
+	return t.next.RoundTrip(signed)
 }
 
 // bucket is a store in an S3 service.
@@ -211,9 +214,13 @@ func (b *bucket) list(ctx context.Context, prefix string, fn func(name string, s
 // walk calls fn with the objects below prefix, except folder markers, until it returns false.
 func (b *bucket) walk(ctx context.Context, prefix string, fn func(name string, object minio.ObjectInfo) bool) error {
 	return b.do(ctx, prefix, func(ctx context.Context, prefix string) error {
-		for object := range b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
-			if object.Err != nil || !isFolderMarker(object.Key) && !fn(strings.TrimPrefix(object.Key, b.prefix), object) {
+		options := minio.ListObjectsOptions{Prefix: prefix, Recursive: true}
+		for object := range b.client.ListObjectsIter(ctx, b.name, options) {
+			if object.Err != nil {
 				return object.Err
+			}
+			if !isFolderMarker(object.Key) && !fn(strings.TrimPrefix(object.Key, b.prefix), object) {
+				return nil
 			}
 		}
 		return ctx.Err()
@@ -222,7 +229,8 @@ func (b *bucket) walk(ctx context.Context, prefix string, fn func(name string, o
 
 // isFolderMarker reports whether a key is one by which consoles and file systems keep an empty folder.
 func isFolderMarker(key string) bool {
-	return slices.ContainsFunc([]string{"/", "_$folder$", ".bzEmpty", ".emptyFolderPlaceholder"}, func(suffix string) bool {
+	suffixes := []string{"/", "_$folder$", ".bzEmpty", ".emptyFolderPlaceholder"}
+	return slices.ContainsFunc(suffixes, func(suffix string) bool {
 		return strings.HasSuffix(key, suffix)
 	})
 }

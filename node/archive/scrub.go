@@ -39,7 +39,8 @@ func (a *addition) scrub(ctx context.Context, last *Entry) error {
 		return err
 	}
 	for i, id := range ids {
-		if a.intact[id] = intact[i]; !intact[i] {
+		a.intact[id] = intact[i]
+		if !intact[i] {
 			a.lost[id] = true
 			delete(a.known, id)
 		}

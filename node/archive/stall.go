@@ -27,7 +27,8 @@ func newTransport(secure bool, limit time.Duration) (*http.Transport, error) {
 	}
 	dialer := net.Dialer{Timeout: limit / 2, Control: func(_, _ string, raw syscall.RawConn) error {
 		return raw.Control(func(fd uintptr) {
-			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsent) // not every kernel has it
+			// Not every kernel has this option.
+			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsent)
 		})
 	}}
 	transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {

@@ -147,7 +147,7 @@ func (f directory) lock(ctx context.Context, mode lockMode) (unlock func(), err 
 		}
 		select {
 		case <-ctx.Done():
-			return nil, errors.Join(fmt.Errorf("another process uses the backups: %w", ctx.Err()), file.Close())
+			return nil, errors.Join(fmt.Errorf("another process is using the backups: %w", ctx.Err()), file.Close())
 		case <-time.After(50 * time.Millisecond):
 		}
 	}

@@ -96,7 +96,8 @@ func (v *verification) run(ctx context.Context) error {
 			}
 		}
 		if first != nil {
-			v.findings = append(v.findings, fmt.Errorf("the backup of offset %d cannot be restored: %w", e.Offset, first))
+			finding := fmt.Errorf("the backup of offset %d cannot be restored: %w", e.Offset, first)
+			v.findings = append(v.findings, finding)
 		}
 	}
 	for _, e := range newest {
@@ -119,12 +120,14 @@ func (v *verification) log(ctx context.Context, newest *Entry) error {
 			return ctx.Err()
 		}
 		// One that is gone was replaced by a longer one.
-		if err := v.check(func() error { return v.read(ctx, run.name()) }); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		err := v.check(func() error { return v.read(ctx, run.name()) })
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			v.findings = append(v.findings, err)
 		}
 	}
 	if gap := checkGap(runs, newest.Index); gap != nil {
-		v.findings = append(v.findings, fmt.Errorf("%w after the backup of offset %d: the latest changes cannot be restored until there is another backup", gap, newest.Offset))
+		v.findings = append(v.findings, fmt.Errorf("%w after the backup of offset %d: "+
+			"the latest changes cannot be restored until there is another backup", gap, newest.Offset))
 	}
 	return nil
 }

@@ -114,7 +114,8 @@ type Listing struct {
 }
 
 func errDisabled() error {
-	return fault.New(fault.NotEnabled, "this cluster has no continuous backup: start its nodes with BACKUP_TO, or use kissvdb backup TARGET")
+	return fault.New(fault.NotEnabled,
+		"this cluster has no continuous backup: start its nodes with BACKUP_TO, or use kissvdb backup TARGET")
 }
 
 // List lists the backups in the target of the continuous backup.
@@ -165,7 +166,7 @@ func (s *Service) saveRequested(ctx context.Context) {
 		repository.Close()
 	}
 	if err != nil {
-		s.log.Warn("the backup that was asked for failed", "error", err)
+		s.log.Warn("the requested backup failed", "error", err)
 		s.lastErr.Store(&err)
 	} else {
 		s.lastErr.Store(nil)

@@ -47,7 +47,7 @@ func TestDropsInLog(t *testing.T) {
 		for _, sql := range statements {
 			x.Statements = append(x.Statements, record.SQLStatement{SQL: []byte(sql)})
 		}
-		must(n.SQL.Exec(ctx, x))
+		must(n.SQL.Exec(ctx, x, nil))
 	}
 	const documents = record.DeleteStep + 2
 	for ids := range slices.Chunk(make([]int, documents), 200) {
@@ -55,17 +55,17 @@ func TestDropsInLog(t *testing.T) {
 		for i := range ids {
 			puts = append(puts, new(nodetest.Put(fmt.Sprint("doc:d:", int(n.Offset())+i), "{}")))
 		}
-		must(n.Transact(ctx, puts))
+		must(n.Transact(ctx, puts, nil))
 	}
 	exec("CREATE TABLE a (x)", "CREATE VIRTUAL TABLE b USING fts5 (x)", "CREATE TABLE c (x)")
-	must(n.Vectors.Create(ctx, record.VectorCreate{Collection: []byte("v"), Dim: 1, Metric: record.Dot}))
+	must(n.Vectors.Create(ctx, record.VectorCreate{Collection: []byte("v"), Dim: 1, Metric: record.Dot}, nil))
 	start := n.Offset()
 	step := record.DocDelete{Collection: []byte("d"), Step: true}
-	must(n.Docs.DeleteMatching(ctx, step))
+	must(n.Docs.DeleteMatching(ctx, step, nil))
 	exec("ALTER TABLE c ADD y") // between the steps
-	must(n.Docs.DeleteMatching(ctx, step))
+	must(n.Docs.DeleteMatching(ctx, step, nil))
 	exec("DROP TABLE a", "CREATE TABLE a (y)", "DROP TABLE b")
-	must(n.Vectors.Drop(ctx, record.VectorDrop{Collection: []byte("v")}))
+	must(n.Vectors.Drop(ctx, record.VectorDrop{Collection: []byte("v")}, nil))
 	end := n.Offset()
 	awaitBackup(t, n)
 

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/node/archive"
 	"github.com/kissvdb/kissvdb/node/host"
 )
@@ -67,7 +68,8 @@ func (c *continuous) checks() []host.Check {
 	p := c.progress.Load()
 	check := host.Check{Name: "backup", Detail: fmt.Sprintf("offset %d in %s", p.Offset, c.cfg.To.Name)}
 	if p.Age() >= maxLag {
-		check.Warning = fmt.Sprintf("%s has nothing since %s", c.cfg.To.Name, p.Time.UTC().Format(time.RFC3339))
+		check.Warning = fmt.Sprintf("%s has not been updated since %s",
+			c.cfg.To.Name, p.Time.UTC().Format(time.RFC3339))
 		if p.Error != "" {
 			check.Warning += ": " + p.Error
 		}
@@ -86,11 +88,11 @@ func (c *continuous) run(ctx context.Context) {
 	var w *writer
 	var polled time.Time
 	for c.src.Status().Cluster == "" || !c.src.CaughtUp() {
-		if !host.Sleep(ctx, startPoll) {
+		if !task.Sleep(ctx, startPoll) {
 			return
 		}
 	}
-	for ok := true; ok; ok = host.Sleep(ctx, cmp.Or(c.cfg.writeInterval, writeInterval)) {
+	for ok := true; ok; ok = task.Sleep(ctx, cmp.Or(c.cfg.writeInterval, writeInterval)) {
 		if !c.src.Status().Leads || c.src.Contested() {
 			if w != nil {
 				w.close()
@@ -112,7 +114,8 @@ func (c *continuous) run(ctx context.Context) {
 			err = w.step(ctx)
 		}
 		if errors.Is(err, archive.ErrGone) {
-			c.log.Warn("the target of the backup was emptied or replaced: continuing from what it has", "target", c.cfg.To.Name)
+			c.log.Warn("the target of the backup was emptied or replaced: continuing from what it has",
+				"target", c.cfg.To.Name)
 			c.progress.update(func(p *Progress) { p.Index, p.Offset, p.Writer = 0, 0, "" })
 			w.close()
 			w = nil
@@ -132,7 +135,10 @@ func (c *continuous) openWriter(ctx context.Context) (*writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &writer{cfg: c.cfg, src: c.src, log: c.log, progress: &c.progress, cluster: c.src.Status().Cluster, repository: repository}, nil
+	return &writer{
+		cfg: c.cfg, src: c.src, log: c.log, progress: &c.progress,
+		cluster: c.src.Status().Cluster, repository: repository,
+	}, nil
 }
 
 // takeOver continues the backup from where the last leader left it.
@@ -172,7 +178,9 @@ func (c *continuous) checkShared(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, signatureTimeout)
 	defer cancel()
 	signed, err := c.cfg.To.Signed(ctx, signature)
-	warning := fmt.Sprintf("%s is not shared with the leader: BACKUP_TO must be the same folder or bucket on all nodes, or each leader leaves only a part of the backup", c.cfg.To.Name)
+	warning := fmt.Sprintf("%s is not shared with the leader: "+
+		"BACKUP_TO must be the same folder or bucket on all nodes, or each leader leaves only a part of the backup",
+		c.cfg.To.Name)
 	switch {
 	case signed:
 		c.unshared.Store(nil)
@@ -229,7 +237,8 @@ func (c *continuous) writeRest(ctx context.Context, after uint64) error {
 		return err
 	}
 	defer w.close()
-	if w.at = after; after == 0 {
+	w.at = after
+	if after == 0 {
 		if err := w.locate(ctx); err != nil {
 			return err
 		}

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/node"
 	"github.com/kissvdb/kissvdb/node/archive"
 	"github.com/kissvdb/kissvdb/node/backup"
@@ -25,7 +26,7 @@ import (
 func awaitBackup(t *testing.T, n *node.Node) {
 	t.Helper()
 	offset := n.Offset()
-	nodetest.WaitFor(t, func() error {
+	testenv.WaitFor(t, func() error {
 		if p := n.Backups.Progress(); p.Offset < offset {
 			return fmt.Errorf("backup at %+v, not at %d", p, offset)
 		}
@@ -48,7 +49,7 @@ func TestContinuousBackup(t *testing.T) {
 	}
 	n := nodetest.Open(t, keep(time.Hour))
 	w := nodetest.Fill(t, n)
-	nodetest.WaitFor(t, func() error {
+	testenv.WaitFor(t, func() error {
 		if n.Backups.Progress().Error == "" {
 			return errors.New("a file was taken for a folder")
 		}
@@ -68,7 +69,7 @@ func TestContinuousBackup(t *testing.T) {
 	nodetest.Fill(t, n)
 	awaitBackup(t, n)
 	var list []archive.Entry
-	nodetest.WaitFor(t, func() error {
+	testenv.WaitFor(t, func() error {
 		r, err := archive.Open(t.Context(), archive.Target{Name: target})
 		if err != nil {
 			return err
@@ -113,7 +114,7 @@ func TestBackupOutlivesLog(t *testing.T) {
 	w := nodetest.Fill(t, n)
 	large := strings.Repeat("x", 100<<10)
 	for first := uint64(0); first < 10; {
-		if _, err := n.State.Put(t.Context(), nodetest.Put("large", `"`+large+`"`)); err != nil {
+		if _, err := n.State.Put(t.Context(), nodetest.Put("large", `"`+large+`"`), nil); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := n.Backups.Log().ReadLog(first, 1); errors.Is(err, logpart.ErrTrimmed) {
@@ -125,7 +126,7 @@ func TestBackupOutlivesLog(t *testing.T) {
 	}
 	awaitBackup(t, n)
 	write := nodetest.Put("after", "1")
-	if _, err := n.State.Put(t.Context(), write); err != nil {
+	if _, err := n.State.Put(t.Context(), write, nil); err != nil {
 		t.Fatal(err)
 	}
 	awaitBackup(t, n)
@@ -181,7 +182,7 @@ func TestFullBackupFails(t *testing.T) {
 	nodetest.Fill(t, n)
 	warns := func(want bool) {
 		t.Helper()
-		nodetest.WaitFor(t, func() error {
+		testenv.WaitFor(t, func() error {
 			if found := n.Health.LocalChecks(); want != slices.ContainsFunc(found, func(c node.Check) bool { return c.Name == "full_backup" && c.Warning != "" }) {
 				return fmt.Errorf("warnings: %v", found)
 			}
@@ -261,7 +262,7 @@ func TestTakeOverAfterFullBackup(t *testing.T) {
 	if err := n.Backups.Start(); err != nil {
 		t.Fatal(err)
 	}
-	nodetest.WaitFor(t, func() error {
+	testenv.WaitFor(t, func() error {
 		if l, err := n.Backups.List(t.Context()); err != nil || l.Running {
 			return fmt.Errorf("%+v, %w", l, err)
 		}
@@ -310,7 +311,7 @@ func TestRetentionAfterIdlePeriod(t *testing.T) {
 		t.Fatal(err)
 	}
 	n = start()
-	nodetest.WaitFor(t, func() error {
+	testenv.WaitFor(t, func() error {
 		_, err := os.Stat(filepath.Join(target.Name, "backups", fmt.Sprintf("%020d-%.8s.json", 2, n.ClusterID())))
 		return err
 	})

@@ -45,7 +45,10 @@ func storedBytes(stored archive.Stored) func(replication.BackupFile) int64 {
 // originBackup returns the initial state of the cluster, without what is stored.
 func (s *Source) originBackup(origin *replication.Origin, stored archive.Stored) (*archive.Backup, error) {
 	if origin.Index == 0 {
-		info := archive.Info{Cluster: s.Status().Cluster, Node: s.NodeID, Version: s.Version, TimeMS: origin.Time.UnixMilli()}
+		info := archive.Info{
+			Cluster: s.Status().Cluster, Node: s.NodeID, Version: s.Version,
+			TimeMS: origin.Time.UnixMilli(),
+		}
 		return &archive.Backup{Info: info, ReadCloser: io.NopCloser(&bytes.Reader{})}, nil
 	}
 	content, err := s.Log.OpenOrigin(origin, storedBytes(stored))
@@ -81,8 +84,11 @@ func (s *Source) describe(content *replication.Backup, withFiles bool) (_ *archi
 		return nil, errors.Join(err, content.Close())
 	}
 	b := &archive.Backup{
-		Info: archive.Info{Cluster: s.Status().Cluster, Node: s.NodeID, Index: content.Index, Offset: at.Offset, Version: s.Version,
-			TimeMS: cmp.Or(at.Time, s.Store.Now())}, // there is no time before the first write
+		Info: archive.Info{
+			Cluster: s.Status().Cluster, Node: s.NodeID, Version: s.Version,
+			Index: content.Index, Offset: at.Offset,
+			TimeMS: cmp.Or(at.Time, s.Store.Now()), // there is no time before the first write
+		},
 		ReadCloser: &readCloser{io.MultiReader(&beginning, content), content},
 		Unpack:     Unpack,
 	}

@@ -51,7 +51,9 @@ func (w *writer) locate(ctx context.Context) error {
 		return err
 	}
 	if newest != nil && newest.Index > 0 {
-		w.restorable, w.fullAt, w.nextFull = true, newest.Index, newest.Created.Add(w.cfg.Interval)
+		w.restorable = true
+		w.fullAt = newest.Index
+		w.nextFull = newest.Created.Add(w.cfg.Interval)
 		if w.at, err = w.repository.LogEnd(ctx, w.cluster, newest.Index); err != nil || w.at > newest.Index {
 			return err
 		}
@@ -123,7 +125,8 @@ func (w *writer) writeLog(ctx context.Context) error {
 		latest, storeTime, applied := w.position()
 		part, err := w.src.Log.ReadLog(w.at, logPartBytes)
 		if errors.Is(err, logpart.ErrTrimmed) {
-			w.at, w.restorable, w.last, w.origin = 0, false, nil, nil
+			w.at, w.restorable = 0, false
+			w.last, w.origin = nil, nil
 		}
 		if err != nil {
 			return err
@@ -143,7 +146,11 @@ func (w *writer) writeLog(ctx context.Context) error {
 
 // write stores a part of the log, together with the last run if that is small.
 func (w *writer) write(ctx context.Context, part *logpart.Part) error {
-	run := &archive.Run{Cluster: w.cluster, First: part.First, Last: part.Last, Offset: w.offset, TimeMS: w.time, Entries: part.Data}
+	run := &archive.Run{
+		Cluster: w.cluster,
+		First:   part.First, Last: part.Last,
+		Offset: w.offset, TimeMS: w.time, Entries: part.Data,
+	}
 	if w.last != nil && len(w.last.Entries) < smallRun {
 		run.First, run.Entries = w.last.First, logpart.Join(w.last.Entries, part.Data)
 	}
@@ -207,11 +214,13 @@ func (w *writer) startFull(ctx context.Context, origin *replication.Origin) *ful
 // saveOrigin saves the origin of a cluster that is new to the target.
 func (w *writer) saveOrigin(ctx context.Context, origin *replication.Origin) {
 	if err := w.src.saveOrigin(ctx, w.repository, origin); err != nil && ctx.Err() == nil {
-		w.log.Warn("the moments before the first full backup could not be saved", "error", err)
+		w.log.Warn("the history before the first full backup could not be saved", "error", err)
 	}
 	var others *archive.AmbiguousError
 	if _, err := w.repository.Lineage(ctx, ""); errors.As(err, &others) {
-		w.log.Warn("the target has backups of a cluster that this one does not continue: a restore will need --cluster", "target", w.cfg.To.Name, "cluster", w.cluster)
+		w.log.Warn(
+			"the target has backups of a cluster that is not an ancestor of this one: a restore will need --cluster",
+			"target", w.cfg.To.Name, "cluster", w.cluster)
 	}
 }
 

@@ -110,10 +110,12 @@ func (d *Disk) Check() Check {
 	case err != nil:
 		c.Err = *err
 	case free < DiskReserve:
-		c.Warning = fmt.Sprintf("%d MiB free, below the reserve of %d MiB: only writes that free space are accepted; delete data or use a larger disk",
+		c.Warning = fmt.Sprintf("%d MiB free, below the reserve of %d MiB: "+
+			"only writes that free space are accepted; delete data or use a larger disk",
 			free>>20, DiskReserve>>20)
 	case free < DiskWarning:
-		c.Warning = fmt.Sprintf("%d MiB free: below %d MiB, writes that make the store larger are refused", free>>20, DiskReserve>>20)
+		c.Warning = fmt.Sprintf("%d MiB free: below %d MiB, writes that make the store larger are refused",
+			free>>20, DiskReserve>>20)
 	}
 	return c
 }
@@ -153,7 +155,9 @@ func (d *Disk) CheckSpace(bytes int64, frees bool) error {
 		return fault.New(fault.InsufficientStorage, "cannot read the free space of the disk: %v", err)
 	}
 	if free < reserve+uint64(bytes) {
-		return fault.New(fault.InsufficientStorage, "the disk has %d MiB free, %d MiB are needed and %d MiB are kept in reserve: delete data or use a larger disk",
+		return fault.New(fault.InsufficientStorage,
+			"the disk has %d MiB free, %d MiB are needed and %d MiB are kept in reserve: "+
+				"delete data or use a larger disk",
 			free>>20, bytes>>20, reserve>>20)
 	}
 	return nil
@@ -165,6 +169,7 @@ func (d *Disk) ExplainFull(err error) error {
 		return err
 	}
 	free, _ := d.FreeSpace(d.dir)
-	return fmt.Errorf("the disk of the data directory %s is full, %d MiB are free: remove other files or use a larger disk, then start the node again; no confirmed write is lost: %w",
+	return fmt.Errorf("the disk of the data directory %s is full, %d MiB are free: "+
+		"remove other files or use a larger disk, then start the node again; no confirmed write is lost: %w",
 		d.dir, free>>20, err)
 }

@@ -18,32 +18,59 @@ const (
 	memoryWarning = 60 // operators are warned
 	memoryReserve = 70 // writes that make the store larger are refused
 	memoryResume  = 65 // they are accepted again; caches may fill the memory up to here
+	memoryTables  = 3  // tombstones and idempotency keys get this much even if the data leaves less
 	// Vectors that are also in files stay in memory up to this share. At a start
 	// they are loaded before the size of the other data is known, so the share is smaller.
 	memoryVectors        = 50
 	memoryVectorsAtStart = 12
 )
 
+// Refusing writes does not make running requests smaller. So memory becomes low only if the store
+// has grown since there last was room. And while requests make the heap swing, what is not stored
+// counts only up to an allowance. The shares are in percent of the limit.
+const (
+	memoryGrowth    = 2  // by which the store may grow while there is no room
+	memorySwing     = 2  // a change of the heap by more than this is a swing
+	memoryAllowance = 10 // what is not stored counts up to here
+	memoryCeiling   = 90 // above it, everything counts
+
+	settleTime = 3 * time.Second // without a swing, after which everything counts
+	// retention is the part of the replaced items that still counts as stored one measurement later.
+	// A snapshot that is being written may hold them.
+	retention = 0.9
+)
+
 // collectPause is the minimum time between two forced garbage collections.
 const collectPause = 5 * time.Second
 
-// Memory measures the memory that this process uses for data. Usage, Shortage and Check are
-// safe for concurrent use; the other methods belong to one goroutine.
+// Memory measures the memory that this process uses for data. Usage, ForTables, Shortage and Check
+// are safe for concurrent use; the other methods belong to one goroutine.
 type Memory struct {
-	probe   func() (live, limit uint64)
-	live    atomic.Uint64 // bytes in use, without garbage and cached indexes
-	offHeap atomic.Uint64 // those outside of Go's heap
-	limit   atomic.Uint64 // 0 = no limit
-	low     atomic.Bool
+	probe     func() (live, limit uint64)
+	live      atomic.Uint64 // bytes in use, without garbage and cached indexes
+	offHeap   atomic.Uint64 // those outside of Go's heap
+	limit     atomic.Uint64 // 0 = no limit
+	low       atomic.Bool
+	tableRoom atomic.Uint64 // see ForTables
 
-	heap      uint64    // bytes in use in Go's heap, at the last garbage collection
-	indexes   uint64    // those of cached indexes
-	budgeted  uint64    // heap when the memory for vectors was last determined
-	vectors   int64     // memory for vectors
-	offset    uint64    // of the store at the last forced collection
-	collected time.Time // when that was
+	heap      uint64     // bytes in use in Go's heap, at the last garbage collection
+	indexes   uint64     // those of cached indexes
+	data      uint64     // those that are neither caches nor tables
+	tables    uint64     // Held.Tables at the last measurement
+	budgeted  uint64     // heap when the memory for vectors was last determined
+	vectors   int64      // memory for vectors
+	state     storeState // at the last forced collection
+	collected time.Time  // when that was
 	lowSince  time.Time
+
+	stored   Stored
+	retained float64   // bytes of replaced items that count as stored
+	roomyAt  float64   // storedPercent when there last was room
+	swung    time.Time // when the heap last swung
 }
+
+// storeState changes whenever the store may have released memory.
+type storeState struct{ offset, tables uint64 }
 
 // NewMemory returns a Memory that measures with probe, which is HeapMemory except in tests.
 func NewMemory(probe func() (live, limit uint64)) *Memory { return &Memory{probe: probe} }
@@ -59,30 +86,93 @@ func HeapMemory() (live, limit uint64) {
 	return heap[0].Value.Uint64(), limit
 }
 
-// Measure measures the memory in use. offHeap is how much data is outside of Go's heap,
-// and so not in the limit of the runtime. indexes is the size of the cached indexes.
-func (m *Memory) Measure(offHeap, indexes uint64) {
+// Held is the memory of the store that is not simply data in Go's heap, in bytes.
+type Held struct {
+	OffHeap uint64 // data outside of the heap, and so not in the limit of the runtime
+	Indexes uint64 // cached indexes
+	Events  uint64 // cached events
+	Tables  uint64 // tombstones and idempotency keys
+}
+
+// Measure measures the memory in use.
+func (m *Memory) Measure(held Held) {
 	heap, limit := m.probe()
-	if heap != m.heap { // both sizes must be of the same moment
-		m.heap, m.indexes = heap, min(indexes, heap)
+	if change := max(heap, m.heap) - min(heap, m.heap); m.heap > 0 && change > limit/100*memorySwing {
+		m.swung = time.Now()
 	}
+	if heap != m.heap { // all sizes must be of the same moment
+		m.heap, m.indexes = heap, min(held.Indexes, heap)
+		m.data = heap - min(held.Indexes+held.Events+held.Tables, heap)
+	}
+	m.tables = held.Tables
+	m.tableRoom.Store(tableRoom(m.data, limit))
 	if limit > 0 {
-		limit += offHeap
+		limit += held.OffHeap
 	}
-	m.offHeap.Store(offHeap)
-	m.live.Store(heap - m.indexes + offHeap)
+	m.offHeap.Store(held.OffHeap)
+	m.live.Store(heap - m.indexes + held.OffHeap)
 	m.limit.Store(limit)
 }
+
+// Stored is what the store knows of its own memory.
+type Stored struct {
+	Bytes    int64 // that outlast the running requests
+	Released int64 // bytes of all items that were ever replaced or deleted; a restore may reset it
+}
+
+// SetStored is called once for each call of UpdateLow.
+func (m *Memory) SetStored(s Stored) {
+	m.retained = m.retained*retention + float64(max(s.Released-m.stored.Released, 0))
+	m.stored = s
+}
+
+// storedPercent returns the share of the store in the memory that Go's heap may take.
+func (m *Memory) storedPercent() float64 {
+	limit, offHeap := float64(m.limit.Load()), float64(m.offHeap.Load())
+	if limit == 0 {
+		return 0
+	}
+	return 100 * (float64(m.stored.Bytes) + m.retained - offHeap) / (limit - offHeap)
+}
+
+// tableRoom returns what data leaves of a heap with this limit before operators are warned.
+func tableRoom(data, limit uint64) uint64 {
+	usable := limit / 100 * memoryWarning
+	return max(usable-min(data, usable), limit/100*memoryTables)
+}
+
+// ForTables returns how much memory tombstones and idempotency keys may take; 0 = no limit.
+func (m *Memory) ForTables() uint64 { return m.tableRoom.Load() }
 
 // Usage returns the bytes in use and their limit at the last measurement; 0 = no limit.
 func (m *Memory) Usage() (live, limit uint64) { return m.live.Load(), m.limit.Load() }
 
+// Total returns the bytes in use at the last measurement, with the cached indexes.
+func (m *Memory) Total() int64 { return int64(m.heap + m.offHeap.Load()) }
+
 // UpdateLow decides from the last measurement whether memory is low.
-func (m *Memory) UpdateLow() { m.low.Store(m.short()) }
+func (m *Memory) UpdateLow() {
+	m.low.Store(m.short())
+	if !m.low.Load() && !m.above(memoryReserve) {
+		m.roomyAt = m.storedPercent()
+	}
+}
 
 // short reports whether the last measurement requires refusing writes.
 func (m *Memory) short() bool {
-	return m.above(memoryReserve) || m.low.Load() && m.above(memoryResume)
+	growth := m.storedPercent() - m.roomyAt
+	if m.low.Load() {
+		return m.above(memoryResume) && growth > memoryResume-memoryReserve
+	}
+	return m.above(memoryReserve) && growth > memoryGrowth && !m.transient()
+}
+
+// transient reports whether a shortage is attributed to running requests.
+func (m *Memory) transient() bool {
+	if time.Since(m.swung) >= settleTime || m.above(memoryCeiling) {
+		return false
+	}
+	return !m.exceeds(uint64(m.stored.Bytes), memoryReserve-memoryAllowance)
 }
 
 // ForCaches returns how much of Go's heap the data leaves to caches.
@@ -96,9 +186,12 @@ func (m *Memory) ForCaches() int64 {
 
 // above reports whether more than this share is in use of the memory that Go's heap may
 // take.
-func (m *Memory) above(percent int) bool {
+func (m *Memory) above(percent int) bool { return m.exceeds(m.live.Load(), percent) }
+
+// exceeds is like above for a number of bytes, which include those outside of the heap.
+func (m *Memory) exceeds(bytes uint64, percent int) bool {
 	limit, offHeap := int64(m.limit.Load()), int64(m.offHeap.Load())
-	return limit > 0 && int64(m.live.Load())-offHeap > (limit-offHeap)/100*int64(percent)
+	return limit > 0 && int64(bytes)-offHeap > (limit-offHeap)/100*int64(percent)
 }
 
 // Headroom returns how much more data there may be outside of Go's heap while writes are accepted.
@@ -122,7 +215,7 @@ func (m *Memory) Shortage() string {
 		return ""
 	}
 	limit := m.limit.Load()
-	return fmt.Sprintf(" uses %d of its %d MiB of memory for data and keeps %d MiB in reserve",
+	return fmt.Sprintf(" uses %d of its %d MiB of memory and keeps %d MiB in reserve",
 		m.live.Load()>>20, limit>>20, m.reserve()>>20)
 }
 
@@ -159,19 +252,22 @@ func (m *Memory) Check() Check {
 	c.Detail = fmt.Sprintf("%d of %d MiB in use", live, limit)
 	switch {
 	case m.low.Load():
-		c.Warning = fmt.Sprintf("%s, and %d are kept in reserve: only writes that free space are accepted; delete data, or raise GOMEMLIMIT or the limit of the container", c.Detail, m.reserve()>>20)
+		c.Warning = fmt.Sprintf("%s, and %d are kept in reserve: only writes that free space are accepted; "+
+			"free what `kissvdb status --memory` shows, or raise GOMEMLIMIT or the limit of the container",
+			c.Detail, m.reserve()>>20)
 	case m.above(memoryWarning):
-		c.Warning = fmt.Sprintf("%s: when %d MiB are left, writes that make the store larger are refused", c.Detail, m.reserve()>>20)
+		c.Warning = fmt.Sprintf("%s: when %d MiB are left, writes that make the store larger are refused",
+			c.Detail, m.reserve()>>20)
 	}
 	return c
 }
 
 // CollectionDue reports whether to force a garbage collection: before memory is declared low,
 // and at intervals while it is. Otherwise deleted data and finished requests could count as in
-// use for minutes. The intervals double while offset, that of the store, stays the same.
+// use for minutes. The intervals double while the store, which is at offset, stays the same.
 func (m *Memory) CollectionDue(offset uint64) bool {
 	pause := collectPause
-	if offset == m.offset {
+	if m.state == (storeState{offset, m.tables}) {
 		pause = max(pause, m.collected.Sub(m.lowSince))
 	}
 	return m.short() && (!m.low.Load() || time.Since(m.collected) >= pause)
@@ -180,7 +276,7 @@ func (m *Memory) CollectionDue(offset uint64) bool {
 // Collect forces a garbage collection after the vectors were evicted, at an offset of the store.
 func (m *Memory) Collect(offset uint64) {
 	runtime.GC()
-	m.vectors, m.offset, m.collected = 0, offset, time.Now()
+	m.vectors, m.state, m.collected = 0, storeState{offset, m.tables}, time.Now()
 	if !m.low.Load() {
 		m.lowSince = m.collected
 	}

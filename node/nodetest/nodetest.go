@@ -12,6 +12,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/internal/ports"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/node"
 	"github.com/kissvdb/kissvdb/node/archive"
 	"github.com/kissvdb/kissvdb/node/offline"
@@ -43,7 +44,7 @@ func Open(t testing.TB, change func(*Settings)) *node.Node {
 			t.Error(err)
 		}
 	})
-	WaitFor(t, func() error { return FirstError(n.Health.Ready(Timeout(t))) })
+	testenv.WaitFor(t, func() error { return FirstError(n.Health.Ready(Timeout(t))) })
 	return n
 }
 
@@ -52,24 +53,6 @@ func Timeout(t testing.TB) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	t.Cleanup(cancel)
 	return ctx
-}
-
-// WaitFor calls check until it returns nil, and fails the test after a minute.
-func WaitFor(t testing.TB, check func() error) {
-	t.Helper()
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	deadline := time.Now().Add(time.Minute)
-	for {
-		err := check()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatal(err)
-		}
-		<-tick.C
-	}
 }
 
 // FirstError returns the error of the first check that has failed.
@@ -91,7 +74,7 @@ func Put(key, value string) record.StatePut {
 func PutKeys(t *testing.T, n *node.Node, count int) {
 	t.Helper()
 	for i := range count {
-		if _, err := n.State.Put(t.Context(), Put(fmt.Sprint(n.Offset(), "-", i), "1")); err != nil {
+		if _, err := n.State.Put(t.Context(), Put(fmt.Sprint(n.Offset(), "-", i), "1"), nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -115,12 +98,12 @@ func Fill(t *testing.T, n *node.Node) *Written {
 				if i%5 == 0 {
 					name := fmt.Sprintf("tx-%d-%d", c, i)
 					a, b := Put(name+"a", "1"), Put(name+"b", "1")
-					res, err := n.Transact(t.Context(), []node.Operation{&a, &b})
+					res, err := n.Transact(t.Context(), []node.Operation{&a, &b}, nil)
 					w.add(t, res, err, name+"a", name+"b")
 					continue
 				}
 				name := fmt.Sprintf("key-%d-%d", c, i)
-				res, err := n.State.Put(t.Context(), Put(name, "1"))
+				res, err := n.State.Put(t.Context(), Put(name, "1"), nil)
 				w.add(t, res, err, name)
 			}
 		})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/kissvdb/kissvdb/fsm"
@@ -18,7 +19,8 @@ type Data struct {
 	Contents
 	SQLFile string // the SQLite database; read only
 
-	view fsm.View
+	store *fsm.FSM
+	view  fsm.View
 }
 
 // An Item is a key with its value, or a vector with its metadata.
@@ -30,7 +32,7 @@ type Item struct {
 }
 
 // Read restores source to cfg.Dir, a temporary directory, and calls fn with its data, which
-// is valid until fn returns.
+// is valid until fn returns. Its memory does not grow with the data; see fsm.Config.Spill.
 func Read(ctx context.Context, cfg Config, source archive.Target, to RestorePoint, fn func(*Data) error) error {
 	cfg.Events = event.Config{SegmentBytes: segmentBytes}
 	return read(ctx, cfg, source, to, fn)
@@ -38,12 +40,16 @@ func Read(ctx context.Context, cfg Config, source archive.Target, to RestorePoin
 
 func read(ctx context.Context, cfg Config, source archive.Target, to RestorePoint, fn func(*Data) error) error {
 	d := &Data{SQLFile: filepath.Join(cfg.Dir, "sqlite", "sql.db")}
-	r := &restore{ctx: ctx, cfg: cfg, sql: sqlite.Config{Open: true, Path: d.SQLFile}, source: source, to: to}
+	r := &restore{
+		ctx: ctx, cfg: cfg,
+		sql: sqlite.Config{Open: true, Path: d.SQLFile}, spill: true, source: source, to: to,
+	}
 	return r.run(func(uint64) error {
 		d.Contents = Contents{
 			Snapshot: r.snapshot, Entries: r.entries, Complete: !r.incomplete,
 			Documents: map[string]int{}, Vectors: []VectorCount{}, Tables: map[string]int{},
 		}
+		d.store = r.FSM
 		r.View(func(v *fsm.View) { d.view = *v }) // nothing is applied any more
 		if err := d.read(ctx, r.FSM); err != nil {
 			return err
@@ -54,28 +60,44 @@ func read(ctx context.Context, cfg Config, source archive.Target, to RestorePoin
 
 // Items returns the keys that begin with prefix, in byte order. Those of documents are among them
 // only if prefix begins with doc:.
-func (d *Data) Items(prefix string) iter.Seq[Item] {
-	return func(yield func(Item) bool) {
+func (d *Data) Items(prefix string) iter.Seq2[Item, error] {
+	return func(yield func(Item, error) bool) {
 		for item := range d.view.State.All(prefix) {
 			_, _, document := record.SplitDocumentKey(item.Key())
-			if item.Expired(d.view.Time) || strings.HasPrefix(item.Key(), "docidx:") || document && !strings.HasPrefix(prefix, "doc:") {
+			if item.Expired(d.view.Time) || strings.HasPrefix(item.Key(), "docidx:") {
 				continue
 			}
-			if !yield(Item{ID: item.Key(), JSON: item.Value(), ExpiresAt: item.ExpiresAt}) {
+			if document && !strings.HasPrefix(prefix, "doc:") {
+				continue
+			}
+			if !yield(Item{ID: item.Key(), JSON: item.Value(), ExpiresAt: item.ExpiresAt}, nil) {
 				return
 			}
+		}
+		if err := d.store.SpillError(); err != nil {
+			yield(Item{}, err)
 		}
 	}
 }
 
-// Points returns the vectors of a collection.
+// Points returns the vectors of a collection, in the byte order of their ids.
 func (d *Data) Points(collection string) iter.Seq2[Item, error] {
 	return func(yield func(Item, error) bool) {
+		if err := d.view.Vectors.Load(collection); err != nil {
+			yield(Item{}, err)
+			return
+		}
 		reader, ok := d.view.Vectors.Reader(collection, d.view.Offset, d.view.Time)
 		if !ok {
 			return
 		}
-		for p := range reader.Points(nil) {
+		var ids []string
+		for id := range reader.Metadata() {
+			ids = append(ids, id)
+		}
+		slices.Sort(ids)
+		for _, id := range ids {
+			p, _, _ := d.view.Vectors.Get(collection, id, d.view.Time)
 			err := p.Load()
 			if !yield(Item{ID: p.ID, JSON: p.Meta, Vector: p.Vector, ExpiresAt: p.ExpiresAt}, err) {
 				return

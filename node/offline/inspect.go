@@ -3,6 +3,7 @@ package offline
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/event"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/fsm/vector"
 	"github.com/kissvdb/kissvdb/node/archive"
 )
 
@@ -53,8 +55,12 @@ func (c *Contents) read(ctx context.Context, store *fsm.FSM) error {
 	c.Segments, c.Oldest = history.Segments, history.Oldest
 	store.View(func(v *fsm.View) {
 		c.Offset, c.Time = v.Offset, time.UnixMilli(v.Time)
+		infos := v.Vectors.Deferred()
 		for _, reader := range v.Vectors.Readers(v.Offset, v.Time) {
-			info := reader.Info()
+			infos = append(infos, reader.Info())
+		}
+		slices.SortFunc(infos, func(a, b vector.Info) int { return strings.Compare(a.Name, b.Name) })
+		for _, info := range infos {
 			c.Vectors = append(c.Vectors, VectorCount{info.Name, info.Dim, info.Metric.String(), info.Live})
 		}
 		for item := range v.State.All("") {
@@ -68,7 +74,11 @@ func (c *Contents) read(ctx context.Context, store *fsm.FSM) error {
 			}
 		}
 	})
-	tables, err := column(ctx, store, `SELECT name FROM pragma_table_list WHERE schema = 'main' AND type IN ('table', 'virtual')
+	if err := store.SpillError(); err != nil {
+		return err
+	}
+	tables, err := column(ctx, store, `SELECT name FROM pragma_table_list
+		WHERE schema = 'main' AND type IN ('table', 'virtual')
 		AND name NOT LIKE 'sqlite@_%' ESCAPE '@' AND name NOT LIKE '@_kissvdb%' ESCAPE '@' ORDER BY name`)
 	if err != nil {
 		return err

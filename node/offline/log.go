@@ -35,7 +35,8 @@ type Selection struct {
 func Log(ctx context.Context, cfg Config, source archive.Target, s Selection, yield func(*Change) bool) error {
 	cfg.setDefaults()
 	cfg.Events = event.Config{SegmentBytes: segmentBytes, Retention: 4, Ring: 1 << 16}
-	r := &restore{ctx: ctx, cfg: cfg, sql: sqlite.Config{Open: true}, source: source, to: RestorePoint{Cluster: s.To.Cluster}}
+	r := &restore{ctx: ctx, cfg: cfg, sql: sqlite.Config{Open: true}, spill: true, source: source}
+	r.to.Cluster = s.To.Cluster
 	repository, err := archive.Open(ctx, source)
 	if err != nil {
 		return err
@@ -55,7 +56,8 @@ func Log(ctx context.Context, cfg Config, source archive.Target, s Selection, yi
 			continue
 		}
 		if continues && e.Offset > last.offset {
-			cfg.Logger.Warn("a part of the log is missing in the backup", "from_offset", last.offset+1, "to_offset", e.Offset)
+			cfg.Logger.Warn("a part of the log is missing in the backup",
+				"from_offset", last.offset+1, "to_offset", e.Offset)
 		}
 		last = &lister{restore: r, Selection: s, yield: yield, cluster: e.Cluster, drops: map[string]docDrop{}}
 		switch err = last.list(repository, &e); {
@@ -69,7 +71,8 @@ func Log(ctx context.Context, cfg Config, source archive.Target, s Selection, yi
 		return fmt.Errorf("%s has no log of changes: only a cluster with BACKUP_TO writes one", source.Name)
 	}
 	if err != nil {
-		cfg.Logger.Warn("a part of the log is missing in the backup: later changes are not listed", "after_offset", last.offset)
+		cfg.Logger.Warn("a part of the log is missing in the backup: later changes are not listed",
+			"after_offset", last.offset)
 	}
 	return nil
 }
@@ -101,12 +104,15 @@ func (l *lister) list(repository *archive.Repository, e *archive.Entry) error {
 	p := replay.New(l)
 	_, err := l.replayFrom(p, repository, e)
 	l.index, l.offset = p.Index(), l.Offset()
-	return errors.Join(err, l.Close())
+	return errors.Join(l.explain(p, err), l.Close())
 }
 
 // Apply implements replication.StateMachine.
 func (l *lister) Apply(index, term uint64, entry []byte) ([][]byte, error) {
 	start := l.Offset()
+	if l.To.Offset != 0 && start >= l.To.Offset {
+		return nil, errReached
+	}
 	if l.tables == nil && start > 0 {
 		if _, err := l.readTables(); err != nil {
 			return nil, err
@@ -200,18 +206,12 @@ func (l *lister) markCollections(changes []Change, entry []byte, results [][]byt
 // droppedCollection returns the collection whose documents a record deletes without a filter.
 func droppedCollection(rec []byte) (name string, ok bool) {
 	// The errors are those of apply, which has succeeded.
-	switch record.KindOf(rec) {
-	case record.KindVersioned:
-		v, _ := record.DecodeVersioned(rec)
-		return droppedCollection(v.Record)
-	case record.KindIdempotent:
-		i, _ := record.DecodeIdempotent(rec)
-		return droppedCollection(i.Record)
-	case record.KindDocDelete:
-		d, _ := record.DecodeDocDelete(rec)
-		return string(d.Collection), len(d.Filter) == 0
+	r, _ := record.Unwrap(rec)
+	if r.Rules != nil || record.KindOf(r.Operation) != record.KindDocDelete {
+		return "", false
 	}
-	return "", false
+	d, _ := record.DecodeDocDelete(r.Operation)
+	return string(d.Collection), len(d.Filter) == 0
 }
 
 // markTables marks the drops of tables among the changes of an entry. Events do not tell a drop
@@ -229,7 +229,8 @@ func (l *lister) markTables(changes []Change) error {
 				continue
 			}
 			at = i
-			if c.Changes == nil || !slices.ContainsFunc(c.Changes.Rows, func(row record.SQLChange) bool { return row.Table == name }) {
+			inTable := func(row record.SQLChange) bool { return row.Table == name }
+			if c.Changes == nil || !slices.ContainsFunc(c.Changes.Rows, inTable) {
 				break
 			}
 		}
@@ -243,7 +244,8 @@ func (l *lister) markTables(changes []Change) error {
 // readTables sets l.tables, and returns the names of the tables that are gone. Each is identified
 // by its place in the schema too, to notice one that was replaced by another.
 func (l *lister) readTables() (gone []string, err error) {
-	tables, err := column(l.ctx, l.FSM, "SELECT rowid || ' ' || name AS id FROM sqlite_schema WHERE type = 'table' ORDER BY id")
+	const query = "SELECT rowid || ' ' || name AS id FROM sqlite_schema WHERE type = 'table' ORDER BY id"
+	tables, err := column(l.ctx, l.FSM, query)
 	for _, id := range l.tables {
 		if _, found := slices.BinarySearch(tables, id); !found {
 			_, name, _ := strings.Cut(id, " ")

@@ -14,6 +14,8 @@ type Config struct {
 	Events           event.Config // as for the node; only for Restore and Vacuum
 	IncrementalBytes int64        // see fsm.Config
 	Logger           *slog.Logger // nil = nothing is logged
+
+	ApplyFailpoint func(entry []byte) error // see fsm.Config.Failpoint
 }
 
 func (c *Config) setDefaults() {
@@ -21,6 +23,9 @@ func (c *Config) setDefaults() {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
 }
+
+// cacheBytes is the limit of each cache of a temporary store.
+const cacheBytes = 2 << 20
 
 // segmentBytes is the size of the segments of a temporary event log.
 const segmentBytes = 64 << 20

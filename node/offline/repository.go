@@ -43,7 +43,9 @@ func (r *restore) replayRepository(p *replay.Replay) error {
 
 // replayFrom replays a backup, and the log after it up to the restore point or the first gap. It
 // returns the index of the backup.
-func (r *restore) replayFrom(p *replay.Replay, repository *archive.Repository, e *archive.Entry) (base uint64, err error) {
+func (r *restore) replayFrom(
+	p *replay.Replay, repository *archive.Repository, e *archive.Entry,
+) (base uint64, err error) {
 	r.chosen = true
 	if !e.Empty() {
 		r.Preallocate(e.Size())
@@ -51,7 +53,8 @@ func (r *restore) replayFrom(p *replay.Replay, repository *archive.Repository, e
 			return 0, err
 		}
 	}
-	if base = p.Index(); r.reached() {
+	base = p.Index()
+	if r.reached() {
 		return base, errReached
 	}
 	return base, repository.ReadLog(r.ctx, e.Cluster, base, func(run *archive.Run) error {
@@ -67,12 +70,14 @@ func (r *restore) replayFrom(p *replay.Replay, repository *archive.Repository, e
 func (r *restore) endAtGap() error {
 	if !r.to.given() {
 		r.incomplete = true
-		r.cfg.Logger.Warn("a part of the log is missing in the backup: later changes are not restored", "after_offset", r.Offset())
+		r.cfg.Logger.Warn("a part of the log is missing in the backup: later changes are not restored",
+			"after_offset", r.Offset())
 		return nil
 	}
 	var end time.Time
 	r.View(func(v *fsm.View) { end = time.UnixMilli(v.Time).UTC() })
-	return fmt.Errorf("%s does not reach that moment: %w after offset %d of %s", r.source.Name, archive.ErrGap, r.Offset(), end.Format(time.RFC3339Nano))
+	return fmt.Errorf("%s does not reach that moment: %w after offset %d of %s",
+		r.source.Name, archive.ErrGap, r.Offset(), end.Format(time.RFC3339Nano))
 }
 
 // choose returns the newest backup that is not past the restore point, and the next one if

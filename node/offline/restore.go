@@ -16,9 +16,9 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/fsm/vector"
-	"github.com/kissvdb/kissvdb/node"
 	"github.com/kissvdb/kissvdb/node/archive"
 	"github.com/kissvdb/kissvdb/node/host"
+	"github.com/kissvdb/kissvdb/node/integrity"
 	"github.com/kissvdb/kissvdb/replication/replay"
 )
 
@@ -73,6 +73,7 @@ type restore struct {
 	ctx    context.Context
 	cfg    Config
 	sql    sqlite.Config
+	spill  bool // see fsm.Config
 	source archive.Target
 	to     RestorePoint
 
@@ -94,8 +95,8 @@ type restore struct {
 var ErrNotEmpty = host.ErrNotEmpty
 
 var (
-	errReached  = errors.New("the moment is reached")
-	errCutEntry = errors.New("the moment is within an entry")
+	errReached  = errors.New("the restore point is reached")
+	errCutEntry = errors.New("the restore point is within an entry")
 )
 
 // tooEarlyError means that the source begins after the restore point.
@@ -107,7 +108,8 @@ type tooEarlyError struct {
 
 // Error implements error.
 func (e *tooEarlyError) Error() string {
-	return fmt.Sprintf("%s cannot be restored to a moment before offset %d of %s", e.source, e.offset, time.UnixMilli(e.timeMS).UTC().Format(time.RFC3339Nano))
+	return fmt.Sprintf("%s cannot be restored to a moment before offset %d of %s",
+		e.source, e.offset, time.UnixMilli(e.timeMS).UTC().Format(time.RFC3339Nano))
 }
 
 // run restores to cfg.Dir, which must be empty, and calls finish with the index of the last
@@ -147,7 +149,9 @@ func (r *restore) run(finish func(index uint64) error) (err error) {
 	switch {
 	case errors.As(err, &early):
 		return early // the path to it means nothing to the user
-	case node.IsDamage(err), errors.Is(err, record.ErrCorrupt):
+	case errors.As(err, new(*entryError)):
+		return err
+	case integrity.IsDamage(err), errors.Is(err, record.ErrCorrupt):
 		return fmt.Errorf("%s is damaged or incomplete: %w", r.source.Name, err)
 	case err != nil:
 		return err
@@ -164,9 +168,16 @@ func (r *restore) openStore() (err error) {
 	}
 	r.snapshot, r.entries = 0, 0
 	vectors := vector.Config{NoIndex: true, Resident: 1}
-	r.FSM, err = fsm.Open(fsm.Config{Dir: r.cfg.Dir, Events: r.cfg.Events, Vectors: vectors, IncrementalBytes: r.cfg.IncrementalBytes, SQL: r.sql, Logger: r.cfg.Logger})
+	r.FSM, err = fsm.Open(fsm.Config{
+		Dir: r.cfg.Dir, Events: r.cfg.Events, Vectors: vectors, IncrementalBytes: r.cfg.IncrementalBytes, SQL: r.sql,
+		Spill: r.spill, Failpoint: r.cfg.ApplyFailpoint, Logger: r.cfg.Logger,
+	})
 	if err != nil {
 		return fmt.Errorf("open store: %w", err)
+	}
+	if r.spill {
+		r.SQL().SetCacheLimit(cacheBytes)
+		r.Events().SetCacheLimit(cacheBytes)
 	}
 	return nil
 }
@@ -182,7 +193,7 @@ func (r *restore) try(fromNode bool, finish func(index uint64) error) (err error
 		return err
 	}
 	if !strings.HasPrefix(r.cluster, r.to.Cluster) {
-		return fmt.Errorf("%s is of cluster %s, not of %s", r.source.Name, r.cluster, r.to.Cluster)
+		return fmt.Errorf("%s is a backup of cluster %s, not of %s", r.source.Name, r.cluster, r.to.Cluster)
 	}
 	if r.Offset() < r.to.Offset && r.cutIndex == 0 {
 		return fmt.Errorf("%s ends at offset %d", r.source.Name, r.Offset())
@@ -192,7 +203,10 @@ func (r *restore) try(fromNode bool, finish func(index uint64) error) (err error
 
 // foundCluster founds a new cluster with the restored state.
 func (r *restore) foundCluster(index uint64) (restored *Restored, err error) {
-	restored = &Restored{Cluster: archive.DescendantID(r.cluster, r.Offset()), Offset: r.Offset(), Complete: !r.incomplete}
+	restored = &Restored{
+		Cluster: archive.DescendantID(r.cluster, r.Offset()),
+		Offset:  r.Offset(), Complete: !r.incomplete,
+	}
 	r.View(func(v *fsm.View) { restored.Time = time.UnixMilli(v.Time) })
 	restored.Next = max(restored.Offset+1, uint64(time.Now().UnixMicro()))
 	if err := r.StartEpoch(restored.Next); err != nil {
@@ -214,7 +228,7 @@ func (r *restore) replay(fromNode bool) (index uint64, err error) {
 		err = r.replayFile(p)
 	}
 	r.cluster = p.Cluster()
-	return p.Index(), err
+	return p.Index(), r.explain(p, err)
 }
 
 // replayFile replays a backup in a file, which it reads only once: it may be a pipe.
@@ -259,11 +273,8 @@ func (r *restore) Apply(index, term uint64, entry []byte) ([][]byte, error) {
 	if r.reached() {
 		return nil, errReached
 	}
-	e, err := record.DecodeEntry(entry)
-	if err != nil {
-		return nil, err
-	}
-	if !r.to.Time.IsZero() && e.Time+e.Lag > r.to.Time.UnixMilli() {
+	e, err := record.DecodeEntry(entry) // the store reports an error
+	if err == nil && !r.to.Time.IsZero() && e.Time+e.Lag > r.to.Time.UnixMilli() {
 		return nil, errReached
 	}
 	if index == r.cutIndex {
@@ -271,7 +282,7 @@ func (r *restore) Apply(index, term uint64, entry []byte) ([][]byte, error) {
 			r.applied = index
 			_, err = r.ApplyFirst(r.cutRequests, index, term, entry)
 		}
-		return nil, errors.Join(err, errReached)
+		return nil, cmp.Or(err, errReached)
 	}
 	results, err := r.FSM.Apply(index, term, entry)
 	r.entries++

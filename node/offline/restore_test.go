@@ -17,6 +17,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/event"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/node"
 	"github.com/kissvdb/kissvdb/node/archive"
 	"github.com/kissvdb/kissvdb/node/nodetest"
@@ -48,7 +49,7 @@ func TestRestore(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	n := nodetest.Open(t, func(cfg *nodetest.Settings) { cfg.Dir, cfg.SQL.Open = dir, true })
-	if _, err := n.SQL.Exec(t.Context(), record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte("CREATE TABLE t AS SELECT 7 AS x")}}}); err != nil {
+	if _, err := n.SQL.Exec(t.Context(), record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte("CREATE TABLE t AS SELECT 7 AS x")}}}, nil); err != nil {
 		t.Fatal(err)
 	}
 	w := nodetest.Fill(t, n)
@@ -83,7 +84,7 @@ func TestRestore(t *testing.T) {
 		if r.Offset > to || to-r.Offset > 1 || m.ClusterID() != r.Cluster || r.Cluster == n.ClusterID() {
 			t.Errorf("restored to %d: %+v", to, r)
 		}
-		res, err := m.State.Put(t.Context(), nodetest.Put("key-0-1", "2"))
+		res, err := m.State.Put(t.Context(), nodetest.Put("key-0-1", "2"), nil)
 		if err != nil || res.Offset != r.Next+1 || res.Revision <= end {
 			t.Errorf("the first write: %+v, %v", res, err)
 		}
@@ -107,13 +108,13 @@ func TestBackupOfMemory(t *testing.T) {
 	n := nodetest.Open(t, func(cfg *nodetest.Settings) { cfg.Dir, cfg.SQL.Open = "", true })
 	backup := filepath.Join(t.TempDir(), "backup")
 	writeBackup(t, n, backup)
-	if _, err := n.SQL.Exec(t.Context(), record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte("CREATE TABLE t AS SELECT 7 AS x")}}}); err != nil {
+	if _, err := n.SQL.Exec(t.Context(), record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte("CREATE TABLE t AS SELECT 7 AS x")}}}, nil); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := n.Vectors.Create(t.Context(), record.VectorCreate{Collection: []byte("v"), Dim: 1, Metric: record.Dot}); err != nil {
+	if _, err := n.Vectors.Create(t.Context(), record.VectorCreate{Collection: []byte("v"), Dim: 1, Metric: record.Dot}, nil); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := n.Vectors.Put(t.Context(), record.VectorPut{Collection: []byte("v"), ID: []byte("a"), Vector: make([]byte, 4)}); err != nil {
+	if _, err := n.Vectors.Put(t.Context(), record.VectorPut{Collection: []byte("v"), ID: []byte("a"), Vector: make([]byte, 4)}, nil); err != nil {
 		t.Fatal(err)
 	}
 	w := nodetest.Fill(t, n)
@@ -277,26 +278,26 @@ func TestRestoreAmongWaitingSQL(t *testing.T) {
 		return record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte(sql)}}}
 	}
 	insert := func(n *node.Node) {
-		if _, err := n.SQL.Exec(ctx, statement("INSERT INTO t VALUES (1)")); err != nil {
+		if _, err := n.SQL.Exec(ctx, statement("INSERT INTO t VALUES (1)"), nil); err != nil {
 			t.Error(err)
 		}
 	}
-	_, err := n.SQL.Exec(ctx, statement("CREATE TABLE t(a)"))
-	id, _, beginErr := n.SQL.Begin(ctx, nil, record.SQLImmediate, time.Minute)
+	_, err := n.SQL.Exec(ctx, statement("CREATE TABLE t(a)"), nil)
+	id, _, beginErr := n.SQL.Begin(ctx, nil, record.SQLImmediate, time.Minute, nil)
 	tx := n.SQL.Transaction(id, nil)
-	_, execErr := tx.Exec(ctx, statement("INSERT INTO t VALUES (1)"))
+	_, execErr := tx.Exec(ctx, statement("INSERT INTO t VALUES (1)"), nil)
 	const waiting = 3
 	var writers sync.WaitGroup
 	for range waiting {
 		writers.Go(func() { insert(n) })
 	}
-	nodetest.WaitFor(t, func() error {
+	testenv.WaitFor(t, func() error {
 		if got := n.SQL.Transactions().Waiting; got < waiting {
 			return fmt.Errorf("%d writes wait", got)
 		}
 		return nil
 	})
-	_, commitErr := tx.Commit(ctx)
+	_, commitErr := tx.Commit(ctx, nil)
 	writers.Wait()
 	if err := errors.Join(err, beginErr, execErr, commitErr, n.Close(ctx)); err != nil {
 		t.Fatal(err)

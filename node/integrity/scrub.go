@@ -1,14 +1,11 @@
-package node
+package integrity
 
 import (
 	"context"
-	"log/slog"
 	"sync/atomic"
 	"time"
 
-	"github.com/kissvdb/kissvdb/fsm"
-	"github.com/kissvdb/kissvdb/node/host"
-	"github.com/kissvdb/kissvdb/replication"
+	"github.com/kissvdb/kissvdb/internal/task"
 )
 
 const (
@@ -22,30 +19,25 @@ const (
 // scrubber checks the files of the store at intervals. Otherwise damage in a file that is
 // never read could remain unnoticed until other members have damage, too.
 type scrubber struct {
-	store    *fsm.FSM
-	replica  *replication.Replica
-	log      *slog.Logger
-	interval time.Duration
-	checksum func(context.Context) (fsm.Checksum, error) // Node.Checksum
-	damaged  errorSlot
+	*Config
 
 	intactAt atomic.Int64 // when all files were last found intact, in Unix ns; 0 = not yet
 }
 
 func (s *scrubber) run(ctx context.Context) {
-	for host.Sleep(ctx, s.interval) {
-		corrupt := s.store.Events().Stats().Corrupt
+	for task.Sleep(ctx, s.Interval) {
+		corrupt := s.Store.Events().Stats().Corrupt
 		err := s.checkFiles(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return
 		case err != nil:
-			s.log.Error("a file of the store is damaged", "error", err)
+			s.Logger.Error("a file of the store is damaged", "error", err)
 			if IsDamage(err) {
-				s.damaged.report(err)
+				s.Damaged.Report(err)
 			}
 			s.renewSnapshot(ctx)
-		case s.store.Events().Stats().Corrupt == corrupt:
+		case s.Store.Events().Stats().Corrupt == corrupt:
 			s.intactAt.Store(time.Now().UnixNano())
 		}
 	}
@@ -61,26 +53,26 @@ func (s *scrubber) checkFiles(ctx context.Context) error {
 		if worked < scrubStep {
 			return nil
 		}
-		if !host.Sleep(ctx, min(checksumShare*worked, scrubPause)) {
+		if !task.Sleep(ctx, min(checksumShare*worked, scrubPause)) {
 			return context.Cause(ctx)
 		}
 		start = time.Now()
 		return nil
 	}
-	if err := s.store.Events().Check(throttle); err != nil {
+	if err := s.Store.Events().Check(throttle); err != nil {
 		return err
 	}
-	return s.replica.Disk.Check(throttle)
+	return s.Replica.Disk.Check(throttle)
 }
 
 // renewSnapshot replaces a damaged snapshot with a new one, since its content is still
 // in memory. A snapshot needs a new entry, which Checksum writes.
 func (s *scrubber) renewSnapshot(ctx context.Context) {
-	_, err := s.checksum(ctx)
+	_, err := s.Checksum(ctx)
 	if err == nil {
-		err = s.replica.Snapshots.Take(ctx)
+		err = s.Replica.Snapshots.Take(ctx)
 	}
 	if err != nil && ctx.Err() == nil {
-		s.log.Warn("cannot replace a damaged snapshot", "error", err)
+		s.Logger.Warn("cannot replace a damaged snapshot", "error", err)
 	}
 }

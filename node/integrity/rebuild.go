@@ -1,4 +1,4 @@
-package node
+package integrity
 
 import (
 	"context"
@@ -16,6 +16,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/internal/durable"
+	"github.com/kissvdb/kissvdb/internal/task"
 	"github.com/kissvdb/kissvdb/node/host"
 	"github.com/kissvdb/kissvdb/replication"
 )
@@ -31,8 +32,8 @@ const (
 	asidePrefix = "damaged-"
 )
 
-// rebuildPlan is the content of the rebuild file.
-type rebuildPlan struct {
+// Plan is the content of the rebuild file.
+type Plan struct {
 	Reason   string   `json:"reason"`
 	Contacts []string `json:"contacts"` // peer addresses of the other members
 	NonVoter bool     `json:"non_voter,omitempty"`
@@ -40,12 +41,12 @@ type rebuildPlan struct {
 	Moved    bool     `json:"moved,omitempty"` // the data was moved to Aside
 }
 
-func readRebuildPlan(dir string) (*rebuildPlan, error) {
+func readRebuildPlan(dir string) (*Plan, error) {
 	b, err := os.ReadFile(filepath.Join(dir, rebuildFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
-	p := &rebuildPlan{}
+	p := &Plan{}
 	if err == nil {
 		err = json.Unmarshal(b, p)
 	}
@@ -55,37 +56,53 @@ func readRebuildPlan(dir string) (*rebuildPlan, error) {
 	return p, nil
 }
 
-func (p *rebuildPlan) save(dir string) error {
+func (p *Plan) save(dir string) error {
 	return durable.Write(filepath.Join(dir, rebuildFile), func(w io.Writer) error {
 		return json.NewEncoder(w).Encode(p)
 	})
 }
 
-// rebuilder manages the files of a rebuild.
-type rebuilder struct {
+// Rebuilder manages the files of a rebuild.
+type Rebuilder struct {
 	dir  string
 	log  *slog.Logger
-	plan atomic.Pointer[rebuildPlan] // of the rebuild in progress; nil = the node has its data
+	plan atomic.Pointer[Plan]
 }
 
-// schedule arranges that the next start replaces the damaged data of this node, and returns
-// the error to stop with. A node without contacts keeps its data.
-func (r *rebuilder) schedule(contacts []string, nonVoter bool, reason error) error {
-	if len(contacts) == 0 {
-		return fmt.Errorf("no other voter has a copy, so nothing was changed: restore a backup or, if this is a member of a cluster, start it with --join: %w", reason)
+// NewRebuilder returns the Rebuilder of a data directory.
+func NewRebuilder(dir string, log *slog.Logger) *Rebuilder { return &Rebuilder{dir: dir, log: log} }
+
+// Running returns the plan of the rebuild in progress; nil = the node has its data.
+func (r *Rebuilder) Running() *Plan { return r.plan.Load() }
+
+// FreeSpace removes the damaged data of earlier rebuilds, unless one is in progress.
+func (r *Rebuilder) FreeSpace() error {
+	if r.Running() != nil {
+		return nil
 	}
-	p := &rebuildPlan{Reason: reason.Error(), Contacts: contacts, NonVoter: nonVoter}
+	return r.removeSetAside("")
+}
+
+// Schedule arranges that the next start replaces the damaged data of this node, and returns
+// the error to stop with. A node without contacts keeps its data.
+func (r *Rebuilder) Schedule(contacts []string, nonVoter bool, reason error) error {
+	if len(contacts) == 0 {
+		return fmt.Errorf("no other voter has a copy, so nothing was changed: "+
+			"restore a backup or, if this is a member of a cluster, start it with --join: %w", reason)
+	}
+	p := &Plan{Reason: reason.Error(), Contacts: contacts, NonVoter: nonVoter}
 	p.Aside = asidePrefix + time.Now().UTC().Format("20060102T150405.000")
 	if err := p.save(r.dir); err != nil {
 		return errors.Join(reason, err)
 	}
-	r.log.Error("the data of this node is damaged: it will be replaced with a copy from the other members", "reason", reason)
+	r.log.Error("the data of this node is damaged: it will be replaced with a copy from the other members",
+		"reason", reason)
 	return fmt.Errorf("%w: %w", ErrDamaged, reason)
 }
 
-// resume starts or continues a scheduled rebuild, and returns its plan; nil if there is none.
+// Resume starts or continues a scheduled rebuild, and returns its plan; nil if there is none.
 // sqlPath is the configured path of the SQL database, if any.
-func (r *rebuilder) resume(sqlPath string) (*rebuildPlan, error) {
+func (r *Rebuilder) Resume(sqlPath string) (*Plan, error) {
 	p, err := readRebuildPlan(r.dir)
 	if p == nil || err != nil {
 		return nil, err
@@ -99,13 +116,14 @@ func (r *rebuilder) resume(sqlPath string) (*rebuildPlan, error) {
 			return nil, err
 		}
 	}
-	r.log.Warn("the data of this node is being replaced with a copy from the other members", "reason", p.Reason, "old_data", filepath.Join(r.dir, p.Aside))
+	r.log.Warn("the data of this node is being replaced with a copy from the other members",
+		"reason", p.Reason, "old_data", filepath.Join(r.dir, p.Aside))
 	r.plan.Store(p)
 	return p, nil
 }
 
 // setAside moves the data to the directory name, which may already contain some of it.
-func (r *rebuilder) setAside(name, sqlPath string) error {
+func (r *Rebuilder) setAside(name, sqlPath string) error {
 	aside := filepath.Join(r.dir, name)
 	if err := durable.MkdirAll(aside, 0o700); err != nil {
 		return err
@@ -125,7 +143,7 @@ func (r *rebuilder) setAside(name, sqlPath string) error {
 }
 
 // removeSetAside removes all directories of damaged data except keep.
-func (r *rebuilder) removeSetAside(keep string) error {
+func (r *Rebuilder) removeSetAside(keep string) error {
 	entries, err := os.ReadDir(r.dir)
 	if err != nil {
 		return err
@@ -140,7 +158,7 @@ func (r *rebuilder) removeSetAside(keep string) error {
 
 // finish removes the rebuild file once this node has all data and its vote
 // again.
-func (r *rebuilder) finish(ctx context.Context, replica *replication.Replica) {
+func (r *Rebuilder) finish(ctx context.Context, replica *replication.Replica) {
 	p := r.plan.Load()
 	if p == nil {
 		return
@@ -151,7 +169,7 @@ func (r *rebuilder) finish(ctx context.Context, replica *replication.Replica) {
 	case <-replica.Recovered():
 	}
 	for !replica.Status().Settled {
-		if !host.Sleep(ctx, comparePause) {
+		if !task.Sleep(ctx, comparePause) {
 			return
 		}
 	}
@@ -163,5 +181,6 @@ func (r *rebuilder) finish(ctx context.Context, replica *replication.Replica) {
 		r.log.Warn("cannot remove a file of the rebuild", "error", err)
 	}
 	r.plan.Store(nil)
-	r.log.Warn("this node has all data again; the old data can be removed", "old_data", filepath.Join(r.dir, p.Aside))
+	r.log.Warn("the rebuild of this node is complete; the old data can be removed",
+		"old_data", filepath.Join(r.dir, p.Aside))
 }

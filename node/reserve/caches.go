@@ -1,4 +1,4 @@
-package node
+package reserve
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 // evicted before a write is refused:
 //
 //	indexes, sort orders   fsm/cache   Memory.ForCaches
+//	indexes of updates     indexer     a fixed share, which comes first
 //	the newest events      fsm/event   a part of that
 //	idle SQL connections   fsm/sqlite  a part of that
 //	vectors with codes     fsm/vector  Memory.ForVectors
@@ -26,7 +27,7 @@ const (
 	minSmallCache   = 2 << 20
 )
 
-// caches sets the memory limits of the store's caches. Its methods are called by Reserves.run.
+// caches sets the memory limits of the store's caches. Its methods are called by Reserves.Run.
 type caches struct {
 	memory *host.Memory
 	store  *fsm.FSM
@@ -38,8 +39,19 @@ type caches struct {
 
 // limit measures the memory and sets the limits of the caches.
 func (c *caches) limit() {
-	c.memory.Measure(c.offHeap, uint64(c.store.Cache().Stats().Bytes))
-	budget := c.memory.ForCaches()
+	held := host.Held{
+		OffHeap: c.offHeap,
+		Indexes: uint64(c.store.Cache().Stats().Bytes),
+		Events:  uint64(c.store.Events().CacheBytes()),
+	}
+	var forUpdates int64
+	c.store.View(func(v *fsm.View) {
+		held.Tables = uint64(v.State.Size().Deleted) + uint64(v.Idempotency.Bytes)
+		forUpdates = v.State.IndexMemory()
+	})
+	held.Indexes += uint64(forUpdates)
+	c.memory.Measure(held)
+	budget := max(c.memory.ForCaches()-forUpdates, 0)
 	c.store.Cache().SetLimit(budget)
 	c.store.Events().SetCacheLimit(max(budget/smallCacheShare, minSmallCache))
 	c.store.SQL().SetCacheLimit(max(budget/smallCacheShare, minSmallCache))
@@ -65,7 +77,7 @@ func (c *caches) balance() {
 	vectors.SetHeadroom(c.memory.Headroom())
 }
 
-// followCollections is like host.Sleep, but under a memory limit it calls limit after each
+// followCollections is like task.Sleep, but under a memory limit it calls limit after each
 // garbage collection, so that the caches shrink as fast as the data grows.
 func (c *caches) followCollections(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)

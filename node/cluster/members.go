@@ -1,4 +1,6 @@
-package node
+// Package cluster is a node's view of the other members: what each reports about itself, and the
+// changes of membership and leadership.
+package cluster
 
 import (
 	"context"
@@ -7,19 +9,20 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node/backup"
 	"github.com/kissvdb/kissvdb/replication"
 )
 
-// clusterTimeout limits the requests that a node sends to the other members on its own
+// Timeout limits the requests that a node sends to the other members on its own
 // initiative.
-const clusterTimeout = 2 * time.Second
+const Timeout = 2 * time.Second
 
-// startPollInterval is how often a starting node checks whether it knows the members.
-const startPollInterval = 20 * time.Millisecond
+// StartPollInterval is how often a starting node checks whether it knows the members.
+const StartPollInterval = 20 * time.Millisecond
 
-// Cluster is this node's view of the cluster.
-type Cluster struct {
+// View is this node's view of the cluster.
+type View struct {
 	Cluster string   `json:"cluster"` // its id
 	Node    string   `json:"node"`    // this member's id
 	Leader  *string  `json:"leader"`  // member id; null if none is known
@@ -43,6 +46,8 @@ type Member struct {
 	Memory        uint64 `json:"memory,omitzero"`       // bytes in use, without garbage and cached indexes
 	MemoryLimit   uint64 `json:"memory_limit,omitzero"` // bytes; 0 = none is known
 
+	MemoryParts map[string]int64 `json:"memory_parts,omitempty"` // members of version 0.3 report none
+
 	Checksum *fsm.Checksum `json:"checksum,omitempty"` // the newest; nil if there is none yet
 	Warnings []Warning     `json:"warnings,omitempty"`
 	URLs     []string      `json:"urls,omitempty"` // all addresses for clients, URL first
@@ -55,37 +60,45 @@ type Members struct {
 	log     *slog.Logger
 
 	mu    sync.Mutex
-	infos map[string]info // the last one of each member, by id
+	infos map[string]Info // the last one of each member, by id
 }
 
-// poll asks every member for its status, and remembers the infos.
-func (ms *Members) poll(ctx context.Context) []replication.MemberStatus {
+// NewMembers returns the members as node self sees them.
+func NewMembers(self string, replica *replication.Replica, log *slog.Logger) *Members {
+	return &Members{self: self, replica: replica, log: log, infos: map[string]Info{}}
+}
+
+// Self returns the id of this member.
+func (ms *Members) Self() string { return ms.self }
+
+// Poll asks every member for its status, and remembers the infos.
+func (ms *Members) Poll(ctx context.Context) []replication.MemberStatus {
 	members := ms.replica.Members.List(ctx)
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
 	for _, m := range members {
 		if m.Reachable {
-			ms.infos[m.ID] = decodeInfo(m.Info)
+			ms.infos[m.ID] = DecodeInfo(m.Info)
 		}
 	}
 	return members
 }
 
-// lastInfo returns what a member reported when it last answered a poll.
-func (ms *Members) lastInfo(id string) (i info, ok bool) {
+// LastInfo returns what a member reported when it last answered a poll.
+func (ms *Members) LastInfo(id string) (i Info, ok bool) {
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
 	i, ok = ms.infos[id]
 	return i, ok
 }
 
-// leads reports whether this node is the leader.
-func (ms *Members) leads() bool { return ms.replica.Status().Leads }
+// Leads reports whether this node is the leader.
+func (ms *Members) Leads() bool { return ms.replica.Status().Leads }
 
-// leaderBackup polls the leader's progress in the continuous backup; nil = unknown.
-func (ms *Members) leaderBackup(ctx context.Context) *backup.Progress {
-	ms.poll(ctx)
-	i, _ := ms.lastInfo(ms.replica.Status().Leader.ID)
+// LeaderBackup polls the leader's progress in the continuous backup; nil = unknown.
+func (ms *Members) LeaderBackup(ctx context.Context) *backup.Progress {
+	ms.Poll(ctx)
+	i, _ := ms.LastInfo(ms.replica.Status().Leader.ID)
 	return i.Backup
 }
 
@@ -96,23 +109,24 @@ func (ms *Members) LeaderURL() string {
 	if leader == ms.self {
 		return ""
 	}
-	i, _ := ms.lastInfo(leader)
+	i, _ := ms.LastInfo(leader)
 	return i.URL
 }
 
 // Cluster asks all members, with a time limit for each, and returns what they report.
-func (ms *Members) Cluster(ctx context.Context) (Cluster, error) {
+func (ms *Members) Cluster(ctx context.Context) (View, error) {
 	status := ms.replica.Status()
-	c := Cluster{Cluster: status.Cluster, Node: status.ID, Term: status.Term}
+	c := View{Cluster: status.Cluster, Node: status.ID, Term: status.Term}
 	if status.Leader.ID != "" {
 		c.Leader = &status.Leader.ID
 	}
 	var head uint64
-	for _, m := range ms.poll(ctx) {
-		i := decodeInfo(m.Info)
+	for _, m := range ms.Poll(ctx) {
+		i := DecodeInfo(m.Info)
 		c.Members = append(c.Members, Member{
 			ID: m.ID, URL: i.URL, Address: m.Address, Voter: m.Voter, Role: m.Role,
-			Reachable: m.Reachable, AppliedOffset: i.Offset, Version: i.Version, DiskFree: i.DiskFree, Memory: i.Memory, MemoryLimit: i.MemoryLimit,
+			Reachable: m.Reachable, AppliedOffset: i.Offset, Version: i.Version, DiskFree: i.DiskFree,
+			Memory: i.Memory, MemoryLimit: i.MemoryLimit, MemoryParts: i.MemoryParts,
 			Checksum: i.newestChecksum(), Warnings: i.Warnings, URLs: i.URLs,
 		})
 		if m.ID == status.Leader.ID {
@@ -130,11 +144,11 @@ func (ms *Members) Cluster(ctx context.Context) (Cluster, error) {
 // URLs returns the addresses for clients that each member last reported, by member id. It
 // includes members that cannot be reached at present.
 func (ms *Members) URLs(ctx context.Context) map[string][]string {
-	ctx, cancel := context.WithTimeout(ctx, clusterTimeout)
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	urls := map[string][]string{}
-	for _, m := range ms.poll(ctx) {
-		if i, _ := ms.lastInfo(m.ID); len(i.URLs) > 0 {
+	for _, m := range ms.Poll(ctx) {
+		if i, _ := ms.LastInfo(m.ID); len(i.URLs) > 0 {
 			urls[m.ID] = i.URLs
 		} else if i.URL != "" {
 			urls[m.ID] = []string{i.URL}
@@ -145,22 +159,26 @@ func (ms *Members) URLs(ctx context.Context) map[string][]string {
 
 // Add adds a member that listens at address, or will soon.
 func (ms *Members) Add(ctx context.Context, id, address string, voter bool) error {
-	return toFault(ms.replica.Members.Add(ctx, id, address, voter))
+	return fault.From(ms.replica.Members.Add(ctx, id, address, voter))
 }
 
 // Remove removes a member permanently.
 func (ms *Members) Remove(ctx context.Context, id string) error {
-	return toFault(ms.replica.Members.Remove(ctx, id))
+	return fault.From(ms.replica.Members.Remove(ctx, id))
 }
 
 // Membership returns a context that ends when this node is removed from the cluster.
 // Its cause is a *fault.Error. The node serves no data from then on.
 func (ms *Members) Membership() context.Context { return ms.replica.Self.Membership() }
 
+// Withheld returns an error while this node serves no data although it is a member, as when it waits
+// for its peers after a restore.
+func (ms *Members) Withheld() error { return ms.replica.Withheld() }
+
 // TransferLeadership makes the member id the leader. If id is empty, the member with
 // the longest log becomes the leader.
 func (ms *Members) TransferLeadership(ctx context.Context, id string) error {
-	return toFault(ms.replica.Members.TransferLeadership(ctx, id))
+	return fault.From(ms.replica.Members.TransferLeadership(ctx, id))
 }
 
 // StepDown hands over leadership if this node leads. The node continues to serve, and
@@ -171,16 +189,16 @@ func (ms *Members) StepDown(ctx context.Context) error { return ms.replica.StepD
 // to serve. Call it before Node.Close, so that the majority does not depend on a node that is gone.
 func (ms *Members) Resign(ctx context.Context) error { return ms.replica.Resign(ctx) }
 
-// handOver makes another voter the leader: of those that are reachable and have neither
+// HandOver makes another voter the leader: of those that are reachable and have neither
 // a low disk nor damaged files, the one with the highest offset. If there is none, this
 // node continues to lead.
-func (ms *Members) handOver(ctx context.Context, reason string) {
-	ctx, cancel := context.WithTimeout(ctx, clusterTimeout)
+func (ms *Members) HandOver(ctx context.Context, reason string) {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	var best string
 	var bestOffset uint64
-	for _, m := range ms.poll(ctx) {
-		info := decodeInfo(m.Info)
+	for _, m := range ms.Poll(ctx) {
+		info := DecodeInfo(m.Info)
 		if m.ID == ms.self || !m.Voter || !m.Reachable || info.DiskLow || info.Damaged {
 			continue
 		}

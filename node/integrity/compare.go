@@ -1,15 +1,15 @@
-package node
+package integrity
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"sync/atomic"
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm"
-	"github.com/kissvdb/kissvdb/node/host"
+	"github.com/kissvdb/kissvdb/internal/task"
+	"github.com/kissvdb/kissvdb/node/cluster"
 )
 
 const (
@@ -26,13 +26,7 @@ const (
 
 // comparer detects divergence between members by comparing checksums of their data.
 type comparer struct {
-	store    *fsm.FSM
-	members  *Members
-	log      *slog.Logger
-	version  string
-	interval time.Duration
-	checksum func(context.Context) (fsm.Checksum, error) // Node.Checksum
-	onError  func(error)                                 // called if a checksum cannot be computed
+	*Config
 
 	verified atomic.Uint64 // the newest offset at which a majority had the same data
 	differs  atomic.Bool   // the members have different data, and there is no majority
@@ -42,21 +36,22 @@ type comparer struct {
 // writes nothing if the data has not changed or there are no other members.
 func (c *comparer) requestChecksums(ctx context.Context) {
 	var last time.Time
-	for host.Sleep(ctx, c.interval) {
-		if time.Since(last) < checksumShare*c.store.ChecksumTime() || !c.members.leads() || !c.changedSinceChecksum() || len(c.members.poll(ctx)) < 2 {
+	for task.Sleep(ctx, c.Interval) {
+		due := time.Since(last) >= checksumShare*c.Store.ChecksumTime() && c.changedSinceChecksum()
+		if !due || !c.Members.Leads() || len(c.Members.Poll(ctx)) < 2 {
 			continue
 		}
 		last = time.Now()
-		if _, err := c.checksum(ctx); err != nil && ctx.Err() == nil {
-			c.log.Info("cannot compute a checksum of the data", "error", err)
+		if _, err := c.Checksum(ctx); err != nil && ctx.Err() == nil {
+			c.Logger.Info("cannot compute a checksum of the data", "error", err)
 		}
 	}
 }
 
 // changedSinceChecksum reports whether the data has changed since the newest checksum.
 func (c *comparer) changedSinceChecksum() bool {
-	sums := c.store.Checksums()
-	return len(sums) == 0 || sums[len(sums)-1].Offset != c.store.Offset()
+	sums := c.Store.Checksums()
+	return len(sums) == 0 || sums[len(sums)-1].Offset != c.Store.Offset()
 }
 
 // compare compares each checksum of this node with those of the others. It returns an error
@@ -64,12 +59,12 @@ func (c *comparer) changedSinceChecksum() bool {
 func (c *comparer) compare(ctx context.Context) error {
 	var last uint64
 	for {
-		sum, err := c.store.NextChecksum(ctx, last)
+		sum, err := c.Store.NextChecksum(ctx, last)
 		if ctx.Err() != nil || errors.Is(err, fsm.ErrClosed) {
 			return nil //nolint:nilerr // the node is closing
 		}
 		if err != nil {
-			c.onError(err)
+			c.OnChecksumError(err)
 			continue
 		}
 		last = sum.Index
@@ -81,7 +76,8 @@ func (c *comparer) compare(ctx context.Context) error {
 			return fmt.Errorf("at offset %d the data of this node differs from the majority", sum.Offset)
 		case noMajority:
 			c.differs.Store(true)
-			c.log.Error("the members have different data, and there is no majority: compare them with kissvdb verify",
+			c.Logger.Error(
+				"the members have different data, and there is no majority: compare them with kissvdb verify",
 				"offset", sum.Offset, "hash", sum.Hash)
 		case unknownHashes:
 		}
@@ -100,7 +96,7 @@ func (c *comparer) compareWithVoters(ctx context.Context, sum fsm.Checksum) comp
 			result = v
 		case unknownHashes:
 		}
-		if !host.Sleep(ctx, pause) {
+		if !task.Sleep(ctx, pause) {
 			return unknownHashes
 		}
 		pause *= 2
@@ -112,7 +108,7 @@ func (c *comparer) compareWithVoters(ctx context.Context, sum fsm.Checksum) comp
 }
 
 func (c *comparer) newerChecksum(index uint64) bool {
-	sums := c.store.Checksums()
+	sums := c.Store.Checksums()
 	return len(sums) > 0 && sums[len(sums)-1].Index > index
 }
 
@@ -120,15 +116,15 @@ func (c *comparer) newerChecksum(index uint64) bool {
 // unknown. Voters of another version count as unknown, because they may hash
 // differently.
 func (c *comparer) voterHashes(ctx context.Context, index uint64) (hashes []string) {
-	ctx, cancel := context.WithTimeout(ctx, clusterTimeout)
+	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout)
 	defer cancel()
-	for _, m := range c.members.poll(ctx) {
+	for _, m := range c.Members.Poll(ctx) {
 		if !m.Voter {
 			continue
 		}
-		hash, in := "", decodeInfo(m.Info)
+		hash, in := "", cluster.DecodeInfo(m.Info)
 		for _, sum := range in.Checksums {
-			if sum.Index == index && in.Version == c.version {
+			if sum.Index == index && in.Version == c.Version {
 				hash = sum.Hash
 			}
 		}

@@ -1,0 +1,191 @@
+// Package integrity finds damage in the data of a node, and replaces that data with a copy from the
+// other members.
+//
+//	integrity.go   the Monitor, which decides on a rebuild
+//	compare.go     checksums of all members
+//	scrub.go       reading the files again
+//	rebuild.go     setting the data aside, across a restart
+package integrity
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/fsm/event"
+	"github.com/kissvdb/kissvdb/fsm/vector"
+	"github.com/kissvdb/kissvdb/internal/task"
+	"github.com/kissvdb/kissvdb/node/cluster"
+	"github.com/kissvdb/kissvdb/replication"
+)
+
+// ErrDamaged is wrapped by the error of a node that stopped because its data is
+// damaged. Opening the node again starts the rebuild.
+var ErrDamaged = errors.New("the data of this node is damaged")
+
+// IsDamage reports whether err means that a file does not contain what was written.
+func IsDamage(err error) bool {
+	return errors.Is(err, replication.ErrDamaged) ||
+		errors.Is(err, event.ErrCorrupt) ||
+		errors.Is(err, vector.ErrCorrupt)
+}
+
+// Config has what an Integrity works with.
+type Config struct {
+	Store     *fsm.FSM
+	Replica   *replication.Replica
+	Members   *cluster.Members
+	Rebuilder *Rebuilder
+	Logger    *slog.Logger
+
+	Version  string        // of the program
+	NonVoter bool          // this node was configured as a read replica
+	Interval time.Duration // between two comparisons, and between two checks of the files
+
+	Checksum        func(context.Context) (fsm.Checksum, error) // makes all members hash their data
+	OnChecksumError func(error)                                 // of this node's part in that
+
+	Damaged task.ErrorSlot // has errors of damaged files that the node does not need to serve
+	Stop    task.ErrorSlot // stops the node
+}
+
+// Monitor finds damage in the data of a node and has the data rebuilt.
+type Monitor struct {
+	cfg       *Config
+	comparer  comparer
+	scrubber  scrubber
+	hasDamage atomic.Bool
+}
+
+// NewMonitor returns a Monitor, which does nothing until its Loops run.
+func NewMonitor(cfg Config) *Monitor {
+	return &Monitor{cfg: &cfg, comparer: comparer{Config: &cfg}, scrubber: scrubber{Config: &cfg}}
+}
+
+// HasDamage reports whether a file is damaged, and the rebuild waits for a quorum of the others.
+func (in *Monitor) HasDamage() bool { return in.hasDamage.Load() }
+
+// Status is the known condition of a node's data.
+type Status struct {
+	Checked    time.Time // when all files were last found intact; zero = not since the start
+	Verified   uint64    // the newest offset at which a majority had the same data
+	Differs    bool      // the members have different data, and there is no majority
+	Rebuilding bool      // damaged data is being replaced with a copy from the others
+}
+
+// Status returns the known condition of the data.
+func (in *Monitor) Status() Status {
+	s := Status{
+		Verified:   in.comparer.verified.Load(),
+		Differs:    in.comparer.differs.Load(),
+		Rebuilding: in.cfg.Rebuilder.Running() != nil,
+	}
+	if at := in.scrubber.intactAt.Load(); at > 0 {
+		s.Checked = time.Unix(0, at)
+	}
+	return s
+}
+
+// Loops returns the background work.
+func (in *Monitor) Loops() []func(context.Context) {
+	return []func(context.Context){
+		in.comparer.requestChecksums,
+		in.watchDivergence,
+		in.scrubber.run,
+		in.watchDamagedFiles,
+		func(ctx context.Context) { in.cfg.Rebuilder.finish(ctx, in.cfg.Replica) },
+	}
+}
+
+// ReportDamage schedules a rebuild if err is about a damaged file. It returns err.
+func (in *Monitor) ReportDamage(err error) error {
+	if IsDamage(err) {
+		in.cfg.Damaged.Report(err)
+	}
+	return err
+}
+
+// watchDivergence stops the node for a rebuild if a majority has other data.
+func (in *Monitor) watchDivergence(ctx context.Context) {
+	if err := in.comparer.compare(ctx); err != nil {
+		in.cfg.Stop.Report(in.ScheduleRebuild(ctx, err))
+	}
+}
+
+// quorumPollInterval is how often a member with damaged files checks whether the others have a
+// quorum without it.
+const quorumPollInterval = 2 * time.Second
+
+// watchDamagedFiles rebuilds a member with damaged files as soon as the others have a
+// majority without it. Until then it serves its data, but does not lead, because new
+// members copy the files of the leader. A single node continues.
+func (in *Monitor) watchDamagedFiles(ctx context.Context) {
+	var damage error
+	select {
+	case <-ctx.Done():
+		return
+	case damage = <-in.cfg.Damaged:
+	}
+	in.hasDamage.Store(true)
+	for members := in.cfg.Members.Poll(ctx); len(members) > 1; members = in.cfg.Members.Poll(ctx) {
+		if othersHaveQuorum(members, in.cfg.Members.Self()) {
+			in.cfg.Stop.Report(in.ScheduleRebuild(ctx, damage))
+			return
+		}
+		if in.cfg.Members.Leads() {
+			in.cfg.Members.HandOver(ctx, "damaged files")
+		}
+		if !task.Sleep(ctx, quorumPollInterval) {
+			return
+		}
+	}
+}
+
+// ScheduleRebuild is Rebuilder.Schedule for a running node.
+func (in *Monitor) ScheduleRebuild(ctx context.Context, reason error) error {
+	others := contacts(in.cfg.Members.Poll(ctx), in.cfg.Members.Self())
+	return in.cfg.Rebuilder.Schedule(others, staysNonVoter(in.cfg.Replica.Status(), in.cfg.NonVoter), reason)
+}
+
+// contacts returns the peer addresses of the other members. There are none if no other
+// member is a voter, because then no leader could admit this node again.
+func contacts(members []replication.MemberStatus, self string) (addresses []string) {
+	hasVoter := false
+	for _, m := range members {
+		if m.ID != self {
+			addresses = append(addresses, m.Address)
+			hasVoter = hasVoter || m.Voter
+		}
+	}
+	if !hasVoter {
+		return nil
+	}
+	return addresses
+}
+
+// staysNonVoter reports whether a node will have no vote. Before its membership is
+// settled, this is what its configuration says.
+func staysNonVoter(s replication.Status, configured bool) bool {
+	if !s.Settled {
+		return configured
+	}
+	return !s.Voter
+}
+
+// othersHaveQuorum reports whether a majority of the voters is reachable without node
+// self.
+func othersHaveQuorum(members []replication.MemberStatus, self string) bool {
+	voters, reachable := 0, 0
+	for _, m := range members {
+		if m.Voter {
+			voters++
+			if m.ID != self && m.Reachable {
+				reachable++
+			}
+		}
+	}
+	return reachable > voters/2
+}

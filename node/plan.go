@@ -1,0 +1,107 @@
+package node
+
+import (
+	"context"
+
+	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/fsm/filter"
+	"github.com/kissvdb/kissvdb/fsm/plan"
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/state"
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+const (
+	// cheapScanItems is the size up to which a collection is first left to apply to scan, where that
+	// costs less than a plan.
+	cheapScanItems = 2000
+	// unindexedItems is the size up to which a collection gets no index.
+	unindexedItems = 32
+	// maxPlans is how many plans are tried for a request.
+	maxPlans = 8
+)
+
+// proposePlanned calls send for a request with updates or deletes by filter, until apply accepts its
+// encoded plan. The first attempt has none if the searches look cheap.
+func (n *Node) proposePlanned(
+	ctx context.Context, p *plan.Planner, m Meter, send func(plan []byte) (record.Result, error),
+) (res record.Result, err error) {
+	cheap, err := n.looksCheap(ctx, p.Queries(), m)
+	if err != nil {
+		return res, err
+	}
+	if cheap {
+		if res, err = send(nil); !plan.NeedsPlan(err) {
+			return res, err
+		}
+	}
+	for range maxPlans {
+		var encoded []byte
+		if encoded, err = n.plan(ctx, p, m); err != nil {
+			return record.Result{}, err
+		}
+		if res, err = send(encoded); !plan.NeedsPlan(err) {
+			break
+		}
+	}
+	return res, err
+}
+
+// plan returns the next plan of a request.
+func (n *Node) plan(ctx context.Context, p *plan.Planner, m Meter) ([]byte, error) {
+	if err := beginScan(ctx, m); err != nil {
+		return nil, err
+	}
+	defer endScan(m)
+	var before, after *state.Store
+	if err := n.view(ctx, func(v *fsm.View) { before = v.State }); err != nil {
+		return nil, err
+	}
+	made, err := p.Plan(ctx, n.fsm.PlanSource())
+	if n.fsm.View(func(v *fsm.View) { after = v.State }); after != before {
+		return nil, fault.New(fault.Overloaded, installing) // the search may have seen empty stores
+	}
+	if err != nil {
+		return nil, scanFault(err)
+	}
+	return made.Append(nil), nil
+}
+
+// looksCheap reports whether each query has an index or few items to examine. It requests the first
+// index that is missing.
+func (n *Node) looksCheap(ctx context.Context, queries []*plan.Query, m Meter) (cheap bool, err error) {
+	cheap = true
+	requested := false
+	for _, q := range queries {
+		if !q.Scans() {
+			continue
+		}
+		size, name := n.sizeOf(q.Collection), q.Collection.Collection
+		var order *filter.Sort
+		if q.Update != nil && size > unindexedItems {
+			order = q.Update.Span().Order
+		}
+		indexed := order != nil && n.indexer.enabled(name, order)
+		if order != nil && !indexed && !requested {
+			if err := n.indexer.request(ctx, name, order, m); err != nil {
+				return false, err
+			}
+			requested = true
+			indexed = n.indexer.enabled(name, order)
+		}
+		cheap = cheap && (indexed || size <= cheapScanItems)
+	}
+	return cheap, nil
+}
+
+// sizeOf returns the number of items in a collection.
+func (n *Node) sizeOf(collection record.Ref) (size int) {
+	n.fsm.View(func(v *fsm.View) {
+		if collection.Model == record.Documents {
+			size = v.Docs.LenOf(collection.Collection)
+		} else if points, ok := v.Vectors.Reader(collection.Collection, v.Offset, v.Time); ok {
+			size = points.Len()
+		}
+	})
+	return size
+}

@@ -1,0 +1,158 @@
+package reserve
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/fsm/vector"
+	"github.com/kissvdb/kissvdb/replication"
+)
+
+// MemoryParts is the memory of a node in bytes, by the name of what takes it.
+type MemoryParts map[string]int64
+
+// A memoryPart is something that grows with requests. It is either data, or is given up before a
+// write is refused.
+type memoryPart struct {
+	name    string
+	advice  string // what makes it smaller; empty = it is a cache, and was evicted
+	outside bool   // it is subtracted from the limit, not counted as in use
+	index   bool   // it gives way to the data, and is not counted as in use
+	measure func(s memorySources) int64
+}
+
+// memorySources has what holds the memory of a node.
+type memorySources struct {
+	store   *fsm.FSM
+	replica *replication.Replica
+}
+
+// otherPart is the name of the memory in use that belongs to no part.
+const otherPart = "other"
+
+const adviceOther = "send fewer large requests at a time"
+
+// memoryParts lists all parts. docs/MONITORING.md describes them, and the console has their labels.
+func memoryParts() []memoryPart {
+	return []memoryPart{
+		{name: "keys", advice: "delete keys or documents", measure: memorySources.keys},
+		{name: "vectors", advice: "delete vectors and vacuum their collection", measure: memorySources.vectors},
+		{name: "tombstones", advice: "wait until tombstones are forgotten", measure: memorySources.tombstones},
+		{name: "idempotency_keys", advice: "wait until idempotency keys are forgotten", measure: memorySources.answers},
+		{name: "sql_transactions", advice: "end the open SQL transaction", measure: memorySources.sqlTransactions},
+		{name: "log", advice: adviceOther, measure: memorySources.log},
+		{name: "indexes", index: true, measure: memorySources.indexes},
+		{name: "update_indexes", index: true, measure: memorySources.updateIndexes},
+		{name: "events", measure: memorySources.events},
+		{name: "sql", outside: true, measure: memorySources.sql},
+	}
+}
+
+func (s memorySources) keys() (bytes int64) {
+	s.store.View(func(v *fsm.View) { bytes = v.State.Memory() + v.Docs.Memory() })
+	return bytes
+}
+
+func (s memorySources) vectors() (bytes int64) {
+	var readers []*vector.Reader
+	s.store.View(func(v *fsm.View) { readers = v.Vectors.Readers(v.Offset, v.Time) })
+	for _, r := range readers {
+		bytes += r.Memory()
+	}
+	return bytes
+}
+
+func (s memorySources) tombstones() (bytes int64) {
+	s.store.View(func(v *fsm.View) { bytes = v.State.Size().Deleted })
+	return bytes
+}
+
+func (s memorySources) answers() (bytes int64) {
+	s.store.View(func(v *fsm.View) { bytes = int64(v.Idempotency.Bytes) })
+	return bytes
+}
+
+func (s memorySources) sqlTransactions() int64 { return int64(s.store.SQLTransactions().Stats().Bytes) }
+
+func (s memorySources) updateIndexes() (bytes int64) {
+	s.store.View(func(v *fsm.View) { bytes = v.State.IndexMemory() })
+	return bytes
+}
+
+func (s memorySources) log() int64     { return s.replica.Memory() }
+func (s memorySources) indexes() int64 { return s.store.Cache().Stats().Bytes }
+func (s memorySources) events() int64  { return s.store.Events().CacheBytes() }
+func (s memorySources) sql() int64     { return s.store.SQL().CacheBytes() }
+
+// measure returns all parts. used is the memory in use, with the cached indexes.
+func (s memorySources) measure(used int64) MemoryParts {
+	parts := MemoryParts{}
+	for _, p := range memoryParts() {
+		parts[p.name] = p.measure(s)
+		if !p.outside {
+			used -= parts[p.name]
+		}
+	}
+	parts[otherPart] = max(used, 0)
+	return parts
+}
+
+// InUse returns the sum of the named parts that count as in use.
+func (p MemoryParts) InUse() (bytes uint64) {
+	for _, part := range memoryParts() {
+		if !part.outside && !part.index {
+			bytes += uint64(p[part.name])
+		}
+	}
+	return bytes
+}
+
+// namedParts is how many parts a refusal names at most.
+const namedParts = 3
+
+// largest returns the names of the largest parts, the largest first. It omits those with less than
+// a tenth of the first.
+func (p MemoryParts) largest() []string {
+	names := slices.SortedFunc(maps.Keys(p), func(a, b string) int {
+		return cmp.Or(cmp.Compare(p[b], p[a]), cmp.Compare(a, b))
+	})
+	names = names[:min(len(names), namedParts)]
+	if small := slices.IndexFunc(names, func(name string) bool { return p[name] < p[names[0]]/10 }); small >= 0 {
+		return names[:small]
+	}
+	return names
+}
+
+// explain names the largest parts and says what helps, to follow the description of a shortage.
+// There are no parts if the member is of version 0.3.
+func (p MemoryParts) explain() string {
+	if len(p) == 0 {
+		return ": delete data, or give it more memory"
+	}
+	var sizes, advice []string
+	for _, name := range p.largest() {
+		sizes = append(sizes, fmt.Sprintf("%s %d MiB", name, p[name]>>20))
+		if a := adviceFor(name); a != "" && !slices.Contains(advice, a) {
+			advice = append(advice, a)
+		}
+	}
+	advice = append(advice, "give it more memory")
+	return fmt.Sprintf("; the largest parts are %s: %s", strings.Join(sizes, ", "), strings.Join(advice, ", or "))
+}
+
+// adviceFor returns what makes a part smaller. A newer member may have parts that are not known.
+func adviceFor(name string) string {
+	if name == otherPart {
+		return adviceOther
+	}
+	for _, p := range memoryParts() {
+		if p.name == name {
+			return p.advice
+		}
+	}
+	return ""
+}

@@ -1,0 +1,207 @@
+// Package reserve keeps the disk and the memory of a node from filling up.
+//
+// A node stops accepting writes before its disk or memory is full. Each member measures
+// its own and reports it to the others; the leader decides which writes to accept.
+// Writes that make the store larger need memory on all members, because each holds all
+// data, and disk space on a majority. Writes that free space are accepted for longer: a
+// part of the reserve is kept for them.
+//
+//	reserve.go       measuring, and the leader's refusals
+//	memoryparts.go   what takes the memory, by name
+//	caches.go        the limits of the caches
+//	cleanup.go       freeing disk space
+package reserve
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/fsm/cache"
+	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/node/cluster"
+	"github.com/kissvdb/kissvdb/node/host"
+	"github.com/kissvdb/kissvdb/node/integrity"
+	"github.com/kissvdb/kissvdb/replication"
+)
+
+// Interval is how often disk and memory are measured. A node cannot write 256
+// MiB to its log in this time, even if it takes a moment to find a new leader.
+const Interval = time.Second
+
+// refusals holds the errors that the leader returns for writes; nil = they are
+// accepted.
+type refusals struct {
+	growing atomic.Pointer[fault.Error] // for writes that make the store larger
+	freeing atomic.Pointer[fault.Error] // for writes that free space
+}
+
+func (r *refusals) admit(frees bool) error {
+	refusal := &r.growing
+	if frees {
+		refusal = &r.freeing
+	}
+	if err := refusal.Load(); err != nil {
+		return err
+	}
+	return nil
+}
+
+// update decides from the infos of the members which writes node self refuses
+// as the leader. It refuses none while it cannot reach a majority, as right after a
+// restart: no write is confirmed then, and members that did not answer may have space.
+func (r *refusals) update(members []replication.MemberStatus, self string) {
+	voters, reachable, withSpace, writable := 0, 0, 0, 0
+	var diskShort, memoryShort string
+	for _, m := range members {
+		i := cluster.DecodeInfo(m.Info)
+		if i.MemoryLow != "" {
+			memoryShort = m.ID + i.MemoryLow + MemoryParts(i.MemoryParts).explain()
+		}
+		if !m.Voter {
+			continue
+		}
+		voters++
+		if i.DiskLow && (diskShort == "" || m.ID == self) {
+			diskShort = fmt.Sprintf("%s has %d MiB free on its disk and keeps %d MiB in reserve",
+				m.ID, i.DiskFree>>20, host.DiskReserve>>20)
+		}
+		if !m.Reachable {
+			continue
+		}
+		reachable++
+		if !i.DiskLow {
+			withSpace++
+		}
+		if !i.DiskFull {
+			writable++
+		}
+	}
+	var growing, freeing *fault.Error
+	if memoryShort != "" {
+		growing = fault.New(fault.InsufficientStorage, "%s", memoryShort)
+	}
+	if diskShort != "" && reachable > voters/2 && withSpace <= voters/2 {
+		growing = fault.New(fault.InsufficientStorage, "%s: delete data, or give it a larger disk", diskShort)
+		if writable <= voters/2 {
+			freeing = fault.New(fault.InsufficientStorage,
+				"%s, and is too full even for deletes: give it a larger disk", diskShort)
+		}
+	}
+	r.growing.Store(growing)
+	r.freeing.Store(freeing)
+}
+
+// Config has what Reserves work with.
+type Config struct {
+	Store     *fsm.FSM
+	Replica   *replication.Replica
+	Members   *cluster.Members
+	Rebuilder *integrity.Rebuilder
+	Disk      *host.Disk
+	Memory    *host.Memory
+	Logger    *slog.Logger
+
+	Checksum func(context.Context) (fsm.Checksum, error) // adds an entry to the log
+	// OnMeasured is called after each measurement, with the members if this node has polled them.
+	OnMeasured func([]replication.MemberStatus)
+}
+
+// Reserves keeps a reserve of disk space and memory.
+type Reserves struct {
+	cfg      Config
+	caches   caches
+	refusals refusals
+	sources  memorySources
+	parts    atomic.Pointer[MemoryParts] // nil = not measured yet
+}
+
+// New returns Reserves that refuse nothing until Run is called.
+func New(cfg Config) *Reserves {
+	return &Reserves{
+		cfg:     cfg,
+		caches:  caches{memory: cfg.Memory, store: cfg.Store, log: cfg.Logger},
+		sources: memorySources{store: cfg.Store, replica: cfg.Replica},
+	}
+}
+
+// Admit is called on the leader before each entry. If it returns an error, nothing is written.
+func (r *Reserves) Admit(frees bool) error { return r.refusals.admit(frees) }
+
+// Clean frees disk space whenever it runs short, until ctx ends.
+func (r *Reserves) Clean(ctx context.Context) { (&cleaner{Config: &r.cfg}).run(ctx) }
+
+// Run measures disk and memory, and updates the refusals. If this node leads and its disk is
+// low, it hands over to a member with more space.
+func (r *Reserves) Run(ctx context.Context) {
+	for ok := true; ok; ok = r.caches.followCollections(ctx, Interval) {
+		r.cfg.Disk.Measure()
+		if err := r.cfg.Disk.CreateSpare(); err != nil {
+			r.cfg.Logger.Warn("cannot create the spare file", "error", err)
+		}
+		r.cfg.Memory.SetStored(r.sources.stored())
+		r.caches.balance()
+		parts := r.sources.measure(r.cfg.Memory.Total())
+		r.parts.Store(&parts)
+		low, leads := r.cfg.Disk.Low(), r.cfg.Members.Leads()
+		if low && leads {
+			r.cfg.Members.HandOver(ctx, "low disk")
+		}
+		var members []replication.MemberStatus // none = no refusals
+		if low || leads {
+			members = r.cfg.Members.Poll(ctx)
+		}
+		r.refusals.update(members, r.cfg.Members.Self())
+		r.cfg.OnMeasured(members)
+	}
+}
+
+// stored measures the parts that outlast the running requests, without the cached indexes.
+func (s memorySources) stored() (stored host.Stored) {
+	stored.Bytes = s.keys() + s.vectors() + s.tombstones() + s.answers() + s.sqlTransactions() + s.events()
+	s.store.View(func(v *fsm.View) { stored.Released = v.State.Size().Released() })
+	return stored
+}
+
+// Resources is the disk space and memory of a node in bytes; 0 = unknown.
+type Resources struct {
+	DiskFree, DiskTotal, DiskReserve uint64
+	MemoryLive, MemoryLimit          uint64
+}
+
+// Resources returns the values of the last measurement.
+func (r *Reserves) Resources() Resources {
+	live, limit := r.cfg.Memory.Usage()
+	live = max(live, r.MemoryParts().InUse()) // they are newer than the last garbage collection
+	return Resources{
+		DiskFree: r.cfg.Disk.Free(), DiskTotal: r.cfg.Disk.Total(), DiskReserve: r.cfg.Disk.Reserve(),
+		MemoryLive: live, MemoryLimit: limit,
+	}
+}
+
+// MemoryParts returns the parts of the last measurement, which must not be changed.
+func (r *Reserves) MemoryParts() MemoryParts {
+	if parts := r.parts.Load(); parts != nil {
+		return *parts
+	}
+	return nil
+}
+
+// Caches describes the memory that a node evicts before it refuses writes.
+type Caches struct {
+	Indexes              cache.Stats
+	EventBytes, SQLBytes int64
+}
+
+// Caches returns the current state of the caches.
+func (r *Reserves) Caches() Caches {
+	store := r.caches.store
+	return Caches{
+		Indexes:    store.Cache().Stats(),
+		EventBytes: store.Events().CacheBytes(),
+		SQLBytes:   store.SQL().CacheBytes(),
+	}
+}

@@ -1,0 +1,82 @@
+package node
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+// MaxIdempotencyKey is the maximum length of an idempotency key in bytes.
+const MaxIdempotencyKey = 255
+
+// Write is what Read is for reads: the terms of one write, on any model. The write also reports in
+// it what its result does not tell. nil is a write without an idempotency key and without rules.
+type Write struct {
+	// Replayed is set if the write had been applied earlier, and the stored result was returned.
+	Replayed bool
+	// Meter is told what the write costs; nil = nobody.
+	Meter Meter
+
+	principal []byte
+	key       string // "" = none
+	rules     []record.Rule
+	stepsDone record.Optional // of an SQL commit; see record.Queued
+}
+
+// SetIdempotencyKey makes the write take effect once, however often and to whichever node it is
+// sent. The key is unique for a principal.
+func (w *Write) SetIdempotencyKey(principal []byte, key string) error {
+	if len(key) == 0 || len(key) > MaxIdempotencyKey {
+		return fault.New(fault.InvalidArgument,
+			"an idempotency key has 1 to %d bytes, not %d", MaxIdempotencyKey, len(key))
+	}
+	w.principal, w.key = principal, key
+	return nil
+}
+
+// Idempotent reports whether the write has an idempotency key.
+func (w *Write) Idempotent() bool { return w != nil && w.key != "" }
+
+// Restrict subjects the write to all rules of one collection; see record.Guarded.
+func (w *Write) Restrict(rules []record.Rule) {
+	known := func(r record.Rule) bool { return r.Model == rules[0].Model && r.Collection == rules[0].Collection }
+	if !slices.ContainsFunc(w.rules, known) {
+		w.rules = append(w.rules, rules...)
+	}
+}
+
+// part returns the terms of the nth record of a write that takes several, each with its own result.
+func (w *Write) part(n int) *Write {
+	if n == 0 || !w.Idempotent() {
+		return w
+	}
+	// No client can send a zero byte.
+	return &Write{Meter: w.Meter, principal: w.principal, key: w.key + "\x00" + strconv.Itoa(n), rules: w.rules}
+}
+
+// header returns the header of a request that is applied by the rules of a format.
+func (w *Write) header(format uint64, plan []byte) record.Header {
+	h := record.Header{Format: format, Plan: plan, Rules: w.rules}
+	if w.Idempotent() {
+		h.Principal, h.Key = w.principal, []byte(w.key)
+	}
+	if format >= record.FormatSettledCommit {
+		h.Done = w.stepsDone
+	}
+	return h
+}
+
+// nonce returns a random number for a record. It is the same for each attempt of a write with an
+// idempotency key, because their records must be equal.
+func (w *Write) nonce() uint32 {
+	if !w.Idempotent() {
+		return rand.Uint32()
+	}
+	sum := sha256.Sum256(append(record.AppendBytes(nil, w.principal), w.key...))
+	return binary.BigEndian.Uint32(sum[:])
+}
