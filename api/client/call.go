@@ -133,7 +133,8 @@ func (k *call) retry(ctx context.Context, attempt func(*endpoint) error) error {
 			return k.finalError(ctx, err)
 		}
 		wait := k.backoff(err, healthy)
-		if time.Since(start)+wait > k.core.cfg.RetryFor || (next == otherNode && !k.canFailOver()) || !sleep(ctx, wait) {
+		if time.Since(start)+wait > k.core.cfg.RetryFor || (next == otherNode && !k.canFailOver()) ||
+			!sleep(ctx, wait) {
 			return k.finalError(ctx, err)
 		}
 	}

@@ -84,6 +84,7 @@ type step struct {
 	Fault, Node string
 
 	HTTP, Body, Contains string
+	Pad                  int
 	Fill                 string
 }
 
@@ -173,7 +174,11 @@ func (s *suite) run(t *testing.T, steps []step) {
 // request sends the request of a step to the leader, without the client.
 func (s *suite) request(step *step) error {
 	method, path, _ := strings.Cut(step.HTTP, " ")
-	req, err := http.NewRequest(method, s.nodes.cluster.Leader().URL+path, strings.NewReader(step.Body))
+	text := step.Body
+	if step.Pad > 0 {
+		text = strings.Replace(text, "~", strings.Repeat("x", step.Pad-len(text)+1), 1)
+	}
+	req, err := http.NewRequest(method, s.nodes.cluster.Leader().URL+path, strings.NewReader(text))
 	if err != nil {
 		return err
 	}

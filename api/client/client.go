@@ -131,6 +131,7 @@ type core struct {
 	heads headWatches
 	skew  atomic.Int64 // how far the nodes' clock is ahead of the local one
 
+	orphans orphans
 	reached atomic.Bool // an endpoint has responded
 
 	firstDiscovery sync.Once
@@ -198,15 +199,18 @@ func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastRe
 // parseEndpoint validates the URL of an endpoint and returns it without a trailing slash.
 func parseEndpoint(text string) (string, error) {
 	u, err := url.Parse(strings.TrimSpace(text))
-	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || u.RawQuery != "" || u.Fragment != "" {
+	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" ||
+		u.RawQuery != "" || u.Fragment != "" {
 		return "", fmt.Errorf("client: endpoint %q is no URL such as http://10.0.0.1:9917", text)
 	}
 	return strings.TrimSuffix(u.String(), "/"), nil
 }
 
 // Close stops node discovery and closes idle connections. It does not interrupt calls and
-// streams in progress, which end with their contexts, nor does it release locks.
+// streams in progress, which end with their contexts, nor does it release locks. It
+// waits a moment for the response to a Begin whose context has ended, to roll that back.
 func (c *Client) Close() {
+	c.core.orphans.close()
 	c.core.cancel()
 	c.core.loops.Wait()
 	c.core.heads.close()

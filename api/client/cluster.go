@@ -34,10 +34,11 @@ type Member struct {
 	lists *memberLists // a pointer keeps Member comparable; nil = all lists are empty
 }
 
-// memberLists holds the slice fields of a Member.
+// memberLists holds the slices and maps of a Member.
 type memberLists struct {
-	Warnings []Warning `json:"warnings"`
-	URLs     []string  `json:"urls"`
+	Warnings    []Warning        `json:"warnings"`
+	URLs        []string         `json:"urls"`
+	MemoryParts map[string]int64 `json:"memory_parts"`
 }
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -51,7 +52,7 @@ func (m *Member) UnmarshalJSON(b []byte) error {
 		return err
 	}
 	m.lists = nil
-	if len(lists.Warnings)+len(lists.URLs) > 0 {
+	if len(lists.Warnings)+len(lists.URLs)+len(lists.MemoryParts) > 0 {
 		m.lists = &lists
 	}
 	return nil
@@ -72,6 +73,15 @@ func (m *Member) URLs() []string {
 		return nil
 	}
 	return m.lists.URLs
+}
+
+// MemoryParts returns the bytes of memory that the member uses, by the name of their
+// purpose, or nil if it does not report them.
+func (m *Member) MemoryParts() map[string]int64 {
+	if m.lists == nil {
+		return nil
+	}
+	return m.lists.MemoryParts
 }
 
 // A Warning is a condition that needs an operator's attention although the node still
@@ -100,7 +110,8 @@ func (c *Client) Cluster(ctx context.Context) (*Cluster, error) {
 // AddMember adds the node whose peer port is, or will soon be, at address. A member that
 // is not a voter is a read replica.
 func (c *Client) AddMember(ctx context.Context, id, address string, voter bool) error {
-	return c.manage(ctx, http.MethodPost, "/v1/cluster/members", map[string]any{"id": id, "address": address, "voter": voter}, nil)
+	member := map[string]any{"id": id, "address": address, "voter": voter}
+	return c.manage(ctx, http.MethodPost, "/v1/cluster/members", member, nil)
 }
 
 // RemoveMember removes a node permanently.

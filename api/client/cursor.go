@@ -50,7 +50,8 @@ func (c *Client) openCursor(ctx context.Context, body sqlBody, prefetch int64) (
 		defer stop()
 		open, cancel := context.WithCancel(ctx) // outlives the watchdog
 		unwatch := context.AfterFunc(watched, cancel)
-		res, err := k.openAt(open, e, http.Header{"Accept": {"application/x-ndjson"}}) //nolint:bodyclose // by Close or cancel
+		header := http.Header{"Accept": {"application/x-ndjson"}}
+		res, err := k.openAt(open, e, header) //nolint:bodyclose // by Close or cancel
 		if err == nil {
 			cursor = &Cursor{res: res, cancel: cancel}
 			err = cursor.start(prefetch)

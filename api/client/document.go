@@ -52,7 +52,8 @@ func (c *Client) document(ctx context.Context, r *request) (Document, error) {
 // Decode unmarshals the document, as json.Unmarshal does.
 func (d *Document) Decode(into any) error {
 	if d.Doc == nil && d.Revision != 0 {
-		return fmt.Errorf("client: the response omits the document %s, which the token may not be allowed to read", d.ID)
+		return fmt.Errorf("client: the response omits the document %s, which the token may not be allowed to read",
+			d.ID)
 	}
 	return json.Unmarshal(d.Doc, into)
 }

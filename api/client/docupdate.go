@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"time"
 )
 
 // An Update changes the first documents that match a filter. Fields are named by paths
@@ -18,15 +17,11 @@ type Update struct {
 
 	// Upsert creates the document if it does not exist. Filter must be {"$id": id}.
 	Upsert bool `json:"upsert,omitempty"`
+
+	// ExpectDocuments, unless nil, is the number of documents that the update must change.
+	// Otherwise the error is [ErrDocumentsMismatch], and nothing of the call is written.
+	ExpectDocuments *int `json:"expect_documents,omitempty"`
 }
-
-// StoreTime stands for the store's time plus offset, in Unix milliseconds. It may occur in
-// the Filter and in the values of Set of an [Update].
-func StoreTime(offset time.Duration) any { return map[string]int64{"$now": offset.Milliseconds()} }
-
-// Literal stands for value in the Set of an [Update], even if value contains something
-// that looks like a [StoreTime]. Use it for data that comes from users.
-func Literal(value any) any { return map[string]any{"$literal": value} }
 
 // UpdatedDocuments is the result of [Tx.UpdateDocuments].
 type UpdatedDocuments struct {
@@ -45,10 +40,11 @@ func (w *updatedWire) documents() []Document {
 }
 
 // UpdateMatching selects and changes documents in one atomic step, and returns them as
-// they are afterwards. It is not an error if none matches.
+// they are afterwards. It is not an error if none matches. A document that the token may not
+// read has no Doc.
 func (d Documents) UpdateMatching(ctx context.Context, u Update) ([]Document, error) {
 	var w updatedWire
-	if err := d.client.post(ctx, write, u, &w, "doc", d.name, "update"); err != nil {
+	if err := d.client.post(ctx, write, withStoreTime{u}, &w, "doc", d.name, "update"); err != nil {
 		return nil, err
 	}
 	return w.documents(), nil
@@ -65,6 +61,6 @@ type txUpdate struct {
 // [Documents.UpdateMatching] does.
 func (tx *Tx) UpdateDocuments(collection string, u Update) *UpdatedDocuments {
 	updated := &UpdatedDocuments{}
-	tx.add(txUpdate{"doc.update", collection, u}, updated)
+	tx.add(withStoreTime{txUpdate{"doc.update", collection, u}}, updated)
 	return updated
 }

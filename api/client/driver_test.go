@@ -23,7 +23,7 @@ type goDriver struct {
 
 	held    map[string]*client.Lock // by name
 	waiting chan acquired           // of lock.start
-	jobs    map[string]*client.Job  // by id and attempts
+	jobs    map[string]*client.Job  // by the name of their claim
 }
 
 // drive reads calls from in and writes their results to out, until in ends.

@@ -41,6 +41,7 @@ type args struct {
 	Set, Add map[string]any
 	Unset    []string
 	Upsert   bool
+	Expect   *int `json:"expect_documents"`
 
 	Name, Queue string
 	Try         bool
@@ -78,7 +79,9 @@ type args struct {
 // convert replaces "$native" placeholders in the arguments with Go values.
 func (a *args) convert() {
 	a.Value, a.Params = native(a.Value), native(a.Params)
+	a.Doc, a.Patch, a.Payload, a.Meta = native(a.Doc), native(a.Patch), native(a.Payload), native(a.Meta)
 	native(map[string]any(a.Filter))
+	native(a.Set)
 	for i := range a.Operations {
 		a.Operations[i].convert()
 	}
@@ -112,6 +115,7 @@ func native(value any) any {
 		} else if ok {
 			return map[string]any{
 				"undefined": make(chan int), "nan": math.NaN(), "function": func() {}, "set": map[[1]int]bool{{1}: true},
+				"now": client.StoreTime(0), "literal_now": client.Literal(client.StoreTime(0)),
 				"real": 5.0, "integer": int64(1<<53 + 1), "blob": []byte{1, 2, 3}, "uuid": uuid{15: 1},
 				"time": time.Date(2024, 2, 29, 12, 30, 0, 0, time.UTC), "decimal": sql.NullString{String: "0.10", Valid: true},
 			}[name]
@@ -150,7 +154,10 @@ func (a *args) addOptions() (options []client.AddOption) {
 }
 
 func (a *args) update() client.Update {
-	return client.Update{Filter: a.Filter, Sort: a.Sort, Limit: *cmp.Or(a.Limit, new(0)), Set: a.Set, Unset: a.Unset, Add: a.Add, Upsert: a.Upsert}
+	return client.Update{
+		Filter: a.Filter, Sort: a.Sort, Limit: *cmp.Or(a.Limit, new(0)),
+		Set: a.Set, Unset: a.Unset, Add: a.Add, Upsert: a.Upsert, ExpectDocuments: a.Expect,
+	}
 }
 
 func (a *args) conditions() (revisions []client.Revision) {

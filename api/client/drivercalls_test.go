@@ -125,6 +125,8 @@ func (c *goDriver) commit(a *args) (any, error) {
 			result = tx.UpdateDocuments(o.Collection, o.update())
 		case "queue.push":
 			result = map[string]any{"id": tx.Push(o.Queue, o.Payload, millis(o.Delay))}
+		case "queue.ack":
+			tx.Ack(c.jobs[o.Name])
 		case "doc.delete_matching":
 			result = tx.DeleteDocuments(o.Collection, o.Filter)
 		case "vector.update":

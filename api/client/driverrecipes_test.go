@@ -3,6 +3,7 @@ package client_test
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -55,7 +56,7 @@ func (c *goDriver) locks(name string, a *args) (any, error) {
 
 // queues runs the calls for queues.
 func (c *goDriver) queues(name string, a *args) (any, error) {
-	queue, job := c.client.Queue(a.Queue, client.MaxAttempts(a.MaxAttempts)), c.jobs[fmt.Sprint(a.ID, "/", a.Attempts)]
+	queue, job := c.client.Queue(a.Queue, client.MaxAttempts(a.MaxAttempts)), c.jobs[cmp.Or(a.Name, fmt.Sprint(a.ID, "/", a.Attempts))]
 	switch name {
 	case "queue.push":
 		id, err := queue.Push(c.ctx, a.Payload, millis(a.Delay))
@@ -69,8 +70,10 @@ func (c *goDriver) queues(name string, a *args) (any, error) {
 		if job == nil {
 			return map[string]any{"id": nil}, err
 		}
-		c.jobs[fmt.Sprint(job.ID, "/", job.Attempts)] = job
+		c.jobs[cmp.Or(a.Name, fmt.Sprint(job.ID, "/", job.Attempts))] = job
 		return map[string]any{"id": job.ID, "payload": job.Payload, "attempts": job.Attempts}, err
+	case "queue.work":
+		return c.work(queue, a)
 	case "queue.ack":
 		return nil, job.Ack(c.ctx)
 	case "queue.retry":
@@ -79,4 +82,35 @@ func (c *goDriver) queues(name string, a *args) (any, error) {
 		return nil, job.Extend(c.ctx, millis(a.Claim))
 	}
 	return nil, errUnknownCall
+}
+
+// work runs a worker that does what the payloads ask for, and returns the ids of its jobs.
+func (c *goDriver) work(queue *client.Queue, a *args) (handled []string, err error) {
+	ctx, stop := context.WithCancel(c.ctx)
+	defer stop()
+	docs := c.client.Documents(a.Queue)
+	err = queue.Work(ctx, millis(a.Claim), func(ctx context.Context, job *client.Job) (err error) {
+		handled = append(handled, job.ID)
+		switch string(job.Payload) {
+		case `"stop"`:
+			stop()
+			err = ctx.Err()
+		case `"fail"`:
+			err = errors.New("the job fails")
+		case `"patch"`:
+			_, err = docs.Patch(ctx, job.ID, map[string]int{"progress": 1})
+		case `"ack"`:
+			var tx client.Tx
+			tx.Ack(job)
+			err = c.client.Commit(c.ctx, &tx)
+		case `"vanish"`:
+			_, err = docs.Delete(c.ctx, job.ID)
+			<-ctx.Done()
+		}
+		return err
+	})
+	if errors.Is(err, context.Canceled) {
+		err = nil
+	}
+	return handled, err
 }

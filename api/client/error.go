@@ -27,6 +27,7 @@ const (
 	ErrRevisionMismatch     Code = "revision_mismatch"      // IfRevision or IfAbsent did not hold
 	ErrAlreadyExists        Code = "already_exists"         // the name or id is in use
 	ErrRowsMismatch         Code = "rows_mismatch"          // ExpectRows did not hold
+	ErrDocumentsMismatch    Code = "documents_mismatch"     // ExpectDocuments did not hold
 	ErrOutOfRange           Code = "out_of_range"           // a sum would pass Min, Max or 64 bits
 	ErrWrongType            Code = "wrong_type"             // the value to add to is not a number of the right type
 	ErrTransactionEnded     Code = "transaction_ended"      // the SQL transaction is no longer open
@@ -35,7 +36,7 @@ const (
 	ErrUnprocessable        Code = "unprocessable"          // the JSON has the wrong structure
 	ErrIdempotencyMismatch  Code = "idempotency_mismatch"   // the WithKey key was used for a different write
 	ErrIdempotencyExpired   Code = "idempotency_expired"    // the WithKey key may have been forgotten
-	ErrRateLimited          Code = "rate_limited"           // the token has exceeded its rate; nothing was written
+	ErrRateLimited          Code = "rate_limited"           // the token is over its rate or streams; no effect
 	ErrInternal             Code = "internal"               // a server error; see the node's log
 	ErrNoLeader             Code = "no_leader"              // no leader is reachable; nothing was written
 	ErrStaleRead            Code = "stale_read"             // no node has applied the required offset yet

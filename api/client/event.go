@@ -135,7 +135,8 @@ func decodeEvent(f *frame) (Event, error) {
 	}
 	e := Event{
 		Type: f.event, Offset: w.Offset, Time: time.UnixMilli(w.TsMs), Raw: f.data,
-		Key: w.Data.Key, Value: w.Data.Value, Revision: w.Data.Revision, Expires: unixMilli(w.Data.ExpiresAt), Reason: w.Data.Reason,
+		Key: w.Data.Key, Value: w.Data.Value, Revision: w.Data.Revision,
+		Expires: unixMilli(w.Data.ExpiresAt), Reason: w.Data.Reason,
 		Collection: w.Data.Collection, ID: w.Data.ID, Position: w.Data.Position, Meta: w.Data.Meta,
 		Rows: w.Data.Changes, MoreRows: w.Data.More, Tables: w.Data.Tables,
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -65,12 +66,24 @@ func path(names ...string) (string, error) {
 	return b.String(), nil
 }
 
-// encode returns v as JSON without HTML escapes.
+// encode returns v as JSON for a request.
 func encode(v any) ([]byte, error) {
+	text, err := marshal(v)
+	if err != nil {
+		return nil, err
+	}
+	return text, refuseStoreTime(text)
+}
+
+// marshal returns v as JSON without HTML escapes.
+func marshal(v any) ([]byte, error) {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)
 	if err := e.Encode(v); err != nil {
+		if refused, ok := errors.AsType[*Error](err); ok { // of a nested encode
+			return nil, refused
+		}
 		return nil, fmt.Errorf("client: %w", err)
 	}
 	return bytes.TrimSuffix(b.Bytes(), []byte("\n")), nil

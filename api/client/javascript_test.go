@@ -12,12 +12,25 @@ import (
 	"time"
 )
 
-// TestJavaScript runs js/test.js, and injects the faults that it asks for.
-func TestJavaScript(t *testing.T) {
+// TestConsoleScript runs the cases of transaction control through the console's parser.
+func TestConsoleScript(t *testing.T) {
 	t.Parallel()
+	needNode(t)
+	if out, err := exec.CommandContext(t.Context(), "node", "../console/script.test.mjs").CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+func needNode(t *testing.T) {
 	if _, err := exec.LookPath("node"); err != nil && os.Getenv("CI") == "" {
 		t.Skip("node is not installed")
 	}
+}
+
+// TestJavaScript runs js/test.js, and injects the faults that it asks for.
+func TestJavaScript(t *testing.T) {
+	t.Parallel()
+	needNode(t)
 	nodes := startGateways(t, 3)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()

@@ -56,7 +56,9 @@ func (c *Client) TryLock(ctx context.Context, name string, ttl time.Duration) (*
 }
 
 // lock enqueues a waiter and calls acquire, again if the waiter expires in the meantime.
-func (c *Client) lock(ctx context.Context, name string, ttl time.Duration, acquire func(*Lock, context.Context) error) (*Lock, error) {
+func (c *Client) lock(
+	ctx context.Context, name string, ttl time.Duration, acquire func(*Lock, context.Context) error,
+) (*Lock, error) {
 	if name == "" || ttl < minLease {
 		return nil, newError(ErrInvalidArgument, "a lock needs a name, and a TTL of at least %v", minLease)
 	}
@@ -83,7 +85,8 @@ func (c *Client) lock(ctx context.Context, name string, ttl time.Duration, acqui
 
 // enqueue creates the document of l and starts to renew it.
 func (l *Lock) enqueue(ctx context.Context) error {
-	r, err := docRequest(http.MethodPost, map[string]string{"name": l.name, "owner": processName()}, []PutOption{TTL(l.ttl)}, lockCollection)
+	holder := map[string]string{"name": l.name, "owner": processName()}
+	r, err := docRequest(http.MethodPost, holder, []PutOption{TTL(l.ttl)}, lockCollection)
 	if err != nil {
 		return err
 	}
@@ -118,7 +121,8 @@ func (l *Lock) renew(renewed time.Time) {
 		var err error
 		for wait := time.Until(renewed.Add(l.ttl / 3)); sleep(ctx, wait); wait = l.ttl / 20 {
 			renewed = time.Now()
-			if _, err = l.client.Documents(lockCollection).Touch(ctx, l.id, l.ttl); err == nil || errors.Is(err, ErrNotFound) {
+			_, err = l.client.Documents(lockCollection).Touch(ctx, l.id, l.ttl)
+			if err == nil || errors.Is(err, ErrNotFound) {
 				break
 			}
 		}

@@ -121,7 +121,8 @@ func (n *nodes) update(view *Cluster) {
 	defer n.mu.Unlock()
 	n.cluster, n.leader = view.ID, view.Leader
 	kept := slices.DeleteFunc(slices.Clone(n.all), func(e *endpoint) bool {
-		return !e.configured && !slices.ContainsFunc(view.Members, func(m Member) bool { return m.ID == e.id && m.hasURL(e.url) })
+		same := func(m Member) bool { return m.ID == e.id && m.hasURL(e.url) }
+		return !e.configured && !slices.ContainsFunc(view.Members, same)
 	})
 	for _, m := range view.Members {
 		for _, url := range m.urls() {

@@ -45,7 +45,8 @@ func restoreNumbers(old []byte, value any) (any, error) {
 			return token
 		}
 		if len(same) > 1 {
-			message := fmt.Sprintf("%s and %s are the same float64: decode them to an integer type or json.Number", same[0], same[1])
+			message := fmt.Sprintf("%s and %s are the same float64: decode them to an integer type or json.Number",
+				same[0], same[1])
 			err = &Error{Code: ErrInvalidArgument, Message: message, Operation: -1}
 		}
 		return same[0]

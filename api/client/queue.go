@@ -3,8 +3,10 @@ package client
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"math"
+	"strconv"
 	"time"
 )
 
@@ -15,20 +17,27 @@ const maxClaimBackoff = 30 * time.Second
 // in which they become due, until a worker acknowledges it. It is safe for concurrent use.
 //
 // A job is the document {"payload", "due", "attempts"}, for clients in all languages. A
-// dead letter has "failed_at" in place of "due".
+// dead letter has "failed_at" in place of "due". A job that cannot be claimed, because its
+// "attempts" is no whole number or its document has no room for "due", becomes one too.
 type Queue struct {
 	client      *Client // without an idempotency key
 	pushKey     string  // the idempotency key of the caller
 	name        string
 	maxAttempts int
+	onWarning   *func(error) // a pointer keeps Queue comparable; nil = log
 }
 
-// A QueueOption configures a Queue: [MaxAttempts].
+// A QueueOption configures a Queue: [MaxAttempts], [OnWarning].
 type QueueOption func(*Queue)
 
 // MaxAttempts turns a job into a dead letter once n of its claims have failed or timed
 // out. Workers apply the limit, so give all of them the same. Zero means no limit.
 func MaxAttempts(n int) QueueOption { return func(q *Queue) { q.maxAttempts = n } }
+
+// OnWarning calls warn, instead of Config.Logger, with each problem that does not stop a worker: a
+// claim has set a job aside as a dead letter, or [Queue.Work] could not settle a job because its
+// claim was lost. The error names the job.
+func OnWarning(warn func(error)) QueueOption { return func(q *Queue) { q.onWarning = &warn } }
 
 // Queue returns the queue in the named collection of documents.
 func (c *Client) Queue(name string, options ...QueueOption) *Queue {
@@ -39,11 +48,22 @@ func (c *Client) Queue(name string, options ...QueueOption) *Queue {
 	return q
 }
 
+func (q *Queue) warn(err error) {
+	if q.onWarning == nil {
+		q.client.core.log.Warn("a job needs attention", "error", err)
+		return
+	}
+	(*q.onWarning)(err)
+}
+
+func (q *Queue) jobs() Documents { return q.client.Documents(q.name) }
+
 // Push adds a job that is due after delay, and returns its id. payload can be anything
 // that json.Marshal accepts. With [Client.WithKey], the key is the id.
 func (q *Queue) Push(ctx context.Context, payload any, delay time.Duration) (id string, err error) {
 	id = cmp.Or(q.pushKey, uuid7(time.Now()))
-	if _, err := q.client.WithKey(q.pushKey).Documents(q.name).UpdateMatching(ctx, pushing(id, payload, delay)); err != nil {
+	jobs := q.client.WithKey(q.pushKey).Documents(q.name)
+	if _, err := jobs.UpdateMatching(ctx, pushing(id, payload, delay)); err != nil {
 		return "", err
 	}
 	return id, nil
@@ -58,14 +78,8 @@ func (tx *Tx) Push(queue string, payload any, delay time.Duration) (id string) {
 }
 
 func pushing(id string, payload any, delay time.Duration) Update {
-	return Update{Filter: Filter{"$id": id}, Upsert: true, Set: map[string]any{"payload": Literal(payload), "due": StoreTime(delay), "attempts": 0}}
-}
-
-func claiming(timeout time.Duration) Update {
-	return Update{
-		Filter: Filter{"due": Filter{"$lte": StoreTime(0)}}, Sort: []string{"due"},
-		Set: map[string]any{"due": StoreTime(timeout)}, Add: map[string]any{"attempts": 1},
-	}
+	set := map[string]any{"payload": Literal(payload), "due": StoreTime(delay), "attempts": 0}
+	return Update{Filter: Filter{"$id": id}, Upsert: true, Set: set}
 }
 
 // Claim waits until a job is due or ctx is done. It hides the job from other workers for
@@ -80,33 +94,21 @@ func (q *Queue) Claim(ctx context.Context, timeout time.Duration) (*Job, error) 
 // TryClaim is like [Queue.Claim], but returns a nil Job if none is due.
 func (q *Queue) TryClaim(ctx context.Context, timeout time.Duration) (*Job, error) {
 	if timeout < time.Millisecond || q.maxAttempts < 0 {
-		return nil, newError(ErrInvalidArgument, "a claim needs a timeout of at least 1ms, and MaxAttempts must not be negative")
+		return nil, newError(ErrInvalidArgument,
+			"a claim needs a timeout of at least 1ms, and MaxAttempts must not be negative")
 	}
 	graced, cancel := withGrace(ctx)
 	defer cancel()
 	for ctx.Err() == nil {
-		claimed, err := q.client.Documents(q.name).UpdateMatching(graced, claiming(timeout))
-		if err != nil || len(claimed) == 0 {
-			return nil, gracedError(ctx, err)
+		job, err := q.claimFirst(graced, timeout)
+		if errors.Is(err, errNoneDue) {
+			return nil, nil
 		}
-		if job, err := q.admit(graced, claimed[0]); job != nil || err != nil {
-			return job, err
+		if job != nil || err != nil {
+			return job, gracedError(ctx, err)
 		}
 	}
 	return nil, ctx.Err()
-}
-
-// admit returns the job of a claimed document. If that has used up its attempts, admit
-// turns it into a dead letter and returns nil.
-func (q *Queue) admit(ctx context.Context, doc Document) (*Job, error) {
-	job, err := q.decodeJob(doc)
-	if err != nil || q.maxAttempts == 0 || job.Attempts <= q.maxAttempts {
-		return job, err
-	}
-	if err := job.revoke(ctx, deadLetter()); !errors.Is(err, ErrClaimLost) {
-		return nil, err
-	}
-	return nil, nil
 }
 
 // await claims a job after a claim has found none. Of the waiters of a client, only one at
@@ -149,13 +151,12 @@ func (q *Queue) await(ctx context.Context, timeout time.Duration) (*Job, error) 
 // The time of an event is that of the store's last write, which may be long ago, so it
 // gives the latest moment at which the job is due. The local clock may give an earlier one.
 func untilClaim(first *head, backoff time.Duration) time.Duration {
-	var job struct {
-		Due float64 `json:"due"`
-	}
-	if first.ID == "" || first.Decode(&job) != nil {
+	var fields map[string]json.RawMessage
+	if first.ID == "" || first.Decode(&fields) != nil {
 		return math.MaxInt64
 	}
-	due := time.UnixMilli(int64(min(job.Due, 1<<53)))
+	ms, _ := strconv.ParseFloat(string(fields["due"]), 64) // a number; out of range it is infinite
+	due := time.UnixMilli(int64(min(ms, 1<<53)))
 	latest := due.Sub(first.Time) - time.Since(first.received)
 	if latest <= 0 {
 		return backoff

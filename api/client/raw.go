@@ -25,7 +25,7 @@ func (c *Client) Call(ctx context.Context, method, path string, body, into any) 
 		r.kind = write
 	}
 	if body != nil {
-		if r.body, err = encode(body); err != nil {
+		if r.body, err = encode(withStoreTime{body}); err != nil {
 			return err
 		}
 	}

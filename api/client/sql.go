@@ -192,7 +192,7 @@ func (b *Blob) UnmarshalJSON(text []byte) error {
 type Rows struct {
 	Columns []string          `json:"columns"`
 	Rows    []json.RawMessage `json:"rows"`            // one object for each row, by column name; see Client.Arrays
-	Types   []string          `json:"types,omitempty"` // with Client.Arrays, the declared types; empty for an expression
+	Types   []string          `json:"types,omitempty"` // declared, with Client.Arrays; empty for an expression
 }
 
 // Decode unmarshals all rows into a slice of structs or maps:
@@ -200,7 +200,7 @@ type Rows struct {
 //	var users []struct{ ID int64; Name string }
 //	err = rows.Decode(&users)
 func (r *Rows) Decode(into any) error {
-	raw, err := encode(r.Rows)
+	raw, err := marshal(r.Rows)
 	if err != nil {
 		return err
 	}

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,36 +55,12 @@ type SQLTxOptions struct {
 type SQLTx struct {
 	c         *Client
 	id        string
+	mode      SQLMode
 	commitKey string
 	ended     atomic.Bool // this client has ended it, or has given it up
 
 	stopKeepAlive context.CancelFunc
 	keepingAlive  sync.WaitGroup
-}
-
-// Begin begins an SQL transaction. The caller must call Commit or Rollback. ctx only
-// limits the wait for the write lock.
-func (c *Client) Begin(ctx context.Context, options SQLTxOptions) (*SQLTx, error) {
-	if c.key != "" {
-		return nil, newError(ErrInvalidArgument, "WithKey is for a single write, not for an SQL transaction")
-	}
-	timeout := cmp.Or(options.Timeout, defaultSQLTimeout)
-	body, err := encode(map[string]any{"mode": cmp.Or(options.Mode, Immediate), "timeout_ms": timeout.Milliseconds()})
-	if err != nil {
-		return nil, err
-	}
-	var begun struct{ Transaction string }
-	if err := c.do(ctx, &request{kind: write, method: http.MethodPost, path: "/v1/sql/begin", body: body}, &begun); err != nil {
-		return nil, err
-	}
-	// Queries of a transaction pass through the log, so they too are sent to the leader.
-	tx := &SQLTx{c: c.Linearizable(), id: begun.Transaction}
-	tx.c.tx = tx
-	ctx, tx.stopKeepAlive = context.WithCancel(context.WithoutCancel(ctx))
-	if options.KeepAlive {
-		tx.keepingAlive.Go(func() { tx.keepAlive(ctx, options.Mode, timeout/4) })
-	}
-	return tx, nil
 }
 
 // Transact calls do in an SQL transaction. It commits if do returns nil, and rolls back
@@ -109,17 +84,33 @@ func (c *Client) Transact(ctx context.Context, options SQLTxOptions, do func(*SQ
 	return tx.Commit(ctx)
 }
 
-// keepAlive restarts the timeout at each interval, until ctx is done or the transaction has
-// ended.
-func (tx *SQLTx) keepAlive(ctx context.Context, mode SQLMode, interval time.Duration) {
+// startKeepAlive pings the transaction at each interval, until it ends.
+func (tx *SQLTx) startKeepAlive(ctx context.Context, interval time.Duration) {
+	ctx, tx.stopKeepAlive = context.WithCancel(context.WithoutCancel(ctx))
+	tx.keepingAlive.Go(func() {
+		for sleep(ctx, interval) {
+			if errors.Is(tx.Ping(ctx), ErrTransactionEnded) {
+				return
+			}
+		}
+	})
+}
+
+// Ping restarts the timeout of the transaction. It returns [ErrTransactionEnded] if that is
+// no longer open.
+func (tx *SQLTx) Ping(ctx context.Context) error {
 	k, sql := read, "SELECT 1"
-	if mode == Deferred { // a query would fix its snapshot; this statement is refused, and has no effect
+	if tx.mode == Deferred { // a query would fix its snapshot; this statement is refused, and has no effect
 		k, sql = write, `RELEASE "keep alive"`
 	}
 	r, err := tx.c.sqlRequest(k, statementBody(sql, nil))
-	for r != nil && !errors.Is(err, ErrTransactionEnded) && sleep(ctx, interval) {
-		err = tx.c.do(ctx, r, nil)
+	if err != nil {
+		return err
 	}
+	if err := tx.c.do(ctx, r, nil); !errors.Is(err, ErrSQLite) {
+		return err
+	}
+	return nil
 }
 
 // Query is [Client.Query] within the transaction.

@@ -142,7 +142,8 @@ func (c *Client) Put(ctx context.Context, key string, value any, options ...PutO
 // item has no Value. If the key does not exist, the error is [ErrNotFound].
 func (c *Client) Touch(ctx context.Context, key string, ttl time.Duration, conditions ...Revision) (Item, error) {
 	var item Item
-	err := c.post(ctx, write, txState{TTL: ttlMillis(ttl), IfRevision: condition(conditions)}, &item, "state", key, "touch")
+	body := txState{TTL: ttlMillis(ttl), IfRevision: condition(conditions)}
+	err := c.post(ctx, write, body, &item, "state", key, "touch")
 	return item, err
 }
 
@@ -226,7 +227,8 @@ func (c *Client) Write(ctx context.Context, b *Batch) error {
 	var out struct {
 		Results []json.RawMessage
 	}
-	if err := c.do(ctx, &request{kind: write, method: http.MethodPost, path: "/v1/state/batch_put", body: body}, &out); err != nil {
+	batch := &request{kind: write, method: http.MethodPost, path: "/v1/state/batch_put", body: body}
+	if err := c.do(ctx, batch, &out); err != nil {
 		return err
 	}
 	return eachResult(out.Results, len(b.items), func(i int, result json.RawMessage) error {

@@ -60,8 +60,8 @@ func (e *Events) ordered() bool { return len(e.Sort) > 0 || e.Limit != 0 }
 //
 // If a node fails, the stream resumes on another after the last event, without losing or
 // repeating any. Events that are no longer retained are reported as a [Gap]. A read made
-// after an event reflects that event. The stream ends only with an error: that of ctx, or
-// one that every node would return.
+// after an event reflects that event. The stream ends only with an error: that of ctx, one
+// that every node would return, or [ErrRateLimited] if it cannot be opened within Config.RetryFor.
 func (c *Client) Stream(ctx context.Context, want Events) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		s := &stream{Client: c, want: want, position: want.After, yield: yield}
@@ -92,6 +92,7 @@ func (s *stream) run(ctx context.Context) error {
 		return err
 	}
 	k := &call{Client: s.Client, request: r}
+	openBy := time.Now().Add(s.core.cfg.RetryFor)
 	for {
 		e, healthy := k.pick(false)
 		k.attempts++
@@ -111,6 +112,9 @@ func (s *stream) run(ctx context.Context) error {
 		}
 		if next := k.next(ctx, e, err); next == giveUp || (next == otherNode && !s.canFailOver()) {
 			return k.finalError(ctx, err)
+		}
+		if errors.Is(err, ErrRateLimited) && s.cluster == "" && time.Now().After(openBy) {
+			return err
 		}
 		if !sleep(ctx, k.backoff(err, healthy)) {
 			return k.finalError(ctx, err)
@@ -252,7 +256,9 @@ func (s *stream) deliver(f *frame) error {
 		if s.core.cfg.Token != nil {
 			return errReopen
 		}
-		return &Error{Code: ErrUnauthorized, Message: "the token has expired", Status: http.StatusUnauthorized, Operation: -1}
+		return &Error{
+			Code: ErrUnauthorized, Message: "the token has expired", Status: http.StatusUnauthorized, Operation: -1,
+		}
 	case "caught_up", Progress:
 		e, err = decodeProgress(f)
 		e.endsSnapshot = s.want.Snapshot && s.position == 0 // the end of a snapshot

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"net/http"
@@ -61,7 +62,9 @@ func (tx *Tx) add(operation, result any) {
 // Put writes a key.
 func (tx *Tx) Put(key string, value any, options ...PutOption) *Item {
 	p, item := newPut(key, value, options), &Item{}
-	tx.add(txState{Op: "state.put", Key: key, Value: &raw{value}, TTL: p.TTL, KeepTTL: p.KeepTTL, IfRevision: p.IfRevision}, item)
+	tx.add(txState{
+		Op: "state.put", Key: key, Value: &raw{value}, TTL: p.TTL, KeepTTL: p.KeepTTL, IfRevision: p.IfRevision,
+	}, item)
 	return item
 }
 
@@ -103,14 +106,19 @@ func (tx *Tx) InsertDocument(collection string, doc any, options ...PutOption) *
 
 func (tx *Tx) writeDocument(op, collection, id string, doc any, options []PutOption) *Document {
 	p, written := newPut("", nil, options), &Document{}
-	tx.add(txState{Op: op, Collection: collection, ID: id, Doc: &raw{doc}, TTL: p.TTL, KeepTTL: p.KeepTTL, IfRevision: p.IfRevision}, written)
+	tx.add(txState{
+		Op: op, Collection: collection, ID: id, Doc: &raw{doc},
+		TTL: p.TTL, KeepTTL: p.KeepTTL, IfRevision: p.IfRevision,
+	}, written)
 	return written
 }
 
 // PatchDocument applies a JSON merge patch to a document, as [Documents.Patch] does.
 func (tx *Tx) PatchDocument(collection, id string, patch any, conditions ...Revision) *Document {
 	patched := &Document{}
-	tx.add(txState{Op: "doc.patch", Collection: collection, ID: id, Patch: &raw{patch}, IfRevision: condition(conditions)}, patched)
+	tx.add(txState{
+		Op: "doc.patch", Collection: collection, ID: id, Patch: &raw{patch}, IfRevision: condition(conditions),
+	}, patched)
 	return patched
 }
 
@@ -146,12 +154,17 @@ type txVector struct {
 
 // UpsertVector writes a vector.
 func (tx *Tx) UpsertVector(collection string, p Point) {
-	tx.add(txVector{Op: "vector.upsert", Collection: collection, ID: p.ID, Vector: encodeVector(p.Vector), Meta: p.Meta, TTL: p.ttl()}, nil)
+	tx.add(txVector{
+		Op: "vector.upsert", Collection: collection, ID: p.ID, Vector: encodeVector(p.Vector), Meta: p.Meta,
+		TTL: p.ttl(),
+	}, nil)
 }
 
 // UpdateVector changes the vector or the metadata of a point, as [Vectors.Update] does.
 func (tx *Tx) UpdateVector(collection string, p Point) {
-	tx.add(txVector{Op: "vector.update", Collection: collection, ID: p.ID, Vector: encodeVector(p.Vector), Meta: p.Meta}, nil)
+	tx.add(txVector{
+		Op: "vector.update", Collection: collection, ID: p.ID, Vector: encodeVector(p.Vector), Meta: p.Meta,
+	}, nil)
 }
 
 // PatchVectorMeta applies a JSON merge patch to the metadata of a point, as
@@ -187,6 +200,19 @@ func (tx *Tx) Exec(sql string, params ...any) *Result {
 
 // Commit applies the operations of tx atomically and fills in their results.
 func (c *Client) Commit(ctx context.Context, tx *Tx) error {
+	for {
+		refusal := c.commit(ctx, tx)
+		ack := tx.refusedAck(refusal)
+		if ack == nil || c.key != "" { // the caller's key is bound to the refused request
+			return refusal
+		}
+		if changed, err := ack.refresh(ctx); !changed {
+			return cmp.Or(err, refusal)
+		}
+	}
+}
+
+func (c *Client) commit(ctx context.Context, tx *Tx) error {
 	members := map[string]any{"operations": tx.operations}
 	if slices.ContainsFunc(tx.operations, func(op any) bool { x, _ := op.(txExec); return x.ExpectRows != nil }) {
 		// A node that does not know expect_rows ignores it within an operation. It refuses
@@ -204,6 +230,9 @@ func (c *Client) Commit(ctx context.Context, tx *Tx) error {
 	return eachResult(out.Results, len(tx.operations), func(i int, result json.RawMessage) error {
 		switch into := tx.results[i].(type) {
 		case nil:
+			return nil
+		case *txAck:
+			into.job.markSettled()
 			return nil
 		case *Document:
 			var w documentWire

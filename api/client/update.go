@@ -15,7 +15,9 @@ import (
 //
 // The key keeps its expiry unless options includes a [TTL]. A number that change decodes
 // to a float64 and leaves unmodified keeps all its digits.
-func (c *Client) Update(ctx context.Context, key string, change func(old Item) (any, error), options ...PutOption) (Item, error) {
+func (c *Client) Update(
+	ctx context.Context, key string, change func(old Item) (any, error), options ...PutOption,
+) (Item, error) {
 	read := func() (Item, error) { return c.Get(ctx, key) }
 	return update(c, read, change, options, func(c *Client, value any, options ...PutOption) (Item, error) {
 		return c.Put(ctx, key, value, options...)
@@ -25,7 +27,9 @@ func (c *Client) Update(ctx context.Context, key string, change func(old Item) (
 // Update atomically replaces a document with the result of change, as [Client.Update]
 // does for a key. If the document does not exist, change receives a Document with
 // revision 0.
-func (d Documents) Update(ctx context.Context, id string, change func(old Document) (any, error), options ...PutOption) (Document, error) {
+func (d Documents) Update(
+	ctx context.Context, id string, change func(old Document) (any, error), options ...PutOption,
+) (Document, error) {
 	read := func() (Item, error) {
 		// Nodes of version 0.2 report the expiry of a document only for its key.
 		item, err := d.client.Get(ctx, documentKey(d.name, id))
@@ -50,7 +54,9 @@ func (d Documents) Update(ctx context.Context, id string, change func(old Docume
 type writer[T any] func(c *Client, value any, options ...PutOption) (T, error)
 
 // update repeats a read-modify-write cycle until its conditional write succeeds.
-func update[T any](c *Client, read func() (Item, error), change func(Item) (any, error), options []PutOption, write writer[T]) (T, error) {
+func update[T any](
+	c *Client, read func() (Item, error), change func(Item) (any, error), options []PutOption, write writer[T],
+) (T, error) {
 	var none T
 	for {
 		old, err := read()
@@ -83,7 +89,8 @@ func replace[T any](c *Client, old Item, value any, options []PutOption, write w
 	tentative.tentative = true
 	written, err := write(&tentative, value, append(options, KeepTTL())...)
 	var refused *Error
-	if errors.Is(err, ErrUnknownOutcome) || !errors.As(err, &refused) || (refused.Code != ErrInvalidArgument && refused.Code != ErrOverloaded) {
+	if errors.Is(err, ErrUnknownOutcome) || !errors.As(err, &refused) ||
+		(refused.Code != ErrInvalidArgument && refused.Code != ErrOverloaded) {
 		return written, err
 	}
 	now := time.Now()

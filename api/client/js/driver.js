@@ -1,18 +1,18 @@
 // Runs the calls of ../testdata/cases.json with this client. See ../testdata/README.md.
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
-import { KissVDB, fragments, real } from './kissvdb.js';
+import { KissVDB, fragments, literal, real, storeTime } from './kissvdb.js';
 
 let db, loop, credential;
 
-/** Locks and pending acquisitions by name, and jobs by id and attempt. */
+/** Locks and pending acquisitions by name, and jobs by the name of their claim. */
 const locks = {}, waiting = {}, jobs = {};
 
 /** What `{"$native": name}` stands for. */
 const natives = {
   undefined: undefined, nan: NaN, function: () => {}, set: new Set([1]), real: real(5), integer: 2n ** 53n + 1n,
   blob: Uint8Array.of(1, 2, 3), uuid: '00000000-0000-0000-0000-000000000001', time: new Date('2024-02-29T12:30Z'),
-  decimal: '0.10', large: 'x'.repeat(16 << 20),
+  now: storeTime(), literal_now: literal(storeTime()), decimal: '0.10', large: 'x'.repeat(16 << 20),
 };
 
 const native = value => {
@@ -53,6 +53,25 @@ const keep = async acquired => {
   return { token: lock.token };
 };
 
+/** Returns the name under which the driver keeps a claim. */
+const claimName = ({ name, id, attempts }) => name ?? `${id}/${attempts}`;
+
+/** Converts an operation of the cases to one of the client. */
+function operation(members) {
+  const { op, queue, payload, delay_ms } = members;
+  if (op === 'queue.ack') return jobs[claimName(members)].ackOperation();
+  return op === 'queue.push' ? db.queue(queue).pushOperation(payload, { delay_ms }) : members;
+}
+
+/** Does what the payload of a job asks for. */
+async function handle(queue, job, signal) {
+  const documents = db.documents(queue);
+  if (job.payload === 'fail') throw new Error('the job fails');
+  if (job.payload === 'patch') await documents.patch(job.id, { progress: 1 });
+  if (job.payload === 'ack') await db.commit([job.ackOperation()]);
+  if (job.payload === 'vanish') await Promise.all([once(signal, 'abort'), documents.delete(job.id)]);
+}
+
 const calls = {
   open({ endpoints, key, token = key, ...options }) {
     follow();
@@ -69,9 +88,7 @@ const calls = {
   list: ({ prefix, ...options }) => all(db.list(prefix, options)),
   write: async ({ operations, atomic }) => outcomes(await db.write(operations, { atomic })),
   async commit({ operations }) {
-    const results = await db.commit(operations.map(({ queue, payload, delay_ms, ...operation }) => (
-      queue ? db.queue(queue).pushOperation(payload, { delay_ms }) : operation
-    )));
+    const results = await db.commit(operations.map(operation));
     return results.map((result, i) => (operations[i].queue ? result.documents[0] : result));
   },
   'state.add': ({ key, by, ...options }) => db.add(key, by, options),
@@ -124,13 +141,23 @@ const calls = {
 
   'queue.push': async ({ queue, payload, idempotency_key, ...options }) =>
     ({ id: await db.with({ idempotency_key }).queue(queue).push(payload, options) }),
-  async 'queue.claim'({ queue, claim_ms, max_attempts, try: trying }) {
+  async 'queue.claim'({ queue, name, claim_ms, max_attempts, try: trying }) {
     const job = await db.queue(queue, { max_attempts }).claim(claim_ms, { wait_ms: trying ? 0 : undefined });
-    return job ? jobs[`${job.id}/${job.attempts}`] = job : { id: null };
+    return job ? jobs[claimName({ ...job, name })] = job : { id: null };
   },
-  'queue.ack': ({ id, attempts }) => jobs[`${id}/${attempts}`].ack(),
-  'queue.retry': ({ id, attempts, delay_ms }) => jobs[`${id}/${attempts}`].retry(delay_ms),
-  'queue.extend': ({ id, attempts, claim_ms }) => jobs[`${id}/${attempts}`].extend(claim_ms),
+  'queue.ack': claim => jobs[claimName(claim)].ack(),
+  'queue.retry': claim => jobs[claimName(claim)].retry(claim.delay_ms),
+  'queue.extend': claim => jobs[claimName(claim)].extend(claim.claim_ms),
+  async 'queue.work'({ queue, claim_ms, max_attempts }) {
+    const handled = [], stop = new AbortController();
+    await db.queue(queue, { max_attempts }).work(claim_ms, async (job, signal) => {
+      handled.push(job.id);
+      if (job.payload === 'stop') stop.abort();
+      stop.signal.throwIfAborted();
+      await handle(queue, job, signal);
+    }, { signal: stop.signal }).catch(error => { if (error !== stop.signal.reason) throw error; });
+    return handled;
+  },
 
   query: ({ sql, params }) => db.query(sql, params),
   exec: ({ sql, params }) => db.exec(sql, params),

@@ -1,4 +1,5 @@
-/** Stands for the store's time in Unix ms, plus an offset, in `updateMatching`.
+/** Stands for the store's time in Unix ms, plus an offset, in `updateMatching`. Anywhere else, and within `literal`,
+ *  the error is `invalid_argument`.
  *  @type {(offset_ms?: number) => {$now: number}} */
 export function storeTime(offset_ms?: number | undefined): {
     $now: number;
@@ -8,6 +9,9 @@ export function storeTime(offset_ms?: number | undefined): {
 export function literal(value: any): {
     $literal: any;
 };
+/** Returns an SQL parameter that is a REAL even if it is a whole number: `? / 2` is 2 for 5, and 2.5 for `real(5)`.
+ *  @type {(number: number) => unknown} */
+export function real(number: number): unknown;
 /**
  * Splits the string in a field of a hit at the boundaries of its highlights. `field` has the form of the keys of
  * `highlights`. The result is empty if the document has no such string. The fragments are plain text, not HTML.
@@ -17,165 +21,30 @@ export function fragments({ id, doc, highlights }: DocumentHit<any>, field: stri
     text: string;
     match: boolean;
 }[];
-/** Returns an SQL parameter that is a REAL even if it is a whole number: `? / 2` is 2 for 5, and 2.5 for `real(5)`.
- *  @type {(number: number) => unknown} */
-export function real(number: number): unknown;
 /**
- * @typedef {object} Options
- * @property {string | (() => string | Promise<string>)} [key] the API key or a token; a function is called for
- *   each request, so that it can renew a token
- * @property {number} [retry_ms] how long a call retries temporary errors; 60,000 by default
- * @property {boolean} [wait_for_nodes] retry even before any node has been reached, for a cluster that is still
- *   starting; by default, calls fail as soon as every endpoint has failed
- * @property {number} [page_size] the number of items that `list` and `find` fetch per request; 100 by default
- * @property {AbortSignal} [signal] aborts calls and iterations; an aborted write may have taken effect
- * @property {'linearizable' | 'local'} [consistency] `linearizable` reads reflect every write acknowledged to any
- *   client; `local` reads return whatever the node has applied; by default, reads reflect at least what this client
- *   has seen
- * @property {string} [idempotency_key] for a single write that must take effect once, even if the program repeats it
- *   after a restart
- * @property {number} [offset] starts a separate session, whose reads reflect its own writes and at least this offset
- * @property {boolean} [learn] discover the other nodes and fail over to them; true by default
- * @property {(text: string) => any} [parse] parses JSON; by default an integer beyond 2^53 is a BigInt if it is the
- *   value of a key, and is rounded within other values
- */
-/**
- * @template [T=any]
- * @typedef {{key: string, value: T, revision: number, expires_at_ms: number | null}} Item
- */
-/**
- * @template [T=any]
- * @typedef {{id: string, doc: T, revision: number, expires_at_ms?: number}} Document the result of a write has no `doc`
- *   if the token may not read it
- */
-/** @typedef {{key: string, revision: number, expires_at_ms: number | null}} Written */
-/** @typedef {{status: string, error?: {error: Code, message: string}}} Outcome of one write in a batch */
-/** @typedef {{if_revision?: number}} Condition `if_revision: 0` requires that the item does not exist */
-/** @typedef {Condition & {ttl_ms?: number, keep_ttl?: boolean}} PutOptions with neither, a put clears the expiry */
-/** @typedef {PutOptions & {key: string, value: any}} Put */
-/**
- * @template T
- * @typedef {(old: T | undefined) => T | Promise<T>} Change computes the new value from the current one
- */
-/** @typedef {Record<string, any>} Filter such as `{city: 'Lima', age: {$gte: 18}}`; `undefined` in it is an error */
-/** @typedef {number | bigint} Integer a BigInt beyond 2^53 */
-/**
- * @typedef {object} Update the changes of `updateMatching`; paths have dots
- * @property {Record<string, any>} [set] values by path; wrap data of others in `literal`
- * @property {string[]} [unset] paths to remove
- * @property {Record<string, Integer>} [add] increments by path
- * @property {string[]} [sort] the order in which documents are chosen; by id by default
- * @property {number} [limit] how many are changed; 1 by default, at most 1,000
- * @property {boolean} [upsert] with the filter `{$id: id}`: create the document if it is absent
- */
-/** @typedef {{op: string} & Record<string, any>} Operation an element of `KissVDB.commit` */
-/**
- * @typedef {object} Wait
- * @property {number} [wait_ms] how long to wait; unlimited by default
- * @property {AbortSignal} [signal] ends the wait, in place of the client's signal
- */
-/** @typedef {number[] | Float32Array} Vector */
-/** @typedef {{id: string, vector?: Vector, meta?: any, ttl_ms?: number}} Point */
-/**
- * @typedef {{id: string, score: number, meta: any, vector?: number[]}} Hit `meta` is null without `include_meta`;
- *   `vector` needs `include_vector`
- */
-/** @typedef {any[] | Record<string, any>} Params for `?` or `:name`; a Uint8Array is a blob; see also `real` */
-/** @typedef {{rows_affected: number, last_insert_id: number, rows?: Record<string, any>[]}} Result */
-/** @typedef {{expect_rows?: number}} Expectation the error is `rows_mismatch` unless that many rows are changed */
-/** @typedef {{sql: string, params?: Params, expect_rows?: number}} Statement */
-/**
- * @typedef {object} TransactionOptions
- * @property {'immediate' | 'deferred' | 'read'} [mode] when the transaction takes the write lock: at once, which is the
- *   default, at its first write, or never
- * @property {number} [timeout_ms] how long it may be idle; 5,000 by default, at most 60,000
- */
-/**
- * @typedef {object} RowChange an element of `data.changes` in an `sql_executed` event
- * @property {string} table
- * @property {'insert' | 'update' | 'delete'} op
- * @property {number | null} rowid null for a table WITHOUT ROWID
- * @property {RowKey} [key] missing in events that earlier versions have written
- * @property {RowKey} [old_key] if an update has changed the key
- */
-/** @typedef {Record<string, number | string | {blob: string} | null>} RowKey the primary key, or `rowid`; valid Params */
-/**
- * @typedef {{vector: Vector, text?: string, k: number, filter?: Filter, include_meta?: boolean, exact?: boolean,
- *   ef?: number, min_score?: number, group_by?: string, group_limit?: number, include_vector?: boolean,
- *   language?: string, in?: Record<string, number>}} Search as described in docs/VECTORS.md
- */
-/**
- * @typedef {object} TextSearch a ranked search of documents
- * @property {string} [text] as people type it: any word may match, `"a phrase"` must occur, `-word` must not, and `wor*`
- *   is a prefix; without a word, all documents match
- * @property {string} [language] such as `english`, for stemming and stop words
- * @property {Record<string, number>} [in] the fields to search, with their weights; by default all
- * @property {Filter} [filter]
- * @property {string[]} [fields] the fields to return
- * @property {number} [limit] the maximum number of hits; 20 by default
- * @property {number} [offset] the number of hits to skip, at most 10,000
- * @property {string[]} [facets] fields whose values are counted over all matches
- * @property {boolean} [highlight] report where the words occur
- */
-/**
- * @template [T=any]
- * @typedef {Document<T> & {score: number, highlights?: Record<string, [number, number][]>}} DocumentHit `highlights`
- *   count code points, which `slice` does not: use `fragments`
- */
-/**
- * @template [T=any]
- * @typedef {{hits: DocumentHit<T>[], count: number, facets?: Record<string, {value: any, count: number}[]>}} SearchResult
- */
-/**
- * @typedef {object} Selection selects the events of a stream; by default all
- * @property {string[]} [types]
- * @property {string} [key_prefix]
- * @property {string} [collection] of documents or vectors
- * @property {Filter} [filter] with `collection`: only matching documents, or vectors with matching metadata
- * @property {string[]} [tables] only SQL statements that changed one of these tables
- */
-/** @typedef {{sort?: string[], limit?: number}} Order selects the first documents of a collection in an order */
-/**
- * @typedef {object} Start
- * @property {number | 'now' | 'oldest'} [since] the offset after which the stream starts; 0 by default
- * @property {boolean} [snapshot] start with the current state of the selected items
- * @property {boolean} [progress] also yield the position while no event is selected
- */
-/**
- * @typedef {object} Event a change, or a `gap`, `snapshot`, `caught_up` or `progress` marker
- * @property {string} type
- * @property {number} offset its position in the stream
- * @property {any} data as described in docs/STREAM.md; see also RowChange
- * @property {number} [ts_ms]
- * @property {[number, number]} [tx] the first and last offset of its transaction
- */
-/**
- * @typedef {object} View the state of the selected items at one offset
- * @property {number} offset
- * @property {Map<string, any>} keys keys and documents with `value` and `revision`, by key; in the Order, if any
- * @property {Map<string, any>} vectors with `vector` and `meta`, by `collection/id`
- * @property {Event} change the latest change; of type `caught_up` after a reload
- * @property {Event[]} changes all changes since the previous iteration; empty after a reload
- */
-/**
- * @typedef {object} Call
- * @property {Record<string, any>} [query]
- * @property {any} [body]
- * @property {boolean} [reads] the request is read-only although its method is not GET
- * @property {string} [accept]
- * @property {(text: string) => any} [parse] parses the response, unless the client has its own `parse`
- * @property {(offset: number) => void} [onOffset] receives the offset of the successful response
- * @property {boolean} [tentative] the caller has a fallback, so `overloaded` is final
- * @property {number} [round] numbers the requests of one write from 0, so that each has its own idempotency key
+ * A client for KissVDB, for browsers and for Node 18 or later.
+ *
+ *     const db = new KissVDB(['http://10.0.0.1:9917', 'http://10.0.0.2:9917'], { key });
+ *     await db.put('job:1', { state: 'waiting' }, { ttl_ms: 3_600_000 });
+ *     const job = await db.get('job:1');
+ *
+ * Arguments and results have the same form as in the HTTP API, which every node documents at /docs.
+ *
+ * One endpoint is enough: the client discovers the other nodes from it, and fails over to one of them when its node is
+ * lost. Every write carries an idempotency key, so it takes effect once however often it is retried. The client reads
+ * its own writes on every node.
+ *
+ * @module
  */
 /**
  * @typedef {'invalid_argument' | 'dim_mismatch' | 'sqlite_error' | 'unauthorized' | 'forbidden' | 'not_found'
  *   | 'not_enabled' | 'method_not_allowed' | 'request_timeout' | 'revision_mismatch' | 'already_exists'
  *   | 'payload_too_large' | 'unsupported_media_type' | 'unprocessable' | 'idempotency_mismatch' | 'idempotency_expired'
  *   | 'internal' | 'no_leader' | 'stale_read' | 'overloaded' | 'timeout' | 'insufficient_storage'
- *   | 'transaction_ended' | 'rows_mismatch' | 'out_of_range' | 'wrong_type' | 'rate_limited'
+ *   | 'transaction_ended' | 'rows_mismatch' | 'documents_mismatch' | 'out_of_range' | 'wrong_type' | 'rate_limited'
  *   | 'unreachable' | 'unknown_outcome' | 'locked' | 'lock_lost' | 'claim_lost'} Code as described in docs/HTTP.md
  */
+/** @typedef {{status: string, error?: {error: Code, message: string}}} Outcome of one write in a batch */
 /**
  * The error of a failed call. `code` is the node's error code, such as `not_found`, or one of these:
  *
@@ -218,6 +87,341 @@ export class KissVDBError extends Error {
     /** SQLite's extended result code, such as `SQLITE_CONSTRAINT_UNIQUE`. */
     sqlite_code: string | undefined;
 }
+/**
+ * @template [T=any]
+ * @typedef {{id: string, doc: T, revision: number, expires_at_ms?: number}} Document the result of a write has no `doc`
+ *   if the token may not read it
+ */
+/**
+ * @typedef {object} Update the changes of `updateMatching`; paths have dots
+ * @property {Record<string, any>} [set] values by path; wrap data of others in `literal`
+ * @property {string[]} [unset] paths to remove
+ * @property {Record<string, Integer>} [add] increments by path
+ * @property {string[]} [sort] the order in which documents are chosen; by id by default
+ * @property {number} [limit] how many are changed; 1 by default, at most 1,000
+ * @property {boolean} [upsert] with the filter `{$id: id}`: create the document if it is absent
+ * @property {number} [expect_documents] unless that many are changed, the error is `documents_mismatch`, and nothing is
+ *   written
+ */
+/**
+ * @typedef {object} TextSearch a ranked search of documents
+ * @property {string} [text] as people type it: any word may match, `"a phrase"` must occur, `-word` must not, and
+ *   `wor*` is a prefix; without a word, all documents match
+ * @property {string} [language] such as `english`, for stemming and stop words
+ * @property {Record<string, number>} [in] the fields to search, with their weights; by default all
+ * @property {Filter} [filter]
+ * @property {string[]} [fields] the fields to return
+ * @property {number} [limit] the maximum number of hits; 20 by default
+ * @property {number} [offset] the number of hits to skip, at most 10,000
+ * @property {string[]} [facets] fields whose values are counted over all matches
+ * @property {boolean} [highlight] report where the words occur
+ */
+/**
+ * @template [T=any]
+ * @typedef {Document<T> & {score: number, highlights?: Record<string, [number, number][]>}} DocumentHit `highlights`
+ *   count code points, which `slice` does not: use `fragments`
+ */
+/**
+ * @template [T=any]
+ * @typedef {{hits: DocumentHit<T>[], count: number,
+ *   facets?: Record<string, {value: any, count: number}[]>}} SearchResult
+ */
+/**
+ * A collection of JSON documents.
+ * @template [T=any]
+ */
+export class Documents<T = any> {
+    /**
+     * @param {KissVDB} db
+     * @param {string} name
+     */
+    constructor(db: KissVDB, name: string);
+    db: KissVDB;
+    name: string;
+    /** Returns a document, or undefined if it does not exist.
+     *  @type {(id: string) => Promise<Document<T> | undefined>} */
+    get(id: string): Promise<Document<T> | undefined>;
+    /** Creates or replaces a document.
+     *  @type {(id: string, doc: T, options?: PutOptions) => Promise<Document<T>>} */
+    put(id: string, doc: T, options?: PutOptions | undefined): Promise<Document<T>>;
+    /** Creates a document under a new id. Later documents get higher ids.
+     *  @type {(doc: T, options?: {ttl_ms?: number}) => Promise<Document<T>>} */
+    insert(doc: T, options?: {
+        ttl_ms?: number | undefined;
+    } | undefined): Promise<Document<T>>;
+    /** Lets a document expire `ttl_ms` from now, as `KissVDB.touch` does for a key.
+     *  @type {(id: string, ttl_ms: number, options?: Condition) => Promise<Written>} */
+    touch(id: string, ttl_ms: number, options?: Condition | undefined): Promise<Written>;
+    /** Applies a JSON merge patch: null removes a field, and nested objects are merged.
+     *  @type {(id: string, patch: any, options?: Condition) => Promise<Document<T>>} */
+    patch(id: string, patch: any, options?: Condition | undefined): Promise<Document<T>>;
+    /** Atomically replaces a document with the result of `change`, as `KissVDB.update` does for a key.
+     *  @type {(id: string, change: Change<T>, options?: PutOptions) => Promise<Document<T>>} */
+    update(id: string, change: Change<T>, options?: PutOptions | undefined): Promise<Document<T>>;
+    /** Removes a document, and returns whether it existed.
+     *  @type {(id: string, options?: Condition) => Promise<boolean>} */
+    delete(id: string, options?: Condition | undefined): Promise<boolean>;
+    /**
+     * Yields the documents that match, by default all. They are ordered by `sort`, such as `['city', '-age']`, then by
+     * id. `fields` selects the fields to return, and `limit` is the maximum number of documents.
+     * @type {(filter?: Filter, options?: {sort?: string[], fields?: string[], limit?: number})
+     *   => AsyncGenerator<Document<T>, void>}
+     */
+    find(filter?: Record<string, any> | undefined, options?: {
+        sort?: string[] | undefined;
+        fields?: string[] | undefined;
+        limit?: number | undefined;
+    } | undefined): AsyncGenerator<Document<T>, void, any>;
+    /** Returns the documents that are most relevant to a text, best first, and the number of all matches.
+     *  @type {(search: TextSearch) => Promise<SearchResult<T>>} */
+    search(search: TextSearch): Promise<SearchResult<T>>;
+    /** Returns the number of documents that match.
+     *  @type {(filter?: Filter) => Promise<number>} */
+    count(filter?: Record<string, any> | undefined): Promise<number>;
+    /** Atomically changes the first documents that match, and returns them as they become, with BigInts for integers
+     *  beyond 2^53. The filter and `set` may contain `storeTime()`.
+     *  @type {(filter: Filter, update: Update) => Promise<Document<T>[]>} */
+    updateMatching(filter: Record<string, any>, update: Update): Promise<Document<T>[]>;
+    /** Deletes the documents that match, 10,000 per request, and returns their number. The filter must not be empty.
+     *  @param {Filter} filter */
+    deleteMatching(filter: Filter): Promise<number>;
+    /** Deletes all documents, and returns their number.
+     *  @returns {Promise<number>} */
+    drop(): Promise<number>;
+}
+/**
+ * A claimed job, which `ack` or `retry` settles. The error of its methods is `claim_lost` if it is settled already, or
+ * has been claimed or pushed again since. They run in the order of the calls, even if the client's signal has aborted.
+ * The worker may change the job's document, except for `due`, `attempts` and `_claim`.
+ * @template [T=any]
+ */
+export class Job<T = any> {
+    /**
+     * @param {Documents} jobs
+     * @param {Document} document
+     * @param {boolean} last no attempt follows this one
+     */
+    constructor(jobs: Documents, document: Document, last: boolean);
+    id: string;
+    /** @type {T} */
+    payload: T;
+    /** @type {number} Including this one. */
+    attempts: number;
+    /** Removes the job, because it is done.
+     *  @returns {Promise<void>} */
+    ack(): Promise<void>;
+    /** Returns an operation for `KissVDB.commit` that does what `ack` does. It fails the transaction if the claim is
+     *  lost; with an `idempotency_key`, also if the job has changed since its last extension.
+     *  @returns {Operation} */
+    ackOperation(): Operation;
+    /** Makes the job due again after `delay_ms`, or a dead letter after its last attempt.
+     *  @type {(delay_ms?: number) => Promise<void>} */
+    retry(delay_ms?: number | undefined): Promise<void>;
+    /** Keeps the claim for `timeout_ms` from now.
+     *  @type {(timeout_ms: number) => Promise<void>} */
+    extend(timeout_ms: number): Promise<void>;
+    #private;
+}
+/**
+ * An open SQL transaction, from `KissVDB.transaction` or `begin`. Its statements are those of `KissVDB`, and run in the
+ * order of the calls. After a failure of its node, it continues on another.
+ *
+ * A refused statement has no effect, and usually leaves the transaction open. Once that has ended, the error is
+ * `transaction_ended`. Only `commit` can fail with `unknown_outcome`.
+ */
+export class Transaction {
+    /**
+     * @param {KissVDB} db
+     * @param {string} id
+     */
+    constructor(db: KissVDB, id: string);
+    /** The `transaction` of the HTTP API. */
+    id: string;
+    /** @type {<T extends Record<string, any> = Record<string, any>>(sql: string, params?: Params) => Promise<T[]>} */
+    query<T extends Record<string, any> = Record<string, any>>(sql: string, params?: Params | undefined): Promise<T[]>;
+    /** Yields up to 64 MiB of rows. The loop may run other statements, which do not affect them.
+     *  @type {(sql: string, params?: Params) => AsyncGenerator<Record<string, any>, void>} */
+    rows(sql: string, params?: Params | undefined): AsyncGenerator<Record<string, any>, void>;
+    /** @type {(sql: string, params?: Params, options?: Expectation) => Promise<Result>} */
+    exec(sql: string, params?: Params | undefined, options?: Expectation | undefined): Promise<Result>;
+    /** @type {(statements: Statement[]) => Promise<Result[]>} */
+    execAll(statements: Statement[]): Promise<Result[]>;
+    /** @type {(sql: string, params?: Record<string, any>) => Promise<Result & {results: Result[]}>} */
+    script(sql: string, params?: Record<string, any> | undefined): Promise<Result & {
+        results: Result[];
+    }>;
+    /** Calls `work` within a savepoint, and returns its result. If it throws, only its own changes are rolled back.
+     *  Savepoints may nest, but must not run concurrently.
+     *  @type {<T>(work: (tx: Transaction) => T | Promise<T>) => Promise<T>} */
+    savepoint<T_1>(work: (tx: Transaction) => T_1 | Promise<T_1>): Promise<T_1>;
+    /** Makes the changes visible. If it is refused, the transaction is rolled back.
+     *  @returns {Promise<void>} */
+    commit(): Promise<void>;
+    /** Discards the changes, even if the client's signal has aborted. It does nothing if the transaction has ended.
+     *  @returns {Promise<void>} */
+    rollback(): Promise<void>;
+    #private;
+}
+/** A lock that is held, from `KissVDB.lock`. Before that, it is a waiter's place in line. */
+export class Lock {
+    /** Use `KissVDB.lock`.
+     *  @type {(db: KissVDB, name: string, ttl_ms: number, deadline: number, signal?: AbortSignal) => Promise<Lock>} */
+    static acquire(db: KissVDB, name: string, ttl_ms: number, deadline: number, signal: AbortSignal | undefined): Promise<Lock>;
+    /**
+     * @param {KissVDB} db
+     * @param {{name: string, ttl_ms: number, document: Document, token: number, sent: number}} created
+     */
+    constructor(db: KissVDB, { name, ttl_ms, document, token, sent }: {
+        name: string;
+        ttl_ms: number;
+        document: Document;
+        token: number;
+        sent: number;
+    });
+    name: string;
+    /** The fencing token: every later holder has a higher one. */
+    token: number;
+    /** Aborts with the error `lock_lost` when another may hold the lock, and after its release. */
+    get signal(): AbortSignal;
+    /** Returns an operation for `KissVDB.commit`, which fails the transaction unless the lock is still held.
+     *  @returns {Operation} */
+    checkOperation(): Operation;
+    /** Passes the lock on. The error is `lock_lost` if it was lost before. If no node responds, it is left to expire.
+     *  @returns {Promise<void>} */
+    release(): Promise<void>;
+    #private;
+}
+/**
+ * A queue, from `KissVDB.queue`. Jobs are claimed in the order in which they are due.
+ * @template [T=any]
+ */
+export class Queue<T = any> {
+    /**
+     * @param {KissVDB} db
+     * @param {Options} options those of db
+     * @param {string} name
+     * @param {number} max_attempts
+     */
+    constructor(db: KissVDB, options: Options, name: string, max_attempts: number);
+    name: string;
+    /** Adds a job that is due after `delay_ms`, and returns its id. If the client has an idempotency key, that is the id.
+     *  @type {(payload: T, options?: {delay_ms?: number}) => Promise<string>} */
+    push(payload: T, options?: {
+        delay_ms?: number | undefined;
+    } | undefined): Promise<string>;
+    /** Returns an operation for `KissVDB.commit` that does what `push` does. `filter.$id` is the id of the job.
+     *  @type {(payload: T, options?: {delay_ms?: number}) => Operation} */
+    pushOperation(payload: T, options?: {
+        delay_ms?: number | undefined;
+    } | undefined): Operation;
+    /**
+     * Waits for a job, and hides it from other workers for `timeout_ms`. Unless it is settled by then, it is due again.
+     * The result is undefined if no job is due within `wait_ms`.
+     * @type {(timeout_ms: number, options?: Wait) => Promise<Job<T> | undefined>}
+     */
+    claim(timeout_ms: number, options?: Wait | undefined): Promise<Job<T> | undefined>;
+    /**
+     * Calls `handle` for one job after another, until none is due within `wait_ms`. It rejects if the store fails, or
+     * with the reason of `signal`. Call it several times to work in parallel.
+     *
+     * If `handle` returns, the job is acknowledged. If it throws, the error goes to `console.warn`, and the job is
+     * retried after a second, doubled for each further attempt up to five minutes. While `handle` runs, the claim is
+     * extended, so `timeout_ms` only determines how long the job of a dead worker is delayed. The signal of `handle`
+     * aborts with `claim_lost`, or with `signal`. If `handle` throws after that, the job is due again at once, and the
+     * attempt does not count.
+     * @type {(timeout_ms: number, handle: (job: Job<T>, signal: AbortSignal) => unknown, options?: Wait)
+     *   => Promise<void>}
+     */
+    work(timeout_ms: number, handle: (job: Job<T>, signal: AbortSignal) => unknown, options?: Wait | undefined): Promise<void>;
+    #private;
+}
+/** @typedef {number[] | Float32Array} Vector */
+/** @typedef {{id: string, vector?: Vector, meta?: any, ttl_ms?: number}} Point */
+/**
+ * @typedef {{id: string, score: number, meta: any, vector?: number[]}} Hit `meta` is null without `include_meta`;
+ *   `vector` needs `include_vector`
+ */
+/**
+ * @typedef {{vector: Vector, text?: string, k: number, filter?: Filter, include_meta?: boolean, exact?: boolean,
+ *   ef?: number, min_score?: number, group_by?: string, group_limit?: number, include_vector?: boolean,
+ *   language?: string, in?: Record<string, number>}} Search as described in docs/VECTORS.md
+ */
+/** A collection of vectors, searched by similarity. */
+export class Vectors {
+    /**
+     * @param {KissVDB} db
+     * @param {string} name
+     */
+    constructor(db: KissVDB, name: string);
+    db: KissVDB;
+    name: string;
+    /** Creates the collection. If it exists, the error is `already_exists`.
+     *  @type {(dim: number, metric?: 'cosine' | 'dot' | 'euclidean') => Promise<void>} */
+    create(dim: number, metric?: "cosine" | "dot" | "euclidean" | undefined): Promise<void>;
+    /** Returns the collection's settings and statistics.
+     *  @returns {Promise<{dim: number, metric: string, count: number, deleted: number, unindexed: number,
+     *    memory: number}>} */
+    describe(): Promise<{
+        dim: number;
+        metric: string;
+        count: number;
+        deleted: number;
+        unindexed: number;
+        memory: number;
+    }>;
+    /** Removes the collection with all its vectors.
+     *  @returns {Promise<void>} */
+    drop(): Promise<void>;
+    /** Inserts a vector. If its id exists, the error is `already_exists`.
+     *  @type {(point: Point) => Promise<void>} */
+    add(point: Point): Promise<void>;
+    /** Inserts a vector, or replaces the one with the same id.
+     *  @type {(point: Point) => Promise<void>} */
+    upsert(point: Point): Promise<void>;
+    /** Changes the vector or the metadata of an existing point. `meta_patch` is a JSON merge patch of the metadata.
+     *  @type {(point: Point & {meta_patch?: any}) => Promise<void>} */
+    update(point: Point & {
+        meta_patch?: any;
+    }): Promise<void>;
+    /** Removes a vector. If it does not exist, the error is `not_found`.
+     *  @type {(id: string) => Promise<void>} */
+    delete(id: string): Promise<void>;
+    /** Upserts several vectors, each independently of the others. The result of a refused one has an `error`.
+     *  @type {(items: Point[]) => Promise<({id: string} & Outcome)[]>} */
+    upsertBatch(items: Point[]): Promise<({
+        id: string;
+    } & Outcome)[]>;
+    /** Deletes several vectors, each independently of the others.
+     *  @type {(ids: string[]) => Promise<({id: string} & Outcome)[]>} */
+    deleteBatch(ids: string[]): Promise<({
+        id: string;
+    } & Outcome)[]>;
+    /** Deletes the vectors whose metadata matches, and returns their number. The filter must not be empty.
+     *  @param {Filter} filter */
+    deleteMatching(filter: Filter): Promise<number>;
+    /** Returns a vector exactly as it was written, or undefined if it does not exist.
+     *  @type {(id: string) => Promise<{id: string, vector: number[], meta: any} | undefined>} */
+    get(id: string): Promise<{
+        id: string;
+        vector: number[];
+        meta: any;
+    } | undefined>;
+    /** Yields all vectors, in byte order of their ids.
+     *  @returns {AsyncGenerator<{id: string, vector: number[], meta: any}, void>} */
+    list(): AsyncGenerator<{
+        id: string;
+        vector: number[];
+        meta: any;
+    }, void>;
+    /** Returns the nearest vectors, best first.
+     *  @type {(search: Search) => Promise<Hit[]>} */
+    search(search: Search): Promise<Hit[]>;
+    /** Runs several searches on the same snapshot and returns the hits of each.
+     *  @type {(searches: Search[]) => Promise<Hit[][]>} */
+    searchBatch(searches: Search[]): Promise<Hit[][]>;
+    #private;
+}
+/** @typedef {{op: string} & Record<string, any>} Operation an element of `KissVDB.commit` */
 /** A client of a cluster. It need not be closed. */
 export class KissVDB {
     /**
@@ -246,7 +450,8 @@ export class KissVDB {
      * Atomically adds to a 64-bit integer, and returns the sum. An absent key counts as 0. The error is `out_of_range` if
      * the sum would pass `min` or `max`, and `wrong_type` if the value is no integer. `ttl_ms` applies only if the key is
      * created.
-     * @type {(key: string, by?: Integer, options?: {min?: Integer, max?: Integer, ttl_ms?: number}) => Promise<Item<Integer>>}
+     * @type {(key: string, by?: Integer, options?: {min?: Integer, max?: Integer, ttl_ms?: number})
+     *   => Promise<Item<Integer>>}
      */
     add(key: string, by?: Integer | undefined, options?: {
         min?: Integer | undefined;
@@ -285,7 +490,8 @@ export class KissVDB {
     vectors(name: string): Vectors;
     /**
      * Waits for a lock and acquires it. Waiters get it in the order of their arrival; after `wait_ms` the error is
-     * `locked`. The client renews the lock until its release. If the holder dies or is cut off, it passes on after `ttl_ms`.
+     * `locked`. The client renews the lock until its release. If the holder dies or is cut off, it passes on after
+     * `ttl_ms`.
      *
      *     const lock = await db.lock('report', 10_000);
      *     try {
@@ -298,7 +504,8 @@ export class KissVDB {
     lock(name: string, ttl_ms: number, options?: Wait | undefined): Promise<Lock>;
     /**
      * Returns a queue of jobs, which are the documents of the collection `name`. A job that has been claimed
-     * `max_attempts` times without an `ack` becomes a dead letter: it stays in the collection, with the field `failed_at`.
+     * `max_attempts` times without an `ack` becomes a dead letter: it stays in the collection, with the field
+     * `failed_at`.
      * @type {<T = any>(name: string, options?: {max_attempts?: number}) => Queue<T>}
      */
     queue<T_4 = any>(name: string, options?: {
@@ -389,273 +596,151 @@ export class KissVDB {
     lines(method: string, path: string, call?: Call | undefined): AsyncGenerator<any, void>;
     #private;
 }
+export type Wait = {
+    /**
+     * how long to wait; unlimited by default
+     */
+    wait_ms?: number | undefined;
+    /**
+     * ends the wait, in place of the client's signal
+     */
+    signal?: AbortSignal | undefined;
+};
 /**
- * An open SQL transaction, from `KissVDB.transaction` or `begin`. Its statements are those of `KissVDB`, and run in the
- * order of the calls. After a failure of its node, it continues on another.
- *
- * A refused statement has no effect, and usually leaves the transaction open. Once that has ended, the error is
- * `transaction_ended`. Only `commit` can fail with `unknown_outcome`.
+ * such as `{city: 'Lima', age: {$gte: 18}}`; `undefined` in it is an error
  */
-export class Transaction {
-    /**
-     * @param {KissVDB} db
-     * @param {string} id
-     */
-    constructor(db: KissVDB, id: string);
-    /** The `transaction` of the HTTP API. */
-    id: string;
-    /** @type {<T extends Record<string, any> = Record<string, any>>(sql: string, params?: Params) => Promise<T[]>} */
-    query<T extends Record<string, any> = Record<string, any>>(sql: string, params?: Params | undefined): Promise<T[]>;
-    /** Yields up to 64 MiB of rows. The loop may run other statements, which do not affect them.
-     *  @type {(sql: string, params?: Params) => AsyncGenerator<Record<string, any>, void>} */
-    rows(sql: string, params?: Params | undefined): AsyncGenerator<Record<string, any>, void>;
-    /** @type {(sql: string, params?: Params, options?: Expectation) => Promise<Result>} */
-    exec(sql: string, params?: Params | undefined, options?: Expectation | undefined): Promise<Result>;
-    /** @type {(statements: Statement[]) => Promise<Result[]>} */
-    execAll(statements: Statement[]): Promise<Result[]>;
-    /** @type {(sql: string, params?: Record<string, any>) => Promise<Result & {results: Result[]}>} */
-    script(sql: string, params?: Record<string, any> | undefined): Promise<Result & {
-        results: Result[];
-    }>;
-    /** Calls `work` within a savepoint, and returns its result. If it throws, only its own changes are rolled back.
-     *  Savepoints may nest, but must not run concurrently.
-     *  @type {<T>(work: (tx: Transaction) => T | Promise<T>) => Promise<T>} */
-    savepoint<T_1>(work: (tx: Transaction) => T_1 | Promise<T_1>): Promise<T_1>;
-    /** Makes the changes visible. If it is refused, the transaction is rolled back.
-     *  @returns {Promise<void>} */
-    commit(): Promise<void>;
-    /** Discards the changes, even if the client's signal has aborted. It does nothing if the transaction has ended.
-     *  @returns {Promise<void>} */
-    rollback(): Promise<void>;
-    #private;
-}
+export type Filter = Record<string, any>;
+export type Item<T = any> = {
+    key: string;
+    value: T;
+    revision: number;
+    expires_at_ms: number | null;
+};
+export type Written = {
+    key: string;
+    revision: number;
+    expires_at_ms: number | null;
+};
 /**
- * A collection of JSON documents.
- * @template [T=any]
+ * `if_revision: 0` requires that the item does not exist
  */
-export class Documents<T = any> {
-    /**
-     * @param {KissVDB} db
-     * @param {string} name
-     */
-    constructor(db: KissVDB, name: string);
-    db: KissVDB;
-    name: string;
-    /** Returns a document, or undefined if it does not exist.
-     *  @type {(id: string) => Promise<Document<T> | undefined>} */
-    get(id: string): Promise<Document<T> | undefined>;
-    /** Creates or replaces a document.
-     *  @type {(id: string, doc: T, options?: PutOptions) => Promise<Document<T>>} */
-    put(id: string, doc: T, options?: PutOptions | undefined): Promise<Document<T>>;
-    /** Creates a document under a new id. Later documents get higher ids.
-     *  @type {(doc: T, options?: {ttl_ms?: number}) => Promise<Document<T>>} */
-    insert(doc: T, options?: {
-        ttl_ms?: number | undefined;
-    } | undefined): Promise<Document<T>>;
-    /** Lets a document expire `ttl_ms` from now, as `KissVDB.touch` does for a key.
-     *  @type {(id: string, ttl_ms: number, options?: Condition) => Promise<Written>} */
-    touch(id: string, ttl_ms: number, options?: Condition | undefined): Promise<Written>;
-    /** Applies a JSON merge patch: null removes a field, and nested objects are merged.
-     *  @type {(id: string, patch: any, options?: Condition) => Promise<Document<T>>} */
-    patch(id: string, patch: any, options?: Condition | undefined): Promise<Document<T>>;
-    /** Atomically replaces a document with the result of `change`, as `KissVDB.update` does for a key.
-     *  @type {(id: string, change: Change<T>, options?: PutOptions) => Promise<Document<T>>} */
-    update(id: string, change: Change<T>, options?: PutOptions | undefined): Promise<Document<T>>;
-    /** Removes a document, and returns whether it existed.
-     *  @type {(id: string, options?: Condition) => Promise<boolean>} */
-    delete(id: string, options?: Condition | undefined): Promise<boolean>;
-    /**
-     * Yields the documents that match, by default all. They are ordered by `sort`, such as `['city', '-age']`, then by
-     * id. `fields` selects the fields to return, and `limit` is the maximum number of documents.
-     * @type {(filter?: Filter, options?: {sort?: string[], fields?: string[], limit?: number}) => AsyncGenerator<Document<T>, void>}
-     */
-    find(filter?: Filter | undefined, options?: {
-        sort?: string[] | undefined;
-        fields?: string[] | undefined;
-        limit?: number | undefined;
-    } | undefined): AsyncGenerator<Document<T>, void>;
-    /** Returns the documents that are most relevant to a text, best first, and the number of all matches.
-     *  @type {(search: TextSearch) => Promise<SearchResult<T>>} */
-    search(search: TextSearch): Promise<SearchResult<T>>;
-    /** Returns the number of documents that match.
-     *  @type {(filter?: Filter) => Promise<number>} */
-    count(filter?: Filter | undefined): Promise<number>;
-    /** Atomically changes the first documents that match, and returns them as they become, with BigInts for integers
-     *  beyond 2^53. The filter and `set` may contain `storeTime()`.
-     *  @type {(filter: Filter, update: Update) => Promise<Document<T>[]>} */
-    updateMatching(filter: Filter, update: Update): Promise<Document<T>[]>;
-    /** Deletes the documents that match, 10,000 per request, and returns their number. The filter must not be empty.
-     *  @param {Filter} filter */
-    deleteMatching(filter: Filter): Promise<number>;
-    /** Deletes all documents, and returns their number.
-     *  @returns {Promise<number>} */
-    drop(): Promise<number>;
-}
-/** A collection of vectors, searched by similarity. */
-export class Vectors {
-    /**
-     * @param {KissVDB} db
-     * @param {string} name
-     */
-    constructor(db: KissVDB, name: string);
-    db: KissVDB;
-    name: string;
-    /** Creates the collection. If it exists, the error is `already_exists`.
-     *  @type {(dim: number, metric?: 'cosine' | 'dot' | 'euclidean') => Promise<void>} */
-    create(dim: number, metric?: "cosine" | "dot" | "euclidean" | undefined): Promise<void>;
-    /** Returns the collection's settings and statistics.
-     *  @returns {Promise<{dim: number, metric: string, count: number, deleted: number, unindexed: number, memory: number}>} */
-    describe(): Promise<{
-        dim: number;
-        metric: string;
-        count: number;
-        deleted: number;
-        unindexed: number;
-        memory: number;
-    }>;
-    /** Removes the collection with all its vectors.
-     *  @returns {Promise<void>} */
-    drop(): Promise<void>;
-    /** Inserts a vector. If its id exists, the error is `already_exists`.
-     *  @type {(point: Point) => Promise<void>} */
-    add(point: Point): Promise<void>;
-    /** Inserts a vector, or replaces the one with the same id.
-     *  @type {(point: Point) => Promise<void>} */
-    upsert(point: Point): Promise<void>;
-    /** Changes the vector or the metadata of an existing point. `meta_patch` is a JSON merge patch of the metadata.
-     *  @type {(point: Point & {meta_patch?: any}) => Promise<void>} */
-    update(point: Point & {
-        meta_patch?: any;
-    }): Promise<void>;
-    /** Removes a vector. If it does not exist, the error is `not_found`.
-     *  @type {(id: string) => Promise<void>} */
-    delete(id: string): Promise<void>;
-    /** Upserts several vectors, each independently of the others. The result of a refused one has an `error`.
-     *  @type {(items: Point[]) => Promise<({id: string} & Outcome)[]>} */
-    upsertBatch(items: Point[]): Promise<({
-        id: string;
-    } & Outcome)[]>;
-    /** Deletes several vectors, each independently of the others.
-     *  @type {(ids: string[]) => Promise<({id: string} & Outcome)[]>} */
-    deleteBatch(ids: string[]): Promise<({
-        id: string;
-    } & Outcome)[]>;
-    /** Deletes the vectors whose metadata matches, and returns their number. The filter must not be empty.
-     *  @param {Filter} filter */
-    deleteMatching(filter: Filter): Promise<number>;
-    /** Returns a vector exactly as it was written, or undefined if it does not exist.
-     *  @type {(id: string) => Promise<{id: string, vector: number[], meta: any} | undefined>} */
-    get(id: string): Promise<{
-        id: string;
-        vector: number[];
-        meta: any;
-    } | undefined>;
-    /** Yields all vectors, in byte order of their ids.
-     *  @returns {AsyncGenerator<{id: string, vector: number[], meta: any}, void>} */
-    list(): AsyncGenerator<{
-        id: string;
-        vector: number[];
-        meta: any;
-    }, void>;
-    /** Returns the nearest vectors, best first.
-     *  @type {(search: Search) => Promise<Hit[]>} */
-    search(search: Search): Promise<Hit[]>;
-    /** Runs several searches on the same snapshot and returns the hits of each.
-     *  @type {(searches: Search[]) => Promise<Hit[][]>} */
-    searchBatch(searches: Search[]): Promise<Hit[][]>;
-    #private;
-}
-/** A lock that is held, from `KissVDB.lock`. Before that, it is a waiter's place in line. */
-export class Lock {
-    /** Use `KissVDB.lock`.
-     *  @type {(db: KissVDB, name: string, ttl_ms: number, deadline: number, signal?: AbortSignal) => Promise<Lock>} */
-    static acquire(db: KissVDB, name: string, ttl_ms: number, deadline: number, signal: AbortSignal | undefined): Promise<Lock>;
-    /**
-     * @param {KissVDB} db
-     * @param {{name: string, ttl_ms: number, document: Document, token: number, sent: number}} created
-     */
-    constructor(db: KissVDB, { name, ttl_ms, document, token, sent }: {
-        name: string;
-        ttl_ms: number;
-        document: Document;
-        token: number;
-        sent: number;
-    });
-    name: string;
-    /** The fencing token: every later holder has a higher one. */
-    token: number;
-    /** Aborts with the error `lock_lost` when another may hold the lock, and after its release. */
-    get signal(): AbortSignal;
-    /** Returns an operation for `KissVDB.commit`, which fails the transaction unless the lock is still held.
-     *  @returns {Operation} */
-    checkOperation(): Operation;
-    /** Passes the lock on. The error is `lock_lost` if it was lost before. If no node responds, it is left to expire.
-     *  @returns {Promise<void>} */
-    release(): Promise<void>;
-    #private;
-}
+export type Condition = {
+    if_revision?: number;
+};
 /**
- * A queue, from `KissVDB.queue`. Jobs are claimed in the order in which they are due.
- * @template [T=any]
+ * with neither, a put clears the expiry
  */
-export class Queue<T = any> {
-    /**
-     * @param {KissVDB} db
-     * @param {Options} options those of db
-     * @param {string} name
-     * @param {number} max_attempts
-     */
-    constructor(db: KissVDB, options: Options, name: string, max_attempts: number);
-    name: string;
-    /** Adds a job that is due after `delay_ms`, and returns its id. If the client has an idempotency key, that is the id.
-     *  @type {(payload: T, options?: {delay_ms?: number}) => Promise<string>} */
-    push(payload: T, options?: {
-        delay_ms?: number | undefined;
-    } | undefined): Promise<string>;
-    /** Returns an operation for `KissVDB.commit` that does what `push` does. `filter.$id` is the id of the job.
-     *  @type {(payload: T, options?: {delay_ms?: number}) => Operation} */
-    pushOperation(payload: T, options?: {
-        delay_ms?: number | undefined;
-    } | undefined): Operation;
-    /**
-     * Waits for a job, and hides it from other workers for `timeout_ms`. Unless it is settled by then, it is due again.
-     * The result is undefined if no job is due within `wait_ms`.
-     * @type {(timeout_ms: number, options?: Wait) => Promise<Job<T> | undefined>}
-     */
-    claim(timeout_ms: number, options?: Wait | undefined): Promise<Job<T> | undefined>;
-    #private;
-}
+export type PutOptions = Condition & {
+    ttl_ms?: number;
+    keep_ttl?: boolean;
+};
+export type Put = PutOptions & {
+    key: string;
+    value: any;
+};
 /**
- * A claimed job, which `ack` or `retry` settles. The error of its methods is `claim_lost` if it is settled already, or if
- * another worker has claimed it since. They run in the order of the calls, even if the client's signal has aborted.
- * @template [T=any]
+ * computes the new value from the current one
  */
-export class Job<T = any> {
+export type Change<T> = (old: T | undefined) => T | Promise<T>;
+/**
+ * selects the events of a stream; by default all
+ */
+export type Selection = {
+    types?: string[] | undefined;
+    key_prefix?: string | undefined;
     /**
-     * @param {Documents} jobs
-     * @param {Document} document
-     * @param {boolean} last no attempt follows this one
+     * of documents or vectors
      */
-    constructor(jobs: Documents, document: Document, last: boolean);
-    id: string;
-    /** @type {T} */
-    payload: T;
-    /** @type {number} Including this one. */
-    attempts: number;
-    /** Removes the job, because it is done.
-     *  @returns {Promise<void>} */
-    ack(): Promise<void>;
-    /** Returns an operation for `KissVDB.commit` that does what `ack` does. It fails the transaction if the claim is lost.
-     *  @returns {Operation} */
-    ackOperation(): Operation;
-    /** Makes the job due again after `delay_ms`, or a dead letter after its last attempt.
-     *  @type {(delay_ms?: number) => Promise<void>} */
-    retry(delay_ms?: number | undefined): Promise<void>;
-    /** Keeps the claim for `timeout_ms` from now.
-     *  @type {(timeout_ms: number) => Promise<void>} */
-    extend(timeout_ms: number): Promise<void>;
-    #private;
-}
+    collection?: string | undefined;
+    /**
+     * with `collection`: only matching documents, or vectors with matching metadata
+     */
+    filter?: Record<string, any> | undefined;
+    /**
+     * only SQL statements that changed one of these tables
+     */
+    tables?: string[] | undefined;
+};
+export type Start = {
+    /**
+     * the offset after which the stream starts; 0 by default
+     */
+    since?: number | "now" | "oldest" | undefined;
+    /**
+     * start with the current state of the selected items
+     */
+    snapshot?: boolean | undefined;
+    /**
+     * also yield the position while no event is selected
+     */
+    progress?: boolean | undefined;
+};
+/**
+ * a change, or a `gap`, `snapshot`, `caught_up` or `progress` marker
+ */
+export type Event = {
+    type: string;
+    /**
+     * its position in the stream
+     */
+    offset: number;
+    /**
+     * as described in docs/STREAM.md; see also RowChange
+     */
+    data: any;
+    ts_ms?: number | undefined;
+    /**
+     * the first and last offset of its transaction
+     */
+    tx?: [number, number] | undefined;
+};
+/**
+ * selects the first documents of a collection in an order
+ */
+export type Order = {
+    sort?: string[];
+    limit?: number;
+};
+/**
+ * the state of the selected items at one offset
+ */
+export type View = {
+    offset: number;
+    /**
+     * keys and documents with `value` and `revision`, by key; in the Order, if any
+     */
+    keys: Map<string, any>;
+    /**
+     * with `vector` and `meta`, by `collection/id`
+     */
+    vectors: Map<string, any>;
+    /**
+     * the latest change; of type `caught_up` after a reload
+     */
+    change: Event;
+    /**
+     * all changes since the previous iteration; empty after a reload
+     */
+    changes: Event[];
+};
+/**
+ * as described in docs/HTTP.md
+ */
+export type Code = 'invalid_argument' | 'dim_mismatch' | 'sqlite_error' | 'unauthorized' | 'forbidden' | 'not_found' | 'not_enabled' | 'method_not_allowed' | 'request_timeout' | 'revision_mismatch' | 'already_exists' | 'payload_too_large' | 'unsupported_media_type' | 'unprocessable' | 'idempotency_mismatch' | 'idempotency_expired' | 'internal' | 'no_leader' | 'stale_read' | 'overloaded' | 'timeout' | 'insufficient_storage' | 'transaction_ended' | 'rows_mismatch' | 'documents_mismatch' | 'out_of_range' | 'wrong_type' | 'rate_limited' | 'unreachable' | 'unknown_outcome' | 'locked' | 'lock_lost' | 'claim_lost';
+/**
+ * of one write in a batch
+ */
+export type Outcome = {
+    status: string;
+    error?: {
+        error: Code;
+        message: string;
+    };
+};
+/**
+ * a BigInt beyond 2^53
+ */
+export type Integer = number | bigint;
 export type Options = {
     /**
      * the API key or a token; a function is called for
@@ -704,11 +789,30 @@ export type Options = {
      */
     parse?: ((text: string) => any) | undefined;
 };
-export type Item<T = any> = {
-    key: string;
-    value: T;
-    revision: number;
-    expires_at_ms: number | null;
+export type Call = {
+    query?: Record<string, any> | undefined;
+    body?: any;
+    /**
+     * the request is read-only although its method is not GET
+     */
+    reads?: boolean | undefined;
+    accept?: string | undefined;
+    /**
+     * parses the response, unless the client has its own `parse`
+     */
+    parse?: ((text: string) => any) | undefined;
+    /**
+     * receives the offset of the successful response
+     */
+    onOffset?: ((offset: number) => void) | undefined;
+    /**
+     * the caller has a fallback, so `overloaded` is final
+     */
+    tentative?: boolean | undefined;
+    /**
+     * numbers the requests of one write from 0, so that each has its own idempotency key
+     */
+    round?: number | undefined;
 };
 /**
  * the result of a write has no `doc`
@@ -720,50 +824,6 @@ export type Document<T = any> = {
     revision: number;
     expires_at_ms?: number;
 };
-export type Written = {
-    key: string;
-    revision: number;
-    expires_at_ms: number | null;
-};
-/**
- * of one write in a batch
- */
-export type Outcome = {
-    status: string;
-    error?: {
-        error: Code;
-        message: string;
-    };
-};
-/**
- * `if_revision: 0` requires that the item does not exist
- */
-export type Condition = {
-    if_revision?: number;
-};
-/**
- * with neither, a put clears the expiry
- */
-export type PutOptions = Condition & {
-    ttl_ms?: number;
-    keep_ttl?: boolean;
-};
-export type Put = PutOptions & {
-    key: string;
-    value: any;
-};
-/**
- * computes the new value from the current one
- */
-export type Change<T> = (old: T | undefined) => T | Promise<T>;
-/**
- * such as `{city: 'Lima', age: {$gte: 18}}`; `undefined` in it is an error
- */
-export type Filter = Record<string, any>;
-/**
- * a BigInt beyond 2^53
- */
-export type Integer = number | bigint;
 /**
  * the changes of `updateMatching`; paths have dots
  */
@@ -792,39 +852,66 @@ export type Update = {
      * with the filter `{$id: id}`: create the document if it is absent
      */
     upsert?: boolean | undefined;
+    /**
+     * unless that many are changed, the error is `documents_mismatch`, and nothing is
+     * written
+     */
+    expect_documents?: number | undefined;
 };
 /**
- * an element of `KissVDB.commit`
+ * a ranked search of documents
  */
-export type Operation = {
-    op: string;
-} & Record<string, any>;
-export type Wait = {
+export type TextSearch = {
     /**
-     * how long to wait; unlimited by default
+     * as people type it: any word may match, `"a phrase"` must occur, `-word` must not, and
+     * `wor*` is a prefix; without a word, all documents match
      */
-    wait_ms?: number | undefined;
+    text?: string | undefined;
     /**
-     * ends the wait, in place of the client's signal
+     * such as `english`, for stemming and stop words
      */
-    signal?: AbortSignal | undefined;
-};
-export type Vector = number[] | Float32Array;
-export type Point = {
-    id: string;
-    vector?: Vector;
-    meta?: any;
-    ttl_ms?: number;
+    language?: string | undefined;
+    /**
+     * the fields to search, with their weights; by default all
+     */
+    in?: Record<string, number> | undefined;
+    filter?: Record<string, any> | undefined;
+    /**
+     * the fields to return
+     */
+    fields?: string[] | undefined;
+    /**
+     * the maximum number of hits; 20 by default
+     */
+    limit?: number | undefined;
+    /**
+     * the number of hits to skip, at most 10,000
+     */
+    offset?: number | undefined;
+    /**
+     * fields whose values are counted over all matches
+     */
+    facets?: string[] | undefined;
+    /**
+     * report where the words occur
+     */
+    highlight?: boolean | undefined;
 };
 /**
- * `meta` is null without `include_meta`;
- *   `vector` needs `include_vector`
+ * `highlights`
+ *   count code points, which `slice` does not: use `fragments`
  */
-export type Hit = {
-    id: string;
+export type DocumentHit<T = any> = Document<T> & {
     score: number;
-    meta: any;
-    vector?: number[];
+    highlights?: Record<string, [number, number][]>;
+};
+export type SearchResult<T = any> = {
+    hits: DocumentHit<T>[];
+    count: number;
+    facets?: Record<string, {
+        value: any;
+        count: number;
+    }[]>;
 };
 /**
  * for `?` or `:name`; a Uint8Array is a blob; see also `real`
@@ -882,6 +969,39 @@ export type RowChange = {
 export type RowKey = Record<string, number | string | {
     blob: string;
 } | null>;
+export type Node = {
+    url: string;
+    /**
+     * of a discovered node: the cluster and member id that it must present before it gets a request
+     */
+    id?: string | undefined;
+    /**
+     * the probe in progress
+     */
+    asked?: Promise<boolean> | undefined;
+};
+export type Connection = {
+    node: Node;
+    signal: AbortSignal;
+    close: () => void;
+};
+export type Vector = number[] | Float32Array;
+export type Point = {
+    id: string;
+    vector?: Vector;
+    meta?: any;
+    ttl_ms?: number;
+};
+/**
+ * `meta` is null without `include_meta`;
+ *   `vector` needs `include_vector`
+ */
+export type Hit = {
+    id: string;
+    score: number;
+    meta: any;
+    vector?: number[];
+};
 /**
  * as described in docs/VECTORS.md
  */
@@ -901,183 +1021,8 @@ export type Search = {
     in?: Record<string, number>;
 };
 /**
- * a ranked search of documents
+ * an element of `KissVDB.commit`
  */
-export type TextSearch = {
-    /**
-     * as people type it: any word may match, `"a phrase"` must occur, `-word` must not, and `wor*`
-     * is a prefix; without a word, all documents match
-     */
-    text?: string | undefined;
-    /**
-     * such as `english`, for stemming and stop words
-     */
-    language?: string | undefined;
-    /**
-     * the fields to search, with their weights; by default all
-     */
-    in?: Record<string, number> | undefined;
-    filter?: Filter | undefined;
-    /**
-     * the fields to return
-     */
-    fields?: string[] | undefined;
-    /**
-     * the maximum number of hits; 20 by default
-     */
-    limit?: number | undefined;
-    /**
-     * the number of hits to skip, at most 10,000
-     */
-    offset?: number | undefined;
-    /**
-     * fields whose values are counted over all matches
-     */
-    facets?: string[] | undefined;
-    /**
-     * report where the words occur
-     */
-    highlight?: boolean | undefined;
-};
-/**
- * `highlights`
- *   count code points, which `slice` does not: use `fragments`
- */
-export type DocumentHit<T = any> = Document<T> & {
-    score: number;
-    highlights?: Record<string, [number, number][]>;
-};
-export type SearchResult<T = any> = {
-    hits: DocumentHit<T>[];
-    count: number;
-    facets?: Record<string, {
-        value: any;
-        count: number;
-    }[]>;
-};
-/**
- * selects the events of a stream; by default all
- */
-export type Selection = {
-    types?: string[] | undefined;
-    key_prefix?: string | undefined;
-    /**
-     * of documents or vectors
-     */
-    collection?: string | undefined;
-    /**
-     * with `collection`: only matching documents, or vectors with matching metadata
-     */
-    filter?: Filter | undefined;
-    /**
-     * only SQL statements that changed one of these tables
-     */
-    tables?: string[] | undefined;
-};
-/**
- * selects the first documents of a collection in an order
- */
-export type Order = {
-    sort?: string[];
-    limit?: number;
-};
-export type Start = {
-    /**
-     * the offset after which the stream starts; 0 by default
-     */
-    since?: number | "now" | "oldest" | undefined;
-    /**
-     * start with the current state of the selected items
-     */
-    snapshot?: boolean | undefined;
-    /**
-     * also yield the position while no event is selected
-     */
-    progress?: boolean | undefined;
-};
-/**
- * a change, or a `gap`, `snapshot`, `caught_up` or `progress` marker
- */
-export type Event = {
-    type: string;
-    /**
-     * its position in the stream
-     */
-    offset: number;
-    /**
-     * as described in docs/STREAM.md; see also RowChange
-     */
-    data: any;
-    ts_ms?: number | undefined;
-    /**
-     * the first and last offset of its transaction
-     */
-    tx?: [number, number] | undefined;
-};
-/**
- * the state of the selected items at one offset
- */
-export type View = {
-    offset: number;
-    /**
-     * keys and documents with `value` and `revision`, by key; in the Order, if any
-     */
-    keys: Map<string, any>;
-    /**
-     * with `vector` and `meta`, by `collection/id`
-     */
-    vectors: Map<string, any>;
-    /**
-     * the latest change; of type `caught_up` after a reload
-     */
-    change: Event;
-    /**
-     * all changes since the previous iteration; empty after a reload
-     */
-    changes: Event[];
-};
-export type Call = {
-    query?: Record<string, any> | undefined;
-    body?: any;
-    /**
-     * the request is read-only although its method is not GET
-     */
-    reads?: boolean | undefined;
-    accept?: string | undefined;
-    /**
-     * parses the response, unless the client has its own `parse`
-     */
-    parse?: ((text: string) => any) | undefined;
-    /**
-     * receives the offset of the successful response
-     */
-    onOffset?: ((offset: number) => void) | undefined;
-    /**
-     * the caller has a fallback, so `overloaded` is final
-     */
-    tentative?: boolean | undefined;
-    /**
-     * numbers the requests of one write from 0, so that each has its own idempotency key
-     */
-    round?: number | undefined;
-};
-/**
- * as described in docs/HTTP.md
- */
-export type Code = 'invalid_argument' | 'dim_mismatch' | 'sqlite_error' | 'unauthorized' | 'forbidden' | 'not_found' | 'not_enabled' | 'method_not_allowed' | 'request_timeout' | 'revision_mismatch' | 'already_exists' | 'payload_too_large' | 'unsupported_media_type' | 'unprocessable' | 'idempotency_mismatch' | 'idempotency_expired' | 'internal' | 'no_leader' | 'stale_read' | 'overloaded' | 'timeout' | 'insufficient_storage' | 'transaction_ended' | 'rows_mismatch' | 'out_of_range' | 'wrong_type' | 'rate_limited' | 'unreachable' | 'unknown_outcome' | 'locked' | 'lock_lost' | 'claim_lost';
-export type Node = {
-    url: string;
-    /**
-     * of a discovered node: the cluster and member id that it must present before it gets a request
-     */
-    id?: string | undefined;
-    /**
-     * the probe in progress
-     */
-    asked?: Promise<boolean> | undefined;
-};
-export type Connection = {
-    node: Node;
-    signal: AbortSignal;
-    close: () => void;
-};
+export type Operation = {
+    op: string;
+} & Record<string, any>;

@@ -1,3 +1,5 @@
+// Code generated from the modules in api/client/js/src. DO NOT EDIT.
+
 /**
  * A client for KissVDB, for browsers and for Node 18 or later.
  *
@@ -14,242 +16,18 @@
  * @module
  */
 
-/** How often the node of a pending request is probed. All times are in ms. */
-const CHECK_INTERVAL = 500;
-/** The same for streams. */
-const STREAM_CHECK_INTERVAL = 5_000;
-/** The timeout of a probe. */
-const PROBE_TIMEOUT = 1_000;
-/** How long a node may take to catch up before the read moves to another. */
-const STALE_WAIT = 1_000;
-/** How long a response body may deliver nothing. Streams send a keepalive every 15 s. */
-const IDLE_TIMEOUT = 25_000;
-/** How often the membership is refreshed. */
-const DISCOVERY_INTERVAL = 30_000;
-/** The minimum number of attempts of a client that has never reached a node, unless connecting times out. */
-const MIN_CONTACT_ATTEMPTS = 3;
-/** How often a write that meets a full disk is attempted: the leader may hand over to a node with more space. */
-const DISK_FULL_ATTEMPTS = 4;
-/** The largest page of keys that nodes return. */
-const MAX_PAGE = 1_000;
-/** How long a rollback is retried. If it fails, the timeout of the transaction has the same effect. */
-const ROLLBACK_RETRY = 5_000;
-/** The longest delay that `setTimeout` accepts. */
-const MAX_TIMER = 2 ** 31 - 1;
-/** The longest pause between two attempts, unless a node asks for a longer one. */
-const MAX_BACKOFF = 1_000;
-/** The collection of the holders and waiters of locks. docs/RECIPES.md describes the layouts of locks and queues. */
-const LOCKS = 'locks';
-const MIN_LOCK_TTL = 100;
-/** The share of a TTL that is certain, since the store's clock may run 10 % fast. */
-const TRUSTED_TTL = 0.9;
-/** The first pause after a claim that has found nothing, although the view of the queue has a job that is due. */
-const MIN_RECHECK = 20;
-
-/** Valid option names, for the objects whose members the nodes do not check. */
-const OPTIONS = {
-  client: ['key', 'retry_ms', 'wait_for_nodes', 'page_size', 'signal', 'consistency', 'idempotency_key', 'offset', 'learn',
-    'parse'],
-  put: ['ttl_ms', 'keep_ttl', 'if_revision'],
-  add: ['min', 'max', 'ttl_ms'],
-  wait: ['wait_ms', 'signal'],
-  item: ['key', 'value', 'ttl_ms', 'keep_ttl', 'if_revision', 'revision', 'expires_at_ms'],
-  point: ['id', 'vector', 'vector_b64', 'meta', 'ttl_ms', 'expires_at_ms'],
-  search: ['vector', 'vector_b64', 'text', 'k', 'filter', 'filters', 'include_meta', 'exact', 'ef', 'min_score',
-    'group_by', 'group_limit', 'include_vector', 'language', 'in'],
-  view: ['types', 'key_prefix', 'prefix', 'collection', 'filter', 'filters', 'tables', 'sort', 'limit'],
-  /** Members of a transaction's operation, in addition to `item` and `point`. */
-  operation: ['op', 'collection', 'doc', 'patch', 'filter', 'filters', 'sql', 'params', 'expect_rows', 'rows',
-    'big_integers'],
-  /** @type {Record<string, string[]>} All members of the operations that have others. */
-  operations: {
-    'vector.update': ['op', 'collection', 'id', 'vector', 'vector_b64', 'meta', 'meta_patch'],
-    'state.add': ['op', 'key', 'by', 'min', 'max', 'ttl_ms'],
-    'state.touch': ['op', 'key', 'ttl_ms', 'if_revision'],
-    'doc.insert': ['op', 'collection', 'doc', 'ttl_ms'],
-    'doc.update': ['op', 'collection', 'filter', 'sort', 'limit', 'set', 'unset', 'add', 'upsert'],
-  },
-  statement: ['sql', 'params', 'expect_rows'],
-};
-
-/**
- * @typedef {object} Options
- * @property {string | (() => string | Promise<string>)} [key] the API key or a token; a function is called for
- *   each request, so that it can renew a token
- * @property {number} [retry_ms] how long a call retries temporary errors; 60,000 by default
- * @property {boolean} [wait_for_nodes] retry even before any node has been reached, for a cluster that is still
- *   starting; by default, calls fail as soon as every endpoint has failed
- * @property {number} [page_size] the number of items that `list` and `find` fetch per request; 100 by default
- * @property {AbortSignal} [signal] aborts calls and iterations; an aborted write may have taken effect
- * @property {'linearizable' | 'local'} [consistency] `linearizable` reads reflect every write acknowledged to any
- *   client; `local` reads return whatever the node has applied; by default, reads reflect at least what this client
- *   has seen
- * @property {string} [idempotency_key] for a single write that must take effect once, even if the program repeats it
- *   after a restart
- * @property {number} [offset] starts a separate session, whose reads reflect its own writes and at least this offset
- * @property {boolean} [learn] discover the other nodes and fail over to them; true by default
- * @property {(text: string) => any} [parse] parses JSON; by default an integer beyond 2^53 is a BigInt if it is the
- *   value of a key, and is rounded within other values
- */
-
-/**
- * @template [T=any]
- * @typedef {{key: string, value: T, revision: number, expires_at_ms: number | null}} Item
- */
-
-/**
- * @template [T=any]
- * @typedef {{id: string, doc: T, revision: number, expires_at_ms?: number}} Document the result of a write has no `doc`
- *   if the token may not read it
- */
-
-/** @typedef {{key: string, revision: number, expires_at_ms: number | null}} Written */
-/** @typedef {{status: string, error?: {error: Code, message: string}}} Outcome of one write in a batch */
-/** @typedef {{if_revision?: number}} Condition `if_revision: 0` requires that the item does not exist */
-/** @typedef {Condition & {ttl_ms?: number, keep_ttl?: boolean}} PutOptions with neither, a put clears the expiry */
-/** @typedef {PutOptions & {key: string, value: any}} Put */
-/**
- * @template T
- * @typedef {(old: T | undefined) => T | Promise<T>} Change computes the new value from the current one
- */
-
-/** @typedef {Record<string, any>} Filter such as `{city: 'Lima', age: {$gte: 18}}`; `undefined` in it is an error */
-/** @typedef {number | bigint} Integer a BigInt beyond 2^53 */
-
-/**
- * @typedef {object} Update the changes of `updateMatching`; paths have dots
- * @property {Record<string, any>} [set] values by path; wrap data of others in `literal`
- * @property {string[]} [unset] paths to remove
- * @property {Record<string, Integer>} [add] increments by path
- * @property {string[]} [sort] the order in which documents are chosen; by id by default
- * @property {number} [limit] how many are changed; 1 by default, at most 1,000
- * @property {boolean} [upsert] with the filter `{$id: id}`: create the document if it is absent
- */
-
-/** @typedef {{op: string} & Record<string, any>} Operation an element of `KissVDB.commit` */
-
-/**
- * @typedef {object} Wait
- * @property {number} [wait_ms] how long to wait; unlimited by default
- * @property {AbortSignal} [signal] ends the wait, in place of the client's signal
- */
-
-/** @typedef {number[] | Float32Array} Vector */
-/** @typedef {{id: string, vector?: Vector, meta?: any, ttl_ms?: number}} Point */
-/**
- * @typedef {{id: string, score: number, meta: any, vector?: number[]}} Hit `meta` is null without `include_meta`;
- *   `vector` needs `include_vector`
- */
-/** @typedef {any[] | Record<string, any>} Params for `?` or `:name`; a Uint8Array is a blob; see also `real` */
-/** @typedef {{rows_affected: number, last_insert_id: number, rows?: Record<string, any>[]}} Result */
-/** @typedef {{expect_rows?: number}} Expectation the error is `rows_mismatch` unless that many rows are changed */
-/** @typedef {{sql: string, params?: Params, expect_rows?: number}} Statement */
-
-/**
- * @typedef {object} TransactionOptions
- * @property {'immediate' | 'deferred' | 'read'} [mode] when the transaction takes the write lock: at once, which is the
- *   default, at its first write, or never
- * @property {number} [timeout_ms] how long it may be idle; 5,000 by default, at most 60,000
- */
-
-/**
- * @typedef {object} RowChange an element of `data.changes` in an `sql_executed` event
- * @property {string} table
- * @property {'insert' | 'update' | 'delete'} op
- * @property {number | null} rowid null for a table WITHOUT ROWID
- * @property {RowKey} [key] missing in events that earlier versions have written
- * @property {RowKey} [old_key] if an update has changed the key
- */
-
-/** @typedef {Record<string, number | string | {blob: string} | null>} RowKey the primary key, or `rowid`; valid Params */
-
-/**
- * @typedef {{vector: Vector, text?: string, k: number, filter?: Filter, include_meta?: boolean, exact?: boolean,
- *   ef?: number, min_score?: number, group_by?: string, group_limit?: number, include_vector?: boolean,
- *   language?: string, in?: Record<string, number>}} Search as described in docs/VECTORS.md
- */
-
-/**
- * @typedef {object} TextSearch a ranked search of documents
- * @property {string} [text] as people type it: any word may match, `"a phrase"` must occur, `-word` must not, and `wor*`
- *   is a prefix; without a word, all documents match
- * @property {string} [language] such as `english`, for stemming and stop words
- * @property {Record<string, number>} [in] the fields to search, with their weights; by default all
- * @property {Filter} [filter]
- * @property {string[]} [fields] the fields to return
- * @property {number} [limit] the maximum number of hits; 20 by default
- * @property {number} [offset] the number of hits to skip, at most 10,000
- * @property {string[]} [facets] fields whose values are counted over all matches
- * @property {boolean} [highlight] report where the words occur
- */
-
-/**
- * @template [T=any]
- * @typedef {Document<T> & {score: number, highlights?: Record<string, [number, number][]>}} DocumentHit `highlights`
- *   count code points, which `slice` does not: use `fragments`
- */
-
-/**
- * @template [T=any]
- * @typedef {{hits: DocumentHit<T>[], count: number, facets?: Record<string, {value: any, count: number}[]>}} SearchResult
- */
-
-/**
- * @typedef {object} Selection selects the events of a stream; by default all
- * @property {string[]} [types]
- * @property {string} [key_prefix]
- * @property {string} [collection] of documents or vectors
- * @property {Filter} [filter] with `collection`: only matching documents, or vectors with matching metadata
- * @property {string[]} [tables] only SQL statements that changed one of these tables
- */
-
-/** @typedef {{sort?: string[], limit?: number}} Order selects the first documents of a collection in an order */
-
-/**
- * @typedef {object} Start
- * @property {number | 'now' | 'oldest'} [since] the offset after which the stream starts; 0 by default
- * @property {boolean} [snapshot] start with the current state of the selected items
- * @property {boolean} [progress] also yield the position while no event is selected
- */
-
-/**
- * @typedef {object} Event a change, or a `gap`, `snapshot`, `caught_up` or `progress` marker
- * @property {string} type
- * @property {number} offset its position in the stream
- * @property {any} data as described in docs/STREAM.md; see also RowChange
- * @property {number} [ts_ms]
- * @property {[number, number]} [tx] the first and last offset of its transaction
- */
-
-/**
- * @typedef {object} View the state of the selected items at one offset
- * @property {number} offset
- * @property {Map<string, any>} keys keys and documents with `value` and `revision`, by key; in the Order, if any
- * @property {Map<string, any>} vectors with `vector` and `meta`, by `collection/id`
- * @property {Event} change the latest change; of type `caught_up` after a reload
- * @property {Event[]} changes all changes since the previous iteration; empty after a reload
- */
-
-/**
- * @typedef {object} Call
- * @property {Record<string, any>} [query]
- * @property {any} [body]
- * @property {boolean} [reads] the request is read-only although its method is not GET
- * @property {string} [accept]
- * @property {(text: string) => any} [parse] parses the response, unless the client has its own `parse`
- * @property {(offset: number) => void} [onOffset] receives the offset of the successful response
- * @property {boolean} [tentative] the caller has a fallback, so `overloaded` is final
- * @property {number} [round] numbers the requests of one write from 0, so that each has its own idempotency key
- */
+// Errors and their codes.
 
 /**
  * @typedef {'invalid_argument' | 'dim_mismatch' | 'sqlite_error' | 'unauthorized' | 'forbidden' | 'not_found'
  *   | 'not_enabled' | 'method_not_allowed' | 'request_timeout' | 'revision_mismatch' | 'already_exists'
  *   | 'payload_too_large' | 'unsupported_media_type' | 'unprocessable' | 'idempotency_mismatch' | 'idempotency_expired'
  *   | 'internal' | 'no_leader' | 'stale_read' | 'overloaded' | 'timeout' | 'insufficient_storage'
- *   | 'transaction_ended' | 'rows_mismatch' | 'out_of_range' | 'wrong_type' | 'rate_limited'
+ *   | 'transaction_ended' | 'rows_mismatch' | 'documents_mismatch' | 'out_of_range' | 'wrong_type' | 'rate_limited'
  *   | 'unreachable' | 'unknown_outcome' | 'locked' | 'lock_lost' | 'claim_lost'} Code as described in docs/HTTP.md
  */
+
+/** @typedef {{status: string, error?: {error: Code, message: string}}} Outcome of one write in a batch */
 
 /**
  * The error of a failed call. `code` is the node's error code, such as `not_found`, or one of these:
@@ -285,371 +63,401 @@ export class KissVDBError extends Error {
   }
 }
 
-/** A client of a cluster. It need not be closed. */
-export class KissVDB {
-  /** @type {Nodes} */ #nodes;
-  /** @type {Options} */ #options;
-  /** @type {{offset: number, cluster?: string | null}} */ #session;
+/** @param {string} message */
+const invalid = message => new KissVDBError({ error: 'invalid_argument', message });
 
-  /**
-   * @param {string | string[]} [endpoints] URLs of nodes; by default the node that served this module
-   * @param {Options} [options]
-   */
-  constructor(endpoints = new URL('.', import.meta.url).href, options = {}) {
-    checkOptions(options, OPTIONS.client);
-    this.#nodes = new Nodes([endpoints].flat());
-    this.#options = { retry_ms: 60_000, page_size: 100, ...options };
-    this.#session = { offset: options.offset ?? 0 };
+/** Turns a `not_found` error into undefined.
+ *  @type {(result: Promise<any>) => Promise<any>} */
+function orUndefined(result) {
+  return result.catch(error => {
+    if (error.code !== 'not_found') throw error;
+  });
+}
+
+// Ids that are ordered by time.
+
+/**
+ * Returns a UUIDv7. The nodes compare the timestamp of an idempotency key with that of the keys they have evicted. It
+ * need only be unique, not unpredictable, so Math.random suffices.
+ * @param {number} time in ms
+ * @param {number} [fraction] 12 bits that order the UUIDs of one ms
+ */
+function uuid(time, fraction = Math.floor(Math.random() * 0x1000)) {
+  const hex = time.toString(16).padStart(12, '0'), order = fraction.toString(16).padStart(3, '0');
+  const digit = () => Math.floor(Math.random() * 16).toString(16);
+  const random = (/** @type {number} */ length) => Array.from({ length }, digit).join('');
+  return `${hex.slice(0, 8)}-${hex.slice(8)}-7${order}-8${random(3)}-${random(12)}`;
+}
+
+// JSON that keeps the digits of numbers, and values with a meaning for the nodes.
+
+/** @typedef {number | bigint} Integer a BigInt beyond 2^53 */
+
+/** The results of `storeTime`, as opposed to data that looks like them. */
+const STORE_TIMES = new WeakSet();
+
+/** Stands for the store's time in Unix ms, plus an offset, in `updateMatching`. Anywhere else, and within `literal`,
+ *  the error is `invalid_argument`.
+ *  @type {(offset_ms?: number) => {$now: number}} */
+export function storeTime(offset_ms = 0) {
+  const time = { $now: offset_ms };
+  STORE_TIMES.add(time);
+  return time;
+}
+
+/** Protects a value in the `set` of `updateMatching`, so that a `$now` in it stays as it is.
+ *  @type {(value: any) => {$literal: any}} */
+export function literal(value) { return { $literal: value }; }
+
+/** JSON text that is sent verbatim. In arithmetic, it acts as the nearest number. */
+class Literal {
+  /** @param {string} text */
+  constructor(text) {
+    this.text = text;
+    // As own properties, they make structuredClone throw instead of returning an ordinary object.
+    this.valueOf = this.toJSON = () => Number(text);
   }
+}
 
-  /**
-   * Returns a client with different options that shares this one's nodes and session:
-   *
-   *     await db.with({ consistency: 'linearizable' }).get('job:1');
-   *
-   * @param {Options} options
-   */
-  with(options) {
-    const client = new KissVDB(this.#nodes.current.url, { ...this.#options, ...options });
-    client.#nodes = this.#nodes;
-    if (options.offset === undefined) client.#session = this.#session;
-    return client;
-  }
+/** Returns an SQL parameter that is a REAL even if it is a whole number: `? / 2` is 2 for 5, and 2.5 for `real(5)`.
+ *  @type {(number: number) => unknown} */
+export function real(number) {
+  if (!Number.isFinite(number)) throw invalid(`${number} is no finite number`);
+  return new Literal(`${number}`.replace(/^-?\d+$/, '$&.0'));
+}
 
-  /** The highest offset that this client has seen. Pass it as the `offset` option to continue the session elsewhere. */
-  get offset() { return this.#session.offset; }
+/** The prefix of the placeholders for literals while JSON is parsed or serialized. */
+const MARK = uuid(0);
 
-  get #parse() { return this.#options.parse ?? parseCounters; }
-
-  get page_size() { return this.#options.page_size; }
-
-  /** Returns the item stored under a key, or undefined if there is none.
-   *  @type {<T = any>(key: string) => Promise<Item<T> | undefined>} */
-  get(key) { return orUndefined(this.call('GET', path`/v1/state/${key}`)); }
-
-  /** Stores a value, which can be anything that JSON can represent.
-   *  @type {(key: string, value: any, options?: PutOptions) => Promise<Written>} */
-  async put(key, value, options = {}) {
-    return this.call('PUT', path`/v1/state/${key}`, { body: { ...checkOptions(options, OPTIONS.put), value } });
-  }
-
-  /**
-   * Atomically adds to a 64-bit integer, and returns the sum. An absent key counts as 0. The error is `out_of_range` if
-   * the sum would pass `min` or `max`, and `wrong_type` if the value is no integer. `ttl_ms` applies only if the key is
-   * created.
-   * @type {(key: string, by?: Integer, options?: {min?: Integer, max?: Integer, ttl_ms?: number}) => Promise<Item<Integer>>}
-   */
-  async add(key, by = 1, options = {}) {
-    const body = checkValues({ ...checkOptions(options, OPTIONS.add), by });
-    return this.call('POST', path`/v1/state/${key}/add`, { body, parse: parseIntegers });
-  }
-
-  /** Lets a key expire `ttl_ms` from now; its value and revision stay. If it does not exist, the error is `not_found`.
-   *  @type {(key: string, ttl_ms: number, options?: Condition) => Promise<Written>} */
-  async touch(key, ttl_ms, options = {}) {
-    const body = checkValues({ ...checkOptions(options, ['if_revision']), ttl_ms });
-    return this.call('POST', path`/v1/state/${key}/touch`, { body });
-  }
-
-  /** Removes a key, and returns whether it existed.
-   *  @type {(key: string, options?: Condition) => Promise<boolean>} */
-  async delete(key, options = {}) {
-    return (await this.call('DELETE', path`/v1/state/${key}`, { query: options })).deleted;
-  }
-
-  /**
-   * Atomically replaces the value of a key with the result of `change`, which receives undefined if the key does not
-   * exist. After a conflicting write, `change` is called again. The key keeps its expiry unless `options` has `ttl_ms`
-   * or `keep_ttl: false`. Integers that a number would round are passed to `change` as BigInts.
-   * @type {<T = any>(key: string, change: Change<T>, options?: PutOptions) => Promise<Item<T>>}
-   */
-  async update(key, change, options = {}) {
-    const target = path`/v1/state/${key}`;
-    const { written, value } = await update(call => this.call('GET', target, call), change, options, (value, call) => (
-      this.call('PUT', target, { ...call, body: { value } })
-    ));
-    return { ...written, value };
-  }
-
-  /** Yields the items whose keys start with `prefix`, in byte order of the keys.
-   *  @type {<T = any>(prefix?: string) => AsyncGenerator<Item<T>, void>} */
-  async *list(prefix = '') {
-    const limit = Math.min(this.#options.page_size ?? MAX_PAGE, MAX_PAGE);
-    for (let after, page; !page || page.length === limit; after = page.at(-1)?.key) {
-      page = await this.call('GET', '/v1/state', { query: { prefix, limit, after } });
-      yield* page;
+/**
+ * Serializes a value as JSON: a BigInt as an integer, a Uint8Array as a blob, and other typed arrays as numbers.
+ * @param {any} body
+ * @param {boolean} [exact] ignore a `toJSON` of BigInts
+ * @param {object[]} [updates] the parts of `body` that may contain `storeTime()`
+ */
+function stringify(body, exact = false, updates = []) {
+  /** @type {string[]} */ const literals = [];
+  const timed = new Set(updates);
+  const text = JSON.stringify(body, /** @this {any} */ function (name, value) {
+    const own = this[name]; // before its toJSON
+    if (timed.has(this) && name !== '$literal') {
+      if (typeof value === 'object') timed.add(value);
+    } else if (STORE_TIMES.has(value)) {
+      throw invalid('storeTime() works only in the filter and set of updateMatching, outside literal()');
     }
+    if (own instanceof Literal) return MARK + (literals.push(own.text) - 1);
+    const integer = exact && typeof own === 'bigint' ? own : value;
+    if (typeof integer === 'bigint') return MARK + (literals.push(`${integer}`) - 1);
+    if (own instanceof Uint8Array) return { blob: btoa(Array.from(own, byte => String.fromCharCode(byte)).join('')) };
+    return ArrayBuffer.isView(own) ? Array.from(/** @type {Float32Array} */ (own)) : value;
+  });
+  return literals.length ? text.replace(new RegExp(`"${MARK}(\\d+)"`, 'g'), (_, i) => literals[i]) : text;
+}
+
+/**
+ * Parses JSON without rounding. An integer that a number would round becomes a BigInt, and a fraction beyond the
+ * precision or range of a number becomes a Literal. `exact` reports whether there was either.
+ * @param {string} text
+ * @param {boolean} [unsafe] make BigInts of all integers beyond 2^53, also of those that a number prints as they are
+ */
+function parseExactly(text, unsafe = false) {
+  const integer = /^-?\d+$/;
+  const rounded = (/** @type {string} */ token) => (integer.test(token)
+    ? !Number.isSafeInteger(Number(token)) && (unsafe || `${Number(token)}` !== token)
+    : !Number.isFinite(Number(token)) || /[1-9]\d{16,}[1-9]/.test(token.replace('.', '')));
+  const marked = text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|(-?\d[\d.eE+-]*)/g, (token, number) => (
+    number && rounded(number) ? `"${MARK}${number}"` : token
+  ));
+  const value = JSON.parse(marked, (_, value) => {
+    if (typeof value !== 'string' || !value.startsWith(MARK)) return value;
+    const token = value.slice(MARK.length);
+    return integer.test(token) ? BigInt(token) : new Literal(token);
+  });
+  return { value, exact: marked !== text };
+}
+
+/** Parses JSON in which every integer beyond 2^53 becomes a BigInt.
+ *  @type {(text: string) => any} */
+const parseIntegers = text => (/\d{16}/.test(text) ? parseExactly(text, true).value : JSON.parse(text));
+
+/** Parses an item, a page of items or an event. A value that is an integer keeps its digits, if necessary as a BigInt.
+ *  @type {(text: string) => any} */
+function parseCounters(text) {
+  const parsed = JSON.parse(text), items = (/** @type {any} */ all) => [all?.data ?? all].flat();
+  if (!/"value":-?\d{16}/.test(text)) return parsed;
+  const rounded = items(parsed);
+  items(parseExactly(text).value).forEach((item, i) => {
+    if (typeof item?.value === 'bigint' && 'revision' in item) rounded[i].value = item.value;
+  });
+  return parsed;
+}
+
+// Checks of arguments, before anything is sent.
+
+/** Valid option names, for the objects whose members the nodes do not check. */
+const OPTIONS = {
+  client: ['key', 'retry_ms', 'wait_for_nodes', 'page_size', 'signal', 'consistency', 'idempotency_key', 'offset',
+    'learn', 'parse'],
+  put: ['ttl_ms', 'keep_ttl', 'if_revision'],
+  add: ['min', 'max', 'ttl_ms'],
+  wait: ['wait_ms', 'signal'],
+  item: ['key', 'value', 'ttl_ms', 'keep_ttl', 'if_revision', 'revision', 'expires_at_ms'],
+  point: ['id', 'vector', 'vector_b64', 'meta', 'ttl_ms', 'expires_at_ms'],
+  search: ['vector', 'vector_b64', 'text', 'k', 'filter', 'filters', 'include_meta', 'exact', 'ef', 'min_score',
+    'group_by', 'group_limit', 'include_vector', 'language', 'in'],
+  view: ['types', 'key_prefix', 'prefix', 'collection', 'filter', 'filters', 'tables', 'sort', 'limit'],
+  /** Members of a transaction's operation, in addition to `item` and `point`. */
+  operation: ['op', 'collection', 'doc', 'patch', 'filter', 'filters', 'sql', 'params', 'expect_rows', 'rows',
+    'big_integers'],
+  /** @type {Record<string, string[]>} All members of the operations that have others. */
+  operations: {
+    'vector.update': ['op', 'collection', 'id', 'vector', 'vector_b64', 'meta', 'meta_patch'],
+    'state.add': ['op', 'key', 'by', 'min', 'max', 'ttl_ms'],
+    'state.touch': ['op', 'key', 'ttl_ms', 'if_revision'],
+    'doc.insert': ['op', 'collection', 'doc', 'ttl_ms'],
+    'doc.update': ['op', 'collection', 'filter', 'sort', 'limit', 'set', 'unset', 'add', 'upsert', 'expect_documents'],
+  },
+  statement: ['sql', 'params', 'expect_rows'],
+};
+
+/** Returns options after `checkValues`. It throws for an option that is not in names.
+ *  @type {<T>(options: T, names?: string[]) => T} */
+function checkOptions(options, names = []) {
+  if (names.length && options && typeof options !== 'object') {
+    throw invalid(`options must be an object, not a ${typeof options}; known are ${names.join(', ')}`);
   }
-
-  /**
-   * Writes several keys in one request. With `atomic`, all are written or none; otherwise the result of a refused write
-   * has an `error`.
-   * @type {(operations: Put[], options?: {atomic?: boolean}) => Promise<(Written & Outcome)[]>}
-   */
-  async write(operations, options = {}) {
-    operations.forEach(operation => checkOptions(operation, OPTIONS.item));
-    return (await this.call('POST', '/v1/state/batch_put', { body: { ...options, operations } })).results;
+  for (const [name, value] of Object.entries(typeof options === 'object' && options ? options : {})) {
+    if (value === undefined || names.includes(name)) continue;
+    throw invalid(`unknown option ${name}; ${names.length ? `known are ${names.join(', ')}` : 'this method has none'}`);
   }
+  return checkValues(options);
+}
 
-  /** Returns a collection of documents. It need not be created: it exists as long as it contains a document.
-   *  @type {<T = any>(name: string) => Documents<T>} */
-  documents(name) { return new Documents(this, name); }
-
-  /** Returns a collection of vectors.
-   *  @param {string} name */
-  vectors(name) { return new Vectors(this, name); }
-
-  /**
-   * Waits for a lock and acquires it. Waiters get it in the order of their arrival; after `wait_ms` the error is
-   * `locked`. The client renews the lock until its release. If the holder dies or is cut off, it passes on after `ttl_ms`.
-   *
-   *     const lock = await db.lock('report', 10_000);
-   *     try {
-   *       await work(lock.token, lock.signal);
-   *     } finally {
-   *       await lock.release();
-   *     }
-   * @type {(name: string, ttl_ms: number, options?: Wait) => Promise<Lock>}
-   */
-  async lock(name, ttl_ms, options = {}) {
-    const { signal, deadline } = waitOptions(options, this.#options);
-    if (typeof name !== 'string' || !name) throw invalid('the name of a lock is a non-empty string');
-    checkDuration('ttl_ms', ttl_ms, MIN_LOCK_TTL);
-    const db = this.with({ signal: undefined, consistency: undefined, parse: undefined });
-    return Lock.acquire(db, name, ttl_ms, deadline, signal);
+/** Returns the members of a request. It throws if JSON would silently alter a filter or a condition.
+ *  @type {<T>(members: T) => T} */
+function checkValues(members) {
+  for (const name of ['filter', 'filters', 'if_revision', 'ttl_ms', 'min_score', 'expect_rows', 'timeout_ms', 'in',
+    'set', 'add', 'by', 'min', 'max', 'expect_documents']) {
+    const value = /** @type {any} */ (members)?.[name];
+    if (value !== undefined) JSON.stringify({ [name]: value }, lossless);
   }
-
-  /**
-   * Returns a queue of jobs, which are the documents of the collection `name`. A job that has been claimed
-   * `max_attempts` times without an `ack` becomes a dead letter: it stays in the collection, with the field `failed_at`.
-   * @type {<T = any>(name: string, options?: {max_attempts?: number}) => Queue<T>}
-   */
-  queue(name, options = {}) {
-    const { max_attempts = Infinity } = checkOptions(options, ['max_attempts']);
-    if (!(max_attempts >= 1)) throw invalid('max_attempts is at least 1');
-    return new Queue(this, this.#options, name, max_attempts);
+  const { by, min, max, add } = /** @type {any} */ (members) ?? {};
+  for (const [name, value] of Object.entries({ by, min, max }).concat(Object.entries(add ?? {}))) {
+    if (typeof value !== 'number' || Math.abs(value) <= Number.MAX_SAFE_INTEGER) continue;
+    throw invalid(`${name} is ${value}, which is not exact; beyond 2^53 use a BigInt`);
   }
+  if (/** @type {any} */ (members)?.options) checkValues(/** @type {any} */ (members).options); // of a search
+  return members;
+}
 
-  /** Runs a read-only SQL statement and returns its rows. Blobs are Uint8Arrays; integers beyond 2^53 are strings.
-   *  @type {<T extends Record<string, any> = Record<string, any>>(sql: string, params?: Params) => Promise<T[]>} */
-  async query(sql, params = []) { return new SQL(this).query(sql, params); }
+/** Throws unless a value is a whole number of ms.
+ *  @type {(name: string, ms: number, least: number) => void} */
+function checkDuration(name, ms, least) {
+  if (!Number.isSafeInteger(ms) || ms < least) throw invalid(`${name} must be a whole number, at least ${least}`);
+}
 
-  /** Like `query`, but streams the rows. Their number is not limited, and all come from one snapshot.
-   *  @type {(sql: string, params?: Params) => AsyncGenerator<Record<string, any>, void>} */
-  async *rows(sql, params = []) { yield* new SQL(this).rows(sql, params); }
-
-  /** Runs an SQL statement that writes.
-   *  @type {(sql: string, params?: Params, options?: Expectation) => Promise<Result>} */
-  async exec(sql, params = [], options = {}) { return new SQL(this).exec(sql, params, options); }
-
-  /** Runs SQL statements in one transaction.
-   *  @type {(statements: Statement[]) => Promise<Result[]>} */
-  async execAll(statements) { return new SQL(this).execAll(statements); }
-
-  /** Runs a text with any number of SQL statements, such as a dump, in one transaction.
-   *  @type {(sql: string, params?: Record<string, any>) => Promise<Result & {results: Result[]}>} */
-  async script(sql, params = {}) { return new SQL(this).script(sql, params); }
-
-  /**
-   * Calls `work` once in an SQL transaction, and returns its result. It commits if `work` returns, and rolls back if
-   * `work` throws:
-   *
-   *     await db.transaction(async tx => {
-   *       const [{ stock }] = await tx.query('SELECT stock FROM items WHERE id = ?', [id]);
-   *       await tx.exec('UPDATE items SET stock = ? WHERE id = ?', [stock - 1, id]);
-   *     });
-   * @type {<T>(work: (tx: Transaction) => T | Promise<T>, options?: TransactionOptions) => Promise<T>}
-   */
-  async transaction(work, options = {}) {
-    const tx = await this.begin(options);
-    try {
-      const result = await work(tx);
-      await tx.commit();
-      return result;
-    } finally {
-      await tx.rollback().catch(() => {}); // the first error matters
-    }
+/**
+ * A replacer for JSON.stringify that throws for a value that JSON would drop or alter.
+ * @this {any}
+ * @param {string} name
+ * @param {any} value
+ */
+function lossless(name, value) {
+  const own = this[name], type = Object.prototype.toString.call(value).slice('[object '.length, -1);
+  const refuse = (/** @type {string} */ what) => { throw invalid(`${name} is ${what}, which JSON cannot express`); };
+  if (type === 'BigInt' || own instanceof Literal) return null;
+  if (type === 'Object') {
+    const hidden = !Object.keys(value).length
+      && Object.getPrototypeOf(Object.getPrototypeOf(value) ?? Object.prototype);
+    if (hidden) refuse('an object without properties of its own');
+    if (Object.getOwnPropertySymbols({ ...value }).length) refuse('an object with a symbol as a key');
+  } else if (type === 'Undefined' || type === 'Number' ? !Number.isFinite(Number(value))
+    : own !== null && value === null) {
+    refuse(String(own));
+  } else if (!['Null', 'Boolean', 'Number', 'String', 'Array'].includes(type) && !ArrayBuffer.isView(value)) {
+    refuse(`of type ${type}`);
   }
+  return value;
+}
 
-  /** Begins an SQL transaction. The caller must commit it or roll it back.
-   *  @type {(options?: TransactionOptions) => Promise<Transaction>} */
-  async begin(options = {}) {
-    if (this.#options.idempotency_key) throw invalid('idempotency_key is for a single write, not for a transaction');
-    const body = checkOptions(options, ['mode', 'timeout_ms']);
-    const { transaction } = await this.call('POST', '/v1/sql/begin', { body }).catch(error => {
-      throw error?.code === 'unknown_outcome' ? error.cause : error; // a begin writes nothing
-    });
-    return new Transaction(this, transaction);
-  }
-
-  /**
-   * Applies operations on keys, documents, vectors and SQL atomically, and returns the result of each:
-   *
-   *     await db.commit([
-   *       { op: 'state.check', key: 'account:1', if_revision: 3 },
-   *       { op: 'doc.put', collection: 'orders', id: '17', doc: order },
-   *       { op: 'sql.exec', sql: 'INSERT INTO audit VALUES (?)', params: ['17'] },
-   *     ]);
-   * @type {(operations: Operation[]) => Promise<any[]>}
-   */
-  async commit(operations) {
-    const names = [...OPTIONS.operation, ...OPTIONS.item, ...OPTIONS.point];
-    operations.forEach(operation => checkOptions(operation, OPTIONS.operations[operation.op] ?? names));
-    const exact = operations.map(operation => operation.op === 'sql.exec' && !operation.rows);
-    const body = { operations: operations.map((operation, i) => (exact[i] ? { ...EXACT, ...operation } : operation)) };
-    if (expectsRows(operations)) Object.assign(body, { rows: 'objects' });
-    const counts = operations.some(({ op }) => op === 'state.add' || op === 'doc.update');
-    const { results } = await this.call('POST', '/v1/tx', { body, parse: counts ? parseIntegers : undefined });
-    // Nodes of version 0.2 return objects here, and no `columns`.
-    return results.map((/** @type {any} */ result, /** @type {number} */ i) => (
-      exact[i] && result.columns ? decodeRows(result) : result
-    ));
-  }
-
-  /** Returns the members and the leader, as seen by the node that responds. */
-  cluster() { return this.call('GET', '/v1/cluster'); }
-
-  /**
-   * Yields the changes of the store in order, until the loop exits:
-   *
-   *     for await (const event of db.stream({ since: last, key_prefix: 'job:' })) {
-   *       ...
-   *       last = event.offset;
-   *     }
-   *
-   * After a failure, the stream resumes without losing or repeating an event. A `gap` event reports that the events up
-   * to its offset are no longer retained.
-   *
-   * With `snapshot`, the stream starts with the current state: a `snapshot` event, on which the consumer must discard
-   * its state, then the items, then `caught_up`. A new snapshot is sent in place of a gap, and when the token's grants
-   * change.
-   * @type {(options?: Selection & Start) => AsyncGenerator<Event, void>}
-   */
-  async *stream(options = {}) {
-    const { since, snapshot, progress, ...selection } = checkValues(options);
-    /** @type {string | undefined} The cluster and the grants of the last connection. */
-    let scope;
-    /** The offset of the last event; undefined = a snapshot is due. */
-    let at = since ?? (snapshot ? undefined : 0);
-    for (let retry = this.#retryPolicy(), from = at; ; from = at) {
-      const start = snapshot ? { snapshot: 1, lastEventId: at } : { since: at };
-      const request = await this.#request('GET', '/v1/stream', { query: { ...selection, ...start, progress: 1 } });
-      const connection = this.#nodes.connect(STREAM_CHECK_INTERVAL, Infinity, this.#options.signal);
-      // A view waits for the end of a transaction. If the last event of that is not selected, nodes of version 0.2
-      // report the position only after 15 s, but at once on a new connection.
-      let txEnd = 0;
-      const idleTimeout = () => (snapshot && Number(at) < txEnd ? CHECK_INTERVAL : IDLE_TIMEOUT);
+/** Wraps methods, given with their arity, so that they fail if an extra argument holds options.
+ *  JavaScript would ignore it, so `drop(filter)` would delete everything.
+ *  @type {(type: Function, parameters: Record<string, number>) => void} */
+function refuseOptions({ prototype }, parameters) {
+  for (const [name, count] of Object.entries(parameters)) {
+    const method = prototype[name];
+    prototype[name] = function (/** @type {any[]} */ ...args) {
       try {
-        const response = await this.#attempt(connection, request), before = scope;
-        if (at === 'now') at = Number(response.headers.get('Kiss-Offset'));
-        scope = `${response.headers.get('Kiss-Cluster')} ${grants(request.init.headers.get('Authorization') ?? '')}`;
-        if (snapshot && at !== undefined && scope !== (before ?? scope)) { // the last snapshot is of other data
-          at = undefined;
-          await response.body?.cancel();
-          continue;
-        }
-        for await (const { event, id, data } of eventsOf(linesOf(response, connection.signal, idleTimeout))) {
-          if (event === 'expired') {
-            const renewed = typeof this.#options.key === 'function';
-            throw new KissVDBError({ error: 'unauthorized', message: 'the token has expired', retryable: renewed });
-          }
-          const payload = this.#parse(data), change = 'type' in payload; // otherwise a control frame
-          const offset = payload.to_offset ?? payload.head ?? payload.offset, loading = at === undefined;
-          const position = event === 'caught_up' || event === 'progress';
-          if (event === 'snapshot') {
-            at = undefined;
-          } else if (id || position) {
-            at = offset;
-          } else if (!snapshot || !change) {
-            continue; // hello, or a control frame of a newer server
-          }
-          txEnd = payload.tx?.[1] ?? txEnd;
-          this.#session.offset = Math.max(this.#session.offset, offset); // a read after an event reflects it
-          if (!position || progress || loading) yield change ? payload : { type: event, offset, data: payload };
-        }
-        throw new Error('the stream has ended');
+        checkOptions(args[count]);
       } catch (error) {
-        if (at !== from) retry = this.#retryPolicy(); // the connection worked: reset the backoff
-        if (error !== IDLE || idleTimeout() === IDLE_TIMEOUT) await retry(connection.node, error);
-      } finally {
-        connection.close();
+        if (name === 'list' || name === 'rows') throw error; // they return no promise
+        return Promise.reject(error);
       }
-    }
+      return method.apply(this, args);
+    };
   }
+}
 
+// Deadlines and abort signals.
+
+/** The longest delay that `setTimeout` accepts. */
+const MAX_TIMER = 2 ** 31 - 1;
+
+/**
+ * @typedef {object} Wait
+ * @property {number} [wait_ms] how long to wait; unlimited by default
+ * @property {AbortSignal} [signal] ends the wait, in place of the client's signal
+ */
+
+/** Returns the signal of a call that waits, and its deadline by `performance.now`.
+ *  @type {(options: Wait, client: Options) => {signal?: AbortSignal, deadline: number}} */
+function waitOptions(options, client) {
+  if (client.idempotency_key) throw invalid('idempotency_key is for a single write, not for a lock or a claim');
+  const { wait_ms = Infinity, signal = client.signal } = checkOptions(options, OPTIONS.wait);
+  if (typeof wait_ms !== 'number' || !(wait_ms >= 0)) throw invalid('wait_ms must be a number that is not negative');
+  return { signal, deadline: performance.now() + wait_ms };
+}
+
+/** Returns a controller that aborts by itself with one of the signals, or at a deadline by `performance.now`. It holds
+ *  a timer until it is aborted.
+ *  @type {(deadline: number, ...signals: (AbortSignal | undefined)[]) => AbortController} */
+function until(deadline, ...signals) {
+  const controller = new AbortController();
+  /** @type {ReturnType<typeof setTimeout> | undefined} */ let timer;
+  const check = () => {
+    const left = deadline - performance.now(), cause = signals.find(signal => signal?.aborted);
+    if (cause || !(left > 0)) controller.abort(cause?.reason);
+    else timer = setTimeout(check, Math.min(Math.ceil(left), MAX_TIMER));
+  };
+  signals.forEach(signal => signal?.addEventListener('abort', check));
+  controller.signal.addEventListener('abort', () => {
+    clearTimeout(timer);
+    signals.forEach(signal => signal?.removeEventListener('abort', check));
+  });
+  check();
+  return controller;
+}
+
+/** Resolves when a signal has aborted.
+ *  @type {(signal: AbortSignal) => Promise<unknown>} */
+const aborted = async signal => signal.aborted
+  || new Promise(resolve => signal.addEventListener('abort', resolve));
+
+/** Waits for ms, or rejects when the signal aborts.
+ *  @type {(ms: number, signal?: AbortSignal) => Promise<void>} */
+async function sleep(ms, signal) {
+  await aborted(until(performance.now() + ms, signal).signal);
+  signal?.throwIfAborted();
+}
+
+/** Returns the result of `work`. If the signal aborts first, it rejects, and the work is finished and then undone.
+ *  @type {<T>(work: () => Promise<T>, undo: (result: T) => Promise<unknown>, signal?: AbortSignal) => Promise<T>} */
+async function shielded(work, undo, signal) {
+  signal?.throwIfAborted();
+  const result = work(), wait = until(Infinity, signal);
+  await Promise.race([result, aborted(wait.signal)]).finally(() => wait.abort());
+  if (signal?.aborted) result.then(undo).catch(() => {});
+  signal?.throwIfAborted();
+  return result;
+}
+
+// Requests and their retries.
+
+/** How often the node of a pending request is probed. All times are in ms. */
+const CHECK_INTERVAL = 500;
+/** How long a node may take to catch up before the read moves to another. */
+const STALE_WAIT = 1_000;
+/** The minimum number of attempts of a client that has never reached a node, unless connecting times out. */
+const MIN_CONTACT_ATTEMPTS = 3;
+/** How often a write that meets a full disk is attempted: the leader may hand over to a node with more space. */
+const DISK_FULL_ATTEMPTS = 4;
+/** The longest pause between two attempts, unless a node asks for a longer one. */
+const MAX_BACKOFF = 1_000;
+
+/** Statuses with which a proxy reports that it has not reached a node. */
+const PROXY_STATUSES = [429, 502, 503, 504];
+
+/** Node.js error codes of a request that was certainly not sent. */
+const NOT_CONNECTED = ['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'UND_ERR_CONNECT_TIMEOUT'];
+
+/** Error codes that leave open whether an earlier attempt took effect. */
+const INCONCLUSIVE = ['unreachable', 'internal', 'unauthorized', 'forbidden', 'idempotency_expired'];
+
+/**
+ * @typedef {object} Options
+ * @property {string | (() => string | Promise<string>)} [key] the API key or a token; a function is called for
+ *   each request, so that it can renew a token
+ * @property {number} [retry_ms] how long a call retries temporary errors; 60,000 by default
+ * @property {boolean} [wait_for_nodes] retry even before any node has been reached, for a cluster that is still
+ *   starting; by default, calls fail as soon as every endpoint has failed
+ * @property {number} [page_size] the number of items that `list` and `find` fetch per request; 100 by default
+ * @property {AbortSignal} [signal] aborts calls and iterations; an aborted write may have taken effect
+ * @property {'linearizable' | 'local'} [consistency] `linearizable` reads reflect every write acknowledged to any
+ *   client; `local` reads return whatever the node has applied; by default, reads reflect at least what this client
+ *   has seen
+ * @property {string} [idempotency_key] for a single write that must take effect once, even if the program repeats it
+ *   after a restart
+ * @property {number} [offset] starts a separate session, whose reads reflect its own writes and at least this offset
+ * @property {boolean} [learn] discover the other nodes and fail over to them; true by default
+ * @property {(text: string) => any} [parse] parses JSON; by default an integer beyond 2^53 is a BigInt if it is the
+ *   value of a key, and is rounded within other values
+ */
+
+/**
+ * @typedef {object} Call
+ * @property {Record<string, any>} [query]
+ * @property {any} [body]
+ * @property {boolean} [reads] the request is read-only although its method is not GET
+ * @property {string} [accept]
+ * @property {(text: string) => any} [parse] parses the response, unless the client has its own `parse`
+ * @property {(offset: number) => void} [onOffset] receives the offset of the successful response
+ * @property {boolean} [tentative] the caller has a fallback, so `overloaded` is final
+ * @property {number} [round] numbers the requests of one write from 0, so that each has its own idempotency key
+ */
+
+/** Sends the requests of a client: it retries them, fails over, and keeps the offset of the session. */
+class Caller {
   /**
-   * Yields the current state of the selected items, and yields it again after each change:
-   *
-   *     for await (const view of db.view({ collection: 'tasks', filter: { state: 'open' } })) {
-   *       show([...view.keys.values()].map(task => task.value));
-   *     }
-   *
-   * A transaction is applied as one change. The view fails over to another node and always equals the store at its
-   * offset: if events were missed or the token's grants have changed, it is reloaded. The maps are valid only until the
-   * next iteration. With `sort` and `limit`, `keys` has the first documents of a collection, in that order.
-   * @type {(selection?: Selection & Order) => AsyncGenerator<View, void>}
+   * @param {Nodes} nodes
+   * @param {Options} options
+   * @param {{offset: number, cluster?: string | null}} [session]
    */
-  async *view(selection = {}) {
-    /** @type {View | undefined} */ let view;
-    /** @type {Event[]} The events of a transaction or group that is not yet complete. */
-    let pending = [];
-    let loading = false;
-    const ordered = selection.sort !== undefined || selection.limit !== undefined;
-    for await (const event of this.stream({ ...checkOptions(selection, OPTIONS.view), snapshot: true, progress: true })) {
-      const position = event.type === 'caught_up' || event.type === 'progress';
-      if (event.type === 'snapshot' || !view) {
-        view = { offset: event.offset, keys: new Map(), vectors: new Map(), change: event, changes: [] };
-        [loading, pending] = [true, []];
-      } else if (loading) {
-        apply(view, event);
-        loading = !position;
-        if (position) yield Object.assign(view, { change: event });
-      } else if (ordered) {
-        if (!position) pending.push(event);
-        else if (pending.length) yield commitGroup(view, pending.splice(0), event.offset);
-      } else {
-        if (!position) {
-          yield* commit(view, pending, event.offset - 1); // the last event of a transaction may not be selected
-          pending.push(event);
-        }
-        yield* commit(view, pending, event.offset);
-      }
-    }
+  constructor(nodes, options, session = { offset: options.offset ?? 0 }) {
+    this.nodes = nodes;
+    this.options = options;
+    this.session = session;
   }
 
-  /** Returns a full backup, in the format that `kissvdb restore` reads.
-   *  @returns {Promise<ReadableStream<Uint8Array>>} */
-  async backup() { return this.#send('GET', '/v1/backup', {}, async response => /** @type {any} */ (response.body)); }
+  /** Returns a caller with the same nodes and, unless the options have an offset, the same session.
+   *  @param {Options} options */
+  with(options) {
+    const session = options.offset === undefined ? this.session : undefined;
+    return new Caller(this.nodes, { ...this.options, ...options }, session);
+  }
 
-  /** Sends a request to any route that responds with JSON, and returns the parsed response.
-   *  @type {(method: string, path: string, call?: Call) => Promise<any>} */
+  get parse() { return this.options.parse ?? parseCounters; }
+
+  /** @type {(method: string, path: string, call?: Call) => Promise<any>} */
   call(method, path, call = {}) {
-    const parse = this.#options.parse ?? call.parse ?? parseCounters;
-    return this.#send(method, path, call, async response => {
+    const parse = this.options.parse ?? call.parse ?? parseCounters;
+    return this.send(method, path, call, async response => {
       call.onOffset?.(Number(response.headers.get('Kiss-Offset')));
       return parse(await response.text());
     });
   }
 
-  /** Like `call`, for routes that respond with JSON lines. An error after the first line is not retried.
-   *  @type {(method: string, path: string, call?: Call) => AsyncGenerator<any, void>} */
-  async *lines(method, path, call = {}) {
-    const accept = 'application/x-ndjson', response = await this.#send(method, path, { ...call, accept }, async r => r);
-    for await (const line of linesOf(response, this.#options.signal)) yield this.#parse(line);
-  }
-
   /** Sends a request, with retries, and returns the result of `read` for the successful response.
    *  @type {<T>(method: string, path: string, call: Call, read: (response: Response) => Promise<T>) => Promise<T>} */
-  async #send(method, path, call, read) {
-    const { reads = method === 'GET' } = call, { idempotency_key, retry_ms = 0, signal } = this.#options;
-    const deadline = Date.now() + retry_ms, retry = this.#retryPolicy(!reads, deadline, call.tentative);
+  async send(method, path, call, read) {
+    const { reads = method === 'GET' } = call, { idempotency_key, retry_ms = 0, signal } = this.options;
+    const deadline = Date.now() + retry_ms, retry = this.retryPolicy(!reads, deadline, call.tentative);
     const ownKey = idempotency_key && call.round ? `${idempotency_key}/${call.round}` : idempotency_key;
-    const newKey = () => (reads ? undefined : ownKey ?? uuid(Date.now() + this.#nodes.skew));
+    const newKey = () => (reads ? undefined : ownKey ?? uuid(Date.now() + this.nodes.skew));
     for (let idempotencyKey = newKey(), first = true; ; first = false) {
-      const request = await this.#request(method, path, call, idempotencyKey);
-      const connection = this.#nodes.connect(CHECK_INTERVAL, deadline, signal);
+      const request = await this.request(method, path, call, idempotencyKey);
+      const connection = this.nodes.connect(CHECK_INTERVAL, deadline, signal);
       try {
-        return await read(await this.#attempt(connection, request));
+        return await read(await this.attempt(connection, request));
       } catch (error) {
         if (first && !idempotency_key && error instanceof KissVDBError && error.code === 'idempotency_expired') {
           idempotencyKey = newKey(); // the local clock is wrong; the response has updated the skew
@@ -670,9 +478,10 @@ export class KissVDB {
    * @param {Call} call
    * @param {string} [idempotencyKey] the Idempotency-Key
    */
-  async #request(method, path, { query, body, reads = method === 'GET', accept }, idempotencyKey) {
-    const { key, consistency } = this.#options;
-    const freshness = { consistency, min_offset: consistency === 'local' ? 0 : this.offset, wait_ms: STALE_WAIT };
+  async request(method, path, { query, body, reads = method === 'GET', accept }, idempotencyKey) {
+    const { key, consistency } = this.options;
+    const min_offset = consistency === 'local' ? 0 : this.session.offset;
+    const freshness = { consistency, min_offset, wait_ms: STALE_WAIT };
     const search = new URLSearchParams({ strict: '1' });
     for (const [name, value] of Object.entries({ ...(reads && freshness), ...query })) {
       const text = typeof value === 'object' && !Array.isArray(value) ? stringify(value) : `${value}`;
@@ -683,7 +492,8 @@ export class KissVDB {
     if (body !== undefined) headers.set('Content-Type', 'application/json');
     if (idempotencyKey) headers.set('Idempotency-Key', idempotencyKey);
     if (accept) headers.set('Accept', accept);
-    return { target: `${path}?${search}`, init: { method, headers, body: stringify(body) } };
+    const json = stringify(body, false, updatesIn(method, path, body));
+    return { target: `${path}?${search}`, init: { method, headers, body: json } };
   }
 
   /**
@@ -691,26 +501,26 @@ export class KissVDB {
    * @param {Connection} connection
    * @param {{target: string, init: RequestInit}} request
    */
-  async #attempt({ node, signal }, { target, init }) {
+  async attempt({ node, signal }, { target, init }) {
     // A redirected write would become a read.
     const response = await fetch(node.url + target, { ...init, signal, redirect: 'manual' });
     const { status, headers } = response, cluster = headers.get('Kiss-Cluster');
-    this.#nodes.reached = true;
+    this.nodes.reached = true;
     if (!headers.has('Kiss-Node')) { // perhaps a proxy
       const message = `${node.url} answers ${status}, but not as a node of KissVDB`;
       throw new KissVDBError({ error: 'unreachable', message, retryable: PROXY_STATUSES.includes(status) }, { status });
     }
     // The offsets of another cluster do not carry over.
-    if (cluster !== this.#session.cluster && this.#session.cluster) this.#session.offset = 0;
-    this.#session.cluster = cluster;
-    this.#session.offset = Math.max(this.#session.offset, Number(headers.get('Kiss-Offset')));
+    if (cluster !== this.session.cluster && this.session.cluster) this.session.offset = 0;
+    this.session.cluster = cluster;
+    this.session.offset = Math.max(this.session.offset, Number(headers.get('Kiss-Offset')));
     const date = Date.parse(headers.get('Date') ?? '') || Date.now();
-    this.#nodes.skew = date - Date.now();
+    this.nodes.skew = date - Date.now();
     const retry_after_ms = status === 429 ? 1_000 * Number(headers.get('Retry-After')) : undefined;
     if (!response.ok) throw new KissVDBError(await response.json(), { status, date, retry_after_ms });
-    if (this.#options.learn !== false && this.#nodes.refreshDue()) {
+    if (this.options.learn !== false && this.nodes.refreshDue()) {
       const background = this.with({ retry_ms: 0, signal: undefined });
-      background.cluster().then(view => this.#nodes.update(view), () => {}); // a token may not allow it
+      background.call('GET', '/v1/cluster').then(view => this.nodes.update(view), () => {}); // a token may not read it
     }
     return response;
   }
@@ -721,24 +531,26 @@ export class KissVDB {
    * @param {number} [deadline]
    * @param {boolean} [tentative]
    */
-  #retryPolicy(writes = false, deadline = Infinity, tentative = false) {
+  retryPolicy(writes = false, deadline = Infinity, tentative = false) {
     const failed = new Set();
     let attempts = 0, unknown = false;
     return async (/** @type {Node} */ node, /** @type {any} */ cause) => {
-      const { signal, wait_for_nodes } = this.#options;
+      const { signal, wait_for_nodes } = this.options;
       if (signal?.aborted) throw signal.reason;
       const message = `${node.url}: ${cause.cause?.message ?? cause.message}`;
       const error = cause instanceof KissVDBError ? cause
         : new KissVDBError({ error: 'unreachable', message, retryable: true }, { cause });
       attempts++;
       const reason = cause.cause?.code; // browsers do not report it
-      unknown ||= writes && !NOT_CONNECTED.includes(reason) && ['unreachable', 'timeout', 'internal'].includes(error.code);
+      unknown ||= writes && !NOT_CONNECTED.includes(reason)
+        && ['unreachable', 'timeout', 'internal'].includes(error.code);
       const failedOver = ['unreachable', 'no_leader', 'stale_read'].includes(error.code)
-        && await this.#nodes.failOver(node);
-      const usual = failedOver && attempts === 1 ? 0 : Math.min(10 * 2 ** attempts, MAX_BACKOFF) * (0.5 + Math.random());
+        && await this.nodes.failOver(node);
+      const usual = failedOver && attempts === 1 ? 0
+        : Math.min(10 * 2 ** attempts, MAX_BACKOFF) * (0.5 + Math.random());
       const backoff = error.retry_after_ms ? error.retry_after_ms * (1 + Math.random() / 4) : usual;
       const full = error.code === 'insufficient_storage' && attempts === DISK_FULL_ATTEMPTS;
-      const neverReached = !wait_for_nodes && this.#nodes.unreachable(failed.add(node))
+      const neverReached = !wait_for_nodes && this.nodes.unreachable(failed.add(node))
         && (attempts >= MIN_CONTACT_ATTEMPTS || reason === 'UND_ERR_CONNECT_TIMEOUT');
       const final = full || neverReached || (tentative && !unknown && error.code === 'overloaded');
       if ((error.retryable || failedOver) && !final && Date.now() + backoff < deadline) return sleep(backoff, signal);
@@ -750,6 +562,614 @@ export class KissVDB {
     };
   }
 }
+
+/**
+ * A template tag that builds a path, escaping the interpolated names.
+ * @param {TemplateStringsArray} parts
+ * @param {string[]} names
+ */
+function path(parts, ...names) {
+  return String.raw({ raw: parts }, ...names.map(name => {
+    if (!name || /^\.\.?$|\p{Surrogate}/u.test(name)) { // not representable in a URL
+      throw invalid(`${JSON.stringify(name)} does not fit into a URL, as a key, an id or a collection must`);
+    }
+    return encodeURIComponent(name);
+  }));
+}
+
+/** Returns the updates by filter in the body of a request.
+ *  @type {(method: string, path: string, body: any) => object[]} */
+function updatesIn(method, path, body) {
+  if (method !== 'POST') return [];
+  if (/^\/v1\/doc\/[^/]+\/update$/.test(path)) return [body];
+  const operations = path === '/v1/tx' && Array.isArray(body?.operations) ? body.operations : [];
+  return operations.filter((/** @type {any} */ operation) => operation?.op === 'doc.update');
+}
+
+// Filters of documents and of the metadata of vectors.
+
+/** @typedef {Record<string, any>} Filter such as `{city: 'Lima', age: {$gte: 18}}`; `undefined` in it is an error */
+
+/** Repeats a request, which deletes up to 10,000 items, until nothing matches.
+ *  @type {(db: KissVDB, path: string, filter: Filter) => Promise<number>} */
+async function deleteMatching(db, path, filter) {
+  for (let deleted = 0, round = 0; ; round++) {
+    const result = await db.call('POST', path, { body: checkValues({ filter }), round });
+    deleted += result.deleted;
+    if (!result.more) return deleted;
+  }
+}
+
+// Keys, and the read-modify-write cycle that documents share with them.
+
+/** The largest page of keys that nodes return. */
+const MAX_PAGE = 1_000;
+
+/**
+ * @template [T=any]
+ * @typedef {{key: string, value: T, revision: number, expires_at_ms: number | null}} Item
+ */
+
+/** @typedef {{key: string, revision: number, expires_at_ms: number | null}} Written */
+/** @typedef {{if_revision?: number}} Condition `if_revision: 0` requires that the item does not exist */
+/** @typedef {Condition & {ttl_ms?: number, keep_ttl?: boolean}} PutOptions with neither, a put clears the expiry */
+/** @typedef {PutOptions & {key: string, value: any}} Put */
+/**
+ * @template T
+ * @typedef {(old: T | undefined) => T | Promise<T>} Change computes the new value from the current one
+ */
+
+/**
+ * Repeats a read-modify-write cycle until its conditional write succeeds.
+ * @param {(call: Call) => Promise<Item>} read
+ * @param {Change<any>} change
+ * @param {PutOptions} options
+ * @param {(value: any, call: Call) => Promise<any>} write
+ */
+async function update(read, change, options, write) {
+  const { ttl_ms } = checkOptions(options, OPTIONS.put), keep_ttl = options.keep_ttl ?? ttl_ms === undefined;
+  if (keep_ttl && ttl_ms !== undefined) throw invalid('keep_ttl and ttl_ms exclude each other');
+  for (;;) {
+    /** @type {{value?: Item, exact?: boolean}} */ let parsed = {};
+    const old = await orUndefined(read({ parse: text => (parsed = parseExactly(text)).value }));
+    const value = await change(old?.value), text = parsed.exact && stringify(value, true);
+    const body = text ? new Literal(text) : value, if_revision = old?.revision ?? 0;
+    try {
+      const written = await (keep_ttl && old?.expires_at_ms ? keepExpiry(old, body, write)
+        : write(body, { query: { if_revision, ttl_ms: ttl_ms ?? undefined } }));
+      return { written, value: text ? JSON.parse(text) : value };
+    } catch (/** @type {any} */ error) {
+      if (error.code !== 'revision_mismatch') throw error;
+    }
+  }
+}
+
+/** Replaces an item and keeps its expiry. If some node does not support `keep_ttl` yet, it writes the remaining time as
+ *  a TTL.
+ *  @type {(old: Item, value: any, write: (value: any, call: Call) => Promise<any>) => Promise<any>} */
+async function keepExpiry({ revision: if_revision, expires_at_ms }, value, write) {
+  try {
+    return await write(value, { query: { if_revision, keep_ttl: true }, tentative: true });
+  } catch (/** @type {any} */ error) {
+    if (error.code !== 'invalid_argument' && error.code !== 'overloaded') throw error;
+    const now = Math.min(Math.max(Date.now(), error.date), error.date + 1_000);
+    return write(value, { query: { if_revision, ttl_ms: Math.max(Number(expires_at_ms) - now, 0) } });
+  }
+}
+
+// Collections of documents, and their ranked search.
+
+/**
+ * @template [T=any]
+ * @typedef {{id: string, doc: T, revision: number, expires_at_ms?: number}} Document the result of a write has no `doc`
+ *   if the token may not read it
+ */
+
+/**
+ * @typedef {object} Update the changes of `updateMatching`; paths have dots
+ * @property {Record<string, any>} [set] values by path; wrap data of others in `literal`
+ * @property {string[]} [unset] paths to remove
+ * @property {Record<string, Integer>} [add] increments by path
+ * @property {string[]} [sort] the order in which documents are chosen; by id by default
+ * @property {number} [limit] how many are changed; 1 by default, at most 1,000
+ * @property {boolean} [upsert] with the filter `{$id: id}`: create the document if it is absent
+ * @property {number} [expect_documents] unless that many are changed, the error is `documents_mismatch`, and nothing is
+ *   written
+ */
+
+/**
+ * @typedef {object} TextSearch a ranked search of documents
+ * @property {string} [text] as people type it: any word may match, `"a phrase"` must occur, `-word` must not, and
+ *   `wor*` is a prefix; without a word, all documents match
+ * @property {string} [language] such as `english`, for stemming and stop words
+ * @property {Record<string, number>} [in] the fields to search, with their weights; by default all
+ * @property {Filter} [filter]
+ * @property {string[]} [fields] the fields to return
+ * @property {number} [limit] the maximum number of hits; 20 by default
+ * @property {number} [offset] the number of hits to skip, at most 10,000
+ * @property {string[]} [facets] fields whose values are counted over all matches
+ * @property {boolean} [highlight] report where the words occur
+ */
+
+/**
+ * @template [T=any]
+ * @typedef {Document<T> & {score: number, highlights?: Record<string, [number, number][]>}} DocumentHit `highlights`
+ *   count code points, which `slice` does not: use `fragments`
+ */
+
+/**
+ * @template [T=any]
+ * @typedef {{hits: DocumentHit<T>[], count: number,
+ *   facets?: Record<string, {value: any, count: number}[]>}} SearchResult
+ */
+
+/**
+ * A collection of JSON documents.
+ * @template [T=any]
+ */
+export class Documents {
+  /**
+   * @param {KissVDB} db
+   * @param {string} name
+   */
+  constructor(db, name) {
+    this.db = db;
+    this.name = name;
+  }
+
+  /** Returns a document, or undefined if it does not exist.
+   *  @type {(id: string) => Promise<Document<T> | undefined>} */
+  get(id) { return orUndefined(this.db.call('GET', path`/v1/doc/${this.name}/${id}`)); }
+
+  /** Creates or replaces a document.
+   *  @type {(id: string, doc: T, options?: PutOptions) => Promise<Document<T>>} */
+  put(id, doc, options = {}) {
+    return this.db.call('PUT', path`/v1/doc/${this.name}/${id}`, { query: options, body: doc });
+  }
+
+  /** Creates a document under a new id. Later documents get higher ids.
+   *  @type {(doc: T, options?: {ttl_ms?: number}) => Promise<Document<T>>} */
+  async insert(doc, options = {}) {
+    return this.db.call('POST', path`/v1/doc/${this.name}`, { query: checkOptions(options, ['ttl_ms']), body: doc });
+  }
+
+  /** Lets a document expire `ttl_ms` from now, as `KissVDB.touch` does for a key.
+   *  @type {(id: string, ttl_ms: number, options?: Condition) => Promise<Written>} */
+  touch(id, ttl_ms, options = {}) { return this.db.touch(`doc:${this.name}:${id}`, ttl_ms, options); }
+
+  /** Applies a JSON merge patch: null removes a field, and nested objects are merged.
+   *  @type {(id: string, patch: any, options?: Condition) => Promise<Document<T>>} */
+  patch(id, patch, options = {}) {
+    return this.db.call('PATCH', path`/v1/doc/${this.name}/${id}`, { query: options, body: patch });
+  }
+
+  /** Atomically replaces a document with the result of `change`, as `KissVDB.update` does for a key.
+   *  @type {(id: string, change: Change<T>, options?: PutOptions) => Promise<Document<T>>} */
+  async update(id, change, options = {}) {
+    const { db, name } = this, target = path`/v1/doc/${name}/${id}`;
+    // Nodes of version 0.2 report the expiry of a document only for its key.
+    const key = `doc:${name}:${id}`;
+    const read = (/** @type {Call} */ call) => db.call('GET', path`/v1/state/${key}`, call).catch(error => {
+      if (error.code !== 'invalid_argument') throw error; // longer than MAX_KEY_LEN
+      return db.call('GET', target, call).then(old => ({ ...old, value: old.doc }));
+    });
+    return (await update(read, change, options, (body, call) => db.call('PUT', target, { ...call, body }))).written;
+  }
+
+  /** Removes a document, and returns whether it existed.
+   *  @type {(id: string, options?: Condition) => Promise<boolean>} */
+  async delete(id, options = {}) {
+    return (await this.db.call('DELETE', path`/v1/doc/${this.name}/${id}`, { query: options })).deleted;
+  }
+
+  /**
+   * Yields the documents that match, by default all. They are ordered by `sort`, such as `['city', '-age']`, then by
+   * id. `fields` selects the fields to return, and `limit` is the maximum number of documents.
+   * @type {(filter?: Filter, options?: {sort?: string[], fields?: string[], limit?: number})
+   *   => AsyncGenerator<Document<T>, void>}
+   */
+  async *find(filter = {}, options = {}) {
+    const { limit, ...query } = checkOptions(options, ['sort', 'fields', 'limit']);
+    let left = limit ?? Infinity;
+    if (left < 0 || left !== Math.floor(left)) throw invalid('limit must be a whole number that is not negative');
+    for (let after; left > 0;) {
+      const body = checkValues({ ...query, filter, limit: Math.min(this.db.page_size ?? MAX_PAGE, left), after });
+      /** @type {{documents: Document<T>[], next?: string}} */
+      const page = await this.db.call('POST', path`/v1/doc/${this.name}/find`, { body, reads: true });
+      yield* page.documents;
+      after = page.next;
+      left = after ? left - page.documents.length : 0;
+    }
+  }
+
+  /** Returns the documents that are most relevant to a text, best first, and the number of all matches.
+   *  @type {(search: TextSearch) => Promise<SearchResult<T>>} */
+  async search(search) {
+    return this.db.call('POST', path`/v1/doc/${this.name}/search`, { body: checkValues(search), reads: true });
+  }
+
+  /** Returns the number of documents that match.
+   *  @type {(filter?: Filter) => Promise<number>} */
+  async count(filter = {}) {
+    const body = checkValues({ filter, count: true, limit: 1 });
+    return (await this.db.call('POST', path`/v1/doc/${this.name}/find`, { body, reads: true })).count;
+  }
+
+  /** Atomically changes the first documents that match, and returns them as they become, with BigInts for integers
+   *  beyond 2^53. The filter and `set` may contain `storeTime()`.
+   *  @type {(filter: Filter, update: Update) => Promise<Document<T>[]>} */
+  async updateMatching(filter, update) {
+    const body = checkValues({ ...update, filter });
+    return (await this.db.call('POST', path`/v1/doc/${this.name}/update`, { body, parse: parseIntegers })).documents;
+  }
+
+  /** Deletes the documents that match, 10,000 per request, and returns their number. The filter must not be empty.
+   *  @param {Filter} filter */
+  deleteMatching(filter) { return deleteMatching(this.db, path`/v1/doc/${this.name}/delete`, filter); }
+
+  /** Deletes all documents, and returns their number.
+   *  @returns {Promise<number>} */
+  async drop() { return (await this.db.call('DELETE', path`/v1/doc/${this.name}`)).deleted; }
+}
+
+refuseOptions(Documents, { get: 1, search: 1, count: 1, updateMatching: 2, deleteMatching: 1, drop: 0 });
+
+/**
+ * Splits the string in a field of a hit at the boundaries of its highlights. `field` has the form of the keys of
+ * `highlights`. The result is empty if the document has no such string. The fragments are plain text, not HTML.
+ * @type {(hit: DocumentHit, field: string) => {text: string, match: boolean}[]}
+ */
+export function fragments({ id, doc, highlights }, field) {
+  const characters = [...field === '$id' ? id : typeof doc === 'string' && !field ? doc : stringAt(doc, `.${field}`)];
+  const ranges = Object.entries(highlights ?? {}).find(([name]) => name === field)?.[1] ?? [];
+  const bounds = [0, ...ranges.flat()];
+  return bounds.map((from, i) => ({ text: characters.slice(from, bounds[i + 1]).join(''), match: i % 2 === 1 }))
+    .filter(({ text }) => text);
+}
+
+/** Returns the string at a path that has a dot before each name or array index, or ''. Names may contain dots too.
+ *  @type {(value: any, path: string) => string} */
+function stringAt(value, path) {
+  if (!path || typeof value !== 'object' || !value) return !path && typeof value === 'string' ? value : '';
+  let text = '';
+  for (let end = path.length; end > 0 && !text; end = path.lastIndexOf('.', end - 1)) {
+    text = stringAt(value[path.slice(1, end)], path.slice(end));
+  }
+  return text;
+}
+
+// The jobs of a queue, and the claims on them. docs/RECIPES.md describes their layout.
+
+/** The field with the id of a job's latest claim. */
+const CLAIM = '_claim';
+/** The codes with which a claim is refused because of the job's document. */
+const UNCLAIMABLE = ['wrong_type', 'out_of_range', 'payload_too_large'];
+
+/**
+ * A claimed job, which `ack` or `retry` settles. The error of its methods is `claim_lost` if it is settled already, or
+ * has been claimed or pushed again since. They run in the order of the calls, even if the client's signal has aborted.
+ * The worker may change the job's document, except for `due`, `attempts` and `_claim`.
+ * @template [T=any]
+ */
+export class Job {
+  /** @type {Claim} */ #claim;
+  /** @type {Promise<unknown>} Resolves when all calls so far have completed. */
+  #idle = Promise.resolve();
+
+  /**
+   * @param {Documents} jobs
+   * @param {Document} document
+   * @param {boolean} last no attempt follows this one
+   */
+  constructor(jobs, document, last) {
+    this.#claim = new Claim(jobs, document, last);
+    CLAIMS.set(this, this.#claim);
+    this.id = document.id;
+    /** @type {T} */
+    this.payload = document.doc.payload;
+    /** @type {number} Including this one. */
+    this.attempts = document.doc.attempts;
+  }
+
+  /** Removes the job, because it is done.
+   *  @returns {Promise<void>} */
+  async ack() { await this.#inTurn(() => this.#claim.ack()); }
+
+  /** Returns an operation for `KissVDB.commit` that does what `ack` does. It fails the transaction if the claim is
+   *  lost; with an `idempotency_key`, also if the job has changed since its last extension.
+   *  @returns {Operation} */
+  ackOperation() { return this.#claim.ackOperation(); }
+
+  /** Makes the job due again after `delay_ms`, or a dead letter after its last attempt.
+   *  @type {(delay_ms?: number) => Promise<void>} */
+  async retry(delay_ms = 0) {
+    checkDuration('delay_ms', delay_ms, 0);
+    await this.#inTurn(() => this.#claim.require(this.#claim.retry(delay_ms)));
+  }
+
+  /** Keeps the claim for `timeout_ms` from now.
+   *  @type {(timeout_ms: number) => Promise<void>} */
+  async extend(timeout_ms) {
+    checkDuration('timeout_ms', timeout_ms, 1);
+    await this.#inTurn(() => this.#claim.require(this.#claim.update(dueAfter(timeout_ms))));
+  }
+
+  /** @param {() => Promise<unknown>} write */
+  #inTurn(write) {
+    const result = this.#idle.then(write);
+    this.#idle = result.catch(() => {});
+    return result;
+  }
+}
+
+/** The collection of a queue, from which workers claim. */
+class Jobs {
+  /**
+   * @param {Documents} documents
+   * @param {number} maxAttempts
+   */
+  constructor(documents, maxAttempts) {
+    this.documents = documents;
+    this.name = documents.name;
+    this.maxAttempts = maxAttempts;
+  }
+
+  /** Changes the first job that matches, and returns it.
+   *  @type {(filter: Filter, update: Update) => Promise<Document | undefined>} */
+  async update(filter, update) { return (await this.documents.updateMatching(filter, update))[0]; }
+
+  /** Claims the first job that is due and may run. Those before it become dead letters.
+   *  @type {(timeout_ms: number) => Promise<Job | undefined>} */
+  async claim(timeout_ms) {
+    for (;;) {
+      const first = await this.update(DUE, claiming(timeout_ms)).catch(unclaimable);
+      if (!first) return undefined;
+      const job = await (first instanceof KissVDBError ? this.#claimRefused(timeout_ms) : this.#admit(first));
+      if (job) return job;
+    }
+  }
+
+  /** Acknowledges a job, and claims the next in the same request if there is one.
+   *  @type {(done: Claim, timeout_ms: number) => Promise<Job | undefined>} */
+  async advance(done, timeout_ms) {
+    const next = { op: 'doc.update', collection: this.name, filter: DUE, ...claiming(timeout_ms) };
+    const results = await done.ack(next).catch(unclaimable);
+    if (results instanceof KissVDBError) return done.ack().then(() => undefined);
+    const [first] = results[1].documents;
+    return first && this.#admit(first);
+  }
+
+  /** Claims the first job, without an id for the claim if it has no room for one, or sets it aside.
+   *  @type {(timeout_ms: number) => Promise<Job | undefined>} */
+  async #claimRefused(timeout_ms) {
+    // The refusal does not name the job. This update selects the same one, and does not enlarge it.
+    const first = await this.update(DUE, { sort: ['due'], unset: [CLAIM] });
+    if (!first) return undefined;
+    const update = (/** @type {Update} */ update) => this.update({ ...DUE, $id: first.id }, update);
+    let reason = '';
+    for (const withID of [true, false]) {
+      const claimed = await update(claiming(timeout_ms, withID)).catch(unclaimable);
+      if (!(claimed instanceof KissVDBError)) return claimed && this.#admit(claimed);
+      reason = claimed.message;
+    }
+    return this.#setAside(first.id, reason, update);
+  }
+
+  /** Returns a claimed job. If that must not run, it becomes a dead letter.
+   *  @type {(claimed: Document) => Promise<Job | undefined>} */
+  async #admit(claimed) {
+    if (!claimed.doc) {
+      const message = `the token may not read job ${claimed.id} of ${this.name}`;
+      throw new KissVDBError({ error: 'forbidden', message });
+    }
+    const { attempts } = claimed.doc, whole = Number.isSafeInteger(attempts);
+    const job = new Job(this.documents, claimed, attempts >= this.maxAttempts);
+    if (whole && attempts <= this.maxAttempts) return job;
+    const reason = whole ? 'it has no attempts left' : 'its attempts are not a whole number below 2^53';
+    return this.#setAside(job.id, reason, update => claimOf(job).revoke(update));
+  }
+
+  /** @type {(id: string, reason: string, apply: (update: Update) => Promise<unknown>) => Promise<undefined>} */
+  async #setAside(id, reason, apply) {
+    if (await bury(apply)) console.warn(`kissvdb: job ${id} of ${this.name} is set aside as a dead letter: ${reason}`);
+    return undefined;
+  }
+}
+
+/** @type {WeakMap<object, Claim>} The claim of each Job, and of each result of `ackOperation`. */
+const CLAIMS = new WeakMap();
+
+/** @type {(job: Job) => Claim} */
+const claimOf = job => /** @type {Claim} */ (CLAIMS.get(job));
+
+/** A claim on a job. Its updates return whether it has lasted until them. */
+class Claim {
+  /** @type {Documents} */ #jobs;
+  /** @type {boolean} */ #last;
+  /** @type {Filter} Matches the document while this claim lasts. */
+  #held = {};
+  /** That of the last update. */
+  #revision = 0;
+  /** @type {Promise<unknown>} An update needs the result of the one before. */
+  #idle = Promise.resolve();
+  settled = false;
+
+  /**
+   * @param {Documents} jobs
+   * @param {Document} claimed
+   * @param {boolean} last
+   */
+  constructor(jobs, claimed, last) {
+    this.#jobs = jobs;
+    this.#last = last;
+    this.id = claimed.id;
+    this.#observe(claimed);
+  }
+
+  /** Records the document that the claim, or an update under it, has left. The id does not suffice to recognize the
+   *  claim: workers of version 0.3 leave it as it is.
+   *  @param {Document} job */
+  #observe({ id, doc, revision }) {
+    this.#revision = revision;
+    if (doc) this.#held = { $id: id, attempts: doc.attempts, due: doc.due, [CLAIM]: doc[CLAIM] ?? { $exists: false } };
+  }
+
+  /** @type {(update: Update, settles?: boolean) => Promise<boolean>} */
+  update(update, settles = false) {
+    const result = this.#idle.then(async () => {
+      if (this.settled) return false;
+      const [updated] = await this.#jobs.updateMatching(this.#held, update).catch(error => {
+        if (error.code === 'unknown_outcome') this.#held.due = { $exists: true };
+        throw error;
+      });
+      if (!updated) return false;
+      if (settles) this.settled = true; // it keeps a revision that an ack cannot use
+      else this.#observe(updated);
+      return true;
+    });
+    this.#idle = result.catch(() => {});
+    return result;
+  }
+
+  /** Ends the claim with an update.
+   *  @param {Update} update */
+  settle(update) { return this.update({ ...update, unset: [...update.unset ?? [], CLAIM] }, true); }
+
+  /** Like `settle`, but this claim does not count as an attempt.
+   *  @param {Update} update */
+  revoke(update) { return this.settle({ ...update, add: { attempts: -1 } }); }
+
+  /** @param {number} delay_ms */
+  retry(delay_ms) {
+    return this.#last ? bury(update => this.settle(update)) : this.settle(dueAfter(delay_ms));
+  }
+
+  /** Extends the claim three times per timeout, until the signal aborts. It rejects if the claim is lost.
+   *  @type {(timeout_ms: number, done: AbortSignal) => Promise<void>} */
+  async keep(timeout_ms, done) {
+    for (;;) {
+      await aborted(until(performance.now() + timeout_ms / 3, done).signal);
+      if (done.aborted) return;
+      const held = await this.update(dueAfter(timeout_ms)).catch(() => true); // the next extension may succeed
+      if (this.settled) return;
+      if (!held) throw this.#lost();
+    }
+  }
+
+  /** @returns {Operation} */
+  ackOperation() {
+    const ack = { op: 'doc.delete', collection: this.#jobs.name, id: this.id, if_revision: this.#revision };
+    CLAIMS.set(ack, this);
+    return ack;
+  }
+
+  /** Commits the acknowledgment with operations that have no precondition, and returns all results.
+   *  @param {Operation[]} operations */
+  ack(...operations) {
+    return this.#jobs.db.commit([this.ackOperation(), ...operations]).catch(error => {
+      throw error.code === 'revision_mismatch' ? this.#lost() : error;
+    });
+  }
+
+  acknowledged() { this.settled = true; }
+
+  /** Gives a refused acknowledgment the current revision, and returns whether it may succeed with that.
+   *  @param {Operation} ack */
+  async refresh(ack) {
+    if (!await this.update({ add: { attempts: 0 } })) return false;
+    const changed = this.#revision > ack.if_revision + 1; // otherwise the transaction itself changes the job
+    ack.if_revision = this.#revision;
+    return changed;
+  }
+
+  /** Throws `claim_lost` unless an update has found the claim.
+   *  @param {Promise<unknown>} update */
+  async require(update) {
+    if (!await update) throw this.#lost();
+  }
+
+  #lost() {
+    const reason = this.settled ? 'is settled already' : 'was claimed again or removed';
+    return new KissVDBError({ error: 'claim_lost', message: `job ${this.id} of ${this.#jobs.name} ${reason}` });
+  }
+}
+
+/** The filter of the jobs that can be claimed. */
+const DUE = { due: { $lte: storeTime() } };
+
+/** @type {(delay_ms: number) => Update} */
+const dueAfter = delay_ms => ({ set: { due: storeTime(delay_ms) } });
+
+/** Returns the update that claims the first job that matches.
+ *  @type {(timeout_ms: number, withID?: boolean) => Update} */
+function claiming(timeout_ms, withID = true) {
+  const set = { due: storeTime(timeout_ms), ...(withID && { [CLAIM]: newClaimID() }) };
+  return { sort: ['due'], set, add: { attempts: 1 } };
+}
+
+/** Returns 64 random bits. It is short because a full store accepts only small updates. */
+function newClaimID() {
+  const bytes = Array.from({ length: 8 }, () => Math.floor(Math.random() * 256));
+  return btoa(String.fromCharCode(...bytes)).replace('=', '');
+}
+
+/** Returns an error with which a claim is refused because of the job's document, and throws any other.
+ *  @type {(error: any) => KissVDBError} */
+function unclaimable(error) {
+  if (!UNCLAIMABLE.includes(error.code)) throw error;
+  return error;
+}
+
+/** Makes a claimed job due again, and does not count the attempt.
+ *  @type {(job?: Job) => Promise<unknown>} */
+const giveBack = async job => job && claimOf(job).revoke(dueAfter(0));
+
+/** Turns a job into a dead letter, with as much of `failed_at` as its document has room for. It returns what
+ *  `apply` does.
+ *  @type {(apply: (update: Update) => Promise<unknown>) => Promise<unknown>} */
+async function bury(apply) {
+  for (const failed_at of [storeTime(), 1]) {
+    try {
+      return await apply({ unset: ['due'], set: { failed_at } });
+    } catch (/** @type {any} */ error) {
+      if (error.code !== 'payload_too_large') throw error;
+    }
+  }
+  return apply({ unset: ['due'] });
+}
+
+// SQL statements and transactions.
+
+/** How long a rollback is retried. If it fails, the timeout of the transaction has the same effect. */
+const ROLLBACK_RETRY = 5_000;
+
+/** Requests SQL results in a lossless form: a JSON number would round integers beyond 2^53. */
+const EXACT = { rows: 'arrays', big_integers: 'strings' };
+
+/** @typedef {any[] | Record<string, any>} Params for `?` or `:name`; a Uint8Array is a blob; see also `real` */
+/** @typedef {{rows_affected: number, last_insert_id: number, rows?: Record<string, any>[]}} Result */
+/** @typedef {{expect_rows?: number}} Expectation the error is `rows_mismatch` unless that many rows are changed */
+/** @typedef {{sql: string, params?: Params, expect_rows?: number}} Statement */
+
+/**
+ * @typedef {object} TransactionOptions
+ * @property {'immediate' | 'deferred' | 'read'} [mode] when the transaction takes the write lock: at once, which is the
+ *   default, at its first write, or never
+ * @property {number} [timeout_ms] how long it may be idle; 5,000 by default, at most 60,000
+ */
+
+/**
+ * @typedef {object} RowChange an element of `data.changes` in an `sql_executed` event
+ * @property {string} table
+ * @property {'insert' | 'update' | 'delete'} op
+ * @property {number | null} rowid null for a table WITHOUT ROWID
+ * @property {RowKey} [key] missing in events that earlier versions have written
+ * @property {RowKey} [old_key] if an update has changed the key
+ */
+
+/**
+ * @typedef {Record<string, number | string | {blob: string} | null>} RowKey the primary key, or `rowid`; valid Params
+ */
 
 /** Sends SQL statements, alone or as part of a transaction. */
 class SQL {
@@ -784,7 +1204,8 @@ class SQL {
 
   /** @type {(sql: string, params: Params, options: Expectation) => Promise<Result>} */
   async exec(sql, params, options) {
-    return decodeRows(await this.#write({ sql, params, expect_rows: checkOptions(options, ['expect_rows'])?.expect_rows }));
+    const expect_rows = checkOptions(options, ['expect_rows'])?.expect_rows;
+    return decodeRows(await this.#write({ sql, params, expect_rows }));
   }
 
   /** @type {(statements: Statement[]) => Promise<Result[]>} */
@@ -929,144 +1350,661 @@ export class Transaction {
   }
 }
 
-/**
- * A collection of JSON documents.
- * @template [T=any]
- */
-export class Documents {
+refuseOptions(Transaction, { query: 2, rows: 2, execAll: 1, script: 2 });
+
+/** Converts the rows of an SQL result, if any, from arrays to objects.
+ *  @param {any} result */
+function decodeRows({ columns, types, rows, ...result }) {
+  const bytes = (/** @type {string} */ base64) => Uint8Array.from(atob(base64), char => char.charCodeAt(0));
+  const value = (/** @type {any} */ given) => (given?.blob === undefined ? given : bytes(given.blob));
+  const object = (/** @type {any[]} */ row) => Object.fromEntries(row.map((given, i) => [columns[i], value(given)]));
+  return rows ? { ...result, rows: rows.map(object) } : result;
+}
+
+// Locks. docs/RECIPES.md describes their layout.
+
+/** The collection of the holders and waiters of locks. */
+const LOCKS = 'locks';
+/** The shortest TTL of a lock, and the shortest timeout of a worker's claim. */
+const MIN_LEASE = 100;
+/** The share of a TTL that is certain, since the store's clock may run 10 % fast. */
+const TRUSTED_TTL = 0.9;
+
+/** A lock that is held, from `KissVDB.lock`. Before that, it is a waiter's place in line. */
+export class Lock {
+  /** @type {KissVDB} */ #db;
+  /** @type {Document} */ #document;
+  /** @type {number} */ #ttl;
+  /** @type {number} When the last successful write was sent, by `performance.now`. */
+  #renewed;
+  /** @type {KissVDBError | undefined} Why a renewal was refused, if that of a new lock would be too. */
+  #refusal;
+  /** @type {Promise<void> | undefined} */ #released;
+  #ended = new AbortController();
+
   /**
    * @param {KissVDB} db
-   * @param {string} name
+   * @param {{name: string, ttl_ms: number, document: Document, token: number, sent: number}} created
    */
-  constructor(db, name) {
-    this.db = db;
+  constructor(db, { name, ttl_ms, document, token, sent }) {
+    [this.#db, this.#document, this.#ttl, this.#renewed] = [db, document, ttl_ms, sent];
     this.name = name;
+    /** The fencing token: every later holder has a higher one. */
+    this.token = token;
+    this.#renew().catch(() => {}); // it ends by an abort
+    this.#expire().catch(() => {});
   }
 
-  /** Returns a document, or undefined if it does not exist.
-   *  @type {(id: string) => Promise<Document<T> | undefined>} */
-  get(id) { return orUndefined(this.db.call('GET', path`/v1/doc/${this.name}/${id}`)); }
-
-  /** Creates or replaces a document.
-   *  @type {(id: string, doc: T, options?: PutOptions) => Promise<Document<T>>} */
-  put(id, doc, options = {}) {
-    return this.db.call('PUT', path`/v1/doc/${this.name}/${id}`, { query: options, body: doc });
+  /** Use `KissVDB.lock`.
+   *  @type {(db: KissVDB, name: string, ttl_ms: number, deadline: number, signal?: AbortSignal) => Promise<Lock>} */
+  static async acquire(db, name, ttl_ms, deadline, signal) {
+    const join = async () => {
+      let token = 0;
+      const sent = performance.now(), body = { name, owner: globalThis.location?.host ?? 'node' };
+      const call = { query: { ttl_ms }, body, onOffset: (/** @type {number} */ offset) => { token = offset; } };
+      return new Lock(db, { name, ttl_ms, document: await db.call('POST', `/v1/doc/${LOCKS}`, call), token, sent });
+    };
+    do {
+      const lock = await shielded(join, lock => lock.release(), signal);
+      let held = false;
+      try {
+        if (!lock.#document.doc) {
+          throw new KissVDBError({ error: 'forbidden', message: `the token may not read doc/${LOCKS}` });
+        }
+        held = await lock.#waitFirst(deadline, signal);
+        if (held) return lock;
+        if (lock.#refusal) throw lock.#refusal;
+      } finally {
+        if (!held) await lock.release().catch(() => {});
+      }
+    } while (performance.now() < deadline);
+    throw new KissVDBError({ error: 'locked', message: `the lock ${JSON.stringify(name)} was not free in time` });
   }
 
-  /** Creates a document under a new id. Later documents get higher ids.
-   *  @type {(doc: T, options?: {ttl_ms?: number}) => Promise<Document<T>>} */
-  async insert(doc, options = {}) {
-    return this.db.call('POST', path`/v1/doc/${this.name}`, { query: checkOptions(options, ['ttl_ms']), body: doc });
+  /** Aborts with the error `lock_lost` when another may hold the lock, and after its release. */
+  get signal() {
+    if (this.#remaining <= 0) this.#end('was not renewed in time'); // timers may be late
+    return this.#ended.signal;
   }
 
-  /** Lets a document expire `ttl_ms` from now, as `KissVDB.touch` does for a key.
-   *  @type {(id: string, ttl_ms: number, options?: Condition) => Promise<Written>} */
-  touch(id, ttl_ms, options = {}) { return this.db.touch(`doc:${this.name}:${id}`, ttl_ms, options); }
+  /** Returns an operation for `KissVDB.commit`, which fails the transaction unless the lock is still held.
+   *  @returns {Operation} */
+  checkOperation() { return { op: 'state.check', key: this.#key, if_revision: this.#document.revision }; }
 
-  /** Applies a JSON merge patch: null removes a field, and nested objects are merged.
-   *  @type {(id: string, patch: any, options?: Condition) => Promise<Document<T>>} */
-  patch(id, patch, options = {}) {
-    return this.db.call('PATCH', path`/v1/doc/${this.name}/${id}`, { query: options, body: patch });
+  /** Passes the lock on. The error is `lock_lost` if it was lost before. If no node responds, it is left to expire.
+   *  @returns {Promise<void>} */
+  release() { return this.#released ??= this.#release(); }
+
+  async #release() {
+    const { reason } = this.signal;
+    this.#end('is released');
+    const locks = this.#db.with({ retry_ms: Math.min(this.#ttl, ROLLBACK_RETRY) }).documents(LOCKS);
+    const deleted = await locks.delete(this.#document.id).catch(() => true);
+    if (reason || !deleted) throw reason ?? this.#lost('was removed');
   }
 
-  /** Atomically replaces a document with the result of `change`, as `KissVDB.update` does for a key.
-   *  @type {(id: string, change: Change<T>, options?: PutOptions) => Promise<Document<T>>} */
-  async update(id, change, options = {}) {
-    const { db, name } = this, target = path`/v1/doc/${name}/${id}`;
-    // Nodes of version 0.2 report the expiry of a document only for its key.
-    const read = (/** @type {Call} */ call) => db.call('GET', path`/v1/state/${`doc:${name}:${id}`}`, call).catch(error => {
-      if (error.code !== 'invalid_argument') throw error; // longer than MAX_KEY_LEN
-      return db.call('GET', target, call).then(old => ({ ...old, value: old.doc }));
-    });
-    return (await update(read, change, options, (body, call) => db.call('PUT', target, { ...call, body }))).written;
+  get #key() { return `doc:${LOCKS}:${this.#document.id}`; }
+
+  /** How long the document is certain to exist. */
+  get #remaining() { return this.#renewed + TRUSTED_TTL * this.#ttl - performance.now(); }
+
+  /** @param {string} how */
+  #lost(how) {
+    const message = `the lock ${JSON.stringify(this.name)} ${how}`;
+    return new KissVDBError({ error: 'lock_lost', message }, { cause: this.#refusal });
   }
 
-  /** Removes a document, and returns whether it existed.
-   *  @type {(id: string, options?: Condition) => Promise<boolean>} */
-  async delete(id, options = {}) {
-    return (await this.db.call('DELETE', path`/v1/doc/${this.name}/${id}`, { query: options })).deleted;
+  /** @param {string} how */
+  #end(how) { this.#ended.abort(this.#lost(how)); }
+
+  async #expire() {
+    while (!this.signal.aborted) await sleep(this.#remaining, this.signal);
   }
 
-  /**
-   * Yields the documents that match, by default all. They are ordered by `sort`, such as `['city', '-age']`, then by
-   * id. `fields` selects the fields to return, and `limit` is the maximum number of documents.
-   * @type {(filter?: Filter, options?: {sort?: string[], fields?: string[], limit?: number}) => AsyncGenerator<Document<T>, void>}
-   */
-  async *find(filter = {}, options = {}) {
-    const { limit, ...query } = checkOptions(options, ['sort', 'fields', 'limit']);
-    let left = limit ?? Infinity;
-    if (left < 0 || left !== Math.floor(left)) throw invalid('limit must be a whole number that is not negative');
-    for (let after; left > 0;) {
-      const body = checkValues({ ...query, filter, limit: Math.min(this.db.page_size ?? MAX_PAGE, left), after });
-      /** @type {{documents: Document<T>[], next?: string}} */
-      const page = await this.db.call('POST', path`/v1/doc/${this.name}/find`, { body, reads: true });
-      yield* page.documents;
-      after = page.next;
-      left = after ? left - page.documents.length : 0;
+  async #renew() {
+    for (let sent = this.#renewed; !this.signal.aborted;) {
+      await sleep(sent + this.#ttl / 3 - performance.now(), this.signal);
+      sent = performance.now();
+      try {
+        await this.#db.with({ signal: this.signal, retry_ms: this.#remaining }).touch(this.#key, this.#ttl);
+        this.#renewed = sent;
+      } catch (/** @type {any} */ error) {
+        if (error.code === 'not_found') this.#end('was removed');
+        if (['unauthorized', 'forbidden', 'invalid_argument'].includes(error.code)) this.#refusal = error;
+      }
     }
   }
 
-  /** Returns the documents that are most relevant to a text, best first, and the number of all matches.
-   *  @type {(search: TextSearch) => Promise<SearchResult<T>>} */
-  async search(search) {
-    return this.db.call('POST', path`/v1/doc/${this.name}/search`, { body: checkValues(search), reads: true });
+  /** Waits until no document of the lock is older. False = this one is lost, or the deadline has passed.
+   *  @type {(deadline: number, signal?: AbortSignal) => Promise<boolean>} */
+  async #waitFirst(deadline, signal) {
+    const filter = { name: this.name };
+    const { value: oldest } = await this.#db.with({ signal }).documents(LOCKS).find(filter, { limit: 1 }).next();
+    if (oldest?.id === this.#document.id) return !this.signal.aborted;
+    const wait = until(deadline, signal, this.signal);
+    try {
+      wait.signal.throwIfAborted();
+      for await (const { keys } of this.#db.with({ signal: wait.signal }).view({ collection: LOCKS, filter })) {
+        if (!keys.has(this.#key)) break;
+        if ([...keys.keys()].every(key => key >= this.#key)) return !this.signal.aborted;
+      }
+    } catch (error) {
+      if (!wait.signal.aborted || signal?.aborted) throw error;
+    } finally {
+      wait.abort();
+    }
+    return false;
   }
-
-  /** Returns the number of documents that match.
-   *  @type {(filter?: Filter) => Promise<number>} */
-  async count(filter = {}) {
-    const body = checkValues({ filter, count: true, limit: 1 });
-    return (await this.db.call('POST', path`/v1/doc/${this.name}/find`, { body, reads: true })).count;
-  }
-
-  /** Atomically changes the first documents that match, and returns them as they become, with BigInts for integers
-   *  beyond 2^53. The filter and `set` may contain `storeTime()`.
-   *  @type {(filter: Filter, update: Update) => Promise<Document<T>[]>} */
-  async updateMatching(filter, update) {
-    const body = checkValues({ ...update, filter });
-    return (await this.db.call('POST', path`/v1/doc/${this.name}/update`, { body, parse: parseIntegers })).documents;
-  }
-
-  /** Deletes the documents that match, 10,000 per request, and returns their number. The filter must not be empty.
-   *  @param {Filter} filter */
-  deleteMatching(filter) { return deleteMatching(this.db, path`/v1/doc/${this.name}/delete`, filter); }
-
-  /** Deletes all documents, and returns their number.
-   *  @returns {Promise<number>} */
-  async drop() { return (await this.db.call('DELETE', path`/v1/doc/${this.name}`)).deleted; }
 }
 
-/** Stands for the store's time in Unix ms, plus an offset, in `updateMatching`.
- *  @type {(offset_ms?: number) => {$now: number}} */
-export function storeTime(offset_ms = 0) { return { $now: offset_ms }; }
+// Discovery, health checks and failover.
 
-/** Protects a value in the `set` of `updateMatching`, so that a `$now` in it stays as it is.
- *  @type {(value: any) => {$literal: any}} */
-export function literal(value) { return { $literal: value }; }
+/** The timeout of a probe. */
+const PROBE_TIMEOUT = 1_000;
+/** How often the membership is refreshed. */
+const DISCOVERY_INTERVAL = 30_000;
 
 /**
- * Splits the string in a field of a hit at the boundaries of its highlights. `field` has the form of the keys of
- * `highlights`. The result is empty if the document has no such string. The fragments are plain text, not HTML.
- * @type {(hit: DocumentHit, field: string) => {text: string, match: boolean}[]}
+ * @typedef {object} Node
+ * @property {string} url
+ * @property {string} [id] of a discovered node: the cluster and member id that it must present before it gets a request
+ * @property {Promise<boolean>} [asked] the probe in progress
  */
-export function fragments({ id, doc, highlights }, field) {
-  const characters = [...field === '$id' ? id : typeof doc === 'string' && !field ? doc : stringAt(doc, `.${field}`)];
-  const ranges = Object.entries(highlights ?? {}).find(([name]) => name === field)?.[1] ?? [];
-  const bounds = [0, ...ranges.flat()];
-  return bounds.map((from, i) => ({ text: characters.slice(from, bounds[i + 1]).join(''), match: i % 2 === 1 }))
-    .filter(({ text }) => text);
+
+/** @typedef {{node: Node, signal: AbortSignal, close: () => void}} Connection */
+
+/** The known nodes of the cluster. All requests go to the current one until it fails. */
+class Nodes {
+  /** @type {Node[]} */ #configured;
+  /** @type {Node[]} */ #discovered = [];
+  /** @type {Promise<boolean> | undefined} */ #failover;
+  #refreshAt = 0;
+  /** How far the nodes' clock is ahead of the local one, in ms. */
+  skew = 0;
+  /** Whether any endpoint has ever responded. */
+  reached = false;
+
+  /** @param {string[]} endpoints */
+  constructor(endpoints) {
+    this.#configured = endpoints.map(url => {
+      if (/^https?:\/\/[^/?#]+[^?#]*$/.test(url)) return { url: trimmed(url) };
+      throw new TypeError(`endpoint ${url} is no URL such as http://10.0.0.1:9917`);
+    });
+    if (!endpoints.length) throw new TypeError('there are no endpoints');
+    this.current = this.#configured[Math.floor(Math.random() * endpoints.length)];
+  }
+
+  /**
+   * Starts a request to the current node and probes that node at each interval. The returned signal aborts with the
+   * caller's, or when the node is unhealthy and either another is healthy or the deadline has passed.
+   * @type {(interval: number, deadline: number, caller?: AbortSignal) => Connection}
+   */
+  connect(interval, deadline, caller) {
+    const node = this.current, controller = new AbortController();
+    const stop = () => controller.abort();
+    const timer = setInterval(async () => {
+      if (await this.#healthy(node)) return;
+      if (await this.failOver(node) || Date.now() > deadline) {
+        controller.abort(new Error('the node does not work any more'));
+      }
+    }, interval);
+    caller?.addEventListener('abort', stop);
+    if (caller?.aborted) stop();
+    const close = () => {
+      clearInterval(timer);
+      caller?.removeEventListener('abort', stop);
+    };
+    return { node, signal: controller.signal, close };
+  }
+
+  /** Returns whether all endpoints have failed and none has ever responded: more likely misconfigured than down.
+   *  @type {(failed: Set<Node>) => boolean} */
+  unreachable(failed) { return !this.reached && failed.size === this.#configured.length; }
+
+  /** Replaces the current node after a failure, and returns whether the new one is healthy.
+   *  @type {(failed: Node) => Promise<boolean>} */
+  async failOver(failed) {
+    if (this.current !== failed) return true;
+    this.#failover ??= this.#replace(failed).finally(() => { this.#failover = undefined; });
+    return this.#failover;
+  }
+
+  /** @param {Node} failed */
+  async #replace(failed) {
+    const all = [...this.#configured, ...this.#discovered], others = all.filter(node => node !== failed);
+    try {
+      const probes = others.map(async node => await this.#healthy(node) ? node : Promise.reject(node));
+      this.current = await Promise.any(probes);
+      return true;
+    } catch { // none is ready, but one that runs still serves local reads
+      this.current = await this.#firstLive(rotate(all, failed)) ?? rotate(this.#configured, failed)[0];
+      return false;
+    }
+  }
+
+  /** Returns the first of the nodes that passes its liveness check.
+   *  @type {(nodes: Node[]) => Promise<Node | undefined>} */
+  async #firstLive(nodes) {
+    const probes = nodes.map(node => this.#probe(node, '/livez').catch(() => false));
+    for (const [i, probe] of probes.entries()) if (await probe) return nodes[i];
+  }
+
+  /** Returns whether a node is ready. Concurrent callers share one probe.
+   *  @type {(node: Node) => Promise<boolean>} */
+  #healthy(node) {
+    node.asked ??= this.#probe(node, '/readyz').catch(() => false).finally(() => { node.asked = undefined; });
+    return node.asked;
+  }
+
+  /** @type {(node: Node, check: string) => Promise<boolean>} */
+  async #probe({ url, id }, check) {
+    // No credential is sent, because a discovered URL may lead to some other server.
+    const response = await fetch(url + check, { signal: /** @type {any} */ (AbortSignal).timeout(PROBE_TIMEOUT) });
+    this.reached = true;
+    await response.text();
+    const found = `${response.headers.get('Kiss-Cluster')}/${response.headers.get('Kiss-Node')}`;
+    return response.ok && found === (id ?? found);
+  }
+
+  /** Returns whether the membership is due for a refresh, and if so schedules the next one. */
+  refreshDue() {
+    if (Date.now() < this.#refreshAt) return false;
+    this.#refreshAt = Date.now() + DISCOVERY_INTERVAL;
+    return true;
+  }
+
+  /** Records the members' URLs. If all configured endpoints are encrypted, plaintext URLs are ignored.
+   *  @param {{cluster: string, members: {id: string, url: string, urls?: string[]}[]}} view */
+  update({ cluster, members }) {
+    const scheme = this.#configured.every(({ url }) => url.startsWith('https:')) ? 'https:' : 'http';
+    this.#discovered = members.flatMap(({ id, url, urls = [url] }) => (
+      urls.map(url => ({ url: trimmed(url), id: `${cluster}/${id}` }))
+    )).filter(({ url }) => url.startsWith(scheme) && !this.#configured.some(node => node.url === url));
+  }
 }
 
-/** Returns the string at a path that has a dot before each name or array index, or ''. Names may contain dots too.
- *  @type {(value: any, path: string) => string} */
-function stringAt(value, path) {
-  if (!path || typeof value !== 'object' || !value) return !path && typeof value === 'string' ? value : '';
-  let text = '';
-  for (let end = path.length; end > 0 && !text; end = path.lastIndexOf('.', end - 1)) {
-    text = stringAt(value[path.slice(1, end)], path.slice(end));
-  }
-  return text;
+/** Returns the nodes in the order in which they take turns after `last`.
+ *  @type {(nodes: Node[], last: Node) => Node[]} */
+function rotate(nodes, last) {
+  const next = nodes.findIndex(node => node.url === last.url) + 1;
+  return [...nodes.slice(next), ...nodes.slice(0, next)];
 }
+
+/** Returns a URL without trailing slashes. */
+const trimmed = (/** @type {string} */ url) => url.replace(/\/+$/, '');
+
+// Queues: pushing jobs, waiting for them, and running them.
+
+/** The first pause after a claim that has found nothing, although the view of the queue has a job that is due. */
+const MIN_RECHECK = 20;
+/** The delay after which `Queue.work` retries a job doubles with each attempt. */
+const MIN_RETRY_DELAY = 1_000, MAX_RETRY_DELAY = 300_000;
+
+/**
+ * A queue, from `KissVDB.queue`. Jobs are claimed in the order in which they are due.
+ * @template [T=any]
+ */
+export class Queue {
+  /** @type {KissVDB} */ #db;
+  /** @type {Options} */ #options;
+  /** @type {Jobs} */ #jobs;
+  /** @type {Waiters} */ #waiters;
+
+  /**
+   * @param {KissVDB} db
+   * @param {Options} options those of db
+   * @param {string} name
+   * @param {number} max_attempts
+   */
+  constructor(db, options, name, max_attempts) {
+    [this.#db, this.#options, this.#waiters] = [db, options, new Waiters(db, name)];
+    this.#jobs = new Jobs(db.with({ signal: undefined }).documents(name), max_attempts);
+    this.name = name;
+  }
+
+  /** Adds a job that is due after `delay_ms`, and returns its id. If the client has an idempotency key, that is the id.
+   *  @type {(payload: T, options?: {delay_ms?: number}) => Promise<string>} */
+  async push(payload, options = {}) {
+    const { filter, update } = newJob(this.#options.idempotency_key ?? newJobID(), payload, options);
+    await this.#db.documents(this.name).updateMatching(filter, update);
+    return filter.$id;
+  }
+
+  /** Returns an operation for `KissVDB.commit` that does what `push` does. `filter.$id` is the id of the job.
+   *  @type {(payload: T, options?: {delay_ms?: number}) => Operation} */
+  pushOperation(payload, options = {}) {
+    const { filter, update } = newJob(newJobID(), payload, options);
+    return { op: 'doc.update', collection: this.name, filter, ...update };
+  }
+
+  /**
+   * Waits for a job, and hides it from other workers for `timeout_ms`. Unless it is settled by then, it is due again.
+   * The result is undefined if no job is due within `wait_ms`.
+   * @type {(timeout_ms: number, options?: Wait) => Promise<Job<T> | undefined>}
+   */
+  async claim(timeout_ms, options = {}) {
+    const { signal, deadline } = waitOptions(options, this.#options);
+    checkDuration('timeout_ms', timeout_ms, 1);
+    const claim = () => shielded(() => this.#jobs.claim(timeout_ms), giveBack, signal);
+    return await claim() ?? this.#waiters.wait(claim, deadline, signal);
+  }
+
+  /**
+   * Calls `handle` for one job after another, until none is due within `wait_ms`. It rejects if the store fails, or
+   * with the reason of `signal`. Call it several times to work in parallel.
+   *
+   * If `handle` returns, the job is acknowledged. If it throws, the error goes to `console.warn`, and the job is
+   * retried after a second, doubled for each further attempt up to five minutes. While `handle` runs, the claim is
+   * extended, so `timeout_ms` only determines how long the job of a dead worker is delayed. The signal of `handle`
+   * aborts with `claim_lost`, or with `signal`. If `handle` throws after that, the job is due again at once, and the
+   * attempt does not count.
+   * @type {(timeout_ms: number, handle: (job: Job<T>, signal: AbortSignal) => unknown, options?: Wait)
+   *   => Promise<void>}
+   */
+  async work(timeout_ms, handle, options = {}) {
+    const { signal } = waitOptions(options, this.#options);
+    checkDuration('timeout_ms', timeout_ms, MIN_LEASE);
+    if (typeof handle !== 'function') throw invalid('handle must be a function');
+    for (let job = await this.claim(timeout_ms, options); job;) {
+      const next = await this.#run(job, timeout_ms, handle, signal).catch(error => {
+        if (error?.code !== 'claim_lost') throw error;
+        console.warn(`kissvdb: ${error.message}`);
+      });
+      job = next ?? await this.claim(timeout_ms, options);
+    }
+  }
+
+  /**
+   * Runs a job and settles it. It returns the next job, if the acknowledgment has brought one.
+   * @param {Job<T>} job
+   * @param {number} timeout_ms
+   * @param {(job: Job<T>, signal: AbortSignal) => unknown} handle
+   * @param {AbortSignal} [signal]
+   */
+  async #run(job, timeout_ms, handle, signal) {
+    const claim = claimOf(job);
+    const working = until(Infinity, signal), done = new AbortController();
+    claim.keep(timeout_ms, done.signal).catch(error => working.abort(error));
+    try {
+      await handle(job, working.signal);
+    } catch (error) {
+      if (!signal?.aborted) {
+        console.warn(`kissvdb: job ${job.id} of ${this.name} failed in attempt ${job.attempts}:`, error);
+      }
+      const delay = Math.min(MIN_RETRY_DELAY * 2 ** Math.max(job.attempts - 1, 0), MAX_RETRY_DELAY);
+      if (!claim.settled) await claim.require(signal?.aborted ? claim.revoke(dueAfter(0)) : claim.retry(delay));
+    } finally {
+      done.abort();
+      working.abort();
+    }
+    if (claim.settled) return undefined;
+    if (signal?.aborted) return job.ack().then(() => undefined);
+    const next = await this.#jobs.advance(claim, timeout_ms);
+    if (!signal?.aborted) return next;
+    await giveBack(next);
+    return undefined;
+  }
+}
+
+/** Returns the arguments of the update that creates a job.
+ *  @type {(id: string, payload: any, options: {delay_ms?: number}) => {filter: {$id: string}, update: Update}} */
+function newJob(id, payload, options) {
+  const { delay_ms = 0 } = checkOptions(options, ['delay_ms']);
+  checkDuration('delay_ms', delay_ms, 0);
+  const text = stringify(payload); // as lenient as for a document
+  if (text === undefined) throw invalid('a job needs a payload');
+  const set = { payload: literal(new Literal(text)), due: storeTime(delay_ms), attempts: 0 };
+  return { filter: { $id: id }, update: { set, upsert: true } };
+}
+
+/** The time in the last id of a job, in ms and 4096ths of one. */
+const lastJob = { ms: 0, fraction: 0 };
+
+/** Returns an id that is higher than the last, so that jobs of one millisecond keep their order. */
+function newJobID() {
+  const ms = Math.max(Date.now(), lastJob.ms + Number(lastJob.fraction === 0xfff));
+  Object.assign(lastJob, { ms, fraction: ms === lastJob.ms ? lastJob.fraction + 1 : 0 });
+  return uuid(ms, lastJob.fraction);
+}
+
+/**
+ * The callers that wait for a job of one queue. They share a view of the job that is due next, which is open while
+ * anybody waits. Only the first waiter is woken; when it leaves, the next has the turn.
+ */
+class Waiters {
+  /** @type {{alarm?: AbortController}[]} */ #waiters = [];
+  /** @type {AbortController | undefined} Ends the view. The view aborts it with its error. */
+  #watch;
+  /** When the first waiter should claim, by `performance.now`. */
+  #due = Infinity;
+  #recheck = MIN_RECHECK;
+
+  /**
+   * @param {KissVDB} db
+   * @param {string} collection
+   */
+  constructor(db, collection) {
+    this.db = db;
+    this.collection = collection;
+  }
+
+  /** Calls `claim` whenever it is this waiter's turn, until it returns a job or the deadline passes.
+   *  @type {<T>(claim: () => Promise<T | undefined>, deadline: number, signal?: AbortSignal)
+   *    => Promise<T | undefined>} */
+  async wait(claim, deadline, signal) {
+    /** @type {{alarm?: AbortController}} */ const waiter = {};
+    this.#waiters.push(waiter);
+    try {
+      for (let now; (now = performance.now()) < deadline;) {
+        this.#watch ??= this.#open();
+        [signal, this.#watch.signal].forEach(signal => signal?.throwIfAborted());
+        const due = this.#waiters[0] === waiter ? this.#due : Infinity;
+        if (now < due) {
+          waiter.alarm = until(Math.min(due, deadline), signal, this.#watch.signal);
+          await aborted(waiter.alarm.signal);
+          continue;
+        }
+        // If the claim succeeds, or another has been faster, the view changes. If it does not, the store's clock is
+        // slower than ours.
+        [this.#due, this.#recheck] = [now + this.#recheck, Math.min(2 * this.#recheck, MAX_BACKOFF)];
+        const job = await claim();
+        if (job) return job;
+      }
+    } finally {
+      this.#waiters.splice(this.#waiters.indexOf(waiter), 1);
+      this.#waiters[0]?.alarm?.abort();
+      if (!this.#waiters.length) {
+        this.#watch?.abort();
+        [this.#watch, this.#due] = [undefined, Infinity];
+      }
+    }
+  }
+
+  #open() {
+    const watch = new AbortController();
+    this.#follow(watch.signal).catch(error => watch.abort(error));
+    return watch;
+  }
+
+  /** @param {AbortSignal} signal */
+  async #follow(signal) {
+    // A linearizable snapshot has the time of the claim that has just failed.
+    const db = this.db.with({ signal, consistency: 'linearizable', parse: undefined });
+    const next = { collection: this.collection, filter: { due: { $gte: 0 } }, sort: ['due'], limit: 1 };
+    let ahead = -Infinity, loading = true; // the store's clock is at least this far ahead of `performance.now`
+    for await (const { type, data, ts_ms } of db.stream({ ...next, snapshot: true })) {
+      if (signal.aborted) return;
+      if (type === 'snapshot' || type === 'caught_up') loading = type === 'snapshot';
+      if (type === 'caught_up') continue;
+      // The snapshot after a reconnect has the time of the last write, however old.
+      if (ts_ms) ahead = Math.max(ts_ms - performance.now(), loading ? ahead : -Infinity);
+      // In a group, the deletion of the previous job precedes the update of the next.
+      this.#due = type === 'state_updated' ? data.value.due - ahead : Infinity;
+      this.#recheck = MIN_RECHECK;
+      this.#waiters[0].alarm?.abort();
+    }
+  }
+}
+
+// The stream of events, and responses that consist of lines.
+
+/** How often the node of a stream is probed. */
+const STREAM_CHECK_INTERVAL = 5_000;
+/** How long a response body may deliver nothing. Streams send a keepalive every 15 s. */
+const IDLE_TIMEOUT = 25_000;
+
+const IDLE = new Error('the node was silent for too long');
+
+/**
+ * @typedef {object} Selection selects the events of a stream; by default all
+ * @property {string[]} [types]
+ * @property {string} [key_prefix]
+ * @property {string} [collection] of documents or vectors
+ * @property {Filter} [filter] with `collection`: only matching documents, or vectors with matching metadata
+ * @property {string[]} [tables] only SQL statements that changed one of these tables
+ */
+
+/**
+ * @typedef {object} Start
+ * @property {number | 'now' | 'oldest'} [since] the offset after which the stream starts; 0 by default
+ * @property {boolean} [snapshot] start with the current state of the selected items
+ * @property {boolean} [progress] also yield the position while no event is selected
+ */
+
+/**
+ * @typedef {object} Event a change, or a `gap`, `snapshot`, `caught_up` or `progress` marker
+ * @property {string} type
+ * @property {number} offset its position in the stream
+ * @property {any} data as described in docs/STREAM.md; see also RowChange
+ * @property {number} [ts_ms]
+ * @property {[number, number]} [tx] the first and last offset of its transaction
+ */
+
+/** Implements `KissVDB.stream`.
+ *  @type {(caller: Caller, options: Selection & Start) => AsyncGenerator<Event, void>} */
+async function* streamEvents(caller, options) {
+  const { since, snapshot, progress, ...selection } = checkValues(options);
+  /** @type {string | undefined} The cluster and the grants of the last connection. */
+  let scope;
+  /** The offset of the last event; undefined = a snapshot is due. */
+  let at = since ?? (snapshot ? undefined : 0);
+  const openBy = Date.now() + (caller.options.retry_ms ?? 0);
+  for (let retry = caller.retryPolicy(), from = at; ; from = at) {
+    const start = snapshot ? { snapshot: 1, lastEventId: at } : { since: at };
+    const request = await caller.request('GET', '/v1/stream', { query: { ...selection, ...start, progress: 1 } });
+    const connection = caller.nodes.connect(STREAM_CHECK_INTERVAL, Infinity, caller.options.signal);
+    // A view waits for the end of a transaction. If the last event of that is not selected, nodes of version 0.2
+    // report the position only after 15 s, but at once on a new connection.
+    let txEnd = 0;
+    const idleTimeout = () => (snapshot && Number(at) < txEnd ? CHECK_INTERVAL : IDLE_TIMEOUT);
+    try {
+      const response = await caller.attempt(connection, request), before = scope;
+      if (at === 'now') at = Number(response.headers.get('Kiss-Offset'));
+      scope = `${response.headers.get('Kiss-Cluster')} ${grants(request.init.headers.get('Authorization') ?? '')}`;
+      if (snapshot && at !== undefined && scope !== (before ?? scope)) { // the last snapshot is of other data
+        at = undefined;
+        await response.body?.cancel();
+        continue;
+      }
+      for await (const { event, id, data } of eventsOf(linesOf(response, connection.signal, idleTimeout))) {
+        if (event === 'expired') {
+          const renewed = typeof caller.options.key === 'function';
+          throw new KissVDBError({ error: 'unauthorized', message: 'the token has expired', retryable: renewed });
+        }
+        const payload = caller.parse(data), change = 'type' in payload; // otherwise a control frame
+        const offset = payload.to_offset ?? payload.head ?? payload.offset, loading = at === undefined;
+        const position = event === 'caught_up' || event === 'progress';
+        if (event === 'snapshot') {
+          at = undefined;
+        } else if (id || position) {
+          at = offset;
+        } else if (!snapshot || !change) {
+          continue; // hello, or a control frame of a newer server
+        }
+        txEnd = payload.tx?.[1] ?? txEnd;
+        caller.session.offset = Math.max(caller.session.offset, offset); // a read after an event reflects it
+        if (!position || progress || loading) yield change ? payload : { type: event, offset, data: payload };
+      }
+      throw new Error('the stream has ended');
+    } catch (error) {
+      if (error instanceof KissVDBError && error.code === 'rate_limited' && !scope && Date.now() > openBy) throw error;
+      if (at !== from) retry = caller.retryPolicy(); // the connection worked: reset the backoff
+      if (error !== IDLE || idleTimeout() === IDLE_TIMEOUT) await retry(connection.node, error);
+    } finally {
+      connection.close();
+    }
+  }
+}
+
+/** Returns a string that is equal for credentials that grant the same access: the claims of a token, except those
+ *  that a renewal changes.
+ *  @param {string} credential */
+function grants(credential) {
+  try {
+    const claims = JSON.parse(atob(credential.split('.')[1].replace(/-/g, '+').replace(/_/g, '/')));
+    const lasting = Object.entries(claims).filter(([name]) => !['exp', 'iat', 'nbf', 'jti'].includes(name));
+    return JSON.stringify(lasting.sort());
+  } catch {
+    return credential;
+  }
+}
+
+/** Yields the lines of a response. It throws IDLE if no data arrives within the idle timeout.
+ *  @type {(response: Response, signal?: AbortSignal, idleTimeout?: () => number) => AsyncGenerator<string, void>} */
+async function* linesOf({ body }, signal, idleTimeout = () => IDLE_TIMEOUT) {
+  const reader = /** @type {ReadableStream<Uint8Array>} */ (body).getReader(), decoder = new TextDecoder();
+  /** @type {Error | undefined} */ let stopped;
+  const stop = (/** @type {any} */ reason) => {
+    stopped = reason instanceof Error ? reason : signal?.reason;
+    reader.cancel().catch(() => {});
+  };
+  signal?.addEventListener('abort', stop);
+  try {
+    for (let rest = ''; ;) {
+      const timer = setTimeout(stop, idleTimeout(), IDLE);
+      const { done, value } = await reader.read().finally(() => clearTimeout(timer));
+      if (stopped) throw stopped;
+      if (done) return;
+      const parts = decoder.decode(value, { stream: true }).split('\n');
+      parts[0] = rest + parts[0];
+      rest = parts.pop() ?? '';
+      yield* parts;
+    }
+  } finally {
+    signal?.removeEventListener('abort', stop);
+    reader.cancel().catch(() => {});
+  }
+}
+
+/** Parses server-sent events.
+ *  @type {(lines: AsyncIterable<string>) => AsyncGenerator<Record<string, string>, void>} */
+async function* eventsOf(lines) {
+  /** @type {Record<string, string>} */ let frame = {};
+  for await (const line of lines) {
+    const colon = line.indexOf(':');
+    if (colon > 0) {
+      frame[line.slice(0, colon)] = line.slice(colon + 1).trimStart();
+    } else if (!line) {
+      if (frame.data) yield frame;
+      frame = {};
+    }
+  }
+}
+
+// Collections of vectors.
+
+/** @typedef {number[] | Float32Array} Vector */
+/** @typedef {{id: string, vector?: Vector, meta?: any, ttl_ms?: number}} Point */
+/**
+ * @typedef {{id: string, score: number, meta: any, vector?: number[]}} Hit `meta` is null without `include_meta`;
+ *   `vector` needs `include_vector`
+ */
+
+/**
+ * @typedef {{vector: Vector, text?: string, k: number, filter?: Filter, include_meta?: boolean, exact?: boolean,
+ *   ef?: number, min_score?: number, group_by?: string, group_limit?: number, include_vector?: boolean,
+ *   language?: string, in?: Record<string, number>}} Search as described in docs/VECTORS.md
+ */
 
 /** A collection of vectors, searched by similarity. */
 export class Vectors {
@@ -1091,7 +2029,8 @@ export class Vectors {
   }
 
   /** Returns the collection's settings and statistics.
-   *  @returns {Promise<{dim: number, metric: string, count: number, deleted: number, unindexed: number, memory: number}>} */
+   *  @returns {Promise<{dim: number, metric: string, count: number, deleted: number, unindexed: number,
+   *    memory: number}>} */
   describe() { return this.db.call('GET', path`/v1/vector/${this.name}`); }
 
   /** Removes the collection with all its vectors.
@@ -1152,760 +2091,50 @@ export class Vectors {
   }
 }
 
-/** A lock that is held, from `KissVDB.lock`. Before that, it is a waiter's place in line. */
-export class Lock {
-  /** @type {KissVDB} */ #db;
-  /** @type {Document} */ #document;
-  /** @type {number} */ #ttl;
-  /** @type {number} When the last successful write was sent, by `performance.now`. */
-  #renewed;
-  /** @type {KissVDBError | undefined} Why a renewal was refused, if that of a new lock would be too. */
-  #refusal;
-  /** @type {Promise<void> | undefined} */ #released;
-  #ended = new AbortController();
+refuseOptions(Vectors, {
+  add: 1, upsert: 1, update: 1, upsertBatch: 1, deleteMatching: 1, list: 0, search: 1, drop: 0,
+});
 
-  /**
-   * @param {KissVDB} db
-   * @param {{name: string, ttl_ms: number, document: Document, token: number, sent: number}} created
-   */
-  constructor(db, { name, ttl_ms, document, token, sent }) {
-    [this.#db, this.#document, this.#ttl, this.#renewed] = [db, document, ttl_ms, sent];
-    this.name = name;
-    /** The fencing token: every later holder has a higher one. */
-    this.token = token;
-    this.#renew().catch(() => {}); // it ends by an abort
-    this.#expire().catch(() => {});
-  }
+// Live views, which apply the stream to a snapshot.
 
-  /** Use `KissVDB.lock`.
-   *  @type {(db: KissVDB, name: string, ttl_ms: number, deadline: number, signal?: AbortSignal) => Promise<Lock>} */
-  static async acquire(db, name, ttl_ms, deadline, signal) {
-    const join = async () => {
-      let token = 0;
-      const sent = performance.now(), body = { name, owner: globalThis.location?.host ?? 'node' };
-      const call = { query: { ttl_ms }, body, onOffset: (/** @type {number} */ offset) => { token = offset; } };
-      return new Lock(db, { name, ttl_ms, document: await db.call('POST', `/v1/doc/${LOCKS}`, call), token, sent });
-    };
-    do {
-      const lock = await shielded(join, lock => lock.release(), signal);
-      let held = false;
-      try {
-        if (!lock.#document.doc) throw new KissVDBError({ error: 'forbidden', message: `the token may not read doc/${LOCKS}` });
-        held = await lock.#waitFirst(deadline, signal);
-        if (held) return lock;
-        if (lock.#refusal) throw lock.#refusal;
-      } finally {
-        if (!held) await lock.release().catch(() => {});
+/** @typedef {{sort?: string[], limit?: number}} Order selects the first documents of a collection in an order */
+
+/**
+ * @typedef {object} View the state of the selected items at one offset
+ * @property {number} offset
+ * @property {Map<string, any>} keys keys and documents with `value` and `revision`, by key; in the Order, if any
+ * @property {Map<string, any>} vectors with `vector` and `meta`, by `collection/id`
+ * @property {Event} change the latest change; of type `caught_up` after a reload
+ * @property {Event[]} changes all changes since the previous iteration; empty after a reload
+ */
+
+/** Implements `KissVDB.view`.
+ *  @type {(db: KissVDB, selection: Selection & Order) => AsyncGenerator<View, void>} */
+async function* streamViews(db, selection) {
+  /** @type {View | undefined} */ let view;
+  /** @type {Event[]} The events of a transaction or group that is not yet complete. */
+  let pending = [];
+  let loading = false;
+  const ordered = selection.sort !== undefined || selection.limit !== undefined;
+  for await (const event of db.stream({ ...checkOptions(selection, OPTIONS.view), snapshot: true, progress: true })) {
+    const position = event.type === 'caught_up' || event.type === 'progress';
+    if (event.type === 'snapshot' || !view) {
+      view = { offset: event.offset, keys: new Map(), vectors: new Map(), change: event, changes: [] };
+      [loading, pending] = [true, []];
+    } else if (loading) {
+      apply(view, event);
+      loading = !position;
+      if (position) yield Object.assign(view, { change: event });
+    } else if (ordered) {
+      if (!position) pending.push(event);
+      else if (pending.length) yield commitGroup(view, pending.splice(0), event.offset);
+    } else {
+      if (!position) {
+        yield* commit(view, pending, event.offset - 1); // the last event of a transaction may not be selected
+        pending.push(event);
       }
-    } while (performance.now() < deadline);
-    throw new KissVDBError({ error: 'locked', message: `the lock ${JSON.stringify(name)} was not free in time` });
-  }
-
-  /** Aborts with the error `lock_lost` when another may hold the lock, and after its release. */
-  get signal() {
-    if (this.#remaining <= 0) this.#end('was not renewed in time'); // timers may be late
-    return this.#ended.signal;
-  }
-
-  /** Returns an operation for `KissVDB.commit`, which fails the transaction unless the lock is still held.
-   *  @returns {Operation} */
-  checkOperation() { return { op: 'state.check', key: this.#key, if_revision: this.#document.revision }; }
-
-  /** Passes the lock on. The error is `lock_lost` if it was lost before. If no node responds, it is left to expire.
-   *  @returns {Promise<void>} */
-  release() { return this.#released ??= this.#release(); }
-
-  async #release() {
-    const { reason } = this.signal;
-    this.#end('is released');
-    const locks = this.#db.with({ retry_ms: Math.min(this.#ttl, ROLLBACK_RETRY) }).documents(LOCKS);
-    const deleted = await locks.delete(this.#document.id).catch(() => true);
-    if (reason || !deleted) throw reason ?? this.#lost('was removed');
-  }
-
-  get #key() { return `doc:${LOCKS}:${this.#document.id}`; }
-
-  /** How long the document is certain to exist. */
-  get #remaining() { return this.#renewed + TRUSTED_TTL * this.#ttl - performance.now(); }
-
-  /** @param {string} how */
-  #lost(how) {
-    return new KissVDBError({ error: 'lock_lost', message: `the lock ${JSON.stringify(this.name)} ${how}` }, { cause: this.#refusal });
-  }
-
-  /** @param {string} how */
-  #end(how) { this.#ended.abort(this.#lost(how)); }
-
-  async #expire() {
-    while (!this.signal.aborted) await sleep(this.#remaining, this.signal);
-  }
-
-  async #renew() {
-    for (let sent = this.#renewed; !this.signal.aborted;) {
-      await sleep(sent + this.#ttl / 3 - performance.now(), this.signal);
-      sent = performance.now();
-      try {
-        await this.#db.with({ signal: this.signal, retry_ms: this.#remaining }).touch(this.#key, this.#ttl);
-        this.#renewed = sent;
-      } catch (/** @type {any} */ error) {
-        if (error.code === 'not_found') this.#end('was removed');
-        if (['unauthorized', 'forbidden', 'invalid_argument'].includes(error.code)) this.#refusal = error;
-      }
+      yield* commit(view, pending, event.offset);
     }
-  }
-
-  /** Waits until no document of the lock is older. False = this one is lost, or the deadline has passed.
-   *  @type {(deadline: number, signal?: AbortSignal) => Promise<boolean>} */
-  async #waitFirst(deadline, signal) {
-    const filter = { name: this.name };
-    const { value: oldest } = await this.#db.with({ signal }).documents(LOCKS).find(filter, { limit: 1 }).next();
-    if (oldest?.id === this.#document.id) return !this.signal.aborted;
-    const wait = until(deadline, signal, this.signal);
-    try {
-      wait.signal.throwIfAborted();
-      for await (const { keys } of this.#db.with({ signal: wait.signal }).view({ collection: LOCKS, filter })) {
-        if (!keys.has(this.#key)) break;
-        if ([...keys.keys()].every(key => key >= this.#key)) return !this.signal.aborted;
-      }
-    } catch (error) {
-      if (!wait.signal.aborted || signal?.aborted) throw error;
-    } finally {
-      wait.abort();
-    }
-    return false;
-  }
-}
-
-/**
- * A queue, from `KissVDB.queue`. Jobs are claimed in the order in which they are due.
- * @template [T=any]
- */
-export class Queue {
-  /** @type {KissVDB} */ #db;
-  /** @type {Options} */ #options;
-  /** @type {number} */ #maxAttempts;
-  /** @type {Waiters} */ #waiters;
-
-  /**
-   * @param {KissVDB} db
-   * @param {Options} options those of db
-   * @param {string} name
-   * @param {number} max_attempts
-   */
-  constructor(db, options, name, max_attempts) {
-    [this.#db, this.#options, this.#maxAttempts, this.#waiters] = [db, options, max_attempts, new Waiters(db, name)];
-    this.name = name;
-  }
-
-  /** Adds a job that is due after `delay_ms`, and returns its id. If the client has an idempotency key, that is the id.
-   *  @type {(payload: T, options?: {delay_ms?: number}) => Promise<string>} */
-  async push(payload, options = {}) {
-    const { filter, update } = newJob(this.#options.idempotency_key ?? newJobID(), payload, options);
-    await this.#db.documents(this.name).updateMatching(filter, update);
-    return filter.$id;
-  }
-
-  /** Returns an operation for `KissVDB.commit` that does what `push` does. `filter.$id` is the id of the job.
-   *  @type {(payload: T, options?: {delay_ms?: number}) => Operation} */
-  pushOperation(payload, options = {}) {
-    const { filter, update } = newJob(newJobID(), payload, options);
-    return { op: 'doc.update', collection: this.name, filter, ...update };
-  }
-
-  /**
-   * Waits for a job, and hides it from other workers for `timeout_ms`. Unless it is settled by then, it is due again.
-   * The result is undefined if no job is due within `wait_ms`.
-   * @type {(timeout_ms: number, options?: Wait) => Promise<Job<T> | undefined>}
-   */
-  async claim(timeout_ms, options = {}) {
-    const { signal, deadline } = waitOptions(options, this.#options);
-    checkDuration('timeout_ms', timeout_ms, 1);
-    const jobs = this.#db.with({ signal: undefined }).documents(this.name);
-    const giveBack = async (/** @type {Document | undefined} */ job) => (
-      job && jobs.updateMatching(claimed(job), { set: { due: storeTime() }, add: { attempts: -1 } })
-    );
-    const claim = async () => {
-      const job = await shielded(() => this.#claimDue(jobs, timeout_ms), giveBack, signal);
-      return job && new Job(jobs, job, job.doc.attempts >= this.#maxAttempts);
-    };
-    return await claim() ?? this.#waiters.wait(claim, deadline, signal);
-  }
-
-  /** Claims the first job that is due and has attempts left.
-   *  @type {(jobs: Documents, timeout_ms: number) => Promise<Document | undefined>} */
-  async #claimDue(jobs, timeout_ms) {
-    const claim = { sort: ['due'], set: { due: storeTime(timeout_ms) }, add: { attempts: 1 } };
-    for (;;) {
-      const [job] = await jobs.updateMatching({ due: { $lte: storeTime() } }, claim);
-      if (!job || job.doc.attempts <= this.#maxAttempts) return job;
-      await jobs.updateMatching(claimed(job), { ...DEAD_LETTER, add: { attempts: -1 } });
-    }
-  }
-}
-
-/**
- * A claimed job, which `ack` or `retry` settles. The error of its methods is `claim_lost` if it is settled already, or if
- * another worker has claimed it since. They run in the order of the calls, even if the client's signal has aborted.
- * @template [T=any]
- */
-export class Job {
-  /** @type {Documents} */ #jobs;
-  /** @type {Document} */ #document;
-  /** @type {boolean} */ #last;
-  /** @type {Promise<unknown>} Resolves when all calls so far have completed. */
-  #idle = Promise.resolve();
-  #settled = false;
-
-  /**
-   * @param {Documents} jobs
-   * @param {Document} document
-   * @param {boolean} last no attempt follows this one
-   */
-  constructor(jobs, document, last) {
-    [this.#jobs, this.#document, this.#last] = [jobs, document, last];
-    this.id = document.id;
-    /** @type {T} */
-    this.payload = document.doc.payload;
-    /** @type {number} Including this one. */
-    this.attempts = document.doc.attempts;
-  }
-
-  /** Removes the job, because it is done.
-   *  @returns {Promise<void>} */
-  ack() {
-    return this.#inTurn(true, () => this.#jobs.delete(this.id, { if_revision: this.#document.revision }).catch(error => {
-      if (error.code !== 'revision_mismatch') throw error;
-    }));
-  }
-
-  /** Returns an operation for `KissVDB.commit` that does what `ack` does. It fails the transaction if the claim is lost.
-   *  @returns {Operation} */
-  ackOperation() { return { op: 'doc.delete', collection: this.#jobs.name, id: this.id, if_revision: this.#document.revision }; }
-
-  /** Makes the job due again after `delay_ms`, or a dead letter after its last attempt.
-   *  @type {(delay_ms?: number) => Promise<void>} */
-  async retry(delay_ms = 0) {
-    checkDuration('delay_ms', delay_ms, 0);
-    return this.#inTurn(true, () => this.#update(this.#last ? DEAD_LETTER : { set: { due: storeTime(delay_ms) } }));
-  }
-
-  /** Keeps the claim for `timeout_ms` from now.
-   *  @type {(timeout_ms: number) => Promise<void>} */
-  async extend(timeout_ms) {
-    checkDuration('timeout_ms', timeout_ms, 1);
-    return this.#inTurn(false, () => this.#update({ set: { due: storeTime(timeout_ms) } }));
-  }
-
-  /** @param {Update} update */
-  async #update(update) {
-    const [document] = await this.#jobs.updateMatching(claimed(this.#document), update);
-    return document && (this.#document = document);
-  }
-
-  /** Calls `write`, whose result is truthy if the claim was valid, after all earlier calls have completed.
-   *  @type {(settles: boolean, write: () => Promise<unknown>) => Promise<void>} */
-  #inTurn(settles, write) {
-    const result = this.#idle.then(async () => {
-      if (this.#settled || !await write()) {
-        const reason = this.#settled ? 'is settled already' : 'was claimed again or removed';
-        throw new KissVDBError({ error: 'claim_lost', message: `job ${this.id} of ${this.#jobs.name} ${reason}` });
-      }
-      this.#settled = settles;
-    });
-    this.#idle = result.catch(() => {});
-    return result;
-  }
-}
-
-/** The update that turns a job into a dead letter. */
-const DEAD_LETTER = { unset: ['due'], set: { failed_at: storeTime() } };
-
-/** Returns the filter that matches a job while this claim on it lasts.
- *  @param {Document} job */
-const claimed = ({ id, doc }) => ({ $id: id, attempts: doc.attempts, due: { $exists: true } });
-
-/** Returns the arguments of the update that creates a job.
- *  @type {(id: string, payload: any, options: {delay_ms?: number}) => {filter: {$id: string}, update: Update}} */
-function newJob(id, payload, options) {
-  const { delay_ms = 0 } = checkOptions(options, ['delay_ms']);
-  checkDuration('delay_ms', delay_ms, 0);
-  const text = stringify(payload); // as lenient as for a document
-  if (text === undefined) throw invalid('a job needs a payload');
-  const set = { payload: literal(new Literal(text)), due: storeTime(delay_ms), attempts: 0 };
-  return { filter: { $id: id }, update: { set, upsert: true } };
-}
-
-/** The time in the last id of a job, in ms and 4096ths of one. */
-const lastJob = { ms: 0, fraction: 0 };
-
-/** Returns an id that is higher than the last, so that jobs of one millisecond keep their order. */
-function newJobID() {
-  const ms = Math.max(Date.now(), lastJob.ms + Number(lastJob.fraction === 0xfff));
-  Object.assign(lastJob, { ms, fraction: ms === lastJob.ms ? lastJob.fraction + 1 : 0 });
-  return uuid(ms, lastJob.fraction);
-}
-
-/**
- * The callers that wait for a job of one queue. They share a view of the job that is due next, which is open while
- * anybody waits. Only the first waiter is woken; when it leaves, the next has the turn.
- */
-class Waiters {
-  /** @type {{alarm?: AbortController}[]} */ #waiters = [];
-  /** @type {AbortController | undefined} Ends the view. The view aborts it with its error. */
-  #watch;
-  /** When the first waiter should claim, by `performance.now`. */
-  #due = Infinity;
-  #recheck = MIN_RECHECK;
-
-  /**
-   * @param {KissVDB} db
-   * @param {string} collection
-   */
-  constructor(db, collection) {
-    this.db = db;
-    this.collection = collection;
-  }
-
-  /** Calls `claim` whenever it is this waiter's turn, until it returns a job or the deadline passes.
-   *  @type {<T>(claim: () => Promise<T | undefined>, deadline: number, signal?: AbortSignal) => Promise<T | undefined>} */
-  async wait(claim, deadline, signal) {
-    /** @type {{alarm?: AbortController}} */ const waiter = {};
-    this.#waiters.push(waiter);
-    try {
-      for (let now; (now = performance.now()) < deadline;) {
-        this.#watch ??= this.#open();
-        [signal, this.#watch.signal].forEach(signal => signal?.throwIfAborted());
-        const due = this.#waiters[0] === waiter ? this.#due : Infinity;
-        if (now < due) {
-          waiter.alarm = until(Math.min(due, deadline), signal, this.#watch.signal);
-          await aborted(waiter.alarm.signal);
-          continue;
-        }
-        // If the claim succeeds, or another has been faster, the view changes. If it does not, the store's clock is
-        // slower than ours.
-        [this.#due, this.#recheck] = [now + this.#recheck, Math.min(2 * this.#recheck, MAX_BACKOFF)];
-        const job = await claim();
-        if (job) return job;
-      }
-    } finally {
-      this.#waiters.splice(this.#waiters.indexOf(waiter), 1);
-      this.#waiters[0]?.alarm?.abort();
-      if (!this.#waiters.length) {
-        this.#watch?.abort();
-        [this.#watch, this.#due] = [undefined, Infinity];
-      }
-    }
-  }
-
-  #open() {
-    const watch = new AbortController();
-    this.#follow(watch.signal).catch(error => watch.abort(error));
-    return watch;
-  }
-
-  /** @param {AbortSignal} signal */
-  async #follow(signal) {
-    // A linearizable snapshot has the time of the claim that has just failed.
-    const db = this.db.with({ signal, consistency: 'linearizable', parse: undefined });
-    const next = { collection: this.collection, filter: { due: { $gte: 0 } }, sort: ['due'], limit: 1 };
-    let ahead = -Infinity, loading = true; // the store's clock is at least this far ahead of `performance.now`
-    for await (const { type, data, ts_ms } of db.stream({ ...next, snapshot: true })) {
-      if (signal.aborted) return;
-      if (type === 'snapshot' || type === 'caught_up') loading = type === 'snapshot';
-      if (type === 'caught_up') continue;
-      // The snapshot after a reconnect has the time of the last write, however old.
-      if (ts_ms) ahead = Math.max(ts_ms - performance.now(), loading ? ahead : -Infinity);
-      // In a group, the deletion of the previous job precedes the update of the next.
-      this.#due = type === 'state_updated' ? data.value.due - ahead : Infinity;
-      this.#recheck = MIN_RECHECK;
-      this.#waiters[0].alarm?.abort();
-    }
-  }
-}
-
-// JavaScript ignores extra arguments, so `drop(filter)` would delete everything.
-refuseOptions(KissVDB, { get: 1, list: 1, query: 2, rows: 2, execAll: 1, script: 2, commit: 1 });
-refuseOptions(Transaction, { query: 2, rows: 2, execAll: 1, script: 2 });
-refuseOptions(Documents, { get: 1, search: 1, count: 1, updateMatching: 2, deleteMatching: 1, drop: 0 });
-refuseOptions(Vectors, { add: 1, upsert: 1, update: 1, upsertBatch: 1, deleteMatching: 1, list: 0, search: 1, drop: 0 });
-
-/** Wraps methods, given with their arity, so that they fail if an extra argument holds options.
- *  @type {(type: Function, parameters: Record<string, number>) => void} */
-function refuseOptions({ prototype }, parameters) {
-  for (const [name, count] of Object.entries(parameters)) {
-    const method = prototype[name];
-    prototype[name] = function (/** @type {any[]} */ ...args) {
-      try {
-        checkOptions(args[count]);
-      } catch (error) {
-        if (name === 'list' || name === 'rows') throw error; // they return no promise
-        return Promise.reject(error);
-      }
-      return method.apply(this, args);
-    };
-  }
-}
-
-/**
- * @typedef {object} Node
- * @property {string} url
- * @property {string} [id] of a discovered node: the cluster and member id that it must present before it gets a request
- * @property {Promise<boolean>} [asked] the probe in progress
- */
-
-/** @typedef {{node: Node, signal: AbortSignal, close: () => void}} Connection */
-
-/** The known nodes of the cluster. All requests go to the current one until it fails. */
-class Nodes {
-  /** @type {Node[]} */ #configured;
-  /** @type {Node[]} */ #discovered = [];
-  /** @type {Promise<boolean> | undefined} */ #failover;
-  #refreshAt = 0;
-  /** How far the nodes' clock is ahead of the local one, in ms. */
-  skew = 0;
-  /** Whether any endpoint has ever responded. */
-  reached = false;
-
-  /** @param {string[]} endpoints */
-  constructor(endpoints) {
-    this.#configured = endpoints.map(url => {
-      if (/^https?:\/\/[^/?#]+[^?#]*$/.test(url)) return { url: trimmed(url) };
-      throw new TypeError(`endpoint ${url} is no URL such as http://10.0.0.1:9917`);
-    });
-    if (!endpoints.length) throw new TypeError('there are no endpoints');
-    this.current = this.#configured[Math.floor(Math.random() * endpoints.length)];
-  }
-
-  /**
-   * Starts a request to the current node and probes that node at each interval. The returned signal aborts with the
-   * caller's, or when the node is unhealthy and either another is healthy or the deadline has passed.
-   * @type {(interval: number, deadline: number, caller?: AbortSignal) => Connection}
-   */
-  connect(interval, deadline, caller) {
-    const node = this.current, controller = new AbortController();
-    const stop = () => controller.abort();
-    const timer = setInterval(async () => {
-      if (await this.#healthy(node)) return;
-      if (await this.failOver(node) || Date.now() > deadline) controller.abort(new Error('the node does not work any more'));
-    }, interval);
-    caller?.addEventListener('abort', stop);
-    if (caller?.aborted) stop();
-    const close = () => {
-      clearInterval(timer);
-      caller?.removeEventListener('abort', stop);
-    };
-    return { node, signal: controller.signal, close };
-  }
-
-  /** Returns whether all endpoints have failed and none has ever responded: more likely misconfigured than down.
-   *  @type {(failed: Set<Node>) => boolean} */
-  unreachable(failed) { return !this.reached && failed.size === this.#configured.length; }
-
-  /** Replaces the current node after a failure, and returns whether the new one is healthy.
-   *  @type {(failed: Node) => Promise<boolean>} */
-  async failOver(failed) {
-    if (this.current !== failed) return true;
-    this.#failover ??= this.#replace(failed).finally(() => { this.#failover = undefined; });
-    return this.#failover;
-  }
-
-  /** @param {Node} failed */
-  async #replace(failed) {
-    const others = [...this.#configured, ...this.#discovered].filter(node => node !== failed);
-    try {
-      this.current = await Promise.any(others.map(async node => await this.#healthy(node) ? node : Promise.reject(node)));
-      return true;
-    } catch { // none is healthy, but the next may still serve some requests
-      this.current = this.#configured[(this.#configured.indexOf(failed) + 1) % this.#configured.length];
-      return false;
-    }
-  }
-
-  /** Returns whether a node is ready. Concurrent callers share one probe.
-   *  @type {(node: Node) => Promise<boolean>} */
-  #healthy(node) {
-    node.asked ??= this.#probe(node).catch(() => false).finally(() => { node.asked = undefined; });
-    return node.asked;
-  }
-
-  /** @param {Node} node */
-  async #probe({ url, id }) {
-    // No credential is sent, because a discovered URL may lead to some other server.
-    const response = await fetch(`${url}/readyz`, { signal: /** @type {any} */ (AbortSignal).timeout(PROBE_TIMEOUT) });
-    this.reached = true;
-    await response.text();
-    const found = `${response.headers.get('Kiss-Cluster')}/${response.headers.get('Kiss-Node')}`;
-    return response.ok && found === (id ?? found);
-  }
-
-  /** Returns whether the membership is due for a refresh, and if so schedules the next one. */
-  refreshDue() {
-    if (Date.now() < this.#refreshAt) return false;
-    this.#refreshAt = Date.now() + DISCOVERY_INTERVAL;
-    return true;
-  }
-
-  /** Records the members' URLs. If all configured endpoints are encrypted, plaintext URLs are ignored.
-   *  @param {{cluster: string, members: {id: string, url: string, urls?: string[]}[]}} view */
-  update({ cluster, members }) {
-    const scheme = this.#configured.every(({ url }) => url.startsWith('https:')) ? 'https:' : 'http';
-    this.#discovered = members.flatMap(({ id, url, urls = [url] }) => (
-      urls.map(url => ({ url: trimmed(url), id: `${cluster}/${id}` }))
-    )).filter(({ url }) => url.startsWith(scheme) && !this.#configured.some(node => node.url === url));
-  }
-}
-
-/** Returns a URL without trailing slashes. */
-const trimmed = (/** @type {string} */ url) => url.replace(/\/+$/, '');
-
-/** Statuses with which a proxy reports that it has not reached a node. */
-const PROXY_STATUSES = [429, 502, 503, 504];
-
-/** Node.js error codes of a request that was certainly not sent. */
-const NOT_CONNECTED = ['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'UND_ERR_CONNECT_TIMEOUT'];
-
-const IDLE = new Error('the node was silent for too long');
-
-/** Requests SQL results in a lossless form: a JSON number would round integers beyond 2^53. */
-const EXACT = { rows: 'arrays', big_integers: 'strings' };
-
-/** Converts the rows of an SQL result, if any, from arrays to objects.
- *  @param {any} result */
-function decodeRows({ columns, types, rows, ...result }) {
-  const bytes = (/** @type {string} */ base64) => Uint8Array.from(atob(base64), char => char.charCodeAt(0));
-  const value = (/** @type {any} */ given) => (given?.blob === undefined ? given : bytes(given.blob));
-  const object = (/** @type {any[]} */ row) => Object.fromEntries(row.map((given, i) => [columns[i], value(given)]));
-  return rows ? { ...result, rows: rows.map(object) } : result;
-}
-
-/** Error codes that leave open whether an earlier attempt took effect. */
-const INCONCLUSIVE = ['unreachable', 'internal', 'unauthorized', 'forbidden', 'idempotency_expired'];
-
-/**
- * A template tag that builds a path, escaping the interpolated names.
- * @param {TemplateStringsArray} parts
- * @param {string[]} names
- */
-function path(parts, ...names) {
-  return String.raw({ raw: parts }, ...names.map(name => {
-    if (!name || /^\.\.?$|\p{Surrogate}/u.test(name)) { // not representable in a URL
-      throw invalid(`${JSON.stringify(name)} does not fit into a URL, as a key, an id or a collection must`);
-    }
-    return encodeURIComponent(name);
-  }));
-}
-
-/** @param {string} message */
-const invalid = message => new KissVDBError({ error: 'invalid_argument', message });
-
-/** Returns options after `checkValues`. It throws for an option that is not in names.
- *  @type {<T>(options: T, names?: string[]) => T} */
-function checkOptions(options, names = []) {
-  if (names.length && options && typeof options !== 'object') {
-    throw invalid(`options must be an object, not a ${typeof options}; known are ${names.join(', ')}`);
-  }
-  for (const [name, value] of Object.entries(typeof options === 'object' && options ? options : {})) {
-    if (value === undefined || names.includes(name)) continue;
-    throw invalid(`unknown option ${name}; ${names.length ? `known are ${names.join(', ')}` : 'this method has none'}`);
-  }
-  return checkValues(options);
-}
-
-/** Returns the members of a request. It throws if JSON would silently alter a filter or a condition.
- *  @type {<T>(members: T) => T} */
-function checkValues(members) {
-  for (const name of ['filter', 'filters', 'if_revision', 'ttl_ms', 'min_score', 'expect_rows', 'timeout_ms', 'in',
-    'set', 'add', 'by', 'min', 'max']) {
-    const value = /** @type {any} */ (members)?.[name];
-    if (value !== undefined) JSON.stringify({ [name]: value }, lossless);
-  }
-  const { by, min, max, add } = /** @type {any} */ (members) ?? {};
-  for (const [name, value] of Object.entries({ by, min, max }).concat(Object.entries(add ?? {}))) {
-    if (typeof value !== 'number' || Math.abs(value) <= Number.MAX_SAFE_INTEGER) continue;
-    throw invalid(`${name} is ${value}, which is not exact; beyond 2^53 use a BigInt`);
-  }
-  if (/** @type {any} */ (members)?.options) checkValues(/** @type {any} */ (members).options); // of a search
-  return members;
-}
-
-/** Throws unless a value is a whole number of ms.
- *  @type {(name: string, ms: number, least: number) => void} */
-function checkDuration(name, ms, least) {
-  if (!Number.isSafeInteger(ms) || ms < least) throw invalid(`${name} must be a whole number, at least ${least}`);
-}
-
-/** Returns the signal of a call that waits, and its deadline by `performance.now`.
- *  @type {(options: Wait, client: Options) => {signal?: AbortSignal, deadline: number}} */
-function waitOptions(options, client) {
-  if (client.idempotency_key) throw invalid('idempotency_key is for a single write, not for a lock or a claim');
-  const { wait_ms = Infinity, signal = client.signal } = checkOptions(options, OPTIONS.wait);
-  if (typeof wait_ms !== 'number' || !(wait_ms >= 0)) throw invalid('wait_ms must be a number that is not negative');
-  return { signal, deadline: performance.now() + wait_ms };
-}
-
-/**
- * A replacer for JSON.stringify that throws for a value that JSON would drop or alter.
- * @this {any}
- * @param {string} name
- * @param {any} value
- */
-function lossless(name, value) {
-  const own = this[name], type = Object.prototype.toString.call(value).slice('[object '.length, -1);
-  const refuse = (/** @type {string} */ what) => { throw invalid(`${name} is ${what}, which JSON cannot express`); };
-  if (type === 'BigInt' || own instanceof Literal) return null;
-  if (type === 'Object') {
-    const hidden = !Object.keys(value).length && Object.getPrototypeOf(Object.getPrototypeOf(value) ?? Object.prototype);
-    if (hidden) refuse('an object without properties of its own');
-    if (Object.getOwnPropertySymbols({ ...value }).length) refuse('an object with a symbol as a key');
-  } else if (type === 'Undefined' || type === 'Number' ? !Number.isFinite(Number(value)) : own !== null && value === null) {
-    refuse(String(own));
-  } else if (!['Null', 'Boolean', 'Number', 'String', 'Array'].includes(type) && !ArrayBuffer.isView(value)) {
-    refuse(`of type ${type}`);
-  }
-  return value;
-}
-
-/** JSON text that is sent verbatim. In arithmetic, it acts as the nearest number. */
-class Literal {
-  /** @param {string} text */
-  constructor(text) {
-    this.text = text;
-    // As own properties, they make structuredClone throw instead of returning an ordinary object.
-    this.valueOf = this.toJSON = () => Number(text);
-  }
-}
-
-/** Returns an SQL parameter that is a REAL even if it is a whole number: `? / 2` is 2 for 5, and 2.5 for `real(5)`.
- *  @type {(number: number) => unknown} */
-export function real(number) {
-  if (!Number.isFinite(number)) throw invalid(`${number} is no finite number`);
-  return new Literal(`${number}`.replace(/^-?\d+$/, '$&.0'));
-}
-
-/** The prefix of the placeholders for literals while JSON is parsed or serialized. */
-const MARK = uuid(0);
-
-/**
- * Serializes a value as JSON: a BigInt as an integer, a Uint8Array as a blob, and other typed arrays as numbers.
- * @param {any} body
- * @param {boolean} [exact] ignore a `toJSON` of BigInts
- */
-function stringify(body, exact = false) {
-  /** @type {string[]} */ const literals = [];
-  const text = JSON.stringify(body, /** @this {any} */ function (name, value) {
-    const own = this[name]; // before its toJSON
-    if (own instanceof Literal) return MARK + (literals.push(own.text) - 1);
-    const integer = exact && typeof own === 'bigint' ? own : value;
-    if (typeof integer === 'bigint') return MARK + (literals.push(`${integer}`) - 1);
-    if (own instanceof Uint8Array) return { blob: btoa(Array.from(own, byte => String.fromCharCode(byte)).join('')) };
-    return ArrayBuffer.isView(own) ? Array.from(/** @type {Float32Array} */ (own)) : value;
-  });
-  return literals.length ? text.replace(new RegExp(`"${MARK}(\\d+)"`, 'g'), (_, i) => literals[i]) : text;
-}
-
-/**
- * Parses JSON without rounding. An integer that a number would round becomes a BigInt, and a fraction beyond the
- * precision or range of a number becomes a Literal. `exact` reports whether there was either.
- * @param {string} text
- * @param {boolean} [unsafe] make BigInts of all integers beyond 2^53, also of those that a number prints as they are
- */
-function parseExactly(text, unsafe = false) {
-  const integer = /^-?\d+$/;
-  const rounded = (/** @type {string} */ token) => (integer.test(token)
-    ? !Number.isSafeInteger(Number(token)) && (unsafe || `${Number(token)}` !== token)
-    : !Number.isFinite(Number(token)) || /[1-9]\d{16,}[1-9]/.test(token.replace('.', '')));
-  const marked = text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|(-?\d[\d.eE+-]*)/g, (token, number) => (
-    number && rounded(number) ? `"${MARK}${number}"` : token
-  ));
-  const value = JSON.parse(marked, (_, value) => {
-    if (typeof value !== 'string' || !value.startsWith(MARK)) return value;
-    const token = value.slice(MARK.length);
-    return integer.test(token) ? BigInt(token) : new Literal(token);
-  });
-  return { value, exact: marked !== text };
-}
-
-/** Parses JSON in which every integer beyond 2^53 becomes a BigInt.
- *  @type {(text: string) => any} */
-const parseIntegers = text => (/\d{16}/.test(text) ? parseExactly(text, true).value : JSON.parse(text));
-
-/** Parses an item, a page of items or an event. A value that is an integer keeps its digits, if necessary as a BigInt.
- *  @type {(text: string) => any} */
-function parseCounters(text) {
-  const parsed = JSON.parse(text), items = (/** @type {any} */ all) => [all?.data ?? all].flat();
-  if (!/"value":-?\d{16}/.test(text)) return parsed;
-  const rounded = items(parsed);
-  items(parseExactly(text).value).forEach((item, i) => {
-    if (typeof item?.value === 'bigint' && 'revision' in item) rounded[i].value = item.value;
-  });
-  return parsed;
-}
-
-/** Turns a `not_found` error into undefined.
- *  @type {(result: Promise<any>) => Promise<any>} */
-function orUndefined(result) {
-  return result.catch(error => {
-    if (error.code !== 'not_found') throw error;
-  });
-}
-
-/**
- * Repeats a read-modify-write cycle until its conditional write succeeds.
- * @param {(call: Call) => Promise<Item>} read
- * @param {Change<any>} change
- * @param {PutOptions} options
- * @param {(value: any, call: Call) => Promise<any>} write
- */
-async function update(read, change, options, write) {
-  const { ttl_ms } = checkOptions(options, OPTIONS.put), keep_ttl = options.keep_ttl ?? ttl_ms === undefined;
-  if (keep_ttl && ttl_ms !== undefined) throw invalid('keep_ttl and ttl_ms exclude each other');
-  for (;;) {
-    /** @type {{value?: Item, exact?: boolean}} */ let parsed = {};
-    const old = await orUndefined(read({ parse: text => (parsed = parseExactly(text)).value }));
-    const value = await change(old?.value), text = parsed.exact && stringify(value, true);
-    const body = text ? new Literal(text) : value, if_revision = old?.revision ?? 0;
-    try {
-      const written = await (keep_ttl && old?.expires_at_ms ? keepExpiry(old, body, write)
-        : write(body, { query: { if_revision, ttl_ms: ttl_ms ?? undefined } }));
-      return { written, value: text ? JSON.parse(text) : value };
-    } catch (/** @type {any} */ error) {
-      if (error.code !== 'revision_mismatch') throw error;
-    }
-  }
-}
-
-/** Replaces an item and keeps its expiry. If some node does not support `keep_ttl` yet, it writes the remaining time as
- *  a TTL.
- *  @type {(old: Item, value: any, write: (value: any, call: Call) => Promise<any>) => Promise<any>} */
-async function keepExpiry({ revision: if_revision, expires_at_ms }, value, write) {
-  try {
-    return await write(value, { query: { if_revision, keep_ttl: true }, tentative: true });
-  } catch (/** @type {any} */ error) {
-    if (error.code !== 'invalid_argument' && error.code !== 'overloaded') throw error;
-    const now = Math.min(Math.max(Date.now(), error.date), error.date + 1_000);
-    return write(value, { query: { if_revision, ttl_ms: Math.max(Number(expires_at_ms) - now, 0) } });
-  }
-}
-
-/** Repeats a request, which deletes up to 10,000 items, until nothing matches.
- *  @type {(db: KissVDB, path: string, filter: Filter) => Promise<number>} */
-async function deleteMatching(db, path, filter) {
-  for (let deleted = 0, round = 0; ; round++) {
-    const result = await db.call('POST', path, { body: checkValues({ filter }), round });
-    deleted += result.deleted;
-    if (!result.more) return deleted;
-  }
-}
-
-/** Returns a string that is equal for credentials that grant the same access: the claims of a token, except those
- *  that a renewal changes.
- *  @param {string} credential */
-function grants(credential) {
-  try {
-    const claims = JSON.parse(atob(credential.split('.')[1].replace(/-/g, '+').replace(/_/g, '/')));
-    return JSON.stringify(Object.entries(claims).filter(([name]) => !['exp', 'iat', 'nbf', 'jti'].includes(name)).sort());
-  } catch {
-    return credential;
   }
 }
 
@@ -1943,99 +2172,297 @@ function apply({ keys, vectors }, { type, data }) {
   }
 }
 
-/** Yields the lines of a response. It throws IDLE if no data arrives within the idle timeout.
- *  @type {(response: Response, signal?: AbortSignal, idleTimeout?: () => number) => AsyncGenerator<string, void>} */
-async function* linesOf({ body }, signal, idleTimeout = () => IDLE_TIMEOUT) {
-  const reader = /** @type {ReadableStream<Uint8Array>} */ (body).getReader(), decoder = new TextDecoder();
-  /** @type {Error | undefined} */ let stopped;
-  const stop = (/** @type {any} */ reason) => {
-    stopped = reason instanceof Error ? reason : signal?.reason;
-    reader.cancel().catch(() => {});
-  };
-  signal?.addEventListener('abort', stop);
-  try {
-    for (let rest = ''; ;) {
-      const timer = setTimeout(stop, idleTimeout(), IDLE);
-      const { done, value } = await reader.read().finally(() => clearTimeout(timer));
-      if (stopped) throw stopped;
-      if (done) return;
-      const parts = decoder.decode(value, { stream: true }).split('\n');
-      parts[0] = rest + parts[0];
-      rest = parts.pop() ?? '';
-      yield* parts;
+// The class KissVDB, from which programs reach everything else.
+
+/** @typedef {{op: string} & Record<string, any>} Operation an element of `KissVDB.commit` */
+
+/** A client of a cluster. It need not be closed. */
+export class KissVDB {
+  /** @type {Caller} */ #caller;
+
+  /**
+   * @param {string | string[]} [endpoints] URLs of nodes; by default the node that served this module
+   * @param {Options} [options]
+   */
+  constructor(endpoints = new URL('.', import.meta.url).href, options = {}) {
+    checkOptions(options, OPTIONS.client);
+    this.#caller = new Caller(new Nodes([endpoints].flat()), { retry_ms: 60_000, page_size: 100, ...options });
+  }
+
+  /**
+   * Returns a client with different options that shares this one's nodes and session:
+   *
+   *     await db.with({ consistency: 'linearizable' }).get('job:1');
+   *
+   * @param {Options} options
+   */
+  with(options) {
+    const client = new KissVDB(this.#caller.nodes.current.url, { ...this.#options, ...options });
+    client.#caller = this.#caller.with(options);
+    return client;
+  }
+
+  /** The highest offset that this client has seen. Pass it as the `offset` option to continue the session elsewhere. */
+  get offset() { return this.#caller.session.offset; }
+
+  get #options() { return this.#caller.options; }
+
+  get page_size() { return this.#options.page_size; }
+
+  /** Returns the item stored under a key, or undefined if there is none.
+   *  @type {<T = any>(key: string) => Promise<Item<T> | undefined>} */
+  get(key) { return orUndefined(this.call('GET', path`/v1/state/${key}`)); }
+
+  /** Stores a value, which can be anything that JSON can represent.
+   *  @type {(key: string, value: any, options?: PutOptions) => Promise<Written>} */
+  async put(key, value, options = {}) {
+    return this.call('PUT', path`/v1/state/${key}`, { body: { ...checkOptions(options, OPTIONS.put), value } });
+  }
+
+  /**
+   * Atomically adds to a 64-bit integer, and returns the sum. An absent key counts as 0. The error is `out_of_range` if
+   * the sum would pass `min` or `max`, and `wrong_type` if the value is no integer. `ttl_ms` applies only if the key is
+   * created.
+   * @type {(key: string, by?: Integer, options?: {min?: Integer, max?: Integer, ttl_ms?: number})
+   *   => Promise<Item<Integer>>}
+   */
+  async add(key, by = 1, options = {}) {
+    const body = checkValues({ ...checkOptions(options, OPTIONS.add), by });
+    return this.call('POST', path`/v1/state/${key}/add`, { body, parse: parseIntegers });
+  }
+
+  /** Lets a key expire `ttl_ms` from now; its value and revision stay. If it does not exist, the error is `not_found`.
+   *  @type {(key: string, ttl_ms: number, options?: Condition) => Promise<Written>} */
+  async touch(key, ttl_ms, options = {}) {
+    const body = checkValues({ ...checkOptions(options, ['if_revision']), ttl_ms });
+    return this.call('POST', path`/v1/state/${key}/touch`, { body });
+  }
+
+  /** Removes a key, and returns whether it existed.
+   *  @type {(key: string, options?: Condition) => Promise<boolean>} */
+  async delete(key, options = {}) {
+    return (await this.call('DELETE', path`/v1/state/${key}`, { query: options })).deleted;
+  }
+
+  /**
+   * Atomically replaces the value of a key with the result of `change`, which receives undefined if the key does not
+   * exist. After a conflicting write, `change` is called again. The key keeps its expiry unless `options` has `ttl_ms`
+   * or `keep_ttl: false`. Integers that a number would round are passed to `change` as BigInts.
+   * @type {<T = any>(key: string, change: Change<T>, options?: PutOptions) => Promise<Item<T>>}
+   */
+  async update(key, change, options = {}) {
+    const target = path`/v1/state/${key}`;
+    const { written, value } = await update(call => this.call('GET', target, call), change, options, (value, call) => (
+      this.call('PUT', target, { ...call, body: { value } })
+    ));
+    return { ...written, value };
+  }
+
+  /** Yields the items whose keys start with `prefix`, in byte order of the keys.
+   *  @type {<T = any>(prefix?: string) => AsyncGenerator<Item<T>, void>} */
+  async *list(prefix = '') {
+    const limit = Math.min(this.#options.page_size ?? MAX_PAGE, MAX_PAGE);
+    for (let after, page; !page || page.length === limit; after = page.at(-1)?.key) {
+      page = await this.call('GET', '/v1/state', { query: { prefix, limit, after } });
+      yield* page;
     }
-  } finally {
-    signal?.removeEventListener('abort', stop);
-    reader.cancel().catch(() => {});
+  }
+
+  /**
+   * Writes several keys in one request. With `atomic`, all are written or none; otherwise the result of a refused write
+   * has an `error`.
+   * @type {(operations: Put[], options?: {atomic?: boolean}) => Promise<(Written & Outcome)[]>}
+   */
+  async write(operations, options = {}) {
+    operations.forEach(operation => checkOptions(operation, OPTIONS.item));
+    return (await this.call('POST', '/v1/state/batch_put', { body: { ...options, operations } })).results;
+  }
+
+  /** Returns a collection of documents. It need not be created: it exists as long as it contains a document.
+   *  @type {<T = any>(name: string) => Documents<T>} */
+  documents(name) { return new Documents(this, name); }
+
+  /** Returns a collection of vectors.
+   *  @param {string} name */
+  vectors(name) { return new Vectors(this, name); }
+
+  /**
+   * Waits for a lock and acquires it. Waiters get it in the order of their arrival; after `wait_ms` the error is
+   * `locked`. The client renews the lock until its release. If the holder dies or is cut off, it passes on after
+   * `ttl_ms`.
+   *
+   *     const lock = await db.lock('report', 10_000);
+   *     try {
+   *       await work(lock.token, lock.signal);
+   *     } finally {
+   *       await lock.release();
+   *     }
+   * @type {(name: string, ttl_ms: number, options?: Wait) => Promise<Lock>}
+   */
+  async lock(name, ttl_ms, options = {}) {
+    const { signal, deadline } = waitOptions(options, this.#options);
+    if (typeof name !== 'string' || !name) throw invalid('the name of a lock is a non-empty string');
+    checkDuration('ttl_ms', ttl_ms, MIN_LEASE);
+    const db = this.with({ signal: undefined, consistency: undefined, parse: undefined });
+    return Lock.acquire(db, name, ttl_ms, deadline, signal);
+  }
+
+  /**
+   * Returns a queue of jobs, which are the documents of the collection `name`. A job that has been claimed
+   * `max_attempts` times without an `ack` becomes a dead letter: it stays in the collection, with the field
+   * `failed_at`.
+   * @type {<T = any>(name: string, options?: {max_attempts?: number}) => Queue<T>}
+   */
+  queue(name, options = {}) {
+    const { max_attempts = Infinity } = checkOptions(options, ['max_attempts']);
+    if (!(max_attempts >= 1)) throw invalid('max_attempts is at least 1');
+    return new Queue(this, this.#options, name, max_attempts);
+  }
+
+  /** Runs a read-only SQL statement and returns its rows. Blobs are Uint8Arrays; integers beyond 2^53 are strings.
+   *  @type {<T extends Record<string, any> = Record<string, any>>(sql: string, params?: Params) => Promise<T[]>} */
+  async query(sql, params = []) { return new SQL(this).query(sql, params); }
+
+  /** Like `query`, but streams the rows. Their number is not limited, and all come from one snapshot.
+   *  @type {(sql: string, params?: Params) => AsyncGenerator<Record<string, any>, void>} */
+  async *rows(sql, params = []) { yield* new SQL(this).rows(sql, params); }
+
+  /** Runs an SQL statement that writes.
+   *  @type {(sql: string, params?: Params, options?: Expectation) => Promise<Result>} */
+  async exec(sql, params = [], options = {}) { return new SQL(this).exec(sql, params, options); }
+
+  /** Runs SQL statements in one transaction.
+   *  @type {(statements: Statement[]) => Promise<Result[]>} */
+  async execAll(statements) { return new SQL(this).execAll(statements); }
+
+  /** Runs a text with any number of SQL statements, such as a dump, in one transaction.
+   *  @type {(sql: string, params?: Record<string, any>) => Promise<Result & {results: Result[]}>} */
+  async script(sql, params = {}) { return new SQL(this).script(sql, params); }
+
+  /**
+   * Calls `work` once in an SQL transaction, and returns its result. It commits if `work` returns, and rolls back if
+   * `work` throws:
+   *
+   *     await db.transaction(async tx => {
+   *       const [{ stock }] = await tx.query('SELECT stock FROM items WHERE id = ?', [id]);
+   *       await tx.exec('UPDATE items SET stock = ? WHERE id = ?', [stock - 1, id]);
+   *     });
+   * @type {<T>(work: (tx: Transaction) => T | Promise<T>, options?: TransactionOptions) => Promise<T>}
+   */
+  async transaction(work, options = {}) {
+    const tx = await this.begin(options);
+    try {
+      const result = await work(tx);
+      await tx.commit();
+      return result;
+    } finally {
+      await tx.rollback().catch(() => {}); // the first error matters
+    }
+  }
+
+  /** Begins an SQL transaction. The caller must commit it or roll it back.
+   *  @type {(options?: TransactionOptions) => Promise<Transaction>} */
+  async begin(options = {}) {
+    if (this.#options.idempotency_key) throw invalid('idempotency_key is for a single write, not for a transaction');
+    const body = checkOptions(options, ['mode', 'timeout_ms']);
+    // Only the response has the id by which the write lock can be released, so the signal must not abort the request.
+    const send = () => this.with({ signal: undefined }).call('POST', '/v1/sql/begin', { body }).then(
+      ({ transaction }) => new Transaction(this, transaction),
+      error => { throw error?.code === 'unknown_outcome' ? error.cause : error; }, // a begin writes nothing
+    );
+    return shielded(send, tx => tx.rollback(), this.#options.signal);
+  }
+
+  /**
+   * Applies operations on keys, documents, vectors and SQL atomically, and returns the result of each:
+   *
+   *     await db.commit([
+   *       { op: 'state.check', key: 'account:1', if_revision: 3 },
+   *       { op: 'doc.put', collection: 'orders', id: '17', doc: order },
+   *       { op: 'sql.exec', sql: 'INSERT INTO audit VALUES (?)', params: ['17'] },
+   *     ]);
+   * @type {(operations: Operation[]) => Promise<any[]>}
+   */
+  async commit(operations) {
+    for (;;) {
+      try {
+        const results = await this.#commit(operations);
+        operations.forEach(operation => CLAIMS.get(operation)?.acknowledged());
+        return results;
+      } catch (/** @type {any} */ error) {
+        const refused = error?.code === 'revision_mismatch' ? operations[error.operation] : undefined;
+        // The caller's key is bound to the refused request.
+        if (!refused || this.#options.idempotency_key || !await CLAIMS.get(refused)?.refresh(refused)) throw error;
+      }
+    }
+  }
+
+  /** @type {(operations: Operation[]) => Promise<any[]>} */
+  async #commit(operations) {
+    const names = [...OPTIONS.operation, ...OPTIONS.item, ...OPTIONS.point];
+    operations.forEach(operation => checkOptions(operation, OPTIONS.operations[operation.op] ?? names));
+    const exact = operations.map(operation => operation.op === 'sql.exec' && !operation.rows);
+    const body = { operations: operations.map((operation, i) => (exact[i] ? { ...EXACT, ...operation } : operation)) };
+    if (expectsRows(operations)) Object.assign(body, { rows: 'objects' });
+    const counts = operations.some(({ op }) => op === 'state.add' || op === 'doc.update');
+    const { results } = await this.call('POST', '/v1/tx', { body, parse: counts ? parseIntegers : undefined });
+    // Nodes of version 0.2 return objects here, and no `columns`.
+    return results.map((/** @type {any} */ result, /** @type {number} */ i) => (
+      exact[i] && result.columns ? decodeRows(result) : result
+    ));
+  }
+
+  /** Returns the members and the leader, as seen by the node that responds. */
+  cluster() { return this.call('GET', '/v1/cluster'); }
+
+  /**
+   * Yields the changes of the store in order, until the loop exits:
+   *
+   *     for await (const event of db.stream({ since: last, key_prefix: 'job:' })) {
+   *       ...
+   *       last = event.offset;
+   *     }
+   *
+   * After a failure, the stream resumes without losing or repeating an event. A `gap` event reports that the events up
+   * to its offset are no longer retained.
+   *
+   * With `snapshot`, the stream starts with the current state: a `snapshot` event, on which the consumer must discard
+   * its state, then the items, then `caught_up`. A new snapshot is sent in place of a gap, and when the token's grants
+   * change.
+   * @type {(options?: Selection & Start) => AsyncGenerator<Event, void>}
+   */
+  stream(options = {}) { return streamEvents(this.#caller, options); }
+
+  /**
+   * Yields the current state of the selected items, and yields it again after each change:
+   *
+   *     for await (const view of db.view({ collection: 'tasks', filter: { state: 'open' } })) {
+   *       show([...view.keys.values()].map(task => task.value));
+   *     }
+   *
+   * A transaction is applied as one change. The view fails over to another node and always equals the store at its
+   * offset: if events were missed or the token's grants have changed, it is reloaded. The maps are valid only until the
+   * next iteration. With `sort` and `limit`, `keys` has the first documents of a collection, in that order.
+   * @type {(selection?: Selection & Order) => AsyncGenerator<View, void>}
+   */
+  view(selection = {}) { return streamViews(this, selection); }
+
+  /** Returns a full backup, in the format that `kissvdb restore` reads.
+   *  @returns {Promise<ReadableStream<Uint8Array>>} */
+  async backup() {
+    return this.#caller.send('GET', '/v1/backup', {}, async response => /** @type {any} */ (response.body));
+  }
+
+  /** Sends a request to any route that responds with JSON, and returns the parsed response.
+   *  @type {(method: string, path: string, call?: Call) => Promise<any>} */
+  call(method, path, call = {}) { return this.#caller.call(method, path, call); }
+
+  /** Like `call`, for routes that respond with JSON lines. An error after the first line is not retried.
+   *  @type {(method: string, path: string, call?: Call) => AsyncGenerator<any, void>} */
+  async *lines(method, path, call = {}) {
+    const response = await this.#caller.send(method, path, { ...call, accept: 'application/x-ndjson' }, async r => r);
+    for await (const line of linesOf(response, this.#options.signal)) yield this.#caller.parse(line);
   }
 }
 
-/** Parses server-sent events.
- *  @type {(lines: AsyncIterable<string>) => AsyncGenerator<Record<string, string>, void>} */
-async function* eventsOf(lines) {
-  /** @type {Record<string, string>} */ let frame = {};
-  for await (const line of lines) {
-    const colon = line.indexOf(':');
-    if (colon > 0) {
-      frame[line.slice(0, colon)] = line.slice(colon + 1).trimStart();
-    } else if (!line) {
-      if (frame.data) yield frame;
-      frame = {};
-    }
-  }
-}
-
-/**
- * Returns a UUIDv7. The nodes compare the timestamp of an idempotency key with that of the keys they have evicted. It
- * need only be unique, not unpredictable, so Math.random suffices.
- * @param {number} time in ms
- * @param {number} [fraction] 12 bits that order the UUIDs of one ms
- */
-function uuid(time, fraction = Math.floor(Math.random() * 0x1000)) {
-  const hex = time.toString(16).padStart(12, '0'), order = fraction.toString(16).padStart(3, '0');
-  const digit = () => Math.floor(Math.random() * 16).toString(16);
-  const random = (/** @type {number} */ length) => Array.from({ length }, digit).join('');
-  return `${hex.slice(0, 8)}-${hex.slice(8)}-7${order}-8${random(3)}-${random(12)}`;
-}
-
-/** Returns a controller that aborts by itself with one of the signals, or at a deadline by `performance.now`. It holds a
- *  timer until it is aborted.
- *  @type {(deadline: number, ...signals: (AbortSignal | undefined)[]) => AbortController} */
-function until(deadline, ...signals) {
-  const controller = new AbortController();
-  /** @type {ReturnType<typeof setTimeout> | undefined} */ let timer;
-  const check = () => {
-    const left = deadline - performance.now(), cause = signals.find(signal => signal?.aborted);
-    if (cause || !(left > 0)) controller.abort(cause?.reason);
-    else timer = setTimeout(check, Math.min(Math.ceil(left), MAX_TIMER));
-  };
-  signals.forEach(signal => signal?.addEventListener('abort', check));
-  controller.signal.addEventListener('abort', () => {
-    clearTimeout(timer);
-    signals.forEach(signal => signal?.removeEventListener('abort', check));
-  });
-  check();
-  return controller;
-}
-
-/** Resolves when a signal has aborted.
- *  @type {(signal: AbortSignal) => Promise<unknown>} */
-const aborted = async signal => signal.aborted || new Promise(resolve => signal.addEventListener('abort', resolve));
-
-/** Waits for ms, or rejects when the signal aborts.
- *  @type {(ms: number, signal?: AbortSignal) => Promise<void>} */
-async function sleep(ms, signal) {
-  await aborted(until(performance.now() + ms, signal).signal);
-  signal?.throwIfAborted();
-}
-
-/** Returns the result of `work`. If the signal aborts first, it rejects, and the work is finished and then undone.
- *  @type {<T>(work: () => Promise<T>, undo: (result: T) => Promise<unknown>, signal?: AbortSignal) => Promise<T>} */
-async function shielded(work, undo, signal) {
-  signal?.throwIfAborted();
-  const result = work(), wait = until(Infinity, signal);
-  await Promise.race([result, aborted(wait.signal)]).finally(() => wait.abort());
-  if (signal?.aborted) result.then(undo).catch(() => {});
-  signal?.throwIfAborted();
-  return result;
-}
+refuseOptions(KissVDB, { get: 1, list: 1, query: 2, rows: 2, execAll: 1, script: 2, commit: 1 });

@@ -128,6 +128,20 @@ const tests = {
     deepEqual(await stored(), []);
   },
 
+  async 'an aborted begin releases the lock'() {
+    const controller = new AbortController();
+    let transaction;
+    intercept('/v1/sql/begin', async send => {
+      const response = await send();
+      ({ transaction } = await response.clone().json());
+      controller.abort(failure);
+      return response;
+    });
+    await rejects(db.with({ signal: controller.signal }).begin({ timeout_ms: 60_000 }), failure);
+    await insert(db.with({ retry_ms: 20_000 }), 1);
+    await rejects(db.call('POST', '/v1/sql/commit', { body: { transaction } }), ended);
+  },
+
   async 'calls run in order, and none after the end'() {
     const tx = await db.begin(), numbers = [...Array(10).keys()];
     await Promise.all([...numbers.map(n => insert(tx, n)), tx.commit()]);

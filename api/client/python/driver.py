@@ -4,7 +4,9 @@ import asyncio
 import json
 import sys
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from dataclasses import asdict
 from datetime import datetime, timezone
 from decimal import Decimal
@@ -21,6 +23,8 @@ NATIVES = {  # what {"$native": name} stands for
     "nan": float("nan"),
     "function": len,
     "set": {1},
+    "now": kissvdb.store_time(),
+    "literal_now": kissvdb.literal(kissvdb.store_time()),
     "real": 5.0,
     "integer": 2**53 + 1,
     "blob": b"\1\2\3",
@@ -77,6 +81,8 @@ def commit(db, operations):
             op, o = o.pop("op"), keywords(o)
             if op == "state.check":
                 outcomes.append(tx.check(o["key"], o["if_revision"]))
+            elif op == "queue.ack":
+                outcomes.append(tx.ack(o["job"]))
             elif op == "sql.exec":
                 outcomes.append(tx.execute(**o))
             else:
@@ -147,6 +153,10 @@ def plain(result):
     return asdict(result) if hasattr(result, "__dataclass_fields__") else result
 
 
+class Stop(BaseException):
+    """Interrupts a worker."""
+
+
 class Driver:
     def __init__(self):
         self.db = self.follow = self.token = None
@@ -215,6 +225,9 @@ class Driver:
         return wait(self.db.put_many([kissvdb.Put(**o) for o in operations], atomic=atomic))
 
     def do_commit(self, operations):
+        for o in operations:
+            if o["op"] == "queue.ack":
+                o["job"] = self.jobs[o["name"]]
         values = commit(self.db, operations)
         return [{"deleted": value} if isinstance(value, bool) else value for value in values]
 
@@ -252,22 +265,57 @@ class Driver:
     def do_queue_push(self, queue, idempotency_key=None, **a):
         return {"id": wait(self.db.using(key=idempotency_key).queue(queue).push(**a))}
 
-    def do_queue_claim(self, queue, timeout, max_attempts=None, **options):
+    def do_queue_claim(self, queue, timeout, max_attempts=None, name=None, **options):
         jobs = self.db.queue(queue, max_attempts=max_attempts)
         job = wait((jobs.try_claim if options.get("try") else jobs.claim)(timeout))
         if job is None:
             return {"id": None}
-        self.jobs[job.id, job.attempts] = job
+        self.jobs[name or (job.id, job.attempts)] = job
         return {"id": job.id, "payload": job.payload, "attempts": job.attempts}
 
-    def do_queue_ack(self, id, attempts):
-        wait(self.jobs[id, attempts].ack())
+    def job(self, name=None, id=None, attempts=None):
+        return self.jobs[name or (id, attempts)]
 
-    def do_queue_retry(self, id, attempts, **a):
-        wait(self.jobs[id, attempts].retry(**a))
+    def do_queue_ack(self, **claim):
+        wait(self.job(**claim).ack())
 
-    def do_queue_extend(self, id, attempts, timeout):
-        wait(self.jobs[id, attempts].extend(timeout))
+    def do_queue_retry(self, delay=0, **claim):
+        wait(self.job(**claim).retry(delay))
+
+    def do_queue_extend(self, timeout, **claim):
+        wait(self.job(**claim).extend(timeout))
+
+    def do_queue_work(self, queue, timeout, max_attempts=None):
+        handled = []
+
+        def handle(job):
+            handled.append(job.id)
+            self.handle(job)
+
+        async def work(jobs):
+            with suppress(Stop):
+                await jobs.work(timeout, lambda job: asyncio.to_thread(handle, job))
+
+        jobs = self.db.queue(queue, max_attempts=max_attempts)
+        with suppress(Stop):
+            wait(work(jobs)) if loop else jobs.work(timeout, handle)
+        return handled
+
+    def handle(self, job):
+        """Do what the payload of a job asks for."""
+        documents = self.db.documents(job.queue)
+        if job.payload == "stop":
+            raise Stop
+        if job.payload == "fail":
+            raise ValueError("the job fails")
+        if job.payload == "patch":
+            wait(documents.patch(job.id, {"progress": 1}))
+        if job.payload == "ack":
+            commit(self.db, [{"op": "queue.ack", "job": job}])
+        if job.payload == "vanish":
+            wait(documents.delete(job.id))
+            while not job.lost:
+                time.sleep(0.01)
 
     def do_offset(self):
         return self.db.offset

@@ -13,8 +13,8 @@ CHANGES = [
     (r"__a(enter|exit)__", r"__\1__"),
     (r"asynccontextmanager", "contextmanager"),
     (r"Async(Iterator|Client|Documents|Vectors|SQLTransaction|Lock|Queue|Job|Caller)", r"\1"),
-    (r"asyncio\.Lock", "threading.Lock"),
-    (r"import asyncio", "import threading"),
+    (r"Awaitable\[(\w+|\w+\[\w+\])\]", r"\1"),
+    (r" Awaitable,", ""),
     (r"AsyncNet", "BlockingNet"),
 ]
 

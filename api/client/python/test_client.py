@@ -186,6 +186,27 @@ class ClientTest(unittest.TestCase):
         self.assertEqual([at.split("/")[-1] for at, _ in lost], ["begin", "exec", "commit"])
         self.assertEqual(numbers(self.db.using(consistency="linearizable")), [0])
 
+    def test_abandoned_begin_releases_the_lock(self):
+        async def cancel():
+            async with AsyncClient(URL) as db:
+                await db.cluster()  # leaves a connection, on which the begin is sent at once
+                with self.db.sql_transaction(timeout=60):
+                    task = asyncio.ensure_future(db.sql_transaction(timeout=60).__aenter__())
+                    for _ in range(20):
+                        await asyncio.sleep(0)
+                task.cancel()
+                await asyncio.gather(task, return_exceptions=True)
+                await db.using(timeout=20).execute("INSERT INTO abandoned VALUES (1)")
+
+        numbers = self.table("abandoned")
+        for timeout in (0.0005, 0.001, 0.002, 0.004):
+            hurried = self.db.using(timeout=timeout)
+            with suppress(kissvdb.Error), hurried.sql_transaction(timeout=60):
+                pass
+        self.db.using(timeout=20).execute("INSERT INTO abandoned VALUES (0)")
+        asyncio.run(cancel())
+        self.assertEqual(numbers(self.db.using(consistency="linearizable")), [0, 1])
+
     def test_expect_rows(self):
         numbers = self.table("expected")
         self.db.execute("INSERT INTO expected VALUES (1), (2)", expect_rows=2)

@@ -137,6 +137,9 @@ class DBAPITest(unittest.TestCase):
         self.compare(
             *[(INSERT, [1]), "BEGIN", "CREATE TABLE undone (a)", rollback, "SELECT * FROM undone"],
             *["COMMIT", "ROLLBACK", "RELEASE a", commit],
+            *["BEGIN foo", "ROLLBACK a", "RELEASE", "SAVEPOINT a b"],
+            *['BEGIN /* c */ TRANSACTION "t 1"', "COMMIT TRANSACTION t1"],
+            *['SAVEPOINT "a""b"', 'RELEASE "A""B"'],
             *["BEGIN IMMEDIATE TRANSACTION", (INSERT, [2]), "END;"],
             *["begin", ALL, "SAVEPOINT a", (INSERT, [3]), "RELEASE a", "ROLLBACK TRANSACTION"],
             *["SAVEPOINT a", (INSERT, [4]), "SAVEPOINT b", 'SAVEPOINT "A"', (INSERT, [5])],

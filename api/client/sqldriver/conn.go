@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"strconv"
+	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
 )
@@ -32,10 +33,11 @@ func (s *statement) kind() kind {
 	switch s.verb() {
 	case "SELECT", "VALUES", "EXPLAIN":
 		return read
-	case "BEGIN", "COMMIT", "END", "ROLLBACK", "SAVEPOINT", "RELEASE":
-		return control
 	case "PRAGMA":
 		return s.pragmaKind()
+	}
+	if actions[s.word(0)] != "" {
+		return control
 	}
 	return write
 }
@@ -84,11 +86,11 @@ func (c *conn) Close() (err error) {
 // ExecContext implements driver.ExecerContext. As in SQLite, the result is that of the last
 // INSERT, UPDATE or DELETE of the connection.
 func (c *conn) ExecContext(ctx context.Context, text string, args []driver.NamedValue) (driver.Result, error) {
-	last, err := c.run(ctx, text, args)
-	if err == nil {
-		err = drain(last)
-	}
+	last, err := c.call(ctx, text, args)
 	if err != nil {
+		return nil, err
+	}
+	if err := drain(last); err != nil {
 		return nil, convertError(err)
 	}
 	return result{c.lastInsertID, c.changes}, nil
@@ -96,10 +98,37 @@ func (c *conn) ExecContext(ctx context.Context, text string, args []driver.Named
 
 // QueryContext implements driver.QueryerContext. It returns the rows of the last statement.
 func (c *conn) QueryContext(ctx context.Context, text string, args []driver.NamedValue) (driver.Rows, error) {
-	last, err := c.run(ctx, text, args)
+	last, err := c.call(ctx, text, args)
 	if err != nil {
+		return nil, err
+	}
+	return last, nil
+}
+
+// call runs the text of an Exec or a Query. If that fails, even in one of its last rows, a
+// transaction that it has begun is rolled back: the caller does not know of it, and the pool
+// would pass it on to others.
+func (c *conn) call(ctx context.Context, text string, args []driver.NamedValue) (*rows, error) {
+	before := c.tx
+	last, err := c.run(ctx, text, args)
+	after := c.tx
+	failed := func() {
+		if c.tx == nil || c.tx != after {
+			return
+		}
+		c.tx.confirmed = time.Time{}
+		if c.tx != before {
+			_ = c.rollback(ctx) // the caller gets the cause
+		}
+	}
+	if err != nil {
+		failed()
 		return nil, convertError(err)
 	}
+	if c.tx != nil {
+		c.tx.confirmed = time.Now()
+	}
+	last.failed = failed
 	return last, nil
 }
 
@@ -239,7 +268,8 @@ func (c *conn) count(s *statement, r *client.Result) {
 // carryRowID makes last_insert_rowid() outlast a commit, at which the nodes reset it to 0.
 func (c *conn) carryRowID(s *statement) {
 	if verb := s.word(0); c.lastInsertID != 0 && verb != "CREATE" && verb != "ALTER" { // their text is stored
-		s.replaceCalls("last_insert_rowid", "coalesce(nullif(last_insert_rowid(), 0), "+strconv.FormatInt(c.lastInsertID, 10)+")")
+		id := strconv.FormatInt(c.lastInsertID, 10)
+		s.replaceCalls("last_insert_rowid", "coalesce(nullif(last_insert_rowid(), 0), "+id+")")
 	}
 }
 

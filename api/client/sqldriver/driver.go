@@ -129,7 +129,8 @@ func parseSource(name string) (source, error) {
 		key, escaped, _ := strings.Cut(option, "=")
 		value, err := url.PathUnescape(escaped) // unlike in a form, + is no space
 		if err != nil || strings.Contains(escaped, ",http") {
-			return s, fmt.Errorf("kissvdb: option %s: write %%25 for %% and %%2C for a comma; the options follow the last URL", key)
+			return s, fmt.Errorf("kissvdb: option %s: write %%25 for %% and %%2C for a comma; "+
+				"the options follow the last URL", key)
 		}
 		if err := s.set(key, value); err != nil {
 			return s, fmt.Errorf("kissvdb: option %s: %w", key, err)

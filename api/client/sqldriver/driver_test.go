@@ -243,10 +243,13 @@ func TestTransactionStatements(t *testing.T) {
 
 	c.exec(`SAVEPOINT a; SAVEPOINT "A"; INSERT INTO t VALUES (2); RELEASE a`)
 	other.want("[1]", list)
+	c.exec(`SAVEPOINT "b""a"; RELEASE "B""A"`)
+	other.want("[1]", list)
 	c.exec("RELEASE SAVEPOINT a")
 	other.want("[1 2]", list)
 
-	c.fails("UNIQUE", "BEGIN; INSERT INTO t VALUES (3); INSERT OR ROLLBACK INTO t VALUES (1)")
+	c.exec("BEGIN")
+	c.fails("UNIQUE", "INSERT INTO t VALUES (3); INSERT OR ROLLBACK INTO t VALUES (1)")
 	c.fails("transaction_ended", "DELETE FROM t")
 	c.fails("transaction_ended", "COMMIT")
 	c.want("[1 2]", list)

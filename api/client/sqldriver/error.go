@@ -60,5 +60,6 @@ func convertError(err error) error {
 
 // refuse returns the error of a statement that SQLite would refuse with SQLITE_ERROR.
 func refuse(message string) error {
-	return convertError(&client.Error{Code: client.ErrSQLite, SQLiteCode: "SQLITE_ERROR", Message: message, Operation: -1})
+	refusal := client.Error{Code: client.ErrSQLite, SQLiteCode: "SQLITE_ERROR", Message: message, Operation: -1}
+	return convertError(&refusal)
 }

@@ -3,6 +3,7 @@ package sqldriver
 import (
 	"database/sql/driver"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"reflect"
@@ -18,6 +19,7 @@ type rows struct {
 
 	cursor *client.Cursor    // of a query
 	arrays []json.RawMessage // otherwise, the rows that are left
+	failed func()            // unless nil, called when the cursor fails
 }
 
 func newRows(columns, declared []string) *rows {
@@ -66,6 +68,9 @@ func (r *rows) Next(into []driver.Value) error {
 func (r *rows) next() (values []json.RawMessage, err error) {
 	if r.cursor != nil {
 		row, err := r.cursor.Next()
+		if err != nil && !errors.Is(err, io.EOF) && r.failed != nil {
+			r.failed()
+		}
 		return row.Values, err
 	}
 	if len(r.arrays) == 0 {

@@ -48,8 +48,7 @@ func split(text string) (all []statement) {
 	return all
 }
 
-// scan returns the length of the token, space or comment that text starts with. A doubled
-// quotation mark ends one token and starts the next.
+// scan returns the length of the token, space or comment that text starts with.
 func scan(text string) (n int, blank bool) {
 	through := func(skip int, end string) int {
 		if i := strings.Index(text[skip:], end); i >= 0 {
@@ -65,7 +64,10 @@ func scan(text string) (n int, blank bool) {
 	case strings.HasPrefix(text, "\ufeff"):
 		return len("\ufeff"), true
 	case c == '\'' || c == '"' || c == '`':
-		return through(1, text[:1]), false
+		for n < len(text) && text[n] == c { // a doubled quotation mark continues the token
+			n = through(n+1, text[:1])
+		}
+		return n, false
 	case c == '[':
 		return through(1, "]"), false
 	case c == '?':

@@ -3,20 +3,38 @@ package sqldriver
 import (
 	"context"
 	"database/sql/driver"
+	"errors"
 	"slices"
+	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
+// trustOpen is how long after a successful call a transaction is taken to be open.
+const trustOpen = time.Second
+
 // A transaction is the open transaction of a connection. If the cluster ends it, the
-// connection keeps it until COMMIT or ROLLBACK, so that the statements between fail instead
-// of committing one by one.
+// connection keeps it until COMMIT or ROLLBACK, so that the statements of a sql.Tx or sql.Conn
+// fail instead of committing one by one.
 type transaction struct {
 	*client.SQLTx
-	keys keySettings // those that were sent
+	keys      keySettings // those that were sent
+	confirmed time.Time   // when the last call succeeded; zero = it failed
 
 	savepoints []string
 	implicit   bool // its first savepoint began it, and releasing that commits it
+}
+
+// ResetSession implements driver.SessionResetter. A connection may return to the pool after
+// BEGIN. The pool discards it if that transaction has ended.
+func (c *conn) ResetSession(ctx context.Context) error {
+	if c.tx == nil || time.Since(c.tx.confirmed) < trustOpen {
+		return nil
+	}
+	if errors.Is(c.tx.Ping(ctx), client.ErrTransactionEnded) {
+		return driver.ErrBadConn
+	}
+	return nil
 }
 
 // Begin implements driver.Conn.
@@ -74,33 +92,26 @@ func (c *conn) rollback(ctx context.Context) error {
 
 // control runs a statement that begins or ends a transaction or a savepoint.
 func (c *conn) control(ctx context.Context, s *statement) error {
-	verb, mode, next := s.word(0), client.Deferred, 1
-	if verb == "BEGIN" && slices.Contains([]string{"DEFERRED", "IMMEDIATE", "EXCLUSIVE"}, s.word(next)) {
-		if next++; s.word(1) != "DEFERRED" {
-			mode = client.Immediate
-		}
+	cmd, err := s.command()
+	if err != nil {
+		return err
 	}
-	if s.word(next) == "TRANSACTION" {
-		next++
-	}
-	switch {
-	case verb == "SAVEPOINT", verb == "RELEASE", verb == "ROLLBACK" && s.word(next) == "TO":
-		return c.savepoint(ctx, s)
-	case next < len(s.tokens):
-		return refuse(`near "` + s.tokens[next].text + `": syntax error`)
-	case verb == "BEGIN":
-		return c.begin(ctx, mode)
-	case verb == "ROLLBACK":
+	switch cmd.action {
+	case actBegin:
+		return c.begin(ctx, cmd.mode)
+	case actCommit:
+		return c.commit(ctx)
+	case actRollback:
 		return c.rollback(ctx)
+	default:
+		return c.savepoint(ctx, s, cmd)
 	}
-	return c.commit(ctx)
 }
 
 // savepoint runs SAVEPOINT, RELEASE or ROLLBACK TO.
-func (c *conn) savepoint(ctx context.Context, s *statement) error {
-	verb, name := s.word(0), s.name(len(s.tokens)-1)
+func (c *conn) savepoint(ctx context.Context, s *statement, cmd command) error {
 	if c.tx == nil {
-		if verb != "SAVEPOINT" {
+		if cmd.action != actSavepoint {
 			return refuse("no such savepoint: " + s.tokens[len(s.tokens)-1].text)
 		}
 		if err := c.begin(ctx, client.Deferred); err != nil {
@@ -111,7 +122,7 @@ func (c *conn) savepoint(ctx context.Context, s *statement) error {
 	t := c.tx
 	_, err := t.Exec(ctx, s.sql)
 	if err == nil {
-		t.track(verb, name)
+		t.track(cmd)
 	}
 	switch {
 	case !t.implicit || len(t.savepoints) > 0:
@@ -124,17 +135,19 @@ func (c *conn) savepoint(ctx context.Context, s *statement) error {
 }
 
 // track updates the stack of savepoints after a statement that has succeeded.
-func (t *transaction) track(verb, name string) {
-	if verb == "SAVEPOINT" {
-		t.savepoints = append(t.savepoints, name)
+func (t *transaction) track(cmd command) {
+	if cmd.action == actSavepoint {
+		t.savepoints = append(t.savepoints, cmd.name)
 		return
 	}
-	for i, have := range slices.Backward(t.savepoints) {
-		if have == name {
-			if t.savepoints = t.savepoints[:i+1]; verb == "RELEASE" {
-				t.savepoints = t.savepoints[:i]
-			}
-			return
+	for i, name := range slices.Backward(t.savepoints) {
+		if name != cmd.name {
+			continue
 		}
+		if cmd.action == actRollbackTo {
+			i++ // the savepoint remains
+		}
+		t.savepoints = t.savepoints[:i]
+		return
 	}
 }

@@ -172,7 +172,8 @@ class Call:
     async def _open(self, e: Endpoint) -> Response:
         interval = LONG_CHECK_INTERVAL if self.request.kind is Kind.MANAGE else CHECK_INTERVAL
         probed = None if self.options.only else e
-        self._watchdog = Watchdog(self.core, probed, self.deadline, interval)
+        deadline = self.deadline + self.request.grace
+        self._watchdog = Watchdog(self.core, probed, deadline, interval)
         request, headers = self._with_consistency(), self._attempt_headers()
         response = await self.core.open(e, request, headers, self._watchdog)
         try:

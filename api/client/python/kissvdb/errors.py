@@ -71,6 +71,7 @@ _CLASSES: Dict[str, Type[Error]] = {
     "revision_mismatch": Conflict,
     "already_exists": Conflict,
     "rows_mismatch": Conflict,
+    "documents_mismatch": Conflict,
     "out_of_range": Conflict,
     "wrong_type": Conflict,
     "transaction_ended": Conflict,

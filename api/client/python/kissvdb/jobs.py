@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 import time
 from contextlib import contextmanager
-from typing import Any, Dict, Iterator, List, Optional, Protocol
+from typing import Any, Dict, Iterator, List, Optional
 
 from .call import FOREVER, MAX_BACKOFF, Options, uuid7
 from .core import Core
@@ -15,15 +15,6 @@ from .transport import Signal
 from .watch import Watch
 
 MIN_RECHECK = 0.02  # after a claim that has found nothing although the view has a job that is due
-
-
-class Claim(Protocol):
-    """A job of either client."""
-
-    queue: str
-    id: str
-    revision: int
-    settled: bool
 
 
 class JobIDs:
@@ -114,5 +105,5 @@ class Waiters:
                 # The snapshot after a reconnect has the time of the last write, however old.
                 ahead = job.time.timestamp() - time.monotonic()
                 self._ahead = ahead if state.changes else max(ahead, self._ahead)
-                self._due = job.value["due"] / 1000 - self._ahead
+                self._due = min(job.value["due"], 2**53) / 1000 - self._ahead
             self._signals[0].set()

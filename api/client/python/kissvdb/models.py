@@ -129,6 +129,7 @@ class Member:
     lag: int = 0  #: offsets behind the leader
     version: str = ""
     warnings: List[Dict[str, str]] = field(default_factory=list)  #: for the operator
+    memory_parts: Dict[str, int] = field(default_factory=dict)  #: bytes by purpose
 
 
 @dataclass(frozen=True)
@@ -189,9 +190,31 @@ class View:
     changes: List[Event] = field(default_factory=list)  #: all since the previous iteration
 
 
+class _StoreTime(Dict[str, int]):
+    """The result of `store_time`, as opposed to data that looks like it."""
+
+
 def store_time(offset: TTL = 0) -> Dict[str, int]:
-    """Stand for the store's time in Unix milliseconds, plus an offset, in `update_matching`."""
-    return {"$now": round(seconds(offset) * 1000)}
+    """Stand for the store's time in Unix milliseconds, plus an offset, in `update_matching`.
+
+    Anywhere else, and within `literal`, the call raises InvalidRequest.
+    """
+    return _StoreTime({"$now": round(seconds(offset) * 1000)})
+
+
+def allow_store_time(value: Any) -> Any:
+    """Return a copy of the members of an update, in which `encode` accepts `store_time`."""
+    if isinstance(value, dict):
+        return {k: v if k == "$literal" else allow_store_time(v) for k, v in value.items()}
+    if isinstance(value, (list, tuple)):
+        return [allow_store_time(element) for element in value]
+    return value
+
+
+def _has_store_time(value: Any) -> bool:
+    if isinstance(value, dict):
+        return isinstance(value, _StoreTime) or any(map(_has_store_time, value.values()))
+    return isinstance(value, (list, tuple)) and any(map(_has_store_time, value))
 
 
 def literal(value: Any) -> Dict[str, Any]:
@@ -213,6 +236,9 @@ def encode(value: Any) -> bytes:
     text = json.dumps(
         value, ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=default
     )
+    if '{"$now":' in text and _has_store_time(value):
+        message = "store_time() works only in the filter and set of an update, outside literal()"
+        raise new_error("invalid_argument", message)
     if decimals:
         text = re.sub('"[0-9a-f]{32}"', lambda match: decimals.get(match[0], match[0]), text)
     return text.encode()
@@ -264,6 +290,11 @@ def put_options(
     ttl: Optional[TTL], if_revision: Optional[int] = None, keep_ttl: bool = False
 ) -> Dict[str, Any]:
     return omit_none(ttl_ms=milliseconds(ttl), if_revision=if_revision, keep_ttl=keep_ttl or None)
+
+
+def update_members(filter: Filter, **changes: Any) -> Dict[str, Any]:
+    """Return the members of an update by filter, without the changes that are None."""
+    return dict(allow_store_time({"filter": filter, **omit_none(**changes)}))
 
 
 def put_operation(p: Put) -> Dict[str, Any]:

@@ -30,6 +30,7 @@ class Request:
     headers: Mapping[str, str] = field(default_factory=dict)
     strict: bool = True  #: the node refuses unknown parameters and members
     tentative: bool = False  #: the caller has a fallback, so `overloaded` is final
+    grace: float = 0  #: how long after the deadline a pending attempt may go on
     credential: Optional[str] = None  #: None = the client's current one
 
 

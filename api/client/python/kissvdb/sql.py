@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from concurrent.futures import Future, InvalidStateError
 from contextlib import suppress
 from dataclasses import replace
 from typing import Any, Dict, Mapping, Optional
@@ -11,9 +12,11 @@ from .call import Call, Options, new_key
 from .core import Core
 from .errors import Error, Unavailable, UnknownOutcome, new_error
 from .models import TTL, encode, milliseconds, omit_none
-from .request import read_request, write_request
+from .request import Request, read_request, write_request
 
 ROLLBACK_TIMEOUT = 5.0  # after which the transaction is left to its own timeout
+MIN_ROLLBACK_TIMEOUT = 1.0  # however short that of the client is
+BEGIN_GRACE = 5.0  # after which a begin without a caller is withdrawn from the queue of the lock
 STREAM_ATTEMPTS = 3  # of a query that nodes break off, for example to shut down
 
 
@@ -43,12 +46,47 @@ class Statements:
         return await self._write("exec", {**body, **self._members}, self._options)
 
     async def begin(self, mode: str, timeout: Optional[TTL]) -> TransactionStatements:
+        """Begin a transaction. If the caller leaves before it has begun, it is rolled back.
+
+        Only the response has the id by which the write lock can be released, so the request runs
+        in the background.
+        """
         self._options.refuse_key("a transaction")
-        body = omit_none(mode=mode, timeout_ms=milliseconds(timeout))
+        body = encode(omit_none(mode=mode, timeout_ms=milliseconds(timeout)))
+        request = write_request("POST", "/v1/sql/begin", body)
+        request = replace(request, grace=BEGIN_GRACE, credential=self._core.credential())
+        begun: Future[TransactionStatements] = Future()
+        answered = self._core.signal()
+
+        async def send() -> None:
+            try:
+                transaction = await self._send_begin(request)
+            except Exception as error:  # raised below
+                with suppress(InvalidStateError):
+                    begun.set_exception(error)
+            else:
+                try:
+                    begun.set_result(transaction)
+                except InvalidStateError:  # the caller has left
+                    await transaction.rollback()
+            answered.set()
+
+        self._core.net.spawn(send())
         try:
-            response = await self._write("begin", body, self._options)
+            await answered.wait(self._options.timeout)
+        except BaseException:
+            if not begun.cancel() and not begun.exception():
+                await begun.result().rollback()
+            raise
+        if begun.cancel():
+            raise _late()
+        return begun.result()
+
+    async def _send_begin(self, request: Request) -> TransactionStatements:
+        try:
+            response = json.loads(await Call(self._core, self._options, request).read())
         except UnknownOutcome as error:  # a transaction whose id is lost writes nothing
-            raise Unavailable("timeout", "the transaction could not begin in time") from error
+            raise _late() from error
         # Its queries pass through the log, so the leader answers them soonest.
         options = replace(self._options, consistency="linearizable")
         members = {**self._members, "transaction": response["transaction"]}
@@ -97,6 +135,11 @@ class TransactionStatements(Statements):
 
     async def rollback(self) -> None:
         """Roll back. It does not fail, because a transaction that is abandoned times out."""
-        options = replace(self._options, timeout=min(self._options.timeout, ROLLBACK_TIMEOUT))
+        timeout = min(max(self._options.timeout, MIN_ROLLBACK_TIMEOUT), ROLLBACK_TIMEOUT)
+        options = replace(self._options, timeout=timeout)
         with suppress(Error):
             await self._write("rollback", {"transaction": self._id}, options)
+
+
+def _late() -> Unavailable:
+    return Unavailable("timeout", "the transaction could not begin in time")

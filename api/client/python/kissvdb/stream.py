@@ -86,6 +86,7 @@ async def stream(
     cursor, stop = Cursor(after, snapshot), stop or Stop()
     request = Request("GET", "/v1/stream")
     call = Call(core, replace(options, timeout=FOREVER), request)
+    open_by = time.monotonic() + options.timeout  # under the rate of the token
     while not stop.requested:
         e, healthy = call.pick(leader=False)
         opened_at, start = time.monotonic(), cursor.at
@@ -99,6 +100,7 @@ async def stream(
             try:
                 stop.attach(response.connection)
                 await call.check(e, response)
+                open_by = FOREVER
                 cluster = response.headers.get("kiss-cluster", "")
                 cursor.opened(call.offset, cluster, credential)
                 async for kind, id, data in frames(split(response.parts())):
@@ -124,6 +126,8 @@ async def stream(
         except (Error, OSError) as error:
             if core.closed or stop.requested:
                 return
+            if getattr(error, "code", "") == "rate_limited" and time.monotonic() > open_by:
+                raise
             if cursor.at != start or time.monotonic() - opened_at > MAX_BACKOFF:
                 call.attempts = 1  # the connection worked: reset the backoff
             delay = call.retry_delay(e, healthy, error)

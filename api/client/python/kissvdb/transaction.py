@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from typing import (
     Any,
     Callable,
@@ -15,7 +16,11 @@ from typing import (
     TypeVar,
 )
 
-from .jobs import Claim, new_job, new_job_id
+from .call import Call, Options
+from .claim import Claim, Claimed
+from .core import Core
+from .errors import Conflict
+from .jobs import new_job, new_job_id
 from .lease import Holder
 from .models import (
     TTL,
@@ -26,6 +31,7 @@ from .models import (
     Point,
     Result,
     Sort,
+    encode,
     milliseconds,
     omit_none,
     point,
@@ -36,7 +42,9 @@ from .models import (
     read_item,
     read_result,
     statement,
+    update_members,
 )
+from .request import write_request
 
 T = TypeVar("T")
 
@@ -53,6 +61,7 @@ class Transaction:
     def __init__(self) -> None:
         self.operations: List[Dict[str, Any]] = []
         self._readers: List[Callable[[Dict[str, Any]], None]] = []
+        self._acks: Dict[int, Claim] = {}  # by the index of their operation
 
     def _add(self, op: str, read: Callable[[Dict[str, Any]], T], **members: Any) -> Outcome[T]:
         outcome: Outcome[T] = Outcome()
@@ -137,11 +146,20 @@ class Transaction:
         sort: Optional[Sort] = None,
         limit: int = 1,
         upsert: bool = False,
+        expect_documents: Optional[int] = None,
     ) -> Outcome[List[Document]]:
         """Change the first documents that match, as `Documents.update_matching` does."""
-        changes = omit_none(set=set, unset=unset, add=add, sort=sort, upsert=upsert or None)
-        members = {"collection": collection, "filter": filter, "limit": limit, **changes}
-        return self._add("doc.update", read_documents, **members)
+        members = update_members(
+            filter,
+            limit=limit,
+            set=set,
+            unset=unset,
+            add=add,
+            sort=sort,
+            upsert=upsert or None,
+            expect_documents=expect_documents,
+        )
+        return self._add("doc.update", read_documents, collection=collection, **members)
 
     def patch_document(
         self, collection: str, id: str, patch: Any, *, if_revision: Optional[int] = None
@@ -169,10 +187,14 @@ class Transaction:
         self.update_documents(queue, **new_job(id, payload, delay))
         return id
 
-    def ack(self, job: Claim) -> None:
-        """Acknowledge a job. The transaction fails if the claim on it is lost."""
-        members = {"collection": job.queue, "id": job.id, "if_revision": job.revision}
-        self._add("doc.delete", lambda r: setattr(job, "settled", True), **members)
+    def ack(self, job: Claimed) -> None:
+        """Acknowledge a job. The transaction fails if the claim on it is lost.
+
+        With an idempotency key, it also does if the job has changed since its last extension.
+        """
+        claim = self._acks[len(self.operations)] = job.claim
+        members = {"collection": claim.jobs.name, "id": claim.id, "if_revision": claim.revision}
+        self._add("doc.delete", lambda r: setattr(claim, "settled", True), **members)
 
     def check_lock(self, lock: Holder) -> None:
         """Fail the transaction unless the lock is still held."""
@@ -209,6 +231,32 @@ class Transaction:
         """Run an SQL statement that writes, as `Client.execute` does."""
         members = statement(sql, params, expect_rows)
         return self._add("sql.exec", read_result, **members, rows="arrays")
+
+    async def _commit(self, core: Core, options: Options) -> None:
+        """Send the operations, again if a job was changed under the claim that acknowledges it."""
+        body: Dict[str, Any] = {"operations": self.operations}
+        if any("expect_rows" in operation for operation in self.operations):
+            body["rows"] = "arrays"  # a node that would ignore the condition refuses this member
+        while True:
+            request = write_request("POST", "/v1/tx", encode(body))
+            try:
+                response = await Call(core, options, request).read()
+                break
+            except Conflict as refusal:
+                # The caller's key is bound to the refused request.
+                if options.key or not await self._refresh_ack(refusal):
+                    raise
+        self.committed(json.loads(response)["results"])
+
+    async def _refresh_ack(self, refusal: Conflict) -> bool:
+        """Give a refused ack the current revision, and report whether it may succeed with that."""
+        if refusal.code != "revision_mismatch" or refusal.operation not in self._acks:
+            return False
+        claim, ack = self._acks[refusal.operation], self.operations[refusal.operation]
+        if not await claim.update({"add": {"attempts": 0}}):
+            return False
+        refused, ack["if_revision"] = ack["if_revision"], claim.revision
+        return bool(claim.revision > refused + 1)  # or else this transaction changes the job
 
 
 def _deleted(result: Dict[str, Any]) -> Any:

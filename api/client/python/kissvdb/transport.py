@@ -15,6 +15,7 @@ import time
 from contextlib import suppress
 from typing import (
     Any,
+    AsyncContextManager,
     AsyncGenerator,
     Awaitable,
     Coroutine,
@@ -62,8 +63,8 @@ class Signal(Protocol):
     def clear(self) -> None:
         ...
 
-    async def wait(self, seconds: float) -> None:
-        """Wait until the signal is set, for at most that long."""
+    async def wait(self, seconds: float) -> bool:
+        """Wait until the signal is set, for at most that long, and report whether it is."""
 
 
 class Net(Protocol):
@@ -79,6 +80,9 @@ class Net(Protocol):
 
     def signal(self) -> Signal:
         ...
+
+    def mutex(self) -> AsyncContextManager[Any]:
+        """Return a lock for threads or tasks."""
 
     def spawn(self, job: Coroutine[Any, Any, None]) -> None:
         """Run a job in the background."""
@@ -159,8 +163,19 @@ class BlockingSignal:
     def clear(self) -> None:
         self._event.clear()
 
-    async def wait(self, seconds: float) -> None:
-        self._event.wait(min(max(seconds, 0), threading.TIMEOUT_MAX))
+    async def wait(self, seconds: float) -> bool:
+        return self._event.wait(min(max(seconds, 0), threading.TIMEOUT_MAX))
+
+
+class BlockingMutex:
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+
+    async def __aenter__(self) -> None:
+        self._lock.acquire()
+
+    async def __aexit__(self, *error: object) -> None:
+        self._lock.release()
 
 
 class BlockingNet:
@@ -180,6 +195,9 @@ class BlockingNet:
 
     def signal(self) -> Signal:
         return BlockingSignal()
+
+    def mutex(self) -> AsyncContextManager[Any]:
+        return BlockingMutex()
 
     def spawn(self, job: Coroutine[Any, Any, None]) -> None:
         threading.Thread(target=run, args=(job,), name="kissvdb", daemon=True).start()
@@ -244,15 +262,16 @@ class AsyncSignal:
     def clear(self) -> None:
         self._set = False
 
-    async def wait(self, seconds: float) -> None:
+    async def wait(self, seconds: float) -> bool:
         if self._set:
-            return
+            return True
         waiter = asyncio.get_running_loop().create_future()
         self._waiters.add(waiter)
         try:
             await asyncio.wait([waiter], timeout=min(seconds, threading.TIMEOUT_MAX))
         finally:
             self._waiters.discard(waiter)
+        return self._set
 
 
 class AsyncNet:
@@ -274,6 +293,9 @@ class AsyncNet:
 
     def signal(self) -> Signal:
         return AsyncSignal()
+
+    def mutex(self) -> AsyncContextManager[Any]:
+        return asyncio.Lock()
 
     def spawn(self, job: Coroutine[Any, Any, None]) -> None:
         task = asyncio.get_running_loop().create_task(job)

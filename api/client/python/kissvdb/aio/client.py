@@ -36,6 +36,7 @@ from ..models import (
     Rows,
     Sort,
     View,
+    allow_store_time,
     encode,
     milliseconds,
     omit_none,
@@ -385,11 +386,7 @@ class AsyncClient(AsyncCaller):
         """
         tx = Transaction()
         yield tx
-        body: Dict[str, Any] = {"operations": tx.operations}
-        if any("expect_rows" in operation for operation in tx.operations):
-            body["rows"] = "arrays"  # a node that would ignore the condition refuses this member
-        response = await self._do(write_request("POST", "/v1/tx", encode(body)))
-        tx.committed(response["results"])
+        await self._run(tx._commit(self._core, self._options))
 
     # Changes
 
@@ -477,7 +474,7 @@ class AsyncClient(AsyncCaller):
         `at` is the path with its query string. Every method except GET is treated as a write and
         takes effect once.
         """
-        encoded = None if body is None else encode(body)
+        encoded = None if body is None else encode(allow_store_time(body))
         return await self._do(
             Request(
                 method, at, encoded, kind=Kind.READ if method == "GET" else Kind.WRITE, strict=False

@@ -22,6 +22,7 @@ from ..models import (
     read_document,
     read_documents,
     read_item,
+    update_members,
 )
 from ..request import Request, path, read_request, write_request
 from ..search import SearchResult, read_search_result
@@ -182,17 +183,27 @@ class AsyncDocuments(AsyncCaller):
         sort: Optional[Sort] = None,
         limit: int = 1,
         upsert: bool = False,
+        expect_documents: Optional[int] = None,
     ) -> List[Document]:
         """Atomically change the first `limit` documents that match, and return them as they become.
 
         `set` and `add` map dotted paths to values, `unset` lists paths. The filter and `set` may
         contain `store_time()`; wrap data of others in `literal()`. With `upsert`, the filter
-        {"$id": id} creates the document if it is absent.
+        {"$id": id} creates the document if it is absent. With `expect_documents`, it writes nothing
+        and raises Conflict unless it changes that many.
         """
-        changes = omit_none(set=set, unset=unset, add=add, sort=sort, upsert=upsert or None)
-        body = encode({"filter": filter, "limit": limit, **changes})
+        members = update_members(
+            filter,
+            limit=limit,
+            set=set,
+            unset=unset,
+            add=add,
+            sort=sort,
+            upsert=upsert or None,
+            expect_documents=expect_documents,
+        )
         at = path("doc", self._name, "update")
-        return read_documents(await self._do(write_request("POST", at, body)))
+        return read_documents(await self._do(write_request("POST", at, encode(members))))
 
     async def delete_matching(self, filter: Filter) -> int:
         """Delete the documents that match a filter, and return their number.

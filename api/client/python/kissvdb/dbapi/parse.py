@@ -16,6 +16,7 @@ _TOKEN = re.compile(
     """,
     re.VERBOSE | re.DOTALL,
 )
+_TRIGGER = re.compile(r"(EXPLAIN (QUERY PLAN )?)?CREATE (TEMP |TEMPORARY )?TRIGGER\b")
 
 HEAD_TOKENS = 8  # enough for pragmas and for statements about transactions
 MAX_CACHED_LENGTH = 1 << 14
@@ -27,12 +28,17 @@ class Statement:
     """A statement, which need not be valid."""
 
     sql: str
-    head: Tuple[str, ...]  #: its first tokens, in upper case
+    tokens: Tuple[str, ...]  #: only the first ones
     parameters: Tuple[Optional[str], ...]  #: their names by position; None for ?
 
     @property
+    def head(self) -> Tuple[str, ...]:
+        """The first tokens, in upper case."""
+        return tuple(token.upper() for token in self.tokens)
+
+    @property
     def verb(self) -> str:
-        return self.head[0] if self.head else ""
+        return self.tokens[0].upper() if self.tokens else ""
 
     @property
     def is_dml(self) -> bool:
@@ -46,7 +52,9 @@ class Statement:
 
 
 def unquote(token: str) -> str:
-    return token[1:-1] if token.startswith(("'", '"', "`", "[")) else token
+    if token.startswith(("'", '"', "`")):
+        return token[1:-1].replace(token[0] * 2, token[0])
+    return token[1:-1] if token.startswith("[") else token
 
 
 def split(script: str) -> Iterator[Statement]:
@@ -70,7 +78,7 @@ def split(script: str) -> Iterator[Statement]:
 
 def _in_trigger(tokens: List[str]) -> bool:
     """Report whether the tokens begin a trigger, whose body ends with "; END"."""
-    begins = re.match(r"CREATE (TEMP |TEMPORARY )?TRIGGER\b", " ".join(tokens[:3]), re.IGNORECASE)
+    begins = _TRIGGER.match(" ".join(tokens[:6]).upper())
     return bool(begins) and " ".join(tokens[-2:]).upper() != "; END"
 
 
@@ -90,7 +98,7 @@ def _statement(sql: str, tokens: List[str]) -> Statement:
         elif token[0] in ":@$" and len(token) > 1 and token not in seen:
             seen.add(token)
             names.append(token)
-    return Statement(sql, tuple(token.upper() for token in tokens[:HEAD_TOKENS]), tuple(names))
+    return Statement(sql, tuple(tokens[:HEAD_TOKENS]), tuple(names))
 
 
 def parse(sql: str) -> Statement:

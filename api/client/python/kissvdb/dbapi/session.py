@@ -11,15 +11,12 @@ from ..errors import Conflict, Error, InvalidRequest, Unavailable, new_error
 from ..models import TTL
 from ..sql import Statements, TransactionStatements
 from ..transport import run
-from .parse import Statement, unquote
+from .control import Control, parse_control
+from .parse import Statement
 
 Body = Dict[str, Any]  # of a request or a response
 
 LEGACY_TRANSACTION_CONTROL = -1
-
-_CONTROL = re.compile(
-    r"(BEGIN( DEFERRED| IMMEDIATE| EXCLUSIVE)?|COMMIT|END|ROLLBACK)( TRANSACTION( (?!TO$)\w+)?)?"
-)
 
 # Pragmas that are part of the data.
 _STORED = {"USER_VERSION", "APPLICATION_ID"}
@@ -51,7 +48,6 @@ class Session:
     def begin(self, mode: str) -> None:
         if self.transaction:
             raise sqlite3.OperationalError("cannot start a transaction within a transaction")
-        mode = "immediate" if mode in ("IMMEDIATE", "EXCLUSIVE") else "deferred"
         try:
             self.transaction = run(self._statements.begin(mode, self._timeout))
         except Unavailable as error:
@@ -65,7 +61,8 @@ class Session:
         legacy = self.autocommit == LEGACY_TRANSACTION_CONTROL
         wanted = statement.is_dml and self.isolation_level is not None
         if not self.transaction and (wanted if legacy else not self.autocommit):
-            self.begin("IMMEDIATE" if statement.is_dml else self.isolation_level or "")
+            immediate = statement.is_dml or self.isolation_level in ("IMMEDIATE", "EXCLUSIVE")
+            self.begin("immediate" if immediate else "deferred")
 
     def commit(self) -> None:
         """Commit. If that fails, the transaction remains, so that no later part of it commits."""
@@ -82,36 +79,34 @@ class Session:
     def _ended(self) -> None:
         self.transaction, self._savepoints, self._defer_foreign_keys = None, [], False
 
-    def _control(self, words: str) -> None:
-        verb, _, mode = words.partition(" ")
-        if verb == "BEGIN":
-            self.begin(mode)
+    def _control(self, control: Control) -> None:
+        if control.verb == "begin":
+            self.begin(control.mode)
         elif not self.transaction:
-            verb = "rollback" if verb == "ROLLBACK" else "commit"
-            raise sqlite3.OperationalError(f"cannot {verb} - no transaction is active")
-        elif verb == "ROLLBACK":
+            raise sqlite3.OperationalError(f"cannot {control.verb} - no transaction is active")
+        elif control.verb == "rollback":
             self.rollback()
         else:
             self.commit()
 
-    def _savepoint(self, statement: Statement, body: Body) -> None:
-        name, names = unquote(statement.head[-1]), self._savepoints
-        outermost = not self.transaction and statement.verb == "SAVEPOINT"
+    def _savepoint(self, control: Control, body: Body) -> None:
+        name, names = control.name, self._savepoints
+        outermost = not self.transaction and control.verb == "savepoint"
         if outermost:
-            self.begin("DEFERRED")
+            self.begin("deferred")
         if not self.transaction:
-            raise sqlite3.OperationalError(f"no such savepoint: {name.lower()}")
+            raise sqlite3.OperationalError(f"no such savepoint: {name}")
         try:
             run(self.transaction.execute(body))
         except BaseException:
             if outermost:
                 self.rollback()
             raise
-        if statement.verb == "SAVEPOINT":
+        if control.verb == "savepoint":
             names += [name] if outermost or names else []
         elif name in names:
             depth = len(names) - 1 - names[::-1].index(name)
-            del names[depth + (statement.verb == "ROLLBACK") :]
+            del names[depth + (control.verb == "rollback_to") :]
             if not names:
                 self.commit()
 
@@ -120,15 +115,15 @@ class Session:
     def execute(self, statement: Statement, body: Body) -> Body:
         """Run any statement, and return its result."""
         verb = statement.verb
-        control = _CONTROL.fullmatch(" ".join(statement.head))
-        if control:
-            self._control(control[1])
+        control = parse_control(statement)
+        if control and control.verb in ("begin", "commit", "rollback"):
+            self._control(control)
         elif verb == "PRAGMA":
             return self._pragma(statement, body)
         elif verb:
             self.begin_implicitly(statement)
-            if verb in ("SAVEPOINT", "RELEASE", "ROLLBACK"):
-                self._savepoint(statement, body)
+            if control:
+                self._savepoint(control, body)
             elif verb in ("SELECT", "VALUES", "EXPLAIN", "WITH"):
                 return self._read(statement, body)
             else:
@@ -191,7 +186,7 @@ class Session:
         if self.transaction:
             yield self.transaction
             return
-        self.begin("IMMEDIATE")
+        self.begin("immediate")
         try:
             assert self.transaction
             yield self.transaction

@@ -3,18 +3,23 @@
 
 from __future__ import annotations
 
-import threading
 import time
 from contextlib import suppress
-from typing import Any, Optional
+from functools import partial
+from typing import Any, Callable, Optional
 
-from ..call import Options, deadline_after
+from ..call import Options, deadline_after, log
 from ..caller import Caller
+from ..claim import DUE, UNCLAIMABLE, Claim, Jobs, claiming, due_after
 from ..core import Core
 from ..errors import Conflict, Error, InvalidRequest
 from ..jobs import Waiters, new_job, new_job_id
-from ..models import TTL, Document, milliseconds, store_time
+from ..lease import MIN_TTL
+from ..models import TTL, Document, milliseconds, seconds
+from ..transaction import Transaction
 from .documents import Documents
+
+MIN_RETRY_DELAY, MAX_RETRY_DELAY = 1, 300  # of `work`; doubled for each attempt
 
 
 class Queue(Caller):
@@ -27,7 +32,8 @@ class Queue(Caller):
         if max_attempts is not None and max_attempts < 1:
             raise InvalidRequest("invalid_argument", "max_attempts is at least 1")
         self.name, self.max_attempts = name, max_attempts
-        self._jobs = Documents(core, options, name)
+        self._documents = Documents(core, options, name)
+        self._jobs = Jobs(core, options, name, max_attempts)
         self._waiters = Waiters(core, options, name)
 
     def push(self, payload: Any, *, delay: TTL = 0) -> str:
@@ -36,7 +42,7 @@ class Queue(Caller):
         If the client has an idempotency key, that is the id.
         """
         id = self._options.key or new_job_id()
-        self._jobs.update_matching(**new_job(id, payload, delay))
+        self._documents.update_matching(**new_job(id, payload, delay))
         return id
 
     def claim(self, timeout: TTL) -> Job:
@@ -53,89 +59,147 @@ class Queue(Caller):
         self._options.refuse_key("a claim")
         _check_timeout(timeout)
         deadline = deadline_after(wait)
-        job = self._claim_due(timeout)
+        job = self._take(lambda: self._run(self._jobs.claim(timeout)))
         if job is None and time.monotonic() < deadline:
             with self._waiters.join() as signal:
                 while job is None and self._run(self._waiters.wait(signal, deadline)):
-                    job = self._claim_due(timeout)
+                    job = self._take(lambda: self._run(self._jobs.claim(timeout)))
         return job
 
-    def _claim_due(self, timeout: TTL) -> Optional[Job]:
-        """Claim the first job that is due and has attempts left."""
-        while True:
-            job = self._shielded(lambda: self._claim_first(timeout), self._give_back)
-            if job is None or self.max_attempts is None or job.attempts <= self.max_attempts:
-                return job
-            with suppress(Conflict):  # another worker has done it
-                job._bury(add={"attempts": -1})
+    def _take(self, claim: Callable[[], Optional[Document]]) -> Optional[Job]:
+        """Return the job of a claim. If the caller is cancelled, give it back."""
+        claimed = self._shielded(claim, self._give_back)
+        return Job(self, claimed) if claimed else None
 
-    def _claim_first(self, timeout: TTL) -> Optional[Job]:
-        claimed = self._jobs.update_matching(
-            {"due": {"$lte": store_time()}},
-            sort=["due"],
-            set={"due": store_time(timeout)},
-            add={"attempts": 1},
-        )
-        return Job(self, claimed[0]) if claimed else None
+    def _give_back(self, claimed: Optional[Document]) -> None:
+        if claimed:
+            self._run(Claim(self._jobs, claimed).revoke(due_after(0)))
 
-    def _give_back(self, job: Optional[Job]) -> None:
-        if job:
-            job._update(set={"due": store_time()}, add={"attempts": -1})
+    def work(
+        self,
+        timeout: TTL,
+        handle: Callable[[Job], object],
+        *,
+        wait: Optional[TTL] = None,
+    ) -> None:
+        """Call `handle` for one job after another, until none is due for `wait` seconds.
+
+        If `handle` returns, the job is acknowledged. After an Exception, which is logged, it is
+        retried in a second, doubled for each further attempt up to five minutes. An interruption,
+        such as KeyboardInterrupt or a cancellation, ends the work; the job is due again at once,
+        and the attempt does not count. An error of the store ends it too.
+
+        While `handle` runs, the claim is extended, so `timeout` only determines how long the job of
+        a dead worker is delayed. `job.lost` tells if the claim is lost anyway.
+        """
+        if not seconds(timeout) >= MIN_TTL:
+            message = f"the timeout of a worker is at least {MIN_TTL} s"
+            raise InvalidRequest("invalid_argument", message)
+        job = self.try_claim(timeout, wait=wait)
+        while job:
+            following = None
+            try:
+                if self._handle(job, timeout, handle):
+                    following = self._take(partial(self._advance, job, timeout))
+            except Conflict as error:
+                if error.code != "claim_lost":
+                    raise
+                log.warning("%s", error.message)
+            job = following or self.try_claim(timeout, wait=wait)
+
+    def _handle(
+        self, job: Job, timeout: TTL, handle: Callable[[Job], object]
+    ) -> bool:
+        """Run a job and extend its claim. Report whether it remains to be acknowledged."""
+        done = self._core.signal()
+        self._core.net.spawn(job.claim.keep(seconds(timeout), done))
+        try:
+            handle(job)
+        except Exception:
+            log.exception("job %s of %s failed in attempt %d", job.id, self.name, job.attempts)
+            if not job.settled:
+                doublings = min(max(job.attempts - 1, 0), 10)
+                job.retry(min(MIN_RETRY_DELAY << doublings, MAX_RETRY_DELAY))
+        except BaseException:
+            with suppress(Error):  # the job is due again after its timeout
+                self._run(job.claim.revoke(due_after(0)))
+            raise
+        finally:
+            done.set()
+        return not job.settled
+
+    def _advance(self, job: Job, timeout: TTL) -> Optional[Document]:
+        """Acknowledge a job, and claim the next in the same request if there is one."""
+        tx = Transaction()
+        tx.ack(job)
+        claimed = tx.update_documents(self.name, DUE, **claiming(timeout))
+        try:
+            job._commit(tx)
+        except Error as error:
+            if error.code not in UNCLAIMABLE:
+                raise
+            job.ack()
+            return None
+        return self._run(self._jobs.admit(claimed.value[0])) if claimed.value else None
 
 
-class Job:
+class Job(Caller):
     """A claimed job. `ack` or `retry` settles it.
 
-    Its methods raise Conflict with the code `claim_lost` if it is settled already, or if another
-    worker has claimed it since. As a context manager, it settles itself unless the block does: by
-    `ack`, or by `retry` after an exception.
+    Its methods raise Conflict with the code `claim_lost` if it is settled already, or has been
+    claimed or pushed again since. The worker may change its document, except for `due`, `attempts`
+    and `_claim`. As a context manager, it settles itself unless the block does: by `ack`, or by
+    `retry` after an exception.
     """
 
     def __init__(self, queue: Queue, document: Document) -> None:
+        super().__init__(queue._core, queue._jobs.options)
+        self.claim = Claim(queue._jobs, document)
         self.queue = queue.name
         self.id = document.id
         self.payload: Any = document.doc.get("payload")
-        self.attempts: int = document.doc["attempts"]  #: including this one
-        self.revision = document.revision
-        self.settled = False
-        self._jobs, self._last = queue._jobs, self.attempts == queue.max_attempts
-        self._lock = threading.Lock()  # an ack needs the revision of an extend that is under way
+        self.attempts = self.claim.attempts  #: including this one
+
+    @property
+    def revision(self) -> int:
+        """The revision of the document after the claim or its last extension."""
+        return self.claim.revision
+
+    @property
+    def settled(self) -> bool:
+        """Whether the job was acknowledged or retried."""
+        return self.claim.settled
+
+    @property
+    def lost(self) -> bool:
+        """Whether an extension has found the claim lost."""
+        return self.claim.lost and not self.settled
 
     def ack(self) -> None:
         """Remove the job, because it is done."""
-        with self._lock:
-            with suppress(Conflict):
-                if not self.settled and self._jobs.delete(self.id, if_revision=self.revision):
-                    self.settled = True
-                    return
-            raise self._lost()
+        tx = Transaction()
+        tx.ack(self)
+        self._commit(tx)
+
+    def _commit(self, tx: Transaction) -> None:
+        """Commit a transaction whose only precondition is the ack of this job."""
+        try:
+            self._run(tx._commit(self._core, self._options))
+        except Conflict as error:
+            if error.code == "revision_mismatch":
+                raise self.claim.loss() from None
+            raise
 
     def retry(self, delay: TTL = 0) -> None:
         """Make the job due again after `delay` seconds, or a dead letter after its last attempt."""
-        if self._last:
-            self._bury()
-        else:
-            self._update(set={"due": store_time(delay)})
+        if not self._run(self.claim.retry(delay)):
+            raise self.claim.loss()
 
     def extend(self, timeout: TTL) -> None:
         """Keep the claim for `timeout` seconds from now."""
         _check_timeout(timeout)
-        self._update(settles=False, set={"due": store_time(timeout)})
-
-    def _bury(self, **changes: Any) -> None:
-        self._update(unset=["due"], set={"failed_at": store_time()}, **changes)
-
-    def _update(self, settles: bool = True, **changes: Any) -> None:
-        claimed = {"$id": self.id, "attempts": self.attempts, "due": {"$exists": True}}
-        with self._lock:
-            updated = [] if self.settled else self._jobs.update_matching(claimed, **changes)
-            if not updated:
-                raise self._lost()
-            self.revision, self.settled = updated[0].revision, settles
-
-    def _lost(self) -> Conflict:
-        reason = "is settled already" if self.settled else "was claimed again or removed"
-        return Conflict("claim_lost", f"job {self.id} of {self.queue} {reason}")
+        if not self._run(self.claim.update(due_after(timeout))):
+            raise self.claim.loss()
 
     def __enter__(self) -> Job:
         return self

@@ -1,0 +1,137 @@
+package client
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"time"
+)
+
+const (
+	// claimField holds the id of a job's latest claim.
+	claimField = "_claim"
+	// maxExactInteger is the largest number of attempts that all clients can count.
+	maxExactInteger = 1<<53 - 1
+)
+
+var errNoneDue = errors.New("no job is due")
+
+// newClaimID returns 64 random bits. It is short because a full store accepts only small updates.
+func newClaimID() string {
+	var id [8]byte
+	rand.Read(id[:]) // never fails
+	return base64.RawURLEncoding.EncodeToString(id[:])
+}
+
+func dueJobs() Filter { return Filter{"due": Filter{"$lte": StoreTime(0)}} }
+
+// claiming returns the update that claims the first job that matches. id may be empty.
+func claiming(jobs Filter, timeout time.Duration, id string) Update {
+	u := dueAfter(timeout)
+	u.Filter, u.Sort, u.Add = jobs, []string{"due"}, map[string]any{"attempts": 1}
+	if id != "" {
+		u.Set[claimField] = id
+	}
+	return u
+}
+
+// isUnclaimable reports whether a claim was refused because of the job's document.
+func isUnclaimable(err error) bool {
+	return errors.Is(err, ErrWrongType) || errors.Is(err, ErrOutOfRange) || errors.Is(err, ErrPayloadTooLarge)
+}
+
+// claimFirst claims the job that has been due the longest, or fails with errNoneDue. It returns nil
+// if that job was set aside, or taken by another worker.
+func (q *Queue) claimFirst(ctx context.Context, timeout time.Duration) (*Job, error) {
+	first, err := q.updateOne(ctx, claiming(dueJobs(), timeout, newClaimID()))
+	if err == nil {
+		return q.admit(ctx, first)
+	}
+	if !isUnclaimable(err) {
+		return nil, err
+	}
+	// The refusal does not name the job. This update selects the same one, and does not enlarge it.
+	first, err = q.updateOne(ctx, Update{Filter: dueJobs(), Sort: []string{"due"}, Unset: []string{claimField}})
+	if err != nil {
+		return nil, fmt.Errorf("client: the first job of %s by due: %w", q.name, err)
+	}
+	job, err := q.claimOrSetAside(ctx, first.ID, timeout)
+	if errors.Is(err, errNoneDue) {
+		return nil, nil
+	}
+	return job, err
+}
+
+// claimOrSetAside claims one job, without an id for the claim if it has no room for one. If that is
+// refused too, it turns the job into a dead letter and returns nil.
+func (q *Queue) claimOrSetAside(ctx context.Context, id string, timeout time.Duration) (*Job, error) {
+	job := dueJobs()
+	job["$id"] = id
+	claimed, refusal := q.updateOne(ctx, claiming(job, timeout, newClaimID()))
+	if errors.Is(refusal, ErrPayloadTooLarge) {
+		claimed, refusal = q.updateOne(ctx, claiming(job, timeout, ""))
+	}
+	if refusal == nil {
+		return q.admit(ctx, claimed)
+	}
+	if !isUnclaimable(refusal) {
+		return nil, refusal
+	}
+	return nil, q.setAside(ctx, id, refusal, func(ctx context.Context, u Update) error {
+		u.Filter = job
+		_, err := q.updateOne(ctx, u)
+		return err
+	})
+}
+
+// updateOne returns the job that u has changed, or errNoneDue.
+func (q *Queue) updateOne(ctx context.Context, u Update) (Document, error) {
+	updated, err := q.jobs().UpdateMatching(ctx, u)
+	if err != nil {
+		return Document{}, err
+	}
+	if len(updated) == 0 {
+		return Document{}, errNoneDue
+	}
+	return updated[0], nil
+}
+
+// admit returns the job of a claimed document. If that must not run, admit turns it into a dead
+// letter and returns nil.
+func (q *Queue) admit(ctx context.Context, doc Document) (*Job, error) {
+	job := &Job{ID: doc.ID, queue: q}
+	fields := job.observe(doc)
+	if fields == nil {
+		return nil, newError(ErrForbidden, "the token may not read job %s of %s", doc.ID, q.name)
+	}
+	attempts, _ := strconv.ParseFloat(string(fields["attempts"]), 64) // the claim has added to it
+	var reason error
+	switch {
+	case attempts != math.Trunc(attempts) || math.Abs(attempts) > maxExactInteger:
+		reason = errors.New("its attempts are not a whole number below 2^53")
+	case q.maxAttempts > 0 && attempts > float64(q.maxAttempts):
+		reason = errors.New("it has no attempts left")
+	default:
+		job.Payload, job.Attempts = fields["payload"], int(attempts)
+		return job, nil
+	}
+	if err := q.setAside(ctx, job.ID, reason, job.revoke); !errors.Is(err, ErrClaimLost) {
+		return nil, err
+	}
+	return nil, nil
+}
+
+// setAside is bury with a warning.
+func (q *Queue) setAside(
+	ctx context.Context, id string, reason error, apply func(context.Context, Update) error,
+) error {
+	if err := bury(ctx, apply); err != nil {
+		return fmt.Errorf("client: set aside job %s of %s: %w", id, q.name, err)
+	}
+	q.warn(fmt.Errorf("job %s of %s is set aside as a dead letter: %w", id, q.name, reason))
+	return nil
+}

@@ -1,0 +1,233 @@
+// Requests and their retries.
+
+import { KissVDBError, invalid } from './error.js';
+import { parseCounters, stringify } from './json.js';
+import { uuid } from './uuid.js';
+import { sleep } from './wait.js';
+
+/** @typedef {import('./nodes.js').Connection} Connection */
+/** @typedef {import('./nodes.js').Node} Node */
+/** @typedef {import('./nodes.js').Nodes} Nodes */
+
+/** How often the node of a pending request is probed. All times are in ms. */
+export const CHECK_INTERVAL = 500;
+/** How long a node may take to catch up before the read moves to another. */
+const STALE_WAIT = 1_000;
+/** The minimum number of attempts of a client that has never reached a node, unless connecting times out. */
+const MIN_CONTACT_ATTEMPTS = 3;
+/** How often a write that meets a full disk is attempted: the leader may hand over to a node with more space. */
+const DISK_FULL_ATTEMPTS = 4;
+/** The longest pause between two attempts, unless a node asks for a longer one. */
+export const MAX_BACKOFF = 1_000;
+
+/** Statuses with which a proxy reports that it has not reached a node. */
+const PROXY_STATUSES = [429, 502, 503, 504];
+
+/** Node.js error codes of a request that was certainly not sent. */
+const NOT_CONNECTED = ['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'UND_ERR_CONNECT_TIMEOUT'];
+
+/** Error codes that leave open whether an earlier attempt took effect. */
+const INCONCLUSIVE = ['unreachable', 'internal', 'unauthorized', 'forbidden', 'idempotency_expired'];
+
+/**
+ * @typedef {object} Options
+ * @property {string | (() => string | Promise<string>)} [key] the API key or a token; a function is called for
+ *   each request, so that it can renew a token
+ * @property {number} [retry_ms] how long a call retries temporary errors; 60,000 by default
+ * @property {boolean} [wait_for_nodes] retry even before any node has been reached, for a cluster that is still
+ *   starting; by default, calls fail as soon as every endpoint has failed
+ * @property {number} [page_size] the number of items that `list` and `find` fetch per request; 100 by default
+ * @property {AbortSignal} [signal] aborts calls and iterations; an aborted write may have taken effect
+ * @property {'linearizable' | 'local'} [consistency] `linearizable` reads reflect every write acknowledged to any
+ *   client; `local` reads return whatever the node has applied; by default, reads reflect at least what this client
+ *   has seen
+ * @property {string} [idempotency_key] for a single write that must take effect once, even if the program repeats it
+ *   after a restart
+ * @property {number} [offset] starts a separate session, whose reads reflect its own writes and at least this offset
+ * @property {boolean} [learn] discover the other nodes and fail over to them; true by default
+ * @property {(text: string) => any} [parse] parses JSON; by default an integer beyond 2^53 is a BigInt if it is the
+ *   value of a key, and is rounded within other values
+ */
+
+/**
+ * @typedef {object} Call
+ * @property {Record<string, any>} [query]
+ * @property {any} [body]
+ * @property {boolean} [reads] the request is read-only although its method is not GET
+ * @property {string} [accept]
+ * @property {(text: string) => any} [parse] parses the response, unless the client has its own `parse`
+ * @property {(offset: number) => void} [onOffset] receives the offset of the successful response
+ * @property {boolean} [tentative] the caller has a fallback, so `overloaded` is final
+ * @property {number} [round] numbers the requests of one write from 0, so that each has its own idempotency key
+ */
+
+/** Sends the requests of a client: it retries them, fails over, and keeps the offset of the session. */
+export class Caller {
+  /**
+   * @param {Nodes} nodes
+   * @param {Options} options
+   * @param {{offset: number, cluster?: string | null}} [session]
+   */
+  constructor(nodes, options, session = { offset: options.offset ?? 0 }) {
+    this.nodes = nodes;
+    this.options = options;
+    this.session = session;
+  }
+
+  /** Returns a caller with the same nodes and, unless the options have an offset, the same session.
+   *  @param {Options} options */
+  with(options) {
+    const session = options.offset === undefined ? this.session : undefined;
+    return new Caller(this.nodes, { ...this.options, ...options }, session);
+  }
+
+  get parse() { return this.options.parse ?? parseCounters; }
+
+  /** @type {(method: string, path: string, call?: Call) => Promise<any>} */
+  call(method, path, call = {}) {
+    const parse = this.options.parse ?? call.parse ?? parseCounters;
+    return this.send(method, path, call, async response => {
+      call.onOffset?.(Number(response.headers.get('Kiss-Offset')));
+      return parse(await response.text());
+    });
+  }
+
+  /** Sends a request, with retries, and returns the result of `read` for the successful response.
+   *  @type {<T>(method: string, path: string, call: Call, read: (response: Response) => Promise<T>) => Promise<T>} */
+  async send(method, path, call, read) {
+    const { reads = method === 'GET' } = call, { idempotency_key, retry_ms = 0, signal } = this.options;
+    const deadline = Date.now() + retry_ms, retry = this.retryPolicy(!reads, deadline, call.tentative);
+    const ownKey = idempotency_key && call.round ? `${idempotency_key}/${call.round}` : idempotency_key;
+    const newKey = () => (reads ? undefined : ownKey ?? uuid(Date.now() + this.nodes.skew));
+    for (let idempotencyKey = newKey(), first = true; ; first = false) {
+      const request = await this.request(method, path, call, idempotencyKey);
+      const connection = this.nodes.connect(CHECK_INTERVAL, deadline, signal);
+      try {
+        return await read(await this.attempt(connection, request));
+      } catch (error) {
+        if (first && !idempotency_key && error instanceof KissVDBError && error.code === 'idempotency_expired') {
+          idempotencyKey = newKey(); // the local clock is wrong; the response has updated the skew
+        } else {
+          await retry(connection.node, error);
+        }
+      } finally {
+        connection.close();
+      }
+    }
+  }
+
+  /**
+   * Builds the request for the next attempt. Reads carry their options in the query string, because a custom header
+   * would cost a CORS preflight for each URL.
+   * @param {string} method
+   * @param {string} path
+   * @param {Call} call
+   * @param {string} [idempotencyKey] the Idempotency-Key
+   */
+  async request(method, path, { query, body, reads = method === 'GET', accept }, idempotencyKey) {
+    const { key, consistency } = this.options;
+    const min_offset = consistency === 'local' ? 0 : this.session.offset;
+    const freshness = { consistency, min_offset, wait_ms: STALE_WAIT };
+    const search = new URLSearchParams({ strict: '1' });
+    for (const [name, value] of Object.entries({ ...(reads && freshness), ...query })) {
+      const text = typeof value === 'object' && !Array.isArray(value) ? stringify(value) : `${value}`;
+      if (value !== undefined) search.set(name, text);
+    }
+    const headers = new Headers();
+    if (key) headers.set('Authorization', `Bearer ${typeof key === 'function' ? await key() : key}`);
+    if (body !== undefined) headers.set('Content-Type', 'application/json');
+    if (idempotencyKey) headers.set('Idempotency-Key', idempotencyKey);
+    if (accept) headers.set('Accept', accept);
+    const json = stringify(body, false, updatesIn(method, path, body));
+    return { target: `${path}?${search}`, init: { method, headers, body: json } };
+  }
+
+  /**
+   * Sends a request to a node once. It returns a successful response, and throws for any other.
+   * @param {Connection} connection
+   * @param {{target: string, init: RequestInit}} request
+   */
+  async attempt({ node, signal }, { target, init }) {
+    // A redirected write would become a read.
+    const response = await fetch(node.url + target, { ...init, signal, redirect: 'manual' });
+    const { status, headers } = response, cluster = headers.get('Kiss-Cluster');
+    this.nodes.reached = true;
+    if (!headers.has('Kiss-Node')) { // perhaps a proxy
+      const message = `${node.url} answers ${status}, but not as a node of KissVDB`;
+      throw new KissVDBError({ error: 'unreachable', message, retryable: PROXY_STATUSES.includes(status) }, { status });
+    }
+    // The offsets of another cluster do not carry over.
+    if (cluster !== this.session.cluster && this.session.cluster) this.session.offset = 0;
+    this.session.cluster = cluster;
+    this.session.offset = Math.max(this.session.offset, Number(headers.get('Kiss-Offset')));
+    const date = Date.parse(headers.get('Date') ?? '') || Date.now();
+    this.nodes.skew = date - Date.now();
+    const retry_after_ms = status === 429 ? 1_000 * Number(headers.get('Retry-After')) : undefined;
+    if (!response.ok) throw new KissVDBError(await response.json(), { status, date, retry_after_ms });
+    if (this.options.learn !== false && this.nodes.refreshDue()) {
+      const background = this.with({ retry_ms: 0, signal: undefined });
+      background.call('GET', '/v1/cluster').then(view => this.nodes.update(view), () => {}); // a token may not read it
+    }
+    return response;
+  }
+
+  /**
+   * Returns the retry policy of one call: a function that waits before the next attempt, or throws the final error.
+   * @param {boolean} [writes]
+   * @param {number} [deadline]
+   * @param {boolean} [tentative]
+   */
+  retryPolicy(writes = false, deadline = Infinity, tentative = false) {
+    const failed = new Set();
+    let attempts = 0, unknown = false;
+    return async (/** @type {Node} */ node, /** @type {any} */ cause) => {
+      const { signal, wait_for_nodes } = this.options;
+      if (signal?.aborted) throw signal.reason;
+      const message = `${node.url}: ${cause.cause?.message ?? cause.message}`;
+      const error = cause instanceof KissVDBError ? cause
+        : new KissVDBError({ error: 'unreachable', message, retryable: true }, { cause });
+      attempts++;
+      const reason = cause.cause?.code; // browsers do not report it
+      unknown ||= writes && !NOT_CONNECTED.includes(reason)
+        && ['unreachable', 'timeout', 'internal'].includes(error.code);
+      const failedOver = ['unreachable', 'no_leader', 'stale_read'].includes(error.code)
+        && await this.nodes.failOver(node);
+      const usual = failedOver && attempts === 1 ? 0
+        : Math.min(10 * 2 ** attempts, MAX_BACKOFF) * (0.5 + Math.random());
+      const backoff = error.retry_after_ms ? error.retry_after_ms * (1 + Math.random() / 4) : usual;
+      const full = error.code === 'insufficient_storage' && attempts === DISK_FULL_ATTEMPTS;
+      const neverReached = !wait_for_nodes && this.nodes.unreachable(failed.add(node))
+        && (attempts >= MIN_CONTACT_ATTEMPTS || reason === 'UND_ERR_CONNECT_TIMEOUT');
+      const final = full || neverReached || (tentative && !unknown && error.code === 'overloaded');
+      if ((error.retryable || failedOver) && !final && Date.now() + backoff < deadline) return sleep(backoff, signal);
+      if (unknown && (error.retryable || INCONCLUSIVE.includes(error.code))) {
+        const message = `the write may have taken effect: ${error.message}`;
+        throw new KissVDBError({ error: 'unknown_outcome', message }, { cause: error });
+      }
+      throw error;
+    };
+  }
+}
+
+/**
+ * A template tag that builds a path, escaping the interpolated names.
+ * @param {TemplateStringsArray} parts
+ * @param {string[]} names
+ */
+export function path(parts, ...names) {
+  return String.raw({ raw: parts }, ...names.map(name => {
+    if (!name || /^\.\.?$|\p{Surrogate}/u.test(name)) { // not representable in a URL
+      throw invalid(`${JSON.stringify(name)} does not fit into a URL, as a key, an id or a collection must`);
+    }
+    return encodeURIComponent(name);
+  }));
+}
+
+/** Returns the updates by filter in the body of a request.
+ *  @type {(method: string, path: string, body: any) => object[]} */
+function updatesIn(method, path, body) {
+  if (method !== 'POST') return [];
+  if (/^\/v1\/doc\/[^/]+\/update$/.test(path)) return [body];
+  const operations = path === '/v1/tx' && Array.isArray(body?.operations) ? body.operations : [];
+  return operations.filter((/** @type {any} */ operation) => operation?.op === 'doc.update');
+}

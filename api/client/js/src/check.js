@@ -1,0 +1,108 @@
+// Checks of arguments, before anything is sent.
+
+import { invalid } from './error.js';
+import { Literal } from './json.js';
+
+/** Valid option names, for the objects whose members the nodes do not check. */
+export const OPTIONS = {
+  client: ['key', 'retry_ms', 'wait_for_nodes', 'page_size', 'signal', 'consistency', 'idempotency_key', 'offset',
+    'learn', 'parse'],
+  put: ['ttl_ms', 'keep_ttl', 'if_revision'],
+  add: ['min', 'max', 'ttl_ms'],
+  wait: ['wait_ms', 'signal'],
+  item: ['key', 'value', 'ttl_ms', 'keep_ttl', 'if_revision', 'revision', 'expires_at_ms'],
+  point: ['id', 'vector', 'vector_b64', 'meta', 'ttl_ms', 'expires_at_ms'],
+  search: ['vector', 'vector_b64', 'text', 'k', 'filter', 'filters', 'include_meta', 'exact', 'ef', 'min_score',
+    'group_by', 'group_limit', 'include_vector', 'language', 'in'],
+  view: ['types', 'key_prefix', 'prefix', 'collection', 'filter', 'filters', 'tables', 'sort', 'limit'],
+  /** Members of a transaction's operation, in addition to `item` and `point`. */
+  operation: ['op', 'collection', 'doc', 'patch', 'filter', 'filters', 'sql', 'params', 'expect_rows', 'rows',
+    'big_integers'],
+  /** @type {Record<string, string[]>} All members of the operations that have others. */
+  operations: {
+    'vector.update': ['op', 'collection', 'id', 'vector', 'vector_b64', 'meta', 'meta_patch'],
+    'state.add': ['op', 'key', 'by', 'min', 'max', 'ttl_ms'],
+    'state.touch': ['op', 'key', 'ttl_ms', 'if_revision'],
+    'doc.insert': ['op', 'collection', 'doc', 'ttl_ms'],
+    'doc.update': ['op', 'collection', 'filter', 'sort', 'limit', 'set', 'unset', 'add', 'upsert', 'expect_documents'],
+  },
+  statement: ['sql', 'params', 'expect_rows'],
+};
+
+/** Returns options after `checkValues`. It throws for an option that is not in names.
+ *  @type {<T>(options: T, names?: string[]) => T} */
+export function checkOptions(options, names = []) {
+  if (names.length && options && typeof options !== 'object') {
+    throw invalid(`options must be an object, not a ${typeof options}; known are ${names.join(', ')}`);
+  }
+  for (const [name, value] of Object.entries(typeof options === 'object' && options ? options : {})) {
+    if (value === undefined || names.includes(name)) continue;
+    throw invalid(`unknown option ${name}; ${names.length ? `known are ${names.join(', ')}` : 'this method has none'}`);
+  }
+  return checkValues(options);
+}
+
+/** Returns the members of a request. It throws if JSON would silently alter a filter or a condition.
+ *  @type {<T>(members: T) => T} */
+export function checkValues(members) {
+  for (const name of ['filter', 'filters', 'if_revision', 'ttl_ms', 'min_score', 'expect_rows', 'timeout_ms', 'in',
+    'set', 'add', 'by', 'min', 'max', 'expect_documents']) {
+    const value = /** @type {any} */ (members)?.[name];
+    if (value !== undefined) JSON.stringify({ [name]: value }, lossless);
+  }
+  const { by, min, max, add } = /** @type {any} */ (members) ?? {};
+  for (const [name, value] of Object.entries({ by, min, max }).concat(Object.entries(add ?? {}))) {
+    if (typeof value !== 'number' || Math.abs(value) <= Number.MAX_SAFE_INTEGER) continue;
+    throw invalid(`${name} is ${value}, which is not exact; beyond 2^53 use a BigInt`);
+  }
+  if (/** @type {any} */ (members)?.options) checkValues(/** @type {any} */ (members).options); // of a search
+  return members;
+}
+
+/** Throws unless a value is a whole number of ms.
+ *  @type {(name: string, ms: number, least: number) => void} */
+export function checkDuration(name, ms, least) {
+  if (!Number.isSafeInteger(ms) || ms < least) throw invalid(`${name} must be a whole number, at least ${least}`);
+}
+
+/**
+ * A replacer for JSON.stringify that throws for a value that JSON would drop or alter.
+ * @this {any}
+ * @param {string} name
+ * @param {any} value
+ */
+function lossless(name, value) {
+  const own = this[name], type = Object.prototype.toString.call(value).slice('[object '.length, -1);
+  const refuse = (/** @type {string} */ what) => { throw invalid(`${name} is ${what}, which JSON cannot express`); };
+  if (type === 'BigInt' || own instanceof Literal) return null;
+  if (type === 'Object') {
+    const hidden = !Object.keys(value).length
+      && Object.getPrototypeOf(Object.getPrototypeOf(value) ?? Object.prototype);
+    if (hidden) refuse('an object without properties of its own');
+    if (Object.getOwnPropertySymbols({ ...value }).length) refuse('an object with a symbol as a key');
+  } else if (type === 'Undefined' || type === 'Number' ? !Number.isFinite(Number(value))
+    : own !== null && value === null) {
+    refuse(String(own));
+  } else if (!['Null', 'Boolean', 'Number', 'String', 'Array'].includes(type) && !ArrayBuffer.isView(value)) {
+    refuse(`of type ${type}`);
+  }
+  return value;
+}
+
+/** Wraps methods, given with their arity, so that they fail if an extra argument holds options.
+ *  JavaScript would ignore it, so `drop(filter)` would delete everything.
+ *  @type {(type: Function, parameters: Record<string, number>) => void} */
+export function refuseOptions({ prototype }, parameters) {
+  for (const [name, count] of Object.entries(parameters)) {
+    const method = prototype[name];
+    prototype[name] = function (/** @type {any[]} */ ...args) {
+      try {
+        checkOptions(args[count]);
+      } catch (error) {
+        if (name === 'list' || name === 'rows') throw error; // they return no promise
+        return Promise.reject(error);
+      }
+      return method.apply(this, args);
+    };
+  }
+}

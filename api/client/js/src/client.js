@@ -1,0 +1,332 @@
+// The class KissVDB, from which programs reach everything else.
+
+import { Caller, path } from './call.js';
+import { OPTIONS, checkDuration, checkOptions, checkValues, refuseOptions } from './check.js';
+import { Documents } from './documents.js';
+import { invalid, orUndefined } from './error.js';
+import { CLAIMS } from './job.js';
+import { parseIntegers } from './json.js';
+import { Lock, MIN_LEASE } from './lock.js';
+import { Nodes } from './nodes.js';
+import { Queue } from './queue.js';
+import { EXACT, SQL, Transaction, decodeRows, expectsRows } from './sql.js';
+import { MAX_PAGE, update } from './state.js';
+import { linesOf, streamEvents } from './stream.js';
+import { Vectors } from './vectors.js';
+import { streamViews } from './view.js';
+import { shielded, waitOptions } from './wait.js';
+
+/** @typedef {import('./call.js').Call} Call */
+/** @typedef {import('./call.js').Options} Options */
+/** @typedef {import('./error.js').Outcome} Outcome */
+/** @typedef {import('./json.js').Integer} Integer */
+/** @typedef {import('./sql.js').Expectation} Expectation */
+/** @typedef {import('./sql.js').Params} Params */
+/** @typedef {import('./sql.js').Result} Result */
+/** @typedef {import('./sql.js').Statement} Statement */
+/** @typedef {import('./sql.js').TransactionOptions} TransactionOptions */
+/** @template T @typedef {import('./state.js').Change<T>} Change */
+/** @typedef {import('./state.js').Condition} Condition */
+/** @template [T=any] @typedef {import('./state.js').Item<T>} Item */
+/** @typedef {import('./state.js').Put} Put */
+/** @typedef {import('./state.js').PutOptions} PutOptions */
+/** @typedef {import('./state.js').Written} Written */
+/** @typedef {import('./stream.js').Event} Event */
+/** @typedef {import('./stream.js').Selection} Selection */
+/** @typedef {import('./stream.js').Start} Start */
+/** @typedef {import('./view.js').Order} Order */
+/** @typedef {import('./view.js').View} View */
+/** @typedef {import('./wait.js').Wait} Wait */
+
+/** @typedef {{op: string} & Record<string, any>} Operation an element of `KissVDB.commit` */
+
+/** A client of a cluster. It need not be closed. */
+export class KissVDB {
+  /** @type {Caller} */ #caller;
+
+  /**
+   * @param {string | string[]} [endpoints] URLs of nodes; by default the node that served this module
+   * @param {Options} [options]
+   */
+  constructor(endpoints = new URL('.', import.meta.url).href, options = {}) {
+    checkOptions(options, OPTIONS.client);
+    this.#caller = new Caller(new Nodes([endpoints].flat()), { retry_ms: 60_000, page_size: 100, ...options });
+  }
+
+  /**
+   * Returns a client with different options that shares this one's nodes and session:
+   *
+   *     await db.with({ consistency: 'linearizable' }).get('job:1');
+   *
+   * @param {Options} options
+   */
+  with(options) {
+    const client = new KissVDB(this.#caller.nodes.current.url, { ...this.#options, ...options });
+    client.#caller = this.#caller.with(options);
+    return client;
+  }
+
+  /** The highest offset that this client has seen. Pass it as the `offset` option to continue the session elsewhere. */
+  get offset() { return this.#caller.session.offset; }
+
+  get #options() { return this.#caller.options; }
+
+  get page_size() { return this.#options.page_size; }
+
+  /** Returns the item stored under a key, or undefined if there is none.
+   *  @type {<T = any>(key: string) => Promise<Item<T> | undefined>} */
+  get(key) { return orUndefined(this.call('GET', path`/v1/state/${key}`)); }
+
+  /** Stores a value, which can be anything that JSON can represent.
+   *  @type {(key: string, value: any, options?: PutOptions) => Promise<Written>} */
+  async put(key, value, options = {}) {
+    return this.call('PUT', path`/v1/state/${key}`, { body: { ...checkOptions(options, OPTIONS.put), value } });
+  }
+
+  /**
+   * Atomically adds to a 64-bit integer, and returns the sum. An absent key counts as 0. The error is `out_of_range` if
+   * the sum would pass `min` or `max`, and `wrong_type` if the value is no integer. `ttl_ms` applies only if the key is
+   * created.
+   * @type {(key: string, by?: Integer, options?: {min?: Integer, max?: Integer, ttl_ms?: number})
+   *   => Promise<Item<Integer>>}
+   */
+  async add(key, by = 1, options = {}) {
+    const body = checkValues({ ...checkOptions(options, OPTIONS.add), by });
+    return this.call('POST', path`/v1/state/${key}/add`, { body, parse: parseIntegers });
+  }
+
+  /** Lets a key expire `ttl_ms` from now; its value and revision stay. If it does not exist, the error is `not_found`.
+   *  @type {(key: string, ttl_ms: number, options?: Condition) => Promise<Written>} */
+  async touch(key, ttl_ms, options = {}) {
+    const body = checkValues({ ...checkOptions(options, ['if_revision']), ttl_ms });
+    return this.call('POST', path`/v1/state/${key}/touch`, { body });
+  }
+
+  /** Removes a key, and returns whether it existed.
+   *  @type {(key: string, options?: Condition) => Promise<boolean>} */
+  async delete(key, options = {}) {
+    return (await this.call('DELETE', path`/v1/state/${key}`, { query: options })).deleted;
+  }
+
+  /**
+   * Atomically replaces the value of a key with the result of `change`, which receives undefined if the key does not
+   * exist. After a conflicting write, `change` is called again. The key keeps its expiry unless `options` has `ttl_ms`
+   * or `keep_ttl: false`. Integers that a number would round are passed to `change` as BigInts.
+   * @type {<T = any>(key: string, change: Change<T>, options?: PutOptions) => Promise<Item<T>>}
+   */
+  async update(key, change, options = {}) {
+    const target = path`/v1/state/${key}`;
+    const { written, value } = await update(call => this.call('GET', target, call), change, options, (value, call) => (
+      this.call('PUT', target, { ...call, body: { value } })
+    ));
+    return { ...written, value };
+  }
+
+  /** Yields the items whose keys start with `prefix`, in byte order of the keys.
+   *  @type {<T = any>(prefix?: string) => AsyncGenerator<Item<T>, void>} */
+  async *list(prefix = '') {
+    const limit = Math.min(this.#options.page_size ?? MAX_PAGE, MAX_PAGE);
+    for (let after, page; !page || page.length === limit; after = page.at(-1)?.key) {
+      page = await this.call('GET', '/v1/state', { query: { prefix, limit, after } });
+      yield* page;
+    }
+  }
+
+  /**
+   * Writes several keys in one request. With `atomic`, all are written or none; otherwise the result of a refused write
+   * has an `error`.
+   * @type {(operations: Put[], options?: {atomic?: boolean}) => Promise<(Written & Outcome)[]>}
+   */
+  async write(operations, options = {}) {
+    operations.forEach(operation => checkOptions(operation, OPTIONS.item));
+    return (await this.call('POST', '/v1/state/batch_put', { body: { ...options, operations } })).results;
+  }
+
+  /** Returns a collection of documents. It need not be created: it exists as long as it contains a document.
+   *  @type {<T = any>(name: string) => Documents<T>} */
+  documents(name) { return new Documents(this, name); }
+
+  /** Returns a collection of vectors.
+   *  @param {string} name */
+  vectors(name) { return new Vectors(this, name); }
+
+  /**
+   * Waits for a lock and acquires it. Waiters get it in the order of their arrival; after `wait_ms` the error is
+   * `locked`. The client renews the lock until its release. If the holder dies or is cut off, it passes on after
+   * `ttl_ms`.
+   *
+   *     const lock = await db.lock('report', 10_000);
+   *     try {
+   *       await work(lock.token, lock.signal);
+   *     } finally {
+   *       await lock.release();
+   *     }
+   * @type {(name: string, ttl_ms: number, options?: Wait) => Promise<Lock>}
+   */
+  async lock(name, ttl_ms, options = {}) {
+    const { signal, deadline } = waitOptions(options, this.#options);
+    if (typeof name !== 'string' || !name) throw invalid('the name of a lock is a non-empty string');
+    checkDuration('ttl_ms', ttl_ms, MIN_LEASE);
+    const db = this.with({ signal: undefined, consistency: undefined, parse: undefined });
+    return Lock.acquire(db, name, ttl_ms, deadline, signal);
+  }
+
+  /**
+   * Returns a queue of jobs, which are the documents of the collection `name`. A job that has been claimed
+   * `max_attempts` times without an `ack` becomes a dead letter: it stays in the collection, with the field
+   * `failed_at`.
+   * @type {<T = any>(name: string, options?: {max_attempts?: number}) => Queue<T>}
+   */
+  queue(name, options = {}) {
+    const { max_attempts = Infinity } = checkOptions(options, ['max_attempts']);
+    if (!(max_attempts >= 1)) throw invalid('max_attempts is at least 1');
+    return new Queue(this, this.#options, name, max_attempts);
+  }
+
+  /** Runs a read-only SQL statement and returns its rows. Blobs are Uint8Arrays; integers beyond 2^53 are strings.
+   *  @type {<T extends Record<string, any> = Record<string, any>>(sql: string, params?: Params) => Promise<T[]>} */
+  async query(sql, params = []) { return new SQL(this).query(sql, params); }
+
+  /** Like `query`, but streams the rows. Their number is not limited, and all come from one snapshot.
+   *  @type {(sql: string, params?: Params) => AsyncGenerator<Record<string, any>, void>} */
+  async *rows(sql, params = []) { yield* new SQL(this).rows(sql, params); }
+
+  /** Runs an SQL statement that writes.
+   *  @type {(sql: string, params?: Params, options?: Expectation) => Promise<Result>} */
+  async exec(sql, params = [], options = {}) { return new SQL(this).exec(sql, params, options); }
+
+  /** Runs SQL statements in one transaction.
+   *  @type {(statements: Statement[]) => Promise<Result[]>} */
+  async execAll(statements) { return new SQL(this).execAll(statements); }
+
+  /** Runs a text with any number of SQL statements, such as a dump, in one transaction.
+   *  @type {(sql: string, params?: Record<string, any>) => Promise<Result & {results: Result[]}>} */
+  async script(sql, params = {}) { return new SQL(this).script(sql, params); }
+
+  /**
+   * Calls `work` once in an SQL transaction, and returns its result. It commits if `work` returns, and rolls back if
+   * `work` throws:
+   *
+   *     await db.transaction(async tx => {
+   *       const [{ stock }] = await tx.query('SELECT stock FROM items WHERE id = ?', [id]);
+   *       await tx.exec('UPDATE items SET stock = ? WHERE id = ?', [stock - 1, id]);
+   *     });
+   * @type {<T>(work: (tx: Transaction) => T | Promise<T>, options?: TransactionOptions) => Promise<T>}
+   */
+  async transaction(work, options = {}) {
+    const tx = await this.begin(options);
+    try {
+      const result = await work(tx);
+      await tx.commit();
+      return result;
+    } finally {
+      await tx.rollback().catch(() => {}); // the first error matters
+    }
+  }
+
+  /** Begins an SQL transaction. The caller must commit it or roll it back.
+   *  @type {(options?: TransactionOptions) => Promise<Transaction>} */
+  async begin(options = {}) {
+    if (this.#options.idempotency_key) throw invalid('idempotency_key is for a single write, not for a transaction');
+    const body = checkOptions(options, ['mode', 'timeout_ms']);
+    // Only the response has the id by which the write lock can be released, so the signal must not abort the request.
+    const send = () => this.with({ signal: undefined }).call('POST', '/v1/sql/begin', { body }).then(
+      ({ transaction }) => new Transaction(this, transaction),
+      error => { throw error?.code === 'unknown_outcome' ? error.cause : error; }, // a begin writes nothing
+    );
+    return shielded(send, tx => tx.rollback(), this.#options.signal);
+  }
+
+  /**
+   * Applies operations on keys, documents, vectors and SQL atomically, and returns the result of each:
+   *
+   *     await db.commit([
+   *       { op: 'state.check', key: 'account:1', if_revision: 3 },
+   *       { op: 'doc.put', collection: 'orders', id: '17', doc: order },
+   *       { op: 'sql.exec', sql: 'INSERT INTO audit VALUES (?)', params: ['17'] },
+   *     ]);
+   * @type {(operations: Operation[]) => Promise<any[]>}
+   */
+  async commit(operations) {
+    for (;;) {
+      try {
+        const results = await this.#commit(operations);
+        operations.forEach(operation => CLAIMS.get(operation)?.acknowledged());
+        return results;
+      } catch (/** @type {any} */ error) {
+        const refused = error?.code === 'revision_mismatch' ? operations[error.operation] : undefined;
+        // The caller's key is bound to the refused request.
+        if (!refused || this.#options.idempotency_key || !await CLAIMS.get(refused)?.refresh(refused)) throw error;
+      }
+    }
+  }
+
+  /** @type {(operations: Operation[]) => Promise<any[]>} */
+  async #commit(operations) {
+    const names = [...OPTIONS.operation, ...OPTIONS.item, ...OPTIONS.point];
+    operations.forEach(operation => checkOptions(operation, OPTIONS.operations[operation.op] ?? names));
+    const exact = operations.map(operation => operation.op === 'sql.exec' && !operation.rows);
+    const body = { operations: operations.map((operation, i) => (exact[i] ? { ...EXACT, ...operation } : operation)) };
+    if (expectsRows(operations)) Object.assign(body, { rows: 'objects' });
+    const counts = operations.some(({ op }) => op === 'state.add' || op === 'doc.update');
+    const { results } = await this.call('POST', '/v1/tx', { body, parse: counts ? parseIntegers : undefined });
+    // Nodes of version 0.2 return objects here, and no `columns`.
+    return results.map((/** @type {any} */ result, /** @type {number} */ i) => (
+      exact[i] && result.columns ? decodeRows(result) : result
+    ));
+  }
+
+  /** Returns the members and the leader, as seen by the node that responds. */
+  cluster() { return this.call('GET', '/v1/cluster'); }
+
+  /**
+   * Yields the changes of the store in order, until the loop exits:
+   *
+   *     for await (const event of db.stream({ since: last, key_prefix: 'job:' })) {
+   *       ...
+   *       last = event.offset;
+   *     }
+   *
+   * After a failure, the stream resumes without losing or repeating an event. A `gap` event reports that the events up
+   * to its offset are no longer retained.
+   *
+   * With `snapshot`, the stream starts with the current state: a `snapshot` event, on which the consumer must discard
+   * its state, then the items, then `caught_up`. A new snapshot is sent in place of a gap, and when the token's grants
+   * change.
+   * @type {(options?: Selection & Start) => AsyncGenerator<Event, void>}
+   */
+  stream(options = {}) { return streamEvents(this.#caller, options); }
+
+  /**
+   * Yields the current state of the selected items, and yields it again after each change:
+   *
+   *     for await (const view of db.view({ collection: 'tasks', filter: { state: 'open' } })) {
+   *       show([...view.keys.values()].map(task => task.value));
+   *     }
+   *
+   * A transaction is applied as one change. The view fails over to another node and always equals the store at its
+   * offset: if events were missed or the token's grants have changed, it is reloaded. The maps are valid only until the
+   * next iteration. With `sort` and `limit`, `keys` has the first documents of a collection, in that order.
+   * @type {(selection?: Selection & Order) => AsyncGenerator<View, void>}
+   */
+  view(selection = {}) { return streamViews(this, selection); }
+
+  /** Returns a full backup, in the format that `kissvdb restore` reads.
+   *  @returns {Promise<ReadableStream<Uint8Array>>} */
+  async backup() {
+    return this.#caller.send('GET', '/v1/backup', {}, async response => /** @type {any} */ (response.body));
+  }
+
+  /** Sends a request to any route that responds with JSON, and returns the parsed response.
+   *  @type {(method: string, path: string, call?: Call) => Promise<any>} */
+  call(method, path, call = {}) { return this.#caller.call(method, path, call); }
+
+  /** Like `call`, for routes that respond with JSON lines. An error after the first line is not retried.
+   *  @type {(method: string, path: string, call?: Call) => AsyncGenerator<any, void>} */
+  async *lines(method, path, call = {}) {
+    const response = await this.#caller.send(method, path, { ...call, accept: 'application/x-ndjson' }, async r => r);
+    for await (const line of linesOf(response, this.#options.signal)) yield this.#caller.parse(line);
+  }
+}
+
+refuseOptions(KissVDB, { get: 1, list: 1, query: 2, rows: 2, execAll: 1, script: 2, commit: 1 });

@@ -1,0 +1,196 @@
+// Collections of documents, and their ranked search.
+
+import { path } from './call.js';
+import { checkOptions, checkValues, refuseOptions } from './check.js';
+import { invalid, orUndefined } from './error.js';
+import { deleteMatching } from './filter.js';
+import { parseIntegers } from './json.js';
+import { MAX_PAGE, update } from './state.js';
+
+/** @typedef {import('./call.js').Call} Call */
+/** @typedef {import('./client.js').KissVDB} KissVDB */
+/** @typedef {import('./filter.js').Filter} Filter */
+/** @typedef {import('./json.js').Integer} Integer */
+/** @template T @typedef {import('./state.js').Change<T>} Change */
+/** @typedef {import('./state.js').Condition} Condition */
+/** @typedef {import('./state.js').PutOptions} PutOptions */
+/** @typedef {import('./state.js').Written} Written */
+
+/**
+ * @template [T=any]
+ * @typedef {{id: string, doc: T, revision: number, expires_at_ms?: number}} Document the result of a write has no `doc`
+ *   if the token may not read it
+ */
+
+/**
+ * @typedef {object} Update the changes of `updateMatching`; paths have dots
+ * @property {Record<string, any>} [set] values by path; wrap data of others in `literal`
+ * @property {string[]} [unset] paths to remove
+ * @property {Record<string, Integer>} [add] increments by path
+ * @property {string[]} [sort] the order in which documents are chosen; by id by default
+ * @property {number} [limit] how many are changed; 1 by default, at most 1,000
+ * @property {boolean} [upsert] with the filter `{$id: id}`: create the document if it is absent
+ * @property {number} [expect_documents] unless that many are changed, the error is `documents_mismatch`, and nothing is
+ *   written
+ */
+
+/**
+ * @typedef {object} TextSearch a ranked search of documents
+ * @property {string} [text] as people type it: any word may match, `"a phrase"` must occur, `-word` must not, and
+ *   `wor*` is a prefix; without a word, all documents match
+ * @property {string} [language] such as `english`, for stemming and stop words
+ * @property {Record<string, number>} [in] the fields to search, with their weights; by default all
+ * @property {Filter} [filter]
+ * @property {string[]} [fields] the fields to return
+ * @property {number} [limit] the maximum number of hits; 20 by default
+ * @property {number} [offset] the number of hits to skip, at most 10,000
+ * @property {string[]} [facets] fields whose values are counted over all matches
+ * @property {boolean} [highlight] report where the words occur
+ */
+
+/**
+ * @template [T=any]
+ * @typedef {Document<T> & {score: number, highlights?: Record<string, [number, number][]>}} DocumentHit `highlights`
+ *   count code points, which `slice` does not: use `fragments`
+ */
+
+/**
+ * @template [T=any]
+ * @typedef {{hits: DocumentHit<T>[], count: number,
+ *   facets?: Record<string, {value: any, count: number}[]>}} SearchResult
+ */
+
+/**
+ * A collection of JSON documents.
+ * @template [T=any]
+ */
+export class Documents {
+  /**
+   * @param {KissVDB} db
+   * @param {string} name
+   */
+  constructor(db, name) {
+    this.db = db;
+    this.name = name;
+  }
+
+  /** Returns a document, or undefined if it does not exist.
+   *  @type {(id: string) => Promise<Document<T> | undefined>} */
+  get(id) { return orUndefined(this.db.call('GET', path`/v1/doc/${this.name}/${id}`)); }
+
+  /** Creates or replaces a document.
+   *  @type {(id: string, doc: T, options?: PutOptions) => Promise<Document<T>>} */
+  put(id, doc, options = {}) {
+    return this.db.call('PUT', path`/v1/doc/${this.name}/${id}`, { query: options, body: doc });
+  }
+
+  /** Creates a document under a new id. Later documents get higher ids.
+   *  @type {(doc: T, options?: {ttl_ms?: number}) => Promise<Document<T>>} */
+  async insert(doc, options = {}) {
+    return this.db.call('POST', path`/v1/doc/${this.name}`, { query: checkOptions(options, ['ttl_ms']), body: doc });
+  }
+
+  /** Lets a document expire `ttl_ms` from now, as `KissVDB.touch` does for a key.
+   *  @type {(id: string, ttl_ms: number, options?: Condition) => Promise<Written>} */
+  touch(id, ttl_ms, options = {}) { return this.db.touch(`doc:${this.name}:${id}`, ttl_ms, options); }
+
+  /** Applies a JSON merge patch: null removes a field, and nested objects are merged.
+   *  @type {(id: string, patch: any, options?: Condition) => Promise<Document<T>>} */
+  patch(id, patch, options = {}) {
+    return this.db.call('PATCH', path`/v1/doc/${this.name}/${id}`, { query: options, body: patch });
+  }
+
+  /** Atomically replaces a document with the result of `change`, as `KissVDB.update` does for a key.
+   *  @type {(id: string, change: Change<T>, options?: PutOptions) => Promise<Document<T>>} */
+  async update(id, change, options = {}) {
+    const { db, name } = this, target = path`/v1/doc/${name}/${id}`;
+    // Nodes of version 0.2 report the expiry of a document only for its key.
+    const key = `doc:${name}:${id}`;
+    const read = (/** @type {Call} */ call) => db.call('GET', path`/v1/state/${key}`, call).catch(error => {
+      if (error.code !== 'invalid_argument') throw error; // longer than MAX_KEY_LEN
+      return db.call('GET', target, call).then(old => ({ ...old, value: old.doc }));
+    });
+    return (await update(read, change, options, (body, call) => db.call('PUT', target, { ...call, body }))).written;
+  }
+
+  /** Removes a document, and returns whether it existed.
+   *  @type {(id: string, options?: Condition) => Promise<boolean>} */
+  async delete(id, options = {}) {
+    return (await this.db.call('DELETE', path`/v1/doc/${this.name}/${id}`, { query: options })).deleted;
+  }
+
+  /**
+   * Yields the documents that match, by default all. They are ordered by `sort`, such as `['city', '-age']`, then by
+   * id. `fields` selects the fields to return, and `limit` is the maximum number of documents.
+   * @type {(filter?: Filter, options?: {sort?: string[], fields?: string[], limit?: number})
+   *   => AsyncGenerator<Document<T>, void>}
+   */
+  async *find(filter = {}, options = {}) {
+    const { limit, ...query } = checkOptions(options, ['sort', 'fields', 'limit']);
+    let left = limit ?? Infinity;
+    if (left < 0 || left !== Math.floor(left)) throw invalid('limit must be a whole number that is not negative');
+    for (let after; left > 0;) {
+      const body = checkValues({ ...query, filter, limit: Math.min(this.db.page_size ?? MAX_PAGE, left), after });
+      /** @type {{documents: Document<T>[], next?: string}} */
+      const page = await this.db.call('POST', path`/v1/doc/${this.name}/find`, { body, reads: true });
+      yield* page.documents;
+      after = page.next;
+      left = after ? left - page.documents.length : 0;
+    }
+  }
+
+  /** Returns the documents that are most relevant to a text, best first, and the number of all matches.
+   *  @type {(search: TextSearch) => Promise<SearchResult<T>>} */
+  async search(search) {
+    return this.db.call('POST', path`/v1/doc/${this.name}/search`, { body: checkValues(search), reads: true });
+  }
+
+  /** Returns the number of documents that match.
+   *  @type {(filter?: Filter) => Promise<number>} */
+  async count(filter = {}) {
+    const body = checkValues({ filter, count: true, limit: 1 });
+    return (await this.db.call('POST', path`/v1/doc/${this.name}/find`, { body, reads: true })).count;
+  }
+
+  /** Atomically changes the first documents that match, and returns them as they become, with BigInts for integers
+   *  beyond 2^53. The filter and `set` may contain `storeTime()`.
+   *  @type {(filter: Filter, update: Update) => Promise<Document<T>[]>} */
+  async updateMatching(filter, update) {
+    const body = checkValues({ ...update, filter });
+    return (await this.db.call('POST', path`/v1/doc/${this.name}/update`, { body, parse: parseIntegers })).documents;
+  }
+
+  /** Deletes the documents that match, 10,000 per request, and returns their number. The filter must not be empty.
+   *  @param {Filter} filter */
+  deleteMatching(filter) { return deleteMatching(this.db, path`/v1/doc/${this.name}/delete`, filter); }
+
+  /** Deletes all documents, and returns their number.
+   *  @returns {Promise<number>} */
+  async drop() { return (await this.db.call('DELETE', path`/v1/doc/${this.name}`)).deleted; }
+}
+
+refuseOptions(Documents, { get: 1, search: 1, count: 1, updateMatching: 2, deleteMatching: 1, drop: 0 });
+
+/**
+ * Splits the string in a field of a hit at the boundaries of its highlights. `field` has the form of the keys of
+ * `highlights`. The result is empty if the document has no such string. The fragments are plain text, not HTML.
+ * @type {(hit: DocumentHit, field: string) => {text: string, match: boolean}[]}
+ */
+export function fragments({ id, doc, highlights }, field) {
+  const characters = [...field === '$id' ? id : typeof doc === 'string' && !field ? doc : stringAt(doc, `.${field}`)];
+  const ranges = Object.entries(highlights ?? {}).find(([name]) => name === field)?.[1] ?? [];
+  const bounds = [0, ...ranges.flat()];
+  return bounds.map((from, i) => ({ text: characters.slice(from, bounds[i + 1]).join(''), match: i % 2 === 1 }))
+    .filter(({ text }) => text);
+}
+
+/** Returns the string at a path that has a dot before each name or array index, or ''. Names may contain dots too.
+ *  @type {(value: any, path: string) => string} */
+function stringAt(value, path) {
+  if (!path || typeof value !== 'object' || !value) return !path && typeof value === 'string' ? value : '';
+  let text = '';
+  for (let end = path.length; end > 0 && !text; end = path.lastIndexOf('.', end - 1)) {
+    text = stringAt(value[path.slice(1, end)], path.slice(end));
+  }
+  return text;
+}

@@ -1,0 +1,57 @@
+// Errors and their codes.
+
+/**
+ * @typedef {'invalid_argument' | 'dim_mismatch' | 'sqlite_error' | 'unauthorized' | 'forbidden' | 'not_found'
+ *   | 'not_enabled' | 'method_not_allowed' | 'request_timeout' | 'revision_mismatch' | 'already_exists'
+ *   | 'payload_too_large' | 'unsupported_media_type' | 'unprocessable' | 'idempotency_mismatch' | 'idempotency_expired'
+ *   | 'internal' | 'no_leader' | 'stale_read' | 'overloaded' | 'timeout' | 'insufficient_storage'
+ *   | 'transaction_ended' | 'rows_mismatch' | 'documents_mismatch' | 'out_of_range' | 'wrong_type' | 'rate_limited'
+ *   | 'unreachable' | 'unknown_outcome' | 'locked' | 'lock_lost' | 'claim_lost'} Code as described in docs/HTTP.md
+ */
+
+/** @typedef {{status: string, error?: {error: Code, message: string}}} Outcome of one write in a batch */
+
+/**
+ * The error of a failed call. `code` is the node's error code, such as `not_found`, or one of these:
+ *
+ * - `unreachable`: no node responded.
+ * - `unknown_outcome`: a write got no response and may have taken effect. If it had an `idempotency_key`, repeat it
+ *   with the same key to learn the outcome. After any other error, a write has not taken effect.
+ * - `locked`, `lock_lost`, `claim_lost`: see `KissVDB.lock`, Lock and Job.
+ */
+export class KissVDBError extends Error {
+  /**
+   * @param {{error: Code, message: string, retryable?: boolean, operation?: number, request_id?: string,
+   *   sqlite_code?: string}} body
+   * @param {{status?: number, cause?: unknown, date?: number, retry_after_ms?: number}} [details]
+   */
+  constructor({ error, message, retryable = false, operation, request_id, sqlite_code }, details = {}) {
+    super(message, { cause: details.cause });
+    this.name = 'KissVDBError';
+    this.code = error;
+    /** The HTTP status; undefined if there was no response. */
+    this.status = details.status;
+    /** The time of the response by the node's clock, in ms, truncated to seconds. */
+    this.date = details.date;
+    this.retryable = retryable;
+    /** With `rate_limited`: how long to wait before the next request. */
+    this.retry_after_ms = details.retry_after_ms;
+    /** The index of the refused operation of a batch or transaction. */
+    this.operation = operation;
+    /** The id of the request in the node's log. */
+    this.request_id = request_id;
+    /** SQLite's extended result code, such as `SQLITE_CONSTRAINT_UNIQUE`. */
+    this.sqlite_code = sqlite_code;
+  }
+}
+
+/** @param {string} message */
+export const invalid = message => new KissVDBError({ error: 'invalid_argument', message });
+
+/** Turns a `not_found` error into undefined.
+ *  @type {(result: Promise<any>) => Promise<any>} */
+export function orUndefined(result) {
+  return result.catch(error => {
+    if (error.code !== 'not_found') throw error;
+  });
+}

@@ -1,0 +1,105 @@
+// JSON that keeps the digits of numbers, and values with a meaning for the nodes.
+
+import { invalid } from './error.js';
+import { uuid } from './uuid.js';
+
+/** @typedef {number | bigint} Integer a BigInt beyond 2^53 */
+
+/** The results of `storeTime`, as opposed to data that looks like them. */
+const STORE_TIMES = new WeakSet();
+
+/** Stands for the store's time in Unix ms, plus an offset, in `updateMatching`. Anywhere else, and within `literal`,
+ *  the error is `invalid_argument`.
+ *  @type {(offset_ms?: number) => {$now: number}} */
+export function storeTime(offset_ms = 0) {
+  const time = { $now: offset_ms };
+  STORE_TIMES.add(time);
+  return time;
+}
+
+/** Protects a value in the `set` of `updateMatching`, so that a `$now` in it stays as it is.
+ *  @type {(value: any) => {$literal: any}} */
+export function literal(value) { return { $literal: value }; }
+
+/** JSON text that is sent verbatim. In arithmetic, it acts as the nearest number. */
+export class Literal {
+  /** @param {string} text */
+  constructor(text) {
+    this.text = text;
+    // As own properties, they make structuredClone throw instead of returning an ordinary object.
+    this.valueOf = this.toJSON = () => Number(text);
+  }
+}
+
+/** Returns an SQL parameter that is a REAL even if it is a whole number: `? / 2` is 2 for 5, and 2.5 for `real(5)`.
+ *  @type {(number: number) => unknown} */
+export function real(number) {
+  if (!Number.isFinite(number)) throw invalid(`${number} is no finite number`);
+  return new Literal(`${number}`.replace(/^-?\d+$/, '$&.0'));
+}
+
+/** The prefix of the placeholders for literals while JSON is parsed or serialized. */
+const MARK = uuid(0);
+
+/**
+ * Serializes a value as JSON: a BigInt as an integer, a Uint8Array as a blob, and other typed arrays as numbers.
+ * @param {any} body
+ * @param {boolean} [exact] ignore a `toJSON` of BigInts
+ * @param {object[]} [updates] the parts of `body` that may contain `storeTime()`
+ */
+export function stringify(body, exact = false, updates = []) {
+  /** @type {string[]} */ const literals = [];
+  const timed = new Set(updates);
+  const text = JSON.stringify(body, /** @this {any} */ function (name, value) {
+    const own = this[name]; // before its toJSON
+    if (timed.has(this) && name !== '$literal') {
+      if (typeof value === 'object') timed.add(value);
+    } else if (STORE_TIMES.has(value)) {
+      throw invalid('storeTime() works only in the filter and set of updateMatching, outside literal()');
+    }
+    if (own instanceof Literal) return MARK + (literals.push(own.text) - 1);
+    const integer = exact && typeof own === 'bigint' ? own : value;
+    if (typeof integer === 'bigint') return MARK + (literals.push(`${integer}`) - 1);
+    if (own instanceof Uint8Array) return { blob: btoa(Array.from(own, byte => String.fromCharCode(byte)).join('')) };
+    return ArrayBuffer.isView(own) ? Array.from(/** @type {Float32Array} */ (own)) : value;
+  });
+  return literals.length ? text.replace(new RegExp(`"${MARK}(\\d+)"`, 'g'), (_, i) => literals[i]) : text;
+}
+
+/**
+ * Parses JSON without rounding. An integer that a number would round becomes a BigInt, and a fraction beyond the
+ * precision or range of a number becomes a Literal. `exact` reports whether there was either.
+ * @param {string} text
+ * @param {boolean} [unsafe] make BigInts of all integers beyond 2^53, also of those that a number prints as they are
+ */
+export function parseExactly(text, unsafe = false) {
+  const integer = /^-?\d+$/;
+  const rounded = (/** @type {string} */ token) => (integer.test(token)
+    ? !Number.isSafeInteger(Number(token)) && (unsafe || `${Number(token)}` !== token)
+    : !Number.isFinite(Number(token)) || /[1-9]\d{16,}[1-9]/.test(token.replace('.', '')));
+  const marked = text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|(-?\d[\d.eE+-]*)/g, (token, number) => (
+    number && rounded(number) ? `"${MARK}${number}"` : token
+  ));
+  const value = JSON.parse(marked, (_, value) => {
+    if (typeof value !== 'string' || !value.startsWith(MARK)) return value;
+    const token = value.slice(MARK.length);
+    return integer.test(token) ? BigInt(token) : new Literal(token);
+  });
+  return { value, exact: marked !== text };
+}
+
+/** Parses JSON in which every integer beyond 2^53 becomes a BigInt.
+ *  @type {(text: string) => any} */
+export const parseIntegers = text => (/\d{16}/.test(text) ? parseExactly(text, true).value : JSON.parse(text));
+
+/** Parses an item, a page of items or an event. A value that is an integer keeps its digits, if necessary as a BigInt.
+ *  @type {(text: string) => any} */
+export function parseCounters(text) {
+  const parsed = JSON.parse(text), items = (/** @type {any} */ all) => [all?.data ?? all].flat();
+  if (!/"value":-?\d{16}/.test(text)) return parsed;
+  const rounded = items(parsed);
+  items(parseExactly(text).value).forEach((item, i) => {
+    if (typeof item?.value === 'bigint' && 'revision' in item) rounded[i].value = item.value;
+  });
+  return parsed;
+}

@@ -1,0 +1,228 @@
+// Queues: pushing jobs, waiting for them, and running them.
+
+import { MAX_BACKOFF } from './call.js';
+import { checkDuration, checkOptions } from './check.js';
+import { invalid } from './error.js';
+import { Jobs, claimOf, dueAfter, giveBack } from './job.js';
+import { Literal, literal, storeTime, stringify } from './json.js';
+import { MIN_LEASE } from './lock.js';
+import { uuid } from './uuid.js';
+import { aborted, shielded, until, waitOptions } from './wait.js';
+
+/** @typedef {import('./call.js').Options} Options */
+/** @typedef {import('./client.js').KissVDB} KissVDB */
+/** @typedef {import('./client.js').Operation} Operation */
+/** @typedef {import('./documents.js').Update} Update */
+/** @template [T=any] @typedef {import('./job.js').Job<T>} Job */
+/** @typedef {import('./wait.js').Wait} Wait */
+
+/** The first pause after a claim that has found nothing, although the view of the queue has a job that is due. */
+const MIN_RECHECK = 20;
+/** The delay after which `Queue.work` retries a job doubles with each attempt. */
+const MIN_RETRY_DELAY = 1_000, MAX_RETRY_DELAY = 300_000;
+
+/**
+ * A queue, from `KissVDB.queue`. Jobs are claimed in the order in which they are due.
+ * @template [T=any]
+ */
+export class Queue {
+  /** @type {KissVDB} */ #db;
+  /** @type {Options} */ #options;
+  /** @type {Jobs} */ #jobs;
+  /** @type {Waiters} */ #waiters;
+
+  /**
+   * @param {KissVDB} db
+   * @param {Options} options those of db
+   * @param {string} name
+   * @param {number} max_attempts
+   */
+  constructor(db, options, name, max_attempts) {
+    [this.#db, this.#options, this.#waiters] = [db, options, new Waiters(db, name)];
+    this.#jobs = new Jobs(db.with({ signal: undefined }).documents(name), max_attempts);
+    this.name = name;
+  }
+
+  /** Adds a job that is due after `delay_ms`, and returns its id. If the client has an idempotency key, that is the id.
+   *  @type {(payload: T, options?: {delay_ms?: number}) => Promise<string>} */
+  async push(payload, options = {}) {
+    const { filter, update } = newJob(this.#options.idempotency_key ?? newJobID(), payload, options);
+    await this.#db.documents(this.name).updateMatching(filter, update);
+    return filter.$id;
+  }
+
+  /** Returns an operation for `KissVDB.commit` that does what `push` does. `filter.$id` is the id of the job.
+   *  @type {(payload: T, options?: {delay_ms?: number}) => Operation} */
+  pushOperation(payload, options = {}) {
+    const { filter, update } = newJob(newJobID(), payload, options);
+    return { op: 'doc.update', collection: this.name, filter, ...update };
+  }
+
+  /**
+   * Waits for a job, and hides it from other workers for `timeout_ms`. Unless it is settled by then, it is due again.
+   * The result is undefined if no job is due within `wait_ms`.
+   * @type {(timeout_ms: number, options?: Wait) => Promise<Job<T> | undefined>}
+   */
+  async claim(timeout_ms, options = {}) {
+    const { signal, deadline } = waitOptions(options, this.#options);
+    checkDuration('timeout_ms', timeout_ms, 1);
+    const claim = () => shielded(() => this.#jobs.claim(timeout_ms), giveBack, signal);
+    return await claim() ?? this.#waiters.wait(claim, deadline, signal);
+  }
+
+  /**
+   * Calls `handle` for one job after another, until none is due within `wait_ms`. It rejects if the store fails, or
+   * with the reason of `signal`. Call it several times to work in parallel.
+   *
+   * If `handle` returns, the job is acknowledged. If it throws, the error goes to `console.warn`, and the job is
+   * retried after a second, doubled for each further attempt up to five minutes. While `handle` runs, the claim is
+   * extended, so `timeout_ms` only determines how long the job of a dead worker is delayed. The signal of `handle`
+   * aborts with `claim_lost`, or with `signal`. If `handle` throws after that, the job is due again at once, and the
+   * attempt does not count.
+   * @type {(timeout_ms: number, handle: (job: Job<T>, signal: AbortSignal) => unknown, options?: Wait)
+   *   => Promise<void>}
+   */
+  async work(timeout_ms, handle, options = {}) {
+    const { signal } = waitOptions(options, this.#options);
+    checkDuration('timeout_ms', timeout_ms, MIN_LEASE);
+    if (typeof handle !== 'function') throw invalid('handle must be a function');
+    for (let job = await this.claim(timeout_ms, options); job;) {
+      const next = await this.#run(job, timeout_ms, handle, signal).catch(error => {
+        if (error?.code !== 'claim_lost') throw error;
+        console.warn(`kissvdb: ${error.message}`);
+      });
+      job = next ?? await this.claim(timeout_ms, options);
+    }
+  }
+
+  /**
+   * Runs a job and settles it. It returns the next job, if the acknowledgment has brought one.
+   * @param {Job<T>} job
+   * @param {number} timeout_ms
+   * @param {(job: Job<T>, signal: AbortSignal) => unknown} handle
+   * @param {AbortSignal} [signal]
+   */
+  async #run(job, timeout_ms, handle, signal) {
+    const claim = claimOf(job);
+    const working = until(Infinity, signal), done = new AbortController();
+    claim.keep(timeout_ms, done.signal).catch(error => working.abort(error));
+    try {
+      await handle(job, working.signal);
+    } catch (error) {
+      if (!signal?.aborted) {
+        console.warn(`kissvdb: job ${job.id} of ${this.name} failed in attempt ${job.attempts}:`, error);
+      }
+      const delay = Math.min(MIN_RETRY_DELAY * 2 ** Math.max(job.attempts - 1, 0), MAX_RETRY_DELAY);
+      if (!claim.settled) await claim.require(signal?.aborted ? claim.revoke(dueAfter(0)) : claim.retry(delay));
+    } finally {
+      done.abort();
+      working.abort();
+    }
+    if (claim.settled) return undefined;
+    if (signal?.aborted) return job.ack().then(() => undefined);
+    const next = await this.#jobs.advance(claim, timeout_ms);
+    if (!signal?.aborted) return next;
+    await giveBack(next);
+    return undefined;
+  }
+}
+
+/** Returns the arguments of the update that creates a job.
+ *  @type {(id: string, payload: any, options: {delay_ms?: number}) => {filter: {$id: string}, update: Update}} */
+function newJob(id, payload, options) {
+  const { delay_ms = 0 } = checkOptions(options, ['delay_ms']);
+  checkDuration('delay_ms', delay_ms, 0);
+  const text = stringify(payload); // as lenient as for a document
+  if (text === undefined) throw invalid('a job needs a payload');
+  const set = { payload: literal(new Literal(text)), due: storeTime(delay_ms), attempts: 0 };
+  return { filter: { $id: id }, update: { set, upsert: true } };
+}
+
+/** The time in the last id of a job, in ms and 4096ths of one. */
+const lastJob = { ms: 0, fraction: 0 };
+
+/** Returns an id that is higher than the last, so that jobs of one millisecond keep their order. */
+function newJobID() {
+  const ms = Math.max(Date.now(), lastJob.ms + Number(lastJob.fraction === 0xfff));
+  Object.assign(lastJob, { ms, fraction: ms === lastJob.ms ? lastJob.fraction + 1 : 0 });
+  return uuid(ms, lastJob.fraction);
+}
+
+/**
+ * The callers that wait for a job of one queue. They share a view of the job that is due next, which is open while
+ * anybody waits. Only the first waiter is woken; when it leaves, the next has the turn.
+ */
+class Waiters {
+  /** @type {{alarm?: AbortController}[]} */ #waiters = [];
+  /** @type {AbortController | undefined} Ends the view. The view aborts it with its error. */
+  #watch;
+  /** When the first waiter should claim, by `performance.now`. */
+  #due = Infinity;
+  #recheck = MIN_RECHECK;
+
+  /**
+   * @param {KissVDB} db
+   * @param {string} collection
+   */
+  constructor(db, collection) {
+    this.db = db;
+    this.collection = collection;
+  }
+
+  /** Calls `claim` whenever it is this waiter's turn, until it returns a job or the deadline passes.
+   *  @type {<T>(claim: () => Promise<T | undefined>, deadline: number, signal?: AbortSignal)
+   *    => Promise<T | undefined>} */
+  async wait(claim, deadline, signal) {
+    /** @type {{alarm?: AbortController}} */ const waiter = {};
+    this.#waiters.push(waiter);
+    try {
+      for (let now; (now = performance.now()) < deadline;) {
+        this.#watch ??= this.#open();
+        [signal, this.#watch.signal].forEach(signal => signal?.throwIfAborted());
+        const due = this.#waiters[0] === waiter ? this.#due : Infinity;
+        if (now < due) {
+          waiter.alarm = until(Math.min(due, deadline), signal, this.#watch.signal);
+          await aborted(waiter.alarm.signal);
+          continue;
+        }
+        // If the claim succeeds, or another has been faster, the view changes. If it does not, the store's clock is
+        // slower than ours.
+        [this.#due, this.#recheck] = [now + this.#recheck, Math.min(2 * this.#recheck, MAX_BACKOFF)];
+        const job = await claim();
+        if (job) return job;
+      }
+    } finally {
+      this.#waiters.splice(this.#waiters.indexOf(waiter), 1);
+      this.#waiters[0]?.alarm?.abort();
+      if (!this.#waiters.length) {
+        this.#watch?.abort();
+        [this.#watch, this.#due] = [undefined, Infinity];
+      }
+    }
+  }
+
+  #open() {
+    const watch = new AbortController();
+    this.#follow(watch.signal).catch(error => watch.abort(error));
+    return watch;
+  }
+
+  /** @param {AbortSignal} signal */
+  async #follow(signal) {
+    // A linearizable snapshot has the time of the claim that has just failed.
+    const db = this.db.with({ signal, consistency: 'linearizable', parse: undefined });
+    const next = { collection: this.collection, filter: { due: { $gte: 0 } }, sort: ['due'], limit: 1 };
+    let ahead = -Infinity, loading = true; // the store's clock is at least this far ahead of `performance.now`
+    for await (const { type, data, ts_ms } of db.stream({ ...next, snapshot: true })) {
+      if (signal.aborted) return;
+      if (type === 'snapshot' || type === 'caught_up') loading = type === 'snapshot';
+      if (type === 'caught_up') continue;
+      // The snapshot after a reconnect has the time of the last write, however old.
+      if (ts_ms) ahead = Math.max(ts_ms - performance.now(), loading ? ahead : -Infinity);
+      // In a group, the deletion of the previous job precedes the update of the next.
+      this.#due = type === 'state_updated' ? data.value.due - ahead : Infinity;
+      this.#recheck = MIN_RECHECK;
+      this.#waiters[0].alarm?.abort();
+    }
+  }
+}

@@ -1,0 +1,227 @@
+// SQL statements and transactions.
+
+import { OPTIONS, checkOptions, refuseOptions } from './check.js';
+import { KissVDBError } from './error.js';
+
+/** @typedef {import('./client.js').KissVDB} KissVDB */
+
+/** How long a rollback is retried. If it fails, the timeout of the transaction has the same effect. */
+export const ROLLBACK_RETRY = 5_000;
+
+/** Requests SQL results in a lossless form: a JSON number would round integers beyond 2^53. */
+export const EXACT = { rows: 'arrays', big_integers: 'strings' };
+
+/** @typedef {any[] | Record<string, any>} Params for `?` or `:name`; a Uint8Array is a blob; see also `real` */
+/** @typedef {{rows_affected: number, last_insert_id: number, rows?: Record<string, any>[]}} Result */
+/** @typedef {{expect_rows?: number}} Expectation the error is `rows_mismatch` unless that many rows are changed */
+/** @typedef {{sql: string, params?: Params, expect_rows?: number}} Statement */
+
+/**
+ * @typedef {object} TransactionOptions
+ * @property {'immediate' | 'deferred' | 'read'} [mode] when the transaction takes the write lock: at once, which is the
+ *   default, at its first write, or never
+ * @property {number} [timeout_ms] how long it may be idle; 5,000 by default, at most 60,000
+ */
+
+/**
+ * @typedef {object} RowChange an element of `data.changes` in an `sql_executed` event
+ * @property {string} table
+ * @property {'insert' | 'update' | 'delete'} op
+ * @property {number | null} rowid null for a table WITHOUT ROWID
+ * @property {RowKey} [key] missing in events that earlier versions have written
+ * @property {RowKey} [old_key] if an update has changed the key
+ */
+
+/**
+ * @typedef {Record<string, number | string | {blob: string} | null>} RowKey the primary key, or `rowid`; valid Params
+ */
+
+/** Sends SQL statements, alone or as part of a transaction. */
+export class SQL {
+  /**
+   * @param {KissVDB} db
+   * @param {string} [transaction]
+   */
+  constructor(db, transaction) {
+    this.db = db;
+    this.members = { ...EXACT, transaction };
+  }
+
+  /** @param {object} body */
+  #write(body) { return this.db.call('POST', '/v1/sql/exec', { body: { ...body, ...this.members } }); }
+
+  /** @type {(sql: string, params: Params) => Promise<any[]>} */
+  async query(sql, params) {
+    const body = { sql, params, ...this.members };
+    return decodeRows(await this.db.call('POST', '/v1/sql/query', { body, reads: true })).rows;
+  }
+
+  /** @type {(sql: string, params: Params) => AsyncGenerator<Record<string, any>, void>} */
+  async *rows(sql, params) {
+    const body = { sql, params, ...this.members };
+    /** @type {string[] | undefined} */ let columns;
+    for await (const row of this.db.lines('POST', '/v1/sql/query', { body, reads: true })) {
+      if (row.error) throw new KissVDBError(row);
+      if (columns) yield* decodeRows({ columns, rows: [row] }).rows;
+      else columns = row.columns;
+    }
+  }
+
+  /** @type {(sql: string, params: Params, options: Expectation) => Promise<Result>} */
+  async exec(sql, params, options) {
+    const expect_rows = checkOptions(options, ['expect_rows'])?.expect_rows;
+    return decodeRows(await this.#write({ sql, params, expect_rows }));
+  }
+
+  /** @type {(statements: Statement[]) => Promise<Result[]>} */
+  async execAll(statements) {
+    statements.forEach(statement => checkOptions(statement, OPTIONS.statement));
+    const { results } = await this.#write({ statements, ...(expectsRows(statements) && { expect_rows: null }) });
+    return results.map(decodeRows);
+  }
+
+  /** @type {(sql: string, params: Record<string, any>) => Promise<Result & {results: Result[]}>} */
+  async script(sql, params) {
+    const result = await this.#write({ sql, params, script: true });
+    return { ...result, results: result.results.map(decodeRows) };
+  }
+}
+
+/**
+ * Returns whether an element of a request has `expect_rows`. Nodes of version 0.2 would ignore it there, so the request
+ * must get a member of its own that has no effect, but that they refuse.
+ * @param {Record<string, any>[]} elements
+ */
+export const expectsRows = elements => elements.some(element => element.expect_rows !== undefined);
+
+/**
+ * An open SQL transaction, from `KissVDB.transaction` or `begin`. Its statements are those of `KissVDB`, and run in the
+ * order of the calls. After a failure of its node, it continues on another.
+ *
+ * A refused statement has no effect, and usually leaves the transaction open. Once that has ended, the error is
+ * `transaction_ended`. Only `commit` can fail with `unknown_outcome`.
+ */
+export class Transaction {
+  /** @type {SQL} */ #sql;
+  /** @type {Promise<unknown>} Resolves when all calls so far have completed. */
+  #idle = Promise.resolve();
+  #ended = false;
+  #savepoints = 0;
+
+  /**
+   * @param {KissVDB} db
+   * @param {string} id
+   */
+  constructor(db, id) {
+    this.#sql = new SQL(db, id);
+    /** The `transaction` of the HTTP API. */
+    this.id = id;
+  }
+
+  /** @type {<T extends Record<string, any> = Record<string, any>>(sql: string, params?: Params) => Promise<T[]>} */
+  query(sql, params = []) { return this.#inTurn(() => this.#sql.query(sql, params)); }
+
+  /** Yields up to 64 MiB of rows. The loop may run other statements, which do not affect them.
+   *  @type {(sql: string, params?: Params) => AsyncGenerator<Record<string, any>, void>} */
+  async *rows(sql, params = []) {
+    yield* await this.#inTurn(async () => {
+      const rows = [];
+      for await (const row of this.#sql.rows(sql, params)) rows.push(row);
+      return rows;
+    });
+  }
+
+  /** @type {(sql: string, params?: Params, options?: Expectation) => Promise<Result>} */
+  exec(sql, params = [], options = {}) { return this.#write(() => this.#sql.exec(sql, params, options)); }
+
+  /** @type {(statements: Statement[]) => Promise<Result[]>} */
+  execAll(statements) { return this.#write(() => this.#sql.execAll(statements)); }
+
+  /** @type {(sql: string, params?: Record<string, any>) => Promise<Result & {results: Result[]}>} */
+  script(sql, params = {}) { return this.#write(() => this.#sql.script(sql, params)); }
+
+  /** Calls `work` within a savepoint, and returns its result. If it throws, only its own changes are rolled back.
+   *  Savepoints may nest, but must not run concurrently.
+   *  @type {<T>(work: (tx: Transaction) => T | Promise<T>) => Promise<T>} */
+  async savepoint(work) {
+    const name = `kissvdb_${++this.#savepoints}`;
+    await this.exec(`SAVEPOINT ${name}`);
+    try {
+      const result = await work(this);
+      await this.exec(`RELEASE ${name}`);
+      return result;
+    } catch (error) {
+      // If the changes cannot be undone, they must not be committed.
+      await this.exec(`ROLLBACK TO ${name}`).then(() => this.exec(`RELEASE ${name}`))
+        .catch(() => this.rollback()).catch(() => {});
+      throw error;
+    }
+  }
+
+  /** Makes the changes visible. If it is refused, the transaction is rolled back.
+   *  @returns {Promise<void>} */
+  commit() {
+    return this.#inTurn(async () => {
+      try {
+        await this.#sql.db.call('POST', '/v1/sql/commit', { body: { transaction: this.id } });
+        this.#ended = true;
+      } finally {
+        await this.#abandon().catch(() => {}); // a commit that has not arrived must not arrive later
+      }
+    });
+  }
+
+  /** Discards the changes, even if the client's signal has aborted. It does nothing if the transaction has ended.
+   *  @returns {Promise<void>} */
+  rollback() { return this.#enqueue(() => this.#abandon()); }
+
+  async #abandon() {
+    if (this.#ended) return;
+    this.#ended = true;
+    const db = this.#sql.db.with({ signal: undefined, retry_ms: ROLLBACK_RETRY });
+    await db.call('POST', '/v1/sql/rollback', { body: { transaction: this.id } }).catch(error => {
+      if (error.code !== 'transaction_ended') throw error.code === 'unknown_outcome' ? error.cause : error;
+    });
+  }
+
+  /** Sends statements that write. If it is not known what they have done, the transaction must not commit.
+   *  @type {<T>(send: () => Promise<T>) => Promise<T>} */
+  #write(send) {
+    return this.#inTurn(() => send().catch(async error => {
+      const answered = error instanceof KissVDBError;
+      if (answered && error.code !== 'unknown_outcome' && error.code !== 'idempotency_expired') throw error;
+      await this.#abandon().catch(() => {});
+      if (!answered) throw error;
+      const message = `the transaction is rolled back, because a statement got no result: ${error.message}`;
+      throw new KissVDBError({ error: 'transaction_ended', message }, { cause: error });
+    }));
+  }
+
+  /** Like `#enqueue`, but fails if the transaction has ended by then.
+   *  @type {<T>(send: () => Promise<T>) => Promise<T>} */
+  #inTurn(send) {
+    return this.#enqueue(() => {
+      if (this.#ended) throw new KissVDBError({ error: 'transaction_ended', message: 'the transaction has ended' });
+      return send();
+    });
+  }
+
+  /** Calls `send` after all earlier calls have completed.
+   *  @type {<T>(send: () => Promise<T>) => Promise<T>} */
+  async #enqueue(send) {
+    const result = this.#idle.then(send);
+    this.#idle = result.catch(() => {});
+    return result;
+  }
+}
+
+refuseOptions(Transaction, { query: 2, rows: 2, execAll: 1, script: 2 });
+
+/** Converts the rows of an SQL result, if any, from arrays to objects.
+ *  @param {any} result */
+export function decodeRows({ columns, types, rows, ...result }) {
+  const bytes = (/** @type {string} */ base64) => Uint8Array.from(atob(base64), char => char.charCodeAt(0));
+  const value = (/** @type {any} */ given) => (given?.blob === undefined ? given : bytes(given.blob));
+  const object = (/** @type {any[]} */ row) => Object.fromEntries(row.map((given, i) => [columns[i], value(given)]));
+  return rows ? { ...result, rows: rows.map(object) } : result;
+}

@@ -1,0 +1,151 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// maxOrphans is the number of orphans at which further begins wait in the client instead of
+	// in the cluster's queue.
+	maxOrphans = 8
+	// orphanLinger is how long Close waits for orphans. After that they are in the cluster's queue,
+	// from which a node withdraws the request of a closed connection.
+	orphanLinger = time.Second
+)
+
+// Begin begins an SQL transaction. The caller must call Commit or Rollback. ctx only
+// limits the wait for the write lock. If the lock is granted after ctx has ended, the client
+// releases it at once.
+func (c *Client) Begin(ctx context.Context, options SQLTxOptions) (*SQLTx, error) {
+	if c.key != "" {
+		return nil, newError(ErrInvalidArgument, "WithKey is for a single write, not for an SQL transaction")
+	}
+	options.Mode = cmp.Or(options.Mode, Immediate)
+	options.Timeout = cmp.Or(options.Timeout, defaultSQLTimeout)
+	if options.Mode == Immediate {
+		c.core.orphans.awaitRoom(ctx)
+	}
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	tx, err := c.awaitBegin(ctx, options)
+	if err != nil {
+		return nil, err
+	}
+	if options.KeepAlive {
+		tx.startKeepAlive(ctx, options.Timeout/4)
+	}
+	return tx, nil
+}
+
+// awaitBegin is sendBegin, but leaves an orphan if ctx ends first. Only the response has the id
+// by which the lock can be released, so ctx must not interrupt the request.
+func (c *Client) awaitBegin(ctx context.Context, options SQLTxOptions) (*SQLTx, error) {
+	type outcome struct {
+		tx  *SQLTx
+		err error
+	}
+	begun := make(chan outcome)
+	detached, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		defer cancel()
+		tx, err := c.sendBegin(detached, options)
+		select {
+		case begun <- outcome{tx, err}:
+		case <-ctx.Done():
+			if err == nil {
+				tx.abandon(ctx)
+			}
+		}
+	}()
+	select {
+	case o := <-begun:
+		return o.tx, o.err
+	case <-ctx.Done():
+		c.core.orphans.add(orphan{cancel, done})
+		return nil, ctx.Err()
+	}
+}
+
+func (c *Client) sendBegin(ctx context.Context, options SQLTxOptions) (*SQLTx, error) {
+	body, err := encode(map[string]any{"mode": options.Mode, "timeout_ms": options.Timeout.Milliseconds()})
+	if err != nil {
+		return nil, err
+	}
+	var begun struct{ Transaction string }
+	r := &request{kind: write, method: http.MethodPost, path: "/v1/sql/begin", body: body}
+	if err := c.do(ctx, r, &begun); err != nil {
+		return nil, err
+	}
+	// Queries of a transaction pass through the log, so they too are sent to the leader.
+	tx := &SQLTx{c: c.Linearizable(), id: begun.Transaction, mode: options.Mode, stopKeepAlive: func() {}}
+	tx.c.tx = tx
+	return tx, nil
+}
+
+// An orphan is a begin whose caller has left. It rolls back the transaction that it gets.
+type orphan struct {
+	cancel context.CancelFunc
+	done   <-chan struct{}
+}
+
+func (o orphan) ended() bool {
+	select {
+	case <-o.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// orphans holds the orphans of a client, oldest first.
+type orphans struct {
+	mu  sync.Mutex
+	all []orphan
+}
+
+func (s *orphans) add(o orphan) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.all = append(slices.DeleteFunc(s.all, orphan.ended), o)
+}
+
+// running returns the orphans that have not ended.
+func (s *orphans) running() []orphan {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.all = slices.DeleteFunc(s.all, orphan.ended)
+	return slices.Clone(s.all)
+}
+
+// awaitRoom waits until there are fewer than maxOrphans, or ctx is done.
+func (s *orphans) awaitRoom(ctx context.Context) {
+	for running := s.running(); len(running) >= maxOrphans; running = s.running() {
+		select {
+		case <-running[0].done:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// close returns when all orphans have ended. It interrupts them after orphanLinger.
+func (s *orphans) close() {
+	running := s.running()
+	interrupt := time.AfterFunc(orphanLinger, func() {
+		for _, o := range running {
+			o.cancel()
+		}
+	})
+	defer interrupt.Stop()
+	for _, o := range running {
+		<-o.done
+	}
+}

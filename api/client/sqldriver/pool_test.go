@@ -1,0 +1,90 @@
+package sqldriver
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"net/http"
+	"sync/atomic"
+	"testing"
+
+	"github.com/kissvdb/kissvdb/api/client"
+)
+
+// TestPoolAfterFailure: the insert that follows a failure on the pool's only connection is committed.
+func TestPoolAfterFailure(t *testing.T) {
+	url := serve(t)
+	db := openDB(t, url)
+	db.SetMaxOpenConns(1)
+	pool, other := handle{t, db}, handle{t, openDB(t, url)}
+	pool.exec("CREATE TABLE t (a UNIQUE); INSERT INTO t VALUES (0)")
+	const lateError = `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 3)
+		SELECT iif(i < 3, i, json('malformed')) FROM n`
+	const conflict = "INSERT OR ROLLBACK INTO t VALUES (0)"
+	for _, calls := range [][]string{
+		{"BEGIN; INSERT INTO t VALUES (1); INSERT INTO t VALUES (0); COMMIT"},
+		{"BEGIN IMMEDIATE; SELECT * FROM missing; COMMIT"},
+		{"SAVEPOINT s; INSERT INTO t VALUES (1); RELEASE other"},
+		{"BEGIN; INSERT INTO t VALUES (1); " + lateError},
+		{"BEGIN", "COMMIT; BEGIN; INSERT INTO t VALUES (0)"},
+		{"BEGIN", "INSERT INTO t VALUES (1)", conflict},
+		{"BEGIN IMMEDIATE", conflict},
+	} {
+		last := len(calls) - 1
+		for _, text := range calls[:last] {
+			pool.exec(text)
+		}
+		_ = pool.fails("", calls[last])
+		pool.exec("INSERT INTO t VALUES (2)")
+		other.want("[0 2]", "SELECT a FROM t ORDER BY a")
+		other.exec("DELETE FROM t WHERE a = 2")
+	}
+
+	// A transaction of an earlier call outlasts a refused statement.
+	pool.exec("BEGIN; INSERT INTO t VALUES (1)")
+	_ = pool.fails("UNIQUE", "INSERT INTO t VALUES (0)")
+	other.want("[0]", "SELECT a FROM t")
+	pool.exec("COMMIT")
+	other.want("[0 1]", "SELECT a FROM t ORDER BY a")
+}
+
+// roundTripFunc implements http.RoundTripper.
+type roundTripFunc func(*http.Request) (*http.Response, error)
+
+func (f roundTripFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+// TestAbandonedBegin ends the context of BeginTx between the grant of the lock and its response.
+func TestAbandonedBegin(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	returned := make(chan struct{})
+	var rolledBack atomic.Bool
+	transport := roundTripFunc(func(r *http.Request) (*http.Response, error) {
+		res, err := http.DefaultTransport.RoundTrip(r)
+		switch r.URL.Path {
+		case "/v1/sql/begin":
+			cancel()
+			select {
+			case <-returned:
+			case <-r.Context().Done():
+				return nil, errors.Join(r.Context().Err(), res.Body.Close())
+			}
+		case "/v1/sql/rollback":
+			rolledBack.Store(err == nil && res.StatusCode == http.StatusOK)
+		}
+		return res, err
+	})
+	c, err := client.Open(client.Config{Endpoints: []string{serve(t)}, HTTP: &http.Client{Transport: transport}})
+	must(t, err)
+	db := sql.OpenDB(NewConnector(c))
+	if _, err := db.BeginTx(ctx, nil); !errors.Is(err, context.Canceled) {
+		t.Fatal(err)
+	}
+	close(returned)
+	handle{t, db}.exec("CREATE TABLE t (a)")
+	must(t, db.Close())
+	c.Close()
+	if !rolledBack.Load() {
+		t.Error("the lock was left to its timeout")
+	}
+}

@@ -1,0 +1,111 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// The delay after which [Queue.Work] retries a job doubles with each attempt.
+const (
+	minRetryDelay = time.Second
+	maxRetryDelay = 5 * time.Minute
+)
+
+// Work calls handle for one job after another, until ctx is done or the store fails, and
+// returns the reason. Call it from several goroutines to work in parallel.
+//
+// If handle returns nil, the job is acknowledged. Otherwise it is retried after a second,
+// doubled for each further attempt up to five minutes. While handle runs, the claim is
+// extended, so timeout only determines how long the job of a dead worker is delayed. The
+// context of handle is canceled with ctx, or with the cause [ErrClaimLost]. If handle
+// then returns the error of ctx, the job is due again at once, and the attempt does not count.
+//
+// Work acknowledges a job and claims the next in one request, which halves the requests
+// of a loop over [Queue.Claim] and [Job.Ack].
+func (q *Queue) Work(ctx context.Context, timeout time.Duration, handle func(context.Context, *Job) error) error {
+	if timeout < minLease {
+		return newError(ErrInvalidArgument, "a worker needs a timeout of at least %v", minLease)
+	}
+	job, err := q.Claim(ctx, timeout)
+	for err == nil {
+		job, err = q.advance(ctx, job, job.run(ctx, timeout, handle), timeout)
+	}
+	return err
+}
+
+// run calls handle, and extends the claim three times per timeout in the meantime.
+func (j *Job) run(ctx context.Context, timeout time.Duration, handle func(context.Context, *Job) error) error {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	working, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	claimed, release := context.WithCancel(context.WithoutCancel(ctx)) // handle may outlast ctx
+	extended := make(chan struct{})
+	timer := time.AfterFunc(timeout/3, func() {
+		defer close(extended)
+		graced, cancel := withGrace(claimed) // the settlement needs its outcome
+		defer cancel()
+		for more := true; more; more = sleep(claimed, timeout/3) {
+			if err := j.Extend(graced, timeout); errors.Is(err, ErrClaimLost) {
+				abort(err)
+				return
+			}
+		}
+	})
+	defer func() {
+		release()
+		if !timer.Stop() {
+			<-extended
+		}
+	}()
+	return handle(working, j)
+}
+
+// advance settles a job according to the result of its handler, and claims the next.
+func (q *Queue) advance(ctx context.Context, job *Job, result error, timeout time.Duration) (*Job, error) {
+	graced, cancel := withGrace(ctx)
+	defer cancel()
+	var err error
+	switch {
+	case job.isSettled(): // by the handler
+	case ctx.Err() != nil && errors.Is(result, ctx.Err()): // interrupted, not failed
+		err = job.revoke(graced, dueAfter(0))
+	case result != nil:
+		q.client.core.log.Warn("a job failed", "queue", q.name, "id", job.ID, "attempts", job.Attempts, "error", result)
+		err = job.Retry(graced, min(minRetryDelay<<min(max(job.Attempts-1, 0), 10), maxRetryDelay))
+	case ctx.Err() != nil:
+		err = job.Ack(graced)
+	default:
+		var tx Tx
+		tx.Ack(job)
+		next := tx.UpdateDocuments(q.name, claiming(dueJobs(), timeout, newClaimID()))
+		err = job.commitAck(graced, &tx)
+		if err == nil {
+			return q.admitOrAwait(ctx, next.Documents, timeout)
+		}
+		if isUnclaimable(err) {
+			err = job.Ack(graced)
+		}
+	}
+	if errors.Is(err, ErrClaimLost) {
+		q.warn(err)
+	} else if err != nil {
+		return nil, gracedError(ctx, err)
+	}
+	return q.Claim(ctx, timeout)
+}
+
+// admitOrAwait continues [Queue.Claim] after a claim that has returned these documents.
+func (q *Queue) admitOrAwait(ctx context.Context, claimed []Document, timeout time.Duration) (*Job, error) {
+	if len(claimed) == 0 {
+		return q.await(ctx, timeout)
+	}
+	graced, cancel := withGrace(ctx)
+	defer cancel()
+	if job, err := q.admit(graced, claimed[0]); job != nil || err != nil {
+		return job, gracedError(ctx, err)
+	}
+	return q.Claim(ctx, timeout)
+}
