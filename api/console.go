@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -36,8 +37,8 @@ var (
 	clientModuleTag = etag(clientModule)
 	// consolePolicy allows no other host, and makes browsers refuse to turn text into HTML
 	// or scripts. The page itself may also connect to the members.
-	consolePolicy = []string{"default-src 'self'; object-src 'none'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; " +
-		"require-trusted-types-for 'script'; trusted-types 'none'"}
+	consolePolicy = []string{"default-src 'self'; object-src 'none'; base-uri 'none'; form-action 'none'; " +
+		"frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"}
 )
 
 // console serves the console and the client for JavaScript.
@@ -62,7 +63,8 @@ func (c *console) members(ctx context.Context) (members []pageMember, origins []
 		member := pageMember{ID: id}
 		for _, url := range urls[id] {
 			if match := policyOrigin.FindStringSubmatch(url); match != nil {
-				member.URLs, origins = append(member.URLs, url), append(origins, match[1])
+				member.URLs = append(member.URLs, url)
+				origins = append(origins, match[1])
 			}
 		}
 		if member.URLs != nil {
@@ -88,7 +90,8 @@ func (c *console) index(w *response, r *request) error {
 	if c.keyed {
 		tag += "data-keyed "
 	}
-	tag += `data-cluster="` + html.EscapeString(w.Header().Get("Kiss-Cluster")) + `" data-members="` + html.EscapeString(string(appendJSON(nil, members))) + `" `
+	tag += `data-cluster="` + html.EscapeString(w.Header().Get("Kiss-Cluster")) + `" `
+	tag += `data-members="` + html.EscapeString(string(wire.Append(nil, members))) + `" `
 	policy := consolePolicy[0] + "; connect-src " + strings.Join(append([]string{"'self'"}, origins...), " ")
 	sendPage(w, r, ".html", []string{policy}, bytes.Replace(content, []byte("<html "), []byte(tag), 1))
 	return nil

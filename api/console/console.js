@@ -118,20 +118,48 @@ function forget() {
   location.reload();
 }
 
-/** Shows the cluster's status, and tells if the page has moved to another node. */
+/** Returns what keeps the page from working, the most general statement first.
+ *  @returns {string[]} */
+function failures() {
+  const { view, error, whyLeaderless } = status;
+  if (error?.code === 'unreachable') return [t('This page reaches no node. It keeps trying.')];
+  if (error || !view || view.leader) return [];
+  const reason = whyLeaderless ? [`${view.node}: ${whyLeaderless}`] : [];
+  return [t('No node leads. Nothing can be written.'), ...reason];
+}
+
+/** Links to the open view in the console of a node.
+ *  @type {(name: string, url: string) => HTMLElement} */
+function consoleLink(name, url) {
+  return h('a', { href: `${url}/${location.hash}`, target: '_blank' }, t('Open {name}', { name }));
+}
+
+/** Shows the failures, and tells if the page has moved to another node.
+ *  @param {string[]} failed */
+function showBanner(failed) {
+  const { view, error } = status, content = h('div', {}, ...failed.map(text => h('p', {}, text)));
+  if (error?.code === 'unreachable') {
+    content.firstElementChild?.append(...MEMBERS.map(({ id, urls }) => consoleLink(id, urls[0])));
+  } else if (session.url !== HOME && view?.members.some(member => !member.reachable)) {
+    const text = t('The node of this page stopped answering. The page continues on {name}.', { name: view.node });
+    content.append(h('p', {}, text, consoleLink(view.node, session.url)));
+  }
+  banner.hidden = !content.hasChildNodes();
+  banner.classList.toggle('bad', failed.length > 0);
+  if (!content.isEqualNode(banner.firstChild)) show(banner, content); // keeps a selection, and is announced once
+}
+
+/** Shows the cluster's status. */
 function showStatus() {
   const { view, error } = status, leader = view?.leader, unreachable = error?.code === 'unreachable';
-  const down = view?.members.filter(member => !member.reachable) ?? [], moved = session.url !== HOME && down.length > 0 && view?.node;
-  const link = (/** @type {string} */ name, /** @type {string} */ url) => h('a', { href: `${url}/${location.hash}`, target: '_blank' }, t('Open {name}', { name }));
-  const failure = unreachable ? t('This page reaches no node. It keeps trying.') : !error && view && !leader && t('No node leads. Nothing can be written.');
+  const down = view?.members.filter(member => !member.reachable) ?? [], failed = failures();
   if (error?.code === 'unauthorized') unlock();
-  banner.hidden = !failure && !moved;
-  banner.classList.toggle('bad', !!failure);
-  if (failure) show(banner, failure, ...(unreachable ? MEMBERS.map(({ id, urls }) => link(id, urls[0])) : []));
-  else if (moved) show(banner, t('The node of this page stopped answering. The page continues on {name}.', { name: moved }), link(moved, session.url));
-  summary.className = `summary ${failure ? 'bad' : down.length ? 'warn' : error ? '' : 'good'}`;
+  showBanner(failed);
+  summary.className = `summary ${failed.length ? 'bad' : down.length ? 'warn' : error ? '' : 'good'}`;
   if (unreachable || !view) return show(summary, unreachable ? t('Not connected') : error ? '…' : t('Connected'), !error && h('small', {}, new URL(session.url).host));
-  show(summary, h('span', {}, `${view.node} · ${t('{up} of {all} nodes', { up: view.members.length - down.length, all: view.members.length })}`),
+  const all = view.members.length;
+  const members = all ? t('{up} of {all} nodes', { up: all - down.length, all }) : t('not a member');
+  show(summary, h('span', {}, `${view.node} · ${members}`),
     h('small', {}, leader ? t('{name} leads', { name: leader }) : t('Nobody leads')));
 }
 

@@ -1,26 +1,46 @@
 /**
- * @typedef {object} Step
- * @property {'begin' | 'commit' | 'rollback' | 'savepoint' | 'other'} kind `savepoint` includes RELEASE and ROLLBACK TO
- * @property {string} sql one statement, or for `other` any number
- * @property {string} [mode] of `begin`
+ * @typedef {object} Control what a statement does to the transaction
+ * @property {'begin' | 'commit' | 'rollback' | 'savepoint' | 'release' | 'rollback_to' | 'other' | 'invalid'} verb
+ * @property {'deferred' | 'immediate'} [mode] of `begin`
+ * @property {string} [name] of the savepoint, without quotes and with ASCII letters in lower case
  */
 
-/** Matches a comment, a quoted text or name, a word, or any other character but space. */
-export const TOKEN = /--.*|\/\*[^]*?(?:\*\/|$)|'[^']*'?|"[^"]*"?|`[^`]*`?|\[[^\]]*\]?|[\w$\u0080-\uffff]+|\S/g;
+/** @typedef {Control & {sql: string}} Step one statement, or for `other` any number */
 
-/** Yields the statements of a text: their tokens in upper case, and their range.
+/** Matches a comment, a quoted text or name, a word, or any other character but space. */
+export const TOKEN =
+  /--[^\n]*|\/\*[^]*?(?:\*\/|$)|(?:'[^']*'?)+|(?:"[^"]*"?)+|(?:`[^`]*`?)+|\[[^\]]*\]?|(?!\ufeff)[\w$\x80-\uffff]+|\S/g;
+
+// Patterns for the tokens of a statement, joined by spaces.
+const NAME = /((?!to(?: |$))[\w\x80-\uffff][^ ]*|(?:'[^']*')+|(?:"[^"]*")+|(?:`[^`]*`)+|\[[^\]]*\])/.source;
+const TRANSACTION = `(?: transaction(?: ${NAME})?)?`;
+const SAVEPOINT = `(?: savepoint|(?! savepoint$)) (?<name>${NAME})`;
+const TRIGGER = /^(explain (query plan )?)?create (temp(orary)? )?trigger /;
+
+/** @type {[Control['verb'], string][]} The first pattern that matches a whole statement gives its verb. */
+const GRAMMAR = [
+  ['begin', `begin(?: deferred| (?<immediate>immediate|exclusive))?${TRANSACTION}`],
+  ['commit', `(?:commit|end)${TRANSACTION}`],
+  ['rollback', `rollback${TRANSACTION}`],
+  ['rollback_to', `rollback${TRANSACTION} to${SAVEPOINT}`],
+  ['savepoint', `savepoint (?<name>${NAME})`],
+  ['release', `release${SAVEPOINT}`],
+  ['invalid', '(?:begin|commit|end|rollback|savepoint|release)(?: [^]*)?'],
+];
+const PATTERNS = GRAMMAR.map(([verb, pattern]) => ({ verb, pattern: new RegExp(`^${pattern}$`) }));
+
+/** Yields the statements of a text: their tokens with ASCII letters in lower case, and their range.
  *  @type {(text: string) => Generator<{tokens: string[], start: number, end: number}, void>} */
-function* statements(text) {
+export function* statements(text) {
   /** @type {string[]} */ let tokens = [];
   let start = 0;
   // A trigger contains semicolons, and ends with "; END".
-  const inTrigger = () => /^(EXPLAIN (QUERY PLAN )?)?CREATE (TEMP(ORARY)? )?TRIGGER /.test(tokens.slice(0, 7).join(' '))
-    && tokens.slice(-2).join(' ') !== '; END';
+  const inTrigger = () => TRIGGER.test(tokens.slice(0, 7).join(' ')) && tokens.slice(-2).join(' ') !== '; end';
   for (const { 0: token, index = 0 } of text.matchAll(TOKEN)) {
     if (token.startsWith('--') || token.startsWith('/*')) continue;
     if (!tokens.length) start = index;
     if (token !== ';' || inTrigger()) {
-      tokens.push(token.toUpperCase());
+      tokens.push(token.replace(/[A-Z]+/g, letters => letters.toLowerCase()));
     } else if (tokens.length) {
       yield { tokens, start, end: index };
       tokens = [];
@@ -29,20 +49,38 @@ function* statements(text) {
   if (tokens.length) yield { tokens, start, end: text.length };
 }
 
-/** Splits a text at the statements that control a transaction.
+/** Parses a result of `statements`. api/client/testdata/transaction_control.json has the cases.
+ *  @type {(tokens: string[]) => Control} */
+export function control(tokens) {
+  const words = tokens.join(' ');
+  for (const { verb, pattern } of PATTERNS) {
+    const match = pattern.exec(words);
+    if (!match) continue;
+    const { immediate, name } = match.groups ?? {};
+    if (verb === 'begin') return { verb, mode: immediate ? 'immediate' : 'deferred' };
+    return name ? { verb, name: unquote(name) } : { verb };
+  }
+  return { verb: 'other' };
+}
+
+/** @param {string} name */
+function unquote(name) {
+  const quote = name[0];
+  if (quote === '[') return name.slice(1, -1);
+  return '\'"`'.includes(quote) ? name.slice(1, -1).split(quote + quote).join(quote) : name;
+}
+
+/** Splits a text at the statements that control a transaction. Invalid ones count as `other`: the node refuses them.
  *  @param {string} text */
 export function steps(text) {
   /** @type {Step[]} */ const all = [];
   let from = 0;
   for (const { tokens, start, end } of statements(text)) {
-    const words = tokens.slice(0, 4).join(' '), begin = /^BEGIN( DEFERRED)?( IMMEDIATE| EXCLUSIVE)?( TRANSACTION)?$/.exec(words);
-    const kind = begin ? 'begin'
-      : /^(COMMIT|END)( TRANSACTION)?$/.test(words) ? 'commit'
-        : /^ROLLBACK( TRANSACTION)?$/.test(words) ? 'rollback'
-          : /^(SAVEPOINT|RELEASE|ROLLBACK( TRANSACTION)? TO) /.test(words) ? 'savepoint' : 'other';
-    if (kind === 'other' && all.at(-1)?.kind === 'other') all.pop();
+    const step = control(tokens);
+    if (step.verb === 'invalid') step.verb = 'other';
+    if (step.verb === 'other' && all.at(-1)?.verb === 'other') all.pop();
     else from = start;
-    all.push({ kind, sql: text.slice(from, end), mode: begin?.[2] ? 'immediate' : 'deferred' });
+    all.push({ ...step, sql: text.slice(from, end) });
   }
   return all;
 }
@@ -51,5 +89,5 @@ export function steps(text) {
  *  nothing is rolled back.
  *  @param {Step[]} steps */
 export function selfContained(steps) {
-  return /^(begin,commit,)*$/.test(steps.map(({ kind }) => (kind === 'other' ? '' : `${kind},`)).join(''));
+  return /^(begin,commit,)*$/.test(steps.map(({ verb }) => (verb === 'other' ? '' : `${verb},`)).join(''));
 }

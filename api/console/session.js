@@ -64,7 +64,7 @@ function observe(db, record) {
  */
 class Session extends EventTarget {
   /** All clients derive from this one, so they fail over together. */
-  #root = confine(new KissVDB(undefined, { parse, retry_ms: 3_000 }));
+  #root = confine(new KissVDB(undefined, { parse, retry_ms: 5_000 }));
   #key = sessionStorage.getItem('key') ?? '';
   /** @type {Options['consistency']} */ #consistency;
   /** Whether `last` is a write that no read may replace. */
@@ -100,7 +100,9 @@ class Session extends EventTarget {
   /** Throws unless the nodes accept a key or token.
    *  @param {string} key */
   async verify(key) {
-    await this.#root.with({ key }).call('GET', '/v1/state', { query: { limit: 1 } }); // allowed for every valid one
+    const db = this.#root.with({ key });
+    if (new Grants(key).may('read', 'cluster')) await db.call('GET', '/v1/cluster'); // even a node that waits answers it
+    else await db.call('GET', '/v1/state', { query: { limit: 1 } }); // allowed for every valid one
   }
 
   /** The consistency of reads; undefined = they reflect what this page has seen. */

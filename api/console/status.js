@@ -2,6 +2,8 @@ import { session } from './session.js';
 
 /** How often the cluster is polled, in ms. */
 const POLL_INTERVAL = 2_000;
+/** How long a node may take to run its readiness checks, in ms. */
+const READY_TIMEOUT = 3_000;
 /** The number of samples in a chart. */
 const MAX_SAMPLES = 60;
 
@@ -19,12 +21,23 @@ const MAX_SAMPLES = 60;
  * @property {number} [disk_free]
  * @property {number} [memory]
  * @property {number} [memory_limit]
+ * @property {Record<string, number>} [memory_parts]
  * @property {{index: number, offset: number, hash: string}} [checksum]
  * @property {{check: string, message: string}[]} [warnings]
  */
 
-/** @typedef {{cluster: string, node: string, leader: string | null, term: number, members: Member[]}} View */
+/** @typedef {{cluster: string, node: string, leader: string | null, term: number, members: Member[]}} View
+ *  A node that has not joined a cluster lists no members. */
 /** @typedef {{at: number, offset: number, lag: number, ms: number}} Sample */
+
+/** Asks a node why it knows no leader. Its view has that as a warning only after a while, and only if it is a member.
+ *  @type {(node: string) => Promise<string | undefined>} */
+async function askWhyLeaderless(node) {
+  const signal = /** @type {any} */ (AbortSignal).timeout(READY_TIMEOUT);
+  const response = await fetch(`${session.url}/readyz`, { signal });
+  const checks = await response.text();
+  return response.headers.get('Kiss-Node') === node ? /^\[-\]leader failed: (.*)$/m.exec(checks)?.[1] : undefined;
+}
 
 /** Polls the cluster while the page is visible, until the key is refused. Dispatches `change`. */
 class Status extends EventTarget {
@@ -32,6 +45,8 @@ class Status extends EventTarget {
    *  @type {View | undefined} */ view;
   /** The error of the latest poll, if it failed.
    *  @type {any} */ error;
+  /** Why the view has no leader, if its node has said so.
+   *  @type {string | undefined} */ whyLeaderless;
   /** @type {Sample[]} */ samples = [];
   /** The leaders since the page was opened.
    *  @type {{at: number, leader: string | null, term: number}[]} */ leaders = [];
@@ -54,14 +69,18 @@ class Status extends EventTarget {
     /** @type {any} */ let error;
     const allowed = session.grants.may('read', 'cluster');
     const answer = await session.background.call('GET', allowed ? '/v1/cluster' : '/v1/health').catch(reason => { error = reason; });
+    const ms = performance.now() - start;
+    const why = answer?.leader === null ? await askWhyLeaderless(answer.node).catch(() => undefined) : undefined;
     if (poll !== this.#polls) return; // superseded by a later poll
     this.error = error;
+    this.whyLeaderless = why;
     if (!allowed) {
       this.view = undefined;
     } else if (answer) {
-      this.#add(answer, performance.now() - start);
+      this.#add(answer, ms);
     } else if (this.view && error.code === 'unreachable') {
-      this.view = { ...this.view, leader: null, members: this.view.members.map(member => ({ ...member, reachable: false })) };
+      const members = this.view.members.map(member => ({ ...member, reachable: false, memory_parts: {}, warnings: [] }));
+      this.view = { ...this.view, leader: null, members };
     }
     this.dispatchEvent(new Event('change'));
     if (!document.hidden && !['unauthorized', 'forbidden'].includes(error?.code)) this.#timer = setTimeout(() => this.poll(), POLL_INTERVAL);
@@ -70,7 +89,8 @@ class Status extends EventTarget {
   /** @type {(view: View, ms: number) => void} */
   #add(view, ms) {
     const { members, leader, term } = this.view = view, at = Date.now();
-    const offset = Math.max(...members.map(member => member.applied_offset)), lag = Math.max(...members.map(member => member.lag));
+    const offset = Math.max(0, ...members.map(member => member.applied_offset));
+    const lag = Math.max(0, ...members.map(member => member.lag));
     this.samples.push({ at, offset, lag, ms });
     this.samples.splice(0, this.samples.length - MAX_SAMPLES);
     if (this.leaders.at(-1)?.leader !== leader) this.leaders.push({ at, leader, term });

@@ -51,7 +51,7 @@ export class Transaction {
       /** @type {Result | undefined} */ let last;
       /** @type {number | undefined} */ let changed;
       for (const step of all) {
-        if (step.kind !== 'other') {
+        if (step.verb !== 'other') {
           await this.#control(step);
           continue;
         }
@@ -99,21 +99,23 @@ export class Transaction {
   }
 
   /** @param {import('./script.js').Step} step */
-  async #control({ kind, sql, mode }) {
-    if (kind === 'begin') return this.#begin(mode);
-    if (kind === 'rollback' && this.#lost) return this.#close();
+  async #control({ verb, sql, mode }) {
+    if (verb === 'begin') return this.#begin(mode);
+    if (verb === 'rollback' && this.#lost) return this.#close();
     if (!this.#open && !this.#lost) throw new Error(t('No transaction is open. BEGIN opens one.'));
-    if (kind === 'savepoint') return this.#use(transaction => session.db.call('POST', '/v1/sql/exec', { body: { sql, transaction } }));
+    if (verb !== 'commit' && verb !== 'rollback') {
+      return this.#use(transaction => session.db.call('POST', '/v1/sql/exec', { body: { sql, transaction } }));
+    }
     return this.#use(async transaction => {
       try {
-        await session.db.call('POST', `/v1/sql/${kind}`, { body: { transaction } });
+        await session.db.call('POST', `/v1/sql/${verb}`, { body: { transaction } });
       } catch (/** @type {any} */ error) {
-        const unknown = kind === 'commit' && error.code === 'unknown_outcome';
+        const unknown = verb === 'commit' && error.code === 'unknown_outcome';
         this.#abandon(unknown ? t('It is not known whether the transaction is committed.') : undefined);
         throw error;
       }
-      this.#end(kind === 'commit' ? t('The transaction is committed.') : t('The transaction is rolled back.'));
-      if (kind === 'commit') this.#committed();
+      this.#end(verb === 'commit' ? t('The transaction is committed.') : t('The transaction is rolled back.'));
+      if (verb === 'commit') this.#committed();
     });
   }
 
@@ -136,8 +138,8 @@ export class Transaction {
     if (!this.#open) return;
     const deadline = Math.min(Date.now() + TIMEOUT, this.#open.began + LIFETIME);
     this.#timer = setTimeout(() => this.#abandon(), deadline - Date.now());
-    const button = (/** @type {string} */ label, /** @type {'commit' | 'rollback'} */ kind) => (
-      h('button', { onclick: () => this.#enqueue(() => this.#control({ kind, sql: '' })).catch(report) }, label)
+    const button = (/** @type {string} */ label, /** @type {'commit' | 'rollback'} */ verb) => (
+      h('button', { onclick: () => this.#enqueue(() => this.#control({ verb, sql: '' })).catch(report) }, label)
     );
     this.#show('open', h('p', {}, h('strong', {}, t('A transaction is open.')), ' ',
       t('It is rolled back if you leave this view, or at {time} if nothing is run.', { time: time(deadline) })),

@@ -19,6 +19,22 @@ const PARTS = [
   [t('Logs'), t('on disk, in addition to the data'), 'kissvdb_stream_segment_bytes', 'kissvdb_raft_log_bytes'],
 ];
 
+/** The labels of the parts of a node's memory. A part that is not listed is shown by its name.
+ *  @type {Record<string, string>} */
+const MEMORY_PARTS = {
+  keys: t('Keys and documents'),
+  vectors: t('Vectors'),
+  tombstones: t('Revisions of deleted keys'),
+  idempotency_keys: t('Idempotency keys'),
+  log: t('Log'),
+  indexes: t('Cached indexes'),
+  update_indexes: t('Indexes for updates'),
+  events: t('Cached events'),
+  sql: t('SQL connections'),
+  sql_transactions: t('SQL transactions'),
+  other: t('Other'),
+};
+
 /** @param {import('../console.js').Page} page */
 export function cluster(page) {
   const writes = chart(t('Changes per second'), value => number(Math.round(value)));
@@ -93,10 +109,11 @@ function dataSize(signal) {
  */
 function card(id) {
   const role = h('span', { class: 'role' }), link = h('a', { target: '_blank', rel: 'noreferrer' });
-  const facts = h('dl'), warnings = h('ul', { class: 'warnings' });
+  const facts = h('dl'), warnings = h('ul', { class: 'warnings' }), parts = memoryParts();
   const lead = h('button', { onclick: () => transferLeadership(id) }, t('Make leader'));
   const remove = h('button', { class: 'danger quiet', onclick: () => removeMember(id) }, t('Remove'));
-  const element = h('article', { class: 'card', 'aria-label': id }, h('header', {}, h('h2', {}, id), role), link, facts, warnings,
+  const element = h('article', { class: 'card', 'aria-label': id }, h('header', {}, h('h2', {}, id), role), link,
+    facts, parts.element, warnings,
     h('footer', {}, session.grants.may('write', 'cluster') && lead, session.grants.may('write', '*') && remove));
   /** @param {Member} member */
   const update = member => {
@@ -105,7 +122,7 @@ function card(id) {
     element.classList.toggle('down', !reachable);
     role.textContent = !reachable ? t('not reachable') : leads ? t('leader') : member.voter ? t('follower') : t('read replica');
     role.className = `role ${!reachable ? 'bad' : leads ? 'leader' : ''}`;
-    link.textContent = url.replace(/^https?:\/\//, '');
+    if (url) link.textContent = url.replace(/^https?:\/\//, ''); // only a reachable node reports it
     if (/^https?:/.test(url)) link.href = `${url}/${location.hash}`;
     /** @type {[string, string | number | undefined][]} */
     const rows = [[t('Free disk'), disk_free && bytes(disk_free)], [t('Version'), version], [t('Offset'), number(applied_offset)], [t('Behind'), number(member.lag)]];
@@ -114,9 +131,27 @@ function card(id) {
       h('dd', {}, used, limit ? h('small', {}, ` ${t('of {limit}', { limit: bytes(limit) })}`) : ''),
       h('dd', {}, h('meter', { max: limit || 1, high: 0.6 * (limit || 1), value: limit ? memory ?? 0 : 0, 'aria-label': t('Memory') }))),
     ...rows.map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', {}, (reachable && value) || '–'))));
-    show(warnings, ...(member.warnings ?? []).map(({ check, message }) => h('li', {}, h('strong', {}, check), ' ', message)));
+    parts.update(member.memory_parts ?? {});
+    const inBanner = id === status.view?.node && status.whyLeaderless ? 'leader' : undefined;
+    show(warnings, ...(member.warnings ?? []).filter(({ check }) => check !== inBanner)
+      .map(({ check, message }) => h('li', {}, h('strong', {}, check), ' ', message)));
     lead.hidden = leads || !member.voter;
     lead.disabled = !reachable;
+  };
+  return { element, update };
+}
+
+/** Creates the list of what takes the memory of a node, the largest part first. It omits empty parts. */
+function memoryParts() {
+  const list = h('ul');
+  const element = h('section', { class: 'memory-parts' }, h('h3', {}, t('Parts of the memory')), list);
+  /** @param {Record<string, number>} parts */
+  const update = parts => {
+    const sizes = Object.entries(parts).filter(([, size]) => size > 0).sort(([, a], [, b]) => b - a);
+    element.hidden = !sizes.length;
+    show(list, ...sizes.map(([name, size]) => (
+      h('li', { title: name }, h('span', {}, MEMORY_PARTS[name] ?? name), h('span', {}, bytes(size)))
+    )));
   };
   return { element, update };
 }
