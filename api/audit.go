@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node"
@@ -22,7 +23,7 @@ const (
 func audit(w *response, r *request, err error, action, target string, attrs ...any) {
 	outcome := "done"
 	switch code := fault.CodeOf(err); {
-	case r.replayed() || r.Method == http.MethodHead:
+	case r.write.Replayed || r.Method == http.MethodHead:
 		return
 	case err == nil:
 	case code == fault.Timeout || code == fault.Internal:
@@ -30,7 +31,8 @@ func audit(w *response, r *request, err error, action, target string, attrs ...a
 	default:
 		return
 	}
-	requestLog(w, r).Warn("audit", append([]any{"audit", true, "action", action, "target", clip(target), "outcome", outcome}, attrs...)...)
+	common := []any{"audit", true, "action", action, "target", wire.Clip(target), "outcome", outcome}
+	requestLog(w, r).Warn("audit", append(common, attrs...)...)
 }
 
 // auditSQL is audit for the tables that statements drop. transaction is the id of the SQL
@@ -38,7 +40,7 @@ func audit(w *response, r *request, err error, action, target string, attrs ...a
 func auditSQL(w *response, r *request, err error, transaction string, statements []record.SQLStatement) {
 	var attrs []any
 	if transaction != "" {
-		attrs = []any{"transaction", clip(transaction)}
+		attrs = []any{"transaction", wire.Clip(transaction)}
 	}
 	for _, table := range node.DroppedTables(statements) {
 		audit(w, r, err, "drop_table", table, attrs...)
@@ -54,7 +56,8 @@ func requestLog(w *response, r *request) *slog.Logger {
 	case r.bearer.principal != nil:
 		credential = "api_key"
 	}
-	return w.log.With("request_id", w.requestID, "remote", r.RemoteAddr, "credential", credential, "sub", clip(subject))
+	return w.log.With("request_id", w.requestID, "remote", r.RemoteAddr,
+		"credential", credential, "sub", wire.Clip(subject))
 }
 
 // refusalLog audits refused keys and tokens, but so few that they cannot flood the log.
@@ -67,7 +70,10 @@ type refusalLog struct {
 
 // note audits a request that authentication has failed with err, if it had a credential.
 func (l *refusalLog) note(w *response, r *request, err error) {
-	if !fault.Is(err, fault.Unauthorized) || r.Header["Authorization"] == nil && r.Header["X-Api-Key"] == nil && queryToken(r.Request) == "" {
+	if !fault.Is(err, fault.Unauthorized) {
+		return
+	}
+	if r.Header["Authorization"] == nil && r.Header["X-Api-Key"] == nil && queryToken(r.Request) == "" {
 		return
 	}
 	if omitted, ok := l.admit(time.Now()); ok {
@@ -94,7 +100,7 @@ func (l *refusalLog) admit(now time.Time) (omitted int, ok bool) {
 func logSlow(w *response, r *request, took time.Duration) {
 	attrs := []any{"method", r.Method, "route", r.route.pattern, "status", w.status, "duration_ms", took.Milliseconds()}
 	if r.collection != "" {
-		attrs = append(attrs, "collection", clip(r.collection))
+		attrs = append(attrs, "collection", wire.Clip(r.collection))
 	}
 	requestLog(w, r).Warn("slow request", attrs...)
 }

@@ -42,7 +42,10 @@ func newAuthenticator(cfg *Config, missingKey func() error) authenticator {
 // set headers there.
 func (a *authenticator) identify(r *http.Request) (bearer, error) {
 	missing := a.missingKey()
-	if a.tokens == nil && missing == nil || isPublic(path.Clean(r.URL.EscapedPath())) && isPublic(path.Clean(r.URL.Path)) {
+	if a.tokens == nil && missing == nil {
+		return bearer{}, nil
+	}
+	if isPublic(path.Clean(r.URL.EscapedPath())) && isPublic(path.Clean(r.URL.Path)) {
 		return bearer{}, nil
 	}
 	if missing != nil {
@@ -58,7 +61,8 @@ func (a *authenticator) identify(r *http.Request) (bearer, error) {
 	isBearer := ok && strings.EqualFold(scheme, "Bearer")
 	if token := queryToken(r); token != "" && !isBearer {
 		if !access.IsToken(token) {
-			return bearer{}, fault.New(fault.Unauthorized, "access_token must be a token, see kissvdb token: the API key is not accepted in a URL")
+			return bearer{}, fault.New(fault.Unauthorized,
+				"access_token must be a token, see kissvdb token: the API key is not accepted in a URL")
 		}
 		return a.verify(token)
 	}

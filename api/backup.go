@@ -32,7 +32,7 @@ func (h *backupHandlers) incremental(w *response, r *request) error {
 	}
 	var stored struct{ Files archive.Stored }
 	if err := json.Unmarshal(body, &stored); err != nil {
-		return fault.New(fault.InvalidArgument, "the body is no list of files: %v", err)
+		return fault.New(fault.InvalidArgument, "the body is not a valid list of files: %v", err)
 	}
 	return h.send(w, r, archive.WriteChanges, func(ctx context.Context) (*archive.Backup, error) {
 		return h.service.Changes(ctx, stored.Files)
@@ -56,7 +56,8 @@ func (h *backupHandlers) send(w *response, r *request, write func(io.Writer, arc
 	audit(w, r, nil, "backup", "download")
 	w.setOffset(b.Offset)
 	w.Header().Set("Content-Disposition", fmt.Sprintf(`attachment; filename="kissvdb-%d.backup"`, b.Offset))
-	if err := h.policy.download(w, r, binaryType, func(body io.Writer) error { return write(body, b.Info, b) }); err != nil {
+	send := func(body io.Writer) error { return write(body, b.Info, b) }
+	if err := h.policy.download(w, r, binaryType, send); err != nil {
 		w.log.Warn("a backup was cut off", "request_id", w.requestID, "error", err)
 		panic(http.ErrAbortHandler)
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/node"
 	"github.com/kissvdb/kissvdb/node/archive"
 	"github.com/kissvdb/kissvdb/node/backup"
@@ -63,7 +64,7 @@ func TestSavedBackups(t *testing.T) {
 		}
 		return saved
 	}
-	eventually(t, func() bool {
+	testenv.Until(t, func() bool {
 		f.put("/v1/state/k", `{"value":2}`) // a change for the log
 		saved := list()
 		all := saved.Backups
@@ -74,7 +75,7 @@ func TestSavedBackups(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.post("/v1/backups", "").want(t, 200, `{"running":true}`)
-	eventually(t, func() bool {
+	testenv.Until(t, func() bool {
 		saved := list()
 		return !saved.Running && saved.Error != ""
 	})

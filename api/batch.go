@@ -6,17 +6,18 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
 type batchBody struct {
-	Atomic     optionalBool   `json:"atomic"`
-	Operations jsontext.Value `json:"operations"`
+	Atomic     wire.OptionalBool `json:"atomic"`
+	Operations jsontext.Value    `json:"operations"`
 }
 
 func (b *batchBody) decode(l *limits) (batch, error) {
-	puts, err := decodeList(b.Operations, "operations", l.stateBatch, decodeKeyPut)
+	puts, err := wire.DecodeList(b.Operations, "operations", l.stateBatch, decodeKeyPut)
 	return batch{atomic: bool(b.Atomic), puts: puts, refused: make([]*fault.Error, len(puts))}, err
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/go-chi/chi/v5"
 
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/node"
 )
@@ -131,14 +132,14 @@ func benchSend(b *testing.B, h http.Handler, method, path, text string) {
 
 func BenchmarkDecodePut(b *testing.B) {
 	body := []byte(`{"value":"` + strings.Repeat("x", 256) + `"}`)
-	names := nameChecker{route: put("/", nil, takes(shapeOf[putBody]()))}
+	names := nameChecker{route: put("/", nil, takes(wire.ShapeOf[putBody]()))}
 	b.ReportAllocs()
 	for b.Loop() {
 		parsed, err := names.checkBody(body)
 		if err != nil {
 			b.Fatal(err)
 		}
-		if err := decodeObject(parsed, "the body", new(putBody)); err != nil {
+		if err := wire.DecodeObject(parsed, "the body", new(putBody)); err != nil {
 			b.Fatal(err)
 		}
 	}

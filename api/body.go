@@ -13,6 +13,8 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -75,7 +77,8 @@ func (b *bodyReader) discard(r *http.Request) {
 
 func (b *bodyReader) refuseTooLarge(r *http.Request) error {
 	b.discard(r)
-	return fault.New(fault.PayloadTooLarge, "body too large: at most %d bytes are allowed (MAX_BODY_BYTES)", b.limits.maxBytes)
+	return fault.New(fault.PayloadTooLarge,
+		"body too large: at most %d bytes are allowed (MAX_BODY_BYTES)", b.limits.maxBytes)
 }
 
 // readJSON is read for a body whose content type must be JSON. It does not parse it.
@@ -84,7 +87,7 @@ func (b *bodyReader) readJSON(r *http.Request) ([]byte, error) {
 		return nil, fault.New(fault.UnsupportedMediaType, "content type must be application/json")
 	}
 	body, err := b.read(r)
-	return trimBOM(body), err
+	return wire.TrimBOM(body), err
 }
 
 // read returns the decompressed body. It is valid until the handler returns.
@@ -94,7 +97,7 @@ func (b *bodyReader) read(r *http.Request) ([]byte, error) {
 		return nil, b.end(err)
 	}
 	defer src.Close()
-	defer func() { b.w.meter.charge(len(b.buf) - int(max(r.ContentLength, 0))) }() // what its admission has not counted
+	defer func() { b.w.meter.received(len(b.buf) - int(max(r.ContentLength, 0))) }()
 	size := int(r.ContentLength)
 	if src != r.Body {
 		size = -1 // the length is that of the compressed body
@@ -150,9 +153,14 @@ func (b *bodyReader) reserve(ctx context.Context, n int) error {
 	wait := b.limits.timeout / 2
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
+	if err := b.w.meter.enter(access.LargeBodies, wait); err != nil {
+		b.w.closeConn() // because the body was not read
+		return err
+	}
 	if err := b.limits.quota.Acquire(ctx, int64(n)); err != nil {
 		b.w.closeConn() // because the body was not read
-		return fault.New(fault.Overloaded, "other large requests took all the memory that there is for them for %s", wait)
+		return fault.New(fault.Overloaded,
+			"no memory became available for this request within %s: other large requests are using it", wait)
 	}
 	b.reserved = int64(n)
 	b.w.setReadDeadline(time.Now().Add(b.limits.timeout))
@@ -173,5 +181,8 @@ func isJSONType(contentType string) bool {
 		return true
 	}
 	media, _, err := mime.ParseMediaType(contentType)
-	return err == nil && (media == "application/json" || strings.HasPrefix(media, "application/") && strings.HasSuffix(media, "+json"))
+	if err != nil {
+		return false
+	}
+	return media == "application/json" || strings.HasPrefix(media, "application/") && strings.HasSuffix(media, "+json")
 }

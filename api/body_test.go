@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 func TestContentTypes(t *testing.T) {
@@ -190,7 +192,7 @@ func TestLargeBodiesShareQuota(t *testing.T) {
 	if _, err := io.WriteString(first, text[:half]); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, func() bool { // it is being read
+	testenv.Until(t, func() bool { // it is being read
 		free := f.server.router.bodies.quota.TryAcquire(size)
 		if free {
 			f.server.router.bodies.quota.Release(size)

@@ -5,15 +5,16 @@ import (
 	"context"
 	"net/http"
 
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
-	"github.com/kissvdb/kissvdb/node"
+	"github.com/kissvdb/kissvdb/node/cluster"
 )
 
 // clusterHandlers serves /v1/cluster.
 type clusterHandlers struct {
-	members *node.Members
+	members *cluster.Members
 	data    interface {
 		Checksum(context.Context) (fsm.Checksum, error)
 		Checksums() []fsm.Checksum
@@ -31,9 +32,9 @@ func (h *clusterHandlers) get(w *response, r *request) error {
 }
 
 type memberBody struct {
-	ID      text         `json:"id"`
-	Address text         `json:"address"`
-	Voter   optionalBool `json:"voter"`
+	ID      wire.Text         `json:"id"`
+	Address wire.Text         `json:"address"`
+	Voter   wire.OptionalBool `json:"voter"`
 }
 
 func (h *clusterHandlers) addMember(w *response, r *request) error {
@@ -41,18 +42,19 @@ func (h *clusterHandlers) addMember(w *response, r *request) error {
 	if err := r.decodeJSON(&body); err != nil {
 		return err
 	}
-	if err := cmp.Or(require("id", body.ID), require("address", body.Address)); err != nil {
+	if err := cmp.Or(wire.Require("id", body.ID), wire.Require("address", body.Address)); err != nil {
 		return err
 	}
 	id, address := string(body.ID), string(body.Address)
 	if address == "" {
 		return fault.New(fault.InvalidArgument, "address is empty")
 	}
-	if err := cmp.Or(h.limits.id.checkLength("address", len(address)), h.limits.checkID(id)); err != nil {
+	if err := cmp.Or(h.limits.id.CheckLength("address", len(address)), h.limits.checkID(id)); err != nil {
 		return err
 	}
 	if !record.CollectionName(id) { // node names follow the same rules
-		return fault.New(fault.InvalidArgument, "id %q is no name: only A-Z a-z 0-9 _ . - are allowed, and no leading dot", id)
+		return fault.New(fault.InvalidArgument,
+			"id %q is not a valid name: only A-Z a-z 0-9 _ . - are allowed, and no leading dot", id)
 	}
 	err := h.members.Add(r.deadline(), id, address, bool(body.Voter))
 	audit(w, r, err, "add_member", id, "address", address, "voter", bool(body.Voter))
@@ -72,7 +74,7 @@ func (h *clusterHandlers) removeMember(w *response, r *request) error {
 }
 
 type leaderBody struct {
-	ID optionalText `json:"id"`
+	ID wire.OptionalText `json:"id"`
 }
 
 // transferLeadership accepts an empty body.

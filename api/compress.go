@@ -10,6 +10,7 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -85,11 +86,14 @@ func decompress(r *http.Request) (decoded io.ReadCloser, err error) {
 		decoded, err = gzip.NewReader(r.Body)
 	case "zstd":
 		var d *zstd.Decoder
-		if d, err = zstd.NewReader(r.Body, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(maxWindow)); err == nil {
+		d, err = zstd.NewReader(r.Body,
+			zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(maxWindow))
+		if err == nil {
 			decoded = d.IOReadCloser()
 		}
 	default:
-		return nil, fault.New(fault.UnsupportedMediaType, "content encoding %q is not supported, only gzip and zstd", clip(encoding))
+		return nil, fault.New(fault.UnsupportedMediaType,
+			"content encoding %q is not supported, only gzip and zstd", wire.Clip(encoding))
 	}
 	return decoded, err
 }

@@ -35,7 +35,8 @@ func parseTags(lines []string) entityTags {
 		for tag := range strings.SplitSeq(line, ",") {
 			tag = strings.TrimSpace(tag)
 			tags.any = tags.any || tag == "*"
-			if revision, err := strconv.ParseUint(strings.Trim(strings.TrimPrefix(tag, "W/"), `"`), 10, 64); err == nil {
+			digits := strings.Trim(strings.TrimPrefix(tag, "W/"), `"`)
+			if revision, err := strconv.ParseUint(digits, 10, 64); err == nil {
 				tags.revisions = append(tags.revisions, revision)
 			}
 		}
@@ -55,7 +56,9 @@ func checkUnconditional(h http.Header, rt *route) error {
 	}
 	for _, header := range []string{ifMatch, ifNoneMatch} {
 		if tags := parseTags(h[header]); tags.present && (!tags.any || header != rt.implied) {
-			return fault.New(fault.InvalidArgument, "%s works only on a single key or document; the operations of batches and transactions take if_revision", header)
+			return fault.New(fault.InvalidArgument,
+				"%s works only on a single key or document; "+
+					"the operations of batches and transactions take if_revision", header)
 		}
 	}
 	return nil
@@ -78,7 +81,9 @@ func replyRevision(w *response, r *request, offset, revision uint64, body any) e
 
 // mergePrecondition merges if_revision of the query and the conditional headers of a write to
 // key into ifRevision. mustExist reports If-Match: *.
-func mergePrecondition(r *request, store *node.State, key string, ifRevision *record.Optional) (mustExist bool, err error) {
+func mergePrecondition(
+	r *request, store *node.State, key string, ifRevision *record.Optional,
+) (mustExist bool, err error) {
 	if err := r.query.merge("if_revision", ifRevision); err != nil {
 		return false, err
 	}
@@ -119,7 +124,7 @@ func chooseRevision(r *request, store *node.State, key string, revisions []uint6
 	case 1:
 		return revisions[0], nil
 	}
-	item, _, err := store.Get(r.deadline(), key, node.Read{Linearizable: true})
+	item, _, err := store.Get(r.deadline(), key, node.Read{Linearizable: true, Scope: r.level.Scope})
 	if fault.Is(err, fault.NotFound) {
 		return revisions[len(revisions)-1], nil
 	}

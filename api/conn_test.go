@@ -9,6 +9,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // client is one connection.
@@ -83,7 +85,7 @@ func TestStreamsUseAllConns(t *testing.T) {
 		}
 	}
 	streams[0].conn.Close()
-	eventually(t, func() bool { status, _ := f.dial().get("/v1/state/a"); return status == 200 })
+	testenv.Until(t, func() bool { status, _ := f.dial().get("/v1/state/a"); return status == 200 })
 }
 
 // TestErrorsBeforeTheHandler sends what net/http refuses by itself.

@@ -12,9 +12,12 @@ var (
 	corsVary          = []string{"Origin"}
 	corsVaryPreflight = []string{"Origin, Access-Control-Request-Method, Access-Control-Request-Headers"}
 	corsMethods       = []string{"GET, HEAD, PUT, PATCH, POST, DELETE, OPTIONS"}
-	corsAllowed       = []string{"Authorization, X-API-Key, Content-Type, Idempotency-Key, If-Match, If-None-Match, Last-Event-ID, Kiss-Min-Offset, Kiss-Strict, X-Request-Id, *"}
-	corsExposed       = []string{"Kiss-Offset, Kiss-Node, Kiss-Cluster, Idempotency-Replayed, Kiss-Ignored, Retry-After, X-Request-Id, Date, ETag"}
 	corsMaxAge        = []string{"600"}
+
+	corsAllowed = []string{"Authorization, X-API-Key, Content-Type, Idempotency-Key, If-Match, If-None-Match, " +
+		"Last-Event-ID, Kiss-Min-Offset, Kiss-Strict, X-Request-Id, *"}
+	corsExposed = []string{"Kiss-Offset, Kiss-Node, Kiss-Cluster, Idempotency-Replayed, Kiss-Ignored, " +
+		"Retry-After, X-Request-Id, Date, ETag"}
 )
 
 // cors decides which pages of other origins may read responses. Header names are listed

@@ -7,6 +7,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node"
@@ -23,10 +24,10 @@ type docHandlers struct {
 
 // docResult is a document in the response of its own routes.
 type docResult struct {
-	ID        string  `json:"id"`
-	Revision  uint64  `json:"revision"`
-	Doc       rawJSON `json:"doc,omitzero"`
-	ExpiresAt uint64  `json:"expires_at_ms,omitzero"`
+	ID        string   `json:"id"`
+	Revision  uint64   `json:"revision"`
+	Doc       wire.Raw `json:"doc,omitzero"`
+	ExpiresAt uint64   `json:"expires_at_ms,omitzero"`
 }
 
 // writtenDoc returns the result of a write, without the document if the bearer may not read it.
@@ -34,7 +35,7 @@ func (b bearer) writtenDoc(collection, id string, doc []byte, res *record.Result
 	if !b.mayReadDoc(collection, id, doc) {
 		doc = nil
 	}
-	return &docResult{ID: id, Revision: res.Revision, Doc: rawJSON(doc), ExpiresAt: res.ExpiresAt}
+	return &docResult{ID: id, Revision: res.Revision, Doc: wire.Raw(doc), ExpiresAt: res.ExpiresAt}
 }
 
 func (h *docHandlers) get(w *response, r *request) error {
@@ -42,7 +43,8 @@ func (h *docHandlers) get(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
-	return replyRevision(w, r, offset, item.Revision, &docResult{r.id, item.Revision, rawJSON(item.Value()), item.ExpiresAt})
+	result := &docResult{r.id, item.Revision, wire.Raw(item.Value()), item.ExpiresAt}
+	return replyRevision(w, r, offset, item.Revision, result)
 }
 
 func (h *docHandlers) put(w *response, r *request) error {
@@ -50,7 +52,7 @@ func (h *docHandlers) put(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
-	doc, err := decodeStored(body, "doc", h.limits)
+	doc, err := wire.DecodeStored(body, "doc", h.limits.json)
 	if err != nil {
 		return err
 	}
@@ -69,7 +71,8 @@ func (h *docHandlers) patch(w *response, r *request) error {
 	media, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")) // readJSON refuses an invalid one
 	if media == "application/json-patch+json" {
 		w.Header()["Accept-Patch"] = []string{mergePatchType}
-		return fault.New(fault.UnsupportedMediaType, "JSON Patch (RFC 6902) is not supported: send a merge patch (RFC 7396) as %s", mergePatchType)
+		return fault.New(fault.UnsupportedMediaType,
+			"JSON Patch (RFC 6902) is not supported: send a merge patch (RFC 7396) as %s", mergePatchType)
 	}
 	body, err := r.readJSON()
 	if err != nil {
@@ -86,7 +89,7 @@ func (h *docHandlers) patch(w *response, r *request) error {
 	if _, err := mergePrecondition(r, h.writer.store, key, &patch.IfRevision); err != nil { // a patch never creates
 		return err
 	}
-	res, err := h.store.Patch(r.deadline(), patch)
+	res, err := h.store.Patch(r.deadline(), patch, &r.write)
 	if err != nil {
 		return err
 	}
@@ -133,7 +136,7 @@ func (h *docHandlers) drop(w *response, r *request) error {
 	if err := r.refuseBody(); err != nil {
 		return err
 	}
-	res, err := h.store.Drop(r.deadline(), r.collection)
+	res, err := h.store.Drop(r.deadline(), r.collection, &r.write)
 	audit(w, r, err, "drop_collection", "doc/"+r.collection)
 	if err != nil {
 		return err
@@ -146,7 +149,7 @@ func (h *docHandlers) deleteMatching(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
-	res, err := h.store.DeleteMatching(r.deadline(), matching)
+	res, err := h.store.DeleteMatching(r.deadline(), matching, &r.write)
 	if err != nil {
 		return err
 	}
@@ -164,10 +167,10 @@ func (h *docHandlers) txPut(in txInput) (operation, error) {
 	if err := in.decode(&body); err != nil {
 		return operation{}, err
 	}
-	if err := body.check(h.limits, require("doc", body.Doc)); err != nil {
+	if err := body.check(h.limits, wire.Require("doc", body.Doc)); err != nil {
 		return operation{}, err
 	}
-	doc, err := decodeStored(body.Doc, "doc", h.limits)
+	doc, err := wire.DecodeStored(body.Doc, "doc", h.limits.json)
 	put := body.record(body.key(), doc)
 	return h.writer.putOperation(&put, put.Key, func(res *record.Result) any {
 		return in.bearer.writtenDoc(string(body.Collection), string(body.ID), doc, res)
@@ -176,9 +179,9 @@ func (h *docHandlers) txPut(in txInput) (operation, error) {
 
 type docPatchBody struct {
 	docRef
-	Patch      patchMember  `json:"patch"`
-	Doc        patchMember  `json:"doc"`
-	IfRevision optionalUint `json:"if_revision"`
+	Patch      patchMember       `json:"patch"`
+	Doc        patchMember       `json:"doc"`
+	IfRevision wire.OptionalUint `json:"if_revision"`
 }
 
 // patchMember is one of the two names of a patch.
@@ -187,7 +190,7 @@ type patchMember struct{ patch *jsontext.Value }
 // UnmarshalJSON implements json.Unmarshaler.
 func (m *patchMember) UnmarshalJSON(v []byte) error {
 	if *m.patch != nil {
-		return fault.New(fault.InvalidArgument, "doc and patch are the same member")
+		return fault.New(fault.InvalidArgument, "doc and patch are synonyms: send only one of them")
 	}
 	return m.patch.UnmarshalJSON(v)
 }
@@ -198,7 +201,7 @@ func (h *docHandlers) txPatch(in txInput) (operation, error) {
 	if err := in.decode(&body); err != nil {
 		return operation{}, err
 	}
-	if err := body.check(h.limits, require("patch", v)); err != nil {
+	if err := body.check(h.limits, wire.Require("patch", v)); err != nil {
 		return operation{}, err
 	}
 	if isJSONPatch(v) {
@@ -213,7 +216,7 @@ func (h *docHandlers) txPatch(in txInput) (operation, error) {
 
 type docDeleteBody struct {
 	docRef
-	IfRevision optionalUint `json:"if_revision"`
+	IfRevision wire.OptionalUint `json:"if_revision"`
 }
 
 func (h *docHandlers) txDelete(in txInput) (operation, error) {
@@ -231,8 +234,8 @@ func (h *docHandlers) txDeleteMatching(in txInput) (operation, error) {
 
 // docRef names the document of an operation.
 type docRef struct {
-	Collection text `json:"collection"`
-	ID         text `json:"id"`
+	Collection wire.Text `json:"collection"`
+	ID         wire.Text `json:"id"`
 }
 
 func (d *docRef) key() []byte { return []byte(record.DocumentKey(string(d.Collection), string(d.ID))) }
@@ -240,21 +243,22 @@ func (d *docRef) key() []byte { return []byte(record.DocumentKey(string(d.Collec
 // check checks the names. missing is the error for the operation's other required members,
 // which ranks between a missing and an invalid name.
 func (d *docRef) check(l *limits, missing error) error {
-	return cmp.Or(require("collection", d.Collection), require("id", d.ID), missing,
+	return cmp.Or(wire.Require("collection", d.Collection), wire.Require("id", d.ID), missing,
 		l.checkCollection(string(d.Collection)), l.checkID(string(d.ID)))
 }
 
 // newPatch returns the record of a merge patch. It contains this node's size limit, so that
 // all nodes decide alike.
 func newPatch(key []byte, v jsontext.Value, l *limits) (record.DocPatch, error) {
-	patch, err := decodeStored(v, "doc", l)
-	return record.DocPatch{Key: key, Patch: patch, MaxBytes: uint64(l.json.max)}, err
+	patch, err := wire.DecodeStored(v, "doc", l.json)
+	return record.DocPatch{Key: key, Patch: patch, MaxBytes: uint64(l.json.Max)}, err
 }
 
 // errJSONPatch refuses a JSON Patch that does not declare its format: as a merge patch, it
 // would replace the document.
 var errJSONPatch = fault.New(fault.InvalidArgument,
-	`this is a JSON Patch (RFC 6902), but a merge patch (RFC 7396) is expected: an object with the fields to set, such as {"age":32}`)
+	"this is a JSON Patch (RFC 6902), but a merge patch (RFC 7396) is expected: "+
+		`an object with the fields to set, such as {"age":32}`)
 
 // isJSONPatch reports whether v is an array that is empty, like the difference of equal
 // documents, or has an object with op and path.
@@ -263,8 +267,8 @@ func isJSONPatch(v jsontext.Value) bool {
 		return false
 	}
 	empty := true
-	for element := range elements(v) {
-		if element.Kind() == '{' && lookup(element, "op") != nil && lookup(element, "path") != nil {
+	for element := range wire.Elements(v) {
+		if element.Kind() == '{' && wire.Lookup(element, "op") != nil && wire.Lookup(element, "path") != nil {
 			return true
 		}
 		empty = false

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 func TestDocRoundTrip(t *testing.T) {
@@ -318,7 +320,7 @@ func TestDocWritersShareAValue(t *testing.T) {
 func TestDocExpires(t *testing.T) {
 	f := newFixture(t, nil)
 	f.put("/v1/doc/c/1?ttl_ms=50", `{"a":"x"}`)
-	eventually(t, func() bool { return f.node.Offset() == 2 })
+	testenv.Until(t, func() bool { return f.node.Offset() == 2 })
 	f.find("c", `{}`).want(t, 200, `{"documents":[]}`)
 	if n, _ := f.node.Docs.Stats(); n != 0 {
 		t.Errorf("%d documents", n)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/doc"
 	"github.com/kissvdb/kissvdb/fsm/filter"
 	textsearch "github.com/kissvdb/kissvdb/fsm/search"
@@ -16,9 +17,9 @@ const maxSearchOffset = 10_000
 
 // textMembers are the members that describe a text to search for, among documents or vectors.
 type textMembers struct {
-	Text     optionalText  `json:"text"`
-	Language optionalText  `json:"language"`
-	In       weightsMember `json:"in"`
+	Text     wire.OptionalText `json:"text"`
+	Language wire.OptionalText `json:"language"`
+	In       weightsMember     `json:"in"`
 }
 
 func (m *textMembers) parse() (*textsearch.Query, error) {
@@ -30,17 +31,17 @@ type weightsMember map[string]float64
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (m *weightsMember) UnmarshalJSON(v []byte) error {
-	if isNull(v) {
+	if wire.IsNull(v) {
 		return nil
 	}
 	const want = `an object of fields and weights, such as {"title":3,"body":1}`
 	if v[0] != '{' {
-		return mustBe(want, v)
+		return wire.MustBe(want, v)
 	}
 	*m = weightsMember{}
-	for path, weight := range members(v) {
+	for path, weight := range wire.Members(v) {
 		if weight.Kind() != '0' {
-			return mustBe(want, v)
+			return wire.MustBe(want, v)
 		}
 		(*m)[string(path)], _ = strconv.ParseFloat(string(weight), 64) // out of range is infinite, and refused later
 	}
@@ -52,7 +53,7 @@ type facetsMember []string
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (m *facetsMember) UnmarshalJSON(v []byte) error {
-	if err := (*stringsMember)(m).UnmarshalJSON(v); err != nil || *m == nil {
+	if err := (*wire.Strings)(m).UnmarshalJSON(v); err != nil || *m == nil {
 		return err
 	}
 	return textsearch.CheckFacets(*m)
@@ -61,11 +62,11 @@ func (m *facetsMember) UnmarshalJSON(v []byte) error {
 type docSearchBody struct {
 	textMembers
 	filterMembers
-	Fields    fieldsMember `json:"fields"`
-	Limit     optionalUint `json:"limit"`
-	Offset    optionalUint `json:"offset"`
-	Facets    facetsMember `json:"facets"`
-	Highlight optionalBool `json:"highlight"`
+	Fields    fieldsMember      `json:"fields"`
+	Limit     wire.OptionalUint `json:"limit"`
+	Offset    wire.OptionalUint `json:"offset"`
+	Facets    facetsMember      `json:"facets"`
+	Highlight wire.OptionalBool `json:"highlight"`
 }
 
 func (h *docHandlers) search(w *response, r *request) error {
@@ -88,14 +89,16 @@ func (h *docHandlers) search(w *response, r *request) error {
 func decodeDocSearch(v jsontext.Value, ignored []string, l *limits) (q *doc.Search, fields *filter.Fields, err error) {
 	var where compactFilter
 	body := docSearchBody{filterMembers: where.members()}
-	if err := decodeObject(v, "the body", &body); err != nil {
+	if err := wire.DecodeObject(v, "the body", &body); err != nil {
 		return nil, nil, err
 	}
 	if body.Text == nil && len(ignored) > 0 { // probably q or query, and all documents would match
-		return nil, nil, fault.New(fault.InvalidArgument, `%q is unknown; the words to search for belong in the member "text"`, ignored[0])
+		return nil, nil, fault.New(fault.InvalidArgument,
+			`%q is unknown; the words to search for belong in the member "text"`, ignored[0])
 	}
 	if body.Offset.Value > maxSearchOffset {
-		return nil, nil, fault.New(fault.InvalidArgument, "offset is %d, and may be at most %d; narrow the search by a filter", body.Offset.Value, maxSearchOffset)
+		return nil, nil, fault.New(fault.InvalidArgument,
+			"offset is %d, but must be at most %d; narrow the search with a filter", body.Offset.Value, maxSearchOffset)
 	}
 	q = &doc.Search{Offset: int(body.Offset.Value), Facets: body.Facets, Highlight: bool(body.Highlight)}
 	if q.Limit, err = pageSize(body.Limit, l); err != nil {
@@ -124,8 +127,8 @@ type docHit struct {
 }
 
 type facetValue struct {
-	Value rawJSON `json:"value"`
-	Count int     `json:"count"`
+	Value wire.Raw `json:"value"`
+	Count int      `json:"count"`
 }
 
 func newDocHits(results *doc.Results, fields *filter.Fields, withFacets bool) *docHits {
@@ -140,7 +143,7 @@ func newDocHits(results *doc.Results, fields *filter.Fields, withFacets bool) *d
 	for path, values := range results.Facets {
 		out.Facets[path] = make([]facetValue, len(values))
 		for i, v := range values {
-			out.Facets[path][i] = facetValue{rawJSON(v.Value), v.Count}
+			out.Facets[path][i] = facetValue{wire.Raw(v.Value), v.Count}
 		}
 	}
 	return out

@@ -21,8 +21,8 @@ var openapi []byte
 const docsPath = "/docs/"
 
 // docsPolicy allows no other host. The page has scripts and styles in its HTML.
-var docsPolicy = []string{"default-src 'self' 'unsafe-inline'; img-src 'self' data:; object-src 'none'; base-uri 'none'; " +
-	"form-action 'none'; frame-ancestors 'none'"}
+var docsPolicy = []string{"default-src 'self' 'unsafe-inline'; img-src 'self' data:; object-src 'none'; " +
+	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'"}
 
 // docsPage serves the description of the API and the page that shows it, from the binary.
 type docsPage struct {

@@ -7,6 +7,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
@@ -17,13 +18,13 @@ func (h *docHandlers) insert(w *response, r *request) error {
 		return err
 	}
 	insert := record.DocInsert{Collection: []byte(r.collection)}
-	if insert.Value, err = decodeStored(body, "doc", h.limits); err != nil {
+	if insert.Value, err = wire.DecodeStored(body, "doc", h.limits.json); err != nil {
 		return err
 	}
 	if err := r.query.merge("ttl_ms", &insert.TTL); err != nil {
 		return err
 	}
-	res, err := h.store.Insert(r.deadline(), insert)
+	res, err := h.store.Insert(r.deadline(), insert, &r.write)
 	if err != nil {
 		return err
 	}
@@ -33,9 +34,9 @@ func (h *docHandlers) insert(w *response, r *request) error {
 }
 
 type docInsertBody struct {
-	Collection text           `json:"collection"`
-	Doc        jsontext.Value `json:"doc"`
-	TTL        optionalUint   `json:"ttl_ms"`
+	Collection wire.Text         `json:"collection"`
+	Doc        jsontext.Value    `json:"doc"`
+	TTL        wire.OptionalUint `json:"ttl_ms"`
 }
 
 func (h *docHandlers) txInsert(in txInput) (operation, error) {
@@ -43,13 +44,17 @@ func (h *docHandlers) txInsert(in txInput) (operation, error) {
 	if err := in.decode(&body); err != nil {
 		return operation{}, err
 	}
-	if err := cmp.Or(require("collection", body.Collection), require("doc", body.Doc), h.limits.checkCollection(string(body.Collection))); err != nil {
+	if err := cmp.Or(
+		wire.Require("collection", body.Collection),
+		wire.Require("doc", body.Doc),
+		h.limits.checkCollection(string(body.Collection)),
+	); err != nil {
 		return operation{}, err
 	}
-	if lookup(in.object, "id") != nil {
-		return operation{}, unprocessable("doc.insert generates the id: use doc.put to choose one")
+	if wire.Lookup(in.object, "id") != nil {
+		return operation{}, wire.Unprocessable("doc.insert generates the id: use doc.put to choose one")
 	}
-	doc, err := decodeStored(body.Doc, "doc", h.limits)
+	doc, err := wire.DecodeStored(body.Doc, "doc", h.limits.json)
 	return operation{
 		record:   &record.DocInsert{Collection: body.Collection, Value: doc, TTL: body.TTL.Optional},
 		resource: access.Documents(string(body.Collection)),
@@ -62,32 +67,35 @@ func (h *docHandlers) txInsert(in txInput) (operation, error) {
 
 type docUpdateBody struct {
 	filterMembers
-	Sort   stringsMember `json:"sort"`
-	Limit  optionalUint  `json:"limit"`
-	Set    objectMember  `json:"set"`
-	Unset  stringsMember `json:"unset"`
-	Add    objectMember  `json:"add"`
-	Upsert optionalBool  `json:"upsert"`
+	Sort   wire.Strings      `json:"sort"`
+	Limit  wire.OptionalUint `json:"limit"`
+	Set    wire.Object       `json:"set"`
+	Unset  wire.Strings      `json:"unset"`
+	Add    wire.Object       `json:"add"`
+	Upsert wire.OptionalBool `json:"upsert"`
+	Expect wire.OptionalUint `json:"expect_documents"`
 }
 
 // record checks the update, and returns its record. It contains this node's size limit, so that
 // all nodes decide alike.
-func (b *docUpdateBody) record(collection []byte, where compactFilter, sender bearer, l *limits) (record.DocUpdate, error) {
+func (b *docUpdateBody) record(
+	collection []byte, where compactFilter, sender bearer, l *limits,
+) (record.DocUpdate, error) {
 	u := record.DocUpdate{
 		Collection: collection, Filter: where, Sort: b.Sort, Set: b.Set, Unset: b.Unset, Add: b.Add,
-		Limit: 1, Upsert: bool(b.Upsert), MaxBytes: uint64(l.json.max),
+		Limit: 1, Upsert: bool(b.Upsert), MaxBytes: uint64(l.json.Max), Expect: b.Expect.Optional,
 	}
 	if b.Limit.Set {
 		u.Limit = int(min(b.Limit.Value, record.MaxDocUpdate+1))
 	}
-	if err := cmp.Or(require("filter", where), l.json.checkSize("filter", where)); err != nil {
+	if err := cmp.Or(wire.Require("filter", where), l.json.CheckSize("filter", where)); err != nil {
 		return u, err
 	}
-	parsed, err := filter.ParseUpdate(&u, 0)
+	parsed, err := filter.ParseUpdate(&u, record.Format, 0)
 	if err != nil {
 		return u, err
 	}
-	if id, ok := parsed.ID(); ok && u.Upsert {
+	if id, ok := parsed.Filter.ID(); ok && u.Upsert {
 		return u, l.checkID(id) // not narrowed: apply checks the rules
 	}
 	err = cmp.Or(refuseEmpty(where, parsed.Filter, `to update any document, use {"$id":{"$exists":true}}`),
@@ -105,7 +113,7 @@ func (h *docHandlers) update(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
-	res, err := h.store.Update(r.deadline(), update)
+	res, err := h.store.Update(r.deadline(), update, &r.write)
 	if err != nil {
 		return err
 	}
@@ -126,20 +134,34 @@ func (h *docHandlers) txUpdate(in txInput) (operation, error) {
 		return operation{}, err
 	}
 	update, err := body.record(collection, where, in.bearer, h.limits)
-	return operation{record: &update, resource: access.Documents(string(collection)), result: func(_ context.Context, res *record.Result) (any, error) {
+	result := func(_ context.Context, res *record.Result) (any, error) {
 		return h.updated(in.bearer, string(collection), res), nil
-	}}, err
+	}
+	return operation{record: &update, resource: access.Documents(string(collection)), result: result}, err
 }
 
-// updated counts the documents that an update has written, and returns those that the bearer may
-// read.
-func (h *docHandlers) updated(b bearer, collection string, res *record.Result) *docPage {
+// updateResult is the answer to an update by filter.
+type updateResult struct {
+	Documents []updatedDoc `json:"documents"`
+}
+
+type updatedDoc struct {
+	ID        string   `json:"id"`
+	Doc       wire.Raw `json:"doc,omitzero"`
+	Revision  uint64   `json:"revision"`
+	ExpiresAt uint64   `json:"expires_at_ms,omitzero"`
+}
+
+// updated counts the documents that an update has written, and returns them, without the content of
+// those that the bearer may not read.
+func (h *docHandlers) updated(b bearer, collection string, res *record.Result) *updateResult {
 	h.writer.puts.Add(float64(len(res.Documents)))
-	page := &docPage{}
-	for _, d := range res.Documents {
+	documents := make([]updatedDoc, len(res.Documents))
+	for i, d := range res.Documents {
+		documents[i] = updatedDoc{ID: d.ID, Revision: d.Revision, ExpiresAt: d.ExpiresAt}
 		if b.mayReadDoc(collection, d.ID, d.Value) {
-			page.Documents = append(page.Documents, foundDoc{d.ID, projection{doc: string(d.Value)}, d.Revision, d.ExpiresAt})
+			documents[i].Doc = wire.Raw(d.Value)
 		}
 	}
-	return page
+	return &updateResult{documents}
 }

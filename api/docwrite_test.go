@@ -47,7 +47,7 @@ func (f *fixture) putMany(collection string, n int) {
 		for ; i < n && len(b.Puts) < 5000; i++ {
 			b.Puts = append(b.Puts, record.StatePut{Key: fmt.Appendf(nil, "doc:%s:%05d", collection, i), Value: fmt.Appendf(nil, `{"n":%d}`, i%10)})
 		}
-		if _, err := f.node.State.Batch(f.t.Context(), b); err != nil {
+		if _, err := f.node.State.Batch(f.t.Context(), b, nil); err != nil {
 			f.t.Fatal(err)
 		}
 	}

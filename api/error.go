@@ -22,6 +22,7 @@ var statuses = [...]int{
 	fault.RevisionMismatch:     http.StatusConflict,
 	fault.AlreadyExists:        http.StatusConflict,
 	fault.TransactionEnded:     http.StatusConflict,
+	fault.DocumentsMismatch:    http.StatusConflict,
 	fault.RowsMismatch:         http.StatusConflict,
 	fault.OutOfRange:           http.StatusConflict,
 	fault.WrongType:            http.StatusConflict,
@@ -72,7 +73,11 @@ type errorBody struct {
 }
 
 func newErrorBody(f *fault.Error, requestID string) *errorBody {
-	body := &errorBody{errorSummary: summarize(f), SQLiteCode: f.SQLiteCode, RequestID: requestID, Retryable: f.Code.Retryable(), Leader: f.Leader}
+	body := &errorBody{
+		errorSummary: summarize(f), SQLiteCode: f.SQLiteCode,
+		RequestID: requestID,
+		Retryable: f.Code.Retryable(), Leader: f.Leader,
+	}
 	if f.HasOffset {
 		body.Offset = &f.Offset
 	}
@@ -90,17 +95,4 @@ func errNoRoute(r *http.Request) error {
 		}
 	}
 	return fault.New(fault.NotFound, "no such route")
-}
-
-func unprocessable(format string, args ...any) error {
-	return fault.New(fault.Unprocessable, format, args...)
-}
-
-// clip shortens a part of a request for an error message.
-func clip[T ~string | ~[]byte](text T) string {
-	const maxLen = 120
-	if len(text) <= maxLen {
-		return string(text)
-	}
-	return strings.ToValidUTF8(string(text[:maxLen]), "") + "..."
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
@@ -28,18 +29,18 @@ func (f *compactFilter) members() filterMembers { return filterMembers{f, f} }
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (f *compactFilter) UnmarshalJSON(v []byte) error {
-	if isNull(v) {
+	if wire.IsNull(v) {
 		return nil
 	}
-	if depth, excessive := excessiveDepth(v); excessive {
-		return unprocessable("filters are nested %d deep, at most %d is allowed", depth, maxDepth)
+	if depth, excessive := wire.ExcessiveDepth(v); excessive {
+		return wire.Unprocessable("filters are nested %d deep, at most %d is allowed", depth, wire.MaxDepth)
 	}
 	if v[0] != '{' {
-		return fault.New(fault.InvalidArgument, "filter must be an object, not %s", clip(v))
+		return fault.New(fault.InvalidArgument, "filter must be an object, not %s", wire.Clip(v))
 	}
-	decoded := compact(v)
+	decoded := wire.Compact(v)
 	if *f != nil && !bytes.Equal(*f, decoded) {
-		return fault.New(fault.InvalidArgument, "the filter is given twice, and the two say different things")
+		return fault.New(fault.InvalidArgument, "the filter is given twice with different values")
 	}
 	*f = decoded
 	return nil
@@ -50,7 +51,7 @@ func (f compactFilter) parse(name string, l *limits) (*filter.Filter, error) {
 	if f == nil {
 		return nil, nil
 	}
-	if err := l.json.checkSize(name, f); err != nil {
+	if err := l.json.CheckSize(name, f); err != nil {
 		return nil, err
 	}
 	parsed, err := filter.Parse(f)
@@ -60,12 +61,13 @@ func (f compactFilter) parse(name string, l *limits) (*filter.Filter, error) {
 	return parsed, err
 }
 
-var errNow = fault.New(fault.InvalidArgument, "$now works only in an update: compare with a number of milliseconds here")
+var errNow = fault.New(fault.InvalidArgument,
+	"$now works only in an update: compare with a number of milliseconds here")
 
 // checkSelective returns an error unless f is a filter that may be used to delete.
 func (f compactFilter) checkSelective(l *limits) error {
 	if f == nil {
-		return errMissing("filter")
+		return wire.ErrMissing("filter")
 	}
 	parsed, err := f.parse("filter", l)
 	if err != nil {
@@ -80,7 +82,8 @@ func refuseEmpty(f compactFilter, parsed *filter.Filter, advice string) error {
 	case string(f) == "{}":
 		return fault.New(fault.InvalidArgument, "filter is empty; %s", advice)
 	case parsed.HasEmpty():
-		return fault.New(fault.InvalidArgument, "filter has an empty object in $and, $or or $not, which matches everything; %s", advice)
+		return fault.New(fault.InvalidArgument,
+			"filter has an empty object in $and, $or or $not, which matches everything; %s", advice)
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/doc"
 	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -17,11 +18,11 @@ const defaultFindLimit = 20
 
 type findBody struct {
 	filterMembers
-	Sort   sortMember   `json:"sort"`
-	Limit  optionalUint `json:"limit"`
-	After  optionalText `json:"after"`
-	Fields fieldsMember `json:"fields"`
-	Count  optionalBool `json:"count"`
+	Sort   sortMember        `json:"sort"`
+	Limit  wire.OptionalUint `json:"limit"`
+	After  wire.OptionalText `json:"after"`
+	Fields fieldsMember      `json:"fields"`
+	Count  wire.OptionalBool `json:"count"`
 }
 
 type sortMember struct {
@@ -31,10 +32,10 @@ type sortMember struct {
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (m *sortMember) UnmarshalJSON(v []byte) error {
-	if isNull(v) {
+	if wire.IsNull(v) {
 		return nil
 	}
-	names, err := decodeStrings(v)
+	names, err := wire.DecodeStrings(v)
 	m.byScore = slices.Equal(names, []string{filter.ByScore})
 	if err == nil && !m.byScore {
 		m.byFields, err = filter.ParseSort(names)
@@ -46,10 +47,10 @@ type fieldsMember struct{ fields *filter.Fields }
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (m *fieldsMember) UnmarshalJSON(v []byte) error {
-	if isNull(v) {
+	if wire.IsNull(v) {
 		return nil
 	}
-	names, err := decodeStrings(v)
+	names, err := wire.DecodeStrings(v)
 	if err == nil {
 		m.fields, err = filter.ParseFields(names)
 	}
@@ -66,7 +67,7 @@ type find struct {
 func decodeFind(v jsontext.Value, l *limits) (*find, error) {
 	var where compactFilter
 	body := findBody{filterMembers: where.members()}
-	if err := decodeObject(v, "the body", &body); err != nil {
+	if err := wire.DecodeObject(v, "the body", &body); err != nil {
 		return nil, err
 	}
 	limit, err := pageSize(body.Limit, l)
@@ -74,7 +75,7 @@ func decodeFind(v jsontext.Value, l *limits) (*find, error) {
 		return nil, err
 	}
 	if body.Sort == (sortMember{}) { // after is an id
-		if err := l.key.checkLength("after", len(body.After)); err != nil {
+		if err := l.key.CheckLength("after", len(body.After)); err != nil {
 			return nil, err
 		}
 	}
@@ -87,7 +88,7 @@ func decodeFind(v jsontext.Value, l *limits) (*find, error) {
 }
 
 // pageSize returns how many documents a request with a limit gets.
-func pageSize(limit optionalUint, l *limits) (int, error) {
+func pageSize(limit wire.OptionalUint, l *limits) (int, error) {
 	if !limit.Set {
 		limit.Value = defaultFindLimit
 	}
@@ -140,7 +141,7 @@ type projection struct {
 // MarshalJSONTo implements json.MarshalerTo.
 func (p *projection) MarshalJSONTo(enc *jsontext.Encoder) error {
 	if p.fields == nil {
-		return rawJSON(p.doc).MarshalJSONTo(enc)
+		return wire.Raw(p.doc).MarshalJSONTo(enc)
 	}
 	return enc.WriteValue(p.fields.Append(enc.AvailableBuffer(), p.doc))
 }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/event"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/node"
 )
 
@@ -67,7 +68,7 @@ func openNodeWith(t testing.TB, cfg node.Config) *node.Node {
 			t.Error(err)
 		}
 	})
-	eventually(t, func() bool {
+	testenv.Until(t, func() bool {
 		for _, c := range n.Health.Ready(context.Background()) {
 			if c.Err != nil {
 				return false
@@ -123,18 +124,6 @@ var parseSpec = sync.OnceValues(func() (*openapi3.T, error) {
 	closed := bytes.ReplaceAll(openapi, []byte("x-closed: true"), []byte("additionalProperties: false"))
 	return openapi3.NewLoader().LoadFromData(closed)
 })
-
-// eventually waits until a condition holds.
-func eventually(t testing.TB, fact func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(time.Minute)
-	for !fact() {
-		if time.Now().After(deadline) {
-			t.Fatal("timed out")
-		}
-		<-time.After(2 * time.Millisecond)
-	}
-}
 
 // answer is a response that was read whole.
 type answer struct {
@@ -205,7 +194,7 @@ func (f *fixture) history(query string, with headers) string {
 // putDirectly writes a key without a request, which a short RequestTimeout could fail.
 func (f *fixture) putDirectly(key, value string) {
 	f.t.Helper()
-	if _, err := f.node.State.Put(f.t.Context(), record.StatePut{Key: []byte(key), Value: []byte(value)}); err != nil {
+	if _, err := f.node.State.Put(f.t.Context(), record.StatePut{Key: []byte(key), Value: []byte(value)}, nil); err != nil {
 		f.t.Fatal(err)
 	}
 }

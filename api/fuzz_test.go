@@ -8,6 +8,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
@@ -21,9 +22,9 @@ func FuzzPutBody(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		sent := bytes.Clone(body)
-		names := nameChecker{route: put("/", nil, takes(shapeOf[putBody]()))}
+		names := nameChecker{route: put("/", nil, takes(wire.ShapeOf[putBody]()))}
 		parsed, err := names.checkBody(body)
-		if _, invalid := parseJSON(body); invalid != nil && err == nil {
+		if _, invalid := wire.Parse(body); invalid != nil && err == nil {
 			t.Fatalf("%q was accepted: %v", sent, invalid)
 		}
 		if err != nil {
@@ -36,7 +37,7 @@ func FuzzPutBody(f *testing.F) {
 			t.Fatalf("%q was accepted", sent)
 		}
 		var put putBody
-		if err := decodeObject(parsed, "the body", &put); err != nil || put.Value == nil {
+		if err := wire.DecodeObject(parsed, "the body", &put); err != nil || put.Value == nil {
 			if err != nil && fault.CodeOf(err) != fault.Unprocessable {
 				t.Fatalf("%v", err)
 			}
@@ -62,13 +63,13 @@ func FuzzBatchBody(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		parsed, err := parseJSON(body)
+		parsed, err := wire.Parse(body)
 		if err != nil {
 			return
 		}
 		var decoded batchBody
 		var b batch
-		if err = decodeObject(parsed, "the body", &decoded); err == nil {
+		if err = wire.DecodeObject(parsed, "the body", &decoded); err == nil {
 			b, err = decoded.decode(testLimits)
 		}
 		if err != nil {
@@ -114,13 +115,13 @@ func FuzzExecBody(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		parsed, err := parseJSON(body)
+		parsed, err := wire.Parse(body)
 		if err != nil {
 			return
 		}
 		var decoded execBody
 		var exec exec
-		if err = decodeObject(parsed, "the body", &decoded); err == nil {
+		if err = wire.DecodeObject(parsed, "the body", &decoded); err == nil {
 			exec, err = decoded.exec()
 		}
 		if err != nil {

@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
-	"github.com/kissvdb/kissvdb/node"
 )
 
 // grant is what a token needs for a route. Every route declares the resource that it reads
@@ -42,16 +42,11 @@ type bearer struct {
 // checkGrant returns an error if the bearer may not use a route.
 func (r *request) checkGrant(g grant) error {
 	b := r.bearer
-	if b.token.Scope() != nil && r.route.writes() {
-		var ctx context.Context
-		ctx, r.guard = node.WithGuard(r.Context())
-		r.Request = r.WithContext(ctx)
-	}
 	switch {
 	case b.token == nil || g.perItem:
 		return nil
 	case g.kind == "":
-		return fault.New(fault.Forbidden, "this route takes no tokens, only the API key")
+		return fault.New(fault.Forbidden, "this route requires the API key and does not accept tokens")
 	}
 	name := ""
 	if g.param != "" {
@@ -78,7 +73,7 @@ func (r *request) checkItemWrite(resource access.Resource) error {
 		return nil
 	}
 	if rules := r.bearer.token.Rules(resource); rules != nil {
-		r.guard.Add(rules)
+		r.write.Restrict(rules)
 		return nil
 	}
 	return err
@@ -88,7 +83,8 @@ func (r *request) checkItemWrite(resource access.Resource) error {
 func (b bearer) narrow(collection access.Resource, verb record.Verbs, where *[]byte) error {
 	narrowed, ok := b.token.Narrow(collection, verb, *where)
 	if !ok {
-		return errForbidden(map[record.Verbs]string{record.Update: "update", record.Delete: "delete from"}[verb], collection)
+		action := map[record.Verbs]string{record.Update: "update", record.Delete: "delete from"}[verb]
+		return errForbidden(action, collection)
 	}
 	*where = narrowed
 	return nil
@@ -124,7 +120,8 @@ func (b bearer) checkWrite(resource access.Resource) error {
 // may not read, because they would look unchanged.
 func (b bearer) checkSelection(collection string, tables bool) error {
 	if collection != "" && !b.mayRead(access.Documents(collection)) && !b.mayRead(access.Vectors(collection)) {
-		return fault.New(fault.Forbidden, "the token does not allow you to read %s or %s", access.Documents(collection), access.Vectors(collection))
+		return fault.New(fault.Forbidden,
+			"the token does not allow you to read %s or %s", access.Documents(collection), access.Vectors(collection))
 	}
 	if tables {
 		return b.checkRead(access.SQL)
@@ -141,5 +138,5 @@ func (b bearer) untilExpiry() (context.Context, context.CancelFunc) {
 }
 
 func errForbidden(verb string, resource access.Resource) error {
-	return fault.New(fault.Forbidden, "the token does not allow you to %s %s", verb, clip(resource.String()))
+	return fault.New(fault.Forbidden, "the token does not allow you to %s %s", verb, wire.Clip(resource.String()))
 }

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -42,7 +43,8 @@ type commonHeaders struct {
 func newCommonHeaders(nodeID string, clusterID func() string, origins []string) *commonHeaders {
 	var random [6]byte
 	rand.Read(random[:]) // never fails
-	return &commonHeaders{cors: newCORS(origins), node: []string{nodeID}, clusterID: clusterID, idPrefix: hex.EncodeToString(random[:]) + "-"}
+	idPrefix := hex.EncodeToString(random[:]) + "-"
+	return &commonHeaders{cors: newCORS(origins), node: []string{nodeID}, clusterID: clusterID, idPrefix: idPrefix}
 }
 
 // set sets the headers of the response to r, and returns the request id.
@@ -65,12 +67,13 @@ func (c *commonHeaders) set(header http.Header, r *http.Request) (requestID stri
 // errorResponse returns the complete response to a request that could not be parsed.
 func (c *commonHeaders) errorResponse(f *fault.Error) []byte {
 	id := c.newRequestID()
-	body := appendJSON(nil, newErrorBody(f, id))
+	body := wire.Append(nil, newErrorBody(f, id))
 	status := statusOf(f.Code)
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "HTTP/1.1 %d %s\r\n", status, http.StatusText(status))
 	fmt.Fprintf(&b, "Content-Type: application/json\r\nContent-Length: %d\r\nConnection: close\r\n", len(body))
-	fmt.Fprintf(&b, "Date: %s\r\nX-Request-Id: %s\r\nKiss-Node: %s\r\n", time.Now().UTC().Format(http.TimeFormat), id, c.node[0])
+	fmt.Fprintf(&b, "Date: %s\r\n", time.Now().UTC().Format(http.TimeFormat))
+	fmt.Fprintf(&b, "X-Request-Id: %s\r\nKiss-Node: %s\r\n", id, c.node[0])
 	if cluster := c.clusterValue(); cluster != nil {
 		fmt.Fprintf(&b, "Kiss-Cluster: %s\r\n", cluster[0])
 	}

@@ -29,7 +29,7 @@ func (h *healthHandlers) live(w *response, _ *request) error {
 func (h *healthHandlers) ready(w *response, r *request) error {
 	checks := h.health.Ready(r.deadline())
 	if h.leaving.Load() {
-		checks = append(checks, node.Check{Name: "serving", Err: errors.New("this node is ending")})
+		checks = append(checks, node.Check{Name: "serving", Err: errors.New("this node is shutting down")})
 	}
 	sendChecks(w, checks)
 	return nil

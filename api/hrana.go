@@ -23,9 +23,13 @@ func (h *sqlHandlers) hranaCursor(w *response, r *request) error {
 	return h.serveHrana(w, r, hrana.Client.Cursor, ndjsonType)
 }
 
-func (h *sqlHandlers) serveHrana(w *response, r *request, serve func(hrana.Client, context.Context, []byte) (*hrana.Response, error), contentType []string) error {
-	if r.idempotency != nil || r.Header[ifMatch] != nil || r.Header[ifNoneMatch] != nil {
-		return fault.New(fault.InvalidArgument, "this route cannot honor Idempotency-Key, %s or %s", ifMatch, ifNoneMatch)
+// hranaMethod is the method of hrana.Client that serves a route.
+type hranaMethod func(hrana.Client, context.Context, []byte) (*hrana.Response, error)
+
+func (h *sqlHandlers) serveHrana(w *response, r *request, serve hranaMethod, contentType []string) error {
+	if r.write.Idempotent() || r.Header[ifMatch] != nil || r.Header[ifNoneMatch] != nil {
+		return fault.New(fault.InvalidArgument,
+			"this route cannot honor Idempotency-Key, %s or %s", ifMatch, ifNoneMatch)
 	}
 	// The client for Go sends no content type. Browsers must, so that pages of other origins need
 	// a preflight.
@@ -37,8 +41,11 @@ func (h *sqlHandlers) serveHrana(w *response, r *request, serve func(hrana.Clien
 	if err != nil {
 		return err
 	}
-	client := hrana.Client{DB: h.db, Principal: r.bearer.principal, ReadOnly: r.bearer.checkWrite(access.SQL), Log: w.log}
-	client.Executed = func(tx string, statements []record.SQLStatement, err error) { auditSQL(w, r, err, tx, statements) }
+	client := hrana.Client{
+		DB: h.db, Log: w.log,
+		Principal: r.bearer.principal, ReadOnly: r.bearer.checkWrite(access.SQL), Meter: r.write.Meter,
+		Executed: func(tx string, statements []record.SQLStatement, err error) { auditSQL(w, r, err, tx, statements) },
+	}
 	res, err := serve(client, r.deadline(), body)
 	if err != nil {
 		return err

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // live is a server with streams, for benchmarks.
@@ -123,7 +125,7 @@ func BenchmarkViews(b *testing.B) {
 		n++
 		l.put("/v1/doc/c/"+strconv.Itoa(n%100), fmt.Sprintf(`{"state":"open","n":%d,"t":%d}`, n, time.Now().UnixNano()))
 	}
-	eventually(b, func() bool {
+	testenv.Until(b, func() bool {
 		mu.Lock()
 		defer mu.Unlock()
 		return len(took) == 500*n

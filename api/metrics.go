@@ -36,24 +36,31 @@ type metrics struct {
 
 func newMetrics(n *node.Node, version string, certificates map[string]func() time.Time) *metrics {
 	m := &metrics{
-		statePuts:    newCounter("state_put_total", "Keys written through this node."),
-		stateDeletes: newCounter("state_delete_total", "Keys deleted through this node."),
-		vectorOps:    newCounter("vector_ops_total", "Collections created, points written or deleted, and searches asked for, through this node."),
+		statePuts:    newCounter("state_put_total", "Number of keys written through this node."),
+		stateDeletes: newCounter("state_delete_total", "Number of keys deleted through this node."),
+		vectorOps: newCounter("vector_ops_total",
+			"Number of collections created, points written or deleted, and searches requested through this node."),
 		sseClients: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "sse_clients", Help: "Event streams open on this node."}),
-		gaps:          newCounter("kissvdb_stream_gaps_total", "Gaps told to stream clients: their events are no longer retained here."),
-		replays:       newCounter("kissvdb_idempotency_replays_total", "Writes sent again with their Idempotency-Key, and answered through this node as they were before."),
-		rateLimited:   newCounter("kissvdb_rate_limited_total", "Requests refused because they exceeded the rate of their token."),
-		sqlQueries:    newCounter("kissvdb_sql_queries_total", "SQL queries asked for on this node."),
-		sqlStatements: newCounter("kissvdb_sql_statements_total", "SQL statements that wrote through this node."),
+			Name: "sse_clients", Help: "Number of open event streams on this node."}),
+		gaps: newCounter("kissvdb_stream_gaps_total",
+			"Number of gaps reported to stream clients because this node no longer retains their events."),
+		replays: newCounter("kissvdb_idempotency_replays_total",
+			"Number of writes repeated with the same Idempotency-Key that this node answered with the stored result."),
+		rateLimited: newCounter("kissvdb_rate_limited_total",
+			"Number of requests refused because they exceeded the rate limit of their token."),
+		sqlQueries: newCounter("kissvdb_sql_queries_total", "Number of SQL queries requested on this node."),
+		sqlStatements: newCounter("kissvdb_sql_statements_total",
+			"Number of SQL write statements executed through this node."),
 		searchSeconds: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "kissvdb_vector_search_duration_seconds", Help: "Time of searches that were answered, waiting for their offset included.",
+			Name:    "kissvdb_vector_search_duration_seconds",
+			Help:    "Duration of answered vector searches, including the wait for the requested offset.",
 			Buckets: []float64{.0001, .00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 5}}),
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "kissvdb_http_requests_total", Help: "Requests answered, by route and status."},
+			Name: "kissvdb_http_requests_total",
+			Help: "Number of HTTP requests answered, by method, route and status."},
 			[]string{"method", "route", "code"}),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "kissvdb_http_request_duration_seconds", Help: "Time to answer a request, streams excepted.",
+			Name: "kissvdb_http_request_duration_seconds", Help: "Duration of HTTP requests, excluding streams.",
 			Buckets: []float64{.0001, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30}},
 			[]string{"method", "route"}),
 	}
@@ -66,11 +73,13 @@ func newMetrics(n *node.Node, version string, certificates map[string]func() tim
 		nodeCollector{n},
 	)
 	registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "kissvdb_build_info", Help: "1, with the version that runs here.",
-		ConstLabels: prometheus.Labels{"version": version, "goversion": runtime.Version()}}, func() float64 { return 1 }))
+		Name: "kissvdb_build_info", Help: "Constant 1, labeled with the versions of KissVDB and Go.",
+		ConstLabels: prometheus.Labels{"version": version, "goversion": runtime.Version()},
+	}, func() float64 { return 1 }))
 	for use, expiry := range certificates {
 		registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "kissvdb_certificate_expiry_timestamp_seconds", Help: "When the certificate ends that this node shows, by what it is for.",
+			Name:        "kissvdb_certificate_expiry_timestamp_seconds",
+			Help:        "Expiry time of the certificate that this node presents, by use.",
 			ConstLabels: prometheus.Labels{"use": use}}, func() float64 { return float64(expiry().Unix()) }))
 	}
 	m.handler = promhttp.HandlerFor(registry, promhttp.HandlerOpts{})

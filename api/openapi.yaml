@@ -819,7 +819,7 @@ paths:
             schema: {$ref: '#/components/schemas/DocUpdate'}
       responses:
         '200':
-          description: The documents as they are afterwards; none if nothing matches.
+          description: The documents as they are afterwards; none if nothing matches. One that the bearer may not read has no `doc`.
           headers:
             Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
             Idempotency-Replayed: {$ref: '#/components/headers/IdempotencyReplayed'}
@@ -3057,7 +3057,7 @@ components:
         application/json:
           schema: {$ref: '#/components/schemas/Error'}
     Conflict:
-      description: '`revision_mismatch`, `already_exists`, `out_of_range`, `wrong_type`, `rows_mismatch` or `transaction_ended`.'
+      description: '`revision_mismatch`, `already_exists`, `out_of_range`, `wrong_type`, `rows_mismatch`, `documents_mismatch` or `transaction_ended`.'
       headers:
         Idempotency-Replayed: {$ref: '#/components/headers/IdempotencyReplayed'}
         Kiss-Offset: {$ref: '#/components/headers/KissOffsetIfKnown'}
@@ -3116,7 +3116,7 @@ components:
         application/json:
           schema: {$ref: '#/components/schemas/Error'}
     RateLimited:
-      description: '`rate_limited`: the rate of the token is exceeded. Nothing was written.'
+      description: '`rate_limited`: the token has exceeded its requests, bytes, open streams or time for filters. Nothing was written.'
       headers:
         Retry-After: {$ref: '#/components/headers/RetryAfter'}
         Kiss-Node: {$ref: '#/components/headers/KissNode'}
@@ -3200,6 +3200,7 @@ components:
         - out_of_range
         - wrong_type
         - rate_limited
+        - documents_mismatch
     Error:
       type: object
       required: [error, message]
@@ -3685,6 +3686,11 @@ components:
         unset: {type: array, items: {type: string}, nullable: true, description: Dotted paths to remove.}
         add: {type: object, additionalProperties: {type: number}, nullable: true, description: Numbers by dotted path. An absent field counts as 0.}
         upsert: {type: boolean, nullable: true, description: 'Create the document if it does not exist. The filter must be `{"$id": ID}`.'}
+        expect_documents:
+          type: integer
+          minimum: 0
+          nullable: true
+          description: Unless the update changes this many documents, the request fails with 409 `documents_mismatch` and writes nothing.
     DeleteMatching:
       type: object
       minProperties: 1
@@ -4134,6 +4140,10 @@ components:
               disk_free: {type: integer, minimum: 0, description: Bytes left on the disk of its data folder.}
               memory: {type: integer, minimum: 0, description: "Bytes of memory in use, without garbage and cached indexes."}
               memory_limit: {type: integer, minimum: 0, description: Bytes of memory that it may use; missing if no limit is known.}
+              memory_parts:
+                type: object
+                additionalProperties: {type: integer, minimum: 0}
+                description: Bytes of memory by what takes them, such as `keys` or `tombstones`. Names may be added. Missing if the member is of version 0.3.
               checksum: {$ref: '#/components/schemas/Checksum'}
               urls:
                 type: array

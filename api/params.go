@@ -9,6 +9,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node"
@@ -48,7 +49,8 @@ func parseQuery(r *http.Request) (query, error) {
 			return query{}, fault.New(fault.InvalidArgument, "the query string is not valid UTF-8")
 		}
 		if len(given) > 1 {
-			return query{}, fault.New(fault.InvalidArgument, "parameter %s is given %d times", clip(name), len(given))
+			return query{}, fault.New(fault.InvalidArgument,
+				"parameter %s is given %d times", wire.Clip(name), len(given))
 		}
 	}
 	return query{values}, nil
@@ -71,7 +73,8 @@ func (q query) alias(name, other string) (text string, ok bool, err error) {
 	case !ok:
 		return otherText, otherOK, nil
 	case otherOK && otherText != text:
-		return "", false, fault.New(fault.InvalidArgument, "%s and %s are the same parameter, and say different things", name, other)
+		return "", false, fault.New(fault.InvalidArgument,
+			"%s and %s are the same parameter, but have different values", name, other)
 	}
 	return text, true, nil
 }
@@ -96,7 +99,7 @@ func (q query) flag(name string) (bool, error) {
 	case text == "1":
 		return true, nil
 	default:
-		return false, fault.New(fault.InvalidArgument, "%s must be 0 or 1, not %q", name, clip(text))
+		return false, fault.New(fault.InvalidArgument, "%s must be 0 or 1, not %q", name, wire.Clip(text))
 	}
 }
 
@@ -128,7 +131,7 @@ func (q query) mergeTTL(put *record.StatePut) error {
 	if text, given := q.get("keep_ttl"); given {
 		keep, err := strconv.ParseBool(text)
 		if err != nil {
-			return fault.New(fault.InvalidArgument, "keep_ttl must be true or false, not %q", clip(text))
+			return fault.New(fault.InvalidArgument, "keep_ttl must be true or false, not %q", wire.Clip(text))
 		}
 		put.KeepTTL = put.KeepTTL || keep
 	}
@@ -138,7 +141,8 @@ func (q query) mergeTTL(put *record.StatePut) error {
 func parseUint(name, text string) (uint64, error) {
 	n, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		return 0, fault.New(fault.InvalidArgument, "%s must be a whole number from 0 to 2^64-1, not %q", name, clip(text))
+		return 0, fault.New(fault.InvalidArgument,
+			"%s must be a whole number from 0 to 2^64-1, not %q", name, wire.Clip(text))
 	}
 	return n, nil
 }
@@ -173,7 +177,8 @@ func parseLevel(h http.Header, q query, maxWait time.Duration) (node.Read, error
 	case consistency == "linearizable":
 		level.Linearizable = true
 	default:
-		return node.Read{}, fault.New(fault.InvalidArgument, "consistency must be local or linearizable, not %q", clip(consistency))
+		return node.Read{}, fault.New(fault.InvalidArgument,
+			"consistency must be local or linearizable, not %q", wire.Clip(consistency))
 	}
 	return level, nil
 }

@@ -103,8 +103,10 @@ func checkProfiling(r *request) error {
 		return nil
 	}
 	from, err := netip.ParseAddrPort(r.RemoteAddr)
-	if err != nil || !from.Addr().Unmap().IsLoopback() || r.Header.Get("X-Forwarded-For") != "" || r.Header.Get("Forwarded") != "" {
-		return fault.New(fault.Forbidden, "without an API key, profiles are only for clients on the node's own machine: set RUSTKISS_API_KEY")
+	local := err == nil && from.Addr().Unmap().IsLoopback()
+	if !local || r.Header.Get("X-Forwarded-For") != "" || r.Header.Get("Forwarded") != "" {
+		return fault.New(fault.Forbidden,
+			"without an API key, profiles are only for clients on the node's own machine: set RUSTKISS_API_KEY")
 	}
 	return nil
 }

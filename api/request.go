@@ -10,6 +10,8 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
+	"github.com/kissvdb/kissvdb/api/wire"
+	"github.com/kissvdb/kissvdb/fsm/doc"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node"
 )
@@ -26,10 +28,8 @@ type request struct {
 	queryErr            error     // only routes that serve data refuse an invalid query
 	level               node.Read // how recent the data of a read must be, and its scope
 
-	conditional bool              // a header has set the precondition
-	idempotency *node.Idempotency // nil = there is no Idempotency-Key
-
-	guard *node.Guard // of a write whose bearer has rules
+	conditional bool       // a header has set the precondition
+	write       node.Write // the Idempotency-Key and the bearer's rules
 
 	names   nameChecker
 	body    bodyReader
@@ -64,7 +64,11 @@ func (r *request) reset() {
 // passed since the first call.
 func (r *request) deadline() context.Context {
 	if r.ctx == nil {
-		r.ctx, r.cancel = context.WithTimeout(r.Context(), r.timeout)
+		parent := r.Context()
+		if r.write.Meter != nil && r.route.cost.pooled && r.route.writes() {
+			parent = context.WithoutCancel(parent) // its turn lasts until it is known what it has cost
+		}
+		r.ctx, r.cancel = context.WithTimeout(parent, r.timeout)
 	}
 	return r.ctx
 }
@@ -87,7 +91,7 @@ func (r *request) decodeQuery() error {
 	return r.names.checkQuery(r.Request, r.query)
 }
 
-// decodeIdempotencyKey adds the Idempotency-Key of a write to its context.
+// decodeIdempotencyKey decodes the Idempotency-Key of a write.
 func (r *request) decodeIdempotencyKey() error {
 	keys, ok := r.Header["Idempotency-Key"]
 	if !ok || r.Method == http.MethodGet || r.Method == http.MethodHead {
@@ -96,12 +100,7 @@ func (r *request) decodeIdempotencyKey() error {
 	if len(keys) != 1 {
 		return fault.New(fault.InvalidArgument, "Idempotency-Key is given %d times", len(keys))
 	}
-	ctx, idempotency, err := node.WithIdempotency(r.Context(), r.bearer.principal, keys[0])
-	if err != nil {
-		return err
-	}
-	r.Request, r.idempotency = r.WithContext(ctx), idempotency
-	return nil
+	return r.write.SetIdempotencyKey(r.bearer.principal, keys[0])
 }
 
 // decodeArguments decodes and checks the parameters of the path and the read level.
@@ -130,6 +129,9 @@ func (r *request) decodeArguments(l *limits) (err error) {
 	return err
 }
 
+// scans reports whether the request searches the data.
+func (r *request) scans() bool { return r.route.cost.scans || strings.HasPrefix(r.key, doc.KeyPrefix) }
+
 // pathArgument returns a checked parameter of the path, or "" if the route has none.
 func (r *request) pathArgument(name string, check func(string) error) (string, error) {
 	value, err := pathParam(r.Request, name)
@@ -139,16 +141,12 @@ func (r *request) pathArgument(name string, check func(string) error) (string, e
 	return value, check(value)
 }
 
-// replayed reports whether the result is that of an earlier request with the same
-// Idempotency-Key.
-func (r *request) replayed() bool { return r.idempotency != nil && r.idempotency.Replayed() }
-
 // annotate implements annotator.
 func (r *request) annotate(header http.Header) {
 	if len(r.names.ignored) > 0 {
 		header["Kiss-Ignored"] = []string{strings.Join(r.names.ignored, ", ")}
 	}
-	if r.replayed() {
+	if r.write.Replayed {
 		header["Idempotency-Replayed"] = []string{"true"}
 	}
 }
@@ -172,14 +170,15 @@ func (r *request) decodeJSON(v any) error {
 	}
 	// One pass suffices for a valid body that has only the members of v, and no inner objects
 	// whose names must be checked.
-	if r.route.body.inner == nil && jsontext.Value(text).Kind() == '{' && json.Unmarshal(text, v, json.RejectUnknownMembers(true)) == nil {
+	if r.route.body.Inner == nil && jsontext.Value(text).Kind() == '{' &&
+		json.Unmarshal(text, v, json.RejectUnknownMembers(true)) == nil {
 		return nil
 	}
 	body, err := r.names.checkBody(text)
 	if err != nil {
 		return err
 	}
-	return decodeObject(body, "the body", v)
+	return wire.DecodeObject(body, "the body", v)
 }
 
 // readVectors is readJSON for a body with vectors of up to maxDim values, which r.vectors

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/go-json-experiment/json"
+
+	"github.com/kissvdb/kissvdb/api/wire"
 )
 
 const (
@@ -35,7 +37,7 @@ type response struct {
 	requestID string
 	log       *slog.Logger
 	annotator annotator // nil = none
-	meter     meter
+	meter     *meter    // nil = the token has no rate
 
 	status    int  // 0 = the header is not written yet
 	streaming bool // the duration depends on the client, and so is not recorded
@@ -68,7 +70,7 @@ func (w *response) WriteHeader(status int) {
 // Write implements http.ResponseWriter.
 func (w *response) Write(b []byte) (int, error) {
 	w.start(http.StatusOK)
-	w.meter.charge(len(b))
+	w.meter.sending(len(b))
 	if w.compressor != nil {
 		return w.compressor.Write(b)
 	}
@@ -116,7 +118,7 @@ func (w *response) reply(offset uint64, result any) error {
 func (w *response) replyChunked(offset uint64, result any) error {
 	w.setOffset(offset)
 	w.buf.Reset()
-	if err := json.MarshalWrite(chunkWriter{w}, result, encodeOptions); err != nil {
+	if err := json.MarshalWrite(chunkWriter{w}, result, wire.EncodeOptions); err != nil {
 		return err
 	}
 	if w.status == 0 {
@@ -147,7 +149,7 @@ func (c chunkWriter) Write(b []byte) (int, error) {
 // sendJSON sends v as the whole body.
 func (w *response) sendJSON(status int, v any) error {
 	w.buf.Reset()
-	if err := json.MarshalWrite(&w.buf, v, encodeOptions); err != nil {
+	if err := json.MarshalWrite(&w.buf, v, wire.EncodeOptions); err != nil {
 		return err
 	}
 	w.send(status, jsonType, w.buf.Bytes())
@@ -194,7 +196,12 @@ func (w *response) end(rest []byte) error {
 }
 
 // flush sends what has been written.
-func (w *response) flush() error { return http.NewResponseController(w.ResponseWriter).Flush() }
+func (w *response) flush() error {
+	if err := http.NewResponseController(w.ResponseWriter).Flush(); err != nil {
+		return err
+	}
+	return w.meter.flushed()
+}
 
 // setReadDeadline sets the read deadline of the connection, if there is one.
 func (w *response) setReadDeadline(t time.Time) {
@@ -215,3 +222,19 @@ func (w *response) setWriteDeadline(t time.Time) {
 
 // interrupt makes a blocked write fail soon. It may be called concurrently with Write.
 func (w *response) interrupt() { w.setWriteDeadline(time.Now().Add(time.Second)) }
+
+// Results that several routes share.
+type (
+	okResult struct {
+		OK bool `json:"ok"`
+	}
+	deleteResult struct {
+		Deleted bool `json:"deleted"`
+	}
+	resultList[T any] struct {
+		Results []T `json:"results"`
+	}
+	collectionList[T any] struct {
+		Collections []T `json:"collections"`
+	}
+)

@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -25,13 +27,23 @@ type route struct {
 
 	grant      grant
 	params     []string
-	body       *shape
+	body       *wire.Shape
 	strict     bool
 	narrower   string // see drops
 	revisioned bool
 	implied    string
 	available  func() error // see requires; nil = always
 	untraced   bool
+	cost       cost
+}
+
+// cost is how a route is counted for a token with a rate, besides its bytes.
+type cost struct {
+	scans  bool
+	writes bool // although the grant of the route only reads
+	renews bool
+	pooled bool // a request needs a turn in pool
+	pool   access.Pool
 }
 
 type routeOption func(*route)
@@ -58,7 +70,7 @@ func del(pattern string, h handler, options ...routeOption) *route {
 }
 
 func newRoute(method, pattern string, h handler, options []routeOption) *route {
-	rt := &route{method: method, pattern: pattern, handler: h, body: &shape{}}
+	rt := &route{method: method, pattern: pattern, handler: h, body: &wire.Shape{}}
 	for _, option := range options {
 		option(rt)
 	}
@@ -92,7 +104,7 @@ func params(names ...string) routeOption {
 }
 
 // takes declares the members of the body.
-func takes(body *shape) routeOption {
+func takes(body *wire.Shape) routeOption {
 	return func(rt *route) { rt.body = body }
 }
 
@@ -124,6 +136,22 @@ func requires(check func() error) routeOption {
 // Public routes never get one.
 func untraced(rt *route) { rt.untraced = true }
 
+// scans declares that a route searches the data, so that its time is charged.
+func scans(rt *route) { rt.cost.scans = true }
+
+// mayWrite declares that a route for readers also takes writes, so that their time is charged.
+func mayWrite(rt *route) { rt.cost.writes = true }
+
+// renews declares that a route keeps something from expiring, or ends it in time, and so must not wait
+// for bytes.
+func renews(rt *route) { rt.cost.renews = true }
+
+// pooled declares that a bearer with a rate may have only so many requests at a time, because what one
+// costs is known only afterwards.
+func pooled(pool access.Pool) routeOption {
+	return func(rt *route) { rt.cost.pooled, rt.cost.pool = true, pool }
+}
+
 // writes reports whether the route may change something.
 func (rt *route) writes() bool {
 	return rt.grant.write || rt.grant.perItem && rt.method == http.MethodPost
@@ -142,5 +170,5 @@ func (rt *route) servesData() bool {
 // errDrop returns the error for a drop whose request has a selection.
 func (rt *route) errDrop(r *http.Request, selection string) error {
 	return fault.New(fault.InvalidArgument, "this deletes the whole collection, and takes no %s: use %s",
-		selection, strings.ReplaceAll(rt.narrower, "{collection}", clip(r.PathValue("collection"))))
+		selection, strings.ReplaceAll(rt.narrower, "{collection}", wire.Clip(r.PathValue("collection"))))
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/api/httpd"
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node"
 )
@@ -98,7 +99,7 @@ func (rr *router) serve(rt *route, h handler, metrics *routeMetrics) http.Handle
 			rr.headers.cors.preflight(w)
 			return
 		}
-		err := rr.admit(w, r)
+		err := rr.admit(w, r, rt)
 		if err == nil {
 			r.route = rt
 			err = h(w, r)
@@ -109,28 +110,52 @@ func (rr *router) serve(rt *route, h handler, metrics *routeMetrics) http.Handle
 	}
 }
 
-// admit applies the checks that do not depend on the route, and sets r.bearer.
-func (rr *router) admit(w *response, r *request) (err error) {
-	if httpd.IsSpare(r.Request) {
-		w.closeConn()
-		if !isMaintenance(r.URL.Path) {
-			return fault.New(fault.Overloaded, "all %d client connections of this node are in use: ask another node, or raise the limit of open files (ulimit -n, LimitNOFILE)", rr.limits.conns)
-		}
+// admit applies the checks that precede those of the route, which may be nil. It sets r.bearer.
+func (rr *router) admit(w *response, r *request, rt *route) error {
+	var unauthorized error
+	r.bearer, unauthorized = rr.auth.identify(r.Request)
+	if err := rr.claimConn(w, r); err != nil {
+		return err
 	}
 	if err := r.body.expect(r.Request); err != nil {
 		return err
 	}
-	if r.bearer, err = rr.auth.identify(r.Request); err != nil {
-		rr.refusals.note(w, r, err)
-		return err
+	if unauthorized != nil {
+		rr.refusals.note(w, r, unauthorized)
+		return unauthorized
 	}
-	if err := rr.checkRate(w, r); err != nil {
+	if err := rr.checkRate(w, r, rt); err != nil {
 		return err
 	}
 	if !isCleanPath(r.URL.EscapedPath()) {
 		return errNoRoute(r.Request)
 	}
 	return nil
+}
+
+// claimConn refuses a request if its connection is needed for others.
+func (rr *router) claimConn(w *response, r *request) error {
+	spare := httpd.IsSpare(r.Request)
+	switch {
+	case isMaintenance(r.URL.Path):
+		if spare {
+			w.closeConn()
+		}
+		return nil
+	case r.bearer.token == nil && !spare:
+		return nil
+	case r.bearer.principal != nil && httpd.Claim(r.Request, r.bearer.token.Bearer()):
+		return nil
+	}
+	w.closeConn()
+	const advice = "ask another node, or raise the limit of open files (ulimit -n, LimitNOFILE)"
+	if spare {
+		return fault.New(fault.Overloaded,
+			"all %d client connections of this node are in use: %s", rr.limits.conns, advice)
+	}
+	return fault.New(fault.Overloaded,
+		"the %d client connections of this node are nearly all in use, and this token has used its share: %s",
+		rr.limits.conns, advice)
 }
 
 // isMaintenance reports whether a path is about the health and maintenance of this node.
@@ -154,6 +179,9 @@ func (rr *router) dispatch(rt *route) handler {
 		}
 		if err := r.decodeArguments(rr.limits); err != nil {
 			return err
+		}
+		if r.scans() {
+			r.level.Meter = r.write.Meter
 		}
 		return rt.handler(w, r)
 	})
@@ -194,7 +222,10 @@ func (rr *router) notFound(w *response, r *request) error {
 		path = r.URL.Path
 	}
 	var methods []string
-	for _, method := range []string{http.MethodGet, http.MethodHead, http.MethodPut, http.MethodPatch, http.MethodPost, http.MethodDelete} {
+	candidates := []string{
+		http.MethodGet, http.MethodHead, http.MethodPut, http.MethodPatch, http.MethodPost, http.MethodDelete,
+	}
+	for _, method := range candidates {
 		if rr.mux.Match(chi.NewRouteContext(), method, path) {
 			methods = append(methods, method)
 		}
@@ -218,7 +249,8 @@ func (rr *router) fail(w *response, r *request, err error) {
 	switch f.Code {
 	case fault.Internal:
 		if !errors.Is(r.Context().Err(), context.Canceled) {
-			rr.log.Error("request failed", "request_id", w.requestID, "method", r.Method, "path", r.URL.Path, "error", err)
+			rr.log.Error("request failed",
+				"request_id", w.requestID, "method", r.Method, "path", r.URL.Path, "error", err)
 		}
 		f.Message = "internal error"
 	case fault.NoLeader, fault.StaleRead, fault.Timeout:
@@ -236,7 +268,7 @@ func (rr *router) fail(w *response, r *request, err error) {
 	if f.HasOffset {
 		w.setOffset(f.Offset)
 	}
-	w.send(status, jsonType, appendJSON(nil, newErrorBody(&f, w.requestID)))
+	w.send(status, jsonType, wire.Append(nil, newErrorBody(&f, w.requestID)))
 }
 
 // finish ends every request: it responds if the handler has panicked, updates the metrics
@@ -244,6 +276,7 @@ func (rr *router) fail(w *response, r *request, err error) {
 func (rr *router) finish(x *exchange, metrics *routeMetrics, start time.Time) {
 	w, r := &x.response, &x.request
 	r.release()
+	w.meter.release()
 	if cause := recover(); cause != nil {
 		if err, ok := cause.(error); ok && errors.Is(err, http.ErrAbortHandler) {
 			panic(cause)
@@ -261,7 +294,7 @@ func (rr *router) finish(x *exchange, metrics *routeMetrics, start time.Time) {
 		}
 	}
 	metrics.count(w.status)
-	if r.replayed() {
+	if r.write.Replayed {
 		rr.metrics.replays.Inc()
 	}
 	w.reset()

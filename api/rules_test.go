@@ -116,7 +116,7 @@ func TestRuledWrites(t *testing.T) {
 		{author, "GET", "/v1/vector/shown", "", 200, `"count":1`},
 		{dropBox, "PATCH", "/v1/doc/cards/b", `{"n":1}`, 200, `{"id":"b","revision":2}`},
 		{dropBox, "POST", "/v1/tx", `{"operations":[{"op":"doc.patch","collection":"cards","id":"b","patch":{}}]}`, 200, `[{"id":"b","revision":3}]`},
-		{dropBox, "POST", "/v1/doc/cards/update", `{"filter":{"n":1},"add":{"n":1}}`, 200, `{"documents":[]}`},
+		{dropBox, "POST", "/v1/doc/cards/update", `{"filter":{"n":1},"add":{"n":1}}`, 200, `{"documents":[{"id":"b","revision":4}]}`},
 		{dropBox, "POST", "/v1/tx", `{"operations":[{"op":"state.add","key":"doc:cards:n"}]}`, 403, "forbidden"},
 		{dropBox, "POST", "/v1/doc/cards/find", `{}`, 403, "forbidden"},
 		{split, "POST", "/v1/doc/cards/find", `{"count":true}`, 200, `{"owner":"bob","n":2},"revision":4}],"count":2`},
@@ -130,6 +130,85 @@ func TestRuledWrites(t *testing.T) {
 	}
 	if got := f.history(fmt.Sprint("since=", start), author); !strings.Contains(got, `"key":"doc:cards:a","reason":"unmatched"`) || strings.Contains(got, "bob") {
 		t.Errorf("a card that was given away: %s", got)
+	}
+}
+
+// TestAmbiguousPathsAreRefused: a rule reads the member "from.id", and programs read id in from.
+func TestAmbiguousPathsAreRefused(t *testing.T) {
+	t.Parallel()
+	f := newKeyedFixture(t)
+	ann := ruled(t, nil, `doc/mail read,create,update,delete {"from.id":"ann"}`, `vector/shown read,create,update {"from.id":"ann"}`)
+	const forged = `{"from.id":"ann","from":{"id":"bob"}}`
+	f.do("PUT", "/v1/doc/mail/nested", `{"from":{"id":"ann"}}`, ann).contains(t, `"revision":1`)
+	f.do("PUT", "/v1/doc/mail/flat", `{"from.id":"ann"}`, ann).contains(t, `"revision":1`)
+	for _, r := range [][3]string{
+		{"PUT", "/v1/doc/mail/1", forged},
+		{"PUT", "/v1/state/doc:mail:1", `{"value":` + forged + `}`},
+		{"POST", "/v1/doc/mail", forged},
+		{"PATCH", "/v1/doc/mail/nested", forged},
+		{"POST", "/v1/doc/mail/update", `{"filter":{"$id":"flat"},"set":{"from":{"id":"bob"}}}`},
+		{"POST", "/v1/tx", `{"operations":[{"op":"doc.put","collection":"mail","id":"1","doc":` + forged + `}]}`},
+		{"POST", "/v1/vector/shown/add", `{"id":"forged","vector":[1],"meta":` + forged + `}`},
+	} {
+		if a := f.do(r[0], r[1], r[2], ann); a.status != http.StatusForbidden || !strings.Contains(a.body, "ambiguous") {
+			t.Errorf("%s: %d %s", r, a.status, a.body)
+		}
+	}
+	f.do("PUT", "/v1/doc/mail/old", forged, headers{"X-API-Key": signingKey}).contains(t, `"revision":1`)
+	f.do("DELETE", "/v1/doc/mail/old", "", ann).contains(t, `"deleted":true`)
+
+	since := f.node.Offset()
+	f.do("POST", "/v1/state/batch_put", `{"operations":[{"key":"doc:mail:2","value":{"from.id":"ann"}},{"key":"doc:mail:3","value":{"from.id":"ann"}}]}`, ann)
+	if got := f.history(fmt.Sprint("since=", since), ann); !strings.Contains(got, "doc:mail:3") || strings.Contains(got, `"tx`) {
+		t.Errorf("a batch under rules, which is no transaction: %s", got)
+	}
+}
+
+// TestWritesConcealHiddenItems: a bearer that cannot take any id gets the same answers for an item that
+// it may not read as for one that does not exist.
+func TestWritesConcealHiddenItems(t *testing.T) {
+	t.Parallel()
+	f := newKeyedFixture(t)
+	admin := headers{"X-API-Key": signingKey}
+	for range 3 {
+		f.do("PUT", "/v1/doc/shown/hidden", `{"owner":"bob"}`, admin)
+	}
+	f.do("POST", "/v1/vector/shown/add", `{"id":"hidden","vector":[1],"meta":{"owner":"bob"}}`, admin)
+	head := f.node.Offset()
+	for _, rule := range []string{`read {"owner":"ann"}`, `read,update,delete {"owner":"ann"}`, `read,create,update,delete {"$id":{"$lt":"a"}}`} {
+		for _, r := range [][4]string{
+			{"DELETE", "/v1/doc/shown/ID"},
+			{"DELETE", "/v1/doc/shown/ID?if_revision=3"},
+			{"DELETE", "/v1/doc/shown/ID", "", "*"},
+			{"PATCH", "/v1/doc/shown/ID", `{"a":1}`},
+			{"PATCH", "/v1/doc/shown/ID?if_revision=3", `{"a":1}`, `"2", "3", "9"`},
+			{"PUT", "/v1/doc/shown/ID", `{"owner":"ann"}`},
+			{"PUT", "/v1/doc/shown/ID?if_revision=0", `{"owner":"ann"}`},
+			{"PUT", "/v1/doc/shown/ID?if_revision=3", `{"owner":"ann"}`},
+			{"POST", "/v1/state/doc:shown:ID/touch", `{"ttl_ms":1}`},
+			{"POST", "/v1/doc/shown/update", `{"filter":{"$id":"ID"},"upsert":true,"add":{"owner":1}}`},
+			{"POST", "/v1/doc/shown/update", `{"filter":{"$id":"ID"},"set":{"a":1},"expect_documents":1}`},
+			{"POST", "/v1/tx", `{"operations":[{"op":"doc.delete","collection":"shown","id":"ID"}]}`},
+			{"POST", "/v1/vector/shown/add", `{"id":"ID","vector":[1],"meta":{"owner":"ann"}}`},
+			{"POST", "/v1/vector/shown/upsert", `{"id":"ID","vector":[1],"meta":{"owner":"ann"}}`},
+			{"POST", "/v1/vector/shown/update", `{"id":"ID","vector":[1]}`},
+			{"POST", "/v1/vector/shown/delete", `{"id":"ID"}`},
+		} {
+			ask := func(id string) string {
+				with := ruled(t, nil, "doc/shown "+rule, "vector/shown "+rule)
+				if with["X-Request-Id"] = "same"; r[3] != "" {
+					with["If-Match"] = r[3]
+				}
+				a := f.do(r[0], strings.ReplaceAll(r[1], "ID", id), strings.ReplaceAll(r[2], "ID", id), with)
+				return fmt.Sprint(a.status, a.body)
+			}
+			if hidden, absent := ask("hidden"), ask("absent"); hidden != absent {
+				t.Errorf("%s under %s:\nhidden: %s\nabsent: %s", r, rule, hidden, absent)
+			}
+		}
+	}
+	if f.node.Offset() != head {
+		t.Errorf("something was written: %s", f.history(fmt.Sprint("since=", head), admin))
 	}
 }
 

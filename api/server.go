@@ -1,10 +1,10 @@
 // Package api is the HTTP API of a node. It decodes requests, calls package node and
 // encodes the results.
 //
-// Package httpd accepts the connections. The router takes each request through the steps
-// that all routes share, and calls the handler that routes.go names. The handler sends a
-// response, or returns an error for the router to send. Handlers are grouped in one type
-// for each model, which holds only what they use.
+// Package httpd accepts the connections, and wire reads and writes JSON. The router takes each
+// request through the steps that all routes share, and calls the handler that routes.go names.
+// The handler sends a response, or returns an error for the router to send. Handlers are grouped in
+// one type for each model, which holds only what they use.
 //
 //	server.go, routes.go                     the server, and the tables of routes and operations
 //	router.go, route.go                      the steps of every request, and what a route declares
@@ -14,11 +14,10 @@
 //	auth.go, grants.go                       authentication and authorization
 //	rate.go, audit.go                        rates of tokens; the logs of audited and slow requests
 //	limits.go, conditional.go                size limits, and conditional requests
-//	json.go, member.go                       JSON, and the types of members in request bodies
-//	shape.go, unknown.go                     known and unknown parameters and members
+//	unknown.go                               unknown parameters and members
 //	state.go, batch.go                       keys
 //	doc.go, find.go, filter.go               documents, and filters
-//	vector*.go, search.go, floats.go         vectors
+//	vector*.go, floats.go                    vectors
 //	sql*.go                                  SQL
 //	hrana.go                                 libSQL's protocol, which package hrana implements
 //	tx.go                                    transactions
@@ -115,7 +114,9 @@ func New(cfg Config, n *node.Node) *Server {
 	draining, drain := context.WithCancel(context.Background())
 	m := newMetrics(n, cfg.Version, cfg.Certificates)
 	s := &Server{router: newRouter(&cfg, n, m), drain: drain}
-	for _, rt := range newHandlers(draining, &cfg, n, m, &s.leaving).routes() {
+	h := newHandlers(draining, &cfg, n, m, &s.leaving)
+	h.stream.limiter = s.router.limiter
+	for _, rt := range h.routes() {
 		s.router.add(rt)
 	}
 	s.conns = httpd.New(httpd.Config{
@@ -160,12 +161,16 @@ func newHandlers(draining context.Context, cfg *Config, n *node.Node, m *metrics
 		keys:        &keyHandlers{store: n.State, writer: writer, offset: n.Offset, limits: limits},
 		docs:        &docHandlers{store: n.Docs, writer: writer, limits: limits},
 		collections: &collectionHandlers{store: n.Vectors, limits: limits, ops: m.vectorOps},
-		points:      &pointHandlers{store: n.Vectors, offset: n.Offset, limits: limits, policy: policy, ops: m.vectorOps},
-		searches:    &searchHandlers{store: n.Vectors, limits: limits, ops: m.vectorOps, seconds: m.searchSeconds},
-		sql:         &sqlHandlers{db: n.SQL, policy: policy, queries: m.sqlQueries, statements: m.sqlStatements},
+		points: &pointHandlers{
+			store: n.Vectors, offset: n.Offset,
+			limits: limits, policy: policy, ops: m.vectorOps,
+		},
+		searches: &searchHandlers{store: n.Vectors, limits: limits, ops: m.vectorOps, seconds: m.searchSeconds},
+		sql:      &sqlHandlers{db: n.SQL, policy: policy, queries: m.sqlQueries, statements: m.sqlStatements},
 		stream: &streamHandler{
-			source: n, membership: n.Members.Membership, missingKey: n.Health.MissingKey,
+			source: n, membership: n.Members.Membership, withheld: n.Members.Withheld, missingKey: n.Health.MissingKey,
 			limits: limits, policy: policy, keepalive: cfg.Keepalive, clients: m.sseClients, gaps: m.gaps,
+			refused: m.rateLimited,
 		},
 		cluster:  &clusterHandlers{members: n.Members, data: n, limits: limits},
 		backups:  &backupHandlers{service: n.Backups, offset: n.Offset, policy: policy},

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node"
@@ -78,7 +79,7 @@ func (h *sqlHandlers) streamRows(w *response, r *request, statement record.SQLSt
 	})()
 	err = rows.Stream(ctx, statement, out)
 	if err != nil && r.Context().Err() == nil && h.policy.draining.Err() != nil {
-		err = fault.New(fault.Overloaded, "this node ends: ask another one").At(rows.Offset)
+		err = fault.New(fault.Overloaded, "this node is shutting down: ask another node").At(rows.Offset)
 	}
 	switch f, isFault := errors.AsType[*fault.Error](err); {
 	case err == nil:
@@ -116,7 +117,7 @@ func (h *sqlHandlers) exec(w *response, r *request) error {
 	if tx := h.transaction(r, x.transactionMember); tx != nil {
 		run = tx.Exec
 	}
-	res, err := run(r.deadline(), x.SQLExec)
+	res, err := run(r.deadline(), x.SQLExec, &r.write)
 	auditSQL(w, r, err, string(x.Transaction), x.Statements)
 	if err != nil {
 		return err
@@ -128,7 +129,8 @@ func (h *sqlHandlers) exec(w *response, r *request) error {
 	}
 	switch total := res.SQLTotal; {
 	case x.Script:
-		return w.replyChunked(res.Offset, &scriptResult{total.Statements, total.RowsAffected, x.format.appendInt(nil, total.LastInsertID), results})
+		lastID := x.format.appendInt(nil, total.LastInsertID)
+		return w.replyChunked(res.Offset, &scriptResult{total.Statements, total.RowsAffected, lastID, results})
 	case x.several:
 		return w.replyChunked(res.Offset, &resultList[*execResult]{results})
 	case len(results) != 1:
@@ -144,7 +146,7 @@ func readExec(r *request) (exec, error) {
 		if err != nil {
 			return exec{}, err
 		}
-		script, err := decodeScript(trimBOM(text), nil)
+		script, err := decodeScript(wire.TrimBOM(text), nil)
 		return exec{SQLExec: script}, err
 	}
 	var body execBody
@@ -180,7 +182,9 @@ func (h *sqlHandlers) txExec(in txInput) (operation, error) {
 func errResults(n int) error { return fault.New(fault.Internal, "a statement has %d results", n) }
 
 // result returns the result of a statement that writes.
-func (h *sqlHandlers) result(ctx context.Context, statement record.SQLStatement, res *record.SQLResult, format rowFormat) *execResult {
+func (h *sqlHandlers) result(
+	ctx context.Context, statement record.SQLStatement, res *record.SQLResult, format rowFormat,
+) *execResult {
 	result := &execResult{RowsAffected: res.RowsAffected, LastInsertID: format.appendInt(nil, res.LastInsertID)}
 	if len(res.Columns) == 0 {
 		return result

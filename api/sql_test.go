@@ -12,6 +12,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/event"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/node"
 )
 
@@ -218,5 +219,5 @@ func TestSQLClientsAreIsolated(t *testing.T) {
 	leave()
 	wg.Wait()
 	// A query whose client has disconnected ends, and releases its slot.
-	eventually(t, func() bool { return strings.Contains(f.get("/v1/metrics").body, "\nkissvdb_sql_queries_running 0\n") })
+	testenv.Until(t, func() bool { return strings.Contains(f.get("/v1/metrics").body, "\nkissvdb_sql_queries_running 0\n") })
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node"
@@ -20,7 +21,7 @@ type statementBody struct {
 // writeBody is a statement that writes.
 type writeBody struct {
 	statementBody
-	ExpectRows optionalUint `json:"expect_rows"`
+	ExpectRows wire.OptionalUint `json:"expect_rows"`
 }
 
 func (b *writeBody) statement() (record.SQLStatement, error) {
@@ -30,17 +31,17 @@ func (b *writeBody) statement() (record.SQLStatement, error) {
 }
 
 func (b *statementBody) text() ([]byte, error) {
-	var sql optionalText
+	var sql wire.OptionalText
 	if b.SQL != nil {
 		if err := sql.UnmarshalJSON(b.SQL); err != nil {
-			return nil, nameError(err, "sql")
+			return nil, wire.NameError(err, "sql")
 		}
 	}
-	return sql, require("sql", sql)
+	return sql, wire.Require("sql", sql)
 }
 
 func (b *statementBody) statement() (s record.SQLStatement, err error) {
-	if s.SQL, err = b.text(); err != nil || isNull(b.Params) {
+	if s.SQL, err = b.text(); err != nil || wire.IsNull(b.Params) {
 		return s, err
 	}
 	if b.Params.Kind() != '{' {
@@ -84,20 +85,20 @@ type exec struct {
 }
 
 func (b *execBody) exec() (x exec, err error) {
-	var script optionalBool
+	var script wire.OptionalBool
 	if b.Script != nil {
 		if err := script.UnmarshalJSON(b.Script); err != nil {
-			return x, nameError(err, "script")
+			return x, wire.NameError(err, "script")
 		}
 	}
-	x.format, x.transactionMember, x.several = b.rowFormat, b.transactionMember, !isNull(b.Statements)
+	x.format, x.transactionMember, x.several = b.rowFormat, b.transactionMember, !wire.IsNull(b.Statements)
 	switch {
 	case x.several && b.Statements.Kind() != '[':
-		err = unprocessable("statements must be an array")
-	case x.several && (bool(script) || !isNull(b.SQL)):
-		err = unprocessable("statements excludes sql and script")
+		err = wire.Unprocessable("statements must be an array")
+	case x.several && (bool(script) || !wire.IsNull(b.SQL)):
+		err = wire.Unprocessable("statements cannot be combined with sql or script")
 	case (x.several || bool(script)) && b.ExpectRows.Set:
-		err = unprocessable("expect_rows belongs to a single statement")
+		err = wire.Unprocessable("expect_rows belongs to a single statement")
 	case x.several:
 		x.Statements, err = decodeStatements(b.Statements)
 	case bool(script):
@@ -113,14 +114,15 @@ func (b *execBody) exec() (x exec, err error) {
 }
 
 func decodeStatements(array jsontext.Value) (statements []record.SQLStatement, err error) {
-	values, n := split(array, node.MaxStatements)
+	values, n := wire.Split(array, node.MaxStatements)
 	if n == 0 || n > node.MaxStatements {
-		return nil, fault.New(fault.InvalidArgument, "statements has %d, it must have from 1 to %d; a script may have more", n, node.MaxStatements)
+		return nil, fault.New(fault.InvalidArgument,
+			"statements has %d, it must have from 1 to %d; a script may have more", n, node.MaxStatements)
 	}
 	statements = make([]record.SQLStatement, n)
 	for i, v := range values {
 		var body writeBody
-		if err := decodeObject(v, "a statement", &body); err != nil {
+		if err := wire.DecodeObject(v, "a statement", &body); err != nil {
 			return nil, err
 		}
 		if statements[i], err = body.statement(); err != nil {
@@ -134,13 +136,13 @@ func decodeStatements(array jsontext.Value) (statements []record.SQLStatement, e
 // them.
 func decodeScript(text []byte, params jsontext.Value) (x record.SQLExec, err error) {
 	if !utf8.Valid(text) {
-		return x, errNotUTF8(text)
+		return x, wire.ErrNotUTF8(text)
 	}
-	if x, err = node.SQLScript(text); err != nil || isNull(params) {
+	if x, err = node.SQLScript(text); err != nil || wire.IsNull(params) {
 		return x, err
 	}
 	if params.Kind() != '{' {
-		return x, unprocessable("a script takes its params by name: params must be an object")
+		return x, wire.Unprocessable("a script takes its params by name: params must be an object")
 	}
 	named, err := decodeNamedParams(params)
 	for i := 0; i < len(x.Statements) && err == nil; i++ {
@@ -151,10 +153,10 @@ func decodeScript(text []byte, params jsontext.Value) (x record.SQLExec, err err
 
 func decodeParams(array jsontext.Value) ([]record.SQLValue, error) {
 	if array.Kind() != '[' {
-		return nil, unprocessable("params must be an array, or an object of names")
+		return nil, wire.Unprocessable("params must be an array, or an object of names")
 	}
 	var params []record.SQLValue
-	for v := range elements(array) {
+	for v := range wire.Elements(array) {
 		p, err := decodeParam(v)
 		if err != nil {
 			return nil, err
@@ -166,7 +168,7 @@ func decodeParams(array jsontext.Value) ([]record.SQLValue, error) {
 
 func decodeNamedParams(object jsontext.Value) (map[string]record.SQLValue, error) {
 	named := map[string]record.SQLValue{}
-	for name, v := range members(object) {
+	for name, v := range wire.Members(object) {
 		p, err := decodeParam(v)
 		if err != nil {
 			return nil, err

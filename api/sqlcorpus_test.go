@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 // TestMigrationTools sends what is in testdata/sql, as its README says.
@@ -56,7 +56,7 @@ func (f *fixture) send(t *testing.T, request string) {
 	case "script":
 		body["script"] = true
 	case "together":
-		statements, err := sqlite.Split(sql)
+		statements, err := syntax.Split(sql)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -9,13 +9,14 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
 // rowFormat is the format of rows, and the members that choose it. The zero value is one
 // object for each row.
 type rowFormat struct {
-	Arrays   rowsOption        `json:"rows"`         // arrays with all columns in order, in which blobs differ from text
+	Arrays   rowsOption        `json:"rows"`         // arrays of all columns in order; blobs differ from text
 	Strings  bigIntegersOption `json:"big_integers"` // integers that a float64 cannot represent are strings
 	Infinity infinityOption    `json:"infinity"`     // infinity is 9e999 instead of null
 }
@@ -28,17 +29,17 @@ type (
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (o *rowsOption) UnmarshalJSON(v []byte) error {
-	return decodeChoice((*bool)(o), v, "objects", "arrays")
+	return wire.DecodeChoice((*bool)(o), v, "objects", "arrays")
 }
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (o *bigIntegersOption) UnmarshalJSON(v []byte) error {
-	return decodeChoice((*bool)(o), v, "numbers", "strings")
+	return wire.DecodeChoice((*bool)(o), v, "numbers", "strings")
 }
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (o *infinityOption) UnmarshalJSON(v []byte) error {
-	return decodeChoice((*bool)(o), v, "null", "numbers")
+	return wire.DecodeChoice((*bool)(o), v, "null", "numbers")
 }
 
 // columnInfo describes the columns of a result.

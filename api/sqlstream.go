@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
@@ -71,7 +72,7 @@ func (s *rowStream) Row(values []record.SQLValue) (full bool) {
 func (s *rowStream) appendLine(v any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.buf = append(appendJSON(s.buf, v), '\n')
+	s.buf = append(wire.Append(s.buf, v), '\n')
 }
 
 // Flush implements node.SQLSink.

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // TestRowFormats: the details of rows that tools need.
@@ -137,5 +139,5 @@ func TestSlowReaderOfRows(t *testing.T) {
 		t.Fatal(err)
 	}
 	res.Body.Close()
-	eventually(t, func() bool { return f.node.SQL.Running() == 0 })
+	testenv.Until(t, func() bool { return f.node.SQL.Running() == 0 })
 }

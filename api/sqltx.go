@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node"
@@ -12,13 +13,13 @@ import (
 
 // beginBody begins an SQL transaction.
 type beginBody struct {
-	Mode      optionalText `json:"mode"`
-	TimeoutMS optionalUint `json:"timeout_ms"`
+	Mode      wire.OptionalText `json:"mode"`
+	TimeoutMS wire.OptionalUint `json:"timeout_ms"`
 }
 
 // transactionMember names the SQL transaction that a request belongs to.
 type transactionMember struct {
-	Transaction optionalText `json:"transaction"`
+	Transaction wire.OptionalText `json:"transaction"`
 }
 
 func (b *beginBody) mode() (record.SQLMode, error) {
@@ -30,7 +31,7 @@ func (b *beginBody) mode() (record.SQLMode, error) {
 	case mode == "read":
 		return record.SQLReadOnly, nil
 	}
-	return 0, fault.New(fault.InvalidArgument, "mode is %q, it must be immediate, deferred or read", clip(b.Mode))
+	return 0, fault.New(fault.InvalidArgument, "mode is %q, it must be immediate, deferred or read", wire.Clip(b.Mode))
 }
 
 func (b *beginBody) timeout() (time.Duration, error) {
@@ -66,7 +67,7 @@ func (h *sqlHandlers) begin(w *response, r *request) error {
 	if err := check(access.SQL); err != nil {
 		return err
 	}
-	id, offset, err := h.db.Begin(r.deadline(), r.bearer.principal, mode, timeout)
+	id, offset, err := h.db.Begin(r.deadline(), r.bearer.principal, mode, timeout, &r.write)
 	if err != nil {
 		return err
 	}
@@ -80,7 +81,9 @@ func (h *sqlHandlers) transaction(r *request, m transactionMember) *node.SQLTran
 	if m.Transaction == nil {
 		return nil
 	}
-	return h.db.Transaction(string(m.Transaction), r.bearer.principal)
+	tx := h.db.Transaction(string(m.Transaction), r.bearer.principal)
+	tx.Meter = r.write.Meter
+	return tx
 }
 
 func (h *sqlHandlers) commit(w *response, r *request) error {
@@ -91,7 +94,9 @@ func (h *sqlHandlers) rollback(w *response, r *request) error {
 	return h.end(w, r, (*node.SQLTransaction).Rollback)
 }
 
-func (h *sqlHandlers) end(w *response, r *request, end func(*node.SQLTransaction, context.Context) (uint64, error)) error {
+func (h *sqlHandlers) end(
+	w *response, r *request, end func(*node.SQLTransaction, context.Context, *node.Write) (uint64, error),
+) error {
 	if !r.bearer.mayRead(access.SQL) {
 		if err := r.bearer.checkWrite(access.SQL); err != nil {
 			return err
@@ -101,10 +106,10 @@ func (h *sqlHandlers) end(w *response, r *request, end func(*node.SQLTransaction
 	if err := r.decodeJSON(&body); err != nil {
 		return err
 	}
-	if err := require("transaction", body.Transaction); err != nil {
+	if err := wire.Require("transaction", body.Transaction); err != nil {
 		return err
 	}
-	offset, err := end(h.transaction(r, body), r.deadline())
+	offset, err := end(h.transaction(r, body), r.deadline(), &r.write)
 	if err != nil {
 		return err
 	}

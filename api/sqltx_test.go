@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // sqlTx is an SQL transaction of a test.
@@ -141,7 +143,7 @@ func TestSQLWriterWaitsTooLong(t *testing.T) {
 	f := newSQLTxFixture(t, func(c *Config) { c.RequestTimeout = 3 * time.Second })
 	tx := f.begin(`{"timeout_ms":60000}`)
 	var a answer
-	eventually(t, func() bool { a = f.execSQL("INSERT INTO t VALUES (1)"); return a.status != 504 }) // 504 on a machine that stalls
+	testenv.Until(t, func() bool { a = f.execSQL("INSERT INTO t VALUES (1)"); return a.status != 504 }) // 504 on a machine that stalls
 	a.has(t, 503, "overloaded")
 	tx.end("commit").has(t, 200, "")
 	f.querySQL(listT).has(t, 200, `"l":null`)

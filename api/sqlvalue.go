@@ -8,6 +8,7 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
@@ -23,7 +24,7 @@ func decodeParam(v jsontext.Value) (record.SQLValue, error) {
 	case 'f':
 		return record.SQLValue{Type: record.SQLInteger}, nil
 	case '"':
-		return record.SQLValue{Type: record.SQLText, Bytes: unquote(v)}, nil
+		return record.SQLValue{Type: record.SQLText, Bytes: wire.Unquote(v)}, nil
 	case '{':
 		return decodeBlob(v)
 	case '[':
@@ -36,11 +37,12 @@ func decodeParam(v jsontext.Value) (record.SQLValue, error) {
 	return record.SQLValue{Type: record.SQLReal, Real: f}, nil
 }
 
-var errParamType = fault.New(fault.InvalidArgument, `unsupported parameter type (only null, bool, number, string and {"blob": base64})`)
+var errParamType = fault.New(fault.InvalidArgument,
+	`unsupported parameter type (only null, bool, number, string and {"blob": base64})`)
 
 func decodeBlob(object jsontext.Value) (record.SQLValue, error) {
 	var text jsontext.Value
-	for name, v := range members(object) {
+	for name, v := range wire.Members(object) {
 		if string(name) != "blob" {
 			return record.SQLValue{}, errParamType
 		}
@@ -49,9 +51,9 @@ func decodeBlob(object jsontext.Value) (record.SQLValue, error) {
 	if text.Kind() != '"' {
 		return record.SQLValue{}, errParamType
 	}
-	blob, err := base64.RawStdEncoding.AppendDecode([]byte{}, bytes.TrimRight(unquote(text), "="))
+	blob, err := base64.RawStdEncoding.AppendDecode([]byte{}, bytes.TrimRight(wire.Unquote(text), "="))
 	if err != nil {
-		return record.SQLValue{}, fault.New(fault.InvalidArgument, "blob is not standard base64: %s", clip(text))
+		return record.SQLValue{}, fault.New(fault.InvalidArgument, "blob is not standard base64: %s", wire.Clip(text))
 	}
 	return record.SQLValue{Type: record.SQLBlob, Bytes: blob}, nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/doc"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/state"
@@ -51,10 +52,14 @@ func (h *keyHandlers) list(w *response, r *request) error {
 		return err
 	}
 	after, _ := r.query.get("after")
-	if err := cmp.Or(h.limits.key.checkLength("prefix", len(prefix)), h.limits.key.checkLength("after", len(after))); err != nil {
+	if err := cmp.Or(
+		h.limits.key.CheckLength("prefix", len(prefix)),
+		h.limits.key.CheckLength("after", len(after)),
+	); err != nil {
 		return err
 	}
-	items, offset, err := h.store.List(r.readDeadline(), prefix, after, int(min(limit, node.MaxListLimit)), r.bearer.token.Keys(), r.level)
+	pageSize := int(min(limit, node.MaxListLimit))
+	items, offset, err := h.store.List(r.readDeadline(), prefix, after, pageSize, r.bearer.token.Keys(), r.level)
 	if err != nil {
 		return err
 	}
@@ -71,9 +76,9 @@ func (h *keyHandlers) put(w *response, r *request) error {
 		return err
 	}
 	if body.Value == nil {
-		return errMissing("value")
+		return wire.ErrMissing("value")
 	}
-	if err := h.limits.json.checkSize("value", body.Value); err != nil {
+	if err := h.limits.json.CheckSize("value", body.Value); err != nil {
 		return err
 	}
 	res, err := h.writer.put(w, r, body.record([]byte(r.key), body.Value))
@@ -104,7 +109,7 @@ func (h *keyHandlers) putBatch(w *response, r *request) error {
 	}
 	res := record.Result{Offset: h.offset()}
 	if len(rec.Puts) > 0 {
-		if res, err = h.store.Batch(r.deadline(), rec); err != nil {
+		if res, err = h.store.Batch(r.deadline(), rec, &r.write); err != nil {
 			return err
 		}
 	}
@@ -134,7 +139,7 @@ func (h *keyHandlers) txDelete(in txInput) (operation, error) {
 func (h *keyHandlers) txCheck(in txInput) (operation, error) {
 	body, err := decodeKey(in, h.limits)
 	if err == nil && !body.IfRevision.Set {
-		err = errMissing("if_revision")
+		err = wire.ErrMissing("if_revision")
 	}
 	return operation{
 		record:   &record.StateCheck{Key: body.Key, Revision: body.IfRevision.Value},
@@ -158,7 +163,7 @@ func (k *keyWriter) put(w *response, r *request, put record.StatePut) (res recor
 	if put.IfExists, err = mergePrecondition(r, k.store, string(put.Key), &put.IfRevision); err != nil {
 		return res, err
 	}
-	if res, err = k.store.Put(r.deadline(), put); err != nil {
+	if res, err = k.store.Put(r.deadline(), put, &r.write); err != nil {
 		return res, err
 	}
 	k.puts.Inc()
@@ -176,7 +181,7 @@ func (k *keyWriter) delete(w *response, r *request, key string) error {
 	if err != nil {
 		return err
 	}
-	res, err := k.store.Delete(r.deadline(), rec)
+	res, err := k.store.Delete(r.deadline(), rec, &r.write)
 	if err != nil {
 		return err
 	}
@@ -190,10 +195,11 @@ func (k *keyWriter) delete(w *response, r *request, key string) error {
 
 // putOperation returns the operation of a transaction for a record that writes key.
 func (k *keyWriter) putOperation(rec node.Operation, key []byte, result func(*record.Result) any) operation {
-	return operation{record: rec, resource: access.Key(string(key)), result: func(_ context.Context, res *record.Result) (any, error) {
+	counted := func(_ context.Context, res *record.Result) (any, error) {
 		k.puts.Inc()
 		return result(res), nil
-	}}
+	}
+	return operation{record: rec, resource: access.Key(string(key)), result: counted}
 }
 
 // deleteOperation returns the operation of a transaction that deletes key.
@@ -212,43 +218,47 @@ func (k *keyWriter) deleteOperation(key []byte, ifRevision record.Optional) oper
 
 // putOptions are the optional members of a put of a key or a document.
 type putOptions struct {
-	TTL        optionalUint `json:"ttl_ms"`
-	KeepTTL    optionalBool `json:"keep_ttl"`
-	IfRevision optionalUint `json:"if_revision"`
+	TTL        wire.OptionalUint `json:"ttl_ms"`
+	KeepTTL    wire.OptionalBool `json:"keep_ttl"`
+	IfRevision wire.OptionalUint `json:"if_revision"`
 }
 
 func (o *putOptions) record(key, value []byte) record.StatePut {
-	return record.StatePut{Key: key, Value: value, TTL: o.TTL.Optional, KeepTTL: bool(o.KeepTTL), IfRevision: o.IfRevision.Optional}
+	return record.StatePut{
+		Key: key, Value: value,
+		TTL: o.TTL.Optional, KeepTTL: bool(o.KeepTTL),
+		IfRevision: o.IfRevision.Optional,
+	}
 }
 
 // putBody is a put whose key is in the path.
 type putBody struct {
-	Value storedValue `json:"value"`
+	Value wire.StoredValue `json:"value"`
 	putOptions
 }
 
 // keyPutBody is a put in a batch or a transaction.
 type keyPutBody struct {
-	Key text `json:"key"`
+	Key wire.Text `json:"key"`
 	putBody
 }
 
 func decodeKeyPut(v jsontext.Value) (record.StatePut, error) {
 	var body keyPutBody
-	switch err := decodeObject(v, "an operation", &body); {
+	switch err := wire.DecodeObject(v, "an operation", &body); {
 	case err != nil:
 		return record.StatePut{}, err
 	case body.Key == nil:
-		return record.StatePut{}, errMissing("key")
+		return record.StatePut{}, wire.ErrMissing("key")
 	case body.Value == nil:
-		return record.StatePut{}, errMissing("value")
+		return record.StatePut{}, wire.ErrMissing("value")
 	}
 	return body.record(body.Key, body.Value), nil
 }
 
 // checkPut checks a put as far as this is possible without the store.
 func checkPut(put *record.StatePut, l *limits) error {
-	if err := cmp.Or(l.checkWritableKey(string(put.Key)), l.json.checkSize("value", put.Value)); err != nil {
+	if err := cmp.Or(l.checkWritableKey(string(put.Key)), l.json.CheckSize("value", put.Value)); err != nil {
 		return err
 	}
 	return record.Validate(put)
@@ -256,8 +266,8 @@ func checkPut(put *record.StatePut, l *limits) error {
 
 // keyBody is an operation on a key without a value.
 type keyBody struct {
-	Key        text         `json:"key"`
-	IfRevision optionalUint `json:"if_revision"`
+	Key        wire.Text         `json:"key"`
+	IfRevision wire.OptionalUint `json:"if_revision"`
 }
 
 func decodeKey(in txInput, l *limits) (body keyBody, err error) {
@@ -265,20 +275,20 @@ func decodeKey(in txInput, l *limits) (body keyBody, err error) {
 		return body, err
 	}
 	if body.Key == nil {
-		return body, errMissing("key")
+		return body, wire.ErrMissing("key")
 	}
 	return body, l.checkWritableKey(string(body.Key))
 }
 
 // keyItem is a key in a response.
 type keyItem struct {
-	Key   string  `json:"key"`
-	Value rawJSON `json:"value"`
+	Key   string   `json:"key"`
+	Value wire.Raw `json:"value"`
 	version
 }
 
 func newKeyItem(item *state.Item) keyItem {
-	return keyItem{item.Key(), rawJSON(item.Value()), newVersion(item.Revision, item.ExpiresAt)}
+	return keyItem{item.Key(), wire.Raw(item.Value()), newVersion(item.Revision, item.ExpiresAt)}
 }
 
 type putResult struct {

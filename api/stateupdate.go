@@ -7,14 +7,15 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
 type addBody struct {
-	By  signedInt    `json:"by"`
-	Min signedInt    `json:"min"`
-	Max signedInt    `json:"max"`
-	TTL optionalUint `json:"ttl_ms"`
+	By  wire.SignedInt    `json:"by"`
+	Min wire.SignedInt    `json:"min"`
+	Max wire.SignedInt    `json:"max"`
+	TTL wire.OptionalUint `json:"ttl_ms"`
 }
 
 func defaultAdd() addBody { return addBody{By: 1, Min: math.MinInt64, Max: math.MaxInt64} }
@@ -24,7 +25,7 @@ func (b *addBody) record(key []byte) record.StateAdd {
 }
 
 func addResult(key string, res *record.Result) *keyItem {
-	return &keyItem{key, rawJSON(res.Value), versionOf(res)}
+	return &keyItem{key, wire.Raw(res.Value), versionOf(res)}
 }
 
 func (h *keyHandlers) add(w *response, r *request) error {
@@ -35,7 +36,7 @@ func (h *keyHandlers) add(w *response, r *request) error {
 			return err
 		}
 	}
-	res, err := h.store.Add(r.deadline(), body.record([]byte(r.key)))
+	res, err := h.store.Add(r.deadline(), body.record([]byte(r.key)), &r.write)
 	if err != nil {
 		return err
 	}
@@ -56,13 +57,13 @@ func (h *keyHandlers) txAdd(in txInput) (operation, error) {
 }
 
 type touchBody struct {
-	TTL        optionalUint `json:"ttl_ms"`
-	IfRevision optionalUint `json:"if_revision"`
+	TTL        wire.OptionalUint `json:"ttl_ms"`
+	IfRevision wire.OptionalUint `json:"if_revision"`
 }
 
 func (b *touchBody) record(key []byte) (record.StateTouch, error) {
 	if !b.TTL.Set {
-		return record.StateTouch{}, errMissing("ttl_ms")
+		return record.StateTouch{}, wire.ErrMissing("ttl_ms")
 	}
 	return record.StateTouch{Key: key, TTL: b.TTL.Value, IfRevision: b.IfRevision.Optional}, nil
 }
@@ -79,7 +80,7 @@ func (h *keyHandlers) touch(w *response, r *request) error {
 	if _, err := mergePrecondition(r, h.store, r.key, &touch.IfRevision); err != nil { // a touch never creates
 		return err
 	}
-	res, err := h.store.Touch(r.deadline(), touch)
+	res, err := h.store.Touch(r.deadline(), touch, &r.write)
 	if err != nil {
 		return err
 	}
@@ -105,9 +106,9 @@ func (h *keyHandlers) txTouch(in txInput) (operation, error) {
 // txKey holds the members that every operation on a key has.
 type txKey struct {
 	Op  jsontext.Value `json:"op"`
-	Key text           `json:"key"`
+	Key wire.Text      `json:"key"`
 }
 
 func (k *txKey) check(l *limits) error {
-	return cmp.Or(require("key", k.Key), l.checkWritableKey(string(k.Key)))
+	return cmp.Or(wire.Require("key", k.Key), l.checkWritableKey(string(k.Key)))
 }

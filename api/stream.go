@@ -33,7 +33,7 @@ type streamSource interface {
 	Events() *event.Log
 	Await(context.Context, node.Read) error
 	LeaderHead(context.Context) (uint64, error)
-	LiveSnapshot(*event.Filter, node.LiveReader) *node.LiveSnapshot
+	LiveSnapshot(context.Context, *event.Filter, node.LiveReader) (*node.LiveSnapshot, error)
 }
 
 // stream is an open event stream. It reads from a cursor, so its memory does not depend
@@ -51,7 +51,8 @@ type stream struct {
 	progress bool          // the client requests hello, caught_up and progress
 	window   *streamWindow // nil = a live view has all that the filter selects
 
-	events     *event.Subscription // nil = a snapshot is due
+	events     *event.Subscription
+	positioned bool // events continues what was sent; otherwise a snapshot is due
 	tx         txBoundary
 	reported   time.Time // when progress was last sent
 	catchingUp bool      // caught_up was not sent yet
@@ -62,12 +63,11 @@ type stream struct {
 func (s *stream) run(ctx context.Context, from streamStart, level node.Read) error {
 	s.out.flushed, s.reported = time.Now(), time.Now()
 	s.tx.enabled = s.progress || s.live
-	defer s.unsubscribe()
 	if err := s.open(ctx, from, level); err != nil {
 		return err
 	}
 	for {
-		if s.events == nil {
+		if !s.positioned {
 			if err := s.sendSnapshot(ctx); err != nil {
 				return err
 			}
@@ -87,7 +87,7 @@ func (s *stream) run(ctx context.Context, from streamStart, level node.Read) err
 	}
 }
 
-// open waits until the node has applied what the client requires, and subscribes to the
+// open waits until the node has applied what the client requires, and moves to the
 // events after its position. If the stream must begin with a snapshot, that is left to run.
 func (s *stream) open(ctx context.Context, from streamStart, level node.Read) error {
 	wait, cancel := context.WithTimeout(ctx, level.Wait)
@@ -116,19 +116,18 @@ func (s *stream) open(ctx context.Context, from streamStart, level node.Read) er
 			return err
 		}
 	}
-	if after, err = s.finishTransaction(ctx, after); err != nil {
+	if err := s.resumeTransaction(ctx, after); err != nil {
 		return err
 	}
-	s.events = s.log.Subscribe(after, s.filter)
 	s.catchingUp, s.target = s.progress, s.log.Head()
+	s.seek(after)
 	return s.reportCaughtUp()
 }
 
-func (s *stream) unsubscribe() {
-	if s.events != nil {
-		s.events.Close()
-		s.events = nil
-	}
+// seek makes the stream continue after an offset.
+func (s *stream) seek(after uint64) {
+	s.events.Seek(after)
+	s.positioned = true
 }
 
 // await waits for the conditions of level, and keeps the connection alive. If the stream
@@ -170,40 +169,32 @@ func (s *stream) locate(ctx context.Context, after uint64) (from uint64, known b
 	return after, true, nil
 }
 
-// finishTransaction sends the rest of a transaction if the client resumes inside one, and
-// returns the offset after which the stream continues.
-func (s *stream) finishTransaction(ctx context.Context, after uint64) (uint64, error) {
-	if !s.tx.enabled || after == 0 || after >= s.log.Head() {
-		return after, nil
+// resumeTransaction notes if the client resumes inside a transaction, whose end must then be marked.
+func (s *stream) resumeTransaction(ctx context.Context, after uint64) (err error) {
+	if s.tx.enabled {
+		s.tx.last, err = s.log.TransactionEnd(ctx, after)
 	}
-	rest, err := s.log.Cursor(after).Next(ctx, 1)
-	if err != nil || rest.Gap != nil {
-		return after, err
-	}
-	if first := rest.Events[0].TxFirst; first == 0 || first > after {
-		return after, nil
-	}
-	rest.Events = s.filter.SelectAll(rest.Events)
-	if _, undecided := rest.Undecided(); undecided {
-		return after, nil // the subscription begins with a gap
-	}
-	s.tx.last = rest.Last
-	return rest.Last, s.send(rest)
+	return err
 }
 
 // snapshot returns what the filter selects now, of what the bearer may read.
-func (s *stream) snapshot() *node.LiveSnapshot {
-	return s.source.LiveSnapshot(&s.filter, node.LiveReader{Keys: s.bearer.token.Keys(), Sees: s.bearer.mayReadEvent})
+func (s *stream) snapshot(ctx context.Context) (*node.LiveSnapshot, error) {
+	reader := node.LiveReader{Keys: s.bearer.token.Keys(), Sees: s.bearer.mayReadEvent, Pacer: s.out.pacer}
+	return s.source.LiveSnapshot(ctx, &s.filter, reader)
 }
 
-// sendSnapshot sends everything that the filter selects now, and subscribes to the events
+// sendSnapshot sends everything that the filter selects now, and moves to the events
 // after it. Only the end of the snapshot has an id: a client that loses the connection
 // before it starts again.
 func (s *stream) sendSnapshot(ctx context.Context) error {
 	if s.window != nil {
 		return s.sendWindow(ctx)
 	}
-	snapshot := s.snapshot()
+	snapshot, err := s.snapshot(ctx)
+	if err != nil {
+		return err
+	}
+	s.seek(snapshot.Offset)
 	pooled := frameBuffers.Get().(*[frameBuffer]byte)
 	defer frameBuffers.Put(pooled)
 	buf := appendEvent(pooled[:0], "snapshot", offsetData{snapshot.Offset}, "id:")
@@ -217,11 +208,11 @@ func (s *stream) sendSnapshot(ctx context.Context) error {
 		}
 		buf = e.AppendItem(buf)
 	}
-	if err := s.out.flush(appendEvent(buf, "caught_up", caughtUpData{snapshot.Offset}, idField(snapshot.Offset))); err != nil {
+	buf = appendEvent(buf, "caught_up", caughtUpData{snapshot.Offset}, idField(snapshot.Offset))
+	if err := s.out.flush(buf); err != nil {
 		return err
 	}
 	s.catchingUp = false
-	s.events = s.log.Subscribe(snapshot.Offset, s.filter)
 	return nil
 }
 
@@ -238,15 +229,18 @@ func (s *stream) deliver(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		if batch.Gap != nil {
+			s.tx.last = 0
+		}
 		if batch.Gap != nil && s.live {
-			s.unsubscribe()
+			s.positioned = false
 			return errHistoryGone
 		}
 		if err := s.missingKey(); err != nil {
 			return err // the cluster has started to require a key
 		}
 		if s.window != nil {
-			err = s.advanceWindow(ctx, batch)
+			err = s.advanceWindow(batch)
 		} else {
 			err = s.send(batch)
 		}
@@ -259,8 +253,7 @@ func (s *stream) deliver(ctx context.Context) error {
 	}
 }
 
-// send writes the events of a batch that the bearer may read, and flushes once. A batch
-// never ends inside a transaction.
+// send writes the events of a batch that the bearer may read, and flushes once.
 func (s *stream) send(batch event.Batch) error {
 	pooled := frameBuffers.Get().(*[frameBuffer]byte)
 	defer frameBuffers.Put(pooled)
@@ -297,10 +290,13 @@ func (s *stream) send(batch event.Batch) error {
 }
 
 // reportCaughtUp reports, once, that all events have been sent up to the head at the start
-// of the stream. Batches end with transactions, so the reported offset does, too.
+// of the stream. It does not do so inside a transaction.
 func (s *stream) reportCaughtUp() error {
-	position := s.events.Position()
-	if !s.catchingUp || position < s.target {
+	if !s.catchingUp {
+		return nil
+	}
+	position, whole := s.events.Position()
+	if !whole || position < s.target {
 		return nil
 	}
 	s.catchingUp = false
@@ -320,7 +316,9 @@ func (s *stream) untilHeartbeat() time.Duration {
 func (s *stream) heartbeat() error {
 	if s.progress && time.Since(s.reported) >= s.out.keepalive {
 		s.reported = time.Now()
-		return s.out.flush(appendProgress(nil, s.events.Position()))
+		if position, whole := s.events.Position(); whole {
+			return s.out.flush(appendProgress(nil, position))
+		}
 	}
 	return s.out.keepAlive()
 }

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // eventReader is an open stream under test.
@@ -200,7 +202,7 @@ func TestStreamBadInput(t *testing.T) {
 		t.Errorf("HEAD: %d %v", a.status, a.header)
 	}
 	f.do("HEAD", "/v1/stream?types=", "", nil)
-	eventually(t, func() bool { return testutil.ToFloat64(f.server.router.metrics.sseClients) == 0 })
+	testenv.Until(t, func() bool { return testutil.ToFloat64(f.server.router.metrics.sseClients) == 0 })
 }
 
 func TestStreamFilters(t *testing.T) {
@@ -349,7 +351,7 @@ func TestStreamResumes(t *testing.T) {
 		l.close()
 	}
 	<-written
-	eventually(t, func() bool { return testutil.ToFloat64(f.server.router.metrics.sseClients) == 0 })
+	testenv.Until(t, func() bool { return testutil.ToFloat64(f.server.router.metrics.sseClients) == 0 })
 }
 
 func TestStreamEndsOnDrain(t *testing.T) {
@@ -357,13 +359,13 @@ func TestStreamEndsOnDrain(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.Keepalive = 20 * time.Millisecond })
 	idle := f.listen("/v1/stream", nil)
 	foreign := f.listen("/v1/stream?since=99", nil)
-	eventually(t, func() bool { return testutil.ToFloat64(f.server.router.metrics.sseClients) == 2 })
+	testenv.Until(t, func() bool { return testutil.ToFloat64(f.server.router.metrics.sseClients) == 2 })
 	f.server.Drain()
 	idle.wantAbort()
 	foreign.wantAbort()
 	f.listen("/v1/stream", nil).wantAbort()
 	f.get("/v1/health").want(t, 200, "ok")
-	eventually(t, func() bool { return testutil.ToFloat64(f.server.router.metrics.sseClients) == 0 })
+	testenv.Until(t, func() bool { return testutil.ToFloat64(f.server.router.metrics.sseClients) == 0 })
 }
 
 // TestStreamWaits: a stream that cannot begin yet answers 200, is kept alive, and
@@ -403,7 +405,7 @@ func TestStreamOfStuckClient(t *testing.T) {
 				t.Fatal(err)
 			}
 			fmt.Fprint(conn, "GET /v1/stream HTTP/1.1\r\nHost: x\r\n\r\n")
-			eventually(t, func() bool { return testutil.ToFloat64(f.server.router.metrics.sseClients) == 1 })
+			testenv.Until(t, func() bool { return testutil.ToFloat64(f.server.router.metrics.sseClients) == 1 })
 			value := strings.Repeat("v", 60000)
 			for i := range 200 { // 12 MB, more than the kernel holds for a connection
 				f.put("/v1/state/k"+strconv.Itoa(i), `{"value":"`+value+`"}`)
@@ -411,7 +413,7 @@ func TestStreamOfStuckClient(t *testing.T) {
 			if c.name == "drain" {
 				f.server.Drain()
 			}
-			eventually(t, func() bool { return testutil.ToFloat64(f.server.router.metrics.sseClients) == 0 })
+			testenv.Until(t, func() bool { return testutil.ToFloat64(f.server.router.metrics.sseClients) == 0 })
 		})
 	}
 }

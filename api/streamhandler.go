@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"strconv"
 	"strings"
@@ -11,7 +12,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/event"
+	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
@@ -20,19 +24,32 @@ import (
 type streamHandler struct {
 	source     streamSource
 	membership func() context.Context // ends when the node is removed
+	withheld   func() error           // is not nil while the node's data may be that of a second cluster
 	missingKey func() error
 	limits     *limits
 	policy     streamPolicy
 	keepalive  time.Duration
 	clients    prometheus.Gauge
 	gaps       prometheus.Counter
+	limiter    *access.Limiter
+	refused    prometheus.Counter // by the rates of tokens
 }
 
 func (h *streamHandler) serve(w *response, r *request) (err error) {
+	token := r.bearer.token
+	closed, ok := h.limiter.OpenStream(token)
+	if !ok {
+		cause := fmt.Sprintf("the token has reached its limit of %d open streams on this node (rate.streams)",
+			token.Rate.Streams)
+		return errRateLimited(w.Header(), h.refused, 0, cause)
+	}
+	defer closed()
 	s := &stream{
 		source: h.source, log: h.source.Events(), gaps: h.gaps, missingKey: h.missingKey, bearer: r.bearer,
 		out: eventWriter{w: w, policy: h.policy, keepalive: h.keepalive},
 	}
+	s.out.pacer = &streamPacer{limiter: h.limiter, token: token, pause: s.out.pause}
+	defer s.out.pacer.Rest()
 	if s.live, err = r.query.flag("snapshot"); err != nil {
 		return err
 	}
@@ -55,7 +72,36 @@ func (h *streamHandler) serve(w *response, r *request) (err error) {
 	if member := h.membership(); member.Err() != nil {
 		return context.Cause(member) // it would wait forever
 	}
+	if err := h.withheld(); err != nil {
+		if r.Header.Get("Accept") == "text/event-stream" {
+			panic(http.ErrAbortHandler) // so that an EventSource reconnects; see run
+		}
+		return err
+	}
+	if err := h.checkWork(w, r, s); err != nil {
+		return err
+	}
 	return h.run(w, r, s, from)
+}
+
+// checkWork refuses a live view whose snapshot would break off, while there is still a status to tell
+// why. A view that meets such a document later loses its connection, and is refused when it resumes.
+func (h *streamHandler) checkWork(w *response, r *request, s *stream) error {
+	if !s.live || s.filter.Content() == nil {
+		return nil
+	}
+	if w.meter != nil && s.filter.Content().Work(h.limits.json.Max) > filter.MaxWork {
+		if err := w.meter.BeginScan(r.deadline()); err != nil {
+			return err
+		}
+	}
+	atOnce, cancel := context.WithTimeout(r.Context(), 0)
+	defer cancel()
+	snapshot, err := s.snapshot(atOnce)
+	if err != nil {
+		return nil // the node is installing a snapshot, and the stream waits for that after its header
+	}
+	return snapshot.CheckWork(r.deadline())
 }
 
 // run sends the header at once, and then events until the client disconnects, its token
@@ -68,7 +114,8 @@ func (h *streamHandler) run(w *response, r *request, s *stream, from streamStart
 	w.setReadDeadline(time.Time{})
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	s.out.ctx, s.out.meter, w.meter = ctx, w.meter, meter{}
+	w.meter.release()
+	s.out.ctx, w.meter = ctx, nil // the pacer takes over
 	stop := func() {
 		cancel()
 		w.interrupt()
@@ -85,6 +132,9 @@ func (h *streamHandler) run(w *response, r *request, s *stream, from streamStart
 	header["Content-Type"] = eventStreamType
 	header["Cache-Control"] = noCache
 	header["X-Accel-Buffering"] = noBuffering
+	// Before the client learns of the stream, so that the log keeps what it needs for all later events.
+	s.events = s.log.Subscribe(s.log.Head(), s.filter, s.out.pacer)
+	defer s.events.Close()
 	head := s.log.Head()
 	if from.now {
 		from.after = head // the stream has all later events
@@ -116,25 +166,29 @@ func parseStreamFilter(r *request, live bool, l *limits) (event.Filter, error) {
 	if err != nil {
 		return event.Filter{}, err
 	}
-	if err := l.key.checkLength("key_prefix", len(prefix)); err != nil {
+	if err := l.key.CheckLength("key_prefix", len(prefix)); err != nil {
 		return event.Filter{}, err
 	}
 	collection, _ := q.get("collection")
-	if err := l.collection.checkLength("collection", len(collection)); err != nil {
+	if err := l.collection.CheckLength("collection", len(collection)); err != nil {
 		return event.Filter{}, err
 	}
-	p := event.Params{Types: q.values["types"], KeyPrefix: q.values["key_prefix"], Collection: q.values["collection"], Tables: q.values["tables"], Live: live, Scope: r.level.Scope}
+	p := event.Params{
+		Types: q.values["types"], KeyPrefix: q.values["key_prefix"],
+		Collection: q.values["collection"], Tables: q.values["tables"],
+		Live: live, Scope: r.level.Scope,
+	}
 	if p.KeyPrefix == nil {
 		p.KeyPrefix = q.values["prefix"]
 	}
 	if p.Content, err = parseContentFilter(q, l); err != nil {
 		return event.Filter{}, err
 	}
-	filter, err := event.ParseFilter(p)
+	parsed, err := event.ParseFilter(p)
 	if err != nil {
 		return event.Filter{}, err
 	}
-	if filter.Content().HasNow() {
+	if parsed.Content().HasNow() {
 		return event.Filter{}, errNow
 	}
 	if err := r.bearer.checkSelection(collection, p.Tables != nil); err != nil {
@@ -147,7 +201,7 @@ func parseStreamFilter(r *request, live bool, l *limits) (event.Filter, error) {
 			r.names.ignore(name) // not an error: a newer version may define it
 		}
 	}
-	return filter, nil
+	return parsed, nil
 }
 
 // parseContentFilter returns the filter on documents and metadata in compact JSON; nil if
@@ -159,7 +213,7 @@ func parseContentFilter(q query, l *limits) ([]byte, error) {
 		if !given {
 			continue
 		}
-		v, err := parseJSON([]byte(text))
+		v, err := wire.Parse([]byte(text))
 		if f, ok := errors.AsType[*fault.Error](err); ok {
 			return nil, fault.New(fault.InvalidArgument, "%s", strings.Replace(f.Message, "body", name, 1))
 		}
@@ -167,7 +221,7 @@ func parseContentFilter(q query, l *limits) ([]byte, error) {
 			return nil, err
 		}
 	}
-	return where, l.json.checkSize("filter", where)
+	return where, l.json.CheckSize("filter", where)
 }
 
 // streamStart is where a stream begins.
@@ -188,7 +242,8 @@ func parseStart(r *http.Request, q query, live bool) (streamStart, error) {
 	from := streamStart{snapshot: live}
 	switch {
 	case live && given:
-		return streamStart{}, fault.New(fault.InvalidArgument, "a stream with snapshot=1 has no since: it starts with everything that there is")
+		return streamStart{}, fault.New(fault.InvalidArgument,
+			"since cannot be combined with snapshot=1: the stream starts with all current data")
 	case since == "now":
 		from.now = true
 	case since == "oldest":
@@ -196,7 +251,8 @@ func parseStart(r *http.Request, q query, live bool) (streamStart, error) {
 	case given:
 		after, err := parseUint("since", since)
 		if err != nil {
-			return streamStart{}, fault.New(fault.InvalidArgument, "since must be an offset, now or oldest, not %q", clip(since))
+			return streamStart{}, fault.New(fault.InvalidArgument,
+				"since must be an offset, now or oldest, not %q", wire.Clip(since))
 		}
 		from.after = after
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/fsm/event"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/node"
@@ -166,4 +167,27 @@ func TestStreamOfText(t *testing.T) {
 	f.put("/v1/doc/c/2", `{"title":"no, mañana"}`)
 	f.put("/v1/doc/c/1", `{"title":"hoy"}`)
 	l.want("state_updated:3", "state_deleted:4")
+}
+
+// TestLiveViewBeyondTheLimitOfWork: after a 200, its client could only reconnect for ever.
+func TestLiveViewBeyondTheLimitOfWork(t *testing.T) {
+	if testing.Short() {
+		t.Skip("the limit takes minutes to reach with the race detector")
+	}
+	t.Parallel()
+	f := newFixture(t, func(c *Config) { c.APIKey, c.MaxJSONBytes = signingKey, 1<<20 })
+	f.must("PUT", "/v1/doc/c/large", `{"a":[`+strings.Repeat("1,", 400_000)+`1]}`)
+	containsAny := `{"$or":[` + strings.Repeat(`{"a":{"$contains":"x"}},`, 100) + `{"n":0}]}`
+	view := "/v1/stream?snapshot=1&collection=c&filter=" + url.QueryEscape(containsAny)
+	bearer := tokenOf(t, "ann", access.Rate{Requests: 1e6})
+	for _, path := range []string{view, view + "&sort=n&limit=5", view + "&lastEventId=1"} {
+		a := f.do("GET", path, "", headers{"X-API-Key": signingKey})
+		a.want(t, 400, "invalid_argument")
+		a.contains(t, `250 million steps of work on one item, at \"large\"`)
+	}
+	f.do("GET", view, "", bearer).want(t, 400, "invalid_argument")
+	f.must("DELETE", "/v1/doc/c/large", "")
+	bearer = tokenOf(t, "bob", access.Rate{Requests: 1e6}) // the first may still owe its time
+	for l := f.listen(view, bearer); !strings.Contains(l.frame(), "caught_up"); {
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/event"
 	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/internal/fault"
@@ -33,15 +34,18 @@ func (s *stream) parseWindow(r *request, l *limits) error {
 	case err != nil:
 		return err
 	case !s.live || s.filter.Collection() == "":
-		return fault.New(fault.InvalidArgument, "sort and limit select the first documents of a live view: they need snapshot=1 and collection")
+		return fault.New(fault.InvalidArgument,
+			"sort and limit select the first documents of a live view: they need snapshot=1 and collection")
 	case !limit.Set:
 		return fault.New(fault.InvalidArgument, "sort needs limit, the number of documents in the view")
 	case limit.Value == 0 || limit.Value > uint64(l.findDocs):
-		return fault.New(fault.InvalidArgument, "limit must be from 1 to %d (MAX_DOC_FIND), not %d", l.findDocs, limit.Value)
+		return fault.New(fault.InvalidArgument,
+			"limit must be from 1 to %d (MAX_DOC_FIND), not %d", l.findDocs, limit.Value)
 	}
 	for _, name := range []string{"types", "key_prefix", "prefix", "tables"} {
 		if _, given := r.query.get(name); given {
-			return fault.New(fault.InvalidArgument, "a view with limit takes no %s: select its documents with filter", name)
+			return fault.New(fault.InvalidArgument,
+				"a view with limit takes no %s: select its documents with filter", name)
 		}
 	}
 	s.window = &streamWindow{limit: int(limit.Value)}
@@ -53,8 +57,13 @@ func (s *stream) parseWindow(r *request, l *limits) error {
 	if err := s.bearer.checkRead(access.Documents(s.filter.Collection())); err != nil {
 		return err
 	}
-	if s.snapshot().HasOnlyVectors(r.Context()) {
-		return fault.New(fault.InvalidArgument, "sort and limit are for documents, and %s has only vectors", s.filter.Collection())
+	snapshot, err := s.snapshot(r.Context())
+	if err != nil {
+		return err
+	}
+	if snapshot.HasOnlyVectors(r.Context()) {
+		return fault.New(fault.InvalidArgument,
+			"sort and limit are for documents, and %s has only vectors", s.filter.Collection())
 	}
 	return nil
 }
@@ -66,12 +75,13 @@ func parseSortParam(text string) (*filter.Sort, error) {
 		paths[i] = strings.TrimSpace(paths[i])
 	}
 	if strings.HasPrefix(paths[0], "[") || strings.HasPrefix(paths[0], `"`) {
-		v, err := parseJSON([]byte(text))
+		v, err := wire.Parse([]byte(text))
 		if err == nil {
-			paths, err = decodeStrings(v)
+			paths, err = wire.DecodeStrings(v)
 		}
 		if err != nil {
-			return nil, fault.New(fault.InvalidArgument, "sort must be paths separated by commas, or a JSON array of them, not %s", clip(text))
+			return nil, fault.New(fault.InvalidArgument,
+				"sort must be paths separated by commas, or a JSON array of them, not %s", wire.Clip(text))
 		}
 	}
 	for _, path := range paths {
@@ -84,23 +94,26 @@ func parseSortParam(text string) (*filter.Sort, error) {
 
 // sendWindow is sendSnapshot for a view with a window.
 func (s *stream) sendWindow(ctx context.Context) error {
-	rows, all, err := s.snapshot().Window(ctx, s.window.sort, s.window.limit)
+	snapshot, err := s.snapshot(ctx)
 	if err != nil {
 		return err
 	}
-	s.window.rows, s.catchingUp = rows, false
-	s.events = s.log.Subscribe(all.Offset, s.filter)
+	rows, all, err := snapshot.Window(ctx, s.window.sort, s.window.limit)
+	if err != nil {
+		return err
+	}
+	s.window.rows = rows
+	s.catchingUp = false
+	s.seek(all.Offset)
 	return s.sendGroup(appendEvent(nil, "snapshot", offsetData{all.Offset}, "id:"), all,
 		appendEvent(nil, "caught_up", caughtUpData{all.Offset}, idField(all.Offset)))
 }
 
 // advanceWindow is send for a view with a window.
-func (s *stream) advanceWindow(ctx context.Context, batch event.Batch) error {
-	group, err := s.window.rows.Advance(context.WithoutCancel(ctx), batch) // ctx ends for each heartbeat
+func (s *stream) advanceWindow(batch event.Batch) error {
+	group, err := s.window.rows.Advance(s.out.ctx, batch) // a heartbeat must not interrupt it
 	if offset := s.window.rows.Offset(); offset > batch.Last {
-		behind := s.events // a find has overtaken it
-		s.events = s.log.Subscribe(offset, s.filter)
-		behind.Close()
+		s.seek(offset) // a find has overtaken the events
 	}
 	if err != nil || group == nil {
 		return err

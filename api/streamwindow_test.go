@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/fsm/event"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/node"
 )
 
@@ -108,7 +109,11 @@ func TestWindowFindsRarely(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w, _, err := f.node.LiveSnapshot(&selection, node.LiveReader{Sees: bearer{}.mayReadEvent}).Window(t.Context(), nil, 1)
+	snapshot, err := f.node.LiveSnapshot(t.Context(), &selection, node.LiveReader{Sees: bearer{}.mayReadEvent, Pacer: event.Unpaced{}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	w, _, err := snapshot.Window(t.Context(), nil, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -230,7 +235,7 @@ func TestWindowEqualsFind(t *testing.T) {
 	}
 
 	f.put("/v1/doc/c/brief?ttl_ms=1", `{"k":1,"n":{}}`)
-	eventually(t, func() bool { return f.get("/v1/doc/c/brief").status == 404 })
+	testenv.Until(t, func() bool { return f.get("/v1/doc/c/brief").status == 404 })
 	f.put("/v1/doc/c/last", `{"k":1,"n":{}}`)
 	for want := found[find()]; !slices.Equal(view.rows, want); {
 		view.next()

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/event"
 )
 
@@ -18,7 +19,7 @@ type eventWriter struct {
 	w         *response
 	policy    streamPolicy
 	keepalive time.Duration
-	meter     meter           // paces the stream
+	pacer     *streamPacer
 	ctx       context.Context // of the stream
 
 	flushed  time.Time // when something was last sent
@@ -27,7 +28,7 @@ type eventWriter struct {
 
 // write writes b, which ends with an event, as soon as the token's rate allows it.
 func (ew *eventWriter) write(b []byte) error {
-	if err := ew.pace(len(b)); err != nil {
+	if err := ew.pacer.send(ew.ctx, len(b)); err != nil {
 		return err
 	}
 	return ew.writeNow(b)
@@ -82,6 +83,14 @@ func (ew *eventWriter) sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
+// pause sends what was written, and sleeps for d, or until a keepalive is due.
+func (ew *eventWriter) pause(ctx context.Context, d time.Duration) error {
+	if err := ew.w.flush(); err != nil {
+		return err
+	}
+	return ew.sleep(ctx, min(d, ew.untilKeepalive()))
+}
+
 // expire notifies the client that its token has expired. The response then ends normally,
 // so that the connection can be reused.
 func (ew *eventWriter) expire() {
@@ -123,7 +132,7 @@ func appendEvent(dst []byte, name string, data any, fields ...string) []byte {
 	for _, field := range fields {
 		dst = append(append(dst, field...), '\n')
 	}
-	return append(appendJSON(append(dst, "data: "...), data), "\n\n"...)
+	return append(wire.Append(append(dst, "data: "...), data), "\n\n"...)
 }
 
 func idField(offset uint64) string { return fmt.Sprint("id: ", offset) }

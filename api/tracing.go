@@ -13,14 +13,20 @@ import (
 // request's traceparent.
 func withSpan(tracer trace.Tracer, rt *route, respond func(*response, *request)) handler {
 	name := rt.method + " " + rt.pattern
-	attributes := trace.WithAttributes(attribute.String("http.request.method", rt.method), attribute.String("http.route", rt.pattern))
+	attributes := trace.WithAttributes(
+		attribute.String("http.request.method", rt.method),
+		attribute.String("http.route", rt.pattern),
+	)
 	return func(w *response, r *request) error {
 		ctx := propagation.TraceContext{}.Extract(r.Context(), propagation.HeaderCarrier(r.Header))
 		ctx, span := tracer.Start(ctx, name, trace.WithSpanKind(trace.SpanKindServer), attributes)
 		if span.IsRecording() {
 			r.Request = r.WithContext(ctx)
 			defer func() {
-				span.SetAttributes(attribute.Int("http.response.status_code", w.status), attribute.String("kissvdb.request_id", w.requestID))
+				span.SetAttributes(
+					attribute.Int("http.response.status_code", w.status),
+					attribute.String("kissvdb.request_id", w.requestID),
+				)
 				if w.status == 0 || w.status >= http.StatusInternalServerError { // 0: the handler panics
 					span.SetStatus(codes.Error, "")
 				}

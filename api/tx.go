@@ -10,6 +10,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node"
@@ -44,7 +45,7 @@ type txInput struct {
 }
 
 // decode decodes the operation into the struct that out points to.
-func (in txInput) decode(out any) error { return decodeObject(in.object, "an operation", out) }
+func (in txInput) decode(out any) error { return wire.DecodeObject(in.object, "an operation", out) }
 
 // txCollection holds the members that every operation on a collection has.
 type txCollection struct {
@@ -56,14 +57,15 @@ type txCollection struct {
 func (in txInput) decodeStrict(out any) error {
 	err := json.Unmarshal(in.object, out, json.RejectUnknownMembers(true))
 	if semantic, ok := errors.AsType[*json.SemanticError](err); ok && errors.Is(err, json.ErrUnknownName) {
-		return errUnknown("member", semantic.JSONPointer.LastToken(), shapeOfType(reflect.TypeOf(out).Elem()).members)
+		known := wire.ShapeOfType(reflect.TypeOf(out).Elem()).Members
+		return errUnknown("member", semantic.JSONPointer.LastToken(), known)
 	}
-	return translateError(err)
+	return wire.TranslateError(err)
 }
 
 // collection returns the checked member collection.
 func (in txInput) collection(l *limits) ([]byte, error) {
-	name, err := lookupText(in.object, "collection")
+	name, err := wire.LookupText(in.object, "collection")
 	if err != nil {
 		return nil, err
 	}
@@ -75,28 +77,28 @@ type operationTable map[string]struct {
 	// decode checks an operation like a request to its own route.
 	decode func(txInput) (operation, error)
 	// shape has the members besides op; nil = decode refuses unknown ones itself.
-	shape *shape
+	shape *wire.Shape
 }
 
 // shape returns the shape of an operation of any type.
-func (t operationTable) shape() *shape {
-	byOp := map[string]*shape{}
+func (t operationTable) shape() *wire.Shape {
+	byOp := map[string]*wire.Shape{}
 	for name, op := range t {
 		if op.shape != nil {
 			withOp := *op.shape
-			withOp.members = append([]string{"op"}, withOp.members...)
+			withOp.Members = append([]string{"op"}, withOp.Members...)
 			byOp[name] = &withOp
 		}
 	}
-	return &shape{byOp: byOp}
+	return &wire.Shape{ByOp: byOp}
 }
 
 // operationName returns the member op of an operation.
 func operationName(v jsontext.Value) ([]byte, error) {
-	if err := checkObject(v, "an operation"); err != nil {
+	if err := wire.CheckObject(v, "an operation"); err != nil {
 		return nil, err
 	}
-	return lookupText(v, "op")
+	return wire.LookupText(v, "op")
 }
 
 type txBody struct {
@@ -108,17 +110,18 @@ type txBody struct {
 // and is returned with the operations before it.
 func (t operationTable) decodeTx(v jsontext.Value, sender bearer, vectors *vectors) ([]operation, error) {
 	var body txBody
-	if err := decodeObject(v, "the body", &body); err != nil {
+	if err := wire.DecodeObject(v, "the body", &body); err != nil {
 		return nil, err
 	}
-	return decodeList(body.Operations, "operations", limit{max: record.MaxTx}, func(v jsontext.Value) (operation, error) {
+	limit := wire.Limit{Max: record.MaxTx}
+	return wire.DecodeList(body.Operations, "operations", limit, func(v jsontext.Value) (operation, error) {
 		name, err := operationName(v)
 		if err != nil {
 			return operation{}, err
 		}
 		op, ok := t[string(name)]
 		if !ok {
-			return operation{}, unprocessable("there is no operation %q", clip(name))
+			return operation{}, wire.Unprocessable("there is no operation %q", wire.Clip(name))
 		}
 		return op.decode(txInput{object: v, bearer: sender, vectors: vectors, rows: body.rowFormat})
 	})
@@ -128,7 +131,7 @@ func (t operationTable) decodeTx(v jsontext.Value, sender bearer, vectors *vecto
 type txHandler struct {
 	node interface {
 		CheckOperations(context.Context, []node.Operation) error
-		Transact(context.Context, []node.Operation) (record.Result, error)
+		Transact(context.Context, []node.Operation, *node.Write) (record.Result, error)
 	}
 	operations operationTable
 	maxDim     int
@@ -153,7 +156,7 @@ func (h *txHandler) transact(w *response, r *request) error {
 	if refused != nil {
 		return cmp.Or(h.node.CheckOperations(r.deadline(), records), refused)
 	}
-	res, err := h.node.Transact(r.deadline(), records)
+	res, err := h.node.Transact(r.deadline(), records, &r.write)
 	for _, rec := range records {
 		if x, ok := rec.(*record.SQLExec); ok {
 			auditSQL(w, r, err, "", x.Statements)

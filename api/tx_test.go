@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
@@ -259,7 +260,7 @@ func FuzzTxBody(f *testing.F) {
 			t.Errorf("%q: %s, slowly %s", body, fast, slow)
 		}
 		var v vectors
-		parsed, err := v.parse(body, "operations", testLimits.vectorDim, parseJSON)
+		parsed, err := v.parse(body, "operations", testLimits.vectorDim, wire.Parse)
 		if err != nil {
 			return
 		}

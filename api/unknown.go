@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"github.com/kissvdb/kissvdb/api/wire"
 	textsearch "github.com/kissvdb/kissvdb/fsm/search"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node"
@@ -38,7 +39,7 @@ func (c *nameChecker) checkQuery(r *http.Request, q query) error {
 	}
 	for _, text := range strict {
 		if text != "0" && text != "1" {
-			return fault.New(fault.InvalidArgument, "strict (Kiss-Strict) must be 0 or 1, not %q", clip(text))
+			return fault.New(fault.InvalidArgument, "strict (Kiss-Strict) must be 0 or 1, not %q", wire.Clip(text))
 		}
 		c.strict = c.strict || text == "1"
 	}
@@ -51,7 +52,7 @@ func (c *nameChecker) checkQuery(r *http.Request, q query) error {
 	slices.Sort(unknown)
 	for _, name := range unknown {
 		if c.route.narrower != "" {
-			return c.route.errDrop(r, fmt.Sprintf("parameter %q", clip(name)))
+			return c.route.errDrop(r, fmt.Sprintf("parameter %q", wire.Clip(name)))
 		}
 		if !c.strict {
 			c.ignore(name)
@@ -66,14 +67,14 @@ func (c *nameChecker) checkQuery(r *http.Request, q query) error {
 	return nil
 }
 
-// checkBody is parseJSON for the body of the route. It checks the members in the same pass.
+// checkBody is wire.Parse for the body of the route. It checks the members in the same pass.
 func (c *nameChecker) checkBody(body []byte) (jsontext.Value, error) {
 	before := c.ignored
 	err := c.checkText(body, c.route.body)
 	if err == nil {
-		return bytes.Trim(body, jsonSpace), nil
+		return bytes.Trim(body, wire.Space), nil
 	}
-	if _, invalid := parseJSON(body); invalid != nil { // takes precedence
+	if _, invalid := wire.Parse(body); invalid != nil { // takes precedence
 		c.ignored = before
 		return nil, invalid
 	}
@@ -82,8 +83,8 @@ func (c *nameChecker) checkBody(body []byte) (jsontext.Value, error) {
 
 // checkUnusedBody checks the body, JSON or a form, of a request whose route takes none.
 func (c *nameChecker) checkUnusedBody(body []byte) error {
-	empty := &shape{members: []string{}}
-	if v, err := parseJSON(trimBOM(body)); err == nil {
+	empty := &wire.Shape{Members: []string{}}
+	if v, err := wire.Parse(wire.TrimBOM(body)); err == nil {
 		return c.checkText(v, empty)
 	}
 	form, _ := url.ParseQuery(string(body)) // it may be any text
@@ -96,24 +97,24 @@ func (c *nameChecker) checkUnusedBody(body []byte) error {
 }
 
 // checkText checks a text that must be a single JSON value.
-func (c *nameChecker) checkText(text []byte, s *shape) error {
-	d := newDecoder(text)
-	defer d.release()
+func (c *nameChecker) checkText(text []byte, s *wire.Shape) error {
+	d := wire.NewDecoder(text)
+	defer d.Release()
 	if err := c.checkValue(d, s); err != nil {
 		return err
 	}
-	return d.checkEOF()
+	return d.CheckEOF()
 }
 
 // checkValue reads the next value and, if it is an object, checks its members.
-func (c *nameChecker) checkValue(d *decoder, s *shape) error {
-	if s == nil || s.members == nil || d.PeekKind() != '{' {
+func (c *nameChecker) checkValue(d *wire.Decoder, s *wire.Shape) error {
+	if s == nil || s.Members == nil || d.PeekKind() != '{' {
 		v, err := d.ReadValue()
-		if err != nil || s == nil || s.byOp == nil {
+		if err != nil || s == nil || s.ByOp == nil {
 			return err
 		}
 		op, _ := operationName(v) // the handler reports the error
-		return c.checkText(v, s.byOp[string(op)])
+		return c.checkText(v, s.ByOp[string(op)])
 	}
 	_, err := d.ReadToken()
 	for err == nil && d.PeekKind() != '}' {
@@ -126,16 +127,16 @@ func (c *nameChecker) checkValue(d *decoder, s *shape) error {
 }
 
 // checkMember reads the next member of an object of shape s.
-func (c *nameChecker) checkMember(d *decoder, s *shape) error {
+func (c *nameChecker) checkMember(d *wire.Decoder, s *wire.Shape) error {
 	quoted, err := d.ReadValue()
 	if err != nil {
 		return err
 	}
-	name := unquote(quoted)
-	if inner := s.inner[string(name)]; inner != nil {
+	name := wire.Unquote(quoted)
+	if inner := s.Inner[string(name)]; inner != nil {
 		return c.checkInner(d, inner)
 	}
-	if slices.Contains(s.members, string(name)) {
+	if slices.Contains(s.Members, string(name)) {
 		_, err = d.ReadValue()
 		return err
 	}
@@ -148,7 +149,7 @@ func (c *nameChecker) checkMember(d *decoder, s *shape) error {
 }
 
 // checkInner is checkValue for an object or an array of objects.
-func (c *nameChecker) checkInner(d *decoder, s *shape) error {
+func (c *nameChecker) checkInner(d *wire.Decoder, s *wire.Shape) error {
 	if d.PeekKind() != '[' {
 		return c.checkValue(d, s)
 	}
@@ -167,16 +168,17 @@ func (c *nameChecker) checkInner(d *decoder, s *shape) error {
 // unknownMember ignores or refuses a member that s does not have. Programs write back the
 // items that they have read, with all their members, so in an inner object a strict request
 // refuses only misspellings.
-func (c *nameChecker) unknownMember(name string, value jsontext.Value, s *shape) error {
+func (c *nameChecker) unknownMember(name string, value jsontext.Value, s *wire.Shape) error {
 	var text string
 	if value.Kind() == '"' {
-		text = string(unquote(value))
+		text = string(wire.Unquote(value))
 	}
 	if err := c.checkCondition("member", name, text, s); err != nil && value.Kind() != 'n' {
 		return err
 	}
-	if c.strict && (s == c.route.body || slices.ContainsFunc(s.members, func(known string) bool { return resembles(name, known) })) {
-		return errUnknown("member", name, s.members)
+	similar := func(known string) bool { return resembles(name, known) }
+	if c.strict && (s == c.route.body || slices.ContainsFunc(s.Members, similar)) {
+		return errUnknown("member", name, s.Members)
 	}
 	c.ignore(name)
 	return nil
@@ -184,19 +186,23 @@ func (c *nameChecker) unknownMember(name string, value jsontext.Value, s *shape)
 
 // checkCondition refuses an unknown name that is meant to limit a write, which would otherwise
 // happen unconditionally, or outside its SQL transaction. text is its value, if that is a string.
-func (c *nameChecker) checkCondition(what, name, text string, s *shape) error {
-	deletes := s.deletes || c.route.method == http.MethodDelete
+func (c *nameChecker) checkCondition(what, name, text string, s *wire.Shape) error {
+	deletes := s.Deletes || c.route.method == http.MethodDelete
 	switch {
 	case (c.route.writes() || c.route.grant.kind == "sql") && namesTransaction(name, text):
-		return fault.New(fault.InvalidArgument, `%s %q has no effect here: the id of an SQL transaction belongs in the member "transaction", `+
-			"at the top level of the body of /v1/sql/exec, query, commit or rollback", what, clip(name))
+		return fault.New(fault.InvalidArgument,
+			`%s %q has no effect here: the id of an SQL transaction belongs in the member "transaction", `+
+				"at the top level of the body of /v1/sql/exec, query, commit or rollback", what, wire.Clip(name))
 	case !c.route.writes():
 	case name == "if_revision" && slices.Contains(c.route.params, name):
 		return fault.New(fault.InvalidArgument, "if_revision belongs in the query of this route, not in its body")
 	case name == "if_revision":
-		return fault.New(fault.InvalidArgument, "%s if_revision has no effect here: it belongs to the operation on a single key or document", what)
+		return fault.New(fault.InvalidArgument,
+			"%s if_revision has no effect here: it belongs to the operation on a single key or document", what)
 	case deletes && (name == "filter" || name == "filters"):
-		return fault.New(fault.InvalidArgument, "%s %s has no effect here: a delete by a filter has its own route, and takes the filter in the body", what, name)
+		return fault.New(fault.InvalidArgument,
+			"%s %s has no effect here: a delete by a filter has its own route, and takes the filter in the body",
+			what, name)
 	case deletes && resembles(name, "if_revision"):
 		return errUnknown(what, name, []string{"if_revision"})
 	}
@@ -211,24 +217,26 @@ func namesTransaction(name, value string) bool {
 	}
 	name = strings.ToLower(name)
 	stem := strings.TrimRight(strings.TrimSuffix(name, "id"), "_-")
-	return strings.Contains(name, "transaction") || resembles(stem, "transaction") || slices.Contains([]string{"tx", "txn", "trx"}, stem)
+	return strings.Contains(name, "transaction") || resembles(stem, "transaction") ||
+		slices.Contains([]string{"tx", "txn", "trx"}, stem)
 }
 
 // ignore adds a name to Kiss-Ignored.
 func (c *nameChecker) ignore(name string) {
-	name = url.QueryEscape(clip(name))
+	name = url.QueryEscape(wire.Clip(name))
 	if len(c.ignored) < maxIgnored && !slices.Contains(c.ignored, name) {
 		c.ignored = append(c.ignored, name)
 	}
 }
 
 func errUnknown(what, name string, known []string) error {
-	return fault.New(fault.InvalidArgument, "unknown %s %q; the nearest known one is %q", what, clip(name), nearest(name, known))
+	return fault.New(fault.InvalidArgument,
+		"unknown %s %q; the nearest known one is %q", what, wire.Clip(name), nearest(name, known))
 }
 
 // resembles reports whether name is probably a misspelling or an abbreviation of known.
 func resembles(name, known string) bool {
-	name = strings.ToLower(clip(name))
+	name = strings.ToLower(wire.Clip(name))
 	return abbreviates(name, known) || textsearch.Distance(name, known) <= len(known)/4
 }
 
@@ -242,7 +250,7 @@ func nearest(name string, names []string) string {
 		if abbreviates(name, candidate) {
 			return candidate
 		}
-		if n := textsearch.Distance(clip(name), candidate); least < 0 || n < least {
+		if n := textsearch.Distance(wire.Clip(name), candidate); least < 0 || n < least {
 			best, least = candidate, n
 		}
 	}

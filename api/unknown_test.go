@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/getkin/kin-openapi/openapi3"
+
+	"github.com/kissvdb/kissvdb/api/wire"
 )
 
 // TestUnknownNames: undeclared names are reported, and refused in a
@@ -104,37 +106,37 @@ func TestRoutesMatchDescription(t *testing.T) {
 		}
 		same(t, rt, "parameters", rt.params, inQuery)
 		var inBody []string
-		if op.RequestBody != nil && rt.body.members != nil {
+		if op.RequestBody != nil && rt.body.Members != nil {
 			inBody = properties(op.RequestBody.Value.Content.Get("application/json").Schema.Value)
 		}
-		same(t, rt, "members", rt.body.members, inBody)
-		if rt.body.inner != nil {
+		same(t, rt, "members", rt.body.Members, inBody)
+		if rt.body.Inner != nil {
 			sameInner(t, rt, rt.body, op.RequestBody.Value.Content.Get("application/json").Schema.Value)
 		}
 	}
 }
 
 // sameInner compares the shapes of the objects inside a body with their description.
-func sameInner(t *testing.T, rt *route, outer *shape, described *openapi3.Schema) {
+func sameInner(t *testing.T, rt *route, outer *wire.Shape, described *openapi3.Schema) {
 	t.Helper()
-	for name, inner := range outer.inner {
+	for name, inner := range outer.Inner {
 		object := property(described, name)
 		if object.Items != nil {
 			object = object.Items.Value
 		}
-		if inner.byOp == nil {
-			same(t, rt, name, inner.members, properties(object))
+		if inner.ByOp == nil {
+			same(t, rt, name, inner.Members, properties(object))
 			sameInner(t, rt, inner, object)
 		}
-		for op := range inner.byOp {
+		for op := range inner.ByOp {
 			if !slices.ContainsFunc(object.OneOf, func(s *openapi3.SchemaRef) bool { return property(s.Value, "op").Enum[0] == op }) {
 				t.Errorf("the operation %s is not described", op)
 			}
 		}
 		for _, operation := range object.OneOf {
 			op := property(operation.Value, "op").Enum[0].(string)
-			if inner.byOp[op] != nil { // the others refuse unknown members themselves
-				same(t, rt, op, inner.byOp[op].members, properties(operation.Value))
+			if inner.ByOp[op] != nil { // the others refuse unknown members themselves
+				same(t, rt, op, inner.ByOp[op].Members, properties(operation.Value))
 			}
 		}
 	}

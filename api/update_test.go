@@ -1,6 +1,7 @@
 package api
 
 import (
+	"net/http"
 	"regexp"
 	"strings"
 	"testing"
@@ -106,6 +107,7 @@ func TestDocUpdate(t *testing.T) {
 	for id, doc := range map[string]string{"a": `{"due":3}`, "b": `{"due":1}`, "c": `{"due":2,"n":"x"}`, "d": `{"due":9000000000000}`} {
 		f.putDirectly("doc:jobs:"+id, doc)
 	}
+	f.putDirectly("doc:users:a", `{"cards":[{"cvv":1}]}`)
 	const path, due = "/v1/doc/jobs/update", `"filter":{"due":{"$lte":{"$now":0}}},"sort":["due"]`
 	f.steps([]step{
 		{path, `{` + due + `,"limit":2,"add":{"n":1}}`, 409, "wrong_type"},
@@ -122,13 +124,15 @@ func TestDocUpdate(t *testing.T) {
 	f.steps([]step{
 		{path, `{` + due + `,"set":{"x":1}}`, 200, `{"documents":[]}`},
 		{path, `{"filter":{"$id":"absent"},"set":{"x":1}}`, 200, `{"documents":[]}`},
+		{"/v1/doc/users/update", `{"filter":{"$id":"a"},"unset":["cards.0.cvv"]}`, 409, "wrong_type"},
+		{"/v1/doc/users/update", `{"filter":{"$id":"a"},"unset":["cards.cvv"]}`, 409, "wrong_type"},
 		{path, `{"set":{"x":1}}`, 422, "filter is missing"},
 		{path, `{"filter":{},"set":{"x":1}}`, 400, "filter is empty"},
 		{path, `{"filter":{"$or":[{},{"a":1}]},"set":{"x":1}}`, 400, "empty object"},
 		{path, `{"filter":{"n":1},"upsert":true,"set":{"x":1}}`, 400, "upsert needs"},
 		{path, `{"filter":{"$id":""},"upsert":true,"set":{"x":1}}`, 400, "id"},
 		{path, `{"filter":{"$text":"x"},"sort":["-$score"],"set":{"x":1}}`, 400, "$score"},
-		{path, `{"filter":{"n":1},"limit":1001,"set":{"x":1}}`, 400, "limit"},
+		{path, `{"filter":{"n":1},"limit":1001,"set":{"x":1}}`, 400, "excludes those that were changed"},
 		{path, `{"filter":{"n":1},"limit":0,"set":{"x":1}}`, 400, "limit"},
 		{path, `{"filter":{"n":1},"$set":{"x":1}}`, 400, "$set"},
 		{path, `{"filter":{"n":1},"set":[1]}`, 422, "set must be an object"},
@@ -138,5 +142,48 @@ func TestDocUpdate(t *testing.T) {
 	})
 	if f.node.Offset() != offset {
 		t.Error("an update without a match has made an event")
+	}
+}
+
+func TestExpectDocuments(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, nil)
+	f.do("PUT", "/v1/doc/stock/pen", `{"left":1}`, nil)
+	const take = `"filter":{"$id":"pen","left":{"$gte":1}},"add":{"left":-1},"expect_documents":1`
+	order := `{"operations":[{"op":"doc.insert","collection":"orders","doc":{}},{"op":"doc.update","collection":"stock",` + take + `}]}`
+	f.do("POST", "/v1/tx", order, nil).contains(t, `"left":0`)
+	head := f.node.Offset()
+	for _, r := range [][3]string{
+		{"/v1/tx", order, `"operation":1`},
+		{"/v1/doc/stock/update", "{" + take + "}", "would change 0"},
+		{"/v1/doc/stock/update", `{"filter":{"left":0},"set":{"a":1},"expect_documents":0}`, "would change 1"},
+		{"/v1/doc/stock/update", `{"filter":{"left":0},"set":{"a":1},"expect_documents":2}`, "limit of 1"},
+	} {
+		a := f.do("POST", r[0], r[1], nil)
+		if a.status != http.StatusConflict || !strings.Contains(a.body, `"documents_mismatch"`) || !strings.Contains(a.body, r[2]) {
+			t.Errorf("%s: %d %s", r[1], a.status, a.body)
+		}
+	}
+	if f.node.Offset() != head {
+		t.Error("something was written")
+	}
+}
+
+// TestLimitOfWorkOnOneItem: every request with a filter is refused alike.
+func TestLimitOfWorkOnOneItem(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, func(c *Config) { c.MaxJSONBytes = 1 << 20 })
+	large := `{"a":[` + strings.Repeat(`"some words",`, 70_000) + `1]}`
+	f.do("PUT", "/v1/doc/c/1", large, nil)
+	f.do("POST", "/v1/vector/c", `{"dim":1,"metric":"dot"}`, nil)
+	f.do("POST", "/v1/vector/c/add", `{"id":"1","vector":[1],"meta":`+large+`}`, nil)
+	filter := `"filter":{"$or":[` + strings.Repeat(`{"a":{"$contains":2}},`, 99) + `{"b":1}]}`
+	for path, rest := range map[string]string{
+		"doc/c/find": "", "doc/c/search": `,"text":"x"`, "doc/c/update": `,"set":{"b":1}`, "doc/c/delete": "",
+		"vector/c/search": `,"vector":[1],"k":1`, "vector/c/delete_matching": "",
+	} {
+		if a := f.do("POST", "/v1/"+path, "{"+filter+rest+"}", nil); a.status != http.StatusBadRequest || !strings.Contains(a.body, "250 million") {
+			t.Errorf("%s: %d %s", path, a.status, a.body)
+		}
 	}
 }

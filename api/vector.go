@@ -4,6 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/vector"
 	"github.com/kissvdb/kissvdb/internal/fault"
@@ -18,8 +19,8 @@ type collectionHandlers struct {
 }
 
 type createBody struct {
-	Dim    optionalUint `json:"dim"`
-	Metric text         `json:"metric"`
+	Dim    wire.OptionalUint `json:"dim"`
+	Metric wire.Text         `json:"metric"`
 }
 
 func (h *collectionHandlers) create(w *response, r *request) error {
@@ -31,15 +32,16 @@ func (h *collectionHandlers) create(w *response, r *request) error {
 	metric, ok := record.ParseMetric(string(body.Metric))
 	switch {
 	case !body.Dim.Set:
-		return errMissing("dim")
+		return wire.ErrMissing("dim")
 	case body.Metric == nil:
-		return errMissing("metric")
+		return wire.ErrMissing("metric")
 	case !ok:
-		return unprocessable("metric must be cosine, dot or euclidean, not %q", clip(body.Metric))
+		return wire.Unprocessable("metric must be cosine, dot or euclidean, not %q", wire.Clip(body.Metric))
 	case dim == 0 || dim > uint64(h.limits.vectorDim):
 		return fault.New(fault.InvalidArgument, "invalid dim: %d, it must be from 1 to %d", dim, h.limits.vectorDim)
 	}
-	res, err := h.store.Create(r.deadline(), record.VectorCreate{Collection: []byte(r.collection), Dim: dim, Metric: metric})
+	create := record.VectorCreate{Collection: []byte(r.collection), Dim: dim, Metric: metric}
+	res, err := h.store.Create(r.deadline(), create, &r.write)
 	if err != nil {
 		return err
 	}
@@ -51,7 +53,7 @@ func (h *collectionHandlers) drop(w *response, r *request) error {
 	if err := r.refuseBody(); err != nil {
 		return err
 	}
-	res, err := h.store.Drop(r.deadline(), record.VectorDrop{Collection: []byte(r.collection)})
+	res, err := h.store.Drop(r.deadline(), record.VectorDrop{Collection: []byte(r.collection)}, &r.write)
 	audit(w, r, err, "drop_collection", "vector/"+r.collection)
 	if err != nil {
 		return err
@@ -60,7 +62,7 @@ func (h *collectionHandlers) drop(w *response, r *request) error {
 }
 
 func (h *collectionHandlers) vacuum(w *response, r *request) error {
-	reclaimed, res, err := h.store.Vacuum(r.deadline(), r.collection)
+	reclaimed, res, err := h.store.Vacuum(r.deadline(), r.collection, &r.write)
 	if err != nil {
 		return err
 	}
@@ -90,8 +92,11 @@ func (h *collectionHandlers) list(w *response, r *request) error {
 	for _, c := range all {
 		if r.bearer.mayRead(access.Vectors(c.Name)) {
 			list.Collections = append(list.Collections, listedCollection{
-				collectionSpec: specOf(&c), Live: c.Live, Records: c.Records, Upserts: c.Upserts, FileLen: c.FileBytes, Offset: c.Offset,
-				CreatedAt: c.CreatedMS, UpdatedAt: c.UpdatedMS, Segments: c.Segments, Deleted: c.Deleted, indexState: indexStateOf(&c),
+				collectionSpec: specOf(&c),
+				Live:           c.Live, Records: c.Records, Upserts: c.Upserts, Deleted: c.Deleted,
+				FileLen: c.FileBytes, Segments: c.Segments,
+				Offset: c.Offset, CreatedAt: c.CreatedMS, UpdatedAt: c.UpdatedMS,
+				indexState: indexStateOf(&c),
 			})
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
@@ -29,8 +30,10 @@ type vectors struct {
 
 // parse returns the value of a body with vectors of up to maxDim values. They are in the
 // member vector of the body if list is empty, and otherwise of the objects in the member
-// list. check is parseJSON, or something stricter.
-func (v *vectors) parse(body []byte, list string, maxDim int, check func([]byte) (jsontext.Value, error)) (jsontext.Value, error) {
+// list. check is wire.Parse, or something stricter.
+func (v *vectors) parse(
+	body []byte, list string, maxDim int, check func([]byte) (jsontext.Value, error),
+) (jsontext.Value, error) {
 	*v = vectors{maxDim: maxDim, rest: v.rest[:0], ends: v.ends[:0], values: v.values[:0]}
 	x := extractor{vectors: v, body: body}
 	if x.extract(list) {
@@ -60,13 +63,13 @@ func (v *vectors) array(member jsontext.Value) ([]byte, error) {
 // parseArray parses an array slowly, with exact errors.
 func (v *vectors) parseArray(member jsontext.Value) ([]byte, error) {
 	if member.Kind() != '[' {
-		return nil, unprocessable("vector must be an array of numbers, not %s", clip(member))
+		return nil, wire.Unprocessable("vector must be an array of numbers, not %s", wire.Clip(member))
 	}
 	var refused error
 	start, n := len(v.values), 0
-	for number := range elements(member) {
+	for number := range wire.Elements(member) {
 		if number.Kind() != '0' {
-			return nil, unprocessable("vector must hold numbers only, not %s", clip(number))
+			return nil, wire.Unprocessable("vector must hold numbers only, not %s", wire.Clip(number))
 		}
 		n++
 		if n > v.maxDim || refused != nil {
@@ -74,7 +77,8 @@ func (v *vectors) parseArray(member jsontext.Value) ([]byte, error) {
 		}
 		f, err := strconv.ParseFloat(string(number), 32)
 		if err != nil {
-			refused = fault.New(fault.InvalidArgument, "vector has a number beyond the range of 32-bit floats: %s", clip(number))
+			refused = fault.New(fault.InvalidArgument,
+				"vector has a number beyond the range of 32-bit floats: %s", wire.Clip(number))
 		}
 		v.values = binary.LittleEndian.AppendUint32(v.values, math.Float32bits(float32(f)))
 	}
@@ -87,9 +91,9 @@ func (v *vectors) parseArray(member jsontext.Value) ([]byte, error) {
 // base64 returns the values of a member named vector_b64.
 func (v *vectors) base64(member jsontext.Value) ([]byte, error) {
 	if member.Kind() != '"' {
-		return nil, mustBe("a string", member)
+		return nil, wire.MustBe("a string", member)
 	}
-	text := unquote(member)
+	text := wire.Unquote(member)
 	encoding := base64.StdEncoding
 	if len(text)%4 != 0 {
 		encoding = base64.RawStdEncoding
@@ -105,7 +109,8 @@ func (v *vectors) base64(member jsontext.Value) ([]byte, error) {
 	v.values = values
 	values = values[start:len(values):len(values)]
 	if len(values)%4 != 0 {
-		return nil, fault.New(fault.InvalidArgument, "vector_b64 has %d bytes, which are no 32-bit floats", len(values))
+		return nil, fault.New(fault.InvalidArgument,
+			"vector_b64 has %d bytes, which is not a whole number of 32-bit floats", len(values))
 	}
 	if !record.FiniteVector(values) {
 		return nil, fault.New(fault.InvalidArgument, "vector_b64 has a value that is not finite")
@@ -114,7 +119,8 @@ func (v *vectors) base64(member jsontext.Value) ([]byte, error) {
 }
 
 func errVectorTooLarge(values, maxDim int) error {
-	return fault.New(fault.InvalidArgument, "vector too large: %d values, %s", values, limit{maxDim, "MAX_VECTOR_DIM"})
+	return fault.New(fault.InvalidArgument,
+		"vector too large: %d values, %s", values, wire.Limit{Max: maxDim, Setting: "MAX_VECTOR_DIM"})
 }
 
 // recycle returns the buffers of v for another body, unless they are too large to keep.
@@ -257,7 +263,7 @@ func (x *extractor) skip() bool {
 // scalar moves past a number, true, false or null.
 func (x *extractor) scalar() bool {
 	start := x.i
-	for x.i < len(x.body) && strings.IndexByte(",]}"+jsonSpace, x.body[x.i]) < 0 {
+	for x.i < len(x.body) && strings.IndexByte(",]}"+wire.Space, x.body[x.i]) < 0 {
 		x.i++
 	}
 	return x.i > start

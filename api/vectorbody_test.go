@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
@@ -17,7 +18,7 @@ import (
 // parsePlain is vectors.parse without the fast path.
 func (v *vectors) parsePlain(body []byte) ([]byte, error) {
 	*v = vectors{maxDim: testLimits.vectorDim}
-	return parseJSON(body)
+	return wire.Parse(body)
 }
 
 // readBoth decodes a body on the fast path and on the slow one, and returns
@@ -38,7 +39,7 @@ func readBoth(body []byte, list string, decode func(*vectors, []byte) (any, erro
 		}
 		return string(text)
 	}
-	parsed, err := v.parse(bytes.Clone(body), list, testLimits.vectorDim, parseJSON)
+	parsed, err := v.parse(bytes.Clone(body), list, testLimits.vectorDim, wire.Parse)
 	extracted = v.extracted
 	fast = show(parsed, err)
 	parsed, err = v.parsePlain(bytes.Clone(body))
@@ -185,7 +186,7 @@ func FuzzSearchBody(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		var v vectors
-		parsed, err := v.parse(body, "", testLimits.vectorDim, parseJSON)
+		parsed, err := v.parse(body, "", testLimits.vectorDim, wire.Parse)
 		if err != nil {
 			return
 		}
@@ -221,7 +222,7 @@ func BenchmarkReadPoint(b *testing.B) {
 			b.SetBytes(int64(len(bodies[0])))
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {
-				parsed, err := v.parse(bodies[i%len(bodies)], "", 4096, parseJSON)
+				parsed, err := v.parse(bodies[i%len(bodies)], "", 4096, wire.Parse)
 				if err == nil {
 					_, err = decodePoint(parsed, "the body", &v, testLimits)
 				}

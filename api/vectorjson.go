@@ -5,6 +5,7 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/vector"
 	"github.com/kissvdb/kissvdb/internal/fault"
@@ -47,7 +48,7 @@ type vectorMember struct {
 
 // decode decodes one of the two members.
 func (m *vectorMember) decode(name []byte, v jsontext.Value, vectors *vectors) (err error) {
-	if isNull(v) {
+	if wire.IsNull(v) {
 		return nil
 	}
 	twice := m.present
@@ -66,29 +67,32 @@ func (m *vectorMember) decode(name []byte, v jsontext.Value, vectors *vectors) (
 // point is a point in a request.
 type point struct {
 	refusal
-	id      text
+	id      wire.Text
 	vector  vectorMember
 	meta    []byte // compact; empty = null
 	hasMeta bool   // meta is set, perhaps to null
 	patch   []byte // compact merge patch for meta; empty = none
-	ttl     optionalUint
+	ttl     wire.OptionalUint
 }
 
 // pointShape returns the shape of a point, after some other members.
-func pointShape(others ...string) *shape {
-	return newShape(append(others, "id", "vector", "vector_b64", "meta", "ttl_ms")...)
+func pointShape(others ...string) *wire.Shape {
+	return wire.NewShape(append(others, "id", "vector", "vector_b64", "meta", "ttl_ms")...)
 }
 
 // updateShape returns the shape of an update, after some other members.
-func updateShape(others ...string) *shape {
-	return newShape(append(others, "id", "vector", "vector_b64", "meta", "meta_patch")...)
+func updateShape(others ...string) *wire.Shape {
+	return wire.NewShape(append(others, "id", "vector", "vector_b64", "meta", "meta_patch")...)
 }
 
 // update returns the record of an update. It contains this node's size limit, so that all
 // nodes decide alike.
 func (p *point) update(collection []byte, l *limits) record.VectorPatch {
-	u := record.VectorUpdate{Collection: collection, ID: p.id, Vector: p.vector.values, Meta: p.meta, SetMeta: p.hasMeta}
-	return record.VectorPatch{VectorUpdate: u, Patch: p.patch, MaxBytes: uint64(l.json.max)}
+	u := record.VectorUpdate{
+		Collection: collection, ID: p.id,
+		Vector: p.vector.values, Meta: p.meta, SetMeta: p.hasMeta,
+	}
+	return record.VectorPatch{VectorUpdate: u, Patch: p.patch, MaxBytes: uint64(l.json.Max)}
 }
 
 func (p *point) record() record.VectorPut {
@@ -97,10 +101,10 @@ func (p *point) record() record.VectorPut {
 
 // decodePoint decodes an object with an id, and optionally a vector and metadata.
 func decodePoint(object jsontext.Value, what string, vectors *vectors, l *limits) (p point, err error) {
-	if err := checkObject(object, what); err != nil {
+	if err := wire.CheckObject(object, what); err != nil {
 		return p, err
 	}
-	for name, v := range members(object) {
+	for name, v := range wire.Members(object) {
 		var err error
 		switch string(name) {
 		case "id":
@@ -109,24 +113,24 @@ func decodePoint(object jsontext.Value, what string, vectors *vectors, l *limits
 			err = p.vector.decode(name, v, vectors)
 		case "meta":
 			p.hasMeta = true
-			if !isNull(v) {
-				p.meta, err = decodeStored(v, "meta", l)
+			if !wire.IsNull(v) {
+				p.meta, err = wire.DecodeStored(v, "meta", l.json)
 			}
 		case "meta_patch":
 			if isJSONPatch(v) {
 				err = errJSONPatch
-			} else if !isNull(v) {
-				p.patch, err = decodeStored(v, "meta_patch", l)
+			} else if !wire.IsNull(v) {
+				p.patch, err = wire.DecodeStored(v, "meta_patch", l.json)
 			}
 		case "ttl_ms":
 			err = p.ttl.UnmarshalJSON(v)
 		}
-		if err := p.postpone(nameError(err, name)); err != nil {
+		if err := p.postpone(wire.NameError(err, name)); err != nil {
 			return p, err
 		}
 	}
 	if p.id == nil {
-		return p, errMissing("id")
+		return p, wire.ErrMissing("id")
 	}
 	err = l.checkID(string(p.id))
 	if err == nil && p.vector.present && len(p.vector.values) == 0 {
@@ -153,13 +157,15 @@ func decodeFullPoint(object jsontext.Value, what string, vectors *vectors, l *li
 	case p.patch != nil: // to ignore it would erase the metadata
 		err = p.postpone(fault.New(fault.InvalidArgument, "meta_patch has no effect here: it belongs to an update"))
 	case !p.vector.present:
-		err = errMissing("vector")
+		err = wire.ErrMissing("vector")
 	}
 	return p, err
 }
 
 // readPoint reads a body that is a single, valid point.
-func readPoint(r *request, l *limits, decode func(jsontext.Value, string, *vectors, *limits) (point, error)) (point, error) {
+func readPoint(
+	r *request, l *limits, decode func(jsontext.Value, string, *vectors, *limits) (point, error),
+) (point, error) {
 	body, err := r.readVectors("", l.vectorDim)
 	if err != nil {
 		return point{}, err
@@ -172,23 +178,25 @@ func readPoint(r *request, l *limits, decode func(jsontext.Value, string, *vecto
 }
 
 // decodeVectorBatch decodes a body whose member name is an array of points, ids or searches.
-func decodeVectorBatch[T any](body jsontext.Value, name string, l *limits, decode func(jsontext.Value) (T, error)) ([]T, error) {
-	if err := checkObject(body, "the body"); err != nil {
+func decodeVectorBatch[T any](
+	body jsontext.Value, name string, l *limits, decode func(jsontext.Value) (T, error),
+) ([]T, error) {
+	if err := wire.CheckObject(body, "the body"); err != nil {
 		return nil, err
 	}
-	return decodeList(lookup(body, name), name, l.vectorBatch, decode)
+	return wire.DecodeList(wire.Lookup(body, name), name, l.vectorBatch, decode)
 }
 
 // pointResult is a point in a response.
 type pointResult struct {
 	ID        string     `json:"id"`
 	Vector    floatArray `json:"vector"`
-	Meta      rawJSON    `json:"meta"`
+	Meta      wire.Raw   `json:"meta"`
 	ExpiresAt int64      `json:"expires_at_ms,omitzero"`
 }
 
 func newPointResult(p *vector.Point) *pointResult {
-	return &pointResult{p.ID, p.Vector, rawJSON(p.Meta), int64(p.ExpiresAt)}
+	return &pointResult{p.ID, p.Vector, wire.Raw(p.Meta), int64(p.ExpiresAt)}
 }
 
 // floatArray is a vector whose numbers are encoded as in events.

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 func TestVectorExpiry(t *testing.T) {
@@ -26,7 +28,7 @@ func TestVectorExpiry(t *testing.T) {
 	f.post("/v1/vector/docs/add", `{"id":"b","vector":[1,0,0],"ttl_ms":1}`).want(t, 200, done)
 	f.post("/v1/vector/docs/upsert_batch", `{"items":[{"id":"c","vector":[1,0,0],"ttl_ms":1},{"id":"d","vector":[1,0,0]}]}`).want(t, 200, `{"results":[{"status":"upserted","id":"c"},{"status":"upserted","id":"d"}]}`)
 	f.post("/v1/tx", `{"operations":[{"op":"vector.upsert","collection":"docs","id":"e","vector":[1,0,0],"ttl_ms":1}]}`).want(t, 200, `{"results":[{"ok":true}]}`)
-	eventually(t, func() bool { return strings.Contains(f.get("/v1/vector/docs").body, `"count":2`) })
+	testenv.Until(t, func() bool { return strings.Contains(f.get("/v1/vector/docs").body, `"count":2`) })
 	f.post("/v1/vector/docs/search", `{"vector":[1,0,0],"k":9}`).want(t, 200, `{"hits":[{"id":"a","score":1,"meta":null},{"id":"d","score":1,"meta":null}]}`)
 	stream := f.listen("/v1/stream?types=vector_deleted", nil)
 	for _, id := range []string{"b", "c", "e"} {
@@ -51,7 +53,7 @@ func TestVectorDeleteMatching(t *testing.T) {
 		`{"filters":[1]}`:                 "must be an object",
 		`{"filters":{"n":{"$near":1}}}`:   "$near",
 		`{"filters":{"n":1},"limit":1}`:   "unknown member",
-		`{"filters":{"n":1},"filter":{}}`: "say different things",
+		`{"filters":{"n":1},"filter":{}}`: "different values",
 	} {
 		if a := f.post(path, body); a.status/100 != 4 || !strings.Contains(a.body, want) {
 			t.Errorf("%s: %d %s, want %s", body, a.status, a.body, want)

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node"
@@ -57,7 +58,7 @@ func (h *pointHandlers) list(w *response, r *request) error {
 		for _, id := range ids {
 			p, _, err := h.store.Get(r.Context(), r.collection, id, node.Read{Scope: r.level.Scope})
 			if err == nil {
-				_, err = out.Write(append(appendJSON(out.AvailableBuffer(), newPointResult(&p)), '\n'))
+				_, err = out.Write(append(wire.Append(out.AvailableBuffer(), newPointResult(&p)), '\n'))
 			}
 			if err != nil && !fault.Is(err, fault.NotFound) {
 				return err
@@ -83,7 +84,7 @@ func (h *pointHandlers) put(w *response, r *request, add bool) error {
 	}
 	put := p.record()
 	put.Collection, put.Add = []byte(r.collection), add
-	res, err := h.store.Put(r.deadline(), put)
+	res, err := h.store.Put(r.deadline(), put, &r.write)
 	if err != nil {
 		return err
 	}
@@ -98,9 +99,9 @@ func (h *pointHandlers) update(w *response, r *request) error {
 	}
 	var res record.Result
 	if u := p.update([]byte(r.collection), h.limits); u.Patch != nil {
-		res, err = h.store.Patch(r.deadline(), u)
+		res, err = h.store.Patch(r.deadline(), u, &r.write)
 	} else { // older members understand it, too
-		res, err = h.store.Update(r.deadline(), u.VectorUpdate)
+		res, err = h.store.Update(r.deadline(), u.VectorUpdate, &r.write)
 	}
 	if err != nil {
 		return err
@@ -110,7 +111,7 @@ func (h *pointHandlers) update(w *response, r *request) error {
 }
 
 type idBody struct {
-	ID text `json:"id"`
+	ID wire.Text `json:"id"`
 }
 
 func (h *pointHandlers) delete(w *response, r *request) error {
@@ -119,12 +120,13 @@ func (h *pointHandlers) delete(w *response, r *request) error {
 		return err
 	}
 	if body.ID == nil {
-		return errMissing("id")
+		return wire.ErrMissing("id")
 	}
 	if err := h.limits.checkID(string(body.ID)); err != nil {
 		return err
 	}
-	res, err := h.store.Delete(r.deadline(), record.VectorDelete{Collection: []byte(r.collection), ID: body.ID})
+	rec := record.VectorDelete{Collection: []byte(r.collection), ID: body.ID}
+	res, err := h.store.Delete(r.deadline(), rec, &r.write)
 	if err != nil {
 		return err
 	}
@@ -137,7 +139,7 @@ func (h *pointHandlers) deleteMatching(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
-	res, err := h.store.DeleteMatching(r.deadline(), record.VectorDeleteMatching(matching))
+	res, err := h.store.DeleteMatching(r.deadline(), record.VectorDeleteMatching(matching), &r.write)
 	if err != nil {
 		return err
 	}
@@ -162,7 +164,7 @@ func (h *pointHandlers) upsertBatch(w *response, r *request) error {
 		}
 	}
 	return h.writeBatch(w, points, len(batch.Items), "upserted", func() (record.Result, error) {
-		return h.store.PutBatch(r.deadline(), batch)
+		return h.store.PutBatch(r.deadline(), batch, &r.write)
 	})
 }
 
@@ -172,7 +174,7 @@ func (h *pointHandlers) deleteBatch(w *response, r *request) error {
 		return err
 	}
 	points, err := decodeVectorBatch(body, "ids", h.limits, func(v jsontext.Value) (p point, err error) {
-		if err := nameError(p.id.UnmarshalJSON(v), "an id"); err != nil {
+		if err := wire.NameError(p.id.UnmarshalJSON(v), "an id"); err != nil {
 			return p, err
 		}
 		err = p.postpone(h.limits.checkID(string(p.id)))
@@ -188,7 +190,7 @@ func (h *pointHandlers) deleteBatch(w *response, r *request) error {
 		}
 	}
 	return h.writeBatch(w, points, len(batch.IDs), "deleted", func() (record.Result, error) {
-		return h.store.DeleteBatch(r.deadline(), batch)
+		return h.store.DeleteBatch(r.deadline(), batch, &r.write)
 	})
 }
 
@@ -201,7 +203,9 @@ type pointStatus struct {
 
 // writeBatch calls write for the valid points, if there are any, and sends the results of
 // all. success is the status of those that were written.
-func (h *pointHandlers) writeBatch(w *response, points []point, valid int, success string, write func() (record.Result, error)) (err error) {
+func (h *pointHandlers) writeBatch(
+	w *response, points []point, valid int, success string, write func() (record.Result, error),
+) (err error) {
 	res := record.Result{Offset: h.offset()}
 	if valid > 0 {
 		if res, err = write(); err != nil {
@@ -264,7 +268,7 @@ func (h *pointHandlers) writeOperation(rec node.Operation, collection []byte) op
 }
 
 func (h *pointHandlers) txDelete(in txInput) (operation, error) {
-	id, err := lookupText(in.object, "id")
+	id, err := wire.LookupText(in.object, "id")
 	if err != nil {
 		return operation{}, err
 	}
@@ -284,5 +288,6 @@ func (h *pointHandlers) txDelete(in txInput) (operation, error) {
 
 func (h *pointHandlers) txDeleteMatching(in txInput) (operation, error) {
 	matching, err := decodeTxMatching(in, access.Vectors, h.limits)
-	return matchingOperation((*record.VectorDeleteMatching)(&matching), access.Vectors(string(matching.Collection)), h.ops), err
+	resource := access.Vectors(string(matching.Collection))
+	return matchingOperation((*record.VectorDeleteMatching)(&matching), resource, h.ops), err
 }

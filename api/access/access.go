@@ -117,7 +117,8 @@ func (p pattern) matches(r Resource) bool {
 // if it had a meaning.
 func CheckPattern(text string) error {
 	if strings.Contains(strings.TrimSuffix(text, "*"), "*") {
-		return fmt.Errorf("%q has a * that is not at its end, where it would stand for any text; in a name it is written %%2A", text)
+		return fmt.Errorf(
+			"%q has a * that is not at its end: a wildcard must come last, and a literal * is written %%2A", text)
 	}
 	p := parsePattern(text)
 	kind, name, _ := strings.Cut(p.text, "/")
@@ -131,7 +132,9 @@ func CheckPattern(text string) error {
 		valid = p == pattern{open: true} || !p.open && slices.Contains([]string{"sql", "cluster", "metrics"}, p.text)
 	}
 	if !valid {
-		return fmt.Errorf("%q names nothing: resources are state/KEY, doc/COLLECTION, vector/COLLECTION, sql, cluster and metrics, and * stands for any text at the end", text)
+		return fmt.Errorf("%q is not a valid resource: "+
+			"resources are state/KEY, doc/COLLECTION, vector/COLLECTION, sql, cluster and metrics, "+
+			"and * stands for any text at the end", text)
 	}
 	return nil
 }

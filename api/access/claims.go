@@ -69,7 +69,8 @@ func (p *payload) validate(audience string) (*Claims, error) {
 		{"read", "a list of strings", &c.Read},
 		{"write", "a list of strings", &c.Write},
 		{"rules", "a list of objects with resource, allow and where, and no other members", &c.Rules},
-		{"rate", "an object with positive numbers for requests, bytes or both", &c.Rate},
+		{"rate", "an object with positive numbers for any of requests, bytes and streams (a whole number)",
+			&c.Rate},
 	} {
 		if raw, ok := p.raw[claim.name]; ok && json.Unmarshal(raw, claim.into) != nil {
 			return nil, errInvalid("%s must be %s", claim.name, claim.want)

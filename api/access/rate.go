@@ -4,17 +4,24 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
+	"math"
+	"slices"
 	"sync"
 	"time"
 )
 
-// maxAccounts is how many bearers a Limiter tracks at most. Beyond it, some start afresh.
-const maxAccounts = 1 << 17
+const (
+	// maxAccounts is how many bearers a Limiter tracks at most. Beyond it, some start afresh.
+	maxAccounts = 1 << 17
+	// timeBurst is how many seconds a bearer with a rate may spend at once on each Use.
+	timeBurst = 1
+)
 
-// Rate is what a bearer may use of a node in a second. A field that is 0 has no limit.
+// Rate is what a bearer may use of a node. A field that is 0 has no limit.
 type Rate struct {
-	Requests float64 `json:"requests,omitempty"`
-	Bytes    float64 `json:"bytes,omitempty"`
+	Requests float64 `json:"requests,omitempty"` // in a second
+	Bytes    float64 `json:"bytes,omitempty"`    // in a second
+	Streams  int64   `json:"streams,omitempty"`  // that are open at a time
 }
 
 // UnmarshalJSON implements json.Unmarshaler. It refuses what would lift a limit by mistake: an
@@ -25,23 +32,34 @@ func (r *Rate) UnmarshalJSON(b []byte) error {
 		return err
 	}
 	for name, value := range members {
-		if value <= 0 || name != "requests" && name != "bytes" {
+		valid := name == "requests" || name == "bytes" || name == "streams" && value == math.Trunc(value)
+		if value <= 0 || !valid {
 			return errors.New("invalid rate")
 		}
 	}
-	*r = Rate{members["requests"], members["bytes"]}
+	*r = Rate{members["requests"], members["bytes"], int64(min(members["streams"], math.MaxInt32))}
 	return nil
 }
 
 // accountID identifies the tokens that share a rate.
-type accountID [sha256.Size]byte
+type accountID string
 
 // newAccountID returns the id of a subject, or of a single token if it has none.
 func newAccountID(subject string, signature []byte) accountID {
+	name := append([]byte("token "), signature...)
 	if subject != "" {
-		return sha256.Sum256([]byte("sub " + subject))
+		name = []byte("sub " + subject)
 	}
-	return sha256.Sum256(append([]byte("token "), signature...))
+	sum := sha256.Sum256(name)
+	return accountID(sum[:])
+}
+
+// Bearer returns what is equal for the tokens that are counted together; "" for the API key.
+func (t *Token) Bearer() string {
+	if t == nil {
+		return ""
+	}
+	return string(t.account)
 }
 
 // bucket is a token bucket that holds one second of its rate, and may be overdrawn. Its value
@@ -62,9 +80,42 @@ func (b *bucket) take(now, n, rate float64) {
 	}
 }
 
-// account is what a bearer has used. Its streams have a bucket of their own, so that they
-// cannot starve its requests.
-type account struct{ requests, bytes, streamBytes bucket }
+// Use is what a bearer spends time on.
+type Use int
+
+// The uses.
+const (
+	Requests Use = iota // their scans
+	Streams             // their filters
+	Writes              // their records in apply
+	uses
+)
+
+// share returns the part of the time that a bearer with a rate may spend. That of writes is small,
+// because each node counts only its own requests, and applies those of all.
+func (u Use) share() float64 {
+	if u == Writes {
+		return 0.1
+	}
+	return 0.25
+}
+
+// account is what a bearer has used. Its streams have buckets of their own, so that they cannot starve
+// its requests.
+type account struct {
+	requests, bytes, streamBytes bucket
+	seconds                      [uses]bucket
+}
+
+// timeOwed returns the seconds until the bearer may spend time again.
+func (a *account) timeOwed(use Use, now float64) float64 {
+	return float64(a.seconds[use]) - now - timeBurst/use.share()
+}
+
+// fullAt returns when the account is like a new one.
+func (a *account) fullAt() float64 {
+	return float64(max(a.requests, a.bytes, a.streamBytes, slices.Max(a.seconds[:])))
+}
 
 // Limiter enforces the rates of tokens. It is safe for concurrent use.
 type Limiter struct {
@@ -73,37 +124,79 @@ type Limiter struct {
 	mu       sync.Mutex
 	accounts map[accountID]account
 	sweepAt  int // the number of accounts at which the full ones are dropped
+	queues   map[poolID]*queue
+	streams  map[accountID]int64 // that are open
 }
 
 // NewLimiter returns a Limiter that has counted nothing.
 func NewLimiter() *Limiter {
 	start := time.Now()
-	return &Limiter{now: func() float64 { return time.Since(start).Seconds() }, accounts: map[accountID]account{}}
+	return &Limiter{
+		now:      func() float64 { return time.Since(start).Seconds() },
+		accounts: map[accountID]account{},
+		queues:   map[poolID]*queue{},
+		streams:  map[accountID]int64{},
+	}
 }
 
 // Limited reports whether the token has a rate.
 func (t *Token) Limited() bool { return t != nil && t.Rate != Rate{} }
 
-// Admit counts a request with a body of n bytes, and returns 0. If the bearer has exceeded its
-// rate, it counts nothing and returns how long to wait. The size of a request never prevents
-// its admission: it delays the next ones.
-func (l *Limiter) Admit(t *Token, n int64) time.Duration {
+// Request is what is known of a request when it arrives.
+type Request struct {
+	Bytes  int64 // of its body
+	Scans  bool  // it searches the data, and so waits for the time that the bearer's scans owe
+	Writes bool  // it waits for the time that the bearer's writes owe
+	Renews bool  // it keeps something from expiring, and so waits neither for that nor for bytes
+}
+
+// Admit counts a request, and returns 0. If the bearer has exceeded its rate, it counts nothing and
+// returns how long to wait. The size of a request never prevents its admission: it delays the next ones.
+func (l *Limiter) Admit(t *Token, r Request) time.Duration {
 	return l.update(t, func(a *account, now float64) float64 {
-		wait := max(a.requests.wait(now, 1, t.Rate.Requests), a.bytes.wait(now, 1, t.Rate.Bytes))
+		wait := a.requests.wait(now, 1, t.Rate.Requests)
+		if !r.Renews {
+			wait = max(wait, a.bytes.wait(now, 1, t.Rate.Bytes))
+		}
+		if r.Writes && !r.Renews {
+			wait = max(wait, a.timeOwed(Writes, now))
+		}
+		if r.Scans {
+			wait = max(wait, a.timeOwed(Requests, now))
+		}
 		if wait <= 0 {
 			a.requests.take(now, 1, t.Rate.Requests)
-			a.bytes.take(now, float64(n), t.Rate.Bytes)
+			a.bytes.take(now, float64(r.Bytes), t.Rate.Bytes)
 		}
 		return wait
 	})
 }
 
-// Charge counts more bytes of a request that was admitted, or of its response.
-func (l *Limiter) Charge(t *Token, n int) {
+// Charge counts more bytes of a request that was admitted: received, stored or sent.
+func (l *Limiter) Charge(t *Token, n int64) {
 	l.update(t, func(a *account, now float64) float64 {
 		a.bytes.take(now, float64(n), t.Rate.Bytes)
 		return 0
 	})
+}
+
+// ChargeTime counts time that the bearer has just spent, if the token has a rate.
+func (l *Limiter) ChargeTime(t *Token, use Use, took time.Duration) {
+	if !t.Limited() || took <= 0 {
+		return
+	}
+	l.update(t, func(a *account, now float64) float64 {
+		a.seconds[use].take(now-took.Seconds(), took.Seconds(), use.share())
+		return 0
+	})
+}
+
+// TimeOwed returns how long the bearer must wait before it may spend time again.
+func (l *Limiter) TimeOwed(t *Token, use Use) time.Duration {
+	if !t.Limited() {
+		return 0
+	}
+	return l.update(t, func(a *account, now float64) float64 { return a.timeOwed(use, now) })
 }
 
 // AdmitStream is Admit for n bytes of an event stream.
@@ -139,7 +232,7 @@ func (l *Limiter) update(t *Token, change func(a *account, now float64) (wait fl
 func (l *Limiter) sweep(now float64) {
 	kept := map[accountID]account{}
 	for id, a := range l.accounts {
-		if float64(max(a.requests, a.bytes, a.streamBytes)) > now && len(kept) < maxAccounts/2 {
+		if a.fullAt() > now && len(kept) < maxAccounts/2 {
 			kept[id] = a
 		}
 	}

@@ -1,6 +1,8 @@
 package access
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -23,7 +25,8 @@ func limitedToken(t *testing.T, claims jwt.MapClaims) (*Token, error) {
 func TestRateClaim(t *testing.T) {
 	t.Parallel()
 	type members = map[string]any
-	for _, bad := range []any{5, members{"requests": 0}, members{"bytes": -1}, members{"request": 5}, members{"Bytes": 5}, members{"requests": "5"}} {
+	for _, bad := range []any{5, members{"requests": 0}, members{"bytes": -1}, members{"request": 5}, members{"Bytes": 5}, members{"requests": "5"},
+		members{"streams": 0.5}} {
 		if _, err := limitedToken(t, jwt.MapClaims{"rate": bad}); err == nil || !strings.Contains(err.Error(), "rate must be") {
 			t.Errorf("rate %v: %v", bad, err)
 		}
@@ -53,26 +56,85 @@ func TestLimiter(t *testing.T) {
 	}
 	ann := &Token{Rate: Rate{Requests: 4, Bytes: 1024}, account: newAccountID("ann", nil)}
 	for range 4 {
-		want(l.Admit(ann, 0), 0)
+		want(l.Admit(ann, Request{}), 0)
 	}
-	want(l.Admit(ann, 0), 250)
+	want(l.Admit(ann, Request{}), 250)
 	now = 0.25 // the refusal was not counted
-	want(l.Admit(ann, 3071), 0)
+	want(l.Admit(ann, Request{Bytes: 3071}), 0)
 	l.Charge(ann, 1024)
-	want(l.Admit(ann, 0), 3000)
+	want(l.Admit(ann, Request{}), 3000)
 	want(l.AdmitStream(ann, 2047), 0)
 	want(l.AdmitStream(ann, 1), 1000)
 	now = 3.25
-	want(l.Admit(ann, 0), 0)
+	want(l.Admit(ann, Request{}), 0)
 
 	rare := &Token{Rate: Rate{Requests: 1.0 / 4096}, account: newAccountID("rare", nil)}
-	want(l.Admit(rare, 1<<30), 0)
+	want(l.Admit(rare, Request{Bytes: 1 << 30}), 0)
 	for i := range 3000 {
 		now++
-		l.Admit(&Token{Rate: ann.Rate, account: newAccountID(fmt.Sprint(i), nil)}, 0)
+		l.Admit(&Token{Rate: ann.Rate, account: newAccountID(fmt.Sprint(i), nil)}, Request{})
 	}
-	want(l.Admit(rare, 0), 1096000)
+	want(l.Admit(rare, Request{}), 1096000)
 	if len(l.accounts) > 1024 {
 		t.Errorf("%d accounts are kept", len(l.accounts))
+	}
+}
+
+func TestTimeIsOwed(t *testing.T) {
+	t.Parallel()
+	now := 100.0
+	l := NewLimiter()
+	l.now = func() float64 { return now }
+	ann := &Token{Rate: Rate{Bytes: 1000}, account: newAccountID("ann", nil)}
+	for range 1000 { // a fifth of the time
+		now += 0.5
+		l.ChargeTime(ann, Requests, 100*time.Millisecond)
+		if wait := l.Admit(ann, Request{Scans: true}); wait != 0 {
+			t.Fatalf("at %v: wait %v", now, wait)
+		}
+	}
+	now += 10
+	l.ChargeTime(ann, Requests, 3*time.Second) // it has earned 0.75 s meanwhile, and had 1 s
+	if wait := l.Admit(ann, Request{Scans: true}); wait.Round(time.Millisecond) != 5*time.Second {
+		t.Errorf("a scan waits %v", wait)
+	}
+	if l.Admit(ann, Request{}) != 0 || l.TimeOwed(ann, Streams) != 0 {
+		t.Error("other requests or streams wait")
+	}
+}
+
+func TestPools(t *testing.T) {
+	t.Parallel()
+	l := NewLimiter()
+	ann, bob := &Token{account: newAccountID("ann", nil)}, &Token{account: newAccountID("bob", nil)}
+	var turns []func()
+	enter := func(ctx context.Context, token *Token, p Pool) error {
+		leave, err := l.Enter(ctx, token, p)
+		if err == nil {
+			turns = append(turns, leave)
+		}
+		return err
+	}
+	for range SlowFilters.size() {
+		if err := enter(t.Context(), bob, SlowFilters); err != nil {
+			t.Fatal(err)
+		}
+	}
+	brief, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+	defer cancel()
+	if enter(brief, bob, SlowFilters) == nil {
+		t.Error("Bob has more turns than his pool")
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	defer cancel()
+	err := errors.Join(enter(ctx, bob, QuickFilters), enter(ctx, ann, SlowFilters), enter(ctx, nil, SlowFilters))
+	if err != nil {
+		t.Error(err)
+	}
+	for _, leave := range turns {
+		leave()
+	}
+	if len(l.queues) > 0 {
+		t.Errorf("%d queues are left", len(l.queues))
 	}
 }

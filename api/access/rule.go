@@ -45,7 +45,9 @@ func ParseRule(text string) (Rule, error) {
 	return r, err
 }
 
-var verbs = map[string]record.Verbs{"read": record.Read, "create": record.Create, "update": record.Update, "delete": record.Delete}
+var verbs = map[string]record.Verbs{
+	"read": record.Read, "create": record.Create, "update": record.Update, "delete": record.Delete,
+}
 
 // rule is a valid Rule.
 type rule struct {
@@ -57,7 +59,8 @@ type rule struct {
 }
 
 func (r *Rule) parse() (parsed rule, err error) {
-	if !strings.HasPrefix(r.Resource, kindDoc) && !strings.HasPrefix(r.Resource, kindVector) || CheckPattern(r.Resource) != nil {
+	isCollection := strings.HasPrefix(r.Resource, kindDoc) || strings.HasPrefix(r.Resource, kindVector)
+	if !isCollection || CheckPattern(r.Resource) != nil {
 		return rule{}, fmt.Errorf("resource must be doc/COLLECTION or vector/COLLECTION, not %q", r.Resource)
 	}
 	parsed.pattern = parsePattern(r.Resource)
@@ -105,7 +108,8 @@ func parseRules(claim []Rule) (rs rules, err error) {
 	slices.SortFunc(rs, func(a, b rule) int { return cmp.Compare(a.String(), b.String()) })
 	for i := range rs {
 		where, ok := rs.union(record.Read, func(p pattern) bool { return p.covers(rs[i].pattern) })
-		if rs[i].readable = new(filter.Filter); !ok {
+		rs[i].readable = new(filter.Filter)
+		if !ok {
 			continue
 		}
 		if rs[i].readable, err = parseWhere(where); err != nil {
@@ -197,7 +201,10 @@ func (t *Token) Rules(collection Resource) (list []record.Rule) {
 	}
 	for _, r := range t.rules {
 		if r.pattern.matches(collection) {
-			list = append(list, record.Rule{Model: base.Model, Collection: base.Collection, Allow: r.allow, Where: r.where})
+			list = append(list, record.Rule{
+				Model: base.Model, Collection: base.Collection,
+				Allow: r.allow, Where: r.where,
+			})
 		}
 	}
 	if list != nil && t.readsAll(collection) {

@@ -78,7 +78,8 @@ func newToken(claims *Claims) (_ *Token, err error) {
 	}
 	readable := slices.Concat(t.read, t.write)
 	for _, r := range t.rules {
-		if bearer = append(bearer, r.String()); r.allow&record.Read != 0 {
+		bearer = append(bearer, r.String())
+		if r.allow&record.Read != 0 {
 			readable = append(readable, r.pattern)
 		}
 	}
@@ -109,8 +110,8 @@ type Verifier struct {
 // NewVerifier returns a Verifier of tokens that one of the keys has signed. Keys shorter
 // than MinKey sign none.
 func NewVerifier(keys ...string) *Verifier {
-	v := &Verifier{parsed: map[string]*Token{},
-		parser: jwt.NewParser(jwt.WithValidMethods([]string{jwt.SigningMethodHS256.Alg()}), jwt.WithoutClaimsValidation())}
+	parser := jwt.NewParser(jwt.WithValidMethods([]string{jwt.SigningMethodHS256.Alg()}), jwt.WithoutClaimsValidation())
+	v := &Verifier{parsed: map[string]*Token{}, parser: parser}
 	for _, key := range keys {
 		if len(key) >= MinKey {
 			v.keys.Keys = append(v.keys.Keys, []byte(key))

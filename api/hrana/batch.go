@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
-	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node"
 )
@@ -51,12 +51,12 @@ func (s *stream) sequence(ctx context.Context, t text) error {
 	if err != nil {
 		return err
 	}
-	statements, err := sqlite.Split(script)
+	statements, err := syntax.Split(script)
 	if err != nil {
 		return err
 	}
 	if len(statements) > maxElements {
-		return refuse("a sequence may have %d statements", maxElements)
+		return refuse("a sequence may have at most %d statements", maxElements)
 	}
 	b := &batchRun{s: s, steps: make([]step, len(statements))}
 	for i := range statements {
@@ -111,9 +111,9 @@ func (b *batchRun) step(ctx context.Context, i int) error {
 		return err
 	}
 	switch {
-	case st.Verb == sqlite.VerbWrite:
+	case st.Verb == syntax.VerbWrite:
 		return b.writes(ctx, i, st)
-	case st.Verb == sqlite.VerbBegin && st.Mode != record.SQLReadOnly && b.s.Tx.ID == "":
+	case st.Verb == syntax.VerbBegin && st.Mode != record.SQLReadOnly && b.s.Tx.ID == "":
 		if done, err := b.transaction(ctx, i); done {
 			return err
 		}
@@ -150,7 +150,7 @@ func (b *batchRun) writes(ctx context.Context, i int, first *statement) error {
 // transaction tries to run the BEGIN at step i and the steps up to its COMMIT as one group.
 func (b *batchRun) transaction(ctx context.Context, i int) (done bool, err error) {
 	group, next := b.gather(ctx, i, []*statement{nil}, true)
-	if len(group) == 1 || next == nil || next.Verb != sqlite.VerbCommit {
+	if len(group) == 1 || next == nil || next.Verb != syntax.VerbCommit {
 		return false, nil
 	}
 	results, err := b.s.write(ctx, group[1:]...)
@@ -178,10 +178,11 @@ func (b *batchRun) gather(ctx context.Context, i int, group []*statement, inTx b
 		if err != nil {
 			break
 		}
-		if st.Verb != sqlite.VerbWrite {
+		if st.Verb != syntax.VerbWrite {
 			return group, st
 		}
-		group, size = append(group, st), size+len(st.SQL)
+		group = append(group, st)
+		size += len(st.SQL)
 		for _, p := range st.Params {
 			size += len(p.Bytes) + 8
 		}

@@ -41,7 +41,8 @@ type transaction struct {
 	Savepoints []string `json:"savepoints,omitempty"`
 }
 
-var errBaton = fault.New(fault.InvalidArgument, "the baton is not one of this server: send that of the last response, or null for a new stream")
+var errBaton = fault.New(fault.InvalidArgument,
+	"the baton is not valid on this server: send the baton of the last response, or null for a new stream")
 
 // resume returns the stream of a baton, or a new one if that is empty.
 func (c Client) resume(baton string) (*stream, error) {
@@ -89,7 +90,8 @@ func (s *stream) store(id int32, sql string) error {
 		size += len(stored)
 	}
 	if len(s.Stored) == maxStored || size > maxStoredBytes && !s.closes {
-		return fault.New(fault.PayloadTooLarge, "a stream may store %d SQL texts, of %d MiB in all", maxStored, maxStoredBytes>>20)
+		return fault.New(fault.PayloadTooLarge,
+			"a stream may store at most %d SQL texts and %d MiB in total", maxStored, maxStoredBytes>>20)
 	}
 	if s.Stored == nil {
 		s.Stored = map[int32][]byte{}

@@ -21,8 +21,6 @@ const (
 	maxReserve = 2 * time.Second
 )
 
-var linearizable = node.Read{Linearizable: true}
-
 // database is node.SQL for one request. Clients of this protocol do not retry, so its methods do.
 // A parameter tx is the id of a transaction, or empty.
 type database struct {
@@ -39,6 +37,8 @@ func (d *database) transaction(tx string) *node.SQLTransaction {
 	return d.DB.Transaction(tx, d.Principal)
 }
 
+func (d *database) level() node.Read { return node.Read{Linearizable: true, Meter: d.Meter} }
+
 // retry calls attempt until it returns anything but a temporary failure, or ctx is about to end.
 func (d *database) retry(ctx context.Context, attempt func() (offset uint64, err error)) error {
 	deadline, limited := ctx.Deadline()
@@ -46,6 +46,9 @@ func (d *database) retry(ctx context.Context, attempt func() (offset uint64, err
 	var unknown error // an attempt may have taken effect
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		offset, err := attempt()
+		if d.Meter != nil {
+			d.Meter.EndScan()
+		}
 		d.totals.Offset = max(d.totals.Offset, offset)
 		switch fault.CodeOf(err) {
 		case fault.Timeout:
@@ -66,17 +69,19 @@ func (d *database) retry(ctx context.Context, attempt func() (offset uint64, err
 }
 
 // once is retry for a write, which takes effect at most once.
-func (d *database) once(ctx context.Context, attempt func(context.Context) (offset uint64, err error)) error {
-	ctx, _, err := node.WithIdempotency(ctx, d.Principal, "hrana:"+rand.Text())
-	if err != nil {
+func (d *database) once(
+	ctx context.Context, attempt func(context.Context, *node.Write) (offset uint64, err error),
+) error {
+	w := node.Write{Meter: d.Meter}
+	if err := w.SetIdempotencyKey(d.Principal, "hrana:"+rand.Text()); err != nil {
 		return err
 	}
-	return d.retry(ctx, func() (uint64, error) { return attempt(ctx) })
+	return d.retry(ctx, func() (uint64, error) { return attempt(ctx, &w) })
 }
 
 func (d *database) begin(ctx context.Context, mode record.SQLMode) (tx string, err error) {
-	err = d.once(ctx, func(ctx context.Context) (offset uint64, err error) {
-		tx, offset, err = d.DB.Begin(ctx, d.Principal, mode, node.DefaultSQLTimeout)
+	err = d.once(ctx, func(ctx context.Context, w *node.Write) (offset uint64, err error) {
+		tx, offset, err = d.DB.Begin(ctx, d.Principal, mode, node.DefaultSQLTimeout, w)
 		return offset, err
 	})
 	return tx, err
@@ -88,7 +93,7 @@ func (d *database) commit(ctx context.Context, tx string) error {
 
 // rollback also succeeds if the transaction has ended.
 func (d *database) rollback(ctx context.Context, tx string) error {
-	err := d.retry(ctx, func() (uint64, error) { return d.transaction(tx).Rollback(ctx) })
+	err := d.retry(ctx, func() (uint64, error) { return d.transaction(tx).Rollback(ctx, nil) })
 	if fault.Is(err, fault.TransactionEnded) {
 		return nil
 	}
@@ -104,13 +109,15 @@ func (d *database) ended(ctx context.Context, tx string) bool {
 }
 
 // exec runs statements, all or none, and returns a result for each.
-func (d *database) exec(ctx context.Context, tx string, statements ...record.SQLStatement) (results []record.SQLResult, err error) {
+func (d *database) exec(
+	ctx context.Context, tx string, statements ...record.SQLStatement,
+) (results []record.SQLResult, err error) {
 	run := d.DB.Exec
 	if tx != "" {
 		run = d.transaction(tx).Exec
 	}
-	err = d.once(ctx, func(ctx context.Context) (uint64, error) {
-		res, err := run(ctx, record.SQLExec{Statements: slices.Clone(statements)}) // it changes them
+	err = d.once(ctx, func(ctx context.Context, w *node.Write) (uint64, error) {
+		res, err := run(ctx, record.SQLExec{Statements: slices.Clone(statements)}, w) // it changes them
 		results = res.SQL
 		return res.Offset, err
 	})
@@ -133,7 +140,7 @@ func (d *database) query(ctx context.Context, tx string, q record.SQLStatement, 
 		var res record.SQLResult
 		if tx != "" {
 			res, offset, err = d.transaction(tx).Query(ctx, q, true)
-		} else if res, offset, err = d.DB.Query(ctx, q, linearizable); sqliteCode(err) == "SQLITE_TOOBIG" {
+		} else if res, offset, err = d.DB.Query(ctx, q, d.level()); sqliteCode(err) == "SQLITE_TOOBIG" {
 			return d.stream(ctx, q, out) // not at once, because only a few queries may stream at a time
 		}
 		if err != nil {
@@ -147,7 +154,7 @@ func (d *database) query(ctx context.Context, tx string, q record.SQLStatement, 
 }
 
 func (d *database) stream(ctx context.Context, q record.SQLStatement, out *result) (offset uint64, err error) {
-	rows, err := d.DB.Rows(ctx, linearizable)
+	rows, err := d.DB.Rows(ctx, d.level())
 	if err != nil {
 		return 0, err
 	}
@@ -157,7 +164,7 @@ func (d *database) stream(ctx context.Context, q record.SQLStatement, out *resul
 
 func (d *database) columns(ctx context.Context, sql string) (names, types []string, err error) {
 	err = d.retry(ctx, func() (_ uint64, err error) {
-		names, types, err = d.DB.Columns(ctx, sql, linearizable)
+		names, types, err = d.DB.Columns(ctx, sql, d.level())
 		return 0, err
 	})
 	return names, types, err

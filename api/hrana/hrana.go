@@ -21,7 +21,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
-	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node"
 )
@@ -32,6 +32,7 @@ type Client struct {
 	Principal []byte       // owns its transactions
 	ReadOnly  error        // refuses its writes; nil = it may write
 	Log       *slog.Logger // for internal errors
+	Meter     node.Meter   // is told what its statements cost; nil = nobody
 
 	// Executed is called with statements that write, their transaction, and how they have ended; nil = nothing is.
 	Executed func(tx string, statements []record.SQLStatement, err error)
@@ -134,16 +135,19 @@ func (s *stream) describe(ctx context.Context, t text) (*description, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &description{IsExplain: class.Verb == sqlite.VerbExplain, IsReadonly: class.Verb != sqlite.VerbWrite && class.Verb != sqlite.VerbPragma}
+	d := &description{
+		IsExplain:  class.Verb == syntax.VerbExplain,
+		IsReadonly: class.Verb != syntax.VerbWrite && class.Verb != syntax.VerbPragma,
+	}
 	switch class.Verb {
-	case sqlite.VerbRead, sqlite.VerbExplain, sqlite.VerbWrite, sqlite.VerbForeignKeys:
+	case syntax.VerbRead, syntax.VerbExplain, syntax.VerbWrite, syntax.VerbForeignKeys:
 		names, types, err := s.db.columns(ctx, sql)
 		if err != nil {
 			return nil, err
 		}
 		d.Cols = newColumns(names, types)
 	}
-	for _, name := range sqlite.ParamNames(sql) {
+	for _, name := range syntax.ParamNames(sql) {
 		d.Params = append(d.Params, param{orNull(name)})
 	}
 	s.room -= len(appendJSON(nil, d))

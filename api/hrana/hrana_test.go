@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -132,13 +132,13 @@ var malformed = map[string]string{
 	`{}`:                                "requests is missing",
 	`{"requests":{}}`:                   "/requests: an array",
 	`{"requests":[null]}`:               "/requests/0: ",
-	`{"requests":[{"type":"exec"}]}`:    `"exec" is no type`,
+	`{"requests":[{"type":"exec"}]}`:    `"exec" is not a valid request type`,
 	`{"requests":[{"type":"execute"}]}`: "stmt is missing",
 	`{"requests":[{"type":"describe","sql":"","sql_id":1}]}`:                                                           "exactly one",
 	`{"requests":[{"type":"execute","stmt":"SELECT 1"}]}`:                                                              "/requests/0/stmt: wrong type",
 	`{"requests":[{"type":"execute","stmt":{"sql":"","args":[1]}}]}`:                                                   "/requests/0/stmt/args/0: wrong type",
-	`{"requests":[{"type":"execute","stmt":{"sql":"","args":[{"type":"integer","value":"1.5"}]}}]}`:                    "/args/0: this is no value",
-	`{"requests":[{"type":"execute","stmt":{"sql":"","named_args":[{"name":"a"}]}}]}`:                                  "no value",
+	`{"requests":[{"type":"execute","stmt":{"sql":"","args":[{"type":"integer","value":"1.5"}]}}]}`:                    "/args/0: invalid value",
+	`{"requests":[{"type":"execute","stmt":{"sql":"","named_args":[{"name":"a"}]}}]}`:                                  "invalid value",
 	`{"requests":[{"type":"batch","batch":{"steps":[{"stmt":{"sql":""},"condition":{"type":"not"}}]}}]}`:               "cond is missing",
 	`{"requests":[{"type":"batch","batch":{"steps":[{"stmt":{"sql":""},"condition":{"type":"error","step":0}}]}}]}`:    "not before it",
 	`{"baton":"stale","requests":[]}`:                                                                                  "baton",
@@ -186,7 +186,7 @@ func FuzzParse(f *testing.F) {
 				b.holds(t.Context(), step.Condition)
 				step.Condition.follows(i, true)
 				if st, err := b.s.prepare(t.Context(), step.Stmt); err == nil {
-					sqlite.ParamNames(string(st.SQL))
+					syntax.ParamNames(string(st.SQL))
 					res := result{wantRows: true}
 					if res.Row(st.Params); !json.Valid(res.Rows[0]) {
 						t.Fatalf("invalid JSON: %s", res.Rows[0])

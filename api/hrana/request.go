@@ -12,7 +12,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
-	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 // maxElements limits every array of a request, and the statements of a sequence.
@@ -35,7 +35,7 @@ func (l *list[T]) UnmarshalJSONFrom(dec *jsontext.Decoder) error {
 	}
 	for *l = (list[T]{}); dec.PeekKind() != ']'; {
 		if len(*l) == maxElements {
-			return fmt.Errorf("an array may have %d elements", maxElements)
+			return fmt.Errorf("an array may have at most %d elements", maxElements)
 		}
 		element := new(T)
 		if err := json.UnmarshalDecode(dec, element); err != nil {
@@ -93,7 +93,7 @@ func (r *streamRequest) check() error {
 	case "get_autocommit", "close":
 		return nil
 	}
-	return fmt.Errorf("%q is no type of request", r.Type)
+	return fmt.Errorf("%q is not a valid request type", r.Type)
 }
 
 // text is SQL, or the id under which the stream has stored it.
@@ -139,7 +139,7 @@ func (s *stmt) bind(sql string) (record.SQLStatement, error) {
 	for i := range s.NamedArgs {
 		named[s.NamedArgs[i].Name] = &s.NamedArgs[i].Value
 	}
-	for i, name := range sqlite.ParamNames(sql) {
+	for i, name := range syntax.ParamNames(sql) {
 		v := named[name]
 		if v == nil && name != "" {
 			v = named[name[1:]]
@@ -195,7 +195,9 @@ func (v *value) check() (err error) {
 		err = errors.ErrUnsupported
 	}
 	if err != nil {
-		return fmt.Errorf("this is no value of type %q: there are null, integer (64 bits), float, text, and blob with base64", v.Type)
+		return fmt.Errorf(
+			"invalid value of type %q: the types are null, integer (64 bits), float, text, and blob with base64",
+			v.Type)
 	}
 	v.Value, v.Base64 = nil, nil
 	return nil
@@ -252,7 +254,7 @@ func (c *condition) check() error {
 	case "is_autocommit":
 		return nil
 	}
-	return fmt.Errorf("%q is no type of condition", c.Type)
+	return fmt.Errorf("%q is not a valid condition type", c.Type)
 }
 
 // refersFrom reports whether c refers to step i or a later one.

@@ -68,7 +68,8 @@ type column struct {
 func newColumns(names, types []string) []column {
 	columns := make([]column, len(names))
 	for i, name := range names {
-		if columns[i].Name = name; len(types) == len(names) {
+		columns[i].Name = name
+		if len(types) == len(names) {
 			columns[i].Decltype = orNull(types[i])
 		}
 	}
@@ -99,7 +100,8 @@ type changes struct {
 
 // Head sets the columns.
 func (r *result) Head(names, types []string) {
-	if r.Cols = newColumns(names, types); len(names) > 0 {
+	r.Cols = newColumns(names, types)
+	if len(names) > 0 {
 		r.room -= len(appendJSON(nil, r.Cols))
 	}
 }
@@ -116,7 +118,8 @@ func (r *result) Row(values []record.SQLValue) (full bool) {
 		}
 		row = appendValue(row, &values[i])
 	}
-	r.Rows, r.room = append(r.Rows, append(row, ']')), r.room-len(row)-len("],")
+	r.Rows = append(r.Rows, append(row, ']'))
+	r.room -= len(row) + len("],")
 	return r.room < 0
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node"
 )
@@ -26,20 +27,23 @@ type stream struct {
 // statement is a statement that is ready to run.
 type statement struct {
 	record.SQLStatement
-	sqlite.Class
+	syntax.Class
 	wantRows bool
 }
 
 var (
 	foreignKeysOff = record.SQLStatement{SQL: []byte("PRAGMA foreign_keys=OFF")}
 
-	errCounters = refuse("last_insert_rowid() and changes() know only the writes of their own transaction: use one, RETURNING, or the result of the write")
-	errLate     = fault.New(fault.RequestTimeout, "the statement was not run: the request has taken too long (REQUEST_TIMEOUT_SECS)")
+	errCounters = refuse("last_insert_rowid() and changes() see only the writes of their own transaction: " +
+		"use a transaction, RETURNING, or the result of the write")
+	errLate = fault.New(fault.RequestTimeout,
+		"the statement was not run: the request has taken too long (REQUEST_TIMEOUT_SECS)")
 )
 
 // refuse returns an error that SQLite would report as SQLITE_ERROR.
 func refuse(format string, args ...any) error {
-	return &fault.Error{Code: fault.SQLite, SQLiteCode: "SQLITE_ERROR", Message: strings.TrimSpace(fmt.Sprintf(format, args...))}
+	message := strings.TrimSpace(fmt.Sprintf(format, args...))
+	return &fault.Error{Code: fault.SQLite, SQLiteCode: "SQLITE_ERROR", Message: message}
 }
 
 // report returns an error as clients receive it. Like libSQL, it has SQLite's primary code.
@@ -49,7 +53,10 @@ func (s *stream) report(err error) *failure {
 		s.db.Log.Error("statement failed", "error", err)
 		f = fault.New(fault.Internal, "internal error")
 	}
-	out := &failure{Message: strings.ToValidUTF8(f.Message, "\uFFFD"), Code: strings.ToUpper(f.Code.String()), ExtendedCode: f.SQLiteCode}
+	out := &failure{
+		Message: strings.ToValidUTF8(f.Message, "\uFFFD"),
+		Code:    strings.ToUpper(f.Code.String()), ExtendedCode: f.SQLiteCode,
+	}
 	if name, ok := strings.CutPrefix(f.SQLiteCode, "SQLITE_"); ok {
 		primary, _, _ := strings.Cut(name, "_")
 		out.Code = "SQLITE_" + primary
@@ -62,7 +69,7 @@ func (s *stream) report(err error) *failure {
 
 // classify returns the SQL of a text and its class. Once the time or the room of the request is
 // used up, it fails, except for a ROLLBACK.
-func (s *stream) classify(ctx context.Context, t text) (sql string, class sqlite.Class, err error) {
+func (s *stream) classify(ctx context.Context, t text) (sql string, class syntax.Class, err error) {
 	if t.SQL == nil || *t.SQL != "ROLLBACK" {
 		if err := s.exhausted(ctx); err != nil {
 			return "", class, err
@@ -71,7 +78,7 @@ func (s *stream) classify(ctx context.Context, t text) (sql string, class sqlite
 	if sql, err = s.sql(t); err != nil {
 		return "", class, err
 	}
-	class, err = sqlite.Classify(sql)
+	class, err = syntax.Classify(sql)
 	return sql, class, err
 }
 
@@ -105,18 +112,18 @@ func (s *stream) execute(ctx context.Context, in *stmt) (*result, error) {
 func (s *stream) run(ctx context.Context, st *statement) (res *result, err error) {
 	res = &result{wantRows: st.wantRows, room: s.room}
 	switch st.Verb {
-	case sqlite.VerbWrite, sqlite.VerbPragma:
+	case syntax.VerbWrite, syntax.VerbPragma:
 		results, err := s.write(ctx, st)
 		if err != nil {
 			return nil, err
 		}
 		return results[0], nil
-	case sqlite.VerbRead, sqlite.VerbExplain:
+	case syntax.VerbRead, syntax.VerbExplain:
 		if st.ReadsCounters && s.CountersLost {
 			return nil, errCounters
 		}
 		err = s.note(s.db.query(ctx, s.Tx.ID, st.SQLStatement, res))
-	case sqlite.VerbForeignKeys:
+	case syntax.VerbForeignKeys:
 		on := record.SQLValue{Type: record.SQLInteger, Int: 1}
 		if s.ForeignKeysOff {
 			on.Int = 0
@@ -136,28 +143,28 @@ func (s *stream) run(ctx context.Context, st *statement) (res *result, err error
 // control runs a statement that changes only the state of the stream or its transaction.
 func (s *stream) control(ctx context.Context, st *statement) error {
 	switch open := s.Tx.ID != ""; st.Verb {
-	case sqlite.VerbSetForeignKeys:
+	case syntax.VerbSetForeignKeys:
 		if !open { // SQLite ignores it within a transaction
 			s.ForeignKeysOff = !st.On
 		}
-	case sqlite.VerbDeferForeignKeys:
+	case syntax.VerbDeferForeignKeys:
 		if open { // it would end with the statement otherwise
 			_, err := s.exec(ctx, st.SQLStatement)
 			return err
 		}
-	case sqlite.VerbBegin:
+	case syntax.VerbBegin:
 		return s.begin(ctx, st.Mode)
-	case sqlite.VerbCommit:
+	case syntax.VerbCommit:
 		if !open {
 			return refuse("cannot commit - no transaction is active")
 		}
 		return s.commit(ctx)
-	case sqlite.VerbRollback:
+	case syntax.VerbRollback:
 		if !open {
 			return refuse("cannot rollback - no transaction is active")
 		}
 		return s.rollback(ctx)
-	case sqlite.VerbSavepoint, sqlite.VerbRelease, sqlite.VerbRollbackTo:
+	case syntax.VerbSavepoint, syntax.VerbRelease, syntax.VerbRollbackTo:
 		return s.savepoint(ctx, st)
 	}
 	return nil
@@ -217,7 +224,8 @@ func (s *stream) rollback(ctx context.Context) error {
 func (s *stream) leave() { s.Tx, s.CountersLost = transaction{}, s.CountersLost || s.Tx.Wrote }
 
 func (s *stream) close(ctx context.Context) {
-	if s.closed = true; s.Tx.ID != "" {
+	s.closed = true
+	if s.Tx.ID != "" {
 		_ = s.rollback(ctx)
 	}
 }
@@ -227,7 +235,7 @@ func (s *stream) close(ctx context.Context) {
 func (s *stream) savepoint(ctx context.Context, st *statement) error {
 	begins := s.Tx.ID == ""
 	if begins {
-		if st.Verb != sqlite.VerbSavepoint {
+		if st.Verb != syntax.VerbSavepoint {
 			return sqlite.ErrNoSavepoint(st.Name)
 		}
 		if err := s.begin(ctx, record.SQLDeferred); err != nil {
@@ -244,7 +252,7 @@ func (s *stream) savepoint(ctx context.Context, st *statement) error {
 	if !begins && len(*open) == 0 {
 		return nil
 	}
-	if st.Verb == sqlite.VerbSavepoint {
+	if st.Verb == syntax.VerbSavepoint {
 		*open = append(*open, st.Name)
 		return nil
 	}
@@ -252,7 +260,7 @@ func (s *stream) savepoint(ctx context.Context, st *statement) error {
 		switch {
 		case name != st.Name:
 			continue
-		case st.Verb == sqlite.VerbRollbackTo:
+		case st.Verb == syntax.VerbRollbackTo:
 			*open = (*open)[:i+1]
 		case i > 0:
 			*open = (*open)[:i]
@@ -280,7 +288,10 @@ func (s *stream) write(ctx context.Context, statements ...*statement) ([]*result
 	s.Tx.Wrote, s.CountersLost = s.Tx.ID != "", s.Tx.ID == ""
 	results := make([]*result, len(statements))
 	for i, st := range statements {
-		res := &result{changes: changes{done[i].RowsAffected, &done[i].LastInsertID}, wantRows: st.wantRows, room: s.room}
+		res := &result{
+			changes:  changes{done[i].RowsAffected, &done[i].LastInsertID},
+			wantRows: st.wantRows, room: s.room,
+		}
 		if len(done[i].Columns) > 0 {
 			res.Head(done[i].Columns, s.db.DB.Types(ctx, st.SQL, &done[i]))
 		}

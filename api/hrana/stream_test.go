@@ -7,6 +7,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/node"
 	"github.com/kissvdb/kissvdb/node/nodetest"
 )
 
@@ -119,8 +120,8 @@ func TestRetriedWriteRunsOnce(t *testing.T) {
 	c := connect(t)
 	d := database{Client: c.Client}
 	failures := []fault.Code{fault.Timeout, fault.NoLeader, fault.Overloaded, fault.StaleRead}
-	err := d.once(nodetest.Timeout(t), func(ctx context.Context) (uint64, error) {
-		res, err := c.DB.Exec(ctx, record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte("INSERT INTO t DEFAULT VALUES")}}})
+	err := d.once(nodetest.Timeout(t), func(ctx context.Context, w *node.Write) (uint64, error) {
+		res, err := c.DB.Exec(ctx, record.SQLExec{Statements: []record.SQLStatement{{SQL: []byte("INSERT INTO t DEFAULT VALUES")}}}, w)
 		if len(failures) > 0 {
 			err, failures = fault.New(failures[0], "the answer is lost"), failures[1:]
 		}

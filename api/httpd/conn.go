@@ -51,8 +51,9 @@ func (c *conn) Read(b []byte) (int, error) {
 		return n, err
 	}
 	c.received = n > 0
-	if header, ok := errors.AsType[tls.RecordHeaderError](err); ok && header.Conn != nil && isHTTP(header.RecordHeader[:]) {
-		c.refuse(header.Conn, "this port speaks HTTPS only: use https://, and --tls-ca with the verbs of kissvdb")
+	header, ok := errors.AsType[tls.RecordHeaderError](err)
+	if ok && header.Conn != nil && isHTTP(header.RecordHeader[:]) {
+		c.refuse(header.Conn, "this port speaks HTTPS only: use https://, and --tls-ca with kissvdb commands")
 	}
 	if n < minRequestLen && bytes.IndexByte(b[:n], '\n') >= 0 {
 		c.refuse(c.Conn, "the request is malformed: it begins with %q", b[:n])

@@ -23,13 +23,15 @@ const (
 // lock others out.
 //
 // If no connection can be evicted, for example because all are streams, the new one is a
-// spare. Spares have a limit of their own, and evict each other.
+// spare. Spares have a limit of their own, and evict each other. Once its request has shown
+// who sent it, a connection can take the place of another bearer's; see shares.go.
 type limiter struct {
 	maxClients int // 0 = no limit
 	maxSpare   int
 
 	mu      sync.Mutex // guards the following fields and the slots
 	clients int
+	shares  shares
 
 	// Queues of *slot, oldest first. A client is in none while its request is handled.
 	pending   list.List // clients before their first request
@@ -40,10 +42,12 @@ type limiter struct {
 
 // slot is the place of a connection in the limiter.
 type slot struct {
+	limiter  *limiter
 	conn     io.Closer
 	accepted time.Time
 	queue    *list.List // nil = none
 	element  *list.Element
+	holding  holding
 
 	// Handlers read these without the lock.
 	spare    atomic.Bool // the connection does not count as a client
@@ -52,7 +56,7 @@ type slot struct {
 
 // acquire returns a slot for a new connection. It may close another connection.
 func (l *limiter) acquire(conn io.Closer) *slot {
-	s := &slot{conn: conn, accepted: time.Now()}
+	s := &slot{limiter: l, conn: conn, accepted: time.Now()}
 	l.mu.Lock()
 	victim, spare := l.chooseVictim(s.accepted)
 	if victim != nil {
@@ -104,6 +108,7 @@ func (l *limiter) releaseLocked(s *slot) {
 		return
 	}
 	s.moveTo(nil)
+	l.shares.remove(s)
 	if !s.spare.Load() {
 		l.clients--
 	}
@@ -123,15 +128,21 @@ func (l *limiter) setState(s *slot, state http.ConnState) {
 		s.moveTo(&l.idleSpare)
 	case state == http.StateIdle:
 		s.moveTo(&l.idle)
+		l.shares.remove(s)
 	case !spare:
 		s.moveTo(nil)
 	case l.clients < l.maxClients:
-		l.clients++
-		s.spare.Store(false)
-		s.moveTo(nil)
+		l.promote(s)
 	default:
 		s.moveTo(&l.busySpare)
 	}
+}
+
+// promote makes an active spare a client. It is called with mu held.
+func (l *limiter) promote(s *slot) {
+	l.clients++
+	s.spare.Store(false)
+	s.moveTo(nil)
 }
 
 // moveTo moves s to the end of a queue; nil = to none.

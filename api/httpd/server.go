@@ -78,7 +78,7 @@ func (s *Server) Serve(l net.Listener) error {
 // Shutdown waits for running requests. When ctx ends, it closes the remaining connections.
 func (s *Server) Shutdown(ctx context.Context) error {
 	if err := s.http.Shutdown(ctx); err != nil {
-		return errors.Join(fmt.Errorf("requests were cut: %w", err), s.http.Close())
+		return errors.Join(fmt.Errorf("requests were interrupted: %w", err), s.http.Close())
 	}
 	return nil
 }
@@ -96,4 +96,20 @@ func IsSpare(r *http.Request) bool {
 		panic(http.ErrAbortHandler)
 	}
 	return ok && s.spare.Load()
+}
+
+// Claim counts the connection of r for the bearer of a token, until it is idle again; "" is the API key.
+// If connections are short, it closes one of the bearer that has the most. It returns false if that
+// would not be fairer; the handler should then answer briefly and close the connection. After true, the
+// connection is not a spare.
+func Claim(r *http.Request, bearer string) bool {
+	s, ok := r.Context().Value(slotKey{}).(*slot)
+	if !ok || s.limiter.maxClients == 0 {
+		return true
+	}
+	victim, ok := s.limiter.claim(s, bearer)
+	if victim != nil {
+		_ = victim.conn.Close()
+	}
+	return ok
 }

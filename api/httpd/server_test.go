@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // fixture is a Server on a real socket. A request for /stream stays open; others get 200,
@@ -54,20 +55,11 @@ func newFixture(t *testing.T, maxConns, spareConns int) *fixture {
 // await waits until a condition on the limiter holds.
 func (f *fixture) await(condition func(*limiter) bool) {
 	f.t.Helper()
-	eventually(f.t, func() bool {
+	testenv.Until(f.t, func() bool {
 		f.limiter.mu.Lock()
 		defer f.limiter.mu.Unlock()
 		return condition(f.limiter)
 	})
-}
-
-func eventually(t *testing.T, condition func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !condition(); <-time.After(2 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("timed out")
-		}
-	}
 }
 
 // client is one connection.
@@ -122,7 +114,7 @@ func TestSilentClientsAreEvicted(t *testing.T) {
 	for range 3 * maxConns {
 		f.dial()
 	}
-	eventually(t, func() bool { return f.dial().get("/") == 200 })
+	testenv.Until(t, func() bool { return f.dial().get("/") == 200 })
 	f.await(func(l *limiter) bool { return l.clients <= maxConns })
 }
 

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/api/wire"
 )
 
 // TestSearch asks small collections everything that can be asked.
@@ -84,7 +86,7 @@ func TestScores(t *testing.T) {
 		0: "0", 1: "1", -1: "-1", float64(float32(0.1)): "0.1", float64(float32(0.70710677)): "0.70710677", 16777216: "16777216",
 		float64(float32(1e-7)): "1e-7", float64(float32(3e38)): "3e+38", 0x1p128: "3.402823669209385e+38", -0x1.8p200: "-2.4104070663884854e+60", 0x1p-160: "6.842277657836021e-49",
 	} {
-		if got := string(appendJSON(nil, score(value))); got != want {
+		if got := string(wire.Append(nil, score(value))); got != want {
 			t.Errorf("%g is %s, want %s", value, got, want)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/vector"
 	"github.com/kissvdb/kissvdb/internal/fault"
@@ -65,7 +66,7 @@ func (h *searchHandlers) searchBatch(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
-	queries, err := batchQueries(searches, lookup(body, "include_vector"), h.limits)
+	queries, err := batchQueries(searches, wire.Lookup(body, "include_vector"), h.limits)
 	if err != nil {
 		return err
 	}
@@ -94,12 +95,15 @@ func batchQueries(searches []search, includeVector jsontext.Value, l *limits) ([
 		if err != nil {
 			return nil, fault.InOperation(err, i)
 		}
-		if queries[i] = q; q.WithVectors {
+		queries[i] = q
+		if q.WithVectors {
 			values += q.K * len(q.Vector)
 		}
 	}
 	if values > maxBatchValues {
-		return nil, fault.New(fault.InvalidArgument, "with include_vector, the hits of a batch may have %d values, these would have %d: send fewer searches", maxBatchValues, values)
+		return nil, fault.New(fault.InvalidArgument,
+			"with include_vector, the hits of a batch may have at most %d values, but these would have %d: "+
+				"send fewer searches", maxBatchValues, values)
 	}
 	return queries, nil
 }
@@ -110,38 +114,41 @@ type search struct {
 	vector             vectorMember
 	filter             compactFilter
 	text               textMembers
-	groupBy            optionalText
-	k, ef, groupLimit  optionalUint
+	groupBy            wire.OptionalText
+	k, ef, groupLimit  wire.OptionalUint
 	minScore           *float64
-	includeMeta, exact optionalBool
-	includeVector      optionalBool
+	includeMeta, exact wire.OptionalBool
+	includeVector      wire.OptionalBool
 }
 
-func searchShape() *shape {
-	return newShape("vector", "vector_b64", "k", "filters", "filter", "text", "language", "in", "min_score", "include_meta", "include_vector",
-		"exact", "ef", "group_by", "group_limit", "options").with("options", newShape("filter", "filters", "include_meta", "include_vector"))
+func searchShape() *wire.Shape {
+	options := wire.NewShape("filter", "filters", "include_meta", "include_vector")
+	return wire.NewShape(
+		"vector", "vector_b64", "k", "filters", "filter", "text", "language", "in", "min_score",
+		"include_meta", "include_vector", "exact", "ef", "group_by", "group_limit", "options",
+	).With("options", options)
 }
 
 func decodeSearch(object jsontext.Value, what string, vectors *vectors) (s search, err error) {
-	if err := checkObject(object, what); err != nil {
+	if err := wire.CheckObject(object, what); err != nil {
 		return s, err
 	}
-	for name, v := range members(object) {
+	for name, v := range wire.Members(object) {
 		if err := s.postpone(s.decodeMember(name, v, vectors)); err != nil {
 			return s, err
 		}
 	}
 	switch {
 	case !s.vector.present:
-		return s, errMissing("vector")
+		return s, wire.ErrMissing("vector")
 	case !s.k.Set:
-		return s, errMissing("k")
+		return s, wire.ErrMissing("k")
 	}
 	return s, nil
 }
 
 func (s *search) decodeMember(name []byte, v jsontext.Value, vectors *vectors) (err error) {
-	if isNull(v) {
+	if wire.IsNull(v) {
 		return nil
 	}
 	switch string(name) {
@@ -176,16 +183,16 @@ func (s *search) decodeMember(name []byte, v jsontext.Value, vectors *vectors) (
 	case "options":
 		err = s.decodeOptions(v)
 	}
-	return nameError(err, name)
+	return wire.NameError(err, name)
 }
 
 // decodeOptions decodes the member options, in which clients of RustKissVDB send some members
 // of a search.
 func (s *search) decodeOptions(options jsontext.Value) error {
-	if err := checkObject(options, "options"); err != nil {
+	if err := wire.CheckObject(options, "options"); err != nil {
 		return err
 	}
-	for name, v := range members(options) {
+	for name, v := range wire.Members(options) {
 		switch string(name) {
 		case "filter", "filters", "include_meta", "include_vector":
 			if err := s.decodeMember(name, v, nil); err != nil {
@@ -197,8 +204,8 @@ func (s *search) decodeOptions(options jsontext.Value) error {
 }
 
 // decodeInclude decodes a flag that has several places in a request, and is set by any of them.
-func decodeInclude(include *optionalBool, v jsontext.Value) error {
-	var here optionalBool
+func decodeInclude(include *wire.OptionalBool, v jsontext.Value) error {
+	var here wire.OptionalBool
 	err := here.UnmarshalJSON(v)
 	*include = *include || here
 	return err
@@ -206,11 +213,11 @@ func decodeInclude(include *optionalBool, v jsontext.Value) error {
 
 func decodeMinScore(v jsontext.Value) (*float64, error) {
 	if v.Kind() != '0' {
-		return nil, mustBe("a number", v)
+		return nil, wire.MustBe("a number", v)
 	}
 	f, err := strconv.ParseFloat(string(v), 64)
 	if err != nil {
-		return nil, fault.New(fault.InvalidArgument, "min_score is out of range: %s", clip(v))
+		return nil, fault.New(fault.InvalidArgument, "min_score is out of range: %s", wire.Clip(v))
 	}
 	return &f, nil
 }
@@ -229,7 +236,7 @@ func (s *search) query(l *limits) (*vector.Query, error) {
 	case s.groupBy != nil && len(s.groupBy) == 0:
 		return nil, fault.New(fault.InvalidArgument, "group_by is empty")
 	}
-	err := limit{max: maxGroupBy}.checkLength("group_by", len(s.groupBy))
+	err := wire.Limit{Max: maxGroupBy}.CheckLength("group_by", len(s.groupBy))
 	if err != nil {
 		return nil, err
 	}
@@ -262,7 +269,7 @@ type searchResult struct {
 type hit struct {
 	ID     string     `json:"id"`
 	Score  score      `json:"score"`
-	Meta   rawJSON    `json:"meta"`
+	Meta   wire.Raw   `json:"meta"`
 	Vector floatArray `json:"vector,omitzero"`
 }
 
@@ -271,7 +278,7 @@ func (s *search) result(hits []vector.Hit) *searchResult {
 	for i, h := range hits {
 		result.Hits[i] = hit{ID: h.ID, Score: score(h.Score), Vector: h.Vector}
 		if s.includeMeta {
-			result.Hits[i].Meta = rawJSON(h.Meta)
+			result.Hits[i].Meta = wire.Raw(h.Meta)
 		}
 	}
 	return result

@@ -1,0 +1,326 @@
+// Package wire reads and writes the JSON of the API, without knowing its routes.
+//
+// A body is read in two passes. The first checks its syntax, its UTF-8 and its names, so
+// that those errors take precedence. The second decodes it into a struct. All functions
+// that take a jsontext.Value assume that it is valid and has no surrounding white space.
+//
+//	json.go     syntax, encodings, and walking a value
+//	member.go   the types of members in request bodies
+//	shape.go    which members a body may have
+//	limit.go    limits, and the errors of requests
+package wire
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"iter"
+	"strconv"
+	"strings"
+	"sync"
+	"unicode/utf8"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/kissvdb/kissvdb/fsm/filter"
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+// MaxDepth is how deep a value may be nested, and Space is the white space of JSON.
+const (
+	MaxDepth = filter.MaxNesting
+	Space    = " \t\r\n"
+)
+
+var (
+	// skipDuplicateCheck is for texts that have passed the first pass.
+	skipDuplicateCheck = jsontext.AllowDuplicateNames(true)
+	// EncodeOptions leave stored values as they were sent, and sort the keys of maps.
+	EncodeOptions = json.JoinOptions(
+		jsontext.PreserveRawStrings(true), jsontext.AllowInvalidUTF8(true), skipDuplicateCheck,
+		json.Deterministic(true),
+	)
+)
+
+// Decoder is a pooled jsontext.Decoder for text in memory.
+type Decoder struct {
+	jsontext.Decoder
+	text []byte
+	src  bytes.Buffer
+}
+
+var decoders = sync.Pool{New: func() any { return new(Decoder) }}
+
+// NewDecoder returns a Decoder that must be released.
+func NewDecoder(text []byte, opts ...jsontext.Options) *Decoder {
+	d := decoders.Get().(*Decoder)
+	d.text, d.src = text, *bytes.NewBuffer(text)
+	d.Reset(&d.src, opts...)
+	return d
+}
+
+// Release returns d to the pool.
+func (d *Decoder) Release() { decoders.Put(d) }
+
+// next is ReadValue with a result that remains valid: a slice of the text.
+func (d *Decoder) next() (jsontext.Value, error) {
+	v, err := d.ReadValue()
+	end := int(d.InputOffset())
+	return d.text[end-len(v) : end : end], err
+}
+
+// CheckEOF returns an error if anything but white space is unread.
+func (d *Decoder) CheckEOF() error {
+	if len(bytes.TrimLeft(d.text[d.InputOffset():], Space)) != 0 {
+		return errors.New("bytes follow the value")
+	}
+	return nil
+}
+
+// Parse returns the single JSON value in body without surrounding white space. The
+// error is fault.InvalidArgument for invalid syntax, invalid UTF-8 or more than one
+// value, and fault.Unprocessable for duplicate names in an object.
+func Parse(body []byte) (jsontext.Value, error) {
+	v, err := singleValue(body)
+	if err == nil {
+		return v, nil
+	}
+	if errors.Is(err, jsontext.ErrDuplicateName) {
+		if _, syntax := singleValue(body, skipDuplicateCheck); syntax == nil {
+			return nil, Unprocessable("a name appears twice in one object: %s", describeSyntax(err))
+		}
+	}
+	if strings.Contains(err.Error(), "exceeded max depth") { // jsontext's own limit, far above ours
+		return nil, Unprocessable("the body is nested too deep, at most %d is allowed", MaxDepth)
+	}
+	if wideEncoding(body) != "" || !mostlyUTF8(body) {
+		return nil, ErrNotUTF8(body)
+	}
+	return nil, fault.New(fault.InvalidArgument, "body is not valid JSON: %s", describeSyntax(err))
+}
+
+func singleValue(text []byte, opts ...jsontext.Options) (jsontext.Value, error) {
+	d := NewDecoder(text, opts...)
+	defer d.Release()
+	v, err := d.next()
+	if err != nil {
+		return nil, err
+	}
+	return v, d.CheckEOF()
+}
+
+// describeSyntax returns an error of jsontext as a short line.
+func describeSyntax(err error) string {
+	if errors.Is(err, io.EOF) {
+		return "it is empty"
+	}
+	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok && errors.Is(err, jsontext.ErrDuplicateName) {
+		return Clip(strconv.Quote(syntax.JSONPointer.LastToken()))
+	}
+	return Clip(strings.TrimPrefix(err.Error(), "jsontext: "))
+}
+
+// TrimBOM removes the byte order mark that some programs write at the start of UTF-8.
+func TrimBOM(text []byte) []byte { return bytes.TrimPrefix(text, []byte("\uFEFF")) }
+
+// wideEncoding returns "UTF-16" or "UTF-32" if text starts like one of them, or else "".
+func wideEncoding(text []byte) string {
+	switch {
+	case bytes.HasPrefix(text, []byte{0xff, 0xfe, 0, 0}), bytes.HasPrefix(text, []byte{0, 0, 0xfe, 0xff}):
+		return "UTF-32"
+	case bytes.HasPrefix(text, []byte{0xff, 0xfe}), bytes.HasPrefix(text, []byte{0xfe, 0xff}),
+		len(text) > 1 && (text[0] == 0) != (text[1] == 0): // an ASCII character
+		return "UTF-16"
+	}
+	return ""
+}
+
+// mostlyUTF8 reports whether text is UTF-8 with at most a few errors, whose position is then
+// more useful than a remark about the encoding.
+func mostlyUTF8(text []byte) bool {
+	multibyte, invalid := 0, 0
+	for len(text) > 0 {
+		r, n := utf8.DecodeRune(text)
+		if n > 1 {
+			multibyte++
+		} else if r == utf8.RuneError {
+			invalid++
+		}
+		text = text[n:]
+	}
+	return invalid == 0 || multibyte > invalid
+}
+
+// ErrNotUTF8 returns the error for a body in another encoding.
+func ErrNotUTF8(text []byte) error {
+	if encoding := wideEncoding(text); encoding != "" {
+		return fault.New(fault.InvalidArgument,
+			"the body must be UTF-8, and looks like %s: save or convert it as UTF-8", encoding)
+	}
+	return fault.New(fault.InvalidArgument, "the body must be UTF-8, and has bytes that are not")
+}
+
+// CheckObject returns an error if v is not an object.
+func CheckObject(v jsontext.Value, what string) error {
+	if v.Kind() != '{' {
+		return Unprocessable("%s must be an object", what)
+	}
+	return nil
+}
+
+// DecodeObject decodes an object into the struct that out points to, whose fields have the
+// types of member.go. The error is that of the first invalid member.
+func DecodeObject(v jsontext.Value, what string, out any) error {
+	if err := CheckObject(v, what); err != nil {
+		return err
+	}
+	return TranslateError(json.Unmarshal(v, out, skipDuplicateCheck))
+}
+
+// TranslateError returns the fault for an error of json.Unmarshal.
+func TranslateError(err error) error {
+	if semantic, ok := errors.AsType[*json.SemanticError](err); ok {
+		return NameError(semantic.Err, semantic.JSONPointer.LastToken())
+	}
+	return err
+}
+
+// Members returns the names and values of an object, in order.
+func Members(object jsontext.Value) iter.Seq2[[]byte, jsontext.Value] {
+	return func(yield func([]byte, jsontext.Value) bool) {
+		var name jsontext.Value
+		for v := range Elements(object) {
+			if name == nil {
+				name = v
+				continue
+			}
+			if !yield(Unquote(name), v) {
+				return
+			}
+			name = nil
+		}
+	}
+}
+
+// Lookup returns the value of a member of an object, or nil.
+func Lookup(object jsontext.Value, name string) jsontext.Value {
+	for member, v := range Members(object) {
+		if string(member) == name {
+			return v
+		}
+	}
+	return nil
+}
+
+// Elements returns the elements of an array, or the names and values of an object in turn.
+func Elements(array jsontext.Value) iter.Seq[jsontext.Value] {
+	return func(yield func(jsontext.Value) bool) {
+		d := NewDecoder(array, skipDuplicateCheck)
+		defer d.Release()
+		if _, err := d.ReadToken(); err != nil {
+			return
+		}
+		for d.PeekKind() != ']' && d.PeekKind() != '}' {
+			if v, err := d.next(); err != nil || !yield(v) {
+				return
+			}
+		}
+	}
+}
+
+// Split returns the first elements of an array, at most limit, and the number of all.
+func Split(array jsontext.Value, limit int) (first []jsontext.Value, n int) {
+	for v := range Elements(array) {
+		if n < limit {
+			first = append(first, v)
+		}
+		n++
+	}
+	return first, n
+}
+
+// DecodeList decodes the member name of a batch, which must be an array of 1 to l.max
+// elements. The number is checked first, so that a batch that is too large is not decoded.
+// The error for an element has its index, and is returned with the items before it.
+func DecodeList[T any](
+	array jsontext.Value, name string, l Limit, decode func(jsontext.Value) (T, error),
+) ([]T, error) {
+	if array.Kind() != '[' {
+		return nil, Unprocessable("%s must be an array", name)
+	}
+	values, n := Split(array, l.Max)
+	switch {
+	case n == 0:
+		return nil, fault.New(fault.InvalidArgument, "%s required", name)
+	case n > l.Max:
+		return nil, fault.New(fault.InvalidArgument, "too many %s: %d, %s", name, n, l)
+	}
+	items := make([]T, 0, n)
+	for i, v := range values {
+		item, err := decode(v)
+		if err != nil {
+			return items, fault.InOperation(err, i)
+		}
+		items = append(items, item)
+	}
+	return items, nil
+}
+
+// IsNull reports whether a member is null or missing.
+func IsNull(v jsontext.Value) bool { return v == nil || v.Kind() == 'n' }
+
+// Unquote returns the text of a JSON string. It is a slice of quoted if possible.
+func Unquote(quoted jsontext.Value) []byte {
+	if bytes.IndexByte(quoted, '\\') < 0 {
+		return quoted[1 : len(quoted)-1]
+	}
+	text, _ := jsontext.AppendUnquote(nil, quoted) // quoted is valid
+	return text
+}
+
+// Compact returns a copy of v without insignificant white space.
+func Compact(v jsontext.Value) []byte {
+	for _, space := range []byte(Space) {
+		if bytes.IndexByte(v, space) >= 0 {
+			out, _ := jsontext.AppendFormat(nil, v, EncodeOptions) // v is valid
+			return out
+		}
+	}
+	return bytes.Clone(v)
+}
+
+// ExcessiveDepth reports whether v is nested deeper than maxDepth, and if so, how deep.
+func ExcessiveDepth(v jsontext.Value) (depth int, excessive bool) {
+	if bytes.Count(v, []byte("{"))+bytes.Count(v, []byte("[")) <= MaxDepth {
+		return 0, false
+	}
+	d := NewDecoder(v, skipDuplicateCheck)
+	defer d.Release()
+	for {
+		if _, err := d.ReadToken(); err != nil { // io.EOF
+			return depth, depth > MaxDepth
+		}
+		depth = max(depth, d.StackDepth())
+	}
+}
+
+// Append appends v, whose type must be one that can always be encoded.
+func Append(dst []byte, v any) []byte {
+	buf := bytes.NewBuffer(dst)
+	if err := json.MarshalWrite(buf, v, EncodeOptions); err != nil {
+		panic(err)
+	}
+	return buf.Bytes()
+}
+
+// Raw is a stored value in a response; empty = null.
+type Raw string
+
+// MarshalJSONTo implements json.MarshalerTo.
+func (r Raw) MarshalJSONTo(enc *jsontext.Encoder) error {
+	if r == "" {
+		return enc.WriteToken(jsontext.Null)
+	}
+	return enc.WriteValue(append(enc.AvailableBuffer(), r...))
+}
