@@ -51,7 +51,8 @@ func openCheckpoint(im *Import, src *source) (*checkpoint, error) {
 		return nil, fmt.Errorf("%s: %w", cp.path, err)
 	}
 	if last.Into != cp.Into || last.Size != cp.Size || !last.Modified.Equal(cp.Modified) {
-		return nil, fmt.Errorf("%s is about an import of another file or to another place: start again without --resume", cp.path)
+		return nil, fmt.Errorf("%s belongs to an import with a different file or target: "+
+			"start again without --resume", cp.path)
 	}
 	last.path, last.resumed = cp.path, true
 	return &last, nil

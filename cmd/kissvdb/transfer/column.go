@@ -9,7 +9,10 @@ import (
 )
 
 // missing holds the placeholders that commonly stand for a missing value.
-var missing = map[string]bool{"N/A": true, "n/a": true, "#N/A": true, "NA": true, "NULL": true, `\N`: true, "NaN": true, "nan": true, "-": true, "–": true, "?": true}
+var missing = map[string]bool{
+	"N/A": true, "n/a": true, "#N/A": true, "NA": true, "NULL": true, `\N`: true, "NaN": true, "nan": true,
+	"-": true, "–": true, "?": true,
+}
 
 // phoneNumber matches an international phone number.
 var phoneNumber = regexp.MustCompile(`^\+\d( ?\d){6,}$`)
@@ -186,7 +189,8 @@ func (j *jsonSummary) encoded() bool {
 		return false
 	}
 	d := j.decoded
-	return j.strings < j.cells || j.fragile || d.json.valid == d.json.cells || !d.textual(decimalPoint) || !d.textual(decimalComma)
+	return j.strings < j.cells || j.fragile || d.json.valid == d.json.cells ||
+		!d.textual(decimalPoint) || !d.textual(decimalComma)
 }
 
 // mostlyNumbers reports whether more than half of the cells are numbers.
@@ -195,7 +199,9 @@ func (c *column) mostlyNumbers(in notation) bool { return 2*c.notations[in].numb
 // textual reports whether a column is text, given a notation.
 func (c *column) textual(in notation) bool {
 	s := &c.notations[in]
-	return c.code || c.plus && !c.quantity || s.numbers == 0 && c.placeholder.found() || s.invalid.found() && !c.mostlyNumbers(in)
+	return c.code || c.plus && !c.quantity ||
+		s.numbers == 0 && c.placeholder.found() ||
+		s.invalid.found() && !c.mostlyNumbers(in)
 }
 
 // isText reports whether a column is text in every notation.

@@ -8,6 +8,8 @@ import (
 	"io"
 	"iter"
 
+	"github.com/RoaringBitmap/roaring/v2/roaring64"
+
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
@@ -23,49 +25,90 @@ type copier struct {
 
 // A rowSet is the rows of a collection, a table or a range of keys.
 type rowSet struct {
-	name   string // such as doc/books
-	model  model
-	size   int // number of rows
-	rows   iter.Seq2[row, error]
-	absent bool // the cluster does not have the collection or table
+	name  string // such as doc/books
+	model model
+	size  int                   // number of rows
+	rows  iter.Seq2[row, error] // always in the same order
+
+	// Set by copier.compare.
+	found    Result           // what a dry run reports
+	existing roaring64.Bitmap // the positions of the rows that the cluster has
 }
 
-func (c *copier) copy(ctx context.Context, set *rowSet) (Result, error) {
+// A match is how a row compares with the cluster's row of the same id.
+type match int
+
+const (
+	absent match = iota
+	equal
+	different
+)
+
+// A matchedRow is a row that was compared with the cluster.
+type matchedRow struct {
+	row
+	match match
+}
+
+// compare records which rows of a set the cluster has. matches yields them all, in their order.
+func (c *copier) compare(ctx context.Context, set *rowSet, matches iter.Seq2[matchedRow, error]) error {
 	*c.bar = *newBar(c.bar.out, int64(set.size))
 	defer c.bar.clear()
-	if c.dryRun {
-		return c.count(ctx, set)
-	}
-	im := &importer{
-		Import: &Import{Client: c.Client, SkipExisting: !c.overwrite},
-		model:  set.model, unit: set.name, notes: c.notes, checkpoint: &checkpoint{Key: keyPrefix + rand.Text()},
-	}
-	im.progress = func() { c.bar.show(int64(im.checkpoint.Rows), im.checkpoint.Rows) }
-	err := im.copyAll(ctx, set.rows)
-	return im.checkpoint.Result, err
-}
-
-// count compares the rows with those of the cluster.
-func (c *copier) count(ctx context.Context, set *rowSet) (done Result, err error) {
-	var existing idSet
-	if !set.absent {
-		if existing, err = readIDs(ctx, c.Client, set.model); err != nil {
-			return done, err
-		}
-	}
-	for r, err := range set.rows {
+	position := 0
+	for r, err := range matches {
 		switch {
 		case err != nil || ctx.Err() != nil:
-			return done, cmp.Or(err, ctx.Err())
-		case errors.Is(set.model.write(&batch{}, r), errExpired):
-			done.Expired++
-		case existing.has(r.id):
-			done.Skipped++
+			return cmp.Or(err, ctx.Err())
+		case errors.Is(set.model.write(&batch{}, r.row), errExpired):
+			set.found.Expired++
+		case r.match == absent:
+			set.found.Written++
 		default:
-			done.Written++
+			set.found.Skipped++
+			set.existing.AddInt(position)
+			if r.match == different {
+				set.found.Differing++
+			}
 		}
-		rows := done.Written + done.Skipped + done.Expired
-		c.bar.show(int64(rows), rows)
+		position++
+		c.bar.show(int64(position), position)
 	}
-	return done, nil
+	return nil
+}
+
+// copy writes the rows of a set with a model.
+func (c *copier) copy(ctx context.Context, set *rowSet, m model) (Result, error) {
+	if c.dryRun {
+		return set.found, nil
+	}
+	rows, kept := set.rows, 0
+	if !c.overwrite {
+		rows, kept = set.missing(), set.found.Skipped
+	}
+	*c.bar = *newBar(c.bar.out, int64(set.size-kept))
+	defer c.bar.clear()
+	im := &importer{
+		Import: &Import{Client: c.Client, SkipExisting: !c.overwrite},
+		model:  m, unit: set.name, notes: c.notes, checkpoint: &checkpoint{Key: keyPrefix + rand.Text()},
+	}
+	im.progress = func() { c.bar.show(int64(im.checkpoint.Rows), im.checkpoint.Rows) }
+	err := im.copyAll(ctx, rows)
+	done := im.checkpoint.Result
+	// The writer skips rows that were written since the comparison, or whose unique values others have.
+	done.Differing = set.found.Differing + done.Skipped
+	done.Skipped += kept
+	return done, err
+}
+
+// missing returns the rows that the cluster is not known to have.
+func (s *rowSet) missing() iter.Seq2[row, error] {
+	return func(yield func(row, error) bool) {
+		position := 0
+		for r, err := range s.rows {
+			if (err != nil || !s.existing.ContainsInt(position)) && !yield(r, err) {
+				return
+			}
+			position++
+		}
+	}
 }

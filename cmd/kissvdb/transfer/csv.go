@@ -135,7 +135,8 @@ type unclosedQuote int
 
 // Error implements error.
 func (line unclosedQuote) Error() string {
-	return fmt.Sprintf("line %d: a quote is not closed, so this line and all after it were not read: close it, or %s", int(line), quotesHint)
+	return fmt.Sprintf("line %d: a quote is not closed, so this line and all after it were not read: close it, or %s",
+		int(line), quotesHint)
 }
 
 // quoted reads a cell, starting after its opening quote. It also returns the rest of the
@@ -170,7 +171,8 @@ func (r *recordReader) quoted(rest string) (text, after string, err error) {
 func (r *recordReader) textAfterQuote(opened int) error {
 	r.quotes.malformed = true
 	if r.line > opened {
-		return fmt.Errorf("a quote is not closed properly, so lines %d to %d were not read: close it, or %s", opened, r.line, quotesHint)
+		return fmt.Errorf("a quote is not closed properly, so lines %d to %d were not read: close it, or %s",
+			opened, r.line, quotesHint)
 	}
 	return errors.New("a cell has text after its closing quote: " + quotesHint)
 }

@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -11,6 +12,8 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/ncruces/go-sqlite3"
+
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 // A schemaObject is a table, index, view or trigger.
@@ -18,7 +21,10 @@ type schemaObject struct {
 	kind, name, sql string
 	owner           string       // the table or view that it is, or belongs to
 	table           *schemaTable // nil = it has no rows to copy
+	source          string       // its name in the file, if it is copied under another
 }
+
+func (obj *schemaObject) nameInFile() string { return cmp.Or(obj.source, obj.name) }
 
 // A schemaTable is a table whose rows are copied.
 type schemaTable struct {
@@ -35,15 +41,19 @@ var (
 )
 
 const (
-	internalTable = "_kissvdb" // internal to the nodes; the API hides it
+	internalTable = syntax.StoreTable // the API hides it
 	sequenceTable = "sqlite_sequence"
 )
 
 // listSchema returns the objects that match a condition on sqlite_schema, in the order of their
 // creation and without their tables.
 func listSchema(ctx context.Context, db database, where string) (objects []schemaObject, err error) {
-	for r, err := range db.query(ctx, "SELECT type, name, sql, tbl_name FROM sqlite_schema WHERE sql NOT NULL AND name <> '"+internalTable+"'"+
-		" AND (type <> 'table' OR name NOT IN (SELECT name FROM pragma_table_list WHERE schema = 'main' AND type = 'shadow')) AND "+where+" ORDER BY rowid") {
+	query := "SELECT type, name, sql, tbl_name FROM sqlite_schema" +
+		" WHERE sql NOT NULL AND name <> '" + internalTable + "'" +
+		" AND (type <> 'table'" +
+		" OR name NOT IN (SELECT name FROM pragma_table_list WHERE schema = 'main' AND type = 'shadow'))" +
+		" AND " + where + " ORDER BY rowid"
+	for r, err := range db.query(ctx, query) {
 		if err != nil {
 			return nil, err
 		}
@@ -119,7 +129,8 @@ func sortSchema(objects []schemaObject) []schemaObject {
 		}
 		seen[obj.name] = true
 		for _, parent := range obj.table.parents {
-			if i := slices.IndexFunc(objects, func(o schemaObject) bool { return o.table != nil && strings.EqualFold(o.name, parent) }); i >= 0 {
+			isParent := func(o schemaObject) bool { return o.table != nil && strings.EqualFold(o.name, parent) }
+			if i := slices.IndexFunc(objects, isParent); i >= 0 {
 				add(objects[i])
 			}
 		}
@@ -149,7 +160,8 @@ func (c cluster) dump(ctx context.Context, only ...string) iter.Seq2[dumpStateme
 	all := dumpSchema(objects, func(tables []*schemaTable) iter.Seq2[dumpStatement, error] {
 		return inserts(func(yield func(tableRow, error) bool) {
 			for r, err := range c.rows(ctx, tables) {
-				other := err == nil && only != nil && r.table.name == sequenceTable && !hasName(only, unquote(r.values[0]))
+				other := err == nil && only != nil &&
+					r.table.name == sequenceTable && !hasName(only, unquote(r.values[0]))
 				if !other && !yield(r, err) {
 					return
 				}
@@ -165,7 +177,9 @@ func (c cluster) dump(ctx context.Context, only ...string) iter.Seq2[dumpStateme
 // dumpSchema returns the statements that create the objects of a schema, together with
 // the INSERTs that data returns. Triggers are created after the INSERTs, so that they do
 // not fire.
-func dumpSchema(objects []schemaObject, data func([]*schemaTable) iter.Seq2[dumpStatement, error]) iter.Seq2[dumpStatement, error] {
+func dumpSchema(
+	objects []schemaObject, data func([]*schemaTable) iter.Seq2[dumpStatement, error],
+) iter.Seq2[dumpStatement, error] {
 	var tables []*schemaTable
 	var before, rebuilds, after []dumpStatement
 	for _, obj := range objects {
@@ -176,9 +190,11 @@ func dumpSchema(objects []schemaObject, data func([]*schemaTable) iter.Seq2[dump
 		case obj.name == sequenceTable:
 			tables = append(tables, obj.table)
 		case hasExternalContent(obj.sql):
-			before, rebuilds = append(before, dumpStatement{sql: obj.sql}), append(rebuilds, dumpStatement{sql: rebuild(obj.name)})
+			before = append(before, dumpStatement{sql: obj.sql})
+			rebuilds = append(rebuilds, dumpStatement{sql: rebuild(obj.name)})
 		default:
-			before, tables = append(before, dumpStatement{sql: obj.sql}), append(tables, obj.table)
+			before = append(before, dumpStatement{sql: obj.sql})
+			tables = append(tables, obj.table)
 		}
 	}
 	// A full-text table may have its content in a view.
@@ -210,8 +226,11 @@ func inserts(rows iter.Seq2[tableRow, error]) iter.Seq2[dumpStatement, error] {
 				yield(dumpStatement{}, err)
 				return
 			}
-			if r.table.name == sequenceTable && !yield(dumpStatement{sql: "DELETE FROM sqlite_sequence WHERE name = " + literal(r.values[0])}, nil) {
-				return
+			if r.table.name == sequenceTable {
+				reset := "DELETE FROM sqlite_sequence WHERE name = " + literal(r.values[0])
+				if !yield(dumpStatement{sql: reset}, nil) {
+					return
+				}
 			}
 			if !yield(dumpStatement{sql: r.table.insert(), values: r.values}, nil) {
 				return
@@ -323,13 +342,15 @@ func selectAll(tables []*schemaTable) string {
 		columns := quoteNames(t.columns)
 		tags := make([]string, len(columns))
 		for j, c := range columns {
-			tags[j] = fmt.Sprintf("CASE typeof(%s) WHEN 'text' THEN 't' WHEN 'real' THEN iif(abs(%[1]s)=%[2]s,iif(%[1]s>0,'+','-'),'.') ELSE '.' END", c, infinite)
+			tags[j] = fmt.Sprintf("CASE typeof(%s) WHEN 'text' THEN 't'"+
+				" WHEN 'real' THEN iif(abs(%[1]s)=%[2]s,iif(%[1]s>0,'+','-'),'.') ELSE '.' END", c, infinite)
 			columns[j] = fmt.Sprintf("iif(typeof(%s)='text',CAST(%[1]s AS BLOB),%[1]s)", c)
 		}
 		for len(columns) < width {
 			columns = append(columns, "NULL")
 		}
-		parts[i] = fmt.Sprintf("SELECT %d,concat(%s),%s FROM %s", i, strings.Join(tags, ","), strings.Join(columns, ","), sqlite3.QuoteIdentifier(t.name))
+		parts[i] = fmt.Sprintf("SELECT %d,concat(%s),%s FROM %s",
+			i, strings.Join(tags, ","), strings.Join(columns, ","), sqlite3.QuoteIdentifier(t.name))
 	}
 	return strings.Join(parts, " UNION ALL ")
 }

@@ -62,7 +62,8 @@ func (ex *Export) Run(ctx context.Context) (written int, err error) {
 			}
 		}
 		if collection, ok := model.(*documents); ok && written == 0 {
-			yield(row{}, errMissing("collection", collection.name))
+			fmt.Fprintf(notes, "note: the collection %s has no documents; kissvdb doc list shows the others\n",
+				collection.name)
 		}
 	}
 	switch {
@@ -76,14 +77,10 @@ func (ex *Export) Run(ctx context.Context) (written int, err error) {
 		err = replaceFile(ex.File, func(f *os.File) error { return encode(f, format, data, table) })
 	}
 	if err == nil && table.marked > 0 {
-		fmt.Fprintf(notes, "Marked %s with a ' so that spreadsheets do not run them as formulas. Import removes the marks, and --plain leaves them out.\n", results.Count(table.marked, "cell"))
+		fmt.Fprintf(notes, "Marked %s with a ' so that spreadsheets do not run them as formulas. "+
+			"Import removes the marks, and --plain leaves them out.\n", results.Count(table.marked, "cell"))
 	}
 	return written, err
-}
-
-// errMissing returns the error for a table or collection that does not exist.
-func errMissing(kind, name string) error {
-	return &client.Error{Code: client.ErrNotFound, Message: "there is no " + kind + " " + name, Operation: -1}
 }
 
 // choose validates the options and returns the model and the format.
@@ -105,7 +102,7 @@ func (ex *Export) choose(ctx context.Context, notes io.Writer) (model, format, e
 	}
 	if err == nil && isTable {
 		if err = table.describe(ctx, ex.Client); err == nil && len(table.columns) == 0 {
-			err = errMissing("table", table.name)
+			err = &client.Error{Code: client.ErrNotFound, Message: "there is no table " + table.name, Operation: -1}
 		}
 	}
 	return model, format, err
@@ -120,7 +117,8 @@ func (ex *Export) dump(ctx context.Context, format format, table *sqlTable, coun
 	}
 	stmts := func(yield func(dumpStatement, error) bool) {
 		for c, err := range (cluster{ex.Client}).dump(ctx, only...) {
-			if table == nil || c.values != nil && !strings.HasPrefix(c.sql, "INSERT INTO "+sqlite3.QuoteIdentifier(sequenceTable)) {
+			intoSequence := "INSERT INTO " + sqlite3.QuoteIdentifier(sequenceTable)
+			if table == nil || c.values != nil && !strings.HasPrefix(c.sql, intoSequence) {
 				count()
 			}
 			if !yield(c, err) {

@@ -31,7 +31,8 @@ func (f *sqliteFile) dump(ctx context.Context, inParts bool) iter.Seq2[dumpState
 			} else if inParts && obj.kind == "index" {
 				// A foreign key may need the index, and building it later may exceed the
 				// limits of a request.
-				indexes, objects[i].sql = append(indexes, dumpStatement{sql: obj.sql}), ""
+				indexes = append(indexes, dumpStatement{sql: obj.sql})
+				objects[i].sql = ""
 			}
 		}
 		data := func(tables []*schemaTable) iter.Seq2[dumpStatement, error] {
@@ -55,7 +56,8 @@ func fixQuotes(ctx context.Context, objects []schemaObject) (err error) {
 	for _, obj := range objects {
 		_ = f.exec(obj.sql) // on failure it stays unchanged, and the cluster reports the error
 	}
-	const rename = "PRAGMA writable_schema=ON; CREATE TABLE " + internalTable + " (a); ALTER TABLE " + internalTable + " RENAME a TO b"
+	const rename = "PRAGMA writable_schema=ON; CREATE TABLE " + internalTable + " (a); " +
+		"ALTER TABLE " + internalTable + " RENAME a TO b"
 	if err := f.exec(rename); err != nil {
 		return err
 	}
@@ -83,8 +85,9 @@ func (f *sqliteFile) chooseColumns(ctx context.Context, obj schemaObject) {
 	}
 	name := literal(quote(t.name))
 	t.positional = f.exists(ctx, "SELECT 1 FROM pragma_table_xinfo("+name+") WHERE name LIKE 'rowid'"+
-		" OR pk > 0 AND NOT EXISTS (SELECT 1 FROM pragma_index_list("+name+") WHERE origin = 'pk')") || // it is the rowid
-		!f.exists(ctx, "SELECT count(*) FROM "+sqlite3.QuoteIdentifier(t.name)+" HAVING min(rowid) <> 1 OR max(rowid) <> count(*)")
+		" OR pk > 0 AND NOT EXISTS (SELECT 1 FROM pragma_index_list("+name+") WHERE origin = 'pk')") || // is the rowid
+		!f.exists(ctx, "SELECT count(*) FROM "+sqlite3.QuoteIdentifier(t.name)+
+			" HAVING min(rowid) <> 1 OR max(rowid) <> count(*)")
 	if !t.positional {
 		t.columns = slices.Insert(t.columns, 0, "rowid")
 	}
@@ -96,7 +99,8 @@ func (f *sqliteFile) fullTextSettings(ctx context.Context, obj schemaObject) (se
 		return nil
 	}
 	into := schemaTable{name: obj.name, columns: []string{obj.name, "rank"}}
-	for r, err := range f.query(ctx, "SELECT k, v FROM "+sqlite3.QuoteIdentifier(obj.name+"_config")+" WHERE k <> 'version'") {
+	query := "SELECT k, v FROM " + sqlite3.QuoteIdentifier(obj.nameInFile()+"_config") + " WHERE k <> 'version'"
+	for r, err := range f.query(ctx, query) {
 		if err == nil { // otherwise the rows cannot be read either
 			settings = append(settings, dumpStatement{sql: into.insert(), values: r})
 		}
@@ -132,7 +136,8 @@ func (f *sqliteFile) groups(ctx context.Context, tables []*schemaTable) (groups 
 			for _, t := range held {
 				delete(incomplete, foldName(t.name))
 			}
-			groups, held = append(groups, tableGroup{held, true}), nil
+			groups = append(groups, tableGroup{held, true})
+			held = nil
 		}
 	}
 	return groups
@@ -152,9 +157,11 @@ func (f *sqliteFile) insertsInParts(ctx context.Context, tables []*schemaTable) 
 		}
 		var move []string
 		for _, t := range group.tables {
-			holding := &schemaTable{name: fmt.Sprintf("_import_%d_%s", slices.Index(tables, t), t.name), columns: t.columns}
+			holdingName := fmt.Sprintf("_import_%d_%s", slices.Index(tables, t), t.name)
+			holding := &schemaTable{name: holdingName, columns: t.columns}
 			name := sqlite3.QuoteIdentifier(holding.name)
-			parts = append(parts, sequence([]dumpStatement{{sql: holding.create()}}), insertsInto(holding, f.rows(ctx, []*schemaTable{t})))
+			parts = append(parts, sequence([]dumpStatement{{sql: holding.create()}}),
+				insertsInto(holding, f.rows(ctx, []*schemaTable{t})))
 			move = append(move, t.insert()+" SELECT * FROM "+name, "DROP TABLE "+name)
 		}
 		parts = append(parts, sequence([]dumpStatement{{sql: checkKeysLast, then: move}}))
@@ -188,14 +195,17 @@ func (t *schemaTable) refersTo(tables map[string]bool) bool {
 // refersForward reports whether a row of t may reference a later row of t.
 func (f *sqliteFile) refersForward(ctx context.Context, t *schemaTable) bool {
 	name, table := literal(quote(t.name)), sqlite3.QuoteIdentifier(t.name)
-	joins := `SELECT group_concat(format('p."%w" = c."%w"', coalesce("to", (SELECT name FROM pragma_table_info(` + name + `) WHERE pk = seq + 1)), "from"), ' AND ')` +
+	joins := `SELECT group_concat(format('p."%w" = c."%w"', coalesce("to", ` +
+		`(SELECT name FROM pragma_table_info(` + name + `) WHERE pk = seq + 1)), "from"), ' AND ')` +
 		` FROM pragma_foreign_key_list(` + name + `) WHERE "table" = ` + name + ` COLLATE NOCASE GROUP BY id`
 	for join, err := range f.query(ctx, joins) {
 		if err != nil {
 			return true
 		}
 		// The query also fails for a table without a rowid.
-		if !f.exists(ctx, "SELECT 1 WHERE NOT EXISTS (SELECT 1 FROM "+table+" c JOIN "+table+" p ON "+unquote(join[0])+" WHERE p.rowid > c.rowid)") {
+		query := "SELECT 1 WHERE NOT EXISTS (SELECT 1 FROM " + table + " c JOIN " + table + " p" +
+			" ON " + unquote(join[0]) + " WHERE p.rowid > c.rowid)"
+		if !f.exists(ctx, query) {
 			return true
 		}
 	}

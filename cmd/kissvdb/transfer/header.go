@@ -99,7 +99,8 @@ func findHeader(in *recordReader, width int) (record, error) {
 }
 
 // dataSyntax matches numbers, dates, times, booleans, JSON, UUIDs, mail addresses and URLs.
-var dataSyntax = regexp.MustCompile(`(?i)^([-+.$€£]?\d[-+\d.,:/ TZ%]*|true|false|\{".*\}|\[[-\d"].*\]|[\da-f]{8}-[-\da-f]{27}|\S+@\S+\.\w+|https?://.*)$`)
+var dataSyntax = regexp.MustCompile(`(?i)^([-+.$€£]?\d[-+\d.,:/ TZ%]*|true|false|\{".*\}|\[[-\d"].*\]` +
+	`|[\da-f]{8}-[-\da-f]{27}|\S+@\S+\.\w+|https?://.*)$`)
 
 // dataCell returns a cell of a record that is unlikely to be a name, or "".
 func dataCell(r record) string {
@@ -119,7 +120,9 @@ func (t *table) nameColumns(columns []column) error {
 		t.names = append(t.names, t.unmark(strings.TrimSpace(c.raw)))
 	}
 	if cell := dataCell(t.header); cell != "" {
-		fmt.Fprintf(t.notes, "warning: line %d is read as the header, but %s looks like data: --columns names the columns of a file without a header\n", t.header.line, clip(cell))
+		fmt.Fprintf(t.notes, "warning: line %d is read as the header, but %s looks like data: "+
+			"--columns names the columns of a file without a header\n",
+			t.header.line, clip(cell))
 	}
 	if t.id = findColumn(t.names, t.ids...); t.id < 0 && len(t.ids) == 1 {
 		if n, err := strconv.Atoi(t.ids[0]); err == nil && n >= 1 && n <= len(t.names) {
@@ -164,7 +167,8 @@ func (t *table) checkNames() error {
 		}
 	}
 	if len(t.ids) > 0 && len(t.names) > 0 && t.id < 0 {
-		return fail(fmt.Errorf("none of the columns %s has the id: --id-column gives its name or its number from 1, and --new-ids makes ids", all))
+		return fail(fmt.Errorf("none of the columns %s has the id: "+
+			"--id-column gives its name or its number from 1, and --new-ids makes ids", all))
 	}
 	return nil
 }

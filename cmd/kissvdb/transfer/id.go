@@ -60,10 +60,11 @@ func idText(value jsontext.Value) (string, error) {
 	case '0':
 		return string(value), nil
 	}
-	if members, err := parseObject(value); err == nil && len(members) == 1 && slices.Contains(mongoWrappers, members[0].name) {
+	members, err := parseObject(value)
+	if err == nil && len(members) == 1 && slices.Contains(mongoWrappers, members[0].name) {
 		return idText(members[0].value)
 	}
-	return "", fmt.Errorf("the id is text or a number, not %s", clip(value))
+	return "", fmt.Errorf("the id must be text or a number, not %s", clip(value))
 }
 
 // idLines maps each id written to its line. It stores only a hash of the id.

@@ -42,6 +42,10 @@ type Result struct {
 	Rejected int
 	Expired  int // rows whose expiry is in the past
 	Skipped  int // rows that exist already
+
+	// Differing counts the rows that a restore has found in the cluster with other values. They are
+	// among Skipped or, if they were overwritten, among Written.
+	Differing int
 }
 
 func (r *Result) add(other Result) {
@@ -50,6 +54,7 @@ func (r *Result) add(other Result) {
 	r.Rejected += other.Rejected
 	r.Expired += other.Expired
 	r.Skipped += other.Skipped
+	r.Differing += other.Differing
 }
 
 // An importer is the state of one run of an Import.
@@ -133,7 +138,8 @@ func (im *importer) open(format format) (in rowReader, err error) {
 		in, err = openNPY(im.src, im.File)
 	case formatJSON, formatJSONLines:
 		if im.Delimiter+im.Decimal+im.Quotes+im.Columns+im.Types != "" {
-			return nil, &OptionError{"--delimiter, --decimal, --quotes, --columns, --types", "are for tables, not for JSON"}
+			return nil, &OptionError{"--delimiter, --decimal, --quotes, --columns, --types",
+				"are for tables, not for JSON"}
 		}
 		var isFrame bool
 		if in, isFrame = newJSON(im.src.text(), im.IDColumn == indexMember, im.notes); isFrame {
@@ -152,7 +158,8 @@ func (im *importer) open(format format) (in rowReader, err error) {
 // openTable returns the rows of a table, and points ids at its id column.
 func (im *importer) openTable(format format, ids *idReader) (rowReader, error) {
 	o := &tableOptions{
-		delimiter: im.Delimiter, decimal: im.Decimal, quotes: im.Quotes, columnNames: splitNames(im.Columns), plain: im.Plain,
+		delimiter: im.Delimiter, decimal: im.Decimal, quotes: im.Quotes,
+		columnNames: splitNames(im.Columns), plain: im.Plain,
 		ids: ids.names, notes: im.notes, progress: im.progress,
 	}
 	o.sql, _ = im.model.(*sqlTable)

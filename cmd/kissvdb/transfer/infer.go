@@ -97,7 +97,8 @@ func (f *inference) choose(c *column, name string, isID bool) (conversion, error
 		in, err := f.notation(c, name)
 		return conversion{columnType: given, notation: in}, err
 	case declared.encodes(&c.json):
-		fmt.Fprintf(f.notes, "Column %s is read as JSON, as export writes it. --types %[1]s=text keeps its quotes.\n", name)
+		fmt.Fprintf(f.notes, "Column %s is read as JSON, as export writes it. --types %[1]s=text keeps its quotes.\n",
+			name)
 		return conversion{columnType: typeJSON}, nil
 	case declared.columnType == typeText:
 		return conversion{columnType: typeText, verbatim: true}, nil
@@ -113,8 +114,10 @@ func (f *inference) choose(c *column, name string, isID bool) (conversion, error
 		}
 		return conversion{columnType: typeJSON, notation: in}, err
 	case isID:
-		if invalid := c.notations[decimalPoint].invalid; invalid.found() && !c.textual(decimalPoint) { // such as a row of totals
-			fmt.Fprintf(f.notes, "warning: line %d, column %s: %s is not a number, so all ids are read as text: --types %[2]s=text confirms it\n", invalid.line, name, clip(invalid.cell))
+		// An invalid cell among numbers may be a row of totals.
+		if invalid := c.notations[decimalPoint].invalid; invalid.found() && !c.textual(decimalPoint) {
+			fmt.Fprintf(f.notes, "warning: line %d, column %s: %s is not a number, so all ids are read as text: "+
+				"--types %[2]s=text confirms it\n", invalid.line, name, clip(invalid.cell))
 		}
 		return conversion{columnType: typeText}, nil
 	case c.isText():
@@ -135,10 +138,12 @@ func (f *inference) guess(c *column, name string) (conversion, error) {
 	case err != nil, c.textual(in):
 		return conversion{columnType: typeText}, err
 	case invalid.found():
-		return conversion{}, fmt.Errorf("line %d, column %s: %s is not a number, but %s in line %d is: --types %[2]s=number or --types %[2]s=text says what the column has",
+		return conversion{}, fmt.Errorf("line %d, column %s: %s is not a number, but %s in line %d is: "+
+			"--types %[2]s=number or --types %[2]s=text says what the column has",
 			invalid.line, name, invalid.cell, s.first.cell, s.first.line)
 	case f.sql != nil && s.long.found() && s.numbers == c.cells:
-		fmt.Fprintf(f.notes, "Column %s is read as text, because a number in SQL cannot keep all digits of %s.\n", name, s.long.cell)
+		fmt.Fprintf(f.notes, "Column %s is read as text, because a number in SQL cannot keep all digits of %s.\n",
+			name, s.long.cell)
 		return conversion{columnType: typeText}, nil
 	case s.separated.found() && !f.confirms(c, in):
 		f.warnSeparated(c, name, in)
@@ -161,7 +166,8 @@ func (f *inference) notation(c *column, name string) (notation, error) {
 	case f.decimal == ",", f.decimal == "" && comma && !point:
 		return decimalComma, nil
 	case f.decimal == "" && point == comma && c.ambiguous.found() && (f.semicolons || strings.Contains(cell, ",")):
-		return 0, fmt.Errorf("line %d, column %s: %s can have a decimal or a thousands separator: --decimal . or --decimal , says which, and --types %[2]s=text keeps it as text",
+		return 0, fmt.Errorf("line %d, column %s: %s can have a decimal or a thousands separator: "+
+			"--decimal . or --decimal , says which, and --types %[2]s=text keeps it as text",
 			c.ambiguous.line, name, cell)
 	}
 	return decimalPoint, nil
@@ -186,6 +192,7 @@ func (f *inference) warnSeparated(c *column, name string, in notation) {
 }
 
 func warnNumber(notes io.Writer, at cellRef, name string, n number) {
-	fmt.Fprintf(notes, "warning: line %d, column %s: %s is read as the number %s: --types %[2]s=text keeps the cells as written, and --types %[2]s=number confirms it\n",
+	fmt.Fprintf(notes, "warning: line %d, column %s: %s is read as the number %s: "+
+		"--types %[2]s=text keeps the cells as written, and --types %[2]s=number confirms it\n",
 		at.line, name, at.cell, n)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 // The cluster is stricter than the sqlite3 shell: it enforces foreign keys, has no
@@ -65,7 +66,8 @@ func (im *importer) loadScript(ctx context.Context) error {
 	case err != nil:
 		return err
 	case im.SkipExisting && s == nil:
-		return &OptionError{"--skip-existing", "needs a dump: a script that creates its tables, and runs without an error in an empty database"}
+		return &OptionError{"--skip-existing",
+			"needs a dump: a script that creates its tables, and runs without an error in an empty database"}
 	case im.SkipExisting:
 		im.reportRejected(s)
 		return im.mergeFile(ctx, s.file)
@@ -107,10 +109,15 @@ func (im *importer) reportRejected(s *staged) {
 
 // mergeFile adds what the cluster lacks of a file.
 func (im *importer) mergeFile(ctx context.Context, f *sqliteFile) error {
-	m, err := planMerge(ctx, &copier{Client: im.Client, notes: im.notes, bar: im.bar}, f, nil)
+	objects, err := selectObjects(ctx, f, nil)
 	if err != nil {
 		return err
 	}
+	m, err := planMerge(ctx, &copier{Client: im.Client, notes: im.notes, bar: im.bar}, f, objects)
+	if err != nil {
+		return err
+	}
+	m.extends = true
 	return m.run(ctx, func(_ string, done Result) { im.checkpoint.add(done) })
 }
 
@@ -121,7 +128,8 @@ func (im *importer) sendDump(ctx context.Context, f *sqliteFile) error {
 	err := encodeSQL(&text, func(yield func(dumpStatement, error) bool) {
 		for c, err := range f.dump(ctx, false) {
 			c = dumpStatement{sql: c.text()}
-			if size += len(c.sql); size > maxDump || len(c.sql) > maxStatement {
+			size += len(c.sql)
+			if size > maxDump || len(c.sql) > maxStatement {
 				err = errDumpTooLarge
 			}
 			if !yield(c, err) {
@@ -178,7 +186,8 @@ func (im *importer) sendScript(ctx context.Context) error {
 		return nil
 	}
 	err := im.run(ctx, text.String())
-	if errors.Is(err, client.ErrSQLite) && strings.Contains(err.Error(), "FOREIGN KEY") && im.run(ctx, "PRAGMA defer_foreign_keys=ON;\n"+text.String()) == nil {
+	if errors.Is(err, client.ErrSQLite) && strings.Contains(err.Error(), "FOREIGN KEY") &&
+		im.run(ctx, "PRAGMA defer_foreign_keys=ON;\n"+text.String()) == nil {
 		im.checkpoint.Written-- // do not count the PRAGMA
 		return nil
 	}
@@ -234,10 +243,7 @@ func (im *importer) stage(ctx context.Context) (*staged, error) {
 	return s, nil
 }
 
-var (
-	creation = regexp.MustCompile(`(?i)^CREATE\b[^(]*|^DROP\b(?s:.*)`)
-	rollback = regexp.MustCompile(`(?i)^ROLLBACK(\s+TRANSACTION)?$`)
-)
+var creation = regexp.MustCompile(`(?i)^CREATE\b[^(]*|^DROP\b(?s:.*)`)
 
 // runLocally runs the script in a new file. It returns nil if that fails, or if the script
 // creates or drops something that existing matches.
@@ -248,7 +254,9 @@ func (im *importer) runLocally(ctx context.Context, path string, existing *regex
 	}
 	defer f.conn.Close() //nolint:errcheck // the file is temporary, and is read again
 	f.conn.SetInterrupt(ctx)
-	if err := f.conn.Exec("PRAGMA foreign_keys=OFF; PRAGMA synchronous=OFF; PRAGMA locking_mode=EXCLUSIVE; PRAGMA journal_mode=MEMORY"); err != nil {
+	const pragmas = "PRAGMA foreign_keys=OFF; PRAGMA synchronous=OFF; " +
+		"PRAGMA locking_mode=EXCLUSIVE; PRAGMA journal_mode=MEMORY"
+	if err := f.conn.Exec(pragmas); err != nil {
 		return nil, err
 	}
 	s, last := &staged{}, ""
@@ -260,13 +268,15 @@ func (im *importer) runLocally(ctx context.Context, path string, existing *regex
 			return nil, err
 		}
 		im.progress()
-		if last = r.stmt.sql; hasNoEffect(last) {
+		last = r.stmt.sql
+		if hasNoEffect(last) {
 			continue
 		}
 		if existing != nil && existing.MatchString(creation.FindString(last)) {
 			return nil, nil
 		}
-		switch r.err = f.exec(last); {
+		r.err = f.exec(last)
+		switch {
 		case r.err == nil:
 		case errors.Is(r.err, sqlite3.CONSTRAINT) && !r.required() && im.src.size >= maxScript:
 			s.rejected = append(s.rejected, row{line: r.line, err: r.err})
@@ -276,7 +286,7 @@ func (im *importer) runLocally(ctx context.Context, path string, existing *regex
 			return nil, nil
 		}
 	}
-	if !f.conn.GetAutocommit() || rollback.MatchString(last) {
+	if !f.conn.GetAutocommit() || verbOf(last) == syntax.VerbRollback {
 		return nil, errors.New("the script has BEGIN without COMMIT: it is cut off, or the dump has failed")
 	}
 	return s, nil
@@ -285,7 +295,8 @@ func (im *importer) runLocally(ctx context.Context, path string, existing *regex
 // namesPattern returns a pattern for the names in the schema of a database; nil if it is
 // empty.
 func namesPattern(ctx context.Context, db database) (*regexp.Regexp, error) {
-	names, err := queryTexts(ctx, db, "SELECT name FROM sqlite_schema WHERE name NOT GLOB 'sqlite_*' AND name <> '"+internalTable+"'")
+	names, err := queryTexts(ctx, db,
+		"SELECT name FROM sqlite_schema WHERE name NOT GLOB 'sqlite_*' AND name <> '"+internalTable+"'")
 	if names == nil {
 		return nil, err
 	}

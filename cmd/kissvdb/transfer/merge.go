@@ -1,11 +1,9 @@
 package transfer
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -16,7 +14,7 @@ import (
 
 // A merge copies tables of a SQLite file into a database that is in use, and may have them.
 //
-// Each transaction creates what the schema of its tables lacks, and drops their triggers while it
+// Each transaction makes the changes of schema that its tables need, and drops their triggers while it
 // inserts rows. So other clients always see whole schemas, and nothing is left to clean up after
 // an interruption, except holding tables.
 type merge struct {
@@ -24,19 +22,24 @@ type merge struct {
 	file    *sqliteFile
 	objects []schemaObject         // the selected ones
 	tables  map[string]*mergeTable // those with rows to copy, by name
+	extends bool                   // existing tables get the indexes and triggers that they lack
 }
 
-// planMerge checks that the cluster can take the named tables and views of a file; nil = all.
-func planMerge(ctx context.Context, c *copier, f *sqliteFile, names []string) (*merge, error) {
+// selectObjects returns the named tables and views of a file with their indexes and triggers; nil = all.
+func selectObjects(ctx context.Context, f *sqliteFile, names []string) ([]schemaObject, error) {
 	objects, err := readSchema(ctx, f, names...)
 	if err != nil {
 		return nil, err
 	}
-	m := &merge{copier: c, file: f, tables: map[string]*mergeTable{}}
-	m.objects = slices.DeleteFunc(objects, func(obj schemaObject) bool { return obj.name == sequenceTable })
-	if err := fixQuotes(ctx, m.objects); err != nil {
-		return nil, err
-	}
+	objects = slices.DeleteFunc(objects, isSequenceTable)
+	return objects, fixQuotes(ctx, objects)
+}
+
+func isSequenceTable(obj schemaObject) bool { return obj.name == sequenceTable }
+
+// planMerge checks that the cluster can take objects of a file.
+func planMerge(ctx context.Context, c *copier, f *sqliteFile, objects []schemaObject) (*merge, error) {
+	m := &merge{copier: c, file: f, objects: objects, tables: map[string]*mergeTable{}}
 	target, err := listSchema(ctx, cluster{c.Client}, "true")
 	if err != nil {
 		return nil, err
@@ -48,14 +51,17 @@ func planMerge(ctx context.Context, c *copier, f *sqliteFile, names []string) (*
 		case obj.kind == "table" || obj.kind == "view":
 			return nil, conflict("sql/%s is a %s, but the cluster has that name for a %s", obj.name, obj.kind, has.kind)
 		default:
-			fmt.Fprintf(c.notes, "warning: sql/%s does not get its %s %s, because %s has one of that name\n", obj.owner, obj.kind, obj.name, has.owner)
+			fmt.Fprintf(c.notes, "warning: sql/%s does not get its %s %s, because %s has one of that name\n",
+				obj.owner, obj.kind, obj.name, has.owner)
 		}
 		if !obj.hasRows() {
 			continue
 		}
 		for _, parent := range obj.table.parents {
-			if parent := (schemaObject{name: parent}); findObject(m.objects, parent) == nil && findObject(target, parent) == nil {
-				return nil, fmt.Errorf("sql/%s references sql/%s, which the cluster does not have: copy that too", obj.name, parent.name)
+			wanted := schemaObject{name: parent}
+			if findObject(m.objects, wanted) == nil && findObject(target, wanted) == nil {
+				return nil, fmt.Errorf("sql/%s references sql/%s, which the cluster does not have: copy that too",
+					obj.name, parent)
 			}
 		}
 		if m.tables[obj.name], err = newMergeTable(ctx, m, obj, has); err != nil {
@@ -128,8 +134,9 @@ func (m *merge) copyGroup(ctx context.Context, group tableGroup) (results []Resu
 		return m.copyHeld(ctx, group.tables)
 	}
 	for _, t := range group.tables {
-		done, err := m.copy(ctx, m.tables[t.name].rowSet(ctx))
-		if err == nil && done.Written+done.Skipped == 0 { // no transaction has created it
+		table := m.tables[t.name]
+		done, err := m.copy(ctx, table.set, table)
+		if err == nil && done.Written == 0 { // perhaps no transaction has changed its schema
 			_, err = m.exec(ctx, []string{t.name})
 		}
 		if err != nil {
@@ -151,15 +158,15 @@ func (m *merge) copyHeld(ctx context.Context, tables []*schemaTable) (results []
 		if _, err := m.exec(ctx, nil, "DROP TABLE IF EXISTS "+name, holding.create()); err != nil {
 			return nil, err
 		}
-		set := t.rowSet(ctx)
-		set.model = holdingTable{insert: holding.insert()}
-		done, err := m.copy(ctx, set)
+		done, err := m.copy(ctx, t.set, holdingTable{insert: holding.insert()})
 		if err != nil {
 			return nil, err
 		}
 		before, after := t.insert()
-		results, names = append(results, done), append(names, t.name)
-		moves, drops = append(moves, before+"SELECT * FROM "+name+after), append(drops, "DROP TABLE "+name)
+		results = append(results, done)
+		names = append(names, t.name)
+		moves = append(moves, before+"SELECT * FROM "+name+after)
+		drops = append(drops, "DROP TABLE "+name)
 	}
 	moved, err := m.exec(ctx, names, append(moves, drops...)...)
 	if err != nil {
@@ -167,8 +174,8 @@ func (m *merge) copyHeld(ctx context.Context, tables []*schemaTable) (results []
 		return nil, errors.Join(fmt.Errorf("sql/%s: %w", strings.Join(names, ", sql/"), err), dropErr)
 	}
 	for i := range results {
-		done, written := &results[i], int(moved[1+i].RowsAffected)
-		done.Written, done.Skipped = written, done.Written-written
+		skipped := results[i].Written - int(moved[1+i].RowsAffected)
+		results[i].add(Result{Written: -skipped, Skipped: skipped, Differing: skipped})
 	}
 	return results, nil
 }
@@ -195,65 +202,6 @@ func (m *merge) exec(ctx context.Context, names []string, sql ...string) ([]clie
 	}
 	err := b.commit(ctx, m.Client)
 	return b.results, err
-}
-
-// frame returns the frame of a batch that writes to the named tables. It reads their schema for
-// each batch, because other clients may change it.
-func (m *merge) frame(names ...string) func(context.Context) (before, after []client.Statement, err error) {
-	return func(ctx context.Context) (before, after []client.Statement, err error) {
-		target, err := listSchema(ctx, cluster{m.Client}, "true")
-		if err != nil {
-			return nil, nil, err
-		}
-		for _, obj := range m.objects {
-			if !hasName(names, obj.owner) {
-				continue
-			}
-			has := findObject(target, obj)
-			replace := m.overwrite && has != nil && has.sameAs(obj) && has.sql != obj.sql && obj.kind != "table"
-			switch {
-			case obj.kind == "trigger" && has == nil:
-				after = append(after, client.Statement{SQL: obj.sql})
-			case obj.kind == "trigger" && replace:
-				has.sql = obj.sql
-			case replace:
-				before = append(before, has.drop())
-				fallthrough
-			case has == nil:
-				before = append(before, client.Statement{SQL: obj.sql})
-				for _, setting := range m.file.fullTextSettings(ctx, obj) {
-					before = append(before, setting.statement())
-				}
-			}
-			if obj.kind == "table" && (has == nil || autoincrement.MatchString(has.sql)) {
-				before = append(before, m.raiseSequence(ctx, obj.name, cmp.Or(has, &obj).name)...)
-			}
-		}
-		var kept, dropped []client.Statement
-		for _, has := range target {
-			if has.kind == "trigger" && hasName(names, has.owner) {
-				dropped = append(dropped, has.drop())
-				kept = append(kept, client.Statement{SQL: has.sql})
-			}
-		}
-		return append(dropped, before...), append(kept, after...), nil
-	}
-}
-
-var autoincrement = regexp.MustCompile(`(?i)\bAUTOINCREMENT\b`)
-
-// raiseSequence returns the statements that keep a table with AUTOINCREMENT from using an id that
-// it has used in the file. target is its name in the cluster.
-func (m *merge) raiseSequence(ctx context.Context, table, target string) []client.Statement {
-	for r, err := range m.file.query(ctx, "SELECT seq FROM "+sequenceTable+" WHERE name = "+literal(quote(table))) {
-		if err == nil { // otherwise no table has AUTOINCREMENT
-			return []client.Statement{
-				{SQL: "DELETE FROM sqlite_sequence WHERE name = ?1 AND seq < ?2", Params: []any{target, r[0]}},
-				{SQL: "INSERT INTO sqlite_sequence SELECT ?1, ?2 WHERE ?1 NOT IN (SELECT name FROM sqlite_sequence)", Params: []any{target, r[0]}},
-			}
-		}
-	}
-	return nil
 }
 
 // reindex rebuilds the full-text tables that were copied without rows, or index a copied table,

@@ -3,14 +3,11 @@ package transfer
 import (
 	"context"
 	"fmt"
-	"iter"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/ncruces/go-sqlite3"
-
-	"github.com/kissvdb/kissvdb/api/client"
 )
 
 // onConflictKeep makes an INSERT skip a row that violates a primary key or a unique index. Unlike
@@ -23,6 +20,8 @@ type mergeTable struct {
 	statements
 	tableShape
 	merge  *merge
+	source string // its name in the file
+	set    *rowSet
 	exists bool // in the cluster, before the merge
 }
 
@@ -47,12 +46,15 @@ func readShape(ctx context.Context, db database, obj schemaObject) (s tableShape
 		return s, nil
 	}
 	name := literal(quote(t.name))
-	if s.key, err = queryTexts(ctx, db, "SELECT name FROM pragma_table_info("+name+") WHERE pk ORDER BY pk"); err != nil {
+	s.key, err = queryTexts(ctx, db, "SELECT name FROM pragma_table_info("+name+") WHERE pk ORDER BY pk")
+	if err != nil {
 		return s, err
 	}
 	hidden, err := queryTexts(ctx, db, "SELECT column1 FROM (VALUES ('rowid'), ('_rowid_'), ('oid'))"+
-		" WHERE column1 NOT IN (SELECT lower(name) FROM pragma_table_xinfo("+name+")) AND NOT (SELECT wr FROM pragma_table_list("+name+"))"+
-		" AND ("+strconv.FormatBool(s.key == nil)+" OR EXISTS (SELECT 1 FROM pragma_index_list("+name+") WHERE origin = 'pk'))")
+		" WHERE column1 NOT IN (SELECT lower(name) FROM pragma_table_xinfo("+name+"))"+
+		" AND NOT (SELECT wr FROM pragma_table_list("+name+"))"+
+		" AND ("+strconv.FormatBool(s.key == nil)+
+		" OR EXISTS (SELECT 1 FROM pragma_index_list("+name+") WHERE origin = 'pk'))")
 	if hidden != nil {
 		s.rowid, s.columns = hidden[0], slices.Insert(s.columns, 0, hidden[0])
 	}
@@ -67,24 +69,33 @@ func readShape(ctx context.Context, db database, obj schemaObject) (s tableShape
 
 // newMergeTable returns the model of a table of the file. has is the cluster's, or nil.
 func newMergeTable(ctx context.Context, m *merge, obj schemaObject, has *schemaObject) (t *mergeTable, err error) {
-	t = &mergeTable{merge: m, exists: has != nil}
-	if t.tableShape, err = readShape(ctx, m.file, obj); err != nil || has == nil {
-		return t, err
+	t = &mergeTable{merge: m, source: obj.nameInFile(), exists: has != nil}
+	if t.tableShape, err = readShape(ctx, m.file, schemaObject{name: t.source, sql: obj.sql}); err != nil {
+		return nil, err
+	}
+	t.name = obj.name
+	t.set = t.rowSet(ctx)
+	if has == nil {
+		return t, nil
 	}
 	target, err := readShape(ctx, cluster{m.Client}, *has)
 	if err != nil {
 		return nil, err
 	}
-	if foldName(strings.Join(t.key, ",")) != foldName(strings.Join(target.key, ",")) || t.rowid != target.rowid || t.virtual != target.virtual {
-		return nil, conflict("sql/%s has another primary key in the cluster: rename that table first", t.name)
+	if foldName(strings.Join(t.key, ",")) != foldName(strings.Join(target.key, ",")) ||
+		t.rowid != target.rowid || t.virtual != target.virtual {
+		return nil, conflict("sql/%s has another primary key in the cluster: %s", t.name, adviseAs)
 	}
 	for _, column := range t.columns {
 		if !hasName(target.columns, column) {
-			return nil, conflict("sql/%s lacks the column %s in the cluster: add it, or rename that table first", t.name, column)
+			return nil, conflict("sql/%s lacks the column %s in the cluster: add it, or %s", t.name, column, adviseAs)
 		}
 	}
 	return t, nil
 }
+
+// movable reports whether a row may get another rowid, because that is not its key.
+func (s *tableShape) movable() bool { return s.rowid != "" && s.key[0] != s.rowid }
 
 // sourceColumns returns the names that SQLite gives to the columns of a VALUES clause.
 func (s *tableShape) sourceColumns() []string {
@@ -97,7 +108,8 @@ func (s *tableShape) sourceColumns() []string {
 
 // hasFirst returns the condition that the table has a row with the first value of the source row r.
 func (s *tableShape) hasFirst() string {
-	return "EXISTS (SELECT 1 FROM " + sqlite3.QuoteIdentifier(s.name) + " t WHERE t." + sqlite3.QuoteIdentifier(s.columns[0]) + " = r.column1)"
+	return "EXISTS (SELECT 1 FROM " + sqlite3.QuoteIdentifier(s.name) + " t" +
+		" WHERE t." + sqlite3.QuoteIdentifier(s.columns[0]) + " = r.column1)"
 }
 
 // insert returns the text before and after a query, which together insert the rows of the query.
@@ -108,7 +120,7 @@ func (t *mergeTable) insert() (before, after string) {
 	for _, column := range quoteNames(t.columns) {
 		updates = append(updates, column+"=excluded."+column)
 	}
-	if t.rowid != "" && t.key[0] != t.rowid {
+	if t.movable() {
 		// A newer row may have taken the rowid. Then this one gets another, after the others have
 		// theirs. Only a row with NULL in its key is identified by its rowid.
 		moves := t.hasFirst()
@@ -123,7 +135,8 @@ func (t *mergeTable) insert() (before, after string) {
 	case t.virtual:
 		rest = "NOT " + t.hasFirst()
 	case t.merge.overwrite:
-		rest += " ON CONFLICT (" + strings.Join(quoteNames(t.key), ",") + ") DO UPDATE SET " + strings.Join(updates, ",")
+		rest += " ON CONFLICT (" + strings.Join(quoteNames(t.key), ",") + ")" +
+			" DO UPDATE SET " + strings.Join(updates, ",")
 	default:
 		rest += onConflictKeep
 	}
@@ -138,13 +151,15 @@ func (t *mergeTable) write(b *batch, r row) error {
 
 // rowSet returns the rows of the table in the file.
 func (t *mergeTable) rowSet(ctx context.Context) *rowSet {
-	set, file, table := &rowSet{name: "sql/" + t.name, model: t, absent: !t.exists}, t.merge.file, sqlite3.QuoteIdentifier(t.name)
+	set, file, table := &rowSet{name: "sql/" + t.name, model: t}, t.merge.file, sqlite3.QuoteIdentifier(t.source)
 	if count, err := queryTexts(ctx, file, "SELECT CAST(count(*) AS TEXT) FROM "+table); err == nil {
 		set.size, _ = strconv.Atoi(count[0]) // only for the progress
 	}
-	query := "SELECT " + t.id() + "," + strings.Join(quoteNames(t.columns), ",") + " FROM " + table + " NOT INDEXED"
+	query := "SELECT " + t.id(table) + "," + strings.Join(quoteNames(t.columns), ",") +
+		" FROM " + table + " NOT INDEXED"
 	if key := sqlite3.QuoteIdentifier(t.key[0]); len(t.key) == 1 && !t.virtual &&
-		!file.exists(ctx, "SELECT 1 FROM pragma_foreign_key_list("+literal(quote(t.name))+`) WHERE "table" = `+literal(quote(t.name))+" COLLATE NOCASE") {
+		!file.exists(ctx, "SELECT 1 FROM pragma_foreign_key_list("+literal(quote(t.source))+
+			`) WHERE "table" = `+literal(quote(t.source))+" COLLATE NOCASE") {
 		// The highest key comes first, so that rows that clients insert meanwhile get higher ones.
 		highest := "(SELECT max(" + key + ") FROM " + table + ")"
 		query += " WHERE " + key + " IS " + highest + " UNION ALL " + query + " WHERE " + key + " IS NOT " + highest
@@ -156,7 +171,8 @@ func (t *mergeTable) rowSet(ctx context.Context) *rowSet {
 				yield(row{}, err)
 				return
 			}
-			if !yield(row{id: unquote(values[0]), stmt: &dumpStatement{sql: before, values: values[1:], suffix: after}}, nil) {
+			stmt := &dumpStatement{sql: before, values: values[1:], suffix: after}
+			if !yield(row{id: unquote(values[0]), stmt: stmt}, nil) {
 				return
 			}
 		}
@@ -164,22 +180,7 @@ func (t *mergeTable) rowSet(ctx context.Context) *rowSet {
 	return set
 }
 
-// id returns an expression for the key of a row as text.
-func (s *tableShape) id() string {
-	return "quote(" + strings.Join(quoteNames(s.key), ") || ',' || quote(") + ")"
-}
-
-// read returns only the ids.
-func (t *mergeTable) read(ctx context.Context, c *client.Client) iter.Seq2[row, error] {
-	return func(yield func(row, error) bool) {
-		for id, err := range (cluster{c}).query(ctx, "SELECT "+t.id()+" FROM "+sqlite3.QuoteIdentifier(t.name)) {
-			var r row
-			if err == nil {
-				r.members = []member{{value: id[0]}}
-			}
-			if !yield(r, err) {
-				return
-			}
-		}
-	}
+// id returns an expression for the key of a row as text. table is the name or the alias in the query.
+func (s *tableShape) id(table string) string {
+	return "quote(" + table + "." + strings.Join(quoteNames(s.key), ") || ',' || quote("+table+".") + ")"
 }

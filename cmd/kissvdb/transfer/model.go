@@ -52,7 +52,7 @@ func expiry(value jsontext.Value) (options []client.PutOption, expired bool, err
 func timeLeft(value jsontext.Value) (time.Duration, error) {
 	ms, err := strconv.ParseInt(string(value), 10, 64)
 	if err != nil {
-		return 0, fmt.Errorf("expires_at_ms is milliseconds since 1970, not %s", clip(value))
+		return 0, fmt.Errorf("expires_at_ms must be in milliseconds since 1970, not %s", clip(value))
 	}
 	return time.Until(time.UnixMilli(ms)), nil
 }
@@ -68,9 +68,7 @@ func appendExpiry(members []member, name string, at time.Time) []member {
 var errExpired = errors.New("expired")
 
 // keys is the model of the key-value store.
-type keys struct {
-	prefix string // of those that read returns
-}
+type keys struct{}
 
 func (keys) ids() []string        { return []string{"key"} }
 func (keys) stripsID(string) bool { return true }
@@ -96,9 +94,9 @@ func (keys) write(b *batch, r row) error {
 	return nil
 }
 
-func (k keys) read(ctx context.Context, c *client.Client) iter.Seq2[row, error] {
+func (keys) read(ctx context.Context, c *client.Client) iter.Seq2[row, error] {
 	return func(yield func(row, error) bool) {
-		for item, err := range c.List(ctx, k.prefix) {
+		for item, err := range c.List(ctx, "") {
 			if strings.HasPrefix(item.Key, indexPrefix) {
 				continue // derived from the documents
 			}

@@ -44,7 +44,7 @@ var npyFields = regexp.MustCompile(`'(descr|fortran_order|shape)': *(?:'([^']*)'
 func readNPYHeader(r io.Reader) (*npyShape, error) {
 	start := make([]byte, 10)
 	if _, err := io.ReadFull(r, start); err != nil || string(start[:6]) != npyMagic {
-		return nil, errors.New("the file is not an array of NumPy")
+		return nil, errors.New("the file is not a NumPy array")
 	}
 	length := uint32(binary.LittleEndian.Uint16(start[8:]))
 	if start[6] > 1 {
@@ -70,7 +70,7 @@ func parseNPYHeader(header string) (*npyShape, error) {
 		fields[field[1]] = field[2] + field[3] + field[4]
 	}
 	if fields["fortran_order"] == "" {
-		return nil, errors.New("the header does not tell the order of the values")
+		return nil, errors.New("the header does not specify the order of the values")
 	}
 	shape := &npyShape{columnMajor: fields["fortran_order"] == "True"}
 	lengths := strings.Split(strings.TrimRight(fields["shape"], ", "), ",")
@@ -83,7 +83,8 @@ func parseNPYHeader(header string) (*npyShape, error) {
 		return nil, fmt.Errorf("the array has the shape (%s), not (vectors, dimension)", fields["shape"])
 	}
 	if shape.size, shape.value = npyType(fields["descr"]); shape.value == nil {
-		return nil, fmt.Errorf("the array has values of type %s: save it with astype('float32')", quote(fields["descr"]))
+		return nil, fmt.Errorf("the array has values of type %s: save it with astype('float32')",
+			quote(fields["descr"]))
 	}
 	return shape, nil
 }
@@ -266,7 +267,8 @@ func encodeNPY(f *os.File, sidecar io.Writer, data iter.Seq2[row, error]) error 
 			return err
 		}
 	}
-	header := fmt.Appendf([]byte(npyMagic), "\x01\x00%c\x00{'descr': '<f4', 'fortran_order': False, 'shape': (%d, %d), }", npyHeader-10, rows, columns)
+	header := fmt.Appendf([]byte(npyMagic),
+		"\x01\x00%c\x00{'descr': '<f4', 'fortran_order': False, 'shape': (%d, %d), }", npyHeader-10, rows, columns)
 	for len(header) < npyHeader-1 {
 		header = append(header, ' ')
 	}

@@ -19,8 +19,12 @@ func (n notation) other() notation { return 1 - n }
 
 // numberSyntax matches the sign, the integer part, the fraction and the exponent.
 var numberSyntax = [...]*regexp.Regexp{
-	decimalPoint: regexp.MustCompile(`^([-+−]?)(\d*|[1-9]\d{0,2}(?:(?:,\d{3})+|(?:['’\x{a0}\x{202f}]\d{3})+|(?: \d{3})+))(?:\.(\d+))?([eE][-+]?\d+)?$`),
-	decimalComma: regexp.MustCompile(`^([-+−]?)(\d*|[1-9]\d{0,2}(?:(?:\.\d{3})+|(?:['’\x{a0}\x{202f}]\d{3})+|(?: \d{3})+))(?:,(\d+))?([eE][-+]?\d+)?$`),
+	decimalPoint: regexp.MustCompile(`^([-+−]?)` +
+		`(\d*|[1-9]\d{0,2}(?:(?:,\d{3})+|(?:['’\x{a0}\x{202f}]\d{3})+|(?: \d{3})+))` +
+		`(?:\.(\d+))?([eE][-+]?\d+)?$`),
+	decimalComma: regexp.MustCompile(`^([-+−]?)` +
+		`(\d*|[1-9]\d{0,2}(?:(?:\.\d{3})+|(?:['’\x{a0}\x{202f}]\d{3})+|(?: \d{3})+))` +
+		`(?:,(\d+))?([eE][-+]?\d+)?$`),
 }
 
 // A number holds the parts of a numeric cell, as written.
@@ -79,5 +83,6 @@ func fitsSQL(number string) bool {
 		return strings.Trim(digits(mantissa), "0")
 	}
 	want := significant(number)
-	return want == significant(strconv.FormatFloat(x, 'e', -1, 64)) || want == significant(strconv.FormatFloat(x, 'e', len(want)-1, 64))
+	return want == significant(strconv.FormatFloat(x, 'e', -1, 64)) ||
+		want == significant(strconv.FormatFloat(x, 'e', len(want)-1, 64))
 }

@@ -40,7 +40,8 @@ func (b *bar) show(read int64, rows int) {
 	if b.size > 0 {
 		done := min(float64(read)/float64(b.size), 1)
 		full := int(done * barWidth)
-		line = fmt.Sprintf("[%s%s] %3.0f %%  %s", strings.Repeat("=", full), strings.Repeat(" ", barWidth-full), 100*done, line)
+		line = fmt.Sprintf("[%s%s] %3.0f %%  %s",
+			strings.Repeat("=", full), strings.Repeat(" ", barWidth-full), 100*done, line)
 	}
 	fmt.Fprint(b.out, clearLine, line)
 }

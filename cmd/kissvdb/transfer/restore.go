@@ -1,30 +1,29 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"iter"
 	"maps"
+	"regexp"
 	"slices"
-	"strconv"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/node/offline"
 )
 
-// A Restore copies parts of a backup into a running cluster. It deletes nothing, and can be
+// A Restore copies parts of a backup into a running cluster. It deletes no data, and can be
 // repeated after an interruption.
 type Restore struct {
 	Client    *client.Client
 	Only      []Pattern
-	Overwrite bool // replace what has the same id; otherwise that is skipped
-	DryRun    bool // write nothing, and count what exists as skipped
+	As        string // the name in the cluster of the one table or collection of Only; see SetName
+	Overwrite bool   // replace what has the same id, and indexes, triggers and views; otherwise they stay
+	DryRun    bool   // write nothing, and count what exists as skipped
 
+	Change func(SchemaChange)             // is called for each change, before anything is written
 	Done   func(name string, done Result) // is called for each part, such as doc/books
 	Report io.Writer                      // receives warnings and a line for each rejected row
 	Bar    io.Writer                      // a terminal that shows the progress; nil = none
@@ -63,11 +62,36 @@ func (p Pattern) matches(name string) bool {
 	return name == p.name || p.prefix && strings.HasPrefix(name, p.name)
 }
 
-// Run copies from a backup. It writes nothing if the backup lacks a part, which is a
-// client.ErrNotFound, or if the cluster has one in another shape.
+var collectionName = regexp.MustCompile(`^[\w-][\w.-]*$`)
+
+// SetName sets As, after Only. The name may begin with the kind of the part, as in sql/old.
+func (r *Restore) SetName(name string) error {
+	if len(r.Only) != 1 || r.Only[0].prefix || r.Only[0].kind == "state" {
+		return &OptionError{"--as", "needs one table or collection in --only, without *"}
+	}
+	p := r.Only[0]
+	name = strings.TrimPrefix(name, p.kind+"/")
+	switch {
+	case name == "" || strings.Contains(name, "/"):
+		return &OptionError{"--as", fmt.Sprintf("is a name such as %s_old, not %q", p.name, name)}
+	case p.kind != "sql" && !collectionName.MatchString(name):
+		return &OptionError{"--as", fmt.Sprintf("allows only A-Z a-z 0-9 _ . - and no leading dot, not %q", name)}
+	case p.matches(name):
+		return &OptionError{"--as", "is the name that " + p.String() + " has already"}
+	}
+	r.As = name
+	return nil
+}
+
+// Run copies from a backup. It first compares all parts with the cluster. It writes nothing if the
+// backup lacks a part, which is a client.ErrNotFound, or if the cluster has one in another shape.
 func (r *Restore) Run(ctx context.Context, from *offline.Data) error {
 	bar := newBar(r.Bar, 0)
-	c := &copier{Client: r.Client.Linearizable(), overwrite: r.Overwrite, dryRun: r.DryRun, notes: bar.above(r.Report), bar: bar}
+	c := &copier{
+		Client:    r.Client.Linearizable(),
+		overwrite: r.Overwrite, dryRun: r.DryRun,
+		notes: bar.above(r.Report), bar: bar,
+	}
 	file, err := openSQLite(from.SQLFile, "ro")
 	if err != nil {
 		return err
@@ -77,21 +101,32 @@ func (r *Restore) Run(ctx context.Context, from *offline.Data) error {
 	if err != nil {
 		return err
 	}
-	sets, err := planSets(ctx, c, from, names)
+	sets, err := r.planItems(ctx, c, from, names)
 	if err != nil {
 		return err
 	}
+	var tables *merge
 	if names["sql"] != nil {
-		m, err := planMerge(ctx, c, file, names["sql"])
-		if err != nil {
-			return err
-		}
-		if err := m.run(ctx, r.Done); err != nil {
+		if tables, err = r.planTables(ctx, c, file, names["sql"]); err != nil {
 			return err
 		}
 	}
 	for _, set := range sets {
-		done, err := c.copy(ctx, set)
+		if set.live == nil {
+			_, name, _ := strings.Cut(set.name, "/")
+			r.Change(SchemaChange{Part: set.name, Action: "create", Type: "collection", Name: name})
+		}
+		if err := c.compare(ctx, &set.rowSet, set.matches); err != nil {
+			return fmt.Errorf("%s: %w", set.name, err)
+		}
+	}
+	if tables != nil {
+		if err := tables.run(ctx, r.Done); err != nil {
+			return err
+		}
+	}
+	for _, set := range sets {
+		done, err := c.copy(ctx, &set.rowSet, set.model)
 		if err != nil {
 			return err
 		}
@@ -116,12 +151,19 @@ func (r *Restore) selectNames(ctx context.Context, from *offline.Data, file *sql
 	selected := map[string][]string{}
 	for _, p := range r.Only {
 		names := slices.DeleteFunc(slices.Clone(all[p.kind]), func(name string) bool { return !p.matches(name) })
-		if p.kind == "state" && countKeys(from, p) > 0 {
-			names = []string{p.String()}
+		if p.kind == "state" {
+			for _, err := range selectKeys(from, p) {
+				if err != nil {
+					return nil, err
+				}
+				names = []string{p.String()}
+				break
+			}
 		}
 		if len(names) == 0 {
 			return nil, &client.Error{Code: client.ErrNotFound, Operation: -1, Message: fmt.Sprintf(
-				"the backup has no %s at offset %d: kissvdb backup log shows when it was deleted, and kissvdb inspect what there is", p, from.Offset)}
+				"the backup has no %s at offset %d: "+
+					"kissvdb backup log shows when it was deleted, and kissvdb inspect what there is", p, from.Offset)}
 		}
 		for _, name := range names {
 			if !slices.Contains(selected[p.kind], name) {
@@ -132,14 +174,40 @@ func (r *Restore) selectNames(ctx context.Context, from *offline.Data, file *sql
 	return selected, nil
 }
 
-// planSets returns the rows of the selected documents, vectors and keys.
-func planSets(ctx context.Context, c *copier, from *offline.Data, names map[string][]string) (sets []*rowSet, err error) {
+// planTables prepares the copy of tables and views: it compares them, and reports the changes of schema.
+func (r *Restore) planTables(ctx context.Context, c *copier, file *sqliteFile, names []string) (*merge, error) {
+	objects, err := selectObjects(ctx, file, names)
+	if err == nil && r.As != "" {
+		objects, err = renameTable(ctx, objects, r.As)
+	}
+	if err != nil {
+		return nil, err
+	}
+	m, err := planMerge(ctx, c, file, objects)
+	if err != nil {
+		return nil, err
+	}
+	changes, err := m.changes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, change := range changes {
+		r.Change(change)
+	}
+	return m, m.compare(ctx)
+}
+
+// planItems returns the selected documents, vectors and keys.
+func (r *Restore) planItems(
+	ctx context.Context, c *copier, from *offline.Data, names map[string][]string,
+) ([]*itemSet, error) {
+	var sets []*itemSet
 	for _, name := range names["doc"] {
-		sets = append(sets, documentSet(from, name))
+		sets = append(sets, documentSet(ctx, c, from, name, cmp.Or(r.As, name)))
 	}
 	for _, v := range from.Vectors {
 		if slices.Contains(names["vector"], v.Collection) {
-			set, err := vectorSet(ctx, c, from, v)
+			set, err := vectorSet(ctx, c, from, v, cmp.Or(r.As, v.Collection))
 			if err != nil {
 				return nil, err
 			}
@@ -148,80 +216,17 @@ func planSets(ctx context.Context, c *copier, from *offline.Data, names map[stri
 	}
 	for _, name := range names["state"] {
 		p, _ := ParsePattern(name) // it was one
-		sets = append(sets, &rowSet{name: name, model: keys{p.name}, rows: keyRows(from, p), size: countKeys(from, p)})
+		set, err := keySet(ctx, c, from, p)
+		if err != nil {
+			return nil, err
+		}
+		sets = append(sets, set)
 	}
 	return sets, nil
 }
 
-// itemRow returns the row of an item, given the names of the members for its JSON and its expiry.
-func itemRow(item offline.Item, json, expiry string) row {
-	r := row{id: item.ID, vector: item.Vector}
-	if item.JSON != "" {
-		r.members = append(r.members, newMember(json, jsontext.Value(item.JSON)))
-	}
-	if item.ExpiresAt != 0 {
-		r.members = append(r.members, newMember(expiry, strconv.AppendUint(nil, item.ExpiresAt, 10)))
-	}
-	return r
-}
-
-// keyRows returns the keys that a pattern selects.
-func keyRows(from *offline.Data, p Pattern) iter.Seq2[row, error] {
-	return func(yield func(row, error) bool) {
-		for item := range from.Items(p.name) {
-			if !p.matches(item.ID) || !yield(itemRow(item, "value", "expires_at_ms"), nil) {
-				return
-			}
-		}
-	}
-}
-
-func countKeys(from *offline.Data, p Pattern) (n int) {
-	keyRows(from, p)(func(row, error) bool {
-		n++
-		return true
-	})
-	return n
-}
-
-func documentSet(from *offline.Data, name string) *rowSet {
-	prefix := documentPrefix + name + ":"
-	return &rowSet{
-		name: "doc/" + name, model: &documents{name: name}, size: from.Documents[name],
-		rows: func(yield func(row, error) bool) {
-			for item := range from.Items(prefix) {
-				if item.ID = item.ID[len(prefix):]; item.ID != "" && !yield(itemRow(item, wholeMember, expiryMember), nil) {
-					return
-				}
-			}
-		},
-	}
-}
-
-func vectorSet(ctx context.Context, c *copier, from *offline.Data, v offline.VectorCount) (*rowSet, error) {
-	set := &rowSet{
-		name: "vector/" + v.Collection, size: int(v.Count),
-		model: &vectors{name: v.Collection, dim: v.Dim, metric: client.Metric(v.Metric)},
-		rows: func(yield func(row, error) bool) {
-			for item, err := range from.Points(v.Collection) {
-				if !yield(itemRow(item, "meta", expiryMember), err) {
-					return
-				}
-			}
-		},
-	}
-	switch has, err := c.Vectors(v.Collection).Describe(ctx); {
-	case errors.Is(err, client.ErrNotFound):
-		set.absent = true
-	case err != nil:
-		return nil, err
-	case has.Dim != v.Dim:
-		return nil, conflict("%s has %d dimensions in the cluster, but %d in the backup", set.name, has.Dim, v.Dim)
-	case string(has.Metric) != v.Metric:
-		fmt.Fprintf(c.notes, "warning: %s keeps its metric %s; that of the backup is %s\n", set.name, has.Metric, v.Metric)
-	}
-	return set, nil
-}
+// adviseAs ends a message about a part that cannot simply be copied into its original.
+const adviseAs = "restore --as copies it under another name"
 
 // conflict returns an error about what the cluster has.
 func conflict(format string, args ...any) error {

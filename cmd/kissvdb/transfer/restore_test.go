@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -17,7 +18,7 @@ import (
 )
 
 // withBackup takes a backup of c, and calls test with a function that restores parts of it into c.
-// That returns the counts of each part, then the report and any error.
+// That returns the counts of each part with a ! for each differing row, then the report and any error.
 func withBackup(t *testing.T, c *client.Client, test func(restore func(ctx context.Context, r Restore, only string) string)) {
 	t.Helper()
 	f, err := os.Create(filepath.Join(t.TempDir(), "backup"))
@@ -38,7 +39,12 @@ func withBackup(t *testing.T, c *client.Client, test func(restore func(ctx conte
 				r.Only = append(r.Only, p)
 			}
 			r.Client, r.Report = c, &report
-			r.Done = func(name string, done Result) { fmt.Fprintf(&counts, "%s %d+%d ", name, done.Written, done.Skipped) }
+			r.Done = func(name string, done Result) {
+				fmt.Fprintf(&counts, "%s %d+%d%s ", name, done.Written, done.Skipped, strings.Repeat("!", done.Differing))
+			}
+			if r.Change == nil {
+				r.Change = func(SchemaChange) {}
+			}
 			if err := r.Run(ctx, from); err != nil {
 				report.WriteString(err.Error())
 			}
@@ -99,17 +105,25 @@ func TestRestoreRows(t *testing.T) {
 		INSERT INTO many WITH s(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM s WHERE x < 600) SELECT x, 'old' FROM s`)
 	withBackup(t, c, func(restore func(context.Context, Restore, string) string) {
 		mustRun(t, c, "DELETE FROM users; DELETE FROM log; INSERT INTO users VALUES ('new', 'e'), ('leo', 'changed'); DROP TABLE many")
-		expectText(t, restore(t.Context(), Restore{}, "sql/posts"), `sql/posts 1+0 sql/posts "1": FOREIGN KEY...`)
-		expectText(t, restore(t.Context(), Restore{}, "sql/users"), "sql/users 1+2")
+		counts, rejected, _ := strings.Cut(restore(t.Context(), Restore{}, "sql/posts"), "\n")
+		expectText(t, counts, "sql/posts 1+0 warning: sql/posts gets 1 row whose parent...")
+		expectText(t, rejected, `sql/posts "1": FOREIGN KEY...`)
+		expectText(t, restore(t.Context(), Restore{}, "sql/users"),
+			"sql/users 1+2!! warning: sql/users keeps 1 row whose values differ from the backup's (key 'leo')")
 		expectText(t, selectText(t, c, "SELECT name, mail FROM users ORDER BY name"), `["ana" "a"]["leo" "changed"]["new" "e"]`)
 		expectText(t, selectText(t, c, "SELECT mail FROM mails WHERE mails MATCH 'a'"), `["a"]`)
-		expectText(t, restore(t.Context(), Restore{Overwrite: true}, "sql/users"), `sql/users 2+0 sql/users "'eva'": ...`)
+		expectText(t, restore(t.Context(), Restore{Overwrite: true}, "sql/users"), `sql/users 2+0! sql/users "'eva'": ...`)
 		mustRun(t, c, "INSERT INTO users VALUES ('last', 'z')")
 		expectText(t, selectText(t, c, "SELECT group_concat(name || ':' || mail ORDER BY name), (SELECT group_concat(what) FROM log), (SELECT count(*) FROM posts) FROM users"),
 			`["ana:a,last:z,leo:l,new:e" "new,leo,last" 1]`)
 
 		ctx, cancel := context.WithCancel(t.Context())
-		if got := restore(ctx, Restore{Bar: cancelOnProgress{cancel}}, "sql/many"); !strings.Contains(got, "canceled") {
+		interrupt := func() { // after the first batch, not while the rows are compared
+			if selectText(t, c, "SELECT 1 FROM many LIMIT 1") == "[1]" {
+				cancel()
+			}
+		}
+		if got := restore(ctx, Restore{Bar: cancelOnProgress{interrupt}}, "sql/many"); !strings.Contains(got, "canceled") {
 			t.Fatalf("not interrupted: %s", got)
 		}
 		mustRun(t, c, "INSERT INTO many (v) VALUES ('new')")
@@ -166,18 +180,18 @@ func TestRestoreItems(t *testing.T) {
 		}
 		const only = "state/job:* doc/d doc/d* vector/*"
 		for _, r := range []Restore{{DryRun: true}, {}} {
-			expectText(t, restore(ctx, r, only), "doc/d 1+1 vector/none 0+0 vector/v 2+0 state/job:* 1+1")
+			expectText(t, restore(ctx, r, only), "doc/d 1+1! vector/none 0+0 vector/v 2+0 state/job:* 1+1!")
 		}
 		tx = client.Tx{}
 		tx.UpsertVector("v", client.Point{ID: "b", Vector: []float32{3, 4}, Meta: "new"})
 		if err := c.Commit(ctx, &tx); err != nil {
 			t.Fatal(err)
 		}
-		expectText(t, restore(ctx, Restore{}, "vector/v state/job state"), "vector/v 0+2 state/job 0+1 state/* 0+3")
+		expectText(t, restore(ctx, Restore{}, "vector/v state/job state"), "vector/v 0+2! state/job 0+1 state/* 0+3!")
 		if kept := strings.Count(state(), `"new"`); kept != 3 {
 			t.Fatalf("%d of 3 later writes are kept:\n%s", kept, state())
 		}
-		expectText(t, restore(ctx, Restore{Overwrite: true}, only), "doc/d 2+0 vector/none 0+0 vector/v 2+0 state/job:* 2+0")
+		expectText(t, restore(ctx, Restore{Overwrite: true}, only), "doc/d 2+0! vector/none 0+0 vector/v 2+0! state/job:* 2+0!")
 		expectText(t, state(), want)
 
 		if _, err := c.Documents("many").Delete(ctx, "999"); err != nil { // it comes after a batch of others
@@ -185,6 +199,10 @@ func TestRestoreItems(t *testing.T) {
 		}
 		expectText(t, restore(ctx, Restore{}, "doc/many"), fmt.Sprint("doc/many 1+", batchRows+9))
 		expectText(t, restore(ctx, Restore{}, "state/jo"), "not_found...")
+		for _, part := range []string{"doc/d", "vector/v"} {
+			expectText(t, restore(ctx, Restore{As: "old"}, part), path.Dir(part)+"/old 2+0")
+			expectText(t, restore(ctx, Restore{As: "old"}, part), path.Dir(part)+"/old 0+2")
+		}
 		if err := errors.Join(c.Vectors("v").Drop(ctx), c.Vectors("v").Create(ctx, 5, client.Dot)); err != nil {
 			t.Fatal(err)
 		}

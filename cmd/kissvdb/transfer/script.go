@@ -9,25 +9,43 @@ import (
 	"regexp"
 	"unicode/utf8"
 
-	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 var (
-	insertion = regexp.MustCompile(`(?i)^(INSERT|REPLACE)\b`)
-	query     = regexp.MustCompile(`(?i)^(SELECT|VALUES|EXPLAIN)\b`)
-	with      = regexp.MustCompile(`(?i)^WITH\b`)
-	writeVerb = regexp.MustCompile(`(?i)\b(INSERT|REPLACE|UPDATE|DELETE)\b`)
-	vacuum    = regexp.MustCompile(`(?i)^VACUUM(\s+main)?$`)
-	// Statements that enclose a dump. The import uses its own transactions.
-	dumpFraming = regexp.MustCompile(`(?i)^(BEGIN|COMMIT|END)\b|^PRAGMA\s+foreign_keys\b`)
+	vacuum = regexp.MustCompile(`(?i)^VACUUM(\s+main)?$`)
 	// Commands of the sqlite3 shell that only affect what it prints.
-	displayCommand = regexp.MustCompile(`^\.(bail|changes|databases|echo|eqp|explain|headers?|indexes|mode|nullvalue|print|schema|separator|show|stats|tables|timeout|timer|width)\b`)
-	exitCommand    = regexp.MustCompile(`^\.(exit|quit)\b`)
+	displayCommand = regexp.MustCompile(`^\.(bail|changes|databases|echo|eqp|explain|headers?|indexes|mode|` +
+		`nullvalue|print|schema|separator|show|stats|tables|timeout|timer|width)\b`)
+	exitCommand = regexp.MustCompile(`^\.(exit|quit)\b`)
 )
+
+// verbOf returns the verb of a statement. An invalid one is a write, which SQLite will refuse.
+func verbOf(sql string) syntax.Verb {
+	c, err := syntax.Classify(sql)
+	if err != nil {
+		return syntax.VerbWrite
+	}
+	return c.Verb
+}
 
 // hasNoEffect reports whether a statement leaves the data unchanged.
 func hasNoEffect(sql string) bool {
-	return query.MatchString(sql) || vacuum.MatchString(sql) || with.MatchString(sql) && !writeVerb.MatchString(sql)
+	switch syntax.FirstWord(sql) {
+	case "SELECT", "VALUES", "EXPLAIN", "WITH":
+		return verbOf(sql) != syntax.VerbWrite
+	}
+	return vacuum.MatchString(sql)
+}
+
+// framesDump reports whether a statement is one of those that enclose a dump. The import uses its own
+// transactions.
+func framesDump(sql string) bool {
+	switch verbOf(sql) {
+	case syntax.VerbBegin, syntax.VerbCommit, syntax.VerbForeignKeys, syntax.VerbSetForeignKeys:
+		return true
+	}
+	return false
 }
 
 // scriptReader splits a script into statements.
@@ -68,12 +86,14 @@ func (s *scriptReader) split() error {
 		if err != nil && !s.ended {
 			return fmt.Errorf("line %d: %w", s.line+bytes.Count(part, []byte("\n")), err)
 		}
-		if !s.ended && len(part) <= maxRecord && (len(part) < enough || !bytes.HasSuffix(bytes.TrimSpace(line), []byte(";"))) {
+		if !s.ended && len(part) <= maxRecord &&
+			(len(part) < enough || !bytes.HasSuffix(bytes.TrimSpace(line), []byte(";"))) {
 			continue
 		}
-		found, err := sqlite.Split(string(part) + "\n;" + sentinel)
+		found, err := syntax.Split(string(part) + "\n;" + sentinel)
 		last := len(found) - 1
-		if err == nil && last >= 0 && string(found[last].SQL) == sentinel && (s.ended || sqlite.Complete(string(part))) {
+		if err == nil && last >= 0 && string(found[last].SQL) == sentinel &&
+			(s.ended || syntax.Complete(string(part))) {
 			at := 0
 			for _, statement := range found[:last] {
 				start := at + bytes.Index(part[at:], statement.SQL)
@@ -108,12 +128,13 @@ func (s *scriptReader) readLine(part []byte) ([]byte, error) {
 	case exitCommand.Match(line):
 		return nil, io.EOF
 	}
-	return nil, fmt.Errorf("%s is a command of the sqlite3 shell: run the script there, and import its database", clip(bytes.TrimSpace(line)))
+	return nil, fmt.Errorf("%s is a command of the sqlite3 shell: "+
+		"run the script there, and import its database", clip(bytes.TrimSpace(line)))
 }
 
 // betweenStatements reports whether part ends after a statement, outside a comment.
 func betweenStatements(part []byte) bool {
-	return sqlite.Complete(string(part)) && !sqlite.Complete(string(part)+"x")
+	return syntax.Complete(string(part)) && !syntax.Complete(string(part)+"x")
 }
 
 // writesOnly filters a script down to the statements that a multi-part import sends.
@@ -121,7 +142,7 @@ type writesOnly struct{ script rowReader }
 
 func (e writesOnly) next() (row, error) {
 	r, err := e.script.next()
-	for err == nil && (dumpFraming.MatchString(r.stmt.sql) || hasNoEffect(r.stmt.sql)) {
+	for err == nil && (framesDump(r.stmt.sql) || hasNoEffect(r.stmt.sql)) {
 		r, err = e.script.next()
 	}
 	if err == nil && !utf8.ValidString(r.stmt.sql) {
@@ -132,5 +153,9 @@ func (e writesOnly) next() (row, error) {
 
 // required reports whether the import must stop if the row fails, as for a CREATE TABLE.
 func (r *row) required() bool {
-	return r.stmt != nil && r.stmt.values == nil && !insertion.MatchString(r.stmt.sql)
+	if r.stmt == nil || r.stmt.values != nil {
+		return false
+	}
+	word := syntax.FirstWord(r.stmt.sql)
+	return word != "INSERT" && word != "REPLACE"
 }

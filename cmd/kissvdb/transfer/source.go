@@ -105,7 +105,9 @@ func (s *source) text() *bufio.Reader {
 	}
 	head, _ := text.Peek(headBytes)
 	first, _, _ := bytes.Cut(head, []byte("\n"))
-	if bytes.Contains(first, []byte("\r")) && bytes.Count(head, []byte("\r")) > bytes.Count(head, []byte("\n")) && !bytes.Contains(head, []byte("\r\n")) {
+	if bytes.Contains(first, []byte("\r")) &&
+		bytes.Count(head, []byte("\r")) > bytes.Count(head, []byte("\n")) &&
+		!bytes.Contains(head, []byte("\r\n")) {
 		return bufio.NewReaderSize(&crToLF{text}, headBytes) // classic Mac OS line endings
 	}
 	return text
@@ -137,7 +139,8 @@ var errNotUTF8 = errors.New("the text is not UTF-8: --encoding names its encodin
 func (s *source) setEncoding(name string, notes io.Writer) (err error) {
 	if name != "" {
 		if s.charset, err = htmlindex.Get(name); err != nil {
-			return &OptionError{"--encoding", fmt.Sprintf("%q is not known; examples are utf-8, windows-1252, macintosh, gbk", name)}
+			return &OptionError{"--encoding",
+				fmt.Sprintf("%q is not known; examples are utf-8, windows-1252, macintosh, gbk", name)}
 		}
 		if s.charset == unicodetext.UTF8 {
 			s.charset = nil
@@ -251,7 +254,8 @@ func looksWindows1252(text []byte) bool {
 			if i > 0 && text[i-1] >= utf8.RuneSelf && letter(i-1) {
 				runs++
 			}
-		case unicode.IsControl(r), letter(i-1) && (letter(i+1) || i+1 < len(text) && text[i+1] >= utf8.RuneSelf) && r != '’' && r != '·':
+		case unicode.IsControl(r),
+			letter(i-1) && (letter(i+1) || i+1 < len(text) && text[i+1] >= utf8.RuneSelf) && r != '’' && r != '·':
 			signs++
 		}
 	}

@@ -71,22 +71,32 @@ func (c *dumpStatement) text() string {
 	if c.values == nil {
 		return c.sql
 	}
-	literals := make([]string, len(c.values))
-	for i, value := range c.values {
-		literals[i] = literal(value)
+	return c.sql + " VALUES(" + strings.Join(literals(c.values), ",") + ")" + c.suffix
+}
+
+func literals(values []jsontext.Value) []string {
+	texts := make([]string, len(values))
+	for i, value := range values {
+		texts[i] = literal(value)
 	}
-	return c.sql + " VALUES(" + strings.Join(literals, ",") + ")" + c.suffix
+	return texts
 }
 
 // statement returns the statement with its values as parameters, which are not subject to
-// maxStatement. Infinity cannot be a parameter and stays a literal.
+// maxStatement.
 func (c *dumpStatement) statement() client.Statement {
-	s := client.Statement{SQL: c.sql}
 	if c.values == nil {
-		return s
+		return client.Statement{SQL: c.sql}
 	}
-	marks := make([]string, len(c.values))
-	for i, value := range c.values {
+	marks, params := parameters(c.values)
+	return client.Statement{SQL: c.sql + " VALUES(" + strings.Join(marks, ",") + ")" + c.suffix, Params: params}
+}
+
+// parameters returns an expression for each value, and their parameters. Infinity cannot be a
+// parameter and stays a literal.
+func parameters(values []jsontext.Value) (marks []string, params []any) {
+	marks = make([]string, len(values))
+	for i, value := range values {
 		marks[i] = "?"
 		if value.Kind() == '0' && isInfinite(value) {
 			marks[i] = literal(value)
@@ -95,10 +105,9 @@ func (c *dumpStatement) statement() client.Statement {
 		if text, ok := rawText(value); ok {
 			marks[i], value = "CAST(? AS TEXT)", quoteBlob(text)
 		}
-		s.Params = append(s.Params, value)
+		params = append(params, value)
 	}
-	s.SQL += " VALUES(" + strings.Join(marks, ",") + ")" + c.suffix
-	return s
+	return marks, params
 }
 
 func isInfinite(number jsontext.Value) bool {
@@ -111,7 +120,8 @@ func literal(value jsontext.Value) string {
 	switch value.Kind() {
 	case '"':
 		text := unquote(value)
-		if strings.Contains(text, "\x00") || strings.Contains(text, "\r\n") { // the parser ends at NUL, and the shell drops CR
+		// The parser ends at NUL, and the shell drops CR.
+		if strings.Contains(text, "\x00") || strings.Contains(text, "\r\n") {
 			return textInHex([]byte(text))
 		}
 		return "'" + strings.ReplaceAll(text, "'", "''") + "'"

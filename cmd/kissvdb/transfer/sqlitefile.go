@@ -84,7 +84,9 @@ func (f *sqliteFile) exec(sql string) (err error) {
 func (f *sqliteFile) rows(ctx context.Context, tables []*schemaTable) iter.Seq2[tableRow, error] {
 	return func(yield func(tableRow, error) bool) {
 		for _, t := range tables {
-			for values, err := range f.query(ctx, "SELECT "+strings.Join(quoteNames(t.columns), ",")+" FROM "+sqlite3.QuoteIdentifier(t.name)+" NOT INDEXED") {
+			query := "SELECT " + strings.Join(quoteNames(t.columns), ",") +
+				" FROM " + sqlite3.QuoteIdentifier(t.name) + " NOT INDEXED"
+			for values, err := range f.query(ctx, query) {
 				if !yield(tableRow{t, values}, err) {
 					return
 				}
@@ -145,7 +147,8 @@ func encodeSQLite(path string, stmts iter.Seq2[dumpStatement, error]) (err error
 		return err
 	}
 	defer func() { err = errors.Join(err, f.conn.Close()) }()
-	if err := f.conn.Exec("PRAGMA foreign_keys=OFF; PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF; BEGIN"); err != nil {
+	const begin = "PRAGMA foreign_keys=OFF; PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF; BEGIN"
+	if err := f.conn.Exec(begin); err != nil {
 		return err
 	}
 	for c, err := range stmts {

@@ -100,7 +100,9 @@ func (*sqlTable) stripsID(string) bool { return false }
 // describe reads the column declarations. It must be called before the other methods.
 func (t *sqlTable) describe(ctx context.Context, c *client.Client) error {
 	t.columns = map[string]sqlColumn{}
-	for r, err := range (cluster{c}).query(ctx, "SELECT name, type, upper(coalesce(dflt_value, 'NULL')) <> 'NULL' FROM pragma_table_xinfo("+literal(quote(t.name))+")") {
+	query := "SELECT name, type, upper(coalesce(dflt_value, 'NULL')) <> 'NULL'" +
+		" FROM pragma_table_xinfo(" + literal(quote(t.name)) + ")"
+	for r, err := range (cluster{c}).query(ctx, query) {
 		if err != nil {
 			return err
 		}
@@ -177,7 +179,8 @@ func (t *sqlTable) write(b *batch, r row) error {
 	into := schemaTable{name: t.name}
 	var values []jsontext.Value
 	for _, m := range r.members {
-		into.columns, values = append(into.columns, m.name), append(values, t.parameter(r.line, m))
+		into.columns = append(into.columns, m.name)
+		values = append(values, t.parameter(r.line, m))
 	}
 	insert := dumpStatement{sql: into.insert(), values: values}
 	if values == nil {
@@ -204,7 +207,8 @@ func (t *sqlTable) parameter(line int, m member) jsontext.Value {
 		return quote(text)
 	case !column.real && !t.warned:
 		t.warned = true
-		fmt.Fprintf(t.notes, "warning: line %d, column %s: the declared type rounds %s: a TEXT column keeps all digits\n", line, m.name, clip(text))
+		fmt.Fprintf(t.notes, "warning: line %d, column %s: the declared type rounds %s: "+
+			"a TEXT column keeps all digits\n", line, m.name, clip(text))
 	}
 	return m.value
 }
@@ -226,9 +230,11 @@ func (t *sqlTable) read(ctx context.Context, c *client.Client) iter.Seq2[row, er
 			r := row{}
 			for i, value := range values.values {
 				if text, ok := rawText(value); ok {
-					if value = quote(string(text)); !t.warned {
+					value = quote(string(text))
+					if !t.warned {
 						t.warned = true
-						fmt.Fprintf(t.notes, "warning: column %s has text that is not UTF-8, whose invalid bytes become U+FFFD: --format sql keeps them\n", table.columns[i])
+						fmt.Fprintf(t.notes, "warning: column %s has text that is not UTF-8, "+
+							"whose invalid bytes become U+FFFD: --format sql keeps them\n", table.columns[i])
 					}
 				}
 				r.members = append(r.members, newMember(table.columns[i], value))

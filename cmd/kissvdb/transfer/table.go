@@ -99,7 +99,8 @@ func (t *table) inferTypes(columns []column) error {
 		if err != nil {
 			return err
 		}
-		t.conversions, t.template = append(t.conversions, r), append(t.template, newMember(name, nil))
+		t.conversions = append(t.conversions, r)
+		t.template = append(t.template, newMember(name, nil))
 	}
 	return nil
 }
@@ -137,7 +138,8 @@ func (t *table) scan(head []byte) (columns []column, err error) {
 		return nil, err
 	}
 	columns = make([]column, len(t.columnNames)+len(t.header.cells))
-	t.padded = len(t.header.cells) > 1 && !slices.ContainsFunc(t.header.cells[1:], func(c cell) bool { return !c.padded })
+	t.padded = len(t.header.cells) > 1 &&
+		!slices.ContainsFunc(t.header.cells[1:], func(c cell) bool { return !c.padded })
 	var formulas formulaUsage
 	for _, c := range t.header.cells {
 		formulas.add(c.text())
@@ -173,7 +175,8 @@ func (t *table) quotesAreLiteral() (ordinary bool) {
 		fmt.Fprintln(t.notes, "Quotes are read as ordinary characters. --quotes csv reads them as enclosing cells.")
 		return true
 	case q.merging > 0 && (tabs || t.rectangular()):
-		fmt.Fprintf(t.notes, "warning: line %d: a quoted cell includes lines that look like rows: %s\n", q.merging, quotesHint)
+		fmt.Fprintf(t.notes, "warning: line %d: a quoted cell includes lines that look like rows: %s\n",
+			q.merging, quotesHint)
 	}
 	return false
 }
@@ -242,7 +245,8 @@ func (t *table) content(line, column int, c cell) string {
 		text = c.raw
 	case how.columnType == typeText && column != t.id && !t.trimmed:
 		t.trimmed = true
-		fmt.Fprintf(t.notes, "Space around text is removed, first in line %d. --types %s=text keeps it.\n", line, t.names[column])
+		fmt.Fprintf(t.notes, "Space around text is removed, first in line %d. --types %s=text keeps it.\n",
+			line, t.names[column])
 	}
 	return t.unmark(text)
 }

@@ -81,7 +81,8 @@ func (t *tableWriter) observe(r *row) {
 		if !ok {
 			i = len(t.names)
 			t.indexes[m.name] = i
-			t.names, t.columns = append(t.names, m.name), append(t.columns, tableColumn{})
+			t.names = append(t.names, m.name)
+			t.columns = append(t.columns, tableColumn{})
 		}
 		switch c := &t.columns[i]; {
 		case m.value.Kind() == '"':
@@ -100,7 +101,8 @@ func (t *tableWriter) writeHeader() {
 	cells := make([]string, len(t.names))
 	for i, name := range t.names {
 		c := &t.columns[i]
-		c.asJSON = c.asJSON || c.json.encoded() || !c.isText() && (i > 0 || !t.hasID) || t.sql.column(name).takesAsNumbers(&c.column)
+		c.asJSON = c.asJSON || c.json.encoded() || !c.isText() && (i > 0 || !t.hasID) ||
+			t.sql.column(name).takesAsNumbers(&c.column)
 		cells[i] = t.mark(name)
 	}
 	t.write(cells, t.merging && t.delimiter == "\t") // a quoted name shows that quotes are syntax
@@ -135,7 +137,8 @@ func (t *tableWriter) write(cells []string, quoteFirst bool) {
 		if i > 0 {
 			_, _ = t.out.WriteString(t.delimiter) // bufio.Writer errors are sticky
 		}
-		if i == 0 && quoteFirst || strings.ContainsAny(cell, delimiters+"\"\r\n"+byteOrderMark) || strings.TrimSpace(cell) != cell {
+		if i == 0 && quoteFirst || strings.ContainsAny(cell, delimiters+"\"\r\n"+byteOrderMark) ||
+			strings.TrimSpace(cell) != cell {
 			cell = `"` + strings.ReplaceAll(cell, `"`, `""`) + `"`
 		}
 		_, _ = t.out.WriteString(cell) // as above

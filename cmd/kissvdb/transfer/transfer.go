@@ -3,7 +3,10 @@
 //
 //	import.go, export.go               the two directions
 //	restore.go, copier.go              copying parts of a backup into a cluster
+//	restoreitems.go                    its keys, documents and vectors
 //	merge.go, mergetable.go            copying tables into a database that may have them
+//	mergeschema.go, rename.go          the changes of schema; a table under another name
+//	comparetable.go                    the rows that the database has, and their parents
 //	source.go, unpack.go               input files: encodings, compression, signatures
 //	row.go, id.go                      rows and their ids
 //	csv.go, header.go, table.go        reading tables: records, column names, rows
@@ -77,7 +80,8 @@ func findFormat(named, path string, m model) (format, error) {
 	}
 	f, ok := extensions[strings.ToLower(filepath.Ext(path))]
 	if !ok {
-		return "", &OptionError{"--format", fmt.Sprintf("is required, because the name %s does not tell the format", path)}
+		return "", &OptionError{"--format",
+			fmt.Sprintf("is required, because the name %s does not tell the format", path)}
 	}
 	return f, nil
 }

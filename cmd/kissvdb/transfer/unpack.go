@@ -69,7 +69,8 @@ func (s *source) spool(r io.Reader) error {
 // checkReadable recognizes unsupported binary formats, and returns an error that explains
 // how to convert the file.
 func (s *source) checkReadable() error {
-	const spreadsheet = "save the sheet as CSV in the spreadsheet program, or convert it with: soffice --headless --convert-to csv FILE"
+	const spreadsheet = "save the sheet as CSV in the spreadsheet program, " +
+		"or convert it with: soffice --headless --convert-to csv FILE"
 	var what, how string
 	switch {
 	case s.hasMagic(0, "PK\x03\x04") && s.isWorkbook():
@@ -77,12 +78,16 @@ func (s *source) checkReadable() error {
 	case s.hasMagic(0, "\xd0\xcf\x11\xe0"):
 		what, how = "a spreadsheet of Excel (.xls, or an encrypted .xlsx)", spreadsheet
 	case s.hasMagic(0, "PAR1") && (s.hasMagic(-4, "PAR1") || s.hasMagic(4, "\x15") || s.hasMagic(4, "\x00")):
-		what, how = "Parquet (.parquet)", `convert it to JSON Lines or CSV, for example with: duckdb -c "COPY (FROM read_parquet('FILE')) TO 'rows.jsonl'"`
+		what = "Parquet (.parquet)"
+		how = `convert it to JSON Lines or CSV, for example with: ` +
+			`duckdb -c "COPY (FROM read_parquet('FILE')) TO 'rows.jsonl'"`
 	case s.hasMagic(0, "ARROW1\x00"):
-		what, how = "Arrow (.arrow or .feather)", "convert it to JSON Lines or CSV, for example with pandas.read_feather"
+		what = "Arrow (.arrow or .feather)"
+		how = "convert it to JSON Lines or CSV, for example with pandas.read_feather"
 	case s.hasMagic(0, "PK\x03\x04"):
 		what, how = "a ZIP archive, such as .zip or .xlsx", "unpack an archive; convert a spreadsheet to CSV"
-	case s.hasMagic(257, "ustar\x00"), s.hasMagic(257, "ustar  \x00"), s.hasMagic(0, "\xfd7zXZ\x00"), s.hasMagic(0, "7z\xbc\xaf"), s.hasMagic(0, "\x04\x22\x4d\x18"):
+	case s.hasMagic(257, "ustar\x00"), s.hasMagic(257, "ustar  \x00"),
+		s.hasMagic(0, "\xfd7zXZ\x00"), s.hasMagic(0, "7z\xbc\xaf"), s.hasMagic(0, "\x04\x22\x4d\x18"):
 		what, how = "a tar, xz, 7z or lz4 archive", "unpack it first"
 	default:
 		return nil
@@ -118,7 +123,8 @@ func (s *source) format(named, path string, m model) (format, error) {
 	f, err := findFormat(named, path, m)
 	if err != nil && named == "" && s.unpacked {
 		f, err = findFormat("", "-", m)
-		if start := bytes.TrimLeft(s.head(), byteOrderMark+" \t\r\n"); f != formatSQL && bytes.IndexAny(start, "{[") != 0 {
+		start := bytes.TrimLeft(s.head(), byteOrderMark+" \t\r\n")
+		if f != formatSQL && bytes.IndexAny(start, "{[") != 0 {
 			f = formatCSV
 		}
 	}

@@ -56,7 +56,8 @@ func (v *vectors) prepare(ctx context.Context, c *client.Client, batch []row) er
 	}
 	if v.metric == "" {
 		v.metric = client.Cosine
-		fmt.Fprintf(v.notes, "There is no collection %s yet: it is created for cosine similarity. --metric chooses dot or euclidean instead.\n", v.name)
+		fmt.Fprintf(v.notes, "There is no collection %s yet: it is created for cosine similarity. "+
+			"--metric chooses dot or euclidean instead.\n", v.name)
 	}
 	for i := 0; v.dim == 0 && i < len(batch); i++ {
 		if point, err := v.point(batch[i]); err == nil && batch[i].err == nil {

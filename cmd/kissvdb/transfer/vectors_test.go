@@ -91,7 +91,7 @@ func TestArrays(t *testing.T) {
 		{"one dimension", array(`'descr': '<f4', 'fortran_order': False, 'shape': (1,)`, "\x00\x00\x00\x00"), "the shape (1,), not (vectors, dimension)"},
 		{"complex", array(`'descr': '<c8', 'fortran_order': False, 'shape': (1, 1)`, ""), `values of type "<c8"`},
 		{"cut off", array(`'descr': '<f4', 'fortran_order': False, 'shape': (2, 1)`, "\x00\x00\x00\x00\x00"), "row 1: the file is cut off"},
-		{"no array", "id,vector\n", "not an array of NumPy"},
+		{"no array", "id,vector\n", "not a NumPy array"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "a.npy")

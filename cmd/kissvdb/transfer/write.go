@@ -104,7 +104,8 @@ func (im *importer) copy(ctx context.Context, in rowReader) error {
 			continue
 		}
 		size := r.size()
-		if len(w.rows) == batchRows || len(w.rows) > 0 && (w.bytes+size > batchBytes || r.needsOwnBatch() || w.rows[0].needsOwnBatch()) {
+		if len(w.rows) == batchRows ||
+			len(w.rows) > 0 && (w.bytes+size > batchBytes || r.needsOwnBatch() || w.rows[0].needsOwnBatch()) {
 			if err := w.flush(ctx); err != nil {
 				return err
 			}
@@ -142,7 +143,8 @@ func (w *writer) flush(ctx context.Context) error {
 	}
 	if err := w.write(ctx, w.rows); err != nil {
 		if w.checkpoint.path != "" && (w.checkpoint.Rows > 0 || errors.Is(err, client.ErrUnknownOutcome)) {
-			err = fmt.Errorf("%w; %s done, and --resume continues after them", err, results.Count(w.checkpoint.Rows, "row"))
+			err = fmt.Errorf("%w; %s done, and --resume continues after them",
+				err, results.Count(w.checkpoint.Rows, "row"))
 		}
 		return err
 	}
@@ -233,7 +235,8 @@ func (w *writer) writeEach(ctx context.Context, rows []row) error {
 	requests.SetLimit(Concurrency)
 	for i, r := range rows {
 		b := &batch{keep: true}
-		if outcomes[i] = w.model.write(b, r); seen[r.id] {
+		outcomes[i] = w.model.write(b, r)
+		if seen[r.id] {
 			outcomes[i] = client.ErrAlreadyExists
 		}
 		if outcomes[i] != nil {
@@ -296,7 +299,8 @@ func (w *writer) count(r *row, skipped bool) {
 	}
 	w.checkpoint.Replaced++
 	if w.checkpoint.Replaced <= maxDuplicates {
-		fmt.Fprintf(w.notes, "warning: %s %d has the same id as %[1]s %[3]d, and replaces it: %s\n", w.unit, r.line, line, clip(r.id))
+		fmt.Fprintf(w.notes, "warning: %s %d has the same id as %[1]s %[3]d, and replaces it: %s\n",
+			w.unit, r.line, line, clip(r.id))
 	}
 }
 

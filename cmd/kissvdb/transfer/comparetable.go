@@ -1,0 +1,298 @@
+package transfer
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/go-json-experiment/json/jsontext"
+	"github.com/ncruces/go-sqlite3"
+
+	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
+)
+
+// maxParameters is SQLite's limit for one statement.
+const maxParameters = 32766
+
+// compare compares the tables with those of the cluster, and warns of rows that may be mistaken for
+// others: one with the same key and other values may be a changed row, or a new one with a reused key.
+func (m *merge) compare(ctx context.Context) error {
+	for _, obj := range m.objects {
+		if !obj.hasRows() {
+			continue
+		}
+		t := m.tables[obj.name]
+		references, err := t.references(ctx)
+		if err != nil {
+			return err
+		}
+		var kept suspects
+		if err := m.copier.compare(ctx, t.set, t.matches(ctx, references, &kept)); err != nil {
+			return fmt.Errorf("%s: %w", t.set.name, err)
+		}
+		if kept.rows > 0 {
+			fmt.Fprintf(m.notes, "warning: %s keeps %s whose values differ from the backup's (%s)\n",
+				t.set.name, results.Count(kept.rows, "row"), kept.examples())
+		}
+		for _, ref := range references {
+			if ref.suspects.rows > 0 {
+				fmt.Fprintf(m.notes, "warning: %s gets %s whose parent in sql/%s differs from the backup's (%s). "+
+					"If a new row has taken that key, it becomes the parent\n",
+					t.set.name, results.Count(ref.suspects.rows, "row"), ref.parent.name, ref.suspects.examples())
+			}
+		}
+	}
+	return nil
+}
+
+// suspects counts rows, and remembers the first keys that concern them.
+type suspects struct {
+	rows int
+	keys []string
+	more bool // there are other keys
+}
+
+func (s *suspects) add(key string, rows int) {
+	const maxExamples = 3
+	s.rows += rows
+	key = clip(key)
+	switch {
+	case slices.Contains(s.keys, key):
+	case len(s.keys) < maxExamples:
+		s.keys = append(s.keys, key)
+	default:
+		s.more = true
+	}
+}
+
+func (s *suspects) examples() string {
+	text := "key " + results.Printable(strings.Join(s.keys, "; "))
+	if s.more {
+		return text + "; ..."
+	}
+	return text
+}
+
+// matches compares the rows of the table with the cluster's. It adds the differing rows that will be
+// kept to kept, and passes the rows that will be written to refs.
+func (t *mergeTable) matches(ctx context.Context, refs []*reference, kept *suspects) iter.Seq2[matchedRow, error] {
+	return func(yield func(matchedRow, error) bool) {
+		for rows, err := range batches(t.set.rows) {
+			matches := make([]match, len(rows))
+			if err == nil && t.exists {
+				matches, err = t.lookUp(ctx, t.merge.Client, rows)
+			}
+			var written []row
+			for i, match := range matches {
+				if match == absent || t.merge.overwrite {
+					written = append(written, rows[i])
+				} else if match == different {
+					kept.add(rows[i].id, 1)
+				}
+			}
+			for i := 0; i < len(refs) && written != nil && err == nil; i++ {
+				err = refs[i].check(ctx, written)
+			}
+			if err != nil {
+				yield(matchedRow{}, err)
+				return
+			}
+			for i, r := range rows {
+				if !yield(matchedRow{r, matches[i]}, nil) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// batches splits SQL rows into groups whose values can be the parameters of one statement.
+func batches(all iter.Seq2[row, error]) iter.Seq2[[]row, error] {
+	return func(yield func([]row, error) bool) {
+		var rows []row
+		bytes := 0
+		for r, err := range all {
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			full := len(rows) == min(batchRows, maxParameters/len(r.stmt.values)) || bytes+r.size() > batchBytes
+			if full && rows != nil {
+				if !yield(rows, nil) {
+					return
+				}
+				rows, bytes = nil, 0
+			}
+			rows = append(rows, r)
+			bytes += r.size()
+		}
+		if rows != nil {
+			yield(rows, nil)
+		}
+	}
+}
+
+// lookUp compares rows with those that the cluster's table has under the same keys.
+func (s *tableShape) lookUp(ctx context.Context, c *client.Client, rows []row) ([]match, error) {
+	var tuples []string
+	var params []any
+	for i, r := range rows {
+		marks, values := parameters(r.stmt.values)
+		tuples = append(tuples, "("+strings.Join(marks, ",")+","+strconv.Itoa(i)+")")
+		params = append(params, values...)
+	}
+	query := fmt.Sprintf("SELECT r.column%d AS position, %s AS same FROM (VALUES %s) r CROSS JOIN %s t ON %s",
+		len(s.columns)+1, s.sameValues(), strings.Join(tuples, ","), sqlite3.QuoteIdentifier(s.name), s.sameKey())
+	result, err := c.Query(ctx, query, params...)
+	if err != nil {
+		return nil, err
+	}
+	var found []struct{ Position, Same int }
+	if err := result.Decode(&found); err != nil {
+		return nil, err
+	}
+	matches := make([]match, len(rows))
+	for _, r := range found {
+		matches[r.Position] = different
+		if r.Same == 1 {
+			matches[r.Position] = equal
+		}
+	}
+	return matches, nil
+}
+
+// sameKey returns the condition that the row t of the table has the key of the source row r. Only a
+// row with NULL in its key is identified by a hidden rowid.
+func (s *tableShape) sameKey() string {
+	var equal, same []string
+	for _, column := range s.key {
+		has, source := "t."+sqlite3.QuoteIdentifier(column), "r.column"+strconv.Itoa(slices.Index(s.columns, column)+1)
+		equal = append(equal, has+" = "+source)
+		same = append(same, has+" IS "+source)
+	}
+	if !s.movable() {
+		return strings.Join(equal, " AND ")
+	}
+	return strings.Join(same, " AND ") + " AND (" + strings.Join(equal, " AND ") + " OR t." + s.rowid + " = r.column1)"
+}
+
+// sameValues returns the condition that the row t of the table has the values of the source row r.
+func (s *tableShape) sameValues() string {
+	var has, source []string
+	for i, column := range s.sourceColumns() {
+		if i > 0 || !s.movable() {
+			has = append(has, "t."+sqlite3.QuoteIdentifier(s.columns[i])+" COLLATE BINARY")
+			source = append(source, "r."+column)
+		}
+	}
+	return "(" + strings.Join(has, ",") + ") IS (" + strings.Join(source, ",") + ")"
+}
+
+// A reference is a foreign key of a table of the file, whose parent the cluster has too.
+type reference struct {
+	child    *mergeTable
+	parent   tableShape // with the referenced columns as its key, and the columns that both databases have
+	join     string     // the condition that p is the parent of c
+	suspects suspects   // rows of the child whose parent differs in the cluster
+}
+
+// references returns the foreign keys of the table whose parents may remain different from the file's.
+func (t *mergeTable) references(ctx context.Context) (all []*reference, err error) {
+	if t.source != t.name {
+		return nil, nil // a renamed table has none
+	}
+	m := t.merge
+	keys := `SELECT "table", seq, "from",` +
+		` coalesce("to", (SELECT name FROM pragma_table_info(f."table") WHERE pk = seq + 1))` +
+		" FROM pragma_foreign_key_list(" + literal(quote(t.name)) + ") f ORDER BY id, seq"
+	for r, err := range m.file.query(ctx, keys) {
+		if err != nil {
+			return nil, err
+		}
+		if string(r[1]) == "0" {
+			all = append(all, &reference{child: t, parent: tableShape{name: unquote(r[0])}, join: "true"})
+		}
+		ref, from, to := all[len(all)-1], unquote(r[2]), unquote(r[3])
+		ref.parent.key = append(ref.parent.key, foldName(to))
+		ref.join += " AND p." + sqlite3.QuoteIdentifier(to) + " = c." + sqlite3.QuoteIdentifier(from)
+	}
+	for _, ref := range all {
+		if ref.parent.columns, err = m.sharedColumns(ctx, ref.parent.name); err != nil {
+			return nil, err
+		}
+	}
+	return slices.DeleteFunc(all, func(ref *reference) bool {
+		lacks := func(column string) bool { return !hasName(ref.parent.columns, column) }
+		overwritten := m.overwrite && findObject(m.objects, schemaObject{name: ref.parent.name}) != nil
+		return overwritten || slices.ContainsFunc(ref.parent.key, lacks)
+	}), nil
+}
+
+// sharedColumns returns the folded names of the stored columns that a table has in both databases.
+func (m *merge) sharedColumns(ctx context.Context, table string) ([]string, error) {
+	query := "SELECT lower(name) FROM pragma_table_xinfo(" + literal(quote(table)) + ") WHERE hidden IN (0, 3)"
+	old, err := queryTexts(ctx, m.file, query)
+	if err != nil {
+		return nil, err
+	}
+	live, err := queryTexts(ctx, cluster{m.Client}, query)
+	return slices.DeleteFunc(old, func(name string) bool { return !slices.Contains(live, name) }), err
+}
+
+// check compares the parents of rows in the file with those in the cluster.
+func (ref *reference) check(ctx context.Context, children []row) error {
+	counts := map[string]int{}
+	for parents, err := range batches(ref.parents(ctx, children, counts)) {
+		var matches []match
+		if err == nil {
+			matches, err = ref.parent.lookUp(ctx, ref.child.merge.Client, parents)
+		}
+		if err != nil {
+			return err
+		}
+		for i, match := range matches {
+			if match == different {
+				ref.suspects.add(parents[i].id, counts[parents[i].id])
+			}
+		}
+	}
+	return nil
+}
+
+// parents returns the rows that children reference in the file, and sets how many reference each id.
+func (ref *reference) parents(ctx context.Context, children []row, counts map[string]int) iter.Seq2[row, error] {
+	t := ref.child
+	tuples := make([]string, len(children))
+	for i, r := range children {
+		var key []jsontext.Value
+		for _, column := range t.key {
+			key = append(key, r.stmt.values[slices.Index(t.columns, column)])
+		}
+		tuples[i] = "(" + strings.Join(literals(key), ",") + ")"
+	}
+	query := fmt.Sprintf("SELECT count(*), %s, %s FROM %s c JOIN %s p ON %s WHERE (%s) IN (VALUES %s) GROUP BY %s",
+		ref.parent.id("p"), qualify("p", ref.parent.columns),
+		sqlite3.QuoteIdentifier(t.source), sqlite3.QuoteIdentifier(ref.parent.name), ref.join,
+		qualify("c", t.key), strings.Join(tuples, ","), qualify("p", ref.parent.key))
+	return func(yield func(row, error) bool) {
+		for values, err := range t.merge.file.query(ctx, query) {
+			var r row
+			if err == nil {
+				r = row{id: unquote(values[1]), stmt: &dumpStatement{values: values[2:]}}
+				counts[r.id], err = strconv.Atoi(string(values[0]))
+			}
+			if !yield(r, err) {
+				return
+			}
+		}
+	}
+}
+
+// qualify returns a list of columns of a table.
+func qualify(table string, columns []string) string {
+	return table + "." + strings.Join(quoteNames(columns), ","+table+".")
+}

@@ -1,0 +1,137 @@
+package transfer
+
+import (
+	"context"
+	"errors"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/ncruces/go-sqlite3"
+)
+
+// renameTable returns a table and its indexes under another name, without triggers and foreign keys,
+// so that the copy and the rest of the database do not affect each other. objects are those of one
+// table. The names of the indexes get the name of the table as a prefix.
+func renameTable(ctx context.Context, objects []schemaObject, name string) (renamed []schemaObject, err error) {
+	table := objects[0]
+	if !table.hasRows() {
+		return nil, &OptionError{"--as", "is for a table with rows of its own, and sql/" + table.name + " derives them"}
+	}
+	f, err := openSQLite("schema", "memory")
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, f.conn.Close()) }()
+	for _, obj := range objects {
+		switch obj.kind {
+		case "table":
+			err = f.exec(withoutForeignKeys(obj.sql))
+		case "index":
+			err = f.exec(withIndexName(obj.sql, name+"_"+obj.name))
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	// SQLite finds the other places that name the table, such as a CHECK.
+	rename := "ALTER TABLE " + sqlite3.QuoteIdentifier(table.name) + " RENAME TO " + sqlite3.QuoteIdentifier(name)
+	if err := f.exec(rename); err != nil {
+		return nil, &OptionError{"--as", err.Error()}
+	}
+	if renamed, err = readSchema(ctx, f); err != nil {
+		return nil, err
+	}
+	renamed[0].source = table.name
+	return slices.DeleteFunc(renamed, isSequenceTable), nil
+}
+
+// sqlToken matches a token of SQL. Comments are tokens too.
+var sqlToken = regexp.MustCompile(`(?s)--[^\n]*|/\*.*?(?:\*/|$)|(?:'[^']*')+|(?:"[^"]*")+|(?:` + "`[^`]*`" +
+	`)+|\[[^\]]*\]|[\w$\x{80}-\x{10ffff}]+|\S`)
+
+// tokens is a statement that SQLite has accepted, split into tokens without comments.
+type tokens struct {
+	sql   string
+	spans [][]int
+}
+
+func tokenize(sql string) tokens {
+	return tokens{sql, slices.DeleteFunc(sqlToken.FindAllStringIndex(sql, -1), func(span []int) bool {
+		return strings.HasPrefix(sql[span[0]:], "--") || strings.HasPrefix(sql[span[0]:], "/*")
+	})}
+}
+
+// is reports whether there is a token i, and it is one of the words, which are in lower case.
+func (t tokens) is(i int, words ...string) bool {
+	return i >= 0 && i < len(t.spans) && slices.Contains(words, foldName(t.sql[t.spans[i][0]:t.spans[i][1]]))
+}
+
+// texts returns the tokens, with those that are not quoted in lower case.
+func (t tokens) texts() (texts []string) {
+	for _, span := range t.spans {
+		text := t.sql[span[0]:span[1]]
+		if !strings.ContainsAny(text, `'"`) {
+			text = foldName(text)
+		}
+		texts = append(texts, text)
+	}
+	return texts
+}
+
+// find returns the first token from i on that is one of the words, or the number of tokens.
+func (t tokens) find(i int, words ...string) int {
+	for i < len(t.spans) && !t.is(i, words...) {
+		i++
+	}
+	return i
+}
+
+// withIndexName returns a CREATE INDEX, as sqlite_schema has it, with another name for the index.
+func withIndexName(sql, name string) string {
+	t := tokenize(sql)
+	old := t.spans[t.find(0, "index")+1]
+	return sql[:old[0]] + sqlite3.QuoteIdentifier(name) + sql[old[1]:]
+}
+
+// withoutForeignKeys returns a CREATE TABLE without its foreign keys.
+func withoutForeignKeys(sql string) string {
+	for !virtualTable.MatchString(sql) {
+		t := tokenize(sql)
+		first := t.find(0, "foreign", "references") // both are reserved words
+		if first == len(t.spans) {
+			break
+		}
+		end := t.endOfForeignKey(t.find(first, "references"))
+		if t.is(first-2, "constraint") {
+			first -= 2
+		}
+		if t.is(first-1, ",") && t.is(end, ",", ")") {
+			first--
+		}
+		sql = sql[:t.spans[first-1][1]] + " " + sql[t.spans[end][0]:]
+	}
+	return sql
+}
+
+// endOfForeignKey returns the token after the clause whose REFERENCES is token i.
+func (t tokens) endOfForeignKey(i int) int {
+	i += 2
+	if t.is(i, "(") {
+		i = t.find(i, ")") + 1
+	}
+	for {
+		switch {
+		case t.is(i, "on") && t.is(i+2, "set", "no"): // such as ON DELETE SET NULL
+			i += 4
+		case t.is(i, "on"):
+			i += 3
+		case t.is(i, "match", "initially"), t.is(i, "not") && t.is(i+1, "deferrable"):
+			i += 2
+		case t.is(i, "deferrable"):
+			i++
+		default:
+			return i
+		}
+	}
+}

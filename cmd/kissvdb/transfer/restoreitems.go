@@ -1,0 +1,193 @@
+package transfer
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"iter"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/node/offline"
+)
+
+// items is a sequence of keys, documents or vectors, in the byte order of their ids.
+type items = iter.Seq2[offline.Item, error]
+
+// An itemSet is a rowSet of keys, documents or vectors.
+type itemSet struct {
+	rowSet
+	backup items
+	live   items // those of the cluster; nil = it lacks the collection
+	rowOf  func(offline.Item) row
+}
+
+// newItemSet returns a set, given the names of the members for the JSON and the expiry of its rows.
+func newItemSet(name string, m model, size int, backup items, jsonMember, expiry string) *itemSet {
+	set := &itemSet{rowSet: rowSet{name: name, model: m, size: size}, backup: backup}
+	set.rowOf = func(item offline.Item) row {
+		r := row{id: item.ID, vector: item.Vector}
+		if item.JSON != "" {
+			r.members = append(r.members, newMember(jsonMember, jsontext.Value(item.JSON)))
+		}
+		if item.ExpiresAt != 0 {
+			r.members = append(r.members, newMember(expiry, strconv.AppendUint(nil, item.ExpiresAt, 10)))
+		}
+		return r
+	}
+	set.rows = func(yield func(row, error) bool) {
+		for item, err := range backup {
+			if !yield(set.rowOf(item), err) {
+				return
+			}
+		}
+	}
+	return set
+}
+
+// matches compares the items of the backup with those of the cluster, except for their expiry.
+func (s *itemSet) matches(yield func(matchedRow, error) bool) {
+	next, stop := iter.Pull2(func(yield func(offline.Item, error) bool) {
+		if s.live != nil {
+			s.live(yield)
+		}
+	})
+	defer stop()
+	live, err, more := next()
+	for item, readErr := range s.backup {
+		for more && err == nil && live.ID < item.ID {
+			live, err, more = next()
+		}
+		r := matchedRow{row: s.rowOf(item)}
+		switch {
+		case !more || live.ID != item.ID:
+		case live.JSON == item.JSON && slices.Equal(live.Vector, item.Vector):
+			r.match = equal
+		default:
+			r.match = different
+		}
+		if !yield(r, errors.Join(readErr, err)) {
+			return
+		}
+	}
+}
+
+// keySet returns the keys that a pattern selects.
+func keySet(ctx context.Context, c *copier, from *offline.Data, p Pattern) (*itemSet, error) {
+	size, err := countKeys(from, p)
+	set := newItemSet(p.String(), keys{}, size, selectKeys(from, p), "value", "expires_at_ms")
+	set.live = listKeys(ctx, c.Client, p.name)
+	return set, err
+}
+
+func selectKeys(from *offline.Data, p Pattern) items {
+	return func(yield func(offline.Item, error) bool) {
+		for item, err := range from.Items(p.name) {
+			if err == nil && !p.matches(item.ID) || !yield(item, err) {
+				return
+			}
+		}
+	}
+}
+
+func countKeys(from *offline.Data, p Pattern) (n int, err error) {
+	for _, err := range selectKeys(from, p) {
+		if err != nil {
+			return 0, err
+		}
+		n++
+	}
+	return n, nil
+}
+
+// listKeys is Client.List with pages of about batchBytes.
+func listKeys(ctx context.Context, c *client.Client, prefix string) items {
+	return func(yield func(offline.Item, error) bool) {
+		query := url.Values{"prefix": {prefix}}
+		for limit := 1; ; {
+			query.Set("limit", strconv.Itoa(limit))
+			var page []client.Item
+			if err := c.Call(ctx, http.MethodGet, "/v1/state?"+query.Encode(), nil, &page); err != nil {
+				yield(offline.Item{}, err)
+				return
+			}
+			largest := 1
+			for _, item := range page {
+				if !yield(offline.Item{ID: item.Key, JSON: string(item.Value)}, nil) {
+					return
+				}
+				largest = max(largest, len(item.Value))
+			}
+			if len(page) < limit {
+				return
+			}
+			query.Set("after", page[len(page)-1].Key)
+			limit = min(2*limit, batchRows, 1+batchBytes/largest)
+		}
+	}
+}
+
+// documentSet returns the documents of a collection, for the collection named target.
+func documentSet(ctx context.Context, c *copier, from *offline.Data, name, target string) *itemSet {
+	prefix, targetPrefix := documentPrefix+name+":", documentPrefix+target+":"
+	backup := trimIDs(from.Items(prefix), prefix)
+	set := newItemSet("doc/"+target, &documents{name: target}, from.Documents[name], backup, wholeMember, expiryMember)
+	set.live = trimIDs(listKeys(ctx, c.Client, targetPrefix), targetPrefix)
+	return set
+}
+
+// trimIDs removes a prefix that all ids have, and the item whose id is that prefix.
+func trimIDs(all items, prefix string) items {
+	return func(yield func(offline.Item, error) bool) {
+		for item, err := range all {
+			if err == nil {
+				item.ID = item.ID[len(prefix):]
+			}
+			if (err != nil || item.ID != "") && !yield(item, err) {
+				return
+			}
+		}
+	}
+}
+
+// vectorSet returns the vectors of a collection, for the collection named target.
+func vectorSet(ctx context.Context, c *copier, from *offline.Data, v offline.VectorCount,
+	target string,
+) (*itemSet, error) {
+	m := &vectors{name: target, dim: v.Dim, metric: client.Metric(v.Metric)}
+	set := newItemSet("vector/"+target, m, int(v.Count), from.Points(v.Collection), "meta", expiryMember)
+	switch has, err := c.Vectors(target).Describe(ctx); {
+	case errors.Is(err, client.ErrNotFound):
+		return set, nil
+	case err != nil:
+		return nil, err
+	case has.Dim != v.Dim:
+		return nil, conflict("%s has %d dimensions in the cluster, but %d in the backup: %s",
+			set.name, has.Dim, v.Dim, adviseAs)
+	case string(has.Metric) != v.Metric:
+		fmt.Fprintf(c.notes, "warning: %s keeps its metric %s; that of the backup is %s\n",
+			set.name, has.Metric, v.Metric)
+	}
+	set.live = listPoints(ctx, c.Vectors(target))
+	return set, nil
+}
+
+func listPoints(ctx context.Context, collection client.Vectors) items {
+	return func(yield func(offline.Item, error) bool) {
+		for point, err := range collection.List(ctx) {
+			item := offline.Item{ID: point.ID, Vector: point.Vector}
+			if meta, ok := point.Meta.(json.RawMessage); ok && string(meta) != "null" {
+				item.JSON = string(meta)
+			}
+			if !yield(item, err) {
+				return
+			}
+		}
+	}
+}
