@@ -48,6 +48,10 @@ restore:
   to: ""      # an offset or a time; by default the newest state
   cluster: "" # whose backup to take, if there are several
 
+# A command to run once beside the cluster, such as an undo. Only for helm template.
+job:
+  args: [] # those of kissvdb
+
 service:
   type: ClusterIP
   annotations: {}
@@ -58,7 +62,8 @@ monitoring:
   alerts: false # they cover all clusters of a Prometheus: enable them in one release
   labels: {}    # by which Prometheus selects both
 
-# Topology keys over which the pods are spread, each with ScheduleAnyway or DoNotSchedule.
+# Topology keys over which the pods are spread. ScheduleAnyway prefers that on the machines that have
+# the key. DoNotSchedule requires it, and excludes the other machines.
 spread:
   kubernetes.io/hostname: ScheduleAnyway
   topology.kubernetes.io/zone: ScheduleAnyway
@@ -70,6 +75,7 @@ serviceAccountName: "" # an existing one
 
 # How long a pod continues to serve after it was told to stop.
 drainSeconds: 5
-# The pause between two pods of a rolling update, in which DNS caches forget the old address.
+# How long a voter must have run before it is ready. DNS caches forget its old address meanwhile, so
+# the others can reach it when an update or an eviction stops the next one.
 minReadySeconds: 30
 clusterDomain: cluster.local

@@ -1,28 +1,11 @@
 {{/*
-What the container of a node shares with the one that restores. The context has the additional key
-component. Nothing here depends on the number of pods, so that scaling restarts none.
+What all containers share. The context has the additional key component: voter, read-replica or job.
+Nothing here depends on the number of pods, so that scaling restarts none.
 */}}
 {{- define "kissvdb.container" -}}
-{{- $name := include "kissvdb.name" . -}}
-{{- $domain := include "kissvdb.domain" . -}}
-{{- $peers := list -}}
-{{- range until (int .Values.founders) -}}
-  {{- $peers = append $peers (printf "%s-%d=%s-%d.%s:9918" $name . $name . $domain) -}}
-{{- end -}}
-{{- $env := dict
-  "DATA_DIR" "/data/kissvdb"
-  "BIND_ADDR" "0.0.0.0"
-  "ADVERTISE_URL" (printf "%s://$(NODE_ID).%s:9917" (include "kissvdb.scheme" .) $domain)
-  "DRAIN_SECS" .Values.drainSeconds
-  "CLUSTER_ADDR" (printf "$(NODE_ID).%s:9918" $domain)
-  "CLUSTER_BIND" "0.0.0.0:9918"
-  "CLUSTER_PEERS" (join "," $peers)
-  "CLUSTER_ELASTIC" "1"
-  "CLUSTER_TLS_CERT" "/secrets/peer-tls/tls.crt"
-  "CLUSTER_TLS_KEY" "/secrets/peer-tls/tls.key"
-  "CLUSTER_TLS_CA" "/secrets/peer-tls/ca.crt"
--}}
-{{- if eq .component "read-replica" }}{{ $_ := set $env "CLUSTER_NON_VOTER" "1" }}{{ end -}}
+{{- $node := ne .component "job" -}}
+{{- $env := dict "DATA_DIR" "" -}}{{- /* a Job has none, although the image names one */ -}}
+{{- if $node }}{{ $env = include "kissvdb.nodeSettings" . | fromYaml }}{{ end -}}
 {{- with .Values.backup.to }}{{ $_ := set $env "BACKUP_TO" . }}{{ end -}}
 {{- if .Values.secrets.backupKey }}{{ $_ := set $env "BACKUP_KEY_FILE" "/secrets/backup-key/backup-key" }}{{ end -}}
 {{- if .Values.secrets.apiTLS -}}
@@ -31,9 +14,11 @@ component. Nothing here depends on the number of pods, so that scaling restarts 
 image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 env:
+  {{- if $node }}
   - name: NODE_ID
     valueFrom:
       fieldRef: {fieldPath: metadata.name}
+  {{- end }}
   - name: RUSTKISS_API_KEY
     valueFrom:
       secretKeyRef: {name: {{ include "kissvdb.apiKeySecret" . | quote }}, key: api-key}
@@ -54,7 +39,11 @@ securityContext:
   capabilities: {drop: [ALL]}
 terminationMessagePolicy: FallbackToLogsOnError
 volumeMounts:
+  {{- if $node }}
   - {name: data, mountPath: /data}
+  {{- else }}
+  - {name: scratch, mountPath: /tmp}
+  {{- end }}
   {{- if .Values.backup.claim }}
   - {name: backup, mountPath: /backup}
   {{- end }}
@@ -63,13 +52,26 @@ volumeMounts:
   {{- end }}
 {{- end }}
 
-{{/* The Secrets that a pod mounts, by the name of their volume. */}}
-{{- define "kissvdb.secretVolumes" -}}
-peer-tls: {{ include "kissvdb.peerTLSSecret" . | quote }}
-{{- with .Values.secrets.apiTLS }}
-api-tls: {{ quote . }}
-{{- end }}
-{{- with .Values.secrets.backupKey }}
-backup-key: {{ quote . }}
+{{/* The settings that make a container a member of the cluster. */}}
+{{- define "kissvdb.nodeSettings" -}}
+{{- $name := include "kissvdb.name" . -}}
+{{- $domain := include "kissvdb.domain" . -}}
+{{- $peers := list -}}
+{{- range until (int .Values.founders) -}}
+  {{- $peers = append $peers (printf "%s-%d=%s-%d.%s:9918" $name . $name . $domain) -}}
+{{- end -}}
+DATA_DIR: /data/kissvdb
+BIND_ADDR: 0.0.0.0
+ADVERTISE_URL: {{ include "kissvdb.scheme" . }}://$(NODE_ID).{{ $domain }}:9917
+DRAIN_SECS: {{ int .Values.drainSeconds }}
+CLUSTER_ADDR: $(NODE_ID).{{ $domain }}:9918
+CLUSTER_BIND: 0.0.0.0:9918
+CLUSTER_PEERS: {{ join "," $peers }}
+CLUSTER_ELASTIC: 1
+CLUSTER_TLS_CERT: /secrets/peer-tls/tls.crt
+CLUSTER_TLS_KEY: /secrets/peer-tls/tls.key
+CLUSTER_TLS_CA: /secrets/peer-tls/ca.crt
+{{- if eq .component "read-replica" }}
+CLUSTER_NON_VOTER: 1
 {{- end }}
 {{- end }}

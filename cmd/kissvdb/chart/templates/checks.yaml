@@ -1,4 +1,4 @@
-{{- /* Refuses combinations of values that would cost the majority or the backup. It renders nothing. */ -}}
+{{- /* Refuses combinations of values that would cost the majority or data. It renders nothing. */ -}}
 {{- $replicas := int .Values.replicaCount -}}
 {{- $founders := int .Values.founders -}}
 {{- if and $replicas (lt $replicas $founders) -}}
@@ -16,4 +16,7 @@
 {{- end -}}
 {{- if and (not .Values.restore.from) (or .Values.restore.to .Values.restore.cluster) -}}
   {{- fail "restore.to and restore.cluster need restore.from" -}}
+{{- end -}}
+{{- if and (.Values.job).args .Release.IsUpgrade -}}
+  {{- fail "job.args would run again at later upgrades: remove it, and create the Job with helm template" -}}
 {{- end -}}

@@ -1,7 +1,8 @@
 {{- range $component, $name := include "kissvdb.sets" . | fromYaml }}
 {{- $voter := eq $component "voter" }}
 {{- $selector := printf "%s\napp.kubernetes.io/component: %s" (include "kissvdb.selector" $) $component }}
-{{- $container := include "kissvdb.container" (dict "Values" $.Values "Release" $.Release "Chart" $.Chart "component" $component) }}
+{{- $context := dict "Values" $.Values "Release" $.Release "Chart" $.Chart "component" $component }}
+{{- $container := include "kissvdb.container" $context }}
 {{- $scheme := include "kissvdb.scheme" $ | upper }}
 ---
 apiVersion: apps/v1
@@ -15,7 +16,6 @@ spec:
   replicas: {{ ternary $.Values.replicaCount $.Values.readReplicas $voter | int }}
   serviceName: {{ include "kissvdb.name" $ }}-nodes
   podManagementPolicy: Parallel # no pod is ready before a majority runs
-  minReadySeconds: {{ int $.Values.minReadySeconds }}
   selector:
     matchLabels: {{- $selector | nindent 6 }}
   template:
@@ -60,49 +60,20 @@ spec:
             failureThreshold: 6
           readinessProbe:
             httpGet: {path: /readyz, port: api, scheme: {{ $scheme }}}
+            {{- if and $voter (gt (int $.Values.founders) 1) }}
+            {{- /*
+            The StatefulSet's own minReadySeconds cannot pace parallel pods. Before Kubernetes 1.34, updates
+            ignore it. From 1.37, they delete at once all pods that have been ready for less. Evictions
+            always ignore it.
+            */}}
+            initialDelaySeconds: {{ int $.Values.minReadySeconds }}
+            {{- end }}
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 3
       terminationGracePeriodSeconds: {{ add 30 $.Values.drainSeconds }} # 20 to give up the vote, 5 to stop
-      automountServiceAccountToken: false
-      enableServiceLinks: false # their variables could be taken for settings
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
-      volumes:
-        {{- range $volume, $secret := include "kissvdb.secretVolumes" $ | fromYaml }}
-        - name: {{ $volume }}
-          secret: {secretName: {{ quote $secret }}, defaultMode: 288} # 0440
-        {{- end }}
-        {{- with $.Values.backup.claim }}
-        - name: backup
-          persistentVolumeClaim: {claimName: {{ quote . }}}
-        {{- end }}
-      {{- with $.Values.spread }}
-      topologySpreadConstraints:
-        {{- range $key, $otherwise := . }}
-        - topologyKey: {{ quote $key }}
-          maxSkew: 1
-          whenUnsatisfiable: {{ $otherwise }}
-          labelSelector:
-            matchLabels: {{- $selector | nindent 14 }}
-        {{- end }}
-      {{- end }}
-      {{- with $.Values.image.pullSecrets }}
-      imagePullSecrets:
-        {{- range . }}
-        - name: {{ quote . }}
-        {{- end }}
-      {{- end }}
-      {{- range $field, $value := pick $.Values "nodeSelector" "tolerations" "priorityClassName" "serviceAccountName" }}
-      {{- if $value }}
-      {{ $field }}: {{ toJson $value }}
-      {{- end }}
-      {{- end }}
+      {{- include "kissvdb.pod" $context | nindent 6 }}
+      {{- include "kissvdb.spread" (dict "spread" $.Values.spread "selector" (fromYaml $selector)) | trim | nindent 6 }}
   volumeClaimTemplates:
     - metadata:
         name: data
