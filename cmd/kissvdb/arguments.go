@@ -42,7 +42,9 @@ func expectsCommand(parent *kong.Node, word string) bool {
 }
 
 // synonyms maps the verbs of other programs to commands.
-var synonyms = map[string]string{"set": "put", "delete": "del", "rm": "del", "drop": "del", "ls": "list", "keys": "list"}
+var synonyms = map[string]string{
+	"set": "put", "delete": "del", "rm": "del", "drop": "del", "ls": "list", "keys": "list",
+}
 
 // unknownCommand returns the error for a word that is no subcommand of parent. It suggests the
 // nearest commands below parent.
@@ -51,7 +53,9 @@ func unknownCommand(parent *kong.Node, word string) error {
 	least := 2 * (1 + min(len(word)/5, 1)) // a typo counts twice, and one is allowed in short words
 	for _, command := range slices.Concat(parent.Children, parent.Leaves(true)) {
 		distance := 2 * search.Distance(strings.ToLower(word), command.Name)
-		if synonyms[word] == command.Name || len(word) > 2 && strings.HasPrefix(command.Name, word) || len(command.Name) > 2 && strings.HasPrefix(word, command.Name) {
+		if synonyms[word] == command.Name ||
+			len(word) > 2 && strings.HasPrefix(command.Name, word) ||
+			len(command.Name) > 2 && strings.HasPrefix(word, command.Name) {
 			distance = 0
 		}
 		if command.Parent != parent {
@@ -60,7 +64,8 @@ func unknownCommand(parent *kong.Node, word string) error {
 		if distance < least {
 			least, nearest = distance, nil
 		}
-		if name := fmt.Sprintf("%q", command.Path()); distance == least && !command.Hidden && !slices.Contains(nearest, name) {
+		name := fmt.Sprintf("%q", command.Path())
+		if distance == least && !command.Hidden && !slices.Contains(nearest, name) {
 			nearest = append(nearest, name)
 		}
 	}
@@ -80,7 +85,9 @@ func attachValues(command *kong.Node, args []string) (attached []string) {
 			return append(attached, args[i:]...)
 		}
 		if flag := findFlag(command, arg); flag != nil && i+1 < len(args) {
-			if value := args[i+1]; strings.HasPrefix(value, "-") && !strings.HasPrefix(value, "--") && value != "-h" && findFlag(command, value) == nil {
+			value := args[i+1]
+			hasOneDash := strings.HasPrefix(value, "-") && !strings.HasPrefix(value, "--")
+			if hasOneDash && value != "-h" && findFlag(command, value) == nil {
 				arg = "--" + flag.Name + "=" + value
 				i++
 			}

@@ -35,7 +35,10 @@ type backupCommand struct {
 
 // Help returns the long text of --help.
 func (*backupCommand) Help() string {
-	return "Examples:\n\n  kissvdb backup monday.backup\n  kissvdb backup /mnt/backups/\n  kissvdb backup list /mnt/backups/"
+	return "Examples:\n\n" +
+		"  kissvdb backup monday.backup\n" +
+		"  kissvdb backup /mnt/backups/\n" +
+		"  kissvdb backup list /mnt/backups/"
 }
 
 // Backups holds the settings for accessing and decrypting backups.
@@ -69,7 +72,8 @@ func parseBackupTarget(text string, tag *kong.Tag) (BackupTarget, error) {
 	case text == "" && tag.Arg:
 		return "", errors.New("is empty")
 	case urlScheme.MatchString(text) && !strings.HasPrefix(text, "s3://"):
-		return "", errors.New("is a URL, but not s3://BUCKET/PREFIX: other services with the S3 protocol also need --s3-endpoint")
+		return "", errors.New("is a URL, but not s3://BUCKET/PREFIX: " +
+			"other services with the S3 protocol also need --s3-endpoint")
 	}
 	path, err := parsePath(text, tag)
 	return BackupTarget(path), err
@@ -84,7 +88,13 @@ type createBackup struct {
 
 // Help returns the long text of --help.
 func (*createBackup) Help() string {
-	return "Asks the node on this machine. The cluster continues to work meanwhile. Backups in a folder or bucket share what did not change between them. Credentials for a bucket come from the AWS_ variables, a profile, or the role of the pod, task or machine. Examples:\n\n  kissvdb backup monday.backup\n  kissvdb backup /mnt/backups/\n  kissvdb backup s3://backups/kissvdb"
+	return "Asks the node on this machine. The cluster continues to work meanwhile. " +
+		"Backups in a folder or bucket share what did not change between them. " +
+		"Credentials for a bucket come from the AWS_ variables, a profile, or the role of the pod, " +
+		"task or machine. Examples:\n\n" +
+		"  kissvdb backup monday.backup\n" +
+		"  kissvdb backup /mnt/backups/\n" +
+		"  kissvdb backup s3://backups/kissvdb"
 }
 
 // Run implements run.
@@ -135,7 +145,8 @@ func addBackup(ctx context.Context, to archive.Target, out io.Writer, from *clie
 	defer repository.Close()
 	b, stored, err := repository.Save(ctx, func(stored archive.Stored) (*archive.Backup, error) {
 		b, err := fetchChanges(ctx, from, stored)
-		if refused := (*client.Error)(nil); errors.As(err, &refused) && refused.Status == http.StatusRequestEntityTooLarge {
+		var refused *client.Error
+		if errors.As(err, &refused) && refused.Status == http.StatusRequestEntityTooLarge {
 			b, err = fetchChanges(ctx, from, nil) // the list of files is too long
 		}
 		return b, err
@@ -143,7 +154,8 @@ func addBackup(ctx context.Context, to archive.Target, out io.Writer, from *clie
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(out, "%s: offset %d, %s, of which %s are new\n", to.Name, b.Offset, megabytes(b.Size()), megabytes(stored))
+	_, err = fmt.Fprintf(out, "%s: offset %d, %s, of which %s are new\n",
+		to.Name, b.Offset, megabytes(b.Size()), megabytes(stored))
 	return err
 }
 
@@ -200,7 +212,9 @@ func (c *listBackups) Run(ctx context.Context, p *Program) error {
 	out := p.printer(c.Output)
 	rows := out.Rows("TIME", "OFFSET", "SIZE", "CLUSTER", "LOG UNTIL")
 	for _, b := range list {
-		if err := rows.Add(b, b.Time, strconv.FormatUint(b.Offset, 10), megabytes(b.Bytes), b.Cluster, cmp.Or(b.LogUntil, out.Absent("-"))); err != nil {
+		logUntil := cmp.Or(b.LogUntil, out.Absent("-"))
+		offset := strconv.FormatUint(b.Offset, 10)
+		if err := rows.Add(b, b.Time, offset, megabytes(b.Bytes), b.Cluster, logUntil); err != nil {
 			return err
 		}
 	}
@@ -278,7 +292,8 @@ func (*pruneBackups) Help() string {
 // Run implements run.
 func (c *pruneBackups) Run(ctx context.Context, p *Program) error {
 	if c.Keep < 0 || c.Keep == 0 && c.Cluster == "" || c.KeepDays < 0 {
-		return &usageError{"--keep, --keep-days", "must be at least 1 and 0; --keep 0 needs --cluster"}
+		return &usageError{"--keep, --keep-days",
+			"--keep must be at least 1, or 0 with --cluster, and --keep-days must not be negative"}
 	}
 	keep := archive.Retention{Newest: c.Keep, Cluster: c.Cluster}
 	if c.KeepDays > 0 {
@@ -288,7 +303,8 @@ func (c *pruneBackups) Run(ctx context.Context, p *Program) error {
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(p.Stdout, "%s: %s removed, %s freed\n", c.From, results.Count(removed, "backup"), megabytes(freed))
+	_, err = fmt.Fprintf(p.Stdout, "%s: %s removed, %s freed\n",
+		c.From, results.Count(removed, "backup"), megabytes(freed))
 	return err
 }
 
@@ -299,7 +315,10 @@ type createKey struct {
 
 // Help returns the long text of --help.
 func (*createKey) Help() string {
-	return "Without this file, nobody can read the backups: keep a copy of it elsewhere. A file that has only the public key, which is printed, is enough to write backups. Example:\n\n  kissvdb backup keygen backup.key\n  kissvdb backup monday.backup --key-file backup.key"
+	return "Without this file, nobody can read the backups: keep a copy of it elsewhere. " +
+		"A file that has only the public key, which is printed, is enough to write backups. Example:\n\n" +
+		"  kissvdb backup keygen backup.key\n" +
+		"  kissvdb backup monday.backup --key-file backup.key"
 }
 
 // Run implements run.

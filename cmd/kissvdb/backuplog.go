@@ -40,8 +40,10 @@ type listChanges struct {
 
 // Help returns the long text of --help.
 func (*listChanges) Help() string {
-	return "Each line has the offset and time of a change, and the --to with which kissvdb restore gets the data as it was just before. Examples:\n\n" +
-		"  kissvdb backup log /mnt/backups --drops --since 2h\n  kissvdb backup log /mnt/backups --collection books --types state_deleted"
+	return "Each line has the offset and time of a change, " +
+		"and the --to with which kissvdb restore gets the data as it was just before. Examples:\n\n" +
+		"  kissvdb backup log /mnt/backups --drops --since 2h\n" +
+		"  kissvdb backup log /mnt/backups --collection books --types state_deleted"
 }
 
 // Run implements run.
@@ -122,7 +124,8 @@ func printChange(out *results.Printer, c *offline.Change) error {
 		before = "--to " + before
 	}
 	when := time.UnixMilli(c.Time).UTC().Format("2006-01-02T15:04:05.000Z")
-	return out.Line(json.RawMessage(append(object, data...)), strconv.FormatUint(c.Offset, 10), when, before, c.Type.String(), subject, detail)
+	line := json.RawMessage(append(object, data...))
+	return out.Line(line, strconv.FormatUint(c.Offset, 10), when, before, c.Type.String(), subject, detail)
 }
 
 // describeEvent returns what an event is about, and what has happened to it.

@@ -39,7 +39,8 @@ type benchCommand struct {
 
 // Help returns the long text of --help.
 func (*benchCommand) Help() string {
-	return "Writes its own keys and collections, and does not delete them. Example:\n\n  kissvdb bench --op put --clients 64 --duration 10s"
+	return "Writes its own keys and collections, and does not delete them. Example:\n\n" +
+		"  kissvdb bench --op put --clients 64 --duration 10s"
 }
 
 // Run implements run. It fails if there was nothing to measure, or if a stream lost or

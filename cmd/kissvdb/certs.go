@@ -87,13 +87,16 @@ func (c *certsCommand) Run(_ context.Context, p *Program) error {
 	if founded {
 		status = "new"
 	}
-	fmt.Fprintf(table, "%s\t%s\tuntil %s\n", filepath.Join(string(c.Dir), "ca.crt"), status, ca.Certificate.NotAfter.Format(time.DateOnly))
+	fmt.Fprintf(table, "%s\t%s\tuntil %s\n",
+		filepath.Join(string(c.Dir), "ca.crt"), status, ca.Certificate.NotAfter.Format(time.DateOnly))
 	for _, holder := range c.Nodes {
-		leaf, status, err := ca.Provide(c.holderDir(holder), string(holder.ID), holder.Hosts, time.Duration(c.Days)*24*time.Hour, c.Renew)
+		lifetime := time.Duration(c.Days) * 24 * time.Hour
+		leaf, status, err := ca.Provide(c.holderDir(holder), string(holder.ID), holder.Hosts, lifetime, c.Renew)
 		if err != nil {
 			return errors.Join(err, table.Flush())
 		}
-		fmt.Fprintf(table, "%s\t%s\tuntil %s\tfor %s\n", c.holderDir(holder), status, leaf.NotAfter.Format(time.DateOnly), strings.Join(authority.Names(leaf), ", "))
+		fmt.Fprintf(table, "%s\t%s\tuntil %s\tfor %s\n",
+			c.holderDir(holder), status, leaf.NotAfter.Format(time.DateOnly), strings.Join(authority.Names(leaf), ", "))
 	}
 	return table.Flush()
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/authority"
+	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/node"
 )
 
@@ -141,7 +142,7 @@ func TestSecuredNodes(t *testing.T) {
 	}
 	trust := []string{"--tls-ca", filepath.Join(dir, "ca.crt"), "--port"}
 	for _, node := range plan {
-		eventually(t, node.id+" ready", func() bool {
+		testenv.Eventually(t, node.id+" ready", func() bool {
 			_, _, code := runOnce(append([]string{"health", "--ready"}, append(trust, fmt.Sprint(node.port))...)...)
 			return code == exitOK
 		})

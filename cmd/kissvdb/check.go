@@ -20,7 +20,10 @@ const defaultClusterAddr HostPort = "127.0.0.1:9918"
 
 // AfterApply checks combinations of settings. kong calls it after all values are set.
 func (s *Settings) AfterApply() error {
-	for _, check := range []func() error{s.checkKeys, s.checkData, s.checkPeers, s.checkJoin, s.checkPeerAddress, s.checkPeerSafety} {
+	checks := []func() error{
+		s.checkKeys, s.checkData, s.checkPeers, s.checkJoin, s.checkPeerAddress, s.checkPeerSafety,
+	}
+	for _, check := range checks {
 		if err := check(); err != nil {
 			return err
 		}
@@ -37,7 +40,7 @@ func (e *Endpoint) AfterApply() error {
 		return &usageError{"--bind", "is empty"}
 	}
 	if (e.TLSCert == "") != (e.TLSKey == "") {
-		return &usageError{"TLS_CERT, TLS_KEY", "a certificate and its key come together"}
+		return &usageError{"TLS_CERT, TLS_KEY", "must be set together"}
 	}
 	return nil
 }
@@ -55,7 +58,8 @@ func (s *Settings) checkKeys() error {
 	case s.TokenKey != "" && len(s.TokenKey) < access.MinKey:
 		return &usageError{"TOKEN_KEY (--token-key)", shortKey(s.TokenKey)}
 	case s.APIKeyPrevious != "" && !s.keyed():
-		return &usageError{"RUSTKISS_API_KEY_PREVIOUS (--api-key-previous)", "needs RUSTKISS_API_KEY (--api-key): without one, the API is open"}
+		return &usageError{"RUSTKISS_API_KEY_PREVIOUS (--api-key-previous)",
+			"needs RUSTKISS_API_KEY (--api-key): without one, the API is open"}
 	}
 	return nil
 }
@@ -65,9 +69,11 @@ func (s *Settings) checkData() error {
 	case s.NodeID == "":
 		return &usageError{"--node-id", "is empty"}
 	case s.BackupTo != "" && s.DataDir == "":
-		return &usageError{"BACKUP_TO (--backup-to)", "needs DATA_DIR: of data in memory only, take single backups with kissvdb backup"}
+		return &usageError{"BACKUP_TO (--backup-to)",
+			"needs DATA_DIR; to back up data that is only in memory, use kissvdb backup"}
 	case s.clustered() && s.DataDir == "":
-		return &usageError{"DATA_DIR (--data-dir)", "must be set for a cluster; memory only is for one node alone"}
+		return &usageError{"DATA_DIR (--data-dir)",
+			"must be set for a cluster; only a single node can run in memory"}
 	}
 	if s.BackupTo != "" {
 		if err := s.target(s.BackupTo).Check(); err != nil {
@@ -81,11 +87,13 @@ func (s *Settings) checkData() error {
 func (s *Settings) checkPeers() error {
 	switch {
 	case len(s.Peers) == 0 && s.Elastic:
-		return &usageError{"CLUSTER_ELASTIC (--elastic)", "needs CLUSTER_PEERS (--peers): the nodes that are always members"}
+		return &usageError{"CLUSTER_ELASTIC (--elastic)",
+			"needs CLUSTER_PEERS (--peers): the nodes that are always members"}
 	case len(s.Peers) == 0, s.transient() && len(s.Join) == 0:
 		return nil
 	case len(s.Join) > 0:
-		return &usageError{clusterJoin, "can not be used with CLUSTER_PEERS (--peers): a node founds a cluster or joins one"}
+		return &usageError{clusterJoin,
+			"can not be used with CLUSTER_PEERS (--peers): a node founds a cluster or joins one"}
 	}
 	for _, peer := range s.Peers {
 		if peer.ID != s.NodeID {
@@ -93,7 +101,8 @@ func (s *Settings) checkPeers() error {
 		}
 		if s.ClusterAddr != defaultClusterAddr && s.ClusterAddr != peer.Address {
 			return &usageError{clusterAddr,
-				fmt.Sprintf("is %s, but CLUSTER_PEERS says %s for %s; use --cluster-bind to listen elsewhere", s.ClusterAddr, peer.Address, peer.ID)}
+				fmt.Sprintf("is %s, but CLUSTER_PEERS says %s for %s; use --cluster-bind to listen elsewhere",
+					s.ClusterAddr, peer.Address, peer.ID)}
 		}
 		s.ClusterAddr = peer.Address
 		return nil
@@ -110,7 +119,8 @@ func (s *Settings) clustered() bool { return len(s.Peers) > 0 || len(s.Join) > 0
 
 func (s *Settings) checkJoin() error {
 	if len(s.Join) == 0 && s.NonVoter && !s.transient() {
-		return &usageError{"CLUSTER_NON_VOTER (--non-voter)", "needs CLUSTER_JOIN (--join), or CLUSTER_ELASTIC on a node that CLUSTER_PEERS does not list"}
+		return &usageError{"CLUSTER_NON_VOTER (--non-voter)",
+			"needs CLUSTER_JOIN (--join), or CLUSTER_ELASTIC on a node that CLUSTER_PEERS does not list"}
 	}
 	return nil
 }
@@ -121,7 +131,8 @@ func (s *Settings) checkPeerAddress() error {
 	}
 	host, port := s.ClusterAddr.split()
 	if address, err := netip.ParseAddr(host); err == nil && address.IsUnspecified() {
-		return &usageError{clusterAddr, fmt.Sprintf("is %s, which no peer can dial; use --cluster-bind to listen there", s.ClusterAddr)}
+		return &usageError{clusterAddr,
+			fmt.Sprintf("is %s, which no peer can dial; use --cluster-bind to listen there", s.ClusterAddr)}
 	}
 	if s.DataDir == "" {
 		return nil // in memory: there is no peer port
@@ -129,7 +140,8 @@ func (s *Settings) checkPeerAddress() error {
 	if s.ClusterBind != "" {
 		host, port = s.ClusterBind.split()
 	}
-	if port == strconv.FormatInt(s.Port, 10) && (host == string(s.Bind) || isUnspecified(host) || isUnspecified(string(s.Bind))) {
+	sameHost := host == string(s.Bind) || isUnspecified(host) || isUnspecified(string(s.Bind))
+	if port == strconv.FormatInt(s.Port, 10) && sameHost {
 		return &usageError{clusterAddr, fmt.Sprintf("has the port of the API, %s", port)}
 	}
 	return nil
@@ -149,16 +161,20 @@ func (s *Settings) checkPeerSafety() error {
 	}
 	switch {
 	case given == 3 && s.InsecurePeers:
-		return &usageError{"CLUSTER_INSECURE_PEERS (--insecure-peers)", "can not be used with " + peerTLS + ": peers are secured or they are not"}
+		return &usageError{"CLUSTER_INSECURE_PEERS (--insecure-peers)",
+			"can not be used with " + peerTLS + ": choose either secured or insecure peers"}
 	case given == 3, given == 0 && s.InsecurePeers:
 		return nil
 	case given > 0:
-		return &usageError{peerTLS, "come together; \"kissvdb certs\" makes them"}
+		return &usageError{peerTLS, "must be set together; \"kissvdb certs\" makes them"}
 	}
 	for _, given := range s.peerAddresses() {
 		if host, _ := given.address.split(); !isLoopback(host) {
 			return &usageError{given.setting,
-				fmt.Sprintf("%s is not a loopback address and peers are not secured; make certificates with \"kissvdb certs\" and set %s, or give --insecure-peers on a network you trust", given.address, peerTLS)}
+				fmt.Sprintf("%s is not a loopback address and peers are not secured; "+
+					"make certificates with \"kissvdb certs\" and set %s, "+
+					"or give --insecure-peers on a network you trust",
+					given.address, peerTLS)}
 		}
 	}
 	return nil
@@ -217,7 +233,8 @@ func (s *Settings) checkReachable(ctx context.Context) error {
 		if err != nil {
 			name = "db1.example"
 		}
-		return &usageError{setting, fmt.Sprintf("is %s, where %s can not reach this node; set the address or name that the other nodes know this machine by, such as %s",
+		return &usageError{setting, fmt.Sprintf("is %s, where %s can not reach this node; "+
+			"set the address or name that the other nodes know this machine by, such as %s",
 			s.ClusterAddr, other.address, net.JoinHostPort(name, port))}
 	}
 	return nil
@@ -254,10 +271,15 @@ func (s *Settings) warnings() (warnings []string) {
 			warnings = append(warnings, fmt.Sprintf(text, args...))
 		}
 	}
-	warn(isQuoted(string(s.APIKey)), "the quotes around the API key are part of it; leave them out of RUSTKISS_API_KEY unless clients send them too")
-	warn(s.WALSegmentMaxBytes < minSegment, "WAL_SEGMENT_MAX_BYTES is %d; %d are taken, the least that a segment may have", s.WALSegmentMaxBytes, minSegment)
-	warn(s.MaxJSONBytes > s.MaxBodyBytes, "MAX_JSON_BYTES is %d, but no request may be larger than MAX_BODY_BYTES, %d", s.MaxJSONBytes, s.MaxBodyBytes)
-	warn(s.RequestTimeoutSecs < minRequestTimeout, "REQUEST_TIMEOUT_SECS is %d; below %d, writes fail while a lost leader is replaced", s.RequestTimeoutSecs, minRequestTimeout)
+	warn(isQuoted(string(s.APIKey)),
+		"the quotes around the API key are part of it; leave them out of RUSTKISS_API_KEY unless clients send them too")
+	warn(s.WALSegmentMaxBytes < minSegment,
+		"WAL_SEGMENT_MAX_BYTES is %d; the minimum of %d is used instead", s.WALSegmentMaxBytes, minSegment)
+	warn(s.MaxJSONBytes > s.MaxBodyBytes,
+		"MAX_JSON_BYTES is %d, but no request may be larger than MAX_BODY_BYTES, %d", s.MaxJSONBytes, s.MaxBodyBytes)
+	warn(s.RequestTimeoutSecs < minRequestTimeout,
+		"REQUEST_TIMEOUT_SECS is %d; below %d, writes fail while a lost leader is replaced",
+		s.RequestTimeoutSecs, minRequestTimeout)
 	return warnings
 }
 

@@ -60,7 +60,11 @@ func (t *Target) open(urls []string, retryFor time.Duration) (*client.Client, er
 		if err != nil {
 			return nil, err
 		}
-		cfg.HTTP = &http.Client{Transport: &http.Transport{DialTLSContext: dial, IdleConnTimeout: callTimeout, MaxIdleConnsPerHost: transfer.Concurrency}}
+		cfg.HTTP = &http.Client{Transport: &http.Transport{
+			DialTLSContext:      dial,
+			IdleConnTimeout:     callTimeout,
+			MaxIdleConnsPerHost: transfer.Concurrency,
+		}}
 	}
 	return client.Open(cfg)
 }
@@ -148,7 +152,8 @@ func (t *Target) dialTLS() (dialer, error) {
 		conn, err := (&tls.Dialer{Config: config}).DialContext(ctx, network, address)
 		var plain tls.RecordHeaderError
 		if errors.As(err, &plain) {
-			return nil, errors.New("the node does not speak HTTPS: ask it without --tls-ca (TLS_CA) and --tls-cert (TLS_CERT)")
+			return nil, errors.New("the node does not speak HTTPS: " +
+				"ask it without --tls-ca (TLS_CA) and --tls-cert (TLS_CERT)")
 		}
 		return conn, err
 	}, nil

@@ -93,7 +93,8 @@ type unreachableError struct {
 
 // Error implements error.
 func (e *unreachableError) Error() string {
-	return fmt.Sprintf("no node answers at %s: %v; --endpoints (KISSVDB_ENDPOINTS) names other nodes, and kissvdb dev starts a cluster",
+	return fmt.Sprintf("no node answers at %s: %v; "+
+		"--endpoints (KISSVDB_ENDPOINTS) names other nodes, and kissvdb dev starts a cluster",
 		strings.Join(e.urls, ", "), e.cause.Err)
 }
 

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/alecthomas/kong"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // call is an invocation of the program and its expected output.
@@ -61,7 +63,7 @@ func TestKeys(t *testing.T) {
 		{args: []string{"list", "--limit", "1", "-o", "jsonl"}, stdout: `{"key":"file","value":"\u001b[31m\u202eb\n","revision":2,"expires_at_ms":null}` + "\n"},
 		{args: []string{"list", "h", "-o", "table"}, stdout: "KEY    REVISION  EXPIRES  VALUE\nhello  1         -        \"world\"\n"},
 		{args: []string{"list", "x", "-o", "json"}, stdout: "[]\n"},
-		{args: []string{"list", "x", "-o", "xml"}, code: exitUsage, stderr: `kissvdb: --output: "xml" is none of table, csv, json, jsonl`},
+		{args: []string{"list", "x", "-o", "xml"}, code: exitUsage, stderr: `kissvdb: --output: "xml" is not one of table, csv, json, jsonl`},
 		{args: []string{"list", "h", "-o", "csv"}, stdout: "KEY,REVISION,EXPIRES,VALUE\nhello,1,,\"\"\"world\"\"\"\n"},
 		{args: []string{"put", "week", "1", "--ttl", "7d"}, stdout: "week: revision 1\n"},
 		{args: []string{"del", "n"}, stdout: "n: deleted\n"},
@@ -126,9 +128,9 @@ func TestDocuments(t *testing.T) {
 		{args: []string{"doc", "find", "people", `{"age":1}`}},
 		{args: []string{"doc", "del", "people", "--filter", `{"age":1}`}, stdout: "0 documents deleted\n"},
 		{args: []string{"doc", "find", "peple", "--count"}, stdout: "0\n"},
-		{args: []string{"doc", "find", "peple", "-o", "json"}, stdout: "[]\n", code: exitNotFound, stderr: "kissvdb: not_found: there is no collection peple"},
-		{args: []string{"doc", "search", "peple", "ann"}, code: exitNotFound, stderr: "kissvdb: not_found: there is no collection peple"},
-		{args: []string{"doc", "del", "peple", "--all"}, stdout: "0 documents deleted\n", code: exitNotFound, stderr: "kissvdb: not_found: there is no collection peple"},
+		{args: []string{"doc", "find", "peple", "-o", "json"}, stdout: "[]\n", stderr: "note: the collection peple has no documents"},
+		{args: []string{"doc", "search", "peple", "ann"}, stderr: "note: the collection peple has no documents"},
+		{args: []string{"doc", "del", "peple", "--all"}, stdout: "0 documents deleted\n", stderr: "note: the collection peple has no documents"},
 		{args: []string{"doc", "find", "people", "[1]"}, code: exitUsage, stderr: `kissvdb: <filter>: is not a filter such as`},
 		{args: []string{"list"}, stdout: "doc:people:ann\t2\t-\t{\"name\":\"Ann\",\"city\":\"Oslo\"}\ndoc:people:bob\t1\t-\t{\"name\":\"Bob\",\"age\":20}\n"},
 		{args: []string{"list", "docidx:people:name:B"}, stdout: "docidx:people:name:Bob\t1\t-\t{\"ids\":[\"bob\"]}\n"},
@@ -213,6 +215,7 @@ func TestSQLScriptsWithSavepoints(t *testing.T) {
 	for _, c := range []call{
 		{stdin: "CREATE TABLE t (a UNIQUE)", stdout: "0 rows changed\n"},
 		{stdin: "BEGIN; INSERT INTO t VALUES (1); ROLLBACK;", stdout: "0 rows changed\n"},
+		{stdin: "BEGIN /* c */ IMMEDIATE TRANSACTION a; INSERT INTO t VALUES (1); ROLLBACK TRANSACTION a", stdout: "0 rows changed\n"},
 		{stdin: "begin immediate; INSERT INTO t VALUES (1); SAVEPOINT s; INSERT INTO t VALUES (2), (3); ROLLBACK TO S; commit", stdout: "1 row changed\n"},
 		{stdin: "SAVEPOINT s; INSERT INTO t VALUES (:a); RELEASE s;" + list, args: []string{"--params", `{"a":4}`}, stdout: "1,4\n"},
 		{stdin: "BEGIN; DELETE FROM t; SELECT count(*) n FROM t; ROLLBACK; SELECT count(*) n FROM t", args: []string{"-o", "json"}, stdout: `[[{"n":0}],[{"n":2}]]` + "\n"},
@@ -220,7 +223,7 @@ func TestSQLScriptsWithSavepoints(t *testing.T) {
 		// None of these writes.
 		{stdin: "DELETE FROM t WHERE a = 1; SAVEPOINT s; INSERT INTO t VALUES (4); RELEASE s", code: exitError, stderr: "kissvdb: sqlite_error: "},
 		{stdin: "DELETE FROM t; ROLLBACK TO s", code: exitError, stderr: "kissvdb: sqlite_error: no such savepoint: s"},
-		{stdin: "DELETE FROM t; ROLLBACK", code: exitUsage, stderr: "kissvdb: ROLLBACK: there is no BEGIN before"},
+		{stdin: "DELETE FROM t; ROLLBACK", code: exitUsage, stderr: "kissvdb: ROLLBACK: has no matching BEGIN"},
 		{stdin: "BEGIN; DELETE FROM t; SAVEPOINT s", code: exitUsage, stderr: "kissvdb: BEGIN: has no COMMIT"},
 		{stdin: "BEGIN; DELETE FROM t", code: exitError, stderr: "kissvdb: sqlite_error: BEGIN without COMMIT"},
 		{stdin: "BEGIN", code: exitUsage, stderr: "kissvdb: <statement>: a transaction ends with the command"},
@@ -253,12 +256,12 @@ func TestWatch(t *testing.T) {
 		}
 		return keys
 	}
-	eventually(t, "what was there", func() bool { return fmt.Sprint(keys()) == "[a:1]" })
+	testenv.Eventually(t, "what was there", func() bool { return fmt.Sprint(keys()) == "[a:1]" })
 	put("a:2")
-	eventually(t, "a change", func() bool { return fmt.Sprint(keys()) == "[a:1 a:2]" })
+	testenv.Eventually(t, "a change", func() bool { return fmt.Sprint(keys()) == "[a:1 a:2]" })
 	node.stop(t)
 	again := start(t, nil, "serve", "--port", port, "--logs", "error", "--data-dir", dir)
-	eventually(t, "ready again", func() bool {
+	testenv.Eventually(t, "ready again", func() bool {
 		if again.ended() {
 			t.Fatal("the node did not start again")
 		}
@@ -266,7 +269,7 @@ func TestWatch(t *testing.T) {
 		return code == exitOK
 	})
 	put("a:3")
-	eventually(t, "a change after the restart", func() bool { return fmt.Sprint(keys()) == "[a:1 a:2 a:3]" })
+	testenv.Eventually(t, "a change after the restart", func() bool { return fmt.Sprint(keys()) == "[a:1 a:2 a:3]" })
 	for _, c := range []call{
 		{args: []string{"watch", "b:", "--snapshot", "--limit", "1", "-o", "jsonl"}, stdout: `{"type":"snapshot","offset":4}` + "\n"},
 		{args: []string{"watch", "b:", "--snapshot", "--limit", "1", "-o", "csv"}, stdout: "OFFSET,TIME,TYPE,SUBJECT,DETAIL\n4,,snapshot,,what there is\n"},

@@ -14,7 +14,8 @@ import (
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/commands"
 )
 
-const description = "A replicated store of keys, documents, vectors and SQL tables, with a resumable stream of every change, in one binary."
+const description = "A replicated store of keys, documents, vectors and SQL tables, " +
+	"with a resumable stream of every change, in one binary."
 
 // commandLine defines the commands and their flags.
 type commandLine struct {

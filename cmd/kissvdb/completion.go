@@ -24,7 +24,9 @@ type completionCommand struct {
 
 // Help returns the long text of --help.
 func (*completionCommand) Help() string {
-	return "Load it in the startup file of your shell. Examples:\n\n  source <(kissvdb completion bash)\n  kissvdb completion fish | source"
+	return "Load it in the startup file of your shell. Examples:\n\n" +
+		"  source <(kissvdb completion bash)\n" +
+		"  kissvdb completion fish | source"
 }
 
 // completionScripts let each shell ask the program. If it has no completion, files are
@@ -181,7 +183,9 @@ func (l *partialLine) models(last string) (models []string, qualified bool) {
 
 // collections asks the cluster that the line names for its collections. It leaves out what it
 // cannot get, and names that a shell would interpret.
-func (l *partialLine) collections(ctx context.Context, env environment, models []string, qualified bool) (all []string) {
+func (l *partialLine) collections(
+	ctx context.Context, env environment, models []string, qualified bool,
+) (all []string) {
 	var cluster Cluster
 	parser, err := newParser(&cluster, env, io.Discard, func(int) {})
 	if err == nil {

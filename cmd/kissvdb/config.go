@@ -62,7 +62,11 @@ func (c *serveCommand) continuousBackup() node.ContinuousBackup {
 	if to.Name != "" && !to.IsRepository() {
 		to.Name += "/" // a directory that does not exist yet
 	}
-	return node.ContinuousBackup{To: to, Interval: time.Duration(c.BackupIntervalSecs) * time.Second, KeepDays: int(c.BackupKeepDays)}
+	return node.ContinuousBackup{
+		To:       to,
+		Interval: time.Duration(c.BackupIntervalSecs) * time.Second,
+		KeepDays: int(c.BackupKeepDays),
+	}
 }
 
 // minSegment is the minimum size of a segment of the event log. Smaller values were

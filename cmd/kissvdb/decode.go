@@ -9,7 +9,6 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/kissvdb/kissvdb/api/access"
-
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
 

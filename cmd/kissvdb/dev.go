@@ -36,7 +36,9 @@ type devCommand struct {
 
 // Help returns the long text of --help.
 func (*devCommand) Help() string {
-	return "Starts each node as a separate process, so that you can kill one, and stops all of them on Ctrl-C. Other settings come from environment variables. Example:\n\n  kissvdb dev --ephemeral"
+	return "Starts each node as a separate process, so that you can kill one, and stops all of them on Ctrl-C. " +
+		"Other settings come from environment variables. Example:\n\n" +
+		"  kissvdb dev --ephemeral"
 }
 
 // devNode is a node of the cluster: its settings and, once started, its process.
@@ -54,7 +56,8 @@ func loopback(port int64) string { return net.JoinHostPort("127.0.0.1", strconv.
 // Run implements run. It returns when ctx ends, or if the cluster does not start.
 func (c *devCommand) Run(ctx context.Context, p *Program) (err error) {
 	// Handle all signals that would end the process, so that no node keeps running.
-	ctx, end := p.notifyContext(ctx, func(os.Signal) bool { return true }, syscall.SIGHUP, syscall.SIGPIPE, syscall.SIGQUIT)
+	always := func(os.Signal) bool { return true }
+	ctx, end := p.notifyContext(ctx, always, syscall.SIGHUP, syscall.SIGPIPE, syscall.SIGQUIT)
 	defer end()
 	if c.Ephemeral {
 		dir, err := os.MkdirTemp("", "kissvdb-dev-")
@@ -84,7 +87,8 @@ func (c *devCommand) Run(ctx context.Context, p *Program) (err error) {
 	settings := append([]string{"LOGS=error"}, childEnviron(p.Environ)...) // the environment can override this
 	environ := settings
 	for _, key := range c.keys() {
-		environ = append(slices.Clone(environ), key.variable+"="+string(key.value)) // not as a flag, which other users can read
+		// The key is not passed as a flag, which other users can read.
+		environ = append(slices.Clone(environ), key.variable+"="+string(key.value))
 		if err := key.write(); err != nil {
 			return err
 		}
@@ -116,11 +120,15 @@ func (c *devCommand) Run(ctx context.Context, p *Program) (err error) {
 	if err != nil {
 		return err
 	}
-	return c.attend(ctx, p, view, nodes, func(node *devNode) string { return prefix + family.commandLine(c.arguments(node, nodes)) })
+	return c.attend(ctx, p, view, nodes, func(node *devNode) string {
+		return prefix + family.commandLine(c.arguments(node, nodes))
+	})
 }
 
 // attend announces a cluster that is ready to the user and to commands, and watches it until ctx ends.
-func (c *devCommand) attend(ctx context.Context, p *Program, view *client.Cluster, nodes []*devNode, restart func(*devNode) string) error {
+func (c *devCommand) attend(
+	ctx context.Context, p *Program, view *client.Cluster, nodes []*devNode, restart func(*devNode) string,
+) error {
 	record := devRecord{Cluster: view.ID}
 	for _, node := range nodes[1:] {
 		record.Others = append(record.Others, node.url())
@@ -153,7 +161,8 @@ func portsFree(nodes []*devNode) error {
 		for _, port := range []int64{node.port, node.port + 1} {
 			listener, err := net.Listen("tcp", loopback(port))
 			if err != nil {
-				return fmt.Errorf("port %d for %s: %w; stop what listens there or choose other ports with --port", port, node.id, err)
+				return fmt.Errorf("port %d for %s: %w; stop what listens there or choose other ports with --port",
+					port, node.id, err)
 			}
 			listener.Close()
 		}
@@ -167,7 +176,8 @@ func (c *devCommand) arguments(node *devNode, nodes []*devNode) []string {
 	for _, other := range nodes {
 		peers = append(peers, other.id+"="+loopback(other.port+1))
 	}
-	arguments := []string{"serve", "--node-id", node.id, "--bind", "127.0.0.1", "--port", strconv.FormatInt(node.port, 10),
+	arguments := []string{"serve", "--node-id", node.id,
+		"--bind", "127.0.0.1", "--port", strconv.FormatInt(node.port, 10),
 		"--data-dir", node.dir, "--peers", strings.Join(peers, ","), "--sqlite-enabled"}
 	if c.APIKey == "" {
 		arguments = append(arguments, "--api-key=") // overrides the environment of another terminal
@@ -239,8 +249,11 @@ func childEnviron(environ []string) []string {
 	var kept []string
 	for _, pair := range environ {
 		switch name, _, _ := strings.Cut(pair, "="); name {
-		case "PORT_RUST_KISS_VDB", "PORT", "BIND_ADDR", "NODE_ID", "DATA_DIR", "SQLITE_ENABLED", "CLUSTER_ADDR", "CLUSTER_PEERS", "CLUSTER_JOIN", "CLUSTER_NON_VOTER", "CLUSTER_TLS_CERT", "CLUSTER_TLS_KEY", "CLUSTER_TLS_CA",
-			"ADVERTISE_URL", "SQLITE_DB_PATH", "TLS_CERT", "TLS_KEY", "RUSTKISS_API_KEY", "API_KEY", "RUSTKISS_API_KEY_PREVIOUS", "API_KEY_PREVIOUS", "TOKEN_KEY":
+		case "PORT_RUST_KISS_VDB", "PORT", "BIND_ADDR", "NODE_ID", "DATA_DIR", "SQLITE_ENABLED",
+			"CLUSTER_ADDR", "CLUSTER_PEERS", "CLUSTER_JOIN", "CLUSTER_NON_VOTER",
+			"CLUSTER_TLS_CERT", "CLUSTER_TLS_KEY", "CLUSTER_TLS_CA",
+			"ADVERTISE_URL", "SQLITE_DB_PATH", "TLS_CERT", "TLS_KEY",
+			"RUSTKISS_API_KEY", "API_KEY", "RUSTKISS_API_KEY_PREVIOUS", "API_KEY_PREVIOUS", "TOKEN_KEY":
 		default:
 			kept = append(kept, pair)
 		}
@@ -289,9 +302,14 @@ func (c *devCommand) printInstructions(p *Program, view *client.Cluster, nodes [
 	for _, node := range nodes {
 		fmt.Fprintf(&text, "  %s  %s  pid %d\n", node.id, node.url(), node.pid())
 	}
-	fmt.Fprintf(&text, "\nOpen any of them in a browser, or use the API. Stream from %s, in a terminal of its own:\n  curl -N%s '%s/v1/stream?since=%d'\n", third.id, key, third.url(), head)
-	fmt.Fprintf(&text, "Write on %s:\n  curl%s -X PUT %s/v1/state/hello -H 'Content-Type: application/json' -d '{\"value\":\"world\"}'\n", first.id, key, first.url())
-	fmt.Fprintf(&text, "Read your write on %s:\n  curl%s -H 'Kiss-Min-Offset: %d' %s/v1/state/hello\n", second.id, key, head+1, second.url())
+	fmt.Fprintf(&text, "\nOpen any of them in a browser, or use the API. Stream from %s, in a terminal of its own:\n"+
+		"  curl -N%s '%s/v1/stream?since=%d'\n",
+		third.id, key, third.url(), head)
+	fmt.Fprintf(&text, "Write on %s:\n"+
+		"  curl%s -X PUT %s/v1/state/hello -H 'Content-Type: application/json' -d '{\"value\":\"world\"}'\n",
+		first.id, key, first.url())
+	fmt.Fprintf(&text, "Read your write on %s:\n  curl%s -H 'Kiss-Min-Offset: %d' %s/v1/state/hello\n",
+		second.id, key, head+1, second.url())
 	fmt.Fprintf(&text, "\nCtrl-C stops them all.\n\n")
 	_, err := fmt.Fprint(p.Stdout, text.String())
 	return err

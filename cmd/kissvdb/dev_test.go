@@ -14,6 +14,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 var nodeLine = regexp.MustCompile(`(?m)^  (n\d)  http://127\.0\.0\.1:(\d+)  pid (\d+)$`)
@@ -22,7 +24,7 @@ var nodeLine = regexp.MustCompile(`(?m)^  (n\d)  http://127\.0\.0\.1:(\d+)  pid 
 func TestDev(t *testing.T) {
 	port := freePorts(t, 3)
 	dev := start(t, append(os.Environ(), asProgram+"=1", "API_KEY=the-key", "LOGS=error", "MAX_KEY_LEN=3", "PORT=1", "SQLITE_DB_PATH="+filepath.Join(t.TempDir(), "shared.db")), "dev", "--ephemeral", "--port", fmt.Sprint(port))
-	eventually(t, "greeting", func() bool {
+	testenv.Eventually(t, "greeting", func() bool {
 		if dev.ended() {
 			t.Fatalf("exit %d", dev.code)
 		}
@@ -44,11 +46,11 @@ func TestDev(t *testing.T) {
 	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "news of the dead node", func() bool {
+	testenv.Eventually(t, "news of the dead node", func() bool {
 		return strings.Contains(dev.stdout.String(), fmt.Sprintf("n1 (pid %d) ended: signal: killed. Start it again", pid))
 	})
 	for _, args := range [][]string{{"put", "k", "1"}, {"status"}, {"export", "state"}} {
-		eventually(t, args[0]+" without n1", func() bool {
+		testenv.Eventually(t, args[0]+" without n1", func() bool {
 			_, _, code := runOnce(append(args, "--port", nodes[0][2], "--api-key", "the-key")...)
 			return code == exitOK
 		})
@@ -80,7 +82,7 @@ func TestDevFallback(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, want, func() bool { return devFallback(first) == want })
+		testenv.Eventually(t, want, func() bool { return devFallback(first) == want })
 		if want == member {
 			text, _ = os.ReadFile(path) // checked below
 		}
@@ -106,7 +108,7 @@ func restartFromShell(t *testing.T, printed, port string) {
 	}
 	log, end := paste(t, command)
 	defer end()
-	eventually(t, "the node is back", func() bool {
+	testenv.Eventually(t, "the node is back", func() bool {
 		_, _, code := runOnce("health", "--ready", "--port", port)
 		return code == exitOK
 	})
@@ -126,7 +128,7 @@ func restartFromShell(t *testing.T, printed, port string) {
 	_, keyless, _ := strings.Cut(command, `" `)
 	log, end = paste(t, keyless)
 	defer end()
-	eventually(t, "the node says what is missing", func() bool { return strings.Contains(log.String(), "set RUSTKISS_API_KEY and start it again") })
+	testenv.Eventually(t, "the node says what is missing", func() bool { return strings.Contains(log.String(), "set RUSTKISS_API_KEY and start it again") })
 	if status, answer := request(t, "GET", url+"k", ""); status != 503 {
 		t.Errorf("a node without the key serves: %d %s", status, answer)
 	}
@@ -159,21 +161,21 @@ func TestDevDies(t *testing.T) {
 	if err := dev.Start(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "greeting", func() bool { return strings.Contains(stdout.String(), "Ctrl-C stops") })
+	testenv.Eventually(t, "greeting", func() bool { return strings.Contains(stdout.String(), "Ctrl-C stops") })
 	if err := dev.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
 	_ = dev.Wait() // killed
 	defer os.Remove(devRecordPath(fmt.Sprint(port)))
 	for i := range int64(2) {
-		eventually(t, "end of the children", func() bool { return !portOpen(fmt.Sprint(port + i*devPortStep)) })
+		testenv.Eventually(t, "end of the children", func() bool { return !portOpen(fmt.Sprint(port + i*devPortStep)) })
 	}
 }
 
 // TestDevDoesNotStart: dev prints the error of a child that rejects its settings.
 func TestDevDoesNotStart(t *testing.T) {
 	dev := start(t, append(os.Environ(), asProgram+"=1", "MAX_K=none"), "dev", "--ephemeral", "--port", fmt.Sprint(freePorts(t, 3)))
-	eventually(t, "end", dev.ended)
+	testenv.Eventually(t, "end", dev.ended)
 	if dev.code != exitError || !strings.Contains(dev.stderr.String(), "n1 | kissvdb: MAX_K: ") || !strings.Contains(dev.stderr.String(), "did not start: exit status 2") {
 		t.Errorf("exit %d, %q", dev.code, dev.stderr.String())
 	}

@@ -28,7 +28,8 @@ func exitCode(verb run, err error) int {
 		return exitUsage
 	}
 	switch verb.(type) {
-	case *serveCommand, *devCommand, *healthCommand, *statusCommand, *verifyCommand, *vacuumCommand, *certsCommand, *benchCommand, *versionCommand:
+	case *serveCommand, *devCommand, *healthCommand, *statusCommand,
+		*verifyCommand, *vacuumCommand, *certsCommand, *benchCommand, *versionCommand:
 		return exitError
 	}
 	var refused *client.Error
@@ -47,9 +48,11 @@ func refusalCode(code client.Code) int {
 	switch code {
 	case client.ErrNotFound:
 		return exitNotFound
-	case client.ErrRevisionMismatch, client.ErrAlreadyExists, client.ErrOutOfRange, client.ErrWrongType, client.ErrLocked, client.ErrLockLost:
+	case client.ErrRevisionMismatch, client.ErrAlreadyExists, client.ErrOutOfRange, client.ErrWrongType,
+		client.ErrDocumentsMismatch, client.ErrLocked, client.ErrLockLost:
 		return exitConflict
-	case client.ErrNoLeader, client.ErrStaleRead, client.ErrOverloaded, client.ErrRateLimited, client.ErrRequestTimeout, client.ErrTimeout:
+	case client.ErrNoLeader, client.ErrStaleRead, client.ErrOverloaded, client.ErrRateLimited,
+		client.ErrRequestTimeout, client.ErrTimeout:
 		return exitUnavailable
 	}
 	return exitError

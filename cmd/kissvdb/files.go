@@ -78,7 +78,8 @@ func (o *openFiles) check() node.Check {
 	}
 	c := node.Check{Name: "files", Detail: fmt.Sprintf("%d of %d open", o.open, o.limit)}
 	if o.open > o.limit/4*3 {
-		c.Warning = fmt.Sprintf("%d files and connections are open, of %d that this process may have: %s", o.open, o.limit, raiseLimitHint)
+		c.Warning = fmt.Sprintf("%d files and connections are open, of %d that this process may have: %s",
+			o.open, o.limit, raiseLimitHint)
 	}
 	return c
 }

@@ -67,7 +67,11 @@ func (s *Scratch) withTemp(p *Program, source BackupTarget, read func(offline.Co
 	if err != nil {
 		return err
 	}
-	err = read(offline.Config{Dir: temp, Logger: newLogger(p.Stderr, LogLevel(slog.LevelWarn), logText)})
+	if p.Economize != nil {
+		p.Economize()
+	}
+	log := newLogger(p.Stderr, LogLevel(slog.LevelWarn), logText)
+	err = read(offline.Config{Dir: temp, Logger: log, ApplyFailpoint: p.ApplyFailpoint})
 	return p.askForCluster(errors.Join(err, os.RemoveAll(temp)))
 }
 
@@ -86,7 +90,8 @@ func (s *Scratch) createTemp(env environment, source BackupTarget) (string, erro
 			return filepath.Abs(temp)
 		}
 	}
-	return "", &usageError{"--temp", "is required: " + os.TempDir() + " is no folder that can hold a temporary copy of the data"}
+	return "", &usageError{"--temp",
+		"is required: " + os.TempDir() + " is not a folder that can hold a temporary copy of the data"}
 }
 
 // isWithin reports whether path is the directory dir, or below it.
@@ -97,7 +102,8 @@ func isWithin(path, dir string) bool {
 		if info, err = os.Stat(path); err != nil || last != nil && os.SameFile(info, last) {
 			break // the root is its own parent
 		}
-		if last = info; os.SameFile(info, dirInfo) {
+		last = info
+		if os.SameFile(info, dirInfo) {
 			return true
 		}
 	}
@@ -117,7 +123,8 @@ func partsOf(c *offline.Contents) []contentPart {
 		parts = append(parts, contentPart{"doc/" + name, int64(c.Documents[name]), "document", ""})
 	}
 	for _, v := range c.Vectors {
-		parts = append(parts, contentPart{"vector/" + v.Collection, int64(v.Count), "vector", " of " + results.Count(v.Dim, "dimension")})
+		dimensions := results.Count(v.Dim, "dimension")
+		parts = append(parts, contentPart{"vector/" + v.Collection, int64(v.Count), "vector", " of " + dimensions})
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Tables)) {
 		parts = append(parts, contentPart{"sql/" + name, int64(c.Tables[name]), "row", ""})

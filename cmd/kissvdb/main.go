@@ -18,7 +18,7 @@ func main() {
 	context.AfterFunc(ctx, stop)
 	program := Program{
 		Args: os.Args[1:], Environ: os.Environ(), Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
-		Notify: signal.Notify, Tune: tuning.Start,
+		Notify: signal.Notify, Tune: tuning.Start, Economize: tuning.Economize,
 	}
 	os.Exit(program.Run(ctx))
 }

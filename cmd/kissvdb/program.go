@@ -24,6 +24,12 @@ type Program struct {
 
 	// Tune adapts the Go runtime to a node like tuning.Start; nil = it is left unchanged.
 	Tune func(ctx context.Context) (builders int)
+
+	// Economize adapts it to reading a backup like tuning.Economize; nil = it is left unchanged.
+	Economize func()
+
+	// ApplyFailpoint lets a test fail the entries that a node or a restore applies; nil = none fails.
+	ApplyFailpoint func(entry []byte) error
 }
 
 // Run runs the command until it is done or ctx ends, and returns the exit code. It

@@ -23,6 +23,9 @@ const asProgram = "KISSVDB_TEST_AS_PROGRAM"
 
 func TestMain(m *testing.M) {
 	os.Setenv("AWS_EC2_METADATA_DISABLED", "true") // no test may query the instance role
+	if how := os.Getenv(asFailingProgram); how != "" {
+		os.Exit(runFailing(how))
+	}
 	if os.Getenv(asProgram) != "" {
 		main()
 	}
@@ -96,24 +99,12 @@ func (o *output) String() string {
 	return o.text.String()
 }
 
-// eventually waits until a condition holds.
-func eventually(t *testing.T, what string, fact func() bool) {
-	t.Helper()
-	look := time.NewTicker(5 * time.Millisecond)
-	defer look.Stop()
-	for deadline := time.Now().Add(time.Minute); !fact(); <-look.C {
-		if time.Now().After(deadline) {
-			t.Fatalf("not in time: %s", what)
-		}
-	}
-}
-
 // serveOnFreePort starts a node and waits until it is ready.
 func serveOnFreePort(t *testing.T, args ...string) (r *running, port string) {
 	t.Helper()
 	port = fmt.Sprint(freePorts(t, 1))
 	r = start(t, nil, append([]string{"serve", "--port", port}, args...)...)
-	eventually(t, "ready", func() bool {
+	testenv.Eventually(t, "ready", func() bool {
 		if r.ended() {
 			t.Fatalf("exit %d: %s", r.code, r.stderr.String())
 		}

@@ -36,6 +36,11 @@ func TestCountersAndUpdates(t *testing.T) {
 		{args: []string{"doc", "update", "q", `{"failed_at":{"$gt":0}}`, "--unset", "failed_at", "--set", `{"due":0}`}, stdout: "1\t4\t" + `{"payload":"a b","attempts":1,"due":0}` + "\n"},
 		{args: []string{"queue", "work", "q", "--limit=1", "--text", "--", "cat"}, stdout: "a b\n"},
 		{args: []string{"doc", "find", "q", "--count"}, stdout: "0\n"},
+		{args: []string{"doc", "find", "q"}, stderr: "note: the collection q has no documents"},
+
+		{args: []string{"doc", "put", "bad", "1", `{"due":0,"attempts":null}`}, stdout: "bad/1: revision 1\n"},
+		{args: []string{"doc", "put", "bad", "2", `{"payload":2,"due":1}`}, stdout: "bad/2: revision 1\n"},
+		{args: []string{"queue", "work", "bad", "--limit=1", "--", "cat"}, stdout: "2\n", stderr: "kissvdb: job 1 of bad is set aside as a dead letter: wrong_type"},
 	} {
 		c.check(t, port)
 	}

@@ -37,9 +37,12 @@ type Moment struct {
 
 // Help returns the long text of --help.
 func (*restoreCommand) Help() string {
-	return "--data-dir must be empty. The result is a new cluster with one member: start it with its usual settings, then start the other nodes with empty folders. They copy the data.\n\n" +
-		"--only and --into copy parts of the backup into a running cluster instead, and delete nothing there. If that is interrupted, run it again. kissvdb backup log shows the moments. Examples:\n\n" +
-		"  kissvdb restore monday.backup --data-dir new-data\n  kissvdb restore data/n3 --data-dir new-data --to 2026-12-18T10:00:00Z\n" +
+	return "--data-dir must be empty. The result is a new cluster with one member: start it with its usual settings, " +
+		"then start the other nodes with empty folders. They copy the data.\n\n" +
+		"--only and --into copy parts of the backup into a running cluster instead, and delete no data there. " +
+		"If that is interrupted, run it again. kissvdb backup log shows the moments. Examples:\n\n" +
+		"  kissvdb restore monday.backup --data-dir new-data\n" +
+		"  kissvdb restore data/n3 --data-dir new-data --to 2026-12-18T10:00:00Z\n" +
 		"  kissvdb restore /mnt/backups --to 884212 --only doc/books,sql/orders --into localhost:9917"
 }
 
@@ -51,8 +54,9 @@ func (c *restoreCommand) Run(ctx context.Context, p *Program) error {
 		return err
 	case c.Into != nil:
 		return c.copyParts(ctx, p, to)
-	case c.Only != nil || c.Overwrite || c.DryRun:
-		return &usageError{"--into", "is required with --only, --overwrite and --dry-run: the URL of the cluster to copy to"}
+	case c.Only != nil || c.As != nil || c.Overwrite || c.DryRun:
+		return &usageError{"--into",
+			"is required with --only, --as, --overwrite and --dry-run: the URL of the cluster to copy to"}
 	case c.DataDir == "":
 		return &usageError{"--data-dir (DATA_DIR)", "is required: the empty folder to restore to"}
 	}
@@ -64,7 +68,7 @@ func (c *restoreCommand) Run(ctx context.Context, p *Program) error {
 		return p.printer(c.Output).Note(skipped, "this node is not %s: nothing is restored", c.IfNode)
 	}
 	restored, err := offline.Restore(ctx, offline.Config{
-		Dir: string(c.DataDir), Events: c.eventConfig(),
+		Dir: string(c.DataDir), Events: c.eventConfig(), ApplyFailpoint: p.ApplyFailpoint,
 		Logger: newLogger(p.Stderr, LogLevel(slog.LevelWarn), logText),
 	}, c.source(c.Source, p), to)
 	switch {
@@ -75,7 +79,8 @@ func (c *restoreCommand) Run(ctx context.Context, p *Program) error {
 	case err != nil:
 		return p.askForCluster(err)
 	}
-	return p.printer(c.Output).Note(restored, "%s: restored up to %s\nStart this node with its usual settings, then the others with empty data folders.",
+	return p.printer(c.Output).Note(restored,
+		"%s: restored up to %s\nStart this node with its usual settings, then the others with empty data folders.",
 		c.DataDir, describeMoment(restored.Offset, restored.Time))
 }
 
@@ -95,10 +100,12 @@ func parseMoment(flag, text string) (to offline.RestorePoint, err error) {
 	}
 	to.Offset = 0
 	if to.Time, err = time.Parse(time.RFC3339Nano, text); err != nil || to.Time.Unix() < 0 {
-		return to, &usageError{flag, fmt.Sprintf("is an offset or a time such as 2026-12-18T10:00:00Z, not %q", text)}
+		return to, &usageError{flag,
+			fmt.Sprintf("must be an offset or a time such as 2026-12-18T10:00:00Z, not %q", text)}
 	}
 	if now := time.Now(); to.Time.After(now) {
-		return to, &usageError{flag, fmt.Sprintf("%s is in the future: it is %s now. Check the time zone, or leave out %s", text, formatSecond(now), flag)}
+		return to, &usageError{flag, fmt.Sprintf(
+			"%s is in the future: it is %s now. Check the time zone, or leave out %s", text, formatSecond(now), flag)}
 	}
 	return to, nil
 }
@@ -115,7 +122,8 @@ func (p *Program) askForCluster(err error) error {
 	table := tabwriter.NewWriter(p.Stderr, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "CLUSTER\tFROM\tUNTIL\tOFFSET\tSIZE")
 	for _, c := range ambiguous.Clusters {
-		fmt.Fprintf(table, "%s\t%s\t%s\t%d\t%s\n", c.ID, formatSecond(c.From), formatSecond(c.Until), c.Offset, megabytes(c.Bytes))
+		fmt.Fprintf(table, "%s\t%s\t%s\t%d\t%s\n",
+			c.ID, formatSecond(c.From), formatSecond(c.Until), c.Offset, megabytes(c.Bytes))
 	}
 	_ = table.Flush() // there is no other place to report it
 	return &usageError{"--cluster", "is required: " + ambiguous.Error()}

@@ -84,6 +84,11 @@ func TestTargetOfTwoClusters(t *testing.T) {
 	expect(exitNotFound, "no doc/books", append(into, "state/a,doc/books", "--api-key", "secret")...)
 	expect(exitOK, "state/*: 1 restored\n", append(into, "state/*", "--api-key", "secret", "--to", "1")...)
 	expect(exitOK, `{"name":"state/*","restored":1,"kept":1,`, append(into, "state/*", "--api-key", "secret", "-o", "json")...)
+	expect(exitOK, "", "put", "a", `"other"`, "--endpoints", "127.0.0.1:"+port, "--api-key", "secret")
+	expect(exitOK, "0 to restore, 2 to keep (1 differs from the backup)", append(into, "state/*", "--api-key", "secret", "--dry-run")...)
+	for only, name := range map[string]string{"state/a": "b", "doc/a*": "b", "doc/a,doc/b": "c", "doc/a": "b:c", "sql/a": "", "sql/b": "B", "sql/c": "doc/d"} {
+		expect(exitUsage, "--as", append(into, only, "--as", name)...)
+	}
 	node.stop(t)
 
 	expect(exitUsage, "--cluster", "backup", "prune", target, "--keep", "0")

@@ -19,8 +19,9 @@ import (
 type PartialRestore struct {
 	Only      []string  `placeholder:"PART" group:"Into a running cluster:" help:"What to copy: doc/NAME, vector/NAME, sql/TABLE or state/KEY. A * at the end matches any text."`
 	Into      Endpoints `placeholder:"URL,..." group:"Into a running cluster:" help:"Nodes of the cluster to copy to; one is enough."`
-	Overwrite bool      `group:"Into a running cluster:" help:"Replace documents, vectors, rows and keys that exist there. Otherwise they are kept."`
-	DryRun    bool      `group:"Into a running cluster:" help:"Only count what would be copied."`
+	As        *string   `placeholder:"NAME" group:"Into a running cluster:" help:"Copy the one table or collection of --only under this name, without triggers and foreign keys."`
+	Overwrite bool      `group:"Into a running cluster:" help:"Replace documents, vectors, rows and keys that exist there, and give existing tables the indexes and triggers of the backup. Otherwise they are kept."`
+	DryRun    bool      `group:"Into a running cluster:" help:"Only count what would be copied, and list the changes of schema."`
 	APIKey    Secret    `env:"RUSTKISS_API_KEY,API_KEY" placeholder:"KEY" group:"Into a running cluster:" help:"Its API key, or a token."`
 	TLSCA     Path      `name:"tls-ca" env:"TLS_CA" placeholder:"FILE" group:"Into a running cluster:" help:"Authorities to trust instead of the system's, in PEM format. Implies HTTPS."`
 	TLSCert   Path      `env:"TLS_CERT" placeholder:"FILE" group:"Into a running cluster:" help:"A certificate to accept for any host, such as that of the node on this machine."`
@@ -34,6 +35,8 @@ type restoredParts struct {
 	Complete bool           `json:"complete"`
 	DryRun   bool           `json:"dry_run"`
 	Parts    []restoredPart `json:"parts"`
+
+	SchemaChanges []transfer.SchemaChange `json:"schema_changes"`
 }
 
 // restoredPart counts the items of a collection, a table or a range of keys.
@@ -43,27 +46,34 @@ type restoredPart struct {
 	Kept     int    `json:"kept"` // as the cluster has them
 	Expired  int    `json:"expired"`
 	Rejected int    `json:"rejected"`
+
+	Differing int `json:"differing"` // kept or overwritten items whose values differ from the backup's
 }
 
 // copyParts copies parts of the backup into a running cluster.
 func (c *restoreCommand) copyParts(ctx context.Context, p *Program, to offline.RestorePoint) error {
-	only, err := c.patterns(newEnvironment(p.Environ))
+	restore, err := c.newRestore(p)
 	if err != nil {
+		return optionError(err)
+	}
+	if restore.Client, err = c.connect(ctx); err != nil {
 		return err
 	}
-	into, err := c.connect(ctx)
-	if err != nil {
-		return err
-	}
-	defer into.Close()
+	defer restore.Client.Close()
 	// A closed output must not end the copy.
 	ctx, stop := p.notifyContext(ctx, func(os.Signal) bool { return false }, syscall.SIGPIPE)
 	defer stop()
 	out := p.printer(c.Output)
 	lines := c.Output != results.JSON && c.Output != results.JSONLines
-	all, rejected := restoredParts{DryRun: c.DryRun}, 0
+	all, rejected := restoredParts{DryRun: c.DryRun, SchemaChanges: []transfer.SchemaChange{}}, 0
 	var printErr error
-	restore := &transfer.Restore{Client: into, Only: only, Overwrite: c.Overwrite, DryRun: c.DryRun, Report: p.Stderr, Bar: terminal(p.Stderr)}
+	restore.Change = func(change transfer.SchemaChange) {
+		all.SchemaChanges = append(all.SchemaChanges, change)
+		if lines && c.DryRun {
+			line := fmt.Sprintf("%s: would %s the %s %s", change.Part, change.Action, change.Type, change.Name)
+			printErr = errors.Join(printErr, out.Text(line))
+		}
+	}
 	restore.Done = func(name string, done transfer.Result) {
 		if lines {
 			printErr = errors.Join(printErr, out.Text(name+": "+c.summarize(done)))
@@ -71,7 +81,9 @@ func (c *restoreCommand) copyParts(ctx context.Context, p *Program, to offline.R
 		if c.Overwrite { // a dry run has counted what exists
 			done.Written, done.Skipped = done.Written+done.Skipped, 0
 		}
-		all.Parts, rejected = append(all.Parts, restoredPart{name, done.Written, done.Skipped, done.Expired, done.Rejected}), rejected+done.Rejected
+		part := restoredPart{name, done.Written, done.Skipped, done.Expired, done.Rejected, done.Differing}
+		all.Parts = append(all.Parts, part)
+		rejected += done.Rejected
 	}
 	if restore.Bar != nil {
 		fmt.Fprintf(p.Stderr, "Reading %s...\n", c.Source)
@@ -86,7 +98,7 @@ func (c *restoreCommand) copyParts(ctx context.Context, p *Program, to offline.R
 	case err != nil && ctx.Err() != nil:
 		return errors.New("interrupted: the same command continues the restore")
 	case err != nil:
-		return err
+		return optionError(err)
 	case c.DryRun:
 		err = out.Note(all, "Nothing was written. The backup was read up to %s.", describeMoment(all.Offset, all.Time))
 	default:
@@ -98,27 +110,34 @@ func (c *restoreCommand) copyParts(ctx context.Context, p *Program, to offline.R
 	return errors.Join(printErr, err)
 }
 
-// patterns checks the flags, and returns those of --only.
-func (c *restoreCommand) patterns(env environment) (only []transfer.Pattern, err error) {
+// newRestore checks the flags, and returns the restore that they describe.
+func (c *restoreCommand) newRestore(p *Program) (*transfer.Restore, error) {
 	switch {
 	case len(c.Only) == 0:
 		return nil, &usageError{"--only", "is required with --into: what to copy, such as doc/books,sql/orders"}
-	case c.IfEmpty || c.IfExists || c.IfNode != "" || c.DataDir != "" && env["DATA_DIR"] == "":
+	case c.IfEmpty || c.IfExists || c.IfNode != "" || c.DataDir != "" && newEnvironment(p.Environ)["DATA_DIR"] == "":
 		return nil, &usageError{"--into", "excludes --data-dir, --if-empty, --if-exists and --if-node"}
 	}
+	restore := &transfer.Restore{Overwrite: c.Overwrite, DryRun: c.DryRun, Report: p.Stderr, Bar: terminal(p.Stderr)}
 	for _, text := range c.Only {
 		pattern, err := transfer.ParsePattern(text)
 		if err != nil {
-			return nil, optionError(err)
+			return nil, err
 		}
-		only = append(only, pattern)
+		restore.Only = append(restore.Only, pattern)
 	}
-	return only, nil
+	if c.As == nil {
+		return restore, nil
+	}
+	return restore, restore.SetName(*c.As)
 }
 
 // connect returns a client that the cluster accepts, before much time is spent on the backup.
 func (r *PartialRestore) connect(ctx context.Context) (*client.Client, error) {
-	cluster := &Cluster{Endpoints: r.Into, Target: Target{Endpoint: Endpoint{APIKey: r.APIKey, TLSCert: r.TLSCert}, TLSCA: r.TLSCA}}
+	cluster := &Cluster{
+		Endpoints: r.Into,
+		Target:    Target{Endpoint: Endpoint{APIKey: r.APIKey, TLSCert: r.TLSCert}, TLSCA: r.TLSCA},
+	}
 	into, err := cluster.newClient(transferRetryTimeout)
 	if err != nil {
 		return nil, err
@@ -139,7 +158,14 @@ func (r *PartialRestore) summarize(done transfer.Result) string {
 	if r.Overwrite {
 		existing = "to overwrite"
 	}
-	return fmt.Sprint(done.Written, " ", restored, andCount(done.Skipped, existing), andCount(done.Expired, "expired"), andCount(done.Rejected, "rejected"))
+	switch {
+	case done.Differing == 1:
+		existing += " (1 differs from the backup)"
+	case done.Differing > 1:
+		existing += fmt.Sprintf(" (%d differ from the backup)", done.Differing)
+	}
+	return fmt.Sprint(done.Written, " ", restored, andCount(done.Skipped, existing),
+		andCount(done.Expired, "expired"), andCount(done.Rejected, "rejected"))
 }
 
 // andCount returns a further item of a summary, or nothing if n is 0.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api"
 	"github.com/kissvdb/kissvdb/node"
+	"github.com/kissvdb/kissvdb/node/integrity"
 )
 
 // A node stops within 5 s. Handing over leadership may take handoverTimeout, running
@@ -77,11 +78,12 @@ func (c *serveCommand) Run(ctx context.Context, p *Program) error {
 	certificates, opened := certificateChecks(pair, peerPair), &openFiles{limit: files.limit}
 	cfg.Checks = func() []node.Check { return append(certificates(), opened.check()) }
 	if files.limit < lowFileLimit {
-		log.Warn("the limit of open files is low: "+raiseLimitHint, "limit", files.limit, "connections_of_clients", files.clients)
+		log.Warn("the limit of open files is low: "+raiseLimitHint,
+			"limit", files.limit, "connections_of_clients", files.clients)
 	}
 	tracer, flush := c.openTracer(log)
 	defer flush()
-	cfg.Tracer = tracer
+	cfg.Tracer, cfg.ApplyFailpoint = tracer, p.ApplyFailpoint
 	for {
 		apiCfg := c.apiConfig(base, pair, peerPair, files)
 		apiCfg.Tracer = tracer
@@ -129,7 +131,9 @@ func certificateChecks(pair, peerPair *keyPair) func() []node.Check {
 
 // serve runs the node once. restart means that its data is damaged and a restart will
 // repair it.
-func (c *serveCommand) serve(ctx context.Context, cfg node.Config, apiCfg api.Config, pair *keyPair, manager *systemd) (restart bool, err error) {
+func (c *serveCommand) serve(
+	ctx context.Context, cfg node.Config, apiCfg api.Config, pair *keyPair, manager *systemd,
+) (restart bool, err error) {
 	log := c.logger(cfg.Logger)
 	listener, err := c.listen(ctx)
 	if err != nil {
@@ -161,7 +165,7 @@ func (c *serveCommand) serve(ctx context.Context, cfg node.Config, apiCfg api.Co
 	case err = <-n.Fatal():
 		err = fmt.Errorf("the node failed: %w", err)
 		handover = 0 // it must not respond any more
-		restart = errors.Is(err, node.ErrDamaged)
+		restart = errors.Is(err, integrity.ErrDamaged)
 	case err = <-served:
 	}
 	return restart && ctx.Err() == nil, errors.Join(err, stop(server, n, handover))
@@ -241,7 +245,9 @@ func stop(server *api.Server, n *node.Node, handover time.Duration) error {
 
 // awaitOwnNames waits until the host names on which a member of a cluster listens resolve to this
 // machine: the name of a container is often published after its start. It returns false if ctx ends.
-func (c *serveCommand) awaitOwnNames(ctx context.Context, log *slog.Logger, listen func(network, address string) (net.Listener, error)) bool {
+func (c *serveCommand) awaitOwnNames(
+	ctx context.Context, log *slog.Logger, listen func(network, address string) (net.Listener, error),
+) bool {
 	peerHost, _ := cmp.Or(c.ClusterBind, c.ClusterAddr).split()
 	for _, host := range []string{string(c.Bind), peerHost} {
 		for tries := 0; c.clustered() && net.ParseIP(host) == nil; tries++ {
@@ -249,11 +255,14 @@ func (c *serveCommand) awaitOwnNames(ctx context.Context, log *slog.Logger, list
 			if err == nil {
 				listener.Close()
 			}
-			if _, unresolved := errors.AsType[*net.DNSError](err); !unresolved && !errors.Is(err, syscall.EADDRNOTAVAIL) {
+			_, unresolved := errors.AsType[*net.DNSError](err)
+			if !unresolved && !errors.Is(err, syscall.EADDRNOTAVAIL) {
 				break
 			}
 			if tries%40 == 0 {
-				log.Warn("waiting until this node's name resolves to this machine; check BIND_ADDR and the peer address", "name", host, "error", err)
+				log.Warn("waiting until this node's name resolves to this machine; "+
+					"check BIND_ADDR and the peer address",
+					"name", host, "error", err)
 			}
 			select {
 			case <-ctx.Done():

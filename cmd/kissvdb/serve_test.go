@@ -21,6 +21,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // TestServe runs a node in memory, queries it with the other commands, and stops it while a
@@ -80,9 +82,9 @@ func TestDrain(t *testing.T) {
 	node, port := serveOnFreePort(t, "--drain-secs", "2")
 	url := "http://127.0.0.1:" + port
 	node.cancel()
-	eventually(t, "told by /readyz", func() bool {
+	testenv.Eventually(t, "told by /readyz", func() bool {
 		status, answer := request(t, "GET", url+"/readyz", "")
-		return status == 503 && strings.Contains(answer, "[-]serving failed: this node is ending")
+		return status == 503 && strings.Contains(answer, "[-]serving failed: this node is shutting down")
 	})
 	if status, answer := request(t, "PUT", url+"/v1/state/a", `{"value":1}`); status != 200 {
 		t.Errorf("PUT: %d %s", status, answer)

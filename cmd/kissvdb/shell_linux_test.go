@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // TestShell drives the shell through a pseudo-terminal.
@@ -37,7 +39,7 @@ func TestShell(t *testing.T) {
 			if _, err := io.WriteString(window, text); err != nil {
 				t.Fatal(err)
 			}
-			eventually(t, want, func() bool {
+			testenv.Eventually(t, want, func() bool {
 				at := strings.Index(screen.String()[seen:], want)
 				if at >= 0 {
 					seen += at + len(want)
@@ -70,7 +72,7 @@ func TestShell(t *testing.T) {
 	count("0")
 	run("COMMIT;", "", "sql> ")
 	count("1")
-	run("COMMIT;", "no BEGIN before", "sql> ")
+	run("COMMIT;", "no matching BEGIN", "sql> ")
 	run("CREATE TABLE p (id INTEGER PRIMARY KEY); CREATE TABLE c (p REFERENCES p ON DELETE CASCADE);", "0 rows", "sql> ")
 	run("INSERT INTO p VALUES (1); INSERT INTO c VALUES (1);", "2 rows", "sql> ")
 	run("PRAGMA foreign_keys=OFF;", "", "sql> ")

@@ -24,7 +24,9 @@ type configCommand struct {
 
 // Help returns the long text of --help.
 func (*configCommand) Help() string {
-	return "Takes the flags and variables of kissvdb serve, and says where each value comes from. Fails if serve would refuse them. Example:\n\n  kissvdb config --port 9927"
+	return "Takes the flags and variables of kissvdb serve, and says where each value comes from. " +
+		"Fails if serve would refuse them. Example:\n\n" +
+		"  kissvdb config --port 9927"
 }
 
 // AfterApply implements kong.AfterApply.
@@ -52,7 +54,11 @@ func (c *configCommand) Run(_ context.Context, p *Program) error {
 		if flag.Group == nil {
 			continue // of this command
 		}
-		s := setting{Flag: "--" + flag.Name, Value: c.effective(flag), Source: c.source(flag, newEnvironment(p.Environ))}
+		s := setting{
+			Flag:   "--" + flag.Name,
+			Value:  c.effective(flag),
+			Source: c.source(flag, newEnvironment(p.Environ)),
+		}
 		if len(flag.Envs) > 0 {
 			s.Variable = flag.Envs[0]
 		}

@@ -10,7 +10,9 @@ import (
 // of the wanted signals. A signal that was ignored at the start remains ignored, as
 // nohup does with SIGHUP. If SIGPIPE is wanted, writing to a closed output returns an
 // error instead of ending the process.
-func (p *Program) notifyContext(ctx context.Context, ends func(os.Signal) bool, wanted ...os.Signal) (context.Context, context.CancelFunc) {
+func (p *Program) notifyContext(
+	ctx context.Context, ends func(os.Signal) bool, wanted ...os.Signal,
+) (context.Context, context.CancelFunc) {
 	ctx, end := context.WithCancel(ctx)
 	if p.Notify == nil {
 		return ctx, end

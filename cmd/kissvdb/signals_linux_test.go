@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // process starts this program as a session leader, so it has no controlling terminal unless it
@@ -70,10 +72,10 @@ func TestReload(t *testing.T) {
 	crt, key, port := filepath.Join(dir, "n1", "node.crt"), filepath.Join(dir, "n1", "node.key"), fmt.Sprint(freePorts(t, 1))
 	var log output
 	node := process(t, nil, &log, "serve", "--port", port, "--tls-cert", crt, "--tls-key", key)
-	eventually(t, "serving", func() bool { return strings.Contains(log.String(), "msg=serving") })
+	testenv.Eventually(t, "serving", func() bool { return strings.Contains(log.String(), "msg=serving") })
 	makeCerts(t, "--dir", dir, "--renew", "n1")
 	send(t, node, syscall.SIGHUP)
-	eventually(t, "the new certificate", func() bool {
+	testenv.Eventually(t, "the new certificate", func() bool {
 		return strings.Contains(log.String(), "SIGHUP: ") && strings.Contains(log.String(), "certificate renewed")
 	})
 	send(t, node, syscall.SIGTERM)
@@ -90,7 +92,7 @@ func TestTerminalCloses(t *testing.T) {
 		var log output
 		cmd := process(t, terminal, &log, append([]string{verb, "--port", fmt.Sprint(port)}, args...)...)
 		terminal.Close()
-		eventually(t, verb+" is ready", func() bool {
+		testenv.Eventually(t, verb+" is ready", func() bool {
 			return strings.Contains(log.String(), "msg=serving") || strings.Contains(log.String(), "Ctrl-C stops")
 		})
 		window.Close()

@@ -5,7 +5,9 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/kissvdb/kissvdb/api/client"
@@ -17,6 +19,7 @@ type statusCommand struct {
 	Cluster
 	Output results.Format `short:"o" default:"table" help:"How to print them: json is the answer of GET /v1/cluster, and jsonl has a node in each line."`
 	JSON   bool           `name:"json" help:"The same as -o json."`
+	Memory bool           `help:"Show what takes the memory of each node, the largest part first."`
 }
 
 // Help returns the long text of --help.
@@ -43,7 +46,11 @@ func (c *statusCommand) Run(ctx context.Context, p *Program) error {
 	if err != nil {
 		return err
 	}
-	return printCluster(&results.Printer{Out: p.Stdout, Format: c.Output}, view)
+	out := &results.Printer{Out: p.Stdout, Format: c.Output}
+	if c.Memory {
+		return printMemory(out, view)
+	}
+	return printCluster(out, view)
 }
 
 // printJSON prints the answer of a node as it is.
@@ -70,7 +77,8 @@ func (c *statusCommand) printJSON(ctx context.Context, out *results.Printer, nod
 // printCluster prints the members, and around a table also the leader and the warnings.
 func printCluster(out *results.Printer, v *client.Cluster) error {
 	if out.Tabular() {
-		fmt.Fprintf(out.Out, "cluster %s, leader %s, term %d, as seen by %s\n\n", v.ID, cmp.Or(v.Leader, "none"), v.Term, v.Node)
+		fmt.Fprintf(out.Out, "cluster %s, leader %s, term %d, as seen by %s\n\n",
+			v.ID, cmp.Or(v.Leader, "none"), v.Term, v.Node)
 	}
 	rows := out.Rows("NODE", "ROLE", "VOTER", "REACHABLE", "OFFSET", "LAG", "URL", "PEER ADDRESS", "VERSION")
 	var warnings []string
@@ -79,7 +87,8 @@ func printCluster(out *results.Printer, v *client.Cluster) error {
 		if m.Reachable {
 			offset, lag = fmt.Sprint(m.AppliedOffset), fmt.Sprint(m.Lag)
 		}
-		if err := rows.Add(nil, m.ID, m.Role, yes(m.Voter), yes(m.Reachable), offset, lag, m.URL, m.Address, m.Version); err != nil {
+		err := rows.Add(nil, m.ID, m.Role, yes(m.Voter), yes(m.Reachable), offset, lag, m.URL, m.Address, m.Version)
+		if err != nil {
 			return err
 		}
 		for _, warning := range m.Warnings() {
@@ -90,6 +99,42 @@ func printCluster(out *results.Printer, v *client.Cluster) error {
 		return err
 	}
 	return out.Text(strings.Join(warnings, "\n"))
+}
+
+// printMemory prints a row for each part of each member's memory.
+func printMemory(out *results.Printer, v *client.Cluster) error {
+	rows := out.Rows("NODE", "PART", "BYTES", "MiB")
+	var notes []string
+	for _, m := range v.Members {
+		parts := m.MemoryParts()
+		for _, name := range largestFirst(parts) {
+			mebibytes := fmt.Sprintf("%.1f", float64(parts[name])/(1<<20))
+			if err := rows.Add(nil, m.ID, name, fmt.Sprint(parts[name]), mebibytes); err != nil {
+				return err
+			}
+		}
+		if len(parts) == 0 {
+			notes = append(notes, withoutParts(&m))
+		}
+	}
+	if err := rows.Close(); err != nil || notes == nil || !out.Tabular() {
+		return err
+	}
+	return out.Text(strings.Join(notes, "\n"))
+}
+
+func largestFirst(parts map[string]int64) []string {
+	return slices.SortedFunc(maps.Keys(parts), func(a, b string) int {
+		return cmp.Or(cmp.Compare(parts[b], parts[a]), cmp.Compare(a, b))
+	})
+}
+
+// withoutParts says why a member reports no parts of its memory.
+func withoutParts(m *client.Member) string {
+	if !m.Reachable {
+		return m.ID + " cannot be reached"
+	}
+	return fmt.Sprintf("%s (version %s) does not report the parts of its memory", m.ID, m.Version)
 }
 
 func yes(is bool) string {

@@ -31,7 +31,9 @@ func (p *Program) spawn(ctx context.Context, sub commands.Subprocess) error {
 	cmd.SysProcAttr, cmd.WaitDelay = childAttributes(), terminateGrace
 	cmd.SysProcAttr.Setpgid = grouped
 
-	forwarded := []os.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTERM, syscall.SIGUSR1, syscall.SIGUSR2}
+	forwarded := []os.Signal{
+		syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTERM, syscall.SIGUSR1, syscall.SIGUSR2,
+	}
 	signals := make(chan os.Signal, len(forwarded))
 	if sub.ForwardSignals && p.Notify != nil {
 		p.Notify(signals, slices.DeleteFunc(forwarded, signal.Ignored)...)
@@ -39,6 +41,8 @@ func (p *Program) spawn(ctx context.Context, sub commands.Subprocess) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
+	reaper := startReaper()
+	defer reaper.stop()
 	if err := cmd.Start(); err != nil {
 		return err
 	}
@@ -46,6 +50,7 @@ func (p *Program) spawn(ctx context.Context, sub commands.Subprocess) error {
 	if grouped {
 		target = -target
 	}
+	reaper.watch(target)
 	send := func(s syscall.Signal) { _ = syscall.Kill(target, s) } // it may just have exited
 	exited := make(chan error, 1)
 	go func() { exited <- cmd.Wait() }()

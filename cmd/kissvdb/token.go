@@ -21,7 +21,8 @@ type tokenCommand struct {
 	Subject string        `placeholder:"NAME" help:"Who the bearer is. Tokens of different bearers never share an Idempotency-Key."`
 
 	RateRequests int64 `placeholder:"N" max:"1000000000" help:"How many requests a second each node accepts from the bearer. If unset, there is no limit."`
-	RateBytes    int64 `placeholder:"N" max:"1000000000000" help:"How many bytes of requests and responses a second each node allows the bearer. If unset, there is no limit."`
+	RateBytes    int64 `placeholder:"N" max:"1000000000000" help:"How many bytes a second each node allows the bearer to send, store and receive. If unset, there is no limit."`
+	RateStreams  int64 `placeholder:"N" max:"1000000000" help:"How many event streams the bearer may have open on each node. If unset, there is no limit."`
 
 	APIKey   Secret `env:"RUSTKISS_API_KEY,API_KEY" placeholder:"KEY" help:"Key of the API. It signs if there is no token key."`
 	TokenKey Secret `env:"TOKEN_KEY" placeholder:"KEY" help:"Key that signs tokens, if the nodes have one."`
@@ -68,7 +69,7 @@ func (c *tokenCommand) Run(_ context.Context, p *Program) error {
 	}
 	claims := access.Claims{Read: texts(c.Read), Write: texts(c.Write), Rules: c.Rule}
 	claims.Subject, claims.ExpiresAt = c.Subject, jwt.NewNumericDate(time.Now().Add(c.Expires))
-	claims.Rate = access.Rate{Requests: float64(c.RateRequests), Bytes: float64(c.RateBytes)}
+	claims.Rate = access.Rate{Requests: float64(c.RateRequests), Bytes: float64(c.RateBytes), Streams: c.RateStreams}
 	if c.Audience != "" {
 		claims.Audience = jwt.ClaimStrings{c.Audience}
 	}
@@ -82,7 +83,8 @@ func (c *tokenCommand) Run(_ context.Context, p *Program) error {
 
 // shortKey explains why a key cannot sign tokens.
 func shortKey(key Secret) string {
-	return fmt.Sprintf("has %d bytes; a key that signs tokens needs %d, or it could be guessed from a token", len(key), access.MinKey)
+	return fmt.Sprintf("has %d bytes; a key that signs tokens needs %d, or it could be guessed from a token",
+		len(key), access.MinKey)
 }
 
 func texts(patterns []Pattern) (list []string) {

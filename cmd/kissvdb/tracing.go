@@ -73,7 +73,8 @@ func otelChoice(log *slog.Logger, name string, choices ...string) string {
 		return value
 	}
 	if value != "" {
-		log.Warn("a variable for traces is ignored", "variable", name, "value", value, "supported", strings.Join(choices, ", "))
+		log.Warn("a variable for traces is ignored",
+			"variable", name, "value", value, "supported", strings.Join(choices, ", "))
 	}
 	return choices[0]
 }
@@ -142,11 +143,13 @@ func collectorTLS() (*tls.Config, error) {
 	config := &tls.Config{}
 	if name := otlpVariable("CERTIFICATE"); os.Getenv(name) != "" {
 		text, err := os.ReadFile(os.Getenv(name))
-		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(text) {
+		config.RootCAs = x509.NewCertPool()
+		if !config.RootCAs.AppendCertsFromPEM(text) {
 			return nil, fmt.Errorf("%s: %w", name, cmp.Or(err, errors.New("no certificate in PEM format")))
 		}
 	}
-	if cert, key := otlpVariable("CLIENT_CERTIFICATE"), otlpVariable("CLIENT_KEY"); os.Getenv(cert)+os.Getenv(key) != "" {
+	cert, key := otlpVariable("CLIENT_CERTIFICATE"), otlpVariable("CLIENT_KEY")
+	if os.Getenv(cert)+os.Getenv(key) != "" {
 		pair, err := tls.LoadX509KeyPair(os.Getenv(cert), os.Getenv(key))
 		if err != nil {
 			return nil, fmt.Errorf("%s, %s: %w", cert, key, err)
@@ -165,7 +168,8 @@ func (*collector) Stop(context.Context) error { return nil }
 // UploadTraces implements otlptrace.Client. It retries until ctx ends if the collector
 // cannot be reached or asks for it.
 func (c *collector) UploadTraces(ctx context.Context, spans []*tracepb.ResourceSpans) error {
-	body, err := proto.Marshal(&tracepb.TracesData{ResourceSpans: spans}) // has the fields of an ExportTraceServiceRequest
+	// TracesData has the fields of an ExportTraceServiceRequest.
+	body, err := proto.Marshal(&tracepb.TracesData{ResourceSpans: spans})
 	if err != nil {
 		return err
 	}

@@ -26,7 +26,9 @@ type exportCommand struct {
 
 // Help returns the long text of --help.
 func (*exportCommand) Help() string {
-	return "Asks the node on this machine. kissvdb import reads the file back. Examples:\n\n  kissvdb export doc/books -o books.csv\n  kissvdb export state > keys.jsonl"
+	return "Asks the node on this machine. kissvdb import reads the file back. Examples:\n\n" +
+		"  kissvdb export doc/books -o books.csv\n" +
+		"  kissvdb export state > keys.jsonl"
 }
 
 // Run implements run.
@@ -71,7 +73,11 @@ type importCommand struct {
 
 // Help returns the long text of --help.
 func (*importCommand) Help() string {
-	return "Asks the node on this machine. Existing data with the same ids is replaced, but not rows of SQL tables. The options are needed only if the file does not tell by itself. Rows that are rejected are reported with their line, the others are written, and the exit code is 1. Example:\n\n  kissvdb import doc/books books.csv"
+	return "Asks the node on this machine. Existing data with the same ids is replaced, but not rows of SQL tables. " +
+		"The options are needed only if the file does not tell by itself. " +
+		"Rows that are rejected are reported with their line, the others are written, and the exit code is 1. " +
+		"Example:\n\n" +
+		"  kissvdb import doc/books books.csv"
 }
 
 // Run implements run.
@@ -83,7 +89,8 @@ func (c *importCommand) Run(ctx context.Context, p *Program) error {
 	defer node.Close()
 	done, err := (&transfer.Import{
 		Client: node, Into: c.Into, File: string(c.File), Stdin: p.Stdin,
-		Format: c.Format, Encoding: c.Encoding, Delimiter: c.Delimiter, Decimal: c.Decimal, IDColumn: c.IDColumn, Types: c.Types, Metric: c.Metric,
+		Format: c.Format, Encoding: c.Encoding, Delimiter: c.Delimiter, Decimal: c.Decimal,
+		IDColumn: c.IDColumn, Types: c.Types, Metric: c.Metric,
 		Quotes: c.Quotes, Columns: c.Columns, NewIDs: c.NewIDs, Plain: c.Plain,
 		SkipExisting: c.SkipExisting, Resume: c.Resume, Report: p.Stderr, Bar: terminal(p.Stderr),
 	}).Run(ctx)
@@ -95,9 +102,12 @@ func (c *importCommand) Run(ctx context.Context, p *Program) error {
 		what = "row"
 	}
 	summary := fmt.Sprintf("%s: %s written", c.Into, results.Count(done.Written, what))
-	summary += andCount(done.Skipped, "skipped") + andCount(done.Replaced, "replaced by a later row with the same id") + andCount(done.Expired, "had expired")
+	summary += andCount(done.Skipped, "skipped") +
+		andCount(done.Replaced, "replaced by a later row with the same id") +
+		andCount(done.Expired, "had expired")
 	if err == nil && done.Rejected > 0 {
-		err = fmt.Errorf("rejected %d of %s", done.Rejected, results.Count(done.Rejected+done.Written+done.Replaced+done.Expired+done.Skipped, what))
+		total := done.Rejected + done.Written + done.Replaced + done.Expired + done.Skipped
+		err = fmt.Errorf("rejected %d of %s", done.Rejected, results.Count(total, what))
 	}
 	_, printErr := fmt.Fprintln(p.Stdout, summary)
 	return errors.Join(err, printErr)

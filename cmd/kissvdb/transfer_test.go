@@ -23,7 +23,7 @@ func TestExportAndImport(t *testing.T) {
 		{"import doc/books " + file, exitError, "doc/books: 1 row written\n", "line 3: has no id: --id-column names the column that has it\nkissvdb: rejected 1 of 2 rows\n"},
 		{"export doc/books -o " + copied, exitOK, copied + ": 1 row\n", ""},
 		{"export doc/books", exitOK, `{"_id":"1","id":1,"title":"Ficciones"}` + "\n", ""},
-		{"export doc/boks -o " + dir + "/boks.csv", exitNotFound, "", "kissvdb: not_found: there is no collection boks; kissvdb list, doc list, vector list and status show what there is\n"},
+		{"export doc/boks", exitOK, "", "note: the collection boks has no documents; kissvdb doc list shows the others\n"},
 		{"import books " + file, exitUsage, "", "kissvdb: books: is not state, doc/NAME, vector/NAME, sql or sql/TABLE\n"},
 		{"export doc/books -o " + dir + "/books.xlsx", exitUsage, "", "kissvdb: --format: is required, because the name " + dir + "/books.xlsx does not tell the format\n"},
 		{"import doc/books " + file + " --decimal ;", exitUsage, "", "kissvdb: --decimal: is . or ,\n"},

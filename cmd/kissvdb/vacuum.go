@@ -20,7 +20,10 @@ type vacuumCommand struct {
 
 // Help returns the long text of --help.
 func (*vacuumCommand) Help() string {
-	return "Asks the node on this machine, and all nodes run it. If no node is running here, it works on --data-dir directly. In that case, use the same storage settings as the node. Example:\n\n  kissvdb vacuum --collection books"
+	return "Asks the node on this machine, and all nodes run it. " +
+		"If no node is running here, it works on --data-dir directly. " +
+		"In that case, use the same storage settings as the node. Example:\n\n" +
+		"  kissvdb vacuum --collection books"
 }
 
 // Run implements run. It prints by how much the file of this node has shrunk. It has no
@@ -38,7 +41,7 @@ func (c *vacuumCommand) Run(ctx context.Context, p *Program) error {
 	reclaimed, err := node.Vectors(string(c.Collection)).Vacuum(ctx)
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		if c.DataDir == "" {
-			return fmt.Errorf("no node listens at %s, and no --data-dir is given to do without one", c.url())
+			return fmt.Errorf("no node listens at %s, and vacuum without a node needs --data-dir", c.url())
 		}
 		reclaimed, err = c.offline(ctx, p)
 	}

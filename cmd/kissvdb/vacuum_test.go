@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/kissvdb/kissvdb/internal/testenv"
 )
 
 // TestVacuum vacuums one collection while the node runs, and another while it is stopped.
@@ -37,7 +39,7 @@ func TestVacuum(t *testing.T) {
 		t.Errorf("of data in use: exit %d, %q", code, stderr)
 	}
 	// The data at rest is the newest snapshot; a vacuum takes one.
-	eventually(t, "a snapshot", func() bool {
+	testenv.Eventually(t, "a snapshot", func() bool {
 		snapshots, err := filepath.Glob(filepath.Join(dir, "raft", "snapshots", "*[0-9]")) // not those still being written
 		return err == nil && len(snapshots) > 0
 	})

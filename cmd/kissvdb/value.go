@@ -109,7 +109,7 @@ func parsePath(text string, _ *kong.Tag) (Path, error) {
 	}
 	if wrong != "" {
 		if _, err := os.Lstat(text); err != nil {
-			return "", fmt.Errorf("%s %s (or make what has that very name first)", quoteValue(text), wrong)
+			return "", fmt.Errorf("%s %s (if the name is intended, create it first)", quoteValue(text), wrong)
 		}
 	}
 	return Path(text), nil
@@ -118,7 +118,8 @@ func parsePath(text string, _ *kong.Tag) (Path, error) {
 // namesVariable reports whether a shell would replace a part of text.
 func namesVariable(text string) bool {
 	return slices.ContainsFunc(strings.Split(text, "$")[1:], func(rest string) bool {
-		return rest != "" && (rest[0] == '{' || rest[0] == '(' || rest[0] != '.' && rest[0] != '-' && isNameByte(rune(rest[0])))
+		return rest != "" &&
+			(rest[0] == '{' || rest[0] == '(' || rest[0] != '.' && rest[0] != '-' && isNameByte(rune(rest[0])))
 	})
 }
 
@@ -176,7 +177,7 @@ func parseSwitch(text string, _ *kong.Tag) (bool, error) {
 	case "0", "false", "off", "":
 		return false, nil
 	}
-	return false, fmt.Errorf("%s is none of 1, true, on, 0, false, off", quoteValue(text))
+	return false, fmt.Errorf("%s is not one of 1, true, on, 0, false, off", quoteValue(text))
 }
 
 func parseHost(text string, _ *kong.Tag) (Host, error) {
@@ -191,7 +192,7 @@ func parseHost(text string, _ *kong.Tag) (Host, error) {
 		return Host(bare), nil
 	}
 	if !isHostName(text) {
-		return "", fmt.Errorf("%s is no IP address and no host name", quoteValue(text))
+		return "", fmt.Errorf("%s is not a valid IP address or host name", quoteValue(text))
 	}
 	return Host(text), nil
 }
@@ -210,7 +211,7 @@ func parseHostPort(text string, tag *kong.Tag) (HostPort, error) {
 	}
 	n, err := strconv.ParseUint(port, 10, 16)
 	if err != nil || n == 0 {
-		return "", fmt.Errorf("%s has no port from 1 to 65535", quoteValue(text))
+		return "", fmt.Errorf("%s must have a port from 1 to 65535", quoteValue(text))
 	}
 	return HostPort(net.JoinHostPort(string(parsed), strconv.FormatUint(n, 10))), nil
 }
@@ -363,7 +364,7 @@ func parseLogLevel(text string, _ *kong.Tag) (LogLevel, error) {
 			return LogLevel(level), nil
 		}
 	}
-	return 0, fmt.Errorf("%s is none of info, warning, error, critical", quoteValue(text))
+	return 0, fmt.Errorf("%s is not one of info, warning, error, critical", quoteValue(text))
 }
 
 // The formats of the log.
@@ -376,7 +377,7 @@ func parseLogFormat(text string, _ *kong.Tag) (LogFormat, error) {
 	if format := LogFormat(text); format == logText || format == logJSON {
 		return format, nil
 	}
-	return "", fmt.Errorf("%s is none of text, json", quoteValue(text))
+	return "", fmt.Errorf("%s is not one of text, json", quoteValue(text))
 }
 
 // parseHeaders parses NAME=VALUE,... as OpenTelemetry does: values may be percent-encoded.
@@ -386,7 +387,8 @@ func parseHeaders(text string, _ *kong.Tag) (Headers, error) {
 		name, value, found := strings.Cut(part, "=")
 		name = strings.TrimSpace(name)
 		value, err := url.PathUnescape(strings.TrimSpace(value))
-		if !found || name == "" || strings.ContainsFunc(name, func(r rune) bool { return !isNameByte(r) }) || err != nil || strings.ContainsFunc(value, isControl) {
+		badName := name == "" || strings.ContainsFunc(name, func(r rune) bool { return !isNameByte(r) })
+		if !found || badName || err != nil || strings.ContainsFunc(value, isControl) {
 			return nil, errors.New("is not a list of NAME=VALUE") // without the text, which may have a key
 		}
 		headers[name] = Secret(value)
@@ -431,7 +433,8 @@ func isHostName(text string) bool {
 			strings.ContainsFunc(label, func(r rune) bool { return r == '.' || !isNameByte(r) })
 	}
 	last := labels[len(labels)-1]
-	return !slices.ContainsFunc(labels, bad) && strings.ContainsFunc(last, func(r rune) bool { return r < '0' || r > '9' })
+	return !slices.ContainsFunc(labels, bad) &&
+		strings.ContainsFunc(last, func(r rune) bool { return r < '0' || r > '9' })
 }
 
 func isNameByte(r rune) bool {

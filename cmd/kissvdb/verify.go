@@ -75,7 +75,7 @@ func (c *verifyCommand) Run(ctx context.Context, p *Program) error {
 		return err
 	}
 	if len(failed) > 0 {
-		return fmt.Errorf("not equal, or not known: %s", strings.Join(failed, ", "))
+		return fmt.Errorf("the data of these nodes differs or could not be compared: %s", strings.Join(failed, ", "))
 	}
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // version is the current or next release: the first one in CHANGELOG.md.
-const version = "0.3.0"
+const version = "0.4.0"
 
 // versionCommand prints the version.
 type versionCommand struct{}
@@ -21,7 +21,8 @@ func (*versionCommand) Run(_ context.Context, p *Program) error {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		source = describeSource(info)
 	}
-	_, err := fmt.Fprintf(p.Stdout, "kissvdb %s%s (%s %s/%s)\n", version, source, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	_, err := fmt.Fprintf(p.Stdout, "kissvdb %s%s (%s %s/%s)\n",
+		version, source, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 	return err
 }
 

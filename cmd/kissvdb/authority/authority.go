@@ -53,7 +53,7 @@ func Open(dir string) (a *Authority, created bool, err error) {
 	}
 	a.Certificate = a.pair.Leaf
 	if !a.Certificate.IsCA {
-		return nil, false, fmt.Errorf("%s is no authority", crt)
+		return nil, false, fmt.Errorf("%s is not the certificate of a certificate authority", crt)
 	}
 	a.pem, err = ReadPEM(crt)
 	return a, created, err
@@ -121,7 +121,7 @@ func openKey(file string) (*ecdsa.PrivateKey, error) {
 	}
 	block, _ := pem.Decode(text)
 	if block == nil {
-		return nil, fmt.Errorf("%s holds no key; remove it to have one made", file)
+		return nil, fmt.Errorf("%s does not contain a key; remove the file to create a new one", file)
 	}
 	parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 	if err != nil {
@@ -129,7 +129,7 @@ func openKey(file string) (*ecdsa.PrivateKey, error) {
 	}
 	key, ok := parsed.(*ecdsa.PrivateKey)
 	if !ok {
-		return nil, fmt.Errorf("%s holds another kind of key", file)
+		return nil, fmt.Errorf("%s contains a key that is not an ECDSA key", file)
 	}
 	return key, nil
 }

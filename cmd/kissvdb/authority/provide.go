@@ -18,7 +18,9 @@ import (
 // hosts; if hosts is empty, it keeps its current names. An existing certificate is
 // renewed if renew is set, if less than a third of its lifetime remains, if it lacks a
 // name, or if another authority signed it. status is "new", "kept" or "renewed".
-func (a *Authority) Provide(dir, id string, hosts []string, lifetime time.Duration, renew bool) (leaf *x509.Certificate, status string, err error) {
+func (a *Authority) Provide(
+	dir, id string, hosts []string, lifetime time.Duration, renew bool,
+) (leaf *x509.Certificate, status string, err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, "", err
 	}
@@ -46,7 +48,8 @@ func (a *Authority) Provide(dir, id string, hosts []string, lifetime time.Durati
 	if err != nil {
 		return nil, "", err
 	}
-	if err := errors.Join(replaceIfChanged(filepath.Join(dir, "ca.crt"), a.pem), replaceFile(crt, text, 0o644)); err != nil {
+	err = errors.Join(replaceIfChanged(filepath.Join(dir, "ca.crt"), a.pem), replaceFile(crt, text, 0o644))
+	if err != nil {
 		return nil, "", err
 	}
 	issued, err := tls.LoadX509KeyPair(crt, key)

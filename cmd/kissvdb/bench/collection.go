@@ -43,7 +43,9 @@ func createCollection(to target, name string, dim int) error {
 	}
 	info, err := describeCollection(c, name)
 	if err == nil && (info.Dim != dim || info.Metric != metric) {
-		err = fmt.Errorf("collection %s is there with dimension %d and metric %s, want %d and %s", name, info.Dim, info.Metric, dim, metric)
+		err = fmt.Errorf(
+			"collection %s already exists with dimension %d and metric %s, but the benchmark needs %d and %s",
+			name, info.Dim, info.Metric, dim, metric)
 	}
 	return err
 }
@@ -64,7 +66,9 @@ func describeCollection(c *conn, name string) (info collectionInfo, err error) {
 
 // waitIndexed waits until a node has all loaded vectors, and then up to timeout until
 // nearly all are indexed.
-func waitIndexed(ctx context.Context, to target, name string, loaded uint64, timeout time.Duration) (info collectionInfo, err error) {
+func waitIndexed(
+	ctx context.Context, to target, name string, loaded uint64, timeout time.Duration,
+) (info collectionInfo, err error) {
 	c := newConn(to, requestTimeout)
 	defer c.close()
 	end := time.Now().Add(timeout)

@@ -78,7 +78,8 @@ func readMatrix[T any](path, magic string, value func(uint32) T) (m matrix[T], e
 }
 
 func parseMatrix[T any](content []byte, magic string, value func(uint32) T) (m matrix[T], err error) {
-	if len(content) < setHeader || string(content[:4]) != magic || binary.LittleEndian.Uint32(content[4:]) != setVersion {
+	if len(content) < setHeader || string(content[:4]) != magic ||
+		binary.LittleEndian.Uint32(content[4:]) != setVersion {
 		return m, fmt.Errorf("is not a file of %s version %d", magic, setVersion)
 	}
 	rows, columns := uint64(binary.LittleEndian.Uint32(content[8:])), uint64(binary.LittleEndian.Uint32(content[12:]))

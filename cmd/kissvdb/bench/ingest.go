@@ -149,7 +149,11 @@ func load(ctx context.Context, cfg Config, to targets, b *batches) (*Report, err
 	for _, w := range workers {
 		loading.Go(func() {
 			defer w.conn.close()
-			for number := int(next.Add(1) - 1); number < len(b.bodies) && ctx.Err() == nil; number = int(next.Add(1) - 1) {
+			for {
+				number := int(next.Add(1) - 1)
+				if number >= len(b.bodies) || ctx.Err() != nil {
+					return
+				}
 				if err := w.loadOne(ctx, b, number); err != nil {
 					cancel(err)
 				}

@@ -25,7 +25,9 @@ func runLoad(ctx context.Context, cfg Config, to targets) (*Report, error) {
 			return nil, err
 		}
 	}
-	workers := newWorkers(cfg, to, func(c *conn, number int) step { return newStateClient(cfg, c, uint64(number)).request })
+	workers := newWorkers(cfg, to, func(c *conn, number int) step {
+		return newStateClient(cfg, c, uint64(number)).request
+	})
 	report, err := measure(ctx, cfg, workers)
 	if cfg.Op != OpPut {
 		report.Missed = report.Done - report.got

@@ -24,7 +24,8 @@ func (r *Report) Print(w io.Writer) error {
 		what = "events"
 		fmt.Fprintf(w, "%s, %.0f writes/s\n", results.Count(r.Streams, "stream"), float64(r.Writes)/seconds)
 	}
-	fmt.Fprintf(w, "%s: %.0f %s/s in %s, p50 %s, p90 %s, p99 %s, max %s, %d failed", r.Op, float64(r.Done)/seconds, what,
+	fmt.Fprintf(w, "%s: %.0f %s/s in %s, p50 %s, p90 %s, p99 %s, max %s, %d failed",
+		r.Op, float64(r.Done)/seconds, what,
 		r.Elapsed.Round(time.Millisecond), short(r.P50), short(r.P90), short(r.P99), short(r.Max), r.Failed)
 	switch r.Op {
 	case OpStream:
@@ -51,8 +52,9 @@ func (r *Report) printUsage(w io.Writer, what string) error {
 		done, what = r.Vectors, "vectors"
 	}
 	seconds := r.Elapsed.Seconds()
-	_, err := fmt.Fprintf(w, "%s: server %.2f CPU seconds, %.2f cores, %.0f %s per CPU second; client %.2f cores\n", r.Op, r.Server.Seconds(),
-		r.Server.Seconds()/seconds, float64(done)/max(r.Server.Seconds(), tick.Seconds()), what, r.Client.Seconds()/seconds)
+	_, err := fmt.Fprintf(w, "%s: server %.2f CPU seconds, %.2f cores, %.0f %s per CPU second; client %.2f cores\n",
+		r.Op, r.Server.Seconds(), r.Server.Seconds()/seconds,
+		float64(done)/max(r.Server.Seconds(), tick.Seconds()), what, r.Client.Seconds()/seconds)
 	return err
 }
 
@@ -62,7 +64,8 @@ func (s *SearchReport) write(w io.Writer) error {
 			return err
 		}
 	}
-	_, err := fmt.Fprintf(w, "%s, %d in no graph after %s", results.Count(s.Count, "vector"), s.Unindexed, short(s.Settled))
+	_, err := fmt.Fprintf(w, "%s, %d in no graph after %s",
+		results.Count(s.Count, "vector"), s.Unindexed, short(s.Settled))
 	if s.Queries > 0 {
 		_, err = fmt.Fprintf(w, ", recall@%d %.4f of %s", s.K, s.Recall, results.Count(s.Queries, "query"))
 	}

@@ -80,7 +80,8 @@ func prepareCollection(ctx context.Context, cfg Config, to targets, d *dataset, 
 			return err
 		}
 		if info.Count != uint64(d.base.rows) && (loaded > 0 || d.truth.rows > 0) {
-			return fmt.Errorf("collection %s has %d vectors, the set has %d: other vectors need another --collection", v.Collection, info.Count, d.base.rows)
+			return fmt.Errorf("collection %s has %d vectors, the set has %d: other vectors need another --collection",
+				v.Collection, info.Count, d.base.rows)
 		}
 		searched.Count, searched.Unindexed = info.Count, max(searched.Unindexed, info.Unindexed+info.Scanned)
 	}
@@ -126,7 +127,9 @@ func search(c *conn, request []byte) (response []byte, err error) {
 }
 
 // measureRecall sends each query once, to the nodes in turn.
-func measureRecall(ctx context.Context, cfg Vectors, to targets, d *dataset, requests map[string][][]byte, searched *SearchReport) error {
+func measureRecall(
+	ctx context.Context, cfg Vectors, to targets, d *dataset, requests map[string][][]byte, searched *SearchReport,
+) error {
 	conns := make([]*conn, len(to.used))
 	for i, node := range to.used {
 		conns[i] = newConn(node, requestTimeout)
@@ -162,14 +165,14 @@ func recallOf(response []byte, want []uint32) (float64, error) {
 		return 0, err
 	}
 	if len(found.Hits) > len(want) {
-		return 0, fmt.Errorf("%d hits, there are %d", len(found.Hits), len(want))
+		return 0, fmt.Errorf("the search returned %d hits, expected at most %d", len(found.Hits), len(want))
 	}
 	right := 0
 	seen := make(map[uint32]bool, len(found.Hits))
 	for _, hit := range found.Hits {
 		row, err := strconv.ParseUint(hit.ID, 10, 32)
 		if err != nil || seen[uint32(row)] {
-			return 0, errors.New("a hit of an id that was not loaded, or twice")
+			return 0, errors.New("the search returned an id twice, or one that was not loaded")
 		}
 		seen[uint32(row)] = true
 		if slices.Contains(want, uint32(row)) {
@@ -201,7 +204,9 @@ func (d *dataset) nearest(query, k, below int) []uint32 {
 			all = append(all, scored{uint32(row), dot(d.queries.row(query), d.base.row(row))})
 		}
 	}
-	slices.SortFunc(all, func(a, b scored) int { return cmp.Or(cmp.Compare(b.score, a.score), cmp.Compare(a.row, b.row)) })
+	slices.SortFunc(all, func(a, b scored) int {
+		return cmp.Or(cmp.Compare(b.score, a.score), cmp.Compare(a.row, b.row))
+	})
 	found = found[:0]
 	for _, s := range all[:min(k, len(all))] {
 		found = append(found, s.row)

@@ -38,8 +38,9 @@ func prepareTable(ctx context.Context, cfg Config, to target) error {
 	}
 	err := exec("CREATE TABLE IF NOT EXISTS bench (id INTEGER PRIMARY KEY, value TEXT)")
 	for first := 0; cfg.Op == OpSQLSelect && first < cfg.Keys && err == nil; first += sqlFill {
-		err = errors.Join(ctx.Err(), exec(fmt.Sprintf("WITH RECURSIVE n(i) AS (SELECT %d UNION ALL SELECT i + 1 FROM n WHERE i < %d) "+
-			"INSERT OR REPLACE INTO bench SELECT i, substr(hex(randomblob(%d)), 1, %d) FROM n",
+		err = errors.Join(ctx.Err(), exec(fmt.Sprintf(
+			"WITH RECURSIVE n(i) AS (SELECT %d UNION ALL SELECT i + 1 FROM n WHERE i < %d) "+
+				"INSERT OR REPLACE INTO bench SELECT i, substr(hex(randomblob(%d)), 1, %d) FROM n",
 			first, min(first+sqlFill, cfg.Keys)-1, cfg.ValueBytes/2+1, cfg.ValueBytes)))
 	}
 	if err != nil {

@@ -25,7 +25,8 @@ const (
 // runStreams opens the streams, writes at a constant rate, and counts the events of
 // each stream. Every write contains its number and the time.
 func runStreams(ctx context.Context, cfg Config, to targets) (*Report, error) {
-	run := &streamRun{cfg: cfg, acked: make([]atomic.Bool, int((cfg.WarmUp+cfg.Duration).Seconds()*float64(cfg.Rate))+1)}
+	writes := int((cfg.WarmUp + cfg.Duration).Seconds() * float64(cfg.Rate))
+	run := &streamRun{cfg: cfg, acked: make([]atomic.Bool, writes+1)}
 	var reading sync.WaitGroup
 	defer reading.Wait()
 	defer run.close()

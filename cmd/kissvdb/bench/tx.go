@@ -24,7 +24,8 @@ func runTx(ctx context.Context, cfg Config, to targets) (*Report, error) {
 	}
 	d := randomDataset(txVectors, cfg.Vectors.Dim)
 	workers := newWorkers(cfg, to, func(c *conn, number int) step {
-		t := &txClient{cfg: cfg, conn: c, random: rand.New(rand.NewPCG(4, uint64(number))), vectors: &d.base, sql: hasSQL}
+		random := rand.New(rand.NewPCG(4, uint64(number)))
+		t := &txClient{cfg: cfg, conn: c, random: random, vectors: &d.base, sql: hasSQL}
 		return t.request
 	})
 	return measure(ctx, cfg, workers)
@@ -34,7 +35,8 @@ func runTx(ctx context.Context, cfg Config, to targets) (*Report, error) {
 func createTable(to target) (hasSQL bool, err error) {
 	c := newConn(to, requestTimeout)
 	defer c.close()
-	status, response, err := c.do("POST", "/v1/sql/exec", []byte(`{"sql":"CREATE TABLE IF NOT EXISTS `+txTable+`(id INTEGER PRIMARY KEY, value TEXT)"}`))
+	const create = `{"sql":"CREATE TABLE IF NOT EXISTS ` + txTable + `(id INTEGER PRIMARY KEY, value TEXT)"}`
+	status, response, err := c.do("POST", "/v1/sql/exec", []byte(create))
 	var refused struct{ Error string }
 	switch {
 	case err != nil:

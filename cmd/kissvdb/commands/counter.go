@@ -34,7 +34,9 @@ func (i *integer) UnmarshalText(text []byte) error {
 
 // Help returns the long text of --help.
 func (*Add) Help() string {
-	return "Prints the sum. A key that does not exist counts as 0. Examples:\n\n  kissvdb add visits\n  kissvdb add stock --min 0 -- -3"
+	return "Prints the sum. A key that does not exist counts as 0. Examples:\n\n" +
+		"  kissvdb add visits\n" +
+		"  kissvdb add stock --min 0 -- -3"
 }
 
 // Run adds to the key.

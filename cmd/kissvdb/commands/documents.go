@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
+	"fmt"
 	"iter"
 	"strconv"
 	"strings"
@@ -58,7 +58,8 @@ type PutDocument struct {
 
 // Help returns the long text of --help.
 func (*PutDocument) Help() string {
-	return "An existing document is replaced. Example:\n\n  kissvdb doc put people ann '{\"name\":\"Ann\",\"city\":\"Oslo\"}'"
+	return "An existing document is replaced. Example:\n\n" +
+		"  kissvdb doc put people ann '{\"name\":\"Ann\",\"city\":\"Oslo\"}'"
 }
 
 // Run puts the document.
@@ -143,19 +144,17 @@ func (c *DeleteDocuments) Run(ctx context.Context, s *Session) error {
 	if err := s.printDeletedCount(deleted, err, "document"); err != nil || deleted > 0 {
 		return err
 	}
-	return s.checkCollection(ctx, c.Collection)
+	s.noteIfEmpty(ctx, c.Collection)
+	return nil
 }
 
-// checkCollection returns ErrNotFound if a collection has no documents. It explains an empty
-// result, which the API also returns for a mistyped name.
-func (s *Session) checkCollection(ctx context.Context, name string) error {
-	for _, err := range s.Documents(name).Find(ctx, nil, client.Limit(1)) {
-		if errors.Is(err, client.ErrForbidden) {
-			return nil // a token may write what it cannot read
-		}
-		return err
+// noteIfEmpty writes a note if a collection has no documents. It explains an empty result, which
+// the API also returns for a mistyped name.
+func (s *Session) noteIfEmpty(ctx context.Context, name string) {
+	for range s.Documents(name).Find(ctx, nil, client.Limit(1)) { //nolint:errcheck // see below
+		return // also after an error: a token may write what it cannot read
 	}
-	return notFound("there is no collection " + name)
+	fmt.Fprintf(s.Stderr, "note: the collection %s has no documents; kissvdb doc list shows the others\n", name)
 }
 
 // chooseOne returns an error unless exactly one of id, filter and all is given.
@@ -193,7 +192,9 @@ type FindDocuments struct {
 
 // Help returns the long text of --help.
 func (*FindDocuments) Help() string {
-	return "Examples:\n\n  kissvdb doc find people '{\"city\":\"Oslo\",\"age\":{\"$gte\":18}}' --sort -age\n  kissvdb doc find people '{\"$text\":\"ann\"}' --count"
+	return "Examples:\n\n" +
+		"  kissvdb doc find people '{\"city\":\"Oslo\",\"age\":{\"$gte\":18}}' --sort -age\n" +
+		"  kissvdb doc find people '{\"$text\":\"ann\"}' --count"
 }
 
 // Run finds the documents.
@@ -224,7 +225,8 @@ func (c *FindDocuments) Run(ctx context.Context, s *Session) error {
 	if err != nil || found {
 		return err
 	}
-	return s.checkCollection(ctx, c.Collection)
+	s.noteIfEmpty(ctx, c.Collection)
+	return nil
 }
 
 // print prints documents, and reports whether there were any.

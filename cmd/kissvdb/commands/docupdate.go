@@ -17,7 +17,8 @@ type InsertDocument struct {
 
 // Help returns the long text of --help.
 func (*InsertDocument) Help() string {
-	return "Prints the id, which is greater than those of earlier inserts. Example:\n\n  kissvdb doc insert messages '{\"text\":\"hello\"}'"
+	return "Prints the id, which is greater than those of earlier inserts. Example:\n\n" +
+		"  kissvdb doc insert messages '{\"text\":\"hello\"}'"
 }
 
 // Run inserts the document.
@@ -47,13 +48,17 @@ type UpdateDocuments struct {
 	Sort       []string `placeholder:"FIELD" help:"Fields that decide which matches are first. A minus before a field reverses its order."`
 	Limit      int64    `min:"1" max:"1000" default:"1" help:"How many documents to change at most."`
 	Upsert     bool     `help:"Create the document if it does not exist. The filter must name only its $id."`
+
+	ExpectDocuments *uint16 `placeholder:"N" help:"Write nothing, and exit with code 4, unless exactly so many documents are changed."`
 }
 
 // Help returns the long text of --help.
 func (*UpdateDocuments) Help() string {
-	return "Selects and changes documents in one step, and prints them as they are afterwards. If none matches, the exit code is 3. " +
+	return "Selects and changes documents in one step, and prints them as they are afterwards. " +
+		"If none matches, the exit code is 3. " +
 		"{\"$now\":MS} in the filter and in --set is the store's time plus MS. Example:\n\n" +
-		"  kissvdb doc update tickets '{\"state\":\"open\"}' --sort=-priority --set '{\"state\":\"taken\",\"at\":{\"$now\":0}}'"
+		"  kissvdb doc update tickets '{\"state\":\"open\"}' --sort=-priority " +
+		"--set '{\"state\":\"taken\",\"at\":{\"$now\":0}}'"
 }
 
 // Run updates the documents.
@@ -62,6 +67,9 @@ func (c *UpdateDocuments) Run(ctx context.Context, s *Session) (err error) {
 		return &ArgumentError{"--set, --unset, --add", "give at least one of them"}
 	}
 	u := client.Update{Unset: c.Unset, Sort: c.Sort, Limit: int(c.Limit), Upsert: c.Upsert}
+	if c.ExpectDocuments != nil {
+		u.ExpectDocuments = new(int(*c.ExpectDocuments))
+	}
 	if u.Filter, err = s.filter("<filter>", c.Filter); err != nil {
 		return err
 	}
@@ -75,12 +83,13 @@ func (c *UpdateDocuments) Run(ctx context.Context, s *Session) (err error) {
 	if err != nil {
 		return err
 	}
-	if len(updated) == 0 {
+	if len(updated) == 0 && c.ExpectDocuments == nil {
 		return notFound("no document matches")
 	}
 	rows := s.Out.Rows("ID", "REVISION", "DOCUMENT")
 	for _, doc := range updated {
-		if err := rows.Add(documentJSON(doc), doc.ID, strconv.FormatUint(doc.Revision, 10), string(doc.Doc)); err != nil {
+		revision := strconv.FormatUint(doc.Revision, 10)
+		if err := rows.Add(documentJSON(doc), doc.ID, revision, string(doc.Doc)); err != nil {
 			return err
 		}
 	}

@@ -6,20 +6,20 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-// hints suggests what to do about an error code.
+// hints suggests what to do about an error code. ErrInsufficientStorage has none: the remedy depends on
+// what is short, and the node's message names both.
 var hints = map[client.Code]string{
-	client.ErrUnauthorized:        "--api-key (RUSTKISS_API_KEY) takes the API key or a token",
-	client.ErrForbidden:           "kissvdb token creates a token with access to it",
-	client.ErrNotFound:            "kissvdb list, doc list, vector list and status show what there is",
-	client.ErrNotEnabled:          "start the nodes with SQLITE_ENABLED=1",
-	client.ErrMethodNotAllowed:    "the node may be older than this program",
-	client.ErrNoLeader:            "kissvdb status shows which nodes are missing, and --local reads without them",
-	client.ErrStaleRead:           "try again, or read with --local",
-	client.ErrOverloaded:          "try again later",
-	client.ErrRevisionMismatch:    "read it again; -o json prints the revision",
-	client.ErrInsufficientStorage: "make room on the nodes, or delete data",
-	client.ErrInternal:            "the log of the node has more",
-	client.ErrPayloadTooLarge:     "kissvdb import sends large files in parts",
+	client.ErrUnauthorized:     "--api-key (RUSTKISS_API_KEY) takes the API key or a token",
+	client.ErrForbidden:        "kissvdb token creates a token with access to it",
+	client.ErrNotFound:         "kissvdb list, doc list, vector list and status show what there is",
+	client.ErrNotEnabled:       "start the nodes with SQLITE_ENABLED=1",
+	client.ErrMethodNotAllowed: "the node may be older than this program",
+	client.ErrNoLeader:         "kissvdb status shows which nodes are missing, and --local reads without them",
+	client.ErrStaleRead:        "try again, or read with --local",
+	client.ErrOverloaded:       "try again later",
+	client.ErrRevisionMismatch: "read it again; -o json prints the revision",
+	client.ErrInternal:         "the log of the node has more",
+	client.ErrPayloadTooLarge:  "kissvdb import sends large files in parts",
 }
 
 // Explain returns the message of err, with a hint on what to do next.

@@ -58,7 +58,8 @@ type Lock struct {
 
 // Help returns the long text of --help.
 func (*Lock) Help() string {
-	return "Waits for the lock, runs the program with the fencing token in KISSVDB_FENCING_TOKEN, and exits with its status. " +
+	return "Waits for the lock, runs the program with the fencing token in KISSVDB_FENCING_TOKEN, " +
+		"and exits with its status. " +
 		"If the lock is lost, the program is terminated and the exit code is 4. Examples:\n\n" +
 		"  kissvdb lock migration -- ./migrate up\n  kissvdb lock nightly --wait 0s -- sh -c 'make report'"
 }
@@ -79,7 +80,10 @@ func (c *Lock) Run(ctx context.Context, s *Session) error {
 	}
 	if err = ctx.Err(); err == nil {
 		err = s.Spawn(lock.Context(), Subprocess{
-			Args: c.Command, Environ: []string{fmt.Sprint("KISSVDB_FENCING_TOKEN=", lock.Token())}, Stdin: s.Stdin, ForwardSignals: true,
+			Args:           c.Command,
+			Environ:        []string{fmt.Sprint("KISSVDB_FENCING_TOKEN=", lock.Token())},
+			Stdin:          s.Stdin,
+			ForwardSignals: true,
 		})
 	}
 	unlocked := lock.Unlock(context.WithoutCancel(ctx))

@@ -11,7 +11,9 @@ type AddMember struct {
 
 // Help returns the long text of --help.
 func (*AddMember) Help() string {
-	return "A node that starts with CLUSTER_JOIN adds itself. This is for one that was removed before, or to give a node a vote, or take it. Example:\n\n  kissvdb cluster add n4 db4:9918"
+	return "A node that starts with CLUSTER_JOIN adds itself. " +
+		"This is for one that was removed before, or to give a node a vote, or take it. Example:\n\n" +
+		"  kissvdb cluster add n4 db4:9918"
 }
 
 // Run adds the node.

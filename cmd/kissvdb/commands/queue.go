@@ -49,7 +49,8 @@ type WorkQueue struct {
 
 // Help returns the long text of --help.
 func (*WorkQueue) Help() string {
-	return "Runs the program for one job at a time, with the payload on its standard input, and KISSVDB_JOB_ID and KISSVDB_JOB_ATTEMPTS in its environment. " +
+	return "Runs the program for one job at a time, with the payload on its standard input, " +
+		"and KISSVDB_JOB_ID and KISSVDB_JOB_ATTEMPTS in its environment. " +
 		"Exit status 0 acknowledges the job; after any other, it is retried with a growing delay. Example:\n\n" +
 		"  kissvdb queue work mails --max-attempts 5 -- ./send-mail"
 }
@@ -65,7 +66,9 @@ func (c *WorkQueue) Run(ctx context.Context, s *Session) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	left := c.Limit
-	err := s.Queue(c.Queue, client.MaxAttempts(int(c.MaxAttempts))).Work(ctx, c.Timeout, func(ctx context.Context, job *client.Job) error {
+	warn := func(err error) { fmt.Fprintf(s.Stderr, "kissvdb: %v\n", err) }
+	queue := s.Queue(c.Queue, client.MaxAttempts(int(c.MaxAttempts)), client.OnWarning(warn))
+	err := queue.Work(ctx, c.Timeout, func(ctx context.Context, job *client.Job) error {
 		err := c.handle(ctx, s, job)
 		if err != nil {
 			fmt.Fprintf(s.Stderr, "kissvdb: job %q, attempt %d: %v\n", job.ID, job.Attempts, err)

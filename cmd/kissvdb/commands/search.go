@@ -85,12 +85,14 @@ func (c *SearchDocuments) Run(ctx context.Context, s *Session) error {
 	}
 	// The node cuts a page at MAX_DOC_FIND.
 	if n := len(found.Hits); n < min(search.Limit, found.Count-search.Offset) {
-		fmt.Fprintf(s.Stderr, "warning: the node returns at most %s (MAX_DOC_FIND); --offset %d continues\n", results.Count(n, "hit"), search.Offset+n)
+		fmt.Fprintf(s.Stderr, "warning: the node returns at most %s (MAX_DOC_FIND); --offset %d continues\n",
+			results.Count(n, "hit"), search.Offset+n)
 	}
 	if err := c.print(s.Out, &found); err != nil || found.Count > 0 {
 		return err
 	}
-	return s.checkCollection(ctx, c.Collection)
+	s.noteIfEmpty(ctx, c.Collection)
+	return nil
 }
 
 // hitJSON is the JSON output for a hit, in the form of the API.
@@ -174,14 +176,18 @@ type SearchVectors struct {
 
 // Help returns the long text of --help.
 func (*SearchVectors) Help() string {
-	return "Examples:\n\n  kissvdb vector search books '[0.12,0.5,-0.3]' -k 5 --filter '{\"lang\":\"es\"}'\n  kissvdb vector search books --like 17"
+	return "Examples:\n\n" +
+		"  kissvdb vector search books '[0.12,0.5,-0.3]' -k 5 --filter '{\"lang\":\"es\"}'\n" +
+		"  kissvdb vector search books --like 17"
 }
 
 // Run searches.
 func (c *SearchVectors) Run(ctx context.Context, s *Session) error {
 	vectors := s.Vectors(c.Collection)
 	search := client.Search{
-		Text: c.Text, Language: c.Language, K: int(c.K), WithMeta: true, WithVector: c.IncludeVector, Exact: c.Exact, MinScore: c.MinScore,
+		Text: c.Text, Language: c.Language,
+		K: int(c.K), Exact: c.Exact, MinScore: c.MinScore,
+		WithMeta: true, WithVector: c.IncludeVector,
 	}
 	switch {
 	case (c.Vector == "") == (c.Like == ""):

@@ -16,7 +16,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
-	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 // A Prompt is an interactive line editor.
@@ -64,7 +64,7 @@ func (s *Session) shell(ctx context.Context) (err error) {
 		if s.tx != nil {
 			prompt = "sql*> "
 		}
-		text, err := readStatement(prompt, lines.Prompt, sqlite.Complete)
+		text, err := readStatement(prompt, lines.Prompt, syntax.Complete)
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
@@ -115,7 +115,8 @@ func (s *Session) runLines(ctx context.Context, script string) error {
 	for len(lines) > 0 {
 		text, err := readStatement("", next, isComplete)
 		if err != nil {
-			return &ArgumentError{"<statement>", "ends inside a text, a comment or a transaction; that part was not run"}
+			return &ArgumentError{"<statement>",
+				"ends inside a text, a comment or a transaction; that part was not run"}
 		}
 		if err := s.runLine(ctx, text); errors.Is(err, errQuit) {
 			break
@@ -138,7 +139,9 @@ func (s *Session) runLine(ctx context.Context, text string) error {
 var bareCommand = regexp.MustCompile(`(?i)^[ \t]*(exit|quit|help|\\q)[; \t\r]*$`)
 
 // readStatement reads lines until they form a shell command or complete statements.
-func readStatement(prompt string, next func(prompt string) (string, error), complete func(string) bool) (string, error) {
+func readStatement(
+	prompt string, next func(prompt string) (string, error), complete func(string) bool,
+) (string, error) {
 	text := ""
 	for {
 		line, err := next(prompt)
@@ -177,7 +180,8 @@ func (s *Session) completeSQL(ctx context.Context, line string, pos int) (before
 	runes := []rune(line)
 	before, after = string(runes[:pos]), string(runes[pos:])
 	word := before[strings.LastIndexAny(before, " \t(),.=<>\"'`")+1:]
-	const query = "WITH t AS MATERIALIZED (SELECT name FROM sqlite_schema WHERE type IN ('table', 'view')" + userTablesOnly + ")" +
+	const query = "WITH t AS MATERIALIZED (SELECT name FROM sqlite_schema" +
+		" WHERE type IN ('table', 'view')" + userTablesOnly + ")" +
 		" SELECT name FROM (SELECT name FROM t UNION SELECT c.name FROM t, pragma_table_info(t.name) c)" +
 		" WHERE lower(substr(name, 1, length(?1))) = lower(?1) ORDER BY name"
 	for row, err := range s.QueryRows(ctx, query, word) {
@@ -191,22 +195,20 @@ func (s *Session) completeSQL(ctx context.Context, line string, pos int) (before
 
 // isComplete reports whether text ends with a complete statement, outside a transaction.
 func isComplete(text string) bool {
-	if !sqlite.Complete(text) {
+	if !syntax.Complete(text) {
 		return false
 	}
-	statements, err := sqlite.Split(text)
+	statements, err := syntax.Split(text)
 	if err != nil || len(statements) == 0 {
 		return true
 	}
 	begins := hasVerb(string(statements[0].SQL), "BEGIN")
-	return !begins || endsTransaction.Match(statements[len(statements)-1].SQL)
+	return !begins || endsTransaction(classOf(string(statements[len(statements)-1].SQL)).Verb)
 }
-
-var firstWord = regexp.MustCompile(`^\w*`)
 
 // hasVerb reports whether a statement starts with one of verbs.
 func hasVerb(statement string, verbs ...string) bool {
-	return slices.Contains(verbs, strings.ToUpper(firstWord.FindString(statement)))
+	return slices.Contains(verbs, syntax.FirstWord(statement))
 }
 
 // dotCommand runs a command of the shell.
@@ -246,11 +248,13 @@ func (s *Session) dotCommand(ctx context.Context, command string) error {
 const userTablesOnly = " AND tbl_name NOT LIKE 'sqlite\\_%' ESCAPE '\\' AND tbl_name <> '_kissvdb'"
 
 // ListTables is a query for the names and types of the user's tables and views.
-const ListTables = "SELECT name, type FROM sqlite_schema WHERE type IN ('table', 'view')" + userTablesOnly + " ORDER BY name"
+const ListTables = "SELECT name, type FROM sqlite_schema WHERE type IN ('table', 'view')" +
+	userTablesOnly + " ORDER BY name"
 
 // schema prints the CREATE statements of a table, or of all tables if table is empty.
 func (s *Session) schema(ctx context.Context, table string) error {
-	const query = "SELECT sql FROM sqlite_schema WHERE sql IS NOT NULL AND (?1 = '' OR lower(tbl_name) = lower(?1))" + userTablesOnly + " ORDER BY tbl_name, type DESC, name"
+	const query = "SELECT sql FROM sqlite_schema WHERE sql IS NOT NULL AND (?1 = '' OR lower(tbl_name) = lower(?1))" +
+		userTablesOnly + " ORDER BY tbl_name, type DESC, name"
 	for row, err := range s.sql().QueryRows(ctx, query, table) {
 		if err != nil {
 			return err

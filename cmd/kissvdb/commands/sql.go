@@ -22,7 +22,10 @@ type SQL struct {
 
 // Help returns the long text of --help.
 func (*SQL) Help() string {
-	return "Examples:\n\n  kissvdb sql 'SELECT * FROM books WHERE author = ?' --params '[\"Borges\"]'\n  kissvdb sql < changes.sql\n  kissvdb sql"
+	return "Examples:\n\n" +
+		"  kissvdb sql 'SELECT * FROM books WHERE author = ?' --params '[\"Borges\"]'\n" +
+		"  kissvdb sql < changes.sql\n" +
+		"  kissvdb sql"
 }
 
 // Run runs the statement, the standard input or the shell.
@@ -71,7 +74,8 @@ func (s *Session) runSQL(ctx context.Context, text string, params []any) error {
 	statements, err := splitScript(text)
 	switch {
 	case len(statements) == 1 && isControl(statements[0]):
-		return &ArgumentError{"<statement>", "a transaction ends with the command: give all its statements at once, or use the shell"}
+		return &ArgumentError{"<statement>",
+			"a transaction ends with the command: give all its statements at once, or use the shell"}
 	case slices.ContainsFunc(statements, needsSavepoints):
 		return s.runNested(ctx, statements, params)
 	case err != nil || len(statements) > 1: // let the node report a syntax error
@@ -80,7 +84,8 @@ func (s *Session) runSQL(ctx context.Context, text string, params []any) error {
 		return nil
 	}
 	text = statements[0]
-	if hasVerb(text, "INSERT", "REPLACE", "UPDATE", "DELETE", "CREATE", "DROP", "ALTER") || writingPragma.MatchString(text) {
+	if hasVerb(text, "INSERT", "REPLACE", "UPDATE", "DELETE", "CREATE", "DROP", "ALTER") ||
+		writingPragma.MatchString(text) {
 		return s.execSQL(ctx, text, params, false)
 	}
 	err = s.querySQL(ctx, text, params)
@@ -144,7 +149,11 @@ func (s *Session) execSQL(ctx context.Context, text string, params []any, script
 	if err != nil {
 		return err
 	}
-	return s.printResults(&client.ScriptResult{RowsAffected: r.RowsAffected, LastInsertID: r.LastInsertID, Results: []client.Result{*r}})
+	return s.printResults(&client.ScriptResult{
+		RowsAffected: r.RowsAffected,
+		LastInsertID: r.LastInsertID,
+		Results:      []client.Result{*r},
+	})
 }
 
 // script runs a script in one request.
@@ -198,7 +207,8 @@ func (s *Session) printResults(all *client.ScriptResult) error {
 func (s *Session) addRow(rows *results.Rows, columns []string, values []json.RawMessage) error {
 	cells := make([]string, len(values))
 	for i, value := range values {
-		if cells[i] = cell(value); string(value) == "null" {
+		cells[i] = cell(value)
+		if string(value) == "null" {
 			cells[i] = s.Out.Absent("NULL")
 		}
 	}

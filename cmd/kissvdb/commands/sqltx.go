@@ -1,31 +1,38 @@
 package commands
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/kissvdb/kissvdb/api/client"
-	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
 const foreignKeysOff = "PRAGMA foreign_keys=OFF"
 
 var (
-	beginsTransaction = regexp.MustCompile(`(?i)^BEGIN(?:\s+(DEFERRED|IMMEDIATE|EXCLUSIVE))?(?:\s+TRANSACTION)?$`)
-	endsTransaction   = regexp.MustCompile(`(?i)^(COMMIT|END|ROLLBACK)(\s+TRANSACTION)?$`)
-	setsForeignKeys   = regexp.MustCompile(`(?i)^PRAGMA\s+foreign_keys\s*=\s*(?:(OFF|NO|FALSE|0)|ON|YES|TRUE|1)$`)
-
 	errNested  = &ArgumentError{"BEGIN", "a transaction is open already; SAVEPOINT nests one"}
 	errUnended = &ArgumentError{"BEGIN", "has no COMMIT or ROLLBACK; nothing was run"}
 )
 
 func errNoBegin(statement string) error {
-	return &ArgumentError{strings.ToUpper(firstWord.FindString(statement)), "there is no BEGIN before"}
+	return &ArgumentError{syntax.FirstWord(statement), "has no matching BEGIN"}
 }
+
+// classOf returns the class of a statement. An invalid one is a write, whose error the node reports.
+func classOf(statement string) syntax.Class {
+	c, err := syntax.Classify(statement)
+	if err != nil {
+		return syntax.Class{Verb: syntax.VerbWrite}
+	}
+	return c
+}
+
+// endsTransaction reports whether a verb is COMMIT or ROLLBACK.
+func endsTransaction(v syntax.Verb) bool { return v == syntax.VerbCommit || v == syntax.VerbRollback }
 
 // isControl reports whether a statement begins or ends a transaction or a savepoint.
 func isControl(statement string) bool {
@@ -60,8 +67,8 @@ func (s *Session) runTyped(ctx context.Context, text string) error {
 		step, statements = firstStep(statements)
 		if isControl(step) {
 			err = s.control(ctx, step)
-		} else if keys := setsForeignKeys.FindStringSubmatch(step); keys != nil && s.tx == nil {
-			s.keysOff = keys[1] != ""
+		} else if c := classOf(step); c.Verb == syntax.VerbSetForeignKeys && s.tx == nil {
+			s.keysOff = !c.On
 		} else {
 			err = s.runSQL(ctx, step, nil)
 		}
@@ -71,22 +78,22 @@ func (s *Session) runTyped(ctx context.Context, text string) error {
 
 // control runs a typed statement for which isControl is true.
 func (s *Session) control(ctx context.Context, statement string) error {
-	begin := beginsTransaction.FindStringSubmatch(statement)
+	c := classOf(statement)
 	switch tx := s.tx; {
-	case begin != nil && tx != nil:
+	case c.Verb == syntax.VerbBegin && tx != nil:
 		return errNested
-	case begin != nil && strings.EqualFold(cmp.Or(begin[1], "DEFERRED"), "DEFERRED"):
-		return s.begin(ctx, client.Deferred)
-	case begin != nil:
+	case c.Verb == syntax.VerbBegin && c.Mode == record.SQLImmediate:
 		return s.begin(ctx, client.Immediate)
+	case c.Verb == syntax.VerbBegin && c.Mode == record.SQLDeferred:
+		return s.begin(ctx, client.Deferred)
 	case hasVerb(statement, "BEGIN"):
 		return &ArgumentError{"BEGIN", "takes only DEFERRED, IMMEDIATE or EXCLUSIVE; is a semicolon missing?"}
 	case tx == nil:
 		return errNoBegin(statement)
-	case !endsTransaction.MatchString(statement): // a savepoint, or a syntax error
+	case !endsTransaction(c.Verb): // a savepoint, or a syntax error
 		_, err := tx.Exec(ctx, statement)
 		return err
-	case hasVerb(statement, "ROLLBACK"):
+	case c.Verb == syntax.VerbRollback:
 		s.tx = nil
 		return tx.Rollback(ctx)
 	default:
@@ -120,7 +127,8 @@ func (s *Session) runNested(ctx context.Context, statements []string, params []a
 		statements = slices.Concat([]string{"SAVEPOINT script"}, statements, []string{"RELEASE script"})
 		total, err := s.runSteps(ctx, statements, params)
 		if err != nil {
-			_, _ = s.runSteps(ctx, []string{"ROLLBACK TO script", "RELEASE script"}, nil) // fails only if the transaction has ended
+			// This fails only if the transaction has ended.
+			_, _ = s.runSteps(ctx, []string{"ROLLBACK TO script", "RELEASE script"}, nil)
 			return err
 		}
 		return s.printResults(total)
@@ -142,18 +150,20 @@ func (s *Session) runNested(ctx context.Context, statements []string, params []a
 func nest(statements []string) (nested []string, err error) {
 	open := false
 	for _, statement := range statements {
-		begins, ends := beginsTransaction.MatchString(statement), endsTransaction.MatchString(statement)
-		switch {
-		case begins && open:
+		switch verb := classOf(statement).Verb; {
+		case verb == syntax.VerbBegin && open:
 			return nil, errNested
-		case ends && !open:
+		case endsTransaction(verb) && !open:
 			return nil, errNoBegin(statement)
-		case begins:
-			nested, open = append(nested, `SAVEPOINT "begin"`), true
-		case ends && hasVerb(statement, "ROLLBACK"):
-			nested, open = append(nested, `ROLLBACK TO "begin"`, `RELEASE "begin"`), false
-		case ends:
-			nested, open = append(nested, `RELEASE "begin"`), false
+		case verb == syntax.VerbBegin:
+			nested = append(nested, `SAVEPOINT "begin"`)
+			open = true
+		case verb == syntax.VerbRollback:
+			nested = append(nested, `ROLLBACK TO "begin"`, `RELEASE "begin"`)
+			open = false
+		case verb == syntax.VerbCommit:
+			nested = append(nested, `RELEASE "begin"`)
+			open = false
 		default:
 			nested = append(nested, statement)
 		}
@@ -183,10 +193,11 @@ func (s *Session) runSteps(ctx context.Context, statements []string, params []an
 		if _, err := s.tx.Exec(ctx, step); err != nil {
 			return nil, err
 		}
-		if _, name := sqlite.ParseSavepoint([]byte(step)); hasVerb(step, "SAVEPOINT") {
-			saved[name] = *total
-		} else if hasVerb(step, "ROLLBACK") {
-			total.RowsAffected, total.LastInsertID = saved[name].RowsAffected, saved[name].LastInsertID
+		switch c := classOf(step); c.Verb {
+		case syntax.VerbSavepoint:
+			saved[c.Name] = *total
+		case syntax.VerbRollbackTo:
+			total.RowsAffected, total.LastInsertID = saved[c.Name].RowsAffected, saved[c.Name].LastInsertID
 		}
 	}
 	return total, nil
@@ -194,7 +205,7 @@ func (s *Session) runSteps(ctx context.Context, statements []string, params []an
 
 // splitScript returns the statements of a text.
 func splitScript(text string) (statements []string, err error) {
-	all, err := sqlite.Split(text)
+	all, err := syntax.Split(text)
 	for _, statement := range all {
 		statements = append(statements, string(statement.SQL))
 	}

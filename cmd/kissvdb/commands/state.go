@@ -69,7 +69,9 @@ type Put struct {
 
 // Help returns the long text of --help.
 func (*Put) Help() string {
-	return "Examples:\n\n  kissvdb put job:1 '{\"state\":\"waiting\"}' --ttl 12h\n  kissvdb put motd - --text < motd.txt"
+	return "Examples:\n\n" +
+		"  kissvdb put job:1 '{\"state\":\"waiting\"}' --ttl 12h\n" +
+		"  kissvdb put motd - --text < motd.txt"
 }
 
 // Run puts the key.
@@ -103,7 +105,10 @@ type Del struct {
 
 // Help returns the long text of --help.
 func (*Del) Help() string {
-	return "A prefix has no wildcards, and kissvdb list shows what it matches. Its keys are deleted in batches, not atomically. Examples:\n\n  kissvdb del job:1\n  kissvdb del --prefix job:"
+	return "A prefix has no wildcards, and kissvdb list shows what it matches. " +
+		"Its keys are deleted in batches, not atomically. Examples:\n\n" +
+		"  kissvdb del job:1\n" +
+		"  kissvdb del --prefix job:"
 }
 
 // Run deletes the keys. If there is none, the error is ErrNotFound.
@@ -197,7 +202,9 @@ type List struct {
 
 // Help returns the long text of --help.
 func (*List) Help() string {
-	return "Keys are in byte order. Documents are keys too, which begin with doc: and the name of their collection. Example:\n\n  kissvdb list job: --limit 10"
+	return "Keys are in byte order. Documents are keys too, which begin with doc: and the name of their collection. " +
+		"Example:\n\n" +
+		"  kissvdb list job: --limit 10"
 }
 
 // indexPrefix is the prefix of the keys that index documents.
@@ -214,7 +221,8 @@ func (c *List) Run(ctx context.Context, s *Session) error {
 		if strings.HasPrefix(i.Key, indexPrefix) && !strings.HasPrefix(c.Prefix, indexPrefix) {
 			continue // derived from the documents
 		}
-		if err := rows.Add(itemJSON(i), i.Key, strconv.FormatUint(i.Revision, 10), s.formatTime(i.Expires), string(i.Value)); err != nil {
+		revision := strconv.FormatUint(i.Revision, 10)
+		if err := rows.Add(itemJSON(i), i.Key, revision, s.formatTime(i.Expires), string(i.Value)); err != nil {
 			return err
 		}
 		left--

@@ -18,7 +18,9 @@ type Tx struct {
 
 // Help returns the long text of --help.
 func (*Tx) Help() string {
-	return "Either all operations take effect, or none. The file has the body of POST /v1/tx, or only its array of operations. Example:\n\n  echo '[{\"op\":\"state.put\",\"key\":\"a\",\"value\":1},{\"op\":\"state.delete\",\"key\":\"b\"}]' | kissvdb tx -"
+	return "Either all operations take effect, or none. " +
+		"The file has the body of POST /v1/tx, or only its array of operations. Example:\n\n" +
+		`  echo '[{"op":"state.put","key":"a","value":1},{"op":"state.delete","key":"b"}]' | kissvdb tx -`
 }
 
 // Run runs the transaction.

@@ -25,7 +25,8 @@ func (c *CreateVectors) Run(ctx context.Context, s *Session) error {
 	if err := s.Vectors(c.Collection).Create(ctx, int(c.Dim), client.Metric(c.Metric)); err != nil {
 		return err
 	}
-	return s.Out.Note(map[string]any{"collection": c.Collection, "dim": c.Dim, "metric": c.Metric}, "%s: created", c.Collection)
+	created := map[string]any{"collection": c.Collection, "dim": c.Dim, "metric": c.Metric}
+	return s.Out.Note(created, "%s: created", c.Collection)
 }
 
 // ListVectors prints the collections of vectors.
@@ -55,9 +56,13 @@ func (*ListVectors) Run(ctx context.Context, s *Session) error {
 	}
 	rows := s.Out.Rows("COLLECTION", "VECTORS", "DIM", "METRIC", "UNINDEXED", "MEMORY", "UPDATED")
 	for _, c := range all {
-		object := collection{c.Name, c.Dim, c.Metric, c.Count, c.Deleted, c.Unindexed, c.Memory, millis(c.Created), millis(c.Updated)}
-		if err := rows.Add(object, c.Name, strconv.FormatUint(c.Count, 10), strconv.Itoa(c.Dim), string(c.Metric),
-			strconv.FormatUint(c.Unindexed, 10), fmt.Sprintf("%d MiB", c.Memory>>20), s.formatTime(c.Updated)); err != nil {
+		object := collection{
+			c.Name, c.Dim, c.Metric, c.Count, c.Deleted, c.Unindexed, c.Memory,
+			millis(c.Created), millis(c.Updated),
+		}
+		err := rows.Add(object, c.Name, strconv.FormatUint(c.Count, 10), strconv.Itoa(c.Dim), string(c.Metric),
+			strconv.FormatUint(c.Unindexed, 10), fmt.Sprintf("%d MiB", c.Memory>>20), s.formatTime(c.Updated))
+		if err != nil {
 			return err
 		}
 	}
@@ -80,7 +85,8 @@ type PutVector struct {
 
 // Help returns the long text of --help.
 func (*PutVector) Help() string {
-	return "An existing vector is replaced. For many vectors, kissvdb import is faster. Example:\n\n  kissvdb vector put books 17 '[0.12,0.5,-0.3]' --meta '{\"title\":\"Rayuela\"}'"
+	return "An existing vector is replaced. For many vectors, kissvdb import is faster. Example:\n\n" +
+		"  kissvdb vector put books 17 '[0.12,0.5,-0.3]' --meta '{\"title\":\"Rayuela\"}'"
 }
 
 // Run puts the vector.
@@ -175,7 +181,10 @@ type DeleteVectors struct {
 
 // Help returns the long text of --help.
 func (*DeleteVectors) Help() string {
-	return "Examples:\n\n  kissvdb vector del books 17\n  kissvdb vector del books --filter '{\"lang\":\"es\"}'\n  kissvdb vector del books --all"
+	return "Examples:\n\n" +
+		"  kissvdb vector del books 17\n" +
+		"  kissvdb vector del books --filter '{\"lang\":\"es\"}'\n" +
+		"  kissvdb vector del books --all"
 }
 
 // Run deletes the vectors.

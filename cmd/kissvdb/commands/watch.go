@@ -26,7 +26,9 @@ type Watch struct {
 
 // Help returns the long text of --help.
 func (*Watch) Help() string {
-	return "Continues on another node if one fails, without losing or repeating a change. Examples:\n\n  kissvdb watch job:\n  kissvdb watch --collection tasks --filter '{\"state\":\"open\"}' --snapshot -o json"
+	return "Continues on another node if one fails, without losing or repeating a change. Examples:\n\n" +
+		"  kissvdb watch job:\n" +
+		"  kissvdb watch --collection tasks --filter '{\"state\":\"open\"}' --snapshot -o json"
 }
 
 // recentEvents is the number of past events that watch prints by default.

@@ -34,7 +34,7 @@ const Formats = "table|csv|json|jsonl"
 func ParseFormat(name string) (Format, error) {
 	names := strings.Split(Formats, "|")
 	if !slices.Contains(names, name) {
-		return "", fmt.Errorf("%.40q is none of %s", name, strings.Join(names, ", "))
+		return "", fmt.Errorf("%.40q is not one of %s", name, strings.Join(names, ", "))
 	}
 	return Format(name), nil
 }

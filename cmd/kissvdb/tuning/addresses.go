@@ -31,6 +31,7 @@ func LimitArenas() {
 	}
 	_, set := os.LookupEnv(variable)
 	if program, err := os.Executable(); err == nil && !set {
-		_ = syscall.Exec(program, os.Args, append(os.Environ(), variable+"=1")) // on failure, the process continues unchanged
+		// On failure, the process continues unchanged.
+		_ = syscall.Exec(program, os.Args, append(os.Environ(), variable+"=1"))
 	}
 }

@@ -44,6 +44,15 @@ func prepareHeap() memory.Heap {
 	return memory.Prepare(smallHeap)
 }
 
+// Economize makes the heap grow little between collections, for a command that may run beside a node
+// in its container. Such a heap is small, so collections are cheap.
+func Economize() {
+	const percent = 30
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(percent)
+	}
+}
+
 // activity decides from a process's allocations when it returns memory to the system.
 type activity struct {
 	last, released uint64 // bytes allocated at the last observation, and when memory was returned
@@ -79,7 +88,11 @@ func tuneGC(ctx context.Context, prepared memory.Heap) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
-	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/scan/heap:bytes"}}
+	heap := []metrics.Sample{
+		{Name: "/gc/heap/live:bytes"},
+		{Name: "/gc/heap/allocs:bytes"},
+		{Name: "/gc/scan/heap:bytes"},
+	}
 	metrics.Read(heap)
 	live, allocated, scanned := &heap[0].Value, &heap[1].Value, &heap[2].Value
 	process := activity{last: allocated.Uint64(), released: allocated.Uint64()}

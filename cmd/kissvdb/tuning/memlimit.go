@@ -98,7 +98,8 @@ func machineMemory(root string) int64 {
 func outsideMemory(root string) int64 {
 	own := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
 	metrics.Read(own)
-	return max(0, field(path.Join(root, "proc/self/status"), "RssAnon:")-int64(own[0].Value.Uint64()-own[1].Value.Uint64()))
+	resident := field(path.Join(root, "proc/self/status"), "RssAnon:")
+	return max(0, resident-int64(own[0].Value.Uint64()-own[1].Value.Uint64()))
 }
 
 // field returns a size in bytes from a system file that has it in kB; 0 = not found.

@@ -30,7 +30,8 @@ func throttleSysmon() {
 	if errno != 0 || os.Getenv("GOMAXPROCS") == "1" {
 		return
 	}
-	if _, _, errno := syscall.AllThreadsSyscall(syscall.SYS_PRCTL, syscall.PR_SET_TIMERSLACK, uintptr(sysmonSlack), 0); errno != 0 {
+	_, _, errno = syscall.AllThreadsSyscall(syscall.SYS_PRCTL, syscall.PR_SET_TIMERSLACK, uintptr(sysmonSlack), 0)
+	if errno != 0 {
 		threads, _ := os.ReadDir("/proc/self/task") // with cgo there is only this way, which needs CAP_SYS_NICE
 		for _, thread := range threads {
 			_ = os.WriteFile("/proc/"+thread.Name()+"/timerslack_ns", []byte(strconv.Itoa(int(sysmonSlack))), 0)

@@ -1,0 +1,20 @@
+package commands
+
+import (
+	"testing"
+
+	"github.com/kissvdb/kissvdb/api/client"
+)
+
+func TestExplain(t *testing.T) {
+	const shortage = "n1 uses 180 of its 256 MiB of memory; the largest parts are idempotency_keys 120 MiB: " +
+		"wait until idempotency keys are forgotten, or give it more memory"
+	for want, err := range map[string]*client.Error{
+		"overloaded: too many; try again later": {Code: client.ErrOverloaded, Message: "too many"},
+		"insufficient_storage: " + shortage:     {Code: client.ErrInsufficientStorage, Message: shortage},
+	} {
+		if got := Explain(err); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
