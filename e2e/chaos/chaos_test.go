@@ -31,6 +31,7 @@ func TestChaos(t *testing.T) {
 	p.Seed, p.Dir, p.Faults = seed, dir, processFaults(t.Output())
 	p.Duration, p.Progress = 6*time.Second, 30*time.Second // the machine may be busy
 	p.Workload.Think = 30 * time.Millisecond               // or the clients take all the CPU time that other tests leave
+	p.Workload.Products = smallCatalog
 	report, err := new(run).execute(p)
 	if err != nil {
 		t.Error(err)

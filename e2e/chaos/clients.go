@@ -33,7 +33,8 @@ const (
 func tables(bulkRows int) (all []client.Statement) {
 	for _, sql := range append([]string{
 		"CREATE TABLE audit (t TEXT, r INTEGER DEFAULT (random()), at TEXT DEFAULT (datetime('now','subsec')))",
-		"CREATE TABLE bulk AS SELECT value AS id, printf('%0300d', value) AS x FROM generate_series(1, " + strconv.Itoa(bulkRows) + ")",
+		"CREATE TABLE bulk AS SELECT value AS id, printf('%0300d', value) AS x" +
+			" FROM generate_series(1, " + strconv.Itoa(bulkRows) + ")",
 		"CREATE INDEX by_x ON bulk (x)",
 		"CREATE TABLE sorted (x TEXT, place INTEGER)",
 		`CREATE TRIGGER fills AFTER INSERT ON audit WHEN new.rowid % 20 = 0 BEGIN
@@ -231,7 +232,8 @@ func (d *httpClient) read(ctx context.Context, r *check.Read) (uint64, error) {
 	switch {
 	case model == "sql":
 		var out struct{ Rows []struct{ N int } }
-		offset, err := c.Do(ctx, http.MethodPost, "/v1/sql/query?"+query.Encode(), map[string]any{"sql": "SELECT count(*) AS n FROM audit"}, &out)
+		body := map[string]any{"sql": "SELECT count(*) AS n FROM audit"}
+		offset, err := c.Do(ctx, http.MethodPost, "/v1/sql/query?"+query.Encode(), body, &out)
 		if err == nil {
 			r.Saw[check.SQLRows] = check.Item{Value: strconv.Itoa(out.Rows[0].N)}
 		}
@@ -405,7 +407,8 @@ func (d goClient) read(ctx context.Context, r *check.Read) (uint64, error) {
 		}
 		r.Saw[check.SQLRows] = check.Item{Value: strconv.Itoa(counted[0].N)}
 	case model == "vector":
-		hits, err := c.Vectors(points).Search(ctx, client.Search{Vector: []float32{1, 2, 3, 4}, K: 256, WithMeta: true, Exact: true})
+		search := client.Search{Vector: []float32{1, 2, 3, 4}, K: 256, WithMeta: true, Exact: true}
+		hits, err := c.Vectors(points).Search(ctx, search)
 		if err != nil {
 			return 0, err
 		}

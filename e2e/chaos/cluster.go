@@ -54,8 +54,10 @@ type cluster struct {
 	disks     map[string]*disk.Disk // by id; empty if the platform has none
 	history   *check.History        // of the clients
 
+	faultClients atomic.Int64 // how many clients the faults have started
+
 	epochs         []epoch // those that a restore has ended
-	id             string  // of the cluster that the last restore created; empty = there was none
+	id             string  // of the cluster that was founded, or that the last restore created
 	origin         uint64  // the current epoch begins after this offset
 	slowestRestore time.Duration
 
@@ -102,12 +104,23 @@ func (c *cluster) startFounders(peers []node.Peer, listen []string) error {
 		}
 		c.nodes = append(c.nodes, p)
 	}
+	err := eventually(recoveryTimeout, "a cluster to be founded", func(ctx context.Context) error {
+		view, err := c.nodes[0].Cluster(ctx)
+		c.id = view.Cluster
+		if err == nil && c.id == "" {
+			return errors.New("it has no id")
+		}
+		return errors.Join(c.exited(), err)
+	})
+	if err != nil {
+		return err
+	}
 	return c.waitReady()
 }
 
 // add starts a node with its own certificate and log file.
 func (c *cluster) add(config nodeConfig) (*member, error) {
-	own := filepath.Join(c.dir, config.ID)
+	own := filepath.Join(c.dir, config.host())
 	config.Backup = c.backup()
 	if c.tuning.TLS {
 		config.Certs = own + ".certs"
@@ -129,7 +142,11 @@ func (c *cluster) add(config nodeConfig) (*member, error) {
 
 // httpClient returns a client with its own connections to the nodes.
 func (c *cluster) httpClient() *http.Client {
-	return &http.Client{Transport: &http.Transport{DialContext: c.platform.dial, MaxIdleConnsPerHost: 64, DisableCompression: c.tuning.Uncompressed}}
+	return &http.Client{Transport: &http.Transport{
+		DialContext:         c.platform.dial,
+		MaxIdleConnsPerHost: 64,
+		DisableCompression:  c.tuning.Uncompressed,
+	}}
 }
 
 // close kills all nodes. With dump, they first write their goroutines' stacks to their logs.
@@ -186,17 +203,44 @@ func eventually(timeout time.Duration, what string, check func(context.Context) 
 	}
 }
 
-// waitReady waits until every node is up, ready and a voter.
+// waitReady waits until every node is up, ready, and a voter of the one cluster.
 func (c *cluster) waitReady() error {
 	for _, p := range c.nodes {
 		err := eventually(recoveryTimeout, p.config.ID+" to be ready", func(ctx context.Context) error {
-			return errors.Join(c.exited(), p.healthy(ctx))
+			return errors.Join(c.exited(), p.healthy(ctx), c.checkVoters(ctx, p))
 		})
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// checkVoters returns an error unless p is in the run's cluster, and knows all nodes as its voters.
+func (c *cluster) checkVoters(ctx context.Context, p *member) error {
+	view, err := p.Cluster(ctx)
+	if err != nil {
+		return err
+	}
+	if view.Cluster != c.id {
+		return fmt.Errorf("it is in a second cluster, %q", view.Cluster)
+	}
+	return each(c.nodes, func(one *member) error {
+		if !votes(view, one) {
+			return fmt.Errorf("%s runs, and has no vote", one.config.ID)
+		}
+		return nil
+	})
+}
+
+// votes reports whether a node is a voter in a view of the cluster.
+func votes(view e2e.ClusterView, p *member) bool {
+	for _, m := range view.Members {
+		if m.ID == p.config.ID {
+			return m.Voter
+		}
+	}
+	return false
 }
 
 // waitWrite waits until a write that was sent after the given time is acknowledged.

@@ -25,7 +25,10 @@ const (
 // add adds an amount that nobody else adds to a counter.
 func (w *worker) add(ctx context.Context) error {
 	w.writes++
-	a := &check.Add{Name: fmt.Sprint(check.CounterPrefix, w.random.IntN(counters)), By: int64(w.writes)*1000 + int64(w.id)}
+	a := &check.Add{
+		Name: fmt.Sprint(check.CounterPrefix, w.random.IntN(counters)),
+		By:   int64(w.writes)*1000 + int64(w.id),
+	}
 	if w.random.IntN(2) == 0 {
 		a.By = -a.By
 	}
@@ -61,7 +64,8 @@ func (r *run) coordinator(id int) (*coordinator, error) {
 	}
 	commits := goClient{c.Session(prepared)}
 	return &coordinator{client: c, commits: commits, worker: worker{
-		id: id, api: commits, history: r.history, random: rand.New(rand.NewPCG(r.Seed, uint64(id))), workload: r.Workload,
+		id: id, api: commits, history: r.history,
+		random: rand.New(rand.NewPCG(r.Seed, uint64(id))), workload: r.Workload,
 	}}, nil
 }
 
@@ -71,7 +75,8 @@ func (w workload) roles() []func(*coordinator, context.Context) error {
 		return nil
 	}
 	return []func(*coordinator, context.Context) error{
-		(*coordinator).hold, (*coordinator).hold, (*coordinator).produce, (*coordinator).consume, (*coordinator).consume,
+		(*coordinator).hold, (*coordinator).hold,
+		(*coordinator).produce, (*coordinator).consume, (*coordinator).consume,
 	}
 }
 
@@ -114,19 +119,16 @@ func (c *coordinator) commit(ctx context.Context, tx *client.Tx, key string, val
 	tx.Put(key, json.RawMessage(text))
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 	defer cancel()
-	op := check.Op{Client: c.id, Call: c.history.Now(), Outcome: check.Done, Writes: []check.Write{{Name: key, Value: string(text)}}}
+	op := check.Op{
+		Client: c.id, Call: c.history.Now(), Outcome: check.Done,
+		Writes: []check.Write{{Name: key, Value: string(text)}},
+	}
 	if err = c.commits.Commit(ctx, tx); errors.Is(err, client.ErrRevisionMismatch) {
 		op.Outcome = check.Never // the lock or the claim is lost, which the Write does not express
 		c.history.Add(op)
 		return nil
 	}
 	return c.record(&op, c.commits.Offset(), err)
-}
-
-// unique returns a text that nobody else uses.
-func (c *coordinator) unique() string {
-	c.writes++
-	return fmt.Sprintf("%d-%d", c.id, c.writes)
 }
 
 // hold takes the lock and writes under it. Like a holder that was paused, it ignores the loss

@@ -22,7 +22,8 @@ func takeCopy(c *cluster, p *member, r *rand.Rand, dir string) error {
 		return err
 	}
 	return each(c.others(p), func(other *member) error {
-		return eventually(recoveryTimeout, other.config.ID+" to see the start of "+p.config.ID, func(context.Context) error {
+		what := other.config.ID + " to see the start of " + p.config.ID
+		return eventually(recoveryTimeout, what, func(context.Context) error {
 			state, err := readIdentity(other.config.Dir)
 			if seen := state.Peers[p.config.ID].Boot; err == nil && seen <= copied.Boot {
 				err = fmt.Errorf("it knows boot number %d, and the copy has %d", seen, copied.Boot)

@@ -147,7 +147,9 @@ func unmountMajority(c *cluster, p *member, r *rand.Rand) error {
 	return inOrder(
 		func() error { return each(c.nodes, (*member).kill) },
 		func() error {
-			return each(empty, func(p *member) error { return errors.Join(os.Rename(p.config.Dir, p.config.Dir+".old"), p.start()) })
+			return each(empty, func(p *member) error {
+				return errors.Join(os.Rename(p.config.Dir, p.config.Dir+".old"), p.start())
+			})
 		},
 		func() error {
 			time.Sleep(time.Second)
@@ -167,7 +169,8 @@ func unmountMajority(c *cluster, p *member, r *rand.Rand) error {
 // vacuumOffline rewrites the vectors of a node while it is down.
 func vacuumOffline(c *cluster, p *member, r *rand.Rand) error {
 	return restartAfter(p, r, p.stop, func() error {
-		_, err := offline.Vacuum(context.Background(), offline.Config{Dir: p.config.Dir, Events: c.tuning.events()}, points)
+		config := offline.Config{Dir: p.config.Dir, Events: c.tuning.events()}
+		_, err := offline.Vacuum(context.Background(), config, points)
 		fmt.Fprintf(p.log, "vacuum: %v\n", err) // no snapshot may have the collection yet
 		return nil
 	})

@@ -32,7 +32,9 @@ func processFaults(out io.Writer) []fault {
 		return faults
 	}
 	fmt.Fprintln(out, "the nodes' data is on disks that can lose what was not synced")
-	all := slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return f.name == "disk" || f.name == "full-start" })
+	all := slices.DeleteFunc(slices.Clone(faults), func(f fault) bool {
+		return f.name == "disk" || f.name == "full-start"
+	})
 	for i, f := range all {
 		if f.exclusive && f.name != "all" {
 			all[i].inject = synced(f.inject)

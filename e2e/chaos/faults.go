@@ -20,22 +20,38 @@ type fault struct {
 	// An exclusive fault starts and ends with a healthy cluster, because it takes away data or
 	// votes. Only benign faults overlap with it: those that merely delay.
 	exclusive, benign bool
-	inject            func(c *cluster, victim *member, r *rand.Rand) error
+	// needs reports whether a cluster of so many nodes is fit for the fault; nil = all are.
+	needs  func(nodes int, elastic bool) bool
+	inject func(c *cluster, victim *member, r *rand.Rand) error
 }
 
 // faults are those that every platform supports.
 var faults = []fault{
-	{name: "kill", inject: func(_ *cluster, p *member, r *rand.Rand) error { return restartAfter(p, r, p.kill, nothing) }},
-	{name: "stop", inject: func(_ *cluster, p *member, r *rand.Rand) error { return restartAfter(p, r, p.stop, nothing) }},
+	{name: "kill", inject: func(_ *cluster, p *member, r *rand.Rand) error {
+		return restartAfter(p, r, p.kill, nothing)
+	}},
+	{name: "stop", inject: func(_ *cluster, p *member, r *rand.Rand) error {
+		return restartAfter(p, r, p.stop, nothing)
+	}},
+	{name: "midway", inject: restartMidway},
 	{name: "pause", inject: pauseNode},
-	{name: "cut", benign: true, inject: network(func(l *link, _ *rand.Rand) { l.Cut = true }, func(l *link) { l.Cut = false })},
+	{name: "cut", benign: true, inject: network(
+		func(l *link, _ *rand.Rand) { l.Cut = true },
+		func(l *link) { l.Cut = false },
+	)},
 	{name: "slow", benign: true, inject: network(func(l *link, r *rand.Rand) {
 		l.Delay, l.Rate = time.Duration(r.IntN(200))*time.Millisecond, 50_000<<r.IntN(8)
 	}, func(l *link) { l.Delay, l.Rate = 0, 0 })},
 	{name: "late", benign: true, inject: network(func(l *link, r *rand.Rand) {
 		l.Late = choose(r, 100*time.Millisecond, time.Second, 7*time.Second)
 	}, func(l *link) { l.Late = 0 })},
-	{name: "halfopen", inject: network(func(l *link, r *rand.Rand) { l.Generation++; l.Duplicate = r.IntN(2) == 0 }, func(l *link) { l.Duplicate = false })},
+	{name: "halfopen", inject: network(
+		func(l *link, r *rand.Rand) {
+			l.Generation++
+			l.Duplicate = r.IntN(2) == 0
+		},
+		func(l *link) { l.Duplicate = false },
+	)},
 	{name: "disk", inject: fillDisk},
 	{name: "clock", inject: setClock},
 	{name: "leader", inject: moveLeader},
@@ -50,7 +66,9 @@ var faults = []fault{
 	{name: "all", exclusive: true, inject: func(c *cluster, _ *member, r *rand.Rand) error {
 		return killAll(c, r, func(*member) error { return nil })
 	}},
-	{name: "wipe", exclusive: true, inject: func(_ *cluster, p *member, r *rand.Rand) error { return restartAfter(p, r, p.kill, p.wipe) }},
+	{name: "wipe", exclusive: true, inject: func(_ *cluster, p *member, r *rand.Rand) error {
+		return restartAfter(p, r, p.kill, p.wipe)
+	}},
 	{name: "copy", exclusive: true, inject: oldCopy},
 	{name: "flip", exclusive: true, inject: damage(func(content []byte, r *rand.Rand) []byte {
 		content[r.IntN(len(content))] ^= 1 << r.IntN(8)
@@ -62,14 +80,21 @@ var faults = []fault{
 	{name: "amnesia", exclusive: true, inject: amnesia},
 	{name: "truncate", exclusive: true, inject: truncateLog},
 	{name: "unmount", exclusive: true, inject: unmountMajority},
-	{name: "member", exclusive: true, inject: joinAndLeave},
-	{name: "remove", exclusive: true, inject: leaveAndReturn},
-	{name: "demote", exclusive: true, inject: demote},
+	{name: "member", exclusive: true, needs: static, inject: joinAndLeave},
+	{name: "remove", exclusive: true, needs: static, inject: leaveAndReturn},
+	{name: "return", exclusive: true, needs: static, inject: returnByJoin},
+	{name: "demote", exclusive: true, needs: static, inject: demote},
 	{name: "full", exclusive: true, inject: fillAll},
 	{name: "full-start", exclusive: true, inject: startOnFullDisks},
 	{name: "lost-majority", exclusive: true, inject: loseMajority},
 	{name: "restore", exclusive: true, inject: loseAll},
 }
+
+// static accepts a cluster whose members an operator changes.
+func static(_ int, elastic bool) bool { return !elastic }
+
+// scaledUp accepts an elastic cluster that has more nodes than it lists.
+func scaledUp(nodes int, elastic bool) bool { return elastic && nodes > founders }
 
 func choose[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
 
@@ -198,7 +223,8 @@ func startOnFullDisks(c *cluster, _ *member, r *rand.Rand) error {
 	}
 	return eventually(recoveryTimeout, "a read on full disks", func(ctx context.Context) (err error) {
 		for _, one := range c.nodes { // one that was far behind cannot catch up
-			if _, err = one.Do(ctx, http.MethodGet, "/v1/state?limit=1&consistency=linearizable", nil, nil); err == nil {
+			_, err = one.Do(ctx, http.MethodGet, "/v1/state?limit=1&consistency=linearizable", nil, nil)
+			if err == nil {
 				break
 			}
 		}

@@ -19,7 +19,9 @@ const maxPeerConns = 128
 // sendGarbage connects to the peer port of a node, as a port scanner or a misconfigured client
 // would. Sometimes it opens more connections than the port accepts.
 func sendGarbage(c *cluster, p *member, r *rand.Rand) error {
-	texts := []string{choose(r, "", "GET / HTTP/1.1\r\nHost: a\r\n\r\n", "\x16\x03\x01\x00\x05hello", strings.Repeat("\xff", 300))}
+	texts := []string{
+		choose(r, "", "GET / HTTP/1.1\r\nHost: a\r\n\r\n", "\x16\x03\x01\x00\x05hello", strings.Repeat("\xff", 300)),
+	}
 	if r.IntN(4) == 0 {
 		texts = make([]string, maxPeerConns+1)
 	}
@@ -84,6 +86,6 @@ func appendMalformedCall(b []byte, seq uint64, r *rand.Rand) []byte {
 	frame := binary.BigEndian.AppendUint32(nil, uint32(len(payload)))
 	frame = binary.BigEndian.AppendUint64(frame, seq)
 	frame = binary.BigEndian.AppendUint32(frame, 1000) // ms for the answer
-	frame = append(append(frame, byte(1+r.IntN(peer.MethodForwardUndecided))), payload...)
+	frame = append(append(frame, byte(1+r.IntN(peer.MethodCopy))), payload...)
 	return append(binary.BigEndian.AppendUint32(b, crc32.Checksum(frame, crc32.MakeTable(crc32.Castagnoli))), frame...)
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,14 +19,19 @@ const attemptTimeout = 3 * time.Second
 // ledgerTables create the ledger of package check. A posting with a base overwrites the balance,
 // like a client that computes it from what it has read.
 var ledgerTables = []string{
-	fmt.Sprintf("CREATE TABLE accounts AS SELECT value AS id, 0 AS balance, '' AS list FROM generate_series(0, %d)", len(check.Accounts{})-1),
-	"CREATE TABLE postings (id INTEGER PRIMARY KEY, account INTEGER, amount INTEGER, base INTEGER)",
+	fmt.Sprintf("CREATE TABLE accounts AS SELECT value AS id, 0 AS balance, '' AS list, 0 AS drawn"+
+		" FROM generate_series(0, %d)",
+		len(check.Accounts{})-1),
+	"CREATE UNIQUE INDEX by_id ON accounts (id)",
+	`CREATE TABLE postings (id INTEGER PRIMARY KEY, account INTEGER REFERENCES accounts (id), amount INTEGER, base INTEGER,
+		random DEFAULT 0, now DEFAULT 0)`,
 	fmt.Sprintf(`CREATE TRIGGER posts AFTER INSERT ON postings BEGIN
-		UPDATE accounts SET balance = coalesce(new.base, balance) + new.amount, list = substr(list || ' ' || new.id, -%d) WHERE id = new.account;
+		UPDATE accounts SET balance = coalesce(new.base, balance) + new.amount, list = substr(list || ' ' || new.id, -%d),
+			drawn = drawn + new.random + new.now WHERE id = new.account;
 	END`, check.ListBytes),
 }
 
-const selectAccounts = "SELECT balance, list FROM accounts ORDER BY id"
+const selectAccounts = "SELECT balance, list, drawn FROM accounts ORDER BY id"
 
 // object is a JSON object.
 type object = map[string]any
@@ -38,19 +44,25 @@ func (w *worker) transfer() []check.Posting {
 	accounts, amount := w.random.Perm(len(check.Accounts{})), 1+w.random.IntN(100)
 	w.writes += 2
 	id := int64(w.id)*1e9 + int64(w.writes)
-	return []check.Posting{{ID: id - 1, Account: accounts[0], Amount: -amount}, {ID: id, Account: accounts[1], Amount: amount}}
+	return []check.Posting{
+		{ID: id - 1, Account: accounts[0], Amount: -amount},
+		{ID: id, Account: accounts[1], Amount: amount},
+	}
 }
 
-// post returns the statement of a posting. base may be nil.
+// post returns the statement of a posting in an open transaction. base may be nil.
 func post(p check.Posting, base *int) object {
-	return object{"sql": "INSERT INTO postings VALUES (?, ?, ?, ?)", "params": []any{p.ID, p.Account, p.Amount, base}}
+	const sql = `INSERT INTO postings VALUES (?, ?, ?, ?, random() % 1000000, CAST(unixepoch('now', 'subsec') * 1000 AS INTEGER))
+		RETURNING random, now`
+	return object{"sql": sql, "params": []any{p.ID, p.Account, p.Amount, base}}
 }
 
 // slowStatements returns statements without a lasting effect that are too slow to run within apply.
 // Most are so only by their kind, which costs no time.
 func (w *worker) slowStatements() []object {
 	if w.random.IntN(16) == 0 {
-		return []object{{"sql": "UPDATE accounts SET id = -1 WHERE (SELECT sum(value) FROM generate_series(1, 60000)) = 0"}}
+		const sql = "UPDATE accounts SET id = -1 WHERE (SELECT sum(value) FROM generate_series(1, 60000)) = 0"
+		return []object{{"sql": sql}}
 	}
 	return []object{{"sql": "CREATE TABLE scratch (x)"}, {"sql": "DROP TABLE scratch"}}
 }
@@ -88,7 +100,8 @@ func (w *worker) singleTransfer(ctx context.Context) error {
 func readAccounts(ctx context.Context, c *e2e.Client, history *check.History, id int) error {
 	op := check.Op{Client: id, Call: history.Now(), Outcome: check.Never}
 	var out accountRows
-	offset, err := c.Do(ctx, http.MethodPost, "/v1/sql/query?consistency=linearizable&wait_ms=3000", object{"sql": selectAccounts}, &out)
+	const path = "/v1/sql/query?consistency=linearizable&wait_ms=3000"
+	offset, err := c.Do(ctx, http.MethodPost, path, object{"sql": selectAccounts}, &out)
 	if err == nil {
 		op.Transaction = &check.Transaction{Queries: []check.Query{{Saw: out.Rows}}, First: offset, Last: offset}
 		history.Add(op)
@@ -104,19 +117,32 @@ func (w *worker) singleQuery(ctx context.Context) error {
 	return nil
 }
 
-// send sends a request to one node after the other, with the same idempotency key, until one
+// nextNode returns a client of the next node, with the worker's credential.
+func (w *worker) nextNode() *e2e.Client {
+	c := *w.ledger.node()
+	c.Key = cmp.Or(w.token, c.Key)
+	return &c
+}
+
+// send is request for a POST.
+func (w *worker) send(ctx context.Context, path string, body object, out any) (uint64, check.Outcome, error) {
+	return w.request(ctx, http.MethodPost, path, body, out)
+}
+
+// request sends a request to one node after the other, with the same idempotency key, until one
 // decides it or ctx ends. The error is nil if it is check.Done.
-func (w *worker) send(ctx context.Context, path string, body object, out any) (offset uint64, outcome check.Outcome, err error) {
-	w.writes++
-	header := http.Header{"Idempotency-Key": {fmt.Sprintf("%d-%d", w.id, w.writes)}}
+func (w *worker) request(
+	ctx context.Context, method, path string, body, out any,
+) (offset uint64, outcome check.Outcome, err error) {
+	header := http.Header{"Idempotency-Key": {w.unique()}}
 	if _, reads := out.(*accountRows); reads {
 		header = nil
 	}
 	for outcome, err = check.Never, ctx.Err(); ctx.Err() == nil; time.Sleep(retryPause) {
-		c := *w.ledger.node()
+		c := w.nextNode()
 		c.Header = header
 		attempt, cancel := context.WithTimeout(ctx, attemptTimeout)
-		offset, err = c.Do(attempt, http.MethodPost, path, body, out)
+		offset, err = c.Do(attempt, method, path, body, out)
 		cancel()
 		var failure *e2e.Failure
 		switch {
@@ -134,8 +160,8 @@ func (w *worker) send(ctx context.Context, path string, body object, out any) (o
 // transient reports whether err may be the result of a fault.
 func transient(err error) bool {
 	var failure *e2e.Failure
-	return !errors.As(err, &failure) ||
-		slices.Contains([]int{http.StatusServiceUnavailable, http.StatusGatewayTimeout, http.StatusInsufficientStorage}, failure.Status)
+	statuses := []int{http.StatusServiceUnavailable, http.StatusGatewayTimeout, http.StatusInsufficientStorage}
+	return !errors.As(err, &failure) || slices.Contains(statuses, failure.Status)
 }
 
 // refusedAs reports whether err is a response with this error code or sqlite_code.

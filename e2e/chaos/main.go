@@ -11,7 +11,10 @@
 //	run.go, verify.go, report.go      a run, the checks at its end, and its result
 //	work.go, clients.go               the clients; readers.go and viewer.go follow the stream
 //	ledger.go, transaction.go         their transfers between accounts, and SQL transactions
+//	script.go, midway.go              SQL scripts and their flaws; restarts within a transaction
+//	coordination.go, catalog.go       counters, a lock and a queue; filters, searches and rules
 //	faults.go, datafaults.go          faults; also copy.go, members.go and restore.go
+//	volumes.go, twins.go              volumes that are lost or missing; two processes of one node
 //	cluster.go, member.go, node.go    the nodes; links.go is the network between them
 //	process.go, disks.go              nodes as processes, on disks that can lose data
 //	seeds.go, simulation.go           simulated runs, one process for each seed
@@ -60,13 +63,16 @@ func exit(err error) {
 func command(args []string, out io.Writer) error {
 	flags := flag.NewFlagSet("chaos", flag.ExitOnError)
 	p, c := processPlan(out), campaign{Out: out}
-	flags.Uint64Var(&p.Seed, "seed", uint64(time.Now().UnixNano()), "determines the faults; with --simulate, the first seed")
+	flags.Uint64Var(&p.Seed, "seed", uint64(time.Now().UnixNano()),
+		"determines the faults; with --simulate, the first seed")
 	flags.DurationVar(&p.Duration, "duration", time.Minute, "how long to inject faults, in real time")
 	list := flags.String("faults", "", "kinds of faults, separated by commas; empty = all")
-	flags.DurationVar(&p.Progress, "progress", p.Progress, "without --simulate: how soon writes must resume after a fault")
+	flags.DurationVar(&p.Progress, "progress", p.Progress,
+		"without --simulate: how soon writes must resume after a fault")
 	flags.IntVar(&p.Nodes, "nodes", p.Nodes, "without --simulate: number of nodes")
 	flags.IntVar(&p.Clients, "clients", p.Clients, "without --simulate: number of clients")
-	simulated := flags.Bool("simulate", false, "run in simulated time; each seed picks the cluster, its limits and its faults")
+	simulated := flags.Bool("simulate", false,
+		"run in simulated time; each seed picks the cluster, its limits and its faults")
 	flags.IntVar(&c.Seeds, "seeds", 0, "with --simulate: the most seeds to run; 0 = no limit")
 	flags.IntVar(&c.Workers, "workers", runtime.GOMAXPROCS(0), "with --simulate: seeds that run at a time")
 	flags.BoolVar(&c.Continue, "continue", false, "with --simulate: continue after a seed has failed")
@@ -74,7 +80,8 @@ func command(args []string, out io.Writer) error {
 		return err
 	}
 	if flags.NArg() > 0 || p.Duration <= 0 || min(p.Nodes, p.Clients, c.Workers) < 1 || c.Seeds < 0 {
-		return errors.New("chaos takes only flags; --duration, --nodes, --clients and --workers must be positive, and --seeds not negative")
+		return errors.New("chaos takes only flags; " +
+			"--duration, --nodes, --clients and --workers must be positive, and --seeds not negative")
 	}
 	if err := checkMode(flags, *simulated); err != nil {
 		return err
@@ -123,6 +130,7 @@ func checkMode(flags *flag.FlagSet, simulated bool) (err error) {
 func processPlan(out io.Writer) plan {
 	return plan{
 		Progress: 10 * time.Second, Nodes: 3, Clients: 6, Overlap: 2, Out: out,
-		Platform: processes{}, Tuning: processTuning, Workload: workload{LargeValue: 30 << 10, BulkRows: 400, Coordinated: true},
+		Platform: processes{}, Tuning: processTuning,
+		Workload: workload{LargeValue: 30 << 10, BulkRows: 400, Coordinated: true, Products: largeCatalog},
 	}
 }

@@ -119,10 +119,18 @@ func (p *member) release() {
 	p.log.Close()
 }
 
-// healthy returns an error unless the node is ready and sees all members as reachable voters.
-func (p *member) healthy(ctx context.Context) error {
+// ready returns an error unless the node is ready.
+func (p *member) ready(ctx context.Context) error {
 	if ok, why := p.Ready(ctx); !ok {
 		return errors.New(why)
+	}
+	return nil
+}
+
+// healthy returns an error unless the node is ready and sees all members as reachable voters.
+func (p *member) healthy(ctx context.Context) error {
+	if err := p.ready(ctx); err != nil {
+		return err
 	}
 	view, err := p.Cluster(ctx)
 	if err != nil {

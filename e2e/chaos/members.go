@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/kissvdb/kissvdb/e2e"
 )
 
@@ -27,17 +29,22 @@ func (p *member) addMember(c nodeConfig, voter bool) error {
 	return p.request(http.MethodPost, membersPath, map[string]any{"id": c.ID, "address": c.Address, "voter": voter})
 }
 
-// removeMember removes a running member through p, and checks that it stays out, also after a
-// restart.
-func (p *member) removeMember(removed *member, r *rand.Rand) error {
-	id := removed.config.ID
-	err := eventually(recoveryTimeout, id+" to be removed", func(ctx context.Context) error {
+// remove removes a member through p.
+func (p *member) remove(id string) error {
+	return eventually(recoveryTimeout, id+" to be removed", func(ctx context.Context) error {
 		_, err := p.Do(ctx, http.MethodDelete, membersPath+"/"+id, nil, nil)
 		if failure := (*e2e.Failure)(nil); errors.As(err, &failure) && failure.Status == http.StatusNotFound {
 			return nil // an earlier attempt has succeeded
 		}
 		return err
 	})
+}
+
+// removeMember removes a running member through p, and checks that it stays out, also after a
+// restart.
+func (p *member) removeMember(removed *member, r *rand.Rand) error {
+	id := removed.config.ID
+	err := p.remove(id)
 	if err == nil && r.IntN(2) == 0 {
 		err = restartAfter(removed, r, removed.kill, choose(r, nothing, removed.wipe))
 	}
@@ -100,6 +107,48 @@ func leaveAndReturn(c *cluster, p *member, r *rand.Rand) error {
 		return err
 	}
 	return through.addMember(p.config, true)
+}
+
+// returnByJoin removes a node that is down, and starts it with a setting to join, which brings it
+// back. Its messages are late, so that news of the removal arrives after that of the return.
+func returnByJoin(c *cluster, p *member, r *rand.Rand) error {
+	through := choose(r, c.others(p)...)
+	delay := func(late time.Duration) {
+		for _, other := range c.others(p) {
+			p.link(other, func(l *link) { l.Late = late })
+		}
+	}
+	if err := inOrder(p.kill, func() error { return through.remove(p.config.ID) }); err != nil {
+		return err
+	}
+	p.config.Join = []string{through.config.Address}
+	delay(choose(r, 300*time.Millisecond, 900*time.Millisecond))
+	err := p.start()
+	time.Sleep(5 * time.Second)
+	delay(0)
+	p.config.Join = nil
+	if err != nil {
+		return err
+	}
+	return inOrder(c.waitReady, func() error { return restartAfter(p, r, p.stop, nothing) })
+}
+
+// scale stops some of the nodes that an elastic cluster does not list, all at once. When they are
+// removed, they start again, with their data or without.
+func scale(c *cluster, _ *member, r *rand.Rand) error {
+	leaving := c.nodes[founders+r.IntN(len(c.nodes)-founders):]
+	var stopping errgroup.Group
+	for _, p := range leaving {
+		stopping.Go(p.stop)
+	}
+	if err := stopping.Wait(); err != nil {
+		return err
+	}
+	err := eventually(recoveryTimeout, "the stopped nodes to be removed", c.nodes[0].healthy)
+	if err != nil {
+		return err
+	}
+	return each(leaving, func(p *member) error { return restartAfter(p, r, nothing, choose(r, nothing, p.wipe)) })
 }
 
 // demote takes the vote of a member for a while.
@@ -166,7 +215,8 @@ func (p *member) refuses(q adminRequest) error {
 func makeMistake(_ *cluster, p *member, r *rand.Rand) error {
 	return p.refuses(choose(r,
 		adminRequest{http.MethodPost, membersPath, map[string]any{"id": "x", "address": "no port"}},
-		adminRequest{http.MethodPost, membersPath, map[string]any{"id": strings.Repeat("x", 100), "address": "127.0.0.1:1"}},
+		adminRequest{http.MethodPost, membersPath,
+			map[string]any{"id": strings.Repeat("x", 100), "address": "127.0.0.1:1"}},
 		adminRequest{http.MethodPost, leaderPath, map[string]any{"id": "x"}},
 		adminRequest{http.MethodDelete, membersPath + "/x", nil},
 	))
@@ -178,7 +228,8 @@ func (p *member) keepsSoleVoter() error {
 	id, address := p.config.ID, p.config.Address
 	return errors.Join(
 		p.refuses(adminRequest{http.MethodDelete, membersPath + "/" + id, nil}),
-		p.refuses(adminRequest{http.MethodPost, membersPath, map[string]any{"id": id, "address": address, "voter": false}}),
+		p.refuses(adminRequest{http.MethodPost, membersPath,
+			map[string]any{"id": id, "address": address, "voter": false}}),
 		p.refuses(adminRequest{http.MethodPost, membersPath, map[string]any{"id": "x", "address": address}}),
 		p.refuses(adminRequest{http.MethodPost, leaderPath, map[string]any{}}),
 		p.addMember(p.config, true),
@@ -192,7 +243,11 @@ func startStranger(c *cluster, p *member, r *rand.Rand) error {
 	if err != nil {
 		return err
 	}
-	config := nodeConfig{ID: "stranger-" + p.config.ID, Address: addresses[0], Listen: addresses[1], Tuning: c.tuning, Foreign: true}
+	config := nodeConfig{
+		ID:      "stranger-" + p.config.ID,
+		Address: addresses[0], Listen: addresses[1],
+		Tuning: c.tuning, Foreign: true,
+	}
 	config.Tuning.BackupInterval = 0
 	if r.IntN(2) == 0 {
 		config.Dir = filepath.Join(c.dir, config.ID)

@@ -1,12 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net"
+	"slices"
 	"time"
 
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
@@ -16,21 +18,46 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/event"
 	"github.com/kissvdb/kissvdb/node"
 	"github.com/kissvdb/kissvdb/node/archive"
+	"github.com/kissvdb/kissvdb/node/integrity"
 )
 
 // nodeConfig holds the settings of a node.
 type nodeConfig struct {
 	ID, Dir, Listen string
+	Host            string        // name of its machine; empty = ID
 	Address         string        // of its peer port
-	Peers           []node.Peer   // that found the cluster
-	Join            []string      // or the peer ports of a running one
+	Peers           []node.Peer   // all nodes of the cluster; the first of them found it
+	Join            []string      // the peer ports of a running one, to join it instead
 	NonVoter        bool          // with Join
 	Skew            time.Duration // of its clock
 	Certs           string        // directory of its certificate; empty = no TLS
-	Foreign         bool          // it belongs to another cluster
+	Foreign         bool          // it belongs to another cluster, or is a twin: its steps are not observed
 	RealDisk        bool          // the disk reports the free space, not the environment
 	Backup          string        // directory of the continuous backup
 	Tuning          tuning
+}
+
+func (c nodeConfig) host() string { return cmp.Or(c.Host, c.ID) }
+
+// founders is how many nodes an elastic cluster lists.
+const founders = 3
+
+// membership returns the settings that say which cluster the node belongs to.
+func (c nodeConfig) membership() (peers []node.Peer, join, permanent []string) {
+	switch {
+	case len(c.Join) > 0:
+		return nil, c.Join, nil
+	case !c.Tuning.Elastic || len(c.Peers) == 0:
+		return c.Peers, nil, nil
+	}
+	for _, p := range c.Peers[:founders] {
+		join = append(join, p.Address)
+		permanent = append(permanent, p.ID)
+	}
+	if slices.Contains(permanent, c.ID) {
+		return c.Peers[:founders], nil, permanent
+	}
+	return nil, join, permanent
 }
 
 // tuning holds the settings that all nodes of a run share.
@@ -45,6 +72,7 @@ type tuning struct {
 	SegmentBytes     int64 // of the event log
 	Ring             int   // events in memory
 	ManyKeys         int64
+	Elastic          bool // the nodes beyond the founders are members while they run
 	TLS              bool // between nodes
 	Traced           bool
 	Uncompressed     bool // clients do not ask for compressed responses
@@ -83,16 +111,20 @@ type server struct {
 	hooks   node.Hooks
 	address string // of the API
 	listen  func(network, address string) (net.Listener, error)
-	opened  func() // called when the node is open
+	opened  func()      // called when the node is open
+	damaged func(error) // called before the node restarts to replace its data
 }
 
 func newServer(c nodeConfig, log io.Writer, freeSpace func() uint64) (*server, error) {
 	t := c.Tuning
 	cfg := node.Config{
-		ID: c.ID, Dir: c.Dir, Keyed: true, URL: "http://" + c.Listen, Version: "chaos", Logger: slog.New(slog.NewTextHandler(log, nil)),
-		Peers: c.Peers, Join: c.Join, NonVoter: c.NonVoter, PeerAddress: c.Address, MaxPeerConns: maxPeerConns,
-		SnapshotInterval: t.SnapshotInterval, ChecksumInterval: t.ChecksumInterval, LogBytes: t.LogBytes, Events: t.events(),
+		ID: c.ID, Dir: c.Dir, Keyed: true, URL: "http://" + c.Listen, Version: "chaos",
+		Logger:   slog.New(slog.NewTextHandler(log, nil)),
+		NonVoter: c.NonVoter, PeerAddress: c.Address, MaxPeerConns: maxPeerConns,
+		SnapshotInterval: t.SnapshotInterval, ChecksumInterval: t.ChecksumInterval,
+		LogBytes: t.LogBytes, Events: t.events(),
 	}
+	cfg.Peers, cfg.Join, cfg.Permanent = c.membership()
 	hooks := node.Hooks{
 		Heartbeat: t.Heartbeat, SnapshotEntries: t.SnapshotEntries, TrailingLogs: t.TrailingLogs, ManyKeys: t.ManyKeys,
 		Wall: func() time.Time { return time.Now().Add(c.Skew) },
@@ -112,18 +144,24 @@ func newServer(c nodeConfig, log io.Writer, freeSpace func() uint64) (*server, e
 		if err != nil {
 			return nil, err
 		}
-		cfg.Credentials = func() node.Credentials { return node.Credentials{Certificate: certificate, Authorities: authorities} }
+		cfg.Credentials = func() node.Credentials {
+			return node.Credentials{Certificate: certificate, Authorities: authorities}
+		}
 	}
-	return &server{node: cfg, hooks: hooks, address: c.Listen, listen: net.Listen, opened: func() {}}, nil
+	return &server{
+		node: cfg, hooks: hooks, address: c.Listen, listen: net.Listen, opened: func() {}, damaged: func(error) {},
+	}, nil
 }
 
 // run serves until ctx ends or the node fails; the end of abort cuts the shutdown short. Like
 // the product, it restarts a node whose data is damaged.
 func (s *server) run(ctx, abort context.Context) error {
 	for ctx.Err() == nil {
-		if err := s.serve(ctx, abort); !errors.Is(err, node.ErrDamaged) {
+		err := s.serve(ctx, abort)
+		if !errors.Is(err, integrity.ErrDamaged) {
 			return err
 		}
+		s.damaged(err)
 	}
 	return nil
 }
@@ -150,6 +188,9 @@ func (s *server) serve(ctx, abort context.Context) error {
 	go func() { served <- server.Serve(listener) }()
 	select {
 	case <-ctx.Done():
+		resigning, cancel := context.WithTimeout(abort, 20*time.Second)
+		defer cancel()
+		_ = n.Members.Resign(resigning) // the others may need its vote
 	case err = <-n.Fatal():
 		err = fmt.Errorf("the node failed: %w", err)
 	case err = <-served:

@@ -72,7 +72,8 @@ func (p *process) configure(env environment) {
 
 func (p *process) wait() error {
 	err := p.cmd.Wait()
-	if status := p.cmd.ProcessState.Sys().(syscall.WaitStatus); status.Signaled() && status.Signal() == syscall.SIGTERM {
+	status := p.cmd.ProcessState.Sys().(syscall.WaitStatus)
+	if status.Signaled() && status.Signal() == syscall.SIGTERM {
 		return nil // it had not installed its handler yet
 	}
 	return err

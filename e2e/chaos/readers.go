@@ -86,7 +86,10 @@ func (r *run) readers() ([]*reader, error) {
 	return []*reader{
 		{name: "the reader of streams", follow: plain, past: map[uint64]string{}},
 		{name: "the client's stream", follow: library(apiKey), bare: true, past: map[uint64]string{}},
-		{name: "the bearer of a token", follow: library(token), bare: true, part: `"key":"` + docName, past: map[uint64]string{}},
+		{
+			name: "the bearer of a token", follow: library(token), bare: true,
+			part: `"key":"` + docName, past: map[uint64]string{},
+		},
 	}, nil
 }
 

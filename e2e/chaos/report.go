@@ -58,8 +58,13 @@ func (r *report) add(other *report) {
 	for i, result := range other.Results {
 		r.Results[i].Checked += result.Checked
 	}
-	r.Reads, r.Events, r.Terms, r.Took = r.Reads+other.Reads, r.Events+other.Events, r.Terms+other.Terms, r.Took+other.Took
-	r.Gap, r.Progress, r.Recovery = max(r.Gap, other.Gap), max(r.Progress, other.Progress), max(r.Recovery, other.Recovery)
+	r.Reads += other.Reads
+	r.Events += other.Events
+	r.Terms += other.Terms
+	r.Took += other.Took
+	r.Gap = max(r.Gap, other.Gap)
+	r.Progress = max(r.Progress, other.Progress)
+	r.Recovery = max(r.Recovery, other.Recovery)
 }
 
 // faults returns the number of all faults.
@@ -77,7 +82,8 @@ func (r *report) String() string {
 	for _, name := range slices.Sorted(maps.Keys(r.Faults)) {
 		fmt.Fprintf(&b, " %s %d", name, r.Faults[name])
 	}
-	fmt.Fprintf(&b, "\nterms    %d\nlongest  %s without a write, %s from a fault's end to a write, %s until all were ready\n",
+	fmt.Fprintf(&b, "\nterms    %d\n"+
+		"longest  %s without a write, %s from a fault's end to a write, %s until all were ready\n",
 		r.Terms, r.Gap.Round(time.Millisecond), r.Progress.Round(time.Millisecond), r.Recovery.Round(time.Millisecond))
 	for _, v := range r.Results {
 		fmt.Fprintln(&b, v)

@@ -144,7 +144,8 @@ func (c *cluster) restore(first *member, source archive.Target, least uint64, r 
 		source.Name, point = filepath.Join(aside, first.config.ID), offline.RestorePoint{}
 	}
 	log, made := slog.New(slog.NewTextHandler(first.log, nil)), filepath.Join(aside, "made")
-	restored, err := offline.Restore(context.Background(), offline.Config{Dir: made, Events: c.tuning.events(), IncrementalBytes: c.tuning.ManyKeys, Logger: log}, source, point)
+	config := offline.Config{Dir: made, Events: c.tuning.events(), IncrementalBytes: c.tuning.ManyKeys, Logger: log}
+	restored, err := offline.Restore(context.Background(), config, source, point)
 	if err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
@@ -217,7 +218,8 @@ func readFolder(dir string, last uint64, log *slog.Logger) (stream string, err e
 // as if there had been one.
 func (r *run) joined(stream string) ([]check.Op, []check.Event, error) {
 	var epochs []check.Epoch
-	for _, e := range append(r.cluster.epochs[:len(r.cluster.epochs):len(r.cluster.epochs)], epoch{r.cluster.origin, stream}) {
+	current := epoch{r.cluster.origin, stream}
+	for _, e := range append(r.cluster.epochs[:len(r.cluster.epochs):len(r.cluster.epochs)], current) {
 		events, err := check.Parse(e.stream)
 		if err != nil {
 			return nil, nil, err

@@ -40,6 +40,7 @@ type run struct {
 	random  *rand.Rand // of the faults
 	report  report
 	stopped time.Duration // when the clients were told to stop
+	lastID  int           // of a client
 
 	mu   sync.Mutex
 	errs []error
@@ -83,26 +84,8 @@ func (r *run) execute(p plan) (*report, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
 	var working, watching sync.WaitGroup
-	apis, err := r.clients()
-	if err != nil {
+	if err := r.startClients(ctx, &working); err != nil {
 		return nil, err
-	}
-	for i, d := range apis {
-		w := &worker{
-			id: i + 1, api: d, history: r.history, random: rand.New(rand.NewPCG(p.Seed, uint64(i+1))),
-			ledger: httpClient{nodes: r.cluster.nodes, next: i}, workload: p.Workload,
-		}
-		working.Go(func() { r.fail(w.run(ctx)) })
-	}
-	id := len(apis) // the last one in use
-	nextID := func() int { id++; return id }
-	for group, first := range []int{0, 0, 2} {
-		id := nextID()
-		working.Go(func() { r.fail(r.view(ctx, id, group, first)) })
-	}
-	for _, role := range r.Workload.roles() {
-		id := nextID()
-		working.Go(func() { r.fail(r.coordinate(ctx, id, role)) })
 	}
 	readers, err := r.readers()
 	if err != nil {
@@ -117,7 +100,7 @@ func (r *run) execute(p plan) (*report, error) {
 	stop()
 	working.Wait()
 	if !r.failed() {
-		r.fail(r.drainQueue(nextID()))
+		r.fail(r.drainQueue(r.nextID()))
 	}
 	var stream string
 	if r.cluster.exited() == nil {
@@ -135,6 +118,40 @@ func (r *run) execute(p plan) (*report, error) {
 	r.checkHistory(stream)
 	r.fail(r.cluster.close(r.failed())) // its disks are in the folder that may be removed
 	return &r.report, r.finish()
+}
+
+func (r *run) nextID() int {
+	r.lastID++
+	return r.lastID
+}
+
+// startClients starts the clients, which work until ctx ends.
+func (r *run) startClients(ctx context.Context, working *sync.WaitGroup) error {
+	apis, err := r.clients()
+	if err != nil {
+		return err
+	}
+	merchants, err := r.merchants()
+	if err != nil {
+		return err
+	}
+	for _, m := range merchants {
+		working.Go(func() { r.fail(m.trade(ctx)) })
+	}
+	for _, api := range apis {
+		w := r.cluster.newWorker(r.nextID(), r.Seed, r.Workload)
+		w.api = api
+		working.Go(func() { r.fail(w.run(ctx)) })
+	}
+	for group, first := range []int{0, 0, 2} {
+		id := r.nextID()
+		working.Go(func() { r.fail(r.view(ctx, id, group, first)) })
+	}
+	for _, role := range r.Workload.roles() {
+		id := r.nextID()
+		working.Go(func() { r.fail(r.coordinate(ctx, id, role)) })
+	}
+	return nil
 }
 
 // prepare creates what the clients write to.

@@ -87,7 +87,8 @@ func (c *campaign) run(ctx context.Context) error {
 	}
 	workers.Wait()
 	faults := c.total.faults()
-	fmt.Fprintf(c.Out, "%sseeds    %d passed, %d failed\nspeed    %s simulated in %s; %d faults, %.0f per hour, %.0f per hour and busy core\n",
+	fmt.Fprintf(c.Out, "%sseeds    %d passed, %d failed\n"+
+		"speed    %s simulated in %s; %d faults, %.0f per hour, %.0f per hour and busy core\n",
 		&c.total, c.passed, len(c.errs), c.total.Took.Round(time.Second), time.Since(began).Round(time.Second),
 		faults, float64(faults)/time.Since(began).Hours(), float64(faults)/c.cpu.Hours())
 	return errors.Join(c.errs...)
@@ -137,7 +138,8 @@ func spawnSeed(job seedJob, schedule io.Writer) (r *report, cpu time.Duration, e
 	}
 	var stdout bytes.Buffer
 	cmd := exec.Command(program)
-	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), seedEnv+"="+string(text)), &stdout, schedule
+	cmd.Env = append(os.Environ(), seedEnv+"="+string(text))
+	cmd.Stdout, cmd.Stderr = &stdout, schedule
 	if err := cmd.Start(); err != nil {
 		return nil, 0, err
 	}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/metrics"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -24,13 +25,14 @@ type simulator struct {
 	outside    *simnet.Host // of the clients and the links
 	delays     delays
 	invariants *invariants
+	tampers    bool       // a fault of the run changes the content of files
 	crashing   sync.Mutex // held by the one goroutine that may be in quiesce
 	compacting sync.Mutex // held by compactDuringStall
 	orphaning  sync.Mutex // held by orphanEntry
 
 	mu       sync.Mutex
 	ports    int
-	machines map[string]*machine // by id
+	machines map[string]*machine // by nodeConfig.host
 }
 
 // delays says how long things take at most without a fault.
@@ -75,11 +77,13 @@ func (s *simulator) machine(id string) *machine {
 func (s *simulator) provision(c nodeConfig) *machine {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.machines[c.ID] == nil {
-		s.machines[c.ID] = &machine{links: newLinks(c.Peers, s.dial), booted: time.Now()}
-		s.machines[c.ID].links.latency = s.delays.Link
+	m := s.machines[c.host()]
+	if m == nil {
+		m = &machine{links: newLinks(c.Peers, s.dial), booted: time.Now()}
+		m.links.latency = s.delays.Link
+		s.machines[c.host()] = m
 	}
-	return s.machines[c.ID]
+	return m
 }
 
 func (s *simulator) start(c nodeConfig, env environment, log *os.File) (instance, error) {
@@ -103,7 +107,9 @@ func (s *simulator) start(c nodeConfig, env environment, log *os.File) (instance
 	}
 	hooks.Dial = m.links.dialer(func() (near, far net.Conn, err error) { return n.host.Pipe(s.outside) })
 	hooks.Listen = func(network, address string) (net.Listener, error) {
-		s.invariants.opening(c.ID) // the peer port opens before raft restores a snapshot
+		if !c.Foreign {
+			s.invariants.opening(c.ID) // the peer port opens before raft restores a snapshot
+		}
 		l, err := n.host.Listen(network, address)
 		if err != nil {
 			return nil, err
@@ -115,6 +121,11 @@ func (s *simulator) start(c nodeConfig, env environment, log *os.File) (instance
 	server.opened = func() {
 		if path := m.cache.stillDirty(inherited); path != "" && n.running() {
 			s.invariants.violate("%s has started with entries in %s that are not on its disk", c.ID, path)
+		}
+	}
+	server.damaged = func(err error) { // the rebuild would hide it
+		if !s.tampers && n.running() && strings.Contains(err.Error(), "differs from the majority") {
+			s.invariants.violate("nodes differ: %s: %w", c.ID, err)
 		}
 	}
 	go func() { n.exit(server.run(serving, n.alive)) }()
@@ -234,7 +245,10 @@ func (n *simNode) sleep(d time.Duration) {
 // caller blocks too. Unlike synctest.Wait, it accepts goroutines that wait for a mutex, which the
 // caller may hold.
 func quiesce() {
-	samples := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}, {Name: "/sched/goroutines/not-in-go:goroutines"}}
+	samples := []metrics.Sample{
+		{Name: "/sched/goroutines/runnable:goroutines"},
+		{Name: "/sched/goroutines/not-in-go:goroutines"},
+	}
 	for {
 		runtime.Gosched()
 		metrics.Read(samples)

@@ -29,7 +29,7 @@ func simulationPlan(seed uint64, names []string, violated func(error)) (plan, er
 	}, violated)
 	p := plan{
 		Seed: seed, Duration: seedDuration, Progress: 30 * time.Second, Platform: s,
-		Nodes: choose(r, 3, 3, 3, 5), Clients: choose(r, 2, 4, 6), Overlap: choose(r, 2, 3, 4),
+		Clients: choose(r, 2, 4, 6), Overlap: choose(r, 2, 3, 4),
 		Tuning: tuning{
 			Heartbeat:        choose(r, 300*ms, 500*ms, time.Second, 2*time.Second),
 			SnapshotInterval: choose(r, 200*ms, time.Second, 5*time.Second),
@@ -45,8 +45,10 @@ func simulationPlan(seed uint64, names []string, violated func(error)) (plan, er
 			Traced:           r.IntN(10) == 0,
 			Uncompressed:     true,
 		},
-		Workload: workload{LargeValue: 2 << 10, BulkRows: 4, Coordinated: seed%2 == 1}, // renewals keep a cluster from being idle
+		// Only every other seed is coordinated: renewals keep a cluster from being idle.
+		Workload: workload{LargeValue: 2 << 10, BulkRows: 4, Coordinated: seed%2 == 1},
 	}
+	p.Workload.Products = []int{0, smallCatalog, largeCatalog, smallCatalog}[seed%4]
 	p.Workload.Think = time.Duration(p.Clients) * choose(r, 25*ms, 50*ms, 100*ms)
 	all := slices.Concat(faults, s.faults())
 	if slices.Contains(names, "restore") {
@@ -56,9 +58,16 @@ func simulationPlan(seed uint64, names []string, violated func(error)) (plan, er
 		p.Tuning.TrailingLogs, p.Tuning.LogBytes = 0, 256<<10
 	}
 	var err error
-	if p.Faults, err = pick(all, names); err != nil || len(names) > 0 {
+	if p.Faults, err = pick(all, names); err != nil {
 		return p, err
 	}
+	if len(names) > 0 {
+		return p, p.chooseCluster(r, p.Faults)
+	}
+	if err := p.chooseCluster(r, nil); err != nil {
+		return p, err
+	}
+	all = slices.DeleteFunc(all, func(f fault) bool { return f.needs != nil && !f.needs(p.Nodes, p.Tuning.Elastic) })
 	exclusiveOdds := choose(r, 3, 6, 12) // these take long
 	for p.Faults = nil; len(p.Faults) < 3; {
 		p.Faults = slices.DeleteFunc(slices.Clone(all), func(f fault) bool {
@@ -70,6 +79,24 @@ func simulationPlan(seed uint64, names []string, violated func(error)) (plan, er
 		})
 	}
 	return p, nil
+}
+
+// chooseCluster sets the size and the kind of the cluster, so that it is fit for all required faults.
+func (p *plan) chooseCluster(r *rand.Rand, required []fault) error {
+	type shape struct {
+		nodes   int
+		elastic bool
+	}
+	shapes := []shape{{3, false}, {3, false}, {3, false}, {3, false}, {5, false}, {3, true}, {5, true}, {7, true}}
+	for _, f := range required {
+		shapes = slices.DeleteFunc(shapes, func(s shape) bool { return f.needs != nil && !f.needs(s.nodes, s.elastic) })
+		if len(shapes) == 0 {
+			return fmt.Errorf("the fault %q needs another kind of cluster than those before it", f.name)
+		}
+	}
+	chosen := choose(r, shapes...)
+	p.Nodes, p.Tuning.Elastic = chosen.nodes, chosen.elastic
+	return nil
 }
 
 // simulate runs one seed in a synctest bubble, and passes the result to exit, which must end the
@@ -84,7 +111,10 @@ func simulate(seed uint64, names []string, dir string, out io.Writer, exit func(
 			exit(nil, err)
 		}
 		p.Dir, p.Out = dir, out
-		fmt.Fprintf(out, "%d nodes, %d clients, %+v, %+v, delays %+v\n", p.Nodes, p.Clients, p.Tuning, p.Workload, p.Platform.(*simulator).delays)
+		s := p.Platform.(*simulator)
+		s.tampers = slices.ContainsFunc(p.Faults, func(f fault) bool { return f.name == "flip" || f.name == "tear" })
+		fmt.Fprintf(out, "%d nodes, %d clients, %+v, %+v, delays %+v\n",
+			p.Nodes, p.Clients, p.Tuning, p.Workload, s.delays)
 		exit(r.execute(p))
 	}
 	// synctest is only available to a test.

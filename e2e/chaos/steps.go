@@ -16,14 +16,17 @@ import (
 // The steps of a node, by what a fault may do there.
 var (
 	blockingSteps = []failpoint.Name{
-		failpoint.BeforePropose, failpoint.BeforeReceive, failpoint.BeforeAppend, failpoint.AfterAppend, failpoint.BeforeRead,
+		failpoint.BeforePropose, failpoint.BeforeReceive,
+		failpoint.BeforeAppend, failpoint.AfterAppend, failpoint.BeforeRead,
 		failpoint.BeforeApply, failpoint.BeforePersist, failpoint.BeforeRestore, failpoint.AfterRestore,
 	}
 	fallibleSteps = []failpoint.Name{
-		failpoint.BeforeSync, failpoint.StableWrite, failpoint.BeforePersist, failpoint.BeforeLink, failpoint.BeforeCommit,
+		failpoint.BeforeSync, failpoint.StableWrite,
+		failpoint.BeforePersist, failpoint.BeforeLink, failpoint.BeforeCommit,
 	}
 	allSteps = slices.Concat(blockingSteps, fallibleSteps, []failpoint.Name{
-		failpoint.BeforeWrite, failpoint.AfterSync, failpoint.AfterTruncate, failpoint.VoteRequested, failpoint.VoteGranted,
+		failpoint.BeforeWrite, failpoint.AfterSync, failpoint.AfterTruncate,
+		failpoint.VoteRequested, failpoint.VoteGranted,
 	})
 )
 
@@ -53,7 +56,9 @@ func (t *traps) add(step failpoint.Name, action func(*simNode) error) (remove fu
 }
 
 // once sets a trap for one of the next few times that a node reaches a step.
-func (t *traps) once(step failpoint.Name, r *rand.Rand, action func(*simNode) error) (wait func(timeout time.Duration)) {
+func (t *traps) once(
+	step failpoint.Name, r *rand.Rand, action func(*simNode) error,
+) (wait func(timeout time.Duration)) {
 	return t.after(r.IntN(1<<r.IntN(3)), step, action)
 }
 
@@ -128,6 +133,12 @@ func (s *simulator) faults() []fault {
 		{name: "orphan", inject: s.orphanEntry},
 		{name: "outage", exclusive: true, inject: s.longOutage},
 		{name: "founder", exclusive: true, inject: s.replaceFounder},
+		{name: "scale", exclusive: true, needs: scaledUp, inject: scale},
+		{name: "lost-founders", exclusive: true, needs: scaledUp, inject: loseFounders},
+		{name: "restore-at-start", exclusive: true, inject: restoreAtStart},
+		{name: "missing", exclusive: true, inject: s.missVolume},
+		{name: "twin", exclusive: true, inject: runCopy},
+		{name: "replace", exclusive: true, inject: replaceRunning},
 	}
 }
 
@@ -136,7 +147,9 @@ const stepTimeout = 1500 * time.Millisecond
 
 // atStep runs an action at a step of the running node, or of its next start: only a node that
 // catches up reaches some steps. Then it restarts the node.
-func (s *simulator) atStep(p *member, r *rand.Rand, step failpoint.Name, action func(*simNode) error, whileDown func() error) error {
+func (s *simulator) atStep(
+	p *member, r *rand.Rand, step failpoint.Name, action func(*simNode) error, whileDown func() error,
+) error {
 	restart := r.IntN(3) == 0
 	if restart {
 		if err := p.kill(); err != nil {

@@ -1,11 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"net/http"
 	"slices"
 	"time"
 
+	"github.com/kissvdb/kissvdb/e2e"
 	"github.com/kissvdb/kissvdb/e2e/check"
 )
 
@@ -22,14 +25,20 @@ type sqlTransaction struct {
 // transact runs a random transaction. It commits, rolls back or is abandoned.
 func (w *worker) transact(ctx context.Context) error {
 	t := &sqlTransaction{w: w, ctx: ctx, mode: choose(w.random, "immediate", "deferred", "deferred", "read")}
-	op := check.Op{Client: w.id, Call: w.history.Now(), Outcome: check.Never, Transaction: &t.Transaction}
-	end, timeoutMS := choose(w.random, "commit", "commit", "commit", "commit", "commit", "commit", "rollback", ""), 2000
+	end := choose(w.random, "commit", "commit", "commit", "commit", "commit", "commit", "rollback", "")
+	timeout := 2 * time.Second
 	if end == "" || w.random.IntN(10) == 0 {
-		timeoutMS = 20 + w.random.IntN(300)
+		timeout = between(w.random, 20*time.Millisecond, 320*time.Millisecond)
 	}
-	err := t.begin(timeoutMS)
-	for n := 1 + w.random.IntN(2); n > 0 && err == nil; n-- {
-		err = t.work()
+	return t.run(timeout, end, slices.Repeat([]func() error{t.work}, 1+w.random.IntN(2))...)
+}
+
+// run begins the transaction, takes steps, and records it. end is "commit", "rollback" or empty.
+func (t *sqlTransaction) run(timeout time.Duration, end string, steps ...func() error) error {
+	op := check.Op{Client: t.w.id, Call: t.w.history.Now(), Outcome: check.Never, Transaction: &t.Transaction}
+	err := t.begin(timeout)
+	if err == nil {
+		err = inOrder(steps...)
 	}
 	switch {
 	case err == nil && end == "commit":
@@ -42,16 +51,17 @@ func (w *worker) transact(ctx context.Context) error {
 	case err == nil && end == "rollback", t.outdated(err):
 		_, _, err = t.send("rollback", object{}, nil)
 	}
-	w.history.Add(op)
+	t.w.history.Add(op)
 	if err != nil && !transient(err) && !refusedAs(err, "transaction_ended") {
 		return fmt.Errorf("%v, %s: %w", &op, t.mode, err)
 	}
 	return nil
 }
 
-func (t *sqlTransaction) begin(timeoutMS int) error {
+func (t *sqlTransaction) begin(timeout time.Duration) error {
 	var out struct{ Transaction string }
-	offset, _, err := t.w.send(t.ctx, "/v1/sql/begin", object{"mode": t.mode, "timeout_ms": timeoutMS}, &out)
+	body := object{"mode": t.mode, "timeout_ms": timeout.Milliseconds()}
+	offset, _, err := t.w.send(t.ctx, "/v1/sql/begin", body, &out)
 	t.id, t.First, t.locked = out.Transaction, offset, t.mode == "immediate"
 	return err
 }
@@ -78,6 +88,8 @@ func (t *sqlTransaction) work() error {
 		return inOrder(t.transfer, func() error { return t.exec(t.w.slowStatements()...) })
 	case 5:
 		return inOrder(t.transfer, t.query)
+	case 6:
+		return inOrder(t.transfer, t.stumble, t.query)
 	}
 	return t.readAndTransfer()
 }
@@ -111,6 +123,27 @@ func (t *sqlTransaction) fail() error {
 	return nil
 }
 
+// stumble sends a statement with a flaw, which must be refused. If that ends the transaction, so
+// must its commit.
+func (t *sqlTransaction) stumble() error {
+	bad := choose(t.w.random, flaws()...)
+	switch err := t.exec(object{"sql": bad.sql}); {
+	case err == nil:
+		return wronglyAccepted(bad.sql)
+	case !refusedAs(err, bad.code):
+		return err
+	case !bad.ends:
+		return nil
+	}
+	_, _, err := t.send("commit", object{}, nil)
+	return cmp.Or(err, wronglyAccepted("a commit after "+bad.sql))
+}
+
+// wronglyAccepted returns an error that is not transient.
+func wronglyAccepted(what string) error {
+	return &e2e.Failure{Status: http.StatusOK, Message: what + " is accepted"}
+}
+
 // transfer makes a transfer without reading.
 func (t *sqlTransaction) transfer() error { return t.post(nil) }
 
@@ -129,9 +162,14 @@ func (t *sqlTransaction) post(read *check.Accounts) error {
 		if read != nil {
 			base = &read[p.Account].Balance
 		}
-		if err := t.exec(post(p, base)); err != nil {
+		var out struct {
+			Rows [1]struct{ Random, Now int64 }
+		}
+		if _, _, err := t.send("exec", post(p, base), &out); err != nil {
 			return err
 		}
+		t.locked = true
+		p.Random, p.Now = out.Rows[0].Random, out.Rows[0].Now
 		t.Postings = append(t.Postings, p)
 	}
 	return nil

@@ -41,7 +41,8 @@ func (r *run) compare() (string, error) {
 // meanwhile.
 func (r *run) measureLogs() error {
 	for _, p := range r.cluster.nodes {
-		err := eventually(recoveryTimeout, "the log of "+p.config.ID+" to be within its bound", func(context.Context) error {
+		what := "the log of " + p.config.ID + " to be within its bound"
+		err := eventually(recoveryTimeout, what, func(context.Context) error {
 			files, err := filepath.Glob(filepath.Join(p.config.Dir, "raft", "log", "*.wal"))
 			var bytes int64
 			for _, file := range files {
@@ -69,12 +70,16 @@ func (r *run) compareRows(ctx context.Context, ops []check.Op) error {
 		var page string
 		for _, p := range r.cluster.nodes {
 			var out struct{ Rows json.RawMessage }
-			body := map[string]any{"sql": "SELECT rowid, * FROM audit WHERE rowid > ? ORDER BY rowid LIMIT 5000", "params": []int{from}}
+			body := map[string]any{
+				"sql":    "SELECT rowid, * FROM audit WHERE rowid > ? ORDER BY rowid LIMIT 5000",
+				"params": []int{from},
+			}
 			if _, err := p.Do(ctx, http.MethodPost, "/v1/sql/query?consistency=linearizable", body, &out); err != nil {
 				return fmt.Errorf("the rows of %s: %w", p.config.ID, err)
 			}
 			if page != "" && page != string(out.Rows) {
-				return fmt.Errorf("the rows of %s after %d differ from those of %s", p.config.ID, from, r.cluster.nodes[0].config.ID)
+				return fmt.Errorf("the rows of %s after %d differ from those of %s",
+					p.config.ID, from, r.cluster.nodes[0].config.ID)
 			}
 			page = string(out.Rows)
 		}
@@ -112,6 +117,7 @@ func (r *run) checkHistory(stream string) {
 		r.report.Results = append(r.report.Results, check.Check(r.history.Began, ops, events)...)
 		r.report.Results = append(r.report.Results, check.Serializable(ops, events))
 		r.report.Results = append(r.report.Results, check.Coordination(ops, events)...)
+		r.report.Results = append(r.report.Results, check.Products(ops, events)...)
 	}
 	for _, v := range r.report.Results {
 		if v.Violated > 0 {
@@ -132,5 +138,6 @@ func (r *run) finish() error {
 	if err == nil {
 		err = os.WriteFile(filepath.Join(r.Dir, "history.json"), history, 0o600)
 	}
-	return errors.Join(append(r.errs, err, fmt.Errorf("the history, the stream, the logs and the data are in %s", r.Dir))...)
+	where := fmt.Errorf("the history, the stream, the logs and the data are in %s", r.Dir)
+	return errors.Join(append(r.errs, err, where)...)
 }

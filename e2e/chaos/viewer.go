@@ -34,7 +34,10 @@ func (r *run) view(ctx context.Context, id, group, first int) error {
 			if err != nil {
 				return fmt.Errorf("view of group %d: %w", group, err)
 			}
-			read := &check.Read{Prefix: docName, Contains: fmt.Sprintf(`"g":%d}`, group), Saw: check.Store{}, First: first}
+			read := &check.Read{
+				Prefix: docName, Contains: fmt.Sprintf(`"g":%d}`, group),
+				Saw: check.Store{}, First: first,
+			}
 			for _, e := range v.Documents {
 				read.Order = append(read.Order, e.Key)
 			}

@@ -34,13 +34,15 @@ type workload struct {
 	LargeValue  int           // size of the values that fill the log
 	BulkRows    int           // see tables
 	Coordinated bool          // there are also clients of the lock and the queue
+	Products    int           // the size of the catalog; 0 = it has no clients
 }
 
 // worker is a client that sends one request after the other and records the responses.
 type worker struct {
 	id       int
 	api      clientAPI
-	ledger   httpClient // for the requests on the ledger
+	ledger   httpClient // for the requests on the ledger and the catalog
+	token    string     // for those requests; empty = the API key
 	history  *check.History
 	random   *rand.Rand
 	workload workload
@@ -50,6 +52,17 @@ type worker struct {
 	revisions map[string]uint64 // of the keys it has read
 }
 
+// firstFaultClient is above the ids of all clients but those that faults start.
+const firstFaultClient = 1000
+
+// newWorker returns a worker without an api.
+func (c *cluster) newWorker(id int, seed uint64, load workload) *worker {
+	return &worker{
+		id: id, ledger: httpClient{nodes: c.nodes, next: id}, history: c.history, workload: load,
+		random: rand.New(rand.NewPCG(seed, uint64(id))),
+	}
+}
+
 // run works until ctx ends. It returns an error if the store gives a response that is
 // never allowed.
 func (w *worker) run(ctx context.Context) error {
@@ -57,7 +70,7 @@ func (w *worker) run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		once, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 		var err error
-		switch pick := w.random.IntN(92); {
+		switch pick := w.random.IntN(94); {
 		case pick == 0:
 			err = w.clear(once)
 		case pick < 40:
@@ -70,6 +83,8 @@ func (w *worker) run(ctx context.Context) error {
 			err = w.singleTransfer(once)
 		case pick < 91:
 			err = w.add(once)
+		case pick < 93:
+			err = w.scriptTransfer(once)
 		default:
 			err = w.singleQuery(once)
 		}
@@ -87,11 +102,14 @@ func (w *worker) think() time.Duration {
 	return time.Duration(w.random.ExpFloat64() * float64(w.workload.Think))
 }
 
-// value returns a value that nobody else writes.
-func (w *worker) value() string {
+// unique returns a text that nobody else uses.
+func (w *worker) unique() string {
 	w.writes++
-	return fmt.Sprintf(`"%d-%d"`, w.id, w.writes)
+	return fmt.Sprintf("%d-%d", w.id, w.writes)
 }
+
+// value returns a value that nobody else writes.
+func (w *worker) value() string { return `"` + w.unique() + `"` }
 
 // maybeLarge returns a value that nobody else writes, and that fills a log now and then.
 func (w *worker) maybeLarge() string {
@@ -112,9 +130,11 @@ func (w *worker) change(model int) check.Write {
 		}
 		return c
 	case 2:
-		return check.Write{Name: fmt.Sprintf("%s%d", docName, w.random.IntN(documents)), Value: w.grouped(), Patch: w.random.IntN(3) == 0}
+		name := fmt.Sprintf("%s%d", docName, w.random.IntN(documents))
+		return check.Write{Name: name, Value: w.grouped(), Patch: w.random.IntN(3) == 0}
 	case 3:
-		return check.Write{Name: check.VectorName(points, fmt.Sprintf("p%d", w.random.IntN(vectors))), Value: w.grouped(), Patch: w.random.IntN(4) == 0}
+		name := check.VectorName(points, fmt.Sprintf("p%d", w.random.IntN(vectors)))
+		return check.Write{Name: name, Value: w.grouped(), Patch: w.random.IntN(4) == 0}
 	}
 	return check.Write{Name: check.SQLRows, Value: w.value()}
 }
@@ -122,7 +142,11 @@ func (w *worker) change(model int) check.Write {
 // documents generates writes of n different documents, of which a view may show any.
 func (w *worker) documents(n int) (writes []check.Write) {
 	for i, id := range w.random.Perm(documents)[:n] {
-		writes = append(writes, check.Write{Name: fmt.Sprint(docName, id), Value: w.grouped(), Patch: i == 0 && w.random.IntN(3) == 0})
+		writes = append(writes, check.Write{
+			Name:  fmt.Sprint(docName, id),
+			Value: w.grouped(),
+			Patch: i == 0 && w.random.IntN(3) == 0,
+		})
 	}
 	return writes
 }

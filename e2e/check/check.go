@@ -29,28 +29,32 @@ type Write struct {
 	IfRevision *uint64
 	TTL        time.Duration // 0 = no expiry
 	Patch      bool          // refused unless the item exists
+	Owner      string        // refused if the item is the Product of another; empty = no rule
 
 	Revision uint64 // from the response; 0 = none
 }
 
 // Read is a read request and its result.
 type Read struct {
-	Name     string // of one item
-	Prefix   string // or of all items with this name prefix
-	Contains string // and whose values contain this
-	Latest   bool   // linearizable
-	AtLeast  uint64 // the offset it must reflect
+	Name     string  // of one item
+	Prefix   string  // or of all items with this name prefix
+	Contains string  // and whose values contain this
+	Filter   *Filter // or of products
+	Latest   bool    // linearizable
+	AtLeast  uint64  // the offset it must reflect
 	Saw      Store
 
 	First int      // only so many items, by ascending value; 0 = all
 	Order []string // their names, as shown
+	Count *int     // of all matches of Filter, as shown
 }
 
 // Clear is a bulk delete of all items whose name begins with Prefix and whose value contains
-// Contains.
+// Contains, or of the products that Filter selects.
 type Clear struct {
 	Prefix   string
 	Contains string
+	Filter   *Filter
 	Deleted  int // from the response
 }
 
@@ -64,6 +68,7 @@ type Op struct {
 	Read      *Read
 	Clear     *Clear
 	Add       *Add
+	Update    *Update
 
 	Transaction *Transaction // its Writes take effect with it
 }

@@ -25,7 +25,9 @@ const (
 // computed reports whether the store or a client library chooses the values of an item, so
 // that no Write has them.
 func computed(name string) bool {
-	return strings.HasPrefix(name, CounterPrefix) || strings.HasPrefix(name, jobPrefix) || strings.HasPrefix(name, lockPrefix)
+	return strings.HasPrefix(name, CounterPrefix) ||
+		strings.HasPrefix(name, jobPrefix) ||
+		strings.HasPrefix(name, lockPrefix)
 }
 
 // Add is an addition to a counter. Amounts are unique within a history.
@@ -67,7 +69,8 @@ func counted(ops []Op, stream []Event) *Result {
 		if e := &stream[i]; strings.HasPrefix(e.Data.Key, CounterPrefix) {
 			sum, _ := strconv.ParseInt(string(e.Data.Value), 10, 64) // otherwise nobody has added the difference
 			add := Add{Name: e.Data.Key, By: sum - sums[e.Data.Key]}
-			steps[add], sums[add.Name] = append(steps[add], step{e.Offset, sum}), sum
+			steps[add] = append(steps[add], step{e.Offset, sum})
+			sums[add.Name] = sum
 		}
 	}
 	for i := range ops {

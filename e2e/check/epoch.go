@@ -71,7 +71,8 @@ func Join(ops []Op, epochs []Epoch) ([]Op, []Event) {
 func (t Transaction) renumbered(renumber func(uint64) (at uint64, undone bool)) *Transaction {
 	t.First, _ = renumber(t.First)
 	last, undone := renumber(t.Last)
-	if t.Last = last; undone {
+	t.Last = last
+	if undone {
 		t.Last = 0
 	}
 	return &t

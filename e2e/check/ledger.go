@@ -20,12 +20,17 @@ type Posting struct {
 	ID      int64 // its rowid, unique within a history
 	Account int
 	Amount  int
+
+	// In an open transaction, SQL chooses these by random() and 'now', and returns them. Otherwise
+	// they are 0.
+	Random, Now int64
 }
 
 // Account is a row of the ledger.
 type Account struct {
 	Balance int
 	List    string // ids of its postings, each after a space
+	Drawn   int64  // the sum of their Random and Now
 }
 
 // Accounts is a state of the ledger. The zero value is the initial one.
@@ -36,6 +41,7 @@ func (all Accounts) with(postings []Posting) Accounts {
 	for _, p := range postings {
 		a := &all[p.Account]
 		list := a.List + " " + strconv.FormatInt(p.ID, 10)
+		a.Drawn += p.Random + p.Now
 		a.Balance, a.List = a.Balance+p.Amount, list[max(0, len(list)-ListBytes):]
 	}
 	return all
@@ -82,7 +88,9 @@ func Serializable(ops []Op, stream []Event) *Result {
 			v.violated("%v happened at %d", op, versions[n].offset)
 		case op.Outcome == Done && (!committed || versions[n].offset != op.Offset):
 			v.violated("%v is lost", op)
-		case slices.ContainsFunc(op.Writes, func(w Write) bool { return len(at[nameValue{w.Name, w.Value}]) > 0 != committed }):
+		case slices.ContainsFunc(op.Writes, func(w Write) bool {
+			return len(at[nameValue{w.Name, w.Value}]) > 0 != committed
+		}):
 			v.violated("%v happened in part", op)
 		case committed:
 			if why := t.diff(versions[n-1]); why != "" {
@@ -90,7 +98,8 @@ func Serializable(ops []Op, stream []Event) *Result {
 			}
 		case t.Last != 0:
 			first, last := versionAt(versions, t.First), versionAt(versions, t.Last)
-			if last < first || !slices.ContainsFunc(versions[first:last+1], func(s version) bool { return t.diff(s) == "" }) {
+			wasRead := func(s version) bool { return t.diff(s) == "" }
+			if last < first || !slices.ContainsFunc(versions[first:last+1], wasRead) {
 				v.violated("%v read no committed state: %s", op, t.diff(versions[first]))
 			}
 		}
@@ -114,14 +123,16 @@ func replayLedger(v *Result, ops []Op, stream []Event) (versions []version, comm
 		if len(ids) == 0 {
 			continue
 		}
+		sameID := func(id int64, p Posting) bool { return id == p.ID }
 		switch op := byFirstID[ids[0]]; {
-		case op == nil || !slices.EqualFunc(ids, op.Transaction.Postings, func(id int64, p Posting) bool { return id == p.ID }):
+		case op == nil || !slices.EqualFunc(ids, op.Transaction.Postings, sameID):
 			v.violated("offset %d: no transaction has exactly the postings %v", e.Offset, ids)
 		case commits[op] != 0:
 			v.violated("%v happened again at %d", op, e.Offset)
 		default:
 			commits[op] = len(versions)
-			versions = append(versions, version{max(e.Offset, e.Tx[1]), versions[len(versions)-1].accounts.with(op.Transaction.Postings)})
+			accounts := versions[len(versions)-1].accounts.with(op.Transaction.Postings)
+			versions = append(versions, version{max(e.Offset, e.Tx[1]), accounts})
 		}
 	}
 	return versions, commits
@@ -139,7 +150,9 @@ func (e *Event) postings() (ids []int64) {
 
 // versionAt returns the index of the version that is current at an offset.
 func versionAt(versions []version, offset uint64) int {
-	next, _ := slices.BinarySearchFunc(versions, offset+1, func(s version, at uint64) int { return cmp.Compare(s.offset, at) })
+	next, _ := slices.BinarySearchFunc(versions, offset+1, func(s version, at uint64) int {
+		return cmp.Compare(s.offset, at)
+	})
 	return next - 1
 }
 

@@ -14,8 +14,8 @@ const ledgerStream = `{"offset":1,"ts_ms":1000,"type":"sql_executed","data":{"ch
 
 // The states of the ledger at offsets 1 and 2.
 var (
-	afterFirst  = Accounts{{-5, " 1"}, {5, " 2"}}
-	afterSecond = Accounts{{-5, " 1"}, {3, " 2 3"}, {2, " 4"}}
+	afterFirst  = Accounts{{-5, " 1", 0}, {5, " 2", 0}}
+	afterSecond = Accounts{{-5, " 1", 0}, {3, " 2 3", 0}, {2, " 4", 0}}
 )
 
 // The ops of ledgerHistory.
@@ -30,19 +30,19 @@ const (
 // ledgerHistory returns a history that is consistent with ledgerStream.
 func ledgerHistory() []Op {
 	ms := time.Millisecond
-	second, undone := []Posting{{3, 1, -2}, {4, 2, 2}}, []Posting{{7, 3, 9}}
+	second, undone := []Posting{{3, 1, -2, 0, 0}, {4, 2, 2, 0, 0}}, []Posting{{7, 3, 9, 0, 0}}
 	return []Op{
-		writer: {Call: 1 * ms, End: 2 * ms, Outcome: Done, Offset: 1, Transaction: &Transaction{Postings: []Posting{{1, 0, -5}, {2, 1, 5}}, Queries: []Query{{}}}},
+		writer: {Call: 1 * ms, End: 2 * ms, Outcome: Done, Offset: 1, Transaction: &Transaction{Postings: []Posting{{1, 0, -5, 0, 0}, {2, 1, 5, 0, 0}}, Queries: []Query{{}}}},
 		unknownWriter: {Call: 3 * ms, End: 6 * ms, Outcome: Unknown, Transaction: &Transaction{
 			Postings: second, First: 1, Last: 1, Queries: []Query{{Saw: afterFirst}, {Own: second, Saw: afterSecond}},
 		}},
 		reader: {Call: 4 * ms, End: 7 * ms, Outcome: Never, Transaction: &Transaction{First: 1, Last: 2, Queries: []Query{{Saw: afterFirst}, {Saw: afterFirst}}}},
 		rolledBack: {Call: 8 * ms, End: 9 * ms, Outcome: Never, Transaction: &Transaction{
-			Postings: undone, First: 2, Last: 2, Queries: []Query{{Own: undone, Saw: Accounts{{-5, " 1"}, {3, " 2 3"}, {2, " 4"}, {9, " 7"}}}},
+			Postings: undone, First: 2, Last: 2, Queries: []Query{{Own: undone, Saw: Accounts{{-5, " 1", 0}, {3, " 2 3", 0}, {2, " 4", 0}, {9, " 7", 0}}}},
 		}},
 		withKey: {
 			Call: 10 * ms, End: 11 * ms, Outcome: Done, Offset: 4, Writes: []Write{{Name: "k", Value: `"a"`}},
-			Transaction: &Transaction{Postings: []Posting{{5, 0, -1}, {6, 3, 1}}},
+			Transaction: &Transaction{Postings: []Posting{{5, 0, -1, 0, 0}, {6, 3, 1, 0, 0}}},
 		},
 	}
 }
@@ -62,12 +62,14 @@ func TestBadLedgerHistories(t *testing.T) {
 	}{
 		"a lost update":                 {unknownWriter, func(_ *Op, t *Transaction) { t.Queries[0].Saw = Accounts{} }, "the state before its commit"},
 		"a writer misses its own write": {unknownWriter, func(_ *Op, t *Transaction) { t.Queries[1].Saw = afterFirst }, "the state before its commit"},
-		"a read of half a transfer":     {reader, func(_ *Op, t *Transaction) { t.Queries = []Query{{Saw: Accounts{{-5, " 1"}, {3, " 2 3"}}}} }, uncommitted},
+		"a read of half a transfer":     {reader, func(_ *Op, t *Transaction) { t.Queries = []Query{{Saw: Accounts{{-5, " 1", 0}, {3, " 2 3", 0}}}} }, uncommitted},
 		"a read before the commit":      {reader, func(_ *Op, t *Transaction) { t.Last, t.Queries = 1, []Query{{Saw: afterSecond}} }, uncommitted},
 		"a read that does not repeat":   {reader, func(_ *Op, t *Transaction) { t.Queries[1].Saw = afterSecond }, uncommitted},
 		"a snapshot before the begin":   {reader, func(_ *Op, t *Transaction) { t.First = 2 }, uncommitted},
 		"a list in another order":       {rolledBack, func(_ *Op, t *Transaction) { t.Queries[0].Saw[1].List = " 3 2" }, uncommitted},
 		"a read of an undone savepoint": {rolledBack, func(_ *Op, t *Transaction) { t.Queries[0].Own = nil }, uncommitted},
+		"another random number":         {unknownWriter, func(_ *Op, t *Transaction) { t.Postings[0].Random = 1 }, "the state before its commit"},
+		"a wrong time":                  {writer, func(_ *Op, t *Transaction) { t.Postings[0].Now = 60_000 }, "after the history began"},
 		"a stale begin":                 {reader, func(op *Op, _ *Transaction) { op.Call, op.End = time.Second, time.Second }, "is older than"},
 		"a commit is lost":              {rolledBack, func(op *Op, _ *Transaction) { op.Outcome, op.Offset = Done, 3 }, "is lost"},
 		"a commit at another offset":    {writer, func(op *Op, _ *Transaction) { op.Offset = 2 }, "is lost"},

@@ -44,7 +44,7 @@ func realTimeOrder(ops []Op, stream []Event) *Result {
 		switch {
 		case op.Outcome == Never:
 			continue
-		case op.Read != nil && op.Read.Latest, op.Outcome == Refused, op.Clear != nil && op.Clear.Deleted == 0:
+		case op.Read != nil && op.Read.Latest, op.Outcome == Refused, op.matchedNothing():
 			v.Checked++
 			if offset < before.Offset {
 				v.violated("%v is older than %v", op, &before)
@@ -62,6 +62,11 @@ func realTimeOrder(ops []Op, stream []Event) *Result {
 		}
 	}
 	return v
+}
+
+// matchedNothing reports whether op is a write by filter that has changed nothing.
+func (op *Op) matchedNothing() bool {
+	return op.Clear != nil && op.Clear.Deleted == 0 || op.Update != nil && len(op.Update.Changed) == 0
 }
 
 // asOfOffset replays the stream and checks that every read returned the state at its offset,
@@ -104,11 +109,23 @@ func asOfOffset(ops []Op, stream []Event) *Result {
 // is none.
 func (r *Read) diff(store Store) string {
 	want := Store{}
-	if r.Name != "" {
+	switch {
+	case r.Name != "":
 		if item, exists := store[r.Name]; exists {
 			want[r.Name] = item
 		}
-	} else {
+	case r.Filter != nil:
+		names, count := r.Filter.run(store)
+		if r.Count != nil && *r.Count != count {
+			return fmt.Sprintf("%d products match, and %d were counted", count, *r.Count)
+		}
+		if r.Filter.Limit > 0 && !slices.Equal(names, r.Order) {
+			return fmt.Sprintf("the first products are %v, and were shown as %v", names, r.Order)
+		}
+		for _, name := range names {
+			want[name] = store[name]
+		}
+	default:
 		for name, item := range store {
 			if strings.HasPrefix(name, r.Prefix) && strings.Contains(item.Value, r.Contains) {
 				want[name] = item
@@ -116,8 +133,11 @@ func (r *Read) diff(store Store) string {
 		}
 	}
 	if r.First > 0 {
-		names := slices.SortedFunc(maps.Keys(want), func(a, b string) int { return strings.Compare(want[a].Value, want[b].Value) })
-		if names = names[:min(len(names), r.First)]; !slices.Equal(names, r.Order) {
+		names := slices.SortedFunc(maps.Keys(want), func(a, b string) int {
+			return strings.Compare(want[a].Value, want[b].Value)
+		})
+		names = names[:min(len(names), r.First)]
+		if !slices.Equal(names, r.Order) {
 			return fmt.Sprintf("the first items are %v, and were shown in the order %v", names, r.Order)
 		}
 		maps.DeleteFunc(want, func(name string, _ Item) bool { return !slices.Contains(names, name) })
@@ -144,7 +164,13 @@ func (r *Read) diff(store Store) string {
 
 // wronglyRefused returns "" if store justifies the refusal of op, and the violation otherwise.
 func (op *Op) wronglyRefused(store Store) string {
+	if op.Update != nil && op.Update.refusedBy(store) {
+		return ""
+	}
 	for _, w := range op.Writes {
+		if w.forbiddenBy(store) {
+			return ""
+		}
 		if item, exists := store[w.Name]; w.Value == "" && w.IfRevision == nil && (!exists || item.Expires != 0) {
 			return "" // there was nothing to delete
 		}
@@ -162,10 +188,17 @@ func (op *Op) wronglyRefused(store Store) string {
 func (op *Op) String() string {
 	what := fmt.Sprintf("%+v", op.Writes)
 	if op.Read != nil {
-		what = fmt.Sprintf("read of %q (latest %v, at least %d)", op.Read.Name+op.Read.Prefix, op.Read.Latest, op.Read.AtLeast)
+		what = fmt.Sprintf("read of %q (latest %v, at least %d)",
+			op.Read.Name+op.Read.Prefix, op.Read.Latest, op.Read.AtLeast)
 	}
-	if op.Clear != nil {
-		what = fmt.Sprintf("delete of %+v", *op.Clear)
+	if op.Read != nil && op.Read.Filter != nil {
+		what = fmt.Sprintf("read of %+v", *op.Read.Filter)
+	}
+	if c := op.Clear; c != nil {
+		what = fmt.Sprintf("delete of %+v %+v", *c, c.Filter)
+	}
+	if op.Update != nil {
+		what = fmt.Sprintf("update %+v", *op.Update)
 	}
 	if op.Add != nil {
 		what = fmt.Sprintf("addition %+v", *op.Add)
@@ -173,6 +206,7 @@ func (op *Op) String() string {
 	if t := op.Transaction; t != nil {
 		what += fmt.Sprintf(" and postings %v on a snapshot from %d to %d", t.Postings, t.First, t.Last)
 	}
-	return fmt.Sprintf("client %d, %s to %s, offset %d, %s: %s", op.Client, op.Call.Round(time.Millisecond), op.End.Round(time.Millisecond),
+	return fmt.Sprintf("client %d, %s to %s, offset %d, %s: %s",
+		op.Client, op.Call.Round(time.Millisecond), op.End.Round(time.Millisecond),
 		op.Offset, op.Outcome, what)
 }

@@ -134,7 +134,8 @@ func wellFormed(stream []Event) *Result {
 		}
 		if e.Type == "state_updated" {
 			if e.Data.Revision <= revisions[e.Data.Key] {
-				v.violated("offset %d: revision %d of %s after %d", e.Offset, e.Data.Revision, e.Data.Key, revisions[e.Data.Key])
+				v.violated("offset %d: revision %d of %s after %d",
+					e.Offset, e.Data.Revision, e.Data.Key, revisions[e.Data.Key])
 			}
 			revisions[e.Data.Key] = e.Data.Revision
 		}

@@ -19,7 +19,7 @@ func written(stream []Event) map[nameValue][]uint64 {
 	store := Store{}
 	for i := range stream {
 		name := store.Apply(&stream[i])
-		if item, exists := store[name]; exists && name != SQLRows && !computed(name) {
+		if item, exists := store[name]; exists && name != SQLRows && !computed(name) && !updated(item.Value) {
 			p := nameValue{name, item.Value}
 			at[p] = append(at[p], stream[i].Offset)
 		}
@@ -132,7 +132,7 @@ func cleared(ops []Op, stream []Event) *Result {
 		for ; at < first(op); at++ {
 			store.Apply(&stream[at])
 		}
-		r := Read{Prefix: op.Clear.Prefix, Contains: op.Clear.Contains, Saw: Store{}}
+		r := Read{Prefix: op.Clear.Prefix, Contains: op.Clear.Contains, Filter: op.Clear.Filter, Saw: Store{}}
 		for i := first(op); i < op.Offset; i++ {
 			if name, deleted := stream[i].deleted(); deleted && stream[i].Data.Reason != "ttl" {
 				r.Saw[name] = store[name]
@@ -151,16 +151,34 @@ func clockSkew(began time.Time, ops []Op, stream []Event) *Result {
 	v := &Result{Name: "the store's time is near that of its clients"}
 	for i := range ops {
 		op := &ops[i]
-		if len(op.Writes) == 0 || op.Outcome != Done || op.Offset == 0 || op.Offset > uint64(len(stream)) {
-			continue
-		}
-		v.Checked++
-		at := time.UnixMilli(stream[op.Offset-1].TsMs)
-		if at.Before(began.Add(op.Call-maxSkew)) || at.After(began.Add(op.End+maxSkew)) {
-			v.violated("%v happened at %s, %s after the history began", op, at, at.Sub(began))
+		for _, ms := range op.times(stream) {
+			v.Checked++
+			at := time.UnixMilli(ms)
+			if at.Before(began.Add(op.Call-maxSkew)) || at.After(began.Add(op.End+maxSkew)) {
+				v.violated("%v happened at %s, %s after the history began", op, at, at.Sub(began))
+			}
 		}
 	}
 	return v
+}
+
+// times returns the store's times during an acknowledged op: that of its event, and those that its
+// SQL got for 'now'.
+func (op *Op) times(stream []Event) (ms []int64) {
+	if op.Outcome != Done {
+		return nil
+	}
+	if len(op.Writes) > 0 && op.Offset != 0 && op.Offset <= uint64(len(stream)) {
+		ms = append(ms, stream[op.Offset-1].TsMs)
+	}
+	if op.Transaction != nil {
+		for _, p := range op.Transaction.Postings {
+			if p.Now != 0 {
+				ms = append(ms, p.Now)
+			}
+		}
+	}
+	return ms
 }
 
 // Rows checks the rows of the clients' shared SQL table against the outcomes of their inserts.

@@ -85,6 +85,16 @@ func (h *Host) Listen(network, address string) (net.Listener, error) {
 	return l, nil
 }
 
+// Unlisten takes an address from h, so that another host can listen on it. The listener of h stays
+// open, and so do its connections.
+func (h *Host) Unlisten(address string) {
+	h.network.mu.Lock()
+	defer h.network.mu.Unlock()
+	if l := h.network.listeners[address]; l != nil && l.host == h {
+		delete(h.network.listeners, address)
+	}
+}
+
 // Dial is like net.Dialer.DialContext. It fails with ECONNREFUSED if nobody listens.
 func (h *Host) Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	h.network.mu.Lock()
@@ -165,7 +175,9 @@ func (l *listener) close() {
 		return
 	}
 	l.closed = true
-	delete(l.host.network.listeners, l.addr.String())
+	if listeners := l.host.network.listeners; listeners[l.addr.String()] == l {
+		delete(listeners, l.addr.String())
+	}
 	delete(l.host.sockets, l)
 	for _, c := range l.backlog {
 		c.close()

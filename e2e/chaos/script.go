@@ -1,0 +1,86 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/kissvdb/kissvdb/e2e/check"
+)
+
+// A flaw is statements that make their request fail.
+type flaw struct {
+	sql  string
+	code string // of the error; see refusedAs
+	ends bool   // it rolls an open transaction back
+}
+
+const orphanPosting = "INSERT INTO postings (account, amount) VALUES (99, 1)"
+
+// flaws returns those that are one statement.
+func flaws() []flaw {
+	return []flaw{
+		{sql: orphanPosting, code: "SQLITE_CONSTRAINT_FOREIGNKEY"},
+		{sql: "DELETE FROM accounts", code: "SQLITE_CONSTRAINT_FOREIGNKEY"},
+		{sql: "UPDATE OR ROLLBACK accounts SET id = 0", code: "SQLITE_CONSTRAINT_UNIQUE", ends: true},
+		{sql: "UPDATE accounts SET list = zeroblob(3000000)", code: "SQLITE_TOOBIG", ends: true},
+		{
+			sql:  "INSERT INTO sorted (place) SELECT * FROM generate_series(0, 10000) RETURNING place",
+			code: "SQLITE_TOOBIG", ends: true,
+		},
+	}
+}
+
+// scriptFlaws returns those that are noticed only at the end of a script.
+func scriptFlaws() []flaw {
+	return []flaw{
+		{sql: "PRAGMA defer_foreign_keys=ON; " + orphanPosting, code: "SQLITE_CONSTRAINT_FOREIGNKEY"},
+		{
+			sql:  "PRAGMA foreign_keys=OFF; " + orphanPosting + "; PRAGMA foreign_keys=ON",
+			code: "SQLITE_CONSTRAINT_FOREIGNKEY",
+		},
+	}
+}
+
+// cascade is a part of a script without a lasting effect. It fails unless a delete cascades.
+const cascade = `CREATE TABLE parents (id INTEGER PRIMARY KEY);
+	CREATE TABLE children (parent REFERENCES parents ON DELETE CASCADE, siblings CHECK (siblings = 0));
+	INSERT INTO parents VALUES (1); INSERT INTO children VALUES (1, 0); DELETE FROM parents;
+	INSERT INTO children SELECT NULL, count(*) FROM children;
+	DROP TABLE children; DROP TABLE parents`
+
+// scriptTransfer makes a transfer in a script. One with a flaw must be refused, and have no effect.
+func (w *worker) scriptTransfer(ctx context.Context) error {
+	postings := w.transfer()
+	var parts []string
+	for _, p := range postings {
+		const insert = "INSERT INTO postings (id, account, amount) VALUES (%d, %d, %d)"
+		parts = append(parts, fmt.Sprintf(insert, p.ID, p.Account, p.Amount))
+	}
+	var bad flaw
+	switch w.random.IntN(4) {
+	case 0:
+		parts = append(parts, cascade)
+	case 1, 2:
+		bad = choose(w.random, append(flaws(), scriptFlaws()...)...)
+		parts = append(parts, bad.sql)
+	}
+	script := strings.Join(parts, "; ")
+	statements := strings.Count(script, ";") + 1
+
+	op := check.Op{Client: w.id, Call: w.history.Now(), Transaction: &check.Transaction{Postings: postings}}
+	var out struct{ Statements int }
+	offset, outcome, err := w.send(ctx, "/v1/sql/exec", object{"sql": script, "script": true}, &out)
+	op.Offset, op.Outcome = offset, outcome
+	if bad.sql != "" {
+		op.Offset, op.Outcome = 0, check.Never
+	}
+	w.history.Add(op)
+	switch {
+	case outcome == check.Refused && (bad.sql == "" || !refusedAs(err, bad.code)):
+		return fmt.Errorf("%s: %w", script, err)
+	case outcome == check.Done && (bad.sql != "" || out.Statements != statements):
+		return fmt.Errorf("%s: is accepted with %d statements", script, out.Statements)
+	}
+	return nil
+}

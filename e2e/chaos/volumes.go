@@ -1,0 +1,146 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/kissvdb/kissvdb/e2e"
+	"github.com/kissvdb/kissvdb/node/archive"
+	"github.com/kissvdb/kissvdb/node/offline"
+	"github.com/kissvdb/kissvdb/replication/failpoint"
+)
+
+// Faults of the nodes' volumes, as an orchestrator causes them. No operator has asked for a second
+// cluster in any of them.
+
+// detach takes the volume from a node that is down, so that it starts on an empty one.
+func (p *member) detach() error { return os.Rename(p.config.Dir, p.detached()) }
+
+// attach returns the detached volume to a node that is down.
+func (p *member) attach() error { return replaceDir(p.config.Dir, p.detached()) }
+
+func (p *member) detached() string { return p.config.Dir + ".detached" }
+
+// watchForSecondCluster fails if one of the nodes decides on a write for another cluster than that
+// of the run, within a time. The write is conditional, and has no effect.
+func (c *cluster) watchForSecondCluster(d time.Duration, nodes ...*member) error {
+	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(500 * time.Millisecond) {
+		if err := each(nodes, c.checkWriter); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *cluster) checkWriter(p *member) error {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	defer cancel()
+	view, err := p.Cluster(ctx)
+	if err != nil || view.Cluster == "" || view.Cluster == c.id || view.Leader == nil {
+		return nil // a node that does not answer takes no writes
+	}
+	_, _, err = p.Put(ctx, "absent", e2e.Put{Value: json.RawMessage("1"), IfRevision: new(uint64(1 << 62))})
+	if failure := (*e2e.Failure)(nil); errors.As(err, &failure) && failure.Status == http.StatusConflict {
+		return fmt.Errorf("%s takes writes in a second cluster, %s", p.config.ID, view.Cluster)
+	}
+	return nil
+}
+
+// splitTime is how long nodes are given to form a second cluster.
+const splitTime = 15 * time.Second
+
+// loseFounders starts all listed nodes of an elastic cluster on empty volumes. Their own come back,
+// unless the other nodes are a majority.
+func loseFounders(c *cluster, _ *member, r *rand.Rand) error {
+	listed := c.nodes[:founders]
+	err := inOrder(
+		func() error { return each(listed, (*member).kill) },
+		func() error { return each(listed, (*member).detach) },
+		func() error { return each(listed, (*member).start) },
+		func() error { return c.watchForSecondCluster(splitTime, listed...) },
+	)
+	if err != nil {
+		return err
+	}
+	if len(c.nodes) > 2*founders && r.IntN(2) == 0 {
+		return each(listed, func(p *member) error { return os.RemoveAll(p.detached()) })
+	}
+	return each(listed, func(p *member) error { return restartAfter(p, r, p.kill, p.attach) })
+}
+
+// restoreAtStart makes the first node lose its volume and restore a backup at its next start, as an
+// init container would. It starts before all others, or together with another listed node that has
+// lost its volume too. In the end, the operator wipes it.
+func restoreAtStart(c *cluster, _ *member, r *rand.Rand) error {
+	first := c.nodes[0]
+	var early, late []*member
+	if len(c.nodes) < 5 || r.IntN(2) == 0 {
+		late = c.others(first)
+	} else {
+		early = c.nodes[1:2]
+	}
+	first.config.Foreign = true
+	return inOrder(
+		func() error { return each(slices.Concat(early, late), (*member).kill) },
+		first.kill,
+		func() error { return each(early, (*member).wipe) },
+		func() error { return c.restoreInPlace(first) },
+		first.start,
+		func() error { return each(early, (*member).start) },
+		func() error { return c.watchForSecondCluster(splitTime, first) },
+		func() error { return each(late, (*member).start) },
+		func() error { return c.watchForSecondCluster(splitTime/3, c.nodes...) },
+		func() error {
+			first.config.Foreign = false
+			return restartAfter(first, r, first.kill, first.wipe)
+		},
+	)
+}
+
+// restoreInPlace replaces the data of a node that is down with a new cluster that is restored from it.
+func (c *cluster) restoreInPlace(p *member) error {
+	if err := p.detach(); err != nil {
+		return err
+	}
+	config := offline.Config{
+		Dir:    p.config.Dir,
+		Events: c.tuning.events(),
+		Logger: slog.New(slog.NewTextHandler(p.log, nil)),
+	}
+	_, err := offline.Restore(context.Background(), config, archive.Target{Name: p.detached()}, offline.RestorePoint{})
+	return errors.Join(err, os.RemoveAll(p.detached()))
+}
+
+// missVolume starts a node once on an empty volume. It is stopped while it copies the data, and
+// starts on its own volume.
+func (s *simulator) missVolume(c *cluster, p *member, r *rand.Rand) error {
+	if err := inOrder(p.kill, p.detach); err != nil {
+		return err
+	}
+	traps, stall := &s.machine(p.config.ID).traps, block(recoveryTimeout)
+	resumeLog, resumeSnapshot := traps.add(failpoint.BeforeAppend, stall), traps.add(failpoint.BeforeRestore, stall)
+	witness := choose(r, c.others(p)...)
+	err := inOrder(p.start, func() error {
+		return eventually(recoveryTimeout, p.config.ID+" to lose its vote", func(ctx context.Context) error {
+			view, err := witness.Cluster(ctx)
+			if err == nil && votes(view, p) {
+				return errors.New("it is a voter")
+			}
+			return err
+		})
+	})
+	resumeLog()
+	resumeSnapshot()
+	if err != nil {
+		return err
+	}
+	return restartAfter(p, r, p.kill, p.attach)
+}

@@ -1,0 +1,242 @@
+package check
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+)
+
+// The catalog is the collection that clients search, and update and delete by filter.
+const (
+	// Catalog is the name of the collection, whose documents are Products.
+	Catalog = "catalog"
+	// CatalogPrefix begins the names of its documents in a Store.
+	CatalogPrefix = "doc:" + Catalog + ":"
+)
+
+// Product is a document of the catalog.
+type Product struct {
+	Version string   `json:"v"` // unique for each put
+	Owner   string   `json:"owner"`
+	Group   int      `json:"g"` // from 1
+	Rank    int      `json:"n"`
+	Words   []string `json:"words"`
+	Mark    string   `json:"mark,omitempty"` // of the Update that has written it; empty = a put has
+}
+
+func parseProduct(value string) (p Product) {
+	_ = json.Unmarshal([]byte(value), &p) // atMostOnce finds a value that nobody wrote
+	return p
+}
+
+// updated reports whether an Update has written a value, so that no Write has it.
+func updated(value string) bool { return strings.Contains(value, `"mark":`) }
+
+// Filter selects products. Its zero fields select all.
+type Filter struct {
+	Owner   string // by the rule of the client's token
+	Group   int
+	MinRank int
+	Word    string
+
+	Sort  int // 1 = by ascending rank, -1 = by descending rank; then by id
+	Limit int
+}
+
+func (f *Filter) matches(p *Product) bool {
+	return (f.Owner == "" || p.Owner == f.Owner) &&
+		(f.Group == 0 || p.Group == f.Group) &&
+		(f.MinRank == 0 || p.Rank >= f.MinRank) &&
+		(f.Word == "" || slices.Contains(p.Words, f.Word))
+}
+
+// run returns the names of the selected products in their order, and the number of all matches.
+func (f *Filter) run(store Store) (names []string, count int) {
+	ranks := map[string]int{}
+	for name, item := range store {
+		if !strings.HasPrefix(name, CatalogPrefix) {
+			continue
+		}
+		if p := parseProduct(item.Value); f.matches(&p) {
+			names = append(names, name)
+			ranks[name] = f.Sort * p.Rank
+		}
+	}
+	slices.SortFunc(names, func(a, b string) int { return cmp.Or(cmp.Compare(ranks[a], ranks[b]), cmp.Compare(a, b)) })
+	count = len(names)
+	if f.Limit > 0 {
+		names = names[:min(count, f.Limit)]
+	}
+	return names, count
+}
+
+// Update is an update by filter.
+type Update struct {
+	Filter
+	Mark     string // unique within a history
+	NewGroup int    // 0 = unchanged
+	AddRank  int
+	Expect   *int // refused unless it changes so many
+
+	Changed []Change // from the response
+}
+
+// Change is a document as an Update has left it.
+type Change struct {
+	Name string
+	Item
+}
+
+// apply returns a product after the update.
+func (u *Update) apply(p Product) Product {
+	p.Mark = u.Mark
+	p.Group = cmp.Or(u.NewGroup, p.Group)
+	p.Rank += u.AddRank
+	return p
+}
+
+// refusedBy reports whether the update must be refused in a state.
+func (u *Update) refusedBy(store Store) bool {
+	names, _ := u.run(store)
+	return u.Expect != nil && *u.Expect != len(names)
+}
+
+// diff describes how changes differ from the effect of the update on store, or returns "".
+func (u *Update) diff(store Store, changes []Change) string {
+	want, _ := u.run(store)
+	if u.refusedBy(store) {
+		return fmt.Sprintf("it selects %d documents, and expects %d", len(want), *u.Expect)
+	}
+	if !slices.EqualFunc(want, changes, func(name string, c Change) bool { return name == c.Name }) {
+		return fmt.Sprintf("it selects %v, and has changed %v", want, changes)
+	}
+	for _, c := range changes {
+		if want := u.apply(parseProduct(store[c.Name].Value)); !reflect.DeepEqual(parseProduct(c.Value), want) {
+			return fmt.Sprintf("it makes %+v of %s, and has written %s", want, c.Name, c.Value)
+		}
+	}
+	return ""
+}
+
+// Products checks the updates and the rules of the catalog. Check covers its puts, deletes and reads.
+func Products(ops []Op, stream []Event) []*Result {
+	return []*Result{updatesByFilter(ops, stream), rulesHold(ops, stream)}
+}
+
+// effect is the consecutive events of one Update.
+type effect struct {
+	after   uint64 // the offset before them
+	changes []Change
+}
+
+// effects returns the effects in the stream, by the mark of their update.
+func effects(stream []Event) map[string][]effect {
+	all, previous := map[string][]effect{}, ""
+	for i := range stream {
+		e := &stream[i]
+		var mark string
+		if strings.HasPrefix(e.Data.Key, CatalogPrefix) {
+			mark = parseProduct(string(e.Data.Value)).Mark
+		}
+		if mark != "" && mark != previous {
+			all[mark] = append(all[mark], effect{after: e.Offset - 1})
+		}
+		previous = mark
+		if mark != "" {
+			last := &all[mark][len(all[mark])-1]
+			item := Item{Value: string(e.Data.Value), Revision: e.Data.Revision}
+			last.changes = append(last.changes, Change{e.Data.Key, item})
+		}
+	}
+	return all
+}
+
+// updatesByFilter checks that each update has changed exactly the first matches at its position in
+// the stream, at most once, and as its response says.
+func updatesByFilter(ops []Op, stream []Event) *Result {
+	v := &Result{Name: "updates by a filter change the first matches, once"}
+	type placed struct {
+		op      *Op
+		changes []Change
+	}
+	happened := map[uint64][]placed{} // by the offset before them
+	unclaimed := effects(stream)
+	for i := range ops {
+		op := &ops[i]
+		if op.Update == nil {
+			continue
+		}
+		v.Checked++
+		own := unclaimed[op.Update.Mark]
+		delete(unclaimed, op.Update.Mark)
+		if len(own) == 0 && op.Outcome == Done {
+			own = []effect{{after: min(op.Offset, uint64(len(stream)))}}
+		}
+		switch {
+		case len(own) == 0:
+		case len(own) > 1, op.Outcome == Never, op.Outcome == Refused:
+			v.violated("%v happened %d times", op, len(own))
+		case op.Outcome == Done && !own[0].answers(op):
+			v.violated("%v has changed %v after offset %d", op, own[0].changes, own[0].after)
+		default:
+			happened[own[0].after] = append(happened[own[0].after], placed{op, own[0].changes})
+		}
+	}
+	replay(stream, func(offset uint64, store Store) {
+		for _, p := range happened[offset] {
+			if why := p.op.Update.diff(store, p.changes); why != "" {
+				v.violated("%v: %s", p.op, why)
+			}
+		}
+	})
+	for mark, own := range unclaimed {
+		v.violated("offset %d: nobody sent the update %s", own[0].after+1, mark)
+	}
+	return v
+}
+
+// answers reports whether the response to op describes the effect.
+func (e *effect) answers(op *Op) bool {
+	return op.Offset == e.after+uint64(len(e.changes)) && slices.Equal(op.Update.Changed, e.changes)
+}
+
+// replay calls visit with the state at each offset, from 0.
+func replay(stream []Event, visit func(offset uint64, store Store)) {
+	store := Store{}
+	visit(0, store)
+	for i := range stream {
+		store.Apply(&stream[i])
+		visit(stream[i].Offset, store)
+	}
+}
+
+// forbiddenBy reports whether the rule of a write refuses it in a state.
+func (w *Write) forbiddenBy(store Store) bool {
+	item, exists := store[w.Name]
+	return w.Owner != "" && exists && parseProduct(item.Value).Owner != w.Owner
+}
+
+// rulesHold checks that no put under a rule has replaced the product of another owner.
+func rulesHold(ops []Op, stream []Event) *Result {
+	v := &Result{Name: "writes under a rule replace only what it matches"}
+	at := written(stream)
+	happened := map[uint64]*Write{} // by the offset before them
+	for i := range ops {
+		for j, w := range ops[i].Writes {
+			if offsets := at[nameValue{w.Name, w.Value}]; w.Owner != "" && len(offsets) > 0 {
+				happened[offsets[0]-1] = &ops[i].Writes[j]
+			}
+		}
+	}
+	replay(stream, func(offset uint64, store Store) {
+		if w := happened[offset]; w != nil {
+			if v.Checked++; w.forbiddenBy(store) {
+				v.violated("offset %d: %s has replaced %s", offset+1, w.Owner, store[w.Name].Value)
+			}
+		}
+	})
+	return v
+}
