@@ -1,0 +1,131 @@
+package grammar
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// Step is one line: a request, or a command of the test such as `twin restart`. A request is
+//
+//	[COUNT*] BEARER METHOD PATH [@Header:value ...] [BODY]
+//
+// Any size fits on a line: «3:ab» is ababab, and «3,k§» is k0,k1,k2. The character after the count
+// is the separator, or a colon for none. $serial is the number of the request, and $transaction,
+// $baton and $next are those members of the latest responses. ␀, ␊ and ␦ stand for NUL, a line feed
+// and a byte that is not UTF-8.
+type Step string
+
+const nul, newline, notUTF8 = "␀", "␊", "␦"
+
+// maxBytes is above the limit of a body. A repetition ends there.
+const maxBytes = 17 << 20
+
+var (
+	requestStep = regexp.MustCompile(`^(?:(\d+)\* )?(\w+) ([A-Z]+) (\S+)((?: @\S+)*) ?(.*)$`)
+	symbols     = strings.NewReplacer(nul, "\x00", newline, "\n", notUTF8, "\xff")
+)
+
+// Steps splits a text into its steps, without empty lines and those that begin with #.
+func Steps(text string) []Step {
+	var steps []Step
+	for line := range strings.Lines(text) {
+		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+			steps = append(steps, Step(line))
+		}
+	}
+	return steps
+}
+
+// Times returns how often the request is sent; 0 for a command.
+func (s Step) Times() int {
+	parts := requestStep.FindStringSubmatch(string(s))
+	if parts == nil {
+		return 0
+	}
+	return max(atoi(parts[1]), 1)
+}
+
+// Request is a step as it is sent.
+type Request struct {
+	Bearer, Method, Path string
+	Header               http.Header
+	Body                 string
+}
+
+// HTTP returns the request for the node at base.
+func (r *Request) HTTP(ctx context.Context, base, token string) (*http.Request, error) {
+	req, err := http.NewRequestWithContext(ctx, r.Method, base+r.Path, strings.NewReader(r.Body))
+	if err != nil {
+		return nil, err
+	}
+	req.Header.Set("Authorization", "Bearer "+token)
+	if r.Body != "" {
+		req.Header.Set("Content-Type", "application/json")
+	}
+	for name, values := range r.Header {
+		req.Header[name] = values
+	}
+	return req, nil
+}
+
+// Session holds what requests take from earlier responses. The zero value is ready to use.
+type Session struct {
+	Serial int // of the latest request
+	latest struct{ Transaction, Baton, Next string }
+}
+
+// Request returns the request of a step that is no command.
+func (s *Session) Request(step Step) *Request {
+	s.Serial++
+	variables := strings.NewReplacer("$serial", strconv.Itoa(s.Serial),
+		"$transaction", s.latest.Transaction, "$baton", s.latest.Baton, "$next", s.latest.Next)
+	parts := requestStep.FindStringSubmatch(variables.Replace(string(step)))
+	r := &Request{Bearer: parts[2], Method: parts[3], Path: expand(parts[4]), Header: http.Header{}}
+	r.Body = expand(parts[6])
+	for _, header := range strings.Fields(parts[5]) {
+		name, value, _ := strings.Cut(header[1:], ":")
+		r.Header.Set(name, expand(value))
+	}
+	return r
+}
+
+// Observe takes the variables from the body of a response.
+func (s *Session) Observe(body []byte) {
+	_ = json.Unmarshal(body, &s.latest) // most responses have none
+}
+
+// expand replaces the repetitions, the inner ones first, and then the symbols.
+func expand(text string) string {
+	for {
+		start := strings.LastIndex(text, "«")
+		if start < 0 {
+			return symbols.Replace(text)
+		}
+		repetition, rest, _ := strings.Cut(text[start+len("«"):], "»")
+		text = text[:start] + repeat(repetition) + rest
+	}
+}
+
+func repeat(repetition string) string {
+	rest := strings.TrimLeft(repetition, "0123456789")
+	if rest == "" {
+		return ""
+	}
+	count, separator, item := atoi(strings.TrimSuffix(repetition, rest)), strings.Trim(rest[:1], ":"), rest[1:]
+	var text strings.Builder
+	for i := 0; i < count && text.Len() < maxBytes; i++ {
+		if i > 0 {
+			text.WriteString(separator)
+		}
+		if strings.Contains(item, "§") {
+			text.WriteString(strings.ReplaceAll(item, "§", strconv.Itoa(i)))
+		} else {
+			text.WriteString(item)
+		}
+	}
+	return text.String()
+}

@@ -1,0 +1,197 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ncruces/go-sqlite3"
+	"github.com/ncruces/go-sqlite3/ext/fts5"
+	"github.com/ncruces/go-sqlite3/ext/rtree"
+
+	"github.com/kissvdb/kissvdb/e2e/requests/grammar"
+)
+
+// maxCompared is the size of a request or a database beyond which plain SQLite is not asked.
+const maxCompared = 512 << 10
+
+// maxDepth is the limit of docs/SQL.md for an expression. A deeper one can overflow the engine's stack.
+const maxDepth = 200
+
+// lastRowid is the rowid after which SQLite chooses new ones at random.
+const lastRowid = "9223372036854775807"
+
+var (
+	// departures matches the SQL for which docs/SQL.md promises something else than SQLite does.
+	departures = regexp.MustCompile(`(?i)random|'now'|CURRENT_|localtime|changes\(|exp\(|pow\(|` + lastRowid + `|` +
+		`PRAGMA|temp\b|ATTACH|VACUUM|EXPLAIN|_kissvdb|sqlite_|\x00|(CREATE|ALTER) .*(--|/\*)|` +
+		`(^|;|\*/) *(BEGIN|COMMIT|ROLLBACK|SAVEPOINT|RELEASE)`)
+	// ownRefusals matches the errors of limits, and of statements that belong to another route.
+	ownRefusals = regexp.MustCompile(`SQLITE_(TOOBIG|INTERRUPT|NOMEM|FULL)|too large|too many terms|Recursion limit|` +
+		`nested too deep|only reads|there is no statement|there is more behind|parameters|PRAGMA quick_check`)
+)
+
+// sqlOracle expects SQL to have the same outcome as in plain SQLite, on a copy of the database.
+func sqlOracle(r *runner, req *grammar.Request) (verdict, error) {
+	sql, ok := plainSQL(req)
+	if !ok || r.primary.tap.SQLTransactions().Stats().Open > 0 {
+		return nil, nil
+	}
+	plain, err := copyDatabase(r.primary.database)
+	if plain == nil {
+		return nil, err
+	}
+	return func(res *response) error {
+		defer plain.Close()
+		refused := strings.Contains(res.Body.String(), `"error":"sqlite_error"`)
+		if res.Code != http.StatusOK && !refused || refused && ownRefusals.Match(res.Body.Bytes()) {
+			return nil
+		}
+		err := execPlain(plain, sql, refused)
+		if refused != (err != nil) {
+			return fail("SQL has another outcome than in SQLite", "node: %s\nSQLite: %v", res, err)
+		}
+		if refused && !plain.GetAutocommit() {
+			plain.Exec("ROLLBACK")
+		}
+		return compareDatabases(r.primary.database, plain)
+	}, nil
+}
+
+// execPlain runs statements in a transaction. The node may have refused a script before it ran any of
+// it, so a script that must fail may also fail by a timeout.
+func execPlain(db *sqlite3.Conn, sql string, mustFail bool) error {
+	db.Limit(sqlite3.LIMIT_EXPR_DEPTH, maxDepth)
+	if mustFail {
+		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		defer cancel()
+		defer db.SetInterrupt(db.SetInterrupt(ctx))
+	}
+	if err := db.Exec("PRAGMA foreign_keys=ON; BEGIN; " + sql); err != nil {
+		return err
+	}
+	return db.Exec("COMMIT")
+}
+
+// plainSQL returns the statements of a request that plain SQLite can run as they are.
+func plainSQL(req *grammar.Request) (sql string, ok bool) {
+	if req.Path != "/v1/sql/exec" || len(req.Body) > maxCompared || req.Header.Get("Idempotency-Key") != "" {
+		return "", false
+	}
+	sql = req.Body
+	if req.Header.Get("Content-Type") != "application/sql" {
+		var body struct {
+			SQL        string
+			Statements []struct{ SQL string }
+		}
+		if decode(req.Body, &body) != nil ||
+			strings.Contains(req.Body, `"params"`) || strings.Contains(req.Body, `"transaction"`) {
+			return "", false
+		}
+		sql = body.SQL
+		for _, s := range body.Statements {
+			sql += s.SQL + "; "
+		}
+	}
+	return sql, !departures.MatchString(sql)
+}
+
+// copyDatabase returns a copy in memory, or nil if the database is large or its schema has departures.
+func copyDatabase(path string) (*sqlite3.Conn, error) {
+	file, err := sqlite3.OpenFlags(path, sqlite3.OPEN_READONLY)
+	if err != nil {
+		return nil, err
+	}
+	query := fmt.Sprintf("SELECT page_count*page_size > %d FROM pragma_page_count, pragma_page_size", maxCompared)
+	size := selectRows(file, query)
+	schema := selectRows(file, userSchema)
+	file.Close()
+	if size[0] != "INTEGER 0" || slices.ContainsFunc(schema, departures.MatchString) {
+		return nil, nil
+	}
+	db, err := sqlite3.Open(":memory:")
+	if err != nil {
+		return nil, err
+	}
+	_, err = db.Config(sqlite3.DBCONFIG_DEFENSIVE, true)
+	if err = errors.Join(err, db.Restore("main", "file:"+path+"?mode=ro"), registerModules(db)); err != nil {
+		db.Close()
+		return nil, err
+	}
+	return db, nil
+}
+
+// registerModules adds the virtual tables. That loads the schema, whose shadow tables are recognized
+// only when it is loaded again. SQLite checks the name of a new table before it would do so by itself.
+func registerModules(db *sqlite3.Conn) error {
+	const reload = "PRAGMA writable_schema=RESET; SELECT 1 FROM sqlite_schema LIMIT 0"
+	return errors.Join(fts5.Register(db), rtree.Register(db), db.Exec(reload))
+}
+
+func compareDatabases(path string, plain *sqlite3.Conn) error {
+	file, err := sqlite3.OpenFlags(path, sqlite3.OPEN_READONLY)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	if err := registerModules(file); err != nil {
+		return err
+	}
+	got, want := append(dump(file), "the end"), append(dump(plain), "the end")
+	if slices.ContainsFunc(want, func(row string) bool { return strings.Contains(row, lastRowid) }) {
+		return nil
+	}
+	for i := range min(len(got), len(want)) {
+		if got[i] != want[i] {
+			return fail("SQL leaves other data than in SQLite", "node: %s\nSQLite: %s", got[i], want[i])
+		}
+	}
+	return nil
+}
+
+const (
+	usersOwn   = `name NOT LIKE '\_kissvdb%' ESCAPE '\' AND name NOT LIKE 'sqlite%'`
+	userSchema = `SELECT sql FROM sqlite_schema WHERE ` + usersOwn + ` ORDER BY type, name`
+	userTables = `SELECT printf('SELECT * FROM "%w"', name) FROM pragma_table_list
+		WHERE type IN ('table', 'virtual') AND ` + usersOwn + ` ORDER BY name`
+)
+
+// dump returns the schema and the rows. Shadow tables depend on when their virtual table was flushed.
+func dump(db *sqlite3.Conn) []string {
+	lines := selectRows(db, userSchema)
+	tables, _, err := db.Prepare(userTables)
+	if err != nil {
+		return append(lines, err.Error())
+	}
+	defer tables.Close()
+	for tables.Step() {
+		query := tables.ColumnText(0)
+		lines = append(append(lines, query), selectRows(db, query)...)
+	}
+	return lines
+}
+
+// selectRows returns the rows of a query as text, and then its error if it has one.
+func selectRows(db *sqlite3.Conn, query string) (rows []string) {
+	s, _, err := db.Prepare(query)
+	if err != nil {
+		return []string{err.Error()}
+	}
+	defer s.Close()
+	for s.Step() {
+		var row []string
+		for i := range s.ColumnCount() {
+			row = append(row, s.ColumnType(i).String(), s.ColumnText(i))
+		}
+		rows = append(rows, strings.Join(row, " "))
+	}
+	if s.Err() != nil {
+		rows = append(rows, s.Err().Error())
+	}
+	return rows
+}

@@ -1,0 +1,67 @@
+package main
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/kissvdb/kissvdb/e2e/requests/grammar"
+)
+
+// ruleOracle expects the items that a bearer with a rule has written to be its own, and the bearer
+// that only reads to change nothing.
+func ruleOracle(r *runner, req *grammar.Request) (verdict, error) {
+	if req.Bearer == "key" {
+		return nil, nil
+	}
+	before := r.primary.node.Offset()
+	return func(*response) error {
+		if r.primary.node.Offset() == before {
+			return nil
+		}
+		path := fmt.Sprint("/v1/stream?progress=1&since=", before)
+		stream, err := r.primary.serve(r.ctx, &grammar.Request{Bearer: "key", Method: http.MethodGet, Path: path})
+		if err != nil {
+			return err
+		}
+		for line := range strings.Lines(stream.Body.String()) {
+			if data, ok := strings.CutPrefix(line, "data: "); ok {
+				if err := checkOwner(req.Bearer, data); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	}, nil
+}
+
+// checkOwner checks an event that a request of bearer may have caused.
+func checkOwner(bearer, event string) error {
+	var e struct {
+		Type string
+		Data struct {
+			Collection, Reason string
+			Value, Meta        any
+		}
+	}
+	if err := decode(event, &e); err != nil {
+		return fail("an event is not JSON", "%s", event)
+	}
+	path, writes := grammar.Owners[bearer]
+	if !writes && e.Type != "" && e.Data.Reason != "ttl" {
+		return fail("a bearer that only reads has written", "%s", event)
+	}
+	item := e.Data.Value
+	if item == nil {
+		item = e.Data.Meta
+	}
+	if item == nil || e.Data.Collection == "" || e.Data.Collection == grammar.Unruled {
+		return nil
+	}
+	owners := valuesAt(item, path)
+	if len(owners) == 0 || slices.ContainsFunc(owners, func(owner any) bool { return owner != any(bearer) }) {
+		return fail("a bearer has written against its rule", "%s: %s", bearer, event)
+	}
+	return nil
+}
