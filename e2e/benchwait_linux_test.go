@@ -18,9 +18,10 @@ type slowRequests struct {
 	b       *testing.B
 	nodes   []*Process
 	leader  *Process
-	filling time.Duration // how long the slowest fill took
-	puts    atomic.Uint64 // by longestPut
-	foreign atomic.Uint64 // the offset of its last put, without the events of its puts
+	filling time.Duration       // how long the slowest fill took
+	puts    atomic.Uint64       // by longestPut
+	foreign atomic.Uint64       // the offset of its last put, without the events of its puts
+	await   func(offset uint64) // unless nil, a put to the leader lasts until this returns
 }
 
 // BenchmarkBeside reports the longest wait of a put while a slow request runs.
@@ -34,6 +35,7 @@ func BenchmarkBeside(b *testing.B) {
 			start := time.Now()
 			b.ReportMetric(s.longestPut(load).Seconds()*1000, "max-ms")
 			b.ReportMetric(float64(time.Since(start)), "ns/op")
+			s.await = nil
 		})
 	}
 	exec := func(sql string) func() { return func() { s.post("/v1/sql/exec", map[string]any{"sql": sql}, nil) } }
@@ -52,11 +54,8 @@ func BenchmarkBeside(b *testing.B) {
 		s.post("/v1/sql/commit", map[string]any{"transaction": id}, nil)
 	})
 
-	fill := func() { s.fill("doc:people:", time.Time{}) }
-	run("first-update", fill, func() {
-		s.post("/v1/doc/people/update", map[string]any{"filter": map[string]any{"n": 7}, "unset": "digit",
-			"sort": fmt.Sprint("f", s.puts.Load())}, nil) // so that each run needs another index
-	})
+	fill := func() { s.fill("doc:people:", *keys, time.Time{}) }
+	run("first-update", fill, func() { s.buildIndex("people") })
 	run("delete-one", fill, func() { s.delete(http.MethodPost, "/delete", map[string]any{"filter": map[string]any{"n": 7}}, 1) })
 	run("delete-many", fill, func() {
 		s.delete(http.MethodPost, "/delete", map[string]any{"filter": map[string]any{"digit": 7}}, *keys/10)
@@ -67,7 +66,7 @@ func BenchmarkBeside(b *testing.B) {
 	run("expiry", func() {
 		due := time.Now().Add(time.Second + 3*max(s.filling, time.Duration(*keys)*10*time.Microsecond)/2)
 		expired = s.put(s.leader) + 2*uint64(*keys)
-		s.fill("lease:", due)
+		s.fill("lease:", *keys, due)
 		if time.Now().After(due) {
 			s.b.Fatal("keys have expired before all were written: the machine is too busy")
 		}
@@ -80,6 +79,18 @@ func BenchmarkBeside(b *testing.B) {
 			return nil
 		})
 	})
+
+	run("many-updates", sync.OnceFunc(func() { s.fill("doc:teams:", *keys/2, time.Time{}) }), s.manyUpdates)
+	run("heavy-update", s.putArray, s.heavyUpdate)
+	run("heavy-streams", s.openHeavyStreams, func() {
+		s.putArray()
+		time.Sleep(*duration)
+	})
+	fillLarge := sync.OnceFunc(func() { s.fill("doc:large:", 10**keys, time.Time{}) })
+	run("large-scan", fillLarge, func() {
+		s.post("/v1/doc/large/update", map[string]any{"filter": map[string]any{"n": map[string]any{"$lt": 0}}, "unset": "digit"}, nil)
+	})
+	run("large-index", fillLarge, func() { s.buildIndex("large") })
 }
 
 // longestPut returns the longest wait of a client that puts to all nodes by turns during load.
@@ -115,6 +126,9 @@ func (s *slowRequests) put(p *Process) uint64 {
 	if err != nil {
 		s.b.Error(err)
 	}
+	if err == nil && s.await != nil && p == s.leader {
+		s.await(offset)
+	}
 	s.foreign.Store(offset - s.puts.Add(1))
 	return s.foreign.Load()
 }
@@ -140,13 +154,13 @@ func (s *slowRequests) runaway() {
 	}
 }
 
-// fill writes -keys values of 200 bytes, which expire at due unless that is zero.
-func (s *slowRequests) fill(prefix string, due time.Time) {
+// fill writes n values of 200 bytes, which expire at due unless that is zero.
+func (s *slowRequests) fill(prefix string, n int, due time.Time) {
 	const batch = 250
 	start, text := time.Now(), randomText(170)
-	for first := 0; first < *keys; first += batch {
+	for first := 0; first < n; first += batch {
 		var puts []map[string]any
-		for i := first; i < min(first+batch, *keys); i++ {
+		for i := first; i < min(first+batch, n); i++ {
 			put := map[string]any{"key": fmt.Sprintf("%s%08d", prefix, i), "value": map[string]any{"n": i, "digit": i % 10, "text": text}}
 			if !due.IsZero() {
 				put["ttl_ms"] = max(time.Until(due).Milliseconds(), 1)

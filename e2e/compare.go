@@ -49,7 +49,9 @@ func Compare(ctx context.Context, nodes map[string]*Client) (stream string, err 
 	for a := range streams {
 		for b := range streams {
 			if floors[a] >= floors[b] && !strings.HasSuffix(streams[b], streams[a]) {
-				err = errors.Join(err, fmt.Errorf("the streams of %s (from %d) and %s (from %d) differ before offset %d", a, floors[a], b, floors[b], asked.Offset))
+				err = errors.Join(err, fmt.Errorf(
+					"the streams of %s (from %d) and %s (from %d) differ before offset %d",
+					a, floors[a], b, floors[b], asked.Offset))
 			}
 		}
 	}

@@ -5,6 +5,7 @@
 #
 #   bash e2e/compose.sh                       ends after that
 #   bash e2e/compose.sh --faults              also cuts networks, freezes containers, loses a volume
+#   bash e2e/compose.sh --memory              also installs a snapshot and restores a key under the memory limit
 #   bash e2e/compose.sh --upgrade [REVISION]  begins with the newest release, or another revision, and
 #                                             replaces one node after the other by the work tree's
 #
@@ -12,16 +13,17 @@
 set -euo pipefail
 
 cd "$(dirname "$0")/.."
-for part in cluster program faults upgrade; do source "e2e/compose/$part.sh"; done
+for part in cluster program faults memory upgrade; do source "e2e/compose/$part.sh"; done
 
 case "${1:-}" in
-  "" | --faults) ;;
+  "" | --faults | --memory) ;;
   --upgrade) revision=$(older "${2:-}") ;;
   *) sed -n '2,/^set/ { s/^# \{0,1\}//p }' "$0" >&2; exit 2 ;;
 esac
 
 work=$(mktemp -d)
 trap finish EXIT
+if [ "${1:-}" = --memory ]; then shorten_logs; fi
 
 if [ "${1:-}" = --upgrade ]; then
   start_older "$revision"
@@ -44,6 +46,7 @@ case "${1:-}" in
   --upgrade) upgrade ;;
 esac
 end_program
+if [ "${1:-}" = --memory ]; then memory; fi
 "${compose[@]}" exec -T n2 /kissvdb verify
 
 # A graceful shutdown, with a stream open.

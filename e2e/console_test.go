@@ -97,6 +97,50 @@ func TestConsole(t *testing.T) {
 	p.check(c.nodes)
 }
 
+// TestConsoleWithoutMajority kills the node of the page and one more. The page continues on the
+// last node, which is not ready, and says why.
+func TestConsoleWithoutMajority(t *testing.T) {
+	t.Parallel()
+	c := startKeyed(t, consoleKey)
+	last, lost := c.nodes[0], c.nodes[1:]
+	p := console{startChromium(t).open(lost[0].URL + "/"), last}
+	p.wait("dialog input", "")
+	p.write(consoleKey)
+	p.press("Enter")
+	p.put("kept", "1")
+	p.wait(fmt.Sprintf(".card[aria-label=%s] .memory-parts li", last.ID), "Keys and documents")
+
+	lost[1].Kill()
+	lost[0].Kill()
+	p.wait(".banner.bad", "No node leads")
+	p.wait(".banner.bad", last.ID+": no leader is known")
+	p.wait(".banner.bad", lost[0].ID+" does not answer")
+	p.wait(".summary", last.ID+" · 1 of 3 nodes")
+	p.wait(".card:not(.down) h2", last.ID)
+	p.open("keys")
+	p.wait(".rows .name", "kept")
+
+	last.Kill()
+	p.open("cluster")
+	p.wait(".banner.bad", "This page reaches no node")
+	p.expect("document.querySelectorAll('.memory-parts li').length", "0")
+
+	// An empty node serves no reads, and lists no members.
+	if err := lost[0].wipe(); err != nil {
+		t.Fatal(err)
+	}
+	lost[0].Start()
+	p.wait(".summary", lost[0].ID+" · not a member")
+	p.wait(".banner.bad", last.ID+" does not answer")
+	p.unlock(consoleKey)
+
+	last.Start()
+	lost[1].Start()
+	p.wait(".banner[hidden]", "")
+	p.wait(".summary.good", "3 of 3 nodes")
+	p.check(c.nodes)
+}
+
 // console is the page at /.
 type console struct {
 	*tab

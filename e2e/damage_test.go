@@ -17,6 +17,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
 	"github.com/kissvdb/kissvdb/node"
+	"github.com/kissvdb/kissvdb/node/integrity"
 )
 
 // TestDivergedNodeIsRebuilt: a row that was changed in the file of a stopped node is a
@@ -229,7 +230,7 @@ func TestScrubFindsDamage(t *testing.T) {
 		do()
 		select {
 		case err := <-n.Node.Fatal():
-			if !errors.Is(err, node.ErrDamaged) {
+			if !errors.Is(err, integrity.ErrDamaged) {
 				t.Errorf("%s: the node stopped with %v", what, err)
 			}
 		case <-c.ctx().Done():
@@ -272,7 +273,7 @@ func TestDamagedLeaderStepsDown(t *testing.T) {
 	})
 	leader.set("with all that are left", "v")
 	away.Restart()
-	if err := <-leader.Node.Fatal(); !errors.Is(err, node.ErrDamaged) {
+	if err := <-leader.Node.Fatal(); !errors.Is(err, integrity.ErrDamaged) {
 		t.Errorf("it stopped with %v", err)
 	}
 	leader.Stop()
@@ -315,7 +316,7 @@ func TestDamagedEventsAreFetchedAgain(t *testing.T) {
 	_, _, err := readStream(c.ctx(), n.Client, 1)
 	select {
 	case err := <-n.Node.Fatal():
-		if !errors.Is(err, node.ErrDamaged) {
+		if !errors.Is(err, integrity.ErrDamaged) {
 			t.Errorf("the node stopped with %v", err)
 		}
 	case <-c.ctx().Done():

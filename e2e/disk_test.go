@@ -139,8 +139,12 @@ func TestLowMemory(t *testing.T) {
 	c.Leader().set("k", "v")
 	small := c.Followers()[0]
 	live[small.ID].Store(80 << 20)
-	c.wait("the leader to refuse writes", func() error {
-		_, _, err := small.Set(c.ctx(), "no", "room")
+	keys := 0
+	c.wait("the leader to refuse writes", func() (err error) {
+		for i := 0; i < 10 && err == nil; i++ {
+			keys++
+			_, _, err = small.Set(c.ctx(), strconv.Itoa(keys), strings.Repeat("x", 60_000))
+		}
 		return checkInsufficientStorage(err, small.ID+" uses 80 of its 100 MiB")
 	})
 	c.checkDeletesAccepted()
@@ -163,6 +167,9 @@ func TestFullFollower(t *testing.T) {
 	room[full.ID].Store(1 << 20)
 	c.wait("the follower to notice", func() error {
 		if _, why := full.Ready(c.ctx()); !strings.Contains(why, "1 MiB free") {
+			return errNotYet
+		}
+		if c.Leader() == full { // after an election on a busy machine; it hands over
 			return errNotYet
 		}
 		return nil

@@ -18,104 +18,193 @@ import (
 // non-test files may import. Imports run one way; above all, replication and
 // fsm never import each other.
 var floorPlan = map[string][]string{
-	"cmd/kissvdb":           {"api", "api/access", "api/client", "node", "node/archive", "node/backup", "node/offline", "fsm/event", "fsm/record", "fsm/search", "fsm/sqlite", "fsm/vector", "internal/fault", "cmd/kissvdb/tuning", "cmd/kissvdb/authority", "cmd/kissvdb/bench", "cmd/kissvdb/commands", "cmd/kissvdb/results", "cmd/kissvdb/transfer"},
-	"cmd/kissvdb/authority": {},
-	"cmd/kissvdb/tuning":    {"node/host", "fsm/vector/memory"},
-	"cmd/kissvdb/bench":     {"cmd/kissvdb/results"},
-	"cmd/kissvdb/commands":  {"api/client", "cmd/kissvdb/results", "fsm/sqlite"},
-	"cmd/kissvdb/results":   {},
-	"cmd/kissvdb/transfer":  {"api/client", "cmd/kissvdb/results", "fsm/sqlite", "node/offline"},
-
-	"api":                   {"api/access", "api/hrana", "api/httpd", "node", "node/archive", "node/backup", "fsm", "fsm/state", "fsm/doc", "fsm/vector", "fsm/filter", "fsm/search", "fsm/event", "fsm/record", "internal/fault"},
-	"api/hrana":             {"node", "fsm/record", "fsm/sqlite", "internal/fault"},
-	"api/httpd":             {"internal/fault"},
-	"api/access":            {"fsm/state", "fsm/doc", "fsm/filter", "fsm/record", "internal/fault"},
+	"api": {
+		"api/access", "api/hrana", "api/httpd", "api/wire", "fsm", "fsm/doc", "fsm/event", "fsm/filter",
+		"fsm/record", "fsm/search", "fsm/state", "fsm/vector", "internal/fault", "node", "node/archive",
+		"node/backup", "node/cluster",
+	},
+	"api/access":            {"fsm/doc", "fsm/filter", "fsm/record", "fsm/state", "internal/fault"},
 	"api/client":            {},
+	"api/client/clienttest": {"api", "api/client", "fsm/event", "internal/ports", "node"},
 	"api/client/sqldriver":  {"api/client"},
-	"api/client/clienttest": {"api", "api/client", "node", "fsm/event", "internal/ports"},
+	"api/hrana":             {"fsm/record", "fsm/sqlite", "fsm/sqlite/syntax", "internal/fault", "node"},
+	"api/httpd":             {"internal/fault"},
+	"api/wire":              {"fsm/filter", "fsm/record", "internal/fault"},
+
+	"cmd/kissvdb": {
+		"api", "api/access", "api/client", "cmd/kissvdb/authority", "cmd/kissvdb/bench", "cmd/kissvdb/commands",
+		"cmd/kissvdb/results", "cmd/kissvdb/transfer", "cmd/kissvdb/tuning", "fsm/event", "fsm/record", "fsm/search",
+		"fsm/sqlite", "fsm/vector", "node", "node/archive", "node/backup", "node/integrity", "node/offline",
+	},
+	"cmd/kissvdb/authority": {},
+	"cmd/kissvdb/bench":     {"cmd/kissvdb/results"},
+	"cmd/kissvdb/commands":  {"api/client", "cmd/kissvdb/results", "fsm/record", "fsm/sqlite/syntax"},
+	"cmd/kissvdb/results":   {},
+	"cmd/kissvdb/transfer":  {"api/client", "cmd/kissvdb/results", "fsm/sqlite/syntax", "node/offline"},
+	"cmd/kissvdb/tuning":    {"fsm/vector/memory", "node/host"},
+
 	"docs/examples/counter": {"api/client"},
 
-	"node":          {"replication/failpoint", "fsm/cache", "node/backup", "node/host", "replication", "fsm", "fsm/idempotency", "fsm/sqlite", "fsm/sqltx", "fsm/state", "fsm/doc", "fsm/vector", "fsm/filter", "fsm/event", "fsm/record", "internal/durable", "internal/fault"},
-	"node/archive":  {"internal/durable", "internal/rawzstd"},
-	"node/backup":   {"node/archive", "node/host", "replication", "replication/logpart", "fsm", "internal/fault"},
-	"node/host":     {"internal/durable", "internal/fault"},
-	"node/nodetest": {"node", "node/archive", "node/offline", "fsm/event", "fsm/record", "internal/fault", "internal/ports"},
-	"node/offline":  {"node", "node/archive", "node/host", "replication", "replication/logpart", "replication/replay", "fsm", "fsm/event", "fsm/record", "fsm/sqlite", "fsm/vector"},
-
-	"replication":            {"replication/consensus", "replication/failover", "replication/failpoint", "replication/identity", "replication/logpart", "replication/machine", "replication/membership", "replication/peer", "replication/read", "replication/session", "replication/snapshot", "replication/storage", "replication/task", "replication/write", "internal/fault"},
-	"replication/consensus":  {"replication/failpoint", "replication/machine", "replication/peer", "replication/session", "replication/storage", "replication/task", "internal/fault"},
-	"replication/election":   {},
-	"replication/failover":   {"replication/consensus", "replication/election", "replication/peer", "replication/task", "internal/fault"},
-	"replication/failpoint":  {},
-	"replication/identity":   {"replication/peer", "replication/storage"},
-	"replication/logpart":    {},
-	"replication/machine":    {"replication/failpoint", "replication/peer", "replication/session", "replication/storage", "replication/task"},
-	"replication/membership": {"replication/consensus", "replication/election", "replication/identity", "replication/machine", "replication/peer", "replication/task", "internal/fault"},
-	"replication/peer":       {"replication/task", "internal/fault"},
-	"replication/read":       {"replication/consensus", "replication/election", "replication/machine", "replication/peer", "replication/session", "replication/storage", "replication/task", "internal/fault"},
-	"replication/replay":     {"replication/consensus", "replication/logpart", "replication/machine", "replication/peer", "replication/session", "replication/storage"},
-	"replication/session":    {},
-	"replication/snapshot":   {"replication/consensus", "replication/machine", "replication/membership", "replication/storage", "replication/task"},
-	"replication/storage":    {"replication/task", "replication/failpoint", "internal/durable", "internal/fault"},
-	"replication/task":       {},
-	"replication/write":      {"replication/consensus", "replication/machine", "replication/peer", "replication/session", "replication/task", "internal/fault"},
-
-	"fsm":             {"fsm/cache", "internal/durable", "internal/rawzstd", "fsm/sqlite", "fsm/sqltx", "fsm/state", "fsm/doc", "fsm/vector", "fsm/vector/memory", "fsm/event", "fsm/filter", "fsm/idempotency", "fsm/record", "internal/fault"},
-	"fsm/sqltx":       {"fsm/sqlite", "fsm/record", "internal/fault"},
-	"fsm/sqlite":      {"internal/durable", "fsm/record", "internal/fault"},
-	"fsm/state":       {"fsm/filter", "fsm/record", "internal/fault"},
-	"fsm/doc":         {"fsm/cache", "fsm/state", "fsm/filter", "fsm/search", "fsm/text", "fsm/record", "internal/fault"},
-	"fsm/idempotency": {"fsm/record", "internal/fault"},
-	"fsm/event":       {"internal/durable", "fsm/filter", "fsm/record", "internal/fault"},
-	"fsm/cache":       {},
-	"fsm/filter":      {"fsm/record", "fsm/cache", "fsm/text", "internal/fault"},
-	"fsm/search":      {"fsm/cache", "fsm/filter", "fsm/text", "internal/fault"},
-	"fsm/text":        {"fsm/cache"},
-	"fsm/record":      {"internal/fault"},
-
-	"fsm/vector":            {"fsm/cache", "internal/durable", "fsm/filter", "fsm/search", "fsm/vector/hnsw", "fsm/vector/sq8", "fsm/vector/kernel", "fsm/vector/memory", "fsm/record", "internal/fault"},
-	"fsm/vector/hnsw":       {"fsm/vector/sq8", "fsm/vector/kernel", "fsm/vector/memory"},
-	"fsm/vector/sq8":        {"fsm/vector/kernel"},
-	"fsm/vector/kernel":     {},
-	"fsm/vector/memory":     {},
-	"fsm/vector/kernel/gen": {},
-
-	"internal/fault":   {},
-	"internal/durable": {},
-	"internal/rawzstd": {},
-	"e2e":              {"replication/failpoint", "internal/ports", "api", "api/client/clienttest", "node"},
-
-	"e2e/mutation": {},
-
-	"internal/ports":   {},
-	"internal/testenv": {"fsm/vector/memory"},
-	"e2e/check":        {},
-	"e2e/corpus":       {},
-	"e2e/disk":         {},
-	"e2e/simnet":       {},
-	"e2e/chaos":        {"api/access", "e2e", "e2e/simnet", "replication/failpoint", "replication/identity", "replication/peer", "internal/ports", "internal/testenv", "e2e/check", "e2e/disk", "cmd/kissvdb/authority", "api", "api/client", "node", "node/archive", "node/offline", "replication/replay", "fsm", "fsm/event"},
-
+	"e2e":            {"api", "api/client/clienttest", "internal/ports", "node"},
 	"e2e/benchmarks": {},
-	"e2e/compose":    {"api/client"},
-	"e2e/large":      {"api/client", "fsm/vector/kernel"},
+	"e2e/chaos": {
+		"api", "api/access", "api/client", "cmd/kissvdb/authority", "e2e", "e2e/check", "e2e/disk", "e2e/simnet",
+		"fsm", "fsm/event", "internal/ports", "internal/testenv", "node", "node/archive", "node/integrity",
+		"node/offline", "replication/failpoint", "replication/identity", "replication/peer", "replication/replay",
+	},
+	"e2e/check":    {},
+	"e2e/compose":  {"api/client"},
+	"e2e/corpus":   {},
+	"e2e/disk":     {},
+	"e2e/large":    {"api/client", "fsm/vector/kernel"},
+	"e2e/mutation": {},
+	"e2e/requests": {
+		"api", "api/access", "e2e/requests/grammar", "fsm", "fsm/event", "fsm/sqlite", "internal/testenv", "node",
+		"replication",
+	},
+	"e2e/requests/grammar": {"api/access"},
+	"e2e/simnet":           {},
+
+	"fsm": {
+		"fsm/cache", "fsm/doc", "fsm/event", "fsm/filter", "fsm/idempotency", "fsm/plan", "fsm/record", "fsm/spill",
+		"fsm/sqlite", "fsm/sqltx", "fsm/state", "fsm/vector", "fsm/vector/memory", "internal/durable",
+		"internal/fault", "internal/rawzstd",
+	},
+	"fsm/cache": {},
+	"fsm/doc": {
+		"fsm/cache", "fsm/filter", "fsm/record", "fsm/search", "fsm/state", "fsm/text", "internal/fault",
+	},
+	"fsm/event":       {"fsm/filter", "fsm/record", "internal/durable", "internal/fault"},
+	"fsm/filter":      {"fsm/cache", "fsm/record", "fsm/text", "internal/fault"},
+	"fsm/idempotency": {"fsm/record", "internal/fault"},
+	"fsm/plan": {
+		"fsm/event", "fsm/filter", "fsm/record", "fsm/state", "fsm/vector", "internal/fault",
+	},
+	"fsm/record": {"internal/fault"},
+	"fsm/search": {"fsm/cache", "fsm/filter", "fsm/text", "internal/fault"},
+	"fsm/spill":  {},
+	"fsm/sqlite": {
+		"fsm/record", "fsm/sqlite/sqlmath", "fsm/sqlite/syntax", "internal/durable", "internal/fault",
+	},
+	"fsm/sqlite/sqlmath": {},
+	"fsm/sqlite/syntax":  {"fsm/record", "internal/fault"},
+	"fsm/sqltx":          {"fsm/record", "fsm/sqlite", "internal/fault"},
+	"fsm/state":          {"fsm/filter", "fsm/record", "fsm/spill", "internal/fault"},
+	"fsm/text":           {"fsm/cache"},
+	"fsm/vector": {
+		"fsm/cache", "fsm/filter", "fsm/record", "fsm/search", "fsm/vector/hnsw", "fsm/vector/kernel",
+		"fsm/vector/memory", "fsm/vector/sq8", "internal/durable", "internal/fault",
+	},
+	"fsm/vector/hnsw":       {"fsm/vector/kernel", "fsm/vector/memory", "fsm/vector/sq8"},
+	"fsm/vector/kernel":     {},
+	"fsm/vector/kernel/gen": {},
+	"fsm/vector/memory":     {},
+	"fsm/vector/sq8":        {"fsm/vector/kernel"},
+
+	"internal/durable": {},
+	"internal/fault":   {},
+	"internal/ports":   {},
+	"internal/rawzstd": {},
+	"internal/task":    {},
+	"internal/testenv": {"fsm/vector/memory"},
+
+	"node": {
+		"fsm", "fsm/doc", "fsm/event", "fsm/filter", "fsm/idempotency", "fsm/plan", "fsm/record", "fsm/sqlite",
+		"fsm/sqlite/syntax", "fsm/sqltx", "fsm/state", "fsm/vector", "internal/durable", "internal/fault",
+		"internal/task", "node/backup", "node/cluster", "node/host", "node/integrity", "node/reserve", "replication",
+		"replication/failpoint",
+	},
+	"node/archive": {"internal/durable", "internal/rawzstd"},
+	"node/backup": {
+		"fsm", "internal/fault", "internal/task", "node/archive", "node/host", "replication", "replication/logpart",
+	},
+	"node/cluster": {"fsm", "internal/fault", "node/backup", "replication"},
+	"node/host":    {"internal/durable", "internal/fault"},
+	"node/integrity": {
+		"fsm", "fsm/event", "fsm/sqlite", "fsm/vector", "internal/durable", "internal/task", "node/cluster",
+		"node/host", "replication",
+	},
+	"node/nodetest": {
+		"fsm/event", "fsm/record", "internal/fault", "internal/ports", "internal/testenv", "node", "node/archive",
+		"node/offline",
+	},
+	"node/offline": {
+		"fsm", "fsm/event", "fsm/record", "fsm/sqlite", "fsm/vector", "node/archive", "node/host", "node/integrity",
+		"replication", "replication/logpart", "replication/replay",
+	},
+	"node/reserve": {
+		"fsm", "fsm/cache", "fsm/vector", "internal/fault", "internal/task", "node/cluster", "node/host",
+		"node/integrity", "replication",
+	},
+
+	"replication": {
+		"internal/fault", "internal/task", "replication/consensus", "replication/failover", "replication/failpoint",
+		"replication/identity", "replication/logpart", "replication/machine", "replication/membership",
+		"replication/peer", "replication/read", "replication/session", "replication/snapshot", "replication/storage",
+		"replication/write",
+	},
+	"replication/consensus": {
+		"internal/fault", "internal/task", "replication/failpoint", "replication/machine", "replication/peer",
+		"replication/session", "replication/storage",
+	},
+	"replication/election": {},
+	"replication/failover": {
+		"internal/fault", "internal/task", "replication/consensus", "replication/election", "replication/peer",
+	},
+	"replication/failpoint": {},
+	"replication/identity":  {"replication/peer", "replication/storage"},
+	"replication/logpart":   {},
+	"replication/machine": {
+		"internal/task", "replication/failpoint", "replication/peer", "replication/session", "replication/storage",
+	},
+	"replication/membership": {
+		"internal/fault", "internal/task", "replication/consensus", "replication/election", "replication/identity",
+		"replication/machine", "replication/peer",
+	},
+	"replication/peer": {"internal/fault", "internal/task"},
+	"replication/read": {
+		"internal/fault", "internal/task", "replication/consensus", "replication/election", "replication/machine",
+		"replication/peer", "replication/session", "replication/storage",
+	},
+	"replication/replay": {
+		"replication/consensus", "replication/logpart", "replication/machine", "replication/peer",
+		"replication/session", "replication/storage",
+	},
+	"replication/session": {},
+	"replication/snapshot": {
+		"internal/task", "replication/consensus", "replication/machine", "replication/membership",
+		"replication/storage",
+	},
+	"replication/storage": {"internal/durable", "internal/fault", "internal/task", "replication/failpoint"},
+	"replication/write": {
+		"internal/fault", "internal/task", "replication/consensus", "replication/machine", "replication/peer",
+		"replication/session",
+	},
 }
 
 // testImports lists what the tests of a package may import in addition. All may import
 // internal/testenv.
 var testImports = map[string][]string{
-	"fsm/search":           {"e2e/corpus"},
-	"fsm/doc":              {"e2e/corpus"},
+	"api": {"fsm/sqlite", "fsm/sqlite/syntax"},
+	"api/client": {
+		"api", "api/access", "api/client/clienttest", "internal/fault", "internal/ports", "node",
+	},
+	"api/client/sqldriver": {"api/client/clienttest", "fsm/sqlite/syntax", "node"},
+	"api/hrana":            {"node/nodetest"},
 	"cmd/kissvdb":          {"internal/ports"},
 	"cmd/kissvdb/transfer": {"api/client/clienttest", "node", "node/archive"},
-	"api":                  {"fsm/sqlite"},
-	"api/client":           {"api/client/clienttest", "api", "api/access", "node", "internal/fault", "internal/ports"},
-	"api/client/sqldriver": {"api/client/clienttest", "node", "fsm/sqlite"},
-	"node":                 {"node/nodetest", "internal/ports"},
-	"node/backup":          {"node", "node/nodetest", "node/offline", "fsm/event", "fsm/record"},
-	"node/offline":         {"node/nodetest"},
-	"api/hrana":            {"node/nodetest"},
-	"replication":          {"replication/replay", "internal/ports"},
-	"e2e":                  {"replication/failpoint", "api/access", "api/client", "cmd/kissvdb/authority", "cmd/kissvdb/bench", "e2e/corpus", "node/offline", "fsm/record", "internal/fault"},
+	"e2e": {
+		"api/access", "api/client", "cmd/kissvdb/authority", "cmd/kissvdb/bench", "e2e/corpus",
+		"e2e/requests/grammar", "fsm", "fsm/record", "internal/fault", "node/integrity", "node/offline",
+		"replication", "replication/failpoint",
+	},
+	"fsm":          {"fsm/sqlite/syntax"},
+	"fsm/doc":      {"e2e/corpus"},
+	"fsm/search":   {"e2e/corpus"},
+	"node":         {"internal/ports", "node/nodetest"},
+	"node/backup":  {"fsm/event", "fsm/record", "node", "node/nodetest", "node/offline"},
+	"node/offline": {"node", "node/nodetest"},
+	"replication":  {"e2e/simnet", "internal/ports", "replication/replay"},
 }
 
 // layer orders the packages by purpose. Whatever floorPlan says, non-test files
@@ -139,8 +228,8 @@ func layerOf(pkg string) layer {
 }
 
 // topFolders lists the directories in the repository's root, except hidden ones.
-// data is left behind by a local cluster and is not in the repository.
-var topFolders = []string{"api", "cmd", "data", "docs", "e2e", "fsm", "internal", "node", "replication"}
+// Those that .gitignore names are left behind by a local cluster or a release.
+var topFolders = []string{"api", "cmd", "docs", "e2e", "fsm", "internal", "node", "replication"}
 
 func TestFloorPlan(t *testing.T) {
 	t.Parallel()
@@ -210,8 +299,15 @@ func TestTopFolders(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	ignored, err := os.ReadFile("../.gitignore")
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, e := range entries {
-		if e.IsDir() && !strings.HasPrefix(e.Name(), ".") && !slices.Contains(topFolders, e.Name()) {
+		if !e.IsDir() || strings.HasPrefix(e.Name(), ".") || bytes.Contains(ignored, []byte("/"+e.Name()+"/\n")) {
+			continue
+		}
+		if !slices.Contains(topFolders, e.Name()) {
 			t.Errorf("folder %s is not in the floor plan", e.Name())
 		}
 	}

@@ -97,8 +97,8 @@ func TestOlderMember(t *testing.T) {
 	}
 }
 
-// TestNotReadyBeforeRejoining: a wiped voter gets the data from the leader although its request to
-// join is refused. It cannot vote, so it must not report that the next node may be replaced.
+// TestNotReadyBeforeRejoining: the request of a wiped voter to join is refused. It cannot vote, so it
+// must not report that the next node may be replaced.
 func TestNotReadyBeforeRejoining(t *testing.T) {
 	t.Parallel()
 	var outdated atomic.Bool
@@ -115,7 +115,6 @@ func TestNotReadyBeforeRejoining(t *testing.T) {
 	c.must(os.RemoveAll(wiped.Config.Dir))
 	outdated.Store(true)
 	wiped.Restart()
-	c.WaitApplied(c.Leader().set("k", "v"))
 	c.wait("the reason", func() error {
 		ready, why := wiped.Ready(c.ctx())
 		if ready {

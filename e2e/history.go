@@ -86,7 +86,8 @@ func (h *History) read(ctx context.Context, client int, c *Client, key, query st
 	var f *Failure
 	switch {
 	case err == nil:
-		h.add(client, opInput{kind: opGet, key: key}, call, opOutput{value: string(item.Value), revision: item.Revision})
+		output := opOutput{value: string(item.Value), revision: item.Revision}
+		h.add(client, opInput{kind: opGet, key: key}, call, output)
 		return item.Revision, nil
 	case errors.As(err, &f) && f.Status == 404:
 		h.add(client, opInput{kind: opGet, key: key}, call, opOutput{})

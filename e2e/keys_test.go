@@ -62,7 +62,7 @@ func TestMissingAPIKey(t *testing.T) {
 	defer stream.Body.Close()
 	restart(n2, true)
 	serves("n1 n2")
-	if _, err := n1.Node.State.Put(context.Background(), record.StatePut{Key: []byte("k"), Value: []byte("1")}); err != nil {
+	if _, err := n1.Node.State.Put(context.Background(), record.StatePut{Key: []byte("k"), Value: []byte("1")}, nil); err != nil {
 		t.Fatal(err)
 	}
 	if events, _ := io.ReadAll(stream.Body); strings.Contains(string(events), "event:") {

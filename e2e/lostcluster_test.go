@@ -113,8 +113,7 @@ func TestSIGTERMCompletesBackup(t *testing.T) {
 	}
 }
 
-// TestRestoredBesideOldNodes: the restored node yields while the old cluster may serve, and no
-// longer once it has the majority.
+// TestRestoredBesideOldNodes: the restored node serves nothing while a node of the old cluster runs.
 func TestRestoredBesideOldNodes(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "backup")
@@ -138,18 +137,21 @@ func TestRestoredBesideOldNodes(t *testing.T) {
 		return nil
 	})
 	waitReadyz(t, restored.Client, false, "another cluster")
-	waitReadyz(t, second.Client, true, "")
-
-	second.Kill()
-	if err := os.RemoveAll(second.Dir); err != nil {
-		t.Fatal(err)
+	if stream, err := restored.Stream(requestContext(t), 0); err == nil {
+		stream.Close()
+		t.Error("the restored node serves a stream")
 	}
-	third.Signal(syscall.SIGSTOP) // or it could send its data to the empty node
+	waitReadyz(t, second.Client, true, "another cluster") // a warning
+
+	for _, p := range []*Process{second, third} {
+		p.Kill()
+		if err := os.RemoveAll(p.Dir); err != nil {
+			t.Fatal(err)
+		}
+	}
 	second.Start()
-	waitReadyz(t, second.Client, true, "")
-	third.Signal(syscall.SIGCONT)
-	waitReadyz(t, restored.Client, true, "another cluster") // a warning about the third
-	third.Kill()
+	waitReadyz(t, restored.Client, true, third.ID+" has no vote")
+	third.Start()
 	c.WaitReady()
 }
 

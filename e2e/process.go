@@ -55,7 +55,8 @@ var build = sync.OnceValues(func() (string, error) {
 	if program := os.Getenv("KISSVDB_PROGRAM"); program != "" {
 		return bin, errors.Join(os.MkdirAll(buildDir(), 0o700), os.Symlink(program, bin))
 	}
-	if out, err := exec.Command("go", "build", "-ldflags=-w", "-o", bin, module+"cmd/kissvdb").CombinedOutput(); err != nil {
+	build := exec.Command("go", "build", "-ldflags=-w", "-o", bin, module+"cmd/kissvdb")
+	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build: %w\n%s", err, out)
 	}
 	return bin, nil
@@ -103,7 +104,14 @@ func newProcesses(t testing.TB, n int, flags ...string) *Processes {
 		id := fmt.Sprintf("n%d", i+1)
 		listen := addresses[n+i]
 		_, port, _ := strings.Cut(listen, ":")
-		p := &Process{ID: id, URL: "http://" + listen, Dir: filepath.Join(dir, id), Client: NewClient("http://" + listen), t: t, log: newTail(t)}
+		p := &Process{
+			ID:     id,
+			URL:    "http://" + listen,
+			Dir:    filepath.Join(dir, id),
+			Client: NewClient("http://" + listen),
+			t:      t,
+			log:    newTail(t),
+		}
 		p.args = slices.Concat([]string{bin, "serve", "--node-id", id, "--port", port,
 			"--data-dir", p.Dir, "--peers", strings.Join(peers, ",")}, flags)
 		if _, test := t.(*testing.T); test {
@@ -130,7 +138,8 @@ var zones = map[string]string{"n1": "America/Lima", "n2": "Asia/Kathmandu"}
 func (p *Process) Start() {
 	p.t.Helper()
 	cmd := exec.Command(p.args[0], p.args[1:]...)
-	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH"), "HOME=" + os.Getenv("HOME"), "TZ=" + zones[p.ID]}, p.environ...)
+	base := []string{"PATH=" + os.Getenv("PATH"), "HOME=" + os.Getenv("HOME"), "TZ=" + zones[p.ID]}
+	cmd.Env = append(base, p.environ...)
 	cmd.Stdout, cmd.Stderr = p.log, p.log
 	if err := cmd.Start(); err != nil {
 		p.t.Fatal(err)

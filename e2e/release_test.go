@@ -73,6 +73,7 @@ func TestRelease(t *testing.T) {
 	t.Run("expected rows", func(t *testing.T) { expectRows(t, before) })
 	t.Run("update under its client", func(t *testing.T) { update(t, before, now, before) })
 	t.Run("update under this client", func(t *testing.T) { update(t, before, now, now) })
+	t.Run("requests during an update", func(t *testing.T) { requestsDuringUpdate(t, before, now) })
 }
 
 // expectRows checks that a node of a version does not ignore this client's ExpectRows, even if it
@@ -145,10 +146,7 @@ func update(t *testing.T, from, to, writer tree) {
 	}
 	writeUnder(c.nodes[0])
 	for i, p := range c.nodes {
-		p.stop()
-		p.args[0] = to.program()
-		p.Start()
-		c.WaitReady()
+		c.replace(p, to)
 		writeUnder(p)
 		writeUnder(c.nodes[(i+1)%len(c.nodes)])
 	}
@@ -165,6 +163,15 @@ func update(t *testing.T, from, to, writer tree) {
 	}
 	c.Leader().stop()
 	admin("restore", backup, "--to", fmt.Sprint(last), "--data-dir", t.TempDir())
+}
+
+// replace restarts a node with the program of a version.
+func (c *Processes) replace(p *Process, v tree) {
+	c.t.Helper()
+	p.stop()
+	p.args[0] = v.program()
+	p.Start()
+	c.WaitReady()
 }
 
 // stop asks the process to end, and waits for that.

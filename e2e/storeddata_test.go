@@ -15,10 +15,7 @@ import (
 	"github.com/kissvdb/kissvdb/api/client"
 )
 
-// testdata/format-2 was written by commit 1e10f4e, and must never be made again. Its log has
-// records whose effect later formats correct: deletes by words, last_insert_rowid() in a
-// transaction, and a renamed table.
-var stored = flag.String("stored", "testdata/format-2", "the folder with data.tgz and want.json that TestStoredData opens")
+var stored = flag.String("stored", "testdata/format-*", "the folders with data.tgz and want.json that TestStoredData opens")
 
 // storedData is want.json: the answers at an offset, and the hash of the events before it.
 type storedData struct {
@@ -31,12 +28,31 @@ type storedData struct {
 	}
 }
 
-// TestStoredData opens what an earlier release has left: the folders of three nodes that were
-// killed, and its backups.
+// TestStoredData opens what earlier releases have left. The samples must never be made again: their
+// logs have records whose effect later formats correct.
+//
+//   - format-2, of commit 1e10f4e: deletes by words, last_insert_rowid() in a transaction, and a
+//     renamed table.
+//   - format-3, of commit bc4af72: an unset through an array, and a member with a dot in its name under
+//     a rule. It also has counters, updates by filter, a checksum, and an open SQL transaction.
 func TestStoredData(t *testing.T) {
 	t.Parallel()
+	samples, err := filepath.Glob(*stored)
+	if err != nil || len(samples) == 0 {
+		t.Fatalf("no folder matches %s: %v", *stored, err)
+	}
+	for _, sample := range samples {
+		t.Run(filepath.Base(sample), func(t *testing.T) {
+			t.Parallel()
+			openStored(t, sample)
+		})
+	}
+}
+
+// openStored checks a sample: the folders of three nodes that were killed, and their backups.
+func openStored(t *testing.T, sample string) {
 	var want storedData
-	text, err := os.ReadFile(filepath.Join(*stored, "want.json"))
+	text, err := os.ReadFile(filepath.Join(sample, "want.json"))
 	if err == nil {
 		err = json.Unmarshal(text, &want)
 	}
@@ -45,7 +61,7 @@ func TestStoredData(t *testing.T) {
 	}
 	c := newProcesses(t, 3, "--sqlite-enabled")
 	dir := filepath.Dir(c.nodes[0].Dir)
-	output(t, exec.Command("tar", "xzf", filepath.Join(*stored, "data.tgz"), "-C", dir))
+	output(t, exec.Command("tar", "xzf", filepath.Join(sample, "data.tgz"), "-C", dir))
 
 	for _, backup := range [][]string{{"file.backup"}, {"continuous/"}, {"encrypted/", "--key-file", "backup.key"}, {"n2"}} {
 		t.Run(backup[0], func(t *testing.T) {

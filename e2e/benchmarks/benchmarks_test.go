@@ -61,3 +61,16 @@ func TestPage(t *testing.T) {
 		t.Errorf("the command does not measure a table of the page:\n%s", text)
 	}
 }
+
+func TestBusyMachineIsRefused(t *testing.T) {
+	for idleShare, refused := range map[float64]bool{0.95: false, 0.5: true} {
+		total := 0.0
+		times := func() (float64, float64, error) {
+			total += 100
+			return total * idleShare, total, nil
+		}
+		if err := checkIdle(times, 0); (err != nil) != refused {
+			t.Errorf("%v idle: %v", idleShare, err)
+		}
+	}
+}

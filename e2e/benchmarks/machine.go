@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"os"
 	"os/exec"
 	"runtime"
 	"strings"
@@ -40,4 +41,38 @@ func describeMachine() (*machine, error) {
 		*field = strings.Join(strings.Fields(string(out)), " ")
 	}
 	return m, nil
+}
+
+// A machine is idle if other programs use at most maxBusy of its cores during idleWindow.
+const (
+	maxBusy    = 0.1
+	idleWindow = 3 * time.Second
+)
+
+// checkIdle returns an error if the machine is too busy for a measurement.
+func checkIdle(times func() (idle, total float64, err error), window time.Duration) error {
+	idleBefore, totalBefore, err := times()
+	if err != nil {
+		return err
+	}
+	time.Sleep(window)
+	idle, total, err := times()
+	if err != nil {
+		return err
+	}
+	if busy := 1 - (idle-idleBefore)/(total-totalBefore); busy > maxBusy {
+		return fmt.Errorf("other programs use %.0f %% of this machine: stop them", 100*busy)
+	}
+	return nil
+}
+
+// cpuTimes returns for how many ticks all cores have been idle, and have run at all.
+func cpuTimes() (idle, total float64, err error) {
+	stat, err := os.ReadFile("/proc/stat")
+	if err != nil {
+		return 0, 0, err
+	}
+	var user, nice, system, disk, irq, softIRQ, stolen float64
+	_, err = fmt.Sscan(string(stat), new(string), &user, &nice, &system, &idle, &disk, &irq, &softIRQ, &stolen)
+	return idle, user + nice + system + idle + disk + irq + softIRQ + stolen, err
 }

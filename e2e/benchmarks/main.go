@@ -10,7 +10,7 @@
 //	plan.go     the programs, and the commands behind each table
 //	results.go  parsing of results; medians
 //	tables.go   rendering of tables.tmpl, and its place in the page
-//	machine.go  the description of the machine and the commit
+//	machine.go  the description of the machine and the commit; whether it is idle
 package main
 
 import (
@@ -37,12 +37,16 @@ func main() {
 	vectors := flag.String("vectors", "", "directory with the data set glove100; see "+page)
 	cranfield := flag.String("cranfield", "", "directory with the Cranfield collection; see "+page)
 	write := flag.Bool("write", false, "replace the tables in "+page)
-	build := flag.Bool("build", false, "only compile and build the peers' text indexes, so that a later run finds them cached")
+	build := flag.Bool("build", false,
+		"only compile and build the peers' text indexes, so that a later run finds them cached")
 	quick := flag.Bool("quick", false, "one short run with little data, to test this command")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	r := &run{vectors: *vectors, cranfield: *cranfield, tables: flag.Args(), write: *write, buildOnly: *build, size: fullSize}
+	r := &run{
+		vectors: *vectors, cranfield: *cranfield, tables: flag.Args(),
+		write: *write, buildOnly: *build, size: fullSize,
+	}
 	if *quick {
 		r.size = quickSize
 	}
@@ -85,6 +89,11 @@ func (r *run) do(ctx context.Context) error {
 	}
 	if r.buildOnly {
 		return fillCaches(ctx, tables)
+	}
+	if r.size == fullSize {
+		if err := checkIdle(cpuTimes, idleWindow); err != nil {
+			return err
+		}
 	}
 	start := time.Now()
 	var errs []error

@@ -36,10 +36,13 @@ func builds(bin string) []command {
 	all := []command{
 		{args: []string{"go", "build", "-o", bin, "./cmd/kissvdb"}},
 		{dir: "e2e/peers", args: []string{"go", "build", "-o", bin, "."}},
-		{args: []string{"g++", "-O3", "-march=native", "-std=c++17", "-o", filepath.Join(bin, "hnswlib"), "e2e/hnswlib/bench.cc"}},
-		{args: []string{"g++", "-O2", "-std=c++17", "-o", filepath.Join(bin, "textpeers"), "e2e/textpeers/bench.cc", "-lxapian", "-lsqlite3"}},
+		{args: []string{"g++", "-O3", "-march=native", "-std=c++17",
+			"-o", filepath.Join(bin, "hnswlib"), "e2e/hnswlib/bench.cc"}},
+		{args: []string{"g++", "-O2", "-std=c++17",
+			"-o", filepath.Join(bin, "textpeers"), "e2e/textpeers/bench.cc", "-lxapian", "-lsqlite3"}},
 	}
-	return append(all, command{args: []string{"go", "test", "-c", "-vet=off", "-o", bin, "./e2e", "./fsm/doc", "./fsm/state", "./fsm/vector/hnsw"}})
+	return append(all, command{args: []string{"go", "test", "-c", "-vet=off", "-o", bin,
+		"./e2e", "./fsm/doc", "./fsm/state", "./fsm/vector/hnsw"}})
 }
 
 // plan returns all tables but that of the machine.
@@ -52,11 +55,13 @@ func plan(bin, vectors, cranfield string, s size) []table {
 	bench := func(pkg, pattern string, runs int, benchtime string, options ...string) command {
 		return command{dir: pkg, env: []string{"KISSVDB_PROGRAM=" + kissvdb, "KISSVDB_VECTOR_DATA=" + vectors},
 			args: append([]string{filepath.Join(bin, filepath.Base(pkg)+".test"), "-test.run=^$",
-				option("test.bench", pattern), option("test.count", runs), option("test.benchtime", benchtime)}, options...)}
+				option("test.bench", pattern), option("test.count", runs),
+				option("test.benchtime", benchtime)}, options...)}
 	}
 	// cluster runs a benchmark of package e2e whose duration does not depend on b.N.
 	cluster := func(pattern string, runs, keys int) command {
-		return bench("e2e", pattern, runs, "1x", option("duration", s.duration), option("keys", keys), option("megabytes", s.megabytes))
+		return bench("e2e", pattern, runs, "1x",
+			option("duration", s.duration), option("keys", keys), option("megabytes", s.megabytes))
 	}
 	peers := func(mode string, runs int) command {
 		return command{args: []string{filepath.Join(bin, "peers"), option("kissvdb", kissvdb),
@@ -68,7 +73,8 @@ func plan(bin, vectors, cranfield string, s size) []table {
 			strings.Fields("64 72 80 88 96 104 112 128 192 224 256 272 288 304 320 352 384 448")...),
 	}
 	text := func(pattern string, runs int) command {
-		return bench("e2e", pattern, runs, "1x", option("keys", s.keys), option("textpeers", filepath.Join(bin, "textpeers")), option("cranfield", cranfield))
+		return bench("e2e", pattern, runs, "1x", option("keys", s.keys),
+			option("textpeers", filepath.Join(bin, "textpeers")), option("cranfield", cranfield))
 	}
 	textCache := text("^BenchmarkTextCache$", 1)
 	textCache.fillsCache = true
@@ -89,7 +95,6 @@ func plan(bin, vectors, cranfield string, s size) []table {
 			bench("fsm/doc", "^BenchmarkFind$/^(unique|common|range_wide)$", s.runs, "200x"),
 			bench("fsm/doc", "^BenchmarkSort$/^(different_numbers|of_one_in_500)$", s.runs, "200x"),
 			bench("fsm/doc", "^BenchmarkFirst(Find|Sort)$", s.runs, "2x"),
-			bench("fsm/state", "^BenchmarkDeleteMatching$", s.runs, "5x"),
 		}},
 		{"rules", "", []command{cluster("^BenchmarkRules$", s.runs, s.keys/5)}},
 		{"text", "", []command{textCache, text("^BenchmarkText$", s.runs)}},

@@ -85,7 +85,8 @@ func verify(ctx context.Context, c *client.Client, urls []string, events []clien
 			return fmt.Errorf("%s: %w", url, err)
 		}
 	}
-	fmt.Fprintf(os.Stdout, "%d writes, %d events: none lost, none doubled, the same on %d nodes\n", total, len(events), len(urls))
+	fmt.Fprintf(os.Stdout, "%d writes, %d events: none lost, none doubled, the same on %d nodes\n",
+		total, len(events), len(urls))
 	return nil
 }
 
@@ -119,18 +120,21 @@ func compare(ctx context.Context, node *client.Client, events []client.Event, ro
 func spill(ctx context.Context, c *client.Client, urls []string) error {
 	for _, sql := range []string{
 		"CREATE TABLE texts (x TEXT)",
-		"WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n WHERE i < 1000) INSERT INTO texts SELECT printf('%0100d', i) FROM n",
+		"WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n WHERE i < 1000) " +
+			"INSERT INTO texts SELECT printf('%0100d', i) FROM n",
 		"UPDATE texts SET x = x || 'a'",
 		"INSERT INTO texts SELECT printf('%0100000d', value) FROM generate_series(1, 100)",
 		"CREATE INDEX by_text ON texts (x)",
-		"CREATE TABLE ranks AS SELECT x, rank() OVER (ORDER BY x DESC) AS place FROM texts UNION SELECT x || 'b', 0 FROM texts ORDER BY 1",
+		"CREATE TABLE ranks AS SELECT x, rank() OVER (ORDER BY x DESC) AS place FROM texts " +
+			"UNION SELECT x || 'b', 0 FROM texts ORDER BY 1",
 		"UPDATE texts SET x = (SELECT place FROM ranks WHERE ranks.x = texts.x) || x",
 	} {
 		if _, err := c.Exec(ctx, sql); err != nil {
 			return fmt.Errorf("%s: %w", sql, err)
 		}
 	}
-	const query = "SELECT count(*) AS n, sum(length(x)) AS length FROM (SELECT x FROM ranks UNION ALL SELECT x FROM texts ORDER BY x DESC LIMIT -1 OFFSET 1)"
+	const query = "SELECT count(*) AS n, sum(length(x)) AS length " +
+		"FROM (SELECT x FROM ranks UNION ALL SELECT x FROM texts ORDER BY x DESC LIMIT -1 OFFSET 1)"
 	for _, url := range urls {
 		var sums []struct{ N, Length int }
 		answer, err := c.At(url).Query(ctx, query)

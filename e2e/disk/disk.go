@@ -58,7 +58,8 @@ type Disk struct {
 
 // ErrUnavailable is wrapped by the error of Open where no file system can be
 // mounted.
-var ErrUnavailable = errors.New("no file system in user space can be mounted here: that needs Linux, root and /dev/fuse")
+var ErrUnavailable = errors.New("no file system in user space can be mounted here: " +
+	"that needs Linux, root and /dev/fuse")
 
 // Available returns nil if a Disk can be mounted on this machine, and the reason otherwise.
 func Available() error {
@@ -114,7 +115,12 @@ func (d *Disk) mount() error {
 	defer closeFUSEOnExec()
 	d.server, err = fs.Mount(d.Path(), &node{LoopbackNode: root.(*fs.LoopbackNode), disk: d}, &fs.Options{
 		EntryTimeout: &cacheTTL, AttrTimeout: &cacheTTL,
-		MountOptions: fuse.MountOptions{DirectMountStrict: true, Name: "kissvdb-test", FsName: d.dir, MaxWrite: 1 << 20},
+		MountOptions: fuse.MountOptions{
+			DirectMountStrict: true,
+			Name:              "kissvdb-test",
+			FsName:            d.dir,
+			MaxWrite:          1 << 20,
+		},
 	})
 	if err != nil {
 		d.server = nil

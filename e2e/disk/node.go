@@ -60,7 +60,9 @@ func (n *node) change(name string, do func(op *dirOp) error) syscall.Errno {
 }
 
 // Create implements fs.NodeCreater.
-func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out *fuse.EntryOut) (child *fs.Inode, h fs.FileHandle, _ uint32, _ syscall.Errno) {
+func (n *node) Create(
+	ctx context.Context, name string, flags, mode uint32, out *fuse.EntryOut,
+) (child *fs.Inode, h fs.FileHandle, _ uint32, _ syscall.Errno) {
 	status := n.addEntry(name, func() syscall.Errno {
 		var loopback fs.FileHandle
 		var status syscall.Errno
@@ -95,7 +97,9 @@ func (n *node) addEntry(name string, do func() syscall.Errno) syscall.Errno {
 }
 
 // Mkdir implements fs.NodeMkdirer.
-func (n *node) Mkdir(ctx context.Context, name string, mode uint32, out *fuse.EntryOut) (child *fs.Inode, status syscall.Errno) {
+func (n *node) Mkdir(
+	ctx context.Context, name string, mode uint32, out *fuse.EntryOut,
+) (child *fs.Inode, status syscall.Errno) {
 	status = n.addEntry(name, func() syscall.Errno {
 		child, status = n.LoopbackNode.Mkdir(ctx, name, mode, out)
 		return status
@@ -104,7 +108,9 @@ func (n *node) Mkdir(ctx context.Context, name string, mode uint32, out *fuse.En
 }
 
 // Mknod implements fs.NodeMknoder.
-func (n *node) Mknod(ctx context.Context, name string, mode, dev uint32, out *fuse.EntryOut) (child *fs.Inode, status syscall.Errno) {
+func (n *node) Mknod(
+	ctx context.Context, name string, mode, dev uint32, out *fuse.EntryOut,
+) (child *fs.Inode, status syscall.Errno) {
 	status = n.addEntry(name, func() syscall.Errno {
 		child, status = n.LoopbackNode.Mknod(ctx, name, mode, dev, out)
 		return status
@@ -113,7 +119,9 @@ func (n *node) Mknod(ctx context.Context, name string, mode, dev uint32, out *fu
 }
 
 // Symlink implements fs.NodeSymlinker.
-func (n *node) Symlink(ctx context.Context, target, name string, out *fuse.EntryOut) (child *fs.Inode, status syscall.Errno) {
+func (n *node) Symlink(
+	ctx context.Context, target, name string, out *fuse.EntryOut,
+) (child *fs.Inode, status syscall.Errno) {
 	status = n.addEntry(name, func() syscall.Errno {
 		child, status = n.LoopbackNode.Symlink(ctx, target, name, out)
 		return status
@@ -122,7 +130,9 @@ func (n *node) Symlink(ctx context.Context, target, name string, out *fuse.Entry
 }
 
 // Link implements fs.NodeLinker.
-func (n *node) Link(ctx context.Context, target fs.InodeEmbedder, name string, out *fuse.EntryOut) (child *fs.Inode, status syscall.Errno) {
+func (n *node) Link(
+	ctx context.Context, target fs.InodeEmbedder, name string, out *fuse.EntryOut,
+) (child *fs.Inode, status syscall.Errno) {
 	status = n.addEntry(name, func() syscall.Errno {
 		return n.retryByPath(func() syscall.Errno {
 			child, status = n.LoopbackNode.Link(ctx, target, name, out)
@@ -133,7 +143,9 @@ func (n *node) Link(ctx context.Context, target fs.InodeEmbedder, name string, o
 }
 
 // Tmpfile implements fs.NodeTmpfiler. O_TMPFILE is not supported.
-func (n *node) Tmpfile(context.Context, uint32, uint32, *fuse.EntryOut) (*fs.Inode, fs.FileHandle, uint32, syscall.Errno) {
+func (n *node) Tmpfile(
+	context.Context, uint32, uint32, *fuse.EntryOut,
+) (*fs.Inode, fs.FileHandle, uint32, syscall.Errno) {
 	return nil, nil, 0, syscall.EOPNOTSUPP
 }
 
@@ -170,7 +182,9 @@ func (n *node) Rmdir(_ context.Context, name string) syscall.Errno {
 }
 
 // Rename implements fs.NodeRenamer. It replaces files only.
-func (n *node) Rename(_ context.Context, name string, parent fs.InodeEmbedder, newName string, flags uint32) syscall.Errno {
+func (n *node) Rename(
+	_ context.Context, name string, parent fs.InodeEmbedder, newName string, flags uint32,
+) syscall.Errno {
 	if flags != 0 {
 		return syscall.EINVAL
 	}

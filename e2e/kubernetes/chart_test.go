@@ -59,6 +59,71 @@ func TestDefaults(t *testing.T) {
 	expect(t, "pod management", set.Spec.PodManagementPolicy, apps.ParallelPodManagement)
 }
 
+// TestSpread: the scheduler disregards the spread constraints of a pod on a machine that lacks one of
+// their keys. So preferences must not be constraints.
+func TestSpread(t *testing.T) {
+	const host, zone = "kubernetes.io/hostname", "topology.kubernetes.io/zone"
+	for values, want := range map[string]struct{ preferred, required []string }{
+		"{}":                                    {preferred: []string{host, zone}},
+		"spread: {" + zone + ": DoNotSchedule}": {preferred: []string{host}, required: []string{zone}},
+		"spread: null":                          {},
+	} {
+		template := find[*apps.StatefulSet](t, release{}.upgrade(t, values), "kissvdb").Spec.Template
+		var preferred, required []string
+		if affinity := template.Spec.Affinity; affinity != nil {
+			for _, term := range affinity.PodAntiAffinity.PreferredDuringSchedulingIgnoredDuringExecution {
+				expect(t, "selector of a preference", term.PodAffinityTerm.LabelSelector.MatchLabels, template.Labels)
+				preferred = append(preferred, term.PodAffinityTerm.TopologyKey)
+			}
+		}
+		for _, constraint := range template.Spec.TopologySpreadConstraints {
+			expect(t, "kind of a constraint", constraint.WhenUnsatisfiable, core.DoNotSchedule)
+			required = append(required, constraint.TopologyKey)
+		}
+		expect(t, values+": preferred keys", preferred, want.preferred)
+		expect(t, values+": required keys", required, want.required)
+	}
+}
+
+// TestPauseBetweenVoters: readiness is the only pause that all versions of Kubernetes keep. A pod on
+// which no majority depends has none.
+func TestPauseBetweenVoters(t *testing.T) {
+	for _, test := range []struct {
+		values, set string
+		want        int32
+	}{
+		{"{}", "kissvdb", 30},
+		{"minReadySeconds: 7", "kissvdb", 7},
+		{"readReplicas: 1", "kissvdb-read", 0},
+		{"{founders: 1, replicaCount: 1}", "kissvdb", 0},
+	} {
+		spec := find[*apps.StatefulSet](t, release{}.upgrade(t, test.values), test.set).Spec
+		delay := spec.Template.Spec.Containers[0].ReadinessProbe.InitialDelaySeconds
+		expect(t, test.values+": delay of readiness", delay, test.want)
+		expect(t, test.values+": minReadySeconds of the StatefulSet", spec.MinReadySeconds, 0)
+	}
+}
+
+// TestJob: the pod has the credentials of the nodes, but is not one of them.
+func TestJob(t *testing.T) {
+	args := []string{"restore", "/backup", "--to", "123456789", "--only", `state/a: "b" #c,sql/*`}
+	job := renderJob(t, []string{everything}, args...)
+	pod := job.Spec.Template.Spec
+	expect(t, "arguments", pod.Containers[0].Args, args)
+	expect(t, "retries", *job.Spec.BackoffLimit, 0)
+	expect(t, "service account", pod.ServiceAccountName, "backups")
+	expect(t, "Secret with variables", pod.Containers[0].EnvFrom[0].SecretRef.Name, "bucket")
+	var volumes []string
+	for _, volume := range pod.Volumes {
+		volumes = append(volumes, volume.Name)
+	}
+	expect(t, "volumes", volumes, []string{"api-tls", "backup-key", "backup", "scratch"})
+	for _, service := range all[*core.Service](release{}.upgrade(t, everything)) {
+		selected := labels.SelectorFromSet(service.Spec.Selector).Matches(labels.Set(job.Spec.Template.Labels))
+		expect(t, "selected by "+service.Name, selected, false)
+	}
+}
+
 func TestVersionIsThatOfTheProgram(t *testing.T) {
 	chart, err := loader.Load(chartDir)
 	must(t, err)
@@ -121,7 +186,7 @@ func TestSelectors(t *testing.T) {
 // TestScalingRestartsNothing: the pods keep their template and their Secrets.
 func TestScalingRestartsNothing(t *testing.T) {
 	before := release{}.upgrade(t)
-	after := before.upgrade(t, "{replicaCount: 5, readReplicas: 1}")
+	after := before.upgrade(t, "{replicaCount: 5, readReplicas: 1, job: null}") // --reuse-values of 0.3 has no job
 	expect(t, "template", find[*apps.StatefulSet](t, after, "kissvdb").Spec.Template, find[*apps.StatefulSet](t, before, "kissvdb").Spec.Template)
 	for _, secret := range all[*core.Secret](before) {
 		expect(t, secret.Name, find[*core.Secret](t, after, secret.Name).Data, secret.Data)
@@ -140,6 +205,7 @@ func TestRefusedValues(t *testing.T) {
 		"backup: {to: /backup}":           "needs backup.claim",
 		"backup: {to: /data, claim: big}": "/backup/to",
 		"restore: {to: 5}":                "need restore.from",
+		"job: {args: [restore]}":          "create the Job with helm template",
 	} {
 		if _, err := installed.render(values); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", values, err, want)

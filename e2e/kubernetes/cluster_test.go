@@ -27,6 +27,7 @@ type cluster struct {
 	dir, network string
 	began        time.Time
 
+	values      []string // of the release
 	release     release
 	pods        map[string]*pod // that run
 	down        string          // a pod that is not started, as if no machine were free
@@ -65,11 +66,18 @@ func (c *cluster) close() {
 
 func (c *cluster) docker(args ...string) string {
 	c.t.Helper()
+	out, err := docker(args...)
+	must(c.t, err)
+	return out
+}
+
+// docker returns the output of a command, which is also part of its error.
+func docker(args ...string) (string, error) {
 	out, err := exec.Command("docker", args...).CombinedOutput()
 	if err != nil {
-		c.t.Fatalf("docker %s: %v\n%s", strings.Join(args, " "), err, out)
+		return "", fmt.Errorf("docker %s: %w\n%s", strings.Join(args, " "), err, out)
 	}
-	return strings.TrimSpace(string(out))
+	return strings.TrimSpace(string(out)), nil
 }
 
 func (c *cluster) eventually(what string, holds func() bool) {
@@ -105,7 +113,8 @@ func (c *cluster) upgrade(values ...string) {
 	c.t.Helper()
 	c.t.Logf("after %.0f s: %s", time.Since(c.began).Seconds(), values[len(values)-1])
 	repository, tag, _ := strings.Cut(*image, ":")
-	c.release = c.release.upgrade(c.t, append(values, fmt.Sprintf("image: {repository: %q, tag: %q}", repository, tag))...)
+	c.values = append(values, fmt.Sprintf("image: {repository: %q, tag: %q}", repository, tag))
+	c.release = c.release.upgrade(c.t, c.values...)
 	wanted := map[string]*apps.StatefulSet{}
 	for _, set := range all[*apps.StatefulSet](c.release) {
 		for ordinal := range *set.Spec.Replicas {
@@ -122,7 +131,7 @@ func (c *cluster) upgrade(values ...string) {
 		}
 	}
 	for _, name := range names {
-		if set := wanted[name]; !reflect.DeepEqual(c.pods[name].set.Spec.Template, set.Spec.Template) {
+		if set := wanted[name]; !reflect.DeepEqual(c.pods[name].template, &set.Spec.Template) {
 			c.terminate(c.pods[name])
 			c.start(set, name)
 		}

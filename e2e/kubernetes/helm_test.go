@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
 	"path"
@@ -14,6 +15,7 @@ import (
 	"helm.sh/helm/v3/pkg/engine"
 	"helm.sh/helm/v3/pkg/releaseutil"
 	apps "k8s.io/api/apps/v1"
+	batch "k8s.io/api/batch/v1"
 	core "k8s.io/api/core/v1"
 	policy "k8s.io/api/policy/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -35,7 +37,8 @@ type release []runtime.Object
 
 func newScheme() *runtime.Scheme {
 	scheme := runtime.NewScheme()
-	builder := runtime.NewSchemeBuilder(core.AddToScheme, apps.AddToScheme, policy.AddToScheme, monitoring.AddToScheme)
+	builder := runtime.NewSchemeBuilder(
+		core.AddToScheme, apps.AddToScheme, batch.AddToScheme, policy.AddToScheme, monitoring.AddToScheme)
 	if err := builder.AddToScheme(scheme); err != nil {
 		panic(err)
 	}
@@ -63,7 +66,8 @@ func (r release) render(values ...string) (release, error) {
 	if err != nil {
 		return nil, err
 	}
-	input, err := chartutil.ToRenderValues(chart, merged, chartutil.ReleaseOptions{Name: releaseName, Namespace: namespace}, nil)
+	options := chartutil.ReleaseOptions{Name: releaseName, Namespace: namespace, IsUpgrade: len(r) > 0}
+	input, err := chartutil.ToRenderValues(chart, merged, options, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -94,6 +98,15 @@ func (r release) upgrade(t *testing.T, values ...string) release {
 	next, err := r.render(values...)
 	must(t, err)
 	return next
+}
+
+// renderJob returns the Job that helm template makes of the values of a release and these arguments.
+func renderJob(t *testing.T, values []string, args ...string) *batch.Job {
+	t.Helper()
+	list, err := json.Marshal(args)
+	must(t, err)
+	values = append(slices.Clone(values), fmt.Sprintf("job: {args: %s}", list))
+	return find[*batch.Job](t, release{}.upgrade(t, values...), "") // Kubernetes generates the name
 }
 
 type named interface {

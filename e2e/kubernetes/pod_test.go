@@ -22,23 +22,31 @@ import (
 // pod is one start of a pod. Its container keeps the name until it is removed.
 type pod struct {
 	name, container string
-	set             *apps.StatefulSet // that it was created from
+	template        *core.PodTemplateSpec
 	address         netip.Addr
+	host            string    // its name in DNS; empty for that of a Job
+	started         time.Time // of its container
 }
 
-func (p *pod) spec() *core.PodSpec { return &p.set.Spec.Template.Spec }
+func (p *pod) spec() *core.PodSpec { return &p.template.Spec }
 
-// start runs the init containers of a pod and starts its container, at an address that no pod has
-// had. Only then is its name published.
+// newPod returns a pod at an address that no other has had.
+func (c *cluster) newPod(name string, template *core.PodTemplateSpec) *pod {
+	c.lastAddress = c.lastAddress.Next()
+	return &pod{name: name, container: c.network + "-" + name, template: template, address: c.lastAddress}
+}
+
+// start runs the init containers of a pod and starts its container. Only then is its name published.
 func (c *cluster) start(set *apps.StatefulSet, name string) {
 	c.t.Helper()
-	c.lastAddress = c.lastAddress.Next()
-	p := &pod{name: name, container: c.network + "-" + name, set: set, address: c.lastAddress}
+	p := c.newPod(name, &set.Spec.Template)
+	p.host = fmt.Sprintf("%s.%s.%s.svc.cluster.local", name, set.Spec.ServiceName, namespace)
 	for _, container := range p.spec().InitContainers {
 		c.docker(slices.Concat([]string{"run", "--rm"}, c.runArguments(p, container))...)
 	}
 	c.pods[name] = p
 	c.docker(slices.Concat([]string{"run", "--detach", "--name", p.container}, c.runArguments(p, p.spec().Containers[0]))...)
+	p.started = time.Now()
 	c.eventually(name+" serves", func() bool { return p.probe(p.spec().Containers[0].StartupProbe) })
 
 	service := find[*core.Service](c.t, c.release, set.Spec.ServiceName)
@@ -46,11 +54,17 @@ func (c *cluster) start(set *apps.StatefulSet, name string) {
 		!labels.SelectorFromSet(service.Spec.Selector).Matches(labels.Set(set.Spec.Template.Labels)) {
 		c.t.Fatalf("%s does not publish %s", service.Name, name)
 	}
-	c.publish(p.host(), p.address)
+	c.publish(p.host, p.address)
 }
 
-func (p *pod) host() string {
-	return fmt.Sprintf("%s.%s.%s.svc.cluster.local", p.name, p.set.Spec.ServiceName, namespace)
+// runJob runs the chart's Job to its end, and returns its log. The Service of the voters leads to the
+// first one.
+func (c *cluster) runJob(args ...string) (log string, err error) {
+	c.t.Helper()
+	c.publish(releaseName, c.pods["kissvdb-0"].address)
+	p := c.newPod("job", &renderJob(c.t, c.values, args...).Spec.Template)
+	run := slices.Concat([]string{"run", "--rm", "--name", p.container}, c.runArguments(p, p.spec().Containers[0]))
+	return docker(run...)
 }
 
 // runArguments returns those of docker run for a container of p.
@@ -93,12 +107,16 @@ func (c *cluster) volume(p *pod, name string) string {
 		must(c.t, os.Chmod(dir, 0o770|os.ModeSetgid))
 		return dir
 	}
-	if name == p.set.Spec.VolumeClaimTemplates[0].Name {
-		return directory("pods", p.name)
+	i := slices.IndexFunc(p.spec().Volumes, func(v core.Volume) bool { return v.Name == name })
+	if i < 0 { // of the StatefulSet's claim template
+		return directory("claims", name+"-"+p.name)
 	}
-	volume := p.spec().Volumes[slices.IndexFunc(p.spec().Volumes, func(v core.Volume) bool { return v.Name == name })]
-	if volume.PersistentVolumeClaim != nil {
+	volume := p.spec().Volumes[i]
+	switch {
+	case volume.PersistentVolumeClaim != nil:
 		return directory("claims", volume.PersistentVolumeClaim.ClaimName)
+	case volume.EmptyDir != nil:
+		return directory("empty", p.address.String(), name)
 	}
 	dir := directory("secrets", p.name, name)
 	for key, content := range find[*core.Secret](c.t, c.release, volume.Secret.SecretName).Data {
@@ -107,9 +125,21 @@ func (c *cluster) volume(p *pod, name string) string {
 	return dir
 }
 
+// deleteClaims deletes the data volumes of pods that do not run.
+func (c *cluster) deleteClaims(pods string) {
+	dirs, err := filepath.Glob(filepath.Join(c.dir, "claims", "data-"+pods))
+	must(c.t, err)
+	for _, dir := range dirs {
+		must(c.t, os.RemoveAll(dir))
+	}
+}
+
 func (p *pod) ready() bool { return p.probe(p.spec().Containers[0].ReadinessProbe) }
 
 func (p *pod) probe(probe *core.Probe) bool {
+	if time.Since(p.started) < time.Duration(probe.InitialDelaySeconds)*time.Second {
+		return false
+	}
 	ports := p.spec().Containers[0].Ports
 	port := ports[slices.IndexFunc(ports, func(port core.ContainerPort) bool { return port.Name == probe.HTTPGet.Port.StrVal })]
 	client := http.Client{

@@ -1,12 +1,14 @@
 package kubernetes
 
 import (
+	"encoding/csv"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -14,9 +16,11 @@ import (
 	core "k8s.io/api/core/v1"
 )
 
-// TestLifeOfARelease installs the chart, scales it while a client writes, and restores its backup.
-func TestLifeOfARelease(t *testing.T) {
-	const values = "{drainSeconds: 0, backup: {to: /backup, claim: backups}}"
+// values has the backup on a volume. Its pause between pods is the time for which they cache names.
+const values = "{drainSeconds: 0, minReadySeconds: 5, backup: {to: /backup, claim: backups}}"
+
+// TestScaleAndUpdate installs the chart, and changes its values while a client writes.
+func TestScaleAndUpdate(t *testing.T) {
 	c := newCluster(t)
 	c.upgrade(values, "replicaCount: 3")
 	c.expectMembers("0 1 2")
@@ -37,16 +41,52 @@ func TestLifeOfARelease(t *testing.T) {
 	c.expectMembers("0 1 2 3 4")
 	finish()
 	c.kissvdb("verify")
+}
 
-	const count = "SELECT count(*) FROM visits"
-	rows := c.kissvdb("sql", count)
-	c.upgrade(values, "{replicaCount: 3, env: {MAX_K: 500}}") // the others would try in vain to give up their votes
+// TestBackup undoes a mistake, and restores a new release.
+func TestBackup(t *testing.T) {
+	const books = "SELECT group_concat(title) FROM books"
+	c := newCluster(t)
+	c.upgrade(values, "replicaCount: 3")
+	c.kissvdb("sql", "CREATE TABLE books(title); INSERT INTO books VALUES ('Ficciones')")
+	c.kissvdb("sql", "DROP TABLE books")
+	c.undoDrop("sql/books")
+	expect(t, "rows after the undo", c.query(books), "Ficciones")
+
 	c.upgrade(values, "replicaCount: 0")
-	must(t, os.RemoveAll(filepath.Join(c.dir, "pods")))
+	c.deleteClaims("*")
 	c.release = nil
 	c.upgrade(values, "restore: {from: /backup}")
 	c.expectMembers("0 1 2")
-	expect(t, "restored rows", c.kissvdb("sql", count), rows)
+	expect(t, "restored rows", c.query(books), "Ficciones")
+}
+
+// undoDrop finds the moment before a drop and restores a part from it, each with the chart's Job.
+func (c *cluster) undoDrop(part string) {
+	c.t.Helper()
+	var moment []string
+	c.eventually("the backup has the drop", func() bool {
+		log, err := c.runJob("backup", "log", "/backup", "--drops")
+		if err != nil { // before the first backup
+			c.t.Log(err)
+		}
+		moment = regexp.MustCompile(`--to (\d+)\s.*DROPPED ` + part).FindStringSubmatch(log)
+		return moment != nil
+	})
+	// Without --into, it would report success for a data directory that ends with the pod.
+	if _, err := c.runJob("restore", "/backup"); err == nil || !strings.Contains(err.Error(), "is required") {
+		c.t.Errorf("a whole restore in a Job: %v", err)
+	}
+	_, err := c.runJob("restore", "/backup", "--to", moment[1], "--only", part, "--into", "http://kissvdb:9917")
+	must(c.t, err)
+}
+
+// query returns the only value of a query.
+func (c *cluster) query(sql string) string {
+	c.t.Helper()
+	rows, err := csv.NewReader(strings.NewReader(c.kissvdb("sql", "-o", "csv", sql))).ReadAll()
+	must(c.t, err)
+	return rows[len(rows)-1][0]
 }
 
 // kissvdb runs a command in the first pod.
@@ -93,7 +133,7 @@ func (c *cluster) startClient() (finish func()) {
 		"--env", "RUSTKISS_API_KEY=" + string(find[*core.Secret](c.t, c.release, "kissvdb-api-key").Data["api-key"]), *image,
 	}
 	for p := range maps.Values(c.pods) {
-		args = append(args, fmt.Sprintf("http://%s:9917", p.host()))
+		args = append(args, fmt.Sprintf("http://%s:9917", p.host))
 	}
 	c.docker(args...)
 	return func() {

@@ -84,7 +84,9 @@ func (p *plan) run(ctx context.Context, out io.Writer) (err error) {
 		{"restart", func() (string, error) { return "", n.restart(ctx) }},
 		{"search", func() (string, error) { return p.search(ctx, n, vectors, set) }},
 		// by the same vectors, so that the searches have the same answers
-		{"replace", func() (string, error) { return p.load(ctx, vectors, newSet(p.dim, p.queries, p.k), p.rows*35/100) }},
+		{"replace", func() (string, error) {
+			return p.load(ctx, vectors, newSet(p.dim, p.queries, p.k), p.rows*35/100)
+		}},
 		{"index", func() (string, error) { return waitIndexed(ctx, vectors) }},
 		{"search", func() (string, error) { return p.search(ctx, n, vectors, set) }},
 	}
@@ -99,7 +101,8 @@ func (p *plan) run(ctx context.Context, out io.Writer) (err error) {
 			used = 0
 		}
 		fmt.Fprintf(out, "%-8s %7.1f s, %6.1f s of processor time, memory %5d MiB, at most %5d MiB, disk %6d MiB  %s\n",
-			step.name, time.Since(start).Seconds(), (n.cpuTime() - used).Seconds(), n.memory()>>20, n.peak.Load()>>20, n.disk()>>20, result)
+			step.name, time.Since(start).Seconds(), (n.cpuTime() - used).Seconds(),
+			n.memory()>>20, n.peak.Load()>>20, n.disk()>>20, result)
 	}
 	return nil
 }

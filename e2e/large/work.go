@@ -97,7 +97,9 @@ func (s *set) batch(count int) []client.Point {
 		best := s.nearest[q]
 		for i, score := range scores {
 			if len(best) < s.k || score > best[len(best)-1].score {
-				at, _ := slices.BinarySearchFunc(best, score, func(f neighbor, score float32) int { return cmp.Compare(score, f.score) })
+				at, _ := slices.BinarySearchFunc(best, score, func(f neighbor, score float32) int {
+					return cmp.Compare(score, f.score)
+				})
 				best = slices.Insert(best, at, neighbor{s.drawn + i, score})
 				best = best[:min(len(best), s.k)]
 			}
@@ -121,7 +123,8 @@ func (p *plan) load(ctx context.Context, to client.Vectors, s *set, rows int) (s
 			for began := time.Now(); ; time.Sleep(time.Second) {
 				refused, err := to.UpsertBatch(ctx, points)
 				var full *client.Error
-				if !errors.As(err, &full) || full.Status != http.StatusInsufficientStorage || time.Since(began) > 20*time.Minute {
+				if !errors.As(err, &full) || full.Status != http.StatusInsufficientStorage ||
+					time.Since(began) > 20*time.Minute {
 					return cmp.Or(err, errors.Join(refused...))
 				}
 				refusals.Add(1)
@@ -196,5 +199,6 @@ func (p *plan) search(ctx context.Context, n *node, in client.Vectors, s *set) (
 	}
 	searches, elapsed := count.Load(), time.Since(start)
 	return fmt.Sprintf("recall %.3f, %.0f searches/s, %.2f ms of processor time each", recall,
-		float64(searches)/elapsed.Seconds(), float64((n.cpuTime()-used).Microseconds())/1000/float64(max(searches, 1))), nil
+		float64(searches)/elapsed.Seconds(),
+		float64((n.cpuTime()-used).Microseconds())/1000/float64(max(searches, 1))), nil
 }

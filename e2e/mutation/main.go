@@ -43,13 +43,13 @@ func command(ctx context.Context, names []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	baseline := map[check]error{} // the result of each check without a mutation
+	// The result of each check without a mutation. The simulation takes ten minutes to pass, and CI runs it.
+	baseline := map[check]error{simulation: nil}
 	if simulate {
 		picked = simulated(picked)
 		if len(picked) < len(names) {
 			return errors.New("--simulate takes only mutations of replication and its libraries")
 		}
-		baseline[simulation] = nil // it takes ten minutes to pass, and CI runs it
 	}
 	var errs []error
 	for _, m := range picked {

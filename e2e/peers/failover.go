@@ -16,7 +16,8 @@ const probeInterval = 2 * time.Millisecond
 
 // measureFailovers kills, terminates and freezes the leaders of both clusters.
 func measureFailovers(ctx context.Context, kissvdb, etcd *cluster) error {
-	for name, signal := range map[string]syscall.Signal{"kill": syscall.SIGKILL, "term": syscall.SIGTERM, "stop": syscall.SIGSTOP} {
+	signals := map[string]syscall.Signal{"kill": syscall.SIGKILL, "term": syscall.SIGTERM, "stop": syscall.SIGSTOP}
+	for name, signal := range signals {
 		for range *count {
 			for _, c := range []*cluster{kissvdb, etcd} {
 				stall, err := failover(ctx, c, signal)

@@ -84,10 +84,12 @@ type contention struct {
 func measureLocks(ctx context.Context, kissvdb, etcd *cluster) error {
 	for range *count {
 		for _, c := range []struct{ contenders, puts int }{{2, 5}, {8, 0}} {
-			if err := (&contention{contenders: c.contenders, puts: c.puts}).measure(ctx, kissvdb, newKissVDBContender); err != nil {
+			onKissVDB := &contention{contenders: c.contenders, puts: c.puts}
+			if err := onKissVDB.measure(ctx, kissvdb, newKissVDBContender); err != nil {
 				return fmt.Errorf("kissvdb: %w", err)
 			}
-			if err := (&contention{contenders: c.contenders, puts: c.puts}).measure(ctx, etcd, newEtcdContender); err != nil {
+			onEtcd := &contention{contenders: c.contenders, puts: c.puts}
+			if err := onEtcd.measure(ctx, etcd, newEtcdContender); err != nil {
 				return fmt.Errorf("etcd: %w", err)
 			}
 		}
@@ -126,7 +128,8 @@ func (c *contention) measure(ctx context.Context, to *cluster, open func(address
 		return err
 	}
 	_, err = fmt.Printf("BenchmarkLock/%d/%s 1 %.0f hand-overs/s %.3f p50-ms %.3f put-ms\n",
-		c.contenders, to.name, float64(len(c.handOvers))/duration.Seconds(), medianMillis(c.handOvers), medianMillis(c.putTimes))
+		c.contenders, to.name, float64(len(c.handOvers))/duration.Seconds(),
+		medianMillis(c.handOvers), medianMillis(c.putTimes))
 	return err
 }
 
@@ -146,7 +149,8 @@ func (c *contention) turn(ctx context.Context, one contender, start, end time.Ti
 	}
 	for i := 0; i < c.puts && err == nil; i++ {
 		sent := time.Now()
-		if err = one.put(key(i), value()); counts {
+		err = one.put(key(i), value())
+		if counts {
 			c.putTimes = append(c.putTimes, time.Since(sent))
 		}
 	}

@@ -46,7 +46,11 @@ func main() {
 }
 
 func run(ctx context.Context, mode string) error {
-	measure := map[string]func(ctx context.Context, kissvdb, etcd *cluster) error{"load": measureLoads, "lock": measureLocks, "failover": measureFailovers}[mode]
+	measure := map[string]func(ctx context.Context, kissvdb, etcd *cluster) error{
+		"load":     measureLoads,
+		"lock":     measureLocks,
+		"failover": measureFailovers,
+	}[mode]
 	if measure == nil {
 		return errors.New("usage: peers [flags] load|lock|failover")
 	}

@@ -158,6 +158,7 @@ tests:
       - {series: 'kissvdb_store_time_behind_seconds{job="a", instance="i1"}', values: 0x39 90x50 0x120}
       - {series: 'kissvdb_warning{job="a", instance="i1", check="disk"}', values: 1x200} # has an alert of its own
       - {series: 'kissvdb_warning{job="a", instance="i1", check="member"}', values: 0x99 1x20 0x80}
+      - {series: 'kissvdb_warning{job="a", instance="i1", check="voters"}', values: _x29 1x10 stale}
       - {series: 'process_open_fds{job="a", instance="i1"}', values: 10x129 80x20 10x50}
       - {series: 'process_max_fds{job="a", instance="i1"}', values: 100x200}
       - {series: 'process_open_fds{job="another program", instance="i1"}', values: 99x200}
@@ -166,6 +167,7 @@ tests:
     promql_expr_test:
       - {eval_time: 5m, expr: 'ALERTS{alertstate="firing"}'}
       - {eval_time: 25m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="KissVDBClockWrong"}', value: 1}]}
+      - {eval_time: 37m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="KissVDBVoteMissing"}', value: 1}]}
       - {eval_time: 80m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="KissVDBExpiryLate"}', value: 1}]}
       - {eval_time: 110m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="KissVDBWarning"}', value: 1}]}
       - {eval_time: 140m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="KissVDBFewFilesLeft"}', value: 1}]}

@@ -1,0 +1,245 @@
+package e2e
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/requests/grammar"
+)
+
+var (
+	bearerTime = flag.Duration("bearer", 0, "how long TestOneBearer sends generated requests; 0 = skip it")
+	bearerSeed = flag.Uint64("bearer-seed", 1, "the first seed of TestOneBearer")
+	bearerFill = flag.Bool("bearer-fill", false, "TestOneBearer begins with nodes that data has filled")
+)
+
+const (
+	smallMemory = 256 << 20
+	// seedTime is how long the bearer stays with one seed.
+	seedTime = 10 * time.Second
+	// bearerPatience is how long the bearer waits for a response before it sends the next request beside it.
+	bearerPatience = 300 * time.Millisecond
+	// retryPause is far less than Retry-After asks for.
+	retryPause = 50 * time.Millisecond
+)
+
+// TestOneBearer has one token with a rule and a rate send generated requests to all nodes of a small
+// cluster. Meanwhile a second user's puts succeed, unless stored data has filled a node, and its
+// stream has all of them.
+func TestOneBearer(t *testing.T) {
+	if *bearerTime == 0 {
+		t.Skip("needs -bearer DURATION")
+	}
+	rules, err := grammar.Load()
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := newProcesses(t, 3, "--sqlite-enabled")
+	for _, p := range c.nodes {
+		p.Key = grammar.APIKey
+		p.environ = append(p.environ, "RUSTKISS_API_KEY="+p.Key, fmt.Sprint("GOMEMLIMIT=", smallMemory))
+	}
+	c.start()
+	defer c.end() // the streams are too long to compare
+	admin := c.nodes[0].Client
+	user := startSecondUser(t, c.Followers()[0])
+	defer user.finish()
+	if *bearerFill {
+		fillNodes(t, admin)
+	}
+	b := newBearer(t)
+	for seed, start := *bearerSeed, time.Now(); time.Since(start) < *bearerTime && !t.Failed(); seed++ {
+		if seed > *bearerSeed && user.refused.Load() { // the first seed meets the nodes of -bearer-fill
+			t.Logf("making room before seed %d", seed)
+			makeRoom(t, admin)
+			user.refused.Store(false)
+		}
+		dropTables(t, admin)
+		b.runSeed(c.nodes, rules.Generator(seed))
+		if len(c.Up()) < len(c.nodes) {
+			t.Errorf("a node has stopped in seed %d", seed)
+		}
+	}
+	t.Logf("the bearer's responses by status (0 = none in time): %v", b.statuses)
+	if !t.Failed() {
+		compareChecksums(t, c)
+	}
+}
+
+// bearer sends generated requests with the token of ann.
+type bearer struct {
+	t        *testing.T
+	token    string
+	scenes   atomic.Int64
+	requests sync.WaitGroup
+
+	mu       sync.Mutex // guards statuses and the generator
+	statuses map[int]int
+}
+
+func newBearer(t *testing.T) *bearer {
+	token, err := grammar.Token("ann", access.Rate{Requests: 100, Bytes: 2 << 20})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &bearer{t: t, token: token, statuses: map[int]int{}}
+}
+
+// runSeed creates the collections and tables of a seed, and sends its scenes to all nodes at once.
+func (b *bearer) runSeed(nodes []*Process, g *grammar.Generator) {
+	ctx, cancel := context.WithTimeout(b.t.Context(), seedTime)
+	defer cancel()
+	b.runSteps(ctx, nodes[0], grammar.APIKey, g.Setup())
+	var senders sync.WaitGroup
+	for _, p := range nodes {
+		senders.Go(func() {
+			for ctx.Err() == nil {
+				b.mu.Lock()
+				steps := g.Scene()
+				b.mu.Unlock()
+				b.runSteps(ctx, p, b.token, steps)
+			}
+		})
+	}
+	senders.Wait()
+	b.requests.Wait()
+}
+
+// runSteps sends the requests among steps, and then ends the SQL transaction that they may have left open.
+func (b *bearer) runSteps(ctx context.Context, p *Process, token string, steps []grammar.Step) {
+	session := grammar.Session{Serial: int(b.scenes.Add(1)) * 10_000}
+	if slices.ContainsFunc(steps, func(s grammar.Step) bool { return strings.Contains(string(s), "/sql/begin") }) {
+		steps = append(steps, `ann POST /v1/sql/rollback {"transaction":"$transaction"}`)
+	}
+	for _, step := range steps {
+		for i := 0; i < step.Times() && ctx.Err() == nil; i++ {
+			r := session.Request(step)
+			answered := make(chan []byte, 1)
+			b.requests.Go(func() { answered <- b.insist(ctx, p, token, r) })
+			select {
+			case body := <-answered:
+				session.Observe(body)
+			case <-time.After(bearerPatience):
+			}
+		}
+	}
+}
+
+// insist sends a request until the rate lets it pass, and returns the body of the response.
+func (b *bearer) insist(ctx context.Context, p *Process, token string, r *grammar.Request) []byte {
+	for {
+		status, body := b.send(ctx, p, token, r)
+		b.mu.Lock()
+		b.statuses[status]++
+		b.mu.Unlock()
+		if status == http.StatusInternalServerError {
+			b.t.Errorf("%s %.200s %.1000s: %s", r.Method, r.Path, r.Body, body)
+		}
+		if status != http.StatusTooManyRequests {
+			return body
+		}
+		time.Sleep(retryPause)
+	}
+}
+
+// send sends a request once. A stream stays open until ctx ends.
+func (b *bearer) send(ctx context.Context, p *Process, token string, r *grammar.Request) (status int, body []byte) {
+	req, err := r.HTTP(ctx, p.URL, token)
+	if err != nil {
+		return http.StatusBadRequest, nil
+	}
+	res, err := p.HTTP.Do(req)
+	if err != nil {
+		return 0, nil
+	}
+	if strings.HasPrefix(res.Header.Get("Content-Type"), "text/event-stream") {
+		b.requests.Go(func() { io.Copy(io.Discard, res.Body) })
+		return res.StatusCode, nil
+	}
+	defer res.Body.Close()
+	body, _ = io.ReadAll(res.Body)
+	return res.StatusCode, body
+}
+
+// fillNodes stores documents until that is refused.
+func fillNodes(t *testing.T, admin *Client) {
+	doc := map[string]string{"text": strings.Repeat("x", 200_000)}
+	for i := range 2 * smallMemory / len(doc["text"]) {
+		_, err := admin.Do(t.Context(), http.MethodPut, fmt.Sprint("/v1/doc/filling/", i), doc, nil)
+		if checkInsufficientStorage(err, "") == nil {
+			t.Logf("after %d documents: %v", i, err)
+			return
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Fatal("no write was refused")
+}
+
+// makeRoom deletes the documents, the vectors and the bearer's keys, and waits until writes succeed.
+func makeRoom(t *testing.T, admin *Client) {
+	for _, model := range []string{"/v1/doc", "/v1/vector"} {
+		var list struct{ Collections []struct{ Collection string } }
+		mustDo(t, admin, http.MethodGet, model, nil, &list)
+		for _, c := range list.Collections {
+			mustDo(t, admin, http.MethodDelete, model+"/"+c.Collection, nil, nil)
+		}
+	}
+	for after := ""; ; {
+		var items []Item
+		mustDo(t, admin, http.MethodGet, "/v1/state?limit=100&after="+url.QueryEscape(after), nil, &items)
+		if len(items) == 0 {
+			break
+		}
+		for _, item := range items {
+			if after = item.Key; after != secondKey {
+				deletion := map[string]any{"operations": []any{map[string]string{"op": "state.delete", "key": after}}}
+				mustDo(t, admin, http.MethodPost, "/v1/tx", deletion, nil)
+			}
+		}
+	}
+	clienttest.WaitFor(t, "room for a write", func() error {
+		_, _, err := admin.Set(t.Context(), "room", "")
+		return err
+	})
+}
+
+// dropTables drops what it can, so that the next seed has a schema of its own.
+func dropTables(t *testing.T, admin *Client) {
+	const drops = `SELECT printf('PRAGMA foreign_keys=OFF; DROP %s "%w"', type, name) AS sql FROM sqlite_schema
+		WHERE type IN ('table', 'view') ORDER BY rootpage`
+	var schema struct{ Rows []map[string]any }
+	mustDo(t, admin, http.MethodPost, "/v1/sql/query", map[string]any{"sql": drops}, &schema)
+	for _, drop := range schema.Rows {
+		drop["script"] = true
+		admin.Do(t.Context(), http.MethodPost, "/v1/sql/exec", drop, nil)
+	}
+}
+
+func compareChecksums(t *testing.T, c *Processes) {
+	var want Checksum
+	mustDo(t, c.nodes[0].Client, http.MethodPost, "/v1/cluster/checksum", nil, &want)
+	for _, p := range c.nodes {
+		clienttest.WaitFor(t, "the checksum of "+p.ID, func() error { return checkChecksum(t.Context(), p.Client, want) })
+	}
+}
+
+func mustDo(t *testing.T, c *Client, method, path string, body, out any) {
+	t.Helper()
+	if _, err := c.Do(t.Context(), method, path, body, out); err != nil {
+		t.Fatalf("%s %s: %v", method, path, err)
+	}
+}

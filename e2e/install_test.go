@@ -1,0 +1,116 @@
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/kissvdb/kissvdb/fsm"
+	"github.com/kissvdb/kissvdb/node"
+	"github.com/kissvdb/kissvdb/replication"
+	"github.com/kissvdb/kissvdb/replication/failpoint"
+)
+
+// stalledInstall is a store whose first install stops after it has dropped the data, and then fails.
+type stalledInstall struct {
+	*fsm.FSM
+	once            *sync.Once
+	stalled, resume chan struct{}
+}
+
+func (s stalledInstall) Restore(r io.Reader) error {
+	return s.FSM.Restore(readerFunc(func(b []byte) (n int, err error) {
+		var dropped bool
+		s.View(func(v *fsm.View) { dropped = v.Dropped != nil })
+		if !dropped {
+			return r.Read(b[:1])
+		}
+		s.once.Do(func() {
+			close(s.stalled)
+			<-s.resume
+			err = errors.New("the disk fails once")
+		})
+		if err != nil {
+			return 0, err
+		}
+		return r.Read(b)
+	}))
+}
+
+type readerFunc func([]byte) (int, error)
+
+func (f readerFunc) Read(b []byte) (int, error) { return f(b) }
+
+// TestReadsDuringInstall: no read sees the stores that a node has emptied for a snapshot. Streams
+// continue after the install, which succeeds at the second attempt.
+func TestReadsDuringInstall(t *testing.T) {
+	t.Parallel()
+	install := stalledInstall{once: new(sync.Once), stalled: make(chan struct{}), resume: make(chan struct{})}
+	var truncated atomic.Bool // the log of the leader
+	options := smallLogs()
+	shorten := options.Hooks
+	options.Hooks = func(id string, h *node.Hooks) {
+		shorten(id, h)
+		switch id {
+		case "n1":
+			h.Failpoint = func(p failpoint.Point) error {
+				truncated.CompareAndSwap(false, p.Name == failpoint.AfterTruncate)
+				return nil
+			}
+		case "n3":
+			h.Machine = func(store *fsm.FSM) replication.StateMachine {
+				install.FSM = store
+				return install
+			}
+		}
+	}
+	c := Start(t, 3, options)
+	resume := sync.OnceFunc(func() { close(install.resume) })
+	defer resume()
+	c.transferLeadership("n1")
+	leader, away := c.Running()[0], c.Running()[2]
+	leader.createCollection("v")
+	offset := leader.set("doc:c:1", "{}")
+	c.WaitApplied(offset)
+	stream, err := away.Stream(t.Context(), offset)
+	c.must(err)
+
+	c.Partition(away)
+	for i := 0; i < 4*snapshotEntries || !truncated.Load(); i++ {
+		leader.set("k", fmt.Sprint(i))
+	}
+	c.Heal(away)
+	select {
+	case <-install.stalled:
+	case <-c.ctx().Done():
+		t.Fatal("no snapshot is installed")
+	}
+
+	for _, path := range []string{"state/k", "state", "state/docidx:c:a:1", "doc", "doc/c/1", "vector", "vector/v", "vector/v/list"} {
+		_, err := away.Do(c.ctx(), http.MethodGet, "/v1/"+path+"?wait_ms=1", nil, nil)
+		if err == nil || !strings.Contains(err.Error(), "503 stale_read") {
+			t.Errorf("%s: %v", path, err)
+		}
+	}
+	if _, err := away.Do(c.ctx(), http.MethodGet, "/v1/stream?snapshot=1&collection=c&limit=1", nil, nil); err == nil || !strings.Contains(err.Error(), "503") {
+		t.Errorf("a live view: %v", err)
+	}
+	if ready, why := away.Ready(c.ctx()); ready || !strings.Contains(why, "replacing its data with a snapshot") {
+		t.Errorf("ready: %v, %s", ready, why)
+	}
+	waiting := make(chan error)
+	go func() {
+		_, _, err := away.Get(t.Context(), "k", "wait_ms=30000")
+		waiting <- err
+	}()
+	resume()
+	c.must(<-waiting)
+	if e, err := stream.Next(); err != nil || e.ID != offset+1 {
+		t.Errorf("the stream continues with %+v, %v", e, err)
+	}
+}

@@ -1,0 +1,110 @@
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// putLarge writes keys with values of 512 KiB that compress well, and returns the last offset.
+func (p *Process) putLarge(prefix string, mebibytes int) (offset uint64) {
+	p.t.Helper()
+	value := `"` + strings.Repeat("x", 512<<10) + `"`
+	for i := range 2 * mebibytes {
+		var err error
+		if _, offset, err = p.Set(requestContext(p.t), fmt.Sprint(prefix, i), value); err != nil {
+			p.t.Fatal(err)
+		}
+	}
+	return offset
+}
+
+// TestInstallWithinMemory has a replica install a snapshot although its memory does not hold two states.
+func TestInstallWithinMemory(t *testing.T) {
+	t.Parallel()
+	const data, limit, program = 150, 240, 60 // MiB; the program's own pages do not count for the limit
+	c := newProcesses(t, 1)
+	leader, replica := c.nodes[0], c.addReplica("replica")
+	leader.environ = []string{"RAFT_LOG_MAX_BYTES=16777216"}
+	replica.environ = []string{fmt.Sprint("GOMEMLIMIT=", limit, "MiB")}
+	c.start()
+	read := func(offset uint64) error {
+		_, _, err := replica.Get(requestContext(t), "k0", atLeast(offset))
+		if f, ok := errors.AsType[*Failure](err); ok && f.Status != http.StatusServiceUnavailable {
+			t.Fatal(err)
+		}
+		return err
+	}
+	offset := leader.putLarge("k", data)
+	replica.await("data", func() error { return read(offset) })
+	replica.Signal(syscall.SIGSTOP)
+
+	for written := 0.0; written < metricValue(t, leader, "kissvdb_raft_log_bytes")+24<<20; written += 4 << 20 {
+		offset = leader.putLarge("k", 4) // until the log no longer has all that the replica and its socket lack
+	}
+	replica.Signal(syscall.SIGCONT)
+	replica.await("install", func() error { return errors.Join(read(0), read(offset)) })
+	if peak := procCounter(replica.cmd.Process.Pid, "status", "VmHWM") >> 10; peak > limit+program {
+		t.Errorf("with %d MiB of data and a limit of %d, the replica has used %d", data, limit, peak)
+	} else {
+		t.Log(peak, "MiB")
+	}
+	if !replica.log.contains("to install a snapshot") {
+		t.Error("the replica has caught up without a snapshot")
+	}
+}
+
+// peakMemory runs a command of the program, and returns its output and the most memory that it has
+// used, in MiB. The kernel's count for an ended process would include that of its parent.
+func (p *Process) peakMemory(args ...string) (output string, peak int64) {
+	p.t.Helper()
+	var out strings.Builder
+	cmd := exec.Command(p.args[0], args...)
+	cmd.Stdout, cmd.Stderr = &out, &out
+	if err := cmd.Start(); err != nil {
+		p.t.Fatal(err)
+	}
+	ended := make(chan error)
+	go func() { ended <- cmd.Wait() }()
+	for tick := time.Tick(5 * time.Millisecond); ; {
+		select {
+		case <-tick:
+			peak = max(peak, procCounter(cmd.Process.Pid, "status", "VmHWM")>>10)
+		case err := <-ended:
+			if err != nil {
+				p.t.Fatalf("%s: %v\n%s", args, err, &out)
+			}
+			return out.String(), peak
+		}
+	}
+}
+
+// TestUndoWithinMemory restores from a snapshot and from a log. The data and the program together exceed
+// the limit.
+func TestUndoWithinMemory(t *testing.T) {
+	t.Parallel()
+	const data, limit = 128, 150 // MiB
+	file, folder := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "backups")
+	c := StartProcesses(t, 1, "--backup-to", folder)
+	p := c.nodes[0]
+	c.waitBackedUp(p.putLarge("k", data))
+	p.command("backup", file, "--endpoints", p.URL)
+	for source, test := range map[string]struct{ only, want string }{
+		file:   {"state/k7", "state/k7: 1 restored\n"},
+		folder: {"state/k*", fmt.Sprintf("state/k*: 1 restored, %d kept\n", 2*data-1)},
+	} {
+		if _, _, err := p.Delete(requestContext(t), "k7"); err != nil {
+			t.Fatal(err)
+		}
+		output, peak := p.peakMemory("restore", source, "--to", fmt.Sprint(2*data), "--only", test.only, "--into", p.URL, "--temp", t.TempDir())
+		if t.Log(peak, "MiB"); peak > limit || !strings.HasPrefix(output, test.want) {
+			t.Errorf("%s has used %d MiB: %s", test.only, peak, output)
+		}
+	}
+}

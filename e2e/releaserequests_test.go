@@ -1,0 +1,215 @@
+package e2e
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/kissvdb/kissvdb/api/client/clienttest"
+)
+
+// An exchange is a request that the last release accepts, and a part of its answer. NAME stands for
+// a name that each round has to itself, and TX for the id of the SQL transaction that began last.
+type exchange struct {
+	request, answer string
+	ruled           bool // it is sent with a token whose rule is {"owner":"ann"}
+}
+
+// largeCollection is the size of the collection "large", in which apply does not search by itself.
+const largeCollection = 2500
+
+var documentExchanges = []exchange{
+	{request: `POST /v1/state/batch_put {"atomic":true,"operations":[
+		{"key":"doc:NAME:1","value":{"owner":"ann","rank":2}}, {"key":"doc:NAME:2","value":{"owner":"ann","rank":3}},
+		{"key":"doc:NAME:3","value":{"owner":"bob","rank":4}}, {"key":"doc:NAME:4","value":{"owner":"bob","rank":1}}]}`},
+	{
+		request: `POST /v1/doc/NAME/update {"filter":{"owner":"bob"},"sort":["rank"],"set":{"at":{"$now":0}},"add":{"n":1}}`,
+		answer:  `{"documents":[{"id":"4","revision":2,"doc":{"n":1}}]}`,
+	},
+	{
+		request: `POST /v1/doc/NAME/update {"filter":{"rank":{"$gt":1}},"sort":["-rank"],"unset":["rank"]}`,
+		answer:  `{"documents":[{"id":"2","revision":2}]}`, ruled: true,
+	},
+	{
+		request: `POST /v1/doc/NAME/update {"filter":{"$id":"5"},"upsert":true,"set":{"owner":"ann"}}`,
+		answer:  `{"documents":[{"id":"5","revision":1}]}`, ruled: true,
+	},
+	{request: `PATCH /v1/doc/NAME/1 {"seen":true}`, answer: `{"revision":2}`, ruled: true},
+	{request: `PATCH /v1/doc/NAME/1 {"owner":"bob"}`, answer: `{"error":"forbidden"}`, ruled: true},
+	{request: `DELETE /v1/doc/NAME/5`, answer: `{"deleted":true}`, ruled: true},
+	{request: `POST /v1/doc/NAME/delete {"filter":{"rank":{"$gt":0}}}`, answer: `{"deleted":1}`, ruled: true},
+	{
+		request: `POST /v1/tx {"operations":[{"op":"doc.update","collection":"NAME","filter":{"rank":4},"set":{"rank":1}},
+			{"op":"doc.delete_matching","collection":"NAME","filter":{"rank":1}}, {"op":"state.add","key":"NAME","by":7}]}`,
+		answer: `{"results":[{"documents":[{"id":"3"}]},{"deleted":2},{"value":7}]}`,
+	},
+	{request: `DELETE /v1/doc/NAME`, answer: `{"deleted":1}`},
+
+	{request: `PUT /v1/doc/large/NAME-a {"owner":"ann","round":"NAME","n":-1}`, ruled: true},
+	{request: `PUT /v1/doc/large/NAME-b {"owner":"bob","round":"NAME","n":-2}`},
+	{
+		request: `POST /v1/doc/large/update {"filter":{"round":"NAME"},"sort":["n"],"limit":5,"set":{"tags":["NAME"]}}`,
+		answer:  `{"documents":[{"id":"NAME-b"},{"id":"NAME-a"}]}`,
+	},
+	{
+		request: `POST /v1/doc/large/update {"filter":{"tags":{"$contains":"NAME"}},"limit":5,"add":{"n":-5}}`,
+		answer:  `{"documents":[{"id":"NAME-a","doc":{"n":-6}}]}`, ruled: true,
+	},
+	{request: `POST /v1/doc/large/delete {"filter":{"n":{"$lt":0}}}`, answer: `{"deleted":2}`},
+}
+
+var sqlExchanges = []exchange{
+	{request: `POST /v1/sql/exec {"script":true,"sql":"CREATE TABLE NAME (id INTEGER PRIMARY KEY, parent REFERENCES NAME,` +
+		` r DEFAULT (random()), at DEFAULT (datetime('now','subsec'))); INSERT INTO NAME (id) VALUES (1)"}`},
+	{request: `POST /v1/sql/begin {"mode":"deferred","timeout_ms":60000}`},
+	{request: `POST /v1/sql/query {"transaction":"TX","sql":"SELECT id FROM NAME"}`, answer: `{"rows":[{"id":1}]}`},
+	{request: `POST /v1/sql/exec {"transaction":"TX","sql":"INSERT INTO NAME (parent) VALUES (1)"}`, answer: `{"last_insert_id":2}`},
+	{request: `POST /v1/sql/exec {"transaction":"TX","sql":"SAVEPOINT s"}`},
+	{request: `POST /v1/sql/exec {"transaction":"TX","sql":"DELETE FROM NAME"}`, answer: `{"rows_affected":2}`},
+	{request: `POST /v1/sql/exec {"transaction":"TX","sql":"ROLLBACK TO s"}`},
+	{
+		request: `POST /v1/sql/exec {"transaction":"TX","sql":"INSERT INTO NAME (parent) VALUES (9)"}`,
+		answer:  `{"sqlite_code":"SQLITE_CONSTRAINT_FOREIGNKEY"}`,
+	},
+	{request: `POST /v1/sql/commit {"transaction":"TX"}`},
+	{request: `POST /v1/sql/query {"sql":"SELECT id FROM NAME"}`, answer: `{"rows":[{"id":1},{"id":2}]}`},
+}
+
+// mixedKey is the API key of a mixedCluster.
+const mixedKey = "a-key-of-thirty-two-bytes-or-more"
+
+// mixedCluster is a cluster whose nodes run different versions.
+type mixedCluster struct {
+	*Processes
+	token string // see exchange.ruled
+
+	sent, rounds int
+	offset       uint64 // of the last answer
+	transaction  string
+}
+
+// requestsDuringUpdate checks that each mixture of two versions, under a leader of either, answers
+// the requests of the older one. While a member is old, the older version must also read the
+// snapshots of the newer one.
+func requestsDuringUpdate(t *testing.T, from, to tree) {
+	c := &mixedCluster{Processes: newProcesses(t, 3, "--sqlite-enabled")}
+	for _, p := range c.nodes {
+		p.args[0], p.Key = from.program(), mixedKey
+		p.environ = append(p.environ, "RUSTKISS_API_KEY="+mixedKey)
+	}
+	c.start()
+	rule := `doc/* read,create,update,delete {"owner":"ann"}`
+	c.token = strings.TrimSpace(c.command(t, from, c.nodes[0], "token", "--rule", rule))
+	c.fill(t)
+	c.exchange(t, exchange{request: `POST /v1/sql/exec {"sql":"CREATE TABLE spanning (r DEFAULT (random()))"}`})
+	for i, p := range c.nodes {
+		c.exchange(t, exchange{request: `POST /v1/sql/begin {"timeout_ms":60000}`})
+		c.exchange(t, exchange{request: `POST /v1/sql/exec {"transaction":"TX","sql":"INSERT INTO spanning DEFAULT VALUES"}`})
+		c.replace(p, to)
+		c.exchange(t, exchange{request: `POST /v1/sql/commit {"transaction":"TX"}`})
+		for _, leader := range []*Process{p, c.nodes[(i+1)%len(c.nodes)]} {
+			c.command(t, to, p, "cluster", "lead", leader.ID)
+			for range c.nodes {
+				c.round(t)
+			}
+			c.command(t, from, c.nodes[len(c.nodes)-1], "verify")
+			c.command(t, to, p, "verify")
+		}
+		if i < len(c.nodes)-1 {
+			c.rollBack(t, p, from)
+			c.replace(p, to)
+		}
+	}
+}
+
+// rollBack lets an updated node take a snapshot, and starts the older version on it.
+func (c *mixedCluster) rollBack(t *testing.T, p *Process, older tree) {
+	backup := filepath.Join(t.TempDir(), "backup")
+	c.command(t, older, p, "backup", backup)
+	c.command(t, older, p, "inspect", backup)
+	c.replace(p, older)
+	c.round(t)
+	c.command(t, older, p, "verify")
+}
+
+// command runs a command of a version against a node.
+func (c *mixedCluster) command(t *testing.T, v tree, p *Process, args ...string) string {
+	t.Helper()
+	cmd := exec.Command(v.program(), args...)
+	cmd.Env = []string{"KISSVDB_ENDPOINTS=" + p.URL, "RUSTKISS_API_KEY=" + mixedKey}
+	return output(t, cmd)
+}
+
+// fill writes the large collection.
+func (c *mixedCluster) fill(t *testing.T) {
+	const batch = 250
+	for first := 0; first < largeCollection; first += batch {
+		var puts []string
+		for n := first; n < first+batch; n++ {
+			puts = append(puts, fmt.Sprintf(`{"key":"doc:large:%d","value":{"owner":"ann","n":%d}}`, n, n))
+		}
+		c.exchange(t, exchange{request: `POST /v1/state/batch_put {"operations":[` + strings.Join(puts, ",") + `]}`})
+	}
+}
+
+// round makes all exchanges. Consecutive rounds send each request to another node.
+func (c *mixedCluster) round(t *testing.T) {
+	c.rounds++
+	for i, e := range slices.Concat(documentExchanges, sqlExchanges) {
+		c.exchangeWith(t, c.nodes[(c.rounds+i)%len(c.nodes)], e)
+	}
+}
+
+func (c *mixedCluster) exchange(t *testing.T, e exchange) {
+	t.Helper()
+	c.exchangeWith(t, c.nodes[c.sent%len(c.nodes)], e)
+}
+
+// exchangeWith sends a request to a node, and checks the answer. It repeats the request during an
+// election, but not if it is refused as overloaded, as those are that wait for the update.
+func (c *mixedCluster) exchangeWith(t *testing.T, p *Process, e exchange) {
+	t.Helper()
+	c.sent++
+	expand := strings.NewReplacer("NAME", fmt.Sprint("round", c.rounds), "TX", c.transaction).Replace
+	sender := *p.Client
+	sender.Header = http.Header{"Kiss-Min-Offset": {fmt.Sprint(c.offset)}, "Idempotency-Key": {fmt.Sprint(c.sent)}}
+	if e.ruled {
+		sender.Key = c.token
+	}
+	method, rest, _ := strings.Cut(expand(e.request), " ")
+	path, text, hasBody := strings.Cut(rest, " ")
+	var body any
+	if hasBody {
+		body = json.RawMessage(text)
+	}
+	var got, want map[string]any
+	var err error
+	clienttest.WaitFor(t, "a leader", func() error {
+		var offset uint64
+		offset, err = sender.Do(requestContext(t), method, path, body, &got)
+		c.offset = max(c.offset, offset)
+		if f, ok := errors.AsType[*Failure](err); ok && (f.Code == "no_leader" || f.Status == http.StatusGatewayTimeout) {
+			return err
+		}
+		return nil
+	})
+	if f, refused := errors.AsType[*Failure](err); refused && e.answer != "" {
+		got = map[string]any{"error": f.Code, "sqlite_code": f.SQLiteCode}
+	}
+	if err := json.Unmarshal([]byte(cmp.Or(expand(e.answer), "{}")), &want); err != nil {
+		t.Fatal(err)
+	}
+	if got == nil || !extends(got, want) {
+		t.Fatalf("%s: %s %s %.300s: %v\n got %v\nwant %v", p.ID, method, path, text, err, got, want)
+	}
+	if path == "/v1/sql/begin" {
+		c.transaction = got["transaction"].(string)
+	}
+}

@@ -1,0 +1,140 @@
+package e2e
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/golang-jwt/jwt/v5"
+
+	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/e2e/requests/grammar"
+)
+
+// secondUser puts a key again and again, and follows its stream.
+type secondUser struct {
+	t       *testing.T
+	node    *Process
+	client  *Client
+	stop    context.CancelFunc
+	putting sync.WaitGroup
+
+	refused  atomic.Bool  // by a full node, and no room was made since
+	streamed atomic.Int64 // how many puts have arrived in the stream, without a gap
+	ended    atomic.Bool
+	refusals int
+	waits    []time.Duration // of the puts that succeeded
+}
+
+const (
+	secondKey = "second-user"
+	// putPause is the time between two puts.
+	putPause = 10 * time.Millisecond
+)
+
+func startSecondUser(t *testing.T, p *Process) *secondUser {
+	claims := access.Claims{Write: []string{"state/" + secondKey}}
+	claims.Subject, claims.ExpiresAt = secondKey, jwt.NewNumericDate(time.Now().AddDate(0, 0, 1))
+	u := &secondUser{t: t, node: p, client: NewClient(p.URL)}
+	var err error
+	if u.client.Key, err = access.Sign(grammar.APIKey, claims); err != nil {
+		t.Fatal(err)
+	}
+	stream, err := u.client.Stream(t.Context(), 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	go u.follow(stream)
+	var ctx context.Context
+	ctx, u.stop = context.WithCancel(t.Context())
+	u.putting.Go(func() {
+		for ctx.Err() == nil && u.put() {
+			time.Sleep(putPause)
+		}
+	})
+	return u
+}
+
+// put writes the number of the puts so far, and reports whether to go on.
+func (u *secondUser) put() bool {
+	start, wasFull := time.Now(), u.refused.Load()
+	_, _, err := u.client.Set(u.t.Context(), secondKey, strconv.Itoa(len(u.waits)))
+	var f *Failure
+	switch {
+	case err == nil:
+		u.waits = append(u.waits, time.Since(start))
+	case errors.As(err, &f) && f.Status == http.StatusInsufficientStorage && (wasFull || u.dataFillsANode()):
+		u.refusals++
+		if !wasFull { // otherwise room may have been made since this put began
+			u.refused.Store(true)
+		}
+	default:
+		u.t.Errorf("put %d of the second user: %v", len(u.waits), err)
+		return false
+	}
+	return true
+}
+
+// dataFillsANode reports whether keys and vectors take a large part of a node's memory.
+func (u *secondUser) dataFillsANode() bool {
+	var cluster struct {
+		Members []struct {
+			Parts map[string]int64 `json:"memory_parts"`
+		}
+	}
+	if _, err := u.node.Do(u.t.Context(), http.MethodGet, "/v1/cluster", nil, &cluster); err != nil {
+		return false
+	}
+	for _, m := range cluster.Members {
+		if m.Parts["keys"]+m.Parts["vectors"] > smallMemory/2 {
+			return true
+		}
+	}
+	return false
+}
+
+// follow counts the events up to the first that is wrong or missing.
+func (u *secondUser) follow(stream *Stream) {
+	defer stream.Close()
+	for {
+		e, err := stream.Next()
+		if u.ended.Load() {
+			return
+		}
+		var event struct{ Data struct{ Value string } }
+		if err == nil {
+			err = json.Unmarshal(e.Data, &event)
+		}
+		if err != nil || event.Data.Value != fmt.Sprint(u.streamed.Load()) {
+			u.t.Errorf("the second user's stream has %q, %v instead of put %d", e.Raw, err, u.streamed.Load())
+			return
+		}
+		u.streamed.Add(1)
+	}
+}
+
+// finish ends the puts, waits for their events, and logs how long they took.
+func (u *secondUser) finish() {
+	u.stop()
+	u.putting.Wait()
+	defer u.ended.Store(true)
+	if waits := slices.Sorted(slices.Values(u.waits)); len(waits) > 0 {
+		u.t.Logf("%d puts waited: median %s, 99th percentile %s, longest %s; %d were refused by full nodes",
+			len(waits), waits[len(waits)/2], waits[len(waits)*99/100], waits[len(waits)-1], u.refusals)
+	}
+	clienttest.WaitFor(u.t, "the events of all puts", func() error {
+		if int(u.streamed.Load()) < len(u.waits) && !u.t.Failed() {
+			return errNotYet
+		}
+		return nil
+	})
+}
