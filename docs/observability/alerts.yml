@@ -87,6 +87,14 @@ groups:
           summary: "{{ $labels.member }} of {{ $labels.job }} does not answer the other nodes"
           description: Start it with its data directory. If the machine is lost, replace it.
           runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#replace-a-lost-machine
+      - alert: KissVDBVoteMissing
+        expr: max by (job) (kissvdb_warning{check="voters"}) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A node of {{ $labels.job }} has no vote, although no operator has taken it
+          description: Run kissvdb status. It names the node, and says what to do. Do not stop other nodes until it votes.
+          runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#replace-a-lost-machine
       - alert: KissVDBMemberLags
         expr: |
           max by (job, member) (kissvdb_member_applied_offset)
@@ -119,7 +127,7 @@ groups:
           description: Check its disk. Do not stop other nodes before it has finished.
           runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/RELIABILITY.md#damaged-data
       - alert: KissVDBWarning
-        expr: kissvdb_warning{check!~"disk|memory|log|files|clock|backup|.*_certificate"} == 1
+        expr: kissvdb_warning{check!~"disk|memory|log|files|clock|backup|voters|.*_certificate"} == 1
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -145,7 +153,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} uses most of its memory"
-          description: Delete data, or give all nodes more memory. Writes fail at 70 %.
+          description: See what takes it with `kissvdb status --memory`. Delete data, or give all nodes more memory. Writes fail at 70 %.
           runbook_url: https://github.com/kissvdb/kissvdb/blob/main/docs/PRODUCTION.md#full-disk-or-memory
       - alert: KissVDBSlowDisk
         expr: |

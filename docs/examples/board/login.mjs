@@ -20,7 +20,7 @@ function sign(user, team) {
       { resource: 'doc/tasks', allow: ['read'], where: { team } },
       { resource: 'doc/tasks', allow: ['create', 'update', 'delete'], where: { team, owner: user } },
     ],
-    rate: { requests: 50, bytes: 100_000 },
+    rate: { requests: 50, bytes: 100_000, streams: 20 },
   };
   const text = [{ alg: 'HS256', typ: 'JWT' }, claims].map(part => Buffer.from(JSON.stringify(part)).toString('base64url')).join('.');
   return `${text}.${createHmac('sha256', key).update(text).digest('base64url')}`;
