@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/kissvdb/kissvdb/internal/testenv"
@@ -18,6 +19,7 @@ import (
 type cell struct {
 	tape
 	restoring func() // called before each Restore; may be nil
+	freezing  func() // called before each Snapshot; may be nil
 
 	mu       sync.Mutex
 	last     string
@@ -47,6 +49,9 @@ func (c *cell) get() (last string, restored int) {
 func (c *cell) SnapshotCost() (int64, bool) { return 0, true }
 
 func (c *cell) Snapshot(bool) (func(io.Writer, func(*os.File, int64) error) error, func(), error) {
+	if c.freezing != nil {
+		c.freezing()
+	}
 	last, _ := c.get()
 	persist := func(w io.Writer, _ func(*os.File, int64) error) error {
 		_, err := io.WriteString(w, last)
@@ -191,5 +196,29 @@ func TestMemberOutageIsLogged(t *testing.T) {
 		if gone.count() != before+1 || back.count() != before+1 {
 			t.Errorf("logged %d and %d times more", gone.count()-before, back.count()-before)
 		}
+	})
+}
+
+// TestSnapshotDuringChangeOfMembers: raft refuses a snapshot if a configuration is committed while
+// the state is frozen. Every election commits one, and a backup often follows at once.
+func TestSnapshotDuringChangeOfMembers(t *testing.T) {
+	machine := &cell{}
+	tune := func(cfg *Config) { cfg.Machine = machine }
+	simulate(t, 1, tune, func(t *testing.T, c *testCluster) {
+		var armed atomic.Pointer[testNode]
+		changed := make(chan error, 1)
+		machine.freezing = func() {
+			if n := armed.Swap(nil); n != nil {
+				before := n.raft.LastIndex()
+				go func() { changed <- n.raft.Roster.AddVoter(t.Context(), c.peers[0]) }()
+				testenv.Until(t, func() bool { return n.raft.CommitIndex() > before })
+			}
+		}
+		c.found()
+		leader := c.leader()
+		propose(t, leader, "a")
+		armed.Store(leader)
+		must(t, leader.Snapshots.Take(t.Context()))
+		must(t, <-changed)
 	})
 }

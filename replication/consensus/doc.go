@@ -42,8 +42,8 @@
 //  10. No-op entries do not reach the state machine, configurations do (Leadership.openTerm).
 //  11. Only the errors in Definite mean that nothing was written (TestDefiniteErrors). A future may
 //     never complete after a shutdown (core.await).
-//  12. The term is stored under the key "CurrentTerm" (replay.Found), and log lines are recognized
-//     by their texts (logger.go).
+//  12. The term is stored under the key "CurrentTerm" (replay.Found). Log lines (logger.go) and one
+//     error (snapshotDeferred; TestSnapshotDuringChangeOfMembers) are recognized by their texts.
 //  13. A candidate counts its own vote only after it has stored "LastVoteTerm", and survives an
 //     error there (voteGate; TestUnconfirmedSoleVoterIsNotElected).
 package consensus

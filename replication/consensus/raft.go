@@ -177,54 +177,6 @@ func (r *Raft) FirstNeeded(logLimit uint64) uint64 {
 	return r.transport.followers.needed(r.CurrentTerm(), r.cfg.Storage.LogBytes(), logLimit)
 }
 
-// Snapshot takes a snapshot of at least everything that was applied before the call, and returns
-// when it is durable. If nothing was applied since the start, it does nothing. If ctx ends first,
-// the snapshot continues in the background.
-func (r *Raft) Snapshot(ctx context.Context) error {
-	err := r.core.await(ctx, func() error { return r.core.Snapshot().Error() }) // waits for one that is being taken
-	if errors.Is(err, raft.ErrNothingNewToSnapshot) {
-		return nil
-	}
-	return err
-}
-
-// WholeSnapshot is like Snapshot, but takes one that other nodes can restore.
-func (r *Raft) WholeSnapshot(ctx context.Context) error {
-	release := r.cfg.Machine.RequireWhole()
-	defer release()
-	return r.Snapshot(ctx)
-}
-
-// ensureWhole takes a whole snapshot if the newest one is private. While raft starts, it lists
-// snapshots to restore its own state, and any will do.
-func (r *Raft) ensureWhole() error {
-	if r.Started() && r.cfg.Storage.NewestIsPrivate() {
-		return r.WholeSnapshot(r.cfg.Tasks)
-	}
-	return nil
-}
-
-// wholeSnapshots are the snapshots as raft sees them. raft lists them to send the newest to
-// another member, which may run an older version, so that one must be whole.
-type wholeSnapshots struct {
-	raft.SnapshotStore
-	ctx         context.Context // ends the backoff
-	ensureWhole func() error
-}
-
-// listBackoff delays a List that has failed. raft has no backoff of its own there, and during a
-// leadership transfer it refuses every snapshot and retries at once.
-const listBackoff = 100 * time.Millisecond
-
-// List implements raft.SnapshotStore.
-func (s wholeSnapshots) List() ([]*raft.SnapshotMeta, error) {
-	if err := s.ensureWhole(); err != nil {
-		task.Sleep(s.ctx, listBackoff)
-		return nil, err
-	}
-	return s.SnapshotStore.List()
-}
-
 // core is the library's instance, which the types of this package share.
 type core struct {
 	*raft.Raft     // nil before Start

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestFailedListBacksOff: during a leadership transfer, raft retries at once.
+// TestFailedListBacksOff: raft retries at once.
 func TestFailedListBacksOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := wholeSnapshots{ctx: t.Context(), ensureWhole: func() error { return raft.ErrLeadershipTransferInProgress }}
