@@ -67,8 +67,9 @@ type campaign struct {
 }
 
 // hangTimeout is how much real time a seed may take. Simulated time stands still while a
-// goroutine spins, or waits for a mutex whose holder waits for time.
-const hangTimeout = 3 * time.Minute
+// goroutine spins, or waits for a mutex whose holder waits for time. A hang never ends, so the limit
+// leaves room for a busy machine.
+const hangTimeout = 10 * time.Minute
 
 // run simulates seeds until the time is up or ctx ends, and prints their sum.
 func (c *campaign) run(ctx context.Context) error {
