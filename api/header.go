@@ -33,7 +33,7 @@ var (
 type commonHeaders struct {
 	cors      cors
 	node      []string                 // value of Kiss-Node
-	clusterID func() string            // empty until the node has joined; then constant
+	clusterID func() string            // empty until the node serves a cluster; then constant
 	cluster   atomic.Pointer[[]string] // caches clusterID as the value of Kiss-Cluster
 
 	idPrefix string // of request ids; random for each process

@@ -2877,7 +2877,7 @@ components:
       required: true
       schema: {type: string}
     KissCluster:
-      description: The id of the cluster, once this node knows it.
+      description: The id of the cluster. A node that has not joined one, or is restored and waits, omits it.
       schema: {type: string}
     KissIgnored:
       description: The parameters and fields that the route does not know, separated by commas. They had no effect.

@@ -54,7 +54,7 @@ type exchange struct {
 func newRouter(cfg *Config, n *node.Node, m *metrics) *router {
 	rr := &router{
 		mux:       chi.NewRouter(),
-		headers:   newCommonHeaders(n.ID(), n.ClusterID, cfg.CORSOrigins),
+		headers:   newCommonHeaders(n.ID(), n.ServedCluster, cfg.CORSOrigins),
 		auth:      newAuthenticator(cfg, n.Health.MissingKey),
 		limiter:   access.NewLimiter(),
 		limits:    newLimits(cfg),

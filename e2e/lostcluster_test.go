@@ -137,6 +137,14 @@ func TestRestoredBesideOldNodes(t *testing.T) {
 		return nil
 	})
 	waitReadyz(t, restored.Client, false, "another cluster")
+	refusal, err := http.Get(restored.URL + "/v1/state/k")
+	if err != nil {
+		t.Fatal(err)
+	}
+	refusal.Body.Close()
+	if id := refusal.Header.Get("Kiss-Cluster"); id != "" {
+		t.Errorf("it names cluster %s, so clients of the old one forget their writes", id)
+	}
 	if stream, err := restored.Stream(requestContext(t), 0); err == nil {
 		stream.Close()
 		t.Error("the restored node serves a stream")

@@ -89,6 +89,15 @@ func (n *Node) ID() string { return n.cfg.ID }
 // joined one.
 func (n *Node) ClusterID() string { return n.replica.Status().Cluster }
 
+// ServedCluster is ClusterID, but empty while a restored node waits for its peers. A client that
+// sees another id drops its session, which must not happen before that cluster serves.
+func (n *Node) ServedCluster() string {
+	if n.replica.Withheld() != nil {
+		return ""
+	}
+	return n.ClusterID()
+}
+
 // Offset returns the offset that this node has applied.
 func (n *Node) Offset() uint64 { return n.fsm.Offset() }
 
