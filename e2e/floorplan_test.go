@@ -68,7 +68,7 @@ var floorPlan = map[string][]string{
 	"fsm": {
 		"fsm/cache", "fsm/doc", "fsm/event", "fsm/filter", "fsm/idempotency", "fsm/plan", "fsm/record", "fsm/spill",
 		"fsm/sqlite", "fsm/sqltx", "fsm/state", "fsm/vector", "fsm/vector/memory", "internal/durable",
-		"internal/fault", "internal/rawzstd",
+		"internal/fault", "internal/rawzstd", "internal/watermark",
 	},
 	"fsm/cache": {},
 	"fsm/doc": {
@@ -101,12 +101,13 @@ var floorPlan = map[string][]string{
 	"fsm/vector/memory":     {},
 	"fsm/vector/sq8":        {"fsm/vector/kernel"},
 
-	"internal/durable": {},
-	"internal/fault":   {},
-	"internal/ports":   {},
-	"internal/rawzstd": {},
-	"internal/task":    {},
-	"internal/testenv": {"fsm/vector/memory"},
+	"internal/durable":   {},
+	"internal/fault":     {},
+	"internal/ports":     {},
+	"internal/rawzstd":   {},
+	"internal/task":      {},
+	"internal/testenv":   {"fsm/vector/memory"},
+	"internal/watermark": {},
 
 	"node": {
 		"fsm", "fsm/doc", "fsm/event", "fsm/filter", "fsm/idempotency", "fsm/plan", "fsm/record", "fsm/sqlite",
@@ -155,7 +156,8 @@ var floorPlan = map[string][]string{
 	"replication/identity":  {"replication/peer", "replication/storage"},
 	"replication/logpart":   {},
 	"replication/machine": {
-		"internal/task", "replication/failpoint", "replication/peer", "replication/session", "replication/storage",
+		"internal/task", "internal/watermark", "replication/failpoint", "replication/peer", "replication/session",
+		"replication/storage",
 	},
 	"replication/membership": {
 		"internal/fault", "internal/task", "replication/consensus", "replication/election", "replication/identity",

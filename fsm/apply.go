@@ -178,7 +178,7 @@ func (f *FSM) publish(index uint64) error {
 
 // notify wakes the goroutines that wait for an offset or the next expiry.
 func (f *FSM) notify() {
-	f.offset.set(f.view.Offset)
+	f.offset.Set(f.view.Offset)
 	next, ok := f.view.State.NextExpiry()
 	if point, expires := f.view.Vectors.NextExpiry(); expires && (!ok || point < next) {
 		next, ok = point, true

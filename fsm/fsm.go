@@ -16,7 +16,6 @@
 //	sql.go                         the connection to the scheduler of SQL writers
 //	plan.go                        the stores, for searches beside apply
 //	clock.go, deadline.go          the store's time, and the next expiry
-//	watermark.go                   waiting for an offset
 //	checksum.go                    hashes of all data, to compare nodes
 //	snapshot.go, restore.go        writing and reading snapshots
 //	drop.go                        freeing the old data before a snapshot is read
@@ -48,6 +47,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqltx"
 	"github.com/kissvdb/kissvdb/fsm/state"
 	"github.com/kissvdb/kissvdb/fsm/vector"
+	"github.com/kissvdb/kissvdb/internal/watermark"
 )
 
 // Version identifies everything that Apply depends on besides the state and the entry:
@@ -57,7 +57,7 @@ import (
 const Version = "sqlite " + sqlite.Version
 
 // ErrClosed is returned by waiting calls when the FSM is closed.
-var ErrClosed = errors.New("fsm: closed")
+var ErrClosed = watermark.ErrClosed
 
 // Config holds the settings of the stores.
 type Config struct {
@@ -115,7 +115,7 @@ type FSM struct {
 	events    *event.Log
 	cache     *cache.Cache
 	clock     *clock
-	offset    *watermark
+	offset    watermark.Mark
 	deadline  *deadline
 	checksums *checksums
 	sql       *sqltx.Scheduler
@@ -192,7 +192,6 @@ func Open(cfg Config) (*FSM, error) {
 		events:      events,
 		cache:       indexes,
 		clock:       newClock(cfg.Clocks),
-		offset:      newWatermark(),
 		deadline:    newDeadline(),
 		checksums:   newChecksums(cfg.Logger),
 		view:        View{State: empty, Docs: doc.New(empty, indexes), Vectors: vectors, SQL: sql},
@@ -209,7 +208,7 @@ func Open(cfg Config) (*FSM, error) {
 // concurrently with Apply, Snapshot or Restore. After a panic of Apply it leaves the stores
 // as a crash would.
 func (f *FSM) Close() error {
-	f.offset.close()
+	f.offset.Close()
 	if f.panicked() {
 		return nil
 	}
@@ -227,12 +226,12 @@ func (f *FSM) View(fn func(v *View)) {
 }
 
 // Offset returns the offset of the newest applied event.
-func (f *FSM) Offset() uint64 { return f.offset.load() }
+func (f *FSM) Offset() uint64 { return f.offset.Load() }
 
 // WaitOffset waits until the events up to offset are applied. It fails with the error
 // of ctx or ErrClosed.
 func (f *FSM) WaitOffset(ctx context.Context, offset uint64) error {
-	return f.offset.wait(ctx, offset)
+	return f.offset.Wait(ctx, offset)
 }
 
 // Events returns the log of all changes.
