@@ -11,8 +11,6 @@ import (
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 	"go.opentelemetry.io/otel/trace"
-
-	"github.com/kissvdb/kissvdb/replication/peer"
 )
 
 // traced is a cluster whose nodes keep their spans.
@@ -98,20 +96,4 @@ func TestTraces(t *testing.T) {
 	if got := c.below(ignored) + c.below(trace.SpanContext{}); got != "" {
 		t.Errorf("spans of writes that are not traced: %s", got)
 	}
-}
-
-// TestTracesWithOldLeader: a leader of version 0.1 gets the batch without spans.
-func TestTracesWithOldLeader(t *testing.T) {
-	t.Parallel()
-	c := startTraced(t)
-	leader, follower := c.leader(), c.follower()
-	leader.port.Handle(peer.MethodForwardTraced, nil)
-	span := requestSpan(0, trace.FlagsSampled)
-	if _, err := follower.Propose(trace.ContextWithSpanContext(t.Context(), span), []byte("a")); err != nil {
-		t.Fatal(err)
-	}
-	if got, want := c.below(span), fmt.Sprintf("%[1]s queue, %[1]s forward, %[1]s apply", follower.id); got != want {
-		t.Errorf("%s, want %s", got, want)
-	}
-	c.sameTapes(1)
 }

@@ -44,7 +44,6 @@ type helloReply struct {
 	Behind    bool           `json:"behind"`         // a later start of the caller is known
 	Duplicate bool           `json:"twin"`           // another process runs with the caller's id
 	Lost      bool           `json:"lost,omitempty"` // votes or entries of the node that answers are missing
-	Wall      int64          `json:"wall"`           // Unix ns, for version 0.1
 	Time      *Reading       `json:"time"`
 
 	Blank    bool                        `json:"blank,omitempty"`
@@ -201,7 +200,7 @@ func (g *Gossip) ServeHello(ctx context.Context, from string, h hello) (_ helloR
 	if reply.Duplicate, err = g.isTwin(ctx, caller, h.Start, false); err != nil || reply.Duplicate {
 		return reply, err
 	}
-	g.founders.note(from, h.Start, (h.Empty || h.Blank) && g.foundsWith(h.Founding), h.Joined)
+	g.founders.note(from, h.Start, (h.Empty || h.Blank) && h.Founding == g.foundingHash(), h.Joined)
 	if g.undecided() && !h.Blank {
 		return reply, nil
 	}
@@ -241,14 +240,13 @@ func (g *Gossip) hello() hello {
 func (g *Gossip) helloReply(caller string) helloReply {
 	ident, stored := g.cfg.Identity, g.cfg.Identity.State()
 	server, member := g.cfg.Roster.Lookup(caller)
-	reply := helloReply{
+	now := g.cfg.Clock()
+	return helloReply{
 		Start: ident.Start(), Empty: g.cfg.Roster.Empty(), Holds: ident.Cluster().Known(), Member: member,
 		Blank: g.blank(), Founding: g.foundingHash(), Removed: ident.Removals(), Lost: stored.Lost, news: g.news(),
-		Restored: stored.Restored, Holders: g.holders(),
+		Restored: stored.Restored, Holders: g.holders(), Time: &now,
 		Recorded: string(server.Address), Copy: g.twins.copies()[caller],
 	}
-	reply.setTime(g.cfg.Clock())
-	return reply
 }
 
 // sayHello says hello to a node, and acts on its reply. A reply that calls this process a twin comes
@@ -275,9 +273,12 @@ func (g *Gossip) sayHello(m peer.Member) (helloReply, error) {
 		g.twins.noteCopy(g.cfg.ID, reply.Copy)
 	}
 	if m.ID != "" { // else it is any node at that address
-		g.clocks.set(m.ID, reply.time(), sent, g.cfg.Steady())
+		if reply.Time != nil {
+			g.clocks.set(m.ID, *reply.Time, sent, g.cfg.Steady())
+		}
 		g.cfg.Roster.Reached(m.ID, m.Address)
-		g.founders.note(m.ID, reply.Start, (reply.Empty || reply.Blank) && g.foundsWith(reply.Founding), reply.Joined)
+		founder := (reply.Empty || reply.Blank) && reply.Founding == g.foundingHash()
+		g.founders.note(m.ID, reply.Start, founder, reply.Joined)
 	}
 	switch current := h.Start == g.cfg.Identity.Start(); { // if not, this node may have rejoined meanwhile
 	case reply.Duplicate && current:

@@ -12,7 +12,7 @@ func TestMessages(t *testing.T) {
 	for text, message := range map[string]any{
 		`{"start":` + start + `,"address":"a:1","empty":true,"blank":true,"seen":{"n2":` + start + `},"founding":"f","removed":` + removed + `}`: &hello{},
 
-		`{"start":` + start + `,"empty":true,"holds":true,"member":true,"behind":true,"twin":true,"lost":true,"wall":1,` +
+		`{"start":` + start + `,"empty":true,"holds":true,"member":true,"behind":true,"twin":true,"lost":true,` +
 			`"time":{"wall":1,"store":2,"after":3,"sure":true},"blank":true,"founding":"f","removed":` + removed + `}`: &helloReply{},
 
 		`{"member":{"ID":"n1","Address":"a:1"},"voter":true,"fresh":true,"applied":1,"start":` + start + `,"info":"eA==","again":true}`: &joinRequest{},
@@ -20,7 +20,7 @@ func TestMessages(t *testing.T) {
 		`{"leader":{"ID":"n1","Address":"a:1"},"done":true,"cluster":"c","boot":1,"index":2,"term":3}`: &joinReply{},
 		`{"start":` + start + `,"address":"a:1","empty":false,"seen":null,` + news + `,"probe":true}`:  &hello{},
 
-		`{"start":` + start + `,"empty":false,"holds":false,"member":false,"behind":false,"twin":false,"wall":0,"time":null,` + news +
+		`{"start":` + start + `,"empty":false,"holds":false,"member":false,"behind":false,"twin":false,"time":null,` + news +
 			`,"restored":true,"holders":[{"node":"n4","address":"d:1","cluster":"d","age":1}],"recorded":"a:1","copy":"b:1"}`: &helloReply{},
 
 		`{"op":"add","member":{"ID":"n1","Address":"a:1"},"voter":true}`:           &adminRequest{},

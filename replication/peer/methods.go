@@ -27,7 +27,6 @@ const (
 	MethodInfo       = 8 // asks a member for its status
 	MethodLeaderView = 9 // asks a member whether it sees a leader
 
-	// Version 0.1 lacks these.
 	MethodForwardTraced    = 10 // is MethodForward with the ids of spans
 	MethodForwardUndecided = 11 // is MethodForward for a batch that may have been written
 

@@ -164,7 +164,6 @@ func (w *Writer) send(ctx context.Context, b *batch) (outcome, error) {
 }
 
 // callForward sends an encoded batch to the leader, with the ids of its spans if there are any.
-// A leader of version 0.1 has only peer.MethodForward, and gets the batch alone.
 func (w *Writer) callForward(ctx context.Context, leader peer.Member, b *batch, encoded []byte) ([]byte, error) {
 	forward := w.tracer.start("forward", trace.SpanKindClient, b.own)
 	method, req := byte(peer.MethodForward), encoded
@@ -175,9 +174,6 @@ func (w *Writer) callForward(ctx context.Context, leader peer.Member, b *batch, 
 		method, req = peer.MethodForwardTraced, encodeTraced(forward, encoded)
 	}
 	reply, err := w.cfg.Port.Call(ctx, leader.Address, leader.ID, peer.Bulk, method, req)
-	if method != peer.MethodForward && fault.Is(err, fault.NotEnabled) {
-		reply, err = w.cfg.Port.Call(ctx, leader.Address, leader.ID, peer.Bulk, peer.MethodForward, encoded)
-	}
 	forward.end(err)
 	return reply, err
 }
