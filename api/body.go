@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/api/coding"
 	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
@@ -92,7 +93,7 @@ func (b *bodyReader) readJSON(r *http.Request) ([]byte, error) {
 
 // read returns the decompressed body. It is valid until the handler returns.
 func (b *bodyReader) read(r *http.Request) ([]byte, error) {
-	src, err := decompress(r)
+	src, err := coding.Decompress(r)
 	if err != nil {
 		return nil, b.end(err)
 	}

@@ -60,7 +60,7 @@ func (rr *router) checkRate(w *response, r *request, rt *route) error {
 		return nil
 	}
 	m := &meter{
-		limiter: rr.limiter, token: token, refused: rr.metrics.rateLimited,
+		limiter: rr.limiter, token: token, refused: rr.metrics.RateLimited,
 		ctx: r.Context(), header: w.Header(),
 	}
 	if err := m.admit(r, rt); err != nil {

@@ -10,8 +10,12 @@ import (
 
 	"github.com/go-json-experiment/json"
 
+	"github.com/kissvdb/kissvdb/api/coding"
 	"github.com/kissvdb/kissvdb/api/wire"
 )
+
+// minCompressed is the minimum size of a response that is compressed.
+const minCompressed = 1 << 10
 
 const (
 	// maxAutoLength is the size up to which net/http sets Content-Length itself.
@@ -43,15 +47,15 @@ type response struct {
 	streaming bool // the duration depends on the client, and so is not recorded
 
 	buf        bytes.Buffer
-	coding     coding     // that the client accepts
-	compressor compressor // nil = the body is not compressed
+	coding     coding.Coding     // that the client accepts
+	compressor coding.Compressor // nil = the body is not compressed
 }
 
 // annotator adds the headers that are known only when a response starts.
 type annotator interface{ annotate(http.Header) }
 
 // init prepares a new or reset response.
-func (w *response) init(rw http.ResponseWriter, requestID string, accepted coding, log *slog.Logger) {
+func (w *response) init(rw http.ResponseWriter, requestID string, accepted coding.Coding, log *slog.Logger) {
 	w.ResponseWriter, w.requestID, w.coding, w.log = rw, requestID, accepted, log
 }
 
@@ -174,22 +178,16 @@ func (w *response) send(status int, contentType []string, body []byte) {
 
 // compress compresses the body if the client supports it. end must follow.
 func (w *response) compress() {
-	if w.coding == codingNone {
-		return
+	if w.coding != coding.None {
+		w.compressor = w.coding.Compress(w.ResponseWriter)
 	}
-	header := w.Header()
-	header.Add("Vary", "Accept-Encoding")
-	header["Content-Encoding"] = codings[w.coding]
-	w.compressor = compressors[w.coding].Get().(compressor)
-	w.compressor.Reset(w.ResponseWriter)
 }
 
 // end writes the rest of the body and releases the compressor.
 func (w *response) end(rest []byte) error {
 	_, err := w.Write(rest)
 	if w.compressor != nil {
-		err = errors.Join(err, w.compressor.Close())
-		compressors[w.coding].Put(w.compressor)
+		err = errors.Join(err, w.coding.Finish(w.compressor))
 		w.compressor = nil
 	}
 	return err

@@ -15,7 +15,9 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/api/coding"
 	"github.com/kissvdb/kissvdb/api/httpd"
+	"github.com/kissvdb/kissvdb/api/metrics"
 	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node"
@@ -38,8 +40,8 @@ type router struct {
 	refusals refusalLog
 	slow     time.Duration // see Config.SlowRequest
 	tracer   trace.Tracer  // nil = none
-	metrics  *metrics
-	unrouted *routeMetrics // of requests that were not admitted, or have no route
+	metrics  *metrics.Set
+	unrouted *metrics.Route // of requests that were not admitted, or have no route
 
 	exchanges sync.Pool // of *exchange
 }
@@ -51,7 +53,7 @@ type exchange struct {
 	response response
 }
 
-func newRouter(cfg *Config, n *node.Node, m *metrics) *router {
+func newRouter(cfg *Config, n *node.Node, m *metrics.Set) *router {
 	rr := &router{
 		mux:       chi.NewRouter(),
 		headers:   newCommonHeaders(n.ID(), n.ServedCluster, cfg.CORSOrigins),
@@ -64,7 +66,7 @@ func newRouter(cfg *Config, n *node.Node, m *metrics) *router {
 		slow:      cfg.SlowRequest,
 		tracer:    cfg.Tracer,
 		metrics:   m,
-		unrouted:  m.forRoute("", ""),
+		unrouted:  m.Route("", ""),
 		exchanges: sync.Pool{New: func() any { return new(exchange) }},
 	}
 	notFound := rr.serve(nil, rr.notFound, rr.unrouted)
@@ -76,7 +78,7 @@ func newRouter(cfg *Config, n *node.Node, m *metrics) *router {
 // add registers a route. One for GET also serves HEAD, for which net/http drops the body.
 func (rr *router) add(rt *route) {
 	rr.routes = append(rr.routes, rt)
-	rr.mux.Method(rt.method, rt.pattern, rr.serve(rt, rr.dispatch(rt), rr.metrics.forRoute(rt.method, rt.pattern)))
+	rr.mux.Method(rt.method, rt.pattern, rr.serve(rt, rr.dispatch(rt), rr.metrics.Route(rt.method, rt.pattern)))
 	if rt.method == http.MethodGet {
 		head := *rt
 		head.method = http.MethodHead
@@ -86,14 +88,14 @@ func (rr *router) add(rt *route) {
 
 // serve returns the function that chi calls for a route; nil = for requests without one.
 // It calls h for the requests that are admitted.
-func (rr *router) serve(rt *route, h handler, metrics *routeMetrics) http.HandlerFunc {
+func (rr *router) serve(rt *route, h handler, measured *metrics.Route) http.HandlerFunc {
 	return func(rw http.ResponseWriter, req *http.Request) {
 		start := time.Now()
 		x := rr.exchanges.Get().(*exchange)
 		w, r := &x.response, &x.request
-		w.init(rw, rr.headers.set(rw.Header(), req), acceptedCoding(req.Header["Accept-Encoding"]), rr.log)
+		w.init(rw, rr.headers.set(rw.Header(), req), coding.Accepted(req.Header["Accept-Encoding"]), rr.log)
 		r.init(req, w, rr.bodies, rr.limits.timeout)
-		defer rr.finish(x, metrics, start)
+		defer rr.finish(x, measured, start)
 
 		if r.Method == http.MethodOptions {
 			rr.headers.cors.preflight(w)
@@ -273,7 +275,7 @@ func (rr *router) fail(w *response, r *request, err error) {
 
 // finish ends every request: it responds if the handler has panicked, updates the metrics
 // and recycles the exchange. It must be deferred.
-func (rr *router) finish(x *exchange, metrics *routeMetrics, start time.Time) {
+func (rr *router) finish(x *exchange, measured *metrics.Route, start time.Time) {
 	w, r := &x.response, &x.request
 	r.release()
 	w.meter.release()
@@ -285,17 +287,17 @@ func (rr *router) finish(x *exchange, metrics *routeMetrics, start time.Time) {
 		rr.fail(w, r, fmt.Errorf("panic: %v", cause))
 	}
 	if r.route == nil {
-		metrics = rr.unrouted
+		measured = rr.unrouted
 	} else if !w.streaming {
 		took := time.Since(start)
-		metrics.seconds().Observe(took.Seconds())
+		measured.Observe(took)
 		if rr.slow > 0 && took > rr.slow {
 			logSlow(w, r, took)
 		}
 	}
-	metrics.count(w.status)
+	measured.Count(w.status)
 	if r.write.Replayed {
-		rr.metrics.replays.Inc()
+		rr.metrics.Replays.Inc()
 	}
 	w.reset()
 	r.reset()

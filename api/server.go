@@ -9,7 +9,7 @@
 //	server.go, routes.go                     the server, and the tables of routes and operations
 //	router.go, route.go                      the steps of every request, and what a route declares
 //	request.go, params.go, body.go           a request, its query and its body
-//	response.go, download.go, compress.go    a response, long responses, compression
+//	response.go, download.go                 a response, and long responses
 //	header.go, cors.go, error.go             common headers, and the format of errors
 //	auth.go, grants.go                       authentication and authorization
 //	rate.go, audit.go                        rates of tokens; the logs of audited and slow requests
@@ -17,13 +17,13 @@
 //	unknown.go                               unknown parameters and members
 //	state.go, batch.go                       keys
 //	doc.go, find.go, filter.go               documents, and filters
-//	vector*.go, floats.go                    vectors
+//	vector*.go                               vectors
 //	sql*.go                                  SQL
 //	hrana.go                                 libSQL's protocol, which package hrana implements
 //	tx.go                                    transactions
 //	stream*.go                               the event stream
 //	cluster.go, backup.go, health.go         administration
-//	*metrics.go, tracing.go, profile.go      metrics, traces and profiles
+//	tracing.go, profile.go                   traces and profiles
 //	console.go, docspage.go                  pages, and the client for JavaScript
 package api
 
@@ -39,6 +39,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/kissvdb/kissvdb/api/httpd"
+	"github.com/kissvdb/kissvdb/api/metrics"
 	"github.com/kissvdb/kissvdb/node"
 )
 
@@ -112,7 +113,7 @@ func New(cfg Config, n *node.Node) *Server {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)).With("component", "api", "node", n.ID())
 
 	draining, drain := context.WithCancel(context.Background())
-	m := newMetrics(n, cfg.Version, cfg.Certificates)
+	m := metrics.New(n, cfg.Version, cfg.Certificates)
 	s := &Server{router: newRouter(&cfg, n, m), drain: drain}
 	h := newHandlers(draining, &cfg, n, m, &s.leaving)
 	h.stream.limiter = s.router.limiter
@@ -153,29 +154,29 @@ type handlers struct {
 }
 
 // newHandlers connects the handlers to the parts of n that they use.
-func newHandlers(draining context.Context, cfg *Config, n *node.Node, m *metrics, leaving *atomic.Bool) *handlers {
+func newHandlers(draining context.Context, cfg *Config, n *node.Node, m *metrics.Set, leaving *atomic.Bool) *handlers {
 	limits := newLimits(cfg)
 	policy := streamPolicy{draining: draining, writeTimeout: cfg.StreamWriteTimeout}
-	writer := &keyWriter{store: n.State, puts: m.statePuts, deletes: m.stateDeletes}
+	writer := &keyWriter{store: n.State, puts: m.StatePuts, deletes: m.StateDeletes}
 	h := &handlers{
 		keys:        &keyHandlers{store: n.State, writer: writer, offset: n.Offset, limits: limits},
 		docs:        &docHandlers{store: n.Docs, writer: writer, limits: limits},
-		collections: &collectionHandlers{store: n.Vectors, limits: limits, ops: m.vectorOps},
+		collections: &collectionHandlers{store: n.Vectors, limits: limits, ops: m.VectorOps},
 		points: &pointHandlers{
 			store: n.Vectors, offset: n.Offset,
-			limits: limits, policy: policy, ops: m.vectorOps,
+			limits: limits, policy: policy, ops: m.VectorOps,
 		},
-		searches: &searchHandlers{store: n.Vectors, limits: limits, ops: m.vectorOps, seconds: m.searchSeconds},
-		sql:      &sqlHandlers{db: n.SQL, policy: policy, queries: m.sqlQueries, statements: m.sqlStatements},
+		searches: &searchHandlers{store: n.Vectors, limits: limits, ops: m.VectorOps, seconds: m.SearchSeconds},
+		sql:      &sqlHandlers{db: n.SQL, policy: policy, queries: m.SQLQueries, statements: m.SQLStatements},
 		stream: &streamHandler{
 			source: n, membership: n.Members.Membership, withheld: n.Members.Withheld, missingKey: n.Health.MissingKey,
-			limits: limits, policy: policy, keepalive: cfg.Keepalive, clients: m.sseClients, gaps: m.gaps,
-			refused: m.rateLimited,
+			limits: limits, policy: policy, keepalive: cfg.Keepalive, clients: m.SSEClients, gaps: m.Gaps,
+			refused: m.RateLimited,
 		},
 		cluster:  &clusterHandlers{members: n.Members, data: n, limits: limits},
 		backups:  &backupHandlers{service: n.Backups, offset: n.Offset, policy: policy},
 		health:   &healthHandlers{health: n.Health, leaving: leaving},
-		metrics:  m.handler,
+		metrics:  m.Handler,
 		profiles: &profileHandler{policy: policy},
 		console:  &console{keyed: cfg.requiresKey(), urls: n.Members.URLs},
 		docsPage: newDocsPage(),

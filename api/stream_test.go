@@ -202,7 +202,7 @@ func TestStreamBadInput(t *testing.T) {
 		t.Errorf("HEAD: %d %v", a.status, a.header)
 	}
 	f.do("HEAD", "/v1/stream?types=", "", nil)
-	testenv.Until(t, func() bool { return testutil.ToFloat64(f.server.router.metrics.sseClients) == 0 })
+	testenv.Until(t, func() bool { return testutil.ToFloat64(f.server.router.metrics.SSEClients) == 0 })
 }
 
 func TestStreamFilters(t *testing.T) {
@@ -260,7 +260,7 @@ func TestStreamGap(t *testing.T) {
 	f.listen("/v1/stream?types=state_deleted", nil).want("gap:6")
 	f.listen("/v1/stream", headers{"Last-Event-ID": "6"}).want("state_updated:7")
 	f.listen("/v1/stream?since=oldest", nil).want("state_updated:7")
-	if got := testutil.ToFloat64(f.server.router.metrics.gaps); got != 2 {
+	if got := testutil.ToFloat64(f.server.router.metrics.Gaps); got != 2 {
 		t.Errorf("%v gaps counted", got)
 	}
 }
@@ -351,7 +351,7 @@ func TestStreamResumes(t *testing.T) {
 		l.close()
 	}
 	<-written
-	testenv.Until(t, func() bool { return testutil.ToFloat64(f.server.router.metrics.sseClients) == 0 })
+	testenv.Until(t, func() bool { return testutil.ToFloat64(f.server.router.metrics.SSEClients) == 0 })
 }
 
 func TestStreamEndsOnDrain(t *testing.T) {
@@ -359,13 +359,13 @@ func TestStreamEndsOnDrain(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.Keepalive = 20 * time.Millisecond })
 	idle := f.listen("/v1/stream", nil)
 	foreign := f.listen("/v1/stream?since=99", nil)
-	testenv.Until(t, func() bool { return testutil.ToFloat64(f.server.router.metrics.sseClients) == 2 })
+	testenv.Until(t, func() bool { return testutil.ToFloat64(f.server.router.metrics.SSEClients) == 2 })
 	f.server.Drain()
 	idle.wantAbort()
 	foreign.wantAbort()
 	f.listen("/v1/stream", nil).wantAbort()
 	f.get("/v1/health").want(t, 200, "ok")
-	testenv.Until(t, func() bool { return testutil.ToFloat64(f.server.router.metrics.sseClients) == 0 })
+	testenv.Until(t, func() bool { return testutil.ToFloat64(f.server.router.metrics.SSEClients) == 0 })
 }
 
 // TestStreamWaits: a stream that cannot begin yet answers 200, is kept alive, and
@@ -405,7 +405,7 @@ func TestStreamOfStuckClient(t *testing.T) {
 				t.Fatal(err)
 			}
 			fmt.Fprint(conn, "GET /v1/stream HTTP/1.1\r\nHost: x\r\n\r\n")
-			testenv.Until(t, func() bool { return testutil.ToFloat64(f.server.router.metrics.sseClients) == 1 })
+			testenv.Until(t, func() bool { return testutil.ToFloat64(f.server.router.metrics.SSEClients) == 1 })
 			value := strings.Repeat("v", 60000)
 			for i := range 200 { // 12 MB, more than the kernel holds for a connection
 				f.put("/v1/state/k"+strconv.Itoa(i), `{"value":"`+value+`"}`)
@@ -413,7 +413,7 @@ func TestStreamOfStuckClient(t *testing.T) {
 			if c.name == "drain" {
 				f.server.Drain()
 			}
-			testenv.Until(t, func() bool { return testutil.ToFloat64(f.server.router.metrics.sseClients) == 0 })
+			testenv.Until(t, func() bool { return testutil.ToFloat64(f.server.router.metrics.SSEClients) == 0 })
 		})
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/api/access"
+	"github.com/kissvdb/kissvdb/api/metrics"
 	"github.com/kissvdb/kissvdb/api/wire"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
@@ -325,7 +326,7 @@ func TestEveryTxKindHasAnOperation(t *testing.T) {
 
 func newOperationTable(t testing.TB) operationTable {
 	n := openSQLNode(t)
-	return newHandlers(t.Context(), new(testConfig()), n, newMetrics(n, "", nil), nil).operations()
+	return newHandlers(t.Context(), new(testConfig()), n, metrics.New(n, "", nil), nil).operations()
 }
 
 func decodes(rec []byte) (err error) {

@@ -16,7 +16,7 @@ import (
 )
 
 // vectors decodes the vectors of a request body. Usually, a body is parsed in two parts:
-// appendFloats parses the arrays of numbers, and jsontext the rest, with the index of each
+// wire.AppendFloats parses the arrays of numbers, and jsontext the rest, with the index of each
 // vector in its place. The rest is valid exactly if the body is. If it is not, or the body
 // has an unusual form, the original body is parsed, so that errors are the same in both
 // cases.
@@ -150,7 +150,7 @@ func (x *extractor) extract(list string) bool {
 
 // expect moves past white space and c.
 func (x *extractor) expect(c byte) bool {
-	x.i = skipSpace(x.body, x.i)
+	x.i = wire.SkipSpace(x.body, x.i)
 	if x.i == len(x.body) || x.body[x.i] != c {
 		return false
 	}
@@ -203,8 +203,8 @@ func (x *extractor) name() ([]byte, bool) {
 
 // vector extracts an array.
 func (x *extractor) vector() bool {
-	x.i = skipSpace(x.body, x.i)
-	values, n := appendFloats(x.values, x.body[x.i:], x.maxDim)
+	x.i = wire.SkipSpace(x.body, x.i)
+	values, n := wire.AppendFloats(x.values, x.body[x.i:], x.maxDim)
 	if n == 0 {
 		return false
 	}
@@ -234,7 +234,7 @@ func (x *extractor) items() bool {
 
 // skip moves past any value.
 func (x *extractor) skip() bool {
-	x.i = skipSpace(x.body, x.i)
+	x.i = wire.SkipSpace(x.body, x.i)
 	for depth := 0; x.i < len(x.body); {
 		switch c := x.body[x.i]; {
 		case c == '"':

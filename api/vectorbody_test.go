@@ -5,6 +5,8 @@ import (
 	stdjson "encoding/json"
 	"errors"
 	"math"
+	"math/rand/v2"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -233,3 +235,16 @@ func BenchmarkReadPoint(b *testing.B) {
 		})
 	}
 }
+
+func vectorBody(dim int, seed uint64, format func(f float32) string) []byte {
+	rng := rand.New(rand.NewPCG(3, seed))
+	numbers := make([]string, dim)
+	for i := range numbers {
+		numbers[i] = format(float32(rng.NormFloat64() * 0.05))
+	}
+	return []byte(`{"id":"point-000001","vector":[` + strings.Join(numbers, ",") + `],"meta":{"group":"a","n":17}}`)
+}
+
+// Numbers as a JavaScript or Go client prints them, and as Python does.
+func shortest(f float32) string { return strconv.FormatFloat(float64(f), 'g', -1, 32) }
+func asDouble(f float32) string { return strconv.FormatFloat(float64(f), 'g', -1, 64) }

@@ -1,4 +1,4 @@
-package api
+package wire
 
 import (
 	"bytes"
@@ -56,7 +56,7 @@ func padded(text string) []byte {
 	return []byte("[" + text + ",0" + strings.Repeat(" ", floatWindow) + "]")
 }
 
-// slowFloats is appendFloats by encoding/json and strconv.
+// slowFloats is AppendFloats by encoding/json and strconv.
 func slowFloats(array []byte) (floats []float32, ok bool) {
 	var values []stdjson.RawMessage
 	if stdjson.Unmarshal(array, &values) != nil {
@@ -72,11 +72,11 @@ func slowFloats(array []byte) (floats []float32, ok bool) {
 	return floats, len(floats) > 0
 }
 
-// checkFloats compares appendFloats with slowFloats, bit by bit. text may continue after
+// checkFloats compares AppendFloats with slowFloats, bit by bit. text may continue after
 // its array.
 func checkFloats(t testing.TB, text []byte) {
 	t.Helper()
-	got, n := appendFloats(nil, text, math.MaxInt)
+	got, n := AppendFloats(nil, text, math.MaxInt)
 	if n > 0 {
 		text = text[:n]
 	}
@@ -132,7 +132,7 @@ func TestFloatGrammar(t *testing.T) {
 		"null", `"1"`, "--1", "1 2", "[1]", "1_0", "1.5f"} {
 		checkFloats(t, padded(text))
 		checkFloats(t, []byte("["+text+"]"))
-		if _, n := appendFloats(nil, padded(text), 99); n != 0 {
+		if _, n := AppendFloats(nil, padded(text), 99); n != 0 {
 			t.Errorf("%q is taken", text)
 		}
 	}
@@ -149,13 +149,13 @@ func TestAppendFloats(t *testing.T) {
 		{"[1,2,3,4]]", "[1 2 3 4]", "]"},
 		{"[0.0000000000000000000000000000000000025e36]", "[2.5]", ""},
 	} {
-		out, n := appendFloats([]byte("1234"), []byte(c.text), 4)
+		out, n := AppendFloats([]byte("1234"), []byte(c.text), 4)
 		if got := fmt.Sprint(floatsOf(out[min(4, len(out)):])); n == 0 || got != c.want || c.text[n:] != c.rest || string(out[:4]) != "1234" {
 			t.Errorf("%s: %s, %d bytes", c.text, got, n)
 		}
 	}
 	for _, text := range []string{"", "[", "[]", "[ ]", "[1", "[1,", "[1,]", "[,1]", "[1 2]", "[1,2,3,4,5]", "{}", "1", "[[1]]", "[null]", `["1"]`, "[1e39]", "[1}", "[01]", "[1.]"} {
-		out, n := appendFloats([]byte("1234"), []byte(text), 4)
+		out, n := AppendFloats([]byte("1234"), []byte(text), 4)
 		if n != 0 || string(out) != "1234" {
 			t.Errorf("%s: %d bytes, %q", text, n, out)
 		}
@@ -172,32 +172,24 @@ func FuzzFloats(f *testing.F) {
 	})
 }
 
-func vectorBody(dim int, seed uint64, format func(f float32) string) []byte {
-	rng := rand.New(rand.NewPCG(3, seed))
-	numbers := make([]string, dim)
-	for i := range numbers {
-		numbers[i] = format(float32(rng.NormFloat64() * 0.05))
-	}
-	return []byte(`{"id":"point-000001","vector":[` + strings.Join(numbers, ",") + `],"meta":{"group":"a","n":17}}`)
-}
-
-// Numbers as a JavaScript or Go client prints them, and as Python does.
-func shortest(f float32) string { return strconv.FormatFloat(float64(f), 'g', -1, 32) }
-func asDouble(f float32) string { return strconv.FormatFloat(float64(f), 'g', -1, 64) }
-
+// BenchmarkAppendFloats parses numbers as a JavaScript or Go client prints them, and as Python does.
 func BenchmarkAppendFloats(b *testing.B) {
-	for name, format := range map[string]func(float32) string{"shortest": shortest, "double": asDouble} {
+	for name, bits := range map[string]int{"shortest": 32, "double": 64} {
 		b.Run(name, func(b *testing.B) {
 			var arrays [256][]byte
+			rng := rand.New(rand.NewPCG(3, 0))
 			for i := range arrays {
-				body := vectorBody(384, uint64(i), format)
-				arrays[i] = body[bytes.IndexByte(body, '['):]
+				numbers := make([]string, 384)
+				for j := range numbers {
+					numbers[j] = strconv.FormatFloat(float64(float32(rng.NormFloat64()*0.05)), 'g', -1, bits)
+				}
+				arrays[i] = padded(strings.Join(numbers, ","))
 			}
 			buf := make([]byte, 0, 8192)
 			b.SetBytes(int64(len(arrays[0])))
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {
-				if _, n := appendFloats(buf, arrays[i&255], 4096); n == 0 {
+				if _, n := AppendFloats(buf, arrays[i&255], 4096); n == 0 {
 					b.Fatal("refused")
 				}
 			}

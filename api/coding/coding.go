@@ -1,4 +1,5 @@
-package api
+// Package coding compresses responses and decompresses requests.
+package coding
 
 import (
 	"io"
@@ -14,24 +15,22 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-// minCompressed is the minimum size of a response that is compressed.
-const minCompressed = 1 << 10
+// A Coding is a content coding.
+type Coding uint8
 
-// coding is a content coding.
-type coding uint8
-
+// The supported codings.
 const (
-	codingNone coding = iota
-	codingGzip
-	codingZstd
+	None Coding = iota
+	Gzip
+	Zstd
 )
 
-var codings = [...][]string{codingGzip: {"gzip"}, codingZstd: {"zstd"}}
+var names = [...][]string{Gzip: {"gzip"}, Zstd: {"zstd"}}
 
-// acceptedCoding returns the client's preferred supported coding.
-func acceptedCoding(accept []string) (best coding) {
+// Accepted returns the client's preferred supported coding.
+func Accepted(accept []string) (best Coding) {
 	if len(accept) == 0 || len(accept) == 1 && accept[0] == "identity" {
-		return codingNone
+		return None
 	}
 	bestWeight := 0.0
 	for part := range strings.SplitSeq(strings.Join(accept, ","), ",") {
@@ -40,45 +39,60 @@ func acceptedCoding(accept []string) (best coding) {
 		if q, ok := strings.CutPrefix(strings.TrimSpace(params), "q="); ok {
 			weight, _ = strconv.ParseFloat(q, 64)
 		}
-		c := codingNone
+		c := None
 		switch strings.ToLower(strings.TrimSpace(name)) {
 		case "gzip", "x-gzip":
-			c = codingGzip
+			c = Gzip
 		case "zstd":
-			c = codingZstd
+			c = Zstd
 		}
-		if c != codingNone && weight > 0 && (weight > bestWeight || weight == bestWeight && c > best) {
+		if c != None && weight > 0 && (weight > bestWeight || weight == bestWeight && c > best) {
 			best, bestWeight = c, weight
 		}
 	}
 	return best
 }
 
-// compressor compresses one response at a time.
-type compressor interface {
+// A Compressor compresses one response at a time.
+type Compressor interface {
 	io.WriteCloser
 	Reset(io.Writer)
 }
 
 // compressors are pooled because each uses some hundred kilobytes.
 var compressors = [...]sync.Pool{
-	codingGzip: {New: func() any {
+	Gzip: {New: func() any {
 		w, _ := gzip.NewWriterLevel(nil, gzip.BestSpeed) // fails for unknown levels only
 		return w
 	}},
-	codingZstd: {New: func() any {
+	Zstd: {New: func() any {
 		w, _ := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
 			zstd.WithWindowSize(256<<10), zstd.WithLowerEncoderMem(true)) // fails for options out of range only
 		return w
 	}},
 }
 
+// Compress declares the coding of a response, and returns the writer of its body. Finish must follow.
+func (c Coding) Compress(w http.ResponseWriter) Compressor {
+	w.Header().Add("Vary", "Accept-Encoding")
+	w.Header()["Content-Encoding"] = names[c]
+	compressor := compressors[c].Get().(Compressor)
+	compressor.Reset(w)
+	return compressor
+}
+
+// Finish ends the body and releases its compressor.
+func (c Coding) Finish(compressor Compressor) error {
+	defer compressors[c].Put(compressor)
+	return compressor.Close()
+}
+
 // maxWindow is the maximum window size of a compressed body, which determines the
 // memory to decompress it.
 const maxWindow = 8 << 20
 
-// decompress returns a reader of the decompressed body.
-func decompress(r *http.Request) (decoded io.ReadCloser, err error) {
+// Decompress returns a reader of the decompressed body.
+func Decompress(r *http.Request) (decoded io.ReadCloser, err error) {
 	switch encoding := r.Header.Get("Content-Encoding"); strings.ToLower(encoding) {
 	case "", "identity":
 		return r.Body, nil

@@ -1,4 +1,6 @@
-package api
+// Package metrics has the metrics of /v1/metrics. Those without a prefix have the names of
+// RustKissVDB, for existing dashboards.
+package metrics
 
 import (
 	"net/http"
@@ -14,44 +16,44 @@ import (
 	"github.com/kissvdb/kissvdb/node"
 )
 
-// metrics are the metrics of /v1/metrics. Those without a prefix have the names of
-// RustKissVDB, for existing dashboards.
-type metrics struct {
-	handler http.Handler
+// A Set holds the metrics that requests update. Those of the node are read at each scrape.
+type Set struct {
+	Handler http.Handler
 
-	statePuts     prometheus.Counter
-	stateDeletes  prometheus.Counter
-	vectorOps     prometheus.Counter
-	sseClients    prometheus.Gauge
-	gaps          prometheus.Counter
-	replays       prometheus.Counter
-	rateLimited   prometheus.Counter
-	sqlQueries    prometheus.Counter
-	sqlStatements prometheus.Counter
-	searchSeconds prometheus.Histogram
+	StatePuts     prometheus.Counter
+	StateDeletes  prometheus.Counter
+	VectorOps     prometheus.Counter
+	SSEClients    prometheus.Gauge
+	Gaps          prometheus.Counter
+	Replays       prometheus.Counter
+	RateLimited   prometheus.Counter
+	SQLQueries    prometheus.Counter
+	SQLStatements prometheus.Counter
+	SearchSeconds prometheus.Histogram
 
 	requests *prometheus.CounterVec
 	seconds  *prometheus.HistogramVec
 }
 
-func newMetrics(n *node.Node, version string, certificates map[string]func() time.Time) *metrics {
-	m := &metrics{
-		statePuts:    newCounter("state_put_total", "Number of keys written through this node."),
-		stateDeletes: newCounter("state_delete_total", "Number of keys deleted through this node."),
-		vectorOps: newCounter("vector_ops_total",
+// New returns the metrics of a node. certificates has the expiry of each certificate, by its use.
+func New(n *node.Node, version string, certificates map[string]func() time.Time) *Set {
+	m := &Set{
+		StatePuts:    newCounter("state_put_total", "Number of keys written through this node."),
+		StateDeletes: newCounter("state_delete_total", "Number of keys deleted through this node."),
+		VectorOps: newCounter("vector_ops_total",
 			"Number of collections created, points written or deleted, and searches requested through this node."),
-		sseClients: prometheus.NewGauge(prometheus.GaugeOpts{
+		SSEClients: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "sse_clients", Help: "Number of open event streams on this node."}),
-		gaps: newCounter("kissvdb_stream_gaps_total",
+		Gaps: newCounter("kissvdb_stream_gaps_total",
 			"Number of gaps reported to stream clients because this node no longer retains their events."),
-		replays: newCounter("kissvdb_idempotency_replays_total",
+		Replays: newCounter("kissvdb_idempotency_replays_total",
 			"Number of writes repeated with the same Idempotency-Key that this node answered with the stored result."),
-		rateLimited: newCounter("kissvdb_rate_limited_total",
+		RateLimited: newCounter("kissvdb_rate_limited_total",
 			"Number of requests refused because they exceeded the rate limit of their token."),
-		sqlQueries: newCounter("kissvdb_sql_queries_total", "Number of SQL queries requested on this node."),
-		sqlStatements: newCounter("kissvdb_sql_statements_total",
+		SQLQueries: newCounter("kissvdb_sql_queries_total", "Number of SQL queries requested on this node."),
+		SQLStatements: newCounter("kissvdb_sql_statements_total",
 			"Number of SQL write statements executed through this node."),
-		searchSeconds: prometheus.NewHistogram(prometheus.HistogramOpts{
+		SearchSeconds: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "kissvdb_vector_search_duration_seconds",
 			Help:    "Duration of answered vector searches, including the wait for the requested offset.",
 			Buckets: []float64{.0001, .00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 5}}),
@@ -66,8 +68,8 @@ func newMetrics(n *node.Node, version string, certificates map[string]func() tim
 	}
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(
-		m.statePuts, m.stateDeletes, m.vectorOps, m.sseClients, m.gaps, m.replays, m.rateLimited,
-		m.sqlQueries, m.sqlStatements, m.requests, m.seconds, m.searchSeconds,
+		m.StatePuts, m.StateDeletes, m.VectorOps, m.SSEClients, m.Gaps, m.Replays, m.RateLimited,
+		m.SQLQueries, m.SQLStatements, m.requests, m.seconds, m.SearchSeconds,
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		nodeCollector{n},
@@ -82,7 +84,7 @@ func newMetrics(n *node.Node, version string, certificates map[string]func() tim
 			Help:        "Expiry time of the certificate that this node presents, by use.",
 			ConstLabels: prometheus.Labels{"use": use}}, func() float64 { return float64(expiry().Unix()) }))
 	}
-	m.handler = promhttp.HandlerFor(registry, promhttp.HandlerOpts{})
+	m.Handler = promhttp.HandlerFor(registry, promhttp.HandlerOpts{})
 	return m
 }
 
@@ -90,23 +92,27 @@ func newCounter(name, help string) prometheus.Counter {
 	return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
 }
 
-// routeMetrics caches the metrics of a route, so that a request need not look them up by
+// A Route caches the metrics of a route, so that a request need not look them up by
 // label. Each is created when it is first used.
-type routeMetrics struct {
+type Route struct {
 	seconds  func() prometheus.Observer
 	requests *prometheus.CounterVec // by status
 	byStatus sync.Map               // int -> prometheus.Counter
 }
 
-func (m *metrics) forRoute(method, pattern string) *routeMetrics {
-	return &routeMetrics{
+// Route returns the metrics of a route.
+func (m *Set) Route(method, pattern string) *Route {
+	return &Route{
 		seconds:  sync.OnceValue(func() prometheus.Observer { return m.seconds.WithLabelValues(method, pattern) }),
 		requests: m.requests.MustCurryWith(prometheus.Labels{"method": method, "route": pattern}),
 	}
 }
 
-// count counts a response.
-func (m *routeMetrics) count(status int) {
+// Observe records the duration of a request.
+func (m *Route) Observe(took time.Duration) { m.seconds().Observe(took.Seconds()) }
+
+// Count counts a response.
+func (m *Route) Count(status int) {
 	counter, ok := m.byStatus.Load(status)
 	if !ok {
 		counter = m.requests.WithLabelValues(strconv.Itoa(status))

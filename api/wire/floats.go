@@ -1,4 +1,4 @@
-package api
+package wire
 
 import (
 	"encoding/binary"
@@ -11,18 +11,18 @@ import (
 // Parsing a vector is most of the work of an insert or a search before it reaches the
 // store, so it is done here in a single pass.
 
-// appendFloats appends the numbers of the JSON array at the start of b to dst, each as
+// AppendFloats appends the numbers of the JSON array at the start of b to dst, each as
 // the nearest float32 in little endian. It returns the length of the array in b, or 0
 // if it is not an array of 1 to limit numbers in the range of float32. The caller then
 // determines the error.
-func appendFloats(dst, b []byte, limit int) (out []byte, length int) {
+func AppendFloats(dst, b []byte, limit int) (out []byte, length int) {
 	if len(b) == 0 || b[0] != '[' {
 		return dst, 0
 	}
 	out = dst
 	i := 1
 	for n := range limit {
-		i = skipSpace(b, i)
+		i = SkipSpace(b, i)
 		var f float32
 		var size int
 		if len(b)-i >= floatWindow {
@@ -37,7 +37,7 @@ func appendFloats(dst, b []byte, limit int) (out []byte, length int) {
 			out = slices.Grow(out, 4*64)
 		}
 		out = binary.LittleEndian.AppendUint32(out, math.Float32bits(f))
-		i = skipSpace(b, i+size)
+		i = SkipSpace(b, i+size)
 		if i < len(b) && b[i] == ',' {
 			i++
 			continue
@@ -50,8 +50,9 @@ func appendFloats(dst, b []byte, limit int) (out []byte, length int) {
 	return dst, 0
 }
 
-// skipSpace returns the index of the first byte from b[i] that is not JSON white space.
-func skipSpace(b []byte, i int) int {
+// SkipSpace returns the index of the first byte from b[i] that is not JSON white space.
+// SkipSpace returns the index of the first byte from i on that is not white space.
+func SkipSpace(b []byte, i int) int {
 	for i < len(b) && b[i] <= ' ' && isSpace(b[i]) {
 		i++
 	}
