@@ -2,7 +2,6 @@ package main
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -14,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/authority"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/keypair"
 	"github.com/kissvdb/kissvdb/internal/testenv"
 	"github.com/kissvdb/kissvdb/node"
 )
@@ -175,13 +175,13 @@ func TestKeyPairIsRenewed(t *testing.T) {
 	var log output
 	crt, key := filepath.Join(dir, "n1", "node.crt"), filepath.Join(dir, "n1", "node.key")
 	check := func(c node.Credentials) error { return c.Check("n1") }
-	pair, err := openKeyPair(newLogger(&log, 0, logText), check, crt, key, filepath.Join(dir, "n1", "ca.crt"))
+	pair, err := keypair.Open(newLogger(&log, 0, logText), check, crt, key, filepath.Join(dir, "n1", "ca.crt"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	look := func() time.Time {
-		pair.reload()
-		return pair.expiry()
+		pair.Reload()
+		return pair.Expiry()
 	}
 	first := look()
 	good := readFile(t, crt)
@@ -194,7 +194,7 @@ func TestKeyPairIsRenewed(t *testing.T) {
 				t.Error("a bad certificate was taken")
 			}
 		}
-		if c := pair.check("x", "CERT"); c.Warning != "the new CERT is not taken: the log says why" {
+		if c := pair.Check("x", "CERT"); c.Warning != "the new CERT is not taken: the log says why" {
 			t.Errorf("checked: %+v", c)
 		}
 	}
@@ -207,27 +207,5 @@ func TestKeyPairIsRenewed(t *testing.T) {
 	makeCerts(t, "--dir", dir, "--renew", "--days", "3", "n1")
 	if end := look(); !end.Before(first) || !strings.Contains(log.String(), "certificate renewed") {
 		t.Errorf("after the renewal it ends %v: %s", end, log.String())
-	}
-}
-
-func TestDescribeExpiry(t *testing.T) {
-	const day = 24 * time.Hour
-	now := time.Date(2030, 1, 31, 0, 0, 0, 0, time.UTC)
-	for _, test := range []struct {
-		life, left time.Duration
-		want       string
-	}{
-		{825 * day, 31 * day, ""},
-		{825 * day, 29 * day, "ends at 2030-03-01 00:00:00"},
-		{90 * day, 29 * day, ""}, // renewed at a third, as it should be
-		{90 * day, 20 * day, "ends at 2030-02-20 00:00:00"},
-		{6 * day, 2 * day, ""},
-		{6 * day, 0, "has ended at 2030-01-31 00:00:00"},
-		{6 * day, -day, "has ended at 2030-01-30 00:00:00"},
-	} {
-		end := now.Add(test.left)
-		if got := describeExpiry(&x509.Certificate{NotBefore: end.Add(-test.life), NotAfter: end}, now); got != test.want {
-			t.Errorf("%v left of %v: %q, want %q", test.left, test.life, got, test.want)
-		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/child"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/commands"
 	"github.com/kissvdb/kissvdb/cmd/kissvdb/results"
 )
@@ -42,9 +43,12 @@ func (c *clientCommand[Command]) Run(ctx context.Context, p *Program) error {
 	if err := reach(ctx, cluster, urls); err != nil {
 		return err
 	}
+	parent := child.Parent{
+		Environ: p.Environ, Stdout: p.Stdout, Stderr: p.Stderr, Notify: p.Notify, IsTerminal: isTerminal,
+	}
 	session := &commands.Session{
 		Client: cluster.Linearizable(), Stdin: p.Stdin, Stderr: p.Stderr,
-		Out: p.printer(c.Output), Spawn: p.spawn,
+		Out: p.printer(c.Output), Spawn: parent.Run,
 	}
 	if reads, ok := any(&c.Command).(interface{ IsLocal() bool }); ok && reads.IsLocal() {
 		session.Client = cluster.Local()

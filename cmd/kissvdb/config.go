@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/keypair"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/otlp"
 	"github.com/kissvdb/kissvdb/fsm/event"
 	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/fsm/vector"
@@ -88,13 +90,13 @@ func (s *Storage) eventConfig() event.Config {
 }
 
 // apiConfig returns the configuration of the API. The key pairs may be nil.
-func (c *serveCommand) apiConfig(log *slog.Logger, pair, peerPair *keyPair, files fileShares) api.Config {
+func (c *serveCommand) apiConfig(log *slog.Logger, pair, peerPair *keypair.Pair, files fileShares) api.Config {
 	certificates := map[string]func() time.Time{}
 	if pair != nil {
-		certificates["api"] = pair.expiry
+		certificates["api"] = pair.Expiry
 	}
 	if peerPair != nil {
-		certificates["peers"] = peerPair.expiry
+		certificates["peers"] = peerPair.Expiry
 	}
 	return api.Config{
 		Certificates:     certificates,
@@ -127,4 +129,12 @@ func (s *Settings) keyed() bool { return s.APIKey != "" || s.TokenKey != "" }
 
 func (c *serveCommand) requestTimeout() time.Duration {
 	return time.Duration(c.RequestTimeoutSecs) * time.Second
+}
+
+func (c *serveCommand) otlpConfig() otlp.Config {
+	headers := map[string]string{}
+	for name, value := range c.OTLPHeaders {
+		headers[name] = string(value)
+	}
+	return otlp.Config{URL: string(c.OTLPEndpoint), Headers: headers, NodeID: string(c.NodeID), Version: version}
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"net/url"
 	"reflect"
 	"strings"
 	"time"
@@ -142,4 +143,22 @@ func decoders() []kong.Option {
 		decoder[Pattern](parsePattern).option(),
 		decoder[access.Rule](parseRule).option(),
 	}
+}
+
+const tracesPath = "/v1/traces"
+
+// decodeCollectorURL takes OTEL_EXPORTER_OTLP_TRACES_ENDPOINT as it is. The general variable and
+// the flag are base URLs, which get tracesPath unless they end in it.
+func decodeCollectorURL(ctx *kong.DecodeContext, target reflect.Value) error {
+	from, _ := ctx.Scan.Peek().Value.(fromEnvironment)
+	return decoder[CollectorURL](func(text string, _ *kong.Tag) (CollectorURL, error) {
+		u, err := url.Parse(text)
+		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
+			return "", fmt.Errorf("%s is not http://HOST:PORT or https://HOST:PORT", quoteValue(text))
+		}
+		if from.variable != "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT" && !strings.HasSuffix(u.Path, tracesPath) {
+			u = u.JoinPath(tracesPath)
+		}
+		return CollectorURL(u.String()), nil
+	}).Decode(ctx, target)
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/child"
 )
 
 const (
@@ -46,7 +47,7 @@ type devNode struct {
 	id   string
 	port int64
 	dir  string
-	*child
+	*child.Process
 }
 
 func (n *devNode) url() string { return "http://" + loopback(n.port) }
@@ -94,13 +95,13 @@ func (c *devCommand) Run(ctx context.Context, p *Program) (err error) {
 		}
 		defer os.Remove(key.file)
 	}
-	family, err := newProcessGroup(environ, p.Stderr)
+	group, err := child.NewGroup(environ, p.Stderr)
 	if err != nil {
 		return err
 	}
-	defer family.stop()
+	defer group.Stop()
 	for _, node := range nodes {
-		if node.child, err = family.start(node.id, c.arguments(node, nodes)); err != nil {
+		if node.Process, err = group.Start(node.id, c.arguments(node, nodes)); err != nil {
 			return err
 		}
 	}
@@ -121,7 +122,7 @@ func (c *devCommand) Run(ctx context.Context, p *Program) (err error) {
 		return err
 	}
 	return c.attend(ctx, p, view, nodes, func(node *devNode) string {
-		return prefix + family.commandLine(c.arguments(node, nodes))
+		return prefix + group.CommandLine(c.arguments(node, nodes))
 	})
 }
 
@@ -211,7 +212,7 @@ func (k *devKey) write() error {
 }
 
 // inShell returns a shell expression for the key, which does not show it.
-func (k *devKey) inShell() string { return "$(cat " + shellWord(k.file) + ")" }
+func (k *devKey) inShell() string { return "$(cat " + child.ShellWord(k.file) + ")" }
 
 // assignments returns the settings from the environment for a shell command that
 // restarts a node.
@@ -234,7 +235,7 @@ func (c *devCommand) assignments(environ []string) (string, error) {
 	env := newEnvironment(environ)
 	for _, name := range names {
 		if value := env[name]; value != "" {
-			text.WriteString(name + "=" + shellWord(value) + " ")
+			text.WriteString(name + "=" + child.ShellWord(value) + " ")
 		}
 	}
 	for _, key := range c.keys() {
@@ -272,8 +273,8 @@ func (c *devCommand) waitReady(ctx context.Context, cluster *client.Client, node
 				break
 			}
 			select {
-			case <-node.done:
-				return fmt.Errorf("%s did not start: %s", node.id, node.outcome())
+			case <-node.Done():
+				return fmt.Errorf("%s did not start: %s", node.id, node.Outcome())
 			case <-ctx.Done():
 				if errors.Is(ctx.Err(), context.Canceled) {
 					return nil
@@ -300,7 +301,7 @@ func (c *devCommand) printInstructions(p *Program, view *client.Cluster, nodes [
 	var text strings.Builder
 	fmt.Fprintf(&text, "\nThe cluster is ready; its data is in %s.\n\n", c.DataDir)
 	for _, node := range nodes {
-		fmt.Fprintf(&text, "  %s  %s  pid %d\n", node.id, node.url(), node.pid())
+		fmt.Fprintf(&text, "  %s  %s  pid %d\n", node.id, node.url(), node.PID())
 	}
 	fmt.Fprintf(&text, "\nOpen any of them in a browser, or use the API. Stream from %s, in a terminal of its own:\n"+
 		"  curl -N%s '%s/v1/stream?since=%d'\n",
@@ -321,7 +322,7 @@ func watch(ctx context.Context, p *Program, nodes []*devNode, command func(*devN
 	ended := make(chan *devNode)
 	for _, node := range nodes {
 		go func() {
-			<-node.done
+			<-node.Done()
 			select {
 			case ended <- node:
 			case <-ctx.Done():
@@ -335,7 +336,7 @@ func watch(ctx context.Context, p *Program, nodes []*devNode, command func(*devN
 			return
 		case node := <-ended:
 			fmt.Fprintf(p.Stdout, "\n%s (pid %d) ended: %s. Start it again, in another terminal, with:\n  %s\n\n",
-				node.id, node.pid(), node.outcome(), command(node))
+				node.id, node.PID(), node.Outcome(), command(node))
 		}
 	}
 }

@@ -15,6 +15,9 @@ import (
 	"time"
 
 	"github.com/kissvdb/kissvdb/api"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/keypair"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/otlp"
+	"github.com/kissvdb/kissvdb/cmd/kissvdb/systemd"
 	"github.com/kissvdb/kissvdb/node"
 	"github.com/kissvdb/kissvdb/node/integrity"
 )
@@ -63,17 +66,17 @@ func (c *serveCommand) Run(ctx context.Context, p *Program) error {
 	if err != nil {
 		return err
 	}
-	manager := newSystemd(newEnvironment(p.Environ), log)
+	manager := systemd.New(newEnvironment(p.Environ), log)
 	ctx, end := p.notifyContext(ctx, signalHandler(log, manager, pair, peerPair), syscall.SIGHUP, syscall.SIGPIPE)
 	defer end()
-	go manager.watch(ctx)
+	go manager.Watch(ctx)
 	if !c.awaitOwnNames(ctx, log, net.Listen) {
 		return nil
 	}
 	files := shareFiles(fileLimit())
 	cfg := c.nodeConfig(base, builders, files)
 	if peerPair != nil {
-		cfg.Credentials = peerPair.current
+		cfg.Credentials = peerPair.Current
 	}
 	certificates, opened := certificateChecks(pair, peerPair), &openFiles{limit: files.limit}
 	cfg.Checks = func() []node.Check { return append(certificates(), opened.check()) }
@@ -81,7 +84,7 @@ func (c *serveCommand) Run(ctx context.Context, p *Program) error {
 		log.Warn("the limit of open files is low: "+raiseLimitHint,
 			"limit", files.limit, "connections_of_clients", files.clients)
 	}
-	tracer, flush := c.openTracer(log)
+	tracer, flush := otlp.Open(c.otlpConfig(), log)
 	defer flush()
 	cfg.Tracer, cfg.ApplyFailpoint = tracer, p.ApplyFailpoint
 	for {
@@ -98,17 +101,17 @@ func (c *serveCommand) Run(ctx context.Context, p *Program) error {
 // signalHandler returns a function that handles a signal and reports whether the node
 // must stop. SIGHUP stops it if it has a terminal; otherwise it reloads the
 // certificates. SIGPIPE never stops it.
-func signalHandler(log *slog.Logger, manager *systemd, pairs ...*keyPair) (ends func(os.Signal) bool) {
+func signalHandler(log *slog.Logger, manager *systemd.Notifier, pairs ...*keypair.Pair) (ends func(os.Signal) bool) {
 	terminal := hasTerminal()
 	return func(s os.Signal) bool {
 		if s != syscall.SIGHUP || terminal {
 			return s == syscall.SIGHUP
 		}
 		log.Info("SIGHUP: reloading the certificates; other settings need a restart")
-		manager.reload(func() {
+		manager.Reload(func() {
 			for _, pair := range pairs {
 				if pair != nil {
-					pair.reload()
+					pair.Reload()
 				}
 			}
 		})
@@ -117,13 +120,13 @@ func signalHandler(log *slog.Logger, manager *systemd, pairs ...*keyPair) (ends 
 }
 
 // certificateChecks returns the checks of the key pairs, which may be nil.
-func certificateChecks(pair, peerPair *keyPair) func() []node.Check {
+func certificateChecks(pair, peerPair *keypair.Pair) func() []node.Check {
 	return func() (checks []node.Check) {
 		if pair != nil {
-			checks = append(checks, pair.check("api_certificate", "TLS_CERT"))
+			checks = append(checks, pair.Check("api_certificate", "TLS_CERT"))
 		}
 		if peerPair != nil {
-			checks = append(checks, peerPair.check("peer_certificate", "CLUSTER_TLS_CERT"))
+			checks = append(checks, peerPair.Check("peer_certificate", "CLUSTER_TLS_CERT"))
 		}
 		return checks
 	}
@@ -132,7 +135,7 @@ func certificateChecks(pair, peerPair *keyPair) func() []node.Check {
 // serve runs the node once. restart means that its data is damaged and a restart will
 // repair it.
 func (c *serveCommand) serve(
-	ctx context.Context, cfg node.Config, apiCfg api.Config, pair *keyPair, manager *systemd,
+	ctx context.Context, cfg node.Config, apiCfg api.Config, pair *keypair.Pair, manager *systemd.Notifier,
 ) (restart bool, err error) {
 	log := c.logger(cfg.Logger)
 	listener, err := c.listen(ctx)
@@ -141,7 +144,7 @@ func (c *serveCommand) serve(
 	}
 	defer listener.Close()
 	c.logWarnings(log)
-	manager.starting()
+	manager.Starting()
 	n, err := openNode(ctx, cfg)
 	if err != nil {
 		return false, err
@@ -150,12 +153,12 @@ func (c *serveCommand) serve(
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(secured(listener, pair)) }()
 	c.logStart(log)
-	manager.serving(strings.Join(c.advertised(), ","), n.Health.Live)
+	manager.Serving(strings.Join(c.advertised(), ","), n.Health.Live)
 	handover, drain := handoverTimeout, time.Duration(c.DrainSecs)*time.Second
 	select {
 	case <-ctx.Done():
 		log.Info("stopping", "drain", drain)
-		manager.stopping(drain)
+		manager.Stopping(drain + 2*stopTimeout)
 		server.Leave()
 		select {
 		case <-leave(n, drain, log):
@@ -197,12 +200,12 @@ func openNode(ctx context.Context, cfg node.Config) (*node.Node, error) {
 }
 
 // secured adds TLS to the API if there is a certificate.
-func secured(listener net.Listener, pair *keyPair) net.Listener {
+func secured(listener net.Listener, pair *keypair.Pair) net.Listener {
 	if pair == nil {
 		return listener
 	}
 	return tls.NewListener(listener, &tls.Config{
-		MinVersion: tls.VersionTLS12, GetCertificate: pair.certificate, NextProtos: []string{"h2", "http/1.1"},
+		MinVersion: tls.VersionTLS12, GetCertificate: pair.Certificate, NextProtos: []string{"h2", "http/1.1"},
 	})
 }
 
@@ -291,11 +294,11 @@ func (c *serveCommand) listen(ctx context.Context) (net.Listener, error) {
 }
 
 // apiKeyPair opens the key pair of the API; nil if there is none.
-func (c *serveCommand) apiKeyPair(log *slog.Logger) (*keyPair, error) {
+func (c *serveCommand) apiKeyPair(log *slog.Logger) (*keypair.Pair, error) {
 	if c.TLSCert == "" {
 		return nil, nil
 	}
-	pair, err := openKeyPair(log, nil, string(c.TLSCert), string(c.TLSKey))
+	pair, err := keypair.Open(log, nil, string(c.TLSCert), string(c.TLSKey))
 	if err != nil {
 		return nil, &usageError{"TLS_CERT, TLS_KEY", err.Error()}
 	}
@@ -303,12 +306,12 @@ func (c *serveCommand) apiKeyPair(log *slog.Logger) (*keyPair, error) {
 }
 
 // peerKeyPair opens the key pair of the peer port; nil if there is none.
-func (c *serveCommand) peerKeyPair(log *slog.Logger) (*keyPair, error) {
+func (c *serveCommand) peerKeyPair(log *slog.Logger) (*keypair.Pair, error) {
 	if c.ClusterTLSCert == "" {
 		return nil, nil
 	}
 	check := func(credentials node.Credentials) error { return credentials.Check(string(c.NodeID)) }
-	pair, err := openKeyPair(log, check, string(c.ClusterTLSCert), string(c.ClusterTLSKey), string(c.ClusterTLSCA))
+	pair, err := keypair.Open(log, check, string(c.ClusterTLSCert), string(c.ClusterTLSKey), string(c.ClusterTLSCA))
 	if err != nil {
 		return nil, &usageError{peerTLS, err.Error()}
 	}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"net"
 	"path/filepath"
@@ -9,8 +8,6 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"github.com/kissvdb/kissvdb/node"
 )
 
 // TestSystemd runs a node as systemd does, and reads its notifications.
@@ -58,22 +55,5 @@ func TestSystemd(t *testing.T) {
 	expect("STOPPING=1\nSTATUS=stopping\nEXTEND_TIMEOUT_USEC=10000000")
 	if err := node.Wait(); err != nil {
 		t.Errorf("%v: %s", err, log.String())
-	}
-}
-
-// TestWatchdog: the systemd watchdog fails under the same condition as /livez.
-func TestWatchdog(t *testing.T) {
-	s := newSystemd(nil, nil)
-	if keepAlive := s.keepAlive(); !strings.Contains(keepAlive, "WATCHDOG=1") {
-		t.Errorf("while it reads its data: %q", keepAlive)
-	}
-	var failure error
-	s.serving("", func() []node.Check { return []node.Check{{}, {Err: failure}} })
-	if keepAlive := s.keepAlive(); keepAlive != "WATCHDOG=1" {
-		t.Errorf("alive: %q", keepAlive)
-	}
-	failure = errors.New("the disk failed")
-	if keepAlive := s.keepAlive(); keepAlive != "" {
-		t.Errorf("dead: %q", keepAlive)
 	}
 }

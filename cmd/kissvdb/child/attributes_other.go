@@ -1,9 +1,9 @@
 //go:build unix && !linux
 
-package main
+package child
 
 import "syscall"
 
-// childAttributes starts a child in its own process group, so that Ctrl-C reaches only
+// attributes starts a child in its own process group, so that Ctrl-C reaches only
 // this process.
-func childAttributes() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
+func attributes() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }

@@ -1,7 +1,8 @@
-package main
+package child
 
 import (
 	"context"
+	"io"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -17,18 +18,26 @@ import (
 // claim that it works under is lost.
 const terminateGrace = time.Second
 
-// spawn runs a subprocess with the output of p, and terminates it when ctx is done.
+// Parent is what a subprocess gets from this process.
+type Parent struct {
+	Environ        []string
+	Stdout, Stderr io.Writer
+	Notify         func(c chan<- os.Signal, wanted ...os.Signal) // like signal.Notify; nil = none are forwarded
+	IsTerminal     func(stream any) bool
+}
+
+// Run runs a subprocess, and terminates it when ctx is done.
 //
 // The subprocess gets a process group of its own, so that signals reach its children too.
 // If it reads from a terminal it must stay in the foreground group, to which the terminal
 // itself sends SIGINT and SIGQUIT.
-func (p *Program) spawn(ctx context.Context, sub commands.Subprocess) error {
+func (p Parent) Run(ctx context.Context, sub commands.Subprocess) error {
 	runtime.LockOSThread() // the kernel ends the subprocess with the thread that started it
 	defer runtime.UnlockOSThread()
-	grouped := !isTerminal(sub.Stdin)
+	grouped := !p.IsTerminal(sub.Stdin)
 	cmd := exec.Command(sub.Args[0], sub.Args[1:]...)
 	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = slices.Concat(p.Environ, sub.Environ), sub.Stdin, p.Stdout, p.Stderr
-	cmd.SysProcAttr, cmd.WaitDelay = childAttributes(), terminateGrace
+	cmd.SysProcAttr, cmd.WaitDelay = attributes(), terminateGrace
 	cmd.SysProcAttr.Setpgid = grouped
 
 	forwarded := []os.Signal{

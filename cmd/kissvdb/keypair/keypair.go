@@ -1,4 +1,5 @@
-package main
+// Package keypair keeps the certificate of a running node, and renews it from its files.
+package keypair
 
 import (
 	"bytes"
@@ -20,11 +21,11 @@ const (
 	expiryShare    = 4                   // for a short-lived certificate: in the last quarter of its lifetime
 )
 
-// keyPair is a certificate with its key and trusted authorities, read from files. It
+// A Pair is a certificate with its key and trusted authorities, read from files. It
 // checks the files when it is used, so that a certificate can be renewed by replacing
 // them. If the new files are invalid, the old pair remains in use. It is safe for
 // concurrent use.
-type keyPair struct {
+type Pair struct {
 	files  []string                     // certificate, key and, for peers, authorities
 	usable func(node.Credentials) error // may refuse a pair; nil = accept all
 	log    *slog.Logger
@@ -36,17 +37,17 @@ type keyPair struct {
 	checked   time.Time // when the files were last checked
 }
 
-// openKeyPair reads the files. usable may refuse a pair; it may be nil.
-func openKeyPair(log *slog.Logger, usable func(node.Credentials) error, files ...string) (*keyPair, error) {
-	k := &keyPair{files: files, usable: usable, log: log, checked: time.Now()}
+// Open reads the files. usable may refuse a pair; it may be nil.
+func Open(log *slog.Logger, usable func(node.Credentials) error, files ...string) (*Pair, error) {
+	k := &Pair{files: files, usable: usable, log: log, checked: time.Now()}
 	if _, err := k.read(); err != nil {
 		return nil, err
 	}
 	return k, nil
 }
 
-// current returns the newest valid pair.
-func (k *keyPair) current() node.Credentials {
+// Current returns the newest valid pair.
+func (k *Pair) Current() node.Credentials {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	now := time.Now()
@@ -69,18 +70,18 @@ func (k *keyPair) current() node.Credentials {
 	return k.pair
 }
 
-// reload checks the files now.
-func (k *keyPair) reload() {
+// Reload checks the files now.
+func (k *Pair) Reload() {
 	k.mu.Lock()
 	k.checked = time.Time{}
 	k.mu.Unlock()
-	k.current()
+	k.Current()
 }
 
-// check warns if a certificate has expired or soon will, or if a new one cannot be
+// Check warns if a certificate has expired or soon will, or if a new one cannot be
 // used. The result is public, so it names the setting and not the file.
-func (k *keyPair) check(name, setting string) node.Check {
-	leaf := k.current().Certificate.Leaf
+func (k *Pair) Check(name, setting string) node.Check {
+	leaf := k.Current().Certificate.Leaf
 	k.mu.Lock()
 	refused := k.reloadErr != ""
 	k.mu.Unlock()
@@ -106,16 +107,16 @@ func describeExpiry(leaf *x509.Certificate, now time.Time) string {
 	return ""
 }
 
-// expiry returns when the certificate expires.
-func (k *keyPair) expiry() time.Time { return k.current().Certificate.Leaf.NotAfter }
+// Expiry returns when the certificate expires.
+func (k *Pair) Expiry() time.Time { return k.Current().Certificate.Leaf.NotAfter }
 
-// certificate implements tls.Config.GetCertificate.
-func (k *keyPair) certificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-	return k.current().Certificate, nil
+// Certificate implements tls.Config.GetCertificate.
+func (k *Pair) Certificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+	return k.Current().Certificate, nil
 }
 
-// read uses the files if they are new and valid. mu is held, except during openKeyPair.
-func (k *keyPair) read() (renewed bool, err error) {
+// read uses the files if they are new and valid. mu is held, except during Open.
+func (k *Pair) read() (renewed bool, err error) {
 	contents := make([][]byte, len(k.files))
 	for i, file := range k.files {
 		if contents[i], err = authority.ReadPEM(file); err != nil {

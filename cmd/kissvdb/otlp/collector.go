@@ -1,0 +1,135 @@
+package otlp
+
+import (
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"os"
+	"strconv"
+	"time"
+
+	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
+	"google.golang.org/protobuf/proto"
+)
+
+const (
+	uploadTimeout = 10 * time.Second // for one request to the collector, by default
+	uploadBackoff = time.Second      // before the first retry; doubles
+)
+
+// collector sends spans to an OpenTelemetry collector, by OTLP over HTTP. It implements
+// otlptrace.Client, as otlptracehttp does, which would add gRPC to the program.
+type collector struct {
+	cfg    Config
+	gzip   bool
+	client *http.Client
+}
+
+// newCollector applies the standard variables of the OTLP exporter.
+func newCollector(cfg Config, log *slog.Logger) (*collector, error) {
+	otelChoice(log, otlpVariable("PROTOCOL"), "http/protobuf")
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	client := &http.Client{Transport: transport, Timeout: uploadTimeout}
+	timeout := otlpVariable("TIMEOUT")
+	if ms, err := strconv.ParseUint(os.Getenv(timeout), 10, 31); err == nil {
+		client.Timeout = time.Duration(ms) * time.Millisecond // 0 = none
+	} else if text := os.Getenv(timeout); text != "" {
+		log.Warn("a variable for traces is ignored", "variable", timeout, "value", text, "supported", "milliseconds")
+	}
+	var err error
+	transport.TLSClientConfig, err = collectorTLS()
+	compressed := otelChoice(log, otlpVariable("COMPRESSION"), "none", "gzip") == "gzip"
+	return &collector{cfg: cfg, gzip: compressed, client: client}, err
+}
+
+// collectorTLS returns the authorities that sign the collector's certificate, and the node's own.
+func collectorTLS() (*tls.Config, error) {
+	config := &tls.Config{}
+	if name := otlpVariable("CERTIFICATE"); os.Getenv(name) != "" {
+		text, err := os.ReadFile(os.Getenv(name))
+		config.RootCAs = x509.NewCertPool()
+		if !config.RootCAs.AppendCertsFromPEM(text) {
+			return nil, fmt.Errorf("%s: %w", name, cmp.Or(err, errors.New("no certificate in PEM format")))
+		}
+	}
+	cert, key := otlpVariable("CLIENT_CERTIFICATE"), otlpVariable("CLIENT_KEY")
+	if os.Getenv(cert)+os.Getenv(key) != "" {
+		pair, err := tls.LoadX509KeyPair(os.Getenv(cert), os.Getenv(key))
+		if err != nil {
+			return nil, fmt.Errorf("%s, %s: %w", cert, key, err)
+		}
+		config.Certificates = []tls.Certificate{pair}
+	}
+	return config, nil
+}
+
+// Start implements otlptrace.Client.
+func (*collector) Start(context.Context) error { return nil }
+
+// Stop implements otlptrace.Client.
+func (*collector) Stop(context.Context) error { return nil }
+
+// UploadTraces implements otlptrace.Client. It retries until ctx ends if the collector
+// cannot be reached or asks for it.
+func (c *collector) UploadTraces(ctx context.Context, spans []*tracepb.ResourceSpans) error {
+	// TracesData has the fields of an ExportTraceServiceRequest.
+	body, err := proto.Marshal(&tracepb.TracesData{ResourceSpans: spans})
+	if err != nil {
+		return err
+	}
+	if c.gzip {
+		var packed bytes.Buffer
+		w := gzip.NewWriter(&packed)
+		_, _ = w.Write(body) // a buffer does not fail
+		_ = w.Close()
+		body = packed.Bytes()
+	}
+	for pause := uploadBackoff; ; pause *= 2 {
+		retry, err := c.post(ctx, body)
+		if !retry {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(pause):
+		}
+	}
+}
+
+// post sends a request. retry means that it may succeed later.
+func (c *collector) post(ctx context.Context, body []byte) (retry bool, err error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, c.cfg.URL, bytes.NewReader(body))
+	if err != nil {
+		return false, err
+	}
+	for name, value := range c.cfg.Headers {
+		request.Header.Set(name, value)
+	}
+	if c.gzip {
+		request.Header.Set("Content-Encoding", "gzip")
+	}
+	request.Header.Set("Content-Type", "application/x-protobuf")
+	request.Header.Set("User-Agent", "kissvdb/"+c.cfg.Version)
+	response, err := c.client.Do(request)
+	if err != nil {
+		return true, err
+	}
+	defer response.Body.Close()
+	switch response.StatusCode {
+	case http.StatusOK, http.StatusAccepted, http.StatusNoContent:
+		return false, nil
+	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+		retry = true
+	}
+	reason, err := io.ReadAll(io.LimitReader(response.Body, 200))
+	return retry, errors.Join(fmt.Errorf("the collector answers %s: %q", response.Status, reason), err)
+}
