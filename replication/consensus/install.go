@@ -21,6 +21,9 @@ const installStall = 10 * time.Second
 // until it returns, so the log cannot gain the entry between the check and the restore.
 func (t *transport) install(rpc raft.RPC, req *raft.InstallSnapshotRequest) {
 	present := t.hasEntry(req)
+	if !present && req.LastLogIndex <= t.applied() { // it was compacted while the question waited for raft
+		present = t.hasEntry(req)
+	}
 	content, stop := t.abortIfStalled(rpc.Reader, string(req.ID))
 	if present {
 		t.wg.Go(func() {

@@ -150,7 +150,7 @@ func TestStalledInstallIsCutOff(t *testing.T) {
 	go func() { _, _ = w.Write([]byte("the first bytes, and no more")) }()
 	go func() {
 		var resp raft.InstallSnapshotResponse
-		req := &raft.InstallSnapshotRequest{RPCHeader: raft.RPCHeader{ID: []byte("n1")}, Size: 1 << 20}
+		req := &raft.InstallSnapshotRequest{RPCHeader: raft.RPCHeader{ID: []byte("n1")}, LastLogIndex: 9, Size: 1 << 20}
 		_ = from.InstallSnapshot("n2", raft.ServerAddress(to.port.Address()), req, &resp, r)
 	}()
 	select {
