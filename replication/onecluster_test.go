@@ -5,11 +5,13 @@ import (
 	"log/slog"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/internal/testenv"
+	"github.com/kissvdb/kissvdb/replication/failpoint"
 	"github.com/kissvdb/kissvdb/replication/peer"
 	"github.com/kissvdb/kissvdb/replication/replay"
 )
@@ -202,6 +204,41 @@ func TestVoteReturnsWithTheDirectory(t *testing.T) {
 			t.Error("it has regained a vote that an operator took")
 		}
 		expectWarning(false)
+	})
+}
+
+// TestReturnBeforeNewsOfRemoval: a removed node is started with a setting to join, and a voter that has
+// not applied the removal confirms that start. The setting still brings it back.
+func TestReturnBeforeNewsOfRemoval(t *testing.T) {
+	simulate(t, 3, nil, func(t *testing.T, c *testCluster) {
+		c.found()
+		n := c.follower()
+		c.stop(n.id)
+		leader, late := c.leader(), c.follower()
+		c.stop(late.id)
+		var stalled atomic.Bool
+		resumed := make(chan struct{})
+		c.start(late.id, func(cfg *Config) {
+			cfg.Failpoint = func(p failpoint.Point) error {
+				if p.Name == failpoint.BeforeApply && stalled.Load() {
+					<-resumed
+				}
+				return nil
+			}
+		})
+		testenv.Until(t, func() bool { return late.ReadIndex(t.Context()) == nil })
+		must(t, leader.Members.TransferLeadership(t.Context(), leader.id))
+		time.Sleep(time.Second)
+		stalled.Store(true)
+		must(t, leader.Members.Remove(t.Context(), n.id))
+		c.crash(leader.id)
+		c.start(n.id, func(cfg *Config) { cfg.Cluster.Peers, cfg.Cluster.Join = nil, []string{late.addr} })
+		testenv.Until(t, n.Self.Confirmed)
+		time.Sleep(time.Second)
+		close(resumed)
+		c.start(leader.id, nil)
+		time.Sleep(time.Minute)
+		c.expectMembers("n1", "n2", "n3")
 	})
 }
 

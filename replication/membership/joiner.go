@@ -160,7 +160,29 @@ func (j *Joiner) step(from state) error {
 		return j.requestRole()
 	}
 	j.keepsVote.Store(true)
+	if j.cfg.Identity.JoinSettingChanged(j.cfg.joinSetting()) {
+		if err := j.confirmMembership(); err != nil {
+			return err
+		}
+	}
 	return j.cfg.Identity.Admitted(0, j.cfg.joinSetting(), j.cfg.voteSetting())
+}
+
+// confirmMembership asks the leader whether this node is a member. The voters that have confirmed its
+// start may not know of a removal yet, which a changed join setting must still override.
+func (j *Joiner) confirmMembership() error {
+	if j.cfg.Leadership.Leads() {
+		return nil
+	}
+	leader, ok := j.cfg.Leadership.Remote()
+	if !ok {
+		return errors.New("no leader is known")
+	}
+	reply, err := j.gossip.sayHello(leader)
+	if err == nil && !reply.Member {
+		return errors.New("the leader does not list this node")
+	}
+	return err
 }
 
 // Settled reports whether this node is the kind of member that it is configured to be.
