@@ -27,6 +27,8 @@ type changeLog struct {
 	drops     map[string]int // see lastDrops
 	temporary []string       // folded names of the tables that exist only within the record
 
+	rowsCounted bool // the record may have written a table with fullText.countsRows
+
 	// State of the current statement.
 	mayWrite  []string           // the tables that it may change
 	alters    []string           // the tables that it changes without listing rows
@@ -40,7 +42,7 @@ type changeLog struct {
 	withoutRowID map[string]bool        // by name
 	virtual      map[string]bool        // by foldName; nil = not loaded
 	shadow       map[string]bool        // by name
-	loaded       map[string]bool        // by name; see loadSettings
+	loaded       map[string]fullText    // by name; see loadSettings
 	primaryKeys  map[string]*primaryKey // by name
 }
 
@@ -59,6 +61,7 @@ func (l *changeLog) begin(op operation) {
 
 func (l *changeLog) end() {
 	l.exact, l.drops, l.temporary = false, nil, nil
+	l.rowsCounted = false
 	l.c.db.PreUpdateHook(nil)
 }
 

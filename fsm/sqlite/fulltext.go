@@ -4,31 +4,60 @@ import (
 	"github.com/ncruces/go-sqlite3"
 )
 
-// formatFullTextSettings is the format from which the settings of a full-text table are the
-// same on all connections.
+// formatFullTextSettings is the format from which what a full-text table stores does not depend on
+// what the connection has run before.
 const formatFullTextSettings = 8
 
-// loadSettings makes the full-text tables among some read their settings. FTS5 does that only when
-// it first reads its index, but 'rebuild' and 'delete-all' write their version number without a
-// read. The index would then depend on what the connection has run before.
-func (l *changeLog) loadSettings(tables []string) error {
+// fullText is what the writer knows of a virtual table whose settings it has loaded.
+type fullText struct {
+	// countsRows is set for contentless_delete. FTS5 then stores the number of rows in each segment.
+	// Rows without a token make no segment, and stay in the connection's count until a rollback.
+	countsRows bool
+}
+
+// prepareFullText is called before a statement that may write some tables.
+func (l *changeLog) prepareFullText(tables []string) error {
 	for _, name := range tables {
 		virtual, err := l.isVirtual(name)
 		if err != nil {
 			return err
 		}
-		if !virtual || l.loaded[name] {
+		if !virtual {
 			continue
 		}
-		nothing := "SELECT 1 FROM main." + sqlite3.QuoteIdentifier(name) + `('""')`
-		err = l.c.queryEach(nothing, func(*sqlite3.Stmt) error { return nil })
-		if err != nil && l.c.refusal(err) == nil { // a table of another kind refuses the query
+		table, err := l.loadSettings(name)
+		if err != nil {
 			return err
 		}
-		if l.loaded == nil {
-			l.loaded = map[string]bool{}
-		}
-		l.loaded[name] = true
+		l.rowsCounted = l.rowsCounted || table.countsRows
 	}
 	return nil
+}
+
+// loadSettings makes a full-text table read its settings. FTS5 does that only when it first reads its
+// index, but 'rebuild' and 'delete-all' write their version number without a read.
+func (l *changeLog) loadSettings(name string) (fullText, error) {
+	table, ok := l.loaded[name]
+	if ok {
+		return table, nil
+	}
+	nothing := "SELECT 1 FROM main." + sqlite3.QuoteIdentifier(name) + `('""')`
+	err := l.c.queryEach(nothing, func(*sqlite3.Stmt) error { return nil })
+	if err != nil && l.c.refusal(err) == nil { // a table of another kind refuses the query
+		return table, err
+	}
+	// FTS5 accepts any prefix of an option.
+	option := "SELECT 1 FROM sqlite_schema WHERE sql LIKE '%contentl%' AND name = " + sqlite3.Quote(name)
+	err = l.c.queryEach(option, func(*sqlite3.Stmt) error {
+		table.countsRows = true
+		return nil
+	})
+	if err != nil {
+		return table, err
+	}
+	if l.loaded == nil {
+		l.loaded = map[string]fullText{}
+	}
+	l.loaded[name] = table
+	return table, nil
 }

@@ -90,7 +90,7 @@ func (w *writer) startStatement(op *operation, index int, s *statement) (err err
 		return err
 	}
 	if op.format >= formatFullTextSettings {
-		if err := w.log.loadSettings(w.log.mayWrite); err != nil {
+		if err := w.log.prepareFullText(w.log.mayWrite); err != nil {
 			return err
 		}
 	}

@@ -217,6 +217,11 @@ func TestTwinAfterRestart(t *testing.T) {
 		{"INSERT INTO f(f, rank) VALUES('rank', 'bm25(9)')" + fails, "SELECT rank FROM f('a')"},
 		{"INSERT INTO f(f, rank) VALUES('insttoken', 1)" + fails, "SELECT rowid FROM f('a*')"},
 		{"EXPLAIN INSERT INTO f VALUES('a')"},
+		{"CREATE VIRTUAL TABLE g USING fts5(x, content='', contentless_delete=1)", "INSERT INTO g VALUES(NULL)", "INSERT INTO g VALUES('a')"},
+		{"CREATE VIRTUAL TABLE G USING fts5(x, content='', CONTENTL=1); INSERT INTO g VALUES('')", "INSERT INTO g VALUES('a')", "SELECT rowid FROM g('a')"},
+		{"CREATE VIRTUAL TABLE g USING fts5(x, content='', contentless_delete=1)", "INSERT INTO g VALUES(NULL)" + fails, "INSERT INTO g VALUES('a')"},
+		{"CREATE VIRTUAL TABLE g USING fts5(x, content='', contentless_delete=1); CREATE TABLE h(x); CREATE TRIGGER t AFTER INSERT ON h BEGIN INSERT INTO g VALUES(NULL); END",
+			"INSERT INTO h VALUES(1)", "INSERT INTO g VALUES('a')"},
 	} {
 		steady, forgetful := openTwin(t, filepath.Join(t.TempDir(), "test.db"), false), openTwin(t, "", true)
 		history = append([]string{"CREATE VIRTUAL TABLE f USING fts5(x); INSERT INTO f VALUES('a'), ('b'), ('c')"}, history...)

@@ -80,6 +80,7 @@ const (
 	sqlCommit  = "COMMIT"
 	sqlRecord  = "SAVEPOINT record"
 	sqlFlush   = "SAVEPOINT flush"
+	sqlToFlush = "ROLLBACK TO flush"
 	sqlFlushed = "RELEASE flush"
 	sqlKeep    = "RELEASE record"
 	sqlUndo    = "ROLLBACK TO record"
@@ -281,6 +282,11 @@ func (w *writer) prepareCommit() error {
 		}
 		if w.c.host.isDoomed() {
 			return errVirtualTable
+		}
+		if w.log.rowsCounted { // it undoes nothing, but resets the count
+			if err := w.c.exec(sqlToFlush); err != nil {
+				return err
+			}
 		}
 		return w.c.exec(sqlFlushed)
 	})
