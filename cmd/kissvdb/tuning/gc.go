@@ -32,6 +32,9 @@ const (
 	shortIdle   = 8 * time.Second
 	longIdle    = 30 * time.Second
 
+	// minEnded is how many goroutines must have ended for that without minReclaim.
+	minEnded = 100
+
 	// minHugeLimit is the lowest memory limit with which the heap gets huge pages.
 	minHugeLimit = 4 * smallHeap
 )
@@ -58,14 +61,15 @@ type activity struct {
 	last, released uint64 // bytes allocated at the last observation, and when memory was returned
 	garbage        uint64 // bytes allocated since then in periods that were not idle
 	idle           time.Duration
-	repeat         bool // memory was returned only once since the last burst
+	goroutines     int // the most since memory was returned
 }
 
 // observe is called after each period, with the bytes that are in use and those ever allocated.
 // It reports whether the process has become busy, and whether to return memory.
-// Memory is returned twice, because connections that close some time after a burst cause little
-// garbage, but may have held much memory.
-func (a *activity) observe(live, allocated uint64) (busy, release bool) {
+// Goroutines that have ended count too: connections that close cause little garbage, but may have
+// held much memory.
+func (a *activity) observe(live, allocated uint64, goroutines int) (busy, release bool) {
+	a.goroutines = max(a.goroutines, goroutines)
 	delta := allocated - a.last
 	a.last = allocated
 	if delta >= idleGarbage {
@@ -76,8 +80,9 @@ func (a *activity) observe(live, allocated uint64) (busy, release bool) {
 	a.idle += gcTunePeriod
 	idle := a.idle >= longIdle || a.idle >= shortIdle && a.garbage < busyGarbage
 	burst := allocated-a.released > max(minReclaim, live/8)
-	if release = idle && (burst || a.repeat); release {
-		*a = activity{last: allocated, released: allocated, repeat: burst}
+	ended := a.goroutines-goroutines >= minEnded
+	if release = idle && (burst || ended); release {
+		*a = activity{last: allocated, released: allocated, goroutines: goroutines}
 	}
 	return false, release
 }
@@ -113,7 +118,7 @@ func tuneGC(ctx context.Context, prepared memory.Heap) {
 			metrics.Read(heap)
 		case <-tick.C:
 			metrics.Read(heap)
-			switch busy, release := process.observe(live.Uint64(), allocated.Uint64()); {
+			switch busy, release := process.observe(live.Uint64(), allocated.Uint64(), runtime.NumGoroutine()); {
 			case busy:
 				prepared.Collapse()
 			case release:

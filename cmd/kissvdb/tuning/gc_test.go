@@ -25,16 +25,23 @@ func TestGCPercent(t *testing.T) {
 }
 
 // TestActivity: b is a period with much garbage, and B one after which the process counts as busy.
-// The others are idle, and after T memory is returned.
+// The others are idle, and after T memory is returned. Connections open after + and close after -.
 func TestActivity(t *testing.T) {
-	for _, periods := range []string{"............", "b...T...T........", "b...b..Bb..............T...T....", "b...T..b...T...T...."} {
+	for _, periods := range []string{"............", "b...T........", "b...b..Bb..............T....", "b...T..b...T....", "+b...T......-T....", "+.-T...."} {
 		var process activity
 		var allocated uint64
+		var goroutines, next int
 		for i, period := range periods {
 			if period == 'b' || period == 'B' {
 				allocated += busyGarbage / 3
 			}
-			if busy, release := process.observe(1<<20, allocated); busy != (period == 'B') || release != (period == 'T') {
+			goroutines = next
+			if period == '+' {
+				next += minEnded
+			} else if period == '-' {
+				next -= minEnded
+			}
+			if busy, release := process.observe(1<<20, allocated, goroutines); busy != (period == 'B') || release != (period == 'T') {
 				t.Errorf("after %s: busy %v, tidy %v", periods[:i+1], busy, release)
 			}
 		}
