@@ -1,7 +1,7 @@
 // Package membership makes a node a member of its cluster, and keeps it one.
 //
 //	self.go    Self: whether this node may vote, and whether it was removed
-//	gossip.go  Gossip: hellos between nodes; clock.go, version01.go: what they carry;
+//	gossip.go  Gossip: hellos between nodes; clock.go: the clocks that they carry;
 //	           sightings.go: nodes of other clusters; twins.go: two processes with one id
 //	admin.go   Admin: changes that an operator requests; admission.go: those that a node requests;
 //	           votes.go: why a member has no vote
