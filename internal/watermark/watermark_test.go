@@ -81,8 +81,8 @@ func TestWaitEnds(t *testing.T) {
 	}
 }
 
-func (w *Mark) waiting() int {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return len(w.waiters)
+func (m *Mark) waiting() int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return len(m.waiters)
 }
