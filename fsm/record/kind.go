@@ -65,7 +65,7 @@ const (
 //	7: KindSQLExpect, KindSQLBegin, KindSQLStep, KindSQLAdvance, KindQueued, KindSelection,
 //	   KindVectorPatch, KindStateAdd, KindStateTouch, KindDocInsert, KindDocUpdate, KindGuarded,
 //	   DocDelete.Step, DocDelete.ID, Entry.Lag, the metric Euclidean
-//	8: KindBounds, KindDocIndex, Versioned.Plan, DocUpdate.Expect, Checksum.Version
+//	8: KindBounds, KindDocIndex, Versioned.Plan, DocUpdate.Expect, Checksum.Version, Queued.Progress
 const Format = 8
 
 // FormatCaptureRowChanges is the format of KindCaptureRowChanges.

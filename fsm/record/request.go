@@ -3,9 +3,9 @@ package record
 // Header is what surrounds the operation of a request. Each part that is set is encoded as a record
 // around the following ones: Queued, Versioned, Idempotent, Guarded.
 type Header struct {
-	Waiter uint64 // see Queued; 0 = the request cannot wait for the SQL database
-	WaitMS int64
-	Done   Optional
+	Waiter   uint64 // see Queued; 0 = the request cannot wait for the SQL database
+	WaitMS   int64
+	Progress SQLProgress
 
 	Format uint64 // see Versioned; 0 = the rules of the first release
 	Plan   []byte
@@ -45,7 +45,7 @@ func Wrap(h Header, operation []byte) Request {
 	}
 	r.Body = rec
 	if h.Waiter != 0 {
-		rec = Encode(&Queued{Waiter: h.Waiter, WaitMS: h.WaitMS, Record: rec, Done: h.Done})
+		rec = Encode(&Queued{Waiter: h.Waiter, WaitMS: h.WaitMS, Record: rec, Progress: h.Progress})
 	}
 	r.Encoded = rec
 	return r
@@ -60,7 +60,7 @@ func Unwrap(rec []byte) (Request, error) {
 		if err != nil {
 			return Request{}, err
 		}
-		r.Waiter, r.WaitMS, r.Done = q.Waiter, q.WaitMS, q.Done
+		r.Waiter, r.WaitMS, r.Progress = q.Waiter, q.WaitMS, q.Progress
 		rec = q.Record
 	}
 	r.Body = rec

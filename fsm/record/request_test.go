@@ -16,7 +16,7 @@ func TestWrap(t *testing.T) {
 	guarded := (&record.Guarded{Record: operation, Rules: rules}).Append(nil)
 	keyed := record.Encode(&record.Idempotent{Principal: principal, Key: key, Record: guarded})
 	versioned := record.Encode(&record.Versioned{Format: 8, Record: keyed, Plan: plan})
-	queued := record.Encode(&record.Queued{Waiter: 7, WaitMS: 9, Record: versioned, Done: record.Some(2)})
+	queued := record.Encode(&record.Queued{Waiter: 7, WaitMS: 9, Record: versioned, Progress: record.SQLProgress{Done: record.Some(2)}})
 
 	var h record.Header
 	check := func(want []byte) {
@@ -38,6 +38,6 @@ func TestWrap(t *testing.T) {
 	check(record.CaptureRowChanges(keyed))
 	h.Format, h.Plan = 8, plan
 	check(versioned)
-	h.Waiter, h.WaitMS, h.Done = 7, 9, record.Some(2)
+	h.Waiter, h.WaitMS, h.Progress.Done = 7, 9, record.Some(2)
 	check(queued)
 }

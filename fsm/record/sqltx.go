@@ -1,6 +1,6 @@
 package record
 
-// The records of SQL transactions that span several requests, and of the queue of SQL writers.
+// The records of SQL transactions that span several requests.
 // Package sqltx applies them.
 
 // SQLMode is the mode of a transaction. The numbers must not change.
@@ -134,53 +134,4 @@ func DecodeSQLAdvance(rec []byte) (SQLAdvance, error) {
 		a.Ends = append(a.Ends, SQLEnd{Transaction: r.Uint("transaction"), Activity: r.Uint("activity")})
 	}
 	return a, r.Done("advance")
-}
-
-// Queued is a request with SQL that may wait for the write lock, or run in the background. If it
-// does, its result has KindQueued, and the final one is delivered later to its waiter.
-// Otherwise it returns the result of the request. Layout: kind, waiter, wait, record as a byte
-// string, and done if it is set.
-type Queued struct {
-	Waiter uint64 // chosen at random by the node that was asked; not 0
-	WaitMS int64  // how long it may wait for the lock
-	Record []byte // of KindVersioned
-	// Done is for a commit: how many steps of its transaction the node had run.
-	Done Optional
-}
-
-// FormatSettledCommit is the format from which a Queued may have Done.
-const FormatSettledCommit = 8
-
-// Append appends the encoded record to dst.
-func (q *Queued) Append(dst []byte) []byte {
-	dst = AppendUint(AppendUint(append(dst, byte(KindQueued)), q.Waiter), uint64(q.WaitMS))
-	dst = AppendBytes(dst, q.Record)
-	if q.Done.Set {
-		dst = AppendUint(dst, q.Done.Value)
-	}
-	return dst
-}
-
-func (q *Queued) validate() error { return nil }
-func (q *Queued) size() int       { return overhead + len(q.Record) }
-
-// DecodeQueued parses a record of KindQueued. Record is a slice of rec.
-func DecodeQueued(rec []byte) (Queued, error) {
-	r := Reader{b: rec}
-	expectKind(&r, KindQueued)
-	q := Queued{Waiter: r.Uint("waiter"), WaitMS: r.Time("wait"), Record: r.Bytes("queued record")}
-	if q.Waiter == 0 {
-		r.fail("waiter")
-	}
-	if KindOf(q.Record) != KindVersioned {
-		r.fail("kind of a queued record")
-	} else if r.Len() > 0 && formatOfVersioned(q.Record) >= FormatSettledCommit {
-		q.Done = Some(r.Uint("steps done"))
-	}
-	return q, r.Done("queued record")
-}
-
-func splitQueued(rec []byte) ([][]byte, error) {
-	q, err := DecodeQueued(rec)
-	return [][]byte{q.Record}, err
 }

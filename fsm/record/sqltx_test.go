@@ -28,6 +28,12 @@ func sqlTxSamples() []sample {
 
 func settledCommitSamples() []sample {
 	commit := record.Encode(&record.SQLStep{Transaction: 1<<63 + 5, Op: record.StepCommit})
-	request := record.Encode(&record.Versioned{Format: record.FormatSettledCommit, Record: commit})
-	return []sample{sampleOf("commit", record.Queued{Waiter: 77, Record: request, Done: record.Some(3)}, record.DecodeQueued)}
+	request := record.Encode(&record.Versioned{Format: record.FormatDrafts, Record: commit})
+	settled := record.SQLProgress{Done: record.Some(3)}
+	drafted := record.SQLProgress{After: record.SQLPosition{Step: 3, Time: 9, Chain: 300}}
+	drafted.Drafts = []record.SQLDraft{{SQLPosition: drafted.After, Op: record.StepSavepoint, Data: []byte("s")}}
+	return []sample{
+		sampleOf("commit", record.Queued{Waiter: 77, Record: request, Progress: settled}, record.DecodeQueued),
+		sampleOf("commit with drafts", record.Queued{Waiter: 77, Record: request, Progress: drafted}, record.DecodeQueued),
+	}
 }

@@ -43,6 +43,7 @@ const (
 	WrongType                        // the stored value has another type than the operation needs
 	RateLimited                      // nothing was written: the rate of the token is exceeded
 	DocumentsMismatch                // an update would change another number of documents than expected
+	DraftsMissing                    // nothing was written: the client must send the drafts of its SQL transaction again
 	numCodes
 )
 
@@ -75,6 +76,7 @@ var names = [numCodes]string{
 	WrongType:            "wrong_type",
 	RateLimited:          "rate_limited",
 	DocumentsMismatch:    "documents_mismatch",
+	DraftsMissing:        "drafts_missing",
 }
 
 // Codes returns every code, in order.
