@@ -4,9 +4,9 @@
 // data instead, with the same result.
 //
 // The owner of some data keeps its entries in a Map, and fills them by Entry.Build, which
-// counts their bytes as they grow.
+// counts their bytes as they grow. What it has to keep itself gets a Lease.
 //
-// Eviction is LRU. A build evicts only entries that have been idle for minIdle, and is
+// Eviction is LRU. A build evicts only entries that have been idle for MinIdle, and is
 // refused otherwise. So a working set that exceeds the limit stays cached in part and
 // is scanned for the rest; plain LRU would rebuild every entry for each use.
 package cache
@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	// minIdle is how long an entry must be unused before it is evicted for another.
-	minIdle = 10 * time.Second
+	// MinIdle is how long an entry must be unused before it is evicted for another.
+	MinIdle = 10 * time.Second
 	// resolution is the precision of the LRU order. Hits within it take no lock.
 	resolution = 100 * time.Millisecond
 )
@@ -60,6 +60,8 @@ type account struct {
 	element *list.Element // nil = evicted
 }
 
+func (a *account) idle() time.Duration { return a.cache.now() - time.Duration(a.used.Load()) }
+
 // New returns a Cache without a limit.
 func New() *Cache {
 	c := &Cache{start: time.Now(), builds: make(chan struct{}, runtime.GOMAXPROCS(0))}
@@ -83,7 +85,7 @@ func (c *Cache) MaxStep() int64 {
 }
 
 // SetLimit sets the limit in bytes, and evicts entries until it is met. After such an
-// eviction, higher limits are ignored for minIdle, so that a limit that fluctuates does
+// eviction, higher limits are ignored for MinIdle, so that a limit that fluctuates does
 // not cause constant rebuilds.
 func (c *Cache) SetLimit(bytes int64) {
 	c.mu.Lock()
@@ -107,7 +109,7 @@ func (c *Cache) setLimit(bytes int64) {
 	c.stats.Limit = max(bytes, 0)
 	for c.stats.Bytes > c.stats.Limit {
 		c.evict(c.oldest())
-		c.holdUntil = c.now() + minIdle
+		c.holdUntil = c.now() + MinIdle
 	}
 }
 
@@ -152,16 +154,21 @@ func (c *Cache) admit(a *account) bool {
 	c.touch(a)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return a.element != nil && c.makeRoom()
+	return a.element != nil && c.makeRoom(0)
 }
 
 // The following methods are called with mu held.
 
-// makeRoom evicts idle entries until there is room for a step of a build, and reports
+// makeRoom evicts idle entries until there is room for bytes and a step of a build, and reports
 // whether there is. The last eighth of the limit is left for steps that are running and
 // for fluctuations of the limit.
-func (c *Cache) makeRoom() bool {
-	for c.stats.Bytes >= c.stats.Limit-c.stats.Limit/8 {
+func (c *Cache) makeRoom(bytes int64) bool {
+	room := c.stats.Limit - c.stats.Limit/8 - bytes
+	if room < 0 {
+		c.stats.Refusals++
+		return false
+	}
+	for c.stats.Bytes >= room {
 		if !c.evictIfIdle(c.oldest()) {
 			return false
 		}
@@ -171,7 +178,7 @@ func (c *Cache) makeRoom() bool {
 
 // evictIfIdle evicts a, or else counts a refusal. a may be nil.
 func (c *Cache) evictIfIdle(a *account) bool {
-	if a == nil || c.now()-time.Duration(a.used.Load()) < minIdle {
+	if a == nil || a.idle() < MinIdle {
 		c.stats.Refusals++
 		return false
 	}
@@ -185,6 +192,15 @@ func (c *Cache) oldest() *account {
 		return last.Value.(*account)
 	}
 	return nil
+}
+
+// insert adds an entry as the most recently used.
+func (c *Cache) insert(a *account, bytes int64, unlink func()) {
+	a.cache, a.unlink = c, unlink
+	a.used.Store(int64(c.now()))
+	a.listed.Store(a.used.Load())
+	a.bytes, a.element = bytes, c.lru.PushFront(a)
+	c.stats.Bytes += bytes
 }
 
 func (c *Cache) evict(a *account) {

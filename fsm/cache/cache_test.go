@@ -47,7 +47,7 @@ func TestLargeWorkingSet(t *testing.T) {
 		if s := c.Stats(); s.Bytes > s.Limit || s.Bytes != m.Bytes() || s.Evictions != 0 || s.Refusals == 0 {
 			t.Errorf("%+v", s)
 		}
-		time.Sleep(minIdle)
+		time.Sleep(MinIdle)
 		cycle(100, 5)
 		if hits, _ := cycle(100, 5); hits != 5 {
 			t.Errorf("%d hits in the next working set", hits)
@@ -75,7 +75,7 @@ func TestSetLimit(t *testing.T) {
 		if got := c.Stats().Limit; got != 2*unit+unit/2 {
 			t.Errorf("the limit is %d right after an eviction", got)
 		}
-		time.Sleep(minIdle)
+		time.Sleep(MinIdle)
 		c.SetLimit(100 * unit)
 		if c.Stats().Limit != 100*unit {
 			t.Errorf("the limit stays at %d", c.Stats().Limit)

@@ -88,15 +88,11 @@ func (t *table[V]) add(key string) *Entry[V] {
 	if e := t.entries[key]; e != nil {
 		return e
 	}
-	if !c.makeRoom() || len(t.entries) == MaxEntries && !c.evictIfIdle(t.oldest()) {
+	if !c.makeRoom(0) || len(t.entries) == MaxEntries && !c.evictIfIdle(t.oldest()) {
 		return nil
 	}
 	e := &Entry[V]{}
-	e.cache, e.unlink = c, func() { t.delete(key) }
-	e.used.Store(int64(c.now()))
-	e.listed.Store(e.used.Load())
-	e.bytes, e.element = int64(unsafe.Sizeof(*e))+int64(len(key))+entryOverhead, c.lru.PushFront(&e.account)
-	c.stats.Bytes += e.bytes
+	c.insert(&e.account, int64(unsafe.Sizeof(*e))+int64(len(key))+entryOverhead, func() { t.delete(key) })
 
 	t.mu.Lock()
 	defer t.mu.Unlock()

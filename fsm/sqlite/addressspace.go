@@ -46,7 +46,7 @@ func writerSpaceWithin(limit int64) (int64, error) {
 // readersWithin returns how many of the wanted queries may run concurrently in a process with
 // this limit.
 func readersWithin(limit int64, wanted int) int {
-	return int(min(int64(wanted), max(limit/16/readerMemory, 2)))
+	return int(min(int64(wanted), max(limit/16/readerSpace, 2)))
 }
 
 // openEngine opens a connection with the given memory limit. It turns the driver's panic on a

@@ -15,28 +15,36 @@ import (
 // replayTable holds the replay log. Clients cannot access it.
 const replayTable = syntax.StoreTable
 
+// tempSchema is the database with the temporary objects.
+const tempSchema = "temp"
+
 // authorizer decides what client statements may do, and records which tables they affect.
 // SQLite calls it while it compiles a statement.
 type authorizer struct {
-	writer     bool         // the connection may write
-	client     bool         // the statement is a client's, not an internal one
-	inRecord   bool         // it is compiled while a record runs
-	querying   bool         // it is a query on the connection that writes
-	validating bool         // it is compiled only to validate it for the writer
-	script     bool         // it is part of a script, which may do more
-	scriptOnly bool         // it does something that is only allowed in scripts
-	schema     bool         // it changes the schema or the planner's statistics
-	reads      []string     // tables that it reads
-	writes     []string     // tables whose rows it may change
-	alters     []string     // tables that it creates with rows, alters or drops
-	created    string       // the table that it creates, until it is added to alters
-	creates    string       // the table or virtual table that it creates
-	drops      bool         // it drops alters[0]
-	reason     *fault.Error // why it was refused
+	writer      bool         // the connection may write
+	client      bool         // the statement is a client's, not an internal one
+	inRecord    bool         // it is compiled while a record runs
+	querying    bool         // it is a query on the connection that writes
+	validating  bool         // it is compiled only to validate it for the writer
+	script      bool         // it is part of a script, which may do more
+	open        bool         // it is part of a transaction that may have temporary objects
+	onSelect    func()       // is called when the names of a SELECT are resolved; nil = nothing
+	temporary   bool         // it creates, changes or drops a temporary object
+	listsTables bool         // it is PRAGMA table_list
+	scriptOnly  bool         // it does something that is only allowed in scripts
+	schema      bool         // it changes the schema or the planner's statistics
+	reads       []string     // tables that it reads
+	writes      []string     // tables whose rows it may change
+	alters      []string     // tables that it creates with rows, alters or drops
+	created     string       // the table that it creates, until it is added to alters
+	creates     string       // the table or virtual table that it creates
+	drops       bool         // it drops alters[0]
+	reason      *fault.Error // why it was refused
 }
 
 func (a *authorizer) begin() {
 	a.client, a.scriptOnly, a.schema, a.reason = true, false, false, nil
+	a.temporary, a.listsTables = false, false
 	a.reads, a.writes, a.alters, a.created, a.creates, a.drops = nil, nil, nil, "", "", false
 }
 
@@ -94,6 +102,9 @@ func (a *authorizer) explain(err error) error {
 func (a *authorizer) authorize(
 	action sqlite3.AuthorizerActionCode, name3rd, name4th, schema, inner string,
 ) sqlite3.AuthorizerReturnCode {
+	if action == sqlite3.AUTH_SELECT && a.onSelect != nil {
+		a.onSelect()
+	}
 	if a.querying && a.client {
 		return a.authorizeRead(action, name3rd, name4th, schema, inner)
 	}
@@ -115,6 +126,11 @@ func (a *authorizer) authorize(
 	case syntax.IsStoreTable(name3rd) || syntax.IsStoreTable(name4th):
 		return a.deny(errReservedTable)
 	}
+	if a.open && changesTemporary(action, name3rd, schema) {
+		a.temporary = true
+		a.schema = a.schema || !changesRows(action)
+		return sqlite3.AUTH_OK
+	}
 	a.recordTables(action, name3rd, name4th)
 	switch action {
 	case sqlite3.AUTH_READ:
@@ -129,12 +145,12 @@ func (a *authorizer) authorize(
 		sqlite3.AUTH_DROP_TABLE, sqlite3.AUTH_DROP_INDEX, sqlite3.AUTH_DROP_TRIGGER,
 		sqlite3.AUTH_DROP_VIEW, sqlite3.AUTH_DROP_VTABLE,
 		sqlite3.AUTH_ALTER_TABLE, sqlite3.AUTH_ANALYZE:
-		if schema == "temp" {
+		if schema == tempSchema {
 			return a.deny(errTemp) // a temporary object without the keyword TEMP
 		}
 		a.schema = true
 	case sqlite3.AUTH_PRAGMA:
-		if a.script && schema == "temp" {
+		if a.script && schema == tempSchema {
 			return a.deny(errTemp)
 		}
 		return a.pragma(name3rd, name4th)
@@ -142,6 +158,22 @@ func (a *authorizer) authorize(
 		return a.deny(forbidden(action))
 	}
 	return sqlite3.AUTH_OK
+}
+
+// changesTemporary reports whether an action changes a temporary table, view, index or trigger.
+func changesTemporary(action sqlite3.AuthorizerActionCode, name3rd, schema string) bool {
+	switch action {
+	case sqlite3.AUTH_ALTER_TABLE:
+		return name3rd == tempSchema
+	case sqlite3.AUTH_READ, sqlite3.AUTH_PRAGMA, sqlite3.AUTH_CREATE_VTABLE:
+		return false
+	}
+	// Any ALTER TABLE updates the schema table of that database.
+	return schema == tempSchema && !(changesRows(action) && strings.HasPrefix(name3rd, "sqlite_"))
+}
+
+func changesRows(action sqlite3.AuthorizerActionCode) bool {
+	return action == sqlite3.AUTH_INSERT || action == sqlite3.AUTH_UPDATE || action == sqlite3.AUTH_DELETE
 }
 
 // readsMachine reports whether an action uses something that differs between nodes. It is for the

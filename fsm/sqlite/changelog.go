@@ -49,10 +49,7 @@ type changeLog struct {
 // begin starts capturing the changes of a record.
 func (l *changeLog) begin(op operation) {
 	l.all = record.SQLChanges{}
-	if keyed := op.format >= record.FormatSQLKeys; keyed != l.keyed {
-		l.keyed = keyed
-		l.c.clearCache() // see forgetStatements
-	}
+	l.keyed = op.format >= record.FormatSQLKeys
 	if l.exact = op.format >= record.FormatSQLTables; l.exact {
 		l.drops = lastDrops(op.x.Statements)
 	}
@@ -87,8 +84,8 @@ func (l *changeLog) changes() *record.SQLChanges {
 
 // row is the preupdate hook. It must run no SQL, which would count as steps of the statement.
 func (l *changeLog) row(u sqlite3.PreUpdateData) {
-	if !slices.Contains(l.mayWrite, u.Table) {
-		return // a shadow table, or one of SQLite's own
+	if u.Schema == tempSchema || !slices.Contains(l.mayWrite, u.Table) {
+		return // a temporary or shadow table, or one of SQLite's own
 	}
 	l.all.AddTable(u.Table)
 	if l.reported++; l.all.More {
@@ -122,10 +119,12 @@ func (l *changeLog) row(u sqlite3.PreUpdateData) {
 
 // prepare compiles a statement whose changes are captured. The caller must call start before
 // running it, and finish afterwards.
-func (l *changeLog) prepare(sql []byte) (*statement, error) {
+func (l *changeLog) prepare(sql []byte, mayTruncate bool) (s *statement, err error) {
 	l.reported, l.truncated, l.err = 0, nil, nil
 	l.first, l.before = len(l.all.Rows), l.c.db.TotalChanges()
-	s, err := l.prepareTruncate(string(sql))
+	if mayTruncate {
+		s, err = l.prepareTruncate(string(sql))
+	}
 	if s == nil && err == nil {
 		s, err = l.c.prepare(sql)
 	}

@@ -34,6 +34,8 @@ type conn struct {
 	scratch *scratch
 
 	authorizer authorizer
+	catalog    catalog
+	cacheBytes int64                    // the size of its page cache, if resizeCache has set it
 	own        map[string]*sqlite3.Stmt // internal statements, by text
 	cached     map[string]*statement    // client statements, by text
 	changes    int64                    // total changes of the connection when the current record began
@@ -43,21 +45,24 @@ type conn struct {
 // statement is a compiled client statement.
 type statement struct {
 	*sqlite3.Stmt
-	counts    bool     // it sets SQLite's count of changed rows
-	schema    bool     // it changes the schema or the planner's statistics
-	readsFrom []string // tables that it reads, also through views and triggers
-	writes    []string // tables whose rows it may change, also through triggers and foreign keys
-	alters    []string // tables that it creates with rows, alters or drops
-	creates   string   // the table that it creates
-	drops     bool     // it drops alters[0]
-	params    int
-	bound     int // bytes of bound parameters
+	counts      bool     // it sets SQLite's count of changed rows
+	schema      bool     // it changes the schema or the planner's statistics
+	readsFrom   []string // tables that it reads, also through views and triggers
+	writes      []string // tables whose rows it may change, also through triggers and foreign keys
+	alters      []string // tables that it creates with rows, alters or drops
+	creates     string   // the table that it creates
+	drops       bool     // it drops alters[0]
+	temporary   bool     // it concerns temporary objects
+	once        bool     // it must not be cached
+	listsTables bool     // it is PRAGMA table_list
+	params      int
+	bound       int // bytes of bound parameters
 }
 
 // open connects to the database at loc. memory is the engine's limit in bytes.
 func open(loc location, memory int64) (*conn, error) {
 	scratch, name := newScratch(loc)
-	db, err := openEngine(name, memory)
+	db, err := openEngine(name, memory+stackSpace)
 	if err != nil {
 		scratch.close()
 		return nil, err
@@ -91,8 +96,11 @@ func (c *conn) configure() error {
 		c.db.Limit(limit, value)
 	}
 	total := func() int64 { return c.db.TotalChanges() - c.changes }
+	if err := c.host.install(c.db); err != nil {
+		return err
+	}
 	err := errors.Join(
-		c.host.install(c.db), c.host.functions(c.db, total),
+		c.host.enlargeStack(), c.host.functions(c.db, total), c.registerCatalog(),
 		sqlmath.Register(c.db), fts5.Register(c.db), rtree.Register(c.db),
 	)
 	if err != nil {
@@ -142,7 +150,7 @@ func (c *conn) abandon() error {
 // closeStatement closes a statement, and ignores a panic of the engine.
 func closeStatement(s *sqlite3.Stmt) {
 	var err error
-	defer recoverEngine(&err)
+	defer guardEngine(&err)()
 	_ = s.Close()
 }
 
@@ -223,7 +231,7 @@ func (c *conn) prepare(text []byte) (*statement, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(sql) <= maxCachedLen && !s.schema && !c.authorizer.scriptOnly {
+	if len(sql) <= maxCachedLen && !s.schema && !s.once {
 		if len(c.cached) == maxCached {
 			c.clearCache()
 		}
@@ -234,15 +242,20 @@ func (c *conn) prepare(text []byte) (*statement, error) {
 
 // newStatement compiles a client's text, bypassing the cache.
 func (c *conn) newStatement(sql string) (*statement, error) {
-	stmt, err := c.compile(sql)
+	stmt, readsCatalog, err := c.compileWithCatalog(sql)
 	if err != nil {
 		return nil, err
 	}
 	a := &c.authorizer
-	return &statement{
+	s := &statement{
 		Stmt: stmt, params: stmt.BindCount(), counts: syntax.CountsRows(sql), schema: a.schema,
 		readsFrom: a.reads, writes: a.writes, alters: a.alters, creates: a.creates, drops: a.drops,
-	}, nil
+		temporary: a.temporary, once: a.scriptOnly || readsCatalog, listsTables: a.listsTables,
+	}
+	if readsCatalog {
+		c.host.keepPlan(s.program())
+	}
+	return s, nil
 }
 
 // compile compiles a client's text. It must be a single statement that clients may run.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"runtime/debug"
 	"strings"
 
 	"github.com/ncruces/go-sqlite3"
@@ -100,16 +101,21 @@ type enginePanic struct{ reason any }
 
 func (p *enginePanic) Error() string { return fmt.Sprintf("sqlite: the engine gave up: %v", p.reason) }
 
-// recoverEngine, when deferred, converts a panic to an enginePanic.
-func recoverEngine(err *error) {
-	if reason := recover(); reason != nil {
-		*err = &enginePanic{reason}
+// guardEngine converts a panic of this goroutine to an enginePanic, also one from the guard pages of a
+// stack. The function that it returns must be deferred.
+func guardEngine(err *error) func() {
+	before := debug.SetPanicOnFault(true)
+	return func() {
+		debug.SetPanicOnFault(before)
+		if reason := recover(); reason != nil {
+			*err = &enginePanic{reason}
+		}
 	}
 }
 
 // recovering returns the error of fn, or an enginePanic.
 func recovering(fn func() error) (err error) {
-	defer recoverEngine(&err)
+	defer guardEngine(&err)()
 	return fn()
 }
 

@@ -18,11 +18,12 @@ import (
 // The replacements are installed through the engine's table of function pointers. The offsets
 // belong to the pinned version of the engine; install verifies that they take effect.
 type host struct {
-	env       *sqlite3.ExtEnv
-	db        int32  // address of the connection in the engine's memory
-	now       int64  // time of day in Unix ms
-	seed      uint64 // state of the random number generator
-	zoneCalls int    // number of local time conversions
+	env        *sqlite3.ExtEnv
+	db         int32  // address of the connection in the engine's memory
+	now        int64  // time of day in Unix ms
+	seed       uint64 // state of the random number generator
+	otherStack int32  // the pointer of the stack that is not in use
+	zoneCalls  int    // number of local time conversions
 
 	ioErr error // the first error of a file; see hookFiles
 

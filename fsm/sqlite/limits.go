@@ -17,8 +17,6 @@ const (
 	// maxPattern is the maximum size of the pattern of a LIKE or GLOB, whose cost is
 	// the product of both lengths.
 	maxPattern = 1000
-	// maxDepth is the maximum depth of an expression: the engine's stack is small.
-	maxDepth = 200
 	// maxSteps is how many steps of SQLite's virtual machine a record may take: a few
 	// seconds of one core, or up to ten if it writes rows.
 	maxSteps = 100_000_000
@@ -131,7 +129,8 @@ const formatFullIndex = 8
 
 var (
 	errFull = refuseAs(sqlite3.FULL,
-		"a table is out of row numbers, or a full-text index has 2000 segments: "+
+		"the temporary tables have more than 512 MiB, a table is out of row numbers, "+
+			"or a full-text index has 2000 segments: "+
 			"see its options automerge and crisismerge")
 	errNames = refuseAs(sqlite3.TOOBIG, "the names of the tables or columns have more than %d MiB",
 		maxNameBytes>>20)

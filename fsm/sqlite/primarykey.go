@@ -80,7 +80,7 @@ func (c *conn) primaryKey(table string) (*primaryKey, error) {
 // isWithoutRowID reports whether a table was declared WITHOUT ROWID.
 func (c *conn) isWithoutRowID(table string) (withoutRowID bool, err error) {
 	// index_info returns rows only for an index or a WITHOUT ROWID table.
-	err = c.queryEach("PRAGMA index_info("+sqlite3.QuoteIdentifier(table)+")", func(*sqlite3.Stmt) error {
+	err = c.queryEach("PRAGMA main.index_info("+sqlite3.QuoteIdentifier(table)+")", func(*sqlite3.Stmt) error {
 		withoutRowID = true
 		return nil
 	})

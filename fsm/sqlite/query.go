@@ -93,6 +93,8 @@ func (a *authorizer) authorizeRead(
 	switch {
 	case action == sqlite3.AUTH_ANALYZE:
 		return sqlite3.AUTH_OK // refused as a write by statement.reads
+	case action == sqlite3.AUTH_PRAGMA && syntax.IsStoreTable(name4th):
+		return sqlite3.AUTH_IGNORE // no rows, as for any table that does not exist
 	case syntax.IsStoreTable(name3rd) || syntax.IsStoreTable(name4th):
 		return a.deny(errReservedTable)
 	}
@@ -100,6 +102,7 @@ func (a *authorizer) authorizeRead(
 	case sqlite3.AUTH_ATTACH, sqlite3.AUTH_DETACH, sqlite3.AUTH_TRANSACTION, sqlite3.AUTH_SAVEPOINT:
 		return a.deny(forbidden(action))
 	case sqlite3.AUTH_PRAGMA:
+		a.listsTables = strings.EqualFold(name3rd, "table_list")
 		return a.readPragma(name3rd, name4th)
 	}
 	return sqlite3.AUTH_OK

@@ -168,7 +168,6 @@ func TestQueryRefused(t *testing.T) {
 		{"PRAGMA optimize", "PRAGMA optimize: only a PRAGMA that describes"},
 		{"PRAGMA database_list", "PRAGMA database_list: only a PRAGMA that describes"},
 		{"PRAGMA user_version = 3", "PRAGMA user_version: only a PRAGMA that describes"},
-		{"PRAGMA table_info(_kissvdb)", "the table _kissvdb belongs to the store"},
 		{"SELECT * FROM _kissvdb", "the table _kissvdb belongs to the store"},
 		{"SELECT load_extension('x')", "no such function: load_extension"},
 		{"SELECT readfile('/etc/passwd')", "no such function: readfile"},

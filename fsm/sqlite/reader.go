@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"os"
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -17,12 +16,10 @@ import (
 const (
 	// defaultReaders is how many queries may run concurrently.
 	defaultReaders = 64
-	// maxIdleReaders is how many idle connections the pool retains.
-	maxIdleReaders = 16
-	// readerMemory is the memory limit of a query.
+	// readerMemory is the memory limit of a query, without its page cache.
 	readerMemory = 64 << 20
-	// maxIdleMemory is how much memory a connection may hold to return to the pool.
-	maxIdleMemory = 16 << 20
+	// readerSpace is the address space of its connection.
+	readerSpace = readerMemory + 2*maxPageCache
 )
 
 // readers is the pool of connections for queries.
@@ -37,7 +34,8 @@ type readers struct {
 
 	mu         sync.Mutex // guards the fields below
 	idle       []*conn    // most recently used last
-	idleLimit  int64      // in bytes
+	cacheLimit int64      // in bytes; see SetCacheLimit
+	lent       int64      // bytes of the page caches of running queries
 	generation int        // incremented when the database is replaced
 	closed     bool
 }
@@ -45,11 +43,11 @@ type readers struct {
 func newReaders(loc location, limit int) *readers {
 	limit = readersWithin(addressLimit(), limit)
 	return &readers{
-		location:  loc,
-		running:   make(chan struct{}, limit),
-		cores:     make(chan struct{}, slowCores()),
-		streams:   make(chan struct{}, maxStreams),
-		idleLimit: maxIdleReaders * maxIdleMemory,
+		location:   loc,
+		running:    make(chan struct{}, limit),
+		cores:      make(chan struct{}, slowCores()),
+		streams:    make(chan struct{}, maxStreams),
+		cacheLimit: maxCacheLimit,
 	}
 }
 
@@ -60,6 +58,7 @@ type Reader struct {
 	c          *conn
 	generation int
 	internal   bool          // it does not count as a running query
+	lent       int64         // its part of readers.lent
 	borrowed   bool          // c is the connection that writes
 	hold       *sqlite3.Stmt // a started query, which keeps the read transaction open
 }
@@ -92,7 +91,7 @@ func (s *Store) view() (*Reader, error) {
 		if err == nil {
 			err = r.Begin(0)
 		}
-		if errors.Is(err, errLargeSchema) || err == nil && len(r.c.host.env.Buf) > readerMemory/2 {
+		if errors.Is(err, errLargeSchema) || err == nil && r.c.memory() > readerMemory/2 {
 			err = r.enlarge()
 		}
 		if err != nil {
@@ -147,7 +146,7 @@ func (r *Reader) connect() (err error) {
 	}
 	q.mu.Unlock()
 	if r.c == nil {
-		r.c, err = openReader(q.location, readerMemory)
+		r.c, err = openPooledReader(q.location)
 	}
 	return explainOpen(err)
 }
@@ -201,6 +200,7 @@ func (r *Reader) Close() {
 		r.release()
 	}
 	if !r.internal {
+		r.readers.takeBack(r.lent)
 		<-r.readers.running
 	}
 }
@@ -213,7 +213,7 @@ func (r *Reader) release() {
 	q := r.readers
 	q.mu.Lock()
 	keep := !q.closed && q.generation == r.generation &&
-		len(q.idle) < min(maxIdleReaders, cap(q.running)) && len(r.c.host.env.Buf) <= maxIdleMemory
+		len(q.idle) < min(maxIdleReaders, cap(q.running)) && r.c.memory() <= maxIdleMemory
 	if keep {
 		q.idle = append(q.idle, r.c)
 	}
@@ -222,44 +222,6 @@ func (r *Reader) release() {
 		r.drop()
 	}
 	q.trim()
-}
-
-// SetCacheLimit limits the memory of idle connections, which is mostly cached pages and
-// statements.
-func (s *Store) SetCacheLimit(bytes int64) {
-	s.readers.mu.Lock()
-	s.readers.idleLimit = bytes
-	s.readers.mu.Unlock()
-	s.readers.trim()
-}
-
-// CacheBytes returns the memory of idle connections, which is outside the Go heap.
-func (s *Store) CacheBytes() int64 {
-	s.readers.mu.Lock()
-	defer s.readers.mu.Unlock()
-	return s.readers.idleBytes()
-}
-
-// idleBytes is called with mu held.
-func (q *readers) idleBytes() (n int64) {
-	for _, c := range q.idle {
-		n += int64(len(c.host.env.Buf))
-	}
-	return n
-}
-
-// trim closes the least recently used idle connections until the others are within the limit.
-func (q *readers) trim() {
-	var evicted []*conn
-	q.mu.Lock()
-	for len(q.idle) > 0 && q.idleBytes() > q.idleLimit {
-		evicted = append(evicted, q.idle[0])
-		q.idle = slices.Delete(q.idle, 0, 1)
-	}
-	q.mu.Unlock()
-	for _, c := range evicted {
-		_ = c.abandon()
-	}
 }
 
 // drop closes the connection, whatever state it is in.
@@ -298,6 +260,21 @@ func (q *readers) close() {
 	q.invalidate()
 }
 
+// openPooledReader opens a read-only connection with the memory of a query.
+func openPooledReader(loc location) (*conn, error) {
+	c, err := openReader(loc, readerSpace)
+	if err != nil {
+		return nil, err
+	}
+	if err = errLargeSchema; c.memory() <= readerMemory {
+		err = recovering(func() error { return c.resizeCache(minPageCache) })
+	}
+	if err != nil {
+		return nil, errors.Join(err, c.abandon())
+	}
+	return c, nil
+}
+
 // openLargeReader opens a read-only connection with the memory of the writer.
 func openLargeReader(loc location) (*conn, error) {
 	memory, err := writerSpaceWithin(addressLimit())
@@ -333,7 +310,7 @@ func openReader(loc location, memory int64) (*conn, error) {
 // Errors are those of Query.
 func (r *Reader) Columns(sql string) (names, types []string, err error) {
 	defer func() { err = r.explain(newBudget(), err) }()
-	defer recoverEngine(&err)
+	defer guardEngine(&err)()
 	c := r.c
 	c.authorizer.validating = syntax.FirstWord(sql) != "PRAGMA"
 	defer func() { c.authorizer.validating = false }()

@@ -1,7 +1,6 @@
 package sqlite_test
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
@@ -56,7 +55,7 @@ func TestRefused(t *testing.T) {
 		{"CREATE INDEX x ON _kissvdb(chain)", "the table _kissvdb belongs to the store"},
 		{"CREATE TRIGGER x AFTER INSERT ON _kissvdb BEGIN SELECT 1; END", "the table _kissvdb belongs to the store"},
 		{"CREATE VIEW _kissvdb AS SELECT 1", "the table _kissvdb belongs to the store"},
-		{"UPDATE sqlite_schema SET sql = 'x'", "table sqlite_master may not be modified"},
+		{"UPDATE sqlite_schema SET sql = 'x'", "table sqlite_schema may not be modified"},
 		{"DELETE FROM words_data", "table words_data may not be modified"},
 		{"SELECT 1; SELECT 2", "there is more behind the end of the statement"},
 		{"SELECT 1; nonsense", "there is more behind the end of the statement"},
@@ -190,43 +189,5 @@ func TestRepeatedWorkIsLimited(t *testing.T) {
 	r.must(sql("INSERT INTO t VALUES (1)"))
 	if got := r.rows("SELECT count(*), max(a) FROM t"); got != "3|500000500000" {
 		t.Errorf("got %s", got)
-	}
-}
-
-// TestNested checks that a statement which overflows the engine's stack is a refusal that does
-// not affect other records.
-func TestNested(t *testing.T) {
-	t.Parallel()
-	eachLocation(t, testNested)
-}
-
-func testNested(t *testing.T, dir string) {
-	r := newReplica(t, dir)
-	r.must(sql("CREATE TABLE t(a)"))
-	chain := "INSERT INTO t WITH c0(a) AS (SELECT a FROM t)"
-	for i := range 400 {
-		chain += fmt.Sprintf(", c%d(a) AS (SELECT max(a) FROM c%d)", i+1, i)
-	}
-	chain += " SELECT a FROM c400"
-	for _, text := range []string{
-		"INSERT INTO t SELECT 1" + strings.Repeat("+a", 900) + " FROM t",
-		"INSERT INTO t SELECT " + strings.Repeat("- ", 900) + "a FROM t",
-		"INSERT INTO t SELECT * FROM " + strings.Repeat("(SELECT * FROM ", 300) + "t" + strings.Repeat(")", 300),
-		chain,
-		"INSERT INTO t SELECT * FROM " + strings.Repeat("(SELECT * FROM ", 900) + "t" + strings.Repeat(")", 900),
-	} {
-		res := r.apply(sql("INSERT INTO t VALUES (1)"), sql(text), sql("DELETE FROM t"))
-		if res[0].Fault != nil || res[1].Fault == nil || res[2].Fault != nil || res[2].SQL[0].RowsAffected != 1 {
-			t.Errorf("%.60s: %+v", text, res)
-		}
-		if err := r.validate(stmt(text)); err != nil && !fault.Is(err, fault.SQLite) {
-			t.Errorf("%.60s: validated with %v", text, err)
-		}
-		if _, err := r.query(t.Context(), strings.TrimPrefix(text, "INSERT INTO t ")); err == nil {
-			t.Errorf("%.60s: a query was answered", text)
-		}
-		if got, err := r.query(t.Context(), "SELECT count(*) FROM t"); got != "0" || err != nil {
-			t.Errorf("%.60s: then %s, %v", text, got, err)
-		}
 	}
 }

@@ -133,15 +133,15 @@ func (w *writer) saveResults(at position, results []byte, pruned uint64) error {
 	defer w.c.db.Limit(sqlite3.LIMIT_LENGTH, maxLength)
 	// The tables of clients may have foreign keys that name the replay log.
 	defer w.c.host.suspendForeignKeys()()
-	err := w.c.exec("INSERT INTO "+replayTable+" VALUES (?, ?, ?)", at.entry, at.chain, nonNil(results))
+	err := w.c.exec("INSERT INTO main."+replayTable+" VALUES (?, ?, ?)", at.entry, at.chain, nonNil(results))
 	if err != nil {
 		return err
 	}
 	if pruned == 0 {
 		return nil
 	}
-	return w.c.exec("DELETE FROM "+replayTable+" WHERE entry < ? "+
-		"AND entry IN (SELECT entry FROM "+replayTable+" ORDER BY entry LIMIT ?)",
+	return w.c.exec("DELETE FROM main."+replayTable+" WHERE entry < ? "+
+		"AND entry IN (SELECT entry FROM main."+replayTable+" ORDER BY entry LIMIT ?)",
 		pruned, uint64(maxPruned))
 }
 

@@ -187,6 +187,9 @@ func (w *writer) attach(keep bool) error {
 		return w.resetForeignKeys()
 	}
 	w.done = nil
+	if w.temporary {
+		return w.dropTemporary()
+	}
 	if w.c.abandoned { // by an interrupted step, whose error nobody has seen
 		return w.reconnect()
 	}

@@ -21,7 +21,7 @@ import (
 const (
 	// maxScratch is how many bytes the sorters and temporary tables of a statement may use
 	// outside the engine's memory. Rollback journals do not count: they are never larger than
-	// the pages that the statement changes.
+	// the pages that the statement changes. Nor do the temporary objects of a client; see maxTemporary.
 	maxScratch = 4 << 30
 	// spaceStep is the number of bytes between two checks of the free disk space by a query.
 	spaceStep = 16 << 20
@@ -65,7 +65,7 @@ func (s *scratch) OpenFilename(name *vfs.Filename, flags vfs.OpenFlag) (vfs.File
 	if name != nil {
 		return vfsutil.WrapOpenFilename(s.VFS, name, flags)
 	}
-	f := &scratchFile{s: s, counts: flags&vfs.OPEN_SUBJOURNAL == 0}
+	f := &scratchFile{s: s, counts: flags&(vfs.OPEN_SUBJOURNAL|vfs.OPEN_TEMP_DB) == 0}
 	if s.path == "" {
 		f.File = &vfsutil.SliceFile{}
 		return f, flags | vfs.OPEN_MEMORY, nil

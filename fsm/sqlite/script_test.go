@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
@@ -21,7 +22,7 @@ func script(t testing.TB, text string) []byte {
 		t.Fatal(err)
 	}
 	x := record.SQLExec{Script: true, Statements: statements}
-	if err := syntax.Plan(&x, false); err != nil {
+	if err := plan(&x); err != nil {
 		t.Fatal(err)
 	}
 	return x.Append(nil)
@@ -163,7 +164,7 @@ func TestManyStatements(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := r.Validate(t.Context(), &x, true); err != nil {
+	if err := r.Validate(t.Context(), &x, sqlite.Allowed{Reads: true}); err != nil {
 		t.Fatal(err)
 	}
 	res := r.must(x.Append(nil))[0]
@@ -189,7 +190,7 @@ func TestPlanRefuses(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := syntax.Plan(&record.SQLExec{Statements: statements}, false); err == nil || !strings.Contains(err.Error(), want) {
+		if err := plan(&record.SQLExec{Statements: statements}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", text, err, want)
 		}
 	}
@@ -234,4 +235,12 @@ func TestDump(t *testing.T) {
 			t.Errorf("%s: %v, want %s", create, err, want)
 		}
 	}
+}
+
+// plan prepares a request outside a transaction, as a node does.
+func plan(x *record.SQLExec) error {
+	if err := syntax.Plan(x, false); err != nil {
+		return err
+	}
+	return syntax.InlineTemporary(x.Statements)
 }

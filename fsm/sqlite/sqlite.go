@@ -15,8 +15,10 @@
 //	quick.go, search.go                          which requests are too slow for apply
 //	transaction.go, lane.go, session.go          transactions that span entries, beside apply
 //	pin.go                                       earlier versions, for transactions that only read
-//	conn.go, addressspace.go                     a connection to the engine, and its memory
+//	temporary.go                                 the temporary objects of a transaction
+//	conn.go, addressspace.go, stack.go           a connection to the engine, and its memory
 //	replaylog.go                                 which entries the file contains, and their results
+//	catalog.go                                   the lists of tables, without that one
 //	validate.go                                  checks before the log
 //	scriptexec.go, foreignkeys.go                results of a script; foreign keys
 //	host.go, scratch.go                          deterministic time, randomness and temporary files
@@ -25,6 +27,7 @@
 //	primarykey.go                                the keys of those rows
 //	authorize.go, codes.go                       what statements may do; result codes
 //	reader.go, query.go, stream.go, timeslice.go queries, concurrent with writes
+//	readercache.go                               the memory of their connections
 //	frozen.go, restore.go, digest.go             snapshots and checksums
 //	image.go, chunkedcopy.go, patches.go         incremental copies of the file for snapshots
 //	location.go, checkpoint.go                   the database file, and checkpoints of its WAL

@@ -52,7 +52,7 @@ func (w *writer) runStatement(op *operation, index int, left *budget) (record.SQ
 	if op.format >= formatFullTextSettings && w.c.host.meter.commanded {
 		w.schema = true // FTS5 keeps a setting that is rolled back until the schema is loaded again
 	}
-	if err = w.account(s, left, err); err == nil && w.captures {
+	if err = w.account(s, left, err); err == nil && w.captures() {
 		err = w.log.finish(s)
 	}
 	if w.detached && len(res.Columns) > 0 {
@@ -71,12 +71,12 @@ func (w *writer) runStatement(op *operation, index int, left *budget) (record.SQ
 // prepare compiles a statement of a record.
 func (w *writer) prepare(format uint64, sql []byte) (*statement, error) {
 	if word := syntax.FirstWord(string(sql)); format >= formatLoadedSchema && (word == "CREATE" || word == "EXPLAIN") {
-		if err := w.c.db.Exec("SELECT 1 FROM sqlite_schema WHERE 0"); err != nil {
+		if err := w.c.loadSchema(); err != nil {
 			return nil, err
 		}
 	}
-	if w.captures {
-		return w.log.prepare(sql)
+	if w.captures() {
+		return w.log.prepare(sql, !w.temporary) // a temporary table may hide the one that DELETE names
 	}
 	return w.c.prepare(sql)
 }
@@ -85,6 +85,11 @@ func (w *writer) prepare(format uint64, sql []byte) (*statement, error) {
 func (w *writer) startStatement(op *operation, index int, s *statement) (err error) {
 	if err := s.bindAll(op.x.Statements[index].Params); err != nil {
 		return err
+	}
+	if s.temporary {
+		if err := w.useTemporary(s); err != nil {
+			return err
+		}
 	}
 	if err := w.log.start(s, index); err != nil {
 		return err

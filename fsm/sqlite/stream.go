@@ -26,6 +26,8 @@ var errWALPinned = fault.New(fault.Overloaded,
 	"%d GiB were written while the rows were read, which the database has to keep that long: "+
 		"read them in parts, or faster", maxPinnedPages*pageSize>>30)
 
+var errStreams = fault.New(fault.Overloaded, "%d queries of this node are answered row by row already", maxStreams)
+
 // Sink receives the rows of a stream. An error from Flush ends the stream.
 type Sink interface {
 	Head(columns, types []string)
@@ -42,7 +44,7 @@ func (r *Reader) Stream(ctx context.Context, x *record.SQLStatement, out Sink) e
 	case r.readers.streams <- struct{}{}:
 		defer func() { <-r.readers.streams }()
 	default:
-		return fault.New(fault.Overloaded, "%d queries of this node are answered row by row already", maxStreams)
+		return r.collect(ctx, x, out)
 	}
 	left := newBudget()
 	left.Context = ctx
@@ -50,6 +52,22 @@ func (r *Reader) Stream(ctx context.Context, x *record.SQLStatement, out Sink) e
 	defer left.slice.release()
 	err := r.run(left, x, func(s *statement) error { return r.stream(left, s, out) })
 	return r.explain(left, err)
+}
+
+// collect is Stream while there is no room for another: it passes a result within the limits of Query to
+// out at once, and never waits for the client.
+func (r *Reader) collect(ctx context.Context, x *record.SQLStatement, out Sink) error {
+	res, err := r.Query(ctx, &Query{SQLStatement: *x})
+	if f, ok := errors.AsType[*fault.Error](err); ok && ExceedsLimit(f) {
+		return errStreams
+	} else if err != nil {
+		return err
+	}
+	out.Head(res.Columns, res.Types)
+	for _, row := range res.Rows {
+		out.Row(row)
+	}
+	return nil
 }
 
 func (r *Reader) stream(left *budget, s *statement, out Sink) error {
@@ -94,7 +112,10 @@ var errWrites = &fault.Error{
 
 // run compiles a read-only statement and calls fn to run it.
 func (r *Reader) run(left *budget, x *record.SQLStatement, fn func(*statement) error) (err error) {
-	defer recoverEngine(&err)
+	defer guardEngine(&err)()
+	if err := r.sizeCache(); err != nil {
+		return err
+	}
 	c := r.c
 	var s *statement
 	if r.borrowed { // writes are compiled differently, and must not find it in the cache

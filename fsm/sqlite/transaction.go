@@ -20,7 +20,7 @@ import (
 // Refusals of statements in transactions that do not hold the write lock.
 var (
 	ErrOutdated = refuseAs(sqlite3.BUSY_SNAPSHOT,
-		"the database has changed since the transaction read it: roll back, and begin again")
+		"database is locked: the database has changed since the transaction read it: roll back, and begin again")
 	ErrReadOnly = refuseAs(sqlite3.READONLY, "the transaction was begun with the mode \"read\"")
 )
 
@@ -52,6 +52,17 @@ func (s *Store) StartLane() error {
 	s.w.detach(s.lane.ctx)
 	s.lane.start(session)
 	return nil
+}
+
+// ReopenLane replaces the lane of a client's transaction by one that runs these steps from the beginning.
+func (s *Store) ReopenLane(steps []Step) (*Lane, error) {
+	started := s.lane.done != nil // then it has had the writer since the entry began
+	err := s.RollbackLane()
+	l := s.OpenLane(steps, false)
+	if err == nil && started {
+		err = s.StartLane()
+	}
+	return l, err
 }
 
 // joinLane waits for all steps and closes the lane. The changes stay in the transaction of the

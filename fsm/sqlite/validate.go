@@ -14,13 +14,19 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
+// Allowed is what statements may do besides writing to the database.
+type Allowed struct {
+	Reads     bool // they may only read
+	Temporary bool // they may use temporary objects
+}
+
 // Validate returns an error for statements that cannot run on any database: invalid SQL,
-// several statements in one text, forbidden ones and, unless reads is set, read-only ones.
+// several statements in one text, and forbidden ones.
 // Anything that depends on the schema is decided when the statement is applied, because
 // earlier writes may still be in flight. The error is a *fault.Error, that of ctx, or a local
 // failure.
-func (s *Store) Validate(ctx context.Context, x *record.SQLExec, reads bool) error {
-	v := validation{s: s, script: x.Script, reads: reads}
+func (s *Store) Validate(ctx context.Context, x *record.SQLExec, allowed Allowed) error {
+	v := validation{s: s, script: x.Script, allowed: allowed}
 	defer v.close()
 	for i := range x.Statements {
 		statement := &x.Statements[i]
@@ -48,10 +54,10 @@ func (s *Store) Validate(ctx context.Context, x *record.SQLExec, reads bool) err
 
 // validation is one call of Validate.
 type validation struct {
-	s      *Store
-	r      *Reader // opened lazily
-	script bool
-	reads  bool
+	s       *Store
+	r       *Reader // opened lazily
+	script  bool
+	allowed Allowed
 }
 
 // open gets a reader. If begin is set, it starts its transaction, which loads the schema.
@@ -79,9 +85,9 @@ func (v *validation) validate(ctx context.Context, x *record.SQLStatement) error
 		}
 	}
 	c := v.r.c
-	c.authorizer.script = v.script
-	params, err := c.validate(string(x.SQL), v.reads)
-	c.authorizer.script = false
+	c.authorizer.script, c.authorizer.open = v.script, v.allowed.Temporary
+	params, err := c.validate(string(x.SQL), v.allowed.Reads)
+	c.authorizer.script, c.authorizer.open = false, false
 	if err != nil {
 		f, lost := c.classify(err)
 		if lost != nil {
@@ -98,7 +104,7 @@ func (v *validation) validate(ctx context.Context, x *record.SQLStatement) error
 		}
 		return f
 	}
-	if !v.script {
+	if !v.script && !c.authorizer.temporary {
 		v.s.validated.put(x.SQL, params)
 	}
 	return checkParams(params, len(x.Params))
@@ -107,7 +113,7 @@ func (v *validation) validate(ctx context.Context, x *record.SQLStatement) error
 // validate compiles a statement as the writer would and returns its number of
 // parameters.
 func (c *conn) validate(sql string, reads bool) (params int, err error) {
-	defer recoverEngine(&err)
+	defer guardEngine(&err)()
 	word := syntax.FirstWord(sql)
 	switch word {
 	case "SELECT", "VALUES", "EXPLAIN":

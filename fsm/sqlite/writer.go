@@ -38,7 +38,6 @@ type writer struct {
 	c           *conn
 	space       int64 // address space of c
 	log         *changeLog
-	captures    bool            // row changes are captured
 	pages       int             // in the WAL
 	maxPages    int64           // limit of the database file
 	usedAtStart int64           // pages in use when the current entry began
@@ -46,12 +45,14 @@ type writer struct {
 	written     roaring.Bitmap  // zero-based indexes of the pages written since the last snapshot
 	chunks      map[uint32]bool // the chunks of those pages
 
-	done     []operation // operations of the current entry so far, without refused ones
-	repeated int         // steps that were repeated in this entry
-	mark     int         // index in done of the savepoint; -1 = there is none
-	marked   bool        // the savepoint exists in SQLite too; it is created lazily
-	schema   bool        // the current entry has changed the schema
-	keys     foreignKeys
+	done      []operation // operations of the current entry so far, without refused ones
+	repeated  int         // steps that were repeated in this entry
+	mark      int         // index in done of the savepoint; -1 = there is none
+	marked    bool        // the savepoint exists in SQLite too; it is created lazily
+	schema    bool        // the current entry has changed the schema
+	keys      foreignKeys
+	temporary bool   // the current transaction may have temporary objects
+	format    uint64 // of the last record
 
 	// While a Lane has the writer, ctx is that of the lane, and a transaction that SQLite rolls
 	// back is not repeated, but aborted.
@@ -211,7 +212,7 @@ func (w *writer) tryExec(op operation, fresh bool) (execResult, *fault.Error, er
 
 // runAtomically runs a record within a savepoint, which is left open after an error.
 func (w *writer) runAtomically(op operation, left *budget) (all execResult, err error) {
-	defer recoverEngine(&err)
+	defer guardEngine(&err)()
 	if w.mark >= 0 && !w.marked {
 		if err := w.c.exec(sqlMark); err != nil {
 			return all, err
@@ -234,10 +235,18 @@ func (w *writer) run(op operation, left *budget) (execResult, error) {
 	c.host.reseed(op.seed)
 	defer c.host.unseed()
 	c.setCounters(op.counters)
-	w.setCapture(op)
+	w.setFormat(op)
 	defer w.log.end()
-	c.authorizer.inRecord, c.authorizer.script = true, op.x.Script
-	defer func() { c.authorizer.inRecord, c.authorizer.script = false, false }()
+	a := &c.authorizer
+	a.inRecord, a.script, a.open = true, op.x.Script, op.open && op.format >= FormatTemporary
+	c.catalog.off = op.format < formatCatalog
+	defer func() { a.inRecord, a.script, a.open, c.catalog.off = false, false, false, false }()
+	if op.format < formatDeepStack {
+		if err := c.loadSchema(); err != nil { // it may be too deep for that stack
+			return execResult{}, err
+		}
+		defer c.useShallowStack()()
+	}
 	all := newExecResult(op.x)
 	for i := range op.x.Statements {
 		res, err := w.statement(&op, i, left)
@@ -249,7 +258,7 @@ func (w *writer) run(op operation, left *budget) (execResult, error) {
 		}
 	}
 	all.counters = c.counters()
-	if w.captures {
+	if w.captures() {
 		all.changes = w.log.changes()
 	}
 	return all, w.endRecord(op, w.settle(op, all.changes))
@@ -307,19 +316,21 @@ func (w *writer) endRecord(op operation, err error) error {
 	return cmp.Or(w.resetForeignKeys(), err)
 }
 
-// setCapture turns the capture of row changes on or off for a record. Statements compile
-// differently with it, so a switch clears the cache.
-func (w *writer) setCapture(op operation) {
-	captures := op.format >= record.FormatCaptureRowChanges
-	if w.captures != captures {
-		w.captures = captures
+// setFormat prepares the writer for the rules of a record. Statements compile differently by them, so a
+// change clears the caches.
+func (w *writer) setFormat(op operation) {
+	if w.format != op.format {
+		w.format = op.format
 		w.log.invalidate()
 		w.c.clearCache()
 	}
-	if captures {
+	if w.captures() {
 		w.log.begin(op)
 	}
 }
+
+// captures reports whether the row changes of the current record are captured.
+func (w *writer) captures() bool { return w.format >= record.FormatCaptureRowChanges }
 
 // commit makes the changes of the entry visible. next must follow.
 func (w *writer) commit() error {
@@ -350,6 +361,9 @@ func (w *writer) next() error {
 		if err != nil && !errors.Is(err, sqlite3.BUSY) {
 			return err
 		}
+	}
+	if w.temporary {
+		return w.dropTemporary()
 	}
 	return w.begin()
 }

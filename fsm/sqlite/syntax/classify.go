@@ -15,7 +15,7 @@ const (
 	VerbRead                    // a query, or a pragma that changes nothing
 	VerbExplain                 // a read as well
 	VerbPragma                  // sets user_version or application_id
-	VerbTune                    // sets a pragma that each node decides for itself
+	VerbTune                    // VACUUM, or a pragma that each node decides for itself
 	VerbForeignKeys             // reads foreign_keys
 	VerbSetForeignKeys
 	VerbDeferForeignKeys
@@ -48,6 +48,11 @@ func Classify(sql string) (Class, error) {
 		return Class{Verb: VerbRead, ReadsCounters: ReadsCounters(sql)}, nil
 	case "EXPLAIN":
 		return Class{Verb: VerbExplain}, nil
+	case "VACUUM":
+		if l.accept(word); l.isEndAfterName() {
+			return Class{Verb: VerbTune}, nil
+		}
+		return Class{Verb: VerbWrite}, nil
 	case "WITH":
 		return Class{Verb: l.verbAfterWith(), ReadsCounters: ReadsCounters(sql)}, nil
 	case "PRAGMA":
@@ -130,6 +135,15 @@ func (l *lexer) name() (name string, ok bool) {
 	}
 	*l = ahead
 	return FoldName(unescaped(token)), true
+}
+
+// isEndAfterName reports whether the text has at most a name and semicolons left.
+func (l *lexer) isEndAfterName() bool {
+	l.name()
+	for l.accept(";") {
+	}
+	kind, _ := l.next()
+	return kind == tokenEnd
 }
 
 // ParseSavepoint parses SAVEPOINT, RELEASE and ROLLBACK TO. The name is in lower case. For all

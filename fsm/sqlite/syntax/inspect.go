@@ -113,3 +113,22 @@ const StoreTable = "_kissvdb"
 
 // IsStoreTable reports whether a name is that of StoreTable.
 func IsStoreTable(name string) bool { return strings.EqualFold(name, StoreTable) }
+
+// RunsQueries reports whether a statement can read tables when it runs, other than to change the schema.
+func RunsQueries(sql string) bool {
+	switch word := FirstWord(sql); word {
+	case "SELECT", "VALUES":
+		return true
+	case "CREATE":
+		l := lexer{text: sql}
+		l.accept(word)
+		_ = l.accept("TEMP") || l.accept("TEMPORARY")
+		if !l.accept("TABLE") {
+			return false
+		}
+		l.accept("IF", "NOT", "EXISTS")
+		l.tableName()
+		return l.accept("AS")
+	}
+	return CountsRows(sql)
+}

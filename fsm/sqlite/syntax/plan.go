@@ -1,7 +1,6 @@
 package syntax
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -26,10 +25,6 @@ func Plan(x *record.SQLExec, open bool) error {
 	if p.inTx {
 		return refuse("BEGIN without COMMIT: the end is missing")
 	}
-	for name := range p.temporary {
-		return refuse("the temporary table %s has to be dropped in the same request: "+
-			"no connection belongs to one client", name)
-	}
 	x.Script = x.Script || p.script
 	return nil
 }
@@ -40,8 +35,6 @@ type plan struct {
 	open   bool
 	inTx   bool // between BEGIN and COMMIT
 	script bool // the request must become a script
-
-	temporary map[string]bool // tables that must be dropped by the end
 }
 
 // ErrTxControl refuses a single statement that begins or ends a transaction or a savepoint.
@@ -89,42 +82,8 @@ func (p *plan) add(s *record.SQLStatement) *fault.Error {
 		return errPartialRollback
 	case "PRAGMA":
 		return p.pragma(s)
-	case "CREATE", "DROP":
-		if p.multi {
-			p.table(s)
-		}
 	}
 	return nil
-}
-
-// table turns a temporary table into a normal one if the request also drops it. Some
-// tools use one to change a table.
-func (p *plan) table(s *record.SQLStatement) {
-	l := lexer{text: string(s.SQL)}
-	_, verb := l.next()
-	l.skip()
-	from := l.at
-	_, word := l.next()
-	temporary := strings.EqualFold(word, "TEMP") || strings.EqualFold(word, "TEMPORARY")
-	to := l.at
-	if temporary {
-		_, word = l.next()
-	}
-	if !strings.EqualFold(word, "TABLE") {
-		return
-	}
-	_, name := (&lexer{text: "DROP " + l.text[l.at:]}).target()
-	name = strings.ToLower(name)
-	switch {
-	case strings.EqualFold(verb, "DROP"):
-		delete(p.temporary, name)
-	case temporary:
-		if p.temporary == nil {
-			p.temporary = map[string]bool{}
-		}
-		p.temporary[name] = true
-		s.SQL = slices.Concat(s.SQL[:from], s.SQL[to:])
-	}
 }
 
 func (p *plan) set(s *record.SQLStatement, action record.SQLAction) *fault.Error {

@@ -8,6 +8,7 @@
 //	inspect.go    the tables and functions that a statement names
 //	params.go     named parameters
 //	plan.go       transaction control and pragmas within one request
+//	temporary.go  temporary tables within one request
 //	undump.go     dumps of the sqlite3 program
 package syntax
 

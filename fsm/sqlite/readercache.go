@@ -1,0 +1,105 @@
+package sqlite
+
+import (
+	"fmt"
+	"math/bits"
+	"slices"
+)
+
+// The page caches of running queries, and the idle connections, may each take the memory that
+// SetCacheLimit allows. It is outside the Go heap, and is given up by closing a connection.
+const (
+	maxCacheLimit = 256 << 20
+	// minPageCache is SQLite's default. It also limits what a sorter keeps in memory.
+	minPageCache = 2 << 20
+	maxPageCache = 32 << 20
+	// maxIdleReaders is how many idle connections the pool retains.
+	maxIdleReaders = 16
+	// maxIdleMemory is how much memory a connection may hold to return to the pool.
+	maxIdleMemory = maxPageCache + 16<<20
+)
+
+// SetCacheLimit limits the memory of cached pages and statements.
+func (s *Store) SetCacheLimit(bytes int64) {
+	s.readers.mu.Lock()
+	s.readers.cacheLimit = min(bytes, maxCacheLimit)
+	s.readers.mu.Unlock()
+	s.readers.trim()
+}
+
+// CacheBytes returns the memory of idle connections.
+func (s *Store) CacheBytes() int64 {
+	s.readers.mu.Lock()
+	defer s.readers.mu.Unlock()
+	return s.readers.idleBytes()
+}
+
+// idleBytes is called with mu held.
+func (q *readers) idleBytes() (n int64) {
+	for _, c := range q.idle {
+		n += c.memory()
+	}
+	return n
+}
+
+// trim closes the least recently used idle connections until the others are within the limit.
+func (q *readers) trim() {
+	var evicted []*conn
+	q.mu.Lock()
+	for len(q.idle) > 0 && q.idleBytes() > q.cacheLimit {
+		evicted = append(evicted, q.idle[0])
+		q.idle = slices.Delete(q.idle, 0, 1)
+	}
+	q.mu.Unlock()
+	for _, c := range evicted {
+		_ = c.abandon()
+	}
+}
+
+// lend returns the size of a page cache for a query: at most half of what is left, and a power of two, so
+// that connections seldom change theirs.
+func (q *readers) lend() (bytes int64) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	share := min(max((q.cacheLimit-q.lent)/2, minPageCache), maxPageCache)
+	bytes = 1 << (bits.Len64(uint64(share)) - 1)
+	q.lent += bytes
+	return bytes
+}
+
+func (q *readers) takeBack(bytes int64) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.lent -= bytes
+}
+
+// sizeCache gives the connection of a query its page cache.
+func (r *Reader) sizeCache() error {
+	if r.borrowed || r.internal {
+		return nil
+	}
+	if r.lent == 0 {
+		r.lent = r.readers.lend()
+	}
+	return r.c.resizeCache(r.lent)
+}
+
+// resizeCache sets the page cache of a reader, on top of readerMemory.
+func (c *conn) resizeCache(bytes int64) error {
+	if c.cacheBytes == bytes {
+		return nil
+	}
+	if err := c.db.Exec(fmt.Sprintf("PRAGMA cache_size=%d", -bytes>>10)); err != nil {
+		return err
+	}
+	c.cacheBytes = bytes
+	c.host.setSorterMemory(minPageCache)
+	c.host.env.Xsqlite3_hard_heap_limit64(readerMemory + bytes)
+	return nil
+}
+
+// setSorterMemory sets the setting by which each sorter takes as much memory as the page cache, and leaves
+// the cache as it is.
+func (h *host) setSorterMemory(bytes int32) {
+	h.put32(h.follow(dbDatabases, databaseSchema)+schemaCache, uint32(-bytes>>10))
+}
