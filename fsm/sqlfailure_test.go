@@ -8,6 +8,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
 )
 
@@ -64,10 +65,7 @@ func inOpenTransaction(l *sqlLog, format uint64, script string) string {
 	l.complete(format, sqlStep(id, record.StepSavepoint, "a"))
 	step := l.complete(format, &record.SQLStep{Transaction: id, Data: record.Encode(sqlScript(l.t, script, true))})
 	l.complete(format, sqlStep(id, record.StepRelease, "a"))
-	res, _, err := l.f.SQLTransaction(id, nil).Result(l.t.Context(), step)
-	if err != nil && res.Fault == nil {
-		l.t.Fatal(err)
-	}
+	res := l.answer(id, step).Result
 	if commit := l.complete(format, sqlStep(id, record.StepCommit, "")); res.Fault == nil {
 		return sqliteCode(commit)
 	}
@@ -283,7 +281,7 @@ func TestSchemaTooLargeForQueries(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "drop large views") {
 		t.Errorf("a query begins with %v", err)
 	}
-	if err := l.f.SQL().Validate(t.Context(), sqlExec("DROP VIEW v0"), false); err != nil {
+	if err := l.f.SQL().Validate(t.Context(), sqlExec("DROP VIEW v0"), sqlite.Allowed{}); err != nil {
 		t.Errorf("DROP is refused: %v", err)
 	}
 	storedChecksum(t, l.f, uint64(len(l.entries)+1))
@@ -329,8 +327,7 @@ func TestShadowNameIsReservedAfterRollback(t *testing.T) {
 	l.do(sqlStep(id, record.StepExec, "CREATE TABLE z(a)"))
 	l.do(sqlStep(id, record.StepRollbackTo, "s"))
 	step := l.do(sqlStep(id, record.StepExec, "CREATE TABLE f_content(a)")).done()
-	_, _, err := l.f.SQLTransaction(id, nil).Result(t.Context(), step)
-	if err == nil || !strings.Contains(err.Error(), "object name reserved") {
-		t.Error(err)
+	if f := l.answer(id, step).Result.Fault; f == nil || !strings.Contains(f.Message, "object name reserved") {
+		t.Error(f)
 	}
 }

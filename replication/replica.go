@@ -266,6 +266,9 @@ func (r *Replica) Propose(ctx context.Context, rec []byte) ([]byte, error) {
 	return r.writer.Propose(ctx, rec)
 }
 
+// Linger is write.Linger.
+func Linger(ctx context.Context, d time.Duration) context.Context { return write.Linger(ctx, d) }
+
 // ReadIndex returns once this node has applied everything that was committed when it was
 // called. After an error, the read must not be answered.
 func (r *Replica) ReadIndex(ctx context.Context) error { return r.index.Wait(ctx) }

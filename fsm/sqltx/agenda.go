@@ -12,6 +12,7 @@ type Stats struct {
 	Open    int  // transactions of clients
 	Waiting int  // requests that wait for the lock
 	Bytes   int  // of the waiting requests, and of the statements of the one that holds the lock
+	Drafts  int  // steps of the holder that only this node has
 	Busy    bool // the lane has steps to run
 }
 
@@ -22,7 +23,8 @@ func (tb *Table) Stats() Stats {
 	stats := Stats{Open: len(tb.open), Waiting: tb.waiting, Bytes: tb.waitingBytes}
 	if t := tb.holder; t != nil {
 		stats.Busy = t.lane.Progress().Busy
-		stats.Bytes += t.bytes
+		stats.Bytes += t.tip().bytes
+		stats.Drafts = len(t.drafts.steps)
 	}
 	return stats
 }
@@ -45,7 +47,11 @@ func (tb *Table) Agenda(now, leaderSince int64) Agenda {
 	defer tb.mu.Unlock()
 	a := Agenda{Next: math.MaxInt64}
 	for _, t := range tb.open {
-		if end := min(max(t.active, leaderSince)+t.timeoutMS, t.began+maxLifetimeMS); end > now {
+		idle := max(t.active, leaderSince) + t.timeoutMS
+		if t == tb.holder {
+			idle += t.draftWindowMS()
+		}
+		if end := min(idle, t.began+maxLifetimeMS); end > now {
 			a.Next = min(a.Next, end)
 		} else {
 			a.Due = true

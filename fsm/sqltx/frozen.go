@@ -150,7 +150,8 @@ func (x *Restore) Add(block []byte) error {
 
 func (x *Restore) addTransaction(r *record.Reader) error {
 	t := &transaction{
-		id: r.Uint("id"), owner: r.Bytes("owner"), mode: record.SQLMode(r.Uint("mode")), timeoutMS: r.Time("timeout"),
+		history: newHistory(r.Uint("id")), owner: r.Bytes("owner"),
+		mode: record.SQLMode(r.Uint("mode")), timeoutMS: r.Time("timeout"),
 		began: r.Time("begin"), active: r.Time("last step"), activity: r.Uint("activity"),
 		readAt: r.Uint("entry read"), outdated: r.Uint("outdated") != 0, lockedAt: r.Uint("entry locked"),
 	}
@@ -169,7 +170,7 @@ func (x *Restore) addTransaction(r *record.Reader) error {
 
 func (t *transaction) readSteps(r *record.Reader) error {
 	for r.Len() > 0 && !r.Failed() {
-		t.addStep(sqlite.Step{
+		t.restoreStep(sqlite.Step{
 			Op:     record.SQLStepOp(r.Byte("step")),
 			Depth:  r.Uint("depth"),
 			Format: r.Uint("format"),

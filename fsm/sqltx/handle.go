@@ -3,6 +3,7 @@ package sqltx
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
@@ -10,7 +11,11 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
-var errBehind = fault.New(fault.StaleRead, "this node has not applied the earlier statements of the transaction")
+var (
+	errBehind  = fault.New(fault.StaleRead, "this node has not applied the earlier statements of the transaction")
+	errNotRun  = fault.New(fault.Timeout, "this node has not run the statement in time")
+	errEvicted = fault.New(fault.IdempotencyExpired, "the statement was carried out, but its answer is no longer kept")
+)
 
 // Handle is this node's view of a transaction, which need not be open. It is safe for concurrent use.
 type Handle struct {
@@ -76,58 +81,144 @@ func (h Handle) Wait(ctx context.Context) (_ sqlite.Progress, ok bool) {
 	return a.lane.Progress(), true
 }
 
-// Result waits until this node has run a step, and returns the results of its statements. step is the
-// result of its record. The error is a *fault.Error; ended is set if it has rolled the transaction back.
-func (h Handle) Result(ctx context.Context, step *record.Result) (res record.Result, ended bool, err error) {
-	if step.Count == 0 { // a savepoint before the first write
-		return record.Result{Offset: step.Offset, SQL: make([]record.SQLResult, 1)}, false, nil
-	}
-	o, err := h.outcome(ctx, step)
-	if err != nil {
-		return *step, false, err
-	}
+// Answer is the result of a step that has statements.
+type Answer struct {
+	Result   record.Result      // its Fault is the refusal of the statements
+	Position record.SQLPosition // zero if the transaction does not hold the lock
+	Drafts   int                // how many steps up to this one may be missing in the log
+	Ended    bool               // the step has rolled the transaction back
+}
+
+func newAnswer(o sqlite.Outcome, at record.SQLPosition, offset uint64) Answer {
+	a := Answer{Position: at, Ended: o.Ended}
+	var err error
 	if o.Result == nil {
-		expired := fault.New(fault.IdempotencyExpired,
-			"the statement was carried out, but its answer is no longer kept")
-		return *step, o.Ended, expired.At(step.Offset)
+		a.Result.Fault = errEvicted
+	} else if a.Result, err = record.DecodeResult(o.Result); err != nil {
+		a.Result = record.Result{Fault: fault.New(fault.Internal, "result: %v", err)}
 	}
-	if res, err = record.DecodeResult(o.Result); err != nil {
-		return *step, o.Ended, fault.New(fault.Internal, "result: %v", err)
+	a.Result.Offset = offset
+	for i := range a.Result.SQL {
+		a.Result.SQL[i].Types = o.Types[i]
 	}
-	res.Offset = step.Offset
-	if res.Fault != nil {
-		return res, o.Ended, res.Fault.At(step.Offset)
-	}
-	for i := range res.SQL {
-		res.SQL[i].Types = o.Types[i]
-	}
-	return res, o.Ended, nil
+	return a
 }
 
-func (h Handle) outcome(ctx context.Context, step *record.Result) (o sqlite.Outcome, err error) {
-	for err = sqlite.ErrLaneClosed; errors.Is(err, sqlite.ErrLaneClosed); { // a restore opens another lane
-		var applied bool
-		var a access
-		h.s.machine.View(func(index uint64) {
-			applied = index >= step.Index
-			a, _ = h.peek()
-		})
-		if a.lane == nil && applied {
-			return o, ErrEnded.At(step.Offset)
-		}
-		if a.lane == nil || ctx.Err() != nil {
-			break
-		}
-		o, err = a.lane.Outcome(ctx, step.Count)
+// Result waits until this node has run a step of the log. step is the result of its record. The error
+// is a *fault.Error.
+func (h Handle) Result(ctx context.Context, step *record.Result) (Answer, error) {
+	if step.Count == 0 { // a savepoint before the first write
+		return Answer{Result: record.Result{Offset: step.Offset, SQL: make([]record.SQLResult, 1)}}, nil
 	}
+	for {
+		lane, at, err := h.laneOf(step)
+		if err != nil {
+			return Answer{}, err
+		}
+		o, err := lane.Outcome(ctx, step.Count)
+		if err == nil {
+			return newAnswer(o, at, step.Offset), nil
+		}
+		if !errors.Is(err, sqlite.ErrLaneClosed) || ctx.Err() != nil { // else there may be another lane
+			return Answer{}, errNotRun
+		}
+	}
+}
+
+// laneOf returns the lane that runs a step of the log, and the position of that.
+func (h Handle) laneOf(step *record.Result) (_ *sqlite.Lane, at record.SQLPosition, err error) {
+	var applied bool // until then, the lane may have a draft in its place
+	h.s.machine.View(func(index uint64) { applied = index >= step.Index })
+	tb := h.s.Table
+	tb.mu.Lock()
+	defer tb.mu.Unlock()
+	switch t := tb.find(h.id, h.owner); {
+	case !applied:
+		return nil, at, errNotRun
+	case t == nil || t.Step < step.Count:
+		return nil, at, ErrEnded.At(step.Offset)
+	default:
+		return t.lane, t.position(step.Count), nil
+	}
+}
+
+// Draft runs a step that follows a position without the log. op and data are those of a record.SQLStep,
+// and now is the store's time. Unless ok is set, the caller must send the step to the log, with Drafts.
+func (h Handle) Draft(
+	ctx context.Context, after record.SQLPosition, op record.SQLStepOp, data []byte, now int64,
+) (a Answer, ok bool) {
+	var at record.SQLPosition
+	var count int
+	lane := h.continueAt(after, now, func(t *transaction) {
+		at, ok = t.draft(op, data, now)
+		count = len(t.drafts.steps)
+	})
+	if !ok {
+		return a, false
+	}
+	ctx, cancel := context.WithTimeout(ctx, sqlite.LongStep) // the other nodes should start on a slow one
+	defer cancel()
+	o, err := lane.Outcome(ctx, at.Step)
 	if err != nil {
-		return o, fault.New(fault.Timeout, "this node has not run the statement in time")
+		return a, false
 	}
-	return o, nil
+	a = newAnswer(o, at, 0)
+	a.Drafts = count
+	return a, true
 }
 
-// Query runs a query that the entry at index has announced. Its errors are those of sqlite.Reader.Query.
-func (h Handle) Query(ctx context.Context, index uint64, q *sqlite.Query) (res record.SQLResult, err error) {
+// continueAt calls f, with the table locked, if a request that follows a position needs no record. It
+// returns the lane in that case, and otherwise nil.
+func (h Handle) continueAt(after record.SQLPosition, now int64, f func(*transaction)) *sqlite.Lane {
+	tb := h.s.Table
+	tb.mu.Lock()
+	defer tb.mu.Unlock()
+	t := tb.find(h.id, h.owner)
+	if t == nil || !t.continuesAt(after, now) || h.s.db.Replaying() {
+		return nil
+	}
+	f(t)
+	return t.lane
+}
+
+// Drafts returns the steps that this node has run, and that it has not seen in the log.
+func (h Handle) Drafts() []record.SQLDraft {
+	tb := h.s.Table
+	tb.mu.Lock()
+	defer tb.mu.Unlock()
+	if t := tb.find(h.id, h.owner); t != nil && t.drafts != nil {
+		return slices.Clip(t.drafts.steps)
+	}
+	return nil
+}
+
+// QueryFunc runs a query. Its errors are those of sqlite.Reader.Query.
+type QueryFunc func(context.Context, *sqlite.Query) (record.SQLResult, error)
+
+// Unannounced returns how to run a query that follows a position without a record, or nil if it needs one.
+func (h Handle) Unannounced(after record.SQLPosition, now int64) QueryFunc {
+	if lane := h.continueAt(after, now, func(*transaction) {}); lane != nil {
+		return inLane(lane)
+	}
+	return nil
+}
+
+func inLane(lane *sqlite.Lane) QueryFunc {
+	return func(ctx context.Context, q *sqlite.Query) (record.SQLResult, error) {
+		res, err := lane.Query(ctx, q)
+		if errors.Is(err, sqlite.ErrLaneClosed) {
+			err = errBehind // a retry finds out whether the transaction has ended
+		}
+		return res, err
+	}
+}
+
+// Announced returns how to run a query that the entry at index has announced.
+func (h Handle) Announced(index uint64) QueryFunc {
+	return func(ctx context.Context, q *sqlite.Query) (record.SQLResult, error) { return h.query(ctx, index, q) }
+}
+
+func (h Handle) query(ctx context.Context, index uint64, q *sqlite.Query) (res record.SQLResult, err error) {
 	var reader *sqlite.Reader
 	if a, _ := h.peek(); a.lane == nil && !a.outdated {
 		if reader, err = h.s.db.Reader(ctx); err != nil {
@@ -157,9 +248,5 @@ func (h Handle) Query(ctx context.Context, index uint64, q *sqlite.Query) (res r
 	case a.lane == nil:
 		return reader.Query(ctx, q)
 	}
-	res, err = a.lane.Query(ctx, q)
-	if errors.Is(err, sqlite.ErrLaneClosed) {
-		err = errBehind // a retry finds out whether it has ended
-	}
-	return res, err
+	return inLane(a.lane)(ctx, q)
 }

@@ -20,10 +20,9 @@ type request struct {
 	waiters  []uint64 // the nodes that wait for its result, oldest first
 	deadline int64    // until when it may wait for the lock, in the store's time
 
-	writes      bool   // it needs the lock, unless its transaction has it
-	execs       bool   // it runs SQL outside a transaction
-	transaction uint64 // of a step
-	owner       []byte // of a step
+	writes bool           // it needs the lock, unless its transaction has it
+	execs  bool           // it runs SQL outside a transaction
+	step   record.SQLStep // zero unless it is one
 }
 
 func newRequest(parts record.Request) (*request, error) {
@@ -34,9 +33,9 @@ func newRequest(parts record.Request) (*request, error) {
 		r.writes = b.Mode == record.SQLImmediate
 		return r, err
 	case record.KindSQLStep:
-		step, err := record.DecodeSQLStep(r.Operation)
-		r.transaction, r.owner = step.Transaction, step.Owner
-		r.writes = step.Op == record.StepExec && step.Transaction != 0
+		var err error
+		r.step, err = record.DecodeSQLStep(r.Operation)
+		r.writes = r.step.Op == record.StepExec && r.step.Transaction != 0
 		return r, err
 	}
 	r.writes, r.execs = true, true

@@ -4,7 +4,9 @@
 //
 //	scheduler.go    requests: running them at once, later, or in the background
 //	queue.go        the requests that wait
-//	table.go        the transactions and their steps
+//	table.go        the transactions
+//	history.go      the steps of one
+//	drafts.go       steps that a node runs before they are in the log
 //	handle.go       the results and queries of a transaction, for the node that was asked
 //	agenda.go       what the leader has to propose
 //	waiters.go      results that arrive after the entry of their request
@@ -26,8 +28,11 @@ var (
 	errUnsettled = fault.New(fault.Overloaded,
 		"the commit has arrived while a statement of the transaction was running")
 	errQueueFull   = fault.New(fault.Overloaded, "too many requests wait to write to the SQL database")
-	errWaitTimeout = fault.New(fault.Overloaded,
-		"other transactions have held the SQL database for longer than REQUEST_TIMEOUT_SECS")
+	errWaitTimeout = &fault.Error{
+		Code: fault.Overloaded, SQLiteCode: "SQLITE_BUSY",
+		Message: "database is locked: other transactions have held the SQL database " +
+			"for longer than busy_timeout or REQUEST_TIMEOUT_SECS",
+	}
 )
 
 // IsUnsettled reports whether a commit was refused because its node had not run all steps, for which
@@ -74,9 +79,16 @@ func (s *Scheduler) Submit(c *record.Change, index uint64, parts record.Request)
 	}
 	r.waiters, r.deadline = []uint64{r.Waiter}, c.Time+r.WaitMS
 	pending := record.Result{Kind: record.KindQueued, Offset: c.Offset}
-	if s.unsettled(r) {
-		pending.Fault = errUnsettled
-		return pending, nil
+	if t := s.holderOf(r); t != nil {
+		if !r.Progress.After.IsZero() && !s.answered(r) {
+			if res, decided, err := s.Table.resume(c, index, t, r); decided || err != nil {
+				return res, err
+			}
+		}
+		if done := r.Progress.Done; done.Set && done.Value < t.Step { // apply would wait for the lane
+			pending.Fault = errUnsettled
+			return pending, nil
+		}
 	}
 	if (len(s.queue.waiting) == 0 && !s.Locked()) || !s.needsLock(c, index, r) {
 		res, complete, err := s.run(c, index, r)
@@ -97,16 +109,25 @@ func (s *Scheduler) Submit(c *record.Change, index uint64, parts record.Request)
 	return pending, nil
 }
 
-// unsettled reports whether a request commits steps that its node has not run.
-func (s *Scheduler) unsettled(r *request) bool {
-	t := s.Table.find(r.transaction, r.owner)
-	return r.Done.Set && t != nil && t == s.Table.holder && r.Done.Value < uint64(len(t.steps))
+// holderOf returns the transaction of a step if it holds the lock, or nil.
+func (s *Scheduler) holderOf(r *request) *transaction {
+	if t := s.Table.find(r.step.Transaction, r.step.Owner); t == s.Table.holder {
+		return t
+	}
+	return nil
+}
+
+// answered reports whether the idempotency key of a request has a result.
+func (s *Scheduler) answered(r *request) bool {
+	return r.Key != nil && s.machine.Answered(r.Idempotent())
 }
 
 // needsLock reports whether a request has to wait while another one holds the lock.
 func (s *Scheduler) needsLock(c *record.Change, index uint64, r *request) bool {
-	return r.writes && (r.transaction == 0 || s.Table.wouldLock(c, index, r.transaction, r.owner)) &&
-		(r.Key == nil || !s.machine.Answered(r.Idempotent()))
+	if !r.writes || r.step.Transaction != 0 && !s.Table.wouldLock(c, index, r.step.Transaction, r.step.Owner) {
+		return false
+	}
+	return !s.answered(r)
 }
 
 // original returns the incomplete request that r repeats with the same idempotency key, or nil.
@@ -191,7 +212,7 @@ func (s *Scheduler) Resume(c *record.Change, index uint64, more func() bool) err
 // next returns the waiting request that can run, or nil.
 func (s *Scheduler) next() *request {
 	if t := s.Table.holder; t != nil {
-		return s.queue.find(func(r *request) bool { return r.transaction == t.id })
+		return s.queue.find(func(r *request) bool { return r.step.Transaction == t.id })
 	}
 	if len(s.queue.waiting) == 0 || s.queue.waiting[0].execs && s.db.EntryIsFull() {
 		return nil

@@ -14,12 +14,11 @@ import (
 // Limits of transactions. They are part of the meaning of the log.
 const (
 	maxOpen       = 4096
-	maxSteps      = 100_000
-	maxBytes      = 64 << 20 // of the statements and parameters of one transaction
-	maxSavepoints = 256      // nested ones
-	maxNameBytes  = 256      // of a savepoint
 	maxLifetimeMS = int64(5 * time.Minute / time.Millisecond)
 )
+
+// formatLockedMessage is the format from which a conflict is reported in SQLite's words.
+const formatLockedMessage = 8
 
 var (
 	// ErrEnded refuses a transaction that is not open, or is that of another owner.
@@ -29,14 +28,15 @@ var (
 	errTooEarly = fault.New(fault.Overloaded, "the commit has arrived together with the first write")
 	errTooLarge = fault.New(fault.PayloadTooLarge,
 		"the transaction is rolled back: it has more than %d requests that write, "+
-			"or more than %d MiB of statements and parameters", maxSteps, maxBytes>>20)
-	errSavepoint = fault.New(fault.InvalidArgument,
-		"at most %d savepoints may be nested, with names of at most %d bytes", maxSavepoints, maxNameBytes)
+			"or more than %d MiB of statements and parameters", MaxSteps, maxBytes>>20)
+	errOutdatedBefore8 = &fault.Error{
+		Code: fault.SQLite, SQLiteCode: sqlite.ErrOutdated.SQLiteCode,
+		Message: "the database has changed since the transaction read it: roll back, and begin again",
+	}
 )
 
 // transaction is a transaction of a client, or a slow request.
 type transaction struct {
-	id        uint64
 	owner     []byte
 	mode      record.SQLMode
 	timeoutMS int64
@@ -48,14 +48,13 @@ type transaction struct {
 	outdated bool   // the database has changed since
 	lockedAt uint64 // the entry in which it took the lock; 0 = it has not
 
-	savepoints []string
-	steps      []sqlite.Step
-	bytes      int      // of steps
-	request    *request // nil = it is that of a client
+	history
+	request *request // nil = it is that of a client
 
 	// Not replicated.
-	lane *sqlite.Lane // while it holds the lock
-	pin  *sqlite.Pin  // while it is outdated; nil = this node has lost that version
+	lane   *sqlite.Lane // while it holds the lock
+	drafts *drafts      // while it holds the lock
+	pin    *sqlite.Pin  // while it is outdated; nil = this node has lost that version
 }
 
 // Table holds the open transactions. Begin and Step must be called by the applying goroutine. Its
@@ -66,8 +65,8 @@ type Table struct {
 	begun   uint64        // number of transactions that the current entry has begun
 	news    bool          // the current entry has changed the Agenda
 
-	// mu guards changes of the following fields and of the transactions. Only the applying goroutine
-	// makes them, so it may read without mu.
+	// mu guards changes of the following fields and of the transactions. Except for drafts, only the
+	// applying goroutine makes them, so it may read without mu.
 	mu           sync.Mutex
 	open         map[uint64]*transaction // of clients
 	holder       *transaction            // has the lock; nil = none
@@ -103,7 +102,7 @@ func (tb *Table) Begin(c *record.Change, index uint64, rec []byte) (record.Resul
 		return res, nil
 	}
 	t := &transaction{
-		id: tb.newID(c, index), owner: bytes.Clone(b.Owner), mode: b.Mode, timeoutMS: b.TimeoutMS,
+		history: newHistory(tb.newID(c, index)), owner: bytes.Clone(b.Owner), mode: b.Mode, timeoutMS: b.TimeoutMS,
 		began: c.Time, active: c.Time,
 	}
 	tb.mu.Lock()
@@ -122,9 +121,9 @@ func (tb *Table) Begin(c *record.Change, index uint64, rec []byte) (record.Resul
 // beginSlow gives the lock to a request whose SQL runs in the background.
 func (tb *Table) beginSlow(c *record.Change, index uint64, r *request) error {
 	statements, err := r.statements()
-	t := &transaction{id: tb.newID(c, index), request: r}
+	t := &transaction{history: newHistory(tb.newID(c, index)), request: r}
 	for _, rec := range statements {
-		t.addStep(sqlite.Step{Exec: rec, Format: r.Format, Time: c.Time})
+		t.restoreStep(sqlite.Step{Exec: rec, Format: r.Format, Time: c.Time})
 	}
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
@@ -135,16 +134,7 @@ func (tb *Table) beginSlow(c *record.Change, index uint64, r *request) error {
 // lock is called with mu held.
 func (tb *Table) lock(t *transaction, index uint64) {
 	tb.holder, t.lockedAt, t.readAt = t, index, 0
-	t.lane = tb.db.OpenLane(t.steps, t.request != nil)
-}
-
-func (t *transaction) addStep(step sqlite.Step) {
-	step.Seed = sqlite.Seed(t.id, uint64(len(t.steps)))
-	t.steps = append(t.steps, step)
-	t.bytes += len(step.Exec)
-	if t.lane != nil {
-		t.lane.Add(step)
-	}
+	t.lane, t.drafts = tb.db.OpenLane(t.steps, t.request != nil), &drafts{}
 }
 
 // find returns an open transaction of an owner, or nil.
@@ -182,13 +172,13 @@ func (tb *Table) Step(c *record.Change, index uint64, rec []byte) (res record.Re
 		res.Fault, err = tb.commit(c, index, t)
 	case step.Op == record.StepRollback:
 		err = tb.rollback(t)
-	case step.Op <= record.StepCheck && (len(t.steps) == maxSteps || t.bytes+len(step.Data) > maxBytes):
+	case step.Op <= record.StepCheck && !t.hasRoom(step.Data):
 		res.Fault, err = errTooLarge, tb.rollback(t)
 	default:
 		if step.Op == record.StepExec && t != tb.holder {
 			tb.noteWrites(c, index)
 		}
-		res.Count, res.Fault = tb.proceed(c, index, t, &step)
+		res.Count, res.Fault, err = tb.proceed(c, index, t, &step)
 	}
 	res.Offset = c.Offset
 	return res, err
@@ -197,44 +187,45 @@ func (tb *Table) Step(c *record.Change, index uint64, rec []byte) (res record.Re
 // proceed stages a step that does not end its transaction.
 func (tb *Table) proceed(
 	c *record.Change, index uint64, t *transaction, step *record.SQLStep,
-) (number uint64, refused *fault.Error) {
+) (number uint64, refused *fault.Error, err error) {
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
-	t.active, t.activity = c.Time, t.activity+1
-	next := sqlite.Step{Op: step.Op, Format: c.Format, Time: c.Time}
+	t.touch(c.Time)
 	switch step.Op {
 	case record.StepKeepAlive:
-		return 0, nil
+		return 0, nil, nil
 	case record.StepRead:
 		if t.readAt == 0 && t != tb.holder {
 			t.readAt = index
 		}
-		return 0, nil
+		return 0, nil, nil
 	case record.StepExec:
-		next.Exec, refused = bytes.Clone(step.Data), tb.upgrade(t, index)
-	case record.StepSavepoint, record.StepRelease, record.StepRollbackTo:
-		next.Depth, refused = t.savepoint(step.Op, string(step.Data))
-	}
-	if refused != nil {
-		return 0, refused
-	}
-	if t != tb.holder { // nothing is written, so only the open savepoints matter
-		t.steps = nil
-		for depth := range t.savepoints {
-			t.addStep(sqlite.Step{Op: record.StepSavepoint, Depth: uint64(depth)})
+		if refused := tb.upgrade(c, index, t); refused != nil {
+			return 0, refused, nil
 		}
-		return 0, nil
 	}
-	t.addStep(next)
-	return uint64(len(t.steps)), nil
+	next, refused := t.next(step.Op, bytes.Clone(step.Data), c.Format, c.Time)
+	switch {
+	case refused != nil:
+		return 0, refused, nil
+	case t != tb.holder:
+		t.keepSavepointsOnly(next.head.savepoints)
+		return 0, nil, nil
+	}
+	return next.head.Step, nil, tb.add(t, next)
 }
 
+// touch restarts the timeout. It is called with Table.mu held.
+func (t *transaction) touch(now int64) { t.active, t.activity = now, t.activity+1 }
+
 // upgrade takes the lock for a write. It is called with mu held.
-func (tb *Table) upgrade(t *transaction, index uint64) *fault.Error {
+func (tb *Table) upgrade(c *record.Change, index uint64, t *transaction) *fault.Error {
 	switch {
 	case t == tb.holder:
 	case t.mode == record.SQLReadOnly:
 		return sqlite.ErrReadOnly
+	case t.outdated && c.Format < formatLockedMessage:
+		return errOutdatedBefore8
 	case t.outdated:
 		return sqlite.ErrOutdated
 	case tb.holder != nil:
@@ -245,36 +236,18 @@ func (tb *Table) upgrade(t *transaction, index uint64) *fault.Error {
 	return nil
 }
 
-// savepoint changes the stack of savepoints, and returns the depth of the named one.
-func (t *transaction) savepoint(op record.SQLStepOp, name string) (depth uint64, refused *fault.Error) {
-	if op == record.StepSavepoint {
-		if len(t.savepoints) == maxSavepoints || len(name) > maxNameBytes {
-			return 0, errSavepoint
-		}
-		t.savepoints = append(slices.Clip(t.savepoints), name) // snapshots share the old slice
-		return uint64(len(t.savepoints) - 1), nil
-	}
-	for i, have := range slices.Backward(t.savepoints) {
-		if have == name {
-			t.savepoints = t.savepoints[:i+1]
-			if op == record.StepRelease {
-				t.savepoints = t.savepoints[:i]
-			}
-			return uint64(i), nil
-		}
-	}
-	return 0, sqlite.ErrNoSavepoint(name)
-}
-
 func (tb *Table) commit(c *record.Change, index uint64, t *transaction) (refused *fault.Error, err error) {
 	if t.lockedAt == index {
 		return errTooEarly, nil // its lane has not started
 	}
-	if t == tb.holder {
-		refused, err = tb.db.CommitLane(c, index)
+	defer tb.remove(t)
+	if t != tb.holder {
+		return nil, nil
 	}
-	tb.remove(t)
-	return refused, err
+	if err := tb.endDrafting(t); err != nil {
+		return nil, err
+	}
+	return tb.db.CommitLane(c, index)
 }
 
 func (tb *Table) rollback(t *transaction) (err error) {

@@ -197,6 +197,7 @@ func silentPeer(t *testing.T) (address string) {
 			if err != nil {
 				return
 			}
+			defer c.Close() // the garbage collector would close it at once
 			if _, _, err := readPreface(c); err == nil {
 				_ = replyPreface(c, StatusOK, Preface{Node: "a", Cluster: ClusterID{1}})
 			}

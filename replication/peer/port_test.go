@@ -240,9 +240,11 @@ func TestConnectionLimitPerPeer(t *testing.T) {
 	b := startPeer(t, "b", nil, nil)
 	go func() { // raft's part, which takes what it gets
 		for {
-			if _, err := a.StreamLayer().Accept(); err != nil {
+			c, err := a.StreamLayer().Accept()
+			if err != nil {
 				return
 			}
+			defer c.Close()
 		}
 	}()
 	var conns []net.Conn
@@ -254,6 +256,7 @@ func TestConnectionLimitPerPeer(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		defer c.Close()
 		conns = append(conns, c)
 	}
 	_, err := b.StreamLayer().Dial(raftAddr(a), time.Second)

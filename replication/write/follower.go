@@ -42,7 +42,7 @@ func (w *Writer) forward() bool {
 		return false
 	}
 	var own []*proposal
-	queued := !w.queue.empty()
+	queued := w.queue.due()
 	// Connect first: what stays in the queue is certainly not written.
 	if queued && w.connect(w.route.leader) != nil {
 		w.cfg.Leadership.WaitChange(w.cfg.Tasks)

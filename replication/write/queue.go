@@ -1,6 +1,7 @@
 package write
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -34,7 +35,8 @@ const (
 type proposal struct {
 	records [][]byte
 	bytes   int
-	arrived time.Time // in the queue
+	arrived time.Time     // in the queue
+	linger  time.Duration // how long it waits for another proposal; see Linger
 	ticket  session.Ticket
 	forwardOptions
 	state   atomic.Int32
@@ -107,7 +109,7 @@ func (q *queue) put(p *proposal) error {
 	p.arrived = time.Now()
 	q.items = append(q.items, p)
 	q.bytes += p.bytes
-	if len(q.items) >= q.wakeAt {
+	if len(q.items) >= q.wakeAt && p.linger == 0 {
 		q.wake.Notify()
 	}
 	return nil
@@ -137,7 +139,12 @@ func (q *queue) setWakeThreshold(n int) bool {
 	return true
 }
 
-func (q *queue) empty() bool { return q.len() == 0 }
+// due reports whether there is something to take.
+func (q *queue) due() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return slices.ContainsFunc(q.items, func(p *proposal) bool { return p.linger == 0 || time.Since(p.arrived) >= p.linger })
+}
 
 // take removes proposals from the front up to the limits of one entry, at
 // least one, and marks them taken. Abandoned ones are dropped.

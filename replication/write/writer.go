@@ -71,6 +71,14 @@ func New(cfg Config) *Writer {
 // Close refuses the writes that are queued, and all later ones.
 func (w *Writer) Close() { w.queue.close() }
 
+type lingerKey struct{}
+
+// Linger returns a context for records that are not urgent. Each waits up to d for a later record of this
+// node, with which it shares an entry. It keeps its place in the order.
+func Linger(ctx context.Context, d time.Duration) context.Context {
+	return context.WithValue(ctx, lingerKey{}, d)
+}
+
 // Propose appends rec to the log, from any node, and returns its result once
 // this node has applied it. If the leader is lost, it tries the next one until ctx
 // ends; rec takes effect at most once. The error is a *fault.Error: NoLeader and
@@ -86,8 +94,12 @@ func (w *Writer) Propose(ctx context.Context, rec []byte) ([]byte, error) {
 	}
 	p := newProposal([][]byte{rec}, session.Ticket{})
 	p.parents = w.tracer.parents(ctx)
+	p.linger, _ = ctx.Value(lingerKey{}).(time.Duration)
 	if err := w.queue.put(p); err != nil {
 		return nil, err
+	}
+	if p.linger > 0 {
+		defer time.AfterFunc(p.linger, w.queue.wake.Notify).Stop()
 	}
 	select {
 	case <-p.done:
@@ -125,6 +137,9 @@ func (w *Writer) Run() {
 // pumpOnce takes one batch. It returns false if nothing waits or no leader is known.
 func (w *Writer) pumpOnce() bool {
 	if term, ok := w.cfg.Leadership.Leading(); ok {
+		if !w.queue.due() {
+			return false
+		}
 		taken := w.queue.take()
 		if len(taken) == 0 {
 			return false

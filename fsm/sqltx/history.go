@@ -1,0 +1,124 @@
+package sqltx
+
+import (
+	"slices"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
+	"github.com/kissvdb/kissvdb/internal/fault"
+)
+
+// Limits of a transaction's steps. They are part of the meaning of the log.
+const (
+	MaxSteps      = 100_000
+	maxBytes      = 64 << 20 // of the statements and parameters
+	maxSavepoints = 256      // nested ones
+	maxNameBytes  = 256      // of a savepoint
+)
+
+var errSavepoint = fault.New(fault.InvalidArgument,
+	"at most %d savepoints may be nested, with names of at most %d bytes", maxSavepoints, maxNameBytes)
+
+// Start returns the position of a transaction that has no steps.
+func Start(id uint64) record.SQLPosition { return record.SQLPosition{Chain: id} }
+
+// head is the state of a transaction after one of its steps. It is immutable.
+type head struct {
+	record.SQLPosition
+	id         uint64
+	savepoints []string
+	bytes      int // of the steps so far
+}
+
+// link is a step and the head after it.
+type link struct {
+	step sqlite.Step
+	head head
+}
+
+// hasRoom reports whether a step with this data may follow.
+func (h *head) hasRoom(data []byte) bool { return h.Step < MaxSteps && h.bytes+len(data) <= maxBytes }
+
+// next returns the step that would follow. data is that of a record.SQLStep, and is retained.
+func (h *head) next(op record.SQLStepOp, data []byte, format uint64, time int64) (l link, refused *fault.Error) {
+	step, savepoints := sqlite.Step{Op: op, Format: format, Time: time}, h.savepoints
+	switch op {
+	case record.StepExec:
+		step.Exec = data
+	case record.StepSavepoint, record.StepRelease, record.StepRollbackTo:
+		savepoints, step.Depth, refused = changeSavepoints(savepoints, op, string(data))
+	}
+	l = h.link(step)
+	l.head.savepoints = savepoints
+	return l, refused
+}
+
+// link gives a step its seed and its position.
+func (h *head) link(step sqlite.Step) link {
+	step.Seed = sqlite.Seed(h.id, h.Step)
+	inputs := []byte{byte(step.Op)}
+	for _, n := range [...]uint64{step.Depth, step.Format, uint64(step.Time)} {
+		inputs = record.AppendUint(inputs, n)
+	}
+	after := *h
+	after.Step, after.Time, after.Chain = h.Step+1, step.Time, record.Chain(h.Chain, inputs, step.Exec)
+	after.bytes += len(step.Exec)
+	return link{step, after}
+}
+
+// changeSavepoints returns the stack of savepoints after a statement, and the depth of the named one.
+func changeSavepoints(
+	stack []string, op record.SQLStepOp, name string,
+) (after []string, depth uint64, refused *fault.Error) {
+	if op == record.StepSavepoint {
+		if len(stack) == maxSavepoints || len(name) > maxNameBytes {
+			return nil, 0, errSavepoint
+		}
+		return append(slices.Clip(stack), name), uint64(len(stack)), nil
+	}
+	for i, have := range slices.Backward(stack) {
+		if have != name {
+			continue
+		}
+		if op == record.StepRelease {
+			return stack[:i], uint64(i), nil
+		}
+		return stack[:i+1], uint64(i), nil
+	}
+	return nil, 0, sqlite.ErrNoSavepoint(name)
+}
+
+// history is the steps of a transaction that are in the log.
+type history struct {
+	head
+	steps  []sqlite.Step
+	chains []uint64 // of each
+}
+
+func newHistory(id uint64) history { return history{head: head{SQLPosition: Start(id), id: id}} }
+
+func (h *history) append(l link) {
+	h.head = l.head
+	h.steps = append(h.steps, l.step)
+	h.chains = append(h.chains, l.head.Chain)
+}
+
+// restoreStep appends a step without changing the savepoints.
+func (h *history) restoreStep(step sqlite.Step) { h.append(h.link(step)) }
+
+// keepSavepointsOnly replaces the history of a transaction that has not written by its open savepoints.
+func (h *history) keepSavepointsOnly(savepoints []string) {
+	*h = newHistory(h.id)
+	h.savepoints = savepoints
+	for depth := range savepoints {
+		h.restoreStep(sqlite.Step{Op: record.StepSavepoint, Depth: uint64(depth)})
+	}
+}
+
+// position returns the position of a step that the history has.
+func (h *history) position(step uint64) record.SQLPosition {
+	if step == 0 {
+		return Start(h.id)
+	}
+	return record.SQLPosition{Step: step, Time: h.steps[step-1].Time, Chain: h.chains[step-1]}
+}
