@@ -96,7 +96,7 @@ var floorPlan = map[string][]string{
 	"fsm/sqlite/sqlmath": {},
 	"fsm/sqlite/syntax":  {"fsm/record", "internal/fault"},
 	"fsm/sqltx":          {"fsm/record", "fsm/sqlite", "internal/fault"},
-	"fsm/state":          {"fsm/filter", "fsm/record", "fsm/spill", "internal/fault"},
+	"fsm/state":          {"fsm/cache", "fsm/filter", "fsm/record", "fsm/spill", "internal/fault"},
 	"fsm/text":           {"fsm/cache"},
 	"fsm/vector": {
 		"fsm/cache", "fsm/filter", "fsm/record", "fsm/search", "fsm/vector/hnsw", "fsm/vector/kernel",

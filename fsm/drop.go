@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"errors"
-	"math"
 	"runtime/debug"
 
 	"github.com/kissvdb/kissvdb/fsm/doc"
@@ -44,7 +43,7 @@ func (f *FSM) emptyStores() (bytes int64, err error) {
 	for _, r := range v.Vectors.Readers(v.Offset, v.Time) {
 		bytes += r.Memory()
 	}
-	v.State.DropIdleIndexes(0, math.MaxInt64) // ends their builds, which hold the items
+	v.State.DropIndexes() // their builds hold the items
 	v.Dropped, v.State, v.Idempotency = make(chan struct{}), state.New(), idempotency.Stats{}
 	v.Docs = doc.New(v.State, f.cache)
 	f.idempotency, f.repacker = idempotency.New(), state.NewRepacker(v.State)

@@ -15,7 +15,7 @@ import (
 
 // people returns a state with n documents in one collection, written in no
 // order of their ids, and its index.
-func people(b *testing.B, n int) (*state.Store, *doc.Index, *record.Change) {
+func people(b testing.TB, n int) (*state.Store, *doc.Index, *record.Change) {
 	b.Helper()
 	var (
 		store  = state.New()
@@ -65,21 +65,16 @@ func BenchmarkFind(b *testing.B) {
 				}
 				q.Filter = f
 			}
-			find := func() {
-				if _, _, err := index.Reader("people", change.Offset, change.Time).Find(context.Background(), q); err != nil {
-					b.Fatal(err)
-				}
-			}
-			find()
+			find(b, index, change.Offset, q)
 			for b.Loop() {
-				find()
+				find(b, index, change.Offset, q)
 			}
 		})
 	}
 }
 
 // BenchmarkSort finds a page of 20 among 100,000 documents in an order that was asked for
-// before. One in 4,096 writes makes a segment full, whose order must be built.
+// before.
 func BenchmarkSort(b *testing.B) {
 	store, index, change := people(b, 100_000)
 	for _, c := range []struct {
@@ -108,24 +103,15 @@ func BenchmarkSort(b *testing.B) {
 				}
 			}
 			i := 0
-			find := func() {
+			find(b, index, change.Offset, q)
+			for ; b.Loop(); i++ {
 				if c.write {
 					change.Reset(1, change.Offset)
 					write(store, index, change, i*7919%100_000)
 				}
-				items, _, err := index.Reader("people", change.Offset, change.Time).Find(context.Background(), q)
-				if err != nil {
-					b.Fatal(err)
+				if q.After = find(b, index, change.Offset, q); i%100 == 0 {
+					q.After = ""
 				}
-				q.After = ""
-				if i%100 > 0 && len(items) == q.Limit {
-					q.After = q.Next(items[len(items)-1])
-				}
-				i++
-			}
-			find()
-			for b.Loop() {
-				find()
 			}
 		})
 	}
@@ -140,11 +126,10 @@ func BenchmarkFirstSort(b *testing.B) {
 	}
 	for b.Loop() {
 		b.StopTimer()
+		store.DropIndexes()
 		index := doc.New(store, nil)
 		b.StartTimer()
-		if _, _, err := index.Reader("people", 1, 1).Find(context.Background(), &doc.Query{Sort: sort, Limit: 20}); err != nil {
-			b.Fatal(err)
-		}
+		find(b, index, 1, &doc.Query{Sort: sort, Limit: 20})
 	}
 }
 

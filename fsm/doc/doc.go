@@ -9,14 +9,16 @@
 // row and marks the previous one as dead. When most rows of a segment are dead,
 // the others are appended again and the segment is dropped. Rows never change,
 // so a segment keeps what was computed for it: an index of a field is built when
-// a filter first names the field, and an order when a search first asks for it.
-// Both are entries of the node's cache; where that has no room, rows are scanned.
+// a filter first names the field. That is an entry of the node's cache; where that has
+// no room, rows are scanned. A find prefers an ordered index of the state, from which
+// it reads only its page.
 //
 //	doc.go      the index: all collections
 //	segment.go  rows, and the segments they are in
-//	find.go     a find, page by page; package filter has the filters
+//	reader.go   a collection at one offset, and the rows that match a filter
+//	find.go     a find: from an ordered index, or else from those rows
+//	page.go     the first documents of an order, and the position at which a page begins
 //	search.go   a ranked search; package search has the ranking
-//	order.go    the order of a find, and the position at which a page begins
 //	keys.go     the read-only docidx: keys of the older server
 package doc
 
@@ -38,11 +40,20 @@ type Index struct {
 	collections *btree.Map[string, *collection]
 	live        int
 	cache       *cache.Cache
+	store       *state.Store
+
+	minSorted, minFiltered int // see minSortedDocuments
 }
 
 // New returns the index of the documents in s. Searches keep what they build in c; nil = no limit.
 func New(s *state.Store, c *cache.Cache) *Index {
-	x := &Index{collections: &btree.Map[string, *collection]{}, cache: c}
+	x := &Index{
+		collections: &btree.Map[string, *collection]{}, cache: c, store: s,
+		minSorted: minSortedDocuments, minFiltered: minFilteredDocuments,
+	}
+	if c != nil {
+		s.SetCache(c)
+	}
 	for item := range s.All(record.DocumentPrefix) {
 		x.Replace(0, nil, item)
 	}
@@ -80,7 +91,7 @@ func (x *Index) Size() func() int64 {
 	return func() int64 {
 		n := rows * int64(unsafe.Sizeof(row{}))
 		for _, s := range segments {
-			n += int64(unsafe.Sizeof(*s)) + s.index.Bytes() + s.orders.Bytes()
+			n += int64(unsafe.Sizeof(*s)) + s.index.Bytes()
 		}
 		for _, c := range collections {
 			n += c.vocabulary.Bytes()

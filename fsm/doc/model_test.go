@@ -27,6 +27,7 @@ type world struct {
 	store  *state.Store
 	index  *doc.Index
 	change record.Change
+	offset uint64 // of the last commit
 }
 
 // collection returns the name of one: nearly always that of the large one.
@@ -47,8 +48,11 @@ func (w *world) key() []byte {
 	return []byte(record.DocumentKey(w.collection(), id))
 }
 
+// long is a text whose order key is cut.
+var long = strings.Repeat("l", filter.MaxOrderKey)
+
 func (w *world) value() []byte {
-	text := func() string { return []string{"", "x", "y", "b:c", "c", `q\"`}[w.rng.IntN(6)] }
+	text := func() string { return []string{"", "x", "y", "b:c", "c", `q\"`, long + "a", long + "b"}[w.rng.IntN(8)] }
 	switch w.rng.IntN(12) {
 	case 0:
 		return []byte(`"x"`)
@@ -71,10 +75,9 @@ func (w *world) put() record.StatePut {
 	return p
 }
 
-// step applies an entry.
-func (w *world) step() {
-	w.change.Reset(w.change.Time+int64(w.rng.IntN(3)), w.change.Offset)
-	for range w.rng.IntN(4) {
+// stage stages some records.
+func (w *world) stage(records int) {
+	for range records {
 		switch w.rng.IntN(10) {
 		case 0:
 			w.store.Delete(&w.change, &record.StateDelete{Key: w.key()})
@@ -91,9 +94,33 @@ func (w *world) step() {
 			w.store.Put(&w.change, &p)
 		}
 	}
+}
+
+// step completes an entry.
+func (w *world) step() {
+	w.change.Reset(w.change.Time+int64(w.rng.IntN(3)), w.change.Offset)
+	w.stage(w.rng.IntN(4))
 	w.store.Commit(func(old, item *state.Item) { w.index.Replace(w.change.Offset, old, item) })
-	if w.rng.IntN(8000) == 0 {
-		w.index = doc.New(w.store, w.cache) // as after a restore
+	if w.offset = w.change.Offset; w.rng.IntN(8000) == 0 {
+		w.restore()
+	}
+}
+
+func (w *world) restore() {
+	w.index = doc.New(w.store, w.cache)
+	w.index.OrderAll()
+}
+
+// reader returns a reader for a query. Most wait for their ordered index.
+func (w *world) reader(collection string, scope *filter.Scope, q *doc.Query) *doc.Reader {
+	for {
+		r := w.index.Reader(collection, w.offset, w.change.Time).Within(scope)
+		built := w.index.Prepare(r, q.Filter, q.Sort)
+		if built == nil || w.rng.IntN(10) == 0 {
+			return r
+		}
+		w.stage(1) // into the backlog
+		<-built
 	}
 }
 
@@ -123,7 +150,8 @@ type probe struct {
 func (w *world) probe(all []document) probe {
 	filters := []string{"", `{}`, `{"a":"x"}`, `{"n":{"$gte":10,"$lt":30}}`, `{"n":7}`, `{"a":{"$ne":"x"}}`, `{"a.b":{"$exists":true}}`,
 		`{"list":{"$contains":"y"},"n":{"$in":[1,2,3,4]}}`, `{"$or":[{"u":"17"},{"n":null}]}`, `[]`, `{"a":{"$gt":"b"}}`, `{"$text":"Ý"}`,
-		`{"$id":{"$gte":"0100","$lt":"x:01"}}`, `{"$or":[{"$id":"0017"},{"$id":{"$text":"é"}}]}`, `{"$text":"x y","n":{"$lt":40}}`}
+		`{"$id":{"$gte":"0100","$lt":"x:01"}}`, `{"$or":[{"$id":"0017"},{"$id":{"$text":"é"}}]}`, `{"$text":"x y","n":{"$lt":40}}`,
+		`{"a":"y","n":{"$gt":45}}`, `{"n":{"$lte":3}}`, `{"a":"` + long + `a"}`, `{"a":{"$gt":"` + long + `a"}}`}
 	l := probe{text: filters[w.rng.IntN(len(filters))], query: doc.Query{Limit: 1 + w.rng.IntN(60)}}
 	if l.text != "" {
 		f, err := filter.Parse([]byte(l.text))
@@ -136,10 +164,13 @@ func (w *world) probe(all []document) probe {
 		l.query.After = fmt.Sprintf("%04d", w.rng.IntN(w.ids))
 	}
 	collection := w.collection()
-	l.reader = w.index.Reader(collection, w.change.Offset, w.change.Time)
+	var rule *filter.Filter
+	if w.rng.IntN(4) == 0 {
+		rule, _ = filter.Parse([]byte([]string{`{"a":"x"}`, `{"n":{"$gte":20}}`}[w.rng.IntN(2)]))
+	}
 	var matching []document
 	for _, d := range all {
-		if d.collection == collection && l.query.Filter.Match(d.id, d.value) {
+		if d.collection == collection && l.query.Filter.Match(d.id, d.value) && rule.Match(d.id, d.value) {
 			matching = append(matching, d)
 		}
 	}
@@ -148,6 +179,8 @@ func (w *world) probe(all []document) probe {
 	for _, d := range w.sort(&l.query, matching) {
 		ids = append(ids, d.id)
 	}
+	scope := &filter.Scope{Filter: func(record.Model, string) *filter.Filter { return rule }}
+	l.reader = w.reader(collection, scope, &l.query)
 	more := len(ids) > l.query.Limit
 	l.want = fmt.Sprint(ids[:min(len(ids), l.query.Limit)], more)
 	return l
@@ -207,7 +240,7 @@ func (w *world) collections(all []document) {
 		want[d.collection]++
 	}
 	var names []string
-	for _, r := range w.index.Readers(w.change.Offset, w.change.Time) {
+	for _, r := range w.index.Readers(w.offset, w.change.Time) {
 		n, err := r.Count(w.t.Context(), nil)
 		if err != nil {
 			w.t.Fatal(err)
@@ -272,7 +305,7 @@ func (w *world) span(all []document) span {
 	}
 	// All collections are four. A span of fewer says when it may miss keys.
 	for few := range 4 {
-		s.keys = w.index.Keys(prefix, after, few+1, w.change.Offset, w.change.Time, state.AllKeys)
+		s.keys = w.index.Keys(prefix, after, few+1, w.offset, w.change.Time, state.AllKeys)
 		s.check(w.t, few == 3)
 	}
 	return s
@@ -305,7 +338,7 @@ func (s *span) check(t *testing.T, whole bool) {
 
 func (w *world) checkKey(key string, ids []string) {
 	w.t.Helper()
-	item, err := w.index.Reader("a", w.change.Offset, w.change.Time).Key(w.t.Context(), key)
+	item, err := w.index.Reader("a", w.offset, w.change.Time).Key(w.t.Context(), key)
 	if err != nil || (item != nil) != (len(ids) > 0) {
 		w.t.Fatalf("%s is %v, %v; its ids are %q", key, item, err, ids)
 	}
@@ -315,7 +348,7 @@ func (w *world) checkKey(key string, ids []string) {
 }
 
 // TestModel compares the index with a scan of all documents, for readers that are used at
-// once or after many more changes, with ample, little and no memory for indexes.
+// once or after many more changes, beside staged changes, with ample, little and no memory for indexes.
 func TestModel(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ ids, steps, every, memory int }{
@@ -327,7 +360,7 @@ func TestModel(t *testing.T) {
 		t.Run(fmt.Sprint(c.ids, "/", c.memory), func(t *testing.T) {
 			w := &world{t: t, rng: rand.New(rand.NewPCG(uint64(c.ids), 2)), ids: c.ids, store: state.New(), cache: cache.New()}
 			w.cache.SetLimit(int64(c.memory))
-			w.index = doc.New(w.store, w.cache)
+			w.restore()
 			var (
 				kept  []probe
 				spans []span
@@ -342,7 +375,11 @@ func TestModel(t *testing.T) {
 				if n := w.index.Len(); n < len(all) {
 					t.Fatalf("%d documents, want %d", n, len(all))
 				}
-				for range 6 {
+				w.stage(w.rng.IntN(20)) // readers must not see these
+				if w.rng.IntN(3) == 0 {
+					w.store.DropIndexes() // so that other orders get one
+				}
+				for range 12 {
 					l := w.probe(all)
 					l.check(t)
 					kept = append(kept, l)
@@ -356,6 +393,7 @@ func TestModel(t *testing.T) {
 			for _, s := range spans {
 				s.check(t, true)
 			}
+			w.step()
 			var last record.Change
 			last.Reset(1<<40, w.change.Offset)
 			for _, item := range slices.SortedFunc(w.store.All(""), func(a, b *state.Item) int { return cmp.Compare(a.Key(), b.Key()) }) {

@@ -37,6 +37,11 @@ func TestConcurrentReaders(t *testing.T) {
 		offset = change.Offset
 	}
 	write(0)
+	index.OrderAll()
+	backwards, err := filter.ParseSort([]string{"-i"})
+	if err != nil {
+		t.Fatal(err)
+	}
 	done := make(chan struct{})
 	var wg sync.WaitGroup
 	for range readers {
@@ -49,11 +54,18 @@ func TestConcurrentReaders(t *testing.T) {
 				}
 				mu.RLock()
 				item, _ := store.Get("doc:c:0000", 1)
-				reader := index.Reader("c", offset, 1)
+				version, _ := filter.Lookup(item.Value(), "v")
+				f, _ := filter.Parse([]byte(`{"v":` + version + `}`))
+				finds := map[*filter.Sort]*doc.Reader{}
+				for _, sort := range []*filter.Sort{nil, backwards} {
+					finds[sort] = index.Reader("c", offset, 1)
+					index.Prepare(finds[sort], f, sort)
+				}
 				size := index.Size()
 				mu.RUnlock()
-				version, _ := filter.Lookup(item.Value(), "v")
-				findVersion(t, reader, version, documents)
+				for sort, reader := range finds {
+					findVersion(t, reader, &doc.Query{Filter: f, Sort: sort, Limit: documents}, version)
+				}
 				if n := size(); n < documents*16 {
 					t.Errorf("the index takes %d bytes", n)
 				}
@@ -68,23 +80,13 @@ func TestConcurrentReaders(t *testing.T) {
 }
 
 // findVersion finds all documents of a version, and reads their key of the index.
-func findVersion(t *testing.T, reader *doc.Reader, version string, documents int) {
-	f, err := filter.Parse([]byte(`{"v":` + version + `}`))
-	if err != nil {
-		t.Error(err)
-		return
-	}
-	backwards, err := filter.ParseSort([]string{"-i"})
-	if err != nil {
-		t.Error(err)
-	}
-	for _, sort := range []*filter.Sort{nil, backwards} {
-		found, more, err := reader.Find(t.Context(), &doc.Query{Filter: f, Sort: sort, Limit: documents})
-		if err != nil || more || len(found) != documents {
-			t.Errorf("version %s: %d documents, %v, %v", version, len(found), more, err)
-		} else if first := found[0].Key(); (first == "doc:c:0000") != (sort == nil) {
-			t.Errorf("version %s sorted by %q begins with %s", version, sort, first)
-		}
+func findVersion(t *testing.T, reader *doc.Reader, q *doc.Query, version string) {
+	documents := q.Limit
+	found, more, err := reader.Find(t.Context(), q)
+	if err != nil || more || len(found) != documents {
+		t.Errorf("version %s: %d documents, %v, %v", version, len(found), more, err)
+	} else if first := found[0].Key(); (first == "doc:c:0000") != (q.Sort == nil) {
+		t.Errorf("version %s sorted by %q begins with %s", version, q.Sort, first)
 	}
 	key := "docidx:c:v:" + version[1:len(version)-1]
 	if item, err := reader.Key(t.Context(), key); err != nil || item == nil || len(item.Value()) != len(`{"ids":[]}`)+documents*len(`"0000",`)-1 {

@@ -2,13 +2,10 @@ package doc
 
 import (
 	"context"
-	"slices"
-	"sync"
 
 	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/search"
 	"github.com/kissvdb/kissvdb/fsm/state"
-	"github.com/kissvdb/kissvdb/fsm/text"
 )
 
 // Search asks for documents by their relevance to a text.
@@ -35,16 +32,12 @@ type Hit struct {
 	Highlights map[string][]search.Range // nil unless they were requested
 }
 
-// bitmapPool reuses the two bitmaps of each segment.
-var bitmapPool = sync.Pool{New: func() any { return new([][2]text.Set) }}
-
 // Search returns the matches with the highest scores, and by id for equal scores. The error is
 // that of search.Run.
 func (r *Reader) Search(ctx context.Context, q *Search) (*Results, error) {
 	segments := make([]search.Segment, len(r.segments))
-	buffers := bitmapPool.Get().(*[][2]text.Set)
+	buffers := takeBitmaps(len(segments))
 	defer bitmapPool.Put(buffers)
-	*buffers = slices.Grow((*buffers)[:0], len(segments))[:len(segments)]
 	for i, s := range r.segments {
 		if err := r.check(ctx, q.Filter, i); err != nil {
 			return nil, err
@@ -91,11 +84,10 @@ func (r *Reader) first(
 	}
 	p := page{limit: q.Offset + q.Limit}
 	for i := 0; i < len(segments) && ctx.Err() == nil; i++ {
-		r.collect(&p, r.segments[i], r.rows(i), segments[i].Matches)
+		r.collect(&p, i, segments[i].Matches)
 	}
-	p.trim()
-	for _, entry := range p.entries {
-		hits = append(hits, Hit{Item: entry.item})
+	for _, item := range p.items() {
+		hits = append(hits, Hit{Item: item})
 	}
 	return hits, ctx.Err()
 }

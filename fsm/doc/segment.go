@@ -2,7 +2,6 @@ package doc
 
 import (
 	"slices"
-	"sort"
 	"strings"
 	"sync/atomic"
 
@@ -38,8 +37,8 @@ func (r *row) alive(offset uint64, now int64) bool {
 // segment is a block of rows of a collection. Rows are only appended, and never change
 // except for deletedAt.
 type segment struct {
-	first uint64 // number of its first row
-	rows  []row  // readers keep a slice of it
+	slot uint32 // its index in collection.slots
+	rows []row  // readers keep a slice of it
 	// mortal has a bit for each row that is dead or has an expiry. The others are alive for all
 	// readers that see them.
 	mortal [segmentRows / 64]atomic.Uint64
@@ -49,13 +48,11 @@ type segment struct {
 	bytes     int // of all rows
 	deadBytes int
 
-	// Built by readers.
-	index  filter.Index
-	orders cache.Map[order] // by filter.Sort.String; only of a full segment
+	index filter.Index // built by readers
 }
 
 func (s *segment) setMortal(item *state.Item) {
-	i := item.Row - s.first
+	i := item.Row % segmentRows
 	s.mortal[i/64].Or(1 << (i % 64))
 }
 
@@ -63,8 +60,9 @@ func (s *segment) setMortal(item *state.Item) {
 type collection struct {
 	// segments is in the order of the rows. All but the last are full. Readers keep the
 	// slice, whose elements never change.
-	segments   []*segment
-	next       uint64 // number of the next segment's first row
+	segments []*segment
+	// slots has the segments by the Row of their items, divided by segmentRows; nil = free.
+	slots      []*segment
 	live       int
 	expiring   int // live documents with an expiry
 	cache      *cache.Cache
@@ -83,16 +81,15 @@ func (c *collection) count(item *state.Item, by int) {
 func (c *collection) add(item *state.Item) {
 	last := len(c.segments) - 1
 	if last < 0 || len(c.segments[last].rows) == segmentRows {
-		s := &segment{first: c.next, index: filter.Index{Cache: c.cache}}
+		s := c.newSegment()
 		if last >= 0 { // a large collection will probably fill it
 			s.rows = make([]row, 0, segmentRows)
 		}
 		c.segments = append(c.segments, s)
-		c.next += segmentRows
 		last++
 	}
 	s := c.segments[last]
-	item.Row = s.first + uint64(len(s.rows))
+	item.Row = s.slot*segmentRows + uint32(len(s.rows))
 	s.rows = append(s.rows, row{item: item})
 	if item.ExpiresAt != 0 {
 		s.setMortal(item)
@@ -101,27 +98,38 @@ func (c *collection) add(item *state.Item) {
 	c.count(item, 1)
 }
 
+// newSegment returns an empty segment in a free slot.
+func (c *collection) newSegment() *segment {
+	slot := slices.Index(c.slots, nil)
+	if slot < 0 {
+		slot = len(c.slots)
+		c.slots = append(c.slots, nil)
+	}
+	c.slots[slot] = &segment{slot: uint32(slot), index: filter.Index{Cache: c.cache}}
+	return c.slots[slot]
+}
+
 // remove marks the row of an item as dead.
 func (c *collection) remove(offset uint64, item *state.Item) {
-	i := sort.Search(len(c.segments), func(i int) bool { return c.segments[i].first > item.Row }) - 1
-	s := c.segments[i]
+	s := c.slots[item.Row/segmentRows]
 	// Readers of the rows before they were moved see an offset at which this one is
 	// alive, so they need not be updated.
-	atomic.StoreUint64(&s.rows[item.Row-s.first].deletedAt, offset)
+	atomic.StoreUint64(&s.rows[item.Row%segmentRows].deletedAt, offset)
 	s.setMortal(item)
 	s.dead++
 	s.deadBytes += size(item)
 	c.count(item, -1)
 	allowed := max(s.bytes-s.deadBytes, minDeadBytes+deadBytesPerRow*(len(s.rows)-s.dead))
 	if s.dead >= segmentRows/2 || s.deadBytes+rowOverhead*s.dead >= allowed {
-		c.rebuildSegment(i)
+		c.rebuildSegment(s)
 	}
 }
 
 // rebuildSegment removes a segment and appends its live rows again. Readers that have
 // the segment do not see the copies, and others no longer see the segment.
-func (c *collection) rebuildSegment(i int) {
-	s := c.segments[i]
+func (c *collection) rebuildSegment(s *segment) {
+	i := slices.Index(c.segments, s)
+	c.slots[s.slot] = nil
 	c.segments = slices.Concat(c.segments[:i], c.segments[i+1:])
 	for j := range s.rows {
 		if r := &s.rows[j]; r.deletedAt == 0 {

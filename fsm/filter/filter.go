@@ -59,7 +59,7 @@
 //	wordindex.go, terms.go, facets.go        its words, terms and counts of values
 //	sort.go, fields.go, merge.go             Sort, Fields and Merge
 //	update.go, now.go                        Update and its $now
-//	span.go, orderkey.go                     its range of an ordered index, and the keys of that
+//	span.go, orderkey.go                     the range of an ordered index that has a filter's matches; its keys
 package filter
 
 import (

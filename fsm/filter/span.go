@@ -14,46 +14,67 @@ const maxEqualities = 4
 type Span struct {
 	Order    *Sort  // of the index
 	From, To string // prefixes of order keys, both included
+
+	equal []string // the values of the first fields of Order
 }
 
 // Beyond reports whether an order key sorts after the span.
 func (s *Span) Beyond(key string) bool { return key > s.To && !strings.HasPrefix(key, s.To) }
+
+// KeyOf returns the order key of a document in the span, from the output of Sort.AppendKey.
+func (s *Span) KeyOf(id, sortKey string) string {
+	values := make([]string, len(s.Order.fields))
+	findAll(values, s.Order.queries, id, sortKey)
+	copy(values, s.equal)
+	return string(s.Order.appendOrderKey(nil, values))
+}
 
 // Span returns the span of an update. It has no Order if no index would help.
 func (u *Update) Span() Span {
 	if _, ok := u.Filter.ID(); ok {
 		return Span{}
 	}
-	var equal []*node
-	for nd := range u.Filter.root.conjuncts {
+	return SpanOf(u.Sort, u.Filter)
+}
+
+// SpanOf returns the span of the documents that match all filters, which may be nil. It has no Order if
+// there is neither a sort nor an equality. by must not be by score.
+func SpanOf(by *Sort, filters ...*Filter) Span {
+	var conditions, equal []*node
+	for _, f := range filters {
+		if f != nil {
+			conditions = slices.AppendSeq(conditions, f.root.conjuncts)
+		}
+	}
+	for _, nd := range conditions {
 		if nd.op == opEqual && kindOf(nd.values[0]) < kindArray && len(equal) < maxEqualities {
 			equal = append(equal, nd)
 		}
 	}
-	if equal == nil && u.Sort == nil {
+	if equal == nil && by == nil {
 		return Span{}
 	}
 	slices.SortStableFunc(equal, func(a, b *node) int { return strings.Compare(a.path, b.path) })
-	order := &Sort{}
-	var from []string
+	s := Span{Order: &Sort{}}
 	for _, nd := range equal {
-		order.add(sortField{path: nd.path})
-		from = append(from, nd.values[0])
+		s.Order.add(sortField{path: nd.path})
+		s.equal = append(s.equal, nd.values[0])
 	}
-	to := slices.Clone(from)
-	if u.Sort != nil {
-		for _, field := range u.Sort.fields {
-			order.add(field)
+	var first, last []string
+	if by != nil {
+		for _, field := range by.fields {
+			s.Order.add(field)
 		}
-		first, last := u.Filter.bounds(u.Sort.fields[0])
-		from, to = append(from, first...), append(to, last...)
+		first, last = bounds(conditions, by.fields[0])
 	}
-	return Span{Order: order, From: string(order.appendOrderKey(nil, from)), To: string(order.appendOrderKey(nil, to))}
+	s.From = string(s.Order.appendOrderKey(nil, slices.Concat(s.equal, first)))
+	s.To = string(s.Order.appendOrderKey(nil, slices.Concat(s.equal, last)))
+	return s
 }
 
-// bounds returns the first and the last value in the order of a field that f allows: one or none.
-func (f *Filter) bounds(field sortField) (first, last []string) {
-	for nd := range f.root.conjuncts {
+// bounds returns the first and the last value in the order of a field that conditions allow: one or none.
+func bounds(conditions []*node, field sortField) (first, last []string) {
+	for _, nd := range conditions {
 		switch {
 		case !nd.compares() || nd.path != field.path:
 		case (nd.op == opGreater || nd.op == opGreaterEqual) != field.descending:

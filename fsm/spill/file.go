@@ -1,4 +1,4 @@
-// Package spill has ordered maps and sets that are either B-trees in memory, or parts of a temporary
+// Package spill has ordered sets that are either B-trees in memory, or parts of a temporary
 // file. A node uses the trees. A tool that reads a backup uses the file, so that it applies the same
 // log with the same code in a small, fixed amount of memory.
 package spill
@@ -13,12 +13,12 @@ import (
 	"github.com/ncruces/go-sqlite3"
 )
 
-// A File holds any number of maps and sets. They and the File belong to one goroutine. Their methods
+// A File holds any number of sets. They and the File belong to one goroutine. Their methods
 // return no errors: after one, they appear empty, and Err reports it.
 type File struct {
 	conn                  *sqlite3.Conn
 	get, seek, put, erase *sqlite3.Stmt
-	parts                 uint32 // how many maps and sets there are
+	parts                 uint32 // how many sets there are
 	err                   error
 }
 

@@ -17,39 +17,43 @@ func create(t *testing.T) *File {
 	return f
 }
 
-func newTexts(f *File) Map[string, string] {
-	return NewMap(f, MapCodec[string, string]{
-		Encode: func(value string) []byte { return []byte(value) },
-		Decode: func(_ string, encoded []byte) string { return string(encoded) },
+// text is a key and a value.
+type text [2]string
+
+func newTexts(f *File) Set[text] {
+	return NewSet(f, func(a, b text) bool { return a[0] < b[0] }, Codec[text]{
+		AppendKey: func(dst []byte, t text) []byte { return append(dst, t[0]...) },
+		Value:     func(t text) []byte { return []byte(t[1]) },
+		Decode:    func(key, value []byte) (text, bool) { return text{string(key), string(value)}, true },
 	})
 }
 
-// TestFileEqualsMemory changes two maps of one file, with keys that are empty or prefixes of others.
+// TestFileEqualsMemory changes two sets of one file, with keys that are empty or prefixes of others.
 func TestFileEqualsMemory(t *testing.T) {
 	f, rng := create(t), rand.New(rand.NewPCG(1, 2))
-	text := func() (s string) {
+	random := func() (s string) {
 		for range rng.IntN(4) {
 			s += []string{"\x00", "a", "\xff"}[rng.IntN(3)]
 		}
 		return s
 	}
-	list := func(m Map[string, string], from string) (all []string) {
-		m.Ascend(from, func(key, value string) bool {
-			all = append(all, key, value)
+	list := func(m Set[text], from string) (all []text) {
+		m.Ascend(text{from}, func(t text) bool {
+			all = append(all, t)
 			return true
 		})
 		return all
 	}
-	pairs := [][2]Map[string, string]{{newTexts(f), newTexts(nil)}, {newTexts(f), newTexts(nil)}}
+	pairs := [][2]Set[text]{{newTexts(f), newTexts(nil)}, {newTexts(f), newTexts(nil)}}
 	for range 2000 {
-		pair, key, value, from, remove := pairs[rng.IntN(2)], text(), text(), text(), rng.IntN(3) == 0
-		var old [2]string
+		pair, key, value, from, remove := pairs[rng.IntN(2)], random(), random(), random(), rng.IntN(3) == 0
+		var old [2]text
 		var found [2]bool
 		for i, m := range pair {
 			if remove {
-				old[i], found[i] = m.Delete(key)
+				old[i], found[i] = m.Delete(text{key})
 			} else {
-				old[i], found[i] = m.Set(key, value)
+				old[i], found[i] = m.Set(text{key, value})
 			}
 		}
 		got, want := list(pair[0], from), list(pair[1], from)
@@ -65,9 +69,9 @@ func TestFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	m := newTexts(f)
-	m.Set("small", "1")
-	m.Set("large", strings.Repeat("x", 1<<20))
-	if _, ok := m.Get("small"); ok || f.Err() == nil || !strings.Contains(f.Err().Error(), "full") {
+	m.Set(text{"small", "1"})
+	m.Set(text{"large", strings.Repeat("x", 1<<20)})
+	if _, ok := m.Get(text{"small"}); ok || f.Err() == nil || !strings.Contains(f.Err().Error(), "full") {
 		t.Errorf("found: %v, %v", ok, f.Err())
 	}
 }

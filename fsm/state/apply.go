@@ -99,16 +99,10 @@ func (s *Store) stage(old, item *Item) {
 	s.reindex(replacement{old, item})
 }
 
-// reindex brings a staged change into the journal and the indexes.
+// reindex brings a staged change into the indexes.
 func (s *Store) reindex(r replacement) {
-	s.journal = append(s.journal, r)
-	s.replaceInIndexes(r)
-}
-
-func (s *Store) replaceInIndexes(r replacement) {
 	s.expiry.replace(r.old, r.item)
-	s.indexes.replace(r)
-	s.implicit.replace(r)
+	s.indexes.stage(r)
 }
 
 // replace stages an item of key and value in the place of old, which may be nil.
@@ -192,7 +186,7 @@ func (s *Store) Batch(c *record.Change, b *record.StateBatch) record.Result {
 // Commit makes the staged changes visible. The caller excludes readers. It calls observe,
 // unless nil, for each change with the old and the new item; either may be nil.
 func (s *Store) Commit(observe func(old, item *Item)) {
-	s.journal.reset()
+	s.indexes.journal.reset()
 	s.tombstones.commit()
 	s.items = s.unstaged()
 	for _, old := range s.pruned.removed {
@@ -205,10 +199,10 @@ func (s *Store) Commit(observe func(old, item *Item)) {
 		c := &s.staged.changes[i]
 		var old *Item
 		if c.item == nil {
-			old, _ = s.items.Delete(c.key)
+			old, _ = s.items.Delete(pivot(c.key))
 		} else {
 			c.item.interval = s.interval
-			old, _ = s.items.Set(c.key, c.item)
+			old, _ = s.items.Set(c.item)
 			s.size.Written += c.item.size()
 		}
 		s.size.Items += c.item.size() - old.size()
@@ -224,14 +218,15 @@ func (s *Store) Commit(observe func(old, item *Item)) {
 // Savepoint returns a function that undoes all later changes, until the next Commit.
 // The caller undoes the events.
 func (s *Store) Savepoint() (undo func()) {
-	changes, replaced := len(s.staged.changes), len(s.journal)
+	changes, replaced := len(s.staged.changes), len(s.indexes.journal)
 	pruned, undoTombstones := s.pruned.copy(), s.tombstones.savepoint()
 	return func() {
 		s.staged.undo(changes)
-		for _, r := range slices.Backward(s.journal[replaced:]) {
-			s.replaceInIndexes(replacement{r.item, r.old})
+		for len(s.indexes.journal) > replaced {
+			r := s.indexes.unstage()
+			s.expiry.replace(r.old, r.item)
 		}
-		s.journal, s.pruned = slices.Delete(s.journal, replaced, len(s.journal)), pruned
+		s.pruned = pruned
 		undoTombstones()
 	}
 }
@@ -242,8 +237,7 @@ func (s *Store) latest(key string) *Item {
 	if item, ok := s.staged.get(key); ok {
 		return item
 	}
-	item, _ := s.unstaged().Get(key)
-	return item
+	return lookUp(s.unstaged(), key)
 }
 
 // live is latest without expired items.
@@ -255,8 +249,8 @@ func (s *Store) live(c *record.Change, key string) *Item {
 }
 
 // unstaged returns the items that the staged changes apply to.
-func (s *Store) unstaged() itemMap {
-	if s.pruned.items.Map != nil {
+func (s *Store) unstaged() itemSet {
+	if s.pruned.items.BTreeG != nil {
 		return s.pruned.items
 	}
 	return s.items
@@ -273,10 +267,10 @@ func (s *Store) prune(item *Item) {
 		s.remove(item)
 		return
 	}
-	if s.pruned.items.Map == nil {
-		s.pruned.items = s.Copy().items
+	if s.pruned.items.BTreeG == nil {
+		s.pruned.items = s.copyItems()
 	}
-	s.pruned.items.Delete(item.Key())
+	s.pruned.items.Delete(item)
 	s.pruned.removed = append(s.pruned.removed, item)
 	s.retire(item)
 }

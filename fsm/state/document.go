@@ -58,9 +58,7 @@ func (s *Store) DeleteMatching(c *record.Change, d *record.DocDelete, ids []stri
 	ids = ids[:min(len(ids), d.Limit())]
 	collection := string(d.Collection)
 	if len(ids) >= record.DeleteStep { // updating them would hold up apply, and building them again does not
-		all := func(*index) bool { return true }
-		s.indexes.drop(collection, all)
-		s.implicit.drop(collection, all)
+		s.indexes.dropIf(func(in *index) bool { return in.collection == collection })
 	}
 	c.Grow(len(ids))
 	s.pruned.removed = slices.Grow(s.pruned.removed, len(ids))

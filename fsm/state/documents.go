@@ -3,7 +3,6 @@ package state
 import (
 	"cmp"
 	"iter"
-	"math"
 	"slices"
 	"strings"
 
@@ -47,17 +46,8 @@ func (d *Documents) visitor(yield func(id, doc string) bool) func(*Item) bool {
 // Span yields the documents of a span in its order, from the index that the rules of a record format
 // allow. It returns false if there is none, or if that cannot tell the order of the next document.
 func (d *Documents) Span(span *filter.Span, format uint64, yield func(id, doc string) bool) (ok bool) {
-	s := d.store
-	if format < record.FormatPlans {
-		return s.implicit.open(s, d.collection, span.Order, 0, d.now).ascend(span, d.visitor(yield))
-	}
-	s.implicit.dropUnusedSince(math.MaxInt64)
-	in := s.indexes.find(d.collection, span.Order)
-	if in == nil || !in.enabled.Load() {
-		return false
-	}
-	in.usedAt.Store(d.now)
-	return in.ascend(span, d.visitor(yield))
+	in := d.store.indexOfUpdate(d.collection, span.Order, format, d.now)
+	return in != nil && in.ascend(span, d.visitor(yield))
 }
 
 // IndexBytes returns how much memory an index in an order would take.

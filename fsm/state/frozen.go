@@ -28,7 +28,7 @@ const blockBytes = 256 << 10
 
 // Frozen is the state after one entry. It does not change.
 type Frozen struct {
-	items      itemMap
+	items      itemSet
 	tombstones tombstones
 	size       Size
 	interval   uint32
@@ -58,11 +58,11 @@ func (f *Frozen) Encode(emit func(block []byte) error) error {
 func (f *Frozen) encodeItems(since uint32, emit func(block []byte) error) error {
 	w := blockWriter{emit: emit}
 	w.begin(blockItems)
-	f.items.Scan(func(key string, item *Item) bool {
+	f.items.Scan(func(item *Item) bool {
 		if item.interval < since {
 			return true
 		}
-		w.buf = record.AppendBytes(w.buf, key)
+		w.buf = record.AppendBytes(w.buf, item.Key())
 		w.buf = record.AppendBytes(w.buf, item.Value())
 		w.buf = record.AppendUint(w.buf, item.Revision)
 		w.buf = record.AppendUint(w.buf, item.ExpiresAt)
@@ -76,10 +76,9 @@ func (f *Frozen) encodeItems(since uint32, emit func(block []byte) error) error 
 func (f *Frozen) EncodeRest(emit func(block []byte) error) error {
 	w := blockWriter{emit: emit}
 	w.begin(blockTombstones)
-	f.tombstones.order.Scan(func(_ uint64, key string) bool {
-		old, _ := f.tombstones.byKey.Get(key)
-		w.buf = record.AppendBytes(w.buf, key)
-		w.buf = record.AppendUint(w.buf, old.revision)
+	f.tombstones.order.Scan(func(t tombstone) bool {
+		w.buf = record.AppendBytes(w.buf, t.key)
+		w.buf = record.AppendUint(w.buf, t.revision)
 		return w.next()
 	})
 	if f.tombstones.limit != MaxTombstoneBytes {
@@ -201,9 +200,9 @@ func (b *Builder) add(item *Item) bool {
 	item.interval = uint32(b.runs)
 	var old *Item
 	if b.runs < 2 {
-		s.items.Load(key, item)
+		s.items.Load(item)
 	} else {
-		old, _ = s.items.Set(key, item)
+		old, _ = s.items.Set(item)
 	}
 	s.expiry.replace(old, item)
 	s.size.Items += item.size() - old.size()
@@ -226,14 +225,14 @@ func (b *Builder) addTombstones(r *record.Reader) error {
 		if r.Failed() {
 			break
 		}
-		if _, duplicate := s.tombstones.byKey.Get(key); duplicate {
+		if _, duplicate := s.tombstones.byKey.Get(tombstone{key: key}); duplicate {
 			return corrupt("a key retired twice")
 		}
 		if b.runs > 0 { // an older run may have it
-			old, _ := s.items.Delete(key)
+			old, _ := s.items.Delete(pivot(key))
 			s.expiry.replace(old, nil)
 			s.size.Items -= old.size()
-		} else if _, live := s.items.Get(key); live {
+		} else if lookUp(s.items, key) != nil {
 			return corrupt("a living key retired")
 		}
 		s.tombstones.add(key, revision)

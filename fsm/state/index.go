@@ -1,36 +1,37 @@
 package state
 
 import (
+	"iter"
+	"sync"
 	"sync/atomic"
 
+	"github.com/kissvdb/kissvdb/fsm/cache"
 	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/spill"
 )
 
-const (
-	// indexEntryBytes is the memory of an entry without its key, in a tree that is half full, as
-	// ascending keys leave it.
-	indexEntryBytes = 50
-	// catchUpStep is how much of its backlog an index applies with each write.
-	catchUpStep = 64
-)
+// indexEntryBytes is the memory of an entry without its key, in a tree that is half full, as
+// ascending keys leave it.
+const indexEntryBytes = 50
 
-// index has the documents of a collection in an order, including staged changes.
+// index has the documents of a collection in an order, including staged changes. indexes.mu guards it.
 type index struct {
 	collection string
 	order      *filter.Sort
 
-	// Set by the writer, read by others.
-	enabled atomic.Bool
-	usedAt  atomic.Int64 // in the store's time
-	bytes   atomic.Int64 // until it is built, as expected
+	lease   *cache.Lease // of a local index; nil = the log has declared it
+	enabled bool         // apply may use it
+	usedAt  int64        // by an update, in the store's time
+	bytes   int64        // until it is built, as expected
 	dropped atomic.Bool
 
-	built   chan struct{} // closed when entries passes from the goroutine that builds it to the writer
-	entries spill.Set[indexEntry]
-	backlog []replacement // that entries lacks
+	built   chan struct{} // closed when the build has ended, also if the index was dropped
+	entries entrySet      // zero until it is built
+	backlog []replacement // that the build has yet to apply
 }
+
+type entrySet = spill.Set[indexEntry]
 
 type indexEntry struct {
 	key  string // in the order of the index
@@ -50,32 +51,43 @@ func entryBytes(keyLen int) int64 {
 	return indexEntryBytes + int64(keyLen+sizeClass-1)/sizeClass*sizeClass
 }
 
-// buildIndex builds an index of the committed items in the background. The goroutine uses only a copy
-// of them, so nobody needs to wait for it. Only for an index in a file, the writer does.
-func buildIndex(s *Store, collection string, order *filter.Sort, expectedBytes int64) *index {
-	in := &index{collection: collection, order: order, built: make(chan struct{})}
-	in.entries = spill.NewSet(s.file, indexEntry.less, spill.SetCodec[indexEntry]{
-		Append: appendIndexEntry, Decode: s.decodeIndexEntry,
-	})
-	in.bytes.Store(expectedBytes)
-	frozen := s.Copy()
-	go func() {
-		defer close(in.built)
-		bytes := int64(len(order.String()))
-		for item := range frozen.documents(record.DocumentKey(collection, "")) {
-			if in.dropped.Load() {
-				return
-			}
-			e := in.entry(item)
-			in.entries.Load(e)
-			bytes += entryBytes(len(e.key))
+// build fills the index with documents, and then with its backlog. mu is that of the indexes.
+func (in *index) build(documents iter.Seq[*Item], entries entrySet, mu *sync.Mutex) {
+	defer close(in.built)
+	bytes := int64(len(in.order.String()))
+	for item := range documents {
+		if in.dropped.Load() {
+			return
 		}
-		in.bytes.Store(bytes)
-	}()
-	if s.file != nil {
-		<-in.built
+		e := in.entry(item)
+		entries.Load(e)
+		bytes += entryBytes(len(e.key))
 	}
-	return in
+	for !in.dropped.Load() {
+		mu.Lock()
+		backlog := in.backlog
+		if in.backlog = nil; len(backlog) == 0 {
+			in.entries = entries
+			in.grow(bytes - in.bytes)
+			mu.Unlock()
+			return
+		}
+		mu.Unlock()
+		for _, r := range backlog {
+			bytes += in.replaceIn(entries, r)
+		}
+	}
+}
+
+func (in *index) isBuilt() bool { return in.entries.BTreeG != nil }
+
+func (in *index) isLocal() bool { return in.lease != nil }
+
+func (in *index) grow(bytes int64) {
+	in.bytes += bytes
+	if in.isLocal() && bytes != 0 {
+		in.lease.Grow(bytes)
+	}
 }
 
 func (in *index) idOf(item *Item) string {
@@ -89,49 +101,37 @@ func (in *index) entry(item *Item) indexEntry {
 
 // replace brings a staged change into the index, or into its backlog.
 func (in *index) replace(r replacement) {
-	in.backlog = append(in.backlog, r)
-	if isClosed(in.built) {
-		in.catchUp(min(len(in.backlog), catchUpStep))
-	}
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
-}
-
-// catchUp applies the first n changes of the backlog. The index must be built.
-func (in *index) catchUp(n int) {
-	for _, r := range in.backlog[:n] {
-		if r.old != nil {
-			e := in.entry(r.old)
-			in.entries.Delete(e)
-			in.bytes.Add(-entryBytes(len(e.key)))
-		}
-		if r.item != nil {
-			e := in.entry(r.item)
-			in.entries.Set(e)
-			in.bytes.Add(entryBytes(len(e.key)))
-		}
-	}
-	clear(in.backlog[:n])
-	if n == len(in.backlog) && cap(in.backlog) <= catchUpStep {
-		in.backlog = in.backlog[:0]
+	if in.isBuilt() {
+		in.grow(in.replaceIn(in.entries, r))
 	} else {
-		in.backlog = in.backlog[n:]
+		in.backlog = append(in.backlog, r)
 	}
+}
+
+// replaceIn applies a change to entries, and returns by how many bytes they have grown.
+func (in *index) replaceIn(entries entrySet, r replacement) (bytes int64) {
+	if r.item != nil {
+		added := in.entry(r.item)
+		if _, samePlace := entries.Set(added); samePlace {
+			return 0
+		}
+		bytes = entryBytes(len(added.key))
+	}
+	if r.old != nil {
+		removed := in.entry(r.old)
+		entries.Delete(removed)
+		bytes -= entryBytes(len(removed.key))
+	}
+	return bytes
 }
 
 // ascend passes the items of a span to yield, once the index is built. It stops and returns false at
-// a key that was cut, because the order is not known from there on.
+// a key that was cut, because the order is not known from there on. Only the writer may call it.
 func (in *index) ascend(span *filter.Span, yield func(*Item) bool) (ok bool) {
 	<-in.built
-	in.catchUp(len(in.backlog))
-	ok = true
+	if ok = in.isBuilt(); !ok {
+		return false
+	}
 	in.entries.Ascend(indexEntry{key: span.From}, func(e indexEntry) bool {
 		if span.Beyond(e.key) {
 			return false

@@ -2,44 +2,37 @@ package state
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/kissvdb/kissvdb/fsm/cache"
 	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/spill"
 )
 
 const (
-	// MaxIndexes is how many indexes a collection has at most. The least recently used is dropped.
-	MaxIndexes = 8
-	// indexIdle is how long an unused index is kept, and sweepInterval how often that is checked, in
-	// ms of the store's time.
-	indexIdle     = int64(10 * time.Minute / time.Millisecond)
-	sweepInterval = indexIdle / 10
+	// maxLocalIndexes is how many local indexes a collection has at most.
+	maxLocalIndexes = 16
+	// indexIdle is how long an unused index is kept.
+	indexIdle = 10 * time.Minute
 )
 
-// Index describes an ordered index of documents.
-type Index struct {
-	Collection string
-	Order      *filter.Sort
-	Enabled    bool
-	UsedAt     int64 // in the store's time
-
-	// These differ between nodes.
-	Bytes int64
-	Built <-chan struct{} // closed once it is built
-}
-
-// indexes is a set of ordered indexes. Which ones it has is a pure function of the calls of the
-// writer; only their content is built in the background.
+// indexes is the ordered indexes of a store. Those that the log declares are part of the state: which
+// ones there are is a pure function of the records, and only their content is built in the background.
+// Local ones are entries of the node's cache, which finds create. No result depends on them.
 type indexes struct {
-	mu           sync.Mutex          // held by the writer to change byCollection, and by others to read it
-	byCollection map[string][]*index // in the order of their creation
+	cache *cache.Cache
+
+	// mu guards what follows, and the indexes. The writer needs no lock to read what only it changes.
+	mu           sync.Mutex
+	byCollection map[string][]*index // the declared ones in the order of their declaration
+	journal      journal
+	lastLocal    <-chan struct{} // built of the newest local index
 }
 
-// find returns the index of a collection in an order, or nil.
+// find returns the index of a collection in an order, or nil. The caller holds mu.
 func (x *indexes) find(collection string, order *filter.Sort) *index {
 	for _, in := range x.byCollection[collection] {
 		if in.order.String() == order.String() {
@@ -49,37 +42,145 @@ func (x *indexes) find(collection string, order *filter.Sort) *index {
 	return nil
 }
 
-// open returns the index of a collection in an order. If there is none, it starts to build one from
-// the items of s.
-func (x *indexes) open(s *Store, collection string, order *filter.Sort, expectedBytes, now int64) *index {
-	in := x.find(collection, order)
-	if in == nil {
-		if others := x.byCollection[collection]; len(others) == MaxIndexes {
-			oldest := slices.MinFunc(others, func(a, b *index) int {
-				return cmp.Compare(a.usedAt.Load(), b.usedAt.Load())
-			})
-			x.drop(collection, func(in *index) bool { return in == oldest })
-		}
-		in = buildIndex(s, collection, order, expectedBytes)
-		in.backlog = slices.DeleteFunc(slices.Clone(s.journal), func(r replacement) bool {
-			return r.collection() != collection
-		})
-		x.add(in)
+// selectFrom returns the indexes of a collection that are local, or those that are not. The caller holds mu.
+func (x *indexes) selectFrom(collection string, local bool) []*index {
+	return slices.DeleteFunc(slices.Clone(x.byCollection[collection]), func(in *index) bool {
+		return in.isLocal() != local
+	})
+}
+
+// start adds an index, and builds it from the committed items of s. The build uses only a copy of them,
+// so nobody needs to wait for it. The caller holds mu, and excludes Commit.
+func (x *indexes) start(s *Store, in *index) {
+	in.built, in.backlog = make(chan struct{}), x.journal.of(in.collection)
+	x.byCollection[in.collection] = append(x.byCollection[in.collection], in)
+	entries := spill.NewSet(s.file, indexEntry.less, spill.Codec[indexEntry]{
+		AppendKey: appendIndexEntry, Decode: s.decodeIndexEntry,
+	})
+	documents := s.Copy().documents(record.DocumentKey(in.collection, ""))
+	if s.file != nil { // which only the writer may use
+		in.build(documents, entries, new(sync.Mutex))
+		return
 	}
-	in.usedAt.Store(now)
+	go in.build(documents, entries, &x.mu)
+}
+
+// declare returns the declared index of a collection in an order. If there is none, it adopts the
+// local one or starts to build one. The caller is the writer, and holds mu.
+func (x *indexes) declare(s *Store, collection string, order *filter.Sort, expectedBytes int64) *index {
+	in := x.find(collection, order)
+	if in != nil && !in.isLocal() {
+		return in
+	}
+	if others := x.selectFrom(collection, false); len(others) == MaxIndexes {
+		x.drop(slices.MinFunc(others, func(a, b *index) int { return cmp.Compare(a.usedAt, b.usedAt) }))
+	}
+	if in == nil {
+		in = &index{collection: collection, order: order, bytes: expectedBytes}
+		x.start(s, in)
+		return in
+	}
+	x.unlist(in)
+	x.byCollection[collection] = append(x.byCollection[collection], in)
+	in.lease.Release()
+	in.lease = nil
 	return in
 }
 
-func (x *indexes) add(in *index) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.byCollection == nil {
-		x.byCollection = map[string][]*index{}
+// startLocal starts to build a local index; nil = there is no room for it, or another is being built.
+// The caller holds mu, and excludes Commit.
+func (x *indexes) startLocal(s *Store, collection string, order *filter.Sort, expectedBytes int64) *index {
+	if x.lastLocal != nil && !isClosed(x.lastLocal) {
+		return nil
 	}
-	x.byCollection[in.collection] = append(x.byCollection[in.collection], in)
+	if others := x.selectFrom(collection, true); len(others) == maxLocalIndexes {
+		idlest := slices.MaxFunc(others, func(a, b *index) int { return cmp.Compare(a.lease.Idle(), b.lease.Idle()) })
+		if idlest.lease.Idle() < cache.MinIdle {
+			return nil
+		}
+		x.drop(idlest)
+	}
+	in := &index{collection: collection, order: order, bytes: expectedBytes}
+	if in.lease = x.cache.Lease(expectedBytes, func() { go x.evict(in) }); in.lease == nil {
+		return nil
+	}
+	x.start(s, in)
+	x.lastLocal = in.built
+	return in
 }
 
-// replace updates the indexes for a staged change.
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+// evict drops an index whose lease has ended, unless it was declared.
+func (x *indexes) evict(in *index) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if in.isLocal() {
+		x.drop(in)
+	}
+}
+
+// drop drops an index. The caller holds mu.
+func (x *indexes) drop(in *index) {
+	in.dropped.Store(true)
+	x.unlist(in)
+	if in.isLocal() {
+		in.lease.Release()
+	}
+}
+
+func (x *indexes) unlist(in *index) {
+	kept := slices.DeleteFunc(x.byCollection[in.collection], func(other *index) bool { return other == in })
+	if x.byCollection[in.collection] = kept; len(kept) == 0 {
+		delete(x.byCollection, in.collection)
+	}
+}
+
+// dropIf drops the indexes that are selected.
+func (x *indexes) dropIf(selects func(*index) bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, in := range x.all() {
+		if selects(in) {
+			x.drop(in)
+		}
+	}
+}
+
+// all returns the indexes, in any order. The caller holds mu.
+func (x *indexes) all() (all []*index) {
+	for _, list := range x.byCollection {
+		all = append(all, list...)
+	}
+	return all
+}
+
+// stage brings a staged change into the journal and the indexes.
+func (x *indexes) stage(r replacement) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.journal = append(x.journal, r)
+	x.replace(r)
+}
+
+// unstage undoes the last staged change, and returns what it did.
+func (x *indexes) unstage() replacement {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	last := len(x.journal) - 1
+	undo := x.journal[last].inverse()
+	x.journal = slices.Delete(x.journal, last, last+1)
+	x.replace(undo)
+	return undo
+}
+
 func (x *indexes) replace(r replacement) {
 	if len(x.byCollection) == 0 {
 		return
@@ -87,102 +188,4 @@ func (x *indexes) replace(r replacement) {
 	for _, in := range x.byCollection[r.collection()] {
 		in.replace(r)
 	}
-}
-
-// drop drops those indexes of a collection that are selected.
-func (x *indexes) drop(collection string, selects func(*index) bool) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	kept := slices.DeleteFunc(x.byCollection[collection], func(in *index) bool {
-		in.dropped.Store(selects(in))
-		return in.dropped.Load()
-	})
-	if len(kept) == 0 {
-		delete(x.byCollection, collection)
-	} else {
-		x.byCollection[collection] = kept
-	}
-}
-
-// dropUnusedSince drops the indexes that were last used before a time.
-func (x *indexes) dropUnusedSince(since int64) {
-	for collection := range x.byCollection {
-		x.drop(collection, func(in *index) bool { return in.usedAt.Load() < since })
-	}
-}
-
-// built returns the indexes that are built, in any order.
-func (x *indexes) built() (all []*index) {
-	for _, list := range x.byCollection {
-		for _, in := range list {
-			if isClosed(in.built) {
-				all = append(all, in)
-			}
-		}
-	}
-	return all
-}
-
-// describe returns the indexes of a collection, or of all in the order of their names if it is
-// empty. It is safe for concurrent use.
-func (x *indexes) describe(collection string) (all []Index) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	collections := []string{collection}
-	if collection == "" {
-		collections = slices.Sorted(maps.Keys(x.byCollection))
-	}
-	for _, name := range collections {
-		for _, in := range x.byCollection[name] {
-			all = append(all, Index{
-				Collection: name, Order: in.order, Enabled: in.enabled.Load(), UsedAt: in.usedAt.Load(),
-				Bytes: in.bytes.Load(), Built: in.built,
-			})
-		}
-	}
-	return all
-}
-
-// ChangeIndex applies a record.DocIndex. It cannot be undone.
-func (s *Store) ChangeIndex(c *record.Change, r *record.DocIndex) record.Result {
-	order := filter.OrderOf(r.Order)
-	switch found := s.indexes.find(r.Collection, order); {
-	case r.Op == record.BuildIndex:
-		s.indexes.open(s, r.Collection, order, int64(r.Bytes), c.Time)
-	case r.Op == record.DropIndex:
-		s.indexes.drop(r.Collection, func(in *index) bool { return in == found })
-	case found != nil:
-		found.enabled.Store(true)
-	}
-	return record.Result{Kind: record.KindDocIndex, Offset: c.Offset}
-}
-
-// RestoreIndex starts to build an index of a snapshot. Only the writer may call it.
-func (s *Store) RestoreIndex(i *Index) {
-	s.indexes.open(s, i.Collection, i.Order, 0, i.UsedAt).enabled.Store(i.Enabled)
-}
-
-// DropIdleIndexes drops the indexes that no update has used lately. The writer calls it when the
-// store's time advances.
-func (s *Store) DropIdleIndexes(before, now int64) {
-	if before/sweepInterval != now/sweepInterval {
-		s.indexes.dropUnusedSince(now - indexIdle)
-		s.implicit.dropUnusedSince(now - indexIdle)
-	}
-}
-
-// Indexes returns the indexes of a collection, or of all if it is empty. It is safe for concurrent use.
-func (s *Store) Indexes(collection string) []Index { return s.indexes.describe(collection) }
-
-// IndexMemory returns about how many bytes all indexes take. It is safe for concurrent use.
-func (s *Store) IndexMemory() (bytes int64) {
-	for _, in := range slices.Concat(s.indexes.describe(""), s.implicit.describe("")) {
-		bytes += in.Bytes
-	}
-	return bytes
-}
-
-// Indexing reports whether an index is being built. It is safe for concurrent use.
-func (s *Store) Indexing() bool {
-	return slices.ContainsFunc(s.indexes.describe(""), func(in Index) bool { return !isClosed(in.Built) })
 }

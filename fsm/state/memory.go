@@ -1,8 +1,8 @@
 package state
 
-// itemMemory is about how much memory an item takes beside its size in a snapshot: the Item, and
+// itemMemory is about how much memory an item takes beside its size in a snapshot: its header, and
 // its place in the tree.
-const itemMemory = 80
+const itemMemory = 36
 
 // Memory returns about how many bytes of the heap the items take. The caller excludes Commit.
 func (s *Store) Memory() int64 {

@@ -20,7 +20,7 @@ type Repacker struct {
 	released int64 // see Size.Released, when the last pass began
 	passing  bool
 	next     int      // the position of the pass in all trees
-	indexes  []*index // that the pass has not finished
+	indexes  []*index // that the pass has not finished; built ones
 }
 
 // NewRepacker returns a Repacker of s.
@@ -60,7 +60,9 @@ func (r *Repacker) begin() bool {
 	// From now on, the trees copy each node that is accessed for a change.
 	s.Copy()
 	s.expiry.byDeadline.Copy()
-	r.indexes = slices.Concat(s.indexes.built(), s.implicit.built())
+	s.indexes.mu.Lock()
+	defer s.indexes.mu.Unlock()
+	r.indexes = slices.DeleteFunc(s.indexes.all(), func(in *index) bool { return !in.isBuilt() })
 	for _, in := range r.indexes {
 		in.entries.Copy()
 	}

@@ -5,22 +5,28 @@ import (
 	"encoding/binary"
 	"strings"
 
+	"github.com/kissvdb/kissvdb/fsm/cache"
 	"github.com/kissvdb/kissvdb/fsm/spill"
 )
 
-// itemMap holds items by their keys.
-type itemMap = spill.Map[string, *Item]
+// itemSet holds items in the order of their keys.
+type itemSet = spill.Set[*Item]
 
 // NewSpilled returns an empty Store whose items, tombstones and indexes are in a file; nil = in
 // memory. In a file, only the writer may use it, and it can be neither copied nor frozen.
 func NewSpilled(file *spill.File) *Store {
 	s := &Store{file: file, staged: newStaging(), tombstones: newTombstones(file), interval: 1}
-	s.items = spill.NewMap(file, spill.MapCodec[string, *Item]{Encode: encodeItem, Decode: decodeItem})
-	s.expiry.byDeadline = spill.NewSet(file, expiresBefore, spill.SetCodec[*Item]{
-		Append: appendDeadline, Decode: s.decodeDeadline,
+	s.indexes.cache, s.indexes.byCollection = cache.New(), map[string][]*index{}
+	s.items = spill.NewSet(file, keyBefore, spill.Codec[*Item]{
+		AppendKey: appendItemKey, Value: encodeItem, Decode: decodeItem,
+	})
+	s.expiry.byDeadline = spill.NewSet(file, expiresBefore, spill.Codec[*Item]{
+		AppendKey: appendDeadline, Decode: s.decodeDeadline,
 	})
 	return s
 }
+
+func appendItemKey(dst []byte, item *Item) []byte { return append(dst, item.Key()...) }
 
 func encodeItem(item *Item) []byte {
 	encoded := make([]byte, 0, 16+len(item.Value()))
@@ -29,17 +35,17 @@ func encodeItem(item *Item) []byte {
 	return append(encoded, item.Value()...)
 }
 
-func decodeItem(key string, encoded []byte) *Item {
-	item := newItem([]byte(key), encoded[16:])
+func decodeItem(key, encoded []byte) (*Item, bool) {
+	item := newItem(key, encoded[16:])
 	item.Revision, item.ExpiresAt = binary.BigEndian.Uint64(encoded), binary.BigEndian.Uint64(encoded[8:])
-	return item
+	return item, true
 }
 
 func appendDeadline(dst []byte, item *Item) []byte {
 	return append(binary.BigEndian.AppendUint64(dst, item.ExpiresAt), item.Key()...)
 }
 
-func (s *Store) decodeDeadline(encoded []byte) (*Item, bool) {
+func (s *Store) decodeDeadline(encoded, _ []byte) (*Item, bool) {
 	item := s.latest(string(encoded[8:]))
 	return item, item != nil
 }
@@ -59,20 +65,30 @@ func appendIndexEntry(dst []byte, e indexEntry) []byte {
 	return append(dst, e.item.Key()...)
 }
 
-func (s *Store) decodeIndexEntry(encoded []byte) (indexEntry, bool) {
+func (s *Store) decodeIndexEntry(encoded, _ []byte) (indexEntry, bool) {
 	key, itemKey, _ := bytes.Cut(encoded, []byte(keyEnd))
 	e := indexEntry{strings.ReplaceAll(string(key), escapedZero, "\x00"), s.latest(string(itemKey))}
 	return e, e.item != nil
 }
 
+// tombstoneCodec returns the codec of tombstones in an order.
+func tombstoneCodec(appendKey func(dst []byte, t tombstone) []byte) spill.Codec[tombstone] {
+	return spill.Codec[tombstone]{AppendKey: appendKey, Value: encodeTombstone, Decode: decodeTombstone}
+}
+
+func appendTombstoneKey(dst []byte, t tombstone) []byte { return append(dst, t.key...) }
+
+func appendPosition(dst []byte, t tombstone) []byte {
+	return binary.BigEndian.AppendUint64(dst, t.position)
+}
+
 func encodeTombstone(t tombstone) []byte {
-	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, t.revision), t.position)
+	encoded := appendPosition(nil, t)
+	encoded = binary.BigEndian.AppendUint64(encoded, t.revision)
+	return appendTombstoneKey(encoded, t)
 }
 
-func decodeTombstone(_ string, encoded []byte) tombstone {
-	return tombstone{revision: binary.BigEndian.Uint64(encoded), position: binary.BigEndian.Uint64(encoded[8:])}
+func decodeTombstone(_, encoded []byte) (tombstone, bool) {
+	position, revision := binary.BigEndian.Uint64(encoded), binary.BigEndian.Uint64(encoded[8:])
+	return tombstone{key: string(encoded[16:]), revision: revision, position: position}, true
 }
-
-func encodeKey(key string) []byte { return []byte(key) }
-
-func decodeKey(_ uint64, encoded []byte) string { return string(encoded) }

@@ -34,6 +34,18 @@ func (r replacement) collection() string {
 	return collection
 }
 
+func (r replacement) inverse() replacement { return replacement{old: r.item, item: r.old} }
+
+// of returns a copy of the changes of a collection.
+func (j *journal) of(collection string) (changes []replacement) {
+	for _, r := range *j {
+		if r.collection() == collection {
+			changes = append(changes, r)
+		}
+	}
+	return changes
+}
+
 func (j *journal) reset() {
 	if cap(*j) > maxStagingKept {
 		*j = nil
@@ -46,13 +58,13 @@ func (j *journal) reset() {
 // which Commit puts in its place. So each item is searched for once, not again in Commit, and needs
 // no place in staging. Staged changes are newer than the copy.
 type pruning struct {
-	items   itemMap // zero = nothing was removed
+	items   itemSet // zero = nothing was removed
 	removed []*Item
 }
 
 // copy returns a copy, in O(1).
 func (p pruning) copy() pruning {
-	if p.items.Map != nil {
+	if p.items.BTreeG != nil {
 		p.items = p.items.Copy()
 	}
 	return p

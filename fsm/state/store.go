@@ -13,8 +13,10 @@
 //	document.go    records that apply only to documents
 //	update.go      records that compute what they write: add, touch, insert, update
 //	documents.go   a collection, as updates and deletes by filter search it
-//	indexes.go     which ordered indexes there are, for updates
-//	index.go       one of them
+//	index.go       an ordered index of documents
+//	indexes.go     all of them: building, keeping and dropping
+//	declared.go    those that the log declares, for updates
+//	ordered.go     reading one at an offset, for finds
 //	staging.go     the changes of the entry that is being applied, and their undo
 //	expiry.go      the keys by the time at which they expire
 //	tombstones.go  the last revisions of deleted keys, which must not be reused
@@ -30,6 +32,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/kissvdb/kissvdb/fsm/cache"
 	"github.com/kissvdb/kissvdb/fsm/spill"
 )
 
@@ -37,19 +40,18 @@ import (
 type Store struct {
 	// items is what readers see. It only changes in Commit. It includes expired items
 	// that were not deleted yet, which reads ignore.
-	items itemMap
+	items itemSet
 	// copying is held to copy items, which may happen in several readers at once.
 	copying sync.Mutex
 	// size only changes in Commit.
 	size Size
 
+	indexes indexes
+
 	// Used by the writer only.
 	file       *spill.File // nil = everything is in memory
 	staged     staging
 	pruned     pruning
-	journal    journal
-	indexes    indexes     // that the log has declared
-	implicit   indexes     // of updates before record.FormatPlans; a cache that differs between nodes
 	expiry     expiryIndex // including staged changes
 	tombstones tombstones  // including staged changes
 	interval   uint32      // between two snapshots; counts up from 1
@@ -73,19 +75,24 @@ func New() *Store { return NewSpilled(nil) }
 func (s *Store) Size() Size { return s.size }
 
 // Copy returns a read-only copy of the items in constant time. Reading it needs no lock.
-func (s *Store) Copy() *Store {
+func (s *Store) Copy() *Store { return &Store{items: s.copyItems()} }
+
+func (s *Store) copyItems() itemSet {
 	s.copying.Lock()
 	defer s.copying.Unlock()
-	return &Store{items: s.items.Copy()}
+	return s.items.Copy()
 }
+
+// SetCache sets the cache of the local indexes, before the store has any. The default has no limit.
+func (s *Store) SetCache(c *cache.Cache) { s.indexes.cache = c }
 
 // Len returns the number of keys, including expired ones that were not deleted yet.
 func (s *Store) Len() int { return s.items.Len() }
 
 // Get returns the item of key unless it has expired at now.
 func (s *Store) Get(key string, now int64) (*Item, bool) {
-	item, ok := s.items.Get(key)
-	if !ok || item.Expired(now) {
+	item := lookUp(s.items, key)
+	if item == nil || item.Expired(now) {
 		return nil, false
 	}
 	return item, true
@@ -100,7 +107,8 @@ func (s *Store) List(prefix, after string, limit int, now int64, within []Span) 
 	}
 	var found []*Item
 	for _, span := range within {
-		s.items.Ascend(max(prefix, after, span.From), func(key string, item *Item) bool {
+		s.items.Ascend(pivot(max(prefix, after, span.From)), func(item *Item) bool {
+			key := item.Key()
 			if !strings.HasPrefix(key, prefix) || key >= span.To {
 				return false
 			}
@@ -121,10 +129,10 @@ func (s *Store) List(prefix, after string, limit int, now int64, within []Span) 
 // ones.
 func (s *Store) All(prefix string) iter.Seq[*Item] { return withPrefix(s.items, prefix) }
 
-func withPrefix(items itemMap, prefix string) iter.Seq[*Item] {
+func withPrefix(items itemSet, prefix string) iter.Seq[*Item] {
 	return func(yield func(*Item) bool) {
-		items.Ascend(prefix, func(key string, item *Item) bool {
-			return strings.HasPrefix(key, prefix) && yield(item)
+		items.Ascend(pivot(prefix), func(item *Item) bool {
+			return strings.HasPrefix(item.Key(), prefix) && yield(item)
 		})
 	}
 }

@@ -22,11 +22,11 @@ const (
 // limited: the oldest tombstone is removed first, and floor, above which keys without a
 // tombstone start, is raised to its revision.
 type tombstones struct {
-	byKey spill.Map[string, tombstone]
-	order spill.Map[uint64, string] // position -> key, oldest first
-	tail  uint64                    // the last used position
-	bytes int                       // by tombstoneOverhead and the size of the keys
-	limit int                       // of bytes
+	byKey spill.Set[tombstone]
+	order spill.Set[tombstone] // by position, oldest first
+	tail  uint64               // the last used position
+	bytes int                  // by tombstoneOverhead and the size of the keys
+	limit int                  // of bytes
 	floor uint64
 
 	evicted uint64 // the newest position that was removed to limit the memory
@@ -35,20 +35,22 @@ type tombstones struct {
 }
 
 type tombstoneChange struct {
-	key string
 	tombstone
 	removed bool
 }
 
 type tombstone struct {
+	key      string
 	revision uint64
 	position uint64
 }
 
 func newTombstones(file *spill.File) tombstones {
+	byKey := func(a, b tombstone) bool { return a.key < b.key }
+	byPosition := func(a, b tombstone) bool { return a.position < b.position }
 	return tombstones{
-		byKey: spill.NewMap(file, spill.MapCodec[string, tombstone]{Encode: encodeTombstone, Decode: decodeTombstone}),
-		order: spill.NewMap(file, spill.MapCodec[uint64, string]{Encode: encodeKey, Decode: decodeKey}),
+		byKey: spill.NewSet(file, byKey, tombstoneCodec(appendTombstoneKey)),
+		order: spill.NewSet(file, byPosition, tombstoneCodec(appendPosition)),
 		limit: MaxTombstoneBytes,
 	}
 }
@@ -76,15 +78,15 @@ func (r *tombstones) copy() tombstones {
 func (r *tombstones) add(key string, revision uint64) {
 	r.tail++
 	// The clone does not keep the item's memory alive, which includes the value.
-	r.insert(strings.Clone(key), tombstone{revision: revision, position: r.tail})
+	r.insert(tombstone{key: strings.Clone(key), revision: revision, position: r.tail})
 	r.evict()
 }
 
 // evict removes the oldest tombstones until the rest is within the limit.
 func (r *tombstones) evict() {
 	for r.bytes > r.limit {
-		_, key, _ := r.order.Min()
-		oldest, ok := r.remove(key)
+		first, _ := r.order.Min()
+		oldest, ok := r.remove(first.key)
 		if !ok {
 			return // their file has failed
 		}
@@ -101,19 +103,19 @@ func (r *tombstones) take(key string) uint64 {
 	return r.floor
 }
 
-func (r *tombstones) insert(key string, t tombstone) {
-	r.byKey.Set(key, t)
-	r.order.Load(t.position, key)
-	r.bytes += len(key) + tombstoneOverhead
-	r.log(tombstoneChange{key, t, false})
+func (r *tombstones) insert(t tombstone) {
+	r.byKey.Set(t)
+	r.order.Load(t)
+	r.bytes += len(t.key) + tombstoneOverhead
+	r.log(tombstoneChange{t, false})
 }
 
 func (r *tombstones) remove(key string) (tombstone, bool) {
-	t, ok := r.byKey.Delete(key)
+	t, ok := r.byKey.Delete(tombstone{key: key})
 	if ok {
-		key, _ = r.order.Delete(t.position)
+		r.order.Delete(t)
 		r.bytes -= len(key) + tombstoneOverhead
-		r.log(tombstoneChange{key, t, true})
+		r.log(tombstoneChange{t, true})
 	}
 	return t, ok
 }
@@ -134,7 +136,7 @@ func (r *tombstones) savepoint() (undo func()) {
 	return func() {
 		for _, c := range slices.Backward(r.undoLog[len(before.undoLog):]) {
 			if c.removed {
-				r.insert(c.key, c.tombstone)
+				r.insert(c.tombstone)
 			} else {
 				r.remove(c.key)
 			}

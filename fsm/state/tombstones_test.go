@@ -18,7 +18,7 @@ func TestTombstoneSavepoints(t *testing.T) {
 		}
 	}
 	state := func() []any {
-		return []any{r.byKey.Values(), r.order.Keys(), r.order.Values(), r.tail, r.bytes, r.floor, r.evicted}
+		return []any{r.byKey.Items(), r.order.Items(), r.tail, r.bytes, r.floor, r.evicted}
 	}
 	recreate(0, 10)
 	outer, undoOuter := state(), r.savepoint()

@@ -54,9 +54,8 @@ func (s *Store) Touch(c *record.Change, t *record.StateTouch) record.Result {
 	if f := checkRevision(t.IfRevision, old, c.Time); f != nil {
 		return refuse(f)
 	}
-	item := *old
-	item.ExpiresAt = c.Deadline(record.Some(t.TTL))
-	s.stage(old, &item)
+	item := old.withExpiry(c.Deadline(record.Some(t.TTL)))
+	s.stage(old, item)
 	e := c.Emit(record.StateTouched)
 	e.Key, e.ExpiresAt, e.Old = t.Key, item.ExpiresAt, record.Old{Known: true, Found: true, JSON: old.Value()}
 	return record.Result{
