@@ -84,12 +84,19 @@ func (s *search) ef(k int) int {
 	return max(hnsw.DefaultEf, 2*k)
 }
 
-// share returns the approximate share of rows that match and are alive.
+// share returns the approximate share of the indexed and the newer rows that match and are alive.
+// Rows that died before their graph was built do not count, and nodes whose rows were vacuumed do.
 func (s *search) share() float64 {
-	if s.matches == nil {
-		return float64(s.reader.live) / float64(s.reader.rows)
+	r := s.reader
+	total := int(r.rows) - int(r.index.covered)
+	for _, g := range r.index.graphs {
+		total += g.Len()
 	}
-	return float64(s.count) / float64(s.reader.rows)
+	wanted := s.count
+	if s.matches == nil {
+		wanted = int(r.live)
+	}
+	return min(1, float64(wanted)/float64(max(total, 1)))
 }
 
 // plan returns the graph searches to try, one after the other, for k hits in a graph

@@ -41,7 +41,7 @@ func TestPlan(t *testing.T) {
 		{384, 1_000_000, 50_000, Query{K: 10}, approximateCodes, 1},
 	}
 	for _, c := range cases {
-		r := &Reader{table: newTable(c.dim, 1, nil)}
+		r := &Reader{table: newTable(c.dim, 1, nil), index: &index{}}
 		r.rows, r.live = uint32(c.rows), uint64(c.rows)
 		s := &search{reader: r, query: &c.q, count: c.rows}
 		if c.matches > 0 {

@@ -66,8 +66,9 @@ func (k *maintainer) mustDropGraphs(r *Reader) bool {
 	return dead > 0 && dead*dropShare >= nodes
 }
 
-// dropGraphs removes the graphs of a collection. It is called with maintenance.job held, and
-// after a vacuum, because dead rows that are in no graph would get codes too.
+// dropGraphs removes the graphs of a collection. It is called with maintenance.job held. A vacuum
+// must follow, because dead rows that are in no graph would get codes too. It does not come first, since
+// writes are refused until the memory of the graphs is free.
 func (k *maintainer) dropGraphs(c *collection) error {
 	k.s.log.Warn("no memory to rebuild the index beside the old one: searches are slow until it is rebuilt; "+
 		"raise GOMEMLIMIT or the limit of the container",

@@ -16,7 +16,8 @@ func TestRebuildAndMemory(t *testing.T) {
 	for name, headroom := range map[string]int64{"more": math.MaxInt64, "none": 0} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			cfg := Config{Dir: t.TempDir(), MinGraphRows: 200, Resident: 1}
+			var vacuumed func()
+			cfg := Config{Dir: t.TempDir(), MinGraphRows: 200, Resident: 1, OnVacuum: func() { vacuumed() }}
 			b, all := newHarness(t, cfg), points(rand.New(rand.NewPCG(1, 1)), 0, 3000, 16)
 			nodes := func() (n int) {
 				_, r := b.s.maintainer.current(b.s.collections["c"])
@@ -24,6 +25,11 @@ func TestRebuildAndMemory(t *testing.T) {
 					n += g.Len()
 				}
 				return n
+			}
+			vacuumed = func() {
+				if nodes() > 0 {
+					t.Error("the graph has kept its memory during the vacuum")
+				}
 			}
 			b.create("c", 16, record.Cosine)
 			b.put("c", all...)
@@ -41,6 +47,9 @@ func TestRebuildAndMemory(t *testing.T) {
 			b.s.SetHeadroom(headroom)
 			b.eventually("a graph of the living", func() bool { return nodes() == 2000 })
 			b.build("c") // waits until it is saved
+			if share := (&search{reader: b.reader("c")}).share(); share != 1 {
+				t.Errorf("a search expects %v of the nodes to be alive, and is wider for that", share)
+			}
 			if err := frozen.Release(); err != nil {
 				t.Fatal(err)
 			}

@@ -73,10 +73,7 @@ func (k *maintainer) vacuumIfDue(c *collection) {
 		return
 	}
 	c.maintenance.job.Lock()
-	reclaimed, err := k.vacuum(c)
-	if dropGraphs && err == nil {
-		err = k.dropGraphs(c)
-	}
+	reclaimed, err := k.vacuum(c, dropGraphs)
 	c.maintenance.job.Unlock()
 	if err != nil && !errors.Is(err, context.Canceled) && !errors.Is(err, errDropped) {
 		k.s.log.Error("vacuum failed", "collection", c.name, "error", err)
@@ -106,19 +103,26 @@ type vacuumRun struct {
 
 const noRow = ^uint32(0)
 
-// vacuum vacuums a collection. It is called with maintenance.job held.
-func (k *maintainer) vacuum(c *collection) (reclaimed int64, err error) {
+// vacuum vacuums a collection, and may drop its graphs before. It is called with maintenance.job held.
+func (k *maintainer) vacuum(c *collection, dropGraphs bool) (reclaimed int64, err error) {
 	d, r := k.current(c)
-	if r.records == r.live {
-		return 0, nil // nothing to remove
-	}
-	m := &vacuumRun{k: k, c: c, from: d}
-	if c.path != "" {
+	clean := r.records == r.live
+	if c.path != "" && !clean {
 		// Dead rows are not copied.
 		if err := k.s.cfg.CheckSpace(r.bytes/int64(max(r.rows, 1))*int64(r.live), true); err != nil {
 			return 0, err
 		}
 	}
+	if dropGraphs {
+		if err := k.dropGraphs(c); err != nil {
+			return 0, err
+		}
+		_, r = k.current(c) // without the graphs, which the old reader would retain
+	}
+	if clean {
+		return 0, nil
+	}
+	m := &vacuumRun{k: k, c: c, from: d}
 	if err := m.begin(); err != nil {
 		return 0, fmt.Errorf("vacuum %s: %w", c.name, err)
 	}
