@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -11,6 +12,23 @@ import (
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
+// keysBody is a batch of gets.
+type keysBody struct {
+	Keys jsontext.Value `json:"keys"`
+}
+
+// decode returns the keys. It fails for the first one that is invalid, or that sender may not read.
+func (b *keysBody) decode(l *limits, sender bearer) ([]string, error) {
+	return wire.DecodeList(b.Keys, "keys", l.stateBatch, func(v jsontext.Value) (string, error) {
+		if v.Kind() != '"' {
+			return "", wire.Unprocessable("a key must be a string, not %s", wire.Clip(v))
+		}
+		key := string(wire.Unquote(v))
+		return key, cmp.Or(sender.checkRead(access.Key(key)), l.checkKey(key))
+	})
+}
+
+// batchBody is a batch of puts.
 type batchBody struct {
 	Atomic     wire.OptionalBool `json:"atomic"`
 	Operations jsontext.Value    `json:"operations"`

@@ -105,3 +105,48 @@ func TestBatchShapes(t *testing.T) {
 		t.Errorf("%d %s", a.status, a.body)
 	}
 }
+
+// TestBatchGet: a batch has what single gets return, for every sender.
+func TestBatchGet(t *testing.T) {
+	t.Parallel()
+	f := newKeyedFixture(t)
+	admin := headers{"X-API-Key": signingKey}
+	f.do("PUT", "/v1/state/a", `{"value":null,"ttl_ms":3600000}`, admin)
+	f.do("PUT", "/v1/doc/cards/a", `{"owner":"ann"}`, admin)
+	f.do("PUT", "/v1/doc/cards/b", `{"owner":"bob"}`, admin)
+	ann := ruled(t, []string{"state/a", "state/none"}, `doc/cards read {"owner":"ann"}`)
+	keys := []string{"a", "none", "doc:cards:a", "doc:cards:b", "docidx:cards:owner:ann", "docidx:cards:owner:bob", "a"}
+	for missing, sender := range map[int]headers{1: admin, 3: ann} {
+		var want []string
+		for _, key := range keys {
+			single := f.do("GET", "/v1/state/"+key, "", sender)
+			if single.status == 404 {
+				single.body = "null"
+				missing--
+			}
+			want = append(want, single.body)
+		}
+		a := f.do("POST", "/v1/state/batch_get", `{"keys":["`+strings.Join(keys, `","`)+`"]}`, sender)
+		a.want(t, 200, `{"results":[`+strings.Join(want, ",")+`]}`)
+		if offset := a.header.Get("Kiss-Offset"); offset != strconv.FormatUint(f.node.Offset(), 10) || missing != 0 {
+			t.Errorf("at offset %s: %s", offset, a.body)
+		}
+	}
+	for _, c := range []struct {
+		query, body string
+		status      int
+		want        string
+	}{
+		{"", `{"keys":["a","other"]}`, 403, `"operation":1`},
+		{"", `{"keys":["a",7]}`, 422, "a key must be a string"},
+		{"", `{"keys":"a"}`, 422, "keys must be an array"},
+		{"", `{"keys":[]}`, 400, "keys required"},
+		{"", `{"keys":["doc:cards:` + strings.Repeat("k", 512) + `"]}`, 400, "MAX_KEY_LEN"},
+		{"", `{"keys":[` + strings.Repeat(`"a",`, 256) + `"a"]}`, 400, "MAX_STATE_BATCH"},
+		{"?min_offset=1000&wait_ms=1", `{"keys":["a"]}`, 503, "stale_read"},
+	} {
+		if a := f.do("POST", "/v1/state/batch_get"+c.query, c.body, ann); a.status != c.status || !strings.Contains(a.body, c.want) {
+			t.Errorf("%.40s: %d %s", c.body, a.status, a.body)
+		}
+	}
+}

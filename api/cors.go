@@ -15,9 +15,9 @@ var (
 	corsMaxAge        = []string{"600"}
 
 	corsAllowed = []string{"Authorization, X-API-Key, Content-Type, Idempotency-Key, If-Match, If-None-Match, " +
-		"Last-Event-ID, Kiss-Min-Offset, Kiss-Strict, X-Request-Id, *"}
+		"Last-Event-ID, Kiss-Min-Offset, Kiss-Strict, Kiss-Step, Kiss-Drafts, Kiss-Busy-Timeout, X-Request-Id, *"}
 	corsExposed = []string{"Kiss-Offset, Kiss-Node, Kiss-Cluster, Idempotency-Replayed, Kiss-Ignored, " +
-		"Retry-After, X-Request-Id, Date, ETag"}
+		"Kiss-Step, Kiss-Drafts, Retry-After, X-Request-Id, Date, ETag"}
 )
 
 // cors decides which pages of other origins may read responses. Header names are listed

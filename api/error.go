@@ -22,6 +22,7 @@ var statuses = [...]int{
 	fault.RevisionMismatch:     http.StatusConflict,
 	fault.AlreadyExists:        http.StatusConflict,
 	fault.TransactionEnded:     http.StatusConflict,
+	fault.DraftsMissing:        http.StatusConflict,
 	fault.DocumentsMismatch:    http.StatusConflict,
 	fault.RowsMismatch:         http.StatusConflict,
 	fault.OutOfRange:           http.StatusConflict,
@@ -65,6 +66,7 @@ func summarize(f *fault.Error) *errorSummary {
 type errorBody struct {
 	*errorSummary
 	SQLiteCode string  `json:"sqlite_code,omitzero"`
+	HranaCode  string  `json:"code,omitzero"` // where the clients of libSQL look for it
 	RequestID  string  `json:"request_id,omitzero"`
 	Retryable  bool    `json:"retryable,omitzero"`
 	Leader     string  `json:"leader,omitzero"`

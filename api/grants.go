@@ -15,8 +15,8 @@ import (
 //
 //	get("/v1/doc/{collection}/{id}", h.docs.get, reads("doc/{collection}"))
 //
-// A route over many resources declares perItem instead, and its handler checks each of them
-// with the methods of bearer. A route that declares nothing refuses every token.
+// A route over many resources declares readsPerItem or writesPerItem instead, and its handler checks
+// each of them with the methods of bearer. A route that declares nothing refuses every token.
 //
 // Rules limit reads through request.level, which a handler must pass on, and allow writes only on
 // the routes that declare writesItems.

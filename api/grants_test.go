@@ -66,7 +66,7 @@ func TestEveryRouteDeclaresItsResource(t *testing.T) {
 	f := newFixture(t, nil)
 	for _, rt := range f.server.router.routes {
 		if !isPublic(strings.TrimSuffix(rt.pattern, "*")) && !rt.grant.perItem && rt.grant.kind == "" {
-			t.Errorf("%s %s declares no resource: add reads(...), writes(...) or perItem to it", rt.method, rt.pattern)
+			t.Errorf("%s %s declares no resource: add reads(...), writes(...) or their forms per item to it", rt.method, rt.pattern)
 		}
 	}
 }
@@ -79,6 +79,7 @@ func TestTokenSeesNothingElse(t *testing.T) {
 	given := headers{"Authorization": token(t, nil, shownOnly, time.Hour), "Idempotency-Key": "k"}
 	fill := strings.NewReplacer("{key}", "hidden:1", "{collection}", "hidden", "{id}", "1", "{file}", "swagger-ui.css")
 	bodies := map[string]string{ // of routes over many resources
+		"POST /v1/state/batch_get": `{"keys":["shown:1","hidden:1"]}`,
 		"POST /v1/state/batch_put": `{"operations":[{"key":"hidden:1","value":2}]}`,
 		"POST /v1/tx":              `{"operations":[{"op":"state.put","key":"shown:1","value":2},{"op":"state.check","key":"hidden:1","if_revision":7}]}`,
 	}

@@ -3,12 +3,18 @@ package api
 import (
 	"context"
 	"net/http"
+	"strings"
 
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/api/hrana"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
+
+// isHrana reports whether a path belongs to libSQL's protocol.
+func isHrana(path string) bool {
+	return strings.HasPrefix(path, "/v2/") || strings.HasPrefix(path, "/v3/")
+}
 
 // hranaVersion confirms that a version of libSQL's protocol is supported.
 func (h *sqlHandlers) hranaVersion(w *response, _ *request) error {

@@ -63,6 +63,7 @@ var writeRequests = []write{
 	{"dropCollection", "DELETE", "/v1/vector/c", "", 404},
 	{"sqlBegin", "POST", "/v1/sql/begin", `{"mode":"read"}`, 200},
 	{"sqlCommit", "POST", "/v1/sql/commit", `{"transaction":"1"}`, 409},
+	{"sqlRedo", "POST", "/v1/sql/redo", `{"transaction":"1","sql":"DELETE FROM t"}`, 409},
 	{"sqlRollback", "POST", "/v1/sql/rollback", `{"transaction":"1"}`, 409},
 	{"sqlExec", "POST", "/v1/sql/exec", `{"sql":"CREATE TABLE t(id INTEGER PRIMARY KEY, r DEFAULT (random()))"}`, 200},
 	{"sqlExec", "POST", "/v1/sql/exec", `{"sql":"INSERT INTO t(id) VALUES (1), (2) RETURNING id, r"}`, 200},
@@ -81,7 +82,7 @@ func TestEveryWriteIsReplayed(t *testing.T) {
 	send := func(i int) answer {
 		w := writeRequests[i]
 		return f.do(w.method, w.path, w.body, headers{
-			"Authorization": "Bearer secret", "Idempotency-Key": fmt.Sprint("write-", i), "X-Request-Id": "same"})
+			"Authorization": "Bearer secret", "Idempotency-Key": fmt.Sprint("write-", i), "X-Request-Id": "same", stepHeader: "1-1-1"})
 	}
 	again := func(i int) {
 		t.Helper()

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"strings"
 	"time"
 
 	"github.com/kissvdb/kissvdb/api/wire"
@@ -45,7 +44,7 @@ func (l *limits) checkWritableKey(key string) error {
 	if err := l.checkKey(key); err != nil {
 		return err
 	}
-	if strings.HasPrefix(key, doc.KeyPrefix) {
+	if isIndexKey(key) {
 		return fault.New(fault.InvalidArgument,
 			"keys that begin with %s belong to the document index and cannot be written", doc.KeyPrefix)
 	}

@@ -340,6 +340,47 @@ paths:
         '504': {$ref: '#/components/responses/Unknown'}
         '507': {$ref: '#/components/responses/InsufficientStorage'}
 
+  /v1/state/batch_get:
+    post:
+      tags: [state]
+      operationId: batchGetState
+      summary: Read several items
+      description: |
+        All items are read at one offset. A key that is invalid, or that the token does not grant, fails the request; `operation` is its
+        index from 0. The other methods on this path access the item with the key `batch_get`.
+      parameters:
+        - $ref: '#/components/parameters/MinOffsetHeader'
+        - $ref: '#/components/parameters/MinOffset'
+        - $ref: '#/components/parameters/WaitMs'
+        - $ref: '#/components/parameters/Consistency'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/BatchGet'}
+      responses:
+        '200':
+          description: The item of each key, in order; null if it does not exist.
+          headers:
+            Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
+            Kiss-Node: {$ref: '#/components/headers/KissNode'}
+            Kiss-Cluster: {$ref: '#/components/headers/KissCluster'}
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Kiss-Ignored: {$ref: '#/components/headers/KissIgnored'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/BatchGetResult'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '408': {$ref: '#/components/responses/BodyTimeout'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '415': {$ref: '#/components/responses/UnsupportedMediaType'}
+        '422': {$ref: '#/components/responses/Unprocessable'}
+        '429': {$ref: '#/components/responses/RateLimited'}
+        '500': {$ref: '#/components/responses/Internal'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+
   /v1/state/batch_put:
     post:
       tags: [state]
@@ -1831,6 +1872,7 @@ paths:
         - $ref: '#/components/parameters/MinOffset'
         - $ref: '#/components/parameters/WaitMs'
         - $ref: '#/components/parameters/Consistency'
+        - $ref: '#/components/parameters/Step'
       requestBody:
         required: true
         content:
@@ -1881,6 +1923,9 @@ paths:
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/BusyTimeout'
+        - $ref: '#/components/parameters/Step'
+        - $ref: '#/components/parameters/Drafts'
       requestBody:
         required: true
         content:
@@ -1895,6 +1940,8 @@ paths:
           headers:
             Idempotency-Replayed: {$ref: '#/components/headers/IdempotencyReplayed'}
             Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
+            Kiss-Step: {$ref: '#/components/headers/KissStep'}
+            Kiss-Drafts: {$ref: '#/components/headers/KissDrafts'}
             Kiss-Node: {$ref: '#/components/headers/KissNode'}
             Kiss-Cluster: {$ref: '#/components/headers/KissCluster'}
             X-Request-Id: {$ref: '#/components/headers/RequestId'}
@@ -1929,6 +1976,7 @@ paths:
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/BusyTimeout'
       requestBody:
         required: false
         content:
@@ -1940,6 +1988,7 @@ paths:
           headers:
             Idempotency-Replayed: {$ref: '#/components/headers/IdempotencyReplayed'}
             Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
+            Kiss-Step: {$ref: '#/components/headers/KissStep'}
             Kiss-Node: {$ref: '#/components/headers/KissNode'}
             Kiss-Cluster: {$ref: '#/components/headers/KissCluster'}
             X-Request-Id: {$ref: '#/components/headers/RequestId'}
@@ -1947,6 +1996,51 @@ paths:
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SQLTransaction'}
+        '400': {$ref: '#/components/responses/BadSQL'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotEnabled'}
+        '408': {$ref: '#/components/responses/BodyTimeout'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '415': {$ref: '#/components/responses/UnsupportedMediaType'}
+        '422': {$ref: '#/components/responses/Unprocessable'}
+        '429': {$ref: '#/components/responses/RateLimited'}
+        '500': {$ref: '#/components/responses/Internal'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        '504': {$ref: '#/components/responses/Unknown'}
+        '507': {$ref: '#/components/responses/InsufficientStorage'}
+
+  /v1/sql/redo:
+    post:
+      tags: [sql]
+      operationId: sqlRedo
+      summary: Send a draft again
+      description: |
+        After `drafts_missing`, send the drafts of the transaction in their order: each with the body of its request to `/v1/sql/exec`,
+        and with the `Kiss-Step` of its answer. Then repeat the request. A draft that the log has already is ignored.
+      parameters:
+        - $ref: '#/components/parameters/MinOffsetHeader'
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/Step'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/SQLExec'}
+      responses:
+        '200':
+          description: It is in the log, with the result that it had.
+          headers:
+            Idempotency-Replayed: {$ref: '#/components/headers/IdempotencyReplayed'}
+            Kiss-Offset: {$ref: '#/components/headers/KissOffset'}
+            Kiss-Node: {$ref: '#/components/headers/KissNode'}
+            Kiss-Cluster: {$ref: '#/components/headers/KissCluster'}
+            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+            Kiss-Ignored: {$ref: '#/components/headers/KissIgnored'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Done'}
         '400': {$ref: '#/components/responses/BadSQL'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -1972,6 +2066,7 @@ paths:
       parameters:
         - $ref: '#/components/parameters/MinOffsetHeader'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/Step'
       requestBody:
         required: true
         content:
@@ -2860,8 +2955,29 @@ components:
         422 means that the key belongs to a different request, that a UUIDv7 or ULID is too old to be remembered (a day at most), or that
         the answer was over 1 MiB and was not kept.
       schema: {type: string, minLength: 1, maxLength: 255}
+    BusyTimeout:
+      name: Kiss-Busy-Timeout
+      in: header
+      description: How many milliseconds the request waits for the write lock. Then it is `overloaded`, with `SQLITE_BUSY`.
+      schema: {$ref: '#/components/schemas/Uint64'}
+    Step:
+      name: Kiss-Step
+      in: header
+      description: The latest `Kiss-Step` of the transaction. If the cluster lacks that statement, the answer is 409 `drafts_missing`.
+      schema: {type: string}
+    Drafts:
+      name: Kiss-Drafts
+      in: header
+      description: Lets the node answer before the statement is in the log. It needs `Kiss-Step`. Never send it with a retry.
+      schema: {type: string, enum: [allow]}
 
   headers:
+    KissStep:
+      description: The position of a transaction that holds the write lock. A refused statement may have one too.
+      schema: {type: string}
+    KissDrafts:
+      description: How many of the last statements, including this one, are not in the log. Keep them for `/v1/sql/redo`.
+      schema: {type: integer, minimum: 1}
     KissOffset:
       description: The offset that this answer reflects.
       required: true
@@ -2976,6 +3092,8 @@ components:
         `sqlite_error`: SQLite refused the statement, or it exceeds a limit. `invalid_argument`: a value is not acceptable, or a query
         writes. Nothing was written.
       headers:
+        Kiss-Step: {$ref: '#/components/headers/KissStep'}
+        Kiss-Drafts: {$ref: '#/components/headers/KissDrafts'}
         Kiss-Offset: {$ref: '#/components/headers/KissOffsetIfKnown'}
         Kiss-Node: {$ref: '#/components/headers/KissNode'}
         Kiss-Cluster: {$ref: '#/components/headers/KissCluster'}
@@ -3057,8 +3175,10 @@ components:
         application/json:
           schema: {$ref: '#/components/schemas/Error'}
     Conflict:
-      description: '`revision_mismatch`, `already_exists`, `out_of_range`, `wrong_type`, `rows_mismatch`, `documents_mismatch` or `transaction_ended`.'
+      description: '`revision_mismatch`, `already_exists`, `out_of_range`, `wrong_type`, `rows_mismatch`, `documents_mismatch`, `transaction_ended` or `drafts_missing`.'
       headers:
+        Kiss-Step: {$ref: '#/components/headers/KissStep'}
+        Kiss-Drafts: {$ref: '#/components/headers/KissDrafts'}
         Idempotency-Replayed: {$ref: '#/components/headers/IdempotencyReplayed'}
         Kiss-Offset: {$ref: '#/components/headers/KissOffsetIfKnown'}
         Kiss-Node: {$ref: '#/components/headers/KissNode'}
@@ -3201,6 +3321,7 @@ components:
         - wrong_type
         - rate_limited
         - documents_mismatch
+        - drafts_missing
     Error:
       type: object
       required: [error, message]
@@ -3209,6 +3330,7 @@ components:
         error: {$ref: '#/components/schemas/ErrorCode'}
         message: {type: string, minLength: 1}
         sqlite_code: {type: string, description: 'The extended result code of a refused statement, such as `SQLITE_CONSTRAINT_UNIQUE`.'}
+        code: {type: string, description: 'On the routes of libSQL: `error` in upper case.'}
         request_id: {type: string}
         retryable: {type: boolean, description: A retry may succeed.}
         leader: {type: string, description: 'URL of the leader, if the node knows it and could not answer in time itself.'}
@@ -3523,6 +3645,25 @@ components:
         key: {type: string}
         revision: {type: integer, minimum: 1}
         expires_at_ms: {type: integer, minimum: 0, nullable: true}
+    BatchGet:
+      type: object
+      required: [keys]
+      properties:
+        keys:
+          type: array
+          minItems: 1
+          description: At most MAX_STATE_BATCH.
+          items: {type: string, minLength: 1}
+    BatchGetResult:
+      type: object
+      required: [results]
+      x-closed: true
+      properties:
+        results:
+          type: array
+          items:
+            nullable: true
+            allOf: [{$ref: '#/components/schemas/Item'}]
     BatchPut:
       type: object
       required: [operations]

@@ -11,7 +11,6 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/api/wire"
-	"github.com/kissvdb/kissvdb/fsm/doc"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/node"
 )
@@ -130,7 +129,7 @@ func (r *request) decodeArguments(l *limits) (err error) {
 }
 
 // scans reports whether the request searches the data.
-func (r *request) scans() bool { return r.route.cost.scans || strings.HasPrefix(r.key, doc.KeyPrefix) }
+func (r *request) scans() bool { return r.route.cost.scans || isIndexKey(r.key) }
 
 // pathArgument returns a checked parameter of the path, or "" if the route has none.
 func (r *request) pathArgument(name string, check func(string) error) (string, error) {

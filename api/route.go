@@ -95,8 +95,11 @@ func writesItems(resource string) routeOption {
 	}
 }
 
-// perItem declares that the handler authorizes each resource itself.
-func perItem(rt *route) { rt.grant = grant{perItem: true} }
+// readsPerItem declares that the handler of a read authorizes each resource itself.
+func readsPerItem(rt *route) { rt.grant = grant{perItem: true} }
+
+// writesPerItem is readsPerItem for a route that may change something.
+func writesPerItem(rt *route) { rt.grant = grant{perItem: true, write: true} }
 
 // params declares the query parameters besides commonParams.
 func params(names ...string) routeOption {
@@ -153,9 +156,7 @@ func pooled(pool access.Pool) routeOption {
 }
 
 // writes reports whether the route may change something.
-func (rt *route) writes() bool {
-	return rt.grant.write || rt.grant.perItem && rt.method == http.MethodPost
-}
+func (rt *route) writes() bool { return rt.grant.write }
 
 // servesData reports whether the route reads or writes the stores, as opposed to those for
 // administration and pages.

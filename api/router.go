@@ -270,7 +270,11 @@ func (rr *router) fail(w *response, r *request, err error) {
 	if f.HasOffset {
 		w.setOffset(f.Offset)
 	}
-	w.send(status, jsonType, wire.Append(nil, newErrorBody(&f, w.requestID)))
+	body := newErrorBody(&f, w.requestID)
+	if isHrana(r.URL.Path) {
+		body.HranaCode = strings.ToUpper(body.Code)
+	}
+	w.send(status, jsonType, wire.Append(nil, body))
 }
 
 // finish ends every request: it responds if the handler has panicked, updates the metrics

@@ -1,6 +1,8 @@
 package api
 
 import (
+	"slices"
+
 	"github.com/kissvdb/kissvdb/api/access"
 	"github.com/kissvdb/kissvdb/api/wire"
 )
@@ -8,20 +10,20 @@ import (
 // routes returns the routing table; route.go explains its options. Path parameters are
 // never empty, and a trailing slash starts another segment.
 //
-// POST /v1/state/batch_put is the batch, and POST .../find, .../search, .../update and .../delete work
-// on a whole collection. With other methods, these paths mean the key or the document of that name.
+// POST /v1/state/batch_get and .../batch_put are batches, and POST .../find, .../search, .../update and
+// .../delete work on a whole collection. With other methods, these paths mean the key or the document
+// of that name.
 func (h *handlers) routes() []*route {
 	const documents, vectors = "/v1/doc/{collection}", "/v1/vector/{collection}"
 	readsDocs, writesDocs := reads("doc/{collection}"), writesItems("doc/{collection}")
 	readsVectors, writesVectors := reads("vector/{collection}"), writesItems("vector/{collection}")
 	managesVectors := writes("vector/{collection}")
-	withSQL := requires(h.sql.db.CheckEnabled)
-	patches, bulk, queries := pooled(access.Patches), pooled(access.BulkWrites), pooled(access.Queries)
+	patches, bulk := pooled(access.Patches), pooled(access.BulkWrites)
 	putParams := params("ttl_ms", "keep_ttl", "if_revision")
 	streamParams := params("since", "types", "key_prefix", "prefix", "collection", "progress", "lastEventId",
 		"access_token", "snapshot", "filter", "filters", "tables", "sort", "limit")
 	data := []*route{
-		get("/v1/state", h.keys.list, perItem, scans, params("prefix", "key_prefix", "limit", "after")),
+		get("/v1/state", h.keys.list, readsPerItem, scans, params("prefix", "key_prefix", "limit", "after")),
 		get("/v1/state/{key}", h.keys.get, reads("state/{key}")),
 		put("/v1/state/{key}", h.keys.put, writesItems("state/{key}"), revisioned, putParams,
 			takes(wire.ShapeOf[putBody]())),
@@ -29,10 +31,11 @@ func (h *handlers) routes() []*route {
 		post("/v1/state/{key}/add", h.keys.add, writes("state/{key}"), takes(wire.ShapeOf[addBody]()), alwaysStrict),
 		post("/v1/state/{key}/touch", h.keys.touch, writesItems("state/{key}"), renews, revisioned,
 			params("if_revision"), takes(wire.ShapeOf[touchBody]()), alwaysStrict),
-		post("/v1/state/batch_put", h.keys.putBatch, perItem, bulk,
+		post("/v1/state/batch_get", h.keys.getBatch, readsPerItem, takes(wire.ShapeOf[keysBody]())),
+		post("/v1/state/batch_put", h.keys.putBatch, writesPerItem, bulk,
 			takes(wire.ShapeOf[batchBody]().With("operations", wire.ShapeOf[keyPutBody]()))),
 
-		get("/v1/doc", h.docs.listCollections, perItem, scans),
+		get("/v1/doc", h.docs.listCollections, readsPerItem, scans),
 		post(documents, h.docs.insert, writesDocs, implies(ifNoneMatch), params("ttl_ms")),
 		del(documents, h.docs.drop, writes("doc/{collection}"), implies(ifMatch),
 			drops("DELETE "+documents+"/{id}", "POST "+documents+"/delete")),
@@ -47,7 +50,7 @@ func (h *handlers) routes() []*route {
 		post(documents+"/delete", h.docs.deleteMatching, writesDocs, scans,
 			takes(wire.ShapeOf[filterMembers]()), alwaysStrict),
 
-		get("/v1/vector", h.collections.list, perItem, scans),
+		get("/v1/vector", h.collections.list, readsPerItem, scans),
 		get(vectors, h.collections.get, readsVectors, scans),
 		post(vectors, h.collections.create, managesVectors, implies(ifNoneMatch), takes(wire.ShapeOf[createBody]())),
 		del(vectors, h.collections.drop, managesVectors, implies(ifMatch),
@@ -70,26 +73,35 @@ func (h *handlers) routes() []*route {
 		post(vectors+"/search_batch", h.searches.searchBatch, readsVectors, scans,
 			takes(wire.NewShape("searches", "include_vector").With("searches", searchShape()))),
 
+		post("/v1/tx", h.tx.transact, writesPerItem, bulk,
+			takes(wire.ShapeOf[txBody]().With("operations", h.tx.operations.shape()))),
+
+		get("/v1/stream", h.stream.serve, readsPerItem, streamParams, untraced),
+		get("/v1/events", h.stream.serve, readsPerItem, streamParams, untraced),
+	}
+	return slices.Concat(data, h.sqlRoutes(), h.adminRoutes())
+}
+
+// sqlRoutes returns the part of the table for SQL, with libSQL's protocol.
+func (h *handlers) sqlRoutes() []*route {
+	withSQL := requires(h.sql.db.CheckEnabled)
+	takesStatements := takes(wire.ShapeOf[execBody]().With("statements", wire.ShapeOf[writeBody]()))
+	takesTransaction := takes(wire.ShapeOf[transactionMember]())
+	queries := pooled(access.Queries)
+	return []*route{
 		post("/v1/sql/query", h.sql.query, reads("sql"), scans, queries, withSQL, takes(wire.ShapeOf[queryBody]())),
-		post("/v1/sql/exec", h.sql.exec, writes("sql"), withSQL,
-			takes(wire.ShapeOf[execBody]().With("statements", wire.ShapeOf[writeBody]()))),
-		post("/v1/sql/begin", h.sql.begin, perItem, withSQL, takes(wire.ShapeOf[beginBody]())),
-		post("/v1/sql/commit", h.sql.commit, perItem, renews, withSQL, takes(wire.ShapeOf[transactionMember]())),
-		post("/v1/sql/rollback", h.sql.rollback, perItem, renews, withSQL, takes(wire.ShapeOf[transactionMember]())),
+		post("/v1/sql/exec", h.sql.exec, writes("sql"), withSQL, takesStatements),
+		post("/v1/sql/redo", h.sql.redo, writes("sql"), withSQL, takesStatements),
+		post("/v1/sql/begin", h.sql.begin, writesPerItem, withSQL, takes(wire.ShapeOf[beginBody]())),
+		post("/v1/sql/commit", h.sql.commit, writesPerItem, renews, withSQL, takesTransaction),
+		post("/v1/sql/rollback", h.sql.rollback, writesPerItem, renews, withSQL, takesTransaction),
 
 		get("/v2", h.sql.hranaVersion),
 		get("/v3", h.sql.hranaVersion),
 		post("/v2/pipeline", h.sql.hranaPipeline, reads("sql"), scans, mayWrite, withSQL),
 		post("/v3/pipeline", h.sql.hranaPipeline, reads("sql"), scans, mayWrite, withSQL),
 		post("/v3/cursor", h.sql.hranaCursor, reads("sql"), scans, mayWrite, withSQL),
-
-		post("/v1/tx", h.tx.transact, perItem, bulk,
-			takes(wire.ShapeOf[txBody]().With("operations", h.tx.operations.shape()))),
-
-		get("/v1/stream", h.stream.serve, perItem, streamParams, untraced),
-		get("/v1/events", h.stream.serve, perItem, streamParams, untraced),
 	}
-	return append(data, h.adminRoutes()...)
 }
 
 // adminRoutes returns the part of the table for administration and pages.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"mime"
 	"net/http"
+	"sync"
 
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/prometheus/client_golang/prometheus"
@@ -32,11 +33,15 @@ func (h *sqlHandlers) query(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
+	tx, err := h.transaction(r, body.transactionMember)
+	if err != nil {
+		return err
+	}
 	h.queries.Inc()
 	var res record.SQLResult
 	var offset uint64
 	lines := acceptsNDJSON(r.Header)
-	switch tx := h.transaction(r, body.transactionMember); {
+	switch {
 	case tx != nil:
 		res, offset, err = tx.Query(r.deadline(), statement, lines)
 	case lines:
@@ -67,7 +72,8 @@ func (h *sqlHandlers) streamRows(w *response, r *request, statement record.SQLSt
 	if err != nil {
 		return err
 	}
-	defer rows.Close()
+	closeRows := sync.OnceFunc(rows.Close)
+	defer closeRows()
 	w.setOffset(rows.Offset)
 	out := newRowStream(w, format, h.policy)
 	defer out.close()
@@ -78,6 +84,7 @@ func (h *sqlHandlers) streamRows(w *response, r *request, statement record.SQLSt
 		w.interrupt()
 	})()
 	err = rows.Stream(ctx, statement, out)
+	closeRows() // the last lines may have to wait for the client
 	if err != nil && r.Context().Err() == nil && h.policy.draining.Err() != nil {
 		err = fault.New(fault.Overloaded, "this node is shutting down: ask another node").At(rows.Offset)
 	}
@@ -91,7 +98,7 @@ func (h *sqlHandlers) streamRows(w *response, r *request, statement record.SQLSt
 		w.log.Debug("rows ended", "request_id", w.requestID, "cause", err) // usually because the client has gone
 		panic(http.ErrAbortHandler)
 	}
-	return out.Flush()
+	return out.end()
 }
 
 // sendRows sends a complete result in the format of streamRows.
@@ -105,7 +112,7 @@ func (h *sqlHandlers) sendRows(w *response, offset uint64, res *record.SQLResult
 			panic(http.ErrAbortHandler)
 		}
 	}
-	return out.Flush()
+	return out.end()
 }
 
 func (h *sqlHandlers) exec(w *response, r *request) error {
@@ -113,11 +120,7 @@ func (h *sqlHandlers) exec(w *response, r *request) error {
 	if err != nil {
 		return err
 	}
-	run := h.db.Exec
-	if tx := h.transaction(r, x.transactionMember); tx != nil {
-		run = tx.Exec
-	}
-	res, err := run(r.deadline(), x.SQLExec, &r.write)
+	res, err := h.run(w, r, &x)
 	auditSQL(w, r, err, string(x.Transaction), x.Statements)
 	if err != nil {
 		return err
@@ -137,6 +140,25 @@ func (h *sqlHandlers) exec(w *response, r *request) error {
 		return errResults(len(results))
 	}
 	return w.replyChunked(res.Offset, results[0])
+}
+
+// run runs the statements of an exec request, in their transaction if they have one.
+func (h *sqlHandlers) run(w *response, r *request, x *exec) (res record.Result, err error) {
+	if err := decodeLockWait(r); err != nil {
+		return res, err
+	}
+	tx, err := h.transaction(r, x.transactionMember)
+	if err != nil {
+		return res, err
+	}
+	if tx == nil {
+		return h.db.Exec(r.deadline(), x.SQLExec, &r.write)
+	}
+	before := tx.After
+	if res, err = tx.Exec(r.deadline(), x.SQLExec, &r.write); tx.After != before {
+		setStep(w, tx)
+	}
+	return res, err
 }
 
 // readExec reads the body of an exec request. A script may also be the whole body.

@@ -83,6 +83,18 @@ func (s *rowStream) Flush() error {
 	return s.err
 }
 
+// end sends the last lines. A short result goes out with the end of the response, in one packet.
+func (s *rowStream) end() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.w.status == 0 && len(s.buf) <= maxAutoLength {
+		_, s.err = s.w.Write(s.buf)
+		s.buf = s.buf[:0]
+	}
+	s.flushLocked()
+	return s.err
+}
+
 // flushPending is called by the timer.
 func (s *rowStream) flushPending() {
 	s.mu.Lock()

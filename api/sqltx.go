@@ -67,23 +67,51 @@ func (h *sqlHandlers) begin(w *response, r *request) error {
 	if err := check(access.SQL); err != nil {
 		return err
 	}
-	id, offset, err := h.db.Begin(r.deadline(), r.bearer.principal, mode, timeout, &r.write)
+	if err := decodeLockWait(r); err != nil {
+		return err
+	}
+	tx, offset, err := h.db.Begin(r.deadline(), r.bearer.principal, mode, timeout, &r.write)
 	if err != nil {
 		return err
 	}
+	setStep(w, tx)
 	return w.replyChunked(offset, &struct {
 		Transaction string `json:"transaction"`
-	}{id})
+	}{tx.ID()})
 }
 
 // transaction returns the transaction that a body names, or nil.
-func (h *sqlHandlers) transaction(r *request, m transactionMember) *node.SQLTransaction {
+func (h *sqlHandlers) transaction(r *request, m transactionMember) (*node.SQLTransaction, error) {
 	if m.Transaction == nil {
-		return nil
+		return nil, nil
 	}
 	tx := h.db.Transaction(string(m.Transaction), r.bearer.principal)
 	tx.Meter = r.write.Meter
-	return tx
+	return tx, decodeStep(r.Header, tx)
+}
+
+// redo adds a draft to the log.
+func (h *sqlHandlers) redo(w *response, r *request) error {
+	x, err := readExec(r)
+	if err != nil {
+		return err
+	}
+	if err := wire.Require("transaction", x.Transaction); err != nil {
+		return err
+	}
+	tx, err := h.transaction(r, x.transactionMember)
+	if err != nil {
+		return err
+	}
+	if tx.After.Step == 0 {
+		return fault.New(fault.InvalidArgument, "%s must have the position of the draft", stepHeader)
+	}
+	offset, err := tx.Redo(r.deadline(), x.SQLExec, &r.write)
+	auditSQL(w, r, err, string(x.Transaction), x.Statements)
+	if err != nil {
+		return err
+	}
+	return w.reply(offset, okResult{true})
 }
 
 func (h *sqlHandlers) commit(w *response, r *request) error {
@@ -109,11 +137,13 @@ func (h *sqlHandlers) end(
 	if err := wire.Require("transaction", body.Transaction); err != nil {
 		return err
 	}
-	offset, err := end(h.transaction(r, body), r.deadline(), &r.write)
+	tx, err := h.transaction(r, body)
 	if err != nil {
 		return err
 	}
-	return w.replyChunked(offset, &struct {
-		OK bool `json:"ok"`
-	}{true})
+	offset, err := end(tx, r.deadline(), &r.write)
+	if err != nil {
+		return err
+	}
+	return w.reply(offset, okResult{true})
 }

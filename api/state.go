@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -33,11 +34,40 @@ func (h *keyHandlers) get(w *response, r *request) error {
 		return err
 	}
 	result := newKeyItem(item)
-	if strings.HasPrefix(r.key, doc.KeyPrefix) { // its revision does not change with its value
+	if isIndexKey(r.key) { // its revision does not change with its value
 		return w.reply(offset, &result)
 	}
 	return replyRevision(w, r, offset, item.Revision, &result)
 }
+
+// getBatch reads several keys at one offset.
+func (h *keyHandlers) getBatch(w *response, r *request) error {
+	var body keysBody
+	if err := r.decodeJSON(&body); err != nil {
+		return err
+	}
+	keys, err := body.decode(h.limits, r.bearer)
+	if err != nil {
+		return err
+	}
+	if r.level.Scope != nil || slices.ContainsFunc(keys, isIndexKey) { // filters run
+		r.level.Meter = r.write.Meter
+	}
+	items, offset, err := h.store.GetAll(r.deadline(), keys, r.level)
+	if err != nil {
+		return err
+	}
+	results := make([]*keyItem, len(items))
+	for i, item := range items {
+		if item != nil {
+			results[i] = new(newKeyItem(item))
+		}
+	}
+	return w.replyChunked(offset, &resultList[*keyItem]{results})
+}
+
+// isIndexKey reports whether a key belongs to the document index, and is computed by a scan.
+func isIndexKey(key string) bool { return strings.HasPrefix(key, doc.KeyPrefix) }
 
 func (h *keyHandlers) list(w *response, r *request) error {
 	limit, err := r.query.uint("limit", defaultListLimit)

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kissvdb/kissvdb/fsm/event"
+	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/node"
 )
 
@@ -33,7 +34,7 @@ type streamSource interface {
 	Events() *event.Log
 	Await(context.Context, node.Read) error
 	LeaderHead(context.Context) (uint64, error)
-	LiveSnapshot(context.Context, *event.Filter, node.LiveReader) (*node.LiveSnapshot, error)
+	LiveSnapshot(context.Context, *event.Filter, *filter.Sort, node.LiveReader) (*node.LiveSnapshot, error)
 }
 
 // stream is an open event stream. It reads from a cursor, so its memory does not depend
@@ -180,7 +181,11 @@ func (s *stream) resumeTransaction(ctx context.Context, after uint64) (err error
 // snapshot returns what the filter selects now, of what the bearer may read.
 func (s *stream) snapshot(ctx context.Context) (*node.LiveSnapshot, error) {
 	reader := node.LiveReader{Keys: s.bearer.token.Keys(), Sees: s.bearer.mayReadEvent, Pacer: s.out.pacer}
-	return s.source.LiveSnapshot(ctx, &s.filter, reader)
+	var by *filter.Sort
+	if s.window != nil {
+		by = s.window.sort
+	}
+	return s.source.LiveSnapshot(ctx, &s.filter, by, reader)
 }
 
 // sendSnapshot sends everything that the filter selects now, and moves to the events

@@ -98,7 +98,7 @@ func (s *stream) sendWindow(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	rows, all, err := snapshot.Window(ctx, s.window.sort, s.window.limit)
+	rows, all, err := snapshot.Window(ctx, s.window.limit)
 	if err != nil {
 		return err
 	}

@@ -109,11 +109,11 @@ func TestWindowFindsRarely(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	snapshot, err := f.node.LiveSnapshot(t.Context(), &selection, node.LiveReader{Sees: bearer{}.mayReadEvent, Pacer: event.Unpaced{}})
+	snapshot, err := f.node.LiveSnapshot(t.Context(), &selection, nil, node.LiveReader{Sees: bearer{}.mayReadEvent, Pacer: event.Unpaced{}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	w, _, err := snapshot.Window(t.Context(), nil, 1)
+	w, _, err := snapshot.Window(t.Context(), 1)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -132,9 +132,25 @@ type Found struct {
 }
 
 // Find returns the first documents of a collection that match, and their number if count
-// is set. It searches all documents, and does not block writes.
+// is set. It does not block writes.
 func (d *Docs) Find(ctx context.Context, collection string, q *doc.Query, count bool, r Read) (Found, error) {
-	reader, offset, err := d.reader(ctx, collection, r)
+	if err := d.n.Await(ctx, r); err != nil {
+		return Found{}, err
+	}
+	var (
+		reader *doc.Reader
+		offset uint64
+		built  <-chan struct{}
+	)
+	prepare := func(v *fsm.View) {
+		reader, offset = v.Docs.Reader(collection, v.Offset, v.Time).Within(r.Scope), v.Offset
+		built = v.Docs.Prepare(reader, q.Filter, q.Sort)
+	}
+	err := d.n.view(ctx, prepare)
+	if err == nil && built != nil {
+		awaitIndex(ctx, built) // scans would only delay the build
+		err = d.n.view(ctx, prepare)
+	}
 	if err != nil {
 		return Found{}, err
 	}
@@ -151,7 +167,16 @@ func (d *Docs) Find(ctx context.Context, collection string, q *doc.Query, count 
 // Search ranks the documents of a collection, and returns the offset at which it read them. It
 // does not block writes.
 func (d *Docs) Search(ctx context.Context, collection string, q *doc.Search, r Read) (*doc.Results, uint64, error) {
-	reader, offset, err := d.reader(ctx, collection, r)
+	if err := d.n.Await(ctx, r); err != nil {
+		return nil, 0, err
+	}
+	var (
+		reader *doc.Reader
+		offset uint64
+	)
+	err := d.n.view(ctx, func(v *fsm.View) {
+		reader, offset = v.Docs.Reader(collection, v.Offset, v.Time).Within(r.Scope), v.Offset
+	})
 	if err != nil {
 		return nil, 0, err
 	}
@@ -160,18 +185,6 @@ func (d *Docs) Search(ctx context.Context, collection string, q *doc.Search, r R
 		return nil, offset, scanFault(err).At(offset)
 	}
 	return results, offset, nil
-}
-
-// reader returns the documents of a collection, once the node may read them, and their offset.
-func (d *Docs) reader(ctx context.Context, collection string, r Read) (reader *doc.Reader, offset uint64, err error) {
-	if err := d.n.Await(ctx, r); err != nil {
-		return nil, 0, err
-	}
-	err = d.n.view(ctx, func(v *fsm.View) { reader, offset = v.Docs.Reader(collection, v.Offset, v.Time), v.Offset })
-	if err != nil {
-		return nil, 0, err
-	}
-	return reader.Within(r.Scope), offset, nil
 }
 
 // Stats returns the number of documents on this node and the approximate size of their

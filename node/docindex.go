@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"sort"
-	"strings"
 
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/doc"
@@ -18,27 +17,6 @@ import (
 // initialCollections is how many collections a list first searches for index keys. This is
 // nearly always enough.
 const initialCollections = 32
-
-// indexKey returns the item of an index key, or nil.
-func (s *State) indexKey(ctx context.Context, key string, scope *filter.Scope) (*state.Item, uint64, error) {
-	collection, _, _ := strings.Cut(strings.TrimPrefix(key, doc.KeyPrefix), ":")
-	var (
-		reader *doc.Reader
-		offset uint64
-	)
-	err := s.n.view(ctx, func(v *fsm.View) {
-		offset = v.Offset
-		reader = v.Docs.Reader(collection, offset, v.Time)
-	})
-	if err != nil {
-		return nil, 0, err
-	}
-	item, err := reader.Within(scope).Key(ctx, key)
-	if err != nil {
-		return nil, offset, scanFault(err).At(offset)
-	}
-	return item, offset, nil
-}
 
 // list returns the first items whose key starts with prefix and is greater than after,
 // including index keys. It searches only the spans in within.

@@ -49,9 +49,12 @@ func usedFormat(store *fsm.FSM) (used uint64) {
 	return used
 }
 
+// used is usedFormat of this node.
+func (f *formats) used() uint64 { return usedFormat(f.store) }
+
 // require returns an error if a member does not understand a record format.
 func (f *formats) require(ctx context.Context, format uint64) error {
-	if format == 0 || format <= usedFormat(f.store) {
+	if format == 0 || format <= f.used() {
 		return nil
 	}
 	names, err := f.outdated(ctx, format)
@@ -86,7 +89,7 @@ func (f *formats) choose(ctx context.Context, p *proposal, guarded bool) (uint64
 	case <-ctx.Done():
 		return 0, errStarting
 	}
-	if used := usedFormat(f.store); used >= previousFormat {
+	if used := f.used(); used >= previousFormat {
 		return used, nil
 	}
 	if f.allSupport(ctx, previousFormat) {
@@ -106,7 +109,7 @@ func (f *formats) choose(ctx context.Context, p *proposal, guarded bool) (uint64
 // allSupport reports whether all members understand a record format. It is for records
 // that can also be written without it, so it does not wait for a member that was slow lately.
 func (f *formats) allSupport(ctx context.Context, format uint64) bool {
-	if format <= usedFormat(f.store) {
+	if format <= f.used() {
 		return true
 	}
 	if at := f.slowAt.Load(); at != nil && time.Since(*at) < formatPollInterval+2*slowPoll {

@@ -30,7 +30,7 @@ const (
 	// indexRetry is the pause after an index could not be had, and indexTimeout limits an attempt.
 	indexRetry   = 5 * time.Second
 	indexTimeout = 2 * time.Minute
-	// indexWait is how long an update without a deadline waits for its index.
+	// indexWait is how long a request without a deadline waits for its index.
 	indexWait = 15 * time.Second
 	// The indexer remembers up to maxWishes orders, for about wishAge after their first update.
 	maxWishes = 4096
@@ -86,8 +86,8 @@ func (x *indexer) enabled(collection string, order *filter.Sort) bool {
 	return in != nil && in.Enabled
 }
 
-// request notes that an update lacks an index. If that is being built, it waits for it, but for at
-// most half of the time that ctx has left. The update that starts the build pays for it.
+// request notes that an update lacks an index. If that is being built, it waits for it. The
+// update that starts the build pays for it.
 func (x *indexer) request(ctx context.Context, collection string, order *filter.Sort, m Meter) error {
 	done, started := x.wish(collection, order)
 	if done == nil {
@@ -99,16 +99,21 @@ func (x *indexer) request(ctx context.Context, collection string, order *filter.
 		}
 		defer endScan(m)
 	}
+	awaitIndex(ctx, done)
+	return nil
+}
+
+// awaitIndex waits for the end of a build, but for at most half of the time that ctx has left.
+func awaitIndex(ctx context.Context, built <-chan struct{}) {
 	wait := indexWait
 	if deadline, ok := ctx.Deadline(); ok {
 		wait = time.Until(deadline) / 2
 	}
 	select {
-	case <-done:
+	case <-built:
 	case <-time.After(wait):
 	case <-ctx.Done():
 	}
-	return nil
 }
 
 // wish returns a channel that is closed when the attempt to build an index ends; nil = there is none.

@@ -8,6 +8,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm"
 	"github.com/kissvdb/kissvdb/fsm/doc"
 	"github.com/kissvdb/kissvdb/fsm/event"
+	"github.com/kissvdb/kissvdb/fsm/filter"
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/state"
 	"github.com/kissvdb/kissvdb/fsm/vector"
@@ -23,6 +24,7 @@ type LiveSnapshot struct {
 
 	n       *Node
 	filter  *event.Filter
+	sort    *filter.Sort
 	reader  LiveReader
 	now     int64
 	items   *state.Store // nil if the filter selects a collection
@@ -40,9 +42,11 @@ type LiveReader struct {
 }
 
 // LiveSnapshot returns the store as the filter selects it for a reader. Reading it does
-// not block writes.
-func (n *Node) LiveSnapshot(ctx context.Context, f *event.Filter, reader LiveReader) (*LiveSnapshot, error) {
-	s := &LiveSnapshot{n: n, filter: f, reader: reader}
+// not block writes. by is the order of its Window; nil = by id, as for its Events.
+func (n *Node) LiveSnapshot(
+	ctx context.Context, f *event.Filter, by *filter.Sort, reader LiveReader,
+) (*LiveSnapshot, error) {
+	s := &LiveSnapshot{n: n, filter: f, sort: by, reader: reader}
 	err := n.view(ctx, func(v *fsm.View) {
 		s.Offset, s.now = v.Offset, v.Time
 		collection := f.Collection()
@@ -51,6 +55,7 @@ func (n *Node) LiveSnapshot(ctx context.Context, f *event.Filter, reader LiveRea
 			return
 		}
 		s.docs = v.Docs.Reader(collection, v.Offset, v.Time).Within(f.Scope())
+		v.Docs.Prepare(s.docs, f.Content(), by)
 		if r, ok := v.Vectors.Reader(collection, v.Offset, v.Time); ok {
 			s.vectors = []*vector.Reader{r.Within(f.Scope())}
 		}

@@ -41,7 +41,7 @@ func (n *Node) propose(ctx context.Context, p *proposal, w *Write) (record.Resul
 		n.bounds.begin(ctx)
 	}
 	send := func(plan []byte) (record.Result, error) {
-		res, err := n.send(ctx, w.header(format, plan), p.encoded, w.Meter)
+		res, err := n.send(ctx, w.header(format, plan), p.encoded, w)
 		w.Replayed = res.Replayed
 		return res, err
 	}
@@ -51,14 +51,14 @@ func (n *Node) propose(ctx context.Context, p *proposal, w *Write) (record.Resul
 	return n.proposePlanned(ctx, planner, w.Meter, send)
 }
 
-// send makes one attempt at a request, and tells m what that costs. m may be nil. If the request has
-// SQL, it may wait in the queue of that.
-func (n *Node) send(ctx context.Context, h record.Header, operation []byte, m Meter) (res record.Result, err error) {
+// send makes one attempt at a write, and tells its meter what that costs. If it has SQL, it may wait for
+// the write lock.
+func (n *Node) send(ctx context.Context, h record.Header, operation []byte, w *Write) (res record.Result, err error) {
 	if h.Format >= record.FormatQueued && record.HasSQL(operation) {
-		h.Waiter, h.WaitMS = newWaiter(), lockWait(ctx).Milliseconds()
+		h.Waiter, h.WaitMS = newWaiter(), lockWaitMS(ctx, w.LockWaitMS)
 	}
 	request := record.Wrap(h, operation)
-	forget := watchCost(n.fsm.Meters(), request.Body, m)
+	forget := watchCost(n.fsm.Meters(), request.Body, w.Meter)
 	if request.Waiter != 0 {
 		res, err = n.sqlQueue.submit(ctx, request.Waiter, request.Encoded)
 	} else {

@@ -46,25 +46,30 @@ func (s *SQL) Exec(ctx context.Context, x record.SQLExec, w *Write) (record.Resu
 
 // plan prepares x for the log, and checks it. open is that of syntax.Plan.
 func (s *SQL) plan(ctx context.Context, x *record.SQLExec, open bool) error {
-	reads := x.Script
+	allowed := sqlite.Allowed{Reads: x.Script, Temporary: open && s.n.formats.used() >= sqlite.FormatTemporary}
 	if err := syntax.Plan(x, open); err != nil {
 		return err
 	}
-	return s.check(ctx, x, reads)
+	if !allowed.Temporary {
+		if err := syntax.InlineTemporary(x.Statements); err != nil {
+			return err
+		}
+	}
+	return s.check(ctx, x, allowed)
 }
 
 // check returns an error if x would be refused whatever the data is.
-func (s *SQL) check(ctx context.Context, x *record.SQLExec, reads bool) error {
+func (s *SQL) check(ctx context.Context, x *record.SQLExec, allowed sqlite.Allowed) error {
 	if err := s.CheckEnabled(); err != nil {
 		return err
 	}
-	if len(x.Statements) == 0 && reads {
+	if len(x.Statements) == 0 && allowed.Reads {
 		return fault.New(fault.InvalidArgument, "the script has no statement")
 	}
-	if n := len(x.Statements); n == 0 || n > MaxStatements && !reads {
+	if n := len(x.Statements); n == 0 || n > MaxStatements && !allowed.Reads {
 		return fault.New(fault.InvalidArgument, "statements has %d, it must have from 1 to %d", n, MaxStatements)
 	}
-	if err := s.store().Validate(ctx, x, reads); err != nil {
+	if err := s.store().Validate(ctx, x, allowed); err != nil {
 		return s.fault(ctx, err)
 	}
 	return nil

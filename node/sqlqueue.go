@@ -41,15 +41,18 @@ type sqlQueue struct {
 	replicate replicateFunc
 }
 
-// lockWait returns how long a request may wait for the write lock. That ends shortly before ctx, so that
-// the caller learns that nothing was written.
-func lockWait(ctx context.Context) time.Duration {
-	deadline, ok := ctx.Deadline()
-	if !ok {
-		return defaultLockWait
+// lockWaitMS returns how long a request may wait for the write lock. That ends at its own limit, and shortly
+// before ctx, so that the caller learns that nothing was written.
+func lockWaitMS(ctx context.Context, limit record.Optional) int64 {
+	wait := defaultLockWait
+	if deadline, ok := ctx.Deadline(); ok {
+		left := max(time.Until(deadline), 0)
+		wait = left - min(left/5, time.Second)
 	}
-	left := max(time.Until(deadline), 0)
-	return left - min(left/5, time.Second)
+	if limit.Set {
+		return int64(min(uint64(wait.Milliseconds()), limit.Value))
+	}
+	return wait.Milliseconds()
 }
 
 // newWaiter returns a number for record.Header.Waiter.

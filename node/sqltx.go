@@ -12,6 +12,7 @@ import (
 	"github.com/kissvdb/kissvdb/fsm/sqltx"
 	"github.com/kissvdb/kissvdb/internal/fault"
 	"github.com/kissvdb/kissvdb/internal/task"
+	"github.com/kissvdb/kissvdb/replication"
 )
 
 // How long an SQL transaction may be idle.
@@ -20,29 +21,55 @@ const (
 	MaxSQLTimeout     = time.Minute
 )
 
-// Begin begins a transaction that only owner can use, and returns its id. An immediate one waits
-// for the write lock.
+// A begin that has to wait behind lingerQueue others joins the entry of the next commit, if that comes within
+// beginLinger. An entry of its own would cost as much as all statements of a short transaction.
+const (
+	lingerQueue = 2
+	beginLinger = 5 * time.Millisecond
+)
+
+// Begin begins a transaction that only owner can use. An immediate one waits for the write lock.
 func (s *SQL) Begin(
 	ctx context.Context, owner []byte, mode record.SQLMode, timeout time.Duration, w *Write,
-) (id string, offset uint64, err error) {
+) (t *SQLTransaction, offset uint64, err error) {
 	if err := s.CheckEnabled(); err != nil {
-		return "", 0, err
+		return nil, 0, err
+	}
+	if mode == record.SQLImmediate && s.Transactions().Waiting >= lingerQueue {
+		ctx = replication.Linger(ctx, beginLinger)
 	}
 	res, err := s.n.write(ctx, &record.SQLBegin{Owner: owner, Mode: mode, TimeoutMS: timeout.Milliseconds()}, w)
-	return fmt.Sprintf("%016x", res.Transaction), res.Offset, err
+	if err != nil {
+		return nil, res.Offset, err
+	}
+	t = &SQLTransaction{s: s, id: res.Transaction, owner: owner}
+	if mode == record.SQLImmediate {
+		t.advance(sqltx.Start(t.id), 0)
+	}
+	return t, res.Offset, nil
 }
 
-// SQLTransaction is a handle of a transaction that may have begun on any node. If that is not open,
-// all methods return fault.TransactionEnded.
+// SQLTransaction is one caller's handle of a transaction that may have begun on any node. If that is not
+// open, all methods return fault.TransactionEnded.
 type SQLTransaction struct {
 	Meter Meter // is told the time of queries; nil = nobody
+
+	// After is the position of the last statement that the caller has a result of. Begin and Exec set it
+	// while the transaction holds the write lock. A request fails with fault.DraftsMissing if neither the
+	// log nor this node has that statement. Zero = the request follows whatever is in the log.
+	After record.SQLPosition
+	// MayDraft lets the next Exec answer before its statements are in the log. It needs After, and must not
+	// be set for a retry.
+	MayDraft bool
+	// Drafts is how many of the last statements may be missing in the log; see Redo.
+	Drafts int
 
 	s     *SQL
 	id    uint64 // 0 = malformed
 	owner []byte
 }
 
-// Transaction returns the handle for an id of Begin.
+// Transaction returns a handle for the ID of a transaction.
 func (s *SQL) Transaction(id string, owner []byte) *SQLTransaction {
 	t := &SQLTransaction{s: s, owner: owner}
 	if n, err := strconv.ParseUint(id, 16, 64); err == nil {
@@ -51,7 +78,10 @@ func (s *SQL) Transaction(id string, owner []byte) *SQLTransaction {
 	return t
 }
 
-// IsSQLTransactionID reports whether id has the form of those that Begin returns: 16 hexadecimal
+// ID returns the id by which clients name the transaction.
+func (t *SQLTransaction) ID() string { return fmt.Sprintf("%016x", t.id) }
+
+// IsSQLTransactionID reports whether id has the form of SQLTransaction.ID: 16 hexadecimal
 // digits, with the top bit set.
 func IsSQLTransactionID(id string) bool {
 	if len(id) != 16 {
@@ -61,8 +91,27 @@ func IsSQLTransactionID(id string) bool {
 	return err == nil && n>>63 == 1
 }
 
-func (t *SQLTransaction) step(ctx context.Context, op record.SQLStepOp, data []byte, w *Write) (record.Result, error) {
+// advance notes the position of a statement, if all members know positions.
+func (t *SQLTransaction) advance(to record.SQLPosition, drafts int) {
+	if !to.IsZero() && t.s.n.formats.used() >= record.FormatDrafts {
+		t.After, t.Drafts = to, drafts
+	}
+}
+
+// propose adds a step to the log.
+func (t *SQLTransaction) propose(
+	ctx context.Context, op record.SQLStepOp, data []byte, w *Write,
+) (record.Result, error) {
 	return t.s.n.write(ctx, &record.SQLStep{Transaction: t.id, Owner: t.owner, Op: op, Data: data}, w)
+}
+
+// step is propose for a step that follows After. It takes the drafts of this node along.
+func (t *SQLTransaction) step(ctx context.Context, op record.SQLStepOp, data []byte, w *Write) (record.Result, error) {
+	if w == nil {
+		w = &Write{}
+	}
+	w.progress.After, w.progress.Drafts = t.After, t.local().Drafts()
+	return t.propose(ctx, op, data, w)
 }
 
 // local returns the transaction as this node has applied it.
@@ -75,16 +124,69 @@ func (t *SQLTransaction) Exec(ctx context.Context, x record.SQLExec, w *Write) (
 	if err != nil {
 		return record.Result{}, err
 	}
+	a, drafted := t.draft(ctx, op, data)
+	if !drafted {
+		if a, err = t.log(ctx, op, data, w); err != nil {
+			return record.Result{}, err
+		}
+	}
+	t.advance(a.Position, a.Drafts)
+	if a.Ended {
+		t.abort(ctx)
+	}
+	if a.Result.Fault != nil {
+		return a.Result, a.Result.Fault.At(a.Result.Offset)
+	}
+	return a.Result, nil
+}
+
+// draft runs a step without the log, if it may. While writes are refused, the log has to decide.
+func (t *SQLTransaction) draft(ctx context.Context, op record.SQLStepOp, data []byte) (a sqltx.Answer, ok bool) {
+	n, allowed := t.s.n, t.MayDraft
+	t.MayDraft = false
+	if !allowed || !t.mayBypassLog() || n.Reserves.Admit(false) != nil {
+		return a, false
+	}
+	a, ok = t.local().Draft(ctx, t.After, op, data, n.fsm.Now())
+	a.Result.Offset = n.fsm.Offset()
+	return a, ok
+}
+
+func (t *SQLTransaction) mayBypassLog() bool {
+	n := t.s.n
+	return !t.After.IsZero() && n.failure.err() == nil && n.formats.used() >= record.FormatDrafts
+}
+
+// log runs a step through the log.
+func (t *SQLTransaction) log(ctx context.Context, op record.SQLStepOp, data []byte, w *Write) (sqltx.Answer, error) {
 	defer t.keepAlive(ctx)()
 	step, err := t.step(ctx, op, data, w)
 	if err != nil {
-		return step, err
+		return sqltx.Answer{}, err
 	}
-	res, ended, err := t.local().Result(ctx, &step)
-	if ended {
-		t.abort(ctx)
+	return t.local().Result(ctx, &step)
+}
+
+// Redo adds a draft to the log, with the result that it has had. x is that of its Exec, and After the
+// position that this has set. The drafts before it must be in the log.
+func (t *SQLTransaction) Redo(ctx context.Context, x record.SQLExec, w *Write) (offset uint64, err error) {
+	op, data, err := t.encode(ctx, &x)
+	if err != nil {
+		return 0, err
 	}
-	return res, err
+	draft := record.SQLDraft{SQLPosition: t.After, Op: op, Data: data}
+	w.progress = record.SQLProgress{After: t.After, Drafts: []record.SQLDraft{draft}}
+	res, err := t.propose(ctx, record.StepKeepAlive, nil, w)
+	return res.Offset, err
+}
+
+// Flush adds the drafts of this node to the log.
+func (t *SQLTransaction) Flush(ctx context.Context) (offset uint64, err error) {
+	res, err := t.step(ctx, record.StepKeepAlive, nil, nil)
+	if err == nil {
+		t.Drafts = 0
+	}
+	return res.Offset, err
 }
 
 func (t *SQLTransaction) encode(ctx context.Context, x *record.SQLExec) (record.SQLStepOp, []byte, error) {
@@ -101,25 +203,35 @@ func (t *SQLTransaction) encode(ctx context.Context, x *record.SQLExec) (record.
 func (t *SQLTransaction) Query(
 	ctx context.Context, statement record.SQLStatement, large bool,
 ) (record.SQLResult, uint64, error) {
-	step, err := t.step(ctx, record.StepRead, nil, nil)
+	run, offset, err := t.announce(ctx)
 	if err != nil {
 		return record.SQLResult{}, 0, t.s.n.readFault(err)
 	}
 	defer t.keepAlive(ctx)()
 	if err := beginScan(ctx, t.Meter); err != nil {
-		return record.SQLResult{}, step.Offset, err
+		return record.SQLResult{}, offset, err
 	}
 	defer endScan(t.Meter)
-	query := sqlite.Query{SQLStatement: statement, Large: large, Now: t.s.n.fsm.Now()}
-	res, err := t.local().Query(ctx, step.Index, &query)
+	res, err := run(ctx, &sqlite.Query{SQLStatement: statement, Large: large, Now: t.s.n.fsm.Now()})
 	if err == nil {
-		return res, step.Offset, nil
+		return res, offset, nil
 	}
 	f := t.s.fault(ctx, err)
 	if ctx.Err() == nil && sqlite.ExceedsLimit(f) {
 		t.abort(ctx)
 	}
-	return record.SQLResult{}, step.Offset, f.At(step.Offset)
+	return record.SQLResult{}, offset, f.At(offset)
+}
+
+// announce adds the step of a query to the log, unless this node knows all that the query must see.
+func (t *SQLTransaction) announce(ctx context.Context) (run sqltx.QueryFunc, offset uint64, err error) {
+	if store := t.s.n.fsm; t.mayBypassLog() {
+		if run := t.local().Unannounced(t.After, store.Now()); run != nil {
+			return run, store.Offset(), nil
+		}
+	}
+	step, err := t.step(ctx, record.StepRead, nil, nil)
+	return t.local().Announced(step.Index), step.Offset, err
 }
 
 // keepAlive restarts the timeout of the transaction while a statement waits or runs, and at its end.
@@ -130,7 +242,7 @@ func (t *SQLTransaction) keepAlive(ctx context.Context) (stop func()) {
 	}
 	began, stopping, stopped := time.Now(), make(chan struct{}), make(chan struct{})
 	ping := func() bool {
-		_, err := t.step(ctx, record.StepKeepAlive, nil, nil)
+		_, err := t.propose(ctx, record.StepKeepAlive, nil, nil)
 		return ctx.Err() == nil && !fault.Is(err, fault.TransactionEnded)
 	}
 	timer := time.AfterFunc(timeout/4, func() {
@@ -159,7 +271,7 @@ func (t *SQLTransaction) abort(ctx context.Context) { _, _ = t.Rollback(ctx, nil
 
 // Rollback ends the transaction without an effect.
 func (t *SQLTransaction) Rollback(ctx context.Context, w *Write) (offset uint64, err error) {
-	res, err := t.step(ctx, record.StepRollback, nil, w)
+	res, err := t.propose(ctx, record.StepRollback, nil, w)
 	return res.Offset, err
 }
 
@@ -170,7 +282,7 @@ func (t *SQLTransaction) Commit(ctx context.Context, w *Write) (offset uint64, e
 		w = &Write{}
 	}
 	for {
-		w.stepsDone = record.Some(uint64(t.settle(ctx)))
+		w.progress.Done = record.Some(uint64(t.settle(ctx)))
 		res, err := t.step(ctx, record.StepCommit, nil, w)
 		if !sqltx.IsUnsettled(&res) || !task.Sleep(ctx, lanePoll) {
 			return res.Offset, err
@@ -187,8 +299,9 @@ func (t *SQLTransaction) settle(ctx context.Context) (done int) {
 		return before.Done
 	}
 	defer t.keepAlive(ctx)()
-	if p, ok := local.Wait(ctx); ok && p.Unchecked {
-		_, _ = t.step(ctx, record.StepCheck, nil, nil)
+	// The check also ends the drafts, which apply would have to undo.
+	if p, ok := local.Wait(ctx); ok && (p.Unchecked || p.Took >= sqlite.LongStep && p.Done < sqltx.MaxSteps) {
+		_, _ = t.step(ctx, record.StepCheck, nil, nil) // the commit has the same error
 	}
 	p, ok := local.Wait(ctx)
 	if !ok {

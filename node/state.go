@@ -20,34 +20,51 @@ type State struct{ n *Node }
 // Get returns the item of a key and the offset at which it was read. The item must not
 // be changed. If the key does not exist or has expired, the error is fault.NotFound.
 func (s *State) Get(ctx context.Context, key string, r Read) (*state.Item, uint64, error) {
+	items, offset, err := s.GetAll(ctx, []string{key}, r)
+	if err != nil {
+		return nil, offset, err
+	}
+	if items[0] == nil {
+		return nil, offset, fault.New(fault.NotFound, "key not found").At(offset)
+	}
+	return items[0], offset, nil
+}
+
+// GetAll is Get for several keys, which are read at one offset. The item of a key that does not
+// exist is nil.
+func (s *State) GetAll(ctx context.Context, keys []string, r Read) ([]*state.Item, uint64, error) {
 	if err := s.n.Await(ctx, r); err != nil {
 		return nil, 0, err
 	}
 	var (
-		item   *state.Item
-		offset uint64
+		items   = make([]*state.Item, len(keys))
+		indexes = map[int]*doc.Reader{} // by position, for the keys of the index
+		offset  uint64
 	)
-	if strings.HasPrefix(key, doc.KeyPrefix) {
-		var err error
-		if item, offset, err = s.indexKey(ctx, key, r.Scope); err != nil {
-			return nil, offset, err
+	err := s.n.view(ctx, func(v *fsm.View) {
+		offset = v.Offset
+		for i, key := range keys {
+			if strings.HasPrefix(key, doc.KeyPrefix) {
+				collection, _, _ := strings.Cut(key[len(doc.KeyPrefix):], ":")
+				indexes[i] = v.Docs.Reader(collection, offset, v.Time)
+			} else {
+				items[i], _ = v.State.Get(key, v.Time)
+			}
 		}
-	} else {
-		err := s.n.view(ctx, func(v *fsm.View) {
-			item, _ = v.State.Get(key, v.Time)
-			offset = v.Offset
-		})
-		if err != nil {
-			return nil, 0, err
-		}
-		if item != nil && !r.Scope.HasKey(key, item.Value()) {
-			item = nil
+	})
+	if err != nil {
+		return nil, 0, err
+	}
+	for i, key := range keys {
+		if reader := indexes[i]; reader != nil {
+			if items[i], err = reader.Within(r.Scope).Key(ctx, key); err != nil {
+				return nil, offset, scanFault(err).At(offset)
+			}
+		} else if items[i] != nil && !r.Scope.HasKey(key, items[i].Value()) {
+			items[i] = nil
 		}
 	}
-	if item == nil {
-		return nil, offset, fault.New(fault.NotFound, "key not found").At(offset)
-	}
-	return item, offset, nil
+	return items, offset, nil
 }
 
 // List returns up to limit items whose key starts with prefix and is greater than

@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
+	"github.com/kissvdb/kissvdb/fsm/sqlite"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -52,7 +53,7 @@ func (n *Node) CheckOperations(ctx context.Context, operations []Operation) erro
 func (n *Node) checkOperation(ctx context.Context, op Operation) error {
 	switch op := op.(type) {
 	case *record.SQLExec:
-		return n.SQL.check(ctx, op, false)
+		return n.SQL.check(ctx, op, sqlite.Allowed{})
 	case *record.DocDelete:
 		return cmp.Or(record.Validate(op), checkDelete(op))
 	case *record.VectorDeleteMatching:

@@ -61,8 +61,8 @@ type PlacedEvent struct {
 
 // Window returns the first documents of the snapshot, which must select a collection, and
 // the Group that lists them.
-func (s *LiveSnapshot) Window(ctx context.Context, sort *filter.Sort, limit int) (*Window, *Group, error) {
-	w := &Window{n: s.n, filter: s.filter, reader: s.reader, sort: sort, limit: limit, findTime: event.UnknownWork}
+func (s *LiveSnapshot) Window(ctx context.Context, limit int) (*Window, *Group, error) {
+	w := &Window{n: s.n, filter: s.filter, reader: s.reader, sort: s.sort, limit: limit, findTime: event.UnknownWork}
 	defer w.reader.Pacer.Rest()
 	if err := w.find(ctx, s); err != nil {
 		return nil, nil, err
@@ -90,7 +90,7 @@ func (w *Window) Advance(ctx context.Context, batch event.Batch) (*Group, error)
 	}
 	w.offset = max(w.offset, w.txEnd)
 	if w.needsFind() {
-		s, err := w.n.LiveSnapshot(ctx, w.filter, w.reader)
+		s, err := w.n.LiveSnapshot(ctx, w.filter, w.sort, w.reader)
 		if err != nil {
 			return nil, err
 		}

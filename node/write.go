@@ -21,11 +21,13 @@ type Write struct {
 	Replayed bool
 	// Meter is told what the write costs; nil = nobody.
 	Meter Meter
+	// LockWaitMS limits the wait for the SQL write lock.
+	LockWaitMS record.Optional
 
 	principal []byte
 	key       string // "" = none
 	rules     []record.Rule
-	stepsDone record.Optional // of an SQL commit; see record.Queued
+	progress  record.SQLProgress // of a step of an SQL transaction
 }
 
 // SetIdempotencyKey makes the write take effect once, however often and to whichever node it is
@@ -65,8 +67,8 @@ func (w *Write) header(format uint64, plan []byte) record.Header {
 	if w.Idempotent() {
 		h.Principal, h.Key = w.principal, []byte(w.key)
 	}
-	if format >= record.FormatSettledCommit {
-		h.Done = w.stepsDone
+	if format >= record.FormatDrafts {
+		h.Progress = w.progress
 	}
 	return h
 }

@@ -117,9 +117,25 @@ func (b *batchRun) step(ctx context.Context, i int) error {
 		if done, err := b.transaction(ctx, i); done {
 			return err
 		}
+		if b.s.db.ReadOnly == nil && b.writesBeforeEnd(ctx, i) {
+			st.Mode = record.SQLImmediate // its reads cannot be outdated
+		}
 	}
 	b.results[i], err = b.s.run(ctx, st)
 	return err
+}
+
+// writesBeforeEnd reports whether the batch writes within the transaction that step i begins.
+func (b *batchRun) writesBeforeEnd(ctx context.Context, i int) bool {
+	for _, next := range b.steps[i+1:] {
+		switch _, class, err := b.s.classify(ctx, next.Stmt.text); {
+		case err != nil, class.Verb == syntax.VerbBegin, class.Verb == syntax.VerbCommit, class.Verb == syntax.VerbRollback:
+			return false
+		case class.Verb == syntax.VerbWrite:
+			return true
+		}
+	}
+	return false
 }
 
 // writes runs the group that begins with first, which is step i.

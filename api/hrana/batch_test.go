@@ -1,14 +1,18 @@
 package hrana
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/ncruces/go-sqlite3"
+
+	"github.com/kissvdb/kissvdb/fsm/record"
 )
 
 // TestBatchesLikeSQLite runs random batches here and, statement by statement, on SQLite.
@@ -110,11 +114,11 @@ func holdsOn(db *sqlite3.Conn, cond object, outcomes []string) bool {
 
 func TestWritesShareRecords(t *testing.T) {
 	c := connect(t)
-	for _, tt := range []struct{ statements, records int }{{100, 1}, {2500, 5}} {
-		before := c.node.Idempotency().Rows // each record has a key
+	for _, tt := range []struct{ statements, requests int }{{100, 1}, {2500, 3}} {
+		c.Executed = func(string, []record.SQLStatement, error) { tt.requests-- }
 		c.batch(atomic(slices.Repeat([]string{"INSERT INTO t DEFAULT VALUES"}, tt.statements)...))
-		if got := c.node.Idempotency().Rows - before; got != tt.records {
-			t.Errorf("%d statements took %d records, want %d", tt.statements, got, tt.records)
+		if tt.requests != 0 {
+			t.Errorf("%d statements took %d requests too many", tt.statements, -tt.requests)
 		}
 	}
 	c.want("SELECT count(*) FROM t", "2600")
@@ -159,4 +163,59 @@ func TestForeignKeysOff(t *testing.T) {
 
 	c.must("PRAGMA foreign_keys=on", "DELETE FROM t")
 	c.want("SELECT count(*) FROM child", "0")
+}
+
+// TestForeignKeysOffAfterBegin is a migration of Drizzle.
+func TestForeignKeysOffAfterBegin(t *testing.T) {
+	c := connect(t)
+	c.must("CREATE TABLE child (id REFERENCES t ON DELETE CASCADE)", "INSERT INTO t VALUES (1, 'a')", "INSERT INTO child VALUES (1)")
+	c.wantBatch(atomic("PRAGMA foreign_keys=OFF", "CREATE TABLE new (id INTEGER PRIMARY KEY, v)", "INSERT INTO new SELECT * FROM t",
+		"DROP TABLE t", "ALTER TABLE new RENAME TO t", "PRAGMA foreign_keys", "PRAGMA foreign_keys=ON", "PRAGMA foreign_keys"), "||||||0||1||-")
+	c.want("SELECT count(*) FROM child", "1")
+	c.must("BEGIN READONLY", "PRAGMA foreign_keys=OFF", "COMMIT", "BEGIN", "PRAGMA foreign_keys=OFF", "COMMIT", "DELETE FROM t")
+	c.want("SELECT count(*) FROM child", "0")
+}
+
+func TestBatchesThatReadAndWriteDoNotConflict(t *testing.T) {
+	c := connect(t)
+	var clients sync.WaitGroup
+	for range 8 {
+		clients.Go(func() {
+			for range 5 {
+				c.another().wantBatch(atomic("SELECT 1 FROM t WHERE 0", "INSERT INTO t DEFAULT VALUES"), "||||-")
+			}
+		})
+	}
+	clients.Wait()
+	c.want("SELECT count(*) FROM t", "40")
+}
+
+// TestDraftsEndWithThePipeline: the next request may reach a node that has only the log.
+func TestDraftsEndWithThePipeline(t *testing.T) {
+	c := connect(t)
+	c.send(execute("BEGIN IMMEDIATE"), execute("INSERT INTO t DEFAULT VALUES"), execute("INSERT INTO t DEFAULT VALUES"))
+	var st state
+	if err := st.decode(*c.baton); err != nil || st.Tx.After.Step != 2 {
+		t.Fatalf("the baton has %+v, %v", st, err)
+	}
+	if c.node.SQL.Transactions().Drafts != 0 {
+		t.Error("drafts are left")
+	}
+	c.must("COMMIT")
+	c.want("SELECT count(*) FROM t", "2")
+}
+
+func TestVacuum(t *testing.T) {
+	c := connect(t)
+	c.must("VACUUM", "vacuum main;")
+	c.want("VACUUM INTO 'copy.db'", "SQLITE_ERROR")
+}
+
+func TestLoneSurrogate(t *testing.T) {
+	c := connect(t)
+	argument := json.RawMessage(`{"type":"text","value":"a\ud83d"}`)
+	c.want(object{"type": "execute", "stmt": object{"sql": "SELECT ?", "args": []any{argument}}}, "a\uFFFD")
+	if _, err := c.Pipeline(t.Context(), []byte(`{"requests":[{"type":"execute","stmt":{"sql":"SELECT '`+"\xff"+`'"}}]}`)); err == nil {
+		t.Error("a body that is not UTF-8 is accepted")
+	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/go-json-experiment/json"
 
+	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/internal/fault"
 )
 
@@ -33,10 +34,11 @@ type state struct {
 
 // transaction is the transaction that the client believes to be in.
 type transaction struct {
-	ID             string `json:"id"`              // empty = none
-	Failed         bool   `json:"failed,omitzero"` // its last statement has, so it may have ended
-	Wrote          bool   `json:"wrote,omitzero"`
-	ForeignKeysOff bool   `json:"foreign_keys_off,omitzero"` // it has been sent that pragma
+	ID             string             `json:"id"`              // empty = none
+	After          record.SQLPosition `json:"after,omitzero"`  // between requests; see node.SQLTransaction
+	Failed         bool               `json:"failed,omitzero"` // its last statement has, so it may have ended
+	Wrote          bool               `json:"wrote,omitzero"`
+	ForeignKeysOff bool               `json:"foreign_keys_off,omitzero"` // it has been sent that pragma
 	// Savepoints are the open ones if the first has begun the transaction, and so commits it.
 	Savepoints []string `json:"savepoints,omitempty"`
 }
@@ -51,6 +53,7 @@ func (c Client) resume(baton string) (*stream, error) {
 		return nil, errBaton
 	}
 	s.resumed = s.Tx.ID
+	s.db.transaction(s.Tx.ID).After = s.Tx.After
 	return s, nil
 }
 
@@ -62,7 +65,7 @@ func (st *state) decode(baton string) error {
 	if err == nil {
 		err = json.Unmarshal(encoded, st, json.RejectUnknownMembers(true))
 	}
-	if err == nil && (st.Requests == 0 || len(st.Stored) > maxStored) {
+	if err == nil && (st.Requests == 0 || len(st.Stored) > maxStored || !st.Tx.After.IsZero() && !st.Tx.After.IsValid()) {
 		return errBaton
 	}
 	return err
@@ -77,6 +80,9 @@ func (s *stream) suspend(ctx context.Context) continuation {
 		return continuation{}
 	}
 	s.Requests++
+	if s.Tx.ID != "" {
+		s.Tx.After = s.db.flush(ctx, s.Tx.ID)
+	}
 	return continuation{Baton: new(base64.RawURLEncoding.EncodeToString(appendJSON(nil, &s.state)))}
 }
 

@@ -26,7 +26,11 @@ const (
 type database struct {
 	Client
 	totals Response
+	open   *node.SQLTransaction // the last one that was used; nil = none
 }
+
+// errDraftsLost is fault.DraftsMissing for clients that keep no statements.
+var errDraftsLost = fault.New(fault.TransactionEnded, "the transaction has lost statements with a node that failed")
 
 func (d *database) response(body []byte) *Response {
 	d.totals.Body = body
@@ -34,7 +38,20 @@ func (d *database) response(body []byte) *Response {
 }
 
 func (d *database) transaction(tx string) *node.SQLTransaction {
-	return d.DB.Transaction(tx, d.Principal)
+	if d.open == nil || d.open.ID() != tx {
+		d.open = d.DB.Transaction(tx, d.Principal)
+	}
+	return d.open
+}
+
+// flush adds the drafts of a transaction to the log, since the next request may reach another node. It
+// returns the position of the transaction, by which that request notices if this has failed.
+func (d *database) flush(ctx context.Context, tx string) record.SQLPosition {
+	t := d.transaction(tx)
+	if t.Drafts > 0 {
+		_ = d.retry(ctx, func() (uint64, error) { return t.Flush(ctx) })
+	}
+	return t.After
 }
 
 func (d *database) level() node.Read { return node.Read{Linearizable: true, Meter: d.Meter} }
@@ -53,6 +70,8 @@ func (d *database) retry(ctx context.Context, attempt func() (offset uint64, err
 		switch fault.CodeOf(err) {
 		case fault.Timeout:
 			unknown = err
+		case fault.DraftsMissing:
+			return errDraftsLost
 		case fault.NoLeader, fault.StaleRead, fault.Overloaded:
 		default:
 			return err
@@ -81,10 +100,13 @@ func (d *database) once(
 
 func (d *database) begin(ctx context.Context, mode record.SQLMode) (tx string, err error) {
 	err = d.once(ctx, func(ctx context.Context, w *node.Write) (offset uint64, err error) {
-		tx, offset, err = d.DB.Begin(ctx, d.Principal, mode, node.DefaultSQLTimeout, w)
+		d.open, offset, err = d.DB.Begin(ctx, d.Principal, mode, node.DefaultSQLTimeout, w)
 		return offset, err
 	})
-	return tx, err
+	if err != nil {
+		return "", err
+	}
+	return d.open.ID(), nil
 }
 
 func (d *database) commit(ctx context.Context, tx string) error {
@@ -114,7 +136,8 @@ func (d *database) exec(
 ) (results []record.SQLResult, err error) {
 	run := d.DB.Exec
 	if tx != "" {
-		run = d.transaction(tx).Exec
+		t := d.transaction(tx)
+		run, t.MayDraft = t.Exec, true
 	}
 	err = d.once(ctx, func(ctx context.Context, w *node.Write) (uint64, error) {
 		res, err := run(ctx, record.SQLExec{Statements: slices.Clone(statements)}, w) // it changes them

@@ -17,8 +17,10 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"unicode/utf8"
 
 	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/kissvdb/kissvdb/fsm/record"
 	"github.com/kissvdb/kissvdb/fsm/sqlite/syntax"
@@ -84,7 +86,8 @@ func (c Client) Cursor(ctx context.Context, body []byte) (*Response, error) {
 
 // parse decodes and checks a body. The protocol requires that unknown members are ignored.
 func parse(body []byte, v checker) error {
-	err := json.Unmarshal(body, v)
+	// JavaScript has strings with lone surrogates. As in its drivers of SQLite, they become U+FFFD.
+	err := json.Unmarshal(body, v, jsontext.AllowInvalidUTF8(utf8.Valid(body)))
 	if err == nil {
 		err = v.check()
 	}

@@ -187,7 +187,7 @@ func (v *value) check() (err error) {
 		d.Real, _ = strconv.ParseFloat(string(v.Value), 64) // infinite if it is out of range
 	case v.Type == "text" && v.Value.Kind() == '"':
 		d.Type = record.SQLText
-		d.Bytes, err = jsontext.AppendUnquote(nil, v.Value)
+		d.Bytes, _ = jsontext.AppendUnquote(nil, v.Value) // it has replaced lone surrogates
 	case v.Type == "blob" && v.Base64 != nil:
 		d.Type = record.SQLBlob
 		d.Bytes, err = base64.RawStdEncoding.DecodeString(strings.TrimRight(*v.Base64, "="))

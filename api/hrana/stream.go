@@ -125,7 +125,7 @@ func (s *stream) run(ctx context.Context, st *statement) (res *result, err error
 		err = s.note(s.db.query(ctx, s.Tx.ID, st.SQLStatement, res))
 	case syntax.VerbForeignKeys:
 		on := record.SQLValue{Type: record.SQLInteger, Int: 1}
-		if s.ForeignKeysOff {
+		if s.ForeignKeysOff || s.Tx.ForeignKeysOff {
 			on.Int = 0
 		}
 		res.Head([]string{"foreign_keys"}, nil)
@@ -144,9 +144,10 @@ func (s *stream) run(ctx context.Context, st *statement) (res *result, err error
 func (s *stream) control(ctx context.Context, st *statement) error {
 	switch open := s.Tx.ID != ""; st.Verb {
 	case syntax.VerbSetForeignKeys:
-		if !open { // SQLite ignores it within a transaction
-			s.ForeignKeysOff = !st.On
+		if open {
+			return s.setForeignKeys(ctx, st)
 		}
+		s.ForeignKeysOff = !st.On
 	case syntax.VerbDeferForeignKeys:
 		if open { // it would end with the statement otherwise
 			_, err := s.exec(ctx, st.SQLStatement)
@@ -168,6 +169,21 @@ func (s *stream) control(ctx context.Context, st *statement) error {
 		return s.savepoint(ctx, st)
 	}
 	return nil
+}
+
+// setForeignKeys turns foreign keys on or off until the end of the transaction. SQLite ignores the pragma
+// there, but migrations send it, and dropping a table would delete the rows that refer to it.
+func (s *stream) setForeignKeys(ctx context.Context, st *statement) error {
+	if s.ForeignKeysOff || s.Tx.ForeignKeysOff != st.On || s.db.ReadOnly != nil {
+		return nil //nolint:nilerr // a reader has no rows to protect
+	}
+	_, err := s.exec(ctx, st.SQLStatement)
+	if err == nil {
+		s.Tx.ForeignKeysOff = !st.On
+	} else if sqliteCode(err) == sqlite.ErrReadOnly.SQLiteCode {
+		return nil // the transaction cannot write
+	}
+	return err
 }
 
 // note records whether a statement of the transaction has failed, and returns its error.

@@ -283,8 +283,7 @@ func TestRestoreAmongWaitingSQL(t *testing.T) {
 		}
 	}
 	_, err := n.SQL.Exec(ctx, statement("CREATE TABLE t(a)"), nil)
-	id, _, beginErr := n.SQL.Begin(ctx, nil, record.SQLImmediate, time.Minute, nil)
-	tx := n.SQL.Transaction(id, nil)
+	tx, _, beginErr := n.SQL.Begin(ctx, nil, record.SQLImmediate, time.Minute, nil)
 	_, execErr := tx.Exec(ctx, statement("INSERT INTO t VALUES (1)"), nil)
 	const waiting = 3
 	var writers sync.WaitGroup

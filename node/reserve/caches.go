@@ -12,7 +12,7 @@ import (
 // What a node can rebuild or read again gets only the memory that its data leaves, and is
 // evicted before a write is refused:
 //
-//	indexes, sort orders   fsm/cache   Memory.ForCaches
+//	indexes of reads       fsm/cache   Memory.ForCaches
 //	indexes of updates     indexer     a fixed share, which comes first
 //	the newest events      fsm/event   a part of that
 //	idle SQL connections   fsm/sqlite  a part of that

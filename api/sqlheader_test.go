@@ -1,0 +1,61 @@
+package api
+
+import (
+	"fmt"
+	"testing"
+)
+
+// drafted sends a statement that follows a position, and may be a draft.
+func (tx sqlTx) drafted(after, sql string) answer {
+	return tx.f.do("POST", "/v1/sql/exec", tx.body(sql), headers{stepHeader: after, draftsHeader: "allow"})
+}
+
+func TestStepHeaders(t *testing.T) {
+	f := newSQLTxFixture(t, nil)
+	tx := f.begin(`{"timeout_ms":60000}`)
+	first := tx.exec("INSERT INTO t VALUES (1)").header.Get(stepHeader)
+	refused := tx.drafted(first, "INSERT INTO t VALUES (1)")
+	refused.has(t, 400, "UNIQUE")
+	second := tx.drafted(refused.header.Get(stepHeader), "INSERT INTO t VALUES (2)")
+	last := second.header.Get(stepHeader)
+	if invalid := tx.drafted(last, "INSERT INTO"); invalid.status != 400 || invalid.header.Get(stepHeader) != "" {
+		t.Errorf("a statement that did not run has %d %v", invalid.status, invalid.header)
+	}
+	tx.drafted(refused.header.Get(stepHeader), "INSERT INTO t VALUES (2)").has(t, 200, `"rows_affected":1`) // by a proxy
+	f.do("POST", "/v1/sql/redo", tx.body("INSERT INTO t VALUES (2)"), headers{stepHeader: last}).has(t, 200, "")
+	f.do("POST", "/v1/sql/query", tx.body(listT), headers{stepHeader: last}).has(t, 200, `"1,2"`)
+
+	commit := fmt.Sprintf(`{"transaction":%q}`, tx.id)
+	f.do("POST", "/v1/sql/commit", commit, headers{stepHeader: "9-1-1"}).has(t, 409, "drafts_missing")
+	f.do("POST", "/v1/sql/redo", tx.body("DELETE FROM t"), headers{stepHeader: "4-1-1"}).has(t, 409, "drafts_missing")
+	f.post("/v1/sql/redo", tx.body("DELETE FROM t")).has(t, 400, stepHeader)
+	for _, position := range []string{"x", "1-2", "1-2-3-4", "0-0-0", "1-ffffffffffffffff-1"} {
+		tx.drafted(position, "DELETE FROM t").has(t, 400, stepHeader)
+	}
+	tx.drafted("", "DELETE FROM t").has(t, 400, draftsHeader)
+	f.do("POST", "/v1/sql/commit", commit, headers{stepHeader: last}).has(t, 200, "")
+	f.querySQL(listT).has(t, 200, `"1,2"`)
+}
+
+func TestBusyTimeout(t *testing.T) {
+	f := newSQLTxFixture(t, nil)
+	reader, holder := f.begin(`{"mode":"deferred","timeout_ms":60000}`), f.begin(`{"timeout_ms":60000}`)
+	reader.query(listT).has(t, 200, "")
+	for path, body := range map[string]string{"begin": "{}", "exec": `{"sql":"INSERT INTO t VALUES (1)"}`} {
+		for _, ms := range []string{"0", "20"} {
+			busy := f.do("POST", "/v1/sql/"+path, body, headers{lockWaitHeader: ms})
+			busy.has(t, 503, `"sqlite_code":"SQLITE_BUSY"`)
+			busy.has(t, 503, "database is locked")
+		}
+		f.do("POST", "/v1/sql/"+path, body, headers{lockWaitHeader: "1s"}).has(t, 400, lockWaitHeader)
+	}
+	holder.must("INSERT INTO t VALUES (2)")
+	holder.end("commit").has(t, 200, "")
+	reader.exec("DELETE FROM t").has(t, 400, "database is locked")
+	f.do("POST", "/v1/sql/exec", `{"sql":"INSERT INTO t VALUES (3)"}`, headers{lockWaitHeader: "0"}).has(t, 200, "")
+	f.querySQL(listT).has(t, 200, `"2,3"`)
+}
+
+func TestErrorsOfHranaHaveACode(t *testing.T) {
+	newSQLTxFixture(t, nil).post("/v2/pipeline", `{"baton":"x","requests":[]}`).has(t, 400, `"code":"INVALID_ARGUMENT"`)
+}
