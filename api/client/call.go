@@ -128,6 +128,9 @@ func (k *call) retry(ctx context.Context, attempt func(*endpoint) error) error {
 		if err == nil {
 			return nil
 		}
+		if err := k.request.sql.repair(ctx, err); err != nil {
+			return k.finalError(ctx, err)
+		}
 		next := k.next(ctx, e, err)
 		if next == giveUp {
 			return k.finalError(ctx, err)
@@ -176,6 +179,7 @@ func (k *call) attempt(ctx context.Context, e *endpoint) (*response, error) {
 		}
 		return nil, err
 	}
+	k.request.sql.observe(res.header)
 	if res.node != "" {
 		k.session.observe(res.header.Get("Kiss-Cluster"), res.offset)
 	}
@@ -213,6 +217,7 @@ func (c *Client) requiredOffset() uint64 {
 
 func (k *call) header() http.Header {
 	header := http.Header{}
+	k.request.sql.addHeaders(header, k.attempts)
 	switch k.request.kind {
 	case read:
 		if offset := k.requiredOffset(); offset > 0 {
@@ -297,7 +302,11 @@ func (k *call) nextAfterResponse(e *endpoint, refused *Error) nextStep {
 		k.markDown(e, refused)
 		return tryAgain
 	case ErrOverloaded:
-		if !k.tentative || k.unknown {
+		if final := k.tentative || k.request.sql.waitedEnough(refused); !final || k.unknown {
+			return tryAgain
+		}
+	case ErrDraftsMissing:
+		if k.request.sql != nil && k.request.sql.redo != nil {
 			return tryAgain
 		}
 	case ErrRequestTimeout, ErrRateLimited:
@@ -390,7 +399,7 @@ func (k *call) definitive(err error) bool {
 	}
 	switch refused.Code {
 	case ErrNoLeader, ErrStaleRead, ErrOverloaded, ErrRequestTimeout, ErrInsufficientStorage, ErrTimeout, ErrInternal,
-		ErrIdempotencyExpired, ErrUnauthorized, ErrForbidden, ErrRateLimited, errNotNode:
+		ErrIdempotencyExpired, ErrUnauthorized, ErrForbidden, ErrRateLimited, errNotNode, ErrDraftsMissing:
 		return false
 	}
 	return true

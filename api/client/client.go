@@ -58,7 +58,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -102,6 +101,10 @@ type Config struct {
 	// Zero means 100. The nodes also limit a page of Find to MAX_DOC_FIND.
 	PageSize int
 
+	// NoCombining sends each call in a request of its own. By default, concurrent gets, puts
+	// and deletes share requests, whose contexts have none of the callers' values.
+	NoCombining bool
+
 	Logger *slog.Logger // logs node failures; nil = no logging
 }
 
@@ -118,12 +121,16 @@ type Client struct {
 	linearizable bool
 	local        bool
 	minOffset    uint64
-	arrays       bool // SQL rows are arrays
-	tentative    bool // the caller has a fallback, so ErrOverloaded is final
+	arrays       bool           // SQL rows are arrays
+	busyTimeout  *time.Duration // nil = none
+	alone        bool           // calls share no requests
+	tentative    bool           // the caller has a fallback, so ErrOverloaded is final
 }
 
 // core is the state shared by a client and those derived from it.
 type core struct {
+	lazyCursors atomic.Int64 // see maxLazyCursors
+
 	cfg   Config
 	http  *http.Client
 	log   *slog.Logger
@@ -177,20 +184,7 @@ func Open(cfg Config) (*Client, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	c.cancel = cancel
 	c.loops.Go(func() { c.discover(ctx) })
-	return &Client{core: c, session: &session{}}, nil
-}
-
-func newTransport(config *tls.Config) *http.Transport {
-	dialer := &net.Dialer{Timeout: dialTimeout, KeepAlive: 15 * time.Second}
-	return &http.Transport{
-		Proxy:               http.ProxyFromEnvironment,
-		DialContext:         dialer.DialContext,
-		TLSClientConfig:     config,
-		TLSHandshakeTimeout: dialTimeout,
-		MaxIdleConnsPerHost: maxIdleConns,
-		IdleConnTimeout:     idleConnTimeout,
-		DisableCompression:  true, // networks are usually fast, and compression costs the nodes CPU time
-	}
+	return &Client{core: c, session: newSession(0), alone: cfg.NoCombining}, nil
 }
 
 // noRedirect disables redirects, because a redirected write would become a read.
@@ -224,7 +218,7 @@ func (c *Client) Close() {
 // Offset of another session, possibly in another process.
 func (c *Client) Session(offset uint64) *Client {
 	s := *c
-	s.session = &session{offset: offset}
+	s.session = newSession(offset)
 	return &s
 }
 

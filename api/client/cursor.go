@@ -9,28 +9,47 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"sync"
 )
 
-// cursorPrefetch is how much of a result QueryCursor reads before it returns.
-const cursorPrefetch = 1 << 20
+const (
+	// cursorPrefetch is how much of a result QueryCursor reads before it returns.
+	cursorPrefetch = 1 << 20
+	// maxLazyCursors is how many cursors of a client leave rows on the nodes, each of which keeps 16.
+	maxLazyCursors = 8
+)
 
 // A Cursor reads the rows of a query. It must be closed.
 type Cursor struct {
 	Columns []string
 	Types   []string // the declared types of the columns; empty for an expression
 
-	res    *http.Response
-	lines  *bufio.Reader
-	cancel context.CancelFunc
+	res      *http.Response
+	lines    *bufio.Reader
+	cancel   context.CancelFunc
+	complete bool   // all rows have arrived
+	release  func() // unless nil, called by Close
 }
 
 // QueryCursor is like [Client.QueryRows], but describes the columns even if there is no
 // row, and returns infinity as 9e999 instead of null. It reads the first MiB of the result
-// before it returns, so the loss of a node fails only a larger one.
+// before it returns, so the loss of a node fails only a larger one. While eight larger ones
+// are open, it reads all of it.
 func (c *Client) QueryCursor(ctx context.Context, sql string, params ...any) (*Cursor, error) {
 	body := statementBody(sql, params)
 	body.Infinity = "numbers"
-	return c.openCursor(ctx, body, cursorPrefetch)
+	release := sync.OnceFunc(func() { c.core.lazyCursors.Add(-1) })
+	prefetch := int64(cursorPrefetch)
+	if c.core.lazyCursors.Add(1) > maxLazyCursors {
+		prefetch = maxResponse
+	}
+	cursor, err := c.openCursor(ctx, body, prefetch)
+	if err != nil || cursor.complete {
+		release()
+	} else {
+		cursor.release = release
+	}
+	return cursor, err
 }
 
 // openCursor retries a query until its columns and prefetch bytes have arrived.
@@ -45,7 +64,7 @@ func (c *Client) openCursor(ctx context.Context, body sqlBody, prefetch int64) (
 		prefetch = maxResponse
 	}
 	k := &call{Client: c, request: r}
-	err = k.retry(ctx, func(e *endpoint) (err error) {
+	attempt := func(e *endpoint) (err error) {
 		watched, stop := k.watchdog(ctx, requestCheckInterval, e)
 		defer stop()
 		open, cancel := context.WithCancel(ctx) // outlives the watchdog
@@ -63,8 +82,8 @@ func (c *Client) openCursor(ctx context.Context, body sqlBody, prefetch int64) (
 			cancel() // which closes the body
 		}
 		return err
-	})
-	if err != nil {
+	}
+	if err := c.tx.inTurn(ctx, r, func() error { return k.retry(ctx, attempt) }); err != nil {
 		return nil, err
 	}
 	return cursor, nil
@@ -75,6 +94,7 @@ func (c *Cursor) start(prefetch int64) error {
 	if err != nil {
 		return errRowsCut(err)
 	}
+	c.complete = int64(len(first)) < prefetch
 	c.lines = bufio.NewReader(io.MultiReader(bytes.NewReader(first), c.res.Body))
 	line, err := c.lines.ReadBytes('\n')
 	if err != nil {
@@ -121,4 +141,7 @@ func (c *Cursor) Next() (Row, error) {
 func (c *Cursor) Close() {
 	c.res.Body.Close()
 	c.cancel()
+	if c.release != nil {
+		c.release()
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"math"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strconv"
 	"time"
 )
@@ -61,6 +62,12 @@ func (d *Document) Decode(into any) error {
 // documentKey returns the key under which a document is stored.
 func documentKey(collection, id string) string { return "doc:" + collection + ":" + id }
 
+// A document is read as a key only if its names are valid by the nodes' default limits, because a read
+// of a key does not check them.
+const usualIDLength = 128
+
+var usualCollection = regexp.MustCompile(`^[\w-][\w.-]{0,63}$`)
+
 // A Filter selects documents by their fields, or vectors by their metadata:
 //
 //	client.Filter{"city": "Lima", "age": client.Filter{"$gte": 18}}
@@ -77,7 +84,15 @@ func (d Documents) Get(ctx context.Context, id string) (Document, error) {
 	if err != nil {
 		return Document{}, err
 	}
-	return d.client.document(ctx, &request{method: http.MethodGet, path: route})
+	call := combinable{alone: &request{method: http.MethodGet, path: route}, notFound: "document not found"}
+	if len(id) <= usualIDLength && usualCollection.MatchString(d.name) {
+		call.key = documentKey(d.name, id)
+	}
+	var w reply
+	if err := d.client.combine(ctx, call, &w); err != nil {
+		return Document{}, err
+	}
+	return w.document(id), nil
 }
 
 // Put creates or replaces a document. doc can be any value that json.Marshal accepts.
@@ -86,7 +101,16 @@ func (d Documents) Put(ctx context.Context, id string, doc any, options ...PutOp
 	if err != nil {
 		return Document{}, err
 	}
-	return d.client.document(ctx, r)
+	p := newPut("", nil, options)
+	operation := &txState{
+		Op: "doc.put", Collection: d.name, ID: id, TTL: p.TTL, KeepTTL: p.KeepTTL, IfRevision: p.IfRevision,
+	}
+	var w reply
+	call := combinable{alone: r, write: operation, member: "doc", value: r.body}
+	if err := d.client.combine(ctx, call, &w); err != nil {
+		return Document{}, err
+	}
+	return w.document(id), nil
 }
 
 // Insert creates a document under a new id, a UUIDv7. Later inserts get greater ids. Of
@@ -132,7 +156,8 @@ func (d Documents) Touch(ctx context.Context, id string, ttl time.Duration, cond
 
 // Delete removes a document and reports whether it existed.
 func (d Documents) Delete(ctx context.Context, id string, options ...DeleteOption) (bool, error) {
-	return d.client.delete(ctx, options, "doc", d.name, id)
+	operation := &txState{Op: "doc.delete", Collection: d.name, ID: id}
+	return d.client.delete(ctx, operation, options, "doc", d.name, id)
 }
 
 // Patch applies a JSON merge patch to a document: nil removes a field, and nested objects

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 	"sync/atomic"
 
 	"github.com/kissvdb/kissvdb/api/client"
@@ -38,25 +39,44 @@ func drive(ctx context.Context, in io.Reader, out io.Writer) error {
 		} else if err != nil {
 			return err
 		}
-		var call struct {
-			Call string
-			Args args
-		}
-		var result any
+		var call driverCall
 		decoder := json.NewDecoder(bytes.NewReader(line))
 		decoder.DisallowUnknownFields() // an unknown option is an error
-		if err = decoder.Decode(&call); err == nil {
-			call.Args.convert()
-			result, err = c.call(call.Call, &call.Args)
-		}
-		reply := map[string]any{"result": result}
-		if err != nil {
+		var reply map[string]any
+		if err := decoder.Decode(&call); err != nil {
 			reply = failure(err)
+		} else {
+			reply = c.reply(call)
 		}
 		if err := replies.Encode(reply); err != nil {
 			return err
 		}
 	}
+}
+
+type driverCall struct {
+	Call string
+	Args args
+}
+
+func (c *goDriver) reply(call driverCall) map[string]any {
+	call.Args.convert()
+	result, err := c.call(call.Call, &call.Args)
+	if err != nil {
+		return failure(err)
+	}
+	return map[string]any{"result": result}
+}
+
+// together makes calls concurrently, and returns their replies.
+func (c *goDriver) together(calls []driverCall) []any {
+	replies := make([]any, len(calls))
+	var callers sync.WaitGroup
+	for i, call := range calls {
+		callers.Go(func() { replies[i] = c.reply(call) })
+	}
+	callers.Wait()
+	return replies
 }
 
 // failure returns an error in the form that the cases use.

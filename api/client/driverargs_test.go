@@ -13,9 +13,11 @@ import (
 
 // args holds the arguments of any call of a case.
 type args struct {
+	Calls     []driverCall
 	Endpoints []string
 	PageSize  int   `json:"page_size"`
 	Retry     int64 `json:"retry_ms"`
+	Combine   *bool
 	Token     string
 	Timeout   int64 `json:"timeout_ms"`
 

@@ -35,10 +35,12 @@ func (c *goDriver) keys(name string, a *args) (any, error) {
 		c.token.Store(cmp.Or(a.Token, a.Key))
 		opened, err := client.Open(client.Config{
 			Endpoints: a.Endpoints, PageSize: a.PageSize, RetryFor: time.Duration(a.Retry) * time.Millisecond,
-			Token: func() string { return c.token.Load().(string) },
+			Token: func() string { return c.token.Load().(string) }, NoCombining: a.Combine != nil && !*a.Combine,
 		})
 		c.client = opened
 		return nil, err
+	case "together":
+		return c.together(a.Calls), nil
 	case "token":
 		c.token.Store(a.Token)
 		return nil, nil

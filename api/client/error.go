@@ -31,6 +31,7 @@ const (
 	ErrOutOfRange           Code = "out_of_range"           // a sum would pass Min, Max or 64 bits
 	ErrWrongType            Code = "wrong_type"             // the value to add to is not a number of the right type
 	ErrTransactionEnded     Code = "transaction_ended"      // the SQL transaction is no longer open
+	ErrDraftsMissing        Code = "drafts_missing"         // an SQLTx sends its statements again by itself
 	ErrPayloadTooLarge      Code = "payload_too_large"      // a value or the whole request is too large
 	ErrUnsupportedMediaType Code = "unsupported_media_type" // the body is not JSON
 	ErrUnprocessable        Code = "unprocessable"          // the JSON has the wrong structure

@@ -34,9 +34,10 @@ type request struct {
 	method    string
 	path      string // escaped
 	query     url.Values
-	body      []byte // JSON; nil = none
-	lenient   bool   // the node may ignore unknown members
-	anonymous bool   // send no credential, because the recipient may not belong to the cluster
+	body      []byte   // JSON; nil = none
+	sql       *sqlCall // nil = it is not for /v1/sql
+	lenient   bool     // the node may ignore unknown members
+	anonymous bool     // send no credential, because the recipient may not belong to the cluster
 }
 
 // A response is an HTTP response with the node's headers parsed.

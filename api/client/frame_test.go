@@ -47,7 +47,7 @@ func TestCodes(t *testing.T) {
 	for _, code := range []Code{ErrInvalidArgument, ErrDimMismatch, ErrSQLite, ErrUnauthorized, ErrForbidden, ErrNotFound, ErrNotEnabled, ErrMethodNotAllowed,
 		ErrRequestTimeout, ErrRevisionMismatch, ErrAlreadyExists, ErrPayloadTooLarge, ErrUnsupportedMediaType, ErrUnprocessable,
 		ErrIdempotencyMismatch, ErrIdempotencyExpired, ErrInternal, ErrNoLeader, ErrStaleRead, ErrOverloaded, ErrTimeout, ErrInsufficientStorage,
-		ErrTransactionEnded, ErrRowsMismatch, ErrOutOfRange, ErrWrongType, ErrRateLimited, ErrDocumentsMismatch} {
+		ErrTransactionEnded, ErrRowsMismatch, ErrOutOfRange, ErrWrongType, ErrRateLimited, ErrDocumentsMismatch, ErrDraftsMissing} {
 		known[code] = true
 	}
 	for _, code := range fault.Codes() {

@@ -38,7 +38,11 @@ type gateways struct {
 	cut        bool      // cut the next stream after an event of a transaction
 	more       int       // how many more deletes by filter report that items are left
 	expire     func()    // ends the last stream as if its token had expired
+	intercept  interceptor
 }
+
+// An interceptor handles a request in place of a gateway, which it may call.
+type interceptor func(w http.ResponseWriter, r *http.Request, gateway http.Handler)
 
 // A gateway is the reverse proxy of one node. It is down while the node is.
 type gateway struct {
@@ -128,6 +132,11 @@ func (f *gateway) open(t *testing.T) {
 	}
 	f.server = &http.Server{ErrorLog: silent, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if f.refuseAsOld(w, r) {
+			return
+		}
+		var intercept interceptor
+		if f.locked(func() { intercept = f.intercept }); intercept != nil {
+			intercept(w, r, proxy)
 			return
 		}
 		arrived := time.Now()

@@ -5,7 +5,6 @@ import "testing"
 // TestAcrossLanguages has the clients of all languages share one queue and one lock.
 func TestAcrossLanguages(t *testing.T) {
 	t.Parallel()
-	type object = map[string]any
 	const hour = 3_600_000
 	nodes, saved := startGateways(t, 1), object{}
 	do := func(s *suite, step step) {

@@ -64,6 +64,7 @@ func (c *Client) lock(
 	}
 	for ctx.Err() == nil {
 		l := &Lock{client: c.WithKey(""), name: name, ttl: ttl}
+		l.client.alone = true
 		if err := l.enqueue(ctx); err != nil {
 			return nil, err
 		}

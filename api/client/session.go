@@ -2,12 +2,17 @@ package client
 
 import "sync"
 
-// A session tracks the highest offset seen, which later reads must reflect.
+// A session tracks the highest offset seen, which later reads must reflect. Only calls of one
+// session share requests.
 type session struct {
 	mu      sync.Mutex
 	cluster string // id of the cluster that offset belongs to
 	offset  uint64
+
+	combiners combiners
 }
+
+func newSession(offset uint64) *session { return &session{offset: offset, combiners: newCombiners()} }
 
 // observe records the offset of a response. A different cluster, such as a restored one,
 // resets the session.

@@ -128,7 +128,7 @@ func statementBody(sql string, params []any) sqlBody {
 
 // sqlRequest returns the request for a body, in c's transaction and format of rows.
 func (c *Client) sqlRequest(k kind, body sqlBody) (r *request, err error) {
-	r = &request{kind: k, method: http.MethodPost, path: "/v1/sql/query"}
+	r = &request{kind: k, method: http.MethodPost, path: "/v1/sql/query", sql: c.newSQLCall()}
 	if k == write {
 		r.path = "/v1/sql/exec"
 	}
@@ -215,7 +215,7 @@ func (c *Client) Query(ctx context.Context, sql string, params ...any) (*Rows, e
 		return nil, err
 	}
 	rows := &Rows{}
-	if err := c.do(ctx, r, rows); err != nil {
+	if err := c.tx.inTurn(ctx, r, func() error { return c.do(ctx, r, rows) }); err != nil {
 		return nil, err
 	}
 	return rows, nil

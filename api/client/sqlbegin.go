@@ -80,12 +80,16 @@ func (c *Client) sendBegin(ctx context.Context, options SQLTxOptions) (*SQLTx, e
 		return nil, err
 	}
 	var begun struct{ Transaction string }
-	r := &request{kind: write, method: http.MethodPost, path: "/v1/sql/begin", body: body}
+	r := &request{kind: write, method: http.MethodPost, path: "/v1/sql/begin", body: body, sql: c.newSQLCall()}
 	if err := c.do(ctx, r, &begun); err != nil {
 		return nil, err
 	}
-	// Queries of a transaction pass through the log, so they too are sent to the leader.
-	tx := &SQLTx{c: c.Linearizable(), id: begun.Transaction, mode: options.Mode, stopKeepAlive: func() {}}
+	// Queries of a transaction pass through the log or follow its drafts, so they too are sent to the leader.
+	tx := &SQLTx{
+		c: c.Linearizable(), id: begun.Transaction, mode: options.Mode,
+		turn: make(chan struct{}, 1), stopKeepAlive: func() {},
+	}
+	tx.journal.note(r.sql.answer, nil)
 	tx.c.tx = tx
 	return tx, nil
 }

@@ -51,13 +51,16 @@ type SQLTxOptions struct {
 //
 // A statement that is refused leaves the transaction open, as in SQLite. One whose outcome
 // is unknown, for example because its context ended, rolls it back. Once the transaction
-// has ended, the error is [ErrTransactionEnded].
+// has ended, the error is [ErrTransactionEnded]. Concurrent calls run one after another.
 type SQLTx struct {
 	c         *Client
 	id        string
 	mode      SQLMode
 	commitKey string
 	ended     atomic.Bool // this client has ended it, or has given it up
+
+	turn    chan struct{} // holds a value while a call uses the journal
+	journal journal
 
 	stopKeepAlive context.CancelFunc
 	keepingAlive  sync.WaitGroup
@@ -151,16 +154,50 @@ func (tx *SQLTx) check() error {
 	return nil
 }
 
+// inTurn calls send, which sends r, after the earlier calls of the transaction. tx may be nil.
+func (tx *SQLTx) inTurn(ctx context.Context, r *request, send func() error) error {
+	if tx == nil {
+		return send()
+	}
+	if err := tx.awaitTurn(ctx); err != nil {
+		return err
+	}
+	defer func() { <-tx.turn }()
+	r.sql.after = tx.journal.position
+	r.sql.redo = func(ctx context.Context) error { return tx.journal.redo(ctx, tx.c) }
+	err := send()
+	tx.journal.note(r.sql.answer, r.body)
+	return err
+}
+
+// awaitTurn fails only if ctx ends while another call runs.
+func (tx *SQLTx) awaitTurn(ctx context.Context) error {
+	select {
+	case tx.turn <- struct{}{}:
+		return nil
+	default:
+	}
+	select {
+	case tx.turn <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
 // write sends statements. The caller must know all that a commit would write, so an
 // unknown outcome ends the transaction. The key is fixed because ErrIdempotencyExpired may
 // mean that they have run, and that their result is lost.
 func (tx *SQLTx) write(ctx context.Context, r *request, into any) error {
-	err := tx.c.WithKey(tx.c.core.newKey()).do(ctx, r, into)
-	if errors.Is(err, ErrUnknownOutcome) || errors.Is(err, ErrIdempotencyExpired) {
-		tx.abandon(ctx)
-		return fmt.Errorf("%w: %w", ErrTransactionEnded, err)
-	}
-	return err
+	r.sql.mayDraft = true
+	return tx.inTurn(ctx, r, func() error {
+		err := tx.c.WithKey(tx.c.core.newKey()).do(ctx, r, into)
+		if errors.Is(err, ErrUnknownOutcome) || errors.Is(err, ErrIdempotencyExpired) {
+			tx.abandon(ctx)
+			return fmt.Errorf("%w: %w", ErrTransactionEnded, err)
+		}
+		return err
+	})
 }
 
 // Commit makes the changes visible. If it is refused, for example by a deferred foreign
@@ -173,7 +210,8 @@ func (tx *SQLTx) Commit(ctx context.Context) error {
 	if tx.commitKey == "" {
 		tx.commitKey = tx.c.core.newKey()
 	}
-	err := tx.end(ctx, tx.c.WithKey(tx.commitKey), "/v1/sql/commit")
+	r := tx.end("/v1/sql/commit")
+	err := tx.inTurn(ctx, r, func() error { return tx.c.WithKey(tx.commitKey).do(ctx, r, nil) })
 	if err == nil {
 		tx.ended.Store(true)
 	}
@@ -189,7 +227,7 @@ func (tx *SQLTx) Rollback(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rollbackTimeout)
 	defer cancel()
-	if err := tx.end(ctx, tx.c, "/v1/sql/rollback"); !errors.Is(err, ErrTransactionEnded) {
+	if err := tx.c.do(ctx, tx.end("/v1/sql/rollback"), nil); !errors.Is(err, ErrTransactionEnded) {
 		return err
 	}
 	return nil
@@ -198,12 +236,10 @@ func (tx *SQLTx) Rollback(ctx context.Context) error {
 // abandon is Rollback for callers that have another error to report.
 func (tx *SQLTx) abandon(ctx context.Context) { _ = tx.Rollback(ctx) }
 
-func (tx *SQLTx) end(ctx context.Context, c *Client, path string) error {
+// end stops the pings, and returns the request that ends the transaction.
+func (tx *SQLTx) end(path string) *request {
 	tx.stopKeepAlive()
 	tx.keepingAlive.Wait()
-	body, err := encode(sqlBody{Transaction: tx.id})
-	if err != nil {
-		return err
-	}
-	return c.do(ctx, &request{kind: write, method: http.MethodPost, path: path, body: body}, nil)
+	body, _ := marshal(sqlBody{Transaction: tx.id}) // a string cannot fail
+	return &request{kind: write, method: http.MethodPost, path: path, body: body, sql: &sqlCall{}}
 }

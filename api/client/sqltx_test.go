@@ -15,6 +15,7 @@ import (
 
 	"github.com/kissvdb/kissvdb/api/client"
 	"github.com/kissvdb/kissvdb/api/client/clienttest"
+	"github.com/kissvdb/kissvdb/node"
 )
 
 // patient keeps transactions open on a busy machine.
@@ -284,4 +285,44 @@ func TestRowKeys(t *testing.T) {
 		}
 		return
 	}
+}
+
+// TestDraftsOutliveTheirNode: the node that has answered statements is killed before they are in the log.
+func TestDraftsOutliveTheirNode(t *testing.T) {
+	t.Parallel()
+	cluster := clienttest.Start(t, 3, clienttest.Options{Node: func(cfg *node.Config) { cfg.SQL.Open = true }})
+	var drafter atomic.Value // the node of the last response, if that was a draft
+	c := open(t, client.Config{HTTP: &http.Client{Transport: roundTripFunc(func(r *http.Request) (*http.Response, error) {
+		res, err := http.DefaultTransport.RoundTrip(r)
+		if err == nil && r.URL.Path == "/v1/sql/exec" && res.Header.Get("Kiss-Drafts") != "" {
+			drafter.Store(res.Header.Get("Kiss-Node"))
+		}
+		return res, err
+	})}}, cluster.URLs()...)
+	ctx := testContext(t)
+	_, err := c.Exec(ctx, "CREATE TABLE t (a)")
+	must(t, err)
+	tx, err := c.Begin(ctx, patient)
+	must(t, err)
+	var answers []string
+	for _, next := range []func() error{
+		func() error { _, err := tx.Query(ctx, "SELECT 1"); return err },
+		func() error { _, err := tx.Exec(ctx, "SAVEPOINT s"); return err },
+		func() error { return tx.Commit(ctx) },
+	} {
+		for drafter.Store(""); drafter.Load() == ""; {
+			res, err := tx.Exec(ctx, "INSERT INTO t VALUES (unixepoch('subsec') || random()) RETURNING a")
+			must(t, err)
+			var rows []struct{ A string }
+			must(t, res.Decode(&rows))
+			answers = append(answers, rows[0].A)
+		}
+		victim := cluster.Members()[slices.IndexFunc(cluster.Members(), func(m *clienttest.Member) bool { return m.ID == drafter.Load() })]
+		victim.Kill()
+		must(t, next())
+		victim.Restart()
+		cluster.WaitReady()
+	}
+	want, _ := json.Marshal(answers)
+	wantRows(t, c, string(want))
 }

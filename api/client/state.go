@@ -32,8 +32,12 @@ func (i *Item) UnmarshalJSON(b []byte) error {
 	if err := json.Unmarshal(b, &w); err != nil {
 		return err
 	}
-	*i = Item{Key: w.Key, Value: w.Value, Revision: w.Revision, Expires: unixMilli(w.ExpiresAt)}
+	*i = w.item()
 	return nil
+}
+
+func (w *itemWire) item() Item {
+	return Item{Key: w.Key, Value: w.Value, Revision: w.Revision, Expires: unixMilli(w.ExpiresAt)}
 }
 
 func unixMilli(ms *int64) time.Time {
@@ -107,13 +111,14 @@ func newPut(key string, value any, options []PutOption) put {
 
 // Get returns the item stored under key. If there is none, the error is [ErrNotFound].
 func (c *Client) Get(ctx context.Context, key string) (Item, error) {
-	var item Item
 	route, err := path("state", key)
 	if err != nil {
-		return item, err
+		return Item{}, err
 	}
-	err = c.do(ctx, &request{method: http.MethodGet, path: route}, &item)
-	return item, err
+	var w reply
+	r := &request{method: http.MethodGet, path: route}
+	err = c.combine(ctx, combinable{alone: r, key: key, notFound: "key not found"}, &w)
+	return w.item(), err
 }
 
 // Put stores value under key. value can be anything that json.Marshal accepts.
@@ -126,16 +131,23 @@ func (c *Client) Put(ctx context.Context, key string, value any, options ...PutO
 	if err != nil {
 		return Item{}, err
 	}
-	body, err := encode(newPut("", json.RawMessage(encoded), options))
-	if err != nil {
+	p := newPut("", nil, options)
+	operation := txState{TTL: p.TTL, KeepTTL: p.KeepTTL, IfRevision: p.IfRevision}
+	body := []byte("{}")
+	if len(options) > 0 {
+		body, _ = marshal(operation) // numbers
+	}
+	operation.Op, operation.Key = "state.put", key
+	call := combinable{
+		alone: &request{kind: write, method: http.MethodPut, path: route, body: withMember(body, "value", encoded)},
+		write: &operation, member: "value", value: encoded,
+	}
+	var w reply
+	if err := c.combine(ctx, call, &w); err != nil {
 		return Item{}, err
 	}
-	var item Item
-	if err := c.do(ctx, &request{kind: write, method: http.MethodPut, path: route, body: body}, &item); err != nil {
-		return Item{}, err
-	}
-	item.Value = encoded
-	return item, nil
+	w.Value = encoded
+	return w.item(), nil
 }
 
 // Touch makes a key expire after ttl, without changing its value or revision. The returned
@@ -149,10 +161,11 @@ func (c *Client) Touch(ctx context.Context, key string, ttl time.Duration, condi
 
 // Delete removes a key and reports whether it existed.
 func (c *Client) Delete(ctx context.Context, key string, options ...DeleteOption) (bool, error) {
-	return c.delete(ctx, options, "state", key)
+	return c.delete(ctx, &txState{Op: "state.delete", Key: key}, options, "state", key)
 }
 
-func (c *Client) delete(ctx context.Context, options []DeleteOption, names ...string) (bool, error) {
+// delete sends a delete at the path of names, or the equivalent operation.
+func (c *Client) delete(ctx context.Context, op *txState, options []DeleteOption, names ...string) (bool, error) {
 	route, err := path(names...)
 	if err != nil {
 		return false, err
@@ -161,8 +174,12 @@ func (c *Client) delete(ctx context.Context, options []DeleteOption, names ...st
 	for _, option := range options {
 		option.delete(r.query)
 	}
-	var out struct{ Deleted bool }
-	err = c.do(ctx, r, &out)
+	call := combinable{alone: r}
+	if len(options) == 0 {
+		call.write = op
+	}
+	var out reply
+	err = c.combine(ctx, call, &out)
 	return out.Deleted, err
 }
 

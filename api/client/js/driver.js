@@ -78,6 +78,7 @@ const calls = {
     credential = token;
     db = new KissVDB(endpoints, { ...options, key: () => credential });
   },
+  together: ({ calls }) => Promise.all(calls.map(reply)),
   token({ token }) { credential = token; },
   get: ({ key, linearizable, timeout_ms }) =>
     found(db.with({ consistency: linearizable && 'linearizable', signal: timeout(timeout_ms) }).get(key)),
@@ -179,15 +180,16 @@ const plain = (_, value) => (
   value instanceof Uint8Array ? Buffer.from(value).toString('hex') : typeof value === 'bigint' ? Number(value) : value
 );
 
-for await (const line of createInterface({ input: process.stdin })) {
-  const { call, args } = JSON.parse(line);
-  let answer;
+async function reply({ call, args }) {
   try {
-    answer = { result: await calls[call](native(args)) ?? null };
+    return { result: await calls[call](native(args)) ?? null };
   } catch (error) {
     if (!error.code) console.error(error);
-    answer = { error: typeof error.code === 'string' ? error.code : error.name, message: error.message, operation: error.operation };
+    return { error: typeof error.code === 'string' ? error.code : error.name, message: error.message, operation: error.operation };
   }
-  console.log(JSON.stringify(answer, plain));
+}
+
+for await (const line of createInterface({ input: process.stdin })) {
+  console.log(JSON.stringify(await reply(JSON.parse(line)), plain));
 }
 process.exit(); // a stream may still be open

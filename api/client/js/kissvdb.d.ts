@@ -42,7 +42,8 @@ export function fragments({ id, doc, highlights }: DocumentHit<any>, field: stri
  *   | 'payload_too_large' | 'unsupported_media_type' | 'unprocessable' | 'idempotency_mismatch' | 'idempotency_expired'
  *   | 'internal' | 'no_leader' | 'stale_read' | 'overloaded' | 'timeout' | 'insufficient_storage'
  *   | 'transaction_ended' | 'rows_mismatch' | 'documents_mismatch' | 'out_of_range' | 'wrong_type' | 'rate_limited'
- *   | 'unreachable' | 'unknown_outcome' | 'locked' | 'lock_lost' | 'claim_lost'} Code as described in docs/HTTP.md
+ *   | 'drafts_missing' | 'unreachable' | 'unknown_outcome' | 'locked' | 'lock_lost' | 'claim_lost'} Code as described
+ *   in docs/HTTP.md
  */
 /** @typedef {{status: string, error?: {error: Code, message: string}}} Outcome of one write in a batch */
 /**
@@ -88,45 +89,6 @@ export class KissVDBError extends Error {
     sqlite_code: string | undefined;
 }
 /**
- * @template [T=any]
- * @typedef {{id: string, doc: T, revision: number, expires_at_ms?: number}} Document the result of a write has no `doc`
- *   if the token may not read it
- */
-/**
- * @typedef {object} Update the changes of `updateMatching`; paths have dots
- * @property {Record<string, any>} [set] values by path; wrap data of others in `literal`
- * @property {string[]} [unset] paths to remove
- * @property {Record<string, Integer>} [add] increments by path
- * @property {string[]} [sort] the order in which documents are chosen; by id by default
- * @property {number} [limit] how many are changed; 1 by default, at most 1,000
- * @property {boolean} [upsert] with the filter `{$id: id}`: create the document if it is absent
- * @property {number} [expect_documents] unless that many are changed, the error is `documents_mismatch`, and nothing is
- *   written
- */
-/**
- * @typedef {object} TextSearch a ranked search of documents
- * @property {string} [text] as people type it: any word may match, `"a phrase"` must occur, `-word` must not, and
- *   `wor*` is a prefix; without a word, all documents match
- * @property {string} [language] such as `english`, for stemming and stop words
- * @property {Record<string, number>} [in] the fields to search, with their weights; by default all
- * @property {Filter} [filter]
- * @property {string[]} [fields] the fields to return
- * @property {number} [limit] the maximum number of hits; 20 by default
- * @property {number} [offset] the number of hits to skip, at most 10,000
- * @property {string[]} [facets] fields whose values are counted over all matches
- * @property {boolean} [highlight] report where the words occur
- */
-/**
- * @template [T=any]
- * @typedef {Document<T> & {score: number, highlights?: Record<string, [number, number][]>}} DocumentHit `highlights`
- *   count code points, which `slice` does not: use `fragments`
- */
-/**
- * @template [T=any]
- * @typedef {{hits: DocumentHit<T>[], count: number,
- *   facets?: Record<string, {value: any, count: number}[]>}} SearchResult
- */
-/**
  * A collection of JSON documents.
  * @template [T=any]
  */
@@ -171,7 +133,7 @@ export class Documents<T = any> {
         sort?: string[] | undefined;
         fields?: string[] | undefined;
         limit?: number | undefined;
-    } | undefined): AsyncGenerator<Document<T>, void, any>;
+    } | undefined): AsyncGenerator<Document<T>, void>;
     /** Returns the documents that are most relevant to a text, best first, and the number of all matches.
      *  @type {(search: TextSearch) => Promise<SearchResult<T>>} */
     search(search: TextSearch): Promise<SearchResult<T>>;
@@ -233,10 +195,12 @@ export class Transaction {
     /**
      * @param {KissVDB} db
      * @param {string} id
+     * @param {Step} [begin] that of the request that has begun it
      */
-    constructor(db: KissVDB, id: string);
-    /** The `transaction` of the HTTP API. */
-    id: string;
+    constructor(db: KissVDB, id: string, begin?: Step | undefined);
+    /** The `transaction` of the HTTP API. Once it is read, each statement goes through the log, where other requests
+     *  see it. */
+    get id(): string;
     /** @type {<T extends Record<string, any> = Record<string, any>>(sql: string, params?: Params) => Promise<T[]>} */
     query<T extends Record<string, any> = Record<string, any>>(sql: string, params?: Params | undefined): Promise<T[]>;
     /** Yields up to 64 MiB of rows. The loop may run other statements, which do not affect them.
@@ -596,6 +560,15 @@ export class KissVDB {
     lines(method: string, path: string, call?: Call | undefined): AsyncGenerator<any, void>;
     #private;
 }
+export type Init = {
+    method: string;
+    headers: Headers;
+    body?: string;
+    signal: AbortSignal;
+};
+export type Answer = Pick<Response, 'status' | 'ok' | 'text'> & {
+    headers: Pick<Headers, 'get'>;
+};
 export type Wait = {
     /**
      * how long to wait; unlimited by default
@@ -724,9 +697,10 @@ export type View = {
     changes: Event[];
 };
 /**
- * as described in docs/HTTP.md
+ * as described
+ *   in docs/HTTP.md
  */
-export type Code = 'invalid_argument' | 'dim_mismatch' | 'sqlite_error' | 'unauthorized' | 'forbidden' | 'not_found' | 'not_enabled' | 'method_not_allowed' | 'request_timeout' | 'revision_mismatch' | 'already_exists' | 'payload_too_large' | 'unsupported_media_type' | 'unprocessable' | 'idempotency_mismatch' | 'idempotency_expired' | 'internal' | 'no_leader' | 'stale_read' | 'overloaded' | 'timeout' | 'insufficient_storage' | 'transaction_ended' | 'rows_mismatch' | 'documents_mismatch' | 'out_of_range' | 'wrong_type' | 'rate_limited' | 'unreachable' | 'unknown_outcome' | 'locked' | 'lock_lost' | 'claim_lost';
+export type Code = 'invalid_argument' | 'dim_mismatch' | 'sqlite_error' | 'unauthorized' | 'forbidden' | 'not_found' | 'not_enabled' | 'method_not_allowed' | 'request_timeout' | 'revision_mismatch' | 'already_exists' | 'payload_too_large' | 'unsupported_media_type' | 'unprocessable' | 'idempotency_mismatch' | 'idempotency_expired' | 'internal' | 'no_leader' | 'stale_read' | 'overloaded' | 'timeout' | 'insufficient_storage' | 'transaction_ended' | 'rows_mismatch' | 'documents_mismatch' | 'out_of_range' | 'wrong_type' | 'rate_limited' | 'drafts_missing' | 'unreachable' | 'unknown_outcome' | 'locked' | 'lock_lost' | 'claim_lost';
 /**
  * of one write in a batch
  */
@@ -736,6 +710,34 @@ export type Outcome = {
         error: Code;
         message: string;
     };
+};
+/**
+ * returns a result for each
+ */
+export type SendGroup = (elements: string[], signal: AbortSignal) => Promise<any[]>;
+export type SharedCall = {
+    element: string;
+    resolve: (result: any) => void;
+    reject: (error: any) => void;
+};
+/**
+ * the calls that share a request
+ */
+export type Group = {
+    /**
+     * of all its calls
+     */
+    credential: string | undefined;
+    send: SendGroup;
+    /**
+     * whose callers have not left
+     */
+    calls: Set<SharedCall>;
+    stall: ReturnType<typeof setTimeout>;
+    /**
+     * of the request
+     */
+    controller: AbortController;
 };
 /**
  * a BigInt beyond 2^53
@@ -784,6 +786,10 @@ export type Options = {
      */
     learn?: boolean | undefined;
     /**
+     * let concurrent gets, puts and deletes share requests; true by default
+     */
+    combine?: boolean | undefined;
+    /**
      * parses JSON; by default an integer beyond 2^53 is a BigInt if it is the
      * value of a key, and is rounded within other values
      */
@@ -813,6 +819,17 @@ export type Call = {
      * numbers the requests of one write from 0, so that each has its own idempotency key
      */
     round?: number | undefined;
+    /**
+     * of a request in an SQL transaction
+     */
+    step?: Step | undefined;
+    /**
+     * lets it share a request: the key that it reads,
+     * or the type and the names of its operation
+     */
+    shares?: string | ({
+        op: string;
+    } & Record<string, string>) | undefined;
 };
 /**
  * the result of a write has no `doc`
@@ -912,6 +929,27 @@ export type SearchResult<T = any> = {
         value: any;
         count: number;
     }[]>;
+};
+/**
+ * what the attempts of a request in a transaction differ in
+ */
+export type Step = {
+    /**
+     * the position that it follows
+     */
+    after?: string | undefined;
+    /**
+     * its first attempt may be answered without the log
+     */
+    mayDraft?: boolean | undefined;
+    /**
+     * sends the drafts again, after `drafts_missing`
+     */
+    redo?: (() => Promise<void>) | undefined;
+    /**
+     * is set to the headers of the last response
+     */
+    answer?: Pick<Headers, "get"> | undefined;
 };
 /**
  * for `?` or `:name`; a Uint8Array is a blob; see also `real`

@@ -24,7 +24,8 @@
  *   | 'payload_too_large' | 'unsupported_media_type' | 'unprocessable' | 'idempotency_mismatch' | 'idempotency_expired'
  *   | 'internal' | 'no_leader' | 'stale_read' | 'overloaded' | 'timeout' | 'insufficient_storage'
  *   | 'transaction_ended' | 'rows_mismatch' | 'documents_mismatch' | 'out_of_range' | 'wrong_type' | 'rate_limited'
- *   | 'unreachable' | 'unknown_outcome' | 'locked' | 'lock_lost' | 'claim_lost'} Code as described in docs/HTTP.md
+ *   | 'drafts_missing' | 'unreachable' | 'unknown_outcome' | 'locked' | 'lock_lost' | 'claim_lost'} Code as described
+ *   in docs/HTTP.md
  */
 
 /** @typedef {{status: string, error?: {error: Code, message: string}}} Outcome of one write in a batch */
@@ -72,6 +73,109 @@ function orUndefined(result) {
   return result.catch(error => {
     if (error.code !== 'not_found') throw error;
   });
+}
+
+// Groups of calls that wait while other requests are in flight.
+
+/** The number of requests of a combiner at which further calls wait, and form a group. */
+const MAX_IN_FLIGHT = 4;
+/** With CROWD calls in flight, MAX_CROWDED takes its place, so that nearly all calls are in groups. */
+const CROWD = 32, MAX_CROWDED = 2;
+/** The number of calls at which a group is sent without waiting. */
+const MAX_GROUP = 128;
+/** The longest wait of a group, in ms. After it, the requests in flight no longer count. */
+const STALL_TIME = 5;
+
+/** The result of a call that has had no effect, and must be sent alone. */
+const SEND_ALONE = Symbol('send alone');
+
+/** @typedef {(elements: string[], signal: AbortSignal) => Promise<any[]>} SendGroup returns a result for each */
+/** @typedef {{element: string, resolve: (result: any) => void, reject: (error: any) => void}} SharedCall */
+
+/**
+ * @typedef {object} Group the calls that share a request
+ * @property {string | undefined} credential of all its calls
+ * @property {SendGroup} send
+ * @property {Set<SharedCall>} calls whose callers have not left
+ * @property {ReturnType<typeof setTimeout>} stall
+ * @property {AbortController} controller of the request
+ */
+
+/** Collects calls into groups. */
+class Combiner {
+  /** The number of calls of each request. @type {Map<Promise<unknown>, number>} */ #inFlight = new Map();
+  #limit = MAX_IN_FLIGHT;
+  /** @type {Group | undefined} */ #open;
+  #pausedUntil = 0;
+
+  /** Whether the next call is to join a group. */
+  get busy() { return this.#inFlight.size >= this.#limit && performance.now() >= this.#pausedUntil; }
+
+  /** Lets all calls go alone for a while.
+   *  @param {number} ms */
+  pause(ms) { this.#pausedUntil = performance.now() + ms; }
+
+  /** Counts a request as in flight, and returns its result.
+   *  @type {<T>(request: Promise<T>, calls?: number) => Promise<T>} */
+  track(request, calls = 1) {
+    this.#inFlight.set(request, calls);
+    return request.finally(() => {
+      this.#inFlight.delete(request);
+      this.#sendIfDue();
+    });
+  }
+
+  /** Adds a call to the open group, and returns its result. If the signal aborts, the call is withdrawn unless it was
+   *  sent. A request is aborted when its last caller has left.
+   *  @type {(element: string, credential: string | undefined, send: SendGroup, signal?: AbortSignal)
+   *    => Promise<any>} */
+  join(element, credential, send, signal) {
+    const group = this.#open ??= this.#newGroup(credential, send);
+    if (group.credential !== credential) return Promise.resolve(SEND_ALONE);
+    let leave = () => {};
+    const result = new Promise((resolve, reject) => {
+      const call = { element, resolve, reject };
+      group.calls.add(call);
+      leave = () => {
+        reject(signal?.reason);
+        group.calls.delete(call);
+        if (!group.calls.size) this.#abandon(group);
+      };
+    });
+    signal?.addEventListener('abort', leave);
+    this.#sendIfDue();
+    return signal ? result.finally(() => signal.removeEventListener('abort', leave)) : result;
+  }
+
+  /** @type {(credential: string | undefined, send: SendGroup) => Group} */
+  #newGroup(credential, send) {
+    const stall = setTimeout(() => {
+      this.#inFlight.clear();
+      this.#sendIfDue();
+    }, STALL_TIME);
+    return { credential, send, calls: new Set(), stall, controller: new AbortController() };
+  }
+
+  /** @param {Group} group */
+  #abandon(group) {
+    clearTimeout(group.stall);
+    group.controller.abort();
+    if (group === this.#open) this.#open = undefined;
+  }
+
+  #sendIfDue() {
+    const group = this.#open;
+    if (!group || (this.#inFlight.size >= this.#limit && group.calls.size < MAX_GROUP)) return;
+    clearTimeout(group.stall);
+    this.#open = undefined;
+    const calls = [...group.calls];
+    this.track(group.send(calls.map(call => call.element), group.controller.signal), calls.length).then(
+      results => calls.forEach((call, i) => call.resolve(results[i])),
+      error => calls.forEach(call => call.reject(error)),
+    );
+    const inFlight = [...this.#inFlight.values()].reduce((sum, calls) => sum + calls);
+    this.#limit = inFlight >= CROWD ? MAX_CROWDED : MAX_IN_FLIGHT;
+  }
 }
 
 // Ids that are ordered by time.
@@ -180,10 +284,10 @@ function parseExactly(text, unsafe = false) {
  *  @type {(text: string) => any} */
 const parseIntegers = text => (/\d{16}/.test(text) ? parseExactly(text, true).value : JSON.parse(text));
 
-/** Parses an item, a page of items or an event. A value that is an integer keeps its digits, if necessary as a BigInt.
+/** Parses an item, several items or an event. A value that is an integer keeps its digits, if necessary as a BigInt.
  *  @type {(text: string) => any} */
 function parseCounters(text) {
-  const parsed = JSON.parse(text), items = (/** @type {any} */ all) => [all?.data ?? all].flat();
+  const parsed = JSON.parse(text), items = (/** @type {any} */ all) => [all?.data ?? all?.results ?? all].flat();
   if (!/"value":-?\d{16}/.test(text)) return parsed;
   const rounded = items(parsed);
   items(parseExactly(text).value).forEach((item, i) => {
@@ -192,12 +296,155 @@ function parseCounters(text) {
   return parsed;
 }
 
+// Calls that share a request: reads as keys of batch_get, and writes as operations of a transaction.
+
+/** The length above which a call goes alone. */
+const MAX_ELEMENT = 8_000;
+/** How long calls go alone after a node has refused a shared request as such, in ms. */
+const REFUSAL_PAUSE = 1_000;
+
+/** The combiners of the clients whose calls may share requests. */
+class Combiners {
+  reads = new Combiner();
+  writes = new Combiner();
+}
+
+/**
+ * Sends a call that has `shares`, alone or in a group. The result of a read in a group is an item, or undefined.
+ * @param {Caller} caller
+ * @param {Call} call
+ * @param {(call: Call) => Promise<any>} alone
+ */
+async function combine(caller, call, alone) {
+  const { parse, idempotency_key, key, signal } = caller.options, { shares, query, body } = call;
+  const reads = typeof shares === 'string', combiner = reads ? caller.combiners.reads : caller.combiners.writes;
+  if (caller.options.combine === false || parse || idempotency_key || !mayShare(query)) return alone(call);
+  if (!combiner.busy) return combiner.track(alone(call));
+
+  const json = stringify(body); // at once, since the caller may change the value afterwards
+  const element = reads ? JSON.stringify(shares) : operationOf(call, json);
+  if (!element || element.length > MAX_ELEMENT) return alone(call);
+  const credential = typeof key === 'function' ? await key() : key; // it may depend on the caller's context
+  signal?.throwIfAborted();
+  /** @type {SendGroup} */
+  const send = (elements, signal) => sendGroup(caller.with({ key: credential, signal }), combiner, reads, elements);
+  const result = await combiner.join(element, credential, send, signal);
+  if (result !== SEND_ALONE) return result ?? undefined;
+  return alone(json === undefined ? call : { ...call, body: new Literal(json) });
+}
+
+/** Returns whether a write with these options may share a request. One with a precondition may not, because its refusal
+ *  would fail the whole transaction.
+ *  @type {(options: any) => boolean} */
+function mayShare(options) {
+  const { ttl_ms = 0, keep_ttl = false, ...others } = options ?? {};
+  const valid = Number.isSafeInteger(ttl_ms) && typeof keep_ttl === 'boolean';
+  return valid && Object.values(others).every(value => value === undefined);
+}
+
+/** Returns the operation of a write whose body is `json`, or undefined if it has none.
+ *  @type {(call: Call, json: string | undefined) => string | undefined} */
+function operationOf({ shares, query }, json) {
+  const operation = { ...query, .../** @type {{op: string}} */ (shares) };
+  const start = JSON.stringify(operation).slice(0, -1);
+  if (operation.op === 'doc.put') return json && `${start},"doc":${json}}`;
+  if (operation.op === 'state.put') return json === '{}' ? undefined : `${start},${json?.slice(1)}`;
+  return Object.keys(query ?? {}).length ? undefined : `${start}}`;
+}
+
+/** @type {(caller: Caller, combiner: Combiner, reads: boolean, elements: string[]) => Promise<any[]>} */
+async function sendGroup(caller, combiner, reads, elements) {
+  const [path, name] = reads ? ['/v1/state/batch_get', 'keys'] : ['/v1/tx', 'operations'];
+  try {
+    const { results } = await caller.call('POST', path, { reads, body: new Literal(`{"${name}":[${elements}]}`) });
+    if (results.length === elements.length) return results;
+    const message = `${elements.length} calls have ${results.length} results`;
+    throw new KissVDBError({ error: 'unknown_outcome', message });
+  } catch (error) {
+    const refused = refusalOfGroup(error);
+    if (!refused) throw error;
+    if (refused.operation === undefined) combiner.pause(REFUSAL_PAUSE); // for example by an older node
+    return elements.map(() => SEND_ALONE);
+  }
+}
+
+/** Returns the response of a node if the request certainly had no effect, and its calls may fare better alone.
+ *  @type {(error: any) => KissVDBError | undefined} */
+function refusalOfGroup(error) {
+  if (!(error instanceof KissVDBError)) return undefined;
+  if (error.code === 'unknown_outcome') {
+    // The credential of the group was refused that operation in every attempt.
+    const { cause } = error, forbidden = cause instanceof KissVDBError && cause.code === 'forbidden';
+    return forbidden && cause.operation !== undefined ? cause : undefined;
+  }
+  return !error.retryable || error.code === 'insufficient_storage' ? error : undefined;
+}
+
+// Single HTTP requests.
+
+/** How long a connection may take to open, and may stay idle, in ms. */
+const SOCKET_TIMEOUT = 10_000;
+
+/** @type {any} */
+const host = globalThis;
+const http = host.process?.getBuiltinModule?.('node:http');
+const agent = http && new http.Agent({ keepAlive: true, timeout: SOCKET_TIMEOUT });
+
+/** @typedef {{method: string, headers: Headers, body?: string, signal: AbortSignal}} Init */
+/** @typedef {Pick<Response, 'status' | 'ok' | 'text'> & {headers: Pick<Headers, 'get'>}} Answer */
+
+/** Returns once the headers have arrived. Redirects are not followed: a write would become a read.
+ *  @type {(url: string, init: Init) => Promise<Response>} */
+function fetchStream(url, init) { return fetch(url, { ...init, redirect: 'manual' }); }
+
+/** Reads the whole response. Where it can, it uses node:http, which is several times as fast as Node's fetch.
+ *  @type {(url: string, init: Init) => Promise<Answer>} */
+function fetchWhole(url, init) {
+  if (!http || !url.startsWith('http:') || isCustomized()) return fetchStream(url, init);
+  return new Promise((resolve, reject) => {
+    const { method, body, signal } = init;
+    signal.throwIfAborted();
+    const request = http.request(url, { method, agent, headers: Object.fromEntries(init.headers) });
+    const fail = (/** @type {Error} */ cause) => {
+      reject(signal.aborted ? signal.reason : new TypeError('fetch failed', { cause }));
+    };
+    const abort = () => request.destroy(new Error('aborted'));
+    signal.addEventListener('abort', abort);
+    request.on('close', () => signal.removeEventListener('abort', abort));
+    request.on('error', fail);
+    request.on('timeout', () => {
+      if (!request.socket.connecting) return;
+      request.destroy(Object.assign(new Error('connecting timed out'), { code: 'UND_ERR_CONNECT_TIMEOUT' }));
+    });
+    request.on('response', (/** @type {any} */ response) => {
+      let text = '';
+      response.setEncoding('utf8');
+      response.on('error', fail);
+      response.on('data', (/** @type {string} */ part) => { text += part; });
+      response.on('end', () => resolve(answerOf(response, text)));
+    });
+    request.end(body);
+  });
+}
+
+/** Returns whether the program has replaced fetch or its dispatcher, for example by a mock or for a proxy. */
+function isCustomized() {
+  const dispatcher = host[Symbol.for('undici.globalDispatcher.1')];
+  return !/undici/i.test(String(fetch)) || (dispatcher !== undefined && dispatcher.constructor.name !== 'Agent');
+}
+
+/** @type {(response: {statusCode: number, headers: Record<string, string>}, text: string) => Answer} */
+function answerOf({ statusCode: status, headers }, text) {
+  const get = (/** @type {string} */ name) => headers[name.toLowerCase()] ?? null;
+  return { status, ok: status >= 200 && status < 300, headers: { get }, text: async () => text };
+}
+
 // Checks of arguments, before anything is sent.
 
 /** Valid option names, for the objects whose members the nodes do not check. */
 const OPTIONS = {
   client: ['key', 'retry_ms', 'wait_for_nodes', 'page_size', 'signal', 'consistency', 'idempotency_key', 'offset',
-    'learn', 'parse'],
+    'learn', 'combine', 'parse'],
   put: ['ttl_ms', 'keep_ttl', 'if_revision'],
   add: ['min', 'max', 'ttl_ms'],
   wait: ['wait_ms', 'signal'],
@@ -381,7 +628,7 @@ const PROXY_STATUSES = [429, 502, 503, 504];
 const NOT_CONNECTED = ['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'UND_ERR_CONNECT_TIMEOUT'];
 
 /** Error codes that leave open whether an earlier attempt took effect. */
-const INCONCLUSIVE = ['unreachable', 'internal', 'unauthorized', 'forbidden', 'idempotency_expired'];
+const INCONCLUSIVE = ['unreachable', 'internal', 'unauthorized', 'forbidden', 'idempotency_expired', 'drafts_missing'];
 
 /**
  * @typedef {object} Options
@@ -399,6 +646,7 @@ const INCONCLUSIVE = ['unreachable', 'internal', 'unauthorized', 'forbidden', 'i
  *   after a restart
  * @property {number} [offset] starts a separate session, whose reads reflect its own writes and at least this offset
  * @property {boolean} [learn] discover the other nodes and fail over to them; true by default
+ * @property {boolean} [combine] let concurrent gets, puts and deletes share requests; true by default
  * @property {(text: string) => any} [parse] parses JSON; by default an integer beyond 2^53 is a BigInt if it is the
  *   value of a key, and is rounded within other values
  */
@@ -413,6 +661,9 @@ const INCONCLUSIVE = ['unreachable', 'internal', 'unauthorized', 'forbidden', 'i
  * @property {(offset: number) => void} [onOffset] receives the offset of the successful response
  * @property {boolean} [tentative] the caller has a fallback, so `overloaded` is final
  * @property {number} [round] numbers the requests of one write from 0, so that each has its own idempotency key
+ * @property {Step} [step] of a request in an SQL transaction
+ * @property {string | {op: string} & Record<string, string>} [shares] lets it share a request: the key that it reads,
+ *   or the type and the names of its operation
  */
 
 /** Sends the requests of a client: it retries them, fails over, and keeps the offset of the session. */
@@ -426,41 +677,60 @@ class Caller {
     this.nodes = nodes;
     this.options = options;
     this.session = session;
+    this.combiners = new Combiners();
   }
 
-  /** Returns a caller with the same nodes and, unless the options have an offset, the same session.
+  /** Returns a caller with the same nodes and, unless the options have an offset, the same session. The calls of both
+   *  share requests if only their signals differ.
    *  @param {Options} options */
   with(options) {
     const session = options.offset === undefined ? this.session : undefined;
-    return new Caller(this.nodes, { ...this.options, ...options }, session);
+    const caller = new Caller(this.nodes, { ...this.options, ...options }, session);
+    const names = /** @type {(keyof Options)[]} */ (Object.keys(options));
+    if (session && names.every(name => name === 'signal' || options[name] === this.options[name])) {
+      caller.combiners = this.combiners;
+    }
+    return caller;
   }
 
   get parse() { return this.options.parse ?? parseCounters; }
 
   /** @type {(method: string, path: string, call?: Call) => Promise<any>} */
   call(method, path, call = {}) {
+    if (!call.shares) return this.#callAlone(method, path, call);
+    return combine(this, call, alone => this.#callAlone(method, path, alone));
+  }
+
+  /** @type {(method: string, path: string, call: Call) => Promise<any>} */
+  #callAlone(method, path, call) {
     const parse = this.options.parse ?? call.parse ?? parseCounters;
-    return this.send(method, path, call, async response => {
+    return this.send(method, path, call, fetchWhole, async response => {
       call.onOffset?.(Number(response.headers.get('Kiss-Offset')));
       return parse(await response.text());
     });
   }
 
   /** Sends a request, with retries, and returns the result of `read` for the successful response.
-   *  @type {<T>(method: string, path: string, call: Call, read: (response: Response) => Promise<T>) => Promise<T>} */
-  async send(method, path, call, read) {
+   *  @type {<A extends Answer, T>(method: string, path: string, call: Call,
+   *    fetcher: (url: string, init: Init) => Promise<A>, read: (response: A) => Promise<T>) => Promise<T>} */
+  async send(method, path, call, fetcher, read) {
     const { reads = method === 'GET' } = call, { idempotency_key, retry_ms = 0, signal } = this.options;
     const deadline = Date.now() + retry_ms, retry = this.retryPolicy(!reads, deadline, call.tentative);
     const ownKey = idempotency_key && call.round ? `${idempotency_key}/${call.round}` : idempotency_key;
     const newKey = () => (reads ? undefined : ownKey ?? uuid(Date.now() + this.nodes.skew));
     for (let idempotencyKey = newKey(), first = true; ; first = false) {
       const request = await this.request(method, path, call, idempotencyKey);
+      // Only the first attempt may be a draft: the log must decide between it and a later one.
+      if (first && call.step?.after && call.step.mayDraft) request.init.headers.set('Kiss-Drafts', 'allow');
       const connection = this.nodes.connect(CHECK_INTERVAL, deadline, signal);
       try {
-        return await read(await this.attempt(connection, request));
+        return await read(await this.attempt(connection, request, fetcher, call.step));
       } catch (error) {
-        if (first && !idempotency_key && error instanceof KissVDBError && error.code === 'idempotency_expired') {
+        const code = error instanceof KissVDBError ? error.code : undefined;
+        if (first && !idempotency_key && code === 'idempotency_expired') {
           idempotencyKey = newKey(); // the local clock is wrong; the response has updated the skew
+        } else if (code === 'drafts_missing' && call.step?.redo) {
+          await call.step.redo().catch(failure => retry(connection.node, failure));
         } else {
           await retry(connection.node, error);
         }
@@ -478,7 +748,7 @@ class Caller {
    * @param {Call} call
    * @param {string} [idempotencyKey] the Idempotency-Key
    */
-  async request(method, path, { query, body, reads = method === 'GET', accept }, idempotencyKey) {
+  async request(method, path, { query, body, reads = method === 'GET', accept, step }, idempotencyKey) {
     const { key, consistency } = this.options;
     const min_offset = consistency === 'local' ? 0 : this.session.offset;
     const freshness = { consistency, min_offset, wait_ms: STALE_WAIT };
@@ -492,24 +762,28 @@ class Caller {
     if (body !== undefined) headers.set('Content-Type', 'application/json');
     if (idempotencyKey) headers.set('Idempotency-Key', idempotencyKey);
     if (accept) headers.set('Accept', accept);
+    if (step?.after) headers.set('Kiss-Step', step.after);
     const json = stringify(body, false, updatesIn(method, path, body));
     return { target: `${path}?${search}`, init: { method, headers, body: json } };
   }
 
   /**
    * Sends a request to a node once. It returns a successful response, and throws for any other.
+   * @template {Answer} A
    * @param {Connection} connection
-   * @param {{target: string, init: RequestInit}} request
+   * @param {{target: string, init: Omit<Init, 'signal'>}} request
+   * @param {(url: string, init: Init) => Promise<A>} fetcher
+   * @param {Step} [step]
    */
-  async attempt({ node, signal }, { target, init }) {
-    // A redirected write would become a read.
-    const response = await fetch(node.url + target, { ...init, signal, redirect: 'manual' });
+  async attempt({ node, signal }, { target, init }, fetcher, step) {
+    const response = await fetcher(node.url + target, { ...init, signal });
     const { status, headers } = response, cluster = headers.get('Kiss-Cluster');
     this.nodes.reached = true;
-    if (!headers.has('Kiss-Node')) { // perhaps a proxy
+    if (headers.get('Kiss-Node') === null) { // perhaps a proxy
       const message = `${node.url} answers ${status}, but not as a node of KissVDB`;
       throw new KissVDBError({ error: 'unreachable', message, retryable: PROXY_STATUSES.includes(status) }, { status });
     }
+    if (step) step.answer = headers;
     // The offsets of another cluster do not carry over.
     if (cluster !== this.session.cluster && this.session.cluster) this.session.offset = 0;
     this.session.cluster = cluster;
@@ -517,7 +791,7 @@ class Caller {
     const date = Date.parse(headers.get('Date') ?? '') || Date.now();
     this.nodes.skew = date - Date.now();
     const retry_after_ms = status === 429 ? 1_000 * Number(headers.get('Retry-After')) : undefined;
-    if (!response.ok) throw new KissVDBError(await response.json(), { status, date, retry_after_ms });
+    if (!response.ok) throw new KissVDBError(JSON.parse(await response.text()), { status, date, retry_after_ms });
     if (this.options.learn !== false && this.nodes.refreshDue()) {
       const background = this.with({ retry_ms: 0, signal: undefined });
       background.call('GET', '/v1/cluster').then(view => this.nodes.update(view), () => {}); // a token may not read it
@@ -703,6 +977,17 @@ async function keepExpiry({ revision: if_revision, expires_at_ms }, value, write
  *   facets?: Record<string, {value: any, count: number}[]>}} SearchResult
  */
 
+/** A document is read as a key only if its names are valid by the nodes' default limits, because a read of a key does
+ *  not check them. */
+const USUAL_DOCUMENT = /^\/v1\/doc\/[\w-][\w.-]{0,63}\/.{1,128}$/;
+
+/** Returns the document that was read as a key.
+ *  @type {(item: {value: any, revision: number, expires_at_ms: number | null}, id: string) => Document} */
+function documentOf({ value, revision, expires_at_ms }, id) {
+  const doc = typeof value === 'bigint' ? Number(value) : value;
+  return expires_at_ms === null ? { id, revision, doc } : { id, revision, doc, expires_at_ms };
+}
+
 /**
  * A collection of JSON documents.
  * @template [T=any]
@@ -719,12 +1004,19 @@ export class Documents {
 
   /** Returns a document, or undefined if it does not exist.
    *  @type {(id: string) => Promise<Document<T> | undefined>} */
-  get(id) { return orUndefined(this.db.call('GET', path`/v1/doc/${this.name}/${id}`)); }
+  get(id) {
+    const target = path`/v1/doc/${this.name}/${id}`;
+    const shares = USUAL_DOCUMENT.test(target) ? `doc:${this.name}:${id}` : undefined;
+    return orUndefined(this.db.call('GET', target, { shares })).then(found => (
+      found?.key === undefined ? found : documentOf(found, `${id}`)
+    ));
+  }
 
   /** Creates or replaces a document.
    *  @type {(id: string, doc: T, options?: PutOptions) => Promise<Document<T>>} */
   put(id, doc, options = {}) {
-    return this.db.call('PUT', path`/v1/doc/${this.name}/${id}`, { query: options, body: doc });
+    const shares = { op: 'doc.put', collection: this.name, id: `${id}` };
+    return this.db.call('PUT', path`/v1/doc/${this.name}/${id}`, { query: options, body: doc, shares });
   }
 
   /** Creates a document under a new id. Later documents get higher ids.
@@ -759,7 +1051,8 @@ export class Documents {
   /** Removes a document, and returns whether it existed.
    *  @type {(id: string, options?: Condition) => Promise<boolean>} */
   async delete(id, options = {}) {
-    return (await this.db.call('DELETE', path`/v1/doc/${this.name}/${id}`, { query: options })).deleted;
+    const call = { query: options, shares: { op: 'doc.delete', collection: this.name, id: `${id}` } };
+    return (await this.db.call('DELETE', path`/v1/doc/${this.name}/${id}`, call)).deleted;
   }
 
   /**
@@ -1138,6 +1431,62 @@ async function bury(apply) {
   return apply({ unset: ['due'] });
 }
 
+// The statements of an SQL transaction that a node has answered before they were in the log.
+
+/**
+ * @typedef {object} Step what the attempts of a request in a transaction differ in
+ * @property {string} [after] the position that it follows
+ * @property {boolean} [mayDraft] its first attempt may be answered without the log
+ * @property {() => Promise<void>} [redo] sends the drafts again, after `drafts_missing`
+ * @property {Pick<Headers, 'get'>} [answer] is set to the headers of the last response
+ */
+
+/** Keeps the drafts of a transaction, for the case that their node fails. Its calls must not overlap. */
+class Journal {
+  /** @type {{body: object, position: string}[]} */ #drafts = [];
+  /** @type {string | undefined} */ #position;
+  #shared = false;
+
+  /** Returns the step of the next request.
+   *  @type {(db: KissVDB, mayDraft?: boolean) => Step} */
+  next(db, mayDraft = false) { return { after: this.#position, mayDraft, redo: () => this.#redo(db) }; }
+
+  /** Notes the response to a request.
+   *  @type {(step: Step, body: object) => void} */
+  note({ answer }, body) {
+    const position = answer?.get('Kiss-Step');
+    if (!position || this.#shared) return;
+    this.#position = position;
+    this.#drafts.push({ body, position });
+    this.#drafts.splice(0, this.#drafts.length - Number(answer?.get('Kiss-Drafts')));
+  }
+
+  /** Sends all statements through the log, so that others can use the transaction too.
+   *  @param {KissVDB} db */
+  async share(db) {
+    if (this.#drafts.length > 0) await this.#redo(db);
+    this.#position = undefined;
+    this.#shared = true;
+  }
+
+  /** If the transaction has ended, the request that has missed the drafts finds out how.
+   *  @param {KissVDB} db */
+  async #redo(db) {
+    if (this.#drafts.length === 0) {
+      const message = 'the cluster has lost statements of the transaction';
+      throw new KissVDBError({ error: 'transaction_ended', message });
+    }
+    try {
+      for (const { body, position } of this.#drafts) {
+        await db.call('POST', '/v1/sql/redo', { body, step: { after: position } });
+      }
+      this.#drafts = [];
+    } catch (error) {
+      if (!(error instanceof KissVDBError) || error.code !== 'transaction_ended') throw error;
+    }
+  }
+}
+
 // SQL statements and transactions.
 
 /** How long a rollback is retried. If it fails, the timeout of the transaction has the same effect. */
@@ -1180,22 +1529,33 @@ class SQL {
   constructor(db, transaction) {
     this.db = db;
     this.members = { ...EXACT, transaction };
+    this.journal = transaction === undefined ? undefined : new Journal();
   }
 
-  /** @param {object} body */
-  #write(body) { return this.db.call('POST', '/v1/sql/exec', { body: { ...body, ...this.members } }); }
+  /** @param {object} statements */
+  async #write(statements) {
+    const members = { ...statements, ...this.members };
+    if (!this.journal) return this.db.call('POST', '/v1/sql/exec', { body: members });
+    const body = new Literal(stringify(members)); // the caller may change its parameters afterwards
+    const step = this.journal.next(this.db, true);
+    try {
+      return await this.db.call('POST', '/v1/sql/exec', { body, step });
+    } finally {
+      this.journal.note(step, body);
+    }
+  }
 
   /** @type {(sql: string, params: Params) => Promise<any[]>} */
   async query(sql, params) {
-    const body = { sql, params, ...this.members };
-    return decodeRows(await this.db.call('POST', '/v1/sql/query', { body, reads: true })).rows;
+    const body = { sql, params, ...this.members }, step = this.journal?.next(this.db);
+    return decodeRows(await this.db.call('POST', '/v1/sql/query', { body, reads: true, step })).rows;
   }
 
   /** @type {(sql: string, params: Params) => AsyncGenerator<Record<string, any>, void>} */
   async *rows(sql, params) {
-    const body = { sql, params, ...this.members };
+    const body = { sql, params, ...this.members }, step = this.journal?.next(this.db);
     /** @type {string[] | undefined} */ let columns;
-    for await (const row of this.db.lines('POST', '/v1/sql/query', { body, reads: true })) {
+    for await (const row of this.db.lines('POST', '/v1/sql/query', { body, reads: true, step })) {
       if (row.error) throw new KissVDBError(row);
       if (columns) yield* decodeRows({ columns, rows: [row] }).rows;
       else columns = row.columns;
@@ -1238,6 +1598,7 @@ const expectsRows = elements => elements.some(element => element.expect_rows !==
  */
 export class Transaction {
   /** @type {SQL} */ #sql;
+  /** @type {string} */ #id;
   /** @type {Promise<unknown>} Resolves when all calls so far have completed. */
   #idle = Promise.resolve();
   #ended = false;
@@ -1246,12 +1607,23 @@ export class Transaction {
   /**
    * @param {KissVDB} db
    * @param {string} id
+   * @param {Step} [begin] that of the request that has begun it
    */
-  constructor(db, id) {
+  constructor(db, id, begin = {}) {
     this.#sql = new SQL(db, id);
-    /** The `transaction` of the HTTP API. */
-    this.id = id;
+    this.#id = id;
+    if (begin.answer) this.#sql.journal?.note(begin, {});
+    else this.#share();
   }
+
+  /** The `transaction` of the HTTP API. Once it is read, each statement goes through the log, where other requests
+   *  see it. */
+  get id() {
+    this.#share();
+    return this.#id;
+  }
+
+  #share() { this.#enqueue(async () => this.#sql.journal?.share(this.#sql.db)).catch(() => {}); }
 
   /** @type {<T extends Record<string, any> = Record<string, any>>(sql: string, params?: Params) => Promise<T[]>} */
   query(sql, params = []) { return this.#inTurn(() => this.#sql.query(sql, params)); }
@@ -1298,7 +1670,8 @@ export class Transaction {
   commit() {
     return this.#inTurn(async () => {
       try {
-        await this.#sql.db.call('POST', '/v1/sql/commit', { body: { transaction: this.id } });
+        const { db, journal } = this.#sql;
+        await db.call('POST', '/v1/sql/commit', { body: { transaction: this.#id }, step: journal?.next(db) });
         this.#ended = true;
       } finally {
         await this.#abandon().catch(() => {}); // a commit that has not arrived must not arrive later
@@ -1314,7 +1687,7 @@ export class Transaction {
     if (this.#ended) return;
     this.#ended = true;
     const db = this.#sql.db.with({ signal: undefined, retry_ms: ROLLBACK_RETRY });
-    await db.call('POST', '/v1/sql/rollback', { body: { transaction: this.id } }).catch(error => {
+    await db.call('POST', '/v1/sql/rollback', { body: { transaction: this.#id } }).catch(error => {
       if (error.code !== 'transaction_ended') throw error.code === 'unknown_outcome' ? error.cause : error;
     });
   }
@@ -1898,7 +2271,7 @@ async function* streamEvents(caller, options) {
     let txEnd = 0;
     const idleTimeout = () => (snapshot && Number(at) < txEnd ? CHECK_INTERVAL : IDLE_TIMEOUT);
     try {
-      const response = await caller.attempt(connection, request), before = scope;
+      const response = await caller.attempt(connection, request, fetchStream), before = scope;
       if (at === 'now') at = Number(response.headers.get('Kiss-Offset'));
       scope = `${response.headers.get('Kiss-Cluster')} ${grants(request.init.headers.get('Authorization') ?? '')}`;
       if (snapshot && at !== undefined && scope !== (before ?? scope)) { // the last snapshot is of other data
@@ -2211,12 +2584,14 @@ export class KissVDB {
 
   /** Returns the item stored under a key, or undefined if there is none.
    *  @type {<T = any>(key: string) => Promise<Item<T> | undefined>} */
-  get(key) { return orUndefined(this.call('GET', path`/v1/state/${key}`)); }
+  get(key) { return orUndefined(this.call('GET', path`/v1/state/${key}`, { shares: `${key}` })); }
 
   /** Stores a value, which can be anything that JSON can represent.
    *  @type {(key: string, value: any, options?: PutOptions) => Promise<Written>} */
   async put(key, value, options = {}) {
-    return this.call('PUT', path`/v1/state/${key}`, { body: { ...checkOptions(options, OPTIONS.put), value } });
+    const target = path`/v1/state/${key}`, body = { ...checkOptions(options, OPTIONS.put), value };
+    const shares = mayShare(options) ? { op: 'state.put', key: `${key}` } : undefined;
+    return this.call('PUT', target, { body, shares });
   }
 
   /**
@@ -2241,7 +2616,8 @@ export class KissVDB {
   /** Removes a key, and returns whether it existed.
    *  @type {(key: string, options?: Condition) => Promise<boolean>} */
   async delete(key, options = {}) {
-    return (await this.call('DELETE', path`/v1/state/${key}`, { query: options })).deleted;
+    const call = { query: options, shares: { op: 'state.delete', key: `${key}` } };
+    return (await this.call('DELETE', path`/v1/state/${key}`, call)).deleted;
   }
 
   /**
@@ -2303,7 +2679,7 @@ export class KissVDB {
     const { signal, deadline } = waitOptions(options, this.#options);
     if (typeof name !== 'string' || !name) throw invalid('the name of a lock is a non-empty string');
     checkDuration('ttl_ms', ttl_ms, MIN_LEASE);
-    const db = this.with({ signal: undefined, consistency: undefined, parse: undefined });
+    const db = this.with({ signal: undefined, consistency: undefined, parse: undefined, combine: false });
     return Lock.acquire(db, name, ttl_ms, deadline, signal);
   }
 
@@ -2366,8 +2742,9 @@ export class KissVDB {
     if (this.#options.idempotency_key) throw invalid('idempotency_key is for a single write, not for a transaction');
     const body = checkOptions(options, ['mode', 'timeout_ms']);
     // Only the response has the id by which the write lock can be released, so the signal must not abort the request.
-    const send = () => this.with({ signal: undefined }).call('POST', '/v1/sql/begin', { body }).then(
-      ({ transaction }) => new Transaction(this, transaction),
+    const step = {};
+    const send = () => this.with({ signal: undefined }).call('POST', '/v1/sql/begin', { body, step }).then(
+      ({ transaction }) => new Transaction(this, transaction, step),
       error => { throw error?.code === 'unknown_outcome' ? error.cause : error; }, // a begin writes nothing
     );
     return shielded(send, tx => tx.rollback(), this.#options.signal);
@@ -2450,7 +2827,7 @@ export class KissVDB {
   /** Returns a full backup, in the format that `kissvdb restore` reads.
    *  @returns {Promise<ReadableStream<Uint8Array>>} */
   async backup() {
-    return this.#caller.send('GET', '/v1/backup', {}, async response => /** @type {any} */ (response.body));
+    return this.#caller.send('GET', '/v1/backup', {}, fetchStream, async r => /** @type {any} */ (r.body));
   }
 
   /** Sends a request to any route that responds with JSON, and returns the parsed response.
@@ -2460,7 +2837,8 @@ export class KissVDB {
   /** Like `call`, for routes that respond with JSON lines. An error after the first line is not retried.
    *  @type {(method: string, path: string, call?: Call) => AsyncGenerator<any, void>} */
   async *lines(method, path, call = {}) {
-    const response = await this.#caller.send(method, path, { ...call, accept: 'application/x-ndjson' }, async r => r);
+    const lines = { ...call, accept: 'application/x-ndjson' };
+    const response = await this.#caller.send(method, path, lines, fetchStream, async r => r);
     for await (const line of linesOf(response, this.#options.signal)) yield this.#caller.parse(line);
   }
 }

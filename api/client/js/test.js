@@ -1,5 +1,7 @@
 // Tests what ../testdata/cases.json cannot express. TestJavaScript runs it: node test.js KEY URL...
 import { deepEqual, equal, rejects } from 'node:assert/strict';
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import { KissVDB, storeTime } from './kissvdb.js';
 
@@ -36,7 +38,46 @@ async function reaches(collection, size) {
 
 const HOUR = 3_600_000;
 
+/** The number of concurrent calls that are sent before a group forms. */
+const ALONE = 4;
+
 const tests = {
+  async 'node:http is used unless fetch is replaced'() {
+    const paths = [], note = ({ request }) => paths.push(request.path.split('?')[0]);
+    subscribe('http.client.request.start', note);
+    await db.put('direct', 'é');
+    intercept(/replaced/, send => send());
+    await db.put('replaced', 1);
+    unsubscribe('http.client.request.start', note);
+    deepEqual(paths.filter(path => path.includes('/state/')), process.getBuiltinModule ? ['/v1/state/direct'] : []);
+    equal((await db.get('direct')).value, 'é');
+  },
+
+  async 'a call in a group keeps the credential of its context'() {
+    const user = new AsyncLocalStorage(), shared = new KissVDB(endpoints, { key: () => user.getStore() });
+    const keys = [...Array(ALONE + 1).fill(key), 'wrong', key];
+    const puts = await Promise.allSettled(keys.map(key => user.run(key, () => shared.put('context', 1))));
+    deepEqual(puts.map(put => put.reason?.code), keys.map(given => (given === key ? undefined : 'unauthorized')));
+  },
+
+  async 'callers leave a group, and values are read at once'() {
+    const early = new AbortController(), late = new AbortController(), value = { n: 1 }, large = 2n ** 60n + 1n;
+    intercept('/v1/tx', send => {
+      late.abort(failure);
+      return send();
+    });
+    const put = (name, { signal }) => rejects(db.with({ signal }).put(`group:${name}`, 1), failure);
+    const ahead = [...Array(ALONE).keys()].map(i => `ahead${i}`);
+    const calls = [...ahead.map(name => db.put(`group:${name}`, 1)), put('early', early), put('late', late),
+      db.put('group:value', value), db.put('group:large', large),
+      rejects(db.documents('group').put('1', {}, { ttl_ms: NaN }), invalid)];
+    early.abort(failure);
+    value.n = 2;
+    await Promise.all(calls);
+    const items = await Promise.all([...ahead, 'early', 'late', 'value', 'large'].map(name => db.get(`group:${name}`)));
+    deepEqual(items.slice(ALONE).map(item => item?.value), [undefined, 1, { n: 1 }, large]);
+  },
+
   async 'counters keep their digits'() {
     const large = 2n ** 60n + 1n, since = db.offset;
     equal((await db.add('count')).value, 1);
@@ -221,6 +262,35 @@ const tests = {
     intercept('/v1/sql/commit', lose);
     await rejects(db.with({ retry_ms: 0 }).transaction(tx => insert(tx, 1)), { code: 'unknown_outcome' });
     deepEqual(await stored(), [1]);
+  },
+
+  async 'drafts outlive their node'() {
+    const { fetch } = globalThis, answers = [], params = [0];
+    let drafted = false;
+    globalThis.fetch = async (url, init) => {
+      const response = await fetch(url, init);
+      drafted ||= response.headers.has('Kiss-Drafts');
+      return response;
+    };
+    await db.transaction(async tx => {
+      for (; !drafted; params[0]++) {
+        answers.push((await tx.exec('INSERT INTO t(n) VALUES (? || random()) RETURNING n', params)).rows[0].n);
+      }
+      await fault('kill answered');
+    }, { timeout_ms: 60_000 }).finally(() => { globalThis.fetch = fetch; });
+    await fault('restart');
+    deepEqual(await stored(), answers);
+  },
+
+  async 'other requests can use the id'() {
+    await db.transaction(async tx => {
+      await insert(tx, 1);
+      const transaction = tx.id;
+      await insert(tx, 2);
+      await db.call('POST', '/v1/sql/exec', { body: { transaction, sql: 'INSERT INTO t(n) VALUES (3)' } });
+      await insert(tx, 4);
+    }, { timeout_ms: 60_000 });
+    deepEqual(await stored(), [1, 2, 3, 4]);
   },
 
   async 'each step happens once, although responses and nodes are lost'() {

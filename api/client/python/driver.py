@@ -323,14 +323,19 @@ class Driver:
     def do_next(self):
         return next(self.follow)
 
+    def do_together(self, calls):
+        with ThreadPoolExecutor(len(calls)) as callers:
+            return list(callers.map(self.reply, calls))
+
+    def reply(self, call):
+        try:
+            return {"result": plain(self.call(call["call"], call["args"]))}
+        except kissvdb.Error as error:
+            return {"error": error.code, "message": str(error), "operation": error.operation}
+        except (TypeError, ValueError) as error:
+            return {"error": type(error).__name__, "message": str(error)}
+
 
 driver = Driver()
 for line in sys.stdin:
-    call = json.loads(line, object_hook=native)
-    try:
-        response = {"result": plain(driver.call(call["call"], call["args"]))}
-    except kissvdb.Error as error:
-        response = {"error": error.code, "message": str(error), "operation": error.operation}
-    except (TypeError, ValueError) as error:
-        response = {"error": type(error).__name__, "message": str(error)}
-    print(json.dumps(response, default=str), flush=True)
+    print(json.dumps(driver.reply(json.loads(line, object_hook=native)), default=str), flush=True)

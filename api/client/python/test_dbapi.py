@@ -1,13 +1,17 @@
 """Tests of kissvdb.dbapi, most of which compare it with the module sqlite3."""
 
 import os
+import random
+import re
 import sqlite3
 import sys
 import threading
 import unittest
 from datetime import date, datetime
+from unittest import mock
 
 from kissvdb import Client, dbapi
+from kissvdb.sql import TransactionStatements
 
 URL = os.environ["KISSVDB_URL"]
 
@@ -37,6 +41,28 @@ def observe(connection, step):
     except Exception as error:
         return type(error), str(error), connection.in_transaction
     return rows, cursor.description, cursor.rowcount, cursor.lastrowid, connection.in_transaction
+
+
+# In these templates, {a|b} is one of its parts, and each ? gets a value.
+TEMPLATES = [
+    "INSERT {|OR IGNORE|OR REPLACE} INTO parent {(v) VALUES (?)|VALUES (?, ?)}",
+    "INSERT INTO parent (v) VALUES (?) ON CONFLICT (v) DO {NOTHING|UPDATE SET v = v}",
+    "INSERT INTO child VALUES (?)",
+    "UPDATE {|OR IGNORE} parent SET v = ? WHERE id = ?",
+    "DELETE FROM {parent WHERE v|child WHERE parent} = ?",
+    "SELECT rowid, * FROM {parent|child} ORDER BY 1",
+    "SELECT count(*), total(v), ? FROM parent JOIN child ON parent = id",
+    "{BEGIN|BEGIN IMMEDIATE|COMMIT|ROLLBACK}",
+    "{SAVEPOINT|RELEASE|ROLLBACK TO} {s|t}",
+    "{SELEC 1|SELECT * FROM missing|SELECT abs(1 << 63)}",
+]
+
+
+def random_step(source):
+    template = source.choice(TEMPLATES)
+    sql = re.sub(r"{(.*?)}", lambda match: source.choice(match[1].split("|")), template)
+    values = [*range(1, 9), *range(1, 9), None, 2.5, "ñ", "bad", b"\x01"]
+    return sql, source.choices(values, k=sql.count("?"))
 
 
 def commit(cursor):
@@ -248,6 +274,68 @@ class DBAPITest(unittest.TestCase):
             # Its begin may yet get the lock, and then holds it until it times out.
             self.connect(timeout=0.3, transaction_timeout=0.1).execute(INSERT, [2])
         self.db.rollback()
+
+    def test_busy_timeout(self):
+        self.db.execute(INSERT, [1])
+        other = self.connect(busy_timeout=20)
+        self.assertEqual(other.execute("PRAGMA busy_timeout").fetchall(), [(20,)])
+        for other.isolation_level in ("", None):
+            with self.assertRaisesRegex(dbapi.OperationalError, "database is locked") as refused:
+                other.execute(INSERT, [2])
+            self.assertEqual(refused.exception.sqlite_errorname, "SQLITE_BUSY")
+            self.assertEqual(other.execute("PRAGMA busy_timeout = 0").fetchall(), [(0,)])
+        self.db.rollback()
+
+    def test_random_statements(self):
+        source = random.Random(1)
+        self.compare("PRAGMA foreign_keys=ON", *(random_step(source) for _ in range(1500)))
+
+    def test_vacuum(self):
+        self.compare("VACUUM", (INSERT, [1]), "VACUUM main")
+
+    def test_lastrowid_after_an_upsert(self):
+        upsert = INSERT + " ON CONFLICT (v) DO UPDATE SET v = v"
+        self.compare((INSERT, [7]), commit, (upsert, [7]), "INSERT INTO parent VALUES (0, 0)")
+
+    def test_a_running_call_keeps_its_transaction(self):
+        pinged, ping = threading.Semaphore(0), TransactionStatements.ping
+
+        async def counted(transaction):
+            await ping(transaction)
+            pinged.release()
+
+        def slowly():
+            yield [1]
+            for _ in range(10):  # longer than the timeout
+                self.assertTrue(pinged.acquire(timeout=60))
+            yield [2]
+
+        with mock.patch.object(TransactionStatements, "ping", counted):
+            with self.connect(transaction_timeout=2) as connection:
+                connection.executemany(INSERT, slowly())
+        self.assertEqual(self.db.execute(ALL).fetchall(), [(1, 1), (2, 2)])
+
+    def test_functions_in_python(self):
+        for name in ("lower", "regexp", "parent"):
+            self.db.create_function(name, 1, str, deterministic=True)
+        self.db.create_collation("nocase", max)
+        self.db.execute("INSERT INTO parent (v) VALUES ('lower(x)')")
+        for sql in ("SELECT LOWER (1)", "SELECT 1 REGEXP 1", "SELECT 1 COLLATE NOCASE"):
+            self.assertRaisesRegex(dbapi.OperationalError, "in Python", self.db.execute, sql)
+        self.db.create_function("lower", 1, None)
+        self.assertEqual(self.db.execute("SELECT lower('A')").fetchall(), [("a",)])
+        self.db.rollback()
+
+    def test_drafts_are_sent_again(self):
+        answers = []
+        while not answers or not self.db._session.transaction._journal._drafts:
+            sql = "INSERT INTO parent (v) VALUES (random()) RETURNING *"
+            answers += self.db.execute(sql).fetchall()
+        nodes = self.db._session._statements._core.nodes
+        other = nodes.others(nodes.pick(True)[0])[0]
+        with mock.patch.object(nodes, "pick", return_value=(other, True)):
+            self.db.commit()
+        self.assertEqual(self.db.execute(ALL).fetchall(), answers)
 
     def test_connections_see_each_others_commits(self):
         def count(connection):

@@ -27,6 +27,7 @@ const (
 	read         // as a query
 	control      // it begins or ends a transaction or a savepoint
 	setting      // by the connection
+	vacuum       // not at all, because each node looks after its own file
 )
 
 func (s *statement) kind() kind {
@@ -35,6 +36,10 @@ func (s *statement) kind() kind {
 		return read
 	case "PRAGMA":
 		return s.pragmaKind()
+	case "VACUUM":
+		if len(s.tokens) <= 2 { // without INTO
+			return vacuum
+		}
 	}
 	if actions[s.word(0)] != "" {
 		return control
@@ -46,6 +51,8 @@ func (s *statement) kind() kind {
 type conn struct {
 	*connector
 	ownsConnector bool
+	client        *client.Client // that of the connector, with the busy timeout
+	busyTimeout   time.Duration
 
 	tx           *transaction // nil = autocommit
 	keys         keySettings
@@ -152,6 +159,11 @@ func (c *conn) run(ctx context.Context, text string, args []driver.NamedValue) (
 			last, err = &rows{}, c.control(ctx, s)
 		case setting:
 			last = c.set(s)
+		case vacuum:
+			last = &rows{}
+			if c.tx != nil {
+				err = refuse("cannot VACUUM from within a transaction")
+			}
 		case write:
 			n = batchLen(all)
 			last, err = c.exec(ctx, all[:n])

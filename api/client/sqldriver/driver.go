@@ -13,6 +13,7 @@
 //	tls_ca       a PEM file with the authorities to trust for https
 //	consistency  linearizable (default), or local: a pool reads at least its own writes
 //	tx_mode      immediate (default) or deferred: when a sql.Tx takes the write lock
+//	busy_timeout how many milliseconds to wait for that lock; also a PRAGMA
 //
 // For other settings, pass a client to [NewConnector].
 //
@@ -39,7 +40,9 @@ import (
 	"fmt"
 	"net/url"
 	"os"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
 )
@@ -56,7 +59,9 @@ func (Driver) Open(name string) (driver.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &conn{connector: c, ownsConnector: true}, nil
+	connection := c.connect()
+	connection.ownsConnector = true
+	return connection, nil
 }
 
 // OpenConnector implements driver.DriverContext.
@@ -71,15 +76,16 @@ func (Driver) OpenConnector(name string) (driver.Connector, error) {
 // NewConnector returns a connector for sql.OpenDB. Its reads have the consistency of c. The
 // caller closes c after the database.
 func NewConnector(c *client.Client) driver.Connector {
-	return &connector{client: c.Arrays(), txMode: client.Immediate}
+	return &connector{shared: c.Arrays(), txMode: client.Immediate}
 }
 
 // A connector is what the connections of a pool share. They have one session, so each
 // reads the writes of all.
 type connector struct {
-	client     *client.Client
-	ownsClient bool
-	txMode     client.SQLMode
+	shared      *client.Client
+	ownsClient  bool
+	busyTimeout *time.Duration // nil = none
+	txMode      client.SQLMode
 }
 
 func openConnector(name string) (*connector, error) {
@@ -94,11 +100,19 @@ func openConnector(name string) (*connector, error) {
 	if !source.local {
 		c = c.Linearizable()
 	}
-	return &connector{client: c.Arrays(), ownsClient: true, txMode: source.txMode}, nil
+	return &connector{shared: c.Arrays(), ownsClient: true, txMode: source.txMode, busyTimeout: source.busyTimeout}, nil
 }
 
 // Connect implements driver.Connector. It sends no request.
-func (c *connector) Connect(context.Context) (driver.Conn, error) { return &conn{connector: c}, nil }
+func (c *connector) Connect(context.Context) (driver.Conn, error) { return c.connect(), nil }
+
+func (c *connector) connect() *conn {
+	connection := &conn{connector: c, client: c.shared, busyTimeout: defaultBusyTimeout}
+	if c.busyTimeout != nil {
+		connection.setBusyTimeout(*c.busyTimeout)
+	}
+	return connection
+}
 
 // Driver implements driver.Connector.
 func (*connector) Driver() driver.Driver { return Driver{} }
@@ -106,16 +120,17 @@ func (*connector) Driver() driver.Driver { return Driver{} }
 // Close is called by sql.DB.Close.
 func (c *connector) Close() error {
 	if c.ownsClient {
-		c.client.Close()
+		c.shared.Close()
 	}
 	return nil
 }
 
 // source is a parsed data source name.
 type source struct {
-	config client.Config
-	local  bool
-	txMode client.SQLMode
+	config      client.Config
+	local       bool
+	busyTimeout *time.Duration // nil = none
+	txMode      client.SQLMode
 }
 
 // parseSource parses a data source name. Its errors do not show the API key.
@@ -160,8 +175,14 @@ func (s *source) set(key, value string) error {
 		if s.txMode = client.SQLMode(value); s.txMode != client.Immediate && s.txMode != client.Deferred {
 			return errors.New("it must be immediate or deferred")
 		}
+	case "busy_timeout":
+		ms, err := strconv.ParseUint(value, 10, 31)
+		if err != nil {
+			return errors.New("it must be a number of milliseconds")
+		}
+		s.busyTimeout = new(time.Duration(ms) * time.Millisecond)
 	default:
-		return errors.New("the options are api_key, tls_ca, consistency and tx_mode")
+		return errors.New("the options are api_key, tls_ca, consistency, tx_mode and busy_timeout")
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package sqldriver
 
 import (
+	"context"
 	"errors"
 
 	"github.com/kissvdb/kissvdb/api/client"
@@ -24,7 +25,8 @@ func (e *Error) Unwrap() error { return e.cause }
 
 // resultCodes has the numbers of the result codes that nodes return, except SQLITE_ERROR.
 var resultCodes = map[string]int{
-	"SQLITE_INTERNAL": 2, "SQLITE_ABORT": 4, "SQLITE_LOCKED": 6, "SQLITE_NOMEM": 7, "SQLITE_READONLY": 8,
+	"SQLITE_INTERNAL": 2, "SQLITE_ABORT": 4, "SQLITE_BUSY": 5,
+	"SQLITE_LOCKED": 6, "SQLITE_NOMEM": 7, "SQLITE_READONLY": 8,
 	"SQLITE_INTERRUPT": 9, "SQLITE_CORRUPT": 11, "SQLITE_FULL": 13, "SQLITE_SCHEMA": 17, "SQLITE_TOOBIG": 18,
 	"SQLITE_CONSTRAINT": 19, "SQLITE_MISMATCH": 20, "SQLITE_MISUSE": 21, "SQLITE_AUTH": 23, "SQLITE_RANGE": 25,
 
@@ -51,11 +53,17 @@ var resultCodes = map[string]int{
 // convertError returns an *Error for a refusal by SQLite, and any other error as it is.
 func convertError(err error) error {
 	refused, ok := errors.AsType[*client.Error](err)
-	if !ok || refused.Code != client.ErrSQLite {
+	if !ok || refused.Code != client.ErrSQLite && !isBusy(err, refused) {
 		return err
 	}
 	code := max(resultCodes[refused.SQLiteCode], 1)
 	return &Error{Code: code & 0xff, ExtendedCode: code, cause: refused}
+}
+
+// isBusy reports whether a wait for the write lock has ended, and nothing was written.
+func isBusy(err error, refused *client.Error) bool {
+	return refused.SQLiteCode == "SQLITE_BUSY" && !errors.Is(err, client.ErrUnknownOutcome) &&
+		!errors.Is(err, context.Canceled) && !errors.Is(err, context.DeadlineExceeded)
 }
 
 // refuse returns the error of a statement that SQLite would refuse with SQLITE_ERROR.

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -86,5 +87,49 @@ func TestAbandonedBegin(t *testing.T) {
 	c.Close()
 	if !rolledBack.Load() {
 		t.Error("the lock was left to its timeout")
+	}
+}
+
+func TestBusyTimeout(t *testing.T) {
+	url := serve(t)
+	holder, db := connect(t, openDB(t, url)), openDB(t, url+"?busy_timeout=20")
+	holder.exec("CREATE TABLE t (a); BEGIN IMMEDIATE")
+	wantBusy := func(err error) {
+		t.Helper()
+		busy, ok := errors.AsType[*Error](err)
+		if !ok || busy.ExtendedCode != 5 || !strings.HasPrefix(err.Error(), "database is locked") || !errors.Is(err, client.ErrOverloaded) {
+			t.Fatalf("got %#v", err)
+		}
+	}
+	_, err := db.Begin()
+	wantBusy(err)
+	c := connect(t, db)
+	c.want("[20]", "PRAGMA busy_timeout")
+	wantBusy(c.fails("", "INSERT INTO t VALUES (1)"))
+	c.want("[0]", "PRAGMA busy_timeout = 0")
+	wantBusy(c.fails("", "BEGIN; INSERT INTO t VALUES (1)"))
+	holder.exec("COMMIT")
+	c.exec("INSERT INTO t VALUES (2)")
+	c.want("[2]", "SELECT a FROM t")
+}
+
+// TestManyOpenResults: a node keeps only 16 queries that wait for their clients.
+func TestManyOpenResults(t *testing.T) {
+	db := openDB(t, serve(t))
+	var open []*sql.Rows
+	for range 20 {
+		rows, err := db.QueryContext(t.Context(), "SELECT zeroblob(100000) FROM generate_series(1, 120)")
+		must(t, err)
+		defer rows.Close()
+		open = append(open, rows)
+	}
+	handle{t, db}.want("[1]", "SELECT 1")
+	for _, rows := range open {
+		n := 0
+		for ; rows.Next(); n++ {
+		}
+		if must(t, rows.Err()); n != 120 {
+			t.Errorf("%d rows", n)
+		}
 	}
 }

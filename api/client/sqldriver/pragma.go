@@ -2,7 +2,9 @@ package sqldriver
 
 import (
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/kissvdb/kissvdb/api/client"
 )
@@ -47,19 +49,27 @@ func (s *statement) pragma() (name, value string, set bool) {
 // pragmaKind returns how a PRAGMA is run.
 func (s *statement) pragmaKind() kind {
 	switch name, _, set := s.pragma(); name {
-	case "foreign_keys", "defer_foreign_keys", "journal_mode", "optimize", "wal_checkpoint":
+	case "foreign_keys", "defer_foreign_keys", "busy_timeout", "journal_mode", "optimize", "wal_checkpoint":
 		return setting
 	case "user_version", "application_id":
 		if set {
 			return write
 		}
-	case "synchronous", "busy_timeout", "cache_size", "temp_store", "locking_mode", "mmap_size", "journal_size_limit",
+	case "synchronous", "cache_size", "temp_store", "locking_mode", "mmap_size", "journal_size_limit",
 		"wal_autocheckpoint", "page_size", "auto_vacuum":
 		if set {
 			return setting
 		}
 	}
 	return read
+}
+
+// defaultBusyTimeout is the default of client.Config.RetryFor.
+const defaultBusyTimeout = time.Minute
+
+// setBusyTimeout takes effect outside a transaction, and for the following ones.
+func (c *conn) setBusyTimeout(timeout time.Duration) {
+	c.busyTimeout, c.client = timeout, c.shared.WithBusyTimeout(timeout)
 }
 
 // set runs a PRAGMA that concerns the connection. Those that tune a database file have no
@@ -74,6 +84,12 @@ func (c *conn) set(s *statement) *rows {
 		return singleValue(name, "0")
 	}
 	switch {
+	case name == "busy_timeout":
+		if set {
+			ms, _ := strconv.ParseUint(value, 10, 31) // as in SQLite, anything else is 0
+			c.setBusyTimeout(time.Duration(ms) * time.Millisecond)
+		}
+		return singleValue("timeout", strconv.FormatInt(c.busyTimeout.Milliseconds(), 10))
 	case name == "journal_mode":
 		return singleValue(name, `"wal"`)
 	case name == "foreign_keys" && !set:

@@ -47,7 +47,7 @@ func (c *conn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx
 		mode = client.ReadOnly
 	}
 	if err := c.begin(ctx, mode); err != nil {
-		return nil, err
+		return nil, convertError(err)
 	}
 	return tx{c}, nil
 }

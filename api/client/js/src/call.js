@@ -1,10 +1,15 @@
 // Requests and their retries.
 
 import { KissVDBError, invalid } from './error.js';
+import { Combiners, combine } from './combine.js';
+import { fetchWhole } from './http.js';
 import { parseCounters, stringify } from './json.js';
 import { uuid } from './uuid.js';
 import { sleep } from './wait.js';
 
+/** @typedef {import('./http.js').Answer} Answer */
+/** @typedef {import('./http.js').Init} Init */
+/** @typedef {import('./journal.js').Step} Step */
 /** @typedef {import('./nodes.js').Connection} Connection */
 /** @typedef {import('./nodes.js').Node} Node */
 /** @typedef {import('./nodes.js').Nodes} Nodes */
@@ -27,7 +32,7 @@ const PROXY_STATUSES = [429, 502, 503, 504];
 const NOT_CONNECTED = ['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'UND_ERR_CONNECT_TIMEOUT'];
 
 /** Error codes that leave open whether an earlier attempt took effect. */
-const INCONCLUSIVE = ['unreachable', 'internal', 'unauthorized', 'forbidden', 'idempotency_expired'];
+const INCONCLUSIVE = ['unreachable', 'internal', 'unauthorized', 'forbidden', 'idempotency_expired', 'drafts_missing'];
 
 /**
  * @typedef {object} Options
@@ -45,6 +50,7 @@ const INCONCLUSIVE = ['unreachable', 'internal', 'unauthorized', 'forbidden', 'i
  *   after a restart
  * @property {number} [offset] starts a separate session, whose reads reflect its own writes and at least this offset
  * @property {boolean} [learn] discover the other nodes and fail over to them; true by default
+ * @property {boolean} [combine] let concurrent gets, puts and deletes share requests; true by default
  * @property {(text: string) => any} [parse] parses JSON; by default an integer beyond 2^53 is a BigInt if it is the
  *   value of a key, and is rounded within other values
  */
@@ -59,6 +65,9 @@ const INCONCLUSIVE = ['unreachable', 'internal', 'unauthorized', 'forbidden', 'i
  * @property {(offset: number) => void} [onOffset] receives the offset of the successful response
  * @property {boolean} [tentative] the caller has a fallback, so `overloaded` is final
  * @property {number} [round] numbers the requests of one write from 0, so that each has its own idempotency key
+ * @property {Step} [step] of a request in an SQL transaction
+ * @property {string | {op: string} & Record<string, string>} [shares] lets it share a request: the key that it reads,
+ *   or the type and the names of its operation
  */
 
 /** Sends the requests of a client: it retries them, fails over, and keeps the offset of the session. */
@@ -72,41 +81,60 @@ export class Caller {
     this.nodes = nodes;
     this.options = options;
     this.session = session;
+    this.combiners = new Combiners();
   }
 
-  /** Returns a caller with the same nodes and, unless the options have an offset, the same session.
+  /** Returns a caller with the same nodes and, unless the options have an offset, the same session. The calls of both
+   *  share requests if only their signals differ.
    *  @param {Options} options */
   with(options) {
     const session = options.offset === undefined ? this.session : undefined;
-    return new Caller(this.nodes, { ...this.options, ...options }, session);
+    const caller = new Caller(this.nodes, { ...this.options, ...options }, session);
+    const names = /** @type {(keyof Options)[]} */ (Object.keys(options));
+    if (session && names.every(name => name === 'signal' || options[name] === this.options[name])) {
+      caller.combiners = this.combiners;
+    }
+    return caller;
   }
 
   get parse() { return this.options.parse ?? parseCounters; }
 
   /** @type {(method: string, path: string, call?: Call) => Promise<any>} */
   call(method, path, call = {}) {
+    if (!call.shares) return this.#callAlone(method, path, call);
+    return combine(this, call, alone => this.#callAlone(method, path, alone));
+  }
+
+  /** @type {(method: string, path: string, call: Call) => Promise<any>} */
+  #callAlone(method, path, call) {
     const parse = this.options.parse ?? call.parse ?? parseCounters;
-    return this.send(method, path, call, async response => {
+    return this.send(method, path, call, fetchWhole, async response => {
       call.onOffset?.(Number(response.headers.get('Kiss-Offset')));
       return parse(await response.text());
     });
   }
 
   /** Sends a request, with retries, and returns the result of `read` for the successful response.
-   *  @type {<T>(method: string, path: string, call: Call, read: (response: Response) => Promise<T>) => Promise<T>} */
-  async send(method, path, call, read) {
+   *  @type {<A extends Answer, T>(method: string, path: string, call: Call,
+   *    fetcher: (url: string, init: Init) => Promise<A>, read: (response: A) => Promise<T>) => Promise<T>} */
+  async send(method, path, call, fetcher, read) {
     const { reads = method === 'GET' } = call, { idempotency_key, retry_ms = 0, signal } = this.options;
     const deadline = Date.now() + retry_ms, retry = this.retryPolicy(!reads, deadline, call.tentative);
     const ownKey = idempotency_key && call.round ? `${idempotency_key}/${call.round}` : idempotency_key;
     const newKey = () => (reads ? undefined : ownKey ?? uuid(Date.now() + this.nodes.skew));
     for (let idempotencyKey = newKey(), first = true; ; first = false) {
       const request = await this.request(method, path, call, idempotencyKey);
+      // Only the first attempt may be a draft: the log must decide between it and a later one.
+      if (first && call.step?.after && call.step.mayDraft) request.init.headers.set('Kiss-Drafts', 'allow');
       const connection = this.nodes.connect(CHECK_INTERVAL, deadline, signal);
       try {
-        return await read(await this.attempt(connection, request));
+        return await read(await this.attempt(connection, request, fetcher, call.step));
       } catch (error) {
-        if (first && !idempotency_key && error instanceof KissVDBError && error.code === 'idempotency_expired') {
+        const code = error instanceof KissVDBError ? error.code : undefined;
+        if (first && !idempotency_key && code === 'idempotency_expired') {
           idempotencyKey = newKey(); // the local clock is wrong; the response has updated the skew
+        } else if (code === 'drafts_missing' && call.step?.redo) {
+          await call.step.redo().catch(failure => retry(connection.node, failure));
         } else {
           await retry(connection.node, error);
         }
@@ -124,7 +152,7 @@ export class Caller {
    * @param {Call} call
    * @param {string} [idempotencyKey] the Idempotency-Key
    */
-  async request(method, path, { query, body, reads = method === 'GET', accept }, idempotencyKey) {
+  async request(method, path, { query, body, reads = method === 'GET', accept, step }, idempotencyKey) {
     const { key, consistency } = this.options;
     const min_offset = consistency === 'local' ? 0 : this.session.offset;
     const freshness = { consistency, min_offset, wait_ms: STALE_WAIT };
@@ -138,24 +166,28 @@ export class Caller {
     if (body !== undefined) headers.set('Content-Type', 'application/json');
     if (idempotencyKey) headers.set('Idempotency-Key', idempotencyKey);
     if (accept) headers.set('Accept', accept);
+    if (step?.after) headers.set('Kiss-Step', step.after);
     const json = stringify(body, false, updatesIn(method, path, body));
     return { target: `${path}?${search}`, init: { method, headers, body: json } };
   }
 
   /**
    * Sends a request to a node once. It returns a successful response, and throws for any other.
+   * @template {Answer} A
    * @param {Connection} connection
-   * @param {{target: string, init: RequestInit}} request
+   * @param {{target: string, init: Omit<Init, 'signal'>}} request
+   * @param {(url: string, init: Init) => Promise<A>} fetcher
+   * @param {Step} [step]
    */
-  async attempt({ node, signal }, { target, init }) {
-    // A redirected write would become a read.
-    const response = await fetch(node.url + target, { ...init, signal, redirect: 'manual' });
+  async attempt({ node, signal }, { target, init }, fetcher, step) {
+    const response = await fetcher(node.url + target, { ...init, signal });
     const { status, headers } = response, cluster = headers.get('Kiss-Cluster');
     this.nodes.reached = true;
-    if (!headers.has('Kiss-Node')) { // perhaps a proxy
+    if (headers.get('Kiss-Node') === null) { // perhaps a proxy
       const message = `${node.url} answers ${status}, but not as a node of KissVDB`;
       throw new KissVDBError({ error: 'unreachable', message, retryable: PROXY_STATUSES.includes(status) }, { status });
     }
+    if (step) step.answer = headers;
     // The offsets of another cluster do not carry over.
     if (cluster !== this.session.cluster && this.session.cluster) this.session.offset = 0;
     this.session.cluster = cluster;
@@ -163,7 +195,7 @@ export class Caller {
     const date = Date.parse(headers.get('Date') ?? '') || Date.now();
     this.nodes.skew = date - Date.now();
     const retry_after_ms = status === 429 ? 1_000 * Number(headers.get('Retry-After')) : undefined;
-    if (!response.ok) throw new KissVDBError(await response.json(), { status, date, retry_after_ms });
+    if (!response.ok) throw new KissVDBError(JSON.parse(await response.text()), { status, date, retry_after_ms });
     if (this.options.learn !== false && this.nodes.refreshDue()) {
       const background = this.with({ retry_ms: 0, signal: undefined });
       background.call('GET', '/v1/cluster').then(view => this.nodes.update(view), () => {}); // a token may not read it

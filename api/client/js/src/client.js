@@ -2,8 +2,10 @@
 
 import { Caller, path } from './call.js';
 import { OPTIONS, checkDuration, checkOptions, checkValues, refuseOptions } from './check.js';
+import { mayShare } from './combine.js';
 import { Documents } from './documents.js';
 import { invalid, orUndefined } from './error.js';
+import { fetchStream } from './http.js';
 import { CLAIMS } from './job.js';
 import { parseIntegers } from './json.js';
 import { Lock, MIN_LEASE } from './lock.js';
@@ -75,12 +77,14 @@ export class KissVDB {
 
   /** Returns the item stored under a key, or undefined if there is none.
    *  @type {<T = any>(key: string) => Promise<Item<T> | undefined>} */
-  get(key) { return orUndefined(this.call('GET', path`/v1/state/${key}`)); }
+  get(key) { return orUndefined(this.call('GET', path`/v1/state/${key}`, { shares: `${key}` })); }
 
   /** Stores a value, which can be anything that JSON can represent.
    *  @type {(key: string, value: any, options?: PutOptions) => Promise<Written>} */
   async put(key, value, options = {}) {
-    return this.call('PUT', path`/v1/state/${key}`, { body: { ...checkOptions(options, OPTIONS.put), value } });
+    const target = path`/v1/state/${key}`, body = { ...checkOptions(options, OPTIONS.put), value };
+    const shares = mayShare(options) ? { op: 'state.put', key: `${key}` } : undefined;
+    return this.call('PUT', target, { body, shares });
   }
 
   /**
@@ -105,7 +109,8 @@ export class KissVDB {
   /** Removes a key, and returns whether it existed.
    *  @type {(key: string, options?: Condition) => Promise<boolean>} */
   async delete(key, options = {}) {
-    return (await this.call('DELETE', path`/v1/state/${key}`, { query: options })).deleted;
+    const call = { query: options, shares: { op: 'state.delete', key: `${key}` } };
+    return (await this.call('DELETE', path`/v1/state/${key}`, call)).deleted;
   }
 
   /**
@@ -167,7 +172,7 @@ export class KissVDB {
     const { signal, deadline } = waitOptions(options, this.#options);
     if (typeof name !== 'string' || !name) throw invalid('the name of a lock is a non-empty string');
     checkDuration('ttl_ms', ttl_ms, MIN_LEASE);
-    const db = this.with({ signal: undefined, consistency: undefined, parse: undefined });
+    const db = this.with({ signal: undefined, consistency: undefined, parse: undefined, combine: false });
     return Lock.acquire(db, name, ttl_ms, deadline, signal);
   }
 
@@ -230,8 +235,9 @@ export class KissVDB {
     if (this.#options.idempotency_key) throw invalid('idempotency_key is for a single write, not for a transaction');
     const body = checkOptions(options, ['mode', 'timeout_ms']);
     // Only the response has the id by which the write lock can be released, so the signal must not abort the request.
-    const send = () => this.with({ signal: undefined }).call('POST', '/v1/sql/begin', { body }).then(
-      ({ transaction }) => new Transaction(this, transaction),
+    const step = {};
+    const send = () => this.with({ signal: undefined }).call('POST', '/v1/sql/begin', { body, step }).then(
+      ({ transaction }) => new Transaction(this, transaction, step),
       error => { throw error?.code === 'unknown_outcome' ? error.cause : error; }, // a begin writes nothing
     );
     return shielded(send, tx => tx.rollback(), this.#options.signal);
@@ -314,7 +320,7 @@ export class KissVDB {
   /** Returns a full backup, in the format that `kissvdb restore` reads.
    *  @returns {Promise<ReadableStream<Uint8Array>>} */
   async backup() {
-    return this.#caller.send('GET', '/v1/backup', {}, async response => /** @type {any} */ (response.body));
+    return this.#caller.send('GET', '/v1/backup', {}, fetchStream, async r => /** @type {any} */ (r.body));
   }
 
   /** Sends a request to any route that responds with JSON, and returns the parsed response.
@@ -324,7 +330,8 @@ export class KissVDB {
   /** Like `call`, for routes that respond with JSON lines. An error after the first line is not retried.
    *  @type {(method: string, path: string, call?: Call) => AsyncGenerator<any, void>} */
   async *lines(method, path, call = {}) {
-    const response = await this.#caller.send(method, path, { ...call, accept: 'application/x-ndjson' }, async r => r);
+    const lines = { ...call, accept: 'application/x-ndjson' };
+    const response = await this.#caller.send(method, path, lines, fetchStream, async r => r);
     for await (const line of linesOf(response, this.#options.signal)) yield this.#caller.parse(line);
   }
 }

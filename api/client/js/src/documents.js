@@ -60,6 +60,17 @@ import { MAX_PAGE, update } from './state.js';
  *   facets?: Record<string, {value: any, count: number}[]>}} SearchResult
  */
 
+/** A document is read as a key only if its names are valid by the nodes' default limits, because a read of a key does
+ *  not check them. */
+const USUAL_DOCUMENT = /^\/v1\/doc\/[\w-][\w.-]{0,63}\/.{1,128}$/;
+
+/** Returns the document that was read as a key.
+ *  @type {(item: {value: any, revision: number, expires_at_ms: number | null}, id: string) => Document} */
+function documentOf({ value, revision, expires_at_ms }, id) {
+  const doc = typeof value === 'bigint' ? Number(value) : value;
+  return expires_at_ms === null ? { id, revision, doc } : { id, revision, doc, expires_at_ms };
+}
+
 /**
  * A collection of JSON documents.
  * @template [T=any]
@@ -76,12 +87,19 @@ export class Documents {
 
   /** Returns a document, or undefined if it does not exist.
    *  @type {(id: string) => Promise<Document<T> | undefined>} */
-  get(id) { return orUndefined(this.db.call('GET', path`/v1/doc/${this.name}/${id}`)); }
+  get(id) {
+    const target = path`/v1/doc/${this.name}/${id}`;
+    const shares = USUAL_DOCUMENT.test(target) ? `doc:${this.name}:${id}` : undefined;
+    return orUndefined(this.db.call('GET', target, { shares })).then(found => (
+      found?.key === undefined ? found : documentOf(found, `${id}`)
+    ));
+  }
 
   /** Creates or replaces a document.
    *  @type {(id: string, doc: T, options?: PutOptions) => Promise<Document<T>>} */
   put(id, doc, options = {}) {
-    return this.db.call('PUT', path`/v1/doc/${this.name}/${id}`, { query: options, body: doc });
+    const shares = { op: 'doc.put', collection: this.name, id: `${id}` };
+    return this.db.call('PUT', path`/v1/doc/${this.name}/${id}`, { query: options, body: doc, shares });
   }
 
   /** Creates a document under a new id. Later documents get higher ids.
@@ -116,7 +134,8 @@ export class Documents {
   /** Removes a document, and returns whether it existed.
    *  @type {(id: string, options?: Condition) => Promise<boolean>} */
   async delete(id, options = {}) {
-    return (await this.db.call('DELETE', path`/v1/doc/${this.name}/${id}`, { query: options })).deleted;
+    const call = { query: options, shares: { op: 'doc.delete', collection: this.name, id: `${id}` } };
+    return (await this.db.call('DELETE', path`/v1/doc/${this.name}/${id}`, call)).deleted;
   }
 
   /**

@@ -92,10 +92,10 @@ export function parseExactly(text, unsafe = false) {
  *  @type {(text: string) => any} */
 export const parseIntegers = text => (/\d{16}/.test(text) ? parseExactly(text, true).value : JSON.parse(text));
 
-/** Parses an item, a page of items or an event. A value that is an integer keeps its digits, if necessary as a BigInt.
+/** Parses an item, several items or an event. A value that is an integer keeps its digits, if necessary as a BigInt.
  *  @type {(text: string) => any} */
 export function parseCounters(text) {
-  const parsed = JSON.parse(text), items = (/** @type {any} */ all) => [all?.data ?? all].flat();
+  const parsed = JSON.parse(text), items = (/** @type {any} */ all) => [all?.data ?? all?.results ?? all].flat();
   if (!/"value":-?\d{16}/.test(text)) return parsed;
   const rounded = items(parsed);
   items(parseExactly(text).value).forEach((item, i) => {

@@ -2,8 +2,11 @@
 
 import { OPTIONS, checkOptions, refuseOptions } from './check.js';
 import { KissVDBError } from './error.js';
+import { Journal } from './journal.js';
+import { Literal, stringify } from './json.js';
 
 /** @typedef {import('./client.js').KissVDB} KissVDB */
+/** @typedef {import('./journal.js').Step} Step */
 
 /** How long a rollback is retried. If it fails, the timeout of the transaction has the same effect. */
 export const ROLLBACK_RETRY = 5_000;
@@ -45,22 +48,33 @@ export class SQL {
   constructor(db, transaction) {
     this.db = db;
     this.members = { ...EXACT, transaction };
+    this.journal = transaction === undefined ? undefined : new Journal();
   }
 
-  /** @param {object} body */
-  #write(body) { return this.db.call('POST', '/v1/sql/exec', { body: { ...body, ...this.members } }); }
+  /** @param {object} statements */
+  async #write(statements) {
+    const members = { ...statements, ...this.members };
+    if (!this.journal) return this.db.call('POST', '/v1/sql/exec', { body: members });
+    const body = new Literal(stringify(members)); // the caller may change its parameters afterwards
+    const step = this.journal.next(this.db, true);
+    try {
+      return await this.db.call('POST', '/v1/sql/exec', { body, step });
+    } finally {
+      this.journal.note(step, body);
+    }
+  }
 
   /** @type {(sql: string, params: Params) => Promise<any[]>} */
   async query(sql, params) {
-    const body = { sql, params, ...this.members };
-    return decodeRows(await this.db.call('POST', '/v1/sql/query', { body, reads: true })).rows;
+    const body = { sql, params, ...this.members }, step = this.journal?.next(this.db);
+    return decodeRows(await this.db.call('POST', '/v1/sql/query', { body, reads: true, step })).rows;
   }
 
   /** @type {(sql: string, params: Params) => AsyncGenerator<Record<string, any>, void>} */
   async *rows(sql, params) {
-    const body = { sql, params, ...this.members };
+    const body = { sql, params, ...this.members }, step = this.journal?.next(this.db);
     /** @type {string[] | undefined} */ let columns;
-    for await (const row of this.db.lines('POST', '/v1/sql/query', { body, reads: true })) {
+    for await (const row of this.db.lines('POST', '/v1/sql/query', { body, reads: true, step })) {
       if (row.error) throw new KissVDBError(row);
       if (columns) yield* decodeRows({ columns, rows: [row] }).rows;
       else columns = row.columns;
@@ -103,6 +117,7 @@ export const expectsRows = elements => elements.some(element => element.expect_r
  */
 export class Transaction {
   /** @type {SQL} */ #sql;
+  /** @type {string} */ #id;
   /** @type {Promise<unknown>} Resolves when all calls so far have completed. */
   #idle = Promise.resolve();
   #ended = false;
@@ -111,12 +126,23 @@ export class Transaction {
   /**
    * @param {KissVDB} db
    * @param {string} id
+   * @param {Step} [begin] that of the request that has begun it
    */
-  constructor(db, id) {
+  constructor(db, id, begin = {}) {
     this.#sql = new SQL(db, id);
-    /** The `transaction` of the HTTP API. */
-    this.id = id;
+    this.#id = id;
+    if (begin.answer) this.#sql.journal?.note(begin, {});
+    else this.#share();
   }
+
+  /** The `transaction` of the HTTP API. Once it is read, each statement goes through the log, where other requests
+   *  see it. */
+  get id() {
+    this.#share();
+    return this.#id;
+  }
+
+  #share() { this.#enqueue(async () => this.#sql.journal?.share(this.#sql.db)).catch(() => {}); }
 
   /** @type {<T extends Record<string, any> = Record<string, any>>(sql: string, params?: Params) => Promise<T[]>} */
   query(sql, params = []) { return this.#inTurn(() => this.#sql.query(sql, params)); }
@@ -163,7 +189,8 @@ export class Transaction {
   commit() {
     return this.#inTurn(async () => {
       try {
-        await this.#sql.db.call('POST', '/v1/sql/commit', { body: { transaction: this.id } });
+        const { db, journal } = this.#sql;
+        await db.call('POST', '/v1/sql/commit', { body: { transaction: this.#id }, step: journal?.next(db) });
         this.#ended = true;
       } finally {
         await this.#abandon().catch(() => {}); // a commit that has not arrived must not arrive later
@@ -179,7 +206,7 @@ export class Transaction {
     if (this.#ended) return;
     this.#ended = true;
     const db = this.#sql.db.with({ signal: undefined, retry_ms: ROLLBACK_RETRY });
-    await db.call('POST', '/v1/sql/rollback', { body: { transaction: this.id } }).catch(error => {
+    await db.call('POST', '/v1/sql/rollback', { body: { transaction: this.#id } }).catch(error => {
       if (error.code !== 'transaction_ended') throw error.code === 'unknown_outcome' ? error.cause : error;
     });
   }

@@ -3,6 +3,7 @@
 import { CHECK_INTERVAL } from './call.js';
 import { checkValues } from './check.js';
 import { KissVDBError } from './error.js';
+import { fetchStream } from './http.js';
 
 /** @typedef {import('./call.js').Caller} Caller */
 /** @typedef {import('./filter.js').Filter} Filter */
@@ -57,7 +58,7 @@ export async function* streamEvents(caller, options) {
     let txEnd = 0;
     const idleTimeout = () => (snapshot && Number(at) < txEnd ? CHECK_INTERVAL : IDLE_TIMEOUT);
     try {
-      const response = await caller.attempt(connection, request), before = scope;
+      const response = await caller.attempt(connection, request, fetchStream), before = scope;
       if (at === 'now') at = Number(response.headers.get('Kiss-Offset'));
       scope = `${response.headers.get('Kiss-Cluster')} ${grants(request.init.headers.get('Authorization') ?? '')}`;
       if (snapshot && at !== undefined && scope !== (before ?? scope)) { // the last snapshot is of other data

@@ -10,7 +10,7 @@ import socket
 import ssl
 import threading
 import time
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import (
     AsyncGenerator,
     Awaitable,
@@ -25,6 +25,7 @@ from typing import (
 )
 from uuid import UUID
 
+from .combiner import MAX_READS, MAX_WRITES, Combiner
 from .core import (
     CHECK_INTERVAL,
     LONG_CHECK_INTERVAL,
@@ -74,6 +75,7 @@ INCONCLUSIVE = {
     "idempotency_expired",
     "unauthorized",
     "forbidden",
+    "drafts_missing",
     NOT_A_NODE,
 }
 
@@ -107,6 +109,10 @@ class Options:
     page_size: int = 100
     key: str = ""
     only: Optional[Endpoint] = None
+    combine: bool = True
+    # Only calls with the same options share requests: `replace` creates other combiners.
+    reads: Combiner = field(init=False, default_factory=lambda: Combiner(MAX_READS))
+    writes: Combiner = field(init=False, default_factory=lambda: Combiner(MAX_WRITES))
 
     def required_offset(self) -> int:
         """Return the offset that a read must reflect."""
@@ -159,8 +165,20 @@ class Call:
             try:
                 return await attempt(e)
             except (Error, OSError) as error:
-                delay = self.retry_delay(e, healthy, error)
+                failure = await self._repair(error)
+                delay = self.retry_delay(e, healthy, failure) if failure else 0
             await self.core.net.sleep(delay)
+
+    async def _repair(self, error: Union[Error, OSError]) -> Union[Error, OSError, None]:
+        """Send the drafts of a transaction if a node misses them. Return the error that remains."""
+        redo = self.request.sql and self.request.sql.redo
+        if not redo or not isinstance(error, Error) or error.code != "drafts_missing":
+            return error
+        try:
+            await redo()
+        except Error as failure:
+            return failure
+        return None
 
     async def _read(self, e: Endpoint) -> bytes:
         response = await self._open(e)
@@ -186,6 +204,8 @@ class Call:
     async def check(self, e: Endpoint, response: Response) -> None:
         """Record the offset and the node of a response, and raise its error, if any."""
         self._headers, node = response.headers, response.headers.get("kiss-node", "")
+        if self.request.sql:
+            self.request.sql.answer = response.headers
         if node:
             self.offset = int(response.headers.get("kiss-offset", 0))
             self.options.session.observe(response.headers.get("kiss-cluster", ""), self.offset)
@@ -194,6 +214,11 @@ class Call:
             raise response_error(response.status, response.headers, await response.read())
         if self.options.only is None:
             self.core.nodes.mark_up(e, response.headers)
+
+    def not_found(self, what: str) -> Error:
+        """Return the error that the node of the last response would have sent for a single read."""
+        body = json.dumps({"error": "not_found", "message": f"{what} not found"})
+        return response_error(404, self._headers, body.encode())
 
     def _with_consistency(self) -> Request:
         """Return the request with the consistency parameters of a read."""
@@ -206,11 +231,12 @@ class Call:
         return replace(r, query=query)
 
     def _attempt_headers(self) -> Dict[str, str]:
+        headers = self.request.sql.headers(self.attempts) if self.request.sql else {}
         if self.request.kind is Kind.WRITE:
-            return {"Idempotency-Key": self._key}
+            headers["Idempotency-Key"] = self._key
         if self.request.kind is Kind.READ and self.options.required_offset():
-            return {"Kiss-Min-Offset": str(self.options.required_offset())}
-        return {}
+            headers["Kiss-Min-Offset"] = str(self.options.required_offset())
+        return headers
 
     def pick(self, leader: bool) -> Tuple[Endpoint, bool]:
         """Return the endpoint for the next attempt, and whether it is healthy."""
@@ -279,7 +305,8 @@ class Call:
             self._mark_down(e, error)
             return True
         if error.code == "overloaded":
-            return self._unknown or not self.request.tentative
+            busy = self.request.sql and self.request.sql.waited_enough(error)
+            return self._unknown or not (busy or self.request.tentative)
         if error.code == "rate_limited":
             self._limited = e
             return True

@@ -17,6 +17,7 @@ from typing import (
 )
 
 from .call import Call, Options
+from .combine import combine
 from .core import Core
 from .errors import Error
 from .http import split
@@ -36,7 +37,7 @@ class AsyncCaller:
 
     async def _do(self, request: Request) -> Any:
         """Send a request and return the decoded response."""
-        return json.loads(await Call(self._core, self._options, request).read())
+        return await combine(self._core, self._options, request)
 
     async def _run(self, work: Coroutine[Any, Any, T]) -> T:
         return await work
@@ -77,7 +78,7 @@ class Caller:
 
     def _do(self, request: Request) -> Any:
         """Send a request and return the decoded response."""
-        return json.loads(run(Call(self._core, self._options, request).read()))
+        return run(combine(self._core, self._options, request))
 
     def _run(self, work: Coroutine[Any, Any, T]) -> T:
         return run(work)

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import time
 from dataclasses import dataclass, field
 from enum import Enum
-from typing import Any, Dict, Mapping, Optional
+from typing import Any, Awaitable, Callable, Dict, Mapping, Optional, Union
 from urllib.parse import quote
 
-from .errors import InvalidRequest
+from .errors import Error, InvalidRequest
 
 
 class Kind(Enum):
@@ -16,6 +17,37 @@ class Kind(Enum):
     READ = 1  # on any node
     WRITE = 2  # with the same idempotency key
     MANAGE = 3  # only if it certainly had no effect
+
+
+@dataclass
+class SQLCall:
+    """What the attempts of an SQL request differ in."""
+
+    busy_timeout: Optional[float] = None  #: how many seconds it waits for the write lock
+    after: str = ""  #: the position that it follows in its transaction
+    may_draft: bool = False
+    redo: Optional[Callable[[], Awaitable[None]]] = None  #: sends the drafts again
+    answer: Mapping[str, str] = field(default_factory=dict)  #: the headers of the last response
+    began: float = field(default_factory=time.monotonic)
+
+    def headers(self, attempt: int) -> Dict[str, str]:
+        """Return the headers of an attempt.
+
+        Only the first may be a draft: the log must decide between it and a later one.
+        """
+        headers = {"Kiss-Step": self.after} if self.after else {}
+        if self.after and self.may_draft and attempt == 1:
+            headers["Kiss-Drafts"] = "allow"
+        if self.busy_timeout is not None:
+            left = self.busy_timeout - (time.monotonic() - self.began)
+            headers["Kiss-Busy-Timeout"] = str(max(round(left * 1000), 0))
+        return headers
+
+    def waited_enough(self, error: Error) -> bool:
+        """Report whether a refusal ends the busy timeout. The store's clock may run fast."""
+        if self.busy_timeout is None or error.sqlite_code != "SQLITE_BUSY":
+            return False
+        return time.monotonic() - self.began >= self.busy_timeout * 7 / 8
 
 
 @dataclass(frozen=True)
@@ -32,6 +64,9 @@ class Request:
     tentative: bool = False  #: the caller has a fallback, so `overloaded` is final
     grace: float = 0  #: how long after the deadline a pending attempt may go on
     credential: Optional[str] = None  #: None = the client's current one
+    sql: Optional[SQLCall] = None
+    #: lets it share a request: the key that it reads, or its operation without the body
+    shares: Union[str, Mapping[str, Any], None] = None
 
 
 def read_request(at: str, body: Optional[bytes] = None, **query: Any) -> Request:
@@ -42,6 +77,22 @@ def read_request(at: str, body: Optional[bytes] = None, **query: Any) -> Request
 def write_request(method: str, at: str, body: Optional[bytes] = None, **query: Any) -> Request:
     """Return a write request, which takes effect once."""
     return Request(method, at, body, query_values(query), Kind.WRITE)
+
+
+def get_request(at: str, key: Optional[str]) -> Request:
+    """Return the read of an item. With its key, it may share a request."""
+    return Request("GET", at, shares=key)
+
+
+def item_request(
+    method: str, at: str, body: Optional[bytes], query: Mapping[str, Any], **operation: Any
+) -> Request:
+    """Return a put or a delete, which may share a request as that operation.
+
+    A refused operation fails its whole transaction, so a write with a precondition goes alone.
+    """
+    shares = None if query.get("if_revision") is not None else {**operation, **query}
+    return Request(method, at, body, query_values(query), Kind.WRITE, shares=shares)
 
 
 def query_values(query: Mapping[str, Any]) -> Dict[str, str]:

@@ -11,8 +11,9 @@ from typing import Any, Dict, Mapping, Optional
 from .call import Call, Options, new_key
 from .core import Core
 from .errors import Error, Unavailable, UnknownOutcome, new_error
+from .journal import Journal
 from .models import TTL, encode, milliseconds, omit_none
-from .request import Request, read_request, write_request
+from .request import Request, SQLCall, read_request, write_request
 
 ROLLBACK_TIMEOUT = 5.0  # after which the transaction is left to its own timeout
 MIN_ROLLBACK_TIMEOUT = 1.0  # however short that of the client is
@@ -24,15 +25,20 @@ class Statements:
     """Sends statements, each as a transaction of its own."""
 
     def __init__(self, core: Core, options: Options, **members: str) -> None:
+        self.busy_timeout: Optional[float] = None  #: how many seconds to wait for the write lock
         self._core, self._options = core, options
         self._members = {"rows": "arrays", **members}  # of each statement
+
+    def lock_wait(self) -> float:
+        """Return how many seconds a write waits for the lock at most."""
+        return self._options.timeout if self.busy_timeout is None else self.busy_timeout
 
     async def query(self, body: Mapping[str, Any]) -> Dict[str, Any]:
         """Return the columns and all rows. A response that is cut off is requested again."""
         request = read_request("/v1/sql/query", encode({**body, **self._members}))
         request = replace(request, headers={"Accept": "application/x-ndjson"})
         for _ in range(STREAM_ATTEMPTS):
-            lines = await Call(self._core, self._options, request).read()
+            lines = await self._send(request, self._options)
             head, *rows = json.loads(b"[%s]" % lines.rstrip().replace(b"\n", b","))
             if not rows or isinstance(rows[-1], list):
                 return {**head, "rows": rows}
@@ -60,7 +66,7 @@ class Statements:
 
         async def send() -> None:
             try:
-                transaction = await self._send_begin(request)
+                transaction = await self._send_begin(request, mode)
             except Exception as error:  # raised below
                 with suppress(InvalidStateError):
                     begun.set_exception(error)
@@ -82,19 +88,26 @@ class Statements:
             raise _late()
         return begun.result()
 
-    async def _send_begin(self, request: Request) -> TransactionStatements:
+    async def _send_begin(self, request: Request, mode: str) -> TransactionStatements:
+        call = SQLCall(self.busy_timeout)
         try:
-            response = json.loads(await Call(self._core, self._options, request).read())
+            body = await Call(self._core, self._options, replace(request, sql=call)).read()
         except UnknownOutcome as error:  # a transaction whose id is lost writes nothing
             raise _late() from error
-        # Its queries pass through the log, so the leader answers them soonest.
+        # Its queries pass through the log or follow its drafts, so the leader answers them soonest.
         options = replace(self._options, consistency="linearizable")
-        members = {**self._members, "transaction": response["transaction"]}
-        return TransactionStatements(self._core, options, **members)
+        members = {**self._members, "transaction": json.loads(body)["transaction"]}
+        transaction = TransactionStatements(self._core, options, **members)
+        transaction.busy_timeout, transaction._mode = self.busy_timeout, mode
+        transaction._journal.note(call.answer, b"")
+        return transaction
 
     async def _write(self, route: str, body: Mapping[str, Any], options: Options) -> Any:
-        request = write_request("POST", "/v1/sql/" + route, encode(body))
-        return json.loads(await Call(self._core, options, request).read())
+        return json.loads(await self._send(_write_request(route, body), options))
+
+    async def _send(self, request: Request, options: Options) -> bytes:
+        request = replace(request, sql=SQLCall(self.busy_timeout))
+        return await Call(self._core, options, request).read()
 
 
 class TransactionStatements(Statements):
@@ -103,8 +116,29 @@ class TransactionStatements(Statements):
     def __init__(self, core: Core, options: Options, **members: str) -> None:
         super().__init__(core, options, **members)
         self._id = members["transaction"]
+        self._mode = "immediate"
         self._commit_key = ""
         self._unanswered = 0  # writes that may or may not have run
+        self._journal = Journal(core, options)
+        self._turn = core.net.mutex()
+
+    async def _send(self, request: Request, options: Options) -> bytes:
+        async with self._turn:
+            journal, may_draft = self._journal, request.path == "/v1/sql/exec"
+            call = SQLCall(self.busy_timeout, journal.position, may_draft, journal.redo)
+            try:
+                return await Call(self._core, options, replace(request, sql=call)).read()
+            finally:
+                journal.note(call.answer, request.body or b"")
+
+    async def ping(self) -> None:
+        """Restart the timeout. It may overlap with other calls, and does not fail."""
+        body = {"sql": "SELECT 1", "transaction": self._id}
+        request = read_request("/v1/sql/query", encode(body))
+        if self._mode == "deferred":  # a query would fix its snapshot; this is refused
+            request = _write_request("exec", {**body, "sql": 'RELEASE "keep alive"'})
+        with suppress(Error):
+            await Call(self._core, self._options, request).read()
 
     async def execute(self, body: Mapping[str, Any]) -> Any:
         self._unanswered += 1
@@ -138,7 +172,12 @@ class TransactionStatements(Statements):
         timeout = min(max(self._options.timeout, MIN_ROLLBACK_TIMEOUT), ROLLBACK_TIMEOUT)
         options = replace(self._options, timeout=timeout)
         with suppress(Error):
-            await self._write("rollback", {"transaction": self._id}, options)
+            request = _write_request("rollback", {"transaction": self._id})
+            await Call(self._core, options, request).read()
+
+
+def _write_request(route: str, body: Mapping[str, Any]) -> Request:
+    return write_request("POST", "/v1/sql/" + route, encode(body))
 
 
 def _late() -> Unavailable:

@@ -18,7 +18,7 @@ from . import dbapi
 from .sync.client import Client
 
 DEFAULT_PORT = 9917
-RESERVED_TABLE = "_kissvdb"
+RESERVED_TABLE = "_kissvdb"  # nodes of 0.3 list it
 
 _USAGE = "the URL must be like kissvdb://:API_KEY@a:9917?host=b:9917&host=c:9917"
 
@@ -26,6 +26,7 @@ _USAGE = "the URL must be like kissvdb://:API_KEY@a:9917?host=b:9917&host=c:9917
 _ARGUMENTS: Dict[str, Callable[[str], Any]] = {
     "timeout": float,
     "transaction_timeout": float,
+    "busy_timeout": int,
     "consistency": str,
     "check_same_thread": util.asbool,
 }

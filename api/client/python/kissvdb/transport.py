@@ -12,6 +12,7 @@ import socket
 import ssl
 import threading
 import time
+from concurrent.futures import Future
 from contextlib import suppress
 from typing import (
     Any,
@@ -19,6 +20,7 @@ from typing import (
     AsyncGenerator,
     Awaitable,
     Coroutine,
+    Generic,
     Iterator,
     Optional,
     Protocol,
@@ -27,6 +29,7 @@ from typing import (
 )
 
 T = TypeVar("T")
+R = TypeVar("R", covariant=True)
 
 RECEIVE_SIZE = 1 << 18
 
@@ -67,6 +70,16 @@ class Signal(Protocol):
         """Wait until the signal is set, for at most that long, and report whether it is."""
 
 
+class Job(Protocol[R]):
+    """Work in the background, for whose result several threads or tasks wait."""
+
+    async def result(self) -> R:
+        """Wait for the result. If the caller is cancelled, the job goes on."""
+
+    def cancel(self) -> None:
+        """End the job early, if that is possible."""
+
+
 class Net(Protocol):
     """Connections, timers and background jobs: blocking, or on an asyncio event loop."""
 
@@ -86,6 +99,12 @@ class Net(Protocol):
 
     def spawn(self, job: Coroutine[Any, Any, None]) -> None:
         """Run a job in the background."""
+
+    def start(self, work: Coroutine[Any, Any, T]) -> Job[T]:
+        """Run work in the background. Unlike a spawned job, it is not cancelled by `close`."""
+
+    def context(self) -> object:
+        """Return the process or event loop in which jobs run."""
 
     def close(self) -> None:
         """Cancel the background jobs."""
@@ -178,6 +197,24 @@ class BlockingMutex:
         self._lock.release()
 
 
+class BlockingJob(Generic[T]):
+    def __init__(self, work: Coroutine[Any, Any, T]) -> None:
+        self._future: Future[T] = Future()
+        threading.Thread(target=self._run, args=(work,), name="kissvdb", daemon=True).start()
+
+    def _run(self, work: Coroutine[Any, Any, T]) -> None:
+        try:
+            self._future.set_result(run(work))
+        except BaseException as error:
+            self._future.set_exception(error)
+
+    async def result(self) -> T:
+        return self._future.result()
+
+    def cancel(self) -> None:
+        pass  # a thread cannot be cancelled
+
+
 class BlockingNet:
     async def connect(
         self, host: str, port: int, tls: Optional[ssl.SSLContext], timeout: float
@@ -201,6 +238,12 @@ class BlockingNet:
 
     def spawn(self, job: Coroutine[Any, Any, None]) -> None:
         threading.Thread(target=run, args=(job,), name="kissvdb", daemon=True).start()
+
+    def start(self, work: Coroutine[Any, Any, T]) -> Job[T]:
+        return BlockingJob(work)
+
+    def context(self) -> object:
+        return os.getpid()
 
     def close(self) -> None:
         pass  # its jobs end by themselves
@@ -274,6 +317,17 @@ class AsyncSignal:
         return self._set
 
 
+class AsyncJob(Generic[T]):
+    def __init__(self, work: Coroutine[Any, Any, T]) -> None:
+        self._task = asyncio.get_running_loop().create_task(work)
+
+    async def result(self) -> T:
+        return await asyncio.shield(self._task)
+
+    def cancel(self) -> None:
+        self._task.cancel()
+
+
 class AsyncNet:
     def __init__(self) -> None:
         self._jobs: Set[asyncio.Task[None]] = set()
@@ -301,6 +355,12 @@ class AsyncNet:
         task = asyncio.get_running_loop().create_task(job)
         self._jobs.add(task)  # the loop keeps only weak references to tasks
         task.add_done_callback(self._jobs.discard)
+
+    def start(self, work: Coroutine[Any, Any, T]) -> Job[T]:
+        return AsyncJob(work)
+
+    def context(self) -> object:
+        return asyncio.get_running_loop()
 
     def close(self) -> None:
         for task in self._jobs:

@@ -52,7 +52,7 @@ from ..models import (
     statement,
 )
 from ..nodes import Endpoint
-from ..request import Kind, Request, path, read_request, write_request
+from ..request import Kind, Request, get_request, item_request, path, read_request, write_request
 from ..sql import Statements
 from ..stream import Offset, selection, stream, view
 from ..transaction import Transaction
@@ -85,6 +85,7 @@ class AsyncClient(AsyncCaller):
         tls: Optional[ssl.SSLContext] = None,
         page_size: int = 100,
         wait_for_nodes: bool = False,
+        combine: bool = True,
     ) -> None:
         """Create a client. It does not connect until the first call.
 
@@ -96,10 +97,13 @@ class AsyncClient(AsyncCaller):
 
         Until a node has been reached, a call fails as soon as every endpoint has failed. Set
         `wait_for_nodes` to keep retrying, for a cluster that is still starting.
+
+        Concurrent gets, puts and deletes share requests, unless `combine` is false.
         """
         urls = [endpoints] if isinstance(endpoints, str) else list(endpoints)
         core = Core(AsyncNet(), urls, api_key, tls, wait_for_nodes)
-        super().__init__(core, Options(Session(), timeout, page_size=min(page_size, 1000)))
+        options = Options(Session(), timeout, page_size=min(page_size, 1000), combine=combine)
+        super().__init__(core, options)
 
     async def __aenter__(self) -> AsyncClient:
         return self
@@ -145,7 +149,7 @@ class AsyncClient(AsyncCaller):
         changes = omit_none(
             timeout=timeout, consistency=consistency, min_offset=min_offset, key=key, only=only
         )
-        return self._with(replace(self._options, **changes))
+        return self._with(replace(self._options, **changes) if changes else self._options)
 
     def session(self, offset: int = 0) -> AsyncClient:
         """Return a client with its own session offset.
@@ -164,7 +168,7 @@ class AsyncClient(AsyncCaller):
 
     async def get(self, key: str) -> Item:
         """Return the item stored under a key, or raise NotFound."""
-        return read_item(await self._do(read_request(path("state", key))))
+        return read_item(await self._do(get_request(path("state", key), key)))
 
     async def put(
         self,
@@ -181,8 +185,9 @@ class AsyncClient(AsyncCaller):
         cleared. With `if_revision`, the write raises Conflict unless the key is at that revision; 0
         = it must not exist.
         """
-        body = encode({"value": value, **put_options(ttl, if_revision, keep_ttl)})
-        return read_item(await self._do(write_request("PUT", path("state", key), body)), value)
+        body, options = encode({"value": value}), put_options(ttl, if_revision, keep_ttl)
+        request = item_request("PUT", path("state", key), body, options, op="state.put", key=key)
+        return read_item(await self._do(request), value)
 
     async def put_many(
         self, puts: Iterable[Put], *, atomic: bool = False
@@ -248,8 +253,9 @@ class AsyncClient(AsyncCaller):
 
     async def delete(self, key: str, *, if_revision: Optional[int] = None) -> bool:
         """Remove a key, and return whether it existed."""
-        at = path("state", key)
-        response = await self._do(write_request("DELETE", at, if_revision=if_revision))
+        at, options = path("state", key), omit_none(if_revision=if_revision)
+        request = item_request("DELETE", at, None, options, op="state.delete", key=key)
+        response = await self._do(request)
         return bool(response["deleted"])
 
     async def list(self, prefix: str = "") -> AsyncIterator[Item]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sys
 from typing import Any, AsyncIterator, Callable, Dict, List, Mapping, Optional, Sequence
 
@@ -24,9 +25,13 @@ from ..models import (
     read_item,
     update_members,
 )
-from ..request import Request, path, read_request, write_request
+from ..request import Request, get_request, item_request, path, read_request, write_request
 from ..search import SearchResult, read_search_result
 from ..update import update
+
+# A document is read as a key only if its names are valid by the nodes' default limits, because a
+# read of a key does not check them.
+USUAL_DOCUMENT = re.compile(r"/v1/doc/[\w-][\w.-]{0,63}/.{1,128}", re.ASCII)
 
 
 class AsyncDocuments(AsyncCaller):
@@ -38,7 +43,12 @@ class AsyncDocuments(AsyncCaller):
 
     async def get(self, id: str) -> Document:
         """Return a document, or raise NotFound."""
-        return read_document(await self._do(read_request(path("doc", self._name, id))))
+        at = path("doc", self._name, id)
+        key = f"doc:{self._name}:{id}" if USUAL_DOCUMENT.fullmatch(at) else None
+        found = await self._do(get_request(at, key))
+        if "value" in found:  # it was read as a key
+            found.update(id=id, doc=found["value"])
+        return read_document(found)
 
     async def put(
         self,
@@ -54,7 +64,10 @@ class AsyncDocuments(AsyncCaller):
         The options are those of `Client.put`.
         """
         at, options = path("doc", self._name, id), put_options(ttl, if_revision, keep_ttl)
-        return read_document(await self._do(write_request("PUT", at, encode(doc), **options)))
+        request = item_request(
+            "PUT", at, encode(doc), options, op="doc.put", collection=self._name, id=id
+        )
+        return read_document(await self._do(request))
 
     async def insert(self, doc: Any, *, ttl: Optional[TTL] = None) -> Document:
         """Create a document under a new id. Later documents get higher ids."""
@@ -100,9 +113,11 @@ class AsyncDocuments(AsyncCaller):
 
     async def delete(self, id: str, *, if_revision: Optional[int] = None) -> bool:
         """Remove a document, and return whether it existed."""
-        response = await self._do(
-            write_request("DELETE", path("doc", self._name, id), if_revision=if_revision)
+        at, options = path("doc", self._name, id), omit_none(if_revision=if_revision)
+        request = item_request(
+            "DELETE", at, None, options, op="doc.delete", collection=self._name, id=id
         )
+        response = await self._do(request)
         return bool(response["deleted"])
 
     async def find(

@@ -14,6 +14,7 @@ from ..models import TTL
 from ..sql import Statements
 from ..sync.client import Client
 from .cursor import Cursor, RowFactory
+from .functions import Functions
 from .session import LEGACY_TRANSACTION_CONTROL, Session
 from .values import translate
 
@@ -40,6 +41,7 @@ class Connection:
         tls: Optional[ssl.SSLContext] = None,
         timeout: Optional[float] = None,
         transaction_timeout: Optional[TTL] = None,
+        busy_timeout: Optional[int] = None,
         consistency: str = "linearizable",
         detect_types: int = 0,
         isolation_level: Optional[str] = "",
@@ -51,20 +53,25 @@ class Connection:
 
         `endpoints`, `api_key`, `tls` and `timeout` are those of `Client`. Instead of the first
         three, several connections may share a client. `transaction_timeout` is the `timeout` of
-        `Client.sql_transaction`. `consistency` is that of `Client.using`; by default a query sees
-        the commits of all connections. The rest are those of sqlite3; the last two have no effect.
+        `Client.sql_transaction`. `busy_timeout` limits the wait for the write lock, in
+        milliseconds. `consistency` is that of `Client.using`; by default a query sees the commits
+        of all connections. The rest are those of sqlite3; the last two have no effect.
         """
         if not isinstance(api_key, str) and not callable(api_key):
             raise TypeError("the second argument is the API key; pass the others by name")
         if timeout is not None and timeout <= 0:
             raise ValueError("timeout limits a whole statement, so it must be positive")
+        if busy_timeout is not None and busy_timeout < 0:
+            raise ValueError("busy_timeout is a number of milliseconds, and cannot be negative")
         shared = isinstance(endpoints, Client)
         client = endpoints if isinstance(endpoints, Client) else Client(endpoints, api_key, tls=tls)
         client = client.using(timeout=timeout, consistency=consistency)
         self.row_factory: Optional[RowFactory] = None
         self._detect_types = detect_types
         statements = Statements(client._core, client._options, infinity="numbers")
+        statements.busy_timeout = None if busy_timeout is None else busy_timeout / 1000
         self._session = Session(statements, transaction_timeout)
+        self._functions = Functions()
         self._lock = threading.RLock()
         self._closed = False
         self._release = None if shared else weakref.finalize(self, client.close)
@@ -79,10 +86,13 @@ class Connection:
         """Yield the session to one thread at a time, and translate its errors."""
         with self._lock:
             self._check()
+            self._session.calls += 1
             try:
                 yield self._session
             except errors.Error as error:
                 raise translate(error) from error
+            finally:
+                self._session.calls -= 1
 
     @property
     def isolation_level(self) -> Optional[str]:
@@ -186,8 +196,16 @@ class Connection:
         """Call `Cursor.executescript` on a new cursor."""
         return self.cursor().executescript(script)
 
-    def create_function(self, *args: Any, **options: Any) -> None:
-        """Raise NotSupportedError."""
-        raise sqlite3.NotSupportedError("statements run on the nodes, which cannot call Python")
+    def create_function(self, name: str, narg: int, func: object, **options: Any) -> None:
+        """Register a function. The nodes cannot call it, so a statement that uses it fails."""
+        self._functions.register(name, func)
 
-    create_aggregate = create_collation = create_window_function = create_function
+    def create_aggregate(self, name: str, n_arg: int, aggregate_class: object) -> None:
+        """See `create_function`."""
+        self._functions.register(name, aggregate_class)
+
+    create_window_function = create_aggregate
+
+    def create_collation(self, name: str, callable: object) -> None:
+        """See `create_function`."""
+        self._functions.register(name, callable, collation=True)

@@ -119,6 +119,7 @@ class Cursor:
         """Run a statement, with a sequence of parameters for ? or a mapping for :name."""
         with self._start() as session:
             statement = parse(sql)
+            self.connection._functions.check(statement)
             result = session.execute(statement, bind(statement, parameters))
             if statement.verb:
                 self.lastrowid = session.last_rowid
@@ -142,6 +143,7 @@ class Cursor:
         """Run a statement that writes once for each element of `parameters`."""
         with self._start() as session:
             statement = parse(sql)
+            self.connection._functions.check(statement)
             if not statement.is_dml and statement.verb != "WITH":
                 raise sqlite3.ProgrammingError("executemany() can only execute DML statements.")
             session.begin_implicitly(statement)
@@ -157,6 +159,7 @@ class Cursor:
             if session.autocommit == LEGACY_TRANSACTION_CONTROL:
                 session.commit()
             for statement in split(script):
+                self.connection._functions.check(statement)
                 body = {"sql": statement.sql}
                 if statement.is_dml:
                     if not session.autocommit:

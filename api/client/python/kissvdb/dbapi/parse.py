@@ -76,6 +76,10 @@ def split(script: str) -> Iterator[Statement]:
         yield _statement(script[start:end], tokens)
 
 
+def all_tokens(sql: str) -> List[str]:
+    return [token for token in _TOKEN.findall(sql) if token]
+
+
 def _in_trigger(tokens: List[str]) -> bool:
     """Report whether the tokens begin a trigger, whose body ends with "; END"."""
     begins = _TRIGGER.match(" ".join(tokens[:6]).upper())

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import sqlite3
+import threading
 from contextlib import contextmanager, suppress
 from typing import Any, Dict, Iterator, List, Optional
 
@@ -12,7 +13,8 @@ from ..models import TTL
 from ..sql import Statements, TransactionStatements
 from ..transport import run
 from .control import Control, parse_control
-from .parse import Statement
+from .keeper import keep_alive
+from .parse import Statement, all_tokens
 
 Body = Dict[str, Any]  # of a request or a response
 
@@ -23,7 +25,7 @@ _STORED = {"USER_VERSION", "APPLICATION_ID"}
 
 # Pragmas that tune a connection or a file. Each node has its own settings, so they do nothing.
 _TUNING = set(
-    """AUTO_VACUUM BUSY_TIMEOUT CACHE_SIZE JOURNAL_MODE JOURNAL_SIZE_LIMIT LOCKING_MODE MMAP_SIZE
+    """AUTO_VACUUM CACHE_SIZE JOURNAL_MODE JOURNAL_SIZE_LIMIT LOCKING_MODE MMAP_SIZE
     PAGE_SIZE READ_UNCOMMITTED SYNCHRONOUS TEMP_STORE WAL_AUTOCHECKPOINT""".split()
 )
 
@@ -37,6 +39,8 @@ class Session:
         self.transaction: Optional[TransactionStatements] = None
         self.last_rowid = 0
         self.total_changes = 0
+        self.calls = 0  #: of the connection that are running
+        self._stop_pings = threading.Event()
         self._statements, self._timeout = statements, transaction_timeout
         self._savepoints: List[str] = []  # only if the first of them has begun the transaction
         self._foreign_keys: Optional[bool] = None  # None = the program has not chosen
@@ -54,6 +58,7 @@ class Session:
             if error.code not in ("timeout", "overloaded"):
                 raise
             raise new_error(error.code, "database is locked", "SQLITE_BUSY") from error
+        self._stop_pings = keep_alive(self.transaction, self._timeout, lambda: self.calls > 0)
         self._pragmas = {"foreign_keys": True, "defer_foreign_keys": False}
 
     def begin_implicitly(self, statement: Statement) -> None:
@@ -77,6 +82,7 @@ class Session:
             run(transaction.rollback())
 
     def _ended(self) -> None:
+        self._stop_pings.set()
         self.transaction, self._savepoints, self._defer_foreign_keys = None, [], False
 
     def _control(self, control: Control) -> None:
@@ -120,6 +126,9 @@ class Session:
             self._control(control)
         elif verb == "PRAGMA":
             return self._pragma(statement, body)
+        elif verb == "VACUUM" and "INTO" not in statement.head:  # each node looks after its file
+            if self.transaction:
+                raise sqlite3.OperationalError("cannot VACUUM from within a transaction")
         elif verb:
             self.begin_implicitly(statement)
             if control:
@@ -159,7 +168,7 @@ class Session:
         result = self._write(body, drops=statement.head[:2] == ("DROP", "TABLE"))
         self.total_changes += result["rows_affected"]
         inserted = statement.verb in ("INSERT", "REPLACE") and result["rows_affected"]
-        if inserted or result["last_insert_id"]:
+        if result["last_insert_id"] or inserted and not _is_upsert(statement):  # a row id may be 0
             self.last_rowid = result["last_insert_id"]
         return result
 
@@ -201,6 +210,8 @@ class Session:
             enforced = self._foreign_keys is not False
             on = enforced if name == "FOREIGN_KEYS" else self._defer_foreign_keys
             return {"columns": [name.lower()], "types": [None], "rows": [[int(on)]]}
+        if name == "BUSY_TIMEOUT":
+            return self._busy_timeout(value)
         if name == "FOREIGN_KEYS":
             if not self.transaction:  # within one, SQLite ignores it
                 self._foreign_keys = on
@@ -214,3 +225,14 @@ class Session:
         elif not (name in _TUNING and value or name in ("OPTIMIZE", "WAL_CHECKPOINT")):
             return self._read(statement, body)
         return {}
+
+    def _busy_timeout(self, value: str) -> Body:
+        if value:  # as in SQLite, anything but a positive number is 0
+            for statements in filter(None, (self._statements, self.transaction)):
+                statements.busy_timeout = int(value) / 1000 if value.isdecimal() else 0
+        timeout = round(self._statements.lock_wait() * 1000)
+        return {"columns": ["timeout"], "types": [None], "rows": [[timeout]]}
+
+
+def _is_upsert(statement: Statement) -> bool:
+    return "CONFLICT" in all_tokens(statement.sql.upper())

@@ -1,0 +1,213 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+	"unicode/utf8"
+)
+
+const (
+	// maxElement is the size above which a call goes alone. A full group then has at most 1 MiB.
+	maxElement = 8000
+	// refusalPause is how long calls go alone after a node has refused a shared request as such.
+	refusalPause = time.Second
+)
+
+// errSendAlone is the outcome of the calls of a refused group, none of which has taken effect.
+var errSendAlone = errors.New("the shared request was refused")
+
+// combiners has a combiner for each kind of call that can share a request.
+type combiners struct{ writes, reads, linearizable, local combiner }
+
+func newCombiners() combiners {
+	return combiners{
+		writes:       combiner{maxInFlight: maxWrites},
+		reads:        combiner{maxInFlight: maxReads},
+		linearizable: combiner{maxInFlight: maxReads},
+		local:        combiner{maxInFlight: maxReads},
+	}
+}
+
+// A combinable is a call that may share a request with others: a read as a key of batch_get, and a
+// write as an operation of a transaction. See docs/CLIENTS.md.
+type combinable struct {
+	alone    *request
+	key      string   // of a read
+	notFound string   // the message if that key does not exist
+	write    *txState // Value and Doc are not set
+	member   string   // the name of value in the operation of a put
+	value    []byte
+}
+
+// A reply is the result of a combinable. One type serves all, so that a group's are decoded in one pass.
+type reply struct {
+	itemWire
+	Doc     json.RawMessage `json:"doc"`
+	Deleted bool            `json:"deleted"`
+}
+
+// document returns the reply for a document. A group reads that as a key.
+func (r *reply) document(id string) Document {
+	w := documentWire{Document{ID: id, Doc: r.Doc, Revision: r.Revision}, r.ExpiresAt}
+	if r.Value != nil {
+		w.Doc = r.Value
+	}
+	return w.document()
+}
+
+// withMember adds a member, whose value is JSON, to the text of an object.
+func withMember(object []byte, name string, value []byte) []byte {
+	object = slices.Grow(object[:len(object)-1], len(`,"":}`)+len(name)+len(value))
+	if len(object) > 1 {
+		object = append(object, ',')
+	}
+	object = append(object, `"`+name+`":`...)
+	object = append(object, value...)
+	return append(object, '}')
+}
+
+// element returns the part of a shared request for a call, or nil if it must go alone.
+func (m *combinable) element() []byte {
+	var element []byte
+	if w := m.write; w == nil {
+		if utf8.ValidString(m.key) { // JSON would change it otherwise
+			element, _ = marshal(m.key)
+		}
+	} else if len(m.value) <= maxElement && utf8.ValidString(w.Key+"/"+w.Collection+"/"+w.ID) {
+		element, _ = marshal(w)
+		if m.value != nil {
+			element = withMember(element, m.member, m.value)
+		}
+	}
+	if len(element) > maxElement {
+		return nil
+	}
+	return element
+}
+
+// combinerFor returns the combiner of a call, or nil if it goes alone. A write with a precondition does,
+// because its refusal would fail the whole transaction.
+func (c *Client) combinerFor(m *combinable) *combiner {
+	all := &c.session.combiners
+	switch {
+	case c.alone || c.tentative || c.only != nil || c.key != "":
+		return nil
+	case m.write != nil && m.write.IfRevision == nil:
+		return &all.writes
+	case m.key == "" || c.minOffset != 0:
+		return nil
+	case c.linearizable:
+		return &all.linearizable
+	case c.local:
+		return &all.local
+	}
+	return &all.reads
+}
+
+// combine is do for a call that may share a request.
+func (c *Client) combine(ctx context.Context, m combinable, into *reply) error {
+	k := c.combinerFor(&m)
+	if k == nil {
+		return c.do(ctx, m.alone, into)
+	}
+	if epoch, alone := k.enter(); alone {
+		defer k.exit(epoch, 1)
+		return c.do(ctx, m.alone, into)
+	}
+	call, kind := &sharedCall{element: m.element()}, m.alone.kind
+	if call.element == nil || ctx.Err() != nil {
+		return c.do(ctx, m.alone, into)
+	}
+	g := k.join(call, func(ctx context.Context, calls []*sharedCall) { c.sendGroup(ctx, k, kind, calls) })
+	select {
+	case <-g.done:
+	case <-ctx.Done():
+		if sent := k.leave(g, call); sent && kind == write {
+			return fmt.Errorf("%w: %w", ErrUnknownOutcome, ctx.Err())
+		}
+		return ctx.Err()
+	}
+	switch {
+	case errors.Is(call.err, errSendAlone):
+		return c.do(ctx, m.alone, into)
+	case call.err != nil:
+		return call.err
+	case call.result == nil:
+		return notFoundError(m.notFound, call.from)
+	}
+	*into = *call.result
+	return nil
+}
+
+// sendGroup sends calls of one kind in one request, and sets their outcomes.
+func (c *Client) sendGroup(ctx context.Context, k *combiner, kind kind, calls []*sharedCall) {
+	r := groupRequest(kind, calls)
+	var out struct{ Results []*reply }
+	res, err := c.send(ctx, r)
+	if err == nil {
+		err = res.decode(r, &out)
+	}
+	if err == nil && len(out.Results) != len(calls) {
+		err = fmt.Errorf("%w: %d calls have %d results", ErrUnknownOutcome, len(calls), len(out.Results))
+	}
+	if refused := c.refusalOfGroup(err); refused != nil {
+		if refused.Operation < 0 { // for example by an older node
+			k.pause(refusalPause)
+		}
+		err = errSendAlone
+	}
+	for i, call := range calls {
+		call.from, call.err = res, err
+		if err == nil {
+			call.result = out.Results[i]
+		}
+	}
+}
+
+func groupRequest(kind kind, calls []*sharedCall) *request {
+	r := &request{kind: kind, method: http.MethodPost, path: "/v1/state/batch_get", body: []byte(`{"keys":[`)}
+	if kind == write {
+		r.path, r.body = "/v1/tx", []byte(`{"operations":[`)
+	}
+	for i, call := range calls {
+		if i > 0 {
+			r.body = append(r.body, ',')
+		}
+		r.body = append(r.body, call.element...)
+	}
+	r.body = append(r.body, "]}"...)
+	return r
+}
+
+// refusalOfGroup returns the response in err if the request certainly had no effect, and its calls
+// may fare better alone. Otherwise it returns nil.
+func (c *Client) refusalOfGroup(err error) *Error {
+	refused, ok := errors.AsType[*Error](err)
+	if !ok {
+		return nil
+	}
+	if errors.Is(err, ErrUnknownOutcome) {
+		// A token that does not change was refused that operation in every attempt.
+		if refused.Code == ErrForbidden && refused.Operation >= 0 && c.core.cfg.Token == nil {
+			return refused
+		}
+		return nil
+	}
+	switch refused.Code {
+	case ErrNoLeader, ErrStaleRead, ErrOverloaded, ErrRequestTimeout, ErrTimeout, ErrRateLimited:
+		return nil // it was retried in vain
+	}
+	return refused
+}
+
+// notFoundError returns the error that a node would have sent for a single read.
+func notFoundError(message string, res *response) *Error {
+	e := newError(ErrNotFound, "%s", message)
+	e.Status, e.Offset, e.Node, e.RequestID = http.StatusNotFound, res.offset, res.node, res.header.Get("X-Request-Id")
+	return e
+}

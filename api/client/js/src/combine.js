@@ -1,0 +1,91 @@
+// Calls that share a request: reads as keys of batch_get, and writes as operations of a transaction.
+
+import { Combiner, SEND_ALONE } from './combiner.js';
+import { KissVDBError } from './error.js';
+import { Literal, stringify } from './json.js';
+
+/** @typedef {import('./call.js').Call} Call */
+/** @typedef {import('./call.js').Caller} Caller */
+/** @typedef {import('./combiner.js').SendGroup} SendGroup */
+
+/** The length above which a call goes alone. */
+const MAX_ELEMENT = 8_000;
+/** How long calls go alone after a node has refused a shared request as such, in ms. */
+const REFUSAL_PAUSE = 1_000;
+
+/** The combiners of the clients whose calls may share requests. */
+export class Combiners {
+  reads = new Combiner();
+  writes = new Combiner();
+}
+
+/**
+ * Sends a call that has `shares`, alone or in a group. The result of a read in a group is an item, or undefined.
+ * @param {Caller} caller
+ * @param {Call} call
+ * @param {(call: Call) => Promise<any>} alone
+ */
+export async function combine(caller, call, alone) {
+  const { parse, idempotency_key, key, signal } = caller.options, { shares, query, body } = call;
+  const reads = typeof shares === 'string', combiner = reads ? caller.combiners.reads : caller.combiners.writes;
+  if (caller.options.combine === false || parse || idempotency_key || !mayShare(query)) return alone(call);
+  if (!combiner.busy) return combiner.track(alone(call));
+
+  const json = stringify(body); // at once, since the caller may change the value afterwards
+  const element = reads ? JSON.stringify(shares) : operationOf(call, json);
+  if (!element || element.length > MAX_ELEMENT) return alone(call);
+  const credential = typeof key === 'function' ? await key() : key; // it may depend on the caller's context
+  signal?.throwIfAborted();
+  /** @type {SendGroup} */
+  const send = (elements, signal) => sendGroup(caller.with({ key: credential, signal }), combiner, reads, elements);
+  const result = await combiner.join(element, credential, send, signal);
+  if (result !== SEND_ALONE) return result ?? undefined;
+  return alone(json === undefined ? call : { ...call, body: new Literal(json) });
+}
+
+/** Returns whether a write with these options may share a request. One with a precondition may not, because its refusal
+ *  would fail the whole transaction.
+ *  @type {(options: any) => boolean} */
+export function mayShare(options) {
+  const { ttl_ms = 0, keep_ttl = false, ...others } = options ?? {};
+  const valid = Number.isSafeInteger(ttl_ms) && typeof keep_ttl === 'boolean';
+  return valid && Object.values(others).every(value => value === undefined);
+}
+
+/** Returns the operation of a write whose body is `json`, or undefined if it has none.
+ *  @type {(call: Call, json: string | undefined) => string | undefined} */
+function operationOf({ shares, query }, json) {
+  const operation = { ...query, .../** @type {{op: string}} */ (shares) };
+  const start = JSON.stringify(operation).slice(0, -1);
+  if (operation.op === 'doc.put') return json && `${start},"doc":${json}}`;
+  if (operation.op === 'state.put') return json === '{}' ? undefined : `${start},${json?.slice(1)}`;
+  return Object.keys(query ?? {}).length ? undefined : `${start}}`;
+}
+
+/** @type {(caller: Caller, combiner: Combiner, reads: boolean, elements: string[]) => Promise<any[]>} */
+async function sendGroup(caller, combiner, reads, elements) {
+  const [path, name] = reads ? ['/v1/state/batch_get', 'keys'] : ['/v1/tx', 'operations'];
+  try {
+    const { results } = await caller.call('POST', path, { reads, body: new Literal(`{"${name}":[${elements}]}`) });
+    if (results.length === elements.length) return results;
+    const message = `${elements.length} calls have ${results.length} results`;
+    throw new KissVDBError({ error: 'unknown_outcome', message });
+  } catch (error) {
+    const refused = refusalOfGroup(error);
+    if (!refused) throw error;
+    if (refused.operation === undefined) combiner.pause(REFUSAL_PAUSE); // for example by an older node
+    return elements.map(() => SEND_ALONE);
+  }
+}
+
+/** Returns the response of a node if the request certainly had no effect, and its calls may fare better alone.
+ *  @type {(error: any) => KissVDBError | undefined} */
+function refusalOfGroup(error) {
+  if (!(error instanceof KissVDBError)) return undefined;
+  if (error.code === 'unknown_outcome') {
+    // The credential of the group was refused that operation in every attempt.
+    const { cause } = error, forbidden = cause instanceof KissVDBError && cause.code === 'forbidden';
+    return forbidden && cause.operation !== undefined ? cause : undefined;
+  }
+  return !error.retryable || error.code === 'insufficient_storage' ? error : undefined;
+}

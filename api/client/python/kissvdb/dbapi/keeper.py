@@ -1,0 +1,31 @@
+"""Keeps a transaction open while a call of its connection runs."""
+
+from __future__ import annotations
+
+import threading
+import time
+from typing import Callable, Optional
+
+from ..models import TTL, seconds
+from ..sql import TransactionStatements
+from ..transport import run
+
+DEFAULT_TIMEOUT = 5.0  # of a transaction, on the nodes
+MAX_LIFETIME = 300.0
+PINGS_PER_TIMEOUT = 8
+
+
+def keep_alive(
+    transaction: TransactionStatements, timeout: Optional[TTL], busy: Callable[[], bool]
+) -> threading.Event:
+    """Ping a transaction whenever `busy` returns true, until the returned event is set."""
+    ended, deadline = threading.Event(), time.monotonic() + MAX_LIFETIME
+    interval = (DEFAULT_TIMEOUT if timeout is None else seconds(timeout)) / PINGS_PER_TIMEOUT
+
+    def keep() -> None:
+        while not ended.wait(interval) and time.monotonic() < deadline:
+            if busy():
+                run(transaction.ping())
+
+    threading.Thread(target=keep, name="kissvdb", daemon=True).start()
+    return ended
