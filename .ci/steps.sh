@@ -22,6 +22,40 @@ selected() {
   ! grep -q 'no tests to run' "$tools/test.log"
 }
 
+# race tests packages with the race detector. The SQL engine is left out: it is C translated to Go and
+# would be ten times slower, and each connection belongs to one goroutine at a time.
+race() { go test -vet=off -race -short -count=1 -gcflags='github.com/ncruces/...=-race=false' "$@"; }
+
+# fuzz_target runs one target. Go before 1.27 may report the end of -fuzztime as a
+# failure whose only message is "context deadline exceeded" (go.dev/issue/75804):
+# that, and nothing else, gets another try. Without a limit, minimizing the
+# first new input would take all the time.
+fuzz_target() {
+  local folder=$1 target=$2 out=$tools/fuzz.log
+  for _ in 1 2 3; do
+    if (cd "$folder" && "$tools/fuzzer" -test.run '^$' -test.fuzz "^$target\$" -test.fuzztime "${FUZZ_TIME:-2s}" \
+      -test.fuzzminimizetime 10x -test.fuzzcachedir "$tools/corpus/$folder") >"$out" 2>&1; then
+      echo "ok $target $(grep '^fuzz:' "$out" | tail -n 1)"
+      return
+    fi
+    grep -q 'context deadline exceeded' "$out" && ! grep -q 'Failing input' "$out" || break
+  done
+  cat "$out"
+  return 1
+}
+
+# fuzz runs every target of some packages.
+fuzz() {
+  go list -f '{{.Dir}}' "$@" | while read -r folder; do
+    grep -qs '^func Fuzz' "$folder"/*_test.go || continue
+    # Only our code counts coverage; -fuzz would compile all libraries again for it.
+    go test -vet=off -c -gcflags='./...=-d=libfuzzer' -ldflags=-w -o "$tools/fuzzer" "$folder"
+    for target in $(cd "$folder" && "$tools/fuzzer" -test.list '^Fuzz'); do
+      fuzz_target "$folder" "$target"
+    done </dev/null
+  done
+}
+
 skipped=()
 
 # present succeeds if a directory of data beside the repository exists. Otherwise the summary names it.

@@ -130,7 +130,7 @@ func (b *bearer) runSteps(ctx context.Context, p *Process, token string, steps [
 			b.requests.Go(func() { answered <- b.insist(ctx, p, token, r) })
 			select {
 			case body := <-answered:
-				session.Observe(body)
+				session.Observe(nil, body)
 			case <-time.After(bearerPatience):
 			}
 		}

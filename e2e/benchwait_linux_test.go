@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -177,30 +176,4 @@ func (s *slowRequests) delete(method, path string, body any, want int) {
 	if _, err := s.leader.Do(s.b.Context(), method, "/v1/doc/people"+path, body, &res); err != nil || res.Deleted != want {
 		s.b.Fatalf("%d documents deleted, want %d: %v", res.Deleted, want, err)
 	}
-}
-
-// BenchmarkSQLTransaction compares a transaction of one client with a put. They run by turns.
-func BenchmarkSQLTransaction(b *testing.B) {
-	s := &slowRequests{b: b, leader: startForBenchmark(b, 3).Leader()}
-	s.post("/v1/sql/exec", map[string]any{"sql": "CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER)"}, nil)
-	s.post("/v1/sql/exec", map[string]any{"sql": "INSERT INTO t VALUES (1, 0)"}, nil)
-	var puts, transactions []time.Duration
-	for end := time.Now().Add(*duration); time.Now().Before(end); {
-		start := time.Now()
-		s.put(s.leader)
-		between := time.Now()
-		id := s.begin()
-		s.post("/v1/sql/query", map[string]any{"transaction": id, "sql": "SELECT n FROM t WHERE id = 1"}, nil)
-		s.post("/v1/sql/exec", map[string]any{"transaction": id, "sql": "UPDATE t SET n = ? WHERE id = 1", "params": []int{len(puts) + 1}}, nil)
-		s.post("/v1/sql/commit", map[string]any{"transaction": id}, nil)
-		puts, transactions = append(puts, between.Sub(start)), append(transactions, time.Since(between))
-	}
-	median := func(all []time.Duration) float64 {
-		slices.Sort(all)
-		return all[len(all)/2].Seconds() * 1000
-	}
-	b.ReportMetric(0, "ns/op")
-	b.ReportMetric(median(puts), "put-ms")
-	b.ReportMetric(median(transactions), "transaction-ms")
-	b.ReportMetric(median(transactions)/median(puts), "puts/transaction")
 }

@@ -21,7 +21,8 @@ type Client struct {
 	Key  string // of the API; empty = none
 	HTTP *http.Client
 
-	Header http.Header // added to the requests of Do
+	Header   http.Header  // added to the requests of Do
+	Received *http.Header // unless nil, Do stores the header of its response here
 }
 
 // NewClient returns a client of the node at url, with connections of its own.
@@ -97,6 +98,9 @@ func (c *Client) Do(ctx context.Context, method, path string, body, out any) (ui
 	raw, err := io.ReadAll(resp.Body)
 	if err != nil {
 		return 0, err
+	}
+	if c.Received != nil {
+		*c.Received = resp.Header
 	}
 	offset, err := headerOffset(resp.Header)
 	if err != nil {

@@ -14,7 +14,7 @@ type machine struct {
 	Processor, Memory, System, Disk string
 	Cores                           int
 	Go, Etcd, Hnswlib               string // versions
-	Xapian, SQLite                  string
+	Xapian, SQLite, Postgres, Redis string
 	Commit, Date                    string
 	Load                            string // average of the minute before the run
 	Duration                        time.Duration
@@ -32,6 +32,8 @@ func describeMachine() (*machine, error) {
 		&m.Hnswlib:   `dpkg-query --show --showformat '${source:Upstream-Version}' libhnswlib-dev`,
 		&m.Xapian:    `dpkg-query --show --showformat '${source:Upstream-Version}' libxapian-dev`,
 		&m.SQLite:    `dpkg-query --show --showformat '${source:Upstream-Version}' libsqlite3-dev`,
+		&m.Postgres:  `dpkg-query --show --showformat '${source:Upstream-Version}' postgresql | cut -d + -f 1`,
+		&m.Redis:     `dpkg-query --show --showformat '${source:Upstream-Version}' redis-server`,
 		&m.Commit:    `git rev-parse --short HEAD; git diff --quiet HEAD -- ':!*.md' || echo with changes`,
 	} {
 		out, err := exec.Command("bash", "-eo", "pipefail", "-c", script).CombinedOutput()

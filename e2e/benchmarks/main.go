@@ -5,7 +5,7 @@
 //
 // Every figure comes from a Go benchmark, or from a program that prints the same format.
 // The raw results go to standard error, where benchstat can read them. The comparisons need
-// Debian's g++, libhnswlib-dev, libxapian-dev and libsqlite3-dev.
+// the Debian packages that the page names.
 //
 //	plan.go     the programs, and the commands behind each table
 //	results.go  parsing of results; medians

@@ -36,6 +36,7 @@ func builds(bin string) []command {
 	all := []command{
 		{args: []string{"go", "build", "-o", bin, "./cmd/kissvdb"}},
 		{dir: "e2e/peers", args: []string{"go", "build", "-o", bin, "."}},
+		{dir: "e2e/drivers", args: []string{"go", "test", "-c", "-vet=off", "-o", bin, "."}},
 		{args: []string{"g++", "-O3", "-march=native", "-std=c++17",
 			"-o", filepath.Join(bin, "hnswlib"), "e2e/hnswlib/bench.cc"}},
 		{args: []string{"g++", "-O2", "-std=c++17",
@@ -63,9 +64,13 @@ func plan(bin, vectors, cranfield string, s size) []table {
 		return bench("e2e", pattern, runs, "1x",
 			option("duration", s.duration), option("keys", keys), option("megabytes", s.megabytes))
 	}
-	peers := func(mode string, runs int) command {
+	drivers := func(pattern string) command {
+		return bench("e2e/drivers", pattern, 1, "1x",
+			option("runs", s.runs), option("duration", s.duration), option("keys", s.keys))
+	}
+	peers := func(mode string, runs, keys int) command {
 		return command{args: []string{filepath.Join(bin, "peers"), option("kissvdb", kissvdb),
-			option("count", runs), option("duration", s.duration), option("keys", s.keys), mode}}
+			option("count", runs), option("duration", s.duration), option("keys", keys), mode}}
 	}
 	hnswlib := command{
 		env: []string{"GLIBC_TUNABLES=glibc.malloc.hugetlb=1"}, // huge pages, which KissVDB uses too
@@ -80,22 +85,25 @@ func plan(bin, vectors, cranfield string, s size) []table {
 	textCache.fillsCache = true
 	vectorFile := filepath.Join(vectors, dataSet+".base.vf32")
 	return []table{
-		{"keys", "", []command{peers("load", s.runs)}},
+		{"keys", "", []command{peers("load", s.runs, s.keys)}},
+		{"libraries", "", []command{peers("libraries", s.runs, s.keys)}},
 		{"cost", "", []command{
 			bench("e2e", "^BenchmarkPut$/clients=1$", s.runs, times(s.keys/50)),
 			bench("e2e", "^BenchmarkPut$/clients=(64|256)$", s.runs, times(s.keys*3/10)),
 		}},
 		{"contention", "", []command{cluster("^BenchmarkContention$", s.runs, s.keys)}},
-		{"locks", "", []command{peers("lock", s.runs)}},
+		{"locks", "", []command{peers("lock", s.runs, 0)}},
 		{"leases", "", []command{cluster("^BenchmarkLeases$", 1, s.keys)}},
 		{"sql", "", []command{cluster("^BenchmarkSQL$", s.runs, s.keys)}},
-		{"transaction", "", []command{cluster("^BenchmarkSQLTransaction$", s.runs, s.keys)}},
+		{"transaction", "", []command{drivers("^BenchmarkTransactions$")}},
+		{"queries", "", []command{drivers("^BenchmarkQueries$")}},
 		{"beside", "", []command{cluster("^BenchmarkBeside$", s.runs, s.keys)}},
 		{"documents", "", []command{
 			bench("fsm/doc", "^BenchmarkFind$/^(unique|common|range_wide)$", s.runs, "200x"),
 			bench("fsm/doc", "^BenchmarkSort$/^(different_numbers|of_one_in_500)$", s.runs, "200x"),
 			bench("fsm/doc", "^BenchmarkFirst(Find|Sort)$", s.runs, "2x"),
 		}},
+		{"finds", "", []command{drivers("^BenchmarkFinds$")}},
 		{"rules", "", []command{cluster("^BenchmarkRules$", s.runs, s.keys/5)}},
 		{"text", "", []command{textCache, text("^BenchmarkText$", s.runs)}},
 		{"ranking", filepath.Join(cranfield, "docs.jsonl"), []command{text("^BenchmarkRanking$", 1)}},
@@ -108,8 +116,9 @@ func plan(bin, vectors, cranfield string, s size) []table {
 		{"vectors", vectorFile, []command{cluster("^BenchmarkVectors$", s.runs, s.keys)}},
 		{"streams", "", []command{cluster("^BenchmarkStreams$", s.runs, s.keys)}},
 		{"memory", "", []command{cluster("^BenchmarkMemory$", 1, s.keys)}},
+		{"resident", "", []command{peers("memory", 1, 50*s.keys)}},
 		{"disk", "", []command{cluster("^BenchmarkDiskWrites$/^(keys|rows)$", 1, s.keys)}},
-		{"failover", "", []command{peers("failover", s.failovers)}},
+		{"failover", "", []command{peers("failover", s.failovers, 0)}},
 		{"recovery", "", []command{cluster("^BenchmarkRecovery$", s.runs, 5*s.keys)}},
 	}
 }

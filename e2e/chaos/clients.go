@@ -7,6 +7,7 @@ import (
 	"hash/fnv"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -109,6 +110,9 @@ func (d *httpClient) node() *e2e.Client {
 	d.next++
 	return d.nodes[d.next%len(d.nodes)].Client
 }
+
+// turnTo sends the next request to a node.
+func (d *httpClient) turnTo(p *member) { d.next = slices.Index(d.nodes, p) + len(d.nodes) - 1 }
 
 // lastNodeOffset returns the offset of a local read on the node that got the last request.
 func (d *httpClient) lastNodeOffset(ctx context.Context) (uint64, error) {

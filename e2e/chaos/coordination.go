@@ -50,7 +50,7 @@ func (d goClient) add(ctx context.Context, a *check.Add) (uint64, error) {
 	return d.Offset(), err
 }
 
-// coordinator is a client of the lock or the queue, through the Go client.
+// coordinator is a client of the lock, of the queue or of combined calls, through the Go client.
 type coordinator struct {
 	worker
 	client  *client.Client
@@ -77,6 +77,7 @@ func (w workload) roles() []func(*coordinator, context.Context) error {
 	return []func(*coordinator, context.Context) error{
 		(*coordinator).hold, (*coordinator).hold,
 		(*coordinator).produce, (*coordinator).consume, (*coordinator).consume,
+		(*coordinator).burst,
 	}
 }
 

@@ -34,6 +34,7 @@ var faults = []fault{
 		return restartAfter(p, r, p.stop, nothing)
 	}},
 	{name: "midway", inject: restartMidway},
+	{name: "drafts", inject: interruptDrafts},
 	{name: "pause", inject: pauseNode},
 	{name: "cut", benign: true, inject: network(
 		func(l *link, _ *rand.Rand) { l.Cut = true },

@@ -129,20 +129,31 @@ func (w *worker) send(ctx context.Context, path string, body object, out any) (u
 	return w.request(ctx, http.MethodPost, path, body, out)
 }
 
-// request sends a request to one node after the other, with the same idempotency key, until one
-// decides it or ctx ends. The error is nil if it is check.Done.
-func (w *worker) request(
-	ctx context.Context, method, path string, body, out any,
-) (offset uint64, outcome check.Outcome, err error) {
-	header := http.Header{"Idempotency-Key": {w.unique()}}
-	if _, reads := out.(*accountRows); reads {
-		header = nil
-	}
-	for outcome, err = check.Never, ctx.Err(); ctx.Err() == nil; time.Sleep(retryPause) {
+// request sends a request to one node after the other, with the same idempotency key.
+func (w *worker) request(ctx context.Context, method, path string, body, out any) (uint64, check.Outcome, error) {
+	header := w.keyHeader(out)
+	return retry(ctx, func(ctx context.Context) (uint64, error) {
 		c := w.nextNode()
 		c.Header = header
-		attempt, cancel := context.WithTimeout(ctx, attemptTimeout)
-		offset, err = c.Do(attempt, method, path, body, out)
+		return c.Do(ctx, method, path, body, out)
+	})
+}
+
+// keyHeader returns a header with a new idempotency key, unless out is that of a query.
+func (w *worker) keyHeader(out any) http.Header {
+	if _, reads := out.(*accountRows); reads {
+		return http.Header{}
+	}
+	return http.Header{"Idempotency-Key": {w.unique()}}
+}
+
+// retry makes attempts at a request until one decides it or ctx ends. The error is nil if it is check.Done.
+func retry(
+	ctx context.Context, attempt func(context.Context) (uint64, error),
+) (offset uint64, outcome check.Outcome, err error) {
+	for outcome, err = check.Never, ctx.Err(); ctx.Err() == nil; time.Sleep(retryPause) {
+		limited, cancel := context.WithTimeout(ctx, attemptTimeout)
+		offset, err = attempt(limited)
 		cancel()
 		var failure *e2e.Failure
 		switch {

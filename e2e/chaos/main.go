@@ -11,6 +11,7 @@
 //	run.go, verify.go, report.go      a run, the checks at its end, and its result
 //	work.go, clients.go               the clients; readers.go and viewer.go follow the stream
 //	ledger.go, transaction.go         their transfers between accounts, and SQL transactions
+//	drafts.go                         those with drafts, and a fault at each of their requests
 //	script.go, midway.go              SQL scripts and their flaws; restarts within a transaction
 //	coordination.go, catalog.go       counters, a lock and a queue; filters, searches and rules
 //	faults.go, datafaults.go          faults; also copy.go, members.go and restore.go

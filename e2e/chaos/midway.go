@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"slices"
 	"time"
 )
 
@@ -51,7 +50,7 @@ func (m *midway) outdate(t *sqlTransaction) error {
 
 // turnToNode sends the next request to the node, which has then applied all earlier ones.
 func (m *midway) turnToNode() error {
-	m.ledger.next = slices.Index(m.ledger.nodes, m.node) + len(m.ledger.nodes) - 1
+	m.ledger.turnTo(m.node)
 	return nil
 }
 

@@ -12,20 +12,25 @@ import (
 	"github.com/kissvdb/kissvdb/e2e/check"
 )
 
-// sqlTransaction is an open transaction on the ledger. Each of its requests goes to the next node.
+// sqlTransaction is an open transaction on the ledger. Without a journal, each of its requests goes to the
+// next node.
 type sqlTransaction struct {
 	check.Transaction
-	w      *worker
-	ctx    context.Context // of all its requests
-	id     string
-	mode   string
-	locked bool // it has the write lock
+	w       *worker
+	ctx     context.Context // of all its requests
+	id      string
+	mode    string
+	locked  bool     // it has the write lock
+	journal *journal // nil = it has no drafts
 }
 
 // transact runs a random transaction. It commits, rolls back or is abandoned.
 func (w *worker) transact(ctx context.Context) error {
 	t := &sqlTransaction{w: w, ctx: ctx, mode: choose(w.random, "immediate", "deferred", "deferred", "read")}
 	end := choose(w.random, "commit", "commit", "commit", "commit", "commit", "commit", "rollback", "")
+	if w.random.IntN(3) > 0 {
+		t.journal = &journal{w: w}
+	}
 	timeout := 2 * time.Second
 	if end == "" || w.random.IntN(10) == 0 {
 		timeout = between(w.random, 20*time.Millisecond, 320*time.Millisecond)
@@ -52,7 +57,7 @@ func (t *sqlTransaction) run(timeout time.Duration, end string, steps ...func() 
 		_, _, err = t.send("rollback", object{}, nil)
 	}
 	t.w.history.Add(op)
-	if err != nil && !transient(err) && !refusedAs(err, "transaction_ended") {
+	if err != nil && !transient(err) && (!refusedAs(err, "transaction_ended") || forked(err)) {
 		return fmt.Errorf("%v, %s: %w", &op, t.mode, err)
 	}
 	return nil
@@ -61,7 +66,7 @@ func (t *sqlTransaction) run(timeout time.Duration, end string, steps ...func() 
 func (t *sqlTransaction) begin(timeout time.Duration) error {
 	var out struct{ Transaction string }
 	body := object{"mode": t.mode, "timeout_ms": timeout.Milliseconds()}
-	offset, _, err := t.w.send(t.ctx, "/v1/sql/begin", body, &out)
+	offset, _, err := t.request("begin", body, &out)
 	t.id, t.First, t.locked = out.Transaction, offset, t.mode == "immediate"
 	return err
 }
@@ -190,11 +195,18 @@ func (t *sqlTransaction) query() error {
 	return err
 }
 
-// send is worker.send for a route of the transaction, after a pause.
+func (t *sqlTransaction) request(route string, body object, out any) (uint64, check.Outcome, error) {
+	if t.journal != nil {
+		return t.journal.send(t.ctx, route, body, out)
+	}
+	return t.w.send(t.ctx, "/v1/sql/"+route, body, out)
+}
+
+// send sends a request of the transaction, after a pause.
 func (t *sqlTransaction) send(route string, body object, out any) (uint64, check.Outcome, error) {
 	time.Sleep(t.w.think() / 4)
 	body["transaction"] = t.id
-	offset, outcome, err := t.w.send(t.ctx, "/v1/sql/"+route, body, out)
+	offset, outcome, err := t.request(route, body, out)
 	if err == nil && len(t.Queries) > 0 && t.Last == 0 {
 		t.Last = offset // the first query has fixed the snapshot
 	}

@@ -305,6 +305,31 @@ var mutations = []mutation{
 		by:     chaos("kill,pause"), says: "did not read the state before its commit",
 	},
 	{
+		name:   "drafts-lost",
+		breaks: "a transaction commits only with all statements that were answered",
+		file:   "fsm/sqltx/drafts.go",
+		old:    "		res.Fault = errDraftsMissing\n		return res, true, nil\n",
+		new:    "		_ = errDraftsMissing\n		return res, false, nil\n",
+		by:     chaos("drafts"), says: serial + "|" + rows,
+	},
+	{
+		name:   "drafts-reseeded",
+		breaks: "a draft has the result in the log with which it was answered",
+		file:   "fsm/sqltx/drafts.go",
+		old:    "		if err := tb.add(t, next); err != nil {\n",
+		new: "		next.step.Seed++\n		t.drafts.steps = append([]record.SQLDraft{{}}, t.drafts.steps...)\n" +
+			"		if err := tb.add(t, next); err != nil {\n",
+		by: chaos("drafts"), says: serial + "|" + rows,
+	},
+	{
+		name:   "drafts-kept",
+		breaks: "a node undoes a draft that the log has replaced",
+		file:   "fsm/sqltx/drafts.go",
+		old:    "	case d.steps[0].SQLPosition == l.head.SQLPosition:\n",
+		new:    "	case d.steps[0].Step == l.head.Step:\n",
+		by:     test("fsm", "TestRetryOfADraft"), says: "the draft has written",
+	},
+	{
 		name:   "dirty-read",
 		breaks: "an SQL transaction does not see the uncommitted changes of another",
 		file:   "fsm/sqltx/handle.go",
@@ -323,9 +348,9 @@ var mutations = []mutation{
 	{
 		name:   "stale-index",
 		breaks: "an update by a filter selects what a scan would",
-		file:   "fsm/state/apply.go",
-		old:    "			s.replaceInIndexes(replacement{r.item, r.old})\n",
-		new:    "			s.expiry.replace(r.item, r.old)\n",
+		file:   "fsm/state/indexes.go",
+		old:    "	x.replace(undo)\n",
+		new:    "",
 		by:     test("fsm/plan", "TestUpdateEqualsScan"), says: "want",
 	},
 	{

@@ -16,7 +16,7 @@ import (
 // size is the number of nodes in a cluster.
 const size = 3
 
-// node is a process of KissVDB or etcd.
+// node is a process of a product.
 type node struct {
 	address string // for clients
 	args    []string
@@ -26,7 +26,7 @@ type node struct {
 func (n *node) start() error {
 	n.cmd = exec.Command(n.args[0], n.args[1:]...)
 	n.cmd.Stderr = os.Stderr
-	n.cmd.Env = []string{"LOGS=error", "TMPDIR=" + os.TempDir()} // and no settings of either product
+	n.cmd.Env = []string{"LOGS=error", "TMPDIR=" + os.TempDir()} // and no settings of a product
 	return n.cmd.Start()
 }
 
@@ -62,6 +62,11 @@ func newEtcd(program, dir string, addresses []string) *cluster {
 			"--initial-cluster", members("http://", addresses[size:])}})
 	}
 	return c
+}
+
+// overGRPC returns etcd with its own client, of which the clients of a load share conns.
+func overGRPC(etcd *cluster, conns int) *cluster {
+	return &cluster{name: "etcd-grpc", nodes: etcd.nodes, dial: dialEtcdGRPC, conns: conns}
 }
 
 func nodeID(i int) string { return fmt.Sprint("n", i+1) }

@@ -32,8 +32,8 @@ func getLinearizable(c client, key string) error { return c.get(key, true) }
 
 // measureLoads writes all keys to both clusters, and then measures each load.
 func measureLoads(ctx context.Context, kissvdb, etcd *cluster) error {
-	etcdGRPC := &cluster{name: "etcd-grpc", nodes: etcd.nodes, dial: dialEtcdGRPC, conns: 16}
-	if err := errors.Join(fill(ctx, kissvdb), fill(ctx, etcdGRPC)); err != nil {
+	etcdGRPC := overGRPC(etcd, 16)
+	if err := errors.Join(fill(ctx, kissvdb, valueBytes), fill(ctx, etcdGRPC, valueBytes)); err != nil {
 		return err
 	}
 	for _, l := range []load{
@@ -54,12 +54,12 @@ func measureLoads(ctx context.Context, kissvdb, etcd *cluster) error {
 	return nil
 }
 
-// fill writes every key.
-func fill(ctx context.Context, to *cluster) error {
+// fill writes every key with a value of some bytes.
+func fill(ctx context.Context, to *cluster, bytes int) error {
 	l := load{clients: 256}
 	return l.run(ctx, to, func(c client, number int) error {
 		for n := number; n < *keys && ctx.Err() == nil; n += l.clients {
-			if err := put(c, key(n)); err != nil {
+			if err := c.put(key(n), value()[:bytes]); err != nil {
 				return fmt.Errorf("fill %s: %w", to.name, err)
 			}
 		}

@@ -1,12 +1,14 @@
-// Command peers measures KissVDB beside etcd. It starts three processes of each on this
-// machine, with default settings, and alternates between them:
+// Command peers measures KissVDB beside etcd and Redis. It starts three processes of each on this
+// machine, and alternates between them:
 //
 //	peers -kissvdb PROGRAM load       throughput and latency of puts and gets
+//	peers -kissvdb PROGRAM libraries  the same through each product's client libraries
+//	peers -kissvdb PROGRAM memory     resident bytes for each key
 //	peers -kissvdb PROGRAM lock       hand-overs of a lock
 //	peers -kissvdb PROGRAM failover   how long writes stall when the leader is lost
 //
 // It prints a line in the format of Go's benchmarks for each run; e2e/benchmarks turns
-// these into tables. It is a module of its own, so that KissVDB does not depend on etcd.
+// these into tables. It is a module of its own, so that KissVDB does not depend on the peers.
 package main
 
 import (
@@ -46,14 +48,6 @@ func main() {
 }
 
 func run(ctx context.Context, mode string) error {
-	measure := map[string]func(ctx context.Context, kissvdb, etcd *cluster) error{
-		"load":     measureLoads,
-		"lock":     measureLocks,
-		"failover": measureFailovers,
-	}[mode]
-	if measure == nil {
-		return errors.New("usage: peers [flags] load|lock|failover")
-	}
 	dir, err := os.MkdirTemp("", "kissvdb-peers-")
 	if err != nil {
 		return err
@@ -63,13 +57,34 @@ func run(ctx context.Context, mode string) error {
 	if err != nil {
 		return err
 	}
-	ports := freeAddresses(4 * size)
-	kissvdb, etcd := newKissVDB(*program, dir, ports[:2*size]), newEtcd(self, dir, ports[2*size:])
-	for _, c := range []*cluster{kissvdb, etcd} {
+	ports := freeAddresses(5 * size)
+	kissvdb := newKissVDB(*program, dir, ports[:2*size])
+	etcd := newEtcd(self, dir, ports[2*size:4*size])
+	redis := newRedis(dir, ports[4*size:])
+	switch mode {
+	case "load":
+		return with(func() error { return measureLoads(ctx, kissvdb, etcd) }, kissvdb, etcd)
+	case "libraries":
+		return with(func() error { return measureLibraries(ctx, kissvdb, etcd, redis) }, kissvdb, etcd, redis)
+	case "memory":
+		return errors.Join(
+			with(func() error { return measureMemory(ctx, library(kissvdb)) }, kissvdb),
+			with(func() error { return measureMemory(ctx, redis) }, redis))
+	case "lock":
+		return with(func() error { return measureLocks(ctx, kissvdb, etcd) }, kissvdb, etcd)
+	case "failover":
+		return with(func() error { return measureFailovers(ctx, kissvdb, etcd) }, kissvdb, etcd)
+	}
+	return errors.New("usage: peers [flags] load|libraries|memory|lock|failover")
+}
+
+// with calls measure while some clusters run.
+func with(measure func() error, clusters ...*cluster) error {
+	for _, c := range clusters {
 		defer c.stop()
 		if err := c.start(); err != nil {
 			return err
 		}
 	}
-	return measure(ctx, kissvdb, etcd)
+	return measure()
 }

@@ -20,8 +20,14 @@ import (
 // maxCompared is the size of a request or a database beyond which plain SQLite is not asked.
 const maxCompared = 512 << 10
 
-// maxDepth is the limit of docs/SQL.md for an expression. A deeper one can overflow the engine's stack.
+// maxDepth is the limit of plain SQLite for an expression. A deeper one can overflow its stack.
 const maxDepth = 200
+
+// The driver of plain SQLite has a smaller stack than the node.
+var (
+	errTooDeep  = errors.New("the expression is too deep")
+	errOverflow = errors.New("the stack has overflowed")
+)
 
 // lastRowid is the rowid after which SQLite chooses new ones at random.
 const lastRowid = "9223372036854775807"
@@ -47,12 +53,20 @@ func sqlOracle(r *runner, req *grammar.Request) (verdict, error) {
 		return nil, err
 	}
 	return func(res *response) error {
-		defer plain.Close()
+		overflowed := false // the engine cannot be called again
+		defer func() {
+			if !overflowed {
+				plain.Close()
+			}
+		}()
 		refused := strings.Contains(res.Body.String(), `"error":"sqlite_error"`)
 		if res.Code != http.StatusOK && !refused || refused && ownRefusals.Match(res.Body.Bytes()) {
 			return nil
 		}
 		err := execPlain(plain, sql, refused)
+		if overflowed = errors.Is(err, errOverflow); overflowed || errors.Is(err, errTooDeep) {
+			return nil
+		}
 		if refused != (err != nil) {
 			return fail("SQL has another outcome than in SQLite", "node: %s\nSQLite: %v", res, err)
 		}
@@ -65,8 +79,16 @@ func sqlOracle(r *runner, req *grammar.Request) (verdict, error) {
 
 // execPlain runs statements in a transaction. The node may have refused a script before it ran any of
 // it, so a script that must fail may also fail by a timeout.
-func execPlain(db *sqlite3.Conn, sql string, mustFail bool) error {
-	db.Limit(sqlite3.LIMIT_EXPR_DEPTH, maxDepth)
+func execPlain(db *sqlite3.Conn, sql string, mustFail bool) (err error) {
+	defer func() {
+		if recover() != nil {
+			err = errOverflow
+		} else if err != nil && strings.Contains(err.Error(), "Expression tree is too large") {
+			err = errTooDeep
+		}
+	}()
+	usual := db.Limit(sqlite3.LIMIT_EXPR_DEPTH, maxDepth)
+	defer db.Limit(sqlite3.LIMIT_EXPR_DEPTH, usual) // the schema may have a deeper one
 	if mustFail {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()

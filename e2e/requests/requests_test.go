@@ -57,7 +57,8 @@ func TestPlainSQLiteAgrees(t *testing.T) {
 	for name, scripts := range map[string][]string{
 		"a shadow table":       {"CREATE VIRTUAL TABLE f USING fts5(a)", "CREATE TABLE IF NOT EXISTS f_config(a)"},
 		"COMMIT without BEGIN": {"CREATE TABLE t(a)", "INSERT INTO t VALUES(1); /* ; */ COMMIT"},
-		"deep statements":      {"CREATE TABLE t(a)", "SELECT «499:1+»1; «249:SELECT § UNION ALL »SELECT 0"},
+		"a deep expression":    {"SELECT «499:1+»1", "SELECT «1000:1+»1"},
+		"many terms":           {"«499:SELECT § UNION ALL »SELECT 0", "«500:SELECT § UNION ALL »SELECT 0"},
 	} {
 		steps := grammar.Steps(script + strings.Join(scripts, "\n"+script))
 		if done, err := run(t.TempDir(), steps, io.Discard); err != nil || done.Accepted != 1 {

@@ -156,7 +156,7 @@ func (r *runner) request(req *grammar.Request) error {
 		return err
 	}
 	fmt.Fprintln(r.trace, "#", res)
-	r.session.Observe(res.Body.Bytes())
+	r.session.Observe(res.Header(), res.Body.Bytes())
 	if res.Code == http.StatusOK {
 		r.accepted.Add(1)
 	}

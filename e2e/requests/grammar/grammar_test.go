@@ -9,7 +9,7 @@ import (
 
 func TestRequest(t *testing.T) {
 	var s Session
-	s.Observe([]byte(`{"transaction":"t7"}`))
+	s.Observe(nil, []byte(`{"transaction":"t7"}`))
 	step := Step(`3* ann PUT /k«2:é» @If-Match:"$serial" [«2,"§«2:x»"»,"$transaction␀"]`)
 	r := s.Request(step)
 	got := strings.Join([]string{r.Bearer, r.Method, r.Path, r.Header.Get("If-Match"), r.Body}, " ")

@@ -1,6 +1,7 @@
 package grammar
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"net/http"
@@ -15,8 +16,8 @@ import (
 //
 // Any size fits on a line: «3:ab» is ababab, and «3,k§» is k0,k1,k2. The character after the count
 // is the separator, or a colon for none. $serial is the number of the request, and $transaction,
-// $baton and $next are those members of the latest responses. ␀, ␊ and ␦ stand for NUL, a line feed
-// and a byte that is not UTF-8.
+// $baton and $next are those members of the latest responses, and $step is their Kiss-Step.
+// ␀, ␊ and ␦ stand for NUL, a line feed and a byte that is not UTF-8.
 type Step string
 
 const nul, newline, notUTF8 = "␀", "␊", "␦"
@@ -74,7 +75,8 @@ func (r *Request) HTTP(ctx context.Context, base, token string) (*http.Request, 
 
 // Session holds what requests take from earlier responses. The zero value is ready to use.
 type Session struct {
-	Serial int // of the latest request
+	step   string // the latest Kiss-Step
+	Serial int    // of the latest request
 	latest struct{ Transaction, Baton, Next string }
 }
 
@@ -82,7 +84,8 @@ type Session struct {
 func (s *Session) Request(step Step) *Request {
 	s.Serial++
 	variables := strings.NewReplacer("$serial", strconv.Itoa(s.Serial),
-		"$transaction", s.latest.Transaction, "$baton", s.latest.Baton, "$next", s.latest.Next)
+		"$transaction", s.latest.Transaction, "$baton", s.latest.Baton, "$next", s.latest.Next,
+		"$step", cmp.Or(s.step, "0-0-1"))
 	parts := requestStep.FindStringSubmatch(variables.Replace(string(step)))
 	r := &Request{Bearer: parts[2], Method: parts[3], Path: expand(parts[4]), Header: http.Header{}}
 	r.Body = expand(parts[6])
@@ -93,8 +96,9 @@ func (s *Session) Request(step Step) *Request {
 	return r
 }
 
-// Observe takes the variables from the body of a response.
-func (s *Session) Observe(body []byte) {
+// Observe takes the variables from a response.
+func (s *Session) Observe(header http.Header, body []byte) {
+	s.step = cmp.Or(header.Get("Kiss-Step"), s.step)
 	_ = json.Unmarshal(body, &s.latest) // most responses have none
 }
 

@@ -1,0 +1,146 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/kissvdb/kissvdb/e2e"
+	"github.com/kissvdb/kissvdb/e2e/check"
+)
+
+// journal sends the requests of a transaction as the clients do: it lets a node answer statements as drafts,
+// and sends those again if another node misses them.
+type journal struct {
+	w        *worker
+	node     *e2e.Client // has answered last; nil = none
+	position string
+	drafts   []draft
+
+	// intercept, unless nil, makes the first attempt of each request.
+	intercept func(attempt func() error) error
+}
+
+type draft struct {
+	body     object
+	position string
+}
+
+// errRedone is transient.
+var errRedone = &e2e.Failure{Status: http.StatusServiceUnavailable, Message: "the drafts are sent again"}
+
+// send is worker.send for a route of SQL.
+func (j *journal) send(ctx context.Context, route string, body object, out any) (uint64, check.Outcome, error) {
+	header, first := j.w.keyHeader(out), true
+	if j.position != "" {
+		header.Set("Kiss-Step", j.position)
+	}
+	var received http.Header
+	offset, outcome, err := retry(ctx, func(ctx context.Context) (offset uint64, err error) {
+		if !first || j.node == nil || j.intercept == nil && j.w.random.IntN(8) == 0 {
+			j.node = j.w.nextNode()
+		}
+		c := *j.node
+		c.Header, c.Received = header.Clone(), &received
+		attempt := func() (err error) {
+			offset, err = c.Do(ctx, http.MethodPost, "/v1/sql/"+route, body, out)
+			return err
+		}
+		if first && route == "exec" && j.position != "" {
+			c.Header.Set("Kiss-Drafts", "allow")
+		}
+		if first && j.intercept != nil {
+			err = j.intercept(attempt)
+		} else {
+			err = attempt()
+		}
+		if first = false; refusedAs(err, "drafts_missing") {
+			err = j.redo(ctx, c)
+		}
+		return offset, err
+	})
+	if position := received.Get("Kiss-Step"); position != "" {
+		missing, _ := strconv.Atoi(received.Get("Kiss-Drafts"))
+		j.position, j.drafts = position, append(j.drafts, draft{body, position})
+		j.drafts = j.drafts[max(len(j.drafts)-missing, 0):]
+	}
+	return offset, outcome, err
+}
+
+// redo sends the drafts to a node. Its error is transient if the request should be repeated.
+func (j *journal) redo(ctx context.Context, c e2e.Client) error {
+	if len(j.drafts) == 0 {
+		return wronglyAccepted("a statement that the log has lost")
+	}
+	for c.Received = nil; len(j.drafts) > 0; j.drafts = j.drafts[1:] {
+		c.Header = http.Header{"Kiss-Step": {j.drafts[0].position}}
+		switch _, err := c.Do(ctx, http.MethodPost, "/v1/sql/redo", j.drafts[0].body, nil); {
+		case err == nil:
+		case transient(err), refusedAs(err, "transaction_ended") && !forked(err):
+			return errRedone
+		default:
+			return err
+		}
+	}
+	return errRedone
+}
+
+// forked reports whether a transaction has ended because the log differs from what its client was told.
+func forked(err error) bool {
+	failure, ok := errors.AsType[*e2e.Failure](err)
+	return ok && strings.Contains(failure.Message, "Kiss-Step")
+}
+
+// errAnswerLost replaces a response.
+var errAnswerLost = errors.New("the response is lost")
+
+// interruptDrafts disturbs a transaction with drafts at one of its requests, which a node p or another one
+// serves: p is killed before the request, during it or after it, or only the response is lost.
+func interruptDrafts(c *cluster, p *member, r *rand.Rand) error {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*requestTimeout)
+	defer cancel()
+	w := c.newWorker(firstFaultClient+int(c.faultClients.Add(1)), r.Uint64(), workload{})
+	j := &journal{w: w}
+	if r.IntN(4) > 0 {
+		w.ledger.turnTo(p)
+	}
+	const requests = 8 // those below
+	left, killed := r.IntN(requests), make(chan error, 1)
+	kill := func() { killed <- p.kill() }
+	disturb := choose(r, disturbances(kill, time.Duration(r.Int64N(int64(5*time.Millisecond))))...)
+	j.intercept = func(attempt func() error) error {
+		if left--; left != -1 {
+			return attempt()
+		}
+		return disturb(attempt)
+	}
+	t := &sqlTransaction{w: w, ctx: ctx, mode: choose(r, "immediate", "immediate", "deferred"), journal: j}
+	err := t.run(midwayTimeout, "commit", t.transfer, t.query, t.transfer, t.query)
+	select {
+	case failed := <-killed:
+		return errors.Join(err, failed, p.start())
+	default:
+		return err
+	}
+}
+
+// disturbances returns the ways in which an attempt meets a fault. kill has returned when they do.
+func disturbances(kill func(), delay time.Duration) []func(attempt func() error) error {
+	return []func(func() error) error{
+		func(attempt func() error) error { kill(); return attempt() },
+		func(attempt func() error) error { defer kill(); return attempt() },
+		func(attempt func() error) error { _ = attempt(); kill(); return errAnswerLost },
+		func(attempt func() error) error { _ = attempt(); return errAnswerLost },
+		func(attempt func() error) error {
+			done := make(chan error)
+			go func() { done <- attempt() }()
+			time.Sleep(delay)
+			kill()
+			return <-done
+		},
+	}
+}

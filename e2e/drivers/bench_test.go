@@ -1,0 +1,196 @@
+package drivers
+
+import (
+	"database/sql"
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/kissvdb/kissvdb/api/client"
+	"github.com/kissvdb/kissvdb/e2e"
+)
+
+var (
+	duration = flag.Duration("duration", 1500*time.Millisecond, "duration of a run under load")
+	accounts = flag.Int("keys", 100_000, "number of accounts; ten times as many rows are joined with them")
+	runs     = flag.Int("runs", 3, "number of runs of each measurement, which alternate")
+)
+
+func open(b *testing.B, driver, name string) *sql.DB {
+	db, err := sql.Open(driver, name)
+	if err != nil {
+		b.Fatal(err)
+	}
+	db.SetMaxIdleConns(64)
+	b.Cleanup(func() { db.Close() })
+	return db
+}
+
+func mustExec(b *testing.B, db *sql.DB, statements ...string) {
+	for _, statement := range statements {
+		if _, err := db.Exec(statement); err != nil {
+			b.Fatal(statement, err)
+		}
+	}
+}
+
+// series is a table of the numbers from 1 to n in both databases.
+func series(n int) string {
+	return fmt.Sprintf("(WITH RECURSIVE s(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s WHERE n < %d) SELECT n FROM s) s", n)
+}
+
+// createBank creates the tables of pgbench, with the branches and tellers of its scale 10.
+func createBank(b *testing.B, db *sql.DB) {
+	for table, rows := range map[string]int{"branches": 10, "tellers": 100, "accounts": *accounts} {
+		mustExec(b, db, "CREATE TABLE "+table+" (id INTEGER PRIMARY KEY, balance INTEGER, filler TEXT)",
+			fmt.Sprintf("INSERT INTO %s SELECT n, 0, '%84s' FROM %s", table, "", series(rows)))
+	}
+	mustExec(b, db, "CREATE TABLE history (teller INTEGER, branch INTEGER, account INTEGER, delta INTEGER, at TIMESTAMP)")
+}
+
+// transact runs work in a transaction.
+func transact(db *sql.DB, work func(*sql.Tx) error) error {
+	tx, err := db.Begin()
+	if err != nil {
+		return err
+	}
+	defer tx.Rollback()
+	if err := work(tx); err != nil {
+		return err
+	}
+	return tx.Commit()
+}
+
+// tpcb is the five statements of pgbench's default transaction.
+func tpcb(tx *sql.Tx) error {
+	account, teller, branch := 1+rand.IntN(*accounts), 1+rand.IntN(100), 1+rand.IntN(10)
+	delta := rand.IntN(10_001) - 5000
+	exec := func(statement string, args ...any) error {
+		_, err := tx.Exec(statement, args...)
+		return err
+	}
+	var balance int
+	return errors.Join(
+		exec("UPDATE accounts SET balance = balance + $1 WHERE id = $2", delta, account),
+		tx.QueryRow("SELECT balance FROM accounts WHERE id = $1", account).Scan(&balance),
+		exec("UPDATE tellers SET balance = balance + $1 WHERE id = $2", delta, teller),
+		exec("UPDATE branches SET balance = balance + $1 WHERE id = $2", delta, branch),
+		exec("INSERT INTO history VALUES ($1, $2, $3, $4, CURRENT_TIMESTAMP)", teller, branch, account, delta),
+	)
+}
+
+// insertMany runs a prepared statement n times.
+func insertMany(tx *sql.Tx, n int) error {
+	insert, err := tx.Prepare("INSERT INTO history (account, delta) VALUES ($1, 0)")
+	for i := 0; i < n && err == nil; i++ {
+		_, err = insert.Exec(i)
+	}
+	return err
+}
+
+// rate returns how often per second so many clients complete a call.
+func rate(b *testing.B, clients int, call func() error) float64 {
+	var done atomic.Int64
+	var all sync.WaitGroup
+	start := time.Now().Add(*duration / 3) // after a warm-up
+	end := start.Add(*duration)
+	for range clients {
+		all.Go(func() {
+			for time.Now().Before(end) {
+				if err := call(); err != nil {
+					b.Error(err)
+					return
+				}
+				if now := time.Now(); now.After(start) && now.Before(end) {
+					done.Add(1)
+				}
+			}
+		})
+	}
+	all.Wait()
+	return float64(done.Load()) / duration.Seconds()
+}
+
+func report(name string, value float64, unit string) {
+	fmt.Fprintf(os.Stdout, "Benchmark%s 1 %.3f %s\n", name, value, unit)
+}
+
+// BenchmarkTransactions compares three nodes with three servers of PostgreSQL.
+func BenchmarkTransactions(b *testing.B) {
+	url := e2e.StartProcesses(b, 3, "--sqlite-enabled").Leader().URL
+	keys, err := client.Open(client.Config{Endpoints: []string{url}})
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer keys.Close()
+	names, dbs := []string{"kissvdb", "postgres"}, []*sql.DB{open(b, "kissvdb", url), startPostgres(b)}
+	for _, db := range dbs {
+		createBank(b, db)
+	}
+	for range *runs {
+		report("Transactions/put", rate(b, 1, func() error {
+			_, err := keys.Put(b.Context(), "key", "value")
+			return err
+		}), "done/s")
+		for i, db := range dbs {
+			for _, clients := range []int{1, 16} {
+				name := fmt.Sprintf("Transactions/tpcb-%d/%s", clients, names[i])
+				report(name, rate(b, clients, func() error { return transact(db, tpcb) }), "done/s")
+			}
+			rows, start := *accounts/10, time.Now()
+			if err := transact(db, func(tx *sql.Tx) error { return insertMany(tx, rows) }); err != nil {
+				b.Fatal(err)
+			}
+			report("Transactions/inserts/"+names[i], float64(rows)/time.Since(start).Seconds(), "done/s")
+		}
+	}
+}
+
+// BenchmarkQueries compares a node with the program sqlite3 on the same file and with as much cache.
+func BenchmarkQueries(b *testing.B) {
+	node := e2e.StartProcesses(b, 1, "--sqlite-enabled").Leader()
+	db := open(b, "kissvdb", node.URL)
+	createBank(b, db)
+	mustExec(b, db, fmt.Sprintf("INSERT INTO history SELECT n %% 10, 1, 1 + abs(random()) %% %d, n %% 1000, NULL FROM %s",
+		*accounts, series(10**accounts)))
+	for range *runs {
+		for name, query := range map[string]string{
+			"join":  "SELECT sum(delta + balance) FROM history JOIN accounts ON id = account",
+			"scan":  "SELECT sum(delta) FROM history WHERE teller = 3",
+			"group": "SELECT max(total) FROM (SELECT sum(delta) total FROM history GROUP BY account)",
+		} {
+			mustExec(b, db, "UPDATE branches SET balance = balance + 1") // the query begins with an empty cache
+			var got string
+			start := time.Now()
+			if err := db.QueryRow(query).Scan(&got); err != nil {
+				b.Fatal(err)
+			}
+			report("Queries/"+name+"/kissvdb", time.Since(start).Seconds()*1000, "ms")
+			report("Queries/"+name+"/sqlite", timeInC(b, filepath.Join(node.Dir, "sqlite", "rustkiss.db"), query, got), "ms")
+		}
+	}
+}
+
+// timeInC returns how many milliseconds the program sqlite3 takes for a query with this result.
+func timeInC(b *testing.B, file, query, want string) float64 {
+	cmd := exec.Command("sqlite3", "-readonly", file)
+	cmd.Stdin = strings.NewReader("PRAGMA cache_size=-32768;\n.timer on\n" + query + ";\n")
+	out, err := cmd.CombinedOutput()
+	m := regexp.MustCompile(`^` + want + `\nRun Time: real (\S+)`).FindSubmatch(out)
+	if m == nil {
+		b.Fatalf("%s, want %s: %v", out, want, err)
+	}
+	seconds, _ := strconv.ParseFloat(string(m[1]), 64)
+	return seconds * 1000
+}

@@ -1,0 +1,105 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+
+	kissclient "github.com/kissvdb/kissvdb/api/client"
+)
+
+// library returns KissVDB with its Go client, which all clients of a load share.
+func library(kissvdb *cluster) *cluster {
+	return &cluster{name: kissvdb.name, nodes: kissvdb.nodes, dial: dialLibrary, conns: 1}
+}
+
+// goClient is KissVDB's Go client. It finds the leader over a plain connection.
+type goClient struct {
+	kissVDB
+	db *kissclient.Client
+}
+
+func dialLibrary(address string) (client, error) {
+	c, err := dial(address)
+	if err != nil {
+		return nil, err
+	}
+	db, err := kissclient.Open(kissclient.Config{Endpoints: []string{"http://" + address}})
+	if err != nil {
+		c.close()
+		return nil, err
+	}
+	return goClient{kissVDB{c}, db}, nil
+}
+
+func (c goClient) put(key, value string) error {
+	_, err := c.db.Put(context.Background(), key, value)
+	return err
+}
+
+func (c goClient) get(key string, _ bool) error {
+	_, err := c.db.Get(context.Background(), key)
+	return err
+}
+
+func (c goClient) close() {
+	c.kissVDB.close()
+	c.db.Close()
+}
+
+// measureLibraries measures puts and gets through the libraries for Go, Node and Python. It must run in
+// the repository's root.
+func measureLibraries(ctx context.Context, kissvdb, etcd, redis *cluster) error {
+	kissvdb, etcd = library(kissvdb), overGRPC(etcd, 1)
+	if err := errors.Join(
+		fill(ctx, kissvdb, valueBytes), fill(ctx, etcd, valueBytes), fill(ctx, redis, valueBytes)); err != nil {
+		return err
+	}
+	for range *count {
+		for _, callers := range []int{1, 64} {
+			for operation, request := range map[string]func(client, string) error{"put": put, "get": get} {
+				l := load{name: fmt.Sprintf("go-%s-%d", operation, callers), clients: callers, request: request}
+				errs := []error{l.measure(ctx, kissvdb), l.measure(ctx, redis), l.measure(ctx, etcd)}
+				for _, s := range scripts {
+					errs = append(errs, s.measure(ctx, kissvdb, operation, callers))
+					errs = append(errs, s.measure(ctx, redis, operation, callers))
+				}
+				if err := errors.Join(errs...); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// script is a load in another language. Its arguments are the product, the address of the leader, put or get,
+// the numbers of callers and of keys, and the seconds of the warm-up and of the run. It prints its rate.
+type script struct{ language, interpreter, file string }
+
+var scripts = []script{
+	{"node", "node", "e2e/peers/scripts/load.mjs"},
+	{"python", "/usr/bin/python3", "e2e/peers/scripts/load.py"},
+}
+
+func (s script) measure(ctx context.Context, to *cluster, operation string, callers int) error {
+	leader, err := to.leader(ctx, to.nodes)
+	if err != nil {
+		return err
+	}
+	numbers := strings.Fields(fmt.Sprintln(callers, *keys, warmUp.Seconds(), duration.Seconds()))
+	cmd := exec.CommandContext(ctx, s.interpreter,
+		append([]string{s.file, to.name, leader.address, operation}, numbers...)...)
+	cmd.Env = []string{"PYTHONPATH=api/client/python", "PYTHONDONTWRITEBYTECODE=1", "NODE_PATH=/usr/share/nodejs"}
+	cmd.Stderr = os.Stderr
+	rate, err := cmd.Output()
+	if err != nil {
+		return fmt.Errorf("%s: %w", cmd, err)
+	}
+	_, err = fmt.Printf("BenchmarkLoad/%s-%s-%d/%s 1 %s requests/s\n",
+		s.language, operation, callers, to.name, strings.TrimSpace(string(rate)))
+	return err
+}
